@@ -33,7 +33,7 @@ func TestTargetsThatDisrupt(t *testing.T) {
 	for _, tc := range []struct {
 		target, faults string
 		phase          rollout.Phase
-		says           string // reason or hold
+		says           string // reason, or the rule or text of the hold
 		all            bool   // every host has it in the end
 	}{
 		{"kernel: 6.1.0-56-amd64", "", rollout.PhaseComplete, "", true},
@@ -68,7 +68,7 @@ func TestTargetsThatDisrupt(t *testing.T) {
 				o.Faults = append(o.Faults, fault(t, f))
 			}
 			res := mustRun(t, o)
-			if res.Phase != tc.phase || !strings.Contains(res.Hold.String()+res.Reason, tc.says) || (res.Running == res.Hosts) != tc.all {
+			if res.Phase != tc.phase || !strings.Contains(string(res.Hold.Rule)+": "+res.Hold.Text+res.Reason, tc.says) || (res.Running == res.Hosts) != tc.all {
 				t.Errorf("%s after %s, %d of %d have it; reason %q, holds %q", res.Phase, res.Took, res.Running, res.Hosts, res.Reason, res.Hold)
 			}
 		})
