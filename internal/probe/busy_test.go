@@ -67,7 +67,7 @@ func TestBusy(t *testing.T) {
 	}
 	t.Log(got)
 	if !slices.ContainsFunc(got, func(b wire.Busy) bool {
-		return strings.Contains(b.Function, "clear_user") || strings.Contains(b.Function, "zero")
+		return strings.Contains(b.Function, "clear_user") || strings.HasPrefix(b.Function, "rep_stos") || strings.Contains(b.Function, "zero")
 	}) {
 		t.Errorf("programs read zeros all the time, and busy are %v", got)
 	}
