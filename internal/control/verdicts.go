@@ -64,6 +64,9 @@ func (t *turn) badElsewhere(r *rollout.Rollout) rollout.Change {
 		if bad := t.State.Reverted(d); bad.Everywhere() && bad.Rollout != r.ID && t.State.Rollout(bad.Rollout) != t.State.RebootsOf(r.ID) {
 			return reverts(r, gate.Finding{Rule: ruleElsewhere, Level: gate.LevelRevert, Text: fmt.Sprintf("rollout %s took bundle %s off: %s", bad.Rollout, d.Short(), bad.Reason)})
 		}
+		if why := t.Inventory.BadElsewhere[d]; why != "" {
+			return reverts(r, gate.Finding{Rule: ruleElsewhere, Level: gate.LevelRevert, Text: why})
+		}
 	}
 	return rollout.Change{}
 }

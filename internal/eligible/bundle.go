@@ -56,7 +56,7 @@ func Unusable(s *state.State, v *inventory.Inventory, d bundle.Digest) string {
 	} else if bad {
 		return fmt.Sprintf("bundle %s was reverted by rollout %s: %s", d.Short(), b.Rollout, b.Reason)
 	}
-	return ""
+	return v.BadElsewhere[d]
 }
 
 // tooUrgent says that a bundle wants its reboot sooner than the rollout knew

@@ -111,6 +111,10 @@ func waitsToGoBack(t *index.Moment, r *rollout.Rollout, h *state.Host, seen *inv
 // of them lets go of it.
 func heldByBudget(t *index.Moment, r *rollout.Rollout, b *plan.Block) *eligible.Blocker {
 	out := &eligible.Blocker{Kind: eligible.KindBudget, Reason: b.Text, Until: b.Until}
+	if b.Budget == plan.BlockShards {
+		out.Frees = "when all shards are heard: afloat status lists them"
+		return out
+	}
 	var holders []fleet.HostID
 	said := map[fleet.HostID]string{}
 	p := t.Planner(r)

@@ -73,7 +73,13 @@ func (a Start) Before(b Start) bool { return a.Back < b.Back }
 // Ahead plays a policy on hosts from a time on. Its cost is that of the
 // planner: a turn per moment at which something changes.
 func Ahead(pol *policy.Policy, hosts []plan.Work, from time.Time) Forecast {
+	return aheadBeside(pol, hosts, plan.Others{}, from)
+}
+
+// aheadBeside is Ahead for one shard of a fleet.
+func aheadBeside(pol *policy.Policy, hosts []plan.Work, others plan.Others, from time.Time) Forecast {
 	run := &ahead{p: plan.New(pol), pol: pol, hosts: hosts, from: from}
+	run.p.Beside(others)
 	run.need = gate.Needed(pol.Gate)
 	run.p.Grow(len(hosts))
 	for i, h := range hosts {

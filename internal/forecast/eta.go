@@ -15,10 +15,11 @@ import (
 // Rest is what a rollout has still to do, ready to be played ahead. It shares
 // nothing with the State.
 type Rest struct {
-	pol   *policy.Policy // with the waves that are left
-	work  []plan.Work
-	delay time.Duration // until the first host of them may start
-	waits string        // why nobody is let start now, "" for no such thing
+	pol    *policy.Policy // with the waves that are left
+	work   []plan.Work
+	others plan.Others
+	delay  time.Duration // until the first host of them may start
+	waits  string        // why nobody is let start now, "" for no such thing
 }
 
 // ETA is when a running rollout will be through, if nothing goes wrong from now on.
@@ -44,7 +45,7 @@ func RestOf(s *state.State, v *index.View, id string, now time.Time) (Rest, bool
 	}
 	t := v.At(s, now)
 	p := t.Planner(r)
-	rest := Rest{pol: policyLeft(t, r, p)}
+	rest := Rest{pol: policyLeft(t, r, p), others: p.Others().AtRest(), waits: p.Others().Unknown}
 	if rest.delay = soakLeft(t, r); len(rest.pol.Waves) == 0 && rest.delay == 0 && !r.AnyActing() {
 		return Rest{}, false
 	}
@@ -135,7 +136,7 @@ func (x Rest) ETA(now time.Time) ETA {
 	if len(x.pol.Waves) == 0 {
 		return out
 	}
-	f := Ahead(x.pol, x.work, from)
+	f := aheadBeside(x.pol, x.work, x.others, from)
 	out.Done, out.Over, out.Stuck, out.Left = from.Add(f.Done), from.Add(f.Over), f.Stuck, f.Left
 	if len(f.Bounds) > 0 {
 		out.Least, out.Binds = from.Add(f.Bounds[0].Least), f.Bounds[0].Name+": "+f.Bounds[0].Why

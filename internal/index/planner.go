@@ -11,6 +11,7 @@ import (
 	"afloat/internal/plan"
 	"afloat/internal/policy"
 	"afloat/internal/rollout"
+	"afloat/internal/shards"
 	"afloat/internal/state"
 )
 
@@ -27,6 +28,9 @@ type Planner struct {
 	unbound []string
 	alike   map[Class][]int32 // see PeersOf
 	used    time.Time         // when somebody last asked for it
+	// board is the one that it was told of, and unknown what spoke against that then.
+	board   *shards.Board
+	unknown string
 }
 
 // way names a planner: that of a rollout, or of its way back.
@@ -43,15 +47,12 @@ func (m *Index) planner(r *rollout.Rollout, back bool, now time.Time) *Planner {
 		m.planners[way{r.ID, back}] = p
 	}
 	p.used = now
+	p.beside(m.view.Board, now)
 	return p
 }
 
 func (m *Index) newPlanner(r *rollout.Rollout, back bool, now time.Time) *Planner {
-	pol := r.Policy
-	if back {
-		pol = backwards(pol)
-	}
-	p := &Planner{Planner: plan.New(pol), Rollout: r, back: back, sample: map[fleet.HostID]bool{}, Tasks: make([]*eligible.Task, len(m.Hosts)),
+	p := &Planner{Planner: plan.New(planned(r, back)), Rollout: r, back: back, sample: map[fleet.HostID]bool{}, Tasks: make([]*eligible.Task, len(m.Hosts)),
 		Blocks: map[int32]*eligible.Blocker{}, terms: eligible.NewTerms(m.state, m.view, r, now)}
 	p.ShareRate(m.fleetRate)
 	p.Dated(m.basis.known.Calendar)

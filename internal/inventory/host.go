@@ -42,7 +42,12 @@ type HostStatus struct {
 
 // Quiet says that nothing was heard of a host for the rollout's limit.
 func Quiet(r *rollout.Rollout, seen *HostStatus, now time.Time) bool {
-	return seen.Report.Boot == "" || now.Sub(seen.Heard) > r.Policy.Timeouts.Silent
+	return seen.QuietFor(r.Policy.Timeouts.Silent, now)
+}
+
+// QuietFor says that nothing was heard of the host for so long.
+func (h *HostStatus) QuietFor(limit time.Duration, now time.Time) bool {
+	return h.Report.Boot == "" || now.Sub(h.Heard) > limit
 }
 
 // Observes says that the host only reports: it may say what it likes at no risk,

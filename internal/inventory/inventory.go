@@ -13,6 +13,7 @@ import (
 	"afloat/internal/gate"
 	"afloat/internal/plan"
 	"afloat/internal/policy"
+	"afloat/internal/shards"
 	"afloat/internal/state"
 	"afloat/internal/wire"
 )
@@ -43,6 +44,11 @@ type Inventory struct {
 
 	// Replacements are how far the machines are that are to take the places of hosts.
 	Replacements map[fleet.HostID]Replacement
+
+	// Board is what is known of the fleet's other shards, nil where it has none, and BadElsewhere
+	// why bundles came off there: see Beside.
+	Board        *shards.Board
+	BadElsewhere map[bundle.Digest]string
 
 	ListensSince time.Time // see Listen
 	Latest       time.Time // sign of life of any host

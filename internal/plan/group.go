@@ -25,7 +25,13 @@ type group struct {
 	slow    window // disruptions over a long time
 	warm    window // back, but cold
 	due     int64  // when its timer goes off, 0 for none
+	far     Count  // what it has in other shards
 }
+
+func (b *group) key() GroupKey { return GroupKey{b.budget, b.value} }
+
+// anyOut says that a host of the group is out, in whatever shard.
+func (b *group) anyOut() bool { return b.out > 0 || b.far.Out > 0 }
 
 // kind is a bound that a budget sets on a group: a gate at which its hosts may wait.
 type kind int32
@@ -105,7 +111,7 @@ func (p *Planner) group(k GroupKey) int32 {
 		return g
 	}
 	g := int32(len(p.groups))
-	p.groups = append(p.groups, group{budget: k.Budget, value: k.Value})
+	p.groups = append(p.groups, group{budget: k.Budget, value: k.Value, far: p.others.Groups[k]})
 	for range gates {
 		p.parked = append(p.parked, queue{})
 	}
@@ -157,18 +163,18 @@ type Block struct {
 	First bool `json:"first,omitempty"`
 }
 
-// limit is how many hosts of a group may be out.
+// limit is how many of the shard's own hosts of a group may be out.
 func (b *group) limit(spec *policy.Budget) int {
-	limit := math.MaxInt32
+	limit, used := math.MaxInt32, int(b.far.Out+b.far.Cold)
 	if spec.Order != "" {
-		limit = 1
+		limit = 1 - used
 	}
 	if !spec.Unavailable.Zero() {
-		limit = min(limit, spec.Unavailable.Of(int(b.total)))
+		limit = min(limit, allowance(spec.Unavailable, int(b.total), b.far))
 	}
 	if spec.Headroom > 0 {
 		// The rest carries the whole load: load/(total-out) <= headroom.
-		limit = min(limit, int(math.Floor(float64(b.total)-b.load/spec.Headroom+1e-6)))
+		limit = min(limit, int(math.Floor(float64(b.total+b.far.Hosts)-(b.load+b.far.Load)/spec.Headroom+1e-6))-used)
 	}
 	return max(0, limit)
 }
@@ -178,23 +184,23 @@ func (b *group) limit(spec *policy.Budget) int {
 func (p *Planner) shut(g int32, x *host) (kind, int64) {
 	gr := &p.groups[g]
 	spec := &p.policy.Budgets[gr.budget]
-	if spec.Order != "" && x.later && gr.first > 0 {
+	if spec.Order != "" && x.later && gr.first+gr.far.First > 0 {
 		return gateOrder, 0
 	}
 	if !spec.Starts.Zero() {
-		if n, until := gr.starts.expire(p.now, spec.Starts.Per); n >= spec.Starts.N {
+		if n, until := gr.starts.expire(p.now, spec.Starts.Per); n+int(gr.far.Starts) >= spec.Starts.N {
 			return gateStarts, until
 		}
 	}
 	if !spec.Disruptions.Zero() {
-		if n, until := gr.slow.expire(p.now, spec.Disruptions.Per); n >= spec.Disruptions.N {
+		if n, until := gr.slow.expire(p.now, spec.Disruptions.Per); n+int(gr.far.Disruptions) >= spec.Disruptions.N {
 			return gateSlow, until
 		}
 	}
 	if x.out { // out already: it costs nothing more
 		return none, 0
 	}
-	if active := p.domains[gr.budget]; spec.Domains > 0 && (active > spec.Domains || active == spec.Domains && gr.out == 0) {
+	if active := p.domains[gr.budget]; spec.Domains > 0 && (active > spec.Domains || active == spec.Domains && !gr.anyOut()) {
 		return gateDomain, 0
 	}
 	if !spec.Caps() {
@@ -218,7 +224,7 @@ func (p *Planner) block(g int32, k kind, until int64) *Block {
 	if gr.value != "" {
 		name += " (" + spec.GroupBy + " " + gr.value + ")"
 	}
-	b := &Block{Budget: spec.Name, Group: gr.value, Text: "budget " + name + ": " + p.words(gr, spec, k)}
+	b := &Block{Budget: spec.Name, Group: gr.value, Until: timeOf(until), Text: "budget " + name + ": " + p.wordsBeside(gr, spec, k)}
 	switch k {
 	case gateStarts:
 		b.Over = spec.Starts.Per
@@ -226,9 +232,6 @@ func (p *Planner) block(g int32, k kind, until int64) *Block {
 		b.Over = spec.Disruptions.Per
 	case gateOrder:
 		b.First = true
-	}
-	if until > 0 {
-		b.Until = time.Unix(0, until).UTC()
 	}
 	return b
 }

@@ -55,7 +55,7 @@ func load(s string) float64 {
 	if percent {
 		v /= 100
 	}
-	if err != nil || math.IsNaN(v) || v < 0 {
+	if err != nil || math.IsNaN(v) || v > math.MaxInt32 || v < 0 {
 		return 1
 	}
 	return v

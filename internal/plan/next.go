@@ -15,7 +15,7 @@ import (
 // Update or Set says otherwise.
 func (p *Planner) Next(w int, now time.Time, limit int) []int32 {
 	p.tick(now)
-	if open, _, _ := p.dated(now); !open {
+	if open, _, _ := p.dated(now); !open || p.others.TheirTurn {
 		return nil
 	}
 	p.arrange(w)
@@ -90,26 +90,40 @@ func (p *Planner) global() *Block { return cmp.Or(p.bound(), p.tooManyOut()) }
 
 // bound is the part of it that also holds for hosts that are out already.
 func (p *Planner) bound() *Block {
-	if b := p.fleetRate.blocked(p.now); b != nil {
+	if b := cmp.Or(p.others.unknown(), p.fleetRate.blocked(p.now)); b != nil {
 		return b
 	}
-	pol := p.policy
-	if !pol.Rate.Zero() {
-		if n, until := p.starts.expire(p.now, pol.Rate.Per); n >= pol.Rate.N {
-			return &Block{Budget: "rate", Until: time.Unix(0, until).UTC(), Over: pol.Rate.Per,
-				Text: fmt.Sprintf("%d hosts started in the last %s, at most %d may", n, policy.Span(pol.Rate.Per), pol.Rate.N)}
-		}
+	rate, far := p.policy.Rate, p.others.All
+	if rate.Zero() {
+		return nil
 	}
-	return nil
+	n, until := p.starts.expire(p.now, rate.Per)
+	if n += int(far.Starts); n < rate.N {
+		return nil
+	}
+	return &Block{Budget: "rate", Until: timeOf(until), Over: rate.Per,
+		Text: far.where() + fmt.Sprintf("%d hosts started in the last %s, at most %d may", n, policy.Span(rate.Per), rate.N)}
+}
+
+// timeOf is a time in Unix nanoseconds, the zero time for 0.
+func timeOf(at int64) time.Time {
+	if at == 0 {
+		return time.Time{}
+	}
+	return time.Unix(0, at).UTC()
 }
 
 // tooManyOut says that the policy lets no more of its hosts be out, nil if it does.
 func (p *Planner) tooManyOut() *Block {
-	down := p.policy.Down
-	if limit := down.Of(p.counted); !down.Zero() && p.out >= limit {
-		return &Block{Budget: "unavailable", Text: fmt.Sprintf("%d of %d hosts are out, at most %s (%d) may be", p.out, p.counted, down, limit)}
+	down, far := p.policy.Down, p.others.All
+	if down.Zero() || p.out < allowance(down, p.counted, far) {
+		return nil
 	}
-	return nil
+	where, out, of := far.where(), p.out+int(far.Out), p.counted+int(far.Hosts)
+	if ownShareUsed(down, p.counted, p.out, far) {
+		where, out, of = "in this shard ", p.out, p.counted
+	}
+	return &Block{Budget: "unavailable", Text: where + fmt.Sprintf("%d of %d hosts are out, at most %s (%d) may be", out, of, down, down.Of(of))}
 }
 
 // try is the first gate that has no room for the host, none if it may start.
@@ -377,8 +391,14 @@ func (p *Planner) Blocked(i int32, now time.Time) *Block {
 // hosts may be out counts, if it is one of them.
 func (p *Planner) Full(i int32, now time.Time) *Block {
 	p.now = now
-	if int(i) >= len(p.hosts) {
+	if p.State(i) == Absent {
 		return nil
+	}
+	if b := p.others.unknown(); b != nil {
+		return b
+	}
+	if p.others.TheirTurn {
+		return &Block{Budget: BlockShards, Text: "another shard is taking hosts out at this moment"}
 	}
 	for _, g := range p.groupsOf(&p.hosts[i]) {
 		if k, until := p.shut(g, &p.hosts[i]); k != none {

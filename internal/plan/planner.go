@@ -98,6 +98,7 @@ type Planner struct {
 	allWork   int64 // seconds
 	starts    window
 	fleetRate *FleetRateLimit // of the fleet, nil for none
+	others    Others
 	// calendar is that of windows and freezes.
 	calendar Calendar
 	now      time.Time
@@ -266,9 +267,9 @@ func (p *Planner) countIn(g, i int32, d int) {
 // outIn changes how many hosts of a group are out.
 func (p *Planner) outIn(g int32, d int) {
 	gr := &p.groups[g]
-	was := gr.out > 0
+	was := gr.anyOut()
 	gr.out += int32(d)
-	if is := gr.out > 0; is != was {
+	if is := gr.anyOut(); is != was {
 		p.domainChanged(gr.budget, is)
 	}
 }
@@ -279,24 +280,15 @@ func (p *Planner) join(i int32, l fleet.Labels) {
 	x.groups = uint32(len(p.members))
 	p.index.each(l, func(b int32) {
 		budget := &p.policy.Budgets[b]
-		if x.observer && !CountsObservers(budget.Select, budget.GroupBy) {
+		m, counts := MemberOf(budget, l, x.observer)
+		if !counts {
 			return
 		}
-		value := ""
-		if budget.GroupBy != "" {
-			v, ok := l[budget.GroupBy]
-			if !ok {
-				return
-			}
-			value = v
-		}
 		if budget.Load != "" {
-			p.loads.set(b, i, load(l[budget.Load]))
+			p.loads.set(b, i, m.Load)
 		}
-		if budget.Order != "" && l[budget.Order] == "active" {
-			x.later = true
-		}
-		p.members = append(p.members, p.group(GroupKey{b, value}))
+		x.later = x.later || m.Later
+		p.members = append(p.members, p.group(GroupKey{b, m.Group}))
 		x.n++
 	})
 }

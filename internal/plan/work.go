@@ -107,20 +107,15 @@ func AddUp(pol *policy.Policy, hosts []Work) Works {
 			out.All.add(h, 0)
 		}
 		index.each(h.Labels, func(b int32) {
-			spec := &pol.Budgets[b]
-			value, ok := h.Labels[spec.GroupBy]
-			if spec.GroupBy != "" && !ok || h.Observer && !CountsObservers(spec.Select, spec.GroupBy) {
+			m, counts := MemberOf(&pol.Budgets[b], h.Labels, h.Observer)
+			if !counts {
 				return
 			}
-			k := GroupKey{b, value}
+			k := GroupKey{b, m.Group}
 			if out.Groups[k] == nil {
 				out.Groups[k] = &GroupWork{}
 			}
-			l := 0.0
-			if spec.Load != "" {
-				l = load(h.Labels[spec.Load])
-			}
-			out.Groups[k].add(h, l)
+			out.Groups[k].add(h, m.Load)
 			out.Groups[k].Selected = out.Groups[k].Selected || own
 			out.Of[i] = append(out.Of[i], k)
 		})

@@ -1,0 +1,72 @@
+package shards
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Stop says by whose order nothing new happens anywhere, since when and why.
+type Stop struct {
+	By     string    `json:"by"`
+	At     time.Time `json:"at"` // also tells it from other stops
+	Reason string    `json:"reason"`
+}
+
+// String is the stop in a sentence, without its end; "" for none.
+func (s *Stop) String() string {
+	if s == nil {
+		return ""
+	}
+	return fmt.Sprintf("everything was stopped by %s at %s: %s", s.By, s.At.UTC().Format(time.RFC3339), s.Reason)
+}
+
+// Brake is whether a shard is stopped. A resume names the stops that it lifts, so that one
+// of which it did not know stays in force, whatever the clocks say.
+type Brake struct {
+	Stop   *Stop       `json:"stop,omitempty"` // nil: nothing is stopped
+	Lifted []time.Time `json:"lifted,omitempty"`
+}
+
+const maxLifted = 2 * MaxShards
+
+func (b Brake) lifts(s *Stop) bool { return slices.ContainsFunc(b.Lifted, s.At.Equal) }
+
+// Lift ends the shard's own stop, and those of the others.
+func (b Brake) Lift(others []Entry) Brake {
+	out := Brake{Lifted: slices.Clone(b.Lifted)}
+	for _, e := range append(slices.Clip(others), Entry{Post: Post{Brake: b}}) {
+		if e.Stop != nil && !out.lifts(e.Stop) {
+			out.Lifted = append(out.Lifted, e.Stop.At)
+		}
+	}
+	out.Lifted = out.Lifted[max(0, len(out.Lifted)-maxLifted):]
+	return out
+}
+
+// Follow is what the brake becomes by the word of another shard, which is "" if it stays.
+func (b Brake) Follow(others []Entry) (next Brake, by Name) {
+	next = b
+	if b.Stop != nil {
+		if by = lifter(others, b.Stop); by == "" {
+			return b, ""
+		}
+		next = b.Lift(nil)
+	}
+	for _, e := range others {
+		if e.Stop != nil && !next.lifts(e.Stop) && lifter(others, e.Stop) == "" {
+			return Brake{e.Stop, next.Lifted}, e.Shard
+		}
+	}
+	return next, by
+}
+
+// lifter is a shard that has lifted the stop, "" for none.
+func lifter(others []Entry, s *Stop) Name {
+	for _, e := range others {
+		if e.lifts(s) {
+			return e.Shard
+		}
+	}
+	return ""
+}
