@@ -118,11 +118,18 @@ FLEET ?= 100000
 bench-web: setup build ## how fast the pages open with a fleet of FLEET hosts, in a real browser (minutes)
 	@set -o pipefail; cd internal/lab/attack && AFLOAT_HOSTS=$(FLEET) $(GO) test -count=1 -timeout 30m -run '^TestManyHosts$$' -v | grep -E '^(bench|ok|FAIL|---| )'
 
-STORM ?= 2000
+AGENTS ?= 15000
 
-.PHONY: bench-storm
-bench-storm: ## how long until STORM hosts are back after their server was away (ten minutes)
-	@set -o pipefail; cd internal/lab/attack && AFLOAT_STORM=$(STORM) $(GO) test -count=1 -timeout 60m -run '^TestStorm$$' | grep -v level=
+.PHONY: bench-scale
+bench-scale: ## one server under AGENTS real agents: memory, heartbeats, a rollout, a restart (ten minutes, 12 GB)
+	@set -o pipefail; cd internal/lab/attack && AFLOAT_SCALE=$(AGENTS) $(GO) test -count=1 -timeout 60m -v -run '^TestScale$$' | grep --line-buffered -v level=
+
+SHARD ?= 1000
+
+.PHONY: shards
+shards: ## one budget over two shards of SHARD real agents, and over a million simulated hosts in 25 (ten minutes)
+	@set -o pipefail; cd internal/lab/attack && AFLOAT_SHARDS=$(SHARD) $(GO) test -count=1 -timeout 30m -run '^TestShards$$' | grep -v level=
+	$(GO) test ./internal/sim -run '^$$' -bench Shards -benchtime 1x -timeout 30m
 
 # The last line of both is the count; it is shown again, as go test has more to say.
 .PHONY: pictures

@@ -44,3 +44,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: '{{ $value }} hosts should have booted into another kernel by now. `afloat debt` lists them.'
+      - alert: AfloatShardUnheard
+        expr: afloat_shards_unheard > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'A shard of the fleet is not heard, and rollouts wait for it. `afloat status` names it.'

@@ -7,6 +7,9 @@
 # how long a live patch that is not proven stays while the server is not heard (default: for as long as it takes)
 #alone-for: 0s
 
+# address of an HTTP cache in front of the server, such as http://cache:8080: bundles come from there, and from the server if that fails
+#bundle-cache:
+
 # how many live patches the server may have loaded here within an hour
 #loads-per-hour: 12
 

@@ -58,10 +58,12 @@ type Options struct {
 	// VerifyWithin is how long after its boot a new kernel may take to prove itself, until
 	// the host goes back to the one before. 10 minutes unless said otherwise.
 	VerifyWithin time.Duration
-	Log          *slog.Logger
-	Version      string
-	Limits       converge.Limits
-	Timing       Timing
+	// BundleCache is the address of an HTTP cache that is asked for bundles first, "" for none.
+	BundleCache string
+	Log         *slog.Logger
+	Version     string
+	Limits      converge.Limits
+	Timing      Timing
 	// Console has the kernel send its log to the server; nil: it does not.
 	Console Console
 	// Metrics is the file for Prometheus's node exporter, "" for none.

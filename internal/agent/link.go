@@ -28,6 +28,7 @@ type link struct {
 	uptime  func() (time.Duration, error)
 	log     *slog.Logger
 	web     *web
+	cache   *web                   // of bundles, nil for none
 	orders  chan received          // size 1: only the newest counts
 	lists   chan []byte            // files that their publishers signed, not verified yet
 	nudged  chan struct{}          // size 1: a signal
@@ -59,15 +60,15 @@ func newLink(o Options, id Identity) (*link, error) {
 	if err != nil {
 		return nil, err
 	}
+	cache, err := newCache(o.BundleCache)
+	if err != nil {
+		return nil, err
+	}
 	return &link{
-		dir: o.State, timing: o.Timing, uptime: o.Machine.Uptime, log: o.Log, id: id, web: newWeb(conf, id.Server, id.Servers...),
+		dir: o.State, timing: o.Timing, uptime: o.Machine.Uptime, log: o.Log, id: id, web: newWeb(conf, id.Server, id.Servers...), cache: cache,
 		orders: make(chan received, 1), lists: make(chan []byte), nudged: make(chan struct{}, 1), changed: make(chan struct{}, 1), refused: make(chan struct{}, 1), left: make(chan struct{}, 1),
 		acked: map[string]bool{}, listed: map[bundle.Digest]bool{},
 	}, nil
-}
-
-func (l *link) bundle(ctx context.Context, d bundle.Digest) ([]byte, error) {
-	return l.web.bundle(ctx, d)
 }
 
 // run keeps the line up until ctx ends.

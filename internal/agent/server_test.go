@@ -74,7 +74,7 @@ func startServer(t *testing.T) *testServer {
 	s.subscribe()
 	addr, err := e.Accept()
 	must(t, err)
-	desk := enrol.NewDesk(identity, s, enrol.NewUses(nil), func() []string { return []string{"tls://" + addr.String()} })
+	desk := enrol.NewDesk(identity, s, enrol.NewUses(nil), func(enrol.Registration) []string { return []string{"tls://" + addr.String()} })
 	web := httptest.NewUnstartedServer(s.handler(desk))
 	web.Listener = tls.NewListener(web.Listener, identity.CA().TLS([]string{"127.0.0.1"}))
 	web.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, 0)

@@ -40,9 +40,11 @@ const (
 	PathRolloutDo   = "/v1/rollouts/do"
 	PathAudit       = "/v1/audit"
 	PathAuditHead   = "/v1/audit/head"
+	PathShardForget = "/v1/shards/forget"
 	PathStop        = "/v1/stop"
 	PathResume      = "/v1/resume"
 	PathSignIn      = "/v1/sign-in"
+	PathSignOut     = "/v1/sign-out"
 	PathAccess      = "/v1/access"
 	PathAccessEnd   = "/v1/access/revoke"
 	PathRunning     = "/v1/running"
@@ -70,6 +72,8 @@ type Status struct {
 	NATS      []string `json:"nats"`
 	Hosts     int      `json:"hosts"`
 	Connected int      `json:"connected"`
+	// Beats is how many heartbeats this leader has taken.
+	Beats uint64 `json:"beats,omitempty"`
 	// Held is why the server decides nothing now, "" when it does.
 	Held string `json:"held,omitempty"`
 	// Stopped says by whose order nothing new happens anywhere, "" if none.
@@ -79,6 +83,18 @@ type Status struct {
 	// Leader is the node that decides, and Servers are all of the cluster, none for a server that is alone.
 	Leader  string `json:"leader,omitempty"`
 	Servers []Peer `json:"servers,omitempty"`
+	// Shards are the parts of the fleet, none for a fleet in one piece.
+	Shards []Shard `json:"shards,omitempty"`
+}
+
+// Shard is one part of a fleet, with a leader of its own.
+type Shard struct {
+	Name  string `json:"name"`
+	URL   string `json:"url"`
+	Hosts int    `json:"hosts"`
+	Own   bool   `json:"own,omitempty"` // it is the one that answers
+	// Trouble says why rollouts cannot go by its word, "" if they can.
+	Trouble string `json:"trouble,omitempty"`
 }
 
 // Backup asks for everything that the server keeps, encrypted to an X25519 key (PKIX, DER).
@@ -93,6 +109,8 @@ type Peer struct {
 	NATS      []string `json:"nats"`
 	Connected int      `json:"connected"` // hosts
 	Version   string   `json:"version"`
+	// Gateway selects the hosts that it is there for, "" for a server that may lead.
+	Gateway string `json:"gateway,omitempty"`
 	// Away: the others have not heard of it for some seconds.
 	Away bool `json:"away,omitempty"`
 }
@@ -109,6 +127,16 @@ type Host struct {
 	// Silent: it was not heard of for two minutes, or never.
 	Silent bool         `json:"silent"`
 	Report *wire.Report `json:"report,omitempty"`
+	// Patches are the names of the patch sets of Report.Live, in its order.
+	Patches []string `json:"patches,omitempty"`
+}
+
+// Patch is what people call the host's i-th live patch.
+func (h Host) Patch(i int) string {
+	if i < len(h.Patches) {
+		return h.Patches[i]
+	}
+	return h.Report.Live[i].Name // an earlier server names none
 }
 
 // HostMode asks to set the mode of the selected hosts.
@@ -128,6 +156,8 @@ type Braked struct {
 	Of   int `json:"of"`   // those that the server has heard since it runs
 	// Silent names the first of those that have not.
 	Silent []string `json:"silent,omitempty"`
+	// Shards are those of the fleet that have not followed.
+	Shards []string `json:"shards,omitempty"`
 	// Unsaved says why a restart of the server would undo it, "" if it would not.
 	Unsaved string `json:"unsaved,omitempty"`
 }

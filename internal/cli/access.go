@@ -24,7 +24,7 @@ import (
 func newAccess() *cobra.Command {
 	cmd := &cobra.Command{Use: "access", Short: "Let people and programs on other machines use this command", GroupID: "fleet"}
 	socket := serverFlag(cmd)
-	cmd.AddCommand(newAccessCreate(socket), newAccessList(socket), newAccessRevoke(socket))
+	cmd.AddCommand(newAccessCreate(socket), newAccessList(socket), newAccessRevoke(socket), newAccessSignOut(socket))
 	return cmd
 }
 
@@ -75,6 +75,17 @@ func newAccessRevoke(socket *string) *cobra.Command {
 				return err
 			}
 			_, err := fmt.Fprintf(cmd.OutOrStdout(), "key %s is revoked\n", args[0])
+			return err
+		}}
+}
+
+func newAccessSignOut(socket *string) *cobra.Command {
+	return &cobra.Command{Use: "sign-out PERSON", Short: "End somebody's sessions in all browsers", Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := dial(*socket).post(cmd.Context(), api.PathSignOut, api.Named{ID: args[0]}, nil); err != nil {
+				return err
+			}
+			_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s is signed out of the pages\n", args[0])
 			return err
 		}}
 }

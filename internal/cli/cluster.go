@@ -7,10 +7,14 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"afloat/internal/server"
+	"afloat/internal/shards"
 	"afloat/internal/store"
 )
 
@@ -21,18 +25,44 @@ func newCluster() *cobra.Command {
 outlives any one machine: there may be several servers then, of which one leads,
 and another takes over within seconds.`,
 	}
-	cmd.AddCommand(newClusterInit(), newClusterMove())
+	cmd.AddCommand(newClusterAccounts(), newClusterInit(), newClusterMove(), newClusterForget())
 	return cmd
 }
 
-// clusterFlags say where a cluster is, as for the server.
-func clusterFlags(cmd *cobra.Command, c *store.Cluster) {
-	f := cmd.Flags()
-	f.StringSliceVar(&c.URLs, "nats", nil, "addresses of the cluster, such as nats://n1:4222,nats://n2:4222")
-	f.StringVar(&c.Creds, "nats-creds", "", "file with the credentials for it")
-	f.StringVar(&c.CA, "nats-ca", "", "file with the CA of its certificates (default: those that this machine trusts)")
-	f.IntVar(&c.Replicas, "nats-replicas", 3, "on how many of its nodes everything is kept")
-	_ = cmd.MarkFlagRequired("nats")
+// clusterFlags say where a cluster is.
+func clusterFlags(f *pflag.FlagSet, c *store.Cluster) {
+	f.StringSliceVar(&c.URLs, "nats", nil, "addresses of a NATS cluster that keeps everything durable, for several servers, such as nats://n1:4222,nats://n2:4222")
+	f.StringVar(&c.Creds, "nats-creds", "", "file with the credentials for that cluster")
+	f.StringVar(&c.CA, "nats-ca", "", "file with the CA of that cluster's certificates (default: those that this machine trusts)")
+	f.IntVar(&c.Replicas, "nats-replicas", 3, "on how many of its nodes everything is kept; the first to come decides it")
+}
+
+func newClusterAccounts() *cobra.Command {
+	return &cobra.Command{
+		Use: "accounts DIR ACCOUNT...", Short: "Make NATS accounts with the permissions that afloat needs", Args: cobra.MinimumNArgs(2),
+		Long: `Writes ACCOUNT.creds for each account, and afloat.conf, which the nodes of the
+cluster include. A fleet needs one account; a fleet in shards one for each, and
+one where they meet. Credentials that are in DIR stay, so it may be repeated.`,
+		Example: "  afloat cluster accounts nats-accounts fleet\n  afloat cluster accounts nats-accounts eu us shards",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return writeAccounts(cmd.OutOrStdout(), args[0], args[1:])
+		},
+	}
+}
+
+func writeAccounts(out io.Writer, dir string, names []string) error {
+	for _, name := range names {
+		if !shards.Word(name) {
+			return withHint(fmt.Errorf("cannot name an account %.80q", name), "take at most 63 letters, digits, - and _")
+		}
+	}
+	creds, err := store.WriteAccounts(dir, names)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(out, "for the servers, in %s: %s\nfor each NATS node: put %s beside its configuration, add this there, and restart it\n  accounts { include %s }\n",
+		dir, strings.Join(creds, ", "), filepath.Join(dir, store.AccountsFile), store.AccountsFile)
+	return err
 }
 
 func newClusterInit() *cobra.Command {
@@ -47,7 +77,8 @@ that are missing. It changes nothing that is there, and may be repeated.`,
 			return initCluster(cmd.Context(), cmd.OutOrStdout(), c, monitors)
 		},
 	}
-	clusterFlags(cmd, &c)
+	clusterFlags(cmd.Flags(), &c)
+	_ = cmd.MarkFlagRequired("nats")
 	cmd.Flags().StringSliceVar(&monitors, "monitor", nil, "monitoring address of each node, such as http://n1:8222: only there a node says whether it writes everything to its disk at once")
 	return cmd
 }
@@ -55,7 +86,7 @@ that are missing. It changes nothing that is there, and may be repeated.`,
 func initCluster(ctx context.Context, out io.Writer, c store.Cluster, monitors []string) error {
 	nc, err := c.Dial("init", slog.New(slog.DiscardHandler))
 	if err != nil {
-		return withHint(err, "give --nats the client addresses of its nodes, and --nats-creds if it wants to know who comes")
+		return withHint(err, "give --nats the client addresses of its nodes, and --nats-creds if it wants to know who comes: afloat cluster accounts makes them")
 	}
 	defer nc.Close()
 	bad := 0
@@ -90,7 +121,8 @@ servers must be stopped; start one of them without --nats then.`,
 			return moveCluster(cmd.Context(), cmd.OutOrStdout(), state, c, back)
 		},
 	}
-	clusterFlags(cmd, &c)
+	clusterFlags(cmd.Flags(), &c)
+	_ = cmd.MarkFlagRequired("nats")
 	cmd.Flags().StringVar(&state, "state", defaultState(), "state directory")
 	cmd.Flags().BoolVar(&back, "back", false, "from the cluster into the state directory")
 	return cmd

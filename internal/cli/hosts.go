@@ -13,7 +13,6 @@ import (
 
 	"afloat/internal/api"
 	"afloat/internal/fleet"
-	"afloat/internal/wire"
 )
 
 func newHosts() *cobra.Command {
@@ -75,7 +74,7 @@ func notes(out io.Writer, s api.Status) error {
 func hostRow(h api.Host, now time.Time) []string {
 	kernel, live, mode, phase, gen, reason := "-", "-", string(h.Mode), "-", "-", ""
 	if r := h.Report; r != nil {
-		kernel, live, phase, gen, reason = cmp.Or(r.Kernel.Release, "-"), livePatches(r.Live), string(r.Phase), fmt.Sprint(r.Generation), r.Reason
+		kernel, live, phase, gen, reason = cmp.Or(r.Kernel.Release, "-"), livePatches(h), string(r.Phase), fmt.Sprint(r.Generation), r.Reason
 		if len(r.Pending.Reboot) > 0 || r.Pending.Kernel != "" {
 			kernel += " (reboot wanted)"
 		}
@@ -116,10 +115,10 @@ func claims(h api.Host) fleet.Labels {
 }
 
 // livePatches names what is loaded: foreign ones are marked, for afloat leaves them alone.
-func livePatches(all []wire.LivePatch) string {
+func livePatches(h api.Host) string {
 	var parts []string
-	for _, p := range all {
-		s := p.Name
+	for i, p := range h.Report.Live {
+		s := h.Patch(i)
 		switch {
 		case p.Transition:
 			s += " (in transition)"

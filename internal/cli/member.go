@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strings"
 
 	"golang.org/x/sync/errgroup"
 
@@ -27,7 +26,7 @@ func runMember(ctx context.Context, out io.Writer, config server.Config, listen 
 	if err := tellReady(); err != nil {
 		config.Log.Warn("not told", "err", err)
 	}
-	fmt.Fprintf(out, "afloat %s serves %s, with the cluster at %s\nsocket: %s\n", config.Version, m.URL(), strings.Join(config.Cluster.URLs, " "), listen.Socket)
+	fmt.Fprintf(out, "afloat %s serves %s, with the cluster at %s\nsocket: %s\n", config.Version, m.URL(), config.Cluster, listen.Socket)
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return doors.Run(ctx) })
 	group.Go(func() error {

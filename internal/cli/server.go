@@ -22,6 +22,7 @@ import (
 	"afloat/internal/api"
 	"afloat/internal/bundle"
 	"afloat/internal/flags"
+	"afloat/internal/fleet"
 	"afloat/internal/hook"
 	"afloat/internal/metrics"
 	"afloat/internal/notify"
@@ -33,7 +34,7 @@ import (
 
 type serverOptions struct {
 	state, socket, nats, publishers, roles string
-	rate, alone                            string
+	rate, alone, gateway                   string
 	slots                                  map[string]int
 	provider, metrics, alerts, console     string
 	auditTo, notify                        []string
@@ -41,6 +42,7 @@ type serverOptions struct {
 	openIDGroups                           map[string]string
 	listen, advertise                      []string
 	cluster                                store.Cluster
+	shard                                  shardOptions
 	verbose                                bool
 }
 
@@ -88,10 +90,9 @@ first start. It runs as a normal user and may be killed at any time.`,
 	f.StringVar(&o.openIDClient, "openid-client", "", "this server's client id there")
 	f.StringVar(&o.openIDSecret, "openid-secret", "", "file with the client's secret")
 	f.StringToStringVar(&o.openIDGroups, "openid-groups", nil, "GROUP=ROLE: what people of a group may do, viewer, operator or admin, or on some hosts alone, such as dba=operator:service=db; may be given again")
-	f.StringSliceVar(&o.cluster.URLs, "nats", nil, "addresses of a NATS cluster, such as nats://n1:4222,nats://n2:4222, that keeps everything durable: then there may be several servers, one of which leads (default: this server keeps it)")
-	f.StringVar(&o.cluster.Creds, "nats-creds", "", "file with the credentials for that cluster")
-	f.StringVar(&o.cluster.CA, "nats-ca", "", "file with the CA of that cluster's certificates (default: those that this machine trusts)")
-	f.IntVar(&o.cluster.Replicas, "nats-replicas", 3, "on how many of its nodes everything is kept; the first server decides it")
+	clusterFlags(f, &o.cluster)
+	f.StringVar(&o.gateway, "gateway-for", "", "selector, such as site=oslo: these hosts connect here and nowhere else, and this server never leads; needs --nats")
+	o.shard.flags(f)
 	f.BoolVarP(&o.verbose, "verbose", "v", false, "log more")
 	return cmd
 }
@@ -206,6 +207,15 @@ func (o *serverOptions) config() (c server.Config, roles web.Roles, err error) {
 
 // connect reads which other services the server tells and asks.
 func (o *serverOptions) connect(c *server.Config) (err error) {
+	if c.Gateway, err = fleet.ParseSelector(o.gateway); err != nil {
+		return fmt.Errorf("cannot use --gateway-for: %w", err)
+	}
+	if o.gateway != "" && c.Cluster == nil {
+		return withHint(errors.New("cannot be a gateway without a NATS cluster"), "give the same --nats as the other servers have")
+	}
+	if err := o.shard.apply(c, o.cluster); err != nil {
+		return err
+	}
 	for _, to := range o.auditTo {
 		w, err := server.ParseWitness(to)
 		if err != nil {

@@ -64,10 +64,18 @@ func printNow(out io.Writer, n api.Now) {
 		leads := ""
 		if s.Node == n.Leader {
 			leads = ", leads"
+		} else if s.Gateway != "" {
+			leads = ", gateway for " + wire.Line(s.Gateway, wire.MaxMessage)
 		}
 		fmt.Fprintf(out, "server %s: %s connected%s\n", wire.Line(strings.Join(s.HTTPS, ", "), wire.MaxMessage), counted(s.Connected, "host"), leads)
 	}
 	for _, k := range n.Fleet.Kernels {
 		fmt.Fprintf(out, "  %6d  %s\n", k.Hosts, k.What)
+	}
+	for _, s := range n.Shards {
+		if s.Own {
+			s.URL = "this one"
+		}
+		fmt.Fprintf(out, "shard %s (%s): %s\n", s.Name, s.URL, counted(s.Hosts, "host"))
 	}
 }

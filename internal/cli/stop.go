@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -48,6 +49,9 @@ func newBrake(path string, cmd *cobra.Command, done string) *cobra.Command {
 		}
 		if b.Unsaved != "" {
 			return withHint(fmt.Errorf("a restart of the server would undo this: %s", b.Unsaved), "it is in force now, and the server goes on trying to write it down: keep it running, and see to its disk")
+		}
+		if len(b.Shards) > 0 {
+			return &exitError{exitShort, withHint(fmt.Errorf("these shards have not followed: %s", strings.Join(b.Shards, ", ")), "they do when they are heard again; give the same command on their servers if that cannot wait")}
 		}
 		return nil
 	}

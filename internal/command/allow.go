@@ -18,6 +18,9 @@ import (
 // checkAllow finds what was reverted under the name of a patch set, by a digest,
 // or as another target: "kernel 6.1.192-2" or its name alone.
 func checkAllow(s *state.State, v *inventory.Inventory, c *state.Command) error {
+	if err := checkNotWithdrawn(v, c.Target); err != nil {
+		return err
+	}
 	var known []string
 	var by []string
 	for d, b := range s.BadBundles {
@@ -52,6 +55,15 @@ func checkAllow(s *state.State, v *inventory.Inventory, c *state.Command) error 
 		if r.Phase == rollout.PhaseReverting && (slices.Contains(by, r.ID) || slices.ContainsFunc(c.Digests, func(d bundle.Digest) bool { return slices.Contains(r.Bundles, d) })) {
 			return refuse(state.Allow, AboutPhase, "rollout %s still takes %s off", r.ID, c.Target)
 		}
+	}
+	return nil
+}
+
+// checkNotWithdrawn refuses a patch set that would stay out all the same.
+func checkNotWithdrawn(v *inventory.Inventory, name string) error {
+	all := v.BundlesNamed(name)
+	if len(all) > 0 && !slices.ContainsFunc(all, func(d bundle.Digest) bool { return !v.Catalog[d].Withdrawn }) {
+		return &RefusedError{Verb: state.Allow, Reason: name + " was withdrawn, which is for good", Hint: "build the fix again under another --name"}
 	}
 	return nil
 }

@@ -19,7 +19,8 @@ func alone(s *state.State, v *inventory.Inventory, c state.Command) string {
 	}
 	selects := []fleet.Selector{c.Parsed.Select}
 	for _, r := range s.Rollouts() {
-		if r.Person == c.Person && r.Phase != rollout.PhaseReverted && r.Policy.Target == c.Parsed.Target {
+		undone := r.Phase == rollout.PhaseReverted || r.Phase == rollout.PhaseAborted && !r.TakenAny()
+		if r.Person == c.Person && !undone && r.Policy.Target == c.Parsed.Target {
 			selects = append(selects, r.Policy.Select)
 		}
 	}

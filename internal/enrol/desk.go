@@ -37,12 +37,12 @@ type Desk struct {
 	identity *Identity
 	registry Registry
 	uses     *Uses
-	urls     func() []string // tls://host:port of the NATS listeners
+	urls     func(Registration) []string // tls://host:port of the NATS listeners
 }
 
 // NewDesk returns a Desk that tells joining hosts to connect to urls. uses has
 // every host of the registry.
-func NewDesk(identity *Identity, registry Registry, uses *Uses, urls func() []string) *Desk {
+func NewDesk(identity *Identity, registry Registry, uses *Uses, urls func(Registration) []string) *Desk {
 	return &Desk{identity: identity, registry: registry, uses: uses, urls: urls}
 }
 
@@ -63,7 +63,7 @@ func (d *Desk) Join(ctx context.Context, req wire.JoinRequest, now time.Time) (w
 		return wire.JoinReply{}, Registration{}, fmt.Errorf("join host: %w", err)
 	}
 	return wire.JoinReply{
-		Version: wire.Version, Host: reg.Host, JWT: token, Expires: expires, NATS: d.urls(),
+		Version: wire.Version, Host: reg.Host, JWT: token, Expires: expires, NATS: d.urls(reg),
 		CA: string(d.identity.ca.PEM()), ServerKey: d.identity.orders.Public().(ed25519.PublicKey),
 	}, reg, nil
 }

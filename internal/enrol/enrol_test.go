@@ -75,7 +75,7 @@ func newBench(t *testing.T) *bench {
 		t.Fatal(err)
 	}
 	s := &shelf{tokens: map[string]Token{}, hosts: map[fleet.HostID]Registration{}}
-	return &bench{Desk: NewDesk(id, s, NewUses(nil), func() []string { return []string{"tls://x:1"} }), shelf: s, identity: id}
+	return &bench{Desk: NewDesk(id, s, NewUses(nil), func(Registration) []string { return []string{"tls://x:1"} }), shelf: s, identity: id}
 }
 
 func (b *bench) token(t *testing.T, o TokenOptions) wire.Token {

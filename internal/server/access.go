@@ -122,3 +122,20 @@ func (s *Server) Selects(ctx context.Context, id string) (fleet.Selector, error)
 		return r.Policy.Select, nil
 	})
 }
+
+// KeepSessions keeps who is signed in to the pages, for the next server to lead. Those of a
+// server that is alone end with it: whoever takes its port meanwhile gets cookies that open nothing.
+func (s *Server) KeepSessions(ctx context.Context, data []byte) error {
+	if s.member == nil {
+		return nil
+	}
+	return s.store.Keep(ctx, "sessions", data)
+}
+
+// Sessions is what KeepSessions has kept, nil for nothing.
+func (s *Server) Sessions(ctx context.Context) ([]byte, error) {
+	if s.member == nil {
+		return nil, nil
+	}
+	return s.store.Kept(ctx, "sessions")
+}

@@ -9,8 +9,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/nats-io/nats.go"
-
 	"afloat/internal/audit"
 	"afloat/internal/enrol"
 	"afloat/internal/store"
@@ -98,7 +96,7 @@ func (s *Server) copyTo(ctx context.Context, dir string) error {
 		return err
 	}
 	defer own.Close()
-	if err := store.Ferry(ctx, s.keeps(), own, store.Options{Replicas: 1}, func(string, uint64) {}); err != nil {
+	if err := store.Ferry(ctx, s.storage, own, store.Options{Replicas: 1}, func(string, uint64) {}); err != nil {
 		return err
 	}
 	for _, name := range []string{"identity.json", stopName, headKept} {
@@ -111,12 +109,4 @@ func (s *Server) copyTo(ctx context.Context, dir string) error {
 		}
 	}
 	return s.store.CopyBundles(ctx, to.roots[1])
-}
-
-// keeps is the connection to whatever has the store.
-func (s *Server) keeps() *nats.Conn {
-	if s.member != nil {
-		return s.member.relay.cluster
-	}
-	return s.storage
 }

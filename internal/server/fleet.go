@@ -28,7 +28,7 @@ func (s *Server) Fleet(ctx context.Context) (api.Fleet, error) {
 			}
 			f.Hosts++
 			kernels[cmp.Or(h.report.Kernel.Release, "not known")]++
-			live[liveOn(h)]++
+			live[o.liveOn(h)]++
 			if !h.reg.Agentless() && (h.reg.Mode != fleet.ModeAct || !h.told.IsZero() && h.report.Mode != fleet.ModeAct) {
 				f.Observing++
 			}
@@ -52,11 +52,11 @@ func (s *Server) Fleet(ctx context.Context) (api.Fleet, error) {
 }
 
 // liveOn are the host's live patches in words.
-func liveOn(h *host) string {
+func (o *owner) liveOn(h *host) string {
 	var names []string
 	for _, l := range h.report.Live {
 		if l.Enabled {
-			names = append(names, l.Name)
+			names = append(names, o.patchName(l))
 		}
 	}
 	if names == nil {

@@ -48,7 +48,7 @@ func (s *Server) Lock(ctx context.Context, c LockClient) error {
 	if stop := s.Stopped(); stop != nil {
 		return &LockError{LockStopped, "everything is stopped: " + stop.Reason}
 	}
-	held, err := ask(ctx, s, func(o *owner) (bool, error) { return o.reserve(id, s.clock.now()) })
+	held, err := askInTurn(ctx, s, func(o *owner) (bool, error) { return o.reserve(id, s.clock.now()) })
 	if err != nil || held {
 		return err
 	}

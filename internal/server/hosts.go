@@ -15,6 +15,7 @@ import (
 	"afloat/internal/fleet"
 	"afloat/internal/nearest"
 	"afloat/internal/store"
+	"afloat/internal/wire"
 )
 
 // silentAfter is how long a host may say nothing before it is shown as silent.
@@ -40,7 +41,15 @@ func (o *owner) show(h *host) api.Host {
 		report := h.report
 		out.Report = &report
 	}
+	for _, l := range h.report.Live {
+		out.Patches = append(out.Patches, o.patchName(l))
+	}
 	return out
+}
+
+// patchName is that of a live patch's set, or of its module if the catalog does not have it.
+func (o *owner) patchName(l wire.LivePatch) string {
+	return cmp.Or(o.catalog[l.Bundle].Manifest.Name, l.Name)
 }
 
 // selected returns the live hosts that match, by id.

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -16,7 +17,7 @@ import (
 
 // LabelHosts binds labels to the selected hosts. It returns those that changed.
 func (s *Server) LabelHosts(ctx context.Context, who audit.Actor, sel fleet.Selector, l api.Labelling) ([]fleet.HostID, error) {
-	if err := checkLabelling(l); err != nil {
+	if err := cmp.Or(checkLabelling(l), s.checkShard(l.Set)); err != nil {
 		return nil, err
 	}
 	next, err := look(ctx, s, func(o *owner) (map[fleet.HostID]fleet.Labels, error) {

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -15,6 +14,7 @@ import (
 	"afloat/internal/enrol"
 	"afloat/internal/fleet"
 	"afloat/internal/store"
+	"afloat/internal/wire"
 )
 
 // Member is one of several servers on a NATS cluster. All of them hold connections of
@@ -33,7 +33,7 @@ func JoinCluster(ctx context.Context, cfg Config) (*Member, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open server: %w", err)
 	}
-	m := &Member{front: f, relay: relay{beats: map[fleet.HostID]json.RawMessage{}}}
+	m := &Member{front: f, relay: relay{beats: map[fleet.HostID]wire.Beat{}}}
 	if err := m.open(ctx); err != nil {
 		m.Close()
 		return nil, fmt.Errorf("open server: %w", err)
@@ -55,6 +55,9 @@ func (m *Member) open(ctx context.Context) (err error) {
 	defer cancel()
 	m.store, err = store.Open(ctx, m.relay.cluster, store.Options{Shared: true, Replicas: m.cfg.Cluster.Replicas, Bundles: m.roots[1]})
 	if err != nil {
+		return err
+	}
+	if err := m.claimShard(ctx, m.store, false); err != nil {
 		return err
 	}
 	if err := m.store.Claim(ctx, m.identity.Name()); err != nil {
@@ -94,7 +97,11 @@ func (m *Member) Run(ctx context.Context, lead func(context.Context, *Server) er
 	wg.Go(func() { m.guard(ctx, m.refused) })
 	wg.Go(func() { m.beat(ctx) })
 	wg.Go(func() { m.letGo(ctx) })
-	wg.Go(func() { stop(m.contend(ctx, lead)) })
+	if m.cfg.Gateway.All() {
+		wg.Go(func() { stop(m.contend(ctx, lead)) })
+	} else {
+		wg.Go(func() { m.watchLead(ctx) })
+	}
 	<-ctx.Done()
 	return endOf(ctx)
 }
@@ -141,6 +148,15 @@ func (m *Member) contend(ctx context.Context, lead func(context.Context, *Server
 	}
 }
 
+// watchLead is contend for a gateway, which never leads: its line to the store is thin.
+func (m *Member) watchLead(ctx context.Context) {
+	for again := true; again; again = rest(ctx, time.Second) {
+		if l, err := m.store.Leader(ctx); err == nil { // else it is cut off, and has said so
+			m.follow(l)
+		}
+	}
+}
+
 // follow notes who leads: the zero Leader while that one does not answer yet.
 func (m *Member) follow(l store.Leader) {
 	before := m.relay.leader.Load()
@@ -166,7 +182,7 @@ func (m *Member) lead(ctx context.Context, lease *store.Lease, run func(context.
 	m.relay.follow(store.Leader{})
 	defer m.relay.follow(store.Leader{})
 	s := newServer(m.front)
-	s.member, s.store, s.fleet = m, m.store, m.relay.cluster
+	s.member, s.store, s.fleet, s.storage = m, m.store, m.relay.cluster, m.relay.cluster
 	defer s.Close()
 	err := keeping(ctx, lease, func(ctx context.Context) error { return s.restore(ctx, lease) })
 	if err == nil {

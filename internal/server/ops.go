@@ -137,7 +137,7 @@ func (s *Server) Renew(ctx context.Context, req wire.RenewRequest, remote net.Ad
 // NewToken makes a join token.
 func (s *Server) NewToken(ctx context.Context, who audit.Actor, o enrol.TokenOptions) (wire.Token, enrol.Token, error) {
 	o.By = who.String()
-	if err := checkClaims(o.Claims); err != nil {
+	if err := cmp.Or(checkClaims(o.Claims), s.checkShard(o.Labels)); err != nil {
 		return wire.Token{}, enrol.Token{}, err
 	}
 	token, record, err := enrol.NewToken(s.identity.CA().Hash(), o, time.Now())
@@ -231,6 +231,9 @@ func (s *Server) admitBundle(ctx context.Context, entry store.CatalogEntry, file
 }
 
 func (o *owner) roomFor(entry store.CatalogEntry) error {
+	if why := o.server.shard.board.Load().Withdrawn()[entry.Digest]; why != "" {
+		return refuse("", "cannot add bundle: %s", why)
+	}
 	if publisher := o.withdrawnBy(entry.Digest); publisher != "" {
 		return refuse("", "cannot add bundle: %s was withdrawn by publisher %s", entry.Digest.Short(), publisher)
 	}

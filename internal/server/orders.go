@@ -87,7 +87,7 @@ func (o *owner) orders(id fleet.HostID, protocol int, now time.Time) (wire.Order
 		permit, err = o.permit(d.Rollout, now)
 	}
 	return wire.Orders{Desired: signed, Permit: permit, Lists: o.listed(), Console: o.server.console(id), Watch: o.watches(id),
-		Servers: o.server.others(), Modules: o.modules.lacks(id, h.report.Modules.Digest, now)}, err
+		Servers: o.server.others(h.labels), Modules: o.modules.lacks(id, h.report.Modules.Digest, now)}, err
 }
 
 // watches says whether a host finds out what keeps its kernel busy: one in a hundred does, and

@@ -44,6 +44,8 @@ type owner struct {
 	pending []decided             // applied and not audited yet
 	unsaved map[fleet.HostID]bool // hosts whose last report is not in the store
 	modules modules
+	posting posting
+	beats   uint64
 
 	// dirty: something changed that a decision may rest on.
 	dirty     bool
@@ -83,12 +85,15 @@ type host struct {
 }
 
 // labelsOf are what a host is selected by: what its token or an admin bound, the
-// name it had when it joined, and its id, which nothing overrides. What it says
+// name it had when it joined, and its id and shard, which nothing overrides. What it says
 // of itself is shown as its claim and decides nothing.
-func labelsOf(reg enrol.Registration) fleet.Labels {
+func (s *Server) labelsOf(reg enrol.Registration) fleet.Labels {
 	out := fleet.Labels{"name": reg.Name}
 	maps.Copy(out, reg.Labels)
 	out["host"] = string(reg.Host)
+	if shard := s.cfg.Shard; shard != "" {
+		out[shard.Label()] = shard.Value()
+	}
 	return out
 }
 
@@ -103,6 +108,9 @@ func newOwner(ctx context.Context, s *Server) (*owner, error) {
 	o.view.Limit(s.cfg.Rate)
 	o.view.Metrics = map[string][]gate.Metric{} // not known yet, also for rollouts that run already
 	o.view.Archive()
+	if s.cfg.Shard != "" {
+		o.view.Beside(*s.shard.board.Load())
+	}
 	for _, load := range []func(context.Context) error{o.loadState, o.loadHosts, o.loadCatalog, o.loadLists} {
 		if err := load(ctx); err != nil {
 			return nil, err
@@ -148,7 +156,7 @@ func (o *owner) loadHosts(ctx context.Context) error {
 
 // enrol tells the view, and the listeners, who the host is.
 func (o *owner) enrol(h *host) {
-	h.labels = labelsOf(h.reg)
+	h.labels = o.server.labelsOf(h.reg)
 	o.server.belongs(h.reg)
 	if !h.reg.Revoked.IsZero() {
 		o.server.uses.Free(h.reg)

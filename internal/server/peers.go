@@ -2,12 +2,7 @@ package server
 
 import (
 	"context"
-	"crypto/hmac"
 	"crypto/rand"
-	"crypto/sha256"
-	"crypto/tls"
-	"encoding/base64"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -23,6 +18,7 @@ import (
 	"afloat/internal/api"
 	"afloat/internal/bundle"
 	"afloat/internal/enrol"
+	"afloat/internal/fleet"
 	"afloat/internal/store"
 	"afloat/internal/wire"
 )
@@ -38,6 +34,7 @@ type peers struct {
 type peer struct {
 	api.Peer
 	seen time.Time
+	site fleet.Selector // Gateway, read
 }
 
 const (
@@ -69,8 +66,9 @@ func (p *peers) follow(nc *nats.Conn) error {
 func (p *peers) heard(about api.Peer, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if _, known := p.all[about.Node]; known || len(p.all) < maxPeers {
-		p.all[about.Node] = peer{about, now}
+	site, err := fleet.ParseSelector(about.Gateway)
+	if _, known := p.all[about.Node]; err == nil && (known || len(p.all) < maxPeers) {
+		p.all[about.Node] = peer{about, now, site}
 	}
 }
 
@@ -82,7 +80,7 @@ func (p *peers) tell(nc *nats.Conn, about api.Peer) {
 }
 
 // list is every server that was heard of lately.
-func (p *peers) list(now time.Time) (out []api.Peer) {
+func (p *peers) list(now time.Time) (out []peer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for node, one := range p.all {
@@ -91,20 +89,20 @@ func (p *peers) list(now time.Time) (out []api.Peer) {
 			continue
 		}
 		one.Away = now.Sub(one.seen) > gone
-		out = append(out, one.Peer)
+		out = append(out, one)
 	}
-	slices.SortFunc(out, func(a, b api.Peer) int { return strings.Compare(a.Node, b.Node) })
+	slices.SortFunc(out, func(a, b peer) int { return strings.Compare(a.Node, b.Node) })
 	return out
 }
 
-// addresses are where hosts may go, nil as long as this server may not know of all.
-func (p *peers) addresses(now time.Time) *wire.Servers {
-	if now.Sub(p.since) < 2*gone {
-		return nil
-	}
-	out := &wire.Servers{}
-	for _, one := range p.list(now) {
-		out.HTTPS, out.NATS = append(out.HTTPS, one.HTTPS...), append(out.NATS, one.NATS...)
+// addresses are where a host may go: the gateways of its site, or else the servers that are none.
+func (p *peers) addresses(host fleet.Labels, now time.Time) *wire.Servers {
+	all, out := p.list(now), &wire.Servers{}
+	near := slices.ContainsFunc(all, func(one peer) bool { return !one.site.All() && one.site.Matches(host) })
+	for _, one := range all {
+		if one.site.All() != near && one.site.Matches(host) {
+			out.HTTPS, out.NATS = append(out.HTTPS, one.HTTPS...), append(out.NATS, one.NATS...)
+		}
 	}
 	return out
 }
@@ -114,27 +112,24 @@ func (m *Member) self() api.Peer {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return api.Peer{Node: m.relay.node, HTTPS: m.httpsURLs, NATS: natsURLs(m.cfg.Advertise, m.natsAddr),
-		Connected: m.embedded.Connections(), Version: m.cfg.Version}
+		Connected: m.embedded.Connections(), Version: m.cfg.Version, Gateway: m.cfg.Gateway.String()}
 }
 
 // addresses are where a host that joins finds the servers.
-func (s *Server) addresses() []string {
+func (s *Server) addresses(reg enrol.Registration) []string {
 	if s.member == nil {
 		return natsURLs(s.cfg.Advertise, s.NATSAddr())
 	}
-	var out []string
-	for _, one := range s.member.peers.list(time.Now()) {
-		out = append(out, one.NATS...)
-	}
-	return out
+	return s.member.peers.addresses(s.labelsOf(reg), time.Now()).NATS
 }
 
-// others are the servers that hosts may turn to, nil for no change.
-func (s *Server) others() *wire.Servers {
-	if s.member == nil {
+// others are the servers that a host may turn to, nil for no change: also as long as this
+// server may not know of all.
+func (s *Server) others(host fleet.Labels) *wire.Servers {
+	if s.member == nil || time.Since(s.member.peers.since) < 2*gone {
 		return nil
 	}
-	return s.member.peers.addresses(time.Now())
+	return s.member.peers.addresses(host, time.Now())
 }
 
 // nodeName tells this server from the others. It is made once and stays with the state
@@ -150,36 +145,6 @@ func nodeName(dir *os.Root) (string, error) {
 	}
 	name := strings.ToLower(rand.Text()[:12])
 	return name, enrol.WriteFile(dir, file, []byte(name+"\n"))
-}
-
-// vouchLasts is how long a server may take to pass something on, clocks included.
-const vouchLasts = 2 * time.Minute
-
-// Vouch seals what this server tells another one of the cluster.
-func (f *front) Vouch(data []byte, now time.Time) string {
-	data = append(binary.BigEndian.AppendUint64(nil, uint64(now.UnixMilli())), data...)
-	return base64.RawURLEncoding.EncodeToString(append(f.identity.PeerMAC(data), data...))
-}
-
-// Vouched opens what another server has sealed a moment ago.
-func (f *front) Vouched(text string, now time.Time) ([]byte, error) {
-	data, err := base64.RawURLEncoding.DecodeString(text)
-	if err != nil || len(data) < sha256.Size+8 {
-		return nil, errors.New("no server has sealed this")
-	}
-	mac, data := data[:sha256.Size], data[sha256.Size:]
-	if !hmac.Equal(mac, f.identity.PeerMAC(data)) {
-		return nil, errors.New("no server of this cluster has sealed this")
-	}
-	if age := now.Sub(time.UnixMilli(int64(binary.BigEndian.Uint64(data)))); age.Abs() > vouchLasts {
-		return nil, fmt.Errorf("it was sealed %s ago", age.Round(time.Second))
-	}
-	return data[8:], nil
-}
-
-// ToLeader is how this server knows the one that leads.
-func (f *front) ToLeader() *tls.Config {
-	return &tls.Config{RootCAs: f.identity.CA().Pool(), MinVersion: tls.VersionTLS13}
 }
 
 // OpenBundle opens a bundle for download, as the leader would.

@@ -56,16 +56,12 @@ type relay struct {
 	leader  atomic.Pointer[leadership] // nil for none
 
 	mu    sync.Mutex // guards beats
-	beats map[fleet.HostID]json.RawMessage
+	beats map[fleet.HostID]wire.Beat
 }
 
 // up passes on what a host sends. Its answer comes back by this server.
 func (r *relay) up(m *nats.Msg) {
 	leader := r.leader.Load()
-	if leader == nil {
-		later(m, noLeader)
-		return
-	}
 	id, err := wire.SubjectHost(m.Subject)
 	switch {
 	case err != nil:
@@ -75,6 +71,9 @@ func (r *relay) up(m *nats.Msg) {
 		return
 	case m.Reply != "" && !wire.IsInbox(id, m.Reply):
 		r.refused(elsewhere(id, m.Reply))
+		return
+	case leader == nil:
+		later(m, noLeader)
 		return
 	}
 	on := &nats.Msg{Subject: toLeader(leader.Term) + m.Subject, Header: m.Header, Data: m.Data}
@@ -86,9 +85,11 @@ func (r *relay) up(m *nats.Msg) {
 	}
 }
 
-// fold keeps a host's heartbeat for the next list of them.
-func (r *relay) fold(id fleet.HostID, beat []byte) {
-	if len(beat) > maxBeat || !json.Valid(beat) {
+// fold keeps a host's heartbeat for the next list of them. It is read here: one that is
+// none would spoil the list for all others.
+func (r *relay) fold(id fleet.HostID, data []byte) {
+	var beat wire.Beat
+	if len(data) > maxBeat || wire.Decode(data, &beat) != nil {
 		return
 	}
 	r.mu.Lock()
@@ -97,7 +98,7 @@ func (r *relay) fold(id fleet.HostID, beat []byte) {
 }
 
 const (
-	maxBeat = 1 << 10
+	maxBeat = 256 // so that a list fits a message, however its texts are escaped
 	// atATime is how many heartbeats go in one message.
 	atATime = 500
 )
@@ -106,9 +107,9 @@ const (
 func (r *relay) send() {
 	r.mu.Lock()
 	beats := r.beats
-	r.beats = map[fleet.HostID]json.RawMessage{}
+	r.beats = map[fleet.HostID]wire.Beat{}
 	r.mu.Unlock()
-	part := map[fleet.HostID]json.RawMessage{}
+	part := map[fleet.HostID]wire.Beat{}
 	for id, beat := range beats {
 		if part[id] = beat; len(part) == atATime {
 			r.tell(beatsTo, part)

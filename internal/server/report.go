@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net"
 	"slices"
@@ -167,7 +168,7 @@ func (s *Server) onBeat(ctx context.Context, m *nats.Msg) {
 // onBeats notes those of many hosts, that are connected to one server of the cluster.
 func (s *Server) onBeats(ctx context.Context, m *nats.Msg) {
 	beats := map[fleet.HostID]wire.Beat{}
-	if err := wire.Decode(m.Data, &beats); err != nil {
+	if err := json.Unmarshal(m.Data, &beats); err != nil {
 		s.log.Warn("heartbeats not taken", "err", err)
 		return
 	}
@@ -186,6 +187,7 @@ func (o *owner) beat(id fleet.HostID, b wire.Beat, now time.Time) {
 	}
 	h.seen = now
 	o.view.Heard(id, now)
+	o.beats++
 	if b.Boot != h.report.Boot || b.Seq > h.report.Seq {
 		o.view.Behind(id)
 	}

@@ -15,6 +15,7 @@ import (
 	"afloat/internal/forecast"
 	"afloat/internal/nearest"
 	"afloat/internal/rollout"
+	"afloat/internal/state"
 	"afloat/internal/wire"
 )
 
@@ -45,6 +46,25 @@ func (s *Server) Rollout(ctx context.Context, id string) (explain.Status, []api.
 	return st, members, err
 }
 
+// FindRollout takes the name of a rollout for its id. Whatever is no name stays as it is.
+func (s *Server) FindRollout(ctx context.Context, name string) (string, error) {
+	if state.IsID(name) {
+		return name, nil
+	}
+	return look(ctx, s, func(o *owner) (string, error) {
+		var ids []string
+		for _, r := range o.state.Rollouts() {
+			if r.Policy.Name == name {
+				ids = append(ids, r.ID)
+			}
+		}
+		if len(ids) > 1 {
+			return "", refuse("give one of "+strings.Join(ids, ", "), "cannot tell which rollout %q is: %d have that name", name, len(ids))
+		}
+		return append(ids, name)[0], nil
+	})
+}
+
 // Nobody is a cursor for who does not want to know of the hosts: in a large fleet they take long.
 const Nobody = math.MaxUint64
 
@@ -57,7 +77,7 @@ func (s *Server) Follow(ctx context.Context, id string, cursor uint64) (explain.
 		if v.st, ok = explain.StatusOf(o.state, o.view, id, now); !ok {
 			var known []string
 			for _, r := range o.state.Rollouts() {
-				known = append(known, r.ID)
+				known = append(known, r.ID, r.Policy.Name)
 			}
 			return v, refuse(cmp.Or(nearest.DidYouMean(id, known), "afloat rollout list shows what there is"), "cannot find rollout %q", id)
 		}

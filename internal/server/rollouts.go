@@ -75,6 +75,9 @@ func (s *Server) Check(ctx context.Context, text string) (hot []string, err erro
 		if why := command.NotYet(o.state, o.view.Inventory, c); why != "" {
 			notes = append(notes, why)
 		}
+		if s.cfg.Shard != "" {
+			notes = append(notes, "this plan knows the hosts of shard "+string(s.cfg.Shard)+" alone: the rollout's budgets will count those of all shards")
+		}
 		return notes, command.Check(o.state, o.view.Inventory, c)
 	})
 	return hot, asRefusal(err)

@@ -24,10 +24,12 @@ import (
 
 	"afloat/internal/audit"
 	"afloat/internal/enrol"
+	"afloat/internal/fleet"
 	"afloat/internal/metrics"
 	"afloat/internal/notify"
 	"afloat/internal/policy"
 	"afloat/internal/quota"
+	"afloat/internal/shards"
 	"afloat/internal/store"
 )
 
@@ -63,8 +65,15 @@ type Config struct {
 	Notify []notify.Channel
 	// Cluster keeps everything durable, for several servers; nil for this one alone.
 	Cluster *store.Cluster
-	Version string
-	Log     *slog.Logger
+	// Gateway selects the hosts of a site, if this server is there for them alone and never leads.
+	Gateway fleet.Selector
+	// Shard is the part of a larger fleet that the hosts are, "" for none, and Board where its shards meet.
+	Shard shards.Name
+	Board store.Cluster
+	// LeaveShards lets hosts that were a shard be a fleet of their own.
+	LeaveShards bool
+	Version     string
+	Log         *slog.Logger
 
 	clock *clock // nil for the machine's
 	// strangers measures what addresses ask for, nil for the usual meter.
@@ -94,6 +103,7 @@ type Server struct {
 	questions questions
 	brake     *brake
 	disk      disk
+	shard     *shard
 
 	work   chan func(*owner) // for the owner; unbuffered: whoever asks waits
 	ready  chan struct{}     // closed once hosts are answered
@@ -117,7 +127,7 @@ func Open(ctx context.Context, cfg Config) (*Server, error) {
 }
 
 func newServer(f *front) *Server {
-	s := &Server{front: f, clock: cmp.Or(f.cfg.clock, newClock()), questions: newQuestions(),
+	s := &Server{front: f, clock: cmp.Or(f.cfg.clock, newClock()), questions: newQuestions(), shard: newShard(f.cfg.Shard),
 		work: make(chan func(*owner)), ready: make(chan struct{}), ending: make(chan error, 1), ended: make(chan struct{})}
 	s.disk.dir = f.roots[0]
 	return s
@@ -143,6 +153,9 @@ func (s *Server) open(ctx context.Context) (err error) {
 // restore rebuilds what the owner keeps in memory.
 func (s *Server) restore(ctx context.Context, lease *store.Lease) (err error) {
 	s.lease = lease
+	if err := s.claimShard(ctx, s.store, true); err != nil {
+		return err
+	}
 	if err := s.openConsole(); err != nil {
 		return err
 	}
@@ -201,6 +214,10 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 	wg.Go(func() { s.measure(ctx) })
 	wg.Go(func() { s.listenToKernels(ctx) })
+	if s.cfg.Shard != "" {
+		wg.Go(func() { s.exchange(ctx) })
+		wg.Go(func() { s.followWithdrawals(ctx) })
+	}
 	for _, to := range s.cfg.Notify {
 		wg.Go(func() { s.announce(ctx, to) })
 	}

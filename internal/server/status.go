@@ -15,13 +15,16 @@ func (s *Server) Status(ctx context.Context) (api.Status, error) {
 	v.HTTPS = append([]string{}, s.httpsURLs...)
 	s.mu.Unlock()
 	if s.member != nil {
-		v.Leader, v.Servers, v.Connected = s.member.relay.node, s.member.peers.list(time.Now()), 0
-		for _, one := range v.Servers {
-			v.Connected += one.Connected
+		v.Leader, v.Connected = s.member.relay.node, 0
+		for _, one := range s.member.peers.list(time.Now()) {
+			if one.Away {
+				one.Connected = 0 // they count where they have gone
+			}
+			v.Servers, v.Connected = append(v.Servers, one.Peer), v.Connected+one.Connected
 		}
 	}
 	return ask(ctx, s, func(o *owner) (api.Status, error) {
-		v.Hosts, v.Held = len(o.view.ByID), o.held
+		v.Hosts, v.Held, v.Shards, v.Beats = len(o.view.ByID), o.held, o.shards(), o.beats
 		return v, nil
 	})
 }

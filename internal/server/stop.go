@@ -19,23 +19,12 @@ import (
 	"afloat/internal/command"
 	"afloat/internal/enrol"
 	"afloat/internal/fleet"
+	"afloat/internal/shards"
 	"afloat/internal/wire"
 )
 
 // Stop says by whose order nothing new happens anywhere, since when and why.
-type Stop struct {
-	By     string    `json:"by"`
-	At     time.Time `json:"at"`
-	Reason string    `json:"reason"`
-}
-
-// String is the stop in a sentence, without its end; "" for none.
-func (s *Stop) String() string {
-	if s == nil {
-		return ""
-	}
-	return fmt.Sprintf("everything was stopped by %s at %s: %s", s.By, s.At.UTC().Format(time.RFC3339), s.Reason)
-}
+type Stop = shards.Stop
 
 // brake is the one stop for everything. It works while the store hangs and the
 // owner with it: what it needs is here, and in a file of its own.
@@ -63,7 +52,7 @@ type toldHost struct {
 
 // stopFile is what is kept of it beside the store.
 type stopFile struct {
-	Stop *Stop `json:"stop,omitempty"` // nil: nothing is stopped
+	shards.Brake
 	// Freed is when a stop was lifted last.
 	Freed time.Time `json:"freed,omitzero"`
 	// Unaudited are the stops and resumes that the audit trail has yet to take.
@@ -169,19 +158,47 @@ func (b *brake) while() context.Context {
 	return b.running
 }
 
-// set stops everything, or lifts that with nil, for the time being in memory.
-func (b *brake) set(stop *Stop, e audit.Entry) {
+// now is what other shards are told of it.
+func (b *brake) now() shards.Brake {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.state.Stop = stop
-	b.state.Unaudited = append(b.state.Unaudited, e)
-	b.unsaved = true
+	return b.state.Brake
+}
+
+// set stops everything, or with nil lifts that here and in the other shards, for the time being in memory.
+func (b *brake) set(stop *Stop, others []shards.Entry, who audit.Actor, reason string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	next := shards.Brake{Stop: stop, Lifted: b.state.Lifted}
+	if stop == nil {
+		next = b.state.Lift(others)
+	}
+	b.change(next, who, reason)
+}
+
+// follow does as the other shards have done, and says whether that was anything.
+func (b *brake) follow(others []shards.Entry) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	next, by := b.state.Follow(others)
+	if by != "" {
+		b.change(next, serverActor(), fmt.Sprintf("as in shard %s: %s", by, cmp.Or(next.Stop.String(), "everything goes on")))
+	}
+	return by != ""
+}
+
+// change wants mu held.
+func (b *brake) change(next shards.Brake, who audit.Actor, reason string) {
+	now, what := time.Now().UTC(), "fleet.stop"
+	b.state.Brake, b.unsaved = next, true
 	clear(b.asked)
 	b.end()
-	if stop == nil {
-		b.state.Freed = e.When
+	if next.Stop == nil {
+		b.state.Freed, what = now, "fleet.resume"
 		b.running, b.end = context.WithCancel(context.Background())
 	}
+	b.state.Unaudited = append(b.state.Unaudited, audit.Entry{Who: who, What: what, Target: "all", When: now, Outcome: audit.Done, Reason: reason,
+		Key: what + "/" + now.Format(time.RFC3339Nano)})
 }
 
 // save makes the state last.
@@ -339,7 +356,7 @@ func (s *Server) StopAll(ctx context.Context, who audit.Actor, reason string) (a
 	if stop := s.Stopped(); stop != nil {
 		return api.Braked{}, refuse("afloat resume --all lifts it", "cannot stop everything again: %s", stop)
 	}
-	return s.brakeBy(ctx, who, "fleet.stop", reason, &Stop{By: who.Name, At: time.Now().UTC(), Reason: reason}), nil
+	return s.brakeBy(ctx, who, reason, &Stop{By: who.Name, At: time.Now().UTC(), Reason: reason}), nil
 }
 
 // ResumeAll lifts StopAll.
@@ -347,16 +364,21 @@ func (s *Server) ResumeAll(ctx context.Context, who audit.Actor, reason string) 
 	if s.Stopped() == nil {
 		return api.Braked{}, refuse("a rollout goes on with afloat rollout resume ID", "cannot resume everything: it is not stopped")
 	}
-	return s.brakeBy(ctx, who, "fleet.resume", reason, nil), nil
+	return s.brakeBy(ctx, who, reason, nil), nil
 }
 
-// brakeBy sets the brake, tells the hosts, and makes it last meanwhile: a disk
+// brakeBy sets the brake, and waits for hosts and other shards to hear of it.
+func (s *Server) brakeBy(ctx context.Context, who audit.Actor, reason string, stop *Stop) api.Braked {
+	s.brake.set(stop, s.shard.board.Load().Others, who, reason)
+	s.log.Warn("brake", "stopped", stop != nil, "by", who.String(), "reason", reason)
+	h := s.braked(ctx)
+	h.Shards = s.shardsBehind(ctx)
+	return h
+}
+
+// braked tells the hosts how the brake stands, and makes that last meanwhile: a disk
 // that hangs must keep nobody from stopping.
-func (s *Server) brakeBy(ctx context.Context, who audit.Actor, what, reason string, stop *Stop) api.Braked {
-	now := time.Now().UTC()
-	s.brake.set(stop, audit.Entry{Who: who, What: what, Target: "all", When: now, Outcome: audit.Done, Reason: reason,
-		Key: what + "/" + now.Format(time.RFC3339Nano)})
-	s.log.Warn("brake", "what", what, "by", who.String(), "reason", reason)
+func (s *Server) braked(ctx context.Context) api.Braked {
 	saved := make(chan error, 1) // it may come when nobody waits any more
 	go func() { saved <- s.brake.save() }()
 	h := s.wake(context.WithoutCancel(ctx)) // whoever asked may be gone: it counts all the same

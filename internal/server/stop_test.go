@@ -282,7 +282,7 @@ func TestStopOnAFullDisk(t *testing.T) {
 	if err := dir.WriteFile("full", make([]byte, 2<<20), 0o600); err == nil {
 		t.Fatal("the disk is not full")
 	}
-	b.set(&Stop{By: "root", Reason: "drill"}, audit.Entry{})
+	b.set(&Stop{By: "root", Reason: "drill"}, nil, audit.Actor{}, "drill")
 	if err := b.save(); err != nil {
 		t.Error(err)
 	}

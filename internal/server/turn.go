@@ -128,6 +128,7 @@ func (o *owner) turn(ctx context.Context, now time.Time) error {
 	o.date(now)
 	o.view.Brake(o.server.Stopped() != nil, o.server.clock.at(o.server.brake.freed()))
 	o.saveReports()
+	o.postIfDue(now, false)
 	switch {
 	case o.busy:
 	case o.history.unsettled != nil:
@@ -189,6 +190,7 @@ func (o *owner) decide(ctx context.Context, now time.Time) error {
 		return nil
 	case r.Empty():
 		o.held = ""
+		o.postIfDue(now, true)
 		return o.snapshot(ctx)
 	}
 	o.append(ctx, event{At: r.At, Record: &r, before: o.archives(r)}, func() {

@@ -6,6 +6,7 @@ package state
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"afloat/internal/bundle"
@@ -160,6 +161,9 @@ func (s *State) with(id string, fn func(*rollout.Rollout) error) error {
 
 // NextID is that of the next rollout.
 func (s *State) NextID() string { return fmt.Sprintf("r%d", s.Begun+1) }
+
+// IsID says that a text has the form of a rollout's id.
+func IsID(text string) bool { return len(text) > 1 && strings.TrimRight(text, "0123456789") == "r" }
 
 // NextRecord is the next record, still empty. Time never runs backwards in the log.
 func (s *State) NextRecord(now time.Time) Record {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"strings"
 	"time"
 
@@ -13,7 +14,7 @@ import (
 // Cluster is a NATS cluster that somebody else runs.
 type Cluster struct {
 	URLs  []string // nats://HOST:PORT or tls://HOST:PORT
-	Creds string   // file with a user's JWT and key, "" for none
+	Creds string   // file with a user's key, and its JWT if it has one; "" for none
 	CA    string   // file with the CA of its certificates, "" for those that the machine trusts
 	// Replicas of each stream, for those that are not there yet.
 	Replicas int
@@ -31,12 +32,16 @@ func (c Cluster) Dial(name string, log *slog.Logger) (*nats.Conn, error) {
 		nats.Name("afloat server " + name), nats.Timeout(5 * time.Second), nats.PingInterval(clusterPing), nats.MaxPingsOutstanding(2),
 		nats.MaxReconnects(-1), nats.ReconnectWait(clusterPause), nats.ReconnectJitter(clusterPause, clusterPause), nats.ReconnectBufSize(-1),
 		nats.IgnoreAuthErrorAbort(),
-		nats.DisconnectErrHandler(func(_ *nats.Conn, err error) { log.Warn("cut off from the cluster", "err", err) }),
+		nats.DisconnectErrHandler(func(_ *nats.Conn, err error) { log.Warn("cut off from the cluster", "err", err) }), nats.NoCallbacksAfterClientClose(),
 		nats.ReconnectHandler(func(nc *nats.Conn) { log.Info("back at the cluster", "node", nc.ConnectedUrlRedacted()) }),
 		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { log.Warn("cluster", "err", err) }),
 	}
 	if c.Creds != "" {
-		opts = append(opts, nats.UserCredentials(c.Creds))
+		user, err := c.user()
+		if err != nil {
+			return nil, err
+		}
+		opts = append(opts, user)
 	}
 	if c.CA != "" {
 		opts = append(opts, nats.RootCAs(c.CA))
@@ -46,7 +51,41 @@ func (c Cluster) Dial(name string, log *slog.Logger) (*nats.Conn, error) {
 		err = errors.New("none of its addresses answers")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("connect to the cluster at %s: %w", strings.Join(c.URLs, ", "), err)
+		return nil, fmt.Errorf("connect to the cluster at %s: %w", c, err)
 	}
 	return nc, nil
+}
+
+// String is the cluster's addresses, without the passwords that may be in them.
+func (c Cluster) String() string {
+	var out []string
+	for _, u := range c.URLs {
+		out = append(out, u[strings.LastIndexByte(u, '@')+1:])
+	}
+	return strings.Join(out, ", ")
+}
+
+// CheckCreds says what is wrong with the file of credentials, if one is named.
+func (c Cluster) CheckCreds() error {
+	if c.Creds == "" {
+		return nil
+	}
+	_, err := c.user()
+	return err
+}
+
+// user signs in by JWT where an operator runs the cluster, else by the key alone.
+func (c Cluster) user() (nats.Option, error) {
+	data, err := os.ReadFile(c.Creds)
+	if err != nil {
+		return nil, fmt.Errorf("read credentials: %w", err)
+	}
+	if strings.Contains(string(data), "USER JWT") {
+		return nats.UserCredentials(c.Creds), nil
+	}
+	user, err := nats.NkeyOptionFromSeed(c.Creds)
+	if err != nil {
+		return nil, fmt.Errorf("read credentials: %s: %w", c.Creds, err)
+	}
+	return user, nil
 }

@@ -20,6 +20,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/jwt/v2"
@@ -46,6 +47,7 @@ type EmbedConfig struct {
 
 // Embedded is a NATS server in this process. Hosts cannot connect before Accept.
 type Embedded struct {
+	own      atomic.Int32 // connections of this process, which last as long as it does
 	ns       *server.Server
 	resolver *server.MemAccResolver
 	identity *enrol.Identity
@@ -60,7 +62,6 @@ const (
 	// handshakeLimit is generous: a host under emulation needs seconds for TLS.
 	handshakeLimit = 20 * time.Second
 	pingInterval   = 30 * time.Second
-	ownConnections = 3 // Connect, ConnectFleet and system
 )
 
 // Embed starts the server and its storage, not yet its listener.
@@ -190,6 +191,7 @@ func (e *Embedded) connect(name string, user func() (string, nkeys.KeyPair, erro
 	if err != nil {
 		return nil, fmt.Errorf("connect to own nats: %w%s", err, e.watch.lastError())
 	}
+	e.own.Add(1)
 	return nc, nil
 }
 
@@ -240,7 +242,7 @@ func (e *Embedded) Violations(ctx context.Context, each func(Violation)) {
 }
 
 // Connections is the number of hosts connected now.
-func (e *Embedded) Connections() int { return max(0, e.ns.NumClients()-ownConnections) }
+func (e *Embedded) Connections() int { return max(0, e.ns.NumClients()-int(e.own.Load())) }
 
 // Close stops the server and waits for it.
 func (e *Embedded) Close() {

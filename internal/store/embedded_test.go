@@ -78,7 +78,7 @@ func newRig(t *testing.T, dir string) *rig {
 	}
 	url := "tls://" + addr.String()
 	return &rig{embedded: e, store: s, identity: identity, url: url,
-		desk: enrol.NewDesk(identity, s, enrol.NewUses(nil), func() []string { return []string{url} })}
+		desk: enrol.NewDesk(identity, s, enrol.NewUses(nil), func(enrol.Registration) []string { return []string{url} })}
 }
 
 // member is an enrolled host.

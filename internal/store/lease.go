@@ -59,6 +59,12 @@ func (s *Store) holder(ctx context.Context) (seq uint64, held Leader, err error)
 	return seq, held, err
 }
 
+// Leader is who leads now, the zero value for nobody.
+func (s *Store) Leader(ctx context.Context) (Leader, error) {
+	_, held, err := s.holder(ctx)
+	return held, err
+}
+
 // HeldError says who leads now.
 type HeldError struct{ Leader }
 
@@ -170,7 +176,7 @@ func (s *Store) nextEpoch(ctx context.Context, floor uint64) (uint64, error) {
 func (l *Lease) Raise(ctx context.Context, floor uint64) (uint64, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.check(ctx); err != nil {
+	if err := l.Check(ctx); err != nil {
 		return 0, fmt.Errorf("raise epoch: %w", err)
 	}
 	epoch, err := l.store.nextEpoch(ctx, floor)
@@ -181,8 +187,8 @@ func (l *Lease) Raise(ctx context.Context, floor uint64) (uint64, error) {
 	return epoch, nil
 }
 
-// check returns ErrConflict when another epoch than this lease's has begun.
-func (l *Lease) check(ctx context.Context) error {
+// Check returns ErrConflict when another epoch than this lease's has begun.
+func (l *Lease) Check(ctx context.Context) error {
 	_, epoch, err := l.store.leadState(ctx, epochSubject)
 	if err != nil {
 		return err
@@ -210,10 +216,15 @@ func (s *Store) leadState(ctx context.Context, subject string) (uint64, []byte, 
 }
 
 func (s *Store) leadPublish(ctx context.Context, subject string, last uint64, data []byte, opts ...jetstream.PublishOpt) (uint64, error) {
+	return publishAfter(ctx, s.js, subject, last, data, opts...)
+}
+
+// publishAfter writes on a subject whose last message is at last, or returns ErrConflict.
+func publishAfter(ctx context.Context, js jetstream.JetStream, subject string, last uint64, data []byte, opts ...jetstream.PublishOpt) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, opLimit)
 	defer cancel()
 	opts = append(opts, jetstream.WithExpectLastSequencePerSubject(last), jetstream.WithRetryAttempts(0))
-	ack, err := s.js.PublishMsg(ctx, &nats.Msg{Subject: subject, Data: data, Header: nats.Header{}}, opts...)
+	ack, err := js.PublishMsg(ctx, &nats.Msg{Subject: subject, Data: data, Header: nats.Header{}}, opts...)
 	if isConflict(err) {
 		return 0, ErrConflict
 	}
@@ -237,7 +248,7 @@ func (s *Store) leadReplace(ctx context.Context, subject string, data []byte) er
 func (l *Lease) Recover(ctx context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.check(ctx); err != nil {
+	if err := l.Check(ctx); err != nil {
 		return fmt.Errorf("recover lease: %w", err)
 	}
 	seq, held, err := l.store.holder(ctx)

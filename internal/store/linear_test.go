@@ -46,6 +46,27 @@ func TestLogIsLinearizable(t *testing.T) {
 	t.Logf("%d answers were missing", unknown)
 }
 
+// TestModelFindsWrongLogs is the control: what a broken store would answer has no order.
+func TestModelFindsWrongLogs(t *testing.T) {
+	first := porcupine.Operation{Input: asked{0, "a"}, Call: 1, Output: answer{outcome: "ok"}, Return: 2}
+	for _, tc := range []struct {
+		name  string
+		q     asked
+		read  []string
+		right bool
+	}{
+		{"it is read", asked{}, []string{"a"}, true},
+		{"it is lost", asked{}, nil, false},
+		{"it is there twice", asked{}, []string{"a", "a"}, false},
+		{"another takes its place", asked{0, "b"}, nil, false},
+	} {
+		then := porcupine.Operation{ClientId: 1, Input: tc.q, Call: 3, Output: answer{"ok", tc.read}, Return: 4}
+		if got := porcupine.CheckOperations(model(), []porcupine.Operation{first, then}); got != tc.right {
+			t.Errorf("%s: linearizable %v", tc.name, got)
+		}
+	}
+}
+
 func number(t *testing.T, name string, usual int) int {
 	t.Helper()
 	text := os.Getenv(name)
@@ -116,7 +137,7 @@ func play(t *testing.T, nodes *natstest.Nodes, logs []*store.Log, r *rand.Rand) 
 					q.value = fmt.Sprintf("%d-%d", client, n)
 				}
 				began := time.Now()
-				a := ask(t.Context(), logs[client], base, q)
+				a := ask(t.Context(), logs[client%len(logs)], base, q)
 				op := porcupine.Operation{ClientId: client, Input: q, Call: began.UnixNano(), Output: a, Return: time.Now().UnixNano()}
 				if a.outcome == "unknown" { // it may still happen
 					op.Return = math.MaxInt64

@@ -67,19 +67,20 @@ func (p *pages) signIn(w http.ResponseWriter, r *http.Request) {
 		p.fail(w, r, s, err)
 		return
 	}
-	http.SetCookie(w, cookie(value, sessionLasts))
-	http.Redirect(w, r, "/", http.StatusSeeOther)
+	p.setCookie(w, r, value, sessionLasts)
 }
 
 func (p *pages) signOut(w http.ResponseWriter, r *http.Request) {
-	if s, ok := p.sessions.of(r); ok {
-		if err := p.server.Note(r.Context(), s.who, "page.sign-out", address(r)); err != nil {
-			p.log.Error("signing out is not audited", "err", err)
-		}
+	s, ok := p.sessions.of(r)
+	if !ok { // a stranger makes the store write nothing
+		http.Redirect(w, r, "/", http.StatusSeeOther)
+		return
 	}
 	p.sessions.signOut(r)
-	http.SetCookie(w, cookie("", -time.Second))
-	http.Redirect(w, r, "/", http.StatusSeeOther)
+	if err := p.server.Note(r.Context(), s.who, "page.sign-out", address(r)); err != nil {
+		p.log.Error("signing out is not audited", "err", err)
+	}
+	p.setCookie(w, r, "", -time.Second)
 }
 
 // act does what a button says, and shows the page that it belongs to.

@@ -40,7 +40,7 @@ func (d *Doors) Follow(m *server.Member) {
 	passed := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		leader, lasts := m.Leader()
 		to, err := url.Parse(leader)
-		if leader == "" || err != nil {
+		if leader == "" || err != nil || r.Header.Get(headerCaller) != "" { // passed on twice it would lose its caller
 			nobody(w)
 			return
 		}

@@ -58,6 +58,7 @@ func needs(n api.Now, rollouts []api.Rollout, debts []api.Debt) (needs []api.Nee
 			need("systemctl status afloat, on that machine", "the server at %s is away: hosts have turned to the others", strings.Join(s.HTTPS, ", "))
 		}
 	}
+	needs = append(needs, shardNeeds(n.Shards)...)
 	for _, r := range rollouts {
 		switch {
 		case r.State == "held" || r.State == "paused":

@@ -165,8 +165,7 @@ func (p *pages) fromProvider(w http.ResponseWriter, r *http.Request) {
 		p.notIn(w, r, err)
 		return
 	}
-	http.SetCookie(w, cookie(value, sessionLasts))
-	http.Redirect(w, r, "/", http.StatusSeeOther)
+	p.setCookie(w, r, value, sessionLasts)
 }
 
 // identified is whom the provider has sent back, and what they may do here.

@@ -132,6 +132,7 @@ func (o *operators) routes() []route {
 		{"POST " + api.PathWithdrawals, Operator, o.addWithdrawals},
 		{"GET " + api.PathAudit, Viewer, o.audit},
 		{"GET " + api.PathAuditHead, Viewer, o.auditHead},
+		{"POST " + api.PathShardForget, Admin, with(o.forgetShard)},
 		{"POST " + api.PathStop, Operator, with(o.stop)},
 		{"POST " + api.PathResume, Operator, with(o.resume)},
 		{"GET " + api.PathExplain, Viewer, o.explain},
@@ -146,6 +147,7 @@ func (o *operators) routes() []route {
 		{"POST " + api.PathBackup, Admin, with(o.backup)},
 		{"GET " + api.PathAccess, Admin, o.access},
 		{"POST " + api.PathAccess, Admin, with(o.newAccess)},
+		{"POST " + api.PathSignOut, Admin, with(o.signOutPerson)},
 		{"POST " + api.PathAccessEnd, Admin, with(o.revokeAccess)},
 	}
 }

@@ -48,10 +48,14 @@ func (o *operators) do(r *http.Request, who audit.Actor, req api.DoRollout) (any
 	if !slices.Contains(api.RolloutVerbs(), req.Verb) {
 		return nil, &badRequest{fmt.Errorf("verb %q: abort, revert, pause or resume", req.Verb)}
 	}
-	if err := o.withinRollout(r, req.ID); err != nil {
+	id, err := o.server.FindRollout(r.Context(), req.ID)
+	if err != nil {
 		return nil, err
 	}
-	return o.command(r, who, state.Command{Verb: state.Verb(req.Verb), Rollout: req.ID, Reason: req.Reason, Few: limit(r) != ""})
+	if err := o.withinRollout(r, id); err != nil {
+		return nil, err
+	}
+	return o.command(r, who, state.Command{Verb: state.Verb(req.Verb), Rollout: id, Reason: req.Reason, Few: limit(r) != ""})
 }
 
 func (o *operators) command(r *http.Request, who audit.Actor, c state.Command) (any, error) {
@@ -94,7 +98,11 @@ func newestEnded(all []api.Rollout) []api.Rollout {
 
 func (o *operators) rollout(r *http.Request, _ audit.Actor) (any, error) {
 	cursor, _ := strconv.ParseUint(r.URL.Query().Get("cursor"), 10, 64) // anything else asks for all
-	st, members, next, err := o.server.Follow(r.Context(), r.URL.Query().Get("id"), cursor)
+	id, err := o.server.FindRollout(r.Context(), r.URL.Query().Get("id"))
+	if err != nil {
+		return nil, err
+	}
+	st, members, next, err := o.server.Follow(r.Context(), id, cursor)
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +110,11 @@ func (o *operators) rollout(r *http.Request, _ audit.Actor) (any, error) {
 }
 
 func (o *operators) evidence(r *http.Request, _ audit.Actor) (any, error) {
-	return o.server.Evidence(r.Context(), r.URL.Query().Get("id"))
+	id, err := o.server.FindRollout(r.Context(), r.URL.Query().Get("id"))
+	if err != nil {
+		return nil, err
+	}
+	return o.server.Evidence(r.Context(), id)
 }
 
 // rolloutOf adds to a rollout that everything is stopped, as long as it may go on.

@@ -105,6 +105,9 @@ func (d *Doors) handler(of func(*answers) http.Handler) http.Handler {
 func (d *Doors) Lead(ctx context.Context, s *server.Server, ready func()) error {
 	o := &operators{server: s, roles: d.cfg.Roles, log: d.cfg.Log, sessions: newSessions(), patience: time.Minute,
 		disk: vitals.NewDisk(d.cfg.State), certificate: d.certificate}
+	if err := o.loadSessions(ctx, d.cfg.rules()); err != nil {
+		o.log.Warn("everybody has to sign in again", "err", err)
+	}
 	curves := newCurves()
 	people, err := newPages(o, curves, d.cfg.OpenID)
 	if err != nil {

@@ -27,9 +27,11 @@ type session struct {
 	hosts string // selector of the only hosts that they may act on, "" for all
 }
 
-// sessions are kept in memory: a server that starts anew has people sign in again. Keys are
-// known by their hashes alone.
+// sessions know keys by their hashes alone. Those that are open outlast a change of the lead: see keptSessions.
 type sessions struct {
+	rules  string
+	saving sync.Mutex // an earlier list must not replace a later one
+
 	mu    sync.Mutex
 	links map[[32]byte]session // one-time keys, by which somebody may sign in
 	open  map[[32]byte]session

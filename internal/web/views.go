@@ -113,8 +113,8 @@ func lineOf(h api.Host, now time.Time) hostLine {
 	}
 	line.Kernel, line.State = cmp.Or(r.Kernel.Release, "not known"), string(r.Phase)
 	var live []string
-	for _, l := range r.Live {
-		live = append(live, l.Name)
+	for i := range r.Live {
+		live = append(live, h.Patch(i))
 	}
 	if live != nil {
 		line.Live = strings.Join(live, ", ")

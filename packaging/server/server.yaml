@@ -16,6 +16,9 @@
 # GROUP=SLOTS: how many hosts of a FleetLock group may reboot at once (default 1), may be given again
 #fleetlock:
 
+# selector, such as site=oslo: these hosts connect here and nowhere else, and this server never leads; needs --nats
+#gateway-for:
+
 # HOST:PORT for HTTPS, may be given again; port 0 picks one
 #listen: [0.0.0.0:7443]
 
@@ -25,7 +28,7 @@
 # HOST:PORT (UDP) for the last words of hosts' kernels, such as 0.0.0.0:7466 (default: none)
 #listen-netconsole:
 
-# addresses of a NATS cluster, such as nats://n1:4222,nats://n2:4222, that keeps everything durable: then there may be several servers, one of which leads (default: this server keeps it)
+# addresses of a NATS cluster that keeps everything durable, for several servers, such as nats://n1:4222,nats://n2:4222
 #nats:
 
 # file with the CA of that cluster's certificates (default: those that this machine trusts)
@@ -34,7 +37,7 @@
 # file with the credentials for that cluster
 #nats-creds:
 
-# on how many of its nodes everything is kept; the first server decides it
+# on how many of its nodes everything is kept; the first to come decides it
 #nats-replicas: 3
 
 # who is told when a rollout holds, reverts, ends a wave or is complete, and when reboots are overdue, may be given again: https://URL, slack:URL, teams:URL, alertmanager:URL, template:FILE:URL, mail:ADDRESS or exec:/PROGRAM
@@ -66,6 +69,15 @@
 
 # file of lines "USER ROLE": viewer, operator or admin
 #roles:
+
+# LABEL=VALUE, such as region=eu: this server's hosts are one shard of a larger fleet, and budgets count the hosts of all; none ends that
+#shard:
+
+# file with the credentials for the account that all shards share there
+#shard-creds:
+
+# addresses of the NATS cluster where the shards meet (default: those of --nats)
+#shard-nats:
 
 # log more
 #verbose: false

@@ -98,6 +98,7 @@ func New(host Host) *cobra.Command {
 	f.IntVar(&c.limits.Actions.Count, "actions-per-hour", limits.Actions.Count, "how many reboots and other actions the server may order here within an hour")
 	f.Int64Var(&c.retiredMB, "retired-mb", limits.Retired>>20, "how much memory the modules of earlier live patches may take up, in MB: they stay loaded until the next boot")
 	f.DurationVar(&c.verifyWithin, "verify-within", 10*time.Minute, "how long after an ordered reboot a new kernel may take to prove itself, until the host goes back to the one before")
+	f.StringVar(&c.bundleCache, "bundle-cache", "", "address of an HTTP cache in front of the server, such as http://cache:8080: bundles come from there, and from the server if that fails")
 	f.BoolVar(&c.replaceable, "replaceable", false, "let the server have another machine take this one's place: it leaves rotation, and waits to be taken away")
 	f.StringVar(&c.metrics, "metrics", "/var/lib/prometheus/node-exporter/afloat.prom", "file with this host's metrics for Prometheus's node exporter; none is written where there is no such folder")
 	root.AddCommand(c.join(), c.run(), c.status(), c.apply(), c.revert(), c.anew(), c.withdrawals(), c.install(), c.preflight(), c.probe(), c.exchange(), c.mark(), c.version())
@@ -113,6 +114,7 @@ type commands struct {
 	verifyWithin time.Duration
 	replaceable  bool
 	metrics      string
+	bundleCache  string
 	logLevel     logLevel
 }
 
@@ -136,6 +138,7 @@ func (c *commands) options(cmd *cobra.Command) (agent.Options, error) {
 	}
 	o, err := c.host()
 	o.Folder, o.Version, o.Limits, o.VerifyWithin = c.folder, agent.Version, c.limits, c.verifyWithin
+	o.BundleCache = c.bundleCache
 	if o.Replaceable = c.replaceable; c.folder.State == agent.DefaultState || cmd.Flags().Changed("metrics") {
 		o.Metrics = c.metrics // a second agent on the host would overwrite it
 	}

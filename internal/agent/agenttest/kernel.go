@@ -88,6 +88,7 @@ const ModuleSize = 16 << 10
 type Load struct {
 	Boot   string     `json:"boot"`
 	Module string     `json:"module"`
+	At     time.Time  `json:"at,omitzero"`
 	Errno  unix.Errno `json:"errno,omitempty"`
 }
 
@@ -233,7 +234,7 @@ func (k *Kernel) Load(name string, payload []byte) error {
 		case slices.ContainsFunc(m.Patches, func(p patch) bool { return !mod.takesOver(p.Module) }):
 			errno = unix.EINVAL
 		}
-		m.Loads = append(m.Loads, Load{Boot: m.boot(), Module: name, Errno: errno})
+		m.Loads = append(m.Loads, Load{Boot: m.boot(), Module: name, At: time.Now(), Errno: errno})
 		if errno != 0 {
 			return &livepatch.KernelError{Op: "load", Name: name, Errno: errno}
 		}

@@ -18,6 +18,7 @@ func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){
 		"afloat":       func() { os.Exit(cli.Main()) },
 		"afloat-agent": func() { agenttest.Main() },
+		"afloat-crowd": crowdMain,
 	})
 }
 

@@ -3,7 +3,6 @@ package attack
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -33,17 +32,17 @@ func TestCluster(t *testing.T) {
 		hosts = 20
 	}
 	c := newCluster(t)
-	agents := c.a.fleet(hosts, slog.New(slog.DiscardHandler))
+	agents := c.a.fleet(hosts)
 	c.a.Bundle("fix", agenttest.Module{})
-	soak := time.Second
-	if full {
-		soak = 15 * time.Second
+	pace := ""
+	if full { // so that hosts are under way at every fault
+		pace = fmt.Sprintf("rate: %d per 5s\n", max(1, hosts/40))
 	}
-	c.a.Policy("fix", fmt.Sprintf("waves:\n  - {name: canary, size: 10%%, soak: %s}\n  - {size: 50%%, soak: %s}\n  - {size: 100%%, soak: 5s}\n", soak, soak))
+	c.a.Policy("fix", pace+"waves: [{name: canary, size: 10%, soak: 1s}, {size: 50%, soak: 1s}, {size: 100%, soak: 5s}]")
 	work := c.work()
 	rounds := 0
 	for _, breaks := range c.faults(full) {
-		t.Log(breaks.what)
+		fmt.Printf("cluster: %s, while the rollout is %s\n", breaks.what, c.a.phase("fix"))
 		breaks.do()
 		if !c.a.Within(time.Minute, func() bool { return c.a.Answers() && c.b.Answers() }) {
 			c.dump()
@@ -86,28 +85,26 @@ type cluster struct {
 
 func newCluster(t *testing.T) *cluster {
 	c := &cluster{t: t, nodes: natstest.StartNodes(t, 3), lines: map[*World][]*natstest.Line{}}
-	var identity []byte
-	add := func() *World {
-		var lines []*natstest.Line
-		var urls []string
-		for _, addr := range c.nodes.Addrs {
-			line := natstest.NewLine(t, addr)
-			lines, urls = append(lines, line), append(urls, "nats://"+line.Addr)
-		}
-		w := newWorldOn(t, func(dir string) {
-			if identity != nil {
-				check(t, errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, "identity.json"), identity, 0o600)))
-			}
-		}, "--nats", strings.Join(urls, ","))
-		c.lines[w] = lines
-		return w
-	}
-	c.a = add()
-	var err error
-	identity, err = os.ReadFile(filepath.Join(c.a.Dir, "st", "identity.json"))
-	check(t, err)
-	c.b = add()
+	c.a = c.add()
+	c.b = c.add()
 	return c
+}
+
+// add starts one more server, with the keys of the first.
+func (c *cluster) add(more ...string) *World {
+	var lines []*natstest.Line
+	var urls []string
+	for _, addr := range c.nodes.Addrs {
+		line := natstest.NewLine(c.t, addr)
+		lines, urls = append(lines, line), append(urls, "nats://"+line.Addr)
+	}
+	w := newWorldOn(c.t, func(dir string) {
+		if c.a != nil {
+			check(c.t, errors.Join(os.MkdirAll(dir, 0o700), os.Link(filepath.Join(c.a.Dir, "st", "identity.json"), filepath.Join(dir, "identity.json"))))
+		}
+	}, append(more, "--nats", strings.Join(urls, ","))...)
+	c.lines[w] = lines
+	return w
 }
 
 func check(t *testing.T, err error) {
@@ -162,6 +159,13 @@ func (c *cluster) faults(all bool) (out []fault) {
 			fault{fmt.Sprintf("NATS node %d being cut off from the others", i), func() { c.nodes.Cut(i, true); time.Sleep(15 * time.Second); c.nodes.Cut(i, false); c.nodes.Ready() }})
 	}
 	return append(out,
+		fault{"both servers being stopped and started in turn, as for an upgrade", func() {
+			leads, follows := c.leader()
+			for _, w := range []*World{follows, leads} {
+				check(c.t, errors.Join(w.process.Process.Signal(syscall.SIGTERM), w.process.Wait()))
+				w.Start()
+			}
+		}},
 		fault{"the leader being cut off from the cluster", func() {
 			leads, follows := c.leader()
 			for _, line := range c.lines[leads] {

@@ -251,10 +251,7 @@ func (w *World) Agent(name string) *Agent { return w.AgentAt(name, nil) }
 func (w *World) AgentAt(name string, labels fleet.Labels) *Agent {
 	w.t.Helper()
 	made := w.Token(api.NewToken{Mode: fleet.ModeAct, Labels: labels})
-	dir := filepath.Join(w.Dir, name)
-	a := &Agent{Folder: agent.Folder{State: filepath.Join(dir, "state"), Config: filepath.Join(dir, "etc")}}
-	var err error
-	a.Kernel, err = agenttest.NewKernel(filepath.Join(dir, "kernel"))
+	a, err := agentIn(filepath.Join(w.Dir, name))
 	w.check(err)
 	id, err := agent.Join(w.t.Context(), agent.JoinOptions{Folder: a.Folder, Server: made.Server, Token: made.Token,
 		PublisherKey: w.publisher(), Settings: agent.Settings{Name: name, Ceiling: fleet.ModeAct}})

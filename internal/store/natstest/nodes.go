@@ -45,16 +45,20 @@ type Nodes struct {
 	Addrs []string // of the nodes, without any line between
 
 	t       testing.TB
+	user    []nats.Option
 	configs []string
 	running []*exec.Cmd
 	routes  [][]*Line // of each node: those between it and the others
 }
 
 // StartNodes starts n nodes, which end with the test.
-func StartNodes(t testing.TB, n int) *Nodes {
+func StartNodes(t testing.TB, n int) *Nodes { return StartNodesWith(t, n, "") }
+
+// StartNodesWith adds to the configuration of each node; Ready signs in with the options.
+func StartNodesWith(t testing.TB, n int, more string, user ...nats.Option) *Nodes {
 	t.Helper()
 	dir := t.TempDir()
-	c := &Nodes{t: t, running: make([]*exec.Cmd, n), routes: make([][]*Line, n)}
+	c := &Nodes{t: t, user: user, running: make([]*exec.Cmd, n), routes: make([][]*Line, n)}
 	var peers []string
 	var held []net.Listener // until all lines have ports of their own, which would else be these
 	for range n {
@@ -77,7 +81,7 @@ jetstream { store_dir: %q, sync_interval: always }
 cluster { name: test, listen: %q, no_advertise: true, routes: [%s] }
 log_file: %q
 `, i, c.Addrs[i], filepath.Join(dir, fmt.Sprint("store", i)), peers[i], strings.Join(to, ", "), filepath.Join(dir, fmt.Sprintf("node%d.log", i)))
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		if err := os.WriteFile(file, []byte(text+more), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		c.configs = append(c.configs, file)
@@ -159,7 +163,7 @@ func (c *Nodes) log(i int) string {
 // Ready waits until the cluster has a leader for its streams.
 func (c *Nodes) Ready() {
 	c.t.Helper()
-	nc, err := nats.Connect(strings.Join(c.URLs(), ","), nats.RetryOnFailedConnect(true), nats.MaxReconnects(-1), nats.ReconnectWait(100*time.Millisecond))
+	nc, err := nats.Connect(strings.Join(c.URLs(), ","), append(c.user, nats.RetryOnFailedConnect(true), nats.MaxReconnects(-1), nats.ReconnectWait(100*time.Millisecond))...)
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -54,7 +54,16 @@ if (main.dataset.live) {
     if (document.hidden) return; // a browser has few connections to one server, and other tabs need them
     events = new EventSource(main.dataset.live);
     events.onmessage = (e) => { lost.hidden = true; renew(document.getElementById("page"), read(e.data)); };
-    events.onerror = () => { lost.hidden = false; };
+    events.onerror = () => {
+      lost.hidden = false;
+      if (events.readyState === EventSource.CLOSED) setTimeout(refused, 2000); // else the browser tries again by itself
+    };
+  };
+  // refused finds out why: no server leads just now, or the session is over.
+  const refused = async () => {
+    const answer = await fetch(location.href).catch(() => null);
+    if (answer?.status === 401) lost.textContent = "You are signed out: load the page anew to sign in. What you see may be old.";
+    else listen();
   };
   document.addEventListener("visibilitychange", listen);
   document.addEventListener("submit", () => events?.close());
@@ -69,7 +78,7 @@ if (policy) {
     const mine = ++asked;
     const body = new URLSearchParams({ policy: policy.value });
     const answer = await fetch("/new/preview", { method: "POST", body });
-    const text = await answer.text();
+    const text = answer.status === 401 ? "<p>You are signed out. Sign in again in another tab: what you have typed stays here.</p>" : await answer.text();
     if (mine === asked) renew(document.getElementById("plan"), read(text));
   };
   policy.addEventListener("input", () => { clearTimeout(timer); timer = setTimeout(show, 400); });

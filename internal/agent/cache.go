@@ -1,0 +1,48 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"time"
+
+	"afloat/internal/bundle"
+)
+
+// cacheWithin is how long a cache may take before the server is asked.
+const cacheWithin = 20 * time.Second
+
+// newCache talks to an HTTP cache of bundles, nil for none. It needs no trust, as a bundle's
+// name is its hash.
+func newCache(address string) (*web, error) {
+	if address == "" {
+		return nil, nil
+	}
+	if u, err := url.Parse(address); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+		return nil, fmt.Errorf("cannot use bundle cache %.200q: give an address such as http://cache:8080", address)
+	}
+	return newWeb(nil, address), nil
+}
+
+// bundle downloads a bundle: from the cache if that has the right file, else from the server.
+func (l *link) bundle(ctx context.Context, d bundle.Digest) ([]byte, error) {
+	if l.cache != nil {
+		file, err := l.cached(ctx, d)
+		if err == nil {
+			return file, nil
+		}
+		l.log.Warn("the bundle cache has failed, the server is asked", "bundle", d.Short(), "err", err)
+	}
+	return l.web.bundle(ctx, d)
+}
+
+func (l *link) cached(ctx context.Context, d bundle.Digest) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, cacheWithin)
+	defer cancel()
+	defer l.cache.client.CloseIdleConnections()
+	file, err := l.cache.bundle(ctx, d)
+	if err == nil && bundle.DigestOf(file) != d {
+		return nil, errOther
+	}
+	return file, err
+}

@@ -1,0 +1,42 @@
+package server
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"crypto/tls"
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// vouchLasts is how long a server may take to pass something on, clocks included.
+const vouchLasts = 2 * time.Minute
+
+// Vouch seals what this server tells another one of the cluster.
+func (f *front) Vouch(data []byte, now time.Time) string {
+	data = append(binary.BigEndian.AppendUint64(nil, uint64(now.UnixMilli())), data...)
+	return base64.RawURLEncoding.EncodeToString(append(f.identity.PeerMAC(data), data...))
+}
+
+// Vouched opens what another server has sealed a moment ago.
+func (f *front) Vouched(text string, now time.Time) ([]byte, error) {
+	data, err := base64.RawURLEncoding.DecodeString(text)
+	if err != nil || len(data) < sha256.Size+8 {
+		return nil, errors.New("no server has sealed this")
+	}
+	mac, data := data[:sha256.Size], data[sha256.Size:]
+	if !hmac.Equal(mac, f.identity.PeerMAC(data)) {
+		return nil, errors.New("no server of this cluster has sealed this")
+	}
+	if age := now.Sub(time.UnixMilli(int64(binary.BigEndian.Uint64(data)))); age.Abs() > vouchLasts {
+		return nil, fmt.Errorf("it was sealed %s ago", age.Round(time.Second))
+	}
+	return data[8:], nil
+}
+
+// ToLeader is how this server knows the one that leads.
+func (f *front) ToLeader() *tls.Config {
+	return &tls.Config{RootCAs: f.identity.CA().Pool(), MinVersion: tls.VersionTLS13}
+}

@@ -1,0 +1,29 @@
+package web
+
+import (
+	"net/http"
+
+	"afloat/internal/api"
+	"afloat/internal/audit"
+)
+
+func (o *operators) forgetShard(r *http.Request, who audit.Actor, req api.Named) (any, error) {
+	if err := unlimited(r); err != nil {
+		return nil, err
+	}
+	return struct{}{}, o.server.ForgetShard(r.Context(), who, req.ID, req.Reason)
+}
+
+// shardNeeds are the shards that rollouts wait for.
+func shardNeeds(all []api.Shard) (needs []api.Need) {
+	for _, s := range all {
+		do := "bring its server back, or: afloat cluster forget " + s.Name + " --reason ..."
+		if s.Own {
+			do = "see that all shards have the same shard-nats and shard-creds, and each its own name"
+		}
+		if s.Trouble != "" {
+			needs = append(needs, api.Need{Text: s.Trouble + "; rollouts with budgets over all shards wait, and a stop does not reach all", Do: do})
+		}
+	}
+	return needs
+}
