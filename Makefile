@@ -41,13 +41,18 @@ kubernetes: ## bin/afloat-drain-kubernetes and its Debian package, for nodes of 
 demo: setup build ## the main job on real kernels: a fix under traffic, then a bad one that stops itself
 	bin/afloat lab demo $(if $(AFLOAT_KERNEL),--kernel $(AFLOAT_KERNEL))
 
+# These compute for long in one goroutine: the race detector would find nothing, in ten times as long.
+UNRACED := $(addprefix afloat/,internal/control internal/elfdiff internal/gate internal/kernel internal/policy internal/sim)
+
 .PHONY: test
+test: export GORACE := atexit_sleep_ms=0
 test: export AFLOAT_WITHOUT_KIT := $(CURDIR)/out/without-kit
-test: setup build kits ## every test that fits 25 minutes
+test: setup build kits ## every test that fits 45 minutes
 	@mkdir -p out && : >$$AFLOAT_WITHOUT_KIT
-	$(GO) test -race -shuffle=on -timeout 15m $$($(GO) list ./... | grep -v '/internal/lab')
+	$(GO) test -race -shuffle=on -timeout 25m $$($(GO) list ./... | grep -v '/internal/lab' | grep -vxF $(addprefix -e ,$(UNRACED)))
+	$(GO) test -shuffle=on -timeout 25m $(UNRACED)
+	$(GO) test -race -run '^TestShardsDoNotMatter$$' ./internal/sim # the one that plays on all cores
 	$(GO) -C cmd/afloat-drain-kubernetes test -timeout 5m ./...
-	$(GO) test -run '^Test(Soak|Night|Drills)' -timeout 15m ./internal/sim
 	$(GO) test -p 1 -shuffle=on -timeout 40m ./internal/lab/...
 	@if [ -s $$AFLOAT_WITHOUT_KIT ]; then echo 'make test: skipped, for want of a kernel or of history:'; sort $$AFLOAT_WITHOUT_KIT; \
 	  else echo 'make test: no test was skipped for want of a kernel'; fi

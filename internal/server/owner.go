@@ -15,6 +15,7 @@ import (
 	"afloat/internal/gate"
 	"afloat/internal/index"
 	"afloat/internal/plan"
+	"afloat/internal/quota"
 	"afloat/internal/state"
 	"afloat/internal/store"
 	"afloat/internal/wire"
@@ -43,6 +44,7 @@ type owner struct {
 	leaves  map[string]bool       // requests for replacement whose hosts may leave: see mayLeave
 	pending []decided             // applied and not audited yet
 	unsaved map[fleet.HostID]bool // hosts whose last report is not in the store
+	saves   *quota.Meter          // of those: each is a synced write that decisions would wait behind
 	modules modules
 	posting posting
 	beats   uint64
@@ -66,6 +68,7 @@ type owner struct {
 	// saved is the sequence of the newest snapshot, whole that of the newest one
 	// that is known to be, every how many events lie between two.
 	saved, whole, every uint64
+	changes             int // of hosts, since the newest
 	// looked is when the owner last looked at the clock, and calendar what the wall
 	// clock showed.
 	looked   time.Time
@@ -101,8 +104,8 @@ func newOwner(ctx context.Context, s *Server) (*owner, error) {
 	o := &owner{
 		server: s, store: s.store, log: s.log, key: s.identity.OrdersKey(), epoch: s.lease.Epoch(),
 		hosts: map[fleet.HostID]*host{}, agentless: map[fleet.HostID]*host{}, catalog: map[bundle.Digest]store.CatalogEntry{},
-		lists: map[string]list{},
-		view:  index.NewView(), permits: permits{issued: map[string]issued{}}, leaves: map[string]bool{}, every: snapshotEvery,
+		lists: map[string]list{}, saves: quota.New(quota.Rate{Burst: 1000, PerSecond: 100}),
+		view: index.NewView(), permits: permits{issued: map[string]issued{}}, leaves: map[string]bool{}, every: snapshotEvery,
 		unsaved: map[fleet.HostID]bool{}, modules: newModules(), follows: map[string]*followed{}, answers: make(chan func() error, 1),
 	}
 	o.view.Limit(s.cfg.Rate)

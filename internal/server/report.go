@@ -123,11 +123,11 @@ func (o *owner) heard(id fleet.HostID, r wire.Report, now time.Time) {
 	o.dirty = true
 }
 
-// saveReports writes what hosts said last, as far as the disk keeps up: the
+// saveReports writes what hosts said last, a few a second: the
 // newest of each is enough, and a lost one is told again.
-func (o *owner) saveReports() {
+func (o *owner) saveReports(now time.Time) {
 	for id := range o.unsaved {
-		if !o.store.RoomForReport() {
+		if !o.store.RoomForReport() || !o.saves.Take("", 1, now) {
 			return
 		}
 		h := o.hosts[id]

@@ -12,8 +12,11 @@ import (
 	"afloat/internal/store"
 )
 
-// snapshotEvery is how many events lie between two snapshots.
-const snapshotEvery = 1000
+// At most so many events, and so many changes of hosts, lie between two snapshots.
+const (
+	snapshotEvery   = 1000
+	snapshotChanges = 500_000
+)
 
 // loadState rebuilds the state from the newest snapshot that is whole and the
 // events behind it, and begins this leader's epoch in the log.
@@ -95,6 +98,9 @@ func (o *owner) apply(e event) error {
 		return nil
 	}
 	o.pending = append(o.pending, decided{o.history.last + 1, *e.Record})
+	for _, m := range e.Record.Moves {
+		o.changes += len(m.Hosts)
+	}
 	return o.state.Apply(*e.Record)
 }
 
@@ -127,7 +133,7 @@ func (o *owner) turn(ctx context.Context, now time.Time) error {
 	o.vouch(now)
 	o.date(now)
 	o.view.Brake(o.server.Stopped() != nil, o.server.clock.at(o.server.brake.freed()))
-	o.saveReports()
+	o.saveReports(now)
 	o.postIfDue(now, false)
 	switch {
 	case o.busy:
@@ -191,7 +197,8 @@ func (o *owner) decide(ctx context.Context, now time.Time) error {
 	case r.Empty():
 		o.held = ""
 		o.postIfDue(now, true)
-		return o.snapshot(ctx)
+		o.snapshot(ctx)
+		return nil
 	}
 	o.append(ctx, event{At: r.At, Record: &r, before: o.archives(r)}, func() {
 		o.logRecord(r)
@@ -240,19 +247,19 @@ func (o *owner) holdDeciding(err error, now time.Time) error {
 	return nil
 }
 
-// snapshot stores the state now and then, so that a start replays little.
-func (o *owner) snapshot(ctx context.Context) error {
-	if o.history.last < o.saved+o.every {
-		return nil
+// snapshot stores the state when enough has changed, so that a start replays little. It is
+// encoded beside the owner, which applies nothing until that is done.
+func (o *owner) snapshot(ctx context.Context) {
+	if o.history.last < o.saved+o.every && o.changes < snapshotChanges {
+		return
 	}
-	data, err := o.state.Snapshot()
-	if err != nil {
-		return fmt.Errorf("save snapshot: %w", err)
-	}
-	snap, before := store.Snapshot{Seq: o.history.last, Data: data}, o.whole
-	o.saved = snap.Seq // one try per thousand events: the log holds everything anyway
+	snap, before, encode := store.Snapshot{Seq: o.history.last}, o.whole, o.state.Snapshot
+	o.saved, o.changes = snap.Seq, 0 // one try: the log holds everything anyway
 	o.request(ctx, func(ctx context.Context) func() error {
-		err := o.server.keep(ctx, snap, before)
+		var err error
+		if snap.Data, err = encode(); err == nil {
+			err = o.server.keep(ctx, snap, before)
+		}
 		return func() error {
 			if err != nil {
 				o.log.Warn("snapshot not saved", "err", err)
@@ -262,7 +269,6 @@ func (o *owner) snapshot(ctx context.Context) error {
 			return nil
 		}
 	}, func() {})
-	return nil
 }
 
 // keep stores a snapshot beside the one before it, and drops the events that both

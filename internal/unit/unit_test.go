@@ -110,8 +110,9 @@ func TestRestart(t *testing.T) {
 		if err := s.Restart(t.Context(), name); err != nil {
 			t.Fatal(err)
 		}
-		until(t, func() error { return s.Back(t.Context(), name, before[name]) }, want)
-		if err := s.Back(t.Context(), name, before[name]); (want != "") != errors.Is(err, ErrGone) {
+		var err error // asked once more, a unit in a loop may be in its next restart
+		until(t, func() error { err = s.Back(t.Context(), name, before[name]); return err }, want)
+		if (want != "") != errors.Is(err, ErrGone) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

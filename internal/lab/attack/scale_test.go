@@ -28,28 +28,46 @@ func TestScale(t *testing.T) {
 	if err != nil {
 		t.Skip("make bench-scale runs it")
 	}
-	w := newWorld(t)
+	t.Run("alone", func(t *testing.T) { w := newWorld(t); w.scale("", n, w) })
+	t.Run("leader", func(t *testing.T) { // what deciding costs, while another process has the connections
+		c := newCluster(t)
+		gateway := c.add("--gateway-for", "host")
+		leads, _ := c.leader()
+		leads.says("gateway for", "status")
+		leads.scale("leader_", n/3, gateway)
+	})
+}
+
+// scale prints what n hosts cost the server. They are connected to front.
+func (w *World) scale(prefix string, n int, front *World) {
 	empty := w.Memory()
 	measure := func(name string, do func()) {
 		begun, used, process := time.Now(), w.processor(), w.process
 		if do(); w.process != process {
 			used = 0
 		}
-		fmt.Printf("bench %s_s %.2f s\nbench %[1]s_cpu %.3[3]f ms/host\n", name, time.Since(begun).Seconds(), (w.processor()-used).Seconds()*1e3/float64(n))
+		fmt.Printf("bench %s_s %.2f s\nbench %[1]s_cpu %.3[3]f ms/host\n", prefix+name, time.Since(begun).Seconds(), (w.processor()-used).Seconds()*1e3/float64(n))
 	}
 	var agents []*Agent
 	measure("join", func() { agents = w.members(n) })
 	end := w.crowd(agents, 0)
 	w.back(n, nil)
 	measure("fleet_live", func() { w.patchAll(n) })
-	fmt.Printf("bench agents_per_gb %d count\n", int64(n)<<30/(w.Memory()-empty))
+	fmt.Printf("bench %sagents_per_gb %d count\n", prefix, int64(n)<<30/max(1, w.Memory()-empty))
+	measure("rest", func() { time.Sleep(time.Minute) })
 	measure("hosts_list", func() { w.check(w.Get(api.PathHosts, nil, nil)) })
 	before := w.told()
-	measure("storm", func() { w.Kill(); w.Start(); w.back(n, before) })
-	end()
-	before = w.told()
-	w.crowd(agents, max(250*time.Millisecond, time.Duration(n)*time.Minute/1e6)) // a host may send five a second
-	w.back(n, before)
+	measure("storm", func() { front.Kill(); front.Start(); w.back(n, before) })
+	if end(); front == w {
+		w.beatFast(agents)
+	}
+}
+
+// beatFast has the agents send a million heartbeats a minute, and counts those that arrive.
+func (w *World) beatFast(agents []*Agent) {
+	before := w.told()
+	w.crowd(agents, max(250*time.Millisecond, time.Duration(len(agents))*time.Minute/1e6)) // a host may send five a second
+	w.back(len(agents), before)
 	beats, used := w.beats(), w.processor()
 	time.Sleep(time.Minute)
 	beats, used = w.beats()-beats, w.processor()-used
