@@ -24,11 +24,11 @@ var order = []struct {
 }{
 	{"durable", false}, {"patch", true}, {"kernel", true}, {"kit", false}, {"kbuild", false}, {"elfdiff", true},
 	{"proof", true}, {"klpmod", false}, {"ledger", true}, {"bundle", true}, {"risk", true}, {"lifetime", true}, {"build", false},
-	{"cve", true}, {"advisory", false}, {"mend", false},
+	{"shield", true}, {"cve", true}, {"advisory", false}, {"mend", false},
 	{"nearest", true}, {"fleet", true}, {"policy", true}, {"wire", true}, {"quota", true}, {"health", true}, {"gate", true},
 	{"rollout", true}, {"heap", true}, {"plan", true}, {"state", true}, {"inventory", true}, {"eligible", true}, {"index", true}, {"metrics", false},
 	{"attribute", true}, {"forecast", true}, {"explain", true}, {"command", true}, {"control", true},
-	{"flags", false}, {"converge", true}, {"livepatch", false}, {"boot", false}, {"hook", false}, {"unit", false}, {"exchange", false}, {"drain", false}, {"probe", false}, {"crash", false}, {"netconsole", false}, {"agent", false},
+	{"flags", false}, {"converge", true}, {"livepatch", false}, {"boot", false}, {"hook", false}, {"unit", false}, {"exchange", false}, {"modprobe", false}, {"drain", false}, {"probe", false}, {"crash", false}, {"netconsole", false}, {"agent", false},
 	{"provider", false}, {"shift", true}, {"replace", false},
 	{"audit", true}, {"notify", false}, {"enrol", false}, {"store", false}, {"api", true}, {"vitals", false}, {"doctor", true}, {"preview", false}, {"server", false}, {"web", false},
 	{"sim", false}, {"lab", false}, {"cli", false},

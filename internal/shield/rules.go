@@ -1,0 +1,97 @@
+package shield
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Rules are afloat's file in modprobe.d. It holds the orders too, so that removing it leaves
+// nothing from which a block could come back.
+type Rules struct {
+	Orders  []Order
+	Blocked []string // sorted
+}
+
+const orderMark = "# order "
+
+// String is the file, "" where there is to be none.
+func (r Rules) String() string {
+	if len(r.Orders) == 0 {
+		return ""
+	}
+	var b strings.Builder
+	b.WriteString("# Written by afloat-agent. `afloat-agent unshield` lifts every block.\n")
+	for _, o := range r.Orders {
+		fmt.Fprintf(&b, "%s%s\n", orderMark, o)
+	}
+	for _, name := range r.Blocked {
+		fmt.Fprintf(&b, "install %s /bin/false\n", name)
+	}
+	return b.String()
+}
+
+// ParseRules reads what String wrote, and passes over all else.
+func ParseRules(text string) (r Rules) {
+	for line := range strings.Lines(text) {
+		if rest, ok := strings.CutPrefix(strings.TrimSpace(line), orderMark); ok && len(r.Orders) < MaxOrders {
+			if o, err := ParseOrder(rest); err == nil {
+				r.Orders = append(r.Orders, o)
+			}
+		} else if f := strings.Fields(line); len(f) == 3 && f[0] == "install" && namePattern.MatchString(f[1]) {
+			r.Blocked = append(r.Blocked, f[1])
+		}
+	}
+	return r
+}
+
+// Host is what blocks on one host go by.
+type Host struct {
+	Tree  Tree
+	Usage Usage
+	// Fixed are the modules whose fix is in, by the rollout that blocked them.
+	Fixed map[string][]string
+}
+
+// Take is the rules with an order carried out, or why it is refused as a whole.
+func (r Rules) Take(o Order, h Host) (Rules, error) {
+	if r = r.Without(o.Rollout); len(o.Modules) == 0 {
+		return r.Settle(h), nil
+	}
+	if err := h.Tree.checkAll(o.Modules); err != nil {
+		return Rules{}, err
+	}
+	if err := h.Usage.Check(o.Days, o.Modules...); err != nil {
+		return Rules{}, err
+	}
+	if len(r.Orders) >= MaxOrders {
+		r.Orders = slices.DeleteFunc(r.Orders, func(old Order) bool { return slices.Equal(old.Modules, h.Fixed[old.Rollout]) })
+	}
+	if len(r.Orders) >= MaxOrders {
+		return Rules{}, fmt.Errorf("this host has the blocks of %d rollouts already: revert one", MaxOrders)
+	}
+	r.Orders = append(r.Orders, o)
+	return r.Settle(h), nil
+}
+
+// Without drops the orders of rollouts.
+func (r Rules) Without(rollouts ...string) Rules {
+	r.Orders = slices.DeleteFunc(slices.Clone(r.Orders), func(o Order) bool { return slices.Contains(rollouts, o.Rollout) })
+	return r
+}
+
+// Settle blocks what the orders want, but for what is fixed, has come into use, or is needed by
+// the kernel that runs now. So a block is back when its fix is taken off again.
+func (r Rules) Settle(h Host) Rules {
+	var blocked []string
+	for _, o := range r.Orders {
+		for _, name := range o.Modules {
+			ago, used := h.Usage.Used[name]
+			if !slices.Contains(h.Fixed[o.Rollout], name) && (!used || ago >= o.Days) && h.Tree.Check(name) == nil {
+				blocked = append(blocked, name)
+			}
+		}
+	}
+	slices.Sort(blocked)
+	return Rules{r.Orders, slices.Compact(blocked)}
+}
