@@ -11,6 +11,7 @@ import (
 	"afloat/internal/crash"
 	"afloat/internal/exchange"
 	"afloat/internal/livepatch"
+	"afloat/internal/modprobe"
 	"afloat/internal/netconsole"
 	"afloat/internal/probe"
 	"afloat/internal/unit"
@@ -27,6 +28,7 @@ func thisHost() (agent.Options, error) {
 	if units := unit.OfThisHost(); units != nil {
 		o.Units = units
 	}
+	o.Modprobe = &modprobe.Host{Root: "/"}
 	o.Console = netconsole.Sender{Root: "/", Run: boot.Here}
 	o.Modules = func(f agent.Folder) agent.Modules { return exchange.HelperOfThisHost(program, f.Config, f.State) }
 	return o, errors.Join(err, unknown)

@@ -19,6 +19,7 @@ import (
 	"afloat/internal/bundle"
 	"afloat/internal/converge"
 	"afloat/internal/crash"
+	"afloat/internal/modprobe"
 	"afloat/internal/wire"
 )
 
@@ -50,6 +51,8 @@ type Options struct {
 	Units    Units
 	Modules  func(Folder) Modules
 	Rotation Rotation
+	// Modprobe is where modules are blocked by order; nil: none are.
+	Modprobe *modprobe.Host
 	// Replaceable: the server may have another machine take this one's place. It then leaves
 	// rotation, and waits to be taken away.
 	Replaceable bool
@@ -106,6 +109,7 @@ type Agent struct {
 
 	last     converge.Action // the last that says where the host stands
 	refusals []wire.Refusal  // not acknowledged yet
+	shielded *wire.Shield    // at the last look at the modules
 	listed   bool            // the server has asked for the names of the loaded modules
 	measured []byte          // what Options.Metrics has
 }
@@ -127,6 +131,7 @@ func New(o Options) (*Agent, error) {
 		return nil, fmt.Errorf("start agent: %w", err)
 	}
 	a.host.fetch = a.link.bundle
+	a.host.hands.shields.host = o.Modprobe
 	a.host.hands.reached = func() bool { return a.link.spoken() > 0 }
 	a.host.blind = func() string {
 		if why := a.blind.Load(); why != nil {

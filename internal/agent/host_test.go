@@ -15,6 +15,7 @@ import (
 	"afloat/internal/bundle"
 	"afloat/internal/converge"
 	"afloat/internal/fleet"
+	"afloat/internal/modprobe"
 	"afloat/internal/wire"
 )
 
@@ -30,8 +31,9 @@ type testHost struct {
 	boots  agent.Boots // nil: its agent cannot reboot it
 	units  agent.Units // nil: nor restart its units
 	// modules are nil where it cannot exchange those either.
-	modules func(agent.Folder) agent.Modules
-	stop    func()
+	modprobe *modprobe.Host
+	modules  func(agent.Folder) agent.Modules
+	stop     func()
 }
 
 // joined enrols a host; its agent does not run yet.
@@ -58,7 +60,7 @@ func joined(t *testing.T, s *testServer, pub publisher) *testHost {
 
 func (h *testHost) options() agent.Options {
 	return agent.Options{
-		Folder: h.folder, Kernel: h.kernel, Machine: h.kernel, Crash: h.kernel, Boots: h.boots, Units: h.units, Modules: h.modules, Checks: agenttest.Checks{Kernel: h.kernel},
+		Folder: h.folder, Kernel: h.kernel, Machine: h.kernel, Crash: h.kernel, Boots: h.boots, Units: h.units, Modules: h.modules, Modprobe: h.modprobe, Checks: agenttest.Checks{Kernel: h.kernel},
 		VerifyWithin: 500 * time.Millisecond, Version: "test", Limits: h.limits,
 		Log:    slog.New(slog.NewTextHandler(h.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})),
 		Timing: agent.Timing{Orders: 2 * time.Second, Beat: 100 * time.Millisecond, Look: 50 * time.Millisecond, Ack: time.Second},

@@ -61,6 +61,7 @@ type hands struct {
 
 	seen      handsSeen
 	trials    trials
+	shields   shields
 	preparing chan converge.Ready // takes what comes of the Prepare that is under way, nil for none
 	probing   time.Duration       // CLOCK_BOOTTIME at which the present probes began, 0 for not yet
 	probed    time.Duration       // and when the last of them ended
@@ -135,6 +136,7 @@ func (h *host) lookAround(ctx context.Context) {
 		s.abilities = append(s.abilities, wire.ActionReplace)
 	}
 	h.lookAtModules(ctx)
+	h.lookAtShields()
 	if h.hands.boots != nil {
 		h.lookAtBoots()
 	}
@@ -276,6 +278,8 @@ func (h *host) perform(ctx context.Context, a converge.Action) error {
 		err = h.restart(ctx, a)
 	case wire.ActionModule:
 		err = h.exchange(ctx, a)
+	case wire.ActionShield:
+		err = h.shield(ctx, a)
 	default:
 		if err = h.reboot(ctx, a); err == nil {
 			return sleep(ctx, goesDown)

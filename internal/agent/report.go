@@ -17,6 +17,8 @@ func (a *Agent) publish() {
 	a.refusals = slices.DeleteFunc(a.refusals, func(r wire.Refusal) bool { return a.link.told(r.ID) })
 	o, now := a.host.observe(a.host.journal.state)
 	r := Describe(a.host.journal.state, o, now, a.last)
+	r.Shield = a.host.hands.shields.seen
+	a.refreshModules(r.Shield)
 	if u := a.updates.Load(); u != nil {
 		r.Pending, r.BootS, r.Modules = u.pending, u.boot.Round(time.Second).Seconds(), u.modules
 		if !a.listed {

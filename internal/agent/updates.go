@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"reflect"
 	"time"
 
 	"afloat/internal/wire"
@@ -69,11 +70,31 @@ func (a *Agent) lookAtUpdates(ctx context.Context) (u updates, booting bool) {
 	if err != nil {
 		a.o.Log.Debug("what updates wait for is not all known", "err", err)
 	}
-	if u.modules, err = a.o.Checks.Modules(); err != nil {
-		a.o.Log.Debug("which modules are loaded is not all known", "err", err)
-	}
 	if u.boot, err = a.o.Checks.BootTook(ctx); err != nil {
 		a.o.Log.Debug("how long the boot took is not known", "err", err)
 	}
+	u.modules = a.lookAtModules() // last, so that it is not older than that of refreshModules
 	return u, err == nil && u.boot == 0
+}
+
+// refreshModules looks at the modules out of turn when blocks, or the use of what they could be
+// about, have changed: no block is reported that is gone.
+func (a *Agent) refreshModules(now *wire.Shield) {
+	old := a.updates.Load()
+	if old == nil || reflect.DeepEqual(now, a.shielded) {
+		return
+	}
+	u := *old
+	u.modules = a.lookAtModules()
+	if a.updates.CompareAndSwap(old, &u) {
+		a.shielded = now
+	}
+}
+
+func (a *Agent) lookAtModules() wire.Modules {
+	m, err := a.o.Checks.Modules()
+	if err != nil {
+		a.o.Log.Debug("which modules are loaded is not all known", "err", err)
+	}
+	return m
 }

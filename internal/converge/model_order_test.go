@@ -79,7 +79,7 @@ func (m *model) doOrdered(a Action) error {
 }
 
 func (m *model) perform(a Action) error {
-	hot := a.Does == wire.ActionModule && a.Object == "child"
+	hot := a.Does == wire.ActionShield || a.Does == wire.ActionModule && a.Object == "child"
 	if !m.out && !m.owner && !hot {
 		m.t.Fatalf("%s %s though the host is in rotation", a.Does, a.Object)
 	}
@@ -87,11 +87,11 @@ func (m *model) perform(a Action) error {
 	if a.Object == "broken" {
 		err = fmt.Errorf("it does not start")
 	}
-	if a.Does == wire.ActionRestart && a.Run != m.unitRun() || a.Does == wire.ActionModule && a.Object == m.module { // the agent died before it could write that down
+	if a.Does == wire.ActionRestart && a.Run != m.unitRun() || inPlace(a) && a.Object == m.module { // the agent died before it could write that down
 		return m.write(Acted(a, m.observe(), err))
 	}
 	// A build that does not start leaves things as they were, and nothing shows that it was tried.
-	if m.acts[a.Nonce]++; m.acts[a.Nonce] > 1 && (a.Does != wire.ActionModule || err == nil) {
+	if m.acts[a.Nonce]++; m.acts[a.Nonce] > 1 && (!inPlace(a) || err == nil) {
 		m.t.Fatalf("nonce %s acted on twice; journal %+v", a.Nonce, m.journal)
 	}
 	switch a.Does {
@@ -113,7 +113,7 @@ func (m *model) perform(a Action) error {
 		m.bootInto(m.standard)
 		return nil
 	}
-	if a.Does == wire.ActionModule && err == nil {
+	if inPlace(a) && err == nil {
 		m.module = a.Object
 	}
 	m.probed = false
@@ -150,6 +150,8 @@ func (m *model) action(generation uint64) {
 		d.Replace = fmt.Sprint("image-", generation%3)
 	case wire.ActionModule:
 		d.Module = rapid.SampledFrom([]string{"child", "parent", "broken"}).Draw(m.t, "module")
+	case wire.ActionShield:
+		d.Shield = fmt.Sprintf("r%d/rds/0/", generation)
 	case wire.ActionRestart:
 		d.Restart = rapid.SampledFrom([]string{"web.service", "broken"}).Draw(m.t, "unit")
 	}
@@ -191,3 +193,6 @@ func (m *model) checkAction(a Action, d wire.Desired) {
 		m.t.Fatalf("%+v: %+v", d, m.machine)
 	}
 }
+
+// inPlace says that an action finds out by itself whether it was carried out before.
+func inPlace(a Action) bool { return a.Does == wire.ActionModule || a.Does == wire.ActionShield }

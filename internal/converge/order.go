@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"reflect"
 	"slices"
 	"strconv"
 	"time"
@@ -46,16 +47,16 @@ func refuseDesired(j Journal, d wire.Desired) string {
 }
 
 // content is what a generation says, and says for ever.
-func content(d wire.Desired) [9]string {
+func content(d wire.Desired) [10]string {
 	return [...]string{
-		d.Rollout, string(d.Live), d.Kernel, d.Module, d.Replace, d.Restart, string(d.Action), d.Nonce, strconv.FormatBool(d.Out),
+		d.Rollout, string(d.Live), d.Kernel, d.Module, d.Replace, d.Restart, d.Shield, string(d.Action), d.Nonce, strconv.FormatBool(d.Out),
 	}
 }
 
 // news says whether d tells more than what the journal has accepted.
 func news(j Journal, d wire.Desired) bool {
 	return j.Anew || d.Epoch != j.Epoch || d.Generation != j.Desired.Generation || d.Mode != j.Desired.Mode ||
-		!slices.Equal(d.Withdrawn, j.Desired.Withdrawn)
+		!slices.Equal(d.Withdrawn, j.Desired.Withdrawn) || !reflect.DeepEqual(d.Lift, j.Desired.Lift)
 }
 
 // refusal gives what was turned down an ID that is the same each time.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"afloat/internal/shield"
 	"afloat/internal/wire"
 )
 
@@ -47,6 +48,8 @@ func (t *turn) what() string {
 		return "replace this host by " + object
 	case d.Action == wire.ActionModule:
 		return "exchange module " + object
+	case d.Action == wire.ActionShield:
+		return shield.Words(object)
 	default:
 		return string(d.Action) + " " + object
 	}
@@ -140,7 +143,8 @@ func (t *turn) goBack() bool {
 // disrupts says whether the host's work would suffer from the action.
 func (t *turn) disrupts() bool {
 	d := t.j.Desired
-	return d.Out || d.Action != wire.ActionModule || !slices.Contains(t.o.Hot, d.Module)
+	hot := d.Action == wire.ActionShield || d.Action == wire.ActionModule && slices.Contains(t.o.Hot, d.Module)
+	return d.Out || !hot
 }
 
 func (t *turn) perform(run string) bool {

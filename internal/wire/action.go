@@ -15,6 +15,7 @@ const (
 	ActionReplace Action = "replace" // make the machine anew from image Desired.Replace
 	ActionModule  Action = "module"  // exchange kernel module Desired.Module
 	ActionRestart Action = "restart" // restart systemd unit Desired.Restart
+	ActionShield  Action = "shield"  // block kernel modules, or lift that, by Desired.Shield
 )
 
 // Limits of what names an action, its object and its nonce, in bytes.
@@ -25,7 +26,9 @@ const (
 )
 
 // Actions are those that take a nonce.
-func Actions() []Action { return []Action{ActionReboot, ActionReplace, ActionModule, ActionRestart} }
+func Actions() []Action {
+	return []Action{ActionReboot, ActionReplace, ActionModule, ActionRestart, ActionShield}
+}
 
 func (a Action) String() string {
 	if a == ActionLive {
@@ -46,6 +49,8 @@ func (d Desired) Object() string {
 		return d.Module
 	case ActionRestart:
 		return d.Restart
+	case ActionShield:
+		return d.Shield
 	}
 	return ""
 }
@@ -75,7 +80,7 @@ func (d Desired) Validate() error {
 	case d.Action != ActionLive && d.Action != ActionReboot && d.Object() == "":
 		return fmt.Errorf("action %s does not say of what", d.Action)
 	}
-	return nil
+	return d.checkShield()
 }
 
 // Can says whether the host's agent is able to carry out an action.
@@ -86,6 +91,8 @@ func (r Report) Cannot(a Action) string {
 	switch {
 	case a == ActionReplace:
 		return "its agent does not let another machine take its place: it runs without --replaceable"
+	case a == ActionShield:
+		return "its agent cannot block modules: it is too old, or finds no modules.dep of its kernel"
 	case a != ActionReboot:
 		return "its agent cannot " + a.String()
 	case r.Unable == "":

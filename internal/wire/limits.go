@@ -62,7 +62,7 @@ func (r *Report) bound() error {
 	for i := range r.Busy {
 		r.Busy[i] = Busy{Line(r.Busy[i].Function, maxID), min(max(r.Busy[i].Share, 0), 1000)}
 	}
-	return firstError(CheckLabels(r.Labels), r.boundLive(), r.boundCrashes(), r.boundRefusals(), r.Pending.bound(), r.Modules.bound())
+	return firstError(CheckLabels(r.Labels), r.boundLive(), r.boundCrashes(), r.boundRefusals(), r.Pending.bound(), r.Modules.bound(), r.Shield.bound())
 }
 
 func (p *Pending) bound() error {

@@ -38,6 +38,10 @@ type Desired struct {
 	Module  string `json:"module,omitempty"`
 	Replace string `json:"replace,omitempty"`
 	Restart string `json:"restart,omitempty"`
+	// Shield is what ActionShield is about: a shield.Order.
+	Shield string `json:"shield,omitempty" since:"2"`
+	// Lift says which blocks of modules the host needs no longer, nil for none.
+	Lift *Lift `json:"lift,omitempty" since:"2"`
 	// Action is what Nonce orders, ActionLive when it orders nothing.
 	Action Action `json:"action,omitempty"`
 	// Nonce lets the host carry out Action once: a host never acts twice on one
@@ -243,6 +247,8 @@ type Report struct {
 	Busy []Busy `json:"busy,omitempty" since:"2"`
 	// Modules are the kernel's that it has loaded: which CVEs are near it goes by them, and no rule.
 	Modules Modules `json:"modules,omitzero" since:"2"`
+	// Shield is which modules it has used and blocks, nil where that is not known.
+	Shield *Shield `json:"shield,omitempty" since:"2"`
 	// Blind says why crash evidence of this boot cannot be seen, "" if it can.
 	Blind string `json:"blind,omitempty"`
 	// Refusals are orders and bundles this host turned down since its last acknowledged report.

@@ -100,7 +100,7 @@ func New(host Host) *cobra.Command {
 	f.DurationVar(&c.verifyWithin, "verify-within", 10*time.Minute, "how long after an ordered reboot a new kernel may take to prove itself, until the host goes back to the one before")
 	f.BoolVar(&c.replaceable, "replaceable", false, "let the server have another machine take this one's place: it leaves rotation, and waits to be taken away")
 	f.StringVar(&c.metrics, "metrics", "/var/lib/prometheus/node-exporter/afloat.prom", "file with this host's metrics for Prometheus's node exporter; none is written where there is no such folder")
-	root.AddCommand(c.join(), c.run(), c.status(), c.apply(), c.revert(), c.anew(), c.withdrawals(), c.install(), c.preflight(), c.probe(), c.exchange(), c.mark(), c.version())
+	root.AddCommand(c.join(), c.run(), c.status(), c.apply(), c.revert(), c.unshield(), c.anew(), c.withdrawals(), c.install(), c.preflight(), c.probe(), c.exchange(), c.mark(), c.version())
 	return root
 }
 

@@ -1,0 +1,136 @@
+package agent
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+	"time"
+
+	"afloat/internal/converge"
+	"afloat/internal/durable"
+	"afloat/internal/fleet"
+	"afloat/internal/modprobe"
+	"afloat/internal/shield"
+	"afloat/internal/wire"
+)
+
+// shields keep the blocks of kernel modules, and the history that those rest on.
+type shields struct {
+	host    *modprobe.Host // nil: this agent blocks nothing
+	tree    shield.Tree    // nil while it is not known
+	read    time.Duration  // CLOCK_BOOTTIME at which that was read
+	history shield.History
+	saved   shield.History
+	seen    *wire.Shield // nil for not known
+	trouble string
+}
+
+const (
+	historyFile = "module-history.json"
+	// shieldsHold is how long the kernel's modules are taken to stay, and a history without news unsaved.
+	shieldsHold = time.Hour
+)
+
+// look notes which modules are loaded, and returns what blocks go by.
+func (s *shields) look(state string, o converge.Observed, now time.Duration) (shield.Host, error) {
+	if o.Problem != "" {
+		return shield.Host{}, errors.New(o.Problem)
+	}
+	loaded, err := s.host.Loaded()
+	if err == nil {
+		err = s.note(filepath.Join(state, historyFile), o.Boot, now, loaded)
+	}
+	if err == nil && (s.tree == nil || now-s.read > shieldsHold) {
+		s.tree, err = s.host.Tree(o.Kernel.Release)
+		s.read = now
+	}
+	return shield.Host{Tree: s.tree, Usage: s.history.Usage(s.tree)}, err
+}
+
+// note adds a look to the history. One that cannot be read begins anew, and so says too little
+// for a block.
+func (s *shields) note(file, boot string, now time.Duration, loaded []string) error {
+	if s.history.Boot == "" {
+		if data, err := os.ReadFile(file); err != nil || json.Unmarshal(data, &s.history) != nil {
+			s.history = shield.History{}
+		}
+	}
+	s.history = s.history.Saw(boot, now, loaded)
+	news := s.saved.Boot != boot || now-s.saved.Uptime > shieldsHold
+	for _, name := range loaded {
+		news = news || s.saved.Last[name] != s.saved.Watched
+	}
+	if !news {
+		return nil
+	}
+	data, err := json.Marshal(s.history)
+	if err == nil {
+		err = durable.Write(file, data, 0o600)
+	}
+	if err == nil {
+		s.saved = s.history
+	}
+	return err
+}
+
+// changeRules brings the blocks up to date, with an order if there is one.
+func (h *host) changeRules(order *shield.Order) error {
+	s, j := &h.hands.shields, h.journal.state
+	s.seen = nil
+	o, now := h.observe(j)
+	on, err := s.look(h.journal.dir, o, now)
+	if err != nil {
+		return err
+	}
+	var gone []string
+	on.Fixed, gone = converge.Lifted(j, o)
+	rules, err := s.host.Change(h.journal.dir, func(r shield.Rules) (shield.Rules, error) {
+		switch {
+		case order != nil:
+			return r.Take(*order, on)
+		case o.Stopped || converge.Mode(j.Desired, o.Ceiling) != fleet.ModeAct:
+			return r, nil
+		}
+		return r.Without(gone...).Settle(on), nil
+	})
+	if err != nil {
+		return err
+	}
+	s.seen = wire.NewShield(on.Usage, rules)
+	return nil
+}
+
+// lookAtShields keeps the blocks as they should be, and finds out whether more can be ordered.
+func (h *host) lookAtShields() {
+	s := &h.hands.shields
+	if s.host == nil {
+		return
+	}
+	trouble := said(h.changeRules(nil))
+	if trouble == "" {
+		h.hands.seen.abilities = append(h.hands.seen.abilities, wire.ActionShield)
+	} else if trouble != s.trouble {
+		h.log.Info("modules cannot be blocked on this host", "why", trouble)
+	}
+	s.trouble = trouble
+}
+
+// shield carries out an order to block modules, by what this host itself knows of them.
+func (h *host) shield(ctx context.Context, a converge.Action) error {
+	if h.hands.shields.host == nil {
+		return errors.New("this agent is not able to")
+	}
+	order, err := shield.ParseOrder(a.Object)
+	if err != nil {
+		return err
+	}
+	if err := h.remember(ctx); err != nil {
+		return err
+	}
+	h.hands.seen.probes, h.hands.probing = converge.Probes{}, 0
+	h.hands.shields.tree = nil // a driver may have been installed since
+	h.log.Info("changing the blocks of modules", "order", a.Object)
+	return h.changeRules(&order)
+}
