@@ -6,12 +6,14 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"afloat/internal/cve"
 	"afloat/internal/kbuild"
 	"afloat/internal/kernel"
 	"afloat/internal/kit"
+	"afloat/internal/shield"
 )
 
 // Survey finds out what a kernel is made of, as far as the CVEs name it.
@@ -30,9 +32,11 @@ func Survey(ctx context.Context, k *kit.Kit, paths []string, progress func(strin
 		return nil, fmt.Errorf("survey %s: %w", k.Ref, err)
 	}
 	out.Files = members
-	if out.Ways, err = kit.Derive(k, "ways-1.gob.gz", func() (map[string]cve.Way, error) { return ways(ctx, k) }); err != nil {
+	all, err := kit.Derive(k, "ways-2.gob.gz", func() (modules, error) { return readModules(ctx, k) })
+	if err != nil {
 		return nil, fmt.Errorf("survey %s: %w", k.Ref, err)
 	}
+	out.Ways, out.Blockable = all.Ways, all.Tree.Blockable()
 	return out, nil
 }
 
@@ -51,19 +55,28 @@ func exists(k *kit.Kit, file string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-// ways reads who can have each module loaded, from the modules as shipped.
-func ways(ctx context.Context, k *kit.Kit) (map[string]cve.Way, error) {
+// modules are those of a kernel: who can have each loaded, and which needs which.
+type modules struct {
+	Ways map[string]cve.Way
+	Tree shield.Tree
+}
+
+// readModules goes by the modules as shipped.
+func readModules(ctx context.Context, k *kit.Kit) (modules, error) {
+	tree := shield.Tree{}
 	out, needs, byAlias := map[string]cve.Way{}, map[string][]string{}, map[string]string{}
-	for name := range k.Modules {
+	for name, file := range k.Modules {
 		if err := ctx.Err(); err != nil {
-			return nil, context.Cause(ctx)
+			return modules{}, context.Cause(ctx)
 		}
 		m, err := k.ReadModule(name)
 		if err != nil {
-			return nil, err
+			return modules{}, err
 		}
 		out[name] = cve.WayTo(name, m.Aliases)
 		needs[name] = append(m.Depends, m.Soft...)
+		tree[name] = shield.Module{Path: strings.TrimPrefix(strings.TrimPrefix(file, "modules/"), "kernel/"), Needs: needs[name],
+			Device: slices.ContainsFunc(m.Aliases, shield.ByDevice), Soft: len(m.Soft) > 0}
 		for _, alias := range m.Aliases {
 			byAlias[alias] = name
 		}
@@ -79,5 +92,5 @@ func ways(ctx context.Context, k *kit.Kit) (map[string]cve.Way, error) {
 		needs[name] = needed
 	}
 	cve.Spread(out, needs)
-	return out, nil
+	return modules{out, tree}, nil
 }

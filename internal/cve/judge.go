@@ -44,28 +44,35 @@ type Case struct {
 
 // Cases are the CVEs that a kernel has or had, by their ids. Those that came later than it are left out.
 func (d *Data) Cases(id kernel.ID) []Case {
+	var out []Case
+	judge := d.judge(id)
+	for _, r := range d.Records {
+		if c := judge(r); c.Standing.Had {
+			out = append(out, c)
+		}
+	}
+	return out
+}
+
+// judge says of records how a kernel has them.
+func (d *Data) judge(id kernel.ID) func(Record) Case {
 	v, pkg, exact := Upstream(id)
 	k, series := d.KernelOf(id.BuildID), d.seriesOf(v, pkg)
-	var out []Case
-	for _, r := range d.Records {
+	return func(r Record) Case {
 		c := Case{Record: r, kernel: k}
 		if exact {
 			c.Standing = series.correct(r.ID, pkg, r.In(v))
 		} else {
 			c.Standing = r.atLeast(seriesOf(id.Release))
 		}
-		if !c.Standing.Had {
-			continue
-		}
-		if c.Standing.Open {
+		if c.Standing.Had && c.Standing.Open {
 			at := k.place(r.Files)
 			if c.In, c.Assumed = at.in, at.assumed; !exact && c.Assumed == "" && len(c.In) > 0 {
 				c.Assumed = "this kernel's version does not tell which fixes its distribution has put in"
 			}
 		}
-		out = append(out, c)
+		return c
 	}
-	return out
 }
 
 // atLeast is how a kernel stands to the CVE of which no more is known than that it has all

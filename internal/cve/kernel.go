@@ -19,6 +19,8 @@ type Kernel struct {
 	Files map[string][]string `json:"files"`
 	// Ways by which its modules are loaded.
 	Ways map[string]Way `json:"ways"`
+	// Blockable are the modules that a shield may block, each with those that need it; nil for not known.
+	Blockable map[string][]string `json:"blockable,omitempty"`
 }
 
 // moves are folders that have another name in newer kernels, by which CVEs name files.

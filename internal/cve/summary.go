@@ -16,6 +16,17 @@ type Group struct {
 	Names  []string
 }
 
+// ByKernel parts groups by their kernels, in the order of the build ids.
+func ByKernel(groups []Group) [][]Group {
+	of := map[kernel.ID][]Group{}
+	for _, g := range groups {
+		of[g.Kernel] = append(of[g.Kernel], g)
+	}
+	return slices.SortedFunc(maps.Values(of), func(a, b []Group) int {
+		return cmp.Or(strings.Compare(a[0].Kernel.BuildID, b[0].Kernel.BuildID), strings.Compare(a[0].Kernel.Name(), b[0].Kernel.Name()))
+	})
+}
+
 // Row is how near one CVE is to a fleet.
 type Row struct {
 	ID        ID      `json:"cve"`
@@ -40,16 +51,13 @@ const maxNames = 10
 
 // Judge says how near each CVE is to the groups' hosts, the nearest and worst first.
 func (d *Data) Judge(groups []Group) []Row {
-	rows, of := map[ID]*Row{}, map[kernel.ID][]Group{}
-	for _, g := range groups {
-		of[g.Kernel] = append(of[g.Kernel], g)
-	}
-	for _, id := range slices.SortedFunc(maps.Keys(of), func(a, b kernel.ID) int { return strings.Compare(a.BuildID, b.BuildID) }) {
-		all := Group{Kernel: id}
-		for _, g := range of[id] {
+	rows := map[ID]*Row{}
+	for _, same := range ByKernel(groups) {
+		all := Group{Kernel: same[0].Kernel}
+		for _, g := range same {
 			all.Names = append(all.Names, g.Names...)
 		}
-		for _, c := range d.Cases(id) {
+		for _, c := range d.Cases(all.Kernel) {
 			row := rows[c.Record.ID]
 			if row == nil {
 				row = newRow(c.Record)
@@ -59,7 +67,7 @@ func (d *Data) Judge(groups []Group) []Row {
 				row.add(c, all)
 				continue
 			}
-			for _, g := range of[id] {
+			for _, g := range same {
 				row.add(c, g)
 			}
 		}

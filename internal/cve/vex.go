@@ -44,17 +44,9 @@ type Product struct {
 func (d *Data) NewVEX(groups []Group, tool string, now time.Time) VEX {
 	v := VEX{Context: "https://openvex.dev/ns/v0.2.0", Author: "afloat", Timestamp: now.UTC().Truncate(time.Second), Version: 1,
 		Tooling: "afloat " + tool + ", " + d.Dated(now), Statements: []Statement{}}
-	var kernels []kernel.ID
-	of := map[kernel.ID][]Group{}
-	for _, g := range groups {
-		if of[g.Kernel] == nil {
-			kernels = append(kernels, g.Kernel)
-		}
-		of[g.Kernel] = append(of[g.Kernel], g)
-	}
-	for _, id := range kernels {
-		products := productsOf(id)
-		for _, row := range d.Judge(of[id]) {
+	for _, same := range ByKernel(groups) {
+		products := productsOf(same[0].Kernel)
+		for _, row := range d.Judge(same) {
 			v.Statements = append(v.Statements, row.statement(products))
 		}
 	}

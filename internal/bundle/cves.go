@@ -1,0 +1,27 @@
+package bundle
+
+import (
+	"slices"
+	"strings"
+)
+
+// Provides says that a bundle is of the patch set of that name, or fixes the CVE of that name.
+func (m Manifest) Provides(name string) bool { return m.Name == name || slices.Contains(m.CVEs, name) }
+
+// leftMark is in the notes that LeftNote writes. They are notes and no field, as agents refuse
+// a manifest with a field that they do not know.
+const leftMark = " is left to a reboot: "
+
+// LeftNote is the note for a CVE whose fix a live patch could not take.
+func LeftNote(cve, why string) string { return cve + leftMark + why }
+
+// Left are the CVEs that the bundle leaves to a reboot, sorted.
+func (m Manifest) Left() (out []string) {
+	for _, note := range m.Evidence.Notes {
+		if id, _, ok := strings.Cut(note, leftMark); ok && strings.HasPrefix(id, "CVE-") {
+			out = append(out, id)
+		}
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
+}
