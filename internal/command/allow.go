@@ -23,7 +23,7 @@ func checkAllow(s *state.State, v *inventory.Inventory, c *state.Command) error 
 	for d, b := range s.BadBundles {
 		name := v.Catalog[d].Manifest.Name
 		known = append(known, name)
-		if name == c.Target && name != "" || string(d) == c.Target {
+		if v.Catalog[d].Manifest.Provides(c.Target) && name != "" || string(d) == c.Target {
 			c.Digests, by = append(c.Digests, d), append(by, b.Rollout)
 		}
 	}

@@ -20,7 +20,7 @@ func clash(a, b policy.Target) bool {
 	switch {
 	case a.Action != b.Action:
 		return false
-	case a.Action == policy.Module, a.Action == policy.Restart:
+	case a.Action == policy.Module, a.Action == policy.Restart, a.Action == policy.Shield:
 		return a.Name == b.Name
 	}
 	return true

@@ -51,12 +51,12 @@ func withWaves(text string, selected func(fleet.Selector) int) string {
 // Check refuses a start, which was read, whose patch set or hosts are not there. A
 // reboot may be planned before any agent can do it.
 func Check(s *state.State, v *inventory.Inventory, c state.Command) error {
-	if t := c.Parsed.Target; !t.Disrupts() {
+	if t := c.Parsed.Target; !t.Disrupts() && !t.CVE {
 		if err := checkSet(s, v, t.Name); err != nil {
 			return err
 		}
 	}
-	return cmp.Or(checkHosts(v, c.Parsed), checkBudgets(s, v, c.Parsed))
+	return cmp.Or(checkHosts(v, c.Parsed), checkBudgets(s, v, c.Parsed), checkCVE(s, v, c.Parsed), checkShield(v, c.Parsed))
 }
 
 // NotYet says why a start would be refused now whose plan is sound, "" for nothing.
@@ -88,7 +88,7 @@ func checkStart(s *state.State, v *inventory.Inventory, c *state.Command) error 
 	if err := checkHosts(v, p); err != nil {
 		return err
 	}
-	if err := checkBudgets(s, v, p); err != nil {
+	if err := cmp.Or(checkBudgets(s, v, p), checkCVE(s, v, p), checkShield(v, p)); err != nil {
 		return err
 	}
 	c.Rollout, c.Reboot, c.Second, c.Most = s.NextID(), "", alone(s, v, *c), c.Alone.Of(len(v.ByID))
@@ -147,6 +147,9 @@ func checkHosts(v *inventory.Inventory, p *policy.Policy) error {
 
 // checkTarget refuses what no host may get.
 func checkTarget(s *state.State, v *inventory.Inventory, t policy.Target) error {
+	if t.CVE {
+		return nil // see checkCVE
+	}
 	if !t.Disrupts() {
 		return checkSet(s, v, t.Name)
 	}
@@ -178,6 +181,8 @@ func ability(a policy.Action) string {
 		return "give way to another machine"
 	case policy.Module:
 		return "exchange its modules"
+	case policy.Shield:
+		return "block its modules"
 	}
 	return "restart its units"
 }
@@ -186,7 +191,7 @@ func ability(a policy.Action) string {
 func checkSet(s *state.State, v *inventory.Inventory, name string) error {
 	var why []string
 	for d, e := range v.Catalog {
-		if e.Manifest.Name != name {
+		if !e.Manifest.Provides(name) {
 			continue
 		}
 		bad := eligible.Unusable(s, v, d)
@@ -215,7 +220,7 @@ func checkSet(s *state.State, v *inventory.Inventory, name string) error {
 func rebootUrgency(s *state.State, v *inventory.Inventory, set string) bundle.Reboot {
 	var most bundle.Reboot
 	for d, e := range v.Catalog {
-		if e.Manifest.Name == set && eligible.Unusable(s, v, d) == "" {
+		if e.Manifest.Provides(set) && eligible.Unusable(s, v, d) == "" {
 			most = most.Stricter(e.Manifest.Reboot)
 		}
 	}

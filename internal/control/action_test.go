@@ -85,8 +85,11 @@ func (l *lab) back(g *guest, d wire.Desired) {
 	a.down = false
 	a.boots++
 	r.Boot, r.Nonce, a.nonce, r.Phase, r.Live = r.Boot+"+", a.nonce, "", wire.PhaseApplied, nil
+	if d.Action == wire.ActionShield {
+		g.block(d.Shield)
+	}
 	if d.Action == wire.ActionReboot && d.Kernel != "" && !a.stubborn {
-		for _, k := range []kernel.ID{kernelA, kernelB, kernelNew} {
+		for _, k := range []kernel.ID{kernelA, kernelB, kernelNew, kernelFixed} {
 			if k.Named(d.Kernel) {
 				r.Kernel = k
 			}

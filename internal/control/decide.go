@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"afloat/internal/attribute"
+	"afloat/internal/cve"
 	"afloat/internal/index"
 	"afloat/internal/inventory"
 	"afloat/internal/rollout"
@@ -33,6 +34,7 @@ type turn struct {
 	rec   state.Record
 	hosts int // in the record
 	judge attribute.Judge
+	cases map[fault]cve.Case
 }
 
 func newTurn(s *state.State, v *index.View, now time.Time) *turn {

@@ -49,8 +49,10 @@ func (t *turn) keepFirstKind() {
 		t.rec.Drops = all.Drops
 	case len(all.Owes) > 0:
 		t.rec.Owes = all.Owes
-	default:
+	case len(all.Moves) > 0:
 		t.rec.Moves = all.Moves
+	default:
+		t.rec.Covers = all.Covers
 	}
 }
 
@@ -61,7 +63,7 @@ func (t *turn) ingestOne(x *index.Host) bool {
 	}
 	before := len(t.rec.Crashes)
 	t.ingestCrashes(x.Status)
-	return len(t.rec.Crashes) > before || t.standsIn(x.Status, x.Decided) || t.ingestPhase(x.Status, x.Decided)
+	return len(t.rec.Crashes) > before || t.standsIn(x.Status, x.Decided) || t.ingestPhase(x.Status, x.Decided) || t.ingestCovers(x.Status)
 }
 
 func (t *turn) ingestCrashes(seen *inventory.HostStatus) {

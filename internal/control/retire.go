@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"afloat/internal/bundle"
+	"afloat/internal/cve"
 	"afloat/internal/eligible"
 	"afloat/internal/fleet"
 	"afloat/internal/policy"
@@ -94,9 +95,12 @@ func (t *turn) inUse() (rollouts map[string]bool, lives map[bundle.Digest]bool) 
 }
 
 // outdated says that a newer rollout, which is settled itself, brings all hosts
-// that this one selects the same kind of thing.
+// that this one selects the same kind of thing; or that its CVE has given way to later ones.
 func (t *turn) outdated(r *rollout.Rollout) bool {
 	target := r.Policy.Target
+	if target.CVE && t.State.Tracking(cve.ID(target.Name)) == nil {
+		return true
+	}
 	for _, id := range slices.Backward(t.State.RolloutIDs) {
 		by := t.State.Rollout(id)
 		switch {
@@ -114,6 +118,9 @@ func (t *turn) outdated(r *rollout.Rollout) bool {
 // replaces says that hosts which would get one target get a newer one instead: a
 // kernel, a machine, or a live patch for each kernel that has one.
 func (t *turn) replaces(by, r *rollout.Rollout) bool {
+	if r.Policy.Target.CVE || by.Policy.Target.CVE { // it may bring other things than live patches
+		return false
+	}
 	switch r.Policy.Target.Action {
 	case policy.Kernel, policy.Replace:
 		return true

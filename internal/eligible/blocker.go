@@ -31,6 +31,7 @@ const (
 	KindForeign    Kind = "foreign live patch"
 	KindKernel     Kind = "kernel"
 	KindAbility    Kind = "ability"
+	KindRemedy     Kind = "no remedy"
 	KindDebt       Kind = "debt"
 	KindGone       Kind = "replaced"
 	KindQuarantine Kind = "quarantine"

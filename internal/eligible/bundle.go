@@ -12,12 +12,12 @@ import (
 	"afloat/internal/state"
 )
 
-// BundleFor finds the one usable bundle of a patch set for a kernel.
+// BundleFor finds the one usable bundle of a patch set, or the newest that fixes a CVE, for a kernel.
 func BundleFor(s *state.State, v *inventory.Inventory, set string, id kernel.ID) (bundle.Digest, *Blocker) {
 	var best bundle.Digest
 	var bad, kernels []string
 	for d, e := range v.Catalog {
-		if e.Manifest.Name != set {
+		if !e.Manifest.Provides(set) {
 			continue
 		}
 		if e.Manifest.Kernel.Mismatch(id) != "" {
@@ -28,7 +28,7 @@ func BundleFor(s *state.State, v *inventory.Inventory, set string, id kernel.ID)
 			bad = append(bad, why)
 			continue
 		}
-		if best == "" || v.Catalog[best].Manifest.Created.Before(e.Manifest.Created) {
+		if best == "" || cmp.Or(v.Catalog[best].Manifest.Created.Compare(e.Manifest.Created), cmp.Compare(best, d)) < 0 {
 			best = d
 		}
 	}

@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"afloat/internal/bundle"
+	"afloat/internal/cve"
 	"afloat/internal/fleet"
 	"afloat/internal/inventory"
 	"afloat/internal/kernel"
 	"afloat/internal/policy"
 	"afloat/internal/rollout"
+	"afloat/internal/shield"
 	"afloat/internal/state"
 	"afloat/internal/wire"
 )
@@ -41,6 +43,7 @@ type Terms struct {
 type choice struct {
 	Task
 	block *Blocker
+	fault cve.Case // of a target that is a CVE
 }
 
 // NewTerms are those of a rollout as long as the catalog stays as it is, and no
@@ -70,7 +73,7 @@ func (e *Terms) Offer(h *inventory.HostStatus, now time.Time) (*Task, *Blocker) 
 	if b := e.bootsFirst(h); b != nil {
 		return nil, b
 	}
-	c := e.choice(h.Report.Kernel)
+	c := e.choiceFor(h)
 	switch {
 	case c.block != nil:
 		return nil, c.block
@@ -87,6 +90,20 @@ func (e *Terms) Offer(h *inventory.HostStatus, now time.Time) (*Task, *Blocker) 
 		b = e.onTrial(c.live, now)
 	}
 	return &c.Task, b
+}
+
+// choiceFor is what hosts of its kernel get, unless the target goes by more than that.
+func (e *Terms) choiceFor(h *inventory.HostStatus) *choice {
+	c, t := e.choice(h.Report.Kernel), e.Rollout.Policy.Target
+	switch {
+	case t.CVE:
+		return e.remedy(h, c)
+	case t.Action != policy.Shield || c.block != nil:
+		return c
+	case Shielded(e.Rollout, h):
+		return &choice{block: Blocked(KindHas, "", "it has the blocks already")}
+	}
+	return &choice{Task: c.Task, block: ShieldBlocker(e.v, t, h)}
 }
 
 // maxChoices is more kernels than a fleet runs: a host may say that it runs any.
@@ -160,6 +177,9 @@ func (e *Terms) requires(h *inventory.HostStatus) *rollout.Rollout {
 // choose is what hosts of a kernel get from a rollout.
 func choose(s *state.State, v *inventory.Inventory, r *rollout.Rollout, id kernel.ID) *choice {
 	p := r.Policy
+	if _, bad := s.TargetReverted(p.Target); p.Target.Action == policy.Shield && !bad {
+		return blocks(shield.Order{Rollout: r.ID, Modules: p.Target.Modules(), Days: p.Target.Unused, Until: p.Target.Until})
+	}
 	if p.Target.Disrupts() {
 		return chooseAction(s, p.Target, id)
 	}
@@ -168,10 +188,13 @@ func choose(s *state.State, v *inventory.Inventory, r *rollout.Rollout, id kerne
 		m := v.Catalog[digest].Manifest
 		b = cmp.Or(bootFirst(s, v, m, id), tooUrgent(p.Target.Name, m, r.Reboot))
 	}
+	if p.Target.CVE {
+		return &choice{Task{live: digest}, b, v.CVEs.Case(cve.ID(p.Target.Name), id)}
+	}
 	if b != nil && (b.Kind == KindKernel || b.Kind == KindDebt) && p.Fallback == policy.FallbackReboot {
 		return chooseAction(s, policy.Target{Action: policy.Kernel, Name: p.FallbackKernel}, id)
 	}
-	return &choice{Task{live: digest}, b}
+	return &choice{Task: Task{live: digest}, block: b}
 }
 
 // chooseAction is the order of a target that disrupts.
@@ -182,7 +205,7 @@ func chooseAction(s *state.State, t policy.Target, id kernel.ID) *choice {
 	if t.Action == policy.Kernel && id.Named(t.Name) {
 		return &choice{block: Blocked(KindHas, "", "it runs kernel %s already", t.Name)}
 	}
-	return &choice{disrupts(t, id), nil}
+	return &choice{Task: disrupts(t, id)}
 }
 
 // disrupts is the order of a target that takes the host out of service.

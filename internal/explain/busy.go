@@ -28,7 +28,7 @@ func Hot(v *inventory.Inventory, p *policy.Policy) []string {
 	}
 	found := map[string]*hot{}
 	for _, e := range v.Catalog {
-		if e.Manifest.Name == p.Target.Name && !e.Withdrawn {
+		if e.Manifest.Provides(p.Target.Name) && !e.Withdrawn {
 			for _, f := range e.Manifest.Functions {
 				found[f.Name] = &hot{name: f.Name}
 			}

@@ -21,9 +21,14 @@ type RebootDebt struct {
 	// the live one with that policy.
 	Due     time.Time `json:"due,omitzero"`
 	Rollout string    `json:"rollout,omitempty"`
+	// CVEs are those that its live patch leaves to a reboot. They are due without a policy too.
+	CVEs []string `json:"cves,omitempty"`
 	// Proven: its kernel has booted by order on its class of hardware.
 	Proven bool `json:"proven"`
 }
+
+// leftWithin is when CVEs that a live patch has left are due, where no policy says so.
+const leftWithin = 30 * 24 * time.Hour
 
 // Ledger lists who owes a reboot, the longest first.
 func Ledger(s *state.State, v *inventory.Inventory) (out []RebootDebt) {
@@ -46,6 +51,10 @@ func DebtOf(s *state.State, v *inventory.Inventory, id fleet.HostID) RebootDebt 
 		Since: h.Debt.Since, Patches: h.Debt.Patches, Due: s.RebootDue(h)}
 	if r := s.OwedBy(h); r != nil {
 		d.Rollout = r.ID
+	}
+	_, live := v.InEffect(seen.Report)
+	if d.CVEs = live.Left(); len(d.CVEs) > 0 && d.Due.IsZero() {
+		d.Due = slices.MinFunc([]time.Time{d.Since, live.Created}, time.Time.Compare).Add(leftWithin) // a boot of the same kernel gains no time
 	}
 	d.Proven = s.Proven(seen.Report.Kernel, d.Hardware)
 	return d

@@ -146,7 +146,7 @@ func inTheWay(t *index.Moment, r *rollout.Rollout, i int32) string {
 // and also where that may be given to nobody any more.
 func runsTarget(t *index.Moment, r *rollout.Rollout, h *inventory.HostStatus) bool {
 	d := inventory.Loaded(h.Report)
-	if d == "" || r.Policy.Target.Disrupts() || t.Inventory.Catalog[d].Manifest.Name != r.Policy.Target.Name {
+	if d == "" || r.Policy.Target.Disrupts() || !t.Inventory.Catalog[d].Manifest.Provides(r.Policy.Target.Name) {
 		return false
 	}
 	newest, b := eligible.BundleFor(t.State, t.Inventory, r.Policy.Target.Name, h.Report.Kernel)
@@ -159,7 +159,7 @@ func newerCode(s *state.State, r *rollout.Rollout) map[string]bool {
 	out := map[string]bool{}
 	for _, id := range s.RolloutIDs[slices.Index(s.RolloutIDs, r.ID)+1:] {
 		a := s.Rollout(id).Policy.Target.Action
-		out[id] = a != policy.Module && a != policy.Restart
+		out[id] = a != policy.Module && a != policy.Restart && a != policy.Shield
 	}
 	return out
 }
@@ -168,6 +168,8 @@ func newerCode(s *state.State, r *rollout.Rollout) map[string]bool {
 func lacksOnceTaken(t *index.Moment, r *rollout.Rollout, x *index.Host) (reason string, way bool) {
 	phase := r.HostPhase(x.Decided.Phase, x.Decided.Wave)
 	switch {
+	case phase.Exposed() && (r.Policy.Target.CVE || r.Policy.Target.Action == policy.Shield):
+		return lostCover(t.State, r, x.Status), false
 	case phase.Exposed() && !r.Policy.Target.Disrupts():
 		return x.Without(), true
 	case phase.Exposed():
@@ -219,6 +221,9 @@ func sentence(t *index.Moment, r *rollout.Rollout, c Tally) string {
 		return "it selects no host"
 	}
 	done := map[bool]string{false: "patched", true: "done"}[r.Policy.Target.Disrupts()]
+	if r.Policy.Target.CVE {
+		done = "covered"
+	}
 	parts := []string{fmt.Sprintf("%d of %d %s", c.Have, c.Of, done)}
 	for i, l := range c.Lacks {
 		if i == maxLacks {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"afloat/internal/bundle"
+	"afloat/internal/cve"
 	"afloat/internal/fleet"
 	"afloat/internal/gate"
 	"afloat/internal/plan"
@@ -37,6 +38,9 @@ type Inventory struct {
 	// Metrics are what a metrics store has said of each rollout's, in the order of its policy;
 	// nil where nobody would ask one, as in a simulation.
 	Metrics map[string][]gate.Metric
+
+	// CVEs are the data that the server was sent, nil for none: see Learn.
+	CVEs *cve.Lookup
 
 	// Words are the last that kernels have sent when they had a fault.
 	Words map[fleet.HostID]Words

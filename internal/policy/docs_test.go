@@ -10,7 +10,7 @@ import (
 // TestPoliciesOfTheDocs: what the how-to shows is a policy.
 func TestPoliciesOfTheDocs(t *testing.T) {
 	var page []byte
-	for _, name := range []string{"reboot-replace-restart.md", "replace-machines.md"} {
+	for _, name := range []string{"reboot-replace-restart.md", "replace-machines.md", "../cves.md"} {
 		text, err := os.ReadFile(filepath.Join("..", "..", "docs", "how-to", name))
 		if err != nil {
 			t.Fatal(err)

@@ -66,7 +66,7 @@ func parse(data []byte, more ...func(*Policy, *document) error) (*Policy, error)
 	}
 	p := &Policy{}
 	for _, step := range []func(*document) error{
-		p.readHead, p.readWaves, p.readGate, p.readControl, p.readBudgets, p.readTimes, p.readRest, p.readShift, p.readDebt, p.hurry,
+		p.readHead, p.readWaves, p.readGate, p.readControl, p.readBudgets, p.readTimes, p.readRest, p.readShift, p.readDebt, p.readDeadline, p.hurry,
 	} {
 		if err := step(&d); err != nil {
 			return nil, located(err)
@@ -126,15 +126,18 @@ func (r *rawTarget) read() (Target, error) {
 	for _, t := range []struct {
 		a Action
 		v text
-	}{{Live, r.Live}, {Kernel, r.Kernel}, {Module, r.Module}, {Replace, r.Replace}, {Restart, r.Restart}} {
+	}{{Live, r.Live}, {Kernel, r.Kernel}, {Module, r.Module}, {Replace, r.Replace}, {Restart, r.Restart}, {Shield, r.Shield}, {Live, r.CVE}} {
 		if t.v.s != "" {
 			found, at = append(found, Target{Action: t.a, Name: t.v.s}), t.v
 		}
 	}
 	if len(found) != 1 {
-		return Target{}, at.errorf("target: want exactly one of live, kernel, module, replace, restart")
+		return Target{}, at.errorf("target: want exactly one of live, kernel, module, replace, restart, shield, cve")
 	}
 	found[0].From = r.From.s
+	if err := r.readShield(&found[0]); err != nil {
+		return Target{}, err
+	}
 	return found[0], found[0].check(at, r.From)
 }
 
@@ -143,7 +146,7 @@ func (t Target) check(at, from text) error {
 	switch {
 	case t.Action == Live && !namePattern.MatchString(t.Name):
 		return at.errorf("target %q: want 1 to 64 letters, digits, dots, dashes", t.Name)
-	case !objectPattern.MatchString(t.Name):
+	case t.Action != Shield && !objectPattern.MatchString(t.Name):
 		return at.errorf("target %q: want at most 256 letters, digits and signs, no blanks", t.Name)
 	case t.Action == Restart && !restartable.MatchString(t.Name):
 		return at.errorf("target %q: want the whole name of a service, socket, timer or path, such as %s.service", t.Name, t.Name)

@@ -6,6 +6,7 @@ package policy
 
 import (
 	"fmt"
+	"hash/crc32"
 	"math"
 	"strconv"
 	"strings"
@@ -44,6 +45,8 @@ type Policy struct {
 	Debt  Debt
 	// Reboot says how soon hosts must boot for this change, "" for when it suits.
 	Reboot RebootUrgency
+	// Deadline is by when no host is to be exposed to the target's CVE, zero for none.
+	Deadline time.Time
 	// Kexec: ordered reboots leave the firmware out.
 	Kexec    bool
 	Timeouts Timeouts
@@ -59,6 +62,7 @@ const (
 	Module  Action = "module"  // exchange a kernel module
 	Replace Action = "replace" // replace the machine by a new one
 	Restart Action = "restart" // restart a systemd unit
+	Shield  Action = "shield"  // block kernel modules
 )
 
 // Target is what the hosts are brought to.
@@ -67,16 +71,33 @@ type Target struct {
 	Name   string // patch set, kernel version, module, image or unit
 	// From is what a revert of a module or image goes back to, "" for unknown.
 	From string
+	// CVE: Name is a CVE. Hosts get a live patch that fixes it, and where there is none a shield
+	// or the fallback.
+	CVE bool
+	// Until and Unused are Until and Days of a shield.Order.
+	Until  string
+	Unused int
 }
 
-func (t Target) String() string { return string(t.Action) + " " + t.Name }
+func (t Target) String() string {
+	if t.CVE {
+		return "cve " + t.Name
+	}
+	if more := strings.Count(t.Name, ","); t.Action == Shield && more > 3 { // the sum tells such lists apart
+		return fmt.Sprintf("shield %s+%d-%08x", t.Modules()[0], more, crc32.ChecksumIEEE([]byte(t.Name)))
+	}
+	return string(t.Action) + " " + t.Name
+}
 
 // Disrupts says whether a host is out of service while the action runs. A live
-// patch is not: it costs a second or two of latency.
+// patch is not: it costs a second or two of latency. A shield counts as if it did, until the host's
+// probes have passed.
 func (t Target) Disrupts() bool { return t.Action != Live }
 
 // Disrupts says whether any host may be out of service for this policy.
-func (p *Policy) Disrupts() bool { return p.Target.Disrupts() || p.Fallback == FallbackReboot }
+func (p *Policy) Disrupts() bool {
+	return p.Target.Disrupts() || p.Target.CVE || p.Fallback == FallbackReboot
+}
 
 // Fallback is what happens to hosts that no bundle fits.
 type Fallback string

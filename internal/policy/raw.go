@@ -11,6 +11,7 @@ type document struct {
 	Target         *rawTarget  `yaml:"target" doc:"what the hosts are brought to: one of the keys below"`
 	Fallback       text        `yaml:"fallback" doc:"what becomes of hosts that no bundle of a live target fits: 'none' (default), or 'reboot'"`
 	FallbackKernel text        `yaml:"fallbackKernel" doc:"kernel that 'fallback: reboot' boots into, by release or package version; hosts that run it are spared"`
+	Deadline       text        `yaml:"deadline" doc:"by when no host is to be exposed to target 'cve': '2027-01-08' (its end) or '2027-01-08T17:00 Europe/Paris'. It overrides no budget and no gate"`
 	Urgency        text        `yaml:"urgency" doc:"'normal' (default), or 'emergency': soaks a quarter as long, twice as many hosts at once. It needs a reason"`
 	Reason         text        `yaml:"reason" doc:"why, for the audit"`
 	Select         text        `yaml:"select" doc:"the hosts it is for, by labels: 'env=prod,service!=db'; default: all"`
@@ -35,6 +36,10 @@ type rawTarget struct {
 	Module  text `yaml:"module" doc:"put another build of a kernel module in place"`
 	Replace text `yaml:"replace" doc:"replace the machine by a new one with this image"`
 	Restart text `yaml:"restart" doc:"restart this systemd unit, such as 'app.service'"`
+	Shield  text `yaml:"shield" doc:"block these kernel modules, with commas between them and in quotes"`
+	CVE     text `yaml:"cve" doc:"cover this CVE: each host gets a live patch that fixes it, else a shield, else the fallback"`
+	Until   text `yaml:"until" doc:"what lifts a 'shield': the fix of this CVE, or 'fixed' for those of all known CVEs in a module; default: only a revert"`
+	Unused  text `yaml:"unused" doc:"for how many days a module must not have been loaded before 'shield' or 'cve' block it; default '30d'"`
 	From    text `yaml:"from" doc:"what a revert of 'module' or 'replace' goes back to"`
 }
 

@@ -271,7 +271,7 @@ func (h *host) report(s *shard, now time.Duration) wire.Report {
 		ceiling = fleet.ModeObserve
 	}
 	r := wire.Report{Version: wire.Version, Host: h.id, Seq: h.seq, Name: string(h.id), Kernel: *h.kernel, Boot: h.bootID(),
-		Nonce: h.j.LastExecuted, Out: h.out(now), Blind: h.blind, Abilities: h.group.able, UptimeS: h.clock(now).Seconds(), Labels: h.labels, Mode: converge.Mode(h.j.Desired, ceiling), Epoch: h.j.Epoch,
+		Nonce: h.j.LastExecuted, Out: h.out(now), Shield: h.shield(s), Blind: h.blind, Abilities: h.group.able, UptimeS: h.clock(now).Seconds(), Labels: h.labels, Mode: converge.Mode(h.j.Desired, ceiling), Epoch: h.j.Epoch,
 		Generation: h.j.Desired.Generation, Phase: h.last.Phase, Reason: h.last.Reason, Crashes: h.j.Recent(h.wall(s, now).Add(-7 * 24 * time.Hour))}
 	if r.Phase == "" {
 		r.Phase = wire.PhaseIdle

@@ -7,6 +7,7 @@ import (
 	"afloat/internal/bundle"
 	"afloat/internal/converge"
 	"afloat/internal/policy"
+	"afloat/internal/shield"
 	"afloat/internal/wire"
 )
 
@@ -24,8 +25,9 @@ type machine struct {
 	acts    map[string]bool // nonces acted on
 	next    string          // kernel that this boot ends in, "" for the default
 	last    string          // module exchanged or unit restarted last
-	owner   bool            // its owner has taken it out of rotation
-	sent    bool            // into the boot that it is in, by order
+	rules   shield.Rules
+	owner   bool // its owner has taken it out of rotation
+	sent    bool // into the boot that it is in, by order
 }
 
 // never is when what is stuck is over.
@@ -171,7 +173,7 @@ func (h *host) perform(s *shard, a converge.Action, now time.Duration) {
 	if m.acts[a.Nonce] {
 		s.fail("host %s: acted twice on nonce %s: %s %s", h.id, a.Nonce, a.Does, a.Object)
 	}
-	hot := a.Does == wire.ActionModule && slices.Contains(h.group.Hot, a.Object)
+	hot := a.Does == wire.ActionShield || a.Does == wire.ActionModule && slices.Contains(h.group.Hot, a.Object)
 	if !h.out(now) && !hot {
 		s.fail("host %s: %s %s in rotation", h.id, a.Does, a.Object)
 	}
@@ -213,7 +215,11 @@ func (h *host) acted(s *shard, now time.Duration) {
 	}
 	a := *h.m.acting
 	h.m.acting, h.m.last = nil, a.Object
-	r := converge.Acted(a, h.observe(s, now), nil)
+	var err error
+	if a.Does == wire.ActionShield {
+		err = h.block(a.Object)
+	}
+	r := converge.Acted(a, h.observe(s, now), err)
 	r.Time, r.Uptime = s.at(now), h.clock(now)
 	h.write(s, r)
 	s.reached(h, now)
@@ -259,6 +265,8 @@ func (h *host) onTarget(o *ordered) bool {
 		return h.runs(o.digest)
 	case policy.Kernel:
 		return h.kernel.Named(o.read.Target.Name) || o.read.Target.Name == "" && h.j.LastExecuted != ""
+	case policy.Shield:
+		return h.m != nil && slices.Contains(h.m.rules.Blocked, o.read.Target.Modules()[0])
 	case policy.Replace:
 		return h.m != nil && h.m.image == o.read.Target.Name
 	}

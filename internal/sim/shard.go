@@ -32,6 +32,8 @@ type shard struct {
 	applied, crashes int
 	idle             int // hosts out of service now
 	broken           []string
+
+	unshielded *wire.Shield // what its hosts without blocks report
 }
 
 // said is a sign of life, or that there are no more.

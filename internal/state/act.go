@@ -5,6 +5,7 @@ import (
 
 	"afloat/internal/policy"
 	"afloat/internal/rollout"
+	"afloat/internal/shield"
 	"afloat/internal/wire"
 )
 
@@ -40,6 +41,8 @@ func Action(a policy.Action) wire.Action {
 		return wire.ActionModule
 	case policy.Restart:
 		return wire.ActionRestart
+	case policy.Shield:
+		return wire.ActionShield
 	}
 	return wire.ActionLive
 }
@@ -55,6 +58,8 @@ func (d *Act) String() string {
 		return "replacement by " + d.Name
 	case d.Action == wire.ActionModule:
 		return "exchange of module " + d.Name
+	case d.Action == wire.ActionShield:
+		return "order to " + shield.Words(d.Name)
 	}
 	return "restart of " + d.Name
 }
@@ -82,6 +87,8 @@ func (d *Act) fill(out *wire.Desired) {
 		out.Module = d.Name
 	case wire.ActionRestart:
 		out.Restart = d.Name
+	case wire.ActionShield:
+		out.Shield = d.Name
 	}
 }
 

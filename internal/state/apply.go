@@ -38,6 +38,7 @@ func (s *State) apply(r Record) error {
 	err = each(err, r, r.Crashes, s.applyCrash)
 	err = each(err, r, r.Successions, s.applySuccession)
 	err = each(err, r, r.Owes, s.applyOwes)
+	err = each(err, r, r.Covers, s.applyCovered)
 	err = each(err, r, r.Drops, s.applyDrop)
 	err = each(err, r, r.Forgets, s.applyForget)
 	err = each(err, r, r.RebootRollouts, s.applyRebootRollout)
@@ -148,6 +149,9 @@ func (s *State) applyForget(id fleet.HostID, r Record) error {
 		h.Before = nil
 		s.dropCarriedPatch(h, false, r.Version)
 		delete(s.hosts, id)
+	}
+	for _, t := range s.Tracked {
+		delete(t.Hosts, id)
 	}
 	return nil
 }
@@ -285,6 +289,7 @@ func (s *State) applyStart(c Command, rec Record) error {
 	r := rollout.New(c.Rollout, c.By, c.Policy, p, rec.At)
 	r.Reboot, r.Person, r.Most = c.Reboot, c.Person, c.Most
 	s.rollouts[c.Rollout] = r
+	s.track(r)
 	s.RolloutIDs, s.Begun = append(s.RolloutIDs, c.Rollout), s.Begun+1
 	if c.Second != "" {
 		return r.StepPhase(rollout.Change{Phase: rollout.PhasePaused, Reason: c.Second, By: SecondPerson}, rec.At)

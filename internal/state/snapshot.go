@@ -30,13 +30,14 @@ type snapshot struct {
 	Normal   gate.Normal                 `json:"normal,omitzero"`
 	Outages  map[string]time.Time        `json:"outages,omitempty"`
 	Trials   map[bundle.Digest]time.Time `json:"trials,omitempty"`
+	Tracked  []*Tracked                  `json:"tracked,omitempty"`
 }
 
 const snapshotVersion = 1
 
 // Snapshot encodes the state, so that only later records need to be replayed.
 func (s *State) Snapshot() ([]byte, error) {
-	data, err := json.Marshal(snapshot{snapshotVersion, s.seq, s.at, s.hosts, s.Rollouts(), s.Begun, s.BadBundles, s.BadTargets, s.proofs, s.times, s.normal, s.outages, s.Trials})
+	data, err := json.Marshal(snapshot{snapshotVersion, s.seq, s.at, s.hosts, s.Rollouts(), s.Begun, s.BadBundles, s.BadTargets, s.proofs, s.times, s.normal, s.outages, s.Trials, s.Tracked})
 	if err != nil {
 		return nil, fmt.Errorf("encode snapshot: %w", err)
 	}
@@ -69,6 +70,7 @@ func RestoreSharing(data []byte, shelf policy.Shelf) (*State, error) {
 	maps.Copy(s.times, snap.Times)
 	maps.Copy(s.outages, snap.Outages)
 	maps.Copy(s.Trials, snap.Trials)
+	s.Tracked = slices.DeleteFunc(snap.Tracked, func(t *Tracked) bool { return t == nil || t.Hosts == nil })
 	for _, r := range snap.Rollouts {
 		if r == nil {
 			return nil, fmt.Errorf("read snapshot: a rollout is missing")

@@ -30,6 +30,7 @@ type State struct {
 	// first one tries them for the others: see try.
 	Trials     map[bundle.Digest]time.Time
 	BadTargets map[string]Bad // targets that are no bundle, by their name: see TargetReverted
+	Tracked    []*Tracked     // oldest first
 	allowed    int            // how often something reverted was let back; not stored
 	proofs     map[string]Proof
 	times      map[string]ActionDurations

@@ -1,0 +1,101 @@
+package eligible
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"afloat/internal/cve"
+	"afloat/internal/inventory"
+	"afloat/internal/policy"
+	"afloat/internal/shield"
+	"afloat/internal/state"
+	"afloat/internal/wire"
+)
+
+// CoverOf says what keeps a CVE from a host by its last report. A module that merely is not
+// loaded is no cover: it may be at any time.
+func CoverOf(v *inventory.Inventory, c cve.Case, r wire.Report) state.Cover {
+	_, live := v.InEffect(r)
+	open := func(module string) bool { return !slices.Contains(r.Shield.Blocks(), module) }
+	switch {
+	case c.Absent():
+		return state.ByKernel
+	case slices.Contains(live.CVEs, string(c.Record.ID)):
+		return state.ByLive
+	case !slices.ContainsFunc(c.In, open) && r.Shield.Unused(0, c.In...) == nil:
+		return state.ByShield
+	}
+	return state.Exposed
+}
+
+// Checkable says that the server can tell whether a cover still holds. One that has lost its
+// CVE data knows of live patches only.
+func Checkable(v *inventory.Inventory, id cve.ID, c state.Cover) bool {
+	return c == state.Exposed || c == state.ByLive || v.CVEs.Knows(id)
+}
+
+// remedy is what a host gets against the rollout's CVE: a live patch, as that fixes it and
+// disturbs nobody; else a shield; else a reboot. live is what its kernel gets of the catalog.
+func (e *Terms) remedy(h *inventory.HostStatus, live *choice) *choice {
+	p := e.Rollout.Policy
+	cover := CoverOf(e.v, live.fault, h.Report)
+	has := &choice{block: Blocked(KindHas, "", "its %s keeps %s from it", cover, p.Target.Name)}
+	if cover == state.ByKernel || cover == state.ByLive {
+		return has
+	}
+	noLive := e.noLive(h, live)
+	if noLive == nil {
+		return live
+	}
+	if cover == state.ByShield {
+		return has
+	}
+	noShield := e.noShield(h, live.fault)
+	if noShield == nil {
+		return blocks(shield.Order{Rollout: e.Rollout.ID, Modules: live.fault.In, Days: p.Target.Unused, Until: p.Target.Name})
+	}
+	if p.Fallback == policy.FallbackReboot && e.v.CVEs.Knows(live.fault.Record.ID) && !h.Report.Kernel.Named(p.FallbackKernel) {
+		return chooseAction(e.s, policy.Target{Action: policy.Kernel, Name: p.FallbackKernel}, h.Report.Kernel)
+	}
+	return &choice{block: Blocked(KindRemedy, "a live patch (afloat cves --fix), or a rollout with fallback: reboot", "no live patch (%v), no shield (%v)", noLive, noShield)}
+}
+
+// noLive says why a host gets no live patch. One replaces the other, so none may take a fix away.
+func (e *Terms) noLive(h *inventory.HostStatus, live *choice) error {
+	switch {
+	case live.block != nil && live.block.Kind == KindKernel:
+		return fmt.Errorf("no bundle for %s fixes it", h.Report.Kernel.Release)
+	case live.block != nil:
+		return errors.New(live.block.Reason)
+	}
+	next := e.v.Catalog[live.live].Manifest
+	_, now := e.v.InEffect(h.Report)
+	for _, id := range now.CVEs {
+		if !slices.Contains(next.CVEs, id) {
+			return fmt.Errorf("%s lacks the fix of %s, which it runs", next.Name, id)
+		}
+	}
+	return nil
+}
+
+func (e *Terms) noShield(h *inventory.HostStatus, c cve.Case) error {
+	switch {
+	case !c.Blockable() && c.Assumed != "":
+		return errors.New(c.Assumed)
+	case !c.Blockable() || len(c.In) > shield.MaxModules:
+		return fmt.Errorf("%s cannot be blocked", state.Clip(strings.Join(c.In, ", "), state.MaxClaim))
+	case !h.Report.Can(wire.ActionShield):
+		return errors.New(h.Report.Cannot(wire.ActionShield))
+	}
+	return h.Report.Shield.Unused(e.Rollout.Policy.Target.Unused, c.In...)
+}
+
+// Does is the action of a task.
+func (o *Task) Does() wire.Action {
+	if o.act == nil {
+		return wire.ActionLive
+	}
+	return o.act.Action
+}

@@ -1,0 +1,96 @@
+package explain
+
+import (
+	"slices"
+	"time"
+
+	"afloat/internal/cve"
+	"afloat/internal/eligible"
+	"afloat/internal/fleet"
+	"afloat/internal/inventory"
+	"afloat/internal/policy"
+	"afloat/internal/rollout"
+	"afloat/internal/state"
+	"afloat/internal/wire"
+)
+
+// Exposure says who was exposed to a CVE until when.
+type Exposure struct {
+	CVE      cve.ID         `json:"cve"`
+	Since    time.Time      `json:"recorded_since"`
+	Deadline time.Time      `json:"deadline,omitzero"`
+	Hosts    []HostExposure `json:"hosts"`
+}
+
+// HostExposure is that of one host.
+type HostExposure struct {
+	ID    fleet.HostID `json:"id"`
+	Name  string       `json:"name"`
+	Cover state.Cover  `json:"cover"`
+	// Until is the end of its last exposure, zero while that lasts.
+	Until time.Time `json:"exposed_until,omitzero"`
+	// Late: it was exposed after the deadline.
+	Late    bool           `json:"late,omitempty"`
+	Heard   time.Time      `json:"heard,omitzero"`
+	Periods []state.Period `json:"periods,omitempty"`
+}
+
+// ExposureOf is that of the selected hosts, by what was recorded.
+func ExposureOf(t *state.Tracked, v *inventory.Inventory, sel fleet.Selector, now time.Time) Exposure {
+	e := Exposure{CVE: t.CVE, Since: t.Since, Deadline: t.Deadline, Hosts: []HostExposure{}}
+	for _, id := range v.Hosts() {
+		seen := v.Host(id)
+		if !sel.Matches(seen.Labels) {
+			continue
+		}
+		h, end := HostExposure{ID: id, Name: seen.Name, Cover: t.Cover(id), Heard: seen.Heard, Periods: slices.Clone(t.Hosts[id])}, now
+		for _, p := range slices.Backward(h.Periods) {
+			if p.Cover == state.Exposed {
+				break
+			}
+			h.Until, end = p.Since, p.Since
+		}
+		h.Late = !t.Deadline.IsZero() && end.After(t.Deadline)
+		e.Hosts = append(e.Hosts, h)
+	}
+	return e
+}
+
+// Remedy is what a rollout against a CVE would do to a host.
+type Remedy struct {
+	Does wire.Action `json:"does,omitempty"`
+	// Not says why it would do nothing, and Covered that nothing is needed.
+	Not     string `json:"not,omitempty"`
+	Covered bool   `json:"covered,omitempty"`
+}
+
+// Remedies are those of the hosts that a policy selects, if its rollout began now.
+func Remedies(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time) map[fleet.HostID]Remedy {
+	terms, out := eligible.NewTerms(s, v, rollout.New(s.NextID(), "", "", p, now), now), map[fleet.HostID]Remedy{}
+	for id, h := range v.ByID {
+		if !p.Select.Matches(h.Labels) {
+			continue
+		}
+		if task, b := terms.Offer(h, now); task != nil { // if another rollout has the host, then afterwards
+			out[id] = Remedy{Does: task.Does()}
+		} else {
+			out[id] = Remedy{Not: brief(b, h), Covered: b.Kind == eligible.KindHas}
+		}
+	}
+	return out
+}
+
+// lostCover says why a host that a shield or a rollout against a CVE is through with is not as
+// that left it, "" if it is.
+func lostCover(s *state.State, r *rollout.Rollout, h *inventory.HostStatus) string {
+	if !r.Policy.Target.CVE {
+		if eligible.Shielded(r, h) {
+			return ""
+		}
+		return "its blocks were lifted at the host"
+	}
+	if t := s.Tracking(cve.ID(r.Policy.Target.Name)); t != nil && t.Cover(h.ID) == state.Exposed {
+		return "exposed again"
+	}
+	return ""
+}
