@@ -46,6 +46,7 @@ const (
 	PathAccess      = "/v1/access"
 	PathAccessEnd   = "/v1/access/revoke"
 	PathRunning     = "/v1/running"
+	PathExposure    = "/v1/exposure"
 	PathCVEs        = "/v1/cves"
 )
 

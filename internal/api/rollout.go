@@ -40,6 +40,8 @@ type DoRollout struct {
 // Checked is what there is to say of a policy of which a rollout could start.
 type Checked struct {
 	Hot []string `json:"hot,omitempty"` // see Rollout
+	// Remedies are what each host would get, if the target is a CVE.
+	Remedies map[fleet.HostID]explain.Remedy `json:"remedies,omitempty"`
 }
 
 // Rollout is one rollout at a glance.

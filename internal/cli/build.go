@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -309,7 +310,7 @@ func (j buildJob) draft(cmd *cobra.Command, t kernelTarget, progress io.Writer, 
 		Now:       time.Now(), Progress: tell, Signer: j.signer,
 	})
 	if err == nil {
-		draft.Manifest.Evidence.Notes = append(draft.Manifest.Evidence.Notes, j.notes...)
+		draft.Manifest.Evidence.Notes = slices.Concat(draft.Manifest.Evidence.Notes, j.notes, droppedNotes(draft.Manifest))
 		err = j.tryOut(cmd.Context(), k, draft, t.out, tell)
 	}
 	if err != nil {

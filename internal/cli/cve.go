@@ -62,7 +62,7 @@ vulnerabilities that CISA publishes, as JSON.`,
 	}
 	u.socket = serverFlag(cmd)
 	f := cmd.Flags()
-	f.BoolVar(&u.send, "send", false, "also send the data to the server, for its page")
+	f.BoolVar(&u.send, "send", false, "also send the data to the server, for its page, shields and rollouts against a CVE")
 	f.StringVar(&u.from, "from", advisory.Vulns, "where the CVEs are: an URL, a clone, a folder or an afloat-cve file")
 	f.StringVarP(&u.out, "output", "o", "", "file to write (default kernel.afloat-cve in the cache)")
 	f.StringVar(&u.date, "date", "", "of when the records of a folder are, such as 2026-08-21")

@@ -210,11 +210,7 @@ func (f *cvesFlags) show(w io.Writer, d *cve.Data, groups []cve.Group, rows []cv
 	}
 	t := table{head: []string{"CVE", "SCORE", "BY", "EXPLOITED", "HOW NEAR", "HOSTS", "FIXED IN", "TITLE", "VECTOR", "WHY"}, rare: []string{"VECTOR", "WHY"}}
 	for _, r := range rows {
-		score := "-"
-		if r.Score > 0 {
-			score = fmt.Sprintf("%.1f", r.Score)
-		}
-		t.add(string(r.ID), score, reachedBy(r.Vector), cmp.Or(r.Exploited, "-"), r.Near(), fmt.Sprint(r.Hosts[r.Class]), cmp.Or(r.Fixed, "-"), r.Title, r.Vector, r.Assumed)
+		t.add(string(r.ID), scoreText(r.Score), reachedBy(r.Vector), cmp.Or(r.Exploited, "-"), r.Near(), fmt.Sprint(r.Hosts[r.Class]), cmp.Or(r.Fixed, "-"), r.Title, r.Vector, r.Assumed)
 	}
 	answer := struct {
 		Date   time.Time `json:"date"`
@@ -229,6 +225,13 @@ func (f *cvesFlags) show(w io.Writer, d *cve.Data, groups []cve.Group, rows []cv
 		fmt.Fprintln(w, line)
 	}
 	return nil
+}
+
+func scoreText(score float64) string {
+	if score == 0 {
+		return "-"
+	}
+	return fmt.Sprintf("%.1f", score)
 }
 
 // reachedBy says from where a CVE is attacked, by its vector.

@@ -15,6 +15,7 @@ import (
 
 	"afloat/internal/advisory"
 	"afloat/internal/build"
+	"afloat/internal/bundle"
 	"afloat/internal/cve"
 	"afloat/internal/kernel"
 	"afloat/internal/kit"
@@ -71,21 +72,13 @@ func (f *cvesFlags) runFix(cmd *cobra.Command, d *cve.Data, groups []cve.Group) 
 	if err != nil {
 		return err
 	}
-	of := map[kernel.ID][]cve.Group{}
-	var kernels []kernel.ID
-	for _, g := range groups {
-		if of[g.Kernel] == nil {
-			kernels = append(kernels, g.Kernel)
-		}
-		of[g.Kernel] = append(of[g.Kernel], g)
-	}
 	var all []fixed
-	for _, id := range kernels {
-		k, err := kitOf(cache, id)
+	for _, same := range cve.ByKernel(groups) {
+		k, err := kitOf(cache, same[0].Kernel)
 		if err != nil {
 			return err
 		}
-		rows, err := f.fixOne(cmd, cache, k, d, of[id], buildJob{flags: *b, key: key, start: time.Now()})
+		rows, err := f.fixOne(cmd, cache, k, d, same, buildJob{flags: *b, key: key, start: time.Now()})
 		if err != nil {
 			return fmt.Errorf("%s: %w", k.Ref, err)
 		}
@@ -146,7 +139,7 @@ func (f *cvesFlags) fixOne(cmd *cobra.Command, cache *kit.Cache, k *kit.Kit, d *
 		if x.Why == "" {
 			j.flags.cves = append(j.flags.cves, string(x.ID))
 		} else if x.Commit != "" { // whoever looks at the bundle is to know what it leaves to a reboot
-			j.notes = append(j.notes, fmt.Sprintf("%s is left to a reboot: %s", x.ID, x.Why))
+			j.notes = append(j.notes, bundle.LeftNote(string(x.ID), x.Why))
 		}
 	}
 	j.inputs, j.flags.keepGoing, j.flags.leaveOutStuck = plan.Inputs, true, true
@@ -182,6 +175,28 @@ func (f *cvesFlags) choose(d *cve.Data, k *kit.Kit, groups []cve.Group, o mend.O
 	return rows, wanted
 }
 
+// dropped are the CVEs whose diffs a build went on without, with the reasons.
+func dropped(m bundle.Manifest) map[string]string {
+	out := map[string]string{}
+	for _, w := range m.Waivers {
+		for name := range strings.SplitSeq(strings.TrimSuffix(w.Of, ".patch"), "+") {
+			if _, err := cve.ParseID(name); err == nil && w.Kind == build.WaiverLeftOut {
+				out[name] = w.Reason
+			}
+		}
+	}
+	return out
+}
+
+// droppedNotes say that those are left to a reboot.
+func droppedNotes(m bundle.Manifest) (notes []string) {
+	for id, why := range dropped(m) {
+		notes = append(notes, bundle.LeftNote(id, why))
+	}
+	slices.Sort(notes)
+	return notes
+}
+
 // outcomes says what became of each wanted CVE; made is nil where nothing was built.
 func outcomes(k *kit.Kit, plan *mend.Plan, made *outcome) []fixed {
 	if plan == nil {
@@ -189,13 +204,7 @@ func outcomes(k *kit.Kit, plan *mend.Plan, made *outcome) []fixed {
 	}
 	left := map[string]string{}
 	if made != nil {
-		for _, w := range made.manifest.Waivers {
-			if w.Kind == build.WaiverLeftOut {
-				for name := range strings.SplitSeq(strings.TrimSuffix(w.Of, ".patch"), "+") {
-					left[name] = w.Reason
-				}
-			}
-		}
+		left = dropped(made.manifest)
 	}
 	var out []fixed
 	for _, x := range plan.Fixes {

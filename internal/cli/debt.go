@@ -13,7 +13,7 @@ import (
 func newDebt() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "debt", Short: "List the hosts that owe a reboot", GroupID: "fleet", Args: cobra.NoArgs,
-		Long: "A host that runs live patches owes a reboot into a fixed kernel: since its first live patch of this boot.\nDUE is by the policy's debt, OVERDUE that it has passed, LATE that the host will not have booted by then, by a forecast from now; below\nthe table it says what is in the way. PROVEN says that its kernel has booted by order on its class of hardware.",
+		Long: "A host that runs live patches owes a reboot into a fixed kernel: since its first live patch of this boot.\nDUE is by the policy's debt, OVERDUE that it has passed, LATE that the host will not have booted by then, by a forecast from now; below\nthe table it says what is in the way. PROVEN says that its kernel has booted by order on its class of hardware.\nCVES LEFT are those that its live patch leaves to a reboot: without a debt in the policy they are due after 30 days, and nobody reboots it.",
 	}
 	socket := serverFlag(cmd)
 	format := listFlag(cmd)
@@ -22,9 +22,9 @@ func newDebt() *cobra.Command {
 		if err := dial(*socket).get(cmd.Context(), api.PathDebts, nil, &debts); err != nil {
 			return err
 		}
-		t := table{head: []string{"NAME", "KERNEL", "HARDWARE", "SINCE", "PATCHES", "DUE", "PROVEN", "ID"}, rare: []string{"ID"}}
+		t := table{head: []string{"NAME", "KERNEL", "HARDWARE", "SINCE", "PATCHES", "DUE", "PROVEN", "CVES LEFT", "ID"}, rare: []string{"ID"}}
 		for _, d := range debts {
-			t.add(d.Name, d.Kernel, d.Hardware, d.Since.Format(time.RFC3339), fmt.Sprint(d.Patches), due(d, time.Now()), fmt.Sprint(d.Proven), string(d.Host))
+			t.add(d.Name, d.Kernel, d.Hardware, d.Since.Format(time.RFC3339), fmt.Sprint(d.Patches), due(d, time.Now()), fmt.Sprint(d.Proven), firstOf(d.CVEs, 2, len(d.CVEs)), string(d.Host))
 		}
 		if err := format.write(cmd.OutOrStdout(), debts, t); err != nil || !format.table() {
 			return err

@@ -27,6 +27,7 @@ type labUpOptions struct {
 	publishers []string
 	labels     []string
 	modules    []string
+	loadable   []string
 	mode       string
 	server     string
 	token      string
@@ -67,6 +68,7 @@ Run again it starts what does not run, on the same disks.`,
 	f.StringArrayVar(&o.kernels, "kernel", nil, "kernel of all hosts, or HOST=KERNEL for one; may be given again")
 	f.StringArrayVar(&o.publishers, "publisher-key", nil, "publisher's public key to pin on the hosts; may be given again (default: one is made)")
 	f.StringArrayVar(&o.labels, "label", nil, "[HOST:]KEY=VALUE that hosts carry; may be given again")
+	f.StringArrayVar(&o.loadable, "loadable", nil, "kernel module that hosts have on disk and load on demand, to try afloat shield; may be given again")
 	f.StringArrayVar(&o.modules, "module", nil, "kernel module that hosts load at boot; may be given again. With netconsole the server hears the last words of their kernels")
 	f.StringVar(&o.mode, "mode", string(fleet.ModeAct), "mode the agents join in: observe or act")
 	f.BoolVar(&o.bare, "bare", false, "leave the hosts without an agent and start no server, to try how both are installed")
@@ -86,7 +88,7 @@ func labUp(cmd *cobra.Command, dir string, o labUpOptions) error {
 	l, err := lab.Open(dir)
 	if errors.Is(err, lab.ErrNoLab) {
 		l, err = makeLab(cmd, dir, o)
-	} else if err == nil && (len(o.modules) > 0 || o.memory > 0) {
+	} else if err == nil && (len(o.modules)+len(o.loadable) > 0 || o.memory > 0) {
 		fmt.Fprintf(out, "the lab in %s is there already, with the hosts as they were made: afloat lab down, without --keep, ends it\n", dir)
 	}
 	if err != nil {
@@ -152,7 +154,7 @@ func makeLab(cmd *cobra.Command, dir string, o labUpOptions) (*lab.Lab, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg := lab.Config{Hosts: hosts, Guest: guest, Agent: o.agent, Package: o.pkg, Modules: o.modules, MemoryMB: o.memory, Open: o.open}
+	cfg := lab.Config{Hosts: hosts, Guest: guest, Agent: o.agent, Package: o.pkg, Modules: o.modules, Loadable: o.loadable, MemoryMB: o.memory, Open: o.open}
 	if cfg.Agent == "" {
 		if cfg.Agent, err = beside("afloat-agent", "make build"); err != nil {
 			return nil, err
@@ -168,7 +170,7 @@ func makeLab(cmd *cobra.Command, dir string, o labUpOptions) (*lab.Lab, error) {
 	}
 	l, err := lab.New(dir, cfg)
 	if errors.Is(err, lab.ErrNoModule) {
-		return nil, withHint(err, "--module takes names as /proc/modules shows them")
+		return nil, withHint(err, "--module and --loadable take names as /proc/modules shows them")
 	}
 	if err != nil || o.spares == 0 {
 		return l, err

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"io"
 	"net/url"
 	"os"
 	"time"
@@ -46,7 +47,7 @@ func newPlan() *cobra.Command {
 		if err := dial(*socket).get(cmd.Context(), api.PathTook, nil, &took); err != nil {
 			return err
 		}
-		f := preview.Of(p, hosts, *takes, took, time.Now())
+		f := preview.Of(p, hosts, checked.Remedies, *takes, took, time.Now())
 		f.Hot = checked.Hot
 		if *asJSON {
 			return write(cmd.OutOrStdout(), "json", f, table{})
@@ -66,7 +67,19 @@ func newPlan() *cobra.Command {
 		for _, r := range f.Rest {
 			fmt.Fprintf(cmd.OutOrStdout(), "not counted: %s: %s\n", r.Why, firstOf(r.Hosts, 3, len(r.Hosts)))
 		}
+		printAgainst(cmd.OutOrStdout(), f.Against)
 		return nil
 	}
 	return cmd
+}
+
+// printAgainst says which hosts get what against a CVE, and by when.
+func printAgainst(w io.Writer, a *preview.Against) {
+	if a == nil {
+		return
+	}
+	for _, r := range a.Remedies {
+		fmt.Fprintf(w, "%s: %s\n", firstOf(r.Hosts, 3, len(r.Hosts)), r.Why)
+	}
+	fmt.Fprintln(w, a.Verdict())
 }

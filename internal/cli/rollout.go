@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"io"
 	"maps"
 	"net/url"
 	"os"
@@ -57,20 +58,25 @@ func newRolloutStart(socket *string) *cobra.Command {
 		if *format != "table" {
 			return write(cmd.OutOrStdout(), *format, r, table{})
 		}
-		notes := ""
-		if r.State == "paused" {
-			notes = "paused: " + r.Reason + "\n"
-		}
-		for _, line := range slices.Concat([]string{r.Care}, r.Hot, []string{r.Then}) {
-			if line != "" {
-				notes += line + "\n"
-			}
-		}
-		_, err = fmt.Fprintf(cmd.OutOrStdout(), "rollout %s started: %s on %s in %s\n%sfollow it with: afloat rollout watch %s\n",
-			r.ID, r.Target, counted(r.Hosts, "host"), counted(len(r.Waves), "wave"), notes, r.ID)
-		return err
+		return tellStarted(cmd.OutOrStdout(), r)
 	}
 	return cmd
+}
+
+// tellStarted says that a rollout has begun, and what there is to know of it.
+func tellStarted(w io.Writer, r api.Rollout) error {
+	notes := ""
+	if r.State == "paused" {
+		notes = "paused: " + r.Reason + "\n"
+	}
+	for _, line := range slices.Concat([]string{r.Care}, r.Hot, []string{r.Then}) {
+		if line != "" {
+			notes += line + "\n"
+		}
+	}
+	_, err := fmt.Fprintf(w, "rollout %s started: %s on %s in %s\n%sfollow it with: afloat rollout watch %s\n",
+		r.ID, r.Target, counted(r.Hosts, "host"), counted(len(r.Waves), "wave"), notes, r.ID)
+	return err
 }
 
 func newRolloutList(socket *string) *cobra.Command {

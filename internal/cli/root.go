@@ -78,6 +78,8 @@ func commands() []*cobra.Command {
 		newHosts(),
 		newDebt(),
 		newCVEs(),
+		newShield(),
+		newExposure(),
 		newBundle(),
 		newAudit(),
 		newRollout(),

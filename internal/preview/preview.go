@@ -3,11 +3,11 @@ package preview
 
 import (
 	"iter"
-	"slices"
 	"time"
 
 	"afloat/internal/api"
 	"afloat/internal/enrol"
+	"afloat/internal/explain"
 	"afloat/internal/fleet"
 	"afloat/internal/forecast"
 	"afloat/internal/plan"
@@ -16,7 +16,11 @@ import (
 )
 
 // Of plays a policy ahead on the hosts. takes is how long a host is out, 0 for as long as others were.
-func Of(p *policy.Policy, hosts []api.Host, takes time.Duration, took []api.ActionDurations, from time.Time) Plan {
+// remedies are for a target that is a CVE.
+func Of(p *policy.Policy, hosts []api.Host, remedies map[fleet.HostID]explain.Remedy, takes time.Duration, took []api.ActionDurations, from time.Time) Plan {
+	if p.Target.CVE {
+		return ofCVE(p, hosts, remedies, takes, took, from)
+	}
 	parts, rest := apart(p, hosts)
 	return Plan{Foreseen: Ahead(p, work(p, parts, takes, took), from), Rest: rest, Unbound: plan.UnboundBy(p, labels(hosts))}
 }
@@ -47,6 +51,7 @@ func Ahead(p *policy.Policy, hosts []plan.Work, from time.Time) Foreseen {
 // Plan is the forecast and who has no part in it.
 type Plan struct {
 	Foreseen
+	Against *Against       `json:"cve,omitempty"`
 	Rest    []Left         `json:"not_counted,omitempty"`
 	Unbound []plan.Unbound `json:"unbound,omitempty"`
 	Hot     []string       `json:"hot,omitempty"`
@@ -102,11 +107,7 @@ func apart(p *policy.Policy, hosts []api.Host) (parts []api.Host, rest []Left) {
 			parts = append(parts, h)
 			continue
 		}
-		i := slices.IndexFunc(rest, func(l Left) bool { return l.Why == why })
-		if i < 0 {
-			i, rest = len(rest), append(rest, Left{Why: why})
-		}
-		rest[i].Hosts = append(rest[i].Hosts, h.Name)
+		rest = grouped(rest, why, h.Name)
 	}
 	return parts, rest
 }
@@ -116,7 +117,7 @@ func work(p *policy.Policy, hosts []api.Host, takes time.Duration, took []api.Ac
 	for i, h := range hosts {
 		out[i] = plan.Work{Labels: h.Labels, Takes: takes, Out: h.Silent, Observer: h.Mode != fleet.ModeAct}
 		if takes == 0 {
-			out[i].Takes = usual(p, h, took)
+			out[i].Takes = usual(p.Target, h, took)
 		}
 	}
 	return out
@@ -130,16 +131,16 @@ const enough = 5
 
 // usual is how long a host is out for the policy's target, as others of its class of
 // hardware were. Where none was, its own last boot counts if that took longer than most.
-func usual(p *policy.Policy, h api.Host, took []api.ActionDurations) time.Duration {
-	if !p.Target.Disrupts() {
+func usual(target policy.Target, h api.Host, took []api.ActionDurations) time.Duration {
+	if !target.Disrupts() {
 		return 1500 * time.Millisecond
 	}
 	for _, t := range took {
-		if t.Action == state.Action(p.Target.Action) && t.Hardware == h.Labels["hardware"] && t.Hosts >= enough {
+		if t.Action == state.Action(target.Action) && t.Hardware == h.Labels["hardware"] && t.Hosts >= enough {
 			return time.Duration(t.P90S * float64(time.Second))
 		}
 	}
-	if p.Target.Action == policy.Restart {
+	if target.Action == policy.Restart || target.Action == policy.Shield {
 		return usualRestart
 	}
 	if h.Report != nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"afloat/internal/bundle"
+	"afloat/internal/eligible"
 	"afloat/internal/fleet"
 	"afloat/internal/store"
 	"afloat/internal/wire"
@@ -16,6 +17,7 @@ import (
 func (o *owner) desired(h *host) wire.Desired {
 	d := o.state.Desired(h.reg.Host)
 	d.Epoch, d.Mode, d.Withdrawn = o.epoch, h.reg.Mode, o.withdrawnFor(h.report.Kernel.BuildID)
+	d.Lift = eligible.Lift(o.state, o.view.Inventory, h.report)
 	if o.server.Stopped() != nil {
 		d.Mode = fleet.ModeObserve
 	}

@@ -103,7 +103,7 @@ func newOwner(ctx context.Context, s *Server) (*owner, error) {
 	o.view.Limit(s.cfg.Rate)
 	o.view.Metrics = map[string][]gate.Metric{} // not known yet, also for rollouts that run already
 	o.view.Archive()
-	for _, load := range []func(context.Context) error{o.loadState, o.loadHosts, o.loadCatalog, o.loadLists} {
+	for _, load := range []func(context.Context) error{o.loadState, o.loadHosts, o.loadCatalog, o.loadLists, o.loadCVEs} {
 		if err := load(ctx); err != nil {
 			return nil, err
 		}

@@ -109,7 +109,7 @@ func (o *owner) heard(id fleet.HostID, r wire.Report, now time.Time) {
 	r.Refusals = nil
 	h.report, h.told = r, now
 	o.view.Report(r, now)
-	if o.modules.lacks(id, r.Modules.Digest, now) {
+	if o.modules.lacks(id, r.Modules.Digest, now) || changed && len(r.Shield.Blocks()) > 0 { // the fix may be in
 		o.nudge(id)
 	}
 	if !changed {
@@ -143,7 +143,7 @@ func (o *owner) saveReports() {
 func differs(a, b wire.Report) bool {
 	return a.Boot != b.Boot || a.Phase != b.Phase || a.Generation != b.Generation || a.Epoch != b.Epoch ||
 		a.Mode != b.Mode || a.Stopped != b.Stopped || a.Reason != b.Reason || a.Kernel != b.Kernel ||
-		!slices.Equal(a.Live, b.Live) || !slices.Equal(a.Crashes, b.Crashes) ||
+		!slices.Equal(a.Live, b.Live) || !slices.Equal(a.Crashes, b.Crashes) || !slices.Equal(a.Shield.Blocks(), b.Shield.Blocks()) ||
 		a.Labels.String() != b.Labels.String() || a.Name != b.Name || a.Agent != b.Agent || a.Going != b.Going
 }
 

@@ -183,7 +183,11 @@ func (p *pages) plan(r *http.Request, source string) (*preview.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := preview.Of(read, hosts, 0, took.([]api.ActionDurations), time.Now())
+	remedies, err := p.server.Remedies(r.Context(), source)
+	if err != nil {
+		return nil, err
+	}
+	out := preview.Of(read, hosts, remedies, 0, took.([]api.ActionDurations), time.Now())
 	return &out, nil
 }
 

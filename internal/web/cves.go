@@ -65,7 +65,20 @@ func (o *operators) addCVEs(r *http.Request, who audit.Actor) (any, error) {
 	if err := durable.Write(o.server.CVEFile(), file, 0o640); err != nil {
 		return nil, err
 	}
-	return api.CVEData{Date: d.Date, CVEs: len(d.Records), Kernels: len(d.Kernels)}, nil
+	return api.CVEData{Date: d.Date, CVEs: len(d.Records), Kernels: len(d.Kernels)}, o.server.LearnCVEs(r.Context(), d)
+}
+
+// exposure says who was exposed to a CVE until when.
+func (o *operators) exposure(r *http.Request, _ audit.Actor) (any, error) {
+	id, err := cve.ParseID(r.URL.Query().Get("cve"))
+	if err != nil {
+		return nil, &badRequest{err}
+	}
+	sel, err := fleet.ParseSelector(r.URL.Query().Get("select"))
+	if err != nil {
+		return nil, &badRequest{err}
+	}
+	return o.server.Exposure(r.Context(), id, sel)
 }
 
 // cveLine is a CVE in a list.

@@ -121,6 +121,7 @@ func (o *operators) routes() []route {
 		{"GET " + api.PathDebts, Viewer, o.debts},
 		{"GET " + api.PathTook, Viewer, o.took},
 		{"GET " + api.PathRunning, Viewer, o.running},
+		{"GET " + api.PathExposure, Viewer, o.exposure},
 		{"POST " + api.PathCVEs, Operator, o.addCVEs},
 		{"GET " + api.PathTokens, Viewer, o.tokens},
 		{"POST " + api.PathTokens, Admin, with(o.newToken)},

@@ -1,0 +1,69 @@
+package cli
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"afloat/internal/api"
+	"afloat/internal/explain"
+	"afloat/internal/state"
+)
+
+func newExposure() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "exposure CVE", Short: "Who was exposed to a CVE until when", GroupID: "fleet", Args: cobra.ExactArgs(1),
+		Long: `Who was exposed to a CVE until when, and what covers each host now: its kernel, a live patch or
+a shield. The record begins with the first rollout that has target: {cve: ...}, and outlasts it. Times
+are when the server learned of a change; -o wide has each. Exits with 2 while a host is exposed.`,
+		Example: "  afloat exposure CVE-2026-46333 -o json > proof.json",
+	}
+	socket, format := serverFlag(cmd), listFlag(cmd)
+	sel := cmd.Flags().String("select", "", "only hosts whose labels match (default those of the latest rollout for the CVE)")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		var e explain.Exposure
+		if err := dial(*socket).get(cmd.Context(), api.PathExposure, url.Values{"cve": {args[0]}, "select": {*sel}}, &e); err != nil {
+			return err
+		}
+		if len(e.Hosts) == 0 {
+			return withHint(fmt.Errorf("no host is selected"), "`afloat hosts` lists them")
+		}
+		t, exposed, late := exposureTable(e)
+		if err := format.write(cmd.OutOrStdout(), e, t); err != nil {
+			return err
+		}
+		if format.table() {
+			fmt.Fprintf(cmd.OutOrStdout(), "\n%s, recorded since %s: %d of %s covered\n", e.CVE, e.Since.Format(time.RFC3339), len(e.Hosts)-exposed, counted(len(e.Hosts), "host"))
+		}
+		if format.table() && !e.Deadline.IsZero() {
+			fmt.Fprintf(cmd.OutOrStdout(), "deadline %s: %d exposed after it\n", e.Deadline.Format(time.RFC3339), late)
+		}
+		if exposed > 0 {
+			return &exitError{exitRefused, withHint(fmt.Errorf("%s still exposed", counted(exposed, "host")), "afloat explain host NAME says what one waits for")}
+		}
+		return nil
+	}
+	return cmd
+}
+
+func exposureTable(e explain.Exposure) (t table, exposed, late int) {
+	t = table{head: []string{"NAME", "COVER", "EXPOSED UNTIL", "LAST HEARD", "HISTORY"}, rare: []string{"HISTORY"}}
+	for _, h := range e.Hosts {
+		until := h.Until.Format(time.RFC3339)
+		if h.Cover == state.Exposed {
+			until, exposed = "now", exposed+1
+		}
+		if h.Late {
+			until, late = until+" LATE", late+1
+		}
+		var history []string
+		for _, p := range h.Periods {
+			history = append(history, p.Since.Format(time.RFC3339)+" "+string(p.Cover))
+		}
+		t.add(h.Name, string(h.Cover), until, when(h.Heard), strings.Join(history, ", "))
+	}
+	return t, exposed, late
+}

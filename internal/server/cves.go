@@ -1,0 +1,71 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+
+	"afloat/internal/cve"
+	"afloat/internal/eligible"
+	"afloat/internal/explain"
+	"afloat/internal/fleet"
+	"afloat/internal/state"
+)
+
+// loadCVEs reads the data that were sent last. A server runs without them too: it takes no
+// kernel for a fixed one then.
+func (o *owner) loadCVEs(context.Context) error {
+	f, err := os.Open(o.server.CVEFile())
+	if err == nil {
+		defer f.Close()
+		var d *cve.Data
+		if d, err = cve.Read(f); err == nil {
+			o.view.Learn(cve.NewLookup(d))
+		}
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		o.log.Error("CVE data not read", "err", err)
+	}
+	return nil
+}
+
+// LearnCVEs has rollouts and shields go by these data from now on.
+func (s *Server) LearnCVEs(ctx context.Context, d *cve.Data) error {
+	l := cve.NewLookup(d)
+	return tell(ctx, s, func(o *owner) {
+		o.view.Learn(l)
+		o.dirty = true
+	})
+}
+
+// Remedies says what a policy would do to each host, nil if its target is no CVE.
+func (s *Server) Remedies(ctx context.Context, text string) (map[fleet.HostID]explain.Remedy, error) {
+	c := state.Command{Verb: state.Start, Policy: text}
+	if err := s.read(&c); err != nil || !c.Parsed.Target.CVE {
+		return nil, err
+	}
+	return look(ctx, s, func(o *owner) (map[fleet.HostID]explain.Remedy, error) {
+		return explain.Remedies(o.state, o.view.Inventory, c.Parsed, s.clock.now()), nil
+	})
+}
+
+// Exposure says who was exposed to a CVE until when: the selected hosts, else those of its latest rollout.
+func (s *Server) Exposure(ctx context.Context, id cve.ID, sel fleet.Selector) (explain.Exposure, error) {
+	return look(ctx, s, func(o *owner) (e explain.Exposure, err error) {
+		t := o.state.Tracking(id)
+		if t == nil {
+			return e, refuse("a rollout with target: {cve: "+string(id)+"} begins the record; afloat cves --explain says how it is now",
+				"cannot tell who was exposed to %s: it is none of the last %d CVEs that rollouts were for", id, state.MaxTracked)
+		}
+		for host := range t.Hosts {
+			if !eligible.Checkable(o.view.Inventory, id, t.Cover(host)) {
+				return e, refuse("afloat cve update --send", "cannot tell who is exposed to %s: this server's CVE data do not have it", id)
+			}
+		}
+		if sel.All() {
+			sel, err = fleet.ParseSelector(t.Select)
+		}
+		return explain.ExposureOf(t, o.view.Inventory, sel, s.clock.now()), err
+	})
+}
