@@ -169,10 +169,10 @@ lab: setup packages ## tests on guests that boot as real machines do, by suite: 
 	@awk '/^--- PASS/ {p++} /^--- FAIL/ {f++} /^FAIL/ {bad = 1} END {f += bad && !f; printf "lab: %d passed, %d failed\n", p, f; exit f || !p}' out/lab.log
 
 .PHONY: cves
-cves: setup build ## from 49 real fixes of CVEs to one live patch on a loaded guest (at most 20 minutes on an idle machine)
-	@scripts/kits debian:6.1.0-55-amd64 debian:6.1.0-47-amd64
+cves: setup build ## from 49 real fixes of CVEs to one live patch on a loaded guest, and a shield (at most 20 minutes on an idle machine)
+	@scripts/kits debian:6.1.0-47-amd64
 	@mkdir -p out
-	@set -o pipefail; cd internal/lab/e2e && AFLOAT_CVES=1 $(GO) test -count=1 -timeout 60m -v -run '^TestCVEs$$' | tee $(CURDIR)/out/cves.log
+	@set -o pipefail; cd internal/lab/e2e && AFLOAT_CVES=1 $(GO) test -count=1 -timeout 60m -v -run '^Test(CVEs|Shield)$$' | tee $(CURDIR)/out/cves.log
 	@grep -E '^(bench|cves)_' out/cves.log
 
 .PHONY: night

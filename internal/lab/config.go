@@ -21,6 +21,8 @@ type Config struct {
 	DiskMB int `json:"disk_mb"`
 	// Modules are loaded in each guest at boot, besides what it needs itself.
 	Modules []string `json:"modules,omitempty"`
+	// Loadable are modules that hosts have on disk, and load on demand.
+	Loadable []string
 	// Open are ports of each guest that this machine and the other guests reach, see Host.Ports.
 	Open []int `json:"open,omitempty"`
 }

@@ -43,4 +43,9 @@ mount -t ext4 /dev/vda /data || echo "lab: cannot mount /data" >/dev/console
 mkdir -p /data/afloat/etc /data/afloat/state /data/log
 mount -o bind /data/afloat/etc /etc/afloat
 mount -o bind /data/afloat/state /var/lib/afloat
+if [ -x /bin/kmod ]; then
+	/bin/depmod 2>/dev/null
+	mkdir -p /data/modprobe.d /etc/modprobe.d
+	mount -o bind /data/modprobe.d /etc/modprobe.d
+fi
 exec /bin/busybox init

@@ -31,9 +31,10 @@ var bootModules = []string{"virtio_pci", "virtio_net", "virtio_blk", "crc32c_gen
 
 // contents is what goes into a guest's initramfs besides its kernel's modules.
 type contents struct {
-	guest   string   // path of the static lab-guest binary
-	agent   string   // path of the static afloat-agent binary, "" for none
-	modules []string // further modules to load at boot
+	guest    string   // path of the static lab-guest binary
+	agent    string   // path of the static afloat-agent binary, "" for none
+	modules  []string // further modules to load at boot
+	loadable []string // and those that are loaded on demand
 }
 
 // writeInitramfs writes the archive for one kernel to path, uncompressed:
@@ -46,7 +47,7 @@ func writeInitramfs(path string, k Kernel, c contents) error {
 	defer f.Close()
 	w := bufio.NewWriterSize(f, 1<<20)
 	a := newArchive(w)
-	if err := errors.Join(addBase(a), addPrograms(a, c), addModules(a, k, c.modules)); err != nil {
+	if err := errors.Join(addBase(a), addPrograms(a, c), addModules(a, k, c.modules), addLoadable(a, k, c.loadable)); err != nil {
 		return fmt.Errorf("write initramfs of %s: %w", k.Release, err)
 	}
 	return errors.Join(a.close(), w.Flush(), f.Close())

@@ -172,7 +172,7 @@ func (l *Lab) Up(ctx context.Context) error {
 
 // prepare writes each kernel's initramfs and each host's disk.
 func (l *Lab) prepare(ctx context.Context) error {
-	c := contents{guest: l.state.Config.Guest, agent: l.state.Config.Agent, modules: l.state.Config.Modules}
+	c := contents{guest: l.state.Config.Guest, agent: l.state.Config.Agent, modules: l.state.Config.Modules, loadable: l.state.Config.Loadable}
 	made := map[string]bool{}
 	for i, h := range l.hosts {
 		if h.Vacant() {

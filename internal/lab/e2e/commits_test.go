@@ -15,11 +15,25 @@ import (
 	"afloat/internal/kit/kittest"
 )
 
-// What the commits of testdata/commits.json are cut out of: two versions of Debian's kernel.
-const (
-	before     = "debian:6.1.0-47-amd64" // 6.1.170-3
-	afterwards = "6.1.187-1"             // of linux-source-6.1
-)
+// before is the kernel that lacks the commits of testdata/commits.json: 6.1.170-3.
+const before = "debian:6.1.0-47-amd64"
+
+// fixedSources is a folder with files of the newest source of that series: the archive keeps
+// none in between for long.
+func (w *world) fixedSources(files ...string) string {
+	w.Helper()
+	offers, err := kit.Available(w.Context())
+	if err != nil {
+		w.Skipf("no archive to take fixed sources from: %v", err)
+	}
+	newest := ""
+	for _, o := range offers {
+		if o.Source && o.Ref.Series() == "6.1" {
+			newest = max(newest, o.Package) // all have three digits
+		}
+	}
+	return kittest.SourceFiles(w, "linux-source-6.1", newest, files)
+}
 
 // stableCommit is one stable commit, each the fix of a CVE. Kernel code stays out of this repository:
 // the list only says how to find the commit's hunks in the difference of two versions.
@@ -30,12 +44,12 @@ type stableCommit struct {
 	Files    map[string]cutting `json:"files"`
 }
 
-// cutting says which hunks of a file's difference are the commit's: those with the marks ("WORDS @@
-// NEAR": the hunk has the words, and the others stand close by), or all. The lines are counted as a check.
+// cutting says which hunks of a file's difference are the commit's: those at these lines of the older
+// version, counted from 0. The lines that they change are counted as a check.
 type cutting struct {
-	Add    int      `json:"add"`
-	Remove int      `json:"remove"`
-	Marks  []string `json:"marks"`
+	Add    int   `json:"add"`
+	Remove int   `json:"remove"`
+	At     []int `json:"at"`
 }
 
 // stableCommits reads the list.
@@ -49,8 +63,9 @@ func stableCommits() ([]stableCommit, error) {
 }
 
 // stableBranch makes a git repository in which the commits follow the older version, as they do in
-// upstream's stable branch, and returns it with the folder of the fixed sources.
-func (w *world) stableBranch(k *kit.Kit, commits []stableCommit) (repo, signed string) {
+// upstream's stable branch, and returns it with the folder of the fixed sources, and the commits
+// that it has: one whose lines were changed again since cannot be cut out any more.
+func (w *world) stableBranch(k *kit.Kit, commits []stableCommit) (repo, signed string, cut []stableCommit) {
 	w.Helper()
 	var files []string
 	for _, c := range commits {
@@ -60,7 +75,7 @@ func (w *world) stableBranch(k *kit.Kit, commits []stableCommit) (repo, signed s
 	}
 	slices.Sort(files)
 	files = slices.Compact(files)
-	signed = kittest.SourceFiles(w, "linux-source-6.1", afterwards, files)
+	signed = w.fixedSources(files...)
 	repo = w.file("stable")
 	for _, path := range files {
 		text, err := os.ReadFile(filepath.Join(k.Source(), path))
@@ -76,16 +91,16 @@ func (w *world) stableBranch(k *kit.Kit, commits []stableCommit) (repo, signed s
 		if i == len(commits)/2 {
 			w.git(repo, nil, "branch", "half")
 		}
-		for path, cut := range c.Files {
-			diff, err := cut.diff(k.Source(), signed, path)
-			if err != nil {
-				w.Fatalf("%s: %s: %v", c.CVE, path, err)
-			}
-			w.git(repo, diff, "apply", "--unidiff-zero", "--recount", "-C0", "-")
+		diff, err := c.diff(k.Source(), signed)
+		if err != nil {
+			fmt.Printf("%s cannot be cut out of %s: %v\n", c.CVE, filepath.Base(signed), err)
+			continue
 		}
+		w.git(repo, diff, "apply", "--unidiff-zero", "-C0", "-")
 		w.git(repo, nil, "commit", "-qam", fmt.Sprintf("%s\n\n[ Upstream commit %s ]\n", c.Title, c.Upstream))
+		cut = append(cut, c)
 	}
-	return repo, signed
+	return repo, signed, cut
 }
 
 func (w *world) git(dir string, in []byte, args ...string) {
@@ -105,11 +120,11 @@ func (c cutting) diff(old, fixed, path string) ([]byte, error) {
 	}
 	lines := strings.Split(string(text), "\n")
 	difference, _ := exec.Command("diff", "-U0", filepath.Join(old, path), filepath.Join(fixed, path)).Output() // they differ
-	hunks, err := readHunks(string(difference), lines)
+	hunks, err := readHunks(string(difference))
 	if err != nil {
 		return nil, err
 	}
-	hunks = slices.DeleteFunc(hunks, func(h zeroHunk) bool { return !c.has(h) })
+	hunks = slices.DeleteFunc(hunks, func(h zeroHunk) bool { return !slices.Contains(c.At, h.at) })
 	add, remove := 0, 0
 	for _, h := range slices.Backward(hunks) {
 		add, remove = add+len(h.fresh), remove+h.n
@@ -130,12 +145,10 @@ func (c cutting) diff(old, fixed, path string) ([]byte, error) {
 // zeroHunk replaces n lines from an index on.
 type zeroHunk struct {
 	at, n int
-	old   []string
 	fresh []string
-	near  string // the lines around it
 }
 
-func readHunks(diff string, lines []string) ([]zeroHunk, error) {
+func readHunks(diff string) ([]zeroHunk, error) {
 	var out []zeroHunk
 	for line := range strings.Lines(diff) {
 		line = strings.TrimSuffix(line, "\n")
@@ -149,10 +162,7 @@ func readHunks(diff string, lines []string) ([]zeroHunk, error) {
 			if h.n > 0 {
 				h.at-- // an insertion comes after the line that diff names
 			}
-			h.near = strings.Join(lines[max(0, h.at-4):h.at], " ") + "\n" + strings.Join(lines[h.at+h.n:min(len(lines), h.at+h.n+4)], " ")
 			out = append(out, h)
-		case len(out) > 0 && strings.HasPrefix(line, "-"):
-			out[len(out)-1].old = append(out[len(out)-1].old, line[1:])
 		case len(out) > 0 && strings.HasPrefix(line, "+"):
 			out[len(out)-1].fresh = append(out[len(out)-1].fresh, line[1:])
 		}
@@ -160,11 +170,14 @@ func readHunks(diff string, lines []string) ([]zeroHunk, error) {
 	return out, nil
 }
 
-// has says that a hunk is the commit's.
-func (c cutting) has(h zeroHunk) bool {
-	text := strings.Join(slices.Concat(h.old, h.fresh), "\n")
-	return c.Marks == nil || slices.ContainsFunc(c.Marks, func(mark string) bool {
-		words, near, _ := strings.Cut(mark, " @@ ")
-		return strings.Contains(text, words) && strings.Contains(h.near, near)
-	})
+// diff is that of the whole commit.
+func (c stableCommit) diff(old, fixed string) (all []byte, err error) {
+	for path, cut := range c.Files {
+		diff, err := cut.diff(old, fixed, path)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
+		all = append(all, diff...)
+	}
+	return all, nil
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"afloat/internal/api"
 	"afloat/internal/cve"
 	"afloat/internal/kit/kittest"
 )
@@ -42,7 +43,7 @@ func (a answers) in(c cve.Class) (out []cve.ID) {
 // commits are found, checked, tried and made one live patch. `make cves` takes all of them.
 func TestCVEs(t *testing.T) {
 	all := os.Getenv("AFLOAT_CVES") != ""
-	w := newWorld(t)
+	w := newWorldOf(t, before)
 	k := kittest.Open(t, before)
 	commits, err := stableCommits()
 	if err != nil {
@@ -51,18 +52,21 @@ func TestCVEs(t *testing.T) {
 	if !all {
 		commits = slices.DeleteFunc(commits, func(c stableCommit) bool { return !slices.Contains(few, c.CVE) })
 	}
-	branch, signed := w.stableBranch(k, commits)
+	listed := len(commits)
+	branch, signed, commits := w.stableBranch(k, commits)
+	if len(commits)*10 < listed*9 {
+		t.Fatalf("only %d of %d commits can be cut out: put others into testdata/commits.json", len(commits), listed)
+	}
 	data := w.file("kernel.afloat-cve")
 	w.afloat("cve", "update", "--from", "testdata/kernel.afloat-cve", "--kernel", before, "-o", data)
 
-	flags := []string{"--kernel", "h1=" + before, "--memory", "512"}
+	flags := []string{"--memory", "512"}
 	for _, m := range strings.Fields(inUse) {
 		flags = append(flags, "--module", m)
 	}
 	last := "h1"
 	if all {
 		last = "h2"
-		flags = append(flags, "--kernel", "h2="+before)
 	}
 	w.up(int(last[1]-'0'), flags...)
 	ask := func(more ...string) (a answers) {
@@ -118,6 +122,7 @@ func TestCVEs(t *testing.T) {
 	if len(live)*100 < having*80 && all || len(live) != 3 && !all {
 		t.Errorf("of %d CVEs with a commit %d are fixed live", having, len(live))
 	}
+	w.owes(having - len(live))
 	w.served(func() {
 		w.afloat("rollout", "revert", id, "--reason", "to see the way back")
 		w.until("the hosts to run what they ran before", 5*time.Minute, func() bool { return fixed("h1") == early && (last == "h1" || fixed(last) == 0) })
@@ -126,6 +131,16 @@ func TestCVEs(t *testing.T) {
 		w.ratios(last, newest)
 	}
 	fmt.Printf("cves_running %d\ncves_with_commit %d\ncves_fixed_live %d\ncves_left %d\n", len(running), having, len(live), len(running)-len(live))
+}
+
+// owes waits until what the live patch has left is in the debt, with a deadline.
+func (w *world) owes(left int) {
+	w.Helper()
+	w.until(fmt.Sprint(left, " CVEs to be due"), time.Minute, func() bool {
+		var debts []api.Debt
+		return w.ask(&debts, "debt") && len(debts) > 0 && len(debts[0].CVEs) >= max(left, 1) && debts[0].Due.After(debts[0].Since)
+	})
+	fmt.Println(w.afloat("debt"))
 }
 
 // served does something under load, and goes on for a while: no request may fail.

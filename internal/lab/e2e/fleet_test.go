@@ -54,13 +54,20 @@ func run(m *testing.M) int {
 // world is a lab with its server, driven by the commands that operators type.
 type world struct {
 	*testing.T
-	dir string
-	lab *lab.Lab
-	env []string
+	dir    string
+	lab    *lab.Lab
+	env    []string
+	kernel string
 }
 
 // newWorld makes the publisher's key and checks that the lab can run here.
 func newWorld(t *testing.T) *world {
+	t.Helper()
+	return newWorldOf(t, amd64)
+}
+
+// newWorldOf is newWorld for hosts of another kernel.
+func newWorldOf(t *testing.T, kernel string) *world {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("boots guests")
@@ -70,8 +77,8 @@ func newWorld(t *testing.T) *world {
 			t.Skipf("%s is missing: scripts/setup installs it", program)
 		}
 	}
-	kittest.Open(t, amd64)
-	w := &world{T: t, dir: t.TempDir(), env: os.Environ()}
+	kittest.Open(t, kernel)
+	w := &world{T: t, kernel: kernel, dir: t.TempDir(), env: os.Environ()}
 	w.afloat("keygen", "-o", w.file("publisher"))
 	return w
 }
@@ -93,7 +100,7 @@ func (w *world) up(hosts int, flags ...string) {
 			w.Errorf("lab down: %v: %s", err, out)
 		}
 	})
-	w.afloat(append([]string{"lab", "up", "--dir", dir, "--hosts", fmt.Sprint(hosts), "--kernel", amd64,
+	w.afloat(append([]string{"lab", "up", "--dir", dir, "--hosts", fmt.Sprint(hosts), "--kernel", w.kernel,
 		"--publisher-key", w.file("publisher.pub"), "--agent-flag=--proven-after=" + provenAfter.String()}, flags...)...)
 	l, err := lab.Open(dir)
 	if err != nil {

@@ -5,6 +5,7 @@
 // MODULE.ko...` keeps the whole kernel busy until it is told to stop, and `lab-guest
 // verify DEVICE` a disk, of which it looks whether it holds what was written. `lab-guest
 // cut-off N COMMAND...` kills a program before its N-th change of a device or a module.
+// `lab-guest socket FAMILY TYPE PROTOCOL` asks for a socket without rights, `lab-guest chores` times the kernel.
 package main
 
 import (
@@ -32,8 +33,8 @@ func main() {
 }
 
 func run(args []string) error {
-	if len(args) == 0 || len(args) > 1 && args[0] != "exercise" && args[0] != "verify" && args[0] != "cut-off" {
-		return fmt.Errorf("want one of workload, control, probe, exercise, verify and cut-off")
+	if len(args) == 0 || len(args) > 1 && args[0] != "exercise" && args[0] != "verify" && args[0] != "cut-off" && args[0] != "socket" {
+		return fmt.Errorf("want one of workload, control, probe, exercise, verify, socket, chores and cut-off")
 	}
 	host := hostName()
 	switch args[0] {
@@ -67,6 +68,10 @@ func run(args []string) error {
 		ctx, stop := signal.NotifyContext(context.Background(), unix.SIGTERM)
 		defer stop()
 		return verify(ctx, args[1], os.Stdout)
+	case "socket":
+		return socket(args[1:], os.Stdout)
+	case "chores":
+		return chores("/data", os.Stdout)
 	case "probe":
 		return probe(fmt.Sprintf("http://127.0.0.1:%d/", guestwire.WorkloadPort))
 	}
