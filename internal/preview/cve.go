@@ -37,6 +37,8 @@ func (a Against) Verdict() string {
 		return text + deadline + " is missed"
 	case spare < 0:
 		return fmt.Sprintf("%s%s is missed by %s: shorten soaks, widen budgets or windows, or use urgency: emergency", text, deadline, policy.Span(-spare.Round(time.Second)))
+	case spare > 48*time.Hour:
+		spare = spare.Truncate(24 * time.Hour)
 	}
 	return fmt.Sprintf("%s%s is kept, with %s to spare", text, deadline, policy.Span(spare.Truncate(time.Minute)))
 }

@@ -20,7 +20,7 @@ const inSCTP = "CVE-2026-68320"
 var sockets = map[string][]string{"sctp": {"2", "1", "132"}, "can_raw": {"29", "3", "1"}, "can_bcm": {"29", "2", "2"}}
 
 // TestShield: a user's socket() userLoads a module without a shield and not with one. The block goes
-// with the fix, with a revert, and by root's word.
+// by root's word; `make cves` also has it go with a revert and with the fix.
 func TestShield(t *testing.T) {
 	w := newWorldOf(t, before)
 	w.up(1, "--loadable", "sctp", "--loadable", "can_raw", "--loadable", "can_bcm", "--agent-flag=--proven-after=2s")
@@ -37,6 +37,21 @@ func TestShield(t *testing.T) {
 	w.through(w.started("friday", friday))
 	w.userLoads("sctp", false)
 
+	blocked := "sctp"
+	if os.Getenv("AFLOAT_CVES") != "" {
+		w.liftsByRevertAndFix(friday)
+		blocked = "can_bcm"
+		w.through(w.started(blocked, w.policy(blocked, "target: {shield: can_bcm, unused: 0d}")))
+		w.userLoads(blocked, false)
+	}
+	w.guest("h1", "afloat-agent", "unshield")
+	w.blocks()
+	w.userLoads(blocked, true)
+	w.clean("h1")
+}
+
+// liftsByRevertAndFix goes on where the policy friday has blocked sctp.
+func (w *world) liftsByRevertAndFix(friday string) {
 	id := w.started("can_raw", w.policy("can_raw", "target: {shield: can_raw, unused: 0d}"))
 	w.through(id)
 	w.userLoads("can_raw", false)
@@ -52,16 +67,9 @@ func TestShield(t *testing.T) {
 	var e explain.Exposure
 	w.ask(&e, "exposure", inSCTP)
 	if h := e.Hosts[0]; len(h.Periods) != 2 || h.Periods[0].Cover != state.ByShield || h.Cover != state.ByLive || !h.Until.Equal(h.Periods[0].Since) {
-		t.Errorf("the proof is %+v", h)
+		w.Errorf("the proof is %+v", h)
 	}
 	w.says("1 of 1 host covered", "exposure", inSCTP, "-o", "wide")
-
-	w.through(w.started("can_bcm", w.policy("can_bcm", "target: {shield: can_bcm, unused: 0d}")))
-	w.userLoads("can_bcm", false)
-	w.guest("h1", "afloat-agent", "unshield")
-	w.blocks()
-	w.userLoads("can_bcm", true)
-	w.clean("h1")
 }
 
 // sctpFix is the stable commit that fixes that CVE.
