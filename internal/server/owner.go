@@ -114,7 +114,7 @@ func newOwner(ctx context.Context, s *Server) (*owner, error) {
 	if s.cfg.Shard != "" {
 		o.view.Beside(*s.shard.board.Load())
 	}
-	for _, load := range []func(context.Context) error{o.loadState, o.loadHosts, o.loadCatalog, o.loadLists} {
+	for _, load := range []func(context.Context) error{o.loadState, o.loadHosts, o.loadCatalog, o.loadLists, o.loadCVEs} {
 		if err := load(ctx); err != nil {
 			return nil, err
 		}
