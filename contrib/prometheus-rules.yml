@@ -50,3 +50,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: 'A shard of the fleet is not heard, and rollouts wait for it. `afloat status` names it.'
+      - alert: AfloatClusterDegraded
+        expr: afloat_cluster_degraded > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'A server or a NATS node is away or behind. `afloat status` names it.'

@@ -34,6 +34,7 @@ const skewNamed = time.Minute
 // web talks HTTPS to the server. It trusts one CA and nothing else.
 type web struct {
 	client *http.Client
+	home   string // where the host has joined: the last to be asked
 
 	mu    sync.Mutex // guards bases
 	bases []string   // https://host:port; the first one is asked, until it does not answer
@@ -50,6 +51,7 @@ func newWeb(conf *tls.Config, base string, others ...string) *web {
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
+	w.home = w.bases[0]
 	w.know(others)
 	return w
 }
@@ -63,6 +65,9 @@ func (w *web) know(all []string) {
 	}
 	w.bases = slices.Clone(all)
 	rand.Shuffle(len(all), func(i, j int) { w.bases[i], w.bases[j] = w.bases[j], w.bases[i] }) // so that hosts spread themselves
+	if !slices.Contains(all, w.home) {
+		w.bases = append(w.bases, w.home)
+	}
 }
 
 func (w *web) base() string {
@@ -132,8 +137,19 @@ func (w *web) list(ctx context.Context, d bundle.Digest) ([]byte, error) {
 	return w.do(ctx, http.MethodGet, wire.PathBundle+string(d), nil, bundle.MaxWithdrawals)
 }
 
-func (w *web) do(ctx context.Context, method, path string, body []byte, limit int64) ([]byte, error) {
-	base := w.base()
+// do asks one server after the other, until one answers.
+func (w *web) do(ctx context.Context, method, path string, body []byte, limit int64) (data []byte, err error) {
+	var asked []string
+	for base := w.base(); !slices.Contains(asked, base); base = w.base() {
+		asked = append(asked, base)
+		if data, err = w.ask(ctx, base, method, path, body, limit); err == nil || ctx.Err() != nil {
+			break
+		}
+	}
+	return data, err
+}
+
+func (w *web) ask(ctx context.Context, base, method, path string, body []byte, limit int64) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, method, base+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err

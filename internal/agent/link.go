@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"reflect"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -36,6 +35,8 @@ type link struct {
 	refused chan struct{}          // size 1: the server turned our JWT down
 	left    chan struct{}          // size 1: the server knows that the machine goes down
 	listed  map[bundle.Digest]bool // publishers' lists that were fetched; askLoop's
+
+	storing sync.Mutex // held while the identity is changed
 
 	mu     sync.Mutex // guards what follows
 	id     Identity
@@ -83,6 +84,7 @@ func (l *link) run(ctx context.Context) {
 	children.Go(func() { l.askLoop(ctx, nc) })
 	children.Go(func() { l.reportLoop(ctx, nc) })
 	children.Go(func() { l.renewLoop(ctx) })
+	children.Go(func() { l.searchLoop(ctx, nc) })
 	children.Wait()
 	closed := make(chan struct{})
 	nc.SetClosedHandler(func(*nats.Conn) { close(closed) })
@@ -215,26 +217,6 @@ func (e laterError) spread() time.Duration {
 
 // longestLater bounds what a server may ask for: a host must not be kept waiting for ever.
 const longestLater = time.Minute
-
-// learnServers keeps where else the host may turn to.
-func (l *link) learnServers(nc *nats.Conn, s *wire.Servers) {
-	id := l.identity()
-	if s == nil || len(s.HTTPS) == 0 || len(s.NATS) == 0 || slices.Equal(s.HTTPS, id.Servers) && slices.Equal(s.NATS, id.NATS) {
-		return
-	}
-	if err := nc.SetServerPool(s.NATS); err != nil {
-		l.log.Warn("addresses of servers not taken over", "err", err)
-		return
-	}
-	id.Servers, id.NATS = s.HTTPS, s.NATS
-	if err := id.Store(l.dir); err != nil {
-		l.log.Warn("addresses of servers not kept", "err", err)
-	}
-	l.mu.Lock()
-	l.id = id
-	l.mu.Unlock()
-	l.web.know(s.HTTPS)
-}
 
 // show sets what goes with requests for orders, and asks at once if that is new.
 func (l *link) show(proof *wire.Signed) {

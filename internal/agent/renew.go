@@ -54,37 +54,48 @@ func renewAt(id Identity, now time.Time) time.Duration {
 	return max(0, id.Issued.Add(life*2/3).Sub(now))
 }
 
-// renew proves with the host's key that it is still the host.
-func (l *link) renew(ctx context.Context) error {
+// prove proves with the host's key that it is still the host.
+func (l *link) prove(ctx context.Context) (reply wire.RenewReply, err error) {
 	id := l.identity()
 	pair, err := nkeys.FromSeed([]byte(id.Seed))
 	if err != nil {
-		return fmt.Errorf("renew identity: %w", err)
+		return reply, err
 	}
 	public, err := pair.PublicKey()
 	if err != nil {
-		return fmt.Errorf("renew identity: %w", err)
+		return reply, err
 	}
 	var nonce wire.Nonce
 	if err := l.web.exchange(ctx, http.MethodGet, wire.PathNonce, nil, &nonce); err != nil {
-		return fmt.Errorf("renew identity: %w", err)
+		return reply, err
 	}
 	skew := skewText(time.Since(nonce.Now))
 	sig, err := pair.Sign(wire.RenewBytes(id.Host, public, nonce.Nonce))
 	if err != nil {
-		return fmt.Errorf("renew identity: %w", err)
+		return reply, err
 	}
-	var reply wire.RenewReply
 	err = l.web.post(ctx, wire.PathRenew, wire.RenewRequest{
 		Version: wire.Version, Host: id.Host, NKey: public, Nonce: nonce.Nonce, Sig: sig}, &reply)
 	switch {
 	case err != nil && skew != "":
-		return fmt.Errorf("renew identity: %w (%s)", err, skew)
+		return reply, fmt.Errorf("%w (%s)", err, skew)
 	case err != nil:
-		return fmt.Errorf("renew identity: %w", err)
+		return reply, err
 	case reply.Version != wire.Version || reply.JWT == "":
-		return fmt.Errorf("renew identity: the server's reply is incomplete")
+		return reply, fmt.Errorf("the server's reply is incomplete")
 	}
+	return reply, nil
+}
+
+// renew gets a new JWT, and keeps it.
+func (l *link) renew(ctx context.Context) error {
+	reply, err := l.prove(ctx)
+	if err != nil {
+		return fmt.Errorf("renew identity: %w", err)
+	}
+	l.storing.Lock()
+	defer l.storing.Unlock()
+	id := l.identity()
 	id.JWT, id.Issued, id.Expires = reply.JWT, time.Now().UTC(), reply.Expires
 	if err := id.Store(l.dir); err != nil {
 		return fmt.Errorf("renew identity: %w", err)

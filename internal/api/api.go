@@ -84,6 +84,8 @@ type Status struct {
 	// Leader is the node that decides, and Servers are all of the cluster, none for a server that is alone.
 	Leader  string `json:"leader,omitempty"`
 	Servers []Peer `json:"servers,omitempty"`
+	// Cluster says what is wrong with the NATS cluster, "" for nothing.
+	Cluster string `json:"cluster,omitempty"`
 	// Shards are the parts of the fleet, none for a fleet in one piece.
 	Shards []Shard `json:"shards,omitempty"`
 }
@@ -154,11 +156,13 @@ type Brake struct {
 // Braked answers Brake.
 type Braked struct {
 	Told int `json:"told"` // hosts that have heard of it
-	Of   int `json:"of"`   // those that the server has heard since it runs
+	Of   int `json:"of"`   // those with an agent
 	// Silent names the first of those that have not.
 	Silent []string `json:"silent,omitempty"`
 	// Shards are those of the fleet that have not followed.
 	Shards []string `json:"shards,omitempty"`
+	// Unshared: another server that takes the lead may not know of it.
+	Unshared bool `json:"unshared,omitempty"`
 	// Unsaved says why a restart of the server would undo it, "" if it would not.
 	Unsaved string `json:"unsaved,omitempty"`
 }
@@ -240,6 +244,9 @@ type Token struct {
 
 // Bundle is one entry of the catalog.
 type Bundle struct {
+	// Shards are those that a withdrawal has not reached, in the answer to it.
+	Shards []string `json:"shards,omitempty"`
+
 	Digest    bundle.Digest   `json:"digest"`
 	State     string          `json:"state"` // present, reverted or withdrawn
 	Size      int64           `json:"size"`

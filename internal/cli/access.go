@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -94,6 +95,8 @@ func newAccessSignOut(socket *string) *cobra.Command {
 type login struct {
 	Server string `json:"server"`
 	Key    string `json:"key"`
+	// Others are the servers of the same cluster.
+	Others []string `json:"others,omitempty"`
 }
 
 const maxKey = 1000
@@ -114,7 +117,7 @@ func newLogin() *cobra.Command {
 				}
 				key = string(data)
 			}
-			l := login{strings.TrimSuffix(args[0], "/"), strings.TrimSpace(key)}
+			l := login{Server: strings.TrimSuffix(args[0], "/"), Key: strings.TrimSpace(key)}
 			c, err := l.client()
 			if err != nil {
 				return err
@@ -122,6 +125,9 @@ func newLogin() *cobra.Command {
 			var status api.Status
 			if err := c.get(cmd.Context(), api.PathStatus, nil, &status); err != nil {
 				return err
+			}
+			for _, s := range status.Servers {
+				l.Others = append(l.Others, s.HTTPS...)
 			}
 			path, err := loginFile()
 			if err != nil {
@@ -192,6 +198,6 @@ func (l login) client() (*client, error) {
 	}
 	conf := wire.PinnedTLS(key.CAHash)
 	conf.NextProtos = []string{enrol.Greeting(key), "http/1.1"}
-	return &client{socket: l.Server, base: u, key: l.Key, http: &http.Client{Transport: &http.Transport{
-		DisableKeepAlives: true, TLSClientConfig: conf, Proxy: http.ProxyFromEnvironment}}}, nil
+	return &client{socket: l.Server, base: u, others: l.Others, key: l.Key, http: &http.Client{Transport: &http.Transport{
+		DisableKeepAlives: true, TLSClientConfig: conf, Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: 5 * time.Second}).DialContext}}}, nil
 }

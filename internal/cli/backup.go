@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdh"
 	"crypto/rand"
@@ -10,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -28,11 +30,18 @@ one file that only the holder of the operator's private key can read. A server
 that runs makes it itself, and decides nothing for that moment; hosts are
 answered. With a cluster the file is a state directory for one server alone.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			err := backup(state, to, out)
-			if errors.Is(err, server.ErrRunning) {
-				err = backupRunning(cmd.Context(), *socket, to, out)
+			key, err := backupKey(to)
+			if err != nil {
+				return err
 			}
-			return err
+			named, at := cmd.Flags().Changed("state"), cmp.Or(*socket, os.Getenv("AFLOAT_SOCKET"))
+			if err = server.ErrRunning; named || at == "" {
+				err = backup(state, key, out)
+			}
+			if errors.Is(err, server.ErrRunning) {
+				err = backupRunning(cmd.Context(), socketIn(state, at), key, out)
+			}
+			return told(cmd, err, "%s has everything: afloat restore makes a state directory of it", out)
 		},
 	}
 	socket = serverFlag(cmd)
@@ -45,15 +54,33 @@ answered. With a cluster the file is a state directory for one server alone.`,
 	return cmd
 }
 
-func backup(state, to, out string) (err error) {
-	key, err := readPEM(to, "PUBLIC KEY", func(der []byte) (any, error) { return x509.ParsePKIXPublicKey(der) })
-	if err != nil {
-		return err
+// told says what was done, unless it has failed.
+func told(cmd *cobra.Command, err error, format string, args ...any) error {
+	if err == nil {
+		_, err = fmt.Fprintf(cmd.OutOrStdout(), format+"\n", args...)
 	}
+	return err
+}
+
+// socketIn is the socket that was named, or else the one in a state directory, if that has one.
+func socketIn(state, named string) string {
+	own := filepath.Join(state, socketName)
+	if _, err := os.Stat(own); named != "" || err != nil {
+		return named
+	}
+	return own
+}
+
+func backupKey(file string) (*ecdh.PublicKey, error) {
+	key, err := readPEM(file, "PUBLIC KEY", x509.ParsePKIXPublicKey)
 	public, ok := key.(*ecdh.PublicKey)
-	if !ok {
-		return withHint(fmt.Errorf("cannot encrypt to %s: it is no X25519 key", to), "afloat backup keygen -o PATH makes one")
+	if err == nil && !ok {
+		err = withHint(fmt.Errorf("cannot encrypt to %s: it is no X25519 key", file), "afloat backup keygen -o PATH makes one")
 	}
+	return public, err
+}
+
+func backup(state string, public *ecdh.PublicKey, out string) error {
 	dir, err := os.OpenRoot(state)
 	if err != nil {
 		return fmt.Errorf("open state directory: %w", err)
@@ -83,20 +110,19 @@ func writeBackup(out string, write func(io.Writer) error) error {
 }
 
 // backupRunning has the server itself make the backup.
-func backupRunning(ctx context.Context, socket, to, out string) error {
-	data, err := os.ReadFile(to)
+func backupRunning(ctx context.Context, socket string, to *ecdh.PublicKey, out string) error {
+	der, err := x509.MarshalPKIXPublicKey(to)
 	if err != nil {
 		return fmt.Errorf("read key: %w", err)
 	}
-	block, _ := pem.Decode(data) // backup has read it before
-	return writeBackup(out, func(f io.Writer) error { return dial(socket).post(ctx, api.PathBackup, api.Backup{To: block.Bytes}, f) })
+	return writeBackup(out, func(f io.Writer) error { return dial(socket).post(ctx, api.PathBackup, api.Backup{To: der}, f) })
 }
 
 func newBackupKeygen() *cobra.Command {
 	var out string
 	cmd := &cobra.Command{
 		Use: "keygen -o PATH", Short: "Make an operator's key pair for backups: PATH and PATH.pub", Args: cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
+		RunE: func(cmd *cobra.Command, _ []string) error {
 			key, err := ecdh.X25519().GenerateKey(rand.Reader)
 			if err != nil {
 				return fmt.Errorf("make key: %w", err)
@@ -115,7 +141,7 @@ func newBackupKeygen() *cobra.Command {
 			if err := writePEM(out+".pub", "PUBLIC KEY", public, 0o644); err != nil {
 				return errors.Join(err, os.Remove(out)) // both files or neither
 			}
-			return nil
+			return told(cmd, nil, "backups are made with %s.pub, and read with %[1]s: keep that off the server", out)
 		},
 	}
 	cmd.Flags().StringVarP(&out, "output", "o", "", "file to write")
@@ -129,7 +155,9 @@ func newRestore() *cobra.Command {
 		Use: "restore --key OPERATOR FILE", Short: "Make a state directory from a backup", GroupID: "run", Args: cobra.ExactArgs(1),
 		Long: `Makes a new state directory from a backup. Start the server on it under the
 same name: hosts that have moved on meanwhile are adopted as they are.`,
-		RunE: func(_ *cobra.Command, args []string) error { return restore(state, key, args[0]) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return told(cmd, restore(state, key, args[0]), "%s is restored: start a server on it, under the same name", state)
+		},
 	}
 	cmd.Flags().StringVar(&state, "state", defaultState(), "state directory to make; it must not exist, or be empty")
 	cmd.Flags().StringVar(&key, "key", "", "the operator's private key")

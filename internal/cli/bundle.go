@@ -88,8 +88,8 @@ func newBundleWithdraw(socket *string) *cobra.Command {
 			if err := dial(*socket).post(cmd.Context(), api.PathWithdraw, api.Named{ID: args[0], Reason: reason}, &b); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "bundle %s (%s) is withdrawn\n", b.Digest.Short(), b.Manifest.Name)
-			return err
+			fmt.Fprintf(cmd.OutOrStdout(), "bundle %s (%s) is withdrawn\n", b.Digest.Short(), b.Manifest.Name)
+			return notFollowed(b.Shards)
 		},
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "why, for the audit")

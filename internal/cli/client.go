@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
@@ -26,6 +27,7 @@ type client struct {
 	http   *http.Client
 	socket string   // or the address
 	base   *url.URL // of a server elsewhere, nil for none
+	others []string // addresses to turn to
 	key    string   // for that
 	broken error    // why there is no way to it
 }
@@ -107,10 +109,13 @@ const leaderless = 15 * time.Second
 func (c *client) exchange(req *http.Request) (*http.Response, error) {
 	for begun := time.Now(); ; {
 		resp, err := c.http.Do(req)
-		if err != nil || resp.StatusCode != http.StatusServiceUnavailable || time.Since(begun) > leaderless || req.Body != nil && req.GetBody == nil {
+		again := c.turnedAway(req, err) || err == nil && resp.StatusCode == http.StatusServiceUnavailable
+		if !again || time.Since(begun) > leaderless || req.Body != nil && req.GetBody == nil {
 			return resp, err
 		}
-		resp.Body.Close()
+		if resp != nil {
+			resp.Body.Close()
+		}
 		if req.GetBody != nil {
 			if req.Body, err = req.GetBody(); err != nil {
 				return nil, err
@@ -122,6 +127,16 @@ func (c *client) exchange(req *http.Request) (*http.Response, error) {
 		case <-time.After(500 * time.Millisecond):
 		}
 	}
+}
+
+// turnedAway points a request at the next server, if it has not reached this one.
+func (c *client) turnedAway(req *http.Request, err error) bool {
+	if e, ok := errors.AsType[*net.OpError](err); !ok || e.Op != "dial" || len(c.others) == 0 {
+		return false
+	}
+	c.base.Host, c.others = strings.TrimPrefix(c.others[0], "https://"), c.others[1:]
+	req.URL.Host, req.Host = c.base.Host, c.base.Host
+	return true
 }
 
 // do asks for something. What comes is written to out if that is an io.Writer, and else JSON.

@@ -131,14 +131,14 @@ servers must be stopped; start one of them without --nats then.`,
 func moveCluster(ctx context.Context, out io.Writer, state string, c store.Cluster, back bool) error {
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	each := func(stream string, entries uint64) {
-		fmt.Fprintf(out, "%-22s %s\n", stream, counted(int(entries), "entry"))
+		fmt.Fprintf(out, "%-22s %s\n", stream, counted(int(entries), "record"))
 	}
 	err := server.Move(ctx, server.Config{Dir: state, Cluster: &c, Log: log, NATSListen: "127.0.0.1:0"}, back, each)
 	switch {
 	case errors.Is(err, server.ErrRunning):
 		return withHint(err, "stop the server first, and start it again when this is done: hosts go on meanwhile")
 	case errors.Is(err, store.ErrTaken):
-		return withHint(err, "it is moved already, or another fleet's")
+		return withHint(err, "a fleet lives there, or a server runs on it: take another account, or stop that server")
 	case err != nil:
 		return explainOpen(err, state)
 	case back:

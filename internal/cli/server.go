@@ -91,7 +91,7 @@ first start. It runs as a normal user and may be killed at any time.`,
 	f.StringVar(&o.openIDSecret, "openid-secret", "", "file with the client's secret")
 	f.StringToStringVar(&o.openIDGroups, "openid-groups", nil, "GROUP=ROLE: what people of a group may do, viewer, operator or admin, or on some hosts alone, such as dba=operator:service=db; may be given again")
 	clusterFlags(f, &o.cluster)
-	f.StringVar(&o.gateway, "gateway-for", "", "selector, such as site=oslo: these hosts connect here and nowhere else, and this server never leads; needs --nats")
+	f.StringVar(&o.gateway, "gateway-for", "", "selector, such as site=oslo: these hosts connect here, others do not, and this server never leads; needs --nats")
 	o.shard.flags(f)
 	f.BoolVarP(&o.verbose, "verbose", "v", false, "log more")
 	return cmd
@@ -350,6 +350,8 @@ func explainOpen(err error, state string) error {
 	switch {
 	case errors.Is(err, server.ErrRunning):
 		return withHint(err, "stop it first, or give another --state")
+	case errors.Is(err, store.ErrAbandoned):
+		return withHint(err, "afloat cluster move on that server brings it here again")
 	case errors.Is(err, store.ErrClaimed):
 		return withHint(err, "copy identity.json from the state directory of another server of this cluster to %s before the first start", state)
 	case errors.Is(err, fs.ErrPermission):

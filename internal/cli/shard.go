@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -60,4 +61,13 @@ no longer count against any quorum. The shard is back as soon as its server is.`
 		return err
 	}
 	return cmd
+}
+
+// notFollowed says which shards a command has not reached, if any.
+func notFollowed(names []string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	return &exitError{exitShort, withHint(fmt.Errorf("these shards have not followed: %s", strings.Join(names, ", ")),
+		"they do when they are heard again; give the same command on their servers if that cannot wait")}
 }

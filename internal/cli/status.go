@@ -60,6 +60,9 @@ func printNow(out io.Writer, n api.Now) {
 	default:
 		fmt.Fprintf(out, "%s\n", counted(n.Fleet.Hosts, "host"))
 	}
+	for _, k := range n.Fleet.Kernels {
+		fmt.Fprintf(out, "  %6d  %s\n", k.Hosts, k.What)
+	}
 	for _, s := range n.Servers {
 		leads := ""
 		if s.Node == n.Leader {
@@ -68,9 +71,6 @@ func printNow(out io.Writer, n api.Now) {
 			leads = ", gateway for " + wire.Line(s.Gateway, wire.MaxMessage)
 		}
 		fmt.Fprintf(out, "server %s: %s connected%s\n", wire.Line(strings.Join(s.HTTPS, ", "), wire.MaxMessage), counted(s.Connected, "host"), leads)
-	}
-	for _, k := range n.Fleet.Kernels {
-		fmt.Fprintf(out, "  %6d  %s\n", k.Hosts, k.What)
 	}
 	for _, s := range n.Shards {
 		if s.Own {

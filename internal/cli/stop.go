@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -47,13 +46,13 @@ func newBrake(path string, cmd *cobra.Command, done string) *cobra.Command {
 		if n := b.Of - b.Told; n > 0 {
 			fmt.Fprintf(cmd.OutOrStdout(), "not heard from: %s\n", firstOf(b.Silent, len(b.Silent), n))
 		}
+		if b.Unshared {
+			return withHint(fmt.Errorf("the other servers may not know of this: %s", b.Unsaved), "they learn of it when this one reaches the cluster again: give the same command on another one now")
+		}
 		if b.Unsaved != "" {
 			return withHint(fmt.Errorf("a restart of the server would undo this: %s", b.Unsaved), "it is in force now, and the server goes on trying to write it down: keep it running, and see to its disk")
 		}
-		if len(b.Shards) > 0 {
-			return &exitError{exitShort, withHint(fmt.Errorf("these shards have not followed: %s", strings.Join(b.Shards, ", ")), "they do when they are heard again; give the same command on their servers if that cannot wait")}
-		}
-		return nil
+		return notFollowed(b.Shards)
 	}
 	return cmd
 }

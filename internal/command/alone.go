@@ -6,7 +6,6 @@ import (
 	"afloat/internal/fleet"
 	"afloat/internal/inventory"
 	"afloat/internal/policy"
-	"afloat/internal/rollout"
 	"afloat/internal/state"
 )
 
@@ -17,22 +16,8 @@ func alone(s *state.State, v *inventory.Inventory, c state.Command) string {
 	if c.Alone.Zero() {
 		return ""
 	}
-	selects := []fleet.Selector{c.Parsed.Select}
-	for _, r := range s.Rollouts() {
-		undone := r.Phase == rollout.PhaseReverted || r.Phase == rollout.PhaseAborted && !r.TakenAny()
-		if r.Person == c.Person && !undone && r.Policy.Target == c.Parsed.Target {
-			selects = append(selects, r.Policy.Select)
-		}
-	}
-	hosts := 0
-	for _, h := range v.ByID {
-		for _, sel := range selects {
-			if sel.Matches(h.Labels) {
-				hosts++
-				break
-			}
-		}
-	}
+	selects := append(s.SelectsBy(c.Person, c.Parsed.Target, false), c.Parsed.Select)
+	hosts := v.SelectingAny(selects)
 	if most := c.Alone.Of(len(v.ByID)); hosts > most {
 		concerns := "it concerns "
 		if len(selects) > 1 {

@@ -57,6 +57,9 @@ func (t *turn) grown(r *rollout.Rollout, _ gate.Finding) rollout.Hold {
 	n := 0
 	if r.Most > 0 {
 		n = t.Planner(r).Selected()
+		if steps := t.State.SelectsBy(r.Person, r.Policy.Target, true); len(steps) > 1 {
+			n = max(n, t.Inventory.SelectingAny(steps))
+		}
 	}
 	if n <= r.Most {
 		return rollout.Hold{}

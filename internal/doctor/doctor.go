@@ -48,6 +48,7 @@ func checks() []check {
 		{"memory", memory},
 		{"connections", connections},
 		{"certificates", ofServer(certificates)},
+		{"cluster", ofServer(cluster)},
 		{"audit trail", ofServer(trail)},
 		{"agents", ofServer(agents)},
 	}
@@ -72,4 +73,14 @@ func Examine(f Facts) []api.Check {
 		}
 	}
 	return out
+}
+
+func cluster(v api.Vitals, _ time.Time) finding {
+	switch {
+	case v.Cluster != "":
+		return finding{v.Cluster, "see to the NATS nodes"}
+	case v.Leader != "":
+		return finding{says: "all NATS nodes keep up with the streams"}
+	}
+	return finding{}
 }

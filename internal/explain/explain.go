@@ -120,7 +120,7 @@ func whileWaiting(t *index.Moment, r *rollout.Rollout, p *index.Planner, i int32
 		what, until := t.Index.Batch(r, t.Now).Waits(t.Index, r, t.Now)
 		return &eligible.Blocker{Kind: eligible.KindBatch, Reason: what, Frees: "when all of it was heard from, or counts as crashed", Until: until}
 	}
-	return eligible.Blocked(eligible.KindNone, "at the next turn", "nothing keeps it from starting")
+	return eligible.Blocked(eligible.KindNone, "at the next turn", "it is next in line")
 }
 
 // decision is what a person may do about a rollout that waits for one.

@@ -324,9 +324,12 @@ func (v *Inventory) Hosts() []fleet.HostID {
 }
 
 // Selecting is how many hosts a selector takes.
-func (v *Inventory) Selecting(s fleet.Selector) (n int) {
+func (v *Inventory) Selecting(s fleet.Selector) int { return v.SelectingAny([]fleet.Selector{s}) }
+
+// SelectingAny is how many hosts the selectors take together.
+func (v *Inventory) SelectingAny(all []fleet.Selector) (n int) {
 	for _, seen := range v.ByID {
-		if s.Matches(seen.Labels) {
+		if slices.ContainsFunc(all, func(s fleet.Selector) bool { return s.Matches(seen.Labels) }) {
 			n++
 		}
 	}

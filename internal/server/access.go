@@ -129,7 +129,7 @@ func (s *Server) KeepSessions(ctx context.Context, data []byte) error {
 	if s.member == nil {
 		return nil
 	}
-	return s.store.Keep(ctx, "sessions", data)
+	return s.store.ChangeKept(ctx, "sessions", func([]byte) ([]byte, error) { return data, s.lease.Check(ctx) })
 }
 
 // Sessions is what KeepSessions has kept, nil for nothing.

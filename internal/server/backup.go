@@ -91,12 +91,7 @@ func (s *Server) copyTo(ctx context.Context, dir string) error {
 		return err
 	}
 	defer to.close()
-	own, err := to.openOwn()
-	if err != nil {
-		return err
-	}
-	defer own.Close()
-	if err := store.Ferry(ctx, s.storage, own, store.Options{Replicas: 1}, func(string, uint64) {}); err != nil {
+	if err := to.fill(ctx, s.storage, func(string, uint64) {}); err != nil {
 		return err
 	}
 	for _, name := range []string{"identity.json", stopName, headKept} {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -21,9 +22,10 @@ import (
 // hosts, and one leads: it has a Server.
 type Member struct {
 	*front
-	relay relay
-	store *store.Store
-	peers *peers
+	relay   relay
+	store   *store.Store
+	peers   *peers
+	trouble atomic.Value // see Trouble
 }
 
 // JoinCluster makes the state directory ready and connects to the cluster. Hosts cannot
@@ -63,6 +65,9 @@ func (m *Member) open(ctx context.Context) (err error) {
 	if err := m.store.Claim(ctx, m.identity.Name()); err != nil {
 		return err
 	}
+	if err := m.mark(ctx); err != nil { // without --nats it would begin an empty fleet under the same keys
+		return err
+	}
 	m.peers = newPeers()
 	return m.peers.follow(m.relay.cluster)
 }
@@ -97,6 +102,7 @@ func (m *Member) Run(ctx context.Context, lead func(context.Context, *Server) er
 	wg.Go(func() { m.guard(ctx, m.refused) })
 	wg.Go(func() { m.beat(ctx) })
 	wg.Go(func() { m.letGo(ctx) })
+	wg.Go(func() { m.watchCluster(ctx) })
 	if m.cfg.Gateway.All() {
 		wg.Go(func() { stop(m.contend(ctx, lead)) })
 	} else {
@@ -135,6 +141,7 @@ func (m *Member) contend(ctx context.Context, lead func(context.Context, *Server
 		lease, err := m.store.Lead(ctx, m.relay.node, sharedTTL)
 		if held, ok := errors.AsType[*store.HeldError](err); ok {
 			m.follow(held.Leader)
+			_ = handOverBrake(ctx, m.roots[0], m.store) // tried again at the next tick
 			continue
 		}
 		if err == nil {
@@ -184,7 +191,12 @@ func (m *Member) lead(ctx context.Context, lease *store.Lease, run func(context.
 	s := newServer(m.front)
 	s.member, s.store, s.fleet, s.storage = m, m.store, m.relay.cluster, m.relay.cluster
 	defer s.Close()
-	err := keeping(ctx, lease, func(ctx context.Context) error { return s.restore(ctx, lease) })
+	err := keeping(ctx, lease, func(ctx context.Context) error {
+		if err := m.store.Claim(ctx, m.identity.Name()); err != nil { // it may have been moved since this server began
+			return err
+		}
+		return s.restore(ctx, lease)
+	})
 	if err == nil {
 		err = run(ctx, s)
 	}
@@ -230,6 +242,19 @@ func (m *Member) beat(ctx context.Context) {
 		m.relay.send()
 		m.peers.tell(m.relay.cluster, m.self())
 	}
+}
+
+// watchCluster looks how the cluster is, until ctx ends.
+func (m *Member) watchCluster(ctx context.Context) {
+	for rest(ctx, 3*time.Second) {
+		m.trouble.Store(m.store.Trouble(ctx))
+	}
+}
+
+// Trouble says what was wrong with the cluster some seconds ago, "" for nothing.
+func (m *Member) Trouble() string {
+	why, _ := m.trouble.Load().(string)
+	return why
 }
 
 // letGo sends hosts to other servers while this one is cut off from the cluster.

@@ -19,6 +19,7 @@ import (
 	"afloat/internal/enrol"
 	"afloat/internal/fleet"
 	"afloat/internal/nearest"
+	"afloat/internal/shards"
 	"afloat/internal/state"
 	"afloat/internal/store"
 	"afloat/internal/wire"
@@ -130,6 +131,7 @@ func (s *Server) Renew(ctx context.Context, req wire.RenewRequest, remote net.Ad
 	}
 	if err == nil {
 		s.returned(req.Host, remote)
+		reply.Servers = s.serversFor(ctx, req.Host)
 	}
 	return reply, err
 }
@@ -297,7 +299,12 @@ func (s *Server) Withdraw(ctx context.Context, who audit.Actor, prefix, reason s
 		}
 		return reason, tell(ctx, s, func(o *owner) { o.list(entry); o.nudgeAll() })
 	})
-	return asBundle(entry), err
+	out := asBundle(entry)
+	if err == nil && who.Kind != audit.ActorServer {
+		since := s.clock.now().Add(2 * keepTurn)
+		out.Shards = s.awaitShards(ctx, func(b *shards.Board) []string { return b.SilentSince(since) })
+	}
+	return out, err
 }
 
 func (o *owner) findBundle(prefix string) (bundle.Digest, error) {

@@ -152,6 +152,9 @@ func (o *owner) loadHosts(ctx context.Context) error {
 		if !h.told.IsZero() {
 			o.view.Report(h.report, o.looked)
 		}
+		if h.reg.Revoked.IsZero() && !h.reg.Agentless() {
+			o.server.brake.expect(h.reg.Host, h.reg.Name)
+		}
 	}
 	o.view.Listen(o.looked)
 	return nil

@@ -95,10 +95,10 @@ func (p *peers) list(now time.Time) (out []peer) {
 	return out
 }
 
-// addresses are where a host may go: the gateways of its site, or else the servers that are none.
+// addresses are where a host may go: the gateways of its site while one is up, or else the servers that are none.
 func (p *peers) addresses(host fleet.Labels, now time.Time) *wire.Servers {
 	all, out := p.list(now), &wire.Servers{}
-	near := slices.ContainsFunc(all, func(one peer) bool { return !one.site.All() && one.site.Matches(host) })
+	near := slices.ContainsFunc(all, func(one peer) bool { return !one.site.All() && one.site.Matches(host) && now.Sub(one.seen) < alone })
 	for _, one := range all {
 		if one.site.All() != near && one.site.Matches(host) {
 			out.HTTPS, out.NATS = append(out.HTTPS, one.HTTPS...), append(out.NATS, one.NATS...)
@@ -130,6 +130,18 @@ func (s *Server) others(host fleet.Labels) *wire.Servers {
 		return nil
 	}
 	return s.member.peers.addresses(host, time.Now())
+}
+
+// serversFor is others for a host that may know of servers that are no more.
+func (s *Server) serversFor(ctx context.Context, id fleet.HostID) *wire.Servers {
+	if s.member == nil {
+		return &wire.Servers{HTTPS: []string{s.URL()}, NATS: natsURLs(s.cfg.Advertise, s.NATSAddr())}
+	}
+	reg, err := s.store.Host(ctx, id)
+	if err != nil {
+		return nil
+	}
+	return s.others(s.labelsOf(reg))
 }
 
 // nodeName tells this server from the others. It is made once and stays with the state

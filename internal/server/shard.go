@@ -95,7 +95,7 @@ func (o *owner) postIfDue(now time.Time, done bool) {
 	} else if done && o.view.Board.Turn() {
 		wait = keepTurn
 	}
-	if now.Sub(o.posting.at) >= wait || o.posting.stop != o.server.Stopped() {
+	if now.Sub(o.posting.at) >= wait || !o.posting.stop.Same(o.server.Stopped()) {
 		o.post(now)
 	}
 }
@@ -167,14 +167,14 @@ func (s *Server) followBrake(ctx context.Context, others []shards.Entry) {
 	}
 }
 
-// shardsBehind waits until the other shards are stopped as this one is, or go on as it does, and says which are not.
-func (s *Server) shardsBehind(ctx context.Context) (behind []string) {
+// awaitShards waits some seconds for no shard to be missing, and says which still are.
+func (s *Server) awaitShards(ctx context.Context, missing func(*shards.Board) []string) (names []string) {
 	ctx, cancel := context.WithTimeout(ctx, haltWithin)
 	defer cancel()
-	for again := s.cfg.Shard != ""; again; again = len(behind) > 0 && rest(ctx, 50*time.Millisecond) {
-		behind = s.shard.board.Load().Behind(s.Stopped() != nil)
+	for again := s.cfg.Shard != ""; again; again = len(names) > 0 && rest(ctx, 50*time.Millisecond) {
+		names = missing(s.shard.board.Load())
 	}
-	return behind
+	return names
 }
 
 // shards are all of the fleet, this one first; none for a fleet that has none.

@@ -15,7 +15,7 @@ func (s *Server) Status(ctx context.Context) (api.Status, error) {
 	v.HTTPS = append([]string{}, s.httpsURLs...)
 	s.mu.Unlock()
 	if s.member != nil {
-		v.Leader, v.Connected = s.member.relay.node, 0
+		v.Leader, v.Connected, v.Cluster = s.member.relay.node, 0, s.member.Trouble()
 		for _, one := range s.member.peers.list(time.Now()) {
 			if one.Away {
 				one.Connected = 0 // they count where they have gone

@@ -20,6 +20,7 @@ import (
 	"afloat/internal/enrol"
 	"afloat/internal/fleet"
 	"afloat/internal/shards"
+	"afloat/internal/store"
 	"afloat/internal/wire"
 )
 
@@ -30,8 +31,8 @@ type Stop = shards.Stop
 // owner with it: what it needs is here, and in a file of its own.
 type brake struct {
 	dir *os.Root
-	// share keeps the state for the other servers, nil where there are none.
-	share func([]byte) error
+	// cluster keeps the state for the other servers, nil where there are none.
+	cluster *store.Store
 
 	mu      sync.Mutex // guards what follows
 	state   stopFile
@@ -40,6 +41,8 @@ type brake struct {
 	told    map[fleet.HostID]toldHost
 	asked   map[fleet.HostID]bool // since the last stop or resume
 	unsaved bool
+	untold  bool            // see news
+	noted   map[string]bool // keys of all that was in Unaudited
 
 	disk sync.Mutex // held while the file is written
 }
@@ -69,7 +72,7 @@ const (
 // openBrake reads whether everything is stopped. A file that cannot be read
 // stops everything: nobody can say that it was not so.
 func openBrake(dir *os.Root) *brake {
-	b := &brake{dir: dir, told: map[fleet.HostID]toldHost{}, asked: map[fleet.HostID]bool{}}
+	b := &brake{dir: dir, told: map[fleet.HostID]toldHost{}, asked: map[fleet.HostID]bool{}, noted: map[string]bool{}}
 	b.running, b.end = context.WithCancel(context.Background())
 	b.spare()
 	data, err := dir.ReadFile(stopName)
@@ -82,6 +85,9 @@ func openBrake(dir *os.Root) *brake {
 	if err != nil {
 		b.state.Stop = &Stop{By: "the server", At: time.Now().UTC(), Reason: "cannot read " + stopName + ": " + err.Error()}
 	}
+	for _, e := range b.state.Unaudited {
+		b.noted[e.Key] = true
+	}
 	if b.state.Stop != nil {
 		b.end()
 	}
@@ -90,49 +96,10 @@ func openBrake(dir *os.Root) *brake {
 
 // openBrake reads whether everything is stopped, here or for all servers.
 func (s *Server) openBrake(ctx context.Context) (*brake, error) {
-	b := openBrake(s.roots[0])
 	if s.member == nil {
-		return b, nil
+		return openBrake(s.roots[0]), nil
 	}
-	b.share = func(data []byte) error {
-		ctx, cancel := context.WithTimeout(context.Background(), appendLimit)
-		defer cancel()
-		return s.store.Keep(ctx, "stop", data)
-	}
-	data, err := s.store.Kept(ctx, "stop")
-	if err != nil || data == nil {
-		return b, err
-	}
-	var shared stopFile
-	if err := json.Unmarshal(data, &shared); err != nil {
-		return nil, fmt.Errorf("read whether everything is stopped: %w", err)
-	}
-	b.heed(shared)
-	return b, nil
-}
-
-// heed takes over what the servers share, unless it was changed here later: then the
-// cluster could not be reached, and hears of it now.
-func (b *brake) heed(shared stopFile) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.state.changed().After(shared.changed()) {
-		b.unsaved = true
-		return
-	}
-	b.state = shared
-	b.end()
-	if shared.Stop == nil {
-		b.running, b.end = context.WithCancel(context.Background())
-	}
-}
-
-// changed is when everything was stopped, or let go, last.
-func (f stopFile) changed() time.Time {
-	if f.Stop != nil && f.Stop.At.After(f.Freed) {
-		return f.Stop.At
-	}
-	return f.Freed
+	return openSharedBrake(ctx, s.roots[0], s.store)
 }
 
 // Stopped says by whose order everything is stopped, nil if it is not.
@@ -187,22 +154,35 @@ func (b *brake) follow(others []shards.Entry) bool {
 	return by != ""
 }
 
-// change wants mu held.
+// change wants mu held, as do turn and toAudit.
 func (b *brake) change(next shards.Brake, who audit.Actor, reason string) {
 	now, what := time.Now().UTC(), "fleet.stop"
-	b.state.Brake, b.unsaved = next, true
-	clear(b.asked)
-	b.end()
-	if next.Stop == nil {
+	if b.state.Brake = next; next.Stop == nil {
 		b.state.Freed, what = now, "fleet.resume"
-		b.running, b.end = context.WithCancel(context.Background())
 	}
-	b.state.Unaudited = append(b.state.Unaudited, audit.Entry{Who: who, What: what, Target: "all", When: now, Outcome: audit.Done, Reason: reason,
+	b.turn(next.Stop != nil)
+	b.toAudit(audit.Entry{Who: who, What: what, Target: "all", When: now, Outcome: audit.Done, Reason: reason,
 		Key: what + "/" + now.Format(time.RFC3339Nano)})
 }
 
+func (b *brake) turn(stopped bool) {
+	b.unsaved = true
+	clear(b.asked)
+	if b.end(); !stopped {
+		b.running, b.end = context.WithCancel(context.Background())
+	}
+}
+
+func (b *brake) toAudit(e audit.Entry) {
+	if !b.noted[e.Key] {
+		b.noted[e.Key], b.state.Unaudited = true, append(b.state.Unaudited, e)
+	}
+}
+
 // save makes the state last.
-func (b *brake) save() error {
+func (b *brake) save() error { return errors.Join(b.saveHere(), b.share(context.Background())) }
+
+func (b *brake) saveHere() error {
 	b.disk.Lock()
 	defer b.disk.Unlock()
 	b.mu.Lock()
@@ -211,9 +191,6 @@ func (b *brake) save() error {
 	b.mu.Unlock()
 	if err == nil {
 		err = b.write(data)
-	}
-	if b.share != nil {
-		err = errors.Join(err, b.share(data))
 	}
 	if err != nil {
 		b.mu.Lock()
@@ -253,6 +230,13 @@ func (b *brake) note(name string, d wire.Desired) {
 	b.told[d.Host], b.asked[d.Host] = toldHost{name, d}, true
 }
 
+// expect notes a host that has yet to ask this server: a stop is not to pass it over in silence.
+func (b *brake) expect(id fleet.HostID, name string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.told[id] = toldHost{name: name}
+}
+
 // forget drops a host that was revoked.
 func (b *brake) forget(id fleet.HostID) {
 	b.mu.Lock()
@@ -265,7 +249,8 @@ func (b *brake) forget(id fleet.HostID) {
 func (b *brake) halted(id fleet.HostID) (wire.Desired, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	last, known := b.told[id]
+	last := b.told[id]
+	known := last.desired.Host != ""
 	if known {
 		b.asked[id] = true
 	}
@@ -372,7 +357,7 @@ func (s *Server) brakeBy(ctx context.Context, who audit.Actor, reason string, st
 	s.brake.set(stop, s.shard.board.Load().Others, who, reason)
 	s.log.Warn("brake", "stopped", stop != nil, "by", who.String(), "reason", reason)
 	h := s.braked(ctx)
-	h.Shards = s.shardsBehind(ctx)
+	h.Shards = s.awaitShards(ctx, func(b *shards.Board) []string { return b.Behind(s.brake.now(), s.clock.now()) })
 	return h
 }
 
@@ -390,6 +375,9 @@ func (s *Server) braked(ctx context.Context) api.Braked {
 	case <-time.After(time.Second):
 		h.Unsaved = "the disk does not answer"
 	}
+	if h.Unsaved != "" && s.member != nil {
+		h.Unshared, h.Unsaved = true, "the NATS cluster or the disk has not taken it"
+	}
 	return h
 }
 
@@ -404,6 +392,9 @@ func (s *Server) auditBrake(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
+		}
+		if s.brake.share(ctx) == nil && s.brake.news() { // the lease tells of a cluster that does not answer
+			s.braked(ctx)
 		}
 		for s.brake.oldest() != nil && ctx.Err() == nil {
 			if err := s.recorder.record(ctx, *s.brake.oldest()); err != nil {

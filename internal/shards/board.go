@@ -163,12 +163,23 @@ func (b *Board) bundles(format string, of func(Post) map[bundle.Digest]string) m
 }
 
 // Behind names the shards that are not known to be stopped, or not known to go on.
-func (b *Board) Behind(stopped bool) (names []string) {
+func (b *Board) Behind(own Brake, now time.Time) []string {
+	return b.those(func(e Entry) bool {
+		return (e.Stop == nil) != (own.Stop == nil) || e.Stop != nil && own.lifts(e.Stop) || b.Doubt(e, now) != ""
+	})
+}
+
+// SilentSince names the shards that have not posted since then.
+func (b *Board) SilentSince(at time.Time) []string {
+	return b.those(func(e Entry) bool { return e.Seen.Before(at) })
+}
+
+func (b *Board) those(is func(Entry) bool) (names []string) {
 	if b.CutOff() != "" {
 		return []string{"all others"}
 	}
 	for _, e := range b.Present() {
-		if (e.Stop != nil) != stopped {
+		if is(e) {
 			names = append(names, string(e.Shard))
 		}
 	}

@@ -70,3 +70,26 @@ func lifter(others []Entry, s *Stop) Name {
 	}
 	return ""
 }
+
+// Merge is what two servers of one shard know together: a stop holds unless either has lifted it.
+func (b Brake) Merge(other Brake) Brake {
+	out := Brake{Lifted: slices.Clone(b.Lifted)}
+	for _, at := range other.Lifted {
+		if !slices.ContainsFunc(out.Lifted, at.Equal) {
+			out.Lifted = append(out.Lifted, at)
+		}
+	}
+	for _, s := range []*Stop{other.Stop, b.Stop} {
+		if s != nil && !out.lifts(s) {
+			out.Stop = s
+		}
+	}
+	slices.SortFunc(out.Lifted, time.Time.Compare)
+	out.Lifted = out.Lifted[max(0, len(out.Lifted)-maxLifted):]
+	return out
+}
+
+// Same says that two are one stop, or both none.
+func (s *Stop) Same(other *Stop) bool {
+	return s == other || s != nil && other != nil && s.At.Equal(other.At)
+}

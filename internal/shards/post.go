@@ -119,6 +119,9 @@ func (p Post) check() error {
 	if len(p.Asks) > maxAsks || len(p.Bad) > MaxBundles || len(p.Withdrawn) > MaxBundles || len(p.Lifted) > maxLifted {
 		return errors.New("it names too many budgets, bundles or stops")
 	}
+	if _, err := json.Marshal(p.Brake); err != nil { // some times can be read and not written
+		return err
+	}
 	for _, a := range p.Answers {
 		for group, c := range a.Groups {
 			if !possible(c) {

@@ -125,6 +125,21 @@ func TestResumeLiftsWhatItKnows(t *testing.T) {
 	}
 }
 
+func TestLateResumeLiftsNoLaterStop(t *testing.T) {
+	first := Brake{Stop: &Stop{At: time.Unix(1, 0)}}
+	resumed := first.Lift(nil)
+	second := Brake{&Stop{At: time.Unix(2, 0)}, resumed.Lifted}
+	for _, got := range []Brake{second.Merge(resumed), resumed.Merge(second), first.Merge(second)} {
+		if got.Stop != second.Stop {
+			t.Errorf("merged: %+v", got)
+		}
+	}
+	b := Board{Own: "n=1", Others: []Entry{{Shard: "n=2", Post: Post{Brake: first}}}}
+	if len(b.Behind(second, time.Time{})) == 0 {
+		t.Error("a shard counts as stopped by a stop that was lifted")
+	}
+}
+
 func TestCountsThatCannotBe(t *testing.T) {
 	for _, c := range []plan.Count{{Hosts: 1, Out: -1}, {Hosts: 1, Out: 1, Cold: 1}, {Hosts: 1 << 30}, {Load: -1}} {
 		if (Post{Answers: []Answer{{Groups: map[string]plan.Count{"": c}}}}).check() == nil {

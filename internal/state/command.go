@@ -83,3 +83,16 @@ func (v Verb) Phase() (rollout.Phase, bool) {
 	}
 	return "", false
 }
+
+// SelectsBy are the selectors of a person's rollouts of a target, but for those that left nothing. With
+// alone it leaves out those that a second person has let go on, or has yet to let begin.
+func (s *State) SelectsBy(person string, target policy.Target, alone bool) (out []fleet.Selector) {
+	for _, r := range s.Rollouts() {
+		undone := r.Phase == rollout.PhaseReverted || r.Phase == rollout.PhaseAborted && !r.TakenAny()
+		seconded := r.Most == 0 || r.StoppedBy == SecondPerson
+		if r.Person == person && r.Policy.Target == target && !undone && !(alone && seconded) {
+			out = append(out, r.Policy.Select)
+		}
+	}
+	return out
+}

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -53,7 +54,7 @@ func CheckCluster(ctx context.Context, nc *nats.Conn, c Cluster, monitors []stri
 				return
 			}
 		}
-		if len(monitors) == 0 && !yield(Check{CheckUnknown, "whether the nodes write everything to their disks at once: only their monitoring addresses say it", "give --monitor http://NODE:8222 for each, or see that their configuration has jetstream { sync_interval: always }"}) {
+		if len(monitors) < c.Replicas && !yield(Check{CheckUnknown, "whether all nodes write everything to their disks at once: only their monitoring addresses say it", "give --monitor http://NODE:8222 for each, or see that their configuration has jetstream { sync_interval: always }"}) {
 			return
 		}
 		yield(makeStreams(ctx, nc, c))
@@ -117,5 +118,40 @@ func makeStreams(ctx context.Context, nc *nats.Conn, c Cluster) Check {
 	if err != nil {
 		return Check{CheckBad, err.Error(), ""}
 	}
+	if why := lagging(before); why != "" {
+		return Check{CheckBad, why, "see to that node"}
+	}
 	return Check{CheckGood, fmt.Sprintf("%d streams, of which %d were missing", len(after), len(after)-len(before)), ""}
+}
+
+// Trouble says what is wrong with the cluster that has the store, "" for nothing.
+func (s *Store) Trouble(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, opLimit)
+	defer cancel()
+	all, err := streams(ctx, s.js.Conn())
+	if err != nil {
+		return "the NATS cluster does not answer: most of its nodes are down, or out of reach"
+	}
+	return lagging(all)
+}
+
+// A replica is away when it is silent for replicaQuiet, and behind when it lacks replicaLag entries.
+const (
+	replicaQuiet = 10 * time.Second
+	replicaLag   = 1000
+)
+
+// lagging names the first node that does not keep up with a stream, "" for none.
+func lagging(all []*jetstream.StreamInfo) string {
+	for _, s := range all {
+		for _, r := range cmp.Or(s.Cluster, &jetstream.ClusterInfo{}).Replicas {
+			switch {
+			case r.Offline || r.Active > replicaQuiet:
+				return fmt.Sprintf("NATS node %s is away: the cluster may not survive the loss of another", r.Name)
+			case r.Lag > replicaLag:
+				return fmt.Sprintf("NATS node %s is %d entries behind in %s", r.Name, r.Lag, s.Config.Name)
+			}
+		}
+	}
+	return ""
 }

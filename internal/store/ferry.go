@@ -135,6 +135,10 @@ func apiSend(ctx context.Context, nc *nats.Conn, subject string, data []byte) (a
 	ctx, cancel := context.WithTimeout(ctx, ferryQuiet)
 	defer cancel()
 	m, err := nc.RequestWithContext(ctx, subject, data)
+	for errors.Is(err, nats.ErrNoResponders) { // this node has yet to hear that another listens
+		time.Sleep(clusterPause)
+		m, err = nc.RequestWithContext(ctx, subject, data)
+	}
 	if err == nil && len(m.Data) > 0 {
 		err = json.Unmarshal(m.Data, &a)
 	}

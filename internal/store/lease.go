@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -234,13 +235,27 @@ func publishAfter(ctx context.Context, js jetstream.JetStream, subject string, l
 	return ack.Sequence, nil
 }
 
-// leadReplace writes data whatever is on subject, unless another writes at the same time.
+// leadReplace writes data whatever is on subject.
 func (s *Store) leadReplace(ctx context.Context, subject string, data []byte) error {
-	seq, _, err := s.leadState(ctx, subject)
-	if err == nil {
-		_, err = s.leadPublish(ctx, subject, seq, data)
+	return s.leadChange(ctx, subject, func([]byte) ([]byte, error) { return data, nil })
+}
+
+// leadChange replaces what is on subject by compare and swap.
+func (s *Store) leadChange(ctx context.Context, subject string, fn func(old []byte) ([]byte, error)) error {
+	for range changeTries {
+		seq, old, err := s.leadState(ctx, subject)
+		if err != nil {
+			return err
+		}
+		data, err := fn(old)
+		if err != nil || bytes.Equal(old, data) {
+			return err
+		}
+		if _, err := s.leadPublish(ctx, subject, seq, data); !errors.Is(err, ErrConflict) {
+			return err
+		}
 	}
-	return err
+	return ErrConflict
 }
 
 // Recover settles a renewal whose outcome was lost: it renews again if the
@@ -262,39 +277,14 @@ func (l *Lease) Recover(ctx context.Context) error {
 	return l.renew(ctx)
 }
 
-// ErrClaimed: the store belongs to servers with another identity.
-var ErrClaimed = errors.New("it belongs to servers with other keys")
-
-// Claim makes the store that of the servers with one identity. Others are turned away:
-// no host would trust them.
-func (s *Store) Claim(ctx context.Context, identity string) error {
-	for {
-		seq, name, err := s.leadState(ctx, nameSubject)
-		switch {
-		case err != nil:
-			return fmt.Errorf("claim the store: %w", err)
-		case string(name) == identity:
-			return nil
-		case len(name) > 0:
-			return fmt.Errorf("claim the store: %w", ErrClaimed)
-		}
-		if _, err := s.leadPublish(ctx, nameSubject, seq, []byte(identity)); err != nil && !errors.Is(err, ErrConflict) {
-			return fmt.Errorf("claim the store: %w", err)
-		}
-	}
-}
-
-// Abandon keeps every server from using the store again: it is elsewhere now.
-func (s *Store) Abandon(ctx context.Context) error {
-	if err := s.leadReplace(ctx, nameSubject, []byte("moved away")); err != nil {
-		return fmt.Errorf("abandon the store: %w", err)
-	}
-	return nil
-}
-
 // Keep keeps something small for whichever server leads next, under a name of letters, digits and dashes.
 func (s *Store) Keep(ctx context.Context, name string, data []byte) error {
-	if err := s.leadReplace(ctx, keptPrefix+name, data); err != nil {
+	return s.ChangeKept(ctx, name, func([]byte) ([]byte, error) { return data, nil })
+}
+
+// ChangeKept is Keep by compare and swap.
+func (s *Store) ChangeKept(ctx context.Context, name string, fn func(old []byte) ([]byte, error)) error {
+	if err := s.leadChange(ctx, keptPrefix+name, fn); err != nil {
 		return fmt.Errorf("keep %s: %w", name, err)
 	}
 	return nil

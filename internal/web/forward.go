@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"log/slog"
@@ -34,14 +35,14 @@ func (d *Doors) Follow(m *server.Member) {
 	on := &httputil.ReverseProxy{
 		Rewrite:      func(r *httputil.ProxyRequest) { d.passOn(m, r) },
 		Transport:    &http.Transport{TLSClientConfig: m.ToLeader(), MaxIdleConnsPerHost: 64, IdleConnTimeout: idleLimit, ResponseHeaderTimeout: requestLimit},
-		ErrorHandler: func(w http.ResponseWriter, r *http.Request, _ error) { gone(w, r) },
+		ErrorHandler: func(w http.ResponseWriter, r *http.Request, _ error) { gone(w, r, m.Trouble()) },
 		ErrorLog:     slog.NewLogLogger(d.cfg.Log.Handler(), slog.LevelDebug),
 	}
 	passed := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		leader, lasts := m.Leader()
 		to, err := url.Parse(leader)
 		if leader == "" || err != nil || r.Header.Get(headerCaller) != "" { // passed on twice it would lose its caller
-			nobody(w)
+			nobody(w, m.Trouble())
 			return
 		}
 		ctx, end := context.WithCancel(context.WithValue(r.Context(), leaderKey{}, to))
@@ -106,18 +107,19 @@ func forwarded(s *server.Server, remote, local http.Handler) http.Handler {
 	})
 }
 
-// gone answers when the leader has not. What was only asked may be asked again.
-func gone(w http.ResponseWriter, r *http.Request) {
-	if r.Method == http.MethodGet {
-		nobody(w)
+// gone answers when the leader has not. What was only asked may be asked again, and
+// a stop had better come twice than never.
+func gone(w http.ResponseWriter, r *http.Request, why string) {
+	if r.Method == http.MethodGet || r.URL.Path == api.PathStop {
+		nobody(w, why)
 		return
 	}
 	writeJSON(w, http.StatusBadGateway, api.Error{Error: "the server that leads has not answered: it may have done this or not", Hint: "look whether it is done before you try again"})
 }
 
-// nobody answers while no server leads.
-func nobody(w http.ResponseWriter) {
+// nobody answers while no server leads; why is "" where nothing else is known to be wrong.
+func nobody(w http.ResponseWriter, why string) {
 	const again = 2 * time.Second
 	w.Header().Set("Retry-After", strconv.Itoa(int(again.Seconds())))
-	writeJSON(w, http.StatusServiceUnavailable, api.Error{Error: "no server leads just now", Hint: "try again in a few seconds: another one takes over"})
+	writeJSON(w, http.StatusServiceUnavailable, api.Error{Error: "no server leads just now", Hint: cmp.Or(why, "try again in a few seconds: another one takes over")})
 }

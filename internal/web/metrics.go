@@ -28,6 +28,7 @@ func registry(s *server.Server) *prometheus.Registry {
 		silent:    desc("hosts_silent", "Hosts that were not heard for two minutes."),
 		kept:      desc("hosts_quarantined", "Hosts that are admitted to nothing, as they have failed again and again; at most ten are counted."),
 		shards:    desc("shards_unheard", "Shards of the fleet whose word is missing: rollouts with budgets over all shards wait."),
+		degraded:  desc("cluster_degraded", "1 while a server or a NATS node is away or behind, 0 otherwise."),
 		overdue:   desc("reboots_overdue", "Hosts that should have booted into another kernel by now."),
 		rollouts:  desc("rollout_held", "1 while a rollout waits for a person, 0 while it goes on.", "rollout", "name"),
 		have:      desc("rollout_hosts_done", "Hosts that have what an open rollout brings.", "rollout", "name"),
@@ -45,7 +46,7 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 type collector struct {
 	server                                                        *server.Server
 	epoch, hosts, connected, held, stopped, lacking, silent, kept *prometheus.Desc
-	overdue, rollouts, have, wanted, shards                       *prometheus.Desc
+	overdue, rollouts, have, wanted, shards, degraded             *prometheus.Desc
 
 	mu      sync.Mutex // guards what follows
 	counted time.Time
@@ -83,7 +84,7 @@ func (c *collector) count(ctx context.Context) count {
 
 // Describe implements prometheus.Collector.
 func (c *collector) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{c.epoch, c.hosts, c.connected, c.held, c.stopped, c.lacking, c.silent, c.kept, c.overdue, c.rollouts, c.have, c.wanted, c.shards} {
+	for _, d := range []*prometheus.Desc{c.epoch, c.hosts, c.connected, c.held, c.stopped, c.lacking, c.silent, c.kept, c.overdue, c.rollouts, c.have, c.wanted, c.shards, c.degraded} {
 		out <- d
 	}
 }
@@ -125,7 +126,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	for d, v := range map[*prometheus.Desc]float64{
 		c.epoch: float64(status.Epoch), c.hosts: float64(status.Hosts), c.connected: float64(status.Connected), c.held: held,
 		c.silent: float64(n.fleet.Silent), c.kept: float64(len(n.fleet.Quarantined)), c.overdue: float64(n.overdue),
-		c.shards: float64(len(shardNeeds(status.Shards))),
+		c.shards: float64(len(shardNeeds(status.Shards))), c.degraded: float64(min(1, len(clusterNeeds(status)))),
 	} {
 		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v)
 	}

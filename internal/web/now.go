@@ -53,11 +53,7 @@ func needs(n api.Now, rollouts []api.Rollout, debts []api.Debt) (needs []api.Nee
 	if n.Held != "" {
 		need("journalctl -u afloat", "nothing is decided now: %s", n.Held)
 	}
-	for _, s := range n.Servers {
-		if s.Away {
-			need("systemctl status afloat, on that machine", "the server at %s is away: hosts have turned to the others", strings.Join(s.HTTPS, ", "))
-		}
-	}
+	needs = append(needs, clusterNeeds(n.Status)...)
 	needs = append(needs, shardNeeds(n.Shards)...)
 	for _, r := range rollouts {
 		switch {

@@ -2,6 +2,7 @@ package web
 
 import (
 	"net/http"
+	"strings"
 
 	"afloat/internal/api"
 	"afloat/internal/audit"
@@ -23,6 +24,23 @@ func shardNeeds(all []api.Shard) (needs []api.Need) {
 		}
 		if s.Trouble != "" {
 			needs = append(needs, api.Need{Text: s.Trouble + "; rollouts with budgets over all shards wait, and a stop does not reach all", Do: do})
+		}
+	}
+	return needs
+}
+
+// clusterNeeds are the NATS nodes and the servers that are away.
+func clusterNeeds(status api.Status) (needs []api.Need) {
+	if status.Cluster != "" {
+		needs = append(needs, api.Need{Text: status.Cluster, Do: "see to the NATS nodes"})
+	}
+	for _, s := range status.Servers {
+		text := "the server at " + strings.Join(s.HTTPS, ", ") + " is away: hosts have turned to the others"
+		if s.Gateway != "" {
+			text = "the gateway at " + strings.Join(s.HTTPS, ", ") + " is away: hosts with " + s.Gateway + " are cut off unless they reach another server"
+		}
+		if s.Away {
+			needs = append(needs, api.Need{Text: text, Do: "systemctl status afloat, on that machine"})
 		}
 	}
 	return needs

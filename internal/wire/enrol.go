@@ -111,6 +111,9 @@ func RenewBytes(host fleet.HostID, nkey, nonce string) []byte {
 
 // RenewReply is the fresh JWT.
 type RenewReply struct {
+	// Servers are where the host may go now: it also asks when it reaches none that it knows.
+	Servers *Servers `json:"servers,omitempty" since:"2"`
+
 	Version int       `json:"v"`
 	JWT     string    `json:"jwt"`
 	Expires time.Time `json:"expires"`

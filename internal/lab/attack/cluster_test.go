@@ -107,6 +107,13 @@ func (c *cluster) add(more ...string) *World {
 	return w
 }
 
+// cut takes a server away from the cluster, or brings it back.
+func (c *cluster) cut(w *World, cut bool) {
+	for _, line := range c.lines[w] {
+		line.Cut(cut)
+	}
+}
+
 func check(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
@@ -168,14 +175,10 @@ func (c *cluster) faults(all bool) (out []fault) {
 		}},
 		fault{"the leader being cut off from the cluster", func() {
 			leads, follows := c.leader()
-			for _, line := range c.lines[leads] {
-				line.Cut(true)
-			}
+			c.cut(leads, true)
 			c.a.Until("the other server to lead", follows.Answers)
 			time.Sleep(10 * time.Second)
-			for _, line := range c.lines[leads] {
-				line.Cut(false)
-			}
+			c.cut(leads, false)
 		}},
 		fault{"the leader being frozen, and waking up", func() {
 			leads, follows := c.leader()

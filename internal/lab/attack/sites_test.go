@@ -48,6 +48,13 @@ func TestGateway(t *testing.T) {
 		check(t, spoiler.NC.Publish(wire.BeatSubject(spoiler.ID), json.RawMessage("[]")))
 		return c.a.beats() > before+2
 	})
+
+	gateway.Kill()
+	c.a.says("are cut off", "status")
+	c.a.Until("the host to find another server", func() bool {
+		var s api.Status
+		return c.a.Get(api.PathStatus, nil, &s) == nil && s.Connected == 2 // with the host of no site
+	})
 }
 
 func trusting() *http.Transport {

@@ -1,0 +1,52 @@
+package agent
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/nats-io/nats.go"
+
+	"afloat/internal/wire"
+)
+
+// learnServers keeps where else the host may turn to.
+func (l *link) learnServers(nc *nats.Conn, s *wire.Servers) {
+	l.storing.Lock()
+	defer l.storing.Unlock()
+	id := l.identity()
+	if s == nil || len(s.HTTPS) == 0 || len(s.NATS) == 0 || slices.Equal(s.HTTPS, id.Servers) && slices.Equal(s.NATS, id.NATS) {
+		return
+	}
+	at := nc.ConnectedUrl()
+	if err := nc.SetServerPool(s.NATS); err != nil {
+		l.log.Warn("addresses of servers not taken over", "err", err)
+		return
+	}
+	id.Servers, id.NATS = s.HTTPS, s.NATS
+	if err := id.Store(l.dir); err != nil {
+		l.log.Warn("addresses of servers not kept", "err", err)
+	}
+	l.mu.Lock()
+	l.id = id
+	l.mu.Unlock()
+	l.web.know(s.HTTPS)
+	if nc.IsConnected() && !slices.Contains(s.NATS, at) {
+		_ = nc.ForceReconnect() // else it goes there with its next connection
+	}
+}
+
+// searchLoop asks where the servers are whenever none has been reached for a while: a gateway
+// or a whole cluster may be no more.
+func (l *link) searchLoop(ctx context.Context, nc *nats.Conn) {
+	for lost := false; sleep(ctx, l.timing.Orders/2+rand.N(l.timing.Orders)) == nil; lost = !nc.IsConnected() {
+		if !lost || nc.IsConnected() {
+			continue
+		}
+		reply, err := l.prove(ctx)
+		if err != nil && ctx.Err() == nil {
+			l.log.Warn("no server is reached", "known", l.identity().NATS, "err", err)
+		}
+		l.learnServers(nc, reply.Servers)
+	}
+}

@@ -1,0 +1,75 @@
+package attack
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"afloat/internal/agent/agenttest"
+	"afloat/internal/api"
+	"afloat/internal/store/natstest"
+)
+
+// once fails unless a command prints something.
+func (w *World) once(want string, args ...string) {
+	w.t.Helper()
+	if out := w.Afloat(args...); !strings.Contains(out, want) {
+		w.t.Fatalf("afloat %v does not say %q:\n%s", args, want, out)
+	}
+}
+
+// TestMove takes a fleet to a cluster as the docs say, back, and there again. A stop goes along both ways.
+func TestMove(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs five servers")
+	}
+	w := newWorld(t)
+	c := &cluster{t: t, nodes: natstest.StartNodes(t, 3), a: w, lines: map[*World][]*natstest.Line{}}
+	host, alone, nats := w.Agent("a"), w.args, "--nats="+strings.Join(c.nodes.URLs(), ",")
+	move := []string{"cluster", "move", nats, "--state", filepath.Join(w.Dir, "st")}
+	back := append(slices.Clip(move), "--back")
+	w.Bundle("fix", agenttest.Module{})
+	w.once("is stopped", "stop", "--all", "--reason", "before the move")
+	w.once("12 streams", "cluster", "init", nats)
+	w.Kill()
+	w.once("has a store of its own", back...)
+	w.once("everything is on the cluster", move...)
+	w.once("was moved", move...)
+
+	other := c.add()
+	other.once("before the move", "status")
+	other.once("goes on", "resume", "--all")
+	other.once("is stopped", "stop", "--all", "--reason", "on the cluster")
+	w.once("a server leads", back...)
+	other.Kill()
+	w.says("everything is back", back...)
+	other.once("back to one server", other.args...)
+	w.Start()
+	w.once("on the cluster", "status")
+	w.once("goes on", "resume", "--all")
+
+	w.Kill()
+	w.once("everything is on the cluster", move...)
+	w.args = append(alone, nats)
+	w.Start()
+	w.Policy("fix", "waves: [{size: 100%, soak: 0s}]")
+	w.Until("the patch", func() bool { return host.Runs(t) == "fix" })
+	w.once("holds", "audit", "--verify")
+}
+
+// TestStopOnDeposedLeader: a stop that a leader took when it was cut off holds as soon as it is back.
+func TestStopOnDeposedLeader(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs five servers")
+	}
+	c := newCluster(t)
+	leads, follows := c.leader()
+	c.cut(leads, true)
+	leads.once("other servers", "stop", "--all", "--reason", "while cut off")
+	c.a.Until("the other server to lead", func() bool { var s api.Status; return follows.Get(api.PathStatus, nil, &s) == nil && s.Stopped == "" })
+	c.cut(leads, false)
+	follows.says("while cut off", "status")
+	c.nodes.Kill(0)
+	follows.says("node0", "doctor")
+}
