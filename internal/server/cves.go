@@ -1,39 +1,49 @@
 package server
 
 import (
+	"bytes"
 	"context"
 	"errors"
-	"io/fs"
-	"os"
+	"time"
 
+	"afloat/internal/audit"
 	"afloat/internal/cve"
 	"afloat/internal/eligible"
 	"afloat/internal/explain"
 	"afloat/internal/fleet"
 	"afloat/internal/state"
+	"afloat/internal/store"
 )
 
 // loadCVEs reads the data that were sent last. A server runs without them too: it takes no
 // kernel for a fixed one then.
-func (o *owner) loadCVEs(context.Context) error {
-	f, err := os.Open(o.server.CVEFile())
+func (o *owner) loadCVEs(ctx context.Context) error {
+	file, err := o.store.CVEs(ctx)
 	if err == nil {
-		defer f.Close()
 		var d *cve.Data
-		if d, err = cve.Read(f); err == nil {
+		if d, err = cve.Read(bytes.NewReader(file)); err == nil {
+			o.server.cves.Store(d)
 			o.view.Learn(cve.NewLookup(d))
 		}
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err != nil && !errors.Is(err, store.ErrNotFound) {
 		o.log.Error("CVE data not read", "err", err)
 	}
 	return nil
 }
 
-// LearnCVEs has rollouts and shields go by these data from now on.
-func (s *Server) LearnCVEs(ctx context.Context, d *cve.Data) error {
+// CVEs are the data that were sent last, nil for none.
+func (s *Server) CVEs() *cve.Data { return s.cves.Load() }
+
+// LearnCVEs has rollouts and shields go by the data of a file from now on, whichever server leads.
+func (s *Server) LearnCVEs(ctx context.Context, who audit.Actor, d *cve.Data, file []byte) error {
+	err := s.act(ctx, who, "cve.update", "", func() (string, error) { return d.Dated(time.Now()), s.store.KeepCVEs(ctx, file) })
+	if err != nil {
+		return err
+	}
 	l := cve.NewLookup(d)
-	return tell(ctx, s, func(o *owner) {
+	return tell(context.WithoutCancel(ctx), s, func(o *owner) {
+		s.cves.Store(d)
 		o.view.Learn(l)
 		o.dirty = true
 	})

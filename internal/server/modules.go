@@ -3,14 +3,12 @@ package server
 import (
 	"cmp"
 	"context"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"afloat/internal/api"
 	"afloat/internal/bundle"
-	"afloat/internal/cve"
 	"afloat/internal/fleet"
 	"afloat/internal/wire"
 )
@@ -76,9 +74,6 @@ func (m modules) lacks(id fleet.HostID, digest string, now time.Time) bool {
 	m.asked[digest] = asked{id, now}
 	return true
 }
-
-// CVEFile is where the CVE data are that somebody has sent.
-func (s *Server) CVEFile() string { return filepath.Join(s.cfg.Dir, "kernel"+cve.Ext) }
 
 // Running groups the selected hosts by what they run, the largest groups first.
 func (s *Server) Running(ctx context.Context, sel fleet.Selector) ([]api.Running, error) {

@@ -23,6 +23,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"afloat/internal/audit"
+	"afloat/internal/cve"
 	"afloat/internal/enrol"
 	"afloat/internal/fleet"
 	"afloat/internal/metrics"
@@ -103,6 +104,7 @@ type Server struct {
 	questions questions
 	brake     *brake
 	disk      disk
+	cves      atomic.Pointer[cve.Data]
 	shard     *shard
 
 	work   chan func(*owner) // for the owner; unbuffered: whoever asks waits

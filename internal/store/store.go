@@ -46,6 +46,7 @@ type Store struct {
 
 	lead      jetstream.Stream
 	snapshots jetstream.ObjectStore
+	cves      jetstream.ObjectStore
 	copy      *registryCopy
 
 	// Mended is how many entries of each bucket the disk had lost when the
@@ -111,6 +112,9 @@ func (s *Store) open(ctx context.Context, m maker) (err error) {
 		}
 	}
 	if s.lead, err = openLead(ctx, m); err != nil {
+		return err
+	}
+	if s.cves, err = m.objects(ctx, "AFLOAT_CVES"); err != nil {
 		return err
 	}
 	if s.snapshots, err = m.objects(ctx, "AFLOAT_SNAPSHOTS"); err != nil || !m.o.Shared {

@@ -3,51 +3,17 @@ package web
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net/http"
-	"os"
 	"strings"
-	"sync"
 	"time"
 
 	"afloat/internal/api"
 	"afloat/internal/audit"
 	"afloat/internal/cve"
-	"afloat/internal/durable"
 	"afloat/internal/fleet"
 )
-
-// cveData are the CVE data that somebody has sent to the server, read anew when they are replaced.
-type cveData struct {
-	mu   sync.Mutex
-	data *cve.Data
-	of   time.Time // when the file was written that they are from
-}
-
-// read returns the data, nil where there are none yet.
-func (c *cveData) read(file string) (*cve.Data, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	info, err := os.Stat(file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil || info.ModTime().Equal(c.of) {
-		return c.data, err
-	}
-	f, err := os.Open(file)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	if c.data, err = cve.Read(f); err == nil {
-		c.of = info.ModTime()
-	}
-	return c.data, err
-}
 
 // addCVEs takes an afloat-cve file as the request's body.
 func (o *operators) addCVEs(r *http.Request, who audit.Actor) (any, error) {
@@ -62,10 +28,7 @@ func (o *operators) addCVEs(r *http.Request, who audit.Actor) (any, error) {
 	if err != nil {
 		return nil, &badRequest{err}
 	}
-	if err := durable.Write(o.server.CVEFile(), file, 0o640); err != nil {
-		return nil, err
-	}
-	return api.CVEData{Date: d.Date, CVEs: len(d.Records), Kernels: len(d.Kernels)}, o.server.LearnCVEs(r.Context(), d)
+	return api.CVEData{Date: d.Date, CVEs: len(d.Records), Kernels: len(d.Kernels)}, o.server.LearnCVEs(r.Context(), who, d, file)
 }
 
 // exposure says who was exposed to a CVE until when.
@@ -101,9 +64,9 @@ func (p *pages) cvesPage(r *http.Request, _ audit.Actor) (any, error) {
 	if err != nil {
 		return nil, &badRequest{err}
 	}
-	d, err := p.cves.read(p.server.CVEFile())
-	if err != nil || d == nil {
-		return v, err
+	d := p.server.CVEs()
+	if d == nil {
+		return v, nil
 	}
 	all, err := p.server.Running(r.Context(), sel)
 	if err != nil {

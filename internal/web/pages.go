@@ -25,7 +25,6 @@ type pages struct {
 	curves   *curves
 	openID   *OpenID // nil for none
 	attempts *attempts
-	cves     cveData
 	drawn    map[string]*template.Template
 }
 

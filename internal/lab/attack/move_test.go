@@ -31,7 +31,7 @@ func TestMove(t *testing.T) {
 	back := append(slices.Clip(move), "--back")
 	w.Bundle("fix", agenttest.Module{})
 	w.once("is stopped", "stop", "--all", "--reason", "before the move")
-	w.once("12 streams", "cluster", "init", nats)
+	w.once("were missing", "cluster", "init", nats)
 	w.Kill()
 	w.once("has a store of its own", back...)
 	w.once("everything is on the cluster", move...)

@@ -21,8 +21,9 @@ import (
 )
 
 const (
-	amd64 = "debian:6.1.0-55-amd64"
-	cloud = "debian:6.1.0-55-cloud-amd64"
+	amd64   = before // of a point release: the archive keeps those longest
+	badExt4 = "debian:6.1.0-55-amd64"
+	cloud   = "debian:6.1.0-55-cloud-amd64"
 	// provenAfter is short, so that a test can wait for it.
 	provenAfter = 12 * time.Second
 )

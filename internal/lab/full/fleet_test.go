@@ -23,7 +23,7 @@ type fleet struct {
 }
 
 // kernel is what the guests boot, and what the tests of real fixes are about. They have its successor too.
-const kernel = "debian:6.1.0-55-amd64"
+const kernel = "debian:6.1.0-47-amd64"
 
 func onlyInASuite(t *testing.T) {
 	t.Helper()
