@@ -24,6 +24,7 @@ func offers() map[string]offer {
 		"HOST":    hostNames,
 		"ROLLOUT": known(api.PathRollouts, nil, func(r api.Rollout) string { return cobra.CompletionWithDesc(r.ID, r.Name+", "+r.State) }),
 		"BUNDLE":  known(api.PathBundles, nil, bundleName),
+		"CVE":     known(api.PathRollouts, nil, targetCVE),
 		"KEY":     known(api.PathAccess, nil, keyName),
 		"TOKEN":   known(api.PathTokens, nil, tokenID),
 	}
@@ -46,6 +47,13 @@ func bundleName(b api.Bundle) string {
 		return ""
 	}
 	return cobra.CompletionWithDesc(b.Manifest.Name, b.State)
+}
+
+func targetCVE(r api.Rollout) string {
+	if id, is := strings.CutPrefix(r.Target, "cve "); is {
+		return id
+	}
+	return ""
 }
 
 func keyName(a api.Access) string {
