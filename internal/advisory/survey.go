@@ -32,7 +32,7 @@ func Survey(ctx context.Context, k *kit.Kit, paths []string, progress func(strin
 		return nil, fmt.Errorf("survey %s: %w", k.Ref, err)
 	}
 	out.Files = members
-	all, err := kit.Derive(k, "ways-2.gob.gz", func() (modules, error) { return readModules(ctx, k) })
+	all, err := kit.Derive(k, "ways-3.gob.gz", func() (modules, error) { return readModules(ctx, k) })
 	if err != nil {
 		return nil, fmt.Errorf("survey %s: %w", k.Ref, err)
 	}

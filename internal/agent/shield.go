@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"afloat/internal/converge"
@@ -80,14 +81,16 @@ func (h *host) changeRules(order *shield.Order) error {
 	s, j := &h.hands.shields, h.journal.state
 	s.seen = nil
 	o, now := h.observe(j)
-	on, err := s.look(h.journal.dir, o, now)
-	if err != nil {
-		return err
-	}
+	on, blind := s.look(h.journal.dir, o, now)
 	var gone []string
 	on.Fixed, gone = converge.Lifted(j, o)
-	rules, err := s.host.Change(h.journal.dir, func(r shield.Rules) (shield.Rules, error) {
-		switch {
+	if blind != nil {
+		return s.liftBlindly(h.journal.dir, order, blind)
+	}
+	rules, err := s.host.Change(h.journal.dir, func(r shield.Rules) (_ shield.Rules, err error) {
+		switch on.Overruled, err = s.overruled(r, order); {
+		case err != nil:
+			return r, err
 		case order != nil:
 			return r.Take(*order, on)
 		case o.Stopped || converge.Mode(j.Desired, o.Ceiling) != fleet.ModeAct:
@@ -96,10 +99,32 @@ func (h *host) changeRules(order *shield.Order) error {
 		return r.Without(gone...).Settle(on), nil
 	})
 	if err != nil {
-		return err
+		return s.liftBlindly(h.journal.dir, order, err)
 	}
 	s.seen = wire.NewShield(on.Usage, rules)
 	return nil
+}
+
+// liftBlindly carries out an order that only lifts blocks: for that nothing needs to be known.
+func (s *shields) liftBlindly(state string, order *shield.Order, blind error) error {
+	if order == nil || len(order.Modules) > 0 {
+		return blind
+	}
+	_, err := s.host.Change(state, func(r shield.Rules) (shield.Rules, error) { return r.Without(order.Rollout), nil })
+	return err
+}
+
+// overruled are the modules of the rules, and of a new order, whose blocks modprobe would pass over.
+func (s *shields) overruled(r shield.Rules, order *shield.Order) ([]string, error) {
+	names := r.Modules()
+	if order != nil {
+		names = append(names, order.Modules...)
+	}
+	if len(names) == 0 {
+		return nil, nil
+	}
+	c, err := s.host.Config()
+	return slices.DeleteFunc(names, func(name string) bool { return !c.Overrules(name) }), err
 }
 
 // lookAtShields keeps the blocks as they should be, and finds out whether more can be ordered.

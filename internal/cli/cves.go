@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/url"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"afloat/internal/advisory"
 	"afloat/internal/api"
 	"afloat/internal/cve"
+	"afloat/internal/kernel"
 	"afloat/internal/kit"
 )
 
@@ -193,13 +195,24 @@ func (f *cvesFlags) supposed(cmd *cobra.Command) ([]cve.Group, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read modules: %w", err)
 	}
-	g.Host.Modules = map[string]bool{}
-	for line := range strings.Lines(string(text)) {
-		if name := strings.Fields(line); len(name) > 0 && name[0] != "Module" {
-			g.Host.Modules[name[0]] = true
+	g.Host.Modules, err = readLsmod(string(text))
+	return []cve.Group{g}, err
+}
+
+// lsmodLine is a module's name, alone or with its size.
+var lsmodLine = regexp.MustCompile(`^([\w-]+)(\s+\d+(\s.*)?)?$`)
+
+// readLsmod refuses what is no list: taken for an empty one, it would make every module look unused.
+func readLsmod(text string) (map[string]bool, error) {
+	loaded := map[string]bool{}
+	for i, line := range strings.Split(strings.TrimSpace(text), "\n") {
+		if m := lsmodLine.FindStringSubmatch(strings.TrimSpace(line)); m != nil {
+			loaded[kernel.ModuleName(m[1])] = true
+		} else if i > 0 || !strings.HasPrefix(line, "Module ") {
+			return nil, withHint(fmt.Errorf("cannot read --modules: line %d names no module: %.80q", i+1, line), "give what lsmod prints")
 		}
 	}
-	return []cve.Group{g}, nil
+	return loaded, nil
 }
 
 // show prints a line for each CVE that is near, and what all of them are below.

@@ -22,7 +22,7 @@ are when the server learned of a change; -o wide has each. Exits with 2 while a 
 		Example: "  afloat exposure CVE-2026-46333 -o json > proof.json",
 	}
 	socket, format := serverFlag(cmd), listFlag(cmd)
-	sel := cmd.Flags().String("select", "", "only hosts whose labels match (default those of the latest rollout for the CVE)")
+	sel := cmd.Flags().String("select", "", "only hosts whose labels match (default those of the rollouts for the CVE, or all if these differ)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var e explain.Exposure
 		if err := dial(*socket).get(cmd.Context(), api.PathExposure, url.Values{"cve": {args[0]}, "select": {*sel}}, &e); err != nil {

@@ -18,7 +18,7 @@ type fault struct {
 func (t *turn) ingestCovers(seen *inventory.HostStatus) (changed bool) {
 	for _, tracked := range t.State.Tracked {
 		was, is := tracked.Cover(seen.ID), eligible.CoverOf(t.Inventory, t.caseOf(fault{tracked.CVE, seen.Report.Kernel}), seen.Report)
-		if is != was && eligible.Checkable(t.Inventory, tracked.CVE, was) {
+		if is != was || len(tracked.Hosts[seen.ID]) == 0 && seen.Report.Boot != "" {
 			t.hosts++
 			t.rec.Covers, changed = append(t.rec.Covers, state.Covered{Host: seen.ID, CVE: tracked.CVE, Cover: is}), true
 		}

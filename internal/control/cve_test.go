@@ -78,7 +78,7 @@ func TestEachHostGetsItsRemedy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if l.s, err = state.Restore(data); err != nil || len(l.s.Tracking(inRDS).Hosts["h2"]) != 2 {
+	if l.s, err = state.Restore(data); err != nil || len(l.s.Tracking(inRDS).Hosts["h2"]) != 3 {
 		t.Errorf("the record does not outlast a restart: %v", err)
 	}
 }
@@ -152,4 +152,43 @@ func TestWhatLiftsABlock(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestBlockStaysWhileTheFaultMayBeInItsModule(t *testing.T) {
+	l := newCVELab(t)
+	for _, files := range [][]string{{"net/rds/new.c"}, {"net/rds/a.c", "include/net/sock.h"}, {"net/rds/a.c", "include/net/new.h"}} {
+		d := &cve.Data{Records: []cve.Record{{ID: inRDS, Files: files, Spans: []cve.Span{"4.1:6.1.193:"}}}}
+		d.AddKernel(&cve.Kernel{ID: kernelA, Files: map[string][]string{"net/rds/a.c": {"rds"}, "include/net/sock.h": {cve.Vmlinux, "rds"}}})
+		l.v.Learn(cve.NewLookup(d))
+		if got := eligible.Lift(l.s, l.v.Inventory, wire.Report{Kernel: kernelA, Shield: &wire.Shield{Orders: []string{"r1/rds/30/fixed"}}}); got != nil {
+			t.Errorf("%v: %+v", files, got)
+		}
+	}
+}
+
+func TestRemediesDoNoHarm(t *testing.T) {
+	l := newCVELab(t)
+	later := kernel.ID{Release: "6.12.57-amd64", Version: "#1 Debian 6.12.57-1", BuildID: "ee"}
+	l.hosts["h3"].report.Kernel = later
+	l.v.Bundle(digest('d'), bundle.Manifest{Name: "no-cve", Kernel: kernelA, Sources: []bundle.Source{{SHA256: "1"}}}, false)
+	l.begin("name: o\ntarget: {live: no-cve}")
+	l.minutes(30)
+	l.begin(byFriday + "fallback: reboot\nfallbackKernel: 6.1.193-1")
+	l.minutes(30)
+	if len(l.running(digest('d'))) != 1 || l.hosts["h3"].report.Kernel != later {
+		t.Error("h1 has lost its live patch, or h3 its later kernel")
+	}
+}
+
+func TestRecordHidesNoExposure(t *testing.T) {
+	l := newCVELab(t)
+	l.begin(byFriday)
+	l.minutes(30)
+	l.begin("name: g\ntarget: {cve: " + inRDS + "}\nselect: rack=r1\nunavailable: 5")
+	if kept := l.s.Tracking(inRDS); kept.Select != "" || kept.Deadline.IsZero() {
+		t.Errorf("after a second rollout: %+v", kept)
+	}
+	l.v.Learn(nil)
+	l.minutes(1)
+	l.wantCovers(state.ByLive, state.Exposed, state.Exposed, state.Exposed, state.Exposed)
 }

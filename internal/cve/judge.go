@@ -86,7 +86,9 @@ func (r Record) atLeast(v Version) Standing {
 
 // seriesOf is the least that a release says of upstream's version: 5.15.0-91-generic has all
 // that 5.15 had. The zero Version holds no fix.
-func seriesOf(release string) Version {
+func seriesOf(release string) Version { return numbersOf(release).Series() }
+
+func numbersOf(release string) Version {
 	numbers := release
 	for i, c := range release {
 		if c != '.' && (c < '0' || c > '9') {
@@ -98,7 +100,7 @@ func seriesOf(release string) Version {
 	if err != nil {
 		return Version{}
 	}
-	return v.Series()
+	return v
 }
 
 // Host is what a host runs, by its own word.

@@ -1,6 +1,7 @@
 package cve
 
 import (
+	"path"
 	"slices"
 
 	"afloat/internal/kernel"
@@ -17,15 +18,43 @@ type Lookup struct {
 func NewLookup(d *Data) *Lookup {
 	l := &Lookup{d, map[kernel.ID]map[string][]ID{}}
 	for _, k := range d.Kernels {
-		in := map[string][]ID{}
+		in, folders := map[string][]ID{}, k.folders()
 		for _, c := range d.Cases(k.ID) {
-			for _, module := range c.In {
+			for _, module := range c.touches(folders) {
 				in[module] = append(in[module], c.Record.ID)
 			}
 		}
 		l.open[k.ID] = in
 	}
 	return l
+}
+
+// folders are the modules that are made from the sources in each folder.
+func (k *Kernel) folders() map[string][]string {
+	out := map[string][]string{}
+	for file, in := range k.Files {
+		if path.Ext(file) == ".c" {
+			out[path.Dir(file)] = append(out[path.Dir(file)], in...)
+		}
+	}
+	return out
+}
+
+// touches are the modules that the fault may be in, also where it counts as the kernel's own:
+// those of its files, and for a file that this kernel lacks all of the same folder.
+func (c Case) touches(folders map[string][]string) (out []string) {
+	if c.kernel == nil || !slices.Contains(c.In, Vmlinux) {
+		return c.In
+	}
+	for _, file := range c.Record.Files {
+		if in, known := c.kernel.find(file); !known {
+			out = append(out, folders[path.Dir(file)]...)
+		} else if !slices.Contains(in, Vmlinux) {
+			out = append(out, in...)
+		}
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
 }
 
 // Knows says that the data have a CVE.
@@ -89,4 +118,23 @@ func (l *Lookup) FixedIn(id ID, name string) bool {
 	}
 	s := l.Case(id, kernel.ID{Version: "Debian " + name}).Standing
 	return s.Had && !s.Open // 6.1.0-55-amd64 reads as 6.1.0, which is older than most faults
+}
+
+// Downgrades says that a kernel, named as for FixedIn, is of an earlier version than the one that runs.
+func (l *Lookup) Downgrades(name string, runs kernel.ID) bool {
+	to := kernel.ID{Version: "Debian " + name}
+	for _, k := range l.data.Kernels {
+		if k.ID.Release == name {
+			to = k.ID
+		}
+	}
+	return least(to).Compare(least(runs)) < 0
+}
+
+// least is upstream's version of a kernel, or else what its release begins with.
+func least(k kernel.ID) Version {
+	if v, _, exact := Upstream(k); exact {
+		return v
+	}
+	return numbersOf(k.Release)
 }

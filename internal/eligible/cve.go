@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"afloat/internal/bundle"
 	"afloat/internal/cve"
 	"afloat/internal/inventory"
 	"afloat/internal/policy"
@@ -30,12 +31,6 @@ func CoverOf(v *inventory.Inventory, c cve.Case, r wire.Report) state.Cover {
 	return state.Exposed
 }
 
-// Checkable says that the server can tell whether a cover still holds. One that has lost its
-// CVE data knows of live patches only.
-func Checkable(v *inventory.Inventory, id cve.ID, c state.Cover) bool {
-	return c == state.Exposed || c == state.ByLive || v.CVEs.Knows(id)
-}
-
 // remedy is what a host gets against the rollout's CVE: a live patch, as that fixes it and
 // disturbs nobody; else a shield; else a reboot. live is what its kernel gets of the catalog.
 func (e *Terms) remedy(h *inventory.HostStatus, live *choice) *choice {
@@ -57,6 +52,9 @@ func (e *Terms) remedy(h *inventory.HostStatus, live *choice) *choice {
 		return blocks(shield.Order{Rollout: e.Rollout.ID, Modules: live.fault.In, Days: p.Target.Unused, Until: p.Target.Name})
 	}
 	if p.Fallback == policy.FallbackReboot && e.v.CVEs.Knows(live.fault.Record.ID) && !h.Report.Kernel.Named(p.FallbackKernel) {
+		if e.v.CVEs.Downgrades(p.FallbackKernel, h.Report.Kernel) {
+			return &choice{block: Blocked(KindRemedy, "a rollout with a later fallbackKernel", "it runs %s, which is later than %s", h.Report.Kernel.Release, p.FallbackKernel)}
+		}
 		return chooseAction(e.s, policy.Target{Action: policy.Kernel, Name: p.FallbackKernel}, h.Report.Kernel)
 	}
 	return &choice{block: Blocked(KindRemedy, "a live patch (afloat cves --fix), or a rollout with fallback: reboot", "no live patch (%v), no shield (%v)", noLive, noShield)}
@@ -71,10 +69,24 @@ func (e *Terms) noLive(h *inventory.HostStatus, live *choice) error {
 		return errors.New(live.block.Reason)
 	}
 	next := e.v.Catalog[live.live].Manifest
-	_, now := e.v.InEffect(h.Report)
+	runs := inventory.Loaded(h.Report)
+	entry, known := e.v.Catalog[runs]
+	if runs != "" && !known {
+		return fmt.Errorf("it runs bundle %s, which the catalog does not have", runs.Short())
+	}
+	return lacks(next, entry.Manifest)
+}
+
+// lacks says what a live patch would take away from a host that runs another.
+func lacks(next, now bundle.Manifest) error {
 	for _, id := range now.CVEs {
 		if !slices.Contains(next.CVEs, id) {
 			return fmt.Errorf("%s lacks the fix of %s, which it runs", next.Name, id)
+		}
+	}
+	for _, had := range now.Sources {
+		if !slices.ContainsFunc(next.Sources, func(s bundle.Source) bool { return s.SHA256 == had.SHA256 }) {
+			return fmt.Errorf("%s lacks %s of %s, which it runs: build it --on that", next.Name, had.Name, now.Name)
 		}
 	}
 	return nil

@@ -50,7 +50,8 @@ func ExposureOf(t *state.Tracked, v *inventory.Inventory, sel fleet.Selector, no
 			}
 			h.Until, end = p.Since, p.Since
 		}
-		h.Late = !t.Deadline.IsZero() && end.After(t.Deadline)
+		cameFixed := len(h.Periods) == 1 && h.Cover == state.ByKernel
+		h.Late = !cameFixed && !t.Deadline.IsZero() && end.After(t.Deadline)
 		e.Hosts = append(e.Hosts, h)
 	}
 	return e

@@ -15,7 +15,7 @@ func (v *Inventory) Learn(l *cve.Lookup) {
 // InEffect is the live patch that all tasks of a host run, with what the catalog knows of it.
 func (v *Inventory) InEffect(r wire.Report) (wire.LivePatch, bundle.Manifest) {
 	for _, l := range r.Live {
-		if l.Bundle != "" && l.Enabled && !l.Transition {
+		if l.Bundle != "" && l.Enabled && !l.Transition && v.Catalog[l.Bundle].Manifest.Kernel.Mismatch(r.Kernel) == "" {
 			return l, v.Catalog[l.Bundle].Manifest
 		}
 	}

@@ -1,16 +1,14 @@
 package probe
 
 import (
-	"bufio"
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"afloat/internal/kernel"
+	"afloat/internal/modprobe"
 	"afloat/internal/wire"
 )
 
@@ -55,45 +53,14 @@ func (h *Host) namespaces() string {
 	return on
 }
 
-// modprobeDirs are where modprobe finds its configuration. A file hides those of its name in later ones.
-var modprobeDirs = []string{"etc/modprobe.d", "run/modprobe.d", "usr/local/lib/modprobe.d", "usr/lib/modprobe.d", "lib/modprobe.d"}
-
-// blocked are the modules that modprobe is told not to load whatever asks for them. A mere
-// "blacklist" does not do that: it leaves the module's own name.
-func (h *Host) blocked() (names []string, err error) {
+// blocked are the modules that nothing can have loaded.
+func (h *Host) blocked() ([]string, error) {
 	if off, _ := os.ReadFile(filepath.Join(h.Root, "proc/sys/kernel/modules_disabled")); strings.TrimSpace(string(off)) == "1" {
 		return []string{"*"}, nil
 	}
-	seen := map[string]bool{}
-	for _, dir := range modprobeDirs {
-		files, _ := filepath.Glob(filepath.Join(h.Root, dir, "*.conf"))
-		for _, file := range files {
-			if seen[filepath.Base(file)] {
-				continue
-			}
-			seen[filepath.Base(file)] = true
-			in, failed := blockedBy(file)
-			names, err = append(names, in...), errors.Join(err, failed)
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names), err
-}
-
-// blockedBy reads lines such as "install dccp /bin/false".
-func blockedBy(file string) ([]string, error) {
-	f, err := os.Open(file)
-	if err != nil {
+	c, err := modprobe.Host{Root: h.Root}.Config()
+	if err != nil { // what was not read may overrule any block
 		return nil, err
 	}
-	defer f.Close()
-	var names []string
-	lines := bufio.NewScanner(io.LimitReader(f, 1<<20))
-	for lines.Scan() {
-		w := strings.Fields(lines.Text())
-		if len(w) == 3 && w[0] == "install" && (filepath.Base(w[2]) == "false" || filepath.Base(w[2]) == "true") && !strings.ContainsAny(w[1], "*?[") {
-			names = append(names, kernel.ModuleName(w[1]))
-		}
-	}
-	return names, lines.Err()
+	return c.Blocked(), nil
 }

@@ -32,6 +32,8 @@ func TestModules(t *testing.T) {
 	put("proc/modules", "nf_tables 303104 0 - Live 0x0\next4 983040 1 - Live 0x0\n")
 	put("proc/sys/kernel/unprivileged_userns_clone", "1\n")
 	put("etc/modprobe.d/a.conf", "# none\ninstall dccp /bin/false\nblacklist sctp\ninstall tipc /sbin/modprobe --ignore-install tipc\n")
+	put("etc/modprobe.d/overruled.conf", "install f2fs /bin/false\ninstall rds /bin/false\nsoftdep rd* pre: a\ninstall tipc /bin/false\n")
+	put("lib/modules/6.1/modules.softdep", "softdep f2fs pre: crc32\n")
 	put("usr/lib/modprobe.d/a.conf", "install hidden /bin/true\n")
 	put("usr/lib/modprobe.d/b.conf", "install n-hdlc /usr/bin/true\n")
 	loaded := []string{"ext4", "nf_tables"}

@@ -8,7 +8,6 @@ import (
 
 	"afloat/internal/audit"
 	"afloat/internal/cve"
-	"afloat/internal/eligible"
 	"afloat/internal/explain"
 	"afloat/internal/fleet"
 	"afloat/internal/state"
@@ -67,11 +66,6 @@ func (s *Server) Exposure(ctx context.Context, id cve.ID, sel fleet.Selector) (e
 		if t == nil {
 			return e, refuse("a rollout with target: {cve: "+string(id)+"} begins the record; afloat cves --explain says how it is now",
 				"cannot tell who was exposed to %s: it is none of the last %d CVEs that rollouts were for", id, state.MaxTracked)
-		}
-		for host := range t.Hosts {
-			if !eligible.Checkable(o.view.Inventory, id, t.Cover(host)) {
-				return e, refuse("afloat cve update --send", "cannot tell who is exposed to %s: this server's CVE data do not have it", id)
-			}
 		}
 		if sel.All() {
 			sel, err = fleet.ParseSelector(t.Select)

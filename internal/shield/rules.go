@@ -49,9 +49,13 @@ func ParseRules(text string) (r Rules) {
 type Host struct {
 	Tree  Tree
 	Usage Usage
+	// Overruled are modules that modprobe would load in spite of a block, by what else it is told.
+	Overruled []string
 	// Fixed are the modules whose fix is in, by the rollout that blocked them.
 	Fixed map[string][]string
 }
+
+func (h Host) overruled(name string) bool { return slices.Contains(h.Overruled, name) }
 
 // Take is the rules with an order carried out, or why it is refused as a whole.
 func (r Rules) Take(o Order, h Host) (Rules, error) {
@@ -60,6 +64,9 @@ func (r Rules) Take(o Order, h Host) (Rules, error) {
 	}
 	if err := h.Tree.checkAll(o.Modules); err != nil {
 		return Rules{}, err
+	}
+	if i := slices.IndexFunc(o.Modules, h.overruled); i >= 0 {
+		return Rules{}, fmt.Errorf("%s cannot be blocked: a softdep or install line in modprobe.d goes before the rule", o.Modules[i])
 	}
 	if err := h.Usage.Check(o.Days, o.Modules...); err != nil {
 		return Rules{}, err
@@ -74,10 +81,20 @@ func (r Rules) Take(o Order, h Host) (Rules, error) {
 	return r.Settle(h), nil
 }
 
-// Without drops the orders of rollouts.
+// Without drops the orders of rollouts, with their blocks.
 func (r Rules) Without(rollouts ...string) Rules {
 	r.Orders = slices.DeleteFunc(slices.Clone(r.Orders), func(o Order) bool { return slices.Contains(rollouts, o.Rollout) })
+	wanted := r.Modules()
+	r.Blocked = slices.DeleteFunc(slices.Clone(r.Blocked), func(name string) bool { return !slices.Contains(wanted, name) })
 	return r
+}
+
+// Modules are those that the orders name.
+func (r Rules) Modules() (names []string) {
+	for _, o := range r.Orders {
+		names = append(names, o.Modules...)
+	}
+	return names
 }
 
 // Settle blocks what the orders want, but for what is fixed, has come into use, or is needed by
@@ -87,7 +104,7 @@ func (r Rules) Settle(h Host) Rules {
 	for _, o := range r.Orders {
 		for _, name := range o.Modules {
 			ago, used := h.Usage.Used[name]
-			if !slices.Contains(h.Fixed[o.Rollout], name) && (!used || ago >= o.Days) && h.Tree.Check(name) == nil {
+			if !slices.Contains(h.Fixed[o.Rollout], name) && (!used || ago >= o.Days) && !h.overruled(name) && h.Tree.Check(name) == nil {
 				blocked = append(blocked, name)
 			}
 		}

@@ -37,7 +37,7 @@ type Period struct {
 type Tracked struct {
 	CVE   cve.ID    `json:"cve"`
 	Since time.Time `json:"since"`
-	// Select and Deadline are those of its latest rollout.
+	// Select takes the hosts of all its rollouts. Deadline is the last that was set before one had passed.
 	Select   string    `json:"select,omitempty"`
 	Deadline time.Time `json:"deadline,omitzero"`
 	// Hosts have their periods, oldest first. Before the first one a host counts as exposed.
@@ -76,9 +76,14 @@ func (s *State) track(r *rollout.Rollout) {
 	id := cve.ID(r.Policy.Target.Name)
 	t := s.Tracking(id)
 	if t == nil {
-		t = &Tracked{CVE: id, Since: r.Started, Hosts: map[fleet.HostID][]Period{}}
+		t = &Tracked{CVE: id, Since: r.Started, Select: r.Policy.Select.String(), Hosts: map[fleet.HostID][]Period{}}
 	}
-	t.Select, t.Deadline = r.Policy.Select.String(), r.Policy.Deadline
+	if t.Select != r.Policy.Select.String() {
+		t.Select = ""
+	}
+	if t.Deadline.IsZero() || t.Deadline.After(r.Started) && !r.Policy.Deadline.IsZero() {
+		t.Deadline = r.Policy.Deadline
+	}
 	s.Tracked = append(slices.DeleteFunc(s.Tracked, func(o *Tracked) bool { return o == t }), t)
 	s.Tracked = slices.Delete(s.Tracked, 0, max(0, len(s.Tracked)-MaxTracked))
 }
