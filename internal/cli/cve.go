@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -32,7 +33,7 @@ func newCVE() *cobra.Command {
 type cveUpdate struct {
 	from, out, exploited, date string
 	changelogs, kernels        []string
-	git, send                  bool
+	git, send, replace         bool
 	socket                     *string
 	stable                     string
 	now                        func() time.Time
@@ -63,6 +64,7 @@ vulnerabilities that CISA publishes, as JSON.`,
 	u.socket = serverFlag(cmd)
 	f := cmd.Flags()
 	f.BoolVar(&u.send, "send", false, "also send the data to the server, for its page, shields and rollouts against a CVE")
+	f.BoolVar(&u.replace, "replace", false, "take the data although they are older or fewer than those that are there")
 	f.StringVar(&u.from, "from", advisory.Vulns, "where the CVEs are: an URL, a clone, a folder or an afloat-cve file")
 	f.StringVarP(&u.out, "output", "o", "", "file to write (default kernel.afloat-cve in the cache)")
 	f.StringVar(&u.date, "date", "", "of when the records of a folder are, such as 2026-08-21")
@@ -92,13 +94,16 @@ func (u cveUpdate) run(cmd *cobra.Command) error {
 	if err != nil {
 		return withHint(err, "without a network, carry an afloat-cve file over from a machine that has one: --from FILE")
 	}
+	out := cmp.Or(u.out, cveFile(cache))
+	if err := u.mayReplace(out, d); err != nil {
+		return err
+	}
 	if err := errors.Join(u.addExploited(d), u.addChangelogs(d)); err != nil {
 		return err
 	}
 	if err := u.survey(cmd, cache, d); err != nil {
 		return err
 	}
-	out := cmp.Or(u.out, cveFile(cache))
 	size, err := writeCVEs(out, d)
 	if err != nil {
 		return err
@@ -114,7 +119,23 @@ func (u cveUpdate) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	return dial(*u.socket).do(cmd.Context(), http.MethodPost, api.PathCVEs, nil, bytes.NewReader(file), &api.CVEData{})
+	return dial(*u.socket).do(cmd.Context(), http.MethodPost, api.PathCVEs, url.Values{"replace": {fmt.Sprint(u.replace)}}, bytes.NewReader(file), &api.CVEData{})
+}
+
+// mayReplace refuses data that would never look old, or know less than the file does.
+func (u cveUpdate) mayReplace(file string, d *cve.Data) error {
+	if d.Date.After(u.now().Add(24 * time.Hour)) {
+		return withHint(fmt.Errorf("cannot take CVE data of %s: that is yet to come", d.Date.Format(time.DateOnly)), "look at --date, and at this machine's clock")
+	}
+	text, _ := os.ReadFile(file) // nothing is lost of one that cannot be read
+	old, err := cve.Read(bytes.NewReader(text))
+	if err != nil || u.replace {
+		return nil
+	}
+	if err := d.Loses(old); err != nil {
+		return withHint(fmt.Errorf("cannot write these CVE data to %s: %w", file, err), "--replace does it all the same")
+	}
+	return nil
 }
 
 // cveFile is where the data are unless somebody names another file.

@@ -85,7 +85,7 @@ func because(c cve.Case, had bool, h cve.Host) []string {
 	switch a.Class {
 	case cve.Runs, cve.NotLoaded, cve.FixedLive:
 		if a.Assumed == "" {
-			out = append(out, "the code is in "+strings.Join(c.In, ", "))
+			out = append(out, "what the fix changes, headers included, is compiled into "+strings.Join(c.In, ", "))
 		}
 		fixed := "no version of this series has the fix yet"
 		if c.Standing.Fixed != (cve.Version{}) {

@@ -148,6 +148,9 @@ func (f *shieldFlags) show(w io.Writer, p shieldPlan, d *cve.Data) error {
 	if err := f.format.write(w, p, t); err != nil || !f.format.table() {
 		return err
 	}
+	if len(p.Block) == shield.MaxModules {
+		fmt.Fprintf(w, "\none rollout blocks %d modules at most: ask again for more when it is through\n", shield.MaxModules)
+	}
 	fmt.Fprintf(w, "\n%s to block, %d kept (--all says why), by %s\n", counted(len(p.Block), "module"), len(p.Kept), d.Dated(time.Now()))
 	var blocked []string
 	for m, n := range p.InForce {

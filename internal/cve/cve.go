@@ -127,3 +127,16 @@ func (d *Data) AddSeries(all []*Series) {
 		d.Series = append(slices.DeleteFunc(d.Series, func(old *Series) bool { return old.Series == s.Series }), s)
 	}
 }
+
+// Loses says what would be lost if the data took the place of others, nil for nothing: a CVE that
+// is not known any more looks fixed. A few records are withdrawn all the time.
+func (d *Data) Loses(old *Data) error {
+	switch {
+	case old == nil:
+	case d.Date.Before(old.Date):
+		return fmt.Errorf("they are of %s, and those that are there of %s", d.Date.Format(time.DateOnly), old.Date.Format(time.DateOnly))
+	case len(d.Records)*100 < len(old.Records)*98:
+		return fmt.Errorf("they have %d CVEs, and those that are there %d", len(d.Records), len(old.Records))
+	}
+	return nil
+}

@@ -80,6 +80,12 @@ func concerns(s *state.State, seen *inventory.HostStatus) *rollout.Rollout {
 	return nil
 }
 
+// Waits says why a rollout has not taken an enrolled host.
+func Waits(t *index.Moment, r *rollout.Rollout, id fleet.HostID) string {
+	i, _ := t.Inventory.Place(id)
+	return whileWaiting(t, r, t.Planner(r), i).Reason
+}
+
 // whileWaiting names the one thing that a host not taken yet waits for.
 func whileWaiting(t *index.Moment, r *rollout.Rollout, p *index.Planner, i int32) *eligible.Blocker {
 	if b := p.Blocks[i]; b != nil {

@@ -7,6 +7,7 @@ package mend
 
 import (
 	"context"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -71,11 +72,31 @@ func newHistory(commits []*Commit, diff func(context.Context, *Commit) ([]byte, 
 }
 
 // Fix finds the commit that mends a CVE: the one that its record names, else the one that says
-// that it is a backport of the upstream fix, or names the CVE, or has the title.
+// that it is a backport of the upstream fix, or names the CVE, or has the title. What a commit
+// says of itself counts only if it changes what the record names.
 func (h *History) Fix(r cve.Record, at cve.Standing) *Commit {
 	if c := h.byID[at.Commit]; c != nil && at.Commit != "" {
 		return c
 	}
+	if c := h.claiming(r); c != nil && c.near(r.Files) {
+		return c
+	}
+	return nil
+}
+
+// near says that the commit changes one of the files, or what they may have been in its series.
+func (c *Commit) near(files []string) bool {
+	for _, file := range files {
+		for _, name := range cve.Earlier(file) {
+			if slices.ContainsFunc(c.Files, func(own string) bool { return path.Dir(own) == path.Dir(name) || path.Base(own) == path.Base(name) }) {
+				return true
+			}
+		}
+	}
+	return len(files) == 0
+}
+
+func (h *History) claiming(r cve.Record) *Commit {
 	for _, id := range r.Commits() {
 		if c := h.byUpstream[id[:digits]]; c != nil {
 			return c

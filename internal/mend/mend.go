@@ -110,7 +110,22 @@ func (o Options) Plan(ctx context.Context, wanted []Wanted) (*Plan, error) {
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
+	m.warnOfClaims(fixes)
 	return m.together(ctx, fixes)
+}
+
+// warnOfClaims names the fixes that were not found by their hashes. The signed source shows that
+// nothing was added to those, and not that nothing was left out.
+func (m *mender) warnOfClaims(fixes []Fix) {
+	var claimed []string
+	for _, f := range fixes {
+		if f.Why == "" && f.fix != nil && !slices.Contains(f.wanted.Record.Commits(), f.fix.ID) {
+			claimed = append(claimed, string(f.ID))
+		}
+	}
+	if len(claimed) > 0 {
+		m.tell("warning: found by their messages and not by their hashes, so only whoever gave you the commits vouches that they are whole: " + strings.Join(claimed, ", "))
+	}
 }
 
 // find looks for a CVE's fix, and gathers what that needs.

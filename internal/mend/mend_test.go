@@ -275,3 +275,13 @@ func TestDeclare(t *testing.T) {
 		t.Errorf("%+v", f)
 	}
 }
+
+func TestCommitThatOnlyClaimsACVE(t *testing.T) {
+	r := cve.Record{ID: "CVE-2026-1000", Files: []string{"security/keys/keyring.c"}}
+	for file, taken := range map[string]bool{"security/keys/key.c": true, "kernel/bpf/devmap.c": false} {
+		h := newHistory([]*Commit{{ID: "a.patch", Message: "CVE-2026-1000", Files: []string{file}}}, nil)
+		if got := h.Fix(r, cve.Standing{}) != nil; got != taken {
+			t.Errorf("%s: taken %v", file, got)
+		}
+	}
+}

@@ -142,6 +142,9 @@ func (o *owner) members(r *rollout.Rollout, now time.Time) []api.RolloutHost {
 		case h.Rollout == r.ID:
 			phase := r.HostPhase(h.Phase, h.Wave)
 			m.Wave, m.Phase, m.Reason = r.Waves[h.Wave].Name, string(phase), h.Reason
+			if phase == rollout.Rebooting && h.Act != nil && h.Act.Action == wire.ActionShield {
+				m.Phase = string(rollout.Applying) // the step of any action is called after that of a reboot
+			}
 			if m.Reason == "" && phase.Acting() && seen.Report.Generation == h.Generation {
 				m.Reason = seen.Report.Reason // what the host itself waits for
 			}
@@ -153,6 +156,8 @@ func (o *owner) members(r *rollout.Rollout, now time.Time) []api.RolloutHost {
 			asked++
 			if e := explain.Explain(o.state, o.view, id, now); e.Rollout == r.ID {
 				m.Wave, m.Reason = e.Wave, e.Reason
+			} else if r.Phase == rollout.PhaseRunning { // a later one wants it too
+				m.Reason = explain.Waits(o.view.At(o.state, now), r, id)
 			}
 		}
 		out = append(out, m)

@@ -13,6 +13,7 @@ import (
 	"afloat/internal/audit"
 	"afloat/internal/cve"
 	"afloat/internal/fleet"
+	"afloat/internal/server"
 )
 
 // addCVEs takes an afloat-cve file as the request's body.
@@ -27,6 +28,9 @@ func (o *operators) addCVEs(r *http.Request, who audit.Actor) (any, error) {
 	d, err := cve.Read(bytes.NewReader(file))
 	if err != nil {
 		return nil, &badRequest{err}
+	}
+	if err := d.Loses(o.server.CVEs()); err != nil && r.URL.Query().Get("replace") != "true" {
+		return nil, &server.RefusedError{Reason: "the server does not take these CVE data: " + err.Error(), Hint: "--replace takes them all the same, which may lift shields"}
 	}
 	return api.CVEData{Date: d.Date, CVEs: len(d.Records), Kernels: len(d.Kernels)}, o.server.LearnCVEs(r.Context(), who, d, file)
 }

@@ -16,7 +16,7 @@
 # GROUP=SLOTS: how many hosts of a FleetLock group may reboot at once (default 1), may be given again
 #fleetlock:
 
-# selector, such as site=oslo: these hosts connect here and nowhere else, and this server never leads; needs --nats
+# selector, such as site=oslo: these hosts connect here, others do not, and this server never leads; needs --nats
 #gateway-for:
 
 # HOST:PORT for HTTPS, may be given again; port 0 picks one

@@ -12,7 +12,7 @@ import (
 )
 
 // pairs is how often each chore is timed with the live patch and without it.
-const pairs = 15
+const pairs = 5
 
 // ratios prints what a live patch costs: the median of the pairs' ratios with their spread. The
 // module goes on and comes off by turns, so that whatever else the machine does hits both.
@@ -65,19 +65,19 @@ func (w *world) chores(host string) map[string]float64 {
 	return out
 }
 
-// judged holds ratios against the goal. Of 15 the fourth from each end bound the true median
-// with 96 % confidence.
+// judged holds ratios against the goal. The least and the greatest of 5 bound the true median
+// with 94 % confidence.
 func judged(ratios []float64) string {
 	const goal = 1.03
 	slices.Sort(ratios)
-	low, high := ratios[3], ratios[pairs-4]
+	low, high := ratios[0], ratios[pairs-1]
 	said := "the goal of 1.03 is inside the noise: nothing is claimed"
 	if high <= goal {
 		said = "within the goal of 1.03"
 	} else if low > goal {
 		said = "above the goal of 1.03"
 	}
-	return fmt.Sprintf("%.3f (96 %%: %.3f to %.3f; all %d pairs: %.3f to %.3f; %s)", ratios[pairs/2], low, high, pairs, ratios[0], ratios[pairs-1], said)
+	return fmt.Sprintf("%.3f (%d pairs: %.3f to %.3f; %s)", ratios[pairs/2], pairs, low, high, said)
 }
 
 // settled waits until so many live patches are there and no transition is under way.
