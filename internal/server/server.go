@@ -110,7 +110,7 @@ type Server struct {
 	work   chan func(*owner) // for the owner; unbuffered: whoever asks waits
 	ready  chan struct{}     // closed once hosts are answered
 	ending chan error        // see Ending
-	ended  chan struct{}     // closed when Run returns
+	ended  chan struct{}     // closed when Run begins to end
 }
 
 // Open makes the state directory ready, starts the embedded NATS server, takes
@@ -203,9 +203,8 @@ func (s *Server) tellMended(ctx context.Context, what string, entries int) error
 // Run answers hosts until ctx ends or the lease is lost. It returns the cause.
 // Call it once.
 func (s *Server) Run(ctx context.Context) error {
-	defer close(s.ended)
 	ctx, stop := context.WithCancelCause(ctx)
-	defer stop(nil)
+	context.AfterFunc(ctx, func() { close(s.ended) }) // Run waits for some who wait for the owner
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer stop(nil)

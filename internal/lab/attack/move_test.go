@@ -1,14 +1,17 @@
 package attack
 
 import (
+	"errors"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"afloat/internal/agent/agenttest"
 	"afloat/internal/api"
 	"afloat/internal/store/natstest"
+	"afloat/internal/wire"
 )
 
 // once fails unless a command prints something.
@@ -72,4 +75,18 @@ func TestStopOnDeposedLeader(t *testing.T) {
 	follows.says("while cut off", "status")
 	c.nodes.Kill(0)
 	follows.says("node0", "doctor")
+}
+
+// TestEndWhileHostsAsk: a request for orders that waits for the owner keeps no server from ending,
+// and so no deposed leader from following the next.
+func TestEndWhileHostsAsk(t *testing.T) {
+	for range 4 {
+		w := newWorld(t)
+		hosts := w.Thieves(api.NewToken{}, 10)
+		for i := range 150 * len(hosts) {
+			x := hosts[i%len(hosts)]
+			check(t, x.NC.Publish(wire.OrdersSubject(x.ID), nil))
+		}
+		check(t, errors.Join(hosts[0].NC.Flush(), w.process.Process.Signal(syscall.SIGTERM), w.process.Wait()))
+	}
 }
