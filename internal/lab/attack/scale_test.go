@@ -80,14 +80,11 @@ func (w *World) beats() uint64 {
 	return s.Beats
 }
 
-// patchAll brings a live patch to all n hosts, as fast as it goes.
+// patchAll brings a live patch to all n hosts, 500 at a time.
 func (w *World) patchAll(n int) {
 	w.Bundle("fix", agenttest.Module{})
-	w.Policy("fix", "waves: [{size: 100%, soak: 0s}]")
-	w.slowly(n, "the rollout to end", func() bool { phase := w.phase("fix"); return phase != "running" && phase != "" })
-	if out := w.Afloat("rollout", "list"); !strings.Contains(out, fmt.Sprint("done ", n)) {
-		w.t.Fatal(out)
-	}
+	w.Policy("fix", "waves: [{size: 100%, soak: 0s}]\nunavailable: 500")
+	w.slowly(n, "all hosts to have it", func() bool { return w.phase("fix") == "complete" })
 }
 
 // slowly waits, and asks so seldom that the server does not notice.
@@ -135,7 +132,11 @@ func (w *World) fleet(n int) []*Agent {
 // members lets n agents join.
 func (w *World) members(n int) []*Agent {
 	w.t.Helper()
-	made := w.Token(api.NewToken{Mode: fleet.ModeAct, Uses: n})
+	const uses = 10_000
+	var made []api.TokenMade
+	for range n/uses + 1 {
+		made = append(made, w.Token(api.NewToken{Mode: fleet.ModeAct, Uses: uses}))
+	}
 	disks, err := os.MkdirTemp("/dev/shm", "afloat-storm-") // the hosts' disks are not the server's
 	w.check(err)
 	w.t.Cleanup(func() { w.check(os.RemoveAll(disks)) })
@@ -145,7 +146,7 @@ func (w *World) members(n int) []*Agent {
 	for range 16 {
 		joins.Go(func() {
 			for i := range next {
-				agents[i] = w.member(made, filepath.Join(disks, strconv.Itoa(i)))
+				agents[i] = w.member(made[i/uses], filepath.Join(disks, strconv.Itoa(i)))
 			}
 		})
 	}
