@@ -36,6 +36,7 @@ type link struct {
 	left    chan struct{}          // size 1: the server knows that the machine goes down
 	listed  map[bundle.Digest]bool // publishers' lists that were fetched; askLoop's
 
+	pace    pace
 	storing sync.Mutex // held while the identity is changed
 
 	mu     sync.Mutex // guards what follows
@@ -107,10 +108,11 @@ func (l *link) connect() (*nats.Conn, error) {
 	opts := nats.Options{
 		Servers: id.NATS, Name: string(id.Host), Secure: true, TLSConfig: conf, NoEcho: true,
 		InboxPrefix: wire.InboxPrefix(id.Host), RetryOnFailedConnect: true, AllowReconnect: true, MaxReconnect: -1,
-		IgnoreAuthErrorAbort: true, ReconnectBufSize: -1, PingInterval: 20 * time.Second, MaxPingsOut: 2, Timeout: 10 * time.Second,
+		IgnoreAuthErrorAbort: true, ReconnectBufSize: -1, PingInterval: 20 * time.Second, MaxPingsOut: 2, Timeout: dialLimit,
 		UserJWT:                func() (string, error) { return l.identity().JWT, nil },
 		SignatureCB:            pair.Sign,
-		CustomReconnectDelayCB: reconnectDelay,
+		CustomReconnectDelayCB: l.pace.delay,
+		CustomDialer:           &l.pace,
 		ConnectedCB:            func(nc *nats.Conn) { l.connected(nc) },
 		ReconnectedCB:          func(nc *nats.Conn) { l.connected(nc) },
 		DisconnectedErrCB:      func(_ *nats.Conn, err error) { l.log.Warn("disconnected", "err", err) },
@@ -127,17 +129,6 @@ func (l *link) connect() (*nats.Conn, error) {
 		return nil, err
 	}
 	return nc, nil
-}
-
-const (
-	firstDelay = 250 * time.Millisecond
-	lastDelay  = 30 * time.Second
-)
-
-// reconnectDelay doubles up to lastDelay and spreads over half of itself.
-func reconnectDelay(attempts int) time.Duration {
-	d := min(lastDelay, firstDelay<<min(max(attempts-1, 0), 10))
-	return d/2 + rand.N(d/2)
 }
 
 func (l *link) connected(nc *nats.Conn) {
@@ -189,6 +180,7 @@ func (l *link) ask(ctx context.Context, nc *nats.Conn) time.Duration {
 		var o wire.Orders
 		if err = l.request(ctx, nc, wire.OrdersSubject(l.identity().Host), l.showing(), &o); err == nil {
 			l.hand(received{o, sent, nc.ConnectedAddr()})
+			l.pace.told(o.Spread)
 			l.learnServers(nc, o.Servers)
 			l.fetchLists(ctx, o.Lists)
 			return l.nextAsk(o)

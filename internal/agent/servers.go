@@ -39,8 +39,8 @@ func (l *link) learnServers(nc *nats.Conn, s *wire.Servers) {
 // searchLoop asks where the servers are whenever none has been reached for a while: a gateway
 // or a whole cluster may be no more.
 func (l *link) searchLoop(ctx context.Context, nc *nats.Conn) {
-	for lost := false; sleep(ctx, l.timing.Orders/2+rand.N(l.timing.Orders)) == nil; lost = !nc.IsConnected() {
-		if !lost || nc.IsConnected() {
+	for lost := false; sleep(ctx, l.pace.round()+l.timing.Orders/2+rand.N(l.timing.Orders)) == nil; lost = !nc.IsConnected() {
+		if l.pace.wasReached() || !lost || nc.IsConnected() { // one that is busy needs no further questions
 			continue
 		}
 		reply, err := l.prove(ctx)

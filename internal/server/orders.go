@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"runtime"
 	"strconv"
 	"time"
 
@@ -87,7 +88,15 @@ func (o *owner) orders(id fleet.HostID, protocol int, now time.Time) (wire.Order
 		permit, err = o.permit(d.Rollout, now)
 	}
 	return wire.Orders{Desired: signed, Permit: permit, Lists: o.listed(), Console: o.server.console(id), Watch: o.watches(id),
-		Servers: o.server.others(h.labels), Modules: o.modules.lacks(id, h.report.Modules.Digest, now)}, err
+		Spread: o.spread(), Servers: o.server.others(h.labels), Modules: o.modules.lacks(id, h.report.Modules.Digest, now)}, err
+}
+
+// comeBack is the processor time that is set aside for each host that connects: some three times what it takes.
+const comeBack = 12 * time.Millisecond
+
+// spread is how long this machine needs to take all hosts back.
+func (o *owner) spread() time.Duration {
+	return time.Duration(len(o.view.ByID)) * comeBack / time.Duration(runtime.GOMAXPROCS(0))
 }
 
 // watches says whether a host finds out what keeps its kernel busy: one in a hundred does, and

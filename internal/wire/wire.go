@@ -106,6 +106,8 @@ type Orders struct {
 	Modules bool `json:"modules,omitempty" since:"2"`
 	// Servers are all that the host may turn to, nil for no change.
 	Servers *Servers `json:"servers,omitempty" since:"3"`
+	// Spread is the time over which hosts that lose their connections are to come back.
+	Spread time.Duration `json:"spread_ns,omitempty" since:"2"`
 }
 
 // Servers are where the servers of a cluster listen. A host trusts none by its address.

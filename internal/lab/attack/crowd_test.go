@@ -21,9 +21,10 @@ import (
 // crowd runs agents in processes of their own, as one may not open enough files for all.
 func (w *World) crowd(agents []*Agent, beat time.Duration) (end func()) {
 	const each = 2500
+	apart := 8 * time.Millisecond * time.Duration((len(agents)+each-1)/each) // no fleet boots in one instant
 	var ends []func()
 	for some := range slices.Chunk(agents, each) {
-		cmd := exec.Command("afloat-crowd", beat.String())
+		cmd := exec.Command("nice", "afloat-crowd", beat.String(), apart.String())
 		for _, a := range some {
 			cmd.Args = append(cmd.Args, filepath.Dir(a.Folder.State))
 		}
@@ -42,12 +43,15 @@ func (w *World) crowd(agents []*Agent, beat time.Duration) (end func()) {
 	return end
 }
 
-// crowdMain is `afloat-crowd BEAT DIR...`. It ends with its input, and says what its agents warned of.
+// crowdMain is `afloat-crowd BEAT APART DIR...`. It ends with its input, and says what its agents warned of.
 func crowdMain() {
 	debug.SetGCPercent(200) // the processors are the server's too
 	beat, _ := time.ParseDuration(os.Args[1])
+	apart, _ := time.ParseDuration(os.Args[2])
+	next := time.Tick(apart)
 	said := &sayings{count: map[string]int{}}
-	for _, dir := range os.Args[2:] {
+	for _, dir := range os.Args[3:] {
+		<-next
 		a, err := agentIn(dir)
 		if err != nil {
 			log.Fatal(err)

@@ -1,0 +1,74 @@
+package agent
+
+import (
+	"errors"
+	"math/rand/v2"
+	"net"
+	"sync"
+	"time"
+)
+
+const (
+	firstDelay = 250 * time.Millisecond
+	lastDelay  = 30 * time.Second
+	dialLimit  = 10 * time.Second
+	// longestSpread bounds what a server may ask for, well below the silence that counts against a host.
+	longestSpread = 90 * time.Second
+)
+
+// reconnectDelay doubles up to lastDelay and spreads over half of itself.
+func reconnectDelay(attempts int) time.Duration {
+	d := min(lastDelay, firstDelay<<min(max(attempts-1, 0), 10))
+	return d/2 + rand.N(d/2)
+}
+
+// pace says when a host may connect. All that lose a server lose it at once: coming back together,
+// each would give up on its handshake half done, and none would get in.
+type pace struct {
+	mu      sync.Mutex
+	spread  time.Duration // see wire.Orders
+	served  bool          // since the last wait
+	reached bool          // see wasReached
+}
+
+// told notes what a server has said with its orders.
+func (p *pace) told(spread time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.spread, p.served, p.reached = min(max(spread, 0), longestSpread), true, false
+}
+
+// delay is the wait before all servers are tried again.
+func (p *pace) delay(attempts int) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.served = false
+	return max(reconnectDelay(attempts), rand.N(p.spread+1))
+}
+
+// Dial implements nats.CustomDialer. NATS would turn to the next server without a delay.
+func (p *pace) Dial(network, address string) (net.Conn, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.served && p.spread > time.Second {
+		return nil, errors.New("it is not this host's turn yet")
+	}
+	c, err := net.DialTimeout(network, address, dialLimit)
+	p.reached = p.reached || err == nil
+	return c, err
+}
+
+// round is a time within which every server is tried, beside the usual delay.
+func (p *pace) round() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.spread
+}
+
+// wasReached says that a server has taken a connection since the last call.
+func (p *pace) wasReached() (reached bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	reached, p.reached = p.reached, false
+	return reached
+}
