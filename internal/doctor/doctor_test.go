@@ -16,7 +16,7 @@ func well() Facts {
 	day := 24 * time.Hour
 	return Facts{
 		Server: &api.Vitals{
-			Status: api.Status{Version: "v2", Hosts: 1000, Connected: 1000}, At: now, Places: 16000,
+			Status: api.Status{Version: "v2", Hosts: 1000, Connected: 1000, Leader: "a"}, At: now, Places: 16000,
 			Disk:        api.Disk{Dir: "/state", Size: 100e9, Free: 50e9, FreeFiles: 1e6, SyncS: 0.001, WorstS: 0.01},
 			Memory:      api.Memory{Used: 200e6, Left: 3e9, All: 4e9},
 			Certificate: api.Validity{From: now.Add(-day), Until: now.Add(80 * day)},

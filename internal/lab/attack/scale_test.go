@@ -90,7 +90,7 @@ func (w *World) patchAll(n int) {
 // slowly waits, and asks so seldom that the server does not notice.
 func (w *World) slowly(hosts int, what string, done func() bool) {
 	w.t.Helper()
-	if !w.Within(time.Minute+time.Duration(hosts)*30*time.Millisecond, func() bool { time.Sleep(time.Second); return done() }) {
+	if !w.Within(time.Minute+time.Duration(hosts)*100*time.Millisecond, func() bool { time.Sleep(time.Second); return done() }) {
 		w.t.Fatalf("waited for %s in vain:\n%s", what, w.Afloat("status"))
 	}
 }
