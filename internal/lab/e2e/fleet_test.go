@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -21,7 +22,6 @@ import (
 )
 
 const (
-	amd64   = before // of a point release: the archive keeps those longest
 	badExt4 = "debian:6.1.0-55-amd64"
 	cloud   = "debian:6.1.0-55-cloud-amd64"
 	// provenAfter is short, so that a test can wait for it.
@@ -60,6 +60,9 @@ type world struct {
 	env    []string
 	kernel string
 }
+
+// amd64 is what guests boot where any kernel will do.
+var amd64 = cmp.Or(os.Getenv("AFLOAT_KERNEL"), badExt4)
 
 // newWorld makes the publisher's key and checks that the lab can run here.
 func newWorld(t *testing.T) *world {
