@@ -126,7 +126,7 @@ bench-web: setup build ## how fast the pages open with a fleet of FLEET hosts, i
 AGENTS ?= 15000
 
 .PHONY: bench-scale
-bench-scale: ## one server under AGENTS real agents: memory, heartbeats, a rollout, a restart (ten minutes, 12 GB)
+bench-scale: ## one server under AGENTS real agents: memory, heartbeats, a rollout, a restart (half an hour, 12 GB)
 	@set -o pipefail; cd internal/lab/attack && AFLOAT_SCALE=$(AGENTS) $(GO) test -count=1 -timeout 60m -v -run '^TestScale$$' | grep --line-buffered -v level=
 
 SHARD ?= 1000
