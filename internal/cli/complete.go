@@ -21,6 +21,7 @@ type offer func(cmd *cobra.Command) []string
 // command that has such a name is completed.
 func offers() map[string]offer {
 	return map[string]offer{
+		"SHARD":   shardNames,
 		"HOST":    hostNames,
 		"ROLLOUT": known(api.PathRollouts, nil, func(r api.Rollout) string { return cobra.CompletionWithDesc(r.ID, r.Name+", "+r.State) }),
 		"BUNDLE":  known(api.PathBundles, nil, bundleName),

@@ -12,7 +12,7 @@ import (
 // knows. Whoever adds a command calls its arguments by the words of offers.
 func TestEveryArgumentIsCompleted(t *testing.T) {
 	free := []string{ // files, which shells complete by themselves, and what is new or free text
-		"FILE", "POLICY.yaml", "FILE.afloat", "ORIG.o", "PATCHED.o", "KERNEL", "URL", "NAME", "KEY=VALUE", "KEY-", "",
+		"FILE", "POLICY.yaml", "FILE.afloat", "ORIG.o", "PATCHED.o", "KERNEL", "URL", "NAME", "KEY=VALUE", "KEY-", "DIR", "ACCOUNT", "PERSON", "",
 	}
 	var walk func(cmd *cobra.Command)
 	walk = func(cmd *cobra.Command) {

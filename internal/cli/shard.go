@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -46,7 +48,7 @@ func (o *shardOptions) apply(c *server.Config, own store.Cluster) (err error) {
 
 func newClusterForget() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "forget LABEL=VALUE --reason WHY", Short: "Go on without a shard that is silent", Args: cobra.ExactArgs(1),
+		Use: "forget SHARD --reason WHY", Short: "Go on without a shard that is silent", Args: cobra.ExactArgs(1),
 		Long: `Rollouts wait while a shard is silent whose hosts may count in their budgets.
 This lets all other shards go on as if it had no hosts: those of it that are down
 no longer count against any quorum. The shard is back as soon as its server is.`,
@@ -70,4 +72,19 @@ func notFollowed(names []string) error {
 	}
 	return &exitError{exitShort, withHint(fmt.Errorf("these shards have not followed: %s", strings.Join(names, ", ")),
 		"they do when they are heard again; give the same command on their servers if that cannot wait")}
+}
+
+// shardNames are those of the other shards, for a shell to complete.
+func shardNames(cmd *cobra.Command) (names []string) {
+	socket, _ := cmd.Flags().GetString("socket")
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	var status api.Status
+	_ = dial(socket).get(ctx, api.PathStatus, nil, &status) // then there is nothing to offer
+	for _, s := range status.Shards {
+		if !s.Own {
+			names = append(names, s.Name)
+		}
+	}
+	return names
 }

@@ -130,12 +130,18 @@ func (t *turn) transitionOver() bool {
 // without a counted crash in this boot.
 func (t *turn) proven() bool {
 	patch := t.current()
-	if t.o.Blind != "" || patch == nil || patch.Applied == 0 || patch.Proven || t.untilProven(*patch) > 0 || t.crashed(patch.Digest) {
+	if t.o.Blind != "" || patch == nil || patch.Applied == 0 || patch.Proven || t.untilProven(*patch) > 0 || t.crashed(patch.Digest) || t.onTrial(patch.Digest) {
 		return false
 	}
 	r := t.record(RecordProven)
 	r.Order, r.Digest, r.Module = patch.Order, patch.Digest, patch.Module
 	return t.note(r, "live patch proven")
+}
+
+// onTrial says that the probes have yet to pass with a live patch: time alone proves none.
+func (t *turn) onTrial(d bundle.Digest) bool {
+	tried := t.o.Trials
+	return tried != nil && tried.Of == d && tried.Before && (!tried.After || tried.Broken != "")
 }
 
 func (t *turn) untilProven(patch LoadedPatch) time.Duration {

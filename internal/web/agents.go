@@ -88,7 +88,9 @@ func (h *agents) bundle(w http.ResponseWriter, r *http.Request) {
 	}
 	defer f.Close()
 	w.Header().Set("Cache-Control", "public, max-age=31536000, immutable")
-	w.Header().Set("Connection", "close") // left open, those of one batch of hosts keep out the next
+	if visitorOf(r).guest != "" { // left open, those of one batch of hosts keep out the next
+		w.Header().Set("Connection", "close")
+	}
 	w.Header().Set("ETag", `"`+string(d)+`"`)
 	w.Header().Set("Content-Type", "application/octet-stream")
 	http.ServeContent(w, r, "", time.Time{}, f)

@@ -6,6 +6,7 @@ import (
 	"crypto/ed25519"
 	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -30,6 +31,7 @@ import (
 	"afloat/internal/converge"
 	"afloat/internal/enrol"
 	"afloat/internal/fleet"
+	"afloat/internal/store/natstest"
 	"afloat/internal/wire"
 )
 
@@ -71,12 +73,9 @@ func newWorldOn(t *testing.T, leave func(dir string), more ...string) *World {
 	w.check(err)
 	w.check(os.WriteFile(w.publisher(), public, 0o600))
 	w.args = []string{"server", "--state", filepath.Join(w.Dir, "st"), "--socket", socket, "--advertise", "127.0.0.1"}
-	for _, flag := range []string{"--listen", "--listen-nats"} {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		w.check(err)
-		w.args = append(w.args, flag, l.Addr().String())
-		w.check(l.Close())
-	}
+	https, hosts := natstest.Reserve(t), natstest.Reserve(t)
+	w.args = append(w.args, "--listen", https.Addr().String(), "--listen-nats", hosts.Addr().String())
+	w.check(errors.Join(https.Close(), hosts.Close()))
 	w.args = append(w.args, more...)
 	w.Start()
 	t.Cleanup(w.Kill)

@@ -3,6 +3,7 @@ package natstest
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -60,7 +61,7 @@ func StartNodesWith(t testing.TB, n int, more string, user ...nats.Option) *Node
 	dir := t.TempDir()
 	c := &Nodes{t: t, user: user, running: make([]*exec.Cmd, n), routes: make([][]*Line, n)}
 	var peers []string
-	var held []net.Listener // until all lines have ports of their own, which would else be these
+	var held []net.Listener // until all have one, so that none is drawn twice
 	for range n {
 		c.Addrs, peers = append(c.Addrs, free(t, &held)), append(peers, free(t, &held))
 	}
@@ -96,12 +97,22 @@ log_file: %q
 	return c
 }
 
-func free(t testing.TB, held *[]net.Listener) string {
+// Reserve holds a port for a process that is yet to start. It is below those that the kernel
+// hands out, so that no connection takes it while that process is down.
+func Reserve(t testing.TB) (l net.Listener) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+	var err error
+	for range 100 {
+		if l, err = net.Listen("tcp", fmt.Sprint("127.0.0.1:", 10_000+rand.N(10_000))); err == nil {
+			return l
+		}
 	}
+	t.Fatal(err)
+	return nil
+}
+
+func free(t testing.TB, held *[]net.Listener) string {
+	l := Reserve(t)
 	*held = append(*held, l)
 	return l.Addr().String()
 }
