@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -76,11 +75,10 @@ func notFollowed(names []string) error {
 
 // shardNames are those of the other shards, for a shell to complete.
 func shardNames(cmd *cobra.Command) (names []string) {
-	socket, _ := cmd.Flags().GetString("socket")
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	ctx, cancel := context.WithTimeout(cmd.Context(), completesWithin)
 	defer cancel()
 	var status api.Status
-	_ = dial(socket).get(ctx, api.PathStatus, nil, &status) // then there is nothing to offer
+	_ = dial(cmd.Flag("socket").Value.String()).get(ctx, api.PathStatus, nil, &status) // then there is nothing to offer
 	for _, s := range status.Shards {
 		if !s.Own {
 			names = append(names, s.Name)
