@@ -45,6 +45,7 @@ func (m *Index) planner(r *rollout.Rollout, back bool, now time.Time) *Planner {
 	if p == nil {
 		p = m.newPlanner(r, back, now)
 		m.planners[way{r.ID, back}] = p
+		m.stale = m.stale || m.state.Rests(r, now) // no scan has found when its hosts go silent
 	}
 	p.used = now
 	p.beside(m.view.Board, now)

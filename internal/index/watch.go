@@ -50,6 +50,11 @@ func (m *Index) scan(now time.Time) {
 		m.soon(now.Add(min(t.Stuck, t.Drain, t.Boot))) // who is admitted after this scan
 		m.Watch[r.ID] = m.look(r, now)
 	}
+	for _, p := range m.planners {
+		if m.state.Rests(p.Rollout, now) { // a host that joins meets its budgets, in which silent ones count
+			m.look(p.Rollout, now)
+		}
+	}
 	m.checked = mark{m.moved, m.state.Seq()}
 }
 
