@@ -3,6 +3,7 @@ package cve
 import (
 	"path"
 	"slices"
+	"strings"
 
 	"afloat/internal/kernel"
 )
@@ -117,7 +118,7 @@ func (l *Lookup) FixedIn(id ID, name string) bool {
 		}
 	}
 	s := l.Case(id, kernel.ID{Version: "Debian " + name}).Standing
-	return s.Had && !s.Open // 6.1.0-55-amd64 reads as 6.1.0, which is older than most faults
+	return s.Had && !s.Open && !strings.Contains(name, "~rc") // 6.1.0-55-amd64 reads as 6.1.0, which is older than most faults
 }
 
 // Downgrades says that a kernel, named as for FixedIn, is of an earlier version than the one that runs.
