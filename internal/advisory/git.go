@@ -20,11 +20,12 @@ const Vulns = "https://git.kernel.org/pub/scm/linux/security/vulns.git"
 
 func isURL(s string) bool { return strings.Contains(s, "://") }
 
-// Git is a command on a repository. Settings of its own cannot make it run other programs.
+// Git is a command on a repository. Settings of its own cannot make it run other programs, nor
+// put one commit in the place of another.
 func Git(ctx context.Context, dir string, args ...string) *exec.Cmd {
-	fixed := []string{"-C", dir, "-c", "safe.directory=*", "-c", "protocol.ext.allow=never", "-c", "core.fsmonitor=false", "-c", "core.hooksPath=/dev/null"}
+	fixed := []string{"-C", dir, "-c", "safe.directory=*", "-c", "protocol.ext.allow=never", "-c", "core.fsmonitor=false", "-c", "core.hooksPath=/dev/null", "-c", "core.commitGraph=false"}
 	cmd := exec.CommandContext(ctx, "git", append(fixed, args...)...)
-	cmd.Env = append(os.Environ(), "GIT_TERMINAL_PROMPT=0", "LC_ALL=C")
+	cmd.Env = append(os.Environ(), "GIT_TERMINAL_PROMPT=0", "LC_ALL=C", "GIT_NO_REPLACE_OBJECTS=1", "GIT_GRAFT_FILE=/dev/null/none")
 	return cmd
 }
 

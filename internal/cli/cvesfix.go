@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -24,7 +25,7 @@ import (
 
 // fixFlags are what --fix takes beside the others.
 type fixFlags struct {
-	do                     bool
+	do, trust              bool
 	commits, signed, hands string
 	build                  buildFlags
 }
@@ -32,6 +33,7 @@ type fixFlags struct {
 func (f *fixFlags) bind(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.do, "fix", false, "make one live patch for each kernel, of the single commits that fix what is near; -o names its file")
 	flags.StringVar(&f.commits, "commits", "", "with --fix: clone of the stable branch, or folder of its commits as diffs (default what afloat cve update --git has fetched)")
+	flags.BoolVar(&f.trust, "trust-commits", false, "with --fix: also take commits that no hash shows to be whole, such as those of a folder; the bundle says so")
 	flags.StringVar(&f.signed, "signed", "", "with --fix: kernel of the cache, or source tree, by which the commits are checked (default the newest kernel of the series)")
 	flags.StringVar(&f.hands, "adapted", "", "with --fix: folder of diffs that you adapted, CVE-YEAR-NUMBER.patch, which go before any commit")
 	flags.StringVar(&f.build.key, "key", "", "with --fix: publisher's private key")
@@ -73,6 +75,7 @@ func (f *cvesFlags) runFix(cmd *cobra.Command, d *cve.Data, groups []cve.Group) 
 		return err
 	}
 	var all []fixed
+	var without []string
 	for _, same := range cve.ByKernel(groups) {
 		k, err := kitOf(cache, same[0].Kernel)
 		if err != nil {
@@ -83,8 +86,18 @@ func (f *cvesFlags) runFix(cmd *cobra.Command, d *cve.Data, groups []cve.Group) 
 			return fmt.Errorf("%s: %w", k.Ref, err)
 		}
 		all = append(all, rows...)
+		if !anyIn(rows, "live") && anyIn(rows, "reboot", "no-commit") {
+			without = append(without, k.Release())
+		}
 	}
-	return f.told(cmd, all)
+	if err := f.told(cmd, all); err != nil || len(without) == 0 {
+		return err
+	}
+	return &exitError{exitRefused, withHint(fmt.Errorf("no live patch was made for %s", strings.Join(without, ", ")), "what is left needs later commits, a diff of yours (--adapted), or a reboot")}
+}
+
+func anyIn(rows []fixed, states ...string) bool {
+	return slices.ContainsFunc(rows, func(x fixed) bool { return slices.Contains(states, x.State) })
 }
 
 // kitOf finds the kit of an exact kernel.
@@ -110,15 +123,14 @@ func (f *cvesFlags) fixOne(cmd *cobra.Command, cache *kit.Cache, k *kit.Kit, d *
 	tell := func(what string) {
 		fmt.Fprintf(cmd.ErrOrStderr(), "%5.1f s  %s\n", time.Since(j.start).Seconds(), what)
 	}
-	running, _, _ := cve.Upstream(k.ID)
-	history, err := mend.Open(cmd.Context(), f.fix.commits, running)
+	history, err := f.fix.history(cmd.Context(), k, d)
 	if err != nil {
 		return nil, err
 	}
 	if d, err = mend.Refine(cmd.Context(), d, k, history, tell); err != nil {
 		return nil, err
 	}
-	o := mend.Options{Kit: k, History: history, Parallel: f.fix.build.jobs, Progress: tell}
+	o := mend.Options{Kit: k, History: history, Trust: f.fix.trust, Parallel: f.fix.build.jobs, Progress: tell}
 	if o.Signed, err = f.fix.source(cache, k); err != nil {
 		return nil, err
 	}
@@ -136,11 +148,17 @@ func (f *cvesFlags) fixOne(cmd *cobra.Command, cache *kit.Cache, k *kit.Kit, d *
 		return append(rows, outcomes(k, plan, nil)...), err
 	}
 	for _, x := range plan.Fixes {
+		if x.Why == "" && x.OnTrust {
+			j.notes = append(j.notes, fmt.Sprintf("the fix of %s is %s", x.ID, onTrust))
+		}
 		if x.Why == "" {
 			j.flags.cves = append(j.flags.cves, string(x.ID))
 		} else if x.Commit != "" { // whoever looks at the bundle is to know what it leaves to a reboot
 			j.notes = append(j.notes, bundle.LeftNote(string(x.ID), x.Why))
 		}
+	}
+	if o.On != nil { // its diffs come along
+		j.notes = append(j.notes, slices.DeleteFunc(slices.Clone(o.On.Manifest.Evidence.Notes), func(n string) bool { return !strings.HasSuffix(n, onTrust) })...)
 	}
 	j.inputs, j.flags.keepGoing, j.flags.leaveOutStuck = plan.Inputs, true, true
 	made := j.build(cmd, kernelTarget{kernel: k.Ref.String(), out: strings.ReplaceAll(j.flags.out, kernelMark, k.Release()), on: on}, "")
@@ -151,6 +169,24 @@ func (f *cvesFlags) fixOne(cmd *cobra.Command, cache *kit.Cache, k *kit.Kit, d *
 		counted(len(made.manifest.CVEs), "CVE"), counted(len(made.manifest.Functions), "function"))
 	return append(rows, outcomes(k, plan, &made)...), nil
 }
+
+// history reads the commits, and refuses at once where none of them could be taken.
+func (f fixFlags) history(ctx context.Context, k *kit.Kit, d *cve.Data) (*mend.History, error) {
+	running, _, _ := cve.Upstream(k.ID)
+	h, err := mend.Open(ctx, f.commits, running)
+	if err != nil {
+		return nil, err
+	}
+	some, err := h.Authenticate(ctx, d.Records)
+	if err == nil && !some && !f.trust {
+		err = withHint(fmt.Errorf("cannot tell that the commits in %s are whole: the CVE data name none of them by its hash", f.commits),
+			"give a clone of the stable branch; or --trust-commits, if you trust whoever made them to have left nothing out")
+	}
+	return h, err
+}
+
+// onTrust is said of a fix that went in by --trust-commits.
+const onTrust = "taken on trust: no hash shows that it is whole"
 
 // high is the score from which CVEs are mended unless all are.
 const high = 7.0
@@ -214,6 +250,8 @@ func outcomes(k *kit.Kit, plan *mend.Plan, made *outcome) []fixed {
 			row.State = "no-commit"
 		case row.Why != "":
 			row.State = "reboot"
+		case x.OnTrust:
+			row.Why = onTrust
 		}
 		out = append(out, row)
 	}

@@ -21,7 +21,8 @@ type Commit struct {
 	Title   string
 	Message string // whole
 	Files   []string
-	place   int // in the order of the branch
+	place   int  // in the order of the branch
+	genuine bool // see Authenticate
 }
 
 // short is the commit's name for people.
@@ -34,6 +35,8 @@ func (c *Commit) short() string {
 
 // History is a stretch of a stable branch, or a folder of its commits.
 type History struct {
+	repo       string    // "" for a folder
+	since      []string  // tells git where the stretch begins
 	commits    []*Commit // the oldest first
 	byID       map[string]*Commit
 	byTitle    map[string]*Commit

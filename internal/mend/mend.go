@@ -29,6 +29,8 @@ type Options struct {
 	History *History
 	// Signed is the distribution's source that has the fixes, by which commits are checked.
 	Signed Source
+	// Trust takes commits that no hash shows to be whole.
+	Trust bool
 	// On, if set, is the bundle that the fixes go on top of.
 	On *build.Predecessor
 	// Adapted are diffs that somebody has made by hand, by their CVEs: they go before any commit.
@@ -49,7 +51,9 @@ type Fix struct {
 	ID     cve.ID `json:"cve"`
 	Commit string `json:"commit,omitempty"` // its hash, or file; "" where there is none
 	// Why there is no live patch for it; "" if it can be live patched.
-	Why     string `json:"why,omitempty"`
+	Why string `json:"why,omitempty"`
+	// OnTrust: no hash shows that its commits are whole.
+	OnTrust bool `json:"on_trust,omitempty"`
 	wanted  Wanted
 	fix     *Commit   // nil for what was adapted by hand
 	commits []*Commit // it, and what it needs
@@ -110,22 +114,7 @@ func (o Options) Plan(ctx context.Context, wanted []Wanted) (*Plan, error) {
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
-	m.warnOfClaims(fixes)
 	return m.together(ctx, fixes)
-}
-
-// warnOfClaims names the fixes that were not found by their hashes. The signed source shows that
-// nothing was added to those, and not that nothing was left out.
-func (m *mender) warnOfClaims(fixes []Fix) {
-	var claimed []string
-	for _, f := range fixes {
-		if f.Why == "" && f.fix != nil && !slices.Contains(f.wanted.Record.Commits(), f.fix.ID) {
-			claimed = append(claimed, string(f.ID))
-		}
-	}
-	if len(claimed) > 0 {
-		m.tell("warning: found by their messages and not by their hashes, so only whoever gave you the commits vouches that they are whole: " + strings.Join(claimed, ", "))
-	}
 }
 
 // find looks for a CVE's fix, and gathers what that needs.
@@ -138,6 +127,9 @@ func (m *mender) find(ctx context.Context, w Wanted) (Fix, error) {
 	c := m.History.Fix(w.Record, w.Standing)
 	if c == nil {
 		f.Why = "no commit: the history has none that mends it"
+		if other := m.History.claiming(w.Record); other != nil {
+			f.Commit, f.Why = other.ID, other.short()+" says that it is the fix, and changes nothing near "+strings.Join(w.Record.Files, ", ")
+		}
 		return f, nil
 	}
 	f.Commit, f.fix, f.commits = c.ID, c, append(m.History.wants(c), c)
@@ -157,13 +149,22 @@ func (m *mender) settle(ctx context.Context, f *Fix) error {
 			return err
 		case missing == nil:
 			f.input = named(f.wanted.Record, text)
-			f.Why, err = m.doubt(ctx, f.commits, f.wanted)
+			if f.OnTrust = !f.genuine(); f.OnTrust && !m.Trust {
+				f.Why = "may be part of a fix: no hash of the CVE data covers its commits, and --trust-commits was not given"
+				return nil
+			}
+			f.Why, err = m.doubt(ctx, f.commits)
 			return err
 		case deep == deepest || !f.needs(missing.commit):
 			f.Why = "does not apply: " + missing.why
 			return nil
 		}
 	}
+}
+
+// genuine says that hashes cover all commits of a fix, and that its record names no other one.
+func (f *Fix) genuine() bool {
+	return cmp.Or(f.wanted.Standing.Commit, f.fix.ID) == f.fix.ID && !slices.ContainsFunc(f.commits, func(c *Commit) bool { return !c.genuine })
 }
 
 // needs adds a commit to a fix. It says false where there is none, or it has it.
@@ -240,7 +241,7 @@ func (m *mender) blocked(ctx context.Context, fix *Commit, patches []*patch.Patc
 }
 
 // doubt says why commits are not what the distribution has put in, "" if they are.
-func (m *mender) doubt(ctx context.Context, commits []*Commit, w Wanted) (string, error) {
+func (m *mender) doubt(ctx context.Context, commits []*Commit) (string, error) {
 	if m.Signed == nil {
 		return "cannot be checked: there is no signed source that has it", nil
 	}
@@ -249,7 +250,7 @@ func (m *mender) doubt(ctx context.Context, commits []*Commit, w Wanted) (string
 		if err != nil {
 			return "", err
 		}
-		eye := witness{source: m.Signed, later: func() ([]*patch.Patch, error) { return m.since(ctx, c) }, exact: slices.Contains(w.Record.Commits(), c.ID)}
+		eye := witness{source: m.Signed, later: func() ([]*patch.Patch, error) { return m.since(ctx, c) }, exact: c.genuine}
 		why, err := eye.doubt(patches[0])
 		if err != nil {
 			return "", err

@@ -139,7 +139,7 @@ func testMender(t *testing.T, open func(dir string) (*History, error)) *mender {
 	}
 	t.Cleanup(func() { root.Close() })
 	signed := func(name string) ([]byte, error) { return fs.ReadFile(os.DirFS(filepath.Join(dir, "signed")), name) }
-	return &mender{Options: Options{History: h, Signed: signed}, root: root}
+	return &mender{Options: Options{History: h, Signed: signed, Trust: true}, root: root}
 }
 
 func put(t *testing.T, file string, data []byte) {
@@ -245,8 +245,29 @@ func TestGit(t *testing.T) {
 	}
 	w := wanted("CVE-2026-0002", "another title")
 	w.Standing.Commit = last
-	if f, err := m.find(t.Context(), w); err != nil || f.Why != "" || len(f.commits) != 2 {
-		t.Errorf("%+v, %v", f, err)
+	m.Trust = false
+	namesake := wanted("CVE-2026-0001", "a: 1-busy")
+	namesake.Standing.Commit = strings.Repeat("9", 40)
+	for _, test := range []struct {
+		name, hash string // that a record has
+		want       Wanted
+		taken      bool
+	}{
+		{"in a history that was written anew", namesake.Standing.Commit, wanted("CVE-2026-0002", "a: 2-lock"), false},
+		{"behind the last known hash", m.History.commits[0].ID, wanted("CVE-2026-0002", "a: 2-lock"), false},
+		{"by its hash, with what it needs", last, w, true},
+		{"by its title, before a known hash", last, wanted("CVE-2026-0001", "a: 1-busy"), true},
+		{"by its title, though the record names another", last, namesake, false},
+	} {
+		for _, c := range m.History.commits {
+			c.genuine = false
+		}
+		if _, err := m.History.Authenticate(t.Context(), []cve.Record{{Spans: []cve.Span{cve.Span("5.0:6.1.171:" + test.hash)}}}); err != nil {
+			t.Fatal(err)
+		}
+		if f, err := m.find(t.Context(), test.want); err != nil || (f.Why == "") != test.taken || f.OnTrust == test.taken {
+			t.Errorf("%s: %q, on trust %v, %v", test.name, f.Why, f.OnTrust, err)
+		}
 	}
 }
 

@@ -81,7 +81,7 @@ func ofDiff(name string, text []byte) (*Commit, error) {
 
 // openGit reads the series' own branch, else the one that the repository stands on.
 func openGit(ctx context.Context, dir string, running cve.Version) (*History, error) {
-	stretch := "HEAD"
+	stretch, since := "HEAD", []string(nil)
 	for _, ref := range []string{"refs/heads/" + advisory.Branch(running), "refs/remotes/origin/" + advisory.Branch(running)} {
 		if _, err := advisory.Output(advisory.Git(ctx, dir, "rev-parse", "--quiet", "--verify", ref)); err == nil {
 			stretch = ref
@@ -89,7 +89,7 @@ func openGit(ctx context.Context, dir string, running cve.Version) (*History, er
 	}
 	if tag := "refs/tags/v" + running.String(); running != (cve.Version{}) {
 		if _, err := advisory.Output(advisory.Git(ctx, dir, "rev-parse", "--quiet", "--verify", tag+"^{commit}")); err == nil {
-			stretch = tag + ".." + stretch
+			stretch, since = tag+".."+stretch, []string{"^" + tag}
 		}
 	}
 	cmd := advisory.Git(ctx, dir, "log", "--reverse", "--topo-order", "--no-merges", "--name-only", "--no-renames", "--format=%x01%H%n%B%x02", stretch)
@@ -108,10 +108,34 @@ func openGit(ctx context.Context, dir string, running cve.Version) (*History, er
 	if err := cmd.Wait(); err != nil {
 		return nil, fmt.Errorf("git log: %w", err)
 	}
-	return newHistory(commits, func(ctx context.Context, c *Commit) ([]byte, error) {
+	h := newHistory(commits, func(ctx context.Context, c *Commit) ([]byte, error) {
 		text, err := advisory.Output(advisory.Git(ctx, dir, "diff-tree", "--root", "--no-commit-id", "-p", "--no-color", "--no-ext-diff", "--no-textconv", "--no-renames", c.ID))
 		return []byte(text), err
-	}), nil
+	})
+	h.repo, h.since = dir, since
+	return h, nil
+}
+
+// Authenticate finds the commits that a record names by its hash, and their ancestors, which that
+// hash covers. It says whether there are any. Only of those it is known that they are whole: the
+// signed source shows what was added to a commit, and not what was left out.
+func (h *History) Authenticate(ctx context.Context, records []cve.Record) (bool, error) {
+	var named []string
+	for _, r := range records {
+		named = append(named, slices.DeleteFunc(r.Commits(), func(id string) bool { return h.byID[id] == nil })...)
+	}
+	if h.repo == "" || len(named) == 0 {
+		return false, nil
+	}
+	cmd := advisory.Git(ctx, h.repo, "rev-list", "--stdin")
+	cmd.Stdin = strings.NewReader(strings.Join(append(named, h.since...), "\n") + "\n")
+	out, err := advisory.Output(cmd)
+	for id := range strings.FieldsSeq(out) {
+		if c := h.byID[id]; c != nil {
+			c.genuine = true
+		}
+	}
+	return true, err
 }
 
 // readLog reads commits, each of which begins with a byte 1; its message ends with a byte 2.

@@ -19,7 +19,7 @@ type witness struct {
 	source Source
 	// later finds the commits after the one that is checked, which may have changed its lines since.
 	later func() ([]*patch.Patch, error)
-	// exact: a record names the commit by its hash. Only then may a line of it be gone: who makes
+	// exact: a hash in the records covers the commit. Only then may a line of it be gone: who makes
 	// up a commit can make up another that takes it back.
 	exact bool
 }
