@@ -79,6 +79,9 @@ func because(c cve.Case, had bool, h cve.Host) []string {
 	}
 	a := c.On(h)
 	out := []string{cve.Near(a.Class, a.Way)}
+	if a.Blocked {
+		out = append(out, cve.WhileBlocked)
+	}
 	if a.Assumed != "" {
 		out = append(out, "as long as nobody knows better: "+a.Assumed)
 	}

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"net/url"
@@ -18,7 +20,7 @@ import (
 func newPlan() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "plan POLICY.yaml", Short: "Forecast a rollout on the real fleet without touching it", GroupID: "fleet", Args: cobra.ExactArgs(1),
-		Long: "Plays a policy ahead on the hosts as the server knows them now, with no surprises: waves, when each opens, how long it takes,\nand what no schedule can beat. Hosts that are silent count as down. Nothing is changed.",
+		Long: "Plays a policy ahead on the hosts as the server knows them now, with no surprises: waves, when each opens, how long it takes,\nand what no schedule can beat. Hosts that are silent count as down. Nothing is changed.\nIt exits with 2 if the policy's deadline would be missed.",
 	}
 	socket := serverFlag(cmd)
 	takes := cmd.Flags().Duration("takes", 0, "how long a host is out; default 1.5s for a live patch, otherwise what nine of ten hosts of its hardware label took before, or 10m")
@@ -50,7 +52,7 @@ func newPlan() *cobra.Command {
 		f := preview.Of(p, hosts, checked.Remedies, *takes, took, time.Now())
 		f.Hot = checked.Hot
 		if *asJSON {
-			return write(cmd.OutOrStdout(), "json", f, table{})
+			return cmp.Or(write(cmd.OutOrStdout(), "json", f, table{}), inTime(f.Against))
 		}
 		if err := printForecast(cmd.OutOrStdout(), p, f.Foreseen, false); err != nil {
 			return err
@@ -68,7 +70,7 @@ func newPlan() *cobra.Command {
 			fmt.Fprintf(cmd.OutOrStdout(), "not counted: %s: %s\n", r.Why, firstOf(r.Hosts, 3, len(r.Hosts)))
 		}
 		printAgainst(cmd.OutOrStdout(), f.Against)
-		return nil
+		return inTime(f.Against)
 	}
 	return cmd
 }
@@ -82,4 +84,11 @@ func printAgainst(w io.Writer, a *preview.Against) {
 		fmt.Fprintf(w, "%s: %s\n", firstOf(r.Hosts, 3, len(r.Hosts)), r.Why)
 	}
 	fmt.Fprintln(w, a.Verdict())
+}
+
+func inTime(a *preview.Against) error {
+	if a.Late() {
+		return &exitError{exitRefused, errors.New("the deadline would be missed")}
+	}
+	return nil
 }

@@ -118,9 +118,13 @@ type Host struct {
 // Answer is how near a CVE is to one host.
 type Answer struct {
 	Class   Class
-	Way     Way // of NotLoaded: who can change that
+	Way     Way  // of NotLoaded: who can change that
+	Blocked bool // of NotLoaded: users could, but for a block
 	Assumed string
 }
+
+// WhileBlocked is Blocked in words.
+const WhileBlocked = "a shield or another rule blocks the module: without that, users could have it loaded"
 
 // On says how near the CVE is to a host that runs the kernel.
 func (c Case) On(h Host) Answer {
@@ -138,7 +142,8 @@ func (c Case) On(h Host) Answer {
 	case slices.ContainsFunc(c.In, func(m string) bool { return h.Modules[m] }):
 		return Answer{Class: Runs, Assumed: c.Assumed}
 	}
-	return Answer{Class: NotLoaded, Way: c.way(h)}
+	way := c.way(h)
+	return Answer{Class: NotLoaded, Way: way, Blocked: way == ByRoot && c.way(Host{NoNamespaces: h.NoNamespaces}) != ByRoot}
 }
 
 // way says who can have the code loaded on a host where it is not.
@@ -147,7 +152,7 @@ func (c Case) way(h Host) Way {
 	for _, module := range c.In {
 		way := ByUser // of a module that nobody has looked at
 		if c.kernel != nil && c.kernel.Ways[module] != "" {
-			way = c.kernel.Ways[module]
+			way = c.kernel.Ways[module].Easier(WayTo(module, nil)) // the file may be older than this program
 		}
 		if slices.Contains(h.Blocked, module) || slices.Contains(h.Blocked, "*") || way == ByNamespace && h.NoNamespaces {
 			way = ByRoot

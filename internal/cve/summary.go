@@ -38,6 +38,8 @@ type Row struct {
 	Class   Class  `json:"class"`
 	Way     Way    `json:"way,omitempty"`
 	Assumed string `json:"assumed,omitempty"`
+	// Blocked: on some host only a block of modules keeps users from it.
+	Blocked bool `json:"blocked,omitempty"`
 	// Fixed is the first version of the kernel's series with the fix, "" for none yet, and Commit the change.
 	Fixed  string `json:"fixed_in,omitempty"`
 	Commit string `json:"commit,omitempty"`
@@ -88,6 +90,7 @@ func newRow(r Record) *Row {
 func (r *Row) add(c Case, g Group) {
 	a := c.On(g.Host)
 	r.Hosts[a.Class] += len(g.Names)
+	r.Blocked = r.Blocked || a.Blocked
 	now, was := distance(a.Class, a.Way), distance(r.Class, r.Way)
 	if r.Class == "" || now < was {
 		r.Class, r.Way, r.Assumed, r.Names = a.Class, a.Way, a.Assumed, nil

@@ -84,6 +84,8 @@ func (r Row) statement(products []Product) Statement {
 		s.Status, s.Notes = "fixed", r.Class.Words()
 	case r.Class == NotCompiled:
 		s.Status, s.Justification = "not_affected", "vulnerable_code_not_present"
+	case r.Class == NotLoaded && r.Way == ByRoot && r.Blocked:
+		s.Status, s.Justification, s.Notes = "not_affected", "inline_mitigations_already_exist", WhileBlocked
 	case r.Class == NotLoaded && r.Way == ByRoot:
 		s.Status, s.Justification, s.Notes = "not_affected", "vulnerable_code_not_in_execute_path", "the module is not loaded, and "+r.Way.Words()
 	case r.Assumed != "":

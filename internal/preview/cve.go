@@ -23,6 +23,11 @@ type Against struct {
 	Deadline time.Time `json:"deadline,omitzero"`
 }
 
+// Late says that the deadline would be missed.
+func (a *Against) Late() bool {
+	return a != nil && !a.Deadline.IsZero() && (a.Exposed > 0 || a.Earliest.After(a.Deadline))
+}
+
 // Verdict is that in a sentence.
 func (a Against) Verdict() string {
 	text := "all hosts are covered by " + a.Earliest.UTC().Format(time.RFC3339) + " at the earliest"

@@ -77,11 +77,11 @@ func TestCVEs(t *testing.T) {
 	}
 	w.until("the host to say what it has loaded", time.Minute, func() bool { return len(ask().in(cve.NotLoaded)) > 0 })
 	running := ask().in(cve.Runs)
-	fmt.Println(w.guest("h1", "sh", "-c", "wc -l </proc/modules"), "modules loaded")
+	fmt.Println(strings.Count(w.guest("h1", "cat", "/proc/modules"), "\n"), "modules loaded")
 	fmt.Println(w.afloat("cves", "--data", data))
 
 	fix := func(name string, more ...string) string {
-		args := []string{"cves", "--data", data, "--fix", "--all", "--commits", branch, "--signed", signed, "--key", w.file("publisher"),
+		args := []string{"cves", "--data", data, "--fix", "--all", "--commits", branch, "--trust-commits", "--signed", signed, "--key", w.file("publisher"),
 			"--name", name, "-o", w.file(name + "-%k.afloat")}
 		if !all {
 			args = append(args, "--no-boot-test")

@@ -12,7 +12,7 @@ import (
 )
 
 // pairs is how often each chore is timed with the live patch and without it.
-const pairs = 5
+const pairs = 11
 
 // ratios prints what a live patch costs: the median of the pairs' ratios with their spread. The
 // module goes on and comes off by turns, so that whatever else the machine does hits both.
@@ -31,6 +31,8 @@ func (w *world) ratios(host, file string) {
 		w.Fatal(err)
 	}
 	w.guest(host, "sh", "-c", "rmmod "+name+" 2>/dev/null; true") // the agent leaves it to the next boot
+	w.guest(host, "killall", "-STOP", "afloat-agent")             // it would look into each change, on the one processor
+	defer w.guest(host, "killall", "-CONT", "afloat-agent")
 	each := map[string][]float64{}
 	for range pairs {
 		without := w.chores(host)
@@ -65,12 +67,12 @@ func (w *world) chores(host string) map[string]float64 {
 	return out
 }
 
-// judged holds ratios against the goal. The least and the greatest of 5 bound the true median
-// with 94 % confidence.
+// judged holds ratios against the goal. The third least and the third greatest of 11 bound the true
+// median with 93 % confidence.
 func judged(ratios []float64) string {
 	const goal = 1.03
 	slices.Sort(ratios)
-	low, high := ratios[0], ratios[pairs-1]
+	low, high := ratios[2], ratios[pairs-3]
 	said := "the goal of 1.03 is inside the noise: nothing is claimed"
 	if high <= goal {
 		said = "within the goal of 1.03"

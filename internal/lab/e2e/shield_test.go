@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"afloat/internal/api"
+	"afloat/internal/cve"
 	"afloat/internal/explain"
 	"afloat/internal/kit/kittest"
 	"afloat/internal/state"
@@ -36,6 +37,8 @@ func TestShield(t *testing.T) {
 	w.says("h1: shield", "plan", friday)
 	w.through(w.started("friday", friday))
 	w.userLoads("sctp", false)
+	w.blocks("sctp")
+	w.says(cve.WhileBlocked, "cves", "--data", data, "--explain", inSCTP)
 
 	blocked := "sctp"
 	if os.Getenv("AFLOAT_CVES") != "" {
@@ -60,13 +63,14 @@ func (w *world) liftsByRevertAndFix(friday string) {
 	w.userLoads("can_raw", true)
 
 	w.afloat("bundle", "add", w.build(before, "sctp", "--cve", inSCTP, w.sctpFix()).file)
-	w.says("h1: live patch", "plan", friday)
+	w.says("live patch", "plan", friday) // that it gets one, or has it by now from the first rollout
+	w.says("the deadline would be missed", "plan", w.policy("late", "target: {cve: "+inSCTP+"}\ndeadline: 2020-01-02"))
 	w.through(w.started("fix", w.policy("fix", "target: {cve: "+inSCTP+"}\ndeadline: 2099-01-02")))
 	w.blocks()
 	w.userLoads("sctp", true)
 	var e explain.Exposure
 	w.ask(&e, "exposure", inSCTP)
-	if h := e.Hosts[0]; len(h.Periods) != 2 || h.Periods[0].Cover != state.ByShield || h.Cover != state.ByLive || !h.Until.Equal(h.Periods[0].Since) {
+	if h := e.Hosts[0]; len(h.Periods) != 3 || h.Periods[0].Cover != state.Exposed || h.Periods[1].Cover != state.ByShield || h.Cover != state.ByLive || !h.Until.Equal(h.Periods[1].Since) {
 		w.Errorf("the proof is %+v", h)
 	}
 	w.says("1 of 1 host covered", "exposure", inSCTP, "-o", "wide")
