@@ -180,9 +180,7 @@ func (o *serverOptions) config() (c server.Config, roles web.Roles, err error) {
 	c = server.Config{Dir: o.state, Provider: o.provider, Console: o.console, NATSListen: o.nats, Advertise: o.advertise, Version: Version,
 		Log: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))}
 	if len(o.cluster.URLs) > 0 {
-		if c.Cluster = &o.cluster; o.provider != "" {
-			return c, nil, withHint(errors.New("cannot replace machines with several servers yet: what a server has begun there, only that one knows"), "leave out --provider or --nats")
-		}
+		c.Cluster = &o.cluster
 	}
 	if c.Publishers, err = readPublishers(o.publishers); err != nil {
 		return c, nil, err

@@ -1,17 +1,11 @@
 package replace
 
 import (
+	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"regexp"
-	"strings"
 	"time"
 
-	"afloat/internal/durable"
 	"afloat/internal/fleet"
 	"afloat/internal/provider"
 	"afloat/internal/shift"
@@ -51,18 +45,10 @@ type job struct {
 
 type counts struct{ fresh, old shift.Count }
 
-// idPattern is what names a file: orders are named by rollout and generation.
-var idPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
-
-const suffix = ".json"
-
-func (r *Replacer) save(j *job) error {
-	if !idPattern.MatchString(j.ID) {
-		return fmt.Errorf("cannot keep a replacement that is called %q", j.ID)
-	}
+func (r *Replacer) save(ctx context.Context, j *job) error {
 	data, err := json.Marshal(j)
 	if err == nil {
-		err = durable.Write(filepath.Join(r.Dir, j.ID+suffix), append(data, '\n'), 0o600)
+		err = r.Lease.KeepJob(ctx, j.ID, data)
 	}
 	if err != nil {
 		return fmt.Errorf("note how far the replacement is: %w", err)
@@ -70,37 +56,28 @@ func (r *Replacer) save(j *job) error {
 	return nil
 }
 
-func (r *Replacer) forget(j *job) error {
+func (r *Replacer) forget(ctx context.Context, j *job) error {
 	j.Stage = over
-	if err := os.Remove(filepath.Join(r.Dir, j.ID+suffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := r.Lease.EndJob(ctx, j.ID); err != nil {
 		return fmt.Errorf("forget a replacement that is over: %w", err)
 	}
 	return nil
 }
 
-// begun are the replacements that are in files, without those that cannot be read.
-func (r *Replacer) begun() (map[string]*job, error) {
-	out := map[string]*job{}
-	files, err := os.ReadDir(r.Dir)
+// begun takes over the replacements that are not ended, without those that cannot be read.
+func (r *Replacer) begun(ctx context.Context) (map[string]*job, error) {
+	kept, err := r.Lease.TakeJobs(ctx)
 	if err != nil {
-		return out, err
+		return nil, err
 	}
-	var wrong []error
-	for _, f := range files {
-		id, ok := strings.CutSuffix(f.Name(), suffix)
-		if !ok || !idPattern.MatchString(id) {
+	out := map[string]*job{}
+	for id, data := range kept {
+		j := &job{}
+		if err := json.Unmarshal(data, j); err != nil || j.ID != id {
+			r.Log.Error("a replacement that was begun cannot be read: see to what the provider has made", "request", id, "err", err)
 			continue
 		}
-		data, err := os.ReadFile(filepath.Join(r.Dir, f.Name()))
-		j := &job{}
-		if err == nil {
-			err = json.Unmarshal(data, j)
-		}
-		if err == nil && j.ID == id {
-			out[id] = j
-		} else {
-			wrong = append(wrong, fmt.Errorf("%s: %w", f.Name(), err))
-		}
+		out[id] = j
 	}
-	return out, errors.Join(wrong...)
+	return out, nil
 }

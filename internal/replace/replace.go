@@ -52,11 +52,20 @@ type Fleet interface {
 	Dismiss(ctx context.Context, id fleet.HostID, reason string) error
 }
 
+// Lease is the right to act, and keeps what was begun for whoever has it next. *store.Lease is one.
+type Lease interface {
+	// Check fails unless it still holds, and so do the others.
+	Check(ctx context.Context) error
+	TakeJobs(ctx context.Context) (map[string][]byte, error)
+	KeepJob(ctx context.Context, id string, data []byte) error
+	EndJob(ctx context.Context, id string) error
+}
+
 // Replacer carries out the orders of a fleet.
 type Replacer struct {
 	Fleet    Fleet
 	Provider provider.Program
-	Dir      string // a folder of its own
+	Lease    Lease
 	Log      *slog.Logger
 	// Every is how often it looks at each replacement, 1 s if it is 0.
 	Every time.Duration
@@ -80,6 +89,9 @@ func (r *Replacer) call(ctx context.Context, ask func(context.Context) error) er
 	case r.calls <- struct{}{}:
 	}
 	defer func() { <-r.calls }()
+	if err := r.Lease.Check(ctx); err != nil { // the wait may have been long
+		return err
+	}
 	return ask(ctx)
 }
 
@@ -89,9 +101,10 @@ func (r *Replacer) Run(ctx context.Context) {
 		r.Every = time.Second
 	}
 	r.calls = make(chan struct{}, maxCalls)
-	begun, err := r.begun()
-	if err != nil {
-		r.Log.Error("replacements that were begun are not all known: see to what the provider has made", "err", err)
+	begun, err := r.begun(ctx)
+	for ; err != nil && ctx.Err() == nil; begun, err = r.begun(ctx) {
+		r.Log.Warn("replacements wait until those that were begun are known", "err", err)
+		wait(ctx, time.After(r.Every))
 	}
 	var jobs sync.WaitGroup
 	defer jobs.Wait()

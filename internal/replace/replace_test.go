@@ -14,6 +14,7 @@ import (
 	"afloat/internal/drain/draintest"
 	"afloat/internal/lab"
 	"afloat/internal/provider"
+	"afloat/internal/store/natstest"
 )
 
 // policy replaces a machine in two steps of a second each.
@@ -115,6 +116,24 @@ func TestNoRequestFails(t *testing.T) {
 			t.Errorf("none of %d requests failed although nobody told HAProxy", load.Requests)
 		}
 	})
+}
+
+// TestAnotherLeaderGoesOn with nothing of the first one's disk but the keys. Without the weights
+// of before the shift it would take those that it finds for them.
+func TestAnotherLeaderGoesOn(t *testing.T) {
+	w := newWorld(t, draintest.Answer, "--nats", strings.Join(natstest.StartNodes(t, 3).URLs(), ","))
+	w.host("web-1")
+	id := w.begin()
+	w.eventually("the new machine gets work", func() bool { return w.balancer.Stat(t, "web-1", "weight") == "75" })
+	w.kill()
+	state := filepath.Join(w.dir, "server")
+	w.check(errors.Join(os.Rename(state, state+".lost"), os.Mkdir(state, 0o700), os.Link(state+".lost/identity.json", state+"/identity.json")))
+	w.start()
+	w.afloat("rollout", "abort", id, "--reason", "no more")
+	w.eventually("the new machine is taken away", func() bool { return w.called("discard") > 0 })
+	if is := w.balancer.Standing(t); !strings.Contains(is, "web-1: admin 0, weight 100") || w.called("create") != 1 {
+		t.Errorf("the provider was called for %v, and HAProxy has\n%s", w.calls, is)
+	}
 }
 
 // TestBadSuccessorGoesBack: the new machine answers with errors, and loses what little work it had.

@@ -10,13 +10,16 @@ import (
 
 // step does what comes next. o is the order, nil if it is open no more.
 func (r *Replacer) step(ctx context.Context, j *job, o *Order) (Progress, error) {
+	if err := r.Lease.Check(ctx); err != nil {
+		return Progress{}, fmt.Errorf("make sure that this server leads: %w", err)
+	}
 	if o != nil && o.Heir != "" {
 		j.Heir = o.Heir
 	}
 	if o == nil {
 		switch j.Stage {
 		case making, shifting, leaving:
-			if err := r.enter(j, undoing); err != nil {
+			if err := r.enter(ctx, j, undoing); err != nil {
 				return Progress{}, err
 			}
 		}
@@ -27,7 +30,7 @@ func (r *Replacer) step(ctx context.Context, j *job, o *Order) (Progress, error)
 	case shifting:
 		return r.shift(ctx, j, *o)
 	case leaving:
-		return r.leave(j, *o)
+		return r.leave(ctx, j, *o)
 	case following:
 		return r.succeed(ctx, j, o)
 	case retiring:
@@ -36,16 +39,16 @@ func (r *Replacer) step(ctx context.Context, j *job, o *Order) (Progress, error)
 		return r.undo(ctx, j)
 	}
 	if o == nil {
-		return Progress{}, r.forget(j)
+		return Progress{}, r.forget(ctx, j)
 	}
 	return Progress{Says: j.Failed, Failed: true}, nil
 }
 
 // enter begins a stage.
-func (r *Replacer) enter(j *job, s stage) error {
+func (r *Replacer) enter(ctx context.Context, j *job, s stage) error {
 	was := j.Stage
 	j.Stage = s
-	err := r.save(j)
+	err := r.save(ctx, j)
 	if err != nil {
 		j.Stage = was
 	}
@@ -61,7 +64,7 @@ func (r *Replacer) make(ctx context.Context, j *job, o Order) (Progress, error) 
 		if err := r.Fleet.Progress(ctx, Progress{Request: j.ID, Host: j.Host.ID, Says: "its successor is being made"}); err != nil {
 			return Progress{}, err
 		}
-		if err := r.save(j); err != nil { // what is made from now on has to be found again
+		if err := r.save(ctx, j); err != nil { // what is made from now on has to be found again
 			return Progress{}, err
 		}
 		join, err := r.Fleet.Invite(ctx, o)
@@ -75,7 +78,7 @@ func (r *Replacer) make(ctx context.Context, j *job, o Order) (Progress, error) 
 			j.Machine = provider.Machine{}
 			return Progress{}, err
 		}
-		if err := r.save(j); err != nil {
+		if err := r.save(ctx, j); err != nil {
 			return Progress{}, err
 		}
 	}
@@ -85,13 +88,13 @@ func (r *Replacer) make(ctx context.Context, j *job, o Order) (Progress, error) 
 	if !o.Up {
 		return Progress{Says: fmt.Sprintf("its successor %s has joined, and its agent has not reported yet", j.Machine.Name)}, nil
 	}
-	return Progress{Says: "its successor " + j.Machine.Name + " has joined"}, r.enter(j, shifting)
+	return Progress{Says: "its successor " + j.Machine.Name + " has joined"}, r.enter(ctx, j, shifting)
 }
 
 // leave lets the old machine leave rotation, with all that its owner's hooks do then.
-func (r *Replacer) leave(j *job, o Order) (Progress, error) {
+func (r *Replacer) leave(ctx context.Context, j *job, o Order) (Progress, error) {
 	if o.Left || o.Dead {
-		return Progress{Says: "it has left rotation", Go: true}, r.enter(j, following)
+		return Progress{Says: "it has left rotation", Go: true}, r.enter(ctx, j, following)
 	}
 	return Progress{Says: fmt.Sprintf("its successor %s does its work, and it leaves rotation", j.Machine.Name), Go: true}, nil
 }
@@ -104,9 +107,9 @@ func (r *Replacer) succeed(ctx context.Context, j *job, o *Order) (Progress, err
 	case err != nil:
 		return Progress{Go: true}, err
 	case done:
-		return Progress{Go: true}, r.enter(j, retiring)
+		return Progress{Go: true}, r.enter(ctx, j, retiring)
 	case o == nil:
-		return Progress{}, r.enter(j, undoing)
+		return Progress{}, r.enter(ctx, j, undoing)
 	}
 	return Progress{Go: true, Says: "its successor takes its place"}, nil
 }
@@ -119,7 +122,7 @@ func (r *Replacer) retire(ctx context.Context, j *job) (Progress, error) {
 	if err := r.Fleet.Dismiss(ctx, j.Host.ID, "replaced by "+j.Machine.Name); err != nil {
 		return Progress{}, err
 	}
-	return Progress{}, r.forget(j)
+	return Progress{}, r.forget(ctx, j)
 }
 
 // patience is how long sessions may go on at a machine that is taken away since it was not
@@ -149,5 +152,5 @@ func (r *Replacer) undo(ctx context.Context, j *job) (Progress, error) {
 			return p, err
 		}
 	}
-	return p, r.enter(j, undone)
+	return p, r.enter(ctx, j, undone)
 }

@@ -46,7 +46,7 @@ func (r *Replacer) look(ctx context.Context, j *job) (both, error) {
 		return b, nil
 	}
 	j.Weights = weights
-	if err := r.save(j); err != nil {
+	if err := r.save(ctx, j); err != nil {
 		j.Weights = nil
 		return b, err
 	}
@@ -96,7 +96,7 @@ func (r *Replacer) set(ctx context.Context, j *job, share float64) error {
 // shift takes the next step, or gives the work back.
 func (r *Replacer) shift(ctx context.Context, j *job, o Order) (Progress, error) {
 	if len(j.Machine.HAProxy) == 0 { // the provider sees to it
-		return Progress{}, r.enter(j, leaving)
+		return Progress{}, r.enter(ctx, j, leaving)
 	}
 	b, err := r.look(ctx, j)
 	if err != nil {
@@ -109,7 +109,7 @@ func (r *Replacer) shift(ctx context.Context, j *job, o Order) (Progress, error)
 		if err := r.set(ctx, j, 1); err != nil {
 			return Progress{}, err
 		}
-		return Progress{Says: "it is down, and its successor " + j.Machine.Name + " does its work"}, r.enter(j, leaving)
+		return Progress{Says: "it is down, and its successor " + j.Machine.Name + " does its work"}, r.enter(ctx, j, leaving)
 	}
 	if o.Held != "" {
 		if j.share > 0 {
@@ -123,12 +123,12 @@ func (r *Replacer) shift(ctx context.Context, j *job, o Order) (Progress, error)
 	switch {
 	case d.Back:
 		j.Failed = fmt.Sprintf("its successor %s was given %s of its work, and all of that went back: %s", j.Machine.Name, percent(j.share), d.Why)
-		if err := r.enter(j, undoing); err != nil {
+		if err := r.enter(ctx, j, undoing); err != nil {
 			return Progress{}, err
 		}
 		return Progress{Says: j.Failed, Failed: true}, r.set(ctx, j, 0) // at once; undo sees to the rest
 	case d.Done:
-		return Progress{Go: true}, r.enter(j, leaving)
+		return Progress{Go: true}, r.enter(ctx, j, leaving)
 	case d.Share != j.share:
 		if err := r.set(ctx, j, d.Share); err != nil {
 			return Progress{}, err

@@ -27,12 +27,14 @@ import (
 	"afloat/internal/drain/draintest"
 	"afloat/internal/fleet"
 	"afloat/internal/provider"
+	"afloat/internal/store/natstest"
 )
 
 // hereVariable names the socket on which the test makes machines.
 const hereVariable = "AFLOAT_TEST_PROVIDER"
 
 func TestMain(m *testing.M) {
+	natstest.Node()
 	if err := flag.Set("test.parallel", "6"); err != nil { // they mostly wait
 		panic(err)
 	}
@@ -96,7 +98,7 @@ const servers = `    default-server check inter 500ms fall 2 rise 1 weight 100
     server other unix@DIR/other
 `
 
-func newWorld(t *testing.T, service http.HandlerFunc) *world {
+func newWorld(t *testing.T, service http.HandlerFunc, flags ...string) *world {
 	t.Helper()
 	t.Parallel()
 	w := &world{T: t, balancer: draintest.Start(t, servers), dir: t.TempDir(), service: service, machines: map[string]*machine{}, made: map[string]string{}}
@@ -113,6 +115,7 @@ func newWorld(t *testing.T, service http.HandlerFunc) *world {
 	program, err := exec.LookPath("test-provider")
 	w.check(err)
 	w.args = []string{"server", "--state", filepath.Join(w.dir, "server"), "--socket", socket, "--advertise", "127.0.0.1", "--provider", program}
+	w.args = append(w.args, flags...)
 	for _, flag := range []string{"--listen", "--listen-nats"} {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		w.check(err)

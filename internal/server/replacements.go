@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
+	"afloat/internal/durable"
 	"afloat/internal/enrol"
 	"afloat/internal/fleet"
 	"afloat/internal/inventory"
@@ -29,13 +30,31 @@ func (s *Server) replaceHosts(ctx context.Context) error {
 	if s.cfg.Provider == "" {
 		return nil
 	}
-	dir := filepath.Join(s.cfg.Dir, "replacements")
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("make state directory: %w", err)
+	if err := s.storeOldJobs(ctx); err != nil {
+		return fmt.Errorf("take over replacements that were begun: %w", err)
 	}
-	r := replace.Replacer{Fleet: s, Provider: provider.Program(s.cfg.Provider), Dir: dir, Log: s.log}
+	r := replace.Replacer{Fleet: s, Provider: provider.Program(s.cfg.Provider), Lease: s.lease, Log: s.log}
 	r.Run(ctx)
 	return nil
+}
+
+// storeOldJobs moves to the store what earlier versions kept in files.
+func (s *Server) storeOldJobs(ctx context.Context) error {
+	dir := s.roots[0]
+	files, err := fs.Glob(dir.FS(), "replacements/*.json")
+	if err != nil {
+		return err
+	}
+	for _, file := range files {
+		data, err := dir.ReadFile(file)
+		if err != nil {
+			return err
+		}
+		if err := s.lease.KeepJob(ctx, strings.TrimSuffix(filepath.Base(file), ".json"), data); err != nil {
+			return err
+		}
+	}
+	return errors.Join(dir.RemoveAll("replacements"), durable.SyncDir(dir.Name()))
 }
 
 // Replacements are the hosts that are to be replaced now.

@@ -42,7 +42,7 @@ type Store struct {
 	// Retired are rollouts of which nothing follows any more.
 	Retired *Archive
 
-	catalog, hosts, tokens, reports, access, withdrawals jetstream.KeyValue
+	catalog, hosts, tokens, reports, access, withdrawals, jobs jetstream.KeyValue
 
 	lead      jetstream.Stream
 	snapshots jetstream.ObjectStore
@@ -105,7 +105,7 @@ func (s *Store) open(ctx context.Context, m maker) (err error) {
 	}{
 		{"AFLOAT_CATALOG", &s.catalog}, {"AFLOAT_HOSTS", &s.hosts}, {"AFLOAT_TOKENS", &s.tokens},
 		{"AFLOAT_REPORTS", &s.reports}, {"AFLOAT_ACCESS", &s.access},
-		{"AFLOAT_WITHDRAWALS", &s.withdrawals},
+		{"AFLOAT_WITHDRAWALS", &s.withdrawals}, {jobsBucket, &s.jobs},
 	} {
 		if *b.kv, err = m.bucket(ctx, b.name); err != nil {
 			return err

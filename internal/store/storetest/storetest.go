@@ -49,6 +49,7 @@ func Run(t *testing.T, open func(t *testing.T) *store.Store) {
 		{"lease expires", leaseExpires},
 		{"lease renewal keeps the TTL", leaseRenewal},
 		{"deposed leader is told", leaseDeposed},
+		{"jobs go to the next leader", jobs},
 		{"epoch only grows", epoch},
 	} {
 		t.Run(tc.name, func(t *testing.T) { tc.run(t, open(t)) })
