@@ -133,6 +133,7 @@ func (l *link) connect() (*nats.Conn, error) {
 
 func (l *link) connected(nc *nats.Conn) {
 	l.log.Info("connected", "server", nc.ConnectedUrlRedacted())
+	l.pace.admitted()
 	l.learn(0) // it may be another server
 	signal(l.nudged)
 	signal(l.changed)

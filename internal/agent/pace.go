@@ -14,6 +14,8 @@ const (
 	dialLimit  = 10 * time.Second
 	// longestSpread bounds what a server may ask for, well below the silence that counts against a host.
 	longestSpread = 90 * time.Second
+	// patientFor is how many times as long as it has queued in vain a host stays away at most.
+	patientFor = 10
 )
 
 // reconnectDelay doubles up to lastDelay and spreads over half of itself.
@@ -29,6 +31,7 @@ type pace struct {
 	spread  time.Duration // see wire.Orders
 	served  bool          // since the last wait
 	reached bool          // see wasReached
+	queued  time.Time     // since when a server has a connection that it has not admitted
 }
 
 // told notes what a server has said with its orders.
@@ -42,20 +45,38 @@ func (p *pace) told(spread time.Duration) {
 func (p *pace) delay(attempts int) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.served = false
+	if !p.queued.IsZero() { // a host that has just started was told nothing, but it sees how long the queue is
+		p.spread = min(max(p.spread, patientFor*time.Since(p.queued)), longestSpread)
+	}
+	p.served, p.queued = false, time.Time{}
 	return max(reconnectDelay(attempts), rand.N(p.spread+1))
 }
 
 // Dial implements nats.CustomDialer. NATS would turn to the next server without a delay.
 func (p *pace) Dial(network, address string) (net.Conn, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.served && p.spread > time.Second {
+	if p.waits() {
 		return nil, errors.New("it is not this host's turn yet")
 	}
 	c, err := net.DialTimeout(network, address, dialLimit)
-	p.reached = p.reached || err == nil
+	if err == nil {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.reached, p.queued = true, time.Now()
+	}
 	return c, err
+}
+
+func (p *pace) waits() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.served && p.spread > time.Second
+}
+
+// admitted notes that a server has let the host in.
+func (p *pace) admitted() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.queued = time.Time{}
 }
 
 // round is a time within which every server is tried, beside the usual delay.

@@ -16,3 +16,15 @@ func TestHostsComeBackOverTheSpread(t *testing.T) {
 		t.Errorf("in each third of the time: %v", thirds)
 	}
 }
+
+func TestHostThatQueuedInVainStaysAway(t *testing.T) {
+	for _, admitted := range []bool{false, true} {
+		p := pace{queued: time.Now().Add(-7 * time.Second)}
+		if admitted {
+			p.admitted()
+		}
+		if p.delay(1); p.round() > time.Minute == admitted {
+			t.Errorf("admitted %v: it comes again within %s", admitted, p.round())
+		}
+	}
+}

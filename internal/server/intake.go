@@ -88,14 +88,8 @@ func (s *Server) subscribe(ctx context.Context) (unsubscribe func(), err error) 
 		stop()
 		wg.Wait()
 	}
-	heard := map[string]func(context.Context, *nats.Msg){wire.AllReports: s.onReport, wire.AllRequests: s.onOrders, wire.AllBeats: s.onBeat}
-	if s.member != nil {
-		delete(heard, wire.AllBeats)
-		heard[beatsTo], heard[refusedTo] = s.onBeats, s.onRefused
-	}
-	for subject, handle := range heard {
-		line := &line{waiting: make(chan *nats.Msg, waitingMessages), deaf: &s.deaf}
-		wg.Go(func() { line.run(ctx, handle) })
+	for subject, line := range s.lines() {
+		wg.Go(func() { line.run(ctx) })
 		sub, err := s.hear(subject, line.offer)
 		if err == nil {
 			subs = append(subs, sub)
@@ -107,6 +101,21 @@ func (s *Server) subscribe(ctx context.Context) (unsubscribe func(), err error) 
 		}
 	}
 	return unsubscribe, s.fleet.Flush()
+}
+
+// lines are where messages wait, by their subjects.
+func (s *Server) lines() map[string]*line {
+	to := func(handle func(context.Context, *nats.Msg)) *line {
+		return &line{waiting: make(chan *nats.Msg, waitingMessages), deaf: &s.deaf, handle: handle}
+	}
+	all := map[string]*line{wire.AllReports: to(s.onReport), wire.AllRequests: to(s.onOrders)}
+	if s.member != nil {
+		all[beatsTo], all[refusedTo] = to(s.onBeats), to(s.onRefused)
+		return all
+	}
+	beats := to(nil)
+	all[wire.AllBeats], beats.handle = beats, s.onBeat(beats)
+	return all
 }
 
 // hear passes on what hosts send to a subject: those that are connected here, or to any
@@ -134,6 +143,7 @@ func (in *intake) within(each nats.MsgHandler) nats.MsgHandler {
 // line is what waits to be handled on one subject.
 type line struct {
 	waiting chan *nats.Msg
+	handle  func(context.Context, *nats.Msg)
 	bytes   atomic.Int64
 	deaf    *atomic.Bool // set when something did not fit: the silence of hosts may be the server's own
 	// pace is how long one takes, averaged over the last hundred or so.
@@ -170,7 +180,7 @@ func (l *line) offer(m *nats.Msg) {
 	}
 }
 
-func (l *line) run(ctx context.Context, handle func(context.Context, *nats.Msg)) {
+func (l *line) run(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -178,7 +188,7 @@ func (l *line) run(ctx context.Context, handle func(context.Context, *nats.Msg))
 		case m := <-l.waiting:
 			l.bytes.Add(-int64(len(m.Data)))
 			begun := time.Now()
-			handle(ctx, m)
+			l.handle(ctx, m)
 			l.took(time.Since(begun))
 		}
 	}

@@ -148,21 +148,29 @@ func differs(a, b wire.Report) bool {
 		a.Labels.String() != b.Labels.String() || a.Name != b.Name || a.Agent != b.Agent || a.Going != b.Going
 }
 
-// onBeat notes a sign of life.
-func (s *Server) onBeat(ctx context.Context, m *nats.Msg) {
-	id, ok := s.sender(ctx, m)
-	if !ok {
-		return
+// onBeat notes signs of life. Those that wait in the line together go to the owner together.
+func (s *Server) onBeat(l *line) func(context.Context, *nats.Msg) {
+	beats, taken := map[fleet.HostID]wire.Beat{}, 0
+	return func(ctx context.Context, m *nats.Msg) {
+		if id, b, ok := s.readBeat(ctx, m); ok {
+			beats[id] = b
+		}
+		if taken++; len(l.waiting) == 0 || taken == atATime {
+			s.noteBeats(ctx, beats)
+			beats, taken = map[fleet.HostID]wire.Beat{}, 0
+		}
 	}
-	var b wire.Beat
-	if err := wire.Decode(m.Data, &b); err != nil {
+}
+
+func (s *Server) readBeat(ctx context.Context, m *nats.Msg) (id fleet.HostID, b wire.Beat, ok bool) {
+	if id, ok = s.sender(ctx, m); !ok {
+		return id, b, false
+	}
+	err := wire.Decode(m.Data, &b)
+	if err != nil {
 		s.recorder.refused(audit.Entry{Who: hostActor(string(id)), What: "host.beat", Target: string(id), Reason: err.Error()})
-		return
 	}
-	now := s.clock.now()
-	if err := tell(ctx, s, func(o *owner) { o.beat(id, b, now) }); err != nil {
-		s.log.Debug("beat not taken", "host", id, "err", err)
-	}
+	return id, b, err == nil
 }
 
 // onBeats notes those of many hosts, that are connected to one server of the cluster.
@@ -172,6 +180,10 @@ func (s *Server) onBeats(ctx context.Context, m *nats.Msg) {
 		s.log.Warn("heartbeats not taken", "err", err)
 		return
 	}
+	s.noteBeats(ctx, beats)
+}
+
+func (s *Server) noteBeats(ctx context.Context, beats map[fleet.HostID]wire.Beat) {
 	now := s.clock.now()
 	_ = tell(ctx, s, func(o *owner) { // else the server ends
 		for id, b := range beats {

@@ -5,6 +5,7 @@
 package agenttest
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -14,6 +15,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -127,7 +129,17 @@ type machine struct {
 }
 
 // Kernel is a pretended kernel and machine: agent.Kernel and agent.Machine.
-type Kernel struct{ dir string }
+type Kernel struct {
+	dir  string
+	mu   sync.Mutex // guards held
+	held *machine   // see Hold
+}
+
+// Hold keeps the kernel in memory: thousands of them would spend more time on their files than
+// their agents on their work. Other processes see it as of its last load or unload, and change nothing.
+func (k *Kernel) Hold() error {
+	return k.change(func(m *machine) error { k.held = m; return nil })
+}
 
 // DefaultID is the identity of a Kernel that was given none.
 func DefaultID() kernel.ID {
@@ -154,7 +166,22 @@ func NewKernel(dir string) (*Kernel, error) {
 }
 
 // change runs f on the state under a lock and stores what it leaves.
-func (k *Kernel) change(f func(*machine) error) (err error) {
+func (k *Kernel) change(f func(*machine) error) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.held == nil {
+		return k.changeFile(f)
+	}
+	k.held.settle(time.Now())
+	loads, modules := len(k.held.Loads), len(k.held.Modules)
+	result := f(k.held)
+	if loads == len(k.held.Loads) && modules == len(k.held.Modules) {
+		return result
+	}
+	return k.changeFile(func(m *machine) error { *m = *k.held; return result })
+}
+
+func (k *Kernel) changeFile(f func(*machine) error) (err error) {
 	lock, err := os.OpenFile(filepath.Join(k.dir, "lock"), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
@@ -177,6 +204,9 @@ func (k *Kernel) change(f func(*machine) error) (err error) {
 	out, err := json.Marshal(m)
 	if err != nil {
 		return err
+	}
+	if bytes.Equal(out, data) {
+		return result
 	}
 	if err := os.WriteFile(path+".new", out, 0o600); err != nil {
 		return err

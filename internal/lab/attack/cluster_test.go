@@ -36,11 +36,11 @@ func TestCluster(t *testing.T) {
 	c.a.Bundle("fix", agenttest.Module{})
 	pace := ""
 	if full { // so that hosts are under way at every fault
-		pace = fmt.Sprintf("rate: %d per 5s\n", max(1, hosts/40))
+		pace = fmt.Sprintf("rate: %d per 5s\n", max(1, hosts/50))
 	}
 	c.a.Policy("fix", pace+"waves: [{name: canary, size: 10%, soak: 1s}, {size: 50%, soak: 1s}, {size: 100%, soak: 5s}]")
-	work := c.work()
-	rounds := 0
+	gaps, work := c.work()
+	rounds, headless := 0, time.Duration(0)
 	for _, breaks := range c.faults(full) {
 		fmt.Printf("cluster: %s, while the rollout is %s\n", breaks.what, c.a.phase("fix"))
 		breaks.do()
@@ -49,8 +49,13 @@ func TestCluster(t *testing.T) {
 			t.Fatalf("the servers do not answer a minute after %s", breaks.what)
 		}
 		rounds++
+		leader, store := gaps()
+		fmt.Printf("cluster:   %.1f s without a leader, %.1f s without a store that takes anything\n", leader.Seconds(), store.Seconds())
+		if headless = max(headless, leader); full && leader > 10*time.Second {
+			t.Errorf("nobody has led for %s after %s", leader, breaks.what)
+		}
 	}
-	c.a.Within(10*time.Minute, func() bool { return c.a.phase("fix") == "complete" })
+	c.a.Within(4*time.Minute, func() bool { time.Sleep(time.Second); return c.a.phase("fix") == "complete" })
 	if phase := c.a.phase("fix"); phase != "complete" {
 		t.Errorf("the rollout is %q:\n%s", phase, c.a.Afloat("status"))
 	}
@@ -68,7 +73,7 @@ func TestCluster(t *testing.T) {
 	if out := c.a.Afloat("audit", "--verify"); !strings.Contains(out, "holds") {
 		t.Errorf("the audit trail is not whole: %s", out)
 	}
-	fmt.Printf("cluster: longest without a leader %.1f s, without a store that takes anything %.1f s\n", did.headless.Seconds(), did.waited.Seconds())
+	fmt.Printf("cluster: longest without a leader %.1f s, %d acts acknowledged\n", headless.Seconds(), did.acts)
 	fmt.Printf("cluster: rounds=%d lost=%d doubled=%d\n", rounds, did.lost, doubled)
 	if did.lost > 0 || doubled > 0 {
 		t.Errorf("%d of %d acknowledged acts are lost, %d live patches were loaded twice", did.lost, did.acts, doubled)
@@ -204,8 +209,9 @@ type worked struct {
 	headless, waited time.Duration // longest without an answer, and without an act
 }
 
-// work has somebody make tokens by either server, until the function that it returns is called.
-func (c *cluster) work() (end func() worked) {
+// work has somebody make tokens by either server, until end is called. gaps waits for the next
+// token, and returns the longest waits since its last call.
+func (c *cluster) work() (gaps func() (leader, store time.Duration), end func() worked) {
 	var did worked
 	var acked []string
 	stop := make(chan struct{})
@@ -241,7 +247,18 @@ func (c *cluster) work() (end func() worked) {
 		}
 		return err
 	}, &did.waited)
-	return func() worked {
+	acts := func() int { mu.Lock(); defer mu.Unlock(); return len(acked) }
+	gaps = func() (leader, store time.Duration) {
+		before := acts()
+		if !c.a.Within(time.Minute, func() bool { return acts() > before+2 }) {
+			c.t.Error("the store has taken nothing for a minute")
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		leader, store, did.headless, did.waited = did.headless, did.waited, 0, 0
+		return leader, store
+	}
+	return gaps, func() worked {
 		close(stop)
 		working.Wait()
 		var tokens []api.Token

@@ -2,6 +2,7 @@ package attack
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -21,10 +22,9 @@ import (
 // crowd runs agents in processes of their own, as one may not open enough files for all.
 func (w *World) crowd(agents []*Agent, beat time.Duration) (end func()) {
 	const each = 2500
-	apart := 8 * time.Millisecond * time.Duration((len(agents)+each-1)/each) // no fleet boots in one instant
 	var ends []func()
 	for some := range slices.Chunk(agents, each) {
-		cmd := exec.Command("nice", "afloat-crowd", beat.String(), apart.String())
+		cmd := exec.Command("nice", "afloat-crowd", beat.String())
 		for _, a := range some {
 			cmd.Args = append(cmd.Args, filepath.Dir(a.Folder.State))
 		}
@@ -43,27 +43,34 @@ func (w *World) crowd(agents []*Agent, beat time.Duration) (end func()) {
 	return end
 }
 
-// crowdMain is `afloat-crowd BEAT APART DIR...`. It ends with its input, and says what its agents warned of.
+// crowdMain is `afloat-crowd BEAT DIR...`. It ends with its input, and says what its agents warn of.
 func crowdMain() {
 	debug.SetGCPercent(200) // the processors are the server's too
 	beat, _ := time.ParseDuration(os.Args[1])
-	apart, _ := time.ParseDuration(os.Args[2])
-	next := time.Tick(apart)
 	said := &sayings{count: map[string]int{}}
-	for _, dir := range os.Args[3:] {
-		<-next
-		a, err := agentIn(dir)
-		if err != nil {
-			log.Fatal(err)
-		}
-		daemon, err := agent.New(agent.Options{Folder: a.Folder, Kernel: a.Kernel, Machine: a.Kernel, Log: slog.New(said), Timing: agent.Timing{Look: time.Hour, Beat: beat}})
-		if err != nil {
-			log.Fatal(err)
-		}
-		go func() { log.Fatal(daemon.Run(context.Background())) }()
+	for _, dir := range os.Args[2:] {
+		go func() { log.Fatal(runIn(dir, beat, said)) }()
 	}
+	go func() {
+		for range time.Tick(30 * time.Second) {
+			fmt.Print(said.news())
+		}
+	}()
 	_, _ = io.Copy(io.Discard, os.Stdin)
-	fmt.Print(said)
+	fmt.Print(said.news())
+}
+
+// runIn runs the agent of a folder for good.
+func runIn(dir string, beat time.Duration, said slog.Handler) error {
+	a, err := agentIn(dir)
+	if err != nil {
+		return err
+	}
+	daemon, err := agent.New(agent.Options{Folder: a.Folder, Kernel: a.Kernel, Machine: a.Kernel, Log: slog.New(said), Timing: agent.Timing{Look: time.Hour, Beat: beat}})
+	if err := errors.Join(err, a.Kernel.Hold()); err != nil {
+		return err
+	}
+	return daemon.Run(context.Background())
 }
 
 // agentIn is the host whose disk and kernel are in a folder.

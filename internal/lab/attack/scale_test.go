@@ -50,8 +50,9 @@ func (w *World) scale(prefix string, n int, front *World) {
 	}
 	var agents []*Agent
 	measure("join", func() { agents = w.members(n) })
-	end := w.crowd(agents, 0)
-	w.back(n, nil)
+	w.crowd(agents[n/3:], 0)
+	end := w.crowd(agents[:n/3], 0)
+	measure("cold_start", func() { w.back(n, nil) })
 	measure("fleet_live", func() { w.patchAll(n) })
 	fmt.Printf("bench %sagents_per_gb %d count\n", prefix, int64(n)<<30/max(1, w.Memory()-empty))
 	measure("rest", func() { time.Sleep(time.Minute) })
@@ -59,15 +60,15 @@ func (w *World) scale(prefix string, n int, front *World) {
 	before := w.told()
 	measure("storm", func() { front.Kill(); front.Start(); w.back(n, before) })
 	if end(); front == w {
-		w.beatFast(agents)
+		w.beatFast(agents[:n/3], n)
 	}
 }
 
-// beatFast has the agents send a million heartbeats a minute, and counts those that arrive.
-func (w *World) beatFast(agents []*Agent) {
-	before := w.told()
+// beatFast has some of n agents send a million heartbeats a minute, and counts those that arrive.
+func (w *World) beatFast(agents []*Agent, n int) {
 	w.crowd(agents, max(250*time.Millisecond, time.Duration(len(agents))*time.Minute/1e6)) // a host may send five a second
-	w.back(len(agents), before)
+	w.back(n, nil)
+	time.Sleep(10 * time.Second) // their first reports are no heartbeats
 	beats, used := w.beats(), w.processor()
 	time.Sleep(time.Minute)
 	beats, used = w.beats()-beats, w.processor()-used
@@ -207,9 +208,11 @@ func (s *sayings) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-func (s *sayings) String() string {
+// news is what was said more than once since the last call.
+func (s *sayings) news() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	defer clear(s.count)
 	var b strings.Builder
 	for _, text := range slices.Sorted(maps.Keys(s.count)) {
 		if s.count[text] > 1 {
