@@ -4,9 +4,8 @@ GO ?= go
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS := -s -w -X afloat/internal/cli.Version=$(VERSION) -X afloat/internal/agent.Version=$(VERSION)
 FUZZTIME ?= 30s
-# 6.1.0-55 is what the tests of real fixes are about; its cloud flavour is the wrong kernel of the same version.
-# 6.1.0-47 lacks the fixes of CVEs that the tests put into it, and is what `make lab` boots.
-TEST_KITS := debian:6.1.0-55-amd64 debian:6.1.0-55-cloud-amd64 debian:6.1.0-47-amd64
+# A kernel of a point release, as those of the security archive vanish within weeks. Its cloud flavour is the wrong kernel of the same version.
+TEST_KITS := debian:6.1.0-47-amd64 debian:6.1.0-47-cloud-amd64
 
 .PHONY: help
 help: ## this list

@@ -23,7 +23,7 @@ import (
 	"afloat/internal/patch"
 )
 
-const testKernel = "debian:6.1.0-55-amd64"
+const testKernel = "debian:6.1.0-47-amd64"
 
 func options(t *testing.T, k *kit.Kit, name string, inputs ...Input) Options {
 	t.Helper()

@@ -82,8 +82,8 @@ at its own folder, and what the command line gives as well goes before it.
 Exit codes: 0 built, 1 error, 2 the change cannot be live patched, 3 the diffs
 change nothing in the kernel's objects, 4 a diff does not apply or the patched
 source does not compile.`,
-		Example: "  afloat build --kernel debian:6.1.0-55-amd64 --key publisher --name 2026-11-ext4 -o ext4.afloat ext4.patch\n" +
-			"  afloat build --kernel debian:6.1.0-55-amd64 --key publisher --name 2026-12-net -o net.afloat --on ext4.afloat net.patch\n" +
+		Example: "  afloat build --kernel debian:6.1.0-47-amd64 --key publisher --name 2026-11-ext4 -o ext4.afloat ext4.patch\n" +
+			"  afloat build --kernel debian:6.1.0-47-amd64 --key publisher --name 2026-12-net -o net.afloat --on ext4.afloat net.patch\n" +
 			"  afloat build --patch-set ext4.yaml --key publisher",
 		GroupID: "build",
 		Args:    cobra.ArbitraryArgs,

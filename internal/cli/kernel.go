@@ -49,7 +49,7 @@ kits are used as well and never written to.
 
 Exit codes: 0 ready, 5 the archive does not have the kernel or is out of reach, 1
 any other error.`,
-		Example: "  afloat kernel fetch debian:6.1.0-55-amd64\n" +
+		Example: "  afloat kernel fetch debian:6.1.0-47-amd64\n" +
 			"  afloat kernel fetch ubuntu:5.15.0-91-generic\n" +
 			"  afloat kernel fetch rhel:5.14.0-362.8.1.el9_3.x86_64",
 		Args: cobra.MinimumNArgs(1),

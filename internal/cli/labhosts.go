@@ -61,7 +61,7 @@ func (o labUpOptions) kinds(hosts []lab.HostConfig) ([]hostKind, error) {
 		case tiers[i] != tierFast && tiers[i] != tierFull:
 			return nil, withHint(fmt.Errorf("%s cannot be of tier %q", h.Name, tiers[i]), "--tier takes fast or full")
 		case tiers[i] == tierFast && kernels[i] == "":
-			return nil, withHint(fmt.Errorf("cannot tell which kernel %s runs", h.Name), "--kernel debian:6.1.0-55-amd64; `afloat kernel list --archive` lists what there is")
+			return nil, withHint(fmt.Errorf("cannot tell which kernel %s runs", h.Name), "--kernel debian:6.1.0-47-amd64; `afloat kernel list --archive` lists what there is")
 		}
 	}
 	return kinds, nil

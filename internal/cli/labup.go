@@ -55,8 +55,8 @@ copy of one that is made once, in some minutes.
 
 Run again it starts what does not run, on the same disks.`,
 		Example: `  afloat keygen -o publisher
-  afloat lab up --hosts 3 --kernel debian:6.1.0-55-amd64 --publisher-key publisher.pub
-  afloat lab up --kernel debian:6.1.0-55-amd64 --kernel h3=debian:6.1.0-55-cloud-amd64 --label h1:tier=canary
+  afloat lab up --hosts 3 --kernel debian:6.1.0-47-amd64 --publisher-key publisher.pub
+  afloat lab up --kernel debian:6.1.0-47-amd64 --kernel h3=debian:6.1.0-47-cloud-amd64 --label h1:tier=canary
   afloat lab up --tier full --hosts 1`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return labHint(labUp(cmd, *dir, o)) },

@@ -13,7 +13,7 @@ import (
 
 // A patch set builds for every kernel, whatever becomes of one of them.
 func TestPatchSet(t *testing.T) {
-	for _, name := range []string{"debian:6.1.0-55-amd64", "debian:6.1.0-55-cloud-amd64"} {
+	for _, name := range []string{"debian:6.1.0-47-amd64", "debian:6.1.0-47-cloud-amd64"} {
 		kittest.Open(t, name)
 	}
 	dir := t.TempDir()
@@ -25,7 +25,7 @@ func TestPatchSet(t *testing.T) {
 		"fix.patch": string(diff),
 		"set.yaml": `name: version
 cves: [CVE-2026-0001]
-kernels: ["debian:6.1.0-55-amd64", "local:9.9-none", "debian:6.1.0-55-cloud-amd64"]
+kernels: ["debian:6.1.0-47-amd64", "local:9.9-none", "debian:6.1.0-47-cloud-amd64"]
 patches: [fix.patch]
 output: out-%k.afloat
 `,
@@ -49,7 +49,7 @@ output: out-%k.afloat
 	if code := afloat("build", "--patch-set", filepath.Join(dir, "set.yaml"), "--key", key); code != 1 {
 		t.Errorf("exit code %d, want that of the kernel that has no kit: %s", code, said.String())
 	}
-	for _, release := range []string{"6.1.0-55-amd64", "6.1.0-55-cloud-amd64"} {
+	for _, release := range []string{"6.1.0-47-amd64", "6.1.0-47-cloud-amd64"} {
 		file, err := os.ReadFile(filepath.Join(dir, "out-"+release+".afloat"))
 		if err != nil {
 			t.Fatal(err)

@@ -54,7 +54,7 @@ func TestAnswers(t *testing.T) {
 		{"CVE-2026-0001", Host{Modules: loaded()}, Answer{Class: Runs}},
 		{"CVE-2026-0001", Host{Live: map[ID]bool{"CVE-2026-0001": true}}, Answer{Class: FixedLive}},
 		{"CVE-2026-0002", Host{Modules: loaded()}, Answer{Class: NotLoaded, Way: ByUser}},
-		{"CVE-2026-0002", Host{Modules: loaded(), Blocked: []string{"ksmbd"}}, Answer{Class: NotLoaded, Way: ByRoot}},
+		{"CVE-2026-0002", Host{Modules: loaded(), Blocked: []string{"ksmbd"}}, Answer{Class: NotLoaded, Way: ByRoot, Blocked: true}},
 		{"CVE-2026-0002", Host{Modules: loaded("ksmbd"), Blocked: []string{"ksmbd"}}, Answer{Class: Runs}},
 		{"CVE-2026-0002", Host{}, Answer{Class: Runs, Assumed: "the host has not said which modules are loaded"}},
 		{"CVE-2026-0003", Host{}, Answer{Class: NotCompiled}},

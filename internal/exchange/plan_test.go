@@ -53,7 +53,7 @@ func note(id []byte) string {
 // loaded is a host that has one build of dummy loaded, whose file modprobe would take, and
 // another one in modules.d.
 func loaded(t *testing.T) (f tree, other string) {
-	ko, err := kittest.Open(t, "debian:6.1.0-55-amd64").ModuleFile("dummy")
+	ko, err := kittest.Open(t, "debian:6.1.0-47-amd64").ModuleFile("dummy")
 	if err != nil {
 		t.Fatal(err)
 	}

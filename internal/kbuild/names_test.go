@@ -13,7 +13,7 @@ import (
 // Of the thousands that include a common header, only those sources are looked at that may
 // use what changes in it.
 func TestNarrowOnARealKernel(t *testing.T) {
-	k := kittest.Open(t, "debian:6.1.0-55-amd64")
+	k := kittest.Open(t, "debian:6.1.0-47-amd64")
 	b := &Builder{Kit: k}
 	x, err := LoadIndex(t.Context(), k, nil)
 	if err != nil {

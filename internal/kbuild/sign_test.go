@@ -48,7 +48,7 @@ func moduleKey(t *testing.T, name string) ModuleKey {
 }
 
 func TestSign(t *testing.T) {
-	k := kittest.Open(t, "debian:6.1.0-55-cloud-amd64")
+	k := kittest.Open(t, "debian:6.1.0-47-cloud-amd64")
 	key, other := moduleKey(t, "fleet"), moduleKey(t, "other")
 	if subject, err := key.Check(); err != nil || subject != "CN=fleet" {
 		t.Errorf("subject %q, %v", subject, err)
@@ -96,7 +96,7 @@ func TestSignRefuses(t *testing.T) {
 	if e, ok := errors.AsType[*SignError](err); !ok || !strings.Contains(e.Why, "CONFIG_MODULE_SIG_FORMAT") {
 		t.Errorf("a kernel without signatures: %v", err)
 	}
-	k := kittest.Open(t, "debian:6.1.0-55-cloud-amd64")
+	k := kittest.Open(t, "debian:6.1.0-47-cloud-amd64")
 	_, err = Sign(t.Context(), k, ModuleKey{key.Key, other.Cert}, []byte("x"))
 	if _, ok := errors.AsType[*SignError](err); !ok {
 		t.Errorf("key and certificate of two: %v", err)

@@ -70,7 +70,7 @@ func TestFindParts(t *testing.T) {
 
 // TestMismatch mixes the parts of a real kernel with others'. Nothing is made of them.
 func TestMismatch(t *testing.T) {
-	k := kittest.Open(t, "debian:6.1.0-55-cloud-amd64")
+	k := kittest.Open(t, "debian:6.1.0-47-cloud-amd64")
 	module, err := k.Module("dummy")
 	if err != nil {
 		t.Fatal(err)
@@ -93,13 +93,13 @@ func TestMismatch(t *testing.T) {
 			p.Config = file("config", strings.Replace(config, "CONFIG_LIVEPATCH=y", "# CONFIG_LIVEPATCH is not set", 1))
 		}, "config: CONFIG_LIVEPATCH is not set: the kernel cannot be live patched"},
 		{"config of another version", func(p *kit.Parts) {
-			p.Config = file("config", strings.Replace(config, "# Linux/x86 6.1.192 ", "# Linux/x86 6.1.176 ", 1))
+			p.Config = file("config", strings.Replace(config, "# Linux/x86 6.1.170 ", "# Linux/x86 6.1.176 ", 1))
 		}, "config: it is of Linux 6.1.176, but the source in "},
 		{"config of another build", func(p *kit.Parts) { p.Config = file("config", strings.Replace(config, "CONFIG_MODVERSIONS=y", "", 1)) },
 			"CONFIG_MODVERSIONS is not set"},
 		{"source of another series", func(p *kit.Parts) {
 			p.Source = tree("VERSION = 6\nPATCHLEVEL = 12\nSUBLEVEL = 192\nEXTRAVERSION =\n")
-			p.Config = file("config", strings.Replace(config, "# Linux/x86 6.1.192 ", "# Linux/x86 6.12.192 ", 1))
+			p.Config = file("config", strings.Replace(config, "# Linux/x86 6.1.170 ", "# Linux/x86 6.12.192 ", 1))
 		}, "it is Linux 6.12.192, but "},
 		{"no source", func(p *kit.Parts) { p.Source = tree("all:\n") }, "Makefile: it tells no version of Linux"},
 		{"symvers of another image", func(p *kit.Parts) {
@@ -110,7 +110,7 @@ func TestMismatch(t *testing.T) {
 			"dummy.ko: it wants ether_setup with CRC 0x"},
 		{"symvers is no such file", func(p *kit.Parts) { p.Symvers = file("Module.symvers", "x\n") }, "Module.symvers: parse Module.symvers: line 1: "},
 		{"module of another kernel", func(p *kit.Parts) {
-			p.Modules = plant(t, map[string]string{"dummy.ko": content, "x.ko": strings.Replace(content, "vermagic=6.1.0-55-cloud", "vermagic=6.1.0-54-cloud", 1)})
+			p.Modules = plant(t, map[string]string{"dummy.ko": content, "x.ko": strings.Replace(content, "vermagic=6.1.0-47-cloud", "vermagic=6.1.0-54-cloud", 1)})
 		}, "x.ko: it is a module of 6.1.0-54-cloud-amd64"},
 		{"damaged module", func(p *kit.Parts) { p.Modules = plant(t, map[string]string{"x.ko": content[:4000]}) }, "x.ko: parse module: "},
 	} {
@@ -155,14 +155,14 @@ func TestAdd(t *testing.T) {
 	if os.Getenv("AFLOAT_PATCHES") == "" {
 		t.Skip("prepares a source tree with AFLOAT_PATCHES=1, as `make patches` does")
 	}
-	k := kittest.Open(t, "debian:6.1.0-55-cloud-amd64")
+	k := kittest.Open(t, "debian:6.1.0-47-cloud-amd64")
 	parts := kit.Parts{Image: k.Vmlinuz(), Config: k.Config(), Symvers: k.Symvers(), Modules: k.ModuleDir(), Source: k.Source()}
 	cache := &kit.Cache{Dir: t.TempDir()}
 	added, err := cache.Add(t.Context(), parts, "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if added.Ref.String() != "local:6.1.0-55-cloud-amd64" || added.ID != k.ID || len(added.Modules) != len(k.Modules) || added.Vermagic != k.Vermagic {
+	if added.Ref.String() != "local:6.1.0-47-cloud-amd64" || added.ID != k.ID || len(added.Modules) != len(k.Modules) || added.Vermagic != k.Vermagic {
 		t.Errorf("added %s %+v with %d modules, want that of %+v with %d", added.Ref, added.ID, len(added.Modules), k.ID, len(k.Modules))
 	}
 	if got := read(t, filepath.Join(added.Source(), "include/generated/package.h")); !strings.Contains(got, `" Debian `+k.Package+`"`) {

@@ -10,12 +10,12 @@ import (
 	"afloat/internal/patch"
 )
 
-// TestUndo: the diff makes of a kernel's file what it was in an earlier package.
+// TestUndo: the diff makes of a kernel's file what it was in another package.
 func TestUndo(t *testing.T) {
-	const file, earlier = "fs/ext4/mballoc.c", "6.1.190-1"
-	k := kittest.Open(t, "debian:6.1.0-55-amd64")
-	dir := kittest.SourceFiles(t, "linux-source-6.1", earlier, []string{file})
-	diff, err := kittest.Cache(t).Undo(t.Context(), k, earlier, []string{file})
+	const file, other = "fs/inode.c", "6.1.176-1"
+	k := kittest.Open(t, "debian:6.1.0-47-amd64")
+	dir := kittest.SourceFiles(t, "linux-source-6.1", other, []string{file})
+	diff, err := kittest.Cache(t).Undo(t.Context(), k, other, []string{file})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,11 +35,11 @@ func TestUndo(t *testing.T) {
 		t.Error("the file is not what it was")
 	}
 	for _, bad := range []string{"../../etc/passwd", "fs/ext4/none.c"} {
-		if _, err := kittest.Cache(t).Undo(t.Context(), k, earlier, []string{bad}); err == nil {
+		if _, err := kittest.Cache(t).Undo(t.Context(), k, other, []string{bad}); err == nil {
 			t.Errorf("%s can be undone", bad)
 		}
 	}
-	if _, err := kittest.Cache(t).Undo(t.Context(), &kit.Kit{Ref: kit.Ref{Distro: kit.RHEL}}, earlier, []string{file}); err == nil {
+	if _, err := kittest.Cache(t).Undo(t.Context(), &kit.Kit{Ref: kit.Ref{Distro: kit.RHEL}}, other, []string{file}); err == nil {
 		t.Error("another distribution's kernel can be undone")
 	}
 }

@@ -15,14 +15,14 @@ import (
 )
 
 // testKernel returns a kernel to boot: the kit of AFLOAT_KERNEL (default
-// debian:6.1.0-55-amd64) if the cache has it, or what an image package left
+// debian:6.1.0-47-amd64) if the cache has it, or what an image package left
 // below AFLOAT_LAB_ROOT when it was unpacked there. The test is skipped when
 // there is neither.
 func testKernel(t *testing.T) Kernel {
 	t.Helper()
 	name := os.Getenv("AFLOAT_KERNEL")
 	if name == "" {
-		name = "debian:6.1.0-55-amd64"
+		name = "debian:6.1.0-47-amd64"
 	}
 	if root := os.Getenv("AFLOAT_LAB_ROOT"); root != "" {
 		return unpackedKernel(t, root)

@@ -58,7 +58,7 @@ func TestCallScan(t *testing.T) {
 
 // TestCallers asks the shipped kernel about functions of which its source says who calls them.
 func TestCallers(t *testing.T) {
-	k := kittest.Open(t, "debian:6.1.0-55-amd64")
+	k := kittest.Open(t, "debian:6.1.0-47-amd64")
 	f, err := os.Open(k.Vmlinux())
 	if err != nil {
 		t.Fatal(err)

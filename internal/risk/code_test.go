@@ -137,7 +137,7 @@ func TestNotes(t *testing.T) {
 // openKernel opens a file of the kit that tests use.
 func openKernel(t *testing.T, path string) *os.File {
 	t.Helper()
-	k := kittest.Open(t, "debian:6.1.0-55-amd64")
+	k := kittest.Open(t, "debian:6.1.0-47-amd64")
 	matches, err := filepath.Glob(filepath.Join(k.Dir, path))
 	if err != nil || len(matches) != 1 {
 		t.Fatalf("%v in the kit for %s, %v", matches, path, err)

@@ -27,7 +27,7 @@ func main() {
 
 func measure(ctx context.Context) error {
 	o := Options{Progress: os.Stderr, Emit: func(f Figure) { fmt.Println(f) }}
-	kernel := flag.String("kernel", "debian:6.1.0-55-amd64", "debian:RELEASE")
+	kernel := flag.String("kernel", "debian:6.1.0-47-amd64", "debian:RELEASE")
 	parts := flag.String("part", strings.Join(Parts(), ","), "what to measure")
 	flag.IntVar(&o.Rounds, "rounds", 3, "times that each single-file build is measured")
 	flag.IntVar(&o.Applies, "applies", 20, "times that the live patch is applied each way")

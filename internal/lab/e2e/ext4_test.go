@@ -35,13 +35,13 @@ func TestDebianExt4Fix(t *testing.T) {
 	t.Run("another flavour is refused by the planner", func(t *testing.T) {
 		_, h4 := w.report("h4")
 		why := w.afloat("explain", "host", string(h4.ID))
-		if !strings.Contains(why, "6.1.0-55-cloud-amd64") || !strings.Contains(why, "6.1.0-55-amd64") {
+		if !strings.Contains(why, "6.1.0-47-cloud-amd64") || !strings.Contains(why, "6.1.0-47-amd64") {
 			t.Errorf("explain names not both kernels: %s", why)
 		}
 	})
 	t.Run("another flavour is refused by the agent", func(t *testing.T) {
 		out := w.applyByHand("h4", fix)
-		if !strings.Contains(out, "6.1.0-55") || !strings.Contains(out, "cannot") {
+		if !strings.Contains(out, "6.1.0-47") || !strings.Contains(out, "cannot") {
 			t.Errorf("the agent's refusal does not say why: %s", out)
 		}
 		if got := w.guest("h4", "ls", "/sys/kernel/livepatch"); strings.TrimSpace(got) != "" {

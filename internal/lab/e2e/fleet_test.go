@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	badExt4 = "debian:6.1.0-55-amd64"
-	cloud   = "debian:6.1.0-55-cloud-amd64"
+	badExt4 = "debian:6.1.0-47-amd64"
+	cloud   = "debian:6.1.0-47-cloud-amd64"
 	// provenAfter is short, so that a test can wait for it.
 	provenAfter = 12 * time.Second
 )

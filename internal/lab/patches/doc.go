@@ -2,7 +2,7 @@
 // kernel code that a patch may meet, and one for each class of refusals. Each
 // file in testdata says in its comment what it is about, and holds
 //
-//	change.patch  the diff, against Debian's source of 6.1.0-55
+//	change.patch  the diff, against Debian's source of 6.1.0-47
 //	expect        what becomes of it: "built OBJECT:FUNCTION ...",
 //	              "refused CLASS", "unchanged", "does not apply", or
 //	              "does not compile WORD"

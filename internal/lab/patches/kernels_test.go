@@ -32,7 +32,7 @@ func TestKernels(t *testing.T) {
 	guest := guestHelper(t)
 	realTime := []string{"debian:6.1.0-53-rt-amd64", "debian:6.12.107+deb12-rt-amd64"}
 	for file, kernels := range map[string][]string{
-		"vmlinux-and-two-modules": append([]string{"debian:6.1.0-55-amd64", "debian:6.1.0-55-cloud-amd64", "debian:6.12.117+deb12-amd64"}, realTime...),
+		"vmlinux-and-two-modules": append([]string{"debian:6.1.0-47-amd64", "debian:6.1.0-47-cloud-amd64", "debian:6.12.117+deb12-amd64"}, realTime...),
 		"real-time":               realTime,
 	} {
 		archive, err := txtar.ParseFile("testdata/kernels/" + file + ".txtar")
@@ -102,7 +102,7 @@ func TestBootTestFails(t *testing.T) {
 	if os.Getenv("AFLOAT_PATCHES") == "" {
 		t.Skip("boots a kernel twice with AFLOAT_PATCHES=1, as `make patches` does")
 	}
-	k := kittest.Open(t, "debian:6.1.0-55-cloud-amd64")
+	k := kittest.Open(t, "debian:6.1.0-47-cloud-amd64")
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("boots kernels: ", err)
 	}

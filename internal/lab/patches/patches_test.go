@@ -29,7 +29,7 @@ import (
 
 // usualKernel is the one that every change in testdata is for.
 const (
-	usualKernel = "debian:6.1.0-55-amd64"
+	usualKernel = "debian:6.1.0-47-amd64"
 	usualSeries = "6.1"
 )
 
