@@ -181,12 +181,12 @@ func TestBuildIsReproducible(t *testing.T) {
 // Debian's own fix between two updates: a diff in a module of many objects.
 func TestBuildDebiansExt4Fix(t *testing.T) {
 	k := kittest.Open(t, testKernel)
-	fix := Input{Name: "mballoc.c.patch", Text: kittest.DebianDiff(t, k, "6.1.192-2", "fs/ext4/mballoc.c")}
+	fix := Input{Name: "xattr.c.patch", Text: kittest.DebianDiff(t, k, "6.1.176-1", "fs/ext4/xattr.c")}
 	out, err := Build(t.Context(), options(t, k, "2026-11-ext4", fix))
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []string{"ext4:ext4_mb_init_group,0", "ext4:ext4_mb_load_buddy_gfp,0"}
+	want := []string{"ext4:ext4_xattr_inode_dec_ref_all,0"}
 	if d := cmp.Diff(want, functions(out.Manifest)); d != "" {
 		t.Error(d)
 	}

@@ -29,8 +29,8 @@ func TestNarrowOnARealKernel(t *testing.T) {
 		header, old, with string
 		want              []string // at least
 	}{
-		"an inline function more":                             {devices, "static inline bool in_dev_hold_safe(", "static inline int afloat_answer(void)\n{\n\treturn 42;\n}\n\nstatic inline bool in_dev_hold_safe(", nil},
-		"a changed inline function":                           {devices, "return refcount_inc_not_zero(&idev->refcnt);", "return idev && refcount_inc_not_zero(&idev->refcnt);", []string{"net/ipv4/igmp.c"}},
+		"an inline function more":                             {devices, "static inline bool inet_ifa_match(", "static inline int afloat_answer(void)\n{\n\treturn 42;\n}\n\nstatic inline bool inet_ifa_match(", nil},
+		"a changed inline function":                           {devices, "return !((addr^", "return ifa && !((addr^", []string{"net/ipv4/devinet.c"}},
 		"a changed macro":                                     {devices, "#define in_dev_hold(idev)   refcount_inc(", "#define in_dev_hold(idev)   (void)refcount_inc(", []string{"net/ipv4/devinet.c", "net/ipv4/igmp.c"}},
 		"a macro that joins a word":                           {devices, "#define IN_DEV_FORWARD(in_dev)\t\tIN_DEV_CONF_GET((in_dev), FORWARDING)", "#define IN_DEV_FORWARD(in_dev)\t\t!IN_DEV_CONF_GET((in_dev), FORWARDING)", []string{"net/ipv4/route.c"}},
 		"a macro used by an inline function of a common name": {routes, "#define FIB_TABLE_HASHSZ 2", "#define FIB_TABLE_HASHSZ 4", []string{"net/ipv4/fib_frontend.c", "net/ipv4/fib_rules.c"}},

@@ -12,7 +12,7 @@ import (
 
 // TestUndo: the diff makes of a kernel's file what it was in another package.
 func TestUndo(t *testing.T) {
-	const file, other = "fs/inode.c", "6.1.176-1"
+	const file, other = "fs/ext4/xattr.c", "6.1.176-1"
 	k := kittest.Open(t, "debian:6.1.0-47-amd64")
 	dir := kittest.SourceFiles(t, "linux-source-6.1", other, []string{file})
 	diff, err := kittest.Cache(t).Undo(t.Context(), k, other, []string{file})

@@ -11,18 +11,18 @@ import (
 	"afloat/internal/lab"
 )
 
-// TestDebianExt4Fix takes a real fix, the change to fs/ext4/mballoc.c between
+// TestDebianExt4Fix takes a real fix, the change to fs/ext4/xattr.c between
 // two of Debian's kernel packages, to three guests whose ext4 is under writes
 // and under load, while a fourth runs another flavour of the same version.
 func TestDebianExt4Fix(t *testing.T) {
-	w := newWorldOf(t, badExt4)
-	w.kit(badExt4)
+	w := newWorldOf(t, before)
+	w.kit(before)
 	w.kit(cloud)
 	diff := w.file("debian.patch")
-	if err := os.WriteFile(diff, kittest.DebianDiff(t, kittest.Open(t, badExt4), "6.1.192-2", "fs/ext4/mballoc.c"), 0o644); err != nil {
+	if err := os.WriteFile(diff, kittest.DebianDiff(t, kittest.Open(t, before), "6.1.176-1", "fs/ext4/xattr.c"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	fix := w.build(badExt4, "2026-11-ext4", diff)
+	fix := w.build(before, "2026-11-ext4", diff)
 	w.up(4, "--kernel", "h4="+cloud)
 	w.afloat("bundle", "add", fix.file)
 	stop := w.load(10)

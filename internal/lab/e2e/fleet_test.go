@@ -22,8 +22,7 @@ import (
 )
 
 const (
-	badExt4 = "debian:6.1.0-47-amd64"
-	cloud   = "debian:6.1.0-47-cloud-amd64"
+	cloud = "debian:6.1.0-47-cloud-amd64"
 	// provenAfter is short, so that a test can wait for it.
 	provenAfter = 12 * time.Second
 )
@@ -62,7 +61,7 @@ type world struct {
 }
 
 // amd64 is what guests boot where any kernel will do.
-var amd64 = cmp.Or(os.Getenv("AFLOAT_KERNEL"), badExt4)
+var amd64 = cmp.Or(os.Getenv("AFLOAT_KERNEL"), before)
 
 // newWorld makes the publisher's key and checks that the lab can run here.
 func newWorld(t *testing.T) *world {
