@@ -116,6 +116,8 @@ type Peer struct {
 	Gateway string `json:"gateway,omitempty"`
 	// Away: the others have not heard of it for some seconds.
 	Away bool `json:"away,omitempty"`
+	// Provider: it has one, by which it would replace machines.
+	Provider bool `json:"provider,omitempty"`
 }
 
 // Host is one enrolled host.

@@ -6,6 +6,7 @@ package replace
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -48,6 +49,12 @@ type Fleet interface {
 	Succeed(ctx context.Context, old, heir fleet.HostID) (bool, error)
 	// Heir is the machine that has joined by a request's invitation, "" for none.
 	Heir(ctx context.Context, request string) (fleet.HostID, error)
+	// Answers fails unless a machine's agent answers now.
+	Answers(ctx context.Context, id fleet.HostID) error
+	// CheckBrake fails while everything is stopped.
+	CheckBrake() error
+	// Uninvite makes the invitations of a request worthless.
+	Uninvite(ctx context.Context, request string) error
 	// Dismiss takes a machine's identity away.
 	Dismiss(ctx context.Context, id fleet.HostID, reason string) error
 }
@@ -89,7 +96,7 @@ func (r *Replacer) call(ctx context.Context, ask func(context.Context) error) er
 	case r.calls <- struct{}{}:
 	}
 	defer func() { <-r.calls }()
-	if err := r.Lease.Check(ctx); err != nil { // the wait may have been long
+	if err := errors.Join(r.Lease.Check(ctx), r.Fleet.CheckBrake()); err != nil { // the wait may have been long
 		return err
 	}
 	return ask(ctx)

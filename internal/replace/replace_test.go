@@ -136,6 +136,27 @@ func TestAnotherLeaderGoesOn(t *testing.T) {
 	}
 }
 
+// TestNoHostGoesForADeadSuccessor, which has joined while everything was stopped.
+func TestNoHostGoesForADeadSuccessor(t *testing.T) {
+	w := newWorld(t, draintest.Answer)
+	w.blind, w.slow = true, make(chan struct{})
+	w.host("web-1")
+	w.begin()
+	w.eventually("the machine is being made", func() bool { return w.called("create") == 1 })
+	w.afloat("stop", "--all")
+	close(w.slow)
+	w.eventually("the new machine has reported", func() bool { said, _ := w.try("explain", "host", "web-2"); return strings.Contains(said, "phase idle") })
+	w.end("web-2")
+	w.afloat("resume", "--all")
+	w.eventually("that is noticed", func() bool {
+		said, _ := w.try("explain", "host", "web-1")
+		return w.called("retire") > 0 || strings.Contains(said, "web-2 does not answer")
+	})
+	if w.called("retire") > 0 {
+		t.Error("the only machine that works was taken away")
+	}
+}
+
 // TestBadSuccessorGoesBack: the new machine answers with errors, and loses what little work it had.
 func TestBadSuccessorGoesBack(t *testing.T) {
 	w := newWorld(t, func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "no", http.StatusInternalServerError) })

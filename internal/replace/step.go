@@ -94,6 +94,9 @@ func (r *Replacer) make(ctx context.Context, j *job, o Order) (Progress, error) 
 // leave lets the old machine leave rotation, with all that its owner's hooks do then.
 func (r *Replacer) leave(ctx context.Context, j *job, o Order) (Progress, error) {
 	if o.Left || o.Dead {
+		if err := r.alive(ctx, j); err != nil {
+			return Progress{}, err
+		}
 		return Progress{Says: "it has left rotation", Go: true}, r.enter(ctx, j, following)
 	}
 	return Progress{Says: fmt.Sprintf("its successor %s does its work, and it leaves rotation", j.Machine.Name), Go: true}, nil
@@ -116,7 +119,13 @@ func (r *Replacer) succeed(ctx context.Context, j *job, o *Order) (Progress, err
 
 // retire has the old machine taken away.
 func (r *Replacer) retire(ctx context.Context, j *job) (Progress, error) {
-	if err := r.call(ctx, func(ctx context.Context) error { return r.Provider.Retire(ctx, j.Request) }); err != nil {
+	err := r.call(ctx, func(ctx context.Context) error {
+		if err := r.alive(ctx, j); err != nil {
+			return err
+		}
+		return r.Provider.Retire(ctx, j.Request)
+	})
+	if err != nil {
 		return Progress{}, err
 	}
 	if err := r.Fleet.Dismiss(ctx, j.Host.ID, "replaced by "+j.Machine.Name); err != nil {
@@ -142,6 +151,9 @@ func (r *Replacer) undo(ctx context.Context, j *job) (Progress, error) {
 	if err := r.call(ctx, func(ctx context.Context) error { return r.Provider.Discard(ctx, j.Request) }); err != nil {
 		return p, err
 	}
+	if err := r.Fleet.Uninvite(ctx, j.ID); err != nil {
+		return p, err
+	}
 	if j.Heir == "" { // it may have joined since nobody asked for it any more
 		if j.Heir, err = r.Fleet.Heir(ctx, j.ID); err != nil {
 			return p, err
@@ -153,4 +165,23 @@ func (r *Replacer) undo(ctx context.Context, j *job) (Progress, error) {
 		}
 	}
 	return p, r.enter(ctx, j, undone)
+}
+
+// alive comes before each step that takes something from the old machine.
+func (r *Replacer) alive(ctx context.Context, j *job) error {
+	if err := r.Fleet.Answers(ctx, j.Heir); err != nil {
+		return fmt.Errorf("it stays, as its successor %s does not answer: %w", j.Machine.Name, err)
+	}
+	return nil
+}
+
+// unshifted lets the old machine leave where the provider sees to the work.
+func (r *Replacer) unshifted(ctx context.Context, j *job, o Order) (Progress, error) {
+	if o.Held != "" {
+		return Progress{Says: "its successor " + j.Machine.Name + " waits: " + o.Held}, nil
+	}
+	if err := r.alive(ctx, j); err != nil {
+		return Progress{}, err
+	}
+	return Progress{}, r.enter(ctx, j, leaving)
 }

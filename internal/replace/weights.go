@@ -95,8 +95,8 @@ func (r *Replacer) set(ctx context.Context, j *job, share float64) error {
 
 // shift takes the next step, or gives the work back.
 func (r *Replacer) shift(ctx context.Context, j *job, o Order) (Progress, error) {
-	if len(j.Machine.HAProxy) == 0 { // the provider sees to it
-		return Progress{}, r.enter(ctx, j, leaving)
+	if len(j.Machine.HAProxy) == 0 {
+		return r.unshifted(ctx, j, o)
 	}
 	b, err := r.look(ctx, j)
 	if err != nil {

@@ -112,7 +112,7 @@ func (m *Member) self() api.Peer {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return api.Peer{Node: m.relay.node, HTTPS: m.httpsURLs, NATS: natsURLs(m.cfg.Advertise, m.natsAddr),
-		Connected: m.embedded.Connections(), Version: m.cfg.Version, Gateway: m.cfg.Gateway.String()}
+		Connected: m.embedded.Connections(), Version: m.cfg.Version, Gateway: m.cfg.Gateway.String(), Provider: m.cfg.Provider != ""}
 }
 
 // addresses are where a host that joins finds the servers.

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -121,7 +122,7 @@ func requestOf(id fleet.HostID, nonce string) string { return string(id) + "-" +
 // mayLeave says whether a host may begin to do what it is ordered to. One that is replaced
 // leaves only when another does its work; without a provider somebody else sees to that.
 func (o *owner) mayLeave(d wire.Desired) bool {
-	return o.server.cfg.Provider == "" || d.Action != wire.ActionReplace || o.leaves[requestOf(d.Host, d.Nonce)]
+	return d.Action != wire.ActionReplace || !o.server.provided() || o.leaves[requestOf(d.Host, d.Nonce)]
 }
 
 // invited is how long a machine may take to join after it was asked for.
@@ -190,5 +191,56 @@ func (s *Server) Dismiss(ctx context.Context, id fleet.HostID, reason string) er
 		return err
 	}
 	_, err = s.RevokeHost(ctx, serverActor(), string(id), reason, true)
+	return err
+}
+
+// provided says that a provider makes new machines, be it that of another server of the cluster.
+func (s *Server) provided() bool {
+	return s.cfg.Provider != "" || s.member != nil && slices.ContainsFunc(s.member.peers.list(time.Now()), func(p peer) bool { return p.Provider })
+}
+
+// CheckBrake fails while everything is stopped.
+func (s *Server) CheckBrake() error {
+	if stop := s.Stopped(); stop != nil {
+		return errors.New(stop.String())
+	}
+	return nil
+}
+
+// answerWithin is how long a host that was woken may take to ask for its orders.
+const answerWithin = 10 * time.Second
+
+// Answers wakes a host, and fails unless it is heard of after that.
+func (s *Server) Answers(ctx context.Context, id fleet.HostID) error {
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	for since, pause := s.clock.now(), 10*time.Millisecond; rest(ctx, pause); pause *= 2 {
+		if heard, err := ask(ctx, s, func(o *owner) (bool, error) { return o.wake(id, since) }); heard || err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("nothing was heard for %s", answerWithin)
+}
+
+// wake nudges a host unless it was heard of since a time, and says whether it was.
+func (o *owner) wake(id fleet.HostID, since time.Time) (bool, error) {
+	h := o.hosts[id]
+	if h == nil || !h.reg.Revoked.IsZero() {
+		return false, errors.New("it is not enrolled any more")
+	}
+	if !h.seen.After(since) {
+		o.nudge(id)
+	}
+	return h.seen.After(since), nil
+}
+
+// Uninvite revokes the tokens by which a machine could still join for a request.
+func (s *Server) Uninvite(ctx context.Context, request string) error {
+	tokens, err := s.Tokens(ctx)
+	for _, t := range tokens {
+		if t.State == enrol.Valid && t.Labels[labelRequest] == request {
+			err = errors.Join(err, s.RevokeToken(ctx, serverActor(), t.ID))
+		}
+	}
 	return err
 }

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -19,6 +20,9 @@ func (s *Server) Status(ctx context.Context) (api.Status, error) {
 		for _, one := range s.member.peers.list(time.Now()) {
 			if one.Away {
 				one.Connected = 0 // they count where they have gone
+			}
+			if !one.Away && one.Gateway == "" && !one.Provider && s.provided() {
+				v.Cluster = cmp.Or(v.Cluster, "server "+one.Node+" lacks the --provider that another has: no machine is replaced while it leads")
 			}
 			v.Servers, v.Connected = append(v.Servers, one.Peer), v.Connected+one.Connected
 		}
