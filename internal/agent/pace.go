@@ -14,8 +14,6 @@ const (
 	dialLimit  = 10 * time.Second
 	// longestSpread bounds what a server may ask for, well below the silence that counts against a host.
 	longestSpread = 90 * time.Second
-	// patientFor is how many times as long as it has queued in vain a host stays away at most.
-	patientFor = 10
 )
 
 // reconnectDelay doubles up to lastDelay and spreads over half of itself.
@@ -45,8 +43,8 @@ func (p *pace) told(spread time.Duration) {
 func (p *pace) delay(attempts int) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.queued.IsZero() { // a host that has just started was told nothing, but it sees how long the queue is
-		p.spread = min(max(p.spread, patientFor*time.Since(p.queued)), longestSpread)
+	if waited := time.Since(p.queued); !p.queued.IsZero() && waited > time.Second { // a host that has just started was told nothing, but it sees how long the queue is
+		p.spread = min(max(4*p.spread, waited), longestSpread)
 	}
 	p.served, p.queued = false, time.Time{}
 	return max(reconnectDelay(attempts), rand.N(p.spread+1))

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"math"
 	"testing"
 	"time"
 )
@@ -17,14 +18,14 @@ func TestHostsComeBackOverTheSpread(t *testing.T) {
 	}
 }
 
-func TestHostThatQueuedInVainStaysAway(t *testing.T) {
-	for _, admitted := range []bool{false, true} {
-		p := pace{queued: time.Now().Add(-7 * time.Second)}
-		if admitted {
+func TestHostThatQueuesInVainStaysAwayLonger(t *testing.T) {
+	var p pace
+	for i, want := range []int{0, 7, 28, 90} {
+		if p.queued = time.Now().Add(-7 * time.Second); i == 0 {
 			p.admitted()
 		}
-		if p.delay(1); p.round() > time.Minute == admitted {
-			t.Errorf("admitted %v: it comes again within %s", admitted, p.round())
+		if p.delay(1); math.Abs(p.round().Seconds()-float64(want)) > 3 {
+			t.Errorf("after %d times it comes again within %s, want %d s", i, p.round(), want)
 		}
 	}
 }

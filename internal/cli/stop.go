@@ -16,7 +16,8 @@ func newStop() *cobra.Command {
 anything new, in whatever rollout, not even its way back. What is loaded stays
 loaded. Hosts that cannot be reached start nothing new once their permit has run
 out, after a minute at most. It works while the store is down, and lasts over
-restarts of the server until afloat resume --all.`,
+restarts of the server until afloat resume --all. Of several servers one must lead:
+while none does it fails, and no host gets a permit.`,
 		Example: `  afloat stop --all --reason "database is slow, nobody knows why"`,
 	}, "everything is stopped")
 }

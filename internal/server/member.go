@@ -59,6 +59,9 @@ func (m *Member) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := m.found(ctx); err != nil {
+		return err
+	}
 	if err := m.claimShard(ctx, m.store, false); err != nil {
 		return err
 	}
@@ -70,6 +73,15 @@ func (m *Member) open(ctx context.Context) (err error) {
 	}
 	m.peers = newPeers()
 	return m.peers.follow(m.relay.cluster)
+}
+
+// found refuses to begin an empty fleet under keys whose store is on another cluster.
+func (m *Member) found(ctx context.Context) error {
+	owner, _, err := m.store.Owner(ctx)
+	if err == nil && owner == "" && m.has(MovedName) && !m.has(ownStore) { // with that, a move was cut off before its claim
+		return &MovedError{"this server's fleet is on a cluster, and this one has none", "look at --nats and --nats-creds; if the cluster has lost it: afloat restore, then afloat cluster move"}
+	}
+	return err
 }
 
 // Close ends what JoinCluster began. Call it after Run has returned.
@@ -102,7 +114,7 @@ func (m *Member) Run(ctx context.Context, lead func(context.Context, *Server) er
 	wg.Go(func() { m.guard(ctx, m.refused) })
 	wg.Go(func() { m.beat(ctx) })
 	wg.Go(func() { m.letGo(ctx) })
-	wg.Go(func() { m.watchCluster(ctx) })
+	wg.Go(func() { stop(m.watchCluster(ctx)) })
 	if m.cfg.Gateway.All() {
 		wg.Go(func() { stop(m.contend(ctx, lead)) })
 	} else {
@@ -244,11 +256,16 @@ func (m *Member) beat(ctx context.Context) {
 	}
 }
 
-// watchCluster looks how the cluster is, until ctx ends.
-func (m *Member) watchCluster(ctx context.Context) {
+// watchCluster looks how the cluster is, until ctx ends or the fleet has left it: hosts would
+// stay here for good.
+func (m *Member) watchCluster(ctx context.Context) error {
 	for rest(ctx, 3*time.Second) {
 		m.trouble.Store(m.store.Trouble(ctx))
+		if _, abandoned, _ := m.store.Owner(ctx); abandoned { // an error is trouble
+			return store.ErrAbandoned
+		}
 	}
+	return nil
 }
 
 // Trouble says what was wrong with the cluster some seconds ago, "" for nothing.

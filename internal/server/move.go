@@ -151,7 +151,7 @@ func (m *move) back(ctx context.Context) error {
 		return &MovedError{"this server has a store of its own", "start it without --nats"}
 	case owner == "":
 		return &MovedError{"no server has kept anything on this cluster", "give the --nats and --nats-creds of the servers"}
-	case !abandoned || owner != node: // else all but the last step was done before
+	case !abandoned || owner != node || !m.has(ownStore): // else all but the last step was done before
 		if err := m.takeOver(ctx, node); err != nil {
 			return err
 		}

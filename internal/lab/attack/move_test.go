@@ -2,6 +2,7 @@ package attack
 
 import (
 	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -45,8 +46,12 @@ func TestMove(t *testing.T) {
 	other.once("goes on", "resume", "--all")
 	other.once("is stopped", "stop", "--all", "--reason", "on the cluster")
 	w.once("a server leads", back...)
+	gateway := c.add("--gateway-for", "site=far")
 	other.Kill()
 	w.says("everything is back", back...)
+	w.Until("a forgotten gateway to end", func() bool {
+		return strings.Contains(fmt.Sprint(gateway.Get(api.PathStatus, nil, nil)), "dial unix")
+	})
 	other.once("back to one server", other.args...)
 	w.Start()
 	w.once("on the cluster", "status")
@@ -54,6 +59,7 @@ func TestMove(t *testing.T) {
 
 	w.Kill()
 	w.once("everything is on the cluster", move...)
+	w.once("this one has none", append(slices.Clip(alone), "--nats="+strings.Join(natstest.StartNodes(t, 3).URLs(), ","))...)
 	w.args = append(alone, nats)
 	w.Start()
 	w.Policy("fix", "waves: [{size: 100%, soak: 0s}]")
