@@ -10,10 +10,12 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"afloat/internal/api"
 	"afloat/internal/server"
 	"afloat/internal/vitals"
 )
@@ -93,12 +95,25 @@ func Open(f Front, cfg Config) (*Doors, error) {
 // handler asks whoever answers just now.
 func (d *Doors) handler(of func(*answers) http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		defer d.confess(w, r)
 		if a := d.now.Load(); a != nil {
 			of(a).ServeHTTP(w, r)
 			return
 		}
 		nobody(w, "")
 	})
+}
+
+// confess tells of a panic, which would else be logged among the failed handshakes of strangers, for nobody to see.
+func (d *Doors) confess(w http.ResponseWriter, r *http.Request) {
+	switch fault := recover(); fault {
+	case nil:
+	case http.ErrAbortHandler:
+		panic(fault)
+	default:
+		d.cfg.Log.Error("request not answered: a bug in afloat", "path", r.URL.Path, "panic", fault, "stack", string(debug.Stack()))
+		writeJSON(w, http.StatusInternalServerError, api.Error{Error: "the server has met a bug in afloat", Hint: "its log says where"})
+	}
 }
 
 // Lead has a running server answer until ctx ends. It calls ready once it does.
