@@ -188,14 +188,15 @@ func (s *Server) Explain(ctx context.Context, name string) (ExplainView, error) 
 		return ExplainView{}, err
 	}
 	type known struct {
-		view  ExplainView
-		debt  explain.RebootDebt
-		owing forecast.Owing
+		view    ExplainView
+		debt    explain.RebootDebt
+		owing   forecast.Owing
+		planned bool
 	}
 	all, err := look(ctx, s, func(o *owner) (known, error) {
 		k := known{view: o.explain(o.hosts[id], s.clock.now()), debt: explain.DebtOf(o.state, o.view.Inventory, id)}
 		if k.debt.Rollout != "" {
-			k.owing, _ = forecast.Deadlines(o.state, o.view.Inventory, k.debt.Rollout, s.clock.now())
+			k.owing, k.planned = forecast.Deadlines(o.state, o.view.Inventory, k.debt.Rollout, s.clock.now())
 		}
 		return k, nil
 	})
@@ -206,6 +207,8 @@ func (s *Server) Explain(ctx context.Context, name string) (ExplainView, error) 
 	why := "it owes a reboot since " + debt.Since.UTC().Format(time.RFC3339)
 	if !debt.Due.IsZero() {
 		why += ", due " + debt.Due.UTC().Format(time.RFC3339)
+	}
+	if all.planned { // else it is due for its CVEs, and nobody reboots it
 		if o := s.outlooks.of(all.owing, s.clock.now()); o.IsLate(id) {
 			why += ". " + o.Text()
 		}

@@ -141,6 +141,7 @@ func (w *world) owes(left int) {
 		return w.ask(&debts, "debt") && len(debts) > 0 && len(debts[0].CVEs) >= max(left, 1) && debts[0].Due.After(debts[0].Since)
 	})
 	fmt.Println(w.afloat("debt"))
+	w.says(", due ", "explain", "host", "h1")
 }
 
 // served does something under load, and goes on for a while: no request may fail.
