@@ -119,12 +119,19 @@ func (f *cvesFlags) run(cmd *cobra.Command) error {
 	}
 	rows := d.Judge(groups)
 	switch {
-	case f.gate != "":
-		return f.judge(cmd.OutOrStdout(), d, rows)
-	case f.format.scanner != "":
-		return scannerList(cmd.OutOrStdout(), f.format.scanner, d, groups, time.Now())
+	case f.gate == "":
+		return f.report(cmd.OutOrStdout(), d, groups, rows)
+	case cmd.Flags().Changed("output"):
+		return cmp.Or(f.report(cmd.OutOrStdout(), d, groups, rows), f.judge(cmd.ErrOrStderr(), d, rows))
 	}
-	return f.show(cmd.OutOrStdout(), d, groups, rows)
+	return f.judge(cmd.OutOrStdout(), d, rows)
+}
+
+func (f *cvesFlags) report(w io.Writer, d *cve.Data, groups []cve.Group, rows []cve.Row) error {
+	if f.format.scanner != "" {
+		return scannerList(w, f.format.scanner, d, groups, time.Now())
+	}
+	return f.show(w, d, groups, rows)
 }
 
 // read gets the data that answers rest on.

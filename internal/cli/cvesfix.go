@@ -37,7 +37,7 @@ func (f *fixFlags) bind(flags *pflag.FlagSet) {
 	flags.StringVar(&f.signed, "signed", "", "with --fix: kernel of the cache, or source tree, by which the commits are checked (default the newest kernel of the series)")
 	flags.StringVar(&f.hands, "adapted", "", "with --fix: folder of diffs that you adapted, CVE-YEAR-NUMBER.patch, which go before any commit")
 	flags.StringVar(&f.build.key, "key", "", "with --fix: publisher's private key")
-	flags.StringVar(&f.build.name, "name", "", "with --fix: name of the patch set (default cves- and the date of the data)")
+	flags.StringVar(&f.build.name, "name", "", "with --fix: name of the patch set (default cves- and the time)")
 	flags.StringVar(&f.build.on, "on", "", "with --fix: bundle to build on; %k stands for the kernel's release")
 	flags.BoolVar(&f.build.noBootTest, "no-boot-test", false, "with --fix: do not try the live patch in QEMU before it is signed")
 	flags.IntVarP(&f.build.jobs, "jobs", "j", 0, "with --fix: fixes tried at once; 0 means one per CPU")
@@ -66,7 +66,7 @@ func (f *cvesFlags) runFix(cmd *cobra.Command, d *cve.Data, groups []cve.Group) 
 		return halfApplied(d, groups)
 	}
 	b := &f.fix.build
-	b.out, b.name = f.format.file, cmp.Or(b.name, "cves-"+d.Date.Format(time.DateOnly))
+	b.out, b.name = f.format.file, cmp.Or(b.name, "cves-"+time.Now().UTC().Format("2006-01-02-150405"))
 	if b.key == "" || b.out == "" {
 		return withHint(errors.New("cannot make a live patch without a key and a file"), "--key KEY -o cves-%%k.afloat")
 	}

@@ -188,7 +188,7 @@ func newRolloutDo(socket *string, verb api.RolloutVerb, short string) *cobra.Com
 				return nil
 			}
 			_, name, _ := strings.Cut(r.Target, " ")
-			fmt.Fprintf(cmd.OutOrStdout(), "%s is kept out from now on; afloat bundle allow %s --reason WHY lets it back\n", r.Target, name)
+			fmt.Fprintf(cmd.OutOrStdout(), "no rollout brings %s from now on; afloat bundle allow %s --reason WHY lets it back\n", r.Target, name)
 		case api.VerbResume:
 			if r.Passed != "" {
 				fmt.Fprintln(cmd.OutOrStdout(), r.Passed)

@@ -152,6 +152,9 @@ func (f *shieldFlags) show(w io.Writer, p shieldPlan, d *cve.Data) error {
 		fmt.Fprintf(w, "\none rollout blocks %d modules at most: ask again for more when it is through\n", shield.MaxModules)
 	}
 	fmt.Fprintf(w, "\n%s to block, %d kept (--all says why), by %s\n", counted(len(p.Block), "module"), len(p.Kept), d.Dated(time.Now()))
+	if f.only != "" && len(rows) == 0 {
+		fmt.Fprintf(w, "no block would change anything: afloat cves --explain %s says why\n", f.only)
+	}
 	var blocked []string
 	for m, n := range p.InForce {
 		blocked = append(blocked, m+" on "+counted(n, "host"))

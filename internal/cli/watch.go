@@ -75,7 +75,7 @@ func verdict(r api.Rollout) error {
 	}
 	hint := "afloat rollout status %s; afloat explain host ID"
 	if r.State == incomplete {
-		hint = "it stays open: hosts get it as soon as they can, and those that failed with another afloat rollout start; afloat rollout status %s -o json lists them all"
+		hint = "it stays open: hosts get it as soon as they can, and those that failed or lost a shield with another afloat rollout start; afloat rollout status %s -o json lists them all"
 	}
 	return &exitError{exitShort, withHint(fmt.Errorf("rollout %s is %s: %s", r.ID, r.State, r.Reason), hint, r.ID)}
 }

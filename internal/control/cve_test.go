@@ -192,3 +192,28 @@ func TestRecordHidesNoExposure(t *testing.T) {
 	l.minutes(1)
 	l.wantCovers(state.ByLive, state.Exposed, state.Exposed, state.Exposed, state.Exposed)
 }
+
+func TestModuleLoadedInSpiteOfTheShieldIsNamed(t *testing.T) {
+	l := newCVELab(t)
+	l.begin("name: s\ntarget: {shield: rds}\nselect: rack=r1")
+	l.minutes(30)
+	if why := explain.Explain(l.s, l.v, "h2", l.now).Reason; strings.Contains(why, "in spite") {
+		t.Errorf("while it holds: %s", why)
+	}
+	l.hosts["h2"].report.Shield.Used = map[string]int{"rds": shield.Loaded} // by insmod
+	l.tick(time.Minute)
+	if why := explain.Explain(l.s, l.v, "h2", l.now).Reason; !strings.Contains(why, "rds is loaded in spite of the shield") {
+		t.Errorf("h2: %s", why)
+	}
+}
+
+func TestHostThatCannotRebootIsPromisedNoReboot(t *testing.T) {
+	l := newCVELab(t)
+	l.hosts["h3"].report.Abilities = []wire.Action{wire.ActionShield}
+	l.tick(0)
+	l.begin(byFriday + "fallback: reboot\nfallbackKernel: 6.1.193-1")
+	l.minutes(30)
+	if why := explain.Explain(l.s, l.v, "h3", l.now).Reason; !strings.Contains(why, "no shield (rds is loaded), and its agent cannot reboot it") {
+		t.Errorf("h3: %s", why)
+	}
+}

@@ -55,6 +55,9 @@ func (e *Terms) remedy(h *inventory.HostStatus, live *choice) *choice {
 		if e.v.CVEs.Downgrades(p.FallbackKernel, h.Report.Kernel) {
 			return &choice{block: Blocked(KindRemedy, "a rollout with a later fallbackKernel", "it runs %s, which is later than %s", h.Report.Kernel.Release, p.FallbackKernel)}
 		}
+		if !h.Report.Can(wire.ActionReboot) {
+			return &choice{block: Blocked(KindRemedy, "a live patch (afloat cves --fix)", "no live patch (%v), no shield (%v), and %s", noLive, noShield, h.Report.Cannot(wire.ActionReboot))}
+		}
 		return chooseAction(e.s, policy.Target{Action: policy.Kernel, Name: p.FallbackKernel}, h.Report.Kernel)
 	}
 	return &choice{block: Blocked(KindRemedy, "a live patch (afloat cves --fix), or a rollout with fallback: reboot", "no live patch (%v), no shield (%v)", noLive, noShield)}

@@ -22,6 +22,18 @@ func Shielded(r *rollout.Rollout, h *inventory.HostStatus) bool {
 	return slices.ContainsFunc(orders(h.Report), func(o shield.Order) bool { return o.Rollout == r.ID })
 }
 
+// Breach names a module of a shield that is loaded without its fix, "" for none.
+func Breach(s *state.State, v *inventory.Inventory, by *rollout.Rollout, r wire.Report) string {
+	for _, m := range by.Policy.Target.Modules() {
+		if err := r.Shield.Unused(0, m); err != nil {
+			if l := Lift(s, v, r); l == nil || !slices.Contains(l.Fixed[by.ID], m) {
+				return err.Error() + " in spite of the shield"
+			}
+		}
+	}
+	return ""
+}
+
 func orders(r wire.Report) (out []shield.Order) {
 	if r.Shield == nil {
 		return nil

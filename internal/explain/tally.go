@@ -169,7 +169,7 @@ func lacksOnceTaken(t *index.Moment, r *rollout.Rollout, x *index.Host) (reason 
 	phase := r.HostPhase(x.Decided.Phase, x.Decided.Wave)
 	switch {
 	case phase.Exposed() && (r.Policy.Target.CVE || r.Policy.Target.Action == policy.Shield):
-		return lostCover(t.State, r, x.Status), false
+		return lostCover(t.State, t.Inventory, r, x.Status), false
 	case phase.Exposed() && !r.Policy.Target.Disrupts():
 		return x.Without(), true
 	case phase.Exposed():

@@ -42,7 +42,7 @@ func whileTaken(t *index.Moment, r *rollout.Rollout, seen *inventory.HostStatus,
 		return eligible.Blocked(eligible.KindNone, "when it reports", "%s%s", phase, said)
 	}
 	if target := r.Policy.Target; phase == rollout.Done && (target.CVE || target.Action == policy.Shield) {
-		if why := lostCover(t.State, r, seen); why != "" {
+		if why := lostCover(t.State, t.Inventory, r, seen); why != "" {
 			return eligible.Blocked(eligible.KindOver, "the same policy, started again", "it was done, and since then: %s", why)
 		}
 	}
