@@ -135,7 +135,10 @@ func run(ctx context.Context, root *cobra.Command, stderr io.Writer) int {
 	if ctx.Err() != nil {
 		err = fmt.Errorf("interrupted: %w", err)
 	}
-	err = flags.Explain(err)
+	meant := flags.Meant(err, cmd.Flags())
+	if err = flags.Explain(err); meant != "" {
+		err = withHint(err, "%s", meant)
+	}
 	if _, ok := errors.AsType[*hintError](err); !ok && (!started || strings.HasPrefix(err.Error(), "required flag(s)")) {
 		err = misused(cmd, err)
 	}

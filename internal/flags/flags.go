@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+
+	"afloat/internal/nearest"
 )
 
 // Explain turns a complaint of the flag library into one that says what was
@@ -31,6 +33,24 @@ func Explain(err error) error {
 		return fmt.Errorf("there is no flag --%s", e.GetSpecifiedName())
 	}
 	return err
+}
+
+// Meant asks whether a flag of the set was meant by one that it does not have, "" if none is near.
+func Meant(err error, set *pflag.FlagSet) string {
+	e, ok := errors.AsType[*pflag.NotExistError](err)
+	if !ok || e.GetSpecifiedShortnames() != "" {
+		return ""
+	}
+	var all, longer []string
+	set.VisitAll(func(f *pflag.Flag) {
+		if all = append(all, f.Name); strings.HasSuffix(f.Name, "-"+e.GetSpecifiedName()) {
+			longer = append(longer, f.Name)
+		}
+	})
+	if len(longer) > 0 {
+		return fmt.Sprintf("did you mean --%s?", strings.Join(longer, " or --"))
+	}
+	return strings.Replace(nearest.DidYouMean(e.GetSpecifiedName(), all), "mean ", "mean --", 1)
 }
 
 // wanted describes the values of the library's own types; "" for others.

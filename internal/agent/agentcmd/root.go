@@ -3,6 +3,7 @@
 package agentcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,7 +42,7 @@ func Main(host Host, args []string) int {
 		return 0
 	}
 	fmt.Fprintf(os.Stderr, "afloat-agent: %v\n", flags.Explain(err))
-	if hint := hintFor(err); hint != "" {
+	if hint := cmp.Or(hintFor(err), flags.Meant(err, cmd.Flags())); hint != "" {
 		fmt.Fprintf(os.Stderr, "hint: %s\n", hint)
 	} else if !started || strings.HasPrefix(err.Error(), "required flag(s)") {
 		fmt.Fprintf(os.Stderr, "hint: usage: %s; more with --help\n", cmd.UseLine())
