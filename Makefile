@@ -132,7 +132,7 @@ SHARD ?= 1000
 
 .PHONY: shards
 shards: ## one budget over two shards of SHARD real agents, and over a million simulated hosts in 25 (ten minutes)
-	@set -o pipefail; cd internal/lab/attack && AFLOAT_SHARDS=$(SHARD) $(GO) test -count=1 -timeout 30m -run '^TestShards$$' | grep -v level=
+	@set -o pipefail; cd internal/lab/attack && AFLOAT_SHARDS=$(SHARD) $(GO) test -count=1 -timeout 30m -run '^TestShards$$' | grep --line-buffered -v level=
 	$(GO) test ./internal/sim -run '^$$' -bench Shards -benchtime 1x -timeout 30m
 
 # The last line of both is the count; it is shown again, as go test has more to say.
@@ -153,7 +153,7 @@ CLUSTER ?= 2000
 cluster: setup ## three NATS nodes and two servers with CLUSTER hosts, all broken in turn during a rollout; then 100 times the log alone (15 minutes)
 	@mkdir -p out
 	cd internal/store && AFLOAT_RUNS=100 $(GO) test -count=1 -timeout 15m -run '^Test(LogIsLinearizable|ClusterConforms|Ferry)$$'
-	set -o pipefail; cd internal/lab/attack && AFLOAT_CLUSTER=$(CLUSTER) $(GO) test -count=1 -timeout 15m -run '^TestCluster$$' | tee $(CURDIR)/out/cluster.log | grep -v level=
+	set -o pipefail; cd internal/lab/attack && AFLOAT_CLUSTER=$(CLUSTER) $(GO) test -count=1 -timeout 15m -run '^TestCluster$$' | tee $(CURDIR)/out/cluster.log | grep --line-buffered -v level=
 	@grep '^cluster: rounds' out/cluster.log
 
 CUTS ?= 100
