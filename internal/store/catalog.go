@@ -73,6 +73,11 @@ func (s *Store) Catalog(ctx context.Context) ([]CatalogEntry, error) {
 	return list[CatalogEntry](ctx, s.catalog)
 }
 
+// FollowCatalog calls each for every entry, and for each that changes, until ctx ends.
+func (s *Store) FollowCatalog(ctx context.Context, each func(CatalogEntry)) error {
+	return follow(ctx, s.catalog, each, func() error { return nil })
+}
+
 // Served says why a file is not for hosts, nil if it is: ErrConflict for a bundle that was
 // withdrawn, ErrNotFound for one that nobody has added. Publishers' lists are in no catalog.
 func (s *Store) Served(ctx context.Context, d bundle.Digest) error {

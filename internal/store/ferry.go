@@ -74,7 +74,9 @@ type apiAnswer struct {
 
 const (
 	ferryChunk = 256 << 10
-	ferryQuiet = time.Minute // without a chunk
+	// ferryQuiet is how long the far side may take for a part. The near side has opLimit: during a
+	// backup nothing is decided, and a node that has died says nothing at all.
+	ferryQuiet = time.Minute
 )
 
 // ferryOne streams one snapshot into a new stream.
@@ -89,8 +91,10 @@ func ferryOne(ctx context.Context, from, to *nats.Conn, info *jetstream.StreamIn
 		return err
 	}
 	name := info.Config.Name
-	if _, err := apiCall(ctx, from, "$JS.API.STREAM.SNAPSHOT."+name, snapshotRequest{inbox, true, ferryChunk}); err != nil {
-		return err
+	soon, cancel := context.WithTimeout(ctx, opLimit)
+	defer cancel()
+	if _, err := apiCall(soon, from, "$JS.API.STREAM.SNAPSHOT."+name, snapshotRequest{inbox, true, ferryChunk}); err != nil {
+		return fmt.Errorf("ask for it (is a NATS node away? then try again): %w", err)
 	}
 	config := info.Config
 	config.Replicas, config.AllowDirect, config.MaxMsgs = o.Replicas, !o.Shared, -1
@@ -101,7 +105,7 @@ func ferryOne(ctx context.Context, from, to *nats.Conn, info *jetstream.StreamIn
 	for {
 		m, err := nextChunk(ctx, chunks)
 		if err != nil {
-			return fmt.Errorf("wait for the next part: %w", err)
+			return fmt.Errorf("wait for the next part (is a NATS node away? then try again): %w", err)
 		}
 		if status := m.Header.Get("Status"); len(m.Data) == 0 && status != "" && !strings.HasPrefix(status, "2") {
 			return fmt.Errorf("read it: %s %s", status, m.Header.Get("Description"))
@@ -118,7 +122,7 @@ func ferryOne(ctx context.Context, from, to *nats.Conn, info *jetstream.StreamIn
 }
 
 func nextChunk(ctx context.Context, chunks *nats.Subscription) (*nats.Msg, error) {
-	ctx, cancel := context.WithTimeout(ctx, ferryQuiet)
+	ctx, cancel := context.WithTimeout(ctx, opLimit)
 	defer cancel()
 	return chunks.NextMsgWithContext(ctx)
 }

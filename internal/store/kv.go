@@ -64,8 +64,8 @@ func change[T any](ctx context.Context, kv jetstream.KeyValue, key string, fn fu
 			return nil
 		}
 		failure = put(ctx, kv, key, revision, after)
-		if failure == nil {
-			return nil
+		if failure == nil || errors.Is(failure, ErrDeposed) && written == nil {
+			return failure
 		}
 		if !isConflict(failure) {
 			if ctx.Err() != nil {
@@ -140,6 +140,40 @@ func drain(ctx context.Context, w jetstream.KeyWatcher, quiet time.Duration, eac
 				return err
 			}
 			stalled.Reset(quiet)
+		}
+	}
+}
+
+// follow calls each for every value of a bucket and for each that changes, until ctx ends; and
+// settled whenever there is no more for the moment.
+func follow[T any](ctx context.Context, kv jetstream.KeyValue, each func(T), settled func() error) error {
+	w, err := kv.WatchAll(ctx, jetstream.IgnoreDeletes())
+	if err != nil {
+		return fmt.Errorf("follow %s: %w", kv.Bucket(), err)
+	}
+	defer w.Stop()
+	for begun := false; ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case e, ok := <-w.Updates():
+			if !ok {
+				return fmt.Errorf("follow %s: the watch ended", kv.Bucket())
+			}
+			if e == nil {
+				begun = true
+			} else {
+				var v T
+				if err := json.Unmarshal(e.Value(), &v); err != nil {
+					return fmt.Errorf("follow %s: %s: %w", kv.Bucket(), e.Key(), err)
+				}
+				each(v)
+			}
+			if begun && len(w.Updates()) == 0 {
+				if err := settled(); err != nil {
+					return err
+				}
+			}
 		}
 	}
 }

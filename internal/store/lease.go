@@ -99,6 +99,7 @@ func (s *Store) Lead(ctx context.Context, owner string, ttl time.Duration) (*Lea
 	}
 	l.epoch.Store(epoch)
 	l.term = epoch
+	s.lease.Store(l)
 	return l, nil
 }
 

@@ -3,11 +3,9 @@ package store
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"time"
 
-	"github.com/nats-io/nats.go/jetstream"
 
 	"afloat/internal/enrol"
 	"afloat/internal/fleet"
@@ -80,35 +78,7 @@ func (s *Store) Hosts(ctx context.Context) ([]enrol.Registration, error) {
 // FollowHosts calls each for every registration, and for each that changes, until ctx ends;
 // settled after those that there were at first, and then after some of them.
 func (s *Store) FollowHosts(ctx context.Context, each func(enrol.Registration), settled func() error) error {
-	w, err := s.hosts.WatchAll(ctx, jetstream.IgnoreDeletes())
-	if err != nil {
-		return fmt.Errorf("follow hosts: %w", err)
-	}
-	defer w.Stop()
-	for begun := false; ; {
-		select {
-		case <-ctx.Done():
-			return nil
-		case e, ok := <-w.Updates():
-			if !ok {
-				return errors.New("follow hosts: the watch ended")
-			}
-			if e == nil {
-				begun = true
-			} else {
-				var r enrol.Registration
-				if err := json.Unmarshal(e.Value(), &r); err != nil {
-					return fmt.Errorf("follow hosts: %s: %w", e.Key(), err)
-				}
-				each(r)
-			}
-			if begun && len(w.Updates()) == 0 {
-				if err := settled(); err != nil {
-					return err
-				}
-			}
-		}
-	}
+	return follow(ctx, s.hosts, each, settled)
 }
 
 // SettleTokens moves the hosts that the first servers kept in their tokens to

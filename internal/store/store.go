@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -48,6 +49,7 @@ type Store struct {
 	snapshots jetstream.ObjectStore
 	cves      jetstream.ObjectStore
 	copy      *registryCopy
+	lease     atomic.Pointer[Lease] // the last one that was taken here: see fenced
 
 	// Mended is how many entries of each bucket the disk had lost when the
 	// store was opened, and the second copy gave back.
@@ -109,6 +111,11 @@ func (s *Store) open(ctx context.Context, m maker) (err error) {
 	} {
 		if *b.kv, err = m.bucket(ctx, b.name); err != nil {
 			return err
+		}
+	}
+	if m.o.Shared {
+		for _, kv := range []*jetstream.KeyValue{&s.catalog, &s.hosts, &s.tokens, &s.access, &s.withdrawals} {
+			*kv = fenced{*kv, s}
 		}
 	}
 	if s.lead, err = openLead(ctx, m); err != nil {
