@@ -34,7 +34,7 @@ const skewNamed = time.Minute
 // web talks HTTPS to the server. It trusts one CA and nothing else.
 type web struct {
 	client *http.Client
-	home   string // where the host has joined: the last to be asked
+	homes  []string // where the host was told to join: the last to be asked
 
 	mu    sync.Mutex // guards bases
 	bases []string   // https://host:port; the first one is asked, until it does not answer
@@ -42,16 +42,19 @@ type web struct {
 	protocol atomic.Int32
 }
 
-// newWeb talks to the server at base, or to any of the others.
-func newWeb(conf *tls.Config, base string, others ...string) *web {
-	w := &web{bases: []string{strings.TrimSuffix(base, "/")}, client: &http.Client{
+// newWeb talks to the servers that are named in homes, with commas between them, or to any of the others.
+func newWeb(conf *tls.Config, homes string, others ...string) *web {
+	w := &web{client: &http.Client{
 		Transport: &http.Transport{
 			TLSClientConfig: conf, ForceAttemptHTTP2: false, MaxIdleConns: 1, IdleConnTimeout: 30 * time.Second,
 			ResponseHeaderTimeout: 30 * time.Second, Proxy: http.ProxyFromEnvironment,
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
-	w.home = w.bases[0]
+	for home := range strings.SplitSeq(homes, ",") {
+		w.homes = append(w.homes, strings.TrimSuffix(home, "/"))
+	}
+	w.bases = slices.Clone(w.homes)
 	w.know(others)
 	return w
 }
@@ -65,8 +68,10 @@ func (w *web) know(all []string) {
 	}
 	w.bases = slices.Clone(all)
 	rand.Shuffle(len(all), func(i, j int) { w.bases[i], w.bases[j] = w.bases[j], w.bases[i] }) // so that hosts spread themselves
-	if !slices.Contains(all, w.home) {
-		w.bases = append(w.bases, w.home)
+	for _, home := range w.homes {
+		if !slices.Contains(w.bases, home) {
+			w.bases = append(w.bases, home)
+		}
 	}
 }
 
@@ -168,6 +173,9 @@ func (w *web) ask(ctx context.Context, base, method, path string, body []byte, l
 	}
 	defer resp.Body.Close()
 	w.protocol.Store(int32(wire.Speaks(resp.Header.Get(wire.HeaderProtocol))))
+	if resp.StatusCode >= http.StatusInternalServerError { // it may be cut off from the others
+		w.next(base)
+	}
 	if resp.StatusCode != http.StatusOK {
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, 500))
 		return nil, statusError(resp, strings.TrimSpace(string(text)))

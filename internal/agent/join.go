@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/nats-io/nkeys"
@@ -19,7 +20,7 @@ import (
 // JoinOptions are what an operator gives a host to join with.
 type JoinOptions struct {
 	Folder
-	Server       string // https://host:port
+	Server       string // https://host:port, or several with commas between them
 	Token        string
 	PublisherKey string // path of a PEM public key; empty if publishers.d has one already
 	Settings     Settings
@@ -41,8 +42,10 @@ func join(ctx context.Context, o JoinOptions) (Identity, error) {
 	if err != nil {
 		return Identity{}, err
 	}
-	if u, err := url.Parse(o.Server); err != nil || u.Scheme != "https" || u.Host == "" {
-		return Identity{}, fmt.Errorf("server %q is not https://HOST:PORT", o.Server)
+	for server := range strings.SplitSeq(o.Server, ",") {
+		if u, err := url.Parse(server); err != nil || u.Scheme != "https" || u.Host == "" {
+			return Identity{}, fmt.Errorf("server %q is not https://HOST:PORT", server)
+		}
 	}
 	switch _, err := LoadIdentity(o.State); {
 	case err == nil:

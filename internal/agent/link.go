@@ -69,7 +69,7 @@ func newLink(o Options, id Identity) (*link, error) {
 	return &link{
 		dir: o.State, timing: o.Timing, uptime: o.Machine.Uptime, log: o.Log, id: id, web: newWeb(conf, id.Server, id.Servers...), cache: cache,
 		orders: make(chan received, 1), lists: make(chan []byte), nudged: make(chan struct{}, 1), changed: make(chan struct{}, 1), refused: make(chan struct{}, 1), left: make(chan struct{}, 1),
-		acked: map[string]bool{}, listed: map[bundle.Digest]bool{},
+		acked: map[string]bool{}, listed: map[bundle.Digest]bool{}, pace: pace{orders: time.Now()},
 	}, nil
 }
 
@@ -183,6 +183,9 @@ func (l *link) ask(ctx context.Context, nc *nats.Conn) time.Duration {
 			l.hand(received{o, sent, nc.ConnectedAddr()})
 			l.pace.told(o.Spread)
 			l.learnServers(nc, o.Servers)
+			if o.Crowded && l.pace.moves(time.Now()) {
+				_ = nc.ForceReconnect() // else it stays
+			}
 			l.fetchLists(ctx, o.Lists)
 			return l.nextAsk(o)
 		}

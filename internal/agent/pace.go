@@ -29,6 +29,8 @@ type pace struct {
 	spread  time.Duration // see wire.Orders
 	served  bool          // since the last wait
 	reached bool          // see wasReached
+	moved   time.Time     // see moves
+	orders  time.Time     // when the last came, or the agent began
 	queued  time.Time     // since when a server has a connection that it has not admitted
 }
 
@@ -36,7 +38,7 @@ type pace struct {
 func (p *pace) told(spread time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.spread, p.served, p.reached = min(max(spread, 0), longestSpread), true, false
+	p.spread, p.served, p.reached, p.orders = min(max(spread, 0), longestSpread), true, false, time.Now()
 }
 
 // delay is the wait before all servers are tried again.
@@ -82,6 +84,25 @@ func (p *pace) round() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.spread
+}
+
+// moves says whether the host may leave a crowded server now, and spares it the wait then. That is
+// seldom: it may not reach the others, and hears nothing while it tries.
+func (p *pace) moves(now time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if now.Sub(p.moved) < time.Hour {
+		return false
+	}
+	p.moved, p.served = now, false
+	return true
+}
+
+// starved says that no orders have come for a time, and for as long again as hosts take to come back.
+func (p *pace) starved(d time.Duration) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return time.Since(p.orders) > d+p.spread
 }
 
 // wasReached says that a server has taken a connection since the last call.

@@ -36,11 +36,12 @@ func (l *link) learnServers(nc *nats.Conn, s *wire.Servers) {
 	}
 }
 
-// searchLoop asks where the servers are whenever none has been reached for a while: a gateway
-// or a whole cluster may be no more.
+// searchLoop asks where the servers are whenever none has been reached for a while, or none has
+// orders: a gateway or a whole cluster may be no more, or cut off from the rest.
 func (l *link) searchLoop(ctx context.Context, nc *nats.Conn) {
 	for lost := false; sleep(ctx, l.pace.round()+l.timing.Orders/2+rand.N(l.timing.Orders)) == nil; lost = !nc.IsConnected() {
-		if l.pace.wasReached() || !lost || nc.IsConnected() { // one that is busy needs no further questions
+		there := l.pace.wasReached() || !lost || nc.IsConnected() // one that is busy needs no further questions
+		if there && !l.pace.starved(l.timing.Orders*3/2) {
 			continue
 		}
 		reply, err := l.prove(ctx)

@@ -106,6 +106,8 @@ type Orders struct {
 	Modules bool `json:"modules,omitempty" since:"2"`
 	// Servers are all that the host may turn to, nil for no change.
 	Servers *Servers `json:"servers,omitempty" since:"3"`
+	// Crowded: the host's server has far more than its part of the hosts, and this one may turn to another.
+	Crowded bool `json:"crowded,omitempty" since:"3"`
 	// Spread is the time over which hosts that lose their connections are to come back.
 	Spread time.Duration `json:"spread_ns,omitempty" since:"2"`
 }

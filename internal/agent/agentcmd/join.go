@@ -59,7 +59,7 @@ func (c *commands) join() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.Server, "server", "", "the server's HTTPS address: https://HOST:PORT")
+	f.StringVar(&o.Server, "server", "", "the server's HTTPS address: https://HOST:PORT; several servers with commas between them")
 	f.StringVar(&o.Token, "token", "", "one-time join token")
 	f.StringVar(&o.PublisherKey, "publisher-key", "", "publisher's public key, pinned on this host; may be left out if publishers.d has one")
 	f.StringToStringVarP(&labels, "label", "l", nil, "label of this host, key=value; may be repeated")
