@@ -3,6 +3,8 @@
 package doctor
 
 import (
+	"fmt"
+	"strings"
 	"time"
 
 	"afloat/internal/api"
@@ -49,6 +51,7 @@ func checks() []check {
 		{"connections", connections},
 		{"certificates", ofServer(certificates)},
 		{"cluster", ofServer(cluster)},
+		{"servers", ofServer(servers)},
 		{"audit trail", ofServer(trail)},
 		{"agents", ofServer(agents)},
 	}
@@ -83,4 +86,16 @@ func cluster(v api.Vitals, _ time.Time) finding {
 		return finding{says: "all NATS nodes keep up with the streams"}
 	}
 	return finding{}
+}
+
+func servers(v api.Vitals, _ time.Time) finding {
+	for _, s := range v.Servers {
+		if s.Away {
+			return finding{"the one at " + strings.Join(s.HTTPS, ", ") + " is away", "systemctl status afloat, on that machine"}
+		}
+	}
+	if len(v.Servers) == 0 {
+		return finding{}
+	}
+	return finding{says: fmt.Sprintf("all that are known are there: %d", len(v.Servers))}
 }

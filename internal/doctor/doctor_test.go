@@ -16,7 +16,7 @@ func well() Facts {
 	day := 24 * time.Hour
 	return Facts{
 		Server: &api.Vitals{
-			Status: api.Status{Version: "v2", Hosts: 1000, Connected: 1000, Leader: "a"}, At: now, Places: 16000,
+			Status: api.Status{Version: "v2", Hosts: 1000, Connected: 1000, Leader: "a", Servers: []api.Peer{{HTTPS: []string{"https://a"}}}}, At: now, Places: 16000,
 			Disk:        api.Disk{Dir: "/state", Size: 100e9, Free: 50e9, FreeFiles: 1e6, SyncS: 0.001, WorstS: 0.01},
 			Memory:      api.Memory{Used: 200e6, Left: 3e9, All: 4e9},
 			Certificate: api.Validity{From: now.Add(-day), Until: now.Add(80 * day)},
@@ -66,6 +66,7 @@ func TestIll(t *testing.T) {
 		"authority ends":               {func(f *Facts) { f.Server.Authority.Until = now.Add(30 * 24 * time.Hour) }, "certificates", "2026-12-31"},
 		"clock was ahead at the start": {func(f *Facts) { f.Server.Authority.From = now.Add(time.Hour) }, "certificates", "only from"},
 		"certificate of tomorrow":      {func(f *Facts) { f.Server.Certificate.From = now.Add(time.Hour) }, "certificates", "the server's counts from"},
+		"server away":                  {func(f *Facts) { f.Server.Servers[0].Away = true }, "servers", "https://a is away"},
 		"trail stands":                 {func(f *Facts) { f.Server.Behind = "timeout" }, "audit trail", "timeout"},
 		"trail is slow":                {func(f *Facts) { f.Server.BehindS = 3 }, "audit trail", "after 3.0 s"},
 	} {

@@ -83,7 +83,7 @@ func sealBackup(dir string, to *ecdh.PublicKey) (*os.File, error) {
 
 // copyTo makes a state directory that is as this server's.
 func (s *Server) copyTo(ctx context.Context, dir string) error {
-	if err := s.recorder.flush(ctx); err != nil {
+	if err := errors.Join(s.recorder.flush(ctx), s.brake.saveHere()); err != nil { // a new leader knows of a stop from the cluster alone
 		return err
 	}
 	to := &front{cfg: Config{Dir: dir, NATSListen: "127.0.0.1:0", Log: s.log}, log: s.log, identity: s.identity}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"net"
 	"os"
@@ -43,6 +44,8 @@ type front struct {
 
 	roots []*os.Root
 	lock  *os.File
+	// waiting guards waitingDir.
+	waiting sync.Mutex
 
 	mu        sync.Mutex // guards natsAddr and httpsURLs
 	natsAddr  net.Addr
@@ -65,10 +68,10 @@ func (f *front) open() (err error) {
 	if err = f.openDirs(); err != nil {
 		return err
 	}
-	if err = f.placed(); err != nil {
+	if f.identity, err = enrol.Load(f.roots[0]); err != nil {
 		return err
 	}
-	if f.identity, err = enrol.Load(f.roots[0]); err != nil {
+	if err = errors.Join(f.dropForeign(), f.placed()); err != nil {
 		return err
 	}
 	if f.room, err = room(); err != nil {
@@ -223,3 +226,26 @@ const lockPatience = time.Second
 
 // ErrRunning: another server uses the same state directory.
 var ErrRunning = errors.New("another afloat server is using it")
+
+// GiveBack gives all that is in a state directory to the directory's owner. A command that root
+// ran there would else leave files that the server cannot read.
+func GiveBack(state string) error {
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	dir, err := os.OpenRoot(state)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	var top unix.Stat_t
+	if err := unix.Stat(state, &top); err != nil {
+		return err
+	}
+	return fs.WalkDir(dir.FS(), ".", func(name string, _ fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		return dir.Lchown(name, int(top.Uid), int(top.Gid))
+	})
+}

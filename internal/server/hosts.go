@@ -116,6 +116,8 @@ func (s *Server) SetMode(ctx context.Context, who audit.Actor, sel fleet.Selecto
 }
 
 func (s *Server) changeHost(ctx context.Context, id fleet.HostID, change func(*enrol.Registration)) error {
+	s.changing.Lock()
+	defer s.changing.Unlock()
 	var now enrol.Registration
 	err := s.store.ChangeHost(ctx, id, func(r enrol.Registration) (enrol.Registration, error) {
 		change(&r)
@@ -125,12 +127,10 @@ func (s *Server) changeHost(ctx context.Context, id fleet.HostID, change func(*e
 	if err != nil {
 		return err
 	}
-	return tell(ctx, s, func(o *owner) {
-		if h := o.hosts[id]; h != nil {
-			h.reg = now
-			o.enrol(h)
-			o.dirty = true
-		}
+	return tell(context.WithoutCancel(ctx), s, func(o *owner) { // it is done, whether or not the asker waits
+		h := cmp.Or(o.hosts[id], &host{})
+		h.reg, o.hosts[id], o.dirty = now, h, true
+		o.enrol(h)
 	})
 }
 

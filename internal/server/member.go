@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"afloat/internal/audit"
+	"afloat/internal/bundle"
 	"afloat/internal/enrol"
 	"afloat/internal/fleet"
 	"afloat/internal/store"
@@ -26,6 +27,10 @@ type Member struct {
 	store   *store.Store
 	peers   *peers
 	trouble atomic.Value // see Trouble
+	catalog sync.Map     // store.BundleState by digest: a download costs the cluster nothing
+	// hosts and bundles are for reconcile, whenever this server leads.
+	hosts   written[fleet.HostID, enrol.Registration]
+	bundles written[bundle.Digest, store.BundleState]
 }
 
 // JoinCluster makes the state directory ready and connects to the cluster. Hosts cannot
@@ -44,7 +49,7 @@ func JoinCluster(ctx context.Context, cfg Config) (*Member, error) {
 }
 
 func (m *Member) open(ctx context.Context) (err error) {
-	if m.relay.node, err = nodeName(m.roots[0]); err != nil {
+	if m.relay.node, err = processName(m.roots[0]); err != nil {
 		return err
 	}
 	if m.relay.hosts, err = m.embedded.ConnectFleet(); err != nil {
@@ -103,6 +108,7 @@ func (m *Member) Run(ctx context.Context, lead func(context.Context, *Server) er
 	defer stop(nil)
 	known := make(chan struct{})
 	wg.Go(func() { stop(m.followHosts(ctx, known)) })
+	wg.Go(func() { stop(m.followCatalog(ctx)) })
 	select {
 	case <-known:
 	case <-ctx.Done():
@@ -114,6 +120,11 @@ func (m *Member) Run(ctx context.Context, lead func(context.Context, *Server) er
 	wg.Go(func() { m.guard(ctx, m.refused) })
 	wg.Go(func() { m.beat(ctx) })
 	wg.Go(func() { m.letGo(ctx) })
+	wg.Go(func() {
+		for rest(ctx, contendEvery) {
+			_ = m.handOverWaiting(ctx, m.store) // tried again
+		}
+	})
 	wg.Go(func() { stop(m.watchCluster(ctx)) })
 	if m.cfg.Gateway.All() {
 		wg.Go(func() { stop(m.contend(ctx, lead)) })
@@ -207,6 +218,9 @@ func (m *Member) lead(ctx context.Context, lease *store.Lease, run func(context.
 		if err := m.store.Claim(ctx, m.identity.Name()); err != nil { // it may have been moved since this server began
 			return err
 		}
+		if err := m.handOverWaiting(ctx, m.store); err != nil {
+			return err
+		}
 		return s.restore(ctx, lease)
 	})
 	if err == nil {
@@ -292,6 +306,7 @@ func (m *Member) followHosts(ctx context.Context, known chan struct{}) error {
 	revoked, told := map[string]time.Time{}, -1
 	return m.store.FollowHosts(ctx, func(reg enrol.Registration) {
 		m.belongs(reg)
+		m.hosts.note(reg.Host, reg)
 		if !reg.Revoked.IsZero() && !reg.Agentless() {
 			revoked[reg.NKey] = reg.Revoked
 		}
@@ -304,5 +319,13 @@ func (m *Member) followHosts(ctx context.Context, known chan struct{}) error {
 		}
 		told = len(revoked)
 		return m.embedded.Revoke(maps.Clone(revoked))
+	})
+}
+
+// followCatalog learns from the store which bundles may be downloaded here, until ctx ends.
+func (m *Member) followCatalog(ctx context.Context) error {
+	return m.store.FollowCatalog(ctx, func(e store.CatalogEntry) {
+		m.catalog.Store(e.Digest, e.State)
+		m.bundles.note(e.Digest, e.State)
 	})
 }

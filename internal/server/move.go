@@ -31,6 +31,19 @@ func (f *front) has(name string) bool {
 	return err == nil
 }
 
+// dropForeign puts aside what a server of a cluster has kept under other keys: its package started
+// it once, before it was given those of the cluster.
+func (f *front) dropForeign() error {
+	if f.cfg.Cluster == nil || !f.has(ownStore) {
+		return nil
+	}
+	claims, err := f.identity.Claims(nil)
+	if err != nil || f.has(ownStore+"/"+claims.Storage) || f.has(ownStore+"/"+claims.Account) {
+		return err
+	}
+	return errors.Join(f.roots[0].RemoveAll(headKept), f.retire(context.Background()))
+}
+
 // placed refuses to begin anew where there is a store elsewhere: hosts would be strangers.
 func (f *front) placed() error {
 	moved, kept := f.has(MovedName), f.has(ownStore)
@@ -38,20 +51,20 @@ func (f *front) placed() error {
 	case moved && f.cfg.Cluster == nil:
 		return &MovedError{"what this server kept was moved to a cluster", "give the same --nats; afloat cluster move --back brings it back here"}
 	case !moved && kept && f.cfg.Cluster != nil:
-		return &MovedError{"this server has kept everything in its state directory until now", "bring it to the cluster first: afloat cluster move"}
+		return &MovedError{"this server has kept everything in its state directory until now", "bring it to the cluster first: afloat cluster move; or, to add it to a fleet that is there, copy identity.json from one of that fleet's servers"}
 	}
 	return nil
 }
 
 // Move copies everything durable from the state directory to the cluster, or back, while no
 // server runs.
-func Move(ctx context.Context, cfg Config, back bool, each func(stream string, entries uint64)) error {
+func Move(ctx context.Context, cfg Config, back bool, each func(stream string, entries uint64)) (err error) {
 	f := &front{cfg: cfg, log: cfg.Log}
-	defer f.close()
 	if err := f.openDirs(); err != nil {
+		f.close()
 		return fmt.Errorf("move the store: %w", err)
 	}
-	var err error
+	defer func() { f.close(); err = errors.Join(err, GiveBack(cfg.Dir)) }()
 	if f.identity, err = enrol.Load(f.roots[0]); err != nil {
 		return fmt.Errorf("move the store: %w", err)
 	}
@@ -124,6 +137,9 @@ func (m *move) shareRest(ctx context.Context) (err error) {
 
 // carryBrake has both sides know whether everything is stopped.
 func (m *move) carryBrake(ctx context.Context) error {
+	if err := m.handOverWaiting(ctx, m.there); err != nil {
+		return err
+	}
 	b, err := openSharedBrake(ctx, m.roots[0], m.there)
 	if err != nil {
 		return err
@@ -164,7 +180,11 @@ func (m *move) takeOver(ctx context.Context, node string) error {
 	if err := m.claim(ctx); err != nil {
 		return err
 	}
-	lease, err := m.there.Lead(ctx, node, leaseTTL)
+	name, err := processName(m.roots[0])
+	if err != nil {
+		return err
+	}
+	lease, err := m.there.Lead(ctx, name, leaseTTL)
 	if held, ok := errors.AsType[*store.HeldError](err); ok {
 		return &MovedError{"a server leads at " + held.URL, "stop all servers first; one that was killed is forgotten within seconds"}
 	}

@@ -287,17 +287,15 @@ func (s *Server) Withdraw(ctx context.Context, who audit.Actor, prefix, reason s
 		if err != nil {
 			return "", err
 		}
-		err = s.store.ChangeBundle(ctx, d, func(e store.CatalogEntry) (store.CatalogEntry, error) {
+		entry, err = s.changeBundle(ctx, d, func(e *store.CatalogEntry) {
 			if e.State != store.BundleWithdrawn {
 				e.State, e.Withdrawn, e.Reason = store.BundleWithdrawn, time.Now().UTC(), reason
 			}
-			entry = e
-			return e, nil
 		})
 		if err != nil {
 			return "", err
 		}
-		return reason, tell(ctx, s, func(o *owner) { o.list(entry); o.nudgeAll() })
+		return reason, nil
 	})
 	out := asBundle(entry)
 	if err == nil && who.Kind != audit.ActorServer {
@@ -305,6 +303,24 @@ func (s *Server) Withdraw(ctx context.Context, who audit.Actor, prefix, reason s
 		out.Shards = s.awaitShards(ctx, func(b *shards.Board) []string { return b.SilentSince(since) })
 	}
 	return out, err
+}
+
+func (s *Server) changeBundle(ctx context.Context, d bundle.Digest, change func(*store.CatalogEntry)) (now store.CatalogEntry, err error) {
+	s.changing.Lock()
+	defer s.changing.Unlock()
+	err = s.store.ChangeBundle(ctx, d, func(e store.CatalogEntry) (store.CatalogEntry, error) {
+		change(&e)
+		now = e
+		return e, nil
+	})
+	if err != nil {
+		return now, err
+	}
+	return now, tell(context.WithoutCancel(ctx), s, func(o *owner) {
+		if o.list(now); now.State == store.BundleWithdrawn {
+			o.nudgeAll()
+		}
+	})
 }
 
 func (o *owner) findBundle(prefix string) (bundle.Digest, error) {

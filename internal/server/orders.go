@@ -29,6 +29,7 @@ func (s *Server) onOrders(ctx context.Context, m *nats.Msg) {
 		s.log.Warn("orders not given", "host", id, "err", err)
 		return
 	}
+	orders.Crowded = orders.Permit == nil && s.crowded(m.Reply, orders.Servers) // a host at work stays
 	data, err := json.Marshal(wire.For(protocol, orders))
 	if err != nil {
 		s.log.Error("orders not given", "host", id, "err", err)

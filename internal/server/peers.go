@@ -3,10 +3,12 @@ package server
 import (
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -14,6 +16,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+	"golang.org/x/sys/unix"
 
 	"afloat/internal/api"
 	"afloat/internal/bundle"
@@ -66,6 +69,9 @@ func (p *peers) follow(nc *nats.Conn) error {
 func (p *peers) heard(about api.Peer, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	maps.DeleteFunc(p.all, func(_ string, was peer) bool { // its machine has rebooted
+		return now.Sub(was.seen) > gone && slices.Equal(was.HTTPS, about.HTTPS)
+	})
 	site, err := fleet.ParseSelector(about.Gateway)
 	if _, known := p.all[about.Node]; err == nil && (known || len(p.all) < maxPeers) {
 		p.all[about.Node] = peer{about, now, site}
@@ -123,6 +129,19 @@ func (s *Server) addresses(reg enrol.Registration) []string {
 	return s.member.peers.addresses(s.labelsOf(reg), time.Now()).NATS
 }
 
+// JoinAt is where a host may join, as afloat-agent takes it: any server may be away by then.
+func (s *Server) JoinAt() string {
+	all := []string{s.URL()}
+	if s.member != nil {
+		for _, one := range s.member.peers.list(time.Now()) {
+			if one.site.All() && len(one.HTTPS) > 0 && !slices.Contains(all, one.HTTPS[0]) {
+				all = append(all, one.HTTPS[0])
+			}
+		}
+	}
+	return strings.Join(all, ",")
+}
+
 // others are the servers that a host may turn to, nil for no change: also as long as this
 // server may not know of all.
 func (s *Server) others(host fleet.Labels) *wire.Servers {
@@ -144,8 +163,19 @@ func (s *Server) serversFor(ctx context.Context, id fleet.HostID) *wire.Servers 
 	return s.others(s.labelsOf(reg))
 }
 
-// nodeName tells this server from the others. It is made once and stays with the state
-// directory, which only one process uses: one that was killed takes its own lease back.
+// processName tells this server from all others that run, also from one on a copy of its state
+// directory or of its machine. One that was killed has the same again, and takes its own lease back.
+func processName(dir *os.Root) (string, error) {
+	node, err1 := nodeName(dir)
+	boot, err2 := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	var at unix.Stat_t
+	if err := errors.Join(err1, err2, unix.Stat(dir.Name(), &at)); err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("%s-%.4x", node, sha256.Sum256(fmt.Append(boot, at.Dev, at.Ino))), nil
+}
+
+// nodeName is made once and stays with the state directory.
 func nodeName(dir *os.Root) (string, error) {
 	const file = "node"
 	data, err := dir.ReadFile(file)
@@ -163,6 +193,9 @@ func nodeName(dir *os.Root) (string, error) {
 func (m *Member) OpenBundle(ctx context.Context, d bundle.Digest) (*os.File, error) {
 	if err := d.Validate(); err != nil {
 		return nil, refuse("", "cannot serve bundle: %v", err)
+	}
+	if state, _ := m.catalog.Load(d); state == store.BundlePresent {
+		return m.store.OpenBundle(ctx, d)
 	}
 	if err := m.store.Served(ctx, d); errors.Is(err, store.ErrConflict) {
 		return nil, refuse("", "bundle %s was withdrawn", d.Short())

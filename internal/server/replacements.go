@@ -131,7 +131,7 @@ const invited = 24 * time.Hour
 // Invite makes the token by which a new machine joins. It only reports until it takes its place.
 func (s *Server) Invite(ctx context.Context, order replace.Order) (provider.Join, error) {
 	token, _, err := s.NewToken(ctx, serverActor(), enrol.TokenOptions{TTL: invited, Labels: fleet.Labels{labelRequest: order.ID}})
-	return provider.Join{Server: s.URL(), Token: token.String()}, err
+	return provider.Join{Server: s.JoinAt(), Token: token.String()}, err
 }
 
 // Progress notes how far a replacement is, and lets the old host leave when it may.

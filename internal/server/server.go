@@ -97,6 +97,7 @@ type Server struct {
 	kernels   *net.UDPConn // where their last words arrive, nil for nowhere
 	meeting   sync.Mutex   // held while a host without an agent is looked up, or let in
 	revoking  sync.Mutex   // held while NATS is told of those that no longer belong here
+	changing  sync.Mutex   // held while a host or a bundle changes, so that the owner hears of it in the store's order
 	owner     *owner
 	clock     *clock
 	deaf      atomic.Bool // hosts sent more than the server could take, since the last turn
@@ -215,6 +216,9 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 	wg.Go(func() { s.measure(ctx) })
 	wg.Go(func() { s.listenToKernels(ctx) })
+	if s.member != nil {
+		wg.Go(func() { s.reconcile(ctx) })
+	}
 	if s.cfg.Shard != "" {
 		wg.Go(func() { s.exchange(ctx) })
 		wg.Go(func() { s.followWithdrawals(ctx) })

@@ -136,10 +136,11 @@ func (b *brake) now() shards.Brake {
 func (b *brake) set(stop *Stop, others []shards.Entry, who audit.Actor, reason string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	next := shards.Brake{Stop: stop, Lifted: b.state.Lifted}
-	if stop == nil {
-		next = b.state.Lift(others)
+	if stop != nil {
+		others = nil
 	}
+	next := b.state.Lift(others) // a second stop takes the place of the first, which a resume under way may name
+	next.Stop = stop
 	b.change(next, who, reason)
 }
 
@@ -337,11 +338,14 @@ func rest(ctx context.Context, d time.Duration) bool {
 // StopAll keeps everything new from happening in the whole fleet, going back
 // included, until ResumeAll. Hosts that cannot be reached have no permit a minute later.
 func (s *Server) StopAll(ctx context.Context, who audit.Actor, reason string) (api.Braked, error) {
-	reason = cmp.Or(strings.TrimSpace(wire.Plain(reason, maxReason)), command.NoReason)
-	if stop := s.Stopped(); stop != nil {
-		return api.Braked{}, refuse("afloat resume --all lifts it", "cannot stop everything again: %s", stop)
-	}
-	return s.brakeBy(ctx, who, reason, &Stop{By: who.Name, At: time.Now().UTC(), Reason: reason}), nil
+	stop := newStop(who, reason, s.Stopped())
+	return s.brakeBy(ctx, who, stop.Reason, stop), nil
+}
+
+// newStop keeps the reason of the stop before it, if there is one, unless it has its own.
+func newStop(who audit.Actor, reason string, before *Stop) *Stop {
+	reason = cmp.Or(strings.TrimSpace(wire.Plain(reason, maxReason)), cmp.Or(before, &Stop{}).Reason, command.NoReason)
+	return &Stop{By: who.Name, At: time.Now().UTC(), Reason: reason}
 }
 
 // ResumeAll lifts StopAll.

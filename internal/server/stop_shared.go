@@ -9,6 +9,7 @@ import (
 	"os"
 	"time"
 
+	"afloat/internal/audit"
 	"afloat/internal/store"
 )
 
@@ -72,4 +73,42 @@ func handOverBrake(ctx context.Context, dir *os.Root, cluster *store.Store) erro
 		return err
 	}
 	return dir.Remove(stopName)
+}
+
+// waitingDir has a stop that was given while nobody led, until the cluster has it.
+const waitingDir = "waiting"
+
+// KeepStop takes a stop while no server leads, for whoever leads next.
+func (m *Member) KeepStop(who audit.Actor, reason string) error {
+	m.waiting.Lock()
+	defer m.waiting.Unlock()
+	if err := m.roots[0].MkdirAll(waitingDir, 0o700); err != nil {
+		return err
+	}
+	dir, err := m.roots[0].OpenRoot(waitingDir)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	b := openBrake(dir)
+	if b.stopped() == nil { // else it is asked again
+		stop := newStop(who, reason, nil)
+		b.set(stop, nil, who, stop.Reason)
+	}
+	return b.saveHere()
+}
+
+// handOverWaiting gives the cluster the stop of KeepStop, if there is one.
+func (f *front) handOverWaiting(ctx context.Context, cluster *store.Store) error {
+	f.waiting.Lock()
+	defer f.waiting.Unlock()
+	dir, err := f.roots[0].OpenRoot(waitingDir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	return handOverBrake(ctx, dir, cluster)
 }

@@ -148,6 +148,10 @@ func respond(w http.ResponseWriter, log *slog.Logger, v any, err error) {
 		writeJSON(w, http.StatusForbidden, api.Error{Error: refused.Reason, Hint: refused.Hint})
 		return
 	}
+	if errors.Is(err, store.ErrDeposed) {
+		writeJSON(w, http.StatusBadGateway, api.Error{Error: "it was not carried out: " + store.ErrDeposed.Error(), Hint: "give it again, if it is still wanted"})
+		return
+	}
 	if errors.Is(err, store.ErrNotFound) {
 		writeJSON(w, http.StatusNotFound, api.Error{Error: "not found"})
 		return

@@ -1,9 +1,11 @@
 package web
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httputil"
@@ -42,7 +44,7 @@ func (d *Doors) Follow(m *server.Member) {
 		leader, lasts := m.Leader()
 		to, err := url.Parse(leader)
 		if leader == "" || err != nil || r.Header.Get(headerCaller) != "" { // passed on twice it would lose its caller
-			nobody(w, m.Trouble())
+			nobody(w, r, m.Trouble())
 			return
 		}
 		ctx, end := context.WithCancel(context.WithValue(r.Context(), leaderKey{}, to))
@@ -54,7 +56,7 @@ func (d *Doors) Follow(m *server.Member) {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+wire.PathBundle+"{digest}", h.bundle)
 	mux.Handle("/", passed)
-	d.now.Store(&answers{local: passed, remote: measured(func(r *http.Request) bool {
+	d.now.Store(&answers{local: d.keepingStops(m, passed), remote: measured(func(r *http.Request) bool {
 		if host := visitorOf(r).guest; host != "" {
 			return m.GrantsKnown(host)
 		}
@@ -62,7 +64,27 @@ func (d *Doors) Follow(m *server.Member) {
 	}, speaking(mux))})
 }
 
-type leaderKey struct{}
+type (
+	leaderKey struct{}
+	keepKey   struct{} // of a function that keeps a stop which no leader takes
+)
+
+// keepingStops lets an operator at this server's own socket stop everything while nobody leads.
+func (d *Doors) keepingStops(m *server.Member, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		from, known := r.Context().Value(peerKey{}).(peer)
+		if role := d.cfg.Roles.of(from.uid); known && role >= Operator && r.Method == http.MethodPost && r.URL.Path == api.PathStop {
+			var req api.Brake
+			if !readJSON(w, r, &req) {
+				return
+			}
+			body, _ := json.Marshal(req) // plain data
+			r = r.WithContext(context.WithValue(r.Context(), keepKey{}, func() error { return m.KeepStop(from.as(role), req.Reason) }))
+			r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+		}
+		next.ServeHTTP(w, r)
+	})
+}
 
 // passOn prepares a request for the leader.
 func (d *Doors) passOn(m *server.Member, r *httputil.ProxyRequest) {
@@ -111,14 +133,17 @@ func forwarded(s *server.Server, remote, local http.Handler) http.Handler {
 // a stop had better come twice than never.
 func gone(w http.ResponseWriter, r *http.Request, why string) {
 	if r.Method == http.MethodGet || r.URL.Path == api.PathStop {
-		nobody(w, why)
+		nobody(w, r, why)
 		return
 	}
 	writeJSON(w, http.StatusBadGateway, api.Error{Error: "the server that leads has not answered: it may have done this or not", Hint: "look whether it is done before you try again"})
 }
 
 // nobody answers while no server leads; why is "" where nothing else is known to be wrong.
-func nobody(w http.ResponseWriter, why string) {
+func nobody(w http.ResponseWriter, r *http.Request, why string) {
+	if keep, ok := r.Context().Value(keepKey{}).(func() error); ok && keep() == nil {
+		why = "this server keeps the stop, and hands it on as soon as the cluster answers: give it on the other servers too, as one of them may be back first"
+	}
 	const again = 2 * time.Second
 	w.Header().Set("Retry-After", strconv.Itoa(int(again.Seconds())))
 	writeJSON(w, http.StatusServiceUnavailable, api.Error{Error: "no server leads just now", Hint: cmp.Or(why, "try again in a few seconds: another one takes over")})

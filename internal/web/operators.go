@@ -164,8 +164,12 @@ func (o *operators) serve(w http.ResponseWriter, req *http.Request, r route) {
 	if from.role != nil {
 		role = *from.role
 	}
-	who := audit.Actor{Kind: audit.ActorOperator, Name: from.name, Role: role.String(), UID: &from.uid}
-	o.answer(w, req, r, who, role, "an admin can name your uid in the server's --roles file")
+	o.answer(w, req, r, from.as(role), role, "an admin can name your uid in the server's --roles file")
+}
+
+// as is who the audit trail has for somebody at the socket.
+func (p peer) as(role Role) audit.Actor {
+	return audit.Actor{Kind: audit.ActorOperator, Name: p.name, Role: role.String(), UID: &p.uid}
 }
 
 // answer does what who asks for, if the role allows it. way is how to get another one.
@@ -352,10 +356,10 @@ func (o *operators) newToken(r *http.Request, who audit.Actor, req api.NewToken)
 	if err != nil {
 		return nil, err
 	}
-	made := api.TokenMade{ID: record.ID, Token: token.String(), Expires: record.Expires, Server: o.server.URL()}
+	made := api.TokenMade{ID: record.ID, Token: token.String(), Expires: record.Expires, Server: o.server.JoinAt()}
 	made.Join = JoinCommand(made.Server, made.Token)
 	if record.Labels[enrol.LabelLockGroup] != "" {
-		made.Join = made.Server + pathFleetLock + made.Token + "/"
+		made.Join = o.server.URL() + pathFleetLock + made.Token + "/"
 	}
 	return made, nil
 }

@@ -100,7 +100,7 @@ func (d *Doors) handler(of func(*answers) http.Handler) http.Handler {
 			of(a).ServeHTTP(w, r)
 			return
 		}
-		nobody(w, "")
+		nobody(w, r, "")
 	})
 }
 

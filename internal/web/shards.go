@@ -35,12 +35,12 @@ func clusterNeeds(status api.Status) (needs []api.Need) {
 		needs = append(needs, api.Need{Text: status.Cluster, Do: "see to the NATS nodes"})
 	}
 	for _, s := range status.Servers {
-		text := "the server at " + strings.Join(s.HTTPS, ", ") + " is away: hosts have turned to the others"
+		text := "the server at " + strings.Join(s.HTTPS, ", ") + " is away: its hosts turn to the others within a minute"
 		if s.Gateway != "" {
 			text = "the gateway at " + strings.Join(s.HTTPS, ", ") + " is away: hosts with " + s.Gateway + " are cut off unless they reach another server"
 		}
 		if s.Away {
-			needs = append(needs, api.Need{Text: text, Do: "systemctl status afloat, on that machine"})
+			needs = append(needs, api.Need{Text: text, Do: "systemctl status afloat, on that machine; one that was retired is forgotten after an hour"})
 		}
 	}
 	return needs
