@@ -45,7 +45,7 @@ answered. With a cluster the file is a state directory for one server alone.`,
 		},
 	}
 	socket = serverFlag(cmd)
-	cmd.Flags().StringVar(&state, "state", defaultState(), "state directory")
+	cmd.Flags().StringVar(&state, "state", stateOfServer(), "state directory")
 	cmd.Flags().StringVar(&to, "to", "", "the operator's public key, as afloat backup keygen makes it (X25519, PEM)")
 	cmd.Flags().StringVarP(&out, "output", "o", "", "file to write; it must not exist")
 	_ = cmd.MarkFlagRequired("to")
@@ -159,7 +159,7 @@ same name: hosts that have moved on meanwhile are adopted as they are.`,
 			return told(cmd, restore(state, key, args[0]), "%s is restored: start a server on it, under the same name", state)
 		},
 	}
-	cmd.Flags().StringVar(&state, "state", defaultState(), "state directory to make; it must not exist, or be empty")
+	cmd.Flags().StringVar(&state, "state", stateOfServer(), "state directory to make; it must not exist, or be empty")
 	cmd.Flags().StringVar(&key, "key", "", "the operator's private key")
 	_ = cmd.MarkFlagRequired("key")
 	return cmd
@@ -190,7 +190,7 @@ func restore(state, keyFile, file string) error {
 		return fmt.Errorf("open state directory: %w", err)
 	}
 	defer dir.Close()
-	return store.Restore(f, private, dir)
+	return errors.Join(store.Restore(f, private, dir), server.GiveBack(state))
 }
 
 func readPEM(name, kind string, parse func([]byte) (any, error)) (any, error) {

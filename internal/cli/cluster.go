@@ -123,7 +123,7 @@ servers must be stopped; start one of them without --nats then.`,
 	}
 	clusterFlags(cmd.Flags(), &c)
 	_ = cmd.MarkFlagRequired("nats")
-	cmd.Flags().StringVar(&state, "state", defaultState(), "state directory")
+	cmd.Flags().StringVar(&state, "state", stateOfServer(), "state directory")
 	cmd.Flags().BoolVar(&back, "back", false, "from the cluster into the state directory")
 	return cmd
 }
@@ -138,7 +138,7 @@ func moveCluster(ctx context.Context, out io.Writer, state string, c store.Clust
 	case errors.Is(err, server.ErrRunning):
 		return withHint(err, "stop the server first, and start it again when this is done: hosts go on meanwhile")
 	case errors.Is(err, store.ErrTaken):
-		return withHint(err, "a fleet lives there, or a server runs on it: take another account, or stop that server")
+		return withHint(err, "a fleet lives there, or a server runs on it: stop that server, or take a new account (afloat cluster accounts), as for a restored backup")
 	case err != nil:
 		return explainOpen(err, state)
 	case back:

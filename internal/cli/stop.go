@@ -16,8 +16,9 @@ func newStop() *cobra.Command {
 anything new, in whatever rollout, not even its way back. What is loaded stays
 loaded. Hosts that cannot be reached start nothing new once their permit has run
 out, after a minute at most. It works while the store is down, and lasts over
-restarts of the server until afloat resume --all. Of several servers one must lead:
-while none does it fails, and no host gets a permit.`,
+restarts of the server until afloat resume --all. While none of several servers
+leads, no host gets a permit; the server on whose machine it is given keeps the
+stop for the next leader, and the exit code is not 0.`,
 		Example: `  afloat stop --all --reason "database is slow, nobody knows why"`,
 	}, "everything is stopped")
 }

@@ -37,8 +37,10 @@ func TestMove(t *testing.T) {
 	w.once("is stopped", "stop", "--all", "--reason", "before the move")
 	w.once("were missing", "cluster", "init", nats)
 	w.Kill()
+	theirs := giveAway(t, filepath.Join(w.Dir, "st"))
 	w.once("has a store of its own", back...)
 	w.once("everything is on the cluster", move...)
+	theirs()
 	w.once("was moved", move...)
 
 	other := c.add()
@@ -49,6 +51,7 @@ func TestMove(t *testing.T) {
 	gateway := c.add("--gateway-for", "site=far")
 	other.Kill()
 	w.says("everything is back", back...)
+	theirs()
 	w.Until("a forgotten gateway to end", func() bool {
 		return strings.Contains(fmt.Sprint(gateway.Get(api.PathStatus, nil, nil)), "dial unix")
 	})
