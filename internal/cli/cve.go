@@ -54,7 +54,8 @@ carry it over.
 
 --changelog is that of a distribution's kernel packages: it tells of fixes that went in
 before upstream's, and of those that were taken out. --exploited is the list of exploited
-vulnerabilities that CISA publishes, as JSON.`,
+vulnerabilities that CISA publishes, as JSON. What both have said is kept from one update
+to the next, unless --replace is given.`,
 		Example: "  afloat cve update\n" +
 			"  afloat cve update --from /srv/mirrors/vulns.git --exploited known_exploited_vulnerabilities.json\n" +
 			"  afloat cve update --from usb/kernel.afloat-cve",
@@ -95,10 +96,10 @@ func (u cveUpdate) run(cmd *cobra.Command) error {
 		return withHint(err, "without a network, carry an afloat-cve file over from a machine that has one: --from FILE")
 	}
 	out := cmp.Or(u.out, cveFile(cache))
-	if err := u.mayReplace(out, d); err != nil {
+	if err := errors.Join(u.addExploited(d), u.addChangelogs(d)); err != nil {
 		return err
 	}
-	if err := errors.Join(u.addExploited(d), u.addChangelogs(d)); err != nil {
+	if err := u.succeed(out, d); err != nil {
 		return err
 	}
 	if err := u.survey(cmd, cache, d); err != nil {
@@ -122,8 +123,8 @@ func (u cveUpdate) run(cmd *cobra.Command) error {
 	return dial(*u.socket).do(cmd.Context(), http.MethodPost, api.PathCVEs, url.Values{"replace": {fmt.Sprint(u.replace)}}, bytes.NewReader(file), &api.CVEData{})
 }
 
-// mayReplace refuses data that would never look old, or know less than the file does.
-func (u cveUpdate) mayReplace(file string, d *cve.Data) error {
+// succeed has data go on from those of the file. It refuses such as would never look old, or know less.
+func (u cveUpdate) succeed(file string, d *cve.Data) error {
 	if d.Date.After(u.now().Add(24 * time.Hour)) {
 		return withHint(fmt.Errorf("cannot take CVE data of %s: that is yet to come", d.Date.Format(time.DateOnly)), "look at --date, and at this machine's clock")
 	}
@@ -135,6 +136,7 @@ func (u cveUpdate) mayReplace(file string, d *cve.Data) error {
 	if err := d.Loses(old); err != nil {
 		return withHint(fmt.Errorf("cannot write these CVE data to %s: %w", file, err), "--replace does it all the same")
 	}
+	d.Inherit(old)
 	return nil
 }
 

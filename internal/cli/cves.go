@@ -52,7 +52,8 @@ The CVEs are those of the last ` + "`afloat cve update`" + `, whose date is show
 --kernel judges one kernel, with the modules in --modules (the output of lsmod).
 
 --gate exits with 2 if a CVE that the condition takes is exposed, for CI and timers:
-exploited, critical, high, medium or any; each takes the ones before it too.
+exploited, critical, high, medium or any; each takes the ones before it too. What nobody
+has scored counts as high.
 
 -o openvex and -o ids are for scanners, which look at packages and report what is fixed
 live: trivy and grype read OpenVEX (--vex), ids is one CVE a line to ignore.`,
@@ -97,7 +98,7 @@ func (f *cvesFormat) Set(value string) error {
 }
 
 func (f *cvesFlags) run(cmd *cobra.Command) error {
-	if _, known := gates[f.gate]; f.gate != "" && !known {
+	if _, known := gates[f.gate]; cmd.Flags().Changed("gate") && !known {
 		return withHint(fmt.Errorf("cannot judge by %q", f.gate), "--gate takes exploited, critical, high, medium or any")
 	}
 	d, err := f.read()
@@ -114,8 +115,14 @@ func (f *cvesFlags) run(cmd *cobra.Command) error {
 	if f.fix.do {
 		return f.runFix(cmd, d, groups)
 	}
+	if f.explain != "" && cmd.Flags().Changed("output") {
+		return withHint(errors.New("--explain answers in words alone"), "afloat cves --all -o json has a row for each CVE")
+	}
 	if f.explain != "" {
 		return explainCVE(cmd.OutOrStdout(), d, groups, f.explain)
+	}
+	if f.format.scanner != "" && d.Stale(time.Now()) {
+		fmt.Fprintln(cmd.ErrOrStderr(), d.Dated(time.Now()))
 	}
 	rows := d.Judge(groups)
 	switch {
@@ -230,7 +237,7 @@ func (f *cvesFlags) show(w io.Writer, d *cve.Data, groups []cve.Group, rows []cv
 	}
 	t := table{head: []string{"CVE", "SCORE", "BY", "EXPLOITED", "HOW NEAR", "HOSTS", "FIXED IN", "TITLE", "VECTOR", "WHY"}, rare: []string{"VECTOR", "WHY"}}
 	for _, r := range rows {
-		t.add(string(r.ID), scoreText(r.Score), reachedBy(r.Vector), cmp.Or(r.Exploited, "-"), r.Near(), fmt.Sprint(r.Hosts[r.Class]), cmp.Or(r.Fixed, "-"), r.Title, r.Vector, r.Assumed)
+		t.add(string(r.ID), r.ScoreText(), r.By(), cmp.Or(r.Exploited, "-"), r.Near(), fmt.Sprint(r.Hosts[r.Class]), cmp.Or(r.Fixed, "-"), r.Title, r.Vector, r.Assumed)
 	}
 	answer := struct {
 		Date   time.Time `json:"date"`
@@ -245,23 +252,6 @@ func (f *cvesFlags) show(w io.Writer, d *cve.Data, groups []cve.Group, rows []cv
 		fmt.Fprintln(w, line)
 	}
 	return nil
-}
-
-func scoreText(score float64) string {
-	if score == 0 {
-		return "-"
-	}
-	return fmt.Sprintf("%.1f", score)
-}
-
-// reachedBy says from where a CVE is attacked, by its vector.
-func reachedBy(vector string) string {
-	for _, by := range [][2]string{{"/AV:N", "network"}, {"/AV:A", "neighbour"}, {"/AV:L", "local"}, {"/AV:P", "touch"}} {
-		if strings.Contains(vector, by[0]) {
-			return by[1]
-		}
-	}
-	return "-"
 }
 
 // total counts the CVEs by their classes.

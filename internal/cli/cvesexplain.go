@@ -18,19 +18,25 @@ var gates = map[string]float64{"exploited": 11, "critical": 9, "high": 7, "mediu
 // ones, or with old data, nobody can say that none is.
 func (f *cvesFlags) judge(w io.Writer, d *cve.Data, rows []cve.Row) error {
 	var bad []string
+	unscored := 0
 	for _, r := range rows {
-		unscored := r.Score == 0 && r.Vector == "" && f.gate != "exploited" && f.gate != "critical"
-		if r.Exposed() && (r.Exploited != "" || r.Score >= gates[f.gate] || unscored) {
+		switch {
+		case !r.Exposed():
+		case r.Exploited != "" || !r.Unscored() && r.Score >= gates[f.gate]:
 			bad = append(bad, string(r.ID))
+		case r.Unscored() && gates[f.gate] <= high:
+			bad, unscored = append(bad, string(r.ID)), unscored+1
 		}
 	}
-	switch {
-	case len(bad) > 0:
-		return &exitError{exitRefused, withHint(fmt.Errorf("%s exposed: %s", counted(len(bad), "CVE"), firstOf(bad, 10, len(bad))), "afloat cves --explain %s says why", bad[0])}
-	case d.Stale(time.Now()):
-		return &exitError{exitRefused, withHint(fmt.Errorf("cannot tell: %s", d.Dated(time.Now())), "afloat cve update")}
-	case d.Exploits.IsZero():
-		return &exitError{exitRefused, withHint(fmt.Errorf("cannot tell: which CVEs are exploited is not known"), "afloat cve update --exploited FILE")}
+	if len(bad) > 0 {
+		hint := fmt.Sprintf("afloat cves --explain %s says why", bad[0])
+		if unscored > 0 {
+			hint += fmt.Sprintf("; without a score, and so counted as high: %d, which --fix takes with --all", unscored)
+		}
+		return &exitError{exitRefused, withHint(fmt.Errorf("%s exposed: %s", counted(len(bad), "CVE"), firstOf(bad, 10, len(bad))), "%s", hint)}
+	}
+	if why := d.Doubt(time.Now()); why != "" {
+		return &exitError{exitRefused, withHint(fmt.Errorf("cannot tell: %s", why), "afloat cve update --exploited FILE")}
 	}
 	_, err := fmt.Fprintf(w, "no such CVE is exposed, by %s\n", d.Dated(time.Now()))
 	return err

@@ -143,7 +143,7 @@ func (f *shieldFlags) show(w io.Writer, p shieldPlan, d *cve.Data) error {
 		rows = p.Kept[:min(10, len(p.Kept))]
 	}
 	for _, c := range rows {
-		t.add(c.Module, fmt.Sprint(len(c.CVEs)), scoreText(c.Score), cmp.Or(firstOf(c.Breaks, 4, len(c.Breaks)), "-"), cmp.Or(c.Kept, "block"))
+		t.add(c.Module, fmt.Sprint(len(c.CVEs)), cve.ScoreText(c.Score), cmp.Or(firstOf(c.Breaks, 4, len(c.Breaks)), "-"), cmp.Or(c.Kept, "block"))
 	}
 	if err := f.format.write(w, p, t); err != nil || !f.format.table() {
 		return err

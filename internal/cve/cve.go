@@ -140,3 +140,38 @@ func (d *Data) Loses(old *Data) error {
 	}
 	return nil
 }
+
+// Inherit takes over from the data before them what changelogs have said of other series, and the
+// exploited CVEs of a later list: an update that was given neither must not forget them.
+func (d *Data) Inherit(old *Data) {
+	own := d.Series
+	d.Series = slices.Clone(old.Series)
+	d.AddSeries(own)
+	if !old.Exploits.After(d.Exploits) {
+		return
+	}
+	d.Exploits = old.Exploits
+	for i, r := range d.Records {
+		if was, known := old.Find(r.ID); known {
+			d.Records[i].Exploited = was.Exploited
+		}
+	}
+}
+
+// exploitsLast is for how long a list of exploited CVEs is good enough for a verdict.
+const exploitsLast = 30 * 24 * time.Hour
+
+// Doubt says why the data cannot show that a host has no CVE of some kind, "" if they can.
+func (d *Data) Doubt(now time.Time) string {
+	switch {
+	case d.Stale(now):
+		return d.Dated(now)
+	case len(d.Records) == 0 || d.Date.After(now.Add(24*time.Hour)):
+		return d.Dated(now) + " are empty, or that day is yet to come"
+	case d.Exploits.IsZero():
+		return "which CVEs are exploited is not known"
+	case now.Sub(d.Exploits) > exploitsLast:
+		return "the list of exploited CVEs is of " + d.Exploits.Format(time.DateOnly)
+	}
+	return ""
+}

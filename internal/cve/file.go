@@ -72,7 +72,8 @@ func read(r io.Reader) (*Data, error) {
 	if err != nil {
 		return nil, fmt.Errorf("it is no afloat-cve file: %w", err)
 	}
-	in := json.NewDecoder(io.LimitReader(packed, maxText))
+	text := io.LimitReader(packed, maxText)
+	in := json.NewDecoder(text)
 	d := &Data{}
 	h := head{Data: d}
 	if err := in.Decode(&h); err != nil || h.Format != format {
@@ -93,8 +94,13 @@ func read(r io.Reader) (*Data, error) {
 	if d.Kernels, err = readAll(in, h.Kernels, (*Kernel).validate); err != nil {
 		return nil, err
 	}
-	d.Series, err = readAll(in, h.Series, (*Series).validate)
-	return d, err
+	if d.Series, err = readAll(in, h.Series, (*Series).validate); err != nil {
+		return nil, err
+	}
+	if _, err := io.Copy(io.Discard, text); err != nil { // the checksum is at the end
+		return nil, fmt.Errorf("it is damaged: %w", err)
+	}
+	return d, nil
 }
 
 // readAll reads so many lines. What it makes room for is bounded by what has come, not by what was announced.

@@ -1,6 +1,7 @@
 package cve
 
 import (
+	"regexp"
 	"slices"
 
 	"afloat/internal/kernel"
@@ -86,7 +87,19 @@ func (r Record) atLeast(v Version) Standing {
 
 // seriesOf is the least that a release says of upstream's version: 5.15.0-91-generic has all
 // that 5.15 had. The zero Version holds no fix.
-func seriesOf(release string) Version { return numbersOf(release).Series() }
+func seriesOf(release string) Version {
+	v := numbersOf(release).Series()
+	switch {
+	case !candidate.MatchString(release):
+		return v
+	case v.Minor == 0:
+		return Version{}
+	}
+	return Version{v.Major, v.Minor - 1, 0}
+}
+
+// candidate is in the release of a release candidate, which has all of the series before it.
+var candidate = regexp.MustCompile(`[-~.]rc[0-9]`)
 
 func numbersOf(release string) Version {
 	numbers := release

@@ -112,6 +112,7 @@ func TestWayTo(t *testing.T) {
 		{"nf_tables", []string{"nfnetlink-subsys-10"}, ByNamespace},
 		{"xt_bpf", nil, ByNamespace},
 		{"e1000e", []string{"pci:v00008086d000015BBsv*sd*bc*sc*i*"}, ByRoot},
+		{"rds_tcp", nil, ByUser},
 		{"libsas", nil, ByRoot},
 		{"tun", []string{"devname:net/tun", "char-major-10-200"}, ByUser},
 	}
@@ -143,6 +144,8 @@ linux (6.1.170-3) bookworm; urgency=medium
     other words (CVE-2026-0001)
   * Revert "old: fix it"
   * nft: fix it
+  * Drop the patch for it, which breaks NFS (CVE-2026-0002)
+  * Say that CVE-2026-0002 is still open
 
  -- Somebody <s@example.org>  Mon, 04 May 2026 00:00:00 +0000
 `
@@ -201,6 +204,10 @@ func TestFile(t *testing.T) {
 	if _, err := Read(bytes.NewReader(file.Bytes()[:file.Len()/2])); err == nil {
 		t.Error("half a file is read as a whole one")
 	}
+	file.Bytes()[file.Len()-6] ^= 1
+	if _, err := Read(&file); err == nil {
+		t.Error("a file with a wrong checksum is read")
+	}
 }
 
 func FuzzRead(f *testing.F) {
@@ -223,4 +230,24 @@ func FuzzParseRecord(f *testing.F) {
 			r.In(Version{6, 1, 170})
 		}
 	})
+}
+
+func TestReleaseCandidateLacksFixesOfItsRelease(t *testing.T) {
+	d := &Data{Records: []Record{{ID: "CVE-2026-0001", Spans: []Span{"5.0:6.12:"}}, {ID: "CVE-2026-0002", Spans: []Span{"5.0:6.11:"}}}}
+	got := d.Cases(kernel.ID{Release: "6.12-rc6-amd64", Version: "#1 SMP Debian 6.12~rc6-1~exp1"})
+	if !got[0].Standing.Open || got[1].Standing.Open {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestUpdateForgetsNothing(t *testing.T) {
+	old, d := sample(), sample()
+	old.Exploits, old.Records[0].Exploited, old.Series = old.Date, "2026-08-01", []*Series{{Series: "6.1"}}
+	d.Exploits = d.Date.AddDate(-5, 0, 0)
+	if d.Doubt(d.Date) == "" {
+		t.Error("a list of exploited CVEs is good for five years")
+	}
+	if d.Inherit(old); d.Doubt(d.Date) != "" || d.Records[0].Exploited == "" || len(d.Series) != 1 {
+		t.Errorf("%q, %+v, %v", d.Doubt(d.Date), d.Records[0], d.Series)
+	}
 }

@@ -3,7 +3,6 @@ package cve
 import (
 	"path"
 	"slices"
-	"strings"
 
 	"afloat/internal/kernel"
 )
@@ -42,14 +41,18 @@ func (k *Kernel) folders() map[string][]string {
 }
 
 // touches are the modules that the fault may be in, also where it counts as the kernel's own:
-// those of its files, and for a file that this kernel lacks all of the same folder.
+// those of its files, and for a file that this kernel lacks all of the nearest folder.
 func (c Case) touches(folders map[string][]string) (out []string) {
 	if c.kernel == nil || !slices.Contains(c.In, Vmlinux) {
 		return c.In
 	}
 	for _, file := range c.Record.Files {
 		if in, known := c.kernel.find(file); !known {
-			out = append(out, folders[path.Dir(file)]...)
+			dir := path.Dir(file)
+			for folders[dir] == nil && dir != path.Dir(dir) {
+				dir = path.Dir(dir)
+			}
+			out = append(out, folders[dir]...)
 		} else if !slices.Contains(in, Vmlinux) {
 			out = append(out, in...)
 		}
@@ -118,7 +121,7 @@ func (l *Lookup) FixedIn(id ID, name string) bool {
 		}
 	}
 	s := l.Case(id, kernel.ID{Version: "Debian " + name}).Standing
-	return s.Had && !s.Open && !strings.Contains(name, "~rc") // 6.1.0-55-amd64 reads as 6.1.0, which is older than most faults
+	return s.Had && !s.Open // 6.1.0-55-amd64 reads as 6.1.0, which is older than most faults
 }
 
 // Downgrades says that a kernel, named as for FixedIn, is of an earlier version than the one that runs.

@@ -116,9 +116,11 @@ func (d *Data) AddExploited(list []byte) error {
 	}
 	since := map[ID]string{}
 	for _, v := range c.All {
-		if day, err := time.Parse(time.DateOnly, v.Added); err == nil {
-			since[ID(v.ID)] = day.Format(time.DateOnly)
+		day, err := time.Parse(time.DateOnly, v.Added)
+		if err != nil {
+			day = c.Released
 		}
+		since[ID(v.ID)] = day.Format(time.DateOnly)
 	}
 	for i := range d.Records {
 		d.Records[i].Exploited = since[d.Records[i].ID]

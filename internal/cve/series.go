@@ -3,6 +3,7 @@ package cve
 import (
 	"bufio"
 	"cmp"
+	"errors"
 	"io"
 	"regexp"
 	"slices"
@@ -93,6 +94,8 @@ var (
 	changelogHead = regexp.MustCompile(`^linux[a-z0-9.-]* \(([0-9]+\.[0-9]+[^)]*)\)`)
 	changelogItem = regexp.MustCompile(`^ +[*-] `)
 	mentioned     = regexp.MustCompile(`CVE-[0-9]{4}-[0-9]{4,10}`)
+	bracketed     = regexp.MustCompile(`\([^()]*\)`)
+	takesAway     = regexp.MustCompile(`^(Drop|Remove|Back out) `)
 	processors    = regexp.MustCompile(`^(\[[^\]]*\] *)+`)
 )
 
@@ -123,10 +126,13 @@ func (d *Data) ParseChangelog(r io.Reader) ([]*Series, error) {
 			series[v.Series()] = s
 		}
 		sign, text := "+", processors.ReplaceAllString(it.text, "")
-		if reverted, ok := strings.CutPrefix(text, `Revert "`); ok {
-			sign, text = "-", strings.TrimSuffix(strings.TrimSpace(reverted), `"`)
+		if reverted, ok := strings.CutPrefix(text, "Revert "); ok {
+			sign, text = "-", strings.Trim(reverted, `" `)
 		}
 		for _, id := range named(text, titles) {
+			if sign == "+" && !brings(text, id) {
+				continue
+			}
 			record, known := d.Find(id)
 			if at := record.In(v); !known || !at.Had || len(s.Changes[id]) == 0 && at.Open == (sign == "-") {
 				continue // upstream's version says the same
@@ -178,6 +184,12 @@ func Mentioned(text string) (out []ID) {
 	return out
 }
 
+// brings says that an entry which is about a CVE has its fix: it names it in brackets, as is
+// Debian's custom, or not at all, and takes nothing away.
+func brings(text string, id ID) bool {
+	return !takesAway.MatchString(text) && !slices.Contains(Mentioned(bracketed.ReplaceAllString(text, "")), id)
+}
+
 // named are the CVEs that an entry is about.
 func named(text string, titles map[string]ID) []ID {
 	out := Mentioned(text)
@@ -207,6 +219,9 @@ func readItems(r io.Reader) ([]item, error) {
 		case open:
 			out[len(out)-1].text += " " + text
 		}
+	}
+	if pkg == "" && in.Err() == nil {
+		return nil, errors.New("it has no entry such as: linux (6.1.170-3) bookworm")
 	}
 	return out, in.Err()
 }

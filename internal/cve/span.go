@@ -3,6 +3,7 @@ package cve
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -93,19 +94,35 @@ func (r Record) In(v Version) Standing {
 	return out
 }
 
-// since is how v stands to the fault that one version brought: a CVE may have several.
+// since is how v stands to the fault that one version brought: a CVE may have several, and each
+// several fixes. It takes all that were backported to v's series, or else all of upstream's.
 func (r Record) since(brought, v Version) Standing {
-	out := Standing{Had: true, Open: true}
+	var backported, upstream Standing
 	for _, s := range r.Spans {
 		since, fixed, commit := s.parts()
-		if since != brought || fixed == (Version{}) {
-			continue
+		last := &upstream
+		if fixed.Patch > 0 {
+			last = &backported
 		}
-		if v.holds(fixed) {
-			return Standing{Had: true, Fixed: fixed, Commit: commit}
+		if since == brought && (fixed.Patch == 0 || fixed.Series() == v.Series()) && fixed.Compare(last.Fixed) > 0 {
+			*last = Standing{Had: true, Open: !v.holds(fixed), Fixed: fixed, Commit: commit}
 		}
-		if fixed.Series() == v.Series() {
-			out.Fixed, out.Commit = fixed, commit
+	}
+	switch {
+	case backported.Had:
+		return backported
+	case upstream.Had && !upstream.Open:
+		return upstream
+	}
+	return Standing{Had: true, Open: true}
+}
+
+// Lacks are the commits of v's own series that the record names and v does not have: a fix may come in parts.
+func (r Record) Lacks(v Version) (out []string) {
+	for _, s := range r.Spans {
+		_, fixed, commit := s.parts()
+		if fixed.Series() == v.Series() && !v.holds(fixed) && commit != "" && !slices.Contains(out, commit) {
+			out = append(out, commit)
 		}
 	}
 	return out

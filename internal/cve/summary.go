@@ -2,6 +2,7 @@ package cve
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -132,6 +133,33 @@ func nearer(a, b Row) int {
 
 // Exposed says that the CVE is near enough for any user, or already there.
 func (r Row) Exposed() bool { return r.Class == Runs || r.Class == NotLoaded && r.Way != ByRoot }
+
+// Unscored says that nobody has scored it, or in a way that is not understood here.
+func (r Row) Unscored() bool {
+	_, scored := Score(r.Vector)
+	return !scored
+}
+
+// ScoreText is a score for people.
+func ScoreText(score float64) string {
+	if score == 0 {
+		return "-"
+	}
+	return fmt.Sprintf("%.1f", score)
+}
+
+// ScoreText is that of the row's score.
+func (r Row) ScoreText() string { return ScoreText(r.Score) }
+
+// By says from where it is attacked, by its vector.
+func (r Row) By() string {
+	for _, by := range [][2]string{{"/AV:N", "network"}, {"/AV:A", "neighbour"}, {"/AV:L", "local"}, {"/AV:P", "touch"}} {
+		if strings.Contains(r.Vector, by[0]) {
+			return by[1]
+		}
+	}
+	return "-"
+}
 
 // Near says how near a CVE is, in words.
 func Near(c Class, w Way) string {

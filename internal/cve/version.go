@@ -79,11 +79,11 @@ var plainRelease = regexp.MustCompile(`^[0-9]+\.[0-9]+\.[0-9]+$`)
 
 // Upstream is the version of upstream's that a kernel was made from, and that of its
 // package. It is false where the kernel does not say so: the numbers in the releases of
-// Ubuntu and RHEL are not upstream's.
+// Ubuntu and RHEL are not upstream's, and a release candidate lacks fixes of its release.
 func Upstream(id kernel.ID) (v Version, pkg string, ok bool) {
 	if m := debianVersion.FindStringSubmatch(id.Version); m != nil {
 		v, err := ParseVersion(m[2])
-		return v, m[1], err == nil
+		return v, m[1], err == nil && !strings.Contains(m[1], "~rc")
 	}
 	if plainRelease.MatchString(id.Release) {
 		v, err := ParseVersion(id.Release)

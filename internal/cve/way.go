@@ -40,10 +40,10 @@ var devices = []string{"pci:", "i2c:", "usb:", "of:", "acpi", "platform:", "hid:
 // may set up networks or mount file systems, be it in a user namespace.
 var guarded = []string{"fs-", "rtnl-", "nft-", "nft_", "nf-", "nf_", "nfct-", "nfnetlink", "xfrm-", "ip_set", "ip_vs", "ipt_", "ip6t_", "xt_",
 	"ebt_", "ebtable", "arpt_", "arptable", "iptable_", "ip6table_", "ip_tables", "ip6_tables", "x_tables", "br_netfilter",
-	"ip_conntrack", "ip_nat", "ematch-", "em_", "ife-", "vport-", "team-", "act_", "cls_", "sch_", "nls_", "ts_", "net-l2tp-", "nhc_", "9p-", "nfs-layouttype", "nfsv"}
+	"ip_conntrack", "ip_nat", "ematch-", "em_", "ife-", "vport-", "team-", "act_", "cls_", "sch_", "nls_", "ts_", "net-l2tp-", "nhc_", "9p-", "nfs-layouttype", "nfsv", "quota_v", "ocfs2_stack_"}
 
 // byName are modules that the kernel asks for by their own names for any program that wants them.
-var byName = []string{"algif_", "tcp_", "pppoatm", "br2684", "clip", "lec", "mpoa", "8021q", "bridge", "bpfilter"}
+var byName = []string{"algif_", "tcp_", "pppoatm", "br2684", "clip", "lec", "mpoa", "8021q", "bridge", "bpfilter", "rds_", "snd_seq"}
 
 // WayTo says who can have a module loaded, by its name and by the aliases under which the
 // kernel asks for it. An alias of a kind that is not listed here counts as open to all.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-
 	"afloat/internal/enrol"
 	"afloat/internal/fleet"
 	"afloat/internal/wire"

@@ -2,11 +2,9 @@ package web
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"io"
 	"net/http"
-	"strings"
 	"time"
 
 	"afloat/internal/api"
@@ -48,14 +46,11 @@ func (o *operators) exposure(r *http.Request, _ audit.Actor) (any, error) {
 	return o.server.Exposure(r.Context(), id, sel)
 }
 
-// cveLine is a CVE in a list.
-type cveLine struct{ ID, Score, Near, Fixed, Title string }
-
 type cvesView struct {
 	Select, Dated string
 	Stale         bool
 	Counts        []string
-	CVEs          []cveLine
+	CVEs          []cve.Row
 	More          int
 }
 
@@ -89,7 +84,7 @@ func (p *pages) cvesPage(r *http.Request, _ audit.Actor) (any, error) {
 		case len(v.CVEs) == cvesAtOnce:
 			v.More++
 		default:
-			v.CVEs = append(v.CVEs, cveLine{string(row.ID), strings.TrimSuffix(fmt.Sprintf("%.1f", row.Score), "0.0"), near, cmp.Or(row.Fixed, "not yet"), row.Title})
+			v.CVEs = append(v.CVEs, row)
 		}
 	}
 	for _, near := range order {
