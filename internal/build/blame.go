@@ -308,18 +308,20 @@ func (o *Options) blamed(err error) []LeftOut {
 	return out
 }
 
-// leave says in the manifest what was left out, and claims no CVE any more that only such a
-// diff may have fixed.
+// leave says in the manifest what was left out, and claims no CVE any more that such a
+// diff names: what is left may be a part of its fix.
 func (d *Draft) leave(o Options, left []LeftOut, all []Input) {
 	for _, l := range left {
 		d.Manifest.Waivers = append(d.Manifest.Waivers, bundle.Waiver{Kind: WaiverLeftOut, Of: l.Diff, Reason: l.Why})
 	}
 	d.Manifest.CVEs = slices.DeleteFunc(slices.Clone(d.Manifest.CVEs), func(cve string) bool {
-		names := func(in Input) bool { return strings.Contains(string(in.Text), cve) }
-		if o.On != nil && slices.Contains(o.On.Manifest.CVEs, cve) || slices.ContainsFunc(o.Patches, names) || !slices.ContainsFunc(all, names) {
+		gone := func(in Input) bool {
+			return strings.Contains(string(in.Text), cve) && slices.ContainsFunc(left, func(l LeftOut) bool { return l.Diff == in.Name })
+		}
+		if o.On != nil && slices.Contains(o.On.Manifest.CVEs, cve) || !slices.ContainsFunc(all, gone) {
 			return false
 		}
-		d.Manifest.Evidence.Notes = append(d.Manifest.Evidence.Notes, cve+" is not claimed: no diff that is left names it")
+		d.Manifest.Evidence.Notes = append(d.Manifest.Evidence.Notes, cve+" is not claimed: a diff that names it was left out")
 		return true
 	})
 }

@@ -23,7 +23,7 @@ import (
 func TestMakeWithout(t *testing.T) {
 	inputs := func(names ...string) (in []Input) {
 		for _, n := range names {
-			in = append(in, Input{Name: n, Text: []byte("CVE-" + n)})
+			in = append(in, Input{Name: n, Text: []byte("CVE-" + n + ", beside CVE-refused")})
 		}
 		return in
 	}

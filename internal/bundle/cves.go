@@ -25,3 +25,13 @@ func (m Manifest) Left() (out []string) {
 	slices.Sort(out)
 	return slices.Compact(out)
 }
+
+// Inherit notes what the bundle that m builds on has left to a reboot, and m leaves there too.
+func (m *Manifest) Inherit(on Manifest) {
+	settled := append(m.Left(), m.CVEs...)
+	for _, note := range on.Evidence.Notes {
+		if id, _, ok := strings.Cut(note, leftMark); ok && !slices.Contains(settled, id) {
+			m.Evidence.Notes = append(m.Evidence.Notes, note)
+		}
+	}
+}

@@ -311,6 +311,9 @@ func (j buildJob) draft(cmd *cobra.Command, t kernelTarget, progress io.Writer, 
 	})
 	if err == nil {
 		draft.Manifest.Evidence.Notes = slices.Concat(draft.Manifest.Evidence.Notes, j.notes, droppedNotes(draft.Manifest))
+		if earlier != nil {
+			draft.Manifest.Inherit(earlier.Manifest)
+		}
 		err = j.tryOut(cmd.Context(), k, draft, t.out, tell)
 	}
 	if err != nil {

@@ -21,7 +21,7 @@ func (f buildFlags) undone(ctx context.Context, cache *kit.Cache, k *kit.Kit, in
 	if len(f.undo) == 0 {
 		return inputs, nil
 	}
-	tell("taking " + strings.Join(f.undo, ", ") + " back to " + f.from)
+	tell("taking " + strings.Join(f.undo, ", ") + " to what it is in " + f.from)
 	diff, err := cache.Undo(ctx, k, f.from, f.undo)
 	if err != nil {
 		return nil, withHint(err, "`apt-cache madison linux-source-%s` lists the versions that can be had", k.Ref.Series())

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -47,7 +48,7 @@ func (f *fixFlags) bind(flags *pflag.FlagSet) {
 type fixed struct {
 	ID     cve.ID `json:"cve"`
 	Kernel string `json:"kernel"`
-	State  string `json:"state"` // live, not-compiled, not-loaded, reboot or no-commit
+	State  string `json:"state"` // live, not-compiled, not-loaded, reboot, no-commit or not-asked
 	Way    string `json:"way,omitempty"`
 	Commit string `json:"commit,omitempty"`
 	Why    string `json:"why,omitempty"`
@@ -141,9 +142,15 @@ func (f *cvesFlags) fixOne(cmd *cobra.Command, cache *kit.Cache, k *kit.Kit, d *
 	if o.On, err = readPredecessor(on, j.key, nil); err != nil {
 		return nil, err
 	}
-	rows, wanted := f.choose(d, k, groups, o)
+	rows, wanted, err := f.choose(d, k, groups, o)
+	if err != nil {
+		return nil, err
+	}
 	tell(fmt.Sprintf("%s to mend", counted(len(wanted), "CVE")))
 	plan, err := o.Plan(cmd.Context(), wanted)
+	if err == nil {
+		err = keepsFixes(plan, groups)
+	}
 	if err != nil || len(plan.Inputs) == 0 {
 		return append(rows, outcomes(k, plan, nil)...), err
 	}
@@ -192,23 +199,44 @@ const onTrust = "taken on trust: no hash shows that it is whole"
 const high = 7.0
 
 // choose parts the CVEs into those to mend and those that need no live patch.
-func (f *cvesFlags) choose(d *cve.Data, k *kit.Kit, groups []cve.Group, o mend.Options) (rows []fixed, wanted []mend.Wanted) {
-	cases := map[cve.ID]cve.Case{}
+func (f *cvesFlags) choose(d *cve.Data, k *kit.Kit, groups []cve.Group, o mend.Options) (rows []fixed, wanted []mend.Wanted, err error) {
+	running, _, _ := cve.Upstream(k.ID)
+	cases, unused := map[cve.ID]cve.Case{}, maps.Clone(o.Adapted)
 	for _, c := range d.Cases(k.ID) {
 		cases[c.Record.ID] = c
 	}
 	for _, r := range d.Judge(groups) {
-		c := cases[r.ID]
-		done := o.On != nil && slices.Contains(o.On.Manifest.CVEs, string(r.ID))
-		switch {
-		case !c.Standing.Open || done || !f.all && r.Score < high && r.Exploited == "":
-		case r.Exposed() || r.Class == cve.FixedLive: // one live patch replaces the other
-			wanted = append(wanted, mend.Wanted{Record: c.Record, Standing: c.Standing})
+		c, near := cases[r.ID], r.Exposed() || r.Blocked // a shield is there until the fix is
+		in, adapted := o.Adapted[r.ID]
+		delete(unused, r.ID)
+		switch done := o.On != nil && slices.Contains(o.On.Manifest.CVEs, string(r.ID)); {
+		case done && adapted && !mend.Holds(o.On.Manifest, in):
+			return nil, nil, withHint(fmt.Errorf("cannot take %s: the bundle of --on has another fix of %s", in.Name, r.ID), "leave out --on to build all anew, or take that diff away")
+		case !c.Standing.Open || done:
+		case adapted || r.Hosts[cve.FixedLive] > 0 || near && (f.all || r.Score >= high || r.Exploited != ""): // one live patch replaces the other
+			wanted = append(wanted, mend.Wanted{Record: c.Record, Standing: c.Standing, Lacks: c.Record.Lacks(running)})
+		case near:
+			rows = append(rows, fixed{ID: r.ID, Kernel: k.Release(), State: "not-asked"})
 		default:
 			rows = append(rows, fixed{ID: r.ID, Kernel: k.Release(), State: string(r.Class), Way: string(r.Way)})
 		}
 	}
-	return rows, wanted
+	for id := range unused {
+		o.Progress(fmt.Sprintf("%s is left out: by the CVE data this kernel never had that fault", o.Adapted[id].Name))
+	}
+	return rows, wanted, nil
+}
+
+// keepsFixes refuses a live patch that would take the fix of a CVE away from hosts.
+func keepsFixes(plan *mend.Plan, groups []cve.Group) error {
+	for _, x := range plan.Fixes {
+		for _, g := range groups {
+			if x.Why != "" && g.Host.Live[x.ID] {
+				return withHint(fmt.Errorf("the live patch would lack the fix of %s, which %s runs: %s", x.ID, g.Names[0], x.Why), "build it --on the bundle that the hosts run")
+			}
+		}
+	}
+	return nil
 }
 
 // dropped are the CVEs whose diffs a build went on without, with the reasons.
@@ -250,6 +278,8 @@ func outcomes(k *kit.Kit, plan *mend.Plan, made *outcome) []fixed {
 			row.State = "no-commit"
 		case row.Why != "":
 			row.State = "reboot"
+		case made != nil && !slices.Contains(made.manifest.CVEs, string(x.ID)):
+			row.State, row.Why = "reboot", "a diff that names it was left out"
 		case x.OnTrust:
 			row.Why = onTrust
 		}
@@ -274,6 +304,9 @@ func (f *cvesFlags) told(cmd *cobra.Command, all []fixed) error {
 	}
 	_, err := fmt.Fprintf(cmd.OutOrStdout(), "\n%d fixed live, %d need a reboot, %d without a commit, %d not loaded, %d not compiled\n",
 		count["live"], count["reboot"], count["no-commit"], count[string(cve.NotLoaded)], count[string(cve.NotCompiled)])
+	if n := count["not-asked"]; n > 0 {
+		fmt.Fprintf(cmd.OutOrStdout(), "left open with a score below %.1f, or with none: %s, which --all takes\n", high, counted(n, "CVE"))
+	}
 	return err
 }
 
@@ -329,8 +362,8 @@ func (f fixFlags) adapted() (map[cve.ID]build.Input, error) {
 		return nil, nil
 	}
 	files, err := filepath.Glob(filepath.Join(f.hands, "CVE-*.patch"))
-	if err != nil {
-		return nil, err
+	if err != nil || len(files) == 0 {
+		return nil, withHint(fmt.Errorf("cannot find an adapted diff in %s", f.hands), "name each as CVE-2026-46333.patch")
 	}
 	out := map[cve.ID]build.Input{}
 	for _, file := range files {

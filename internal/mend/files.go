@@ -2,6 +2,7 @@ package mend
 
 import (
 	"context"
+	"slices"
 
 	"afloat/internal/advisory"
 	"afloat/internal/cve"
@@ -16,7 +17,7 @@ func Refine(ctx context.Context, d *cve.Data, k *kit.Kit, h *History, progress f
 		r := c.Record
 		if c.Standing.Open {
 			if fix := h.Fix(r, c.Standing); fix != nil {
-				r.Files = fix.Files
+				r.Files = h.files(r, fix)
 			}
 		}
 		out.Records = append(out.Records, r)
@@ -27,4 +28,16 @@ func Refine(ctx context.Context, d *cve.Data, k *kit.Kit, h *History, progress f
 	}
 	out.Kernels = []*cve.Kernel{known}
 	return out, nil
+}
+
+// files are those that a fix changes. Only commits that the record has by their hashes overrule it.
+func (h *History) files(r cve.Record, fix *Commit) (out []string) {
+	if !slices.Contains(r.Commits(), fix.ID) {
+		out = slices.Clone(r.Files)
+	}
+	for _, part := range h.parts(r, fix) {
+		out = append(out, part.Files...)
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
 }

@@ -87,6 +87,27 @@ func (h *History) Fix(r cve.Record, at cve.Standing) *Commit {
 	return nil
 }
 
+// parts are all commits that the history has of a CVE's fix, the oldest first: c, and those that its
+// record names or that are backports of such.
+func (h *History) parts(r cve.Record, c *Commit) []*Commit {
+	all := Fix{commits: []*Commit{c}}
+	for _, id := range r.Commits() {
+		if part := h.byUpstream[id[:digits]]; part != nil && !slices.Contains(r.Commits(), c.ID) { // else the record has the backports' own hashes
+			all.needs(part)
+		}
+		all.needs(h.byID[id])
+	}
+	return all.commits
+}
+
+// named says that a record tells the commit by its hash, by that of its origin or by its title. Any
+// commit may mention a CVE.
+func (c *Commit) named(r cve.Record) bool {
+	m := upstreamOf.FindStringSubmatch(c.Message)
+	return cve.TitleKey(c.Title) == cve.TitleKey(r.Title) ||
+		slices.ContainsFunc(r.Commits(), func(id string) bool { return id == c.ID || m != nil && id[:digits] == (m[1] + m[2])[:digits] })
+}
+
 // near says that the commit changes one of the files, or what they may have been in its series.
 func (c *Commit) near(files []string) bool {
 	for _, file := range files {

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"afloat/internal/build"
+	"afloat/internal/bundle"
 	"afloat/internal/cve"
 	"afloat/internal/elfdiff"
 	"afloat/internal/kbuild"
@@ -44,6 +45,8 @@ type Options struct {
 type Wanted struct {
 	Record   cve.Record
 	Standing cve.Standing
+	// Lacks are the commits that its record names for the kernel's series.
+	Lacks []string
 }
 
 // Fix is what became of a CVE.
@@ -121,7 +124,7 @@ func (o Options) Plan(ctx context.Context, wanted []Wanted) (*Plan, error) {
 func (m *mender) find(ctx context.Context, w Wanted) (Fix, error) {
 	f := Fix{ID: w.Record.ID, wanted: w}
 	if in, ok := m.Adapted[f.ID]; ok {
-		f.Commit, f.input = in.Name, named(w.Record, in.Text)
+		f.Commit, f.input = in.Name, named(w.Record, diffOf(in.Text))
 		return f, nil
 	}
 	c := m.History.Fix(w.Record, w.Standing)
@@ -132,7 +135,24 @@ func (m *mender) find(ctx context.Context, w Wanted) (Fix, error) {
 		}
 		return f, nil
 	}
-	f.Commit, f.fix, f.commits = c.ID, c, append(m.History.wants(c), c)
+	parts := m.History.parts(w.Record, c)
+	f.Commit, f.fix = c.ID, parts[len(parts)-1]
+	switch {
+	case len(parts) < len(w.Lacks):
+		f.Why = fmt.Sprintf("only a part of a fix: its record names %d commits, and the history has %d of them", len(w.Lacks), len(parts))
+	case len(w.Lacks) > 0 && w.Standing.Commit == "":
+		f.Why = "only a part of a fix: its record names a further fault that has none in this series"
+	case !c.named(w.Record) && !m.Trust:
+		f.Why = c.short() + " only mentions it, and --trust-commits was not given"
+	}
+	if f.Why != "" {
+		return f, nil
+	}
+	for _, part := range parts {
+		for _, c := range append(m.History.wants(part), part) {
+			f.needs(c)
+		}
+	}
 	return f, m.settle(ctx, &f)
 }
 
@@ -164,7 +184,11 @@ func (m *mender) settle(ctx context.Context, f *Fix) error {
 
 // genuine says that hashes cover all commits of a fix, and that its record names no other one.
 func (f *Fix) genuine() bool {
-	return cmp.Or(f.wanted.Standing.Commit, f.fix.ID) == f.fix.ID && !slices.ContainsFunc(f.commits, func(c *Commit) bool { return !c.genuine })
+	other := func(id string) bool {
+		return id != "" && !slices.ContainsFunc(f.commits, func(c *Commit) bool { return c.ID == id })
+	}
+	return f.fix.named(f.wanted.Record) && !other(f.wanted.Standing.Commit) && !slices.ContainsFunc(f.wanted.Lacks, other) &&
+		!slices.ContainsFunc(f.commits, func(c *Commit) bool { return !c.genuine })
 }
 
 // needs adds a commit to a fix. It says false where there is none, or it has it.
@@ -182,8 +206,21 @@ func named(r cve.Record, text []byte) build.Input {
 	return build.Input{Name: string(r.ID) + ".patch", Text: append([]byte(fmt.Sprintf("%s: %s\n\n", r.ID, r.Title)), text...)}
 }
 
+// Holds says that a bundle has an adapted diff as it is.
+func Holds(m bundle.Manifest, adapted build.Input) bool {
+	return slices.ContainsFunc(m.Sources, func(s bundle.Source) bool { return strings.HasSuffix(s.Diff, string(diffOf(adapted.Text))) })
+}
+
 // beginning is that of a commit's diff, behind its message.
 var beginning = regexp.MustCompile(`(?m)^(diff --git |--- a/)`)
+
+// diffOf is a commit without its message, which may name any CVE.
+func diffOf(text []byte) []byte {
+	if at := beginning.FindIndex(text); at != nil {
+		return text[at[0]:]
+	}
+	return text
+}
 
 func (m *mender) textOf(ctx context.Context, commits []*Commit) ([]byte, []*patch.Patch, error) {
 	var all []byte
@@ -197,10 +234,7 @@ func (m *mender) textOf(ctx context.Context, commits []*Commit) ([]byte, []*patc
 		if err != nil {
 			return nil, nil, err
 		}
-		if at := beginning.FindIndex(text); at != nil {
-			text = text[at[0]:]
-		}
-		all, patches = append(append(all, text...), '\n'), append(patches, p)
+		all, patches = append(append(all, diffOf(text)...), '\n'), append(patches, p)
 	}
 	return all, patches, nil
 }

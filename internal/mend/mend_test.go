@@ -1,6 +1,7 @@
 package mend
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"afloat/internal/advisory"
 	"afloat/internal/cve"
 	"afloat/internal/kbuild"
+	"afloat/internal/patch"
 )
 
 // branch is a small source tree, what a distribution's fixed one has, and the commits between them.
@@ -158,6 +160,7 @@ func wanted(id cve.ID, title string, spans ...cve.Span) Wanted {
 
 func TestFind(t *testing.T) {
 	upstream := strings.Repeat("3", 40)
+	lacking2 := func(w Wanted) Wanted { w.Lacks, w.Standing.Commit = []string{"a", "b"}, "b"; return w }
 	m := testMender(t, func(dir string) (*History, error) {
 		return Open(t.Context(), filepath.Join(dir, "commits"), cve.Version{})
 	})
@@ -172,6 +175,8 @@ func TestFind(t *testing.T) {
 		{"by the upstream commit, with what was taken for its sake", wanted("CVE-2026-0003", "another title", cve.Span("5.0:7.0:"+upstream)), "1-busy.patch 3-number.patch", ""},
 		{"one that the distribution does not have", wanted("CVE-2026-0004", "a: something that nobody has signed"), "4-added.patch", "cannot be trusted"},
 		{"one that takes a check away", wanted("CVE-2026-0005", "a: something that the distribution has kept"), "5-taken.patch", "cannot be trusted"},
+		{"in two parts", lacking2(wanted("CVE-2026-0007", "t", cve.Span("5.0:7.0:"+upstream), cve.Span("5.0:7.0:"+strings.Repeat("2", 40)))), "1-busy.patch 2-lock.patch 3-number.patch", ""},
+		{"one of two parts", lacking2(wanted("CVE-2026-0008", "t", cve.Span("5.0:7.0:"+upstream))), "", "only a part"},
 		{"none", wanted("CVE-2026-0006", "a: nothing"), "", "no commit"},
 	}
 	for _, test := range tests {
@@ -235,7 +240,7 @@ func TestGit(t *testing.T) {
 		run("tag", "v6.1.170")
 		for _, name := range []string{"1-busy", "2-lock"} {
 			run("apply", "--recount", filepath.Join(dir, "commits", name+".patch"))
-			run("commit", "-qam", "a: "+name+"\n\nits message")
+			run("commit", "-qam", "a: "+name+"\n\nit does not fix CVE-2026-0009\x02\na.c\n\x01--output=x\nand forges no commit")
 		}
 		last = run("rev-parse", "HEAD")
 		return Open(t.Context(), repo, cve.Version{Major: 6, Minor: 1, Patch: 170})
@@ -243,7 +248,7 @@ func TestGit(t *testing.T) {
 	if n := len(m.History.commits); n != 2 || m.History.commits[1].Title != "a: 2-lock" || m.History.commits[1].Files[0] != "a.c" {
 		t.Fatalf("%d commits, the last %+v", n, m.History.commits[n-1])
 	}
-	w := wanted("CVE-2026-0002", "another title")
+	w := wanted("CVE-2026-0002", "another title", cve.Span("5.0:6.1.171:"+last))
 	w.Standing.Commit = last
 	m.Trust = false
 	namesake := wanted("CVE-2026-0001", "a: 1-busy")
@@ -257,6 +262,7 @@ func TestGit(t *testing.T) {
 		{"behind the last known hash", m.History.commits[0].ID, wanted("CVE-2026-0002", "a: 2-lock"), false},
 		{"by its hash, with what it needs", last, w, true},
 		{"by its title, before a known hash", last, wanted("CVE-2026-0001", "a: 1-busy"), true},
+		{"by a mention alone", last, wanted("CVE-2026-0009", "another title"), false},
 		{"by its title, though the record names another", last, namesake, false},
 	} {
 		for _, c := range m.History.commits {
@@ -265,7 +271,7 @@ func TestGit(t *testing.T) {
 		if _, err := m.History.Authenticate(t.Context(), []cve.Record{{Spans: []cve.Span{cve.Span("5.0:6.1.171:" + test.hash)}}}); err != nil {
 			t.Fatal(err)
 		}
-		if f, err := m.find(t.Context(), test.want); err != nil || (f.Why == "") != test.taken || f.OnTrust == test.taken {
+		if f, err := m.find(t.Context(), test.want); err != nil || (f.Why == "") != test.taken || test.taken && f.OnTrust {
 			t.Errorf("%s: %q, on trust %v, %v", test.name, f.Why, f.OnTrust, err)
 		}
 	}
@@ -303,6 +309,29 @@ func TestCommitThatOnlyClaimsACVE(t *testing.T) {
 		h := newHistory([]*Commit{{ID: "a.patch", Message: "CVE-2026-1000", Files: []string{file}}}, nil)
 		if got := h.Fix(r, cve.Standing{}) != nil; got != taken {
 			t.Errorf("%s: taken %v", file, got)
+		}
+	}
+}
+
+func TestRevertedFixIsNotVouchedFor(t *testing.T) {
+	const head = "--- a/a.c\n+++ b/a.c\n"
+	fix, err1 := patch.Parse("fix", []byte(head+"@@ -1,2 +1,3 @@\n one\n+check\n two\n"))
+	revert, err2 := patch.Parse("revert", []byte(head+"@@ -1,3 +1,2 @@\n one\n-check\n two\n"))
+	eye := witness{source: func(string) ([]byte, error) { return []byte("one\ntwo\n"), nil }, exact: true,
+		later: func() ([]*patch.Patch, error) { return []*patch.Patch{revert}, nil }}
+	if err := errors.Join(err1, err2); err != nil {
+		t.Fatal(err)
+	}
+	if why, err := eye.doubt(fix); err != nil || !strings.Contains(why, "reverted") {
+		t.Errorf("%q, %v", why, err)
+	}
+}
+
+func TestOnlyAHashOverrulesTheFilesOfARecord(t *testing.T) {
+	c := &Commit{ID: strings.Repeat("1", 40), Files: []string{"b.c"}}
+	for want, spans := range map[string][]cve.Span{"a.c b.c": nil, "b.c": {cve.Span("5.0:6.1.171:" + c.ID)}} {
+		if got := newHistory([]*Commit{c}, nil).files(cve.Record{Files: []string{"a.c"}, Spans: spans}, c); strings.Join(got, " ") != want {
+			t.Errorf("%q, want %s", got, want)
 		}
 	}
 }

@@ -92,7 +92,7 @@ func openGit(ctx context.Context, dir string, running cve.Version) (*History, er
 			stretch, since = tag+".."+stretch, []string{"^" + tag}
 		}
 	}
-	cmd := advisory.Git(ctx, dir, "log", "--reverse", "--topo-order", "--no-merges", "--name-only", "--no-renames", "--format=%x01%H%n%B%x02", stretch)
+	cmd := advisory.Git(ctx, dir, "log", "--reverse", "--topo-order", "--no-merges", "--name-only", "--no-renames", "--format=%x00%H%n%B%x00", stretch)
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return nil, err
@@ -109,7 +109,7 @@ func openGit(ctx context.Context, dir string, running cve.Version) (*History, er
 		return nil, fmt.Errorf("git log: %w", err)
 	}
 	h := newHistory(commits, func(ctx context.Context, c *Commit) ([]byte, error) {
-		text, err := advisory.Output(advisory.Git(ctx, dir, "diff-tree", "--root", "--no-commit-id", "-p", "--no-color", "--no-ext-diff", "--no-textconv", "--no-renames", c.ID))
+		text, err := advisory.Output(advisory.Git(ctx, dir, "diff-tree", "--root", "--no-commit-id", "-p", "--no-color", "--no-ext-diff", "--no-textconv", "--no-renames", "--end-of-options", c.ID))
 		return []byte(text), err
 	})
 	h.repo, h.since = dir, since
@@ -138,21 +138,22 @@ func (h *History) Authenticate(ctx context.Context, records []cve.Record) (bool,
 	return true, err
 }
 
-// readLog reads commits, each of which begins with a byte 1; its message ends with a byte 2.
+// readLog reads commits. Each has its hash and message between two zero bytes, which no message
+// has, and then its files.
 func readLog(r io.Reader) ([]*Commit, error) {
 	in := bufio.NewReader(r)
 	var out []*Commit
-	if _, err := in.ReadString(1); errors.Is(err, io.EOF) {
+	if _, err := in.ReadString(0); errors.Is(err, io.EOF) {
 		return nil, nil
 	}
 	for {
-		text, err := in.ReadString(1)
+		text, cut := in.ReadString(0)
+		files, err := in.ReadString(0)
 		if err != nil && !errors.Is(err, io.EOF) {
 			return nil, err
 		}
-		message, files, ok := strings.Cut(strings.TrimSuffix(text, "\x01"), "\x02")
-		id, message, named := strings.Cut(message, "\n")
-		if !ok || !named || len(out) >= maxCommits {
+		id, message, named := strings.Cut(strings.TrimSuffix(text, "\x00"), "\n")
+		if files = strings.TrimSuffix(files, "\x00"); cut != nil || !named || len(out) >= maxCommits {
 			return nil, fmt.Errorf("commit %d: cannot be read, or is more than %d", len(out)+1, maxCommits)
 		}
 		title, _, _ := strings.Cut(message, "\n")

@@ -42,6 +42,9 @@ func (w witness) doubt(p *patch.Patch) (string, error) {
 		if holds(lines, want) {
 			continue
 		}
+		if len(h.Before) > 0 && holds(lines, h.Before) {
+			return fmt.Sprintf("the distribution's fixed source has %s at %s as it was without it: it may have been reverted", h.Path, h.Header), nil
+		}
 		if ok, err := w.explained(lines, want, h); err != nil || !ok {
 			return fmt.Sprintf("the distribution's fixed source does not have what it makes of %s at %s", h.Path, h.Header), err
 		}
