@@ -34,23 +34,38 @@ func (w *world) ratios(host, file string) {
 	w.guest(host, "killall", "-STOP", "afloat-agent")             // it would look into each change, on the one processor
 	defer w.guest(host, "killall", "-CONT", "afloat-agent")
 	each := map[string][]float64{}
-	for range pairs {
+	for i := range pairs {
+		on := i%2 == 0 // each side comes right after a change as often as the other
 		without := w.chores(host)
-		w.guest(host, "insmod", "/tmp/ratio.ko")
-		w.settled(host, 1)
-		for chore, with := range w.chores(host) {
-			each[chore] = append(each[chore], with/without[chore])
+		w.turn(host, name, on)
+		with := w.chores(host)
+		if !on {
+			with, without = without, with
 		}
-		w.guest(host, "sh", "-c", "for p in /sys/kernel/livepatch/*/enabled; do echo 0 >$p; done")
-		w.settled(host, 0)
-		w.until("the module to be unloaded", time.Minute, func() bool {
-			_, err := w.host(host).Run(w.Context(), "rmmod", name)
-			return err == nil
-		})
+		for chore := range with {
+			each[chore] = append(each[chore], with[chore]/without[chore])
+		}
 	}
+	w.turn(host, name, false)
 	for _, chore := range slices.Sorted(maps.Keys(each)) {
 		fmt.Printf("bench_%s_ratio %s\n", chore, judged(each[chore]))
 	}
+}
+
+// turn puts the module of ratios on, or takes it off.
+func (w *world) turn(host, module string, on bool) {
+	w.Helper()
+	if on {
+		w.guest(host, "insmod", "/tmp/ratio.ko")
+		w.settled(host, 1)
+		return
+	}
+	w.guest(host, "sh", "-c", "for p in /sys/kernel/livepatch/*/enabled; do echo 0 >$p; done")
+	w.settled(host, 0)
+	w.until("the module to be unloaded", time.Minute, func() bool {
+		_, err := w.host(host).Run(w.Context(), "rmmod", module)
+		return err == nil
+	})
 }
 
 // chores are the nanoseconds that each takes on a host.
@@ -74,7 +89,9 @@ func judged(ratios []float64) string {
 	slices.Sort(ratios)
 	low, high := ratios[2], ratios[pairs-3]
 	said := "the goal of 1.03 is inside the noise: nothing is claimed"
-	if high <= goal {
+	if high < 1/goal {
+		said = "faster with it, which only noise explains: nothing is claimed"
+	} else if high <= goal {
 		said = "within the goal of 1.03"
 	} else if low > goal {
 		said = "above the goal of 1.03"
