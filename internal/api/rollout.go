@@ -77,7 +77,7 @@ type Rollout struct {
 	Care string `json:"care,omitempty"`
 	// Then says which reboots follow, "" for none.
 	Then string `json:"then,omitempty"`
-	// Hot are functions that the live patch replaces and that keep hosts busy. Only when it starts.
+	// Hot are warnings: of fixes that the live patch takes away, and of functions that it replaces and that keep hosts busy. Only when it starts.
 	Hot []string `json:"hot,omitempty"`
 	// Verdict is what the gate says last, with its reasons.
 	Verdict string   `json:"verdict,omitempty"`

@@ -2,11 +2,13 @@ package command
 
 import (
 	"fmt"
+	"slices"
 
 	"afloat/internal/cve"
 	"afloat/internal/eligible"
 	"afloat/internal/inventory"
 	"afloat/internal/policy"
+	"afloat/internal/shield"
 	"afloat/internal/state"
 )
 
@@ -32,15 +34,24 @@ func checkShield(v *inventory.Inventory, p *policy.Policy) error {
 	if p.Target.Action != policy.Shield {
 		return nil
 	}
+	var clean []string // on all hosts so far
+	if p.Target.Until == shield.UntilFixed {
+		clean = slices.Clone(p.Target.Modules())
+	}
 	for _, id := range v.Hosts() {
 		h := v.Host(id)
 		if !p.Select.Matches(h.Labels) || eligible.Agentless(h) != nil {
 			continue
 		}
+		clean = slices.DeleteFunc(clean, func(m string) bool { return !v.CVEs.Clean(m, h.Report.Kernel, nil) })
 		if b := eligible.ShieldBlocker(v, p.Target, h); b != nil {
 			return &RefusedError{Verb: state.Start, Subject: AboutTarget, Reason: fmt.Sprintf("host %s: %s", h.Name, b.Reason),
 				Hint: "afloat shield lists what can be blocked; select can leave hosts out, and target.unused ask for fewer days"}
 		}
+	}
+	if len(clean) > 0 {
+		return &RefusedError{Verb: state.Start, Subject: AboutTarget, Reason: fmt.Sprintf("the block of %s would lift at once: the server's CVE data have no open CVE in it", clean[0]),
+			Hint: "afloat cve update --send gives the server newer data; without until, a block stays"}
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"afloat/internal/explain"
 	"afloat/internal/fleet"
 	"afloat/internal/kernel"
+	"afloat/internal/policy"
 	"afloat/internal/rollout"
 	"afloat/internal/shield"
 	"afloat/internal/state"
@@ -156,7 +157,7 @@ func TestWhatLiftsABlock(t *testing.T) {
 
 func TestBlockStaysWhileTheFaultMayBeInItsModule(t *testing.T) {
 	l := newCVELab(t)
-	for _, files := range [][]string{{"net/rds/new.c"}, {"net/rds/a.c", "include/net/sock.h"}, {"net/rds/a.c", "include/net/new.h"}} {
+	for _, files := range [][]string{{"net/rds/new.c"}, {"net/rds/sub/new.c"}, {"net/rds/a.c", "include/net/sock.h"}, {"net/rds/a.c", "include/net/new.h"}} {
 		d := &cve.Data{Records: []cve.Record{{ID: inRDS, Files: files, Spans: []cve.Span{"4.1:6.1.193:"}}}}
 		d.AddKernel(&cve.Kernel{ID: kernelA, Files: map[string][]string{"net/rds/a.c": {"rds"}, "include/net/sock.h": {cve.Vmlinux, "rds"}}})
 		l.v.Learn(cve.NewLookup(d))
@@ -215,5 +216,35 @@ func TestHostThatCannotRebootIsPromisedNoReboot(t *testing.T) {
 	l.minutes(30)
 	if why := explain.Explain(l.s, l.v, "h3", l.now).Reason; !strings.Contains(why, "no shield (rds is loaded), and its agent cannot reboot it") {
 		t.Errorf("h3: %s", why)
+	}
+}
+
+func TestNoFixIsLostUnsaid(t *testing.T) {
+	l := newCVELab(t)
+	l.v.Bundle(digest('d'), bundle.Manifest{Name: "other", Kernel: kernelA, CVEs: []string{"CVE-2026-2000"}}, false)
+	l.hosts["h1"].report.Shield = nil
+	l.begin("name: o\ntarget: {live: other}")
+	l.minutes(30)
+	for set, warns := range map[string]bool{"fix": true, "other": false} {
+		p := &policy.Policy{Target: policy.Target{Action: policy.Live, Name: set}}
+		if got := strings.Join(explain.Unfixes(l.s, l.v.Inventory, p), ""); strings.Contains(got, "CVE-2026-2000") != warns {
+			t.Errorf("a rollout of %s: %q", set, got)
+		}
+	}
+	l.begin(byFriday + "fallback: reboot\nfallbackKernel: 6.1.193-1")
+	l.minutes(30)
+	if why := explain.Explain(l.s, l.v, "h1", l.now).Reason; len(l.running(digest('d'))) != 1 || !strings.Contains(why, "fixes CVE-2026-2000") {
+		t.Errorf("h1 has rebooted out of its fix: %s", why)
+	}
+}
+
+func TestShieldThatWouldLiftAtOnceIsRefused(t *testing.T) {
+	l := newCVELab(t)
+	d := &cve.Data{}
+	d.AddKernel(&cve.Kernel{ID: kernelB, Blockable: map[string][]string{"rds": nil}})
+	l.v.Learn(cve.NewLookup(d))
+	_, err := l.do(state.Command{Verb: state.Start, By: "op", Policy: "name: s\ntarget: {shield: rds, until: fixed}\nselect: rack=r1"})
+	if err == nil || !strings.Contains(err.Error(), "would lift at once") {
+		t.Error(err)
 	}
 }

@@ -55,12 +55,26 @@ func (e *Terms) remedy(h *inventory.HostStatus, live *choice) *choice {
 		if e.v.CVEs.Downgrades(p.FallbackKernel, h.Report.Kernel) {
 			return &choice{block: Blocked(KindRemedy, "a rollout with a later fallbackKernel", "it runs %s, which is later than %s", h.Report.Kernel.Release, p.FallbackKernel)}
 		}
+		if id := e.lostByReboot(h); id != "" {
+			return &choice{block: Blocked(KindRemedy, "a rollout with a later fallbackKernel", "its live patch fixes %s, and %s is not known to", id, p.FallbackKernel)}
+		}
 		if !h.Report.Can(wire.ActionReboot) {
 			return &choice{block: Blocked(KindRemedy, "a live patch (afloat cves --fix)", "no live patch (%v), no shield (%v), and %s", noLive, noShield, h.Report.Cannot(wire.ActionReboot))}
 		}
 		return chooseAction(e.s, policy.Target{Action: policy.Kernel, Name: p.FallbackKernel}, h.Report.Kernel)
 	}
 	return &choice{block: Blocked(KindRemedy, "a live patch (afloat cves --fix), or a rollout with fallback: reboot", "no live patch (%v), no shield (%v)", noLive, noShield)}
+}
+
+// lostByReboot is a CVE that a host has fixed live and the fallback's kernel has not, "" for none.
+func (e *Terms) lostByReboot(h *inventory.HostStatus) string {
+	_, live := e.v.InEffect(h.Report)
+	for _, id := range live.CVEs {
+		if !e.v.CVEs.FixedIn(cve.ID(id), e.Rollout.Policy.FallbackKernel) {
+			return id
+		}
+	}
+	return ""
 }
 
 // noLive says why a host gets no live patch. One replaces the other, so none may take a fix away.

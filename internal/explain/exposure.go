@@ -1,13 +1,18 @@
 package explain
 
 import (
+	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
+	"afloat/internal/bundle"
 	"afloat/internal/cve"
 	"afloat/internal/eligible"
 	"afloat/internal/fleet"
 	"afloat/internal/inventory"
+	"afloat/internal/kernel"
 	"afloat/internal/policy"
 	"afloat/internal/rollout"
 	"afloat/internal/state"
@@ -94,4 +99,32 @@ func lostCover(s *state.State, v *inventory.Inventory, r *rollout.Rollout, h *in
 		return "exposed again: its live patch or shield is off"
 	}
 	return ""
+}
+
+// Unfixes warns that a policy's live patch lacks fixes of CVEs which hosts run: it replaces theirs.
+func Unfixes(s *state.State, v *inventory.Inventory, p *policy.Policy) []string {
+	if p.Target.Action != policy.Live || p.Target.CVE {
+		return nil
+	}
+	hosts, lost, next := 0, map[string]bool{}, map[kernel.ID]bundle.Digest{}
+	for _, h := range v.ByID {
+		_, runs := v.InEffect(h.Report)
+		if len(runs.CVEs) == 0 || !p.Select.Matches(h.Labels) {
+			continue
+		}
+		if _, known := next[h.Report.Kernel]; !known {
+			next[h.Report.Kernel], _ = eligible.BundleFor(s, v, p.Target.Name, h.Report.Kernel)
+		}
+		gets, some := v.Catalog[next[h.Report.Kernel]]
+		gone := slices.DeleteFunc(slices.Clone(runs.CVEs), func(id string) bool { return !some || slices.Contains(gets.Manifest.CVEs, id) })
+		for _, id := range gone {
+			lost[id] = true
+		}
+		hosts += min(len(gone), 1)
+	}
+	if hosts == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("it takes fixes away from %s, unless it is built --on the live patch that runs there: %s", fleet.Count(hosts),
+		state.Clip(strings.Join(slices.Sorted(maps.Keys(lost)), ", "), state.MaxClaim))}
 }
