@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"sync"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -227,8 +228,8 @@ const lockPatience = time.Second
 // ErrRunning: another server uses the same state directory.
 var ErrRunning = errors.New("another afloat server is using it")
 
-// GiveBack gives all that is in a state directory to the directory's owner. A command that root
-// ran there would else leave files that the server cannot read.
+// GiveBack gives root's files in a state directory to the directory's owner. A command that root
+// ran there would else leave some that the server cannot read.
 func GiveBack(state string) error {
 	if os.Geteuid() != 0 {
 		return nil
@@ -239,12 +240,16 @@ func GiveBack(state string) error {
 	}
 	defer dir.Close()
 	var top unix.Stat_t
-	if err := unix.Stat(state, &top); err != nil {
+	if err := unix.Stat(state, &top); err != nil || top.Uid == 0 {
 		return err
 	}
 	return fs.WalkDir(dir.FS(), ".", func(name string, _ fs.DirEntry, err error) error {
-		if err != nil {
+		info, statErr := dir.Lstat(name)
+		if err := errors.Join(err, statErr); err != nil {
 			return err
+		}
+		if st := info.Sys().(*syscall.Stat_t); st.Uid != 0 || !info.IsDir() && st.Nlink > 1 { // a link may be to any file
+			return nil
 		}
 		return dir.Lchown(name, int(top.Uid), int(top.Gid))
 	})

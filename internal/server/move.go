@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -60,6 +61,9 @@ func (f *front) placed() error {
 // server runs.
 func Move(ctx context.Context, cfg Config, back bool, each func(stream string, entries uint64)) (err error) {
 	f := &front{cfg: cfg, log: cfg.Log}
+	if _, err := os.Stat(filepath.Join(cfg.Dir, "identity.json")); err != nil { // before anything is changed there
+		return &MovedError{fmt.Sprintf("there is nothing to move: %s is no server's state directory: %v", cfg.Dir, err), "name it with --state"}
+	}
 	if err := f.openDirs(); err != nil {
 		f.close()
 		return fmt.Errorf("move the store: %w", err)

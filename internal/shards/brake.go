@@ -72,6 +72,7 @@ func lifter(others []Entry, s *Stop) Name {
 }
 
 // Merge is what two servers of one shard know together: a stop holds unless either has lifted it.
+// Of two that hold the later one stays, as a resume that is yet to be heard of may name the earlier.
 func (b Brake) Merge(other Brake) Brake {
 	out := Brake{Lifted: slices.Clone(b.Lifted)}
 	for _, at := range other.Lifted {
@@ -80,7 +81,7 @@ func (b Brake) Merge(other Brake) Brake {
 		}
 	}
 	for _, s := range []*Stop{other.Stop, b.Stop} {
-		if s != nil && !out.lifts(s) {
+		if s != nil && !out.lifts(s) && (out.Stop == nil || s.At.After(out.Stop.At)) {
 			out.Stop = s
 		}
 	}

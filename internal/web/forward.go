@@ -142,7 +142,7 @@ func gone(w http.ResponseWriter, r *http.Request, why string) {
 // nobody answers while no server leads; why is "" where nothing else is known to be wrong.
 func nobody(w http.ResponseWriter, r *http.Request, why string) {
 	if keep, ok := r.Context().Value(keepKey{}).(func() error); ok && keep() == nil {
-		why = "this server keeps the stop, and hands it on as soon as the cluster answers: give it on the other servers too, as one of them may be back first"
+		why = "this server keeps the stop, and hands it on as soon as it reaches the cluster, even after a resume elsewhere: give it on the other servers too, as one of them may be back first"
 	}
 	const again = 2 * time.Second
 	w.Header().Set("Retry-After", strconv.Itoa(int(again.Seconds())))

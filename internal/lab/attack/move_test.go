@@ -39,6 +39,7 @@ func TestMove(t *testing.T) {
 	w.Kill()
 	theirs := giveAway(t, filepath.Join(w.Dir, "st"))
 	w.once("has a store of its own", back...)
+	w.once("no server's state directory", "cluster", "move", nats, "--state", w.Dir)
 	w.once("everything is on the cluster", move...)
 	theirs()
 	w.once("was moved", move...)
