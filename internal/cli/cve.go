@@ -55,7 +55,7 @@ carry it over.
 --changelog is that of a distribution's kernel packages: it tells of fixes that went in
 before upstream's, and of those that were taken out. --exploited is the list of exploited
 vulnerabilities that CISA publishes, as JSON. What both have said is kept from one update
-to the next, unless --replace is given.`,
+to the next, unless --replace is given; ` + "`afloat cves --gate`" + ` needs the list with each update.`,
 		Example: "  afloat cve update\n" +
 			"  afloat cve update --from /srv/mirrors/vulns.git --exploited known_exploited_vulnerabilities.json\n" +
 			"  afloat cve update --from usb/kernel.afloat-cve",

@@ -142,7 +142,7 @@ func (f *cvesFlags) fixOne(cmd *cobra.Command, cache *kit.Cache, k *kit.Kit, d *
 	if o.On, err = readPredecessor(on, j.key, nil); err != nil {
 		return nil, err
 	}
-	rows, wanted, err := f.choose(d, k, groups, o)
+	rows, wanted, err := f.choose(cmd.Context(), d, k, groups, o)
 	if err != nil {
 		return nil, err
 	}
@@ -199,7 +199,7 @@ const onTrust = "taken on trust: no hash shows that it is whole"
 const high = 7.0
 
 // choose parts the CVEs into those to mend and those that need no live patch.
-func (f *cvesFlags) choose(d *cve.Data, k *kit.Kit, groups []cve.Group, o mend.Options) (rows []fixed, wanted []mend.Wanted, err error) {
+func (f *cvesFlags) choose(ctx context.Context, d *cve.Data, k *kit.Kit, groups []cve.Group, o mend.Options) (rows []fixed, wanted []mend.Wanted, err error) {
 	running, _, _ := cve.Upstream(k.ID)
 	cases, unused := map[cve.ID]cve.Case{}, maps.Clone(o.Adapted)
 	for _, c := range d.Cases(k.ID) {
@@ -207,14 +207,17 @@ func (f *cvesFlags) choose(d *cve.Data, k *kit.Kit, groups []cve.Group, o mend.O
 	}
 	for _, r := range d.Judge(groups) {
 		c, near := cases[r.ID], r.Exposed() || r.Blocked // a shield is there until the fix is
-		in, adapted := o.Adapted[r.ID]
+		w := mend.Wanted{Record: c.Record, Standing: c.Standing, Lacks: c.Record.Lacks(running)}
+		_, adapted := o.Adapted[r.ID]
 		delete(unused, r.ID)
-		switch done := o.On != nil && slices.Contains(o.On.Manifest.CVEs, string(r.ID)); {
-		case done && adapted && !mend.Holds(o.On.Manifest, in):
-			return nil, nil, withHint(fmt.Errorf("cannot take %s: the bundle of --on has another fix of %s", in.Name, r.ID), "leave out --on to build all anew, or take that diff away")
-		case !c.Standing.Open || done:
+		switch {
+		case !c.Standing.Open:
+		case o.On != nil && slices.Contains(o.On.Manifest.CVEs, string(r.ID)):
+			if why, err := o.Outdated(ctx, w); err != nil || why != "" {
+				return nil, nil, cmp.Or(err, withHint(fmt.Errorf("the bundle of --on may not have the whole fix of %s: %s", r.ID, why), "leave out --on to build all anew"))
+			}
 		case adapted || r.Hosts[cve.FixedLive] > 0 || near && (f.all || r.Score >= high || r.Exploited != ""): // one live patch replaces the other
-			wanted = append(wanted, mend.Wanted{Record: c.Record, Standing: c.Standing, Lacks: c.Record.Lacks(running)})
+			wanted = append(wanted, w)
 		case near:
 			rows = append(rows, fixed{ID: r.ID, Kernel: k.Release(), State: "not-asked"})
 		default:

@@ -7,6 +7,7 @@
 package cve
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -141,20 +142,15 @@ func (d *Data) Loses(old *Data) error {
 	return nil
 }
 
-// Inherit takes over from the data before them what changelogs have said of other series, and the
-// exploited CVEs of a later list: an update that was given neither must not forget them.
+// Inherit takes over from the data before them what changelogs have said of other series, and which
+// CVEs are exploited. Not the date of that list: it may have named CVEs that had no record then.
 func (d *Data) Inherit(old *Data) {
 	own := d.Series
 	d.Series = slices.Clone(old.Series)
 	d.AddSeries(own)
-	if !old.Exploits.After(d.Exploits) {
-		return
-	}
-	d.Exploits = old.Exploits
 	for i, r := range d.Records {
-		if was, known := old.Find(r.ID); known {
-			d.Records[i].Exploited = was.Exploited
-		}
+		was, _ := old.Find(r.ID)
+		d.Records[i].Exploited = cmp.Or(r.Exploited, was.Exploited)
 	}
 }
 
@@ -170,7 +166,7 @@ func (d *Data) Doubt(now time.Time) string {
 		return d.Dated(now) + " are empty, or that day is yet to come"
 	case d.Exploits.IsZero():
 		return "which CVEs are exploited is not known"
-	case now.Sub(d.Exploits) > exploitsLast:
+	case now.Sub(d.Exploits).Abs() > exploitsLast:
 		return "the list of exploited CVEs is of " + d.Exploits.Format(time.DateOnly)
 	}
 	return ""

@@ -145,6 +145,9 @@ linux (6.1.170-3) bookworm; urgency=medium
   * Revert "old: fix it"
   * nft: fix it
   * Drop the patch for it, which breaks NFS (CVE-2026-0002)
+  * Disable the fix (CVE-2026-0002)
+  * net: Revert "it" (CVE-2026-0002)
+  * both: fix it, part one (CVE-2026-0011)
   * Say that CVE-2026-0002 is still open
 
  -- Somebody <s@example.org>  Mon, 04 May 2026 00:00:00 +0000
@@ -152,6 +155,7 @@ linux (6.1.170-3) bookworm; urgency=medium
 
 func TestChangelog(t *testing.T) {
 	d := sample()
+	d.Records[10].Spans = []Span{"5.0:6.1.170:" + someCommit, Span("5.0:6.1.180:" + strings.Repeat("2", 40))}
 	series, err := d.ParseChangelog(strings.NewReader(changelog))
 	if err != nil {
 		t.Fatal(err)
@@ -178,6 +182,7 @@ func TestChangelog(t *testing.T) {
 		{"6.1.170-3", "CVE-2026-0006", true}, // taken out
 		{"6.1.171-1", "CVE-2026-0006", false},
 		{"6.1.170-3", "CVE-2026-0002", true},
+		{"6.1.170-3", "CVE-2026-0011", true}, // one of two parts
 	}
 	for _, test := range tests {
 		if got := open(test.pkg)[test.cve]; got != test.want {
@@ -247,7 +252,7 @@ func TestUpdateForgetsNothing(t *testing.T) {
 	if d.Doubt(d.Date) == "" {
 		t.Error("a list of exploited CVEs is good for five years")
 	}
-	if d.Inherit(old); d.Doubt(d.Date) != "" || d.Records[0].Exploited == "" || len(d.Series) != 1 {
+	if d.Inherit(old); d.Doubt(d.Date) == "" || d.Records[0].Exploited == "" || len(d.Series) != 1 {
 		t.Errorf("%q, %+v, %v", d.Doubt(d.Date), d.Records[0], d.Series)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"io"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -94,8 +95,8 @@ var (
 	changelogHead = regexp.MustCompile(`^linux[a-z0-9.-]* \(([0-9]+\.[0-9]+[^)]*)\)`)
 	changelogItem = regexp.MustCompile(`^ +[*-] `)
 	mentioned     = regexp.MustCompile(`CVE-[0-9]{4}-[0-9]{4,10}`)
-	bracketed     = regexp.MustCompile(`\([^()]*\)`)
-	takesAway     = regexp.MustCompile(`^(Drop|Remove|Back out) `)
+	bracketed     = regexp.MustCompile(`\([^()]*CVE-[^()]*\)`)
+	takesAway     = regexp.MustCompile(`(?i)^(drop|remove|disable|back out|undo) |\brevert`)
 	processors    = regexp.MustCompile(`^(\[[^\]]*\] *)+`)
 )
 
@@ -126,23 +127,25 @@ func (d *Data) ParseChangelog(r io.Reader) ([]*Series, error) {
 			series[v.Series()] = s
 		}
 		sign, text := "+", processors.ReplaceAllString(it.text, "")
-		if reverted, ok := strings.CutPrefix(text, "Revert "); ok {
+		if reverted, ok := strings.CutPrefix(text, "Revert "); ok && titles[titleOf(text)] == "" { // else the fix is a revert
 			sign, text = "-", strings.Trim(reverted, `" `)
 		}
 		for _, id := range named(text, titles) {
-			if sign == "+" && !brings(text, id) {
-				continue
-			}
 			record, known := d.Find(id)
-			if at := record.In(v); !known || !at.Had || len(s.Changes[id]) == 0 && at.Open == (sign == "-") {
+			at := record.In(v)
+			if !known || !at.Had || len(s.Changes[id]) == 0 && at.Open == (sign == "-") {
 				continue // upstream's version says the same
+			}
+			if inParts := len(record.Lacks(v.Series())) > 1; sign == "+" && (!brings(text, record) || at.Open && inParts) {
+				continue
 			}
 			s.Changes[id] = append(s.Changes[id], sign+pkg)
 		}
 	}
 	var out []*Series
-	for _, s := range series {
-		if len(s.Changes) > 0 {
+	newest := slices.MaxFunc(append(slices.Collect(maps.Keys(series)), Version{}), Version.Compare)
+	for v, s := range series {
+		if len(s.Changes) > 0 || v == newest { // that takes the place of what an earlier changelog said, also if it is nothing
 			out = append(out, s)
 		}
 	}
@@ -184,11 +187,15 @@ func Mentioned(text string) (out []ID) {
 	return out
 }
 
-// brings says that an entry which is about a CVE has its fix: it names it in brackets, as is
-// Debian's custom, or not at all, and takes nothing away.
-func brings(text string, id ID) bool {
-	return !takesAway.MatchString(text) && !slices.Contains(Mentioned(bracketed.ReplaceAllString(text, "")), id)
+// brings says that an entry which is about a CVE has its fix: it has the title; or it names the CVE in
+// brackets, as is Debian's custom, and takes nothing away.
+func brings(text string, r Record) bool {
+	return TitleKey(text) == TitleKey(r.Title) || titleOf(text) == TitleKey(r.Title) ||
+		!takesAway.MatchString(text) && !slices.Contains(Mentioned(bracketed.ReplaceAllString(text, "")), r.ID)
 }
+
+// titleOf is the TitleKey of an entry without the CVEs that it names.
+func titleOf(text string) string { return TitleKey(bracketed.ReplaceAllString(text, "")) }
 
 // named are the CVEs that an entry is about.
 func named(text string, titles map[string]ID) []ID {

@@ -206,9 +206,32 @@ func named(r cve.Record, text []byte) build.Input {
 	return build.Input{Name: string(r.ID) + ".patch", Text: append([]byte(fmt.Sprintf("%s: %s\n\n", r.ID, r.Title)), text...)}
 }
 
-// Holds says that a bundle has an adapted diff as it is.
-func Holds(m bundle.Manifest, adapted build.Input) bool {
-	return slices.ContainsFunc(m.Sources, func(s bundle.Source) bool { return strings.HasSuffix(s.Diff, string(diffOf(adapted.Text))) })
+// Outdated says why the bundle of On, which claims a CVE, does not have its fix as that is by now; "" if it has.
+func (o Options) Outdated(ctx context.Context, w Wanted) (string, error) {
+	has := func(text []byte) bool {
+		return slices.ContainsFunc(o.On.Manifest.Sources, func(s bundle.Source) bool { return strings.Contains(s.Diff, string(diffOf(text))) })
+	}
+	if in, adapted := o.Adapted[w.Record.ID]; adapted && !has(in.Text) {
+		return "it has another diff than " + in.Name, nil
+	} else if adapted || len(w.Lacks) < 2 {
+		return "", nil
+	}
+	there := 0
+	if c := o.History.Fix(w.Record, w.Standing); c != nil {
+		for _, part := range o.History.parts(w.Record, c) {
+			text, err := o.History.text(ctx, part)
+			if err != nil {
+				return "", err
+			}
+			if has(text) {
+				there++
+			}
+		}
+	}
+	if there < len(w.Lacks) {
+		return fmt.Sprintf("the record names %d commits, and of those in --commits it has %d", len(w.Lacks), there), nil
+	}
+	return "", nil
 }
 
 // beginning is that of a commit's diff, behind its message.

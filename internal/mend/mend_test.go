@@ -11,6 +11,8 @@ import (
 	"golang.org/x/tools/txtar"
 
 	"afloat/internal/advisory"
+	"afloat/internal/build"
+	"afloat/internal/bundle"
 	"afloat/internal/cve"
 	"afloat/internal/kbuild"
 	"afloat/internal/patch"
@@ -330,8 +332,23 @@ func TestRevertedFixIsNotVouchedFor(t *testing.T) {
 func TestOnlyAHashOverrulesTheFilesOfARecord(t *testing.T) {
 	c := &Commit{ID: strings.Repeat("1", 40), Files: []string{"b.c"}}
 	for want, spans := range map[string][]cve.Span{"a.c b.c": nil, "b.c": {cve.Span("5.0:6.1.171:" + c.ID)}} {
-		if got := newHistory([]*Commit{c}, nil).files(cve.Record{Files: []string{"a.c"}, Spans: spans}, c); strings.Join(got, " ") != want {
+		if got := newHistory([]*Commit{c}, nil).files(cve.Record{Files: []string{"a.c"}, Spans: spans}, c, nil); strings.Join(got, " ") != want {
 			t.Errorf("%q, want %s", got, want)
+		}
+	}
+}
+
+func TestEarlierBundleWithOnePartIsOutdated(t *testing.T) {
+	m := testMender(t, func(dir string) (*History, error) {
+		return Open(t.Context(), filepath.Join(dir, "commits"), cve.Version{})
+	})
+	w := wanted("CVE-2026-0001", "t", cve.Span("5.0:7.0:"+strings.Repeat("1", 40)), cve.Span("5.0:7.0:"+strings.Repeat("2", 40)))
+	w.Lacks, m.On = []string{"a", "b"}, &build.Predecessor{}
+	for i, part := range m.History.commits[:2] {
+		text, _ := m.History.text(t.Context(), part)
+		m.On.Manifest.Sources = append(m.On.Manifest.Sources, bundle.Source{Diff: string(text)})
+		if why, err := m.Outdated(t.Context(), w); err != nil || (why == "") != (i == 1) {
+			t.Errorf("with %d of 2 parts: %q, %v", i+1, why, err)
 		}
 	}
 }
