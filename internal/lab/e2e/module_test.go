@@ -82,7 +82,8 @@ lab-guest cut-off %d afloat-agent exchange $next && echo killed; %s; dmsetup inf
 
 // serves says whether the disk uses a version of the module, and nothing is left of an exchange.
 func (w *world) serves(version int) bool {
-	return w.guest("h1", "dmsetup", "status") == fmt.Sprintf("disk: 0 32768 lab version %d\n", version)
+	out, err := w.host("h1").Run(w.Context(), "dmsetup", "status") // it fails when a device goes while it looks
+	return err == nil && out == fmt.Sprintf("disk: 0 32768 lab version %d\n", version)
 }
 
 // exchange begins a rollout of a build.
