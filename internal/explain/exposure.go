@@ -101,7 +101,7 @@ func lostCover(s *state.State, v *inventory.Inventory, r *rollout.Rollout, h *in
 	return ""
 }
 
-// Unfixes warns that a policy's live patch lacks fixes of CVEs which hosts run: it replaces theirs.
+// Unfixes warns that a policy's live patch lacks fixes of CVEs which hosts run, or forgets what they owe a reboot for: it replaces theirs.
 func Unfixes(s *state.State, v *inventory.Inventory, p *policy.Policy) []string {
 	if p.Target.Action != policy.Live || p.Target.CVE {
 		return nil
@@ -116,7 +116,8 @@ func Unfixes(s *state.State, v *inventory.Inventory, p *policy.Policy) []string 
 			next[h.Report.Kernel], _ = eligible.BundleFor(s, v, p.Target.Name, h.Report.Kernel)
 		}
 		gets, some := v.Catalog[next[h.Report.Kernel]]
-		gone := slices.DeleteFunc(slices.Clone(runs.CVEs), func(id string) bool { return !some || slices.Contains(gets.Manifest.CVEs, id) })
+		gone := slices.DeleteFunc(runs.Left(), func(id string) bool { return slices.Contains(gets.Manifest.Left(), id) })
+		gone = slices.DeleteFunc(append(gone, runs.CVEs...), func(id string) bool { return !some || slices.Contains(gets.Manifest.CVEs, id) })
 		for _, id := range gone {
 			lost[id] = true
 		}
@@ -125,6 +126,6 @@ func Unfixes(s *state.State, v *inventory.Inventory, p *policy.Policy) []string 
 	if hosts == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("it takes fixes away from %s, unless it is built --on the live patch that runs there: %s", fleet.Count(hosts),
+	return []string{fmt.Sprintf("unless it is built --on the live patch that runs there, %s will lose the fix of these CVEs, or the deadline of their reboot: %s", fleet.Count(hosts),
 		state.Clip(strings.Join(slices.Sorted(maps.Keys(lost)), ", "), state.MaxClaim))}
 }

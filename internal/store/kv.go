@@ -88,31 +88,45 @@ func put(ctx context.Context, kv jetstream.KeyValue, key string, revision uint64
 	return err
 }
 
+// firstPatience is how long a list may stall at first. A cluster that is choosing who answers drops
+// questions without a word, and whoever is about to lead keeps all others from it meanwhile.
+const firstPatience = 2 * time.Second
+
 // list reads every value of a bucket. It returns an error rather than a part.
 func list[T any](ctx context.Context, kv jetstream.KeyValue) ([]T, error) {
 	ctx, cancel := context.WithTimeout(ctx, startLimit)
 	defer cancel()
-	out := []T{}
-	err := eachValue(ctx, kv, startLimit, func(e jetstream.KeyValueEntry) error {
-		var v T
-		if err := json.Unmarshal(e.Value(), &v); err != nil {
-			return fmt.Errorf("key %s: %w", e.Key(), err)
+	for quiet := firstPatience; ; quiet *= 2 {
+		out := []T{}
+		err := eachValue(ctx, kv, quiet, func(e jetstream.KeyValueEntry) error {
+			var v T
+			if err := json.Unmarshal(e.Value(), &v); err != nil {
+				return fmt.Errorf("key %s: %w", e.Key(), err)
+			}
+			out = append(out, v)
+			return nil
+		})
+		if err == nil {
+			return out, nil
 		}
-		out = append(out, v)
-		return nil
-	})
-	if err != nil {
-		return nil, err
+		if !errors.Is(err, errStalled) {
+			return nil, err
+		}
 	}
-	return out, nil
 }
 
 // eachValue calls each for every value of a bucket. errStalled says that nothing
 // came for so long although there is more.
 func eachValue(ctx context.Context, kv jetstream.KeyValue, quiet time.Duration, each func(jetstream.KeyValueEntry) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	late := time.AfterFunc(quiet, func() { cancel(errStalled) })
 	w, err := kv.WatchAll(ctx, jetstream.IgnoreDeletes())
-	if err == nil {
+	if late.Stop(); err == nil {
 		err = errors.Join(drain(ctx, w, quiet, each), w.Stop())
+	}
+	if err != nil && errors.Is(context.Cause(ctx), errStalled) {
+		err = errStalled
 	}
 	if err != nil {
 		return fmt.Errorf("list %s: %w", kv.Bucket(), err)

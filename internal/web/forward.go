@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"log/slog"
 	"net/http"
@@ -35,8 +36,14 @@ type callerOf struct {
 // all but bundles, which every server has.
 func (d *Doors) Follow(m *server.Member) {
 	on := &httputil.ReverseProxy{
-		Rewrite:      func(r *httputil.ProxyRequest) { d.passOn(m, r) },
-		Transport:    &http.Transport{TLSClientConfig: m.ToLeader(), MaxIdleConnsPerHost: 64, IdleConnTimeout: idleLimit, ResponseHeaderTimeout: requestLimit},
+		Rewrite:   func(r *httputil.ProxyRequest) { d.passOn(m, r) },
+		Transport: &http.Transport{TLSClientConfig: m.ToLeader(), MaxIdleConnsPerHost: 64, IdleConnTimeout: idleLimit, ResponseHeaderTimeout: requestLimit},
+		ModifyResponse: func(answer *http.Response) error {
+			if answer.StatusCode == http.StatusServiceUnavailable && answer.Request.URL.Path == api.PathStop {
+				return errors.New("it leads no more") // so that the stop is kept here
+			}
+			return nil
+		},
 		ErrorHandler: func(w http.ResponseWriter, r *http.Request, _ error) { gone(w, r, m.Trouble()) },
 		ErrorLog:     slog.NewLogLogger(d.cfg.Log.Handler(), slog.LevelDebug),
 	}
@@ -143,6 +150,8 @@ func gone(w http.ResponseWriter, r *http.Request, why string) {
 func nobody(w http.ResponseWriter, r *http.Request, why string) {
 	if keep, ok := r.Context().Value(keepKey{}).(func() error); ok && keep() == nil {
 		why = "this server keeps the stop, and hands it on as soon as it reaches the cluster, even after a resume elsewhere: give it on the other servers too, as one of them may be back first"
+	} else if r.URL.Path == api.PathStop {
+		why = "nothing is stopped: give it again on a server's own machine, which keeps it for the next leader"
 	}
 	const again = 2 * time.Second
 	w.Header().Set("Retry-After", strconv.Itoa(int(again.Seconds())))

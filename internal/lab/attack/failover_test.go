@@ -117,14 +117,20 @@ func TestLastWordIsStop(t *testing.T) {
 	follows.once("bad after all", "status")
 }
 
-// TestStopWithoutLeader holds when there is one again.
+// TestStopWithoutLeader holds when there is one again, though the last one is there to turn it down.
 func TestStopWithoutLeader(t *testing.T) {
 	c := longCluster(t)
 	leads, follows := c.leader()
+	follows.says("leads", "status")
 	c.nodes.Kill(0)
 	c.nodes.Kill(1)
-	leads.Kill()
+	if !leads.Within(2*time.Minute, func() bool {
+		return strings.Contains(fmt.Sprint(leads.Get(api.PathStatus, nil, nil)), "no server leads")
+	}) {
+		t.Fatal("it goes on leading without a store")
+	}
 	follows.once("keeps the stop", "stop", "--all", "--reason", "during the outage")
+	leads.Kill()
 	c.nodes.Start(0)
 	follows.takesOver()
 	follows.once("during the outage", "status")
