@@ -49,7 +49,7 @@ func TestPower(t *testing.T) {
 	usual := trial{program: program, cuts: n, load: 5 * time.Second}
 	t.Run("nothing is lost", usual.run)
 	// A snapshot comes with a trimmed log and other rare writes, every thousand events.
-	tidy := trial{program: changed(t, "server/turn.go", "const snapshotEvery = 1000", "const snapshotEvery = 20"), cuts: n / 5, load: 5 * time.Second}
+	tidy := trial{program: changed(t, "server/turn.go", "snapshotEvery   = 1000", "snapshotEvery = 20"), cuts: n / 5, load: 5 * time.Second}
 	t.Run("nothing is lost around snapshots", tidy.run)
 	fmt.Printf("power: cuts=%d lost=%d\n", usual.done+tidy.done, usual.lost+tidy.lost)
 }
