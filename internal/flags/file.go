@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/goccy/go-yaml/ast"
@@ -146,10 +147,8 @@ func Sample(head string, set *pflag.FlagSet, leaveOut ...string) string {
 		b.WriteString("# " + line)
 	}
 	set.VisitAll(func(f *pflag.Flag) {
-		for _, name := range append(leaveOut, "help", "version") {
-			if f.Name == name {
-				return
-			}
+		if slices.Contains(append(leaveOut, "help", "version"), f.Name) {
+			return
 		}
 		value := f.DefValue
 		if _, many := f.Value.(pflag.SliceValue); many && value == "[]" || strings.HasPrefix(f.Value.Type(), "stringTo") && value == "[]" {

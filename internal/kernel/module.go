@@ -120,7 +120,7 @@ func (m *Module) readInfo(modinfo []byte) {
 		case "alias":
 			m.Aliases = append(m.Aliases, value)
 		case "softdep":
-			for _, name := range strings.Fields(value) {
+			for name := range strings.FieldsSeq(value) {
 				if name != "pre:" && name != "post:" {
 					m.Soft = append(m.Soft, name)
 				}

@@ -203,7 +203,7 @@ func (f *Fix) needs(c *Commit) bool {
 
 // named puts before a diff what it is for: a bundle claims the CVEs that its diffs name.
 func named(r cve.Record, text []byte) build.Input {
-	return build.Input{Name: string(r.ID) + ".patch", Text: append([]byte(fmt.Sprintf("%s: %s\n\n", r.ID, r.Title)), text...)}
+	return build.Input{Name: string(r.ID) + ".patch", Text: append(fmt.Appendf(nil, "%s: %s\n\n", r.ID, r.Title), text...)}
 }
 
 // Outdated says why the bundle of On, which claims a CVE, does not have its fix as that is by now; "" if it has.

@@ -26,9 +26,10 @@ func TestContrib(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	known := string(text) // those of rollouts are there only while there is one
+	var known strings.Builder
+	known.WriteString(string(text)) // those of rollouts are there only while there is one
 	for _, m := range regexp.MustCompile(`desc\("([a-z_]+)"`).FindAllStringSubmatch(string(source), -1) {
-		known += "\nafloat_" + m[1] + " "
+		known.WriteString("\nafloat_" + m[1] + " ")
 	}
 	for _, file := range []string{"prometheus-rules.yml", "grafana-dashboard.json"} {
 		data, err := os.ReadFile("../../contrib/" + file)
@@ -36,7 +37,7 @@ func TestContrib(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, name := range regexp.MustCompile(`\bafloat_[a-z_]+`).FindAllString(string(data), -1) {
-			if !strings.Contains(known, "\n"+name+" ") {
+			if !strings.Contains(known.String(), "\n"+name+" ") {
 				t.Errorf("%s asks for %s, which the server does not have", file, name)
 			}
 		}

@@ -61,7 +61,7 @@ func TestCVEs(t *testing.T) {
 	w.afloat("cve", "update", "--from", "testdata/kernel.afloat-cve", "--kernel", before, "-o", data)
 
 	flags := []string{"--memory", "512"}
-	for _, m := range strings.Fields(inUse) {
+	for m := range strings.FieldsSeq(inUse) {
 		flags = append(flags, "--module", m)
 	}
 	last := "h1"
