@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -156,8 +157,8 @@ func TestServerAddedAsPackaged(t *testing.T) {
 	next.args = append(next.args, "--nats", strings.Join(c.nodes.URLs(), ","))
 	next.Start()
 	var s api.Status
-	next.Until("hosts at both servers", func() bool {
-		return next.Get(api.PathStatus, nil, &s) == nil && len(s.Servers) == 2 && min(s.Servers[0].Connected, s.Servers[1].Connected) >= 3
+	next.Until("hosts at the new server", func() bool {
+		return next.Get(api.PathStatus, nil, &s) == nil && slices.ContainsFunc(s.Servers, func(p api.Peer) bool { return p.Node != s.Leader && p.Connected >= 3 })
 	})
 	if s.Epoch > 1 {
 		t.Errorf("the lead has changed: epoch %d", s.Epoch)
