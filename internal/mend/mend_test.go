@@ -264,7 +264,6 @@ func TestGit(t *testing.T) {
 		{"behind the last known hash", m.History.commits[0].ID, wanted("CVE-2026-0002", "a: 2-lock"), false},
 		{"by its hash, with what it needs", last, w, true},
 		{"by its title, before a known hash", last, wanted("CVE-2026-0001", "a: 1-busy"), true},
-		{"by a mention alone", last, wanted("CVE-2026-0009", "another title"), false},
 		{"by its title, though the record names another", last, namesake, false},
 	} {
 		for _, c := range m.History.commits {
@@ -273,9 +272,12 @@ func TestGit(t *testing.T) {
 		if _, err := m.History.Authenticate(t.Context(), []cve.Record{{Spans: []cve.Span{cve.Span("5.0:6.1.171:" + test.hash)}}}); err != nil {
 			t.Fatal(err)
 		}
-		if f, err := m.find(t.Context(), test.want); err != nil || (f.Why == "") != test.taken || test.taken && f.OnTrust {
+		if f, err := m.find(t.Context(), test.want); err != nil || (f.Why == "") != test.taken || f.OnTrust == test.taken {
 			t.Errorf("%s: %q, on trust %v, %v", test.name, f.Why, f.OnTrust, err)
 		}
+	}
+	if f, err := m.find(t.Context(), wanted("CVE-2026-0009", "another title")); err != nil || !strings.Contains(f.Why, "only mentions it") {
+		t.Errorf("by a mention alone: %q, %v", f.Why, err)
 	}
 }
 
