@@ -106,26 +106,40 @@ func Unfixes(s *state.State, v *inventory.Inventory, p *policy.Policy) []string 
 	if p.Target.Action != policy.Live || p.Target.CVE {
 		return nil
 	}
-	hosts, lost, next := 0, map[string]bool{}, map[kernel.ID]bundle.Digest{}
+	type running struct {
+		kernel kernel.ID
+		live   bundle.Digest
+	}
+	hosts, lost, loses := 0, map[string]bool{}, map[running]bool{}
 	for _, h := range v.ByID {
-		_, runs := v.InEffect(h.Report)
+		patch, runs := v.InEffect(h.Report)
 		if len(runs.CVEs) == 0 || !p.Select.Matches(h.Labels) {
 			continue
 		}
-		if _, known := next[h.Report.Kernel]; !known {
-			next[h.Report.Kernel], _ = eligible.BundleFor(s, v, p.Target.Name, h.Report.Kernel)
+		same := running{h.Report.Kernel, patch.Bundle}
+		if _, known := loses[same]; !known {
+			loses[same] = false
+			next, _ := eligible.BundleFor(s, v, p.Target.Name, same.kernel)
+			if gets, some := v.Catalog[next]; some {
+				for _, id := range dropped(runs, gets.Manifest) {
+					lost[id], loses[same] = true, true
+				}
+			}
 		}
-		gets, some := v.Catalog[next[h.Report.Kernel]]
-		gone := slices.DeleteFunc(runs.Left(), func(id string) bool { return slices.Contains(gets.Manifest.Left(), id) })
-		gone = slices.DeleteFunc(append(gone, runs.CVEs...), func(id string) bool { return !some || slices.Contains(gets.Manifest.CVEs, id) })
-		for _, id := range gone {
-			lost[id] = true
+		if loses[same] {
+			hosts++
 		}
-		hosts += min(len(gone), 1)
 	}
 	if hosts == 0 {
 		return nil
 	}
 	return []string{fmt.Sprintf("unless it is built --on the live patch that runs there, %s will lose the fix of these CVEs, or the deadline of their reboot: %s", fleet.Count(hosts),
 		state.Clip(strings.Join(slices.Sorted(maps.Keys(lost)), ", "), state.MaxClaim))}
+}
+
+// dropped are the CVEs that one live patch fixes or leaves to a reboot, and the next does not.
+func dropped(runs, next bundle.Manifest) []string {
+	left := next.Left()
+	gone := slices.DeleteFunc(runs.Left(), func(id string) bool { return slices.Contains(left, id) })
+	return slices.DeleteFunc(append(gone, runs.CVEs...), func(id string) bool { return slices.Contains(next.CVEs, id) })
 }

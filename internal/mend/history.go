@@ -55,14 +55,22 @@ var (
 // digits is how many digits of a hash tell commits of the kernel apart, by its own custom.
 const digits = 12
 
+// origin is the first digits of the upstream commit that c says it is a backport of, "" for none.
+func (c *Commit) origin() string {
+	if m := upstreamOf.FindStringSubmatch(c.Message); m != nil {
+		return (m[1] + m[2])[:digits]
+	}
+	return ""
+}
+
 func newHistory(commits []*Commit, diff func(context.Context, *Commit) ([]byte, error)) *History {
 	h := &History{commits: commits, diff: diff, byID: map[string]*Commit{}, byTitle: map[string]*Commit{}, byUpstream: map[string]*Commit{},
 		byCVE: map[cve.ID]*Commit{}, needed: map[string][]*Commit{}, texts: map[*Commit][]byte{}}
 	for i, c := range commits {
 		c.place = i
 		h.byID[c.ID], h.byTitle[cve.TitleKey(c.Title)] = c, c
-		if m := upstreamOf.FindStringSubmatch(c.Message); m != nil {
-			h.byUpstream[(m[1] + m[2])[:digits]] = c
+		if origin := c.origin(); origin != "" {
+			h.byUpstream[origin] = c
 		}
 		for _, id := range cve.Mentioned(c.Message) {
 			h.byCVE[id] = c
@@ -103,9 +111,9 @@ func (h *History) parts(r cve.Record, c *Commit) []*Commit {
 // named says that a record tells the commit by its hash, by that of its origin or by its title. Any
 // commit may mention a CVE.
 func (c *Commit) named(r cve.Record) bool {
-	m := upstreamOf.FindStringSubmatch(c.Message)
+	origin := c.origin()
 	return cve.TitleKey(c.Title) == cve.TitleKey(r.Title) ||
-		slices.ContainsFunc(r.Commits(), func(id string) bool { return id == c.ID || m != nil && id[:digits] == (m[1] + m[2])[:digits] })
+		slices.ContainsFunc(r.Commits(), func(id string) bool { return id == c.ID || id[:digits] == origin })
 }
 
 // near says that the commit changes one of the files, or what they may have been in its series.
@@ -146,11 +154,7 @@ func (h *History) text(ctx context.Context, c *Commit) ([]byte, error) {
 
 // wants are the commits before c that were taken to the branch for its sake.
 func (h *History) wants(c *Commit) []*Commit {
-	m := upstreamOf.FindStringSubmatch(c.Message)
-	if m == nil {
-		return nil
-	}
-	return slices.DeleteFunc(slices.Clone(h.needed[(m[1] + m[2])[:digits]]), func(o *Commit) bool { return o.place >= c.place })
+	return slices.DeleteFunc(slices.Clone(h.needed[c.origin()]), func(o *Commit) bool { return o.place >= c.place })
 }
 
 // before finds the last commit before c that touches such a file and adds such a line.
