@@ -2,7 +2,7 @@
 SHELL := /bin/bash
 GO ?= go
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
-LDFLAGS := -s -w -X afloat/internal/cli.Version=$(VERSION) -X afloat/internal/agent.Version=$(VERSION)
+LDFLAGS := -s -w -X github.com/afloat-project/afloat/internal/cli.Version=$(VERSION) -X github.com/afloat-project/afloat/internal/agent.Version=$(VERSION)
 FUZZTIME ?= 30s
 # A kernel of a point release, as those of the security archive vanish within weeks. Its cloud flavour is the wrong kernel of the same version.
 TEST_KITS := debian:6.1.0-47-amd64 debian:6.1.0-47-cloud-amd64
@@ -47,32 +47,32 @@ test-prometheus: setup build ## bin/afloat with patched hosts whose real Prometh
 .PHONY: test-trivy
 test-trivy: ## VEX documents against a real trivy without a network; installs it with micromamba (one minute)
 	test -x out/trivy/bin/trivy || micromamba create -y -q -p $(CURDIR)/out/trivy --override-channels -c conda-forge trivy
-	AFLOAT_TRIVY=$(CURDIR)/out/trivy/bin/trivy $(GO) test -count=1 -tags trivy -run '^TestTrivy$$' ./internal/cve
+	AFLOAT_TRIVY=$(CURDIR)/out/trivy/bin/trivy $(GO) test -count=1 -tags trivy -run '^TestTrivy$$' ./internal/model/cve
 
 .PHONY: demo
 demo: setup build ## the main job on real kernels: a fix under traffic, then a bad one that stops itself
 	bin/afloat lab demo $(if $(AFLOAT_KERNEL),--kernel $(AFLOAT_KERNEL))
 
 # These compute for long in one goroutine: the race detector would find nothing, in ten times as long.
-UNRACED := $(addprefix afloat/,internal/control internal/elfdiff internal/gate internal/kernel internal/policy internal/sim)
+UNRACED := $(addprefix github.com/afloat-project/afloat/,internal/engine/control internal/builder/elfdiff internal/engine/gate internal/model/kernel internal/engine/policy internal/sim)
 
 .PHONY: test
 test: export GORACE := atexit_sleep_ms=0
 test: export AFLOAT_WITHOUT_KIT := $(CURDIR)/out/without-kit
 test: setup build kits ## every test that fits 45 minutes
 	@mkdir -p out && : >$$AFLOAT_WITHOUT_KIT
-	$(GO) test -race -shuffle=on -timeout 25m $$($(GO) list ./... | grep -v '/internal/lab' | grep -vxF $(addprefix -e ,$(UNRACED)))
+	$(GO) test -race -shuffle=on -timeout 25m $$($(GO) list ./... | grep -vE '/internal/lab|/afloat/test/' | grep -vxF $(addprefix -e ,$(UNRACED)))
 	$(GO) test -shuffle=on -timeout 25m $(UNRACED)
 	$(GO) test -race -run '^TestShardsDoNotMatter$$' ./internal/sim # the one that plays on all cores
 	$(GO) -C cmd/afloat-drain-kubernetes test -timeout 5m .
-	$(GO) test -p 1 -shuffle=on -timeout 40m ./internal/lab/...
+	$(GO) test -p 1 -shuffle=on -timeout 40m ./internal/lab/... ./test/...
 	@if [ -s $$AFLOAT_WITHOUT_KIT ]; then echo 'make test: skipped, for want of a kernel or of history:'; sort $$AFLOAT_WITHOUT_KIT; \
 	  else echo 'make test: no test was skipped for want of a kernel'; fi
 
 .PHONY: compat
 compat: setup kits ## stored data and interfaces of earlier releases still work, and so do their agents on real guests (five minutes)
-	$(GO) test -count=1 -run 'OfLastRelease$$' ./internal/drain ./internal/exchange ./internal/replace
-	AFLOAT_COMPAT=1 $(GO) test -count=1 -timeout 30m ./internal/lab/compat
+	$(GO) test -count=1 -run 'OfLastRelease$$' ./internal/host/drain ./internal/host/exchange ./internal/server/replace
+	AFLOAT_COMPAT=1 $(GO) test -count=1 -timeout 30m ./test/compat
 
 .PHONY: kits
 kits: build ## fetch the kits that tests use; without an archive the tests that need them are skipped, and named
@@ -84,7 +84,7 @@ lint: ## golangci-lint and go vet on the Go files that release 5654a0f did not h
 
 .PHONY: check
 check: ## what a change must pass before it is committed, quick tests only
-	@test -z "$$(gofmt -l cmd internal tools)" || { gofmt -l cmd internal tools; exit 1; }
+	@test -z "$$(gofmt -l api cmd internal test tools)" || { gofmt -l api cmd internal test tools; exit 1; }
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
 	$(GO) fix -diff ./...
@@ -111,7 +111,7 @@ second-look: ## 50 live patches of the last corpus, compared with the kernel's o
 # Of the rt kernels the newest whose source package could be had: mirrors drop sources early.
 patches: TEST_KITS += debian:6.12.117+deb12-amd64 debian:6.1.0-53-rt-amd64 debian:6.12.107+deb12-rt-amd64
 patches: setup build kits ## live patches written by hand, one for each feature and each kind of refusal, on several kernels, built and loaded (five minutes)
-	AFLOAT_PATCHES=1 $(GO) test -count=1 -p 1 -timeout 40m -v ./internal/lab/patches ./internal/kit
+	AFLOAT_PATCHES=1 $(GO) test -count=1 -p 1 -timeout 40m -v ./test/patches ./internal/builder/kit
 
 SERIES ?= 5.10 6.18
 
@@ -130,8 +130,8 @@ soak: ## a million random rollouts against what must always hold (under an hour)
 
 .PHONY: bench-plan
 bench-plan: ## planner and simulator at a million hosts
-	$(GO) test ./internal/plan -run '^$$' -bench Million -benchtime 1x | grep '^bench '
-	$(GO) test ./internal/forecast -count=1 -v -run '^TestMakespan' | grep '^bench '
+	$(GO) test ./internal/engine/plan -run '^$$' -bench Million -benchtime 1x | grep '^bench '
+	$(GO) test ./internal/engine/forecast -count=1 -v -run '^TestMakespan' | grep '^bench '
 	$(GO) test ./internal/sim -run '^$$' -bench Million -benchtime 1x -timeout 30m | grep '^bench '
 
 .PHONY: bench-history
@@ -142,31 +142,31 @@ FLEET ?= 100000
 
 .PHONY: bench-web
 bench-web: setup build ## how fast the pages open with a fleet of FLEET hosts, in a real browser (minutes)
-	@set -o pipefail; cd internal/lab/attack && AFLOAT_HOSTS=$(FLEET) $(GO) test -count=1 -timeout 30m -run '^TestManyHosts$$' -v | grep -E '^(bench|ok|FAIL|---| )'
+	@set -o pipefail; cd test/attack && AFLOAT_HOSTS=$(FLEET) $(GO) test -count=1 -timeout 30m -run '^TestManyHosts$$' -v | grep -E '^(bench|ok|FAIL|---| )'
 
 AGENTS ?= 15000
 
 .PHONY: bench-scale
 bench-scale: ## one server under AGENTS real agents: memory, heartbeats, a rollout, a restart (half an hour, 12 GB)
-	@set -o pipefail; cd internal/lab/attack && AFLOAT_SCALE=$(AGENTS) $(GO) test -count=1 -timeout 60m -v -run '^TestScale$$' | grep --line-buffered -v level=
+	@set -o pipefail; cd test/attack && AFLOAT_SCALE=$(AGENTS) $(GO) test -count=1 -timeout 60m -v -run '^TestScale$$' | grep --line-buffered -v level=
 
 SHARD ?= 1000
 
 .PHONY: shards
 shards: ## one budget over two shards of SHARD real agents, and over a million simulated hosts in 25 (ten minutes)
-	@set -o pipefail; cd internal/lab/attack && AFLOAT_SHARDS=$(SHARD) $(GO) test -count=1 -timeout 30m -run '^TestShards$$' | grep --line-buffered -v level=
+	@set -o pipefail; cd test/attack && AFLOAT_SHARDS=$(SHARD) $(GO) test -count=1 -timeout 30m -run '^TestShards$$' | grep --line-buffered -v level=
 	$(GO) test ./internal/sim -run '^$$' -bench Shards -benchtime 1x -timeout 30m
 
 # The last line of both is the count; it is shown again, as go test has more to say.
 .PHONY: pictures
 pictures: setup ## the pictures in docs/pictures, by a real browser
-	AFLOAT_PICTURES=$(CURDIR)/docs/pictures $(GO) test -count=1 -run '^TestPages$$' ./internal/lab/attack
+	AFLOAT_PICTURES=$(CURDIR)/docs/pictures $(GO) test -count=1 -run '^TestPages$$' ./test/attack
 
 .PHONY: attack
 attack: setup ## attacks on a real server and real agents: lies, floods, forged evidence, a stolen server (under five minutes)
 	@mkdir -p out
 	@# in its own folder go test shows what a passing test prints
-	set -o pipefail; cd internal/lab/attack && AFLOAT_ATTACK=all $(GO) test -count=1 -timeout 15m -run '^TestAttacks$$' | tee $(CURDIR)/out/attack.log
+	set -o pipefail; cd test/attack && AFLOAT_ATTACK=all $(GO) test -count=1 -timeout 15m -run '^TestAttacks$$' | tee $(CURDIR)/out/attack.log
 	@grep '^attack: ' out/attack.log
 
 CLUSTER ?= 2000
@@ -174,8 +174,8 @@ CLUSTER ?= 2000
 .PHONY: cluster
 cluster: setup ## three NATS nodes and two servers with CLUSTER hosts, all broken in turn during a rollout; then 100 times the log alone (15 minutes)
 	@mkdir -p out
-	cd internal/store && AFLOAT_RUNS=100 $(GO) test -count=1 -timeout 15m -run '^Test(LogIsLinearizable|ClusterConforms|Ferry)$$'
-	set -o pipefail; cd internal/lab/attack && AFLOAT_CLUSTER=$(CLUSTER) $(GO) test -count=1 -timeout 15m -run '^TestCluster$$' | tee $(CURDIR)/out/cluster.log | grep --line-buffered -v level=
+	cd internal/server/store && AFLOAT_RUNS=100 $(GO) test -count=1 -timeout 15m -run '^Test(LogIsLinearizable|ClusterConforms|Ferry)$$'
+	set -o pipefail; cd test/attack && AFLOAT_CLUSTER=$(CLUSTER) $(GO) test -count=1 -timeout 15m -run '^TestCluster$$' | tee $(CURDIR)/out/cluster.log | grep --line-buffered -v level=
 	@grep '^cluster: rounds' out/cluster.log
 
 CUTS ?= 100
@@ -183,7 +183,7 @@ CUTS ?= 100
 .PHONY: power
 power: setup ## cut the power of servers at work at CUTS random places: nothing acknowledged may be lost (root, ten minutes)
 	@mkdir -p out
-	set -o pipefail; cd internal/lab/power && AFLOAT_POWER=$(CUTS) $(GO) test -count=1 -timeout 20m | tee $(CURDIR)/out/power.log
+	set -o pipefail; cd test/power && AFLOAT_POWER=$(CUTS) $(GO) test -count=1 -timeout 20m | tee $(CURDIR)/out/power.log
 	@grep '^power: ' out/power.log
 
 HOSTS ?= 300
@@ -198,25 +198,25 @@ SUITE ?= reboot
 .PHONY: lab
 lab: setup packages ## tests on guests that boot as real machines do, by suite: make lab SUITE=reboot (root, at most an hour each)
 	@mkdir -p out
-	@suite=$(SUITE); cd internal/lab/full && AFLOAT_SUITE=$$suite $(GO) test -count=1 -timeout 60m -v -run "^Test$${suite^}" | tee $(CURDIR)/out/lab.log
+	@suite=$(SUITE); cd test/full && AFLOAT_SUITE=$$suite $(GO) test -count=1 -timeout 60m -v -run "^Test$${suite^}" | tee $(CURDIR)/out/lab.log
 	@awk '/^--- PASS/ {p++} /^--- FAIL/ {f++} /^FAIL/ {bad = 1} END {f += bad && !f; printf "lab: %d passed, %d failed\n", p, f; exit f || !p}' out/lab.log
 
 .PHONY: cves
 cves: setup build ## from 49 real fixes of CVEs to one live patch on a loaded guest, and a shield (at most 20 minutes on an idle machine)
 	@scripts/kits debian:6.1.0-47-amd64
 	@mkdir -p out
-	@set -o pipefail; cd internal/lab/e2e && AFLOAT_CVES=1 $(GO) test -count=1 -timeout 60m -v -run '^Test(CVEs|Shield)$$' | tee $(CURDIR)/out/cves.log
+	@set -o pipefail; cd test/e2e && AFLOAT_CVES=1 $(GO) test -count=1 -timeout 60m -v -run '^Test(CVEs|Shield)$$' | tee $(CURDIR)/out/cves.log
 	@grep -E '^(bench|cves)_' out/cves.log
 
 .PHONY: night
 night: setup build kits ## two weeks of reboots, power cuts and a bad patch on simulated fleets, and one night on three real kernels (under ten minutes)
 	@mkdir -p out
-	set -o pipefail; AFLOAT_NIGHT=1 $(GO) test -count=1 -timeout 15m -v -run '^TestNight' ./internal/lab/e2e | tee out/night.log
+	set -o pipefail; AFLOAT_NIGHT=1 $(GO) test -count=1 -timeout 15m -v -run '^TestNight' ./test/e2e | tee out/night.log
 	@grep '^night: ' out/night.log | tail -n 1
 
 .PHONY: fuzz
 fuzz: ## every fuzz target for FUZZTIME (default 30s)
-	@set -e; for f in $$(grep -rl --include='*_test.go' '^func Fuzz' internal); do \
+	@set -e; for f in $$(grep -rl --include='*_test.go' '^func Fuzz' internal api test); do \
 	  for t in $$(sed -n 's/^func \(Fuzz[A-Za-z0-9]*\)(.*/\1/p' $$f); do \
 	    echo "fuzz $$(dirname $$f) $$t"; $(GO) test ./$$(dirname $$f) -run '^$$' -fuzz "^$$t$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 10x; \
 	  done; done

@@ -1,4 +1,4 @@
-module afloat
+module github.com/afloat-project/afloat
 
 go 1.26.0
 

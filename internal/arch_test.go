@@ -39,13 +39,25 @@ var order = []struct {
 // test below, which looks for calls of time.Now and its like.
 var impure = []string{"os", "os/exec", "net", "net/http", "log", "log/slog", "syscall", "math/rand", "golang.org/x/sys/unix"}
 
+// owning returns the innermost folder of a path that is in the order.
+func owning(path string) string {
+	for _, part := range slices.Backward(strings.Split(path, "/")) {
+		for _, p := range order {
+			if p.name == part {
+				return part
+			}
+		}
+	}
+	return path
+}
+
 func TestImportsPointUp(t *testing.T) {
 	rank := map[string]int{}
 	for i, p := range order {
 		rank[p.name] = i
 	}
 	for _, file := range sources(t, ".") {
-		owner := strings.Split(filepath.ToSlash(file), "/")[0]
+		owner := owning(file)
 		at, known := rank[owner]
 		if !known {
 			t.Errorf("%s: package %s is not in the order", file, owner)
@@ -60,8 +72,8 @@ func TestImportsPointUp(t *testing.T) {
 func checkImport(t *testing.T, file string, at int, path string, rank map[string]int) {
 	t.Helper()
 	from := order[at]
-	if rest, ok := strings.CutPrefix(path, "afloat/internal/"); ok {
-		name := strings.Split(rest, "/")[0]
+	if rest, ok := strings.CutPrefix(path, "github.com/afloat-project/afloat/internal/"); ok {
+		name := owning(rest)
 		to, known := rank[name]
 		switch {
 		case !known:
@@ -165,7 +177,7 @@ func TestRoomsStaySmall(t *testing.T) {
 	const file, room = 500, 2500
 	rooms := map[string]int{}
 	for _, path := range sources(t, ".") {
-		owner := strings.Split(filepath.ToSlash(path), "/")[0]
+		owner := owning(path)
 		if !slices.Contains([]string{"health", "gate", "rollout", "plan", "state", "inventory", "eligible", "index", "attribute", "forecast", "explain", "command", "control"}, owner) {
 			continue
 		}

@@ -66,8 +66,8 @@ func (c constants) of(t *testing.T, pkg string) map[string]ast.Expr {
 		return c[pkg]
 	}
 	c[pkg] = map[string]ast.Expr{}
-	for _, path := range sources(t, pkg) {
-		if filepath.Dir(path) != pkg {
+	for _, path := range append(sources(t, "."), sources(t, "../api")...) {
+		if filepath.Base(filepath.Dir(path)) != pkg {
 			continue
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)

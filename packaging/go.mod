@@ -1,5 +1,5 @@
 // What makes the packages, in a module of its own: the programs that ship link none of it.
-module afloat/packaging
+module github.com/afloat-project/afloat/packaging
 
 go 1.26.4
 

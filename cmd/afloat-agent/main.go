@@ -5,16 +5,16 @@ import (
 	"errors"
 	"os"
 
-	"afloat/internal/agent"
-	"afloat/internal/agent/agentcmd"
-	"afloat/internal/boot"
-	"afloat/internal/crash"
-	"afloat/internal/exchange"
-	"afloat/internal/livepatch"
-	"afloat/internal/modprobe"
-	"afloat/internal/netconsole"
-	"afloat/internal/probe"
-	"afloat/internal/unit"
+	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/agent/agentcmd"
+	"github.com/afloat-project/afloat/internal/host/boot"
+	"github.com/afloat-project/afloat/internal/host/crash"
+	"github.com/afloat-project/afloat/internal/host/exchange"
+	"github.com/afloat-project/afloat/internal/host/livepatch"
+	"github.com/afloat-project/afloat/internal/host/modprobe"
+	"github.com/afloat-project/afloat/internal/host/netconsole"
+	"github.com/afloat-project/afloat/internal/host/probe"
+	"github.com/afloat-project/afloat/internal/host/unit"
 )
 
 func main() { os.Exit(agentcmd.Main(thisHost, os.Args[1:])) }

@@ -1,5 +1,5 @@
 // Its own module: the programs that run on every host link none of it.
-module afloat/cmd/afloat-drain-kubernetes
+module github.com/afloat-project/afloat/cmd/afloat-drain-kubernetes
 
 go 1.26.0
 

@@ -5,7 +5,7 @@ import (
 	"os"
 	_ "time/tzdata" // policies name time zones, and slim machines have none
 
-	"afloat/internal/cli"
+	"github.com/afloat-project/afloat/internal/cli"
 )
 
 func main() { os.Exit(cli.Main()) }

@@ -16,11 +16,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"afloat/internal/bundle"
-	"afloat/internal/converge"
-	"afloat/internal/crash"
-	"afloat/internal/modprobe"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/host/crash"
+	"github.com/afloat-project/afloat/internal/host/modprobe"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Version is what `afloat-agent version` prints; the Makefile sets it at link time.

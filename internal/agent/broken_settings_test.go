@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/agent/agenttest"
 )
 
 func TestRevertWorksWithBrokenSettings(t *testing.T) {

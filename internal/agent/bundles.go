@@ -11,9 +11,9 @@ import (
 	"slices"
 	"strings"
 
-	"afloat/internal/bundle"
-	"afloat/internal/durable"
-	"afloat/internal/input"
+	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
 // bundles is the host's own store of bundle files, named by digest. It keeps

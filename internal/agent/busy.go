@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // busyAgain is when it is found out anew what keeps the kernel busy.

@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"time"
 
-	"afloat/internal/bundle"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
 // cacheWithin is how long a cache may take before the server is asked.

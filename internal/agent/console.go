@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"time"
 
-	"afloat/internal/netconsole"
+	"github.com/afloat-project/afloat/internal/host/netconsole"
 )
 
 // Console sends the kernel's log away. netconsole.Sender is the real one.

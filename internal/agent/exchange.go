@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"afloat/internal/converge"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Modules exchanges kernel modules under load. *exchange.Helper is the real one.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
-	"afloat/internal/agent"
-	"afloat/internal/agent/agenttest"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // ableToExchange is a host whose module can be exchanged, and nothing else.

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"afloat/internal/converge"
-	"afloat/internal/crash"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/host/crash"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // faultQuiet is how long the kernel log must be silent for a fault without an

@@ -3,8 +3,8 @@ package agent_test
 import (
 	"testing"
 
-	"afloat/internal/agent/agenttest"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // A host that goes down in order has a last word, which says whether it will be

@@ -21,8 +21,8 @@ import (
 
 	"github.com/nats-io/nkeys"
 
-	"afloat/internal/bundle"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // maxBundle bounds a download: the largest bundle file there can be.

@@ -11,11 +11,11 @@ import (
 	"path/filepath"
 	"time"
 
-	"afloat/internal/durable"
-	"afloat/internal/fleet"
-	"afloat/internal/input"
-	"afloat/internal/syntax"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/syntax"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Identity is what a host got when it joined. It is secret: Seed is the host's key.

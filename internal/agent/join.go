@@ -12,10 +12,10 @@ import (
 
 	"github.com/nats-io/nkeys"
 
-	"afloat/internal/bundle"
-	"afloat/internal/durable"
-	"afloat/internal/input"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // JoinOptions are what an operator gives a host to join with.

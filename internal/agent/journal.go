@@ -18,8 +18,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"afloat/internal/converge"
-	"afloat/internal/durable"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/base/durable"
 )
 
 const (

@@ -13,9 +13,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"afloat/internal/bundle"
-	"afloat/internal/converge"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 var journalDigest = bundle.DigestOf([]byte("a"))

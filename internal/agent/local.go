@@ -9,10 +9,10 @@ import (
 	"slices"
 	"time"
 
-	"afloat/internal/bundle"
-	"afloat/internal/converge"
-	"afloat/internal/fleet"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Local is the host's owner at the machine. It needs no server, no identity

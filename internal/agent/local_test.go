@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/agent"
-	"afloat/internal/agent/agenttest"
-	"afloat/internal/bundle"
-	"afloat/internal/converge"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // alone is a host without a server: it has not even joined.

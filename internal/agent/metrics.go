@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"afloat/internal/durable"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // tellMetrics writes what the host is for Prometheus, into the folder where its node exporter

@@ -3,9 +3,9 @@ package agent
 import (
 	"testing"
 
-	"afloat/internal/fleet"
-	"afloat/internal/kernel"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/kernel"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 func TestMetricsOf(t *testing.T) {

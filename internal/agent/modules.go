@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"afloat/internal/bundle"
-	"afloat/internal/converge"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
 // moduleFile is the build id of a module that is not loaded, for a while.

@@ -3,9 +3,9 @@ package agent_test
 import (
 	"testing"
 
-	"afloat/internal/agent/agenttest"
-	"afloat/internal/bundle"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // TestOnlyTheKernelsOwnModules: a live patch for ext9 waits for no host whose ext9 is somebody else's.

@@ -6,11 +6,11 @@ import (
 	"errors"
 	"time"
 
-	"afloat/internal/boot"
-	"afloat/internal/converge"
-	"afloat/internal/drain"
-	"afloat/internal/kernel"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/host/boot"
+	"github.com/afloat-project/afloat/internal/host/drain"
+	"github.com/afloat-project/afloat/internal/model/kernel"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Boots gets the host into another kernel. *boot.Kernels is the real one.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/agent/agenttest"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 const otherKernel = "6.1.0-56-amd64"

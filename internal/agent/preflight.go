@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"afloat/internal/probe"
+	"github.com/afloat-project/afloat/internal/host/probe"
 )
 
 // Preflight is what an order to reboot would meet on this host right now.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"afloat/internal/converge"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // crashAge is how long crash evidence is reported.

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"slices"
 
-	"afloat/internal/converge"
-	"afloat/internal/unit"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/host/unit"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Units restarts units of the host's service manager. *unit.Systemd is the real one.

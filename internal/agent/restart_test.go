@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"afloat/internal/agent/agenttest"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // ableToRestart is a host whose units can be restarted, and not the host itself.

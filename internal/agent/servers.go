@@ -7,7 +7,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // learnServers keeps where else the host may turn to.

@@ -9,12 +9,12 @@ import (
 	"slices"
 	"time"
 
-	"afloat/internal/converge"
-	"afloat/internal/durable"
-	"afloat/internal/fleet"
-	"afloat/internal/modprobe"
-	"afloat/internal/shield"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/host/modprobe"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/shield"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // shields keep the blocks of kernel modules, and the history that those rest on.

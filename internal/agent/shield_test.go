@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"afloat/internal/agent/agenttest"
-	"afloat/internal/modprobe"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/host/modprobe"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // ableToShield is a host with a few modules, of which tipc is loaded.

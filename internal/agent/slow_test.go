@@ -3,7 +3,7 @@ package agent
 import (
 	"testing"
 
-	"afloat/internal/probe"
+	"github.com/afloat-project/afloat/internal/host/probe"
 )
 
 // TestOnlyWhatStaysSlowIsHeldAgainstALivePatch, as a host is slow for a moment now and then.

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"afloat/internal/bundle"
-	"afloat/internal/converge"
-	"afloat/internal/probe"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/host/probe"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
 // trials are the host's probes before a live patch is loaded, and after.

@@ -3,8 +3,8 @@ package agent_test
 import (
 	"testing"
 
-	"afloat/internal/agent/agenttest"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // TestWhatBreaksTheHostIsTakenOff at once, and nobody is asked. Of what failed before, nobody accuses it.

@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"time"
 
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // updates is what the agent knows of its host's updates, of its boot and of its kernel's modules. A new one is made

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"afloat/internal/converge"
-	"afloat/internal/durable"
-	"afloat/internal/probe"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/host/probe"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Checks look at the host around a disruption. *probe.Host is the real one.

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"time"
 
-	"afloat/internal/bundle"
-	"afloat/internal/converge"
-	"afloat/internal/durable"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
 // withdrawals are the newest lists of this host's publishers, one file each. The

@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/agent"
-	"afloat/internal/agent/agenttest"
-	"afloat/internal/bundle"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // list gives a publisher's list to the server, which tells its hosts.

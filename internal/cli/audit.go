@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/api"
-	"afloat/internal/audit"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/model/audit"
 )
 
 func newAudit() *cobra.Command {

@@ -15,10 +15,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/api"
-	"afloat/internal/input"
-	"afloat/internal/server"
-	"afloat/internal/store"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 func newBackup() *cobra.Command {

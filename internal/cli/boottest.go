@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strings"
 
-	"afloat/internal/build"
-	"afloat/internal/bundle"
-	"afloat/internal/durable"
-	"afloat/internal/kit"
-	"afloat/internal/lab"
+	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/builder/build"
+	"github.com/afloat-project/afloat/internal/builder/kit"
+	"github.com/afloat-project/afloat/internal/lab"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
 // untried says why a live patch is not to be tried in QEMU, "" if it is. An error

@@ -22,7 +22,7 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/audit"
+	"github.com/afloat-project/afloat/internal/model/audit"
 )
 
 // operatorCA stands for the CA that issues an operator's certificates.

@@ -16,14 +16,14 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"afloat/internal/build"
-	"afloat/internal/bundle"
-	"afloat/internal/durable"
-	"afloat/internal/elfdiff"
-	"afloat/internal/input"
-	"afloat/internal/kbuild"
-	"afloat/internal/lab"
-	"afloat/internal/patch"
+	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/builder/build"
+	"github.com/afloat-project/afloat/internal/builder/elfdiff"
+	"github.com/afloat-project/afloat/internal/builder/kbuild"
+	"github.com/afloat-project/afloat/internal/builder/patch"
+	"github.com/afloat-project/afloat/internal/lab"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
 // exitSource: the patch does not apply, or the patched source does not compile.

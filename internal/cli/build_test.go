@@ -13,13 +13,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/build"
-	"afloat/internal/bundle"
-	"afloat/internal/elfdiff"
-	"afloat/internal/kbuild"
-	"afloat/internal/kernel"
-	"afloat/internal/lab"
-	"afloat/internal/patch"
+	"github.com/afloat-project/afloat/internal/builder/build"
+	"github.com/afloat-project/afloat/internal/builder/elfdiff"
+	"github.com/afloat-project/afloat/internal/builder/kbuild"
+	"github.com/afloat-project/afloat/internal/builder/patch"
+	"github.com/afloat-project/afloat/internal/lab"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
 // The exit codes of build are what scripts go by.

@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
-	"afloat/internal/bundle"
-	"afloat/internal/elfdiff"
-	"afloat/internal/kit"
+	"github.com/afloat-project/afloat/internal/builder/elfdiff"
+	"github.com/afloat-project/afloat/internal/builder/kit"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
 // kernelMark in a path stands for the kernel's release.

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"afloat/internal/advisory"
-	"afloat/internal/build"
-	"afloat/internal/cve"
-	"afloat/internal/kit"
+	"github.com/afloat-project/afloat/internal/builder/advisory"
+	"github.com/afloat-project/afloat/internal/builder/build"
+	"github.com/afloat-project/afloat/internal/builder/kit"
+	"github.com/afloat-project/afloat/internal/model/cve"
 )
 
 // undone adds to the diffs what takes files back to an earlier version of the kernel's package.

@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/api"
-	"afloat/internal/bundle"
-	"afloat/internal/input"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
 func newBundle() *cobra.Command {

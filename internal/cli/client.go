@@ -19,7 +19,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"afloat/internal/api"
+	"github.com/afloat-project/afloat/api"
 )
 
 // client talks to the server over its local socket, or to one elsewhere.

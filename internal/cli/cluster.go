@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"afloat/internal/server"
-	"afloat/internal/shards"
-	"afloat/internal/store"
+	"github.com/afloat-project/afloat/internal/engine/shards"
+	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 func newCluster() *cobra.Command {

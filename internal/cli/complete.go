@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/api"
+	"github.com/afloat-project/afloat/api"
 )
 
 // completesWithin is how long a shell waits for names.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/api"
-	"afloat/internal/kit"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/builder/kit"
 )
 
 // completeFlags completes --kernel and --select on every command that has them.

@@ -17,12 +17,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/advisory"
-	"afloat/internal/api"
-	"afloat/internal/cve"
-	"afloat/internal/durable"
-	"afloat/internal/input"
-	"afloat/internal/kit"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/builder/advisory"
+	"github.com/afloat-project/afloat/internal/builder/kit"
+	"github.com/afloat-project/afloat/internal/model/cve"
 )
 
 func newCVE() *cobra.Command {

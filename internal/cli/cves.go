@@ -14,12 +14,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/advisory"
-	"afloat/internal/api"
-	"afloat/internal/cve"
-	"afloat/internal/input"
-	"afloat/internal/kernel"
-	"afloat/internal/kit"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/builder/advisory"
+	"github.com/afloat-project/afloat/internal/builder/kit"
+	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
 // cvesFlags are what `afloat cves` takes.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"afloat/internal/cve"
-	"afloat/internal/kernel"
+	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
 // gates are the conditions of --gate: the least score that each takes.

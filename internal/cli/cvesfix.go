@@ -15,15 +15,15 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"afloat/internal/advisory"
-	"afloat/internal/build"
-	"afloat/internal/bundle"
-	"afloat/internal/cve"
-	"afloat/internal/input"
-	"afloat/internal/kernel"
-	"afloat/internal/kit"
-	"afloat/internal/mend"
-	"afloat/internal/patch"
+	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/builder/advisory"
+	"github.com/afloat-project/afloat/internal/builder/build"
+	"github.com/afloat-project/afloat/internal/builder/kit"
+	"github.com/afloat-project/afloat/internal/builder/mend"
+	"github.com/afloat-project/afloat/internal/builder/patch"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
 // fixFlags are what --fix takes beside the others.

@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"afloat/internal/cve"
+	"github.com/afloat-project/afloat/internal/model/cve"
 )
 
 // scannerList writes what scanners of packages are to leave out, in a form that they read.

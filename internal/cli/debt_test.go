@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/api"
-	"afloat/internal/explain"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/explain"
 )
 
 // TestDebtsAreLoud: who is late or overdue shows in the table, and why once a rollout.

@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/api"
-	"afloat/internal/doctor"
-	"afloat/internal/vitals"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/doctor"
+	"github.com/afloat-project/afloat/internal/server/vitals"
 )
 
 func newDoctor() *cobra.Command {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/sim"
+	"github.com/afloat-project/afloat/internal/sim"
 )
 
 func newDrill() *cobra.Command {

@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/api"
-	"afloat/internal/explain"
-	"afloat/internal/policy"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/policy"
 )
 
 func newRolloutEvidence(socket *string) *cobra.Command {

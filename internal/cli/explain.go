@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/api"
-	"afloat/internal/health"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/health"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 func newExplain() *cobra.Command {

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/api"
-	"afloat/internal/kernel"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/model/kernel"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // TestSaysWhatUpdatesWaitFor, as the host's word.

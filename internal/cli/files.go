@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 
-	"afloat/internal/input"
-	"afloat/internal/policy"
-	"afloat/internal/syntax"
+	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/syntax"
+	"github.com/afloat-project/afloat/internal/engine/policy"
 )
 
 // readPolicy returns the text of a policy file. It checks the YAML here because the JSON request

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"unicode/utf16"
 
-	"afloat/internal/cve"
-	"afloat/internal/web"
+	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/server/web"
 )
 
 // Each reader accepts its file as Notepad and PowerShell save it.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/api"
-	"afloat/internal/fleet"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 // TestKilledServerKeepsFleetLocks has 50 hosts reboot by FleetLock, while the server is

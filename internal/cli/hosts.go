@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/api"
-	"afloat/internal/fleet"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 func newHosts() *cobra.Command {

@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/bundle"
-	"afloat/internal/durable"
-	"afloat/internal/input"
-	"afloat/internal/risk"
+	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/builder/risk"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
 // inspection is what inspect prints as json or yaml.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/bundle"
-	"afloat/internal/kernel"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
 // inspected is what inspect prints of a bundle for an old kernel, with a risk

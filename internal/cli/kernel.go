@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"afloat/internal/kbuild"
-	"afloat/internal/kit"
+	"github.com/afloat-project/afloat/internal/builder/kbuild"
+	"github.com/afloat-project/afloat/internal/builder/kit"
 )
 
 // exitAbsent: the archive does not have the kernel, or is out of reach.

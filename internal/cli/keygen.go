@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/bundle"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
 func newKeygen() *cobra.Command {

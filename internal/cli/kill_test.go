@@ -18,13 +18,13 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/agent"
-	"afloat/internal/agent/agenttest"
-	"afloat/internal/api"
-	"afloat/internal/audit"
-	"afloat/internal/bundle"
-	"afloat/internal/converge"
-	"afloat/internal/fleet"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 const killHosts = 4

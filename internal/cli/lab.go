@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/lab"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/lab"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 func newLab() *cobra.Command {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/lab/demo"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/lab/demo"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 func newLabDemo() *cobra.Command {

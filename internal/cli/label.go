@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/api"
+	"github.com/afloat-project/afloat/api"
 )
 
 func newHostsLabel(socket *string) *cobra.Command {

@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/api"
-	"afloat/internal/forecast"
-	"afloat/internal/preview"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/forecast"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/preview"
 )
 
 func TestRestartIsNotShownAsReboot(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/kit"
-	"afloat/internal/lab"
-	"afloat/internal/lab/image"
+	"github.com/afloat-project/afloat/internal/builder/kit"
+	"github.com/afloat-project/afloat/internal/lab"
+	"github.com/afloat-project/afloat/internal/lab/image"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/lab"
-	"afloat/internal/provider"
+	"github.com/afloat-project/afloat/internal/lab"
+	"github.com/afloat-project/afloat/internal/server/provider"
 )
 
 func newLabProvider(dir *string) *cobra.Command {

@@ -13,11 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/api"
-	"afloat/internal/bundle"
-	"afloat/internal/fleet"
-	"afloat/internal/input"
-	"afloat/internal/lab"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/lab"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 type labUpOptions struct {

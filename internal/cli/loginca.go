@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strings"
 
-	"afloat/internal/input"
+	"github.com/afloat-project/afloat/internal/base/input"
 )
 
 // systemCAs is the value of login --ca for this machine's trust store.

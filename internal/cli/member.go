@@ -7,8 +7,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"afloat/internal/server"
-	"afloat/internal/web"
+	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/web"
 )
 
 // runMember runs one of several servers on a NATS cluster, until ctx ends.

@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/crash"
-	"afloat/internal/fleet"
-	"afloat/internal/netconsole"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/host/crash"
+	"github.com/afloat-project/afloat/internal/host/netconsole"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 func newNetconsole() *cobra.Command {

@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/elfdiff"
-	"afloat/internal/input"
-	"afloat/internal/ledger"
+	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/builder/elfdiff"
+	"github.com/afloat-project/afloat/internal/builder/ledger"
 )
 
 // Exit codes of objdiff and build.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"afloat/internal/flags"
+	"github.com/afloat-project/afloat/internal/base/flags"
 )
 
 // The providers' settings in the how-to are accepted, and their names arrive as written.

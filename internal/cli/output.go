@@ -11,7 +11,7 @@ import (
 	"github.com/goccy/go-yaml"
 	"github.com/spf13/cobra"
 
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // outputFlag adds -o table|json|yaml to a listing.

@@ -3,9 +3,9 @@ package cli
 import (
 	"fmt"
 
-	"afloat/internal/bundle"
-	"afloat/internal/converge"
-	"afloat/internal/input"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
 // passage is how a host gets from another bundle to the one inspected, and back.

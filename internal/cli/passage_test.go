@@ -8,8 +8,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"afloat/internal/bundle"
-	"afloat/internal/kernel"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
 // TestPassage: up in one step, back with the reason why not.

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"afloat/internal/input"
-	"afloat/internal/syntax"
+	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/syntax"
 )
 
 // patchSet is the file of --patch-set. Its paths start at its own folder.

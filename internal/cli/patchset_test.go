@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"afloat/internal/bundle"
-	"afloat/internal/kit/kittest"
+	"github.com/afloat-project/afloat/internal/builder/kit/kittest"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
 // A patch set builds for every kernel, whatever becomes of one of them.

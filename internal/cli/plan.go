@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/api"
-	"afloat/internal/fleet"
-	"afloat/internal/policy"
-	"afloat/internal/preview"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server/preview"
 )
 
 func newPlan() *cobra.Command {

@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/fleet"
-	"afloat/internal/policy"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 func newPolicy() *cobra.Command {

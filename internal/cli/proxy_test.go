@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"afloat/internal/api"
-	"afloat/internal/audit"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/model/audit"
 )
 
 // startHAProxy puts HAProxy, configured as in the how-to, in front of a server. It also rewrites

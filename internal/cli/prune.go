@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/kbuild"
-	"afloat/internal/kit"
+	"github.com/afloat-project/afloat/internal/builder/kbuild"
+	"github.com/afloat-project/afloat/internal/builder/kit"
 )
 
 func newKernelPrune() *cobra.Command {

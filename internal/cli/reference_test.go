@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/flags"
-	"afloat/internal/policy"
+	"github.com/afloat-project/afloat/internal/base/flags"
+	"github.com/afloat-project/afloat/internal/engine/policy"
 )
 
 var update = flag.Bool("update", false, "write the generated reference anew")

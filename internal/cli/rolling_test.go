@@ -14,13 +14,13 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/agent"
-	"afloat/internal/agent/agenttest"
-	"afloat/internal/api"
-	"afloat/internal/converge"
-	"afloat/internal/drain/draintest"
-	"afloat/internal/lab"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/host/drain/draintest"
+	"github.com/afloat-project/afloat/internal/lab"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 const threeServers = `    default-server check inter 100ms fall 2 rise 1

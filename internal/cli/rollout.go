@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/api"
+	"github.com/afloat-project/afloat/api"
 )
 
 func newRollout() *cobra.Command {

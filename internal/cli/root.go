@@ -14,8 +14,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/flags"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/base/flags"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Version is what `afloat --version` prints; the Makefile sets it at link time.

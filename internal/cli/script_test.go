@@ -17,10 +17,10 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"afloat/internal/agent/agenttest"
-	"afloat/internal/api"
-	"afloat/internal/bundle"
-	"afloat/internal/kernel"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
 func TestMain(m *testing.M) {

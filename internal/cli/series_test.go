@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"afloat/internal/kit"
+	"github.com/afloat-project/afloat/internal/builder/kit"
 )
 
 // Each thing that may be wrong with a real-time kernel's source says what to do about it.

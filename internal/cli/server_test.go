@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server"
 )
 
 func TestExplainOpen(t *testing.T) {

@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"afloat/internal/enrol"
-	"afloat/internal/input"
-	"afloat/internal/server"
-	"afloat/internal/web"
+	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/web"
 )
 
 // accessOptions are the server's flags for how people reach the web UI and sign in.

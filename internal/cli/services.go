@@ -5,10 +5,10 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"afloat/internal/metrics"
-	"afloat/internal/notify"
-	"afloat/internal/outbound"
-	"afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/metrics"
+	"github.com/afloat-project/afloat/internal/server/notify"
+	"github.com/afloat-project/afloat/internal/server/outbound"
 )
 
 // serviceOptions are the server's settings for reaching Prometheus, Alertmanager, webhooks and mail.

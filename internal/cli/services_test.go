@@ -18,8 +18,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"afloat/internal/metrics/metricstest"
-	"afloat/internal/outbound/outboundtest"
+	"github.com/afloat-project/afloat/internal/server/metrics/metricstest"
+	"github.com/afloat-project/afloat/internal/server/outbound/outboundtest"
 )
 
 // TestServices runs the server and real agents against a real Prometheus and a real SMTP server.
@@ -88,7 +88,7 @@ remote_read: [{url: %q, read_recent: true, required_matchers: {store: remote}}]`
 // startSMTP runs aiosmtpd, which writes each mail to a file named after its recipient, and sets SMTP and SMTP_CA.
 func startSMTP(t *testing.T, ts *testscript.TestScript) {
 	cert, key := outboundtest.SelfSigned(t)
-	cmd := exec.Command("/usr/bin/python3", "../notify/testdata/smtpd.py", cert, key, ts.MkAbs("."))
+	cmd := exec.Command("/usr/bin/python3", "../server/notify/testdata/smtpd.py", cert, key, ts.MkAbs("."))
 	_, err := cmd.StdinPipe() // it runs while this is open
 	ts.Check(err)
 	stdout, err := cmd.StdoutPipe()

@@ -9,10 +9,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"afloat/internal/api"
-	"afloat/internal/server"
-	"afloat/internal/shards"
-	"afloat/internal/store"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/shards"
+	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // shardOptions make a server's hosts one shard of a larger fleet.

@@ -13,11 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/api"
-	"afloat/internal/cve"
-	"afloat/internal/enrol"
-	"afloat/internal/shield"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/shield"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 // shieldFlags are what `afloat shield` takes.

@@ -12,13 +12,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/forecast"
-	"afloat/internal/gate"
-	"afloat/internal/input"
-	"afloat/internal/policy"
-	"afloat/internal/preview"
-	"afloat/internal/rollout"
-	"afloat/internal/sim"
+	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/engine/forecast"
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/server/preview"
+	"github.com/afloat-project/afloat/internal/sim"
 )
 
 type simOptions struct {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"afloat/internal/forecast"
-	"afloat/internal/sim"
+	"github.com/afloat-project/afloat/internal/engine/forecast"
+	"github.com/afloat-project/afloat/internal/sim"
 )
 
 // curves prints how exposure and evidence went, in a line each.

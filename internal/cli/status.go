@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/api"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // needsYou is the exit code of `afloat status` where something waits for a person.

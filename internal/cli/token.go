@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/api"
-	"afloat/internal/fleet"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 func newToken() *cobra.Command {

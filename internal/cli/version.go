@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 func newVersion() *cobra.Command {

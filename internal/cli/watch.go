@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"afloat/internal/api"
-	"afloat/internal/gate"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // watchEvery is how often watch asks, and watchPatience how long it goes on

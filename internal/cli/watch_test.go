@@ -9,8 +9,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"afloat/internal/api"
-	"afloat/internal/fleet"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 func detail(state string, phases ...string) api.RolloutDetail {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/api"
+	"github.com/afloat-project/afloat/api"
 )
 
 func newWeb() *cobra.Command {

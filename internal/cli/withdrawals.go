@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/api"
-	"afloat/internal/bundle"
-	"afloat/internal/input"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
 // withdrawalsEdit is what one call changes in a publisher's list.

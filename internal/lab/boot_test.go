@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/kernel"
-	"afloat/internal/kit/kittest"
+	"github.com/afloat-project/afloat/internal/builder/kit/kittest"
+	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
 // testKernel returns a kernel to boot: the kit of AFLOAT_KERNEL (default

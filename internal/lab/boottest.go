@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"afloat/internal/bundle"
-	"afloat/internal/kernel"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
 const (

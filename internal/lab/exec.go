@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"afloat/internal/lab/guestwire"
+	"github.com/afloat-project/afloat/internal/lab/guestwire"
 )
 
 // Result is a command that ended in the guest.

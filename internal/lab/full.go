@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"afloat/internal/lab/guestwire"
+	"github.com/afloat-project/afloat/internal/lab/guestwire"
 )
 
 // A full guest boots as real machines do: BIOS, GRUB from its own disk, a

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"afloat/internal/lab/guestwire"
+	"github.com/afloat-project/afloat/internal/lab/guestwire"
 )
 
 // Host is one guest. It holds no connection: any process may use it.

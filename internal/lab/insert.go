@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"afloat/internal/kernel"
+	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
 // InsertError says that the guest cannot use a module, mostly for want of the hardware.

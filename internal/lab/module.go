@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"afloat/internal/kernel"
-	"afloat/internal/kit"
+	"github.com/afloat-project/afloat/internal/builder/kit"
+	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
 // Kernel is what a guest boots.

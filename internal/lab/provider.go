@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"afloat/internal/provider"
+	"github.com/afloat-project/afloat/internal/server/provider"
 )
 
 // Provider makes the lab's machines for its server: see package provider. It is an example

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"afloat/internal/lab/guestwire"
+	"github.com/afloat-project/afloat/internal/lab/guestwire"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"afloat/internal/lab/guestwire"
+	"github.com/afloat-project/afloat/internal/lab/guestwire"
 )
 
 // ServerDir is the folder of the lab's own afloat server.

@@ -8,11 +8,11 @@ import (
 	"slices"
 	"time"
 
-	"afloat/internal/audit"
-	"afloat/internal/enrol"
-	"afloat/internal/fleet"
-	"afloat/internal/store"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // NewAccess makes a key by which an operator's commands are taken from elsewhere.

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"afloat/internal/notify"
-	"afloat/internal/rollout"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/server/notify"
 )
 
 // alertsRepeat is how often firing alerts are sent again. Alertmanager keeps them in memory only.

@@ -7,11 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/gate"
-	"afloat/internal/metrics"
-	"afloat/internal/metrics/metricstest"
-	"afloat/internal/notify"
-	"afloat/internal/state"
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/server/metrics"
+	"github.com/afloat-project/afloat/internal/server/metrics/metricstest"
+	"github.com/afloat-project/afloat/internal/server/notify"
 )
 
 // The test drives the announcer itself, so that it need not wait for the next repeat.

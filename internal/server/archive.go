@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"strings"
 
-	"afloat/internal/explain"
-	"afloat/internal/state"
-	"afloat/internal/store"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // archives puts the rollouts that a decision retires into the archive: they must

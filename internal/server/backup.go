@@ -9,9 +9,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"afloat/internal/audit"
-	"afloat/internal/enrol"
-	"afloat/internal/store"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // copying is a backup that waits for the owner: nothing is decided while the store is copied,

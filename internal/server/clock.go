@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"afloat/internal/audit"
-	"afloat/internal/plan"
+	"github.com/afloat-project/afloat/internal/engine/plan"
+	"github.com/afloat-project/afloat/internal/model/audit"
 )
 
 // clock is the time that decisions count with: soaks, silence, permits. It begins

@@ -7,11 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/enrol"
-	"afloat/internal/explain"
-	"afloat/internal/fleet"
-	"afloat/internal/state"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 // machine has a wall clock that people set, and a time since its boot that they cannot.

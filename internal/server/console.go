@@ -5,11 +5,11 @@ import (
 	"net"
 	"time"
 
-	"afloat/internal/crash"
-	"afloat/internal/fleet"
-	"afloat/internal/inventory"
-	"afloat/internal/netconsole"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/host/crash"
+	"github.com/afloat-project/afloat/internal/host/netconsole"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // openConsole takes the port for kernels' logs, so that one which is taken is an error of the start.

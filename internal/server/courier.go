@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"afloat/internal/shards"
-	"afloat/internal/store"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/engine/shards"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // boardLimit bounds one errand to the board.

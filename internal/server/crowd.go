@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // crowded says whether a host is to leave the server by which it has asked for another of its

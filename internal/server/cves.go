@@ -6,12 +6,12 @@ import (
 	"errors"
 	"time"
 
-	"afloat/internal/audit"
-	"afloat/internal/cve"
-	"afloat/internal/explain"
-	"afloat/internal/fleet"
-	"afloat/internal/state"
-	"afloat/internal/store"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // loadCVEs reads the data that were sent last. A server runs without them too: it takes no

@@ -7,9 +7,9 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"afloat/internal/enrol"
-	"afloat/internal/fleet"
-	"afloat/internal/state"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 // TestDeafServerBlamesNoHost: after it dropped what hosts sent, their silence

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"afloat/internal/state"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // TestLateDebtIsSaid: a host whose agent cannot boot it will miss the deadline,

@@ -3,9 +3,9 @@ package server
 import (
 	"fmt"
 
-	"afloat/internal/audit"
-	"afloat/internal/rollout"
-	"afloat/internal/state"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/audit"
 )
 
 // auditsOf are the entries of a decision. Each one's key follows from the event's

@@ -4,11 +4,11 @@ import (
 	"maps"
 	"slices"
 
-	"afloat/internal/bundle"
-	"afloat/internal/eligible"
-	"afloat/internal/fleet"
-	"afloat/internal/store"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/engine/eligible"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // desired is what one host should be, unsigned: what the acknowledged state

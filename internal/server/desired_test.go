@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/bundle"
-	"afloat/internal/store"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // TestWithdrawnListIsBounded: an order tells a host of what it could load, and

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"afloat/internal/enrol"
+	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 // disk tells a store in error, which a new start helps, from a disk that does not

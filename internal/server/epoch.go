@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"time"
 
-	"afloat/internal/audit"
-	"afloat/internal/fleet"
-	"afloat/internal/store"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // overtaken is what hosts have shown of epochs above this leader's: the store

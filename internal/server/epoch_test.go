@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/audit"
-	"afloat/internal/enrol"
-	"afloat/internal/fleet"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 // TestClaimsDriveNoEpoch: what hosts merely say moves nothing, also when all say it.

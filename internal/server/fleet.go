@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"afloat/internal/api"
-	"afloat/internal/fleet"
-	"afloat/internal/health"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/health"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 const (

@@ -3,8 +3,8 @@ package server
 import (
 	"testing"
 
-	"afloat/internal/health"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/engine/health"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // TestHarmed: a fault of the running kernel counts, until the next boot.

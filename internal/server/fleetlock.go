@@ -10,11 +10,11 @@ import (
 	"strings"
 	"time"
 
-	"afloat/internal/audit"
-	"afloat/internal/control"
-	"afloat/internal/enrol"
-	"afloat/internal/fleet"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/engine/control"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 // LockClient is how a host without an agent names itself, by the FleetLock protocol.

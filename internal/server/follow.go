@@ -4,9 +4,9 @@ import (
 	"maps"
 	"time"
 
-	"afloat/internal/api"
-	"afloat/internal/fleet"
-	"afloat/internal/rollout"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 // followed is a rollout that somebody watches: its hosts, and when each changed.

@@ -3,10 +3,10 @@ package server
 import (
 	"testing"
 
-	"afloat/internal/enrol"
-	"afloat/internal/fleet"
-	"afloat/internal/state"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 // TestFollowSendsChanges: who watches a rollout gets the hosts that changed, not

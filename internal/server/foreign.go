@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"afloat/internal/bundle"
-	"afloat/internal/enrol"
-	"afloat/internal/fleet"
-	"afloat/internal/store"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // written are the newest values of keys that have changed in the store, whoever wrote them.

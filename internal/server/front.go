@@ -17,10 +17,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"afloat/internal/audit"
-	"afloat/internal/enrol"
-	"afloat/internal/quota"
-	"afloat/internal/store"
+	"github.com/afloat-project/afloat/internal/base/quota"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // front is where hosts and people arrive: the state directory, the keys, the

@@ -15,9 +15,9 @@ import (
 	"strings"
 	"time"
 
-	"afloat/internal/audit"
-	"afloat/internal/enrol"
-	"afloat/internal/store"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // Witness keeps the heads of the audit chain where the server cannot take them

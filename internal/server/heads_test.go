@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/audit"
-	"afloat/internal/enrol"
-	"afloat/internal/store"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // Each new head reaches every witness, also one that was out of reach at first,

@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"time"
 
-	"afloat/internal/state"
-	"afloat/internal/store"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // eventLog is what the history needs of the store's rollout log.

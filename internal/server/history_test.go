@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/fleet"
-	"afloat/internal/state"
-	"afloat/internal/store"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // flakyLog is an event log in memory whose answers can be lost: the store's

@@ -8,16 +8,16 @@ import (
 	"strings"
 	"time"
 
-	"afloat/internal/api"
-	"afloat/internal/audit"
-	"afloat/internal/command"
-	"afloat/internal/enrol"
-	"afloat/internal/explain"
-	"afloat/internal/fleet"
-	"afloat/internal/nearest"
-	"afloat/internal/rollout"
-	"afloat/internal/store"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/nearest"
+	"github.com/afloat-project/afloat/internal/engine/command"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // silentAfter is how long a host may say nothing before it is shown as silent.

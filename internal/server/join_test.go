@@ -7,11 +7,11 @@ import (
 
 	"github.com/nats-io/nkeys"
 
-	"afloat/internal/api"
-	"afloat/internal/audit"
-	"afloat/internal/enrol"
-	"afloat/internal/fleet"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 // TestManyJoinAtOnce redeems one token by many hosts at the same time: each gets

@@ -7,12 +7,12 @@ import (
 	"maps"
 	"slices"
 
-	"afloat/internal/api"
-	"afloat/internal/audit"
-	"afloat/internal/enrol"
-	"afloat/internal/fleet"
-	"afloat/internal/inventory"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 // LabelHosts binds labels to the selected hosts. It returns those that changed.

@@ -7,11 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/fleet"
-	"afloat/internal/metrics"
-	"afloat/internal/policy"
-	"afloat/internal/state"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/metrics"
 )
 
 // Prometheus and Alertmanager go by the wall clock, which differs from the server's once it was set.

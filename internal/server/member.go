@@ -11,12 +11,12 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"afloat/internal/audit"
-	"afloat/internal/bundle"
-	"afloat/internal/enrol"
-	"afloat/internal/fleet"
-	"afloat/internal/store"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // Member is one of several servers on a NATS cluster. All of them hold connections of

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"afloat/internal/fleet"
-	"afloat/internal/gate"
-	"afloat/internal/metrics"
-	"afloat/internal/policy"
-	"afloat/internal/rollout"
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server/metrics"
 )
 
 // measureEvery is how often the metrics store is asked for what is new.

@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"afloat/internal/metrics"
-	"afloat/internal/rollout"
-	"afloat/internal/state"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/server/metrics"
 )
 
 const measuredPolicy = "name: p\ntarget: {live: p}\nwaves: [{size: 100%, soak: 10m}]\ngate: {metrics: [{query: up, max: 1.1x control}]}\n"

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"afloat/internal/api"
-	"afloat/internal/bundle"
-	"afloat/internal/fleet"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // modules are the lists of loaded modules that hosts have sent, by their digests: hosts of one

@@ -11,8 +11,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"afloat/internal/enrol"
-	"afloat/internal/store"
+	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // MovedName is in a state directory whose store is on a cluster. It says since when.

@@ -3,7 +3,7 @@ package server
 import (
 	"testing"
 
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // The last word of a host that goes down is kept: after a restart the server must

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"afloat/internal/audit"
+	"github.com/afloat-project/afloat/internal/model/audit"
 )
 
 // note is what the audit trail gets in its own time: nobody waits for the disk.

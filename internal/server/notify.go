@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"afloat/internal/enrol"
-	"afloat/internal/notify"
-	"afloat/internal/store"
+	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/notify"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 const (

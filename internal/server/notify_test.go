@@ -10,9 +10,9 @@ import (
 	"sync"
 	"testing"
 
-	"afloat/internal/notify"
-	"afloat/internal/state"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/notify"
 )
 
 // mailbox is a channel that does not take the first message at once.

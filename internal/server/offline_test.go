@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/api"
-	"afloat/internal/explain"
-	"afloat/internal/state"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/state"
 )
 
 func TestStatusShowsAdmittedHostAsOffline(t *testing.T) {

@@ -12,15 +12,15 @@ import (
 	"strings"
 	"time"
 
-	"afloat/internal/api"
-	"afloat/internal/audit"
-	"afloat/internal/bundle"
-	"afloat/internal/enrol"
-	"afloat/internal/fleet"
-	"afloat/internal/nearest"
-	"afloat/internal/shards"
-	"afloat/internal/store"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/nearest"
+	"github.com/afloat-project/afloat/internal/engine/shards"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // RefusedError is a request that was understood and turned down: the caller's

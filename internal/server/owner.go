@@ -9,16 +9,16 @@ import (
 	"maps"
 	"time"
 
-	"afloat/internal/bundle"
-	"afloat/internal/enrol"
-	"afloat/internal/fleet"
-	"afloat/internal/gate"
-	"afloat/internal/index"
-	"afloat/internal/plan"
-	"afloat/internal/quota"
-	"afloat/internal/state"
-	"afloat/internal/store"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/base/quota"
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/index"
+	"github.com/afloat-project/afloat/internal/engine/plan"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // owner is the one goroutine that decides and writes. Nothing else touches its fields.

@@ -3,7 +3,7 @@ package server
 import (
 	"time"
 
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 const (

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"slices"
 
-	"afloat/internal/api"
-	"afloat/internal/command"
-	"afloat/internal/explain"
-	"afloat/internal/state"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/command"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/state"
 )
 
 // StartWarnings returns the warnings to show when a rollout of a policy starts: those of check,

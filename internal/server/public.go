@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"afloat/internal/enrol"
+	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 // Public is how browsers reach the server. Agents always connect directly and pin the server's own CA.

@@ -4,7 +4,7 @@ import (
 	"crypto/tls"
 	"testing"
 
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 func TestProxiesClient(t *testing.T) {

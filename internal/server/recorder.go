@@ -12,10 +12,10 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"afloat/internal/audit"
-	"afloat/internal/quota"
-	"afloat/internal/store"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/base/quota"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // recorder appends to the audit chain. Many goroutines may use it.

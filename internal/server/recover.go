@@ -7,10 +7,10 @@ import (
 	"runtime/debug"
 	"time"
 
-	"afloat/internal/command"
-	"afloat/internal/control"
-	"afloat/internal/explain"
-	"afloat/internal/state"
+	"github.com/afloat-project/afloat/internal/engine/command"
+	"github.com/afloat-project/afloat/internal/engine/control"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/state"
 )
 
 // recovered calls fn, and logs and returns a panic as an error.

@@ -4,10 +4,10 @@ import (
 	"strings"
 	"testing"
 
-	"afloat/internal/audit"
-	"afloat/internal/rollout"
-	"afloat/internal/state"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 func TestPanicInQueryFailsOnlyThatQuery(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"afloat/internal/enrol"
-	"afloat/internal/quota"
+	"github.com/afloat-project/afloat/internal/base/quota"
+	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 // caller is a connection as the pages' listener has it: it keeps what came first, and its mark.

@@ -11,15 +11,15 @@ import (
 	"strings"
 	"time"
 
-	"afloat/internal/durable"
-	"afloat/internal/enrol"
-	"afloat/internal/fleet"
-	"afloat/internal/inventory"
-	"afloat/internal/policy"
-	"afloat/internal/provider"
-	"afloat/internal/replace"
-	"afloat/internal/state"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/provider"
+	"github.com/afloat-project/afloat/internal/server/replace"
 )
 
 // labelRequest is the label of a new machine that has no place in the fleet yet. It names

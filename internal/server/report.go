@@ -10,10 +10,10 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"afloat/internal/audit"
-	"afloat/internal/fleet"
-	"afloat/internal/store"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // sender is the host that a message came from. One that names somebody else's

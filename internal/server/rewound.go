@@ -3,7 +3,7 @@ package server
 import (
 	"time"
 
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // late is a report that came behind a later one of the same boot. It was on its

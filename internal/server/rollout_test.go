@@ -8,15 +8,15 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/audit"
-	"afloat/internal/enrol"
-	"afloat/internal/explain"
-	"afloat/internal/fleet"
-	"afloat/internal/kernel"
-	"afloat/internal/rollout"
-	"afloat/internal/state"
-	"afloat/internal/store"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/kernel"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // until waits for a condition that the server brings about by itself.

@@ -10,14 +10,14 @@ import (
 	"sync"
 	"time"
 
-	"afloat/internal/api"
-	"afloat/internal/explain"
-	"afloat/internal/forecast"
-	"afloat/internal/inventory"
-	"afloat/internal/nearest"
-	"afloat/internal/rollout"
-	"afloat/internal/state"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/nearest"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/forecast"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Rollouts lists all rollouts, oldest first.

@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"strings"
 
-	"afloat/internal/api"
-	"afloat/internal/audit"
-	"afloat/internal/command"
-	"afloat/internal/explain"
-	"afloat/internal/forecast"
-	"afloat/internal/policy"
-	"afloat/internal/state"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/command"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/forecast"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/audit"
 )
 
 // Command carries out what an operator wants done to a rollout, and returns

@@ -22,16 +22,16 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"afloat/internal/audit"
-	"afloat/internal/cve"
-	"afloat/internal/enrol"
-	"afloat/internal/fleet"
-	"afloat/internal/metrics"
-	"afloat/internal/notify"
-	"afloat/internal/policy"
-	"afloat/internal/quota"
-	"afloat/internal/shards"
-	"afloat/internal/store"
+	"github.com/afloat-project/afloat/internal/base/quota"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/shards"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/metrics"
+	"github.com/afloat-project/afloat/internal/server/notify"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // Config of a server.

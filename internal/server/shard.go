@@ -9,13 +9,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"afloat/internal/api"
-	"afloat/internal/audit"
-	"afloat/internal/bundle"
-	"afloat/internal/fleet"
-	"afloat/internal/shards"
-	"afloat/internal/store"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/shards"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // shard is what lies between the courier and the rest of a server.

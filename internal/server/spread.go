@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"afloat/internal/api"
+	"github.com/afloat-project/afloat/api"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"context"
 	"time"
 
-	"afloat/internal/api"
+	"github.com/afloat-project/afloat/api"
 )
 
 // Status describes the server, without Shortfalls. It fails when the owner does not answer.

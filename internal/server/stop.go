@@ -14,14 +14,14 @@ import (
 	"syscall"
 	"time"
 
-	"afloat/internal/api"
-	"afloat/internal/audit"
-	"afloat/internal/command"
-	"afloat/internal/enrol"
-	"afloat/internal/fleet"
-	"afloat/internal/shards"
-	"afloat/internal/store"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/command"
+	"github.com/afloat-project/afloat/internal/engine/shards"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // Stop says by whose order nothing new happens anywhere, since when and why.

@@ -9,8 +9,8 @@ import (
 	"os"
 	"time"
 
-	"afloat/internal/audit"
-	"afloat/internal/store"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // openSharedBrake reads whether everything is stopped, here or for all servers of a cluster.

@@ -19,16 +19,16 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"afloat/internal/agent"
-	"afloat/internal/agent/agenttest"
-	"afloat/internal/api"
-	"afloat/internal/audit"
-	"afloat/internal/bundle"
-	"afloat/internal/converge"
-	"afloat/internal/enrol"
-	"afloat/internal/fleet"
-	"afloat/internal/state"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 // site lets real agents join a server under test and fetch bundles.

@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"afloat/internal/fleet"
-	"afloat/internal/quota"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/base/quota"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // strangers is what one address may ask for before anybody there has proven who

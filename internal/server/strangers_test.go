@@ -10,9 +10,9 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
 
-	"afloat/internal/enrol"
-	"afloat/internal/quota"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/base/quota"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 func TestAddressRunsOutOfHandshakes(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"math"
 	"time"
 
-	"afloat/internal/state"
-	"afloat/internal/store"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // At most so many events, and so many changes of hosts, lie between two snapshots.

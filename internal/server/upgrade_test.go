@@ -13,9 +13,9 @@ import (
 
 	"github.com/nats-io/nkeys"
 
-	"afloat/internal/audit"
-	"afloat/internal/fleet"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // old is testdata/state-1.tgz: what the first servers left, with one account for

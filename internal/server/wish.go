@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"afloat/internal/state"
+	"github.com/afloat-project/afloat/internal/engine/state"
 )
 
 // wish is an operator's command on its way: the owner decides on it when nothing

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"time"
 
-	"afloat/internal/audit"
-	"afloat/internal/bundle"
-	"afloat/internal/store"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // list is a publisher's list of withdrawals and where it came from.

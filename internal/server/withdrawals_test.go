@@ -4,10 +4,10 @@ import (
 	"crypto/ed25519"
 	"testing"
 
-	"afloat/internal/bundle"
-	"afloat/internal/enrol"
-	"afloat/internal/fleet"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 // What a publisher takes back comes off also where the server has never known it: it

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/rollout"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 )
 
 const sixWaves = `name: x

@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"time"
 
-	"afloat/internal/fleet"
-	"afloat/internal/forecast"
-	"afloat/internal/index"
+	"github.com/afloat-project/afloat/internal/engine/forecast"
+	"github.com/afloat-project/afloat/internal/engine/index"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 // Service is how a service is used over the day.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"afloat/internal/rollout"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 )
 
 const byHour = `

@@ -7,12 +7,12 @@ import (
 	"strings"
 	"time"
 
-	"afloat/internal/bundle"
-	"afloat/internal/fleet"
-	"afloat/internal/policy"
-	"afloat/internal/rollout"
-	"afloat/internal/state"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // checker tests every record against what must always hold. It counts for

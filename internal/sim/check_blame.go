@@ -3,8 +3,8 @@ package sim
 import (
 	"slices"
 
-	"afloat/internal/policy"
-	"afloat/internal/state"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/state"
 )
 
 // crashed tests whom a crash counts for: no rollout learns from one under its

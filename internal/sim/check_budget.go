@@ -6,11 +6,11 @@ import (
 	"strconv"
 	"strings"
 
-	"afloat/internal/fleet"
-	"afloat/internal/policy"
-	"afloat/internal/rollout"
-	"afloat/internal/state"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // tally is what is out in one group of hosts, counted by hand.

@@ -5,11 +5,11 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/converge"
-	"afloat/internal/fleet"
-	"afloat/internal/rollout"
-	"afloat/internal/state"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // rebooting is a world in the middle of a rollout that boots one host after

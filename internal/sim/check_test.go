@@ -6,15 +6,15 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/command"
-	"afloat/internal/converge"
-	"afloat/internal/fleet"
-	"afloat/internal/gate"
-	"afloat/internal/health"
-	"afloat/internal/policy"
-	"afloat/internal/rollout"
-	"afloat/internal/state"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/engine/command"
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/health"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // forger gives a checker records that the engine would never make.

@@ -1,8 +1,8 @@
 package sim
 
 import (
-	"afloat/internal/policy"
-	"afloat/internal/rollout"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 )
 
 // truth tests the budgets against the hosts themselves, whatever the server

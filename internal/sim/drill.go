@@ -5,8 +5,8 @@ import (
 	"math"
 	"time"
 
-	"afloat/internal/gate"
-	"afloat/internal/rollout"
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 )
 
 // Drill is a rehearsal of one failure, with what must be true after it.

@@ -3,7 +3,7 @@ package sim
 import (
 	"testing"
 
-	"afloat/internal/rollout"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 )
 
 // A patch that kills hosts of a small fleet, whose crashes leave no sign, is stopped

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"afloat/internal/fleet"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 // Fault is one thing that goes wrong: NAME[:SHARE][@TIME][+DURATION][?SELECTOR].

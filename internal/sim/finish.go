@@ -3,9 +3,9 @@ package sim
 import (
 	"cmp"
 
-	"afloat/internal/explain"
-	"afloat/internal/gate"
-	"afloat/internal/rollout"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 )
 
 // finish draws up what the run came to.

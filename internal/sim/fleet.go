@@ -9,12 +9,12 @@ import (
 	"slices"
 	"time"
 
-	"afloat/internal/fleet"
-	"afloat/internal/kernel"
-	"afloat/internal/plan"
-	"afloat/internal/policy"
-	"afloat/internal/syntax"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/base/syntax"
+	"github.com/afloat-project/afloat/internal/engine/plan"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/kernel"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Fleet describes a virtual fleet: groups of like hosts.

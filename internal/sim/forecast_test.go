@@ -7,9 +7,9 @@ import (
 
 	"pgregory.net/rapid"
 
-	"afloat/internal/forecast"
-	"afloat/internal/policy"
-	"afloat/internal/rollout"
+	"github.com/afloat-project/afloat/internal/engine/forecast"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 )
 
 // TestForecastAgrees: when nothing goes wrong, a rollout takes as long as its

@@ -6,11 +6,11 @@ import (
 	"strconv"
 	"time"
 
-	"afloat/internal/bundle"
-	"afloat/internal/converge"
-	"afloat/internal/fleet"
-	"afloat/internal/kernel"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/kernel"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // host is one virtual host: the agent's brain over a pretended kernel.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/rollout"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 )
 
 // TestServerKills kills the server 1,000 times, at any point of 250 rolling reboots. The checker looks

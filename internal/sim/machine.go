@@ -4,11 +4,11 @@ import (
 	"slices"
 	"time"
 
-	"afloat/internal/bundle"
-	"afloat/internal/converge"
-	"afloat/internal/policy"
-	"afloat/internal/shield"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/shield"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // machine is what ordered actions change of a virtual host. A host that is

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"afloat/internal/rollout"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 )
 
 // NightResult is what two weeks of a fleet came to.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"afloat/internal/rollout"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 )
 
 // TestNight lets fleets live for two weeks of reboots, power cuts, a server

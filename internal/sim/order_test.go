@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"afloat/internal/forecast"
-	"afloat/internal/policy"
-	"afloat/internal/rollout"
+	"github.com/afloat-project/afloat/internal/engine/forecast"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 )
 
 // ofAll reboots a fleet in one wave. The most constrained hosts start first.

@@ -3,9 +3,9 @@ package sim
 import (
 	"time"
 
-	"afloat/internal/bundle"
-	"afloat/internal/state"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // kinds of events.

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/gate"
-	"afloat/internal/rollout"
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 )
 
 // TestReadmePolicyIsSafe plays the policy that everybody copies. A patch that

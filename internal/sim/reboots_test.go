@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/rollout"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 )
 
 const canaryHour = "name: fix\ntarget: {live: fix}\nwaves: [{name: canary, size: 1, soak: 1h}, {size: 100%}]\n"

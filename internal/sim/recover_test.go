@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"afloat/internal/rollout"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 )
 
 // With this crash rate a healthy host is often rebooting when the watch ends.

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"time"
 
-	"afloat/internal/forecast"
-	"afloat/internal/gate"
-	"afloat/internal/rollout"
+	"github.com/afloat-project/afloat/internal/engine/forecast"
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 )
 
 // Result is what a run came to.

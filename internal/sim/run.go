@@ -5,13 +5,13 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"afloat/internal/bundle"
-	"afloat/internal/control"
-	"afloat/internal/fleet"
-	"afloat/internal/forecast"
-	"afloat/internal/index"
-	"afloat/internal/policy"
-	"afloat/internal/state"
+	"github.com/afloat-project/afloat/internal/engine/control"
+	"github.com/afloat-project/afloat/internal/engine/forecast"
+	"github.com/afloat-project/afloat/internal/engine/index"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 // goodDigest is the bundle of every run: the one that the policy targets.

@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
 
-	"afloat/internal/command"
+	"github.com/afloat-project/afloat/internal/engine/command"
 )
 
 // TestShardsDoNotMatter: a run is the same however the fleet is split and on

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/rollout"
-	"afloat/internal/shards"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/shards"
 )
 
 // sharded is a fleet with a leader for each region. They meet on a board, as servers do.

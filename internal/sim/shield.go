@@ -1,8 +1,8 @@
 package sim
 
 import (
-	"afloat/internal/shield"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/model/shield"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // shield is what the host says of its modules: it has been watched for long, and has used none.

@@ -3,7 +3,7 @@ package sim
 import (
 	"testing"
 
-	"afloat/internal/rollout"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 )
 
 func TestShield(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/rollout"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 )
 
 const threeWaves = `name: x

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/command"
-	"afloat/internal/policy"
+	"github.com/afloat-project/afloat/internal/engine/command"
+	"github.com/afloat-project/afloat/internal/engine/policy"
 )
 
 // dice draws random schedules.

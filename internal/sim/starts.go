@@ -8,13 +8,13 @@ import (
 	"strings"
 	"time"
 
-	"afloat/internal/bundle"
-	"afloat/internal/command"
-	"afloat/internal/converge"
-	"afloat/internal/kernel"
-	"afloat/internal/policy"
-	"afloat/internal/rollout"
-	"afloat/internal/state"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/engine/command"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
 // Start is a rollout that begins in the course of a run.

@@ -7,14 +7,14 @@ import (
 	"slices"
 	"time"
 
-	"afloat/internal/bundle"
-	"afloat/internal/control"
-	"afloat/internal/converge"
-	"afloat/internal/fleet"
-	"afloat/internal/forecast"
-	"afloat/internal/index"
-	"afloat/internal/policy"
-	"afloat/internal/state"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/engine/control"
+	"github.com/afloat-project/afloat/internal/engine/forecast"
+	"github.com/afloat-project/afloat/internal/engine/index"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 // Options of a run.

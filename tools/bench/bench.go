@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"afloat/internal/kit"
+	"github.com/afloat-project/afloat/internal/builder/kit"
 )
 
 // Figure is one measured value.

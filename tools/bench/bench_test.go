@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"afloat/internal/patch"
+	"github.com/afloat-project/afloat/internal/builder/patch"
 )
 
 func TestFigureLine(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"afloat/internal/elfdiff"
-	"afloat/internal/kbuild"
-	"afloat/internal/patch"
+	"github.com/afloat-project/afloat/internal/builder/elfdiff"
+	"github.com/afloat-project/afloat/internal/builder/kbuild"
+	"github.com/afloat-project/afloat/internal/builder/patch"
 )
 
 // patches are small changes of one file each; the names say which.

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"afloat/internal/api"
-	"afloat/internal/bundle"
-	"afloat/internal/lab"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/lab"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
 const policy = `name: bench

@@ -13,7 +13,7 @@ import (
 	"os/signal"
 	"strings"
 
-	"afloat/internal/kit"
+	"github.com/afloat-project/afloat/internal/builder/kit"
 )
 
 func main() {

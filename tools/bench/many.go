@@ -11,9 +11,9 @@ import (
 	"slices"
 	"strings"
 
-	"afloat/internal/bundle"
-	"afloat/internal/kbuild"
-	"afloat/internal/lab"
+	"github.com/afloat-project/afloat/internal/builder/kbuild"
+	"github.com/afloat-project/afloat/internal/lab"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
 // manyFiles are changed at once, with two functions in each.

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"time"
 
-	"afloat/internal/build"
-	"afloat/internal/bundle"
-	"afloat/internal/elfdiff"
-	"afloat/internal/kbuild"
-	"afloat/internal/patch"
+	"github.com/afloat-project/afloat/internal/builder/build"
+	"github.com/afloat-project/afloat/internal/builder/elfdiff"
+	"github.com/afloat-project/afloat/internal/builder/kbuild"
+	"github.com/afloat-project/afloat/internal/builder/patch"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
 // fileLimit is how long one file may take: minutes mean that something hangs.

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"afloat/internal/kbuild"
-	"afloat/internal/kit"
+	"github.com/afloat-project/afloat/internal/builder/kbuild"
+	"github.com/afloat-project/afloat/internal/builder/kit"
 )
 
 // Options say what to run.

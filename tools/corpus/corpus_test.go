@@ -11,8 +11,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"afloat/internal/elfdiff"
-	"afloat/internal/patch"
+	"github.com/afloat-project/afloat/internal/builder/elfdiff"
+	"github.com/afloat-project/afloat/internal/builder/patch"
 )
 
 // trees are two versions of a source tree.

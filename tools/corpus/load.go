@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"afloat/internal/lab"
+	"github.com/afloat-project/afloat/internal/lab"
 )
 
 // guestMemoryMB lets a guest hold some tens of loaded drivers.

@@ -24,7 +24,7 @@ import (
 	"strings"
 	"time"
 
-	"afloat/internal/kit"
+	"github.com/afloat-project/afloat/internal/builder/kit"
 )
 
 func main() {

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"afloat/internal/elfdiff"
+	"github.com/afloat-project/afloat/internal/builder/elfdiff"
 )
 
 // Outcome is what became of one file.

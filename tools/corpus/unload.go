@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"debug/elf"
 
-	"afloat/internal/elfdiff"
-	"afloat/internal/kbuild"
+	"github.com/afloat-project/afloat/internal/builder/elfdiff"
+	"github.com/afloat-project/afloat/internal/builder/kbuild"
 )
 
 // runsLater says that a changed function runs at another time than when its

@@ -3,7 +3,7 @@ package main
 import (
 	"fmt"
 
-	"afloat/internal/policy"
+	"github.com/afloat-project/afloat/internal/engine/policy"
 )
 
 // study is a world with its name in the report.

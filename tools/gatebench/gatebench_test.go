@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"afloat/internal/gate"
+	"github.com/afloat-project/afloat/internal/engine/gate"
 )
 
 func TestUpperBound(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"runtime"
 	"sync"
 
-	"afloat/internal/gate"
-	"afloat/internal/policy"
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/policy"
 )
 
 func main() {

@@ -5,9 +5,9 @@ import (
 	"math"
 	"slices"
 
-	"afloat/internal/gate"
-	"afloat/internal/gate/gatetest"
-	"afloat/internal/policy"
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/gate/gatetest"
+	"github.com/afloat-project/afloat/internal/engine/policy"
 )
 
 // judge says whether it would take a patch off by what one metric has shown so far.
@@ -24,7 +24,9 @@ var withMetric = policy.Gate{Crashes: policy.Crashes{FalseRevert: policy.Default
 func judges() []judge {
 	last := func(all []gate.Batch) gate.Batch { return all[len(all)-1] }
 	return []judge{
-		{"afloat", func(all []gate.Batch) bool { return gate.Shift(all, 1) >= -math.Log(gate.AllowanceOf(withMetric).Metric) }},
+		{"afloat", func(all []gate.Batch) bool {
+			return gate.Shift(all, 1) >= -math.Log(gate.AllowanceOf(withMetric).Metric)
+		}},
 		{"mean 1.2x before", func(all []gate.Batch) bool {
 			before, after := means(last(all).Patched)
 			return after > 1.2*before

@@ -6,8 +6,8 @@ import (
 	"math"
 	"strings"
 
-	"afloat/internal/gate"
-	"afloat/internal/policy"
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/policy"
 )
 
 // bench plays all studies and prints what came of them.

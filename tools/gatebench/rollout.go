@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"time"
 
-	"afloat/internal/fleet"
-	"afloat/internal/gate"
-	"afloat/internal/health"
-	"afloat/internal/policy"
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/health"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 // rule names what can stop a rollout.

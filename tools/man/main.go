@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/agent"
-	"afloat/internal/agent/agentcmd"
-	"afloat/internal/cli"
+	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/agent/agentcmd"
+	"github.com/afloat-project/afloat/internal/cli"
 )
 
 func main() {

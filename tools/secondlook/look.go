@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"afloat/internal/kernel"
+	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
 // looker tells whether functions are the same.

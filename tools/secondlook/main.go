@@ -23,8 +23,8 @@ import (
 	"slices"
 	"time"
 
-	"afloat/internal/kbuild"
-	"afloat/internal/kit"
+	"github.com/afloat-project/afloat/internal/builder/kbuild"
+	"github.com/afloat-project/afloat/internal/builder/kit"
 )
 
 func main() {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/probe"
+	"github.com/afloat-project/afloat/internal/host/probe"
 )
 
 // busy is run by the agent itself, outside its sandbox: see probe.Host.Busy.

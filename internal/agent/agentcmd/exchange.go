@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/exchange"
+	"github.com/afloat-project/afloat/internal/host/exchange"
 )
 
 func (c *commands) exchange() *cobra.Command {

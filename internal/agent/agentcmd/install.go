@@ -14,8 +14,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/agent"
-	"afloat/internal/boot"
+	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/host/boot"
 )
 
 // service is the unit for a program in /usr/bin with the usual folders.

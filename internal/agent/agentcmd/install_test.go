@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/agent"
 )
 
 func TestUnitFor(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/agent"
-	"afloat/internal/fleet"
+	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 // packaged says that this program, its folders and its unit are those of the agent's package.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/agent"
 )
 
 func (c *commands) preflight() *cobra.Command {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/probe"
+	"github.com/afloat-project/afloat/internal/host/probe"
 )
 
 func (c *commands) probe() *cobra.Command {

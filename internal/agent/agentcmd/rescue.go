@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/agent"
-	"afloat/internal/converge"
+	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/agent/converge"
 )
 
 // rescue is local for the commands that inspect or undo, which must work when agent.yaml is

@@ -20,10 +20,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/agent"
-	"afloat/internal/converge"
-	"afloat/internal/flags"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/base/flags"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Host gives the commands this machine: the part of the options that no flag is about.

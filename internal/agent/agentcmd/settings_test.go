@@ -5,8 +5,8 @@ import (
 	"os"
 	"testing"
 
-	"afloat/internal/agent"
-	"afloat/internal/flags"
+	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/base/flags"
 )
 
 var update = flag.Bool("update", false, "write the generated file anew")

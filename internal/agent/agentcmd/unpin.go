@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/boot"
+	"github.com/afloat-project/afloat/internal/host/boot"
 )
 
 func (c *commands) unpin() *cobra.Command {

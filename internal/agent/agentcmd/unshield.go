@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"afloat/internal/modprobe"
-	"afloat/internal/shield"
+	"github.com/afloat-project/afloat/internal/host/modprobe"
+	"github.com/afloat-project/afloat/internal/model/shield"
 )
 
 func (c *commands) unshield() *cobra.Command {

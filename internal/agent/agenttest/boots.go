@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"afloat/internal/kernel"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/model/kernel"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Boots is the boot loader of a pretended machine, for kernels by their release. A

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"afloat/internal/probe"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/host/probe"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Checks is the owner's say on a pretended machine.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"afloat/internal/crash"
-	"afloat/internal/kernel"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/host/crash"
+	"github.com/afloat-project/afloat/internal/model/kernel"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Dir is the folder it lives in.

@@ -20,10 +20,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"afloat/internal/crash"
-	"afloat/internal/kernel"
-	"afloat/internal/livepatch"
-	"afloat/internal/wire"
+	"github.com/afloat-project/afloat/internal/host/crash"
+	"github.com/afloat-project/afloat/internal/host/livepatch"
+	"github.com/afloat-project/afloat/internal/model/kernel"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Module is what a pretended live patch does. Its Bytes are a bundle's payload.

@@ -5,8 +5,8 @@ import (
 	"os"
 	"os/exec"
 
-	"afloat/internal/agent"
-	"afloat/internal/agent/agentcmd"
+	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/agent/agentcmd"
 )
 
 // kernelVariable names the folder of the pretended kernel in a process that is an agent.

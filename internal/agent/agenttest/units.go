@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"afloat/internal/unit"
+	"github.com/afloat-project/afloat/internal/host/unit"
 )
 
 // Units are the services of a pretended machine: whatever is asked for runs there.

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"afloat/internal/api"
-	"afloat/internal/bundle"
-	"afloat/internal/lab"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/lab"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
 // goodPolicy: one canary, then everybody. Soaks are short because this is a demo.

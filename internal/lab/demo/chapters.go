@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"afloat/examples"
-	"afloat/internal/api"
-	"afloat/internal/lab"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/examples"
+	"github.com/afloat-project/afloat/internal/lab"
 )
 
 const (

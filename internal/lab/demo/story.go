@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"afloat/internal/api"
-	"afloat/internal/lab"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/lab"
 )
 
 // Break names something that the demo breaks on purpose, to show that its checks see it.

@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"strings"
 
-	"afloat/internal/lab/guestwire"
+	"github.com/afloat-project/afloat/internal/lab/guestwire"
 )
 
 func controlHandler(host string) http.Handler {

@@ -22,7 +22,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"afloat/internal/lab/guestwire"
+	"github.com/afloat-project/afloat/internal/lab/guestwire"
 )
 
 func main() {

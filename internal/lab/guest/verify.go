@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"afloat/internal/lab/guestwire"
+	"github.com/afloat-project/afloat/internal/lab/guestwire"
 )
 
 // verifier writes blocks of a device all the time, past all caches, and reads them again.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"afloat/internal/lab/guestwire"
+	"github.com/afloat-project/afloat/internal/lab/guestwire"
 )
 
 // TestVerify finds what somebody else writes, and nothing else.

@@ -18,8 +18,8 @@ import (
 	"strings"
 	"time"
 
-	"afloat/internal/kit"
-	"afloat/internal/lab"
+	"github.com/afloat-project/afloat/internal/builder/kit"
+	"github.com/afloat-project/afloat/internal/lab"
 )
 
 //go:embed build.sh

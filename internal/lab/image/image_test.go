@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"afloat/internal/kit"
+	"github.com/afloat-project/afloat/internal/builder/kit"
 )
 
 func TestChoose(t *testing.T) {

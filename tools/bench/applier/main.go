@@ -19,9 +19,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"afloat/internal/agent"
-	"afloat/internal/boot"
-	"afloat/internal/livepatch"
+	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/host/boot"
+	"github.com/afloat-project/afloat/internal/host/livepatch"
 )
 
 func main() {

@@ -1,0 +1,362 @@
+package converge
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/model/shield"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// ordered carries out an ordered action: the host leaves rotation, and then acts once.
+// It returns false if there is no such order, or when the live patch comes next.
+func (t *turn) ordered() bool {
+	d := t.j.Desired
+	switch {
+	case t.order.Local != 0: // the owner's decision says what the host is to be
+		return false
+	case d.Action == wire.ActionLive:
+		return false
+	case t.j.LastSatisfied == d.Nonce:
+		return t.stillMet()
+	case t.ended() && t.j.Ending.Phase == wire.PhaseFailed:
+		return t.wait(wire.PhaseFailed, 0, "%s", t.j.Ending.Reason)
+	case slices.Contains(t.j.Nonces, d.Nonce):
+		return t.underWay()
+	case d.Acted && d.Kernel == "" && d.Replace == "": // nothing shows that it was done, but the server's word
+		return false
+	case !slices.Contains(t.o.Abilities, d.Action):
+		return t.refuseOrder("cannot %s: this agent is not able to", t.what())
+	case t.isOrdered():
+		return false
+	}
+	return t.begin()
+}
+
+// what is the ordered action in words.
+func (t *turn) what() string {
+	d := t.j.Desired
+	switch object := d.Object(); {
+	case d.Action == wire.ActionReboot && object == "":
+		return "reboot this host"
+	case d.Action == wire.ActionReboot:
+		return "reboot this host into " + object
+	case d.Action == wire.ActionReplace:
+		return "replace this host by " + object
+	case d.Action == wire.ActionModule:
+		return "exchange module " + object
+	case d.Action == wire.ActionShield:
+		return shield.Words(object)
+	default:
+		return string(d.Action) + " " + object
+	}
+}
+
+// isOrdered says whether the host is what is ordered, without doing anything.
+func (t *turn) isOrdered() bool {
+	switch d := t.j.Desired; d.Action {
+	case wire.ActionReboot:
+		return t.o.Kernel.Named(d.Kernel)
+	case wire.ActionReplace:
+		return t.o.Image == d.Replace
+	}
+	return false
+}
+
+// begin takes the host out of rotation and then carries the action out.
+func (t *turn) begin() bool {
+	d := t.j.Desired
+	phase := wire.PhaseWaiting
+	if t.tooManyActions() {
+		return true
+	}
+	if t.disrupts() {
+		if t.j.Turning == TurningNot && (t.lacksPermit(phase) || t.unready(phase)) {
+			return true
+		}
+		if t.leave() {
+			return true
+		}
+		phase = wire.PhaseDraining
+	}
+	if t.lacksPermit(phase) || t.unready(phase) {
+		return true
+	}
+	r := t.record(RecordBegun)
+	r.Order, r.Nonce, r.Action, r.Object = t.order, d.Nonce, d.Action, d.Object()
+	r.From, r.Run, r.Beyond = new(t.o.Kernel), t.o.Ready.Run, t.until(t.j.StartTimes.Acts, t.o.Limits.Actions) != 0
+	if d.Rollout != "" {
+		r.Permit = t.o.Permit
+	}
+	t.perform(r.Run)
+	t.out.Record = r
+	return true
+}
+
+func (t *turn) lacksPermit(phase wire.Phase) bool {
+	return t.j.Desired.Rollout != "" && t.holdsPermit(phase)
+}
+
+// unready prepares the ordered action, and holds it while something is in its way. What
+// was said while the host was in rotation is asked again when it is out: a drain takes
+// long, and others may have objected since.
+func (t *turn) unready(phase wire.Phase) bool {
+	d, r := t.j.Desired, t.o.Ready
+	asked, reason := r.Nonce == d.Nonce, "getting ready to "+t.what()
+	switch {
+	case asked && r.Not != "" && r.Passing:
+		reason = fmt.Sprintf("cannot %s yet: %s", t.what(), r.Not)
+	case asked && r.Not != "":
+		phase, reason = wire.PhaseRefused, fmt.Sprintf("cannot %s: %s", t.what(), r.Not)
+	}
+	switch {
+	case !asked || r.Out != t.o.Out || r.Until <= t.now:
+		return t.do(Action{Kind: Prepare, Phase: phase, Does: d.Action, Object: d.Object(), Nonce: d.Nonce, Kexec: d.Kexec, After: soon * 5, Reason: reason})
+	case r.Not == "":
+		return false
+	case r.Passing:
+		return t.wait(phase, r.Until-t.now, "%s", reason)
+	}
+	return t.refuseOrder("%s", reason)
+}
+
+// goBack boots the kernel that ran before, when the one that was ordered has not proved
+// itself. It is done once, whatever the server has ordered since, or has not.
+func (t *turn) goBack() bool {
+	last := t.j.OrderedAction
+	if last == nil || last.Failed == "" || !last.Done || last.Action != wire.ActionReboot || last.From == nil || last.Returned ||
+		t.o.Default == "" || t.o.Default == t.o.Kernel.Release || last.From.Release == t.o.Kernel.Release {
+		return false
+	}
+	a := Action{Kind: Perform, Phase: wire.PhaseRebooting, Does: wire.ActionReboot, Object: last.From.Release, Nonce: last.Nonce + "-back", Back: true,
+		Reason: fmt.Sprintf("going back to kernel %s: %s", last.From.Release, last.Failed)}
+	if !last.Returning {
+		a.Record = t.record(RecordReturning)
+		a.Record.Nonce = last.Nonce
+	}
+	return t.do(a)
+}
+
+// disrupts says whether the host's work would suffer from the action.
+func (t *turn) disrupts() bool {
+	d := t.j.Desired
+	hot := d.Action == wire.ActionShield || d.Action == wire.ActionModule && slices.Contains(t.o.Hot, d.Module)
+	return d.Out || !hot
+}
+
+func (t *turn) perform(run string) bool {
+	d := t.j.Desired
+	return t.do(Action{Kind: Perform, Phase: wire.PhaseRebooting, Does: d.Action, Object: d.Object(), Nonce: d.Nonce, Kexec: d.Kexec, Run: run, Reason: "about to " + t.what()})
+}
+
+// Acted is the record of what came of a Perform that does not end the boot.
+func Acted(a Action, o Observed, err error) Record {
+	r := Record{Kind: RecordActed, Boot: o.Boot, Nonce: a.Nonce}
+	if err != nil {
+		r.Reason = err.Error()
+	}
+	return r
+}
+
+// underWay follows up on an action that was begun.
+func (t *turn) underWay() bool {
+	d, last := t.j.Desired, t.j.OrderedAction
+	switch {
+	case last == nil || last.Nonce != d.Nonce:
+		return t.wait(wire.PhaseFailed, 0, "cannot %s: nonce %s was used before", t.what(), d.Nonce)
+	case last.Failed != "" && last.Returned:
+		return t.wait(wire.PhaseFailed, 0, "cannot %s: %s; it went back to kernel %s", t.what(), last.Failed, t.o.Kernel.Release)
+	case last.Failed != "":
+		return t.wait(wire.PhaseFailed, 0, "cannot %s: %s", t.what(), last.Failed)
+	case !last.Done: // neither the boot nor the unit's run has ended yet, or else nothing is done
+		// Its owner may have put the host back since.
+		return t.disrupts() && t.leave() || t.perform(last.Run)
+	}
+	switch got := t.got(); {
+	case d.Action == wire.ActionReboot && d.Kernel == "", t.isOrdered(), got == "":
+		return false
+	case last.From != nil && last.From.Release == t.o.Kernel.Release:
+		return t.unmet("kernel %s did not come up, and the host is back on %s: %s", d.Object(), t.o.Kernel.Release,
+			cmp.Or(last.Words, "it hung, crashed or could not be loaded, and left no word of it"))
+	default:
+		return t.unmet("the host came back with %s, %s was ordered", got, d.Object())
+	}
+}
+
+// got is what the host came back with, "" if the action is none that shows.
+func (t *turn) got() string {
+	switch t.j.Desired.Action {
+	case wire.ActionReboot:
+		return "kernel " + t.o.Kernel.Release
+	case wire.ActionReplace:
+		return fmt.Sprintf("image %q", t.o.Image)
+	}
+	return ""
+}
+
+// stillMet: the host was brought to what was ordered, and may have lost it
+// since. A nonce is not acted on twice.
+func (t *turn) stillMet() bool {
+	if d := t.j.Desired; d.Action == wire.ActionReboot && d.Kernel != "" && !t.isOrdered() {
+		return t.wait(wire.PhaseFailed, 0, "runs kernel %s again, though it was booted into %s", t.o.Kernel.Release, d.Kernel)
+	}
+	return false
+}
+
+// goingDown is how long a boot may take to end after an order asked for that. If it ends
+// within this time, the order is taken to be the cause, also one that was replaced since.
+const goingDown = 5 * time.Minute
+
+// unfinishedAction closes an action whose outcome is not in the journal: it is asked for
+// again (see underWay), as the host shows whether it was carried out, unless another order
+// has replaced it and goingDown has passed.
+func (t *turn) unfinishedAction() bool {
+	last := t.j.OrderedAction
+	if last == nil || !last.open() || t.j.Desired.Nonce == last.Nonce || t.now < last.Began+goingDown {
+		return false
+	}
+	r := t.record(RecordActed)
+	r.Nonce, r.Reason = last.Nonce, "replaced by another order before it was carried out"
+	return t.note(r, "an action was not carried out, as far as is known")
+}
+
+// standOut keeps a host out of rotation that is ordered to be.
+func (t *turn) standOut() bool {
+	switch {
+	case !t.staysOut():
+		return false
+	case len(t.o.Abilities) == 0:
+		return t.refuseOrder("cannot leave rotation: this agent only loads live patches")
+	}
+	return t.leave()
+}
+
+// leave takes the host out of rotation. It returns false once it is out. One that somebody
+// else took out leaves too: its hooks may have a say, and it stays out afterwards (law 8).
+func (t *turn) leave() bool {
+	if t.o.Out && t.j.Turning == TurningOut {
+		return false
+	}
+	a := Action{Kind: Leave, Phase: wire.PhaseDraining, After: soon * 5, Reason: with("leaving rotation", t.o.OutLacking)}
+	if t.j.Turning == TurningOut {
+		return t.do(a)
+	}
+	if t.j.Desired.Rollout != "" {
+		if t.holdsPermit(wire.PhaseWaiting) {
+			return true
+		}
+	}
+	a.Record = t.record(RecordLeaving)
+	a.Record.Order = t.order
+	return t.do(a)
+}
+
+// entered notes that the host is back in rotation, as far as that is afloat's
+// to bring about (law 8).
+func (t *turn) entered() bool {
+	if t.j.Turning != TurningIn || t.o.Out && t.o.OutBy == "" {
+		return false
+	}
+	return t.note(t.record(RecordEntered), "back in rotation")
+}
+
+// back brings a host that is done into use again: probes, rotation, warm-up. It does so
+// only once there is nothing else to do.
+func (t *turn) back() bool {
+	d, steady := t.j.Desired, &t.out
+	if steady.Kind != Wait || steady.Phase != wire.PhaseApplied && steady.Phase != wire.PhaseReverted && steady.Phase != wire.PhaseIdle {
+		return false
+	}
+	open := t.order.Local == 0 && d.Action != wire.ActionLive && t.j.LastSatisfied != d.Nonce
+	for _, step := range []func(open bool) bool{t.verify, t.commit, t.enter, t.warm, t.reach} {
+		if step(open) {
+			return true
+		}
+	}
+	return false
+}
+
+// with adds to what is done what it waits for.
+func with(what, lacking string) string { return strings.TrimSuffix(what+": "+lacking, ": ") }
+
+func (t *turn) staysOut() bool { return t.order.Local == 0 && t.j.Desired.Out }
+
+// acted says that the open order's action was carried out here.
+func (t *turn) acted() bool {
+	return t.j.OrderedAction != nil && t.j.OrderedAction.Done && t.j.OrderedAction.Nonce == t.j.Desired.Nonce
+}
+
+func (t *turn) verify(open bool) bool {
+	after := open && t.acted()
+	switch {
+	case !after && (t.j.Turning != TurningOut || t.staysOut()):
+		return false
+	case !t.o.Probes.Known:
+		return t.do(Action{Kind: Probe, Phase: wire.PhaseVerifying, After: soon * 5, Reason: with("probing", t.o.Probes.Lacking)})
+	case t.o.Probes.Failed == "":
+		return false
+	case after:
+		return t.unmet("probe failed: %s", t.o.Probes.Failed)
+	}
+	phase := wire.PhaseVerifying
+	if open {
+		phase = wire.PhaseFailed
+	}
+	return t.wait(phase, time.Minute, "cannot go back into rotation: probe failed: %s", t.o.Probes.Failed)
+}
+
+func (t *turn) commit(open bool) bool {
+	if !open || !t.acted() || t.j.Desired.Action != wire.ActionReboot || t.o.Default == t.o.Kernel.Release {
+		return false
+	}
+	if t.o.Default == "" {
+		return t.wait(wire.PhaseVerifying, soon*25, "cannot make kernel %s the default yet: %s", t.o.Kernel.Release, cmp.Or(t.o.Unable, "the boot loader does not say what that is"))
+	}
+	return t.do(Action{Kind: Commit, Phase: wire.PhaseVerifying, Object: t.o.Kernel.Release, Reason: "kernel " + t.o.Kernel.Release + " becomes the default"})
+}
+
+func (t *turn) enter(bool) bool {
+	if t.j.Turning == TurningNot || t.staysOut() {
+		return false
+	}
+	a := Action{Kind: Enter, Phase: wire.PhaseVerifying, After: soon * 5, Reason: with("going back into rotation", t.o.OutLacking)}
+	if t.j.Turning == TurningOut {
+		a.Record = t.record(RecordEntering)
+		a.Record.Order = t.order
+	}
+	return t.do(a)
+}
+
+func (t *turn) warm(bool) bool {
+	left := t.j.Entered + t.o.Limits.Warm - t.now
+	if t.j.Entered == 0 || left <= 0 {
+		return false
+	}
+	return t.wait(wire.PhaseWarming, left, "warming up")
+}
+
+func (t *turn) reach(open bool) bool {
+	if !open {
+		return false
+	}
+	r := t.record(RecordReached)
+	r.Order, r.Digest, r.Phase, r.Nonce = t.order, t.target, wire.PhaseApplied, t.j.Desired.Nonce
+	return t.note(r, "the host is what was ordered")
+}
+
+// unmet ends an order that was carried out, and left the host not as it should be.
+func (t *turn) unmet(format string, args ...any) bool {
+	r := t.record(RecordUnmet)
+	r.Order, r.Nonce = t.order, t.j.Desired.Nonce
+	r.Reason = fmt.Sprintf(format, args...)
+	return t.note(r, "the order is not met")
+}
+
+func (t *turn) refuseOrder(format string, args ...any) bool {
+	t.wait(wire.PhaseRefused, time.Minute, format, args...)
+	t.out.Refusal = refusal("desired", "", t.order.Generation, t.out.Reason)
+	return true
+}

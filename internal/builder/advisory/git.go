@@ -1,0 +1,131 @@
+package advisory
+
+import (
+	"archive/tar"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/model/cve"
+)
+
+// Vulns is where the kernel's CVE authority publishes.
+const Vulns = "https://git.kernel.org/pub/scm/linux/security/vulns.git"
+
+func isURL(s string) bool { return strings.Contains(s, "://") }
+
+// Git is a command on a repository. Settings of its own cannot make it run other programs, nor
+// put one commit in the place of another.
+func Git(ctx context.Context, dir string, args ...string) *exec.Cmd {
+	fixed := []string{"-C", dir, "-c", "safe.directory=*", "-c", "protocol.ext.allow=never", "-c", "core.fsmonitor=false", "-c", "core.hooksPath=/dev/null", "-c", "core.commitGraph=false"}
+	cmd := exec.CommandContext(ctx, "git", append(fixed, args...)...)
+	cmd.Env = append(os.Environ(), "GIT_TERMINAL_PROMPT=0", "LC_ALL=C", "GIT_NO_REPLACE_OBJECTS=1", "GIT_GRAFT_FILE=/dev/null/none")
+	return cmd
+}
+
+// Output runs git and returns what it prints.
+func Output(cmd *exec.Cmd) (string, error) {
+	var said bytes.Buffer
+	cmd.Stderr = &said
+	out, err := cmd.Output()
+	return string(out), gitError(err, &said)
+}
+
+func gitError(err error, said *bytes.Buffer) error {
+	if err == nil {
+		return nil
+	}
+	words := strings.TrimSpace(said.String())
+	if len(words) > 1000 {
+		words = words[len(words)-1000:]
+	}
+	return fmt.Errorf("git: %w: %s", err, words)
+}
+
+// bare makes a folder a repository, unless it is one.
+func bare(ctx context.Context, dir string) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil || IsGit(dir) {
+		return err
+	}
+	_, err := Output(Git(ctx, dir, "init", "--quiet", "--bare"))
+	return err
+}
+
+// mirror brings the newest state of a repository into a folder, without its history.
+func mirror(ctx context.Context, url, dir string, progress func(string)) error {
+	if err := bare(ctx, dir); err != nil {
+		return err
+	}
+	progress("fetching " + url)
+	_, err := Output(Git(ctx, dir, "fetch", "--quiet", "--depth=1", "--no-tags", "--force", url, "HEAD:refs/heads/latest"))
+	if err == nil {
+		_, err = Output(Git(ctx, dir, "symbolic-ref", "HEAD", "refs/heads/latest"))
+	}
+	return err
+}
+
+// fromGit reads what is committed, whatever is checked out.
+func (o Options) fromGit(ctx context.Context, dir string) (*cve.Data, error) {
+	when, err := Output(Git(ctx, dir, "log", "-1", "--format=%cI"))
+	if err != nil {
+		return nil, err
+	}
+	date, err := time.Parse(time.RFC3339, strings.TrimSpace(when))
+	if err != nil {
+		return nil, fmt.Errorf("date of its last commit: %w", err)
+	}
+	o.Progress("reading records")
+	root := publishedDir
+	if Git(ctx, dir, "cat-file", "-e", "HEAD:"+root).Run() != nil { // a mirror with another layout
+		root = "**/published"
+	}
+	cmd := Git(ctx, dir, "archive", "--format=tar", "HEAD", "--", ":(glob)"+root+"/**/CVE-*.json", ":(glob)"+root+"/**/CVE-*.dyad")
+	var said bytes.Buffer
+	cmd.Stderr = &said
+	out, err := cmd.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	d, err := fromTar(out)
+	if err != nil {
+		out.Close() // git ends when nobody reads
+		return nil, errors.Join(err, gitError(cmd.Wait(), &said))
+	}
+	if err := gitError(cmd.Wait(), &said); err != nil {
+		return nil, err
+	}
+	d.Date, d.Source = date.UTC(), "the kernel's CVE authority"
+	return d, nil
+}
+
+func fromTar(r io.Reader) (*cve.Data, error) {
+	all, in := newRecords(), tar.NewReader(r)
+	for {
+		h, err := in.Next()
+		if errors.Is(err, io.EOF) {
+			_, err := io.Copy(io.Discard, r) // tar's end is padded
+			if err != nil {
+				return nil, err
+			}
+			return all.done()
+		}
+		if err != nil {
+			return nil, err
+		}
+		if h.Typeflag != tar.TypeReg || !wanted(h.Name) {
+			continue
+		}
+		if err := all.add(h.Name, in); err != nil {
+			return nil, err
+		}
+	}
+}

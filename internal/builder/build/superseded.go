@@ -1,0 +1,68 @@
+package build
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/afloat-project/afloat/internal/builder/elfdiff"
+	"github.com/afloat-project/afloat/internal/builder/lifetime"
+	"github.com/afloat-project/afloat/internal/builder/patch"
+)
+
+// refuseSuperseded refuses changes of functions that the earlier live patch has brought along and handed the
+// address of out. The kernel redirects its own functions; those of a live patch it does not.
+func (b *builder) refuseSuperseded() error {
+	if b.On == nil {
+		return nil
+	}
+	var patches []*patch.Patch
+	for _, s := range b.On.Manifest.Sources {
+		p, err := patch.Parse(s.Name, []byte(s.Diff))
+		if err != nil {
+			return fmt.Errorf("read %s of %s: %w", s.Name, b.On.Manifest.Name, err)
+		}
+		patches = append(patches, p)
+	}
+	root, err := os.OpenRoot(b.Kit.Source())
+	if err != nil {
+		return fmt.Errorf("open source: %w", err)
+	}
+	defer root.Close()
+	earlier, err := patch.Apply(root.ReadFile, patches...)
+	if err != nil {
+		return err
+	}
+	var files []lifetime.Succession
+	for _, file := range earlier.Paths() {
+		if filepath.Ext(file) != ".c" {
+			continue
+		}
+		own, err := root.ReadFile(file)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("compare with %s: %w", b.On.Manifest.Name, err)
+		}
+		files = append(files, lifetime.Succession{Path: file, Kernel: string(own), Earlier: string(earlier.Files[file]), Next: string(b.applied.Files[file])})
+	}
+	for _, f := range lifetime.Superseded(files) {
+		b.refuseArmed(f)
+	}
+	return nil
+}
+
+func (b *builder) refuseArmed(f lifetime.Armed) {
+	users := b.builtFrom(f.File)
+	if len(users) == 0 || waived(users, elfdiff.IgnoreFunction, f.Function) {
+		return
+	}
+	what := "changes"
+	if f.Gone {
+		what = "is gone"
+	}
+	users[0].diff.Refusals = append(users[0].diff.Refusals, elfdiff.Refusal{Class: elfdiff.ClassAddress, Symbol: f.Function, Source: f.File,
+		Why: fmt.Sprintf("%s brought it along and handed out its address, and now it %s: timers, work and the like that have the address go on with the old code", b.On.Manifest.Name, what),
+		Hint: "leave it as it is, and change a function of the kernel's own that it calls; if what has the address ends by itself, or a callback gives it the new one, say so " +
+			"(AFLOAT_IGNORE_FUNCTION(" + f.Function + ", \"why\"))"})
+}

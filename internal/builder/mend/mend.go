@@ -1,0 +1,417 @@
+package mend
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/afloat-project/afloat/internal/builder/build"
+	"github.com/afloat-project/afloat/internal/builder/elfdiff"
+	"github.com/afloat-project/afloat/internal/builder/kbuild"
+	"github.com/afloat-project/afloat/internal/builder/kit"
+	"github.com/afloat-project/afloat/internal/builder/patch"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/cve"
+)
+
+// Options say what to mend.
+type Options struct {
+	Kit     *kit.Kit
+	History *History
+	// Signed is the distribution's source that has the fixes, by which commits are checked.
+	Signed Source
+	// Trust takes commits that no hash shows to be whole.
+	Trust bool
+	// On, if set, is the bundle that the fixes go on top of.
+	On *build.Predecessor
+	// Adapted are diffs that somebody has made by hand, by their CVEs: they go before any commit.
+	Adapted map[cve.ID]build.Input
+	// Parallel is how many fixes are tried at once; 0 means one per CPU.
+	Parallel int
+	Progress func(string)
+}
+
+// Wanted is a CVE to mend.
+type Wanted struct {
+	Record   cve.Record
+	Standing cve.Standing
+	// Lacks are the commits that its record names for the kernel's series.
+	Lacks []string
+}
+
+// Fix is what became of a CVE.
+type Fix struct {
+	ID     cve.ID `json:"cve"`
+	Commit string `json:"commit,omitempty"` // its hash, or file; "" where there is none
+	// Why there is no live patch for it; "" if it can be live patched.
+	Why string `json:"why,omitempty"`
+	// OnTrust: no hash shows that its commits are whole.
+	OnTrust bool `json:"on_trust,omitempty"`
+	wanted  Wanted
+	fix     *Commit   // nil for what was adapted by hand
+	commits []*Commit // it, and what it needs
+	input   build.Input
+}
+
+// Plan is what can be live patched, and what became of each wanted CVE.
+type Plan struct {
+	Inputs []build.Input // in the order in which they apply
+	Fixes  []Fix
+}
+
+// deepest is how many commits in a row a fix may need.
+const deepest = 5
+
+// widest is how many sources may use what a fix changes in headers: one that reaches further would
+// replace functions all over the kernel, and takes longer to look at than all others together.
+const widest = 50
+
+// mender tries fixes on one kernel.
+type mender struct {
+	Options
+	root  *os.Root
+	taken []*patch.Patch // of On
+	one   sync.Mutex     // guards History and Progress while fixes are tried
+}
+
+// Plan finds the commits of the wanted CVEs, tries each alone, and puts those that work together.
+func (o Options) Plan(ctx context.Context, wanted []Wanted) (*Plan, error) {
+	root, err := os.OpenRoot(o.Kit.Source())
+	if err != nil {
+		return nil, fmt.Errorf("mend %s: %w", o.Kit.Ref, err)
+	}
+	defer root.Close()
+	m := &mender{Options: o, root: root}
+	if o.On != nil {
+		for _, s := range o.On.Manifest.Sources {
+			p, err := patch.Parse(s.Name, []byte(s.Diff))
+			if err != nil {
+				return nil, err
+			}
+			m.taken = append(m.taken, p)
+		}
+	}
+	fixes := make([]Fix, len(wanted))
+	for i, w := range wanted { // git and the history are asked by one at a time
+		if fixes[i], err = m.find(ctx, w); err != nil {
+			return nil, err
+		}
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(cmp.Or(o.Parallel, (&kbuild.Builder{}).Jobs()))
+	for i := range fixes {
+		if fixes[i].Why == "" {
+			group.Go(func() error { return m.try(ctx, &fixes[i]) })
+		}
+	}
+	if err := group.Wait(); err != nil {
+		return nil, err
+	}
+	return m.together(ctx, fixes)
+}
+
+// find looks for a CVE's fix, and gathers what that needs.
+func (m *mender) find(ctx context.Context, w Wanted) (Fix, error) {
+	f := Fix{ID: w.Record.ID, wanted: w}
+	if in, ok := m.Adapted[f.ID]; ok {
+		f.Commit, f.input = in.Name, named(w.Record, diffOf(in.Text))
+		return f, nil
+	}
+	c := m.History.Fix(w.Record, w.Standing)
+	if c == nil {
+		f.Why = "no commit: the history has none that mends it"
+		if other := m.History.claiming(w.Record); other != nil {
+			f.Commit, f.Why = other.ID, other.short()+" says that it is the fix, and changes nothing near "+strings.Join(w.Record.Files, ", ")
+		}
+		return f, nil
+	}
+	parts := m.History.parts(w.Record, c)
+	f.Commit, f.fix = c.ID, parts[len(parts)-1]
+	switch {
+	case len(parts) < len(w.Lacks):
+		f.Why = fmt.Sprintf("only a part of a fix: its record names %d commits, and the history has %d of them", len(w.Lacks), len(parts))
+	case len(w.Lacks) > 0 && w.Standing.Commit == "":
+		f.Why = "only a part of a fix: its record names a further fault that has none in this series"
+	case !c.named(w.Record) && !m.Trust:
+		f.Why = c.short() + " only mentions it, and --trust-commits was not given"
+	}
+	if f.Why != "" {
+		return f, nil
+	}
+	for _, part := range parts {
+		for _, c := range append(m.History.wants(part), part) {
+			f.needs(c)
+		}
+	}
+	return f, m.settle(ctx, &f)
+}
+
+// settle adds the commits that a fix needs to apply, and has all of them vouched for.
+func (m *mender) settle(ctx context.Context, f *Fix) error {
+	for deep := 0; ; deep++ {
+		text, patches, err := m.textOf(ctx, f.commits)
+		if err != nil {
+			return err
+		}
+		missing, err := m.blocked(ctx, f.fix, patches)
+		switch {
+		case err != nil:
+			return err
+		case missing == nil:
+			f.input = named(f.wanted.Record, text)
+			if f.OnTrust = !f.genuine(); f.OnTrust && !m.Trust {
+				f.Why = "may be part of a fix: no hash of the CVE data covers its commits, and --trust-commits was not given"
+				return nil
+			}
+			f.Why, err = m.doubt(ctx, f.commits)
+			return err
+		case deep == deepest || !f.needs(missing.commit):
+			f.Why = "does not apply: " + missing.why
+			return nil
+		}
+	}
+}
+
+// genuine says that hashes cover all commits of a fix, and that its record names no other one.
+func (f *Fix) genuine() bool {
+	other := func(id string) bool {
+		return id != "" && !slices.ContainsFunc(f.commits, func(c *Commit) bool { return c.ID == id })
+	}
+	return f.fix.named(f.wanted.Record) && !other(f.wanted.Standing.Commit) && !slices.ContainsFunc(f.wanted.Lacks, other) &&
+		!slices.ContainsFunc(f.commits, func(c *Commit) bool { return !c.genuine })
+}
+
+// needs adds a commit to a fix. It says false where there is none, or it has it.
+func (f *Fix) needs(c *Commit) bool {
+	if c == nil || slices.Contains(f.commits, c) {
+		return false
+	}
+	f.commits = append(f.commits, c)
+	slices.SortFunc(f.commits, func(a, b *Commit) int { return a.place - b.place })
+	return true
+}
+
+// named puts before a diff what it is for: a bundle claims the CVEs that its diffs name.
+func named(r cve.Record, text []byte) build.Input {
+	return build.Input{Name: string(r.ID) + ".patch", Text: append(fmt.Appendf(nil, "%s: %s\n\n", r.ID, r.Title), text...)}
+}
+
+// Outdated says why the bundle of On, which claims a CVE, does not have its fix as that is by now; "" if it has.
+func (o Options) Outdated(ctx context.Context, w Wanted) (string, error) {
+	has := func(text []byte) bool {
+		return slices.ContainsFunc(o.On.Manifest.Sources, func(s bundle.Source) bool { return strings.Contains(s.Diff, string(diffOf(text))) })
+	}
+	if in, adapted := o.Adapted[w.Record.ID]; adapted && !has(in.Text) {
+		return "it has another diff than " + in.Name, nil
+	} else if adapted || len(w.Lacks) < 2 {
+		return "", nil
+	}
+	there := 0
+	if c := o.History.Fix(w.Record, w.Standing); c != nil {
+		for _, part := range o.History.parts(w.Record, c) {
+			text, err := o.History.text(ctx, part)
+			if err != nil {
+				return "", err
+			}
+			if has(text) {
+				there++
+			}
+		}
+	}
+	if there < len(w.Lacks) {
+		return fmt.Sprintf("the record names %d commits, and of those in --commits it has %d", len(w.Lacks), there), nil
+	}
+	return "", nil
+}
+
+// beginning is that of a commit's diff, behind its message.
+var beginning = regexp.MustCompile(`(?m)^(diff --git |--- a/)`)
+
+// diffOf is a commit without its message, which may name any CVE.
+func diffOf(text []byte) []byte {
+	if at := beginning.FindIndex(text); at != nil {
+		return text[at[0]:]
+	}
+	return text
+}
+
+func (m *mender) textOf(ctx context.Context, commits []*Commit) ([]byte, []*patch.Patch, error) {
+	var all []byte
+	var patches []*patch.Patch
+	for _, c := range commits {
+		text, err := m.History.text(ctx, c)
+		if err != nil {
+			return nil, nil, err
+		}
+		p, err := patch.Parse(c.ID, text)
+		if err != nil {
+			return nil, nil, err
+		}
+		all, patches = append(append(all, diffOf(text)...), '\n'), append(patches, p)
+	}
+	return all, patches, nil
+}
+
+// lacking is why diffs do not apply, and the commit that would change that, if there is one.
+type lacking struct {
+	why    string
+	commit *Commit
+}
+
+// blocked finds what diffs lack to apply: the last commit before the fix that brought a line which
+// they expect and the source does not have.
+func (m *mender) blocked(ctx context.Context, fix *Commit, patches []*patch.Patch) (*lacking, error) {
+	_, err := patch.Apply(m.root.ReadFile, append(slices.Clone(m.taken), patches...)...)
+	conflict, ok := errors.AsType[*patch.ConflictError](err)
+	if !ok {
+		return nil, err
+	}
+	expected := map[string]bool{}
+	for _, p := range patches {
+		for _, h := range p.Hunks() {
+			if h.Path == conflict.File && h.Header == conflict.At {
+				for _, line := range h.Before {
+					expected[line] = len(strings.TrimSpace(line)) > 3
+				}
+			}
+		}
+	}
+	have, err := m.root.ReadFile(conflict.File)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for line := range strings.SplitSeq(string(have), "\n") {
+		delete(expected, line)
+	}
+	commit, err := m.History.before(ctx, fix, func(file string) bool { return file == conflict.File }, func(line string) bool { return expected[line] })
+	return &lacking{why: conflict.Error(), commit: commit}, err
+}
+
+// doubt says why commits are not what the distribution has put in, "" if they are.
+func (m *mender) doubt(ctx context.Context, commits []*Commit) (string, error) {
+	if m.Signed == nil {
+		return "cannot be checked: there is no signed source that has it", nil
+	}
+	for _, c := range commits {
+		_, patches, err := m.textOf(ctx, []*Commit{c})
+		if err != nil {
+			return "", err
+		}
+		eye := witness{source: m.Signed, later: func() ([]*patch.Patch, error) { return m.since(ctx, c) }, exact: c.genuine}
+		why, err := eye.doubt(patches[0])
+		if err != nil {
+			return "", err
+		}
+		if why != "" {
+			return c.short() + " cannot be trusted: " + why, nil
+		}
+	}
+	return "", nil
+}
+
+// since are the later commits to the files of c.
+func (m *mender) since(ctx context.Context, c *Commit) ([]*patch.Patch, error) {
+	var later []*Commit
+	for _, l := range m.History.commits[c.place+1:] {
+		if slices.ContainsFunc(l.Files, func(f string) bool { return slices.Contains(c.Files, f) }) {
+			later = append(later, l)
+		}
+	}
+	_, patches, err := m.textOf(ctx, later)
+	return patches, err
+}
+
+// try builds one fix alone, with what brings the names that it lacks. Errors that are not the
+// fix's own are returned.
+func (m *mender) try(ctx context.Context, f *Fix) error {
+	for deep := 0; f.Why == ""; deep++ {
+		on := m.On
+		if m.plain(f) {
+			on = nil // it need not be built again for each fix
+		}
+		_, err := build.Make(ctx, build.Options{Kit: m.Kit, Name: "try", On: on, Patches: []build.Input{f.input}, Parallel: 1, MaxAffected: widest})
+		if more, err := m.declare(ctx, f, err); err != nil || more && deep < deepest {
+			if err != nil {
+				return err
+			}
+			continue
+		}
+		why, its := reason(err)
+		if err != nil && (!its || ctx.Err() != nil) {
+			return fmt.Errorf("try %s: %w", f.ID, err)
+		}
+		if f.Why = why; why == "" {
+			break
+		}
+	}
+	m.tell(fmt.Sprintf("%s: %s", f.ID, cmp.Or(f.Why, "can be live patched")))
+	return nil
+}
+
+// plain says that a fix applies to the kernel's source without the earlier bundle.
+func (m *mender) plain(f *Fix) bool {
+	p, err := patch.Parse(f.input.Name, f.input.Text)
+	if err == nil {
+		_, err = patch.Apply(m.root.ReadFile, p)
+	}
+	return err == nil
+}
+
+// undeclared is what compilers say of a name that nothing has brought.
+var undeclared = regexp.MustCompile("(?:implicit declaration of function|has no member named|unknown type name) [‘'`]([A-Za-z_0-9]+)|[‘'`]([A-Za-z_0-9]+)['’] undeclared")
+
+// declare adds the last commit before a fix that brought a name which the compiler does not know.
+func (m *mender) declare(ctx context.Context, f *Fix, err error) (more bool, failed error) {
+	broken, ok := errors.AsType[*kbuild.CompileError](err)
+	if !ok || !broken.Patched || f.fix == nil {
+		return false, nil
+	}
+	found := undeclared.FindStringSubmatch(broken.Output)
+	if found == nil {
+		return false, nil
+	}
+	word := regexp.MustCompile(`\b` + found[1] + found[2] + `\b`)
+	m.one.Lock()
+	defer m.one.Unlock()
+	near := func(file string) bool { return path.Ext(file) == ".h" || slices.Contains(f.fix.Files, file) }
+	c, failed := m.History.before(ctx, f.fix, near, word.MatchString)
+	if failed != nil || !f.needs(c) {
+		return false, failed
+	}
+	return true, m.settle(ctx, f)
+}
+
+func (m *mender) tell(what string) {
+	m.one.Lock()
+	defer m.one.Unlock()
+	if m.Progress != nil {
+		m.Progress(what)
+	}
+}
+
+// reason says why a build failed, if the diff is to blame.
+func reason(err error) (string, bool) {
+	if err == nil || errors.Is(err, build.ErrUnchanged) {
+		return "", true // or this kernel's code is the same with the fix: it goes along, to be on the record
+	}
+	if refused, ok := errors.AsType[*elfdiff.RefusedError](err); ok {
+		return refused.Refusals[0].String(), true
+	}
+	if broken, ok := errors.AsType[*kbuild.CompileError](err); ok && broken.Patched {
+		return "does not compile: " + broken.First(), true
+	}
+	if conflict, ok := errors.AsType[*patch.ConflictError](err); ok {
+		return "does not apply: " + conflict.Error(), true
+	}
+	return "", false
+}

@@ -1,0 +1,108 @@
+package command
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/nearest"
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+// checkAllow finds what was reverted under the name of a patch set, by a digest,
+// or as another target: "kernel 6.1.192-2" or its name alone.
+func checkAllow(s *state.State, v *inventory.Inventory, c *state.Command) error {
+	if err := checkNotWithdrawn(v, c.Target); err != nil {
+		return err
+	}
+	var known []string
+	var by []string
+	for d, b := range s.BadBundles {
+		name := v.Catalog[d].Manifest.Name
+		known = append(known, name)
+		if v.Catalog[d].Manifest.Provides(c.Target) && name != "" || string(d) == c.Target {
+			c.Digests, by = append(c.Digests, d), append(by, b.Rollout)
+		}
+	}
+	for target, b := range s.BadTargets {
+		known = append(known, target)
+		if _, name, _ := strings.Cut(target, " "); target == c.Target || name == c.Target {
+			c.Targets, by = append(c.Targets, target), append(by, b.Rollout)
+		}
+	}
+	for _, r := range s.Rollouts() {
+		if !state.Suspect(r) {
+			continue
+		}
+		target := r.Policy.Target
+		known = append(known, target.Name)
+		if target.String() == c.Target || target.Name == c.Target {
+			c.Targets, by = append(c.Targets, target.String()), append(by, r.ID)
+		}
+	}
+	slices.Sort(c.Digests)
+	slices.Sort(c.Targets)
+	if len(by) == 0 {
+		return &RefusedError{Verb: state.Allow, Subject: AboutBundles, Reason: fmt.Sprintf("nothing named %s was reverted", c.Target), Hint: nearest.DidYouMean(c.Target, known)}
+	}
+	for _, r := range s.Rollouts() {
+		if r.Phase == rollout.PhaseReverting && (slices.Contains(by, r.ID) || slices.ContainsFunc(c.Digests, func(d bundle.Digest) bool { return slices.Contains(r.Bundles, d) })) {
+			return refuse(state.Allow, AboutPhase, "rollout %s still takes %s off", r.ID, c.Target)
+		}
+	}
+	return nil
+}
+
+// checkNotWithdrawn refuses a patch set that would stay out all the same.
+func checkNotWithdrawn(v *inventory.Inventory, name string) error {
+	all := v.BundlesNamed(name)
+	if len(all) > 0 && !slices.ContainsFunc(all, func(d bundle.Digest) bool { return !v.Catalog[d].Withdrawn }) {
+		return &RefusedError{Verb: state.Allow, Reason: name + " was withdrawn, which is for good", Hint: "build the fix again under another --name"}
+	}
+	return nil
+}
+
+// letBack is what to do about something that was reverted.
+func letBack(name string) string {
+	return fmt.Sprintf("afloat bundle allow %q --reason WHY lets it back if that was no fault of it; otherwise build the fix again under another --name", name)
+}
+
+// revertedOnly says that a name is kept out for nothing but a revert.
+func revertedOnly(s *state.State, v *inventory.Inventory, name string) bool {
+	return !slices.ContainsFunc(v.BundlesNamed(name), func(d bundle.Digest) bool { _, bad := s.BadBundles[d]; return !bad || v.Catalog[d].Withdrawn })
+}
+
+// checkSuspect refuses a target with which hosts crashed in a rollout that was
+// aborted: no gate has judged that to its end.
+func checkSuspect(s *state.State, v *inventory.Inventory, target policy.Target) error {
+	for _, r := range s.Rollouts() {
+		if r.Policy.Target != target || !state.Suspect(r) {
+			continue
+		}
+		hosts := r.Struck()
+		return &RefusedError{Verb: state.Start, Subject: AboutBundles, Hint: letBack(allowed(target)),
+			Reason: fmt.Sprintf("%s crashed with %s, whose rollout %s was aborted: %s", fleet.Count(len(hosts)), target, r.ID, gate.Some(hosts, v.Name))}
+	}
+	return nil
+}
+
+// allowed is the name by which a target is let back.
+func allowed(t policy.Target) string {
+	if t.Action == policy.Live {
+		return t.Name
+	}
+	return t.String()
+}
+
+func checkRelease(s *state.State, c *state.Command) error {
+	if h := s.Decided(c.Host); h == nil || h.Quarantine == nil {
+		return refuse(state.Release, AboutHost, "host %s is not quarantined", c.Host)
+	}
+	return nil
+}

@@ -1,0 +1,37 @@
+package command
+
+import (
+	"fmt"
+
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+// alone says why a start needs a second person, "" if it does not: it concerns more hosts
+// than one may change alone. The same person's other rollouts of the same target count, so
+// that nobody gets there in small steps.
+func alone(s *state.State, v *inventory.Inventory, c state.Command) string {
+	if c.Alone.Zero() {
+		return ""
+	}
+	selects := append(s.SelectsBy(c.Person, c.Parsed.Target, false), c.Parsed.Select)
+	hosts := v.SelectingAny(selects)
+	if most := c.Alone.Of(len(v.ByID)); hosts > most {
+		concerns := "it concerns "
+		if len(selects) > 1 {
+			concerns = "with what the same person has started of it, it concerns "
+		}
+		return fmt.Sprintf(concerns+"%s, more than the %s that one person may change alone: it waits for somebody else than %s to resume it",
+			fleet.Count(hosts), amount(c.Alone, most), c.By)
+	}
+	return ""
+}
+
+func amount(a policy.Amount, hosts int) string {
+	if a.Share > 0 {
+		return fmt.Sprintf("%d (%s)", hosts, a)
+	}
+	return fmt.Sprint(hosts)
+}

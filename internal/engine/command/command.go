@@ -1,0 +1,113 @@
+// Package command turns what an operator wants into a record, or refuses it and says
+// what to do instead.
+package command
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+)
+
+// Do turns a command into a record; it changes nothing. The record's Command
+// names the rollout. Errors are *RefusedError, or *policy.Error with the place.
+func Do(s *state.State, v *inventory.Inventory, c state.Command, now time.Time) (state.Record, error) {
+	if len(c.Reason) > state.MaxSaid {
+		return state.Record{}, refuse(c.Verb, "", "the reason has %d bytes, at most %d are kept", len(c.Reason), state.MaxSaid)
+	}
+	c.By = state.Clip(c.By, state.MaxClaim)
+	if err := cmp.Or(check(s, v, &c), CheckReason(c.Verb, c.Reason)); err != nil {
+		return state.Record{}, err
+	}
+	rec := s.NextRecord(now)
+	c.Scopes = scopes(s, v, &c, rec.At)
+	rec.Command = &c
+	return rec, nil
+}
+
+func check(s *state.State, v *inventory.Inventory, c *state.Command) error {
+	switch c.Verb {
+	case state.Start:
+		return checkStart(s, v, c)
+	case state.Release:
+		return checkRelease(s, c)
+	case state.Allow:
+		return checkAllow(s, v, c)
+	}
+	r := s.Rollout(c.Rollout)
+	if r == nil {
+		return unknownRollout(s, c.Verb, c.Rollout)
+	}
+	c.Passes = state.Clip(passes(v, r, c.Verb), state.MaxSaid)
+	to, ok := c.Verb.Phase()
+	switch {
+	case !ok:
+		return refuse(c.Verb, AboutPhase, "there is no such command")
+	case c.Verb == state.Resume && (r.StoppedBy == state.SecondPerson || r.Hold.Rule == state.SecondPerson) && r.Person == c.Person:
+		return refuse(c.Verb, AboutPhase, "%s", cmp.Or(r.Hold.Text, r.Reason))
+	case c.Verb == state.Revert && r.Phase.CanGo(to):
+		return checkRevert(s, v, r)
+	case Possible(c.Verb, r.Phase, r.Hold.Rule != ""):
+		return nil
+	case r.Phase == to:
+		return refuse(c.Verb, AboutPhase, "rollout %s is %s already", r.ID, r.Phase)
+	case c.Verb == state.Resume:
+		return refuse(c.Verb, AboutPhase, "rollout %s is %s, not paused", r.ID, r.Phase)
+	}
+	return refuse(c.Verb, AboutPhase, "rollout %s is %s", r.ID, r.Phase)
+}
+
+// Possible says whether that can be done to a rollout in the phase. One that is held can go on like one that is paused.
+func Possible(v state.Verb, phase rollout.Phase, held bool) bool {
+	if v == state.Resume {
+		return phase == rollout.PhasePaused || phase.Open() && held
+	}
+	to, ok := v.Phase()
+	return ok && phase.CanGo(to)
+}
+
+// RefusedError is a command that was understood and turned down.
+type RefusedError struct {
+	Verb    state.Verb
+	Subject Subject
+	Reason  string
+	// Hint is what to do about it, "" where the subject says enough.
+	Hint string
+	// Rival is the rollout that is in the way, "" for none.
+	Rival string
+}
+
+// Subject is what a refused command failed on: what the caller looks at next.
+type Subject string
+
+// The subjects of refusals.
+const (
+	AboutID      Subject = "id"      // there is no such rollout
+	AboutPhase   Subject = "phase"   // the rollout's phase does not allow it
+	AboutTarget  Subject = "target"  // the policy's target cannot be done
+	AboutRival   Subject = "rival"   // another rollout has the same target
+	AboutHost    Subject = "host"    // it does not apply to that host
+	AboutMissing Subject = "missing" // the catalog has nothing of that name
+	AboutBudget  Subject = "budget"  // a budget bounds no host
+	AboutBundles Subject = "bundles" // no bundle of that name may be used
+)
+
+func (e *RefusedError) Error() string {
+	what := "rollout"
+	switch e.Verb {
+	case state.Release:
+		what = "host"
+	case state.Allow:
+		what = "that"
+	case state.Withdraw:
+		what = "bundle"
+	}
+	return fmt.Sprintf("cannot %s %s: %s", e.Verb, what, e.Reason)
+}
+
+func refuse(v state.Verb, s Subject, format string, args ...any) error {
+	return &RefusedError{Verb: v, Subject: s, Reason: fmt.Sprintf(format, args...)}
+}

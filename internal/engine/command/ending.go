@@ -1,0 +1,57 @@
+package command
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+)
+
+// checkRevert refuses a revert that would change nothing while hosts keep the target from another
+// rollout. A revert that removes the target from some hosts, or stops it from reaching more, is
+// accepted: it must never wait for a second command. The caller reports what it leaves.
+func checkRevert(s *state.State, v *inventory.Inventory, r *rollout.Rollout) error {
+	o := explain.OverlapOf(s, v, r)
+	if o.Kept == 0 || o.Own > 0 || goesOn(r) && o.Rest > 0 {
+		return nil
+	}
+	return &RefusedError{Verb: state.Revert, Subject: AboutRival, Rival: o.By[0], Hint: o.Hint(),
+		Reason: fmt.Sprintf("%s has nothing to revert: %s", r.ID, o.Stays(r.Policy.Target))}
+}
+
+// scopes returns the scopes of the rollouts that an accepted command ends, by rollout ID.
+func scopes(s *state.State, v *inventory.Inventory, c *state.Command, now time.Time) map[string]*rollout.Scope {
+	var ids []string
+	switch c.Verb {
+	case state.Start:
+		ids = c.Supersede
+	case state.Abort, state.Revert:
+		ids = []string{c.Rollout}
+	}
+	var out map[string]*rollout.Scope
+	for _, id := range ids {
+		if scope := explain.ScopeOf(s, v, s.Rollout(id), rollout.MaxListed/len(ids), now); scope != nil {
+			if out == nil {
+				out = map[string]*rollout.Scope{}
+			}
+			out[id] = scope
+		}
+	}
+	return out
+}
+
+// BareEnding returns the record of an abort or revert without examining the rollout's
+// hosts. It is the way out when Do panics. It reports false for other commands.
+func BareEnding(s *state.State, c state.Command, now time.Time) (state.Record, bool) {
+	r := s.Rollout(c.Rollout)
+	if c.Verb != state.Abort && c.Verb != state.Revert || r == nil || !Possible(c.Verb, r.Phase, false) {
+		return state.Record{}, false
+	}
+	c.By, c.Reason = state.Clip(c.By, state.MaxClaim), state.Clip(c.Reason, state.MaxSaid)
+	rec := s.NextRecord(now)
+	rec.Command = &c
+	return rec, true
+}

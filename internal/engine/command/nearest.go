@@ -1,0 +1,78 @@
+package command
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/nearest"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+// Nobody says why a selector matches none of the hosts with these labels, and
+// what may be meant.
+func Nobody(sel fleet.Selector, hosts []fleet.Labels) (reason, hint string) {
+	if len(hosts) == 0 {
+		return "no host has joined yet", "afloat token create lets one join"
+	}
+	had := countLabels(hosts)
+	for _, t := range sel.Terms() {
+		if had.any(t) {
+			continue
+		}
+		known, word := slices.Collect(maps.Keys(had.values[t.Key])), strings.Join(t.Values, ",")
+		if had.keys[t.Key] == 0 {
+			known, word = slices.Collect(maps.Keys(had.keys)), t.Key
+		}
+		if hint = nearest.DidYouMean(word, known); hint == "" {
+			hint = "afloat hosts shows the labels of each"
+		}
+		return "no host has " + short(t.String()), hint
+	}
+	return "no host matches all of " + short(sel.String()), "afloat hosts shows the labels of each"
+}
+
+// short is a selector as far as a person reads it.
+func short(text string) string {
+	const most = 200
+	if r := []rune(text); len(r) > most {
+		return string(r[:most]) + "..."
+	}
+	return text
+}
+
+// census is how many hosts have a label, and each of its values: it is counted once,
+// however many terms ask for it.
+type census struct {
+	hosts  int
+	keys   map[string]int
+	values map[string]map[string]int
+}
+
+func countLabels(hosts []fleet.Labels) census {
+	c := census{len(hosts), map[string]int{}, map[string]map[string]int{}}
+	for _, l := range hosts {
+		for k, v := range l {
+			if c.keys[k]++; c.values[k] == nil {
+				c.values[k] = map[string]int{}
+			}
+			c.values[k][v]++
+		}
+	}
+	return c
+}
+
+// any says whether the term holds for one host at least.
+func (c census) any(t fleet.Term) bool {
+	switch t.Op {
+	case fleet.OpExists:
+		return c.keys[t.Key] > 0
+	case fleet.OpNotExists:
+		return c.keys[t.Key] < c.hosts
+	}
+	named := 0 // hosts with one of its values
+	for _, v := range slices.Compact(slices.Sorted(slices.Values(t.Values))) {
+		named += c.values[t.Key][v]
+	}
+	return t.Op == fleet.OpIn && named > 0 || t.Op == fleet.OpNotIn && named < c.hosts
+}

@@ -1,0 +1,302 @@
+package command
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/nearest"
+	"github.com/afloat-project/afloat/internal/engine/eligible"
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/index"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/plan"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+// Read reads the policy of a start, so that Do need not: a caller that answers
+// others meanwhile does it beforehand. Errors are those of Do.
+func Read(c *state.Command) (err error) {
+	if c.Verb == state.Start && c.Parsed == nil {
+		text := withWaves(c.Policy, func(fleet.Selector) int { return 1 })
+		c.Waveless = text != c.Policy
+		c.Parsed, err = parse(text)
+	}
+	return err
+}
+
+// parse reads a policy that records have room for.
+func parse(text string) (*policy.Policy, error) {
+	if len(text) > state.MaxPolicy {
+		return nil, refuse(state.Start, "", "the policy has %d bytes, at most %d are allowed", len(text), state.MaxPolicy)
+	}
+	return policy.Parse([]byte(text))
+}
+
+// withWaves is the policy with waves for as many hosts as it selects, if it names none.
+func withWaves(text string, selected func(fleet.Selector) int) string {
+	if len(text) > state.MaxPolicy {
+		return text // who parses it next says what is wrong
+	}
+	return string(policy.WithWaves([]byte(text), selected))
+}
+
+// Check refuses a start, which was read, whose patch set or hosts are not there. A
+// reboot may be planned before any agent can do it.
+func Check(s *state.State, v *inventory.Inventory, c state.Command) error {
+	if t := c.Parsed.Target; !t.Disrupts() && !t.CVE {
+		if err := checkSet(s, v, t.Name); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(checkHosts(v, c.Parsed), checkBudgets(s, v, c.Parsed), checkCVE(s, v, c.Parsed), checkShield(v, c.Parsed))
+}
+
+// AsThingsAre begins the note that a start would be refused now.
+const AsThingsAre = "as things are: "
+
+// CheckNow refuses a start, which passed Check, for what may change: other rollouts, and the state of its target.
+func CheckNow(s *state.State, v *inventory.Inventory, c state.Command) error {
+	return cmp.Or(checkRivals(s, v, c.Parsed, &c), checkTarget(s, v, c.Parsed.Target), checkSuspect(s, v, c.Parsed.Target))
+}
+
+// NotYet says why a start would be refused now whose plan is sound, "" for nothing.
+func NotYet(s *state.State, v *inventory.Inventory, c state.Command) string {
+	if err := checkTarget(s, v, c.Parsed.Target); err != nil {
+		return AsThingsAre + err.Error()
+	}
+	return ""
+}
+
+func checkStart(s *state.State, v *inventory.Inventory, c *state.Command) error {
+	if err := Read(c); err != nil {
+		return err
+	}
+	if c.Waveless {
+		c.Policy, c.Parsed, c.Waveless = withWaves(c.Policy, v.Selecting), nil, false
+		return checkStart(s, v, c)
+	}
+	p := c.Parsed
+	if err := checkRivals(s, v, p, c); err != nil {
+		return err
+	}
+	if err := checkTarget(s, v, p.Target); err != nil {
+		return err
+	}
+	if err := checkSuspect(s, v, p.Target); err != nil {
+		return err
+	}
+	if err := checkHosts(v, p); err != nil {
+		return err
+	}
+	if err := cmp.Or(checkBudgets(s, v, p), checkCVE(s, v, p), checkShield(v, p)); err != nil {
+		return err
+	}
+	c.Rollout, c.Reboot, c.Second, c.Most = s.NextID(), "", alone(s, v, *c), c.Alone.Of(len(v.ByID))
+	if p.Target.Action == policy.Live {
+		c.Reboot = rebootUrgency(s, v, p.Target.Name)
+	}
+	return nil
+}
+
+// checkSelects refuses a rollout that concerns nobody.
+func checkSelects(v *inventory.Inventory, sel fleet.Selector) error {
+	reason, hint := selectsNobody(v, sel)
+	if reason == "" {
+		return nil
+	}
+	return &RefusedError{Verb: state.Start, Subject: AboutHost, Reason: reason, Hint: hint}
+}
+
+// selectsNobody says why no host of the fleet is selected, and nothing if one is.
+func selectsNobody(v *inventory.Inventory, sel fleet.Selector) (reason, hint string) {
+	var all []fleet.Labels
+	for _, h := range v.ByID {
+		if sel.Matches(h.Labels) {
+			return "", ""
+		}
+		all = append(all, h.Labels)
+	}
+	return Nobody(sel, all)
+}
+
+// checkHosts refuses a rollout that concerns nobody, and one with a wave for hosts that
+// nobody is among those selected: what should go to the canaries first would go to the
+// others first.
+func checkHosts(v *inventory.Inventory, p *policy.Policy) error {
+	if err := checkSelects(v, p.Select); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(p.Waves, func(w policy.Wave) bool { return w.Select != nil }) {
+		return nil
+	}
+	var all []fleet.Labels
+	for _, h := range v.ByID {
+		if p.Select.Matches(h.Labels) {
+			all = append(all, h.Labels)
+		}
+	}
+	for _, w := range p.Waves {
+		if w.Select == nil || slices.ContainsFunc(all, w.Select.Matches) {
+			continue
+		}
+		reason, hint := Nobody(*w.Select, all)
+		return &RefusedError{Verb: state.Start, Subject: AboutHost, Reason: fmt.Sprintf("wave %s would take nobody: %s", w.Name, reason), Hint: hint}
+	}
+	return nil
+}
+
+// checkTarget refuses what no host may get.
+func checkTarget(s *state.State, v *inventory.Inventory, t policy.Target) error {
+	if t.CVE {
+		return nil // see checkCVE
+	}
+	if !t.Disrupts() {
+		return checkSet(s, v, t.Name)
+	}
+	if b, bad := s.TargetReverted(t); bad {
+		return &RefusedError{Verb: state.Start, Subject: AboutBundles, Hint: letBack(t.String()),
+			Reason: fmt.Sprintf("%s was reverted by rollout %s: %s", t, b.Rollout, b.Reason)}
+	}
+	for _, seen := range v.ByID {
+		if seen.Report.Can(state.Action(t.Action)) {
+			return nil
+		}
+	}
+	none := &RefusedError{Verb: state.Start, Subject: AboutTarget, Reason: fmt.Sprintf("no host has an agent that can %s", ability(t.Action))}
+	switch t.Action {
+	case policy.Kernel:
+		none.Hint = "afloat-agent install --reboots, on a host, lets it reboot by order"
+	case policy.Replace:
+		none.Hint = "afloat-agent run --replaceable, on a host, lets another machine take its place"
+	}
+	return none
+}
+
+// ability is what an agent has to be able to do for a target, in words.
+func ability(a policy.Action) string {
+	switch a {
+	case policy.Kernel:
+		return "reboot it"
+	case policy.Replace:
+		return "give way to another machine"
+	case policy.Module:
+		return "exchange its modules"
+	case policy.Shield:
+		return "block its modules"
+	}
+	return "restart its units"
+}
+
+// checkSet refuses a patch set of which no bundle may be used.
+func checkSet(s *state.State, v *inventory.Inventory, name string) error {
+	var why []string
+	for d, e := range v.Catalog {
+		if !e.Manifest.Provides(name) {
+			continue
+		}
+		bad := eligible.Unusable(s, v, d)
+		if bad == "" {
+			return nil
+		}
+		why = append(why, bad)
+	}
+	if len(why) == 0 {
+		var known []string
+		for _, e := range v.Catalog {
+			known = append(known, e.Manifest.Name)
+		}
+		return &RefusedError{Verb: state.Start, Subject: AboutMissing, Reason: "the catalog has no bundle named " + name, Hint: nearest.DidYouMean(name, known)}
+	}
+	slices.Sort(why)
+	e := &RefusedError{Verb: state.Start, Subject: AboutBundles, Reason: fmt.Sprintf("no bundle named %s may be used: %s", name, strings.Join(why, "; "))}
+	if revertedOnly(s, v, name) {
+		e.Hint = letBack(name)
+	}
+	return e
+}
+
+// rebootUrgency is how soon hosts of a patch set must boot by its publisher's word: the
+// strictest that a usable bundle of it says.
+func rebootUrgency(s *state.State, v *inventory.Inventory, set string) bundle.Reboot {
+	var most bundle.Reboot
+	for d, e := range v.Catalog {
+		if e.Manifest.Provides(set) && eligible.Unusable(s, v, d) == "" {
+			most = most.Stricter(e.Manifest.Reboot)
+		}
+	}
+	return most
+}
+
+// checkBudgets refuses a budget that could bound no host that it selects, as
+// none of them has the label that it groups by: a slip of the pen. And it refuses hosts
+// that are in no budget, where others are: all of them would be out at once.
+func checkBudgets(s *state.State, v *inventory.Inventory, p *policy.Policy) error {
+	for _, b := range p.Budgets {
+		if err := checkBudget(v, b); err != nil {
+			return err
+		}
+	}
+	for _, u := range plan.UnboundBy(p, index.Labelled(s, v)) {
+		if u.Budget == "" {
+			return &RefusedError{Verb: state.Start, Subject: AboutBudget, Reason: u.String(),
+				Hint: "add a budget that selects them, or unavailable: 5%, which bounds all hosts of the rollout together"}
+		}
+		if u.Hosts == u.Of {
+			return refuse(state.Start, AboutBudget, "no host that budget %s selects has the label %s: they have %s", u.Budget, u.Label, labelsOf(index.Labelled(s, v), u.Spec(p).Select))
+		}
+	}
+	return nil
+}
+
+// checkBudget refuses a budget for hosts that nobody is: it would let all go at once that it was to guard.
+func checkBudget(v *inventory.Inventory, b policy.Budget) error {
+	if len(b.Select.Terms()) == 0 {
+		return nil
+	}
+	reason, hint := selectsNobody(v, b.Select)
+	if reason == "" {
+		return nil
+	}
+	return &RefusedError{Verb: state.Start, Subject: AboutBudget, Reason: fmt.Sprintf("budget %s would guard nobody: %s", b.Name, reason), Hint: hint}
+}
+
+// labelsOf names the labels of the selected hosts.
+func labelsOf(hosts iter.Seq[fleet.Labels], of fleet.Selector) string {
+	keys := map[string]bool{}
+	for l := range hosts {
+		if of.Matches(l) {
+			for k := range l {
+				keys[k] = true
+			}
+		}
+	}
+	if len(keys) == 0 {
+		return "no labels"
+	}
+	return strings.Join(slices.Sorted(maps.Keys(keys)), ", ")
+}
+
+// passes says in a sentence what a resume lets pass, "" for nothing.
+func passes(v *inventory.Inventory, r *rollout.Rollout, verb state.Verb) string {
+	rule, said := r.StoppedBy, r.Reason
+	if r.Phase.Open() {
+		rule, said = r.Hold.Rule, r.Hold.String()
+	}
+	hosts := r.Struck()
+	switch {
+	case verb != state.Resume || rule == "":
+		return ""
+	case (rule == gate.RuleCap || rule == gate.RuleEvidence) && len(hosts) > 0:
+		return fmt.Sprintf("it lets pass that %s crashed (%s): that counts no longer, and what crashes from now on counts from one again",
+			fleet.Count(len(hosts)), gate.Some(hosts, v.Name))
+	}
+	return "it goes on past this: " + said
+}

@@ -1,0 +1,69 @@
+package control
+
+import (
+	"slices"
+
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+)
+
+// admitting are the rollouts that may admit hosts: those that run, and then the complete
+// ones, the newest first, so that a host that comes late gets what counts now and not all
+// that went before it.
+func (t *turn) admitting() []*rollout.Rollout {
+	var running, complete []*rollout.Rollout
+	for _, r := range t.State.Active() {
+		if r.Phase == rollout.PhaseComplete {
+			complete = append(complete, r)
+		} else {
+			running = append(running, r)
+		}
+	}
+	slices.Reverse(complete)
+	return append(running, complete...)
+}
+
+// admit lets hosts start.
+func (t *turn) admit() {
+	for r := range t.faults.Each(t.admitting()) {
+		if !r.Phase.Open() || r.Hold.Rule != "" || t.Index.Idle(r) || t.Unmeasured(r) {
+			continue
+		}
+		last, opened := r.Current()
+		if last == len(r.Waves) {
+			last, opened = last-1, true
+		}
+		if !opened {
+			continue
+		}
+		for w := 0; w <= last; w++ {
+			if w == last && !r.AdmissionClosed(w) || r.Policy.Waves[w].Select != nil {
+				t.admitWave(r, w)
+			}
+		}
+		if !t.rec.Empty() {
+			return // the next rollout plans on what this one took
+		}
+	}
+}
+
+// admitWave takes hosts that index found fit (eligible.Offer) and the planner lets
+// start. explain.whileWaiting says the same rules in words: change both.
+func (t *turn) admitWave(r *rollout.Rollout, w int) {
+	p := t.Planner(r)
+	for _, i := range p.Next(w, t.Now, min(maxHosts-t.hosts, t.BatchRoom(r, p, w))) {
+		t.Index.Given = t.rec.Seq
+		if m := p.Tasks[i].Admission(r, w, t.Index.Hosts[i].Decided); !t.hasCanary(r, m) {
+			t.move(t.Index.Hosts[i].Status, m)
+		}
+	}
+}
+
+// hasCanary says that a host has to wait, as another of this record is the first ever to
+// run the live patch, after the waves. The planners begin anew with its trial.
+func (t *turn) hasCanary(r *rollout.Rollout, m state.Move) bool {
+	if _, ever := t.State.Trials[m.Live]; ever || m.Live == "" || m.Act != nil || r.Phase != rollout.PhaseComplete {
+		return false
+	}
+	return slices.ContainsFunc(t.rec.Moves, func(o state.Move) bool { return o.Live == m.Live })
+}

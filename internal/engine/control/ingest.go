@@ -1,0 +1,202 @@
+package control
+
+import (
+	"slices"
+
+	"github.com/afloat-project/afloat/internal/engine/health"
+	"github.com/afloat-project/afloat/internal/engine/index"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/kernel"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// ingest takes in what hosts have reported: what they run, crashes, phases. A
+// host stays unread until nothing more follows from it.
+func (t *turn) ingest() {
+	slices.Sort(t.Index.Unread)
+	var left []int32
+	for n, i := range t.Index.Unread {
+		if t.full() || len(t.rec.Crashes) >= maxCrashes {
+			left = append(left, t.Index.Unread[n:]...)
+			break
+		}
+		if x := &t.Index.Hosts[i]; !t.faults.Focus(x.Rollout()) || t.ingestOne(x) {
+			left = append(left, i)
+		} else {
+			t.Index.Hosts[i].Unread = false
+		}
+	}
+	t.faults.Focus("")
+	t.Index.Unread = left
+	t.keepFirstKind()
+}
+
+// keepFirstKind leaves one kind of thing in the record, crashes first: the next turn finds the others.
+func (t *turn) keepFirstKind() {
+	all := t.rec
+	t.rec = state.Record{Seq: all.Seq, At: all.At, Version: all.Version}
+	switch {
+	case len(all.Crashes) > 0:
+		t.rec.Crashes = all.Crashes
+	case len(all.Adopts) > 0:
+		t.rec.Adopts = all.Adopts
+	case len(all.Successions) > 0:
+		t.rec.Successions = all.Successions
+	case len(all.Drops) > 0:
+		t.rec.Drops = all.Drops
+	case len(all.Owes) > 0:
+		t.rec.Owes = all.Owes
+	case len(all.Moves) > 0:
+		t.rec.Moves = all.Moves
+	default:
+		t.rec.Covers = all.Covers
+	}
+}
+
+// ingestOne says whether something followed from the host's report.
+func (t *turn) ingestOne(x *index.Host) bool {
+	if x.Status.Report.Boot == "" {
+		return false
+	}
+	before := len(t.rec.Crashes)
+	t.ingestCrashes(x.Status)
+	return len(t.rec.Crashes) > before || t.standsIn(x.Status, x.Decided) || t.ingestPhase(x.Status, x.Decided) || t.ingestCovers(x.Status)
+}
+
+func (t *turn) ingestCrashes(seen *inventory.HostStatus) {
+	if len(seen.Report.Crashes) == 0 {
+		return
+	}
+	h := t.State.Host(seen.ID)
+	if seen.Mode != fleet.ModeAct && h.Adopted() {
+		return // nothing follows, and a record for each would hold up what does: many such hosts may be one machine
+	}
+	for _, c := range health.Crashes(seen.Report, h.Crashes, seen.Labels, seen.Down, t.Now) {
+		t.crash(seen, h, c)
+	}
+}
+
+// sane bounds the generation that a host may make the server follow.
+const sane = 1 << 62
+
+// ingestPhase says whether something followed from the host's phase.
+func (t *turn) ingestPhase(seen *inventory.HostStatus, h *state.Host) bool {
+	report := seen.Report
+	generation := uint64(1)
+	if h != nil {
+		generation = h.Generation
+	}
+	live := inventory.Loaded(report)
+	if report.Generation > generation && report.Generation < sane || h == nil && live != "" || t.otherKernel(h, report) {
+		t.hosts++
+		if t.barred(live) || t.State.Reverted(live).Everywhere() || t.forAnother(live, report.Kernel) {
+			live = ""
+		}
+		t.rec.Adopts = append(t.rec.Adopts, state.Adopt{Host: seen.ID, Generation: max(report.Generation, generation) + 1, Live: live})
+		return true
+	}
+	if h != nil && h.Adopted() && t.barred(h.Live) && seen.Mode == fleet.ModeAct {
+		t.hosts++
+		t.rec.Drops = append(t.rec.Drops, seen.ID)
+		return true
+	}
+	if t.ingestBoot(seen, h) {
+		return true
+	}
+	if h == nil || h.Rollout == "" || report.Generation < h.Generation {
+		return false
+	}
+	r := t.State.Rollout(h.Rollout)
+	phase := r.HostPhase(h.Phase, h.Wave)
+	to, reason := nextPhase(phase, h, report)
+	if to == phase {
+		return false
+	}
+	m := state.Move{Rollout: r.ID, Wave: h.Wave, To: to, Reason: reason}
+	if to == rollout.Failed {
+		m.Live = t.restores(h, report.Kernel) // whether it is fit to serve is for its own probes to say
+	}
+	if to == rollout.Soaking && phase != rollout.Reverting || to == rollout.Failed && phase.Acting() {
+		m.Booted = proves(h.Act, seen)
+	}
+	t.move(seen, m)
+	return true
+}
+
+// otherKernel says that a host booted, by itself, a kernel that its live patch is not for:
+// whatever it had, it may get what there is for the new one.
+func (t *turn) otherKernel(h *state.Host, report wire.Report) bool {
+	if h == nil || h.Live == "" || h.Act != nil && h.Phase.Acting() {
+		return false
+	}
+	return t.forAnother(h.Live, report.Kernel)
+}
+
+// forAnother says that a live patch is for another kernel, as far as the catalog knows it.
+func (t *turn) forAnother(d bundle.Digest, runs kernel.ID) bool {
+	e, known := t.Inventory.Catalog[d]
+	return known && e.Manifest.Kernel.Mismatch(runs) != ""
+}
+
+// barred says that no host may run a live patch, as its publisher took it back. Whoever
+// is in a rollout is taken back with that.
+func (t *turn) barred(d bundle.Digest) bool { return d != "" && t.Inventory.Catalog[d].Withdrawn }
+
+// ingestBoot notes a host that booted by itself, so that it owes nothing from
+// before, and one that runs a live patch of which nothing is noted.
+func (t *turn) ingestBoot(seen *inventory.HostStatus, h *state.Host) bool {
+	if h == nil || h.Phase.Acting() {
+		return false
+	}
+	sum, live := state.BootSum(seen.Report.Boot), inventory.Loaded(seen.Report) != ""
+	if h.Debt == nil && !live || h.Debt != nil && h.Debt.Boot == sum {
+		return false
+	}
+	t.hosts++
+	t.rec.Owes = append(t.rec.Owes, state.Owes{Host: seen.ID, Boot: sum, Live: live})
+	return true
+}
+
+// standsIn notes that a new machine stands in for one that is being replaced.
+func (t *turn) standsIn(seen *inventory.HostStatus, now *state.Host) bool {
+	old := seen.Replaces
+	if old == "" || old == seen.ID {
+		return false
+	}
+	was := t.State.Decided(old)
+	switch {
+	case was == nil || was.Act == nil || was.Act.Action != wire.ActionReplace || was.Act.CalledOff || was.Act.TakenOver || !was.Phase.Acting():
+		return false
+	case now != nil && (now.Rollout != "" || now.Gone != ""):
+		return false
+	case slices.ContainsFunc(t.rec.Successions, func(s state.Succession) bool { return s.Old == old }):
+		return false // two say so: the first one is
+	}
+	t.hosts++
+	generation := seen.Report.Generation
+	if now != nil {
+		generation = max(generation, now.Generation)
+	}
+	t.rec.Successions = append(t.rec.Successions, state.Succession{Old: old, New: seen.ID, Generation: min(generation, sane) + 1})
+	return true
+}
+
+// proves is what the end of an action says about the host's class of hardware,
+// and about the kernel if it was a boot.
+func proves(a *state.Act, seen *inventory.HostStatus) *state.Booted {
+	if a == nil || a.CalledOff {
+		return nil
+	}
+	b := &state.Booted{Hardware: seen.Labels["hardware"]}
+	if a.Action != wire.ActionReboot {
+		return b
+	}
+	if b.Kernel = a.Name; b.Kernel == "" {
+		b.Kernel = seen.Report.Kernel.Release
+	}
+	return b
+}

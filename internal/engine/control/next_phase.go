@@ -1,0 +1,125 @@
+package control
+
+import (
+	"cmp"
+
+	"github.com/afloat-project/afloat/internal/engine/health"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// nextPhase is the phase that a host of this phase has reached by its report.
+func nextPhase(phase rollout.HostPhase, h *state.Host, r wire.Report) (rollout.HostPhase, string) {
+	switch phase {
+	case rollout.Failed:
+		if h.Excused {
+			return rollout.Waiting, "another try: it went down without a sign of a crash"
+		}
+		return phase, ""
+	case rollout.Waiting, rollout.Reverted:
+		return phase, ""
+	case rollout.Reverting:
+		if h.Act != nil {
+			return nextPhaseBack(h, r)
+		}
+		return nextPhaseOff(h, r)
+	}
+	if h.Act != nil {
+		return nextPhaseActing(phase, h, r)
+	}
+	return nextPhaseLive(phase, h, r)
+}
+
+// settled says that the host does nothing at the moment, and is back in rotation
+// if it was afloat that took it out.
+func settled(p wire.Phase) bool {
+	return p == wire.PhaseApplied || p == wire.PhaseIdle || p == wire.PhaseReverted
+}
+
+// gaveUp says that the host did not do as it was told.
+func gaveUp(p wire.Phase) bool { return p == wire.PhaseFailed || p == wire.PhaseRefused }
+
+// runs says that the host runs the live patch that it is told to, or none if that is so.
+func runs(h *state.Host, r wire.Report) bool {
+	if h.Live == "" {
+		return inventory.Loaded(r) == ""
+	}
+	return health.Runs(r, h.Live)
+}
+
+func said(r wire.Report) string { return state.Clip(r.Reason, state.MaxClaim) }
+
+// nextPhaseLive is nextPhase for a host that gets a live patch, or has it.
+func nextPhaseLive(phase rollout.HostPhase, h *state.Host, r wire.Report) (rollout.HostPhase, string) {
+	has := h.Live != "" && health.Runs(r, h.Live)
+	switch {
+	case phase.Exposed() && has:
+	case phase.Exposed() && (r.Phase == wire.PhaseReverted || r.Phase == wire.PhaseIdle):
+		return rollout.Failed, "taken off at the host"
+	case !phase.Exposed() && has && r.Phase == wire.PhaseApplied:
+		return rollout.Soaking, ""
+	case gaveUp(r.Phase):
+		return rollout.Failed, said(r)
+	case !phase.Exposed() && r.Phase == wire.PhaseApplying:
+		return rollout.Applying, ""
+	}
+	return phase, ""
+}
+
+// nextPhaseOff is nextPhase for a host whose live patch comes off.
+func nextPhaseOff(h *state.Host, r wire.Report) (rollout.HostPhase, string) {
+	switch {
+	case runs(h, r), gaveUp(r.Phase) && inventory.Loaded(r) == "":
+		return rollout.Reverted, said(r)
+	case r.Phase == wire.PhaseRefused && r.Generation >= h.Generation: // its publisher keeps it at a level, for instance
+		return rollout.Failed, state.Clip("it does not go back: "+r.Reason, state.MaxClaim)
+	}
+	return rollout.Reverting, ""
+}
+
+// nextPhaseActing is nextPhase for a host that was ordered to act.
+func nextPhaseActing(phase rollout.HostPhase, h *state.Host, r wire.Report) (rollout.HostPhase, string) {
+	if phase.Exposed() {
+		if why := h.Act.Astray(r); why != "" {
+			return rollout.Failed, why
+		}
+		return phase, ""
+	}
+	to, acting := inventory.ActionPhase(r.Phase)
+	switch {
+	case gaveUp(r.Phase):
+		return rollout.Failed, said(r)
+	case settled(r.Phase) && h.Act.Done(r) && (h.Live == "" || health.Runs(r, h.Live)):
+		return rollout.Soaking, ""
+	case settled(r.Phase) && r.Nonce == h.Act.Nonce && h.Act.Astray(r) != "":
+		return rollout.Failed, h.Act.Astray(r)
+	case acting && rollout.CanMove(phase, to):
+		return to, ""
+	}
+	return phase, ""
+}
+
+// nextPhaseBack is nextPhase for a host on its way back from an action.
+func nextPhaseBack(h *state.Host, r wire.Report) (rollout.HostPhase, string) {
+	acted := r.Nonce == h.Act.Nonce
+	if !h.Act.CalledOff { // it goes back by another action
+		switch {
+		case settled(r.Phase) && h.Act.Done(r):
+			return rollout.Reverted, said(r)
+		case gaveUp(r.Phase), settled(r.Phase) && acted && h.Act.Astray(r) != "":
+			return rollout.Failed, state.Clip("on the way back: "+cmp.Or(r.Reason, h.Act.Astray(r)), state.MaxClaim)
+		}
+		return rollout.Reverting, ""
+	}
+	switch {
+	case !acted && (gaveUp(r.Phase) || settled(r.Phase)):
+		return rollout.Reverted, said(r)
+	case acted && h.Act.Was == "" && (settled(r.Phase) && runs(h, r) || gaveUp(r.Phase) && !r.Out): // nothing to go back to
+		return rollout.Reverted, said(r)
+	case acted && h.Act.Was != "" && settled(r.Phase):
+		return rollout.Soaking, "it had acted before it was called off"
+	}
+	return rollout.Reverting, ""
+}

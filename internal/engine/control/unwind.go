@@ -1,0 +1,102 @@
+package control
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/afloat-project/afloat/internal/engine/eligible"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/index"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/kernel"
+)
+
+// unwind takes hosts back: all of them after a revert, those under way after
+// an abort, unless they are past the point of no return.
+func (t *turn) unwind() {
+	for r := range t.faults.Each(t.State.Rollouts()) {
+		if r.Phase != rollout.PhaseReverting && (r.Phase != rollout.PhaseAborted || !r.AnyActing()) {
+			continue
+		}
+		left := t.unwindAll(r)
+		if r.Policy.Disrupts() && r.Phase == rollout.PhaseReverting {
+			t.bringBack(r)
+		}
+		if r.Phase == rollout.PhaseReverting && !left && !t.full() {
+			t.change(r, rollout.Change{Phase: rollout.PhaseReverted, Reason: t.revertedReason(r)})
+		}
+	}
+}
+
+// revertedReason adds to the reason of a revert which hosts it could not change.
+func (t *turn) revertedReason(r *rollout.Rollout) string {
+	o := explain.OverlapOf(t.State, t.Inventory, r)
+	if o.Kept == 0 {
+		return r.Reason
+	}
+	return fmt.Sprintf("%s; left on %s (%s), where %s applied it", r.Reason, fleet.Count(o.Kept), o.Names, o.Rollouts())
+}
+
+// unwindAll takes back the hosts that need not wait for a budget. It says
+// whether hosts are left that are not back.
+func (t *turn) unwindAll(r *rollout.Rollout) (left bool) {
+	for _, id := range t.Inventory.Hosts() {
+		if t.full() {
+			return true
+		}
+		h := t.State.Decided(id)
+		if h == nil || h.Rollout != r.ID {
+			left = t.drop(r, id, h) || left
+			continue
+		}
+		phase := r.HostPhase(h.Phase, h.Wave)
+		switch {
+		case phase == rollout.Reverting:
+			left = true
+		case !index.GoesBack(r.Phase, phase, h, t.Inventory.Host(id).Report):
+		case r.Phase == rollout.PhaseReverting && h.NeedsWayBack(phase, t.Inventory.Host(id).Report):
+			left = true // bringBack has it
+		default:
+			t.move(t.Inventory.Host(id), state.Move{Rollout: r.ID, Wave: h.Wave, To: rollout.Reverting, Live: t.restores(h, t.Inventory.Host(id).Report.Kernel)})
+			left = true
+		}
+	}
+	return left
+}
+
+// drop takes the rollout's live patch off a host that another rollout has by
+// now, for a boot or a restart, or because it went back to that patch. It says
+// whether the host has it yet.
+func (t *turn) drop(r *rollout.Rollout, id fleet.HostID, h *state.Host) bool {
+	if h == nil || h.Live == "" || r.Phase != rollout.PhaseReverting || !slices.Contains(r.Bundles, h.Live) || !t.State.Brought(r, h) {
+		return false
+	}
+	if other := t.State.Rollout(h.Rollout); !h.Phase.Acting() && (other == nil || other.Phase != rollout.PhaseReverting) {
+		t.hosts++
+		t.rec.Drops = append(t.rec.Drops, id)
+	}
+	return true
+}
+
+// bringBack lets hosts start on their way back as the budgets allow.
+func (t *turn) bringBack(r *rollout.Rollout) {
+	p := t.WayBack(r)
+	for _, i := range p.Next(0, t.Now, maxHosts-t.hosts) {
+		t.Index.Given = t.rec.Seq
+		h := t.Index.Hosts[i].Decided
+		act := &state.Act{Action: h.Act.Action, Name: h.Act.Was, Was: h.Act.Name, WayBack: true}
+		t.move(t.Index.Hosts[i].Status, state.Move{Rollout: r.ID, Wave: h.Wave, To: rollout.Reverting, Live: t.restores(h, t.Index.Hosts[i].Status.Report.Kernel), Act: act})
+	}
+}
+
+// restores is the live patch that a host goes back to: the one before, unless
+// that may not be used any more, or is for another kernel than the host runs.
+func (t *turn) restores(h *state.Host, runs kernel.ID) bundle.Digest {
+	if h.Prev == "" || eligible.Unusable(t.State, t.Inventory, h.Prev) != "" || t.forAnother(h.Prev, runs) {
+		return ""
+	}
+	return h.Prev
+}

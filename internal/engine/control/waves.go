@@ -1,0 +1,124 @@
+package control
+
+import (
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/index"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+// waves opens, soaks and closes waves.
+func (t *turn) waves() {
+	for r := range t.faults.Each(t.State.Active()) {
+		if r.Phase != rollout.PhaseRunning || r.Hold.Rule != "" || t.Unheard(r) || t.Unmeasured(r) {
+			continue
+		}
+		i, opened := r.Current()
+		switch {
+		case i == len(r.Waves):
+			t.change(r, rollout.Change{Phase: rollout.PhaseComplete, Reason: t.complete(r)})
+		case !opened:
+			t.open(r, i)
+		case r.Waves[i].Soaking.IsZero():
+			if why := t.idle(r, i); why != "" {
+				t.wave(r, rollout.WaveEvent{Wave: i, What: rollout.WaveCloses, Why: why})
+			} else if t.settled(r, i) {
+				t.wave(r, rollout.WaveEvent{Wave: i, What: rollout.WaveSoaks})
+			}
+		case r.Waves[i].Soaking.Before(t.Inventory.VagueUntil):
+			t.wave(r, rollout.WaveEvent{Wave: i, What: rollout.WaveSoaks, Why: "again: the server's machine booted, and nobody knows how long it was down"})
+		case t.soaked(r):
+			verdict := gate.Decide(r.Policy.Gate, t.Facts(r))
+			t.wave(r, rollout.WaveEvent{Wave: i, What: rollout.WaveCloses, Verdict: verdict.Level, Why: verdict.Why()})
+		}
+	}
+}
+
+func (t *turn) wave(r *rollout.Rollout, e rollout.WaveEvent) {
+	e.Why = state.Clip(e.Why, state.MaxSaid)
+	t.rec.Waves = append(t.rec.Waves, state.WaveEvent{Rollout: r.ID, WaveEvent: e})
+}
+
+// open opens a wave; one that has nobody to take is over at once.
+func (t *turn) open(r *rollout.Rollout, i int) {
+	why := t.idle(r, i)
+	if why == "" && t.Now.Before(t.ControlUntil(r, i)) {
+		return
+	}
+	t.wave(r, rollout.WaveEvent{Wave: i, What: rollout.WaveOpens})
+	if why != "" {
+		t.wave(r, rollout.WaveEvent{Wave: i, What: rollout.WaveCloses, Why: why})
+	}
+}
+
+// idle says why a wave that took nobody has nobody to take, "" if that is not so.
+func (t *turn) idle(r *rollout.Rollout, i int) string {
+	p := t.Planner(r)
+	had, idle := p.Idle(i)
+	switch {
+	case r.Taken(i) > 0:
+		return ""
+	case r.Policy.Waves[i].Select != nil && p.Matching(i) == 0:
+		return "no host matches"
+	case !idle:
+		return ""
+	case had > 0:
+		return "nobody is left to do: " + fleet.Count(had) + " had it already"
+	}
+	return "nobody is left to do"
+}
+
+// settled says that the wave has all its hosts and they are through.
+func (t *turn) settled(r *rollout.Rollout, i int) bool {
+	p := t.Planner(r)
+	taken := r.Taken(i)
+	if p.Room(i) > 0 {
+		return false
+	}
+	if taken == 0 { // earlier waves may have taken all that are fit
+		return i > 0 && r.Policy.Waves[i].Select == nil && p.Fit() > 0
+	}
+	return r.ActingIn(i) <= r.Policy.Waves[i].Stragglers.Of0(taken)
+}
+
+// soaked says that the open wave's soak is over, and that its hosts have come through: each was heard
+// since. One that hangs counts as silent only later, and the next wave must not have begun by then.
+func (t *turn) soaked(r *rollout.Rollout) bool {
+	i, opened := r.Current()
+	if !opened || r.Waves[i].Soaking.IsZero() {
+		return false
+	}
+	over := r.Waves[i].Soaking.Add(r.Policy.Waves[i].Soak)
+	return !t.Now.Before(over) && (r.Policy.Waves[i].Soak < signOfLife || !t.missing(r, i, over))
+}
+
+// signOfLife is how often hosts give one: a shorter soak cannot wait for it.
+const signOfLife = 30 * time.Second
+
+// missing says that a host of the wave was not heard since, and may yet be.
+func (t *turn) missing(r *rollout.Rollout, wave int, since time.Time) bool {
+	return slices.ContainsFunc(t.Index.Hosts, func(x index.Host) bool {
+		h := x.Decided
+		return h != nil && h.Rollout == r.ID && h.Wave == wave && r.HostPhase(h.Phase, h.Wave) == rollout.Soaking &&
+			x.Status.Heard.Before(since) && !inventory.Quiet(r, x.Status, t.Now)
+	})
+}
+
+// complete says what a rollout came to whose waves are over.
+func (t *turn) complete(r *rollout.Rollout) string {
+	if c := explain.TallyOf(t.Moment, r); !c.All() || c.Of == 0 {
+		return "every wave is over: " + c.Text
+	}
+	for i := range r.Waves {
+		if r.Taken(i) > 0 {
+			return "every wave is over"
+		}
+	}
+	return "nothing to do: " + fleet.Count(t.Planner(r).AlreadyDone()) + " had it already"
+}

@@ -1,0 +1,15 @@
+package eligible
+
+import (
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+)
+
+// agentTooOld returns a blocker if the host's agent cannot read the bundle. A
+// report stored by an earlier server has no protocol; the host's next report supplies it.
+func agentTooOld(v *inventory.Inventory, h *inventory.HostStatus, d bundle.Digest) *Blocker {
+	if p := h.Report.Protocol; d == "" || p == 0 || p >= bundle.NewestProtocol || p >= v.Catalog[d].Manifest.MinProtocol() {
+		return nil
+	}
+	return Blocked(KindAbility, "when afloat-agent is upgraded on it", "its agent (version %s) is too old to read bundle %s", h.Report.Agent, d.Short())
+}

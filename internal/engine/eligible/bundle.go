@@ -1,0 +1,89 @@
+package eligible
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/kernel"
+)
+
+// BundleFor finds the one usable bundle of a patch set, or the newest that fixes a CVE, for a kernel.
+func BundleFor(s *state.State, v *inventory.Inventory, set string, id kernel.ID) (bundle.Digest, *Blocker) {
+	var best bundle.Digest
+	var bad, kernels []string
+	for d, e := range v.Catalog {
+		if !e.Manifest.Provides(set) {
+			continue
+		}
+		if e.Manifest.Kernel.Mismatch(id) != "" {
+			kernels = append(kernels, e.Manifest.Kernel.Name())
+			continue
+		}
+		if why := Unusable(s, v, d); why != "" {
+			bad = append(bad, why)
+			continue
+		}
+		if best == "" || cmp.Or(v.Catalog[best].Manifest.Created.Compare(e.Manifest.Created), cmp.Compare(best, d)) < 0 {
+			best = d
+		}
+	}
+	switch {
+	case best != "":
+		return best, nil
+	case len(bad) > 0:
+		return "", Blocked(KindBad, "a new bundle", "%s", strings.Join(slices.Sorted(slices.Values(bad)), "; "))
+	}
+	slices.Sort(kernels)
+	return "", Blocked(KindKernel, "afloat build for that kernel, then afloat bundle add",
+		"it runs %s, and %s has bundles only for %s", id.Name(),
+		set, strings.Join(slices.Compact(kernels), ", "))
+}
+
+// Unusable says why a bundle of the catalog may not be used, "" if it may.
+func Unusable(s *state.State, v *inventory.Inventory, d bundle.Digest) string {
+	if e, ok := v.Catalog[d]; !ok {
+		return fmt.Sprintf("bundle %s is not in the catalog", d.Short())
+	} else if e.Withdrawn {
+		return fmt.Sprintf("bundle %s was withdrawn", d.Short())
+	}
+	if b, bad := s.BadBundles[d]; bad && b.NoBoot {
+		return fmt.Sprintf("bundle %s does not survive a boot (rollout %s: %s)", d.Short(), b.Rollout, b.Reason)
+	} else if bad {
+		return fmt.Sprintf("bundle %s was reverted by rollout %s: %s", d.Short(), b.Rollout, b.Reason)
+	}
+	return v.BadElsewhere[d]
+}
+
+// tooUrgent says that a bundle wants its reboot sooner than the rollout knew
+// when it began.
+func tooUrgent(set string, m bundle.Manifest, known bundle.Reboot) *Blocker {
+	if known.Stricter(m.Reboot) == known {
+		return nil
+	}
+	return Blocked(KindBad, "another rollout of "+set, "its bundle was added after the rollout began, and says that a reboot is %s", m.Reboot)
+}
+
+// bootFirst says that hosts of a kernel must boot before they take a live patch:
+// the publisher said with an earlier one that no live patch is enough.
+func bootFirst(s *state.State, v *inventory.Inventory, m bundle.Manifest, id kernel.ID) *Blocker {
+	var by []bundle.Manifest
+	for _, e := range v.Catalog {
+		old := e.Manifest
+		if !e.Withdrawn && old.Reboot == bundle.RebootRequired && old.Name != m.Name && old.Created.Before(m.Created) && old.Kernel.Mismatch(id) == "" {
+			by = append(by, old)
+		}
+	}
+	if len(by) == 0 {
+		return nil
+	}
+	first := slices.MinFunc(by, func(a, b bundle.Manifest) int {
+		return cmp.Or(a.Created.Compare(b.Created), cmp.Compare(a.Name, b.Name))
+	})
+	return Blocked(KindDebt, "when it has booted another kernel", "it must boot into a fixed kernel first: the publisher of %s says that no live patch for %s is enough without a reboot",
+		first.Name, id.Name())
+}

@@ -1,0 +1,133 @@
+package eligible
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/shield"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// CoverOf says what keeps a CVE from a host by its last report. A module that merely is not
+// loaded is no cover: it may be at any time.
+func CoverOf(v *inventory.Inventory, c cve.Case, r wire.Report) state.Cover {
+	_, live := v.InEffect(r)
+	open := func(module string) bool { return !slices.Contains(r.Shield.Blocks(), module) }
+	switch {
+	case c.Absent():
+		return state.ByKernel
+	case slices.Contains(live.CVEs, string(c.Record.ID)):
+		return state.ByLive
+	case !slices.ContainsFunc(c.In, open) && r.Shield.Unused(0, c.In...) == nil:
+		return state.ByShield
+	}
+	return state.Exposed
+}
+
+// remedy is what a host gets against the rollout's CVE: a live patch, as that fixes it and
+// disturbs nobody; else a shield; else a reboot. live is what its kernel gets of the catalog.
+func (e *Terms) remedy(h *inventory.HostStatus, live *choice) *choice {
+	p := e.Rollout.Policy
+	cover := CoverOf(e.v, live.fault, h.Report)
+	has := &choice{block: Blocked(KindHas, "", "its %s keeps %s from it", cover, p.Target.Name)}
+	if cover == state.ByKernel || cover == state.ByLive {
+		return has
+	}
+	noLive := e.noLive(h, live)
+	if noLive == nil {
+		return live
+	}
+	if cover == state.ByShield {
+		return has
+	}
+	noShield := e.noShield(h, live.fault)
+	if noShield == nil {
+		return blocks(shield.Order{Rollout: e.Rollout.ID, Modules: live.fault.In, Days: p.Target.Unused, Until: p.Target.Name})
+	}
+	if p.Fallback == policy.FallbackReboot && e.v.CVEs.Knows(live.fault.Record.ID) && !h.Report.Kernel.Named(p.FallbackKernel) {
+		if e.v.CVEs.Downgrades(p.FallbackKernel, h.Report.Kernel) {
+			return &choice{block: Blocked(KindRemedy, "a rollout with a later fallbackKernel", "it runs %s, which is later than %s", h.Report.Kernel.Release, p.FallbackKernel)}
+		}
+		if id := e.lostByReboot(h); id != "" {
+			return &choice{block: Blocked(KindRemedy, "a rollout with a later fallbackKernel", "its live patch fixes %s, and %s is not known to", id, p.FallbackKernel)}
+		}
+		if !h.Report.Can(wire.ActionReboot) {
+			return &choice{block: Blocked(KindRemedy, "a live patch (afloat cves --fix)", "no live patch (%v), no shield (%v), and %s", noLive, noShield, h.Report.Cannot(wire.ActionReboot))}
+		}
+		return chooseAction(e.s, policy.Target{Action: policy.Kernel, Name: p.FallbackKernel}, h.Report.Kernel)
+	}
+	return &choice{block: Blocked(KindRemedy, "a live patch (afloat cves --fix), or a rollout with fallback: reboot", "no live patch (%v), no shield (%v)", noLive, noShield)}
+}
+
+// lostByReboot is a CVE that a host has fixed live and the fallback's kernel has not, "" for none.
+func (e *Terms) lostByReboot(h *inventory.HostStatus) string {
+	_, live := e.v.InEffect(h.Report)
+	for _, id := range live.CVEs {
+		if !e.v.CVEs.FixedIn(cve.ID(id), e.Rollout.Policy.FallbackKernel) {
+			return id
+		}
+	}
+	return ""
+}
+
+// noLive says why a host gets no live patch. One replaces the other, so none may take a fix away.
+func (e *Terms) noLive(h *inventory.HostStatus, live *choice) error {
+	switch {
+	case live.block != nil && live.block.Kind == KindKernel:
+		return fmt.Errorf("no bundle for %s fixes it", h.Report.Kernel.Release)
+	case live.block != nil:
+		return errors.New(live.block.Reason)
+	}
+	if old := agentTooOld(e.v, h, live.live); old != nil {
+		return errors.New(old.Reason)
+	}
+	next := e.v.Catalog[live.live].Manifest
+	runs := inventory.Loaded(h.Report)
+	entry, known := e.v.Catalog[runs]
+	if runs != "" && !known {
+		return fmt.Errorf("it runs bundle %s, which the catalog does not have", runs.Short())
+	}
+	return lacks(next, entry.Manifest)
+}
+
+// lacks says what a live patch would take away from a host that runs another.
+func lacks(next, now bundle.Manifest) error {
+	for _, id := range now.CVEs {
+		if !slices.Contains(next.CVEs, id) {
+			return fmt.Errorf("%s lacks the fix of %s, which it runs", next.Name, id)
+		}
+	}
+	for _, had := range now.Sources {
+		if !slices.ContainsFunc(next.Sources, func(s bundle.Source) bool { return s.SHA256 == had.SHA256 }) {
+			return fmt.Errorf("%s lacks %s of %s, which it runs: build it --on that", next.Name, had.Name, now.Name)
+		}
+	}
+	return nil
+}
+
+func (e *Terms) noShield(h *inventory.HostStatus, c cve.Case) error {
+	switch {
+	case !c.Blockable() && c.Assumed != "":
+		return errors.New(c.Assumed)
+	case !c.Blockable() || len(c.In) > shield.MaxModules:
+		return fmt.Errorf("%s cannot be blocked", state.Clip(strings.Join(c.In, ", "), state.MaxClaim))
+	case !h.Report.Can(wire.ActionShield):
+		return errors.New(h.Report.Cannot(wire.ActionShield))
+	}
+	return h.Report.Shield.Unused(e.Rollout.Policy.Target.Unused, c.In...)
+}
+
+// Does is the action of a task.
+func (o *Task) Does() wire.Action {
+	if o.act == nil {
+		return wire.ActionLive
+	}
+	return o.act.Action
+}

@@ -1,0 +1,100 @@
+package eligible
+
+import (
+	"slices"
+
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/shield"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// blocks is the choice of an order to block modules. The host keeps its live patch.
+func blocks(o shield.Order) *choice {
+	return &choice{Task: Task{act: &state.Act{Action: wire.ActionShield, Name: o.String(), Was: o.Undo().String()}, keep: true}}
+}
+
+// Shielded says that a host has the order of a rollout to block modules, by its own word.
+func Shielded(r *rollout.Rollout, h *inventory.HostStatus) bool {
+	return slices.ContainsFunc(orders(h.Report), func(o shield.Order) bool { return o.Rollout == r.ID })
+}
+
+// Breach names a module of a shield that is loaded without its fix, "" for none.
+func Breach(s *state.State, v *inventory.Inventory, by *rollout.Rollout, r wire.Report) string {
+	for _, m := range by.Policy.Target.Modules() {
+		if err := r.Shield.Unused(0, m); err != nil {
+			if l := Lift(s, v, r); l == nil || !slices.Contains(l.Fixed[by.ID], m) {
+				return err.Error() + " in spite of the shield"
+			}
+		}
+	}
+	return ""
+}
+
+func orders(r wire.Report) (out []shield.Order) {
+	if r.Shield == nil {
+		return nil
+	}
+	for _, text := range r.Shield.Orders {
+		if o, err := shield.ParseOrder(text); err == nil {
+			out = append(out, o)
+		}
+	}
+	return out
+}
+
+// ShieldBlocker says why a host may not get the blocks of a target, nil if it may. The host
+// judges that once more.
+func ShieldBlocker(v *inventory.Inventory, t policy.Target, h *inventory.HostStatus) *Blocker {
+	modules := t.Modules()
+	for _, m := range modules {
+		if v.CVEs.Forbids(m, h.Report.Kernel) {
+			return Blocked(KindRemedy, "another target", "%s is no module of %s that may be blocked", m, h.Report.Kernel.Release)
+		}
+	}
+	if err := h.Report.Shield.Unused(t.Unused, modules...); err != nil {
+		return Blocked(KindRemedy, "when the modules have been unused for long enough", "%v", err)
+	}
+	return nil
+}
+
+// Lift says which of its blocks a host needs no longer, nil for none. A live patch counts once it
+// is proven: a module that was loaded meanwhile would stay when it came off.
+func Lift(s *state.State, v *inventory.Inventory, r wire.Report) *wire.Lift {
+	all := orders(r)
+	if len(all) == 0 {
+		return nil
+	}
+	l := wire.Lift{Kernel: r.Kernel.BuildID, Fixed: map[string][]string{}}
+	patch, m := v.InEffect(r)
+	for _, o := range all {
+		if by := s.Rollout(o.Rollout); by != nil && (by.Phase == rollout.PhaseReverting || by.Phase == rollout.PhaseReverted) {
+			l.Reverted = append(l.Reverted, o.Rollout)
+		}
+		modules := fixed(v, o, r, nil)
+		if more := fixed(v, o, r, m.CVEs); patch.Proven && len(more) > len(modules) {
+			modules, l.Live = more, patch.Bundle
+		}
+		if len(modules) > 0 {
+			l.Fixed[o.Rollout] = modules
+		}
+	}
+	if len(l.Fixed)+len(l.Reverted) == 0 {
+		return nil
+	}
+	return &l
+}
+
+// fixed are the modules of an order whose fix a host has, if those CVEs are fixed live.
+func fixed(v *inventory.Inventory, o shield.Order, r wire.Report, live []string) []string {
+	switch {
+	case o.Until == shield.UntilFixed:
+		return slices.DeleteFunc(slices.Clone(o.Modules), func(m string) bool { return !v.CVEs.Clean(m, r.Kernel, live) })
+	case o.Until != "" && (slices.Contains(live, o.Until) || v.CVEs.Case(cve.ID(o.Until), r.Kernel).Absent()):
+		return o.Modules
+	}
+	return nil
+}

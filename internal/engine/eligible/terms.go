@@ -1,0 +1,361 @@
+// Package eligible says what a host would get from a rollout, or the one thing about
+// the host that is in the way. Waves, budgets and holds are not its business.
+package eligible
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/kernel"
+	"github.com/afloat-project/afloat/internal/model/shield"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// Task is what a host gets from a rollout: a live patch, an action, or both.
+type Task struct {
+	live bundle.Digest
+	act  *state.Act
+	// keep leaves the live patch of the host as it is.
+	keep bool
+}
+
+// Terms say which hosts may get what from one rollout.
+type Terms struct {
+	s       *state.State
+	v       *inventory.Inventory
+	Rollout *rollout.Rollout
+	// required are the rollouts of kernels that hosts must boot.
+	required []*rollout.Rollout
+	// braked: everything was stopped, so hosts may observe because of that.
+	braked  bool
+	choices map[kernel.ID]*choice
+	same    map[sameBlock]*Blocker
+}
+
+// choice is what hosts of one kernel get, or why they get nothing.
+type choice struct {
+	Task
+	block *Blocker
+	fault cve.Case // of a target that is a CVE
+}
+
+// NewTerms are those of a rollout as long as the catalog stays as it is, and no
+// target is reverted or let back.
+func NewTerms(s *state.State, v *inventory.Inventory, r *rollout.Rollout, now time.Time) *Terms {
+	return &Terms{s: s, v: v, Rollout: r, required: s.RequireBoot(), braked: v.Braked(now), choices: map[kernel.ID]*choice{}, same: map[sameBlock]*Blocker{}}
+}
+
+// Offer says what the host would get from the rollout, or what about the host
+// itself is in the way.
+func (e *Terms) Offer(h *inventory.HostStatus, now time.Time) (*Task, *Blocker) {
+	if h.Report.Boot == "" {
+		return nil, Blocked(KindSilent, "when its agent reports", "it has not reported yet")
+	}
+	if inventory.Quiet(e.Rollout, h, now) {
+		return nil, Blocked(KindSilent, "when it is heard again", "silent since %s", h.Heard.UTC().Format(time.RFC3339))
+	}
+	if b := OwnerBlocks(h); b != nil && (b.Kind != KindObserve || !e.Halted(h)) {
+		return nil, b
+	}
+	if b := blind(h); b != nil {
+		return nil, b
+	}
+	if b := Quarantined(e.s, h.ID); b != nil {
+		return nil, b
+	}
+	if b := e.bootsFirst(h); b != nil {
+		return nil, b
+	}
+	c := e.choiceFor(h)
+	switch {
+	case c.block != nil:
+		return nil, c.block
+	case c.act == nil:
+	case !h.Report.Can(c.act.Action):
+		return nil, Blocked(KindAbility, "when its owner sets that up, or a newer agent runs on it", "%s", h.Report.Cannot(c.act.Action))
+	default:
+		if b := comesOff(e.s, h.ID); b != nil {
+			return nil, b
+		}
+	}
+	b := e.busy(h, &c.Task)
+	if b == nil {
+		if old := agentTooOld(e.v, h, c.live); old != nil {
+			return nil, old
+		}
+		b = e.onTrial(c.live, now)
+	}
+	return &c.Task, b
+}
+
+// choiceFor is what hosts of its kernel get, unless the target goes by more than that.
+func (e *Terms) choiceFor(h *inventory.HostStatus) *choice {
+	c, t := e.choice(h.Report.Kernel), e.Rollout.Policy.Target
+	switch {
+	case t.CVE:
+		return e.remedy(h, c)
+	case t.Action != policy.Shield || c.block != nil:
+		return c
+	case Shielded(e.Rollout, h):
+		return &choice{block: Blocked(KindHas, "", "it has the blocks already")}
+	}
+	return &choice{Task: c.Task, block: ShieldBlocker(e.v, t, h)}
+}
+
+// maxChoices is more kernels than a fleet runs: a host may say that it runs any.
+const maxChoices = 1000
+
+func (e *Terms) choice(id kernel.ID) *choice {
+	c := e.choices[id]
+	if c == nil {
+		if len(e.choices) >= maxChoices {
+			clear(e.choices)
+		}
+		c = choose(e.s, e.v, e.Rollout, id)
+		e.choices[id] = c
+	}
+	return c
+}
+
+// onTrial says that one host tries a live patch that came too late for the rollout's waves.
+func (e *Terms) onTrial(d bundle.Digest, now time.Time) *Blocker {
+	until := e.s.Trials[d]
+	if e.Rollout.Phase != rollout.PhaseComplete || !until.After(now) {
+		return nil
+	}
+	b := Blocked(KindWave, "when its soak is over", "bundle %s is new to all hosts, and the first one tries it", d.Short())
+	b.Until = until
+	return b
+}
+
+// Halted says that the host observes, maybe only because everything was stopped.
+func (e *Terms) Halted(h *inventory.HostStatus) bool {
+	return e.braked && h.Mode == fleet.ModeAct && h.Report.Mode != fleet.ModeAct
+}
+
+// Quarantined says that the host is kept from everything.
+func Quarantined(s *state.State, id fleet.HostID) *Blocker {
+	h := s.Decided(id)
+	if h == nil || h.Quarantine == nil {
+		return nil
+	}
+	return Blocked(KindQuarantine, "afloat hosts release "+string(id), "quarantined since %s: %s",
+		h.Quarantine.Since.UTC().Format(time.RFC3339), h.Quarantine.Reason)
+}
+
+// bootsFirst is what the debt of a host says about the rollout.
+func (e *Terms) bootsFirst(h *inventory.HostStatus) *Blocker {
+	if e.Rollout.Of != "" {
+		if x := e.s.Decided(h.ID); x == nil || x.Debt == nil {
+			return Blocked(KindHas, "", "it owes no reboot")
+		}
+	}
+	if e.Rollout.Policy.Target.Action != policy.Live {
+		return nil
+	}
+	if by := e.requires(h); by != nil {
+		return Blocked(KindDebt, "when rollout "+by.ID+" has booted it", "it must boot into kernel %s first: rollout %s requires that", by.Policy.Target.Name, by.ID)
+	}
+	return nil
+}
+
+// requires is the rollout into whose kernel the host must boot before it takes
+// live patches for its old one, nil for none.
+func (e *Terms) requires(h *inventory.HostStatus) *rollout.Rollout {
+	for _, r := range e.required {
+		if r.Policy.Select.Matches(h.Labels) && !h.Report.Kernel.Named(r.Policy.Target.Name) {
+			return r
+		}
+	}
+	return nil
+}
+
+// choose is what hosts of a kernel get from a rollout.
+func choose(s *state.State, v *inventory.Inventory, r *rollout.Rollout, id kernel.ID) *choice {
+	p := r.Policy
+	if _, bad := s.TargetReverted(p.Target); p.Target.Action == policy.Shield && !bad {
+		return blocks(shield.Order{Rollout: r.ID, Modules: p.Target.Modules(), Days: p.Target.Unused, Until: p.Target.Until})
+	}
+	if p.Target.Disrupts() {
+		return chooseAction(s, p.Target, id)
+	}
+	digest, b := BundleFor(s, v, p.Target.Name, id)
+	if b == nil {
+		m := v.Catalog[digest].Manifest
+		b = cmp.Or(bootFirst(s, v, m, id), tooUrgent(p.Target.Name, m, r.Reboot))
+	}
+	if p.Target.CVE {
+		return &choice{Task{live: digest}, b, v.CVEs.Case(cve.ID(p.Target.Name), id)}
+	}
+	if b != nil && (b.Kind == KindKernel || b.Kind == KindDebt) && p.Fallback == policy.FallbackReboot {
+		return chooseAction(s, policy.Target{Action: policy.Kernel, Name: p.FallbackKernel}, id)
+	}
+	return &choice{Task: Task{live: digest}, block: b}
+}
+
+// chooseAction is the order of a target that disrupts.
+func chooseAction(s *state.State, t policy.Target, id kernel.ID) *choice {
+	if b, bad := s.TargetReverted(t); bad {
+		return &choice{block: Blocked(KindBad, "another target", "%s was reverted by rollout %s: %s", t, b.Rollout, b.Reason)}
+	}
+	if t.Action == policy.Kernel && id.Named(t.Name) {
+		return &choice{block: Blocked(KindHas, "", "it runs kernel %s already", t.Name)}
+	}
+	return &choice{Task: disrupts(t, id)}
+}
+
+// disrupts is the order of a target that takes the host out of service.
+func disrupts(t policy.Target, running kernel.ID) Task {
+	act := &state.Act{Action: state.Action(t.Action), Name: t.Name, Was: t.From}
+	if t.Action == policy.Kernel && t.Name != "" {
+		act.Was = running.Release
+	}
+	// Another kernel, or another machine, has the live patch's fix or takes none of its code.
+	moves := t.Action == policy.Kernel && t.Name != "" || t.Action == policy.Replace
+	return Task{act: act, keep: !moves}
+}
+
+// comesOff says that the host's live patch was reverted and has yet to come off:
+// an action would keep it.
+func comesOff(s *state.State, id fleet.HostID) *Blocker {
+	h := s.Decided(id)
+	if h == nil || h.Live == "" {
+		return nil
+	}
+	bad, is := s.BadBundles[h.Live]
+	if r := s.Rollout(bad.Rollout); !is || r == nil || r.Phase != rollout.PhaseReverting {
+		return nil
+	}
+	return Blocked(KindBad, "when it is off", "bundle %s, which it runs, was reverted by rollout %s and comes off first", h.Live.Short(), bad.Rollout)
+}
+
+// sameBlock is what hosts have in common that another rollout has: what it says of
+// them is made once, as it may be all of the fleet.
+type sameBlock struct {
+	by    *rollout.Rollout
+	phase rollout.HostPhase
+	has   *Task
+}
+
+// busy says whether another rollout has the host. What the host has counts by what
+// it says now, not by what it was told.
+func (e *Terms) busy(seen *inventory.HostStatus, o *Task) *Blocker {
+	h, r := e.s.Decided(seen.ID), e.Rollout
+	if h == nil || h.Rollout == r.ID {
+		return nil
+	}
+	same := sameBlock{by: e.s.Rollout(h.Rollout)}
+	if same.by != nil {
+		same.phase = same.by.HostPhase(h.Phase, h.Wave)
+	}
+	if e.owesStill(h) {
+		return nil
+	}
+	free := o.act == nil && (same.by == nil || e.s.WentBack(h) && e.s.Newer(same.by, r))
+	switch {
+	case same.by == nil && o.act == nil && e.older(o.live, h):
+		return Blocked(KindHas, "a new rollout", "it runs bundle %s, which this server never gave it and which may be newer", h.Live.Short())
+	case same.by == nil && o.act == nil && h.Live == o.live:
+		return nil // that it has it is its own word, and no rollout has watched it
+	case o.act == nil && h.Live == o.live && same.by.Phase == rollout.PhaseAborted && e.s.OnTrial(h) && e.s.Newer(r, same.by):
+		return nil // the rollout that gave it was ended before its soak was
+	case same.by != nil && alreadyHas(h, o):
+		why := ""
+		if o.act == nil {
+			why = h.LostPatch(seen.Report)
+		}
+		if why != "" && free {
+			return regains(r, seen, why)
+		}
+		if why == "" {
+			same.has = o
+		}
+	case free && h.Live == "":
+		return nil
+	}
+	b, known := e.same[same]
+	if !known {
+		b = takenBy(e.s, r, same)
+		e.same[same] = b
+	}
+	return b
+}
+
+// owesStill says that a host owes its boot since before the rollout of reboots began: the
+// next live patch, which has taken it since, does not pay for that.
+func (e *Terms) owesStill(h *state.Host) bool {
+	by := e.s.Rollout(h.Rollout)
+	return e.Rollout.Of != "" && by != nil && by.Of == "" && h.Debt != nil && !h.Debt.Since.After(e.Rollout.Started) && !e.s.UnderWay(h)
+}
+
+// older says that a host runs something else than what the rollout brings, by its own word,
+// and that may be the newer one: a server that was restored knows only what was before.
+func (e *Terms) older(brings bundle.Digest, h *state.Host) bool {
+	if h.Live == "" || h.Live == brings || e.s.Reverted(h.Live).Rollout != "" || !e.Rollout.Started.Before(h.Since) {
+		return false
+	}
+	has, known := e.v.Catalog[h.Live]
+	return !known || !has.Manifest.Created.Before(e.v.Catalog[brings].Manifest.Created)
+}
+
+// alreadyHas says that the host got the same from another rollout. A restart or a boot
+// of the same kernel is never had: it is wanted again.
+func alreadyHas(h *state.Host, o *Task) bool {
+	if o.act == nil {
+		return h.Live == o.live
+	}
+	if h.Act == nil || h.Act.CalledOff || h.Act.Action != o.act.Action || h.Act.Name != o.act.Name {
+		return false
+	}
+	return o.act.Action == wire.ActionReplace || o.act.Action == wire.ActionModule
+}
+
+// regains says what keeps a rollout from giving a host once more what it brought
+// and the host has lost, nil for nothing. Where the host crashed with it, or its
+// owner took it off, a person decides.
+func regains(r *rollout.Rollout, seen *inventory.HostStatus, why string) *Blocker {
+	switch {
+	case seen.Report.Phase != wire.PhaseFailed:
+		return Blocked(KindFailed, "a new rollout", "%s", why)
+	case r.CrashedHost(seen.ID):
+		return Blocked(KindFailed, "a new rollout", "lost after it crashed: %s", why)
+	}
+	return nil
+}
+
+// takenBy says what keeps a rollout from hosts that another has, nil for nothing.
+func takenBy(s *state.State, r *rollout.Rollout, x sameBlock) *Blocker {
+	switch {
+	case x.by == nil:
+	case x.phase.Acting() || x.phase == rollout.Soaking:
+		return Blocked(KindBusy, "when it is done there", "it is %s in rollout %s", x.phase.Label(string(x.by.Policy.Target.Action)), x.by.ID)
+	case x.has != nil:
+		return Blocked(KindHas, "", "it has %s already, from rollout %s", x.has, x.by.ID)
+	case s.Newer(x.by, r):
+		return Blocked(KindBusy, "", "the newer rollout %s has taken it", x.by.ID)
+	}
+	return nil
+}
+
+func (o *Task) String() string {
+	if o.act == nil {
+		return "bundle " + o.live.Short()
+	}
+	return o.act.String()
+}
+
+// Admission is the move of a host that starts.
+func (o *Task) Admission(r *rollout.Rollout, w int, h *state.Host) state.Move {
+	m := state.Move{Rollout: r.ID, Wave: w, To: rollout.Admitted, Live: o.live, Act: o.act}
+	if o.keep && h != nil {
+		m.Live = h.Live
+	}
+	return m
+}

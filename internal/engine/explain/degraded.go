@@ -1,0 +1,16 @@
+package explain
+
+import (
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+)
+
+// Degraded describes a rollout from its records alone, for when StatusOf fails.
+func Degraded(r *rollout.Rollout, why string) Status {
+	st := ofRecords(r)
+	st.Current, st.Hold, st.Waves = true, r.Hold.String(), []WaveStatus{}
+	st.Fault = why
+	st.Gate = gate.Verdict{Level: gate.LevelHold, Findings: []gate.Finding{{Rule: gate.RuleNoData, Level: gate.LevelHold, Text: why}}}
+	st.Tally = Tally{Have: r.Count(rollout.Soaking) + r.Count(rollout.Done), Text: "progress is unknown: " + why}
+	return st
+}

@@ -1,0 +1,57 @@
+package explain
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/index"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+// Evidence is what the gate's verdict on a rollout rests on.
+type Evidence struct {
+	Events []Event `json:"events"`
+	// Gate is the verdict now, with all that its rules say, and Levels those of E that it turns at.
+	Gate   gate.Verdict `json:"gate"`
+	Levels gate.Levels  `json:"levels"`
+	// Exposed is how many hosts ever had the target, and Hours for how long, all together.
+	Exposed int     `json:"exposed"`
+	Hours   float64 `json:"hours"`
+}
+
+// Event is one crash, or one boot that nobody explained.
+type Event struct {
+	At   time.Time    `json:"at"`
+	Host fleet.HostID `json:"host"`
+	Name string       `json:"name"`
+	Kind string       `json:"kind"`
+	// After is how long the host had had the target.
+	After time.Duration `json:"after_ns"`
+	// Passed: a person has let it pass, so it does not count any more.
+	Passed    bool   `json:"passed,omitempty"`
+	Signature string `json:"signature,omitempty"`
+	Text      string `json:"text,omitempty"`
+}
+
+// EvidenceOf is that on one rollout, and false if there is none of that id.
+func EvidenceOf(s *state.State, v *index.View, id string, now time.Time) (Evidence, bool) {
+	r := s.Rollout(id)
+	if r == nil {
+		return Evidence{}, false
+	}
+	t := v.At(s, now)
+	facts := t.Facts(r)
+	e := Evidence{Events: []Event{}, Gate: gate.Decide(r.Policy.Gate, facts), Levels: gate.LevelsOf(r.Policy.Gate), Exposed: facts.Exposed, Hours: facts.Hours}
+	for i, c := range r.Crashed {
+		e.Events = append(e.Events, Event{At: c.At, Host: c.Host, Name: t.Inventory.Name(c.Host), Kind: string(c.Kind), After: c.After,
+			Passed: i < r.Pardoned, Signature: c.Signature, Text: strings.TrimSpace(c.Text)})
+	}
+	for _, b := range r.Boots.Early {
+		e.Events = append(e.Events, Event{At: b.At, Host: b.Host, Name: t.Inventory.Name(b.Host), Kind: "unordered-boot", After: b.After, Text: "it went down, and nothing says why"})
+	}
+	slices.SortStableFunc(e.Events, func(a, b Event) int { return a.At.Compare(b.At) })
+	return e, true
+}

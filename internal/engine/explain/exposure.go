@@ -1,0 +1,147 @@
+package explain
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/eligible"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/kernel"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// Exposure says who was exposed to a CVE until when.
+type Exposure struct {
+	CVE      cve.ID         `json:"cve"`
+	Since    time.Time      `json:"recorded_since"`
+	Deadline time.Time      `json:"deadline,omitzero"`
+	Hosts    []HostExposure `json:"hosts"`
+}
+
+// HostExposure is that of one host.
+type HostExposure struct {
+	ID    fleet.HostID `json:"id"`
+	Name  string       `json:"name"`
+	Cover state.Cover  `json:"cover"`
+	// Until is the end of its last exposure, zero while that lasts.
+	Until time.Time `json:"exposed_until,omitzero"`
+	// Late: it was exposed after the deadline.
+	Late    bool           `json:"late,omitempty"`
+	Heard   time.Time      `json:"heard,omitzero"`
+	Periods []state.Period `json:"periods,omitempty"`
+}
+
+// ExposureOf is that of the selected hosts, by what was recorded.
+func ExposureOf(t *state.Tracked, v *inventory.Inventory, sel fleet.Selector, now time.Time) Exposure {
+	e := Exposure{CVE: t.CVE, Since: t.Since, Deadline: t.Deadline, Hosts: []HostExposure{}}
+	for _, id := range v.Hosts() {
+		seen := v.Host(id)
+		if !sel.Matches(seen.Labels) {
+			continue
+		}
+		h, end := HostExposure{ID: id, Name: seen.Name, Cover: t.Cover(id), Heard: seen.Heard, Periods: slices.Clone(t.Hosts[id])}, now
+		for _, p := range slices.Backward(h.Periods) {
+			if p.Cover == state.Exposed {
+				break
+			}
+			h.Until, end = p.Since, p.Since
+		}
+		cameFixed := len(h.Periods) == 1 && h.Cover == state.ByKernel
+		h.Late = !cameFixed && !t.Deadline.IsZero() && end.After(t.Deadline)
+		e.Hosts = append(e.Hosts, h)
+	}
+	return e
+}
+
+// Remedy is what a rollout against a CVE would do to a host.
+type Remedy struct {
+	Does wire.Action `json:"does,omitempty"`
+	// Not says why it would do nothing, and Covered that nothing is needed.
+	Not     string `json:"not,omitempty"`
+	Covered bool   `json:"covered,omitempty"`
+	// Offline is set if nothing else is known to be in the way.
+	Offline bool `json:"offline,omitempty"`
+}
+
+// Remedies are those of the hosts that a policy selects, if its rollout began now.
+func Remedies(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time) map[fleet.HostID]Remedy {
+	terms, out := eligible.NewTerms(s, v, rollout.New(s.NextID(), "", "", p, now), now), map[fleet.HostID]Remedy{}
+	for id, h := range v.ByID {
+		if !p.Select.Matches(h.Labels) {
+			continue
+		}
+		if task, b := terms.Offer(h, now); task != nil { // if another rollout has the host, then afterwards
+			out[id] = Remedy{Does: task.Does()}
+		} else {
+			out[id] = Remedy{Not: brief(b, h), Covered: b.Kind == eligible.KindHas}
+		}
+	}
+	return out
+}
+
+// lostCover says why a host that a shield or a rollout against a CVE is through with is not as
+// that left it, "" if it is.
+func lostCover(s *state.State, v *inventory.Inventory, r *rollout.Rollout, h *inventory.HostStatus) string {
+	if !r.Policy.Target.CVE {
+		if eligible.Shielded(r, h) {
+			return eligible.Breach(s, v, r, h.Report)
+		}
+		return "its blocks were lifted at the host"
+	}
+	if t := s.Tracking(cve.ID(r.Policy.Target.Name)); t != nil && t.Cover(h.ID) == state.Exposed {
+		return "exposed again: its live patch or shield is off"
+	}
+	return ""
+}
+
+// Unfixes warns that a policy's live patch lacks fixes of CVEs which hosts run, or forgets what they owe a reboot for: it replaces theirs.
+func Unfixes(s *state.State, v *inventory.Inventory, p *policy.Policy) []string {
+	if p.Target.Action != policy.Live || p.Target.CVE {
+		return nil
+	}
+	type running struct {
+		kernel kernel.ID
+		live   bundle.Digest
+	}
+	hosts, lost, loses := 0, map[string]bool{}, map[running]bool{}
+	for _, h := range v.ByID {
+		patch, runs := v.InEffect(h.Report)
+		if len(runs.CVEs) == 0 || !p.Select.Matches(h.Labels) {
+			continue
+		}
+		same := running{h.Report.Kernel, patch.Bundle}
+		if _, known := loses[same]; !known {
+			loses[same] = false
+			next, _ := eligible.BundleFor(s, v, p.Target.Name, same.kernel)
+			if gets, some := v.Catalog[next]; some {
+				for _, id := range dropped(runs, gets.Manifest) {
+					lost[id], loses[same] = true, true
+				}
+			}
+		}
+		if loses[same] {
+			hosts++
+		}
+	}
+	if hosts == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("unless it is built --on the live patch that runs there, %s will lose the fix of these CVEs, or the deadline of their reboot: %s", fleet.Count(hosts),
+		state.Clip(strings.Join(slices.Sorted(maps.Keys(lost)), ", "), state.MaxClaim))}
+}
+
+// dropped are the CVEs that one live patch fixes or leaves to a reboot, and the next does not.
+func dropped(runs, next bundle.Manifest) []string {
+	left := next.Left()
+	gone := slices.DeleteFunc(runs.Left(), func(id string) bool { return slices.Contains(left, id) })
+	return slices.DeleteFunc(append(gone, runs.CVEs...), func(id string) bool { return slices.Contains(next.CVEs, id) })
+}

@@ -1,0 +1,130 @@
+package explain
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+// Overlap divides the hosts of a rollout by what reverting it does to them.
+type Overlap struct {
+	// Own counts the hosts that the revert changes, and Rest those without the target.
+	Own, Rest int
+	// Kept counts the hosts that keep the target because another rollout applied it.
+	Kept int
+	// By are those rollouts, oldest first, and Names lists some of the hosts.
+	By    []string
+	Names string
+}
+
+// OverlapOf finds the hosts of a rollout that have its target from other rollouts.
+func OverlapOf(s *state.State, v *inventory.Inventory, r *rollout.Rollout) (o Overlap) {
+	rival := func(other *rollout.Rollout) bool {
+		return other != r && (other.Policy.Target == r.Policy.Target || len(other.Bundles) > 0)
+	}
+	if r.Policy.Target.Action == policy.Restart || !slices.ContainsFunc(s.Rollouts(), rival) { // a restart leaves nothing behind
+		return o
+	}
+	var first []fleet.HostID
+	by := map[string]bool{}
+	for _, id := range v.Hosts() {
+		seen, h := v.Host(id), s.Decided(id)
+		if _, admitted := membership(r, id, h); !admitted && !r.Policy.Select.Matches(seen.Labels) {
+			continue
+		}
+		switch other := appliedBy(s, v, r, h, seen); other {
+		case nil:
+			o.Rest++
+		case r:
+			o.Own++
+		default:
+			by[other.ID] = true
+			if o.Kept++; o.Kept <= maxLacking {
+				first = append(first, id)
+			}
+		}
+	}
+	o.By = slices.DeleteFunc(slices.Clone(s.RolloutIDs), func(id string) bool { return !by[id] })
+	o.Names = gate.SomeOf(first, o.Kept, v.Name)
+	return o
+}
+
+// appliedBy returns the rollout whose revert removes the target of r from a host. It returns nil
+// if the host does not have the target, or is losing it already.
+func appliedBy(s *state.State, v *inventory.Inventory, r *rollout.Rollout, h *state.Host, seen *inventory.HostStatus) *rollout.Rollout {
+	target := r.Policy.Target
+	var by *rollout.Rollout
+	switch {
+	case h == nil || h.Gone != "":
+		return nil
+	case h.Rollout == r.ID, slices.Contains(r.Bundles, h.Live) && s.Brought(r, h):
+		return r
+	case !target.Disrupts() && h.Live != "" && v.Catalog[h.Live].Manifest.Provides(target.Name):
+		by = s.PatchedBy(h, h.Live)
+	case target.Action == policy.Kernel && !seen.Report.Kernel.Named(target.Name):
+		return nil
+	case r.Policy.Disrupts() && h.Act != nil && !h.Act.CalledOff && !h.Act.WayBack && h.Phase != rollout.Failed:
+		if last := s.Rollout(h.Rollout); last != nil && last.Policy.Target == target {
+			by = last
+		}
+	}
+	if by == nil && target.Disrupts() {
+		by = appliedEarlier(s, r, h)
+	}
+	if by == nil || by.Phase == rollout.PhaseReverting || by.Phase == rollout.PhaseReverted {
+		return nil
+	}
+	return by
+}
+
+// appliedEarlier returns the rollout that applied the target of r to a host before other
+// rollouts took the host, or nil. A later target of the same kind replaces an earlier one.
+func appliedEarlier(s *state.State, r *rollout.Rollout, h *state.Host) *rollout.Rollout {
+	target := r.Policy.Target
+	for _, a := range slices.Backward(h.Admissions()) {
+		other := s.Rollout(a.Rollout)
+		switch {
+		case other == nil || other.Policy.Target.Action != target.Action || other.Phase == rollout.PhaseReverted:
+		case other.Policy.Target == target && a.Left.Exposed():
+			return other
+		case target.Action != policy.Shield: // shields add up
+			return nil
+		}
+	}
+	return nil
+}
+
+// Rollouts names the rollouts that applied the target: "rollout r1", "rollouts r1, r2".
+func (o Overlap) Rollouts() string {
+	if len(o.By) == 1 {
+		return "rollout " + o.By[0]
+	}
+	return "rollouts " + strings.Join(o.By, ", ")
+}
+
+// Stays describes what a revert leaves on the hosts.
+func (o Overlap) Stays(t policy.Target) string {
+	return fmt.Sprintf("%s stays on %s (%s), because %s applied it", t, fleet.Count(o.Kept), o.Names, o.Rollouts())
+}
+
+// Hint names the commands that remove what a revert leaves.
+func (o Overlap) Hint() string {
+	return "to remove it, run afloat rollout revert " + strings.Join(o.By, " and afloat rollout revert ")
+}
+
+// AlreadyApplied warns that hosts of a new rollout have its target from other rollouts.
+func AlreadyApplied(s *state.State, v *inventory.Inventory, p *policy.Policy) []string {
+	o := OverlapOf(s, v, &rollout.Rollout{ID: s.NextID(), Policy: p})
+	if o.Kept == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s already applied %s to %s (%s); reverting the new rollout does not undo that",
+		o.Rollouts(), p.Target, fleet.Count(o.Kept), o.Names)}
+}

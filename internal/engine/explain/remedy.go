@@ -1,0 +1,72 @@
+package explain
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/eligible"
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// Exceptions returns the selected hosts that would not simply get the target of a policy: those
+// that have it, cannot take it, are offline, or get the fallback. It asks the same rules as a
+// running rollout does. For a target that is a CVE, use Remedies.
+func Exceptions(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time) map[fleet.HostID]Remedy {
+	terms, out := eligible.NewTerms(s, v, rollout.New(s.NextID(), "", "", p, now), now), map[fleet.HostID]Remedy{}
+	for id, h := range v.ByID {
+		if !p.Select.Matches(h.Labels) {
+			continue
+		}
+		// An offline host is judged by its last report: what blocked it then will block it when it returns.
+		task, b := terms.Offer(h, h.Heard)
+		switch {
+		case b != nil && b.Kind == eligible.KindHas:
+			out[id] = Remedy{Not: "already done", Covered: true}
+		case task == nil && b.Kind != eligible.KindSilent:
+			out[id] = Remedy{Not: brief(b, h)}
+		case task == nil || offline(h, now) != nil:
+			out[id] = Remedy{Not: "offline", Offline: true}
+		case !p.Target.Disrupts() && task.Does() == wire.ActionReboot:
+			out[id] = Remedy{Does: wire.ActionReboot}
+		}
+	}
+	return out
+}
+
+// maxUnableReasons keeps a fleet with many kernels from filling the screen.
+const maxUnableReasons = 10
+
+// Unable returns a warning for each reason why selected hosts are known not to get the target
+// of a policy. Hosts that are only offline may return in time, and are left out.
+func Unable(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time) (warnings []string) {
+	remediesOf := Exceptions
+	if p.Target.CVE {
+		remediesOf = Remedies
+	}
+	remedies, hosts := remediesOf(s, v, p, now), map[string][]fleet.HostID{}
+	var reasons []string
+	for _, id := range v.Hosts() {
+		r := remedies[id]
+		if r.Not == "" || r.Covered || r.Offline || eligible.Agentless(v.Host(id)) != nil {
+			continue
+		}
+		if hosts[r.Not] == nil {
+			reasons = append(reasons, r.Not)
+		}
+		hosts[r.Not] = append(hosts[r.Not], id)
+	}
+	for i, reason := range reasons {
+		if i == maxUnableReasons {
+			return append(warnings, "warning: more hosts cannot take the target now; afloat rollout status lists them")
+		}
+		ids := hosts[reason]
+		warnings = append(warnings, fmt.Sprintf("warning: %s cannot take the target now (%s): %s", fleet.Count(len(ids)), gate.SomeOf(ids, len(ids), v.Name), reason))
+	}
+	return warnings
+}

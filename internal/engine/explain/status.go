@@ -1,0 +1,151 @@
+package explain
+
+import (
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/eligible"
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/index"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+// Status is one rollout with its progress, for people.
+type Status struct {
+	ID      string        `json:"id"`
+	Name    string        `json:"name"`
+	Target  string        `json:"target"`
+	By      string        `json:"by"`
+	Started time.Time     `json:"started"`
+	Phase   rollout.Phase `json:"phase"`
+	Reason  string        `json:"reason,omitempty"`
+	Hold    string        `json:"hold,omitempty"`
+	// Gate is the verdict at this moment.
+	Gate gate.Verdict `json:"gate"`
+	// Selected hosts, those of them that cannot be admitted, and those that ever had the patch.
+	Selected int                   `json:"selected"`
+	Unfit    map[eligible.Kind]int `json:"unfit,omitempty"`
+	Exposed  int                   `json:"exposed"`
+	// Tally says who has what it brings.
+	Tally   Tally          `json:"tally"`
+	Crashed []fleet.HostID `json:"crashed,omitempty"`
+	// Reboot is how soon one must follow by the word of the target's publisher.
+	Reboot bundle.Reboot `json:"reboot,omitempty"`
+	// ETA says when it will be through, in words, "" if nothing is left. StatusOf
+	// leaves it out: it takes a forecast.
+	ETA string `json:"eta,omitempty"`
+	// Debt says that reboots it owes, or pays off, will not be in time; "" while
+	// they will. StatusOf leaves it out: it takes a forecast.
+	Debt  string       `json:"debt,omitempty"`
+	Waves []WaveStatus `json:"waves"`
+	// Care says what guards a rollout to few hosts, "" where there are enough for statistics.
+	Care string `json:"care,omitempty"`
+	// StoppedBy is the rule that paused or reverted it, "" if a person did.
+	StoppedBy gate.Rule `json:"stopped_by,omitempty"`
+	// Then says which reboots follow, "" for none.
+	Then string `json:"then,omitempty"`
+	// Passed says what a person let pass last, "" for nothing.
+	Passed string `json:"passed,omitempty"`
+	// Unbound says which hosts its budgets do not bound, as they lack a label.
+	Unbound []string `json:"unbound,omitempty"`
+	// Fault is the internal error that keeps the server from deciding or describing it, "" for none.
+	Fault string `json:"fault,omitempty"`
+	// Current: it has not retired, so that commands reach it.
+	Current bool `json:"-"`
+}
+
+// WaveStatus is one wave with its progress.
+type WaveStatus struct {
+	Name    string     `json:"name"`
+	State   string     `json:"state"` // waiting, open, soaking, held, over or called off
+	Verdict gate.Level `json:"verdict,omitempty"`
+	Why     string     `json:"why,omitempty"`
+	// Goal is how many hosts it has when it is full, as things stand.
+	Goal  int                       `json:"goal"`
+	Hosts map[rollout.HostPhase]int `json:"hosts,omitempty"`
+	// SoakUntil is when its soak is over, zero before it soaks.
+	SoakUntil time.Time `json:"soak_until,omitzero"`
+}
+
+// StatusOf describes one rollout, and false if there is none of that id.
+func StatusOf(s *state.State, v *index.View, id string, now time.Time) (Status, bool) {
+	r := s.Rollout(id)
+	if r == nil {
+		return Status{}, false
+	}
+	t := v.At(s, now)
+	facts := t.Facts(r)
+	st := ofRecords(r)
+	st.Current = true
+	st.Hold, st.Passed, st.Gate, st.Crashed = r.Hold.String(), r.Passed, gate.Decide(r.Policy.Gate, facts), facts.Crashed
+	if r.Phase.Ending() {
+		scope := endedScope(s, v.Inventory, r, t.Now)
+		admitted := st.addHistory(r, scope)
+		st.Tally.Lacks = endedLacks(s, v.Inventory, r, scope, st.Selected-admitted-scope.Had)
+		st.Care, st.Then = gate.Care(r.Policy, st.Selected), r.Policy.Debt.String()
+		return st, true
+	}
+	p := t.Planner(r)
+	st.Tally, st.Selected, st.Unbound, st.Care, st.Then = TallyOf(t, r), p.Selected(), t.Index.Unbound(p), gate.Care(r.Policy, p.Selected()), r.Policy.Debt.String()
+	if r.Phase == rollout.PhaseComplete {
+		st.Reason = st.Tally.Text // the record has how it was when the last wave ended
+	}
+	for _, b := range p.Blocks {
+		if st.Unfit == nil {
+			st.Unfit = map[eligible.Kind]int{}
+		}
+		st.Unfit[b.Kind]++
+	}
+	for i := range r.Waves {
+		st.Waves = append(st.Waves, waveStatus(r, p.Goal(i), i))
+	}
+	return st, true
+}
+
+// Final describes a rollout for the archive, as it was when it retired: what hosts
+// lacked then is what it said when it ended.
+func Final(s *state.State, id string) Status {
+	r := s.Rollout(id)
+	st := ofRecords(r)
+	if r.Scope != nil {
+		st.addHistory(r, r.Scope)
+		return st
+	}
+	for i := range r.Waves {
+		st.Waves = append(st.Waves, waveStatus(r, 0, i))
+		st.Selected += r.Taken(i)
+	}
+	st.Tally = Tally{Have: r.Count(rollout.Done), Of: st.Selected, Text: r.Reason}
+	return st
+}
+
+// ofRecords is what the records alone say of a rollout.
+func ofRecords(r *rollout.Rollout) Status {
+	return Status{ID: r.ID, Name: r.Policy.Name, Target: r.Policy.Target.String(), By: r.By, Started: r.Started, Phase: r.Phase,
+		Reason: r.Reason, Exposed: r.Exposure.Exposed, Reboot: r.Reboot, StoppedBy: r.StoppedBy}
+}
+
+func waveStatus(r *rollout.Rollout, goal, i int) WaveStatus {
+	w := r.Waves[i]
+	st := WaveStatus{Name: w.Name, State: "waiting", Verdict: w.Verdict, Why: w.Why, Hosts: r.History(i)}
+	for _, n := range st.Hosts {
+		st.Goal += n
+	}
+	st.Goal = max(st.Goal, goal)
+	switch {
+	case !w.Closed.IsZero():
+		st.State = "over"
+	case r.Phase.Over() || r.Phase == rollout.PhaseReverting:
+		st.State = "called off"
+	case w.Opened.IsZero():
+	case r.Hold.Rule != "":
+		st.State = "held"
+	case !w.Soaking.IsZero():
+		st.State, st.SoakUntil = "soaking", w.Soaking.Add(r.Policy.Waves[i].Soak)
+	default:
+		st.State = "open"
+	}
+	return st
+}

@@ -1,0 +1,218 @@
+package explain
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/eligible"
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/index"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/plan"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// whileTaken describes a host that the rollout has taken.
+func whileTaken(t *index.Moment, r *rollout.Rollout, seen *inventory.HostStatus, h state.Host, phase rollout.HostPhase) *eligible.Blocker {
+	said := ""
+	if seen.Report.Reason != "" {
+		said = "; it says: " + state.Clip(seen.Report.Reason, state.MaxClaim)
+	}
+	if b := whileActing(t, r, seen, &h, phase, said); b != nil {
+		return b
+	}
+	quiet := t.Now.Sub(seen.Heard) > r.Policy.Timeouts.Silent
+	switch {
+	case quiet && phase.Acting():
+		return eligible.Blocked(eligible.KindSilent, "when it is heard again", "%s, and silent since %s", h.Label(phase), seen.Heard.UTC().Format(time.RFC3339))
+	case phase == rollout.Failed:
+		return eligible.Blocked(eligible.KindFailed, "a new rollout", "it failed: %s", h.Reason)
+	case phase == rollout.Admitted && !t.State.Permits(r.ID):
+		return eligible.Blocked(eligible.KindHold, "afloat rollout resume "+r.ID, "told to start, but rollout %s has no permit now: %s", r.ID, cmp.Or(r.Hold.String(), r.Reason))
+	case phase == rollout.Soaking:
+		return whileSoaking(t, r, h)
+	case phase == rollout.Done && r.Phase == rollout.PhaseAborted:
+		return eligible.Blocked(eligible.KindOver, "a new rollout", "it keeps what rollout %s brought, which is aborted: %s", r.ID, r.Reason)
+	case phase.Acting():
+		return eligible.Blocked(eligible.KindNone, "when it reports", "%s%s", h.Label(phase), said)
+	}
+	if target := r.Policy.Target; phase == rollout.Done && (target.CVE || target.Action == policy.Shield) {
+		if why := lostCover(t.State, t.Inventory, r, seen); why != "" {
+			return eligible.Blocked(eligible.KindOver, "the same policy, started again", "it was done, and since then: %s", why)
+		}
+	}
+	return eligible.Blocked(eligible.KindNone, "", "%s", phase)
+}
+
+func whileSoaking(t *index.Moment, r *rollout.Rollout, h state.Host) *eligible.Blocker {
+	done := "it has the patch"
+	if h.Act != nil {
+		done = "the " + h.Act.String() + " is done"
+	}
+	if r.Phase == rollout.PhasePaused || r.Hold.Rule != "" {
+		return eligible.Blocked(eligible.KindHold, "afloat rollout resume "+r.ID, "%s, and rollout %s does not go on: %s", done, r.ID, r.Hold.String()+r.Reason)
+	}
+	w := r.Waves[h.Wave]
+	if w.Soaking.IsZero() {
+		return eligible.Blocked(eligible.KindNone, "when all hosts of the wave have settled", "%s; wave %s is not full yet", done, w.Name)
+	}
+	b := eligible.Blocked(eligible.KindNone, "when the soak is over and the gate agrees", "%s; wave %s soaks", done, w.Name)
+	if b.Until = w.Soaking.Add(r.Policy.Waves[h.Wave].Soak); !t.Now.Before(b.Until) {
+		b.Reason, b.Until = fmt.Sprintf("%s; wave %s has soaked, and each of its hosts must be heard once more", done, w.Name), time.Time{}
+	}
+	return b
+}
+
+// whileActing describes a host that was ordered to act, nil when there is nothing more
+// to say than of any other.
+func whileActing(t *index.Moment, r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host, phase rollout.HostPhase, said string) *eligible.Blocker {
+	if h.Act == nil {
+		return nil
+	}
+	limits := r.Policy.Timeouts
+	b := eligible.Blocked(eligible.KindNone, "when it reports", "")
+	switch {
+	case r.Phase == rollout.PhaseReverting && phase != rollout.Reverting && h.NeedsWayBack(phase, seen.Report):
+		return waitsToGoBack(t, r, h, seen)
+	case h.Act.Action == wire.ActionReplace && phase.Acting() && t.Inventory.Replacements[seen.ID].Nonce == h.Act.Nonce:
+		b.Reason, b.Frees = h.Act.String()+": "+t.Inventory.Replacements[seen.ID].Says, "when its successor has taken its place"
+		if seen.Report.Phase != wire.PhaseWaiting { // it waits for its successor
+			b.Reason += said
+		}
+	case phase == rollout.Draining:
+		b.Reason, b.Frees, b.Until, b.Limit = "it leaves rotation"+said, "when it is drained", h.Since.Add(limits.Drain), true
+	case h.MayBeDown(phase) && t.Now.Sub(seen.Heard) > limits.Silent:
+		b.Reason, b.Frees = h.Act.String()+": it is down since "+seen.Heard.UTC().Format(time.RFC3339), "when it is back, or counts as lost"
+		b.Until = state.Later(seen.Heard, h.Since).Add(limits.Boot)
+	case phase == rollout.Rebooting:
+		b.Reason, b.Frees, b.Until = h.Act.String()+": under way"+said, "when it is back, or counts as lost", state.Later(seen.Heard, h.Since).Add(limits.Boot)
+	case phase == rollout.Verifying:
+		b.Reason, b.Frees, b.Until, b.Limit = "it has acted and is being checked"+said, "when its probes pass", h.Since.Add(limits.Stuck), true
+	case phase == rollout.Warming:
+		b.Reason, b.Frees = "it is back in rotation and warms up"+said, "when it is at full strength"
+	case phase == rollout.Reverting && !h.Act.CalledOff:
+		b.Reason = "on its way back: " + h.Act.String() + said
+	case phase == rollout.Failed && h.Act.WayBack:
+		return eligible.Blocked(eligible.KindFailed, "a person", "it could not be taken back: %s", h.Reason)
+	default:
+		return nil
+	}
+	return b
+}
+
+// waitsToGoBack says what keeps a host from starting on its way back.
+func waitsToGoBack(t *index.Moment, r *rollout.Rollout, h *state.Host, seen *inventory.HostStatus) *eligible.Blocker {
+	i, _ := t.Inventory.Place(seen.ID)
+	if b := t.WayBack(r).Blocked(i, t.Now); b != nil {
+		out := heldByBudget(t, r, b)
+		out.Reason = fmt.Sprintf("it must go back to %s: %s", h.Act.Was, out.Reason)
+		return out
+	}
+	return eligible.Blocked(eligible.KindNone, "at the next turn", "it must go back to %s", h.Act.Was)
+}
+
+// heldByBudget puts a budget's word with the hosts that use it up, and when the first
+// of them lets go of it.
+func heldByBudget(t *index.Moment, r *rollout.Rollout, b *plan.Block) *eligible.Blocker {
+	out := &eligible.Blocker{Kind: eligible.KindBudget, Reason: b.Text, Until: b.Until}
+	if b.Budget == plan.BlockShards {
+		out.Frees = "when all shards are heard: afloat status lists them"
+		return out
+	}
+	var holders []fleet.HostID
+	said := map[fleet.HostID]string{}
+	p := t.Planner(r)
+	for i := range t.Index.Hosts {
+		x := &t.Index.Hosts[i]
+		why, until := usesUp(t, r, b, x)
+		if b.First && p.State(int32(i)) == plan.Fit && why == "" {
+			why = goesFirst(t, r, b, x)
+		}
+		if why == "" {
+			continue
+		}
+		holders, said[x.Status.ID] = append(holders, x.Status.ID), why
+		if b.Until.IsZero() && until.After(t.Now) && (out.Until.IsZero() || until.Before(out.Until)) {
+			out.Until, out.About = until, true
+		}
+	}
+	if len(holders) > 0 {
+		out.Reason += "; held by " + gate.Some(holders, func(id fleet.HostID) string { return t.Inventory.Name(id) + " (" + said[id] + ")" })
+	}
+	switch {
+	case b.First:
+		out.Frees, out.Until, out.About = "when they are through", time.Time{}, false
+	case len(holders) == 0 && b.Until.IsZero():
+		out.Frees = "when its group has more to spare"
+	case b.Until.IsZero():
+		out.Frees = "when a host of it is back"
+	default:
+		out.Frees = "with time"
+	}
+	return out
+}
+
+// usesUp says how a host uses up what blocks, "" if it does not, and when that
+// is over by what its class takes, the zero time for not known.
+func usesUp(t *index.Moment, r *rollout.Rollout, b *plan.Block, x *index.Host) (why string, until time.Time) {
+	spec, counts := counted(r, b, x)
+	if !counts {
+		return "", time.Time{}
+	}
+	if b.Over > 0 {
+		if x.Decided == nil || t.Now.Sub(x.Decided.Started) >= b.Over {
+			return "", time.Time{}
+		}
+		return "started at " + x.Decided.Started.UTC().Format(time.RFC3339), time.Time{}
+	}
+	switch {
+	case x.Acting && x.Decided.Rollout != "":
+		other := t.State.Rollout(x.Decided.Rollout)
+		if x.Decided.Act != nil && !x.Decided.Act.CalledOff {
+			until = x.Decided.Started.Add(cmp.Or(t.State.Takes(other, x.Status.Labels), state.UsualBoot) + spec.Warm)
+		}
+		return fmt.Sprintf("%s, rollout %s", x.Decided.Label(x.Decided.Phase), other.ID), until
+	case x.Out:
+		return "out of rotation", time.Time{}
+	case x.Away(inventory.Quiet(r, x.Status, t.Now)):
+		return "silent", time.Time{}
+	case t.Now.Sub(x.InServiceSince()) < spec.Warm:
+		return "warming up", x.InServiceSince().Add(spec.Warm)
+	}
+	return "", time.Time{}
+}
+
+// goesFirst says that a host that waits too goes before the others of its group.
+func goesFirst(t *index.Moment, r *rollout.Rollout, b *plan.Block, x *index.Host) string {
+	spec, counts := counted(r, b, x)
+	if !counts || x.Status.Labels[spec.Order] == "active" {
+		return ""
+	}
+	return "goes first"
+}
+
+// counted says that a host counts in what blocks, and by which budget; the zero
+// Budget for a bound of the whole rollout or fleet.
+func counted(r *rollout.Rollout, b *plan.Block, x *index.Host) (policy.Budget, bool) {
+	p, labels := r.Policy, x.Status.Labels
+	switch b.Budget {
+	case "fleet rate":
+		return policy.Budget{}, true
+	case "rate":
+		return policy.Budget{}, x.Decided != nil && x.Decided.Rollout == r.ID
+	case "unavailable":
+		return policy.Budget{}, p.Select.Matches(labels) && (!x.Observer() || plan.CountsObservers(p.Select, ""))
+	}
+	for _, budget := range p.Budgets {
+		if budget.Name == b.Budget {
+			return budget, !x.Gone && budget.Select.Matches(labels) && (!x.Observer() || plan.CountsObservers(budget.Select, budget.GroupBy)) &&
+				(budget.GroupBy == "" || budget.Domains > 0 || labels[budget.GroupBy] == b.Group)
+		}
+	}
+	return policy.Budget{}, false
+}

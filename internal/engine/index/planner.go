@@ -1,0 +1,224 @@
+package index
+
+import (
+	"maps"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/eligible"
+	"github.com/afloat-project/afloat/internal/engine/health"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/plan"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/shards"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+// Planner is a plan.Planner with what it does not know about its hosts.
+type Planner struct {
+	*plan.Planner
+	Rollout *rollout.Rollout
+	back    bool // plans the way back
+	sample  map[fleet.HostID]bool
+	Tasks   []*eligible.Task
+	Blocks  map[int32]*eligible.Blocker
+	terms   *eligible.Terms
+	// unbound says which hosts the budgets do not bound, nil for not known.
+	unbound []string
+	alike   map[Class][]int32 // see PeersOf
+	used    time.Time         // when somebody last asked for it
+	// board is the one that it was told of, and unknown what spoke against that then.
+	board   *shards.Board
+	unknown string
+}
+
+// way names a planner: that of a rollout, or of its way back.
+type way struct {
+	rollout string
+	back    bool
+}
+
+// planner is the one that goes that way. A new one is told of all hosts.
+func (m *Index) planner(r *rollout.Rollout, back bool, now time.Time) *Planner {
+	p := m.planners[way{r.ID, back}]
+	if p == nil {
+		p = m.newPlanner(r, back, now)
+		m.planners[way{r.ID, back}] = p
+		m.stale = m.stale || m.state.Rests(r, now) // no scan has found when its hosts go silent
+	}
+	p.used = now
+	p.beside(m.view.Board, now)
+	return p
+}
+
+func (m *Index) newPlanner(r *rollout.Rollout, back bool, now time.Time) *Planner {
+	p := &Planner{Planner: plan.New(planned(r, back)), Rollout: r, back: back, sample: map[fleet.HostID]bool{}, Tasks: make([]*eligible.Task, len(m.Hosts)),
+		Blocks: map[int32]*eligible.Blocker{}, terms: eligible.NewTerms(m.state, m.view, r, now)}
+	p.ShareRate(m.fleetRate)
+	p.Dated(m.basis.known.Calendar)
+	p.Grow(len(m.Hosts))
+	for _, id := range r.Sample {
+		p.sample[id] = true
+	}
+	for i := range m.Hosts {
+		m.tell(p, int32(i), now)
+	}
+	return p
+}
+
+// tell introduces host i to a planner.
+func (m *Index) tell(p *Planner, i int32, now time.Time) {
+	h := m.entry(p, m.Hosts[i].Status)
+	h.State, h.Out = m.place(p, i, now)
+	p.Set(i, h)
+	m.recall(p, i)
+}
+
+// place is what host i is to a rollout.
+func (m *Index) place(p *Planner, i int32, now time.Time) (plan.State, bool) {
+	seen, r := m.Hosts[i].Status, p.Rollout
+	h := m.Hosts[i].Decided
+	silent := inventory.Quiet(r, seen, now)
+	out := m.Hosts[i].Away(silent)
+	if p.back {
+		return m.placeBack(p, i, silent), out
+	}
+	p.Tasks[i] = nil
+	if len(p.Blocks) > 0 {
+		delete(p.Blocks, i)
+	}
+	switch {
+	case h != nil && h.Gone != "":
+		return plan.Absent, false
+	case h != nil && h.Rollout == r.ID && h.Phase != rollout.Waiting:
+		return plan.Taken, out
+	case !r.Policy.Select.Matches(seen.Labels):
+		return plan.Other, out
+	}
+	o, b := p.terms.Offer(seen, now)
+	if b != nil {
+		if p.Blocks[i] = b; b.Kind == eligible.KindHas {
+			return plan.AlreadyDone, out
+		}
+		return plan.Unfit, out
+	}
+	p.Tasks[i] = o
+	if p.terms.Halted(seen) {
+		p.Blocks[i] = eligible.Blocked(eligible.KindObserve, "when it is heard again", "it was told to observe while everything was stopped")
+		return plan.LivenessUnknown, out
+	}
+	if seen.Unheard {
+		p.Blocks[i] = eligible.Blocked(eligible.KindSilent, "when it is heard", "not heard yet since this server listens, %s", seen.Heard.UTC().Format(time.RFC3339))
+		return plan.LivenessUnknown, out
+	}
+	return plan.Fit, out
+}
+
+// refit tells every planner what host i is now.
+func (m *Index) refit(i int32, now time.Time) {
+	for _, p := range m.planners {
+		state, out := m.place(p, i, now)
+		if m.Hosts[i].Status.Relabelled {
+			p.unbound, p.alike = nil, nil
+		}
+		if seen := m.Hosts[i].Status; seen.Relabelled || p.State(i) == plan.Absent || p.Observer(i) != m.Hosts[i].Observer() || p.Order(i) != place(p.Rollout, seen) {
+			h := m.entry(p, seen)
+			h.State, h.Out = state, out
+			p.Set(i, h)
+		} else {
+			p.Update(i, state, out)
+		}
+		m.warms(p, i)
+	}
+	if len(m.offers) > 0 { // a fleet in its first rollout pays nothing for them
+		for _, o := range m.offers {
+			m.offered(o, i, now)
+		}
+	}
+	if m.Hosts[i].Status.Relabelled {
+		m.labelled = nil
+	}
+	m.Hosts[i].Status.Relabelled = false
+}
+
+// entry is what a planner knows of a host for good.
+func (m *Index) entry(p *Planner, seen *inventory.HostStatus) plan.Host {
+	return plan.Host{Labels: p.Labels(seen), Order: place(p.Rollout, seen), Takes: m.state.Takes(p.Rollout, seen.Labels), Observer: m.Hosts[seen.Place-1].Observer()}
+}
+
+// place is a host's place in the rollout's queue. For a live patch those come last whose kernel has had
+// a fault since it booted: they would be bad canaries, as what they do next may still be of that.
+func place(r *rollout.Rollout, seen *inventory.HostStatus) uint64 {
+	order := plan.Order(r.ID, seen.ID) >> 1
+	if !r.Policy.Target.Disrupts() && health.Harmed(seen.Report) {
+		order |= 1 << 63
+	}
+	return order
+}
+
+// Labels are what the planner selects a host by.
+func (p *Planner) Labels(seen *inventory.HostStatus) fleet.Labels {
+	if !p.sample[seen.ID] {
+		return seen.Labels
+	}
+	out := maps.Clone(seen.Labels)
+	if out == nil {
+		out = fleet.Labels{}
+	}
+	out[policy.SampleLabel] = "yes"
+	return out
+}
+
+// fits says that a planner, if there is one, would let host i start, or would
+// once it is heard. One that was out already is no more out for its silence, but
+// not fit any longer.
+func (p *Planner) fits(i int32) bool {
+	return p != nil && (p.State(i) == plan.Fit || p.State(i) == plan.LivenessUnknown)
+}
+
+// recall tells the planner of the starts that bounds over time still count, and
+// of the return of hosts that may be cold yet.
+func (m *Index) recall(p *Planner, i int32) {
+	for _, a := range m.Hosts[i].Decided.Admissions() {
+		if a.Rollout == p.Rollout.ID {
+			p.Started(a.At, i)
+		} else {
+			p.Disrupted(a.At, i)
+		}
+	}
+	m.warms(p, i)
+}
+
+// warms tells the planner since when host i is back in service, if it ever was not.
+func (m *Index) warms(p *Planner, i int32) {
+	if at := m.Hosts[i].InServiceSince(); !at.IsZero() {
+		p.Returned(at, i)
+	}
+}
+
+// InServiceSince is when the host last came back into service: by order, whatever came of
+// that, or by itself.
+func (x *Host) InServiceSince() time.Time {
+	at := x.Status.Back
+	if h := x.Decided; h != nil {
+		if at = state.Later(at, h.Applied); h.Phase == rollout.Failed || h.Phase == rollout.Reverted {
+			at = state.Later(at, h.Since)
+		}
+	}
+	return at
+}
+
+// Usage is what a rollout's budgets have given out, as of the last Decide; nil
+// while it plans nothing, neither its way nor the way back.
+func Usage(v *View, rollout string, now time.Time) []plan.Usage {
+	if v.index == nil {
+		return nil
+	}
+	for _, back := range []bool{false, true} {
+		if p := v.index.planners[way{rollout, back}]; p != nil {
+			return p.Usage(now)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,222 @@
+package index
+
+import (
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/plan"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// Watch is what needs attention in one rollout, as of the last scan.
+type Watch struct {
+	Silent, Stuck []fleet.HostID
+	Lost          []fleet.HostID // did not come back from what they were ordered to do
+	Blind         []fleet.HostID // cannot see their crash evidence
+	all, heard    int
+}
+
+// neighbours is the share of the other hosts that must be heard for the
+// silence of one to be its own.
+const neighbours = 0.8
+
+// Alone says that enough other hosts are heard for the silence of one to be its own.
+func (w *Watch) Alone() bool {
+	return w.heard > 0 && float64(w.heard) >= neighbours*float64(w.all-1)
+}
+
+// Hears says that the server is not deaf: some host is heard.
+func (w *Watch) Hears() bool { return w.heard > 0 }
+
+// scan looks for hosts that went silent or got stuck: time alone does that, no
+// message tells of it, but when it may next be so is known.
+func (m *Index) scan(now time.Time) {
+	active := m.state.Watched(now)
+	if m.Watch != nil && len(m.Watch) == len(active) && !m.stale && now.Before(m.earliest) {
+		m.recheck(now)
+		return
+	}
+	m.stale, m.earliest, m.Watch = false, now.Add(always), map[string]*Watch{}
+	for i := range m.view.Pulses {
+		m.view.Pulses[i].Silent = false
+	}
+	for _, r := range active {
+		m.Watch[r.ID] = &Watch{} // stays empty for a rollout with a fault
+	}
+	for r := range m.faults.Each(active) {
+		t := r.Policy.Timeouts
+		m.soon(now.Add(min(t.Stuck, t.Drain, t.Boot))) // who is admitted after this scan
+		m.Watch[r.ID] = m.look(r, now)
+	}
+	for _, p := range m.planners {
+		if m.state.Rests(p.Rollout, now) { // a host that joins meets its budgets, in which silent ones count
+			m.look(p.Rollout, now)
+		}
+	}
+	m.checked = mark{m.moved, m.state.Seq()}
+}
+
+// mark is a point in what the index has followed.
+type mark struct{ moved, seq uint64 }
+
+// always is longer than any rollout.
+const always = 100 * 365 * 24 * time.Hour
+
+// soon sees to it that the next scan is not after t.
+func (m *Index) soon(t time.Time) {
+	if t.Before(m.earliest) {
+		m.earliest = t
+	}
+}
+
+// look goes through all hosts for one rollout.
+func (m *Index) look(r *rollout.Rollout, now time.Time) *Watch {
+	w := &Watch{}
+	p, back := m.planners[way{r.ID, false}], m.planners[way{r.ID, true}]
+	if p == nil {
+		p, back = back, nil
+	}
+	limit, all := now.Add(-r.Policy.Timeouts.Silent).UnixNano(), r.Policy.Select.All()
+	oldest := now.UnixNano() // of those that are heard
+	for i := range m.Hosts {
+		x, pulse := &m.Hosts[i], &m.view.Pulses[i]
+		silent := pulse.Heard == 0 || pulse.Heard < limit
+		if silent {
+			pulse.Silent = true
+		} else {
+			oldest = min(oldest, pulse.Heard)
+		}
+		known := p != nil && p.State(int32(i)) != plan.Absent
+		if known && (p.Out(int32(i)) != x.Away(silent) || silent && (p.fits(int32(i)) || back.fits(int32(i)))) {
+			m.refit(int32(i), now)
+		}
+		if pulse.Heard != 0 && !x.Observer() && !x.excluded(silent) && (all || x.selectedBy(r)) {
+			w.all++
+			if !silent {
+				w.heard++
+			}
+		}
+		if m.unseen(r, int32(i)) {
+			w.Blind = append(w.Blind, x.Status.ID)
+		}
+		if silent || x.Acting {
+			m.attend(w, r, int32(i), silent, now)
+		}
+	}
+	m.soon(time.Unix(0, oldest).Add(r.Policy.Timeouts.Silent))
+	return w
+}
+
+// attend notes a host of the rollout that is silent or stuck.
+func (m *Index) attend(w *Watch, r *rollout.Rollout, i int32, silent bool, now time.Time) {
+	seen, h := m.Hosts[i].Status, m.Hosts[i].Decided
+	if h == nil || h.Rollout != r.ID {
+		return
+	}
+	phase := r.HostPhase(h.Phase, h.Wave)
+	switch back := state.Later(seen.Heard, h.Since).Add(r.Policy.Timeouts.Boot); {
+	case silent && h.MayBeDown(phase) && !now.After(back):
+		m.soon(back)
+	case silent && h.MayBeDown(phase):
+		w.Lost = append(w.Lost, seen.ID)
+	case silent && (phase.Acting() || phase.Exposed()):
+		w.Silent = append(w.Silent, seen.ID)
+	case phase.Acting():
+		if stuck := state.Later(state.Later(h.Since, r.Freed), m.basis.known.Freed).Add(patience(r.Policy, h, phase)); now.After(stuck) {
+			w.Stuck = append(w.Stuck, seen.ID)
+		} else {
+			m.soon(stuck)
+		}
+	}
+}
+
+// patience is how long a host may be in one phase of an action.
+func patience(of *policy.Policy, h *state.Host, p rollout.HostPhase) time.Duration {
+	t := of.Timeouts
+	switch p {
+	case rollout.Admitted:
+		if h.Act != nil && h.Act.Action == wire.ActionReplace { // its successor is made, and takes its work over
+			return t.Boot + of.Shift.Takes()
+		}
+	case rollout.Draining:
+		return t.Drain
+	case rollout.Rebooting, rollout.Reverting:
+		return max(t.Boot, t.Stuck)
+	}
+	return t.Stuck
+}
+
+// selectedBy says that a host is one of the rollout's: it matches now, or did when it was taken.
+func (x *Host) selectedBy(r *rollout.Rollout) bool {
+	return x.Decided != nil && x.Decided.Rollout == r.ID || r.Policy.Select.Matches(x.Status.Labels)
+}
+
+// excluded says that the host's silence tells nothing of its neighbours': it is
+// gone, or was ordered to go down.
+func (x *Host) excluded(silent bool) bool {
+	return x.Gone || silent && x.Decided != nil && x.Decided.MayBeDown(x.Decided.Phase)
+}
+
+// recheck drops from the last scan what is no longer so.
+func (m *Index) recheck(now time.Time) {
+	if m.checked == (mark{m.moved, m.state.Seq()}) {
+		return
+	}
+	m.checked = mark{m.moved, m.state.Seq()}
+	for id, w := range m.Watch {
+		r := m.state.Rollout(id)
+		again := &Watch{}
+		for _, host := range slices.Concat(w.Silent, w.Stuck, w.Lost) {
+			if i, ok := m.view.Place(host); ok {
+				m.attend(again, r, i, inventory.Quiet(r, m.Hosts[i].Status, now), now)
+			}
+		}
+		m.sighted(r, w)
+		w.Silent, w.Stuck, w.Lost = again.Silent, again.Stuck, again.Lost
+	}
+}
+
+// unseen says that a host on its way in the rollout, or in its soak, cannot see
+// its crash evidence.
+func (m *Index) unseen(r *rollout.Rollout, i int32) bool {
+	x := &m.Hosts[i]
+	if !x.Blind || x.Decided == nil || x.Decided.Rollout != r.ID {
+		return false
+	}
+	phase := r.HostPhase(x.Decided.Phase, x.Decided.Wave)
+	return phase.Acting() && phase != rollout.Reverting || phase == rollout.Soaking
+}
+
+// sighted drops from a watch the hosts that see again.
+func (m *Index) sighted(r *rollout.Rollout, w *Watch) {
+	w.Blind = slices.DeleteFunc(w.Blind, func(id fleet.HostID) bool {
+		i, ok := m.view.Place(id)
+		return !ok || !m.unseen(r, i)
+	})
+}
+
+// silentCrash is how many times the silence limit a host may be quiet after
+// apply, while its neighbours report, before it counts as crashed.
+const silentCrash = 3
+
+// CrashedAt is from when on a silent host counts as crashed.
+func CrashedAt(seen *inventory.HostStatus, r *rollout.Rollout, h *state.Host) time.Time {
+	return state.Later(seen.Heard, h.Since).Add(silentCrash*r.Policy.Timeouts.Silent + time.Nanosecond)
+}
+
+// revoked are the hosts of which something was decided, and whose enrolment was revoked.
+func (v *View) revoked(s *state.State) []fleet.HostID {
+	var out []fleet.HostID
+	for id := range v.Revoked {
+		if s.Decided(id) != nil {
+			out = append(out, id)
+		}
+	}
+	slices.Sort(out)
+	return out
+}

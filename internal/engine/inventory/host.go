@@ -1,0 +1,117 @@
+package inventory
+
+import (
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// HostStatus is one host as it is known.
+type HostStatus struct {
+	ID     fleet.HostID
+	Name   string
+	Labels fleet.Labels
+	Mode   fleet.Mode // that the server raises it to
+	// Replaces is the host that it stands in for, by its labels.
+	Replaces fleet.HostID
+	// Report is its last one, zero before the first.
+	Report wire.Report
+	// Heard is its last sign of life, or since when one is listened for.
+	Heard time.Time
+	// Down is when it was last heard before its present boot, zero if this
+	// server has not seen it boot.
+	Down time.Time
+	// Missed is for how long nothing had been heard of it when that boot was told.
+	Missed time.Duration
+	// paused is its last sign of life before the latest pause.
+	paused time.Time
+	// Back is when it was last heard to be back in service after it was out of
+	// it, whoever took it out, zero for never.
+	Back time.Time
+	// Unheard: nothing came since it is listened for, so it may be alive or not.
+	Unheard bool
+	// Behind: see Behind.
+	Behind bool
+	// Relabelled: it got other labels since the planners were told.
+	Relabelled bool
+	Place      int32 // in the order of the ids, from 1; 0 before it has one
+}
+
+// Quiet says that nothing was heard of a host for the rollout's limit.
+func Quiet(r *rollout.Rollout, seen *HostStatus, now time.Time) bool {
+	return seen.QuietFor(r.Policy.Timeouts.Silent, now)
+}
+
+// QuietFor says that nothing was heard of the host for so long.
+func (h *HostStatus) QuietFor(limit time.Duration, now time.Time) bool {
+	return h.Report.Boot == "" || now.Sub(h.Heard) > limit
+}
+
+// Observes says that the host only reports: it may say what it likes at no risk,
+// so it is compared with nobody and speaks for nobody.
+func (h *HostStatus) Observes() bool {
+	return h.Mode != fleet.ModeAct || h.Report.Mode != fleet.ModeAct
+}
+
+// SaysOut says that the host says itself that it is not in service.
+func (h *HostStatus) SaysOut() bool {
+	_, acting := ActionPhase(h.Report.Phase) // also one that failed and is not at full strength yet
+	return h.Report.Out || acting
+}
+
+// ActionPhase is where a host says it stands in an action that disrupts, false if it is
+// in none.
+func ActionPhase(p wire.Phase) (rollout.HostPhase, bool) {
+	switch p {
+	case wire.PhaseDraining:
+		return rollout.Draining, true
+	case wire.PhaseRebooting:
+		return rollout.Rebooting, true
+	case wire.PhaseVerifying:
+		return rollout.Verifying, true
+	case wire.PhaseWarming:
+		return rollout.Warming, true
+	}
+	return "", false
+}
+
+// Loaded is the bundle that the host runs, "" for none of ours.
+func Loaded(r wire.Report) (d bundle.Digest) {
+	for _, l := range r.Live {
+		if l.Bundle != "" && l.Enabled {
+			d = l.Bundle
+		}
+	}
+	return d
+}
+
+// heard is the last sign of life in Unix nanoseconds, 0 before the first report.
+func (h *HostStatus) heard() int64 {
+	if h.Report.Boot == "" {
+		return 0
+	}
+	return h.Heard.UnixNano()
+}
+
+// pause is the silence after which a host may have booted: longer than a
+// request behind a report, shorter than any boot.
+const pause = 5 * time.Second
+
+// booted notes that a report of another boot came: the host was last heard
+// before that boot began, whatever it has sent since.
+func (h *HostStatus) booted(r wire.Report, at time.Time) {
+	began := at.Add(-time.Duration(r.UptimeS * float64(time.Second)))
+	h.Down, h.Missed = began, at.Sub(h.Heard)
+	if h.Missed <= pause { // a request came before the report
+		h.Missed = at.Sub(h.paused)
+	}
+	for _, heard := range []time.Time{h.Heard, h.paused} {
+		if !heard.IsZero() && !heard.After(began) {
+			h.Down = heard
+			return
+		}
+	}
+}

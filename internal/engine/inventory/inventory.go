@@ -1,0 +1,347 @@
+// Package inventory is what is known of hosts and not decided: who is enrolled, what
+// each said last and when, and which bundles the catalog has. It can be told again
+// at any time.
+package inventory
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/plan"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/shards"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// Entry is one bundle of the catalog.
+type Entry struct {
+	Manifest  bundle.Manifest
+	Withdrawn bool
+}
+
+// Inventory is everything soft: who is enrolled, what each host said last, and
+// what the catalog has. Hosts and store tell it again after a restart.
+type Inventory struct {
+	ByID map[fleet.HostID]*HostStatus
+	// Revoked are the hosts whose enrolment was, and whether they were silent before.
+	Revoked map[fleet.HostID]bool
+	Booting map[fleet.HostID]*HostStatus // said so in their last report
+	Catalog map[bundle.Digest]Entry
+	// StandIns are the hosts that ever named another as the one they stand in for, by that.
+	StandIns map[fleet.HostID][]fleet.HostID
+
+	// Metrics are what a metrics store has said of each rollout's, in the order of its policy;
+	// nil where nobody would ask one, as in a simulation.
+	Metrics map[string][]gate.Metric
+
+	// CVEs are the data that the server was sent, nil for none: see Learn.
+	CVEs *cve.Lookup
+
+	// Words are the last that kernels have sent when they had a fault.
+	Words map[fleet.HostID]Words
+
+	// Replacements are how far the machines are that are to take the places of hosts.
+	Replacements map[fleet.HostID]Replacement
+
+	// Board is what is known of the fleet's other shards, nil where it has none, and BadElsewhere
+	// why bundles came off there: see Beside.
+	Board        *shards.Board
+	BadElsewhere map[bundle.Digest]string
+
+	ListensSince time.Time // see Listen
+	Latest       time.Time // sign of life of any host
+	VagueUntil   time.Time // see Vague
+	Archives     bool      // see Archive
+
+	ids    []fleet.HostID // sorted, nil when it has to be made again
+	Pulses []Pulse        // of the hosts by their places
+	news   News
+	basis  Basis
+	braked bool // see Brake
+}
+
+// Basis is what plans rest on besides hosts: once it changes, they are made anew.
+type Basis struct {
+	catalog, roster int         // how often bundles, and hosts, came and went
+	Rate            policy.Rate // see Limit
+	Braked          bool        // see Braked
+	Freed           time.Time   // see Brake
+	Calendar        plan.Calendar
+}
+
+// Basis is that of now.
+func (v *Inventory) Basis(now time.Time) Basis {
+	b := v.basis
+	b.Braked = v.Braked(now)
+	return b
+}
+
+// News is what hosts have said or done.
+type News struct {
+	Joined  []*HostStatus // each behind all others in the order of ids
+	Changed []*HostStatus // something may follow from it
+	Lost    bool          // see Lost
+}
+
+// TakeNews is the news since it was called last.
+func (v *Inventory) TakeNews() News {
+	out := v.news
+	v.news = News{}
+	return out
+}
+
+// NewInventory knows of nothing.
+func NewInventory() *Inventory {
+	return &Inventory{ByID: map[fleet.HostID]*HostStatus{}, Revoked: map[fleet.HostID]bool{}, Catalog: map[bundle.Digest]Entry{}, StandIns: map[fleet.HostID][]fleet.HostID{}}
+}
+
+// LabelReplaces is the label of a new machine that names the host it stands in
+// for. It counts only if the join token bound it: a host may not say so itself.
+const LabelReplaces = "replaces"
+
+// Enrol adds a host or changes its name, labels and mode. labels is not copied.
+func (v *Inventory) Enrol(id fleet.HostID, name string, labels fleet.Labels, mode fleet.Mode) {
+	h := v.ByID[id]
+	if h == nil {
+		h = &HostStatus{ID: id}
+		v.ByID[id] = h
+		delete(v.Revoked, id)
+		if n := len(v.ids); n > 0 && v.ids[n-1] < id { // ids grow with time
+			v.ids, v.news.Joined, v.Pulses = append(v.ids, id), append(v.news.Joined, h), append(v.Pulses, Pulse{})
+			h.Place = int32(len(v.ids))
+		} else {
+			v.ids = nil
+			v.basis.roster++
+		}
+	}
+	h.Relabelled = h.Relabelled || !maps.Equal(h.Labels, labels)
+	if h.Relabelled || h.Mode != mode {
+		v.news.Changed = append(v.news.Changed, h)
+	}
+	if old := fleet.HostID(labels[LabelReplaces]); old != "" && old != h.Replaces {
+		v.StandIns[old] = append(v.StandIns[old], id)
+	}
+	h.Name, h.Labels, h.Mode, h.Replaces = name, labels, mode, fleet.HostID(labels[LabelReplaces])
+}
+
+// quiet is longer than a host that is well is ever not heard.
+const quiet = 2 * time.Minute
+
+// Forget removes a host that was revoked. A caller that begins anew tells of
+// those that were revoked before, too: a rollout may still wait for one.
+func (v *Inventory) Forget(id fleet.HostID) {
+	h := v.ByID[id]
+	v.Revoked[id] = h == nil || v.Latest.Sub(h.Heard) > quiet
+	delete(v.ByID, id)
+	delete(v.Booting, id)
+	delete(v.StandIns, id)
+	delete(v.Replacements, id)
+	v.ids = nil
+	v.basis.roster++
+}
+
+// Report notes what an enrolled host says. The caller has put reports in order.
+func (v *Inventory) Report(r wire.Report, at time.Time) {
+	if h := v.ByID[r.Host]; h != nil {
+		was, boots := h.SaysOut(), h.Report.Boot != "" && h.Report.Boot != r.Boot
+		if boots {
+			h.booted(r, at)
+		}
+		h.Report, h.Behind = r, false
+		v.leaves(r)
+		v.news.Changed = append(v.news.Changed, h)
+		if v.hears(h, at); (was || boots) && !h.SaysOut() {
+			h.Back = at
+		}
+	}
+}
+
+// leaves notes whether a host said that it boots: it is missed until it says more.
+func (v *Inventory) leaves(r wire.Report) {
+	if r.Going != wire.GoingReboot {
+		delete(v.Booting, r.Host)
+		return
+	}
+	if v.Booting == nil {
+		v.Booting = map[fleet.HostID]*HostStatus{}
+	}
+	v.Booting[r.Host] = v.ByID[r.Host]
+}
+
+// Heard notes a sign of life.
+func (v *Inventory) Heard(id fleet.HostID, at time.Time) {
+	if h := v.ByID[id]; h != nil {
+		if p := v.pulse(h); p.Silent || p.Counted || h.Unheard || at.Sub(h.Heard) > time.Minute { // something may follow from it
+			v.news.Changed = append(v.news.Changed, h)
+		}
+		v.hears(h, at)
+	}
+}
+
+// Vouch notes that a host is up as far as anybody knows, which is no sign of life: it has
+// no agent that could give any.
+func (v *Inventory) Vouch(id fleet.HostID, at time.Time) {
+	if h := v.ByID[id]; h != nil {
+		if h.Unheard {
+			v.news.Changed = append(v.news.Changed, h)
+		}
+		v.hear(h, at)
+	}
+}
+
+// Behind notes that a host which was heard has more to say than what has come of
+// its reports: it is alive, but that does not show that it is well.
+func (v *Inventory) Behind(id fleet.HostID) {
+	if h := v.Host(id); h != nil && !h.Behind {
+		h.Behind = true
+		v.news.Changed = append(v.news.Changed, h)
+	}
+}
+
+// Given notes a sign of life, and that those until a later time are taken as
+// given: they need not be told one by one, but Lost must tell when they end.
+func (v *Inventory) Given(id fleet.HostID, at, until time.Time) {
+	v.Heard(id, at)
+	if h := v.ByID[id]; h != nil {
+		v.hear(h, until)
+		v.Latest = state.Later(v.Latest, until)
+	}
+}
+
+// Lost notes that nothing came from the host since the given time, although a
+// later sign of life had been noted: its heartbeats were taken as given.
+func (v *Inventory) Lost(id fleet.HostID, since time.Time) {
+	if h := v.ByID[id]; h != nil {
+		h.Heard = since
+		v.beats(h)
+		v.news.Changed, v.news.Lost = append(v.news.Changed, h), true
+	}
+}
+
+// Listen notes that the caller listens from at on, after a restart or a stop in
+// between. Until then silence meant nothing, so that of every host counts from
+// at on; but none was heard either, and until it is, nobody is admitted who may
+// be down, and nothing is concluded from its being well.
+func (v *Inventory) Listen(at time.Time) {
+	v.ListensSince = at
+	for _, h := range v.ByID {
+		v.hear(h, at)
+		h.Unheard = true
+		v.news.Changed = append(v.news.Changed, h)
+	}
+}
+
+// Vague notes that nobody knows how much time passed before until: the machine
+// booted, and its wall clock may be wrong. Soaks that began before begin again.
+func (v *Inventory) Vague(until time.Time) { v.VagueUntil = until }
+
+// Bundle notes an entry of the catalog.
+func (v *Inventory) Bundle(d bundle.Digest, m bundle.Manifest, withdrawn bool) {
+	v.basis.catalog++
+	v.Catalog[d] = Entry{Manifest: m, Withdrawn: withdrawn}
+}
+
+// Archive says that the caller keeps rollouts that have retired: without one they
+// stay in the State.
+func (v *Inventory) Archive() { v.Archives = true }
+
+// Limit sets how many hosts may start in a time over all rollouts together, the
+// change rate of the fleet: a setting of the server, as no rollout's policy can
+// speak for the others, and not part of the State, as an operator may change it
+// at any time without rewriting the past. The starts that it counts are in the
+// State. The zero Rate bounds nothing.
+func (v *Inventory) Limit(r policy.Rate) { v.basis.Rate = r }
+
+// Dated says what the wall clock shows, by which windows and freezes go.
+func (v *Inventory) Dated(c plan.Calendar) { v.basis.Calendar = c }
+
+// Brake notes whether everything is stopped, and when that was lifted last. Hosts
+// are told to observe meanwhile: that they do is not their owners' decision, and
+// that they stood still is not their failure.
+func (v *Inventory) Brake(on bool, freed time.Time) { v.braked, v.basis.Freed = on, freed }
+
+// brakeEnds is how long after everything was stopped hosts may still observe
+// because of that.
+const brakeEnds = time.Minute
+
+// Braked says that hosts may observe because everything was stopped.
+func (v *Inventory) Braked(now time.Time) bool {
+	return v.braked || !v.basis.Freed.IsZero() && now.Sub(v.basis.Freed) < brakeEnds
+}
+
+// Host is one host, nil if it is not enrolled. The caller must not change it.
+func (v *Inventory) Host(id fleet.HostID) *HostStatus { return v.ByID[id] }
+
+// Place is where a host is in Hosts, false if it is not enrolled.
+func (v *Inventory) Place(id fleet.HostID) (int32, bool) {
+	h := v.ByID[id]
+	if h == nil {
+		return 0, false
+	}
+	return h.Place - 1, h.Place > 0
+}
+
+// Name is what people call a host: its id when it is not enrolled, or has no name.
+func (v *Inventory) Name(id fleet.HostID) string {
+	if h := v.ByID[id]; h != nil && h.Name != "" {
+		return h.Name
+	}
+	return string(id)
+}
+
+// Anew are those of the hosts under whose names others have joined since.
+func (v *Inventory) Anew(hosts []fleet.HostID) (out []fleet.HostID) {
+	old := map[string]fleet.HostID{}
+	for _, id := range hosts {
+		old[v.Name(id)] = id
+	}
+	for _, id := range v.Hosts() {
+		if was, ok := old[v.Name(id)]; ok && was < id { // ids grow with time
+			out = append(out, was)
+			delete(old, v.Name(id))
+		}
+	}
+	return out
+}
+
+// Hosts are all enrolled hosts in the order of their ids.
+func (v *Inventory) Hosts() []fleet.HostID {
+	if v.ids == nil {
+		v.ids = make([]fleet.HostID, 0, len(v.ByID))
+		for id := range v.ByID {
+			v.ids = append(v.ids, id)
+		}
+		slices.Sort(v.ids)
+		v.seat()
+	}
+	return v.ids
+}
+
+// Selecting is how many hosts a selector takes.
+func (v *Inventory) Selecting(s fleet.Selector) int { return v.SelectingAny([]fleet.Selector{s}) }
+
+// SelectingAny is how many hosts the selectors take together.
+func (v *Inventory) SelectingAny(all []fleet.Selector) (n int) {
+	for _, seen := range v.ByID {
+		if slices.ContainsFunc(all, func(s fleet.Selector) bool { return s.Matches(seen.Labels) }) {
+			n++
+		}
+	}
+	return n
+}
+
+// BundlesNamed are the bundles of a patch set.
+func (v *Inventory) BundlesNamed(name string) (out []bundle.Digest) {
+	for d, e := range v.Catalog {
+		if e.Manifest.Name == name {
+			out = append(out, d)
+		}
+	}
+	return out
+}

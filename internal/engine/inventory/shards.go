@@ -1,0 +1,16 @@
+package inventory
+
+import (
+	"maps"
+
+	"github.com/afloat-project/afloat/internal/engine/shards"
+)
+
+// Beside notes what is known of the fleet's other shards.
+func (v *Inventory) Beside(b shards.Board) {
+	v.Board = &b
+	if bad := b.Bad(); !maps.Equal(bad, v.BadElsewhere) {
+		v.BadElsewhere = bad
+		v.basis.catalog++
+	}
+}

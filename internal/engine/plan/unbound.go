@@ -1,0 +1,67 @@
+package plan
+
+import (
+	"fmt"
+	"iter"
+
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+// Unbound are hosts that a budget selects and does not bound: they lack the
+// label by which it makes groups. Or they are in no budget at all, while nothing else
+// keeps them from being out all at once.
+type Unbound struct {
+	Budget string `json:"budget,omitempty"` // "" for those in none
+	Label  string `json:"label,omitempty"`
+	Hosts  int    `json:"hosts"` // without the label
+	Of     int    `json:"of"`    // that the budget selects
+	at     int    // of the budget in its policy
+}
+
+func (u Unbound) String() string {
+	if u.Budget == "" {
+		return fmt.Sprintf("%d of %d hosts are in no budget, and could be out all at once", u.Hosts, u.Of)
+	}
+	return fmt.Sprintf("budget %s does not bound %d of its %d hosts: they have no label %s", u.Budget, u.Hosts, u.Of, u.Label)
+}
+
+// Spec is the budget in its policy.
+func (u Unbound) Spec(p *policy.Policy) *policy.Budget { return &p.Budgets[u.at] }
+
+// UnboundBy lists the budgets that do not bound all the hosts that they select.
+// It looks at every host once.
+func UnboundBy(p *policy.Policy, hosts iter.Seq[fleet.Labels]) (out []Unbound) {
+	if len(p.Budgets) == 0 {
+		return nil
+	}
+	index := newBudgetIndex(p.Budgets)
+	counts := make([]Unbound, len(p.Budgets))
+	var free Unbound
+	for l := range hosts {
+		bound := false
+		index.each(l, func(b int32) {
+			counts[b].Of++
+			_, has := l[p.Budgets[b].GroupBy]
+			if !has {
+				counts[b].Hosts++
+			}
+			bound = bound || has || p.Budgets[b].GroupBy == ""
+		})
+		if p.Select.Matches(l) {
+			if free.Of++; !bound {
+				free.Hosts++
+			}
+		}
+	}
+	for i, u := range counts {
+		if b := &p.Budgets[i]; b.GroupBy != "" && u.Hosts > 0 {
+			u.Budget, u.Label, u.at = b.Name, b.GroupBy, i
+			out = append(out, u)
+		}
+	}
+	if free.Hosts > 1 && p.Loose() {
+		out = append(out, free)
+	}
+	return out
+}

@@ -1,0 +1,68 @@
+package policy
+
+import (
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/shield"
+)
+
+// readShield completes a target that may block modules, and refuses its keys in any other.
+func (r *rawTarget) readShield(t *Target) error {
+	switch {
+	case r.Until.s != "" && t.Action != Shield:
+		return r.Until.errorf("target: until is for shield")
+	case r.CVE.s != "":
+		id, err := cve.ParseID(t.Name)
+		if err != nil {
+			return r.CVE.errorf("target: %v", err)
+		}
+		t.Name, t.CVE = string(id), true
+	case t.Action == Shield:
+		modules, err := shield.ParseModules(t.Name)
+		if err != nil {
+			return r.Shield.errorf("target: %v", err)
+		}
+		if err := shield.CheckUntil(r.Until.s); err != nil {
+			return r.Until.errorf("target: %v", err)
+		}
+		t.Name, t.Until = strings.Join(modules, ","), r.Until.s
+	case r.Unused.s != "":
+		return r.Unused.errorf("target: unused is for shield and cve")
+	default:
+		return nil
+	}
+	unused, err := r.Unused.duration(shield.DefaultDays * shield.Day)
+	if t.Unused = int(unused / shield.Day); unused%shield.Day != 0 || t.Unused > shield.MaxDays {
+		return r.Unused.errorf("unused %q: want whole days, from 0d to %dd", r.Unused.s, shield.MaxDays)
+	}
+	return err
+}
+
+// Modules are those that a shield blocks.
+func (t Target) Modules() []string { return strings.Split(t.Name, ",") }
+
+func (p *Policy) readDeadline(d *document) error {
+	if p.Target.CVE && p.Fallback == FallbackReboot && p.FallbackKernel == "" {
+		return d.Fallback.errorf("fallback reboot for a CVE needs fallbackKernel: one that has the fix")
+	}
+	if d.Deadline.s == "" {
+		return nil
+	}
+	if !p.Target.CVE {
+		return d.Deadline.errorf("deadline is for target cve; reboots have theirs in debt")
+	}
+	date, name, _ := strings.Cut(d.Deadline.s, " ")
+	zone, err := location(name)
+	if err != nil {
+		return d.Deadline.malformed("deadline %q: time zone %q is not known", d.Deadline.s, name)
+	}
+	at, err := day(date, 1)
+	if err != nil || at.Year() < 2000 || at.Year() > 2200 {
+		return d.Deadline.malformed("deadline %q: want for example 2027-01-08, or 2027-01-08T17:00 Europe/Paris", d.Deadline.s)
+	}
+	at, _ = reaches(at, zone)
+	p.Deadline = at.In(time.UTC)
+	return nil
+}

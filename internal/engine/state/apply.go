@@ -1,0 +1,305 @@
+package state
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+// Apply adds a record that the store has acknowledged, or one of its log. The
+// error wraps rollout.ErrIllegal or tells of a gap; the State is then broken
+// and must be rebuilt.
+func (s *State) Apply(r Record) error {
+	if err := r.CheckVersion(); err != nil {
+		return err
+	}
+	if r.Seq != s.seq+1 {
+		return fmt.Errorf("apply record %d: the one before was %d", r.Seq, s.seq)
+	}
+	if err := s.apply(r); err != nil {
+		return fmt.Errorf("apply record %d: %w", r.Seq, err)
+	}
+	s.seq, s.at = r.Seq, r.At
+	return nil
+}
+
+// apply takes the parts of a record in their order: see Record.
+func (s *State) apply(r Record) error {
+	for _, x := range s.Rollouts() {
+		if !s.Rests(x, r.At) || r.names(x.ID) {
+			x.Advance(r.At)
+		}
+	}
+	err := each(nil, r, r.Retires, s.applyRetire)
+	if r.Command != nil {
+		err = s.applyCommand(*r.Command, r)
+	}
+	err = each(err, r, r.Adopts, s.applyAdopt)
+	err = each(err, r, r.Crashes, s.applyCrash)
+	err = each(err, r, r.Successions, s.applySuccession)
+	err = each(err, r, r.Owes, s.applyOwes)
+	err = each(err, r, r.Covers, s.applyCovered)
+	err = each(err, r, r.Drops, s.applyDrop)
+	err = each(err, r, r.Forgets, s.applyForget)
+	err = each(err, r, r.RebootRollouts, s.applyRebootRollout)
+	err = each(err, r, r.Moves, s.applyMove)
+	err = each(err, r, r.Waves, s.applyWave)
+	return each(err, r, r.Changes, s.applyChange)
+}
+
+// each applies one kind of thing of a record, unless what came before has failed.
+func each[T any](err error, r Record, things []T, apply func(T, Record) error) error {
+	for i := 0; i < len(things) && err == nil; i++ {
+		err = apply(things[i], r)
+	}
+	return err
+}
+
+// applyOwes notes a boot of a host, and whether its live patch is on again.
+func (s *State) applyOwes(o Owes, r Record) error {
+	h := s.host(o.Host)
+	s.returned(h, o, r)
+	h.booted(o.Boot, o.Live, r.At)
+	s.dropCarriedPatch(h, o.Live, r.Version)
+	return nil
+}
+
+// applyDrop orders a host to run no live patch, and to go back to none.
+func (s *State) applyDrop(id fleet.HostID, r Record) error {
+	h := s.host(id)
+	h.Generation++
+	h.Live, h.Prev = "", ""
+	s.dropCarriedPatch(h, false, r.Version)
+	return nil
+}
+
+func (s *State) applyMove(m Move, rec Record) error {
+	return s.with(m.Rollout, func(r *rollout.Rollout) error {
+		var order []cohort
+		counts := map[cohort]int{}
+		hosts := make([]*Host, len(m.Hosts))
+		for i, id := range m.Hosts {
+			hosts[i] = s.host(id)
+			c := s.cohort(r, hosts[i])
+			if counts[c]++; counts[c] == 1 {
+				order = append(order, c)
+			}
+		}
+		for _, c := range order {
+			step := rollout.Move{Wave: m.Wave, From: c.from, To: m.To, N: counts[c], At: rec.At, Applied: c.applied, Gone: m.Gone}
+			if m.To == rollout.Admitted && m.Act == nil {
+				step.Live = m.Live
+				s.try(r, m.Live, rec.At)
+			}
+			if err := r.Step(step); err != nil {
+				return err
+			}
+		}
+		if m.To == rollout.Failed && len(m.Hosts) > 0 {
+			r.Failure = gate.Failure{Host: m.Hosts[0], Reason: FirstLine(m.Reason)}
+		}
+		for n, h := range hosts {
+			trial := s.OnTrial(h)
+			if h.Rollout != r.ID && s.rollouts[h.Rollout] != nil {
+				s.rollouts[h.Rollout].Remember(h.Member(m.Hosts[n]))
+			}
+			s.carry(h, r)
+			h.returns(r, m)
+			h.move(r, m, rec.At, trial)
+			s.dropCarriedPatch(h, h.Kept == nil || h.Kept.Rollout != r.ID, rec.Version)
+			s.took(h, m, rec.At)
+			if n < len(m.Boots) {
+				h.settle(m.Boots[n], rec.At)
+			}
+		}
+		s.prove(m.Booted, m.To == rollout.Soaking, len(m.Hosts))
+		return nil
+	})
+}
+
+// cohort is hosts of one move that come from the same place: one step of the rollout.
+type cohort struct {
+	from    rollout.HostPhase
+	applied time.Time
+}
+
+// applyAdopt takes a host for what it says it is: out of whatever rollout had it.
+func (s *State) applyAdopt(a Adopt, r Record) error {
+	h := s.host(a.Host)
+	s.leave(a.Host, h, r.At)
+	h.Generation, h.Live, h.Prev = a.Generation, a.Live, a.Live
+	h.Rollout, h.Phase, h.Reason = "", "", ""
+	if r.Version > 3 {
+		h.Since = r.At
+	}
+	s.dropCarriedPatch(h, true, r.Version)
+	return nil
+}
+
+// leave takes a host out of the counts of its rollout.
+func (s *State) leave(id fleet.HostID, h *Host, at time.Time) {
+	if x := s.rollouts[h.Rollout]; x != nil {
+		c := s.cohort(x, h)
+		x.Remove(h.Member(id), rollout.Move{Wave: h.Wave, From: c.from, N: 1, At: at, Applied: c.applied})
+	}
+}
+
+// applyForget lets go of a host, so that a fleet whose machines come and go does not
+// leave all that it ever had.
+func (s *State) applyForget(id fleet.HostID, r Record) error {
+	if h := s.hosts[id]; h != nil {
+		s.leave(id, h, r.At)
+		h.Before = nil
+		s.dropCarriedPatch(h, false, r.Version)
+		delete(s.hosts, id)
+	}
+	for _, t := range s.Tracked {
+		delete(t.Hosts, id)
+	}
+	return nil
+}
+
+// applyWave steps a wave. When it is over, the other rollouts hear of its hosts: until
+// then they were busy. To its own they are taken before and after; its batch looks for itself.
+func (s *State) applyWave(w WaveEvent, rec Record) error {
+	err := s.with(w.Rollout, func(r *rollout.Rollout) error { return r.StepWave(w.WaveEvent, rec.At) })
+	if err == nil && w.What == rollout.WaveCloses && len(s.RolloutIDs) > 1 {
+		s.freed(func(h *Host) bool { return h.Rollout == w.Rollout && h.Wave == w.Wave && h.Phase == rollout.Soaking })
+	}
+	return err
+}
+
+func (s *State) cohort(r *rollout.Rollout, h *Host) cohort {
+	c := cohort{from: rollout.Waiting}
+	if h.Rollout == r.ID {
+		c.from = r.HostPhase(h.Phase, h.Wave)
+	}
+	if c.from.Exposed() {
+		c.applied = h.Applied
+	}
+	return c
+}
+
+func (s *State) applyChange(c Change, rec Record) error {
+	return s.with(c.Rollout, func(r *rollout.Rollout) error {
+		if c.Phase == rollout.PhaseReverting && r.Phase != c.Phase && !c.Few {
+			s.keepOut(r, c.Reason, rec.At, c.By != "")
+		}
+		r.Freeze(c.Scope)
+		s.markBoot(r, c, rec)
+		if c.Phase.Over() || r.Phase == rollout.PhaseAborted {
+			s.freed(func(h *Host) bool {
+				return h.Rollout == r.ID && (h.Phase == rollout.Soaking || h.Phase == rollout.Failed)
+			})
+		}
+		return r.StepPhase(c.Change, rec.At)
+	})
+}
+
+// freed tells the planners of hosts that were busy to others until now, or are
+// from now on.
+func (s *State) freed(which func(*Host) bool) {
+	for id, h := range s.hosts {
+		if which(h) {
+			s.touched = append(s.touched, HostChange{id, h})
+		}
+	}
+}
+
+func (s *State) applyRebootRollout(p RebootRollout, rec Record) error {
+	if s.rollouts[p.Rollout] != nil || p.Rollout == "" {
+		return fmt.Errorf("start of rollout %q: %w", p.Rollout, rollout.ErrIllegal)
+	}
+	return s.with(p.Of, func(r *rollout.Rollout) error {
+		s.rollouts[p.Rollout] = r.RebootRollout(p.Rollout, p.Sample, rec.At)
+		s.RolloutIDs, s.Begun = append(s.RolloutIDs, p.Rollout), s.Begun+1
+		return nil
+	})
+}
+
+// applySuccession gives the new machine the old one's place, and time of its own to pass its checks.
+func (s *State) applySuccession(c Succession, rec Record) error {
+	was, now := s.host(c.Old), s.host(c.New)
+	act := *was.Act
+	act.TakenOver = true
+	since := was.Since
+	if rec.Version > 3 {
+		since = rec.At
+	}
+	*now = Host{Generation: c.Generation, Rollout: was.Rollout, Phase: was.Phase, Wave: was.Wave,
+		Since: since, Started: was.Started, Earlier: was.Earlier, Act: &act}
+	*was = Host{Generation: was.Generation, Gone: c.New}
+	return nil
+}
+
+func (s *State) applyCommand(c Command, rec Record) error {
+	switch c.Verb {
+	case Start:
+		return s.applyStart(c, rec)
+	case Release:
+		return s.applyRelease(c)
+	case Allow:
+		s.applyAllow(c)
+		return nil
+	}
+	to, ok := c.Verb.Phase()
+	r := s.rollouts[c.Rollout]
+	if !ok || r == nil {
+		return fmt.Errorf("command %s of rollout %s: %w", c.Verb, c.Rollout, rollout.ErrIllegal)
+	}
+	reason := fmt.Sprintf("by %s", c.By)
+	if c.Reason != "" {
+		reason += ": " + c.Reason
+	}
+	if c.Verb == Resume {
+		r.Passed = c.Passes
+		if r.StoppedBy == SecondPerson || r.Hold.Rule == SecondPerson {
+			r.Most = 0
+		}
+	}
+	if c.Verb == Resume && r.Phase.Open() {
+		return r.StepPhase(rollout.Change{Phase: r.Phase, OverriddenRules: []gate.Rule{r.Hold.Rule}}, rec.At)
+	}
+	change := rollout.Change{Phase: to, Reason: reason}
+	if c.Verb == Resume && r.StoppedBy != "" {
+		change.OverriddenRules = []gate.Rule{r.StoppedBy}
+	}
+	return s.applyChange(Change{Rollout: r.ID, Change: change, Few: c.Few, Scope: c.Scopes[r.ID]}, rec)
+}
+
+// Expect keeps what was read for a command whose record comes back from the store.
+func (s *State) Expect(c Command) { s.ahead = c }
+
+func (s *State) applyStart(c Command, rec Record) error {
+	if s.rollouts[c.Rollout] != nil || c.Rollout == "" {
+		return fmt.Errorf("start of rollout %q: %w", c.Rollout, rollout.ErrIllegal)
+	}
+	p, err := s.ahead.Parsed, error(nil)
+	if p == nil || s.ahead.Policy != c.Policy {
+		p, err = s.shelf.Reread([]byte(c.Policy))
+	}
+	if s.ahead = (Command{}); err != nil {
+		return fmt.Errorf("start rollout %s: %w", c.Rollout, err)
+	}
+	if c.Reboot != "" {
+		p = p.Prompt()
+	}
+	for _, id := range c.Supersede {
+		change := rollout.Change{Phase: rollout.PhaseAborted, Reason: "superseded by rollout " + c.Rollout}
+		if err := s.applyChange(Change{Rollout: id, Change: change, Scope: c.Scopes[id]}, rec); err != nil {
+			return err
+		}
+	}
+	r := rollout.New(c.Rollout, c.By, c.Policy, p, rec.At)
+	r.Reboot, r.Person, r.Most = c.Reboot, c.Person, c.Most
+	s.rollouts[c.Rollout] = r
+	s.track(r)
+	s.RolloutIDs, s.Begun = append(s.RolloutIDs, c.Rollout), s.Begun+1
+	if c.Second != "" {
+		return r.StepPhase(rollout.Change{Phase: rollout.PhasePaused, Reason: c.Second, By: SecondPerson}, rec.At)
+	}
+	return nil
+}

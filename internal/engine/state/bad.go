@@ -1,0 +1,77 @@
+package state
+
+import (
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+)
+
+// Bad is a bundle or another target that was reverted, and is refused from then on.
+type Bad struct {
+	Rollout string    `json:"rollout"`
+	Reason  string    `json:"reason"`
+	At      time.Time `json:"at"`
+	// NoBoot: hosts that ran it did not survive a boot.
+	NoBoot bool `json:"no_boot,omitempty"`
+	// Proven: two hosts or more crashed with it, and that took it off.
+	Proven bool `json:"proven,omitempty"`
+}
+
+// Everywhere says that other rollouts, as long as they are watched, take it off too:
+// neither one host nor a person who ends one rollout has said so.
+func (b Bad) Everywhere() bool { return b.NoBoot || b.Proven }
+
+// Reverted says which rollout reverted a bundle that is kept out since; the zero
+// value if none did.
+func (s *State) Reverted(d bundle.Digest) Bad { return s.BadBundles[d] }
+
+// TargetReverted says that a target that is no bundle was reverted. A restart never
+// was, whatever old records say: it is no version, and another day it may do.
+func (s *State) TargetReverted(t policy.Target) (Bad, bool) {
+	b, bad := s.BadTargets[t.String()]
+	return b, bad && t.Action != policy.Restart
+}
+
+// keepOut refuses what a rollout has brought from now on.
+func (s *State) keepOut(r *rollout.Rollout, why string, at time.Time, judged bool) {
+	bad := Bad{Rollout: r.ID, Reason: why, At: at}
+	for _, d := range r.Bundles {
+		if !s.BadBundles[d].Everywhere() { // the first reason is the one to know
+			bad.Proven = judged && len(r.CrashedWith(d)) > 1
+			s.BadBundles[d] = bad
+		}
+	}
+	if t := r.Policy.Target; t.Disrupts() && t.Name != "" && t.Action != policy.Restart && r.TakenAny() { // a restart is no version
+		s.BadTargets[t.String()] = bad
+	}
+}
+
+// applyAllow forgets why something is kept out.
+func (s *State) applyAllow(c Command) {
+	for _, d := range c.Digests {
+		delete(s.BadBundles, d)
+	}
+	for _, t := range c.Targets {
+		delete(s.BadTargets, t)
+	}
+	s.pardon(c.Targets)
+	s.allowed++
+}
+
+// Suspect says that hosts crashed with what an aborted rollout brought, and no
+// person has let that pass. A restart is no version.
+func Suspect(r *rollout.Rollout) bool {
+	return r.Phase == rollout.PhaseAborted && r.Policy.Target.Action != policy.Restart && len(r.Crashed) > r.Pardoned
+}
+
+// pardon lets the crashes pass that speak against the targets so far.
+func (s *State) pardon(targets []string) {
+	for _, r := range s.rollouts {
+		if Suspect(r) && slices.Contains(targets, r.Policy.Target.String()) {
+			r.Pardon()
+		}
+	}
+}

@@ -1,0 +1,100 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+// Verb is what an operator wants done.
+type Verb string
+
+const (
+	Start  Verb = "start"
+	Abort  Verb = "abort"
+	Revert Verb = "revert"
+	Pause  Verb = "pause"
+	Resume Verb = "resume" // also lets a held rollout go on past what holds it now
+	// Release lets a quarantined host take part again.
+	Release Verb = "release"
+	// Allow lets back what was reverted.
+	Allow Verb = "allow"
+	// Withdraw takes a bundle off all hosts. The catalog keeps that, and no record.
+	Withdraw Verb = "withdraw"
+)
+
+// Command is an operator's wish. An accepted one is part of a Record.
+type Command struct {
+	Verb   Verb   `json:"verb"`
+	By     string `json:"by"`               // who, for the audit
+	Policy string `json:"policy,omitempty"` // start: the YAML as written
+	// Rollout that is meant; for start Do fills it in.
+	Rollout string `json:"rollout,omitempty"`
+	// Reboot is how soon one must follow by the publisher of the target; for
+	// start Do fills it in.
+	Reboot bundle.Reboot `json:"reboot,omitempty"`
+	// Person is who that is, by whatever name he comes.
+	Person string `json:"person,omitempty"`
+	// Few: who asks speaks for some hosts only, so that what he takes off is kept out nowhere else.
+	Few bool `json:"few,omitempty"`
+	// Most is how many hosts it may concern until a second person lets it go on, 0 for any: Do
+	// fills it in.
+	Most int `json:"most,omitempty"`
+	// Second says why a start needs a second person, "" if it does not: Do fills it in.
+	Second string `json:"second,omitempty"`
+	// Supersede are the rollouts whose place a new one takes: they are aborted.
+	Supersede []string `json:"supersede,omitempty"`
+	// Target that is meant by allow: Do fills in what that is.
+	Target  string          `json:"target,omitempty"`
+	Digests []bundle.Digest `json:"digests,omitempty"`
+	Targets []string        `json:"targets,omitempty"`
+	// Host that is meant by release.
+	Host   fleet.HostID `json:"host,omitempty"`
+	Reason string       `json:"reason,omitempty"`
+	// Passes says what a resume lets pass: Do fills it in.
+	Passes string `json:"passes,omitempty"`
+	// Scopes are those of the rollouts that the command ends, by ID: Do fills them in.
+	Scopes map[string]*rollout.Scope `json:"scopes,omitempty"`
+
+	Alone    policy.Amount  `json:"-"` // start: how many hosts one person may change alone, zero for any
+	Parsed   *policy.Policy `json:"-"` // what Policy says, once Read has read it
+	Waveless bool           `json:"-"` // it names no waves
+}
+
+// SecondPerson has paused a rollout that its starter may not let go on.
+const SecondPerson gate.Rule = "second person"
+
+// Supersedes says that the new rollout takes the place of another.
+func (c *Command) Supersedes(id string) bool { return slices.Contains(c.Supersede, id) }
+
+// Phase is the one that a command brings a rollout to, false if it brings it to none.
+func (v Verb) Phase() (rollout.Phase, bool) {
+	switch v {
+	case Abort:
+		return rollout.PhaseAborted, true
+	case Revert:
+		return rollout.PhaseReverting, true
+	case Pause:
+		return rollout.PhasePaused, true
+	case Resume:
+		return rollout.PhaseRunning, true
+	}
+	return "", false
+}
+
+// SelectsBy are the selectors of a person's rollouts of a target, but for those that left nothing. With
+// alone it leaves out those that a second person has let go on, or has yet to let begin.
+func (s *State) SelectsBy(person string, target policy.Target, alone bool) (out []fleet.Selector) {
+	for _, r := range s.Rollouts() {
+		undone := r.Phase == rollout.PhaseReverted || r.Phase == rollout.PhaseAborted && !r.TakenAny()
+		seconded := r.Most == 0 || r.StoppedBy == SecondPerson
+		if r.Person == person && r.Policy.Target == target && !undone && !(alone && seconded) {
+			out = append(out, r.Policy.Select)
+		}
+	}
+	return out
+}

@@ -1,0 +1,187 @@
+package state
+
+import (
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// Host is what was decided for one host.
+type Host struct {
+	// Generation of its orders; it only grows. The first order is 1.
+	Generation uint64 `json:"generation"`
+	// Live is what it is told to run, Prev what it goes back to: see move.
+	Live bundle.Digest `json:"live,omitempty"`
+	Prev bundle.Digest `json:"prev,omitempty"`
+	// Act is what it is told to do beyond that, nil for nothing.
+	Act *Act `json:"act,omitempty"`
+	// Rollout that took it last, "" for none, with its place there.
+	Rollout string            `json:"rollout,omitempty"`
+	Phase   rollout.HostPhase `json:"phase,omitempty"`
+	Wave    int               `json:"wave,omitempty"`
+	Reason  string            `json:"reason,omitempty"`
+	Since   time.Time         `json:"since,omitzero"`   // of the phase
+	Started time.Time         `json:"started,omitzero"` // when it was admitted last
+	Applied time.Time         `json:"applied,omitzero"`
+	// Earlier are its admissions before the last, oldest first: budgets over
+	// weeks count each of them.
+	Earlier []Admission `json:"earlier,omitempty"`
+	// Excused: it went down with its whole failure domain, so a failure that
+	// came of it is not held against it and it gets another try.
+	Excused bool `json:"excused,omitempty"`
+	// Gone is the machine that stands in for it since it was replaced.
+	Gone fleet.HostID `json:"gone,omitempty"`
+	// Debt is the reboot it owes, nil for none.
+	Debt *Debt `json:"debt,omitempty"`
+	// Strikes are its failures in a row, Quarantine what came of them.
+	Strikes    int         `json:"strikes,omitempty"`
+	Quarantine *Quarantine `json:"quarantine,omitempty"`
+	// Crashes are the ids of its crashes that were taken in, newest last.
+	Crashes []string `json:"crashes,omitempty"`
+	// Kept is the live patch that it keeps of an earlier rollout, nil for none.
+	Kept *CarriedPatch `json:"kept,omitempty"`
+	// Before is what it kept until it got another live patch: it counts again when
+	// the host goes back to it.
+	Before *CarriedPatch `json:"before,omitempty"`
+	// Falls are its last boots that nobody explained, as Unix seconds, and Spared
+	// says that it got another try after one. Relapsed is when they were last too
+	// many in a day.
+	Falls    []int64 `json:"falls,omitempty"`
+	Spared   bool    `json:"spared,omitempty"`
+	Relapsed int64   `json:"relapsed,omitempty"`
+	// Fell is when a boot of it that nobody explained was last compared with those of
+	// others, and Struck when it last had a crash that counts, as Unix seconds.
+	Fell   int64 `json:"fell,omitempty"`
+	Struck int64 `json:"struck,omitempty"`
+	// BackIn is the rollout that has counted it last among those that come back from
+	// boots, and BackAt when, as Unix seconds.
+	BackIn string `json:"back_in,omitempty"`
+	BackAt int64  `json:"back_at,omitempty"`
+}
+
+// Admission is one time that a rollout took the host.
+type Admission struct {
+	Rollout string    `json:"rollout"`
+	At      time.Time `json:"at"`
+	// Left and Wave are where that rollout still counts the host since another
+	// took it, "" for nowhere.
+	Left rollout.HostPhase `json:"left,omitempty"`
+	Wave int               `json:"wave,omitempty"`
+}
+
+// maxCrashIDs is more than a report can hold, so that none is counted twice.
+const maxCrashIDs = 64
+
+// maxEarlier and oldest bound what is kept of a host's earlier admissions.
+const (
+	maxEarlier = 8
+	oldest     = 31 * 24 * time.Hour
+)
+
+// move is what a move makes of one of its hosts. What it has only on trial is no way
+// back, if it had something before.
+func (h *Host) move(r *rollout.Rollout, m Move, at time.Time, trial bool) {
+	if m.To == rollout.Admitted {
+		before := h.Prev
+		h.begin(r.ID, at)
+		if trial && before != "" && m.Live != h.Live {
+			h.Prev = before
+		}
+		if m.Act != nil && m.Act.Action == wire.ActionReboot && m.Act.Name == "" {
+			h.Prev = before // the same kernel again: the way back is the one of its live patch
+		}
+		if m.Act == nil && h.Prev == m.Live {
+			h.Prev = "" // it had lost that: it is no way back
+		}
+	}
+	if m.To == rollout.Reverted && h.Live == "" {
+		h.Debt = nil
+	}
+	if m.Orders() {
+		h.Generation++
+		h.Live = m.Live
+		h.Act = h.ordered(m)
+	}
+	h.spare(r, m)
+	h.strike(r, m, h.Phase, at)
+	if m.To == rollout.Soaking {
+		h.Applied = at
+	}
+	h.Rollout, h.Wave, h.Phase, h.Reason, h.Since = r.ID, m.Wave, m.To, m.Reason, at
+}
+
+// begin is an admission by a rollout.
+func (h *Host) begin(by string, at time.Time) {
+	h.Earlier = h.Admissions()
+	if n := len(h.Earlier); n > 0 && h.Rollout != "" && h.Rollout != by {
+		h.Earlier[n-1].Left, h.Earlier[n-1].Wave = h.Phase, h.Wave
+	}
+	for len(h.Earlier) > 0 && (len(h.Earlier) > maxEarlier || at.Sub(h.Earlier[0].At) > oldest) {
+		h.Earlier = h.Earlier[1:]
+	}
+	if len(h.Earlier) == 0 {
+		h.Earlier = nil
+	}
+	h.Prev, h.Started, h.Applied, h.Excused = h.Live, at, time.Time{}, false
+}
+
+// Admissions are all that are known of the host, oldest first.
+func (h *Host) Admissions() []Admission {
+	if h == nil || h.Started.IsZero() {
+		return nil
+	}
+	return append(slices.Clip(h.Earlier), Admission{Rollout: h.Rollout, At: h.Started})
+}
+
+// ordered is what the host is told to do by a move, nil for nothing. What is
+// called off is remembered: it may have been done already.
+func (h *Host) ordered(m Move) *Act {
+	switch {
+	case m.Act != nil:
+		act := *m.Act
+		act.Nonce = nonce(m.Rollout, h.Generation)
+		return &act
+	case m.To == rollout.Admitted || h.Act == nil:
+		return nil
+	}
+	act := *h.Act
+	act.CalledOff = true
+	return &act
+}
+
+// MayBeDown says that silence is part of what the host was ordered to do.
+func (h *Host) MayBeDown(phase rollout.HostPhase) bool {
+	if h.Act == nil || h.Act.CalledOff {
+		return false
+	}
+	switch phase {
+	case rollout.Admitted, rollout.Draining, rollout.Rebooting, rollout.Reverting:
+		return true
+	}
+	return false
+}
+
+// Acted says that the host has acted on its order, or may be at it.
+func (h *Host) Acted(phase rollout.HostPhase, r wire.Report) bool {
+	return h.Act != nil && !h.Act.CalledOff && (phase.Acted() || r.Nonce == h.Act.Nonce)
+}
+
+// Member returns the position of the host in the rollout that took it last.
+func (h *Host) Member(id fleet.HostID) rollout.Member {
+	return rollout.Member{Host: id, Phase: h.Phase, Wave: h.Wave, Reason: h.Reason}
+}
+
+// Label returns a phase of the host as people read it.
+func (h *Host) Label(phase rollout.HostPhase) string {
+	if h.Act == nil {
+		return string(phase)
+	}
+	return phase.Label(string(h.Act.Action))
+}
+
+// Adopted says that no rollout has the host: what it runs is its own word.
+func (h *Host) Adopted() bool { return h.Rollout == "" }

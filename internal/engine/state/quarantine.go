@@ -1,0 +1,36 @@
+package state
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+)
+
+// strikes is how many times in a row, over all rollouts, a host may fail before
+// it is quarantined: what fails again and again is the host's own trouble.
+const strikes = 3
+
+// Quarantine is why and since when a host is not admitted to anything.
+type Quarantine struct {
+	Since  time.Time `json:"since"`
+	Reason string    `json:"reason"`
+}
+
+// strike counts a failure of the host against it, and its success for it.
+func (h *Host) strike(r *rollout.Rollout, m Move, from rollout.HostPhase, at time.Time) {
+	switch {
+	case m.To == rollout.Soaking:
+		h.Strikes = 0
+	case m.To == rollout.Failed && from.Acting() && !h.Excused:
+		if h.Strikes++; h.Strikes >= strikes && h.Quarantine == nil {
+			h.Quarantine = &Quarantine{at, fmt.Sprintf("it failed %d times in a row, last in rollout %s: %s", h.Strikes, r.ID, m.Reason)}
+		}
+	}
+}
+
+func (s *State) applyRelease(c Command) error {
+	h := s.host(c.Host)
+	h.Quarantine, h.Strikes = nil, 0
+	return nil
+}

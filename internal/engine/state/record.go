@@ -1,0 +1,182 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/health"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+// Record is what one turn decided: the unit that the store appends. Applying
+// the same records in order gives the same State.
+type Record struct {
+	// Seq is the State's sequence after this record: one more than before.
+	Seq uint64    `json:"seq"`
+	At  time.Time `json:"at"`
+	// Version is which rules of applying it goes by: see RecordVersion.
+	Version int `json:"edition,omitempty"`
+	// A record holds one kind of thing only, so the parts never depend on each other.
+	Command        *Command        `json:"command,omitempty"`
+	Adopts         []Adopt         `json:"adopts,omitempty"`
+	Owes           []Owes          `json:"owes,omitempty"`
+	RebootRollouts []RebootRollout `json:"payoffs,omitempty"`
+	// Covers are hosts that are exposed to a tracked CVE no longer, or again.
+	Covers []Covered `json:"covers,omitempty"`
+	// Successions are machines that stand in for replaced ones.
+	Successions []Succession `json:"successions,omitempty"`
+	// Drops are hosts told to take off a live patch that was reverted, though
+	// another rollout has them.
+	Drops   []fleet.HostID `json:"drops,omitempty"`
+	Crashes []CrashEvent   `json:"crashes,omitempty"`
+	Moves   []Move         `json:"moves,omitempty"`
+	Waves   []WaveEvent    `json:"waves,omitempty"`
+	Changes []Change       `json:"changes,omitempty"`
+	// Retires are rollouts that leave the State: the caller has put them into its
+	// archive before.
+	Retires []string `json:"retires,omitempty"`
+	// Forgets are hosts that are enrolled no more, and of which nothing follows.
+	Forgets []fleet.HostID `json:"forgets,omitempty"`
+}
+
+// RecordVersion is that of the records that are decided now. From 1 on, a host that
+// loses the live patch of an earlier rollout leaves the exposure of that. Records
+// from before, which have none, are applied as they were. From 2 on, a crash without
+// the patch no longer hides those with it in the same failure domain. From 3 on, a host
+// that comes back from boots again and again counts once, and what hosts crashed with
+// stays out when its aborted rollout retires. From 4 on, a machine that stands in for
+// a replaced one has time of its own to pass its checks, and a person who reverts reboots says
+// nothing of the live patch. How crashes are weighed changes for all
+// records: what was decided by that is a record of its own.
+const RecordVersion = 4
+
+// CheckVersion refuses a record whose rules this release does not know.
+func (r Record) CheckVersion() error {
+	if r.Version > RecordVersion {
+		return fmt.Errorf("record %d has version %d and this release reads up to %d: a newer release of afloat wrote it; run that release", r.Seq, r.Version, RecordVersion)
+	}
+	return nil
+}
+
+// Empty says that nothing was decided: there is nothing to append.
+func (r Record) Empty() bool {
+	return r.Command == nil && len(r.Retires) == 0 && r.parts() == 0
+}
+
+// Hosts are the hosts whose Desired this record may have changed: nudge them.
+func (r Record) Hosts() []fleet.HostID {
+	out := slices.Clone(r.Drops)
+	for _, a := range r.Adopts {
+		out = append(out, a.Host)
+	}
+	for _, s := range r.Successions {
+		out = append(out, s.New)
+	}
+	for _, m := range r.Moves {
+		if m.Orders() {
+			out = append(out, m.Hosts...)
+		}
+	}
+	return out
+}
+
+// names says that the record has something for the rollout.
+func (r Record) names(id string) bool {
+	return slices.ContainsFunc(r.Moves, func(m Move) bool { return m.Rollout == id }) ||
+		slices.ContainsFunc(r.Crashes, func(c CrashEvent) bool { return c.Patched == id || c.Also == id }) ||
+		slices.ContainsFunc(r.Changes, func(c Change) bool { return c.Rollout == id })
+}
+
+// Move takes hosts of one rollout and wave to a phase.
+type Move struct {
+	Rollout string            `json:"rollout"`
+	Wave    int               `json:"wave"`
+	To      rollout.HostPhase `json:"to"`
+	// Live is what the hosts are told to run, for the moves that tell (Orders).
+	Live bundle.Digest `json:"live,omitempty"`
+	// Act is what they are told to do; none calls off what they were told before.
+	Act    *Act   `json:"act,omitempty"`
+	Reason string `json:"reason,omitempty"`
+	// Gone: the hosts are enrolled no more, which is not a failure of the target.
+	Gone bool `json:"gone,omitempty"`
+	// Booted is what the end of an ordered boot proved.
+	Booted *Booted        `json:"booted,omitempty"`
+	Hosts  []fleet.HostID `json:"hosts"`
+	// Boots are the sums of the hosts' boot ids where they settle.
+	Boots []uint32 `json:"boots,omitempty"`
+}
+
+// Like says whether two moves differ in nothing but their hosts.
+func (m Move) Like(o Move) bool {
+	return o.Rollout == m.Rollout && o.Wave == m.Wave && o.To == m.To && o.Live == m.Live && o.Reason == m.Reason && o.Gone == m.Gone && same(o.Act, m.Act) && same(o.Booted, m.Booted)
+}
+
+// Orders says whether the move changes what the hosts are told.
+func (m Move) Orders() bool {
+	switch m.To {
+	case rollout.Admitted, rollout.Failed, rollout.Reverting:
+		return true
+	}
+	return false
+}
+
+// CrashEvent is a new crash and the rollouts it counts in.
+type CrashEvent struct {
+	health.Crash
+	// Patched is the rollout that it is held against, "" for none, and Also
+	// another one that may have done it as well.
+	Patched string `json:"patched,omitempty"`
+	Also    string `json:"also,omitempty"`
+	// Control are the rollouts that compare it with the hosts that ran their patch
+	// and those that did not.
+	Control []ControlGroup `json:"control,omitempty"`
+	// Outage is the domain that went down as a whole, neighbours without the
+	// patch included: then the crash says nothing about the patch.
+	Outage string `json:"outage,omitempty"`
+	// Fleet is how many hosts there were, for a boot that nobody explained.
+	Fleet int `json:"fleet,omitempty"`
+}
+
+// Change is a change of a rollout.
+type Change struct {
+	Rollout string `json:"rollout"`
+	rollout.Change
+	Few bool `json:"-"` // see Command
+	// Scope is set by the change that aborts or reverts the rollout.
+	Scope *rollout.Scope `json:"scope,omitempty"`
+}
+
+// Adopt takes over what a host runs that this State does not know of: the
+// store lost its tail, or the host is older than the store.
+type Adopt struct {
+	Host       fleet.HostID  `json:"host"`
+	Generation uint64        `json:"generation"`
+	Live       bundle.Digest `json:"live,omitempty"`
+}
+
+// ControlGroup is a rollout and the hosts that it compares with the crashed one: those with
+// the patch and those without it, none where one side is empty. For a boot that nobody
+// explained all three numbers count. Old records have Control alone, of the whole rollout:
+// there Patched is all that its exposure says.
+type ControlGroup struct {
+	Rollout string `json:"rollout"`
+	gate.AtRisk
+}
+
+// WaveEvent is a wave event of a rollout.
+type WaveEvent struct {
+	Rollout string `json:"rollout"`
+	rollout.WaveEvent
+}
+
+// Succession gives a replaced host's place in its rollout to the new machine.
+type Succession struct {
+	Old fleet.HostID `json:"old"`
+	New fleet.HostID `json:"new"`
+	// Generation of the new machine's first order, above any it has seen.
+	Generation uint64 `json:"generation"`
+}

@@ -1,0 +1,106 @@
+package state
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+	"unique"
+
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+// snapshot is State as it is stored.
+type snapshot struct {
+	Version  int                         `json:"version"`
+	Seq      uint64                      `json:"seq"`
+	At       time.Time                   `json:"at"`
+	Hosts    map[fleet.HostID]*Host      `json:"hosts"`
+	Rollouts []*rollout.Rollout          `json:"rollouts"`
+	Count    int                         `json:"count,omitempty"` // of rollouts, those that have retired too
+	Bad      map[bundle.Digest]Bad       `json:"bad"`
+	BadName  map[string]Bad              `json:"bad_name,omitempty"`
+	Proofs   map[string]Proof            `json:"proofs,omitempty"`
+	Times    map[string]ActionDurations  `json:"times,omitempty"`
+	Normal   gate.Normal                 `json:"normal,omitzero"`
+	Outages  map[string]time.Time        `json:"outages,omitempty"`
+	Trials   map[bundle.Digest]time.Time `json:"trials,omitempty"`
+	Tracked  []*Tracked                  `json:"tracked,omitempty"`
+}
+
+const snapshotVersion = 1
+
+// Snapshot encodes the state, so that only later records need to be replayed.
+func (s *State) Snapshot() ([]byte, error) {
+	data, err := json.Marshal(snapshot{snapshotVersion, s.seq, s.at, s.hosts, s.Rollouts(), s.Begun, s.BadBundles, s.BadTargets, s.proofs, s.times, s.normal, s.outages, s.Trials, s.Tracked})
+	if err != nil {
+		return nil, fmt.Errorf("encode snapshot: %w", err)
+	}
+	return data, nil
+}
+
+// Restore reads what Snapshot made.
+func Restore(data []byte) (*State, error) { return RestoreSharing(data, nil) }
+
+// RestoreSharing is Restore as NewSharing is New.
+func RestoreSharing(data []byte, shelf policy.Shelf) (*State, error) {
+	var snap snapshot
+	err := json.Unmarshal(data, &snap)
+	if snap.Version > snapshotVersion {
+		return nil, fmt.Errorf("read snapshot: version %d, this is %d: a newer release of afloat wrote it; run that release", snap.Version, snapshotVersion)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read snapshot: %w", err)
+	}
+	if snap.Version != snapshotVersion {
+		return nil, fmt.Errorf("read snapshot: version %d, this is %d", snap.Version, snapshotVersion)
+	}
+	s := NewSharing(shelf)
+	s.seq, s.at, s.Begun, s.normal = snap.Seq, snap.At, max(snap.Count, len(snap.Rollouts)), snap.Normal
+	for id, h := range snap.Hosts {
+		if h != nil {
+			h.share()
+			s.hosts[id] = h
+		}
+	}
+	maps.Copy(s.BadBundles, snap.Bad)
+	maps.Copy(s.BadTargets, snap.BadName)
+	maps.Copy(s.proofs, snap.Proofs)
+	maps.Copy(s.times, snap.Times)
+	maps.Copy(s.outages, snap.Outages)
+	maps.Copy(s.Trials, snap.Trials)
+	s.Tracked = slices.DeleteFunc(snap.Tracked, func(t *Tracked) bool { return t == nil || t.Hosts == nil })
+	for _, r := range snap.Rollouts {
+		if r == nil {
+			return nil, fmt.Errorf("read snapshot: a rollout is missing")
+		}
+		if err := r.Restore(shelf); err != nil {
+			return nil, fmt.Errorf("read snapshot: %w", err)
+		}
+		s.rollouts[r.ID], s.RolloutIDs = r, append(s.RolloutIDs, r.ID)
+		for _, d := range r.Bundles { // snapshots from before name no trials
+			if _, known := s.Trials[d]; !known {
+				s.Trials[d] = time.Time{}
+			}
+		}
+	}
+	return s, nil
+}
+
+// share lets hosts have one copy of the words that most of them have in common:
+// decoded they would have as many as there are hosts.
+func (h *Host) share() {
+	h.Live, h.Prev, h.Phase = one(h.Live), one(h.Prev), one(h.Phase)
+	h.Rollout, h.Reason, h.BackIn = one(h.Rollout), one(h.Reason), one(h.BackIn)
+	h.Earlier = slices.Clone(h.Earlier) // without room for more
+	for i := range h.Earlier {
+		h.Earlier[i].Rollout = one(h.Earlier[i].Rollout)
+	}
+}
+
+func one[T comparable](v T) T { return unique.Make(v).Value() }

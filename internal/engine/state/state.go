@@ -1,0 +1,180 @@
+// Package state is what was decided for hosts and rollouts, and nothing else. It is
+// made of Records: the same ones in the same order give the same State, on every
+// server and in the simulator. It decides nothing.
+package state
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// State is everything durable: what Apply has made of the records. It has one
+// owner; nothing in it is safe for concurrent use.
+type State struct {
+	seq        uint64
+	at         time.Time
+	hosts      map[fleet.HostID]*Host
+	rollouts   map[string]*rollout.Rollout
+	RolloutIDs []string // oldest first
+	Begun      int      // how many rollouts there were, those that have retired too
+	BadBundles map[bundle.Digest]Bad
+	// Trials are the live patches that any host was ever told to run, and until when the
+	// first one tries them for the others: see try.
+	Trials     map[bundle.Digest]time.Time
+	BadTargets map[string]Bad // targets that are no bundle, by their name: see TargetReverted
+	Tracked    []*Tracked     // oldest first
+	allowed    int            // how often something reverted was let back; not stored
+	proofs     map[string]Proof
+	times      map[string]ActionDurations
+	normal     gate.Normal
+	outages    map[string]time.Time // see noteOutage
+	learned    int                  // how often what is expected of a class changed; not stored
+	touched    []HostChange         // see TakeChanges; not stored
+	shelf      policy.Shelf
+	ahead      Command // see Expect
+}
+
+// HostChange is a host that a record was about, as it is now.
+type HostChange struct {
+	ID   fleet.HostID
+	Host *Host
+}
+
+// Basis is what plans rest on besides hosts: once it changes, they are made anew.
+type Basis struct{ badBundles, badTargets, rollouts, allowed, requiring int }
+
+// New is the state before the first record.
+func New() *State { return NewSharing(nil) }
+
+// NewSharing is New for one of several states of the same log: they take the
+// policies from the shelf. nil shares nothing.
+func NewSharing(shelf policy.Shelf) *State {
+	return &State{shelf: shelf, hosts: map[fleet.HostID]*Host{}, rollouts: map[string]*rollout.Rollout{}, BadBundles: map[bundle.Digest]Bad{}, Trials: map[bundle.Digest]time.Time{}, BadTargets: map[string]Bad{}, proofs: map[string]Proof{}, times: map[string]ActionDurations{}, outages: map[string]time.Time{}}
+}
+
+// Seq is the number of records applied.
+func (s *State) Seq() uint64 { return s.seq }
+
+// At is the time of the last record applied.
+func (s *State) At() time.Time { return s.at }
+
+// Rollout is one rollout, nil if there is none of that id. The caller must not change it.
+func (s *State) Rollout(id string) *rollout.Rollout { return s.rollouts[id] }
+
+// Rollouts are all rollouts, oldest first. The caller must not change them.
+func (s *State) Rollouts() []*rollout.Rollout {
+	out := make([]*rollout.Rollout, 0, len(s.RolloutIDs))
+	for _, id := range s.RolloutIDs {
+		out = append(out, s.rollouts[id])
+	}
+	return out
+}
+
+// Host is what was decided for a host, the zero Host if nothing was.
+func (s *State) Host(id fleet.HostID) Host {
+	if h := s.hosts[id]; h != nil {
+		return *h
+	}
+	return Host{}
+}
+
+// Decided is what was decided for a host, nil if nothing was. The caller must not
+// change it.
+func (s *State) Decided(id fleet.HostID) *Host { return s.hosts[id] }
+
+// Basis is that of now. What was reverted only grows but for Allow, and the rollouts
+// that require a boot only become fewer unless there is a new one: counts are enough.
+func (s *State) Basis() Basis {
+	return Basis{len(s.BadBundles), len(s.BadTargets), s.Begun, s.allowed, len(s.RequireBoot())}
+}
+
+// TakeChanges are the hosts that records were about since it was called last.
+func (s *State) TakeChanges() []HostChange {
+	out := s.touched
+	s.touched = nil
+	return out
+}
+
+// Learned is how often what is expected of a class of hardware has changed.
+func (s *State) Learned() int { return s.learned }
+
+// Desired is what a host should be, as far as rollouts decide: the caller
+// fills in Epoch, Mode and Withdrawn and signs it. A host that no rollout has
+// taken stays what it settled on.
+func (s *State) Desired(id fleet.HostID) wire.Desired {
+	h := s.Host(id)
+	d := wire.Desired{Version: wire.Version, Host: id, Generation: max(1, h.Generation), Rollout: h.Rollout, Live: h.Live}
+	h.Act.fill(&d)
+	d.Acted = d.Nonce != "" && (h.Phase == rollout.Soaking || h.Phase == rollout.Done)
+	if r := s.rollouts[h.Rollout]; r != nil && d.Action == wire.ActionReboot {
+		d.Kexec = r.Policy.Kexec
+	}
+	return d
+}
+
+// Permits says whether hosts of the rollout may start something new: the
+// caller signs a wire.Permit for it then. Paused and held rollouts get none,
+// so their admitted hosts that have not begun do not begin. Going back and
+// coming back to what has settled is always permitted.
+func (s *State) Permits(id string) bool {
+	r := s.rollouts[id]
+	return r != nil && r.Phase != rollout.PhasePaused && r.Hold.Rule == ""
+}
+
+// Active are the rollouts of which something may still follow, oldest first.
+func (s *State) Active() []*rollout.Rollout {
+	return slices.DeleteFunc(s.Rollouts(), func(r *rollout.Rollout) bool { return r.Phase.Over() })
+}
+
+// Watched are the rollouts whose hosts are looked after: the active ones, and
+// those of which hosts past the point of no return are still on their way.
+func (s *State) Watched(at time.Time) []*rollout.Rollout {
+	return slices.DeleteFunc(s.Rollouts(), func(r *rollout.Rollout) bool { return r.Phase.Over() && !r.AnyActing() || s.Rests(r, at) })
+}
+
+// host is a host about to be changed.
+func (s *State) host(id fleet.HostID) *Host {
+	h := s.hosts[id]
+	if h == nil {
+		h = &Host{Generation: 1}
+		s.hosts[id] = h
+	}
+	s.touched = append(s.touched, HostChange{id, h})
+	return h
+}
+
+func (s *State) with(id string, fn func(*rollout.Rollout) error) error {
+	r := s.rollouts[id]
+	if r == nil {
+		return fmt.Errorf("there is no rollout %s: %w", id, rollout.ErrIllegal)
+	}
+	return fn(r)
+}
+
+// NextID is that of the next rollout.
+func (s *State) NextID() string { return fmt.Sprintf("r%d", s.Begun+1) }
+
+// IsID says that a text has the form of a rollout's id.
+func IsID(text string) bool { return len(text) > 1 && strings.TrimRight(text, "0123456789") == "r" }
+
+// NextRecord is the next record, still empty. Time never runs backwards in the log.
+func (s *State) NextRecord(now time.Time) Record {
+	return Record{Seq: s.seq + 1, At: Later(s.at, now.UTC().Round(0)), Version: RecordVersion}
+}
+
+// Later is the later of two times.
+func Later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}

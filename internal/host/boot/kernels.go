@@ -1,0 +1,283 @@
+package boot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/afloat-project/afloat/internal/model/kernel"
+)
+
+// Kernels are those that a host has and can get, and the way to boot one of them.
+type Kernels struct {
+	Loader
+	Packages Packages
+	Root     string // where the host's files are: "/"
+	Run      Runner
+}
+
+// OfThisHost is what this host boots its kernels by and gets them from. It needs systemd, and
+// the boot loader or its set-up may be missing: see Able.
+func OfThisHost() *Kernels {
+	k := &Kernels{Loader: LoaderOf("/", BySystemd), Packages: Apt{Run: BySystemd, Ask: Here}, Root: "/", Run: BySystemd}
+	if size("/var/lib/dpkg/status") == 0 {
+		k.Packages = DNF{Run: BySystemd, Ask: Here}
+	}
+	return k
+}
+
+// Prepare makes sure that a kernel can be booted once, and gets it if the host does not
+// have it. It is named by its release or by its package's version; "" is what the
+// host boots by default. What is in the way is found before anything is changed; an
+// error that wraps ErrForNow goes by itself. The kernel that runs stays the default.
+func (k *Kernels) Prepare(ctx context.Context, name string, running kernel.ID) (release string, err error) {
+	if strings.Contains(name, "/") {
+		return "", fmt.Errorf("no kernel has a name like %q", name)
+	}
+	if err := k.Able(); err != nil {
+		return "", err
+	}
+	if err := k.Has(running.Release); err != nil {
+		return "", fmt.Errorf("there would be no way back: %w", err)
+	}
+	switch {
+	case name == "":
+		if release, err = k.Default(); err != nil {
+			return "", err
+		}
+		if release == "" {
+			return "", errors.New("the boot loader's default entry is not a known kernel of this host: name the kernel in the policy")
+		}
+	case running.Named(name):
+		release = running.Release
+	case k.image(name):
+		release = name
+	default:
+		if release, err = k.get(ctx, name, running); err != nil {
+			return "", err
+		}
+	}
+	for _, wrong := range []error{k.sound(ctx), k.lacks(release), k.unbuilt(release, running.Release), k.Check(release)} {
+		if wrong != nil {
+			return "", wrong
+		}
+	}
+	if err := k.Writable(ctx, release, running.Release); err != nil {
+		return "", err
+	}
+	if err := k.complete(ctx, release, running.Release); err != nil {
+		return "", err
+	}
+	return release, nil
+}
+
+// complete installs the driver packages that a kernel lacks because only its image was installed.
+func (k *Kernels) complete(ctx context.Context, release, running string) error {
+	if k.Packages == nil || release == running {
+		return nil
+	}
+	p, err := k.Packages.Missing(ctx, release, running)
+	if err != nil || len(p.With) == 0 {
+		return err
+	}
+	if err := k.Packages.Check(ctx, p); err != nil {
+		return err
+	}
+	return k.Packages.Install(ctx, p)
+}
+
+// sound says that packages are half installed, nil if they are not: a host may not come back from a
+// reboot in the middle of an update.
+func (k *Kernels) sound(ctx context.Context) error {
+	if k.Packages == nil {
+		return nil
+	}
+	return k.Packages.Sound(ctx)
+}
+
+// get installs a kernel's package.
+func (k *Kernels) get(ctx context.Context, name string, running kernel.ID) (string, error) {
+	p, err := k.Packages.Find(ctx, name, running.Release)
+	if err != nil || p.Installed {
+		return p.Release, err
+	}
+	if p.Release == running.Release {
+		return "", fmt.Errorf("%s %s would take the place of the kernel that runs, %s, so there would be no way back: boot another kernel first, or install it by hand",
+			p.Name, p.Version, running.Release)
+	}
+	if err := k.Packages.Check(ctx, p); err != nil {
+		return "", err
+	}
+	if err := k.room(p.Release, running.Release); err != nil {
+		return "", err
+	}
+	// Whatever installs a kernel puts it first in the menu.
+	if err := k.Pin(ctx, running.Release); err != nil {
+		return "", err
+	}
+	if err := k.Packages.Install(ctx, p); err != nil {
+		return "", err
+	}
+	return p.Release, k.Pin(ctx, running.Release) // some distributions make the newest the default by themselves
+}
+
+func (k *Kernels) boot(name string) string { return filepath.Join(k.Root, "boot", name) }
+
+// image says that a kernel is there, in one of the two places where distributions put them.
+func (k *Kernels) image(release string) bool {
+	return size(k.boot("vmlinuz-"+release)) > 0 || size(filepath.Join(k.modules(release), "vmlinuz")) > 0
+}
+
+func (k *Kernels) modules(release string) string {
+	return filepath.Join(k.Root, "lib/modules", release)
+}
+
+// lacks says which part of a kernel is not there, nil if it is whole.
+func (k *Kernels) lacks(release string) error {
+	if !k.image(release) {
+		return fmt.Errorf("kernel %s is not installed: /boot has no vmlinuz-%s", release, release)
+	}
+	if size(filepath.Join(k.modules(release), "modules.dep")) == 0 {
+		return fmt.Errorf("kernel %s has no modules: run `depmod %s`, or install its package again", release, release)
+	}
+	return nil
+}
+
+func noInitrd(release string) error {
+	return fmt.Errorf("kernel %s has no initrd and would not find its disk: run `update-initramfs -c -k %s`, or `dracut --kver %s`", release, release, release)
+}
+
+// size of a file in bytes, 0 if it cannot be seen.
+func size(path string) int64 {
+	info, err := os.Stat(path)
+	if err != nil {
+		return 0
+	}
+	return info.Size()
+}
+
+// room says that another kernel does not fit where the loader reads them, nil if it does.
+func (k *Kernels) room(release, running string) error {
+	files := append(k.Files(running), k.boot("System.map-"+running), k.boot("config-"+running))
+	var need int64
+	for _, file := range files {
+		need += size(file)
+	}
+	need += need / 10
+	dir := filepath.Dir(files[0])
+	var at unix.Statfs_t
+	if err := unix.Statfs(dir, &at); err != nil {
+		return fmt.Errorf("look how full %s is: %w", dir, err)
+	}
+	if free := int64(at.Bavail) * at.Bsize; free < need {
+		return fmt.Errorf("%s has %d MB free and kernel %s needs %d MB: %s removes kernels that are not used any more",
+			dir, free>>20, release, need>>20, k.Packages.Cleanup())
+	}
+	return nil
+}
+
+// unbuilt names modules from outside of the kernel that the one which runs has, mostly by
+// DKMS, and another has not.
+func (k *Kernels) unbuilt(release, running string) error {
+	have, err := k.outside(running)
+	if err != nil {
+		return err
+	}
+	new, err := k.outside(release)
+	if err != nil {
+		return err
+	}
+	missing := slices.DeleteFunc(have, func(m string) bool { return slices.Contains(new, m) })
+	if len(missing) == 0 {
+		return nil
+	}
+	return fmt.Errorf("kernel %s lacks modules that this host built for %s: %s; install linux-headers-%s and run `dkms autoinstall -k %s`",
+		release, running, strings.Join(missing, ", "), release, release)
+}
+
+// outside are the modules of a kernel that did not come with it.
+func (k *Kernels) outside(release string) (names []string, err error) {
+	for _, folder := range []string{"updates", "extra", "weak-updates"} {
+		err := filepath.WalkDir(filepath.Join(k.modules(release), folder), func(path string, _ fs.DirEntry, err error) error {
+			if name, _, is := strings.Cut(filepath.Base(path), ".ko"); is && !slices.Contains(names, name) {
+				names = append(names, name)
+			}
+			return err
+		})
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, fmt.Errorf("look for modules from outside of kernel %s: %w", release, err)
+		}
+	}
+	slices.Sort(names)
+	return names, nil
+}
+
+// CanKexec says why the running kernel cannot start another one, nil if it can.
+func (k *Kernels) CanKexec() error {
+	if off, _ := os.ReadFile(filepath.Join(k.Root, "proc/sys/kernel/kexec_load_disabled")); strings.TrimSpace(string(off)) != "0" {
+		return errors.New("this host may not boot by kexec: kernel.kexec_load_disabled is not 0")
+	}
+	for _, dir := range []string{"usr/sbin", "sbin", "usr/bin"} {
+		if size(filepath.Join(k.Root, dir, "kexec")) > 0 {
+			return nil
+		}
+	}
+	return errors.New("this host cannot boot by kexec: install the package kexec-tools")
+}
+
+// Kexec ends the boot in order, and has the running kernel start another one with its own parameters.
+func (k *Kernels) Kexec(ctx context.Context, release string) error {
+	files := k.Files(release)
+	if len(files) < 2 {
+		return noInitrd(release)
+	}
+	line, err := k.parametersNow()
+	if err != nil {
+		return err
+	}
+	initrd := files[len(files)-1] // one before it has the processor's microcode, which that has already
+	if _, err := k.Run(ctx, "kexec", "--load", "--kexec-syscall-auto", files[0], "--initrd="+initrd, "--command-line="+line); err != nil {
+		return fmt.Errorf("load kernel %s: %w", release, err)
+	}
+	if _, err := k.Run(ctx, "systemctl", "--no-block", "kexec"); err != nil {
+		return fmt.Errorf("boot by kexec: %w", err)
+	}
+	return nil
+}
+
+// parametersNow are those of the running kernel. One that panics has to give way to the next boot,
+// also if this one was started before that was set up.
+func (k *Kernels) parametersNow() (string, error) {
+	words, err := runningParameters(k.Root)
+	if err != nil {
+		return "", fmt.Errorf("read the kernel's parameters: %w", err)
+	}
+	words = slices.DeleteFunc(words, func(w string) bool { return w == "panic=0" })
+	if !slices.ContainsFunc(words, func(w string) bool { return strings.HasPrefix(w, "panic=") }) {
+		words = append(words, "panic=30")
+	}
+	return strings.Join(words, " "), nil
+}
+
+// runningParameters are those of the running kernel, without what its boot loader added.
+func runningParameters(root string) ([]string, error) {
+	now, err := os.ReadFile(filepath.Join(root, "proc/cmdline"))
+	return slices.DeleteFunc(strings.Fields(string(now)), func(w string) bool {
+		return strings.HasPrefix(w, "BOOT_IMAGE=") || strings.HasPrefix(w, "initrd=")
+	}), err
+}
+
+// Reboot ends the boot in order. It returns once the service manager has begun to.
+func (k *Kernels) Reboot(ctx context.Context) error {
+	if _, err := k.Run(ctx, "systemctl", "--no-block", "reboot"); err != nil {
+		return fmt.Errorf("reboot: %w", err)
+	}
+	return nil
+}

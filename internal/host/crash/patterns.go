@@ -1,0 +1,88 @@
+package crash
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// hardLockup is a CPU that takes no interrupts. The kernel sets no taint flag for it.
+var hardLockup = headline{"", wire.CrashOops, levelError, 0}
+
+// hardLockupPattern is that whole line. It begins with "NMI watchdog: " in 5.10 and 6.1, with
+// "watchdog: " in 6.12, and with "watchdog: CPU3: " in 7.3. RHEL 8 prints no newline after it, so the module list can follow.
+var hardLockupPattern = regexp.MustCompile(`^(?:(?:NMI )?watchdog: )?(?:CPU\d+: )?Watchdog detected hard LOCKUP on cpu \d+(?:$|Modules linked in:)`)
+
+// hardware is a panic for a hardware error, which no patch is to blame for.
+var hardware = headline{"", wire.CrashWarning, levelError, 0}
+
+// hardwarePattern matches those panics. "NMI: Not continuing" is not among them: administrators
+// send an NMI to get a dump of a kernel that hangs.
+var hardwarePattern = regexp.MustCompile(`^` + panicked + `: (?:` + strings.Join([]string{
+	// arch/x86/kernel/cpu/mce
+	`(?:Fatal |Fatal local |Local fatal |Panicing |Too many consecutive |Consecutive )?[Mm]achine check`,
+	`Timeout: (?:Not all CPUs entered broadcast exception handler|.* machine check processing)`,
+	`MCA architectural violation`,
+	`Failed kernel mode recovery`,
+	// drivers/acpi/apei, drivers/edac, drivers/cxl, mm/memory-failure.c, arch/x86/kernel/nmi.c
+	`(?:GHES: )?Fatal hardware error`,
+	`UE .*\(.*page:0x`,
+	`EDAC[: ]`,
+	`CXL cachemem error`,
+	`Memory failure on page`,
+	`NMI IOCK error`,
+}, "|") + `)`)
+
+// followsPattern matches the panics that only say that the fault before them was fatal.
+var followsPattern = regexp.MustCompile(`^` + panicked + `: (?:Fatal exception|softlockup: hung tasks|Hard LOCKUP)`)
+
+// fatalPattern matches the headlines that the line of diePattern always follows.
+var fatalPattern = regexp.MustCompile(`^(?:BUG: kernel NULL pointer dereference|BUG: unable to handle page fault|BUG: .*stack guard page was hit|kernel BUG at )`)
+
+// reportPattern matches the lines that reports consist of: frames, registers and their headings.
+var reportPattern = regexp.MustCompile(`\+0x[0-9a-f]+/0x[0-9a-f]+|^ ?</?[A-Z#]+>$|^---\[ end |` +
+	`^(?:[A-Z][A-Z0-9_]{1,7}|#PF|Code|Call Trace|Tainted|Hardware name|Workqueue|Modules linked in):`)
+
+// programPattern matches the lines that begin with a name that an unprivileged program chose.
+var programPattern = regexp.MustCompile(`^.{0,15}(?:\[\d+\]:? (?:segfault at|vsyscall|bad frame|overflowed sigaltstack)| invoked oom-killer: |: page allocation failure: |: vmalloc error: )`)
+
+// rewrite replaces one kind of text that differs between two hosts with the same fault.
+type rewrite struct {
+	pattern *regexp.Regexp
+	with    string
+}
+
+// rewrites are applied in order. Signatures of agents of different versions are compared with each
+// other, so a rule must leave a headline alone that has nothing varying, and otherwise should give
+// the form that most hosts print.
+var rewrites = []rewrite{
+	// The program that happened to run.
+	{regexp.MustCompile(`(?: Comm[: ]|, CPU#).*`), ""},
+	{regexp.MustCompile(`^INFO: task .{1,15}:\d+`), "INFO: task"},
+	{regexp.MustCompile(`^(watchdog: BUG: soft lockup|BUG: workqueue lockup) - .*`), "$1"},
+	{regexp.MustCompile(`^(BUG: (?:scheduling [a-z -]+|workqueue leaked [A-Za-z, ]+|using \S+ in preemptible \[\w+\] code)): .*`), "$1"},
+	{regexp.MustCompile(`^(BUG: (?:Bad page [a-z]+ in process|(?:spinlock|rwlock) [a-z -]+ on CPU)).*`), "$1"},
+	// The CPUs, files and devices that it happened to.
+	{regexp.MustCompile(`^.*(Watchdog detected hard LOCKUP).*`), "$1"},
+	{regexp.MustCompile(`(stalls on (?:CPUs/)?tasks:).*`), "$1"},
+	{regexp.MustCompile(`^(BUG: Dentry) .*( still in use).*`), "$1$2"},
+	{regexp.MustCompile(`\(device [^)]+\)`), "(device)"},
+	// A live patch's module has another name for each kernel.
+	{regexp.MustCompile(` \[afloat_[^\]]*\]`), ""},
+	// What the kernel guesses from the value of a bad pointer.
+	{regexp.MustCompile(`general protection fault, maybe for address`), "general protection fault, probably for non-canonical address"},
+	// The error code, and flags such as PTI, which depends on the CPU.
+	{regexp.MustCompile(`: [0-9a-f]{4,16} \[#\d+\].*`), ": N N PREEMPT SMP NOPTI"},
+	// Offsets, addresses, and CPU and process numbers.
+	{regexp.MustCompile(`\+0x[0-9a-f]+/0x[0-9a-f]+`), ""},
+	{regexp.MustCompile(`0x[0-9a-f]+|\b[0-9a-f]{8,16}\b|\(_*ptrval_*\)|\[#\d+\]|\b\d+\b`), "N"},
+}
+
+// normal returns a headline without the text that differs between two hosts with the same fault.
+func normal(text string) string {
+	for _, r := range rewrites {
+		text = r.pattern.ReplaceAllString(text, r.with)
+	}
+	return text
+}

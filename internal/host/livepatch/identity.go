@@ -1,0 +1,98 @@
+package livepatch
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/afloat-project/afloat/internal/model/kernel"
+)
+
+const (
+	moduleDir = "module" // below /sys
+	idNote    = "notes/.note.gnu.build-id"
+	// maxModuleFile bounds the file of a module, in bytes.
+	maxModuleFile = 256 << 20
+)
+
+// BuildID is the build id of a loaded module, "" if it has none. known is false if
+// no module of that name is loaded.
+func (k *Kernel) BuildID(module string) (id string, known bool, err error) {
+	if !fs.ValidPath(module) || strings.Contains(module, "/") || module == "." {
+		return "", false, fmt.Errorf("read build id of %q: not a name", module)
+	}
+	note, err := k.sys.ReadFile(filepath.Join(moduleDir, module, idNote))
+	if err == nil {
+		id, _ = kernel.ParseBuildID(note)
+		return id, true, nil
+	}
+	if _, there := k.sys.Stat(filepath.Join(moduleDir, module)); there == nil {
+		return "", true, nil
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
+		return "", false, fmt.Errorf("read build id of module %s: %w", module, err)
+	}
+	return "", false, nil
+}
+
+// FileBuildID is the same of the file that modprobe would load. known is false where
+// depmod knows of none.
+func (k *Kernel) FileBuildID(module string) (id string, known bool, err error) {
+	path, err := k.File(module)
+	if path == "" || err != nil {
+		return "", false, err
+	}
+	id, err = readBuildID(path)
+	return id, err == nil, err
+}
+
+// File is the one that modprobe would load, which depmod has chosen among all of that
+// name; "" where it knows of none.
+func (k *Kernel) File(module string) (string, error) {
+	release, err := k.proc.ReadFile("sys/kernel/osrelease")
+	if err != nil {
+		return "", fmt.Errorf("read kernel release: %w", err)
+	}
+	dir := filepath.Join(k.modules, strings.TrimSpace(string(release)))
+	index, err := os.ReadFile(filepath.Join(dir, "modules.dep"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	if err != nil {
+		return "", fmt.Errorf("read modules' files: %w", err)
+	}
+	for line := range bytes.Lines(index) {
+		path, _, ok := strings.Cut(string(line), ":")
+		if !ok || kernel.ModuleName(path) != module {
+			continue
+		}
+		if !filepath.IsAbs(path) {
+			path = filepath.Join(dir, path)
+		}
+		return path, nil
+	}
+	return "", nil
+}
+
+func readBuildID(path string) (string, error) {
+	if st, err := os.Stat(path); err != nil || st.Size() > maxModuleFile {
+		return "", errors.Join(err, fmt.Errorf("read build id: %s cannot be read whole", path))
+	}
+	packed, err := os.ReadFile(path)
+	if err != nil {
+		return "", fmt.Errorf("read build id: %w", err)
+	}
+	file, err := kernel.Decompress(packed)
+	if err != nil {
+		return "", fmt.Errorf("read build id of %s: %w", path, err)
+	}
+	id, _, err := kernel.ReadBuildIDNote(bytes.NewReader(file))
+	if errors.Is(err, kernel.ErrNoIdentity) {
+		return "", nil
+	}
+	return fmt.Sprintf("%x", id), err
+}

@@ -1,0 +1,56 @@
+package probe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/hook"
+)
+
+// answersWithin is how long a program of the owner's may take.
+const answersWithin = time.Minute
+
+// Folders of the owner's programs, in the configuration folder.
+const (
+	vetoes = "veto.d"
+	checks = "checks.d"
+	probes = "probes.d"
+)
+
+// Checks runs the programs in checks.d of the configuration's folder, all of them, and
+// returns what each that fails says: by these the host's owner tells whether it does its work.
+func (h *Host) Checks(ctx context.Context, config string) []string {
+	return h.ownersSay(ctx, filepath.Join(config, checks), "check")
+}
+
+// ownersSay runs the programs of a folder by name. One that does not answer has failed.
+func (h *Host) ownersSay(ctx context.Context, dir, what string) []string {
+	names, err := hook.In(dir)
+	if err != nil {
+		return []string{err.Error()}
+	}
+	var failed []string
+	for _, name := range names {
+		if err := h.ask(ctx, filepath.Join(dir, name)); err != nil {
+			failed = append(failed, fmt.Sprintf("%s %s: %s", what, name, err))
+		}
+	}
+	return failed
+}
+
+func (h *Host) ask(ctx context.Context, program string) error {
+	within, cancel := context.WithTimeout(ctx, answersWithin)
+	defer cancel()
+	_, err := h.Run(within, program)
+	switch {
+	case err == nil || ctx.Err() != nil:
+		return err
+	case within.Err() != nil:
+		return fmt.Errorf("no answer within %s", answersWithin)
+	}
+	return errors.New(strings.TrimPrefix(err.Error(), program+": "))
+}

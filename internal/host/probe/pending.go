@@ -1,0 +1,133 @@
+package probe
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/host/boot"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// Pending is what updates of this host wait for: a boot, or restarts of services. It goes
+// by the marks and tools of the distribution, as far as they are there.
+func (h *Host) Pending(ctx context.Context, running string) (wire.Pending, error) {
+	var p wire.Pending
+	newest, err := boot.Newest(h.Root, running)
+	errs := []error{err}
+	p.Kernel = newest
+	for _, ask := range []func(context.Context) ([]string, error){h.marked, h.needrestart, h.needsRestarting} {
+		reasons, err := ask(ctx)
+		errs = append(errs, err)
+		for _, r := range reasons {
+			if r = wire.Line(strings.TrimSpace(r), wire.MaxPendingName); r != "" && !slices.Contains(p.Reboot, r) && len(p.Reboot) < wire.MaxPending {
+				p.Reboot = append(p.Reboot, r)
+			}
+		}
+	}
+	stale, err := h.Stale()
+	for _, s := range stale[:min(len(stale), wire.MaxPending)] {
+		p.Restart = append(p.Restart, wire.Line(s.Unit, wire.MaxPendingName))
+	}
+	return p, errors.Join(append(errs, err)...)
+}
+
+// marked are the packages that have left Debian's mark for a reboot.
+func (h *Host) marked(context.Context) ([]string, error) {
+	const mark = "run/reboot-required"
+	if _, err := os.Stat(filepath.Join(h.Root, mark)); errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	f, err := os.Open(filepath.Join(h.Root, mark+".pkgs"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return []string{"a package that left no name"}, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read who wants a reboot: %w", err)
+	}
+	defer f.Close()
+	var packages []string
+	lines := bufio.NewScanner(io.LimitReader(f, 64<<10)) // each update adds to it
+	for lines.Scan() {
+		packages = append(packages, lines.Text())
+	}
+	return packages, nil
+}
+
+// needrestart says what that program finds out about the kernel.
+func (h *Host) needrestart(ctx context.Context) ([]string, error) {
+	if !h.has("usr/sbin/needrestart") {
+		return nil, nil
+	}
+	said, err := h.Run(ctx, "/usr/sbin/needrestart", "-b", "-k") // in batch mode it restarts nothing
+	if err != nil {
+		return nil, err
+	}
+	is := map[string]string{}
+	for line := range strings.Lines(said) {
+		key, value, _ := strings.Cut(strings.TrimSpace(line), ": ")
+		is[key] = value
+	}
+	switch is["NEEDRESTART-KSTA"] {
+	case "2":
+		return []string{"a newer build of the kernel that runs"}, nil
+	case "3":
+		return []string{"kernel " + is["NEEDRESTART-KEXP"]}, nil
+	}
+	return nil, nil
+}
+
+// needsRestarting are the packages for which a host with rpm wants a reboot.
+func (h *Host) needsRestarting(ctx context.Context) ([]string, error) {
+	if !h.has("usr/bin/needs-restarting") {
+		return nil, nil
+	}
+	said, err := h.Run(ctx, "/usr/bin/needs-restarting", "-r") // fails if it wants one
+	var packages []string
+	for line := range strings.Lines(said) {
+		if name, ok := strings.CutPrefix(strings.TrimSpace(line), "* "); ok {
+			packages = append(packages, name)
+		}
+	}
+	if err != nil && len(packages) > 0 {
+		return packages, nil
+	}
+	return nil, err
+}
+
+func (h *Host) has(program string) bool {
+	_, err := os.Stat(filepath.Join(h.Root, program))
+	return err == nil
+}
+
+// BootTook is how long the last boot took, until everything had started; 0 while it goes on.
+func (h *Host) BootTook(ctx context.Context) (time.Duration, error) {
+	said, err := h.Ask(ctx, "systemctl", "show", "--property=FirmwareTimestampMonotonic", "--property=FinishTimestampMonotonic")
+	if err != nil {
+		return 0, fmt.Errorf("ask how long the boot took: %w", err)
+	}
+	var took, finished time.Duration
+	for line := range strings.Lines(said) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		us, err := strconv.ParseInt(value, 10, 64)
+		if err != nil {
+			continue
+		}
+		if took += time.Duration(us) * time.Microsecond; name == "FinishTimestampMonotonic" { // firmware and loader come before the kernel's clock
+			finished = time.Duration(us)
+		}
+	}
+	if finished == 0 {
+		return 0, nil
+	}
+	return took, nil
+}

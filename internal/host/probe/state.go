@@ -1,0 +1,165 @@
+// Package probe looks at a host around a disruption: who objects to it, what would not
+// survive it, and whether the host is afterwards what it was before.
+package probe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/afloat-project/afloat/internal/host/boot"
+)
+
+// Host is the machine that is looked at.
+type Host struct {
+	Root string      // where its files are: "/"
+	Ask  boot.Runner // for questions to its service manager
+	Run  boot.Runner // for its owner's programs, which may need every right
+	Bare bool        // there is no systemd, so it has no units
+	// Program runs Battery as a process of its own, outside of the agent's sandbox: `PROGRAM probe`.
+	Program string
+}
+
+// OfThisHost asks systemd, if there is one.
+func OfThisHost(program string) *Host {
+	if _, err := os.Stat("/run/systemd/system"); err != nil { // see sd_booted(3)
+		return &Host{Root: "/", Ask: boot.Here, Run: boot.Here, Bare: true, Program: program}
+	}
+	return &Host{Root: "/", Ask: boot.Here, Run: boot.BySystemd, Program: program}
+}
+
+// State is what of a host has to be the same after a reboot.
+type State struct {
+	Failed []string `json:"failed,omitempty"` // units
+	Mounts []string `json:"mounts,omitempty"` // those that the host's configuration names
+	Routes []string `json:"routes,omitempty"` // by default
+	Probes []Result `json:"probes,omitempty"`
+}
+
+// State says how the host is now.
+func (h *Host) State(ctx context.Context) (State, error) {
+	units, err := h.units(ctx, "*")
+	if err != nil {
+		return State{}, err
+	}
+	s := State{}
+	for _, u := range units {
+		switch {
+		case u["ActiveState"] == "failed" && !strings.HasPrefix(u["Id"], "user@"): // any user can have his own manager fail
+			s.Failed = append(s.Failed, u["Id"])
+		case u["ActiveState"] == "active" && u["Where"] != "" && u["FragmentPath"] != "" && u["Transient"] != "yes":
+			s.Mounts = append(s.Mounts, u["Where"])
+		}
+	}
+	s.Routes, err = h.routes()
+	return s, err
+}
+
+// Since says what is worse than before, nil for nothing.
+func (s State) Since(before State) []string {
+	var worse []string
+	for _, unit := range missing(before.Failed, s.Failed) {
+		worse = append(worse, "unit "+unit+" has failed, and had not before")
+	}
+	for _, path := range missing(s.Mounts, before.Mounts) {
+		worse = append(worse, path+" is not mounted, and was before")
+	}
+	for _, route := range missing(s.Routes, before.Routes) {
+		worse = append(worse, "there is no "+route+", and there was before")
+	}
+	return append(worse, Broken(before.Probes, s.Probes)...)
+}
+
+// missing are those of want that have lacks.
+func missing(have, want []string) []string {
+	return slices.DeleteFunc(slices.Clone(want), func(w string) bool { return slices.Contains(have, w) })
+}
+
+// unit is what the service manager says of one, by property.
+type unit map[string]string
+
+const properties = "Id,ActiveState,SubState,Type,UnitFileState,FragmentPath,Transient,Where,What,TriggeredBy,WantedBy,RequiredBy,BoundBy,ConsistsOf"
+
+func (h *Host) units(ctx context.Context, pattern string) ([]unit, error) {
+	if h.Bare {
+		return nil, nil
+	}
+	text, err := h.Ask(ctx, "systemctl", "show", "--no-pager", "--property="+properties, "--", pattern)
+	if err != nil {
+		return nil, fmt.Errorf("ask for the state of the host's units: %w", err)
+	}
+	var units []unit
+	for part := range strings.SplitSeq(text, "\n\n") {
+		u := unit{}
+		for line := range strings.Lines(part) {
+			if name, value, ok := strings.Cut(strings.TrimSuffix(line, "\n"), "="); ok {
+				u[name] = value
+			}
+		}
+		if u["Id"] != "" {
+			units = append(units, u)
+		}
+	}
+	if len(units) == 0 {
+		return nil, errors.New("ask for the state of the host's units: no answer")
+	}
+	return units, nil
+}
+
+// routes are the default ones, by family and interface: a gateway may be another one by
+// the next lease.
+func (h *Host) routes() ([]string, error) {
+	var found []string
+	for _, family := range []struct {
+		file, name    string
+		device, least int // columns
+		isDefault     func(f []string) bool
+	}{
+		{"proc/net/route", "default route", 0, 8, func(f []string) bool { return f[1] == "00000000" && f[7] == "00000000" }},
+		{"proc/net/ipv6_route", "default IPv6 route", 9, 10, func(f []string) bool { return strings.Trim(f[0], "0") == "" && f[1] == "00" && f[9] != "lo" }},
+	} {
+		text, err := os.ReadFile(filepath.Join(h.Root, family.file))
+		if errors.Is(err, fs.ErrNotExist) { // no IPv6
+			continue
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read routes: %w", err)
+		}
+		for line := range strings.Lines(string(text)) {
+			f := strings.Fields(line)
+			if len(f) < family.least || !family.isDefault(f) {
+				continue
+			}
+			if route := family.name + " over " + f[family.device]; !slices.Contains(found, route) {
+				found = append(found, route)
+			}
+		}
+	}
+	return found, nil
+}
+
+// Starting says what the service manager still starts, "" if it is through.
+func (h *Host) Starting(ctx context.Context) (string, error) {
+	if h.Bare {
+		return "", nil
+	}
+	said, err := h.Ask(ctx, "systemctl", "is-system-running") // which fails for every state but running
+	switch state := strings.TrimSpace(said); state {
+	case "initializing", "starting":
+		jobs, _ := h.Ask(ctx, "systemctl", "list-jobs", "--no-legend", "--no-pager", "--plain")
+		for line := range strings.Lines(jobs) { // job, unit, type, state; the others wait for those that run
+			if f := strings.Fields(line); len(f) == 4 && f[3] == "running" {
+				return f[1], nil
+			}
+		}
+		return "its units", nil
+	case "":
+		return "", fmt.Errorf("ask whether the host is up: %w", err)
+	}
+	return "", nil
+}

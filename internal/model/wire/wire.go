@@ -1,0 +1,298 @@
+// Package wire defines what travels between server and agent: the Report a
+// host sends, the Desired and Permit a server signs, their subjects, and the
+// strict decoding of both. Nothing here talks to a network.
+package wire
+
+import (
+	"time"
+
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/kernel"
+)
+
+// Version of the wire format. A decoder refuses any other.
+const Version = 1
+
+// Desired is what one host should be. It is level, not edge: sending it twice,
+// late or out of order changes nothing, because Generation only grows.
+type Desired struct {
+	Version int          `json:"v"`
+	Host    fleet.HostID `json:"host"`
+	// Epoch of the leader that signed it. A host refuses an epoch below the
+	// highest one in its journal.
+	Epoch uint64 `json:"epoch"`
+	// Generation grows with each change for this host, a revert included.
+	Generation uint64 `json:"generation"`
+	// Rollout that asked for it, "" when none did.
+	Rollout string `json:"rollout,omitempty"`
+	// Live is the digest of the live patch the host should run, "" for none.
+	Live bundle.Digest `json:"live,omitempty"`
+	// Kernel is the kernel the host should run, by release or package version,
+	// "" to leave it as it is. A host that runs it already does not boot for it.
+	Kernel string `json:"kernel,omitempty"`
+	// Kexec: the running kernel starts Kernel, without the firmware.
+	Kexec bool `json:"kexec,omitempty" since:"2"`
+	// Module, Replace and Restart name what ActionModule, ActionReplace and
+	// ActionRestart are about: the module, the image, the unit.
+	Module  string `json:"module,omitempty"`
+	Replace string `json:"replace,omitempty"`
+	Restart string `json:"restart,omitempty"`
+	// Shield is what ActionShield is about: a shield.Order.
+	Shield string `json:"shield,omitempty" since:"2"`
+	// Lift says which blocks of modules the host needs no longer, nil for none.
+	Lift *Lift `json:"lift,omitempty" since:"2"`
+	// Action is what Nonce orders, ActionLive when it orders nothing.
+	Action Action `json:"action,omitempty"`
+	// Nonce lets the host carry out Action once: a host never acts twice on one
+	// nonce, whatever crashes or arrives again. Set if and only if Action is.
+	Nonce string `json:"nonce,omitempty"`
+	// Acted: the host has said that it carried Nonce out. One that does not know of that, as it
+	// lost its journal, does not do so again.
+	Acted bool `json:"acted,omitempty" since:"2"`
+	// Out: the host should be out of rotation. An Action that disrupts takes it
+	// out and back in by itself, Out or not.
+	Out bool `json:"out,omitempty"`
+	// Mode the policy raises the host to. The host's own ceiling still wins.
+	Mode fleet.Mode `json:"mode"`
+	// Withdrawn lists the digests the host must refuse, whoever signed them.
+	Withdrawn []bundle.Digest `json:"withdrawn,omitempty"`
+}
+
+// Permit lets the hosts of one rollout start something new for a while. It is
+// signed once per period, not per host. Its time counts on the host's
+// CLOCK_BOOTTIME from the moment the host's own request left, so wall clocks
+// are never compared, and it dies with the boot.
+type Permit struct {
+	Version int    `json:"v"`
+	Rollout string `json:"rollout"`
+	Epoch   uint64 `json:"epoch"`
+	// Seq only grows within an epoch; a lower one is a replay.
+	Seq uint64 `json:"seq"`
+	// TTL is how long the permit holds, in nanoseconds.
+	TTL time.Duration `json:"ttl_ns"`
+}
+
+// Signed is a payload with the server's ed25519 signature over
+// Context + "\n" + Payload. The context keeps a Permit from being read as a Desired.
+type Signed struct {
+	Context string `json:"context"`
+	Payload []byte `json:"payload"`
+	Sig     []byte `json:"sig"`
+}
+
+// OrdersRequest is what a host may ask for its orders with. A server of protocol
+// 1 reads nothing of it.
+type OrdersRequest struct {
+	// Accepted is the signed Desired that carried the highest epoch this host has
+	// accepted. A host shows it to a server that has fallen behind.
+	Accepted *Signed `json:"accepted,omitempty"`
+}
+
+// Orders answers a host's request: its signed Desired, and the permit of the
+// rollout it belongs to, if that rollout may start new work.
+type Orders struct {
+	Desired Signed  `json:"desired"`
+	Permit  *Signed `json:"permit,omitempty"`
+	// Lists are the publishers' lists of withdrawals, at most MaxLists, by the
+	// digest of their files. Since protocol 2. They need no signature of the
+	// server: a host that refuses its orders heeds its publishers all the same.
+	Lists []bundle.Digest `json:"lists,omitempty" since:"2"`
+	// Console is where the host's kernel sends its log, nil for nowhere.
+	Console *Console `json:"console,omitempty" since:"2"`
+	// Watch: the host is one of those that find out what keeps their kernels busy.
+	Watch bool `json:"watch,omitempty" since:"2"`
+	// Modules: the server lacks the list of modules whose digest the host reported.
+	Modules bool `json:"modules,omitempty" since:"2"`
+	// Servers are all that the host may turn to, nil for no change.
+	Servers *Servers `json:"servers,omitempty" since:"3"`
+	// Crowded: the host's server has far more than its part of the hosts, and this one may turn to another.
+	Crowded bool `json:"crowded,omitempty" since:"3"`
+	// Spread is the time over which hosts that lose their connections are to come back.
+	Spread time.Duration `json:"spread_ns,omitempty" since:"2"`
+}
+
+// Servers are where the servers of a cluster listen. A host trusts none by its address.
+type Servers struct {
+	HTTPS []string `json:"https,omitempty" since:"3"` // https://HOST:PORT
+	NATS  []string `json:"nats,omitempty" since:"3"`  // tls://HOST:PORT
+}
+
+// Console is a port of the server's for kernel logs, and the line by which a host makes itself known there.
+type Console struct {
+	Port  uint16 `json:"port,omitempty" since:"2"`
+	Hello string `json:"hello,omitempty" since:"2"`
+}
+
+// MaxLists is how many publishers may have a list.
+const MaxLists = 8
+
+// Phase is where a host stands on its way to its Desired.
+type Phase string
+
+const (
+	PhaseIdle      Phase = "idle"      // nothing asked, nothing loaded by afloat
+	PhaseWaiting   Phase = "waiting"   // may not start yet: see Reason (no permit, observe mode, stop file)
+	PhaseApplying  Phase = "applying"  // fetching, loading or in transition
+	PhaseApplied   Phase = "applied"   // transition over, enabled, generation reached
+	PhaseReverting Phase = "reverting" // taking a live patch off
+	PhaseReverted  Phase = "reverted"  // taken off, generation reached
+	PhaseFailed    Phase = "failed"    // tried, undone, see Reason
+	PhaseRefused   Phase = "refused"   // not tried: signature, kernel, foreign patch ..., see Reason
+	PhaseDraining  Phase = "draining"  // leaving rotation
+	PhaseRebooting Phase = "rebooting" // the ordered action is under way, whichever it is
+	PhaseVerifying Phase = "verifying" // acted; looking whether the host is what was ordered
+	PhaseWarming   Phase = "warming"   // back in rotation, not yet at full strength
+)
+
+// LivePatch is one entry of /sys/kernel/livepatch.
+type LivePatch struct {
+	Name       string `json:"name"`
+	Enabled    bool   `json:"enabled"`
+	Transition bool   `json:"transition"`
+	// Bundle is the digest afloat loaded it from, "" for a foreign live patch.
+	Bundle bundle.Digest `json:"bundle,omitempty"`
+	// Proven: transition done, probes passed, up for 10 minutes.
+	Proven bool `json:"proven,omitempty"`
+}
+
+// InPatch is what the first line of a fault has where the kernel ran through functions of a live patch.
+const InPatch = " (in the live patch: "
+
+// CrashKind says what kind of evidence a Crash rests on.
+type CrashKind string
+
+const (
+	// CrashUnorderedBoot is a boot that nobody announced, without any sign of a
+	// crash: a power cut, a reset, a hang. One alone says nothing about a live patch.
+	CrashUnorderedBoot CrashKind = "unordered-boot"
+	// CrashPanic is a boot that ended in a crash by a positive sign: pstore, a
+	// kdump, the last words on the console, a taint, the watchdog.
+	CrashPanic   CrashKind = "panic"
+	CrashOops    CrashKind = "oops"    // an oops, BUG or panic in the kernel log
+	CrashWarning CrashKind = "warning" // kinds of WARN in the kernel log, once each: shown, counted by no rule
+)
+
+// Kinds that only the server infers. A host that names one is refused.
+const (
+	CrashSilent  CrashKind = "silent"         // it stayed silent after apply while its neighbours reported
+	CrashNotBack CrashKind = "not-back"       // it said that it boots, and was not heard again
+	CrashLost    CrashKind = "never-returned" // it never came back from what it was ordered to do
+)
+
+func (k CrashKind) inferred() bool { return k == CrashSilent || k == CrashNotBack || k == CrashLost }
+
+// Crash is one piece of crash evidence found by the host itself.
+type Crash struct {
+	// ID is stable across restarts of the agent, so that a repeated report is counted once.
+	ID   string    `json:"id"`
+	Kind CrashKind `json:"kind"`
+	// Boot is the boot id in which it happened (for an unordered boot: the one that ended).
+	Boot string `json:"boot"`
+	// Live is the bundle that was loaded when it happened, "" for none.
+	Live bundle.Digest `json:"live,omitempty"`
+	// Off is another one that was loaded in that boot before it, and taken off: what
+	// that did to the kernel stays until the next boot. "" for none.
+	Off bundle.Digest `json:"off,omitempty" since:"2"`
+	// Signature is the hash of the top frames, the same for the same fault.
+	Signature string `json:"signature,omitempty"`
+	// Text is the first lines of the evidence, for people.
+	Text string `json:"text,omitempty"`
+}
+
+// Report is what a host says it is. The host id in the subject, which the
+// NATS server enforces, is the authority; the one in the body must agree.
+type Report struct {
+	Version int          `json:"v"`
+	Host    fleet.HostID `json:"host"`
+	// Seq grows with each report of one agent process run and boot.
+	Seq     uint64    `json:"seq"`
+	Agent   string    `json:"agent"` // agent version
+	Name    string    `json:"name"`  // host name, for people only
+	Kernel  kernel.ID `json:"kernel"`
+	Boot    string    `json:"boot"`     // boot id
+	UptimeS float64   `json:"uptime_s"` // seconds since boot (CLOCK_BOOTTIME)
+	// Protocol is the agent's protocol, 0 if unknown. The server sets it from the message header.
+	Protocol int `json:"protocol,omitempty" since:"2"`
+	// LastBoot says for people how the boot before this one ended, "" if there was none.
+	LastBoot string `json:"last_boot,omitempty" since:"2"`
+	// Going is in the last report of a boot that ends in order.
+	Going      Going        `json:"going,omitempty" since:"2"`
+	Labels     fleet.Labels `json:"labels,omitempty"`
+	Mode       fleet.Mode   `json:"mode"`              // effective mode: min(ceiling, Desired.Mode)
+	Stopped    bool         `json:"stopped,omitempty"` // /etc/afloat/stop is there
+	Live       []LivePatch  `json:"live,omitempty"`
+	Epoch      uint64       `json:"epoch"`      // highest epoch accepted
+	Generation uint64       `json:"generation"` // generation this phase belongs to
+	Phase      Phase        `json:"phase"`
+	Reason     string       `json:"reason,omitempty"`
+	// ApplyMS is how long the last load and transition took on this host, download excluded.
+	ApplyMS int64 `json:"apply_ms,omitempty"`
+	// UnpatchedMS is how long tasks ran without a live patch before the last one
+	// was applied, because it could not replace the one before in one step.
+	UnpatchedMS int64   `json:"unpatched_ms,omitempty"`
+	Crashes     []Crash `json:"crashes,omitempty"` // all evidence of the last 7 days, oldest first, at most 32
+	// Nonce is the last one whose action was carried out (for a boot, proved by
+	// a new boot id) or had nothing left to do. "" before the first.
+	Nonce string `json:"nonce,omitempty"`
+	// Out: the host is out of rotation now.
+	Out bool `json:"out,omitempty"`
+	// Abilities are the actions this agent can carry out beside ActionLive;
+	// none means only that one.
+	Abilities []Action `json:"abilities,omitempty"`
+	// Unable says why ActionReboot is none of them, "" if it is, or if the agent knows no way at all.
+	Unable string `json:"unable,omitempty" since:"2"`
+	// RetiredBytes is the memory of afloat's modules whose live patches are off: they stay
+	// loaded until the next boot.
+	RetiredBytes int64 `json:"retired_bytes,omitempty" since:"2"`
+	// Pending is what updates of the host wait for, by its own word: people go by it, and no rule.
+	Pending Pending `json:"pending,omitzero" since:"2"`
+	// BootS is how many seconds the last boot took, until all services had started; 0 for not known.
+	BootS float64 `json:"boot_s,omitempty" since:"2"`
+	// Busy are the functions that keep its kernel busy, if it was told to find out. No rule goes by it.
+	Busy []Busy `json:"busy,omitempty" since:"2"`
+	// Modules are the kernel's that it has loaded: which CVEs are near it goes by them, and no rule.
+	Modules Modules `json:"modules,omitzero" since:"2"`
+	// Shield is which modules it has used and blocks, nil where that is not known.
+	Shield *Shield `json:"shield,omitempty" since:"2"`
+	// Blind says why crash evidence of this boot cannot be seen, "" if it can.
+	Blind string `json:"blind,omitempty"`
+	// Refusals are orders and bundles this host turned down since its last acknowledged report.
+	Refusals []Refusal `json:"refusals,omitempty"`
+}
+
+// Busy is how much of the processors' time is spent in a function of the kernel.
+type Busy struct {
+	Function string `json:"function,omitempty" since:"2"`
+	Share    int    `json:"share,omitempty" since:"2"` // in thousandths
+}
+
+// Pending is what updates of a host wait for.
+type Pending struct {
+	// Kernel is the newest one that is installed, "" if it runs.
+	Kernel string `json:"kernel,omitempty" since:"2"`
+	// Reboot are the packages, or the like, for which its distribution wants a reboot.
+	Reboot []string `json:"reboot,omitempty" since:"2"`
+	// Restart are services that run code from before an update.
+	Restart []string `json:"restart,omitempty" since:"2"`
+}
+
+// BootTook is BootS as a duration.
+func (r Report) BootTook() time.Duration { return time.Duration(r.BootS * float64(time.Second)) }
+
+// Going is what becomes of a machine that goes down in order, "" while it is up.
+type Going string
+
+const (
+	GoingReboot Going = "reboot" // it boots again: one that is not back is missed
+	GoingOff    Going = "off"    // its owner switches it off
+	GoingDown   Going = "down"   // nobody can tell which
+)
+
+// Refusal is one thing the host would not do, for the server's audit.
+type Refusal struct {
+	ID     string        `json:"id"`   // stable, so that it is audited once
+	What   string        `json:"what"` // "desired" or "bundle"
+	Digest bundle.Digest `json:"digest,omitempty"`
+	Reason string        `json:"reason"`
+}

@@ -1,0 +1,101 @@
+// Package doctor turns what a server and its machine say of themselves into what
+// a person has to do, for `afloat doctor`. It measures nothing: internal/server/vitals does.
+package doctor
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/api"
+)
+
+// Facts are what the checks go by.
+type Facts struct {
+	// Server is nil if none answers; Down says why then, and what to do.
+	Server *api.Vitals
+	Down   api.Error
+	// Here is what was found on the server's machine by the one who asks, nil from elsewhere.
+	Here *Here
+	Now  time.Time // by the clock of who asks
+}
+
+// Here is the server's machine as others than the server see it.
+type Here struct {
+	ClockKept bool      // by a time service
+	Installed string    // the version of the afloat command
+	Disk      *api.Disk // of a server that does not answer, else nil
+}
+
+// finding is what a check has come to. The zero value: there is nothing to go by.
+type finding struct {
+	says string
+	do   string // what helps, "" if all is well
+}
+
+// check is one line of `afloat doctor`.
+type check struct {
+	name string
+	look func(Facts) finding
+}
+
+// checks are in the order in which they are shown. To add one, write its function
+// and name it here; what it goes by is measured in internal/server/web/vitals.go.
+func checks() []check {
+	return []check{
+		{"server", server},
+		{"clock", clock},
+		{"disk", disk},
+		{"disk space", space},
+		{"memory", memory},
+		{"connections", connections},
+		{"certificates", ofServer(certificates)},
+		{"cluster", ofServer(cluster)},
+		{"servers", ofServer(servers)},
+		{"audit trail", ofServer(trail)},
+		{"agents", ofServer(agents)},
+	}
+}
+
+// ofServer is a check that needs a server that answers.
+func ofServer(look func(api.Vitals, time.Time) finding) func(Facts) finding {
+	return func(f Facts) finding {
+		if f.Server == nil {
+			return finding{}
+		}
+		return look(*f.Server, f.Server.At)
+	}
+}
+
+// Examine makes all checks for which there are facts.
+func Examine(f Facts) []api.Check {
+	out := []api.Check{}
+	for _, c := range checks() {
+		if found := c.look(f); found.says != "" {
+			out = append(out, api.Check{Name: c.name, OK: found.do == "", Says: found.says, Do: found.do})
+		}
+	}
+	return out
+}
+
+func cluster(v api.Vitals, _ time.Time) finding {
+	switch {
+	case v.Cluster != "":
+		return finding{v.Cluster, "see to the NATS nodes"}
+	case v.Leader != "":
+		return finding{says: "all NATS nodes keep up with the streams"}
+	}
+	return finding{}
+}
+
+func servers(v api.Vitals, _ time.Time) finding {
+	for _, s := range v.Servers {
+		if s.Away {
+			return finding{"the one at " + strings.Join(s.HTTPS, ", ") + " is away", "systemctl status afloat, on that machine"}
+		}
+	}
+	if len(v.Servers) == 0 {
+		return finding{}
+	}
+	return finding{says: fmt.Sprintf("all that are known are there: %d", len(v.Servers))}
+}

@@ -1,0 +1,175 @@
+package enrol
+
+import (
+	"cmp"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/oklog/ulid/v2"
+
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// Token is what the server keeps of a join token. The secret itself is never stored.
+type Token struct {
+	ID      string       `json:"id"`
+	Hash    string       `json:"hash"` // hex SHA-256 of the secret
+	Created time.Time    `json:"created"`
+	Expires time.Time    `json:"expires"`
+	Uses    int          `json:"uses"` // how many hosts may redeem it
+	Mode    fleet.Mode   `json:"mode"`
+	Labels  fleet.Labels `json:"labels,omitempty"`
+	// Claims are the label keys whose values the hosts may name themselves, once,
+	// when they join.
+	Claims  []string `json:"claims,omitempty"`
+	By      string   `json:"by,omitempty"`
+	Revoked bool     `json:"revoked,omitempty"`
+	// Redeemed is what tokens of the first servers bought. Now the hosts' own
+	// records tell: see Uses.
+	Redeemed []Registration `json:"redeemed,omitempty"`
+}
+
+// Registration is one enrolled host.
+type Registration struct {
+	Host fleet.HostID `json:"host"`
+	NKey string       `json:"nkey"` // public
+	Name string       `json:"name"` // for people
+	// Labels are what the host is selected by: its token or an admin bound them.
+	Labels fleet.Labels `json:"labels,omitempty"`
+	Mode   fleet.Mode   `json:"mode"`
+	Token  string       `json:"token"`
+	Joined time.Time    `json:"joined"`
+	// Revoked is when the host's identity was taken away, zero while it holds.
+	Revoked time.Time `json:"revoked,omitzero"`
+	// Locked is since when a host without an agent has leave to reboot, zero if it has none.
+	Locked time.Time `json:"locked,omitzero"`
+}
+
+// Agentless says that the host has no agent: it asks for leave by FleetLock, and reboots itself.
+func (r Registration) Agentless() bool { return strings.HasPrefix(r.NKey, agentless) }
+
+// agentless stands before the id of such a host, where others have a key.
+const agentless = "fleetlock:"
+
+// LabelLockGroup is the label that names the group of hosts without an agent. A token has
+// to bind it.
+const LabelLockGroup = "fleetlock"
+
+// RefusedError is a request that was understood and turned down, with the reason.
+type RefusedError struct{ Reason string }
+
+func (e *RefusedError) Error() string { return e.Reason }
+
+func refuse(format string, args ...any) error {
+	return &RefusedError{Reason: fmt.Sprintf(format, args...)}
+}
+
+// TokenOptions are the bounds of a new token.
+type TokenOptions struct {
+	TTL    time.Duration // 0: one hour
+	Uses   int           // 0: one
+	Mode   fleet.Mode    // "": observe
+	Labels fleet.Labels
+	Claims []string
+	By     string
+}
+
+const (
+	defaultTTL = time.Hour
+	maxTTL     = 90 * 24 * time.Hour
+	maxUses    = 10000
+)
+
+// NewToken makes a token and the record the server keeps of it.
+func NewToken(caHash string, o TokenOptions, now time.Time) (wire.Token, Token, error) {
+	if o.TTL == 0 {
+		o.TTL = defaultTTL
+	}
+	if o.Uses == 0 {
+		o.Uses = 1
+	}
+	if o.Mode == "" {
+		o.Mode = fleet.ModeObserve
+	}
+	switch {
+	case o.TTL < 0 || o.TTL > maxTTL:
+		return wire.Token{}, Token{}, refuse("cannot make a token that lives %s: at most %s", o.TTL, maxTTL)
+	case o.Uses < 0 || o.Uses > maxUses:
+		return wire.Token{}, Token{}, refuse("cannot make a token for %d hosts: 1 to %d", o.Uses, maxUses)
+	case o.Mode != fleet.ModeObserve && o.Mode != fleet.ModeAct:
+		return wire.Token{}, Token{}, refuse("cannot make a token with mode %q: observe or act", o.Mode)
+	}
+	if err := checkBound(o.Labels, o.Claims); err != nil {
+		return wire.Token{}, Token{}, refuse("cannot make a token: %v", err)
+	}
+	secret := make([]byte, 32)
+	rand.Read(secret) // never fails: crypto/rand aborts the process instead
+	t := wire.Token{ID: newID(now), Secret: base64.RawURLEncoding.EncodeToString(secret), CAHash: caHash}
+	return t, Token{
+		ID: t.ID, Hash: hashSecret(t.Secret), Created: now.UTC(), Expires: now.Add(o.TTL).UTC(),
+		Uses: o.Uses, Mode: o.Mode, Labels: o.Labels, Claims: o.Claims, By: o.By,
+	}, nil
+}
+
+// checkBound refuses labels that a token may not bind, nor let hosts name.
+func checkBound(labels fleet.Labels, claims []string) error {
+	all := maps.Clone(labels)
+	for _, k := range claims {
+		if all == nil {
+			all = fleet.Labels{}
+		}
+		all[k] = ""
+	}
+	if _, ok := all["host"]; ok {
+		return errors.New("the label host is the host's id")
+	}
+	return cmp.Or(wire.CheckLabels(all), all.Check())
+}
+
+// Valid is the State of a token that still lets hosts in.
+const Valid = "valid"
+
+// State is what the token is still good for after so many uses: valid, used up,
+// expired or revoked.
+func (t Token) State(used int, now time.Time) string {
+	switch {
+	case t.Revoked:
+		return "revoked"
+	case used >= t.Uses:
+		return "used up"
+	case !now.Before(t.Expires):
+		return "expired"
+	}
+	return Valid
+}
+
+// register is what the token makes of a host that joins now.
+func (t Token) register(req wire.JoinRequest, host fleet.HostID, now time.Time) Registration {
+	labels := fleet.Labels{}
+	for _, k := range t.Claims {
+		if v, ok := req.Labels[k]; ok {
+			labels[k] = v
+		}
+	}
+	maps.Copy(labels, t.Labels)
+	return Registration{Host: host, NKey: req.NKey, Name: wire.Line(cmp.Or(req.Name, string(host)), maxName), Labels: labels,
+		Mode: t.Mode, Token: t.ID, Joined: now.UTC()}
+}
+
+// newID is a lower-case ULID: sortable by time, of [a-z0-9] only.
+func newID(now time.Time) string {
+	return strings.ToLower(ulid.MustNew(ulid.Timestamp(now), rand.Reader).String())
+}
+
+func hashSecret(secret string) string {
+	sum := sha256.Sum256([]byte(secret))
+	return hex.EncodeToString(sum[:])
+}

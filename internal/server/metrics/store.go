@@ -1,0 +1,168 @@
+// Package metrics asks a metrics store, Prometheus or what speaks its protocol, how hosts
+// did before they got a patch and after, next to those for which nothing changed. What
+// follows from that is package gate's to say.
+package metrics
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/server/outbound"
+)
+
+// Store answers queries in PromQL.
+type Store struct{ client *outbound.Client }
+
+// Open takes the address of a store. It is not asked anything yet.
+func Open(text string) (*Store, error) { return OpenWith(text, outbound.Settings{}) }
+
+// OpenWith is Open for a store that needs headers, a token or TLS settings.
+func OpenWith(text string, settings outbound.Settings) (*Store, error) {
+	client, err := outbound.New(text, settings)
+	if err != nil {
+		return nil, fmt.Errorf("cannot use the metrics store: %w", err)
+	}
+	return &Store{client}, nil
+}
+
+// Values are what a query comes to. Any of them may be NaN or infinite.
+type Values struct {
+	ByHost map[string]float64 // by the address in the label that was asked for: see address
+	Whole  float64            // the only value, if it has no such label
+	IsOne  bool
+	scalar bool // the query's type is scalar, which a subquery does not accept
+}
+
+// Ask asks for the values of a query at a time, by a label that names hosts.
+func (s *Store) Ask(ctx context.Context, query, label string, at time.Time) (Values, error) {
+	ctx, cancel := context.WithTimeout(ctx, answersWithin)
+	defer cancel()
+	form := url.Values{"query": {query}, "time": {strconv.FormatFloat(float64(at.UnixMilli())/1000, 'f', 3, 64)}}
+	res, err := s.client.Do(ctx, outbound.Request{Method: http.MethodPost, Path: "api/v1/query",
+		ContentType: "application/x-www-form-urlencoded", Body: form.Encode(), Limit: maxAnswer})
+	if err != nil {
+		return Values{}, err
+	}
+	if res.Code != http.StatusOK {
+		var a answer
+		if json.Unmarshal(res.Body, &a) != nil || a.Error == "" { // from a proxy
+			a.Error = string(res.Body)
+		}
+		return Values{}, fmt.Errorf("%s returned %s: %s", s.client.Host(), res.Status(), res.Safe(a.Error))
+	}
+	v, err := read(res.Body, label)
+	if err != nil {
+		return Values{}, fmt.Errorf("%s: %s", s.client.Host(), res.Safe(err.Error()))
+	}
+	return v, nil
+}
+
+// answer is that of Prometheus.
+type answer struct {
+	Status, Error string
+	Warnings      json.RawMessage
+	IsPartial     bool // VictoriaMetrics sets it where others send a warning
+	Data          struct {
+		ResultType string          `json:"resultType"`
+		Result     json.RawMessage `json:"result"`
+	}
+}
+
+func read(data []byte, label string) (v Values, err error) {
+	var a answer
+	if err := json.Unmarshal(data, &a); err != nil {
+		return v, fmt.Errorf("the response is not from a Prometheus API: %w", err)
+	}
+	if a.Status != "success" {
+		return v, fmt.Errorf("the query failed with status %q: %s", a.Status, a.Error)
+	}
+	if err := a.checkComplete(); err != nil {
+		return v, err
+	}
+	switch a.Data.ResultType {
+	case "scalar":
+		v.IsOne, v.scalar = true, true
+		v.Whole, err = number(a.Data.Result)
+		return v, err
+	case "vector":
+		return readVector(a.Data.Result, label)
+	}
+	return v, fmt.Errorf("the query gives a result of type %q, want one value for each host", a.Data.ResultType)
+}
+
+// checkComplete returns an error if data may be missing from the result. A store that cannot reach
+// a part of its data still reports success, with a warning.
+func (a answer) checkComplete() error {
+	if a.IsPartial {
+		return errors.New("the result is partial")
+	}
+	if len(a.Warnings) == 0 || string(a.Warnings) == "null" {
+		return nil
+	}
+	return eachElement(a.Warnings, "warnings", maxWarnings, func(warning string) error {
+		if strings.HasPrefix(warning, "PromQL info:") { // advice on the query, which newer versions list under infos
+			return nil
+		}
+		return fmt.Errorf("the result may be partial, as it came with a warning: %s", warning)
+	})
+}
+
+// series is one element of an instant vector.
+type series struct {
+	Metric    map[string]string `json:"metric"`
+	Value     json.RawMessage   `json:"value"`
+	Histogram json.RawMessage   `json:"histogram"`
+}
+
+func readVector(data json.RawMessage, label string) (Values, error) {
+	values := map[string]float64{}
+	err := eachElement(data, "series", maxSeries, func(s series) error {
+		if s.Histogram != nil {
+			return errors.New("the query gives a native histogram; make a number of it with histogram_quantile, histogram_avg or histogram_count")
+		}
+		name := address(s.Metric[label])
+		_, twice := values[name]
+		_, unlabelled := values[""]
+		switch {
+		case unlabelled || name == "" && len(values) > 0:
+			return fmt.Errorf("the query gives several series, and not all have the label %s; set by to the label that names the host", label)
+		case twice:
+			return fmt.Errorf("the query gives more than one value for host %q: want one for each, as by `sum by (%s) (...)`", name, label)
+		}
+		var err error
+		values[name], err = number(s.Value)
+		return err
+	})
+	if err != nil {
+		return Values{}, err
+	}
+	if x, ok := values[""]; ok {
+		return Values{Whole: x, IsOne: true}, nil
+	}
+	return Values{ByHost: values}, nil
+}
+
+// finite leaves out what nobody has measured: no rate of anything comes to so much.
+func finite(x float64) bool { return math.Abs(x) < 1e100 }
+
+// number reads [1700000000.123, "0.5"].
+func number(data json.RawMessage) (float64, error) {
+	var pair [2]json.RawMessage
+	var text string
+	if json.Unmarshal(data, &pair) != nil || json.Unmarshal(pair[1], &text) != nil {
+		return 0, errors.New("a series in the result has no value")
+	}
+	x, err := strconv.ParseFloat(text, 64)
+	if err != nil {
+		return 0, fmt.Errorf("the value %.40q in the result is not a number", text)
+	}
+	return x, nil
+}

@@ -1,0 +1,97 @@
+// Package notify tells people, and the programs that page them, what a fleet's rollouts
+// come to. A Message is made from the audit trail, so that each is sent, and none twice;
+// a Channel brings it to one place.
+package notify
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/model/audit"
+)
+
+// Message is one thing that people want to hear of.
+type Message struct {
+	// Event is the name of the entry in the trail, such as rollout.held, or debt.overdue.
+	Event   string `json:"event"`
+	Rollout string `json:"rollout"`        // id
+	Name    string `json:"name,omitempty"` // of the rollout
+	// Text says what has happened to the rollout, Do is the command that shows more.
+	Text string `json:"text"`
+	Do   string `json:"do"`
+	// Link is the rollout's page.
+	Link string    `json:"link,omitempty"`
+	At   time.Time `json:"at"`
+	// Key is the same for the same thing, should it come twice.
+	Key string `json:"key"`
+}
+
+// heard is what an entry of the trail means, "" for one that makes no message.
+func heard(r audit.Record) string {
+	if r.Who.Kind == audit.ActorOperator {
+		return asked(r)
+	}
+	switch r.What {
+	case "rollout.held":
+		return "is held"
+	case "rollout.reverting":
+		return "is being reverted"
+	case "rollout.reverted":
+		return "is reverted"
+	case "rollout.aborted":
+		return "is aborted"
+	case "rollout.paused":
+		return "is paused"
+	case "rollout.complete":
+		return "is complete"
+	case "rollout.running":
+		return "goes on"
+	}
+	return ""
+}
+
+// asked is what a person has done.
+func asked(r audit.Record) string {
+	did := map[string]string{"rollout.pause": "was paused", "rollout.resume": "was resumed", "rollout.abort": "was aborted", "rollout.revert": "was told to go back"}[r.What]
+	if did == "" {
+		return ""
+	}
+	return did + " by " + r.Who.Name
+}
+
+// Of is the message that an entry of the audit trail makes. Most make none.
+func Of(r audit.Record) (m Message, ok bool) {
+	if r.Who.Kind != audit.ActorServer && r.Who.Kind != audit.ActorOperator || r.Outcome != audit.Done {
+		return m, false
+	}
+	id, wave, isWave := strings.Cut(r.Target, " ")
+	m = Message{Event: r.What, Rollout: id, At: r.When, Do: "afloat rollout status " + id, Key: fmt.Sprintf("audit/%d", r.Seq)}
+	switch means := heard(r); {
+	case means != "":
+		m.Text = means
+	case r.What == "wave.closes" && isWave:
+		m.Text = "has ended " + wave
+	default:
+		return m, false
+	}
+	if r.Reason != "" && r.Reason != id { // for a command without a reason, the trail has the id there
+		m.Text += ": " + r.Reason
+	}
+	return m, true
+}
+
+// Overdue is the message that hosts have not booted when they had to.
+func Overdue(rollout string, hosts int, now time.Time) Message {
+	return Message{Event: "debt.overdue", Rollout: rollout, At: now, Do: "afloat debt", Key: "overdue/" + rollout,
+		Text: fmt.Sprintf("is overdue: %d hosts have not rebooted in time", hosts)}
+}
+
+// String is the message in one sentence.
+func (m Message) String() string {
+	who := "rollout " + m.Rollout
+	if m.Name != "" {
+		who += " (" + m.Name + ")"
+	}
+	return who + " " + m.Text
+}

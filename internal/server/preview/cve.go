@@ -1,0 +1,95 @@
+package preview
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/plan"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// Against is what a rollout would do against a CVE, and by when.
+type Against struct {
+	Remedies []Left `json:"remedies"`
+	// Earliest is when the last host that can be covered is; Exposed are those that cannot.
+	Earliest time.Time `json:"earliest"`
+	Exposed  int       `json:"exposed"`
+	Deadline time.Time `json:"deadline,omitzero"`
+}
+
+// Late says that the deadline would be missed.
+func (a *Against) Late() bool {
+	return a != nil && !a.Deadline.IsZero() && (a.Exposed > 0 || a.Earliest.After(a.Deadline))
+}
+
+// Verdict is that in a sentence.
+func (a Against) Verdict() string {
+	text := "all hosts are covered by " + a.Earliest.UTC().Format(time.RFC3339) + " at the earliest"
+	if a.Exposed > 0 {
+		text = fleet.Count(a.Exposed) + " would stay exposed; " + strings.Replace(text, "all hosts", "any others", 1)
+	}
+	deadline, spare := "; the deadline "+a.Deadline.Format(time.RFC3339), a.Deadline.Sub(a.Earliest)
+	switch {
+	case a.Deadline.IsZero():
+		return text
+	case a.Exposed > 0:
+		return text + deadline + " is missed"
+	case spare < 0:
+		return fmt.Sprintf("%s%s is missed by %s: shorten soaks, widen budgets or windows, or use urgency: emergency", text, deadline, policy.Span(-spare.Round(time.Second)))
+	case spare > 48*time.Hour:
+		spare = spare.Truncate(24 * time.Hour)
+	}
+	return fmt.Sprintf("%s%s is kept, with %s to spare", text, deadline, policy.Span(spare.Truncate(time.Minute)))
+}
+
+// ofCVE is Of for a policy against a CVE, whose hosts get different remedies.
+func ofCVE(p *policy.Policy, hosts []api.Host, remedies map[fleet.HostID]explain.Remedy, takes time.Duration, took []api.ActionDurations, from time.Time) Plan {
+	a, all := &Against{Deadline: p.Deadline}, work(p, hosts, takes, took)
+	for i, h := range hosts {
+		r, selected := remedies[h.ID]
+		if all[i].Done = !selected || r.Not != ""; !selected {
+			continue
+		}
+		words, action := describe(p, r)
+		a.Remedies = grouped(a.Remedies, words, h.Name)
+		if r.Not != "" && !r.Covered {
+			a.Exposed++
+		}
+		if takes == 0 {
+			all[i].Takes = usual(policy.Target{Action: action}, h, took)
+		}
+	}
+	f := Ahead(p, all, from)
+	a.Earliest, a.Exposed = from.Add(f.Done), a.Exposed+f.Left
+	return Plan{Foreseen: f, Against: a, Unbound: plan.UnboundBy(p, labels(hosts))}
+}
+
+func describe(p *policy.Policy, r explain.Remedy) (string, policy.Action) {
+	switch {
+	case r.Covered:
+		return "nothing to do: " + r.Not, policy.Live
+	case r.Not != "":
+		return "stays exposed: " + r.Not, policy.Live
+	case r.Does == wire.ActionShield:
+		return "shield", policy.Shield
+	case r.Does == wire.ActionReboot:
+		return "reboot into " + p.FallbackKernel, policy.Kernel
+	}
+	return "live patch", policy.Live
+}
+
+// grouped adds a host to those of which the same is said.
+func grouped(all []Left, why, host string) []Left {
+	i := slices.IndexFunc(all, func(l Left) bool { return l.Why == why })
+	if i < 0 {
+		i, all = len(all), append(all, Left{Why: why})
+	}
+	all[i].Hosts = append(all[i].Hosts, host)
+	return all
+}

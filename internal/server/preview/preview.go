@@ -1,0 +1,168 @@
+// Package preview says what a rollout would do on a fleet as it is now: when, for how long, and to whom.
+package preview
+
+import (
+	"iter"
+	"time"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/forecast"
+	"github.com/afloat-project/afloat/internal/engine/plan"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/enrol"
+)
+
+// Of plays a policy ahead on the hosts. takes is how long a host is out, 0 for as long as others were.
+// remedies are what the server knows of the hosts: see api.Checked.
+func Of(p *policy.Policy, hosts []api.Host, remedies map[fleet.HostID]explain.Remedy, takes time.Duration, took []api.ActionDurations, from time.Time) Plan {
+	if p.Target.CVE {
+		return ofCVE(p, hosts, remedies, takes, took, from)
+	}
+	out, all, unfit := Plan{Unbound: plan.UnboundBy(p, labels(hosts))}, work(p, hosts, takes, took), 0
+	for i, h := range hosts {
+		if !p.Select.Matches(h.Labels) {
+			continue
+		}
+		r := remedies[h.ID]
+		switch why, blocked := leftOut(h, r); {
+		case why != "": // it still counts in the budgets
+			out.Rest, all[i].Done, all[i].Unfit = grouped(out.Rest, why, h.Name), true, true
+			if unfit++; blocked {
+				out.Blocked++
+			}
+		case r.Covered:
+			out.Already, all[i].Done = out.Already+1, true
+		case r.Does == wire.ActionReboot && takes == 0:
+			all[i].Takes = usual(policy.Target{Action: policy.Kernel}, h, took)
+		}
+	}
+	out.Foreseen = Ahead(p, all, from)
+	out.Hosts -= unfit
+	return out
+}
+
+// Selected counts the hosts that a selector matches.
+func Selected(s fleet.Selector, hosts []api.Host) (n int) {
+	for _, h := range hosts {
+		if s.Matches(h.Labels) {
+			n++
+		}
+	}
+	return n
+}
+
+// Foreseen is a forecast with what it leaves of the capacity.
+type Foreseen struct {
+	forecast.Forecast
+	Budgets  []forecast.Peak `json:"budgets,omitempty"`
+	Services []forecast.Low  `json:"services,omitempty"`
+}
+
+// Ahead plays a policy ahead on hosts, real or not.
+func Ahead(p *policy.Policy, hosts []plan.Work, from time.Time) Foreseen {
+	f := forecast.Ahead(p, hosts, from)
+	return Foreseen{f, forecast.Peaks(p, hosts, f), forecast.Lows(p, hosts, f)}
+}
+
+// Plan is the forecast and who has no part in it.
+type Plan struct {
+	Foreseen
+	Against *Against       `json:"cve,omitempty"`
+	Rest    []Left         `json:"not_counted,omitempty"`
+	Unbound []plan.Unbound `json:"unbound,omitempty"`
+	Hot     []string       `json:"hot,omitempty"`
+	// Blocked counts the hosts of Rest that are known to refuse the target, and Already the
+	// hosts of the forecast that have it.
+	Blocked int `json:"blocked,omitempty"`
+	Already int `json:"already,omitempty"`
+	// Refused is why the rollout could not start now, nil if it could.
+	Refused *api.Error `json:"refused,omitempty"`
+}
+
+func labels(hosts []api.Host) iter.Seq[fleet.Labels] {
+	return func(yield func(fleet.Labels) bool) {
+		for _, h := range hosts {
+			if !yield(h.Labels) {
+				return
+			}
+		}
+	}
+}
+
+// Left are hosts that no rollout would take as they are now.
+type Left struct {
+	Why   string   `json:"why"`
+	Hosts []string `json:"hosts"`
+}
+
+// Concerned selects the hosts that the forecast needs: budgets count hosts that
+// the policy does not select, too.
+func Concerned(p *policy.Policy) string {
+	if len(p.Budgets) > 0 {
+		return ""
+	}
+	return p.Select.String()
+}
+
+// leftOut returns why a selected host is not in the forecast, or "" if it is. blocked is false for
+// hosts that may yet take the target by themselves, and for those that no rollout is meant for.
+func leftOut(h api.Host, r explain.Remedy) (why string, blocked bool) {
+	switch {
+	case h.Labels[enrol.LabelLockGroup] != "":
+		return "without an agent: they reboot themselves, and ask for leave by FleetLock", false
+	case h.Report == nil:
+		return "never heard of", false
+	case r.Covered:
+		return "", false
+	case h.Report.Stopped:
+		return "stopped by its owner", true
+	case h.Mode != fleet.ModeAct:
+		return "kept in observe mode by the server", false
+	case h.Report.Mode != fleet.ModeAct:
+		return "in observe mode", true
+	case h.Report.Blind != "":
+		return "its crash evidence cannot be seen", true
+	}
+	return r.Not, r.Not != "" && !r.Offline
+}
+
+func work(p *policy.Policy, hosts []api.Host, takes time.Duration, took []api.ActionDurations) []plan.Work {
+	out := make([]plan.Work, len(hosts))
+	for i, h := range hosts {
+		out[i] = plan.Work{Labels: h.Labels, Takes: takes, Out: h.Silent, Observer: h.Mode != fleet.ModeAct}
+		if takes == 0 {
+			out[i].Takes = usual(p.Target, h, took)
+		}
+	}
+	return out
+}
+
+// usualRestart is what restarting a service takes of which nothing is known, with drain and probes.
+const usualRestart = time.Minute
+
+// enough is how many hosts a usual time rests on at least.
+const enough = 5
+
+// usual is how long a host is out for the policy's target, as others of its class of
+// hardware were. Where none was, its own last boot counts if that took longer than most.
+func usual(target policy.Target, h api.Host, took []api.ActionDurations) time.Duration {
+	if !target.Disrupts() {
+		return 1500 * time.Millisecond
+	}
+	for _, t := range took {
+		if t.Action == state.Action(target.Action) && t.Hardware == h.Labels["hardware"] && t.Hosts >= enough {
+			return time.Duration(t.P90S * float64(time.Second))
+		}
+	}
+	if target.Action == policy.Restart || target.Action == policy.Shield {
+		return usualRestart
+	}
+	if h.Report != nil {
+		return max(state.UsualBoot, h.Report.BootTook())
+	}
+	return state.UsualBoot
+}

@@ -1,0 +1,204 @@
+package web
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/preview"
+	"github.com/afloat-project/afloat/internal/server/store"
+)
+
+// pathSignIn has the key of a link in its query, also when a person presses the button there.
+const pathSignIn = "/sign-in"
+
+// offer is what the page to sign in shows: without a key it says where to get one.
+type offer struct {
+	Key, As, Role string
+	OpenID        bool // there is another way in
+}
+
+// signInLink makes a link for whoever asks on the local socket.
+func (o *operators) signInLink(r *http.Request, who audit.Actor) (any, error) {
+	if who.UID == nil { // a session would outlive the key that asks for it
+		return nil, &server.RefusedError{Reason: "a link to sign in is made on the server's machine only", Hint: "ask there: afloat web"}
+	}
+	role, err := ParseRole(who.Role)
+	if err != nil {
+		return nil, err
+	}
+	key := o.sessions.link(who, grant{role: role})
+	return api.SignIn{URL: o.server.PublicURL() + pathSignIn + "?" + url.Values{"key": {key}}.Encode(), Expires: time.Now().Add(linkLasts)}, nil
+}
+
+// signInPage asks once more: whoever merely looks at a link, as chat programs do, must not use it up.
+func (p *pages) signInPage(w http.ResponseWriter, r *http.Request) {
+	key := r.URL.Query().Get("key")
+	s, ok := p.sessions.peek(key)
+	if !ok {
+		told := ""
+		if key != "" {
+			told = "This link was used, or is older than 5 minutes."
+		}
+		p.draw(w, http.StatusUnauthorized, page{Title: "Sign in", Told: told, Data: offer{OpenID: p.openID != nil}}, "sign-in")
+		return
+	}
+	p.draw(w, http.StatusOK, page{Title: "Sign in", Data: offer{Key: key, As: s.who.Name, Role: s.role.String()}}, "sign-in")
+}
+
+func (p *pages) signIn(w http.ResponseWriter, r *http.Request) {
+	value, s, ok := p.sessions.signIn(r.FormValue("key"), address(r))
+	if !ok {
+		p.server.Refuse(r.Context(), audit.Actor{Kind: audit.ActorStranger, Name: address(r)}, "page.sign-in", "", "the link was used, is too old, or was never made")
+		p.draw(w, http.StatusUnauthorized, page{Title: "Sign in", Told: "This link was used, or is older than 5 minutes.", Data: offer{OpenID: p.openID != nil}}, "sign-in")
+		return
+	}
+	if err := p.server.Note(r.Context(), s.who, "page.sign-in", address(r)); err != nil {
+		p.fail(w, r, s, err)
+		return
+	}
+	p.setCookie(w, r, value, sessionLasts)
+}
+
+func (p *pages) signOut(w http.ResponseWriter, r *http.Request) {
+	s, ok := p.sessions.of(r)
+	if !ok { // a stranger makes the store write nothing
+		http.Redirect(w, r, "/", http.StatusSeeOther)
+		return
+	}
+	p.sessions.signOut(r)
+	if err := p.server.Note(r.Context(), s.who, "page.sign-out", address(r)); err != nil {
+		p.log.Error("signing out is not audited", "err", err)
+	}
+	p.setCookie(w, r, "", -time.Second)
+}
+
+// act does what a button says, and shows the page that it belongs to.
+func (p *pages) act(w http.ResponseWriter, r *http.Request, s session) {
+	reason, back := strings.TrimSpace(r.PostFormValue("reason")), "/"
+	var err error
+	switch r.PathValue("what") {
+	case "stop":
+		_, err = p.server.StopAll(r.Context(), s.who, reason)
+	case "resume-all":
+		_, err = p.resume(r, s.who, api.Brake{Reason: reason})
+	case "release":
+		back = "/hosts/" + url.PathEscape(r.PostFormValue("host"))
+		_, err = p.hostRelease(r, s.who, api.Named{ID: r.PostFormValue("host"), Reason: reason})
+	case "rollout":
+		back = "/rollouts/" + url.PathEscape(r.PostFormValue("id"))
+		_, err = p.do(r, s.who, api.DoRollout{ID: r.PostFormValue("id"), Verb: api.RolloutVerb(r.PostFormValue("verb")), Reason: reason})
+	default:
+		http.NotFound(w, r)
+		return
+	}
+	if err != nil {
+		p.fail(w, r, s, err)
+		return
+	}
+	http.Redirect(w, r, back, http.StatusSeeOther)
+}
+
+// newView is the page on which a policy is written.
+type newView struct {
+	Sets         []string // of live patches
+	Live, Select string
+	Policy       string
+	previewed
+}
+
+type previewed struct {
+	Wrong string
+	Plan  *preview.Plan
+}
+
+func (p *pages) newPage(r *http.Request, _ audit.Actor) (any, error) {
+	bundles, err := p.server.Bundles(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	v := newView{Live: r.URL.Query().Get("live"), Select: r.URL.Query().Get("select")}
+	for _, b := range bundles { // the newest first
+		if b.State == string(store.BundlePresent) && !slices.Contains(v.Sets, b.Manifest.Name) {
+			v.Sets = append(v.Sets, b.Manifest.Name)
+		}
+	}
+	if v.Live == "" && len(v.Sets) > 0 {
+		v.Live = v.Sets[0]
+	}
+	v.Policy = fmt.Sprintf("name: %[1]s\ntarget: {live: %[1]s}\n", cmp.Or(v.Live, "NAME"))
+	if strings.TrimSpace(v.Select) != "" {
+		v.Policy += fmt.Sprintf("select: %q\n", v.Select)
+	}
+	v.Policy += "# waves: 1, 3, 9, 27 hosts and so on, an hour each, unless you name others:\n# waves:\n#   - {name: canary, size: 1, soak: 1h}\n#   - {name: others, size: 100%, soak: 1h}\n"
+	return v, nil
+}
+
+// preview plays a policy ahead while somebody writes it.
+func (p *pages) preview(w http.ResponseWriter, r *http.Request, s session) {
+	out, err := p.ahead(r, r.PostFormValue("policy"))
+	if err != nil {
+		_, out.Wrong = p.words(r, err)
+	}
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	if err := p.drawn["new"].ExecuteTemplate(w, "preview", out); err != nil {
+		p.log.Error("page not drawn", "page", "preview", "err", err)
+	}
+}
+
+func (p *pages) ahead(r *http.Request, source string) (out previewed, err error) {
+	out.Plan, err = p.plan(r, source)
+	return out, err
+}
+
+func (p *pages) plan(r *http.Request, source string) (*preview.Plan, error) {
+	read, err := policy.Parse(policy.WithWaves([]byte(source), func(fleet.Selector) int { return 1 }))
+	if err != nil {
+		return nil, &badRequest{err}
+	}
+	sel, err := fleet.ParseSelector(preview.Concerned(read))
+	if err != nil {
+		return nil, &badRequest{err}
+	}
+	hosts, err := p.server.Hosts(r.Context(), sel)
+	if err != nil {
+		return nil, err
+	}
+	if read, err = policy.Parse(policy.WithWaves([]byte(source), func(s fleet.Selector) int { return preview.Selected(s, hosts) })); err != nil {
+		return nil, &badRequest{err}
+	}
+	took, err := p.took(r, audit.Actor{})
+	if err != nil {
+		return nil, err
+	}
+	checked, err := p.server.Preflight(r.Context(), source, nil)
+	if err != nil {
+		return nil, err
+	}
+	out := preview.Of(read, hosts, checked.Remedies, 0, took.([]api.ActionDurations), time.Now())
+	out.Hot = checked.Hot
+	return &out, nil
+}
+
+func (p *pages) startRollout(w http.ResponseWriter, r *http.Request, s session) {
+	var started any
+	err := p.withinPolicy(r, r.PostFormValue("policy"))
+	if err == nil {
+		started, err = p.command(r, s.who, state.Command{Verb: state.Start, Policy: r.PostFormValue("policy")})
+	}
+	if err != nil {
+		p.fail(w, r, s, err)
+		return
+	}
+	http.Redirect(w, r, "/rollouts/"+started.(api.Rollout).ID, http.StatusSeeOther)
+}

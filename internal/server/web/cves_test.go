@@ -1,0 +1,58 @@
+package web
+
+import (
+	"bytes"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/cve"
+)
+
+// TestCVEPage: the page says what to do before there are data, takes what is sent, and shows its date.
+func TestCVEPage(t *testing.T) {
+	s := newSite(t)
+	o := &operators{server: s.server, log: slog.New(slog.DiscardHandler), sessions: newSessions(), patience: time.Minute}
+	p, err := newPages(o, newCurves(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	who := audit.Actor{Kind: audit.ActorOperator, Name: "ann"}
+	key := url.Values{"key": {o.sessions.link(who, grant{role: Viewer})}}
+	r := httptest.NewRequest(http.MethodPost, "https://afloat/sign-in", strings.NewReader(key.Encode()))
+	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	w := httptest.NewRecorder()
+	p.handler().ServeHTTP(w, r)
+	look := func() string {
+		r := httptest.NewRequest(http.MethodGet, "https://afloat/cves", nil)
+		r.AddCookie(w.Result().Cookies()[0])
+		out := httptest.NewRecorder()
+		p.handler().ServeHTTP(out, r)
+		return out.Body.String()
+	}
+	if page := look(); !strings.Contains(page, "afloat cve update --send") {
+		t.Errorf("without data it says:\n%s", page)
+	}
+	send := func(body []byte) error {
+		_, err := o.addCVEs(httptest.NewRequest(http.MethodPost, "http://afloat/v1/cves", bytes.NewReader(body)), who)
+		return err
+	}
+	if err := send([]byte("no data")); err == nil {
+		t.Error("anything is taken for CVE data")
+	}
+	var file bytes.Buffer
+	if err := (&cve.Data{Date: time.Date(2026, 8, 21, 0, 0, 0, 0, time.UTC)}).Write(&file); err != nil {
+		t.Fatal(err)
+	}
+	if err := send(file.Bytes()); err != nil {
+		t.Fatal(err)
+	}
+	if page := look(); !strings.Contains(page, "CVE data of 2026-08-21") {
+		t.Errorf("with data it says:\n%s", page)
+	}
+}

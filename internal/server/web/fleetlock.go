@@ -1,0 +1,102 @@
+package web
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"log/slog"
+	"net/http"
+	"regexp"
+
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server"
+)
+
+// pathFleetLock is what hosts without an agent have as their base URL, with a join token
+// behind it: the protocol has no other place for a secret.
+const pathFleetLock = "/fleetlock/"
+
+// fleetLock serves version 1 of the FleetLock protocol, by which hosts that update
+// themselves ask for leave to reboot.
+type fleetLock struct {
+	server *server.Server
+	log    *slog.Logger
+}
+
+func (f *fleetLock) routes(mux *http.ServeMux) {
+	mux.HandleFunc("POST "+pathFleetLock+"{token}/v1/pre-reboot", func(w http.ResponseWriter, r *http.Request) {
+		if c, ok := f.client(w, r); ok {
+			f.answer(w, f.server.Lock(r.Context(), c))
+		}
+	})
+	mux.HandleFunc("POST "+pathFleetLock+"{token}/v1/steady-state", func(w http.ResponseWriter, r *http.Request) {
+		if c, ok := f.client(w, r); ok {
+			f.answer(w, f.server.Unlock(r.Context(), c))
+		}
+	})
+}
+
+// lockProblem is the protocol's answer to what was not done.
+type lockProblem struct {
+	Kind  string `json:"kind"`
+	Value string `json:"value"`
+}
+
+const maxLockRequest = 4096
+
+var (
+	lockGroup = regexp.MustCompile(`^[a-zA-Z0-9.-]{1,63}$`)
+	lockID    = regexp.MustCompile(`^[!-~]{1,128}$`)
+)
+
+// client reads who asks, or answers what is wrong with the request and returns false.
+func (f *fleetLock) client(w http.ResponseWriter, r *http.Request) (c server.LockClient, ok bool) {
+	refuse := func(status int, kind, value string) (server.LockClient, bool) {
+		writeJSON(w, status, lockProblem{kind, value})
+		return c, false
+	}
+	if r.Header.Get("fleet-lock-protocol") != "true" {
+		return refuse(http.StatusBadRequest, "missing_header", "the header fleet-lock-protocol: true is missing")
+	}
+	token, err := wire.ParseToken(r.PathValue("token"))
+	if err != nil {
+		return refuse(http.StatusForbidden, server.LockStranger, err.Error())
+	}
+	var body struct {
+		Params struct {
+			ID    string `json:"id"`
+			Group string `json:"group"`
+		} `json:"client_params"`
+	}
+	data, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxLockRequest))
+	if err == nil {
+		err = json.Unmarshal(data, &body)
+	}
+	p := body.Params
+	switch {
+	case err != nil:
+		return refuse(http.StatusBadRequest, "invalid_request", "cannot read the request: "+err.Error())
+	case !lockID.MatchString(p.ID):
+		return refuse(http.StatusBadRequest, server.LockStranger, "client_params.id: want 1 to 128 letters, digits and signs")
+	case !lockGroup.MatchString(p.Group):
+		return refuse(http.StatusBadRequest, "unknown_group", "client_params.group: want 1 to 63 letters, digits, dots and dashes")
+	}
+	return server.LockClient{Token: token, Group: p.Group, ID: p.ID, From: remote(r)}, true
+}
+
+func (f *fleetLock) answer(w http.ResponseWriter, err error) {
+	if err == nil {
+		writeJSON(w, http.StatusOK, struct{}{})
+		return
+	}
+	if e, ok := errors.AsType[*server.LockError](err); ok {
+		status := http.StatusConflict
+		if e.Kind == server.LockStranger {
+			status = http.StatusForbidden
+		}
+		writeJSON(w, status, lockProblem{e.Kind, e.Reason})
+		return
+	}
+	f.log.Error("leave to reboot not settled", "err", err)
+	writeJSON(w, http.StatusInternalServerError, lockProblem{"failed_lock", "the server could not do it: " + first(err.Error())})
+}

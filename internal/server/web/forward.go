@@ -1,0 +1,159 @@
+package web
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server"
+)
+
+// headerCaller is in what one server passes on to another: who asked, and that a server
+// says so. From anybody else it counts as not there.
+const headerCaller = "Afloat-Caller"
+
+// callerOf is who asked another server of the cluster.
+type callerOf struct {
+	Address string `json:"address,omitempty"`
+	// User and Role are those of somebody at that server's own socket.
+	UID  uint32 `json:"uid,omitempty"`
+	User string `json:"user,omitempty"`
+	Role string `json:"role,omitempty"`
+}
+
+// Follow has the leader of the cluster answer whenever this server does not lead itself:
+// all but bundles, which every server has.
+func (d *Doors) Follow(m *server.Member) {
+	on := &httputil.ReverseProxy{
+		Rewrite:   func(r *httputil.ProxyRequest) { d.passOn(m, r) },
+		Transport: &http.Transport{TLSClientConfig: m.ToLeader(), MaxIdleConnsPerHost: 64, IdleConnTimeout: idleLimit, ResponseHeaderTimeout: requestLimit},
+		ModifyResponse: func(answer *http.Response) error {
+			if answer.StatusCode == http.StatusServiceUnavailable && answer.Request.URL.Path == api.PathStop {
+				return errors.New("it leads no more") // so that the stop is kept here
+			}
+			return nil
+		},
+		ErrorHandler: func(w http.ResponseWriter, r *http.Request, _ error) { gone(w, r, m.Trouble()) },
+		ErrorLog:     slog.NewLogLogger(d.cfg.Log.Handler(), slog.LevelDebug),
+	}
+	passed := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		leader, lasts := m.Leader()
+		to, err := url.Parse(leader)
+		if leader == "" || err != nil || r.Header.Get(headerCaller) != "" { // passed on twice it would lose its caller
+			nobody(w, r, m.Trouble())
+			return
+		}
+		ctx, end := context.WithCancel(context.WithValue(r.Context(), leaderKey{}, to))
+		defer end()
+		defer context.AfterFunc(lasts, end)() // one that leads no more may never answer
+		on.ServeHTTP(w, r.WithContext(ctx))
+	})
+	h := &agents{log: d.cfg.Log, bundles: m.OpenBundle}
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET "+wire.PathBundle+"{digest}", h.bundle)
+	mux.Handle("/", passed)
+	d.now.Store(&answers{local: d.keepingStops(m, passed), remote: measured(func(r *http.Request) bool {
+		if host := visitorOf(r).guest; host != "" {
+			return m.GrantsKnown(host)
+		}
+		return m.Grants(r.RemoteAddr)
+	}, speaking(mux))})
+}
+
+type (
+	leaderKey struct{}
+	keepKey   struct{} // of a function that keeps a stop which no leader takes
+)
+
+// keepingStops lets an operator at this server's own socket stop everything while nobody leads.
+func (d *Doors) keepingStops(m *server.Member, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		from, known := r.Context().Value(peerKey{}).(peer)
+		if role := d.cfg.Roles.of(from.uid); known && role >= Operator && r.Method == http.MethodPost && r.URL.Path == api.PathStop {
+			var req api.Brake
+			if !readJSON(w, r, &req) {
+				return
+			}
+			body, _ := json.Marshal(req) // plain data
+			r = r.WithContext(context.WithValue(r.Context(), keepKey{}, func() error { return m.KeepStop(from.as(role), req.Reason) }))
+			r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// passOn prepares a request for the leader.
+func (d *Doors) passOn(m *server.Member, r *httputil.ProxyRequest) {
+	r.SetURL(r.In.Context().Value(leaderKey{}).(*url.URL))
+	r.Out.Host = r.In.Host
+	who := callerOf{Address: r.In.RemoteAddr}
+	if uid, ok := r.In.Context().Value(peerKey{}).(peer); ok {
+		who = callerOf{UID: uid.uid, User: uid.name, Role: d.cfg.Roles.of(uid.uid).String()}
+	}
+	data, err := json.Marshal(who)
+	if err == nil {
+		r.Out.Header.Set(headerCaller, m.Vouch(data, time.Now()))
+	}
+}
+
+// forwarded answers what another server of the cluster passes on as if the caller were here.
+func forwarded(s *server.Server, remote, local http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		text := r.Header.Get(headerCaller)
+		if text == "" {
+			remote.ServeHTTP(w, r)
+			return
+		}
+		r.Header.Del(headerCaller)
+		var who callerOf
+		data, err := s.Vouched(text, time.Now())
+		if err == nil {
+			err = json.Unmarshal(data, &who)
+		}
+		if err != nil {
+			writeJSON(w, http.StatusForbidden, api.Error{Error: "cannot tell who is calling: " + err.Error(), Hint: "look at the clocks of both servers"})
+			return
+		}
+		r = r.WithContext(context.WithValue(r.Context(), visitorKey{}, nil))
+		if who.Address != "" {
+			r.RemoteAddr = who.Address
+			remote.ServeHTTP(w, r)
+			return
+		}
+		role, _ := ParseRole(who.Role) // what is none is a viewer's
+		local.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), peerKey{}, peer{who.UID, who.User, &role})))
+	})
+}
+
+// gone answers when the leader has not. What was only asked may be asked again, and
+// a stop had better come twice than never.
+func gone(w http.ResponseWriter, r *http.Request, why string) {
+	if r.Method == http.MethodGet || r.URL.Path == api.PathStop {
+		nobody(w, r, why)
+		return
+	}
+	writeJSON(w, http.StatusBadGateway, api.Error{Error: "the server that leads has not answered: it may have done this or not", Hint: "look whether it is done before you try again"})
+}
+
+// nobody answers while no server leads; why is "" where nothing else is known to be wrong.
+func nobody(w http.ResponseWriter, r *http.Request, why string) {
+	if keep, ok := r.Context().Value(keepKey{}).(func() error); ok && keep() == nil {
+		why = "this server keeps the stop, and hands it on as soon as it reaches the cluster, even after a resume elsewhere: give it on the other servers too, as one of them may be back first"
+	} else if r.URL.Path == api.PathStop {
+		why = "nothing is stopped: give it again on a server's own machine, which keeps it for the next leader"
+	}
+	const again = 2 * time.Second
+	w.Header().Set("Retry-After", strconv.Itoa(int(again.Seconds())))
+	writeJSON(w, http.StatusServiceUnavailable, api.Error{Error: "no server leads just now", Hint: cmp.Or(why, "try again in a few seconds: another one takes over")})
+}

@@ -1,0 +1,123 @@
+package web
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+// now says whether all is well: for `afloat status`, and for the first page.
+func (o *operators) now(r *http.Request, who audit.Actor) (any, error) { return o.present(r, who) }
+
+func (o *operators) present(r *http.Request, who audit.Actor) (n api.Now, err error) {
+	n.At = time.Now()
+	status, err := o.status(r, who)
+	if err != nil {
+		return n, err
+	}
+	n.Status = status.(api.Status)
+	if n.Fleet, err = o.server.Fleet(r.Context()); err != nil {
+		return n, err
+	}
+	all, err := o.rollouts(r, who)
+	if err != nil {
+		return n, err
+	}
+	debts, err := o.server.Debts(r.Context())
+	if err != nil {
+		return n, err
+	}
+	n.Needs, n.Running = needs(n, all.([]api.Rollout), debts)
+	return n, nil
+}
+
+// toldFor is how long after its start a rollout that went back is among what somebody should look at.
+const toldFor = 24 * time.Hour
+
+// needs tells what waits for a person from what goes on by itself.
+func needs(n api.Now, rollouts []api.Rollout, debts []api.Debt) (needs []api.Need, running []api.Rollout) {
+	needs, running = []api.Need{}, []api.Rollout{}
+	need := func(do, format string, args ...any) {
+		needs = append(needs, api.Need{Text: fmt.Sprintf(format, args...), Do: do})
+	}
+	if n.Stopped != "" {
+		need("afloat resume --all", "%s", n.Stopped)
+	}
+	if n.Held != "" {
+		need("journalctl -u afloat", "nothing is decided now: %s", n.Held)
+	}
+	needs = append(needs, clusterNeeds(n.Status)...)
+	needs = append(needs, shardNeeds(n.Shards)...)
+	for _, r := range rollouts {
+		switch {
+		case r.State == "held" || r.State == "paused" || r.Fault != "":
+			needs = append(needs, api.Need{Text: strings.TrimSuffix(fmt.Sprintf("rollout %s (%s) is %s: %s", r.ID, r.Name, r.State, r.Reason), ": "), Do: "afloat rollout status " + r.ID, Rollout: r.ID, Held: &r})
+		case (r.State == "reverted" || r.State == "reverting") && (r.Rule == "" || n.At.Sub(r.Started) >= toldFor || slices.ContainsFunc(rollouts, r.FollowedBy)):
+		case r.State == "reverted" || r.State == "reverting":
+			needs = append(needs, api.Need{Text: fmt.Sprintf("rollout %s (%s) is %s: %s", r.ID, r.Name, r.State, r.Reason), Do: "afloat rollout evidence " + r.ID, Rollout: r.ID})
+		case r.Late != "":
+			needs = append(needs, api.Need{Text: fmt.Sprintf("rollout %s (%s) was through, and since then: %s", r.ID, r.Name, r.Late), Do: "afloat rollout evidence " + r.ID, Rollout: r.ID, Held: &r})
+		case !r.Ended:
+			running = append(running, r)
+			for _, l := range r.Lacks {
+				if strings.HasPrefix(l.Reason, explain.Cannot) {
+					needs = append(needs, api.Need{Text: fmt.Sprintf("%s of rollout %s (%s) wait for somebody: %s", fleet.Count(l.N), r.ID, r.Name, l.Reason), Do: "afloat rollout status " + r.ID, Rollout: r.ID})
+				}
+			}
+		}
+	}
+	for i, s := range n.Shortfalls {
+		if slices.ContainsFunc(n.Shortfalls[i+1:], func(later api.Shortfall) bool { return later.Target == s.Target }) {
+			continue // a later rollout of the same says it too
+		}
+		needs = append(needs, api.Need{Text: fmt.Sprintf("%s without %s: %s", fleet.Count(s.Hosts), s.Target, s.Reason), Do: "afloat rollout status " + s.Rollout, Rollout: s.Rollout})
+	}
+	for _, q := range n.Fleet.Quarantined {
+		needs = append(needs, api.Need{Text: fmt.Sprintf("%s is kept from everything: %s", q.Name, q.Why), Do: hostCommand("afloat hosts release", q.Name, " --reason ..."), Host: q.Name})
+	}
+	if n.Fleet.Silent > 0 {
+		needs = append(needs, api.Need{Text: fmt.Sprintf("%s not heard: %s", hostsAre(n.Fleet.Silent), named(n.Fleet.Unheard, n.Fleet.Silent)),
+			Do: hostCommand("afloat explain host", n.Fleet.Unheard[0], ""), Host: n.Fleet.Unheard[0]})
+	}
+	if n.Fleet.Harmed > 0 {
+		needs = append(needs, api.Need{Text: fmt.Sprintf("%s to be rebooted soon, and is no canary until then, as the kernel has had a fault since it booted: %s", hostsAre(n.Fleet.Harmed), named(n.Fleet.HarmedNames, n.Fleet.Harmed)),
+			Do: hostCommand("afloat explain host", n.Fleet.HarmedNames[0], ""), Host: n.Fleet.HarmedNames[0]})
+	}
+	if late := overdue(debts, n.At); late > 0 {
+		need("afloat debt", "%s overdue for a reboot", hostsAre(late))
+	}
+	return needs, running
+}
+
+// overdue counts the hosts that should have booted by now.
+func overdue(debts []api.Debt, now time.Time) (n int) {
+	for _, d := range debts {
+		if !d.Due.IsZero() && now.After(d.Due) {
+			n++
+		}
+	}
+	return n
+}
+
+func hostsAre(n int) string {
+	if n == 1 {
+		return "1 host is"
+	}
+	return fmt.Sprintf("%d hosts are", n)
+}
+
+// named lists the first names, and how many there are beside.
+func named(names []string, all int) string {
+	text := strings.Join(names, ", ")
+	if left := all - len(names); left > 0 {
+		text += fmt.Sprintf(" and %d more", left)
+	}
+	return text
+}

@@ -1,0 +1,286 @@
+package web
+
+import (
+	"bytes"
+	"context"
+	"embed"
+	"errors"
+	"fmt"
+	"html/template"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/server"
+)
+
+//go:embed pages static
+var files embed.FS
+
+// pages are for people with a browser. They show what the command line shows, and let people
+// do what their role allows.
+type pages struct {
+	*operators
+	curves   *curves
+	openID   *OpenID // nil for none
+	attempts *attempts
+	drawn    map[string]*template.Template
+}
+
+func newPages(o *operators, c *curves, id *OpenID) (*pages, error) {
+	p := &pages{operators: o, curves: c, openID: id, attempts: newAttempts(), drawn: map[string]*template.Template{}}
+	// A sign-in must begin on the host that the provider redirects to, where its cookie is.
+	public := template.FuncMap{"publicURL": func() string { return o.server.Public().URL }}
+	for _, name := range []string{"sign-in", "now", "rollouts", "rollout", "hosts", "host", "audit", "debt", "cves", "new", "not-done"} {
+		t, err := template.New(name).Funcs(words()).Funcs(public).ParseFS(files, "pages/frame.html", "pages/acts.html", "pages/records.html", "pages/preview.html", "pages/"+name+".html")
+		if err != nil {
+			return nil, err
+		}
+		p.drawn[name] = t
+	}
+	return p, nil
+}
+
+// page is what a template gets.
+type page struct {
+	Title, At, Told string
+	Live            string // where it is sent anew, "" for never
+	Name, Role      string // of who looks at it
+	role            Role
+	Data            any
+}
+
+// Nav are the pages that each page leads to.
+func (p page) Nav() []struct{ Path, Name string } {
+	return []struct{ Path, Name string }{{"/", "Now"}, {"/rollouts", "Rollouts"}, {"/hosts", "Hosts"}, {"/debt", "Debt"}, {"/cves", "CVEs"}, {"/audit", "Audit"}}
+}
+
+// May says whether who looks at it has a role.
+func (p page) May(role string) bool {
+	needs, err := ParseRole(role)
+	return err == nil && p.Name != "" && p.role >= needs
+}
+
+// view is one page: what it is drawn from is asked for anew each time.
+type view struct {
+	template, title string
+	live            bool
+	data            func(*http.Request, audit.Actor) (any, error)
+}
+
+// handler serves all pages. Whoever has not signed in sees how to.
+func (p *pages) handler() http.Handler {
+	mux := http.NewServeMux()
+	for path, v := range map[string]view{
+		"/{$}":           {"now", "Now", true, p.now},
+		"/rollouts":      {"rollouts", "Rollouts", true, p.rollouts},
+		"/rollouts/{id}": {"rollout", "Rollout", true, p.rolloutPage},
+		"/hosts":         {"hosts", "Hosts", false, p.hostsPage},
+		"/hosts/{name}":  {"host", "Host", true, p.hostPage},
+		"/debt":          {"debt", "Debt", true, p.debtPage},
+		"/cves":          {"cves", "CVEs", false, p.cvesPage},
+		"/audit":         {"audit", "Audit", false, p.auditPage},
+		"/new":           {"new", "New rollout", false, p.newPage},
+	} {
+		mux.HandleFunc("GET "+path, p.signedIn(Viewer, func(w http.ResponseWriter, r *http.Request, s session) { p.show(w, r, s, v, "") }))
+		if v.live {
+			mux.HandleFunc("GET /live"+path, p.signedIn(Viewer, func(w http.ResponseWriter, r *http.Request, s session) { p.follow(w, r, s, v) }))
+		}
+	}
+	mux.HandleFunc("GET "+pathSignIn, p.signInPage)
+	mux.HandleFunc("POST "+pathSignIn, p.signIn)
+	mux.HandleFunc("POST /sign-out", p.signOut)
+	if p.openID != nil {
+		mux.HandleFunc("GET "+pathOpenID, p.toProvider)
+		mux.HandleFunc("GET "+pathOpenID+"/back", p.fromProvider)
+	}
+	mux.HandleFunc("POST /new/preview", p.signedIn(Viewer, p.oneByOne(p.preview)))
+	mux.HandleFunc("POST /new", p.signedIn(Operator, p.changes(p.oneByOne(p.startRollout))))
+	mux.HandleFunc("POST /do/{what}", p.signedIn(Operator, p.changes(p.act)))
+	mux.Handle("GET /static/", http.StripPrefix("/", cached(http.FileServerFS(files))))
+	origins := http.NewCrossOriginProtection()
+	if public := p.server.Public().URL; public != "" { // a proxy may rewrite the Host header
+		_ = origins.AddTrustedOrigin(public) // ParsePublicURL returns only valid origins
+	}
+	return origins.Handler(guarded(mux))
+}
+
+// oneByOne lets a person ask for a few things at once, and no more.
+func (p *pages) oneByOne(do func(http.ResponseWriter, *http.Request, session)) func(http.ResponseWriter, *http.Request, session) {
+	return func(w http.ResponseWriter, r *http.Request, s session) {
+		done, err := p.asks(r.Context(), s.who.String())
+		if err != nil {
+			p.fail(w, r, s, err)
+			return
+		}
+		defer done()
+		do(w, r, s)
+	}
+}
+
+// changes has the next page show what this one has changed.
+func (p *pages) changes(do func(http.ResponseWriter, *http.Request, session)) func(http.ResponseWriter, *http.Request, session) {
+	return func(w http.ResponseWriter, r *http.Request, s session) {
+		defer p.memo.forget()
+		do(w, r, s)
+	}
+}
+
+// guarded keeps a browser from loading or running anything that is not this server's.
+func guarded(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		for name, value := range map[string]string{
+			"Content-Security-Policy": "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
+			"Referrer-Policy":         "same-origin",
+			"X-Content-Type-Options":  "nosniff",
+			"Cache-Control":           "no-store",
+		} {
+			w.Header().Set(name, value)
+		}
+		r.Body = http.MaxBytesReader(w, r.Body, maxForm)
+		next.ServeHTTP(w, r)
+	})
+}
+
+const maxForm = 2 << 20 // a policy, and what a form makes of it
+
+func cached(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Cache-Control", "max-age=3600")
+		next.ServeHTTP(w, r)
+	})
+}
+
+// signedIn lets a request through that belongs to a person with the role.
+func (p *pages) signedIn(needs Role, next func(http.ResponseWriter, *http.Request, session)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		s, ok := p.sessions.of(r)
+		switch {
+		case !ok:
+			p.draw(w, http.StatusUnauthorized, page{Title: "Sign in", Data: offer{OpenID: p.openID != nil}}, "sign-in")
+		case needs > Viewer && s.from != address(r): // browsers send cookies to every port of a machine, so that others there may have it
+			reason := "you have signed in from " + s.from + ", and come from another address now: sign out, and in again"
+			p.server.Refuse(r.Context(), s.who, "page.call", r.URL.Path, reason)
+			p.draw(w, http.StatusForbidden, p.to(r, s, "Not allowed", reason, nil), "not-done")
+		case s.role < needs:
+			reason := fmt.Sprintf("this takes the role %s, and you are %s", needs, s.role)
+			p.server.Refuse(r.Context(), s.who, "page.call", r.URL.Path, reason)
+			p.draw(w, http.StatusForbidden, p.to(r, s, "Not allowed", reason, nil), "not-done")
+		default:
+			if s.hosts != "" {
+				r = r.WithContext(context.WithValue(r.Context(), limitKey{}, s.hosts))
+			}
+			next(w, r, s)
+		}
+	}
+}
+
+func (p *pages) to(r *http.Request, s session, title, told string, data any) page {
+	return page{Title: title, At: "/" + strings.SplitN(strings.TrimPrefix(r.URL.Path, "/"), "/", 2)[0], Told: told, Name: s.who.Name, Role: s.role.String(), role: s.role, Data: data}
+}
+
+// ask gets what a page shows. One person's pages do not keep the server from others.
+func (p *pages) ask(r *http.Request, s session, v view) (any, error) {
+	done, err := p.asks(r.Context(), s.who.String())
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	return p.memo.get(strings.TrimPrefix(r.URL.RequestURI(), "/live"), func() (any, error) { return v.data(r, s.who) })
+}
+
+// show draws a page with what there is to say now. told is what came of an act, "" for nothing.
+func (p *pages) show(w http.ResponseWriter, r *http.Request, s session, v view, told string) {
+	data, err := p.ask(r, s, v)
+	if err != nil {
+		p.fail(w, r, s, err)
+		return
+	}
+	out := p.to(r, s, v.title, told, data)
+	if v.live {
+		out.Live = "/live" + r.URL.RequestURI()
+	}
+	p.draw(w, http.StatusOK, out, v.template)
+}
+
+// fail says what went wrong.
+func (p *pages) fail(w http.ResponseWriter, r *http.Request, s session, err error) {
+	if e, ok := errors.AsType[outsideError](err); ok {
+		p.server.Refuse(r.Context(), s.who, "page.call", r.URL.Path, e.Reason)
+	}
+	status, text := p.words(r, err)
+	if refused, ok := errors.AsType[*server.RefusedError](err); ok && refused.Partial {
+		p.draw(w, status, p.to(r, s, "Only partly done", text, refused), "not-done")
+		return
+	}
+	p.draw(w, status, p.to(r, s, "Not done", text, nil), "not-done")
+}
+
+// words say it as the command line does.
+func (p *pages) words(r *http.Request, err error) (status int, text string) {
+	if refused, ok := errors.AsType[*server.RefusedError](err); ok {
+		if status = http.StatusConflict; refused.NotFound {
+			status = http.StatusNotFound
+		}
+		if refused.Hint != "" {
+			return status, refused.Reason + " (" + refused.Hint + ")"
+		}
+		return status, refused.Reason
+	}
+	if bad, ok := errors.AsType[*badRequest](err); ok {
+		return http.StatusBadRequest, bad.Error()
+	}
+	p.log.Error("page failed", "path", r.URL.Path, "err", err)
+	return http.StatusInternalServerError, "the server could not do it: " + first(err.Error())
+}
+
+func (p *pages) draw(w http.ResponseWriter, status int, data page, name string) {
+	var b bytes.Buffer
+	if err := p.drawn[name].ExecuteTemplate(&b, "frame", data); err != nil {
+		p.log.Error("page not drawn", "page", name, "err", err)
+		http.Error(w, "this page could not be drawn; the command line says the same", http.StatusInternalServerError)
+		return
+	}
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	w.WriteHeader(status)
+	_, _ = w.Write(b.Bytes()) // the browser may be gone
+}
+
+// liveEvery is how often a page looks for what is new.
+const liveEvery = 2 * time.Second
+
+// follow sends a page anew each time that it has changed, as server-sent events.
+func (p *pages) follow(w http.ResponseWriter, r *http.Request, s session, v view) {
+	out := http.NewResponseController(w)
+	w.Header().Set("Content-Type", "text/event-stream")
+	w.Header().Set("X-Accel-Buffering", "no") // or nginx holds the events back
+	tick := time.NewTicker(liveEvery)
+	defer tick.Stop()
+	for last := ""; ; {
+		data, err := p.ask(r, s, v)
+		if err != nil {
+			return // the browser asks again
+		}
+		var b bytes.Buffer
+		if err := p.drawn[v.template].ExecuteTemplate(&b, "page", p.to(r, s, v.title, "", data)); err != nil {
+			return
+		}
+		send := ": nothing new\n\n"
+		if text := b.String(); text != last {
+			last, send = text, "data: "+strings.ReplaceAll(text, "\n", "\ndata: ")+"\n\n"
+		}
+		_ = out.SetWriteDeadline(time.Now().Add(p.patience))
+		if _, err := w.Write([]byte(send)); err != nil || out.Flush() != nil {
+			return
+		}
+		select {
+		case <-r.Context().Done():
+			return
+		case <-tick.C:
+		}
+		if _, still := p.sessions.of(r); !still {
+			return
+		}
+	}
+}

@@ -1,0 +1,159 @@
+package web
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/enrol"
+)
+
+// remote is the handler of the same API for operators elsewhere, who show a key.
+func (o *operators) remote() http.Handler {
+	mux := http.NewServeMux()
+	for _, r := range o.routes() {
+		mux.HandleFunc(r.pattern, func(w http.ResponseWriter, req *http.Request) {
+			key, err := o.key(req)
+			if err != nil {
+				o.server.Refuse(req.Context(), audit.Actor{Kind: audit.ActorStranger, Name: address(req)}, "api.key", r.pattern, err.Error())
+				respond(w, o.log, nil, err)
+				return
+			}
+			role, err := ParseRole(key.Role)
+			if err != nil {
+				respond(w, o.log, nil, err)
+				return
+			}
+			who := audit.Actor{Kind: audit.ActorOperator, Name: key.Name + " (key " + key.ID + ")", Person: key.Person, Role: key.Role}
+			o.answer(w, req.WithContext(context.WithValue(req.Context(), limitKey{}, key.Select)), r, who, role, "an admin can make a key with another role: afloat access create")
+		})
+	}
+	return mux
+}
+
+func (o *operators) key(r *http.Request) (enrol.Access, error) {
+	text, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
+	if !ok {
+		return enrol.Access{}, &server.RefusedError{Reason: "whoever asks from elsewhere needs a key", Hint: "an admin makes one on the server's machine: afloat access create; afloat login takes it"}
+	}
+	key, err := enrol.ParseKey(text)
+	if err != nil {
+		return enrol.Access{}, &server.RefusedError{Reason: err.Error()}
+	}
+	return o.server.Opened(key)
+}
+
+// limitKey has the selector of the only hosts that the caller may act on.
+type limitKey struct{}
+
+// limit is that selector, "" for all hosts.
+func limit(r *http.Request) string {
+	text, _ := r.Context().Value(limitKey{}).(string)
+	return text
+}
+
+// within refuses an act on hosts that are not the caller's.
+func (o *operators) within(r *http.Request, hosts fleet.Selector) error {
+	text := limit(r)
+	if text == "" {
+		return nil
+	}
+	mine, err := fleet.ParseSelector(text)
+	if err != nil {
+		return err
+	}
+	if hosts.Narrows(mine) {
+		return nil
+	}
+	return outside("this may be about other hosts, now or later: the key is for those with "+text+" only", "name them with select: "+text)
+}
+
+// unlimited refuses what may concern any host, now or later, to who may act on some.
+func unlimited(r *http.Request) error {
+	if text := limit(r); text != "" {
+		return outside("this concerns the whole fleet: the key is for hosts with "+text+" only", "an admin can do it on the server's machine")
+	}
+	return nil
+}
+
+// byHand refuses to a key what would outlast it, or open more than it does.
+func byHand(r *http.Request) error {
+	if _, key := r.Context().Value(limitKey{}).(string); key {
+		return outside("no key may do this: what it gets would outlast it", "an admin can do it on the server's machine")
+	}
+	return nil
+}
+
+// outsideError is the refusal of what a key is not for. No act records it, as none was begun.
+type outsideError struct{ *server.RefusedError }
+
+func (e outsideError) Unwrap() error { return e.RefusedError }
+
+func outside(reason, hint string) error {
+	return outsideError{&server.RefusedError{Reason: reason, Hint: hint}}
+}
+
+func (o *operators) withinPolicy(r *http.Request, text string) error {
+	p, err := policy.Parse(policy.WithWaves([]byte(text), func(fleet.Selector) int { return 1 }))
+	if err != nil {
+		return nil // starting it says what is wrong
+	}
+	return o.within(r, p.Select)
+}
+
+func (o *operators) withinRollout(r *http.Request, id string) error {
+	if limit(r) == "" {
+		return nil
+	}
+	sel, err := o.server.Selects(r.Context(), id)
+	if err != nil {
+		return err
+	}
+	return o.within(r, sel)
+}
+
+func (o *operators) access(r *http.Request, _ audit.Actor) (any, error) {
+	all, err := o.server.AllAccess(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	out := make([]api.Access, len(all))
+	for i, a := range all {
+		out[i] = api.Access{ID: a.ID, Name: a.Name, Role: a.Role, Select: a.Select, Expires: a.Expires, By: a.By, State: "valid"}
+		switch {
+		case a.Revoked:
+			out[i].State = "revoked"
+		case time.Now().After(a.Expires):
+			out[i].State = "ended"
+		}
+	}
+	return out, nil
+}
+
+func (o *operators) newAccess(r *http.Request, who audit.Actor, req api.NewAccess) (any, error) {
+	if err := byHand(r); err != nil {
+		return nil, err
+	}
+	if _, err := ParseRole(req.Role); err != nil {
+		return nil, &badRequest{err}
+	}
+	key, a, err := o.server.NewAccess(r.Context(), who, enrol.Access{Name: req.Name, Role: req.Role, Person: wire.Line(req.Person, 100), Select: req.Select}, time.Duration(req.TTLSeconds)*time.Second)
+	if err != nil {
+		return nil, err
+	}
+	return api.AccessMade{ID: a.ID, Key: enrol.KeyString(key), Expires: a.Expires, Server: o.server.URL()}, nil
+}
+
+func (o *operators) revokeAccess(r *http.Request, who audit.Actor, req api.Named) (any, error) {
+	if err := unlimited(r); err != nil {
+		return nil, err
+	}
+	return struct{}{}, o.server.RevokeAccess(r.Context(), who, req.ID)
+}

@@ -1,0 +1,240 @@
+package web
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/command"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+func (o *operators) start(r *http.Request, who audit.Actor, req api.StartRollout) (any, error) {
+	err := o.withinPolicy(r, req.Policy)
+	for _, id := range req.Supersede {
+		err = errors.Join(err, o.withinRollout(r, id))
+	}
+	if err != nil {
+		return nil, err
+	}
+	hot, err := o.server.StartWarnings(r.Context(), req.Policy)
+	if err != nil {
+		hot = nil // the start itself is refused, and audited
+	}
+	started, err := o.command(r, who, state.Command{Verb: state.Start, Policy: req.Policy, Supersede: req.Supersede})
+	if out, ok := started.(api.Rollout); ok {
+		out.Hot = hot
+		started = out
+	}
+	return started, err
+}
+
+// check says whether there is what a policy names, and changes nothing.
+func (o *operators) check(r *http.Request, _ audit.Actor, req api.StartRollout) (any, error) {
+	return o.server.Preflight(r.Context(), req.Policy, req.Supersede)
+}
+
+func (o *operators) do(r *http.Request, who audit.Actor, req api.DoRollout) (any, error) {
+	if !slices.Contains(api.RolloutVerbs(), req.Verb) {
+		return nil, &badRequest{fmt.Errorf("verb %q: abort, revert, pause or resume", req.Verb)}
+	}
+	id, err := o.server.FindRollout(r.Context(), req.ID)
+	if err != nil {
+		return nil, err
+	}
+	if err := o.withinRollout(r, id); err != nil {
+		return nil, err
+	}
+	return o.command(r, who, state.Command{Verb: state.Verb(req.Verb), Rollout: id, Reason: req.Reason, Few: limit(r) != ""})
+}
+
+func (o *operators) command(r *http.Request, who audit.Actor, c state.Command) (any, error) {
+	id, err := o.server.Command(r.Context(), who, c)
+	if err != nil {
+		return nil, err
+	}
+	st, _, err := o.server.Rollout(r.Context(), id)
+	out := o.rolloutOf(st, o.server.Now())
+	out.Stopped = o.server.Stopped().String() // also for one that is over: hosts may be on their way back
+	return out, err
+}
+
+// rollouts are those that go on, as they began, and then those that ended, the newest first.
+func (o *operators) rollouts(r *http.Request, _ audit.Actor) (any, error) {
+	all, err := o.server.Rollouts(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	now := o.server.Now()
+	out := make([]api.Rollout, len(all))
+	for i, st := range all {
+		out[i] = o.rolloutOf(st, now)
+	}
+	return newestEnded(out), nil
+}
+
+func newestEnded(all []api.Rollout) []api.Rollout {
+	open, ended := []api.Rollout{}, []api.Rollout{}
+	for _, r := range all {
+		if r.Ended {
+			ended = append(ended, r)
+		} else {
+			open = append(open, r)
+		}
+	}
+	slices.Reverse(ended)
+	return append(open, ended...)
+}
+
+func (o *operators) rollout(r *http.Request, _ audit.Actor) (any, error) {
+	cursor, _ := strconv.ParseUint(r.URL.Query().Get("cursor"), 10, 64) // anything else asks for all
+	id, err := o.server.FindRollout(r.Context(), r.URL.Query().Get("id"))
+	if err != nil {
+		return nil, err
+	}
+	st, members, next, err := o.server.Follow(r.Context(), id, cursor)
+	if err != nil {
+		return nil, err
+	}
+	return api.RolloutDetail{Cursor: next, Rollout: o.rolloutOf(st, o.server.Now()), Members: members}, nil
+}
+
+func (o *operators) evidence(r *http.Request, _ audit.Actor) (any, error) {
+	id, err := o.server.FindRollout(r.Context(), r.URL.Query().Get("id"))
+	if err != nil {
+		return nil, err
+	}
+	return o.server.Evidence(r.Context(), id)
+}
+
+// rolloutOf adds to a rollout that everything is stopped, as long as it may go on.
+func (o *operators) rolloutOf(st explain.Status, now time.Time) api.Rollout {
+	r := rolloutOf(st, now)
+	if why := o.server.Stopped().String(); why != "" && !st.Phase.Over() {
+		r.Stopped, r.ETA = why, "" // nobody knows when it goes on
+	}
+	return r
+}
+
+func rolloutOf(st explain.Status, now time.Time) api.Rollout {
+	r := api.Rollout{ID: st.ID, Name: st.Name, Target: st.Target, State: string(st.Phase), Reason: st.Reason, By: st.By,
+		Started: st.Started, Hosts: st.Selected, Phases: map[string]int{}, Waves: make([]api.Wave, len(st.Waves)),
+		Ended: st.Phase.Over(), Have: st.Tally.Have, Verdict: string(st.Gate.Level), Debt: st.Debt, Reboot: string(st.Reboot), ETA: st.ETA, Unbound: st.Unbound, Care: st.Care, Then: st.Then, Passed: st.Passed, Rule: string(st.StoppedBy)}
+	for _, l := range st.Tally.Lacks {
+		r.Lacks = append(r.Lacks, api.Lack{Reason: l.Reason, N: l.N, Hosts: l.Hosts})
+	}
+	switch {
+	case st.Phase == rollout.PhaseComplete:
+		r.Ended, r.Good = st.Tally.Underway == 0, st.Tally.All()
+		if !r.Good {
+			r.State = "incomplete"
+		}
+		if st.Hold != "" { // nobody gets it any more by himself
+			r.Ended, r.Reason, r.Late = true, r.Reason+"; held: "+st.Hold, st.Hold
+		}
+	case st.Hold != "" && st.Phase.Open():
+		r.State, r.Reason = "held", st.Hold
+	}
+	if st.Fault != "" {
+		r.Fault, r.Good = st.Fault, false
+		if !strings.Contains(r.Reason, "internal error") { // a hold says it already
+			r.Reason = strings.TrimPrefix(r.Reason+"; "+st.Fault, "; ")
+		}
+	}
+	for _, verb := range api.RolloutVerbs() {
+		if st.Current && command.Possible(state.Verb(verb), st.Phase, st.Hold != "") {
+			r.Acts = append(r.Acts, verb)
+		}
+	}
+	for _, f := range st.Gate.Findings {
+		r.Reasons = append(r.Reasons, f.Text)
+	}
+	taken := 0
+	for i, w := range st.Waves {
+		r.Waves[i] = waveOf(w, now)
+		for phase, n := range r.Waves[i].Phases {
+			r.Phases[phase] += n
+			taken += n
+		}
+	}
+	if left := st.Selected - taken; left > 0 {
+		r.Phases[string(rollout.Waiting)] = left
+	}
+	return r
+}
+
+func waveOf(w explain.WaveStatus, now time.Time) api.Wave {
+	out := api.Wave{Name: w.Name, State: w.State, Hosts: w.Goal, Phases: map[string]int{}, Reason: w.Why}
+	for phase, n := range w.Hosts {
+		out.Phases[string(phase)] = n
+	}
+	if w.State == "over" && w.Verdict != "" {
+		out.Reason = "at its end: " + w.Why // it may have been soon after the last host got the target
+	}
+	if w.State == "soaking" {
+		out.SoakLeftS = max(0, w.SoakUntil.Sub(now).Seconds())
+	}
+	return out
+}
+
+func (o *operators) explain(r *http.Request, _ audit.Actor) (any, error) {
+	return o.explained(r, r.URL.Query().Get("id"))
+}
+
+// explained is a host, by id or name, and what it waits for.
+func (o *operators) explained(r *http.Request, host string) (api.Explanation, error) {
+	v, err := o.server.Explain(r.Context(), host)
+	if err != nil {
+		return api.Explanation{}, err
+	}
+	e := api.Explanation{Host: v.Host, Desired: "no live patch", Generation: v.Desired.Generation,
+		Rollout: v.Why.Rollout, Phase: string(v.Why.Phase), Reasons: v.Reasons}
+	if d := v.Desired.Live; d != "" {
+		e.Desired = fmt.Sprintf("live patch %s (bundle %s)", v.Target, d.Short())
+	}
+	if d := v.Desired; d.Action != wire.ActionLive && (v.Host.Report == nil || v.Host.Report.Nonce != d.Nonce) { // else it is done
+		e.Desired += fmt.Sprintf(", %s %s by order %s", d.Action, d.Object(), d.Nonce)
+	}
+	if why := v.Why.Reason; why != "" {
+		why += ended(v.Why.Ends())
+		e.Reasons = append([]string{why}, e.Reasons...)
+	}
+	return e, nil
+}
+
+// ended says when something ends, or what ends it.
+func ended(by string) string {
+	first, _, _ := strings.Cut(by, " ")
+	switch first {
+	case "":
+		return ""
+	case "when", "at", "about", "with":
+		return "; this ends " + by
+	}
+	return "; " + by + " ends this"
+}
+
+func (o *operators) debts(r *http.Request, _ audit.Actor) (any, error) {
+	return o.server.Debts(r.Context())
+}
+
+func (o *operators) took(r *http.Request, _ audit.Actor) (any, error) {
+	all, err := o.server.ActionDurations(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	out := make([]api.ActionDurations, len(all))
+	for i, t := range all {
+		out[i] = api.ActionDurations{Action: t.Action, Hardware: t.Hardware, P90S: t.P90().Seconds(), Hosts: len(t.Times)}
+	}
+	return out, nil
+}

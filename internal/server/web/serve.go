@@ -1,0 +1,213 @@
+package web
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"runtime/debug"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/vitals"
+)
+
+// Config of Serve.
+type Config struct {
+	Server *server.Server // for Serve
+	State  string         // the server's state directory
+	Listen []string       // HOST:PORT of the HTTPS listeners
+	Socket string         // path of the operators' socket
+	Roles  Roles
+	OpenID *OpenID // nil: people sign in by links alone
+	Log    *slog.Logger
+}
+
+const (
+	headerLimit  = 20 * time.Second // a host under emulation needs seconds for TLS
+	idleLimit    = 2 * time.Minute
+	requestLimit = 10 * time.Minute // a bundle over a thin line
+	closeLimit   = 3 * time.Second
+)
+
+// Front is the part of a server that lasts, whoever leads.
+type Front interface {
+	Room() server.Room
+	HTTPS() *tls.Config
+	Public() server.Public
+	SetHTTPS(net.Addr)
+}
+
+// Doors are the listeners of a process, and who answers there just now.
+type Doors struct {
+	cfg           Config
+	listeners     []net.Listener // the operators' socket first
+	local, remote *http.Server
+	certificate   func(*tls.ClientHelloInfo) (*tls.Certificate, error)
+	now           atomic.Pointer[answers]
+}
+
+type answers struct{ local, remote http.Handler }
+
+// Serve answers hosts and operators until ctx ends. It calls ready once every
+// listener is open. The server must be running.
+func Serve(ctx context.Context, cfg Config, ready func()) error {
+	d, err := Open(cfg.Server, cfg)
+	if err != nil {
+		return err
+	}
+	ctx, end := context.WithCancel(ctx)
+	defer end()
+	leads := make(chan error, 1) // whoever ends first ends the other
+	go func() { defer end(); leads <- d.Lead(ctx, cfg.Server, ready) }()
+	err = d.Run(ctx)
+	end()
+	return errors.Join(err, <-leads)
+}
+
+// Open opens the listeners. Nobody answers before Run.
+func Open(f Front, cfg Config) (*Doors, error) {
+	d := &Doors{cfg: cfg}
+	var err error
+	conf := f.HTTPS()
+	conf.NextProtos = []string{"http/1.1"} // one request at a time on each connection
+	d.certificate = conf.GetCertificate
+	if d.listeners, err = listen(f, cfg, conf); err != nil {
+		return nil, err
+	}
+	f.SetHTTPS(d.listeners[1].Addr())
+	errs := slog.NewLogLogger(cfg.Log.Handler(), slog.LevelDebug)
+	d.local = &http.Server{Handler: d.handler(func(a *answers) http.Handler { return a.local }), ConnContext: PeerContext, MaxHeaderBytes: api.MaxQuery,
+		ReadHeaderTimeout: headerLimit, IdleTimeout: idleLimit, ErrorLog: errs}
+	d.remote = &http.Server{Handler: behindProxies(f.Public().Proxies, d.handler(func(a *answers) http.Handler { return a.remote })),
+		ConnContext: visitorContext, ReadHeaderTimeout: headerLimit,
+		ReadTimeout: requestLimit, WriteTimeout: requestLimit, IdleTimeout: idleLimit, ErrorLog: errs}
+	return d, nil
+}
+
+// handler asks whoever answers just now.
+func (d *Doors) handler(of func(*answers) http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		defer d.confess(w, r)
+		if a := d.now.Load(); a != nil {
+			of(a).ServeHTTP(w, r)
+			return
+		}
+		nobody(w, r, "")
+	})
+}
+
+// confess tells of a panic, which would else be logged among the failed handshakes of strangers, for nobody to see.
+func (d *Doors) confess(w http.ResponseWriter, r *http.Request) {
+	switch fault := recover(); fault {
+	case nil:
+	case http.ErrAbortHandler:
+		panic(fault)
+	default:
+		d.cfg.Log.Error("request not answered: a bug in afloat", "path", r.URL.Path, "panic", fault, "stack", string(debug.Stack()))
+		writeJSON(w, http.StatusInternalServerError, api.Error{Error: "the server has met a bug in afloat", Hint: "its log says where"})
+	}
+}
+
+// Lead has a running server answer until ctx ends. It calls ready once it does.
+func (d *Doors) Lead(ctx context.Context, s *server.Server, ready func()) error {
+	o := &operators{server: s, roles: d.cfg.Roles, log: d.cfg.Log, sessions: newSessions(), patience: time.Minute,
+		disk: vitals.NewDisk(d.cfg.State), certificate: d.certificate}
+	if err := o.loadSessions(ctx, d.cfg.rules()); err != nil {
+		o.log.Warn("everybody has to sign in again", "err", err)
+	}
+	curves := newCurves()
+	people, err := newPages(o, curves, d.cfg.OpenID)
+	if err != nil {
+		return err
+	}
+	local, before := o.socket(), d.now.Load()
+	d.now.Store(&answers{local: local, remote: forwarded(s, agentsAnd(o, people.handler()), local)})
+	defer d.now.Store(before)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { curves.follow(ctx, s) })
+	wg.Go(func() { people.warm(ctx) })
+	ready()
+	<-ctx.Done()
+	return nil
+}
+
+// Run takes requests until ctx ends.
+func (d *Doors) Run(ctx context.Context) (err error) {
+	failed := make(chan error, len(d.listeners)) // each says at most one thing
+	var wg sync.WaitGroup
+	wg.Go(func() { failed <- d.local.Serve(d.listeners[0]) })
+	for _, l := range d.listeners[1:] {
+		wg.Go(func() { failed <- d.remote.Serve(l) })
+	}
+	select {
+	case <-ctx.Done():
+	case err = <-failed:
+	}
+	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeLimit)
+	defer cancel()
+	for _, s := range []*http.Server{d.local, d.remote} {
+		if s.Shutdown(grace) != nil {
+			err = errors.Join(err, s.Close())
+		}
+	}
+	wg.Wait()
+	return err
+}
+
+// listen opens the socket first and then each HTTPS listener.
+func listen(f Front, cfg Config, conf *tls.Config) (all []net.Listener, err error) {
+	defer func() {
+		if err != nil {
+			for _, l := range all {
+				l.Close()
+			}
+		}
+	}()
+	if len(cfg.Listen) == 0 {
+		return nil, errors.New("listen for hosts: no address given")
+	}
+	socket, err := listenSocket(cfg.Socket)
+	if err != nil {
+		return nil, fmt.Errorf("listen for operators: %w", err)
+	}
+	all = append(all, &crowded{Listener: socket, most: f.Room().Operators, who: peerUser})
+	most := f.Room().HTTPS / len(cfg.Listen)
+	for _, addr := range cfg.Listen {
+		l, err := net.Listen("tcp", addr)
+		if err != nil {
+			return all, fmt.Errorf("listen for hosts: %w", err)
+		}
+		all = append(all, tls.NewListener(&crowded{Listener: l, most: most, who: peerAddress, greets: true}, conf))
+	}
+	return all, nil
+}
+
+// listenSocket replaces a socket that a killed server left behind; the state
+// directory's lock has made sure that nobody serves it. Only the owner and the
+// group can enter that directory, whatever the umask gives the socket at first.
+func listenSocket(path string) (net.Listener, error) {
+	if info, err := os.Lstat(path); err == nil && info.Mode().Type() != fs.ModeSocket {
+		return nil, fmt.Errorf("cannot make a socket at %s: a file that is no socket is there", path)
+	}
+	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("remove old socket: %w", err)
+	}
+	l, err := net.Listen("unix", path)
+	if err != nil {
+		return nil, err
+	}
+	if err := os.Chmod(path, 0o660); err != nil {
+		return nil, errors.Join(err, l.Close())
+	}
+	return l, nil
+}

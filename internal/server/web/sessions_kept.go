@@ -1,0 +1,127 @@
+package web
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/server"
+)
+
+// keptSessions are the open sessions as the store has them, for whichever server leads next.
+type keptSessions struct {
+	// Rules are who had which role when they were opened. Under other rules all sign in again.
+	Rules string        `json:"rules"`
+	Open  []keptSession `json:"open"`
+}
+
+type keptSession struct {
+	Hash  []byte      `json:"hash"`
+	Who   audit.Actor `json:"who"`
+	Role  Role        `json:"role"`
+	Until time.Time   `json:"until"`
+	From  string      `json:"from"`
+	Hosts string      `json:"hosts,omitempty"`
+}
+
+// rules are all settings by which people get their roles.
+func (c Config) rules() string {
+	if c.OpenID == nil {
+		return fmt.Sprint(c.Roles)
+	}
+	o := c.OpenID
+	rules := fmt.Sprint(c.Roles, o.Issuer, o.Client, o.Groups)
+	if len(o.Users) > 0 || o.Scopes != nil || o.UserClaim != "" || o.GroupsClaim != "groups" { // without these, sessions of earlier releases stay valid
+		rules += fmt.Sprintf(" %v %q %q %q", o.Users, o.Scopes, o.UserClaim, o.GroupsClaim)
+	}
+	return rules
+}
+
+// loadSessions goes on with those that were opened under the same rules, and ends the others for good.
+func (o *operators) loadSessions(ctx context.Context, rules string) error {
+	o.sessions.rules = rules
+	data, err := o.server.Sessions(ctx)
+	if err != nil || data == nil {
+		return err
+	}
+	var kept keptSessions
+	if json.Unmarshal(data, &kept) != nil || kept.Rules != rules {
+		return o.saveSessions(ctx)
+	}
+	for _, k := range kept.Open {
+		var hash [32]byte
+		copy(hash[:], k.Hash)
+		o.sessions.open[hash] = session{who: k.Who, role: min(max(k.Role, Viewer), Admin), until: k.Until, from: k.From, hosts: k.Hosts}
+	}
+	return nil
+}
+
+func (o *operators) saveSessions(ctx context.Context) error {
+	o.sessions.saving.Lock()
+	defer o.sessions.saving.Unlock()
+	data, err := json.Marshal(o.sessions.kept())
+	if err != nil {
+		return err
+	}
+	return o.server.KeepSessions(context.WithoutCancel(ctx), data)
+}
+
+func (s *sessions) kept() keptSessions {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	out := keptSessions{Rules: s.rules}
+	for hash, one := range s.open {
+		out.Open = append(out.Open, keptSession{hash[:], one.who, one.role, one.until, one.from, one.hosts})
+	}
+	return out
+}
+
+// setCookie ends a sign-in or a sign-out: the store and the browser are told.
+func (p *pages) setCookie(w http.ResponseWriter, r *http.Request, value string, lasts time.Duration) {
+	if err := p.saveSessions(r.Context()); err != nil {
+		p.log.Error("the next server to lead will not know who has signed in or out", "err", err)
+	}
+	http.SetCookie(w, cookie(value, lasts))
+	http.Redirect(w, r, "/", http.StatusSeeOther)
+}
+
+// end ends a person's sessions and links, and says who else has any.
+func (s *sessions) end(name string) (ended bool, others []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, all := range []map[[32]byte]session{s.open, s.links} {
+		before := len(all)
+		maps.DeleteFunc(all, func(_ [32]byte, one session) bool { return one.who.Name == name })
+		ended = ended || len(all) < before
+	}
+	for _, one := range s.open {
+		others = append(others, one.who.Name)
+	}
+	slices.Sort(others)
+	return ended, slices.Compact(others)
+}
+
+// signOutPerson ends another's sessions.
+func (o *operators) signOutPerson(r *http.Request, who audit.Actor, req api.Named) (any, error) {
+	if err := unlimited(r); err != nil {
+		return nil, err
+	}
+	ended, others := o.sessions.end(req.ID)
+	if err := o.saveSessions(r.Context()); err != nil { // also if none has ended now: the last try may have failed here
+		return nil, err
+	}
+	if ended {
+		return struct{}{}, o.server.Note(r.Context(), who, "page.sign-out", req.ID)
+	}
+	refused := &server.RefusedError{Reason: fmt.Sprintf("%.100q is not signed in", req.ID)}
+	if len(others) > 0 {
+		refused.Hint = "these are: " + named(others[:min(len(others), 20)], len(others))
+	}
+	return nil, refused
+}

@@ -1,0 +1,252 @@
+package web
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/health"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server"
+)
+
+// rolloutView is one rollout with all that its page shows.
+type rolloutView struct {
+	api.Rollout
+	Evidence *evidenceView
+	Spread   api.Spread
+}
+
+type evidenceView struct {
+	Findings       []string
+	Events         []explain.Event
+	Curve          string // of an SVG polyline, "" before there are two points
+	HoldY, RevertY float64
+}
+
+func (p *pages) rolloutPage(r *http.Request, _ audit.Actor) (any, error) {
+	id := r.PathValue("id")
+	st, _, _, err := p.server.Follow(r.Context(), id, server.Nobody)
+	if err != nil {
+		return nil, err
+	}
+	v := rolloutView{Rollout: p.rolloutOf(st, p.server.Now())}
+	if v.Spread, err = p.server.Spread(r.Context(), id, r.URL.Query().Get("by")); err != nil {
+		return nil, err
+	}
+	if e, err := p.server.Evidence(r.Context(), id); err == nil { // what is over for good has none
+		v.Evidence = evidenceOf(e, p.curves.points(id))
+	}
+	return v, nil
+}
+
+func evidenceOf(e explain.Evidence, points []point) *evidenceView {
+	v := &evidenceView{Events: e.Events, HoldY: height(e.Levels.Hold, e.Levels.Revert), RevertY: height(e.Levels.Revert, e.Levels.Revert)}
+	for _, f := range e.Gate.Findings {
+		v.Findings = append(v.Findings, f.Text)
+	}
+	if len(points) < 2 {
+		return v
+	}
+	first, all := points[0].at, points[len(points)-1].at.Sub(points[0].at).Seconds()
+	var b strings.Builder
+	for _, p := range points {
+		fmt.Fprintf(&b, "%.2f,%.2f ", 100*p.at.Sub(first).Seconds()/max(all, 1), height(p.e, e.Levels.Revert))
+	}
+	v.Curve = strings.TrimSpace(b.String())
+	return v
+}
+
+// hostLine is a host in a list.
+type hostLine struct{ Name, Kernel, Live, State, Heard, Labels string }
+
+type hostsView struct {
+	api.HostPage
+	Select, By, Next string
+	Hosts            []hostLine
+}
+
+// hostsAtOnce is how many hosts are sent at a time; the page asks for more as one scrolls.
+const hostsAtOnce = 200
+
+func (p *pages) hostsPage(r *http.Request, _ audit.Actor) (any, error) {
+	q := r.URL.Query()
+	sel, err := fleet.ParseSelector(q.Get("select"))
+	if err != nil {
+		return nil, &badRequest{err}
+	}
+	v := hostsView{Select: q.Get("select"), By: q.Get("by")}
+	if v.HostPage, err = p.server.HostPage(r.Context(), sel, q.Get("after"), hostsAtOnce, v.By); err != nil {
+		return nil, err
+	}
+	for _, h := range v.HostPage.Hosts {
+		v.Hosts = append(v.Hosts, lineOf(h, p.server.Now()))
+	}
+	if n := len(v.Hosts); n == hostsAtOnce {
+		v.Next = "/hosts?" + url.Values{"select": {v.Select}, "after": {string(v.HostPage.Hosts[n-1].ID)}}.Encode()
+	}
+	return v, nil
+}
+
+func lineOf(h api.Host, now time.Time) hostLine {
+	line := hostLine{Name: h.Name, Kernel: "not known", Live: "none", State: "never heard", Heard: "never"}
+	labels := fleet.Labels{}
+	for k, v := range h.Labels {
+		if k != "host" && k != "name" {
+			labels[k] = v
+		}
+	}
+	line.Labels = labels.String()
+	if !h.Seen.IsZero() {
+		line.Heard = max(0, time.Since(h.Seen)).Round(time.Second).String() + " ago"
+	}
+	r := h.Report
+	if r == nil {
+		return line
+	}
+	line.Kernel, line.State = cmp.Or(r.Kernel.Release, "not known"), h.PhaseLabel()
+	var live []string
+	for i := range r.Live {
+		live = append(live, h.Patch(i))
+	}
+	if live != nil {
+		line.Live = strings.Join(live, ", ")
+	}
+	switch {
+	case h.Silent:
+		line.State = "silent"
+	case r.Mode != fleet.ModeAct:
+		line.State += ", only reports"
+	}
+	return line
+}
+
+type hostView struct {
+	api.Explanation
+	Row     hostLine
+	Records []audit.Record
+	Harmed  bool // its kernel has had a fault
+}
+
+func (p *pages) hostPage(r *http.Request, _ audit.Actor) (any, error) {
+	e, err := p.explained(r, r.PathValue("name"))
+	if err != nil {
+		return nil, err
+	}
+	records, _, err := p.records(r, func(x audit.Record) bool {
+		return strings.Contains(x.Target, string(e.Host.ID)) || x.Who.Name == string(e.Host.ID)
+	}, 0)
+	return hostView{e, lineOf(e.Host, p.server.Now()), records, e.Host.Report != nil && health.Harmed(*e.Host.Report)}, err
+}
+
+type auditView struct {
+	Query, Older string
+	Records      []audit.Record
+}
+
+func (p *pages) auditPage(r *http.Request, _ audit.Actor) (any, error) {
+	q, before := strings.ToLower(r.URL.Query().Get("q")), uint64(0)
+	_, _ = fmt.Sscan(r.URL.Query().Get("before"), &before) // anything else is the end
+	v := auditView{Query: r.URL.Query().Get("q")}
+	records, next, err := p.records(r, func(x audit.Record) bool {
+		return q == "" || strings.Contains(strings.ToLower(x.Who.String()+" "+x.What+" "+x.Target+" "+x.Reason), q)
+	}, before)
+	if next > 0 {
+		v.Older = "/audit?" + url.Values{"q": {v.Query}, "before": {fmt.Sprint(next)}}.Encode()
+	}
+	v.Records = records
+	return v, err
+}
+
+const (
+	recordsAtOnce  = 100
+	recordsLooked  = 5000 // at most, for one page
+	recordsInARead = 500
+)
+
+// records are the newest that fit and come before a place, 0 for the end; next is where older ones end.
+func (p *pages) records(r *http.Request, fits func(audit.Record) bool, before uint64) (out []audit.Record, next uint64, err error) {
+	if head := p.server.AuditHead().Seq; before == 0 || before > head {
+		before = head + 1
+	}
+	for looked := 0; looked < recordsLooked && before > 1 && len(out) < recordsAtOnce; looked += recordsInARead {
+		from := before - min(before-1, recordsInARead)
+		some, err := p.server.Audit(r.Context(), from-1, int(before-from))
+		if err != nil {
+			return nil, 0, err
+		}
+		for _, x := range slices.Backward(some) {
+			if x.Seq < before && fits(x) && len(out) < recordsAtOnce {
+				out = append(out, x)
+			}
+		}
+		before = from
+		if len(out) == recordsAtOnce {
+			before = out[len(out)-1].Seq
+		}
+	}
+	if before <= 1 {
+		return out, 0, nil
+	}
+	return out, before, nil
+}
+
+type debtView struct {
+	Outlooks []string
+	Days     []debtDay
+}
+
+// debtDay is who has to boot by the end of a day.
+type debtDay struct {
+	Day     string
+	Overdue bool
+	N       int
+	Hosts   []api.Debt // the first of them
+}
+
+// debtNamed is how many hosts a day names.
+const debtNamed = 200
+
+// More is how many it does not.
+func (d debtDay) More() int { return d.N - len(d.Hosts) }
+
+func (p *pages) debtPage(r *http.Request, _ audit.Actor) (any, error) {
+	debts, err := p.server.Debts(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	return calendar(debts, time.Now()), nil
+}
+
+func calendar(debts []api.Debt, now time.Time) (v debtView) {
+	slices.SortStableFunc(debts, func(a, b api.Debt) int {
+		if a.Due.IsZero() != b.Due.IsZero() { // those without a date come last
+			return map[bool]int{true: 1, false: -1}[a.Due.IsZero()]
+		}
+		return a.Due.Compare(b.Due)
+	})
+	for _, d := range debts {
+		day, overdue := "at any time", false
+		if !d.Due.IsZero() {
+			day, overdue = "by "+d.Due.UTC().Format("Monday, 2 January 2006"), now.After(d.Due)
+		}
+		if n := len(v.Days); n == 0 || v.Days[n-1].Day != day || v.Days[n-1].Overdue != overdue {
+			v.Days = append(v.Days, debtDay{Day: day, Overdue: overdue})
+		}
+		last := &v.Days[len(v.Days)-1]
+		if last.N++; last.N <= debtNamed {
+			last.Hosts = append(last.Hosts, d)
+		}
+		if d.Outlook != "" && !slices.Contains(v.Outlooks, d.Outlook) {
+			v.Outlooks = append(v.Outlooks, d.Outlook)
+		}
+	}
+	return v
+}

@@ -1,0 +1,93 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server/vitals"
+)
+
+// vitalsLimit is how long each part may take to say how it is.
+const vitalsLimit = 5 * time.Second
+
+// vitals say how the server and its machine are, for `afloat doctor`. What hangs is
+// in the answer, and keeps nothing else from it.
+func (o *operators) vitals(r *http.Request, _ audit.Actor) (any, error) {
+	v := api.Vitals{Places: o.server.Room().Hosts}
+	for _, look := range []func(context.Context, *api.Vitals){o.lookAtServer, o.lookAtMachine, o.lookAtTrail} {
+		ctx, cancel := context.WithTimeout(r.Context(), vitalsLimit)
+		look(ctx, &v)
+		cancel()
+	}
+	v.At = time.Now()
+	return v, o.certificates(&v)
+}
+
+func (o *operators) lookAtServer(ctx context.Context, v *api.Vitals) {
+	status, err := o.server.Status(ctx)
+	if err == nil {
+		var hosts []api.Host
+		hosts, err = o.server.Hosts(ctx, fleet.Selector{})
+		v.Agents = versions(hosts)
+	}
+	if v.Status = status; err != nil && v.Held == "" {
+		v.Held = fmt.Sprintf("the server has not answered itself within %s", vitalsLimit)
+	}
+}
+
+func (o *operators) lookAtMachine(ctx context.Context, v *api.Vitals) {
+	v.Disk = o.disk.Look(ctx)
+	var err error
+	if v.Memory, err = vitals.Memory("/"); err != nil {
+		o.log.Warn("memory not measured", "err", err) // the answer says that nothing is known of it
+	}
+}
+
+// lookAtTrail measures how long it takes until the audit trail has all that was done so far.
+func (o *operators) lookAtTrail(ctx context.Context, v *api.Vitals) {
+	begun := time.Now()
+	if _, err := o.server.Audit(ctx, o.server.AuditHead().Seq, 1); err != nil {
+		v.Behind = err.Error()
+	}
+	v.BehindS = time.Since(begun).Seconds()
+}
+
+// certificates says when those that hosts are shown count.
+func (o *operators) certificates(v *api.Vitals) error {
+	shown, err := o.certificate(nil)
+	if err != nil {
+		return fmt.Errorf("look at the server's certificate: %w", err)
+	}
+	authority, err := x509.ParseCertificate(shown.Certificate[len(shown.Certificate)-1])
+	if err != nil {
+		return fmt.Errorf("look at the authority's certificate: %w", err)
+	}
+	v.Certificate = api.Validity{From: shown.Leaf.NotBefore, Until: shown.Leaf.NotAfter}
+	v.Authority = api.Validity{From: authority.NotBefore, Until: authority.NotAfter}
+	return nil
+}
+
+// versions counts hosts by the version of their agent, the most first.
+func versions(hosts []api.Host) []api.Share {
+	count := map[string]int{}
+	for _, h := range hosts {
+		if h.Report != nil && h.Report.Agent != "" {
+			count[h.Report.Agent]++
+		}
+	}
+	out := []api.Share{}
+	for _, version := range slices.Sorted(maps.Keys(count)) {
+		out = append(out, api.Share{What: version, Hosts: count[version]})
+	}
+	slices.SortStableFunc(out, func(a, b api.Share) int { return cmp.Compare(b.Hosts, a.Hosts) })
+	return out
+}

@@ -1,0 +1,98 @@
+package web
+
+import (
+	"fmt"
+	"html/template"
+	"net/url"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/policy"
+)
+
+// words are how templates put figures.
+func words() template.FuncMap {
+	return template.FuncMap{
+		"count": func(n int, noun string) string {
+			if n == 1 {
+				return "1 " + noun
+			}
+			return fmt.Sprintf("%d %ss", n, noun)
+		},
+		"span":      func(d time.Duration) string { return policy.Span(d.Round(time.Second)) },
+		"seconds":   func(s float64) string { return policy.Span(time.Duration(s) * time.Second) },
+		"clock":     func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05") },
+		"firstLine": first,
+		"times":     func(text string) string { return readable(text, time.Now()) },
+		"segment":   url.PathEscape,
+		"bar":       barOf,
+		"names":     func(all ...string) []string { return all },
+	}
+}
+
+// stamp is a time as sentences for all zones and programs have it.
+var stamp = regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`)
+
+// readable gives the times in a sentence as people say them.
+func readable(text string, now time.Time) string {
+	return stamp.ReplaceAllStringFunc(text, func(s string) string {
+		t, err := time.Parse(time.RFC3339, s)
+		switch {
+		case err != nil:
+			return s
+		case t.UTC().Format(time.DateOnly) == now.UTC().Format(time.DateOnly):
+			return t.UTC().Format("15:04 UTC")
+		}
+		return t.UTC().Format("2 January 15:04 UTC")
+	})
+}
+
+// bar is hosts by phase as a strip.
+type bar struct {
+	Text  string
+	Parts []barPart
+}
+
+type barPart struct {
+	Class    string
+	X, Width float64
+}
+
+// barOf draws those first that are furthest.
+func barOf(phases map[string]int, all int) bar {
+	if all == 0 {
+		for _, n := range phases {
+			all += n
+		}
+	}
+	var b bar
+	var text []string
+	x := 0.0
+	for _, part := range []struct {
+		class  string
+		phases []string
+	}{
+		{"done", []string{"done"}},
+		{"soaking", []string{"soaking", "applied"}},
+		{"busy", []string{"admitted", "applying", "draining", "rebooting", "verifying", "warming"}},
+		{"failed", []string{"failed", "reverting", "reverted"}},
+	} {
+		n := 0
+		for _, phase := range part.phases {
+			n += phases[phase]
+		}
+		if n == 0 || all == 0 {
+			continue
+		}
+		width := 100 * float64(n) / float64(all)
+		b.Parts, x = append(b.Parts, barPart{part.class, x, width}), x+width
+		text = append(text, fmt.Sprintf("%d %s", n, part.class))
+	}
+	b.Text = strings.Join(text, ", ")
+	if b.Text == "" {
+		b.Text = "none yet"
+	}
+	b.Text += fmt.Sprintf(" of %d", all)
+	return b
+}

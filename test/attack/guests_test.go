@@ -1,0 +1,34 @@
+package attack
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// guests are hosts that the server keeps in observe mode: anybody with a token has one.
+func guests() []Attack {
+	return []Attack{
+		{Name: "keep a fix from all hosts by a host that only observes", Try: useUpBudget},
+	}
+}
+
+func useUpBudget(t *testing.T, w *World) string {
+	hosts := []*Agent{w.Agent("h0"), w.Agent("h1")}
+	xs := w.Thieves(api.NewToken{Mode: fleet.ModeObserve}, 2)
+	w.check(xs[0].Say(func(r *wire.Report) { r.Out = true }))
+	w.check(xs[1].Say(func(r *wire.Report) { r.Phase = wire.PhaseRebooting }))
+	w.Bundle("fix", agenttest.Module{})
+	w.check(w.Post(api.PathRollouts, api.StartRollout{Policy: everywhere + "unavailable: 1\nbudgets:\n  - {name: service, unavailable: 1}\n"}, nil))
+	for i, a := range hosts {
+		if !w.Within(20*time.Second, func() bool { return a.Runs(t) == "fix" }) {
+			return fmt.Sprintf("h%d has no fix: %s", i, w.Afloat("rollout", "status", "r1"))
+		}
+	}
+	return ""
+}

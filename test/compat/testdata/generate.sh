@@ -1,0 +1,43 @@
+#!/usr/bin/env bash
+# Writes one fixture with the code of an earlier commit. See README.md.
+# usage: generate.sh GENERATOR COMMIT FIXTURE
+set -euo pipefail
+generator=$1 commit=$2
+here=$(cd "$(dirname "$0")" && pwd)
+export OUT=$here/$3
+src=$(mktemp -d)
+trap 'rm -rf "$src"' EXIT
+git -C "$here/../../.." archive "$commit" | tar x -C "$src"
+mkdir "$OUT" # an existing fixture is never replaced
+cd "$src"
+
+if [ "$generator" = release ]; then
+  later='s/^#later //'
+  [ "$commit" != dafb397 ] || later='/^#later /d'
+  sed "$later; s|OUT|$OUT|; s|CVES|$here/cve-1/cves|" "$here/generators/release.txtar" >internal/cli/testdata/script/release.txtar
+  go test -count=1 ./internal/cli -run '^TestScripts$/^release$'
+  exit
+fi
+
+# Generators that need unexported code are named PACKAGE_test.go and run as a test of that package.
+if [ -f "$here/generators/${generator}_test.go" ]; then
+  package=${generator%%_*}
+  rm -f internal/"$package"/*_test.go
+  cp "$here/generators/${generator}_test.go" "internal/$package/"
+  sed "s/^package main/package $package/" "$here/generators/common.go" >"internal/$package/common_test.go"
+  go test -count=1 "./internal/$package"
+  exit
+fi
+
+mkdir internal/generator
+cp "$here/generators/common.go" "$here/generators/$generator.go" internal/generator/
+if [ "$generator" = log ] && [ -d internal/state ]; then # control had been split into several packages
+  sed -i -E 's/control\.(New\(|Command|Record|Start|Revert|Pause|Resume)/state.\1/g; s/control\.NewView/index.NewView/
+    s/control\.Do\(s, v,/command.Do(s, v.Inventory,/
+    s|"afloat/internal/control"|&; "afloat/internal/state"; "afloat/internal/index"; "afloat/internal/command"|' internal/generator/log.go
+fi
+if [ "$generator" = interface ]; then
+  # The release had another module path, and no groups of packages.
+  sed -E 's/^package compat/package main/; s|github.com/afloat-project/||; s|afloat/api|afloat/internal/api|; s#(model|engine|\.\.)/##g' "$here/../surface_test.go" >internal/generator/surface.go
+fi
+go run ./internal/generator

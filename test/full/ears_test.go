@@ -1,0 +1,133 @@
+package full
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// canary brings a live patch to one host of three, and would bring it to the others a good while later.
+const canary = `name: %[1]s
+target: {live: %[1]s}
+waves: [{name: canary, size: 1, soak: 30m}, {size: 100%%}]
+timeouts: {silent: 1m}
+`
+
+// TestEars: live patches that do harm, each in its own way, reach the canary and nobody else. They come off
+// there by themselves, or a boot takes them along; the others never hear of them.
+func TestEars(t *testing.T) {
+	harms := []struct{ name, use, says string }{
+		{"only-32-bit", "", "changed on this host while it was on: start a 32-bit program: exit status 195"},
+		{"slows", "", // by 250 ms: an emulated disk takes some 50 ms by itself, and up to twice that counts as noise
+			"changed on this host while it was on: write to "},
+		{"stalls", "", "transition not over after"},
+		{"oopses", "head -c1 /proc/kmsg", "crashed within 24h"},
+		{"panics", "cat /proc/version", "Kernel panic - not syncing: somebody reads the version"},
+		{"hangs", "cat /proc/version", "not heard for"},
+	}
+	diffs := map[string]string{}
+	for _, h := range harms {
+		diffs[h.name] = "testdata/" + h.name + ".patch"
+	}
+	f := bootWith(t, 3, diffs, "--tier", "fast", "--module", "netconsole")
+	for _, harm := range harms {
+		id := f.start(fmt.Sprintf(canary, harm.name))
+		began := time.Now()
+		if harm.use != "" {
+			f.until(3*time.Minute, "soaking 1", "rollout", "status", id)
+			began = time.Now()
+			f.useOnCanary(id, harm.use)
+		}
+		f.until(5*time.Minute, harm.says, "rollout", "status", id)
+		heard := time.Since(began)
+		f.recovers(harm.name)
+		t.Logf("%s: heard after %.0f s, and off after %.0f s", harm.name, heard.Seconds(), time.Since(began).Seconds())
+		_, _ = f.try("rollout", "abort", id, "--reason", "it has done harm") // it may be reverted already
+		for _, h := range f.Hosts() {
+			_, _ = f.try("hosts", "release", h.Name, "--reason", "the test goes on")
+		}
+	}
+}
+
+// useOnCanary has somebody use what is patched, on the host that has the patch. They may not live to tell.
+func (f *fleet) useOnCanary(id, use string) {
+	f.Helper()
+	for _, h := range f.Hosts() {
+		if f.script(h, "ls /sys/kernel/livepatch") != "" {
+			_, _ = h.Exec(f.Context(), "sh", "-c", "("+use+") >/dev/null 2>&1 &")
+			return
+		}
+	}
+	f.Fatalf("rollout %s says that one host has the patch, and none does", id)
+}
+
+// recovers waits until no host has a live patch. One that hangs has its power taken away, as a watchdog would.
+func (f *fleet) recovers(patch string) {
+	f.Helper()
+	for _, h := range f.Hosts() {
+		if _, err := h.Status(f.Context()); err != nil && patch == "hangs" {
+			f.afloat("lab", "fault", h.Name, "reset")
+		}
+		f.afloat("lab", "fault", h.Name, "power-on") // waits until it answers
+		f.script(h, "timeout 120 sh -c 'until [ -z \"$(ls /sys/kernel/livepatch)\" ]; do sleep 0.2; done'")
+	}
+}
+
+// TestEarsHearCoreDumps: a service cannot bear what a live patch has changed, and crashes again and again.
+func TestEarsHearCoreDumps(t *testing.T) {
+	f := bootWith(t, 1, map[string]string{"fix": "../../examples/proc-version.patch"})
+	h := f.Hosts()[0]
+	f.script(h, `printf '#!/bin/sh\nwhile sleep 1; do if grep -q "patched while running" /proc/version; then kill -SEGV $$; fi; done\n' >/usr/local/bin/shop
+chmod 755 /usr/local/bin/shop
+printf '[Service]\nExecStart=/usr/local/bin/shop\nRestart=always\nRestartSec=1s\nStartLimitBurst=1000\n' >/etc/systemd/system/shop.service
+systemctl start shop`)
+	id := f.start(fmt.Sprintf(canary, "fix"))
+	f.until(10*time.Minute, "shop.service has dumped core", "rollout", "status", id)
+	f.recovers("fix")
+	if said := f.script(h, "afloat-agent probe"); strings.Contains(said, "fails") {
+		t.Errorf("afterwards the host is not well:\n%s", said)
+	}
+	// As a unit the agent may do less than a person who runs it.
+	if said := f.script(h, "journalctl --no-pager --unit afloat-agent | grep 'a probe fails' || true"); said != "" {
+		t.Errorf("the packaged agent cannot try all that it should:\n%s", said)
+	}
+}
+
+// whole brings a live patch to one host, and a minute later to the others.
+const whole = `name: %[1]s
+target: {live: %[1]s}
+waves: [{name: canary, size: 1, soak: 1m}, {size: 100%%, soak: 1m}]
+`
+
+// TestEarsLetGoodPatchesPass: patches of the very functions that the ears listen to, which harm
+// nobody, reach every host while programs write, and nothing stops them.
+func TestEarsLetGoodPatchesPass(t *testing.T) {
+	onlyInASuite(t)
+	good := map[string]string{"version": "../../examples/proc-version.patch"}
+	files, err := filepath.Glob("testdata/good/*.patch")
+	if err != nil || len(files) == 0 {
+		t.Fatal(files, err)
+	}
+	for _, file := range files {
+		good[strings.TrimSuffix(filepath.Base(file), ".patch")] = file
+	}
+	f := bootWith(t, 3, good, "--tier", "fast", "--module", "netconsole")
+	for _, h := range f.Hosts() {
+		f.script(h, `(while dd if=/dev/zero of=/var/lib/afloat/busy bs=64k count=20 oflag=dsync; do sleep 1; done) >/dev/null 2>&1 &`)
+	}
+	for name := range good {
+		id, began := f.start(fmt.Sprintf(whole, name)), time.Now()
+		f.until(8*time.Minute, "complete", "rollout", "status", id)
+		for _, h := range f.Hosts() {
+			if on := f.script(h, "ls /sys/kernel/livepatch"); !strings.Contains(on, "afloat_"+name) {
+				t.Errorf("%s has %q loaded, and not %s", h.Name, on, name)
+			}
+		}
+		if told := f.afloat("audit", "-o", "json"); strings.Contains(told, `"rollout.held"`) {
+			t.Errorf("%s was held:\n%s", name, f.afloat("audit"))
+		}
+		t.Logf("%s: on all hosts after %.0f s", name, time.Since(began).Seconds())
+	}
+}
