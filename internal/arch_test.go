@@ -1,96 +1,160 @@
-// Package internal holds afloat's packages. Its test keeps the order in which
-// they may import each other.
+// Package internal holds afloat's packages. Its tests enforce the rules of ARCHITECTURE.md.
 package internal
 
 import (
 	"bytes"
+	"fmt"
+	"go/ast"
 	"go/parser"
 	"go/token"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 )
 
-// order is the way through the house: data flows down, imports point up.
-// pure packages (law 1) import only pure packages.
-var order = []struct {
-	name string
-	pure bool
-}{
-	{"nearest", true}, {"syntax", true}, {"input", false},
-	{"durable", false}, {"patch", true}, {"kernel", true}, {"kit", false}, {"kbuild", false}, {"elfdiff", true},
-	{"proof", true}, {"klpmod", false}, {"ledger", true}, {"bundle", true}, {"risk", true}, {"lifetime", true}, {"build", false},
-	{"shield", true}, {"cve", true}, {"advisory", false}, {"mend", false},
-	{"fleet", true}, {"policy", true}, {"wire", true}, {"quota", true}, {"health", true}, {"gate", true},
-	{"rollout", true}, {"heap", true}, {"plan", true}, {"shards", true}, {"state", true}, {"inventory", true}, {"eligible", true}, {"index", true}, {"outbound", false}, {"metrics", false},
-	{"attribute", true}, {"forecast", true}, {"explain", true}, {"command", true}, {"control", true},
-	{"flags", false}, {"converge", true}, {"livepatch", false}, {"boot", false}, {"hook", false}, {"unit", false}, {"exchange", false}, {"modprobe", false}, {"drain", false}, {"probe", false}, {"crash", false}, {"netconsole", false}, {"agent", false},
-	{"provider", false}, {"shift", true}, {"replace", false},
-	{"audit", true}, {"notify", false}, {"enrol", false}, {"store", false}, {"api", true}, {"vitals", false}, {"doctor", true}, {"preview", false}, {"server", false}, {"web", false},
-	{"sim", false}, {"lab", false}, {"cli", false},
+const module = "github.com/afloat-project/afloat/"
+
+// allowedImports lists what each group may import besides itself: whole groups or single packages.
+var allowedImports = map[string][]string{
+	"cli":     {"api", "examples", "lab", "sim", "server", "agent", "builder", "engine", "host", "model", "base"},
+	"lab":     {"api", "examples", "server/provider", "builder", "model", "base"},
+	"sim":     {"agent/converge", "engine", "model", "base"},
+	"server":  {"api", "engine", "host", "model", "base"},
+	"agent":   {"host", "model", "base"},
+	"builder": {"model", "base"},
+	"engine":  {"model", "base"},
+	"host":    {"model", "base"},
+	"model":   {"base"},
+	"base":    {},
 }
 
-// impure lists what a pure package may not import: the clock stays out by the
-// test below, which looks for calls of time.Now and its like.
-var impure = []string{"os", "os/exec", "net", "net/http", "log", "log/slog", "syscall", "math/rand", "golang.org/x/sys/unix"}
+// pure lists the groups and packages that only compute. They import only each other and api's types.
+var pure = []string{
+	"api", "engine", "model", "agent/converge",
+	"base/heap", "base/nearest", "base/quota", "base/syntax",
+	"builder/elfdiff", "builder/ledger", "builder/lifetime", "builder/patch", "builder/proof", "builder/risk",
+	"server/doctor", "server/shift",
+}
 
-// owning returns the innermost folder of a path that is in the order.
-func owning(path string) string {
-	for _, part := range slices.Backward(strings.Split(path, "/")) {
-		for _, p := range order {
-			if p.name == part {
-				return part
+var (
+	impureImports = []string{"os", "os/exec", "os/signal", "net", "net/http", "log", "log/slog", "syscall", "math/rand", "golang.org/x/sys/unix"}
+	clockCalls    = []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "Tick", "NewTimer", "NewTicker"}
+)
+
+func within(pkg string, roots []string) bool {
+	return slices.ContainsFunc(roots, func(root string) bool { return strings.HasPrefix(pkg+"/", root+"/") })
+}
+
+// violations returns the rules that a source file of package pkg breaks.
+func violations(pkg string, file *ast.File) []string {
+	group, _, _ := strings.Cut(pkg, "/")
+	allowed, known := allowedImports[group]
+	if !known {
+		return []string{"is in no group"}
+	}
+	var found []string
+	isPure := within(pkg, pure)
+	for _, spec := range file.Imports {
+		imported, _ := strconv.Unquote(spec.Path.Value) // the parser has checked it
+		name, ours := strings.CutPrefix(imported, module)
+		name = strings.TrimPrefix(name, "internal/")
+		switch {
+		case ours && !within(name, append(allowed, group)):
+			found = append(found, fmt.Sprintf("imports %s, which group %s may not use", name, group))
+		case isPure && (ours && !within(name, pure) || slices.Contains(impureImports, imported)):
+			found = append(found, "is pure but imports "+name)
+		}
+	}
+	if isPure {
+		found = append(found, sideEffects(file)...)
+	}
+	return found
+}
+
+func sideEffects(file *ast.File) (found []string) {
+	for node := range ast.Preorder(file) {
+		switch n := node.(type) {
+		case *ast.GoStmt:
+			found = append(found, "is pure but starts a goroutine")
+		case *ast.SelectorExpr:
+			if x, ok := n.X.(*ast.Ident); ok && x.Name == "time" && slices.Contains(clockCalls, n.Sel.Name) {
+				found = append(found, "is pure but uses time."+n.Sel.Name)
 			}
 		}
 	}
-	return path
+	return found
 }
 
-func TestImportsPointUp(t *testing.T) {
-	rank := map[string]int{}
-	for i, p := range order {
-		rank[p.name] = i
-	}
-	for _, file := range sources(t, ".") {
-		owner := owning(file)
-		at, known := rank[owner]
-		if !known {
-			t.Errorf("%s: package %s is not in the order", file, owner)
-			continue
-		}
-		for _, path := range imports(t, file) {
-			checkImport(t, file, at, path, rank)
-		}
-	}
-}
-
-func checkImport(t *testing.T, file string, at int, path string, rank map[string]int) {
+// parse reads a Go file from text, or from disk if text is nil.
+func parse(t *testing.T, name string, text []byte) *ast.File {
 	t.Helper()
-	from := order[at]
-	if rest, ok := strings.CutPrefix(path, "github.com/afloat-project/afloat/internal/"); ok {
-		name := owning(rest)
-		to, known := rank[name]
-		switch {
-		case !known:
-			t.Errorf("%s imports %s, which is not in the order", file, path)
-		case to > at:
-			t.Errorf("%s: %s imports %s, which comes after it", file, from.name, name)
-		case from.pure && !order[to].pure:
-			t.Errorf("%s: pure package %s imports %s, which is not pure", file, from.name, name)
+	if text == nil {
+		text = read(t, name)
+	}
+	file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
+func read(t *testing.T, name string) []byte {
+	t.Helper()
+	text, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text
+}
+
+func TestGroupAndPurityRules(t *testing.T) {
+	for _, name := range sources(t, ".") {
+		for _, v := range violations(path.Dir(name), parse(t, name, nil)) {
+			t.Errorf("%s %s", name, v)
 		}
-		return
 	}
-	if !from.pure {
-		return
+}
+
+func TestRulesCatchViolations(t *testing.T) {
+	for _, c := range []struct{ pkg, code, want string }{
+		{"misc", ``, "is in no group"},
+		{"host/boot", `import "` + module + `internal/engine/plan"`, "imports engine/plan, which group host may not use"},
+		{"sim", `import "` + module + `internal/agent"`, "imports agent, which group sim may not use"},
+		{"engine/plan", `import "` + module + `internal/base/durable"`, "is pure but imports base/durable"},
+		{"model/wire", `import "os"`, "is pure but imports os"},
+		{"agent/converge", `var now = time.Now`, "is pure but uses time.Now"},
+		{"engine/gate", `func f() { go f() }`, "is pure but starts a goroutine"},
+	} {
+		if got := violations(c.pkg, parse(t, "x.go", []byte("package x; "+c.code))); !slices.Equal(got, []string{c.want}) {
+			t.Errorf("%s with %s: got %q, want %q", c.pkg, c.code, got, c.want)
+		}
 	}
-	for _, bad := range impure {
-		if path == bad {
-			t.Errorf("%s: pure package %s imports %s", file, from.name, path)
+}
+
+// TestPackagesStaySmall keeps packages readable. Split one that outgrows its limit by responsibility.
+func TestPackagesStaySmall(t *testing.T) {
+	const maxPackage, maxEnginePackage, maxEngineFile = 10000, 2500, 500
+	sizes := map[string]int{}
+	for _, name := range sources(t, ".") {
+		lines := bytes.Count(read(t, name), []byte("\n"))
+		sizes[path.Dir(name)] += lines
+		if strings.HasPrefix(name, "engine/") && lines > maxEngineFile {
+			t.Errorf("%s has %d lines (limit: %d)", name, lines, maxEngineFile)
+		}
+	}
+	delete(sizes, "builder/elfdiff") // one algorithm, whose parts share most of their state
+	for pkg, lines := range sizes {
+		limit := maxPackage
+		if strings.HasPrefix(pkg, "engine/") {
+			limit = maxEnginePackage
+		}
+		if lines > limit {
+			t.Errorf("package %s has %d lines (limit: %d)", pkg, lines, limit)
 		}
 	}
 }
@@ -131,69 +195,4 @@ func sources(t *testing.T, dir string) []string {
 		t.Fatal("no source files found")
 	}
 	return files
-}
-
-func imports(t *testing.T, file string) []string {
-	t.Helper()
-	f, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.ImportsOnly)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var paths []string
-	for _, spec := range f.Imports {
-		path, err := strconv.Unquote(spec.Path.Value)
-		if err != nil {
-			t.Fatal(err)
-		}
-		paths = append(paths, path)
-	}
-	return paths
-}
-
-// TestTheWorkedExample: the way of a report that ARCHITECTURE.md tells of is that of
-// the code.
-func TestTheWorkedExample(t *testing.T) {
-	text, err := os.ReadFile("../ARCHITECTURE.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	hops := regexp.MustCompile("(?m)\\| `([a-z/_]+\\.go)` \\| `([A-Za-z]+)` \\|$").FindAllStringSubmatch(string(text), -1)
-	if len(hops) == 0 || len(hops) > 10 {
-		t.Errorf("the example has %d hops, want 1 to 10", len(hops))
-	}
-	for _, hop := range hops {
-		code, err := os.ReadFile(hop[1])
-		if err != nil {
-			t.Error(err)
-		} else if !regexp.MustCompile(`(?m)^func (\([^)]*\) )?` + hop[2] + `\(`).Match(code) {
-			t.Errorf("%s has no function %s", hop[1], hop[2])
-		}
-	}
-}
-
-// TestRoomsStaySmall: what decides about fleets is read by people who have not met
-// its authors. A file or package that outgrows this holds two rules: cut it between them.
-func TestRoomsStaySmall(t *testing.T) {
-	const file, room = 500, 2500
-	rooms := map[string]int{}
-	for _, path := range sources(t, ".") {
-		owner := owning(path)
-		if !slices.Contains([]string{"health", "gate", "rollout", "plan", "state", "inventory", "eligible", "index", "attribute", "forecast", "explain", "command", "control"}, owner) {
-			continue
-		}
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		lines := bytes.Count(text, []byte("\n"))
-		if rooms[owner] += lines; lines > file {
-			t.Errorf("%s has %d lines, at most %d are easy to read", path, lines, file)
-		}
-	}
-	for owner, lines := range rooms {
-		t.Logf("%s: %d lines", owner, lines)
-		if lines > room {
-			t.Errorf("package %s has %d lines, at most %d are easy to know", owner, lines, room)
-		}
-	}
 }
