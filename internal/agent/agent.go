@@ -16,7 +16,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/agent/client"
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/host/crash"
 	"github.com/afloat-project/afloat/internal/host/modprobe"
 	"github.com/afloat-project/afloat/internal/model/bundle"
@@ -96,10 +98,10 @@ func (t Timing) withDefaults() Timing {
 // Agent is a host's daemon.
 type Agent struct {
 	o        Options
-	id       Identity
+	id       client.Identity
 	settings Settings
 	host     *host
-	link     *link
+	link     *client.Link
 	faults   chan crash.Fault
 
 	blind   atomic.Pointer[string]  // why the kernel log cannot be followed, nil if it can
@@ -118,7 +120,7 @@ type Agent struct {
 
 // New opens an agent of a host that has joined. It wraps ErrNotJoined otherwise.
 func New(o Options) (*Agent, error) {
-	id, err := LoadIdentity(o.State)
+	id, err := client.LoadIdentity(o.State)
 	if err != nil {
 		return nil, fmt.Errorf("start agent: %w", err)
 	}
@@ -129,12 +131,13 @@ func New(o Options) (*Agent, error) {
 	o.Timing = o.Timing.withDefaults()
 	o.Limits = o.Limits.OrDefaults()
 	a := &Agent{o: o, id: id, settings: settings, host: newHost(o, settings), faults: make(chan crash.Fault), acted: make(chan struct{}, 1), console: make(chan pointed, 1), watch: make(chan struct{}, 1)}
-	if a.link, err = newLink(o, id); err != nil {
+	line := client.Options{State: o.State, BundleCache: o.BundleCache, Orders: o.Timing.Orders, Beat: o.Timing.Beat, Ack: o.Timing.Ack, Uptime: o.Machine.Uptime, Log: o.Log}
+	if a.link, err = client.New(line, id); err != nil {
 		return nil, fmt.Errorf("start agent: %w", err)
 	}
-	a.host.fetch = a.link.bundle
+	a.host.fetch = a.link.Bundle
 	a.host.hands.shields.host = o.Modprobe
-	a.host.hands.reached = func() bool { return a.link.spoken() > 0 }
+	a.host.hands.reached = func() bool { return a.link.Spoken() > 0 }
 	a.host.blind = func() string {
 		if why := a.blind.Load(); why != nil {
 			return *why
@@ -145,10 +148,10 @@ func New(o Options) (*Agent, error) {
 }
 
 func newHost(o Options, s Settings) *host {
-	files := bundles{dir: o.bundles(), publishers: o.publishers()}
+	files := disk.Bundles{Dir: o.bundles(), Publishers: o.publishers()}
 	return &host{
-		kernel: o.Kernel, machine: o.Machine, crash: o.Crash, journal: journal{dir: o.State},
-		bundles: files, lists: withdrawals{dir: o.withdrawals(), bundles: files},
+		kernel: o.Kernel, machine: o.Machine, crash: o.Crash, journal: disk.Journal{Dir: o.State},
+		bundles: files, lists: disk.Withdrawals{Dir: o.withdrawals(), Bundles: files},
 		stop: o.stop(), config: o.Config, ceiling: s.Ceiling, limits: o.Limits, log: o.Log, hands: newHands(o),
 	}
 }
@@ -162,7 +165,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	beyond := context.WithoutCancel(ctx)
 	line, hangUp := context.WithCancel(beyond)
 	var children sync.WaitGroup
-	children.Go(func() { a.link.run(line) })
+	children.Go(func() { a.link.Run(line) })
 	children.Go(func() { a.followLog(ctx) })
 	children.Go(func() { a.followUpdates(ctx) })
 	children.Go(func() { a.sendLog(ctx) })
@@ -190,7 +193,7 @@ func (a *Agent) end(ctx context.Context) {
 	if err := a.host.markShutdown(ctx); err != nil {
 		a.o.Log.Error("shutdown not marked", "err", err)
 	}
-	a.link.leave(ctx, going)
+	a.link.Leave(ctx, going)
 }
 
 // begin takes back a shutdown mark of this boot: the host is up after all.
@@ -199,13 +202,13 @@ func (a *Agent) begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = a.host.journal.do(ctx, func(t *tx) error {
-		if j := t.state(); j.Boot == boot && j.Ended {
-			return t.append(converge.Record{Kind: converge.RecordResumed, Boot: boot})
+	err = a.host.journal.Do(ctx, func(t *disk.Tx) error {
+		if j := t.State(); j.Boot == boot && j.Ended {
+			return t.Append(converge.Record{Kind: converge.RecordResumed, Boot: boot})
 		}
 		return nil
 	})
-	if errors.Is(err, ErrJournal) { // Run reports it
+	if errors.Is(err, disk.ErrJournal) { // Run reports it
 		return nil
 	}
 	return err
@@ -222,7 +225,7 @@ func (a *Agent) turn(ctx context.Context) {
 		action = converge.Action{Kind: converge.Wait, Phase: wire.PhaseWaiting, Reason: err.Error()}
 	}
 	a.note(action)
-	a.link.show(a.host.proof())
+	a.link.Show(a.host.proof())
 	if action.Phase != "" { // a mere note does not say where the host stands
 		a.publish()
 	}
@@ -266,7 +269,7 @@ const maxRefusals = 32
 
 // refuse remembers a refusal until the server has acknowledged it.
 func (a *Agent) refuse(r wire.Refusal) {
-	if !a.link.told(r.ID) {
+	if !a.link.Told(r.ID) {
 		for _, have := range a.refusals {
 			if have.ID == r.ID {
 				return
@@ -285,9 +288,9 @@ func (a *Agent) events(ctx context.Context, d time.Duration) {
 	select {
 	case <-ctx.Done():
 	case <-timer.C:
-	case got := <-a.link.orders:
+	case got := <-a.link.Orders:
 		a.take(got)
-	case file := <-a.link.lists:
+	case file := <-a.link.Lists:
 		a.takeList(ctx, file)
 	case f := <-a.faults:
 		a.crash(ctx, f)
@@ -295,23 +298,23 @@ func (a *Agent) events(ctx context.Context, d time.Duration) {
 }
 
 // take verifies orders. What does not verify is refused and reported.
-func (a *Agent) take(got received) {
-	d, err := wire.OpenDesired(a.id.ServerKey, got.orders.Desired, a.id.Host)
+func (a *Agent) take(got client.Received) {
+	d, err := wire.OpenDesired(a.id.ServerKey, got.Orders.Desired, a.id.Host)
 	if err != nil {
 		a.refuse(*converge.RefuseOrder(err.Error()))
 		return
 	}
-	a.host.offered, a.host.signed, a.host.heard = &d, got.orders.Desired, got.sent
+	a.host.offered, a.host.signed, a.host.heard = &d, got.Orders.Desired, got.Sent
 	a.point(got, d.Epoch)
-	a.watches(got.orders)
-	a.listed = got.orders.Modules
-	if got.orders.Permit == nil {
+	a.watches(got.Orders)
+	a.listed = got.Orders.Modules
+	if got.Orders.Permit == nil {
 		a.host.permit = nil // it was taken back
 		return
 	}
-	p, err := wire.OpenPermit(a.id.ServerKey, *got.orders.Permit)
+	p, err := wire.OpenPermit(a.id.ServerKey, *got.Orders.Permit)
 	if err == nil {
-		a.host.permit, err = converge.Admit(a.host.permit, p, got.sent)
+		a.host.permit, err = converge.Admit(a.host.permit, p, got.Sent)
 	}
 	if err != nil {
 		a.refuse(*converge.RefuseOrder(err.Error()))
@@ -320,7 +323,7 @@ func (a *Agent) take(got received) {
 
 // takeList makes a publisher's list of withdrawals this host's. One that is refused is reported.
 func (a *Agent) takeList(ctx context.Context, file []byte) {
-	switch newer, err := a.host.lists.take(ctx, &a.host.journal, file); {
+	switch newer, err := a.host.lists.Take(ctx, &a.host.journal, file); {
 	case err != nil:
 		a.refuse(*converge.RefuseOrder(err.Error()))
 	case newer:

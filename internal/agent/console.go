@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/agent/client"
 	"github.com/afloat-project/afloat/internal/host/netconsole"
 )
 
@@ -20,9 +21,9 @@ type pointed struct {
 }
 
 // point says where the kernel's log is to go, if the server wants it.
-func (a *Agent) point(got received, epoch uint64) {
-	c := got.orders.Console
-	server, err := netip.ParseAddrPort(got.from)
+func (a *Agent) point(got client.Received, epoch uint64) {
+	c := got.Orders.Console
+	server, err := netip.ParseAddrPort(got.From)
 	if c == nil || err != nil || a.o.Console == nil {
 		return
 	}

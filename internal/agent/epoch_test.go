@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -35,7 +35,7 @@ func TestServerThatFellBehind(t *testing.T) {
 	if err != nil || proof.Epoch != 5 {
 		t.Errorf("the host shows %+v, %v", proof, err)
 	}
-	must(t, agent.BeginAnew(t.Context(), h.folder.State))
+	must(t, disk.BeginAnew(t.Context(), h.folder.State))
 	h.allow("r1") // of epoch 1
 	h.wait(wire.PhaseApplied, 2, "")
 	h.server.order(h.desired(1, "")) // once only

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/host/crash"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -109,8 +110,8 @@ func (a *Agent) fault(ctx context.Context, f crash.Fault) {
 func (a *Agent) crash(ctx context.Context, f crash.Fault) {
 	boot, err := a.o.Machine.Boot()
 	if err == nil {
-		err = a.host.journal.do(ctx, func(t *tx) error {
-			j := t.state()
+		err = a.host.journal.Do(ctx, func(t *disk.Tx) error {
+			j := t.State()
 			if j.Boot != boot {
 				return errors.New("the journal has not seen this boot yet")
 			}
@@ -123,7 +124,7 @@ func (a *Agent) crash(ctx context.Context, f crash.Fault) {
 				return nil
 			}
 			a.o.Log.Warn("crash evidence", "kind", c.Kind, "signature", c.Signature, "bundle", c.Live.Short())
-			return t.append(converge.Record{Kind: converge.RecordCrash, Boot: boot, Uptime: f.Since, Crash: c})
+			return t.Append(converge.Record{Kind: converge.RecordCrash, Boot: boot, Uptime: f.Since, Crash: c})
 		})
 	}
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/host/crash"
 	"github.com/afloat-project/afloat/internal/host/livepatch"
 	"github.com/afloat-project/afloat/internal/model/bundle"
@@ -60,9 +61,9 @@ type host struct {
 	kernel  Kernel
 	machine Machine
 	crash   CrashSource // nil: nobody looks for crash evidence
-	journal journal
-	bundles bundles
-	lists   withdrawals
+	journal disk.Journal
+	bundles disk.Bundles
+	lists   disk.Withdrawals
 	stop    string // path of the stop file
 	config  string // folder
 	ceiling fleet.Mode
@@ -100,9 +101,9 @@ const (
 func (h *host) step(ctx context.Context) (converge.Action, error) {
 	h.lookAround(ctx)
 	var a converge.Action
-	err := h.journal.do(ctx, func(t *tx) error {
-		o, now := h.observe(t.state())
-		a = converge.Next(h.offered, t.state(), o, now)
+	err := h.journal.Do(ctx, func(t *disk.Tx) error {
+		o, now := h.observe(t.State())
+		a = converge.Next(h.offered, t.State(), o, now)
 		return h.act(t, a)
 	})
 	return a, err
@@ -166,11 +167,40 @@ func (h *host) observe(j converge.Journal) (converge.Observed, time.Duration) {
 	return o, now
 }
 
+// listed adds to what was observed the bundles that matter, and what the
+// publishers say of them. While that cannot be read none is loaded; what is
+// loaded may still come off.
+func (h *host) listed(j converge.Journal, o *converge.Observed, now time.Duration) {
+	lists, err := h.lists.Read(j, now)
+	for _, l := range lists {
+		if least := l.LeastFor(o.Kernel.BuildID); least.After(o.Least) {
+			o.Least = least
+		}
+	}
+	o.Bundles = map[bundle.Digest]converge.Bundle{}
+	_, target := j.Target()
+	wanted := []bundle.Digest{target}
+	if j.Proved != nil && !o.Least.IsZero() {
+		wanted = append(wanted, j.Proved.Digest)
+	}
+	for _, d := range wanted {
+		if d == "" {
+			continue
+		}
+		b := h.look(d, now)
+		if err != nil {
+			b = converge.Bundle{Refused: err.Error()}
+		}
+		b.Withdrawn = slices.ContainsFunc(lists, func(l bundle.Withdrawals) bool { return l.Names(d) })
+		o.Bundles[d] = b
+	}
+}
+
 // before finds out how the boot ended that the journal is in. What cannot be
 // read is no evidence: it excuses nobody and blames nobody.
 func (h *host) before() converge.Before {
 	var out converge.Before
-	up, err := lastWrite(h.journal.dir)
+	up, err := disk.LastWrite(h.journal.Dir)
 	if err == nil {
 		out.Ordered, err = h.machine.Ordered(up)
 	}
@@ -237,7 +267,7 @@ func (h *host) look(d bundle.Digest, now time.Duration) converge.Bundle {
 	if l, ok := h.looked[d]; ok && (l.until == 0 || now < l.until) {
 		return l.Bundle
 	}
-	b, err := h.bundles.get(d)
+	b, err := h.bundles.Get(d)
 	if absent(err) {
 		return converge.Bundle{}
 	}
@@ -245,7 +275,7 @@ func (h *host) look(d bundle.Digest, now time.Duration) converge.Bundle {
 }
 
 // absent says that the disk does not have a bundle, or no longer whole.
-func absent(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, errOther) }
+func absent(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, disk.ErrOther) }
 
 func (h *host) saw(d bundle.Digest, b *bundle.Bundle, err error, now time.Duration) converge.Bundle {
 	var l look
@@ -266,18 +296,18 @@ func (h *host) saw(d bundle.Digest, b *bundle.Bundle, err error, now time.Durati
 
 // act carries out what is short. An act that fails is not an error of step:
 // the next observation shows where that left the host.
-func (h *host) act(t *tx, a converge.Action) error {
+func (h *host) act(t *disk.Tx, a converge.Action) error {
 	h.trouble = ""
 	switch {
 	case a.Kind == converge.Refuse:
-		h.behind = h.offered.Epoch < t.state().Epoch
+		h.behind = h.offered.Epoch < t.State().Epoch
 		h.offered = nil
 		return nil
 	case a.Record.Kind == converge.RecordDesired:
-		h.accept(t.state(), &a.Record)
+		h.accept(t.State(), &a.Record)
 	}
 	if a.Record.Kind != "" {
-		if err := t.append(a.Record); err != nil {
+		if err := t.Append(a.Record); err != nil {
 			return err
 		}
 		if a.Record.Kind != converge.RecordIntent {
@@ -321,14 +351,14 @@ func (h *host) proof() *wire.Signed {
 	if !h.behind {
 		return nil
 	}
-	return h.journal.state.Proof
+	return h.journal.State.Proof
 }
 
 // load is the one place that puts code into the kernel. The file is read and
 // verified again, so that what is loaded is what was signed.
-func (h *host) load(t *tx, a converge.Action) error {
+func (h *host) load(t *disk.Tx, a converge.Action) error {
 	r := converge.Record{Kind: converge.RecordFailed, Boot: a.Record.Boot, Order: a.Record.Order, Digest: a.Digest, Module: a.Module}
-	b, err := h.bundles.get(a.Digest)
+	b, err := h.bundles.Get(a.Digest)
 	var module []byte
 	if err == nil {
 		module, err = b.Named(a.Module)
@@ -339,14 +369,14 @@ func (h *host) load(t *tx, a converge.Action) error {
 	}
 	if err == nil {
 		r.Kind = converge.RecordLoaded
-		return t.append(r)
+		return t.Append(r)
 	}
 	h.looked = nil
 	e, ok := errors.AsType[*livepatch.KernelError](err)
 	r.Retry, r.Reason = ok && e.Temporary() || absent(err), err.Error()
 	h.trouble = err.Error()
 	h.log.Error("live patch not loaded", "module", a.Module, "bundle", a.Digest.Short(), "err", err)
-	return t.append(r)
+	return t.Append(r)
 }
 
 func (h *host) fetchBundle(ctx context.Context, d bundle.Digest) {
@@ -362,7 +392,7 @@ func (h *host) fetchBundle(ctx context.Context, d bundle.Digest) {
 	file, err := h.fetch(ctx, d)
 	if err == nil {
 		var b *bundle.Bundle
-		b, err = h.bundles.put(d, file)
+		b, err = h.bundles.Put(d, file)
 		h.saw(d, b, err, now)
 	} else {
 		h.saw(d, nil, fmt.Errorf("fetch bundle: %w", err), now)
@@ -372,7 +402,7 @@ func (h *host) fetchBundle(ctx context.Context, d bundle.Digest) {
 		return
 	}
 	h.log.Info("bundle fetched", "bundle", d.Short(), "bytes", len(file))
-	if err := h.journal.do(ctx, func(t *tx) error { return h.tidy(t.state(), d) }); err != nil {
+	if err := h.journal.Do(ctx, func(t *disk.Tx) error { return h.tidy(t.State(), d) }); err != nil {
 		h.log.Warn("bundles not tidied", "err", err)
 	}
 }
@@ -395,7 +425,7 @@ func (h *host) tidy(j converge.Journal, coming bundle.Digest) error {
 			keep = append(keep, p.Digest)
 		}
 	}
-	return h.bundles.keep(keep)
+	return h.bundles.Keep(keep)
 }
 
 // watchFor is how long a transition is watched before orders are looked at again.

@@ -4,18 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/url"
 	"os"
 	"path/filepath"
-	"strings"
-	"time"
 
-	"github.com/nats-io/nkeys"
-
+	"github.com/afloat-project/afloat/internal/agent/client"
+	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/model/bundle"
-	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // JoinOptions are what an operator gives a host to join with.
@@ -30,47 +26,18 @@ type JoinOptions struct {
 // Join enrols the host: it makes the host's key, redeems the token, and stores
 // the identity and the owner's settings. The publisher's key comes from the
 // operator's hand and never from the server (law 5).
-func Join(ctx context.Context, o JoinOptions) (Identity, error) {
-	id, err := join(ctx, o)
+func Join(ctx context.Context, o JoinOptions) (client.Identity, error) {
+	e := client.Enrolment{State: o.State, Server: o.Server, Token: o.Token, Name: o.Settings.Name, Labels: o.Settings.Labels}
+	id, err := e.Join(ctx, func() error { return prepare(o) }, func() error {
+		if err := o.Settings.store(o.Config); err != nil {
+			return err
+		}
+		return disk.BeginAnew(ctx, o.State)
+	})
 	if err != nil {
-		return Identity{}, fmt.Errorf("join: %w", err)
+		return client.Identity{}, fmt.Errorf("join: %w", err)
 	}
 	return id, nil
-}
-
-func join(ctx context.Context, o JoinOptions) (Identity, error) {
-	token, err := wire.ParseToken(o.Token)
-	if err != nil {
-		return Identity{}, err
-	}
-	for server := range strings.SplitSeq(o.Server, ",") {
-		if u, err := url.Parse(server); err != nil || u.Scheme != "https" || u.Host == "" {
-			return Identity{}, fmt.Errorf("server %q is not https://HOST:PORT", server)
-		}
-	}
-	switch _, err := LoadIdentity(o.State); {
-	case err == nil:
-		return Identity{}, fmt.Errorf("%s has an identity already; if the server has revoked it, remove %s there and join again", o.State, identityFile)
-	case !errors.Is(err, ErrNotJoined):
-		return Identity{}, err
-	}
-	if err := prepare(o); err != nil {
-		return Identity{}, err
-	}
-	id, err := redeem(ctx, o, token)
-	if err != nil {
-		return Identity{}, err
-	}
-	if err := o.Settings.store(o.Config); err != nil {
-		return Identity{}, err
-	}
-	if err := BeginAnew(ctx, o.State); err != nil {
-		return Identity{}, err
-	}
-	if err := id.Store(o.State); err != nil {
-		return Identity{}, err
-	}
-	return id, os.Remove(filepath.Join(o.State, seedFile))
 }
 
 // prepare does what can fail on this host before the token is used up.
@@ -79,7 +46,7 @@ func prepare(o JoinOptions) error {
 		return err
 	}
 	if o.PublisherKey == "" {
-		keys, err := bundles{publishers: o.publishers()}.keys()
+		keys, err := disk.Bundles{Publishers: o.publishers()}.Keys()
 		if err == nil && len(keys) == 0 {
 			err = fmt.Errorf("%s has no publisher's key, and none was given", o.publishers())
 		}
@@ -94,74 +61,4 @@ func prepare(o JoinOptions) error {
 		return fmt.Errorf("publisher's key %s: %w", o.PublisherKey, err)
 	}
 	return durable.Write(filepath.Join(o.publishers(), bundle.KeyID(key)+".pub"), data, 0o644)
-}
-
-// redeem uses the token up. The key is stored first: a reply that was lost can
-// be asked for again with the same key.
-func redeem(ctx context.Context, o JoinOptions, token wire.Token) (Identity, error) {
-	seed, err := joinSeed(o.State)
-	if err != nil {
-		return Identity{}, err
-	}
-	pair, err := nkeys.FromSeed(seed)
-	if err != nil {
-		return Identity{}, fmt.Errorf("read host key: %w", err)
-	}
-	public, err := pair.PublicKey()
-	if err != nil {
-		return Identity{}, fmt.Errorf("read host key: %w", err)
-	}
-	sig, err := pair.Sign(wire.JoinBytes(token.ID, token.Secret, public))
-	if err != nil {
-		return Identity{}, fmt.Errorf("sign request: %w", err)
-	}
-	var reply wire.JoinReply
-	w := newWeb(wire.PinnedTLS(token.CAHash), o.Server)
-	defer w.client.CloseIdleConnections()
-	err = w.post(ctx, wire.PathJoin, wire.JoinRequest{
-		Version: wire.Version, TokenID: token.ID, Secret: token.Secret, NKey: public,
-		Name: o.Settings.Name, Labels: o.Settings.Labels, Sig: sig,
-	}, &reply)
-	if err != nil {
-		return Identity{}, err
-	}
-	return identityFrom(o, token, string(seed), reply)
-}
-
-func identityFrom(o JoinOptions, token wire.Token, seed string, r wire.JoinReply) (Identity, error) {
-	_, hash, err := parseCA(r.CA)
-	switch {
-	case r.Version != wire.Version:
-		return Identity{}, fmt.Errorf("server speaks wire version %d, this is %d", r.Version, wire.Version)
-	case err != nil:
-		return Identity{}, err
-	case hash != token.CAHash:
-		return Identity{}, errors.New("the server's reply names another CA than the join token")
-	case len(r.NATS) == 0 || r.JWT == "":
-		return Identity{}, errors.New("the server's reply is incomplete")
-	}
-	return Identity{
-		Host: r.Host, Server: o.Server, NATS: r.NATS, CA: r.CA, ServerKey: r.ServerKey, Seed: seed,
-		JWT: r.JWT, Issued: time.Now().UTC(), Expires: r.Expires,
-	}, nil
-}
-
-// seedFile holds the host's key between the first try to join and the one that succeeds.
-const seedFile = "join.seed"
-
-// joinSeed is the host's new key, kept until the join succeeds.
-func joinSeed(dir string) ([]byte, error) {
-	path := filepath.Join(dir, seedFile)
-	if seed, err := os.ReadFile(path); err == nil {
-		return seed, nil
-	}
-	pair, err := nkeys.CreateUser()
-	if err != nil {
-		return nil, fmt.Errorf("make host key: %w", err)
-	}
-	seed, err := pair.Seed()
-	if err != nil {
-		return nil, fmt.Errorf("make host key: %w", err)
-	}
-	return seed, durable.Write(path, seed, 0o600)
 }

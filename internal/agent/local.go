@@ -9,7 +9,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/agent/client"
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -35,11 +37,11 @@ func NewLocal(o Options) *Local {
 // Apply loads a bundle by hand, with every refusal that holds for an order of the server.
 func (l *Local) Apply(ctx context.Context, file []byte, progress func(converge.Action)) (converge.Action, error) {
 	d := bundle.DigestOf(file)
-	b, err := l.host.bundles.verify(d, file)
+	b, err := l.host.bundles.Verify(d, file)
 	if err != nil {
 		return converge.Action{}, &RefusedError{fmt.Sprintf("cannot apply bundle %s: %v", d.Short(), err)}
 	}
-	if err := os.MkdirAll(l.host.journal.dir, 0o700); err != nil {
+	if err := os.MkdirAll(l.host.journal.Dir, 0o700); err != nil {
 		return converge.Action{}, err
 	}
 	err = l.decide(ctx, d, func(j converge.Journal, o converge.Observed) error {
@@ -52,7 +54,7 @@ func (l *Local) Apply(ctx context.Context, file []byte, progress func(converge.A
 		case o.Stopped:
 			reason = "the stop file " + l.host.stop + " is there"
 		default:
-			_, err := l.host.bundles.put(d, file)
+			_, err := l.host.bundles.Put(d, file)
 			return err
 		}
 		return &RefusedError{fmt.Sprintf("cannot apply %s: %s", b.Manifest.Name, reason)}
@@ -66,7 +68,7 @@ func (l *Local) Apply(ctx context.Context, file []byte, progress func(converge.A
 // Revert takes afloat's own live patches off and keeps them off until the
 // server gives a higher generation.
 func (l *Local) Revert(ctx context.Context, progress func(converge.Action)) (converge.Action, error) {
-	if err := os.MkdirAll(l.host.journal.dir, 0o700); err != nil {
+	if err := os.MkdirAll(l.host.journal.Dir, 0o700); err != nil {
 		return converge.Action{}, err
 	}
 	err := l.decide(ctx, "", func(converge.Journal, converge.Observed) error { return nil })
@@ -78,23 +80,23 @@ func (l *Local) Revert(ctx context.Context, progress func(converge.Action)) (con
 
 // decide journals the owner's decision, unless check refuses it.
 func (l *Local) decide(ctx context.Context, d bundle.Digest, check func(converge.Journal, converge.Observed) error) error {
-	return l.host.journal.do(ctx, func(t *tx) error {
+	return l.host.journal.Do(ctx, func(t *disk.Tx) error {
 		for {
-			o, now := l.host.observe(t.state())
+			o, now := l.host.observe(t.State())
 			if o.Problem != "" {
 				return errors.New(o.Problem)
 			}
-			if o.Boot != t.state().Boot { // note the boot first: only then is what we own known
-				a := converge.Next(nil, t.state(), o, now)
+			if o.Boot != t.State().Boot { // note the boot first: only then is what we own known
+				a := converge.Next(nil, t.State(), o, now)
 				if err := l.host.act(t, a); err != nil {
 					return err
 				}
 				continue
 			}
-			if err := check(t.state(), o); err != nil {
+			if err := check(t.State(), o); err != nil {
 				return err
 			}
-			return t.append(converge.Record{Kind: converge.RecordLocal, Boot: o.Boot, Uptime: now, Digest: d})
+			return t.Append(converge.Record{Kind: converge.RecordLocal, Boot: o.Boot, Uptime: now, Digest: d})
 		}
 	})
 }
@@ -119,33 +121,21 @@ func (h *host) markShutdown(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return h.journal.do(ctx, func(t *tx) error {
-		if t.state().Boot != boot {
+	return h.journal.Do(ctx, func(t *disk.Tx) error {
+		if t.State().Boot != boot {
 			return errors.New("the agent has not run in this boot")
 		}
-		return t.append(converge.Record{Kind: converge.RecordShutdown, Boot: boot})
+		return t.Append(converge.Record{Kind: converge.RecordShutdown, Boot: boot})
 	})
 }
 
 // TakeList makes a publisher's list of withdrawals this host's, and says whether it is newer.
 func (l *Local) TakeList(ctx context.Context, file []byte) (newer bool, err error) {
-	newer, err = l.host.lists.take(ctx, &l.host.journal, file)
+	newer, err = l.host.lists.Take(ctx, &l.host.journal, file)
 	if err != nil {
 		return false, fmt.Errorf("take withdrawals: %w", err)
 	}
 	return newer, nil
-}
-
-// BeginAnew lets the next order of the server count whatever its epoch and
-// generation: what the journal in dir has accepted came from a server that is lost.
-func BeginAnew(ctx context.Context, dir string) error {
-	j := journal{dir: dir}
-	return j.do(ctx, func(t *tx) error {
-		if t.state().Boot == "" {
-			return nil // nothing was accepted yet
-		}
-		return t.append(converge.Record{Kind: converge.RecordAnew, Boot: t.state().Boot})
-	})
 }
 
 // Status is what the host is, from journal and kernel alone.
@@ -159,7 +149,7 @@ type Status struct {
 
 // Status changes nothing.
 func (l *Local) Status(ctx context.Context, f Folder) (Status, error) {
-	j, err := ReadJournal(f.State)
+	j, err := disk.ReadJournal(f.State)
 	if err != nil {
 		return Status{}, err
 	}
@@ -170,17 +160,17 @@ func (l *Local) Status(ctx context.Context, f Folder) (Status, error) {
 	h := *l.host
 	h.ceiling, h.byHand = s.Ceiling, false
 	h.log = slog.New(slog.DiscardHandler) // it is all in what is returned
-	h.journal.state = j
+	h.journal.State = j
 	h.lookAround(ctx)
 	o, now := h.observe(j)
 	st := Status{Journal: j, Foreign: j.Foreign(o.Patches), Problem: o.Problem}
 	st.Report = Describe(j, o, now, settled(j, o, now))
 	st.Report.Name, st.Report.Labels = s.hostname(), s.Labels
-	id, err := LoadIdentity(f.State)
+	id, err := client.LoadIdentity(f.State)
 	switch {
 	case err == nil:
 		st.Server, st.Report.Host = id.Server, id.Host
-	case !errors.Is(err, ErrNotJoined):
+	case !errors.Is(err, client.ErrNotJoined):
 		return Status{}, err
 	}
 	return st, nil

@@ -12,7 +12,9 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/agent/client"
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -197,7 +199,7 @@ func TestKilledAgents(t *testing.T) {
 	h.start()
 	h.wait(wire.PhaseApplied, last, "")
 	h.stop()
-	j, err := agent.ReadJournal(h.folder.State)
+	j, err := disk.ReadJournal(h.folder.State)
 	must(t, err)
 	seen := map[converge.Key]bool{}
 	for _, key := range j.Loads {
@@ -254,7 +256,7 @@ func TestJoinIsRefused(t *testing.T) {
 			if _, err := agent.Join(t.Context(), o); err == nil || !strings.Contains(err.Error(), tc.want) {
 				t.Errorf("error is %v, want %q", err, tc.want)
 			}
-			if _, err := agent.LoadIdentity(o.State); !errors.Is(err, agent.ErrNotJoined) {
+			if _, err := client.LoadIdentity(o.State); !errors.Is(err, client.ErrNotJoined) {
 				t.Errorf("an identity was stored: %v", err)
 			}
 		})
@@ -273,7 +275,7 @@ func TestJoinIsRefused(t *testing.T) {
 
 func TestRenewsItsIdentity(t *testing.T) {
 	h := joined(t, startServer(t), newPublisher(t))
-	id, err := agent.LoadIdentity(h.folder.State)
+	id, err := client.LoadIdentity(h.folder.State)
 	must(t, err)
 	// Two thirds of its life are over.
 	id.Issued, id.Expires = time.Now().Add(-2*time.Hour), time.Now().Add(30*time.Minute)
@@ -281,7 +283,7 @@ func TestRenewsItsIdentity(t *testing.T) {
 	h.start()
 	deadline := time.Now().Add(10 * time.Second)
 	for {
-		now, err := agent.LoadIdentity(h.folder.State)
+		now, err := client.LoadIdentity(h.folder.State)
 		must(t, err)
 		if time.Until(now.Expires) > time.Hour { // the JWT itself is the same if both were issued in one second
 			break

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/drain"
 	"github.com/afloat-project/afloat/internal/model/kernel"
@@ -124,7 +125,7 @@ func (h *host) lookAround(ctx context.Context) {
 	}
 	out, by, err := h.hands.rotation.Where(ctx)
 	if err != nil {
-		out, by = h.journal.state.Turning == converge.TurningIn, ""
+		out, by = h.journal.State.Turning == converge.TurningIn, ""
 		s.outLacking = "nobody can say whether the host is in rotation: " + err.Error()
 	}
 	s.out, s.outBy = out, by
@@ -288,11 +289,11 @@ func (h *host) perform(ctx context.Context, a converge.Action) error {
 	if ctx.Err() != nil || a.Back {
 		return err
 	}
-	return errors.Join(err, h.journal.do(ctx, func(t *tx) error {
-		o, now := h.observe(t.state())
+	return errors.Join(err, h.journal.Do(ctx, func(t *disk.Tx) error {
+		o, now := h.observe(t.State())
 		r := converge.Acted(a, o, err)
 		r.Uptime = now
-		return t.append(r)
+		return t.Append(r)
 	}))
 }
 

@@ -14,9 +14,9 @@ const crashAge = 7 * 24 * time.Hour
 
 // publish hands the link what the host is now; it sends it if it has changed.
 func (a *Agent) publish() {
-	a.refusals = slices.DeleteFunc(a.refusals, func(r wire.Refusal) bool { return a.link.told(r.ID) })
-	o, now := a.host.observe(a.host.journal.state)
-	r := Describe(a.host.journal.state, o, now, a.last)
+	a.refusals = slices.DeleteFunc(a.refusals, func(r wire.Refusal) bool { return a.link.Told(r.ID) })
+	o, now := a.host.observe(a.host.journal.State)
+	r := Describe(a.host.journal.State, o, now, a.last)
 	r.Shield = a.host.hands.shields.seen
 	a.refreshModules(r.Shield)
 	if u := a.updates.Load(); u != nil {
@@ -29,7 +29,7 @@ func (a *Agent) publish() {
 		r.Busy = *b
 	}
 	a.tellMetrics(r)
-	a.link.report(r, a.head())
+	a.link.Report(r, a.head())
 }
 
 // head is who reports: the link copies these fields and no others. What a host is

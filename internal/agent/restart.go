@@ -55,7 +55,7 @@ func (h *host) halted(a converge.Action) bool {
 // unitBack is nil if the last ordered action has restarted no unit, or one that came back.
 // Until then the host stays out of rotation, whatever is ordered now.
 func (h *host) unitBack(ctx context.Context) error {
-	j := h.journal.state
+	j := h.journal.State
 	last := j.OrderedAction
 	if last == nil || last.Action != wire.ActionRestart || !last.Done || last.Nonce == j.LastSatisfied || h.hands.units == nil {
 		return nil

@@ -78,16 +78,16 @@ func (s *shields) note(file, boot string, now time.Duration, loaded []string) er
 
 // changeRules brings the blocks up to date, with an order if there is one.
 func (h *host) changeRules(order *shield.Order) error {
-	s, j := &h.hands.shields, h.journal.state
+	s, j := &h.hands.shields, h.journal.State
 	s.seen = nil
 	o, now := h.observe(j)
-	on, blind := s.look(h.journal.dir, o, now)
+	on, blind := s.look(h.journal.Dir, o, now)
 	var gone []string
 	on.Fixed, gone = converge.Lifted(j, o)
 	if blind != nil {
-		return s.liftBlindly(h.journal.dir, order, blind)
+		return s.liftBlindly(h.journal.Dir, order, blind)
 	}
-	rules, err := s.host.Change(h.journal.dir, func(r shield.Rules) (_ shield.Rules, err error) {
+	rules, err := s.host.Change(h.journal.Dir, func(r shield.Rules) (_ shield.Rules, err error) {
 		switch on.Overruled, err = s.overruled(r, order); {
 		case err != nil:
 			return r, err
@@ -99,7 +99,7 @@ func (h *host) changeRules(order *shield.Order) error {
 		return r.Without(gone...).Settle(on), nil
 	})
 	if err != nil {
-		return s.liftBlindly(h.journal.dir, order, err)
+		return s.liftBlindly(h.journal.Dir, order, err)
 	}
 	s.seen = wire.NewShield(on.Usage, rules)
 	return nil

@@ -71,7 +71,7 @@ func (h *host) remember(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return durable.Write(filepath.Join(h.journal.dir, beforeFile), data, 0o600)
+	return durable.Write(filepath.Join(h.journal.Dir, beforeFile), data, 0o600)
 }
 
 // state is how the host is now, with what its probes say.
@@ -85,7 +85,7 @@ func (h *host) state(ctx context.Context) (probe.State, error) {
 
 // remembered is nil if no state was kept.
 func (h *host) remembered() (*probe.State, error) {
-	data, err := os.ReadFile(filepath.Join(h.journal.dir, beforeFile))
+	data, err := os.ReadFile(filepath.Join(h.journal.Dir, beforeFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -141,7 +141,7 @@ func (h *host) probe(ctx context.Context) {
 
 // disrupted says since when the host, up again by order, has had to be fit for use.
 func (h *host) disrupted() (since time.Duration, acted bool) {
-	j := h.journal.state
+	j := h.journal.State
 	last := j.OrderedAction
 	if last == nil || !last.Done || last.Nonce != j.Desired.Nonce {
 		return 0, false

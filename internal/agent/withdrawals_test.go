@@ -7,6 +7,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -27,7 +28,7 @@ func (h *testHost) taken(counter uint64) {
 	h.t.Helper()
 	deadline := time.Now().Add(20 * time.Second)
 	for {
-		j, err := agent.ReadJournal(h.folder.State)
+		j, err := disk.ReadJournal(h.folder.State)
 		must(h.t, err)
 		if len(j.Lists) == 1 && j.Lists[0].Counter == counter {
 			return

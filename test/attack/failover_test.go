@@ -16,8 +16,8 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/afloat-project/afloat/api"
-	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/agent/client"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 	"github.com/afloat-project/afloat/internal/server/store"
@@ -74,7 +74,7 @@ func TestCutOffServersKeepNoHosts(t *testing.T) {
 	}
 	leads.says("1 host connected, gateway", "status")
 	leads.Until("the hosts to know of both servers", func() bool {
-		id, err := agent.LoadIdentity(hosts[5].Folder.State)
+		id, err := client.LoadIdentity(hosts[5].Folder.State)
 		return err == nil && len(id.Servers) == 2
 	})
 	c.cut(gateway, true)

@@ -20,8 +20,8 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/afloat-project/afloat/api"
-	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -177,7 +177,7 @@ func longPermit(t *testing.T, w *World) string {
 	s.Order(a.ID, wire.Desired{Generation: 100, Live: one})
 	s.Reached(a.ID, 100)
 	a.Stop()
-	j, err := agent.ReadJournal(a.Folder.State)
+	j, err := disk.ReadJournal(a.Folder.State)
 	w.check(err)
 	now, err := a.Kernel.Uptime()
 	w.check(err)
@@ -239,7 +239,7 @@ func (w *World) Withdraw(a *Agent, list bundle.Withdrawals) {
 	w.check(err)
 	w.check(w.call(http.MethodPost, api.PathWithdrawals, file, nil))
 	w.Until("the host to have the publisher's list", func() bool {
-		j, err := agent.ReadJournal(a.Folder.State)
+		j, err := disk.ReadJournal(a.Folder.State)
 		return err == nil && len(j.Lists) == 1
 	})
 }
@@ -288,7 +288,7 @@ func oldBackup(t *testing.T, w *World) string {
 	w.Thief(api.NewToken{})
 	state, backup := filepath.Join(w.Dir, "st"), filepath.Join(w.Dir, "backup")
 	accepted := func(epoch uint64) bool {
-		j, err := agent.ReadJournal(a.Folder.State)
+		j, err := disk.ReadJournal(a.Folder.State)
 		return err == nil && j.Epoch >= epoch
 	}
 	w.Kill()

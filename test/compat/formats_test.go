@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/afloat-project/afloat/api"
-	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/builder/kit"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/shards"
@@ -145,7 +145,7 @@ func TestAuditChain(t *testing.T) {
 }
 
 func TestAgentJournal(t *testing.T) {
-	j, err := agent.ReadJournal("testdata/journal-1")
+	j, err := disk.ReadJournal("testdata/journal-1")
 	check(t, err)
 	compattest.Whole(t, fixture(t, "journal-1/contents.json"), j)
 }

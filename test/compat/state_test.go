@@ -8,6 +8,8 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/agent/client"
+	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/enrol"
@@ -84,11 +86,11 @@ func TestReleaseState(t *testing.T) {
 
 func (w *world) checkAgentState() {
 	dir := filepath.Join(w.dir, "web1", "state")
-	identity, err := agent.LoadIdentity(dir)
+	identity, err := client.LoadIdentity(dir)
 	check(w.t, err)
 	compattest.Whole(w.t, w.read("web1/state/identity.json"), identity)
 	compattest.Decodes[agent.Settings](w.t, w.read("web1/etc/agent.json"))
-	j, err := agent.ReadJournal(dir)
+	j, err := disk.ReadJournal(dir)
 	check(w.t, err)
 	if len(j.Loaded) != 1 || j.Loaded[0].Digest != j.Desired.Live {
 		w.t.Errorf("the journal has %+v loaded, want the desired %s", j.Loaded, j.Desired.Live)

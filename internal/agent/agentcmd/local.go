@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 )
@@ -85,7 +86,7 @@ func (c *commands) anew() *cobra.Command {
 			"Whoever speaks for the server next is believed: make sure that it is the right one.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := agent.BeginAnew(cmd.Context(), c.folder.State); err != nil {
+			if err := disk.BeginAnew(cmd.Context(), c.folder.State); err != nil {
 				return err
 			}
 			_, err := fmt.Fprintln(cmd.OutOrStdout(), "the server's next order counts, whatever its epoch and generation")

@@ -21,7 +21,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/agent/client"
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/base/flags"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -70,9 +72,9 @@ func (l *logLevel) Set(value string) error {
 
 func hintFor(err error) string {
 	switch {
-	case errors.Is(err, agent.ErrNotJoined):
+	case errors.Is(err, client.ErrNotJoined):
 		return "join first: afloat-agent join --server https://HOST:PORT --token TOKEN --publisher-key FILE"
-	case errors.Is(err, agent.ErrJournal):
+	case errors.Is(err, disk.ErrJournal):
 		return "the journal cannot be trusted, so the agent holds still; with the file moved away it starts anew, and takes what is loaded for foreign until the next boot"
 	case errors.Is(err, os.ErrPermission):
 		return "run it as root"

@@ -1,4 +1,6 @@
-package agent
+// Package client is the agent's connection to the server: enrolment, orders, reports and
+// downloads. It transports messages; the agent verifies them.
+package client
 
 import (
 	"context"
@@ -19,17 +21,23 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
-// link is the agent's line to the server: it asks for orders, delivers
+// Options configure a Link. All but BundleCache are required.
+type Options struct {
+	State, BundleCache string        // the identity's folder; the address of an HTTP cache
+	Orders, Beat, Ack  time.Duration // see agent.Timing
+	Uptime             func() (time.Duration, error)
+	Log                *slog.Logger
+}
+
+// Link is the agent's line to the server: it asks for orders, delivers
 // reports until they are acknowledged, beats, and renews the host's JWT.
-type link struct {
-	dir     string
-	timing  Timing
-	uptime  func() (time.Duration, error)
+type Link struct {
+	o       Options
 	log     *slog.Logger
 	web     *web
 	cache   *web                   // of bundles, nil for none
-	orders  chan received          // size 1: only the newest counts
-	lists   chan []byte            // files that their publishers signed, not verified yet
+	Orders  chan Received          // size 1: only the newest counts
+	Lists   chan []byte            // files that their publishers signed, not verified yet
 	nudged  chan struct{}          // size 1: a signal
 	changed chan struct{}          // size 1: a signal
 	refused chan struct{}          // size 1: the server turned our JWT down
@@ -50,14 +58,15 @@ type link struct {
 
 const maxAcked = 1000
 
-// received is an answer to a request for orders, and when the request left.
-type received struct {
-	orders wire.Orders
-	sent   time.Duration // CLOCK_BOOTTIME
-	from   string        // address of the server
+// Received is an answer to a request for orders, and when the request left.
+type Received struct {
+	Orders wire.Orders
+	Sent   time.Duration // CLOCK_BOOTTIME
+	From   string        // address of the server
 }
 
-func newLink(o Options, id Identity) (*link, error) {
+// New returns the link of a host that has joined. Run connects it.
+func New(o Options, id Identity) (*Link, error) {
 	conf, err := pinnedTLS(id)
 	if err != nil {
 		return nil, err
@@ -66,15 +75,15 @@ func newLink(o Options, id Identity) (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &link{
-		dir: o.State, timing: o.Timing, uptime: o.Machine.Uptime, log: o.Log, id: id, web: newWeb(conf, id.Server, id.Servers...), cache: cache,
-		orders: make(chan received, 1), lists: make(chan []byte), nudged: make(chan struct{}, 1), changed: make(chan struct{}, 1), refused: make(chan struct{}, 1), left: make(chan struct{}, 1),
+	return &Link{
+		o: o, log: o.Log, id: id, web: newWeb(conf, id.Server, id.Servers...), cache: cache,
+		Orders: make(chan Received, 1), Lists: make(chan []byte), nudged: make(chan struct{}, 1), changed: make(chan struct{}, 1), refused: make(chan struct{}, 1), left: make(chan struct{}, 1),
 		acked: map[string]bool{}, listed: map[bundle.Digest]bool{}, pace: pace{orders: time.Now()},
 	}, nil
 }
 
-// run keeps the line up until ctx ends.
-func (l *link) run(ctx context.Context) {
+// Run keeps the line up until ctx ends.
+func (l *Link) Run(ctx context.Context) {
 	defer l.web.client.CloseIdleConnections()
 	nc, err := l.connect()
 	if err != nil { // the options are wrong; nothing that waiting would mend
@@ -95,7 +104,7 @@ func (l *link) run(ctx context.Context) {
 
 // connect dials in the background and for ever, with growing jittered pauses,
 // so that a server that comes back is not run over.
-func (l *link) connect() (*nats.Conn, error) {
+func (l *Link) connect() (*nats.Conn, error) {
 	id := l.identity()
 	pair, err := nkeys.FromSeed([]byte(id.Seed))
 	if err != nil {
@@ -131,7 +140,7 @@ func (l *link) connect() (*nats.Conn, error) {
 	return nc, nil
 }
 
-func (l *link) connected(nc *nats.Conn) {
+func (l *Link) connected(nc *nats.Conn) {
 	l.log.Info("connected", "server", nc.ConnectedUrlRedacted())
 	l.pace.admitted()
 	l.learn(0) // it may be another server
@@ -140,11 +149,19 @@ func (l *link) connected(nc *nats.Conn) {
 }
 
 // failed looks for what a new JWT mends.
-func (l *link) failed(err error) {
+func (l *Link) failed(err error) {
 	l.log.Debug("connection", "err", err)
 	if errors.Is(err, nats.ErrAuthorization) || errors.Is(err, nats.ErrAuthExpired) {
 		signal(l.refused)
 	}
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return context.Cause(ctx)
 }
 
 func signal(c chan struct{}) {
@@ -155,8 +172,8 @@ func signal(c chan struct{}) {
 }
 
 // askLoop requests orders on connect, on a nudge and on a slow timer.
-func (l *link) askLoop(ctx context.Context, nc *nats.Conn) {
-	next := l.timing.Orders
+func (l *Link) askLoop(ctx context.Context, nc *nats.Conn) {
+	next := l.o.Orders
 	for {
 		timer := time.NewTimer(next)
 		select {
@@ -172,15 +189,15 @@ func (l *link) askLoop(ctx context.Context, nc *nats.Conn) {
 }
 
 // ask requests orders once and returns when to ask again.
-func (l *link) ask(ctx context.Context, nc *nats.Conn) time.Duration {
+func (l *Link) ask(ctx context.Context, nc *nats.Conn) time.Duration {
 	if !nc.IsConnected() {
-		return l.timing.Orders // a new connection nudges
+		return l.o.Orders // a new connection nudges
 	}
-	sent, err := l.uptime() // before the request leaves: a permit's time counts from here
+	sent, err := l.o.Uptime() // before the request leaves: a permit's time counts from here
 	if err == nil {
 		var o wire.Orders
 		if err = l.request(ctx, nc, wire.OrdersSubject(l.identity().Host), l.showing(), &o); err == nil {
-			l.hand(received{o, sent, nc.ConnectedAddr()})
+			l.hand(Received{o, sent, nc.ConnectedAddr()})
 			l.pace.told(o.Spread)
 			l.learnServers(nc, o.Servers)
 			if o.Crowded && l.pace.moves(time.Now()) {
@@ -196,7 +213,7 @@ func (l *link) ask(ctx context.Context, nc *nats.Conn) time.Duration {
 	if ctx.Err() == nil {
 		l.log.Warn("orders not received", "err", err)
 	}
-	return min(l.timing.Orders, l.timing.Ack)
+	return min(l.o.Orders, l.o.Ack)
 }
 
 // laterError is the answer of a server that has no time now: when to ask again.
@@ -214,8 +231,8 @@ func (e laterError) spread() time.Duration {
 // longestLater bounds what a server may ask for: a host must not be kept waiting for ever.
 const longestLater = time.Minute
 
-// show sets what goes with requests for orders, and asks at once if that is new.
-func (l *link) show(proof *wire.Signed) {
+// Show sets what goes with requests for orders, and asks at once if that is new.
+func (l *Link) Show(proof *wire.Signed) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if proof != nil && proof != l.proof {
@@ -224,7 +241,7 @@ func (l *link) show(proof *wire.Signed) {
 	l.proof = proof
 }
 
-func (l *link) showing() []byte {
+func (l *Link) showing() []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.proof == nil {
@@ -238,7 +255,7 @@ func (l *link) showing() []byte {
 }
 
 // fetchLists gets the publishers' lists that this process has not had yet.
-func (l *link) fetchLists(ctx context.Context, digests []bundle.Digest) {
+func (l *Link) fetchLists(ctx context.Context, digests []bundle.Digest) {
 	for _, d := range digests[:min(len(digests), wire.MaxLists)] {
 		if d.Validate() != nil || l.listed[d] {
 			continue
@@ -253,7 +270,7 @@ func (l *link) fetchLists(ctx context.Context, digests []bundle.Digest) {
 		}
 		l.listed[d] = true
 		select {
-		case l.lists <- file:
+		case l.Lists <- file:
 		case <-ctx.Done():
 		}
 	}
@@ -261,24 +278,24 @@ func (l *link) fetchLists(ctx context.Context, digests []bundle.Digest) {
 
 // nextAsk is early enough to renew a permit before it lapses. The permit is
 // not verified here; a false one makes the host ask a little more often.
-func (l *link) nextAsk(o wire.Orders) time.Duration {
+func (l *Link) nextAsk(o wire.Orders) time.Duration {
 	var p wire.Permit
 	if o.Permit == nil || wire.Decode(o.Permit.Payload, &p) != nil {
-		return l.timing.Orders
+		return l.o.Orders
 	}
-	return min(l.timing.Orders, max(p.TTL/2, time.Second))
+	return min(l.o.Orders, max(p.TTL/2, time.Second))
 }
 
-func (l *link) hand(got received) {
+func (l *Link) hand(got Received) {
 	select {
-	case <-l.orders: // an older one that nobody took
+	case <-l.Orders: // an older one that nobody took
 	default:
 	}
-	l.orders <- got
+	l.Orders <- got
 }
 
-func (l *link) request(ctx context.Context, nc *nats.Conn, subject string, body []byte, out any) error {
-	ctx, cancel := context.WithTimeout(ctx, l.timing.Ack)
+func (l *Link) request(ctx context.Context, nc *nats.Conn, subject string, body []byte, out any) error {
+	ctx, cancel := context.WithTimeout(ctx, l.o.Ack)
 	defer cancel()
 	m, err := nc.RequestMsgWithContext(ctx, &nats.Msg{Subject: subject, Header: saying(), Data: body})
 	if err != nil {
@@ -299,7 +316,7 @@ func saying() nats.Header { return nats.Header{wire.HeaderProtocol: {strconv.Ito
 
 // learn keeps the protocol that the server speaks. What it could not be told
 // before is told now.
-func (l *link) learn(protocol int) {
+func (l *Link) learn(protocol int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if before := l.speaks; protocol > before && l.latest != nil &&
@@ -309,16 +326,16 @@ func (l *link) learn(protocol int) {
 	l.speaks = protocol
 }
 
-// spoken is the protocol in which the server may be told something.
-func (l *link) spoken() int {
+// Spoken is the protocol in which the server may be told something.
+func (l *Link) Spoken() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.speaks
 }
 
-// report takes the newest state of the host and sends it if anything that
+// Report takes the newest state of the host and sends it if anything that
 // matters has changed.
-func (l *link) report(r, head wire.Report) {
+func (l *Link) Report(r, head wire.Report) {
 	r.Version, r.Host, r.Agent, r.Name = head.Version, head.Host, head.Agent, head.Name
 	r.Labels, r.Refusals = head.Labels, append([]wire.Refusal(nil), head.Refusals...)
 	l.mu.Lock()
@@ -333,8 +350,8 @@ func (l *link) report(r, head wire.Report) {
 // lastWord is how long a machine that goes down waits for the server to hear of it.
 const lastWord = 3 * time.Second
 
-// leave tells the server that the machine goes down, and waits until it knows.
-func (l *link) leave(ctx context.Context, going wire.Going) {
+// Leave tells the server that the machine goes down, and waits until it knows.
+func (l *Link) Leave(ctx context.Context, going wire.Going) {
 	l.mu.Lock()
 	last := l.latest
 	l.mu.Unlock()
@@ -343,7 +360,7 @@ func (l *link) leave(ctx context.Context, going wire.Going) {
 	}
 	r := *last
 	r.Going = going
-	l.report(r, r)
+	l.Report(r, r)
 	ctx, cancel := context.WithTimeout(ctx, lastWord)
 	defer cancel()
 	select {
@@ -364,16 +381,16 @@ func same(a, b wire.Report) bool {
 	return reflect.DeepEqual(a, b)
 }
 
-// told says whether the server has acknowledged a refusal.
-func (l *link) told(id string) bool {
+// Told says whether the server has acknowledged a refusal.
+func (l *Link) Told(id string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.acked[id]
 }
 
 // reportLoop delivers the newest report until it is acknowledged, and beats.
-func (l *link) reportLoop(ctx context.Context, nc *nats.Conn) {
-	beat := time.NewTicker(l.timing.Beat)
+func (l *Link) reportLoop(ctx context.Context, nc *nats.Conn) {
+	beat := time.NewTicker(l.o.Beat)
 	defer beat.Stop()
 	var pending *wire.Report
 	retry := time.NewTimer(0)
@@ -402,8 +419,8 @@ func (l *link) reportLoop(ctx context.Context, nc *nats.Conn) {
 
 // take is the newest report with the next number. Numbers grow over agent
 // restarts too, because they never fall behind the milliseconds since boot.
-func (l *link) take() *wire.Report {
-	now, err := l.uptime()
+func (l *Link) take() *wire.Report {
+	now, err := l.o.Uptime()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.latest == nil {
@@ -419,8 +436,8 @@ func (l *link) take() *wire.Report {
 }
 
 // deliver sends a report and returns when to do so again, 0 if the server has it.
-func (l *link) deliver(ctx context.Context, nc *nats.Conn, r wire.Report) time.Duration {
-	speaks := l.spoken()
+func (l *Link) deliver(ctx context.Context, nc *nats.Conn, r wire.Report) time.Duration {
+	speaks := l.Spoken()
 	body, err := json.Marshal(wire.For(speaks, r))
 	if err == nil {
 		err = l.request(ctx, nc, wire.ReportSubject(r.Host), body, nil)
@@ -448,7 +465,7 @@ func (l *link) deliver(ctx context.Context, nc *nats.Conn, r wire.Report) time.D
 	return 0
 }
 
-func (l *link) beat(nc *nats.Conn) {
+func (l *Link) beat(nc *nats.Conn) {
 	l.mu.Lock()
 	r, seq, speaks := l.latest, l.seq, l.speaks
 	l.mu.Unlock()
@@ -464,7 +481,7 @@ func (l *link) beat(nc *nats.Conn) {
 	}
 }
 
-func (l *link) identity() Identity {
+func (l *Link) identity() Identity {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.id

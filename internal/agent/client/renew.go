@@ -1,4 +1,4 @@
-package agent
+package client
 
 import (
 	"context"
@@ -18,7 +18,7 @@ const (
 
 // renewLoop gets a new JWT when two thirds of the present one's life are over,
 // or when the server turns the present one down.
-func (l *link) renewLoop(ctx context.Context) {
+func (l *Link) renewLoop(ctx context.Context) {
 	pause := renewRetryMin
 	for {
 		timer := time.NewTimer(renewAt(l.identity(), time.Now()))
@@ -55,7 +55,7 @@ func renewAt(id Identity, now time.Time) time.Duration {
 }
 
 // prove proves with the host's key that it is still the host.
-func (l *link) prove(ctx context.Context) (reply wire.RenewReply, err error) {
+func (l *Link) prove(ctx context.Context) (reply wire.RenewReply, err error) {
 	id := l.identity()
 	pair, err := nkeys.FromSeed([]byte(id.Seed))
 	if err != nil {
@@ -88,7 +88,7 @@ func (l *link) prove(ctx context.Context) (reply wire.RenewReply, err error) {
 }
 
 // renew gets a new JWT, and keeps it.
-func (l *link) renew(ctx context.Context) error {
+func (l *Link) renew(ctx context.Context) error {
 	reply, err := l.prove(ctx)
 	if err != nil {
 		return fmt.Errorf("renew identity: %w", err)
@@ -97,7 +97,7 @@ func (l *link) renew(ctx context.Context) error {
 	defer l.storing.Unlock()
 	id := l.identity()
 	id.JWT, id.Issued, id.Expires = reply.JWT, time.Now().UTC(), reply.Expires
-	if err := id.Store(l.dir); err != nil {
+	if err := id.Store(l.o.State); err != nil {
 		return fmt.Errorf("renew identity: %w", err)
 	}
 	l.mu.Lock()

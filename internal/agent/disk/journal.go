@@ -1,4 +1,6 @@
-package agent
+// Package disk stores the agent's state on the host: the journal, the bundles and the
+// publishers' withdrawal lists. Everything is verified when it is read.
+package disk
 
 import (
 	"bytes"
@@ -41,36 +43,36 @@ type entry struct {
 	Record     *converge.Record  `json:"record,omitempty"`
 }
 
-// journal is the host's own record of what it was told and did. Daemon and
+// Journal is the host's own record of what it was told and did. Daemon and
 // local commands share it: each takes the lock for one step at a time.
-type journal struct {
-	dir   string
-	state converge.Journal
-	// What of the file is in state. Invariant: size is where a line ends.
+type Journal struct {
+	Dir   string
+	State converge.Journal
+	// What of the file is in State. Invariant: size is where a line ends.
 	inode uint64
 	mtime time.Time
 	size  int64
 	sum   uint32
 }
 
-// tx is the journal while its lock is held.
-type tx struct {
-	j    *journal
+// Tx is the journal while its lock is held.
+type Tx struct {
+	j    *Journal
 	file *os.File
 }
 
-// do calls f with the lock held and the journal read to its end.
-func (j *journal) do(ctx context.Context, f func(*tx) error) (err error) {
-	unlock, err := lock(ctx, filepath.Join(j.dir, lockFile))
+// Do calls f with the lock held and the journal read to its end.
+func (j *Journal) Do(ctx context.Context, f func(*Tx) error) (err error) {
+	unlock, err := lock(ctx, filepath.Join(j.Dir, lockFile))
 	if err != nil {
 		return fmt.Errorf("lock journal: %w", err)
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
-	file, err := os.OpenFile(filepath.Join(j.dir, journalFile), os.O_RDWR|os.O_CREATE, 0o600)
+	file, err := os.OpenFile(filepath.Join(j.Dir, journalFile), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return fmt.Errorf("open journal: %w", err)
 	}
-	t := &tx{j: j, file: file}
+	t := &Tx{j: j, file: file}
 	defer func() { err = errors.Join(err, t.file.Close()) }()
 	if err := j.refresh(file); err != nil {
 		return fmt.Errorf("read journal: %w", err)
@@ -79,7 +81,7 @@ func (j *journal) do(ctx context.Context, f func(*tx) error) (err error) {
 }
 
 // refresh reads the file again if another process has written it.
-func (j *journal) refresh(file *os.File) error {
+func (j *Journal) refresh(file *os.File) error {
 	info, err := file.Stat()
 	if err != nil {
 		return err
@@ -104,7 +106,7 @@ func (j *journal) refresh(file *os.File) error {
 	if info, err = file.Stat(); err != nil {
 		return err
 	}
-	j.state, j.inode, j.mtime, j.size, j.sum = state, inode, info.ModTime(), int64(size), sum
+	j.State, j.inode, j.mtime, j.size, j.sum = state, inode, info.ModTime(), int64(size), sum
 	return nil
 }
 
@@ -169,14 +171,14 @@ func encodeEntry(before uint32, e entry) ([]byte, uint32, error) {
 	return fmt.Appendf(nil, "%08x %s\n", sum, body), sum, nil
 }
 
-// state is what the journal adds up to.
-func (t *tx) state() converge.Journal { return t.j.state }
+// State is what the journal adds up to.
+func (t *Tx) State() converge.Journal { return t.j.State }
 
-// append makes a record durable. A record that cannot follow what is there is
+// Append makes a record durable. A record that cannot follow what is there is
 // refused and not written.
-func (t *tx) append(r converge.Record) error {
+func (t *Tx) Append(r converge.Record) error {
 	r.Time = time.Now().UTC()
-	next, err := t.j.state.Fold(r)
+	next, err := t.j.State.Fold(r)
 	if err != nil {
 		return fmt.Errorf("write journal: %w", err)
 	}
@@ -195,11 +197,11 @@ func (t *tx) append(r converge.Record) error {
 		return fmt.Errorf("write journal: %w", err)
 	}
 	if t.j.size == 0 { // the file itself may be new
-		if err := durable.SyncDir(t.j.dir); err != nil {
+		if err := durable.SyncDir(t.j.Dir); err != nil {
 			return err
 		}
 	}
-	t.j.state, t.j.sum, t.j.inode, t.j.mtime = next, sum, inodeOf(info), info.ModTime()
+	t.j.State, t.j.sum, t.j.inode, t.j.mtime = next, sum, inodeOf(info), info.ModTime()
 	t.j.size += int64(len(line))
 	if t.j.size > compactAt {
 		return t.compact()
@@ -208,12 +210,12 @@ func (t *tx) append(r converge.Record) error {
 }
 
 // compact writes the journal anew as one checkpoint.
-func (t *tx) compact() error {
-	line, sum, err := encodeEntry(0, entry{Checkpoint: &t.j.state})
+func (t *Tx) compact() error {
+	line, sum, err := encodeEntry(0, entry{Checkpoint: &t.j.State})
 	if err != nil {
 		return fmt.Errorf("compact journal: %w", err)
 	}
-	path := filepath.Join(t.j.dir, journalFile)
+	path := filepath.Join(t.j.Dir, journalFile)
 	if err := durable.Write(path, line, 0o600); err != nil {
 		return fmt.Errorf("compact journal: %w", err)
 	}
@@ -246,8 +248,20 @@ func ReadJournal(dir string) (converge.Journal, error) {
 	return state, nil
 }
 
-// lastWrite is when the journal was written last: the boot that it is in was up then.
-func lastWrite(dir string) (time.Time, error) {
+// BeginAnew lets the next order of the server count whatever its epoch and
+// generation: what the journal in dir has accepted came from a server that is lost.
+func BeginAnew(ctx context.Context, dir string) error {
+	j := Journal{Dir: dir}
+	return j.Do(ctx, func(t *Tx) error {
+		if t.State().Boot == "" {
+			return nil // nothing was accepted yet
+		}
+		return t.Append(converge.Record{Kind: converge.RecordAnew, Boot: t.State().Boot})
+	})
+}
+
+// LastWrite is when the journal was written last: the boot that it is in was up then.
+func LastWrite(dir string) (time.Time, error) {
 	info, err := os.Stat(filepath.Join(dir, journalFile))
 	if err != nil {
 		return time.Time{}, fmt.Errorf("read journal: %w", err)

@@ -1,4 +1,4 @@
-package agent
+package client
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 )
 
 // learnServers keeps where else the host may turn to.
-func (l *link) learnServers(nc *nats.Conn, s *wire.Servers) {
+func (l *Link) learnServers(nc *nats.Conn, s *wire.Servers) {
 	l.storing.Lock()
 	defer l.storing.Unlock()
 	id := l.identity()
@@ -24,7 +24,7 @@ func (l *link) learnServers(nc *nats.Conn, s *wire.Servers) {
 		return
 	}
 	id.Servers, id.NATS = s.HTTPS, s.NATS
-	if err := id.Store(l.dir); err != nil {
+	if err := id.Store(l.o.State); err != nil {
 		l.log.Warn("addresses of servers not kept", "err", err)
 	}
 	l.mu.Lock()
@@ -38,10 +38,10 @@ func (l *link) learnServers(nc *nats.Conn, s *wire.Servers) {
 
 // searchLoop asks where the servers are whenever none has been reached for a while, or none has
 // orders: a gateway or a whole cluster may be no more, or cut off from the rest.
-func (l *link) searchLoop(ctx context.Context, nc *nats.Conn) {
-	for lost := false; sleep(ctx, l.pace.round()+l.timing.Orders/2+rand.N(l.timing.Orders)) == nil; lost = !nc.IsConnected() {
+func (l *Link) searchLoop(ctx context.Context, nc *nats.Conn) {
+	for lost := false; sleep(ctx, l.pace.round()+l.o.Orders/2+rand.N(l.o.Orders)) == nil; lost = !nc.IsConnected() {
 		there := l.pace.wasReached() || !lost || nc.IsConnected() // one that is busy needs no further questions
-		if there && !l.pace.starved(l.timing.Orders*3/2) {
+		if there && !l.pace.starved(l.o.Orders*3/2) {
 			continue
 		}
 		reply, err := l.prove(ctx)

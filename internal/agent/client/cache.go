@@ -1,4 +1,4 @@
-package agent
+package client
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
@@ -24,8 +25,8 @@ func newCache(address string) (*web, error) {
 	return newWeb(nil, address), nil
 }
 
-// bundle downloads a bundle: from the cache if that has the right file, else from the server.
-func (l *link) bundle(ctx context.Context, d bundle.Digest) ([]byte, error) {
+// Bundle downloads a bundle: from the cache if that has the right file, else from the server.
+func (l *Link) Bundle(ctx context.Context, d bundle.Digest) ([]byte, error) {
 	if l.cache != nil {
 		file, err := l.cached(ctx, d)
 		if err == nil {
@@ -36,13 +37,13 @@ func (l *link) bundle(ctx context.Context, d bundle.Digest) ([]byte, error) {
 	return l.web.bundle(ctx, d)
 }
 
-func (l *link) cached(ctx context.Context, d bundle.Digest) ([]byte, error) {
+func (l *Link) cached(ctx context.Context, d bundle.Digest) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, cacheWithin)
 	defer cancel()
 	defer l.cache.client.CloseIdleConnections()
 	file, err := l.cache.bundle(ctx, d)
 	if err == nil && bundle.DigestOf(file) != d {
-		return nil, errOther
+		return nil, disk.ErrOther
 	}
 	return file, err
 }

@@ -1,4 +1,4 @@
-package agent
+package disk
 
 import (
 	"bytes"
@@ -32,11 +32,11 @@ func records() []converge.Record {
 	}
 }
 
-func writeJournal(t *testing.T, dir string, rs []converge.Record) *journal {
+func writeJournal(t *testing.T, dir string, rs []converge.Record) *Journal {
 	t.Helper()
-	j := &journal{dir: dir}
+	j := &Journal{Dir: dir}
 	for _, r := range rs {
-		if err := j.do(t.Context(), func(tx *tx) error { return tx.append(r) }); err != nil {
+		if err := j.Do(t.Context(), func(tx *Tx) error { return tx.Append(r) }); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -50,7 +50,7 @@ func TestJournalIsReadBack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(j.state, got); diff != "" {
+	if diff := cmp.Diff(j.State, got); diff != "" {
 		t.Errorf("read back (-written +read):\n%s", diff)
 	}
 	if len(got.Loads) != 1 || len(got.Loaded) != 1 || got.Loaded[0].Applied == 0 {
@@ -66,7 +66,7 @@ func TestSecondLoadIsNotWritten(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = j.do(t.Context(), func(tx *tx) error { return tx.append(rs[2]) })
+	err = j.Do(t.Context(), func(tx *Tx) error { return tx.Append(rs[2]) })
 	if !errors.Is(err, converge.ErrImpossible) || !strings.Contains(err.Error(), "second load for boot b1 and generation 1") {
 		t.Errorf("error is %v", err)
 	}
@@ -90,13 +90,13 @@ func TestTornAtAnyByte(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(torn, journalFile), whole[:cut], 0o600); err != nil {
 			t.Fatal(err)
 		}
-		j := &journal{dir: torn}
+		j := &Journal{Dir: torn}
 		lines := bytes.Count(whole[:cut], []byte("\n"))
-		err := j.do(t.Context(), func(tx *tx) error {
+		err := j.Do(t.Context(), func(tx *Tx) error {
 			if lines == 0 {
-				return tx.append(records()[0])
+				return tx.Append(records()[0])
 			}
-			return tx.append(converge.Record{Kind: converge.RecordShutdown, Boot: "b1"})
+			return tx.Append(converge.Record{Kind: converge.RecordShutdown, Boot: "b1"})
 		})
 		if err != nil {
 			t.Fatalf("cut at %d: %v", cut, err)
@@ -135,7 +135,7 @@ func TestDamageIsNamed(t *testing.T) {
 			if !errors.Is(err, ErrJournal) || !strings.Contains(err.Error(), tc.line) {
 				t.Errorf("error is %v, want damage in %s", err, tc.line)
 			}
-			err = (&journal{dir: dir}).do(t.Context(), func(*tx) error { t.Error("the journal was handed out"); return nil })
+			err = (&Journal{Dir: dir}).Do(t.Context(), func(*Tx) error { t.Error("the journal was handed out"); return nil })
 			if !errors.Is(err, ErrJournal) {
 				t.Errorf("error is %v", err)
 			}
@@ -152,11 +152,11 @@ func flip(data []byte, at int) []byte {
 func TestCompactionKeepsTheState(t *testing.T) {
 	dir := t.TempDir()
 	j := writeJournal(t, dir, records())
-	other := &journal{dir: dir}
+	other := &Journal{Dir: dir}
 	text := strings.Repeat("x", 4000)
 	for i := range 100 {
-		err := j.do(t.Context(), func(tx *tx) error {
-			return tx.append(converge.Record{Kind: converge.RecordCrash, Boot: "b1", Crash: &wire.Crash{ID: fmt.Sprint(i), Text: text}})
+		err := j.Do(t.Context(), func(tx *Tx) error {
+			return tx.Append(converge.Record{Kind: converge.RecordCrash, Boot: "b1", Crash: &wire.Crash{ID: fmt.Sprint(i), Text: text}})
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -166,17 +166,17 @@ func TestCompactionKeepsTheState(t *testing.T) {
 	if err != nil || info.Size() > compactAt {
 		t.Errorf("size is %d, %v", info.Size(), err)
 	}
-	if err := other.do(t.Context(), func(tx *tx) error { return tx.append(converge.Record{Kind: converge.RecordShutdown, Boot: "b1"}) }); err != nil {
+	if err := other.Do(t.Context(), func(tx *Tx) error { return tx.Append(converge.Record{Kind: converge.RecordShutdown, Boot: "b1"}) }); err != nil {
 		t.Fatal(err)
 	}
-	if err := j.do(t.Context(), func(tx *tx) error { return nil }); err != nil {
+	if err := j.Do(t.Context(), func(tx *Tx) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 	got, err := ReadJournal(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, state := range map[string]converge.Journal{"writer": j.state, "other": other.state} {
+	for name, state := range map[string]converge.Journal{"writer": j.State, "other": other.State} {
 		if diff := cmp.Diff(state, got); diff != "" {
 			t.Errorf("%s (-state +file):\n%s", name, diff)
 		}
@@ -188,11 +188,11 @@ func TestCompactionKeepsTheState(t *testing.T) {
 
 func TestLockIsGivenUpWithTheContext(t *testing.T) {
 	dir := t.TempDir()
-	j := &journal{dir: dir}
-	err := j.do(t.Context(), func(*tx) error {
+	j := &Journal{Dir: dir}
+	err := j.Do(t.Context(), func(*Tx) error {
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
-		err := (&journal{dir: dir}).do(ctx, func(*tx) error { t.Error("two hold the lock"); return nil })
+		err := (&Journal{Dir: dir}).Do(ctx, func(*Tx) error { t.Error("two hold the lock"); return nil })
 		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("error is %v", err)
 		}

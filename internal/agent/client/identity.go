@@ -1,4 +1,4 @@
-package agent
+package client
 
 import (
 	"crypto/ed25519"
@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/durable"
-	"github.com/afloat-project/afloat/internal/base/input"
-	"github.com/afloat-project/afloat/internal/base/syntax"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -32,17 +30,7 @@ type Identity struct {
 	Expires   time.Time    `json:"expires"`
 }
 
-// Settings are the host owner's, in the configuration folder.
-type Settings struct {
-	Name    string       `json:"name"`
-	Labels  fleet.Labels `json:"labels,omitempty"`
-	Ceiling fleet.Mode   `json:"ceiling"` // the most that the server may raise this host to
-}
-
-const (
-	identityFile = "identity.json"
-	settingsFile = "agent.json"
-)
+const identityFile = "identity.json"
 
 // ErrNotJoined says that the host has no identity yet.
 var ErrNotJoined = errors.New("this host has not joined a server")
@@ -76,34 +64,6 @@ func (id Identity) Store(dir string) error {
 		return fmt.Errorf("write identity: %w", err)
 	}
 	return durable.Write(filepath.Join(dir, identityFile), append(data, '\n'), 0o600)
-}
-
-// loadSettings reads the owner's settings; without any, the host is as a
-// joined one with no labels.
-func loadSettings(dir string) (Settings, error) {
-	s := Settings{Ceiling: fleet.ModeAct}
-	data, err := input.Bytes(filepath.Join(dir, settingsFile), input.MaxSettings)
-	switch {
-	case errors.Is(err, os.ErrNotExist):
-	case err != nil:
-		return s, fmt.Errorf("read settings: %w", err)
-	default:
-		if err := syntax.JSON(data, &s); err != nil {
-			return s, fmt.Errorf("read settings: %s: %w", settingsFile, err)
-		}
-	}
-	if s.Ceiling != fleet.ModeAct && s.Ceiling != fleet.ModeObserve {
-		return s, fmt.Errorf("read settings: ceiling %q is neither %s nor %s", s.Ceiling, fleet.ModeObserve, fleet.ModeAct)
-	}
-	return s, nil
-}
-
-func (s Settings) store(dir string) error {
-	data, err := json.MarshalIndent(s, "", "  ")
-	if err != nil {
-		return fmt.Errorf("write settings: %w", err)
-	}
-	return durable.Write(filepath.Join(dir, settingsFile), append(data, '\n'), 0o644)
 }
 
 // parseCA reads the server's CA certificate and its SHA-256 in hex.

@@ -1,4 +1,4 @@
-package agent
+package disk
 
 import (
 	"bytes"
@@ -16,20 +16,20 @@ import (
 	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
-// bundles is the host's own store of bundle files, named by digest. It keeps
+// Bundles is the host's own store of bundle files, named by digest. It keeps
 // what the host runs and what it ran before, so that both survive a dead server.
-type bundles struct {
-	dir        string // of the bundle files
-	publishers string // folder of pinned public keys, *.pub
+type Bundles struct {
+	Dir        string // of the bundle files
+	Publishers string // folder of pinned public keys, *.pub
 }
 
-// errOther: what has a bundle's name is another file. Whoever gave it is to blame,
+// ErrOther: what has a bundle's name is another file. Whoever gave it is to blame,
 // the network, a proxy or a disk, and not the bundle: it may come whole next time.
-var errOther = errors.New("not the bundle that was asked for")
+var ErrOther = errors.New("not the bundle that was asked for")
 
-// get reads a bundle and verifies it from the file up: digest, form, payload, publisher.
-// The error wraps fs.ErrNotExist, errOther, bundle.ErrDamaged or bundle.ErrUnknownPublisher.
-func (s bundles) get(d bundle.Digest) (*bundle.Bundle, error) {
+// Get reads a bundle and verifies it from the file up: digest, form, payload, publisher.
+// The error wraps fs.ErrNotExist, ErrOther, bundle.ErrDamaged or bundle.ErrUnknownPublisher.
+func (s Bundles) Get(d bundle.Digest) (*bundle.Bundle, error) {
 	if err := d.Validate(); err != nil {
 		return nil, fmt.Errorf("read bundle: %w", err)
 	}
@@ -37,18 +37,18 @@ func (s bundles) get(d bundle.Digest) (*bundle.Bundle, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read bundle: %w", err)
 	}
-	return s.verify(d, file)
+	return s.Verify(d, file)
 }
 
-func (s bundles) verify(d bundle.Digest, file []byte) (*bundle.Bundle, error) {
+func (s Bundles) Verify(d bundle.Digest, file []byte) (*bundle.Bundle, error) {
 	if got := bundle.DigestOf(file); got != d {
-		return nil, fmt.Errorf("%w: content is %s, asked for %s", errOther, got.Short(), d.Short())
+		return nil, fmt.Errorf("%w: content is %s, asked for %s", ErrOther, got.Short(), d.Short())
 	}
 	b, err := bundle.Decode(file)
 	if err != nil {
 		return nil, err
 	}
-	keys, err := s.keys()
+	keys, err := s.Keys()
 	if err != nil {
 		return nil, err
 	}
@@ -58,17 +58,17 @@ func (s bundles) verify(d bundle.Digest, file []byte) (*bundle.Bundle, error) {
 	return b, nil
 }
 
-// put verifies a bundle file and makes it durable. One that is there already
+// Put verifies a bundle file and makes it durable. One that is there already
 // was made durable when it came: each sync costs a host tens of milliseconds.
-func (s bundles) put(d bundle.Digest, file []byte) (*bundle.Bundle, error) {
-	b, err := s.verify(d, file)
+func (s Bundles) Put(d bundle.Digest, file []byte) (*bundle.Bundle, error) {
+	b, err := s.Verify(d, file)
 	if err != nil {
 		return nil, err
 	}
 	if there, err := os.ReadFile(s.path(d)); err == nil && bytes.Equal(there, file) {
-		return b, durable.SyncDir(s.dir) // nothing to wait for, unless it came in the last moment before a kill
+		return b, durable.SyncDir(s.Dir) // nothing to wait for, unless it came in the last moment before a kill
 	}
-	if err := os.MkdirAll(s.dir, 0o700); err != nil {
+	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("store bundle: %w", err)
 	}
 	if err := durable.Write(s.path(d), file, 0o600); err != nil {
@@ -77,24 +77,24 @@ func (s bundles) put(d bundle.Digest, file []byte) (*bundle.Bundle, error) {
 	return b, nil
 }
 
-// keep removes every bundle that is not named.
-func (s bundles) keep(digests []bundle.Digest) error {
-	entries, err := os.ReadDir(s.dir)
+// Keep removes every bundle that is not named.
+func (s Bundles) Keep(digests []bundle.Digest) error {
+	entries, err := os.ReadDir(s.Dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("tidy bundles: %w", err)
 	}
 	var errs []error
 	for _, e := range entries {
 		if !slices.Contains(digests, bundle.Digest("sha256:"+e.Name())) {
-			errs = append(errs, os.Remove(filepath.Join(s.dir, e.Name())))
+			errs = append(errs, os.Remove(filepath.Join(s.Dir, e.Name())))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// keys reads the pinned publishers. None at all is an empty list: then nothing verifies.
-func (s bundles) keys() ([]ed25519.PublicKey, error) {
-	entries, err := os.ReadDir(s.publishers)
+// Keys reads the pinned publishers. None at all is an empty list: then nothing verifies.
+func (s Bundles) Keys() ([]ed25519.PublicKey, error) {
+	entries, err := os.ReadDir(s.Publishers)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read publishers: %w", err)
 	}
@@ -103,7 +103,7 @@ func (s bundles) keys() ([]ed25519.PublicKey, error) {
 		if !strings.HasSuffix(e.Name(), ".pub") {
 			continue
 		}
-		data, err := input.Text(filepath.Join(s.publishers, e.Name()), input.MaxSecret)
+		data, err := input.Text(filepath.Join(s.Publishers, e.Name()), input.MaxSecret)
 		if err != nil {
 			return nil, fmt.Errorf("read publishers: %w", err)
 		}
@@ -116,4 +116,4 @@ func (s bundles) keys() ([]ed25519.PublicKey, error) {
 	return keys, nil
 }
 
-func (s bundles) path(d bundle.Digest) string { return filepath.Join(s.dir, d.Hex()) }
+func (s Bundles) path(d bundle.Digest) string { return filepath.Join(s.Dir, d.Hex()) }
