@@ -50,7 +50,8 @@ test-trivy: ## VEX documents against a real trivy without a network; installs it
 	AFLOAT_TRIVY=$(CURDIR)/out/trivy/bin/trivy $(GO) test -count=1 -tags trivy -run '^TestTrivy$$' ./internal/model/cve
 
 .PHONY: demo
-demo: setup build ## the main job on real kernels: a fix under traffic, then a bad one that stops itself
+demo: build ## the main job on real kernels: a fix under traffic, then a bad one that stops itself
+	@scripts/setup demo
 	bin/afloat lab demo $(if $(AFLOAT_KERNEL),--kernel $(AFLOAT_KERNEL))
 
 # These compute for long in one goroutine: the race detector would find nothing, in ten times as long.
