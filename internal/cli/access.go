@@ -5,9 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
-	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -19,8 +16,6 @@ import (
 	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/base/syntax"
-	"github.com/afloat-project/afloat/internal/model/wire"
-	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 func newAccess() *cobra.Command {
@@ -92,16 +87,6 @@ func newAccessSignOut(socket *string) *cobra.Command {
 		}}
 }
 
-// login is how to reach a server on another machine.
-type login struct {
-	Server string `json:"server"`
-	Key    string `json:"key"`
-	// Others are the servers of the same cluster.
-	Others []string `json:"others,omitempty"`
-	// CA verifies a reverse proxy: systemCAs, or PEM certificates. If "", the key pins the server's own CA.
-	CA string `json:"ca,omitempty"`
-}
-
 const maxKey = 1000
 
 func newLogin() *cobra.Command {
@@ -169,50 +154,4 @@ func newLogout() *cobra.Command {
 			}
 			return err
 		}}
-}
-
-func loginFile() (string, error) {
-	dir, err := os.UserConfigDir()
-	if err != nil {
-		return "", fmt.Errorf("find a place for the login: %w", err)
-	}
-	return filepath.Join(dir, "afloat", "login.json"), nil
-}
-
-// loggedIn is the client of the server that login named, nil if there is none.
-func loggedIn() *client {
-	path, err := loginFile()
-	if err != nil {
-		return nil
-	}
-	data, err := input.Text(path, input.MaxSecret)
-	if err != nil {
-		return nil
-	}
-	var l login
-	if err = syntax.JSON(data, &l); err == nil {
-		var c *client
-		if c, err = l.client(); err == nil {
-			return c
-		}
-	}
-	return &client{broken: fmt.Errorf("read %s: %w", path, err)}
-}
-
-func (l login) client() (*client, error) {
-	u, err := url.Parse(l.Server)
-	if err != nil || u.Scheme != "https" || u.Host == "" || u.Path != "" {
-		return nil, withHint(fmt.Errorf("cannot log in at %q", l.Server), "want the server's address, such as https://afloat.example.org:7443")
-	}
-	key, err := enrol.ParseKey(l.Key)
-	if err != nil {
-		return nil, err
-	}
-	conf := wire.PinnedTLS(key.CAHash)
-	conf.NextProtos = []string{enrol.Greeting(key), "http/1.1"}
-	if l.CA != "" {
-		conf = proxyTLS(l.CA)
-	}
-	return &client{socket: l.Server, base: u, others: l.Others, key: l.Key, http: &http.Client{Transport: &http.Transport{
-		DisableKeepAlives: true, TLSClientConfig: conf, Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: 5 * time.Second}).DialContext}}}, nil
 }

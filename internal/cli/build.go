@@ -1,3 +1,4 @@
+// Package buildcmd holds the commands that turn a source diff into a signed bundle.
 package cli
 
 import (
@@ -369,7 +370,7 @@ func readDiffs(files []string) ([]build.Input, error) {
 			continue
 		}
 		if _, err := patch.Parse(filepath.Base(name), text); err != nil { // before kits are fetched for it
-			return nil, &exitError{exitSource, fmt.Errorf("cannot read %s: %w", name, err)}
+			return nil, withExitCode(exitSource, fmt.Errorf("cannot read %s: %w", name, err))
 		}
 		in := build.Input{Name: filepath.Base(name), Text: text}
 		if named[in.Name] > 1 {
@@ -397,25 +398,25 @@ func diffsOf(in build.Input) []build.Input {
 // explainBuild gives a build's error its exit code and its hint.
 func explainBuild(err error, kernel string) error {
 	if errors.Is(err, build.ErrUnchanged) {
-		return &exitError{exitNothing, err}
+		return withExitCode(exitNothing, err)
 	}
 	if r, ok := errors.AsType[*elfdiff.RefusedError](err); ok {
-		return &exitError{exitRefused, withHint(r, "%s", refusalHints(r.Refusals))}
+		return withExitCode(exitRefused, withHint(r, "%s", refusalHints(r.Refusals)))
 	}
 	if _, ok := errors.AsType[*lab.BootTestError](err); ok {
-		return &exitError{exitRefused, err}
+		return withExitCode(exitRefused, err)
 	}
 	if other, ok := errors.AsType[*build.OtherKernelError](err); ok {
 		return withHint(err, "give --on the bundle that was built for %s", other.Want.Release)
 	}
 	if clash, ok := errors.AsType[*build.ClashError](err); ok {
-		return &exitError{exitSource, withHint(err, "make the diff against the source of %s with %s applied", kernel, clash.With)}
+		return withExitCode(exitSource, withHint(err, "make the diff against the source of %s with %s applied", kernel, clash.With))
 	}
 	if conflict, ok := errors.AsType[*patch.ConflictError](err); ok {
-		return &exitError{exitSource, withHint(err, "%s", cmp.Or(conflict.Hint, "the diff must be made against the source of "+kernel))}
+		return withExitCode(exitSource, withHint(err, "%s", cmp.Or(conflict.Hint, "the diff must be made against the source of "+kernel)))
 	}
 	if c, ok := errors.AsType[*kbuild.CompileError](err); ok && c.Patched {
-		return &exitError{exitSource, err}
+		return withExitCode(exitSource, err)
 	}
 	return err
 }

@@ -11,8 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"github.com/afloat-project/afloat/internal/builder/build"
 	"github.com/afloat-project/afloat/internal/builder/elfdiff"
 	"github.com/afloat-project/afloat/internal/builder/kbuild"
@@ -47,9 +45,9 @@ func TestBuildExitCodes(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			var stderr bytes.Buffer
-			cmd := &cobra.Command{RunE: func(*cobra.Command, []string) error { return explainBuild(tc.err, "debian:x") }, SilenceErrors: true, SilenceUsage: true}
-			cmd.SetArgs(nil)
-			if code := run(t.Context(), cmd, &stderr); code != tc.code {
+			err := explainBuild(tc.err, "debian:x")
+			report(&stderr, err)
+			if code := exitCode(err); code != tc.code {
 				t.Errorf("exit code %d, want %d", code, tc.code)
 			}
 			for _, want := range tc.says {
@@ -83,7 +81,7 @@ func TestBuildTargets(t *testing.T) {
 
 // The exit code of several builds is the worst one.
 func TestBuildManyOutcome(t *testing.T) {
-	with := func(code int) outcome { return outcome{err: &exitError{code, errors.New("x")}} }
+	with := func(code int) outcome { return outcome{err: withExitCode(code, errors.New("x"))} }
 	for _, tc := range []struct {
 		outcomes []outcome
 		code     int

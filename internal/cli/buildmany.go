@@ -131,7 +131,7 @@ func worst(outcomes []outcome) error {
 	if failed == 0 {
 		return nil
 	}
-	return &exitError{severity[rank], fmt.Errorf("no bundle for %d of %d kernels", failed, len(outcomes))}
+	return withExitCode(severity[rank], fmt.Errorf("no bundle for %d of %d kernels", failed, len(outcomes)))
 }
 
 func resultWord(code int) string {

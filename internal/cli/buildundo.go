@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -60,3 +61,6 @@ func (f buildFlags) lost(cache *kit.Cache, k *kit.Kit, tell func(string)) []cve.
 	}
 	return out
 }
+
+// cveFile is where the data are unless somebody names another file.
+func cveFile(cache *kit.Cache) string { return filepath.Join(cache.Dir, "kernel"+cve.Ext) }

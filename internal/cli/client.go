@@ -90,6 +90,9 @@ func defaultState() string {
 	return filepath.Join(home, ".local", "state", "afloat")
 }
 
+// local reports whether the client uses a socket on this machine.
+func (c *client) local() bool { return c.base == nil && c.broken == nil }
+
 func (c *client) get(ctx context.Context, path string, query url.Values, out any) error {
 	return c.do(ctx, http.MethodGet, path, query, nil, out)
 }
@@ -242,4 +245,18 @@ func refused(status int, data []byte) error {
 		return withHint(errors.New(e.Error), "%s", e.Hint)
 	}
 	return errors.New(e.Error)
+}
+
+// listenCause is an error of package net without what the message says already.
+func listenCause(err error) error {
+	if e, ok := errors.AsType[*os.SyscallError](err); ok {
+		return e.Err
+	}
+	if e, ok := errors.AsType[*net.DNSError](err); ok {
+		return errors.New(e.Err)
+	}
+	if e, ok := errors.AsType[*net.AddrError](err); ok {
+		return errors.New(e.Err)
+	}
+	return err
 }

@@ -22,25 +22,13 @@ type offer func(cmd *cobra.Command) []string
 func offers() map[string]offer {
 	return map[string]offer{
 		"SHARD":   shardNames,
-		"HOST":    hostNames,
+		"HOST":    known(api.PathHosts, url.Values{"select": {""}}, func(h api.Host) string { return h.Name }),
 		"ROLLOUT": known(api.PathRollouts, nil, func(r api.Rollout) string { return cobra.CompletionWithDesc(r.ID, r.Name+", "+r.State) }),
 		"BUNDLE":  known(api.PathBundles, nil, bundleName),
 		"CVE":     known(api.PathRollouts, nil, targetCVE),
 		"KEY":     known(api.PathAccess, nil, keyName),
 		"TOKEN":   known(api.PathTokens, nil, tokenID),
 	}
-}
-
-// hostNames are the lab's hosts below `afloat lab`, and the server's elsewhere.
-func hostNames(cmd *cobra.Command) []string {
-	if cmd.Flag("socket") != nil {
-		return known(api.PathHosts, url.Values{"select": {""}}, func(h api.Host) string { return h.Name })(cmd)
-	}
-	l, err := openLab(cmd.Flag("dir").Value.String())
-	if err != nil {
-		return nil
-	}
-	return labHostNames(l)
 }
 
 func bundleName(b api.Bundle) string {
@@ -89,16 +77,19 @@ func known[T any](path string, query url.Values, name func(T) string) offer {
 	}
 }
 
-// completeArguments gives the commands below cmd what their usages say.
-func completeArguments(cmd *cobra.Command) {
+// completeArguments gives the commands below cmd what their usages say. A command without a
+// server takes its hosts from labHosts.
+func completeArguments(cmd *cobra.Command, labHosts offer) {
 	for _, c := range cmd.Commands() {
-		completeArguments(c)
+		completeArguments(c, labHosts)
 		var each []offer
 		some := false
 		for _, word := range arguments(c) {
 			o := offers()[word]
 			if strings.Contains(word, "|") {
 				o = func(*cobra.Command) []string { return strings.Split(word, "|") }
+			} else if word == "HOST" && c.Flag("socket") == nil {
+				o = labHosts
 			}
 			each, some = append(each, o), some || o != nil
 		}
@@ -126,4 +117,18 @@ func completion(each []offer) cobra.CompletionFunc {
 		}
 		return each[len(args)](cmd), cobra.ShellCompDirectiveNoFileComp
 	}
+}
+
+// shardNames are those of the other shards, for a shell to complete.
+func shardNames(cmd *cobra.Command) (names []string) {
+	ctx, cancel := context.WithTimeout(cmd.Context(), completesWithin)
+	defer cancel()
+	var status api.Status
+	_ = dial(cmd.Flag("socket").Value.String()).get(ctx, api.PathStatus, nil, &status) // then there is nothing to offer
+	for _, s := range status.Shards {
+		if !s.Own {
+			names = append(names, s.Name)
+		}
+	}
+	return names
 }

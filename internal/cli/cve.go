@@ -144,9 +144,6 @@ func (u cveUpdate) succeed(file string, d *cve.Data) error {
 	return nil
 }
 
-// cveFile is where the data are unless somebody names another file.
-func cveFile(cache *kit.Cache) string { return filepath.Join(cache.Dir, "kernel"+cve.Ext) }
-
 func writeCVEs(path string, d *cve.Data) (int, error) {
 	var file bytes.Buffer
 	if err := d.Write(&file); err != nil {

@@ -1,3 +1,4 @@
+// Package cvecmd holds the commands that assess, fix and mitigate CVEs.
 package cli
 
 import (

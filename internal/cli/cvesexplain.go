@@ -36,10 +36,10 @@ func (f *cvesFlags) judge(w io.Writer, d *cve.Data, rows []cve.Row) error {
 		if unscored > 0 {
 			hint += fmt.Sprintf("; without a score, and so counted as high: %d, which --fix takes with --all", unscored)
 		}
-		return &exitError{exitRefused, withHint(fmt.Errorf("%s exposed: %s", counted(len(bad), "CVE"), firstOf(bad, 10, len(bad))), "%s", hint)}
+		return withExitCode(exitRefused, withHint(fmt.Errorf("%s exposed: %s", counted(len(bad), "CVE"), firstOf(bad, 10, len(bad))), "%s", hint))
 	}
 	if why := d.Doubt(time.Now()); why != "" {
-		return &exitError{exitRefused, withHint(fmt.Errorf("cannot tell: %s", why), "afloat cve update --exploited FILE")}
+		return withExitCode(exitRefused, withHint(fmt.Errorf("cannot tell: %s", why), "afloat cve update --exploited FILE"))
 	}
 	_, err := fmt.Fprintf(w, "no such CVE is exposed, by %s\n", d.Dated(time.Now()))
 	return err

@@ -28,9 +28,9 @@ import (
 
 // fixFlags are what --fix takes beside the others.
 type fixFlags struct {
-	do, trust              bool
-	commits, signed, hands string
-	build                  buildFlags
+	do, trust                   bool
+	commits, signed, hands, key string
+	build                       FixBuild
 }
 
 func (f *fixFlags) bind(flags *pflag.FlagSet) {
@@ -39,11 +39,11 @@ func (f *fixFlags) bind(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.trust, "trust-commits", false, "with --fix: also take commits that no hash shows to be whole, such as those of a folder; the bundle says so")
 	flags.StringVar(&f.signed, "signed", "", "with --fix: kernel of the cache, or source tree, by which the commits are checked (default the newest kernel of the series)")
 	flags.StringVar(&f.hands, "adapted", "", "with --fix: folder of diffs that you adapted, CVE-YEAR-NUMBER.patch, which go before any commit")
-	flags.StringVar(&f.build.key, "key", "", "with --fix: publisher's private key")
-	flags.StringVar(&f.build.name, "name", "", "with --fix: name of the patch set (default cves- and the time)")
-	flags.StringVar(&f.build.on, "on", "", "with --fix: bundle to build on; %k stands for the kernel's release")
-	flags.BoolVar(&f.build.noBootTest, "no-boot-test", false, "with --fix: do not try the live patch in QEMU before it is signed")
-	flags.IntVarP(&f.build.jobs, "jobs", "j", 0, "with --fix: fixes tried at once; 0 means one per CPU")
+	flags.StringVar(&f.key, "key", "", "with --fix: publisher's private key")
+	flags.StringVar(&f.build.Name, "name", "", "with --fix: name of the patch set (default cves- and the time)")
+	flags.StringVar(&f.build.On, "on", "", "with --fix: bundle to build on; %k stands for the kernel's release")
+	flags.BoolVar(&f.build.NoBootTest, "no-boot-test", false, "with --fix: do not try the live patch in QEMU before it is signed")
+	flags.IntVarP(&f.build.Jobs, "jobs", "j", 0, "with --fix: fixes tried at once; 0 means one per CPU")
 }
 
 // fixed is what became of one CVE on one kernel.
@@ -68,13 +68,12 @@ func (f *cvesFlags) runFix(cmd *cobra.Command, d *cve.Data, groups []cve.Group) 
 	if f.fix.commits == "" {
 		return halfApplied(d, groups)
 	}
-	b := &f.fix.build
-	b.out, b.name = f.format.file, cmp.Or(b.name, "cves-"+time.Now().UTC().Format("2006-01-02-150405"))
-	if b.key == "" || b.out == "" {
+	b := f.fix.build
+	b.Out, b.Name = f.format.file, cmp.Or(b.Name, "cves-"+time.Now().UTC().Format("2006-01-02-150405"))
+	if f.fix.key == "" || b.Out == "" {
 		return withHint(errors.New("cannot make a live patch without a key and a file"), "--key KEY -o cves-%%k.afloat")
 	}
-	key, err := privateKey(b.key)
-	if err != nil {
+	if b.Key, err = privateKey(f.fix.key); err != nil {
 		return err
 	}
 	var all []fixed
@@ -84,7 +83,7 @@ func (f *cvesFlags) runFix(cmd *cobra.Command, d *cve.Data, groups []cve.Group) 
 		if err != nil {
 			return err
 		}
-		rows, err := f.fixOne(cmd, cache, k, d, same, buildJob{flags: *b, key: key, start: time.Now()})
+		rows, err := f.fixOne(cmd, cache, k, d, same, b)
 		if err != nil {
 			return fmt.Errorf("%s: %w", k.Ref, err)
 		}
@@ -96,7 +95,7 @@ func (f *cvesFlags) runFix(cmd *cobra.Command, d *cve.Data, groups []cve.Group) 
 	if err := f.told(cmd, all); err != nil || len(without) == 0 {
 		return err
 	}
-	return &exitError{exitRefused, withHint(fmt.Errorf("no live patch was made for %s", strings.Join(without, ", ")), "what is left needs later commits, a diff of yours (--adapted), or a reboot")}
+	return withExitCode(exitRefused, withHint(fmt.Errorf("no live patch was made for %s", strings.Join(without, ", ")), "what is left needs later commits, a diff of yours (--adapted), or a reboot"))
 }
 
 func anyIn(rows []fixed, states ...string) bool {
@@ -122,9 +121,10 @@ func kitOf(cache *kit.Cache, id kernel.ID) (*kit.Kit, error) {
 }
 
 // fixOne makes the live patch for one kernel.
-func (f *cvesFlags) fixOne(cmd *cobra.Command, cache *kit.Cache, k *kit.Kit, d *cve.Data, groups []cve.Group, j buildJob) ([]fixed, error) {
+func (f *cvesFlags) fixOne(cmd *cobra.Command, cache *kit.Cache, k *kit.Kit, d *cve.Data, groups []cve.Group, j FixBuild) ([]fixed, error) {
+	j.Start = time.Now()
 	tell := func(what string) {
-		fmt.Fprintf(cmd.ErrOrStderr(), "%5.1f s  %s\n", time.Since(j.start).Seconds(), what)
+		fmt.Fprintf(cmd.ErrOrStderr(), "%5.1f s  %s\n", time.Since(j.Start).Seconds(), what)
 	}
 	history, err := f.fix.history(cmd.Context(), k, d)
 	if err != nil {
@@ -133,15 +133,15 @@ func (f *cvesFlags) fixOne(cmd *cobra.Command, cache *kit.Cache, k *kit.Kit, d *
 	if d, err = mend.Refine(cmd.Context(), d, k, history, tell); err != nil {
 		return nil, err
 	}
-	o := mend.Options{Kit: k, History: history, Trust: f.fix.trust, Parallel: f.fix.build.jobs, Progress: tell}
+	o := mend.Options{Kit: k, History: history, Trust: f.fix.trust, Parallel: f.fix.build.Jobs, Progress: tell}
 	if o.Signed, err = f.fix.source(cache, k); err != nil {
 		return nil, err
 	}
 	if o.Adapted, err = f.fix.adapted(); err != nil {
 		return nil, err
 	}
-	on := strings.ReplaceAll(j.flags.on, kernelMark, k.Release())
-	if o.On, err = readPredecessor(on, j.key, nil); err != nil {
+	j.On, j.Out = strings.ReplaceAll(j.On, kernelMark, k.Release()), strings.ReplaceAll(j.Out, kernelMark, k.Release())
+	if o.On, err = readPredecessor(j.On, j.Key, nil); err != nil {
 		return nil, err
 	}
 	rows, wanted, err := f.choose(cmd.Context(), d, k, groups, o)
@@ -158,24 +158,24 @@ func (f *cvesFlags) fixOne(cmd *cobra.Command, cache *kit.Cache, k *kit.Kit, d *
 	}
 	for _, x := range plan.Fixes {
 		if x.Why == "" && x.OnTrust {
-			j.notes = append(j.notes, fmt.Sprintf("the fix of %s is %s", x.ID, onTrust))
+			j.Notes = append(j.Notes, fmt.Sprintf("the fix of %s is %s", x.ID, onTrust))
 		}
 		if x.Why == "" {
-			j.flags.cves = append(j.flags.cves, string(x.ID))
+			j.CVEs = append(j.CVEs, string(x.ID))
 		} else if x.Commit != "" { // whoever looks at the bundle is to know what it leaves to a reboot
-			j.notes = append(j.notes, bundle.LeftNote(string(x.ID), x.Why))
+			j.Notes = append(j.Notes, bundle.LeftNote(string(x.ID), x.Why))
 		}
 	}
 	if o.On != nil { // its diffs come along
-		j.notes = append(j.notes, slices.DeleteFunc(slices.Clone(o.On.Manifest.Evidence.Notes), func(n string) bool { return !strings.HasSuffix(n, onTrust) })...)
+		j.Notes = append(j.Notes, slices.DeleteFunc(slices.Clone(o.On.Manifest.Evidence.Notes), func(n string) bool { return !strings.HasSuffix(n, onTrust) })...)
 	}
-	j.inputs, j.flags.keepGoing, j.flags.leaveOutStuck = plan.Inputs, true, true
-	made := j.build(cmd, kernelTarget{kernel: k.Ref.String(), out: strings.ReplaceAll(j.flags.out, kernelMark, k.Release()), on: on}, "")
-	if made.err != nil {
-		return nil, made.err
+	j.Inputs = plan.Inputs
+	made, err := j.Run(cmd, k.Ref.String())
+	if err != nil {
+		return nil, err
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "%s: %s for %s, %s fixed by %s\n", made.out, made.manifest.Name, made.manifest.Kernel,
-		counted(len(made.manifest.CVEs), "CVE"), counted(len(made.manifest.Functions), "function"))
+	fmt.Fprintf(cmd.ErrOrStderr(), "%s: %s for %s, %s fixed by %s\n", j.Out, made.Name, made.Kernel,
+		counted(len(made.CVEs), "CVE"), counted(len(made.Functions), "function"))
 	return append(rows, outcomes(k, plan, &made)...), nil
 }
 
@@ -244,36 +244,14 @@ func keepsFixes(plan *mend.Plan, groups []cve.Group) error {
 	return nil
 }
 
-// dropped are the CVEs whose diffs a build went on without, with the reasons.
-func dropped(m bundle.Manifest) map[string]string {
-	out := map[string]string{}
-	for _, w := range m.Waivers {
-		for name := range strings.SplitSeq(strings.TrimSuffix(w.Of, ".patch"), "+") {
-			if _, err := cve.ParseID(name); err == nil && w.Kind == build.WaiverLeftOut {
-				out[name] = w.Reason
-			}
-		}
-	}
-	return out
-}
-
-// droppedNotes say that those are left to a reboot.
-func droppedNotes(m bundle.Manifest) (notes []string) {
-	for id, why := range dropped(m) {
-		notes = append(notes, bundle.LeftNote(id, why))
-	}
-	slices.Sort(notes)
-	return notes
-}
-
 // outcomes says what became of each wanted CVE; made is nil where nothing was built.
-func outcomes(k *kit.Kit, plan *mend.Plan, made *outcome) []fixed {
+func outcomes(k *kit.Kit, plan *mend.Plan, made *bundle.Manifest) []fixed {
 	if plan == nil {
 		return nil
 	}
 	left := map[string]string{}
 	if made != nil {
-		left = dropped(made.manifest)
+		left = dropped(*made)
 	}
 	var out []fixed
 	for _, x := range plan.Fixes {
@@ -283,7 +261,7 @@ func outcomes(k *kit.Kit, plan *mend.Plan, made *outcome) []fixed {
 			row.State = "no-commit"
 		case row.Why != "":
 			row.State = "reboot"
-		case made != nil && !slices.Contains(made.manifest.CVEs, string(x.ID)):
+		case made != nil && !slices.Contains(made.CVEs, string(x.ID)):
 			row.State, row.Why = "reboot", "a diff that names it was left out"
 		case x.OnTrust:
 			row.Why = onTrust

@@ -41,7 +41,7 @@ If the server does not run, it looks at the disk of the state directory itself.`
 			}
 		}
 		if ill > 0 {
-			return &exitError{code: needsYou, err: fmt.Errorf("%s you", thingsNeed(ill))}
+			return withExitCode(needsYou, fmt.Errorf("%s you", thingsNeed(ill)))
 		}
 		return nil
 	}
@@ -63,7 +63,7 @@ const lookLimit = 10 * time.Second
 // examined asks the server, and looks at what this machine says itself if it is the server's.
 func examined(ctx context.Context, c *client, state string) doctor.Facts {
 	f := doctor.Facts{}
-	if c.base == nil && c.broken == nil {
+	if c.local() {
 		f.Here = &doctor.Here{ClockKept: vitals.ClockKept(), Installed: Version}
 	}
 	var v api.Vitals

@@ -42,7 +42,7 @@ are when the server learned of a change; -o wide has each. Exits with 2 while a 
 			fmt.Fprintf(cmd.OutOrStdout(), "deadline %s: %d exposed after it\n", e.Deadline.Format(time.RFC3339), late)
 		}
 		if exposed > 0 {
-			return &exitError{exitRefused, withHint(fmt.Errorf("%s still exposed", counted(exposed, "host")), "afloat explain host NAME says what one waits for")}
+			return withExitCode(exitRefused, withHint(fmt.Errorf("%s still exposed", counted(exposed, "host")), "afloat explain host NAME says what one waits for"))
 		}
 		return nil
 	}

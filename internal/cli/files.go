@@ -3,10 +3,14 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/base/syntax"
 	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 // readPolicy returns the text of a policy file. It checks the YAML here because the JSON request
@@ -23,4 +27,47 @@ func readPolicy(path string) ([]byte, error) {
 		return nil, fmt.Errorf("%s: policy: %w", path, err)
 	}
 	return text, nil
+}
+
+func parseLabels(pairs []string) (fleet.Labels, error) {
+	labels := fleet.Labels{}
+	for _, pair := range pairs {
+		k, v, ok := strings.Cut(pair, "=")
+		if !ok || k == "" {
+			return nil, withHint(fmt.Errorf("cannot read label %q", pair), "want KEY=VALUE")
+		}
+		labels[k] = v
+	}
+	return labels, labels.Check()
+}
+
+func createFile(path string, data []byte, mode os.FileMode) error {
+	if path == "" {
+		return withHint(errors.New("cannot write key: the path is empty"), "name a file with -o")
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
+	if errors.Is(err, os.ErrExist) {
+		return withHint(fmt.Errorf("cannot write key: %s exists", path), "choose another path; a lost key cannot be made again")
+	}
+	if err != nil {
+		return fmt.Errorf("write key: %w", err)
+	}
+	_, err = f.Write(data)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return errors.Join(fmt.Errorf("write key: %w", err), os.Remove(path))
+	}
+	return nil
+}
+
+// beside finds a file that is built together with this program, by make.
+func beside(name, make string) (string, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return "", fmt.Errorf("find own program: %w", err)
+	}
+	path := filepath.Join(filepath.Dir(self), name)
+	if _, err := os.Stat(path); err != nil {
+		return "", withHint(fmt.Errorf("cannot find %s beside %s", name, self), "%s", make)
+	}
+	return path, nil
 }

@@ -61,7 +61,7 @@ any other error.`,
 			for _, arg := range args {
 				k, err := fetchKit(cmd, cache, arg)
 				if kit.Absent(err) {
-					return &exitError{exitAbsent, err}
+					return withExitCode(exitAbsent, err)
 				}
 				if err != nil {
 					return err

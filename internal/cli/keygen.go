@@ -56,21 +56,3 @@ func writeKeys(path string) (ed25519.PublicKey, error) {
 	}
 	return public, nil
 }
-
-func createFile(path string, data []byte, mode os.FileMode) error {
-	if path == "" {
-		return withHint(errors.New("cannot write key: the path is empty"), "name a file with -o")
-	}
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
-	if errors.Is(err, os.ErrExist) {
-		return withHint(fmt.Errorf("cannot write key: %s exists", path), "choose another path; a lost key cannot be made again")
-	}
-	if err != nil {
-		return fmt.Errorf("write key: %w", err)
-	}
-	_, err = f.Write(data)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return errors.Join(fmt.Errorf("write key: %w", err), os.Remove(path))
-	}
-	return nil
-}

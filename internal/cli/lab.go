@@ -1,3 +1,4 @@
+// Package labcmd holds the commands that manage a lab of QEMU guests.
 package cli
 
 import (
@@ -181,7 +182,7 @@ func newLabExec(dir *string) *cobra.Command {
 				return err
 			}
 			if r.Code != 0 {
-				return &exitError{code: r.Code, err: fmt.Errorf("%s on %s ended with exit code %d", args[1], h.Name, r.Code)}
+				return withExitCode(r.Code, fmt.Errorf("%s on %s ended with exit code %d", args[1], h.Name, r.Code))
 			}
 			return nil
 		},
@@ -329,4 +330,13 @@ earlier ones were answered, each once. A request fails when its answer is not
 
 func milliseconds(d time.Duration) string {
 	return fmt.Sprintf("%.1fms", float64(d.Microseconds())/1000)
+}
+
+// completeHosts returns the lab's hosts, for a shell to complete.
+func completeHosts(cmd *cobra.Command) []string {
+	l, err := openLab(cmd.Flag("dir").Value.String())
+	if err != nil {
+		return nil
+	}
+	return labHostNames(l)
 }

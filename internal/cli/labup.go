@@ -201,19 +201,6 @@ func (o labUpOptions) runFlags() []string {
 	return append(slices.Clip(o.agentFlags), "--replaceable")
 }
 
-// beside finds a file that is built together with this program, by make.
-func beside(name, make string) (string, error) {
-	self, err := os.Executable()
-	if err != nil {
-		return "", fmt.Errorf("find own program: %w", err)
-	}
-	path := filepath.Join(filepath.Dir(self), name)
-	if _, err := os.Stat(path); err != nil {
-		return "", withHint(fmt.Errorf("cannot find %s beside %s", name, self), "%s", make)
-	}
-	return path, nil
-}
-
 // copyPublishers keeps the keys in the lab, for its server and for hosts that join
 // later. A lab without any gets one of its own.
 func (o labUpOptions) copyPublishers(l *lab.Lab) error {

@@ -5,9 +5,18 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/syntax"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 // systemCAs is the value of login --ca for this machine's trust store.
@@ -47,4 +56,60 @@ func explainPin(err error) error {
 		return err
 	}
 	return withHint(err, "use the address that afloat access create printed; if this is your reverse proxy, add --ca system or --ca FILE")
+}
+
+// login is how to reach a server on another machine.
+type login struct {
+	Server string `json:"server"`
+	Key    string `json:"key"`
+	// Others are the servers of the same cluster.
+	Others []string `json:"others,omitempty"`
+	// CA verifies a reverse proxy: systemCAs, or PEM certificates. If "", the key pins the server's own CA.
+	CA string `json:"ca,omitempty"`
+}
+
+func loginFile() (string, error) {
+	dir, err := os.UserConfigDir()
+	if err != nil {
+		return "", fmt.Errorf("find a place for the login: %w", err)
+	}
+	return filepath.Join(dir, "afloat", "login.json"), nil
+}
+
+// loggedIn is the client of the server that login named, nil if there is none.
+func loggedIn() *client {
+	path, err := loginFile()
+	if err != nil {
+		return nil
+	}
+	data, err := input.Text(path, input.MaxSecret)
+	if err != nil {
+		return nil
+	}
+	var l login
+	if err = syntax.JSON(data, &l); err == nil {
+		var c *client
+		if c, err = l.client(); err == nil {
+			return c
+		}
+	}
+	return &client{broken: fmt.Errorf("read %s: %w", path, err)}
+}
+
+func (l login) client() (*client, error) {
+	u, err := url.Parse(l.Server)
+	if err != nil || u.Scheme != "https" || u.Host == "" || u.Path != "" {
+		return nil, withHint(fmt.Errorf("cannot log in at %q", l.Server), "want the server's address, such as https://afloat.example.org:7443")
+	}
+	key, err := enrol.ParseKey(l.Key)
+	if err != nil {
+		return nil, err
+	}
+	conf := wire.PinnedTLS(key.CAHash)
+	conf.NextProtos = []string{enrol.Greeting(key), "http/1.1"}
+	if l.CA != "" {
+		conf = proxyTLS(l.CA)
+	}
+	return &client{socket: l.Server, base: u, others: l.Others, key: l.Key, http: &http.Client{Transport: &http.Transport{
+		DisableKeepAlives: true, TLSClientConfig: conf, Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: 5 * time.Second}).DialContext}}}, nil
 }

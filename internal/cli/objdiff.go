@@ -19,7 +19,6 @@ import (
 
 // Exit codes of objdiff and build.
 const (
-	exitRefused = 2
 	exitNothing = 3
 )
 
@@ -119,9 +118,9 @@ func account(path string, objects [2]*elfdiff.Object, d *elfdiff.Diff) []ledger.
 func diffResult(d *elfdiff.Diff) error {
 	switch {
 	case len(d.Refusals) > 0:
-		return &exitError{exitRefused, fmt.Errorf("cannot live patch this change, for %s", countOf(len(d.Refusals), "reason"))}
+		return withExitCode(exitRefused, fmt.Errorf("cannot live patch this change, for %s", countOf(len(d.Refusals), "reason")))
 	case d.Empty():
-		return &exitError{exitNothing, errors.New("nothing changed in what the objects do")}
+		return withExitCode(exitNothing, errors.New("nothing changed in what the objects do"))
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/goccy/go-yaml"
 	"github.com/spf13/cobra"
@@ -150,3 +151,21 @@ func firstOf(names []string, most, all int) string {
 	}
 	return text
 }
+
+func thingsNeed(n int) string {
+	if n == 1 {
+		return "1 thing needs"
+	}
+	return fmt.Sprintf("%d things need", n)
+}
+
+// when prints a time for people, in their zone.
+func when(t time.Time) string {
+	if t.IsZero() {
+		return "never"
+	}
+	return t.Local().Format(time.DateTime)
+}
+
+// incomplete is a complete rollout that left hosts out.
+const incomplete = "incomplete"

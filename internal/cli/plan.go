@@ -108,14 +108,14 @@ func printAgainst(w io.Writer, a *preview.Against) {
 func planVerdict(f preview.Plan) error {
 	switch short := f.Shortfall(); {
 	case f.Against.Late():
-		return &exitError{exitRefused, errors.New("the deadline would be missed")}
+		return withExitCode(exitRefused, errors.New("the deadline would be missed"))
 	case f.Refused != nil && f.Refused.Hint != "":
 		return withHint(errors.New(f.Refused.Error), "%s", f.Refused.Hint)
 	case f.Refused != nil:
 		return errors.New(f.Refused.Error)
 	case short != "":
-		return &exitError{exitShort, withHint(fmt.Errorf("the rollout would be incomplete: %s", short),
-			"afloat explain host NAME shows the state of a host; select: in the policy can leave hosts out")}
+		return withExitCode(exitShort, withHint(fmt.Errorf("the rollout would be incomplete: %s", short),
+			"afloat explain host NAME shows the state of a host; select: in the policy can leave hosts out"))
 	}
 	return nil
 }

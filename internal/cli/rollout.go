@@ -1,3 +1,4 @@
+// Package fleetcmd holds the commands that operate a fleet: hosts, bundles, rollouts and access.
 package cli
 
 import (
@@ -244,5 +245,5 @@ func halted(cmd *cobra.Command, verb api.RolloutVerb, r api.Rollout) error {
 		_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s\nafloat resume --all lifts it\n", r.Stopped)
 		return err
 	}
-	return &exitError{exitShort, withHint(fmt.Errorf("no host does anything yet: %s", r.Stopped), "afloat resume --all lifts it, and rollout %s goes on by itself", r.ID)}
+	return withExitCode(exitShort, withHint(fmt.Errorf("no host does anything yet: %s", r.Stopped), "afloat resume --all lifts it, and rollout %s goes on by itself", r.ID))
 }

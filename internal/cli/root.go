@@ -1,5 +1,5 @@
-// Package cli is the command line of afloat: one file per subcommand, each a
-// thin layer over the packages that do the work. Hints for people live here.
+// Package cli is the command line of afloat. It assembles the commands of its subpackages, each a
+// thin layer over the packages that do the work. Hints for people live in the commands.
 package cli
 
 import (
@@ -17,9 +17,6 @@ import (
 	"github.com/afloat-project/afloat/internal/base/flags"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
-
-// Version is what `afloat --version` prints; the Makefile sets it at link time.
-var Version = "dev"
 
 // Main runs afloat with the process's arguments and returns its exit code.
 func Main() int {
@@ -49,7 +46,7 @@ func New() *cobra.Command {
 		root.AddCommand(add)
 	}
 	refuseUnknown(root)
-	completeArguments(root)
+	completeArguments(root, completeHosts)
 	completeFlags(root)
 	return root
 }
@@ -107,29 +104,6 @@ func commands() []*cobra.Command {
 	}
 }
 
-// exitError carries an exit code other than 1 to Main.
-type exitError struct {
-	code int
-	err  error
-}
-
-func (e *exitError) Error() string { return e.err.Error() }
-func (e *exitError) Unwrap() error { return e.err }
-
-// hintError adds what the person can do next.
-type hintError struct {
-	err  error
-	hint string
-}
-
-func (e *hintError) Error() string { return e.err.Error() }
-func (e *hintError) Unwrap() error { return e.err }
-
-// withHint returns err with a hint that is printed below it.
-func withHint(err error, format string, args ...any) error {
-	return &hintError{err: err, hint: fmt.Sprintf(format, args...)}
-}
-
 func run(ctx context.Context, root *cobra.Command, stderr io.Writer) int {
 	started := false
 	root.PersistentPreRun = func(*cobra.Command, []string) { started = true }
@@ -150,22 +124,6 @@ func run(ctx context.Context, root *cobra.Command, stderr io.Writer) int {
 	}
 	report(stderr, err)
 	return exitCode(err)
-}
-
-// report prints an error, and below it what the person can do next.
-func report(stderr io.Writer, err error) {
-	fmt.Fprintf(stderr, "afloat: %v\n", err)
-	if h, ok := errors.AsType[*hintError](err); ok {
-		fmt.Fprintf(stderr, "hint: %s\n", h.hint)
-	}
-}
-
-// exitCode is the exit code that an error asks for.
-func exitCode(err error) int {
-	if e, ok := errors.AsType[*exitError](err); ok {
-		return e.code
-	}
-	return 1
 }
 
 // misused adds how a command is written to a complaint about its command line.

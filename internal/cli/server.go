@@ -1,3 +1,4 @@
+// Package servercmd holds the commands that run, check, back up and restore a server.
 package cli
 
 import (
@@ -146,20 +147,6 @@ func checkListen(flag, addr string) error {
 		hint = "give a port from 1024 up, or let the server use lower ones"
 	}
 	return withHint(fmt.Errorf("cannot listen on %s %s: %w", flag, addr, listenCause(err)), "%s", hint)
-}
-
-// listenCause is an error of package net without what the message says already.
-func listenCause(err error) error {
-	if e, ok := errors.AsType[*os.SyscallError](err); ok {
-		return e.Err
-	}
-	if e, ok := errors.AsType[*net.DNSError](err); ok {
-		return errors.New(e.Err)
-	}
-	if e, ok := errors.AsType[*net.AddrError](err); ok {
-		return errors.New(e.Err)
-	}
-	return err
 }
 
 // config reads what the flags name.

@@ -1,10 +1,8 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -62,27 +60,4 @@ no longer count against any quorum. The shard is back as soon as its server is.`
 		return err
 	}
 	return cmd
-}
-
-// notFollowed says which shards a command has not reached, if any.
-func notFollowed(names []string) error {
-	if len(names) == 0 {
-		return nil
-	}
-	return &exitError{exitShort, withHint(fmt.Errorf("these shards have not followed: %s", strings.Join(names, ", ")),
-		"they do when they are heard again; give the same command on their servers if that cannot wait")}
-}
-
-// shardNames are those of the other shards, for a shell to complete.
-func shardNames(cmd *cobra.Command) (names []string) {
-	ctx, cancel := context.WithTimeout(cmd.Context(), completesWithin)
-	defer cancel()
-	var status api.Status
-	_ = dial(cmd.Flag("socket").Value.String()).get(ctx, api.PathStatus, nil, &status) // then there is nothing to offer
-	for _, s := range status.Shards {
-		if !s.Own {
-			names = append(names, s.Name)
-		}
-	}
-	return names
 }

@@ -1,3 +1,4 @@
+// Package simcmd holds the commands that plan and simulate rollouts.
 package cli
 
 import (
@@ -126,13 +127,10 @@ func runSim(cmd *cobra.Command, file string, o simOptions) error {
 		return withHint(fmt.Errorf("an invariant was broken: %s", res.Broken[0]), "%s", sim.Replay(file, o.of(), options))
 	}
 	if state, why := ending(res); state != string(rollout.PhaseComplete) {
-		return &exitError{exitShort, fmt.Errorf("the rollout is %s: %s", state, why)}
+		return withExitCode(exitShort, fmt.Errorf("the rollout is %s: %s", state, why))
 	}
 	return nil
 }
-
-// incomplete is a complete rollout that left hosts out.
-const incomplete = "incomplete"
 
 // ending is how the server would call what a run came to, and why.
 func ending(res sim.Result) (state, why string) {

@@ -11,9 +11,6 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
-// needsYou is the exit code of `afloat status` where something waits for a person.
-const needsYou = 2
-
 func newStatus() *cobra.Command {
 	cmd := &cobra.Command{Use: "status", Short: "Say whether all is well, and what goes on", GroupID: "fleet", Args: cobra.NoArgs,
 		Long: "Say whether all is well: what waits for a person comes first, each with the command that shows more.\nThe exit code is 0 if nothing does, and 2 if something does."}
@@ -28,18 +25,11 @@ func newStatus() *cobra.Command {
 		}
 		printNow(cmd.OutOrStdout(), n)
 		if len(n.Needs) > 0 {
-			return &exitError{code: needsYou, err: fmt.Errorf("%s you", thingsNeed(len(n.Needs)))}
+			return withExitCode(needsYou, fmt.Errorf("%s you", thingsNeed(len(n.Needs))))
 		}
 		return nil
 	}
 	return cmd
-}
-
-func thingsNeed(n int) string {
-	if n == 1 {
-		return "1 thing needs"
-	}
-	return fmt.Sprintf("%d things need", n)
 }
 
 func printNow(out io.Writer, n api.Now) {

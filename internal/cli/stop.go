@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -57,4 +58,13 @@ func newBrake(path string, cmd *cobra.Command, done string) *cobra.Command {
 		return notFollowed(b.Shards)
 	}
 	return cmd
+}
+
+// notFollowed says which shards a command has not reached, if any.
+func notFollowed(names []string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	return withExitCode(exitShort, withHint(fmt.Errorf("these shards have not followed: %s", strings.Join(names, ", ")),
+		"they do when they are heard again; give the same command on their servers if that cannot wait"))
 }

@@ -67,18 +67,6 @@ func newTokenCreate(socket *string) *cobra.Command {
 // severalActing says what a token in the wrong hands is, which may be one machine's.
 const severalActing = "note: whoever gets hold of this token can join as %d hosts, and two that say they crashed take a live patch off all others: keep it secret, and its life short (--ttl)\n"
 
-func parseLabels(pairs []string) (fleet.Labels, error) {
-	labels := fleet.Labels{}
-	for _, pair := range pairs {
-		k, v, ok := strings.Cut(pair, "=")
-		if !ok || k == "" {
-			return nil, withHint(fmt.Errorf("cannot read label %q", pair), "want KEY=VALUE")
-		}
-		labels[k] = v
-	}
-	return labels, labels.Check()
-}
-
 func newTokenList(socket *string) *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List join tokens, without their secrets", Args: cobra.NoArgs}
 	format := outputFlag(cmd)
@@ -107,12 +95,4 @@ func newTokenRevoke(socket *string) *cobra.Command {
 			return err
 		},
 	}
-}
-
-// when prints a time for people, in their zone.
-func when(t time.Time) string {
-	if t.IsZero() {
-		return "never"
-	}
-	return t.Local().Format(time.DateTime)
 }

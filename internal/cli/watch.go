@@ -66,9 +66,6 @@ func watch(ctx context.Context, out io.Writer, c *client, id string) error {
 	}
 }
 
-// exitShort is the exit code for a rollout that ended without some of its hosts.
-const exitShort = 3
-
 // verdict makes the exit code say how the rollout ended.
 func verdict(r api.Rollout) error {
 	if r.Good || !r.Ended {
@@ -78,7 +75,7 @@ func verdict(r api.Rollout) error {
 	if r.State == incomplete {
 		hint = "it stays open: hosts get it as soon as they can, and those that failed or lost a shield with another afloat rollout start; afloat rollout status %s -o json lists them all"
 	}
-	return &exitError{exitShort, withHint(fmt.Errorf("rollout %s is %s: %s", r.ID, r.State, r.Reason), hint, r.ID)}
+	return withExitCode(exitShort, withHint(fmt.Errorf("rollout %s is %s: %s", r.ID, r.State, r.Reason), hint, r.ID))
 }
 
 // view is what watch draws on.
