@@ -2,7 +2,7 @@
 SHELL := /bin/bash
 GO ?= go
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
-LDFLAGS := -s -w -X github.com/afloat-project/afloat/internal/cli.Version=$(VERSION) -X github.com/afloat-project/afloat/internal/agent.Version=$(VERSION)
+LDFLAGS := -s -w -X github.com/afloat-project/afloat/internal/cli/cmdutil.Version=$(VERSION) -X github.com/afloat-project/afloat/internal/agent.Version=$(VERSION)
 FUZZTIME ?= 30s
 # A kernel of a point release, as those of the security archive vanish within weeks. Its cloud flavour is the wrong kernel of the same version.
 TEST_KITS := debian:6.1.0-47-amd64 debian:6.1.0-47-cloud-amd64

@@ -22,6 +22,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/cli/fleetcmd"
 	"github.com/afloat-project/afloat/internal/model/audit"
 )
 
@@ -148,7 +149,7 @@ func runAfloat(home string, env []string, args ...string) (string, error) {
 func (b *killBench) awaitAudit(t *testing.T, what string, match func(audit.Record) bool) {
 	t.Helper()
 	b.until(t, what+" in the audit", func() bool {
-		records, err := auditTrail(t.Context(), b.client)
+		records, err := fleetcmd.AuditTrail(t.Context(), b.client)
 		check(t, err)
 		for _, r := range records {
 			if match(r) {

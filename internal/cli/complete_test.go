@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 )
 
 // Each argument that a usage names is one that shells complete, or one that only the person
@@ -16,11 +18,11 @@ func TestEveryArgumentIsCompleted(t *testing.T) {
 	}
 	var walk func(cmd *cobra.Command)
 	walk = func(cmd *cobra.Command) {
-		for i, word := range arguments(cmd) {
+		for i, word := range cmdutil.Arguments(cmd) {
 			if slices.Contains(free, word) {
 				continue
 			}
-			if offers()[word] == nil && !strings.Contains(word, "|") {
+			if cmdutil.Offers()[word] == nil && !strings.Contains(word, "|") {
 				t.Errorf("%s: no shell completes %s: see offers", cmd.CommandPath(), word)
 			} else if cmd.ValidArgsFunction == nil {
 				t.Errorf("%s: argument %d, %s, is not completed", cmd.CommandPath(), i+1, word)

@@ -10,6 +10,9 @@ import (
 	"testing"
 	"unicode/utf16"
 
+	"github.com/afloat-project/afloat/internal/cli/buildcmd"
+	"github.com/afloat-project/afloat/internal/cli/cvecmd"
+	"github.com/afloat-project/afloat/internal/cli/servercmd"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/server/web"
 )
@@ -23,11 +26,11 @@ func TestFilesSavedOnWindows(t *testing.T) {
 	key := string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}))
 	for text, read := range map[string]func(path string) (ok bool, err error){
 		key: func(path string) (bool, error) {
-			keys, err := readPublishers(filepath.Dir(path))
+			keys, err := servercmd.ReadPublishers(filepath.Dir(path))
 			return len(keys) == 1, err
 		},
 		"name: fix\ncves: [CVE-2026-1234]\n": func(path string) (bool, error) {
-			set, err := readPatchSet(path)
+			set, err := buildcmd.ReadPatchSet(path)
 			return set.Name == "fix" && len(set.CVEs) == 1, err
 		},
 		"1234 viewer\n": func(path string) (bool, error) {
@@ -37,7 +40,7 @@ func TestFilesSavedOnWindows(t *testing.T) {
 			return ok, err
 		},
 		`{"dateReleased": "2026-01-02T00:00:00Z", "vulnerabilities": [{"cveID": "CVE-2026-1234", "dateAdded": "2026-01-01"}]}`: func(path string) (bool, error) {
-			list, err := readBounded(path)
+			list, err := cvecmd.ReadBounded(path)
 			if err != nil {
 				return false, err
 			}

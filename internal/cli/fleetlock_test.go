@@ -24,7 +24,7 @@ func TestKilledServerKeepsFleetLocks(t *testing.T) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	b := newKillServer(t, random, fmt.Sprintf("--fleetlock=workers=%d", slots))
 	var made api.TokenMade
-	check(t, b.client.post(t.Context(), api.PathTokens, api.NewToken{Uses: hosts, Labels: fleet.Labels{"fleetlock": "workers"}}, &made))
+	check(t, b.client.Post(t.Context(), api.PathTokens, api.NewToken{Uses: hosts, Labels: fleet.Labels{"fleetlock": "workers"}}, &made))
 
 	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{
 		DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}

@@ -22,6 +22,8 @@ import (
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/cli/fleetcmd"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -47,7 +49,7 @@ func TestKilledServerEndsRolloutsRight(t *testing.T) {
 	for _, h := range b.hosts {
 		h.checkLoads(t)
 	}
-	records, err := auditTrail(t.Context(), b.client)
+	records, err := fleetcmd.AuditTrail(t.Context(), b.client)
 	check(t, err)
 	if _, err := audit.Verify(records); err != nil {
 		t.Error(err)
@@ -59,7 +61,7 @@ type killBench struct {
 	dir    string
 	args   []string
 	server *exec.Cmd
-	client *client
+	client *cmdutil.Client
 	key    ed25519.PrivateKey
 	hosts  []*killHost
 	runs   string // module that every host runs between rounds
@@ -75,7 +77,7 @@ type killHost struct {
 func newKillServer(t *testing.T, random *rand.Rand, flags ...string) *killBench {
 	t.Helper()
 	dir := t.TempDir()
-	b := &killBench{random: random, dir: dir, client: dial(filepath.Join(dir, "s"))}
+	b := &killBench{random: random, dir: dir, client: cmdutil.Dial(filepath.Join(dir, "s"))}
 	_, key, err := ed25519.GenerateKey(nil)
 	check(t, err)
 	b.key = key
@@ -122,7 +124,7 @@ func (b *killBench) start(t *testing.T) {
 	check(t, b.server.Start())
 	b.until(t, "the server to answer", func() bool {
 		var s api.Status
-		return b.client.get(t.Context(), api.PathStatus, nil, &s) == nil
+		return b.client.Get(t.Context(), api.PathStatus, nil, &s) == nil
 	})
 }
 
@@ -149,7 +151,7 @@ func (b *killBench) until(t *testing.T, what string, done func() bool) {
 func (b *killBench) enrol(t *testing.T, name string) *killHost {
 	t.Helper()
 	var made api.TokenMade
-	check(t, b.client.post(t.Context(), api.PathTokens, api.NewToken{Mode: fleet.ModeAct}, &made))
+	check(t, b.client.Post(t.Context(), api.PathTokens, api.NewToken{Mode: fleet.ModeAct}, &made))
 	dir := filepath.Join(b.dir, name)
 	h := &killHost{name: name, folder: agent.Folder{State: filepath.Join(dir, "state"), Config: filepath.Join(dir, "etc")}}
 	var err error
@@ -183,7 +185,7 @@ func (b *killBench) join(t *testing.T, name string) *killHost {
 func (b *killBench) reported(t *testing.T) []api.Host {
 	t.Helper()
 	var all, out []api.Host
-	if b.client.get(t.Context(), api.PathHosts, nil, &all) != nil {
+	if b.client.Get(t.Context(), api.PathHosts, nil, &all) != nil {
 		return nil
 	}
 	for _, h := range all {
@@ -205,7 +207,7 @@ func (b *killBench) round(t *testing.T, n int, bad bool) {
 		soak = "10m" // only the crash ends it
 	}
 	var r api.Rollout
-	check(t, b.client.post(t.Context(), api.PathRollouts, api.StartRollout{Policy: fmt.Sprintf(
+	check(t, b.client.Post(t.Context(), api.PathRollouts, api.StartRollout{Policy: fmt.Sprintf(
 		"name: %[1]s\ntarget: {live: %[1]s}\nwaves:\n  - {name: canary, size: 1, soak: %[2]s}\n  - {name: rest, size: 100%%, soak: 0}\n", module, soak)}, &r))
 	var oops sync.Once
 	for range 2 + b.random.IntN(3) {
@@ -227,7 +229,7 @@ func (b *killBench) round(t *testing.T, n int, bad bool) {
 			b.oops(t, module, &oops)
 		}
 		d = api.RolloutDetail{}
-		return b.client.get(t.Context(), api.PathRollout, url.Values{"id": {r.ID}}, &d) == nil && d.Ended
+		return b.client.Get(t.Context(), api.PathRollout, url.Values{"id": {r.ID}}, &d) == nil && d.Ended
 	})
 	if d.State != want {
 		t.Fatalf("round %d: rollout %s is %s (%s), want %s", n, r.ID, d.State, d.Reason, want)
@@ -260,7 +262,7 @@ func (b *killBench) addBundle(t *testing.T, module string) {
 	file, err := bundle.Seal(b.key, bundle.Manifest{Kind: bundle.KindLive, Name: module, Module: m.Name,
 		Kernel: agenttest.DefaultID(), Replace: true}, m.Bytes())
 	check(t, err)
-	check(t, b.client.do(t.Context(), "POST", api.PathBundles, nil, strings.NewReader(string(file)), nil))
+	check(t, b.client.Do(t.Context(), "POST", api.PathBundles, nil, strings.NewReader(string(file)), nil))
 }
 
 // oops makes the canary's kernel log an oops, once it runs the module.

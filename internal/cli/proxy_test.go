@@ -36,7 +36,7 @@ func startHAProxy(t *testing.T, ca *operatorCA, port, serverPort string) {
 
 func (b *killBench) newKey(t *testing.T) (made api.AccessMade) {
 	t.Helper()
-	check(t, b.client.post(t.Context(), api.PathAccess, api.NewAccess{Name: "laptop", Role: "viewer", TTLSeconds: 3600}, &made))
+	check(t, b.client.Post(t.Context(), api.PathAccess, api.NewAccess{Name: "laptop", Role: "viewer", TTLSeconds: 3600}, &made))
 	return made
 }
 
@@ -48,7 +48,7 @@ func TestBehindHAProxy(t *testing.T) {
 	ann, other := newBrowser(t, ca, "127.0.0.2"), newBrowser(t, ca, "127.0.0.3")
 
 	var link api.SignIn
-	check(t, b.client.post(t.Context(), api.PathSignIn, struct{}{}, &link))
+	check(t, b.client.Post(t.Context(), api.PathSignIn, struct{}{}, &link))
 	if !strings.HasPrefix(link.URL, public+"/sign-in?") {
 		t.Fatalf("the sign-in link is %s", link.URL)
 	}
@@ -145,7 +145,7 @@ func TestOwnCertificate(t *testing.T) {
 	for i := range names {
 		names[i] = fmt.Sprintf("web%05d", i)
 	}
-	out, err := runAfloat(dir, nil, "hosts", "--socket", b.client.socket, "--select", "name in ("+strings.Join(names, ",")+")")
+	out, err := runAfloat(dir, nil, "hosts", "--socket", b.client.Socket, "--select", "name in ("+strings.Join(names, ",")+")")
 	if err == nil || !strings.Contains(out, "the selector is too long") || !strings.Contains(out, "limit: 65536") {
 		t.Errorf("a selector of 9000 names: %v: %.300s", err, out)
 	}

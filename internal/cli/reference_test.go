@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/internal/base/flags"
+	"github.com/afloat-project/afloat/internal/cli/servercmd"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 )
 
@@ -32,7 +33,7 @@ func TestServerSettings(t *testing.T) {
 	const head = `Settings of the afloat server: the flags of "afloat server". They count from its next start:
 systemctl restart afloat
 `
-	generated(t, "packaging/server/server.yaml", flags.Sample(head, newServer().Flags(), "config", "state", "socket"))
+	generated(t, "packaging/server/server.yaml", flags.Sample(head, servercmd.NewServer().Flags(), "config", "state", "socket"))
 }
 
 func generated(t *testing.T, name, want string) {

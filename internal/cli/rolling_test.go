@@ -55,11 +55,11 @@ func TestRollingReboot(t *testing.T) {
 				result <- load
 			}()
 			var r api.Rollout
-			check(t, b.client.post(t.Context(), api.PathRollouts, api.StartRollout{
+			check(t, b.client.Post(t.Context(), api.PathRollouts, api.StartRollout{
 				Policy: "name: k\ntarget: {kernel: 6.1.0-56-amd64}\nwaves: [{size: 100%, soak: 0}]\nunavailable: 1\n"}, &r))
 			b.until(t, "the rollout to be complete", func() bool {
 				var d api.RolloutDetail
-				return b.client.get(t.Context(), api.PathRollout, url.Values{"id": {r.ID}}, &d) == nil && d.Ended && d.State == "complete"
+				return b.client.Get(t.Context(), api.PathRollout, url.Values{"id": {r.ID}}, &d) == nil && d.Ended && d.State == "complete"
 			})
 			stop()
 			load := <-result

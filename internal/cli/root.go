@@ -15,6 +15,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/internal/base/flags"
+	"github.com/afloat-project/afloat/internal/cli/buildcmd"
+	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/cli/cvecmd"
+	"github.com/afloat-project/afloat/internal/cli/fleetcmd"
+	"github.com/afloat-project/afloat/internal/cli/labcmd"
+	"github.com/afloat-project/afloat/internal/cli/servercmd"
+	"github.com/afloat-project/afloat/internal/cli/simcmd"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -33,7 +40,7 @@ func New() *cobra.Command {
 	root := &cobra.Command{
 		Use:           "afloat",
 		Short:         "Keep a fleet of Linux hosts patched without taking its services down",
-		Version:       Version,
+		Version:       cmdutil.Version,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
@@ -46,8 +53,8 @@ func New() *cobra.Command {
 		root.AddCommand(add)
 	}
 	refuseUnknown(root)
-	completeArguments(root, completeHosts)
-	completeFlags(root)
+	cmdutil.CompleteArguments(root, labcmd.CompleteHosts)
+	cmdutil.CompleteFlags(root)
 	return root
 }
 
@@ -65,41 +72,41 @@ func refuseUnknown(cmd *cobra.Command) {
 // commands lists every subcommand; to add one, write its file and name it here.
 func commands() []*cobra.Command {
 	return []*cobra.Command{
-		newServer(),
-		newBackup(),
-		newRestore(),
-		newCluster(),
-		newNetconsole(),
-		newStatus(),
-		newDoctor(),
-		newWeb(),
-		newAccess(),
-		newLogin(),
-		newLogout(),
-		newToken(),
-		newHosts(),
-		newDebt(),
-		newCVEs(),
-		newShield(),
-		newExposure(),
-		newBundle(),
-		newAudit(),
-		newRollout(),
-		newPolicy(),
-		newStop(),
-		newResume(),
-		newExplain(),
-		newPlan(),
-		newSim(),
-		newDrill(),
-		newKernel(),
-		newCVE(),
-		newBuild(),
-		newInspect(),
-		newKeygen(),
-		newWithdrawals(),
-		newObjdiff(),
-		newLab(),
+		servercmd.NewServer(),
+		servercmd.NewBackup(),
+		servercmd.NewRestore(),
+		servercmd.NewCluster(),
+		servercmd.NewNetconsole(),
+		fleetcmd.NewStatus(),
+		servercmd.NewDoctor(),
+		fleetcmd.NewWeb(),
+		fleetcmd.NewAccess(),
+		fleetcmd.NewLogin(),
+		fleetcmd.NewLogout(),
+		fleetcmd.NewToken(),
+		fleetcmd.NewHosts(),
+		fleetcmd.NewDebt(),
+		cvecmd.NewCVEs(),
+		cvecmd.NewShield(),
+		cvecmd.NewExposure(),
+		fleetcmd.NewBundle(),
+		fleetcmd.NewAudit(),
+		fleetcmd.NewRollout(),
+		fleetcmd.NewPolicy(),
+		fleetcmd.NewStop(),
+		fleetcmd.NewResume(),
+		fleetcmd.NewExplain(),
+		simcmd.NewPlan(),
+		simcmd.NewSim(),
+		simcmd.NewDrill(),
+		buildcmd.NewKernel(),
+		cvecmd.NewCVE(),
+		buildcmd.NewBuild(),
+		buildcmd.NewInspect(),
+		buildcmd.NewKeygen(),
+		buildcmd.NewWithdrawals(),
+		buildcmd.NewObjdiff(),
+		labcmd.NewLab(),
 		newVersion(),
 	}
 }
@@ -117,19 +124,19 @@ func run(ctx context.Context, root *cobra.Command, stderr io.Writer) int {
 	err = explainVerbFirst(root, os.Args[1:], err)
 	meant := flags.Meant(err, cmd.Flags())
 	if err = flags.Explain(err); meant != "" {
-		err = withHint(err, "%s", meant)
+		err = cmdutil.WithHint(err, "%s", meant)
 	}
-	if _, ok := errors.AsType[*hintError](err); !ok && (!started || strings.HasPrefix(err.Error(), "required flag(s)")) {
+	if _, ok := errors.AsType[*cmdutil.HintError](err); !ok && (!started || strings.HasPrefix(err.Error(), "required flag(s)")) {
 		err = misused(cmd, err)
 	}
-	report(stderr, err)
-	return exitCode(err)
+	cmdutil.Report(stderr, err)
+	return cmdutil.ExitCode(err)
 }
 
 // misused adds how a command is written to a complaint about its command line.
 func misused(cmd *cobra.Command, err error) error {
 	if cmd.HasSubCommands() && !cmd.HasParent() {
-		return withHint(err, "%s --help lists the commands", cmd.CommandPath())
+		return cmdutil.WithHint(err, "%s --help lists the commands", cmd.CommandPath())
 	}
-	return withHint(err, "usage: %s; more with --help", cmd.UseLine())
+	return cmdutil.WithHint(err, "usage: %s; more with --help", cmd.UseLine())
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 )
 
 // explainVerbFirst replaces the error for an unknown command if the words are in kubectl's
@@ -29,7 +31,7 @@ func explainVerbFirst(root *cobra.Command, args []string, err error) error {
 		} else if verb != "list" {
 			meant += " --help"
 		}
-		return withHint(fmt.Errorf("unknown command %q", args[0]), "did you mean %s?", meant)
+		return cmdutil.WithHint(fmt.Errorf("unknown command %q", args[0]), "did you mean %s?", meant)
 	}
 	return err
 }

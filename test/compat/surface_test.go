@@ -187,7 +187,7 @@ func jsonType(t reflect.Type) (string, reflect.Type) {
 // sourceLines lists what reflection cannot reach: the JSON fields of the commands' unexported
 // types, and the values of string enumerations.
 func sourceLines(internal string) (lines []string, err error) {
-	for _, pkg := range []string{"cli", "agent/agentcmd", "../api", "model/wire", "engine/rollout", "model/fleet", "model/audit"} {
+	for _, pkg := range []string{"cli", "cli/*", "agent/agentcmd", "../api", "model/wire", "engine/rollout", "model/fleet", "model/audit"} {
 		files, err := filepath.Glob(filepath.Join(internal, pkg, "*.go"))
 		if err != nil {
 			return nil, err
@@ -208,6 +208,7 @@ func sourceLines(internal string) (lines []string, err error) {
 }
 
 func declaredBy(node ast.Node, pkg string) string {
+	pkg = strings.TrimSuffix(pkg, "/*") // subpackages are listed under their parent's name
 	command := pkg == "cli" || pkg == "agent/agentcmd"
 	if f, ok := node.(*ast.Field); ok && command && f.Tag != nil {
 		if name, _, _ := strings.Cut(reflect.StructTag(strings.Trim(f.Tag.Value, "`")).Get("json"), ","); name != "" && name != "-" {

@@ -1,0 +1,113 @@
+package buildcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/builder/build"
+	"github.com/afloat-project/afloat/internal/builder/kit"
+	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/lab"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+)
+
+// untried says why a live patch is not to be tried in QEMU, "" if it is. An error
+// says that it cannot be, though the author wants it.
+func (f buildFlags) untried() (why string, err error) {
+	if f.noBootTest && f.bootTest {
+		return "", cmdutil.WithHint(errors.New("cannot both run a boot test and leave it out"), "--check needs one too")
+	}
+	if f.noBootTest {
+		return "--no-boot-test", nil
+	}
+	err = lab.BootTestable()
+	if err == nil {
+		_, err = cmdutil.Beside("lab-guest", "make build")
+	}
+	if err != nil && !f.bootTest {
+		return err.Error(), nil
+	}
+	return "", err
+}
+
+// tryOut tries a draft in QEMU, or notes why not. Meanwhile the module lies beside the output.
+func (j buildJob) tryOut(ctx context.Context, k *kit.Kit, d *build.Draft, out string, tell func(string)) error {
+	why, err := j.flags.untried()
+	if err != nil {
+		return err
+	}
+	if why != "" {
+		tell("not tried in QEMU: " + why)
+		d.Manifest.Evidence.BootTest = []string{"not run: " + why}
+		return nil
+	}
+	draft := strings.TrimSuffix(out, ".afloat") + ".draft.ko"
+	if err := durable.Write(draft, d.Module, 0o644); err != nil {
+		return err
+	}
+	tell("ready as " + draft + "; trying it on " + k.Release() + " in QEMU, which --no-boot-test leaves out")
+	if err := bootTest(ctx, k, d, j.check); err != nil {
+		return err
+	}
+	return os.Remove(draft)
+}
+
+// bootTest takes a draft through its life on its own kernel in QEMU, and adds
+// what was seen to its evidence. A live patch that fails is a *lab.BootTestError.
+func bootTest(ctx context.Context, k *kit.Kit, d *build.Draft, check []byte) error {
+	guest, err := cmdutil.Beside("lab-guest", "make build")
+	if err != nil {
+		return err
+	}
+	report, err := lab.BootTest{
+		Kernel: lab.KernelOf(k), Guest: guest,
+		Patch: &bundle.Bundle{Manifest: d.Manifest, Payload: d.Module}, Check: check,
+		Targets: patchedModules(d), Functions: len(d.Manifest.Functions),
+	}.Run(ctx)
+	if _, failed := errors.AsType[*lab.BootTestError](err); failed {
+		return fmt.Errorf("cannot seal the bundle: %w", err)
+	}
+	if err != nil {
+		return err
+	}
+	e := &d.Manifest.Evidence
+	e.BootTest, e.LoadMS = bootSentences(k.Release(), report, check != nil), report.Lives[0].Load.Milliseconds()
+	return nil
+}
+
+// patchedModules lists the modules of the kernel that the live patch changes.
+func patchedModules(d *build.Draft) []string {
+	var names []string
+	for _, f := range d.Manifest.Functions {
+		if f.Object != "vmlinux" && !slices.Contains(names, f.Object) {
+			names = append(names, f.Object)
+		}
+	}
+	return names
+}
+
+// bootSentences says what a boot test that went well saw.
+func bootSentences(release string, r lab.BootReport, checked bool) []string {
+	first := r.Lives[0]
+	said := []string{
+		fmt.Sprintf("%s in QEMU loaded the module, ended its transition, and took it off again without a kernel warning; %.1f s with the boot",
+			release, r.Took.Seconds()),
+		fmt.Sprintf("loading took %.2f s and the transition %.2f s, without hardware virtualisation; %s redirected; files, sockets, processes, timers, modules, /proc and /sys in use before, meanwhile and after",
+			first.Load.Seconds(), first.Transition.Seconds(), cmdutil.Counted(first.Redirected, "function")),
+	}
+	if checked {
+		said = append(said, "the author's check script passed while the live patch was in effect")
+	}
+	for _, name := range r.Late {
+		said = append(said, "module "+name+" was also loaded after the live patch, and patched then")
+	}
+	for _, u := range r.Unusable {
+		said = append(said, "the guest has no use for module "+u.Module+", so that its functions were not redirected")
+	}
+	return said
+}

@@ -1,0 +1,67 @@
+package buildcmd
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/afloat-project/afloat/internal/builder/advisory"
+	"github.com/afloat-project/afloat/internal/builder/build"
+	"github.com/afloat-project/afloat/internal/builder/kit"
+	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/model/cve"
+)
+
+// undone adds to the diffs what takes files back to an earlier version of the kernel's package.
+func (f buildFlags) undone(ctx context.Context, cache *kit.Cache, k *kit.Kit, inputs []build.Input, tell func(string)) ([]build.Input, error) {
+	if (len(f.undo) == 0) != (f.from == "") {
+		return nil, cmdutil.WithHint(errors.New("cannot undo anything: --undo and --from go together"), "--undo fs/ext4/mballoc.c --from 6.1.190-1")
+	}
+	if len(f.undo) == 0 {
+		return inputs, nil
+	}
+	tell("taking " + strings.Join(f.undo, ", ") + " to what it is in " + f.from)
+	diff, err := cache.Undo(ctx, k, f.from, f.undo)
+	if err != nil {
+		return nil, cmdutil.WithHint(err, "`apt-cache madison linux-source-%s` lists the versions that can be had", k.Ref.Series())
+	}
+	for _, id := range f.lost(cache, k, tell) {
+		tell("this takes back the fix of " + string(id))
+	}
+	return append(slices.Clone(inputs), build.Input{Name: "undo-to-" + f.from + ".patch", Text: diff}), nil
+}
+
+// lost are the CVEs that were mended in the files since the earlier version.
+func (f buildFlags) lost(cache *kit.Cache, k *kit.Kit, tell func(string)) []cve.ID {
+	d, err := advisory.ReadFile(CVEFile(cache))
+	if errors.Is(err, fs.ErrNotExist) {
+		tell("which fixes of CVEs this takes back is not known: afloat cve update")
+		return nil
+	}
+	if err != nil {
+		tell("which fixes of CVEs this takes back is not known: " + err.Error())
+		return nil
+	}
+	earlier := k.ID
+	earlier.Version = "Debian " + f.from
+	was := map[cve.ID]bool{}
+	for _, c := range d.Cases(earlier) {
+		was[c.Record.ID] = c.Standing.Open
+	}
+	var out []cve.ID
+	for _, c := range d.Cases(k.ID) {
+		touches := slices.ContainsFunc(c.Record.Files, func(file string) bool {
+			return slices.ContainsFunc(cve.Earlier(file), func(name string) bool { return slices.Contains(f.undo, name) })
+		})
+		if touches && !c.Standing.Open && was[c.Record.ID] {
+			out = append(out, c.Record.ID)
+		}
+	}
+	return out
+}
+
+// CVEFile is where the data are unless somebody names another file.
+func CVEFile(cache *kit.Cache) string { return filepath.Join(cache.Dir, "kernel"+cve.Ext) }

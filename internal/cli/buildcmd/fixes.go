@@ -1,0 +1,55 @@
+package buildcmd
+
+import (
+	"crypto/ed25519"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/afloat-project/afloat/internal/builder/build"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/cve"
+)
+
+// FixBuild is the build of one kernel's CVE fixes. A diff that cannot be live patched is left out.
+type FixBuild struct {
+	Name, Out, On string
+	Key           ed25519.PrivateKey
+	Inputs        []build.Input
+	CVEs, Notes   []string
+	Jobs          int
+	NoBootTest    bool
+	Start         time.Time
+}
+
+// Run builds the bundle for a kernel, writes it to b.Out and returns its manifest.
+func (b FixBuild) Run(cmd *cobra.Command, kernel string) (bundle.Manifest, error) {
+	f := buildFlags{name: b.Name, cves: b.CVEs, jobs: b.Jobs, noBootTest: b.NoBootTest, keepGoing: true, leaveOutStuck: true}
+	j := buildJob{flags: f, key: b.Key, inputs: b.Inputs, notes: b.Notes, start: b.Start}
+	o := j.build(cmd, kernelTarget{kernel: kernel, out: b.Out, on: b.On}, "")
+	return o.manifest, o.err
+}
+
+// Dropped are the CVEs whose diffs a build went on without, with the reasons.
+func Dropped(m bundle.Manifest) map[string]string {
+	out := map[string]string{}
+	for _, w := range m.Waivers {
+		for name := range strings.SplitSeq(strings.TrimSuffix(w.Of, ".patch"), "+") {
+			if _, err := cve.ParseID(name); err == nil && w.Kind == build.WaiverLeftOut {
+				out[name] = w.Reason
+			}
+		}
+	}
+	return out
+}
+
+// droppedNotes say that those are left to a reboot.
+func droppedNotes(m bundle.Manifest) (notes []string) {
+	for id, why := range Dropped(m) {
+		notes = append(notes, bundle.LeftNote(id, why))
+	}
+	slices.Sort(notes)
+	return notes
+}

@@ -1,0 +1,134 @@
+package cmdutil
+
+import (
+	"context"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/afloat-project/afloat/api"
+)
+
+// completesWithin is how long a shell waits for names.
+const completesWithin = 2 * time.Second
+
+// offer names what a word in a usage may stand for. Without a server there is nothing to offer.
+type offer func(cmd *cobra.Command) []string
+
+// Offers are the words by which usages call what the server knows. An argument of any
+// command that has such a name is completed.
+func Offers() map[string]offer {
+	return map[string]offer{
+		"SHARD":   shardNames,
+		"HOST":    known(api.PathHosts, url.Values{"select": {""}}, func(h api.Host) string { return h.Name }),
+		"ROLLOUT": known(api.PathRollouts, nil, func(r api.Rollout) string { return cobra.CompletionWithDesc(r.ID, r.Name+", "+r.State) }),
+		"BUNDLE":  known(api.PathBundles, nil, bundleName),
+		"CVE":     known(api.PathRollouts, nil, targetCVE),
+		"KEY":     known(api.PathAccess, nil, keyName),
+		"TOKEN":   known(api.PathTokens, nil, tokenID),
+	}
+}
+
+func bundleName(b api.Bundle) string {
+	if b.State == "withdrawn" {
+		return ""
+	}
+	return cobra.CompletionWithDesc(b.Manifest.Name, b.State)
+}
+
+func targetCVE(r api.Rollout) string {
+	if id, is := strings.CutPrefix(r.Target, "cve "); is {
+		return id
+	}
+	return ""
+}
+
+func keyName(a api.Access) string {
+	if a.State != "valid" {
+		return ""
+	}
+	return cobra.CompletionWithDesc(a.Name, a.Role)
+}
+
+func tokenID(t api.Token) string {
+	if t.State != "valid" {
+		return ""
+	}
+	return cobra.CompletionWithDesc(t.ID, t.Labels.String())
+}
+
+// known asks the server for a list. Those that name calls "" are left out.
+func known[T any](path string, query url.Values, name func(T) string) offer {
+	return func(cmd *cobra.Command) (names []string) {
+		ctx, cancel := context.WithTimeout(cmd.Context(), completesWithin)
+		defer cancel()
+		var all []T
+		if Dial(cmd.Flag("socket").Value.String()).Get(ctx, path, query, &all) != nil {
+			return nil
+		}
+		for _, one := range all {
+			if n := name(one); n != "" {
+				names = append(names, n)
+			}
+		}
+		return names
+	}
+}
+
+// CompleteArguments gives the commands below cmd what their usages say. A command without a
+// server takes its hosts from labHosts.
+func CompleteArguments(cmd *cobra.Command, labHosts offer) {
+	for _, c := range cmd.Commands() {
+		CompleteArguments(c, labHosts)
+		var each []offer
+		some := false
+		for _, word := range Arguments(c) {
+			o := Offers()[word]
+			if strings.Contains(word, "|") {
+				o = func(*cobra.Command) []string { return strings.Split(word, "|") }
+			} else if word == "HOST" && c.Flag("socket") == nil {
+				o = labHosts
+			}
+			each, some = append(each, o), some || o != nil
+		}
+		if some {
+			c.ValidArgsFunction = completion(each)
+		}
+	}
+}
+
+// Arguments are the words for a command's arguments in its usage, up to the first flag.
+func Arguments(cmd *cobra.Command) (words []string) {
+	for _, word := range strings.Fields(cmd.Use)[1:] {
+		if strings.HasPrefix(word, "-") {
+			break
+		}
+		words = append(words, strings.Trim(word, "[]."))
+	}
+	return words
+}
+
+func completion(each []offer) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+		if len(args) >= len(each) || each[len(args)] == nil {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		return each[len(args)](cmd), cobra.ShellCompDirectiveNoFileComp
+	}
+}
+
+// shardNames are those of the other shards, for a shell to complete.
+func shardNames(cmd *cobra.Command) (names []string) {
+	ctx, cancel := context.WithTimeout(cmd.Context(), completesWithin)
+	defer cancel()
+	var status api.Status
+	_ = Dial(cmd.Flag("socket").Value.String()).Get(ctx, api.PathStatus, nil, &status) // then there is nothing to offer
+	for _, s := range status.Shards {
+		if !s.Own {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}

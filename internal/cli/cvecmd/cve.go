@@ -1,0 +1,276 @@
+package cvecmd
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/builder/advisory"
+	"github.com/afloat-project/afloat/internal/builder/kit"
+	"github.com/afloat-project/afloat/internal/cli/buildcmd"
+	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/model/cve"
+)
+
+func NewCVE() *cobra.Command {
+	cmd := &cobra.Command{Use: "cve", Short: "The kernel's published CVEs, from which `afloat cves` answers", GroupID: "build", Args: cobra.NoArgs}
+	cmd.AddCommand(newCVEUpdate())
+	return cmd
+}
+
+type cveUpdate struct {
+	from, out, exploited, date string
+	changelogs, kernels        []string
+	git, send, replace         bool
+	socket                     *string
+	stable                     string
+	now                        func() time.Time
+}
+
+func newCVEUpdate() *cobra.Command {
+	u := cveUpdate{now: time.Now}
+	cmd := &cobra.Command{
+		Use:   "update",
+		Short: "Get the newest CVEs, and look at what the kernels in the cache are made of",
+		Long: `Get the newest CVEs of the kernel, and write them to one file with what the kernels whose
+kits are in the cache are made of. ` + "`afloat cves`" + ` needs nothing else.
+
+--from is an URL or a clone of the kernel authority's vulns.git, a folder of its files
+(with --date, as nothing else tells how old they are), or an afloat-cve file that was made
+like this elsewhere: for fleets without a network make it on a machine that has one, and
+carry it over.
+
+--changelog is that of a distribution's kernel packages: it tells of fixes that went in
+before upstream's, and of those that were taken out. --exploited is the list of exploited
+vulnerabilities that CISA publishes, as JSON. What both have said is kept from one update
+to the next, unless --replace is given; ` + "`afloat cves --gate`" + ` needs the list with each update.`,
+		Example: "  afloat cve update\n" +
+			"  afloat cve update --from /srv/mirrors/vulns.git --exploited known_exploited_vulnerabilities.json\n" +
+			"  afloat cve update --from usb/kernel.afloat-cve",
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return u.run(cmd) },
+	}
+	u.socket = cmdutil.ServerFlag(cmd)
+	f := cmd.Flags()
+	f.BoolVar(&u.send, "send", false, "also send the data to the server, for its page, shields and rollouts against a CVE")
+	f.BoolVar(&u.replace, "replace", false, "take the data although they are older or fewer than those that are there")
+	f.StringVar(&u.from, "from", advisory.Vulns, "where the CVEs are: an URL, a clone, a folder or an afloat-cve file")
+	f.StringVarP(&u.out, "output", "o", "", "file to write (default kernel.afloat-cve in the cache)")
+	f.StringVar(&u.date, "date", "", "of when the records of a folder are, such as 2026-08-21")
+	f.StringVar(&u.exploited, "exploited", "", "CISA's list of exploited vulnerabilities, a JSON file")
+	f.StringArrayVar(&u.changelogs, "changelog", nil, "changelog of Debian's kernel packages, plain or packed; may be repeated")
+	f.BoolVar(&u.git, "git", false, "also fetch the stable commits that are later than the kernels, for afloat cves --fix")
+	f.StringVar(&u.stable, "stable", advisory.Stable, "with --git: clone or URL of the stable branches")
+	f.StringArrayVar(&u.kernels, "kernel", nil, "kernel to look at, such as debian:RELEASE; its kit is made if the cache has none (default all in the cache); may be repeated")
+	return cmd
+}
+
+func (u cveUpdate) run(cmd *cobra.Command) error {
+	cache, err := buildcmd.KitCache(cmd.ErrOrStderr(), kit.UserPackages())
+	if err != nil {
+		return err
+	}
+	o := advisory.Options{From: u.from, Mirror: filepath.Join(cache.Dir, "vulns.git"), Progress: func(s string) { fmt.Fprintln(cmd.ErrOrStderr(), s) }}
+	if u.date != "" {
+		if o.Date, err = time.Parse(time.DateOnly, u.date); err != nil {
+			return cmdutil.WithHint(fmt.Errorf("cannot read --date: %w", err), "write it as 2026-08-21")
+		}
+	}
+	d, err := advisory.Load(cmd.Context(), o)
+	if errors.Is(err, advisory.ErrNoDate) {
+		return cmdutil.WithHint(err, "say it with --date 2026-08-21, or give a clone")
+	}
+	if err != nil {
+		return cmdutil.WithHint(err, "without a network, carry an afloat-cve file over from a machine that has one: --from FILE")
+	}
+	out := cmp.Or(u.out, buildcmd.CVEFile(cache))
+	if err := errors.Join(u.addExploited(d), u.addChangelogs(d)); err != nil {
+		return err
+	}
+	if err := u.succeed(out, d); err != nil {
+		return err
+	}
+	if err := u.survey(cmd, cache, d); err != nil {
+		return err
+	}
+	size, err := writeCVEs(out, d)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "%s: %s of %s, %s, %d bytes\n", out, cmdutil.Counted(len(d.Records), "CVE"), d.Date.Format(time.DateOnly), cmdutil.Counted(len(d.Kernels), "kernel"), size)
+	if d.Stale(u.now()) {
+		fmt.Fprintln(cmd.OutOrStdout(), d.Dated(u.now()))
+	}
+	if note := d.UnrecordedNote(); note != "" {
+		fmt.Fprintln(cmd.ErrOrStderr(), note)
+	}
+	if !u.send {
+		return nil
+	}
+	file, err := input.Bytes(out, cve.MaxFile)
+	if err != nil {
+		return err
+	}
+	return cmdutil.Dial(*u.socket).Do(cmd.Context(), http.MethodPost, api.PathCVEs, url.Values{"replace": {fmt.Sprint(u.replace)}}, bytes.NewReader(file), &api.CVEData{})
+}
+
+// succeed has data go on from those of the file. It refuses such as would never look old, or know less.
+func (u cveUpdate) succeed(file string, d *cve.Data) error {
+	if d.Date.After(u.now().Add(24 * time.Hour)) {
+		return cmdutil.WithHint(fmt.Errorf("cannot take CVE data of %s: that is yet to come", d.Date.Format(time.DateOnly)), "look at --date, and at this machine's clock")
+	}
+	text, _ := input.Bytes(file, cve.MaxFile) // nothing is lost of one that cannot be read
+	old, err := cve.Read(bytes.NewReader(text))
+	if err != nil || u.replace {
+		return nil
+	}
+	if err := d.Loses(old); err != nil {
+		return cmdutil.WithHint(fmt.Errorf("cannot write these CVE data to %s: %w", file, err), "--replace does it all the same")
+	}
+	d.Inherit(old)
+	return nil
+}
+
+func writeCVEs(path string, d *cve.Data) (int, error) {
+	var file bytes.Buffer
+	if err := d.Write(&file); err != nil {
+		return 0, err
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return 0, fmt.Errorf("write CVE data: %w", err)
+	}
+	return file.Len(), durable.Write(path, file.Bytes(), 0o644)
+}
+
+func (u cveUpdate) addExploited(d *cve.Data) error {
+	if u.exploited == "" {
+		return nil
+	}
+	list, err := ReadBounded(u.exploited)
+	if err != nil {
+		return fmt.Errorf("read list of exploited CVEs: %w", err)
+	}
+	return d.AddExploited(list)
+}
+
+func (u cveUpdate) addChangelogs(d *cve.Data) error {
+	for _, name := range u.changelogs {
+		text, err := ReadBounded(name)
+		if err != nil {
+			return fmt.Errorf("read changelog: %w", err)
+		}
+		series, err := d.ParseChangelog(bytes.NewReader(text))
+		if err != nil {
+			return fmt.Errorf("read changelog %s: %w", name, err)
+		}
+		d.AddSeries(series)
+	}
+	return nil
+}
+
+// maxList bounds lists and changelogs, in bytes.
+const maxList = 64 << 20
+
+// ReadBounded reads a file that may be packed.
+func ReadBounded(name string) ([]byte, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	var from io.Reader = f
+	if strings.HasSuffix(name, ".gz") {
+		if from, err = gzip.NewReader(f); err != nil {
+			return nil, err
+		}
+	}
+	return input.TextFrom(from, name, maxList)
+}
+
+// survey looks at the kernels in the cache. What an afloat-cve file says of others stays.
+func (u cveUpdate) survey(cmd *cobra.Command, cache *kit.Cache, d *cve.Data) error {
+	kits, err := u.kits(cmd, cache)
+	if err != nil {
+		return err
+	}
+	if u.git {
+		if err := u.fetchStable(cmd, cache, kits); err != nil {
+			return err
+		}
+	}
+	paths := d.Paths()
+	for _, k := range kits {
+		fmt.Fprintf(cmd.ErrOrStderr(), "looking at what %s is made of\n", k.Ref)
+		known, err := surveyKit(cmd.Context(), cmd.ErrOrStderr(), k, paths)
+		if err != nil {
+			return err
+		}
+		d.AddKernel(known)
+	}
+	return nil
+}
+
+// stableDir is where the stable commits are.
+func stableDir(cache *kit.Cache) string { return filepath.Join(cache.Dir, "stable.git") }
+
+// fetchStable gets the branch of each series, from the oldest kernel of it on.
+func (u cveUpdate) fetchStable(cmd *cobra.Command, cache *kit.Cache, kits []*kit.Kit) error {
+	oldest := map[cve.Version]cve.Version{}
+	for _, k := range kits {
+		v, _, ok := cve.Upstream(k.ID)
+		if first, known := oldest[v.Series()]; ok && (!known || v.Compare(first) < 0) {
+			oldest[v.Series()] = v
+		}
+	}
+	for _, v := range oldest {
+		err := advisory.FetchStable(cmd.Context(), u.stable, stableDir(cache), v, func(s string) { fmt.Fprintln(cmd.ErrOrStderr(), s) })
+		if err != nil {
+			return cmdutil.WithHint(err, "without a network, name a clone or mirror with --stable")
+		}
+	}
+	return nil
+}
+
+func surveyKit(ctx context.Context, progress io.Writer, k *kit.Kit, paths []string) (*cve.Kernel, error) {
+	return advisory.Survey(ctx, k, paths, func(s string) { fmt.Fprintln(progress, s) })
+}
+
+// kits are those of --kernel, else all finished ones.
+func (u cveUpdate) kits(cmd *cobra.Command, cache *kit.Cache) ([]*kit.Kit, error) {
+	var out []*kit.Kit
+	names := u.kernels
+	if len(names) == 0 {
+		entries, err := cache.List()
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range entries {
+			if e.State == "ready" {
+				names = append(names, e.Kernel)
+			}
+		}
+	}
+	for _, name := range names {
+		k, err := buildcmd.FetchKit(cmd, cache, name)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, k)
+	}
+	return out, nil
+}

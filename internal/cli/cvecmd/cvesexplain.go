@@ -1,0 +1,117 @@
+package cvecmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/kernel"
+)
+
+// gates are the conditions of --gate: the least score that each takes.
+var gates = map[string]float64{"exploited": 11, "critical": 9, "high": 7, "medium": 4, "any": 0}
+
+// judge fails if an exposed CVE is among those that the gate takes. Without the list of exploited
+// ones, or with old data, nobody can say that none is.
+func (f *cvesFlags) judge(w io.Writer, d *cve.Data, rows []cve.Row) error {
+	if note := d.UnrecordedNote(); note != "" {
+		fmt.Fprintln(w, note)
+	}
+	var bad []string
+	unscored := 0
+	for _, r := range rows {
+		switch {
+		case !r.Exposed():
+		case r.Exploited != "" || !r.Unscored() && r.Score >= gates[f.gate]:
+			bad = append(bad, string(r.ID))
+		case r.Unscored() && gates[f.gate] <= high:
+			bad, unscored = append(bad, string(r.ID)), unscored+1
+		}
+	}
+	if len(bad) > 0 {
+		hint := fmt.Sprintf("afloat cves --explain %s says why", bad[0])
+		if unscored > 0 {
+			hint += fmt.Sprintf("; without a score, and so counted as high: %d, which --fix takes with --all", unscored)
+		}
+		return cmdutil.WithExitCode(cmdutil.ExitRefused, cmdutil.WithHint(fmt.Errorf("%s exposed: %s", cmdutil.Counted(len(bad), "CVE"), cmdutil.FirstOf(bad, 10, len(bad))), "%s", hint))
+	}
+	if why := d.Doubt(time.Now()); why != "" {
+		return cmdutil.WithExitCode(cmdutil.ExitRefused, cmdutil.WithHint(fmt.Errorf("cannot tell: %s", why), "afloat cve update --exploited FILE"))
+	}
+	_, err := fmt.Fprintf(w, "no such CVE is exposed, by %s\n", d.Dated(time.Now()))
+	return err
+}
+
+// explainCVE says of one CVE how near it is to each kind of host, and why.
+func explainCVE(w io.Writer, d *cve.Data, groups []cve.Group, name string) error {
+	id, err := cve.ParseID(name)
+	if err != nil {
+		return err
+	}
+	r, ok := d.Find(id)
+	if since := d.Unrecorded[id]; !ok && since != "" {
+		return cmdutil.WithHint(fmt.Errorf("cannot check %s: CISA lists it as exploited since %s, but kernel.org has no record of the affected versions", id, since),
+			"look it up in your distribution's tracker, such as https://security-tracker.debian.org/tracker/%s", id)
+	}
+	if !ok {
+		return cmdutil.WithHint(fmt.Errorf("%s is no CVE of the kernel that the data have (%s)", id, d.Dated(time.Now())),
+			"afloat cve update gets newer ones; for a CVE that kernel.org did not assign, see your distribution's tracker")
+	}
+	fmt.Fprintf(w, "%s: %s\n", id, r.Title)
+	if score, ok := cve.Score(r.Vector); ok {
+		fmt.Fprintf(w, "  score %.1f (%s)\n", score, r.Vector)
+	}
+	if r.Exploited != "" {
+		fmt.Fprintf(w, "  exploited since %s\n", r.Exploited)
+	}
+	fmt.Fprintf(w, "  the fix changes %s\n\n", strings.Join(r.Files, ", "))
+	cases := map[kernel.ID]map[cve.ID]cve.Case{}
+	for _, g := range groups {
+		if cases[g.Kernel] == nil {
+			cases[g.Kernel] = map[cve.ID]cve.Case{}
+			for _, c := range d.Cases(g.Kernel) {
+				cases[g.Kernel][c.Record.ID] = c
+			}
+		}
+		c, had := cases[g.Kernel][id]
+		fmt.Fprintf(w, "%s on %s\n", cmdutil.FirstOf(g.Names, 3, len(g.Names)), g.Kernel.Release)
+		for _, line := range because(c, had, g.Host) {
+			fmt.Fprintf(w, "  %s\n", line)
+		}
+	}
+	fmt.Fprintf(w, "\n%s\n", d.Dated(time.Now()))
+	return nil
+}
+
+// because is the answer for a host with its reasons.
+func because(c cve.Case, had bool, h cve.Host) []string {
+	if !had {
+		return []string{"not affected: this kernel is older than the fault, or of a series that never had it"}
+	}
+	a := c.On(h)
+	out := []string{cve.Near(a.Class, a.Way)}
+	if a.Blocked {
+		out = append(out, cve.WhileBlocked)
+	}
+	if a.Assumed != "" {
+		out = append(out, "as long as nobody knows better: "+a.Assumed)
+	}
+	switch a.Class {
+	case cve.Runs, cve.NotLoaded, cve.FixedLive:
+		if a.Assumed == "" {
+			out = append(out, "what the fix changes, headers included, is compiled into "+strings.Join(c.In, ", "))
+		}
+		fixed := "no version of this series has the fix yet"
+		if c.Standing.Fixed != (cve.Version{}) {
+			fixed = fmt.Sprintf("%s has the fix, commit %.12s", c.Standing.Fixed, c.Standing.Commit)
+		}
+		out = append(out, fixed)
+	case cve.FixedKernel:
+		out = append(out, "since "+cmp.Or(c.Standing.Fixed.String(), "its first version"))
+	}
+	return out
+}

@@ -1,0 +1,383 @@
+package cvecmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/builder/advisory"
+	"github.com/afloat-project/afloat/internal/builder/build"
+	"github.com/afloat-project/afloat/internal/builder/kit"
+	"github.com/afloat-project/afloat/internal/builder/mend"
+	"github.com/afloat-project/afloat/internal/builder/patch"
+	"github.com/afloat-project/afloat/internal/cli/buildcmd"
+	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/kernel"
+)
+
+// fixFlags are what --fix takes beside the others.
+type fixFlags struct {
+	do, trust                   bool
+	commits, signed, hands, key string
+	build                       buildcmd.FixBuild
+}
+
+func (f *fixFlags) bind(flags *pflag.FlagSet) {
+	flags.BoolVar(&f.do, "fix", false, "make one live patch for each kernel, of the single commits that fix what is near; -o names its file")
+	flags.StringVar(&f.commits, "commits", "", "with --fix: clone of the stable branch, or folder of its commits as diffs (default what afloat cve update --git has fetched)")
+	flags.BoolVar(&f.trust, "trust-commits", false, "with --fix: also take commits that no hash shows to be whole, such as those of a folder; the bundle says so")
+	flags.StringVar(&f.signed, "signed", "", "with --fix: kernel of the cache, or source tree, by which the commits are checked (default the newest kernel of the series)")
+	flags.StringVar(&f.hands, "adapted", "", "with --fix: folder of diffs that you adapted, CVE-YEAR-NUMBER.patch, which go before any commit")
+	flags.StringVar(&f.key, "key", "", "with --fix: publisher's private key")
+	flags.StringVar(&f.build.Name, "name", "", "with --fix: name of the patch set (default cves- and the time)")
+	flags.StringVar(&f.build.On, "on", "", "with --fix: bundle to build on; %k stands for the kernel's release")
+	flags.BoolVar(&f.build.NoBootTest, "no-boot-test", false, "with --fix: do not try the live patch in QEMU before it is signed")
+	flags.IntVarP(&f.build.Jobs, "jobs", "j", 0, "with --fix: fixes tried at once; 0 means one per CPU")
+}
+
+// fixed is what became of one CVE on one kernel.
+type fixed struct {
+	ID     cve.ID `json:"cve"`
+	Kernel string `json:"kernel"`
+	State  string `json:"state"` // live, not-compiled, not-loaded, reboot, no-commit or not-asked
+	Way    string `json:"way,omitempty"`
+	Commit string `json:"commit,omitempty"`
+	Why    string `json:"why,omitempty"`
+}
+
+// runFix makes a live patch for each kernel that the groups run.
+func (f *cvesFlags) runFix(cmd *cobra.Command, d *cve.Data, groups []cve.Group) error {
+	cache, err := buildcmd.KitCache(cmd.ErrOrStderr(), kit.UserPackages())
+	if err != nil {
+		return err
+	}
+	if fetched := stableDir(cache); f.fix.commits == "" && advisory.IsGit(fetched) {
+		f.fix.commits = fetched
+	}
+	if f.fix.commits == "" {
+		return halfApplied(d, groups)
+	}
+	b := f.fix.build
+	b.Out, b.Name = f.format.file, cmp.Or(b.Name, "cves-"+time.Now().UTC().Format("2006-01-02-150405"))
+	if f.fix.key == "" || b.Out == "" {
+		return cmdutil.WithHint(errors.New("cannot make a live patch without a key and a file"), "--key KEY -o cves-%%k.afloat")
+	}
+	if b.Key, err = buildcmd.PrivateKey(f.fix.key); err != nil {
+		return err
+	}
+	var all []fixed
+	var without []string
+	for _, same := range cve.ByKernel(groups) {
+		k, err := kitOf(cache, same[0].Kernel)
+		if err != nil {
+			return err
+		}
+		rows, err := f.fixOne(cmd, cache, k, d, same, b)
+		if err != nil {
+			return fmt.Errorf("%s: %w", k.Ref, err)
+		}
+		all = append(all, rows...)
+		if !anyIn(rows, "live") && anyIn(rows, "reboot", "no-commit") {
+			without = append(without, k.Release())
+		}
+	}
+	if err := f.told(cmd, all); err != nil || len(without) == 0 {
+		return err
+	}
+	return cmdutil.WithExitCode(cmdutil.ExitRefused, cmdutil.WithHint(fmt.Errorf("no live patch was made for %s", strings.Join(without, ", ")), "what is left needs later commits, a diff of yours (--adapted), or a reboot"))
+}
+
+func anyIn(rows []fixed, states ...string) bool {
+	return slices.ContainsFunc(rows, func(x fixed) bool { return slices.Contains(states, x.State) })
+}
+
+// kitOf finds the kit of an exact kernel.
+func kitOf(cache *kit.Cache, id kernel.ID) (*kit.Kit, error) {
+	entries, err := cache.List()
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		if e.State == "ready" && e.BuildID == id.BuildID {
+			ref, err := kit.ParseRef(e.Kernel)
+			if err != nil {
+				return nil, err
+			}
+			return cache.Open(ref)
+		}
+	}
+	return nil, cmdutil.WithHint(fmt.Errorf("the cache has no kit of %s", id), "afloat kernel fetch debian:%s", id.Release)
+}
+
+// fixOne makes the live patch for one kernel.
+func (f *cvesFlags) fixOne(cmd *cobra.Command, cache *kit.Cache, k *kit.Kit, d *cve.Data, groups []cve.Group, j buildcmd.FixBuild) ([]fixed, error) {
+	j.Start = time.Now()
+	tell := func(what string) {
+		fmt.Fprintf(cmd.ErrOrStderr(), "%5.1f s  %s\n", time.Since(j.Start).Seconds(), what)
+	}
+	history, err := f.fix.history(cmd.Context(), k, d)
+	if err != nil {
+		return nil, err
+	}
+	if d, err = mend.Refine(cmd.Context(), d, k, history, tell); err != nil {
+		return nil, err
+	}
+	o := mend.Options{Kit: k, History: history, Trust: f.fix.trust, Parallel: f.fix.build.Jobs, Progress: tell}
+	if o.Signed, err = f.fix.source(cache, k); err != nil {
+		return nil, err
+	}
+	if o.Adapted, err = f.fix.adapted(); err != nil {
+		return nil, err
+	}
+	j.On, j.Out = strings.ReplaceAll(j.On, buildcmd.KernelMark, k.Release()), strings.ReplaceAll(j.Out, buildcmd.KernelMark, k.Release())
+	if o.On, err = buildcmd.ReadPredecessor(j.On, j.Key, nil); err != nil {
+		return nil, err
+	}
+	rows, wanted, err := f.choose(cmd.Context(), d, k, groups, o)
+	if err != nil {
+		return nil, err
+	}
+	tell(fmt.Sprintf("%s to mend", cmdutil.Counted(len(wanted), "CVE")))
+	plan, err := o.Plan(cmd.Context(), wanted)
+	if err == nil {
+		err = keepsFixes(plan, groups)
+	}
+	if err != nil || len(plan.Inputs) == 0 {
+		return append(rows, outcomes(k, plan, nil)...), err
+	}
+	for _, x := range plan.Fixes {
+		if x.Why == "" && x.OnTrust {
+			j.Notes = append(j.Notes, fmt.Sprintf("the fix of %s is %s", x.ID, onTrust))
+		}
+		if x.Why == "" {
+			j.CVEs = append(j.CVEs, string(x.ID))
+		} else if x.Commit != "" { // whoever looks at the bundle is to know what it leaves to a reboot
+			j.Notes = append(j.Notes, bundle.LeftNote(string(x.ID), x.Why))
+		}
+	}
+	if o.On != nil { // its diffs come along
+		j.Notes = append(j.Notes, slices.DeleteFunc(slices.Clone(o.On.Manifest.Evidence.Notes), func(n string) bool { return !strings.HasSuffix(n, onTrust) })...)
+	}
+	j.Inputs = plan.Inputs
+	made, err := j.Run(cmd, k.Ref.String())
+	if err != nil {
+		return nil, err
+	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "%s: %s for %s, %s fixed by %s\n", j.Out, made.Name, made.Kernel,
+		cmdutil.Counted(len(made.CVEs), "CVE"), cmdutil.Counted(len(made.Functions), "function"))
+	return append(rows, outcomes(k, plan, &made)...), nil
+}
+
+// history reads the commits, and refuses at once where none of them could be taken.
+func (f fixFlags) history(ctx context.Context, k *kit.Kit, d *cve.Data) (*mend.History, error) {
+	running, _, _ := cve.Upstream(k.ID)
+	h, err := mend.Open(ctx, f.commits, running)
+	if err != nil {
+		return nil, err
+	}
+	some, err := h.Authenticate(ctx, d.Records)
+	if err == nil && !some && !f.trust {
+		err = cmdutil.WithHint(fmt.Errorf("cannot tell that the commits in %s are whole: the CVE data name none of them by its hash", f.commits),
+			"give a clone of the stable branch; or --trust-commits, if you trust whoever made them to have left nothing out")
+	}
+	return h, err
+}
+
+// onTrust is said of a fix that went in by --trust-commits.
+const onTrust = "taken on trust: no hash shows that it is whole"
+
+// high is the score from which CVEs are mended unless all are.
+const high = 7.0
+
+// choose parts the CVEs into those to mend and those that need no live patch.
+func (f *cvesFlags) choose(ctx context.Context, d *cve.Data, k *kit.Kit, groups []cve.Group, o mend.Options) (rows []fixed, wanted []mend.Wanted, err error) {
+	running, _, _ := cve.Upstream(k.ID)
+	cases, unused := map[cve.ID]cve.Case{}, maps.Clone(o.Adapted)
+	for _, c := range d.Cases(k.ID) {
+		cases[c.Record.ID] = c
+	}
+	for _, r := range d.Judge(groups) {
+		c, near := cases[r.ID], r.Exposed() || r.Blocked // a shield is there until the fix is
+		w := mend.Wanted{Record: c.Record, Standing: c.Standing, Lacks: c.Record.Lacks(running)}
+		_, adapted := o.Adapted[r.ID]
+		delete(unused, r.ID)
+		switch {
+		case !c.Standing.Open:
+		case o.On != nil && slices.Contains(o.On.Manifest.CVEs, string(r.ID)):
+			if why, err := o.Outdated(ctx, w); err != nil || why != "" {
+				return nil, nil, cmp.Or(err, cmdutil.WithHint(fmt.Errorf("the bundle of --on may not have the whole fix of %s: %s", r.ID, why), "leave out --on to build all anew"))
+			}
+		case adapted || r.Hosts[cve.FixedLive] > 0 || near && (f.all || r.Score >= high || r.Exploited != ""): // one live patch replaces the other
+			wanted = append(wanted, w)
+		case near:
+			rows = append(rows, fixed{ID: r.ID, Kernel: k.Release(), State: "not-asked"})
+		default:
+			rows = append(rows, fixed{ID: r.ID, Kernel: k.Release(), State: string(r.Class), Way: string(r.Way)})
+		}
+	}
+	for id := range unused {
+		o.Progress(fmt.Sprintf("%s is left out: by the CVE data this kernel never had that fault", o.Adapted[id].Name))
+	}
+	return rows, wanted, nil
+}
+
+// keepsFixes refuses a live patch that would take the fix of a CVE away from hosts.
+func keepsFixes(plan *mend.Plan, groups []cve.Group) error {
+	for _, x := range plan.Fixes {
+		for _, g := range groups {
+			if x.Why != "" && g.Host.Live[x.ID] {
+				return cmdutil.WithHint(fmt.Errorf("the live patch would lack the fix of %s, which %s runs: %s", x.ID, g.Names[0], x.Why), "build it --on the bundle that the hosts run")
+			}
+		}
+	}
+	return nil
+}
+
+// outcomes says what became of each wanted CVE; made is nil where nothing was built.
+func outcomes(k *kit.Kit, plan *mend.Plan, made *bundle.Manifest) []fixed {
+	if plan == nil {
+		return nil
+	}
+	left := map[string]string{}
+	if made != nil {
+		left = buildcmd.Dropped(*made)
+	}
+	var out []fixed
+	for _, x := range plan.Fixes {
+		row := fixed{ID: x.ID, Kernel: k.Release(), Commit: x.Commit, State: "live", Why: cmp.Or(x.Why, left[string(x.ID)])}
+		switch {
+		case x.Commit == "":
+			row.State = "no-commit"
+		case row.Why != "":
+			row.State = "reboot"
+		case made != nil && !slices.Contains(made.CVEs, string(x.ID)):
+			row.State, row.Why = "reboot", "a diff that names it was left out"
+		case x.OnTrust:
+			row.Why = onTrust
+		}
+		out = append(out, row)
+	}
+	return out
+}
+
+// told prints what became of each CVE.
+func (f *cvesFlags) told(cmd *cobra.Command, all []fixed) error {
+	t := cmdutil.Table{Head: []string{"CVE", "KERNEL", "BECAME", "COMMIT", "WHY"}}
+	count := map[string]int{}
+	for _, x := range all {
+		count[x.State]++
+		if x.State != "live" && x.State != "reboot" {
+			continue // the count below says it, and -o json which they are
+		}
+		t.Add(string(x.ID), x.Kernel, x.State, fmt.Sprintf("%.12s", x.Commit), x.Why)
+	}
+	if err := f.format.Write(cmd.OutOrStdout(), all, t); err != nil || !f.format.Table() {
+		return err
+	}
+	_, err := fmt.Fprintf(cmd.OutOrStdout(), "\n%d fixed live, %d need a reboot, %d without a commit, %d not loaded, %d not compiled\n",
+		count["live"], count["reboot"], count["no-commit"], count[string(cve.NotLoaded)], count[string(cve.NotCompiled)])
+	if n := count["not-asked"]; n > 0 {
+		fmt.Fprintf(cmd.OutOrStdout(), "left open with a score below %.1f, or with none: %s, which --all takes\n", high, cmdutil.Counted(n, "CVE"))
+	}
+	return err
+}
+
+// source is the distribution's own that has the fixes: that of --signed, else of the newest kernel
+// of the series in the cache.
+func (f fixFlags) source(cache *kit.Cache, k *kit.Kit) (mend.Source, error) {
+	dir := f.signed
+	if dir == "" || strings.Contains(dir, ":") {
+		newest, err := f.newest(cache, k)
+		if err != nil {
+			return nil, err
+		}
+		dir = newest.Source()
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return nil, fmt.Errorf("open signed source: %w", err)
+	}
+	return root.ReadFile, nil
+}
+
+func (f fixFlags) newest(cache *kit.Cache, k *kit.Kit) (*kit.Kit, error) {
+	entries, err := cache.List()
+	if err != nil {
+		return nil, err
+	}
+	best, at := (*kit.Kit)(nil), cve.Version{}
+	running, _, _ := cve.Upstream(k.ID)
+	for _, e := range entries {
+		ref, err := kit.ParseRef(e.Kernel)
+		if err != nil || e.State != "ready" || f.signed != "" && f.signed != e.Kernel {
+			continue
+		}
+		other, err := cache.Open(ref)
+		if err != nil {
+			return nil, err
+		}
+		v, _, _ := cve.Upstream(other.ID)
+		if v.Series() == running.Series() && v.Compare(running) > 0 && v.Compare(at) > 0 {
+			best, at = other, v
+		}
+	}
+	if best == nil {
+		return nil, cmdutil.WithHint(fmt.Errorf("no source to check the commits by: the cache has no kernel of %s later than %s", running.Series(), running),
+			"afloat kernel fetch a newer one, or name a source tree of the distribution's with --signed DIR")
+	}
+	return best, nil
+}
+
+// adapted reads the diffs that somebody made by hand, by their CVEs.
+func (f fixFlags) adapted() (map[cve.ID]build.Input, error) {
+	if f.hands == "" {
+		return nil, nil
+	}
+	files, err := filepath.Glob(filepath.Join(f.hands, "CVE-*.patch"))
+	if err != nil || len(files) == 0 {
+		return nil, cmdutil.WithHint(fmt.Errorf("cannot find an adapted diff in %s", f.hands), "name each as CVE-2026-46333.patch")
+	}
+	out := map[cve.ID]build.Input{}
+	for _, file := range files {
+		id, err := cve.ParseID(strings.TrimSuffix(filepath.Base(file), ".patch"))
+		if err != nil {
+			return nil, err
+		}
+		text, err := input.Bytes(file, patch.MaxSize)
+		if err != nil {
+			return nil, fmt.Errorf("read adapted diff: %w", err)
+		}
+		out[id] = build.Input{Name: filepath.Base(file), Text: text}
+	}
+	return out, nil
+}
+
+// halfApplied refuses to go by differences of whole files, and says what they would do.
+func halfApplied(d *cve.Data, groups []cve.Group) error {
+	half, all := 0, 0
+	for _, r := range d.Judge(groups) {
+		if r.Class != cve.Runs || r.Fixed == "" {
+			continue
+		}
+		record, _ := d.Find(r.ID)
+		all++
+		if len(record.Files) > 1 {
+			half++
+		}
+	}
+	return cmdutil.WithHint(fmt.Errorf("cannot fix without the single commits: of %d fixes, %d change several files, and a difference of whole files may apply them by half", all, half),
+		"--commits takes a clone of the stable branch, or a folder of its commits: afloat cve update --git fetches it")
+}

@@ -1,0 +1,70 @@
+package cvecmd
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/state"
+)
+
+func NewExposure() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "exposure CVE", Short: "Who was exposed to a CVE until when", GroupID: "fleet", Args: cobra.ExactArgs(1),
+		Long: `Who was exposed to a CVE until when, and what covers each host now: its kernel, a live patch or
+a shield. The record begins with the first rollout that has target: {cve: ...}, and outlasts it. Times
+are when the server learned of a change; -o wide has each. Exits with 2 while a host is exposed.`,
+		Example: "  afloat exposure CVE-2026-46333 -o json > proof.json",
+	}
+	socket, format := cmdutil.ServerFlag(cmd), cmdutil.ListFlag(cmd)
+	sel := cmd.Flags().String("select", "", "only hosts whose labels match (default those of the rollouts for the CVE, or all if these differ)")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		var e explain.Exposure
+		if err := cmdutil.Dial(*socket).Get(cmd.Context(), api.PathExposure, url.Values{"cve": {args[0]}, "select": {*sel}}, &e); err != nil {
+			return err
+		}
+		if len(e.Hosts) == 0 {
+			return cmdutil.WithHint(fmt.Errorf("no host is selected"), "`afloat hosts` lists them")
+		}
+		t, exposed, late := exposureTable(e)
+		if err := format.Write(cmd.OutOrStdout(), e, t); err != nil {
+			return err
+		}
+		if format.Table() {
+			fmt.Fprintf(cmd.OutOrStdout(), "\n%s, recorded since %s: %d of %s covered\n", e.CVE, e.Since.Format(time.RFC3339), len(e.Hosts)-exposed, cmdutil.Counted(len(e.Hosts), "host"))
+		}
+		if format.Table() && !e.Deadline.IsZero() {
+			fmt.Fprintf(cmd.OutOrStdout(), "deadline %s: %d exposed after it\n", e.Deadline.Format(time.RFC3339), late)
+		}
+		if exposed > 0 {
+			return cmdutil.WithExitCode(cmdutil.ExitRefused, cmdutil.WithHint(fmt.Errorf("%s still exposed", cmdutil.Counted(exposed, "host")), "afloat explain host NAME says what one waits for"))
+		}
+		return nil
+	}
+	return cmd
+}
+
+func exposureTable(e explain.Exposure) (t cmdutil.Table, exposed, late int) {
+	t = cmdutil.Table{Head: []string{"NAME", "COVER", "EXPOSED UNTIL", "LAST HEARD", "HISTORY"}, Rare: []string{"HISTORY"}}
+	for _, h := range e.Hosts {
+		until := h.Until.Format(time.RFC3339)
+		if h.Cover == state.Exposed {
+			until, exposed = "now", exposed+1
+		}
+		if h.Late {
+			until, late = until+" LATE", late+1
+		}
+		var history []string
+		for _, p := range h.Periods {
+			history = append(history, p.Since.Format(time.RFC3339)+" "+string(p.Cover))
+		}
+		t.Add(h.Name, string(h.Cover), until, cmdutil.When(h.Heard), strings.Join(history, ", "))
+	}
+	return t, exposed, late
+}

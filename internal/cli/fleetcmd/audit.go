@@ -1,0 +1,154 @@
+package fleetcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/model/audit"
+)
+
+func NewAudit() *cobra.Command {
+	var verify, head bool
+	var expect string
+	cmd := &cobra.Command{
+		Use: "audit", Short: "Every act and refusal, in a hash chain", GroupID: "fleet", Args: cobra.NoArgs,
+	}
+	socket := cmdutil.ServerFlag(cmd)
+	format := cmdutil.OutputFlag(cmd)
+	cmd.Flags().BoolVar(&verify, "verify", false, "check the chain instead of printing it")
+	cmd.Flags().BoolVar(&head, "head", false, "print the chain's head, signed by the server, to be kept elsewhere")
+	cmd.Flags().StringVar(&expect, "expect", "", "with --verify: a head that was kept elsewhere, or a file of them; the chain must still have it")
+	cmd.MarkFlagsMutuallyExclusive("verify", "head")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		expects := cmd.Flags().Changed("expect") // also "", which a script has of a variable that is not set
+		if expects && !verify {
+			return cmdutil.WithHint(errors.New("--expect is for checking the chain"), "give --verify, too")
+		}
+		if head {
+			var h api.AuditHead
+			if err := cmdutil.Dial(*socket).Get(cmd.Context(), api.PathAuditHead, nil, &h); err != nil {
+				return err
+			}
+			_, err := fmt.Fprintln(cmd.OutOrStdout(), h.Head)
+			return err
+		}
+		var known []audit.Sealed
+		if expects {
+			var err error
+			if known, err = expected(cmd.Context(), cmdutil.Dial(*socket), expect); err != nil {
+				return err
+			}
+		}
+		records, err := AuditTrail(cmd.Context(), cmdutil.Dial(*socket))
+		if err != nil {
+			return err
+		}
+		if verify {
+			return verifyAudit(cmd, records, known)
+		}
+		t := cmdutil.Table{Head: []string{"SEQ", "WHEN", "WHO", "WHAT", "TARGET", "OUTCOME", "REASON"}}
+		called := strings.NewReplacer()
+		if *format == "table" {
+			called = namesOfHosts(cmd.Context(), cmdutil.Dial(*socket))
+		}
+		for _, r := range records {
+			t.Add(fmt.Sprint(r.Seq), cmdutil.When(r.When), called.Replace(r.Who.String()), r.What, called.Replace(r.Target), string(r.Outcome), called.Replace(r.Reason))
+		}
+		return cmdutil.Write(cmd.OutOrStdout(), *format, records, t)
+	}
+	return cmd
+}
+
+// namesOfHosts replaces the ids of hosts by their names. One that is gone keeps its id.
+func namesOfHosts(ctx context.Context, c *cmdutil.Client) *strings.Replacer {
+	var hosts []api.Host
+	_ = c.Get(ctx, api.PathHosts, nil, &hosts) // without them ids are shown
+	var pairs []string
+	for _, h := range hosts {
+		pairs = append(pairs, string(h.ID), h.Name)
+	}
+	return strings.NewReplacer(pairs...)
+}
+
+// AuditTrail reads the whole chain, page by page.
+func AuditTrail(ctx context.Context, c *cmdutil.Client) ([]audit.Record, error) {
+	records := []audit.Record{}
+	for {
+		var after uint64
+		if n := len(records); n > 0 {
+			after = records[n-1].Seq
+		}
+		var page api.AuditPage
+		if err := c.Get(ctx, api.PathAudit, url.Values{"after": {fmt.Sprint(after)}}, &page); err != nil {
+			return nil, err
+		}
+		if len(page.Records) == 0 {
+			return records, nil
+		}
+		records = append(records, page.Records...)
+	}
+}
+
+// expected reads the heads that were kept elsewhere: one, or all in a file. One that
+// another server has signed says nothing of this one.
+func expected(ctx context.Context, c *cmdutil.Client, from string) ([]audit.Sealed, error) {
+	kept := make([]audit.Sealed, 1)
+	f, err := os.Open(from)
+	switch {
+	case err == nil:
+		defer f.Close()
+		kept, err = audit.Heads(f)
+	case errors.Is(err, fs.ErrNotExist):
+		kept[0], err = audit.ParseHead(from)
+	}
+	if err != nil {
+		return nil, cmdutil.WithHint(err, "afloat audit --head prints one; afloat server --audit-to keeps them where you say")
+	}
+	var now api.AuditHead
+	if err := c.Get(ctx, api.PathAuditHead, nil, &now); err != nil {
+		return nil, err
+	}
+	own, err := audit.ParseHead(now.Head)
+	if err != nil {
+		return nil, err
+	}
+	for _, h := range kept {
+		if h.Key != nil && !own.Key.Equal(h.Key) {
+			return nil, cmdutil.WithHint(fmt.Errorf("the head of record %d, from %s, was signed by another server's key", h.Seq, cmdutil.When(h.At)),
+				"was this server's state made anew? Then its trail began anew, too. Give the heads of one server at a time")
+		}
+	}
+	return kept, nil
+}
+
+func verifyAudit(cmd *cobra.Command, records []audit.Record, known []audit.Sealed) error {
+	head, err := audit.Verify(records)
+	for i := 0; i < len(known) && err == nil; i++ {
+		err = known[i].Holds(records)
+	}
+	if err != nil {
+		return cmdutil.WithHint(err, "restore the state directory from a backup, and find out who can write to it")
+	}
+	says := "whoever can write to the server's disk can write such a chain anew: --expect compares it with heads that were kept elsewhere"
+	if n := len(known); n > 0 {
+		says = fmt.Sprintf("it has what %s kept elsewhere tell of, up to record %d", cmdutil.Counted(n, "head"), newest(known))
+	}
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), "the chain of %s holds; its head is %d:%s\n%s\n", cmdutil.Counted(int(head.Seq), "record"), head.Seq, head.Hash, says)
+	return err
+}
+
+func newest(heads []audit.Sealed) (seq uint64) {
+	for _, h := range heads {
+		seq = max(seq, h.Seq)
+	}
+	return seq
+}

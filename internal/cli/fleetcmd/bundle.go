@@ -1,0 +1,120 @@
+package fleetcmd
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/cli/buildcmd"
+	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+)
+
+func NewBundle() *cobra.Command {
+	cmd := &cobra.Command{Use: "bundle", Short: "The server's catalog of bundles", GroupID: "fleet"}
+	socket := cmdutil.ServerFlag(cmd)
+	cmd.AddCommand(newBundleAdd(socket), newBundleList(socket), newBundleWithdraw(socket), newBundleAllow(socket))
+	return cmd
+}
+
+func newBundleAdd(socket *string) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "add FILE...", Short: "Put signed bundles, or a publisher's list of withdrawals, into the catalog", Args: cobra.MinimumNArgs(1),
+		Example: "  afloat bundle add out.afloat\n  afloat bundle add publisher.withdrawals",
+	}
+	format := cmdutil.OutputFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		added := []api.Bundle{}
+		for _, name := range args {
+			file, err := input.Bytes(name, bundle.MaxFile)
+			if err != nil {
+				return fmt.Errorf("read bundle: %w", err)
+			}
+			if bundle.IsWithdrawals(file) {
+				if err := buildcmd.AddWithdrawals(cmd, cmdutil.Dial(*socket), file); err != nil {
+					return fmt.Errorf("%s: %w", name, err)
+				}
+				continue
+			}
+			var b api.Bundle
+			if err := cmdutil.Dial(*socket).Do(cmd.Context(), http.MethodPost, api.PathBundles, nil, bytes.NewReader(file), &b); err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
+			added = append(added, b)
+		}
+		if len(added) == 0 {
+			return nil // lists of withdrawals only, which have said so
+		}
+		return cmdutil.Write(cmd.OutOrStdout(), *format, added, bundleTable(added))
+	}
+	return cmd
+}
+
+func bundleTable(bundles []api.Bundle) cmdutil.Table {
+	t := cmdutil.Table{Head: []string{"DIGEST", "NAME", "KERNEL", "STATE", "SIZE", "CVES", "REBOOT", "ADDED", "CHANGES"}}
+	for _, b := range bundles {
+		var changes []string
+		for _, f := range b.Manifest.Functions {
+			changes = append(changes, f.Name)
+		}
+		t.Add(b.Digest.Short(), b.Manifest.Name, b.Manifest.Kernel.String(), b.State,
+			fmt.Sprint(b.Size), strings.Join(b.Manifest.CVEs, ","), string(b.Manifest.Reboot), cmdutil.When(b.Added), cmdutil.FirstOf(changes, 3, len(changes)))
+	}
+	return t
+}
+
+func newBundleList(socket *string) *cobra.Command {
+	cmd := &cobra.Command{Use: "list", Short: "List the catalog", Args: cobra.NoArgs}
+	format := cmdutil.OutputFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		bundles := []api.Bundle{}
+		if err := cmdutil.Dial(*socket).Get(cmd.Context(), api.PathBundles, nil, &bundles); err != nil {
+			return err
+		}
+		return cmdutil.Write(cmd.OutOrStdout(), *format, bundles, bundleTable(bundles))
+	}
+	return cmd
+}
+
+func newBundleWithdraw(socket *string) *cobra.Command {
+	var reason string
+	cmd := &cobra.Command{
+		Use: "withdraw BUNDLE", Short: "Make every host refuse a bundle, by its name or digest, for ever", Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var b api.Bundle
+			if err := cmdutil.Dial(*socket).Post(cmd.Context(), api.PathWithdraw, api.Named{ID: args[0], Reason: reason}, &b); err != nil {
+				return err
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "bundle %s (%s) is withdrawn\n", b.Digest.Short(), b.Manifest.Name)
+			return notFollowed(b.Shards)
+		},
+	}
+	cmd.Flags().StringVar(&reason, "reason", "", "why, for the audit")
+	return cmd
+}
+
+func newBundleAllow(socket *string) *cobra.Command {
+	var reason string
+	cmd := &cobra.Command{
+		Use: "allow BUNDLE --reason WHY", Short: "Let back what a rollout reverted", Args: cobra.ExactArgs(1),
+		Long: `A bundle, kernel or module that a rollout has reverted is kept out from then on,
+whether the gate or a person reverted it. This lets it back, for a new rollout.
+What was withdrawn stays out.`,
+		Example: `  afloat bundle allow 2026-11-ext4 --reason "the crash was a bad disk"
+  afloat bundle allow "kernel 6.1.192-2" --reason "the racks had lost power"`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := cmdutil.Dial(*socket).Post(cmd.Context(), api.PathAllow, api.Named{ID: args[0], Reason: reason}, nil); err != nil {
+				return err
+			}
+			_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s may be rolled out again\n", args[0])
+			return err
+		},
+	}
+	cmd.Flags().StringVar(&reason, "reason", "", "why, for the audit")
+	return cmd
+}

@@ -1,0 +1,81 @@
+package fleetcmd
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+)
+
+func newHostsLabel(socket *string) *cobra.Command {
+	var req api.HostLabel
+	var all bool
+	cmd := &cobra.Command{
+		Use: "label [HOST] KEY=VALUE ... KEY- ...", Short: "Bind labels that hosts are selected by",
+		Long: `Binds labels to one host, or to all that --select or --all names; KEY- takes one
+off. Hosts are selected only by labels that a token or an admin bound. What a
+host says of itself is its claim: --accept takes it over, as it is now.`,
+		Example: `  afloat hosts label web1 tier=rc rack-
+  afloat hosts label --accept zone,rack --all`,
+	}
+	f := cmd.Flags()
+	f.StringVar(&req.Select, "select", "", "which hosts, for example env=prod")
+	f.BoolVar(&all, "all", false, "every host")
+	f.StringSliceVar(&req.Accept, "accept", nil, "KEY whose value is taken over from what each host says of itself; may be given again")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := whichHosts(&req, all, &args); err != nil {
+			return err
+		}
+		args = splitAtCommas(args)
+		bind := slices.DeleteFunc(slices.Clone(args), func(a string) bool { return strings.HasSuffix(a, "-") && !strings.Contains(a, "=") })
+		for _, a := range args {
+			if !slices.Contains(bind, a) {
+				req.Remove = append(req.Remove, strings.TrimSuffix(a, "-"))
+			}
+		}
+		var err error
+		if req.Set, err = cmdutil.ParseLabels(bind); err != nil {
+			return err
+		}
+		var changed api.Changed
+		if err := cmdutil.Dial(*socket).Post(cmd.Context(), api.PathHostLabel, req, &changed); err != nil {
+			return err
+		}
+		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s labelled anew\n", cmdutil.Counted(len(changed.Hosts), "host"))
+		return err
+	}
+	return cmd
+}
+
+// splitAtCommas accepts a=1,b=2 as two labels, as token create --label does.
+func splitAtCommas(args []string) (words []string) {
+	for _, arg := range args {
+		for word := range strings.SplitSeq(arg, ",") {
+			if word = strings.TrimSpace(word); word != "" {
+				words = append(words, word)
+			}
+		}
+	}
+	return words
+}
+
+// whichHosts takes the host's name off the arguments unless a flag says which are meant.
+func whichHosts(req *api.HostLabel, all bool, args *[]string) error {
+	selected := strings.TrimSpace(req.Select) != ""
+	if all && selected {
+		return cmdutil.WithHint(errors.New("cannot tell which hosts are meant"), "give --select or --all, not both")
+	}
+	if all || selected {
+		return nil
+	}
+	if len(*args) == 0 || strings.Contains((*args)[0], "=") {
+		return cmdutil.WithHint(errors.New("cannot tell which hosts are meant"), "give a HOST first, or --select env=prod or the like, or --all for every host")
+	}
+	req.Host, *args = (*args)[0], (*args)[1:]
+	return nil
+}

@@ -1,0 +1,30 @@
+package fleetcmd
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+)
+
+func NewWeb() *cobra.Command {
+	cmd := &cobra.Command{Use: "web", Short: "Print a link that signs you in with a browser", GroupID: "fleet", Args: cobra.NoArgs,
+		Long: "Print a link that signs you in with a browser, once and within five minutes, as who you are here and with your role.\n" +
+			"Unless the server has --tls-cert or is behind a reverse proxy, the browser warns about its certificate."}
+	socket, format := cmdutil.ServerFlag(cmd), cmdutil.OutputFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		var link api.SignIn
+		if err := cmdutil.Dial(*socket).Post(cmd.Context(), api.PathSignIn, struct{}{}, &link); err != nil {
+			return err
+		}
+		if *format != "table" {
+			return cmdutil.Write(cmd.OutOrStdout(), *format, link, cmdutil.Table{})
+		}
+		_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s\n(once, until %s)\n", link.URL, link.Expires.Local().Format(time.TimeOnly))
+		return err
+	}
+	return cmd
+}

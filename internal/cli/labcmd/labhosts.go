@@ -1,0 +1,117 @@
+package labcmd
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/afloat-project/afloat/internal/builder/kit"
+	"github.com/afloat-project/afloat/internal/cli/buildcmd"
+	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/lab"
+	"github.com/afloat-project/afloat/internal/lab/image"
+)
+
+const (
+	tierFast = "fast"
+	tierFull = "full"
+)
+
+// perHost reads the values of a flag that sets something for all hosts, or for
+// one: VALUE or HOST=VALUE. The last one counts.
+func perHost(given []string, hosts []lab.HostConfig) ([]string, error) {
+	values := make([]string, len(hosts))
+	own := map[string]string{}
+	for _, v := range given {
+		if host, value, ok := strings.Cut(v, "="); ok && !strings.Contains(host, ":") {
+			own[host] = value
+			continue
+		}
+		for i := range values {
+			values[i] = v
+		}
+	}
+	for i, h := range hosts {
+		if value, ok := own[h.Name]; ok {
+			values[i] = value
+			delete(own, h.Name)
+		}
+	}
+	for host := range own {
+		return nil, cmdutil.WithHint(fmt.Errorf("cannot set anything of %s: the lab has no such host", host), "hosts are h1 to h%d", len(hosts))
+	}
+	return values, nil
+}
+
+// hostKind is what --tier and --kernel say of a host.
+type hostKind struct{ tier, kernel string }
+
+func (o labUpOptions) kinds(hosts []lab.HostConfig) ([]hostKind, error) {
+	tiers, err := perHost(o.tiers, hosts)
+	if err != nil {
+		return nil, err
+	}
+	kernels, err := perHost(o.kernels, hosts)
+	if err != nil {
+		return nil, err
+	}
+	kinds := make([]hostKind, len(hosts))
+	for i, h := range hosts {
+		kinds[i] = hostKind{tiers[i], kernels[i]}
+		switch {
+		case tiers[i] != tierFast && tiers[i] != tierFull:
+			return nil, cmdutil.WithHint(fmt.Errorf("%s cannot be of tier %q", h.Name, tiers[i]), "--tier takes fast or full")
+		case tiers[i] == tierFast && kernels[i] == "":
+			return nil, cmdutil.WithHint(fmt.Errorf("cannot tell which kernel %s runs", h.Name), "--kernel debian:6.1.0-47-amd64; `afloat kernel list --archive` lists what there is")
+		}
+	}
+	return kinds, nil
+}
+
+// setKernels gives each host its kernel, or the image that has it. Each is fetched or made once.
+func (o labUpOptions) setKernels(cmd *cobra.Command, hosts []lab.HostConfig, kinds []hostKind) error {
+	have := map[hostKind]lab.HostConfig{}
+	for i, kind := range kinds {
+		h, ok := have[kind]
+		if !ok {
+			var err error
+			if kind.tier == tierFull {
+				h, err = o.fullHost(cmd, kind.kernel)
+			} else {
+				h, err = fastHost(cmd, kind.kernel)
+			}
+			if err != nil {
+				return err
+			}
+			have[kind] = h
+		}
+		hosts[i].Kernel, hosts[i].Image = h.Kernel, h.Image
+	}
+	return nil
+}
+
+func fastHost(cmd *cobra.Command, ref string) (lab.HostConfig, error) {
+	cache, err := buildcmd.KitCache(cmd.ErrOrStderr(), kit.UserPackages())
+	if err != nil {
+		return lab.HostConfig{}, err
+	}
+	k, err := buildcmd.FetchKit(cmd, cache, ref)
+	if err != nil {
+		return lab.HostConfig{}, err
+	}
+	return lab.HostConfig{Kernel: lab.KernelOf(k)}, nil
+}
+
+func (o labUpOptions) fullHost(cmd *cobra.Command, ref string) (lab.HostConfig, error) {
+	cache, err := buildcmd.KitCache(cmd.ErrOrStderr(), "")
+	if err != nil {
+		return lab.HostConfig{}, err
+	}
+	path, kernels, err := image.Spec{Kernel: ref, Packages: o.installed}.Get(cmd.Context(), cache, func(line string) { fmt.Fprintln(cmd.ErrOrStderr(), line) })
+	if err != nil {
+		return lab.HostConfig{}, buildcmd.ExplainKit(err)
+	}
+	old := kernels.Old.Ref
+	return lab.HostConfig{Image: path, Kernel: lab.Kernel{Name: old.String(), Release: old.Release}}, nil
+}

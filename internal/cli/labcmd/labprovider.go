@@ -1,0 +1,58 @@
+package labcmd
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/lab"
+	"github.com/afloat-project/afloat/internal/server/provider"
+)
+
+func newLabProvider(dir *string) *cobra.Command {
+	var runFlags []string
+	cmd := &cobra.Command{
+		Use:   "provider create|retire|discard",
+		Short: "Make the lab's machines for its server, and take them away",
+		Long: `What the lab's own server calls to replace hosts (afloat server --provider), if the
+lab has places for further machines: afloat lab up --spares 1. Reads JSON and writes
+JSON, as docs/how-to/replace-machines.md says.`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			l, err := openLab(*dir)
+			if err != nil {
+				return err
+			}
+			var r provider.Request
+			if err := json.NewDecoder(io.LimitReader(cmd.InOrStdin(), 1<<20)).Decode(&r); err != nil {
+				return fmt.Errorf("read the request: %w", err)
+			}
+			return labHint(provide(cmd.Context(), cmd.OutOrStdout(), lab.Provider{Lab: l, RunFlags: runFlags}, args[0], r))
+		},
+	}
+	cmd.Flags().StringArrayVar(&runFlags, "agent-flag", nil, "flag of afloat-agent run on new machines; may be given again")
+	return cmd
+}
+
+func provide(ctx context.Context, out io.Writer, p lab.Provider, what string, r provider.Request) error {
+	switch what {
+	case "create":
+		if r.Join == nil {
+			return fmt.Errorf("cannot make a machine: the request has no join")
+		}
+		m, err := p.Create(ctx, r)
+		if err != nil {
+			return err
+		}
+		return json.NewEncoder(out).Encode(m)
+	case "retire":
+		return p.Retire(ctx, r)
+	case "discard":
+		return p.Discard(ctx, r)
+	}
+	return cmdutil.WithHint(fmt.Errorf("cannot do %q", what), "create, retire or discard")
+}

@@ -1,0 +1,332 @@
+package labcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/cli/buildcmd"
+	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/lab"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+type labUpOptions struct {
+	hosts      int
+	bare       bool
+	tiers      []string
+	kernels    []string
+	publishers []string
+	labels     []string
+	modules    []string
+	loadable   []string
+	mode       string
+	server     string
+	token      string
+	agent      string
+	pkg        string
+	installed  []string
+	agentFlags []string
+	memory     int
+	open       []int
+	spares     int
+}
+
+func newLabUp(dir *string) *cobra.Command {
+	var o labUpOptions
+	cmd := &cobra.Command{
+		Use:   "up",
+		Short: "Boot the lab's hosts, and return when they take traffic",
+		Long: `Boots the hosts h1, h2 ... and a load balancer in front of them, starts an afloat
+server for them unless --server names one, and lets their agents join it.
+
+A host of the fast tier is a kernel with little more than the agent, and answers in
+seconds. One of the full tier is a Debian that boots by GRUB and systemd, has the
+next kernel installed too, and got the agent from its package; its disk begins as a
+copy of one that is made once, in some minutes.
+
+Run again it starts what does not run, on the same disks.`,
+		Example: `  afloat keygen -o publisher
+  afloat lab up --hosts 3 --kernel debian:6.1.0-47-amd64 --publisher-key publisher.pub
+  afloat lab up --kernel debian:6.1.0-47-amd64 --kernel h3=debian:6.1.0-47-cloud-amd64 --label h1:tier=canary
+  afloat lab up --tier full --hosts 1`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return labHint(labUp(cmd, *dir, o)) },
+	}
+	f := cmd.Flags()
+	f.IntVar(&o.hosts, "hosts", 3, "number of hosts")
+	f.IntVar(&o.spares, "spares", 0, "places for further machines: the lab's server makes some there to replace hosts")
+	f.StringArrayVar(&o.tiers, "tier", []string{tierFast}, "fast or full for all hosts, or HOST=TIER for one; may be given again")
+	f.StringArrayVar(&o.kernels, "kernel", nil, "kernel of all hosts, or HOST=KERNEL for one; may be given again")
+	f.StringArrayVar(&o.publishers, "publisher-key", nil, "publisher's public key to pin on the hosts; may be given again (default: one is made)")
+	f.StringArrayVar(&o.labels, "label", nil, "[HOST:]KEY=VALUE that hosts carry; may be given again")
+	f.StringArrayVar(&o.loadable, "loadable", nil, "kernel module that hosts have on disk and load on demand, to try afloat shield; may be given again")
+	f.StringArrayVar(&o.modules, "module", nil, "kernel module that hosts load at boot; may be given again. With netconsole the server hears the last words of their kernels")
+	f.StringVar(&o.mode, "mode", string(fleet.ModeAct), "mode the agents join in: observe or act")
+	f.BoolVar(&o.bare, "bare", false, "leave the hosts without an agent and start no server, to try how both are installed")
+	f.StringVar(&o.server, "server", "", "URL of a running server to join, as hosts reach it (this machine is 10.0.2.2); needs --token")
+	f.StringVar(&o.token, "token", "", "join token of --server, good for all hosts")
+	f.StringVar(&o.agent, "agent", "", "the static afloat-agent (default: the one beside this program)")
+	f.StringVar(&o.pkg, "package", "", "the agent's .deb, for full hosts (default: the one beside this program)")
+	f.StringSliceVar(&o.installed, "install", nil, "further Debian packages that full hosts have from the start: etcd-server,postgresql")
+	f.StringArrayVar(&o.agentFlags, "agent-flag", nil, "flag of afloat-agent run, such as --proven-after=10s; may be given again")
+	f.IntVar(&o.memory, "memory", 0, "MB of memory of each host (default 224, full hosts 1024 at least)")
+	f.IntSliceVar(&o.open, "open", nil, "ports of the hosts that this machine, and as 10.0.2.2 the other hosts, reach: lab status -o json says where")
+	return cmd
+}
+
+func labUp(cmd *cobra.Command, dir string, o labUpOptions) error {
+	ctx, out := cmd.Context(), cmd.ErrOrStderr()
+	l, err := lab.Open(dir)
+	if errors.Is(err, lab.ErrNoLab) {
+		l, err = makeLab(cmd, dir, o)
+	} else if err == nil && (len(o.modules)+len(o.loadable) > 0 || o.memory > 0) {
+		fmt.Fprintf(out, "the lab in %s is there already, with the hosts as they were made: afloat lab down, without --keep, ends it\n", dir)
+	}
+	if err != nil {
+		return err
+	}
+	l.Notify(func(line string) { fmt.Fprintln(out, line) })
+	if err := o.copyPublishers(l); err != nil {
+		return err
+	}
+	if o.server == "" && !o.bare {
+		if err := startLabServer(ctx, l); err != nil {
+			return err
+		}
+	}
+	if err := l.Up(ctx); err != nil || o.bare {
+		return err
+	}
+	if err := o.join(ctx, l); err != nil {
+		return err
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "service: %s\nexport AFLOAT_LAB=%s", l.Proxy().URL(), l.Dir())
+	if o.server == "" { // else it is known where the operator's own is
+		fmt.Fprintf(cmd.OutOrStdout(), " AFLOAT_SOCKET=%s", l.ServerSocket())
+	}
+	fmt.Fprintln(cmd.OutOrStdout())
+	return nil
+}
+
+// checkDeb finds a package that is none now, not when the first host has booted.
+func checkDeb(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return fmt.Errorf("find the agent's package: %w", err)
+	}
+	defer f.Close()
+	const magic = "!<arch>\n"
+	head := make([]byte, len(magic))
+	if _, err := io.ReadFull(f, head); err != nil || string(head) != magic {
+		return cmdutil.WithHint(fmt.Errorf("%s is no Debian package", path), "make packages writes bin/afloat-agent.deb")
+	}
+	return nil
+}
+
+func makeLab(cmd *cobra.Command, dir string, o labUpOptions) (*lab.Lab, error) {
+	if o.pkg != "" {
+		var err error
+		if o.pkg, err = filepath.Abs(o.pkg); err != nil {
+			return nil, fmt.Errorf("find the agent's package: %w", err)
+		}
+		if err := checkDeb(o.pkg); err != nil {
+			return nil, err
+		}
+	}
+	if o.hosts < 1 || o.spares < 0 || o.hosts+o.spares > 16 {
+		return nil, cmdutil.WithHint(fmt.Errorf("cannot run %d hosts", o.hosts), "--hosts takes 1 to 16, with --spares")
+	}
+	hosts := lab.Hosts(o.hosts+o.spares, lab.Kernel{})
+	kinds, err := o.kinds(hosts)
+	if err != nil {
+		return nil, err
+	}
+	guest, err := cmdutil.Beside("lab-guest", "make build")
+	if err != nil {
+		return nil, err
+	}
+	cfg := lab.Config{Hosts: hosts, Guest: guest, Agent: o.agent, Package: o.pkg, Modules: o.modules, Loadable: o.loadable, MemoryMB: o.memory, Open: o.open}
+	if cfg.Agent == "" {
+		if cfg.Agent, err = cmdutil.Beside("afloat-agent", "make build"); err != nil {
+			return nil, err
+		}
+	}
+	if cfg.Package == "" && slices.ContainsFunc(kinds, func(k hostKind) bool { return k.tier == tierFull }) {
+		if cfg.Package, err = cmdutil.Beside("afloat-agent.deb", "make packages"); err != nil {
+			return nil, err
+		}
+	}
+	if err := o.setKernels(cmd, hosts, kinds); err != nil {
+		return nil, err
+	}
+	l, err := lab.New(dir, cfg)
+	if errors.Is(err, lab.ErrNoModule) {
+		return nil, cmdutil.WithHint(err, "--module and --loadable take names as /proc/modules shows them")
+	}
+	if err != nil || o.spares == 0 {
+		return l, err
+	}
+	return l, o.vacate(cmd.Context(), l)
+}
+
+// vacate leaves places for machines that the lab's server has made.
+func (o labUpOptions) vacate(ctx context.Context, l *lab.Lab) error {
+	for _, h := range l.Hosts()[o.hosts:] {
+		if err := h.Vacate(ctx); err != nil {
+			return err
+		}
+	}
+	self, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("find own program: %w", err)
+	}
+	return l.WriteProvider(self, o.runFlags())
+}
+
+// runFlags are those of the agents. Where there are places for others, all can be replaced.
+func (o labUpOptions) runFlags() []string {
+	if o.spares == 0 {
+		return o.agentFlags
+	}
+	return append(slices.Clip(o.agentFlags), "--replaceable")
+}
+
+// copyPublishers keeps the keys in the lab, for its server and for hosts that join
+// later. A lab without any gets one of its own.
+func (o labUpOptions) copyPublishers(l *lab.Lab) error {
+	if err := os.MkdirAll(l.PublishersDir(), 0o755); err != nil {
+		return fmt.Errorf("keep publisher's key: %w", err)
+	}
+	for _, path := range o.publishers {
+		content, err := input.Text(path, input.MaxSecret)
+		if err != nil {
+			return cmdutil.WithHint(fmt.Errorf("read publisher's key: %w", err), "afloat keygen -o PATH makes PATH.pub")
+		}
+		if _, err := bundle.ParsePublicKey(content); err != nil {
+			return cmdutil.WithHint(fmt.Errorf("read publisher's key %s: %w", path, err), "give the .pub file that afloat keygen made")
+		}
+		name := strings.TrimSuffix(filepath.Base(path), ".pub") + ".pub"
+		if err := os.WriteFile(filepath.Join(l.PublishersDir(), name), content, 0o644); err != nil {
+			return fmt.Errorf("keep publisher's key: %w", err)
+		}
+	}
+	if keys, err := filepath.Glob(filepath.Join(l.PublishersDir(), "*.pub")); err != nil || len(keys) > 0 {
+		return err
+	}
+	_, err := buildcmd.WriteKeys(filepath.Join(l.PublishersDir(), "lab.key"))
+	return err
+}
+
+// startLabServer starts this same program as the lab's server and waits until it answers.
+func startLabServer(ctx context.Context, l *lab.Lab) error {
+	self, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("find own program: %w", err)
+	}
+	if err := l.StartServer(self); err != nil {
+		return err
+	}
+	const limit = time.Minute
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no answer within %v", limit))
+	defer cancel()
+	tick := time.NewTicker(100 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		var status api.Status
+		err := cmdutil.Dial(l.ServerSocket()).Get(ctx, api.PathStatus, nil, &status)
+		if err == nil {
+			return nil
+		}
+		if !l.ServerRunning() {
+			return cmdutil.WithHint(errors.New("the lab's server ended"), "see %s", l.ServerLog())
+		}
+		select {
+		case <-ctx.Done():
+			return cmdutil.WithHint(fmt.Errorf("wait for the lab's server: %w", errors.Join(context.Cause(ctx), err)), "see %s", l.ServerLog())
+		case <-tick.C:
+		}
+	}
+}
+
+// join lets every host join that has not, with one token each so that the
+// token's labels are that host's own.
+func (o labUpOptions) join(ctx context.Context, l *lab.Lab) error {
+	labels, err := o.labelsOf(l)
+	if err != nil {
+		return err
+	}
+	keys, err := l.Publishers()
+	if err != nil {
+		return err
+	}
+	for _, h := range l.Hosts() {
+		if h.Vacant() {
+			continue
+		}
+		joined, err := h.Joined(ctx)
+		if err != nil || joined {
+			if err != nil {
+				return err
+			}
+			continue
+		}
+		if err := o.joinHost(ctx, l, h, labels[h.Name], keys); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (o labUpOptions) joinHost(ctx context.Context, l *lab.Lab, h *lab.Host, labels fleet.Labels, keys []lab.Publisher) error {
+	j := lab.Join{Server: o.server, Token: o.token, RunFlags: o.runFlags(), Publishers: keys}
+	if o.server == "" {
+		var made api.TokenMade
+		req := api.NewToken{Mode: fleet.Mode(o.mode), Labels: labels}
+		if err := cmdutil.Dial(l.ServerSocket()).Post(ctx, api.PathTokens, req, &made); err != nil {
+			return err
+		}
+		j.Server, j.Token = made.Server, made.Token
+	}
+	return h.Join(ctx, j)
+}
+
+// labelsOf reads --label: without a HOST a label is every host's.
+func (o labUpOptions) labelsOf(l *lab.Lab) (map[string]fleet.Labels, error) {
+	labels := map[string]fleet.Labels{}
+	for _, h := range l.Hosts() {
+		labels[h.Name] = fleet.Labels{"name": h.Name}
+	}
+	for _, given := range o.labels {
+		host, pair, one := strings.Cut(given, ":")
+		if !one {
+			host, pair = "", given
+		}
+		if one && labels[host] == nil {
+			return nil, cmdutil.WithHint(fmt.Errorf("cannot label %s: the lab has no such host", host), "hosts: %s", strings.Join(labHostNames(l), " "))
+		}
+		parsed, err := cmdutil.ParseLabels([]string{pair})
+		if err != nil {
+			return nil, err
+		}
+		for name := range labels {
+			for k, v := range parsed {
+				if host == "" || host == name {
+					labels[name][k] = v
+				}
+			}
+		}
+	}
+	return labels, nil
+}

@@ -1,0 +1,153 @@
+package servercmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/engine/shards"
+	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/store"
+)
+
+func NewCluster() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "cluster", Short: "Keep everything on a NATS cluster, for several servers", GroupID: "run", Args: cobra.NoArgs,
+		Long: `One server keeps everything durable itself. On a NATS cluster with JetStream it
+outlives any one machine: there may be several servers then, of which one leads,
+and another takes over within seconds.`,
+	}
+	cmd.AddCommand(newClusterAccounts(), newClusterInit(), newClusterMove(), newClusterForget())
+	return cmd
+}
+
+// clusterFlags say where a cluster is.
+func clusterFlags(f *pflag.FlagSet, c *store.Cluster) {
+	f.StringSliceVar(&c.URLs, "nats", nil, "addresses of a NATS cluster that keeps everything durable, for several servers, such as nats://n1:4222,nats://n2:4222")
+	f.StringVar(&c.Creds, "nats-creds", "", "file with the credentials for that cluster")
+	f.StringVar(&c.CA, "nats-ca", "", "file with the CA of that cluster's certificates (default: those that this machine trusts)")
+	f.StringVar(&c.Cert, "nats-cert", "", "PEM file with a client certificate, for a cluster that verifies clients")
+	f.StringVar(&c.Key, "nats-key", "", "PEM file with the key of --nats-cert (default: the same file)")
+	f.IntVar(&c.Replicas, "nats-replicas", 3, "on how many of its nodes everything is kept; the first to come decides it")
+}
+
+func newClusterAccounts() *cobra.Command {
+	return &cobra.Command{
+		Use: "accounts DIR ACCOUNT...", Short: "Make NATS accounts with the permissions that afloat needs", Args: cobra.MinimumNArgs(2),
+		Long: `Writes ACCOUNT.creds for each account, and afloat.conf, which the nodes of the
+cluster include. A fleet needs one account; a fleet in shards one for each, and
+one where they meet. Credentials that are in DIR stay, so it may be repeated.`,
+		Example: "  afloat cluster accounts nats-accounts fleet\n  afloat cluster accounts nats-accounts eu us shards",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return writeAccounts(cmd.OutOrStdout(), args[0], args[1:])
+		},
+	}
+}
+
+func writeAccounts(out io.Writer, dir string, names []string) error {
+	for _, name := range names {
+		if !shards.Word(name) {
+			return cmdutil.WithHint(fmt.Errorf("cannot name an account %.80q", name), "take at most 63 letters, digits, - and _")
+		}
+	}
+	creds, err := store.WriteAccounts(dir, names)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(out, "for the servers, in %s: %s\nfor each NATS node: put %s beside its configuration, add this there, and restart it\n  accounts { include %s }\n",
+		dir, strings.Join(creds, ", "), filepath.Join(dir, store.AccountsFile), store.AccountsFile)
+	return err
+}
+
+func newClusterInit() *cobra.Command {
+	var c store.Cluster
+	var monitors []string
+	cmd := &cobra.Command{
+		Use: "init --nats URLS", Short: "Check a NATS cluster, and make what afloat needs there", Args: cobra.NoArgs,
+		Long: `Checks whether the cluster can keep what must not be lost, and makes the streams
+that are missing. It changes nothing that is there, and may be repeated.`,
+		Example: "  afloat cluster init --nats nats://n1:4222,nats://n2:4222,nats://n3:4222 --monitor http://n1:8222,http://n2:8222,http://n3:8222",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return initCluster(cmd.Context(), cmd.OutOrStdout(), c, monitors)
+		},
+	}
+	clusterFlags(cmd.Flags(), &c)
+	_ = cmd.MarkFlagRequired("nats")
+	cmd.Flags().StringSliceVar(&monitors, "monitor", nil, "monitoring address of each node, such as http://n1:8222: only there a node says whether it writes everything to its disk at once")
+	return cmd
+}
+
+func initCluster(ctx context.Context, out io.Writer, c store.Cluster, monitors []string) error {
+	nc, err := c.Dial("init", slog.New(slog.DiscardHandler))
+	if err != nil {
+		return cmdutil.WithHint(err, "give --nats the client addresses of its nodes, and --nats-creds if it wants to know who comes: afloat cluster accounts makes them")
+	}
+	defer nc.Close()
+	bad := 0
+	for check := range store.CheckCluster(ctx, nc, c, monitors) {
+		fmt.Fprintf(out, "%-4s %s\n", check.Verdict, check.Text)
+		if check.Hint != "" {
+			fmt.Fprintf(out, "     %s\n", check.Hint)
+		}
+		if check.Verdict == store.CheckBad {
+			bad++
+		}
+	}
+	if bad > 0 {
+		return fmt.Errorf("the cluster is not fit for afloat yet: %s to mend", cmdutil.Counted(bad, "thing"))
+	}
+	return nil
+}
+
+func newClusterMove() *cobra.Command {
+	var c store.Cluster
+	var state string
+	var back bool
+	cmd := &cobra.Command{
+		Use: "move --nats URLS", Short: "Move what a server keeps to a cluster, or back", Args: cobra.NoArgs,
+		Long: `Copies everything that the server keeps in its state directory to the cluster.
+The server must be stopped meanwhile, which takes seconds; hosts go on without
+it, and come back to it. Start it with the same --nats then.
+
+With --back it copies everything from the cluster into the state directory. All
+servers must be stopped; start one of them without --nats then.`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return moveCluster(cmd.Context(), cmd.OutOrStdout(), state, c, back)
+		},
+	}
+	clusterFlags(cmd.Flags(), &c)
+	_ = cmd.MarkFlagRequired("nats")
+	cmd.Flags().StringVar(&state, "state", stateOfServer(), "state directory")
+	cmd.Flags().BoolVar(&back, "back", false, "from the cluster into the state directory")
+	return cmd
+}
+
+func moveCluster(ctx context.Context, out io.Writer, state string, c store.Cluster, back bool) error {
+	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	each := func(stream string, entries uint64) {
+		fmt.Fprintf(out, "%-22s %s\n", stream, cmdutil.Counted(int(entries), "record"))
+	}
+	err := server.Move(ctx, server.Config{Dir: state, Cluster: &c, Log: log, NATSListen: "127.0.0.1:0"}, back, each)
+	switch {
+	case errors.Is(err, server.ErrRunning):
+		return cmdutil.WithHint(err, "stop the server first, and start it again when this is done: hosts go on meanwhile")
+	case errors.Is(err, store.ErrTaken):
+		return cmdutil.WithHint(err, "a fleet lives there, or a server runs on it: stop that server, or take a new account (afloat cluster accounts), as for a restored backup")
+	case err != nil:
+		return explainOpen(err, state)
+	case back:
+		fmt.Fprintln(out, "everything is back: start one server without --nats, and the others no more")
+		return nil
+	}
+	fmt.Fprintln(out, "everything is on the cluster: start the server again, with the same --nats")
+	return nil
+}

@@ -1,0 +1,93 @@
+package servercmd
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/host/crash"
+	"github.com/afloat-project/afloat/internal/host/netconsole"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+func NewNetconsole() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "netconsole", Short: "Print the kernel logs that any hosts send, and their faults", GroupID: "run", Args: cobra.NoArgs,
+		Long:    "Hosts without afloat's agent can send their kernel log, too, by the kernel's own netconsole:\n\n  modprobe netconsole netconsole=+@/eth0,6666@ADDRESS/\n\nEverybody who sends is heard, so this is to be read, and never counts as evidence in a rollout: that\ncomes by the agents, to `afloat server --listen-netconsole`.",
+		Example: "  afloat netconsole\n  afloat netconsole --faults -o json",
+	}
+	listen := cmd.Flags().String("listen", ":6666", "UDP `address` to receive at")
+	faults := cmd.Flags().Bool("faults", false, "only faults, each with the signature that it has on every host")
+	format := cmdutil.OutputFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if err := checkListen("listen", *listen); err != nil {
+			return err
+		}
+		addr, err := net.ResolveUDPAddr("udp", *listen)
+		if err != nil {
+			return fmt.Errorf("--listen: %w", err)
+		}
+		conn, err := net.ListenUDP("udp", addr)
+		if err != nil {
+			return cmdutil.ListenCause(err)
+		}
+		defer conn.Close()
+		fmt.Fprintf(cmd.ErrOrStderr(), "listening at %s\n", conn.LocalAddr())
+		log := kernelLog{cmd.OutOrStdout(), *format, *faults}
+		r := netconsole.Receiver{Heard: log.fault, Read: log.line}
+		err = r.Run(cmd.Context(), conn)
+		fmt.Fprintf(cmd.ErrOrStderr(), "%s lost on the way\n", cmdutil.Counted(int(r.Lost.Load()), "line"))
+		return err
+	}
+	return cmd
+}
+
+// kernelLog prints what kernels say.
+type kernelLog struct {
+	out    io.Writer
+	format string
+	faults bool
+}
+
+// kernelSaid is one line or fault in JSON.
+type kernelSaid struct {
+	At        time.Time `json:"at"`
+	From      string    `json:"from"`
+	Level     int       `json:"level"`
+	Text      string    `json:"text"`
+	Signature string    `json:"signature,omitempty"`
+}
+
+func (k kernelLog) line(from fleet.HostID, l crash.Line) {
+	if !k.faults {
+		k.print(kernelSaid{From: string(from), Level: l.Level, Text: l.Text})
+	}
+}
+
+func (k kernelLog) fault(from fleet.HostID, f crash.Fault) {
+	k.print(kernelSaid{From: string(from), Text: f.Text, Signature: f.Signature})
+}
+
+func (k kernelLog) print(s kernelSaid) {
+	s.At = time.Now()
+	switch k.format {
+	case "json": // one a line
+		_ = json.NewEncoder(k.out).Encode(s)
+		return
+	case "yaml":
+		fmt.Fprintln(k.out, "---")
+		_ = cmdutil.Write(k.out, k.format, s, cmdutil.Table{})
+		return
+	}
+	text := wire.Plain(s.Text, len(s.Text))
+	if s.Signature != "" {
+		text = "FAULT " + s.Signature + ": " + text
+	}
+	fmt.Fprintf(k.out, "%s %-15s %s\n", s.At.Format(time.TimeOnly), s.From, text)
+}

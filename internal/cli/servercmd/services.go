@@ -1,0 +1,79 @@
+package servercmd
+
+import (
+	"fmt"
+
+	"github.com/spf13/pflag"
+
+	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/metrics"
+	"github.com/afloat-project/afloat/internal/server/notify"
+	"github.com/afloat-project/afloat/internal/server/outbound"
+)
+
+// serviceOptions are the server's settings for reaching Prometheus, Alertmanager, webhooks and mail.
+type serviceOptions struct {
+	prometheus, alertmanager, webhook outbound.Settings
+	smtp                              notify.SMTP
+	unmanaged                         []string
+}
+
+func (o *serviceOptions) flags(f *pflag.FlagSet) {
+	httpFlags(f, "prometheus", "Prometheus", &o.prometheus)
+	httpFlags(f, "alertmanager", "Alertmanager", &o.alertmanager)
+	httpFlags(f, "webhook", "the webhooks of --notify", &o.webhook)
+	f.StringVar(&o.smtp.URL, "smtp", "", "mail server for --notify mail:ADDRESS: "+notify.SMTPForms+" (default: this machine's own)")
+	f.StringVar(&o.smtp.User, "smtp-user", "", "user name at the mail server")
+	f.StringVar(&o.smtp.PasswordFile, "smtp-password-file", "", "file with the password of --smtp-user")
+	f.StringVar(&o.smtp.From, "smtp-from", "", "sender address of mail (default: afloat@HOSTNAME)")
+	f.StringVar(&o.smtp.CA, "smtp-ca", "", "PEM file with a CA to trust for the mail server")
+	f.StringSliceVar(&o.unmanaged, "unmanaged", nil, "monitored machines that are not enrolled, whose alerts and series hold no rollout: names, patterns such as switch-*, IP addresses or networks; may be given again")
+}
+
+func httpFlags(f *pflag.FlagSet, prefix, service string, s *outbound.Settings) {
+	f.StringArrayVar(&s.Headers, prefix+"-header", nil, "header for "+service+`, as "Name: value" or "Name: @/file"; may be given again`)
+	f.StringArrayVar(&s.TokenFile, prefix+"-token-file", nil, "file with a bearer token for "+service)
+	f.StringArrayVar(&s.CA, prefix+"-ca", nil, "PEM file with a CA to trust for "+service)
+	f.StringArrayVar(&s.Cert, prefix+"-cert", nil, "PEM file with a client certificate for "+service)
+	f.StringArrayVar(&s.Key, prefix+"-key", nil, "PEM file with the key of --"+prefix+"-cert (default: that file)")
+}
+
+// apply sets up the clients for the values of --prometheus, --alertmanager and --notify.
+func (o *serviceOptions) apply(c *server.Config, prometheus, alertmanager string, destinations []string) (err error) {
+	if c.Unmanaged, err = metrics.ParseUnmanaged(o.unmanaged); err != nil {
+		return fmt.Errorf("cannot use --unmanaged: %w", err)
+	}
+	if prometheus != "" {
+		if c.Metrics, err = metrics.OpenWith(prometheus, o.prometheus); err != nil {
+			return cmdutil.WithHint(err, "check --prometheus, such as http://prometheus:9090, and the --prometheus-* settings")
+		}
+	}
+	if alertmanager != "" {
+		if c.Alerts, err = metrics.OpenAlertsWith(alertmanager, o.alertmanager); err != nil {
+			return cmdutil.WithHint(err, "check --alertmanager, such as http://alertmanager:9093, and the --alertmanager-* settings")
+		}
+	}
+	mailer, err := notify.NewMailer(o.smtp)
+	if err != nil {
+		return fmt.Errorf("cannot use the --smtp settings: %w", err)
+	}
+	for _, to := range destinations {
+		channel, err := notify.Options{Webhook: o.webhook, Alertmanager: o.alertmanager, Mail: mailer}.Parse(to)
+		if err != nil {
+			return err
+		}
+		c.Notify = append(c.Notify, channel)
+	}
+	webhooks, alertmanagers := notify.URLs(destinations)
+	if err := o.prometheus.Check([]string{prometheus}); err != nil {
+		return fmt.Errorf("cannot use the --prometheus-* settings: %w", err)
+	}
+	if err := o.alertmanager.Check(append(alertmanagers, alertmanager)); err != nil {
+		return fmt.Errorf("cannot use the --alertmanager-* settings: %w", err)
+	}
+	if err := o.webhook.Check(webhooks); err != nil {
+		return fmt.Errorf("cannot use the --webhook-* settings: %w", err)
+	}
+	return nil
+}

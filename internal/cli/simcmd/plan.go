@@ -1,0 +1,122 @@
+package simcmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server/preview"
+)
+
+func NewPlan() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "plan POLICY.yaml", Short: "Forecast a rollout on the real fleet without touching it", GroupID: "fleet", Args: cobra.ExactArgs(1),
+		Long: "Plays a policy ahead on the hosts as the server knows them now, with no surprises: waves, when each opens, how long it takes,\nand what no schedule can beat. Offline hosts count as down. Nothing is changed.\n\n" +
+			"The exit code is 1 if the rollout could not start now, 2 if the policy's deadline would be missed,\nand 3 if a selected host is known not to get the target.",
+	}
+	socket := cmdutil.ServerFlag(cmd)
+	takes := cmd.Flags().Duration("takes", 0, "how long a host is out; default 1.5s for a live patch, otherwise what nine of ten hosts of its hardware label took before, or 10m")
+	asJSON := cmd.Flags().Bool("json", false, "print the whole forecast as JSON")
+	supersede := cmd.Flags().StringSlice("supersede", nil, "plan as if this rollout were replaced, as with rollout start; may be repeated")
+	assumeReady := cmd.Flags().Bool("assume-ready", false, "forecast also for hosts that lack a bundle or an ability, are offline, or have the target already")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		source, err := cmdutil.ReadPolicy(args[0])
+		if err != nil {
+			return err
+		}
+		p, err := policy.Parse(policy.WithWaves(source, func(fleet.Selector) int { return 1 }))
+		if err != nil {
+			return fmt.Errorf("%s: %w", args[0], err)
+		}
+		var checked api.Checked
+		if err := cmdutil.Dial(*socket).Post(cmd.Context(), api.PathCheck, api.StartRollout{Policy: string(source), Supersede: *supersede}, &checked); err != nil {
+			return fmt.Errorf("%s: %w", args[0], err)
+		}
+		var hosts []api.Host
+		if err := cmdutil.Dial(*socket).Get(cmd.Context(), api.PathHosts, url.Values{"select": {preview.Concerned(p)}}, &hosts); err != nil {
+			return err
+		}
+		if p, err = policy.Parse(policy.WithWaves(source, func(s fleet.Selector) int { return preview.Selected(s, hosts) })); err != nil {
+			return fmt.Errorf("%s: %w", args[0], err)
+		}
+		var took []api.ActionDurations
+		if err := cmdutil.Dial(*socket).Get(cmd.Context(), api.PathTook, nil, &took); err != nil {
+			return err
+		}
+		if *assumeReady && !p.Target.CVE {
+			checked.Remedies = nil
+		}
+		f := preview.Of(p, hosts, checked.Remedies, *takes, took, time.Now())
+		f.Hot, f.Refused = checked.Hot, checked.Refused
+		if *asJSON {
+			return cmp.Or(cmdutil.Write(cmd.OutOrStdout(), "json", f, cmdutil.Table{}), planVerdict(f))
+		}
+		return cmp.Or(printPlan(cmd.OutOrStdout(), p, f), planVerdict(f))
+	}
+	return cmd
+}
+
+func printPlan(w io.Writer, p *policy.Policy, f preview.Plan) error {
+	if f.Hosts == 0 {
+		fmt.Fprintf(w, "%s of 0 hosts\n", p.Target)
+	} else if err := printForecast(w, p, f.Foreseen, false); err != nil {
+		return err
+	}
+	if f.Already > 0 {
+		fmt.Fprintf(w, "nothing to do on %s: already at %s\n", cmdutil.Counted(f.Already, "host"), p.Target)
+	}
+	if then := p.Debt.String(); then != "" {
+		fmt.Fprintln(w, then)
+	}
+	for _, u := range f.Unbound {
+		fmt.Fprintln(w, u)
+	}
+	for _, h := range f.Hot {
+		if f.Refused != nil && !f.Against.Late() && strings.HasSuffix(h, f.Refused.Error) {
+			continue // planVerdict prints it as the error
+		}
+		fmt.Fprintln(w, h)
+	}
+	for _, r := range f.Rest {
+		fmt.Fprintf(w, "not counted: %s: %s\n", r.Why, cmdutil.FirstOf(r.Hosts, 3, len(r.Hosts)))
+	}
+	printAgainst(w, f.Against)
+	return nil
+}
+
+// printAgainst says which hosts get what against a CVE, and by when.
+func printAgainst(w io.Writer, a *preview.Against) {
+	if a == nil {
+		return
+	}
+	for _, r := range a.Remedies {
+		fmt.Fprintf(w, "%s: %s\n", cmdutil.FirstOf(r.Hosts, 3, len(r.Hosts)), r.Why)
+	}
+	fmt.Fprintln(w, a.Verdict())
+}
+
+// planVerdict returns the error, with its exit code, for a plan that is known to fall short.
+func planVerdict(f preview.Plan) error {
+	switch short := f.Shortfall(); {
+	case f.Against.Late():
+		return cmdutil.WithExitCode(cmdutil.ExitRefused, errors.New("the deadline would be missed"))
+	case f.Refused != nil && f.Refused.Hint != "":
+		return cmdutil.WithHint(errors.New(f.Refused.Error), "%s", f.Refused.Hint)
+	case f.Refused != nil:
+		return errors.New(f.Refused.Error)
+	case short != "":
+		return cmdutil.WithExitCode(cmdutil.ExitShort, cmdutil.WithHint(fmt.Errorf("the rollout would be incomplete: %s", short),
+			"afloat explain host NAME shows the state of a host; select: in the policy can leave hosts out"))
+	}
+	return nil
+}
