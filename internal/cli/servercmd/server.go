@@ -33,6 +33,7 @@ import (
 	"github.com/afloat-project/afloat/internal/server/notify"
 	"github.com/afloat-project/afloat/internal/server/store"
 	"github.com/afloat-project/afloat/internal/server/web"
+	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
 )
 
 type serverOptions struct {
@@ -151,7 +152,7 @@ func checkListen(flag, addr string) error {
 }
 
 // config reads what the flags name.
-func (o *serverOptions) config() (c server.Config, roles web.Roles, err error) {
+func (o *serverOptions) config() (c server.Config, roles operatorapi.Roles, err error) {
 	if err := o.defaults(); err != nil {
 		return c, nil, err
 	}
@@ -385,7 +386,7 @@ func ReadPublishers(dir string) ([]ed25519.PublicKey, error) {
 	return keys, nil
 }
 
-func readRoles(path string) (web.Roles, error) {
+func readRoles(path string) (operatorapi.Roles, error) {
 	if path == "" {
 		return nil, nil
 	}
@@ -394,7 +395,7 @@ func readRoles(path string) (web.Roles, error) {
 		return nil, fmt.Errorf("read roles: %w", err)
 	}
 	defer f.Close()
-	roles, err := web.ReadRoles(f)
+	roles, err := operatorapi.ReadRoles(f)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

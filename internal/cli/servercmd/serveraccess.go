@@ -15,7 +15,7 @@ import (
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/server"
 	"github.com/afloat-project/afloat/internal/server/enrol"
-	"github.com/afloat-project/afloat/internal/server/web"
+	"github.com/afloat-project/afloat/internal/server/web/ui"
 )
 
 // accessOptions are the server's flags for how people reach the web UI and sign in.
@@ -23,7 +23,7 @@ type accessOptions struct {
 	publicURL, cert, key string
 	proxies              []string
 	secretFile           string
-	openID               web.OpenIDSettings
+	openID               ui.OpenIDSettings
 }
 
 func (o *accessOptions) flags(f *pflag.FlagSet) {
@@ -82,7 +82,7 @@ func checkCertificate(c server.Config) error {
 }
 
 // signIn returns the OpenID settings, or nil if people sign in by links alone.
-func (o *accessOptions) signIn() (*web.OpenID, error) {
+func (o *accessOptions) signIn() (*ui.OpenID, error) {
 	s := o.openID
 	if s.Issuer == "" {
 		if len(s.Users) > 0 || len(s.Scopes) > 0 || s.GroupsClaim != "" || s.UserClaim != "" {
@@ -97,7 +97,7 @@ func (o *accessOptions) signIn() (*web.OpenID, error) {
 		}
 		s.Secret = secret
 	}
-	id, err := web.ParseOpenID(s)
+	id, err := ui.ParseOpenID(s)
 	if err != nil {
 		return nil, cmdutil.WithHint(err, "give --openid https://id.example.org --openid-client afloat --openid-groups sre=operator")
 	}

@@ -40,7 +40,7 @@ type check struct {
 }
 
 // checks are in the order in which they are shown. To add one, write its function
-// and name it here; what it goes by is measured in internal/server/web/vitals.go.
+// and name it here; what it goes by is measured in internal/server/web/operatorapi/vitals.go.
 func checks() []check {
 	return []check{
 		{"server", server},

@@ -143,9 +143,6 @@ func visitorOf(r *http.Request) *visitor {
 	return &visitor{}
 }
 
-// address is the caller's, without its port.
-func address(r *http.Request) string { return quota.Address(r.RemoteAddr) }
-
 // Read implements net.Conn.
 func (v *visitor) Read(b []byte) (int, error) {
 	n, err := v.Conn.Read(b)

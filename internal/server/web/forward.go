@@ -15,8 +15,10 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
-	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/web/hostapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpjson"
+	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
 )
 
 // headerCaller is in what one server passes on to another: who asked, and that a server
@@ -59,9 +61,8 @@ func (d *Doors) Follow(m *server.Member) {
 		defer context.AfterFunc(lasts, end)() // one that leads no more may never answer
 		on.ServeHTTP(w, r.WithContext(ctx))
 	})
-	h := &agents{log: d.cfg.Log, bundles: m.OpenBundle}
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET "+wire.PathBundle+"{digest}", h.bundle)
+	hostapi.RegisterBundles(mux, m.OpenBundle, isGuest, d.cfg.Log)
 	mux.Handle("/", passed)
 	d.now.Store(&answers{local: d.keepingStops(m, passed), remote: measured(func(r *http.Request) bool {
 		if host := visitorOf(r).guest; host != "" {
@@ -79,14 +80,13 @@ type (
 // keepingStops lets an operator at this server's own socket stop everything while nobody leads.
 func (d *Doors) keepingStops(m *server.Member, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		from, known := r.Context().Value(peerKey{}).(peer)
-		if role := d.cfg.Roles.of(from.uid); known && role >= Operator && r.Method == http.MethodPost && r.URL.Path == api.PathStop {
+		if from, ok := operatorapi.PeerOf(r); ok && from.Role >= operatorapi.Operator && r.Method == http.MethodPost && r.URL.Path == api.PathStop {
 			var req api.Brake
-			if !readJSON(w, r, &req) {
+			if !httpjson.Read(w, r, &req) {
 				return
 			}
 			body, _ := json.Marshal(req) // plain data
-			r = r.WithContext(context.WithValue(r.Context(), keepKey{}, func() error { return m.KeepStop(from.as(role), req.Reason) }))
+			r = r.WithContext(context.WithValue(r.Context(), keepKey{}, func() error { return m.KeepStop(from.Actor(), req.Reason) }))
 			r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
 		}
 		next.ServeHTTP(w, r)
@@ -98,8 +98,8 @@ func (d *Doors) passOn(m *server.Member, r *httputil.ProxyRequest) {
 	r.SetURL(r.In.Context().Value(leaderKey{}).(*url.URL))
 	r.Out.Host = r.In.Host
 	who := callerOf{Address: r.In.RemoteAddr}
-	if uid, ok := r.In.Context().Value(peerKey{}).(peer); ok {
-		who = callerOf{UID: uid.uid, User: uid.name, Role: d.cfg.Roles.of(uid.uid).String()}
+	if from, ok := operatorapi.PeerOf(r.In); ok {
+		who = callerOf{UID: from.UID, User: from.Name, Role: from.Role.String()}
 	}
 	data, err := json.Marshal(who)
 	if err == nil {
@@ -122,7 +122,7 @@ func forwarded(s *server.Server, remote, local http.Handler) http.Handler {
 			err = json.Unmarshal(data, &who)
 		}
 		if err != nil {
-			writeJSON(w, http.StatusForbidden, api.Error{Error: "cannot tell who is calling: " + err.Error(), Hint: "look at the clocks of both servers"})
+			httpjson.Write(w, http.StatusForbidden, api.Error{Error: "cannot tell who is calling: " + err.Error(), Hint: "look at the clocks of both servers"})
 			return
 		}
 		r = r.WithContext(context.WithValue(r.Context(), visitorKey{}, nil))
@@ -131,8 +131,8 @@ func forwarded(s *server.Server, remote, local http.Handler) http.Handler {
 			remote.ServeHTTP(w, r)
 			return
 		}
-		role, _ := ParseRole(who.Role) // what is none is a viewer's
-		local.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), peerKey{}, peer{who.UID, who.User, &role})))
+		role, _ := operatorapi.ParseRole(who.Role) // what is none is a viewer's
+		local.ServeHTTP(w, r.WithContext(operatorapi.WithPeer(r.Context(), operatorapi.Peer{UID: who.UID, Name: who.User, Role: role})))
 	})
 }
 
@@ -143,7 +143,7 @@ func gone(w http.ResponseWriter, r *http.Request, why string) {
 		nobody(w, r, why)
 		return
 	}
-	writeJSON(w, http.StatusBadGateway, api.Error{Error: "the server that leads has not answered: it may have done this or not", Hint: "look whether it is done before you try again"})
+	httpjson.Write(w, http.StatusBadGateway, api.Error{Error: "the server that leads has not answered: it may have done this or not", Hint: "look whether it is done before you try again"})
 }
 
 // nobody answers while no server leads; why is "" where nothing else is known to be wrong.
@@ -155,5 +155,5 @@ func nobody(w http.ResponseWriter, r *http.Request, why string) {
 	}
 	const again = 2 * time.Second
 	w.Header().Set("Retry-After", strconv.Itoa(int(again.Seconds())))
-	writeJSON(w, http.StatusServiceUnavailable, api.Error{Error: "no server leads just now", Hint: cmp.Or(why, "try again in a few seconds: another one takes over")})
+	httpjson.Write(w, http.StatusServiceUnavailable, api.Error{Error: "no server leads just now", Hint: cmp.Or(why, "try again in a few seconds: another one takes over")})
 }

@@ -5,6 +5,10 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/web/httpjson"
+	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/ui"
 )
 
 // measured turns down whoever has asked for too much: people and hosts each for themselves, and all
@@ -13,14 +17,23 @@ func measured(grants func(*http.Request) bool, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !grants(r) {
 			w.Header().Set("Retry-After", "1")
-			writeJSON(w, http.StatusTooManyRequests, api.Error{Error: "too many requests from this address", Hint: "try again in a few seconds"})
+			httpjson.Write(w, http.StatusTooManyRequests, api.Error{Error: "too many requests from this address", Hint: "try again in a few seconds"})
 			return
 		}
 		next.ServeHTTP(w, r)
 	})
 }
 
-func (o *operators) grants(r *http.Request) bool {
+// known tells authenticated clients from the others.
+type known struct {
+	server *server.Server
+	api    *operatorapi.API
+	people *ui.Pages
+}
+
+func isGuest(r *http.Request) bool { return visitorOf(r).guest != "" }
+
+func (o known) grants(r *http.Request) bool {
 	v := visitorOf(r)
 	who, until := o.shown(r)
 	if !until.IsZero() && v.mark != "" {
@@ -38,16 +51,11 @@ func (o *operators) grants(r *http.Request) bool {
 
 // shown is who a request shows to be known here, "" for a stranger. It takes a hash and a look into a
 // map, so that a forged session costs next to nothing. until is how long somebody has signed in for.
-func (o *operators) shown(r *http.Request) (who string, until time.Time) {
-	if s, ok := o.sessions.of(r); ok {
-		return "person " + s.who.Name, s.until
+func (o known) shown(r *http.Request) (who string, until time.Time) {
+	if name, until, ok := o.people.Person(r); ok {
+		return "person " + name, until
 	}
-	if r.URL.Path == pathSignIn {
-		if s, ok := o.sessions.peek(r.URL.Query().Get("key")); ok {
-			return "person " + s.who.Name, time.Time{}
-		}
-	}
-	if key, err := o.key(r); err == nil {
+	if key, err := o.api.Key(r); err == nil {
 		return key.ID, time.Time{}
 	}
 	return "", time.Time{}

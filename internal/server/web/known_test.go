@@ -52,7 +52,7 @@ func TestStrangersPayForThemselves(t *testing.T) {
 		flood.Go(func() {
 			for ctx.Err() == nil {
 				r, _ := http.NewRequestWithContext(ctx, http.MethodGet, s.base+"/", nil) // it is well formed
-				r.AddCookie(&http.Cookie{Name: cookieName, Value: "forged"})
+				r.AddCookie(&http.Cookie{Name: "__Host-afloat", Value: "forged"})
 				if resp, err := stranger.Do(r); err == nil {
 					_ = resp.Body.Close()
 				}

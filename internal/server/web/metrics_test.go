@@ -22,7 +22,7 @@ func TestContrib(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	source, err := os.ReadFile("metrics.go")
+	source, err := os.ReadFile("operatorapi/metrics.go")
 	if err != nil {
 		t.Fatal(err)
 	}

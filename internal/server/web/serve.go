@@ -1,3 +1,6 @@
+// Package web owns the listeners: HTTPS, and the operators' unix socket. It limits clients, forwards
+// requests to the leader and hands them to hostapi, operatorapi or ui, which translate between
+// HTTP and the server's methods and decide nothing else.
 package web
 
 import (
@@ -11,13 +14,19 @@ import (
 	"net/http"
 	"os"
 	"runtime/debug"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server"
 	"github.com/afloat-project/afloat/internal/server/vitals"
+	"github.com/afloat-project/afloat/internal/server/web/hostapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpjson"
+	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/ui"
 )
 
 // Config of Serve.
@@ -26,8 +35,8 @@ type Config struct {
 	State  string         // the server's state directory
 	Listen []string       // HOST:PORT of the HTTPS listeners
 	Socket string         // path of the operators' socket
-	Roles  Roles
-	OpenID *OpenID // nil: people sign in by links alone
+	Roles  operatorapi.Roles
+	OpenID *ui.OpenID // nil: people sign in by links alone
 	Log    *slog.Logger
 }
 
@@ -85,7 +94,7 @@ func Open(f Front, cfg Config) (*Doors, error) {
 	}
 	f.SetHTTPS(d.listeners[1].Addr())
 	errs := slog.NewLogLogger(cfg.Log.Handler(), slog.LevelDebug)
-	d.local = &http.Server{Handler: d.handler(func(a *answers) http.Handler { return a.local }), ConnContext: PeerContext, MaxHeaderBytes: api.MaxQuery,
+	d.local = &http.Server{Handler: d.handler(func(a *answers) http.Handler { return a.local }), ConnContext: d.peerContext, MaxHeaderBytes: api.MaxQuery,
 		ReadHeaderTimeout: headerLimit, IdleTimeout: idleLimit, ErrorLog: errs}
 	d.remote = &http.Server{Handler: behindProxies(f.Public().Proxies, d.handler(func(a *answers) http.Handler { return a.remote })),
 		ConnContext: visitorContext, ReadHeaderTimeout: headerLimit,
@@ -113,31 +122,25 @@ func (d *Doors) confess(w http.ResponseWriter, r *http.Request) {
 		panic(fault)
 	default:
 		d.cfg.Log.Error("request not answered: a bug in afloat", "path", r.URL.Path, "panic", fault, "stack", string(debug.Stack()))
-		writeJSON(w, http.StatusInternalServerError, api.Error{Error: "the server has met a bug in afloat", Hint: "its log says where"})
+		httpjson.Write(w, http.StatusInternalServerError, api.Error{Error: "the server has met a bug in afloat", Hint: "its log says where"})
 	}
 }
 
 // Lead has a running server answer until ctx ends. It calls ready once it does.
 func (d *Doors) Lead(ctx context.Context, s *server.Server, ready func()) error {
-	o := &operators{server: s, roles: d.cfg.Roles, log: d.cfg.Log, sessions: newSessions(), patience: time.Minute,
-		disk: vitals.NewDisk(d.cfg.State), certificate: d.certificate}
-	if err := o.loadSessions(ctx, d.cfg.rules()); err != nil {
-		o.log.Warn("everybody has to sign in again", "err", err)
-	}
-	curves := newCurves()
-	people, err := newPages(o, curves, d.cfg.OpenID)
+	o := operatorapi.New(s, vitals.NewDisk(d.cfg.State), d.certificate, d.cfg.Log)
+	people, err := ui.New(s, o, d.cfg.OpenID, d.cfg.Log)
 	if err != nil {
 		return err
 	}
-	local, before := o.socket(), d.now.Load()
-	d.now.Store(&answers{local: local, remote: forwarded(s, agentsAnd(o, people.handler()), local)})
+	if err := people.LoadSessions(ctx, d.cfg.Roles); err != nil {
+		d.cfg.Log.Warn("everybody has to sign in again", "err", err)
+	}
+	local, before := o.Socket(), d.now.Load()
+	d.now.Store(&answers{local: local, remote: forwarded(s, agentsAnd(s, d.cfg.Log, o, people), local)})
 	defer d.now.Store(before)
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	wg.Go(func() { curves.follow(ctx, s) })
-	wg.Go(func() { people.warm(ctx) })
 	ready()
-	<-ctx.Done()
+	people.Run(ctx)
 	return nil
 }
 
@@ -210,4 +213,24 @@ func listenSocket(path string) (net.Listener, error) {
 		return nil, errors.Join(err, l.Close())
 	}
 	return l, nil
+}
+
+// agentsAnd is the handler of the TLS listener: hosts have their paths, operators
+// elsewhere the API, and people with a browser all others.
+func agentsAnd(s *server.Server, log *slog.Logger, o *operatorapi.API, people *ui.Pages) http.Handler {
+	mux := http.NewServeMux()
+	hostapi.Register(mux, s, log)
+	hostapi.RegisterBundles(mux, s.OpenBundle, isGuest, log)
+	o.RegisterMonitoring(mux)
+	mux.Handle("/v1/", o.Remote())
+	mux.Handle("/", people.Handler())
+	return measured(known{s, o, people}.grants, speaking(mux))
+}
+
+// speaking says in each answer which protocol this server speaks.
+func speaking(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set(wire.HeaderProtocol, strconv.Itoa(wire.Protocol))
+		next.ServeHTTP(w, r)
+	})
 }

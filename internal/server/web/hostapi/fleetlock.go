@@ -1,4 +1,4 @@
-package web
+package hostapi
 
 import (
 	"encoding/json"
@@ -10,11 +10,12 @@ import (
 
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/web/httpjson"
 )
 
-// pathFleetLock is what hosts without an agent have as their base URL, with a join token
+// PathFleetLock is what hosts without an agent have as their base URL, with a join token
 // behind it: the protocol has no other place for a secret.
-const pathFleetLock = "/fleetlock/"
+const PathFleetLock = "/fleetlock/"
 
 // fleetLock serves version 1 of the FleetLock protocol, by which hosts that update
 // themselves ask for leave to reboot.
@@ -24,12 +25,12 @@ type fleetLock struct {
 }
 
 func (f *fleetLock) routes(mux *http.ServeMux) {
-	mux.HandleFunc("POST "+pathFleetLock+"{token}/v1/pre-reboot", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("POST "+PathFleetLock+"{token}/v1/pre-reboot", func(w http.ResponseWriter, r *http.Request) {
 		if c, ok := f.client(w, r); ok {
 			f.answer(w, f.server.Lock(r.Context(), c))
 		}
 	})
-	mux.HandleFunc("POST "+pathFleetLock+"{token}/v1/steady-state", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("POST "+PathFleetLock+"{token}/v1/steady-state", func(w http.ResponseWriter, r *http.Request) {
 		if c, ok := f.client(w, r); ok {
 			f.answer(w, f.server.Unlock(r.Context(), c))
 		}
@@ -52,7 +53,7 @@ var (
 // client reads who asks, or answers what is wrong with the request and returns false.
 func (f *fleetLock) client(w http.ResponseWriter, r *http.Request) (c server.LockClient, ok bool) {
 	refuse := func(status int, kind, value string) (server.LockClient, bool) {
-		writeJSON(w, status, lockProblem{kind, value})
+		httpjson.Write(w, status, lockProblem{kind, value})
 		return c, false
 	}
 	if r.Header.Get("fleet-lock-protocol") != "true" {
@@ -86,7 +87,7 @@ func (f *fleetLock) client(w http.ResponseWriter, r *http.Request) (c server.Loc
 
 func (f *fleetLock) answer(w http.ResponseWriter, err error) {
 	if err == nil {
-		writeJSON(w, http.StatusOK, struct{}{})
+		httpjson.Write(w, http.StatusOK, struct{}{})
 		return
 	}
 	if e, ok := errors.AsType[*server.LockError](err); ok {
@@ -94,9 +95,9 @@ func (f *fleetLock) answer(w http.ResponseWriter, err error) {
 		if e.Kind == server.LockStranger {
 			status = http.StatusForbidden
 		}
-		writeJSON(w, status, lockProblem{e.Kind, e.Reason})
+		httpjson.Write(w, status, lockProblem{e.Kind, e.Reason})
 		return
 	}
 	f.log.Error("leave to reboot not settled", "err", err)
-	writeJSON(w, http.StatusInternalServerError, lockProblem{"failed_lock", "the server could not do it: " + first(err.Error())})
+	httpjson.Write(w, http.StatusInternalServerError, lockProblem{"failed_lock", "the server could not do it: " + httpjson.FirstLine(err.Error())})
 }

@@ -1,21 +1,51 @@
-package web
+package operatorapi
 
 import (
 	"context"
 	"errors"
+	"fmt"
+	"net/http"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/web/httpjson"
 )
 
 // metricsLimit bounds one scrape's question to the server.
 const metricsLimit = 5 * time.Second
+
+// RegisterMonitoring adds the health check and the Prometheus metrics. They need no key.
+func (o *API) RegisterMonitoring(mux *http.ServeMux) {
+	mux.HandleFunc("GET /healthz", o.health)
+	mux.Handle("GET /metrics", promhttp.HandlerFor(registry(o.server), promhttp.HandlerOpts{}))
+}
+
+func (o *API) health(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), metricsLimit)
+	defer cancel()
+	status, err := o.server.Status(ctx)
+	if err == nil && status.Held != "" {
+		w.WriteHeader(http.StatusServiceUnavailable)
+		fmt.Fprintln(w, "held: "+status.Held)
+		return
+	}
+	if err != nil {
+		httpjson.Respond(w, o.log, nil, err)
+		return
+	}
+	if status.Stopped != "" { // by whom and why is not for strangers
+		fmt.Fprintln(w, "ok; everything is stopped")
+		return
+	}
+	fmt.Fprintln(w, "ok")
+}
 
 func registry(s *server.Server) *prometheus.Registry {
 	r := prometheus.NewRegistry()

@@ -1,4 +1,4 @@
-package web
+package operatorapi
 
 import (
 	"fmt"
@@ -13,20 +13,16 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
-// now says whether all is well: for `afloat status`, and for the first page.
-func (o *operators) now(r *http.Request, who audit.Actor) (any, error) { return o.present(r, who) }
-
-func (o *operators) present(r *http.Request, who audit.Actor) (n api.Now, err error) {
+// Now says whether all is well: for `afloat status`, and for the first page.
+func (o *API) Now(r *http.Request, who audit.Actor) (n api.Now, err error) {
 	n.At = time.Now()
-	status, err := o.status(r, who)
-	if err != nil {
+	if n.Status, err = o.status(r, who); err != nil {
 		return n, err
 	}
-	n.Status = status.(api.Status)
 	if n.Fleet, err = o.server.Fleet(r.Context()); err != nil {
 		return n, err
 	}
-	all, err := o.rollouts(r, who)
+	all, err := o.Rollouts(r, who)
 	if err != nil {
 		return n, err
 	}
@@ -34,15 +30,15 @@ func (o *operators) present(r *http.Request, who audit.Actor) (n api.Now, err er
 	if err != nil {
 		return n, err
 	}
-	n.Needs, n.Running = needs(n, all.([]api.Rollout), debts)
+	n.Needs, n.Running = Needs(n, all, debts)
 	return n, nil
 }
 
 // toldFor is how long after its start a rollout that went back is among what somebody should look at.
 const toldFor = 24 * time.Hour
 
-// needs tells what waits for a person from what goes on by itself.
-func needs(n api.Now, rollouts []api.Rollout, debts []api.Debt) (needs []api.Need, running []api.Rollout) {
+// Needs tells what waits for a person from what goes on by itself.
+func Needs(n api.Now, rollouts []api.Rollout, debts []api.Debt) (needs []api.Need, running []api.Rollout) {
 	needs, running = []api.Need{}, []api.Rollout{}
 	need := func(do, format string, args ...any) {
 		needs = append(needs, api.Need{Text: fmt.Sprintf(format, args...), Do: do})
@@ -83,11 +79,11 @@ func needs(n api.Now, rollouts []api.Rollout, debts []api.Debt) (needs []api.Nee
 		needs = append(needs, api.Need{Text: fmt.Sprintf("%s is kept from everything: %s", q.Name, q.Why), Do: hostCommand("afloat hosts release", q.Name, " --reason ..."), Host: q.Name})
 	}
 	if n.Fleet.Silent > 0 {
-		needs = append(needs, api.Need{Text: fmt.Sprintf("%s not heard: %s", hostsAre(n.Fleet.Silent), named(n.Fleet.Unheard, n.Fleet.Silent)),
+		needs = append(needs, api.Need{Text: fmt.Sprintf("%s not heard: %s", hostsAre(n.Fleet.Silent), Named(n.Fleet.Unheard, n.Fleet.Silent)),
 			Do: hostCommand("afloat explain host", n.Fleet.Unheard[0], ""), Host: n.Fleet.Unheard[0]})
 	}
 	if n.Fleet.Harmed > 0 {
-		needs = append(needs, api.Need{Text: fmt.Sprintf("%s to be rebooted soon, and is no canary until then, as the kernel has had a fault since it booted: %s", hostsAre(n.Fleet.Harmed), named(n.Fleet.HarmedNames, n.Fleet.Harmed)),
+		needs = append(needs, api.Need{Text: fmt.Sprintf("%s to be rebooted soon, and is no canary until then, as the kernel has had a fault since it booted: %s", hostsAre(n.Fleet.Harmed), Named(n.Fleet.HarmedNames, n.Fleet.Harmed)),
 			Do: hostCommand("afloat explain host", n.Fleet.HarmedNames[0], ""), Host: n.Fleet.HarmedNames[0]})
 	}
 	if late := overdue(debts, n.At); late > 0 {
@@ -113,11 +109,42 @@ func hostsAre(n int) string {
 	return fmt.Sprintf("%d hosts are", n)
 }
 
-// named lists the first names, and how many there are beside.
-func named(names []string, all int) string {
+// Named lists the first names, and how many there are beside.
+func Named(names []string, all int) string {
 	text := strings.Join(names, ", ")
 	if left := all - len(names); left > 0 {
 		text += fmt.Sprintf(" and %d more", left)
 	}
 	return text
+}
+
+// shardNeeds are the shards that rollouts wait for.
+func shardNeeds(all []api.Shard) (needs []api.Need) {
+	for _, s := range all {
+		do := "bring its server back, or: afloat cluster forget " + s.Name + " --reason ..."
+		if s.Own {
+			do = "see that all shards have the same shard-nats and shard-creds, and each its own name"
+		}
+		if s.Trouble != "" {
+			needs = append(needs, api.Need{Text: s.Trouble + "; rollouts with budgets over all shards wait, and a stop does not reach all", Do: do})
+		}
+	}
+	return needs
+}
+
+// clusterNeeds are the NATS nodes and the servers that are away.
+func clusterNeeds(status api.Status) (needs []api.Need) {
+	if status.Cluster != "" {
+		needs = append(needs, api.Need{Text: status.Cluster, Do: "see to the NATS nodes"})
+	}
+	for _, s := range status.Servers {
+		text := "the server at " + strings.Join(s.HTTPS, ", ") + " is away: its hosts turn to the others within a minute"
+		if s.Gateway != "" {
+			text = "the gateway at " + strings.Join(s.HTTPS, ", ") + " is away: hosts with " + s.Gateway + " are cut off unless they reach another server"
+		}
+		if s.Away {
+			needs = append(needs, api.Need{Text: text, Do: "systemctl status afloat, on that machine; one that was retired is forgotten after an hour"})
+		}
+	}
+	return needs
 }

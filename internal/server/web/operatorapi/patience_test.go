@@ -1,4 +1,4 @@
-package web
+package operatorapi
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 // TestUnreadAnswersKeepNobody: commands that hang with their answers unread do not
 // keep the same user's next one from being answered.
 func TestUnreadAnswersKeepNobody(t *testing.T) {
-	o := &operators{log: slog.New(slog.DiscardHandler), patience: 2 * time.Second}
+	o := &API{log: slog.New(slog.DiscardHandler), Patience: 2 * time.Second}
 	long := route{handle: func(*http.Request, audit.Actor) (any, error) { return strings.Repeat("x", 1<<20), nil }}
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { o.serve(w, r, long) }))
 	socket := filepath.Join(t.TempDir(), "s")
@@ -26,7 +26,7 @@ func TestUnreadAnswersKeepNobody(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.Listener.Close()
-	s.Listener, s.Config.ConnContext = l, PeerContext
+	s.Listener, s.Config.ConnContext = l, func(ctx context.Context, _ net.Conn) context.Context { return WithPeer(ctx, Peer{}) }
 	s.Start()
 	defer s.Close()
 	for range atOnce {

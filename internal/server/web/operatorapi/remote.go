@@ -1,4 +1,4 @@
-package web
+package operatorapi
 
 import (
 	"context"
@@ -13,32 +13,33 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server"
 	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/web/httpjson"
 )
 
-// remote is the handler of the same API for operators elsewhere, who show a key.
-func (o *operators) remote() http.Handler {
+// Remote is the handler of the same API for operators elsewhere, who show a key.
+func (o *API) Remote() http.Handler {
 	mux := http.NewServeMux()
 	for _, r := range o.routes() {
 		mux.HandleFunc(r.pattern, func(w http.ResponseWriter, req *http.Request) {
-			key, err := o.key(req)
+			key, err := o.Key(req)
 			if err != nil {
-				o.server.Refuse(req.Context(), audit.Actor{Kind: audit.ActorStranger, Name: address(req)}, "api.key", r.pattern, err.Error())
-				respond(w, o.log, nil, err)
+				o.server.Refuse(req.Context(), audit.Actor{Kind: audit.ActorStranger, Name: httpjson.Address(req)}, "api.key", r.pattern, err.Error())
+				httpjson.Respond(w, o.log, nil, err)
 				return
 			}
 			role, err := ParseRole(key.Role)
 			if err != nil {
-				respond(w, o.log, nil, err)
+				httpjson.Respond(w, o.log, nil, err)
 				return
 			}
 			who := audit.Actor{Kind: audit.ActorOperator, Name: key.Name + " (key " + key.ID + ")", Person: key.Person, Role: key.Role}
-			o.answer(w, req.WithContext(context.WithValue(req.Context(), limitKey{}, key.Select)), r, who, role, "an admin can make a key with another role: afloat access create")
+			o.answer(w, WithLimit(req, key.Select), r, who, role, "an admin can make a key with another role: afloat access create")
 		})
 	}
 	return mux
 }
 
-func (o *operators) key(r *http.Request) (enrol.Access, error) {
+func (o *API) Key(r *http.Request) (enrol.Access, error) {
 	text, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	if !ok {
 		return enrol.Access{}, &server.RefusedError{Reason: "whoever asks from elsewhere needs a key", Hint: "an admin makes one on the server's machine: afloat access create; afloat login takes it"}
@@ -53,6 +54,11 @@ func (o *operators) key(r *http.Request) (enrol.Access, error) {
 // limitKey has the selector of the only hosts that the caller may act on.
 type limitKey struct{}
 
+// WithLimit returns the request of a caller who may act only on the selected hosts.
+func WithLimit(r *http.Request, selector string) *http.Request {
+	return r.WithContext(context.WithValue(r.Context(), limitKey{}, selector))
+}
+
 // limit is that selector, "" for all hosts.
 func limit(r *http.Request) string {
 	text, _ := r.Context().Value(limitKey{}).(string)
@@ -60,7 +66,7 @@ func limit(r *http.Request) string {
 }
 
 // within refuses an act on hosts that are not the caller's.
-func (o *operators) within(r *http.Request, hosts fleet.Selector) error {
+func (o *API) within(r *http.Request, hosts fleet.Selector) error {
 	text := limit(r)
 	if text == "" {
 		return nil
@@ -75,8 +81,8 @@ func (o *operators) within(r *http.Request, hosts fleet.Selector) error {
 	return outside("this may be about other hosts, now or later: the key is for those with "+text+" only", "name them with select: "+text)
 }
 
-// unlimited refuses what may concern any host, now or later, to who may act on some.
-func unlimited(r *http.Request) error {
+// Unlimited refuses what may concern any host, now or later, to who may act on some.
+func Unlimited(r *http.Request) error {
 	if text := limit(r); text != "" {
 		return outside("this concerns the whole fleet: the key is for hosts with "+text+" only", "an admin can do it on the server's machine")
 	}
@@ -91,16 +97,16 @@ func byHand(r *http.Request) error {
 	return nil
 }
 
-// outsideError is the refusal of what a key is not for. No act records it, as none was begun.
-type outsideError struct{ *server.RefusedError }
+// OutsideError is the refusal of what a key is not for. No act records it, as none was begun.
+type OutsideError struct{ *server.RefusedError }
 
-func (e outsideError) Unwrap() error { return e.RefusedError }
+func (e OutsideError) Unwrap() error { return e.RefusedError }
 
 func outside(reason, hint string) error {
-	return outsideError{&server.RefusedError{Reason: reason, Hint: hint}}
+	return OutsideError{&server.RefusedError{Reason: reason, Hint: hint}}
 }
 
-func (o *operators) withinPolicy(r *http.Request, text string) error {
+func (o *API) WithinPolicy(r *http.Request, text string) error {
 	p, err := policy.Parse(policy.WithWaves([]byte(text), func(fleet.Selector) int { return 1 }))
 	if err != nil {
 		return nil // starting it says what is wrong
@@ -108,7 +114,7 @@ func (o *operators) withinPolicy(r *http.Request, text string) error {
 	return o.within(r, p.Select)
 }
 
-func (o *operators) withinRollout(r *http.Request, id string) error {
+func (o *API) withinRollout(r *http.Request, id string) error {
 	if limit(r) == "" {
 		return nil
 	}
@@ -119,7 +125,7 @@ func (o *operators) withinRollout(r *http.Request, id string) error {
 	return o.within(r, sel)
 }
 
-func (o *operators) access(r *http.Request, _ audit.Actor) (any, error) {
+func (o *API) access(r *http.Request, _ audit.Actor) ([]api.Access, error) {
 	all, err := o.server.AllAccess(r.Context())
 	if err != nil {
 		return nil, err
@@ -137,23 +143,36 @@ func (o *operators) access(r *http.Request, _ audit.Actor) (any, error) {
 	return out, nil
 }
 
-func (o *operators) newAccess(r *http.Request, who audit.Actor, req api.NewAccess) (any, error) {
+func (o *API) newAccess(r *http.Request, who audit.Actor, req api.NewAccess) (api.AccessMade, error) {
 	if err := byHand(r); err != nil {
-		return nil, err
+		return api.AccessMade{}, err
 	}
 	if _, err := ParseRole(req.Role); err != nil {
-		return nil, &badRequest{err}
+		return api.AccessMade{}, httpjson.BadRequest(err)
 	}
 	key, a, err := o.server.NewAccess(r.Context(), who, enrol.Access{Name: req.Name, Role: req.Role, Person: wire.Line(req.Person, 100), Select: req.Select}, time.Duration(req.TTLSeconds)*time.Second)
 	if err != nil {
-		return nil, err
+		return api.AccessMade{}, err
 	}
 	return api.AccessMade{ID: a.ID, Key: enrol.KeyString(key), Expires: a.Expires, Server: o.server.URL()}, nil
 }
 
-func (o *operators) revokeAccess(r *http.Request, who audit.Actor, req api.Named) (any, error) {
-	if err := unlimited(r); err != nil {
-		return nil, err
-	}
+func (o *API) revokeAccess(r *http.Request, who audit.Actor, req api.Named) (struct{}, error) {
 	return struct{}{}, o.server.RevokeAccess(r.Context(), who, req.ID)
+}
+
+// signInLink makes a link for whoever asks on the local socket.
+func (o *API) signInLink(r *http.Request, who audit.Actor) (api.SignIn, error) {
+	if who.UID == nil { // a session would outlive the key that asks for it
+		return api.SignIn{}, &server.RefusedError{Reason: "a link to sign in is made on the server's machine only", Hint: "ask there: afloat web"}
+	}
+	role, err := ParseRole(who.Role)
+	if err != nil {
+		return api.SignIn{}, err
+	}
+	return o.UI.SignInLink(who, role), nil
+}
+
+func (o *API) signOutPerson(r *http.Request, who audit.Actor, req api.Named) (struct{}, error) {
+	return struct{}{}, o.UI.SignOut(r.Context(), who, req.ID)
 }

@@ -1,4 +1,4 @@
-package web
+package operatorapi
 
 import (
 	"errors"
@@ -16,60 +16,58 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/web/httpjson"
 )
 
-func (o *operators) start(r *http.Request, who audit.Actor, req api.StartRollout) (any, error) {
-	err := o.withinPolicy(r, req.Policy)
+func (o *API) start(r *http.Request, who audit.Actor, req api.StartRollout) (api.Rollout, error) {
+	err := o.WithinPolicy(r, req.Policy)
 	for _, id := range req.Supersede {
 		err = errors.Join(err, o.withinRollout(r, id))
 	}
 	if err != nil {
-		return nil, err
+		return api.Rollout{}, err
 	}
 	hot, err := o.server.StartWarnings(r.Context(), req.Policy)
 	if err != nil {
 		hot = nil // the start itself is refused, and audited
 	}
-	started, err := o.command(r, who, state.Command{Verb: state.Start, Policy: req.Policy, Supersede: req.Supersede})
-	if out, ok := started.(api.Rollout); ok {
-		out.Hot = hot
-		started = out
-	}
+	started, err := o.Command(r, who, state.Command{Verb: state.Start, Policy: req.Policy, Supersede: req.Supersede})
+	started.Hot = hot
 	return started, err
 }
 
 // check says whether there is what a policy names, and changes nothing.
-func (o *operators) check(r *http.Request, _ audit.Actor, req api.StartRollout) (any, error) {
+func (o *API) check(r *http.Request, _ audit.Actor, req api.StartRollout) (api.Checked, error) {
 	return o.server.Preflight(r.Context(), req.Policy, req.Supersede)
 }
 
-func (o *operators) do(r *http.Request, who audit.Actor, req api.DoRollout) (any, error) {
+func (o *API) Do(r *http.Request, who audit.Actor, req api.DoRollout) (api.Rollout, error) {
 	if !slices.Contains(api.RolloutVerbs(), req.Verb) {
-		return nil, &badRequest{fmt.Errorf("verb %q: abort, revert, pause or resume", req.Verb)}
+		return api.Rollout{}, httpjson.BadRequest(fmt.Errorf("verb %q: abort, revert, pause or resume", req.Verb))
 	}
 	id, err := o.server.FindRollout(r.Context(), req.ID)
 	if err != nil {
-		return nil, err
+		return api.Rollout{}, err
 	}
 	if err := o.withinRollout(r, id); err != nil {
-		return nil, err
+		return api.Rollout{}, err
 	}
-	return o.command(r, who, state.Command{Verb: state.Verb(req.Verb), Rollout: id, Reason: req.Reason, Few: limit(r) != ""})
+	return o.Command(r, who, state.Command{Verb: state.Verb(req.Verb), Rollout: id, Reason: req.Reason, Few: limit(r) != ""})
 }
 
-func (o *operators) command(r *http.Request, who audit.Actor, c state.Command) (any, error) {
+func (o *API) Command(r *http.Request, who audit.Actor, c state.Command) (api.Rollout, error) {
 	id, err := o.server.Command(r.Context(), who, c)
 	if err != nil {
-		return nil, err
+		return api.Rollout{}, err
 	}
 	st, _, err := o.server.Rollout(r.Context(), id)
-	out := o.rolloutOf(st, o.server.Now())
+	out := o.RolloutOf(st, o.server.Now())
 	out.Stopped = o.server.Stopped().String() // also for one that is over: hosts may be on their way back
 	return out, err
 }
 
-// rollouts are those that go on, as they began, and then those that ended, the newest first.
-func (o *operators) rollouts(r *http.Request, _ audit.Actor) (any, error) {
+// Rollouts are those that go on, as they began, and then those that ended, the newest first.
+func (o *API) Rollouts(r *http.Request, _ audit.Actor) ([]api.Rollout, error) {
 	all, err := o.server.Rollouts(r.Context())
 	if err != nil {
 		return nil, err
@@ -77,7 +75,7 @@ func (o *operators) rollouts(r *http.Request, _ audit.Actor) (any, error) {
 	now := o.server.Now()
 	out := make([]api.Rollout, len(all))
 	for i, st := range all {
-		out[i] = o.rolloutOf(st, now)
+		out[i] = o.RolloutOf(st, now)
 	}
 	return newestEnded(out), nil
 }
@@ -95,37 +93,37 @@ func newestEnded(all []api.Rollout) []api.Rollout {
 	return append(open, ended...)
 }
 
-func (o *operators) rollout(r *http.Request, _ audit.Actor) (any, error) {
+func (o *API) rollout(r *http.Request, _ audit.Actor) (api.RolloutDetail, error) {
 	cursor, _ := strconv.ParseUint(r.URL.Query().Get("cursor"), 10, 64) // anything else asks for all
 	id, err := o.server.FindRollout(r.Context(), r.URL.Query().Get("id"))
 	if err != nil {
-		return nil, err
+		return api.RolloutDetail{}, err
 	}
 	st, members, next, err := o.server.Follow(r.Context(), id, cursor)
 	if err != nil {
-		return nil, err
+		return api.RolloutDetail{}, err
 	}
-	return api.RolloutDetail{Cursor: next, Rollout: o.rolloutOf(st, o.server.Now()), Members: members}, nil
+	return api.RolloutDetail{Cursor: next, Rollout: o.RolloutOf(st, o.server.Now()), Members: members}, nil
 }
 
-func (o *operators) evidence(r *http.Request, _ audit.Actor) (any, error) {
+func (o *API) evidence(r *http.Request, _ audit.Actor) (explain.Evidence, error) {
 	id, err := o.server.FindRollout(r.Context(), r.URL.Query().Get("id"))
 	if err != nil {
-		return nil, err
+		return explain.Evidence{}, err
 	}
 	return o.server.Evidence(r.Context(), id)
 }
 
-// rolloutOf adds to a rollout that everything is stopped, as long as it may go on.
-func (o *operators) rolloutOf(st explain.Status, now time.Time) api.Rollout {
-	r := rolloutOf(st, now)
+// RolloutOf adds to a rollout that everything is stopped, as long as it may go on.
+func (o *API) RolloutOf(st explain.Status, now time.Time) api.Rollout {
+	r := RolloutOf(st, now)
 	if why := o.server.Stopped().String(); why != "" && !st.Phase.Over() {
 		r.Stopped, r.ETA = why, "" // nobody knows when it goes on
 	}
 	return r
 }
 
-func rolloutOf(st explain.Status, now time.Time) api.Rollout {
+func RolloutOf(st explain.Status, now time.Time) api.Rollout {
 	r := api.Rollout{ID: st.ID, Name: st.Name, Target: st.Target, State: string(st.Phase), Reason: st.Reason, By: st.By,
 		Started: st.Started, Hosts: st.Selected, Phases: map[string]int{}, Waves: make([]api.Wave, len(st.Waves)),
 		Ended: st.Phase.Over(), Have: st.Tally.Have, Verdict: string(st.Gate.Level), Debt: st.Debt, Reboot: string(st.Reboot), ETA: st.ETA, Unbound: st.Unbound, Care: st.Care, Then: st.Then, Passed: st.Passed, Rule: string(st.StoppedBy)}
@@ -186,12 +184,12 @@ func waveOf(w explain.WaveStatus, now time.Time) api.Wave {
 	return out
 }
 
-func (o *operators) explain(r *http.Request, _ audit.Actor) (any, error) {
-	return o.explained(r, r.URL.Query().Get("id"))
+func (o *API) explain(r *http.Request, _ audit.Actor) (api.Explanation, error) {
+	return o.Explained(r, r.URL.Query().Get("id"))
 }
 
-// explained is a host, by id or name, and what it waits for.
-func (o *operators) explained(r *http.Request, host string) (api.Explanation, error) {
+// Explained is a host, by id or name, and what it waits for.
+func (o *API) Explained(r *http.Request, host string) (api.Explanation, error) {
 	v, err := o.server.Explain(r.Context(), host)
 	if err != nil {
 		return api.Explanation{}, err
@@ -223,11 +221,11 @@ func ended(by string) string {
 	return "; " + by + " ends this"
 }
 
-func (o *operators) debts(r *http.Request, _ audit.Actor) (any, error) {
+func (o *API) debts(r *http.Request, _ audit.Actor) ([]api.Debt, error) {
 	return o.server.Debts(r.Context())
 }
 
-func (o *operators) took(r *http.Request, _ audit.Actor) (any, error) {
+func (o *API) Took(r *http.Request, _ audit.Actor) ([]api.ActionDurations, error) {
 	all, err := o.server.ActionDurations(r.Context())
 	if err != nil {
 		return nil, err
@@ -235,6 +233,27 @@ func (o *operators) took(r *http.Request, _ audit.Actor) (any, error) {
 	out := make([]api.ActionDurations, len(all))
 	for i, t := range all {
 		out[i] = api.ActionDurations{Action: t.Action, Hardware: t.Hardware, P90S: t.P90().Seconds(), Hosts: len(t.Times)}
+	}
+	return out, nil
+}
+
+// retired is one page of the rollouts that are over for good.
+func (o *API) retired(r *http.Request, _ audit.Actor) (api.RetiredPage, error) {
+	before := uint64(0)
+	if text := r.URL.Query().Get("before"); text != "" {
+		n, err := strconv.ParseUint(text, 10, 64)
+		if err != nil {
+			return api.RetiredPage{}, httpjson.BadRequest(fmt.Errorf("before %q: want the next of an earlier page", text))
+		}
+		before = n
+	}
+	page, next, err := o.server.Retired(r.Context(), before)
+	if err != nil {
+		return api.RetiredPage{}, err
+	}
+	out := api.RetiredPage{Rollouts: make([]api.Rollout, len(page)), Next: next}
+	for i, st := range page {
+		out.Rollouts[i] = RolloutOf(st, time.Now())
 	}
 	return out, nil
 }

@@ -1,4 +1,4 @@
-package web
+package operatorapi
 
 import (
 	"cmp"
@@ -21,7 +21,7 @@ const vitalsLimit = 5 * time.Second
 
 // vitals say how the server and its machine are, for `afloat doctor`. What hangs is
 // in the answer, and keeps nothing else from it.
-func (o *operators) vitals(r *http.Request, _ audit.Actor) (any, error) {
+func (o *API) vitals(r *http.Request, _ audit.Actor) (api.Vitals, error) {
 	v := api.Vitals{Places: o.server.Room().Hosts}
 	for _, look := range []func(context.Context, *api.Vitals){o.lookAtServer, o.lookAtMachine, o.lookAtTrail} {
 		ctx, cancel := context.WithTimeout(r.Context(), vitalsLimit)
@@ -32,7 +32,7 @@ func (o *operators) vitals(r *http.Request, _ audit.Actor) (any, error) {
 	return v, o.certificates(&v)
 }
 
-func (o *operators) lookAtServer(ctx context.Context, v *api.Vitals) {
+func (o *API) lookAtServer(ctx context.Context, v *api.Vitals) {
 	status, err := o.server.Status(ctx)
 	if err == nil {
 		var hosts []api.Host
@@ -44,7 +44,7 @@ func (o *operators) lookAtServer(ctx context.Context, v *api.Vitals) {
 	}
 }
 
-func (o *operators) lookAtMachine(ctx context.Context, v *api.Vitals) {
+func (o *API) lookAtMachine(ctx context.Context, v *api.Vitals) {
 	v.Disk = o.disk.Look(ctx)
 	var err error
 	if v.Memory, err = vitals.Memory("/"); err != nil {
@@ -53,7 +53,7 @@ func (o *operators) lookAtMachine(ctx context.Context, v *api.Vitals) {
 }
 
 // lookAtTrail measures how long it takes until the audit trail has all that was done so far.
-func (o *operators) lookAtTrail(ctx context.Context, v *api.Vitals) {
+func (o *API) lookAtTrail(ctx context.Context, v *api.Vitals) {
 	begun := time.Now()
 	if _, err := o.server.Audit(ctx, o.server.AuditHead().Seq, 1); err != nil {
 		v.Behind = err.Error()
@@ -62,7 +62,7 @@ func (o *operators) lookAtTrail(ctx context.Context, v *api.Vitals) {
 }
 
 // certificates says when those that hosts are shown count.
-func (o *operators) certificates(v *api.Vitals) error {
+func (o *API) certificates(v *api.Vitals) error {
 	shown, err := o.certificate(nil)
 	if err != nil {
 		return fmt.Errorf("look at the server's certificate: %w", err)

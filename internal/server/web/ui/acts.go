@@ -1,4 +1,4 @@
-package web
+package ui
 
 import (
 	"cmp"
@@ -14,9 +14,10 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
-	"github.com/afloat-project/afloat/internal/server"
 	"github.com/afloat-project/afloat/internal/server/preview"
 	"github.com/afloat-project/afloat/internal/server/store"
+	"github.com/afloat-project/afloat/internal/server/web/httpjson"
+	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
 )
 
 // pathSignIn has the key of a link in its query, also when a person presses the button there.
@@ -28,21 +29,14 @@ type offer struct {
 	OpenID        bool // there is another way in
 }
 
-// signInLink makes a link for whoever asks on the local socket.
-func (o *operators) signInLink(r *http.Request, who audit.Actor) (any, error) {
-	if who.UID == nil { // a session would outlive the key that asks for it
-		return nil, &server.RefusedError{Reason: "a link to sign in is made on the server's machine only", Hint: "ask there: afloat web"}
-	}
-	role, err := ParseRole(who.Role)
-	if err != nil {
-		return nil, err
-	}
-	key := o.sessions.link(who, grant{role: role})
-	return api.SignIn{URL: o.server.PublicURL() + pathSignIn + "?" + url.Values{"key": {key}}.Encode(), Expires: time.Now().Add(linkLasts)}, nil
+// SignInLink makes a one-time link.
+func (p *Pages) SignInLink(who audit.Actor, role operatorapi.Role) api.SignIn {
+	key := p.sessions.link(who, grant{role: role})
+	return api.SignIn{URL: p.server.PublicURL() + pathSignIn + "?" + url.Values{"key": {key}}.Encode(), Expires: time.Now().Add(linkLasts)}
 }
 
 // signInPage asks once more: whoever merely looks at a link, as chat programs do, must not use it up.
-func (p *pages) signInPage(w http.ResponseWriter, r *http.Request) {
+func (p *Pages) signInPage(w http.ResponseWriter, r *http.Request) {
 	key := r.URL.Query().Get("key")
 	s, ok := p.sessions.peek(key)
 	if !ok {
@@ -56,48 +50,52 @@ func (p *pages) signInPage(w http.ResponseWriter, r *http.Request) {
 	p.draw(w, http.StatusOK, page{Title: "Sign in", Data: offer{Key: key, As: s.who.Name, Role: s.role.String()}}, "sign-in")
 }
 
-func (p *pages) signIn(w http.ResponseWriter, r *http.Request) {
-	value, s, ok := p.sessions.signIn(r.FormValue("key"), address(r))
+func (p *Pages) signIn(w http.ResponseWriter, r *http.Request) {
+	value, s, ok := p.sessions.signIn(r.FormValue("key"), httpjson.Address(r))
 	if !ok {
-		p.server.Refuse(r.Context(), audit.Actor{Kind: audit.ActorStranger, Name: address(r)}, "page.sign-in", "", "the link was used, is too old, or was never made")
+		p.server.Refuse(r.Context(), audit.Actor{Kind: audit.ActorStranger, Name: httpjson.Address(r)}, "page.sign-in", "", "the link was used, is too old, or was never made")
 		p.draw(w, http.StatusUnauthorized, page{Title: "Sign in", Told: "This link was used, or is older than 5 minutes.", Data: offer{OpenID: p.openID != nil}}, "sign-in")
 		return
 	}
-	if err := p.server.Note(r.Context(), s.who, "page.sign-in", address(r)); err != nil {
+	if err := p.server.Note(r.Context(), s.who, "page.sign-in", httpjson.Address(r)); err != nil {
 		p.fail(w, r, s, err)
 		return
 	}
 	p.setCookie(w, r, value, sessionLasts)
 }
 
-func (p *pages) signOut(w http.ResponseWriter, r *http.Request) {
+func (p *Pages) signOut(w http.ResponseWriter, r *http.Request) {
 	s, ok := p.sessions.of(r)
 	if !ok { // a stranger makes the store write nothing
 		http.Redirect(w, r, "/", http.StatusSeeOther)
 		return
 	}
 	p.sessions.signOut(r)
-	if err := p.server.Note(r.Context(), s.who, "page.sign-out", address(r)); err != nil {
+	if err := p.server.Note(r.Context(), s.who, "page.sign-out", httpjson.Address(r)); err != nil {
 		p.log.Error("signing out is not audited", "err", err)
 	}
 	p.setCookie(w, r, "", -time.Second)
 }
 
 // act does what a button says, and shows the page that it belongs to.
-func (p *pages) act(w http.ResponseWriter, r *http.Request, s session) {
+func (p *Pages) act(w http.ResponseWriter, r *http.Request, s session) {
 	reason, back := strings.TrimSpace(r.PostFormValue("reason")), "/"
 	var err error
 	switch r.PathValue("what") {
 	case "stop":
 		_, err = p.server.StopAll(r.Context(), s.who, reason)
 	case "resume-all":
-		_, err = p.resume(r, s.who, api.Brake{Reason: reason})
+		if err = operatorapi.Unlimited(r); err == nil {
+			_, err = p.server.ResumeAll(r.Context(), s.who, reason)
+		}
 	case "release":
 		back = "/hosts/" + url.PathEscape(r.PostFormValue("host"))
-		_, err = p.hostRelease(r, s.who, api.Named{ID: r.PostFormValue("host"), Reason: reason})
+		if err = operatorapi.Unlimited(r); err == nil {
+			err = p.server.Release(r.Context(), s.who, r.PostFormValue("host"), reason)
+		}
 	case "rollout":
 		back = "/rollouts/" + url.PathEscape(r.PostFormValue("id"))
-		_, err = p.do(r, s.who, api.DoRollout{ID: r.PostFormValue("id"), Verb: api.RolloutVerb(r.PostFormValue("verb")), Reason: reason})
+		_, err = p.api.Do(r, s.who, api.DoRollout{ID: r.PostFormValue("id"), Verb: api.RolloutVerb(r.PostFormValue("verb")), Reason: reason})
 	default:
 		http.NotFound(w, r)
 		return
@@ -122,7 +120,7 @@ type previewed struct {
 	Plan  *preview.Plan
 }
 
-func (p *pages) newPage(r *http.Request, _ audit.Actor) (any, error) {
+func (p *Pages) newPage(r *http.Request, _ audit.Actor) (any, error) {
 	bundles, err := p.server.Bundles(r.Context())
 	if err != nil {
 		return nil, err
@@ -145,8 +143,9 @@ func (p *pages) newPage(r *http.Request, _ audit.Actor) (any, error) {
 }
 
 // preview plays a policy ahead while somebody writes it.
-func (p *pages) preview(w http.ResponseWriter, r *http.Request, s session) {
-	out, err := p.ahead(r, r.PostFormValue("policy"))
+func (p *Pages) preview(w http.ResponseWriter, r *http.Request, s session) {
+	plan, err := p.plan(r, r.PostFormValue("policy"))
+	out := previewed{Plan: plan}
 	if err != nil {
 		_, out.Wrong = p.words(r, err)
 	}
@@ -156,28 +155,23 @@ func (p *pages) preview(w http.ResponseWriter, r *http.Request, s session) {
 	}
 }
 
-func (p *pages) ahead(r *http.Request, source string) (out previewed, err error) {
-	out.Plan, err = p.plan(r, source)
-	return out, err
-}
-
-func (p *pages) plan(r *http.Request, source string) (*preview.Plan, error) {
+func (p *Pages) plan(r *http.Request, source string) (*preview.Plan, error) {
 	read, err := policy.Parse(policy.WithWaves([]byte(source), func(fleet.Selector) int { return 1 }))
 	if err != nil {
-		return nil, &badRequest{err}
+		return nil, httpjson.BadRequest(err)
 	}
 	sel, err := fleet.ParseSelector(preview.Concerned(read))
 	if err != nil {
-		return nil, &badRequest{err}
+		return nil, httpjson.BadRequest(err)
 	}
 	hosts, err := p.server.Hosts(r.Context(), sel)
 	if err != nil {
 		return nil, err
 	}
 	if read, err = policy.Parse(policy.WithWaves([]byte(source), func(s fleet.Selector) int { return preview.Selected(s, hosts) })); err != nil {
-		return nil, &badRequest{err}
+		return nil, httpjson.BadRequest(err)
 	}
-	took, err := p.took(r, audit.Actor{})
+	took, err := p.api.Took(r, audit.Actor{})
 	if err != nil {
 		return nil, err
 	}
@@ -185,20 +179,20 @@ func (p *pages) plan(r *http.Request, source string) (*preview.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := preview.Of(read, hosts, checked.Remedies, 0, took.([]api.ActionDurations), time.Now())
+	out := preview.Of(read, hosts, checked.Remedies, 0, took, time.Now())
 	out.Hot = checked.Hot
 	return &out, nil
 }
 
-func (p *pages) startRollout(w http.ResponseWriter, r *http.Request, s session) {
-	var started any
-	err := p.withinPolicy(r, r.PostFormValue("policy"))
+func (p *Pages) startRollout(w http.ResponseWriter, r *http.Request, s session) {
+	var started api.Rollout
+	err := p.api.WithinPolicy(r, r.PostFormValue("policy"))
 	if err == nil {
-		started, err = p.command(r, s.who, state.Command{Verb: state.Start, Policy: r.PostFormValue("policy")})
+		started, err = p.api.Command(r, s.who, state.Command{Verb: state.Start, Policy: r.PostFormValue("policy")})
 	}
 	if err != nil {
 		p.fail(w, r, s, err)
 		return
 	}
-	http.Redirect(w, r, "/rollouts/"+started.(api.Rollout).ID, http.StatusSeeOther)
+	http.Redirect(w, r, "/rollouts/"+started.ID, http.StatusSeeOther)
 }

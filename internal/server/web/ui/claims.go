@@ -1,4 +1,4 @@
-package web
+package ui
 
 import (
 	"encoding/json"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
 )
 
 // claims are the members of an ID token or of a UserInfo response.
@@ -165,5 +166,5 @@ func (c claims) names() string { return abridged(slices.Sorted(maps.Keys(c))) }
 
 func abridged(values []string) string {
 	const most = 30
-	return wire.Line(named(values[:min(len(values), most)], len(values)), 1500)
+	return wire.Line(operatorapi.Named(values[:min(len(values), most)], len(values)), 1500)
 }

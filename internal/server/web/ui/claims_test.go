@@ -1,15 +1,13 @@
-package web
+package ui
 
 import (
 	"encoding/json"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/oauth2-proxy/mockoidc"
 )
@@ -76,10 +74,7 @@ func TestUnlistedGroupsScope(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := newPages(&operators{server: newSite(t).server, log: slog.New(slog.DiscardHandler), sessions: newSessions(), patience: time.Minute}, newCurves(), id)
-	if err != nil {
-		t.Fatal(err)
-	}
+	p := newPages(t, id)
 	browser := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	for _, tc := range []struct {
 		user *mockoidc.MockUser
@@ -90,7 +85,7 @@ func TestUnlistedGroupsScope(t *testing.T) {
 		{&mockoidc.MockUser{Subject: "nobody"}, "openid profile email; openid profile email groups; 409"},
 	} {
 		w, got := httptest.NewRecorder(), ""
-		p.handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, pathOpenID, nil))
+		p.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, pathOpenID, nil))
 		for i := 0; i < 3 && strings.HasPrefix(w.Header().Get("Location"), site.URL); i++ {
 			to, _ := url.Parse(w.Header().Get("Location"))
 			got += to.Query().Get("scope") + "; "
@@ -103,7 +98,7 @@ func TestUnlistedGroupsScope(t *testing.T) {
 			back := httptest.NewRequest(http.MethodGet, resp.Header.Get("Location"), nil)
 			back.AddCookie(w.Result().Cookies()[0])
 			w = httptest.NewRecorder()
-			p.handler().ServeHTTP(w, back)
+			p.Handler().ServeHTTP(w, back)
 		}
 		if got += fmt.Sprint(w.Code); got != tc.want {
 			t.Errorf("%s: %s, want %s", tc.user.Subject, got, tc.want)

@@ -1,8 +1,8 @@
-package web
+package ui
 
 import (
 	"bytes"
-	"log/slog"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -10,37 +10,36 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
 )
 
 // TestCVEPage: the page says what to do before there are data, takes what is sent, and shows its date.
 func TestCVEPage(t *testing.T) {
-	s := newSite(t)
-	o := &operators{server: s.server, log: slog.New(slog.DiscardHandler), sessions: newSessions(), patience: time.Minute}
-	p, err := newPages(o, newCurves(), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	p := newPages(t, nil)
 	who := audit.Actor{Kind: audit.ActorOperator, Name: "ann"}
-	key := url.Values{"key": {o.sessions.link(who, grant{role: Viewer})}}
+	key := url.Values{"key": {p.sessions.link(who, grant{role: operatorapi.Viewer})}}
 	r := httptest.NewRequest(http.MethodPost, "https://afloat/sign-in", strings.NewReader(key.Encode()))
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	w := httptest.NewRecorder()
-	p.handler().ServeHTTP(w, r)
+	p.Handler().ServeHTTP(w, r)
 	look := func() string {
 		r := httptest.NewRequest(http.MethodGet, "https://afloat/cves", nil)
 		r.AddCookie(w.Result().Cookies()[0])
 		out := httptest.NewRecorder()
-		p.handler().ServeHTTP(out, r)
+		p.Handler().ServeHTTP(out, r)
 		return out.Body.String()
 	}
 	if page := look(); !strings.Contains(page, "afloat cve update --send") {
 		t.Errorf("without data it says:\n%s", page)
 	}
 	send := func(body []byte) error {
-		_, err := o.addCVEs(httptest.NewRequest(http.MethodPost, "http://afloat/v1/cves", bytes.NewReader(body)), who)
-		return err
+		if w := callAPI(p, http.MethodPost, api.PathCVEs, body); w.Code != http.StatusOK {
+			return errors.New(w.Body.String())
+		}
+		return nil
 	}
 	if err := send([]byte("no data")); err == nil {
 		t.Error("anything is taken for CVE data")

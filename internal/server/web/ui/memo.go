@@ -1,4 +1,4 @@
-package web
+package ui
 
 import (
 	"context"
@@ -90,7 +90,7 @@ func (m *memo) forget() {
 const warmEvery = 5 * time.Second
 
 // warm keeps the pages ready that people open first: Now, and the rollouts that are under way.
-func (p *pages) warm(ctx context.Context) {
+func (p *Pages) warm(ctx context.Context) {
 	tick := time.NewTicker(warmEvery)
 	defer tick.Stop()
 	for now := (api.Now{}); ; {
@@ -99,7 +99,7 @@ func (p *pages) warm(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		if fresh, is := p.ready(ctx, "/", "", p.now).(api.Now); is {
+		if fresh, is := p.ready(ctx, "/", "", p.nowPage).(api.Now); is {
 			now = fresh
 		}
 		for _, r := range now.Running {
@@ -109,7 +109,7 @@ func (p *pages) warm(ctx context.Context) {
 }
 
 // ready asks for what a page shows before anybody does, nil if it is known.
-func (p *pages) ready(ctx context.Context, path, id string, data func(*http.Request, audit.Actor) (any, error)) (value any) {
+func (p *Pages) ready(ctx context.Context, path, id string, data func(*http.Request, audit.Actor) (any, error)) (value any) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, path+id, nil)
 	if err != nil {
 		return nil // it is no path of ours

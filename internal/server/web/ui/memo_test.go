@@ -1,14 +1,12 @@
-package web
+package ui
 
 import (
-	"log/slog"
 	"net/http"
-	"net/http/httptest"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/api"
 )
 
 // TestMemo: what takes long is asked for once for all who look, until somebody changes something.
@@ -47,21 +45,14 @@ func TestMemo(t *testing.T) {
 
 // TestCommandsAreSeenAtOnce: pages that are kept for a while show what somebody has done by a command.
 func TestCommandsAreSeenAtOnce(t *testing.T) {
-	o := &operators{log: slog.New(slog.DiscardHandler)}
-	shown := func() any {
-		t.Helper()
-		v, err := o.memo.get("/", func() (any, error) { return "new", nil })
-		if err != nil {
-			t.Fatal(err)
+	p := newPages(t, nil)
+	for call, want := range map[[2]string]string{{http.MethodGet, api.PathTokens}: "old", {http.MethodPost, api.PathTokens}: "new"} {
+		p.memo.of("/").keep("old", time.Minute)
+		if w := callAPI(p, call[0], call[1], []byte("{}")); w.Code != http.StatusOK {
+			t.Fatalf("%s: %d %s", call, w.Code, w.Body)
 		}
-		return v
-	}
-	for role, want := range map[Role]string{Viewer: "old", Operator: "new"} {
-		o.memo.of("/").keep("old", time.Second)
-		do := route{role: role, handle: func(*http.Request, audit.Actor) (any, error) { return struct{}{}, nil }}
-		o.answer(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/", nil), do, audit.Actor{}, Admin, "")
-		if got := shown(); got != want {
-			t.Errorf("after what takes %s, pages show what is %v, want %s", role, got, want)
+		if got, err := p.memo.get("/", func() (any, error) { return "new", nil }); got != want || err != nil {
+			t.Errorf("after %s, pages show what is %v (%v), want %s", call, got, err, want)
 		}
 	}
 }

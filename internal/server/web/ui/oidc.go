@@ -1,4 +1,4 @@
-package web
+package ui
 
 import (
 	"cmp"
@@ -24,6 +24,8 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/web/httpjson"
+	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
 )
 
 // OpenIDSettings are the OpenID flags as they were given.
@@ -49,7 +51,7 @@ type OpenID struct {
 
 // grant is what people of a group may do, and on which hosts: a selector, "" for all.
 type grant struct {
-	role  Role
+	role  operatorapi.Role
 	hosts string
 }
 
@@ -59,7 +61,7 @@ func parseGrant(text string) (g grant, err error) {
 	if limited && strings.TrimSpace(hosts) == "" {
 		return g, fmt.Errorf("role %q has an empty selector: give one, or remove the colon for all hosts", text)
 	}
-	if g.role, err = ParseRole(role); err == nil {
+	if g.role, err = operatorapi.ParseRole(role); err == nil {
 		_, err = fleet.ParseSelector(hosts)
 	}
 	g.hosts = hosts
@@ -182,7 +184,7 @@ func (a *attempts) derive(what, state string) string {
 }
 
 // provider asks the issuer where its parts are when somebody wants to sign in: it may be down when the server starts.
-func (p *pages) provider(ctx context.Context, retry bool) (*oidc.Provider, *oauth2.Config, error) {
+func (p *Pages) provider(ctx context.Context, retry bool) (*oidc.Provider, *oauth2.Config, error) {
 	a := p.attempts
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -226,9 +228,9 @@ func (boundedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 var errRetry = errors.New("the provider sent no groups")
 
 // toProvider sends a person there.
-func (p *pages) toProvider(w http.ResponseWriter, r *http.Request) { p.authorize(w, r, false) }
+func (p *Pages) toProvider(w http.ResponseWriter, r *http.Request) { p.authorize(w, r, false) }
 
-func (p *pages) authorize(w http.ResponseWriter, r *http.Request, retry bool) {
+func (p *Pages) authorize(w http.ResponseWriter, r *http.Request, retry bool) {
 	ctx, cancel := providerContext(r)
 	defer cancel()
 	_, conf, err := p.provider(ctx, retry)
@@ -242,7 +244,7 @@ func (p *pages) authorize(w http.ResponseWriter, r *http.Request, retry bool) {
 }
 
 // fromProvider is where people come back to.
-func (p *pages) fromProvider(w http.ResponseWriter, r *http.Request) {
+func (p *Pages) fromProvider(w http.ResponseWriter, r *http.Request) {
 	who, may, err := p.identified(r)
 	if errors.Is(err, errRetry) {
 		p.authorize(w, r, true)
@@ -252,7 +254,7 @@ func (p *pages) fromProvider(w http.ResponseWriter, r *http.Request) {
 		p.notIn(w, r, err)
 		return
 	}
-	value, _, _ := p.sessions.signIn(p.sessions.link(who, may), address(r))
+	value, _, _ := p.sessions.signIn(p.sessions.link(who, may), httpjson.Address(r))
 	if err := p.server.Note(r.Context(), who, "page.sign-in", p.openID.Issuer); err != nil {
 		p.notIn(w, r, err)
 		return
@@ -261,7 +263,7 @@ func (p *pages) fromProvider(w http.ResponseWriter, r *http.Request) {
 }
 
 // identified is whom the provider has sent back, and what they may do here.
-func (p *pages) identified(r *http.Request) (who audit.Actor, may grant, err error) {
+func (p *Pages) identified(r *http.Request) (who audit.Actor, may grant, err error) {
 	ctx, cancel := providerContext(r)
 	defer cancel()
 	q := r.URL.Query()
@@ -337,8 +339,8 @@ func deny(format string, args ...any) error {
 }
 
 // notIn says why somebody is not signed in, and records it.
-func (p *pages) notIn(w http.ResponseWriter, r *http.Request, err error) {
+func (p *Pages) notIn(w http.ResponseWriter, r *http.Request, err error) {
 	status, text := p.words(r, err)
-	p.server.Refuse(r.Context(), audit.Actor{Kind: audit.ActorStranger, Name: address(r)}, "page.sign-in", p.openID.Issuer, text)
+	p.server.Refuse(r.Context(), audit.Actor{Kind: audit.ActorStranger, Name: httpjson.Address(r)}, "page.sign-in", p.openID.Issuer, text)
 	p.draw(w, status, page{Title: "Sign in", Told: text, Data: offer{OpenID: true}}, "sign-in")
 }

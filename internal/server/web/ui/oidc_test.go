@@ -1,7 +1,6 @@
-package web
+package ui
 
 import (
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -10,6 +9,8 @@ import (
 	"time"
 
 	"github.com/oauth2-proxy/mockoidc"
+
+	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
 )
 
 // TestOpenID signs people in by a provider: with the role of their groups, once for each time that they were
@@ -24,18 +25,14 @@ func TestOpenID(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := newSite(t)
-	p, err := newPages(&operators{server: s.server, log: slog.New(slog.DiscardHandler), sessions: newSessions(), patience: time.Minute}, newCurves(), id)
-	if err != nil {
-		t.Fatal(err)
-	}
+	p := newPages(t, id)
 	ask := func(target string, cookies ...*http.Cookie) *httptest.ResponseRecorder {
 		r := httptest.NewRequest(http.MethodGet, target, nil)
 		for _, c := range cookies {
 			r.AddCookie(c)
 		}
 		w := httptest.NewRecorder()
-		p.handler().ServeHTTP(w, r)
+		p.Handler().ServeHTTP(w, r)
 		return w
 	}
 	browser := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
@@ -59,7 +56,7 @@ func TestOpenID(t *testing.T) {
 	}
 
 	back, _ := there("cooks", "sre", "leads")
-	if !strings.HasPrefix(back, s.base) {
+	if !strings.HasPrefix(back, p.server.URL()) {
 		t.Fatalf("people come back to %s", back)
 	}
 	refused("another browser", "not begun here", ask(back))
@@ -73,7 +70,7 @@ func TestOpenID(t *testing.T) {
 	}
 	refused("the same once more", "does not confirm it", ask(back, state))
 
-	if g, err := parseGrant("operator:service=db"); err != nil || g != (grant{Operator, "service=db"}) || g.beats(grant{role: Operator}) || !g.beats(grant{role: Viewer}) {
+	if g, err := parseGrant("operator:service=db"); err != nil || g != (grant{operatorapi.Operator, "service=db"}) || g.beats(grant{role: operatorapi.Operator}) || !g.beats(grant{role: operatorapi.Viewer}) {
 		t.Errorf("a role for some hosts: %+v, %v", g, err)
 	}
 	back, state = there("cooks")

@@ -1,4 +1,5 @@
-package web
+// Package ui serves the web pages and signs people in, by one-time link or OpenID Connect.
+package ui
 
 import (
 	"bytes"
@@ -7,31 +8,40 @@ import (
 	"errors"
 	"fmt"
 	"html/template"
+	"log/slog"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/web/httpjson"
+	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
 )
 
 //go:embed pages static
 var files embed.FS
 
-// pages are for people with a browser. They show what the command line shows, and let people
+// Pages are for people with a browser. They show what the command line shows, and let people
 // do what their role allows.
-type pages struct {
-	*operators
+type Pages struct {
+	api      *operatorapi.API
+	server   *server.Server
+	log      *slog.Logger
+	sessions *sessions
+	memo     memo // of what pages show
 	curves   *curves
 	openID   *OpenID // nil for none
 	attempts *attempts
 	drawn    map[string]*template.Template
 }
 
-func newPages(o *operators, c *curves, id *OpenID) (*pages, error) {
-	p := &pages{operators: o, curves: c, openID: id, attempts: newAttempts(), drawn: map[string]*template.Template{}}
+// New returns the pages of a running server, and makes them the UI of its API.
+func New(s *server.Server, o *operatorapi.API, id *OpenID, log *slog.Logger) (*Pages, error) {
+	p := &Pages{api: o, server: s, log: log, sessions: newSessions(), curves: newCurves(), openID: id, attempts: newAttempts(), drawn: map[string]*template.Template{}}
 	// A sign-in must begin on the host that the provider redirects to, where its cookie is.
-	public := template.FuncMap{"publicURL": func() string { return o.server.Public().URL }}
+	public := template.FuncMap{"publicURL": func() string { return s.Public().URL }}
 	for _, name := range []string{"sign-in", "now", "rollouts", "rollout", "hosts", "host", "audit", "debt", "cves", "new", "not-done"} {
 		t, err := template.New(name).Funcs(words()).Funcs(public).ParseFS(files, "pages/frame.html", "pages/acts.html", "pages/records.html", "pages/preview.html", "pages/"+name+".html")
 		if err != nil {
@@ -39,15 +49,27 @@ func newPages(o *operators, c *curves, id *OpenID) (*pages, error) {
 		}
 		p.drawn[name] = t
 	}
+	o.UI = p
 	return p, nil
 }
+
+// Run keeps the evidence curves and the cached pages current until ctx ends.
+func (p *Pages) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { p.curves.follow(ctx, p.server) })
+	p.warm(ctx)
+}
+
+// Invalidate implements operatorapi.UI.
+func (p *Pages) Invalidate() { p.memo.forget() }
 
 // page is what a template gets.
 type page struct {
 	Title, At, Told string
 	Live            string // where it is sent anew, "" for never
 	Name, Role      string // of who looks at it
-	role            Role
+	role            operatorapi.Role
 	Data            any
 }
 
@@ -58,7 +80,7 @@ func (p page) Nav() []struct{ Path, Name string } {
 
 // May says whether who looks at it has a role.
 func (p page) May(role string) bool {
-	needs, err := ParseRole(role)
+	needs, err := operatorapi.ParseRole(role)
 	return err == nil && p.Name != "" && p.role >= needs
 }
 
@@ -69,12 +91,12 @@ type view struct {
 	data            func(*http.Request, audit.Actor) (any, error)
 }
 
-// handler serves all pages. Whoever has not signed in sees how to.
-func (p *pages) handler() http.Handler {
+// Handler serves all pages. Whoever has not signed in sees how to.
+func (p *Pages) Handler() http.Handler {
 	mux := http.NewServeMux()
 	for path, v := range map[string]view{
-		"/{$}":           {"now", "Now", true, p.now},
-		"/rollouts":      {"rollouts", "Rollouts", true, p.rollouts},
+		"/{$}":           {"now", "Now", true, p.nowPage},
+		"/rollouts":      {"rollouts", "Rollouts", true, p.rolloutsPage},
 		"/rollouts/{id}": {"rollout", "Rollout", true, p.rolloutPage},
 		"/hosts":         {"hosts", "Hosts", false, p.hostsPage},
 		"/hosts/{name}":  {"host", "Host", true, p.hostPage},
@@ -83,9 +105,9 @@ func (p *pages) handler() http.Handler {
 		"/audit":         {"audit", "Audit", false, p.auditPage},
 		"/new":           {"new", "New rollout", false, p.newPage},
 	} {
-		mux.HandleFunc("GET "+path, p.signedIn(Viewer, func(w http.ResponseWriter, r *http.Request, s session) { p.show(w, r, s, v, "") }))
+		mux.HandleFunc("GET "+path, p.signedIn(operatorapi.Viewer, func(w http.ResponseWriter, r *http.Request, s session) { p.show(w, r, s, v, "") }))
 		if v.live {
-			mux.HandleFunc("GET /live"+path, p.signedIn(Viewer, func(w http.ResponseWriter, r *http.Request, s session) { p.follow(w, r, s, v) }))
+			mux.HandleFunc("GET /live"+path, p.signedIn(operatorapi.Viewer, func(w http.ResponseWriter, r *http.Request, s session) { p.follow(w, r, s, v) }))
 		}
 	}
 	mux.HandleFunc("GET "+pathSignIn, p.signInPage)
@@ -95,9 +117,9 @@ func (p *pages) handler() http.Handler {
 		mux.HandleFunc("GET "+pathOpenID, p.toProvider)
 		mux.HandleFunc("GET "+pathOpenID+"/back", p.fromProvider)
 	}
-	mux.HandleFunc("POST /new/preview", p.signedIn(Viewer, p.oneByOne(p.preview)))
-	mux.HandleFunc("POST /new", p.signedIn(Operator, p.changes(p.oneByOne(p.startRollout))))
-	mux.HandleFunc("POST /do/{what}", p.signedIn(Operator, p.changes(p.act)))
+	mux.HandleFunc("POST /new/preview", p.signedIn(operatorapi.Viewer, p.oneByOne(p.preview)))
+	mux.HandleFunc("POST /new", p.signedIn(operatorapi.Operator, p.changes(p.oneByOne(p.startRollout))))
+	mux.HandleFunc("POST /do/{what}", p.signedIn(operatorapi.Operator, p.changes(p.act)))
 	mux.Handle("GET /static/", http.StripPrefix("/", cached(http.FileServerFS(files))))
 	origins := http.NewCrossOriginProtection()
 	if public := p.server.Public().URL; public != "" { // a proxy may rewrite the Host header
@@ -107,9 +129,9 @@ func (p *pages) handler() http.Handler {
 }
 
 // oneByOne lets a person ask for a few things at once, and no more.
-func (p *pages) oneByOne(do func(http.ResponseWriter, *http.Request, session)) func(http.ResponseWriter, *http.Request, session) {
+func (p *Pages) oneByOne(do func(http.ResponseWriter, *http.Request, session)) func(http.ResponseWriter, *http.Request, session) {
 	return func(w http.ResponseWriter, r *http.Request, s session) {
-		done, err := p.asks(r.Context(), s.who.String())
+		done, err := p.api.Asks(r.Context(), s.who.String())
 		if err != nil {
 			p.fail(w, r, s, err)
 			return
@@ -120,7 +142,7 @@ func (p *pages) oneByOne(do func(http.ResponseWriter, *http.Request, session)) f
 }
 
 // changes has the next page show what this one has changed.
-func (p *pages) changes(do func(http.ResponseWriter, *http.Request, session)) func(http.ResponseWriter, *http.Request, session) {
+func (p *Pages) changes(do func(http.ResponseWriter, *http.Request, session)) func(http.ResponseWriter, *http.Request, session) {
 	return func(w http.ResponseWriter, r *http.Request, s session) {
 		defer p.memo.forget()
 		do(w, r, s)
@@ -153,13 +175,13 @@ func cached(next http.Handler) http.Handler {
 }
 
 // signedIn lets a request through that belongs to a person with the role.
-func (p *pages) signedIn(needs Role, next func(http.ResponseWriter, *http.Request, session)) http.HandlerFunc {
+func (p *Pages) signedIn(needs operatorapi.Role, next func(http.ResponseWriter, *http.Request, session)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		s, ok := p.sessions.of(r)
 		switch {
 		case !ok:
 			p.draw(w, http.StatusUnauthorized, page{Title: "Sign in", Data: offer{OpenID: p.openID != nil}}, "sign-in")
-		case needs > Viewer && s.from != address(r): // browsers send cookies to every port of a machine, so that others there may have it
+		case needs > operatorapi.Viewer && s.from != httpjson.Address(r): // browsers send cookies to every port of a machine, so that others there may have it
 			reason := "you have signed in from " + s.from + ", and come from another address now: sign out, and in again"
 			p.server.Refuse(r.Context(), s.who, "page.call", r.URL.Path, reason)
 			p.draw(w, http.StatusForbidden, p.to(r, s, "Not allowed", reason, nil), "not-done")
@@ -169,20 +191,20 @@ func (p *pages) signedIn(needs Role, next func(http.ResponseWriter, *http.Reques
 			p.draw(w, http.StatusForbidden, p.to(r, s, "Not allowed", reason, nil), "not-done")
 		default:
 			if s.hosts != "" {
-				r = r.WithContext(context.WithValue(r.Context(), limitKey{}, s.hosts))
+				r = operatorapi.WithLimit(r, s.hosts)
 			}
 			next(w, r, s)
 		}
 	}
 }
 
-func (p *pages) to(r *http.Request, s session, title, told string, data any) page {
+func (p *Pages) to(r *http.Request, s session, title, told string, data any) page {
 	return page{Title: title, At: "/" + strings.SplitN(strings.TrimPrefix(r.URL.Path, "/"), "/", 2)[0], Told: told, Name: s.who.Name, Role: s.role.String(), role: s.role, Data: data}
 }
 
 // ask gets what a page shows. One person's pages do not keep the server from others.
-func (p *pages) ask(r *http.Request, s session, v view) (any, error) {
-	done, err := p.asks(r.Context(), s.who.String())
+func (p *Pages) ask(r *http.Request, s session, v view) (any, error) {
+	done, err := p.api.Asks(r.Context(), s.who.String())
 	if err != nil {
 		return nil, err
 	}
@@ -191,7 +213,7 @@ func (p *pages) ask(r *http.Request, s session, v view) (any, error) {
 }
 
 // show draws a page with what there is to say now. told is what came of an act, "" for nothing.
-func (p *pages) show(w http.ResponseWriter, r *http.Request, s session, v view, told string) {
+func (p *Pages) show(w http.ResponseWriter, r *http.Request, s session, v view, told string) {
 	data, err := p.ask(r, s, v)
 	if err != nil {
 		p.fail(w, r, s, err)
@@ -205,8 +227,8 @@ func (p *pages) show(w http.ResponseWriter, r *http.Request, s session, v view, 
 }
 
 // fail says what went wrong.
-func (p *pages) fail(w http.ResponseWriter, r *http.Request, s session, err error) {
-	if e, ok := errors.AsType[outsideError](err); ok {
+func (p *Pages) fail(w http.ResponseWriter, r *http.Request, s session, err error) {
+	if e, ok := errors.AsType[operatorapi.OutsideError](err); ok {
 		p.server.Refuse(r.Context(), s.who, "page.call", r.URL.Path, e.Reason)
 	}
 	status, text := p.words(r, err)
@@ -218,7 +240,7 @@ func (p *pages) fail(w http.ResponseWriter, r *http.Request, s session, err erro
 }
 
 // words say it as the command line does.
-func (p *pages) words(r *http.Request, err error) (status int, text string) {
+func (p *Pages) words(r *http.Request, err error) (status int, text string) {
 	if refused, ok := errors.AsType[*server.RefusedError](err); ok {
 		if status = http.StatusConflict; refused.NotFound {
 			status = http.StatusNotFound
@@ -228,14 +250,14 @@ func (p *pages) words(r *http.Request, err error) (status int, text string) {
 		}
 		return status, refused.Reason
 	}
-	if bad, ok := errors.AsType[*badRequest](err); ok {
-		return http.StatusBadRequest, bad.Error()
+	if errors.Is(err, httpjson.ErrBadRequest) {
+		return http.StatusBadRequest, err.Error()
 	}
 	p.log.Error("page failed", "path", r.URL.Path, "err", err)
-	return http.StatusInternalServerError, "the server could not do it: " + first(err.Error())
+	return http.StatusInternalServerError, "the server could not do it: " + httpjson.FirstLine(err.Error())
 }
 
-func (p *pages) draw(w http.ResponseWriter, status int, data page, name string) {
+func (p *Pages) draw(w http.ResponseWriter, status int, data page, name string) {
 	var b bytes.Buffer
 	if err := p.drawn[name].ExecuteTemplate(&b, "frame", data); err != nil {
 		p.log.Error("page not drawn", "page", name, "err", err)
@@ -251,7 +273,7 @@ func (p *pages) draw(w http.ResponseWriter, status int, data page, name string) 
 const liveEvery = 2 * time.Second
 
 // follow sends a page anew each time that it has changed, as server-sent events.
-func (p *pages) follow(w http.ResponseWriter, r *http.Request, s session, v view) {
+func (p *Pages) follow(w http.ResponseWriter, r *http.Request, s session, v view) {
 	out := http.NewResponseController(w)
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("X-Accel-Buffering", "no") // or nginx holds the events back
@@ -270,7 +292,7 @@ func (p *pages) follow(w http.ResponseWriter, r *http.Request, s session, v view
 		if text := b.String(); text != last {
 			last, send = text, "data: "+strings.ReplaceAll(text, "\n", "\ndata: ")+"\n\n"
 		}
-		_ = out.SetWriteDeadline(time.Now().Add(p.patience))
+		_ = out.SetWriteDeadline(time.Now().Add(p.api.Patience))
 		if _, err := w.Write([]byte(send)); err != nil || out.Flush() != nil {
 			return
 		}

@@ -1,25 +1,19 @@
-package web
+package ui
 
 import (
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
 )
 
 // TestSigningIn: a link works once and for its owner's role, and no other site can press a button.
 func TestSigningIn(t *testing.T) {
-	s := newSite(t)
-	o := &operators{server: s.server, log: slog.New(slog.DiscardHandler), sessions: newSessions(), patience: time.Minute}
-	p, err := newPages(o, newCurves(), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	p := newPages(t, nil)
 	ask := func(method, target, cookie string, form url.Values, header ...string) *httptest.ResponseRecorder {
 		r := httptest.NewRequest(method, "https://afloat"+target, strings.NewReader(form.Encode()))
 		if method == http.MethodPost {
@@ -32,12 +26,12 @@ func TestSigningIn(t *testing.T) {
 			r.Header.Set(header[i], header[i+1])
 		}
 		w := httptest.NewRecorder()
-		p.handler().ServeHTTP(w, r)
+		p.Handler().ServeHTTP(w, r)
 		return w
 	}
-	signIn := func(role Role) string {
+	signIn := func(role operatorapi.Role) string {
 		t.Helper()
-		key := o.sessions.link(audit.Actor{Kind: audit.ActorOperator, Name: "ann", Role: role.String()}, grant{role: role})
+		key := p.sessions.link(audit.Actor{Kind: audit.ActorOperator, Name: "ann", Role: role.String()}, grant{role: role})
 		for range 2 { // to look at it does not use it up
 			if w := ask("GET", "/sign-in?key="+key, "", nil); w.Code != http.StatusOK || !strings.Contains(w.Body.String(), "ann") {
 				t.Fatalf("the link says %d: %s", w.Code, w.Body)
@@ -53,7 +47,7 @@ func TestSigningIn(t *testing.T) {
 		}
 		return cookies[0].Value
 	}
-	admin, viewer := signIn(Admin), signIn(Viewer)
+	admin, viewer := signIn(operatorapi.Admin), signIn(operatorapi.Viewer)
 	reason := url.Values{"reason": {"a test"}}
 	for _, tc := range []struct {
 		name, method, target, cookie string
@@ -91,7 +85,7 @@ func TestSigningIn(t *testing.T) {
 	r.RemoteAddr = "192.0.2.99:1000"
 	r.AddCookie(&http.Cookie{Name: cookieName, Value: admin})
 	w := httptest.NewRecorder()
-	if p.handler().ServeHTTP(w, r); w.Code != http.StatusForbidden || !strings.Contains(w.Body.String(), "another address") {
+	if p.Handler().ServeHTTP(w, r); w.Code != http.StatusForbidden || !strings.Contains(w.Body.String(), "another address") {
 		t.Errorf("a cookie that was taken away acts: %d %s", w.Code, w.Body)
 	}
 	ask("POST", "/sign-out", admin, nil)
@@ -102,9 +96,9 @@ func TestSigningIn(t *testing.T) {
 
 func TestSessionsAreFew(t *testing.T) {
 	s := newSessions()
-	first := s.link(audit.Actor{Name: "first"}, grant{role: Viewer})
+	first := s.link(audit.Actor{Name: "first"}, grant{role: operatorapi.Viewer})
 	for range mostSessions {
-		s.link(audit.Actor{}, grant{role: Viewer})
+		s.link(audit.Actor{}, grant{role: operatorapi.Viewer})
 	}
 	if _, there := s.peek(first); !there || len(s.links) != mostSessions {
 		t.Errorf("%d links are kept; that of who has only one: %v", len(s.links), there)

@@ -1,4 +1,4 @@
-package web
+package ui
 
 import (
 	"encoding/json"
@@ -9,15 +9,13 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/web/httpjson"
 )
 
 // A revert that is under way on some hosts fails, but must not claim that nothing changed.
 func TestPartialFailureIsMarked(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
-	p, err := newPages(&operators{server: newSite(t).server, log: log, sessions: newSessions()}, newCurves(), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	p := newPages(t, nil)
 	for _, partial := range []bool{false, true} {
 		refused := &server.RefusedError{Reason: "rollout r1 applied it", Partial: partial}
 		page := httptest.NewRecorder()
@@ -26,7 +24,7 @@ func TestPartialFailureIsMarked(t *testing.T) {
 			t.Errorf("partial=%v: page %d: %s", partial, page.Code, text)
 		}
 		answer := httptest.NewRecorder()
-		respond(answer, log, nil, refused)
+		httpjson.Respond(answer, log, nil, refused)
 		var got api.Error
 		if err := json.Unmarshal(answer.Body.Bytes(), &got); err != nil || answer.Code < 400 || got.Partial != partial {
 			t.Errorf("partial=%v: API %d: %+v, %v", partial, answer.Code, got, err)

@@ -1,4 +1,4 @@
-package web
+package ui
 
 import (
 	"crypto/rand"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
 )
 
 const (
@@ -21,7 +22,7 @@ const (
 // session is a person who has signed in with a browser.
 type session struct {
 	who   audit.Actor
-	role  Role
+	role  operatorapi.Role
 	until time.Time
 	from  string // the address from which they have signed in
 	hosts string // selector of the only hosts that they may act on, "" for all
@@ -107,6 +108,15 @@ func (s *sessions) of(r *http.Request) (session, bool) {
 	defer s.mu.Unlock()
 	found, ok := s.open[sha256.Sum256([]byte(c.Value))]
 	return found, ok && time.Now().Before(found.until)
+}
+
+// Person returns who a request's cookie or sign-in link belongs to. until is zero for a link.
+func (p *Pages) Person(r *http.Request) (name string, until time.Time, ok bool) {
+	if s, ok := p.sessions.of(r); ok || r.URL.Path != pathSignIn {
+		return s.who.Name, s.until, ok
+	}
+	s, ok := p.sessions.peek(r.URL.Query().Get("key"))
+	return s.who.Name, time.Time{}, ok
 }
 
 func (s *sessions) signOut(r *http.Request) {

@@ -1,4 +1,4 @@
-package web
+package ui
 
 import (
 	"context"
@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
 )
 
 // keptSessions are the open sessions as the store has them, for whichever server leads next.
@@ -22,54 +22,54 @@ type keptSessions struct {
 }
 
 type keptSession struct {
-	Hash  []byte      `json:"hash"`
-	Who   audit.Actor `json:"who"`
-	Role  Role        `json:"role"`
-	Until time.Time   `json:"until"`
-	From  string      `json:"from"`
-	Hosts string      `json:"hosts,omitempty"`
+	Hash  []byte           `json:"hash"`
+	Who   audit.Actor      `json:"who"`
+	Role  operatorapi.Role `json:"role"`
+	Until time.Time        `json:"until"`
+	From  string           `json:"from"`
+	Hosts string           `json:"hosts,omitempty"`
 }
 
 // rules are all settings by which people get their roles.
-func (c Config) rules() string {
-	if c.OpenID == nil {
-		return fmt.Sprint(c.Roles)
+func (o *OpenID) rules(roles operatorapi.Roles) string {
+	if o == nil {
+		return fmt.Sprint(roles)
 	}
-	o := c.OpenID
-	rules := fmt.Sprint(c.Roles, o.Issuer, o.Client, o.Groups)
+	rules := fmt.Sprint(roles, o.Issuer, o.Client, o.Groups)
 	if len(o.Users) > 0 || o.Scopes != nil || o.UserClaim != "" || o.GroupsClaim != "groups" { // without these, sessions of earlier releases stay valid
 		rules += fmt.Sprintf(" %v %q %q %q", o.Users, o.Scopes, o.UserClaim, o.GroupsClaim)
 	}
 	return rules
 }
 
-// loadSessions goes on with those that were opened under the same rules, and ends the others for good.
-func (o *operators) loadSessions(ctx context.Context, rules string) error {
-	o.sessions.rules = rules
-	data, err := o.server.Sessions(ctx)
+// LoadSessions goes on with those that were opened under the same rules, and ends the others for good.
+func (p *Pages) LoadSessions(ctx context.Context, roles operatorapi.Roles) error {
+	rules := p.openID.rules(roles)
+	p.sessions.rules = rules
+	data, err := p.server.Sessions(ctx)
 	if err != nil || data == nil {
 		return err
 	}
 	var kept keptSessions
 	if json.Unmarshal(data, &kept) != nil || kept.Rules != rules {
-		return o.saveSessions(ctx)
+		return p.saveSessions(ctx)
 	}
 	for _, k := range kept.Open {
 		var hash [32]byte
 		copy(hash[:], k.Hash)
-		o.sessions.open[hash] = session{who: k.Who, role: min(max(k.Role, Viewer), Admin), until: k.Until, from: k.From, hosts: k.Hosts}
+		p.sessions.open[hash] = session{who: k.Who, role: min(max(k.Role, operatorapi.Viewer), operatorapi.Admin), until: k.Until, from: k.From, hosts: k.Hosts}
 	}
 	return nil
 }
 
-func (o *operators) saveSessions(ctx context.Context) error {
-	o.sessions.saving.Lock()
-	defer o.sessions.saving.Unlock()
-	data, err := json.Marshal(o.sessions.kept())
+func (p *Pages) saveSessions(ctx context.Context) error {
+	p.sessions.saving.Lock()
+	defer p.sessions.saving.Unlock()
+	data, err := json.Marshal(p.sessions.kept())
 	if err != nil {
 		return err
 	}
-	return o.server.KeepSessions(context.WithoutCancel(ctx), data)
+	return p.server.KeepSessions(context.WithoutCancel(ctx), data)
 }
 
 func (s *sessions) kept() keptSessions {
@@ -83,7 +83,7 @@ func (s *sessions) kept() keptSessions {
 }
 
 // setCookie ends a sign-in or a sign-out: the store and the browser are told.
-func (p *pages) setCookie(w http.ResponseWriter, r *http.Request, value string, lasts time.Duration) {
+func (p *Pages) setCookie(w http.ResponseWriter, r *http.Request, value string, lasts time.Duration) {
 	if err := p.saveSessions(r.Context()); err != nil {
 		p.log.Error("the next server to lead will not know who has signed in or out", "err", err)
 	}
@@ -107,21 +107,18 @@ func (s *sessions) end(name string) (ended bool, others []string) {
 	return ended, slices.Compact(others)
 }
 
-// signOutPerson ends another's sessions.
-func (o *operators) signOutPerson(r *http.Request, who audit.Actor, req api.Named) (any, error) {
-	if err := unlimited(r); err != nil {
-		return nil, err
-	}
-	ended, others := o.sessions.end(req.ID)
-	if err := o.saveSessions(r.Context()); err != nil { // also if none has ended now: the last try may have failed here
-		return nil, err
+// SignOut ends another's sessions.
+func (p *Pages) SignOut(ctx context.Context, who audit.Actor, name string) error {
+	ended, others := p.sessions.end(name)
+	if err := p.saveSessions(ctx); err != nil { // also if none has ended now: the last try may have failed here
+		return err
 	}
 	if ended {
-		return struct{}{}, o.server.Note(r.Context(), who, "page.sign-out", req.ID)
+		return p.server.Note(ctx, who, "page.sign-out", name)
 	}
-	refused := &server.RefusedError{Reason: fmt.Sprintf("%.100q is not signed in", req.ID)}
+	refused := &server.RefusedError{Reason: fmt.Sprintf("%.100q is not signed in", name)}
 	if len(others) > 0 {
-		refused.Hint = "these are: " + named(others[:min(len(others), 20)], len(others))
+		refused.Hint = "these are: " + operatorapi.Named(others[:min(len(others), 20)], len(others))
 	}
-	return nil, refused
+	return refused
 }

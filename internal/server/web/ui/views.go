@@ -1,4 +1,4 @@
-package web
+package ui
 
 import (
 	"cmp"
@@ -15,7 +15,14 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/web/httpjson"
 )
+
+func (p *Pages) nowPage(r *http.Request, who audit.Actor) (any, error) { return p.api.Now(r, who) }
+
+func (p *Pages) rolloutsPage(r *http.Request, who audit.Actor) (any, error) {
+	return p.api.Rollouts(r, who)
+}
 
 // rolloutView is one rollout with all that its page shows.
 type rolloutView struct {
@@ -31,13 +38,13 @@ type evidenceView struct {
 	HoldY, RevertY float64
 }
 
-func (p *pages) rolloutPage(r *http.Request, _ audit.Actor) (any, error) {
+func (p *Pages) rolloutPage(r *http.Request, _ audit.Actor) (any, error) {
 	id := r.PathValue("id")
 	st, _, _, err := p.server.Follow(r.Context(), id, server.Nobody)
 	if err != nil {
 		return nil, err
 	}
-	v := rolloutView{Rollout: p.rolloutOf(st, p.server.Now())}
+	v := rolloutView{Rollout: p.api.RolloutOf(st, p.server.Now())}
 	if v.Spread, err = p.server.Spread(r.Context(), id, r.URL.Query().Get("by")); err != nil {
 		return nil, err
 	}
@@ -76,11 +83,11 @@ type hostsView struct {
 // hostsAtOnce is how many hosts are sent at a time; the page asks for more as one scrolls.
 const hostsAtOnce = 200
 
-func (p *pages) hostsPage(r *http.Request, _ audit.Actor) (any, error) {
+func (p *Pages) hostsPage(r *http.Request, _ audit.Actor) (any, error) {
 	q := r.URL.Query()
 	sel, err := fleet.ParseSelector(q.Get("select"))
 	if err != nil {
-		return nil, &badRequest{err}
+		return nil, httpjson.BadRequest(err)
 	}
 	v := hostsView{Select: q.Get("select"), By: q.Get("by")}
 	if v.HostPage, err = p.server.HostPage(r.Context(), sel, q.Get("after"), hostsAtOnce, v.By); err != nil {
@@ -135,8 +142,8 @@ type hostView struct {
 	Harmed  bool // its kernel has had a fault
 }
 
-func (p *pages) hostPage(r *http.Request, _ audit.Actor) (any, error) {
-	e, err := p.explained(r, r.PathValue("name"))
+func (p *Pages) hostPage(r *http.Request, _ audit.Actor) (any, error) {
+	e, err := p.api.Explained(r, r.PathValue("name"))
 	if err != nil {
 		return nil, err
 	}
@@ -151,7 +158,7 @@ type auditView struct {
 	Records      []audit.Record
 }
 
-func (p *pages) auditPage(r *http.Request, _ audit.Actor) (any, error) {
+func (p *Pages) auditPage(r *http.Request, _ audit.Actor) (any, error) {
 	q, before := strings.ToLower(r.URL.Query().Get("q")), uint64(0)
 	_, _ = fmt.Sscan(r.URL.Query().Get("before"), &before) // anything else is the end
 	v := auditView{Query: r.URL.Query().Get("q")}
@@ -172,7 +179,7 @@ const (
 )
 
 // records are the newest that fit and come before a place, 0 for the end; next is where older ones end.
-func (p *pages) records(r *http.Request, fits func(audit.Record) bool, before uint64) (out []audit.Record, next uint64, err error) {
+func (p *Pages) records(r *http.Request, fits func(audit.Record) bool, before uint64) (out []audit.Record, next uint64, err error) {
 	if head := p.server.AuditHead().Seq; before == 0 || before > head {
 		before = head + 1
 	}
@@ -217,7 +224,7 @@ const debtNamed = 200
 // More is how many it does not.
 func (d debtDay) More() int { return d.N - len(d.Hosts) }
 
-func (p *pages) debtPage(r *http.Request, _ audit.Actor) (any, error) {
+func (p *Pages) debtPage(r *http.Request, _ audit.Actor) (any, error) {
 	debts, err := p.server.Debts(r.Context())
 	if err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-package web
+package ui
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/server/web/httpjson"
 )
 
 // words are how templates put figures.
@@ -23,7 +24,7 @@ func words() template.FuncMap {
 		"span":      func(d time.Duration) string { return policy.Span(d.Round(time.Second)) },
 		"seconds":   func(s float64) string { return policy.Span(time.Duration(s) * time.Second) },
 		"clock":     func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05") },
-		"firstLine": first,
+		"firstLine": httpjson.FirstLine,
 		"times":     func(text string) string { return readable(text, time.Now()) },
 		"segment":   url.PathEscape,
 		"bar":       barOf,

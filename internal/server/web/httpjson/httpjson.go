@@ -1,0 +1,85 @@
+// Package httpjson reads JSON requests and writes JSON responses and errors for all HTTP handlers.
+package httpjson
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"strings"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/quota"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/store"
+)
+
+// ErrBadRequest marks a request that cannot be read.
+var ErrBadRequest = errors.New("cannot read request")
+
+// BadRequest returns an ErrBadRequest with its cause.
+func BadRequest(cause error) error { return fmt.Errorf("%w: %w", ErrBadRequest, cause) }
+
+// Read decodes one strict JSON value, or answers 400 and returns false.
+func Read(w http.ResponseWriter, r *http.Request, v any) bool {
+	data, err := io.ReadAll(http.MaxBytesReader(w, r.Body, wire.MaxMessage))
+	if err == nil {
+		err = wire.Decode(data, v)
+	}
+	if err != nil {
+		Write(w, http.StatusBadRequest, api.Error{Error: BadRequest(err).Error()})
+		return false
+	}
+	return true
+}
+
+// Respond writes v, or the error: a refusal with its hint, anything else
+// without its details, which go to the log.
+func Respond(w http.ResponseWriter, log *slog.Logger, v any, err error) {
+	if err == nil {
+		Write(w, http.StatusOK, v)
+		return
+	}
+	if errors.Is(err, ErrBadRequest) {
+		Write(w, http.StatusBadRequest, api.Error{Error: err.Error()})
+		return
+	}
+	if refused, ok := errors.AsType[*server.RefusedError](err); ok {
+		Write(w, http.StatusForbidden, api.Error{Error: refused.Reason, Hint: refused.Hint, Partial: refused.Partial})
+		return
+	}
+	if errors.Is(err, store.ErrDeposed) {
+		Write(w, http.StatusBadGateway, api.Error{Error: "it was not carried out: " + store.ErrDeposed.Error(), Hint: "give it again, if it is still wanted"})
+		return
+	}
+	if errors.Is(err, store.ErrNotFound) {
+		Write(w, http.StatusNotFound, api.Error{Error: "not found"})
+		return
+	}
+	log.Error("request failed", "err", err)
+	Write(w, http.StatusInternalServerError, api.Error{Error: "the server could not do it: " + FirstLine(err.Error())})
+}
+
+// FirstLine is the first line of an error text.
+func FirstLine(s string) string {
+	line, _, _ := strings.Cut(s, "\n")
+	return line
+}
+
+func Write(w http.ResponseWriter, status int, v any) {
+	var b bytes.Buffer
+	if err := json.NewEncoder(&b).Encode(v); err != nil {
+		http.Error(w, `{"error":"cannot encode the answer"}`, http.StatusInternalServerError)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_, _ = w.Write(b.Bytes()) // the peer may be gone: nobody is left to tell
+}
+
+// Address is the caller's, without its port.
+func Address(r *http.Request) string { return quota.Address(r.RemoteAddr) }

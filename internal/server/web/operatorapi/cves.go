@@ -1,0 +1,53 @@
+package operatorapi
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/web/httpjson"
+)
+
+// addCVEs takes an afloat-cve file as the request's body.
+func (o *API) addCVEs(r *http.Request, who audit.Actor) (api.CVEData, error) {
+	file, err := io.ReadAll(io.LimitReader(r.Body, cve.MaxFile+1))
+	if err != nil {
+		return api.CVEData{}, httpjson.BadRequest(err)
+	}
+	d, err := cve.Read(bytes.NewReader(file))
+	if err != nil {
+		return api.CVEData{}, httpjson.BadRequest(err)
+	}
+	if err := d.Loses(o.server.CVEs()); err != nil && r.URL.Query().Get("replace") != "true" {
+		return api.CVEData{}, &server.RefusedError{Reason: "the server does not take these CVE data: " + err.Error(), Hint: "--replace takes them all the same, which may lift shields"}
+	}
+	return api.CVEData{Date: d.Date, CVEs: len(d.Records), Kernels: len(d.Kernels)}, o.server.LearnCVEs(r.Context(), who, d, file)
+}
+
+// exposure says who was exposed to a CVE until when.
+func (o *API) exposure(r *http.Request, _ audit.Actor) (explain.Exposure, error) {
+	id, err := cve.ParseID(r.URL.Query().Get("cve"))
+	if err != nil {
+		return explain.Exposure{}, httpjson.BadRequest(err)
+	}
+	sel, err := fleet.ParseSelector(r.URL.Query().Get("select"))
+	if err != nil {
+		return explain.Exposure{}, httpjson.BadRequest(err)
+	}
+	return o.server.Exposure(r.Context(), id, sel)
+}
+
+// running is what the selected hosts run, for whoever judges CVEs by it.
+func (o *API) running(r *http.Request, _ audit.Actor) ([]api.Running, error) {
+	sel, err := fleet.ParseSelector(r.URL.Query().Get("select"))
+	if err != nil {
+		return nil, httpjson.BadRequest(err)
+	}
+	return o.server.Running(r.Context(), sel)
+}
