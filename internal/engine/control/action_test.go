@@ -339,7 +339,7 @@ func TestManyLostAtOnce(t *testing.T) {
 		hold  gate.Rule
 	}{
 		{"75%", rollout.PhaseReverted, ""},
-		{"100%", rollout.PhaseRunning, ruleSilent},
+		{"100%", rollout.PhaseRunning, gate.RuleSilent},
 	} {
 		t.Run(tt.down, func(t *testing.T) {
 			l := newRebootLab(t, 4)

@@ -227,7 +227,7 @@ func TestSilenceHolds(t *testing.T) {
 	canary := l.running(digest('a'))[0]
 	l.hosts[canary].silent = true
 	l.tick(6 * time.Minute)
-	if r := l.s.Rollout(id); r.Hold.Rule != ruleSilent || l.s.Permits(id) {
+	if r := l.s.Rollout(id); r.Hold.Rule != gate.RuleSilent || l.s.Permits(id) {
 		t.Errorf("hold is %q", r.Hold)
 	}
 	l.hosts[canary].silent = false
@@ -240,7 +240,7 @@ func TestSilenceHolds(t *testing.T) {
 		l.beat(time.Minute)
 	}
 	l.wantPhase(id, rollout.PhaseRunning)
-	if got := len(l.running(digest('a'))); got != 1 || l.s.Rollout(id).Hold.Rule != ruleSilent {
+	if got := len(l.running(digest('a'))); got != 1 || l.s.Rollout(id).Hold.Rule != gate.RuleSilent {
 		t.Errorf("%d hosts run it, want only the silent canary (hold %q)", got, l.s.Rollout(id).Hold)
 	}
 	l.hosts[canary].silent = false

@@ -70,7 +70,7 @@ func dueOf(t *index.Moment, r *rollout.Rollout, at func(time.Time)) {
 // of it, or by it, or its control arm waits.
 func learns(r *rollout.Rollout) bool {
 	switch r.Hold.Rule {
-	case ruleInconclusive, gate.RuleEvidence, gate.RuleCap:
+	case gate.RuleInconclusive, gate.RuleEvidence, gate.RuleCap:
 		return r.Phase.Open()
 	case "":
 		i, opened := r.Current()

@@ -11,24 +11,26 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
-	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
-// Rules that hold a rollout, or take it back, besides those of the gate.
-const (
-	ruleSilent       gate.Rule = "silence"
-	ruleGone         gate.Rule = "gone"
-	ruleStuck        gate.Rule = "stuck"
-	ruleInconclusive gate.Rule = "inconclusive"
-	ruleElsewhere    gate.Rule = "elsewhere"
-	ruleConsole      gate.Rule = "netconsole"
-)
+// holdRules are the stop rules that hold a rollout, in the order of gate.StopRules.
+// A check returns the reason for the hold, or "".
+var holdRules = gate.Bind(gate.StageHold, map[string]func(*turn, *rollout.Rollout, gate.Finding) string{
+	"second-person":      (*turn).grown,
+	"kernel-fault":       (*turn).lastWords,
+	"parent-reboot-lost": (*turn).liveRolloutHolds,
+	"hosts-offline":      (*turn).hostsSilent,
+	"hosts-revoked":      (*turn).hostsGone,
+	"no-crash-detection": (*turn).hostsBlind,
+	"hosts-stuck":        (*turn).hostsStuck,
+	"inconclusive":       (*turn).inconclusive,
+})
 
 // hold stops or releases admissions. A hold keeps its first words until another rule
 // holds, or none, as most count on with the clock.
 func (t *turn) hold(r *rollout.Rollout, verdict gate.Verdict) rollout.Change {
-	if r.Hold.Rule == ruleError {
+	if r.Hold.Rule == gate.RuleError {
 		return rollout.Change{}
 	}
 	if h := t.holds(r, verdict); h.Rule != r.Hold.Rule || causeChanged(r.Hold, h) {
@@ -60,18 +62,20 @@ func (t *turn) holds(r *rollout.Rollout, verdict gate.Verdict) rollout.Hold {
 	if i := slices.IndexFunc(verdict.Findings, func(f gate.Finding) bool { return !r.Passes(f.Rule) }); i >= 0 {
 		worst = verdict.Findings[i]
 	}
-	for _, reason := range []func(*rollout.Rollout, gate.Finding) rollout.Hold{
-		t.grown, t.crashesHold, t.lastWords, t.gateHolds, t.liveRolloutHolds, t.hostsSilent, t.hostsGone, t.hostsBlind, t.hostsStuck, t.inconclusive,
-	} {
-		if h := reason(r, worst); h.Rule != "" && !r.Passes(h.Rule) {
-			return h
+	for _, rule := range holdRules {
+		if rule.Check == nil { // the gate has evaluated it
+			if worst.Rule == rule.Rule && worst.Level == gate.LevelHold {
+				return rollout.Hold{Rule: worst.Rule, Text: worst.Text}
+			}
+		} else if why := rule.Check(t, r, worst); why != "" && !r.Passes(rule.Rule) {
+			return rollout.Hold{Rule: rule.Rule, Text: why}
 		}
 	}
 	return rollout.Hold{}
 }
 
 // grown: it concerns more hosts by now than one person may change alone, and no other has let it go on.
-func (t *turn) grown(r *rollout.Rollout, _ gate.Finding) rollout.Hold {
+func (t *turn) grown(r *rollout.Rollout, _ gate.Finding) string {
 	n := 0
 	if r.Most > 0 {
 		n = t.Planner(r).Selected()
@@ -80,55 +84,38 @@ func (t *turn) grown(r *rollout.Rollout, _ gate.Finding) rollout.Hold {
 		}
 	}
 	if n <= r.Most {
-		return rollout.Hold{}
+		return ""
 	}
-	return rollout.Hold{Rule: state.SecondPerson, Text: fmt.Sprintf("it concerns %s by now, more than the %d that one person may change alone: it waits for somebody else than %s to resume it", fleet.Count(n), r.Most, r.By)}
-}
-
-// crashesHold: hosts crashed with it. That goes before what their kernels have sent, and that before
-// whatever else the gate holds for.
-func (t *turn) crashesHold(r *rollout.Rollout, worst gate.Finding) rollout.Hold {
-	if worst.Rule == gate.RuleMetrics || worst.Rule == gate.RuleFailures || worst.Rule == gate.RuleNoData {
-		return rollout.Hold{}
-	}
-	return t.gateHolds(r, worst)
-}
-
-// gateHolds: what the hosts have shown asks for a person.
-func (t *turn) gateHolds(_ *rollout.Rollout, worst gate.Finding) rollout.Hold {
-	if worst.Level != gate.LevelHold {
-		return rollout.Hold{}
-	}
-	return rollout.Hold{Rule: worst.Rule, Text: worst.Text}
+	return fmt.Sprintf("it concerns %s by now, more than the %d that one person may change alone: it waits for somebody else than %s to resume it", fleet.Count(n), r.Most, r.By)
 }
 
 // lastWords: the kernel of a host with the target has sent that it has a fault. That comes seconds before
 // anything else does, and by a way on which others may write.
-func (t *turn) lastWords(r *rollout.Rollout, _ gate.Finding) rollout.Hold {
+func (t *turn) lastWords(r *rollout.Rollout, _ gate.Finding) string {
 	for _, id := range slices.Sorted(maps.Keys(t.Inventory.Words)) {
 		w, counts := t.Inventory.WordsOf(id, t.Now)
 		h := t.State.Decided(id)
 		if counts && h != nil && h.Rollout == r.ID && w.At.After(h.Started) && r.HostPhase(h.Phase, h.Wave) != rollout.Waiting {
 			first, _, _ := strings.Cut(w.Text, "\n")
-			return rollout.Hold{Rule: ruleConsole, Text: fmt.Sprintf("the kernel of %s says: %s", t.Some([]fleet.HostID{id}), first)}
+			return fmt.Sprintf("the kernel of %s says: %s", t.Some([]fleet.HostID{id}), first)
 		}
 	}
-	return rollout.Hold{}
+	return ""
 }
 
 // liveRolloutHolds: hosts with the live patch whose reboots r pays off did not come
 // back from a boot, and r would boot more of them.
-func (t *turn) liveRolloutHolds(r *rollout.Rollout, _ gate.Finding) rollout.Hold {
+func (t *turn) liveRolloutHolds(r *rollout.Rollout, _ gate.Finding) string {
 	of := t.State.Rollout(r.Of)
 	if of == nil || of.Hold.Rule != gate.RuleReboots {
-		return rollout.Hold{}
+		return ""
 	}
-	return rollout.Hold{Rule: gate.RuleReboots, Text: fmt.Sprintf("it boots hosts of rollout %s, which holds: %s", of.ID, of.Hold)}
+	return fmt.Sprintf("it boots hosts of rollout %s, which holds: %s", of.ID, of.Hold)
 }
 
 // hostsSilent: hosts are not heard, on their way or in their soak. Those that are
 // counted as crashed are left to the gate.
-func (t *turn) hostsSilent(r *rollout.Rollout, _ gate.Finding) rollout.Hold {
+func (t *turn) hostsSilent(r *rollout.Rollout, _ gate.Finding) string {
 	var silent []fleet.HostID
 	w := t.attention(r)
 	for _, id := range w.Silent {
@@ -142,51 +129,51 @@ func (t *turn) hostsSilent(r *rollout.Rollout, _ gate.Finding) rollout.Hold {
 			silent = append(silent, id)
 		}
 	}
-	return t.tooMany(r, silent, ruleSilent, "%s not heard for "+policy.Span(r.Policy.Timeouts.Silent))
+	return t.tooMany(r, silent, "%s not heard for "+policy.Span(r.Policy.Timeouts.Silent))
 }
 
 // hostsGone: hosts went silent in the wave's soak and were revoked, which is what becomes of
 // machines that a patch has hung. Others take their places once a person has said so.
-func (t *turn) hostsGone(r *rollout.Rollout, _ gate.Finding) rollout.Hold {
+func (t *turn) hostsGone(r *rollout.Rollout, _ gate.Finding) string {
 	var gone []fleet.HostID
 	for _, id := range t.Index.Revoked {
 		if h := t.State.Decided(id); h != nil && h.Rollout == r.ID && t.Inventory.Revoked[id] && soaksStill(r, h) {
 			gone = append(gone, id)
 		}
 	}
-	return t.tooMany(r, gone, ruleGone, "%s went silent in the soak and were revoked")
+	return t.tooMany(r, gone, "%s went silent in the soak and were revoked")
 }
 
 // hostsBlind: hosts with the target could crash, and nobody would see it.
-func (t *turn) hostsBlind(r *rollout.Rollout, _ gate.Finding) rollout.Hold {
-	return t.tooMany(r, t.attention(r).Blind, gate.RuleNoData, "crash evidence of %s cannot be seen")
+func (t *turn) hostsBlind(r *rollout.Rollout, _ gate.Finding) string {
+	return t.tooMany(r, t.attention(r).Blind, "crash evidence of %s cannot be seen")
 }
 
 // hostsStuck: hosts take too long on their way. Under another hold they may wait
 // for a permit, and get one first.
-func (t *turn) hostsStuck(r *rollout.Rollout, _ gate.Finding) rollout.Hold {
-	if r.Hold.Rule != "" && r.Hold.Rule != ruleStuck {
-		return rollout.Hold{}
+func (t *turn) hostsStuck(r *rollout.Rollout, _ gate.Finding) string {
+	if r.Hold.Rule != "" && r.Hold.Rule != gate.RuleStuck {
+		return ""
 	}
 	limits := r.Policy.Timeouts
 	over := policy.Span(limits.Stuck)
 	if r.Policy.Target.Disrupts() { // each step has a limit of its own
 		over = fmt.Sprintf("the time that each step may take (drain %s, boot %s, others %s)", policy.Span(limits.Drain), policy.Span(limits.Boot), over)
 	}
-	return t.tooMany(r, t.attention(r).Stuck, ruleStuck, "%s under way for over "+over)
+	return t.tooMany(r, t.attention(r).Stuck, "%s under way for over "+over)
 }
 
 // inconclusive: the soak is over, the hosts have not shown enough, and the policy
 // does not go on without that.
-func (t *turn) inconclusive(r *rollout.Rollout, worst gate.Finding) rollout.Hold {
+func (t *turn) inconclusive(r *rollout.Rollout, worst gate.Finding) string {
 	switch {
 	case worst.Level != gate.LevelInconclusive || r.Policy.Gate.OnInconclusive != policy.InconclusiveHold || !t.soaked(r):
-		return rollout.Hold{}
-	case r.Hold.Rule == ruleInconclusive:
-		return r.Hold // its words are known, and take long to find
+		return ""
+	case r.Hold.Rule == gate.RuleInconclusive:
+		return r.Hold.Text // its words are known, and take long to find
 	}
 	why := gate.Decide(r.Policy.Gate, t.Facts(r)).Why()
-	return rollout.Hold{Rule: ruleInconclusive, Text: fmt.Sprintf("%s; it waits until they have shown more, or for afloat rollout resume %s", why, r.ID)}
+	return fmt.Sprintf("%s; it waits until they have shown more, or for afloat rollout resume %s", why, r.ID)
 }
 
 // attention is what the last look at the hosts of a rollout has found.
@@ -198,7 +185,7 @@ func (t *turn) attention(r *rollout.Rollout) index.Watch {
 }
 
 // tooMany holds for those of the hosts whose wave has more of them than may lag behind.
-func (t *turn) tooMany(r *rollout.Rollout, ids []fleet.HostID, rule gate.Rule, what string) rollout.Hold {
+func (t *turn) tooMany(r *rollout.Rollout, ids []fleet.HostID, what string) string {
 	in := map[int]int{}
 	for _, id := range ids {
 		in[t.State.Decided(id).Wave]++
@@ -208,7 +195,7 @@ func (t *turn) tooMany(r *rollout.Rollout, ids []fleet.HostID, rule gate.Rule, w
 		return in[w] <= r.Policy.Waves[w].Stragglers.Of0(r.Taken(w))
 	})
 	if len(ids) == 0 {
-		return rollout.Hold{}
+		return ""
 	}
-	return rollout.Hold{Rule: rule, Text: fmt.Sprintf(what+": %s", fleet.Count(len(ids)), t.Some(ids))}
+	return fmt.Sprintf(what+": %s", fleet.Count(len(ids)), t.Some(ids))
 }

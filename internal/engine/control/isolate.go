@@ -12,9 +12,6 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 )
 
-// ruleError holds a rollout whose decisions panicked, until an operator resumes it.
-const ruleError gate.Rule = "error"
-
 // retryAfter is how long a task that panicked is skipped. Each panic costs a
 // rebuild of the index, so it must not recur on every turn.
 const retryAfter = time.Minute
@@ -58,7 +55,7 @@ func attempt(s *state.State, v *index.View, now time.Time) (rec state.Record, fa
 
 // expireFaults retries a task after retryAfter, or as soon as an operator ends its hold.
 func expireFaults(s *state.State, faults *index.Faults, now time.Time) {
-	released := func(id string) bool { r := s.Rollout(id); return r == nil || r.Hold.Rule != ruleError }
+	released := func(id string) bool { r := s.Rollout(id); return r == nil || r.Hold.Rule != gate.RuleError }
 	for _, f := range faults.All() {
 		if now.Sub(f.At) >= retryAfter || slices.ContainsFunc(f.Held, released) {
 			faults.Retry(f.Task)
@@ -76,9 +73,9 @@ func holdFaulty(s *state.State, faults *index.Faults, now time.Time) state.Recor
 	for _, r := range s.Rollouts() {
 		switch f := faults.Of(r.ID); {
 		case f == nil || !r.Phase.Open():
-		case r.Hold.Rule != ruleError:
+		case r.Hold.Rule != gate.RuleError:
 			text := fmt.Sprintf("internal error while %s: %s; see the server log, then resume, abort or revert the rollout", f.Stage, state.Clip(f.Cause, state.MaxClaim))
-			rec.Changes = append(rec.Changes, state.Change{Rollout: r.ID, Change: rollout.Change{Phase: r.Phase, Hold: rollout.Hold{Rule: ruleError, Text: text}}})
+			rec.Changes = append(rec.Changes, state.Change{Rollout: r.ID, Change: rollout.Change{Phase: r.Phase, Hold: rollout.Hold{Rule: gate.RuleError, Text: text}}})
 		case !slices.Contains(f.Held, r.ID):
 			f.Held = append(f.Held, r.ID)
 		}

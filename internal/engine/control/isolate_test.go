@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -67,7 +68,7 @@ func TestPanicHoldsOnlyItsRollout(t *testing.T) {
 			if len(faults) == 0 || len(faults) > 3*40 {
 				t.Errorf("%d panics in 40 minutes, want a few a minute at most", len(faults))
 			}
-			if hold := l.s.Rollout(broken).Hold; hold.Rule != ruleError || !strings.Contains(hold.Text, "out of range") {
+			if hold := l.s.Rollout(broken).Hold; hold.Rule != gate.RuleError || !strings.Contains(hold.Text, "out of range") {
 				t.Errorf("hold: %+v", hold)
 			}
 			l.wantPhase(healthy, rollout.PhaseComplete)
@@ -88,7 +89,7 @@ func TestPanicHoldsOnlyItsRollout(t *testing.T) {
 func TestPanicInTheIndexHoldsOnlyItsRollout(t *testing.T) {
 	l, broken, healthy := brokenFleet(t, func(r *rollout.Rollout) { r.Policy.Waves = nil })
 	l.isolated(40)
-	if hold := l.s.Rollout(broken).Hold; hold.Rule != ruleError {
+	if hold := l.s.Rollout(broken).Hold; hold.Rule != gate.RuleError {
 		t.Errorf("hold: %+v", hold)
 	}
 	l.wantPhase(healthy, rollout.PhaseComplete)
@@ -106,11 +107,11 @@ func TestPanicHoldLastsUntilResumed(t *testing.T) {
 	}
 	l.isolated(1)
 	resume()
-	if l.isolated(30); r.Hold.Rule != ruleError || len(l.running(digest('a'))) != 1 {
+	if l.isolated(30); r.Hold.Rule != gate.RuleError || len(l.running(digest('a'))) != 1 {
 		t.Fatalf("resumed while the gate still panics: hold %+v, patched %v", r.Hold, l.running(digest('a')))
 	}
 	r.Pardoned = 0
-	if l.isolated(30); r.Hold.Rule != ruleError {
+	if l.isolated(30); r.Hold.Rule != gate.RuleError {
 		t.Fatalf("the hold ended without an operator: %+v", r.Hold)
 	}
 	resume()

@@ -45,7 +45,7 @@ func TestStragglersCountInTheirOwnWave(t *testing.T) {
 	}
 	l.tick(3 * time.Hour)
 	r := l.s.Rollout(id)
-	if r.Hold.Rule != ruleStuck || r.Waves[1].Opened.IsZero() {
+	if r.Hold.Rule != gate.RuleStuck || r.Waves[1].Opened.IsZero() {
 		t.Errorf("hold %q, waves %+v, want the second wave held by its stragglers", r.Hold, r.Waves)
 	}
 	l.checkReplay()

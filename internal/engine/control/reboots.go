@@ -6,6 +6,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/forecast"
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/plan"
@@ -19,7 +20,7 @@ import (
 // their deadline presses.
 func (t *turn) startReboots() {
 	for r := range t.faults.Each(t.State.Rollouts()) {
-		if r.Hold.Rule == ruleError || !mayOwe(t.Moment, r) {
+		if r.Hold.Rule == gate.RuleError || !mayOwe(t.Moment, r) {
 			continue
 		}
 		complete := r.Phase == rollout.PhaseComplete

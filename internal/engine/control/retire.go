@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/afloat-project/afloat/internal/engine/eligible"
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -66,7 +67,7 @@ func (t *turn) needed(id fleet.HostID, h *state.Host) bool {
 		case r == nil || r.Phase == rollout.PhaseComplete || r.Phase.Over():
 			return false
 		case of == h.Rollout && soaksStill(r, h):
-			return t.Inventory.Revoked[id] && !r.Passes(ruleGone)
+			return t.Inventory.Revoked[id] && !r.Passes(gate.RuleGone)
 		}
 		return true
 	})

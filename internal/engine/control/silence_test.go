@@ -8,6 +8,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -134,7 +135,7 @@ func TestNewLeaderTakesNoSilenceForProof(t *testing.T) {
 	for range 30 {
 		l.beat(30 * time.Second)
 	}
-	if hold := l.s.Rollout(id).Hold.Rule; hold != ruleSilent {
+	if hold := l.s.Rollout(id).Hold.Rule; hold != gate.RuleSilent {
 		t.Errorf("held by %q, want by their silence", hold)
 	}
 	if n := l.s.Rollout(id).Exposure.Exposed; n != 2 {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/bundle"
@@ -230,7 +231,7 @@ func TestRelabelledCanariesAreMissed(t *testing.T) {
 		l.hosts[h].silent = true
 	}
 	l.tick(time.Hour)
-	if l.s.Rollout(id).Hold.Rule != ruleSilent {
+	if l.s.Rollout(id).Hold.Rule != gate.RuleSilent {
 		t.Errorf("hold %q", l.s.Rollout(id).Hold)
 	}
 }

@@ -11,27 +11,35 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
-// verdicts asks these rules, in this order, of each rollout: the first that has something
-// to say changes it or holds it. The others are asked again in the next turn.
+// endRules are the stop rules that end a rollout, in the order of gate.StopRules.
+var endRules = gate.Bind(gate.StageEnd, map[string]func(*turn, *rollout.Rollout) rollout.Change{
+	"bundle-withdrawn":   (*turn).withdrawn,
+	"parent-reverted":    (*turn).parentReverts,
+	"original-reverted":  (*turn).originalReverts,
+	"bad-elsewhere":      (*turn).badElsewhere,
+	"boot-sample-failed": (*turn).bootsFail,
+})
+
+// verdicts evaluates the stop rules for each rollout. The first that triggers changes or
+// holds it. The others are evaluated again in the next turn.
 func (t *turn) verdicts() {
 	for r := range t.faults.Each(t.State.Guarded()) {
 		if r.Phase == rollout.PhaseReverting {
 			continue
 		}
-		for _, rule := range []func(*rollout.Rollout) rollout.Change{
-			t.withdrawn,       // what its publisher took back comes off
-			t.parentReverts,   // reboots go the way of the live rollout that owes them
-			t.originalReverts, // a repeated start ends with the rollout that did the work
-			t.badElsewhere,    // two hosts of another rollout crashed with the same live patch
-			t.bootsFail,       // hosts with the live patch do not survive a boot
-			t.judged,          // what the hosts have shown takes it off, pauses or holds it
-		} {
-			if c := rule(r); c.Phase != "" {
-				t.change(r, c)
-				break
-			}
+		if c := t.verdict(r); c.Phase != "" {
+			t.change(r, c)
 		}
 	}
+}
+
+func (t *turn) verdict(r *rollout.Rollout) rollout.Change {
+	for _, rule := range endRules {
+		if c := rule.Check(t, r); c.Phase != "" {
+			return c
+		}
+	}
+	return t.judged(r)
 }
 
 func (t *turn) withdrawn(r *rollout.Rollout) rollout.Change {
@@ -63,10 +71,10 @@ func (t *turn) badElsewhere(r *rollout.Rollout) rollout.Change {
 	}
 	for _, d := range r.Bundles {
 		if bad := t.State.Reverted(d); bad.Everywhere() && bad.Rollout != r.ID && t.State.Rollout(bad.Rollout) != t.State.RebootsOf(r.ID) {
-			return reverts(r, gate.Finding{Rule: ruleElsewhere, Level: gate.LevelRevert, Text: fmt.Sprintf("rollout %s took bundle %s off: %s", bad.Rollout, d.Short(), bad.Reason)})
+			return reverts(r, gate.Finding{Rule: gate.RuleElsewhere, Level: gate.LevelRevert, Text: fmt.Sprintf("rollout %s took bundle %s off: %s", bad.Rollout, d.Short(), bad.Reason)})
 		}
 		if why := t.Inventory.BadElsewhere[d]; why != "" {
-			return reverts(r, gate.Finding{Rule: ruleElsewhere, Level: gate.LevelRevert, Text: why})
+			return reverts(r, gate.Finding{Rule: gate.RuleElsewhere, Level: gate.LevelRevert, Text: why})
 		}
 	}
 	return rollout.Change{}
@@ -121,7 +129,7 @@ func reverts(r *rollout.Rollout, findings ...gate.Finding) rollout.Change {
 // say so, as one may be broken, or lie.
 func (t *turn) bootFailure(r *rollout.Rollout) string {
 	if r.Of != "" {
-		if n := r.CountIn(0, rollout.Failed) - r.Waves[0].Gone; n > 1 && !r.Over(0) { // one holds, as a failure
+		if n := r.CountIn(0, rollout.Failed) - r.Waves[0].Gone; n >= gate.RevertHosts && !r.Over(0) { // one holds, as a failure
 			return fmt.Sprintf("%s of the boot sample did not come back as ordered", fleet.Count(n))
 		}
 		return ""

@@ -51,7 +51,7 @@ func TestResumePastVerdictLeavesTheOtherRules(t *testing.T) {
 			}
 		}},
 		{gate.RuleNoData, func(l *lab, canaries []fleet.HostID) { l.hosts[canaries[2]].report.Blind = "no pstore" }},
-		{ruleSilent, func(l *lab, canaries []fleet.HostID) { l.hosts[canaries[3]].silent = true }},
+		{gate.RuleSilent, func(l *lab, canaries []fleet.HostID) { l.hosts[canaries[3]].silent = true }},
 	} {
 		t.Run(string(tt.rule), func(t *testing.T) {
 			l, id, canaries := pausedByCap(t)

@@ -161,7 +161,7 @@ func boots(g policy.Gate, f Facts) *Finding {
 		return nil
 	}
 	level := LevelHold
-	if e >= -math.Log(AllowanceOf(g).Boots) && len(f.Boots.Down) > 1 {
+	if e >= -math.Log(AllowanceOf(g).Boots) && len(f.Boots.Down) >= RevertHosts {
 		level = LevelRevert
 	}
 	return &Finding{RuleBoots, level, fmt.Sprintf("%s, more often than those without it or this fleet's usual: %s",

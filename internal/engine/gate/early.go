@@ -67,7 +67,7 @@ func earlyBoots(g policy.Gate, f Facts) *Finding {
 		causes++
 		chance := poissonTail(causes, usualBoots*earlyWindow.Hours()*float64(e.Exposed))
 		switch {
-		case causes > 1 && !e.Shared && !f.Elsewhere.Proven && causes*fewOf >= e.Exposed && chance <= atCount(AllowanceOf(g).EarlyBoots, causes, 2):
+		case causes >= RevertHosts && !e.Shared && !f.Elsewhere.Proven && causes*fewOf >= e.Exposed && chance <= atCount(AllowanceOf(g).EarlyBoots, causes, RevertHosts):
 			level = LevelRevert
 		case level == LevelGo && chance <= atCount(oddLost, causes, 1):
 			level = LevelHold

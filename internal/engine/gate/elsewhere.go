@@ -26,7 +26,7 @@ func capped(g policy.Gate, f Facts) *Finding {
 		return own
 	}
 	f = f.everywhere()
-	if all := hardCap(g, f, atCount(allowance.SharedCap, len(f.Crashed), 2)); all != nil && all.Level == LevelRevert {
+	if all := hardCap(g, f, atCount(allowance.SharedCap, len(f.Crashed), RevertHosts)); all != nil && all.Level == LevelRevert {
 		return all
 	}
 	return own

@@ -71,7 +71,7 @@ func DefaultAim() Aim { return Aim{OnApply: 1.0 / 1000, Ratio: 3} }
 // patch which crashes nobody is ever reverted.
 func NewLevels(falseRevert float64) Levels {
 	revert := 1 / falseRevert
-	return Levels{Hold: min(HoldAt, revert), Revert: revert, Hosts: 2, Aim: DefaultAim()}
+	return Levels{Hold: min(HoldAt, revert), Revert: revert, Hosts: RevertHosts, Aim: DefaultAim()}
 }
 
 // Reason is why Judge says what it says, for people.

@@ -73,19 +73,6 @@ func (s Signature) ToldByNoOther(host fleet.HostID) bool {
 	return !s.Elsewhere && (s.Told == "" || s.Told == host) && !slices.ContainsFunc(s.Hosts, func(id fleet.HostID) bool { return id != host })
 }
 
-// Rule names what spoke in a verdict.
-type Rule string
-
-const (
-	RuleCap       Rule = "cap"
-	RuleEvidence  Rule = "evidence"
-	RuleSignature Rule = "signature"
-	RuleFailures  Rule = "failures"
-	RuleNoData    Rule = "no data"
-	RuleBoots     Rule = "boots"
-	RuleReboots   Rule = "reboots"
-)
-
 // Finding is what one rule says, in a sentence for people.
 type Finding struct {
 	Rule  Rule   `json:"rule"`
@@ -124,13 +111,14 @@ func (l Level) severity() int {
 // Decide judges the facts by the policy's gate.
 func Decide(g policy.Gate, f Facts) Verdict {
 	var v Verdict
-	found, e := evidence(g, f)
-	for _, one := range []*Finding{capped(g, f), found, earlyBoots(g, f), boots(g, f), reboots(g, f), signatures(g, f), failures(g, f), metrics(g, f)} {
-		if one != nil {
-			v.Findings = append(v.Findings, *one)
+	for i := range StopRules {
+		if judge := StopRules[i].judge; judge != nil {
+			found, e := judge(g, f)
+			if v.E += e; found != nil { // only the crash evidence returns an e-value
+				v.Findings = append(v.Findings, *found)
+			}
 		}
 	}
-	v.E = e
 	slices.SortStableFunc(v.Findings, func(a, b Finding) int { return b.Level.severity() - a.Level.severity() })
 	v.Level = LevelInconclusive
 	if len(v.Findings) > 0 {
@@ -165,7 +153,7 @@ func hardCap(g policy.Gate, f Facts, mayBeChance float64) *Finding {
 	if chance := poissonTail(n, expected); chance > mayBeChance {
 		return &Finding{RuleCap, LevelHold, fmt.Sprintf("%s; so many come by chance in %s %% of harmless rollouts", text, short(chance*100))}
 	}
-	if n == 1 && (f.Exposed > 1 || f.Wider || f.Elsewhere.Proven) { // what one host says moves no other
+	if n < RevertHosts && (f.Exposed > 1 || f.Wider || f.Elsewhere.Proven) { // what one host says moves no other
 		return &Finding{RuleCap, LevelHold, text + "; one host alone takes it off no other, a second one does"}
 	}
 	return &Finding{RuleCap, LevelRevert, text}

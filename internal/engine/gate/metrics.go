@@ -12,9 +12,6 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
-// RuleMetrics speaks for the policy's metrics.
-const RuleMetrics Rule = "metrics"
-
 // Metric is what hosts have shown of one of the policy's metrics.
 type Metric struct {
 	// Unknown says why it cannot be judged now, "" if it can.
@@ -163,7 +160,7 @@ func judgeMetric(g policy.Gate, asked policy.Metric, m Metric, name func(fleet.H
 	level, text := LevelGo, fmt.Sprintf("%s rose by more than %s on hosts with the patch (%d), compared with others over the same minutes (%d); at most 1 in %s harmless rollouts ever looks this bad",
 		asked, short((asked.Ratio-1)*100)+" %", with, without, short(math.Exp(min(e, 700))))
 	switch {
-	case e >= math.Log(levels.Revert) && with > 1:
+	case e >= math.Log(levels.Revert) && with >= RevertHosts:
 		level = LevelRevert
 	case e >= math.Log(levels.Hold):
 		level = LevelHold

@@ -96,7 +96,7 @@ func (b *Reboots) level(allowance float64) Level {
 	switch {
 	case n == 0 || chance > oddLost:
 		return LevelGo
-	case n > 1 && chance <= atCount(allowance, n, 2):
+	case n >= RevertHosts && chance <= atCount(allowance, n, RevertHosts):
 		return LevelRevert
 	}
 	return LevelHold

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
@@ -13,12 +14,9 @@ type Words struct {
 	At   time.Time
 }
 
-// wordsLast is how long they count: by then the host has told of it itself, or is missed.
-const wordsLast = time.Hour
-
 // Said keeps the last words of a host.
 func (v *Inventory) Said(id fleet.HostID, w Words) {
-	maps.DeleteFunc(v.Words, func(_ fleet.HostID, old Words) bool { return w.At.Sub(old.At) > wordsLast })
+	maps.DeleteFunc(v.Words, func(_ fleet.HostID, old Words) bool { return w.At.Sub(old.At) > gate.KernelFaultHold })
 	if v.Words == nil {
 		v.Words = map[fleet.HostID]Words{}
 	}
@@ -28,5 +26,5 @@ func (v *Inventory) Said(id fleet.HostID, w Words) {
 // WordsOf are the last words of a host, if they still count.
 func (v *Inventory) WordsOf(id fleet.HostID, now time.Time) (Words, bool) {
 	w, ok := v.Words[id]
-	return w, ok && now.Sub(w.At) <= wordsLast
+	return w, ok && now.Sub(w.At) <= gate.KernelFaultHold
 }

@@ -18,6 +18,8 @@ const (
 	DefaultWithin      = 24 * time.Hour
 	DefaultExcess      = 1.0 / 1000
 	DefaultFalseRevert = 0.01
+	DefaultFailures    = 0.02
+	DefaultStragglers  = 0.01
 	// DefaultBaseline is 0.05 crashes per host and year.
 	DefaultBaseline = 0.05
 	DefaultSpread   = 3
@@ -219,7 +221,7 @@ func (r rawWave) read() (w Wave, err error) {
 	if w.Soak, err = r.Soak.duration(DefaultSoak); err != nil {
 		return w, err
 	}
-	w.Failures, w.Stragglers = Amount{Share: 0.02}, Amount{Share: 0.01}
+	w.Failures, w.Stragglers = Amount{Share: DefaultFailures}, Amount{Share: DefaultStragglers}
 	if r.Failures.s != "" {
 		if w.Failures, err = r.Failures.amount(); err != nil {
 			return w, err

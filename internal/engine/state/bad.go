@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/bundle"
@@ -40,7 +41,7 @@ func (s *State) keepOut(r *rollout.Rollout, why string, at time.Time, judged boo
 	bad := Bad{Rollout: r.ID, Reason: why, At: at}
 	for _, d := range r.Bundles {
 		if !s.BadBundles[d].Everywhere() { // the first reason is the one to know
-			bad.Proven = judged && len(r.CrashedWith(d)) > 1
+			bad.Proven = judged && len(r.CrashedWith(d)) >= gate.RevertHosts
 			s.BadBundles[d] = bad
 		}
 	}

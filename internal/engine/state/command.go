@@ -66,7 +66,7 @@ type Command struct {
 }
 
 // SecondPerson has paused a rollout that its starter may not let go on.
-const SecondPerson gate.Rule = "second person"
+const SecondPerson = gate.RuleSecondPerson
 
 // Supersedes says that the new rollout takes the place of another.
 func (c *Command) Supersedes(id string) bool { return slices.Contains(c.Supersede, id) }

@@ -165,7 +165,7 @@ func BootSum(boot string) uint32 {
 }
 
 // RuleBoot is the rule by which a kernel that did not boot takes a live patch off.
-const RuleBoot gate.Rule = "boot"
+const RuleBoot = gate.RuleBootSample
 
 // markBoot remembers the bundles with which hosts did not survive the boot that they owed.
 func (s *State) markBoot(r *rollout.Rollout, c Change, rec Record) {

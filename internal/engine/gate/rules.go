@@ -1,0 +1,208 @@
+package gate
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/policy"
+)
+
+// Rule is the stored name of a stop rule, in records and JSON. Some rules share one.
+type Rule string
+
+const (
+	RuleCap          Rule = "cap"
+	RuleEvidence     Rule = "evidence"
+	RuleSignature    Rule = "signature"
+	RuleFailures     Rule = "failures"
+	RuleNoData       Rule = "no data"
+	RuleBoots        Rule = "boots"
+	RuleReboots      Rule = "reboots"
+	RuleMetrics      Rule = "metrics"
+	RuleSilent       Rule = "silence"
+	RuleGone         Rule = "gone"
+	RuleStuck        Rule = "stuck"
+	RuleInconclusive Rule = "inconclusive"
+	RuleElsewhere    Rule = "elsewhere"
+	RuleConsole      Rule = "netconsole"
+	RuleBootSample   Rule = "boot"
+	RuleSecondPerson Rule = "second person"
+	RuleError        Rule = "error"
+)
+
+const (
+	// RevertHosts is how many hosts must show a fault before other hosts are reverted: one may be broken, or lie.
+	RevertHosts = 2
+	// KernelFaultHold is how long a netconsole message counts. By then the host has reported the fault, or is offline.
+	KernelFaultHold = time.Hour
+)
+
+// Stage says when the engine evaluates a stop rule.
+type Stage int
+
+const (
+	StageHold  Stage = iota // holds the rollout; a rule with a judge may also revert it
+	StageEnd                // ends the rollout, and is evaluated before the gate
+	StagePanic              // raised when deciding panics
+)
+
+// StopRule is one reason to hold or revert a rollout.
+type StopRule struct {
+	Name  string // stable: scripts may depend on it
+	Rule  Rule   // "" if the rule cannot be overridden and so is not stored
+	Stage Stage
+	// Trigger, Hold, Revert and Clear are Markdown for operators. An empty threshold means never.
+	Trigger, Hold, Revert, Clear string
+	// judge decides from Facts alone, and may return an e-value. Package control binds all other rules.
+	judge func(policy.Gate, Facts) (*Finding, float64)
+}
+
+const (
+	clearResume  = "If the patch is not the cause, run `afloat rollout resume`."
+	clearAllow   = "Fix the patch and start a new rollout. To use the same bundle again, run `afloat bundle allow` first."
+	clearConsole = "Check the hosts' consoles. " + clearResume
+)
+
+// defaults are the statistical limits of a policy that sets none.
+var defaults = AllowanceOf(policy.Gate{Crashes: policy.Crashes{FalseRevert: policy.DefaultFalseRevert}})
+
+var overStragglers = fmt.Sprintf("A wave has more such hosts than `waves.stragglers` (default: %s).", percent(policy.DefaultStragglers))
+
+// StopRules lists every stop rule in order of precedence. docs/reference/stop-rules.md is generated from it.
+var StopRules = []StopRule{
+	{Name: "internal-error", Rule: RuleError, Stage: StagePanic,
+		Trigger: "The server hit a bug while deciding about the rollout.",
+		Hold:    "At once.",
+		Clear:   "Read the server log, then resume, abort or revert the rollout."},
+	{Name: "bundle-withdrawn", Stage: StageEnd,
+		Trigger: "One of the rollout's bundles was withdrawn.",
+		Revert:  "At once, whatever `gate.onRevert` is.",
+		Clear:   "Start a new rollout with another bundle."},
+	{Name: "parent-reverted", Stage: StageEnd,
+		Trigger: "This rollout pays the reboot debt of a live patch rollout that was reverted.",
+		Revert:  "At once. If it reboots hosts into a fixed kernel, it is aborted instead.",
+		Clear:   "See why the live patch rollout was reverted."},
+	{Name: "original-reverted", Stage: StageEnd,
+		Trigger: "This rollout changed no host, and the rollout that had applied the same target is reverting.",
+		Revert:  "Never: it is aborted at once.",
+		Clear:   "See why the other rollout was reverted."},
+	{Name: "bad-elsewhere", Rule: RuleElsewhere, Stage: StageEnd,
+		Trigger: fmt.Sprintf("Another rollout or shard reverted the same bundle because %d hosts crashed, or because it did not survive a boot. One crash or an operator's revert does not count.", RevertHosts),
+		Revert:  "At once, unless this rollout's last hosts have run the bundle for longer than `gate.crashes.cap.within`.",
+		Clear:   clearAllow},
+	{Name: "boot-sample-failed", Rule: RuleBootSample, Stage: StageEnd,
+		Trigger: "Hosts that were rebooted to test the live patch at boot did not come back as ordered.",
+		Hold:    "One host counts under `wave-failures`.",
+		Revert:  fmt.Sprintf("%d hosts of the boot sample, or a rule reverted the rollout that reboots them.", RevertHosts),
+		Clear:   clearAllow},
+	{Name: "second-person", Rule: RuleSecondPerson,
+		Trigger: "The rollout has grown to more hosts than the operator who started it may change alone.",
+		Hold:    "At once.",
+		Clear:   "Another operator runs `afloat rollout resume`."},
+	{Name: "crash-cap", Rule: RuleCap, judge: plain(capped),
+		Trigger: fmt.Sprintf("Hosts crashed within `gate.crashes.cap.within` (default: %s) of being patched.", policy.Span(policy.DefaultWithin)),
+		Hold:    fmt.Sprintf("The crashes beyond the baseline exceed `gate.crashes.cap.excess` (default: %s of patched hosts). On a small fleet, that is the first crash.", percent(policy.DefaultExcess)),
+		Revert: fmt.Sprintf("Over the cap with %d crashed hosts, and too many to be chance. The second host may belong to another rollout of the same live patch. "+
+			"One crash is enough if that host is the only one patched and no other rollout has proven the patch.", RevertHosts),
+		Clear: "Read the crashes with `afloat rollout evidence`. " + clearResume},
+	{Name: "crash-evidence", Rule: RuleEvidence, judge: evidence,
+		Trigger: "Patched hosts crash more often than the baseline, or than unpatched hosts.",
+		Hold:    fmt.Sprintf("E >= %d.", HoldAt),
+		Revert:  fmt.Sprintf("E >= %s and %d crashed hosts. The limit is higher if the policy compares metrics.", short(1/defaults.Evidence), RevertHosts),
+		Clear:   "The hold ends when E falls. Read the crashes with `afloat rollout evidence`. " + clearResume},
+	{Name: "early-boots", Rule: RuleBoots, judge: plain(earlyBoots),
+		Trigger: fmt.Sprintf("A host went down within %s of being patched and left no crash evidence. A reboot that systemd ordered does not count.", policy.Span(earlyWindow)),
+		Hold:    fmt.Sprintf("One host, while up to %d are patched. Larger rollouts need more.", int(-math.Log1p(-atCount(oddLost, 1, 1))/(usualBoots*earlyWindow.Hours()))),
+		Revert: fmt.Sprintf("At least %d hosts, at least 1 in %d patched hosts, and too many to be chance. Hosts that went down within %s of each other or share a failure domain count once. "+
+			"Not if %d unpatched hosts went down within %s of it, or another rollout has proven the patch.", RevertHosts, fewOf, policy.Span(atOnce), bystanders, policy.Span(ApplyWindow)),
+		Clear: clearConsole},
+	{Name: "unexplained-boots", Rule: RuleBoots, judge: plain(boots),
+		Trigger: "Patched hosts go down without crash evidence more often than unpatched hosts, or again and again.",
+		Hold:    fmt.Sprintf("E >= %d.", HoldAt),
+		Revert:  fmt.Sprintf("E >= %s and %d hosts.", short(1/defaults.Boots), RevertHosts),
+		Clear:   clearConsole},
+	{Name: "reboot-lost", Rule: RuleReboots, judge: plain(reboots),
+		Trigger: fmt.Sprintf("A patched host announced a reboot and is still offline after `timeouts.boot` (default: %s).", policy.Span(policy.DefaultBoot)),
+		Hold:    fmt.Sprintf("So many lost hosts have a chance of at most %s, given that 1 boot in %s fails anyway. With few reboots, that is the first host.", percent(oddLost), short(1/usualLost)),
+		Revert:  fmt.Sprintf("At least %d hosts, and too many to be chance. A dark rack or zone counts once. It only holds if new hosts have joined under the same names.", RevertHosts),
+		Clear:   "The hold ends when the hosts return. Run `afloat hosts revoke` for a host that was reinstalled. " + clearConsole},
+	{Name: "crash-signature", Rule: RuleSignature, judge: plain(signatures),
+		Trigger: "Patched hosts have the same crash, which is not known from unpatched hosts.",
+		Hold:    fmt.Sprintf("%d hosts.", signatureHosts),
+		Clear:   "Read the crashes with `afloat rollout evidence`. " + clearResume},
+	{Name: "kernel-fault", Rule: RuleConsole,
+		Trigger: "The kernel of a patched host sent a fault over netconsole. These messages are not signed.",
+		Hold:    "The first message.",
+		Clear:   fmt.Sprintf("The hold ends after %s. %s", policy.Span(KernelFaultHold), clearConsole)},
+	{Name: "wave-failures", Rule: RuleFailures, judge: plain(failures),
+		Trigger: "Hosts could not apply the change.",
+		Hold:    fmt.Sprintf("More hosts failed in the wave than `waves.failures` (default: %s).", percent(policy.DefaultFailures)),
+		Clear:   "Find the cause with `afloat explain host`. " + clearResume},
+	{Name: "metrics", Rule: RuleMetrics, judge: plain(metrics),
+		Trigger: "An entry of `gate.metrics` is over its limit, or [cannot be checked](../gate.md#metrics).",
+		Hold:    fmt.Sprintf("At once for a plain limit, an alert or missing data. E >= %d for a comparison with unpatched hosts.", HoldAt),
+		Revert:  fmt.Sprintf("Only a comparison: E reaches the limit for its [share of `falseRevert`](../gate.md#false-reverts), on at least %d patched hosts.", RevertHosts),
+		Clear:   "The hold ends when its cause does. " + clearResume},
+	{Name: "parent-reboot-lost", Rule: RuleReboots,
+		Trigger: "This rollout pays the reboot debt of a live patch rollout that `reboot-lost` holds.",
+		Hold:    "At once.",
+		Clear:   "Clear the hold of the live patch rollout."},
+	{Name: "hosts-offline", Rule: RuleSilent,
+		Trigger: fmt.Sprintf("Hosts in progress or in their soak have been offline for `timeouts.silent` (default: %s). That does not count as a crash.", policy.Span(policy.DefaultSilent)),
+		Hold:    overStragglers,
+		Clear:   "The hold ends when the hosts report again. " + clearConsole},
+	{Name: "hosts-revoked", Rule: RuleGone,
+		Trigger: "Hosts went offline in their soak and were then revoked. The patch may have hung them.",
+		Hold:    overStragglers,
+		Clear:   clearResume + " Other hosts then take their places."},
+	{Name: "no-crash-detection", Rule: RuleNoData,
+		Trigger: "Patched hosts report that they cannot detect crashes, for example because the agent cannot read the kernel log.",
+		Hold:    overStragglers,
+		Clear:   "The hold ends when crash detection works again. `afloat rollout resume` continues without it."},
+	{Name: "hosts-stuck", Rule: RuleStuck,
+		Trigger: fmt.Sprintf("Hosts have made no progress for `timeouts.stuck` (default: %s), or have exceeded `timeouts.drain` (%s) or `timeouts.boot` (%s).",
+			policy.Span(policy.DefaultStuck), policy.Span(policy.DefaultDrain), policy.Span(policy.DefaultBoot)),
+		Hold:  overStragglers + " Not while another rule holds.",
+		Clear: "The hold ends when the hosts make progress. Find the cause with `afloat explain host`. " + clearResume},
+	{Name: "inconclusive", Rule: RuleInconclusive,
+		Trigger: "The wave's soak is over, but too few hosts ran the patch, or too briefly, to show that it is safe.",
+		Hold:    "Only with `gate.onInconclusive: hold`.",
+		Clear:   "The hold ends when there is enough evidence. `afloat rollout resume` continues without it."},
+}
+
+// plain adapts a judge that has no e-value.
+func plain(judge func(policy.Gate, Facts) *Finding) func(policy.Gate, Facts) (*Finding, float64) {
+	return func(g policy.Gate, f Facts) (*Finding, float64) { return judge(g, f), 0 }
+}
+
+func percent(share float64) string { return short(share*100) + "%" }
+
+// Bound is a stop rule's stored name with the function that evaluates it. Check is
+// the zero value for a rule that Decide evaluates.
+type Bound[F any] struct {
+	Rule  Rule
+	Check F
+}
+
+// Bind returns the rules of a stage in order of precedence, each with the check of its name.
+// It is for package initialization, and panics unless checks and rows match one to one.
+func Bind[F any](stage Stage, checks map[string]F) (rules []Bound[F]) {
+	unused := len(checks)
+	for _, rule := range StopRules {
+		if rule.Stage != stage {
+			continue
+		}
+		check, found := checks[rule.Name]
+		if found == (rule.judge != nil) {
+			panic("stop rule " + rule.Name + " needs exactly one check")
+		} else if found {
+			unused--
+		}
+		rules = append(rules, Bound[F]{rule.Rule, check})
+	}
+	if unused > 0 {
+		panic("a check has no row in gate.StopRules")
+	}
+	return rules
+}
