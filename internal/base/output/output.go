@@ -1,0 +1,170 @@
+// Package output implements the -o and --format flags of afloat and afloat-agent. A command prints
+// its result as text for people, or as a JSON or YAML document with the same keys and values.
+package output
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// The formats. Table is text for people, whatever its layout, and Wide is Table with more columns.
+const (
+	Table = "table"
+	Wide  = "wide"
+	JSON  = "json"
+	YAML  = "yaml"
+)
+
+// Format is the value of a command's -o and --format. The last one on the command line wins.
+type Format struct {
+	name  string
+	valid []string
+	flag  string // how error messages name the flag
+	given bool
+}
+
+// Flag adds the formats table, json and yaml to cmd. See FlagOf.
+func Flag(cmd *cobra.Command) *Format { return FlagOf(cmd, Table, JSON, YAML) }
+
+// WideFlag is Flag with the format wide.
+func WideFlag(cmd *cobra.Command) *Format { return FlagOf(cmd, Table, Wide, JSON, YAML) }
+
+// FlagOf adds --format and -o, --output to cmd; the first format is the default. A command whose
+// -o names a file defines that flag first, and gets only --format.
+func FlagOf(cmd *cobra.Command, formats ...string) *Format {
+	f := &Format{name: formats[0], valid: formats, flag: "--format"}
+	usage := "output format: " + f.choices()
+	complete := cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp)
+	if cmd.Flags().Lookup("output") == nil {
+		cmd.Flags().VarP(f, "output", "o", usage)
+		_ = cmd.RegisterFlagCompletionFunc("output", complete) // fails only for a missing flag
+		f.flag, usage = "-o", "same as --output"
+	}
+	cmd.Flags().Var(f, "format", usage)
+	_ = cmd.RegisterFlagCompletionFunc("format", complete)
+	return f
+}
+
+// AddJSONFlag adds --json, which some commands had before -o json.
+func (f *Format) AddJSONFlag(cmd *cobra.Command, usage string) {
+	cmd.Flags().VarPF(jsonFlag{f}, "json", "", usage).NoOptDefVal = "true"
+}
+
+type jsonFlag struct{ format *Format }
+
+func (j jsonFlag) String() string { return strconv.FormatBool(j.format.name == JSON) }
+func (j jsonFlag) Type() string   { return "bool" }
+
+func (j jsonFlag) Set(value string) error {
+	on, err := strconv.ParseBool(value)
+	if on {
+		return j.format.Set(JSON)
+	}
+	if j.format.name == JSON {
+		j.format.name = Table
+	}
+	return err
+}
+
+// String returns the name of the format.
+func (f *Format) String() string { return f.name }
+
+// Type implements pflag.Value.
+func (f *Format) Type() string { return "string" }
+
+// Set refuses an unknown format while the flags are parsed, so the command has done nothing yet.
+func (f *Format) Set(value string) error {
+	if !slices.Contains(f.valid, value) {
+		return &unknownError{value, f}
+	}
+	f.name, f.given = value, true
+	return nil
+}
+
+func (f *Format) choices() string {
+	last := len(f.valid) - 1
+	return strings.Join(f.valid[:last], ", ") + " or " + f.valid[last]
+}
+
+type unknownError struct {
+	value  string
+	format *Format
+}
+
+func (e *unknownError) Error() string { return fmt.Sprintf("cannot print as %q", e.value) }
+
+// Hint lists the valid formats if err is about an unknown one, and returns "" otherwise.
+func Hint(err error) string {
+	if e, ok := errors.AsType[*unknownError](err); ok {
+		return e.format.flag + " takes " + e.format.choices()
+	}
+	return ""
+}
+
+// Given reports whether the command line names a format.
+func (f *Format) Given() bool { return f.given }
+
+// Structured reports whether the format is JSON or YAML.
+func (f *Format) Structured() bool { return f.name == JSON || f.name == YAML }
+
+// Messages returns where cmd writes text for people. That is standard error in a structured
+// format, because standard output then holds only the document.
+func (f *Format) Messages(cmd *cobra.Command) io.Writer {
+	if f.Structured() {
+		return cmd.ErrOrStderr()
+	}
+	return cmd.OutOrStdout()
+}
+
+// Document writes doc in a structured format, and nothing in any other.
+func (f *Format) Document(w io.Writer, doc any) error {
+	switch f.name {
+	case JSON:
+		enc := json.NewEncoder(w)
+		enc.SetIndent("", "  ")
+		return enc.Encode(doc)
+	case YAML:
+		return writeYAML(w, "", doc)
+	}
+	return nil
+}
+
+// Stream writes one of many documents: a line of JSON, or YAML after a "---" line.
+func (f *Format) Stream(w io.Writer, doc any) error {
+	if f.name == YAML {
+		return writeYAML(w, "---\n", doc)
+	}
+	return json.NewEncoder(w).Encode(doc)
+}
+
+// Print writes doc in a structured format, and calls text in any other.
+func (f *Format) Print(w io.Writer, doc any, text func(io.Writer) error) error {
+	if f.Structured() {
+		return f.Document(w, doc)
+	}
+	return text(w)
+}
+
+// Printf is Print for a result whose text is one formatted string.
+func (f *Format) Printf(w io.Writer, doc any, text string, args ...any) error {
+	if f.Structured() {
+		return f.Document(w, doc)
+	}
+	_, err := fmt.Fprintf(w, text, args...)
+	return err
+}
+
+// List returns items, or an empty slice for nil, so that a document has [] instead of null.
+func List[T any](items []T) []T {
+	if items == nil {
+		return []T{}
+	}
+	return items
+}
