@@ -35,6 +35,11 @@ func onlyInASuite(t *testing.T) {
 // boot brings up guests, with further flags of `afloat lab up`.
 func boot(t *testing.T, hosts int, flags ...string) *fleet {
 	t.Helper()
+	return bootKernel(t, kernel, hosts, flags...)
+}
+
+func bootKernel(t *testing.T, kernel string, hosts int, flags ...string) *fleet {
+	t.Helper()
 	onlyInASuite(t)
 	dir := filepath.Join(t.TempDir(), "lab")
 	f := &fleet{T: t, env: append(os.Environ(), "AFLOAT_LAB="+dir)}

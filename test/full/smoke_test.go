@@ -1,0 +1,79 @@
+package full
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/builder/kit"
+	"github.com/afloat-project/afloat/internal/lab/image"
+)
+
+// TestSmokeRebootWithDrain is the one real reboot of make test. A rollout drains a guest in the
+// real HAProxy, boots another kernel through GRUB and returns the guest to rotation.
+func TestSmokeRebootWithDrain(t *testing.T) {
+	onlyInASuite(t)
+	kernels := availableKernels(t)
+	f := bootKernel(t, kernels.Old.Ref.String(), 1)
+	h := f.Hosts()[0]
+	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
+	defer cancel()
+	before, err := h.BootID(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if f.drained(ctx) {
+		t.Fatal("the host is drained before the rollout starts")
+	}
+
+	id := f.rollInto("smoke", kernels.New.Ref.Release, "unavailable: 100%")
+	for !f.drained(ctx) {
+		time.Sleep(100 * time.Millisecond)
+	}
+	if now, err := h.BootID(ctx); err != nil || now != before {
+		t.Errorf("the host was drained only after it had gone down (%v)", err)
+	}
+	if _, err := h.WaitBoot(ctx, before); err != nil {
+		t.Fatal(err)
+	}
+	if !f.drained(ctx) {
+		t.Error("the host returned to rotation before its services had started")
+	}
+
+	f.until(15*time.Minute, "  complete", "rollout", "status", id)
+	if got := f.script(h, "uname -r"); got != kernels.New.Ref.Release {
+		t.Errorf("the host runs %s, want %s", got, kernels.New.Ref.Release)
+	}
+	if err := f.Proxy().WaitAllUp(ctx); err != nil {
+		t.Errorf("the host did not return to rotation: %v", err)
+	}
+}
+
+// availableKernels returns the kernels of the other suites, whose image may be cached, or the
+// newest two if Debian has dropped those.
+func availableKernels(t *testing.T) image.Pair {
+	t.Helper()
+	offers, err := kit.Available(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	pair, err := image.Choose(offers, kernel)
+	if err != nil {
+		pair, err = image.Choose(offers, "")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return pair
+}
+
+// drained reports whether HAProxy was told to send the first host no requests.
+func (f *fleet) drained(ctx context.Context) bool {
+	f.Helper()
+	backends, err := f.Proxy().Backends(ctx)
+	if err != nil || ctx.Err() != nil {
+		f.Fatalf("ask HAProxy for the host's state: %v %v\n%s", err, ctx.Err(), f.afloat("hosts"))
+	}
+	return strings.HasPrefix(backends[0].Status, "DRAIN") || strings.HasPrefix(backends[0].Status, "MAINT")
+}
