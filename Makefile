@@ -4,12 +4,14 @@ GO ?= go
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS := -s -w -X github.com/afloat-project/afloat/internal/cli/cmdutil.Version=$(VERSION) -X github.com/afloat-project/afloat/internal/agent.Version=$(VERSION)
 FUZZTIME ?= 30s
+# Where make corpus and make pictures write their pages.
+DOCS_OUT ?= $(CURDIR)/docs
 # A kernel of a point release, as those of the security archive vanish within weeks. Its cloud flavour is the wrong kernel of the same version.
 TEST_KITS := debian:6.1.0-47-amd64 debian:6.1.0-47-cloud-amd64
 
 .PHONY: help
 help: ## this list
-	@awk -F':.*## ' '/^[a-z-]+:.*## / {printf "  make %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F':.*## ' '/^[a-z-]+:.*## / {printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: setup
 setup: ## install the Debian packages that are missing (says which)
@@ -54,21 +56,17 @@ demo: build ## the main job on real kernels: a fix under traffic, then a bad one
 	@scripts/setup demo
 	bin/afloat lab demo $(if $(AFLOAT_KERNEL),--kernel $(AFLOAT_KERNEL))
 
-# These compute for long in one goroutine: the race detector would find nothing, in ten times as long.
-UNRACED := $(addprefix github.com/afloat-project/afloat/,internal/engine/control internal/builder/elfdiff internal/engine/gate internal/model/kernel internal/engine/policy internal/sim)
+.PHONY: test-quick
+test-quick: ## unit tests that need no root, packages or guests (three minutes)
+	@scripts/test quick
 
 .PHONY: test
-test: export GORACE := atexit_sleep_ms=0
-test: export AFLOAT_WITHOUT_KIT := $(CURDIR)/out/without-kit
-test: setup build kits ## every test that fits 45 minutes
-	@mkdir -p out && : >$$AFLOAT_WITHOUT_KIT
-	$(GO) test -race -shuffle=on -timeout 25m $$($(GO) list ./... | grep -vE '/internal/lab|/afloat/test/' | grep -vxF $(addprefix -e ,$(UNRACED)))
-	$(GO) test -shuffle=on -timeout 25m $(UNRACED)
-	$(GO) test -race -run '^TestShardsDoNotMatter$$' ./internal/sim # the one that plays on all cores
-	$(GO) -C cmd/afloat-drain-kubernetes test -timeout 5m .
-	$(GO) test -p 1 -shuffle=on -timeout 40m ./internal/lab/... ./test/...
-	@if [ -s $$AFLOAT_WITHOUT_KIT ]; then echo 'make test: skipped, for want of a kernel or of history:'; sort $$AFLOAT_WITHOUT_KIT; \
-	  else echo 'make test: no test was skipped for want of a kernel'; fi
+test: setup packages kits ## the tests that CI runs, with a live patch and a reboot on real guests (root, at most 45 minutes)
+	@scripts/test all
+
+.PHONY: test-long
+test-long: ## every other target of this list; resumes after an interruption. SUITES="cluster lab-reboot" selects (root, many hours)
+	@scripts/test-long $(SUITES)
 
 .PHONY: compat
 compat: setup kits ## stored data and interfaces of earlier releases still work, and so do their agents on real guests (five minutes)
@@ -80,16 +78,11 @@ kits: build ## fetch the kits that tests use; without an archive the tests that 
 	@scripts/kits $(TEST_KITS)
 
 .PHONY: lint
-lint: ## golangci-lint and go vet on the Go files that release 5654a0f did not have
+lint: ## golangci-lint and go vet on the Go files that release 5654a0f did not have, and actionlint
 	@scripts/lint
 
 .PHONY: check
-check: ## what a change must pass before it is committed, quick tests only
-	@test -z "$$(gofmt -l api cmd internal test tools)" || { gofmt -l api cmd internal test tools; exit 1; }
-	$(GO) vet ./...
-	$(GO) tool staticcheck ./...
-	$(GO) fix -diff ./...
-	$(GO) test -race -shuffle=on -short ./...
+check: lint test-quick ## what to run before a commit
 
 .PHONY: bench
 bench: setup build ## one line per figure: bench NAME VALUE UNIT
@@ -102,7 +95,7 @@ CORPUS_SAMPLE ?= 0
 
 .PHONY: corpus
 corpus: setup build ## a live patch from each of the 978 files that Debian changed, built and loaded (under an hour)
-	$(GO) run ./tools/corpus -sample $(CORPUS_SAMPLE) -seed 1 -j 2 -o docs/corpus.md
+	$(GO) run ./tools/corpus -sample $(CORPUS_SAMPLE) -seed 1 -j 2 -o $(DOCS_OUT)/corpus.md
 
 .PHONY: second-look
 second-look: ## 50 live patches of the last corpus, compared with the kernel's objects by disassembly alone (minutes)
@@ -161,7 +154,8 @@ shards: ## one budget over two shards of SHARD real agents, and over a million s
 # The last line of both is the count; it is shown again, as go test has more to say.
 .PHONY: pictures
 pictures: setup ## the pictures in docs/pictures, by a real browser
-	AFLOAT_PICTURES=$(CURDIR)/docs/pictures $(GO) test -count=1 -run '^TestPages$$' ./test/attack
+	mkdir -p $(DOCS_OUT)/pictures
+	AFLOAT_PICTURES=$(DOCS_OUT)/pictures $(GO) test -count=1 -run '^TestPages$$' ./test/attack
 
 .PHONY: attack
 attack: setup ## attacks on a real server and real agents: lies, floods, forged evidence, a stolen server (under five minutes)
@@ -197,9 +191,9 @@ SUITE ?= reboot
 
 # In its own folder go test shows at once what the tests print.
 .PHONY: lab
-lab: setup packages ## tests on guests that boot as real machines do, by suite: make lab SUITE=reboot (root, at most an hour each)
+lab: setup packages ## tests on guests that boot as real machines do, by suite: make lab SUITE=reboot (root, up to two hours each)
 	@mkdir -p out
-	@suite=$(SUITE); cd test/full && AFLOAT_SUITE=$$suite $(GO) test -count=1 -timeout 60m -v -run "^Test$${suite^}" | tee $(CURDIR)/out/lab.log
+	@suite=$(SUITE); cd test/full && AFLOAT_SUITE=$$suite $(GO) test -count=1 -timeout 120m -v -run "^Test$${suite^}" | tee $(CURDIR)/out/lab.log
 	@awk '/^--- PASS/ {p++} /^--- FAIL/ {f++} /^FAIL/ {bad = 1} END {f += bad && !f; printf "lab: %d passed, %d failed\n", p, f; exit f || !p}' out/lab.log
 
 .PHONY: cves

@@ -105,18 +105,11 @@ func sh(dir, script string, args ...string) (string, error) {
 	return string(out), err
 }
 
-// skip leaves a line for the end of make test too: go test shows no skip.
+// skip skips a test, except in make compat, where that is a failure.
 func skip(t *testing.T, why string) {
 	t.Helper()
 	if full() {
 		t.Fatal(why)
-	}
-	if path := os.Getenv("AFLOAT_WITHOUT_KIT"); path != "" {
-		f, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY|os.O_CREATE, 0o644)
-		check(t, err)
-		_, err = fmt.Fprintf(f, "  upgrade %s: %s\n", t.Name(), why)
-		check(t, err)
-		check(t, f.Close())
 	}
 	t.Skip(why)
 }

@@ -3,9 +3,6 @@ package kittest
 
 import (
 	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/afloat-project/afloat/internal/builder/kit"
@@ -22,7 +19,7 @@ func Open(t testing.TB, kernel string) *kit.Kit {
 	k, err := Cache(t).Open(ref)
 	switch {
 	case errors.Is(err, kit.ErrNoKit):
-		skip(t, kernel, fmt.Errorf("%w; `afloat kernel fetch %s` gets one", err, kernel))
+		t.Skipf("no %s: %v; `afloat kernel fetch %s` gets one", kernel, err, kernel)
 	case err != nil:
 		t.Fatal(err)
 	}
@@ -40,29 +37,4 @@ func Cache(t testing.TB) *kit.Cache {
 		t.Fatal(err)
 	}
 	return cache
-}
-
-// skip also leaves a line in the file that AFLOAT_WITHOUT_KIT names: go test
-// does not tell of skipped tests, and `make test` ends with that file.
-func skip(t testing.TB, what string, why error) {
-	t.Helper()
-	if path := os.Getenv("AFLOAT_WITHOUT_KIT"); path != "" {
-		if err := note(path, t.Name()+": "+what); err != nil {
-			t.Fatal(err)
-		}
-	}
-	t.Skipf("no %s: %v", what, why)
-}
-
-func note(path, text string) error {
-	dir, err := os.Getwd() // of the tested package
-	if err != nil {
-		return err
-	}
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(f, "  %s %s\n", filepath.Base(dir), text)
-	return errors.Join(err, f.Close())
 }

@@ -34,7 +34,7 @@ func SourceFiles(t testing.TB, name, version string, paths []string) string {
 	t.Helper()
 	dir, err := Cache(t).SourceFiles(t.Context(), name, version, paths)
 	if _, failed := errors.AsType[*kit.CommandError](err); failed || kit.Absent(err) {
-		skip(t, name+"="+version, err)
+		t.Skipf("no %s=%s: %v", name, version, err)
 	}
 	if err != nil {
 		t.Fatal(err)
