@@ -2,32 +2,116 @@ package api
 
 import "time"
 
-// NewAccess asks for a key by which an operator's commands are taken from elsewhere.
-type NewAccess struct {
+// Role is a set of permissions. Each role includes those listed before it.
+type Role string
+
+// The roles.
+const (
+	RoleViewer   Role = "viewer"   // read everything except API keys
+	RoleOperator Role = "operator" // run rollouts, add and withdraw bundles
+	RoleAdmin    Role = "admin"    // manage hosts, tokens, API keys and backups
+)
+
+// CreateKeyRequest creates an API key, which authenticates requests over HTTPS.
+type CreateKeyRequest struct {
 	Name string `json:"name"`
-	Role string `json:"role"`
-	// Person is whose it is, "" for whoever makes it.
+	Role Role   `json:"role"`
+	// Person is the key's owner. The default is the caller.
 	Person string `json:"person,omitempty"`
-	// Select are the only hosts that it may act on, "" for all.
-	Select     string  `json:"select,omitempty"`
+	// Select is a label selector that limits the hosts on which the key may act. The default is all hosts.
+	Select string `json:"select,omitempty"`
+	// TTLSeconds is the key's lifetime.
 	TTLSeconds float64 `json:"ttl_seconds,omitempty"`
 }
 
-// AccessMade answers it. The key is shown once.
-type AccessMade struct {
-	ID      string    `json:"id"`
+// CreatedKey is a new API key.
+type CreatedKey struct {
+	ID string `json:"id"`
+	// Key is the secret. It is returned only once.
 	Key     string    `json:"key"`
 	Expires time.Time `json:"expires"`
-	Server  string    `json:"server"`
+	// Server is the URL at which to use the key.
+	Server string `json:"server"`
 }
 
-// Access is a key without its secret.
-type Access struct {
-	ID      string    `json:"id"`
-	Name    string    `json:"name"`
-	Role    string    `json:"role"`
+// KeyState tells whether an API key is accepted.
+type KeyState string
+
+// The states of an API key.
+const (
+	KeyValid   KeyState = "valid"
+	KeyRevoked KeyState = "revoked"
+	KeyExpired KeyState = "ended"
+)
+
+// Key describes an API key without its secret.
+type Key struct {
+	ID   string `json:"id"`
+	Name string `json:"name"`
+	Role Role   `json:"role"`
+	// Select limits the hosts on which the key may act. Empty means all hosts.
 	Select  string    `json:"select,omitempty"`
-	State   string    `json:"state"` // valid, revoked or ended
+	State   KeyState  `json:"state"`
 	Expires time.Time `json:"expires"`
-	By      string    `json:"by,omitempty"`
+	// By identifies the key's creator.
+	By string `json:"by,omitempty"`
+}
+
+// SignInLink is a single-use link that signs a browser in to the web UI.
+type SignInLink struct {
+	URL     string    `json:"url"`
+	Expires time.Time `json:"expires"`
+}
+
+// CreateTokenRequest creates a join token, with which hosts enroll.
+type CreateTokenRequest struct {
+	// TTLSeconds is the token's lifetime. The default is one hour.
+	TTLSeconds int64 `json:"ttl_s,omitempty"`
+	// Uses is the number of hosts that may join. The default is one.
+	Uses int `json:"uses,omitempty"`
+	// Mode is the initial mode of those hosts. The default is observe.
+	Mode Mode `json:"mode,omitempty"`
+	// Labels are assigned to each host that joins.
+	Labels map[string]string `json:"labels,omitempty"`
+	// Claims are the label keys whose values a host may choose when it joins.
+	Claims []string `json:"claims,omitempty"`
+}
+
+// CreatedToken is a new join token.
+type CreatedToken struct {
+	ID string `json:"id"`
+	// Token is the secret. It is returned only once.
+	Token   string    `json:"token"`
+	Expires time.Time `json:"expires"`
+	// Server is the URL to pass to afloat-agent join.
+	Server string `json:"server"`
+	// Join is the command to run on a host, or the FleetLock URL for hosts without an agent.
+	Join string `json:"join"`
+}
+
+// TokenState tells whether a join token is accepted.
+type TokenState string
+
+// The states of a join token.
+const (
+	TokenValid   TokenState = "valid"
+	TokenUsedUp  TokenState = "used up"
+	TokenExpired TokenState = "expired"
+	TokenRevoked TokenState = "revoked"
+)
+
+// Token describes a join token without its secret. See [CreateTokenRequest] for its settings.
+type Token struct {
+	ID      string            `json:"id"`
+	State   TokenState        `json:"state"`
+	Created time.Time         `json:"created"`
+	Expires time.Time         `json:"expires"`
+	Uses    int               `json:"uses"`
+	Mode    Mode              `json:"mode"`
+	Labels  map[string]string `json:"labels,omitempty"`
+	Claims  []string          `json:"claims,omitempty"`
+	// By identifies the token's creator.
+	By string `json:"by"`
+	// Hosts are the IDs of the hosts that joined with the token.
+	Hosts []string `json:"hosts"`
 }

@@ -3,187 +3,261 @@ package api
 import (
 	"slices"
 	"time"
-
-	"github.com/afloat-project/afloat/internal/engine/explain"
-	"github.com/afloat-project/afloat/internal/model/fleet"
-	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
-// StartRollout asks to begin a rollout.
-type StartRollout struct {
-	Policy string `json:"policy"`         // YAML
-	File   string `json:"file,omitempty"` // its name, for people
-	// Supersede are the rollouts whose place it takes.
+// StartRolloutRequest starts a rollout, or checks whether one could start.
+type StartRolloutRequest struct {
+	// Policy is the text of a policy file, in YAML.
+	Policy string `json:"policy"`
+	// File is the name of that file. It is informational.
+	File string `json:"file,omitempty"`
+	// Supersede lists the rollouts that the new one replaces.
 	Supersede []string `json:"supersede,omitempty"`
 }
 
-// RolloutVerb is what a person can do to a rollout.
+// RolloutVerb is a command that an operator can give to a rollout.
 type RolloutVerb string
 
+// The rollout verbs.
 const (
-	VerbAbort  RolloutVerb = "abort"  // start nothing more; what is applied stays
-	VerbRevert RolloutVerb = "revert" // start nothing more, and take off what was applied
-	VerbPause  RolloutVerb = "pause"
-	VerbResume RolloutVerb = "resume"
+	VerbAbort  RolloutVerb = "abort"  // admit no more hosts, and keep what was applied
+	VerbRevert RolloutVerb = "revert" // admit no more hosts, and undo what was applied
+	VerbPause  RolloutVerb = "pause"  // admit no more hosts until resumed
+	VerbResume RolloutVerb = "resume" // continue after a pause or a hold
 )
 
-// RolloutVerbs are all of them.
+// RolloutVerbs returns all verbs.
 func RolloutVerbs() []RolloutVerb { return []RolloutVerb{VerbPause, VerbResume, VerbRevert, VerbAbort} }
 
-// DoRollout asks for one of the verbs.
-type DoRollout struct {
-	ID     string      `json:"id"`
-	Verb   RolloutVerb `json:"verb"`
-	Reason string      `json:"reason,omitempty"`
+// ControlRolloutRequest pauses, resumes, aborts or reverts a rollout.
+type ControlRolloutRequest struct {
+	// ID is the rollout's ID or name.
+	ID   string      `json:"id"`
+	Verb RolloutVerb `json:"verb"`
+	// Reason is recorded in the audit log.
+	Reason string `json:"reason,omitempty"`
 }
 
-// Checked is what there is to say of a policy of which a rollout could start.
-type Checked struct {
-	Hot []string `json:"hot,omitempty"` // see Rollout
-	// Remedies are what each host would get, if the target is a CVE. For other targets they are
-	// the hosts that would not simply get it.
-	Remedies map[fleet.HostID]explain.Remedy `json:"remedies,omitempty"`
-	// Refused is why the rollout could not start now, nil if it could.
-	Refused *Error `json:"refused,omitempty"`
+// PolicyCheck is the result of checking a valid policy against the fleet.
+type PolicyCheck struct {
+	// Hot lists warnings, as in Rollout.
+	Hot []string `json:"hot,omitempty"`
+	// Remedies maps host IDs to what the rollout would do to them. It has every selected host if the
+	// target is a CVE, and otherwise only the hosts that would not simply get the target.
+	Remedies map[string]Remedy `json:"remedies,omitempty"`
+	// Refused is the reason why the rollout could not start now, if there is one.
+	Refused *ErrorResponse `json:"refused,omitempty"`
 }
 
-// Rollout is one rollout at a glance.
+// Remedy is what a rollout would do to one host.
+type Remedy struct {
+	// Does is the action that the host would perform, unless Not is set.
+	Does Action `json:"does,omitempty"`
+	// Not is the reason why the rollout would not change the host.
+	Not string `json:"not,omitempty"`
+	// Covered is set if the host needs no change.
+	Covered bool `json:"covered,omitempty"`
+	// Offline is set if being offline is the only known obstacle.
+	Offline bool `json:"offline,omitempty"`
+}
+
+// RolloutState is the state of a rollout.
+type RolloutState string
+
+// The states of a rollout.
+const (
+	RolloutRunning    RolloutState = "running"    // admitting hosts, wave by wave
+	RolloutHeld       RolloutState = "held"       // a stop rule keeps it from admitting hosts
+	RolloutPaused     RolloutState = "paused"     // by an operator, or by a stop rule under onRevert: pause
+	RolloutComplete   RolloutState = "complete"   // all waves are over, and all hosts have the target
+	RolloutIncomplete RolloutState = "incomplete" // all waves are over, but some hosts lack the target
+	RolloutAborted    RolloutState = "aborted"    // ended early; hosts keep what they have
+	RolloutReverting  RolloutState = "reverting"  // hosts are returning to their previous state
+	RolloutReverted   RolloutState = "reverted"   // all hosts are in their previous state
+)
+
+// HostPhase is a host's progress in a rollout.
+type HostPhase string
+
+// The phases of a host in a rollout.
+const (
+	HostWaiting   HostPhase = "waiting"   // not admitted yet
+	HostAdmitted  HostPhase = "admitted"  // told to start
+	HostDraining  HostPhase = "draining"  // leaving rotation
+	HostApplying  HostPhase = "applying"  // downloading or loading a live patch
+	HostRebooting HostPhase = "rebooting" // performing the rollout's action, of any kind
+	HostVerifying HostPhase = "verifying" // checking the result of the action
+	HostWarming   HostPhase = "warming"   // in rotation, but not at full capacity
+	HostSoaking   HostPhase = "soaking"   // has the target, and its wave is not over
+	HostDone      HostPhase = "done"      // has the target, and its wave is over
+	HostFailed    HostPhase = "failed"    // could not get or keep the target
+	HostReverting HostPhase = "reverting" // returning to its previous state
+	HostReverted  HostPhase = "reverted"  // in its previous state
+)
+
+// Rollout summarizes a rollout.
 type Rollout struct {
-	ID     string `json:"id"`
-	Name   string `json:"name"`
-	Target string `json:"target"`
-	State  string `json:"state"`
-	// Ended: nothing more happens by itself. Good: it ended, and all its hosts
-	// have the target.
+	ID   string `json:"id"`
+	Name string `json:"name"`
+	// Target is the kind of change and its object, such as "live 2026-11-ext4".
+	Target string       `json:"target"`
+	State  RolloutState `json:"state"`
+	// Ended is set once the rollout has no work in progress and none left that it can do.
 	Ended bool `json:"ended"`
-	Good  bool `json:"good"`
-	// Acts are what a person can do to it now.
+	// Good is set if the rollout has ended and all its hosts have the target.
+	Good bool `json:"good"`
+	// Acts lists the verbs that the rollout accepts now.
 	Acts []RolloutVerb `json:"acts,omitempty"`
-	// Stopped says by whose order nothing new happens anywhere, "" if none.
+	// Stopped describes the emergency stop that is in effect, if any.
 	Stopped string `json:"stopped,omitempty"`
-	// Reason why it is in this state, for people.
-	Reason  string    `json:"reason,omitempty"`
+	// Reason is text that explains State.
+	Reason string `json:"reason,omitempty"`
+	// By identifies who started the rollout.
 	By      string    `json:"by,omitempty"`
 	Started time.Time `json:"started"`
-	Hosts   int       `json:"hosts"`
-	// Phases counts the hosts in each phase.
+	// Hosts is the number of selected hosts.
+	Hosts int `json:"hosts"`
+	// Phases counts the hosts by HostPhase.
 	Phases map[string]int `json:"phases"`
-	// Have counts the hosts that have the target, Lacks says why others do not.
-	Have  int    `json:"have"`
-	Lacks []Lack `json:"lacks,omitempty"`
-	Waves []Wave `json:"waves"`
-	// Late is what its hosts have shown since it was through, "" for nothing that would have held it.
+	// Have is the number of hosts that have the target.
+	Have int `json:"have"`
+	// Lacks groups the other hosts by the reason why they lack it.
+	Lacks []MissingHosts `json:"lacks,omitempty"`
+	Waves []Wave         `json:"waves"`
+	// Late describes evidence that arrived after the last wave and would have held the rollout.
 	Late string `json:"late,omitempty"`
-	// Fault is the internal error that keeps the server from deciding or describing it, "" for none.
+	// Fault is an internal error that keeps the server from evaluating the rollout.
 	Fault string `json:"fault,omitempty"`
-	// Rule paused or reverted it, "" if a person did.
+	// Rule is the stop rule that paused or reverted the rollout. It is empty if an operator did.
 	Rule string `json:"rule,omitempty"`
-	// Care says what guards a rollout to so few hosts that statistics cannot.
+	// Care is text that describes the safeguards of a rollout with too few hosts for statistics.
 	Care string `json:"care,omitempty"`
-	// Then says which reboots follow, "" for none.
+	// Then is text that describes the reboots that follow the rollout, if any.
 	Then string `json:"then,omitempty"`
-	// Hot are warnings: of fixes that the live patch takes away, and of functions that it replaces and that keep hosts busy. Only when it starts.
+	// Hot lists warnings, for example that the live patch drops a fix or replaces a busy function.
+	// It is set only in the response that starts the rollout.
 	Hot []string `json:"hot,omitempty"`
-	// Verdict is what the gate says last, with its reasons.
-	Verdict string   `json:"verdict,omitempty"`
+	// Verdict is the gate's latest verdict.
+	Verdict VerdictLevel `json:"verdict,omitempty"`
+	// Reasons are the findings behind the verdict, as text.
 	Reasons []string `json:"reasons,omitempty"`
-	// ETA says when it will be through and what bounds that, "" once nothing is
-	// left. Only in a RolloutDetail.
+	// ETA is text that gives the expected finish and what limits it. It is set only in a RolloutDetail.
 	ETA string `json:"eta,omitempty"`
-	// Reboot is how soon one must follow by the word of the target's publisher.
-	Reboot string `json:"reboot,omitempty"`
-	// Passed says what a person let pass last, "" for nothing.
+	// Reboot is how soon the publisher wants a reboot to follow the live patch.
+	Reboot RebootUrgency `json:"reboot,omitempty"`
+	// Passed describes the evidence that an operator last accepted by resuming.
 	Passed string `json:"passed,omitempty"`
-	// Unbound says which hosts its budgets do not bound, as they lack a label.
+	// Unbound describes the hosts that a budget does not cover because they lack its label.
 	Unbound []string `json:"unbound,omitempty"`
-	// Debt says that the reboots it owes, or pays off, will not be in time, and
-	// what is in the way. Only in a RolloutDetail.
+	// Debt is text that explains why reboots will miss their deadline. It is set only in a RolloutDetail.
 	Debt string `json:"debt,omitempty"`
 }
 
-// Can says whether a person can do that to it now.
+// Can reports whether the rollout accepts the verb now.
 func (r Rollout) Can(verb RolloutVerb) bool { return slices.Contains(r.Acts, verb) }
 
-// FollowedBy says that the other rollout began after this one, with the same target.
+// Over reports whether the rollout was aborted or reverted. Its host counts no longer change then.
+func (r Rollout) Over() bool { return r.State == RolloutAborted || r.State == RolloutReverted }
+
+// FollowedBy reports whether other has the same target and started later.
 func (r Rollout) FollowedBy(other Rollout) bool {
 	return other.Target == r.Target && other.Started.After(r.Started)
-}
-
-// RetiredPage is a part of the rollouts that are over for good, the newest first.
-type RetiredPage struct {
-	Rollouts []Rollout `json:"rollouts"`
-	// Next is the "before" of the page after it, 0 if there is none.
-	Next uint64 `json:"next,omitempty"`
-}
-
-// Lack is one reason for which hosts lack what a rollout brings.
-type Lack struct {
-	Reason string         `json:"reason"`
-	N      int            `json:"n"`
-	Hosts  []fleet.HostID `json:"hosts"` // at most the first hundred
-}
-
-// Shortfall is a complete rollout that left hosts out. It stays open for them.
-type Shortfall struct {
-	Rollout string `json:"rollout"`
-	Target  string `json:"target"`
-	Hosts   int    `json:"hosts"`  // that lack it
-	Reason  string `json:"reason"` // in a sentence, with how many have it
-}
-
-// Wave is one wave of a rollout.
-type Wave struct {
-	Name   string         `json:"name"`
-	State  string         `json:"state"` // waiting, open, soaking, held, over or called off
-	Hosts  int            `json:"hosts"` // when it is full
-	Phases map[string]int `json:"phases"`
-	// SoakLeftS is how many seconds of the soak are left.
-	SoakLeftS float64 `json:"soak_left_s,omitempty"`
-	Reason    string  `json:"reason,omitempty"`
-}
-
-// RolloutHost is one host in a rollout.
-type RolloutHost struct {
-	ID     fleet.HostID `json:"id"`
-	Name   string       `json:"name"`
-	Wave   string       `json:"wave"`
-	Phase  string       `json:"phase"`
-	Reason string       `json:"reason,omitempty"`
 }
 
 // RolloutDetail is a rollout with its hosts.
 type RolloutDetail struct {
 	Rollout
-	// Members are its hosts; with the cursor of an earlier answer only those that
-	// changed since.
+	// Members lists the hosts. If the request had a cursor, it lists only those that changed since.
 	Members []RolloutHost `json:"members"`
-	Cursor  uint64        `json:"cursor,omitempty"`
+	// Cursor is the value to send with the next request.
+	Cursor uint64 `json:"cursor,omitempty"`
 }
 
-// Debt is a host that owes a reboot: live patches keep its old kernel safe.
-type Debt struct {
-	explain.RebootDebt
-	// Late: it will not have booted when it is due. Outlook says why, for all
-	// hosts of that rollout.
-	Late    bool   `json:"late,omitempty"`
-	Outlook string `json:"outlook,omitempty"`
+// RolloutHost is a host in a rollout.
+type RolloutHost struct {
+	ID   string `json:"id"`
+	Name string `json:"name"`
+	// Wave is empty until the host is assigned to a wave.
+	Wave  string    `json:"wave"`
+	Phase HostPhase `json:"phase"`
+	// Reason is text that explains Phase.
+	Reason string `json:"reason,omitempty"`
 }
 
-// ActionDurations is how long an action has taken on a class of hardware, from admission
-// to being of use again.
-type ActionDurations struct {
-	Action   wire.Action `json:"action"`
-	Hardware string      `json:"hardware,omitempty"`
-	P90S     float64     `json:"p90_s"` // nine of ten were through within so many seconds
-	Hosts    int         `json:"hosts"` // that this rests on
+// WaveState is the state of a wave.
+type WaveState string
+
+// The states of a wave.
+const (
+	WaveWaiting  WaveState = "waiting"    // not started
+	WaveOpen     WaveState = "open"       // admitting hosts
+	WaveSoaking  WaveState = "soaking"    // waiting for its soak time to pass
+	WaveHeld     WaveState = "held"       // held by a stop rule
+	WaveOver     WaveState = "over"       // finished
+	WaveCanceled WaveState = "called off" // the rollout was aborted or reverted first
+)
+
+// Wave is a wave of a rollout.
+type Wave struct {
+	Name  string    `json:"name"`
+	State WaveState `json:"state"`
+	// Hosts is the planned size of the wave.
+	Hosts int `json:"hosts"`
+	// Phases counts the wave's hosts by HostPhase.
+	Phases map[string]int `json:"phases"`
+	// SoakLeftS is the remaining soak time, in seconds.
+	SoakLeftS float64 `json:"soak_left_s,omitempty"`
+	// Reason is text that explains State.
+	Reason string `json:"reason,omitempty"`
 }
 
-// Explanation says what a host is, what it should be, and what it waits for.
-type Explanation struct {
-	Host       Host     `json:"host"`
-	Desired    string   `json:"desired"` // in words
-	Generation uint64   `json:"generation"`
-	Rollout    string   `json:"rollout,omitempty"`
-	Phase      string   `json:"phase,omitempty"` // in that rollout
-	Reasons    []string `json:"reasons"`         // each wait, hold and refusal
+// MissingHosts are the hosts that lack a rollout's target for the same reason.
+type MissingHosts struct {
+	Reason string `json:"reason"`
+	// N is the number of such hosts.
+	N int `json:"n"`
+	// Hosts are the IDs of the first hundred.
+	Hosts []string `json:"hosts"`
+}
+
+// Shortfall is a rollout whose waves are over although some hosts lack the target. The rollout
+// stays open for those hosts.
+type Shortfall struct {
+	Rollout string `json:"rollout"`
+	Target  string `json:"target"`
+	// Hosts is the number of hosts that lack the target.
+	Hosts  int    `json:"hosts"`
+	Reason string `json:"reason"`
+}
+
+// RetiredPage is one page of archived rollouts, the newest first.
+type RetiredPage struct {
+	Rollouts []Rollout `json:"rollouts"`
+	// Next is the "before" parameter for the next page. It is zero on the last page.
+	Next uint64 `json:"next,omitempty"`
+}
+
+// Spread is a rollout's progress by the values of a label, as the web UI shows it.
+type Spread struct {
+	// By is the label's key.
+	By string `json:"by"`
+	// Labels are the keys by which the hosts can be grouped.
+	Labels []string      `json:"labels"`
+	Groups []SpreadGroup `json:"groups"`
+}
+
+// SpreadGroup is the progress of the hosts that share a label value.
+type SpreadGroup struct {
+	Value string `json:"value"`
+	Hosts int    `json:"hosts"`
+	// Phases counts the hosts by HostPhase.
+	Phases map[string]int `json:"phases"`
+	// Cells lists the hosts, unless there are too many to draw.
+	Cells []Cell `json:"cells,omitempty"`
+}
+
+// Cell is a host in a SpreadGroup.
+type Cell struct {
+	Name  string    `json:"name"`
+	Phase HostPhase `json:"phase"`
 }

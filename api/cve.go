@@ -1,0 +1,66 @@
+package api
+
+import "time"
+
+// HostGroup is a set of hosts that are affected by the same CVEs, because they run the same
+// kernel, modules and live patches.
+type HostGroup struct {
+	Kernel  Kernel  `json:"kernel"`
+	Modules Modules `json:"modules"`
+	// Live lists the CVEs that the active live patches fix.
+	Live []string `json:"live,omitempty"`
+	// Hosts are host names.
+	Hosts []string `json:"hosts"`
+}
+
+// CVEData summarizes an uploaded CVE data file.
+type CVEData struct {
+	// Date is the date of the data.
+	Date time.Time `json:"date"`
+	// CVEs is the number of CVEs in the file.
+	CVEs int `json:"cves"`
+	// Kernels is the number of kernels that the file describes.
+	Kernels int `json:"kernels"`
+}
+
+// Exposure records which hosts were exposed to a CVE, and until when.
+type Exposure struct {
+	CVE string `json:"cve"`
+	// Since is when the first rollout for the CVE started the record.
+	Since time.Time `json:"recorded_since"`
+	// Deadline is when the policy requires all hosts to be protected, if it does.
+	Deadline time.Time      `json:"deadline,omitzero"`
+	Hosts    []HostExposure `json:"hosts"`
+}
+
+// Cover is what protects a host from a CVE.
+type Cover string
+
+// The kinds of cover.
+const (
+	CoverNone      Cover = "exposed"    // nothing, as far as is known
+	CoverShield    Cover = "shield"     // the vulnerable modules are blocked
+	CoverLivePatch Cover = "live patch" // a live patch fixes the CVE
+	CoverKernel    Cover = "kernel"     // the kernel has the fix, or lacks the vulnerable code
+)
+
+// HostExposure is one host's exposure to a CVE.
+type HostExposure struct {
+	ID    string `json:"id"`
+	Name  string `json:"name"`
+	Cover Cover  `json:"cover"`
+	// Until is the end of the last exposure. It is absent while the host is exposed.
+	Until time.Time `json:"exposed_until,omitzero"`
+	// Late is set if the host was exposed after the deadline.
+	Late bool `json:"late,omitempty"`
+	// Heard is when the host was last seen.
+	Heard time.Time `json:"heard,omitzero"`
+	// Periods is the history of the host's cover, the oldest first.
+	Periods []CoverPeriod `json:"periods,omitempty"`
+}
+
+// CoverPeriod is a cover that lasted from Since until the next period.
+type CoverPeriod struct {
+	Cover Cover     `json:"cover"`
+	Since time.Time `json:"since"`
+}

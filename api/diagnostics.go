@@ -1,0 +1,68 @@
+package api
+
+import "time"
+
+// Diagnostics are the measurements of a server and its machine that afloat doctor evaluates.
+type Diagnostics struct {
+	Status
+	// At is the server's current time.
+	At     time.Time `json:"at"`
+	Disk   Disk      `json:"disk"`
+	Memory Memory    `json:"memory"`
+	// Places is the number of host connections that the limit on open files allows.
+	Places int `json:"places"`
+	// Certificate is the validity of the server's certificate.
+	Certificate Validity `json:"certificate"`
+	// Authority is the validity of the CA certificate.
+	Authority Validity `json:"authority"`
+	// BehindS is how long the audit log took to catch up, in seconds.
+	BehindS float64 `json:"behind_s"`
+	// Behind is the reason why the audit log did not catch up, if it did not.
+	Behind string `json:"behind,omitempty"`
+	// Agents counts hosts by agent version.
+	Agents []HostCount `json:"agents"`
+}
+
+// Validity is the validity period of a certificate.
+type Validity struct {
+	From  time.Time `json:"from"`
+	Until time.Time `json:"until"`
+}
+
+// Disk describes the file system that holds the state directory.
+type Disk struct {
+	Dir string `json:"dir"`
+	// Lost names the event that would erase the files. It is empty for persistent storage.
+	Lost string `json:"lost,omitempty"`
+	// Size is the capacity in bytes.
+	Size uint64 `json:"size"`
+	// Free is the available space in bytes.
+	Free uint64 `json:"free"`
+	// FreeFiles is the number of free inodes.
+	FreeFiles uint64 `json:"free_files"`
+	// SyncS is the median duration of a synced write, in seconds.
+	SyncS float64 `json:"sync_s"`
+	// WorstS is the longest duration of a synced write, in seconds.
+	WorstS float64 `json:"worst_s"`
+	// Failure is the reason why the disk could not be measured, if it could not.
+	Failure string `json:"failure,omitempty"`
+}
+
+// Memory describes the memory of the server's process, in bytes.
+type Memory struct {
+	Used uint64 `json:"used"`
+	// Left is what remains before the kernel kills a process.
+	Left uint64 `json:"left"`
+	// All is the machine's memory, or the server's limit if it has one.
+	All uint64 `json:"all"`
+}
+
+// DoctorCheck is one result in the output of afloat doctor -o json.
+type DoctorCheck struct {
+	Name string `json:"name"`
+	OK   bool   `json:"ok"`
+	// Says is text that describes the finding.
+	Says string `json:"says"`
+	// Do is text that suggests a fix, if one is needed.
+	Do string `json:"do,omitempty"`
+}

@@ -1,0 +1,79 @@
+package api
+
+import "time"
+
+// Evidence is the data behind the gate's verdict on a rollout.
+type Evidence struct {
+	// Events lists the crashes and unexpected reboots, the oldest first.
+	Events []CrashEvent `json:"events"`
+	Gate   Verdict      `json:"gate"`
+	Levels Thresholds   `json:"levels"`
+	// Exposed is the number of hosts that have had the target.
+	Exposed int `json:"exposed"`
+	// Hours is the total time for which they have had it.
+	Hours float64 `json:"hours"`
+}
+
+// CrashEvent is a crash or an unexpected reboot of a host that had a rollout's target.
+type CrashEvent struct {
+	At time.Time `json:"at"`
+	// Host is the host's ID.
+	Host string    `json:"host"`
+	Name string    `json:"name"`
+	Kind CrashKind `json:"kind"`
+	// After is how long the host had had the target, in nanoseconds.
+	After time.Duration `json:"after_ns"`
+	// Passed is set if an operator has accepted the event, so that it no longer counts.
+	Passed bool `json:"passed,omitempty"`
+	// Signature is a hash of the top stack frames.
+	Signature string `json:"signature,omitempty"`
+	Text      string `json:"text,omitempty"`
+}
+
+// VerdictLevel is the gate's conclusion.
+type VerdictLevel string
+
+// The verdict levels, from best to worst.
+const (
+	VerdictGo           VerdictLevel = "go"           // no harm seen, with enough data to be sure
+	VerdictInconclusive VerdictLevel = "inconclusive" // no harm seen, with too little data to be sure
+	VerdictHold         VerdictLevel = "hold"         // admit no more hosts
+	VerdictRevert       VerdictLevel = "revert"       // undo the change
+)
+
+// Verdict is the combined result of the gate's rules.
+type Verdict struct {
+	// Level is the worst level among the findings.
+	Level VerdictLevel `json:"level"`
+	// Findings are sorted with the worst first.
+	Findings []Finding `json:"findings,omitempty"`
+	// E is the e-value: the weight of the evidence that the change causes crashes.
+	E float64 `json:"e,omitempty"`
+}
+
+// Finding is the result of one stop rule.
+type Finding struct {
+	// Rule is the name of the stop rule.
+	Rule  string       `json:"rule"`
+	Level VerdictLevel `json:"level"`
+	Text  string       `json:"text"`
+}
+
+// Thresholds are the limits at which the gate's verdict changes.
+type Thresholds struct {
+	// Hold is the e-value at which the rollout is held.
+	Hold float64 `json:"hold"`
+	// Revert is the e-value at which the rollout is reverted.
+	Revert float64 `json:"revert"`
+	// Hosts is the number of distinct hosts that must crash before a revert.
+	Hosts int         `json:"hosts"`
+	Aim   Sensitivity `json:"aim"`
+}
+
+// Sensitivity is the smallest harm that the data must rule out for the verdict "go".
+type Sensitivity struct {
+	// OnApply is in crashes per patched host.
+	OnApply float64 `json:"on_apply"`
+	// Ratio is the steady crash rate divided by the upper bound of the baseline rate.
+	Ratio float64 `json:"ratio"`
+}

@@ -1,0 +1,174 @@
+package api
+
+import "time"
+
+// Mode tells whether an agent may change its host.
+type Mode string
+
+// The modes.
+const (
+	ModeObserve Mode = "observe" // the agent only reports
+	ModeAct     Mode = "act"     // the agent carries out rollouts
+)
+
+// Action is a kind of change to a host.
+type Action string
+
+// The actions.
+const (
+	ActionLive    Action = ""        // apply or revert a live patch
+	ActionReboot  Action = "reboot"  // reboot, possibly into another kernel
+	ActionReplace Action = "replace" // replace the machine with one made from an image
+	ActionModule  Action = "module"  // reload a kernel module
+	ActionRestart Action = "restart" // restart a systemd unit
+	ActionShield  Action = "shield"  // block or unblock kernel modules
+)
+
+// Host is an enrolled host.
+type Host struct {
+	ID   string `json:"id"`
+	Name string `json:"name"`
+	// Labels are assigned by the join token or an administrator. Selectors match these,
+	// not the labels in the report.
+	Labels map[string]string `json:"labels"`
+	// Mode is the mode that the server allows. The report has the effective mode.
+	Mode   Mode      `json:"mode"`
+	Joined time.Time `json:"joined"`
+	// Seen is the time of the host's last message.
+	Seen time.Time `json:"seen,omitzero"`
+	// Silent is set if the host is offline: it has not been seen for two minutes.
+	Silent bool `json:"silent"`
+	// Report is the host's latest report. It is absent until the host has sent one.
+	Report *Report `json:"report,omitempty"`
+	// Patches are the patch set names of the report's live patches, in the same order.
+	Patches []string `json:"patches,omitempty"`
+	// Action is the action in progress while the host's phase is "rebooting".
+	Action Action `json:"action,omitempty"`
+}
+
+// Patch returns the display name of h.Report.Live[i].
+func (h Host) Patch(i int) string {
+	if i < len(h.Patches) {
+		return h.Patches[i]
+	}
+	return h.Report.Live[i].Name // older servers do not send Patches
+}
+
+// HostPage is one page of the hosts that match a query, sorted by name.
+type HostPage struct {
+	// Total is the number of matching hosts on all pages.
+	Total int `json:"total"`
+	// Groups counts the matching hosts by the value of a label, if the query names one.
+	Groups []HostCount `json:"groups,omitempty"`
+	Hosts  []Host      `json:"hosts"`
+}
+
+// Explanation describes a host's state, its desired state, and what it is waiting for.
+type Explanation struct {
+	Host Host `json:"host"`
+	// Desired is text that describes the desired state.
+	Desired string `json:"desired"`
+	// Generation increases with each change of the desired state.
+	Generation uint64 `json:"generation"`
+	// Rollout is the ID of the rollout that the host is part of, if any.
+	Rollout string `json:"rollout,omitempty"`
+	// Phase is the host's phase in that rollout.
+	Phase HostPhase `json:"phase,omitempty"`
+	// Reasons has one sentence for each wait, hold and refusal.
+	Reasons []string `json:"reasons"`
+}
+
+// SetModeRequest sets the mode of hosts.
+type SetModeRequest struct {
+	// Select is a label selector. Empty selects all hosts.
+	Select string `json:"select"`
+	Mode   Mode   `json:"mode"`
+}
+
+// LabelRequest changes the labels of one host, or of the hosts that match a selector.
+type LabelRequest struct {
+	// Host is a host's ID or name. It takes precedence over Select.
+	Host string `json:"host,omitempty"`
+	// Select is a label selector. If Host is empty too, all hosts are selected.
+	Select string `json:"select,omitempty"`
+	LabelChange
+}
+
+// LabelChange is an edit of a host's labels.
+type LabelChange struct {
+	// Set lists the labels to add or overwrite.
+	Set map[string]string `json:"set,omitempty"`
+	// Remove lists the keys to delete.
+	Remove []string `json:"remove,omitempty"`
+	// Accept lists the keys whose values are copied from each host's report.
+	Accept []string `json:"accept,omitempty"`
+}
+
+// ChangedHosts lists the hosts that a request changed.
+type ChangedHosts struct {
+	// Hosts are host IDs.
+	Hosts []string `json:"hosts"`
+}
+
+// RevokeHostRequest revokes a host's credentials.
+type RevokeHostRequest struct {
+	// ID is the host's ID or name.
+	ID string `json:"id"`
+	// Reason is recorded in the audit log.
+	Reason string `json:"reason,omitempty"`
+	// KeepToken leaves the host's join token valid despite SameToken or Stolen.
+	KeepToken bool `json:"keep_token,omitempty"`
+	// SameToken also revokes the host's join token and all hosts that joined with it.
+	SameToken bool `json:"same_token,omitempty"`
+	// Stolen also revokes the host's join token.
+	Stolen bool `json:"stolen,omitempty"`
+}
+
+// RevokeHostResult lists what was revoked, by ID.
+type RevokeHostResult struct {
+	// Token is the join token that was revoked, if any.
+	Token string `json:"token,omitempty"`
+	Host  string `json:"host"`
+	// Also lists the other hosts that were revoked.
+	Also []string `json:"also,omitempty"`
+	// Left lists the hosts that joined with the same token and remain enrolled.
+	Left []string `json:"left,omitempty"`
+}
+
+// RebootDebt describes a host that relies on live patches and has yet to boot a fixed kernel.
+type RebootDebt struct {
+	// Host is the host's ID.
+	Host string `json:"id"`
+	Name string `json:"name"`
+	// Kernel is the release of the running kernel.
+	Kernel string `json:"kernel"`
+	// Hardware is the value of the host's hardware label.
+	Hardware string `json:"hardware,omitempty"`
+	// Since is when the debt began.
+	Since time.Time `json:"since"`
+	// Patches is the number of live patches applied since then.
+	Patches int `json:"patches"`
+	// Due is the deadline for the reboot, if there is one.
+	Due time.Time `json:"due,omitzero"`
+	// Rollout is the ID of the rollout whose policy sets the deadline.
+	Rollout string `json:"rollout,omitempty"`
+	// CVEs are those that the live patch leaves to a reboot. They have a deadline even without a policy.
+	CVEs []string `json:"cves,omitempty"`
+	// Proven is set if a rollout has booted the host's kernel on this class of hardware.
+	Proven bool `json:"proven"`
+	// Late is set if the reboot is forecast to miss the deadline.
+	Late bool `json:"late,omitempty"`
+	// Outlook is text that explains that forecast for the whole rollout.
+	Outlook string `json:"outlook,omitempty"`
+}
+
+// ActionDurations tells how long an action has taken on a class of hardware, from the host's
+// admission until it was back in service.
+type ActionDurations struct {
+	Action   Action `json:"action"`
+	Hardware string `json:"hardware,omitempty"`
+	// P90S is the 90th percentile, in seconds.
+	P90S float64 `json:"p90_s"`
+	// Hosts is the sample size.
+	Hosts int `json:"hosts"`
+}

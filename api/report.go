@@ -1,0 +1,212 @@
+package api
+
+import (
+	"fmt"
+	"time"
+)
+
+// Report is what an agent reports about its host. The server cannot verify it.
+type Report struct {
+	// Version is the version of the report format.
+	Version int `json:"v"`
+	// Host is the host's ID.
+	Host string `json:"host"`
+	// Seq increases with each report until the agent restarts.
+	Seq uint64 `json:"seq"`
+	// Agent is the agent's version.
+	Agent  string `json:"agent"`
+	Name   string `json:"name"`
+	Kernel Kernel `json:"kernel"`
+	// Boot is the kernel's boot ID.
+	Boot string `json:"boot"`
+	// UptimeS is the time since boot, in seconds.
+	UptimeS float64 `json:"uptime_s"`
+	// Protocol is the agent's protocol version, if known.
+	Protocol int `json:"protocol,omitempty"`
+	// LastBoot is text that describes how the previous boot ended.
+	LastBoot string `json:"last_boot,omitempty"`
+	// Going is set in the last report before a clean shutdown.
+	Going Shutdown `json:"going,omitempty"`
+	// Labels are the labels that the host claims. Selectors do not match them.
+	Labels map[string]string `json:"labels,omitempty"`
+	// Mode is the effective mode: act only if both the server and the host allow it.
+	Mode Mode `json:"mode"`
+	// Stopped is set if /etc/afloat/stop exists on the host.
+	Stopped bool `json:"stopped,omitempty"`
+	// Live lists the loaded live patches.
+	Live []LivePatch `json:"live,omitempty"`
+	// Epoch is the highest leader epoch that the agent has accepted.
+	Epoch uint64 `json:"epoch"`
+	// Generation identifies the desired state to which Phase refers.
+	Generation uint64     `json:"generation"`
+	Phase      AgentPhase `json:"phase"`
+	// Reason is text that explains Phase.
+	Reason string `json:"reason,omitempty"`
+	// ApplyMS is how long the last live patch took to load and transition, in milliseconds.
+	ApplyMS int64 `json:"apply_ms,omitempty"`
+	// UnpatchedMS is how long the host ran unpatched because the last live patch could not
+	// replace its predecessor atomically, in milliseconds.
+	UnpatchedMS int64 `json:"unpatched_ms,omitempty"`
+	// Crashes lists up to 32 crashes of the last 7 days, the oldest first.
+	Crashes []Crash `json:"crashes,omitempty"`
+	// Nonce identifies the last action that the agent completed.
+	Nonce string `json:"nonce,omitempty"`
+	// Out is set while the host is drained.
+	Out bool `json:"out,omitempty"`
+	// Abilities lists the actions that the agent supports besides live patches.
+	Abilities []Action `json:"abilities,omitempty"`
+	// Unable is the reason why the agent cannot reboot the host, if known.
+	Unable string `json:"unable,omitempty"`
+	// RetiredBytes is the memory used by disabled live patches that stay loaded until the next boot.
+	RetiredBytes int64          `json:"retired_bytes,omitempty"`
+	Pending      PendingUpdates `json:"pending,omitzero"`
+	// BootS is how long the last boot took until all services had started, in seconds.
+	BootS float64 `json:"boot_s,omitempty"`
+	// Busy lists the busiest kernel functions, if the host was asked to profile its kernel.
+	Busy    []BusyFunction `json:"busy,omitempty"`
+	Modules Modules        `json:"modules,omitzero"`
+	Shield  *Shield        `json:"shield,omitempty"`
+	// Blind is the reason why the agent cannot detect crashes, if there is one.
+	Blind string `json:"blind,omitempty"`
+	// Refusals lists what the agent has refused since its last acknowledged report.
+	Refusals []Refusal `json:"refusals,omitempty"`
+}
+
+// BootTook returns BootS as a duration.
+func (r Report) BootTook() time.Duration { return time.Duration(r.BootS * float64(time.Second)) }
+
+// Kernel identifies one build of the Linux kernel.
+type Kernel struct {
+	// Release is the output of uname -r.
+	Release string `json:"release"`
+	// Version is the output of uname -v.
+	Version string `json:"version"`
+	// BuildID is the GNU build ID, in hex.
+	BuildID string `json:"build_id"`
+}
+
+// String returns the release and the start of the build ID.
+func (k Kernel) String() string { return fmt.Sprintf("%s (build %.12s)", k.Release, k.BuildID) }
+
+// AgentPhase is an agent's progress toward its host's desired state.
+type AgentPhase string
+
+// The phases of an agent.
+const (
+	AgentIdle      AgentPhase = "idle"      // nothing is requested or loaded
+	AgentWaiting   AgentPhase = "waiting"   // not allowed to start yet
+	AgentApplying  AgentPhase = "applying"  // downloading or loading a live patch
+	AgentApplied   AgentPhase = "applied"   // the desired state is reached
+	AgentReverting AgentPhase = "reverting" // unloading a live patch
+	AgentReverted  AgentPhase = "reverted"  // the live patch is unloaded
+	AgentFailed    AgentPhase = "failed"    // the change was attempted and undone
+	AgentRefused   AgentPhase = "refused"   // the change was not attempted
+	AgentDraining  AgentPhase = "draining"  // leaving rotation
+	AgentRebooting AgentPhase = "rebooting" // performing an action of any kind; see Host.Action
+	AgentVerifying AgentPhase = "verifying" // checking the result of the action
+	AgentWarming   AgentPhase = "warming"   // in rotation, but not at full capacity
+)
+
+// Shutdown is the kind of a clean shutdown.
+type Shutdown string
+
+// The kinds of shutdown.
+const (
+	ShutdownReboot   Shutdown = "reboot"
+	ShutdownPowerOff Shutdown = "off"
+	ShutdownUnknown  Shutdown = "down"
+)
+
+// LivePatch is an entry of /sys/kernel/livepatch.
+type LivePatch struct {
+	// Name is the name of the kernel module.
+	Name       string `json:"name"`
+	Enabled    bool   `json:"enabled"`
+	Transition bool   `json:"transition"`
+	// Bundle is empty for a live patch that afloat did not load.
+	Bundle Digest `json:"bundle,omitempty"`
+	// Proven is set once the patch has passed the health checks and run for 10 minutes.
+	Proven bool `json:"proven,omitempty"`
+}
+
+// CrashKind is the kind of evidence for a crash.
+type CrashKind string
+
+// The kinds of crash. Agents report the first four, and the server infers the others.
+const (
+	CrashUnexpectedBoot CrashKind = "unordered-boot" // an unannounced reboot with no sign of a panic
+	CrashPanic          CrashKind = "panic"          // a reboot with evidence of a panic
+	CrashOops           CrashKind = "oops"           // an oops, BUG or panic in the kernel log
+	CrashWarning        CrashKind = "warning"        // a kernel warning, which no stop rule counts
+	CrashOffline        CrashKind = "silent"         // offline after patching, unlike its neighbors
+	CrashNotBack        CrashKind = "not-back"       // offline after announcing a reboot
+	CrashNeverReturned  CrashKind = "never-returned" // offline after an action of a rollout
+)
+
+// Crash is crash evidence that an agent found.
+type Crash struct {
+	// ID stays the same when the agent restarts.
+	ID   string    `json:"id"`
+	Kind CrashKind `json:"kind"`
+	// Boot is the ID of the boot in which the crash happened.
+	Boot string `json:"boot"`
+	// Live is the bundle that was loaded at the time, if any.
+	Live Digest `json:"live,omitempty"`
+	// Off is a bundle that was loaded and reverted earlier in that boot, if any.
+	Off Digest `json:"off,omitempty"`
+	// Signature is a hash of the top stack frames. Crashes with the same cause share it.
+	Signature string `json:"signature,omitempty"`
+	// Text is the first lines of the evidence.
+	Text string `json:"text,omitempty"`
+}
+
+// PendingUpdates are installed updates that are not yet in effect.
+type PendingUpdates struct {
+	// Kernel is the newest installed kernel, unless it is running.
+	Kernel string `json:"kernel,omitempty"`
+	// Reboot lists the packages for which the distribution requests a reboot.
+	Reboot []string `json:"reboot,omitempty"`
+	// Restart lists the services that still run outdated code.
+	Restart []string `json:"restart,omitempty"`
+}
+
+// BusyFunction is a kernel function with its share of CPU time.
+type BusyFunction struct {
+	Function string `json:"function,omitempty"`
+	// Share is in thousandths.
+	Share int `json:"share,omitempty"`
+}
+
+// Modules describes a host's kernel modules, which determine the CVEs that affect it.
+type Modules struct {
+	// Digest is a hash of the names of the loaded modules. It is empty if they are unknown.
+	Digest string `json:"digest,omitempty"`
+	// Loaded lists those names, sorted. Reports usually carry only the digest.
+	Loaded []string `json:"loaded,omitempty"`
+	// Blocked lists the modules that only root can load. "*" means all.
+	Blocked []string `json:"blocked,omitempty"`
+	// Namespaces is "on" if unprivileged users can create user namespaces, "off" if they cannot,
+	// and empty if that is unknown.
+	Namespaces string `json:"namespaces,omitempty"`
+}
+
+// Shield describes which kernel modules a host has used and which it blocks.
+type Shield struct {
+	// Watched is the number of days for which module use has been recorded.
+	Watched int `json:"watched_days,omitempty"`
+	// Used maps each module to the number of days since its last use.
+	Used map[string]int `json:"used_days_ago,omitempty"`
+	// Orders lists the shield orders that the agent has carried out.
+	Orders []string `json:"orders,omitempty"`
+	// Blocked lists the modules that those orders block.
+	Blocked []string `json:"blocked,omitempty"`
+}
+
+// Refusal is a desired state or a bundle that an agent refused.
+type Refusal struct {
+	ID string `json:"id"`
+	// What is "desired" or "bundle".
+	What   string `json:"what"`
+	Digest Digest `json:"digest,omitempty"`
+	Reason string `json:"reason"`
+}

@@ -1,0 +1,148 @@
+package api
+
+import "time"
+
+// Status summarizes a server and its cluster.
+type Status struct {
+	Version string `json:"version"`
+	// Epoch increases each time a server becomes the leader.
+	Epoch uint64 `json:"epoch"`
+	// CAHash is the SHA-256 of the server's CA certificate, in hex.
+	CAHash string `json:"ca_hash"`
+	// HTTPS lists the URLs at which hosts reach the server over HTTPS.
+	HTTPS []string `json:"https"`
+	// NATS lists the URLs at which hosts reach the server over NATS.
+	NATS []string `json:"nats"`
+	// Hosts is the number of enrolled hosts.
+	Hosts int `json:"hosts"`
+	// Connected is the number of hosts with an open connection.
+	Connected int `json:"connected"`
+	// Beats is the number of heartbeats that this leader has received.
+	Beats uint64 `json:"beats,omitempty"`
+	// Held is the reason why the server makes no decisions. It is empty in normal operation.
+	Held string `json:"held,omitempty"`
+	// Stopped describes the emergency stop that is in effect, if any.
+	Stopped string `json:"stopped,omitempty"`
+	// Shortfalls are the rollouts that ended without reaching all their hosts.
+	Shortfalls []Shortfall `json:"shortfalls,omitempty"`
+	// Leader is the node name of the cluster's leader.
+	Leader string `json:"leader,omitempty"`
+	// Servers are the members of the cluster. It is empty for a single server.
+	Servers []Peer `json:"servers,omitempty"`
+	// Cluster describes a problem with the NATS cluster, if there is one.
+	Cluster string `json:"cluster,omitempty"`
+	// Shards is empty unless the fleet is sharded.
+	Shards []Shard `json:"shards,omitempty"`
+}
+
+// Shard is a part of a fleet that has its own leader.
+type Shard struct {
+	Name  string `json:"name"`
+	URL   string `json:"url"`
+	Hosts int    `json:"hosts"`
+	// Own marks the shard that sent the response.
+	Own bool `json:"own,omitempty"`
+	// Trouble is the reason why rollouts cannot rely on the shard's data, if there is one.
+	Trouble string `json:"trouble,omitempty"`
+}
+
+// Peer is a server of a cluster, as reported by that server.
+type Peer struct {
+	Node  string   `json:"node"`
+	HTTPS []string `json:"https"`
+	NATS  []string `json:"nats"`
+	// Connected is the number of hosts connected to it.
+	Connected int    `json:"connected"`
+	Version   string `json:"version"`
+	// Gateway is the selector of the hosts that a gateway serves. It is empty for a server that can lead.
+	Gateway string `json:"gateway,omitempty"`
+	// Away is set if the other servers have not seen it for several seconds.
+	Away bool `json:"away,omitempty"`
+	// Provider is set if it is configured to replace machines.
+	Provider bool `json:"provider,omitempty"`
+}
+
+// Overview is the state of the server, the fleet and the rollouts, as afloat status shows it.
+type Overview struct {
+	Status
+	Fleet FleetSummary `json:"fleet"`
+	// Needs lists what requires an operator, the most serious first.
+	Needs []Alert `json:"needs"`
+	// Running lists the rollouts that proceed without an operator.
+	Running []Rollout `json:"running"`
+	// At is the server's current time.
+	At time.Time `json:"at"`
+}
+
+// Alert is a condition that requires an operator's attention.
+type Alert struct {
+	Text string `json:"text"`
+	// Do is a command that shows details or resolves the condition.
+	Do string `json:"do"`
+	// Rollout is the ID of the rollout concerned, if any.
+	Rollout string `json:"rollout,omitempty"`
+	// Host is the name of the host concerned, if any.
+	Host string `json:"host,omitempty"`
+	// Held is the rollout that awaits a decision. Only the web UI uses it; it is nil in responses.
+	Held *Rollout `json:"-"`
+}
+
+// FleetSummary counts the hosts by condition.
+type FleetSummary struct {
+	Hosts int `json:"hosts"`
+	// Silent is the number of offline hosts.
+	Silent int `json:"silent"`
+	// Observing is the number of hosts in observe mode.
+	Observing int `json:"observing"`
+	// Unheard names the first few offline hosts.
+	Unheard     []string          `json:"unheard,omitempty"`
+	Quarantined []QuarantinedHost `json:"quarantined,omitempty"`
+	// Harmed is the number of hosts whose kernel has had an oops since it booted.
+	Harmed int `json:"harmed,omitempty"`
+	// HarmedNames names the first few of those hosts.
+	HarmedNames []string `json:"harmed_names,omitempty"`
+	// Kernels counts hosts by kernel, the most common first.
+	Kernels []HostCount `json:"kernels"`
+	// Live counts hosts by live patch.
+	Live []HostCount `json:"live"`
+}
+
+// QuarantinedHost is a host that rollouts skip because it has failed repeatedly.
+type QuarantinedHost struct {
+	Name string `json:"name"`
+	Why  string `json:"why"`
+}
+
+// HostCount is the number of hosts that share a value, such as a kernel release.
+type HostCount struct {
+	What  string `json:"what"`
+	Hosts int    `json:"hosts"`
+}
+
+// StopRequest sets or lifts the emergency stop, during which no host starts a new action.
+type StopRequest struct {
+	// Reason is recorded in the audit log.
+	Reason string `json:"reason"`
+}
+
+// StopResult tells how far a change of the emergency stop has propagated.
+type StopResult struct {
+	// Told is the number of hosts that have received the change.
+	Told int `json:"told"`
+	// Of is the number of hosts that run an agent.
+	Of int `json:"of"`
+	// Silent names the first few hosts that have not received it.
+	Silent []string `json:"silent,omitempty"`
+	// Shards names the shards that have not applied it.
+	Shards []string `json:"shards,omitempty"`
+	// Unshared is set if the change could be lost when another server becomes the leader.
+	Unshared bool `json:"unshared,omitempty"`
+	// Unsaved is the reason why a restart of the server would undo the change, if there is one.
+	Unsaved string `json:"unsaved,omitempty"`
+}
+
+// BackupRequest requests an encrypted backup of the server's state.
+type BackupRequest struct {
+	// To is the recipient's X25519 public key, in PKIX DER form.
+	To []byte `json:"to"`
+}
