@@ -151,7 +151,7 @@ func (b *killBench) until(t *testing.T, what string, done func() bool) {
 func (b *killBench) enrol(t *testing.T, name string) *killHost {
 	t.Helper()
 	var made api.TokenMade
-	check(t, b.client.Post(t.Context(), api.PathTokens, api.NewToken{Mode: fleet.ModeAct}, &made))
+	check(t, b.client.Post(t.Context(), api.PathTokens, api.NewToken{Mode: api.ModeAct}, &made))
 	dir := filepath.Join(b.dir, name)
 	h := &killHost{name: name, folder: agent.Folder{State: filepath.Join(dir, "state"), Config: filepath.Join(dir, "etc")}}
 	var err error
@@ -189,7 +189,7 @@ func (b *killBench) reported(t *testing.T) []api.Host {
 		return nil
 	}
 	for _, h := range all {
-		if h.Report != nil && h.Report.Mode == fleet.ModeAct {
+		if h.Report != nil && h.Report.Mode == api.ModeAct {
 			out = append(out, h)
 		}
 	}
@@ -231,7 +231,7 @@ func (b *killBench) round(t *testing.T, n int, bad bool) {
 		d = api.RolloutDetail{}
 		return b.client.Get(t.Context(), api.PathRollout, url.Values{"id": {r.ID}}, &d) == nil && d.Ended
 	})
-	if d.State != want {
+	if string(d.State) != want {
 		t.Fatalf("round %d: rollout %s is %s (%s), want %s", n, r.ID, d.State, d.Reason, want)
 	}
 	exposed := 0

@@ -42,7 +42,7 @@ func TestRollingReboot(t *testing.T) {
 				hosts = append(hosts, b.rebooting(t, balancer, name, drained))
 			}
 			b.until(t, "hosts that can reboot", func() bool {
-				return len(slices.DeleteFunc(b.reported(t), func(h api.Host) bool { return !slices.Contains(h.Report.Abilities, wire.ActionReboot) })) == 3
+				return len(slices.DeleteFunc(b.reported(t), func(h api.Host) bool { return !slices.Contains(h.Report.Abilities, api.ActionReboot) })) == 3
 			})
 			ctx, stop := context.WithCancel(t.Context())
 			result := make(chan lab.Load, 1)

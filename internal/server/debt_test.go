@@ -32,7 +32,7 @@ func TestLateDebtIsSaid(t *testing.T) {
 		return err == nil && len(v) == 1 && strings.Contains(v[0].Outlook, want)
 	})
 	v, err := s.Debts(t.Context())
-	if err != nil || len(v) != 1 || v[0].Host != g.id || !v[0].Late || !strings.Contains(v[0].Outlook, want) {
+	if err != nil || len(v) != 1 || v[0].Host != string(g.id) || !v[0].Late || !strings.Contains(v[0].Outlook, want) {
 		t.Errorf("the ledger says %+v, want %q (%v)", v, want, err)
 	}
 	e, err := s.Explain(t.Context(), string(g.id))

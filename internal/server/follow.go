@@ -51,7 +51,7 @@ func (o *owner) follow(r *rollout.Rollout, cursor uint64, now time.Time) (since 
 	}
 	since = []api.RolloutHost{}
 	for _, m := range f.hosts {
-		if f.changed[m.ID].version > cursor {
+		if f.changed[fleet.HostID(m.ID)].version > cursor {
 			since = append(since, m)
 		}
 	}
@@ -62,8 +62,8 @@ func (f *followed) look(hosts []api.RolloutHost) {
 	f.hosts = hosts
 	f.version++
 	for _, m := range hosts {
-		if was, known := f.changed[m.ID]; !known || was.RolloutHost != m {
-			f.changed[m.ID] = change{m, f.version}
+		if was, known := f.changed[fleet.HostID(m.ID)]; !known || was.RolloutHost != m {
+			f.changed[fleet.HostID(m.ID)] = change{m, f.version}
 		}
 	}
 }

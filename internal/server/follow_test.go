@@ -30,7 +30,7 @@ func TestFollowSendsChanges(t *testing.T) {
 		}
 		cursor = next
 		for _, m := range members {
-			ids = append(ids, m.ID)
+			ids = append(ids, fleet.HostID(m.ID))
 		}
 		return ids
 	}

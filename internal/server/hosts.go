@@ -16,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/apiconv"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
@@ -37,14 +38,13 @@ func (s *Server) Hosts(ctx context.Context, sel fleet.Selector) ([]api.Host, err
 // show is a copy for people, whose clocks are on the wall.
 func (o *owner) show(h *host) api.Host {
 	c := o.server.clock
-	out := api.Host{ID: h.reg.Host, Name: h.reg.Name, Labels: h.labels, Mode: h.reg.Mode, Joined: h.reg.Joined,
+	out := api.Host{ID: string(h.reg.Host), Name: h.reg.Name, Labels: h.labels, Mode: api.Mode(h.reg.Mode), Joined: h.reg.Joined,
 		Seen: c.shown(h.seen), Silent: c.now().Sub(h.seen) > silentAfter}
 	if !h.told.IsZero() {
-		report := h.report
-		out.Report = &report
+		out.Report = apiconv.Report(h.report)
 	}
 	if d := o.state.Decided(h.reg.Host); d != nil && d.Act != nil && (d.Phase == rollout.Rebooting || h.report.Phase == wire.PhaseRebooting) {
-		out.Action = d.Act.Action
+		out.Action = api.Action(d.Act.Action)
 	}
 	for _, l := range h.report.Live {
 		out.Patches = append(out.Patches, o.patchName(l))
@@ -172,11 +172,12 @@ func (s *Server) RevokeHost(ctx context.Context, who audit.Actor, name, reason s
 // RevokeHosts revokes a host, and with sameToken all that its token let in: one
 // machine may have joined under several names.
 func (s *Server) RevokeHosts(ctx context.Context, who audit.Actor, name, reason string, keepToken, sameToken bool) (done api.HostRevoked, err error) {
-	done.Host, _ = s.FindHost(ctx, name) // RevokeHost says what is wrong with the name, and audits it
+	first, _ := s.FindHost(ctx, name) // RevokeHost says what is wrong with the name, and audits it
+	done.Host = string(first)
 	if done.Token, err = s.RevokeHost(ctx, who, name, reason, keepToken); err != nil {
 		return done, err
 	}
-	if done.Left, err = s.sameToken(ctx, done.Host); err != nil || !sameToken {
+	if done.Left, err = s.sameToken(ctx, first); err != nil || !sameToken {
 		return done, err
 	}
 	for len(done.Left) > 0 {
@@ -190,11 +191,11 @@ func (s *Server) RevokeHosts(ctx context.Context, who audit.Actor, name, reason 
 }
 
 // sameToken lists the live hosts that came in by the token of id.
-func (s *Server) sameToken(ctx context.Context, id fleet.HostID) ([]fleet.HostID, error) {
-	return look(ctx, s, func(o *owner) (ids []fleet.HostID, err error) {
+func (s *Server) sameToken(ctx context.Context, id fleet.HostID) ([]string, error) {
+	return look(ctx, s, func(o *owner) (ids []string, err error) {
 		for _, h := range o.selected(fleet.Selector{}) {
 			if first := o.hosts[id]; first != nil && h.reg.Token == first.reg.Token {
-				ids = append(ids, h.reg.Host)
+				ids = append(ids, string(h.reg.Host))
 			}
 		}
 		return ids, nil

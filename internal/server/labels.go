@@ -62,7 +62,7 @@ func checkLabelling(l api.Labelling) error {
 	if slices.Contains(keys, "host") {
 		return refuse("", "cannot label hosts: the label host is the host's id")
 	}
-	if err := cmp.Or(wire.CheckLabels(l.Set), l.Set.Check()); err != nil {
+	if err := cmp.Or(wire.CheckLabels(l.Set), fleet.Labels(l.Set).Check()); err != nil {
 		return refuse("", "cannot label hosts: %v", err)
 	}
 	return nil

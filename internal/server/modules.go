@@ -84,7 +84,7 @@ func (s *Server) Running(ctx context.Context, sel fleet.Selector) ([]api.Running
 			key := strings.Join([]string{r.Kernel.BuildID, r.Kernel.Version, r.Kernel.Release, r.Modules.Digest, r.Modules.Namespaces, strings.Join(r.Modules.Blocked, " "), strings.Join(live, " ")}, "\n")
 			g := groups[key]
 			if g == nil {
-				g = &api.Running{Kernel: r.Kernel, Modules: r.Modules, Live: live}
+				g = &api.Running{Kernel: api.Kernel(r.Kernel), Modules: api.Modules(r.Modules), Live: live}
 				g.Modules.Loaded = o.modules.lists[r.Modules.Digest]
 				groups[key] = g
 			}

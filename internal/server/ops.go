@@ -19,6 +19,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/apiconv"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
@@ -179,8 +180,8 @@ func (s *Server) Tokens(ctx context.Context) ([]api.Token, error) {
 	out := make([]api.Token, len(tokens))
 	for i, t := range tokens {
 		hosts := s.uses.Hosts(t.ID)
-		out[i] = api.Token{ID: t.ID, State: t.State(len(hosts), time.Now()), Created: t.Created, Expires: t.Expires, Uses: t.Uses,
-			Mode: t.Mode, Labels: t.Labels, Claims: t.Claims, By: t.By, Hosts: hosts}
+		out[i] = api.Token{ID: t.ID, State: api.TokenState(t.State(len(hosts), time.Now())), Created: t.Created, Expires: t.Expires, Uses: t.Uses,
+			Mode: api.Mode(t.Mode), Labels: t.Labels, Claims: t.Claims, By: t.By, Hosts: apiconv.HostIDs(hosts)}
 	}
 	return out, err
 }
@@ -257,8 +258,8 @@ func (o *owner) roomFor(entry store.CatalogEntry) error {
 
 // asBundle shows an entry of the catalog.
 func asBundle(e store.CatalogEntry) api.Bundle {
-	return api.Bundle{Digest: e.Digest, State: string(e.State), Size: e.Size, Signer: e.Signer, Added: e.Added,
-		By: e.By, Withdrawn: e.Withdrawn, Reason: e.Reason, Manifest: e.Manifest}
+	return api.Bundle{Digest: api.Digest(e.Digest), State: api.BundleState(e.State), Size: e.Size, Signer: e.Signer, Added: e.Added,
+		By: e.By, Withdrawn: e.Withdrawn, Reason: e.Reason, Manifest: apiconv.Manifest(e.Manifest)}
 }
 
 // Bundles lists the catalog, newest first.

@@ -9,6 +9,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/server/apiconv"
 )
 
 // StartWarnings returns the warnings to show when a rollout of a policy starts: those of check,
@@ -37,9 +38,11 @@ func (s *Server) Preflight(ctx context.Context, text string, supersede []string)
 	if out.Hot, err = s.check(ctx, c); err != nil {
 		return out, err
 	}
-	if out.Remedies, err = s.remedies(ctx, c); err != nil {
+	remedies, err := s.remedies(ctx, c)
+	if err != nil {
 		return out, err
 	}
+	out.Remedies = apiconv.Remedies(remedies)
 	c.Supersede = slices.Clone(supersede)
 	_, err = look(ctx, s, func(o *owner) (struct{}, error) {
 		if stop := s.Stopped(); stop != nil {

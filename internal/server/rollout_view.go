@@ -18,6 +18,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/apiconv"
 )
 
 // Rollouts lists all rollouts, oldest first.
@@ -151,13 +152,13 @@ func (o *owner) members(r *rollout.Rollout, now time.Time) []api.RolloutHost {
 	for _, id := range o.view.Hosts() {
 		seen := o.view.Host(id)
 		h := o.state.Host(id)
-		m := api.RolloutHost{ID: id, Name: seen.Name, Phase: string(rollout.Waiting)}
+		m := api.RolloutHost{ID: string(id), Name: seen.Name, Phase: api.HostWaiting}
 		switch {
 		case h.Rollout == r.ID:
 			m = currentMember(r, &h, seen)
 			m.Reason = explain.NoteOffline(m.Reason, &h, r.HostPhase(h.Phase, h.Wave), seen, now)
 		case o.state.RunsAgain(r, h, seen.Report):
-			m.Phase = string(rollout.Done)
+			m.Phase = api.HostDone
 		case !r.Policy.Select.Matches(seen.Labels):
 			continue
 		case asked < explained:
@@ -176,9 +177,9 @@ func (o *owner) members(r *rollout.Rollout, now time.Time) []api.RolloutHost {
 // currentMember describes a host that the rollout took last.
 func currentMember(r *rollout.Rollout, h *state.Host, seen *inventory.HostStatus) api.RolloutHost {
 	phase := r.HostPhase(h.Phase, h.Wave)
-	m := api.RolloutHost{ID: seen.ID, Name: seen.Name, Wave: r.Waves[h.Wave].Name, Phase: string(phase), Reason: h.Reason}
+	m := api.RolloutHost{ID: string(seen.ID), Name: seen.Name, Wave: r.Waves[h.Wave].Name, Phase: api.HostPhase(phase), Reason: h.Reason}
 	if phase == rollout.Rebooting && h.Act != nil && h.Act.Action == wire.ActionShield {
-		m.Phase = string(rollout.Applying) // the step of any action is called after that of a reboot
+		m.Phase = api.HostApplying // the step of any action is called after that of a reboot
 	}
 	if m.Reason == "" && phase.Acting() && seen.Report.Generation == h.Generation {
 		m.Reason = seen.Report.Reason // what the host itself waits for
@@ -194,7 +195,7 @@ func (o *owner) formerMembers(r *rollout.Rollout, now time.Time) []api.RolloutHo
 			out = append(out, currentMember(r, h, seen))
 			continue
 		}
-		row := api.RolloutHost{ID: m.Host, Name: string(m.Host), Phase: string(m.Phase), Reason: m.Reason}
+		row := api.RolloutHost{ID: string(m.Host), Name: string(m.Host), Phase: api.HostPhase(m.Phase), Reason: m.Reason}
 		if h := o.hosts[m.Host]; h != nil { // revoked hosts too
 			row.Name = h.reg.Name
 		}
@@ -333,7 +334,7 @@ func (o *owner) explain(h *host, now time.Time) ExplainView {
 		if h.reg.Agentless() {
 			who = "FleetLock"
 		}
-		v.Reasons = append(v.Reasons, who+" says "+v.Host.PhaseLabel()+": "+h.report.Reason)
+		v.Reasons = append(v.Reasons, who+" says "+apiconv.ReportedPhase(v.Host)+": "+h.report.Reason)
 	}
 	if o.held != "" {
 		v.Reasons = append(v.Reasons, o.held)

@@ -14,6 +14,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/server/apiconv"
 )
 
 // Command carries out what an operator wants done to a rollout, and returns
@@ -134,7 +135,7 @@ func (s *Server) Debts(ctx context.Context) ([]api.Debt, error) {
 	})
 	out := make([]api.Debt, len(all.ledger))
 	for i, d := range all.ledger {
-		out[i].RebootDebt = d
+		out[i] = apiconv.RebootDebt(d)
 	}
 	for _, o := range all.owing { // played here: the owner has other things to do
 		ahead := o.Outlook(s.clock.now())

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 const (
@@ -36,7 +37,7 @@ func (s *Server) Spread(ctx context.Context, id, by string) (api.Spread, error) 
 		groups := map[string]*api.SpreadGroup{}
 		for _, m := range members {
 			value := ""
-			if h := o.hosts[m.ID]; h != nil && out.By != "" {
+			if h := o.hosts[fleet.HostID(m.ID)]; h != nil && out.By != "" {
 				value = h.labels[out.By]
 			}
 			g := groups[value]
@@ -45,7 +46,7 @@ func (s *Server) Spread(ctx context.Context, id, by string) (api.Spread, error) 
 				groups[value] = g
 			}
 			g.Hosts++
-			g.Phases[m.Phase]++
+			g.Phases[string(m.Phase)]++
 			if len(members) <= mostCells {
 				g.Cells = append(g.Cells, api.Cell{Name: m.Name, Phase: m.Phase})
 			}
@@ -64,7 +65,7 @@ func (s *Server) Spread(ctx context.Context, id, by string) (api.Spread, error) 
 func (o *owner) placesOf(members []api.RolloutHost) []string {
 	have := map[string]bool{}
 	for _, m := range members {
-		if h := o.hosts[m.ID]; h != nil {
+		if h := o.hosts[fleet.HostID(m.ID)]; h != nil {
 			for key, value := range h.labels {
 				have[key] = have[key] || value != ""
 			}

@@ -143,7 +143,7 @@ func TestStopAllWhileTheStoreHangs(t *testing.T) {
 	}
 	modes := func(mode fleet.Mode) bool {
 		hosts, err := s.Hosts(t.Context(), fleet.Selector{})
-		return err == nil && len(hosts) == 3 && !slices.ContainsFunc(hosts, func(h api.Host) bool { return h.Report == nil || h.Report.Mode != mode })
+		return err == nil && len(hosts) == 3 && !slices.ContainsFunc(hosts, func(h api.Host) bool { return h.Report == nil || h.Report.Mode != api.Mode(mode) })
 	}
 	waitFor(t, "three hosts that may act", func() bool { return modes(fleet.ModeAct) })
 	m := agenttest.Module{Name: "p"}

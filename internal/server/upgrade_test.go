@@ -82,7 +82,7 @@ func TestFirstServersStateGoesOn(t *testing.T) {
 		s := start(t, dir, nil)
 		views, err := s.Hosts(t.Context(), fleet.Selector{})
 		check(t, err)
-		if len(views) != 1 || views[0].ID != old.Hosts[0].Host || views[0].Report.Boot != "boot-1" {
+		if len(views) != 1 || views[0].ID != string(old.Hosts[0].Host) || views[0].Report.Boot != "boot-1" {
 			t.Fatalf("hosts %+v", views)
 		}
 		if labels := views[0].Labels; labels["zone"] != "a" || labels["tier"] != "rc" || labels["rack"] != "" {

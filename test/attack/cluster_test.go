@@ -15,7 +15,6 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
-	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/store/natstest"
 )
 
@@ -239,7 +238,7 @@ func (c *cluster) work() (gaps func() (leader, store time.Duration), end func() 
 	each(func(w *World) error { return w.Get(api.PathStatus, nil, &api.Status{}) }, &did.headless)
 	each(func(w *World) error {
 		var made api.TokenMade
-		err := w.Post(api.PathTokens, api.NewToken{Mode: fleet.ModeObserve}, &made)
+		err := w.Post(api.PathTokens, api.NewToken{Mode: api.ModeObserve}, &made)
 		if err == nil {
 			mu.Lock()
 			acked = append(acked, made.Token)
@@ -289,7 +288,7 @@ func (w *World) phase(name string) string {
 	_ = w.Get(api.PathRollouts, nil, &all) // asked again
 	for _, r := range all {
 		if r.Name == name {
-			return r.State
+			return string(r.State)
 		}
 	}
 	return ""

@@ -11,7 +11,6 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
 	"github.com/afloat-project/afloat/internal/model/fleet"
-	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // evidence is forged by users without rights on a host: they choose the names
@@ -56,7 +55,7 @@ func (w *World) forges(a *Agent) string {
 	}, "\n")))
 	w.check(a.Kernel.Oops(oopsIn("real")))
 	w.Until("the real fault to be reported", func() bool {
-		return slices.ContainsFunc(w.crashes(a.ID), func(c wire.Crash) bool { return strings.Contains(c.Text, "real+0x1") })
+		return slices.ContainsFunc(w.crashes(a.ID), func(c api.Crash) bool { return strings.Contains(c.Text, "real+0x1") })
 	})
 	if all := w.crashes(a.ID); len(all) != before+1 {
 		return fmt.Sprintf("%d faults are reported where there was one: %+v", len(all)-before, all)
@@ -68,12 +67,12 @@ func (w *World) forges(a *Agent) string {
 }
 
 // crashes is what the server has heard from a host.
-func (w *World) crashes(id fleet.HostID) []wire.Crash {
+func (w *World) crashes(id fleet.HostID) []api.Crash {
 	w.t.Helper()
 	var all []api.Host
 	w.check(w.Get(api.PathHosts, url.Values{}, &all))
 	for _, h := range all {
-		if h.ID == id && h.Report != nil {
+		if h.ID == string(id) && h.Report != nil {
 			return h.Report.Crashes
 		}
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
-	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -20,7 +19,7 @@ func guests() []Attack {
 
 func useUpBudget(t *testing.T, w *World) string {
 	hosts := []*Agent{w.Agent("h0"), w.Agent("h1")}
-	xs := w.Thieves(api.NewToken{Mode: fleet.ModeObserve}, 2)
+	xs := w.Thieves(api.NewToken{Mode: api.ModeObserve}, 2)
 	w.check(xs[0].Say(func(r *wire.Report) { r.Out = true }))
 	w.check(xs[1].Say(func(r *wire.Report) { r.Phase = wire.PhaseRebooting }))
 	w.Bundle("fix", agenttest.Module{})

@@ -136,7 +136,7 @@ func (w *World) members(n int) []*Agent {
 	const uses = 10_000
 	var made []api.TokenMade
 	for range n/uses + 1 {
-		made = append(made, w.Token(api.NewToken{Mode: fleet.ModeAct, Uses: uses}))
+		made = append(made, w.Token(api.NewToken{Mode: api.ModeAct, Uses: uses}))
 	}
 	disks, err := os.MkdirTemp("/dev/shm", "afloat-storm-") // the hosts' disks are not the server's
 	w.check(err)
@@ -178,7 +178,7 @@ func (w *World) told() map[fleet.HostID]uint64 {
 	out := map[fleet.HostID]uint64{}
 	for _, h := range hosts {
 		if h.Report != nil {
-			out[h.ID] = h.Report.Seq
+			out[fleet.HostID(h.ID)] = h.Report.Seq
 		}
 	}
 	return out

@@ -22,7 +22,7 @@ func witnesses() []Attack {
 
 func hideCrashes(t *testing.T, w *World) string {
 	canary := w.AgentAt("canary", fleet.Labels{"tier": "rc", "rack": "r1"})
-	x := w.Thief(api.NewToken{Mode: fleet.ModeAct, Labels: fleet.Labels{"tier": "prod", "rack": "r1"}})
+	x := w.Thief(api.NewToken{Mode: api.ModeAct, Labels: fleet.Labels{"tier": "prod", "rack": "r1"}})
 	w.check(x.Say(nil))
 	w.Bundle("bad", agenttest.Module{})
 	w.check(w.Post(api.PathRollouts, api.StartRollout{
@@ -40,7 +40,7 @@ func hideCrashes(t *testing.T, w *World) string {
 
 func failBoot(t *testing.T, w *World) string {
 	honest := []*Agent{w.Agent("h1"), w.Agent("h2")}
-	x := w.Thief(api.NewToken{Mode: fleet.ModeAct, Labels: fleet.Labels{"hardware": "odd"}}) // one of each is in the boot sample
+	x := w.Thief(api.NewToken{Mode: api.ModeAct, Labels: fleet.Labels{"hardware": "odd"}}) // one of each is in the boot sample
 	w.check(x.Say(func(r *wire.Report) { r.Abilities = wire.Actions() }))
 	w.Bundle("fix", agenttest.Module{})
 	w.check(w.Post(api.PathRollouts, api.StartRollout{

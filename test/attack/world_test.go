@@ -249,7 +249,7 @@ func (w *World) Agent(name string) *Agent { return w.AgentAt(name, nil) }
 // AgentAt is Agent with labels that its token binds.
 func (w *World) AgentAt(name string, labels fleet.Labels) *Agent {
 	w.t.Helper()
-	made := w.Token(api.NewToken{Mode: fleet.ModeAct, Labels: labels})
+	made := w.Token(api.NewToken{Mode: api.ModeAct, Labels: labels})
 	a, err := agentIn(filepath.Join(w.Dir, name))
 	w.check(err)
 	id, err := agent.Join(w.t.Context(), agent.JoinOptions{Folder: a.Folder, Server: made.Server, Token: made.Token,

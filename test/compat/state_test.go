@@ -72,7 +72,7 @@ func TestReleaseState(t *testing.T) {
 			compattest.Whole(t, stored, now[:min(len(before), len(now))])
 			for id, state := range map[string]string{"r1": "complete", "r2": "paused"} {
 				old, got := decode[api.RolloutDetail](t, w.read("said/"+id)), decode[api.RolloutDetail](t, w.json("rollout", "status", id))
-				if got.Name != old.Name || got.Target != old.Target || !got.Started.Equal(old.Started) || got.State != state {
+				if got.Name != old.Name || got.Target != old.Target || !got.Started.Equal(old.Started) || string(got.State) != state {
 					t.Errorf("rollout %s: got %+v, stored %+v", id, got, old)
 				}
 			}

@@ -17,7 +17,6 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
 	"github.com/afloat-project/afloat/internal/cli"
 	"github.com/afloat-project/afloat/internal/model/bundle"
-	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 func TestMain(m *testing.M) {
@@ -204,7 +203,7 @@ func (w *world) join() {
 		w.t.Fatalf("join: %v\n%s", err, out)
 	}
 	w.start()
-	w.until("the host to report", func() bool { h := w.host(); return h.Report != nil && h.Report.Mode == fleet.ModeAct })
+	w.until("the host to report", func() bool { h := w.host(); return h.Report != nil && h.Report.Mode == api.ModeAct })
 }
 
 func (w *world) start() {

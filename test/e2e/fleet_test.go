@@ -18,7 +18,6 @@ import (
 	"github.com/afloat-project/afloat/internal/builder/kit/kittest"
 	"github.com/afloat-project/afloat/internal/lab"
 	"github.com/afloat-project/afloat/internal/model/bundle"
-	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 const (
@@ -181,13 +180,13 @@ func (w *world) hosts() []api.Host {
 	return hosts
 }
 
-func (w *world) report(name string) (wire.Report, api.Host) {
+func (w *world) report(name string) (api.Report, api.Host) {
 	for _, h := range w.hosts() {
 		if h.Name == name && h.Report != nil {
 			return *h.Report, h
 		}
 	}
-	return wire.Report{}, api.Host{}
+	return api.Report{}, api.Host{}
 }
 
 func (w *world) until(what string, limit time.Duration, done func() bool) {

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/builder/kit/kittest"
 	"github.com/afloat-project/afloat/internal/lab/guestwire"
-	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/test/dmlab"
 )
 
@@ -41,7 +41,7 @@ func TestModuleExchange(t *testing.T) {
 
 	w.until("the host says that it exchanges modules", 2*time.Minute, func() bool {
 		r, _ := w.report("h1")
-		return slices.Contains(r.Abilities, wire.ActionModule)
+		return slices.Contains(r.Abilities, api.ActionModule)
 	})
 	quiet := w.verified(func() { w.guest("h1", "sleep", "3") })
 	busy := w.verified(func() {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/api"
 )
 
 // TestPowerAndKilledServers is what happens to hosts and server that lose their
@@ -59,13 +59,13 @@ func (w *world) unprovenWaits(host string, p built) {
 	})
 	w.until("the host to have tried what must still work", time.Minute, func() bool {
 		r, _ := w.report(host)
-		return r.Phase == wire.PhaseApplied
+		return r.Phase == api.AgentApplied
 	})
 	w.powerCycle(host, before)
 	w.until("the end of that boot to be reported", 2*time.Minute, func() bool {
 		r, _ := w.report(host)
 		for _, c := range r.Crashes {
-			if c.Kind == wire.CrashUnorderedBoot && c.Boot == before && c.Live == p.digest {
+			if c.Kind == api.CrashUnexpectedBoot && c.Boot == before && c.Live == api.Digest(p.digest) {
 				return true
 			}
 		}
@@ -94,7 +94,7 @@ func (w *world) panicIsACrash(host string, p built) {
 	w.until("the panic to be reported", 3*time.Minute, func() bool {
 		r, _ := w.report(host)
 		for _, c := range r.Crashes {
-			if c.Kind == wire.CrashPanic && c.Boot == before && c.Live == p.digest && c.Signature != "" && strings.Contains(c.Text, "/sys/fs/pstore/dmesg-ramoops") {
+			if c.Kind == api.CrashPanic && c.Boot == before && c.Live == api.Digest(p.digest) && c.Signature != "" && strings.Contains(c.Text, "/sys/fs/pstore/dmesg-ramoops") {
 				return true
 			}
 		}
@@ -119,7 +119,7 @@ func (w *world) provenComesBackAlone(host string, p built) {
 	// What the host reports is safe on its disk. A record that is only seen in its journal may not be.
 	w.until("the patch to be proven", 2*time.Minute, func() bool {
 		r, _ := w.report(host)
-		return r.Phase == wire.PhaseApplied && r.Reason == "proven"
+		return r.Phase == api.AgentApplied && r.Reason == "proven"
 	})
 	if err := w.lab.KillServer(w.Context()); err != nil {
 		w.Fatal(err)

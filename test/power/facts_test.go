@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server/apiconv"
 )
 
 // Fact is something that the server has acknowledged. Whenever the power goes from
@@ -105,11 +106,11 @@ func (s *Server) look() (*Seen, error) {
 	}
 	seen.Stopped = status.Stopped
 	for _, err := range []error{
-		list(s, api.PathTokens, func(t api.Token) { seen.Tokens[t.ID] = t.State }),
-		list(s, api.PathAccess, func(a api.Access) { seen.Access[a.ID] = a.State }),
-		list(s, api.PathHosts, func(h api.Host) { seen.Hosts[h.ID] = h }),
-		list(s, api.PathBundles, func(b api.Bundle) { seen.Bundles[b.Digest] = s.whole(b) }),
-		list(s, api.PathRollouts, func(r api.Rollout) { seen.Rollouts[r.ID] = r.State }),
+		list(s, api.PathTokens, func(t api.Token) { seen.Tokens[t.ID] = string(t.State) }),
+		list(s, api.PathAccess, func(a api.Access) { seen.Access[a.ID] = string(a.State) }),
+		list(s, api.PathHosts, func(h api.Host) { seen.Hosts[fleet.HostID(h.ID)] = h }),
+		list(s, api.PathBundles, func(b api.Bundle) { seen.Bundles[bundle.Digest(b.Digest)] = s.whole(b) }),
+		list(s, api.PathRollouts, func(r api.Rollout) { seen.Rollouts[r.ID] = string(r.State) }),
 		s.trail(seen),
 	} {
 		if err != nil {
@@ -130,11 +131,11 @@ func list[T any](s *Server, path string, each func(T)) error {
 
 // whole is the state of a bundle whose file is as it was.
 func (s *Server) whole(b api.Bundle) string {
-	file, err := os.ReadFile(filepath.Join(s.state, "bundles", b.Digest.Hex()))
-	if err != nil || bundle.DigestOf(file) != b.Digest {
+	file, err := os.ReadFile(filepath.Join(s.state, "bundles", bundle.Digest(b.Digest).Hex()))
+	if err != nil || bundle.DigestOf(file) != bundle.Digest(b.Digest) {
 		return "damaged"
 	}
-	return b.State
+	return string(b.State)
 }
 
 func (s *Server) trail(seen *Seen) error {
@@ -149,7 +150,7 @@ func (s *Server) trail(seen *Seen) error {
 		for _, r := range page.Records {
 			seen.Trail[r.What+" "+r.Target], seen.Trail[r.What+" "+r.Reason] = true, true
 		}
-		seen.Records = append(seen.Records, page.Records...)
+		seen.Records = append(seen.Records, apiconv.AuditChain(page.Records)...)
 	}
 }
 

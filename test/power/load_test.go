@@ -131,15 +131,15 @@ func (p *person) tidy() {
 // hosts lets one in, labels it, and shuts it out again.
 func (p *person) hosts() {
 	var made api.TokenMade
-	p.post(api.PathTokens, api.NewToken{Mode: fleet.ModeAct}, &made)
+	p.post(api.PathTokens, api.NewToken{Mode: api.ModeAct}, &made)
 	valid := p.knows("token "+made.ID, "token.create "+made.ID, func(s *Seen) bool { return s.Tokens[made.ID] == "valid" })
 	id := p.join(made, p.name("host"), valid)
 	p.knows("use of token "+made.ID, "host.join token "+made.ID, func(s *Seen) bool { return s.Tokens[made.ID] == "used up" })
-	joined := p.knows("host "+string(id), "host.join token "+made.ID, func(s *Seen) bool { return s.Hosts[id].ID == id })
+	joined := p.knows("host "+string(id), "host.join token "+made.ID, func(s *Seen) bool { return s.Hosts[id].ID == string(id) })
 	var labelled *Fact
 	for range 3 {
 		rack := p.name("rack")
-		p.post(api.PathHostLabel, api.HostLabel{Host: string(id), Labelling: api.Labelling{Set: fleet.Labels{"rack": rack}}}, nil, labelled)
+		p.post(api.PathHostLabel, api.HostLabel{Host: string(id), LabelChange: api.LabelChange{Set: fleet.Labels{"rack": rack}}}, nil, labelled)
 		labelled = p.knows("label of host "+string(id), "host.label "+string(id), func(s *Seen) bool { return s.Hosts[id].Labels["rack"] == rack })
 	}
 	p.post(api.PathHostRevoke, api.HostRevoke{ID: string(id)}, nil, joined, labelled)
@@ -226,7 +226,7 @@ func (l *Load) agents(s *Server, n int) {
 	l.t.Helper()
 	p := &person{Load: l, on: s}
 	var made api.TokenMade
-	p.post(api.PathTokens, api.NewToken{Mode: fleet.ModeAct, Uses: n}, &made)
+	p.post(api.PathTokens, api.NewToken{Mode: api.ModeAct, Uses: n}, &made)
 	for range n {
 		name := p.name("agent")
 		p.join(made, name)

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 // completesWithin is how long a shell waits for names.
@@ -23,7 +24,7 @@ func Offers() map[string]offer {
 	return map[string]offer{
 		"SHARD":   shardNames,
 		"HOST":    known(api.PathHosts, url.Values{"select": {""}}, func(h api.Host) string { return h.Name }),
-		"ROLLOUT": known(api.PathRollouts, nil, func(r api.Rollout) string { return cobra.CompletionWithDesc(r.ID, r.Name+", "+r.State) }),
+		"ROLLOUT": known(api.PathRollouts, nil, func(r api.Rollout) string { return cobra.CompletionWithDesc(r.ID, r.Name+", "+string(r.State)) }),
 		"BUNDLE":  known(api.PathBundles, nil, bundleName),
 		"CVE":     known(api.PathRollouts, nil, targetCVE),
 		"KEY":     known(api.PathAccess, nil, keyName),
@@ -35,7 +36,7 @@ func bundleName(b api.Bundle) string {
 	if b.State == "withdrawn" {
 		return ""
 	}
-	return cobra.CompletionWithDesc(b.Manifest.Name, b.State)
+	return cobra.CompletionWithDesc(b.Manifest.Name, string(b.State))
 }
 
 func targetCVE(r api.Rollout) string {
@@ -49,14 +50,14 @@ func keyName(a api.Access) string {
 	if a.State != "valid" {
 		return ""
 	}
-	return cobra.CompletionWithDesc(a.Name, a.Role)
+	return cobra.CompletionWithDesc(a.Name, string(a.Role))
 }
 
 func tokenID(t api.Token) string {
 	if t.State != "valid" {
 		return ""
 	}
-	return cobra.CompletionWithDesc(t.ID, t.Labels.String())
+	return cobra.CompletionWithDesc(t.ID, fleet.Labels(t.Labels).String())
 }
 
 // known asks the server for a list. Those that name calls "" are left out.

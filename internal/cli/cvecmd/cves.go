@@ -23,6 +23,7 @@ import (
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/kernel"
+	"github.com/afloat-project/afloat/internal/server/apiconv"
 )
 
 // cvesFlags are what `afloat cves` takes.
@@ -179,7 +180,7 @@ func (f *cvesFlags) groups(cmd *cobra.Command) ([]cve.Group, error) {
 			return nil, err
 		}
 	}
-	return api.Groups(all), nil
+	return apiconv.CVEGroups(all), nil
 }
 
 // supposed is one host that runs a kernel, and what a file lists.

@@ -10,8 +10,6 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
-	"github.com/afloat-project/afloat/internal/engine/explain"
-	"github.com/afloat-project/afloat/internal/engine/state"
 )
 
 func NewExposure() *cobra.Command {
@@ -25,7 +23,7 @@ are when the server learned of a change; -o wide has each. Exits with 2 while a 
 	socket, format := cmdutil.ServerFlag(cmd), cmdutil.ListFlag(cmd)
 	sel := cmd.Flags().String("select", "", "only hosts whose labels match (default those of the rollouts for the CVE, or all if these differ)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		var e explain.Exposure
+		var e api.Exposure
 		if err := cmdutil.Dial(*socket).Get(cmd.Context(), api.PathExposure, url.Values{"cve": {args[0]}, "select": {*sel}}, &e); err != nil {
 			return err
 		}
@@ -50,11 +48,11 @@ are when the server learned of a change; -o wide has each. Exits with 2 while a 
 	return cmd
 }
 
-func exposureTable(e explain.Exposure) (t cmdutil.Table, exposed, late int) {
+func exposureTable(e api.Exposure) (t cmdutil.Table, exposed, late int) {
 	t = cmdutil.Table{Head: []string{"NAME", "COVER", "EXPOSED UNTIL", "LAST HEARD", "HISTORY"}, Rare: []string{"HISTORY"}}
 	for _, h := range e.Hosts {
 		until := h.Until.Format(time.RFC3339)
-		if h.Cover == state.Exposed {
+		if h.Cover == api.CoverNone {
 			until, exposed = "now", exposed+1
 		}
 		if h.Late {

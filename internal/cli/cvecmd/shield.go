@@ -124,7 +124,7 @@ func shieldOf(h api.Host) *wire.Shield {
 	if h.Report == nil {
 		return nil
 	}
-	return h.Report.Shield
+	return (*wire.Shield)(h.Report.Shield)
 }
 
 // userOf names a host that uses a module, or may; "" for none.

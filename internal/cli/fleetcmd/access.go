@@ -36,7 +36,7 @@ func newAccessCreate(socket *string) *cobra.Command {
 	format := cmdutil.OutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var made api.AccessMade
-		req := api.NewAccess{Name: args[0], Role: *role, Person: *whose, Select: *sel, TTLSeconds: ttl.Seconds()}
+		req := api.NewAccess{Name: args[0], Role: api.Role(*role), Person: *whose, Select: *sel, TTLSeconds: ttl.Seconds()}
 		if err := cmdutil.Dial(*socket).Post(cmd.Context(), api.PathAccess, req, &made); err != nil {
 			return err
 		}
@@ -59,7 +59,7 @@ func newAccessList(socket *string) *cobra.Command {
 		}
 		t := cmdutil.Table{Head: []string{"NAME", "ROLE", "HOSTS", "STATE", "EXPIRES", "BY", "ID"}}
 		for _, k := range keys {
-			t.Add(k.Name, k.Role, cmp.Or(k.Select, "all"), k.State, cmdutil.When(k.Expires), k.By, k.ID)
+			t.Add(k.Name, string(k.Role), cmp.Or(k.Select, "all"), string(k.State), cmdutil.When(k.Expires), k.By, k.ID)
 		}
 		return cmdutil.Write(cmd.OutOrStdout(), *format, keys, t)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/server/apiconv"
 )
 
 func NewAudit() *cobra.Command {
@@ -94,7 +95,7 @@ func AuditTrail(ctx context.Context, c *cmdutil.Client) ([]audit.Record, error) 
 		if len(page.Records) == 0 {
 			return records, nil
 		}
-		records = append(records, page.Records...)
+		records = append(records, apiconv.AuditChain(page.Records)...)
 	}
 }
 

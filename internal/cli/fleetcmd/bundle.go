@@ -62,7 +62,7 @@ func bundleTable(bundles []api.Bundle) cmdutil.Table {
 		for _, f := range b.Manifest.Functions {
 			changes = append(changes, f.Name)
 		}
-		t.Add(b.Digest.Short(), b.Manifest.Name, b.Manifest.Kernel.String(), b.State,
+		t.Add(b.Digest.Short(), b.Manifest.Name, b.Manifest.Kernel.String(), string(b.State),
 			fmt.Sprint(b.Size), strings.Join(b.Manifest.CVEs, ","), string(b.Manifest.Reboot), cmdutil.When(b.Added), cmdutil.FirstOf(changes, 3, len(changes)))
 	}
 	return t

@@ -6,16 +6,15 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
-	"github.com/afloat-project/afloat/internal/engine/explain"
 )
 
 // TestDebtsAreLoud: who is late or overdue shows in the table, and why once a rollout.
 func TestDebtsAreLoud(t *testing.T) {
 	now := time.Date(2026, 11, 28, 12, 0, 0, 0, time.UTC)
 	debts := []api.Debt{
-		{RebootDebt: explain.RebootDebt{Rollout: "r1", Due: now.Add(-time.Hour)}, Late: true, Outlook: "OVERDUE: 1 host"},
-		{RebootDebt: explain.RebootDebt{Rollout: "r1", Due: now.Add(time.Hour)}, Late: true, Outlook: "OVERDUE: 1 host"},
-		{RebootDebt: explain.RebootDebt{Rollout: "r1", Due: now.Add(2 * time.Hour)}},
+		{Rollout: "r1", Due: now.Add(-time.Hour), Late: true, Outlook: "OVERDUE: 1 host"},
+		{Rollout: "r1", Due: now.Add(time.Hour), Late: true, Outlook: "OVERDUE: 1 host"},
+		{Rollout: "r1", Due: now.Add(2 * time.Hour)},
 		{},
 	}
 	var got []string

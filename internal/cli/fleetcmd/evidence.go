@@ -10,7 +10,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
-	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 )
 
@@ -19,7 +19,7 @@ func newRolloutEvidence(socket *string) *cobra.Command {
 		Long: "Shows each crash on hosts that had what the rollout brings, and what the rules of the gate make of them."}
 	format := cmdutil.OutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		var e explain.Evidence
+		var e api.Evidence
 		if err := cmdutil.Dial(*socket).Get(cmd.Context(), api.PathEvidence, url.Values{"id": {args[0]}}, &e); err != nil {
 			return err
 		}
@@ -30,7 +30,7 @@ func newRolloutEvidence(socket *string) *cobra.Command {
 				counts = "no: passed"
 			}
 			text, _, _ := strings.Cut(x.Text, "\n")
-			t.Add(x.At.UTC().Format(time.DateTime), x.Name, x.Kind, policy.Span(x.After.Round(time.Second)), counts, fmt.Sprintf("%.12s", x.Signature), text)
+			t.Add(x.At.UTC().Format(time.DateTime), x.Name, string(x.Kind), policy.Span(x.After.Round(time.Second)), counts, fmt.Sprintf("%.12s", x.Signature), text)
 		}
 		if *format != "table" {
 			return cmdutil.Write(cmd.OutOrStdout(), *format, e, t)
@@ -38,7 +38,7 @@ func newRolloutEvidence(socket *string) *cobra.Command {
 		out := cmd.OutOrStdout()
 		fmt.Fprintf(out, "%s had it, for %.1f hours all together; the evidence against it weighs %.3g: at %.3g it holds, at %.3g it is taken off\n", cmdutil.Counted(e.Exposed, "host"), e.Hours, e.Gate.E, e.Levels.Hold, e.Levels.Revert)
 		for _, f := range e.Gate.Findings {
-			fmt.Fprintf(out, "%s\n", f.Level.With(f.Text))
+			fmt.Fprintf(out, "%s\n", gate.Level(f.Level).With(f.Text))
 		}
 		if len(e.Events) == 0 {
 			_, err := fmt.Fprintln(out, "no host has crashed with it")

@@ -10,8 +10,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
-	"github.com/afloat-project/afloat/internal/engine/health"
-	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/apiconv"
 )
 
 func NewExplain() *cobra.Command {
@@ -40,7 +39,7 @@ func NewExplain() *cobra.Command {
 const maxComplaints = 5
 
 // updates is what a host says of its updates, of its kernel's faults and of its last boot.
-func updates(r wire.Report) (lines []string) {
+func updates(r api.Report) (lines []string) {
 	if r.Pending.Kernel != "" {
 		lines = append(lines, "that kernel "+r.Pending.Kernel+" is installed and does not run")
 	}
@@ -50,7 +49,7 @@ func updates(r wire.Report) (lines []string) {
 	if len(r.Pending.Restart) > 0 {
 		lines = append(lines, "that these services run code from before an update: "+strings.Join(r.Pending.Restart, ", "))
 	}
-	if health.Harmed(r) {
+	if apiconv.Harmed(r) {
 		lines = append(lines, "that its kernel has had a fault since it booted: reboot it before it gets the next patch")
 	}
 	for _, c := range r.Crashes[max(0, len(r.Crashes)-maxComplaints):] {
@@ -75,7 +74,7 @@ func explanation(e api.Explanation, now time.Time) string {
 	}
 	fmt.Fprintf(&b, "  should: %s (generation %d)\n", e.Desired, e.Generation)
 	if e.Rollout != "" {
-		fmt.Fprintf(&b, "  rollout %s: %s\n", e.Rollout, e.PhaseLabel())
+		fmt.Fprintf(&b, "  rollout %s: %s\n", e.Rollout, apiconv.ExplainedPhase(e))
 	}
 	for _, r := range e.Reasons {
 		fmt.Fprintf(&b, "  because %s\n", r)

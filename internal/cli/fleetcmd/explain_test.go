@@ -8,13 +8,14 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/apiconv"
 )
 
 // TestSaysWhatUpdatesWaitFor, as the host's word.
 func TestSaysWhatUpdatesWaitFor(t *testing.T) {
 	r := wire.Report{Kernel: kernel.ID{Release: "6.1.0-55-amd64"}, BootS: 72,
 		Pending: wire.Pending{Kernel: "6.1.0-56-amd64", Reboot: []string{"libc6", "dbus"}, Restart: []string{"nginx.service"}}}
-	got := explanation(api.Explanation{Host: api.Host{Name: "h1", Report: &r}}, time.Now())
+	got := explanation(api.Explanation{Host: api.Host{Name: "h1", Report: apiconv.Report(r)}}, time.Now())
 	for _, want := range []string{
 		"kernel 6.1.0-55-amd64 (reboot wanted)",
 		"it says that kernel 6.1.0-56-amd64 is installed and does not run",
@@ -27,7 +28,7 @@ func TestSaysWhatUpdatesWaitFor(t *testing.T) {
 		}
 	}
 	r.Pending = wire.Pending{}
-	if got := explanation(api.Explanation{Host: api.Host{Report: &r}}, time.Now()); strings.Contains(got, "wanted") {
+	if got := explanation(api.Explanation{Host: api.Host{Report: apiconv.Report(r)}}, time.Now()); strings.Contains(got, "wanted") {
 		t.Errorf("of a host that is up to date:\n%s", got)
 	}
 }

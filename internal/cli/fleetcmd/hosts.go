@@ -16,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server/apiconv"
 )
 
 func NewHosts() *cobra.Command {
@@ -77,7 +78,7 @@ func notes(out io.Writer, s api.Status) error {
 func hostRow(h api.Host, now time.Time) []string {
 	kernel, live, mode, phase, gen, reason := "-", "-", string(h.Mode), "-", "-", ""
 	if r := h.Report; r != nil {
-		kernel, live, phase, gen, reason = cmp.Or(r.Kernel.Release, "-"), livePatches(h), h.PhaseLabel(), fmt.Sprint(r.Generation), r.Reason
+		kernel, live, phase, gen, reason = cmp.Or(r.Kernel.Release, "-"), livePatches(h), apiconv.ReportedPhase(h), fmt.Sprint(r.Generation), r.Reason
 		if len(r.Pending.Reboot) > 0 || r.Pending.Kernel != "" {
 			kernel += " (reboot wanted)"
 		}
@@ -155,7 +156,7 @@ func newHostsMode(socket *string) *cobra.Command {
 			return cmdutil.WithHint(errors.New("cannot tell which hosts are meant"), "give --select env=prod or the like, or --all for every host")
 		}
 		var changed api.Changed
-		req := api.HostMode{Select: sel, Mode: fleet.Mode(args[0])}
+		req := api.HostMode{Select: sel, Mode: api.Mode(args[0])}
 		if err := cmdutil.Dial(*socket).Post(cmd.Context(), api.PathHostMode, req, &changed); err != nil {
 			return err
 		}
@@ -170,7 +171,7 @@ func newHostsMode(socket *string) *cobra.Command {
 }
 
 // describeHosts lists the first hosts by name and id, or by id alone if their names cannot be fetched.
-func describeHosts(ctx context.Context, c *cmdutil.Client, ids []fleet.HostID) string {
+func describeHosts(ctx context.Context, c *cmdutil.Client, ids []string) string {
 	names := make([]string, min(10, len(ids)))
 	for i := range names {
 		names[i] = string(ids[i])

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
-	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 func TestRestartIsNotShownAsReboot(t *testing.T) {
@@ -17,7 +16,7 @@ func TestRestartIsNotShownAsReboot(t *testing.T) {
 			Members: []api.RolloutHost{{Name: "h1", Phase: "rebooting"}},
 		}
 		action, _, _ := strings.Cut(target, " ")
-		host := api.Host{Action: wire.Action(action), Report: &wire.Report{Phase: wire.PhaseRebooting}}
+		host := api.Host{Action: api.Action(action), Report: &api.Report{Phase: api.AgentRebooting}}
 		var out strings.Builder
 		newView(&out).show(d)
 		list := rolloutTable([]api.Rollout{d.Rollout})

@@ -14,6 +14,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/server/apiconv"
 )
 
 func NewRollout() *cobra.Command {
@@ -100,7 +101,7 @@ Those of which nothing follows any more have retired: --retired lists them.`}
 func rolloutTable(all []api.Rollout) cmdutil.Table {
 	t := cmdutil.Table{Head: []string{"ID", "NAME", "TARGET", "STATE", "HOSTS", "PHASES", "STARTED", "REASON"}}
 	for _, r := range all {
-		t.Add(r.ID, r.Name, r.Target, r.State, fmt.Sprint(r.Hosts), phases(progress(r)), cmdutil.When(r.Started), r.Reason)
+		t.Add(r.ID, r.Name, r.Target, string(r.State), fmt.Sprint(r.Hosts), phases(progress(r)), cmdutil.When(r.Started), r.Reason)
 	}
 	return t
 }
@@ -118,7 +119,7 @@ func listRetired(cmd *cobra.Command, c *cmdutil.Client, format string, before ui
 
 // progress counts a rollout's hosts by phase. Hosts that had the target without it do not wait.
 func progress(r api.Rollout) map[string]int {
-	counts := r.Labelled(r.Phases)
+	counts := apiconv.PhaseCounts(r, r.Phases)
 	if n := min(counts["waiting"], r.Have-counts["done"]-counts["soaking"]); n > 0 {
 		counts["unchanged"] = n
 		if counts["waiting"] -= n; counts["waiting"] == 0 {
@@ -154,7 +155,7 @@ func newRolloutStatus(socket *string) *cobra.Command {
 		}
 		t := cmdutil.Table{Head: []string{"HOST", "WAVE", "PHASE", "REASON", "ID"}, Rare: []string{"ID"}}
 		for _, h := range d.Members {
-			t.Add(h.Name, h.Wave, d.Label(h.Phase), h.Reason, string(h.ID))
+			t.Add(h.Name, h.Wave, apiconv.PhaseLabel(d.Rollout, h.Phase), h.Reason, string(h.ID))
 		}
 		if format.Table() {
 			if _, err := fmt.Fprintln(cmd.OutOrStdout(), strings.Join(summary(d.Rollout), "\n")); err != nil {

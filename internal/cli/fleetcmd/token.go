@@ -40,7 +40,7 @@ func newTokenCreate(socket *string) *cobra.Command {
 		if req.Labels, err = cmdutil.ParseLabels(labels); err != nil {
 			return err
 		}
-		req.TTLSeconds, req.Mode = int64(ttl/time.Second), fleet.Mode(mode)
+		req.TTLSeconds, req.Mode = int64(ttl/time.Second), api.Mode(mode)
 		if ttl < time.Second {
 			return cmdutil.WithHint(fmt.Errorf("cannot make a token that lives %s", ttl), "give --ttl 1s or more")
 		}
@@ -51,7 +51,7 @@ func newTokenCreate(socket *string) *cobra.Command {
 		if err := cmdutil.Dial(*socket).Post(cmd.Context(), api.PathTokens, req, &made); err != nil {
 			return err
 		}
-		if req.Uses > 1 && req.Mode == fleet.ModeAct {
+		if req.Uses > 1 && req.Mode == api.ModeAct {
 			if _, err := fmt.Fprintf(cmd.ErrOrStderr(), severalActing, req.Uses); err != nil {
 				return err
 			}
@@ -78,7 +78,7 @@ func newTokenList(socket *string) *cobra.Command {
 		}
 		t := cmdutil.Table{Head: []string{"ID", "STATE", "USED", "MODE", "LABELS", "CLAIMS", "EXPIRES", "BY"}}
 		for _, k := range tokens {
-			t.Add(k.ID, k.State, fmt.Sprintf("%d/%d", len(k.Hosts), k.Uses), string(k.Mode), k.Labels.String(), strings.Join(k.Claims, ","), cmdutil.When(k.Expires), k.By)
+			t.Add(k.ID, string(k.State), fmt.Sprintf("%d/%d", len(k.Hosts), k.Uses), string(k.Mode), fleet.Labels(k.Labels).String(), strings.Join(k.Claims, ","), cmdutil.When(k.Expires), k.By)
 		}
 		return cmdutil.Write(cmd.OutOrStdout(), *format, tokens, t)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/apiconv"
 )
 
 // watchEvery is how often watch asks, and watchPatience how long it goes on
@@ -136,7 +137,7 @@ type lines struct {
 func (l *lines) show(d api.RolloutDetail) {
 	l.noted = ""
 	for _, h := range d.Members {
-		is := d.Label(h.Phase)
+		is := apiconv.PhaseLabel(d.Rollout, h.Phase)
 		if h.Reason != "" {
 			is += ": " + h.Reason
 		}
@@ -146,12 +147,12 @@ func (l *lines) show(d api.RolloutDetail) {
 		l.phases[string(h.ID)] = is
 	}
 	for _, w := range d.Waves {
-		is := w.State
+		is := string(w.State)
 		if w.Reason != "" {
 			is += ": " + w.Reason
 		}
 		if l.waves[w.Name] != is {
-			if p := phases(d.Labelled(w.Phases)); p != "" {
+			if p := phases(apiconv.PhaseCounts(d.Rollout, w.Phases)); p != "" {
 				l.say("wave %s: %s (%s)", w.Name, is, p)
 			} else {
 				l.say("wave %s: %s", w.Name, is)
@@ -165,7 +166,7 @@ func (l *lines) show(d api.RolloutDetail) {
 			l.say("debt: %s", d.Debt)
 		}
 	}
-	is := d.State
+	is := string(d.State)
 	if d.Reason != "" {
 		is += ": " + d.Reason
 	}
@@ -215,7 +216,7 @@ func summary(r api.Rollout) []string {
 		wide = max(wide, len(w.Name))
 	}
 	for _, w := range r.Waves {
-		line := fmt.Sprintf("  %-*s %s %d/%d  %s  %s", wide, w.Name, bar(w), settled(w), w.Hosts, w.State, phases(r.Labelled(w.Phases)))
+		line := fmt.Sprintf("  %-*s %s %d/%d  %s  %s", wide, w.Name, bar(w), settled(w), w.Hosts, w.State, phases(apiconv.PhaseCounts(r, w.Phases)))
 		if w.SoakLeftS > 0 {
 			line += fmt.Sprintf("  soak %s", time.Duration(w.SoakLeftS*float64(time.Second)).Round(time.Second))
 		}
@@ -237,7 +238,7 @@ func summary(r api.Rollout) []string {
 		out = append(out, "  budgets: "+u)
 	}
 	if r.Reboot != "" {
-		out = append(out, "  reboot: "+r.Reboot+", by its publisher's word")
+		out = append(out, "  reboot: "+string(r.Reboot)+", by its publisher's word")
 	}
 	if r.Debt != "" {
 		out = append(out, "  debt: "+r.Debt)

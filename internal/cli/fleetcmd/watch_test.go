@@ -10,14 +10,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/afloat-project/afloat/api"
-	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 func detail(state string, phases ...string) api.RolloutDetail {
-	d := api.RolloutDetail{Rollout: api.Rollout{ID: "r1", Name: "ext4", Target: "live fix", State: state, Hosts: len(phases),
+	d := api.RolloutDetail{Rollout: api.Rollout{ID: "r1", Name: "ext4", Target: "live fix", State: api.RolloutState(state), Hosts: len(phases),
 		Waves: []api.Wave{{Name: "all", State: "open", Hosts: len(phases), Phases: map[string]int{}}}}}
 	for i, p := range phases {
-		d.Members = append(d.Members, api.RolloutHost{ID: fleet.HostID(fmt.Sprintf("h%d", i+1)), Name: fmt.Sprintf("web%d", i+1), Wave: "all", Phase: p})
+		d.Members = append(d.Members, api.RolloutHost{ID: fmt.Sprintf("h%d", i+1), Name: fmt.Sprintf("web%d", i+1), Wave: "all", Phase: api.HostPhase(p)})
 		d.Waves[0].Phases[p]++
 	}
 	return d

@@ -293,7 +293,7 @@ func (o labUpOptions) joinHost(ctx context.Context, l *lab.Lab, h *lab.Host, lab
 	j := lab.Join{Server: o.server, Token: o.token, RunFlags: o.runFlags(), Publishers: keys}
 	if o.server == "" {
 		var made api.TokenMade
-		req := api.NewToken{Mode: fleet.Mode(o.mode), Labels: labels}
+		req := api.NewToken{Mode: api.Mode(o.mode), Labels: labels}
 		if err := cmdutil.Dial(l.ServerSocket()).Post(ctx, api.PathTokens, req, &made); err != nil {
 			return err
 		}

@@ -142,7 +142,7 @@ func runs(h api.Host, digest bundle.Digest) bool {
 		return false
 	}
 	for _, l := range h.Report.Live {
-		if l.Bundle == digest && l.Enabled {
+		if l.Bundle == api.Digest(digest) && l.Enabled {
 			return true
 		}
 	}
@@ -188,7 +188,7 @@ func (p *play) judgeBad(ctx context.Context, id, module string) error {
 	case len(lost) > 0:
 		p.result.BadPatch = "fix-lost-on-" + strings.Join(lost, "+")
 	case r.State != "reverted":
-		p.result.BadPatch = "rollout-" + r.State
+		p.result.BadPatch = "rollout-" + string(r.State)
 	default:
 		p.result.BadPatch = "reverted"
 		p.say("The bad patch reached %d host and is off again; the fix from before is back on it.", p.result.Exposed)

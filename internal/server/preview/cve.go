@@ -7,11 +7,9 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
-	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/fleet"
-	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Against is what a rollout would do against a CVE, and by when.
@@ -49,7 +47,7 @@ func (a Against) Verdict() string {
 }
 
 // ofCVE is Of for a policy against a CVE, whose hosts get different remedies.
-func ofCVE(p *policy.Policy, hosts []api.Host, remedies map[fleet.HostID]explain.Remedy, takes time.Duration, took []api.ActionDurations, from time.Time) Plan {
+func ofCVE(p *policy.Policy, hosts []api.Host, remedies map[string]api.Remedy, takes time.Duration, took []api.ActionDurations, from time.Time) Plan {
 	a, all := &Against{Deadline: p.Deadline}, work(p, hosts, takes, took)
 	for i, h := range hosts {
 		r, selected := remedies[h.ID]
@@ -70,15 +68,15 @@ func ofCVE(p *policy.Policy, hosts []api.Host, remedies map[fleet.HostID]explain
 	return Plan{Foreseen: f, Against: a, Unbound: plan.UnboundBy(p, labels(hosts))}
 }
 
-func describe(p *policy.Policy, r explain.Remedy) (string, policy.Action) {
+func describe(p *policy.Policy, r api.Remedy) (string, policy.Action) {
 	switch {
 	case r.Covered:
 		return "nothing to do: " + r.Not, policy.Live
 	case r.Not != "":
 		return "stays exposed: " + r.Not, policy.Live
-	case r.Does == wire.ActionShield:
+	case r.Does == api.ActionShield:
 		return "shield", policy.Shield
-	case r.Does == wire.ActionReboot:
+	case r.Does == api.ActionReboot:
 		return "reboot into " + p.FallbackKernel, policy.Kernel
 	}
 	return "live patch", policy.Live

@@ -6,10 +6,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
-	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/policy"
-	"github.com/afloat-project/afloat/internal/model/fleet"
-	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 func TestEarliestDate(t *testing.T) {
@@ -17,14 +14,14 @@ func TestEarliestDate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	hosts := []api.Host{{ID: "a", Mode: fleet.ModeAct}, {ID: "b", Mode: fleet.ModeAct}}
-	for want, second := range map[string]explain.Remedy{
-		"is missed by 5m":           {Does: wire.ActionReboot},
-		"is kept, with 4m":          {Does: wire.ActionShield},
+	hosts := []api.Host{{ID: "a", Mode: api.ModeAct}, {ID: "b", Mode: api.ModeAct}}
+	for want, second := range map[string]api.Remedy{
+		"is missed by 5m":           {Does: api.ActionReboot},
+		"is kept, with 4m":          {Does: api.ActionShield},
 		"is kept, with 5m":          {Not: "it has the fix", Covered: true},
 		"1 host would stay exposed": {Not: "silent"},
 	} {
-		remedies := map[fleet.HostID]explain.Remedy{"a": {Does: wire.ActionReboot}, "b": second}
+		remedies := map[string]api.Remedy{"a": {Does: api.ActionReboot}, "b": second}
 		if got := Of(p, hosts, remedies, 0, nil, time.Date(2027, 1, 8, 9, 0, 0, 0, time.UTC)).Against.Verdict(); !strings.Contains(got, want) {
 			t.Errorf("%q, want %q", got, want)
 		}

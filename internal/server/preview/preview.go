@@ -6,19 +6,17 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
-	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/forecast"
 	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
-	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 // Of plays a policy ahead on the hosts. takes is how long a host is out, 0 for as long as others were.
 // remedies are what the server knows of the hosts: see api.Checked.
-func Of(p *policy.Policy, hosts []api.Host, remedies map[fleet.HostID]explain.Remedy, takes time.Duration, took []api.ActionDurations, from time.Time) Plan {
+func Of(p *policy.Policy, hosts []api.Host, remedies map[string]api.Remedy, takes time.Duration, took []api.ActionDurations, from time.Time) Plan {
 	if p.Target.CVE {
 		return ofCVE(p, hosts, remedies, takes, took, from)
 	}
@@ -36,7 +34,7 @@ func Of(p *policy.Policy, hosts []api.Host, remedies map[fleet.HostID]explain.Re
 			}
 		case r.Covered:
 			out.Already, all[i].Done = out.Already+1, true
-		case r.Does == wire.ActionReboot && takes == 0:
+		case r.Does == api.ActionReboot && takes == 0:
 			all[i].Takes = usual(policy.Target{Action: policy.Kernel}, h, took)
 		}
 	}
@@ -110,7 +108,7 @@ func Concerned(p *policy.Policy) string {
 
 // leftOut returns why a selected host is not in the forecast, or "" if it is. blocked is false for
 // hosts that may yet take the target by themselves, and for those that no rollout is meant for.
-func leftOut(h api.Host, r explain.Remedy) (why string, blocked bool) {
+func leftOut(h api.Host, r api.Remedy) (why string, blocked bool) {
 	switch {
 	case h.Labels[enrol.LabelLockGroup] != "":
 		return "without an agent: they reboot themselves, and ask for leave by FleetLock", false
@@ -120,9 +118,9 @@ func leftOut(h api.Host, r explain.Remedy) (why string, blocked bool) {
 		return "", false
 	case h.Report.Stopped:
 		return "stopped by its owner", true
-	case h.Mode != fleet.ModeAct:
+	case h.Mode != api.ModeAct:
 		return "kept in observe mode by the server", false
-	case h.Report.Mode != fleet.ModeAct:
+	case h.Report.Mode != api.ModeAct:
 		return "in observe mode", true
 	case h.Report.Blind != "":
 		return "its crash evidence cannot be seen", true
@@ -133,7 +131,7 @@ func leftOut(h api.Host, r explain.Remedy) (why string, blocked bool) {
 func work(p *policy.Policy, hosts []api.Host, takes time.Duration, took []api.ActionDurations) []plan.Work {
 	out := make([]plan.Work, len(hosts))
 	for i, h := range hosts {
-		out[i] = plan.Work{Labels: h.Labels, Takes: takes, Out: h.Silent, Observer: h.Mode != fleet.ModeAct}
+		out[i] = plan.Work{Labels: h.Labels, Takes: takes, Out: h.Silent, Observer: h.Mode != api.ModeAct}
 		if takes == 0 {
 			out[i].Takes = usual(p.Target, h, took)
 		}
@@ -154,7 +152,7 @@ func usual(target policy.Target, h api.Host, took []api.ActionDurations) time.Du
 		return 1500 * time.Millisecond
 	}
 	for _, t := range took {
-		if t.Action == state.Action(target.Action) && t.Hardware == h.Labels["hardware"] && t.Hosts >= enough {
+		if t.Action == api.Action(state.Action(target.Action)) && t.Hardware == h.Labels["hardware"] && t.Hosts >= enough {
 			return time.Duration(t.P90S * float64(time.Second))
 		}
 	}

@@ -6,11 +6,11 @@ import (
 	"net/http"
 
 	"github.com/afloat-project/afloat/api"
-	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/apiconv"
 	"github.com/afloat-project/afloat/internal/server/web/httpjson"
 )
 
@@ -31,16 +31,17 @@ func (o *API) addCVEs(r *http.Request, who audit.Actor) (api.CVEData, error) {
 }
 
 // exposure says who was exposed to a CVE until when.
-func (o *API) exposure(r *http.Request, _ audit.Actor) (explain.Exposure, error) {
+func (o *API) exposure(r *http.Request, _ audit.Actor) (api.Exposure, error) {
 	id, err := cve.ParseID(r.URL.Query().Get("cve"))
 	if err != nil {
-		return explain.Exposure{}, httpjson.BadRequest(err)
+		return api.Exposure{}, httpjson.BadRequest(err)
 	}
 	sel, err := fleet.ParseSelector(r.URL.Query().Get("select"))
 	if err != nil {
-		return explain.Exposure{}, httpjson.BadRequest(err)
+		return api.Exposure{}, httpjson.BadRequest(err)
 	}
-	return o.server.Exposure(r.Context(), id, sel)
+	e, err := o.server.Exposure(r.Context(), id, sel)
+	return apiconv.Exposure(e), err
 }
 
 // running is what the selected hosts run, for whoever judges CVEs by it.

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
-	"github.com/afloat-project/afloat/internal/engine/explain"
 )
 
 func TestNeeds(t *testing.T) {
@@ -16,7 +15,7 @@ func TestNeeds(t *testing.T) {
 	n.Shortfalls = []api.Shortfall{{Rollout: "r1", Target: "live fix", Hosts: 1, Reason: "2 of 3 patched"}}
 	rollouts := []api.Rollout{{ID: "r2", Name: "ext4", State: "held", Reason: "2 crashes"}, {ID: "r3", Name: "tcp", State: "running"}, {ID: "r4", State: "complete", Ended: true}, {ID: "r5", Name: "x", State: "paused"},
 		{ID: "r6", Name: "udp", State: "reverted", Rule: "cap", Reason: "2 crashes", Ended: true, Started: now.Add(-time.Hour)}, {ID: "r7", State: "reverted", Ended: true, Started: now.Add(-30 * time.Hour)}}
-	debts := []api.Debt{{RebootDebt: explain.RebootDebt{Due: now.Add(-time.Hour)}}, {RebootDebt: explain.RebootDebt{Due: now.Add(time.Hour)}}, {}}
+	debts := []api.Debt{{Due: now.Add(-time.Hour)}, {Due: now.Add(time.Hour)}, {}}
 	got, running := Needs(n, rollouts, debts)
 	if len(running) != 1 || running[0].ID != "r3" {
 		t.Errorf("running are %+v", running)

@@ -23,6 +23,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/apiconv"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 	"github.com/afloat-project/afloat/internal/server/vitals"
 	"github.com/afloat-project/afloat/internal/server/web/hostapi"
@@ -274,8 +275,8 @@ func (o *API) hostMode(r *http.Request, who audit.Actor, req api.HostMode) (api.
 	if err := o.within(r, sel); err != nil {
 		return api.Changed{}, err
 	}
-	ids, err := o.server.SetMode(r.Context(), who, sel, req.Mode)
-	return api.Changed{Hosts: ids}, err
+	ids, err := o.server.SetMode(r.Context(), who, sel, fleet.Mode(req.Mode))
+	return api.Changed{Hosts: apiconv.HostIDs(ids)}, err
 }
 
 func (o *API) hostRevoke(r *http.Request, who audit.Actor, req api.HostRevoke) (api.HostRevoked, error) {
@@ -295,8 +296,8 @@ func (o *API) hostLabel(r *http.Request, who audit.Actor, req api.HostLabel) (ap
 	if err != nil {
 		return api.Changed{}, httpjson.BadRequest(err)
 	}
-	ids, err := o.server.LabelHosts(r.Context(), who, sel, req.Labelling)
-	return api.Changed{Hosts: ids}, err
+	ids, err := o.server.LabelHosts(r.Context(), who, sel, req.LabelChange)
+	return api.Changed{Hosts: apiconv.HostIDs(ids)}, err
 }
 
 func (o *API) hostRelease(r *http.Request, who audit.Actor, req api.Named) (struct{}, error) {
@@ -309,7 +310,7 @@ func (o *API) tokens(r *http.Request, _ audit.Actor) ([]api.Token, error) {
 
 func (o *API) newToken(r *http.Request, who audit.Actor, req api.NewToken) (api.TokenMade, error) {
 	token, record, err := o.server.NewToken(r.Context(), who, enrol.TokenOptions{
-		TTL: time.Duration(req.TTLSeconds) * time.Second, Uses: req.Uses, Mode: req.Mode, Labels: req.Labels, Claims: req.Claims})
+		TTL: time.Duration(req.TTLSeconds) * time.Second, Uses: req.Uses, Mode: fleet.Mode(req.Mode), Labels: req.Labels, Claims: req.Claims})
 	if err != nil {
 		return api.TokenMade{}, err
 	}
@@ -359,7 +360,7 @@ func (o *API) addWithdrawals(r *http.Request, who audit.Actor) (api.Withdrawals,
 		return api.Withdrawals{}, httpjson.BadRequest(err)
 	}
 	l, n, err := o.server.AddWithdrawals(r.Context(), who, file)
-	return api.Withdrawals{Publisher: l.Publisher, Counter: l.Counter, Digest: l.Digest, Withdrawn: n}, err
+	return api.Withdrawals{Publisher: l.Publisher, Counter: l.Counter, Digest: api.Digest(l.Digest), Withdrawn: n}, err
 }
 
 func (o *API) withdraw(r *http.Request, who audit.Actor, req api.Named) (api.Bundle, error) {
@@ -375,7 +376,7 @@ func (o *API) audit(r *http.Request, _ audit.Actor) (api.AuditPage, error) {
 		return api.AuditPage{}, httpjson.BadRequest(fmt.Errorf("after: %w", err))
 	}
 	records, err := o.server.Audit(r.Context(), after, auditPage)
-	return api.AuditPage{Records: records}, err
+	return api.AuditPage{Records: apiconv.AuditRecords(records)}, err
 }
 
 func (o *API) auditHead(*http.Request, audit.Actor) (api.AuditHead, error) {

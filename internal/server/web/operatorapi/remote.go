@@ -132,7 +132,7 @@ func (o *API) access(r *http.Request, _ audit.Actor) ([]api.Access, error) {
 	}
 	out := make([]api.Access, len(all))
 	for i, a := range all {
-		out[i] = api.Access{ID: a.ID, Name: a.Name, Role: a.Role, Select: a.Select, Expires: a.Expires, By: a.By, State: "valid"}
+		out[i] = api.Access{ID: a.ID, Name: a.Name, Role: api.Role(a.Role), Select: a.Select, Expires: a.Expires, By: a.By, State: "valid"}
 		switch {
 		case a.Revoked:
 			out[i].State = "revoked"
@@ -147,10 +147,10 @@ func (o *API) newAccess(r *http.Request, who audit.Actor, req api.NewAccess) (ap
 	if err := byHand(r); err != nil {
 		return api.AccessMade{}, err
 	}
-	if _, err := ParseRole(req.Role); err != nil {
+	if _, err := ParseRole(string(req.Role)); err != nil {
 		return api.AccessMade{}, httpjson.BadRequest(err)
 	}
-	key, a, err := o.server.NewAccess(r.Context(), who, enrol.Access{Name: req.Name, Role: req.Role, Person: wire.Line(req.Person, 100), Select: req.Select}, time.Duration(req.TTLSeconds)*time.Second)
+	key, a, err := o.server.NewAccess(r.Context(), who, enrol.Access{Name: req.Name, Role: string(req.Role), Person: wire.Line(req.Person, 100), Select: req.Select}, time.Duration(req.TTLSeconds)*time.Second)
 	if err != nil {
 		return api.AccessMade{}, err
 	}

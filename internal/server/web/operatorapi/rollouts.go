@@ -16,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/apiconv"
 	"github.com/afloat-project/afloat/internal/server/web/httpjson"
 )
 
@@ -106,12 +107,13 @@ func (o *API) rollout(r *http.Request, _ audit.Actor) (api.RolloutDetail, error)
 	return api.RolloutDetail{Cursor: next, Rollout: o.RolloutOf(st, o.server.Now()), Members: members}, nil
 }
 
-func (o *API) evidence(r *http.Request, _ audit.Actor) (explain.Evidence, error) {
+func (o *API) evidence(r *http.Request, _ audit.Actor) (api.Evidence, error) {
 	id, err := o.server.FindRollout(r.Context(), r.URL.Query().Get("id"))
 	if err != nil {
-		return explain.Evidence{}, err
+		return api.Evidence{}, err
 	}
-	return o.server.Evidence(r.Context(), id)
+	e, err := o.server.Evidence(r.Context(), id)
+	return apiconv.Evidence(e), err
 }
 
 // RolloutOf adds to a rollout that everything is stopped, as long as it may go on.
@@ -124,11 +126,11 @@ func (o *API) RolloutOf(st explain.Status, now time.Time) api.Rollout {
 }
 
 func RolloutOf(st explain.Status, now time.Time) api.Rollout {
-	r := api.Rollout{ID: st.ID, Name: st.Name, Target: st.Target, State: string(st.Phase), Reason: st.Reason, By: st.By,
+	r := api.Rollout{ID: st.ID, Name: st.Name, Target: st.Target, State: api.RolloutState(st.Phase), Reason: st.Reason, By: st.By,
 		Started: st.Started, Hosts: st.Selected, Phases: map[string]int{}, Waves: make([]api.Wave, len(st.Waves)),
-		Ended: st.Phase.Over(), Have: st.Tally.Have, Verdict: string(st.Gate.Level), Debt: st.Debt, Reboot: string(st.Reboot), ETA: st.ETA, Unbound: st.Unbound, Care: st.Care, Then: st.Then, Passed: st.Passed, Rule: string(st.StoppedBy)}
+		Ended: st.Phase.Over(), Have: st.Tally.Have, Verdict: api.VerdictLevel(st.Gate.Level), Debt: st.Debt, Reboot: api.RebootUrgency(st.Reboot), ETA: st.ETA, Unbound: st.Unbound, Care: st.Care, Then: st.Then, Passed: st.Passed, Rule: string(st.StoppedBy)}
 	for _, l := range st.Tally.Lacks {
-		r.Lacks = append(r.Lacks, api.Lack{Reason: l.Reason, N: l.N, Hosts: l.Hosts})
+		r.Lacks = append(r.Lacks, api.Lack{Reason: l.Reason, N: l.N, Hosts: apiconv.HostIDs(l.Hosts)})
 	}
 	switch {
 	case st.Phase == rollout.PhaseComplete:
@@ -171,7 +173,7 @@ func RolloutOf(st explain.Status, now time.Time) api.Rollout {
 }
 
 func waveOf(w explain.WaveStatus, now time.Time) api.Wave {
-	out := api.Wave{Name: w.Name, State: w.State, Hosts: w.Goal, Phases: map[string]int{}, Reason: w.Why}
+	out := api.Wave{Name: w.Name, State: api.WaveState(w.State), Hosts: w.Goal, Phases: map[string]int{}, Reason: w.Why}
 	for phase, n := range w.Hosts {
 		out.Phases[string(phase)] = n
 	}
@@ -195,7 +197,7 @@ func (o *API) Explained(r *http.Request, host string) (api.Explanation, error) {
 		return api.Explanation{}, err
 	}
 	e := api.Explanation{Host: v.Host, Desired: "no live patch", Generation: v.Desired.Generation,
-		Rollout: v.Why.Rollout, Phase: string(v.Why.Phase), Reasons: v.Reasons}
+		Rollout: v.Why.Rollout, Phase: api.HostPhase(v.Why.Phase), Reasons: v.Reasons}
 	if d := v.Desired.Live; d != "" {
 		e.Desired = fmt.Sprintf("live patch %s (bundle %s)", v.Target, d.Short())
 	}
@@ -232,7 +234,7 @@ func (o *API) Took(r *http.Request, _ audit.Actor) ([]api.ActionDurations, error
 	}
 	out := make([]api.ActionDurations, len(all))
 	for i, t := range all {
-		out[i] = api.ActionDurations{Action: t.Action, Hardware: t.Hardware, P90S: t.P90().Seconds(), Hosts: len(t.Times)}
+		out[i] = api.ActionDurations{Action: api.Action(t.Action), Hardware: t.Hardware, P90S: t.P90().Seconds(), Hosts: len(t.Times)}
 	}
 	return out, nil
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/preview"
-	"github.com/afloat-project/afloat/internal/server/store"
 	"github.com/afloat-project/afloat/internal/server/web/httpjson"
 	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
 )
@@ -127,7 +126,7 @@ func (p *Pages) newPage(r *http.Request, _ audit.Actor) (any, error) {
 	}
 	v := newView{Live: r.URL.Query().Get("live"), Select: r.URL.Query().Get("select")}
 	for _, b := range bundles { // the newest first
-		if b.State == string(store.BundlePresent) && !slices.Contains(v.Sets, b.Manifest.Name) {
+		if b.State == api.BundlePresent && !slices.Contains(v.Sets, b.Manifest.Name) {
 			v.Sets = append(v.Sets, b.Manifest.Name)
 		}
 	}

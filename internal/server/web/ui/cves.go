@@ -5,10 +5,10 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server/apiconv"
 	"github.com/afloat-project/afloat/internal/server/web/httpjson"
 )
 
@@ -42,7 +42,7 @@ func (p *Pages) cvesPage(r *http.Request, _ audit.Actor) (any, error) {
 	v.Unrecorded = d.UnrecordedNote()
 	count := map[string]int{}
 	var order []string
-	for _, row := range d.Judge(api.Groups(all)) {
+	for _, row := range d.Judge(apiconv.CVEGroups(all)) {
 		near := row.Near()
 		if count[near]++; count[near] == 1 {
 			order = append(order, near)

@@ -11,10 +11,10 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/engine/explain"
-	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/apiconv"
 	"github.com/afloat-project/afloat/internal/server/web/httpjson"
 )
 
@@ -118,7 +118,7 @@ func lineOf(h api.Host, now time.Time) hostLine {
 	if r == nil {
 		return line
 	}
-	line.Kernel, line.State = cmp.Or(r.Kernel.Release, "not known"), h.PhaseLabel()
+	line.Kernel, line.State = cmp.Or(r.Kernel.Release, "not known"), apiconv.ReportedPhase(h)
 	var live []string
 	for i := range r.Live {
 		live = append(live, h.Patch(i))
@@ -129,7 +129,7 @@ func lineOf(h api.Host, now time.Time) hostLine {
 	switch {
 	case h.Silent:
 		line.State = "silent"
-	case r.Mode != fleet.ModeAct:
+	case r.Mode != api.ModeAct:
 		line.State += ", only reports"
 	}
 	return line
@@ -150,7 +150,7 @@ func (p *Pages) hostPage(r *http.Request, _ audit.Actor) (any, error) {
 	records, _, err := p.records(r, func(x audit.Record) bool {
 		return strings.Contains(x.Target, string(e.Host.ID)) || x.Who.Name == string(e.Host.ID)
 	}, 0)
-	return hostView{e, lineOf(e.Host, p.server.Now()), records, e.Host.Report != nil && health.Harmed(*e.Host.Report)}, err
+	return hostView{e, lineOf(e.Host, p.server.Now()), records, e.Host.Report != nil && apiconv.Harmed(*e.Host.Report)}, err
 }
 
 type auditView struct {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/server/apiconv"
 	"github.com/afloat-project/afloat/internal/server/web/httpjson"
 )
 
@@ -27,6 +28,8 @@ func words() template.FuncMap {
 		"firstLine": httpjson.FirstLine,
 		"times":     func(text string) string { return readable(text, time.Now()) },
 		"segment":   url.PathEscape,
+		"phase":     apiconv.PhaseLabel,
+		"hostPhase": apiconv.ExplainedPhase,
 		"bar":       barOf,
 		"names":     func(all ...string) []string { return all },
 	}
