@@ -1,8 +1,12 @@
 # afloat: see README.md. Every target sets up what it needs.
 SHELL := /bin/bash
 GO ?= go
-VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
-LDFLAGS := -s -w -X github.com/afloat-project/afloat/internal/cli/cmdutil.Version=$(VERSION) -X github.com/afloat-project/afloat/internal/agent.Version=$(VERSION)
+RELEASE := $(shell sed -n 's/^const Release = "\(.*\)"/\1/p' internal/base/version/version.go)
+COMMIT ?= $(shell git rev-parse HEAD 2>/dev/null)
+# Build metadata, as in 0.1.0+abc1234. It is empty without git, and BUILD= leaves it out.
+BUILD ?= $(shell git describe --always --exclude '*' --dirty=.dirty 2>/dev/null)
+VERSION_PKG := github.com/afloat-project/afloat/internal/base/version
+LDFLAGS = -s -w -X $(VERSION_PKG).commit=$(COMMIT) -X $(VERSION_PKG).metadata=$(BUILD)
 FUZZTIME ?= 30s
 # Where make corpus and make pictures write their pages.
 DOCS_OUT ?= $(CURDIR)/docs
@@ -22,9 +26,8 @@ build: ## bin/afloat, bin/afloat-agent and the lab's guest helper
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/ ./cmd/...
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o bin/lab-guest ./internal/lab/guest
 
-# Of a tag v1.2.3 it is 1.2.3, and before the first tag one that each of those replaces.
-PACKAGE_VERSION ?= $(shell git describe --tags --match 'v[0-9]*' 2>/dev/null | sed 's/^v//; s/-/+/g' | grep . \
-  || echo "0~$$(git rev-list --count HEAD 2>/dev/null || echo 0)+$(VERSION)")
+# The number of commits makes the package of a later build replace that of an earlier one.
+PACKAGE_VERSION ?= $(RELEASE)$(if $(BUILD),+$(shell git rev-list --count HEAD 2>/dev/null || echo 0).$(BUILD))
 
 .PHONY: packages
 packages: build ## bin/afloat.deb and bin/afloat-agent.deb, and the same as .rpm

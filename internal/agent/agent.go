@@ -25,9 +25,6 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
-// Version is what `afloat-agent version` prints; the Makefile sets it at link time.
-var Version = "dev"
-
 // CrashSource is where a machine shows faults of its kernel.
 type CrashSource interface {
 	// Follow delivers the kernel log line by line until ctx ends.

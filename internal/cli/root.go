@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/internal/base/flags"
+	"github.com/afloat-project/afloat/internal/base/output"
+	"github.com/afloat-project/afloat/internal/base/version"
 	"github.com/afloat-project/afloat/internal/cli/buildcmd"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/cli/cvecmd"
@@ -40,7 +43,7 @@ func New() *cobra.Command {
 	root := &cobra.Command{
 		Use:           "afloat",
 		Short:         "Keep a fleet of Linux hosts patched without taking its services down",
-		Version:       cmdutil.Version,
+		Version:       version.String(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
@@ -107,7 +110,7 @@ func commands() []*cobra.Command {
 		buildcmd.NewWithdrawals(),
 		buildcmd.NewObjdiff(),
 		labcmd.NewLab(),
-		newVersion(),
+		version.Command("run", version.Protocols{Current: wire.Protocol, Oldest: wire.OldestProtocol, Wire: wire.Version}),
 	}
 }
 
@@ -122,7 +125,7 @@ func run(ctx context.Context, root *cobra.Command, stderr io.Writer) int {
 		err = fmt.Errorf("interrupted: %w", err)
 	}
 	err = explainVerbFirst(root, os.Args[1:], err)
-	meant := flags.Meant(err, cmd.Flags())
+	meant := cmp.Or(flags.Meant(err, cmd.Flags()), output.Hint(err))
 	if err = flags.Explain(err); meant != "" {
 		err = cmdutil.WithHint(err, "%s", meant)
 	}

@@ -25,6 +25,8 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/base/flags"
+	"github.com/afloat-project/afloat/internal/base/output"
+	"github.com/afloat-project/afloat/internal/base/version"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -47,7 +49,7 @@ func Main(host Host, args []string) int {
 		return 0
 	}
 	fmt.Fprintf(stderr, "afloat-agent: %v\n", flags.Explain(err))
-	if hint := cmp.Or(hintFor(err), flags.Meant(err, cmd.Flags())); hint != "" {
+	if hint := cmp.Or(hintFor(err), output.Hint(err), flags.Meant(err, cmd.Flags())); hint != "" {
 		fmt.Fprintf(stderr, "hint: %s\n", hint)
 	} else if !started || strings.HasPrefix(err.Error(), "required flag(s)") {
 		fmt.Fprintf(stderr, "hint: usage: %s; more with --help\n", cmd.UseLine())
@@ -88,7 +90,7 @@ func New(host Host) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "afloat-agent",
 		Short:         "Keep this host at what its afloat server asks, as far as its owner allows",
-		Version:       agent.Version,
+		Version:       version.String(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
@@ -107,7 +109,8 @@ func New(host Host) *cobra.Command {
 	f.StringVar(&c.bundleCache, "bundle-cache", "", "address of an HTTP cache in front of the server, such as http://cache:8080: bundles come from there, and from the server if that fails")
 	f.BoolVar(&c.replaceable, "replaceable", false, "let the server have another machine take this one's place: it leaves rotation, and waits to be taken away")
 	f.StringVar(&c.metrics, "metrics", "/var/lib/prometheus/node-exporter/afloat.prom", "file with this host's metrics for Prometheus's node exporter; none is written where there is no such folder")
-	root.AddCommand(c.join(), c.run(), c.status(), c.apply(), c.revert(), c.unshield(), c.unpin(), c.busy(), c.anew(), c.withdrawals(), c.install(), c.preflight(), c.probe(), c.exchange(), c.mark(), c.version())
+	root.AddCommand(c.join(), c.run(), c.status(), c.apply(), c.revert(), c.unshield(), c.unpin(), c.busy(), c.anew(), c.withdrawals(), c.install(), c.preflight(), c.probe(), c.exchange(), c.mark())
+	root.AddCommand(version.Command("", version.Protocols{Current: wire.Protocol, Oldest: wire.OldestProtocol, Wire: wire.Version}))
 	return root
 }
 
@@ -143,7 +146,7 @@ func (c *commands) options(cmd *cobra.Command) (agent.Options, error) {
 		c.limits.Alone += rand.N(c.limits.Alone / 4)
 	}
 	o, err := c.host()
-	o.Folder, o.Version, o.Limits, o.VerifyWithin = c.folder, agent.Version, c.limits, c.verifyWithin
+	o.Folder, o.Version, o.Limits, o.VerifyWithin = c.folder, version.String(), c.limits, c.verifyWithin
 	o.BundleCache = c.bundleCache
 	if o.Replaceable = c.replaceable; c.folder.State == agent.DefaultState || cmd.Flags().Changed("metrics") {
 		o.Metrics = c.metrics // a second agent on the host would overwrite it
@@ -165,16 +168,6 @@ func (c *commands) run() *cobra.Command {
 				return err
 			}
 			return a.Run(cmd.Context())
-		},
-	}
-}
-
-func (c *commands) version() *cobra.Command {
-	return &cobra.Command{
-		Use: "version", Short: "Print the version", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "afloat-agent %s (wire %d)\nprotocol %d\n", agent.Version, wire.Version, wire.Protocol)
-			return err
 		},
 	}
 }

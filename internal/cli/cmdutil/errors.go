@@ -8,9 +8,6 @@ import (
 	"io"
 )
 
-// Version is what `afloat --version` prints; the Makefile sets it at link time.
-var Version = "dev"
-
 // Exit codes that several commands share.
 const (
 	ExitRefused   = 2 // a change cannot be live patched, or a check fails

@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/base/version"
 	"github.com/afloat-project/afloat/internal/model/cve"
 )
 
@@ -15,7 +15,7 @@ func scannerList(w io.Writer, format string, d *cve.Data, groups []cve.Group, no
 	if format == "openvex" {
 		enc := json.NewEncoder(w)
 		enc.SetIndent("", "  ")
-		return enc.Encode(d.NewVEX(groups, cmdutil.Version, now))
+		return enc.Encode(d.NewVEX(groups, version.String(), now))
 	}
 	for _, r := range d.Judge(groups) {
 		if !r.Settled() {

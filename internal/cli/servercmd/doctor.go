@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/version"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/doctor"
@@ -65,7 +66,7 @@ const lookLimit = 10 * time.Second
 func examined(ctx context.Context, c *cmdutil.Client, state string) doctor.Facts {
 	f := doctor.Facts{}
 	if c.Local() {
-		f.Here = &doctor.Here{ClockKept: vitals.ClockKept(), Installed: cmdutil.Version}
+		f.Here = &doctor.Here{ClockKept: vitals.ClockKept(), Installed: version.String()}
 	}
 	var v api.Vitals
 	err := c.Get(ctx, api.PathVitals, nil, &v)

@@ -24,6 +24,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/flags"
 	"github.com/afloat-project/afloat/internal/base/hook"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/version"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/bundle"
@@ -165,7 +166,7 @@ func (o *serverOptions) config() (c server.Config, roles operatorapi.Roles, err 
 			return c, nil, fmt.Errorf("cannot use --provider: %w", err)
 		}
 	}
-	c = server.Config{Dir: o.state, Provider: o.provider, Console: o.console, NATSListen: o.nats, Advertise: o.advertise, Version: cmdutil.Version,
+	c = server.Config{Dir: o.state, Provider: o.provider, Console: o.console, NATSListen: o.nats, Advertise: o.advertise, Version: version.String(),
 		Log: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))}
 	if len(o.cluster.URLs) > 0 {
 		c.Cluster = &o.cluster

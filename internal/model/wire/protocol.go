@@ -19,6 +19,9 @@ import (
 // signature covers what was sent.
 const Protocol = 3
 
+// OldestProtocol is the oldest protocol that this build accepts from a peer.
+const OldestProtocol = 1
+
 // HeaderProtocol names the header that carries Protocol.
 const HeaderProtocol = "Afloat-Protocol"
 
