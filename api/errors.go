@@ -1,5 +1,10 @@
 package api
 
+import (
+	"errors"
+	"fmt"
+)
+
 // ErrorResponse is the body of every response whose status is not 200.
 type ErrorResponse struct {
 	// Error is text that describes what went wrong.
@@ -10,10 +15,43 @@ type ErrorResponse struct {
 	Partial bool `json:"partial,omitempty"`
 }
 
-// IDRequest names the object of an operation that needs no other arguments.
-type IDRequest struct {
-	// ID is the object's ID, or its name where the operation accepts one.
-	ID string `json:"id"`
-	// Reason is recorded in the audit log.
-	Reason string `json:"reason,omitempty"`
+// StatusError is a request that the server, or a proxy in front of it, rejected or could not complete.
+type StatusError struct {
+	// Status is the HTTP status code.
+	Status int
+	// Message describes what went wrong.
+	Message string
+	// Hint suggests the next step. It may be empty.
+	Hint string
+	// Partial is set if part of the request was carried out. Message names the part.
+	Partial bool
 }
+
+// Error returns the message.
+func (e *StatusError) Error() string { return e.Message }
+
+// ConnectionError is a request that got no response. If the connection broke after the request
+// was sent, the server may have carried it out.
+type ConnectionError struct {
+	// Address is the path of the socket or the URL of the server.
+	Address string
+	Err     error
+}
+
+// Error returns the address and the cause.
+func (e *ConnectionError) Error() string {
+	return fmt.Sprintf("cannot reach the server at %s: %v", e.Address, e.Err)
+}
+
+// Unwrap returns the cause.
+func (e *ConnectionError) Unwrap() error { return e.Err }
+
+// Errors to test for with [errors.Is].
+var (
+	// ErrInvalidURL is a server URL that does not have the form https://HOST[:PORT].
+	ErrInvalidURL = errors.New("invalid server URL")
+	// ErrUntrustedServer is a server whose CA is not the one that the API key pins.
+	ErrUntrustedServer = errors.New("cannot trust the server")
+	// ErrResponseTooLarge is a response that exceeds [Client.MaxResponseBytes].
+	ErrResponseTooLarge = errors.New("the response is too large")
+)
