@@ -28,7 +28,7 @@ func (s *Server) NewAccess(ctx context.Context, who audit.Actor, a enrol.Access,
 	return key, a, s.act(ctx, who, "access.create", a.ID, func() (string, error) {
 		err := s.store.AddAccess(ctx, a)
 		if err == nil {
-			s.keys.Store(a.ID, a)
+			s.SetKey(a)
 		}
 		return fmt.Sprintf("%s, %s, hosts %s, until %s", a.Name, a.Role, cmp.Or(a.Select, "all"), a.Expires.Format(time.RFC3339)), err
 	})
@@ -44,9 +44,9 @@ func (s *Server) RevokeAccess(ctx context.Context, who audit.Actor, id string) e
 		return refuse("afloat access list shows their ids", "cannot revoke key: %q is no id of one", id)
 	}
 	return s.act(ctx, who, "access.revoke", id, func() (string, error) {
-		if a, ok := s.key(id); ok { // whatever the store makes of it, it opens nothing any more
+		if a, ok := s.Key(id); ok { // whatever the store makes of it, it opens nothing any more
 			a.Revoked = true
-			s.keys.Store(id, a)
+			s.SetKey(a)
 		}
 		err := s.store.ChangeAccess(ctx, id, func(a enrol.Access) enrol.Access { a.Revoked = true; return a })
 		if errors.Is(err, store.ErrNotFound) {
@@ -77,32 +77,14 @@ func (s *Server) AllAccess(ctx context.Context) ([]enrol.Access, error) {
 func (s *Server) loadKeys(ctx context.Context) error {
 	all, err := s.store.AllAccess(ctx)
 	for _, a := range all {
-		s.keys.Store(a.ID, a)
+		s.SetKey(a)
 	}
 	return err
 }
 
-func (s *front) key(id string) (enrol.Access, bool) {
-	a, ok := s.keys.Load(id)
-	if !ok {
-		return enrol.Access{}, false
-	}
-	return a.(enrol.Access), true
-}
-
-// keyIn is the id of the key that is among the protocols of a handshake, "" for none.
-func (s *front) keyIn(protocols []string) string {
-	for _, p := range protocols {
-		if a, ok := s.key(enrol.GreetingOf(p)); ok && a.Greets(p, time.Now()) {
-			return a.ID
-		}
-	}
-	return ""
-}
-
 // Opened is what a key lets its holder do.
 func (s *Server) Opened(key wire.Token) (enrol.Access, error) {
-	a, ok := s.key(key.ID)
+	a, ok := s.Key(key.ID)
 	if !ok {
 		return a, refuse("", "this server knows no such key")
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/statedir"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 
@@ -86,22 +87,23 @@ func (s *Server) copyTo(ctx context.Context, dir string) error {
 	if err := errors.Join(s.recorder.flush(ctx), s.brake.saveHere()); err != nil { // a new leader knows of a stop from the cluster alone
 		return err
 	}
-	to := &front{cfg: Config{Dir: dir, NATSListen: "127.0.0.1:0", Log: s.log}, log: s.log, identity: s.identity}
-	if err := to.openDirs(); err != nil {
+	to, err := statedir.Open(dir)
+	if err != nil {
 		return err
 	}
-	defer to.close()
-	if err := to.fill(ctx, s.storage, func(string, uint64) {}); err != nil {
+	defer to.Close()
+	to.Identity = s.identity
+	if err := to.Fill(ctx, s.storage, s.log, func(string, uint64) {}); err != nil {
 		return err
 	}
 	for _, name := range []string{"identity.json", stopName, headKept} {
-		if data, err := s.roots[0].ReadFile(name); err == nil {
-			if err := enrol.WriteFile(to.roots[0], name, data); err != nil {
+		if data, err := s.dir.Root.ReadFile(name); err == nil {
+			if err := enrol.WriteFile(to.Root, name, data); err != nil {
 				return err
 			}
 		} else if !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
 	}
-	return s.store.CopyBundles(ctx, to.roots[1])
+	return s.store.CopyBundles(ctx, to.Bundles)
 }

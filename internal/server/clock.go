@@ -150,5 +150,5 @@ func (o *owner) date(now time.Time) {
 	o.calendar = plan.Calendar{Ahead: ahead, Sure: now.Add(unsure), Why: why}
 	o.view.Dated(o.calendar)
 	o.log.Warn("clock was set", "by", by, "way", way)
-	o.server.recorder.note(note{entries: []audit.Entry{{Who: serverActor(), What: "server.clock", Target: way, Outcome: audit.Done, Reason: why}}})
+	o.server.recorder.note(note{entries: []audit.Entry{{Who: audit.ServerActor(), What: "server.clock", Target: way, Outcome: audit.Done, Reason: why}}})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/shards"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/store"
+	"github.com/afloat-project/afloat/internal/server/task"
 )
 
 // boardLimit bounds one errand to the board.
@@ -27,7 +28,7 @@ type courier struct {
 // exchange keeps in touch with the other shards until ctx ends.
 func (s *Server) exchange(ctx context.Context) {
 	c := &courier{server: s, board: *s.shard.board.Load()}
-	for again := true; again; again = rest(ctx, time.Second) {
+	for again := true; again; again = task.Sleep(ctx, time.Second) {
 		trouble := wire.Line(c.visit(ctx).Error(), shards.MaxReason)
 		if trouble != c.board.Trouble && ctx.Err() == nil {
 			s.log.Error("cut off from the other shards", "err", trouble)

@@ -2,10 +2,7 @@ package server
 
 import (
 	"strings"
-	"sync/atomic"
 	"testing"
-
-	"github.com/nats-io/nats.go"
 
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -15,15 +12,6 @@ import (
 // TestDeafServerBlamesNoHost: after it dropped what hosts sent, their silence
 // counts anew, and nobody is admitted of whom nothing was heard since.
 func TestDeafServerBlamesNoHost(t *testing.T) {
-	var deaf atomic.Bool
-	l := &line{waiting: make(chan *nats.Msg, 1), deaf: &deaf}
-	l.offer(&nats.Msg{})
-	if deaf.Load() {
-		t.Error("deaf with room left")
-	}
-	if l.offer(&nats.Msg{}); !deaf.Load() {
-		t.Error("a message was dropped and nobody knows")
-	}
 
 	s := start(t, t.TempDir(), nil)
 	g, _ := s.readyForRollout(t)

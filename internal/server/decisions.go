@@ -14,7 +14,7 @@ import (
 func auditsOf(event uint64, r state.Record) []audit.Entry {
 	out := decisions(r)
 	for i := range out {
-		out[i].Who, out[i].Outcome, out[i].Key = serverActor(), audit.Done, place{event, i + 1}.key()
+		out[i].Who, out[i].Outcome, out[i].Key = audit.ServerActor(), audit.Done, place{event, i + 1}.key()
 	}
 	return out
 }

@@ -45,7 +45,7 @@ func (s *Server) provenEpoch(ctx context.Context, id fleet.HostID, request []byt
 		err = fmt.Errorf("epoch %d was signed with this server's key, and not by a server: the key was stolen", d.Epoch)
 	}
 	if err != nil {
-		s.recorder.refused(audit.Entry{Who: hostActor(string(id)), What: "host.epoch", Target: string(id), Reason: err.Error()})
+		s.recorder.refused(audit.Entry{Who: audit.HostActor(string(id)), What: "host.epoch", Target: string(id), Reason: err.Error()})
 		return 0
 	}
 	return d.Epoch
@@ -98,7 +98,7 @@ func (o *owner) raised(epoch, to uint64, now time.Time, err error) error {
 // aheadTooOften says that a host claims ever higher generations than it was told:
 // each one would be a record in the log.
 func (o *owner) aheadTooOften(id fleet.HostID, generation uint64, now time.Time) bool {
-	if generation <= max(o.state.Desired(id).Generation, 1) || o.server.intake.generations.Take(string(id), 1, now) {
+	if generation <= max(o.state.Desired(id).Generation, 1) || o.server.Quotas.Generations.Take(string(id), 1, now) {
 		return false
 	}
 	o.log.Warn("host claims generations that nobody ordered: its report is left out", "host", id, "generation", generation)

@@ -14,6 +14,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/edge"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
@@ -52,7 +53,7 @@ func (s *Server) Lock(ctx context.Context, c LockClient) error {
 	if err != nil || held {
 		return err
 	}
-	return s.act(ctx, hostActor(string(id)), "host.lock", string(id), func() (string, error) {
+	return s.act(ctx, audit.HostActor(string(id)), "host.lock", string(id), func() (string, error) {
 		at := time.Now().UTC()
 		return "group " + c.Group, s.changeHost(ctx, id, func(r *enrol.Registration) {
 			if r.Locked.IsZero() {
@@ -68,7 +69,7 @@ func (s *Server) Unlock(ctx context.Context, c LockClient) error {
 	if err != nil {
 		return err
 	}
-	_, err = s.takeBack(ctx, hostActor(string(id)), id, "group "+c.Group)
+	_, err = s.takeBack(ctx, audit.HostActor(string(id)), id, "group "+c.Group)
 	return err
 }
 
@@ -106,7 +107,7 @@ func (s *Server) lockClient(ctx context.Context, c LockClient) (fleet.HostID, er
 		reg, err = s.desk.LockClient(ctx, c.Token, c.ID, time.Now())
 	}
 	if r, ok := errors.AsType[*enrol.RefusedError](err); ok {
-		s.recorder.refused(audit.Entry{Who: strangerActor(HostOf(c.From.String())), What: "host.lock", Target: "token " + c.Token.ID, Reason: r.Reason})
+		s.recorder.refused(audit.Entry{Who: audit.StrangerActor(edge.HostOf(c.From.String())), What: "host.lock", Target: "token " + c.Token.ID, Reason: r.Reason})
 		return "", &LockError{LockStranger, r.Reason}
 	}
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 	"github.com/afloat-project/afloat/internal/server/store"
+	"github.com/afloat-project/afloat/internal/server/task"
 )
 
 // written are the newest values of keys that have changed in the store, whoever wrote them.
@@ -39,7 +40,7 @@ func (w *written[K, V]) take() (all map[K]V) {
 // that froze, or one whose answer was lost. Else they would take effect at the next failover.
 func (s *Server) reconcile(ctx context.Context) {
 	m := s.member
-	for rest(ctx, time.Second) {
+	for task.Sleep(ctx, time.Second) {
 		hosts, bundles := m.hosts.take(), m.bundles.take()
 		if len(hosts)+len(bundles) == 0 || tell(ctx, s, func(o *owner) { o.dropKnown(hosts, bundles) }) != nil {
 			continue

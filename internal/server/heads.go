@@ -103,7 +103,7 @@ func (r *recorder) end() audit.Head {
 // ownWitness keeps the last head beside the store, for the next start.
 func (s *Server) ownWitness() Witness {
 	return Witness{headKept, func(_ context.Context, line string) error {
-		return enrol.WriteFile(s.roots[0], headKept, []byte(line+"\n"))
+		return enrol.WriteFile(s.dir.Root, headKept, []byte(line+"\n"))
 	}}
 }
 
@@ -137,7 +137,7 @@ func (s *Server) testify(ctx context.Context, w Witness) {
 
 // checkHead records it when the chain has lost what the last start had seen of it.
 func (s *Server) checkHead(ctx context.Context) error {
-	f, err := s.roots[0].Open(headKept)
+	f, err := s.dir.Root.Open(headKept)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -165,7 +165,7 @@ func (s *Server) checkHead(ctx context.Context) error {
 		return nil
 	}
 	s.log.Error("the audit trail was cut or changed", "why", why)
-	return s.recorder.record(ctx, audit.Entry{Who: serverActor(), What: audit.WhatCut, Outcome: audit.Failed, Reason: why})
+	return s.recorder.record(ctx, audit.Entry{Who: audit.ServerActor(), What: audit.WhatCut, Outcome: audit.Failed, Reason: why})
 }
 
 // differs says that the record at a head is another one by now.

@@ -129,12 +129,12 @@ func TestProofsAreCounted(t *testing.T) {
 		if s.Grants(remote.String()) {
 			granted++
 		}
-		s.returned("thief", remote)
+		s.Returned("thief", remote)
 	}
 	if granted == 5000 {
 		t.Error("one host's address is never turned down")
 	}
-	s.returned("honest", remote)
+	s.Returned("honest", remote)
 	if !s.Grants(remote.String()) {
 		t.Error("another host at that address gets nothing back")
 	}
@@ -145,9 +145,9 @@ func TestProofsAreCounted(t *testing.T) {
 func TestStartReadsLittle(t *testing.T) {
 	s := start(t, t.TempDir(), nil)
 	last := place{event: 7, entry: 2}
-	check(t, s.recorder.record(t.Context(), audit.Entry{Who: serverActor(), What: "test", Outcome: audit.Done, Key: last.key()}))
+	check(t, s.recorder.record(t.Context(), audit.Entry{Who: audit.ServerActor(), What: "test", Outcome: audit.Done, Key: last.key()}))
 	for range 2*maxKeys + 100 {
-		check(t, s.recorder.record(t.Context(), audit.Entry{Who: serverActor(), What: "test", Outcome: audit.Done}))
+		check(t, s.recorder.record(t.Context(), audit.Entry{Who: audit.ServerActor(), What: "test", Outcome: audit.Done}))
 	}
 	r := &recorder{trail: s.store.Audit, log: s.log, head: audit.Head{Seq: s.recorder.end().Seq - maxKeys}}
 	check(t, r.catchUp(t.Context()))

@@ -16,7 +16,9 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/statedir"
 	"github.com/afloat-project/afloat/internal/server/store"
+	"github.com/afloat-project/afloat/internal/server/task"
 )
 
 // Member is one of several servers on a NATS cluster. All of them hold connections of
@@ -49,10 +51,10 @@ func JoinCluster(ctx context.Context, cfg Config) (*Member, error) {
 }
 
 func (m *Member) open(ctx context.Context) (err error) {
-	if m.relay.node, err = processName(m.roots[0]); err != nil {
+	if m.relay.node, err = processName(m.dir.Root); err != nil {
 		return err
 	}
-	if m.relay.hosts, err = m.embedded.ConnectFleet(); err != nil {
+	if m.relay.hosts, err = m.NATS.ConnectFleet(); err != nil {
 		return err
 	}
 	if m.relay.cluster, err = m.cfg.Cluster.Dial(m.relay.node, m.log); err != nil {
@@ -60,7 +62,7 @@ func (m *Member) open(ctx context.Context) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	m.store, err = store.Open(ctx, m.relay.cluster, store.Options{Shared: true, Replicas: m.cfg.Cluster.Replicas, Bundles: m.roots[1]})
+	m.store, err = store.Open(ctx, m.relay.cluster, store.Options{Shared: true, Replicas: m.cfg.Cluster.Replicas, Bundles: m.dir.Bundles})
 	if err != nil {
 		return err
 	}
@@ -73,7 +75,7 @@ func (m *Member) open(ctx context.Context) (err error) {
 	if err := m.store.Claim(ctx, m.identity.Name()); err != nil {
 		return err
 	}
-	if err := m.mark(ctx); err != nil { // without --nats it would begin an empty fleet under the same keys
+	if err := m.dir.MarkMoved(ctx); err != nil { // without --nats it would begin an empty fleet under the same keys
 		return err
 	}
 	m.peers = newPeers()
@@ -83,7 +85,7 @@ func (m *Member) open(ctx context.Context) (err error) {
 // found refuses to begin an empty fleet under keys whose store is on another cluster.
 func (m *Member) found(ctx context.Context) error {
 	owner, _, err := m.store.Owner(ctx)
-	if err == nil && owner == "" && m.has(MovedName) && !m.has(ownStore) { // with that, a move was cut off before its claim
+	if err == nil && owner == "" && m.dir.Has(statedir.MovedName) && !m.dir.Has(statedir.OwnStore) { // with that, a move was cut off before its claim
 		return &MovedError{"this server's fleet is on a cluster, and this one has none", "look at --nats and --nats-creds; if the cluster has lost it: afloat restore, then afloat cluster move"}
 	}
 	return err
@@ -112,16 +114,16 @@ func (m *Member) Run(ctx context.Context, lead func(context.Context, *Server) er
 	select {
 	case <-known:
 	case <-ctx.Done():
-		return endOf(ctx)
+		return task.Cause(ctx)
 	}
-	if err := errors.Join(m.relay.subscribe(m.intake), m.accept()); err != nil {
+	if err := errors.Join(m.relay.subscribe(m.Quotas), m.Accept()); err != nil {
 		return fmt.Errorf("run server: %w", err)
 	}
-	wg.Go(func() { m.guard(ctx, m.refused) })
+	wg.Go(func() { m.Guard(ctx, m.refused) })
 	wg.Go(func() { m.beat(ctx) })
 	wg.Go(func() { m.letGo(ctx) })
 	wg.Go(func() {
-		for rest(ctx, contendEvery) {
+		for task.Sleep(ctx, contendEvery) {
 			_ = m.handOverWaiting(ctx, m.store) // tried again
 		}
 	})
@@ -132,15 +134,7 @@ func (m *Member) Run(ctx context.Context, lead func(context.Context, *Server) er
 		wg.Go(func() { m.watchLead(ctx) })
 	}
 	<-ctx.Done()
-	return endOf(ctx)
-}
-
-// endOf is why a server ended, nil if it was told to.
-func endOf(ctx context.Context) error {
-	if cause := context.Cause(ctx); !errors.Is(cause, context.Canceled) {
-		return fmt.Errorf("run server: %w", cause)
-	}
-	return nil
+	return task.Cause(ctx)
 }
 
 func (m *Member) refused(e audit.Entry) {
@@ -164,7 +158,7 @@ func (m *Member) contend(ctx context.Context, lead func(context.Context, *Server
 		lease, err := m.store.Lead(ctx, m.relay.node, sharedTTL)
 		if held, ok := errors.AsType[*store.HeldError](err); ok {
 			m.follow(held.Leader)
-			_ = handOverBrake(ctx, m.roots[0], m.store) // tried again at the next tick
+			_ = handOverBrake(ctx, m.dir.Root, m.store) // tried again at the next tick
 			continue
 		}
 		if err == nil {
@@ -173,14 +167,14 @@ func (m *Member) contend(ctx context.Context, lead func(context.Context, *Server
 		}
 		if err != nil && ctx.Err() == nil {
 			m.log.Warn("this server does not lead", "err", err)
-			rest(ctx, time.Second) // another one may do better
+			task.Sleep(ctx, time.Second) // another one may do better
 		}
 	}
 }
 
 // watchLead is contend for a gateway, which never leads: its line to the store is thin.
 func (m *Member) watchLead(ctx context.Context) {
-	for again := true; again; again = rest(ctx, time.Second) {
+	for again := true; again; again = task.Sleep(ctx, time.Second) {
 		if l, err := m.store.Leader(ctx); err == nil { // else it is cut off, and has said so
 			m.follow(l)
 		}
@@ -238,7 +232,7 @@ func keeping(ctx context.Context, lease *store.Lease, do func(context.Context) e
 	defer wg.Wait()
 	defer stop()
 	wg.Go(func() {
-		for rest(ctx, lease.TTL()/3) {
+		for task.Sleep(ctx, lease.TTL()/3) {
 			_ = lease.Renew(ctx) // if it is lost, the first entry of this epoch says so
 		}
 	})
@@ -264,7 +258,7 @@ const (
 
 // beat passes on heartbeats, and tells the other servers of this one.
 func (m *Member) beat(ctx context.Context) {
-	for rest(ctx, beatEvery) {
+	for task.Sleep(ctx, beatEvery) {
 		m.relay.send()
 		m.peers.tell(m.relay.cluster, m.self())
 	}
@@ -273,7 +267,7 @@ func (m *Member) beat(ctx context.Context) {
 // watchCluster looks how the cluster is, until ctx ends or the fleet has left it: hosts would
 // stay here for good.
 func (m *Member) watchCluster(ctx context.Context) error {
-	for rest(ctx, 3*time.Second) {
+	for task.Sleep(ctx, 3*time.Second) {
 		m.trouble.Store(m.store.Trouble(ctx))
 		if _, abandoned, _ := m.store.Owner(ctx); abandoned { // an error is trouble
 			return store.ErrAbandoned
@@ -291,11 +285,11 @@ func (m *Member) Trouble() string {
 // letGo sends hosts to other servers while this one is cut off from the cluster.
 func (m *Member) letGo(ctx context.Context) {
 	since := time.Now()
-	for rest(ctx, time.Second) {
+	for task.Sleep(ctx, time.Second) {
 		if m.relay.cluster.IsConnected() {
 			since = time.Now()
 		} else if time.Since(since) > alone {
-			m.embedded.Empty()
+			m.NATS.Empty()
 		}
 	}
 }
@@ -305,7 +299,7 @@ func (m *Member) letGo(ctx context.Context) {
 func (m *Member) followHosts(ctx context.Context, known chan struct{}) error {
 	revoked, told := map[string]time.Time{}, -1
 	return m.store.FollowHosts(ctx, func(reg enrol.Registration) {
-		m.belongs(reg)
+		m.Belongs(reg)
 		m.hosts.note(reg.Host, reg)
 		if !reg.Revoked.IsZero() && !reg.Agentless() {
 			revoked[reg.NKey] = reg.Revoked
@@ -318,7 +312,7 @@ func (m *Member) followHosts(ctx context.Context, known chan struct{}) error {
 			defer close(known)
 		}
 		told = len(revoked)
-		return m.embedded.Revoke(maps.Clone(revoked))
+		return m.NATS.Revoke(maps.Clone(revoked))
 	})
 }
 

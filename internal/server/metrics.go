@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/metrics"
+	"github.com/afloat-project/afloat/internal/server/task"
 )
 
 // measureEvery is how often the metrics store is asked for what is new.
@@ -58,7 +59,7 @@ func (s *Server) measure(ctx context.Context) {
 // measureOne turns a panic over an outside service's response into a hold of that rollout.
 func (s *Server) measureOne(ctx context.Context, meter *metrics.Meter, m measured, asked policy.Metric, now time.Time) (out gate.Metric) {
 	hosts, now := m.byWallClock(asked, now)
-	if err := recovered(s.log, func() { out = meter.Look(ctx, m.id, asked, hosts, now) }); err != nil {
+	if err := task.Recover(s.log, func() { out = meter.Look(ctx, m.id, asked, hosts, now) }); err != nil {
 		return gate.Metric{Unknown: err.Error()}
 	}
 	return out

@@ -111,7 +111,7 @@ func (a *announcer) save() error {
 		defer cancel()
 		return a.store.Keep(ctx, a.name, data)
 	}
-	return enrol.WriteFile(a.roots[0], a.name+".json", data)
+	return enrol.WriteFile(a.dir.Root, a.name+".json", data)
 }
 
 // kept is what save has kept, in the state directory or for all servers; nil for nothing.
@@ -121,7 +121,7 @@ func (a *announcer) kept() ([]byte, error) {
 		defer cancel()
 		return a.store.Kept(ctx, a.name)
 	}
-	data, err := fs.ReadFile(a.roots[0].FS(), a.name+".json")
+	data, err := fs.ReadFile(a.dir.Root.FS(), a.name+".json")
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

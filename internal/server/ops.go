@@ -3,7 +3,6 @@ package server
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -20,6 +19,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/apiconv"
+	"github.com/afloat-project/afloat/internal/server/edge"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
@@ -71,48 +71,26 @@ func (s *Server) Note(ctx context.Context, who audit.Actor, what, target string)
 	return s.act(ctx, who, what, target, func() (string, error) { return "", nil })
 }
 
-// TLS is the configuration of every listener of this server.
-func (s *front) TLS() *tls.Config {
-	conf := s.identity.CA().TLS(append([]string{"localhost", "127.0.0.1", "::1"}, s.cfg.Advertise...))
-	met := conf.Clone()
-	conf.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		end, mark, err := s.greet(hello, conf)
-		if err != nil {
-			return nil, err
-		}
-		own := met.Clone()
-		if mark != "" {
-			own.WrapSession = marking(conf, mark)
-		}
-		own.VerifyConnection = func(tls.ConnectionState) error { end(); return nil } // all is computed
-		return own, nil
-	}
-	return conf
-}
-
-// Room is how many connections the listeners may hold.
-func (s *front) Room() Room { return s.room }
-
 // Join answers a host that redeems a token; remote is where it came from.
 func (s *Server) Join(ctx context.Context, req wire.JoinRequest, remote net.Addr) (wire.JoinReply, error) {
 	reply, reg, err := s.desk.Join(ctx, req, time.Now())
 	if r, ok := errors.AsType[*enrol.RefusedError](err); ok {
-		s.recorder.refused(audit.Entry{Who: strangerActor(HostOf(remote.String())), What: "host.join",
+		s.recorder.refused(audit.Entry{Who: audit.StrangerActor(edge.HostOf(remote.String())), What: "host.join",
 			Target: "token " + req.TokenID, Reason: r.Reason})
 		return reply, refuse("", "%s", r.Reason)
 	}
 	if err != nil {
 		return reply, err
 	}
-	s.returned(reg.Host, remote)
+	s.Returned(reg.Host, remote)
 	return reply, s.admitted(ctx, reg, req.TokenID, remote)
 }
 
 // admitted notes a host that has joined. It may join again with the same key, as its
 // answer was lost: that is one entry in the audit trail.
 func (s *Server) admitted(ctx context.Context, reg enrol.Registration, token string, remote net.Addr) error {
-	err := s.recorder.record(ctx, audit.Entry{Who: hostActor(string(reg.Host)), What: "host.join", Outcome: audit.Done, Key: "join/" + string(reg.Host),
-		Target: "token " + token, Reason: fmt.Sprintf("%s from %s, mode %s", reg.Name, HostOf(remote.String()), reg.Mode)})
+	err := s.recorder.record(ctx, audit.Entry{Who: audit.HostActor(string(reg.Host)), What: "host.join", Outcome: audit.Done, Key: "join/" + string(reg.Host),
+		Target: "token " + token, Reason: fmt.Sprintf("%s from %s, mode %s", reg.Name, edge.HostOf(remote.String()), reg.Mode)})
 	if err != nil {
 		return err
 	}
@@ -132,12 +110,12 @@ func (s *Server) Nonce() wire.Nonce { return s.desk.Nonce(time.Now()) }
 func (s *Server) Renew(ctx context.Context, req wire.RenewRequest, remote net.Addr) (wire.RenewReply, error) {
 	reply, err := s.desk.Renew(ctx, req, time.Now())
 	if r, ok := errors.AsType[*enrol.RefusedError](err); ok {
-		s.recorder.refused(audit.Entry{Who: strangerActor(HostOf(remote.String())), What: "host.renew",
+		s.recorder.refused(audit.Entry{Who: audit.StrangerActor(edge.HostOf(remote.String())), What: "host.renew",
 			Target: string(req.Host), Reason: r.Reason})
 		return reply, refuse("", "%s", r.Reason)
 	}
 	if err == nil {
-		s.returned(req.Host, remote)
+		s.Returned(req.Host, remote)
 		reply.Servers = s.serversFor(ctx, req.Host)
 	}
 	return reply, err

@@ -163,7 +163,7 @@ func (o *owner) loadHosts(ctx context.Context) error {
 // enrol tells the view, and the listeners, who the host is.
 func (o *owner) enrol(h *host) {
 	h.labels = o.server.labelsOf(h.reg)
-	o.server.belongs(h.reg)
+	o.server.Belongs(h.reg)
 	if !h.reg.Revoked.IsZero() {
 		o.server.uses.Free(h.reg)
 		o.view.Forget(h.reg.Host)
@@ -321,7 +321,7 @@ func (s *Server) bar(revoked map[string]time.Time) error {
 	if s.member != nil {
 		return nil
 	}
-	return s.embedded.Revoke(revoked)
+	return s.NATS.Revoke(revoked)
 }
 
 func (o *owner) revoked() map[string]time.Time {

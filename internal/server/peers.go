@@ -115,16 +115,16 @@ func (p *peers) addresses(host fleet.Labels, now time.Time) *wire.Servers {
 
 // self is what this server tells the others.
 func (m *Member) self() api.Peer {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return api.Peer{Node: m.relay.node, HTTPS: m.httpsURLs, NATS: natsURLs(m.cfg.Advertise, m.natsAddr),
-		Connected: m.embedded.Connections(), Version: m.cfg.Version, Gateway: m.cfg.Gateway.String(), Provider: m.cfg.Provider != ""}
+	https, nats := m.Addresses()
+	return api.Peer{Node: m.relay.node, HTTPS: https, NATS: nats,
+		Connected: m.NATS.Connections(), Version: m.cfg.Version, Gateway: m.cfg.Gateway.String(), Provider: m.cfg.Provider != ""}
 }
 
 // addresses are where a host that joins finds the servers.
 func (s *Server) addresses(reg enrol.Registration) []string {
 	if s.member == nil {
-		return natsURLs(s.cfg.Advertise, s.NATSAddr())
+		_, nats := s.Addresses()
+		return nats
 	}
 	return s.member.peers.addresses(s.labelsOf(reg), time.Now()).NATS
 }
@@ -154,7 +154,8 @@ func (s *Server) others(host fleet.Labels) *wire.Servers {
 // serversFor is others for a host that may know of servers that are no more.
 func (s *Server) serversFor(ctx context.Context, id fleet.HostID) *wire.Servers {
 	if s.member == nil {
-		return &wire.Servers{HTTPS: []string{s.URL()}, NATS: natsURLs(s.cfg.Advertise, s.NATSAddr())}
+		_, nats := s.Addresses()
+		return &wire.Servers{HTTPS: []string{s.URL()}, NATS: nats}
 	}
 	reg, err := s.store.Host(ctx, id)
 	if err != nil {

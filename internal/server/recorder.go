@@ -201,15 +201,6 @@ func (r repeats) add(key string, window time.Duration, now time.Time) bool {
 	return true
 }
 
-// hostActor and serverActor name who acted.
-func hostActor(id string) audit.Actor { return audit.Actor{Kind: audit.ActorHost, Name: id} }
-
-func serverActor() audit.Actor { return audit.Actor{Kind: audit.ActorServer} }
-
-func strangerActor(remote string) audit.Actor {
-	return audit.Actor{Kind: audit.ActorStranger, Name: remote}
-}
-
 // onRefused records what another server of the cluster has refused.
 func (s *Server) onRefused(_ context.Context, m *nats.Msg) {
 	var e audit.Entry
@@ -218,15 +209,6 @@ func (s *Server) onRefused(_ context.Context, m *nats.Msg) {
 		return
 	}
 	s.recorder.refused(e)
-}
-
-// violated is what NATS refused a client.
-func violated(v store.Violation) audit.Entry {
-	who := strangerActor(HostOf(v.Remote))
-	if v.Host != "" {
-		who = hostActor(string(v.Host))
-	}
-	return audit.Entry{Who: who, What: "nats." + v.What, Target: v.Detail, Reason: "not allowed by the host's credentials"}
 }
 
 // Audit returns the chain's records after seq, at most limit of them.

@@ -1,33 +1,19 @@
 package server
 
 import (
-	"context"
 	"fmt"
-	"log/slog"
-	"runtime/debug"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/control"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/server/task"
 )
 
-// recovered calls fn, and logs and returns a panic as an error.
-func recovered(log *slog.Logger, fn func()) (err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			log.Error("internal error", "panic", p, "stack", string(debug.Stack()))
-			err = fmt.Errorf("internal error: %v (the server log has the stack trace)", p)
-		}
-	}()
-	fn()
-	return nil
-}
-
-// safely is recovered for the event loop, whose index a panic may leave half updated.
+// safely is task.Recover for the event loop, whose index a panic may leave half updated.
 func (o *owner) safely(fn func()) error {
-	err := recovered(o.log, fn)
+	err := task.Recover(o.log, fn)
 	if err != nil {
 		o.view.Reset()
 	}
@@ -78,20 +64,4 @@ func (o *owner) statusOf(id string, now time.Time) (st explain.Status, found, wh
 		return explain.Degraded(r, err.Error()), true, false
 	}
 	return st, true, true
-}
-
-// restartDelay is the pause before a background loop starts again.
-const restartDelay = 10 * time.Second
-
-// supervise runs a background loop until ctx ends. It starts the loop again after a
-// panic, and after a return, which follows from a panic in one of its queries.
-func (s *Server) supervise(ctx context.Context, loop func(context.Context)) {
-	for {
-		_ = recovered(s.log, func() { loop(ctx) })
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(restartDelay):
-		}
-	}
 }

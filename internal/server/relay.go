@@ -14,6 +14,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/ingress"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 
@@ -73,7 +74,7 @@ func (r *relay) up(m *nats.Msg) {
 		r.refused(elsewhere(id, m.Reply))
 		return
 	case leader == nil:
-		later(m, noLeader)
+		ingress.RetryAfter(m, noLeader)
 		return
 	}
 	on := &nats.Msg{Subject: toLeader(leader.Term) + m.Subject, Header: m.Header, Data: m.Data}
@@ -81,7 +82,7 @@ func (r *relay) up(m *nats.Msg) {
 		on.Reply = backPrefix + r.node + "." + m.Reply
 	}
 	if r.cluster.PublishMsg(on) != nil {
-		later(m, noLeader)
+		ingress.RetryAfter(m, noLeader)
 	}
 }
 
@@ -144,14 +145,19 @@ func (r *relay) back(m *nats.Msg) {
 func (r *relay) down(m *nats.Msg) { _ = r.hosts.Publish(m.Subject, m.Data) }
 
 // subscribe connects both sides.
-func (r *relay) subscribe(in *intake) error {
+func (r *relay) subscribe(in *ingress.Quotas) error {
+	up := func(m *nats.Msg) {
+		if in.Admit(m) {
+			r.up(m)
+		}
+	}
 	for _, s := range []struct {
 		nc      *nats.Conn
 		subject string
 		each    nats.MsgHandler
 	}{
 		{r.cluster, backPrefix + r.node + ".>", r.back}, {r.cluster, allNudges, r.down},
-		{r.hosts, wire.AllReports, in.within(r.up)}, {r.hosts, wire.AllBeats, in.within(r.up)}, {r.hosts, wire.AllRequests, in.within(r.up)},
+		{r.hosts, wire.AllReports, up}, {r.hosts, wire.AllBeats, up}, {r.hosts, wire.AllRequests, up},
 	} {
 		if _, err := s.nc.Subscribe(s.subject, s.each); err != nil {
 			return fmt.Errorf("listen to %s: %w", s.subject, err)
@@ -162,12 +168,3 @@ func (r *relay) subscribe(in *intake) error {
 
 // noLeader is when hosts are to ask again while nobody leads.
 const noLeader = 2 * time.Second
-
-// later tells a host when to ask again, and says whether it could: one of before that takes
-// silence for an answer that got lost.
-func later(m *nats.Msg, after time.Duration) bool {
-	if m.Reply == "" || wire.Speaks(m.Header.Get(wire.HeaderProtocol)) < 3 {
-		return false
-	}
-	return m.RespondMsg(&nats.Msg{Header: nats.Header{wire.HeaderLater: {after.String()}}}) == nil
-}

@@ -15,11 +15,13 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 	"github.com/afloat-project/afloat/internal/server/provider"
 	"github.com/afloat-project/afloat/internal/server/replace"
+	"github.com/afloat-project/afloat/internal/server/task"
 )
 
 // labelRequest is the label of a new machine that has no place in the fleet yet. It names
@@ -41,7 +43,7 @@ func (s *Server) replaceHosts(ctx context.Context) error {
 
 // storeOldJobs moves to the store what earlier versions kept in files.
 func (s *Server) storeOldJobs(ctx context.Context) error {
-	dir := s.roots[0]
+	dir := s.dir.Root
 	files, err := fs.Glob(dir.FS(), "replacements/*.json")
 	if err != nil {
 		return err
@@ -130,7 +132,7 @@ const invited = 24 * time.Hour
 
 // Invite makes the token by which a new machine joins. It only reports until it takes its place.
 func (s *Server) Invite(ctx context.Context, order replace.Order) (provider.Join, error) {
-	token, _, err := s.NewToken(ctx, serverActor(), enrol.TokenOptions{TTL: invited, Labels: fleet.Labels{labelRequest: order.ID}})
+	token, _, err := s.NewToken(ctx, audit.ServerActor(), enrol.TokenOptions{TTL: invited, Labels: fleet.Labels{labelRequest: order.ID}})
 	return provider.Join{Server: s.JoinAt(), Token: token.String()}, err
 }
 
@@ -176,7 +178,7 @@ func (s *Server) Succeed(ctx context.Context, old, heir fleet.HostID) (bool, err
 	if maps.Equal(labels, p.has) {
 		return false, nil
 	}
-	return false, s.act(ctx, serverActor(), "host.replace", string(old), func() (string, error) {
+	return false, s.act(ctx, audit.ServerActor(), "host.replace", string(old), func() (string, error) {
 		return "by " + string(heir), s.changeHost(ctx, heir, func(r *enrol.Registration) { r.Labels, r.Mode = labels, p.place.Mode })
 	})
 }
@@ -190,7 +192,7 @@ func (s *Server) Dismiss(ctx context.Context, id fleet.HostID, reason string) er
 	if err != nil || !known {
 		return err
 	}
-	_, err = s.RevokeHost(ctx, serverActor(), string(id), reason, true)
+	_, err = s.RevokeHost(ctx, audit.ServerActor(), string(id), reason, true)
 	return err
 }
 
@@ -214,7 +216,7 @@ const answerWithin = 10 * time.Second
 func (s *Server) Answers(ctx context.Context, id fleet.HostID) error {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	for since, pause := s.clock.now(), 10*time.Millisecond; rest(ctx, pause); pause *= 2 {
+	for since, pause := s.clock.now(), 10*time.Millisecond; task.Sleep(ctx, pause); pause *= 2 {
 		if heard, err := ask(ctx, s, func(o *owner) (bool, error) { return o.wake(id, since) }); heard || err != nil {
 			return err
 		}
@@ -239,7 +241,7 @@ func (s *Server) Uninvite(ctx context.Context, request string) error {
 	tokens, err := s.Tokens(ctx)
 	for _, t := range tokens {
 		if t.State == enrol.Valid && t.Labels[labelRequest] == request {
-			err = errors.Join(err, s.RevokeToken(ctx, serverActor(), t.ID))
+			err = errors.Join(err, s.RevokeToken(ctx, audit.ServerActor(), t.ID))
 		}
 	}
 	return err

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net"
 	"slices"
 	"time"
 
@@ -31,7 +30,7 @@ func (s *Server) sender(ctx context.Context, m *nats.Msg) (fleet.HostID, bool) {
 }
 
 func elsewhere(id fleet.HostID, reply string) audit.Entry {
-	return audit.Entry{Who: hostActor(string(id)), What: "host.reply", Target: reply, Reason: "wants the answer outside its own inbox"}
+	return audit.Entry{Who: audit.HostActor(string(id)), What: "host.reply", Target: reply, Reason: "wants the answer outside its own inbox"}
 }
 
 // onReport takes a Report and acknowledges it once the owner has it.
@@ -45,7 +44,7 @@ func (s *Server) onReport(ctx context.Context, m *nats.Msg) {
 		err = fmt.Errorf("the report speaks for host %s", r.Host)
 	}
 	if err != nil {
-		s.recorder.refused(audit.Entry{Who: hostActor(string(id)), What: "host.report", Target: string(id), Reason: err.Error()})
+		s.recorder.refused(audit.Entry{Who: audit.HostActor(string(id)), What: "host.report", Target: string(id), Reason: err.Error()})
 		return
 	}
 	r.Protocol = wire.Speaks(m.Header.Get(wire.HeaderProtocol))
@@ -73,12 +72,12 @@ func (s *Server) onReport(ctx context.Context, m *nats.Msg) {
 // as its quota goes: what it says beyond that is in its report.
 func (s *Server) newRefusals(id fleet.HostID, refusals []wire.Refusal, now time.Time) (out []audit.Entry) {
 	for _, refusal := range refusals {
-		e := audit.Entry{Who: hostActor(string(id)), What: refusal.What + ".apply", Outcome: audit.Refused,
+		e := audit.Entry{Who: audit.HostActor(string(id)), What: refusal.What + ".apply", Outcome: audit.Refused,
 			Target: string(refusal.Digest), Reason: refusal.Reason, Key: string(id) + "/" + refusal.ID}
 		if s.recorder.told.has(e.Key) {
 			continue
 		}
-		if !s.intake.refusals.Take(string(id), 1, now) {
+		if !s.Quotas.Refusals.Take(string(id), 1, now) {
 			s.recorder.refused(audit.Entry{Who: e.Who, What: "host.refusals", Target: string(id),
 				Reason: "turned down more than anybody orders: the rest is left out"})
 			return out
@@ -105,7 +104,7 @@ func (o *owner) heard(id fleet.HostID, r wire.Report, now time.Time) {
 	if r.Generation != h.report.Generation && o.aheadTooOften(id, r.Generation, now) {
 		return
 	}
-	r.Crashes = o.server.intake.newCrashes(id, h.report.Crashes, r.Crashes, now)
+	r.Crashes = o.server.Quotas.NewCrashes(id, h.report.Crashes, r.Crashes, now)
 	o.modules.learn(&r, o.hosts)
 	changed := differs(h.report, r)
 	r.Refusals = nil
@@ -118,7 +117,7 @@ func (o *owner) heard(id fleet.HostID, r wire.Report, now time.Time) {
 		return
 	}
 	o.unsaved[id] = true
-	if o.server.intake.lines.Take(string(id), 1, now) {
+	if o.server.Quotas.Lines.Take(string(id), 1, now) {
 		o.log.Info("host reports", "host", id, "phase", r.Phase, "generation", r.Generation, "reason", r.Reason)
 	}
 	o.dirty = true
@@ -150,13 +149,13 @@ func differs(a, b wire.Report) bool {
 }
 
 // onBeat notes signs of life. Those that wait in the line together go to the owner together.
-func (s *Server) onBeat(l *line) func(context.Context, *nats.Msg) {
+func (s *Server) onBeat() func(context.Context, *nats.Msg, bool) {
 	beats, taken := map[fleet.HostID]wire.Beat{}, 0
-	return func(ctx context.Context, m *nats.Msg) {
+	return func(ctx context.Context, m *nats.Msg, idle bool) {
 		if id, b, ok := s.readBeat(ctx, m); ok {
 			beats[id] = b
 		}
-		if taken++; len(l.waiting) == 0 || taken == atATime {
+		if taken++; idle || taken == atATime {
 			s.noteBeats(ctx, beats)
 			beats, taken = map[fleet.HostID]wire.Beat{}, 0
 		}
@@ -169,7 +168,7 @@ func (s *Server) readBeat(ctx context.Context, m *nats.Msg) (id fleet.HostID, b 
 	}
 	err := wire.Decode(m.Data, &b)
 	if err != nil {
-		s.recorder.refused(audit.Entry{Who: hostActor(string(id)), What: "host.beat", Target: string(id), Reason: err.Error()})
+		s.recorder.refused(audit.Entry{Who: audit.HostActor(string(id)), What: "host.beat", Target: string(id), Reason: err.Error()})
 	}
 	return id, b, err == nil
 }
@@ -207,12 +206,4 @@ func (o *owner) beat(id fleet.HostID, b wire.Beat, now time.Time) {
 	if h.late != nil && h.late.still(b, now) {
 		o.heard(id, h.late.report, now)
 	}
-}
-
-// HostOf is the address without its port, so that a stranger is one stranger.
-func HostOf(remote string) string {
-	if host, _, err := net.SplitHostPort(remote); err == nil {
-		return host
-	}
-	return remote
 }

@@ -28,10 +28,13 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server/edge"
 	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/ingress"
 	"github.com/afloat-project/afloat/internal/server/metrics"
 	"github.com/afloat-project/afloat/internal/server/notify"
 	"github.com/afloat-project/afloat/internal/server/store"
+	"github.com/afloat-project/afloat/internal/server/task"
 )
 
 // Config of a server.
@@ -43,7 +46,7 @@ type Config struct {
 	// server; they go into its certificate and into the replies to joins.
 	Advertise []string
 	// Public is how browsers reach the server.
-	Public Public
+	Public edge.Public
 	// Publishers, if any, are the only keys whose bundles enter the catalog.
 	// Hosts check for themselves against the keys pinned on them.
 	Publishers []ed25519.PublicKey
@@ -136,18 +139,18 @@ func Open(ctx context.Context, cfg Config) (*Server, error) {
 func newServer(f *front) *Server {
 	s := &Server{front: f, clock: cmp.Or(f.cfg.clock, newClock()), questions: newQuestions(), shard: newShard(f.cfg.Shard),
 		work: make(chan func(*owner)), ready: make(chan struct{}), ending: make(chan error, 1), ended: make(chan struct{})}
-	s.disk.dir = f.roots[0]
+	s.disk.dir = f.dir.Root
 	return s
 }
 
 func (s *Server) open(ctx context.Context) (err error) {
-	if s.storage, err = s.embedded.Connect(); err != nil {
+	if s.storage, err = s.NATS.Connect(); err != nil {
 		return err
 	}
-	if s.fleet, err = s.embedded.ConnectFleet(); err != nil {
+	if s.fleet, err = s.NATS.ConnectFleet(); err != nil {
 		return err
 	}
-	if s.store, err = store.Open(ctx, s.storage, store.Options{Replicas: 1, Bundles: s.roots[1], Copy: s.roots[0], Owner: s.identity.Name()}); err != nil {
+	if s.store, err = store.Open(ctx, s.storage, store.Options{Replicas: 1, Bundles: s.dir.Bundles, Copy: s.dir.Root, Owner: s.identity.Name()}); err != nil {
 		return err
 	}
 	lease, err := s.store.Lead(ctx, s.identity.Name(), leaseTTL)
@@ -201,7 +204,7 @@ func (s *Server) tellRegistry(ctx context.Context) error {
 // tellMended puts on record that the second copy had what the disk damaged.
 func (s *Server) tellMended(ctx context.Context, what string, entries int) error {
 	s.log.Error("the disk had damaged a part of the store, the second copy had it: see to the disk", "what", what, "entries", entries)
-	return s.recorder.record(ctx, audit.Entry{Who: serverActor(), What: "store.mended", Target: what, When: time.Now().UTC(), Outcome: audit.Done,
+	return s.recorder.record(ctx, audit.Entry{Who: audit.ServerActor(), What: "store.mended", Target: what, When: time.Now().UTC(), Outcome: audit.Done,
 		Reason: fmt.Sprintf("the disk had damaged it; %d entries were put back from the second copy", entries)})
 }
 
@@ -218,8 +221,8 @@ func (s *Server) Run(ctx context.Context) error {
 	for _, w := range append(s.cfg.Witnesses, s.ownWitness()) {
 		wg.Go(func() { s.testify(ctx, w) })
 	}
-	wg.Go(func() { s.supervise(ctx, s.measure) })
-	wg.Go(func() { _ = recovered(s.log, func() { s.listenToKernels(ctx) }) })
+	wg.Go(func() { task.Supervise(ctx, s.log, s.measure) })
+	wg.Go(func() { _ = task.Recover(s.log, func() { s.listenToKernels(ctx) }) })
 	if s.member != nil {
 		wg.Go(func() { s.reconcile(ctx) })
 	}
@@ -228,9 +231,9 @@ func (s *Server) Run(ctx context.Context) error {
 		wg.Go(func() { s.followWithdrawals(ctx) })
 	}
 	for _, to := range s.cfg.Notify {
-		wg.Go(func() { s.supervise(ctx, func(ctx context.Context) { s.announce(ctx, to) }) })
+		wg.Go(func() { task.Supervise(ctx, s.log, func(ctx context.Context) { s.announce(ctx, to) }) })
 	}
-	unsubscribe, err := s.subscribe(ctx)
+	unsubscribe, err := ingress.Subscribe(ctx, s.fleet, s.routes(), &s.deaf, s.log)
 	if err != nil {
 		return fmt.Errorf("run server: %w", err)
 	}
@@ -248,7 +251,7 @@ func (s *Server) Run(ctx context.Context) error {
 	s.log.Info("server leads", "epoch", s.lease.Epoch(), "hosts", s.NATSAddr())
 	<-ctx.Done()
 	s.ending <- context.Cause(ctx)
-	return endOf(ctx)
+	return task.Cause(ctx)
 }
 
 // begin lets hosts in, or tells the other servers who leads now.
@@ -258,8 +261,8 @@ func (s *Server) begin(ctx context.Context, wg *sync.WaitGroup) error {
 	if s.member != nil {
 		return s.member.leads(ctx, s.lease)
 	}
-	wg.Go(func() { s.guard(ctx, s.recorder.refused) })
-	return s.accept()
+	wg.Go(func() { s.Guard(ctx, s.recorder.refused) })
+	return s.Accept()
 }
 
 // Ending gives the cause as soon as Run begins to end. Run may then take for as

@@ -25,6 +25,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/statedir"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -307,7 +308,8 @@ func TestRefusalsOfHostsAreAuditedOnce(t *testing.T) {
 
 func (r *running) url(t *testing.T) string {
 	t.Helper()
-	return natsURLs([]string{"127.0.0.1"}, r.NATSAddr())[0]
+	_, urls := r.Addresses()
+	return urls[0]
 }
 
 func TestRevokedHostStaysOut(t *testing.T) {
@@ -441,7 +443,7 @@ func TestCatalog(t *testing.T) {
 func TestStateDirectoryIsLocked(t *testing.T) {
 	s := start(t, t.TempDir(), nil)
 	_, err := Open(t.Context(), Config{Dir: s.dir, NATSListen: "127.0.0.1:0", Log: slog.New(slog.DiscardHandler)})
-	if !errors.Is(err, ErrRunning) {
+	if !errors.Is(err, statedir.ErrRunning) {
 		t.Errorf("second server: %v, want ErrRunning", err)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/store"
+	"github.com/afloat-project/afloat/internal/server/task"
 )
 
 // shard is what lies between the courier and the rest of a server.
@@ -146,14 +147,14 @@ func (o *owner) withdrawals() map[bundle.Digest]string {
 
 // followWithdrawals withdraws what another shard has withdrawn, until ctx ends.
 func (s *Server) followWithdrawals(ctx context.Context) {
-	for rest(ctx, time.Second) {
+	for task.Sleep(ctx, time.Second) {
 		due, _ := ask(ctx, s, func(o *owner) (map[bundle.Digest]string, error) { // else the server ends
 			due := o.view.Board.Withdrawn()
 			maps.DeleteFunc(due, func(d bundle.Digest, _ string) bool { return o.catalog[d].State != store.BundlePresent })
 			return due, nil
 		})
 		for d, why := range due {
-			if _, err := s.Withdraw(ctx, serverActor(), string(d), why); err != nil {
+			if _, err := s.Withdraw(ctx, audit.ServerActor(), string(d), why); err != nil {
 				s.log.Error("not withdrawn yet", "bundle", d, "err", err)
 			}
 		}
@@ -171,7 +172,7 @@ func (s *Server) followBrake(ctx context.Context, others []shards.Entry) {
 func (s *Server) awaitShards(ctx context.Context, missing func(*shards.Board) []string) (names []string) {
 	ctx, cancel := context.WithTimeout(ctx, haltWithin)
 	defer cancel()
-	for again := s.cfg.Shard != ""; again; again = len(names) > 0 && rest(ctx, 50*time.Millisecond) {
+	for again := s.cfg.Shard != ""; again; again = len(names) > 0 && task.Sleep(ctx, 50*time.Millisecond) {
 		names = missing(s.shard.board.Load())
 	}
 	return names

@@ -11,10 +11,8 @@ import (
 // Status describes the server, without Shortfalls. It fails when the owner does not answer.
 func (s *Server) Status(ctx context.Context) (api.Status, error) {
 	v := api.Status{Version: s.cfg.Version, Epoch: s.lease.Epoch(), CAHash: s.identity.CA().Hash(),
-		NATS: natsURLs(s.cfg.Advertise, s.NATSAddr()), Connected: s.embedded.Connections(), Stopped: s.Stopped().String()}
-	s.mu.Lock()
-	v.HTTPS = append([]string{}, s.httpsURLs...)
-	s.mu.Unlock()
+		Connected: s.NATS.Connections(), Stopped: s.Stopped().String()}
+	v.HTTPS, v.NATS = s.Addresses()
 	if s.member != nil {
 		v.Leader, v.Connected, v.Cluster = s.member.relay.node, 0, s.member.Trouble()
 		for _, one := range s.member.peers.list(time.Now()) {

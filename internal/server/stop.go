@@ -22,6 +22,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 	"github.com/afloat-project/afloat/internal/server/store"
+	"github.com/afloat-project/afloat/internal/server/task"
 )
 
 // Stop says by whose order nothing new happens anywhere, since when and why.
@@ -97,9 +98,9 @@ func openBrake(dir *os.Root) *brake {
 // openBrake reads whether everything is stopped, here or for all servers.
 func (s *Server) openBrake(ctx context.Context) (*brake, error) {
 	if s.member == nil {
-		return openBrake(s.roots[0]), nil
+		return openBrake(s.dir.Root), nil
 	}
-	return openSharedBrake(ctx, s.roots[0], s.store)
+	return openSharedBrake(ctx, s.dir.Root, s.store)
 }
 
 // Stopped says by whose order everything is stopped, nil if it is not.
@@ -150,7 +151,7 @@ func (b *brake) follow(others []shards.Entry) bool {
 	defer b.mu.Unlock()
 	next, by := b.state.Follow(others)
 	if by != "" {
-		b.change(next, serverActor(), fmt.Sprintf("as in shard %s: %s", by, cmp.Or(next.Stop.String(), "everything goes on")))
+		b.change(next, audit.ServerActor(), fmt.Sprintf("as in shard %s: %s", by, cmp.Or(next.Stop.String(), "everything goes on")))
 	}
 	return by != ""
 }
@@ -291,7 +292,7 @@ func (s *Server) wake(ctx context.Context) (h api.Braked) {
 	all := s.brake.behind()
 	for left := all; len(left) > 0 && ctx.Err() == nil; left = s.brake.behind() {
 		s.nudgeSlowly(ctx, left)
-		for n := 0; n < wakeSteps/4 && len(s.brake.behind()) > 0 && rest(ctx, wakeOver/wakeSteps); n++ {
+		for n := 0; n < wakeSteps/4 && len(s.brake.behind()) > 0 && task.Sleep(ctx, wakeOver/wakeSteps); n++ {
 		}
 	}
 	silent := s.brake.behind()
@@ -319,19 +320,9 @@ func (s *Server) nudgeSlowly(ctx context.Context, ids []fleet.HostID) {
 		for _, id := range ids {
 			_ = s.fleet.Publish(wire.NudgeSubject(id), nil) // the next round tries again
 		}
-		if !rest(ctx, wakeOver/wakeSteps) {
+		if !task.Sleep(ctx, wakeOver/wakeSteps) {
 			return
 		}
-	}
-}
-
-// rest waits, and says false when ctx has ended.
-func rest(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }
 

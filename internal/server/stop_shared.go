@@ -82,10 +82,10 @@ const waitingDir = "waiting"
 func (m *Member) KeepStop(who audit.Actor, reason string) error {
 	m.waiting.Lock()
 	defer m.waiting.Unlock()
-	if err := m.roots[0].MkdirAll(waitingDir, 0o700); err != nil {
+	if err := m.dir.Root.MkdirAll(waitingDir, 0o700); err != nil {
 		return err
 	}
-	dir, err := m.roots[0].OpenRoot(waitingDir)
+	dir, err := m.dir.Root.OpenRoot(waitingDir)
 	if err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func (m *Member) KeepStop(who audit.Actor, reason string) error {
 func (f *front) handOverWaiting(ctx context.Context, cluster *store.Store) error {
 	f.waiting.Lock()
 	defer f.waiting.Unlock()
-	dir, err := f.roots[0].OpenRoot(waitingDir)
+	dir, err := f.dir.Root.OpenRoot(waitingDir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

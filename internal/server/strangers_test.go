@@ -2,6 +2,7 @@ package server
 
 import (
 	"crypto/tls"
+	"fmt"
 	"math/rand/v2"
 	"sync"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/nats-io/nkeys"
 
 	"github.com/afloat-project/afloat/internal/base/quota"
+	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 )
@@ -48,7 +50,7 @@ func TestAddressRunsOutOfHandshakes(t *testing.T) {
 	}
 	key, err := pair.PublicKey()
 	check(t, err)
-	s.enrolled.Store(key, true)
+	s.Belongs(enrol.Registration{Host: "h", NKey: key})
 	if err := shake(hello); err != nil {
 		t.Errorf("a host pays for strangers at its address: %v", err)
 	}
@@ -73,7 +75,7 @@ func TestHostsComeBackAtOnce(t *testing.T) {
 		check(t, err)
 		guests[i] = &guest{id: reply.Host, pair: pair, reply: reply}
 	}
-	for s.strangers.Take("127.0.0.1", 20, time.Now()) { // 19 at most are left
+	for s.Grants("127.0.0.1:1") {
 	}
 	conf := &tls.Config{RootCAs: s.identity.CA().Pool()}
 	var all sync.WaitGroup
@@ -105,4 +107,24 @@ func TestHostsComeBackAtOnce(t *testing.T) {
 		})
 	}
 	all.Wait()
+}
+
+func TestStrangersDoNotHideHosts(t *testing.T) {
+	s := start(t, t.TempDir(), nil)
+	g := s.join(t, enrol.TokenOptions{})
+	for i := range repeatsKnown + 1000 {
+		s.Refuse(t.Context(), audit.StrangerActor(fmt.Sprintf("10.0.%d.%d", i/250, i%250)), "host.join", fmt.Sprint("token ", i), "no")
+	}
+	if err := g.nc.Publish("afloat.log.events", nil); err != nil {
+		t.Fatal(err)
+	}
+	s.trail(t, "nats.publish", func(r audit.Record) bool { return r.Who.Name == string(g.id) })
+	s.trail(t, "audit.muted", func(r audit.Record) bool { return r.Who.Kind == audit.ActorStranger })
+	records, err := s.Audit(t.Context(), 0, 10000)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(records) > 250 {
+		t.Errorf("%d records", len(records))
+	}
 }

@@ -35,7 +35,7 @@ func (o *owner) loadState(ctx context.Context) error {
 		}
 	}
 	o.pending = nil
-	if err := o.server.clock.start(o.server.roots[0], o.state.At()); err != nil {
+	if err := o.server.clock.start(o.server.dir.Root, o.state.At()); err != nil {
 		return err
 	}
 	o.looked = o.server.clock.now()

@@ -18,7 +18,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
-	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/statedir"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 
@@ -37,10 +37,10 @@ answered. With a cluster the file is a state directory for one server alone.`,
 				return err
 			}
 			named, at := cmd.Flags().Changed("state"), cmp.Or(*socket, os.Getenv("AFLOAT_SOCKET"))
-			if err = server.ErrRunning; named || at == "" {
+			if err = statedir.ErrRunning; named || at == "" {
 				err = backup(state, key, out)
 			}
-			if errors.Is(err, server.ErrRunning) {
+			if errors.Is(err, statedir.ErrRunning) {
 				err = backupRunning(cmd.Context(), socketIn(state, at), key, out)
 			}
 			return told(cmd, err, "%s has everything: afloat restore makes a state directory of it", out)
@@ -88,12 +88,12 @@ func backup(state string, public *ecdh.PublicKey, out string) error {
 		return fmt.Errorf("open state directory: %w", err)
 	}
 	defer dir.Close()
-	lock, err := server.LockState(dir)
+	lock, err := statedir.Lock(dir)
 	if err != nil {
 		return err
 	}
 	defer lock.Close()
-	if _, err := dir.Stat(server.MovedName); err == nil {
+	if _, err := dir.Stat(statedir.MovedName); err == nil {
 		return cmdutil.WithHint(errors.New("cannot back up a server whose store is on a cluster while it is stopped"), "start it, or any other one of the cluster")
 	}
 	return writeBackup(out, func(f io.Writer) error { return store.Backup(f, public, dir) })
@@ -192,7 +192,7 @@ func restore(state, keyFile, file string) error {
 		return fmt.Errorf("open state directory: %w", err)
 	}
 	defer dir.Close()
-	return errors.Join(store.Restore(f, private, dir), server.GiveBack(state))
+	return errors.Join(store.Restore(f, private, dir), statedir.GiveBack(state))
 }
 
 func readPEM(name, kind string, parse func([]byte) (any, error)) (any, error) {

@@ -16,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/engine/shards"
 	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/statedir"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 
@@ -138,7 +139,7 @@ func moveCluster(ctx context.Context, out io.Writer, state string, c store.Clust
 	}
 	err := server.Move(ctx, server.Config{Dir: state, Cluster: &c, Log: log, NATSListen: "127.0.0.1:0"}, back, each)
 	switch {
-	case errors.Is(err, server.ErrRunning):
+	case errors.Is(err, statedir.ErrRunning):
 		return cmdutil.WithHint(err, "stop the server first, and start it again when this is done: hosts go on meanwhile")
 	case errors.Is(err, store.ErrTaken):
 		return cmdutil.WithHint(err, "a fleet lives there, or a server runs on it: stop that server, or take a new account (afloat cluster accounts), as for a restored backup")

@@ -32,6 +32,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server"
 	"github.com/afloat-project/afloat/internal/server/notify"
+	"github.com/afloat-project/afloat/internal/server/statedir"
 	"github.com/afloat-project/afloat/internal/server/store"
 	"github.com/afloat-project/afloat/internal/server/web"
 	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
@@ -304,7 +305,7 @@ func explainOpen(err error, state string) error {
 		return cmdutil.WithHint(err, "%s", moved.Hint)
 	}
 	switch {
-	case errors.Is(err, server.ErrRunning):
+	case errors.Is(err, statedir.ErrRunning):
 		return cmdutil.WithHint(err, "stop it first, or give another --state")
 	case errors.Is(err, store.ErrAbandoned):
 		return cmdutil.WithHint(err, "afloat cluster move on that server brings it here again")

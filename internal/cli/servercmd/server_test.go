@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
-	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/statedir"
 )
 
 func TestExplainOpen(t *testing.T) {
@@ -18,7 +18,7 @@ func TestExplainOpen(t *testing.T) {
 		err  error
 		hint string
 	}{
-		{fmt.Errorf("open server: %w", server.ErrRunning), "stop it first"},
+		{fmt.Errorf("open server: %w", statedir.ErrRunning), "stop it first"},
 		{&fs.PathError{Op: "mkdir", Path: "/var/lib/afloat", Err: syscall.EACCES}, "give /var/lib/afloat to the user that runs the server"},
 		{&fs.PathError{Op: "mkdir", Path: "/var/lib/afloat", Err: syscall.EROFS}, "on a disk that can be written to"},
 		{&fs.PathError{Op: "write", Path: "/var/lib/afloat/lock", Err: syscall.ENOSPC}, "on a disk that can be written to"},

@@ -14,6 +14,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/edge"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 	"github.com/afloat-project/afloat/internal/server/web/ui"
 )
@@ -42,13 +43,13 @@ func (o *accessOptions) flags(f *pflag.FlagSet) {
 }
 
 // public reads the flags for a reverse proxy and the operator's certificate.
-func (o *accessOptions) public() (p server.Public, err error) {
+func (o *accessOptions) public() (p edge.Public, err error) {
 	if o.publicURL != "" {
-		if p.URL, err = server.ParsePublicURL(o.publicURL); err != nil {
+		if p.URL, err = edge.ParsePublicURL(o.publicURL); err != nil {
 			return p, cmdutil.WithHint(fmt.Errorf("cannot use --public-url: %w", err), "give for example --public-url https://afloat.example.org")
 		}
 	}
-	if p.Proxies, err = server.ParseProxies(o.proxies); err != nil {
+	if p.Proxies, err = edge.ParseProxies(o.proxies); err != nil {
 		return p, fmt.Errorf("cannot use --trusted-proxies: %w", err)
 	}
 	if o.cert == "" {

@@ -8,6 +8,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/natsd"
 	"github.com/afloat-project/afloat/internal/server/store"
 	"github.com/afloat-project/afloat/internal/server/store/storetest"
 )
@@ -28,7 +29,7 @@ func embedded(t *testing.T) *nats.Conn {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e, err := store.Embed(store.EmbedConfig{Stores: true, Dir: t.TempDir(), Listen: "127.0.0.1:0", Identity: identity,
+	e, err := natsd.Embed(natsd.EmbedConfig{Stores: true, Dir: t.TempDir(), Listen: "127.0.0.1:0", Identity: identity,
 		TLS: identity.CA().TLS(nil), Log: slog.New(slog.NewTextHandler(t.Output(), nil))})
 	if err != nil {
 		t.Fatal(err)

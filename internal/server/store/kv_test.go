@@ -2,7 +2,9 @@ package store
 
 import (
 	"context"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -25,7 +27,13 @@ func (d deaf) WatchAll(ctx context.Context, opts ...jetstream.WatchOpt) (jetstre
 
 func TestListAsksAgain(t *testing.T) {
 	r := newRig(t, t.TempDir())
-	r.join(t)
+	_, token, err := enrol.NewToken(strings.Repeat("0", 64), enrol.TokenOptions{}, time.Now())
+	if err == nil {
+		err = r.store.AddToken(t.Context(), token)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 	if got, err := list[enrol.Token](t.Context(), deaf{r.store.tokens, new(int)}); err != nil || len(got) != 1 {
 		t.Errorf("%v, %v", got, err)
 	}

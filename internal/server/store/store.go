@@ -1,3 +1,9 @@
+// Package store keeps what afloat must not lose in NATS with JetStream: the
+// rollout log, the catalog, the hosts, the join tokens, the audit chain, and
+// the leader's lease and epoch.
+//
+// One writer decides what is written (the server); the store makes each write
+// conditional, so that a second writer is told ErrConflict instead of being obeyed.
 package store
 
 import (
@@ -28,6 +34,9 @@ var (
 
 // opLimit bounds one store operation.
 const opLimit = 10 * time.Second
+
+// startLimit bounds the transfer of a whole bucket or object.
+const startLimit = time.Minute
 
 // Store is afloat's durable state over one NATS connection.
 type Store struct {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/natsd"
 )
 
 // victimEnv makes the test binary a process that appends until it is killed.
@@ -22,7 +23,7 @@ func victim(dir string) {
 	check(err)
 	identity, err := enrol.Load(root)
 	check(err)
-	e, err := Embed(EmbedConfig{Stores: true, Dir: dir + "/jetstream", Listen: "127.0.0.1:0", Identity: identity,
+	e, err := natsd.Embed(natsd.EmbedConfig{Stores: true, Dir: dir + "/jetstream", Listen: "127.0.0.1:0", Identity: identity,
 		TLS: identity.CA().TLS([]string{"127.0.0.1"}), Log: slog.New(slog.DiscardHandler)})
 	check(err)
 	nc, err := e.Connect()

@@ -109,16 +109,16 @@ func (l *crowded) left(v *visitor) {
 	l.open = slices.DeleteFunc(l.open, func(o *visitor) bool { return o == v })
 }
 
-// Host implements server.Guest: who is known does not count with the strangers at his address.
+// Host implements edge.Guest: who is known does not count with the strangers at his address.
 func (v *visitor) Host(who string) {
 	v.guest, v.hello = who, nil
 	v.from.Store(&who)
 }
 
-// Hello implements server.Browser.
+// Hello implements edge.Browser.
 func (v *visitor) Hello() []byte { return v.hello }
 
-// Marked implements server.Browser.
+// Marked implements edge.Browser.
 func (v *visitor) Marked(mark string, known bool) {
 	if v.mark, v.hello = mark, nil; known {
 		v.from.Store(&mark)

@@ -6,12 +6,12 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/quota"
-	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/edge"
 )
 
 // behindProxies replaces the address of a trusted proxy with that of its client. Rate limits,
 // sessions and the audit all use the result.
-func behindProxies(proxies server.Proxies, next http.Handler) http.Handler {
+func behindProxies(proxies edge.Proxies, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !proxies.Trusts(r.RemoteAddr) {
 			next.ServeHTTP(w, r)

@@ -22,6 +22,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/edge"
 	"github.com/afloat-project/afloat/internal/server/vitals"
 	"github.com/afloat-project/afloat/internal/server/web/hostapi"
 	"github.com/afloat-project/afloat/internal/server/web/httpjson"
@@ -49,9 +50,9 @@ const (
 
 // Front is the part of a server that lasts, whoever leads.
 type Front interface {
-	Room() server.Room
+	Room() edge.Room
 	HTTPS() *tls.Config
-	Public() server.Public
+	Public() edge.Public
 	SetHTTPS(net.Addr)
 }
 

@@ -1,4 +1,4 @@
-package server
+package edge
 
 import (
 	"crypto/hmac"
@@ -15,19 +15,19 @@ import (
 const vouchLasts = 2 * time.Minute
 
 // Vouch seals what this server tells another one of the cluster.
-func (f *front) Vouch(data []byte, now time.Time) string {
+func (e *Edge) Vouch(data []byte, now time.Time) string {
 	data = append(binary.BigEndian.AppendUint64(nil, uint64(now.UnixMilli())), data...)
-	return base64.RawURLEncoding.EncodeToString(append(f.identity.PeerMAC(data), data...))
+	return base64.RawURLEncoding.EncodeToString(append(e.identity.PeerMAC(data), data...))
 }
 
 // Vouched opens what another server has sealed a moment ago.
-func (f *front) Vouched(text string, now time.Time) ([]byte, error) {
+func (e *Edge) Vouched(text string, now time.Time) ([]byte, error) {
 	data, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || len(data) < sha256.Size+8 {
 		return nil, errors.New("no server has sealed this")
 	}
 	mac, data := data[:sha256.Size], data[sha256.Size:]
-	if !hmac.Equal(mac, f.identity.PeerMAC(data)) {
+	if !hmac.Equal(mac, e.identity.PeerMAC(data)) {
 		return nil, errors.New("no server of this cluster has sealed this")
 	}
 	if age := now.Sub(time.UnixMilli(int64(binary.BigEndian.Uint64(data)))); age.Abs() > vouchLasts {
@@ -37,6 +37,6 @@ func (f *front) Vouched(text string, now time.Time) ([]byte, error) {
 }
 
 // ToLeader is how this server knows the one that leads.
-func (f *front) ToLeader() *tls.Config {
-	return &tls.Config{RootCAs: f.identity.CA().Pool(), MinVersion: tls.VersionTLS13}
+func (e *Edge) ToLeader() *tls.Config {
+	return &tls.Config{RootCAs: e.identity.CA().Pool(), MinVersion: tls.VersionTLS13}
 }

@@ -1,4 +1,4 @@
-package store
+package natsd
 
 import (
 	"context"
@@ -18,22 +18,15 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/enrol"
-	"github.com/afloat-project/afloat/internal/server/store/natstest"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
-func TestMain(m *testing.M) {
-	natstest.Node()
-	if dir := os.Getenv(victimEnv); dir != "" {
-		victim(dir)
-		return
-	}
-	goleak.VerifyTestMain(m)
-}
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // rig is an embedded server with its store and desk, and no hosts yet.
 type rig struct {
 	embedded *Embedded
-	store    *Store
+	store    *store.Store
 	desk     *enrol.Desk
 	identity *enrol.Identity
 	url      string
@@ -68,7 +61,7 @@ func newRig(t *testing.T, dir string) *rig {
 		t.Fatal(err)
 	}
 	t.Cleanup(nc.Close)
-	s, err := Open(t.Context(), nc, Options{Replicas: 1, Bundles: root})
+	s, err := store.Open(t.Context(), nc, store.Options{Replicas: 1, Bundles: root})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,11 +1,6 @@
-// Package store keeps what afloat must not lose in NATS with JetStream: the
-// rollout log, the catalog, the hosts, the join tokens, the audit chain, and
-// the leader's lease and epoch. It also runs the embedded NATS server that
-// carries both the store and the hosts' connections.
-//
-// One writer decides what is written (the server); the store makes each write
-// conditional, so that a second writer is told ErrConflict instead of being obeyed.
-package store
+// Package natsd runs the embedded NATS server. It carries the hosts' connections and, on a
+// standalone server, the store.
+package natsd
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package server
+package edge
 
 import (
 	"cmp"
@@ -95,25 +95,25 @@ func (p Proxies) Client(peer, forwardedFor string) string {
 }
 
 // Public returns the settings for browsers.
-func (f *front) Public() Public { return f.cfg.Public }
+func (e *Edge) Public() Public { return e.cfg.Public }
 
 // PublicURL returns the base of links for people.
-func (f *front) PublicURL() string { return cmp.Or(f.cfg.Public.URL, f.URL()) }
+func (e *Edge) PublicURL() string { return cmp.Or(e.cfg.Public.URL, e.URL()) }
 
 // HTTPS returns the TLS configuration of the HTTPS listeners: that of TLS, with the
 // operator's certificate for the clients that do not pin the server's CA.
-func (f *front) HTTPS() *tls.Config {
-	conf, files := f.TLS(), f.cfg.Public.Certificate
+func (e *Edge) HTTPS() *tls.Config {
+	conf, files := e.TLS(), e.cfg.Public.Certificate
 	if files == nil {
 		return conf
 	}
 	forClient := conf.GetConfigForClient
 	conf.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		chosen, err := forClient(hello)
-		if err != nil || pinsCA(hello, f.cfg.Advertise) {
+		if err != nil || pinsCA(hello, e.cfg.Advertise) {
 			return chosen, err
 		}
-		cert := files.Current(f.log)
+		cert := files.Current(e.cfg.Log)
 		if name := cmp.Or(hello.ServerName, HostOf(hello.Conn.LocalAddr().String())); cert.Leaf.VerifyHostname(name) == nil {
 			chosen.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return cert, nil }
 		}

@@ -1,4 +1,4 @@
-package server
+package edge
 
 import (
 	"cmp"
@@ -27,16 +27,16 @@ func known() *quota.Meter { return strangers() }
 const proofReturns = 4
 
 // Grants says whether an address may ask for one thing more.
-func (s *front) Grants(remote string) bool {
-	return s.strangers.Take(quota.Address(remote), 1, time.Now())
+func (e *Edge) Grants(remote string) bool {
+	return e.strangers.Take(quota.Address(remote), 1, time.Now())
 }
 
 // GrantsKnown says the same of who belongs here. Strangers have no part in that.
-func (s *front) GrantsKnown(who string) bool { return s.known.Take(who, 1, time.Now()) }
+func (e *Edge) GrantsKnown(who string) bool { return e.known.Take(who, 1, time.Now()) }
 
 // Proven notes that somebody at an address has shown to belong here.
-func (s *front) Proven(remote string) {
-	s.strangers.Give(quota.Address(remote), proofReturns, time.Now())
+func (e *Edge) Proven(remote string) {
+	e.strangers.Give(quota.Address(remote), proofReturns, time.Now())
 }
 
 // proofs is how often one host may give its address back what it took, by joining
@@ -44,10 +44,10 @@ func (s *front) Proven(remote string) {
 // address pays like a stranger's.
 func proofs() *quota.Meter { return quota.New(quota.Rate{Burst: 10, PerSecond: 1. / 60}) }
 
-// returned notes that a host has proven itself over HTTPS.
-func (s *front) returned(id fleet.HostID, remote net.Addr) {
-	if s.proofs.Take(string(id), 1, time.Now()) {
-		s.Proven(remote.String())
+// Returned notes that a host has proven itself over HTTPS.
+func (e *Edge) Returned(id fleet.HostID, remote net.Addr) {
+	if e.proofs.Take(string(id), 1, time.Now()) {
+		e.Proven(remote.String())
 	}
 }
 
@@ -57,10 +57,10 @@ type Guest interface{ Host(who string) }
 // greet turns a handshake down before it costs anything. Who says that he belongs here
 // has his own account, whatever strangers at his address do. A host waits for its
 // turn, which is to be ended once the handshake is computed. mark is for a browser's tickets.
-func (s *front) greet(hello *tls.ClientHelloInfo, conf *tls.Config) (end func(), mark string, err error) {
-	host := wire.Greeter(hello.SupportedProtos, func(nkey string) bool { _, ok := s.enrolled.Load(nkey); return ok })
-	who := cmp.Or(host, s.keyIn(hello.SupportedProtos))
-	if who == "" && s.cfg.Public.Proxies.Trusts(hello.Conn.RemoteAddr().String()) {
+func (e *Edge) greet(hello *tls.ClientHelloInfo, conf *tls.Config) (end func(), mark string, err error) {
+	host := wire.Greeter(hello.SupportedProtos, func(nkey string) bool { _, ok := e.enrolled.Load(nkey); return ok })
+	who := cmp.Or(host, e.keyIn(hello.SupportedProtos))
+	if who == "" && e.cfg.Public.Proxies.Trusts(hello.Conn.RemoteAddr().String()) {
 		return func() {}, "", nil // its requests are limited by client address instead
 	}
 	if g, ok := hello.Conn.(Guest); ok && who != "" {
@@ -68,23 +68,23 @@ func (s *front) greet(hello *tls.ClientHelloInfo, conf *tls.Config) (end func(),
 	}
 	if b, ok := hello.Conn.(Browser); ok && who == "" {
 		mark = markOf(conf, b.Hello())
-		known := s.regulars.has(mark)
+		known := e.regulars.has(mark)
 		if b.Marked(mark, known); known {
 			who = mark
 		}
 	}
-	if who != "" && !s.GrantsKnown(who) || who == "" && !s.Grants(hello.Conn.RemoteAddr().String()) {
+	if who != "" && !e.GrantsKnown(who) || who == "" && !e.Grants(hello.Conn.RemoteAddr().String()) {
 		return nil, "", errors.New("too many handshakes from this address")
 	}
 	if host == "" {
 		return func() {}, mark, nil
 	}
-	end, err = s.turns.take(hello.Context(), host)
+	end, err = e.turns.take(hello.Context(), host)
 	return end, "", err
 }
 
 // Regular notes that somebody has signed in with the browser that has the mark.
-func (s *front) Regular(mark string, until time.Time) { s.regulars.add(mark, until) }
+func (e *Edge) Regular(mark string, until time.Time) { e.regulars.add(mark, until) }
 
 // Room is how many connections each listener may hold. The rest of the
 // process's descriptors is left to the store and the bundles.

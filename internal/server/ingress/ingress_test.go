@@ -1,20 +1,19 @@
-package server
+package ingress
 
 import (
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
-	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 func TestIntakeMeasuresEachHost(t *testing.T) {
-	in, now := newIntake(), time.Now()
+	in, now := NewQuotas(), time.Now()
 	small := func(host string) *nats.Msg { return nats.NewMsg(wire.BeatSubject(fleet.HostID(host))) }
 	n := 0
 	for range 1000 {
@@ -38,19 +37,19 @@ func TestIntakeMeasuresEachHost(t *testing.T) {
 	if n != 16 {
 		t.Errorf("%d of the largest messages were taken", n)
 	}
-	if len(in.excess) != 0 {
+	if len(in.Excess) != 0 {
 		t.Error("a host is thrown out for little")
 	}
 	for range 1001 {
 		in.admits(small("loud"), now)
 	}
-	if len(in.excess) == 0 || <-in.excess != "loud" {
+	if len(in.Excess) == 0 || <-in.Excess != "loud" {
 		t.Error("a host that floods is not thrown out")
 	}
 }
 
 func TestInventedCrashesAreFew(t *testing.T) {
-	in, now := newIntake(), time.Now()
+	in, now := NewQuotas(), time.Now()
 	crashes := func(report int) (out []wire.Crash) {
 		for i := range 32 {
 			out = append(out, wire.Crash{ID: fmt.Sprintf("%d-%d", report, i)})
@@ -60,40 +59,32 @@ func TestInventedCrashesAreFew(t *testing.T) {
 	var before []wire.Crash
 	taken := 0
 	for n := range 100 {
-		before = in.newCrashes("liar", before, crashes(n), now)
+		before = in.NewCrashes("liar", before, crashes(n), now)
 		taken += len(before)
 	}
 	if taken != 64 {
 		t.Errorf("%d invented crashes were believed", taken)
 	}
-	honest := in.newCrashes("honest", nil, crashes(1), now)
+	honest := in.NewCrashes("honest", nil, crashes(1), now)
 	for range 100 {
-		if honest = in.newCrashes("honest", honest, crashes(1), now); len(honest) != 32 {
+		if honest = in.NewCrashes("honest", honest, crashes(1), now); len(honest) != 32 {
 			t.Fatalf("%d of 32 crashes are left, told again", len(honest))
 		}
 	}
 	// What was left out comes in later, as the host goes on telling it.
-	if late := in.newCrashes("liar", before, crashes(99), now.Add(time.Hour)); len(late) != 12 {
+	if late := in.NewCrashes("liar", before, crashes(99), now.Add(time.Hour)); len(late) != 12 {
 		t.Errorf("%d crashes came in an hour later", len(late))
 	}
 }
 
-func TestStrangersDoNotHideHosts(t *testing.T) {
-	s := start(t, t.TempDir(), nil)
-	g := s.join(t, enrol.TokenOptions{})
-	for i := range repeatsKnown + 1000 {
-		s.Refuse(t.Context(), strangerActor(fmt.Sprintf("10.0.%d.%d", i/250, i%250)), "host.join", fmt.Sprint("token ", i), "no")
+func TestFullQueueReportsTheDrop(t *testing.T) {
+	var deaf atomic.Bool
+	l := &line{waiting: make(chan *nats.Msg, 1), deaf: &deaf}
+	l.offer(&nats.Msg{})
+	if deaf.Load() {
+		t.Error("deaf with room left")
 	}
-	if err := g.nc.Publish("afloat.log.events", nil); err != nil {
-		t.Fatal(err)
-	}
-	s.trail(t, "nats.publish", func(r audit.Record) bool { return r.Who.Name == string(g.id) })
-	s.trail(t, "audit.muted", func(r audit.Record) bool { return r.Who.Kind == audit.ActorStranger })
-	records, err := s.Audit(t.Context(), 0, 10000)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(records) > 250 {
-		t.Errorf("%d records", len(records))
+	if l.offer(&nats.Msg{}); !deaf.Load() {
+		t.Error("a message was dropped and nobody knows")
 	}
 }

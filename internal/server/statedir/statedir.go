@@ -1,0 +1,199 @@
+// Package statedir opens and locks a server's state directory, and manages the embedded store in it.
+package statedir
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"golang.org/x/sys/unix"
+
+	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/natsd"
+	"github.com/afloat-project/afloat/internal/server/store"
+)
+
+// Dir is an open, locked state directory.
+type Dir struct {
+	Root, Bundles *os.Root
+	Identity      *enrol.Identity // set by Load
+	lock          *os.File
+}
+
+// Open makes the state directory, locks it and opens its folders.
+func Open(path string) (*Dir, error) {
+	if err := os.MkdirAll(filepath.Join(path, "jetstream"), 0o700); err != nil {
+		return nil, fmt.Errorf("make state directory: %w", err)
+	}
+	// The group may reach the socket in it, and nothing else.
+	if err := errors.Join(os.Chmod(path, 0o750), os.MkdirAll(filepath.Join(path, "bundles"), 0o700)); err != nil {
+		return nil, fmt.Errorf("make state directory: %w", err)
+	}
+	root, err := os.OpenRoot(path)
+	if err != nil {
+		return nil, fmt.Errorf("open state directory: %w", err)
+	}
+	d := &Dir{Root: root}
+	if d.Bundles, err = os.OpenRoot(filepath.Join(path, "bundles")); err != nil {
+		root.Close()
+		return nil, fmt.Errorf("open state directory: %w", err)
+	}
+	if d.lock, err = Lock(root); err != nil {
+		d.Close()
+		return nil, err
+	}
+	return d, nil
+}
+
+// Load opens the state directory and reads the server's keys, which the first start creates.
+func Load(path string) (*Dir, error) {
+	d, err := Open(path)
+	if err != nil {
+		return nil, err
+	}
+	if d.Identity, err = enrol.Load(d.Root); err != nil {
+		d.Close()
+		return nil, err
+	}
+	return d, nil
+}
+
+// Close closes the folders and releases the lock.
+func (d *Dir) Close() {
+	d.Root.Close()
+	d.Bundles.Close()
+	d.lock.Close()
+}
+
+// Has reports whether a file exists in the directory.
+func (d *Dir) Has(name string) bool {
+	_, err := d.Root.Stat(name)
+	return err == nil
+}
+
+// JetStream returns the folder of the embedded NATS server.
+func (d *Dir) JetStream() string { return filepath.Join(d.Root.Name(), "jetstream") }
+
+// Lock makes sure that nobody else uses a state directory, until the file
+// is closed or the process ends. It returns ErrRunning when somebody still does
+// after lockPatience: a server that was killed takes a moment to be gone.
+func Lock(dir *os.Root) (*os.File, error) {
+	lock, err := dir.OpenFile("lock", os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, fmt.Errorf("lock state directory: %w", err)
+	}
+	tick := time.NewTicker(lockPatience / 20)
+	defer tick.Stop()
+	err = unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+	for begun := time.Now(); errors.Is(err, unix.EWOULDBLOCK) && time.Since(begun) < lockPatience; <-tick.C {
+		err = unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+	}
+	if err != nil {
+		lock.Close()
+		if errors.Is(err, unix.EWOULDBLOCK) {
+			return nil, fmt.Errorf("lock state directory %s: %w", dir.Name(), ErrRunning)
+		}
+		return nil, fmt.Errorf("lock state directory: %w", err)
+	}
+	return lock, nil
+}
+
+const lockPatience = time.Second
+
+// ErrRunning: another server uses the same state directory.
+var ErrRunning = errors.New("another afloat server is using it")
+
+// GiveBack gives root's files in a state directory to the directory's owner. A command that root
+// ran there would else leave some that the server cannot read.
+func GiveBack(state string) error {
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	dir, err := os.OpenRoot(state)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	var top unix.Stat_t
+	if err := unix.Stat(state, &top); err != nil || top.Uid == 0 {
+		return err
+	}
+	return fs.WalkDir(dir.FS(), ".", func(name string, _ fs.DirEntry, err error) error {
+		info, statErr := dir.Lstat(name)
+		if err := errors.Join(err, statErr); err != nil {
+			return err
+		}
+		if st := info.Sys().(*syscall.Stat_t); st.Uid != 0 || !info.IsDir() && st.Nlink > 1 { // a link may be to any file
+			return nil
+		}
+		return dir.Lchown(name, int(top.Uid), int(top.Gid))
+	})
+}
+
+// MovedName is in a state directory whose store is on a cluster. It says since when.
+const MovedName = "moved"
+
+// OwnStore is the folder of the embedded store.
+const OwnStore = "jetstream/jetstream"
+
+// WithStore runs the embedded store for the duration of use, without a listener.
+func (d *Dir) WithStore(log *slog.Logger, use func(*nats.Conn) error) error {
+	embedded, err := natsd.Embed(natsd.EmbedConfig{Dir: d.JetStream(), Listen: "127.0.0.1:0", TLS: d.Identity.CA().TLS(nil),
+		Stores: true, Identity: d.Identity, Log: log})
+	if err != nil {
+		return err
+	}
+	defer embedded.Close()
+	own, err := embedded.Connect()
+	if err != nil {
+		return err
+	}
+	defer own.Close()
+	return use(own)
+}
+
+// Fill makes the embedded store a copy of another.
+func (d *Dir) Fill(ctx context.Context, from *nats.Conn, log *slog.Logger, each func(string, uint64)) error {
+	return d.WithStore(log, func(own *nats.Conn) error {
+		if err := store.Ferry(ctx, from, own, store.Options{Replicas: 1}, each); err != nil {
+			return err
+		}
+		return store.Disown(ctx, own)
+	})
+}
+
+// Retire puts the embedded store aside, and drops its second copies: they would mend the
+// next one with what is old by then.
+func (d *Dir) Retire(context.Context) error {
+	dir, err := d.Root.Open(".")
+	if err != nil {
+		return err
+	}
+	names, err := dir.Readdirnames(-1)
+	dir.Close()
+	for _, name := range names {
+		if strings.HasSuffix(name, ".copy") {
+			err = errors.Join(err, d.Root.Remove(name))
+		}
+	}
+	if d.Has(OwnStore) {
+		err = errors.Join(err, d.Root.Rename(OwnStore, "jetstream/before-"+time.Now().UTC().Format("20060102T150405.000")))
+	}
+	return errors.Join(err, os.MkdirAll(d.JetStream(), 0o700))
+}
+
+// MarkMoved records that the store is on a cluster.
+func (d *Dir) MarkMoved(context.Context) error {
+	if d.Has(MovedName) {
+		return nil
+	}
+	return enrol.WriteFile(d.Root, MovedName, []byte(time.Now().UTC().Format(time.RFC3339)+"\n"))
+}
