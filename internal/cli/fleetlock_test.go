@@ -23,8 +23,8 @@ func TestKilledServerKeepsFleetLocks(t *testing.T) {
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
 	b := newKillServer(t, random, fmt.Sprintf("--fleetlock=workers=%d", slots))
-	var made api.TokenMade
-	check(t, b.client.Post(t.Context(), api.PathTokens, api.NewToken{Uses: hosts, Labels: fleet.Labels{"fleetlock": "workers"}}, &made))
+	made, err := b.client.CreateToken(t.Context(), api.CreateTokenRequest{Uses: hosts, Labels: fleet.Labels{"fleetlock": "workers"}})
+	check(t, err)
 
 	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{
 		DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}

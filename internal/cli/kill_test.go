@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -61,7 +60,7 @@ type killBench struct {
 	dir    string
 	args   []string
 	server *exec.Cmd
-	client *cmdutil.Client
+	client *api.Client
 	key    ed25519.PrivateKey
 	hosts  []*killHost
 	runs   string // module that every host runs between rounds
@@ -123,8 +122,8 @@ func (b *killBench) start(t *testing.T) {
 	b.server.Stderr = t.Output()
 	check(t, b.server.Start())
 	b.until(t, "the server to answer", func() bool {
-		var s api.Status
-		return b.client.Get(t.Context(), api.PathStatus, nil, &s) == nil
+		_, err := b.client.Status(t.Context())
+		return err == nil
 	})
 }
 
@@ -150,11 +149,10 @@ func (b *killBench) until(t *testing.T, what string, done func() bool) {
 // enrol makes a host that has joined, and whose agent does not run yet.
 func (b *killBench) enrol(t *testing.T, name string) *killHost {
 	t.Helper()
-	var made api.TokenMade
-	check(t, b.client.Post(t.Context(), api.PathTokens, api.NewToken{Mode: api.ModeAct}, &made))
+	made, err := b.client.CreateToken(t.Context(), api.CreateTokenRequest{Mode: api.ModeAct})
+	check(t, err)
 	dir := filepath.Join(b.dir, name)
 	h := &killHost{name: name, folder: agent.Folder{State: filepath.Join(dir, "state"), Config: filepath.Join(dir, "etc")}}
-	var err error
 	h.kernel, err = agenttest.NewKernel(filepath.Join(dir, "kernel"))
 	check(t, err)
 	_, err = agent.Join(t.Context(), agent.JoinOptions{Folder: h.folder, Server: made.Server, Token: made.Token,
@@ -184,8 +182,9 @@ func (b *killBench) join(t *testing.T, name string) *killHost {
 
 func (b *killBench) reported(t *testing.T) []api.Host {
 	t.Helper()
-	var all, out []api.Host
-	if b.client.Get(t.Context(), api.PathHosts, nil, &all) != nil {
+	var out []api.Host
+	all, err := b.client.Hosts(t.Context(), "")
+	if err != nil {
 		return nil
 	}
 	for _, h := range all {
@@ -206,9 +205,9 @@ func (b *killBench) round(t *testing.T, n int, bad bool) {
 	if bad {
 		soak = "10m" // only the crash ends it
 	}
-	var r api.Rollout
-	check(t, b.client.Post(t.Context(), api.PathRollouts, api.StartRollout{Policy: fmt.Sprintf(
-		"name: %[1]s\ntarget: {live: %[1]s}\nwaves:\n  - {name: canary, size: 1, soak: %[2]s}\n  - {name: rest, size: 100%%, soak: 0}\n", module, soak)}, &r))
+	r, err := b.client.StartRollout(t.Context(), api.StartRolloutRequest{Policy: fmt.Sprintf(
+		"name: %[1]s\ntarget: {live: %[1]s}\nwaves:\n  - {name: canary, size: 1, soak: %[2]s}\n  - {name: rest, size: 100%%, soak: 0}\n", module, soak)})
+	check(t, err)
 	var oops sync.Once
 	for range 2 + b.random.IntN(3) {
 		pause := time.NewTimer(time.Duration(b.random.IntN(700)) * time.Millisecond)
@@ -228,8 +227,8 @@ func (b *killBench) round(t *testing.T, n int, bad bool) {
 		if bad {
 			b.oops(t, module, &oops)
 		}
-		d = api.RolloutDetail{}
-		return b.client.Get(t.Context(), api.PathRollout, url.Values{"id": {r.ID}}, &d) == nil && d.Ended
+		d, err = b.client.Rollout(t.Context(), r.ID)
+		return err == nil && d.Ended
 	})
 	if string(d.State) != want {
 		t.Fatalf("round %d: rollout %s is %s (%s), want %s", n, r.ID, d.State, d.Reason, want)
@@ -262,7 +261,8 @@ func (b *killBench) addBundle(t *testing.T, module string) {
 	file, err := bundle.Seal(b.key, bundle.Manifest{Kind: bundle.KindLive, Name: module, Module: m.Name,
 		Kernel: agenttest.DefaultID(), Replace: true}, m.Bytes())
 	check(t, err)
-	check(t, b.client.Do(t.Context(), "POST", api.PathBundles, nil, strings.NewReader(string(file)), nil))
+	_, err = b.client.AddBundle(t.Context(), file)
+	check(t, err)
 }
 
 // oops makes the canary's kernel log an oops, once it runs the module.

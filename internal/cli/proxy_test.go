@@ -34,9 +34,10 @@ func startHAProxy(t *testing.T, ca *operatorCA, port, serverPort string) {
 	startService(t, port, "/usr/sbin/haproxy", "-db", "-f", filepath.Join(dir, "cfg"))
 }
 
-func (b *killBench) newKey(t *testing.T) (made api.AccessMade) {
+func (b *killBench) newKey(t *testing.T) api.CreatedKey {
 	t.Helper()
-	check(t, b.client.Post(t.Context(), api.PathAccess, api.NewAccess{Name: "laptop", Role: "viewer", TTLSeconds: 3600}, &made))
+	made, err := b.client.CreateKey(t.Context(), api.CreateKeyRequest{Name: "laptop", Role: "viewer", TTLSeconds: 3600})
+	check(t, err)
 	return made
 }
 
@@ -47,8 +48,8 @@ func TestBehindHAProxy(t *testing.T) {
 	startHAProxy(t, ca, port, serverPort)
 	ann, other := newBrowser(t, ca, "127.0.0.2"), newBrowser(t, ca, "127.0.0.3")
 
-	var link api.SignIn
-	check(t, b.client.Post(t.Context(), api.PathSignIn, struct{}{}, &link))
+	link, err := b.client.CreateSignInLink(t.Context())
+	check(t, err)
 	if !strings.HasPrefix(link.URL, public+"/sign-in?") {
 		t.Fatalf("the sign-in link is %s", link.URL)
 	}
@@ -145,7 +146,7 @@ func TestOwnCertificate(t *testing.T) {
 	for i := range names {
 		names[i] = fmt.Sprintf("web%05d", i)
 	}
-	out, err := runAfloat(dir, nil, "hosts", "--socket", b.client.Socket, "--select", "name in ("+strings.Join(names, ",")+")")
+	out, err := runAfloat(dir, nil, "hosts", "--socket", b.client.Socket(), "--select", "name in ("+strings.Join(names, ",")+")")
 	if err == nil || !strings.Contains(out, "the selector is too long") || !strings.Contains(out, "limit: 65536") {
 		t.Errorf("a selector of 9000 names: %v: %.300s", err, out)
 	}

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -54,12 +53,12 @@ func TestRollingReboot(t *testing.T) {
 				}
 				result <- load
 			}()
-			var r api.Rollout
-			check(t, b.client.Post(t.Context(), api.PathRollouts, api.StartRollout{
-				Policy: "name: k\ntarget: {kernel: 6.1.0-56-amd64}\nwaves: [{size: 100%, soak: 0}]\nunavailable: 1\n"}, &r))
+			r, err := b.client.StartRollout(t.Context(), api.StartRolloutRequest{
+				Policy: "name: k\ntarget: {kernel: 6.1.0-56-amd64}\nwaves: [{size: 100%, soak: 0}]\nunavailable: 1\n"})
+			check(t, err)
 			b.until(t, "the rollout to be complete", func() bool {
-				var d api.RolloutDetail
-				return b.client.Get(t.Context(), api.PathRollout, url.Values{"id": {r.ID}}, &d) == nil && d.Ended && d.State == "complete"
+				d, err := b.client.Rollout(t.Context(), r.ID)
+				return err == nil && d.Ended && d.State == "complete"
 			})
 			stop()
 			load := <-result

@@ -97,7 +97,7 @@ func host(ts *testscript.TestScript, _ bool, args []string) {
 	}
 	out, err := run("afloat", "token", "create", "-o", "json").Output()
 	ts.Check(err)
-	var made api.TokenMade
+	var made api.CreatedToken
 	ts.Check(json.Unmarshal(out, &made))
 	folders := []string{"--state", filepath.Join(dir, "state"), "--config", filepath.Join(dir, "etc")}
 	if out, err := run("afloat-agent", append(folders, "join", "--server", made.Server, "--token", made.Token,

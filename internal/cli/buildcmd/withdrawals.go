@@ -1,12 +1,10 @@
 package buildcmd
 
 import (
-	"bytes"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/http"
 	"os"
 	"time"
 
@@ -165,12 +163,12 @@ func replaceFile(path string, data []byte) error {
 }
 
 // AddWithdrawals gives a publisher's list to the server.
-func AddWithdrawals(cmd *cobra.Command, c *cmdutil.Client, file []byte) error {
-	var w api.Withdrawals
-	if err := c.Do(cmd.Context(), http.MethodPost, api.PathWithdrawals, nil, bytes.NewReader(file), &w); err != nil {
+func AddWithdrawals(cmd *cobra.Command, c *api.Client, file []byte) error {
+	w, err := c.AddWithdrawals(cmd.Context(), file)
+	if err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(cmd.OutOrStdout(), "list %d of publisher %s: hosts are told of it; %d bundles of the catalog are withdrawn\n",
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), "list %d of publisher %s: hosts are told of it; %d bundles of the catalog are withdrawn\n",
 		w.Counter, w.Publisher, w.Withdrawn)
 	return err
 }

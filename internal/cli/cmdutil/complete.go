@@ -2,7 +2,6 @@ package cmdutil
 
 import (
 	"context"
-	"net/url"
 	"strings"
 	"time"
 
@@ -23,14 +22,16 @@ type offer func(cmd *cobra.Command) []string
 func Offers() map[string]offer {
 	return map[string]offer{
 		"SHARD":   shardNames,
-		"HOST":    known(api.PathHosts, url.Values{"select": {""}}, func(h api.Host) string { return h.Name }),
-		"ROLLOUT": known(api.PathRollouts, nil, func(r api.Rollout) string { return cobra.CompletionWithDesc(r.ID, r.Name+", "+string(r.State)) }),
-		"BUNDLE":  known(api.PathBundles, nil, bundleName),
-		"CVE":     known(api.PathRollouts, nil, targetCVE),
-		"KEY":     known(api.PathAccess, nil, keyName),
-		"TOKEN":   known(api.PathTokens, nil, tokenID),
+		"HOST":    known(allHosts, func(h api.Host) string { return h.Name }),
+		"ROLLOUT": known((*api.Client).Rollouts, func(r api.Rollout) string { return cobra.CompletionWithDesc(r.ID, r.Name+", "+string(r.State)) }),
+		"BUNDLE":  known((*api.Client).Bundles, bundleName),
+		"CVE":     known((*api.Client).Rollouts, targetCVE),
+		"KEY":     known((*api.Client).Keys, keyName),
+		"TOKEN":   known((*api.Client).Tokens, tokenID),
 	}
 }
+
+func allHosts(c *api.Client, ctx context.Context) ([]api.Host, error) { return c.Hosts(ctx, "") }
 
 func bundleName(b api.Bundle) string {
 	if b.State == "withdrawn" {
@@ -46,7 +47,7 @@ func targetCVE(r api.Rollout) string {
 	return ""
 }
 
-func keyName(a api.Access) string {
+func keyName(a api.Key) string {
 	if a.State != "valid" {
 		return ""
 	}
@@ -61,12 +62,12 @@ func tokenID(t api.Token) string {
 }
 
 // known asks the server for a list. Those that name calls "" are left out.
-func known[T any](path string, query url.Values, name func(T) string) offer {
+func known[T any](list func(*api.Client, context.Context) ([]T, error), name func(T) string) offer {
 	return func(cmd *cobra.Command) (names []string) {
 		ctx, cancel := context.WithTimeout(cmd.Context(), completesWithin)
 		defer cancel()
-		var all []T
-		if Dial(cmd.Flag("socket").Value.String()).Get(ctx, path, query, &all) != nil {
+		all, err := list(Dial(cmd.Flag("socket").Value.String()), ctx)
+		if err != nil {
 			return nil
 		}
 		for _, one := range all {
@@ -124,8 +125,7 @@ func completion(each []offer) cobra.CompletionFunc {
 func shardNames(cmd *cobra.Command) (names []string) {
 	ctx, cancel := context.WithTimeout(cmd.Context(), completesWithin)
 	defer cancel()
-	var status api.Status
-	_ = Dial(cmd.Flag("socket").Value.String()).Get(ctx, api.PathStatus, nil, &status) // then there is nothing to offer
+	status, _ := Dial(cmd.Flag("socket").Value.String()).Status(ctx) // then there is nothing to offer
 	for _, s := range status.Shards {
 		if !s.Own {
 			names = append(names, s.Name)

@@ -2,7 +2,6 @@ package cmdutil
 
 import (
 	"maps"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -43,7 +42,7 @@ func completeSelector(cmd *cobra.Command, _ []string, typed string) ([]string, c
 	start := strings.LastIndexByte(typed, ',') + 1
 	key, _, hasValue := strings.Cut(typed[start:], "=")
 	offered := map[string]bool{}
-	known(api.PathHosts, url.Values{"select": {""}}, func(h api.Host) string {
+	known(allHosts, func(h api.Host) string {
 		labels := map[string]string{"name": h.Name}
 		maps.Copy(labels, h.Labels)
 		for k, v := range labels {

@@ -1,22 +1,15 @@
 package cmdutil
 
 import (
-	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"net"
-	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
-	"strings"
-	"time"
 
+	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/base/syntax"
-	"github.com/afloat-project/afloat/internal/model/wire"
-	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 // systemCAs is the value of login --ca for this machine's trust store.
@@ -37,14 +30,17 @@ func ReadProxyCA(flag string) (string, error) {
 	return string(pem), nil
 }
 
-// proxyTLS verifies a reverse proxy as a browser would.
-func proxyTLS(ca string) *tls.Config {
-	conf := &tls.Config{NextProtos: []string{"http/1.1"}}
-	if ca != systemCAs {
-		conf.RootCAs = x509.NewCertPool()
-		conf.RootCAs.AppendCertsFromPEM([]byte(ca))
+// proxyCAs returns the CAs that verify a reverse proxy, or nil for a direct connection.
+func proxyCAs(ca string) (*x509.CertPool, error) {
+	switch ca {
+	case "":
+		return nil, nil
+	case systemCAs:
+		return x509.SystemCertPool()
 	}
-	return conf
+	pool := x509.NewCertPool()
+	pool.AppendCertsFromPEM([]byte(ca))
+	return pool, nil
 }
 
 // ExplainPin adds the next step when the certificate at a URL is not from the CA that the key names.
@@ -52,7 +48,7 @@ func ExplainPin(err error) error {
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		return WithHint(err, "give the CA that signed the proxy's certificate with --ca FILE, or leave out --ca to reach the server directly")
 	}
-	if !strings.Contains(err.Error(), "cannot trust the server: its CA is") {
+	if !errors.Is(err, api.ErrUntrustedServer) {
 		return err
 	}
 	return WithHint(err, "use the address that afloat access create printed; if this is your reverse proxy, add --ca system or --ca FILE")
@@ -77,7 +73,7 @@ func LoginFile() (string, error) {
 }
 
 // loggedIn is the client of the server that login named, nil if there is none.
-func loggedIn() *Client {
+func loggedIn() *api.Client {
 	path, err := LoginFile()
 	if err != nil {
 		return nil
@@ -88,28 +84,27 @@ func loggedIn() *Client {
 	}
 	var l Login
 	if err = syntax.JSON(data, &l); err == nil {
-		var c *Client
+		var c *api.Client
 		if c, err = l.Client(); err == nil {
 			return c
 		}
 	}
-	return &Client{broken: fmt.Errorf("read %s: %w", path, err)}
+	broken := WithHint(fmt.Errorf("read %s: %w", path, err), "afloat login URL makes it anew; afloat logout forgets it")
+	return &api.Client{WrapError: func(error) error { return broken }} // without a server, every call fails
 }
 
-func (l Login) Client() (*Client, error) {
-	u, err := url.Parse(l.Server)
-	if err != nil || u.Scheme != "https" || u.Host == "" || u.Path != "" {
+func (l Login) Client() (*api.Client, error) {
+	roots, err := proxyCAs(l.CA)
+	if err != nil {
+		return nil, fmt.Errorf("read the system's CAs: %w", err)
+	}
+	c, err := api.NewHTTPSClient(api.HTTPSConfig{URL: l.Server, Key: l.Key, RootCAs: roots, Fallbacks: l.Others})
+	if errors.Is(err, api.ErrInvalidURL) {
 		return nil, WithHint(fmt.Errorf("cannot log in at %q", l.Server), "want the server's address, such as https://afloat.example.org:7443")
 	}
-	key, err := enrol.ParseKey(l.Key)
 	if err != nil {
 		return nil, err
 	}
-	conf := wire.PinnedTLS(key.CAHash)
-	conf.NextProtos = []string{enrol.Greeting(key), "http/1.1"}
-	if l.CA != "" {
-		conf = proxyTLS(l.CA)
-	}
-	return &Client{Socket: l.Server, base: u, others: l.Others, key: l.Key, http: &http.Client{Transport: &http.Transport{
-		DisableKeepAlives: true, TLSClientConfig: conf, Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: 5 * time.Second}).DialContext}}}, nil
+	c.WrapError = addHint(c)
+	return c, nil
 }

@@ -8,8 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,7 +15,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/builder/advisory"
@@ -126,7 +123,8 @@ func (u cveUpdate) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	return cmdutil.Dial(*u.socket).Do(cmd.Context(), http.MethodPost, api.PathCVEs, url.Values{"replace": {fmt.Sprint(u.replace)}}, bytes.NewReader(file), &api.CVEData{})
+	_, err = cmdutil.Dial(*u.socket).UploadCVEData(cmd.Context(), file, u.replace)
+	return err
 }
 
 // succeed has data go on from those of the file. It refuses such as would never look old, or know less.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/url"
 	"os"
 	"regexp"
 	"slices"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/builder/advisory"
 	"github.com/afloat-project/afloat/internal/builder/kit"
@@ -171,12 +169,12 @@ func (f *cvesFlags) groups(cmd *cobra.Command) ([]cve.Group, error) {
 	if f.host != "" {
 		sel = "name=" + f.host
 	}
-	var all []api.Running
-	if err := cmdutil.Dial(*f.socket).Get(cmd.Context(), api.PathRunning, url.Values{"select": {sel}}, &all); err != nil {
+	all, err := cmdutil.Dial(*f.socket).HostGroups(cmd.Context(), sel)
+	if err != nil {
 		return nil, err
 	}
 	if len(all) == 0 && f.host != "" {
-		if err := cmdutil.Dial(*f.socket).Get(cmd.Context(), api.PathRunning, url.Values{"select": {"host=" + f.host}}, &all); err != nil {
+		if all, err = cmdutil.Dial(*f.socket).HostGroups(cmd.Context(), "host="+f.host); err != nil {
 			return nil, err
 		}
 	}

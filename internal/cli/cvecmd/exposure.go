@@ -2,7 +2,6 @@ package cvecmd
 
 import (
 	"fmt"
-	"net/url"
 	"strings"
 	"time"
 
@@ -23,8 +22,8 @@ are when the server learned of a change; -o wide has each. Exits with 2 while a 
 	socket, format := cmdutil.ServerFlag(cmd), cmdutil.ListFlag(cmd)
 	sel := cmd.Flags().String("select", "", "only hosts whose labels match (default those of the rollouts for the CVE, or all if these differ)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		var e api.Exposure
-		if err := cmdutil.Dial(*socket).Get(cmd.Context(), api.PathExposure, url.Values{"cve": {args[0]}, "select": {*sel}}, &e); err != nil {
+		e, err := cmdutil.Dial(*socket).Exposure(cmd.Context(), args[0], *sel)
+		if err != nil {
 			return err
 		}
 		if len(e.Hosts) == 0 {

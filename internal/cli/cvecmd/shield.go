@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -88,8 +87,8 @@ func (f *shieldFlags) run(cmd *cobra.Command) error {
 	if len(groups) == 0 {
 		return cmdutil.WithHint(errors.New("no host is selected"), "`afloat hosts` lists them")
 	}
-	var hosts []api.Host
-	if err := cmdutil.Dial(*f.cves.socket).Get(cmd.Context(), api.PathHosts, url.Values{"select": {f.cves.sel}}, &hosts); err != nil {
+	hosts, err := cmdutil.Dial(*f.cves.socket).Hosts(cmd.Context(), f.cves.sel)
+	if err != nil {
 		return err
 	}
 	p := planShield(d.Candidates(groups, cve.ID(f.only)), hosts, f.days)
@@ -186,8 +185,8 @@ func (f *shieldFlags) order(cmd *cobra.Command, p shieldPlan) error {
 		_, err := fmt.Fprintf(cmd.ErrOrStderr(), "start it with: afloat rollout start %s\n", f.file)
 		return err
 	}
-	var r api.Rollout
-	if err := cmdutil.Dial(*f.cves.socket).Post(cmd.Context(), api.PathRollouts, api.StartRollout{Policy: text}, &r); err != nil {
+	r, err := cmdutil.Dial(*f.cves.socket).StartRollout(cmd.Context(), api.StartRolloutRequest{Policy: text})
+	if err != nil {
 		return err
 	}
 	return fleetcmd.TellStarted(cmd.ErrOrStderr(), r)

@@ -35,15 +35,15 @@ func newAccessCreate(socket *string) *cobra.Command {
 	ttl := cmd.Flags().Duration("ttl", 90*24*time.Hour, "how long it is good for")
 	format := cmdutil.OutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		var made api.AccessMade
-		req := api.NewAccess{Name: args[0], Role: api.Role(*role), Person: *whose, Select: *sel, TTLSeconds: ttl.Seconds()}
-		if err := cmdutil.Dial(*socket).Post(cmd.Context(), api.PathAccess, req, &made); err != nil {
+		req := api.CreateKeyRequest{Name: args[0], Role: api.Role(*role), Person: *whose, Select: *sel, TTLSeconds: ttl.Seconds()}
+		made, err := cmdutil.Dial(*socket).CreateKey(cmd.Context(), req)
+		if err != nil {
 			return err
 		}
 		if *format != "table" {
 			return cmdutil.Write(cmd.OutOrStdout(), *format, made, cmdutil.Table{})
 		}
-		_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s\n\nit is shown only now, and good until %s; on the other machine:\nafloat login %s\n", made.Key, cmdutil.When(made.Expires), made.Server)
+		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s\n\nit is shown only now, and good until %s; on the other machine:\nafloat login %s\n", made.Key, cmdutil.When(made.Expires), made.Server)
 		return err
 	}
 	return cmd
@@ -53,8 +53,8 @@ func newAccessList(socket *string) *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List the keys, without their secrets", Args: cobra.NoArgs}
 	format := cmdutil.OutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		keys := []api.Access{}
-		if err := cmdutil.Dial(*socket).Get(cmd.Context(), api.PathAccess, nil, &keys); err != nil {
+		keys, err := cmdutil.Dial(*socket).Keys(cmd.Context())
+		if err != nil {
 			return err
 		}
 		t := cmdutil.Table{Head: []string{"NAME", "ROLE", "HOSTS", "STATE", "EXPIRES", "BY", "ID"}}
@@ -69,7 +69,7 @@ func newAccessList(socket *string) *cobra.Command {
 func newAccessRevoke(socket *string) *cobra.Command {
 	return &cobra.Command{Use: "revoke KEY", Short: "Make a key worthless", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := cmdutil.Dial(*socket).Post(cmd.Context(), api.PathAccessEnd, api.Named{ID: args[0]}, nil); err != nil {
+			if err := cmdutil.Dial(*socket).RevokeKey(cmd.Context(), args[0]); err != nil {
 				return err
 			}
 			_, err := fmt.Fprintf(cmd.OutOrStdout(), "key %s is revoked\n", args[0])
@@ -80,7 +80,7 @@ func newAccessRevoke(socket *string) *cobra.Command {
 func newAccessSignOut(socket *string) *cobra.Command {
 	return &cobra.Command{Use: "sign-out PERSON", Short: "End somebody's sessions in all browsers", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := cmdutil.Dial(*socket).Post(cmd.Context(), api.PathSignOut, api.Named{ID: args[0]}, nil); err != nil {
+			if err := cmdutil.Dial(*socket).SignOut(cmd.Context(), args[0]); err != nil {
 				return err
 			}
 			_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s is signed out of the pages\n", args[0])
@@ -116,8 +116,8 @@ func NewLogin() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var status api.Status
-			if err := c.Get(cmd.Context(), api.PathStatus, nil, &status); err != nil {
+			status, err := c.Status(cmd.Context())
+			if err != nil {
 				return cmdutil.ExplainPin(err)
 			}
 			for _, s := range status.Servers {

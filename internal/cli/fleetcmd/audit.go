@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/url"
 	"os"
 	"strings"
 
@@ -35,11 +34,11 @@ func NewAudit() *cobra.Command {
 			return cmdutil.WithHint(errors.New("--expect is for checking the chain"), "give --verify, too")
 		}
 		if head {
-			var h api.AuditHead
-			if err := cmdutil.Dial(*socket).Get(cmd.Context(), api.PathAuditHead, nil, &h); err != nil {
+			h, err := cmdutil.Dial(*socket).AuditHead(cmd.Context())
+			if err != nil {
 				return err
 			}
-			_, err := fmt.Fprintln(cmd.OutOrStdout(), h.Head)
+			_, err = fmt.Fprintln(cmd.OutOrStdout(), h.Head)
 			return err
 		}
 		var known []audit.Sealed
@@ -70,9 +69,8 @@ func NewAudit() *cobra.Command {
 }
 
 // namesOfHosts replaces the ids of hosts by their names. One that is gone keeps its id.
-func namesOfHosts(ctx context.Context, c *cmdutil.Client) *strings.Replacer {
-	var hosts []api.Host
-	_ = c.Get(ctx, api.PathHosts, nil, &hosts) // without them ids are shown
+func namesOfHosts(ctx context.Context, c *api.Client) *strings.Replacer {
+	hosts, _ := c.Hosts(ctx, "") // without them ids are shown
 	var pairs []string
 	for _, h := range hosts {
 		pairs = append(pairs, string(h.ID), h.Name)
@@ -81,15 +79,15 @@ func namesOfHosts(ctx context.Context, c *cmdutil.Client) *strings.Replacer {
 }
 
 // AuditTrail reads the whole chain, page by page.
-func AuditTrail(ctx context.Context, c *cmdutil.Client) ([]audit.Record, error) {
+func AuditTrail(ctx context.Context, c *api.Client) ([]audit.Record, error) {
 	records := []audit.Record{}
 	for {
 		var after uint64
 		if n := len(records); n > 0 {
 			after = records[n-1].Seq
 		}
-		var page api.AuditPage
-		if err := c.Get(ctx, api.PathAudit, url.Values{"after": {fmt.Sprint(after)}}, &page); err != nil {
+		page, err := c.Audit(ctx, after)
+		if err != nil {
 			return nil, err
 		}
 		if len(page.Records) == 0 {
@@ -101,7 +99,7 @@ func AuditTrail(ctx context.Context, c *cmdutil.Client) ([]audit.Record, error) 
 
 // expected reads the heads that were kept elsewhere: one, or all in a file. One that
 // another server has signed says nothing of this one.
-func expected(ctx context.Context, c *cmdutil.Client, from string) ([]audit.Sealed, error) {
+func expected(ctx context.Context, c *api.Client, from string) ([]audit.Sealed, error) {
 	kept := make([]audit.Sealed, 1)
 	f, err := os.Open(from)
 	switch {
@@ -114,8 +112,8 @@ func expected(ctx context.Context, c *cmdutil.Client, from string) ([]audit.Seal
 	if err != nil {
 		return nil, cmdutil.WithHint(err, "afloat audit --head prints one; afloat server --audit-to keeps them where you say")
 	}
-	var now api.AuditHead
-	if err := c.Get(ctx, api.PathAuditHead, nil, &now); err != nil {
+	now, err := c.AuditHead(ctx)
+	if err != nil {
 		return nil, err
 	}
 	own, err := audit.ParseHead(now.Head)

@@ -1,9 +1,7 @@
 package fleetcmd
 
 import (
-	"bytes"
 	"fmt"
-	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -41,8 +39,8 @@ func newBundleAdd(socket *string) *cobra.Command {
 				}
 				continue
 			}
-			var b api.Bundle
-			if err := cmdutil.Dial(*socket).Do(cmd.Context(), http.MethodPost, api.PathBundles, nil, bytes.NewReader(file), &b); err != nil {
+			b, err := cmdutil.Dial(*socket).AddBundle(cmd.Context(), file)
+			if err != nil {
 				return fmt.Errorf("%s: %w", name, err)
 			}
 			added = append(added, b)
@@ -72,8 +70,8 @@ func newBundleList(socket *string) *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List the catalog", Args: cobra.NoArgs}
 	format := cmdutil.OutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		bundles := []api.Bundle{}
-		if err := cmdutil.Dial(*socket).Get(cmd.Context(), api.PathBundles, nil, &bundles); err != nil {
+		bundles, err := cmdutil.Dial(*socket).Bundles(cmd.Context())
+		if err != nil {
 			return err
 		}
 		return cmdutil.Write(cmd.OutOrStdout(), *format, bundles, bundleTable(bundles))
@@ -86,8 +84,8 @@ func newBundleWithdraw(socket *string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "withdraw BUNDLE", Short: "Make every host refuse a bundle, by its name or digest, for ever", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var b api.Bundle
-			if err := cmdutil.Dial(*socket).Post(cmd.Context(), api.PathWithdraw, api.Named{ID: args[0], Reason: reason}, &b); err != nil {
+			b, err := cmdutil.Dial(*socket).WithdrawBundle(cmd.Context(), args[0], reason)
+			if err != nil {
 				return err
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "bundle %s (%s) is withdrawn\n", b.Digest.Short(), b.Manifest.Name)
@@ -108,7 +106,7 @@ What was withdrawn stays out.`,
 		Example: `  afloat bundle allow 2026-11-ext4 --reason "the crash was a bad disk"
   afloat bundle allow "kernel 6.1.192-2" --reason "the racks had lost power"`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := cmdutil.Dial(*socket).Post(cmd.Context(), api.PathAllow, api.Named{ID: args[0], Reason: reason}, nil); err != nil {
+			if err := cmdutil.Dial(*socket).AllowTarget(cmd.Context(), args[0], reason); err != nil {
 				return err
 			}
 			_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s may be rolled out again\n", args[0])

@@ -19,8 +19,8 @@ func NewDebt() *cobra.Command {
 	socket := cmdutil.ServerFlag(cmd)
 	format := cmdutil.ListFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		debts := []api.Debt{}
-		if err := cmdutil.Dial(*socket).Get(cmd.Context(), api.PathDebts, nil, &debts); err != nil {
+		debts, err := cmdutil.Dial(*socket).RebootDebts(cmd.Context())
+		if err != nil {
 			return err
 		}
 		t := cmdutil.Table{Head: []string{"NAME", "KERNEL", "HARDWARE", "SINCE", "PATCHES", "DUE", "PROVEN", "CVES LEFT", "ID"}, Rare: []string{"ID"}}
@@ -39,7 +39,7 @@ func NewDebt() *cobra.Command {
 }
 
 // outlooks are why hosts will miss their deadline, a line for each rollout.
-func outlooks(debts []api.Debt) (out []string) {
+func outlooks(debts []api.RebootDebt) (out []string) {
 	for _, d := range debts {
 		if d.Outlook == "" {
 			continue
@@ -51,7 +51,7 @@ func outlooks(debts []api.Debt) (out []string) {
 	return out
 }
 
-func due(d api.Debt, now time.Time) string {
+func due(d api.RebootDebt, now time.Time) string {
 	switch {
 	case d.Due.IsZero():
 		return "-"

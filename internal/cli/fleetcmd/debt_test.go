@@ -11,7 +11,7 @@ import (
 // TestDebtsAreLoud: who is late or overdue shows in the table, and why once a rollout.
 func TestDebtsAreLoud(t *testing.T) {
 	now := time.Date(2026, 11, 28, 12, 0, 0, 0, time.UTC)
-	debts := []api.Debt{
+	debts := []api.RebootDebt{
 		{Rollout: "r1", Due: now.Add(-time.Hour), Late: true, Outlook: "OVERDUE: 1 host"},
 		{Rollout: "r1", Due: now.Add(time.Hour), Late: true, Outlook: "OVERDUE: 1 host"},
 		{Rollout: "r1", Due: now.Add(2 * time.Hour)},

@@ -2,13 +2,11 @@ package fleetcmd
 
 import (
 	"fmt"
-	"net/url"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/policy"
@@ -19,8 +17,8 @@ func newRolloutEvidence(socket *string) *cobra.Command {
 		Long: "Shows each crash on hosts that had what the rollout brings, and what the rules of the gate make of them."}
 	format := cmdutil.OutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		var e api.Evidence
-		if err := cmdutil.Dial(*socket).Get(cmd.Context(), api.PathEvidence, url.Values{"id": {args[0]}}, &e); err != nil {
+		e, err := cmdutil.Dial(*socket).Evidence(cmd.Context(), args[0])
+		if err != nil {
 			return err
 		}
 		t := cmdutil.Table{Head: []string{"TIME", "HOST", "KIND", "AFTER", "COUNTS", "SIGNATURE", "TEXT"}}

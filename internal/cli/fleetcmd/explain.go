@@ -2,7 +2,6 @@ package fleetcmd
 
 import (
 	"fmt"
-	"net/url"
 	"strings"
 	"time"
 
@@ -18,14 +17,14 @@ func NewExplain() *cobra.Command {
 	socket := cmdutil.ServerFlag(cmd)
 	format := cmdutil.OutputFlag(cmd)
 	explain := func(cmd *cobra.Command, args []string) error {
-		var e api.Explanation
-		if err := cmdutil.Dial(*socket).Get(cmd.Context(), api.PathExplain, url.Values{"id": {args[0]}}, &e); err != nil {
+		e, err := cmdutil.Dial(*socket).ExplainHost(cmd.Context(), args[0])
+		if err != nil {
 			return err
 		}
 		if *format != "table" {
 			return cmdutil.Write(cmd.OutOrStdout(), *format, e, cmdutil.Table{})
 		}
-		_, err := fmt.Fprint(cmd.OutOrStdout(), explanation(e, time.Now()))
+		_, err = fmt.Fprint(cmd.OutOrStdout(), explanation(e, time.Now()))
 		return err
 	}
 	cmd.RunE = explain

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -43,8 +42,8 @@ func newHostsList(socket *string) *cobra.Command {
 }
 
 func listHosts(cmd *cobra.Command, socket, sel string, format *cmdutil.ListFormat) error {
-	hosts := []api.Host{}
-	if err := cmdutil.Dial(socket).Get(cmd.Context(), api.PathHosts, url.Values{"select": {sel}}, &hosts); err != nil {
+	hosts, err := cmdutil.Dial(socket).Hosts(cmd.Context(), sel)
+	if err != nil {
 		return err
 	}
 	t := cmdutil.Table{Head: []string{"NAME", "KERNEL", "LIVE PATCHES", "MODE", "PHASE", "SEEN", "LABELS", "REASON", "CLAIMS", "GEN", "ID"}, Rare: []string{"CLAIMS", "GEN", "ID"}}
@@ -54,8 +53,8 @@ func listHosts(cmd *cobra.Command, socket, sel string, format *cmdutil.ListForma
 	if err := format.Write(cmd.OutOrStdout(), hosts, t); err != nil || !format.Table() {
 		return err
 	}
-	var status api.Status
-	if err := cmdutil.Dial(socket).Get(cmd.Context(), api.PathStatus, nil, &status); err != nil {
+	status, err := cmdutil.Dial(socket).Status(cmd.Context())
+	if err != nil {
 		return err
 	}
 	return notes(cmd.OutOrStdout(), status)
@@ -155,29 +154,29 @@ func newHostsMode(socket *string) *cobra.Command {
 		if all == (strings.TrimSpace(sel) != "") {
 			return cmdutil.WithHint(errors.New("cannot tell which hosts are meant"), "give --select env=prod or the like, or --all for every host")
 		}
-		var changed api.Changed
-		req := api.HostMode{Select: sel, Mode: api.Mode(args[0])}
-		if err := cmdutil.Dial(*socket).Post(cmd.Context(), api.PathHostMode, req, &changed); err != nil {
+		req := api.SetModeRequest{Select: sel, Mode: api.Mode(args[0])}
+		changed, err := cmdutil.Dial(*socket).SetMode(cmd.Context(), req)
+		if err != nil {
 			return err
 		}
 		if len(changed.Hosts) == 0 {
 			_, err := fmt.Fprintf(cmd.OutOrStdout(), "nothing to change: they are set to %s already\n", args[0])
 			return err
 		}
-		_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s set to %s\n", cmdutil.Counted(len(changed.Hosts), "host"), args[0])
+		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s set to %s\n", cmdutil.Counted(len(changed.Hosts), "host"), args[0])
 		return err
 	}
 	return cmd
 }
 
 // describeHosts lists the first hosts by name and id, or by id alone if their names cannot be fetched.
-func describeHosts(ctx context.Context, c *cmdutil.Client, ids []string) string {
+func describeHosts(ctx context.Context, c *api.Client, ids []string) string {
 	names := make([]string, min(10, len(ids)))
 	for i := range names {
 		names[i] = string(ids[i])
 	}
-	var hosts []api.Host
-	if err := c.Get(ctx, api.PathHosts, url.Values{"select": {"host in (" + strings.Join(names, ",") + ")"}}, &hosts); err == nil {
+	hosts, err := c.Hosts(ctx, "host in ("+strings.Join(names, ",")+")")
+	if err == nil {
 		for _, h := range hosts {
 			if i := slices.Index(names, string(h.ID)); i >= 0 {
 				names[i] = fmt.Sprintf("%s (%s)", h.Name, h.ID)
@@ -188,7 +187,7 @@ func describeHosts(ctx context.Context, c *cmdutil.Client, ids []string) string 
 }
 
 func newHostsRevoke(socket *string) *cobra.Command {
-	var req api.HostRevoke
+	var req api.RevokeHostRequest
 	cmd := &cobra.Command{
 		Use: "revoke HOST", Short: "Take a host's identity away and drop its connection", Args: cobra.ExactArgs(1),
 		Long: `Revoke a host's identity and drop its connection. Other hosts and the join token
@@ -199,8 +198,8 @@ token, so the token is revoked too. It may also have joined under other names, s
 the hosts that joined with that token are listed. --same-token revokes them as well.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req.ID = args[0]
-			var done api.HostRevoked
-			if err := cmdutil.Dial(*socket).Post(cmd.Context(), api.PathHostRevoke, req, &done); err != nil {
+			done, err := cmdutil.Dial(*socket).RevokeHost(cmd.Context(), req)
+			if err != nil {
 				return err
 			}
 			text := fmt.Sprintf("host %s is revoked\n", args[0])
@@ -217,7 +216,7 @@ the hosts that joined with that token are listed. --same-token revokes them as w
 			if !req.Stolen && !req.SameToken && !req.KeepToken {
 				text += fmt.Sprintf("if the machine was stolen or compromised, also run: afloat hosts revoke %s --stolen\n", done.Host)
 			}
-			_, err := fmt.Fprint(cmd.OutOrStdout(), text)
+			_, err = fmt.Fprint(cmd.OutOrStdout(), text)
 			return err
 		},
 	}
@@ -235,7 +234,7 @@ func newHostsRelease(socket *string) *cobra.Command {
 		Long: "A host that failed three times in a row, over all rollouts, is quarantined: it is admitted to nothing until it is released.\n" +
 			"A host without an agent that does not come back from its reboot gives back its slot, so that others of its group may go.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := cmdutil.Dial(*socket).Post(cmd.Context(), api.PathHostRelease, api.Named{ID: args[0], Reason: reason}, nil); err != nil {
+			if err := cmdutil.Dial(*socket).ReleaseHost(cmd.Context(), args[0], reason); err != nil {
 				return err
 			}
 			_, err := fmt.Fprintf(cmd.OutOrStdout(), "host %s may take part again\n", args[0])

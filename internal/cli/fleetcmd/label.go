@@ -13,7 +13,7 @@ import (
 )
 
 func newHostsLabel(socket *string) *cobra.Command {
-	var req api.HostLabel
+	var req api.LabelRequest
 	var all bool
 	cmd := &cobra.Command{
 		Use: "label [HOST] KEY=VALUE ... KEY- ...", Short: "Bind labels that hosts are selected by",
@@ -42,8 +42,8 @@ host says of itself is its claim: --accept takes it over, as it is now.`,
 		if req.Set, err = cmdutil.ParseLabels(bind); err != nil {
 			return err
 		}
-		var changed api.Changed
-		if err := cmdutil.Dial(*socket).Post(cmd.Context(), api.PathHostLabel, req, &changed); err != nil {
+		changed, err := cmdutil.Dial(*socket).LabelHosts(cmd.Context(), req)
+		if err != nil {
 			return err
 		}
 		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s labelled anew\n", cmdutil.Counted(len(changed.Hosts), "host"))
@@ -65,7 +65,7 @@ func splitAtCommas(args []string) (words []string) {
 }
 
 // whichHosts takes the host's name off the arguments unless a flag says which are meant.
-func whichHosts(req *api.HostLabel, all bool, args *[]string) error {
+func whichHosts(req *api.LabelRequest, all bool, args *[]string) error {
 	selected := strings.TrimSpace(req.Select) != ""
 	if all && selected {
 		return cmdutil.WithHint(errors.New("cannot tell which hosts are meant"), "give --select or --all, not both")

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net/url"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -43,9 +42,9 @@ func newRolloutStart(socket *string) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		var r api.Rollout
-		req := api.StartRollout{Policy: string(text), File: filepath.Base(args[0]), Supersede: *supersede}
-		if err := cmdutil.Dial(*socket).Post(cmd.Context(), api.PathRollouts, req, &r); err != nil {
+		req := api.StartRolloutRequest{Policy: string(text), File: filepath.Base(args[0]), Supersede: *supersede}
+		r, err := cmdutil.Dial(*socket).StartRollout(cmd.Context(), req)
+		if err != nil {
 			return fmt.Errorf("%s: %w", args[0], err)
 		}
 		if *format != "table" {
@@ -80,11 +79,11 @@ Those of which nothing follows any more have retired: --retired lists them.`}
 	retired := cmd.Flags().Bool("retired", false, "list those that are over for good, the newest first")
 	before := cmd.Flags().Uint64("before", 0, "with --retired, the page before this place")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		all := []api.Rollout{}
 		if *retired {
 			return listRetired(cmd, cmdutil.Dial(*socket), *format, *before)
 		}
-		if err := cmdutil.Dial(*socket).Get(cmd.Context(), api.PathRollouts, nil, &all); err != nil {
+		all, err := cmdutil.Dial(*socket).Rollouts(cmd.Context())
+		if err != nil {
 			return err
 		}
 		if err := cmdutil.Write(cmd.OutOrStdout(), *format, all, rolloutTable(all)); err != nil || *format != "table" {
@@ -106,9 +105,9 @@ func rolloutTable(all []api.Rollout) cmdutil.Table {
 	return t
 }
 
-func listRetired(cmd *cobra.Command, c *cmdutil.Client, format string, before uint64) error {
-	var page api.RetiredPage
-	if err := c.Get(cmd.Context(), api.PathRetired, url.Values{"before": {fmt.Sprint(before)}}, &page); err != nil {
+func listRetired(cmd *cobra.Command, c *api.Client, format string, before uint64) error {
+	page, err := c.RetiredRollouts(cmd.Context(), before)
+	if err != nil {
 		return err
 	}
 	if page.Next > 0 {
@@ -149,8 +148,8 @@ func newRolloutStatus(socket *string) *cobra.Command {
 		Long: "Shows one rollout with its waves and hosts. The exit code is 3 if it ended and not every host has its target."}
 	format := cmdutil.ListFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		var d api.RolloutDetail
-		if err := cmdutil.Dial(*socket).Get(cmd.Context(), api.PathRollout, url.Values{"id": {args[0]}}, &d); err != nil {
+		d, err := cmdutil.Dial(*socket).Rollout(cmd.Context(), args[0])
+		if err != nil {
 			return err
 		}
 		t := cmdutil.Table{Head: []string{"HOST", "WAVE", "PHASE", "REASON", "ID"}, Rare: []string{"ID"}}
@@ -181,8 +180,8 @@ func newRolloutDo(socket *string, verb api.RolloutVerb, short string) *cobra.Com
 		cmd.Long += "\nThe exit code is 1 if hosts keep the target because another rollout applied it. The error names that rollout;\nwhat this one applied is reverted all the same."
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		var r api.Rollout
-		if err := cmdutil.Dial(*socket).Post(cmd.Context(), api.PathRolloutDo, api.DoRollout{ID: args[0], Verb: verb, Reason: reason}, &r); err != nil {
+		r, err := cmdutil.Dial(*socket).ControlRollout(cmd.Context(), api.ControlRolloutRequest{ID: args[0], Verb: verb, Reason: reason})
+		if err != nil {
 			return err
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "rollout %s: %s\n", r.ID, r.State)
@@ -219,12 +218,12 @@ func tookAny(r api.Rollout) bool {
 }
 
 // keepers says which hosts keep what an aborted rollout brought, and how to take it off.
-func keepers(cmd *cobra.Command, c *cmdutil.Client, r api.Rollout) error {
+func keepers(cmd *cobra.Command, c *api.Client, r api.Rollout) error {
 	if r.Phases["done"] == 0 || strings.HasPrefix(r.Target, "restart ") { // there is no way back from a restart
 		return nil
 	}
-	var d api.RolloutDetail
-	if err := c.Get(cmd.Context(), api.PathRollout, url.Values{"id": {r.ID}}, &d); err != nil {
+	d, err := c.Rollout(cmd.Context(), r.ID)
+	if err != nil {
 		return err
 	}
 	var have []string
@@ -233,7 +232,7 @@ func keepers(cmd *cobra.Command, c *cmdutil.Client, r api.Rollout) error {
 			have = append(have, h.Name)
 		}
 	}
-	_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s still with %s: %s\nafloat rollout revert %s --reason WHY takes it off\n", cmdutil.Counted(len(have), "host"), r.Target, cmdutil.FirstOf(have, 3, len(have)), r.ID)
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s still with %s: %s\nafloat rollout revert %s --reason WHY takes it off\n", cmdutil.Counted(len(have), "host"), r.Target, cmdutil.FirstOf(have, 3, len(have)), r.ID)
 	return err
 }
 

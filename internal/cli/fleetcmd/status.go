@@ -17,8 +17,8 @@ func NewStatus() *cobra.Command {
 		Long: "Say whether all is well: what waits for a person comes first, each with the command that shows more.\nThe exit code is 0 if nothing does, and 2 if something does."}
 	socket, format := cmdutil.ServerFlag(cmd), cmdutil.OutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		var n api.Now
-		if err := cmdutil.Dial(*socket).Get(cmd.Context(), api.PathNow, nil, &n); err != nil {
+		n, err := cmdutil.Dial(*socket).Overview(cmd.Context())
+		if err != nil {
 			return err
 		}
 		if *format != "table" {
@@ -33,7 +33,7 @@ func NewStatus() *cobra.Command {
 	return cmd
 }
 
-func printNow(out io.Writer, n api.Now) {
+func printNow(out io.Writer, n api.Overview) {
 	for _, x := range n.Needs {
 		fmt.Fprintf(out, "! %s\n    %s\n", wire.Line(x.Text, wire.MaxMessage), wire.Line(x.Do, wire.MaxMessage))
 	}

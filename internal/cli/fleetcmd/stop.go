@@ -1,6 +1,7 @@
 package fleetcmd
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -12,7 +13,7 @@ import (
 )
 
 func NewStop() *cobra.Command {
-	return newBrake(api.PathStop, &cobra.Command{
+	return newStopCommand((*api.Client).StopAll, &cobra.Command{
 		Use: "stop --all", Short: "Stop everything: no host does anything new", GroupID: "fleet", Args: cobra.NoArgs,
 		Long: `Stops everything: within 5 seconds no host that the server can reach starts
 anything new, in whatever rollout, not even its way back. What is loaded stays
@@ -26,13 +27,13 @@ stop for the next leader, and the exit code is not 0.`,
 }
 
 func NewResume() *cobra.Command {
-	return newBrake(api.PathResume, &cobra.Command{
+	return newStopCommand((*api.Client).ResumeAll, &cobra.Command{
 		Use: "resume --all", Short: "Let everything go on after afloat stop --all", GroupID: "fleet", Args: cobra.NoArgs,
 	}, "everything goes on")
 }
 
-// newBrake finishes a command that concerns the whole fleet at once.
-func newBrake(path string, cmd *cobra.Command, done string) *cobra.Command {
+// newStopCommand finishes a command that concerns the whole fleet at once.
+func newStopCommand(send func(*api.Client, context.Context, string) (api.StopResult, error), cmd *cobra.Command, done string) *cobra.Command {
 	var all bool
 	var reason string
 	socket := cmdutil.ServerFlag(cmd)
@@ -42,8 +43,8 @@ func newBrake(path string, cmd *cobra.Command, done string) *cobra.Command {
 		if !all {
 			return cmdutil.WithHint(errors.New("this is for the whole fleet"), "give --all; for one rollout there is afloat rollout pause ID and resume ID")
 		}
-		var b api.Braked
-		if err := cmdutil.Dial(*socket).Post(cmd.Context(), path, api.Brake{Reason: reason}, &b); err != nil {
+		b, err := send(cmdutil.Dial(*socket), cmd.Context(), reason)
+		if err != nil {
 			return err
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "%s: %d of %s heard it at once\n", done, b.Told, cmdutil.Counted(b.Of, "host"))

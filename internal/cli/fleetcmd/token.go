@@ -23,7 +23,7 @@ func newTokenCreate(socket *string) *cobra.Command {
 	var ttl time.Duration
 	var mode string
 	var labels []string
-	req := api.NewToken{}
+	req := api.CreateTokenRequest{}
 	cmd := &cobra.Command{
 		Use: "create", Short: "Make a join token and print the join command", Args: cobra.NoArgs,
 		Example: "  afloat token create --label tier=rc --mode act --uses 3\n  afloat token create --uses 1000 --claim zone,rack",
@@ -47,8 +47,8 @@ func newTokenCreate(socket *string) *cobra.Command {
 		if req.Uses < 1 {
 			return cmdutil.WithHint(fmt.Errorf("cannot make a token for %d hosts", req.Uses), "give --uses 1 or more")
 		}
-		var made api.TokenMade
-		if err := cmdutil.Dial(*socket).Post(cmd.Context(), api.PathTokens, req, &made); err != nil {
+		made, err := cmdutil.Dial(*socket).CreateToken(cmd.Context(), req)
+		if err != nil {
 			return err
 		}
 		if req.Uses > 1 && req.Mode == api.ModeAct {
@@ -72,8 +72,8 @@ func newTokenList(socket *string) *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List join tokens, without their secrets", Args: cobra.NoArgs}
 	format := cmdutil.OutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		tokens := []api.Token{}
-		if err := cmdutil.Dial(*socket).Get(cmd.Context(), api.PathTokens, nil, &tokens); err != nil {
+		tokens, err := cmdutil.Dial(*socket).Tokens(cmd.Context())
+		if err != nil {
 			return err
 		}
 		t := cmdutil.Table{Head: []string{"ID", "STATE", "USED", "MODE", "LABELS", "CLAIMS", "EXPIRES", "BY"}}
@@ -89,7 +89,7 @@ func newTokenRevoke(socket *string) *cobra.Command {
 	return &cobra.Command{
 		Use: "revoke TOKEN", Short: "Make a token worthless; hosts that joined with it stay", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := cmdutil.Dial(*socket).Post(cmd.Context(), api.PathTokenRevoke, api.Named{ID: args[0]}, nil); err != nil {
+			if err := cmdutil.Dial(*socket).RevokeToken(cmd.Context(), args[0]); err != nil {
 				return err
 			}
 			_, err := fmt.Fprintf(cmd.OutOrStdout(), "token %s is revoked\n", args[0])

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net/url"
 	"os"
 	"strings"
 	"time"
@@ -20,13 +19,6 @@ import (
 	"github.com/afloat-project/afloat/internal/server/apiconv"
 )
 
-// watchEvery is how often watch asks, and watchPatience how long it goes on
-// while the server does not answer: it may be restarting.
-const (
-	watchEvery    = 250 * time.Millisecond
-	watchPatience = 2 * time.Minute
-)
-
 func newRolloutWatch(socket *string) *cobra.Command {
 	return &cobra.Command{
 		Use: "watch ROLLOUT", Short: "Follow a rollout until it ends", Args: cobra.ExactArgs(1),
@@ -39,33 +31,19 @@ has its target, and 3 if it ended otherwise.`,
 	}
 }
 
-func watch(ctx context.Context, out io.Writer, c *cmdutil.Client, id string) error {
+func watch(ctx context.Context, out io.Writer, c *api.Client, id string) error {
 	view := newView(out)
-	tick := time.NewTicker(watchEvery)
-	defer tick.Stop()
-	heard := time.Now()
-	cursor := uint64(0)
-	for seen := false; ; {
-		var d api.RolloutDetail
-		err := c.Get(ctx, api.PathRollout, url.Values{"id": {id}, "cursor": {fmt.Sprint(cursor)}}, &d)
-		switch {
-		case err == nil:
-			heard, seen, cursor = time.Now(), true, d.Cursor
-			view.show(d)
-			if d.Ended {
-				return verdict(d.Rollout)
-			}
-		case !seen || ctx.Err() != nil || time.Since(heard) > watchPatience:
-			return err
-		default:
-			view.note("the server does not answer; the hosts keep what they have")
-		}
-		select {
-		case <-ctx.Done():
-			return cmdutil.WithHint(fmt.Errorf("stopped watching rollout %s; it goes on", id), "afloat rollout abort %s --reason WHY ends it", id)
-		case <-tick.C:
-		}
+	r, err := c.WatchRollout(ctx, id, api.WatchOptions{
+		OnUpdate: view.show,
+		OnRetry:  func(error) { view.note("the server does not answer; the hosts keep what they have") },
+	})
+	switch {
+	case err == nil:
+		return verdict(r)
+	case ctx.Err() != nil:
+		return cmdutil.WithHint(fmt.Errorf("stopped watching rollout %s; it goes on", id), "afloat rollout abort %s --reason WHY ends it", id)
 	}
+	return err
 }
 
 // verdict makes the exit code say how the rollout ended.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 )
 
@@ -16,14 +15,14 @@ func NewWeb() *cobra.Command {
 			"Unless the server has --tls-cert or is behind a reverse proxy, the browser warns about its certificate."}
 	socket, format := cmdutil.ServerFlag(cmd), cmdutil.OutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		var link api.SignIn
-		if err := cmdutil.Dial(*socket).Post(cmd.Context(), api.PathSignIn, struct{}{}, &link); err != nil {
+		link, err := cmdutil.Dial(*socket).CreateSignInLink(cmd.Context())
+		if err != nil {
 			return err
 		}
 		if *format != "table" {
 			return cmdutil.Write(cmd.OutOrStdout(), *format, link, cmdutil.Table{})
 		}
-		_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s\n(once, until %s)\n", link.URL, link.Expires.Local().Format(time.TimeOnly))
+		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s\n(once, until %s)\n", link.URL, link.Expires.Local().Format(time.TimeOnly))
 		return err
 	}
 	return cmd

@@ -244,8 +244,7 @@ func startLabServer(ctx context.Context, l *lab.Lab) error {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		var status api.Status
-		err := cmdutil.Dial(l.ServerSocket()).Get(ctx, api.PathStatus, nil, &status)
+		_, err := cmdutil.Dial(l.ServerSocket()).Status(ctx)
 		if err == nil {
 			return nil
 		}
@@ -292,9 +291,9 @@ func (o labUpOptions) join(ctx context.Context, l *lab.Lab) error {
 func (o labUpOptions) joinHost(ctx context.Context, l *lab.Lab, h *lab.Host, labels fleet.Labels, keys []lab.Publisher) error {
 	j := lab.Join{Server: o.server, Token: o.token, RunFlags: o.runFlags(), Publishers: keys}
 	if o.server == "" {
-		var made api.TokenMade
-		req := api.NewToken{Mode: api.Mode(o.mode), Labels: labels}
-		if err := cmdutil.Dial(l.ServerSocket()).Post(ctx, api.PathTokens, req, &made); err != nil {
+		req := api.CreateTokenRequest{Mode: api.Mode(o.mode), Labels: labels}
+		made, err := cmdutil.Dial(l.ServerSocket()).CreateToken(ctx, req)
+		if err != nil {
 			return err
 		}
 		j.Server, j.Token = made.Server, made.Token

@@ -117,7 +117,7 @@ func backupRunning(ctx context.Context, socket string, to *ecdh.PublicKey, out s
 	if err != nil {
 		return fmt.Errorf("read key: %w", err)
 	}
-	return writeBackup(out, func(f io.Writer) error { return cmdutil.Dial(socket).Post(ctx, api.PathBackup, api.Backup{To: der}, f) })
+	return writeBackup(out, func(f io.Writer) error { return cmdutil.Dial(socket).Backup(ctx, api.BackupRequest{To: der}, f) })
 }
 
 func newBackupKeygen() *cobra.Command {

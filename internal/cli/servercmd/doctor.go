@@ -63,13 +63,12 @@ func stateOfServer() string {
 const lookLimit = 10 * time.Second
 
 // examined asks the server, and looks at what this machine says itself if it is the server's.
-func examined(ctx context.Context, c *cmdutil.Client, state string) doctor.Facts {
+func examined(ctx context.Context, c *api.Client, state string) doctor.Facts {
 	f := doctor.Facts{}
-	if c.Local() {
+	if c.Socket() != "" {
 		f.Here = &doctor.Here{ClockKept: vitals.ClockKept(), Installed: version.String()}
 	}
-	var v api.Vitals
-	err := c.Get(ctx, api.PathVitals, nil, &v)
+	v, err := c.Diagnostics(ctx)
 	f.Now = time.Now()
 	if err == nil {
 		f.Server = &v
@@ -88,7 +87,7 @@ func examined(ctx context.Context, c *cmdutil.Client, state string) doctor.Facts
 	return f
 }
 
-func printChecks(out io.Writer, checks []api.Check) {
+func printChecks(out io.Writer, checks []api.DoctorCheck) {
 	for _, c := range checks {
 		sign := " "
 		if !c.OK {

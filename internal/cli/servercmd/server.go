@@ -333,8 +333,8 @@ func explainListen(err error) error {
 // to a journal is read by others.
 func greet(ctx context.Context, out io.Writer, socket string) error {
 	c := cmdutil.Dial(socket)
-	var status api.Status
-	if err := c.Get(ctx, api.PathStatus, nil, &status); err != nil {
+	status, err := c.Status(ctx)
+	if err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "afloat %s serves %s and %s, epoch %d\n", status.Version,
@@ -344,8 +344,8 @@ func greet(ctx context.Context, out io.Writer, socket string) error {
 		fmt.Fprintln(out, "to let hosts join: afloat token create")
 		return nil
 	}
-	var made api.TokenMade
-	if err := c.Post(ctx, api.PathTokens, api.NewToken{}, &made); err != nil {
+	made, err := c.CreateToken(ctx, api.CreateTokenRequest{})
+	if err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "to join one host (until %s; more with: afloat token create):\n  %s\n",

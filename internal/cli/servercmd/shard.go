@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/engine/shards"
 	"github.com/afloat-project/afloat/internal/server"
@@ -54,7 +53,7 @@ no longer count against any quorum. The shard is back as soon as its server is.`
 	}
 	socket, reason := cmdutil.ServerFlag(cmd), cmd.Flags().String("reason", "", "why, for the audit")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := cmdutil.Dial(*socket).Post(cmd.Context(), api.PathShardForget, api.Named{ID: args[0], Reason: *reason}, &struct{}{}); err != nil {
+		if err := cmdutil.Dial(*socket).ForgetShard(cmd.Context(), args[0], *reason); err != nil {
 			return err
 		}
 		_, err := fmt.Fprintf(cmd.OutOrStdout(), "shard %s is forgotten: budgets do not count its hosts until it is back\n", args[0])

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/url"
 	"strings"
 	"time"
 
@@ -38,19 +37,19 @@ func NewPlan() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("%s: %w", args[0], err)
 		}
-		var checked api.Checked
-		if err := cmdutil.Dial(*socket).Post(cmd.Context(), api.PathCheck, api.StartRollout{Policy: string(source), Supersede: *supersede}, &checked); err != nil {
+		checked, err := cmdutil.Dial(*socket).CheckPolicy(cmd.Context(), api.StartRolloutRequest{Policy: string(source), Supersede: *supersede})
+		if err != nil {
 			return fmt.Errorf("%s: %w", args[0], err)
 		}
-		var hosts []api.Host
-		if err := cmdutil.Dial(*socket).Get(cmd.Context(), api.PathHosts, url.Values{"select": {preview.Concerned(p)}}, &hosts); err != nil {
+		hosts, err := cmdutil.Dial(*socket).Hosts(cmd.Context(), preview.Concerned(p))
+		if err != nil {
 			return err
 		}
 		if p, err = policy.Parse(policy.WithWaves(source, func(s fleet.Selector) int { return preview.Selected(s, hosts) })); err != nil {
 			return fmt.Errorf("%s: %w", args[0], err)
 		}
-		var took []api.ActionDurations
-		if err := cmdutil.Dial(*socket).Get(cmd.Context(), api.PathTook, nil, &took); err != nil {
+		took, err := cmdutil.Dial(*socket).ActionDurations(cmd.Context())
+		if err != nil {
 			return err
 		}
 		if *assumeReady && !p.Target.CVE {

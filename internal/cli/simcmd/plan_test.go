@@ -17,7 +17,7 @@ func TestPlanExitCodes(t *testing.T) {
 		want int
 	}{
 		"fine":         {preview.Plan{Foreseen: some}, 0},
-		"cannot start": {preview.Plan{Foreseen: some, Blocked: 1, Refused: &api.Error{Error: "no"}}, 1},
+		"cannot start": {preview.Plan{Foreseen: some, Blocked: 1, Refused: &api.ErrorResponse{Error: "no"}}, 1},
 		"late":         {preview.Plan{Foreseen: some, Against: &preview.Against{Exposed: 1, Deadline: time.Unix(1, 0)}}, 2},
 		"exposed":      {preview.Plan{Foreseen: some, Against: &preview.Against{Exposed: 1}}, 3},
 		"blocked":      {preview.Plan{Foreseen: some, Blocked: 1}, 3},
