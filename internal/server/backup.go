@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"crypto/ecdh"
 	"errors"
 	"fmt"
 	"io"
@@ -10,9 +9,9 @@ import (
 	"path/filepath"
 
 	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/server/backup"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 	"github.com/afloat-project/afloat/internal/server/statedir"
-	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // copying is a backup that waits for the owner: nothing is decided while the store is copied,
@@ -25,7 +24,7 @@ type copying struct {
 // Backup is a whole state directory as one encrypted file, made while the server goes on. Of
 // a cluster it makes one for a server that is alone. The caller closes the file, which has no
 // name any more.
-func (s *Server) Backup(ctx context.Context, who audit.Actor, to *ecdh.PublicKey) (f *os.File, err error) {
+func (s *Server) Backup(ctx context.Context, who audit.Actor, to backup.Recipients) (f *os.File, err error) {
 	dir, err := os.MkdirTemp(s.cfg.Dir, "backup-")
 	if err != nil {
 		return nil, fmt.Errorf("make backup: %w", err)
@@ -61,7 +60,7 @@ func (o *owner) copy(ctx context.Context) bool {
 }
 
 // sealBackup writes the folder's content into a file beside it.
-func sealBackup(dir string, to *ecdh.PublicKey) (*os.File, error) {
+func sealBackup(dir string, to backup.Recipients) (*os.File, error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return nil, err
@@ -71,7 +70,7 @@ func sealBackup(dir string, to *ecdh.PublicKey) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = errors.Join(os.Remove(f.Name()), store.Backup(f, to, root))
+	err = errors.Join(os.Remove(f.Name()), backup.Write(f, to, root))
 	if err == nil {
 		_, err = f.Seek(0, io.SeekStart)
 	}

@@ -5,7 +5,9 @@ import (
 	"compress/gzip"
 	"crypto/ecdh"
 	"crypto/ed25519"
+	"crypto/x509"
 	"encoding/json"
+	"encoding/pem"
 	"fmt"
 	"io"
 	"os"
@@ -25,7 +27,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/shield"
 	"github.com/afloat-project/afloat/internal/model/wire"
-	"github.com/afloat-project/afloat/internal/server/store"
+	"github.com/afloat-project/afloat/internal/server/backup"
 	"github.com/afloat-project/afloat/test/compat/compattest"
 )
 
@@ -91,15 +93,19 @@ func TestWithdrawals(t *testing.T) {
 	compattest.Whole(t, fixture(t, "withdrawals-1/contents.json"), w)
 }
 
-func restore(t *testing.T, backup []byte) (dir string, err error) {
+func restore(t *testing.T, file []byte) (dir string, err error) {
 	t.Helper()
 	key, err := ecdh.X25519().NewPrivateKey(privateKey.Seed())
+	check(t, err)
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	check(t, err)
+	keys, err := backup.ParseIdentities(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
 	check(t, err)
 	dir = t.TempDir()
 	root, err := os.OpenRoot(dir)
 	check(t, err)
 	defer root.Close()
-	return dir, store.Restore(bytes.NewReader(backup), key, root)
+	return dir, backup.Restore(bytes.NewReader(file), keys, root)
 }
 
 func TestBackup(t *testing.T) {

@@ -2,24 +2,21 @@ package servercmd
 
 import (
 	"cmp"
-	"context"
-	"crypto/ecdh"
-	"crypto/rand"
-	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/server/backup"
 	"github.com/afloat-project/afloat/internal/server/statedir"
-	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 func NewBackup() *cobra.Command {
@@ -30,25 +27,29 @@ func NewBackup() *cobra.Command {
 		Long: `Writes everything in the state directory, the server's own keys included, into
 one file that only the holder of the operator's private key can read. A server
 that runs makes it itself, and decides nothing for that moment; hosts are
-answered. With a cluster the file is a state directory for one server alone.`,
+answered. With a cluster the file is a state directory for one server alone.
+
+The file is a tar archive encrypted with age: age -d -i OPERATOR -o state.tar FILE`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			key, err := backupKey(to)
+			key, err := recipients(to)
 			if err != nil {
 				return err
 			}
 			named, at := cmd.Flags().Changed("state"), cmp.Or(*socket, os.Getenv("AFLOAT_SOCKET"))
 			if err = statedir.ErrRunning; named || at == "" {
-				err = backup(state, key, out)
+				err = backupStopped(state, key, out)
 			}
 			if errors.Is(err, statedir.ErrRunning) {
-				err = backupRunning(cmd.Context(), socketIn(state, at), key, out)
+				err = writeBackup(out, func(f io.Writer) error { // the server itself makes the backup
+					return cmdutil.Dial(socketIn(state, at)).Backup(cmd.Context(), api.BackupRequest{To: key.Encoded}, f)
+				})
 			}
 			return told(cmd, err, "%s has everything: afloat restore makes a state directory of it", out)
 		},
 	}
 	socket = cmdutil.ServerFlag(cmd)
 	cmd.Flags().StringVar(&state, "state", stateOfServer(), "state directory")
-	cmd.Flags().StringVar(&to, "to", "", "the operator's public key, as afloat backup keygen makes it (X25519, PEM)")
+	cmd.Flags().StringVar(&to, "to", "", "the operator's public key: a file of age recipients, one recipient (age1...), or an X25519 key in PEM")
 	cmd.Flags().StringVarP(&out, "output", "o", "", "file to write; it must not exist")
 	_ = cmd.MarkFlagRequired("to")
 	_ = cmd.MarkFlagRequired("output")
@@ -73,16 +74,27 @@ func socketIn(state, named string) string {
 	return own
 }
 
-func backupKey(file string) (*ecdh.PublicKey, error) {
-	key, err := readPEM(file, "PUBLIC KEY", x509.ParsePKIXPublicKey)
-	public, ok := key.(*ecdh.PublicKey)
-	if err == nil && !ok {
-		err = cmdutil.WithHint(fmt.Errorf("cannot encrypt to %s: it is no X25519 key", file), "afloat backup keygen -o PATH makes one")
+// recipients reads --to, which is a file or an age recipient.
+func recipients(to string) (backup.Recipients, error) {
+	keys, err := readKeys(to, backup.ParseRecipients)
+	if errors.Is(err, os.ErrNotExist) && strings.HasPrefix(to, "age1") || errors.Is(err, syscall.ENAMETOOLONG) {
+		return backup.ParseRecipients([]byte(to))
 	}
-	return public, err
+	return keys, err
 }
 
-func backup(state string, public *ecdh.PublicKey, out string) error {
+func readKeys[T backup.Recipients | backup.Identities](file string, parse func([]byte) (T, error)) (keys T, err error) {
+	text, err := input.Text(file, input.MaxSecret)
+	if err != nil {
+		return keys, fmt.Errorf("read key: %w", err)
+	}
+	if keys, err = parse(text); err != nil {
+		err = cmdutil.WithHint(fmt.Errorf("cannot use key %s: %w", file, err), "afloat backup keygen -o PATH makes the private key PATH and the public key PATH.pub; age-keygen -y PATH prints the public key")
+	}
+	return keys, err
+}
+
+func backupStopped(state string, to backup.Recipients, out string) error {
 	dir, err := os.OpenRoot(state)
 	if err != nil {
 		return fmt.Errorf("open state directory: %w", err)
@@ -96,7 +108,7 @@ func backup(state string, public *ecdh.PublicKey, out string) error {
 	if _, err := dir.Stat(statedir.MovedName); err == nil {
 		return cmdutil.WithHint(errors.New("cannot back up a server whose store is on a cluster while it is stopped"), "start it, or any other one of the cluster")
 	}
-	return writeBackup(out, func(f io.Writer) error { return store.Backup(f, public, dir) })
+	return writeBackup(out, func(f io.Writer) error { return backup.Write(f, to, dir) })
 }
 
 // writeBackup leaves the whole file or none.
@@ -111,42 +123,34 @@ func writeBackup(out string, write func(io.Writer) error) error {
 	return nil
 }
 
-// backupRunning has the server itself make the backup.
-func backupRunning(ctx context.Context, socket string, to *ecdh.PublicKey, out string) error {
-	der, err := x509.MarshalPKIXPublicKey(to)
-	if err != nil {
-		return fmt.Errorf("read key: %w", err)
-	}
-	return writeBackup(out, func(f io.Writer) error { return cmdutil.Dial(socket).Backup(ctx, api.BackupRequest{To: der}, f) })
-}
-
 func newBackupKeygen() *cobra.Command {
-	var out string
+	var out, from string
 	cmd := &cobra.Command{
 		Use: "keygen -o PATH", Short: "Make an operator's key pair for backups: PATH and PATH.pub", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			key, err := ecdh.X25519().GenerateKey(rand.Reader)
-			if err != nil {
-				return fmt.Errorf("make key: %w", err)
+			var old *backup.Identities
+			if cmd.Flags().Changed("from") {
+				keys, err := readKeys(from, backup.ParseIdentities)
+				if err != nil {
+					return err
+				}
+				old = &keys
 			}
-			private, err := x509.MarshalPKCS8PrivateKey(key)
+			private, public, err := backup.KeyFiles(old)
 			if err != nil {
-				return fmt.Errorf("make key: %w", err)
-			}
-			public, err := x509.MarshalPKIXPublicKey(key.PublicKey())
-			if err != nil {
-				return fmt.Errorf("make key: %w", err)
-			}
-			if err := writePEM(out, "PRIVATE KEY", private, 0o600); err != nil {
 				return err
 			}
-			if err := writePEM(out+".pub", "PUBLIC KEY", public, 0o644); err != nil {
+			if err := cmdutil.CreateKeyFile(out, private, 0o600); err != nil {
+				return err
+			}
+			if err := cmdutil.CreateKeyFile(out+".pub", public, 0o644); err != nil {
 				return errors.Join(err, os.Remove(out)) // both files or neither
 			}
 			return told(cmd, nil, "backups are made with %s.pub, and read with %[1]s: keep that off the server", out)
 		},
 	}
 	cmd.Flags().StringVarP(&out, "output", "o", "", "file to write")
+	cmd.Flags().StringVar(&from, "from", "", "convert this private key from PEM to the format of age, instead of making a new key")
 	_ = cmd.MarkFlagRequired("output")
 	return cmd
 }
@@ -162,19 +166,15 @@ same name: hosts that have moved on meanwhile are adopted as they are.`,
 		},
 	}
 	cmd.Flags().StringVar(&state, "state", stateOfServer(), "state directory to make; it must not exist, or be empty")
-	cmd.Flags().StringVar(&key, "key", "", "the operator's private key")
+	cmd.Flags().StringVar(&key, "key", "", "the operator's private key: an age identity file, or an X25519 key in PEM")
 	_ = cmd.MarkFlagRequired("key")
 	return cmd
 }
 
 func restore(state, keyFile, file string) error {
-	key, err := readPEM(keyFile, "PRIVATE KEY", x509.ParsePKCS8PrivateKey)
+	keys, err := readKeys(keyFile, backup.ParseIdentities)
 	if err != nil {
 		return err
-	}
-	private, ok := key.(*ecdh.PrivateKey)
-	if !ok {
-		return cmdutil.WithHint(fmt.Errorf("cannot decrypt with %s: it is no X25519 key", keyFile), "give the key that the backup was made for")
 	}
 	f, err := os.Open(file)
 	if err != nil {
@@ -192,25 +192,5 @@ func restore(state, keyFile, file string) error {
 		return fmt.Errorf("open state directory: %w", err)
 	}
 	defer dir.Close()
-	return errors.Join(store.Restore(f, private, dir), statedir.GiveBack(state))
-}
-
-func readPEM(name, kind string, parse func([]byte) (any, error)) (any, error) {
-	data, err := input.Text(name, input.MaxSecret)
-	if err != nil {
-		return nil, fmt.Errorf("read key: %w", err)
-	}
-	block, _ := pem.Decode(data)
-	if block == nil || block.Type != kind {
-		return nil, cmdutil.WithHint(fmt.Errorf("cannot read key %s: no PEM block %q", name, kind), "afloat backup keygen -o PATH makes PATH and PATH.pub")
-	}
-	key, err := parse(block.Bytes)
-	if err != nil {
-		return nil, fmt.Errorf("read key %s: %w", name, err)
-	}
-	return key, nil
-}
-
-func writePEM(name, kind string, der []byte, mode os.FileMode) error {
-	return cmdutil.CreateKeyFile(name, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), mode)
+	return errors.Join(backup.Restore(f, keys, dir), statedir.GiveBack(state))
 }

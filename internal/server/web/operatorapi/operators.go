@@ -4,9 +4,7 @@ package operatorapi
 
 import (
 	"context"
-	"crypto/ecdh"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -24,6 +22,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server"
 	"github.com/afloat-project/afloat/internal/server/apiconv"
+	"github.com/afloat-project/afloat/internal/server/backup"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 	"github.com/afloat-project/afloat/internal/server/vitals"
 	"github.com/afloat-project/afloat/internal/server/web/hostapi"
@@ -181,10 +180,9 @@ func (o *API) backup(r *http.Request, who audit.Actor, req api.Backup) (*os.File
 	if err := byHand(r); err != nil { // it has the server's own keys
 		return nil, err
 	}
-	key, err := x509.ParsePKIXPublicKey(req.To)
-	to, ok := key.(*ecdh.PublicKey)
-	if err != nil || !ok {
-		return nil, &server.RefusedError{Reason: "cannot encrypt to that key: it is no X25519 key", Hint: "afloat backup keygen -o PATH makes one"}
+	to, err := backup.ParseRecipients(req.To)
+	if err != nil {
+		return nil, &server.RefusedError{Reason: "cannot encrypt to that key: " + err.Error(), Hint: "afloat backup keygen -o PATH makes one"}
 	}
 	return o.server.Backup(r.Context(), who, to)
 }
