@@ -109,11 +109,13 @@ func restore(t *testing.T, file []byte) (dir string, err error) {
 }
 
 func TestBackup(t *testing.T) {
-	dir, err := restore(t, fixture(t, "backup-1/backup"))
-	check(t, err)
-	for name, want := range map[string]string{"identity.json": "identity", "bundles/fix": strings.Repeat("0123456789", 100)} {
-		if got, err := os.ReadFile(filepath.Join(dir, name)); err != nil || string(got) != want {
-			t.Errorf("%s: %q, %v", name, got, err)
+	for _, format := range []string{"backup-1", "backup-2"} {
+		dir, err := restore(t, fixture(t, format+"/backup"))
+		check(t, err)
+		for name, want := range map[string]string{"identity.json": "identity", "bundles/fix": strings.Repeat("0123456789", 100)} {
+			if got, err := os.ReadFile(filepath.Join(dir, name)); err != nil || string(got) != want {
+				t.Errorf("%s: %s: %q, %v", format, name, got, err)
+			}
 		}
 	}
 }
