@@ -17,7 +17,7 @@ import (
 
 // LabelHosts binds labels to the selected hosts. It returns those that changed.
 func (s *Server) LabelHosts(ctx context.Context, who audit.Actor, sel fleet.Selector, l api.Labelling) ([]fleet.HostID, error) {
-	if err := cmp.Or(checkLabelling(l), s.checkShard(l.Set)); err != nil {
+	if err := cmp.Or(CheckLabelling(l), s.checkShard(l.Set)); err != nil {
 		return nil, err
 	}
 	next, err := look(ctx, s, func(o *owner) (map[fleet.HostID]fleet.Labels, error) {
@@ -51,7 +51,8 @@ func (s *Server) LabelHosts(ctx context.Context, who audit.Actor, sel fleet.Sele
 // maxLabelled is how many labels one command changes: each is looked up for each host.
 const maxLabelled = 64
 
-func checkLabelling(l api.Labelling) error {
+// CheckLabelling refuses a change of labels that is empty or invalid.
+func CheckLabelling(l api.Labelling) error {
 	keys := slices.Concat(slices.Collect(maps.Keys(l.Set)), l.Remove, l.Accept)
 	if len(keys) == 0 {
 		return refuse("give KEY=VALUE, KEY- or --accept KEY", "cannot label hosts: no label is named")

@@ -332,7 +332,7 @@ func (o *owner) bundleNamed(name string) (bundle.Digest, error) {
 	}
 	switch len(found) {
 	case 0:
-		return "", refuse(cmp.Or(nearest.DidYouMean(name, names), "afloat bundle list shows what the catalog has"), "cannot find bundle %q", name)
+		return "", notFound(cmp.Or(nearest.DidYouMean(name, names), "afloat bundle list shows what the catalog has"), "bundle", name)
 	case 1:
 		return found[0], nil
 	}

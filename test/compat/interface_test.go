@@ -94,7 +94,7 @@ func (w *world) checkRoutes(https string) {
 	routed := func(line string) bool {
 		f := strings.Fields(line)
 		status, body := w.request(map[string]string{"https": https}[f[0]], f[1], f[2])
-		return status != http.StatusMethodNotAllowed && !strings.HasPrefix(body, "404 page not found")
+		return status != http.StatusMethodNotAllowed && !strings.HasPrefix(body, "404 page not found") && !strings.Contains(body, "no such route")
 	}
 	for _, line := range promised(w.t, "routes.txt") {
 		if !routed(line) {

@@ -40,6 +40,11 @@ func Read(w http.ResponseWriter, r *http.Request, v any) bool {
 // Respond writes v, or the error: a refusal with its hint, anything else
 // without its details, which go to the log.
 func Respond(w http.ResponseWriter, log *slog.Logger, v any, err error) {
+	RespondRefusing(w, log, v, err, http.StatusForbidden)
+}
+
+// RespondRefusing is Respond with the status code to use if err is a refusal.
+func RespondRefusing(w http.ResponseWriter, log *slog.Logger, v any, err error, refusal int) {
 	if err == nil {
 		Write(w, http.StatusOK, v)
 		return
@@ -49,7 +54,7 @@ func Respond(w http.ResponseWriter, log *slog.Logger, v any, err error) {
 		return
 	}
 	if refused, ok := errors.AsType[*server.RefusedError](err); ok {
-		Write(w, http.StatusForbidden, api.Error{Error: refused.Reason, Hint: refused.Hint, Partial: refused.Partial})
+		Write(w, refusal, api.Error{Error: refused.Reason, Hint: refused.Hint, Partial: refused.Partial})
 		return
 	}
 	if errors.Is(err, store.ErrDeposed) {

@@ -32,7 +32,7 @@ func (o *API) addCVEs(r *http.Request, who audit.Actor) (api.CVEData, error) {
 
 // exposure says who was exposed to a CVE until when.
 func (o *API) exposure(r *http.Request, _ audit.Actor) (api.Exposure, error) {
-	id, err := cve.ParseID(r.URL.Query().Get("cve"))
+	id, err := cve.ParseID(param(r, "cve", "cve"))
 	if err != nil {
 		return api.Exposure{}, httpjson.BadRequest(err)
 	}

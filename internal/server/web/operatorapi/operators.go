@@ -19,7 +19,6 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
-	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server"
 	"github.com/afloat-project/afloat/internal/server/apiconv"
 	"github.com/afloat-project/afloat/internal/server/backup"
@@ -30,13 +29,7 @@ import (
 )
 
 // Socket is the handler of the local socket. Each request needs a context from WithPeer.
-func (o *API) Socket() http.Handler {
-	mux := http.NewServeMux()
-	for _, r := range o.routes() {
-		mux.HandleFunc(r.pattern, func(w http.ResponseWriter, req *http.Request) { o.serve(w, req, r) })
-	}
-	return mux
-}
+func (o *API) Socket() http.Handler { return o.mux(o.serve) }
 
 // UI is what the API needs from the web UI, which owns the browser sessions.
 type UI interface {
@@ -80,60 +73,6 @@ func (o *API) Asks(ctx context.Context, who any) (done func(), err error) {
 	}
 }
 
-// route is one thing an operator can ask for, and the role that it takes.
-type route struct {
-	pattern string
-	role    Role
-	handle  handler
-}
-
-type handler func(r *http.Request, who audit.Actor) (any, error)
-
-func (o *API) routes() []route {
-	return []route{
-		{"GET " + api.PathStatus, Viewer, plain(o.status)},
-		{"GET " + api.PathNow, Viewer, plain(o.Now)},
-		{"GET " + api.PathVitals, Viewer, plain(o.vitals)},
-		{"GET " + api.PathHosts, Viewer, plain(o.hosts)},
-		{"POST " + api.PathHostMode, Admin, with(o.hostMode)},
-		{"POST " + api.PathHostRevoke, Admin, fleetWide(with(o.hostRevoke))},
-		{"POST " + api.PathHostLabel, Admin, fleetWide(with(o.hostLabel))}, // labels say whose a host is
-		{"POST " + api.PathHostRelease, Operator, fleetWide(with(o.hostRelease))},
-		{"GET " + api.PathDebts, Viewer, plain(o.debts)},
-		{"GET " + api.PathTook, Viewer, plain(o.Took)},
-		{"GET " + api.PathRunning, Viewer, plain(o.running)},
-		{"GET " + api.PathExposure, Viewer, plain(o.exposure)},
-		{"POST " + api.PathCVEs, Operator, fleetWide(plain(o.addCVEs))},
-		{"GET " + api.PathTokens, Viewer, plain(o.tokens)},
-		{"POST " + api.PathTokens, Admin, fleetWide(with(o.newToken))},
-		{"POST " + api.PathTokenRevoke, Admin, fleetWide(with(o.tokenRevoke))},
-		{"GET " + api.PathBundles, Viewer, plain(o.bundles)},
-		{"POST " + api.PathBundles, Operator, fleetWide(plain(o.addBundle))}, // a rollout that is under way would give it to other hosts
-		{"POST " + api.PathWithdraw, Operator, fleetWide(with(o.withdraw))},
-		{"POST " + api.PathAllow, Operator, fleetWide(with(o.allow))},
-		{"POST " + api.PathWithdrawals, Operator, fleetWide(plain(o.addWithdrawals))},
-		{"GET " + api.PathAudit, Viewer, plain(o.audit)},
-		{"GET " + api.PathAuditHead, Viewer, plain(o.auditHead)},
-		{"POST " + api.PathShardForget, Admin, fleetWide(with(o.forgetShard))},
-		{"POST " + api.PathStop, Operator, fleetWide(with(o.stop))},
-		{"POST " + api.PathResume, Operator, fleetWide(with(o.resume))},
-		{"GET " + api.PathExplain, Viewer, plain(o.explain)},
-		{"GET " + api.PathRollouts, Viewer, plain(o.Rollouts)},
-		{"GET " + api.PathRollout, Viewer, plain(o.rollout)},
-		{"GET " + api.PathEvidence, Viewer, plain(o.evidence)},
-		{"GET " + api.PathRetired, Viewer, plain(o.retired)},
-		{"POST " + api.PathRollouts, Operator, with(o.start)},
-		{"POST " + api.PathCheck, Viewer, with(o.check)},
-		{"POST " + api.PathRolloutDo, Operator, with(o.Do)},
-		{"POST " + api.PathSignIn, Viewer, plain(o.signInLink)},
-		{"POST " + api.PathBackup, Admin, with(o.backup)},
-		{"GET " + api.PathAccess, Admin, plain(o.access)},
-		{"POST " + api.PathAccess, Admin, with(o.newAccess)},
-		{"POST " + api.PathSignOut, Admin, fleetWide(with(o.signOutPerson))},
-		{"POST " + api.PathAccessEnd, Admin, fleetWide(with(o.revokeAccess))},
-	}
-}
-
 func (o *API) serve(w http.ResponseWriter, req *http.Request, r route) {
 	w = patient{w, o.Patience}
 	from, ok := PeerOf(req)
@@ -172,7 +111,11 @@ func (o *API) answer(w http.ResponseWriter, req *http.Request, r route, who audi
 		_, _ = io.Copy(w, f) // who asked misses its end, and knows
 		return
 	}
-	httpjson.Respond(w, o.log, v, err)
+	if p, ok := v.(page); ok && err == nil {
+		p.setHeaders(w, req)
+		v = p.body
+	}
+	httpjson.RespondRefusing(w, o.log, v, err, r.refusalStatus(err))
 }
 
 // backup is everything that the server keeps, for the holder of one key.
@@ -205,36 +148,6 @@ type patient struct {
 func (w patient) WriteHeader(status int) {
 	_ = http.NewResponseController(w.ResponseWriter).SetWriteDeadline(time.Now().Add(w.wait)) // all connections here have one
 	w.ResponseWriter.WriteHeader(status)
-}
-
-// plain adapts a handler that takes no JSON body.
-func plain[A any](handle func(*http.Request, audit.Actor) (A, error)) handler {
-	return func(r *http.Request, who audit.Actor) (any, error) { return handle(r, who) }
-}
-
-// fleetWide refuses a route to a key that is limited to some hosts.
-func fleetWide(next handler) handler {
-	return func(r *http.Request, who audit.Actor) (any, error) {
-		if err := Unlimited(r); err != nil {
-			return nil, err
-		}
-		return next(r, who)
-	}
-}
-
-// with gives a handler the request's body as the type that it takes.
-func with[T, A any](handle func(*http.Request, audit.Actor, T) (A, error)) handler {
-	return func(r *http.Request, who audit.Actor) (any, error) {
-		var req T
-		data, err := io.ReadAll(io.LimitReader(r.Body, wire.MaxMessage+1))
-		if err == nil {
-			err = wire.DecodeStrict(data, &req)
-		}
-		if err != nil {
-			return nil, httpjson.BadRequest(err)
-		}
-		return handle(r, who, req)
-	}
 }
 
 func (o *API) status(r *http.Request, _ audit.Actor) (api.Status, error) {

@@ -18,7 +18,7 @@ import (
 // keep the same user's next one from being answered.
 func TestUnreadAnswersKeepNobody(t *testing.T) {
 	o := &API{log: slog.New(slog.DiscardHandler), Patience: 2 * time.Second}
-	long := route{handle: func(*http.Request, audit.Actor) (any, error) { return strings.Repeat("x", 1<<20), nil }}
+	long := route{handler: plain(func(*http.Request, audit.Actor) (string, error) { return strings.Repeat("x", 1<<20), nil })}
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { o.serve(w, r, long) }))
 	socket := filepath.Join(t.TempDir(), "s")
 	l, err := net.Listen("unix", socket)

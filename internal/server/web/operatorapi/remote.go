@@ -18,25 +18,21 @@ import (
 
 // Remote is the handler of the same API for operators elsewhere, who show a key.
 func (o *API) Remote() http.Handler {
-	mux := http.NewServeMux()
-	for _, r := range o.routes() {
-		mux.HandleFunc(r.pattern, func(w http.ResponseWriter, req *http.Request) {
-			key, err := o.Key(req)
-			if err != nil {
-				o.server.Refuse(req.Context(), audit.Actor{Kind: audit.ActorStranger, Name: httpjson.Address(req)}, "api.key", r.pattern, err.Error())
-				httpjson.Respond(w, o.log, nil, err)
-				return
-			}
-			role, err := ParseRole(key.Role)
-			if err != nil {
-				httpjson.Respond(w, o.log, nil, err)
-				return
-			}
-			who := audit.Actor{Kind: audit.ActorOperator, Name: key.Name + " (key " + key.ID + ")", Person: key.Person, Role: key.Role}
-			o.answer(w, WithLimit(req, key.Select), r, who, role, "an admin can make a key with another role: afloat access create")
-		})
-	}
-	return mux
+	return o.mux(func(w http.ResponseWriter, req *http.Request, r route) {
+		key, err := o.Key(req)
+		if err != nil {
+			o.server.Refuse(req.Context(), audit.Actor{Kind: audit.ActorStranger, Name: httpjson.Address(req)}, "api.key", r.pattern, err.Error())
+			httpjson.Respond(w, o.log, nil, err)
+			return
+		}
+		role, err := ParseRole(key.Role)
+		if err != nil {
+			httpjson.Respond(w, o.log, nil, err)
+			return
+		}
+		who := audit.Actor{Kind: audit.ActorOperator, Name: key.Name + " (key " + key.ID + ")", Person: key.Person, Role: key.Role}
+		o.answer(w, WithLimit(req, key.Select), r, who, role, "an admin can make a key with another role: afloat access create")
+	})
 }
 
 func (o *API) Key(r *http.Request) (enrol.Access, error) {

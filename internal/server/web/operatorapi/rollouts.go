@@ -96,7 +96,12 @@ func newestEnded(all []api.Rollout) []api.Rollout {
 
 func (o *API) rollout(r *http.Request, _ audit.Actor) (api.RolloutDetail, error) {
 	cursor, _ := strconv.ParseUint(r.URL.Query().Get("cursor"), 10, 64) // anything else asks for all
-	id, err := o.server.FindRollout(r.Context(), r.URL.Query().Get("id"))
+	return o.follow(r, cursor)
+}
+
+// follow returns the requested rollout with the hosts that changed since the cursor.
+func (o *API) follow(r *http.Request, cursor uint64) (api.RolloutDetail, error) {
+	id, err := o.server.FindRollout(r.Context(), param(r, "id", "id"))
 	if err != nil {
 		return api.RolloutDetail{}, err
 	}
@@ -108,7 +113,7 @@ func (o *API) rollout(r *http.Request, _ audit.Actor) (api.RolloutDetail, error)
 }
 
 func (o *API) evidence(r *http.Request, _ audit.Actor) (api.Evidence, error) {
-	id, err := o.server.FindRollout(r.Context(), r.URL.Query().Get("id"))
+	id, err := o.server.FindRollout(r.Context(), param(r, "id", "id"))
 	if err != nil {
 		return api.Evidence{}, err
 	}
@@ -187,7 +192,7 @@ func waveOf(w explain.WaveStatus, now time.Time) api.Wave {
 }
 
 func (o *API) explain(r *http.Request, _ audit.Actor) (api.Explanation, error) {
-	return o.Explained(r, r.URL.Query().Get("id"))
+	return o.Explained(r, param(r, "name", "id"))
 }
 
 // Explained is a host, by id or name, and what it waits for.

@@ -1,0 +1,36 @@
+package server
+
+import (
+	"context"
+	"slices"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+// Host returns the host with that ID or name. A revoked host is found only by its ID.
+func (s *Server) Host(ctx context.Context, name string) (api.Host, error) {
+	id, err := s.FindHost(ctx, name)
+	if err != nil {
+		return api.Host{}, err
+	}
+	return look(ctx, s, func(o *owner) (api.Host, error) { return o.show(o.hosts[id]), nil })
+}
+
+// HostsAfter returns up to limit selected hosts whose ID is greater than after, ordered by ID.
+func (s *Server) HostsAfter(ctx context.Context, sel fleet.Selector, after fleet.HostID, limit int) ([]api.Host, error) {
+	return look(ctx, s, func(o *owner) ([]api.Host, error) {
+		rest := slices.DeleteFunc(o.selected(sel), func(h *host) bool { return h.reg.Host <= after })
+		out := make([]api.Host, min(limit, len(rest)))
+		for i := range out {
+			out[i] = o.show(rest[i])
+		}
+		return out, nil
+	})
+}
+
+// FindBundle returns the digest of the bundle with that digest, digest prefix or name.
+func (s *Server) FindBundle(ctx context.Context, name string) (bundle.Digest, error) {
+	return look(ctx, s, func(o *owner) (bundle.Digest, error) { return o.findBundle(name) })
+}
