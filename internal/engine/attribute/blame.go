@@ -9,7 +9,6 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
-	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/bundle"
@@ -81,7 +80,7 @@ func Blame(s *state.State, h *state.Host, c health.Crash) (patched, also string)
 		return "", ""
 	case by == nil, acted != nil && c.Kind == wire.CrashLost:
 		return acted.ID, ""
-	case acted == nil || acted == by || c.Kind == wire.CrashOops && acted.Policy.Target.Action != policy.Module:
+	case acted == nil || acted == by || c.Kind == wire.CrashOops && !acted.Policy.Target.Kind().PatchesKernel:
 		return by.ID, ""
 	}
 	return by.ID, acted.ID

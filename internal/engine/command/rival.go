@@ -12,18 +12,13 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // clash says that two targets cannot both stand on one host: what comes later
 // takes the place of what was there.
 func clash(a, b policy.Target) bool {
-	switch {
-	case a.Action != b.Action:
-		return false
-	case a.Action == policy.Module, a.Action == policy.Restart, a.Action == policy.Shield:
-		return a.Name == b.Name
-	}
-	return true
+	return a.Action == b.Action && (a.Name == b.Name || a.Kind().Result == wire.Exclusive)
 }
 
 // checkRivals refuses a rollout that would take hosts that another one has or is

@@ -56,7 +56,7 @@ func Check(s *state.State, v *inventory.Inventory, c state.Command) error {
 			return err
 		}
 	}
-	return cmp.Or(checkHosts(v, c.Parsed), checkBudgets(s, v, c.Parsed), checkCVE(s, v, c.Parsed), checkShield(v, c.Parsed))
+	return cmp.Or(checkHosts(v, c.Parsed), checkBudgets(s, v, c.Parsed), checkCVE(s, v, c.Parsed), checkKind(v, c.Parsed))
 }
 
 // AsThingsAre begins the note that a start would be refused now.
@@ -96,7 +96,7 @@ func checkStart(s *state.State, v *inventory.Inventory, c *state.Command) error 
 	if err := checkHosts(v, p); err != nil {
 		return err
 	}
-	if err := cmp.Or(checkBudgets(s, v, p), checkCVE(s, v, p), checkShield(v, p)); err != nil {
+	if err := cmp.Or(checkBudgets(s, v, p), checkCVE(s, v, p), checkKind(v, p)); err != nil {
 		return err
 	}
 	c.Rollout, c.Reboot, c.Second, c.Most = s.NextID(), "", alone(s, v, *c), c.Alone.Of(len(v.ByID))
@@ -165,34 +165,21 @@ func checkTarget(s *state.State, v *inventory.Inventory, t policy.Target) error 
 		return &RefusedError{Verb: state.Start, Subject: AboutBundles, Hint: letBack(t.String()),
 			Reason: fmt.Sprintf("%s was reverted by rollout %s: %s", t, b.Rollout, b.Reason)}
 	}
+	kind := t.Kind()
 	for _, seen := range v.ByID {
-		if seen.Report.Can(state.Action(t.Action)) {
+		if seen.Report.Can(kind.Action) {
 			return nil
 		}
 	}
-	none := &RefusedError{Verb: state.Start, Subject: AboutTarget, Reason: fmt.Sprintf("no host has an agent that can %s", ability(t.Action))}
-	switch t.Action {
-	case policy.Kernel:
-		none.Hint = "afloat-agent install --reboots, on a host, lets it reboot by order"
-	case policy.Replace:
-		none.Hint = "afloat-agent run --replaceable, on a host, lets another machine take its place"
-	}
-	return none
+	return &RefusedError{Verb: state.Start, Subject: AboutTarget, Reason: "no host has an agent that can " + kind.Ability, Hint: kind.Enable}
 }
 
-// ability is what an agent has to be able to do for a target, in words.
-func ability(a policy.Action) string {
-	switch a {
-	case policy.Kernel:
-		return "reboot it"
-	case policy.Replace:
-		return "give way to another machine"
-	case policy.Module:
-		return "exchange its modules"
-	case policy.Shield:
-		return "block its modules"
+// checkKind refuses what the rules of the target's kind refuse.
+func checkKind(v *inventory.Inventory, p *policy.Policy) error {
+	if reason, hint := eligible.Refusal(v, p); reason != "" {
+		return &RefusedError{Verb: state.Start, Subject: AboutTarget, Reason: reason, Hint: hint}
 	}
-	return "restart its units"
+	return nil
 }
 
 // checkSet refuses a patch set of which no bundle may be used.

@@ -107,12 +107,18 @@ func (t *turn) ingestPhase(seen *inventory.HostStatus, h *state.Host) bool {
 	if t.ingestBoot(seen, h) {
 		return true
 	}
-	if h == nil || h.Rollout == "" || report.Generation < h.Generation {
+	if h == nil || h.Rollout == "" {
 		return false
 	}
 	r := t.State.Rollout(h.Rollout)
 	phase := r.HostPhase(h.Phase, h.Wave)
-	to, reason := nextPhase(phase, h, report)
+	to, reason := phase, ""
+	switch {
+	case h.Act != nil && !h.Act.CalledOff && phase.Acting() && !seen.Report.Supports(h.Act.Action): // the agent was downgraded
+		to, reason = rollout.Failed, report.Cannot(h.Act.Action)
+	case report.Generation >= h.Generation:
+		to, reason = nextPhase(phase, h, report)
+	}
 	if to == phase {
 		return false
 	}
@@ -169,7 +175,7 @@ func (t *turn) standsIn(seen *inventory.HostStatus, now *state.Host) bool {
 	}
 	was := t.State.Decided(old)
 	switch {
-	case was == nil || was.Act == nil || was.Act.Action != wire.ActionReplace || was.Act.CalledOff || was.Act.TakenOver || !was.Phase.Acting():
+	case was == nil || was.Act == nil || !was.Act.Action.Replaces() || was.Act.CalledOff || was.Act.TakenOver || !was.Phase.Acting():
 		return false
 	case now != nil && (now.Rollout != "" || now.Gone != ""):
 		return false
@@ -192,7 +198,7 @@ func proves(a *state.Act, seen *inventory.HostStatus) *state.Booted {
 		return nil
 	}
 	b := &state.Booted{Hardware: seen.Labels["hardware"]}
-	if a.Action != wire.ActionReboot {
+	if !a.Action.Boots() {
 		return b
 	}
 	if b.Kernel = a.Name; b.Kernel == "" {

@@ -143,6 +143,6 @@ func (t *turn) dead(r *rollout.Rollout, w *index.Watch, h *state.Host, seen *inv
 
 // mayBeReplacedYet says that another machine may yet stand in for a host.
 func (t *turn) mayBeReplacedYet(h *state.Host) bool {
-	return h.Act != nil && h.Act.Action == wire.ActionReplace && h.MayBeDown(h.Phase) &&
+	return h.Act != nil && h.Act.Action.Replaces() && h.MayBeDown(h.Phase) &&
 		!t.Now.After(h.Since.Add(t.State.Rollout(h.Rollout).Policy.Timeouts.Boot))
 }

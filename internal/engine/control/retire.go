@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // maxRetired bounds the rollouts that one record retires.
@@ -122,12 +123,8 @@ func (t *turn) replaces(by, r *rollout.Rollout) bool {
 	if r.Policy.Target.CVE || by.Policy.Target.CVE { // it may bring other things than live patches
 		return false
 	}
-	switch r.Policy.Target.Action {
-	case policy.Kernel, policy.Replace:
-		return true
-	case policy.Live:
-	default:
-		return false
+	if target := r.Policy.Target; target.Disrupts() {
+		return target.Kind().Result == wire.Exclusive
 	}
 	for d, e := range t.Inventory.Catalog {
 		if e.Manifest.Name != r.Policy.Target.Name || eligible.Unusable(t.State, t.Inventory, d) != "" {

@@ -61,7 +61,7 @@ func (e *Terms) remedy(h *inventory.HostStatus, live *choice) *choice {
 		if !h.Report.Can(wire.ActionReboot) {
 			return &choice{block: Blocked(KindRemedy, "a live patch (afloat cves --fix)", "no live patch (%v), no shield (%v), and %s", noLive, noShield, h.Report.Cannot(wire.ActionReboot))}
 		}
-		return chooseAction(e.s, policy.Target{Action: policy.Kernel, Name: p.FallbackKernel}, h.Report.Kernel)
+		return chooseAction(e.s, e.Rollout, policy.Target{Action: policy.Kernel, Name: p.FallbackKernel}, h.Report.Kernel)
 	}
 	return &choice{block: Blocked(KindRemedy, "a live patch (afloat cves --fix), or a rollout with fallback: reboot", "no live patch (%v), no shield (%v)", noLive, noShield)}
 }

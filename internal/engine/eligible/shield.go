@@ -1,6 +1,7 @@
 package eligible
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/afloat-project/afloat/internal/engine/inventory"
@@ -8,6 +9,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/shield"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -17,16 +19,55 @@ func blocks(o shield.Order) *choice {
 	return &choice{Task: Task{act: &state.Act{Action: wire.ActionShield, Name: o.String(), Was: o.Undo().String()}, keep: true}}
 }
 
+func orderShield(r *rollout.Rollout, t policy.Target, _ kernel.ID) *choice {
+	return blocks(shield.Order{Rollout: r.ID, Modules: t.Modules(), Days: t.Unused, Until: t.Until})
+}
+
+func shieldHost(e *Terms, h *inventory.HostStatus, c *choice) *choice {
+	if Shielded(e.Rollout, h) {
+		return &choice{block: Blocked(KindHas, "", "it has the blocks already")}
+	}
+	return &choice{Task: c.Task, block: ShieldBlocker(e.v, e.Rollout.Policy.Target, h)}
+}
+
+// refuseShield refuses to block what any selected host uses, or may: the others are likely to
+// need it too.
+func refuseShield(v *inventory.Inventory, p *policy.Policy) (reason, hint string) {
+	var clean []string // on all hosts so far
+	if p.Target.Until == shield.UntilFixed {
+		clean = slices.Clone(p.Target.Modules())
+	}
+	for _, id := range v.Hosts() {
+		h := v.Host(id)
+		if !p.Select.Matches(h.Labels) || Agentless(h) != nil {
+			continue
+		}
+		clean = slices.DeleteFunc(clean, func(m string) bool { return !v.CVEs.Clean(m, h.Report.Kernel, nil) })
+		if b := ShieldBlocker(v, p.Target, h); b != nil {
+			return fmt.Sprintf("host %s: %s", h.Name, b.Reason),
+				"afloat shield lists what can be blocked; select can leave hosts out, and target.unused ask for fewer days"
+		}
+	}
+	if len(clean) > 0 {
+		return fmt.Sprintf("the block of %s would lift at once: the server's CVE data have no open CVE in it", clean[0]),
+			"afloat cve update --send gives the server newer data; without until, a block stays"
+	}
+	return "", ""
+}
+
 // Shielded says that a host has the order of a rollout to block modules, by its own word.
 func Shielded(r *rollout.Rollout, h *inventory.HostStatus) bool {
 	return slices.ContainsFunc(orders(h.Report), func(o shield.Order) bool { return o.Rollout == r.ID })
 }
 
-// Breach names a module of a shield that is loaded without its fix, "" for none.
-func Breach(s *state.State, v *inventory.Inventory, by *rollout.Rollout, r wire.Report) string {
+// lostShield names blocks that were lifted, or a module that is loaded without its fix.
+func lostShield(s *state.State, v *inventory.Inventory, by *rollout.Rollout, h *inventory.HostStatus) string {
+	if !Shielded(by, h) {
+		return "its blocks were lifted at the host"
+	}
 	for _, m := range by.Policy.Target.Modules() {
-		if err := r.Shield.Unused(0, m); err != nil {
-			if l := Lift(s, v, r); l == nil || !slices.Contains(l.Fixed[by.ID], m) {
+		if err := h.Report.Shield.Unused(0, m); err != nil {
+			if l := Lift(s, v, h.Report); l == nil || !slices.Contains(l.Fixed[by.ID], m) {
 				return err.Error() + " in spite of the shield"
 			}
 		}

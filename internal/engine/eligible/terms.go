@@ -14,7 +14,6 @@ import (
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/kernel"
-	"github.com/afloat-project/afloat/internal/model/shield"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -31,6 +30,7 @@ type Terms struct {
 	s       *state.State
 	v       *inventory.Inventory
 	Rollout *rollout.Rollout
+	rules   *kindRules
 	// required are the rollouts of kernels that hosts must boot.
 	required []*rollout.Rollout
 	// braked: everything was stopped, so hosts may observe because of that.
@@ -49,7 +49,7 @@ type choice struct {
 // NewTerms are those of a rollout as long as the catalog stays as it is, and no
 // target is reverted or let back.
 func NewTerms(s *state.State, v *inventory.Inventory, r *rollout.Rollout, now time.Time) *Terms {
-	return &Terms{s: s, v: v, Rollout: r, required: s.RequireBoot(), braked: v.Braked(now), choices: map[kernel.ID]*choice{}, same: map[sameBlock]*Blocker{}}
+	return &Terms{s: s, v: v, Rollout: r, rules: rulesOf(r.Policy.Target.Action), required: s.RequireBoot(), braked: v.Braked(now), choices: map[kernel.ID]*choice{}, same: map[sameBlock]*Blocker{}}
 }
 
 // Offer says what the host would get from the rollout, or what about the host
@@ -97,16 +97,14 @@ func (e *Terms) Offer(h *inventory.HostStatus, now time.Time) (*Task, *Blocker) 
 
 // choiceFor is what hosts of its kernel get, unless the target goes by more than that.
 func (e *Terms) choiceFor(h *inventory.HostStatus) *choice {
-	c, t := e.choice(h.Report.Kernel), e.Rollout.Policy.Target
-	switch {
-	case t.CVE:
+	switch c := e.choice(h.Report.Kernel); {
+	case e.Rollout.Policy.Target.CVE:
 		return e.remedy(h, c)
-	case t.Action != policy.Shield || c.block != nil:
+	case e.rules.forHost == nil || c.block != nil:
 		return c
-	case Shielded(e.Rollout, h):
-		return &choice{block: Blocked(KindHas, "", "it has the blocks already")}
+	default:
+		return e.rules.forHost(e, h, c)
 	}
-	return &choice{Task: c.Task, block: ShieldBlocker(e.v, t, h)}
 }
 
 // maxChoices is more kernels than a fleet runs: a host may say that it runs any.
@@ -180,11 +178,8 @@ func (e *Terms) requires(h *inventory.HostStatus) *rollout.Rollout {
 // choose is what hosts of a kernel get from a rollout.
 func choose(s *state.State, v *inventory.Inventory, r *rollout.Rollout, id kernel.ID) *choice {
 	p := r.Policy
-	if _, bad := s.TargetReverted(p.Target); p.Target.Action == policy.Shield && !bad {
-		return blocks(shield.Order{Rollout: r.ID, Modules: p.Target.Modules(), Days: p.Target.Unused, Until: p.Target.Until})
-	}
 	if p.Target.Disrupts() {
-		return chooseAction(s, p.Target, id)
+		return chooseAction(s, r, p.Target, id)
 	}
 	digest, b := BundleFor(s, v, p.Target.Name, id)
 	if b == nil {
@@ -195,31 +190,20 @@ func choose(s *state.State, v *inventory.Inventory, r *rollout.Rollout, id kerne
 		return &choice{Task{live: digest}, b, v.CVEs.Case(cve.ID(p.Target.Name), id)}
 	}
 	if b != nil && (b.Kind == KindKernel || b.Kind == KindDebt) && p.Fallback == policy.FallbackReboot {
-		return chooseAction(s, policy.Target{Action: policy.Kernel, Name: p.FallbackKernel}, id)
+		return chooseAction(s, r, policy.Target{Action: policy.Kernel, Name: p.FallbackKernel}, id)
 	}
 	return &choice{Task: Task{live: digest}, block: b}
 }
 
 // chooseAction is the order of a target that disrupts.
-func chooseAction(s *state.State, t policy.Target, id kernel.ID) *choice {
+func chooseAction(s *state.State, r *rollout.Rollout, t policy.Target, id kernel.ID) *choice {
 	if b, bad := s.TargetReverted(t); bad {
 		return &choice{block: Blocked(KindBad, "another target", "%s was reverted by rollout %s: %s", t, b.Rollout, b.Reason)}
 	}
-	if t.Action == policy.Kernel && id.Named(t.Name) {
-		return &choice{block: Blocked(KindHas, "", "it runs kernel %s already", t.Name)}
+	if forKernel := rulesOf(t.Action).forKernel; forKernel != nil {
+		return forKernel(r, t, id)
 	}
-	return &choice{Task: disrupts(t, id)}
-}
-
-// disrupts is the order of a target that takes the host out of service.
-func disrupts(t policy.Target, running kernel.ID) Task {
-	act := &state.Act{Action: state.Action(t.Action), Name: t.Name, Was: t.From}
-	if t.Action == policy.Kernel && t.Name != "" {
-		act.Was = running.Release
-	}
-	// Another kernel, or another machine, has the live patch's fix or takes none of its code.
-	moves := t.Action == policy.Kernel && t.Name != "" || t.Action == policy.Replace
-	return Task{act: act, keep: !moves}
+	return order(t, t.Name, t.From)
 }
 
 // comesOff says that the host's live patch was reverted and has yet to come off:
@@ -266,7 +250,7 @@ func (e *Terms) busy(seen *inventory.HostStatus, o *Task) *Blocker {
 		return nil // that it has it is its own word, and no rollout has watched it
 	case o.act == nil && h.Live == o.live && same.by.Phase == rollout.PhaseAborted && e.s.OnTrial(h) && e.s.Newer(r, same.by):
 		return nil // the rollout that gave it was ended before its soak was
-	case same.by != nil && alreadyHas(h, o):
+	case same.by != nil && e.alreadyHas(h, o):
 		why := ""
 		if o.act == nil {
 			why = h.LostPatch(seen.Report)
@@ -307,14 +291,11 @@ func (e *Terms) older(brings bundle.Digest, h *state.Host) bool {
 
 // alreadyHas says that the host got the same from another rollout. A restart or a boot
 // of the same kernel is never had: it is wanted again.
-func alreadyHas(h *state.Host, o *Task) bool {
+func (e *Terms) alreadyHas(h *state.Host, o *Task) bool {
 	if o.act == nil {
 		return h.Live == o.live
 	}
-	if h.Act == nil || h.Act.CalledOff || h.Act.Action != o.act.Action || h.Act.Name != o.act.Name {
-		return false
-	}
-	return o.act.Action == wire.ActionReplace || o.act.Action == wire.ActionModule
+	return e.rules.byLastOrder && h.Act != nil && !h.Act.CalledOff && h.Act.Action == o.act.Action && h.Act.Name == o.act.Name
 }
 
 // regains says what keeps a rollout from giving a host once more what it brought
@@ -335,7 +316,7 @@ func takenBy(s *state.State, r *rollout.Rollout, x sameBlock) *Blocker {
 	switch {
 	case x.by == nil:
 	case x.phase.Acting() || x.phase == rollout.Soaking:
-		return Blocked(KindBusy, "when it is done there", "it is %s in rollout %s", x.phase.Label(string(x.by.Policy.Target.Action)), x.by.ID)
+		return Blocked(KindBusy, "when it is done there", "it is %s in rollout %s", x.by.Policy.Target.Kind().PhaseLabel(string(x.phase)), x.by.ID)
 	case x.has != nil:
 		return Blocked(KindHas, "", "it has %s already, from rollout %s", x.has, x.by.ID)
 	case s.Newer(x.by, r):

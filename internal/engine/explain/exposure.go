@@ -88,14 +88,11 @@ func Remedies(s *state.State, v *inventory.Inventory, p *policy.Policy, now time
 	return out
 }
 
-// lostCover says why a host that a shield or a rollout against a CVE is through with is not as
+// lostCover says why a host that an action or a rollout against a CVE is through with is not as
 // that left it, "" if it is.
 func lostCover(s *state.State, v *inventory.Inventory, r *rollout.Rollout, h *inventory.HostStatus) string {
 	if !r.Policy.Target.CVE {
-		if eligible.Shielded(r, h) {
-			return eligible.Breach(s, v, r, h.Report)
-		}
-		return "its blocks were lifted at the host"
+		return eligible.Lost(s, v, r, h)
 	}
 	if t := s.Tracking(cve.ID(r.Policy.Target.Name)); t != nil && t.Cover(h.ID) == state.Exposed {
 		return "exposed again: its live patch or shield is off"

@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Overlap divides the hosts of a rollout by what reverting it does to them.
@@ -29,7 +30,7 @@ func OverlapOf(s *state.State, v *inventory.Inventory, r *rollout.Rollout) (o Ov
 	rival := func(other *rollout.Rollout) bool {
 		return other != r && (other.Policy.Target == r.Policy.Target || len(other.Bundles) > 0)
 	}
-	if r.Policy.Target.Action == policy.Restart || !slices.ContainsFunc(s.Rollouts(), rival) { // a restart leaves nothing behind
+	if !r.Policy.Target.Lasts() || !slices.ContainsFunc(s.Rollouts(), rival) { // a restart leaves nothing behind
 		return o
 	}
 	var first []fleet.HostID
@@ -68,7 +69,7 @@ func appliedBy(s *state.State, v *inventory.Inventory, r *rollout.Rollout, h *st
 		return r
 	case !target.Disrupts() && h.Live != "" && v.Catalog[h.Live].Manifest.Provides(target.Name):
 		by = s.PatchedBy(h, h.Live)
-	case target.Action == policy.Kernel && !seen.Report.Kernel.Named(target.Name):
+	case target.Kind().Effect == wire.NewBoot && !seen.Report.Kernel.Named(target.Name):
 		return nil
 	case r.Policy.Disrupts() && h.Act != nil && !h.Act.CalledOff && !h.Act.WayBack && h.Phase != rollout.Failed:
 		if last := s.Rollout(h.Rollout); last != nil && last.Policy.Target == target {
@@ -94,7 +95,7 @@ func appliedEarlier(s *state.State, r *rollout.Rollout, h *state.Host) *rollout.
 		case other == nil || other.Policy.Target.Action != target.Action || other.Phase == rollout.PhaseReverted:
 		case other.Policy.Target == target && a.Left.Exposed():
 			return other
-		case target.Action != policy.Shield: // shields add up
+		case target.Kind().Result != wire.Additive: // shields add up
 			return nil
 		}
 	}

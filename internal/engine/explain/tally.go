@@ -16,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Tally says which of the hosts that a rollout selects have what it brings, whoever
@@ -124,7 +125,7 @@ func lacking(t *index.Moment, r *rollout.Rollout, i int32, newer map[string]bool
 	case plan.Fit, plan.LivenessUnknown:
 		return "not started yet", r.Phase.Open() && r.Hold.Rule == "", true
 	}
-	if !quiet && runsTarget(t, r, x.Status) || r.Policy.Target.Action == policy.Restart && x.Decided.ActedFor(r) {
+	if !quiet && runsTarget(t, r, x.Status) || !r.Policy.Target.Lasts() && x.Decided.ActedFor(r) {
 		return "", false, true
 	}
 	if t.State.CountsElsewhere(r, x.Decided, newer) {
@@ -158,8 +159,7 @@ func runsTarget(t *index.Moment, r *rollout.Rollout, h *inventory.HostStatus) bo
 func newerCode(s *state.State, r *rollout.Rollout) map[string]bool {
 	out := map[string]bool{}
 	for _, id := range s.RolloutIDs[slices.Index(s.RolloutIDs, r.ID)+1:] {
-		a := s.Rollout(id).Policy.Target.Action
-		out[id] = a != policy.Module && a != policy.Restart && a != policy.Shield
+		out[id] = s.Rollout(id).Policy.Target.Kind().Result == wire.Exclusive
 	}
 	return out
 }
@@ -168,12 +168,10 @@ func newerCode(s *state.State, r *rollout.Rollout) map[string]bool {
 func lacksOnceTaken(t *index.Moment, r *rollout.Rollout, x *index.Host) (reason string, way bool) {
 	phase := r.HostPhase(x.Decided.Phase, x.Decided.Wave)
 	switch {
-	case phase.Exposed() && (r.Policy.Target.CVE || r.Policy.Target.Action == policy.Shield):
+	case phase.Exposed() && (r.Policy.Target.CVE || r.Policy.Target.Disrupts()):
 		return lostCover(t.State, t.Inventory, r, x.Status), false
-	case phase.Exposed() && !r.Policy.Target.Disrupts():
-		return x.Without(), true
 	case phase.Exposed():
-		return "", false
+		return x.Without(), true
 	case phase == rollout.Failed && x.Decided.Reason != "":
 		return "failed: " + state.FirstLine(x.Decided.Reason), false
 	case phase.Acting() && inventory.Quiet(r, x.Status, t.Now):

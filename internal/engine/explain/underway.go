@@ -41,7 +41,7 @@ func whileTaken(t *index.Moment, r *rollout.Rollout, seen *inventory.HostStatus,
 	case phase.Acting():
 		return eligible.Blocked(eligible.KindNone, "when it reports", "%s%s", h.Label(phase), said)
 	}
-	if target := r.Policy.Target; phase == rollout.Done && (target.CVE || target.Action == policy.Shield) {
+	if phase == rollout.Done {
 		if why := lostCover(t.State, t.Inventory, r, seen); why != "" {
 			return eligible.Blocked(eligible.KindOver, "the same policy, started again", "it was done, and since then: %s", why)
 		}
@@ -79,7 +79,7 @@ func whileActing(t *index.Moment, r *rollout.Rollout, seen *inventory.HostStatus
 	switch {
 	case r.Phase == rollout.PhaseReverting && phase != rollout.Reverting && h.NeedsWayBack(phase, seen.Report):
 		return waitsToGoBack(t, r, h, seen)
-	case h.Act.Action == wire.ActionReplace && phase.Acting() && t.Inventory.Replacements[seen.ID].Nonce == h.Act.Nonce:
+	case h.Act.Action.Replaces() && phase.Acting() && t.Inventory.Replacements[seen.ID].Nonce == h.Act.Nonce:
 		b.Reason, b.Frees = h.Act.String()+": "+t.Inventory.Replacements[seen.ID].Says, "when its successor has taken its place"
 		if seen.Report.Phase != wire.PhaseWaiting { // it waits for its successor
 			b.Reason += said

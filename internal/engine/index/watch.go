@@ -10,7 +10,6 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
-	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Watch is what needs attention in one rollout, as of the last scan.
@@ -140,7 +139,7 @@ func patience(of *policy.Policy, h *state.Host, p rollout.HostPhase) time.Durati
 	t := of.Timeouts
 	switch p {
 	case rollout.Admitted:
-		if h.Act != nil && h.Act.Action == wire.ActionReplace { // its successor is made, and takes its work over
+		if h.Act != nil && h.Act.Action.Replaces() { // its successor is made, and takes its work over
 			return t.Boot + of.Shift.Takes()
 		}
 	case rollout.Draining:

@@ -9,33 +9,33 @@ import (
 )
 
 // readShield completes a target that may block modules, and refuses its keys in any other.
-func (r *rawTarget) readShield(t *Target) error {
+func (r rawTarget) readShield(t *Target) error {
 	switch {
-	case r.Until.s != "" && t.Action != Shield:
-		return r.Until.errorf("target: until is for shield")
-	case r.CVE.s != "":
+	case r["until"].s != "" && t.Action != Shield:
+		return r["until"].errorf("target: until is for shield")
+	case r["cve"].s != "":
 		id, err := cve.ParseID(t.Name)
 		if err != nil {
-			return r.CVE.errorf("target: %v", err)
+			return r["cve"].errorf("target: %v", err)
 		}
 		t.Name, t.CVE = string(id), true
 	case t.Action == Shield:
 		modules, err := shield.ParseModules(t.Name)
 		if err != nil {
-			return r.Shield.errorf("target: %v", err)
+			return r["shield"].errorf("target: %v", err)
 		}
-		if err := shield.CheckUntil(r.Until.s); err != nil {
-			return r.Until.errorf("target: %v", err)
+		if err := shield.CheckUntil(r["until"].s); err != nil {
+			return r["until"].errorf("target: %v", err)
 		}
-		t.Name, t.Until = strings.Join(modules, ","), r.Until.s
-	case r.Unused.s != "":
-		return r.Unused.errorf("target: unused is for shield and cve")
+		t.Name, t.Until = strings.Join(modules, ","), r["until"].s
+	case r["unused"].s != "":
+		return r["unused"].errorf("target: unused is for shield and cve")
 	default:
 		return nil
 	}
-	unused, err := r.Unused.duration(shield.DefaultDays * shield.Day)
+	unused, err := r["unused"].duration(shield.DefaultDays * shield.Day)
 	if t.Unused = int(unused / shield.Day); unused%shield.Day != 0 || t.Unused > shield.MaxDays {
-		return r.Unused.errorf("unused %q: want whole days, from 0d to %dd", r.Unused.s, shield.MaxDays)
+		return r["unused"].errorf("unused %q: want whole days, from 0d to %dd", r["unused"].s, shield.MaxDays)
 	}
 	return err
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Debt is when the reboot that a live patch put off is due.
@@ -72,7 +73,7 @@ func (p *Policy) readDebt(d *document) (err error) {
 	if err != nil {
 		return err
 	}
-	if p.Kexec = boot == "kexec"; p.Kexec && p.Target.Action != Kernel && p.Fallback != FallbackReboot && p.Debt.Reboot == 0 {
+	if p.Kexec = boot == "kexec"; p.Kexec && p.Target.Kind().Effect != wire.NewBoot && p.Fallback != FallbackReboot && p.Debt.Reboot == 0 {
 		return d.Boot.errorf("boot: kexec is for rollouts that reboot hosts: it needs target kernel, fallback reboot or a debt")
 	}
 	if p.Debt.sample, err = fleet.ParseSelector(SampleLabel + "=yes"); err != nil {

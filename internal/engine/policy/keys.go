@@ -28,10 +28,12 @@ func keysOf(t reflect.Type, above string) (all []Key) {
 		if below == reflect.TypeFor[rawWaves]() {
 			below = reflect.TypeFor[[]rawWave]()
 		}
-		if k.List = below.Kind() == reflect.Slice; k.List || below.Kind() == reflect.Pointer {
+		if k.List = below.Kind() == reflect.Slice; k.List {
 			below = below.Elem()
 		}
-		if below != reflect.TypeFor[text]() {
+		if below == reflect.TypeFor[rawTarget]() {
+			k.Sub = targetKeys()
+		} else if below != reflect.TypeFor[text]() {
 			k.Sub = keysOf(below, k.Path+".")
 		}
 		all = append(all, k)

@@ -2,7 +2,6 @@ package policy
 
 import (
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -112,52 +111,6 @@ func (p *Policy) readHead(d *document) (err error) {
 	}
 	p.Select, err = d.Select.selector()
 	return err
-}
-
-// restartable has no targets and slices: these take others down with them.
-var restartable = regexp.MustCompile(`\.(service|socket|timer|path)$`)
-
-func (r *rawTarget) read() (Target, error) {
-	if r == nil {
-		return Target{}, errors.New("target is missing")
-	}
-	var found []Target
-	var at text
-	for _, t := range []struct {
-		a Action
-		v text
-	}{{Live, r.Live}, {Kernel, r.Kernel}, {Module, r.Module}, {Replace, r.Replace}, {Restart, r.Restart}, {Shield, r.Shield}, {Live, r.CVE}} {
-		if t.v.s != "" {
-			found, at = append(found, Target{Action: t.a, Name: t.v.s}), t.v
-		}
-	}
-	if len(found) != 1 {
-		return Target{}, at.errorf("target: want exactly one of live, kernel, module, replace, restart, shield, cve")
-	}
-	found[0].From = r.From.s
-	if err := r.readShield(&found[0]); err != nil {
-		return Target{}, err
-	}
-	return found[0], found[0].check(at, r.From)
-}
-
-// check keeps to names that can travel and stand on a host's command line.
-func (t Target) check(at, from text) error {
-	switch {
-	case t.Action == Live && !namePattern.MatchString(t.Name):
-		return at.errorf("target %q: want 1 to 64 letters, digits, dots, dashes", t.Name)
-	case t.Action != Shield && !objectPattern.MatchString(t.Name):
-		return at.errorf("target %q: want at most 256 letters, digits and signs, no blanks", t.Name)
-	case t.Action == Restart && !restartable.MatchString(t.Name):
-		return at.errorf("target %q: want the whole name of a service, socket, timer or path, such as %s.service", t.Name, t.Name)
-	case t.From == "":
-		return nil
-	case t.Action != Module && t.Action != Replace:
-		return from.errorf("target: from is for module and replace: a host knows the kernel it ran")
-	case !objectPattern.MatchString(t.From):
-		return from.errorf("target from %q: want at most 256 letters, digits and signs, no blanks", t.From)
-	}
-	return nil
 }
 
 func (p *Policy) readWaves(d *document) error {
@@ -478,7 +431,7 @@ func (p *Policy) readRest(d *document) (err error) {
 	case p.Fallback == FallbackReboot && !p.bounded():
 		return d.Fallback.errorf("fallback reboot needs budgets or unavailable: how many hosts may be out at once")
 	}
-	if p.Target.Disrupts() && p.Target.Action != Replace && !p.bounded() { // a replacement stands before the old machine goes
+	if p.Target.Disrupts() && !p.Target.Replaces() && !p.bounded() { // a replacement stands before the old machine goes
 		p.Down = Amount{Share: DefaultDown}
 	}
 	return nil
@@ -486,7 +439,7 @@ func (p *Policy) readRest(d *document) (err error) {
 
 // Loose says that hosts which are in no budget could be out all at once.
 func (p *Policy) Loose() bool {
-	disrupts := p.Target.Disrupts() && p.Target.Action != Replace || p.Fallback == FallbackReboot || p.Debt.String() != ""
+	disrupts := p.Target.Disrupts() && !p.Target.Replaces() || p.Fallback == FallbackReboot || p.Debt.String() != ""
 	return disrupts && p.Down.Zero() && p.Rate.Zero()
 }
 

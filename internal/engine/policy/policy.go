@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Policy is one rollout's policy with every default filled in.
@@ -53,7 +54,7 @@ type Policy struct {
 	calm     *calm // what an emergency made wider, nil if it is none
 }
 
-// Action is what a rollout does to a host.
+// Action is what a rollout does to a host: the key of a wire.ActionKind.
 type Action string
 
 const (
@@ -88,6 +89,15 @@ func (t Target) String() string {
 	}
 	return string(t.Action) + " " + t.Name
 }
+
+// Kind returns the declaration of the target's action.
+func (t Target) Kind() *wire.ActionKind { return wire.KindByKey(string(t.Action)) }
+
+// Replaces reports whether new machines take the place of the hosts.
+func (t Target) Replaces() bool { return t.Kind().Effect == wire.NewMachine }
+
+// Lasts reports whether the target stays on a host, as a version does and a restart does not.
+func (t Target) Lasts() bool { return t.Kind().Result != wire.Transient }
 
 // Disrupts says whether a host is out of service while the action runs. A live
 // patch is not: it costs a second or two of latency. A shield counts as if it did, until the host's

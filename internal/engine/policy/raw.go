@@ -3,7 +3,7 @@ package policy
 // document is the YAML as it is written: every scalar keeps its place.
 type document struct {
 	Name           text        `yaml:"name" doc:"name of the rollout, for people: letters, digits, dots, dashes"`
-	Target         *rawTarget  `yaml:"target" doc:"what the hosts are brought to: one of the keys below"`
+	Target         rawTarget   `yaml:"target" doc:"what the hosts are brought to: one of the keys below"`
 	Fallback       text        `yaml:"fallback" doc:"what becomes of hosts that no bundle of a live target fits: 'none' (default), or 'reboot'"`
 	FallbackKernel text        `yaml:"fallbackKernel" doc:"kernel that 'fallback: reboot' boots into, by release or package version; hosts that run it are spared"`
 	Deadline       text        `yaml:"deadline" doc:"by when no host is to be exposed to target 'cve': '2027-01-08' (its end) or '2027-01-08T17:00 Europe/Paris'. It overrides no budget and no gate"`
@@ -23,19 +23,6 @@ type document struct {
 	Reboot         text        `yaml:"reboot" doc:"'promptly': memory may be damaged already, so hosts boot within 72 hours. 'required' (target 'kernel'): no live patches for the old kernel any more"`
 	Boot           text        `yaml:"boot" doc:"'firmware' (default), or 'kexec': the running kernel starts the next one"`
 	Timeouts       rawTimeouts `yaml:"timeouts" doc:"when a host counts as silent, stuck or lost"`
-}
-
-type rawTarget struct {
-	Live    text `yaml:"live" doc:"a live patch, by the name of its patch set"`
-	Kernel  text `yaml:"kernel" doc:"boot into this kernel, by release or package version"`
-	Module  text `yaml:"module" doc:"put another build of a kernel module in place"`
-	Replace text `yaml:"replace" doc:"replace the machine by a new one with this image"`
-	Restart text `yaml:"restart" doc:"restart this systemd unit, such as 'app.service'"`
-	Shield  text `yaml:"shield" doc:"block these kernel modules, with commas between them and in quotes"`
-	CVE     text `yaml:"cve" doc:"cover this CVE: each host gets a live patch that fixes it, else a shield, else the fallback"`
-	Until   text `yaml:"until" doc:"what lifts a 'shield': the fix of this CVE, or 'fixed' for those of all known CVEs in a module; default: only a revert"`
-	Unused  text `yaml:"unused" doc:"for how many days a module must not have been loaded before 'shield' or 'cve' block it; default '30d'"`
-	From    text `yaml:"from" doc:"what a revert of 'module' or 'replace' goes back to"`
 }
 
 // rawWaves is the list of waves with the place where it begins.

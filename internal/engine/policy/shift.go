@@ -24,7 +24,7 @@ func (p *Policy) readShift(d *document) (err error) {
 	if len(d.Shift.Steps) > 0 {
 		at = d.Shift.Steps[0]
 	}
-	if p.Target.Action != Replace {
+	if !p.Target.Replaces() {
 		if at.s != "" {
 			return at.errorf("shift is for the target replace: only there a new machine takes over")
 		}

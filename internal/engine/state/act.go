@@ -3,9 +3,7 @@ package state
 import (
 	"fmt"
 
-	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
-	"github.com/afloat-project/afloat/internal/model/shield"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -30,39 +28,14 @@ type Act struct {
 	WayBack bool `json:"back,omitempty"`
 }
 
-// Action is what a policy's target orders.
-func Action(a policy.Action) wire.Action {
-	switch a {
-	case policy.Kernel:
-		return wire.ActionReboot
-	case policy.Replace:
-		return wire.ActionReplace
-	case policy.Module:
-		return wire.ActionModule
-	case policy.Restart:
-		return wire.ActionRestart
-	case policy.Shield:
-		return wire.ActionShield
-	}
-	return wire.ActionLive
-}
-
 // String says what is ordered, for people.
-func (d *Act) String() string {
-	switch {
-	case d.Action == wire.ActionReboot && d.Name == "":
-		return "reboot"
-	case d.Action == wire.ActionReboot:
-		return "reboot into " + d.Name
-	case d.Action == wire.ActionReplace:
-		return "replacement by " + d.Name
-	case d.Action == wire.ActionModule:
-		return "exchange of module " + d.Name
-	case d.Action == wire.ActionShield:
-		return "order to " + shield.Words(d.Name)
-	}
-	return "restart of " + d.Name
-}
+func (d *Act) String() string { return d.Action.Kind().Noun(d.Name) }
+
+// bootsSame reports whether the order is a boot that keeps the kernel.
+func (d *Act) bootsSame() bool { return d.Name == "" && d.Action.Boots() }
+
+// bootsInto reports whether the order is a boot into the kernel Name.
+func (d *Act) bootsInto() bool { return d.Name != "" && d.Action.Boots() }
 
 // same says whether both are nothing or equal.
 func same[T comparable](a, b *T) bool {
@@ -77,19 +50,7 @@ func (d *Act) fill(out *wire.Desired) {
 	if d == nil || d.CalledOff || d.TakenOver || d.Nonce == "" {
 		return
 	}
-	out.Action, out.Nonce = d.Action, d.Nonce
-	switch d.Action {
-	case wire.ActionReboot:
-		out.Kernel = d.Name
-	case wire.ActionReplace:
-		out.Replace = d.Name
-	case wire.ActionModule:
-		out.Module = d.Name
-	case wire.ActionRestart:
-		out.Restart = d.Name
-	case wire.ActionShield:
-		out.Shield = d.Name
-	}
+	out.Order(d.Action, d.Name, d.Nonce)
 }
 
 // nonce is one that no other order of the host has: generations only grow.
@@ -101,7 +62,7 @@ func nonce(rollout string, generation uint64) string {
 // should be after it; or that it needed not act, as it ran that kernel already.
 // One that is out of rotation then is so by its owner's hand, not by the order.
 func (d *Act) Done(r wire.Report) bool {
-	switch into := d.Action == wire.ActionReboot && d.Name != ""; {
+	switch into := d.bootsInto(); {
 	case into && !r.Kernel.Named(d.Name):
 		return false
 	case d.TakenOver || into && r.Phase == wire.PhaseApplied:
@@ -112,7 +73,7 @@ func (d *Act) Done(r wire.Report) bool {
 
 // Astray says that a host which has acted is not what it was ordered to be.
 func (d *Act) Astray(r wire.Report) string {
-	if d.Action == wire.ActionReboot && d.Name != "" && !r.Kernel.Named(d.Name) {
+	if d.bootsInto() && !r.Kernel.Named(d.Name) {
 		return "it runs kernel " + r.Kernel.Name() + ", not " + d.Name
 	}
 	return ""
@@ -122,7 +83,7 @@ func (d *Act) Astray(r wire.Report) string {
 // restart, or a module of which the policy does not say what came before it. A
 // boot of the same kernel is different: its live patch can be taken off.
 func (h *Host) NoWayBack(phase rollout.HostPhase, r wire.Report) bool {
-	return h.Acted(phase, r) && !h.Act.WayBack && h.Act.Was == "" && (h.Act.Action != wire.ActionReboot || h.Act.Name != "")
+	return h.Acted(phase, r) && !h.Act.WayBack && h.Act.Was == "" && !h.Act.bootsSame()
 }
 
 // NeedsWayBack says that the host goes back by an action that disrupts it again.
@@ -132,7 +93,7 @@ func (h *Host) NeedsWayBack(phase rollout.HostPhase, r wire.Report) bool {
 		return false
 	}
 	if phase == rollout.Failed || phase == rollout.Admitted || phase == rollout.Draining {
-		return r.Nonce == act.Nonce && (act.Action != wire.ActionReboot || !r.Kernel.Named(act.Was))
+		return r.Nonce == act.Nonce && (!act.Action.Boots() || !r.Kernel.Named(act.Was))
 	}
 	return true
 }

@@ -33,7 +33,7 @@ func (s *State) Reverted(d bundle.Digest) Bad { return s.BadBundles[d] }
 // was, whatever old records say: it is no version, and another day it may do.
 func (s *State) TargetReverted(t policy.Target) (Bad, bool) {
 	b, bad := s.BadTargets[t.String()]
-	return b, bad && t.Action != policy.Restart
+	return b, bad && t.Lasts()
 }
 
 // keepOut refuses what a rollout has brought from now on.
@@ -45,7 +45,7 @@ func (s *State) keepOut(r *rollout.Rollout, why string, at time.Time, judged boo
 			s.BadBundles[d] = bad
 		}
 	}
-	if t := r.Policy.Target; t.Disrupts() && t.Name != "" && t.Action != policy.Restart && r.TakenAny() { // a restart is no version
+	if t := r.Policy.Target; t.Disrupts() && t.Name != "" && t.Lasts() && r.TakenAny() { // a restart is no version
 		s.BadTargets[t.String()] = bad
 	}
 }
@@ -65,7 +65,7 @@ func (s *State) applyAllow(c Command) {
 // Suspect says that hosts crashed with what an aborted rollout brought, and no
 // person has let that pass. A restart is no version.
 func Suspect(r *rollout.Rollout) bool {
-	return r.Phase == rollout.PhaseAborted && r.Policy.Target.Action != policy.Restart && len(r.Crashed) > r.Pardoned
+	return r.Phase == rollout.PhaseAborted && r.Policy.Target.Lasts() && len(r.Crashed) > r.Pardoned
 }
 
 // pardon lets the crashes pass that speak against the targets so far.

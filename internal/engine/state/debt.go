@@ -9,7 +9,6 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/kernel"
-	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Debt is the reboot that a host owes: an old kernel is kept safe by live patches.
@@ -33,7 +32,7 @@ type Owes struct {
 // settle keeps the host's debt when it has reached what it was told to be.
 func (h *Host) settle(boot uint32, at time.Time) {
 	switch {
-	case h.Act != nil && (h.Act.Action == wire.ActionReboot || h.Act.Action == wire.ActionReplace):
+	case h.Act != nil && h.Act.Action.EndsBoot():
 		h.booted(boot, h.Live != "", at)
 	case h.Live == "":
 		h.Debt = nil

@@ -70,7 +70,7 @@ func class(a wire.Action, hardware string) string { return string(a) + " on " + 
 // Takes is how long a rollout's action keeps a host out, 0 for not known. Of a
 // live patch it is the reboot that comes of it: the other is over in seconds.
 func (s *State) Takes(r *rollout.Rollout, l fleet.Labels) time.Duration {
-	action := Action(r.Policy.Target.Action)
+	action := r.Policy.Target.Kind().Action
 	if action == wire.ActionLive {
 		action = wire.ActionReboot
 	}

@@ -91,7 +91,7 @@ func (h *Host) move(r *rollout.Rollout, m Move, at time.Time, trial bool) {
 		if trial && before != "" && m.Live != h.Live {
 			h.Prev = before
 		}
-		if m.Act != nil && m.Act.Action == wire.ActionReboot && m.Act.Name == "" {
+		if m.Act != nil && m.Act.bootsSame() {
 			h.Prev = before // the same kernel again: the way back is the one of its live patch
 		}
 		if m.Act == nil && h.Prev == m.Live {
@@ -180,7 +180,7 @@ func (h *Host) Label(phase rollout.HostPhase) string {
 	if h.Act == nil {
 		return string(phase)
 	}
-	return phase.Label(string(h.Act.Action))
+	return h.Act.Action.Kind().PhaseLabel(string(phase))
 }
 
 // Adopted says that no rollout has the host: what it runs is its own word.

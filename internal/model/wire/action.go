@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Action is what a host is ordered to do.
+// Action is what a host is ordered to do. Each one is declared in kinds.go.
 type Action string
 
 const (
@@ -21,14 +21,10 @@ const (
 // Limits of what names an action, its object and its nonce, in bytes.
 const (
 	maxName      = 256
+	maxPayload   = 2048
 	maxNonce     = 64
 	maxAbilities = 16
 )
-
-// Actions are those that take a nonce.
-func Actions() []Action {
-	return []Action{ActionReboot, ActionReplace, ActionModule, ActionRestart, ActionShield}
-}
 
 func (a Action) String() string {
 	if a == ActionLive {
@@ -37,22 +33,32 @@ func (a Action) String() string {
 	return string(a)
 }
 
-// Object is what the ordered action is about: the kernel, the image, the
-// module or the unit. "" for a reboot into the same kernel.
-func (d Desired) Object() string {
+// payload returns the field that carries the payload of the ordered action. The first five
+// kinds have their own on the wire; all later ones share Payload.
+func (d *Desired) payload() *string {
 	switch d.Action {
 	case ActionReboot:
-		return d.Kernel
+		return &d.Kernel
 	case ActionReplace:
-		return d.Replace
+		return &d.Replace
 	case ActionModule:
-		return d.Module
+		return &d.Module
 	case ActionRestart:
-		return d.Restart
+		return &d.Restart
 	case ActionShield:
-		return d.Shield
+		return &d.Shield
 	}
-	return ""
+	return &d.Payload
+}
+
+// Object is what the ordered action is about: the kernel, the image, the
+// module or the unit. "" for a reboot into the same kernel.
+func (d Desired) Object() string { return *d.payload() }
+
+// Order sets the action with its payload and nonce.
+func (d *Desired) Order(a Action, payload, nonce string) {
+	d.Action, d.Nonce = a, nonce
+	*d.payload() = payload
 }
 
 // Validate refuses a Desired that contradicts itself. OpenDesired calls it.
@@ -62,43 +68,54 @@ func (d Desired) Validate() error {
 			return err
 		}
 	}
-	for _, f := range []struct{ field, name string }{
-		{"kernel", d.Kernel}, {"module", d.Module}, {"replace", d.Replace}, {"restart", d.Restart},
+	for _, f := range []struct {
+		field, name string
+		most        int
+	}{
+		{"kernel", d.Kernel, maxName}, {"module", d.Module, maxName}, {"replace", d.Replace, maxName}, {"restart", d.Restart, maxName},
+		{"shield", d.Shield, maxPayload}, {"payload", d.Payload, maxPayload}, {"nonce", d.Nonce, maxNonce},
 	} {
-		if err := checkName(f.name, maxName); err != nil {
+		if err := checkName(f.name, f.most); err != nil {
 			return fmt.Errorf("%s: %w", f.field, err)
 		}
 	}
-	if err := checkName(d.Nonce, maxNonce); err != nil {
-		return fmt.Errorf("nonce: %w", err)
-	}
+	kind := d.Action.Kind()
 	switch {
-	case d.Action != ActionLive && !slices.Contains(Actions(), d.Action):
+	case kind == &unknownKind:
 		return fmt.Errorf("action %q is not known", d.Action)
 	case (d.Action == ActionLive) != (d.Nonce == ""):
 		return fmt.Errorf("action %q with nonce %q: one needs the other", d.Action, d.Nonce)
-	case d.Action != ActionLive && d.Action != ActionReboot && d.Object() == "":
+	case d.Action != ActionLive && kind.Effect != NewBoot && d.Object() == "":
 		return fmt.Errorf("action %s does not say of what", d.Action)
+	case kind.CheckPayload != nil:
+		return firstError(kind.CheckPayload(d.Object()), d.checkLift())
 	}
-	return d.checkShield()
+	return d.checkLift()
 }
 
 // Can says whether the host's agent is able to carry out an action.
 func (r Report) Can(a Action) bool { return a == ActionLive || slices.Contains(r.Abilities, a) }
 
+// Supports reports whether the host's agent can read an order of a kind, whether or not it is
+// enabled there. An agent that advertises no kinds is judged by its protocol, if that is known.
+func (r *Report) Supports(a Action) bool {
+	if a == ActionLive || slices.Contains(r.Abilities, a) || slices.Contains(r.Kinds, a) {
+		return true
+	}
+	since := a.Kind().Protocol
+	return len(r.Kinds) == 0 && since != 0 && (r.Protocol == 0 || r.Protocol >= since)
+}
+
 // Cannot says why the host's agent does not carry out an action that it is not able to.
 func (r Report) Cannot(a Action) string {
-	switch {
-	case a == ActionReplace:
-		return "its agent does not let another machine take its place: it runs without --replaceable"
-	case a == ActionShield:
-		return "its agent cannot block modules: it is too old, or finds no modules.dep of its kernel"
-	case a != ActionReboot:
-		return "its agent cannot " + a.String()
-	case r.Unable == "":
-		return "its agent cannot reboot it"
+	switch kind := a.Kind(); {
+	case !r.Supports(a):
+		return fmt.Sprintf("its agent (version %s) does not support the action %s", r.Agent, a)
+	case kind.Effect == NewBoot && r.Unable != "":
+		return "its agent " + kind.Disabled + ": " + r.Unable
+	default:
+		return "its agent " + kind.Disabled
 	}
-	return "its agent cannot reboot it: " + r.Unable
 }
 
 // checkAction bounds what a host says about actions. An ability that this
@@ -107,10 +124,10 @@ func (r Report) checkAction() error {
 	if err := checkName(r.Nonce, maxNonce); err != nil {
 		return fmt.Errorf("nonce: %w", err)
 	}
-	if len(r.Abilities) > maxAbilities {
-		return fmt.Errorf("%d abilities, at most %d allowed", len(r.Abilities), maxAbilities)
+	if n := max(len(r.Abilities), len(r.Kinds)); n > maxAbilities {
+		return fmt.Errorf("%d abilities, at most %d allowed", n, maxAbilities)
 	}
-	for _, a := range r.Abilities {
+	for _, a := range slices.Concat(r.Abilities, r.Kinds) {
 		if err := checkName(string(a), maxName); err != nil {
 			return fmt.Errorf("abilities: %w", err)
 		}

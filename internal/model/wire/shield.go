@@ -76,13 +76,8 @@ type Lift struct {
 	Reverted []string `json:"reverted,omitempty" since:"2"`
 }
 
-// checkShield bounds what a Desired says about blocks.
-func (d Desired) checkShield() error {
-	if d.Shield != "" {
-		if _, err := shield.ParseOrder(d.Shield); err != nil {
-			return err
-		}
-	}
+// checkLift bounds what a Desired says about blocks.
+func (d Desired) checkLift() error {
 	if d.Lift == nil {
 		return nil
 	}

@@ -40,6 +40,8 @@ type Desired struct {
 	Restart string `json:"restart,omitempty"`
 	// Shield is what ActionShield is about: a shield.Order.
 	Shield string `json:"shield,omitempty" since:"2"`
+	// Payload is what an action of any later kind is about.
+	Payload string `json:"payload,omitempty" since:"2"`
 	// Lift says which blocks of modules the host needs no longer, nil for none.
 	Lift *Lift `json:"lift,omitempty" since:"2"`
 	// Action is what Nonce orders, ActionLive when it orders nothing.
@@ -240,6 +242,8 @@ type Report struct {
 	// Abilities are the actions this agent can carry out beside ActionLive;
 	// none means only that one.
 	Abilities []Action `json:"abilities,omitempty"`
+	// Kinds are the actions that this agent can read, enabled or not. Older agents list none.
+	Kinds []Action `json:"kinds,omitempty" since:"2"`
 	// Unable says why ActionReboot is none of them, "" if it is, or if the agent knows no way at all.
 	Unable string `json:"unable,omitempty" since:"2"`
 	// RetiredBytes is the memory of afloat's modules whose live patches are off: they stay

@@ -5,7 +5,6 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/engine/health"
-	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -19,18 +18,18 @@ func ReportedPhase(h api.Host) string {
 	if h.Report == nil {
 		return ""
 	}
-	return rollout.HostPhase(h.Report.Phase).Label(string(h.Action))
+	return wire.Action(h.Action).Kind().PhaseLabel(string(h.Report.Phase))
 }
 
 // ExplainedPhase returns the display name of a host's phase in its rollout.
 func ExplainedPhase(e api.Explanation) string {
-	return rollout.HostPhase(e.Phase).Label(string(e.Host.Action))
+	return wire.Action(e.Host.Action).Kind().PhaseLabel(string(e.Phase))
 }
 
 // PhaseLabel returns the display name of a phase of a rollout's hosts.
 func PhaseLabel(r api.Rollout, phase api.HostPhase) string {
 	action, _, _ := strings.Cut(r.Target, " ")
-	return rollout.HostPhase(phase).Label(action)
+	return wire.KindByKey(action).PhaseLabel(string(phase))
 }
 
 // PhaseCounts returns a rollout's or a wave's host counts by display name.

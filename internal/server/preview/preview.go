@@ -139,25 +139,20 @@ func work(p *policy.Policy, hosts []api.Host, takes time.Duration, took []api.Ac
 	return out
 }
 
-// usualRestart is what restarting a service takes of which nothing is known, with drain and probes.
-const usualRestart = time.Minute
-
 // enough is how many hosts a usual time rests on at least.
 const enough = 5
 
 // usual is how long a host is out for the policy's target, as others of its class of
 // hardware were. Where none was, its own last boot counts if that took longer than most.
 func usual(target policy.Target, h api.Host, took []api.ActionDurations) time.Duration {
-	if !target.Disrupts() {
-		return 1500 * time.Millisecond
-	}
+	kind := target.Kind()
 	for _, t := range took {
-		if t.Action == api.Action(state.Action(target.Action)) && t.Hardware == h.Labels["hardware"] && t.Hosts >= enough {
+		if target.Disrupts() && t.Action == api.Action(kind.Action) && t.Hardware == h.Labels["hardware"] && t.Hosts >= enough {
 			return time.Duration(t.P90S * float64(time.Second))
 		}
 	}
-	if target.Action == policy.Restart || target.Action == policy.Shield {
-		return usualRestart
+	if kind.Takes != 0 {
+		return kind.Takes
 	}
 	if h.Report != nil {
 		return max(state.UsualBoot, h.Report.BootTook())

@@ -1,0 +1,117 @@
+package policy
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/nearest"
+	"github.com/afloat-project/afloat/internal/base/syntax"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// rawTarget holds the values below target. Its keys are those of targetKeys.
+type rawTarget map[string]text
+
+// targetKeys returns a key for each kind of action, then cve, then the options.
+func targetKeys() (keys []Key) {
+	for _, k := range wire.ActionKinds() {
+		keys = append(keys, Key{Path: "target." + k.Key, Doc: k.Doc})
+	}
+	return append(keys,
+		Key{Path: "target.cve", Doc: "cover this CVE: each host gets a live patch that fixes it, else a shield, else the fallback"},
+		Key{Path: "target.until", Doc: "what lifts a 'shield': the fix of this CVE, or 'fixed' for those of all known CVEs in a module; default: only a revert"},
+		Key{Path: "target.unused", Doc: "for how many days a module must not have been loaded before 'shield' or 'cve' block it; default '30d'"},
+		Key{Path: "target.from", Doc: "what a revert of '" + strings.Join(takeFrom(), "' or '") + "' goes back to"})
+}
+
+// takeFrom returns the keys of the kinds that revert to target.from.
+func takeFrom() (keys []string) {
+	for _, k := range wire.ActionKinds() {
+		if k.Revert == wire.RevertToFrom {
+			keys = append(keys, k.Key)
+		}
+	}
+	return keys
+}
+
+// UnmarshalNode implements syntax.Unmarshaler.
+func (r *rawTarget) UnmarshalNode(n *syntax.Node) error {
+	known := names(targetKeys())
+	for _, f := range n.Fields {
+		if !slices.Contains(known, f.Key) {
+			return &syntax.UnknownFieldError{Field: f, Hint: cmp.Or(f.CommaHint(), nearest.DidYouMean(f.Key, slices.Sorted(slices.Values(known))))}
+		}
+	}
+	return syntax.Decode(n, (*map[string]text)(r))
+}
+
+func (r rawTarget) read() (t Target, err error) {
+	if r == nil {
+		return t, errors.New("target is missing")
+	}
+	known := names(targetKeys())
+	for _, key := range slices.Sorted(maps.Keys(r)) { // the decoder of stored policies takes any key
+		if !slices.Contains(known, key) {
+			return t, r[key].errorf("unknown field %q", key)
+		}
+	}
+	var at text
+	choices, found := known[:len(wire.ActionKinds())+1], 0
+	for _, key := range choices {
+		if r[key].s != "" {
+			t.Action, at = Action(key), r[key]
+			found++
+		}
+	}
+	if found != 1 {
+		return Target{}, at.errorf("target: want exactly one of %s", strings.Join(choices, ", "))
+	}
+	if t.Name, t.From = at.s, r["from"].s; r["cve"].s != "" {
+		t.Action = Live
+	}
+	if err := r.readShield(&t); err != nil {
+		return Target{}, err
+	}
+	return t, t.check(at, r["from"])
+}
+
+// check keeps to names that can travel and stand on a host's command line.
+func (t Target) check(at, from text) error {
+	switch {
+	case t.Action == Live && !namePattern.MatchString(t.Name):
+		return at.errorf("target %q: want 1 to 64 letters, digits, dots, dashes", t.Name)
+	case t.Action != Shield && !objectPattern.MatchString(t.Name):
+		return at.errorf("target %q: want at most 256 letters, digits and signs, no blanks", t.Name)
+	case t.From == "":
+		return nil
+	case t.Kind().Revert != wire.RevertToFrom:
+		return from.errorf("target: from is for %s: a host knows the kernel it ran", strings.Join(takeFrom(), " and "))
+	case !objectPattern.MatchString(t.From):
+		return from.errorf("target from %q: want at most 256 letters, digits and signs, no blanks", t.From)
+	}
+	return nil
+}
+
+// runnable refuses a target that no host could carry out. Stored policies are not checked.
+func (p *Policy) runnable(d *document) error {
+	kind := p.Target.Kind()
+	return cmp.Or(
+		checkEach(kind.Key, kind.CheckName, d.Target[kind.Key], d.Target["from"]),
+		checkEach("kernel", wire.CheckKernelName, d.FallbackKernel, d.Debt.Kernel))
+}
+
+// checkEach applies an optional check to the values that are set.
+func checkEach(what string, check func(string) error, values ...text) error {
+	for _, v := range values {
+		if v.s == "" || check == nil {
+			continue
+		}
+		if err := check(v.s); err != nil {
+			return v.errorf("%s %q: %v", what, v.s, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,218 @@
+package wire
+
+import (
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/model/shield"
+)
+
+// ActionKind declares a kind of action: everything about it that is plain data. Its behaviour is
+// declared in the kinds.go files of engine/eligible, agent/executor and sim.
+type ActionKind struct {
+	// Action is the name in orders, records and journals. Several keys may order one action;
+	// the first declaration describes it to hosts.
+	Action Action
+	// Key is the name below target in a policy, and Doc its line in the reference.
+	Key, Doc string
+	// CheckName validates the value of Key in a new policy. It is optional.
+	CheckName func(string) error
+	// CheckPayload validates the payload of an order, which the engine derives from that value.
+	// It is optional: every payload is bounded, printable and without blanks.
+	CheckPayload func(string) error
+	// Protocol is the first one whose agents know the kind without advertising it. It is 0 for new kinds.
+	Protocol int
+
+	Effect Effect
+	Drain  Drain
+	Revert Revert
+	Result Result
+	// PatchesKernel: an oops after the action may be its fault.
+	PatchesKernel bool
+	// Takes estimates how long a host is out until the fleet has measured it. 0 means as long as a boot.
+	Takes time.Duration
+
+	// Label names the phase in which a host performs the action.
+	Label string
+	// Verb and Noun describe an order with a payload: "restart a.service", "restart of a.service".
+	Verb, Noun func(payload string) string
+	// Ability completes "an agent that can", and Disabled "its agent". Enable is the remedy, if there is one.
+	Ability, Disabled, Enable string
+}
+
+// Effect is what an action does to the machine, which decides what proves it complete.
+type Effect uint8
+
+const (
+	InPlace    Effect = iota // the host stays up, and the agent journals the outcome
+	NewBoot                  // the host boots the kernel that the payload names, or the same one without a payload
+	NewMachine               // a machine made from the image that the payload names takes over
+)
+
+// Drain says whether a host leaves rotation for an action.
+type Drain uint8
+
+const (
+	DrainAlways    Drain = iota
+	DrainUnlessHot       // unless the host lists the payload as safe under load
+	DrainNever
+)
+
+// Revert is how an action is undone. Except for live patches, that is a second order of the same kind.
+type Revert uint8
+
+const (
+	RevertNever  Revert = iota
+	RevertLive          // in place, by a payload that the engine derives
+	RevertByBoot        // by booting the kernel that the host ran
+	RevertToFrom        // by ordering what the policy names in target.from
+)
+
+// Result is what an action leaves on a host, which decides how rollouts of one kind interact.
+type Result uint8
+
+const (
+	Transient Result = iota // nothing: it is no version, so it is never blocked after a revert
+	Exclusive               // the code that the host runs: any two targets conflict
+	Component               // one part of the host: rollouts of different names can run together, and the last one counts
+	Additive                // as Component, but earlier targets stay in force
+)
+
+var actionKinds = []ActionKind{{
+	Action: ActionLive, Key: "live", Doc: "a live patch, by the name of its patch set", Protocol: 1,
+	Drain: DrainNever, Revert: RevertLive, Result: Exclusive, Takes: 1500 * time.Millisecond,
+	Label: string(PhaseRebooting), // only a fallback reaches that phase
+	Verb:  phrase("live", " "), Noun: phrase("live patch", " "),
+}, {
+	Action: ActionReboot, Key: "kernel", Doc: "boot into this kernel, by release or package version", Protocol: 1,
+	CheckName: CheckKernelName,
+	Effect:    NewBoot, Revert: RevertByBoot, Result: Exclusive,
+	Label: "rebooting", Verb: phrase("reboot this host", " into "), Noun: phrase("reboot", " into "),
+	Ability: "reboot it", Disabled: "cannot reboot it", Enable: "afloat-agent install --reboots, on a host, lets it reboot by order",
+}, {
+	Action: ActionModule, Key: "module", Doc: "put another build of a kernel module in place", Protocol: 1,
+	CheckName: matching(`^[A-Za-z0-9][A-Za-z0-9_.+~-]{0,200}$`, "want the name of one build, without a directory: letters, digits and _ . + ~ -"),
+	Drain:     DrainUnlessHot, Revert: RevertToFrom, Result: Component, PatchesKernel: true,
+	Label: "swapping", Verb: phrase("exchange module", " "), Noun: phrase("exchange of module", " "),
+	Ability: "exchange its modules", Disabled: "cannot exchange its modules",
+}, {
+	Action: ActionReplace, Key: "replace", Doc: "replace the machine by a new one with this image", Protocol: 1,
+	Effect: NewMachine, Revert: RevertToFrom, Result: Exclusive,
+	Label: "replacing", Verb: phrase("replace this host", " by "), Noun: phrase("replacement", " by "),
+	Ability: "give way to another machine", Disabled: "does not let another machine take its place: it runs without --replaceable",
+	Enable: "afloat-agent run --replaceable, on a host, lets another machine take its place",
+}, {
+	Action: ActionRestart, Key: "restart", Doc: "restart this systemd unit, such as 'app.service'", Protocol: 1,
+	CheckName: checkUnit,
+	Revert:    RevertNever, Result: Transient, Takes: time.Minute,
+	Label: "restarting", Verb: phrase("restart", " "), Noun: phrase("restart", " of "),
+	Ability: "restart its units", Disabled: "cannot restart its units",
+}, {
+	Action: ActionShield, Key: "shield", Doc: "block these kernel modules, with commas between them and in quotes", Protocol: 2,
+	CheckPayload: func(p string) error { _, err := shield.ParseOrder(p); return err },
+	Drain:        DrainNever, Revert: RevertLive, Result: Additive, Takes: time.Minute,
+	Label: "shielding", Verb: shield.Words, Noun: func(p string) string { return "order to " + shield.Words(p) },
+	Ability: "block its modules", Disabled: "cannot block modules: it finds no modules.dep of its kernel",
+}}
+
+// unknownKind stands in for a kind in data that a later version wrote.
+var unknownKind = ActionKind{Label: "acting", Verb: phrase("act", " on "), Noun: phrase("action", " on ")}
+
+// ActionKinds returns all declarations. Callers must not change them.
+func ActionKinds() []ActionKind { return actionKinds }
+
+// Actions returns the actions that take a nonce: all but ActionLive.
+func Actions() (all []Action) {
+	for _, k := range actionKinds {
+		if k.Action != ActionLive && !slices.Contains(all, k.Action) {
+			all = append(all, k.Action)
+		}
+	}
+	return all
+}
+
+// Kind returns the declaration of an action. The planner calls it per host, so it scans: no map, no copy.
+func (a Action) Kind() *ActionKind {
+	for i := range actionKinds {
+		if actionKinds[i].Action == a {
+			return &actionKinds[i]
+		}
+	}
+	return &unknownKind
+}
+
+// KindByKey returns the declaration of a key below target.
+func KindByKey(key string) *ActionKind {
+	for i := range actionKinds {
+		if actionKinds[i].Key == key {
+			return &actionKinds[i]
+		}
+	}
+	return &unknownKind
+}
+
+// Boots reports whether the action is a boot of the same machine.
+func (a Action) Boots() bool { return a.Kind().Effect == NewBoot }
+
+// Replaces reports whether another machine takes over.
+func (a Action) Replaces() bool { return a.Kind().Effect == NewMachine }
+
+// EndsBoot reports whether the action cannot finish in the boot that it began in.
+func (a Action) EndsBoot() bool { return a.Kind().Effect != InPlace }
+
+// Drains reports whether a host leaves rotation for a payload. hot lists those that are safe under load.
+func (k *ActionKind) Drains(payload string, hot []string) bool {
+	return k.Drain == DrainAlways || k.Drain == DrainUnlessHot && !slices.Contains(hot, payload)
+}
+
+// PhaseLabel returns a phase as people read it. Messages and records call the main step of every action "rebooting".
+func (k *ActionKind) PhaseLabel(phase string) string {
+	if phase == string(PhaseRebooting) {
+		return k.Label
+	}
+	return phase
+}
+
+// phrase returns a function that links words to a payload, if there is one.
+func phrase(words, link string) func(string) string {
+	return func(payload string) string {
+		if payload == "" {
+			return words
+		}
+		return words + link + payload
+	}
+}
+
+// matching returns a check that fails with a message unless a name matches a pattern.
+func matching(pattern, message string) func(string) error {
+	re := regexp.MustCompile(pattern)
+	return func(name string) error {
+		if !re.MatchString(name) {
+			return errors.New(message)
+		}
+		return nil
+	}
+}
+
+// These checks accept the names that agents do.
+var (
+	// CheckKernelName rejects what is neither a release nor a package version.
+	CheckKernelName = matching(`^[0-9][A-Za-z0-9_.+~:^-]*$`, "want one release or package version, such as 6.1.0-56-amd64 or 6.1.192-2")
+	checkUnitName   = matching(`^[A-Za-z0-9][A-Za-z0-9:_.@\\-]{0,200}$`, "want the name of one systemd unit, without a directory or wildcard, such as app.service")
+)
+
+func checkUnit(unit string) error {
+	switch dot := strings.LastIndexByte(unit, '.'); {
+	case dot < 0 || !slices.Contains([]string{"service", "socket", "timer", "path"}, unit[dot+1:]): // targets and slices take others down with them
+		return errors.New("want the whole name of a service, socket, timer or path, such as " + unit + ".service")
+	case strings.Contains(unit, ","):
+		return errors.New("a rollout restarts one unit; write a policy for each")
+	case dot > 0 && strings.Index(unit, "@") == dot-1:
+		return errors.New("a template cannot be restarted; name an instance after the @")
+	default:
+		return checkUnitName(unit[:dot])
+	}
+}
