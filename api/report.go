@@ -53,8 +53,10 @@ type Report struct {
 	Nonce string `json:"nonce,omitempty"`
 	// Out is set while the host is drained.
 	Out bool `json:"out,omitempty"`
-	// Abilities lists the actions that the agent supports besides live patches.
+	// Abilities lists the actions that the agent can perform besides live patches.
 	Abilities []Action `json:"abilities,omitempty"`
+	// Kinds lists the actions that the agent supports, enabled or not. Older agents list none.
+	Kinds []Action `json:"kinds,omitempty"`
 	// Unable is the reason why the agent cannot reboot the host, if known.
 	Unable string `json:"unable,omitempty"`
 	// RetiredBytes is the memory used by disabled live patches that stay loaded until the next boot.

@@ -43,6 +43,7 @@ func Report(r wire.Report) *api.Report {
 		Out: r.Out, Unable: r.Unable, RetiredBytes: r.RetiredBytes, Pending: api.PendingUpdates(r.Pending), BootS: r.BootS,
 		Modules: api.Modules(r.Modules), Shield: (*api.Shield)(r.Shield), Blind: r.Blind,
 		Abilities: each(r.Abilities, func(a wire.Action) api.Action { return api.Action(a) }),
+		Kinds:     each(r.Kinds, func(a wire.Action) api.Action { return api.Action(a) }),
 		Busy:      each(r.Busy, func(b wire.Busy) api.BusyFunction { return api.BusyFunction(b) }),
 		Live: each(r.Live, func(l wire.LivePatch) api.LivePatch {
 			return api.LivePatch{Name: l.Name, Enabled: l.Enabled, Transition: l.Transition, Bundle: api.Digest(l.Bundle), Proven: l.Proven}
