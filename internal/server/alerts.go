@@ -155,7 +155,7 @@ func (o *owner) rolloutAlerts(now time.Time) rolloutAlerts {
 	for _, r := range o.state.Rollouts() {
 		out.names[r.ID] = r.Policy.Name
 		m := notify.Message{Rollout: r.ID, Name: r.Policy.Name, Do: "afloat rollout status " + r.ID, At: now}
-		reason, began := r.Reason, time.Now().Add(r.Since.Sub(o.server.clock.now())) // by the wall clock
+		reason, began := r.Reason, time.Now().Add(r.Since.Sub(o.server.clock.Now())) // by the wall clock
 		switch {
 		case r.Hold.Rule != "":
 			m.Event, m.Text, reason = notify.EventHeld, "is held", r.Hold.String()

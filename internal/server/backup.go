@@ -9,8 +9,10 @@ import (
 	"path/filepath"
 
 	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/server/auditlog"
 	"github.com/afloat-project/afloat/internal/server/backup"
 	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/estop"
 	"github.com/afloat-project/afloat/internal/server/statedir"
 )
 
@@ -83,7 +85,7 @@ func sealBackup(dir string, to backup.Recipients) (*os.File, error) {
 
 // copyTo makes a state directory that is as this server's.
 func (s *Server) copyTo(ctx context.Context, dir string) error {
-	if err := errors.Join(s.recorder.flush(ctx), s.brake.saveHere()); err != nil { // a new leader knows of a stop from the cluster alone
+	if err := errors.Join(s.recorder.Flush(ctx), s.brake.SaveHere()); err != nil { // a new leader knows of a stop from the cluster alone
 		return err
 	}
 	to, err := statedir.Open(dir)
@@ -95,7 +97,7 @@ func (s *Server) copyTo(ctx context.Context, dir string) error {
 	if err := to.Fill(ctx, s.storage, s.log, func(string, uint64) {}); err != nil {
 		return err
 	}
-	for _, name := range []string{"identity.json", stopName, headKept} {
+	for _, name := range []string{"identity.json", estop.FileName, auditlog.HeadFile} {
 		if data, err := s.dir.Root.ReadFile(name); err == nil {
 			if err := enrol.WriteFile(to.Root, name, data); err != nil {
 				return err

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -11,6 +10,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/clock"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
@@ -21,47 +21,15 @@ type machine struct {
 	up   time.Duration
 }
 
-func (m *machine) clock(boot string) *clock {
-	return &clock{boot: boot, wall: func() time.Time { m.mu.Lock(); defer m.mu.Unlock(); return m.wall },
-		up: func() time.Duration { m.mu.Lock(); defer m.mu.Unlock(); return m.up }}
+func (m *machine) clock(boot string) *clock.Clock {
+	return &clock.Clock{Boot: boot, Wall: func() time.Time { m.mu.Lock(); defer m.mu.Unlock(); return m.wall },
+		Up: func() time.Duration { m.mu.Lock(); defer m.mu.Unlock(); return m.up }}
 }
 
 func (m *machine) pass(d, set time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.wall, m.up = m.wall.Add(d+set), m.up+d
-}
-
-func TestClock(t *testing.T) {
-	dir, err := os.OpenRoot(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer dir.Close()
-	noon := time.Date(2026, 11, 21, 12, 0, 0, 0, time.UTC)
-	m := &machine{wall: noon, up: time.Hour}
-	for _, tt := range []struct {
-		name      string
-		boot      string
-		last      time.Time
-		pass, set time.Duration // before the start
-		want      time.Duration // after noon
-	}{
-		{"begins at the wall clock", "a", time.Time{}, 0, 0, 0},
-		{"goes on where the wall clock was set forward", "a", noon, time.Minute, time.Hour, time.Minute},
-		{"goes on where it was set back", "a", noon, time.Minute, -3 * time.Hour, 2 * time.Minute},
-		{"is never before the log", "b", noon.Add(time.Hour), time.Minute, 0, time.Hour},
-		{"begins anew with a boot", "c", noon, 0, 10 * time.Hour, 8*time.Hour + 3*time.Minute},
-	} {
-		m.pass(tt.pass, tt.set)
-		c := m.clock(tt.boot)
-		if err := c.start(dir, tt.last); err != nil {
-			t.Fatal(err)
-		}
-		if got := c.now().Sub(noon); got != tt.want {
-			t.Errorf("%s: %s after noon, want %s", tt.name, got, tt.want)
-		}
-	}
 }
 
 // TestSetClockEndsNoSoak: a wall clock that is set neither ends a soak nor freezes
@@ -95,7 +63,7 @@ func TestSetClockEndsNoSoak(t *testing.T) {
 	turns := func() {
 		for range 3 { // each waits for the one before, and for what it stored
 			if err := tell(t.Context(), s.Server, func(o *owner) {
-				if err := o.turn(t.Context(), s.clock.now()); err != nil {
+				if err := o.turn(t.Context(), s.clock.Now()); err != nil {
 					t.Error(err)
 				}
 			}); err != nil {
@@ -114,7 +82,7 @@ func TestSetClockEndsNoSoak(t *testing.T) {
 		t.Error("a clock that was set an hour forward ended a soak of ten minutes")
 	}
 	all, err := s.Hosts(t.Context(), fleet.Selector{})
-	if err != nil || m.clock("").wall().Sub(all[0].Seen) > time.Minute {
+	if err != nil || m.clock("").Wall().Sub(all[0].Seen) > time.Minute {
 		t.Errorf("people are told that a host was seen at %s, %v", all[0].Seen, err)
 	}
 	m.pass(5*time.Second, -5*time.Hour)

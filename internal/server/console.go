@@ -62,7 +62,7 @@ func (s *Server) listenToKernels(ctx context.Context) {
 	defer s.kernels.Close()
 	r := netconsole.Receiver{Secret: s.identity.OrdersKey().Seed(), Heard: func(id fleet.HostID, f crash.Fault) {
 		s.log.Warn("a kernel says that it has a fault", "host", id, "signature", f.Signature, "text", f.Text)
-		_ = tell(ctx, s, func(o *owner) { o.view.Said(id, inventory.Words{Text: f.Text, At: s.clock.now()}) }) // else the server ends
+		_ = tell(ctx, s, func(o *owner) { o.view.Said(id, inventory.Words{Text: f.Text, At: s.clock.Now()}) }) // else the server ends
 	}}
 	go s.logLosses(ctx, &r)
 	if err := r.Run(ctx, s.kernels); err != nil {

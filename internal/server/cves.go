@@ -52,9 +52,9 @@ func (s *Server) LearnCVEs(ctx context.Context, who audit.Actor, d *cve.Data, fi
 func (s *Server) remedies(ctx context.Context, c state.Command) (map[fleet.HostID]explain.Remedy, error) {
 	return look(ctx, s, func(o *owner) (map[fleet.HostID]explain.Remedy, error) {
 		if !c.Parsed.Target.CVE {
-			return explain.Exceptions(o.state, o.view.Inventory, c.Parsed, s.clock.now()), nil
+			return explain.Exceptions(o.state, o.view.Inventory, c.Parsed, s.clock.Now()), nil
 		}
-		return explain.Remedies(o.state, o.view.Inventory, c.Parsed, s.clock.now()), nil
+		return explain.Remedies(o.state, o.view.Inventory, c.Parsed, s.clock.Now()), nil
 	})
 }
 
@@ -69,6 +69,6 @@ func (s *Server) Exposure(ctx context.Context, id cve.ID, sel fleet.Selector) (e
 		if sel.All() {
 			sel, err = fleet.ParseSelector(t.Select)
 		}
-		return explain.ExposureOf(t, o.view.Inventory, sel, s.clock.now()), err
+		return explain.ExposureOf(t, o.view.Inventory, sel, s.clock.Now()), err
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/eventlog"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 
@@ -45,7 +46,7 @@ func (s *Server) provenEpoch(ctx context.Context, id fleet.HostID, request []byt
 		err = fmt.Errorf("epoch %d was signed with this server's key, and not by a server: the key was stolen", d.Epoch)
 	}
 	if err != nil {
-		s.recorder.refused(audit.Entry{Who: audit.HostActor(string(id)), What: "host.epoch", Target: string(id), Reason: err.Error()})
+		s.recorder.Refused(audit.Entry{Who: audit.HostActor(string(id)), What: "host.epoch", Target: string(id), Reason: err.Error()})
 		return 0
 	}
 	return d.Epoch
@@ -71,7 +72,7 @@ func (o *owner) raise(ctx context.Context, now time.Time) bool {
 	}
 	lease := o.server.lease
 	o.request(ctx, func(ctx context.Context) func() error {
-		ctx, cancel := context.WithTimeout(ctx, appendLimit)
+		ctx, cancel := context.WithTimeout(ctx, eventlog.RequestLimit)
 		defer cancel()
 		epoch, err := lease.Raise(ctx, to)
 		return func() error { return o.raised(epoch, to, now, err) }
@@ -82,7 +83,7 @@ func (o *owner) raise(ctx context.Context, now time.Time) bool {
 // raised notes the epoch that the store gave; it begins with its entry in the log.
 func (o *owner) raised(epoch, to uint64, now time.Time, err error) error {
 	if errors.Is(err, store.ErrConflict) {
-		return fmt.Errorf("%w: %w", errDeposed, err)
+		return fmt.Errorf("%w: %w", eventlog.ErrDeposed, err)
 	}
 	if err != nil {
 		o.held = "the store gives no epoch above the one that hosts have seen: " + err.Error()
@@ -91,7 +92,7 @@ func (o *owner) raised(epoch, to uint64, now time.Time, err error) error {
 	}
 	o.log.Warn("hosts have seen a later epoch than the store", "seen", to, "epoch", epoch)
 	o.overtaken.raised = now
-	o.history.epoch = epoch
+	o.history.Epoch = epoch
 	return nil
 }
 

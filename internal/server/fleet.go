@@ -20,7 +20,7 @@ const (
 // Fleet is all hosts in a few numbers.
 func (s *Server) Fleet(ctx context.Context) (api.Fleet, error) {
 	return look(ctx, s, func(o *owner) (api.Fleet, error) {
-		f, now := api.Fleet{}, o.server.clock.now()
+		f, now := api.Fleet{}, o.server.clock.Now()
 		kernels, live := map[string]int{}, map[string]int{}
 		for id, h := range o.hosts {
 			if !h.reg.Revoked.IsZero() {

@@ -49,7 +49,7 @@ func (s *Server) Lock(ctx context.Context, c LockClient) error {
 	if stop := s.Stopped(); stop != nil {
 		return &LockError{LockStopped, "everything is stopped: " + stop.Reason}
 	}
-	held, err := askInTurn(ctx, s, func(o *owner) (bool, error) { return o.reserve(id, s.clock.now()) })
+	held, err := askInTurn(ctx, s, func(o *owner) (bool, error) { return o.reserve(id, s.clock.Now()) })
 	if err != nil || held {
 		return err
 	}
@@ -107,7 +107,7 @@ func (s *Server) lockClient(ctx context.Context, c LockClient) (fleet.HostID, er
 		reg, err = s.desk.LockClient(ctx, c.Token, c.ID, time.Now())
 	}
 	if r, ok := errors.AsType[*enrol.RefusedError](err); ok {
-		s.recorder.refused(audit.Entry{Who: audit.StrangerActor(edge.HostOf(c.From.String())), What: "host.lock", Target: "token " + c.Token.ID, Reason: r.Reason})
+		s.recorder.Refused(audit.Entry{Who: audit.StrangerActor(edge.HostOf(c.From.String())), What: "host.lock", Target: "token " + c.Token.ID, Reason: r.Reason})
 		return "", &LockError{LockStranger, r.Reason}
 	}
 	if err != nil {

@@ -3,7 +3,6 @@ package server
 import (
 	"errors"
 	"log/slog"
-	"sync"
 
 	"github.com/afloat-project/afloat/internal/server/edge"
 	"github.com/afloat-project/afloat/internal/server/enrol"
@@ -17,7 +16,6 @@ type front struct {
 	log      *slog.Logger
 	dir      *statedir.Dir
 	identity *enrol.Identity
-	waiting  sync.Mutex // guards waitingDir
 }
 
 func openFront(cfg Config) (f *front, err error) {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/server/auditlog"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
@@ -38,9 +39,9 @@ func TestWitnessesGetTheHeads(t *testing.T) {
 	}
 	defer syslog.Close()
 	file := filepath.Join(t.TempDir(), "heads")
-	var to []Witness
+	var to []auditlog.Witness
 	for _, s := range []string{web.URL + "/x", "syslog:udp://" + syslog.LocalAddr().String(), "file:" + file} {
-		w, err := ParseWitness(s)
+		w, err := auditlog.ParseWitness(s)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -71,7 +72,7 @@ func TestWitnessesGetTheHeads(t *testing.T) {
 		return err == nil && strings.Contains(string(data), "\n") && holds(strings.Split(string(data), "\n")[0])
 	})
 	for _, bad := range []string{"", "file:relative", "ftp://x", "syslog:x", "https://", "x"} {
-		if _, err := ParseWitness(bad); err == nil {
+		if _, err := auditlog.ParseWitness(bad); err == nil {
 			t.Errorf("%q was taken", bad)
 		}
 	}

@@ -39,7 +39,7 @@ func (s *Server) Hosts(ctx context.Context, sel fleet.Selector) ([]api.Host, err
 func (o *owner) show(h *host) api.Host {
 	c := o.server.clock
 	out := api.Host{ID: string(h.reg.Host), Name: h.reg.Name, Labels: h.labels, Mode: api.Mode(h.reg.Mode), Joined: h.reg.Joined,
-		Seen: c.shown(h.seen), Silent: c.now().Sub(h.seen) > silentAfter}
+		Seen: c.Shown(h.seen), Silent: c.Now().Sub(h.seen) > silentAfter}
 	if !h.told.IsZero() {
 		out.Report = apiconv.Report(h.report)
 	}
@@ -159,7 +159,7 @@ func (s *Server) RevokeHost(ctx context.Context, who audit.Actor, name, reason s
 		if err != nil {
 			return "", err
 		}
-		s.brake.forget(id)
+		s.brake.Forget(id)
 		// The token of a host without an agent is that of its whole group, which would never reboot again.
 		if err = s.shutOut(ctx); err != nil || keepToken || reg.Agentless() {
 			return reason, err

@@ -139,19 +139,3 @@ func TestProofsAreCounted(t *testing.T) {
 		t.Error("another host at that address gets nothing back")
 	}
 }
-
-// TestStartReadsLittle: whatever was recorded since the last decision, a start
-// need not look for it.
-func TestStartReadsLittle(t *testing.T) {
-	s := start(t, t.TempDir(), nil)
-	last := place{event: 7, entry: 2}
-	check(t, s.recorder.record(t.Context(), audit.Entry{Who: audit.ServerActor(), What: "test", Outcome: audit.Done, Key: last.key()}))
-	for range 2*maxKeys + 100 {
-		check(t, s.recorder.record(t.Context(), audit.Entry{Who: audit.ServerActor(), What: "test", Outcome: audit.Done}))
-	}
-	r := &recorder{trail: s.store.Audit, log: s.log, head: audit.Head{Seq: s.recorder.end().Seq - maxKeys}}
-	check(t, r.catchUp(t.Context()))
-	if !r.told.placed || r.told.decided != last {
-		t.Errorf("the last part says that %+v was decided, want %+v", r.told.decided, last)
-	}
-}

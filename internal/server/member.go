@@ -16,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/estop"
 	"github.com/afloat-project/afloat/internal/server/statedir"
 	"github.com/afloat-project/afloat/internal/server/store"
 	"github.com/afloat-project/afloat/internal/server/task"
@@ -26,6 +27,7 @@ import (
 type Member struct {
 	*front
 	relay   relay
+	pending estop.Pending
 	store   *store.Store
 	peers   *peers
 	trouble atomic.Value // see Trouble
@@ -42,7 +44,7 @@ func JoinCluster(ctx context.Context, cfg Config) (*Member, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open server: %w", err)
 	}
-	m := &Member{front: f, relay: relay{beats: map[fleet.HostID]wire.Beat{}}}
+	m := &Member{front: f, pending: estop.Pending{Dir: f.dir.Root}, relay: relay{beats: map[fleet.HostID]wire.Beat{}}}
 	if err := m.open(ctx); err != nil {
 		m.Close()
 		return nil, fmt.Errorf("open server: %w", err)
@@ -124,7 +126,7 @@ func (m *Member) Run(ctx context.Context, lead func(context.Context, *Server) er
 	wg.Go(func() { m.letGo(ctx) })
 	wg.Go(func() {
 		for task.Sleep(ctx, contendEvery) {
-			_ = m.handOverWaiting(ctx, m.store) // tried again
+			_ = m.pending.HandOver(ctx, m.store) // tried again
 		}
 	})
 	wg.Go(func() { stop(m.watchCluster(ctx)) })
@@ -158,7 +160,7 @@ func (m *Member) contend(ctx context.Context, lead func(context.Context, *Server
 		lease, err := m.store.Lead(ctx, m.relay.node, sharedTTL)
 		if held, ok := errors.AsType[*store.HeldError](err); ok {
 			m.follow(held.Leader)
-			_ = handOverBrake(ctx, m.dir.Root, m.store) // tried again at the next tick
+			_ = estop.HandOver(ctx, m.dir.Root, m.store) // tried again at the next tick
 			continue
 		}
 		if err == nil {
@@ -212,7 +214,7 @@ func (m *Member) lead(ctx context.Context, lease *store.Lease, run func(context.
 		if err := m.store.Claim(ctx, m.identity.Name()); err != nil { // it may have been moved since this server began
 			return err
 		}
-		if err := m.handOverWaiting(ctx, m.store); err != nil {
+		if err := m.pending.HandOver(ctx, m.store); err != nil {
 			return err
 		}
 		return s.restore(ctx, lease)
@@ -322,4 +324,9 @@ func (m *Member) followCatalog(ctx context.Context) error {
 		m.catalog.Store(e.Digest, e.State)
 		m.bundles.note(e.Digest, e.State)
 	})
+}
+
+// KeepStop takes a stop while no server leads, for whoever leads next.
+func (m *Member) KeepStop(who audit.Actor, reason string) error {
+	return m.pending.KeepStop(who, reason)
 }

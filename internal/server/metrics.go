@@ -37,7 +37,7 @@ func (s *Server) measure(ctx context.Context) {
 		if err != nil {
 			return // the server ends
 		}
-		now, known := s.clock.now(), map[string][]gate.Metric{}
+		now, known := s.clock.Now(), map[string][]gate.Metric{}
 		meter.Keep(idsOf(work.rollouts))
 		meter.SetFleet(work.fleet)
 		for _, m := range work.rollouts {

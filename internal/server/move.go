@@ -9,7 +9,9 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/afloat-project/afloat/internal/server/auditlog"
 	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/estop"
 	"github.com/afloat-project/afloat/internal/server/statedir"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
@@ -30,7 +32,7 @@ func (f *front) dropForeign() error {
 	if err != nil || f.dir.Has(statedir.OwnStore+"/"+claims.Storage) || f.dir.Has(statedir.OwnStore+"/"+claims.Account) {
 		return err
 	}
-	return errors.Join(f.dir.Root.RemoveAll(headKept), f.dir.Retire(context.Background()))
+	return errors.Join(f.dir.Root.RemoveAll(auditlog.HeadFile), f.dir.Retire(context.Background()))
 }
 
 // placed refuses to begin anew where there is a store elsewhere: hosts would be strangers.
@@ -125,14 +127,14 @@ func (m *move) shareRest(ctx context.Context) (err error) {
 
 // carryBrake has both sides know whether everything is stopped.
 func (m *move) carryBrake(ctx context.Context) error {
-	if err := m.handOverWaiting(ctx, m.there); err != nil {
+	if err := (&estop.Pending{Dir: m.dir.Root}).HandOver(ctx, m.there); err != nil {
 		return err
 	}
-	b, err := openSharedBrake(ctx, m.dir.Root, m.there)
+	b, err := estop.OpenShared(ctx, m.dir.Root, m.there)
 	if err != nil {
 		return err
 	}
-	return b.saveHere()
+	return b.SaveHere()
 }
 
 func (m *move) claim(ctx context.Context) error { return m.there.Claim(ctx, m.dir.Identity.Name()) }

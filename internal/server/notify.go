@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/eventlog"
 	"github.com/afloat-project/afloat/internal/server/notify"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
@@ -86,7 +87,7 @@ func (a *announcer) update(ctx context.Context) error {
 
 // open reads what the channel was told. A new one is told nothing of the past.
 func (a *announcer) open() error {
-	a.heard = heard{Seq: a.recorder.end().Seq}
+	a.heard = heard{Seq: a.recorder.Head().Seq}
 	data, err := a.kept()
 	if err == nil && data == nil {
 		return a.save()
@@ -107,7 +108,7 @@ func (a *announcer) save() error {
 		return err
 	}
 	if a.member != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), appendLimit)
+		ctx, cancel := context.WithTimeout(context.Background(), eventlog.RequestLimit)
 		defer cancel()
 		return a.store.Keep(ctx, a.name, data)
 	}
@@ -117,7 +118,7 @@ func (a *announcer) save() error {
 // kept is what save has kept, in the state directory or for all servers; nil for nothing.
 func (a *announcer) kept() ([]byte, error) {
 	if a.member != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), appendLimit)
+		ctx, cancel := context.WithTimeout(context.Background(), eventlog.RequestLimit)
 		defer cancel()
 		return a.store.Kept(ctx, a.name)
 	}
@@ -130,12 +131,12 @@ func (a *announcer) kept() ([]byte, error) {
 
 // news tells what the trail has since, one after the other.
 func (a *announcer) news(ctx context.Context) error {
-	if a.recorder.end().Seq == a.heard.Seq {
+	if a.recorder.Head().Seq == a.heard.Seq {
 		return nil
 	}
 	records, err := a.Audit(ctx, a.heard.Seq, 500)
 	if errors.Is(err, store.ErrLost) { // it was trimmed or cut
-		a.heard.Seq = a.recorder.end().Seq
+		a.heard.Seq = a.recorder.Head().Seq
 		return a.save()
 	}
 	if err != nil {
@@ -178,7 +179,7 @@ func (a *announcer) link(rollout string) string { return a.PublicURL() + "/rollo
 // overdueHosts counts, by rollout, the hosts that have not rebooted in time.
 func (a *announcer) overdueHosts(ctx context.Context) (map[string]int, error) {
 	debts, err := a.Debts(ctx)
-	now, hosts := a.clock.now(), map[string]int{}
+	now, hosts := a.clock.Now(), map[string]int{}
 	for _, d := range debts {
 		if !d.Due.IsZero() && now.After(d.Due) {
 			hosts[d.Rollout]++
@@ -189,7 +190,7 @@ func (a *announcer) overdueHosts(ctx context.Context) (map[string]int, error) {
 
 // overdue tells once of each rollout whose hosts have not booted in time.
 func (a *announcer) overdue(ctx context.Context) error {
-	now := a.clock.now()
+	now := a.clock.Now()
 	if now.Sub(a.owing) < debtsEvery {
 		return nil
 	}

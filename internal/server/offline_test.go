@@ -17,7 +17,7 @@ func TestStatusShowsAdmittedHostAsOffline(t *testing.T) {
 	check(t, err)
 	memberAfter := func(d time.Duration) api.RolloutHost {
 		m, err := look(t.Context(), s.Server, func(o *owner) (api.RolloutHost, error) {
-			return o.members(o.state.Rollout(id), s.clock.now().Add(d))[0], nil
+			return o.members(o.state.Rollout(id), s.clock.Now().Add(d))[0], nil
 		})
 		check(t, err)
 		return m

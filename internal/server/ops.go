@@ -45,37 +45,11 @@ func refuse(hint, format string, args ...any) error {
 	return &RefusedError{Reason: fmt.Sprintf(format, args...), Hint: hint}
 }
 
-// act audits fn: first state, then its record. A refusal is recorded as one.
-func (s *Server) act(ctx context.Context, who audit.Actor, what, target string, fn func() (reason string, err error)) error {
-	reason, err := fn()
-	e := audit.Entry{Who: who, What: what, Target: target, Outcome: audit.Done, Reason: reason}
-	if err != nil {
-		e.Reason, e.Outcome = err.Error(), audit.Failed
-		if _, ok := errors.AsType[*RefusedError](err); ok {
-			e.Outcome = audit.Refused
-		}
-	}
-	if auditErr := s.recorder.record(ctx, e); auditErr != nil {
-		return errors.Join(err, auditErr)
-	}
-	return err
-}
-
-// Refuse records that who was not let do something, by the layer that knows.
-func (s *Server) Refuse(ctx context.Context, who audit.Actor, what, target, reason string) {
-	s.recorder.refused(audit.Entry{Who: who, What: what, Target: target, Reason: reason})
-}
-
-// Note records what another layer has let somebody do.
-func (s *Server) Note(ctx context.Context, who audit.Actor, what, target string) error {
-	return s.act(ctx, who, what, target, func() (string, error) { return "", nil })
-}
-
 // Join answers a host that redeems a token; remote is where it came from.
 func (s *Server) Join(ctx context.Context, req wire.JoinRequest, remote net.Addr) (wire.JoinReply, error) {
 	reply, reg, err := s.desk.Join(ctx, req, time.Now())
 	if r, ok := errors.AsType[*enrol.RefusedError](err); ok {
-		s.recorder.refused(audit.Entry{Who: audit.StrangerActor(edge.HostOf(remote.String())), What: "host.join",
+		s.recorder.Refused(audit.Entry{Who: audit.StrangerActor(edge.HostOf(remote.String())), What: "host.join",
 			Target: "token " + req.TokenID, Reason: r.Reason})
 		return reply, refuse("", "%s", r.Reason)
 	}
@@ -89,7 +63,7 @@ func (s *Server) Join(ctx context.Context, req wire.JoinRequest, remote net.Addr
 // admitted notes a host that has joined. It may join again with the same key, as its
 // answer was lost: that is one entry in the audit trail.
 func (s *Server) admitted(ctx context.Context, reg enrol.Registration, token string, remote net.Addr) error {
-	err := s.recorder.record(ctx, audit.Entry{Who: audit.HostActor(string(reg.Host)), What: "host.join", Outcome: audit.Done, Key: "join/" + string(reg.Host),
+	err := s.recorder.Record(ctx, audit.Entry{Who: audit.HostActor(string(reg.Host)), What: "host.join", Outcome: audit.Done, Key: "join/" + string(reg.Host),
 		Target: "token " + token, Reason: fmt.Sprintf("%s from %s, mode %s", reg.Name, edge.HostOf(remote.String()), reg.Mode)})
 	if err != nil {
 		return err
@@ -110,7 +84,7 @@ func (s *Server) Nonce() wire.Nonce { return s.desk.Nonce(time.Now()) }
 func (s *Server) Renew(ctx context.Context, req wire.RenewRequest, remote net.Addr) (wire.RenewReply, error) {
 	reply, err := s.desk.Renew(ctx, req, time.Now())
 	if r, ok := errors.AsType[*enrol.RefusedError](err); ok {
-		s.recorder.refused(audit.Entry{Who: audit.StrangerActor(edge.HostOf(remote.String())), What: "host.renew",
+		s.recorder.Refused(audit.Entry{Who: audit.StrangerActor(edge.HostOf(remote.String())), What: "host.renew",
 			Target: string(req.Host), Reason: r.Reason})
 		return reply, refuse("", "%s", r.Reason)
 	}
@@ -218,7 +192,7 @@ func (s *Server) admitBundle(ctx context.Context, entry store.CatalogEntry, file
 }
 
 func (o *owner) roomFor(entry store.CatalogEntry) error {
-	if why := o.server.shard.board.Load().Withdrawn()[entry.Digest]; why != "" {
+	if why := o.server.shard.Board().Withdrawn()[entry.Digest]; why != "" {
 		return refuse("", "cannot add bundle: %s", why)
 	}
 	if publisher := o.withdrawnBy(entry.Digest); publisher != "" {
@@ -281,8 +255,8 @@ func (s *Server) Withdraw(ctx context.Context, who audit.Actor, prefix, reason s
 	})
 	out := asBundle(entry)
 	if err == nil && who.Kind != audit.ActorServer {
-		since := s.clock.now().Add(2 * keepTurn)
-		out.Shards = s.awaitShards(ctx, func(b *shards.Board) []string { return b.SilentSince(since) })
+		since := s.clock.Now().Add(2 * keepTurn)
+		out.Shards = s.shard.Await(ctx, func(b *shards.Board) []string { return b.SilentSince(since) })
 	}
 	return out, err
 }

@@ -22,7 +22,7 @@ func (s *Server) onOrders(ctx context.Context, m *nats.Msg) {
 	if !ok {
 		return
 	}
-	now, protocol := s.clock.now(), wire.Speaks(m.Header.Get(wire.HeaderProtocol))
+	now, protocol := s.clock.Now(), wire.Speaks(m.Header.Get(wire.HeaderProtocol))
 	proven := s.provenEpoch(ctx, id, m.Data)
 	orders, err := s.ordersOf(ctx, id, protocol, func(o *owner) (wire.Orders, error) { o.prove(proven); return o.orders(id, protocol, now) })
 	if err != nil {
@@ -47,14 +47,14 @@ const unknownWait = 250 * time.Millisecond
 // ordersOf is what the owner says. While everything is stopped it is not asked:
 // it may hang with the store, and a stop must reach the hosts all the same.
 func (s *Server) ordersOf(ctx context.Context, id fleet.HostID, protocol int, says func(*owner) (wire.Orders, error)) (wire.Orders, error) {
-	running := s.brake.while()
+	running := s.brake.While()
 	if running.Err() == nil {
 		orders, err := ask(running, s, says)
 		if running.Err() == nil {
 			return orders, err
 		}
 	}
-	if d, known := s.brake.halted(id); known {
+	if d, known := s.brake.Halted(id); known {
 		d.Epoch = max(d.Epoch, s.lease.Epoch())
 		signed, err := wire.Sign(s.identity.OrdersKey(), wire.ContextDesired, wire.For(protocol, d))
 		return wire.Orders{Desired: signed}, err
@@ -79,7 +79,7 @@ func (o *owner) orders(id fleet.HostID, protocol int, now time.Time) (wire.Order
 	h.seen = now
 	o.view.Heard(id, now)
 	d := o.desired(h)
-	o.server.brake.note(o.view.Host(id).Name, d)
+	o.server.brake.Note(o.view.Host(id).Name, d)
 	signed, err := wire.Sign(o.key, wire.ContextDesired, wire.For(protocol, d))
 	if err != nil {
 		return wire.Orders{}, err

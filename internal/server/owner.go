@@ -18,6 +18,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/eventlog"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 
@@ -39,7 +40,7 @@ type owner struct {
 	// follows from the history and nothing else.
 	view    *index.View
 	state   *state.State
-	history history
+	history eventlog.History
 	permits permits
 	leaves  map[string]bool       // requests for replacement whose hosts may leave: see mayLeave
 	pending []decided             // applied and not audited yet
@@ -112,7 +113,7 @@ func newOwner(ctx context.Context, s *Server) (*owner, error) {
 	o.view.Metrics = map[string][]gate.Metric{} // not known yet, also for rollouts that run already
 	o.view.Archive()
 	if s.cfg.Shard != "" {
-		o.view.Beside(*s.shard.board.Load())
+		o.view.Beside(*s.shard.Board())
 	}
 	for _, load := range []func(context.Context) error{o.loadState, o.loadHosts, o.loadCatalog, o.loadLists, o.loadCVEs} {
 		if err := load(ctx); err != nil {
@@ -153,7 +154,7 @@ func (o *owner) loadHosts(ctx context.Context) error {
 			o.view.Report(h.report, o.looked)
 		}
 		if h.reg.Revoked.IsZero() && !h.reg.Agentless() {
-			o.server.brake.expect(h.reg.Host, h.reg.Name)
+			o.server.brake.Expect(h.reg.Host, h.reg.Name)
 		}
 	}
 	o.view.Listen(o.looked)
@@ -232,7 +233,7 @@ func (o *owner) run(ctx context.Context) error {
 			}
 		case answer := <-o.answers:
 			o.moves++
-			if err := o.holdDeciding(answer(), o.server.clock.now()); err != nil {
+			if err := o.holdDeciding(answer(), o.server.clock.Now()); err != nil {
 				return err
 			}
 			if o.held != "" {
@@ -243,7 +244,7 @@ func (o *owner) run(ctx context.Context) error {
 		case <-tick.C:
 		}
 		o.dirty = false
-		if err := o.turn(ctx, o.server.clock.now()); err != nil {
+		if err := o.turn(ctx, o.server.clock.Now()); err != nil {
 			return err
 		}
 	}

@@ -26,7 +26,9 @@ import (
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/auditlog"
 	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/eventlog"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 
@@ -57,7 +59,7 @@ func newPast(b testing.TB, dir string, hosts, days int, archive bool) {
 		b.Fatal(err)
 	}
 	p := &past{b: b, s: s, js: js, now: time.Now().Add(-time.Duration(days+1) * 25 * time.Hour), state: state.New(), view: index.NewView(),
-		hosts: map[fleet.HostID]*wire.Report{}, seq: s.owner.history.last, head: s.recorder.head}
+		hosts: map[fleet.HostID]*wire.Report{}, seq: s.owner.history.Last, head: s.recorder.Head()}
 	if archive {
 		p.view.Archive()
 	}
@@ -153,8 +155,8 @@ func (p *past) commit(r state.Record) {
 		p.put("afloat.archive."+id, explain.Final(p.state, id))
 	}
 	p.seq++
-	p.put("afloat.log.events", event{Epoch: p.s.lease.Epoch(), At: r.At, Record: &r})
-	for _, e := range auditsOf(p.seq, r) {
+	p.put("afloat.log.events", eventlog.Event{Epoch: p.s.lease.Epoch(), At: r.At, Record: &r})
+	for _, e := range auditlog.EntriesOf(p.seq, r) {
 		e.When = r.At
 		rec, err := audit.Chain(p.head, e)
 		p.check(err)

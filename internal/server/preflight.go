@@ -24,7 +24,7 @@ func (s *Server) StartWarnings(ctx context.Context, text string) ([]string, erro
 		return nil, err
 	}
 	return look(ctx, s, func(o *owner) ([]string, error) {
-		return append(warnings, explain.Unable(o.state, o.view.Inventory, c.Parsed, s.clock.now())...), nil
+		return append(warnings, explain.Unable(o.state, o.view.Inventory, c.Parsed, s.clock.Now())...), nil
 	})
 }
 

@@ -216,7 +216,7 @@ const answerWithin = 10 * time.Second
 func (s *Server) Answers(ctx context.Context, id fleet.HostID) error {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	for since, pause := s.clock.now(), 10*time.Millisecond; task.Sleep(ctx, pause); pause *= 2 {
+	for since, pause := s.clock.Now(), 10*time.Millisecond; task.Sleep(ctx, pause); pause *= 2 {
 		if heard, err := ask(ctx, s, func(o *owner) (bool, error) { return o.wake(id, since) }); heard || err != nil {
 			return err
 		}

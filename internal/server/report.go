@@ -23,7 +23,7 @@ func (s *Server) sender(ctx context.Context, m *nats.Msg) (fleet.HostID, bool) {
 		return "", false // NATS lets no enrolled host publish there
 	}
 	if s.member == nil && m.Reply != "" && !wire.IsInbox(id, m.Reply) { // else the server that it is connected to has looked
-		s.recorder.refused(elsewhere(id, m.Reply))
+		s.recorder.Refused(elsewhere(id, m.Reply))
 		return "", false
 	}
 	return id, true
@@ -44,11 +44,11 @@ func (s *Server) onReport(ctx context.Context, m *nats.Msg) {
 		err = fmt.Errorf("the report speaks for host %s", r.Host)
 	}
 	if err != nil {
-		s.recorder.refused(audit.Entry{Who: audit.HostActor(string(id)), What: "host.report", Target: string(id), Reason: err.Error()})
+		s.recorder.Refused(audit.Entry{Who: audit.HostActor(string(id)), What: "host.report", Target: string(id), Reason: err.Error()})
 		return
 	}
 	r.Protocol = wire.Speaks(m.Header.Get(wire.HeaderProtocol))
-	now := s.clock.now()
+	now := s.clock.Now()
 	refusals := s.newRefusals(id, r.Refusals, now)
 	if tell(ctx, s, func(o *owner) { o.heard(id, r, now) }) != nil {
 		return
@@ -63,7 +63,7 @@ func (s *Server) onReport(ctx context.Context, m *nats.Msg) {
 	}
 	if len(refusals) == 0 {
 		ack()
-	} else if !s.recorder.note(note{entries: refusals, then: ack}) {
+	} else if !s.recorder.Note(ack, refusals...) {
 		s.log.Error("refusals not audited", "host", id) // nor acknowledged: the host tells them again
 	}
 }
@@ -74,11 +74,11 @@ func (s *Server) newRefusals(id fleet.HostID, refusals []wire.Refusal, now time.
 	for _, refusal := range refusals {
 		e := audit.Entry{Who: audit.HostActor(string(id)), What: refusal.What + ".apply", Outcome: audit.Refused,
 			Target: string(refusal.Digest), Reason: refusal.Reason, Key: string(id) + "/" + refusal.ID}
-		if s.recorder.told.has(e.Key) {
+		if s.recorder.Has(e.Key) {
 			continue
 		}
 		if !s.Quotas.Refusals.Take(string(id), 1, now) {
-			s.recorder.refused(audit.Entry{Who: e.Who, What: "host.refusals", Target: string(id),
+			s.recorder.Refused(audit.Entry{Who: e.Who, What: "host.refusals", Target: string(id),
 				Reason: "turned down more than anybody orders: the rest is left out"})
 			return out
 		}
@@ -168,7 +168,7 @@ func (s *Server) readBeat(ctx context.Context, m *nats.Msg) (id fleet.HostID, b 
 	}
 	err := wire.Decode(m.Data, &b)
 	if err != nil {
-		s.recorder.refused(audit.Entry{Who: audit.HostActor(string(id)), What: "host.beat", Target: string(id), Reason: err.Error()})
+		s.recorder.Refused(audit.Entry{Who: audit.HostActor(string(id)), What: "host.beat", Target: string(id), Reason: err.Error()})
 	}
 	return id, b, err == nil
 }
@@ -184,7 +184,7 @@ func (s *Server) onBeats(ctx context.Context, m *nats.Msg) {
 }
 
 func (s *Server) noteBeats(ctx context.Context, beats map[fleet.HostID]wire.Beat) {
-	now := s.clock.now()
+	now := s.clock.Now()
 	_ = tell(ctx, s, func(o *owner) { // else the server ends
 		for id, b := range beats {
 			o.beat(id, b, now)
@@ -206,4 +206,14 @@ func (o *owner) beat(id fleet.HostID, b wire.Beat, now time.Time) {
 	if h.late != nil && h.late.still(b, now) {
 		o.heard(id, h.late.report, now)
 	}
+}
+
+// onRefused records what another server of the cluster has refused.
+func (s *Server) onRefused(_ context.Context, m *nats.Msg) {
+	var e audit.Entry
+	if err := json.Unmarshal(m.Data, &e); err != nil {
+		s.log.Warn("refusal not taken", "err", err)
+		return
+	}
+	s.recorder.Refused(e)
 }

@@ -42,10 +42,10 @@ func (r *running) readyForRollout(t *testing.T) (*guest, *flakyLog) {
 	t.Helper()
 	g, log := r.readyToPatch(t), &flakyLog{}
 	err := tell(t.Context(), r.Server, func(o *owner) {
-		for range o.history.last {
+		for range o.history.Last {
 			log.entries = append(log.entries, nil)
 		}
-		o.history.log = log
+		o.history.Log = log
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -203,7 +203,7 @@ func startFromSnapshot(t *testing.T, damaged bool) {
 	var saved, last uint64
 	g.until(t, func() bool {
 		err := tell(t.Context(), s.Server, func(o *owner) {
-			if saved, last = o.whole, o.history.last; last >= o.saved+o.every || o.busy { // there is more to save
+			if saved, last = o.whole, o.history.Last; last >= o.saved+o.every || o.busy { // there is more to save
 				saved = 0
 			}
 		})

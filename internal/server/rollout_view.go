@@ -24,7 +24,7 @@ import (
 // Rollouts lists all rollouts, oldest first.
 func (s *Server) Rollouts(ctx context.Context) ([]explain.Status, error) {
 	return look(ctx, s, func(o *owner) ([]explain.Status, error) {
-		now := s.clock.now()
+		now := s.clock.Now()
 		out := []explain.Status{}
 		for _, r := range o.state.Rollouts() {
 			if st, ok, _ := o.statusOf(r.ID, now); ok {
@@ -38,7 +38,7 @@ func (s *Server) Rollouts(ctx context.Context) ([]explain.Status, error) {
 // Shortfalls are the complete rollouts that some of their hosts lack.
 func (s *Server) Shortfalls(ctx context.Context) ([]explain.Shortfall, error) {
 	return look(ctx, s, func(o *owner) ([]explain.Shortfall, error) {
-		return explain.Shortfalls(o.state, o.view, s.clock.now()), nil
+		return explain.Shortfalls(o.state, o.view, s.clock.Now()), nil
 	})
 }
 
@@ -74,7 +74,7 @@ const Nobody = math.MaxUint64
 // an earlier call returned; 0 is for all of them, and Nobody for none.
 func (s *Server) Follow(ctx context.Context, id string, cursor uint64) (explain.Status, []api.RolloutHost, uint64, error) {
 	v, err := look(ctx, s, func(o *owner) (followedView, error) {
-		v, now := followedView{cursor: cursor}, s.clock.now()
+		v, now := followedView{cursor: cursor}, s.clock.Now()
 		var ok, whole bool
 		if v.st, ok, whole = o.statusOf(id, now); !ok {
 			var known []string
@@ -109,10 +109,10 @@ func (s *Server) Follow(ctx context.Context, id string, cursor uint64) (explain.
 		return v.st, nil, 0, err
 	}
 	if v.owes {
-		v.st.Debt = s.outlooks.of(v.owing, s.clock.now()).Text()
+		v.st.Debt = s.outlooks.of(v.owing, s.clock.Now()).Text()
 	}
 	if v.going {
-		v.st.ETA = s.outlooks.eta(id, v.rest, s.clock.now()).Text()
+		v.st.ETA = s.outlooks.eta(id, v.rest, s.clock.Now()).Text()
 	}
 	return v.st, v.members, v.cursor, nil
 }
@@ -130,7 +130,7 @@ type followedView struct {
 // Evidence is what the gate's verdict on a rollout rests on.
 func (s *Server) Evidence(ctx context.Context, id string) (explain.Evidence, error) {
 	return look(ctx, s, func(o *owner) (explain.Evidence, error) {
-		e, ok := explain.EvidenceOf(o.state, o.view, id, s.clock.now())
+		e, ok := explain.EvidenceOf(o.state, o.view, id, s.clock.Now())
 		if !ok {
 			return e, refuse("afloat rollout list shows what there is; of retired ones the audit trail has the crashes", "cannot find rollout %q among those that are watched", id)
 		}
@@ -242,9 +242,9 @@ func (s *Server) Explain(ctx context.Context, name string) (ExplainView, error) 
 		planned bool
 	}
 	all, err := look(ctx, s, func(o *owner) (known, error) {
-		k := known{view: o.explain(o.hosts[id], s.clock.now()), debt: explain.DebtOf(o.state, o.view.Inventory, id)}
+		k := known{view: o.explain(o.hosts[id], s.clock.Now()), debt: explain.DebtOf(o.state, o.view.Inventory, id)}
 		if k.debt.Rollout != "" {
-			k.owing, k.planned = forecast.Deadlines(o.state, o.view.Inventory, k.debt.Rollout, s.clock.now())
+			k.owing, k.planned = forecast.Deadlines(o.state, o.view.Inventory, k.debt.Rollout, s.clock.Now())
 		}
 		return k, nil
 	})
@@ -257,7 +257,7 @@ func (s *Server) Explain(ctx context.Context, name string) (ExplainView, error) 
 		why += ", due " + debt.Due.UTC().Format(time.RFC3339)
 	}
 	if all.planned { // else it is due for its CVEs, and nobody reboots it
-		if o := s.outlooks.of(all.owing, s.clock.now()); o.IsLate(id) {
+		if o := s.outlooks.of(all.owing, s.clock.Now()); o.IsLate(id) {
 			why += ". " + o.Text()
 		}
 	}

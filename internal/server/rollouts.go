@@ -131,14 +131,14 @@ func (s *Server) Debts(ctx context.Context) ([]api.Debt, error) {
 		owing  []forecast.Owing
 	}
 	all, err := look(ctx, s, func(o *owner) (owed, error) {
-		return owed{explain.Ledger(o.state, o.view.Inventory), forecast.Owed(o.state, o.view.Inventory, s.clock.now())}, nil
+		return owed{explain.Ledger(o.state, o.view.Inventory), forecast.Owed(o.state, o.view.Inventory, s.clock.Now())}, nil
 	})
 	out := make([]api.Debt, len(all.ledger))
 	for i, d := range all.ledger {
 		out[i] = apiconv.RebootDebt(d)
 	}
 	for _, o := range all.owing { // played here: the owner has other things to do
-		ahead := o.Outlook(s.clock.now())
+		ahead := o.Outlook(s.clock.Now())
 		for i, d := range all.ledger {
 			if ahead.Of == d.Rollout && ahead.IsLate(d.Host) {
 				out[i].Late, out[i].Outlook = true, ahead.Text()

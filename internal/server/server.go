@@ -28,11 +28,15 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server/auditlog"
+	"github.com/afloat-project/afloat/internal/server/clock"
 	"github.com/afloat-project/afloat/internal/server/edge"
 	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/estop"
 	"github.com/afloat-project/afloat/internal/server/ingress"
 	"github.com/afloat-project/afloat/internal/server/metrics"
 	"github.com/afloat-project/afloat/internal/server/notify"
+	"github.com/afloat-project/afloat/internal/server/shardsync"
 	"github.com/afloat-project/afloat/internal/server/store"
 	"github.com/afloat-project/afloat/internal/server/task"
 )
@@ -60,7 +64,7 @@ type Config struct {
 	// Provider is the program that makes the machines which replace hosts, "" for none.
 	Provider string
 	// Witnesses keep the heads of the audit chain.
-	Witnesses []Witness
+	Witnesses []auditlog.Witness
 	// Console is HOST:PORT for the logs of kernels, "" for none.
 	Console string
 	// Metrics is the store that answers the metrics of policies, nil for none.
@@ -83,7 +87,7 @@ type Config struct {
 	Version     string
 	Log         *slog.Logger
 
-	clock *clock // nil for the machine's
+	clock *clock.Clock // nil for the machine's
 	// strangers measures what addresses ask for, nil for the usual meter.
 	strangers *quota.Meter
 }
@@ -100,20 +104,19 @@ type Server struct {
 	desk      *enrol.Desk
 	uses      *enrol.Uses
 	lease     *store.Lease
-	recorder  *recorder
+	recorder  *auditlog.Recorder
 	kernels   *net.UDPConn // where their last words arrive, nil for nowhere
 	meeting   sync.Mutex   // held while a host without an agent is looked up, or let in
 	revoking  sync.Mutex   // held while NATS is told of those that no longer belong here
 	changing  sync.Mutex   // held while a host or a bundle changes, so that the owner hears of it in the store's order
 	owner     *owner
-	clock     *clock
+	clock     *clock.Clock
 	deaf      atomic.Bool // hosts sent more than the server could take, since the last turn
 	outlooks  outlooks
 	questions questions
-	brake     *brake
-	disk      disk
+	brake     *estop.EmergencyStop
 	cves      atomic.Pointer[cve.Data]
-	shard     *shard
+	shard     *shardsync.Syncer
 
 	work   chan func(*owner) // for the owner; unbuffered: whoever asks waits
 	ready  chan struct{}     // closed once hosts are answered
@@ -137,9 +140,9 @@ func Open(ctx context.Context, cfg Config) (*Server, error) {
 }
 
 func newServer(f *front) *Server {
-	s := &Server{front: f, clock: cmp.Or(f.cfg.clock, newClock()), questions: newQuestions(), shard: newShard(f.cfg.Shard),
+	s := &Server{front: f, clock: cmp.Or(f.cfg.clock, clock.New()), questions: newQuestions(),
 		work: make(chan func(*owner)), ready: make(chan struct{}), ending: make(chan error, 1), ended: make(chan struct{})}
-	s.disk.dir = f.dir.Root
+	s.shard = shardsync.New(shardsync.Config{Shard: s.cfg.Shard, Board: s.cfg.Board, Identity: s.identity.Name(), Now: s.clock.Now, Log: s.log})
 	return s
 }
 
@@ -178,10 +181,10 @@ func (s *Server) restore(ctx context.Context, lease *store.Lease) (err error) {
 	if err := s.loadKeys(ctx); err != nil {
 		return err
 	}
-	if s.recorder, err = newRecorder(ctx, s.store.Audit, s.log); err != nil {
+	if s.recorder, err = auditlog.Open(ctx, s.store.Audit, s.log); err != nil {
 		return err
 	}
-	if err := s.checkHead(ctx); err != nil {
+	if err := s.recorder.CheckHead(ctx, s.dir.Root); err != nil {
 		return err
 	}
 	if err := s.tellRegistry(ctx); err != nil {
@@ -204,7 +207,7 @@ func (s *Server) tellRegistry(ctx context.Context) error {
 // tellMended puts on record that the second copy had what the disk damaged.
 func (s *Server) tellMended(ctx context.Context, what string, entries int) error {
 	s.log.Error("the disk had damaged a part of the store, the second copy had it: see to the disk", "what", what, "entries", entries)
-	return s.recorder.record(ctx, audit.Entry{Who: audit.ServerActor(), What: "store.mended", Target: what, When: time.Now().UTC(), Outcome: audit.Done,
+	return s.recorder.Record(ctx, audit.Entry{Who: audit.ServerActor(), What: "store.mended", Target: what, When: time.Now().UTC(), Outcome: audit.Done,
 		Reason: fmt.Sprintf("the disk had damaged it; %d entries were put back from the second copy", entries)})
 }
 
@@ -217,9 +220,9 @@ func (s *Server) Run(ctx context.Context) error {
 	defer wg.Wait()
 	defer stop(nil)
 	wg.Go(func() { stop(s.keepLease(ctx)) })
-	wg.Go(func() { s.auditBrake(ctx) })
-	for _, w := range append(s.cfg.Witnesses, s.ownWitness()) {
-		wg.Go(func() { s.testify(ctx, w) })
+	wg.Go(func() { s.brake.Run(ctx, s.fleet, s.recorder.Record, s.log) })
+	for _, w := range append(s.cfg.Witnesses, auditlog.OwnWitness(s.dir.Root)) {
+		wg.Go(func() { s.recorder.Testify(ctx, s.identity.OrdersKey(), w) })
 	}
 	wg.Go(func() { task.Supervise(ctx, s.log, s.measure) })
 	wg.Go(func() { _ = task.Recover(s.log, func() { s.listenToKernels(ctx) }) })
@@ -227,7 +230,7 @@ func (s *Server) Run(ctx context.Context) error {
 		wg.Go(func() { s.reconcile(ctx) })
 	}
 	if s.cfg.Shard != "" {
-		wg.Go(func() { s.exchange(ctx) })
+		wg.Go(func() { s.syncShards(ctx) })
 		wg.Go(func() { s.followWithdrawals(ctx) })
 	}
 	for _, to := range s.cfg.Notify {
@@ -238,7 +241,7 @@ func (s *Server) Run(ctx context.Context) error {
 		return fmt.Errorf("run server: %w", err)
 	}
 	defer unsubscribe()
-	wg.Go(func() { s.recorder.run(ctx) })
+	wg.Go(func() { s.recorder.Run(ctx) })
 	wg.Go(func() {
 		if err := s.replaceHosts(ctx); err != nil {
 			stop(err)
@@ -261,7 +264,7 @@ func (s *Server) begin(ctx context.Context, wg *sync.WaitGroup) error {
 	if s.member != nil {
 		return s.member.leads(ctx, s.lease)
 	}
-	wg.Go(func() { s.Guard(ctx, s.recorder.refused) })
+	wg.Go(func() { s.Guard(ctx, s.recorder.Refused) })
 	return s.Accept()
 }
 
@@ -319,7 +322,7 @@ func (s *Server) keepLease(ctx context.Context) error {
 				continue
 			}
 			return fmt.Errorf("keep lease: %w", err)
-		case s.disk.hangs():
+		case s.dir.Hangs():
 			renewed = time.Now()
 			s.log.Error("the disk does not answer: hosts are, and nothing is decided", "err", err)
 		case time.Since(renewed) > giveUp: // before that hosts are answered, and the epoch guards what they are told

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/afloat-project/afloat/api"
@@ -19,24 +18,11 @@ import (
 	"github.com/afloat-project/afloat/internal/server/task"
 )
 
-// shard is what lies between the courier and the rest of a server.
-type shard struct {
-	board   atomic.Pointer[shards.Board] // as it was read last; empty where there are no shards
-	posts   chan shards.Post             // takes the one that is under way
-	errands chan func(*courier)
-}
-
-func newShard(name shards.Name) *shard {
-	s := &shard{posts: make(chan shards.Post, 1), errands: make(chan func(*courier))}
-	s.board.Store(&shards.Board{Own: name})
-	return s
-}
-
 // posting is what the owner knows of its posts.
 type posting struct {
 	underWay bool
-	at       time.Time // of the last one
-	stop     *Stop     // that it told of
+	at       time.Time    // of the last one
+	stop     *shards.Stop // that it told of
 	// waiting run when the shard has the turn, or with the next post.
 	waiting []func()
 }
@@ -72,7 +58,7 @@ func (s *Server) checkShard(l fleet.Labels) error {
 	return nil
 }
 
-// beside takes over what the courier has read.
+// beside takes over what the syncer has read.
 func (o *owner) beside(b shards.Board, posted bool) {
 	if o.posting.underWay = o.posting.underWay && !posted; o.posting.underWay {
 		b.Posted = 0
@@ -82,7 +68,7 @@ func (o *owner) beside(b shards.Board, posted bool) {
 }
 
 // sure says that the state holds every admission that may be in the log.
-func (o *owner) sure() bool { return !o.busy && o.failing.IsZero() && o.history.leads() }
+func (o *owner) sure() bool { return !o.busy && o.failing.IsZero() && o.history.Leads() }
 
 // postIfDue posts when the others must hear of this shard, whose turn it may be. done says that
 // nothing is left to decide: then the turn is passed on.
@@ -109,15 +95,15 @@ func (o *owner) post(now time.Time) {
 	if !o.sure() {
 		p.Answers = nil
 	}
-	p.Identity, p.URL, p.Brake, p.Withdrawn = o.server.identity.Name(), o.server.URL(), o.server.brake.now(), o.withdrawals()
+	p.Identity, p.URL, p.Brake, p.Withdrawn = o.server.identity.Name(), o.server.URL(), o.server.brake.State(), o.withdrawals()
 	o.posting = posting{underWay: true, at: now, stop: p.Stop}
 	o.beside(*o.view.Board, false)
-	o.server.shard.posts <- p
+	o.server.shard.Post(p)
 }
 
 // askInTurn is ask for what takes a host out: it waits for the shard's turn, if that can come.
 func askInTurn[T any](ctx context.Context, s *Server, fn func(*owner) (T, error)) (T, error) {
-	if s.cfg.Shard == "" || s.shard.board.Load().Unknown(s.clock.now()) != "" {
+	if s.cfg.Shard == "" || s.shard.Board().Unknown(s.clock.Now()) != "" {
 		return ask(ctx, s, fn)
 	}
 	ctx, cancel := context.WithTimeout(ctx, shards.Silent)
@@ -161,23 +147,6 @@ func (s *Server) followWithdrawals(ctx context.Context) {
 	}
 }
 
-// followBrake stops this shard with the others, and lets it go on with them.
-func (s *Server) followBrake(ctx context.Context, others []shards.Entry) {
-	if s.brake.follow(others) {
-		go s.braked(ctx) // takes seconds at most
-	}
-}
-
-// awaitShards waits some seconds for no shard to be missing, and says which still are.
-func (s *Server) awaitShards(ctx context.Context, missing func(*shards.Board) []string) (names []string) {
-	ctx, cancel := context.WithTimeout(ctx, haltWithin)
-	defer cancel()
-	for again := s.cfg.Shard != ""; again; again = len(names) > 0 && task.Sleep(ctx, 50*time.Millisecond) {
-		names = missing(s.shard.board.Load())
-	}
-	return names
-}
-
 // shards are all of the fleet, this one first; none for a fleet that has none.
 func (o *owner) shards() []api.Shard {
 	b := o.view.Board
@@ -202,28 +171,30 @@ func (s *Server) ForgetShard(ctx context.Context, who audit.Actor, name, reason 
 		if err != nil || reason == "" {
 			return "", cmp.Or(err, refuse("give --reason WHY", "cannot forget a shard without a reason"))
 		}
-		return reason, errand(ctx, func(ctx context.Context) error {
-			done := make(chan error, 1)
-			select {
-			case s.shard.errands <- func(c *courier) { done <- c.forget(ctx, e) }:
-				return <-done
-			case <-ctx.Done():
-				return fmt.Errorf("reach the other shards: %w", ctx.Err())
-			}
-		})
+		return reason, s.shard.Forget(ctx, e)
 	})
 }
 
 func (s *Server) forgettable(name shards.Name) (e shards.Entry, err error) {
-	b := s.shard.board.Load()
+	b := s.shard.Board()
 	i := slices.IndexFunc(b.Others, func(e shards.Entry) bool { return e.Shard == name && !e.Gone })
 	switch {
 	case i < 0:
 		return e, refuse("afloat status lists them", "cannot forget %.80q: no other shard has that name", name)
 	case b.CutOff() != "":
 		return e, refuse("", "cannot forget shard %s: %s", name, b.CutOff())
-	case s.clock.now().Sub(b.Others[i].Seen) <= shards.Silent:
+	case s.clock.Now().Sub(b.Others[i].Seen) <= shards.Silent:
 		return e, refuse("stop its servers first", "cannot forget shard %s: it was heard within the last %s", name, shards.Silent)
 	}
 	return b.Others[i], nil
+}
+
+// syncShards passes the other shards' posts to the emergency stop and the event loop until ctx ends.
+func (s *Server) syncShards(ctx context.Context) {
+	s.shard.Run(ctx, s.lease, func(board shards.Board, posted bool) {
+		if s.brake.Follow(board.Others) {
+			go s.brake.Broadcast(ctx, s.fleet) // takes seconds at most
+		}
+		_ = s.hand(ctx, func(o *owner) { o.beside(board, posted) }) // else the server ends
+	})
 }

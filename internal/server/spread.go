@@ -29,7 +29,7 @@ func (s *Server) Spread(ctx context.Context, id, by string) (api.Spread, error) 
 			return out, nil
 		}
 		var members []api.RolloutHost
-		_ = o.safely(func() { members, _ = o.follow(r, 0, s.clock.now()) }) // the page must still offer abort and revert
+		_ = o.safely(func() { members, _ = o.follow(r, 0, s.clock.Now()) }) // the page must still offer abort and revert
 		out.Labels = o.placesOf(members)
 		if out.By == "" && len(out.Labels) > 0 {
 			out.By = out.Labels[0]

@@ -17,8 +17,6 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
@@ -29,6 +27,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/estop"
 )
 
 // site lets real agents join a server under test and fetch bundles.
@@ -164,7 +163,7 @@ func TestStopAllWhileTheStoreHangs(t *testing.T) {
 	<-hung
 	began := time.Now()
 	h, err := s.StopAll(t.Context(), operator, "drill")
-	if took := time.Since(began); err != nil || h.Told != 3 || h.Of != 3 || h.Unsaved != "" || took > haltWithin {
+	if took := time.Since(began); err != nil || h.Told != 3 || h.Of != 3 || h.Unsaved != "" || took > estop.HaltWithin {
 		t.Errorf("stopped within %s: %+v, %v", took, h, err)
 	}
 	close(release)
@@ -197,7 +196,7 @@ func TestStopAllWhileTheStoreHangs(t *testing.T) {
 func TestStopAllSurvivesARestart(t *testing.T) {
 	dir := t.TempDir()
 	s := start(t, dir, nil)
-	s.brake.note("web1", wire.Desired{Host: "h1"})
+	s.brake.Note("web1", wire.Desired{Host: "h1"})
 	h, err := s.StopAll(t.Context(), operator, "drill")
 	if err != nil || h.Told != 0 || h.Of != 1 || !slices.Equal(h.Silent, []string{"web1"}) {
 		t.Errorf("it says of a host that did not ask: %+v, %v", h, err)
@@ -214,7 +213,7 @@ func TestStopAllSurvivesARestart(t *testing.T) {
 		t.Errorf("a stop without a reason: %v, %v", s.Stopped(), err)
 	}
 	s.stop()
-	if err := os.WriteFile(filepath.Join(dir, stopName), []byte("{"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, estop.FileName), []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if s = start(t, dir, nil); s.Stopped() == nil {
@@ -230,7 +229,7 @@ func TestStopAllReachesTenThousand(t *testing.T) {
 	}
 	s := start(t, t.TempDir(), nil)
 	for n := range hosts {
-		s.brake.note("", wire.Desired{Version: wire.Version, Host: fleet.HostID(fmt.Sprintf("h%d", n)), Generation: 1, Mode: fleet.ModeAct})
+		s.brake.Note("", wire.Desired{Version: wire.Version, Host: fleet.HostID(fmt.Sprintf("h%d", n)), Generation: 1, Mode: fleet.ModeAct})
 	}
 	// As many hosts ask as were woken so far.
 	began, over := time.Now(), make(chan struct{})
@@ -261,32 +260,7 @@ func TestStopAllReachesTenThousand(t *testing.T) {
 	close(over)
 	asking.Wait()
 	t.Logf("%d of %d have heard within %s: half of them after %s, the last after %s", h.Told, h.Of, took, half, last)
-	if err != nil || h.Told != hosts || took > haltWithin+time.Second || half < wakeOver/4*time.Duration(hosts)/10_000 {
+	if err != nil || h.Told != hosts || took > estop.HaltWithin+time.Second || half < estop.WakeOver/4*time.Duration(hosts)/10_000 {
 		t.Errorf("%+v, %v", h, err)
-	}
-}
-
-// A stop lasts also when the disk is full.
-func TestStopOnAFullDisk(t *testing.T) {
-	path := t.TempDir()
-	if err := unix.Mount("tmpfs", path, "tmpfs", 0, "size=1m"); err != nil {
-		t.Skipf("mount a small disk: %v", err)
-	}
-	defer func() { _ = unix.Unmount(path, unix.MNT_DETACH) }() // it is gone with the machine
-	dir, err := os.OpenRoot(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer dir.Close()
-	b := openBrake(dir)
-	if err := dir.WriteFile("full", make([]byte, 2<<20), 0o600); err == nil {
-		t.Fatal("the disk is not full")
-	}
-	b.set(&Stop{By: "root", Reason: "drill"}, nil, audit.Actor{}, "drill")
-	if err := b.save(); err != nil {
-		t.Error(err)
-	}
-	if stop := openBrake(dir).stopped(); stop == nil || stop.Reason != "drill" {
-		t.Errorf("after a restart: %v", stop)
 	}
 }

@@ -112,7 +112,7 @@ func TestHostsComeBackAtOnce(t *testing.T) {
 func TestStrangersDoNotHideHosts(t *testing.T) {
 	s := start(t, t.TempDir(), nil)
 	g := s.join(t, enrol.TokenOptions{})
-	for i := range repeatsKnown + 1000 {
+	for i := range 11_000 { // more than the recorder remembers
 		s.Refuse(t.Context(), audit.StrangerActor(fmt.Sprintf("10.0.%d.%d", i/250, i%250)), "host.join", fmt.Sprint("token ", i), "no")
 	}
 	if err := g.nc.Publish("afloat.log.events", nil); err != nil {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/server/auditlog"
+	"github.com/afloat-project/afloat/internal/server/eventlog"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 
@@ -28,26 +30,26 @@ func (o *owner) loadState(ctx context.Context) error {
 		return fmt.Errorf("rebuild state: %w", err)
 	}
 	for _, d := range o.pending { // what a crash kept out of the audit
-		for _, e := range auditsOf(d.seq, d.record) {
-			if err := o.server.recorder.record(ctx, e); err != nil {
+		for _, e := range auditlog.EntriesOf(d.seq, d.record) {
+			if err := o.server.recorder.Record(ctx, e); err != nil {
 				return err
 			}
 		}
 	}
 	o.pending = nil
-	if err := o.server.clock.start(o.server.dir.Root, o.state.At()); err != nil {
+	if err := o.server.clock.Start(o.server.dir.Root, o.state.At()); err != nil {
 		return err
 	}
-	o.looked = o.server.clock.now()
-	o.calendar.Ahead = o.server.clock.ahead()
+	o.looked = o.server.clock.Now()
+	o.calendar.Ahead = o.server.clock.Ahead()
 	o.view.Dated(o.calendar)
-	o.view.Vague(o.server.clock.since())
-	if o.history.seen >= o.epoch { // the disk lost the record of the epochs, not the log
-		if o.epoch, err = o.server.lease.Raise(ctx, o.history.seen); err != nil {
+	o.view.Vague(o.server.clock.Since())
+	if o.history.Seen >= o.epoch { // the disk lost the record of the epochs, not the log
+		if o.epoch, err = o.server.lease.Raise(ctx, o.history.Seen); err != nil {
 			return err
 		}
 	}
-	return o.history.lead(ctx, o.epoch, o.looked)
+	return o.history.Lead(ctx, o.epoch, o.looked)
 }
 
 // rebuild reads the state from the disk. A damaged log is mended first.
@@ -64,8 +66,8 @@ func (o *owner) rebuild(ctx context.Context, damaged bool) error {
 			return err
 		}
 	}
-	o.pending, o.history = nil, history{log: o.store.Events, last: o.whole, apply: o.apply}
-	return o.store.Events.Replay(ctx, o.whole, o.history.take)
+	o.pending, o.history = nil, eventlog.History{Log: o.store.Events, Last: o.whole, Apply: o.apply}
+	return o.store.Events.Replay(ctx, o.whole, o.history.Take)
 }
 
 // loadSnapshot passes over a snapshot that is damaged: the log goes back to the one
@@ -92,11 +94,11 @@ func (o *owner) loadSnapshot(ctx context.Context) error {
 }
 
 // apply adds an acknowledged event to the state. An entry that begins an epoch decides nothing.
-func (o *owner) apply(e event) error {
+func (o *owner) apply(e eventlog.Event) error {
 	if e.Record == nil {
 		return nil
 	}
-	o.pending = append(o.pending, decided{o.history.last + 1, *e.Record})
+	o.pending = append(o.pending, decided{o.history.Last + 1, *e.Record})
 	for _, m := range e.Record.Moves {
 		o.changes += len(m.Hosts)
 	}
@@ -112,7 +114,7 @@ type decided struct {
 // audited hands what was applied over to the audit trail.
 func (o *owner) audited() {
 	for _, d := range o.pending {
-		o.server.recorder.notes <- note{entries: auditsOf(d.seq, d.record)} // behind leaves room
+		o.server.recorder.NoteDecision(d.seq, d.record)
 	}
 	o.pending = nil
 }
@@ -131,17 +133,17 @@ func (o *owner) turn(ctx context.Context, now time.Time) error {
 	o.looked = now
 	o.vouch(now)
 	o.date(now)
-	o.view.Brake(o.server.Stopped() != nil, o.server.clock.at(o.server.brake.freed()))
+	o.view.Brake(o.server.Stopped() != nil, o.server.clock.At(o.server.brake.Freed()))
 	o.saveReports(now)
 	_ = o.safely(func() { o.postIfDue(now, false) }) // other shards hold while this one posts nothing
 	switch {
 	case o.busy:
-	case o.history.unsettled != nil:
-		o.request(ctx, o.history.read(), o.settled)
-	case !o.history.leads():
-		o.append(ctx, event{At: now}, o.leads)
+	case o.history.Unsettled != nil:
+		o.request(ctx, o.history.Read(), o.settled)
+	case !o.history.Leads():
+		o.append(ctx, eventlog.Event{At: now}, o.leads)
 	case o.raise(ctx, now), o.copy(ctx):
-	case o.server.recorder.behind():
+	case o.server.recorder.Behind():
 		o.held = "the audit trail does not keep up with what is decided"
 	default:
 		return o.decide(ctx, now)
@@ -167,15 +169,15 @@ func (o *owner) request(ctx context.Context, io func(context.Context) func() err
 }
 
 // append stores an event; done runs after it was applied.
-func (o *owner) append(ctx context.Context, e event, done func()) {
-	data, err := o.history.encode(e)
+func (o *owner) append(ctx context.Context, e eventlog.Event, done func()) {
+	data, err := o.history.Encode(e)
 	if err != nil { // hosts go on being answered, and a later decision may be another one
 		o.held = "a decision cannot be stored: " + err.Error()
 		o.log.Error("holding", "err", err)
 		o.deny()
 		return
 	}
-	o.request(ctx, o.history.write(data, e.before), func() {
+	o.request(ctx, o.history.Write(data, e.Before), func() {
 		o.held, o.failing = "", time.Time{}
 		done()
 		o.audited()
@@ -191,7 +193,7 @@ func (o *owner) decide(ctx context.Context, now time.Time) error {
 	}
 	switch {
 	case r.Empty() && !o.failing.IsZero(): // does it take anything again?
-		o.append(ctx, event{At: now}, func() {})
+		o.append(ctx, eventlog.Event{At: now}, func() {})
 		return nil
 	case r.Empty():
 		o.held = ""
@@ -199,7 +201,7 @@ func (o *owner) decide(ctx context.Context, now time.Time) error {
 		o.snapshot(ctx)
 		return nil
 	}
-	o.append(ctx, event{At: r.At, Record: &r, before: o.archives(r)}, func() {
+	o.append(ctx, eventlog.Event{At: r.At, Record: &r, Before: o.archives(r)}, func() {
 		o.logRecord(r)
 		o.nudge(r.Hosts()...)
 		o.grant(r)
@@ -209,7 +211,7 @@ func (o *owner) decide(ctx context.Context, now time.Time) error {
 
 // leads begins to sign with the epoch that has begun in the log.
 func (o *owner) leads() {
-	o.epoch, o.permits = o.history.epoch, permits{issued: map[string]issued{}}
+	o.epoch, o.permits = o.history.Epoch, permits{issued: map[string]issued{}}
 	o.nudgeAll()
 }
 
@@ -233,9 +235,9 @@ func (o *owner) holdDeciding(err error, now time.Time) error {
 	switch {
 	case err == nil || errors.Is(err, context.Canceled): // the server ends
 		return nil
-	case errors.Is(err, errDeposed) || o.history.unsettled == nil:
+	case errors.Is(err, eventlog.ErrDeposed) || o.history.Unsettled == nil:
 		return err
-	case o.failing.IsZero() || o.server.disk.hangs():
+	case o.failing.IsZero() || o.server.dir.Hangs():
 		o.failing = now
 	case now.Sub(o.failing) >= giveUp:
 		return fmt.Errorf("the store has taken no decision for %s, and only a new start helps it (is the disk full?): %w", giveUp, err)
@@ -249,10 +251,10 @@ func (o *owner) holdDeciding(err error, now time.Time) error {
 // snapshot stores the state when enough has changed, so that a start replays little. It is
 // encoded beside the owner, which applies nothing until that is done.
 func (o *owner) snapshot(ctx context.Context) {
-	if o.history.last < o.saved+o.every && o.changes < snapshotChanges {
+	if o.history.Last < o.saved+o.every && o.changes < snapshotChanges {
 		return
 	}
-	snap, before, encode := store.Snapshot{Seq: o.history.last}, o.whole, o.state.Snapshot
+	snap, before, encode := store.Snapshot{Seq: o.history.Last}, o.whole, o.state.Snapshot
 	o.saved, o.changes = snap.Seq, 0 // one try: the log holds everything anyway
 	o.request(ctx, func(ctx context.Context) func() error {
 		var err error
@@ -274,9 +276,9 @@ func (o *owner) snapshot(ctx context.Context) {
 // cover: nobody reads them any more. What a snapshot covers must be in the audit
 // trail, for a start audits only what is behind it.
 func (s *Server) keep(ctx context.Context, snap store.Snapshot, before uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, appendLimit)
+	ctx, cancel := context.WithTimeout(ctx, eventlog.RequestLimit)
 	defer cancel()
-	if err := s.recorder.flush(ctx); err != nil {
+	if err := s.recorder.Flush(ctx); err != nil {
 		return err
 	}
 	if err := s.store.SaveSnapshot(ctx, snap, before); err != nil {

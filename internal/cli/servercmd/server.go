@@ -31,6 +31,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/auditlog"
 	"github.com/afloat-project/afloat/internal/server/notify"
 	"github.com/afloat-project/afloat/internal/server/statedir"
 	"github.com/afloat-project/afloat/internal/server/store"
@@ -211,7 +212,7 @@ func (o *serverOptions) connect(c *server.Config) (err error) {
 		return err
 	}
 	for _, to := range o.auditTo {
-		w, err := server.ParseWitness(to)
+		w, err := auditlog.ParseWitness(to)
 		if err != nil {
 			return err
 		}

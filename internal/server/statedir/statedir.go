@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -26,6 +27,7 @@ type Dir struct {
 	Root, Bundles *os.Root
 	Identity      *enrol.Identity // set by Load
 	lock          *os.File
+	asked         atomic.Int64 // when the write of Hangs began that has not come back, 0 for none
 }
 
 // Open makes the state directory, locks it and opens its folders.

@@ -1,13 +1,17 @@
-package server
+// Package shardsync exchanges one shard's posts with the other shards of a fleet, through their board.
+package shardsync
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/shards"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/estop"
 	"github.com/afloat-project/afloat/internal/server/store"
 	"github.com/afloat-project/afloat/internal/server/task"
 )
@@ -15,32 +19,61 @@ import (
 // boardLimit bounds one errand to the board.
 const boardLimit = 5 * time.Second
 
-// courier carries the owner's posts to the board, and those of other shards to the owner.
-// It has a goroutine of its own: a board that hangs keeps no patch from coming off.
-type courier struct {
-	server *Server
-	store  *store.Board
-	board  shards.Board
-	own    shards.Entry // what the board has under this shard's name
-	read   uint64       // the place up to which the board was read
+// Config configures a Syncer.
+type Config struct {
+	Shard    shards.Name // "" if the fleet has no shards
+	Board    store.Cluster
+	Identity string // the name of this server's keys
+	Now      func() time.Time
+	Log      *slog.Logger
 }
 
-// exchange keeps in touch with the other shards until ctx ends.
-func (s *Server) exchange(ctx context.Context) {
-	c := &courier{server: s, board: *s.shard.board.Load()}
+// Syncer carries the event loop's posts to the board, and those of other shards to the event loop.
+// It has a goroutine of its own: a board that hangs keeps no patch from coming off.
+type Syncer struct {
+	cfg     Config
+	last    atomic.Pointer[shards.Board] // as it was read last; empty where there are no shards
+	posts   chan shards.Post             // takes the one that is under way
+	errands chan func()
+
+	// The rest belongs to Run's goroutine.
+	lease   *store.Lease
+	receive func(board shards.Board, posted bool)
+	store   *store.Board
+	board   shards.Board
+	own     shards.Entry // what the board has under this shard's name
+	read    uint64       // the place up to which the board was read
+}
+
+// New returns a Syncer with an empty board.
+func New(cfg Config) *Syncer {
+	c := &Syncer{cfg: cfg, posts: make(chan shards.Post, 1), errands: make(chan func()), board: shards.Board{Own: cfg.Shard}}
+	c.last.Store(&shards.Board{Own: cfg.Shard})
+	return c
+}
+
+// Board returns the board as it was read last.
+func (c *Syncer) Board() *shards.Board { return c.last.Load() }
+
+// Post queues a post. The caller sends no other until it has received a board with posted set.
+func (c *Syncer) Post(p shards.Post) { c.posts <- p }
+
+// Run keeps in touch with the other shards until ctx ends, and passes each reading to receive.
+func (c *Syncer) Run(ctx context.Context, lease *store.Lease, receive func(board shards.Board, posted bool)) {
+	c.lease, c.receive = lease, receive
 	for again := true; again; again = task.Sleep(ctx, time.Second) {
 		trouble := wire.Line(c.visit(ctx).Error(), shards.MaxReason)
 		if trouble != c.board.Trouble && ctx.Err() == nil {
-			s.log.Error("cut off from the other shards", "err", trouble)
+			c.cfg.Log.Error("cut off from the other shards", "err", trouble)
 		}
 		c.board.Posted, c.board.Trouble = 0, trouble
-		c.deliver(ctx, false)
+		c.deliver(false)
 	}
 }
 
 // visit uses the board until something fails.
-func (c *courier) visit(ctx context.Context) error {
-	cfg := c.server.cfg
+func (c *Syncer) visit(ctx context.Context) error {
+	cfg := c.cfg
 	nc, err := cfg.Board.Dial(string(cfg.Shard), cfg.Log)
 	if err != nil {
 		return err
@@ -67,7 +100,7 @@ func errand(ctx context.Context, do func(context.Context) error) error {
 // begin reads the whole board, which may be a new one: shards that are missing there keep
 // the turn until they have posted again. The lease is checked after that, so that a deposed
 // leader never replaces the post of its successor.
-func (c *courier) begin(ctx context.Context) error {
+func (c *Syncer) begin(ctx context.Context) error {
 	for _, e := range c.board.Others {
 		e.Seq = 0
 		c.board = c.board.With(e)
@@ -76,22 +109,22 @@ func (c *courier) begin(ctx context.Context) error {
 	if err := c.fetch(ctx); err != nil {
 		return err
 	}
-	if c.own.Identity != "" && c.own.Identity != c.server.identity.Name() {
+	if c.own.Identity != "" && c.own.Identity != c.cfg.Identity {
 		return fmt.Errorf("the server at %s, which has other keys, is shard %s already", c.own.URL, c.board.Own)
 	}
-	return c.server.lease.Check(ctx)
+	return c.lease.Check(ctx)
 }
 
 // next does what comes next, and tells the owner how the board stands then.
-func (c *courier) next(ctx context.Context) error {
+func (c *Syncer) next(ctx context.Context) error {
 	do, posts := c.follow, false
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case p := <-c.server.shard.posts:
+	case p := <-c.posts:
 		do, posts = func(ctx context.Context) error { return c.post(ctx, p) }, true
-	case do := <-c.server.shard.errands:
-		do(c)
+	case do := <-c.errands:
+		do()
 	case <-c.store.Rings:
 	case <-time.After(time.Second):
 	}
@@ -99,14 +132,14 @@ func (c *courier) next(ctx context.Context) error {
 	if err != nil {
 		c.board.Posted = 0
 	}
-	c.deliver(ctx, posts)
+	c.deliver(posts)
 	return err
 }
 
-func (c *courier) post(ctx context.Context, p shards.Post) error {
+func (c *Syncer) post(ctx context.Context, p shards.Post) error {
 	data, err := p.Encode()
 	if err != nil { // a stop must get through all the same
-		c.server.log.Error("the other shards get no counts", "err", err)
+		c.cfg.Log.Error("the other shards get no counts", "err", err)
 		p.Asks, p.Answers = nil, nil
 		if data, err = p.Encode(); err != nil {
 			return err
@@ -125,7 +158,7 @@ func (c *courier) post(ctx context.Context, p shards.Post) error {
 }
 
 // follow reads what is new, none of which may be another's post under this shard's name.
-func (c *courier) follow(ctx context.Context) error {
+func (c *Syncer) follow(ctx context.Context) error {
 	last := c.own.Seq
 	err := c.fetch(ctx)
 	if err == nil && c.own.Seq != last {
@@ -135,7 +168,7 @@ func (c *courier) follow(ctx context.Context) error {
 }
 
 // fetch reads the board to its end.
-func (c *courier) fetch(ctx context.Context) error {
+func (c *Syncer) fetch(ctx context.Context) error {
 	for len(c.board.Present()) < shards.MaxShards {
 		p, err := c.store.After(ctx, c.read)
 		if errors.Is(err, store.ErrNotFound) {
@@ -149,13 +182,13 @@ func (c *courier) fetch(ctx context.Context) error {
 	return fmt.Errorf("there are more than %d shards", shards.MaxShards)
 }
 
-func (c *courier) take(p store.Posted) {
+func (c *Syncer) take(p store.Posted) {
 	c.read = p.Seq
 	name, err := shards.ParseName(p.Shard)
 	if err != nil {
 		return // no server has that name
 	}
-	e := shards.Entry{Shard: name, Seq: p.Seq, Seen: c.server.clock.now()}
+	e := shards.Entry{Shard: name, Seq: p.Seq, Seen: c.cfg.Now()}
 	if e.Post, err = shards.Decode(p.Data); err != nil {
 		e.Unreadable = wire.Line(err.Error(), shards.MaxReason)
 	}
@@ -166,19 +199,41 @@ func (c *courier) take(p store.Posted) {
 	c.board = c.board.With(e)
 }
 
-// deliver hands the board over; posted says that the owner's post is off the courier's hands.
-func (c *courier) deliver(ctx context.Context, posted bool) {
+// deliver hands the board over; posted says that the owner's post is off the syncer's hands.
+func (c *Syncer) deliver(posted bool) {
 	board := c.board
-	c.server.shard.board.Store(&board)
-	c.server.followBrake(ctx, board.Others)
-	_ = c.server.hand(ctx, func(o *owner) { o.beside(board, posted) }) // else the server ends
+	c.last.Store(&board)
+	c.receive(board, posted)
 }
 
 // forget marks a shard as gone, unless it has posted meanwhile. What it found bad stays so.
-func (c *courier) forget(ctx context.Context, e shards.Entry) error {
+func (c *Syncer) forget(ctx context.Context, e shards.Entry) error {
 	data, err := shards.Post{Gone: true, Bad: e.Bad, Withdrawn: e.Withdrawn}.Encode()
 	if err == nil {
 		_, err = c.store.Replace(ctx, string(e.Shard), e.Seq, data)
 	}
 	return err
+}
+
+// Forget has Run's goroutine mark a shard as gone.
+func (c *Syncer) Forget(ctx context.Context, e shards.Entry) error {
+	return errand(ctx, func(ctx context.Context) error {
+		done := make(chan error, 1)
+		select {
+		case c.errands <- func() { done <- c.forget(ctx, e) }:
+			return <-done
+		case <-ctx.Done():
+			return fmt.Errorf("reach the other shards: %w", ctx.Err())
+		}
+	})
+}
+
+// Await waits some seconds for no shard to be missing, and says which still are.
+func (c *Syncer) Await(ctx context.Context, missing func(*shards.Board) []string) (names []string) {
+	ctx, cancel := context.WithTimeout(ctx, estop.HaltWithin)
+	defer cancel()
+	for again := c.cfg.Shard != ""; again; again = len(names) > 0 && task.Sleep(ctx, 50*time.Millisecond) {
+		names = missing(c.Board())
+	}
+	return names
 }

@@ -1,4 +1,4 @@
-package server
+package auditlog
 
 import (
 	"fmt"
@@ -8,10 +8,10 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 )
 
-// auditsOf are the entries of a decision. Each one's key follows from the event's
+// EntriesOf are the entries of a decision. Each one's key follows from the event's
 // place in the log, so that a start after a crash adds what is missing and
 // nothing twice.
-func auditsOf(event uint64, r state.Record) []audit.Entry {
+func EntriesOf(event uint64, r state.Record) []audit.Entry {
 	out := decisions(r)
 	for i := range out {
 		out[i].Who, out[i].Outcome, out[i].Key = audit.ServerActor(), audit.Done, place{event, i + 1}.key()
@@ -61,4 +61,9 @@ func targets(m state.Move) string {
 		text += " " + string(id)
 	}
 	return text
+}
+
+// NoteDecision queues the entries of a decision. It does not block if the caller respects Behind.
+func (r *Recorder) NoteDecision(event uint64, record state.Record) {
+	r.notes <- note{entries: EntriesOf(event, record)}
 }

@@ -1,4 +1,6 @@
-package server
+// Package auditlog writes the audit trail. It appends to the hash chain in order, rate-limits
+// refusals, and sends the chain's signed head to witnesses.
+package auditlog
 
 import (
 	"context"
@@ -10,16 +12,14 @@ import (
 	"sync"
 	"time"
 
-	"github.com/nats-io/nats.go"
-
 	"github.com/afloat-project/afloat/internal/base/quota"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 
-// recorder appends to the audit chain. Many goroutines may use it.
-type recorder struct {
+// Recorder appends to the audit chain. Many goroutines may use it.
+type Recorder struct {
 	trail *store.Log
 	log   *slog.Logger
 	notes chan note
@@ -30,15 +30,15 @@ type recorder struct {
 	head audit.Head
 }
 
-// newRecorder goes on at the end of the chain. What is before its last part is
+// Open goes on at the end of the chain. What is before its last part is
 // not read: `afloat audit --verify` looks at all of it.
-func newRecorder(ctx context.Context, trail *store.Log, log *slog.Logger) (*recorder, error) {
+func Open(ctx context.Context, trail *store.Log, log *slog.Logger) (*Recorder, error) {
 	last, err := trail.Last(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("open audit: %w", err)
 	}
 	for part := uint64(maxKeys); ; part *= 4 {
-		r := &recorder{trail: trail, log: log, notes: make(chan note, maxNotes), flood: newFlood(), head: audit.Head{Seq: last - min(last, part)}}
+		r := &Recorder{trail: trail, log: log, notes: make(chan note, maxNotes), flood: newFlood(), head: audit.Head{Seq: last - min(last, part)}}
 		if err := r.catchUp(ctx); err != nil {
 			return nil, fmt.Errorf("open audit: %w", err)
 		}
@@ -50,7 +50,7 @@ func newRecorder(ctx context.Context, trail *store.Log, log *slog.Logger) (*reco
 
 // catchUp reads what is behind head. A broken chain does not stop the server:
 // it is recorded as such by `afloat audit --verify`, and goes on from its end.
-func (r *recorder) catchUp(ctx context.Context) error {
+func (r *Recorder) catchUp(ctx context.Context) error {
 	err := r.trail.Replay(ctx, r.head.Seq, func(seq uint64, data []byte) error {
 		var rec audit.Record
 		if err := json.Unmarshal(data, &rec); err != nil {
@@ -73,10 +73,10 @@ func (r *recorder) catchUp(ctx context.Context) error {
 	return err
 }
 
-// record appends one entry. An entry whose Key is in the chain already is
+// Record appends one entry. An entry whose Key is in the chain already is
 // dropped. The error says that it is not in the audit trail: whoever asked for
 // a change must then be refused it.
-func (r *recorder) record(ctx context.Context, e audit.Entry) error {
+func (r *Recorder) Record(ctx context.Context, e audit.Entry) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if e.When.IsZero() {
@@ -141,16 +141,16 @@ func newFlood() *flood {
 	}
 }
 
-// refused records something that somebody was not allowed to do. It does not wait
+// Refused records something that somebody was not allowed to do. It does not wait
 // for the disk. The same again within a minute is left out, and so is what goes
 // beyond the quota of whoever did it; the audit says that it was.
-func (r *recorder) refused(e audit.Entry) {
+func (r *Recorder) Refused(e audit.Entry) {
 	e.Outcome, e.Target, e.Reason = audit.Refused, wire.Plain(e.Target, maxTarget), wire.Plain(e.Reason, maxReason)
 	e, ok := r.flood.pass(e, time.Now())
 	if !ok {
 		return
 	}
-	if !r.note(note{entries: []audit.Entry{e}}) {
+	if !r.Note(nil, e) {
 		r.log.Error("refusal not audited: too much waits for the store", "what", e.What, "who", e.Who.String())
 		return
 	}
@@ -201,24 +201,14 @@ func (r repeats) add(key string, window time.Duration, now time.Time) bool {
 	return true
 }
 
-// onRefused records what another server of the cluster has refused.
-func (s *Server) onRefused(_ context.Context, m *nats.Msg) {
-	var e audit.Entry
-	if err := json.Unmarshal(m.Data, &e); err != nil {
-		s.log.Warn("refusal not taken", "err", err)
-		return
-	}
-	s.recorder.refused(e)
-}
-
-// Audit returns the chain's records after seq, at most limit of them.
-func (s *Server) Audit(ctx context.Context, after uint64, limit int) ([]audit.Record, error) {
-	if err := s.recorder.flush(ctx); err != nil {
+// Read returns the chain's records after seq, at most limit of them.
+func (r *Recorder) Read(ctx context.Context, after uint64, limit int) ([]audit.Record, error) {
+	if err := r.Flush(ctx); err != nil {
 		return nil, fmt.Errorf("read audit: %w", err)
 	}
 	errEnough := errors.New("enough")
 	out := []audit.Record{}
-	err := s.store.Audit.Replay(ctx, after, func(seq uint64, data []byte) error {
+	err := r.trail.Replay(ctx, after, func(seq uint64, data []byte) error {
 		var rec audit.Record
 		if err := json.Unmarshal(data, &rec); err != nil {
 			return fmt.Errorf("audit record %d: %w", seq, err)

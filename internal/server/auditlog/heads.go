@@ -1,7 +1,8 @@
-package server
+package auditlog
 
 import (
 	"context"
+	"crypto/ed25519"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -86,29 +87,25 @@ const (
 	headLimit  = 10 * time.Second // for one witness to take one
 	headAgain  = time.Minute      // before a failure is logged again
 	headAnyway = time.Hour        // the same head again, with its time
-	headKept   = "audit.head"     // in the state directory: the last one
+	HeadFile   = "audit.head"     // in the state directory: the last one
 )
 
-// AuditHead is the chain's end, signed.
-func (s *Server) AuditHead() audit.Sealed {
-	return audit.Seal(s.identity.OrdersKey(), s.recorder.end(), time.Now())
-}
-
-func (r *recorder) end() audit.Head {
+// Head returns the end of the chain.
+func (r *Recorder) Head() audit.Head {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.head
 }
 
-// ownWitness keeps the last head beside the store, for the next start.
-func (s *Server) ownWitness() Witness {
-	return Witness{headKept, func(_ context.Context, line string) error {
-		return enrol.WriteFile(s.dir.Root, headKept, []byte(line+"\n"))
+// OwnWitness keeps the last head beside the store, for the next start.
+func OwnWitness(dir *os.Root) Witness {
+	return Witness{HeadFile, func(_ context.Context, line string) error {
+		return enrol.WriteFile(dir, HeadFile, []byte(line+"\n"))
 	}}
 }
 
-// testify sends each new head to a witness until ctx ends, and the last one then.
-func (s *Server) testify(ctx context.Context, w Witness) {
+// Testify sends each new head to a witness until ctx ends, and the last one then.
+func (r *Recorder) Testify(ctx context.Context, key ed25519.PrivateKey, w Witness) {
 	tick := time.NewTicker(headEvery)
 	defer tick.Stop()
 	var sent audit.Sealed
@@ -119,7 +116,7 @@ func (s *Server) testify(ctx context.Context, w Witness) {
 			over = true
 		case <-tick.C:
 		}
-		h := s.AuditHead()
+		h := audit.Seal(key, r.Head(), time.Now())
 		if h.Head == sent.Head && h.At.Sub(sent.At) < headAnyway || h.Seq == 0 {
 			continue
 		}
@@ -130,14 +127,14 @@ func (s *Server) testify(ctx context.Context, w Witness) {
 			sent = h
 		} else if time.Since(logged) > headAgain {
 			logged = time.Now()
-			s.log.Error("audit head not sent", "to", w.Name, "seq", h.Seq, "err", err)
+			r.log.Error("audit head not sent", "to", w.Name, "seq", h.Seq, "err", err)
 		}
 	}
 }
 
-// checkHead records it when the chain has lost what the last start had seen of it.
-func (s *Server) checkHead(ctx context.Context) error {
-	f, err := s.dir.Root.Open(headKept)
+// CheckHead records it when the chain has lost what the last start had seen of it.
+func (r *Recorder) CheckHead(ctx context.Context, dir *os.Root) error {
+	f, err := dir.Open(HeadFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -153,25 +150,25 @@ func (s *Server) checkHead(ctx context.Context) error {
 	}
 	switch {
 	case err != nil:
-		why = headKept + " cannot be read: " + err.Error()
-	case kept.Seq > s.recorder.end().Seq:
-		why = fmt.Sprintf("the trail ended with record %d, and had %d at %s", s.recorder.end().Seq, kept.Seq, kept.At.Format(time.RFC3339))
+		why = HeadFile + " cannot be read: " + err.Error()
+	case kept.Seq > r.Head().Seq:
+		why = fmt.Sprintf("the trail ended with record %d, and had %d at %s", r.Head().Seq, kept.Seq, kept.At.Format(time.RFC3339))
 	default:
-		if why, err = s.differs(ctx, kept); err != nil {
+		if why, err = r.differs(ctx, kept); err != nil {
 			return fmt.Errorf("open audit: %w", err)
 		}
 	}
 	if why == "" {
 		return nil
 	}
-	s.log.Error("the audit trail was cut or changed", "why", why)
-	return s.recorder.record(ctx, audit.Entry{Who: audit.ServerActor(), What: audit.WhatCut, Outcome: audit.Failed, Reason: why})
+	r.log.Error("the audit trail was cut or changed", "why", why)
+	return r.Record(ctx, audit.Entry{Who: audit.ServerActor(), What: audit.WhatCut, Outcome: audit.Failed, Reason: why})
 }
 
 // differs says that the record at a head is another one by now.
-func (s *Server) differs(ctx context.Context, kept audit.Sealed) (why string, err error) {
+func (r *Recorder) differs(ctx context.Context, kept audit.Sealed) (why string, err error) {
 	errSeen := errors.New("seen")
-	err = s.store.Audit.Replay(ctx, kept.Seq-1, func(_ uint64, data []byte) error {
+	err = r.trail.Replay(ctx, kept.Seq-1, func(_ uint64, data []byte) error {
 		var rec audit.Record
 		if json.Unmarshal(data, &rec) != nil || rec.Hash != kept.Hash {
 			why = fmt.Sprintf("record %d is not the one that was there at %s", kept.Seq, kept.At.Format(time.RFC3339))

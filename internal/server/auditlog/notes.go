@@ -1,4 +1,4 @@
-package server
+package auditlog
 
 import (
 	"context"
@@ -19,25 +19,25 @@ type note struct {
 // maxNotes is how many notes may wait for the store.
 const maxNotes = 4096
 
-// note queues something, unless half of the queue is full: the other half is for
-// what the server decides.
-func (r *recorder) note(n note) bool {
+// Note queues something, unless half of the queue is full: the other half is for
+// what the server decides. then, which may be nil, runs once the entries are in the trail.
+func (r *Recorder) Note(then func(), entries ...audit.Entry) bool {
 	if len(r.notes) >= maxNotes/2 {
 		return false
 	}
 	select {
-	case r.notes <- n:
+	case r.notes <- note{entries, then}:
 		return true
 	default:
 		return false
 	}
 }
 
-// behind says that the trail does not keep up with what is decided.
-func (r *recorder) behind() bool { return len(r.notes) > maxNotes*3/4 }
+// Behind says that the trail does not keep up with what is decided.
+func (r *Recorder) Behind() bool { return len(r.notes) > maxNotes*3/4 }
 
-// run writes the notes until ctx ends, and then what is left, if that is quick.
-func (r *recorder) run(ctx context.Context) {
+// Run writes the notes until ctx ends, and then what is left, if that is quick.
+func (r *Recorder) Run(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -51,7 +51,7 @@ func (r *recorder) run(ctx context.Context) {
 
 // finish writes what waits when the server ends. The next start adds the
 // decisions that are missing.
-func (r *recorder) finish(ctx context.Context) {
+func (r *Recorder) finish(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
 	for ctx.Err() == nil {
@@ -66,10 +66,10 @@ func (r *recorder) finish(ctx context.Context) {
 
 // write puts one note into the trail. It does not give up before ctx ends: of
 // the decisions none may be missing before one that is there.
-func (r *recorder) write(ctx context.Context, n note) {
+func (r *Recorder) write(ctx context.Context, n note) {
 	for _, e := range n.entries {
 		for {
-			err := r.record(ctx, e)
+			err := r.Record(ctx, e)
 			if err == nil {
 				break
 			}
@@ -86,8 +86,8 @@ func (r *recorder) write(ctx context.Context, n note) {
 	}
 }
 
-// flush waits until everything that was noted before is in the trail.
-func (r *recorder) flush(ctx context.Context) error {
+// Flush waits until everything that was noted before is in the trail.
+func (r *Recorder) Flush(ctx context.Context) error {
 	done := make(chan struct{})
 	select {
 	case r.notes <- note{then: func() { close(done) }}:
@@ -176,3 +176,6 @@ func (k *keys) add(key string) {
 		k.order = k.order[1:]
 	}
 }
+
+// Has reports whether the trail has an entry with this key.
+func (r *Recorder) Has(key string) bool { return r.told.has(key) }
