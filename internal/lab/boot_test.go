@@ -65,7 +65,7 @@ func testConfig(t *testing.T, n int) Config {
 	}
 	k := testKernel(t)
 	guest := filepath.Join(t.TempDir(), "lab-guest")
-	build := exec.Command("go", "build", "-o", guest, "./guest")
+	build := exec.Command("go", "build", "-o", guest, "../../cmd/afloat-lab-guest")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build guest helper: %v: %s", err, out)

@@ -29,7 +29,7 @@ const (
 // after it that can be unloaded. Like a host, it leaves the live patch's module loaded.
 type BootTest struct {
 	Kernel Kernel
-	Guest  string // path of the static lab-guest binary
+	Guest  string // path of the guest helper
 	// Patch need not be signed yet.
 	Patch *bundle.Bundle
 	// Check, if set, is a script that must succeed while the live patch is in effect.
@@ -40,9 +40,9 @@ type BootTest struct {
 	Functions int
 }
 
-// BootTestable returns a *MissingError if a program is missing that a boot test needs.
+// BootTestable returns a *MissingError if a program is missing that a boot test needs. QEMU is checked first.
 func BootTestable() error {
-	for _, program := range []string{"qemu-system-x86_64", "busybox", "mke2fs"} {
+	for _, program := range []string{QEMU, "busybox", "mke2fs"} {
 		if _, err := Lookup(program); err != nil {
 			return err
 		}

@@ -9,7 +9,7 @@ import (
 // Config is what a lab is made of. Zero sizes take the defaults below.
 type Config struct {
 	Hosts []HostConfig `json:"hosts"`
-	// Guest is the static lab-guest binary; Agent the static afloat-agent,
+	// Guest is the path of the guest helper; Agent that of afloat-agent,
 	// "" for guests without one. Full guests install Package, its .deb.
 	Guest   string `json:"guest"`
 	Agent   string `json:"agent,omitempty"`

@@ -31,8 +31,8 @@ var bootModules = []string{"virtio_pci", "virtio_net", "virtio_blk", "crc32c_gen
 
 // contents is what goes into a guest's initramfs besides its kernel's modules.
 type contents struct {
-	guest    string   // path of the static lab-guest binary
-	agent    string   // path of the static afloat-agent binary, "" for none
+	guest    string   // path of the guest helper
+	agent    string   // path of afloat-agent, "" for none
 	modules  []string // further modules to load at boot
 	loadable []string // and those that are loaded on demand
 }
@@ -75,20 +75,13 @@ func addPrograms(a *archive, c contents) error {
 	if err != nil {
 		return err
 	}
-	add := func(name, path string) error {
-		content, err := os.ReadFile(path)
-		if err == nil {
-			a.file(name, 0o755, content)
-		}
-		return err
-	}
 	a.file("bin/lab-agent", 0o755, agentScript)
-	err = errors.Join(add("bin/busybox", busybox), add("bin/lab-guest", c.guest))
 	a.symlink("bin/sh", "busybox")
+	paths := map[string]string{"bin/busybox": busybox, "bin/lab-guest": c.guest}
 	if c.agent != "" {
-		err = errors.Join(err, add("bin/afloat-agent", c.agent))
+		paths["bin/afloat-agent"] = c.agent
 	}
-	return err
+	return addExecutables(a, paths)
 }
 
 // addModules adds the modules to load, and their order as /etc/lab/modules.

@@ -1,9 +1,6 @@
 package lab
 
 import (
-	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 )
@@ -39,24 +36,7 @@ func addKmod(a *archive) error {
 	if err != nil {
 		return err
 	}
-	needs, err := exec.Command("ldd", kmod).Output()
-	if err != nil {
-		return fmt.Errorf("list the libraries of %s: %w", kmod, err)
-	}
-	files := map[string]string{"bin/kmod": kmod}
-	for word := range strings.FieldsSeq(string(needs)) {
-		if filepath.IsAbs(word) {
-			files[word[1:]] = word
-		}
-	}
-	for name, path := range files {
-		content, err := os.ReadFile(path)
-		if err != nil {
-			return err
-		}
-		a.file(name, 0o755, content)
-	}
 	a.symlink("bin/modprobe", "kmod")
 	a.symlink("bin/depmod", "kmod")
-	return nil
+	return addExecutables(a, map[string]string{"bin/kmod": kmod})
 }

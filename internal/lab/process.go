@@ -22,8 +22,11 @@ type MissingError struct {
 }
 
 func (e *MissingError) Error() string {
-	return fmt.Sprintf("cannot run the lab: %s is not installed", e.Program)
+	return fmt.Sprintf("cannot find %s", e.Program)
 }
+
+// QEMU is the program that runs the guests.
+const QEMU = "qemu-system-x86_64"
 
 // programs are what the lab runs, and the Debian packages they come from.
 var programs = map[string]string{
@@ -33,6 +36,7 @@ var programs = map[string]string{
 	"mke2fs":             "e2fsprogs",
 	"qemu-img":           "qemu-utils",
 	"mmdebstrap":         "mmdebstrap",
+	"kmod":               "kmod",
 }
 
 // Lookup finds a program, also in the sbin folders that a normal user's PATH
@@ -47,6 +51,20 @@ func Lookup(name string) (string, error) {
 		}
 	}
 	return "", &MissingError{Program: name, Package: programs[name]}
+}
+
+// CheckPrograms returns one *MissingError for all programs that a lab of the fast tier lacks.
+func CheckPrograms() error {
+	var names, packages []string
+	for _, name := range []string{QEMU, "busybox", "mke2fs", "haproxy"} {
+		if _, err := Lookup(name); err != nil {
+			names, packages = append(names, name), append(packages, programs[name])
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return &MissingError{Program: strings.Join(names, ", "), Package: strings.Join(packages, " ")}
 }
 
 // A process of the lab is found by its arguments in /proc, never by a number

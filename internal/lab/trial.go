@@ -10,7 +10,7 @@ import (
 // Trial is one guest that boots, is tried things with, and is gone again.
 type Trial struct {
 	Kernel  Kernel
-	Guest   string   // path of the static lab-guest binary
+	Guest   string   // path of the guest helper
 	Modules []string // modules of the kernel to load at boot
 	// MemoryMB of the guest; 0 takes the lab's default.
 	MemoryMB int

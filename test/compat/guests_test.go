@@ -28,7 +28,7 @@ func TestReleasedAgents(t *testing.T) {
 	root, err := filepath.Abs("../..")
 	check(t, err)
 	bin := programs{dir: t.TempDir()}
-	_, err = sh(root, `export CGO_ENABLED=0; go build -trimpath -o "$1/afloat" ./cmd/afloat; go build -trimpath -o "$1/lab-guest" ./internal/lab/guest`, bin.dir)
+	_, err = sh(root, `export CGO_ENABLED=0; go build -trimpath -o "$1/afloat" ./cmd/afloat; go build -trimpath -o "$1/lab-guest" ./cmd/afloat-lab-guest`, bin.dir)
 	check(t, err)
 	publisher := newWorld(t, bin)
 	publisher.afloat("keygen", "-o", "pub")

@@ -39,7 +39,7 @@ func run(m *testing.M) int {
 	defer os.RemoveAll(dir)
 	bin = dir
 	build := exec.Command("go", "build", "-trimpath", "-o", dir+"/", "github.com/afloat-project/afloat/cmd/afloat", "github.com/afloat-project/afloat/cmd/afloat-agent")
-	guest := exec.Command("go", "build", "-trimpath", "-o", filepath.Join(dir, "lab-guest"), "github.com/afloat-project/afloat/internal/lab/guest")
+	guest := exec.Command("go", "build", "-trimpath", "-o", filepath.Join(dir, "lab-guest"), "github.com/afloat-project/afloat/cmd/afloat-lab-guest")
 	for _, cmd := range []*exec.Cmd{build, guest} {
 		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 		if out, err := cmd.CombinedOutput(); err != nil {

@@ -311,7 +311,7 @@ func boot(t *testing.T, k *kit.Kit) *lab.Host {
 
 // guestHelper builds the lab's guest helper.
 func guestHelper(t *testing.T) string {
-	return program(t, "github.com/afloat-project/afloat/internal/lab/guest")
+	return program(t, "github.com/afloat-project/afloat/cmd/afloat-lab-guest")
 }
 
 // program builds a program for the guest and returns its file.

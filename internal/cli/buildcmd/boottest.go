@@ -1,9 +1,11 @@
 package buildcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -16,34 +18,43 @@ import (
 	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
-// untried says why a live patch is not to be tried in QEMU, "" if it is. An error
-// says that it cannot be, though the author wants it.
-func (f buildFlags) untried() (why string, err error) {
-	if f.noBootTest && f.bootTest {
+// bootTestSkipReason returns why the boot test is skipped, or "" if it runs. obstacle is what keeps
+// it from running, if anything. Only a machine without QEMU may skip the test unasked.
+func (f buildFlags) bootTestSkipReason(obstacle error) (string, error) {
+	missing, _ := errors.AsType[*lab.MissingError](obstacle)
+	switch {
+	case f.noBootTest && f.bootTest:
 		return "", cmdutil.WithHint(errors.New("cannot both run a boot test and leave it out"), "--check needs one too")
-	}
-	if f.noBootTest {
+	case f.noBootTest:
 		return "--no-boot-test", nil
+	case obstacle == nil:
+		return "", nil
+	case missing != nil && missing.Program == lab.QEMU && !f.bootTest:
+		return obstacle.Error(), nil
 	}
-	err = lab.BootTestable()
-	if err == nil {
-		_, err = cmdutil.Beside("lab-guest", "make build")
+	hints := []string{lab.InstallHint(obstacle)}
+	if !f.bootTest {
+		hints = append(hints, "--no-boot-test signs the bundle without the test")
 	}
-	if err != nil && !f.bootTest {
-		return err.Error(), nil
-	}
-	return "", err
+	return "", cmdutil.WithHint(fmt.Errorf("cannot run the boot test: %w", obstacle), "%s", strings.TrimPrefix(strings.Join(hints, "; "), "; "))
 }
 
 // tryOut tries a draft in QEMU, or notes why not. Meanwhile the module lies beside the output.
-func (j buildJob) tryOut(ctx context.Context, k *kit.Kit, d *build.Draft, out string, tell func(string)) error {
-	why, err := j.flags.untried()
+// Warnings go to stderr, also with --quiet.
+func (j buildJob) tryOut(ctx context.Context, k *kit.Kit, d *build.Draft, out string, tell func(string), stderr io.Writer) error {
+	guest, noGuest := lab.FindGuestHelper()
+	obstacle := cmp.Or(lab.BootTestable(), noGuest)
+	why, err := j.flags.bootTestSkipReason(obstacle)
 	if err != nil {
 		return err
 	}
 	if why != "" {
-		tell("not tried in QEMU: " + why)
-		d.Manifest.Evidence.BootTest = []string{"not run: " + why}
+		if j.flags.noBootTest {
+			tell("not tried in QEMU: " + why)
+		} else {
+			fmt.Fprintf(stderr, "warning: %s gets no boot test: %s (%s)\n", out, why, lab.InstallHint(obstacle))
+		}
+		d.Manifest.Evidence.BootTest = bundle.BootTestNotRun(why)
 		return nil
 	}
 	draft := strings.TrimSuffix(out, ".afloat") + ".draft.ko"
@@ -51,7 +62,7 @@ func (j buildJob) tryOut(ctx context.Context, k *kit.Kit, d *build.Draft, out st
 		return err
 	}
 	tell("ready as " + draft + "; trying it on " + k.Release() + " in QEMU, which --no-boot-test leaves out")
-	if err := bootTest(ctx, k, d, j.check); err != nil {
+	if err := bootTest(ctx, k, d, guest, j.check); err != nil {
 		return err
 	}
 	return os.Remove(draft)
@@ -59,11 +70,7 @@ func (j buildJob) tryOut(ctx context.Context, k *kit.Kit, d *build.Draft, out st
 
 // bootTest takes a draft through its life on its own kernel in QEMU, and adds
 // what was seen to its evidence. A live patch that fails is a *lab.BootTestError.
-func bootTest(ctx context.Context, k *kit.Kit, d *build.Draft, check []byte) error {
-	guest, err := cmdutil.Beside("lab-guest", "make build")
-	if err != nil {
-		return err
-	}
+func bootTest(ctx context.Context, k *kit.Kit, d *build.Draft, guest string, check []byte) error {
 	report, err := lab.BootTest{
 		Kernel: lab.KernelOf(k), Guest: guest,
 		Patch: &bundle.Bundle{Manifest: d.Manifest, Payload: d.Module}, Check: check,

@@ -60,6 +60,9 @@ replaces every earlier one. Where QEMU is installed, the live patch is then trie
 its own kernel there, which takes about half a minute; meanwhile its module lies beside
 the output, as *.draft.ko. Last it is sealed with the publisher's key.
 
+A boot test that cannot run is an error, unless --no-boot-test is given or QEMU is not
+installed. A bundle without one is marked in "afloat bundle list" and "afloat plan".
+
 A live patch is cumulative: it must hold the earlier ones as well. --on takes the
 diffs and CVEs of the last bundle for this kernel and puts the new diffs after
 them. The bundle must be signed with the key in use, or with a --publisher-key.
@@ -116,7 +119,7 @@ func (f *buildFlags) bind(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&f.publishers, "publisher-key", nil, "public key that may have signed the bundle of --on, besides --key's own; may be repeated")
 	flags.StringVar(&f.signKey, "sign-key", "", "key that signs the module for kernels that want it (Secure Boot): a PEM file or a pkcs11: URI")
 	flags.StringVar(&f.signCert, "sign-cert", "", "certificate of --sign-key, PEM or DER, that the hosts' kernels trust")
-	flags.BoolVar(&f.bootTest, "boot-test", false, "fail if the live patch cannot be tried in QEMU; it is tried wherever QEMU is there")
+	flags.BoolVar(&f.bootTest, "boot-test", false, "require the boot test: fail instead of warning if QEMU is not installed")
 	flags.BoolVar(&f.noBootTest, "no-boot-test", false, "do not try the live patch on its own kernel in QEMU before it is signed; the bundle says so")
 	flags.StringVar(&f.check, "check", "", "script to run in the boot test while the live patch is in effect; implies --boot-test")
 	flags.BoolVar(&f.leaveOutStuck, "leave-out-stuck", false, "leave out, whole, each diff that replaces a function that some task never leaves")
@@ -317,7 +320,7 @@ func (j buildJob) draft(cmd *cobra.Command, t kernelTarget, progress io.Writer, 
 		if earlier != nil {
 			draft.Manifest.Inherit(earlier.Manifest)
 		}
-		err = j.tryOut(cmd.Context(), k, draft, t.out, tell)
+		err = j.tryOut(cmd.Context(), k, draft, t.out, tell, cmd.ErrOrStderr())
 	}
 	if err != nil {
 		return nil, explainBuild(err, k.Ref.String())

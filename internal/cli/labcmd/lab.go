@@ -53,8 +53,8 @@ func openLab(dir string) (*lab.Lab, error) {
 
 // labHint adds to an error how the missing program is installed.
 func labHint(err error) error {
-	if m, ok := errors.AsType[*lab.MissingError](err); ok {
-		return cmdutil.WithHint(err, "apt-get install -y --no-install-recommends %s", m.Package)
+	if hint := lab.InstallHint(err); hint != "" {
+		return cmdutil.WithHint(err, "%s", hint)
 	}
 	return err
 }

@@ -1,6 +1,7 @@
 package labcmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/lab"
 	"github.com/afloat-project/afloat/internal/lab/demo"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -55,7 +57,13 @@ func runDemo(cmd *cobra.Command, o demo.Options, limit time.Duration) error {
 	default:
 		return cmdutil.WithHint(fmt.Errorf("cannot break %q", o.Break), "--break takes revert or cut")
 	}
-	var err error
+	// Checked now, because the kit and the builds come first and take minutes.
+	_, noGuest := lab.FindGuestHelper()
+	_, noAgent := lab.FindAgent()
+	err := cmp.Or(noGuest, noAgent, lab.CheckPrograms())
+	if err != nil {
+		return labHint(fmt.Errorf("cannot run the demo: %w", err))
+	}
 	if o.Afloat, err = os.Executable(); err != nil {
 		return fmt.Errorf("find this program: %w", err)
 	}

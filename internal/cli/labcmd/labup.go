@@ -77,7 +77,7 @@ Run again it starts what does not run, on the same disks.`,
 	f.BoolVar(&o.bare, "bare", false, "leave the hosts without an agent and start no server, to try how both are installed")
 	f.StringVar(&o.server, "server", "", "URL of a running server to join, as hosts reach it (this machine is 10.0.2.2); needs --token")
 	f.StringVar(&o.token, "token", "", "join token of --server, good for all hosts")
-	f.StringVar(&o.agent, "agent", "", "the static afloat-agent (default: the one beside this program)")
+	f.StringVar(&o.agent, "agent", "", "the afloat-agent program for the guests (default: the one installed with this program)")
 	f.StringVar(&o.pkg, "package", "", "the agent's .deb, for full hosts (default: the one beside this program)")
 	f.StringSliceVar(&o.installed, "install", nil, "further Debian packages that full hosts have from the start: etcd-server,postgresql")
 	f.StringArrayVar(&o.agentFlags, "agent-flag", nil, "flag of afloat-agent run, such as --proven-after=10s; may be given again")
@@ -153,18 +153,18 @@ func makeLab(cmd *cobra.Command, dir string, o labUpOptions) (*lab.Lab, error) {
 	if err != nil {
 		return nil, err
 	}
-	guest, err := cmdutil.Beside("lab-guest", "make build")
+	guest, err := lab.FindGuestHelper()
 	if err != nil {
 		return nil, err
 	}
 	cfg := lab.Config{Hosts: hosts, Guest: guest, Agent: o.agent, Package: o.pkg, Modules: o.modules, Loadable: o.loadable, MemoryMB: o.memory, Open: o.open}
 	if cfg.Agent == "" {
-		if cfg.Agent, err = cmdutil.Beside("afloat-agent", "make build"); err != nil {
+		if cfg.Agent, err = lab.FindAgent(); err != nil {
 			return nil, err
 		}
 	}
 	if cfg.Package == "" && slices.ContainsFunc(kinds, func(k hostKind) bool { return k.tier == tierFull }) {
-		if cfg.Package, err = cmdutil.Beside("afloat-agent.deb", "make packages"); err != nil {
+		if cfg.Package, err = cmdutil.Beside("afloat-agent.deb", "name the agent's package with --package; make packages builds it"); err != nil {
 			return nil, err
 		}
 	}

@@ -1,4 +1,4 @@
-// Command lab-guest runs inside the lab's guests: `lab-guest workload` is the
+// Package guest is the program afloat-lab-guest. It runs inside the lab's guests: `lab-guest workload` is the
 // service behind the load balancer, `lab-guest control` the lab's hands and
 // eyes; busybox init keeps both alive. `lab-guest probe` succeeds where the
 // service answers, and with it the disk and the network work. `lab-guest exercise
@@ -6,7 +6,7 @@
 // verify DEVICE` a disk, of which it looks whether it holds what was written. `lab-guest
 // cut-off N COMMAND...` kills a program before its N-th change of a device or a module.
 // `lab-guest socket FAMILY TYPE PROTOCOL` asks for a socket without rights, `lab-guest chores` times the kernel.
-package main
+package guest
 
 import (
 	"context"
@@ -25,11 +25,13 @@ import (
 	"github.com/afloat-project/afloat/internal/lab/guestwire"
 )
 
-func main() {
-	if err := run(os.Args[1:]); err != nil {
+// Main runs the command that args name and returns the exit code.
+func Main(args []string) int {
+	if err := run(args); err != nil {
 		fmt.Fprintln(os.Stderr, "lab-guest:", err)
-		os.Exit(1)
+		return 1
 	}
+	return 0
 }
 
 func run(args []string) error {
