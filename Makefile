@@ -24,22 +24,49 @@ setup: ## install the Debian packages that are missing (says which)
 .PHONY: build
 build: ## bin/afloat, bin/afloat-agent and the lab's guest helper
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/ ./cmd/...
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o bin/lab-guest ./internal/lab/guest
+	@ln -sf afloat-lab-guest bin/lab-guest # its earlier name, which scripts copy and kept labs refer to
+
+.PHONY: manuals
+manuals:
+	@rm -rf out/afloat out/afloat-agent
+	CGO_ENABLED=0 $(GO) run -trimpath ./tools/man out
+
+PREFIX ?= /usr/local
+
+.PHONY: install
+install: build manuals ## the programs, manual pages and examples, below DESTDIR and PREFIX (default /usr/local)
+	@PREFIX='$(PREFIX)' DESTDIR='$(DESTDIR)' scripts/install
+
+.PHONY: uninstall
+uninstall: ## remove what make install put below the same DESTDIR and PREFIX
+	@PREFIX='$(PREFIX)' DESTDIR='$(DESTDIR)' scripts/install --uninstall
 
 # The number of commits makes the package of a later build replace that of an earlier one.
 PACKAGE_VERSION ?= $(RELEASE)$(if $(BUILD),+$(shell git rev-list --count HEAD 2>/dev/null || echo 0).$(BUILD))
 
 .PHONY: packages
-packages: build ## bin/afloat.deb and bin/afloat-agent.deb, and the same as .rpm
-	@rm -rf out/afloat out/afloat-agent
-	SOURCE_DATE_EPOCH=$$(git log -1 --format=%ct 2>/dev/null || date +%s) $(GO) run ./tools/man out
-	for p in afloat afloat-agent; do for kind in deb rpm; do \
-	  PACKAGE_VERSION='$(subst -,+,$(PACKAGE_VERSION))' $(GO) -C packaging tool nfpm package --config $$p.yaml --packager $$kind --target ../bin/$$p.$$kind || exit 1; done; done
+packages: build manuals ## bin/afloat.deb, bin/afloat-cli.deb and bin/afloat-agent.deb, and the same as .rpm
+	GO='$(GO)' PACKAGE_VERSION='$(PACKAGE_VERSION)' scripts/package afloat afloat-cli afloat-agent
 
 .PHONY: kubernetes
-kubernetes: ## bin/afloat-drain-kubernetes and its Debian package, for nodes of a cluster
+kubernetes: ## bin/afloat-drain-kubernetes and its .deb and .rpm, for nodes of a cluster
 	CGO_ENABLED=0 $(GO) -C cmd/afloat-drain-kubernetes build -trimpath -ldflags '-s -w' -o ../../bin/
-	PACKAGE_VERSION='$(subst -,+,$(PACKAGE_VERSION))' $(GO) -C packaging tool nfpm package --config afloat-drain-kubernetes.yaml --packager deb --target ../bin/afloat-drain-kubernetes.deb
+	GO='$(GO)' PACKAGE_VERSION='$(PACKAGE_VERSION)' scripts/package afloat-drain-kubernetes
+
+RELEASE_ARCHES ?= amd64 arm64
+
+.PHONY: release
+release: BUILD =
+release: ## reproducible packages, archives, SBOMs and SHA256SUMS for RELEASE_ARCHES, in out/release
+	@GO='$(GO)' RELEASE='$(RELEASE)' LDFLAGS='$(LDFLAGS)' ARCHES='$(RELEASE_ARCHES)' scripts/release
+
+.PHONY: test-release
+test-release: ## make release gives the same files in two different folders (five minutes)
+	$(GO) test -count=1 -tags install -timeout 60m -v -run '^TestRelease$$' ./test/install
+
+.PHONY: test-install
+test-install: setup packages kubernetes ## each installation runs the boot test and the demo without root; INSTALL=deb, make, go or packages selects (root, 30 minutes)
+	$(GO) test -count=1 -tags install -timeout 120m -v -run '^TestInstall$$/$(if $(INSTALL),^$(INSTALL)$$)' ./test/install
 
 .PHONY: test-kubernetes
 test-kubernetes: setup kubernetes ## bin/afloat-drain-kubernetes against a real API server, which the test installs with micromamba (two minutes)

@@ -1,6 +1,7 @@
-# The agent's package: `make packages`. Paths are seen from this folder.
+# The agent. scripts/package sets the variables; paths are seen from this folder.
+# Modes are given for every file, so that a package does not depend on the umask of the checkout.
 name: afloat-agent
-arch: amd64
+arch: ${PACKAGE_ARCH}
 platform: linux
 version: ${PACKAGE_VERSION}
 version_schema: none
@@ -8,39 +9,56 @@ section: admin
 priority: optional
 maintainer: The afloat authors <afloat@localhost>
 license: Apache-2.0
+rpm:
+  buildhost: localhost
 description: |
   Keeps the kernel of this host patched.
   The agent loads live patches that a publisher of your choice has signed, when
   its afloat server tells it to, and takes them off again. It does nothing before
   it has joined a server: see afloat-agent join --help.
 contents:
-  - src: ../bin/afloat-agent
+  - src: ${BIN}/afloat-agent
     dst: /usr/bin/afloat-agent
+    expand: true
+    file_info: {mode: 0755}
   - src: ../internal/agent/agentcmd/afloat-agent.service
     dst: /usr/lib/systemd/system/afloat-agent.service
+    file_info: {mode: 0644}
   - src: agent.yaml
     dst: /usr/share/afloat-agent/agent.yaml
+    file_info: {mode: 0644}
   - src: agent.yaml
     dst: /etc/afloat/agent.yaml
     type: config|noreplace
     packager: rpm # Debian's would ask at each upgrade which file to keep: postinst makes it
+    file_info: {mode: 0644}
   - dst: /etc/afloat/publishers.d
     type: dir
+    file_info: {mode: 0755}
   - dst: /var/lib/afloat
     type: dir
-    file_info:
-      mode: 0700
-  - src: ../out/afloat-agent/man/*.1.gz
+    file_info: {mode: 0700}
+  - src: ${MANUALS}/afloat-agent/man/*.1.gz
     dst: /usr/share/man/man1/
-  - src: ../out/afloat-agent/completion/bash
+    expand: true
+    file_info: {mode: 0644}
+  - src: ${MANUALS}/afloat-agent/completion/bash
     dst: /usr/share/bash-completion/completions/afloat-agent
-  - src: ../out/afloat-agent/completion/zsh
+    expand: true
+    file_info: {mode: 0644}
+  - src: ${MANUALS}/afloat-agent/completion/zsh
     dst: /usr/share/zsh/vendor-completions/_afloat-agent
-  - src: examples
-    dst: /usr/share/doc/afloat-agent/examples
-    type: tree
+    expand: true
+    file_info: {mode: 0644}
+  - src: examples/drain.d/*
+    dst: /usr/share/doc/afloat-agent/examples/drain.d/
+    file_info: {mode: 0755}
+  - src: examples/return.d/*
+    dst: /usr/share/doc/afloat-agent/examples/return.d/
+    file_info: {mode: 0755}
   - src: ../LICENSE
     dst: /usr/share/doc/afloat-agent/copyright
+    file_info: {mode: 0644}
 scripts:
   postinstall: agent/postinst
   preremove: agent/prerm

@@ -1,6 +1,7 @@
-# For nodes of a Kubernetes cluster, beside the agent's package: `make kubernetes`. Paths are seen from this folder.
+# The drain hook for Kubernetes nodes. scripts/package sets the variables; paths are seen from this folder.
+# Modes are given for every file, so that a package does not depend on the umask of the checkout.
 name: afloat-drain-kubernetes
-arch: amd64
+arch: ${PACKAGE_ARCH}
 platform: linux
 version: ${PACKAGE_VERSION}
 version_schema: none
@@ -8,19 +9,29 @@ section: admin
 priority: optional
 maintainer: The afloat authors <afloat@localhost>
 license: Apache-2.0
+rpm:
+  buildhost: localhost
 depends:
   - afloat-agent
 description: |
   Moves a node's pods away before afloat reboots it.
   New pods stay away until the node is ready again; disruption budgets are waited for.
 contents:
-  - src: ../bin/afloat-drain-kubernetes
+  - src: ${BIN}/afloat-drain-kubernetes
     dst: /usr/bin/afloat-drain-kubernetes
+    expand: true
+    file_info: {mode: 0755}
   - src: hooks/drain.d/50-kubernetes
     dst: /etc/afloat/drain.d/50-kubernetes
-    type: config
+    type: config|noreplace
+    file_info: {mode: 0755}
   - src: hooks/return.d/50-kubernetes
     dst: /etc/afloat/return.d/50-kubernetes
-    type: config
+    type: config|noreplace
+    file_info: {mode: 0755}
+  - src: kubernetes/rbac.yaml
+    dst: /usr/share/afloat-drain-kubernetes/rbac.yaml
+    file_info: {mode: 0644}
   - src: ../LICENSE
     dst: /usr/share/doc/afloat-drain-kubernetes/copyright
+    file_info: {mode: 0644}

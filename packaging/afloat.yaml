@@ -1,6 +1,7 @@
-# The server and the command line: `make packages`. Paths are seen from this folder.
+# The server and the command line. scripts/package sets the variables; paths are seen from this folder.
+# Modes are given for every file, so that a package does not depend on the umask of the checkout.
 name: afloat
-arch: amd64
+arch: ${PACKAGE_ARCH}
 platform: linux
 version: ${PACKAGE_VERSION}
 version_schema: none
@@ -8,41 +9,76 @@ section: admin
 priority: optional
 maintainer: The afloat authors <afloat@localhost>
 license: Apache-2.0
+rpm:
+  buildhost: localhost
 description: |
   Patches the kernels of a fleet without taking its services down.
   The server that hosts join, and the command that operators type: it builds live
   patches, rolls them out in waves, takes them off again when hosts suffer, and
   plans the reboots that remain.
-recommends:
-  - gcc
-  - make
-suggests:
-  - haproxy
+conflicts: [afloat-cli] # this package has all of its files
+overrides:
+  deb:
+    replaces: [afloat-cli] # not for RPM, where it means Obsoletes and would switch packages at an upgrade
+    recommends: [gcc, make]
+    suggests: [binutils, libc6-dev, bc, flex, bison, perl, python3-minimal, libelf-dev, libssl-dev, zlib1g-dev, xz-utils,
+      qemu-system-x86, busybox-static | busybox, e2fsprogs, haproxy]
+  rpm:
+    recommends: [gcc, make]
+    suggests: [binutils, glibc-devel, bc, flex, bison, perl-interpreter, python3, elfutils-libelf-devel, openssl-devel, zlib-devel, xz, tar,
+      qemu-system-x86-core, busybox, e2fsprogs, haproxy]
 contents:
-  - src: ../bin/afloat
+  - src: ${BIN}/afloat
     dst: /usr/bin/afloat
+    expand: true
+    file_info: {mode: 0755}
+  # What runs in the guests of the boot test and the lab. This copy of the agent is never started on the host.
+  - dst: /usr/libexec/afloat
+    type: dir
+    file_info: {mode: 0755}
+  - src: ${GUEST_BIN}/afloat-lab-guest
+    dst: /usr/libexec/afloat/afloat-lab-guest
+    expand: true
+    file_info: {mode: 0755}
+  - src: ${GUEST_BIN}/afloat-agent
+    dst: /usr/libexec/afloat/afloat-agent
+    expand: true
+    file_info: {mode: 0755}
+  - src: ${MANUALS}/afloat/man/*.1.gz
+    dst: /usr/share/man/man1/
+    expand: true
+    file_info: {mode: 0644}
+  - src: ${MANUALS}/afloat/completion/bash
+    dst: /usr/share/bash-completion/completions/afloat
+    expand: true
+    file_info: {mode: 0644}
+  - src: ${MANUALS}/afloat/completion/zsh
+    dst: /usr/share/zsh/vendor-completions/_afloat
+    expand: true
+    file_info: {mode: 0644}
+  - src: ../examples/*.patch
+    dst: /usr/share/doc/afloat/examples/
+    file_info: {mode: 0644}
   - src: server/afloat.service
     dst: /usr/lib/systemd/system/afloat.service
+    file_info: {mode: 0644}
   - src: server/sysusers.conf
     dst: /usr/lib/sysusers.d/afloat.conf
+    file_info: {mode: 0644}
   - dst: /etc/afloat
     type: dir
+    file_info: {mode: 0755}
   - src: server/server.yaml
     dst: /usr/share/afloat/server.yaml
+    file_info: {mode: 0644}
   - src: server/server.yaml
     dst: /etc/afloat/server.yaml
     type: config|noreplace
     packager: rpm # Debian's would ask at each upgrade which file to keep: postinst makes it
-  - src: ../out/afloat/man/*.1.gz
-    dst: /usr/share/man/man1/
-  - src: ../out/afloat/completion/bash
-    dst: /usr/share/bash-completion/completions/afloat
-  - src: ../out/afloat/completion/zsh
-    dst: /usr/share/zsh/vendor-completions/_afloat
-  - src: ../examples/*.patch
-    dst: /usr/share/doc/afloat/examples/
+    file_info: {mode: 0644}
   - src: ../LICENSE
     dst: /usr/share/doc/afloat/copyright
+    file_info: {mode: 0644}
 scripts:
   postinstall: server/postinst
   preremove: server/prerm

@@ -109,22 +109,10 @@ func startCluster(t *testing.T) *cluster {
 	stopped := make(chan struct{})
 	go func() { defer close(stopped); c.kubelets(t.Context()) }()
 	t.Cleanup(func() { <-stopped })
-	c.kubectl(t, documentedRole(t), "create", "-f", "-")
-	c.kubectl(t, "", "create", "clusterrolebinding", "afloat", "--clusterrole", "afloat", "--user", "afloat")
-	return c
-}
-
-// documentedRole returns a ClusterRole with the rules from the how-to guide.
-func documentedRole(t *testing.T) string {
-	t.Helper()
-	guide, err := os.ReadFile("../../../docs/how-to/take-hosts-out-of-rotation.md")
+	manifest, err := os.ReadFile("../../../packaging/kubernetes/rbac.yaml")
 	check(t, err)
-	_, rest, found := strings.Cut(string(guide), "```yaml\nrules:")
-	if !found {
-		t.Fatal("the guide has no RBAC rules")
-	}
-	rules, _, _ := strings.Cut(rest, "```")
-	return "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {name: afloat}\nrules:" + rules
+	c.kubectl(t, string(manifest), "apply", "-f", "-")
+	return c
 }
 
 func (c *cluster) kubeconfig(user string) string { return filepath.Join(c.dir, user+".kubeconfig") }
@@ -135,7 +123,7 @@ func (c *cluster) writeCredentials(t *testing.T, api string) {
 	check(t, err)
 	check(t, os.WriteFile(filepath.Join(c.dir, "sa.key"), pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)}), 0o600))
 	var tokens strings.Builder
-	for user, identity := range map[string]string{"admin": "admin,1,system:masters", "afloat": "afloat,2", "kubelet": "system:node:" + kubeletNode + ",3,system:nodes"} {
+	for user, identity := range map[string]string{"admin": "admin,1,system:masters", "afloat": "afloat-drain,2", "kubelet": "system:node:" + kubeletNode + ",3,system:nodes"} {
 		token := rand.Text()
 		fmt.Fprintf(&tokens, "%s,%s\n", token, identity)
 		check(t, os.WriteFile(c.kubeconfig(user), fmt.Appendf(nil, `{"apiVersion": "v1", "kind": "Config", "current-context": "c",
