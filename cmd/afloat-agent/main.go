@@ -7,6 +7,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/agentcmd"
+	"github.com/afloat-project/afloat/internal/agent/executor"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/crash"
 	"github.com/afloat-project/afloat/internal/host/exchange"
@@ -23,13 +24,14 @@ func thisHost() (agent.Options, error) {
 	k, err := livepatch.Open()
 	program, unknown := os.Executable()
 	o := agent.Options{
-		Kernel: k, Machine: boot.Machine{}, Crash: crash.Machine{Kmsg: crash.Kmsg{Path: "/dev/kmsg"}}, Boots: boot.OfThisHost(), Checks: probe.OfThisHost(program),
+		Kernel: k, Machine: boot.Machine{}, Crash: crash.Machine{Kmsg: crash.Kmsg{Path: "/dev/kmsg"}}, Checks: probe.OfThisHost(program),
 	}
+	o.Boots = boot.OfThisHost()
 	if units := unit.OfThisHost(); units != nil {
 		o.Units = units
 	}
 	o.Modprobe = &modprobe.Host{Root: "/"}
 	o.Console = netconsole.Sender{Root: "/", Run: boot.Here}
-	o.Modules = func(f agent.Folder) agent.Modules { return exchange.HelperOfThisHost(program, f.Config, f.State) }
+	o.Modules = func(f agent.Folder) executor.Modules { return exchange.HelperOfThisHost(program, f.Config, f.State) }
 	return o, errors.Join(err, unknown)
 }

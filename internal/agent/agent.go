@@ -19,44 +19,23 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/client"
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/disk"
+	"github.com/afloat-project/afloat/internal/agent/executor"
 	"github.com/afloat-project/afloat/internal/host/crash"
-	"github.com/afloat-project/afloat/internal/host/modprobe"
 	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
-
-// CrashSource is where a machine shows faults of its kernel.
-type CrashSource interface {
-	// Follow delivers the kernel log line by line until ctx ends.
-	Follow(ctx context.Context, each func(crash.Line)) error
-	// Tainted are the flags that the kernel has set for what it found in itself.
-	Tainted() (crash.Taint, error)
-	// Left is what a crash of the boot that was up at a time, one before this,
-	// has left behind; nil for nothing.
-	Left(up time.Time) (*crash.Fault, error)
-}
 
 // Options are what an Agent is made of. Kernel, Machine and Log are needed;
 // the rest has a zero value that works.
 type Options struct {
 	Folder
-	Kernel  Kernel
-	Machine Machine
-	Crash   CrashSource // nil: no kernel log
-	// Boots, Units, Modules and Rotation are for ordered actions. Without Boots the agent
-	// refuses to reboot its host, without Units to restart any of its units, without Modules
-	// to exchange any of its modules; without Rotation it is what package drain reads in Config.
-	Boots    Boots
-	Units    Units
-	Modules  func(Folder) Modules
-	Rotation Rotation
-	// Modprobe is where modules are blocked by order; nil: none are.
-	Modprobe *modprobe.Host
-	// Replaceable: the server may have another machine take this one's place. It then leaves
-	// rotation, and waits to be taken away.
-	Replaceable bool
+	executor.Drivers
+	Kernel  executor.Kernel
+	Machine executor.Machine
+	Crash   executor.CrashSource // nil: no kernel log
 	// Checks are asked before and after a reboot; nil: the server has to be reached again.
-	Checks Checks
+	Checks executor.Checks
 	// VerifyWithin is how long after its boot a new kernel may take to prove itself, until
 	// the host goes back to the one before. 10 minutes unless said otherwise.
 	VerifyWithin time.Duration
@@ -70,6 +49,20 @@ type Options struct {
 	Console Console
 	// Metrics is the file for Prometheus's node exporter, "" for none.
 	Metrics string
+}
+
+// Folder names the host's state and configuration directories.
+type Folder = executor.Folder
+
+// Defaults of Folder.
+const (
+	DefaultState  = "/var/lib/afloat"
+	DefaultConfig = "/etc/afloat"
+)
+
+func (o Options) executor(ceiling fleet.Mode) executor.Options {
+	return executor.Options{Folder: o.Folder, Drivers: o.Drivers, Kernel: o.Kernel, Machine: o.Machine, Crash: o.Crash,
+		Checks: o.Checks, VerifyWithin: o.VerifyWithin, Limits: o.Limits.OrDefaults(), Ceiling: ceiling, Log: o.Log}
 }
 
 // Timing is how often the agent does what it does unasked. Zero means default.
@@ -97,7 +90,7 @@ type Agent struct {
 	o        Options
 	id       client.Identity
 	settings Settings
-	host     *host
+	host     *executor.Executor
 	link     *client.Link
 	faults   chan crash.Fault
 
@@ -126,31 +119,21 @@ func New(o Options) (*Agent, error) {
 		return nil, fmt.Errorf("start agent: %w", err)
 	}
 	o.Timing = o.Timing.withDefaults()
-	o.Limits = o.Limits.OrDefaults()
-	a := &Agent{o: o, id: id, settings: settings, host: newHost(o, settings), faults: make(chan crash.Fault), acted: make(chan struct{}, 1), console: make(chan pointed, 1), watch: make(chan struct{}, 1)}
+	a := &Agent{o: o, id: id, settings: settings, faults: make(chan crash.Fault), acted: make(chan struct{}, 1), console: make(chan pointed, 1), watch: make(chan struct{}, 1)}
 	line := client.Options{State: o.State, BundleCache: o.BundleCache, Orders: o.Timing.Orders, Beat: o.Timing.Beat, Ack: o.Timing.Ack, Uptime: o.Machine.Uptime, Log: o.Log}
 	if a.link, err = client.New(line, id); err != nil {
 		return nil, fmt.Errorf("start agent: %w", err)
 	}
-	a.host.fetch = a.link.Bundle
-	a.host.hands.shields.host = o.Modprobe
-	a.host.hands.reached = func() bool { return a.link.Spoken() > 0 }
-	a.host.blind = func() string {
-		if why := a.blind.Load(); why != nil {
-			return *why
-		}
-		return ""
-	}
+	a.host = executor.New(o.executor(settings.Ceiling), &executor.Daemon{
+		Fetch: a.link.Bundle, Reached: func() bool { return a.link.Spoken() > 0 },
+		Blind: func() string {
+			if why := a.blind.Load(); why != nil {
+				return *why
+			}
+			return ""
+		},
+	})
 	return a, nil
-}
-
-func newHost(o Options, s Settings) *host {
-	files := disk.Bundles{Dir: o.bundles(), Publishers: o.publishers()}
-	return &host{
-		kernel: o.Kernel, machine: o.Machine, crash: o.Crash, journal: disk.Journal{Dir: o.State},
-		bundles: files, lists: disk.Withdrawals{Dir: o.withdrawals(), Bundles: files},
-		stop: o.stop(), config: o.Config, ceiling: s.Ceiling, limits: o.Limits, log: o.Log, hands: newHands(o),
-	}
 }
 
 // Run converges until ctx ends. It returns an error only if it cannot even
@@ -172,7 +155,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		a.turn(ctx)
 	}
-	a.host.hands.rest()
+	a.host.Rest()
 	a.end(beyond)
 	return nil
 }
@@ -187,7 +170,7 @@ func (a *Agent) end(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	if err := a.host.markShutdown(ctx); err != nil {
+	if err := a.host.MarkShutdown(ctx); err != nil {
 		a.o.Log.Error("shutdown not marked", "err", err)
 	}
 	a.link.Leave(ctx, going)
@@ -199,7 +182,7 @@ func (a *Agent) begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = a.host.journal.Do(ctx, func(t *disk.Tx) error {
+	err = a.host.Journal.Do(ctx, func(t *disk.Tx) error {
 		if j := t.State(); j.Boot == boot && j.Ended {
 			return t.Append(converge.Record{Kind: converge.RecordResumed, Boot: boot})
 		}
@@ -213,7 +196,7 @@ func (a *Agent) begin(ctx context.Context) error {
 
 // turn takes one step, reports, and waits if there is nothing to do.
 func (a *Agent) turn(ctx context.Context) {
-	action, err := a.host.step(ctx)
+	action, err := a.host.Step(ctx)
 	if ctx.Err() != nil {
 		return
 	}
@@ -222,11 +205,11 @@ func (a *Agent) turn(ctx context.Context) {
 		action = converge.Action{Kind: converge.Wait, Phase: wire.PhaseWaiting, Reason: err.Error()}
 	}
 	a.note(action)
-	a.link.Show(a.host.proof())
+	a.link.Show(a.host.Proof())
 	if action.Phase != "" { // a mere note does not say where the host stands
 		a.publish()
 	}
-	a.host.finish(ctx, action)
+	a.host.Finish(ctx, action)
 	if action.Kind == converge.Perform {
 		select {
 		case a.acted <- struct{}{}:
@@ -243,10 +226,8 @@ func (a *Agent) pause(action converge.Action) time.Duration {
 		return min(a.o.Timing.Look, action.After)
 	case action.Kind == converge.Wait:
 		return a.o.Timing.Look
-	case a.host.trouble != "":
-		return actAgain
 	}
-	return a.host.undone(action)
+	return a.host.Backoff(action)
 }
 
 // note keeps where the host stands, and what it refused.
@@ -301,17 +282,17 @@ func (a *Agent) take(got client.Received) {
 		a.refuse(*converge.RefuseOrder(err.Error()))
 		return
 	}
-	a.host.offered, a.host.signed, a.host.heard = &d, got.Orders.Desired, got.Sent
+	a.host.Offer(d, got.Orders.Desired, got.Sent)
 	a.point(got, d.Epoch)
 	a.watches(got.Orders)
 	a.listed = got.Orders.Modules
 	if got.Orders.Permit == nil {
-		a.host.permit = nil // it was taken back
+		a.host.Permit = nil // it was taken back
 		return
 	}
 	p, err := wire.OpenPermit(a.id.ServerKey, *got.Orders.Permit)
 	if err == nil {
-		a.host.permit, err = converge.Admit(a.host.permit, p, got.Sent)
+		a.host.Permit, err = converge.Admit(a.host.Permit, p, got.Sent)
 	}
 	if err != nil {
 		a.refuse(*converge.RefuseOrder(err.Error()))
@@ -320,7 +301,7 @@ func (a *Agent) take(got client.Received) {
 
 // takeList makes a publisher's list of withdrawals this host's. One that is refused is reported.
 func (a *Agent) takeList(ctx context.Context, file []byte) {
-	switch newer, err := a.host.lists.Take(ctx, &a.host.journal, file); {
+	switch newer, err := a.host.Lists.Take(ctx, &a.host.Journal, file); {
 	case err != nil:
 		a.refuse(*converge.RefuseOrder(err.Error()))
 	case newer:

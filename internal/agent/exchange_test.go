@@ -8,6 +8,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/agent/executor"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -15,7 +16,7 @@ import (
 func ableToExchange(t *testing.T) (*testHost, agenttest.Modules) {
 	h := joined(t, startServer(t), newPublisher(t))
 	modules := agenttest.Modules{Kernel: h.kernel}
-	h.modules = func(agent.Folder) agent.Modules { return modules }
+	h.modules = func(agent.Folder) executor.Modules { return modules }
 	h.start()
 	h.server.wait(h.id, "that it can exchange modules", func(r wire.Report) bool { return slices.Contains(r.Abilities, wire.ActionModule) })
 	h.allow("r1")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/disk"
+	"github.com/afloat-project/afloat/internal/agent/executor"
 	"github.com/afloat-project/afloat/internal/host/crash"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -59,7 +60,7 @@ const taintLags = 100 * time.Millisecond
 // cannot be asked, the log counts.
 func (a *Agent) backed(ctx context.Context, f crash.Fault) bool {
 	for try := range 2 {
-		if try > 0 && sleep(ctx, taintLags) != nil {
+		if try > 0 && executor.Sleep(ctx, taintLags) != nil {
 			return false
 		}
 		flags, err := a.o.Crash.Tainted()
@@ -96,7 +97,7 @@ func (a *Agent) follow(ctx context.Context, lines chan<- crash.Line) {
 	}
 	a.o.Log.Error("kernel log not followed: crash evidence in it goes unseen", "err", err)
 	a.blind.Store(new(err.Error()))
-	_ = sleep(ctx, followAgain) // an error means that ctx has ended, which the caller sees
+	_ = executor.Sleep(ctx, followAgain) // an error means that ctx has ended, which the caller sees
 }
 
 func (a *Agent) fault(ctx context.Context, f crash.Fault) {
@@ -110,7 +111,7 @@ func (a *Agent) fault(ctx context.Context, f crash.Fault) {
 func (a *Agent) crash(ctx context.Context, f crash.Fault) {
 	boot, err := a.o.Machine.Boot()
 	if err == nil {
-		err = a.host.journal.Do(ctx, func(t *disk.Tx) error {
+		err = a.host.Journal.Do(ctx, func(t *disk.Tx) error {
 			j := t.State()
 			if j.Boot != boot {
 				return errors.New("the journal has not seen this boot yet")

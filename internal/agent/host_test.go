@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/agent/executor"
 	"github.com/afloat-project/afloat/internal/host/modprobe"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -28,11 +29,11 @@ type testHost struct {
 	kernel *agenttest.Kernel
 	id     fleet.HostID
 	limits converge.Limits
-	boots  agent.Boots // nil: its agent cannot reboot it
-	units  agent.Units // nil: nor restart its units
+	boots  executor.Boots // nil: its agent cannot reboot it
+	units  executor.Units // nil: nor restart its units
 	// modules are nil where it cannot exchange those either.
 	modprobe *modprobe.Host
-	modules  func(agent.Folder) agent.Modules
+	modules  func(agent.Folder) executor.Modules
 	stop     func()
 }
 
@@ -60,7 +61,8 @@ func joined(t *testing.T, s *testServer, pub publisher) *testHost {
 
 func (h *testHost) options() agent.Options {
 	return agent.Options{
-		Folder: h.folder, Kernel: h.kernel, Machine: h.kernel, Crash: h.kernel, Boots: h.boots, Units: h.units, Modules: h.modules, Modprobe: h.modprobe, Checks: agenttest.Checks{Kernel: h.kernel},
+		Folder: h.folder, Kernel: h.kernel, Machine: h.kernel, Crash: h.kernel, Checks: agenttest.Checks{Kernel: h.kernel},
+		Drivers:      executor.Drivers{Boots: h.boots, Units: h.units, Modules: h.modules, Modprobe: h.modprobe},
 		VerifyWithin: 500 * time.Millisecond, Version: "test", Limits: h.limits,
 		Log:    slog.New(slog.NewTextHandler(h.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})),
 		Timing: agent.Timing{Orders: 2 * time.Second, Beat: 100 * time.Millisecond, Look: 50 * time.Millisecond, Ack: time.Second},

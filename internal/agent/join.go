@@ -42,13 +42,13 @@ func Join(ctx context.Context, o JoinOptions) (client.Identity, error) {
 
 // prepare does what can fail on this host before the token is used up.
 func prepare(o JoinOptions) error {
-	if err := errors.Join(os.MkdirAll(o.State, 0o700), os.MkdirAll(o.publishers(), 0o755)); err != nil {
+	if err := errors.Join(os.MkdirAll(o.State, 0o700), os.MkdirAll(o.Publishers(), 0o755)); err != nil {
 		return err
 	}
 	if o.PublisherKey == "" {
-		keys, err := disk.Bundles{Publishers: o.publishers()}.Keys()
+		keys, err := disk.Bundles{Publishers: o.Publishers()}.Keys()
 		if err == nil && len(keys) == 0 {
-			err = fmt.Errorf("%s has no publisher's key, and none was given", o.publishers())
+			err = fmt.Errorf("%s has no publisher's key, and none was given", o.Publishers())
 		}
 		return err
 	}
@@ -60,5 +60,5 @@ func prepare(o JoinOptions) error {
 	if err != nil {
 		return fmt.Errorf("publisher's key %s: %w", o.PublisherKey, err)
 	}
-	return durable.Write(filepath.Join(o.publishers(), bundle.KeyID(key)+".pub"), data, 0o644)
+	return durable.Write(filepath.Join(o.Publishers(), bundle.KeyID(key)+".pub"), data, 0o644)
 }

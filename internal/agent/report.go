@@ -15,9 +15,9 @@ const crashAge = 7 * 24 * time.Hour
 // publish hands the link what the host is now; it sends it if it has changed.
 func (a *Agent) publish() {
 	a.refusals = slices.DeleteFunc(a.refusals, func(r wire.Refusal) bool { return a.link.Told(r.ID) })
-	o, now := a.host.observe(a.host.journal.State)
-	r := Describe(a.host.journal.State, o, now, a.last)
-	r.Shield = a.host.hands.shields.seen
+	o, now := a.host.Observe(a.host.Journal.State)
+	r := Describe(a.host.Journal.State, o, now, a.last)
+	r.Shield = a.host.Shield()
 	a.refreshModules(r.Shield)
 	if u := a.updates.Load(); u != nil {
 		r.Pending, r.BootS, r.Modules = u.pending, u.boot.Round(time.Second).Seconds(), u.modules

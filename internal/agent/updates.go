@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/agent/executor"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -43,7 +44,7 @@ func (a *Agent) followUpdates(ctx context.Context) {
 		if !a.actedWithin(ctx, again) {
 			continue
 		}
-		if sleep(ctx, bootingAgain) != nil { // the unit that was restarted is up by then
+		if executor.Sleep(ctx, bootingAgain) != nil { // the unit that was restarted is up by then
 			return
 		}
 	}

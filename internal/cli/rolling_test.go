@@ -17,6 +17,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/agent/executor"
 	"github.com/afloat-project/afloat/internal/host/drain/draintest"
 	"github.com/afloat-project/afloat/internal/lab"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -101,7 +102,7 @@ func (b *killBench) rebooting(t *testing.T, balancer *draintest.Balancer, name s
 
 // boot is one boot of the host: its agent runs until it has the machine go down.
 func (h *rebooting) boot(ctx context.Context, t *testing.T) {
-	a, err := agent.New(agent.Options{Folder: h.folder, Kernel: h.kernel, Machine: h.kernel, Crash: h.kernel, Boots: agenttest.Boots{Kernel: h.kernel},
+	a, err := agent.New(agent.Options{Folder: h.folder, Kernel: h.kernel, Machine: h.kernel, Crash: h.kernel, Drivers: executor.Drivers{Boots: agenttest.Boots{Kernel: h.kernel}},
 		Log: slog.New(slog.DiscardHandler), Limits: converge.Limits{Stall: 10 * time.Second, Proven: 500 * time.Millisecond},
 		Timing: agent.Timing{Orders: time.Second, Beat: 500 * time.Millisecond, Look: 50 * time.Millisecond, Ack: time.Second}})
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/agent/executor"
 )
 
 func (c *commands) preflight() *cobra.Command {
@@ -48,7 +48,7 @@ func (c *commands) preflight() *cobra.Command {
 	return cmd
 }
 
-func printPreflight(w io.Writer, p agent.Preflight) error {
+func printPreflight(w io.Writer, p executor.Preflight) error {
 	var lines []string
 	add := func(what string, all []string) {
 		for _, one := range all {

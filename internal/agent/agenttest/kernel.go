@@ -128,7 +128,7 @@ type machine struct {
 	Exchanges exchanges
 }
 
-// Kernel is a pretended kernel and machine: agent.Kernel and agent.Machine.
+// Kernel is a pretended kernel and machine: executor.Kernel and executor.Machine.
 type Kernel struct {
 	dir  string
 	mu   sync.Mutex // guards held

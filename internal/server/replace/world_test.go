@@ -22,6 +22,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/agent/executor"
 	"github.com/afloat-project/afloat/internal/cli"
 	"github.com/afloat-project/afloat/internal/host/drain"
 	"github.com/afloat-project/afloat/internal/host/drain/draintest"
@@ -187,7 +188,7 @@ func (w *world) boot(name string, join provider.Join, service http.HandlerFunc) 
 	if _, err := agent.Join(w.Context(), agent.JoinOptions{Folder: folder, Server: join.Server, Token: join.Token, PublisherKey: filepath.Join(w.dir, "publisher.pub"), Settings: agent.Settings{Name: name, Ceiling: fleet.ModeAct}}); err != nil {
 		return err
 	}
-	daemon, err := agent.New(agent.Options{Folder: folder, Kernel: kernel, Machine: kernel, Replaceable: true, Log: slog.New(slog.DiscardHandler),
+	daemon, err := agent.New(agent.Options{Folder: folder, Kernel: kernel, Machine: kernel, Drivers: executor.Drivers{Replaceable: true}, Log: slog.New(slog.DiscardHandler),
 		Limits: converge.Limits{Stall: 10 * time.Second, Proven: time.Second},
 		Timing: agent.Timing{Orders: time.Second, Beat: time.Second, Look: 50 * time.Millisecond, Ack: 2 * time.Second}})
 	if err != nil {

@@ -1,4 +1,4 @@
-package agent
+package executor
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/drain"
+	"github.com/afloat-project/afloat/internal/host/modprobe"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -49,16 +50,25 @@ type Rotation interface {
 	Halted() ([]string, error)
 }
 
+// Drivers are what ordered actions act through. The agent refuses a kind whose driver is nil.
+type Drivers struct {
+	Boots    Boots
+	Units    Units
+	Modules  func(Folder) Modules
+	Modprobe *modprobe.Host // where modules are blocked
+	// Rotation defaults to what package drain reads in Folder.Config.
+	Rotation Rotation
+	// Replaceable: the server may have another machine take this one's place. It then leaves
+	// rotation, and waits to be taken away.
+	Replaceable bool
+}
+
 // hands carry out ordered actions. What they know of the host is in seen.
 type hands struct {
-	boots    Boots   // nil: this agent cannot reboot its host
-	units    Units   // nil: nor restart its units
-	modules  Modules // nil: nor exchange its modules
-	rotation Rotation
-	checks   Checks      // nil: nothing is looked at
-	reached  func() bool // the server has answered; nil where there is none
-	within   time.Duration
-	gives    bool // way to another machine, by order
+	Drivers
+	modules Modules // what Drivers.Modules has made, or nil
+	checks  Checks  // nil: nothing is looked at
+	within  time.Duration
 
 	seen      handsSeen
 	trials    trials
@@ -104,7 +114,7 @@ func newHands(o Options) hands {
 	if o.VerifyWithin == 0 {
 		o.VerifyWithin = verifyWithin
 	}
-	h := hands{boots: o.Boots, units: o.Units, rotation: o.Rotation, checks: o.Checks, within: o.VerifyWithin, gives: o.Replaceable}
+	h := hands{Drivers: o.Drivers, checks: o.Checks, within: o.VerifyWithin, shields: shields{host: o.Modprobe}}
 	if o.Modules != nil {
 		h.modules = o.Modules(o.Folder)
 	}
@@ -113,7 +123,7 @@ func newHands(o Options) hands {
 
 // lookAround finds out what the host can do, and whether it is in rotation. Where that cannot
 // be told, it is where afloat does not want it, so that nothing follows from it.
-func (h *host) lookAround(ctx context.Context) {
+func (h *Executor) lookAround(ctx context.Context) {
 	now, err := h.machine.Uptime()
 	if s := &h.hands; err != nil || now < s.until {
 		return
@@ -123,32 +133,32 @@ func (h *host) lookAround(ctx context.Context) {
 	if s.probes.Failed != "" && now > h.hands.probed+probeAgain {
 		s.probes = converge.Probes{}
 	}
-	out, by, err := h.hands.rotation.Where(ctx)
+	out, by, err := h.hands.Rotation.Where(ctx)
 	if err != nil {
-		out, by = h.journal.State.Turning == converge.TurningIn, ""
+		out, by = h.Journal.State.Turning == converge.TurningIn, ""
 		s.outLacking = "nobody can say whether the host is in rotation: " + err.Error()
 	}
 	s.out, s.outBy = out, by
 	s.abilities, s.standard = nil, ""
-	if h.hands.units != nil {
+	if h.hands.Units != nil {
 		s.abilities = []wire.Action{wire.ActionRestart}
 	}
-	if h.hands.gives {
+	if h.hands.Replaceable {
 		s.abilities = append(s.abilities, wire.ActionReplace)
 	}
 	h.lookAtModules(ctx)
 	h.lookAtShields()
-	if h.hands.boots != nil {
+	if h.hands.Boots != nil {
 		h.lookAtBoots()
 	}
 }
 
 // lookAtBoots finds out whether the host can be rebooted by order.
-func (h *host) lookAtBoots() {
+func (h *Executor) lookAtBoots() {
 	s := &h.hands.seen
-	err := h.hands.boots.Able()
+	err := h.hands.Boots.Able()
 	if err == nil {
-		s.standard, err = h.hands.boots.Default()
+		s.standard, err = h.hands.Boots.Default()
 	}
 	if err == nil {
 		s.abilities = append(s.abilities, wire.ActionReboot)
@@ -160,7 +170,7 @@ func (h *host) lookAtBoots() {
 }
 
 // handle carries out a step of an ordered action, if a is one.
-func (h *host) handle(ctx context.Context, a converge.Action) {
+func (h *Executor) handle(ctx context.Context, a converge.Action) {
 	var err error
 	s := &h.hands.seen
 	switch a.Kind {
@@ -168,9 +178,9 @@ func (h *host) handle(ctx context.Context, a converge.Action) {
 		h.prepare(ctx, a)
 	case converge.Leave:
 		s.probes, s.ready, h.hands.probing = converge.Probes{}, converge.Ready{}, 0
-		s.outLacking = said(h.hands.rotation.Leave(ctx))
+		s.outLacking = said(h.hands.Rotation.Leave(ctx))
 	case converge.Enter:
-		s.outLacking = said(h.hands.rotation.Enter(ctx))
+		s.outLacking = said(h.hands.Rotation.Enter(ctx))
 	case converge.Probe:
 		h.probe(ctx)
 	case converge.Trial:
@@ -178,7 +188,7 @@ func (h *host) handle(ctx context.Context, a converge.Action) {
 	case converge.Perform:
 		err = h.perform(ctx, a)
 	case converge.Commit:
-		err = h.hands.boots.Keep(ctx, a.Object)
+		err = h.hands.Boots.Keep(ctx, a.Object)
 	default:
 		return
 	}
@@ -197,9 +207,12 @@ func said(err error) string {
 	return err.Error()
 }
 
-// undone says how long to wait before an action is asked for again that is under way.
-func (h *host) undone(a converge.Action) time.Duration {
+// Backoff says how long to wait before an action is asked for again that has failed or is under way.
+func (h *Executor) Backoff(a converge.Action) time.Duration {
 	s := h.hands.seen
+	if h.trouble != "" {
+		return actAgain
+	}
 	if a.Kind == converge.Perform && a.Does == wire.ActionReplace { // the machine is taken away, or the order is
 		return time.Second
 	}
@@ -211,11 +224,11 @@ func (h *host) undone(a converge.Action) time.Duration {
 
 // prepare gets the host ready for an ordered action. That may take minutes, in which the
 // host has to hear of other orders: it goes on beside them, and is asked for again.
-func (h *host) prepare(ctx context.Context, a converge.Action) {
+func (h *Executor) prepare(ctx context.Context, a converge.Action) {
 	if h.hands.preparing == nil {
 		over, out, halted := make(chan converge.Ready, 1), h.hands.seen.out, h.halted(a)
 		h.hands.preparing = over
-		go func() { over <- h.getReady(ctx, a, out, halted) }() // rest waits for it
+		go func() { over <- h.getReady(ctx, a, out, halted) }() // Rest waits for it
 	}
 	soon := time.NewTimer(actAgain)
 	defer soon.Stop()
@@ -227,18 +240,18 @@ func (h *host) prepare(ctx context.Context, a converge.Action) {
 	}
 }
 
-// rest waits for what goes on beside the agent's steps.
-func (h *hands) rest() {
-	if h.trials.running != nil {
-		<-h.trials.running
+// Rest waits for what goes on beside the agent's steps.
+func (h *Executor) Rest() {
+	if h.hands.trials.running != nil {
+		<-h.hands.trials.running
 	}
-	if h.preparing != nil {
-		<-h.preparing
+	if h.hands.preparing != nil {
+		<-h.hands.preparing
 	}
 }
 
 // getReady says what is in the way of an ordered action, once all is done that can be.
-func (h *host) getReady(ctx context.Context, a converge.Action, out, halted bool) converge.Ready {
+func (h *Executor) getReady(ctx context.Context, a converge.Action, out, halted bool) converge.Ready {
 	r := converge.Ready{Nonce: a.Nonce, Out: out}
 	holds := readyHolds
 	var err error
@@ -246,13 +259,13 @@ func (h *host) getReady(ctx context.Context, a converge.Action, out, halted bool
 	case wire.ActionReboot:
 		var running kernel.ID
 		if running, err = h.machine.Kernel(); err == nil {
-			r.Run, err = h.hands.boots.Prepare(ctx, a.Object, running)
+			r.Run, err = h.hands.Boots.Prepare(ctx, a.Object, running)
 		}
 		if err == nil && a.Kexec {
-			err = h.hands.boots.CanKexec()
+			err = h.hands.Boots.CanKexec()
 		}
 	case wire.ActionRestart:
-		r.Run, err = h.hands.units.Find(ctx, a.Object, halted)
+		r.Run, err = h.hands.Units.Find(ctx, a.Object, halted)
 	case wire.ActionModule:
 		err = h.hands.modules.Check(ctx, a.Object)
 	}
@@ -269,9 +282,9 @@ func (h *host) getReady(ctx context.Context, a converge.Action, out, halted bool
 
 // perform carries out an ordered action, and journals what came of it. After a reboot it
 // returns only if that fails, or does not come to an end.
-func (h *host) perform(ctx context.Context, a converge.Action) error {
+func (h *Executor) perform(ctx context.Context, a converge.Action) error {
 	var err error
-	if a.Does == wire.ActionReplace && h.hands.gives {
+	if a.Does == wire.ActionReplace && h.hands.Replaceable {
 		return nil
 	}
 	switch a.Does {
@@ -283,22 +296,22 @@ func (h *host) perform(ctx context.Context, a converge.Action) error {
 		err = h.shield(ctx, a)
 	default:
 		if err = h.reboot(ctx, a); err == nil {
-			return sleep(ctx, goesDown)
+			return Sleep(ctx, goesDown)
 		}
 	}
 	if ctx.Err() != nil || a.Back {
 		return err
 	}
-	return errors.Join(err, h.journal.Do(ctx, func(t *disk.Tx) error {
-		o, now := h.observe(t.State())
+	return errors.Join(err, h.Journal.Do(ctx, func(t *disk.Tx) error {
+		o, now := h.Observe(t.State())
 		r := converge.Acted(a, o, err)
 		r.Uptime = now
 		return t.Append(r)
 	}))
 }
 
-func (h *host) reboot(ctx context.Context, a converge.Action) error {
-	if a.Does != wire.ActionReboot || h.hands.boots == nil {
+func (h *Executor) reboot(ctx context.Context, a converge.Action) error {
+	if a.Does != wire.ActionReboot || h.hands.Boots == nil {
 		return errors.New("this agent is not able to")
 	}
 	running, err := h.machine.Kernel()
@@ -316,12 +329,12 @@ func (h *host) reboot(ctx context.Context, a converge.Action) error {
 	if a.Kexec {
 		next = otherwise // the firmware boots only if the kernel does not come up
 	}
-	if err := h.hands.boots.Once(ctx, next, otherwise); err != nil {
+	if err := h.hands.Boots.Once(ctx, next, otherwise); err != nil {
 		return err
 	}
 	h.log.Info("rebooting", "into", release, "afterwards", otherwise, "kexec", a.Kexec)
 	if a.Kexec {
-		return h.hands.boots.Kexec(ctx, release)
+		return h.hands.Boots.Kexec(ctx, release)
 	}
-	return h.hands.boots.Reboot(ctx)
+	return h.hands.Boots.Reboot(ctx)
 }

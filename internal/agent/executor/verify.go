@@ -1,4 +1,4 @@
-package agent
+package executor
 
 import (
 	"context"
@@ -59,7 +59,7 @@ const (
 )
 
 // remember keeps how the host is, to compare it with after it was disrupted.
-func (h *host) remember(ctx context.Context) error {
+func (h *Executor) remember(ctx context.Context) error {
 	if h.hands.checks == nil {
 		return nil
 	}
@@ -71,11 +71,11 @@ func (h *host) remember(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return durable.Write(filepath.Join(h.journal.Dir, beforeFile), data, 0o600)
+	return durable.Write(filepath.Join(h.Journal.Dir, beforeFile), data, 0o600)
 }
 
 // state is how the host is now, with what its probes say.
-func (h *host) state(ctx context.Context) (probe.State, error) {
+func (h *Executor) state(ctx context.Context) (probe.State, error) {
 	s, err := h.hands.checks.State(ctx)
 	if err == nil {
 		s.Probes, err = h.hands.checks.Probe(ctx, h.config, true)
@@ -84,8 +84,8 @@ func (h *host) state(ctx context.Context) (probe.State, error) {
 }
 
 // remembered is nil if no state was kept.
-func (h *host) remembered() (*probe.State, error) {
-	data, err := os.ReadFile(filepath.Join(h.journal.Dir, beforeFile))
+func (h *Executor) remembered() (*probe.State, error) {
+	data, err := os.ReadFile(filepath.Join(h.Journal.Dir, beforeFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -101,7 +101,7 @@ func (h *host) remembered() (*probe.State, error) {
 
 // probe looks whether the host is fit for use after it was disrupted. What is not may
 // still come; after some time it counts as failed.
-func (h *host) probe(ctx context.Context) {
+func (h *Executor) probe(ctx context.Context) {
 	now, err := h.machine.Uptime()
 	if err != nil {
 		return
@@ -140,8 +140,8 @@ func (h *host) probe(ctx context.Context) {
 }
 
 // disrupted says since when the host, up again by order, has had to be fit for use.
-func (h *host) disrupted() (since time.Duration, acted bool) {
-	j := h.journal.State
+func (h *Executor) disrupted() (since time.Duration, acted bool) {
+	j := h.Journal.State
 	last := j.OrderedAction
 	if last == nil || !last.Done || last.Nonce != j.Desired.Nonce {
 		return 0, false
@@ -154,11 +154,11 @@ func (h *host) disrupted() (since time.Duration, acted bool) {
 
 // unfit is what is wrong with the host, the first kind of it. Its owner's checks come last:
 // they may take long, and need the rest.
-func (h *host) unfit(ctx context.Context, acted bool) []string {
-	if err := h.hands.rotation.Serve(ctx); err != nil {
+func (h *Executor) unfit(ctx context.Context, acted bool) []string {
+	if err := h.hands.Rotation.Serve(ctx); err != nil {
 		return []string{err.Error()}
 	}
-	if h.hands.reached != nil && !h.hands.reached() {
+	if h.daemon != nil && !h.daemon.Reached() {
 		return []string{"the server has not answered"}
 	}
 	if h.hands.checks == nil {
@@ -173,7 +173,7 @@ func (h *host) unfit(ctx context.Context, acted bool) []string {
 }
 
 // worse is what the ordered action has done to the host.
-func (h *host) worse(ctx context.Context) []string {
+func (h *Executor) worse(ctx context.Context) []string {
 	starting, err := h.hands.checks.Starting(ctx)
 	switch {
 	case err != nil:
@@ -196,7 +196,7 @@ func (h *host) worse(ctx context.Context) []string {
 }
 
 // objections are what speaks against an ordered action right now, nil for nothing.
-func (h *host) objections(ctx context.Context, does wire.Action) error {
+func (h *Executor) objections(ctx context.Context, does wire.Action) error {
 	if h.hands.checks == nil {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package agent
+package executor
 
 import (
 	"slices"
@@ -19,7 +19,7 @@ const fileHolds = time.Minute
 
 // builds says which builds of the modules that a live patch is for this host has:
 // what is loaded, and before the live patch is, what would be.
-func (h *host) builds(m *bundle.Manifest, j converge.Journal, o *converge.Observed, now time.Duration) {
+func (h *Executor) builds(m *bundle.Manifest, j converge.Journal, o *converge.Observed, now time.Duration) {
 	if m == nil {
 		return
 	}
@@ -44,7 +44,7 @@ func (h *host) builds(m *bundle.Manifest, j converge.Journal, o *converge.Observ
 	}
 }
 
-func (h *host) fileBuild(name string, now time.Duration) (string, bool, error) {
+func (h *Executor) fileBuild(name string, now time.Duration) (string, bool, error) {
 	if f, ok := h.files[name]; ok && now < f.until {
 		return f.id, f.known, nil
 	}

@@ -1,4 +1,4 @@
-package agent
+package executor
 
 import (
 	"context"
@@ -46,7 +46,7 @@ const (
 )
 
 // try runs the host's probes beside the agent's steps: whatever hangs, the next order is heard.
-func (h *host) try(ctx context.Context, a converge.Action) {
+func (h *Executor) try(ctx context.Context, a converge.Action) {
 	t := &h.hands.trials
 	if t.running == nil {
 		over, run := make(chan trial, 1), trial{of: a.Digest, after: t.seen.Of == a.Digest && t.seen.Before, before: t.before}
@@ -54,7 +54,7 @@ func (h *host) try(ctx context.Context, a converge.Action) {
 			run.after = false
 		}
 		t.running = over
-		go func() { over <- h.tryAll(ctx, run) }() // rest waits for it
+		go func() { over <- h.tryAll(ctx, run) }() // Rest waits for it
 	}
 	soon := time.NewTimer(actAgain)
 	defer soon.Stop()
@@ -71,7 +71,7 @@ func (h *host) try(ctx context.Context, a converge.Action) {
 }
 
 // tryAll counts only what fails twice: probes of the owner's may fail once for any reason.
-func (h *host) tryAll(ctx context.Context, t trial) trial {
+func (h *Executor) tryAll(ctx context.Context, t trial) trial {
 	if !t.after {
 		t.before = h.baseline(ctx)
 		return t
@@ -106,7 +106,7 @@ func (b *baseline) stillSlow(now []probe.Result) string {
 }
 
 // baseline lacks what cannot be found out: that is not held against the live patch.
-func (h *host) baseline(ctx context.Context) (b baseline) {
+func (h *Executor) baseline(ctx context.Context) (b baseline) {
 	var err error
 	if b.probes, err = h.hands.checks.Probe(ctx, h.config, false); err != nil {
 		h.log.Warn("a live patch is loaded without probes", "err", err)
@@ -124,7 +124,7 @@ func (h *host) baseline(ctx context.Context) (b baseline) {
 }
 
 // broken is what worked before and does not now, "" for nothing.
-func (h *host) broken(ctx context.Context, before *baseline) string {
+func (h *Executor) broken(ctx context.Context, before *baseline) string {
 	results, err := h.hands.checks.Probe(ctx, h.config, false)
 	if err != nil && len(before.probes) > 0 {
 		return err.Error()

@@ -1,4 +1,6 @@
-package agent
+// Package executor carries out on the host what package converge decides: it loads and unloads
+// live patches, and performs the ordered actions that kinds.go declares.
+package executor
 
 import (
 	"context"
@@ -52,32 +54,70 @@ type Machine interface {
 	Ordered(up time.Time) (string, error)
 }
 
-// fetcher gets a bundle file by digest; nil where there is no server to ask.
-type fetcher func(ctx context.Context, d bundle.Digest) ([]byte, error)
+// CrashSource is where a machine shows faults of its kernel.
+type CrashSource interface {
+	// Follow delivers the kernel log line by line until ctx ends.
+	Follow(ctx context.Context, each func(crash.Line)) error
+	// Tainted are the flags that the kernel has set for what it found in itself.
+	Tainted() (crash.Taint, error)
+	// Left is what a crash of the boot that was up at a time, one before this,
+	// has left behind; nil for nothing.
+	Left(up time.Time) (*crash.Fault, error)
+}
 
-// host carries out converge's actions, one at a time. Daemon and local
+// Options configure an Executor. agent.Options documents the fields.
+type Options struct {
+	Folder
+	Drivers
+	Kernel       Kernel
+	Machine      Machine
+	Crash        CrashSource
+	Checks       Checks
+	VerifyWithin time.Duration
+	Limits       converge.Limits
+	Ceiling      fleet.Mode
+	Log          *slog.Logger
+}
+
+// Daemon is what only the running agent can provide.
+type Daemon struct {
+	Fetch   func(context.Context, bundle.Digest) ([]byte, error) // gets a bundle file from the server
+	Reached func() bool                                          // the server has answered
+	Blind   func() string                                        // why crash evidence cannot be seen
+}
+
+// New returns the executor of the daemon, or that of an administrator's command if d is nil.
+func New(o Options, d *Daemon) *Executor {
+	files := disk.Bundles{Dir: o.bundles(), Publishers: o.Publishers()}
+	return &Executor{
+		kernel: o.Kernel, machine: o.Machine, crash: o.Crash, Journal: disk.Journal{Dir: o.State},
+		bundles: files, Lists: disk.Withdrawals{Dir: o.withdrawals(), Bundles: files}, daemon: d, byHand: d == nil,
+		stop: o.stop(), config: o.Config, ceiling: o.Ceiling, limits: o.Limits, log: o.Log, hands: newHands(o),
+	}
+}
+
+// Executor carries out converge's actions, one at a time. Daemon and local
 // commands each have their own; the journal's lock keeps them apart.
-type host struct {
+type Executor struct {
 	kernel  Kernel
 	machine Machine
 	crash   CrashSource // nil: nobody looks for crash evidence
-	journal disk.Journal
+	Journal disk.Journal
 	bundles disk.Bundles
-	lists   disk.Withdrawals
+	Lists   disk.Withdrawals
 	stop    string // path of the stop file
 	config  string // folder
 	ceiling fleet.Mode
 	limits  converge.Limits
 	byHand  bool
-	fetch   fetcher
+	daemon  *Daemon // nil for a command
 	log     *slog.Logger
 	hands   hands
 
-	blind   func() string    // why crash evidence cannot be seen; nil where nobody looks for any
 	offered *wire.Desired    // verified, not yet accepted or refused
 	signed  wire.Signed      // offered, as it came
 	behind  bool             // the server's last order was of an epoch before the one accepted
-	permit  *converge.Permit // dies with the process, so with the boot
+	Permit  *converge.Permit // dies with the process, so with the boot
 	heard   time.Duration    // CLOCK_BOOTTIME at which the last orders were asked for, or else the process began
 	looked  map[bundle.Digest]look
 	files   map[string]moduleFile
@@ -96,21 +136,26 @@ const (
 	actAgain     = 500 * time.Millisecond
 )
 
-// step asks converge for the next action and carries out what is short. The
-// rest, fetching and watching, is for finish, without the journal's lock.
-func (h *host) step(ctx context.Context) (converge.Action, error) {
+// Offer hands over a verified order, with the CLOCK_BOOTTIME at which it was asked for.
+func (h *Executor) Offer(d wire.Desired, signed wire.Signed, asked time.Duration) {
+	h.offered, h.signed, h.heard = &d, signed, asked
+}
+
+// Step asks converge for the next action and carries out what is short. The
+// rest, fetching and watching, is for Finish, without the journal's lock.
+func (h *Executor) Step(ctx context.Context) (converge.Action, error) {
 	h.lookAround(ctx)
 	var a converge.Action
-	err := h.journal.Do(ctx, func(t *disk.Tx) error {
-		o, now := h.observe(t.State())
+	err := h.Journal.Do(ctx, func(t *disk.Tx) error {
+		o, now := h.Observe(t.State())
 		a = converge.Next(h.offered, t.State(), o, now)
 		return h.act(t, a)
 	})
 	return a, err
 }
 
-// finish carries out the part of an action that takes long.
-func (h *host) finish(ctx context.Context, a converge.Action) {
+// Finish carries out the part of an action that takes long.
+func (h *Executor) Finish(ctx context.Context, a converge.Action) {
 	switch a.Kind {
 	case converge.Fetch:
 		h.fetchBundle(ctx, a.Digest)
@@ -121,11 +166,11 @@ func (h *host) finish(ctx context.Context, a converge.Action) {
 	}
 }
 
-// observe reads the host. What cannot be read becomes a Problem, which holds everything.
-func (h *host) observe(j converge.Journal) (converge.Observed, time.Duration) {
-	o := converge.Observed{Ceiling: h.ceiling, ByHand: h.byHand, Limits: h.limits, Permit: h.permit, Heard: h.heard}
-	if h.blind != nil {
-		o.Blind = h.blind()
+// Observe reads the host. What cannot be read becomes a Problem, which holds everything.
+func (h *Executor) Observe(j converge.Journal) (converge.Observed, time.Duration) {
+	o := converge.Observed{Ceiling: h.ceiling, ByHand: h.byHand, Limits: h.limits, Permit: h.Permit, Heard: h.heard}
+	if h.daemon != nil {
+		o.Blind = h.daemon.Blind()
 	}
 	h.hands.seen.into(&o)
 	if h.hands.checks != nil {
@@ -170,8 +215,8 @@ func (h *host) observe(j converge.Journal) (converge.Observed, time.Duration) {
 // listed adds to what was observed the bundles that matter, and what the
 // publishers say of them. While that cannot be read none is loaded; what is
 // loaded may still come off.
-func (h *host) listed(j converge.Journal, o *converge.Observed, now time.Duration) {
-	lists, err := h.lists.Read(j, now)
+func (h *Executor) listed(j converge.Journal, o *converge.Observed, now time.Duration) {
+	lists, err := h.Lists.Read(j, now)
 	for _, l := range lists {
 		if least := l.LeastFor(o.Kernel.BuildID); least.After(o.Least) {
 			o.Least = least
@@ -198,9 +243,9 @@ func (h *host) listed(j converge.Journal, o *converge.Observed, now time.Duratio
 
 // before finds out how the boot ended that the journal is in. What cannot be
 // read is no evidence: it excuses nobody and blames nobody.
-func (h *host) before() converge.Before {
+func (h *Executor) before() converge.Before {
 	var out converge.Before
-	up, err := disk.LastWrite(h.journal.Dir)
+	up, err := disk.LastWrite(h.Journal.Dir)
 	if err == nil {
 		out.Ordered, err = h.machine.Ordered(up)
 	}
@@ -224,7 +269,7 @@ func read[T any](into *T, from func() (T, error)) error {
 	return err
 }
 
-func (h *host) patches() ([]converge.Patch, error) {
+func (h *Executor) patches() ([]converge.Patch, error) {
 	patches, err := h.kernel.Patches()
 	if err != nil {
 		return nil, err
@@ -236,7 +281,7 @@ func (h *host) patches() ([]converge.Patch, error) {
 	return out, nil
 }
 
-func (h *host) tasks(patches []converge.Patch) ([]converge.Task, error) {
+func (h *Executor) tasks(patches []converge.Patch) ([]converge.Task, error) {
 	var out []converge.Task
 	for _, p := range patches {
 		if !p.Transition {
@@ -254,7 +299,7 @@ func (h *host) tasks(patches []converge.Patch) ([]converge.Task, error) {
 }
 
 // stopped says whether the owner halts the agent. Doubt counts as yes (law 3).
-func (h *host) stopped() (bool, error) {
+func (h *Executor) stopped() (bool, error) {
 	_, err := os.Lstat(h.stop)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -263,7 +308,7 @@ func (h *host) stopped() (bool, error) {
 }
 
 // look says what the local disk has for a digest.
-func (h *host) look(d bundle.Digest, now time.Duration) converge.Bundle {
+func (h *Executor) look(d bundle.Digest, now time.Duration) converge.Bundle {
 	if l, ok := h.looked[d]; ok && (l.until == 0 || now < l.until) {
 		return l.Bundle
 	}
@@ -277,7 +322,7 @@ func (h *host) look(d bundle.Digest, now time.Duration) converge.Bundle {
 // absent says that the disk does not have a bundle, or no longer whole.
 func absent(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, disk.ErrOther) }
 
-func (h *host) saw(d bundle.Digest, b *bundle.Bundle, err error, now time.Duration) converge.Bundle {
+func (h *Executor) saw(d bundle.Digest, b *bundle.Bundle, err error, now time.Duration) converge.Bundle {
 	var l look
 	switch {
 	case err == nil:
@@ -296,7 +341,7 @@ func (h *host) saw(d bundle.Digest, b *bundle.Bundle, err error, now time.Durati
 
 // act carries out what is short. An act that fails is not an error of step:
 // the next observation shows where that left the host.
-func (h *host) act(t *disk.Tx, a converge.Action) error {
+func (h *Executor) act(t *disk.Tx, a converge.Action) error {
 	h.trouble = ""
 	switch {
 	case a.Kind == converge.Refuse:
@@ -336,27 +381,27 @@ const maxProof = 16 << 10
 
 // accept keeps the order that carries a new epoch as it was signed: a server that
 // was restored from a backup believes its own signature, and no host.
-func (h *host) accept(j converge.Journal, r *converge.Record) {
+func (h *Executor) accept(j converge.Journal, r *converge.Record) {
 	h.behind = false
 	if r.Desired.Epoch != j.Epoch && len(h.signed.Payload) <= maxProof {
 		r.Proof = new(h.signed)
 	}
-	if h.permit != nil && r.Desired.Epoch < h.permit.Epoch { // the epochs began anew
-		h.permit = nil
+	if h.Permit != nil && r.Desired.Epoch < h.Permit.Epoch { // the epochs began anew
+		h.Permit = nil
 	}
 }
 
-// proof is what the server is to be shown, nil for nothing.
-func (h *host) proof() *wire.Signed {
+// Proof is what the server is to be shown, nil for nothing.
+func (h *Executor) Proof() *wire.Signed {
 	if !h.behind {
 		return nil
 	}
-	return h.journal.State.Proof
+	return h.Journal.State.Proof
 }
 
 // load is the one place that puts code into the kernel. The file is read and
 // verified again, so that what is loaded is what was signed.
-func (h *host) load(t *disk.Tx, a converge.Action) error {
+func (h *Executor) load(t *disk.Tx, a converge.Action) error {
 	r := converge.Record{Kind: converge.RecordFailed, Boot: a.Record.Boot, Order: a.Record.Order, Digest: a.Digest, Module: a.Module}
 	b, err := h.bundles.Get(a.Digest)
 	var module []byte
@@ -379,17 +424,17 @@ func (h *host) load(t *disk.Tx, a converge.Action) error {
 	return t.Append(r)
 }
 
-func (h *host) fetchBundle(ctx context.Context, d bundle.Digest) {
+func (h *Executor) fetchBundle(ctx context.Context, d bundle.Digest) {
 	now, err := h.machine.Uptime()
 	if err != nil {
 		h.trouble = err.Error()
 		return
 	}
-	if h.fetch == nil {
+	if h.daemon == nil {
 		h.saw(d, nil, errors.New("no server to fetch it from"), now)
 		return
 	}
-	file, err := h.fetch(ctx, d)
+	file, err := h.daemon.Fetch(ctx, d)
 	if err == nil {
 		var b *bundle.Bundle
 		b, err = h.bundles.Put(d, file)
@@ -402,13 +447,13 @@ func (h *host) fetchBundle(ctx context.Context, d bundle.Digest) {
 		return
 	}
 	h.log.Info("bundle fetched", "bundle", d.Short(), "bytes", len(file))
-	if err := h.journal.Do(ctx, func(t *disk.Tx) error { return h.tidy(t.State(), d) }); err != nil {
+	if err := h.Journal.Do(ctx, func(t *disk.Tx) error { return h.tidy(t.State(), d) }); err != nil {
 		h.log.Warn("bundles not tidied", "err", err)
 	}
 }
 
 // tidy keeps the bundle that is coming, what the host runs and what it ran before.
-func (h *host) tidy(j converge.Journal, coming bundle.Digest) error {
+func (h *Executor) tidy(j converge.Journal, coming bundle.Digest) error {
 	_, target := j.Target()
 	keep := []bundle.Digest{coming, target}
 	if j.Kept != nil {
@@ -433,7 +478,7 @@ const watchFor = time.Second
 
 // watch returns when the transition ends, or after a while, or when ctx ends;
 // the next step looks for itself.
-func (h *host) watch(ctx context.Context, a converge.Action) {
+func (h *Executor) watch(ctx context.Context, a converge.Action) {
 	ctx, cancel := context.WithTimeout(ctx, min(a.After, watchFor))
 	defer cancel()
 	if _, err := h.kernel.Settle(ctx, a.Module); err != nil && !errors.Is(err, fs.ErrNotExist) && ctx.Err() == nil {
@@ -443,25 +488,23 @@ func (h *host) watch(ctx context.Context, a converge.Action) {
 
 // settle steps until there is nothing to do but wait, and returns that.
 // progress is called with each action, if it is not nil.
-func (h *host) settle(ctx context.Context, progress func(converge.Action)) (converge.Action, error) {
+func (h *Executor) settle(ctx context.Context, progress func(converge.Action)) (converge.Action, error) {
 	for {
-		a, err := h.step(ctx)
+		a, err := h.Step(ctx)
 		if err != nil || ctx.Err() != nil {
 			return a, errors.Join(err, context.Cause(ctx))
 		}
 		if progress != nil {
 			progress(a)
 		}
-		h.finish(ctx, a)
+		h.Finish(ctx, a)
 		switch {
 		case a.Kind == converge.Wait && a.After == 0, a.Kind == converge.Wait && a.After > 2*time.Second:
 			return a, nil
 		case a.Kind == converge.Wait:
-			err = sleep(ctx, a.After)
-		case h.undone(a) > 0:
-			err = sleep(ctx, h.undone(a))
-		case h.trouble != "":
-			err = sleep(ctx, actAgain)
+			err = Sleep(ctx, a.After)
+		case h.Backoff(a) > 0:
+			err = Sleep(ctx, h.Backoff(a))
 		}
 		if err != nil {
 			return a, err
@@ -469,7 +512,8 @@ func (h *host) settle(ctx context.Context, progress func(converge.Action)) (conv
 	}
 }
 
-func sleep(ctx context.Context, d time.Duration) error {
+// Sleep waits for d, or returns the cause if ctx ends first.
+func Sleep(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
@@ -482,18 +526,12 @@ func sleep(ctx context.Context, d time.Duration) error {
 
 // Folder is where a host keeps what is its own, and where its owner configures it.
 type Folder struct {
-	State  string // DefaultState unless said otherwise
-	Config string // DefaultConfig unless said otherwise
+	State  string // journal, identity and bundles
+	Config string // settings, publishers' keys and the stop file
 }
 
-// Defaults of Folder.
-const (
-	DefaultState  = "/var/lib/afloat"
-	DefaultConfig = "/etc/afloat"
-)
-
 func (f Folder) stop() string       { return filepath.Join(f.Config, "stop") }
-func (f Folder) publishers() string { return filepath.Join(f.Config, "publishers.d") }
+func (f Folder) Publishers() string { return filepath.Join(f.Config, "publishers.d") }
 func (f Folder) bundles() string    { return filepath.Join(f.State, "bundles") }
 
 func (f Folder) withdrawals() string { return filepath.Join(f.State, "withdrawals") }

@@ -1,4 +1,4 @@
-package agent
+package executor
 
 import (
 	"context"
@@ -23,7 +23,7 @@ type Modules interface {
 
 // lookAtModules finds out what can be exchanged, and ends what an agent before this one
 // has left: devices whose I/O waits.
-func (h *host) lookAtModules(ctx context.Context) {
+func (h *Executor) lookAtModules(ctx context.Context) {
 	s := &h.hands.seen
 	if s.hot = nil; h.hands.modules == nil {
 		return
@@ -36,7 +36,7 @@ func (h *host) lookAtModules(ctx context.Context) {
 	}
 }
 
-func (h *host) exchange(ctx context.Context, a converge.Action) error {
+func (h *Executor) exchange(ctx context.Context, a converge.Action) error {
 	if h.hands.modules == nil {
 		return errors.New("this agent is not able to")
 	}

@@ -1,4 +1,4 @@
-package agent
+package executor
 
 import (
 	"context"
@@ -24,11 +24,11 @@ type Units interface {
 
 // restart ends the run of a unit that the order was journalled with. If it has ended, the
 // agent died before it could write that down, or the unit has by itself: either way it runs anew.
-func (h *host) restart(ctx context.Context, a converge.Action) error {
-	if h.hands.units == nil {
+func (h *Executor) restart(ctx context.Context, a converge.Action) error {
+	if h.hands.Units == nil {
 		return errors.New("this agent is not able to")
 	}
-	run, err := h.hands.units.Find(ctx, a.Object, h.halted(a))
+	run, err := h.hands.Units.Find(ctx, a.Object, h.halted(a))
 	if run != "" && run != a.Run {
 		return nil
 	}
@@ -40,27 +40,27 @@ func (h *host) restart(ctx context.Context, a converge.Action) error {
 	}
 	h.hands.seen.probes, h.hands.probing = converge.Probes{}, 0
 	h.log.Info("restarting", "unit", a.Object)
-	return h.hands.units.Restart(ctx, a.Object)
+	return h.hands.Units.Restart(ctx, a.Object)
 }
 
 // halted says whether afloat has stopped a unit, to take the host out of rotation.
-func (h *host) halted(a converge.Action) bool {
+func (h *Executor) halted(a converge.Action) bool {
 	if a.Does != wire.ActionRestart {
 		return false
 	}
-	names, err := h.hands.rotation.Halted()
+	names, err := h.hands.Rotation.Halted()
 	return err == nil && slices.Contains(names, a.Object)
 }
 
 // unitBack is nil if the last ordered action has restarted no unit, or one that came back.
 // Until then the host stays out of rotation, whatever is ordered now.
-func (h *host) unitBack(ctx context.Context) error {
-	j := h.journal.State
+func (h *Executor) unitBack(ctx context.Context) error {
+	j := h.Journal.State
 	last := j.OrderedAction
-	if last == nil || last.Action != wire.ActionRestart || !last.Done || last.Nonce == j.LastSatisfied || h.hands.units == nil {
+	if last == nil || last.Action != wire.ActionRestart || !last.Done || last.Nonce == j.LastSatisfied || h.hands.Units == nil {
 		return nil
 	}
-	return h.hands.units.Back(ctx, last.Object, last.Run)
+	return h.hands.Units.Back(ctx, last.Object, last.Run)
 }
 
 // gone says that waiting does not help.

@@ -1,4 +1,4 @@
-package agent
+package executor
 
 import (
 	"context"
@@ -18,12 +18,12 @@ type Preflight struct {
 }
 
 // Preflight looks at the host and changes nothing.
-func (l *Local) Preflight(ctx context.Context) (Preflight, error) {
-	hands := l.host.hands
-	if hands.boots == nil || hands.checks == nil {
+func (h *Executor) Preflight(ctx context.Context) (Preflight, error) {
+	hands := h.hands
+	if hands.Boots == nil || hands.checks == nil {
 		return Preflight{}, errors.New("this agent has no way to reboot its host")
 	}
-	lost, err := hands.checks.Losses(ctx, l.host.config)
+	lost, err := hands.checks.Losses(ctx, h.config)
 	if err != nil {
 		return Preflight{}, err
 	}
@@ -33,9 +33,9 @@ func (l *Local) Preflight(ctx context.Context) (Preflight, error) {
 	}
 	lost.Light = append(lost.Light, hands.checks.Changes(ctx)...)
 	p := Preflight{
-		Stale: stale, Objections: hands.checks.Objections(ctx, l.host.config), Losses: lost, Wrong: hands.checks.Checks(ctx, l.host.config),
+		Stale: stale, Objections: hands.checks.Objections(ctx, h.config), Losses: lost, Wrong: hands.checks.Checks(ctx, h.config),
 	}
-	if err := hands.boots.Able(); err != nil {
+	if err := hands.Boots.Able(); err != nil {
 		p.Unable = err.Error()
 	}
 	return p, nil

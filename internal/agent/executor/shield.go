@@ -1,4 +1,4 @@
-package agent
+package executor
 
 import (
 	"context"
@@ -33,6 +33,9 @@ const (
 	// shieldsHold is how long the kernel's modules are taken to stay, and a history without news unsaved.
 	shieldsHold = time.Hour
 )
+
+// Shield returns what the host reports about its blocks, nil if that is not known.
+func (h *Executor) Shield() *wire.Shield { return h.hands.shields.seen }
 
 // look notes which modules are loaded, and returns what blocks go by.
 func (s *shields) look(state string, o converge.Observed, now time.Duration) (shield.Host, error) {
@@ -77,17 +80,17 @@ func (s *shields) note(file, boot string, now time.Duration, loaded []string) er
 }
 
 // changeRules brings the blocks up to date, with an order if there is one.
-func (h *host) changeRules(order *shield.Order) error {
-	s, j := &h.hands.shields, h.journal.State
+func (h *Executor) changeRules(order *shield.Order) error {
+	s, j := &h.hands.shields, h.Journal.State
 	s.seen = nil
-	o, now := h.observe(j)
-	on, blind := s.look(h.journal.Dir, o, now)
+	o, now := h.Observe(j)
+	on, blind := s.look(h.Journal.Dir, o, now)
 	var gone []string
 	on.Fixed, gone = converge.Lifted(j, o)
 	if blind != nil {
-		return s.liftBlindly(h.journal.Dir, order, blind)
+		return s.liftBlindly(h.Journal.Dir, order, blind)
 	}
-	rules, err := s.host.Change(h.journal.Dir, func(r shield.Rules) (_ shield.Rules, err error) {
+	rules, err := s.host.Change(h.Journal.Dir, func(r shield.Rules) (_ shield.Rules, err error) {
 		switch on.Overruled, err = s.overruled(r, order); {
 		case err != nil:
 			return r, err
@@ -99,7 +102,7 @@ func (h *host) changeRules(order *shield.Order) error {
 		return r.Without(gone...).Settle(on), nil
 	})
 	if err != nil {
-		return s.liftBlindly(h.journal.Dir, order, err)
+		return s.liftBlindly(h.Journal.Dir, order, err)
 	}
 	s.seen = wire.NewShield(on.Usage, rules)
 	return nil
@@ -128,7 +131,7 @@ func (s *shields) overruled(r shield.Rules, order *shield.Order) ([]string, erro
 }
 
 // lookAtShields keeps the blocks as they should be, and finds out whether more can be ordered.
-func (h *host) lookAtShields() {
+func (h *Executor) lookAtShields() {
 	s := &h.hands.shields
 	if s.host == nil {
 		return
@@ -143,7 +146,7 @@ func (h *host) lookAtShields() {
 }
 
 // shield carries out an order to block modules, by what this host itself knows of them.
-func (h *host) shield(ctx context.Context, a converge.Action) error {
+func (h *Executor) shield(ctx context.Context, a converge.Action) error {
 	if h.hands.shields.host == nil {
 		return errors.New("this agent is not able to")
 	}

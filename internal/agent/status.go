@@ -1,0 +1,56 @@
+package agent
+
+import (
+	"context"
+	"errors"
+
+	"github.com/afloat-project/afloat/internal/agent/client"
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/agent/disk"
+	"github.com/afloat-project/afloat/internal/agent/executor"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// Local is the host's owner at the machine. It needs no server, no identity
+// and no daemon; with a daemon running, the two take turns.
+type Local struct{ *executor.Executor }
+
+// NewLocal opens the host. Of o only Folder, Kernel, Machine, Log and Limits count.
+func NewLocal(o Options) *Local {
+	o.Modprobe = nil // only the daemon changes the blocks
+	return &Local{executor.New(o.executor(fleet.ModeAct), nil)}
+}
+
+// Status is what the host is, from journal and kernel alone.
+type Status struct {
+	Report  wire.Report      `json:"report"`
+	Journal converge.Journal `json:"journal"`
+	Foreign []string         `json:"foreign,omitempty"`
+	Server  string           `json:"server,omitempty"`
+	Problem string           `json:"problem,omitempty"`
+}
+
+// Status changes nothing.
+func (l *Local) Status(ctx context.Context, f Folder) (Status, error) {
+	j, err := disk.ReadJournal(f.State)
+	if err != nil {
+		return Status{}, err
+	}
+	s, err := loadSettings(f.Config)
+	if err != nil {
+		return Status{}, err
+	}
+	o, now, next := l.Inspect(ctx, j, s.Ceiling)
+	st := Status{Journal: j, Foreign: j.Foreign(o.Patches), Problem: o.Problem}
+	st.Report = Describe(j, o, now, next)
+	st.Report.Name, st.Report.Labels = s.hostname(), s.Labels
+	id, err := client.LoadIdentity(f.State)
+	switch {
+	case err == nil:
+		st.Server, st.Report.Host = id.Server, id.Host
+	case !errors.Is(err, client.ErrNotJoined):
+		return Status{}, err
+	}
+	return st, nil
+}
