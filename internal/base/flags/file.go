@@ -43,22 +43,23 @@ func read(data []byte, set *pflag.FlagSet) (first error) {
 	given := map[string]bool{}
 	set.Visit(func(f *pflag.Flag) { given[f.Name] = true })
 	for _, f := range root.Fields {
-		if err := one(set, f.Key, f.Value, given); err != nil && first == nil {
+		if given[f.Key] {
+			continue
+		}
+		if err := Set(set, f.Key, f.Value); err != nil && first == nil {
 			first = fmt.Errorf("%d: %w", f.Line, Explain(err))
 		}
 	}
 	return first
 }
 
-func one(set *pflag.FlagSet, name string, value *syntax.Node, given map[string]bool) error {
+// Set gives a flag its value from a settings file.
+func Set(set *pflag.FlagSet, name string, value *syntax.Node) error {
 	f := set.Lookup(name)
 	if f == nil || f.Hidden || name == "help" {
 		var known []string
 		set.VisitAll(func(f *pflag.Flag) { known = append(known, f.Name) })
 		return errors.New(strings.TrimSuffix("there is no setting "+name+": "+cmp.Or(nearest.DidYouMean(name, known), "--help lists the flags, which are the settings"), ": "))
-	}
-	if given[name] {
-		return nil
 	}
 	values, err := texts(value)
 	if err != nil {

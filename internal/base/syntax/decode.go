@@ -77,16 +77,24 @@ func decode(n *Node, v reflect.Value) error {
 	case n.Kind == Null:
 		return nil
 	case kind == reflect.Struct:
-		return decodeStruct(n, v)
+		return n.EachField(fieldReaders(v))
 	case kind == reflect.Map:
 		return decodeMap(n, v)
 	}
+	v.Set(reflect.MakeSlice(v.Type(), 0, len(n.Items)))
+	return n.EachItem(func(item *Node) error {
+		v.SetLen(v.Len() + 1)
+		return decode(item, v.Index(v.Len()-1))
+	})
+}
+
+// EachItem calls read for each item of a list.
+func (n *Node) EachItem(read func(*Node) error) error {
 	if err := n.Want(List); err != nil {
 		return err
 	}
-	v.Set(reflect.MakeSlice(v.Type(), len(n.Items), len(n.Items)))
-	for i, item := range n.Items {
-		if err := decode(item, v.Index(i)); err != nil {
+	for _, item := range n.Items {
+		if err := read(item); err != nil {
 			return err
 		}
 	}
@@ -108,37 +116,38 @@ func decodeMap(n *Node, v reflect.Value) error {
 	return nil
 }
 
-func decodeStruct(n *Node, v reflect.Value) error {
+// EachField calls the reader of each field of a mapping. A field without a reader is an error.
+func (n *Node) EachField(readers map[string]func(*Node) error) error {
 	if err := n.Want(Mapping); err != nil {
 		return err
 	}
-	fields := map[string]reflect.Value{}
-	collectFields(v, fields)
 	for _, f := range n.Fields {
-		into, known := fields[f.Key]
+		read, known := readers[f.Key]
 		if !known {
 			hint := f.CommaHint()
 			if hint == "" {
-				hint = nearest.DidYouMean(f.Key, slices.Sorted(maps.Keys(fields)))
+				hint = nearest.DidYouMean(f.Key, slices.Sorted(maps.Keys(readers)))
 			}
 			return &UnknownFieldError{Field: f, Hint: hint}
 		}
-		if err := decode(f.Value, into); err != nil {
+		if err := read(f.Value); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func collectFields(v reflect.Value, fields map[string]reflect.Value) {
+func fieldReaders(v reflect.Value) map[string]func(*Node) error {
+	readers := map[string]func(*Node) error{}
 	for i := range v.NumField() {
 		switch name, option, _ := strings.Cut(v.Type().Field(i).Tag.Get("yaml"), ","); {
 		case option == "inline":
-			collectFields(v.Field(i), fields)
+			maps.Copy(readers, fieldReaders(v.Field(i)))
 		case name != "":
-			fields[name] = v.Field(i)
+			readers[name] = func(n *Node) error { return decode(n, v.Field(i)) }
 		}
 	}
+	return readers
 }
 
 // thousands matches a number whose dot may be a decimal point or a thousands separator.

@@ -1,7 +1,6 @@
 package drain
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,9 +10,10 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/syntax"
 )
 
-// ConfigFile is the name of the file in which a host's owner says what sends work to it.
+// ConfigFile holds the configuration of a host whose agent.yaml has no rotation section.
 const ConfigFile = "rotation.json"
 
 // Config is what sends work to a host, and what does that work.
@@ -43,59 +43,57 @@ var (
 	unitPattern   = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9:_.@\\-]{0,200}\.(service|timer|socket|target|path|slice)$`)
 )
 
-// readConfig reads a host's configuration. Without a file nothing is configured.
-func readConfig(path string) (Config, error) {
-	c := Config{HookLimit: defaultHookLimit}
+// ReadConfig reads a host's configuration. Without a file nothing is configured.
+func ReadConfig(path string) (Config, error) {
 	data, err := input.Text(path, maxConfig)
 	if errors.Is(err, fs.ErrNotExist) {
-		return c, nil
+		return Config{HookLimit: defaultHookLimit}, nil
 	}
 	if err != nil {
-		return c, fmt.Errorf("read what sends work here: %w", err)
+		return Config{}, fmt.Errorf("read what sends work here: %w", err)
 	}
 	return parseConfig(path, data)
 }
 
-// parseConfig reads the text of a configuration. Its errors are *Error.
-func parseConfig(path string, data []byte) (Config, error) {
-	c := Config{HookLimit: defaultHookLimit}
-	err := misplace(0, "is larger than %d bytes", maxConfig)
-	if len(data) <= maxConfig {
-		err = c.read(data)
+// parseConfig reads the text of a configuration. Its errors wrap *syntax.Error.
+func parseConfig(path string, data []byte) (c Config, err error) {
+	if err := syntax.Unmarshal(data, &c); err != nil {
+		return Config{}, fmt.Errorf("%s: %w", path, err)
 	}
-	if m, ok := errors.AsType[*misplaced](err); ok {
-		before := data[:min(m.at, len(data))]
-		line := bytes.Count(before, []byte("\n"))
-		return Config{}, &Error{File: path, Line: line + 1, Column: len(before) - bytes.LastIndexByte(before, '\n'), Msg: m.msg}
-	}
-	return c, err
+	return c, nil
 }
 
-func (c *Config) read(data []byte) error {
-	v, err := read(data)
-	if err != nil {
-		return err
-	}
-	return v.each(map[string]func(value) error{
-		"haproxy":       func(v value) error { return v.elements(c.readProxy) },
-		"units":         func(v value) error { return v.elements(c.readUnit) },
+// UnmarshalNode implements syntax.Unmarshaler.
+func (c *Config) UnmarshalNode(n *syntax.Node) error {
+	*c = Config{HookLimit: defaultHookLimit}
+	return n.EachField(map[string]func(*syntax.Node) error{
+		"haproxy":       func(v *syntax.Node) error { return v.EachItem(c.readProxy) },
+		"units":         func(v *syntax.Node) error { return v.EachItem(c.readUnit) },
 		"provider":      c.readProvider,
-		"hook_limit":    func(v value) error { return readLimit(v, &c.HookLimit) },
-		"session_limit": func(v value) error { return readLimit(v, &c.SessionLimit) },
+		"hook_limit":    func(v *syntax.Node) error { return readLimit(v, &c.HookLimit) },
+		"session_limit": func(v *syntax.Node) error { return readLimit(v, &c.SessionLimit) },
 	})
 }
 
-func (c *Config) readProxy(v value) error {
+// text returns a single value of at most limit bytes.
+func text(v *syntax.Node, limit int) (string, error) {
+	if len(v.Text) > limit {
+		return "", v.Errorf("is longer than %d bytes", limit)
+	}
+	return v.Text, v.Want(syntax.Scalar)
+}
+
+func (c *Config) readProxy(v *syntax.Node) error {
 	var socket, master string
 	var servers []string
-	err := v.each(map[string]func(value) error{
-		"socket": func(v value) (err error) { socket, err = readSocket(v); return err },
-		"master": func(v value) (err error) { master, err = readSocket(v); return err },
-		"servers": func(v value) error {
-			return v.elements(func(v value) error {
-				s, err := v.string(257)
+	err := v.EachField(map[string]func(*syntax.Node) error{
+		"socket": func(v *syntax.Node) (err error) { socket, err = readSocket(v); return err },
+		"master": func(v *syntax.Node) (err error) { master, err = readSocket(v); return err },
+		"servers": func(v *syntax.Node) error {
+			return v.EachItem(func(v *syntax.Node) error {
+				s, err := text(v, 257)
 				if err == nil && !serverPattern.MatchString(s) {
-					err = misplace(v.at, "%q: want BACKEND/SERVER, as HAProxy names this host", s)
+					err = v.Errorf("%q: want BACKEND/SERVER, as HAProxy names this host", s)
 				}
 				servers = append(servers, s)
 				return err
@@ -106,9 +104,9 @@ func (c *Config) readProxy(v value) error {
 	case err != nil:
 		return err
 	case socket == "":
-		return misplace(v.at, "socket is missing: the path or HOST:PORT of HAProxy's stats socket")
+		return v.Errorf("socket is missing: the path or HOST:PORT of HAProxy's stats socket")
 	case len(servers) == 0:
-		return misplace(v.at, "servers is missing: this host's names in that HAProxy, each as BACKEND/SERVER")
+		return v.Errorf("servers is missing: this host's names in that HAProxy, each as BACKEND/SERVER")
 	}
 	if master != "" {
 		if c.Masters == nil {
@@ -120,51 +118,51 @@ func (c *Config) readProxy(v value) error {
 		backend, server, _ := strings.Cut(name, "/")
 		s := Server{Socket: socket, Backend: backend, Name: server}
 		if slices.Contains(c.Servers, s) {
-			return misplace(v.at, "%s is given twice", s)
+			return v.Errorf("%s is given twice", s)
 		}
 		c.Servers = append(c.Servers, s)
 	}
 	if len(c.Servers) > maxServers {
-		return misplace(v.at, "more than %d servers", maxServers)
+		return v.Errorf("more than %d servers", maxServers)
 	}
 	return nil
 }
 
-func readSocket(v value) (string, error) {
-	s, err := v.string(255)
+func readSocket(v *syntax.Node) (string, error) {
+	s, err := text(v, 255)
 	if err != nil {
 		return "", err
 	}
 	if _, err := parseAddress(s); err != nil {
-		return "", misplace(v.at, "%q: %v", s, err)
+		return "", v.Errorf("%q: %v", s, err)
 	}
 	return s, nil
 }
 
-func (c *Config) readUnit(v value) error {
-	unit, err := v.string(210)
+func (c *Config) readUnit(v *syntax.Node) error {
+	unit, err := text(v, 210)
 	switch {
 	case err != nil:
 		return err
 	case !unitPattern.MatchString(unit):
-		return misplace(v.at, "%q: want the whole name of a systemd unit, such as worker.service", unit)
+		return v.Errorf("%q: want the whole name of a systemd unit, such as worker.service", unit)
 	case slices.Contains(c.Units, unit):
-		return misplace(v.at, "%s is given twice", unit)
+		return v.Errorf("%s is given twice", unit)
 	case len(c.Units) == maxUnits:
-		return misplace(v.at, "more than %d units", maxUnits)
+		return v.Errorf("more than %d units", maxUnits)
 	}
 	c.Units = append(c.Units, unit)
 	return nil
 }
 
-func readLimit(v value, into *time.Duration) error {
-	s, err := v.string(50)
+func readLimit(v *syntax.Node, into *time.Duration) error {
+	s, err := text(v, 50)
 	if err != nil {
 		return err
 	}
 	*into, err = time.ParseDuration(s)
 	if err != nil || *into < time.Second || *into > maxLimit {
-		return misplace(v.at, "%q: want a time from 1s to 24h, such as 10m", s)
+		return v.Errorf("%q: want a time from 1s to 24h, such as 10m", s)
 	}
 	return nil
 }

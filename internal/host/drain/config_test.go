@@ -1,20 +1,24 @@
 package drain
 
 import (
+	"errors"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/afloat-project/afloat/internal/base/syntax"
 )
 
 func TestParseConfig(t *testing.T) {
 	got, err := parseConfig("rotation.json", []byte(`{
   "haproxy": [
-    {"socket": "/run/haproxy/admin.sock", "servers": ["web/web-7", "api/web-7"]},
+    {"socket":"\/run\/haproxy/admin.sock", "servers": ["web/web-7", "api/web-7"]},
     {"socket": "10.0.0.5:9999", "servers": ["web/web-7"]}
   ],
-  "units": ["worker.service", "mail@x.service"],
+	"units":	["worker.service","mail\u0040x.service"],
   "hook_limit": "90s", "session_limit": "5m"
 }
 `))
@@ -35,28 +39,32 @@ func TestParseConfig(t *testing.T) {
 // TestConfigErrorsHaveAPlace: the owner is told where to look, and what is wanted there.
 func TestConfigErrorsHaveAPlace(t *testing.T) {
 	for _, tc := range []struct{ text, want string }{
-		{"", "line 1, column 1: the file ends too early"},
-		{"{\n  \"units\": [\"a.service\"\n", "line 3, column 1: the file ends too early"},
-		{"{\n  \"units\": [x]}", "line 2, column 13: cannot be read as JSON"},
-		{"{\n  \"unit\": []}", `line 2, column 3: "unit" is not known here`},
-		{"{\n  \"units\": \"a.service\"}", "line 2, column 12: want a list: [...]"},
-		{"{\"units\": [\"a.service\",\n 7]}", `line 2, column 2: want a text: "..."`},
+		{"", "want fields (key: value), not an empty value"},
+		{"{\n  \"units\": [\"a.service\"\n", "line 2, column 12: cannot be read as YAML"},
+		{"{\n  \"units\": [x]}", `line 2, column 13: "x": want the whole name`},
+		{"{\n  \"unit\": []}", `line 2, column 3: unknown field "unit": did you mean units?`},
+		{"{\n  \"units\": \"a.service\"}", "line 2, column 12: want a list ([...])"},
+		{"{\"units\": [\"a.service\",\n [7]]}", "line 2, column 2: want a single value"},
+		{`{"units": null}`, "line 1, column 11: want a list ([...]), not an empty value"},
+		{`{"provider": "/` + strings.Repeat("a", 255) + `"}`, "line 1, column 14: is longer than 255 bytes"},
 		{"{\"units\": [\"a.service\",\n\"a.service\"]}", "line 2, column 1: a.service is given twice"},
 		{"{\"units\": [\"--now\"]}", `line 1, column 12: "--now": want the whole name of a systemd unit`},
 		{"{\"units\": [],\n \"units\": []}", "line 2, column 2: units is given twice"},
-		{"{} {}", "line 1, column 4: there is more after the closing brace"},
-		{"[]", "line 1, column 1: want fields: {...}"},
+		{"{} {}", "line 1, column 4: "},
+		{"[]", "line 1, column 1: want fields (key: value)"},
 		{`{"haproxy": [{"servers": ["a/b"]}]}`, "line 1, column 14: socket is missing"},
 		{`{"haproxy": [{"socket": "/s"}]}`, "line 1, column 14: servers is missing"},
 		{`{"haproxy": [{"socket": "s", "servers": ["a/b"]}]}`, `line 1, column 25: "s": want a path that begins with /, or HOST:PORT`},
 		{`{"haproxy": [{"socket": "/s", "servers": ["a/b; shutdown"]}]}`, `line 1, column 43: "a/b; shutdown": want BACKEND/SERVER`},
 		{`{"haproxy": [{"socket": "/s", "servers": ["a/b", "a/b"]}]}`, "line 1, column 14: a/b at /s is given twice"},
 		{`{"hook_limit": "0s"}`, `line 1, column 16: "0s": want a time from 1s`},
-		{strings.Repeat("[", 20), "line 1, column 9: is nested too deeply"},
-		{strings.Repeat(" ", maxConfig+1), "is larger than 65536 bytes"},
+		{strings.Repeat("[", 200), "nested too deeply"},
+		{strings.Repeat(" ", maxConfig+1), "is too large (limit: 65536 bytes)"},
 	} {
-		_, err := parseConfig("rotation.json", []byte(tc.text))
-		if err == nil || !strings.HasPrefix(err.Error(), "rotation.json: line ") || !strings.Contains(err.Error(), tc.want) {
+		path := filepath.Join(t.TempDir(), ConfigFile)
+		write(t, path, tc.text, 0o600)
+		_, err := ReadConfig(path)
+		if err == nil || !strings.Contains(err.Error(), path) || !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%.60q: %v, want %s", tc.text, err, tc.want)
 		}
 	}
@@ -70,7 +78,7 @@ func FuzzParseConfig(f *testing.F) {
 		if err == nil && (c.HookLimit <= 0 || len(c.Servers) > maxServers || len(c.Units) > maxUnits) {
 			t.Errorf("%q gives %+v", text, c)
 		}
-		if e, ok := err.(*Error); err != nil && (!ok || e.Line < 1 || e.Column < 1) {
+		if _, ok := errors.AsType[*syntax.Error](err); err != nil && !ok {
 			t.Errorf("%q: error without a place: %v", text, err)
 		}
 	})

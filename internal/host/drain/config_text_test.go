@@ -12,7 +12,7 @@ func TestConfigWithByteOrderMark(t *testing.T) {
 	if err := os.WriteFile(path, []byte("\ufeff{\"units\": [\"a.service\"]}\r\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if c, err := readConfig(path); err != nil || !slices.Equal(c.Units, []string{"a.service"}) {
+	if c, err := ReadConfig(path); err != nil || !slices.Equal(c.Units, []string{"a.service"}) {
 		t.Errorf("got %+v, %v", c, err)
 	}
 }

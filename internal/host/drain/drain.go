@@ -19,6 +19,9 @@ import (
 // Rotation takes this host out of its services' rotation, and back. One goroutine at a
 // time may use it.
 type Rotation struct {
+	// Config is called at each step. By default it reads ConfigFile.
+	Config func() (Config, error)
+
 	config  string               // folder of the configuration and the hooks
 	state   string               // folder of the journal
 	systemd bool                 // a service manager runs, which can start hooks outside of this process's sandbox
@@ -30,7 +33,8 @@ type Rotation struct {
 // New returns the rotation of the host that is configured in one folder and has its
 // state in another.
 func New(config, state string) *Rotation {
-	return &Rotation{config: config, state: state, systemd: booted(), again: 30 * time.Second, tried: map[string]time.Time{}}
+	read := func() (Config, error) { return ReadConfig(filepath.Join(config, ConfigFile)) }
+	return &Rotation{Config: read, config: config, state: state, systemd: booted(), again: 30 * time.Second, tried: map[string]time.Time{}}
 }
 
 // Leave goes on with taking the host out of rotation. An error says what is in the way,
@@ -130,7 +134,7 @@ func (r *Rotation) Halted() ([]string, error) {
 }
 
 func (r *Rotation) load() (Config, *journal, error) {
-	c, err := readConfig(filepath.Join(r.config, ConfigFile))
+	c, err := r.Config()
 	if err != nil {
 		return c, nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/hook"
+	"github.com/afloat-project/afloat/internal/base/syntax"
 )
 
 // Guest is one that stays on a host that is to leave.
@@ -89,9 +90,9 @@ func (r *Rotation) guests(ctx context.Context, c Config, j *journal, what string
 	return r.once(ctx, c, j, p)
 }
 
-func (c *Config) readProvider(v value) (err error) {
-	if c.Provider, err = v.string(255); err == nil && !filepath.IsAbs(c.Provider) {
-		err = misplace(v.at, "%q: want the whole path of a program", c.Provider)
+func (c *Config) readProvider(v *syntax.Node) (err error) {
+	if c.Provider, err = text(v, 255); err == nil && !filepath.IsAbs(c.Provider) {
+		err = v.Errorf("%q: want the whole path of a program", c.Provider)
 	}
 	return err
 }

@@ -88,7 +88,7 @@ const (
 )
 
 // errGone says that a HAProxy does not know a server any more.
-var errGone = errors.New("it has no such server; see " + ConfigFile)
+var errGone = errors.New("it has no such server; check the agent's rotation settings")
 
 // ask sends one line to HAProxy's socket and returns the answer.
 func (s Server) ask(ctx context.Context, line string) (string, error) {
