@@ -34,7 +34,7 @@ func (c *Client) WatchRollout(ctx context.Context, id string, opts WatchOptions)
 		detail, err := c.RolloutChanges(ctx, id, last.Cursor)
 		switch {
 		case err == nil:
-			// Continue by ID, because a later rollout can take over the name.
+			// Continue by ID, because a later rollout can make the name ambiguous.
 			last, id, lastSuccess = detail, detail.ID, time.Now()
 			if opts.OnUpdate != nil {
 				opts.OnUpdate(detail)

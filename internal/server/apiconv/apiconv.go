@@ -121,7 +121,9 @@ func Evidence(e explain.Evidence) api.Evidence {
 // Exposure converts the exposure to a CVE.
 func Exposure(e explain.Exposure) api.Exposure {
 	hosts := each(e.Hosts, func(h explain.HostExposure) api.HostExposure {
-		periods := each(h.Periods, func(p state.Period) api.CoverPeriod { return api.CoverPeriod{Cover: api.Cover(p.Cover), Since: p.Since} })
+		periods := each(h.Periods, func(p state.Period) api.CoverPeriod {
+			return api.CoverPeriod{Cover: api.Cover(p.Cover), Since: p.Since}
+		})
 		return api.HostExposure{ID: string(h.ID), Name: h.Name, Cover: api.Cover(h.Cover), Until: h.Until, Late: h.Late, Heard: h.Heard, Periods: periods}
 	})
 	return api.Exposure{CVE: string(e.CVE), Since: e.Since, Deadline: e.Deadline, Hosts: hosts}
@@ -129,6 +131,9 @@ func Exposure(e explain.Exposure) api.Exposure {
 
 // Remedies converts what a rollout would do to each host.
 func Remedies(remedies map[fleet.HostID]explain.Remedy) map[string]api.Remedy {
+	if remedies == nil {
+		return nil
+	}
 	out := make(map[string]api.Remedy, len(remedies))
 	for id, r := range remedies {
 		out[string(id)] = api.Remedy{Does: api.Action(r.Does), Not: r.Not, Covered: r.Covered, Offline: r.Offline}
