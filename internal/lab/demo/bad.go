@@ -50,8 +50,8 @@ func (p *play) rollout(ctx context.Context, text string) (string, error) {
 	if _, err := p.exec(ctx, "rollout", "start", name+".yaml"); err != nil {
 		return "", err
 	}
-	var all []api.Rollout
-	if err := p.ask(ctx, &all, "rollout", "list"); err != nil {
+	all, err := p.client().Rollouts(ctx)
+	if err != nil {
 		return "", err
 	}
 	for _, r := range slices.Backward(all) {
@@ -121,7 +121,7 @@ func (p *play) inspect(ctx context.Context, file string) (bundle.Digest, string,
 func (p *play) waitRunning(ctx context.Context, digest bundle.Digest) (*lab.Host, error) {
 	var name string
 	err := until(ctx, 2*time.Minute, "a canary", func() (bool, error) {
-		if err := p.ask(ctx, &p.hosts, "hosts"); err != nil {
+		if err := p.refreshHosts(ctx); err != nil {
 			return false, err
 		}
 		for _, h := range p.hosts {
@@ -178,8 +178,8 @@ func (p *play) judgeBad(ctx context.Context, id, module string) error {
 			lost = append(lost, h.Name)
 		}
 	}
-	var r api.Rollout
-	if err := p.ask(ctx, &r, "rollout", "status", id); err != nil {
+	r, err := p.client().Rollout(ctx, id)
+	if err != nil {
 		return err
 	}
 	switch {

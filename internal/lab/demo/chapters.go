@@ -114,7 +114,7 @@ func (p *play) fleet(ctx context.Context) error {
 	p.lab = l
 	p.shell.env = append(p.shell.env, "AFLOAT_SOCKET="+l.ServerSocket())
 	if err := until(ctx, time.Minute, "hosts to report", func() (bool, error) {
-		err := p.ask(ctx, &p.hosts, "hosts")
+		err := p.refreshHosts(ctx)
 		return err == nil && reported(p.hosts) == p.Hosts, err
 	}); err != nil {
 		return err
@@ -124,7 +124,7 @@ func (p *play) fleet(ctx context.Context) error {
 		return err
 	}
 	if err := until(ctx, time.Minute, "hosts to act", func() (bool, error) {
-		err := p.ask(ctx, &p.hosts, "hosts")
+		err := p.refreshHosts(ctx)
 		return err == nil && acting(p.hosts) == p.Hosts, err
 	}); err != nil {
 		return err
@@ -133,6 +133,14 @@ func (p *play) fleet(ctx context.Context) error {
 		return err
 	}
 	_, err = p.exec(ctx, "bundle", "add", goodName+".afloat", badName+".afloat")
+	return err
+}
+
+// client returns a client of the lab's server, for the queries that the demo does not show.
+func (p *play) client() *api.Client { return api.NewSocketClient(p.lab.ServerSocket()) }
+
+func (p *play) refreshHosts(ctx context.Context) (err error) {
+	p.hosts, err = p.client().Hosts(ctx, "")
 	return err
 }
 
@@ -214,7 +222,7 @@ func (p *play) goodFix(ctx context.Context) error {
 		}
 	}
 	p.sayLoad(p.meter.Snapshot())
-	if err := p.ask(ctx, &p.hosts, "hosts"); err != nil {
+	if err := p.refreshHosts(ctx); err != nil {
 		return err
 	}
 	p.result.ApplyP50 = applyP50(p.hosts)

@@ -128,12 +128,12 @@ func (o *API) access(r *http.Request, _ audit.Actor) ([]api.Access, error) {
 	}
 	out := make([]api.Access, len(all))
 	for i, a := range all {
-		out[i] = api.Access{ID: a.ID, Name: a.Name, Role: api.Role(a.Role), Select: a.Select, Expires: a.Expires, By: a.By, State: "valid"}
+		out[i] = api.Access{ID: a.ID, Name: a.Name, Role: api.Role(a.Role), Select: a.Select, Expires: a.Expires, By: a.By, State: api.KeyValid}
 		switch {
 		case a.Revoked:
-			out[i].State = "revoked"
+			out[i].State = api.KeyRevoked
 		case time.Now().After(a.Expires):
-			out[i].State = "ended"
+			out[i].State = api.KeyExpired
 		}
 	}
 	return out, nil
