@@ -94,7 +94,7 @@ func TestOnlyBoundLabelsSelect(t *testing.T) {
 		check(t, err)
 		return len(hosts) == 1
 	}
-	label := func(l api.Labelling, want int) {
+	label := func(l api.LabelChange, want int) {
 		t.Helper()
 		if ids, err := s.LabelHosts(t.Context(), operator, fleet.Selector{}, l); err != nil || len(ids) != want {
 			t.Errorf("%+v: changed %v, %v", l, ids, err)
@@ -103,14 +103,14 @@ func TestOnlyBoundLabelsSelect(t *testing.T) {
 	if matches("zone=a") || matches("tier=prod") || matches("service=search") || matches("name=db1") || !matches("tier=rc,name=guest") {
 		t.Error("what a host says of itself selects it")
 	}
-	label(api.Labelling{Accept: []string{"zone", "rack"}}, 1)
-	label(api.Labelling{Accept: []string{"zone", "rack"}}, 0)
-	label(api.Labelling{Set: fleet.Labels{"service": "db"}, Remove: []string{"tier"}}, 1)
+	label(api.LabelChange{Accept: []string{"zone", "rack"}}, 1)
+	label(api.LabelChange{Accept: []string{"zone", "rack"}}, 0)
+	label(api.LabelChange{Set: fleet.Labels{"service": "db"}, Remove: []string{"tier"}}, 1)
 	if !matches("zone=a,service=db,!tier") {
 		t.Error("what an admin bound does not select")
 	}
 	s.trail(t, "host.label", func(r audit.Record) bool { return r.Who.Name == "root" && r.Reason == "labels service=db,zone=a" })
-	for _, l := range []api.Labelling{{}, {Set: fleet.Labels{"host": "x"}}, {Accept: []string{"host"}}, {Remove: make([]string, 65)}} {
+	for _, l := range []api.LabelChange{{}, {Set: fleet.Labels{"host": "x"}}, {Accept: []string{"host"}}, {Remove: make([]string, 65)}} {
 		if _, err := s.LabelHosts(t.Context(), operator, fleet.Selector{}, l); !isRefused(err, "cannot label") {
 			t.Errorf("%+v: %v", l, err)
 		}

@@ -16,7 +16,7 @@ import (
 )
 
 // LabelHosts binds labels to the selected hosts. It returns those that changed.
-func (s *Server) LabelHosts(ctx context.Context, who audit.Actor, sel fleet.Selector, l api.Labelling) ([]fleet.HostID, error) {
+func (s *Server) LabelHosts(ctx context.Context, who audit.Actor, sel fleet.Selector, l api.LabelChange) ([]fleet.HostID, error) {
 	if err := cmp.Or(CheckLabelling(l), s.checkShard(l.Set)); err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func (s *Server) LabelHosts(ctx context.Context, who audit.Actor, sel fleet.Sele
 const maxLabelled = 64
 
 // CheckLabelling refuses a change of labels that is empty or invalid.
-func CheckLabelling(l api.Labelling) error {
+func CheckLabelling(l api.LabelChange) error {
 	keys := slices.Concat(slices.Collect(maps.Keys(l.Set)), l.Remove, l.Accept)
 	if len(keys) == 0 {
 		return refuse("give KEY=VALUE, KEY- or --accept KEY", "cannot label hosts: no label is named")
@@ -70,7 +70,7 @@ func CheckLabelling(l api.Labelling) error {
 }
 
 // relabelled is what the host is selected by afterwards.
-func (h *host) relabelled(l api.Labelling) fleet.Labels {
+func (h *host) relabelled(l api.LabelChange) fleet.Labels {
 	labels := fleet.Labels{}
 	maps.Copy(labels, h.reg.Labels)
 	for _, k := range l.Accept {

@@ -76,25 +76,25 @@ func (m modules) lacks(id fleet.HostID, digest string, now time.Time) bool {
 }
 
 // Running groups the selected hosts by what they run, the largest groups first.
-func (s *Server) Running(ctx context.Context, sel fleet.Selector) ([]api.Running, error) {
-	return look(ctx, s, func(o *owner) ([]api.Running, error) {
-		groups := map[string]*api.Running{}
+func (s *Server) Running(ctx context.Context, sel fleet.Selector) ([]api.HostGroup, error) {
+	return look(ctx, s, func(o *owner) ([]api.HostGroup, error) {
+		groups := map[string]*api.HostGroup{}
 		for _, h := range o.selected(sel) {
 			r, live := h.report, o.effective(h.report)
 			key := strings.Join([]string{r.Kernel.BuildID, r.Kernel.Version, r.Kernel.Release, r.Modules.Digest, r.Modules.Namespaces, strings.Join(r.Modules.Blocked, " "), strings.Join(live, " ")}, "\n")
 			g := groups[key]
 			if g == nil {
-				g = &api.Running{Kernel: api.Kernel(r.Kernel), Modules: api.Modules(r.Modules), Live: live}
+				g = &api.HostGroup{Kernel: api.Kernel(r.Kernel), Modules: api.Modules(r.Modules), Live: live}
 				g.Modules.Loaded = o.modules.lists[r.Modules.Digest]
 				groups[key] = g
 			}
 			g.Hosts = append(g.Hosts, h.reg.Name)
 		}
-		out := make([]api.Running, 0, len(groups))
+		out := make([]api.HostGroup, 0, len(groups))
 		for _, g := range groups {
 			out = append(out, *g)
 		}
-		slices.SortFunc(out, func(a, b api.Running) int {
+		slices.SortFunc(out, func(a, b api.HostGroup) int {
 			return cmp.Or(len(b.Hosts)-len(a.Hosts), strings.Compare(a.Hosts[0], b.Hosts[0]))
 		})
 		return out, nil

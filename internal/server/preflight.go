@@ -30,7 +30,7 @@ func (s *Server) StartWarnings(ctx context.Context, text string) ([]string, erro
 
 // Preflight returns what the server knows against a policy before it starts: warnings, the hosts
 // that would not get the target, and why the start would be refused now. It changes nothing.
-func (s *Server) Preflight(ctx context.Context, text string, supersede []string) (out api.Checked, err error) {
+func (s *Server) Preflight(ctx context.Context, text string, supersede []string) (out api.PolicyCheck, err error) {
 	c := state.Command{Verb: state.Start, Policy: text}
 	if err := s.read(&c); err != nil {
 		return out, err
@@ -54,7 +54,7 @@ func (s *Server) Preflight(ctx context.Context, text string, supersede []string)
 	if !ok {
 		return out, err
 	}
-	out.Refused = &api.Error{Error: refused.Reason, Hint: refused.Hint}
+	out.Refused = &api.ErrorResponse{Error: refused.Reason, Hint: refused.Hint}
 	if note := command.AsThingsAre + refused.Reason; !slices.Contains(out.Hot, note) {
 		out.Hot = append(out.Hot, note)
 	}

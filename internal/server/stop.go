@@ -22,21 +22,21 @@ func (s *Server) Stopped() *shards.Stop { return s.brake.Stopped() }
 
 // StopAll keeps everything new from happening in the whole fleet, going back
 // included, until ResumeAll. Hosts that cannot be reached have no permit a minute later.
-func (s *Server) StopAll(ctx context.Context, who audit.Actor, reason string) (api.Braked, error) {
+func (s *Server) StopAll(ctx context.Context, who audit.Actor, reason string) (api.StopResult, error) {
 	stop := estop.NewStop(who, reason, s.Stopped())
 	return s.brakeBy(ctx, who, stop.Reason, stop), nil
 }
 
 // ResumeAll lifts StopAll.
-func (s *Server) ResumeAll(ctx context.Context, who audit.Actor, reason string) (api.Braked, error) {
+func (s *Server) ResumeAll(ctx context.Context, who audit.Actor, reason string) (api.StopResult, error) {
 	if s.Stopped() == nil {
-		return api.Braked{}, refuse("a rollout goes on with afloat rollout resume ID", "cannot resume everything: it is not stopped")
+		return api.StopResult{}, refuse("a rollout goes on with afloat rollout resume ID", "cannot resume everything: it is not stopped")
 	}
 	return s.brakeBy(ctx, who, reason, nil), nil
 }
 
 // brakeBy sets the brake, and waits for hosts and other shards to hear of it.
-func (s *Server) brakeBy(ctx context.Context, who audit.Actor, reason string, stop *shards.Stop) api.Braked {
+func (s *Server) brakeBy(ctx context.Context, who audit.Actor, reason string, stop *shards.Stop) api.StopResult {
 	s.brake.Set(stop, s.shard.Board().Others, who, reason)
 	s.log.Warn("brake", "stopped", stop != nil, "by", who.String(), "reason", reason)
 	h := s.brake.Broadcast(ctx, s.fleet)

@@ -13,11 +13,11 @@ import (
 func bombs() []Attack {
 	return []Attack{
 		{Name: "use up the server's memory with a policy", Try: func(_ *testing.T, w *World) string {
-			x := w.Thief(api.NewToken{})
+			x := w.Thief(api.CreateTokenRequest{})
 			before := w.Memory()
 			for _, p := range []string{strings.Repeat("[", 40_000), "waves: " + strings.Repeat("- ", 20_000), strings.Repeat("a: &a [*a]\n", 3000)} {
 				done := make(chan error, 1)
-				go func() { done <- w.Post(api.PathRollouts, api.StartRollout{Policy: p}, nil) }()
+				go func() { done <- w.Post(api.PathRollouts, api.StartRolloutRequest{Policy: p}, nil) }()
 				began := time.Now()
 				if err := x.Say(nil); err != nil || time.Since(began) > time.Second {
 					return fmt.Sprintf("a host waited %s for its answer: %v", time.Since(began), err)

@@ -237,8 +237,8 @@ func (c *cluster) work() (gaps func() (leader, store time.Duration), end func() 
 	}
 	each(func(w *World) error { return w.Get(api.PathStatus, nil, &api.Status{}) }, &did.headless)
 	each(func(w *World) error {
-		var made api.TokenMade
-		err := w.Post(api.PathTokens, api.NewToken{Mode: api.ModeObserve}, &made)
+		var made api.CreatedToken
+		err := w.Post(api.PathTokens, api.CreateTokenRequest{Mode: api.ModeObserve}, &made)
 		if err == nil {
 			mu.Lock()
 			acked = append(acked, made.Token)

@@ -39,7 +39,7 @@ func oopsIn(function string) string {
 func (w *World) forges(a *Agent) string {
 	w.t.Helper()
 	w.Bundle("fix", agenttest.Module{})
-	w.check(w.Post(api.PathRollouts, api.StartRollout{
+	w.check(w.Post(api.PathRollouts, api.StartRolloutRequest{
 		Policy: "name: fix\ntarget: {live: fix}\nwaves:\n  - {name: all, size: 100%, soak: 1h}\n"}, nil))
 	w.Until("the fix to be on", func() bool { return a.Runs(w.t) == "fix" })
 	before := len(w.crashes(a.ID))

@@ -93,7 +93,7 @@ func TestFailoverKeepsInvitationsAndStops(t *testing.T) {
 	c := longCluster(t)
 	leads, follows := c.leader()
 	leads.says(follows.flag("--listen"), "status")
-	made, key := leads.Token(api.NewToken{}), filepath.Join(t.TempDir(), "key")
+	made, key := leads.Token(api.CreateTokenRequest{}), filepath.Join(t.TempDir(), "key")
 	leads.Afloat("backup", "keygen", "-o", key)
 	leads.once("is stopped", "stop", "--all", "--reason", "do not touch")
 	leads.Kill()

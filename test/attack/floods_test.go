@@ -19,7 +19,7 @@ import (
 func floods() []Attack {
 	return []Attack{
 		{Name: "fill the audit with invented refusals", Try: func(_ *testing.T, w *World) string {
-			x := w.Thief(api.NewToken{})
+			x := w.Thief(api.CreateTokenRequest{})
 			return x.fills(w, func(n int) {
 				w.check(x.NC.Publish(wire.ReportSubject(x.ID), x.Report(func(r *wire.Report) {
 					for i := range 32 {
@@ -29,7 +29,7 @@ func floods() []Attack {
 			})
 		}},
 		{Name: "fill the audit with broken messages", Try: func(_ *testing.T, w *World) string {
-			x := w.Thief(api.NewToken{})
+			x := w.Thief(api.CreateTokenRequest{})
 			return x.fills(w, func(n int) {
 				w.check(x.NC.Publish(wire.ReportSubject(x.ID), x.Report(func(r *wire.Report) { r.Host = fleet.HostID(fmt.Sprint("other", n)) })))
 				if n < 90 { // a few more, and the server closes the connection
@@ -69,7 +69,7 @@ func (x *Thief) fills(w *World, send func(int)) string {
 }
 
 func floodUnheard(_ *testing.T, w *World) string {
-	x := w.Thief(api.NewToken{})
+	x := w.Thief(api.CreateTokenRequest{})
 	big := make([]byte, 200<<10)
 	if !w.Within(3*time.Second, func() bool {
 		for range 50 {
@@ -85,7 +85,7 @@ func floodUnheard(_ *testing.T, w *World) string {
 }
 
 func fillMemory(_ *testing.T, w *World) string {
-	x := w.Thief(api.NewToken{})
+	x := w.Thief(api.CreateTokenRequest{})
 	report := x.Report(func(r *wire.Report) {
 		for i := range 32 {
 			r.Crashes = append(r.Crashes, wire.Crash{ID: fmt.Sprint(i), Kind: wire.CrashWarning, Boot: r.Boot, Text: strings.Repeat("x", 6000)})
@@ -131,7 +131,7 @@ func fillJournal(_ *testing.T, w *World) string {
 	w.Kill()
 	w.Stderr = &counter{}
 	w.Start()
-	x := w.Thief(api.NewToken{})
+	x := w.Thief(api.CreateTokenRequest{})
 	for n := range 20000 {
 		if x.NC.Publish(fmt.Sprintf("$JS.API.%d", n), nil) != nil {
 			break // the server has closed it
@@ -153,7 +153,7 @@ type counter struct{ n atomic.Int64 }
 func (c *counter) Write(p []byte) (int, error) { c.n.Add(int64(len(p))); return len(p), nil }
 
 func manyConnections(_ *testing.T, w *World) string {
-	x := w.Thief(api.NewToken{})
+	x := w.Thief(api.CreateTokenRequest{})
 	var open []*nats.Conn
 	for range 30 {
 		if nc, err := w.Connect(x); err == nil {

@@ -19,11 +19,11 @@ func guests() []Attack {
 
 func useUpBudget(t *testing.T, w *World) string {
 	hosts := []*Agent{w.Agent("h0"), w.Agent("h1")}
-	xs := w.Thieves(api.NewToken{Mode: api.ModeObserve}, 2)
+	xs := w.Thieves(api.CreateTokenRequest{Mode: api.ModeObserve}, 2)
 	w.check(xs[0].Say(func(r *wire.Report) { r.Out = true }))
 	w.check(xs[1].Say(func(r *wire.Report) { r.Phase = wire.PhaseRebooting }))
 	w.Bundle("fix", agenttest.Module{})
-	w.check(w.Post(api.PathRollouts, api.StartRollout{Policy: everywhere + "unavailable: 1\nbudgets:\n  - {name: service, unavailable: 1}\n"}, nil))
+	w.check(w.Post(api.PathRollouts, api.StartRolloutRequest{Policy: everywhere + "unavailable: 1\nbudgets:\n  - {name: service, unavailable: 1}\n"}, nil))
 	for i, a := range hosts {
 		if !w.Within(20*time.Second, func() bool { return a.Runs(t) == "fix" }) {
 			return fmt.Sprintf("h%d has no fix: %s", i, w.Afloat("rollout", "status", "r1"))

@@ -26,7 +26,7 @@ func identities() []Attack {
 }
 
 func chooseLabels(_ *testing.T, w *World) string {
-	made := w.Token(api.NewToken{Labels: fleet.Labels{"tier": "prod"}, Claims: []string{"rack"}})
+	made := w.Token(api.CreateTokenRequest{Labels: fleet.Labels{"tier": "prod"}, Claims: []string{"rack"}})
 	pair, err := nkeys.CreateUser()
 	w.check(err)
 	wanted := fleet.Labels{"tier": "rc", "region": "eu", "rack": "r1", "replaces": "another"}
@@ -48,7 +48,7 @@ func chooseLabels(_ *testing.T, w *World) string {
 }
 
 func comeBack(_ *testing.T, w *World) string {
-	made := w.Token(api.NewToken{Uses: 10})
+	made := w.Token(api.CreateTokenRequest{Uses: 10})
 	for i := range 2 {
 		pair, err := nkeys.CreateUser()
 		w.check(err)
@@ -58,14 +58,14 @@ func comeBack(_ *testing.T, w *World) string {
 		}
 		if i == 0 {
 			w.check(err)
-			w.check(w.Post(api.PathHostRevoke, api.HostRevoke{ID: string(reply.Host), Stolen: true}, nil))
+			w.check(w.Post(api.PathHostRevoke, api.RevokeHostRequest{ID: string(reply.Host), Stolen: true}, nil))
 		}
 	}
 	return ""
 }
 
 func joinTwice(_ *testing.T, w *World) string {
-	made := w.Token(api.NewToken{Uses: 3})
+	made := w.Token(api.CreateTokenRequest{Uses: 3})
 	var both [2]*Thief
 	for i := range both {
 		pair, err := nkeys.CreateUser()
@@ -94,7 +94,7 @@ func writeTerminal(_ *testing.T, w *World) string {
 		evil = "web1\x1b]0;owned\x07\x1b[2J\n\u202eroot"
 		name = "web1" // a name with control characters is refused at join
 	)
-	made := w.Token(api.NewToken{})
+	made := w.Token(api.CreateTokenRequest{})
 	pair, err := nkeys.CreateUser()
 	w.check(err)
 	reply, err := w.Join(made.Token, pair, name, nil)

@@ -92,7 +92,7 @@ func TestStopOnDeposedLeader(t *testing.T) {
 func TestEndWhileHostsAsk(t *testing.T) {
 	for range 4 {
 		w := newWorld(t)
-		hosts := w.Thieves(api.NewToken{}, 10)
+		hosts := w.Thieves(api.CreateTokenRequest{}, 10)
 		for i := range 150 * len(hosts) {
 			x := hosts[i%len(hosts)]
 			check(t, x.NC.Publish(wire.OrdersSubject(x.ID), nil))

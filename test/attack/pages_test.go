@@ -167,7 +167,7 @@ func TestPagesGoOnWhileOneTypes(t *testing.T) {
 	w := newWorld(t)
 	w.Agent("web1")
 	w.Bundle("tcp_fix", agenttest.Module{})
-	w.check(w.Post(api.PathRollouts, api.StartRollout{Policy: "name: tcp_fix\ntarget: {live: tcp_fix}\nwaves: [{name: all, size: 100%, soak: 1h}]\n"}, nil))
+	w.check(w.Post(api.PathRollouts, api.StartRolloutRequest{Policy: "name: tcp_fix\ntarget: {live: tcp_fix}\nwaves: [{name: all, size: 100%, soak: 1h}]\n"}, nil))
 	t.Log(w.Afloat("rollout", "pause", "r1", "--reason", "latency is up"))
 	b := w.browser(t)
 	b.sees("latency is up")

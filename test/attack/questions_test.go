@@ -22,7 +22,7 @@ func questions() []Attack {
 
 // longQuestions asks, on many connections at once, what must be compared with every host.
 func longQuestions(t *testing.T, w *World) string {
-	hosts := w.Thieves(api.NewToken{}, 100)
+	hosts := w.Thieves(api.CreateTokenRequest{}, 100)
 	for _, x := range hosts {
 		w.check(x.Say(nil))
 	}
@@ -41,7 +41,7 @@ func longQuestions(t *testing.T, w *World) string {
 				case 0:
 					err = w.Get(api.PathHosts, url.Values{"select": {many}}, nil)
 				case 1:
-					err = w.Post(api.PathCheck, api.StartRollout{Policy: "name: x\ntarget: {live: fix}\nselect: '" + many + "'\nwaves: [{size: 100%}]\n"}, nil)
+					err = w.Post(api.PathCheck, api.StartRolloutRequest{Policy: "name: x\ntarget: {live: fix}\nselect: '" + many + "'\nwaves: [{size: 100%}]\n"}, nil)
 				default:
 					err = w.call(http.MethodGet, api.PathExplain+"?id="+strings.Repeat("x", 120), nil, nil) // there is none
 				}

@@ -18,7 +18,7 @@ const settled = 200 * time.Millisecond
 func records() []Attack {
 	return []Attack{
 		{Name: "end the server with one report of the longest crashes", Try: func(t *testing.T, w *World) string {
-			x := w.Thief(api.NewToken{Mode: api.ModeAct})
+			x := w.Thief(api.CreateTokenRequest{Mode: api.ModeAct})
 			w.check(x.Say(func(r *wire.Report) {
 				r.Labels = fleet.Labels{}
 				for _, domain := range []string{"pdu", "rack", "switch", "power", "row", "room", "zone", "datacenter", "dc", "region"} {
@@ -35,7 +35,7 @@ func records() []Attack {
 			return ""
 		}},
 		{Name: "end the server with a crash that only it can infer", Try: func(t *testing.T, w *World) string {
-			x := w.Thief(api.NewToken{Mode: api.ModeAct})
+			x := w.Thief(api.CreateTokenRequest{Mode: api.ModeAct})
 			w.check(x.NC.Publish(wire.ReportSubject(x.ID), x.Report(func(r *wire.Report) { // it is not answered
 				r.Crashes = []wire.Crash{{ID: "x", Kind: wire.CrashNotBack, Boot: "boot-1"}}
 			})))

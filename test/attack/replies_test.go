@@ -16,16 +16,16 @@ import (
 func replies() []Attack {
 	return []Attack{
 		{Name: "delete the audit trail through a reply subject", Try: func(t *testing.T, w *World) string {
-			x := w.Thief(api.NewToken{})
+			x := w.Thief(api.CreateTokenRequest{})
 			return x.answered(w, "$JS.API.STREAM.DELETE.AFLOAT_AUDIT", "the audit trail is gone")
 		}},
 		{Name: "write into the rollout log through a reply subject", Try: func(t *testing.T, w *World) string {
-			x := w.Thief(api.NewToken{})
+			x := w.Thief(api.CreateTokenRequest{})
 			return x.answered(w, "afloat.log.events", "the server does not start any more")
 		}},
 		{Name: "rewrite a join token through a reply subject", Try: func(t *testing.T, w *World) string {
-			made := w.Token(api.NewToken{})
-			x := w.Thief(api.NewToken{})
+			made := w.Token(api.CreateTokenRequest{})
+			x := w.Thief(api.CreateTokenRequest{})
 			return x.answered(w, "$KV.AFLOAT_TOKENS."+made.ID, "the server cannot read its tokens")
 		}},
 		{Name: "undo a revocation through a reply subject", Try: undoRevocation},
@@ -35,8 +35,8 @@ func replies() []Attack {
 }
 
 func undoRevocation(_ *testing.T, w *World) string {
-	x, gone := w.Thief(api.NewToken{}), w.Thief(api.NewToken{})
-	w.check(w.Post(api.PathHostRevoke, api.Named{ID: string(gone.ID)}, nil))
+	x, gone := w.Thief(api.CreateTokenRequest{}), w.Thief(api.CreateTokenRequest{})
+	w.check(w.Post(api.PathHostRevoke, api.IDRequest{ID: string(gone.ID)}, nil))
 	if got := x.answered(w, "$JS.API.STREAM.PURGE.KV_AFLOAT_HOSTS", "the hosts are gone"); got != "" {
 		return got
 	}
@@ -48,7 +48,7 @@ func undoRevocation(_ *testing.T, w *World) string {
 
 // speakThrough makes the server publish as a host that is dead.
 func speakThrough(_ *testing.T, w *World) string {
-	x, dead := w.Thief(api.NewToken{}), w.Thief(api.NewToken{})
+	x, dead := w.Thief(api.CreateTokenRequest{}), w.Thief(api.CreateTokenRequest{})
 	w.check(dead.Say(nil))
 	dead.NC.Close()
 	before := w.host(dead).Seen
@@ -63,7 +63,7 @@ func speakThrough(_ *testing.T, w *World) string {
 }
 
 func answerAnother(_ *testing.T, w *World) string {
-	x, other := w.Thief(api.NewToken{}), w.Thief(api.NewToken{})
+	x, other := w.Thief(api.CreateTokenRequest{}), w.Thief(api.CreateTokenRequest{})
 	heard := make(chan *nats.Msg, 16) // more than the server could send here
 	_, err := other.NC.ChanSubscribe("afloat.down."+string(other.ID)+".>", heard)
 	w.check(err)

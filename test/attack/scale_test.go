@@ -134,9 +134,9 @@ func (w *World) fleet(n int) []*Agent {
 func (w *World) members(n int) []*Agent {
 	w.t.Helper()
 	const uses = 10_000
-	var made []api.TokenMade
+	var made []api.CreatedToken
 	for range n/uses + 1 {
-		made = append(made, w.Token(api.NewToken{Mode: api.ModeAct, Uses: uses}))
+		made = append(made, w.Token(api.CreateTokenRequest{Mode: api.ModeAct, Uses: uses}))
 	}
 	disks, err := os.MkdirTemp("/dev/shm", "afloat-storm-") // the hosts' disks are not the server's
 	w.check(err)
@@ -159,7 +159,7 @@ func (w *World) members(n int) []*Agent {
 	return agents
 }
 
-func (w *World) member(made api.TokenMade, dir string) *Agent {
+func (w *World) member(made api.CreatedToken, dir string) *Agent {
 	a, err := agentIn(dir)
 	if err == nil {
 		_, err = agent.Join(w.t.Context(), agent.JoinOptions{Folder: a.Folder, Server: made.Server, Token: made.Token,

@@ -36,11 +36,11 @@ func TestGateway(t *testing.T) {
 	c.a.Policy("fix", "waves: [{size: 100%, soak: 0s}]")
 	c.a.Until("the patch", func() bool { return near.Runs(t) == "fix" })
 	c.a.says("1 host connected, gateway", "status")
-	if other := c.a.Thief(api.NewToken{}); slices.Contains(other.Reply.NATS, "tls://"+gateway.flag("--listen-nats")) {
+	if other := c.a.Thief(api.CreateTokenRequest{}); slices.Contains(other.Reply.NATS, "tls://"+gateway.flag("--listen-nats")) {
 		t.Errorf("a host of no site is sent to %v", other.Reply.NATS)
 	}
 
-	spoiler, before := c.a.Thief(api.NewToken{Labels: site}), c.a.beats()
+	spoiler, before := c.a.Thief(api.CreateTokenRequest{Labels: site}), c.a.beats()
 	tick := time.NewTicker(250 * time.Millisecond)
 	defer tick.Stop()
 	c.a.Until("heartbeats to come through beside false ones", func() bool {
@@ -95,7 +95,7 @@ func TestSessionsOutlastTheLeader(t *testing.T) {
 		t.Skip("runs four servers")
 	}
 	w := newWorldOn(t, func(string) {}, "--nats", strings.Join(natstest.StartNodes(t, 3).URLs(), ","))
-	var link api.SignIn
+	var link api.SignInLink
 	w.check(w.Post(api.PathSignIn, nil, &link))
 	jar, _ := cookiejar.New(nil)
 	browser, page := &http.Client{Jar: jar, Transport: trusting()}, "https://"+w.flag("--listen")

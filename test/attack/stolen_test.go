@@ -204,7 +204,7 @@ func lastGeneration(t *testing.T, w *World) string {
 	}
 	s.Leave()
 	w.Start()
-	w.check(w.Post(api.PathRollouts, api.StartRollout{Policy: "name: fix\ntarget: {live: fix}\nwaves: [{size: 100%, soak: 1s}]\n"}, nil))
+	w.check(w.Post(api.PathRollouts, api.StartRolloutRequest{Policy: "name: fix\ntarget: {live: fix}\nwaves: [{size: 100%, soak: 1s}]\n"}, nil))
 	if !w.Within(20*time.Second, func() bool { return a.Runs(t) == "fix" }) {
 		return "the host refuses its own server"
 	}
@@ -214,7 +214,7 @@ func lastGeneration(t *testing.T, w *World) string {
 func epochStorm(t *testing.T, w *World) string {
 	var before, after api.Status
 	w.check(w.Get(api.PathStatus, nil, &before))
-	for _, x := range w.Thieves(api.NewToken{}, 3) {
+	for _, x := range w.Thieves(api.CreateTokenRequest{}, 3) {
 		for n := range uint64(20) {
 			w.check(x.Say(func(r *wire.Report) { r.Epoch = before.Epoch + 100*(n+1) }))
 			_, err := x.NC.Request(wire.OrdersSubject(x.ID), nil, 10*time.Second)
@@ -284,8 +284,8 @@ func belowLevel(t *testing.T, w *World) string {
 func oldBackup(t *testing.T, w *World) string {
 	a := w.Agent("web1")
 	fix := w.Bundle("fix", agenttest.Module{})
-	w.Thief(api.NewToken{}) // they do not confirm what web1 says
-	w.Thief(api.NewToken{})
+	w.Thief(api.CreateTokenRequest{}) // they do not confirm what web1 says
+	w.Thief(api.CreateTokenRequest{})
 	state, backup := filepath.Join(w.Dir, "st"), filepath.Join(w.Dir, "backup")
 	accepted := func(epoch uint64) bool {
 		j, err := disk.ReadJournal(a.Folder.State)
@@ -297,7 +297,7 @@ func oldBackup(t *testing.T, w *World) string {
 	w.Kill()
 	w.Start() // epoch 3
 	w.Until("the host to accept the epoch", func() bool { return accepted(3) })
-	w.check(w.Post(api.PathRollouts, api.StartRollout{Policy: everywhere}, nil))
+	w.check(w.Post(api.PathRollouts, api.StartRolloutRequest{Policy: everywhere}, nil))
 	w.Until("the fix", func() bool { return a.Runs(t) == "fix" })
 	w.Kill()
 	w.check(os.RemoveAll(state))
@@ -306,7 +306,7 @@ func oldBackup(t *testing.T, w *World) string {
 	if !w.Within(10*time.Second, func() bool { return accepted(4) }) {
 		return "the host takes no orders"
 	}
-	w.check(w.Post(api.PathWithdraw, api.Named{ID: fix.Hex(), Reason: "it opens a hole"}, nil))
+	w.check(w.Post(api.PathWithdraw, api.IDRequest{ID: fix.Hex(), Reason: "it opens a hole"}, nil))
 	if !w.Within(20*time.Second, func() bool { return a.Runs(t) == "" }) {
 		return "a withdrawn live patch stays on a host that got it after the backup:\n" + w.Afloat("explain", "host", "web1")
 	}

@@ -61,7 +61,7 @@ func takeConnections(_ *testing.T, w *World) string {
 	if !w.Answers() {
 		return "the operator is not answered"
 	}
-	made := w.Token(api.NewToken{}) // a write to the store
+	made := w.Token(api.CreateTokenRequest{}) // a write to the store
 	pair, err := nkeys.CreateUser()
 	w.check(err)
 	reply, err := w.Join(made.Token, pair, "honest", nil)
@@ -130,7 +130,7 @@ func crowdOut(t *testing.T, w *World) string {
 		callers.Go(func() { holdSilent(ctx, u.Host, &dials) })
 	}
 	w.Until("the server is crowded", func() bool { return dials.Load() > 2000 })
-	w.check(w.Post(api.PathRollouts, api.StartRollout{Policy: everywhere}, nil))
+	w.check(w.Post(api.PathRollouts, api.StartRolloutRequest{Policy: everywhere}, nil))
 	if !w.Within(10*time.Second, func() bool { return a.Runs(t) == "fix" }) {
 		return "a host without its fix"
 	}
@@ -160,7 +160,7 @@ func useUpAddress(t *testing.T, w *World) string {
 	if !w.Within(60*time.Second, func() bool { return refused.Load() > 1000 }) {
 		return "handshakes without end"
 	}
-	w.check(w.Post(api.PathRollouts, api.StartRollout{Policy: everywhere}, nil))
+	w.check(w.Post(api.PathRollouts, api.StartRolloutRequest{Policy: everywhere}, nil))
 	if !w.Within(10*time.Second, func() bool { return a.Runs(t) == "fix" }) {
 		return "a host without its fix"
 	}
@@ -186,7 +186,7 @@ func floodPort(t *testing.T, w *World) string {
 	}
 	w.Until("the flood", func() bool { return dials.Load() > 6000 })
 	a.Stop()
-	w.check(w.Post(api.PathRollouts, api.StartRollout{Policy: everywhere}, nil))
+	w.check(w.Post(api.PathRollouts, api.StartRolloutRequest{Policy: everywhere}, nil))
 	begun := time.Now()
 	w.Run(a)
 	if !w.Within(10*time.Second, func() bool { return a.Runs(t) == "fix" }) {
@@ -247,7 +247,7 @@ func holdSilent(ctx context.Context, address string, dials *atomic.Int64) {
 
 // repeatJoin is by a host that has joined, and sends the same request again and again.
 func repeatJoin(_ *testing.T, w *World) string {
-	made := w.Token(api.NewToken{Uses: 1})
+	made := w.Token(api.CreateTokenRequest{Uses: 1})
 	pair, err := nkeys.CreateUser()
 	w.check(err)
 	_, err = w.Join(made.Token, pair, "thief", nil)

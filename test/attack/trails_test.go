@@ -27,7 +27,7 @@ func (w *World) cuts(all bool) string {
 	w.Kill()
 	w.check(os.CopyFS(filepath.Join(w.Dir, "before"), os.DirFS(state)))
 	w.Start()
-	w.Token(api.NewToken{}) // the act
+	w.Token(api.CreateTokenRequest{}) // the act
 	var kept api.AuditHead
 	w.check(w.Get(api.PathAuditHead, nil, &kept))
 	head, err := audit.ParseHead(kept.Head)
@@ -47,7 +47,7 @@ func (w *World) cuts(all bool) string {
 		return "with the head of before: " + out
 	}
 	for range 3 { // another end, longer than the one that was cut off
-		w.Token(api.NewToken{})
+		w.Token(api.CreateTokenRequest{})
 	}
 	var now api.AuditHead
 	w.check(w.Get(api.PathAuditHead, nil, &now))

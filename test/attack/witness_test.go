@@ -22,10 +22,10 @@ func witnesses() []Attack {
 
 func hideCrashes(t *testing.T, w *World) string {
 	canary := w.AgentAt("canary", fleet.Labels{"tier": "rc", "rack": "r1"})
-	x := w.Thief(api.NewToken{Mode: api.ModeAct, Labels: fleet.Labels{"tier": "prod", "rack": "r1"}})
+	x := w.Thief(api.CreateTokenRequest{Mode: api.ModeAct, Labels: fleet.Labels{"tier": "prod", "rack": "r1"}})
 	w.check(x.Say(nil))
 	w.Bundle("bad", agenttest.Module{})
-	w.check(w.Post(api.PathRollouts, api.StartRollout{
+	w.check(w.Post(api.PathRollouts, api.StartRolloutRequest{
 		Policy: "name: bad\ntarget: {live: bad}\nwaves:\n  - {name: rc, select: tier=rc, soak: 1h}\n  - {name: all, size: 100%}\n"}, nil))
 	w.Until("the canary to have the patch", func() bool { return canary.Runs(t) == "bad" })
 	w.check(x.Say(func(r *wire.Report) {
@@ -40,10 +40,10 @@ func hideCrashes(t *testing.T, w *World) string {
 
 func failBoot(t *testing.T, w *World) string {
 	honest := []*Agent{w.Agent("h1"), w.Agent("h2")}
-	x := w.Thief(api.NewToken{Mode: api.ModeAct, Labels: fleet.Labels{"hardware": "odd"}}) // one of each is in the boot sample
+	x := w.Thief(api.CreateTokenRequest{Mode: api.ModeAct, Labels: fleet.Labels{"hardware": "odd"}}) // one of each is in the boot sample
 	w.check(x.Say(func(r *wire.Report) { r.Abilities = wire.Actions() }))
 	w.Bundle("fix", agenttest.Module{})
-	w.check(w.Post(api.PathRollouts, api.StartRollout{
+	w.check(w.Post(api.PathRollouts, api.StartRolloutRequest{
 		Policy: "name: fix\ntarget: {live: fix}\nwaves:\n  - {name: all, size: 100%, soak: 1s}\nunavailable: 1\ndebt: {reboot: within 30d}\n"}, nil))
 	var done uint64 // the last order, as reports have a quota
 	w.Until("the thief's order to boot", func() (boots bool) { done, boots = x.obeys(done); return boots })

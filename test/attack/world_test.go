@@ -227,9 +227,9 @@ func (w *World) Bundle(name string, m agenttest.Module, change ...func(*bundle.M
 }
 
 // Token makes a join token.
-func (w *World) Token(t api.NewToken) api.TokenMade {
+func (w *World) Token(t api.CreateTokenRequest) api.CreatedToken {
 	w.t.Helper()
-	var made api.TokenMade
+	var made api.CreatedToken
 	w.check(w.Post(api.PathTokens, t, &made))
 	return made
 }
@@ -249,7 +249,7 @@ func (w *World) Agent(name string) *Agent { return w.AgentAt(name, nil) }
 // AgentAt is Agent with labels that its token binds.
 func (w *World) AgentAt(name string, labels fleet.Labels) *Agent {
 	w.t.Helper()
-	made := w.Token(api.NewToken{Mode: api.ModeAct, Labels: labels})
+	made := w.Token(api.CreateTokenRequest{Mode: api.ModeAct, Labels: labels})
 	a, err := agentIn(filepath.Join(w.Dir, name))
 	w.check(err)
 	id, err := agent.Join(w.t.Context(), agent.JoinOptions{Folder: a.Folder, Server: made.Server, Token: made.Token,
@@ -307,13 +307,13 @@ type Thief struct {
 }
 
 // Thief enrols one with a token.
-func (w *World) Thief(t api.NewToken) *Thief {
+func (w *World) Thief(t api.CreateTokenRequest) *Thief {
 	w.t.Helper()
 	return w.Thieves(t, 1)[0]
 }
 
 // Thieves are several identities of one machine, by one token.
-func (w *World) Thieves(t api.NewToken, n int) (out []*Thief) {
+func (w *World) Thieves(t api.CreateTokenRequest, n int) (out []*Thief) {
 	w.t.Helper()
 	t.Uses = max(t.Uses, n)
 	made := w.Token(t)

@@ -100,7 +100,7 @@ func (w *world) checkAgentState() {
 // checkLaterState checks what the first release did not store.
 func (w *world) checkLaterState() {
 	compattest.Whole(w.t, w.read("said/access"), json.RawMessage(w.json("access", "list")), timeDependent...)
-	_, err := enrol.ParseKey(decode[api.AccessMade](w.t, w.read("said/key")).Key)
+	_, err := enrol.ParseKey(decode[api.CreatedKey](w.t, w.read("said/key")).Key)
 	check(w.t, err)
 	_, err = audit.ParseHead(strings.TrimSpace(string(w.read("said/audit.head"))))
 	check(w.t, err)

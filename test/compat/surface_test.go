@@ -42,61 +42,61 @@ func surface(internal string) ([]string, error) {
 // jsonDocuments names the requests and responses of the API. The field names appear in
 // interface.txt and must stay; the types may be renamed.
 type jsonDocuments struct {
-	Access          api.Access
-	AccessMade      api.AccessMade
+	Access          api.Key
+	AccessMade      api.CreatedKey
 	ActionDurations api.ActionDurations
 	AuditHead       api.AuditHead
 	AuditPage       api.AuditPage
-	Backup          api.Backup
-	Brake           api.Brake
-	Braked          api.Braked
+	Backup          api.BackupRequest
+	Brake           api.StopRequest
+	Braked          api.StopResult
 	Bundle          api.Bundle
 	CVEData         api.CVEData
 	Cell            api.Cell
-	Changed         api.Changed
-	Check           api.Check
-	Checked         api.Checked
-	Debt            api.Debt
+	Changed         api.ChangedHosts
+	Check           api.DoctorCheck
+	Checked         api.PolicyCheck
+	Debt            api.RebootDebt
 	Disk            api.Disk
-	DoRollout       api.DoRollout
-	Error           api.Error
+	DoRollout       api.ControlRolloutRequest
+	Error           api.ErrorResponse
 	Explanation     api.Explanation
-	Fleet           api.Fleet
+	Fleet           api.FleetSummary
 	Host            api.Host
-	HostLabel       api.HostLabel
-	HostMode        api.HostMode
+	HostLabel       api.LabelRequest
+	HostMode        api.SetModeRequest
 	HostPage        api.HostPage
-	HostRevoke      api.HostRevoke
-	HostRevoked     api.HostRevoked
-	Labelling       api.Labelling
-	Lack            api.Lack
+	HostRevoke      api.RevokeHostRequest
+	HostRevoked     api.RevokeHostResult
+	Labelling       api.LabelChange
+	Lack            api.MissingHosts
 	Memory          api.Memory
-	Named           api.Named
-	Need            api.Need
-	NewAccess       api.NewAccess
-	NewToken        api.NewToken
-	Now             api.Now
+	Named           api.IDRequest
+	Need            api.Alert
+	NewAccess       api.CreateKeyRequest
+	NewToken        api.CreateTokenRequest
+	Now             api.Overview
 	Peer            api.Peer
-	Quarantined     api.Quarantined
+	Quarantined     api.QuarantinedHost
 	RetiredPage     api.RetiredPage
 	Rollout         api.Rollout
 	RolloutDetail   api.RolloutDetail
 	RolloutHost     api.RolloutHost
-	Running         api.Running
+	Running         api.HostGroup
 	Shard           api.Shard
-	Share           api.Share
+	Share           api.HostCount
 	Shortfall       api.Shortfall
-	SignIn          api.SignIn
+	SignIn          api.SignInLink
 	Spread          api.Spread
 	SpreadGroup     api.SpreadGroup
-	StartRollout    api.StartRollout
+	StartRollout    api.StartRolloutRequest
 	Status          api.Status
 	Token           api.Token
-	TokenMade       api.TokenMade
+	TokenMade       api.CreatedToken
 	Validity        api.Validity
-	Vitals          api.Vitals
+	Vitals          api.Diagnostics
 	Wave            api.Wave
-	Withdrawals     api.Withdrawals
+	Withdrawals     api.WithdrawalList
 	Report          wire.Report
 	Desired         wire.Desired
 	JoinRequest     wire.JoinRequest

@@ -195,7 +195,7 @@ func (w *world) afloat(args ...string) string {
 func (w *world) join() {
 	w.t.Helper()
 	w.afloat("keygen", "-o", "pub")
-	var made api.TokenMade
+	var made api.CreatedToken
 	check(w.t, json.Unmarshal([]byte(w.afloat("token", "create", "--mode", "act", "-o", "json")), &made))
 	out, err := w.command(w.agent, "afloat-agent", "--state", "host", "--config", "etc", "join", "--server", made.Server,
 		"--token", made.Token, "--publisher-key", "pub.pub", "--name", "h1", "--label", "zone=a").CombinedOutput()

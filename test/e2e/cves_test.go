@@ -137,7 +137,7 @@ func TestCVEs(t *testing.T) {
 func (w *world) owes(left int) {
 	w.Helper()
 	w.until(fmt.Sprint(left, " CVEs to be due"), time.Minute, func() bool {
-		var debts []api.Debt
+		var debts []api.RebootDebt
 		return w.ask(&debts, "debt") && len(debts) > 0 && len(debts[0].CVEs) >= max(left, 1) && debts[0].Due.After(debts[0].Since)
 	})
 	fmt.Println(w.afloat("debt"))

@@ -74,7 +74,7 @@ func (w *world) joinInto(root string) {
 		_ = server.Process.Kill() // it has done its work
 		_ = server.Wait()
 	}()
-	var made api.TokenMade
+	var made api.CreatedToken
 	w.until("a join token", time.Minute, func() bool { return w.ask(&made, "token", "create") })
 	w.shell(filepath.Join(bin, "afloat-agent"), "--state", filepath.Join(root, "var/lib/afloat"), "--config", filepath.Join(root, "etc/afloat"),
 		"join", "--server", made.Server, "--token", made.Token, "--publisher-key", w.file("publisher.pub"), "--name", "guest")

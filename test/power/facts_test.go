@@ -107,7 +107,7 @@ func (s *Server) look() (*Seen, error) {
 	seen.Stopped = status.Stopped
 	for _, err := range []error{
 		list(s, api.PathTokens, func(t api.Token) { seen.Tokens[t.ID] = string(t.State) }),
-		list(s, api.PathAccess, func(a api.Access) { seen.Access[a.ID] = string(a.State) }),
+		list(s, api.PathAccess, func(a api.Key) { seen.Access[a.ID] = string(a.State) }),
 		list(s, api.PathHosts, func(h api.Host) { seen.Hosts[fleet.HostID(h.ID)] = h }),
 		list(s, api.PathBundles, func(b api.Bundle) { seen.Bundles[bundle.Digest(b.Digest)] = s.whole(b) }),
 		list(s, api.PathRollouts, func(r api.Rollout) { seen.Rollouts[r.ID] = string(r.State) }),

@@ -119,19 +119,19 @@ func (p *person) tidy() {
 		return
 	}
 	if now.Stopped != "" {
-		p.post(api.PathResume, api.Brake{Reason: "the power is back"}, nil, p.ledger.about(isStopped)...)
+		p.post(api.PathResume, api.StopRequest{Reason: "the power is back"}, nil, p.ledger.about(isStopped)...)
 	}
 	for _, r := range rollouts {
 		if r.State == "running" || r.State == "paused" {
-			p.post(api.PathRolloutDo, api.DoRollout{ID: r.ID, Verb: api.VerbAbort, Reason: "the power is back"}, nil, p.ledger.about(ofRollout+r.ID)...)
+			p.post(api.PathRolloutDo, api.ControlRolloutRequest{ID: r.ID, Verb: api.VerbAbort, Reason: "the power is back"}, nil, p.ledger.about(ofRollout+r.ID)...)
 		}
 	}
 }
 
 // hosts lets one in, labels it, and shuts it out again.
 func (p *person) hosts() {
-	var made api.TokenMade
-	p.post(api.PathTokens, api.NewToken{Mode: api.ModeAct}, &made)
+	var made api.CreatedToken
+	p.post(api.PathTokens, api.CreateTokenRequest{Mode: api.ModeAct}, &made)
 	valid := p.knows("token "+made.ID, "token.create "+made.ID, func(s *Seen) bool { return s.Tokens[made.ID] == "valid" })
 	id := p.join(made, p.name("host"), valid)
 	p.knows("use of token "+made.ID, "host.join token "+made.ID, func(s *Seen) bool { return s.Tokens[made.ID] == "used up" })
@@ -139,15 +139,15 @@ func (p *person) hosts() {
 	var labelled *Fact
 	for range 3 {
 		rack := p.name("rack")
-		p.post(api.PathHostLabel, api.HostLabel{Host: string(id), LabelChange: api.LabelChange{Set: fleet.Labels{"rack": rack}}}, nil, labelled)
+		p.post(api.PathHostLabel, api.LabelRequest{Host: string(id), LabelChange: api.LabelChange{Set: fleet.Labels{"rack": rack}}}, nil, labelled)
 		labelled = p.knows("label of host "+string(id), "host.label "+string(id), func(s *Seen) bool { return s.Hosts[id].Labels["rack"] == rack })
 	}
-	p.post(api.PathHostRevoke, api.HostRevoke{ID: string(id)}, nil, joined, labelled)
+	p.post(api.PathHostRevoke, api.RevokeHostRequest{ID: string(id)}, nil, joined, labelled)
 	p.knows("revocation of host "+string(id), "host.revoke "+string(id), func(s *Seen) bool { return s.Hosts[id].ID == "" })
 }
 
 // join is what an agent does first.
-func (p *person) join(made api.TokenMade, name string, facts ...*Fact) fleet.HostID {
+func (p *person) join(made api.CreatedToken, name string, facts ...*Fact) fleet.HostID {
 	if p.failed != nil {
 		return ""
 	}
@@ -164,10 +164,10 @@ func (l *Load) folder(name string) agent.Folder {
 
 // keys makes one for an operator elsewhere, and takes it back.
 func (p *person) keys() {
-	var made api.AccessMade
-	p.post(api.PathAccess, api.NewAccess{Name: p.name("key"), Role: "viewer"}, &made)
+	var made api.CreatedKey
+	p.post(api.PathAccess, api.CreateKeyRequest{Name: p.name("key"), Role: "viewer"}, &made)
 	valid := p.knows("key "+made.ID, "access.create "+made.ID, func(s *Seen) bool { return s.Access[made.ID] == "valid" })
-	p.post(api.PathAccessEnd, api.Named{ID: made.ID}, nil, valid)
+	p.post(api.PathAccessEnd, api.IDRequest{ID: made.ID}, nil, valid)
 	p.knows("revocation of key "+made.ID, "access.revoke "+made.ID, func(s *Seen) bool { return s.Access[made.ID] == "revoked" })
 }
 
@@ -178,14 +178,14 @@ func (p *person) rollouts() {
 	digest := p.bundle(name)
 	present := p.knows("bundle "+name, "bundle.add "+string(digest), func(s *Seen) bool { return s.Bundles[digest] == "present" })
 	var r api.Rollout
-	p.post(api.PathRollouts, api.StartRollout{Policy: fmt.Sprintf("name: %s\ntarget: {live: %s}\nwaves: [{size: 100%%}]\n", name, name)}, &r)
+	p.post(api.PathRollouts, api.StartRolloutRequest{Policy: fmt.Sprintf("name: %s\ntarget: {live: %s}\nwaves: [{size: 100%%}]\n", name, name)}, &r)
 	p.knows("start of "+r.ID, "rollout.start "+r.ID, func(s *Seen) bool { return s.Rollouts[r.ID] != "" })
 	p.command(r.ID, name)
-	p.post(api.PathWithdraw, api.Named{ID: string(digest), Reason: name}, nil, present)
+	p.post(api.PathWithdraw, api.IDRequest{ID: string(digest), Reason: name}, nil, present)
 	p.knows("withdrawal of bundle "+name, "bundle.withdraw "+string(digest), func(s *Seen) bool { return s.Bundles[digest] == "withdrawn" })
-	p.post(api.PathStop, api.Brake{Reason: name}, nil)
+	p.post(api.PathStop, api.StopRequest{Reason: name}, nil)
 	stopped := p.knows(name+isStopped, "fleet.stop "+name, func(s *Seen) bool { return strings.HasSuffix(s.Stopped, name) })
-	p.post(api.PathResume, api.Brake{Reason: name}, nil, stopped)
+	p.post(api.PathResume, api.StopRequest{Reason: name}, nil, stopped)
 	p.knows("going on after "+name, "fleet.resume "+name, func(s *Seen) bool { return !strings.HasSuffix(s.Stopped, name) })
 }
 
@@ -215,7 +215,7 @@ func (p *person) command(id, reason string) {
 		{api.VerbResume, []string{"running", "complete"}},
 		{api.VerbAbort, []string{"aborted", "reverting", "reverted"}}, // the last two when its live patch is withdrawn
 	} {
-		p.post(api.PathRolloutDo, api.DoRollout{ID: id, Verb: step.verb, Reason: reason}, nil, is)
+		p.post(api.PathRolloutDo, api.ControlRolloutRequest{ID: id, Verb: step.verb, Reason: reason}, nil, is)
 		is = p.knows(string(step.verb)+ofRollout+id, fmt.Sprintf("rollout.%s %s", step.verb, id),
 			func(s *Seen) bool { return slices.Contains(step.to, s.Rollouts[id]) })
 	}
@@ -225,8 +225,8 @@ func (p *person) command(id, reason string) {
 func (l *Load) agents(s *Server, n int) {
 	l.t.Helper()
 	p := &person{Load: l, on: s}
-	var made api.TokenMade
-	p.post(api.PathTokens, api.NewToken{Mode: api.ModeAct, Uses: n}, &made)
+	var made api.CreatedToken
+	p.post(api.PathTokens, api.CreateTokenRequest{Mode: api.ModeAct, Uses: n}, &made)
 	for range n {
 		name := p.name("agent")
 		p.join(made, name)

@@ -132,7 +132,7 @@ func connections(f Facts) finding {
 
 // certificates are made by the server itself, and its own one is made anew in time. So
 // what can be wrong is the clock, at that moment or now.
-func certificates(v api.Vitals, now time.Time) finding {
+func certificates(v api.Diagnostics, now time.Time) finding {
 	own, authority := v.Certificate, v.Authority
 	switch {
 	case now.Before(authority.From):
@@ -148,7 +148,7 @@ func certificates(v api.Vitals, now time.Time) finding {
 	return finding{says: fmt.Sprintf("the server's is made anew before %s, when it ends; the authority's ends in %d years", own.Until.Format(time.DateOnly), int(authority.Until.Sub(now).Hours()/24/365))}
 }
 
-func trail(v api.Vitals, _ time.Time) finding {
+func trail(v api.Diagnostics, _ time.Time) finding {
 	behind := seconds(v.BehindS)
 	switch {
 	case v.Behind != "":
@@ -160,7 +160,7 @@ func trail(v api.Vitals, _ time.Time) finding {
 }
 
 // agents may be of any version: docs/upgrading.md.
-func agents(v api.Vitals, _ time.Time) finding {
+func agents(v api.Diagnostics, _ time.Time) finding {
 	all, others := 0, []string{}
 	for _, a := range v.Agents {
 		if all += a.Hosts; a.What != v.Version {

@@ -13,8 +13,8 @@ import (
 // Facts are what the checks go by.
 type Facts struct {
 	// Server is nil if none answers; Down says why then, and what to do.
-	Server *api.Vitals
-	Down   api.Error
+	Server *api.Diagnostics
+	Down   api.ErrorResponse
 	// Here is what was found on the server's machine by the one who asks, nil from elsewhere.
 	Here *Here
 	Now  time.Time // by the clock of who asks
@@ -58,7 +58,7 @@ func checks() []check {
 }
 
 // ofServer is a check that needs a server that answers.
-func ofServer(look func(api.Vitals, time.Time) finding) func(Facts) finding {
+func ofServer(look func(api.Diagnostics, time.Time) finding) func(Facts) finding {
 	return func(f Facts) finding {
 		if f.Server == nil {
 			return finding{}
@@ -68,17 +68,17 @@ func ofServer(look func(api.Vitals, time.Time) finding) func(Facts) finding {
 }
 
 // Examine makes all checks for which there are facts.
-func Examine(f Facts) []api.Check {
-	out := []api.Check{}
+func Examine(f Facts) []api.DoctorCheck {
+	out := []api.DoctorCheck{}
 	for _, c := range checks() {
 		if found := c.look(f); found.says != "" {
-			out = append(out, api.Check{Name: c.name, OK: found.do == "", Says: found.says, Do: found.do})
+			out = append(out, api.DoctorCheck{Name: c.name, OK: found.do == "", Says: found.says, Do: found.do})
 		}
 	}
 	return out
 }
 
-func cluster(v api.Vitals, _ time.Time) finding {
+func cluster(v api.Diagnostics, _ time.Time) finding {
 	switch {
 	case v.Cluster != "":
 		return finding{v.Cluster, "see to the NATS nodes"}
@@ -88,7 +88,7 @@ func cluster(v api.Vitals, _ time.Time) finding {
 	return finding{}
 }
 
-func servers(v api.Vitals, _ time.Time) finding {
+func servers(v api.Diagnostics, _ time.Time) finding {
 	for _, s := range v.Servers {
 		if s.Away {
 			return finding{"the one at " + strings.Join(s.HTTPS, ", ") + " is away", "systemctl status afloat, on that machine"}

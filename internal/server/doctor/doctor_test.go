@@ -15,20 +15,20 @@ var now = time.Date(2026, 12, 1, 9, 0, 0, 0, time.UTC)
 func well() Facts {
 	day := 24 * time.Hour
 	return Facts{
-		Server: &api.Vitals{
+		Server: &api.Diagnostics{
 			Status: api.Status{Version: "v2", Hosts: 1000, Connected: 1000, Leader: "a", Servers: []api.Peer{{HTTPS: []string{"https://a"}}}}, At: now, Places: 16000,
 			Disk:        api.Disk{Dir: "/state", Size: 100e9, Free: 50e9, FreeFiles: 1e6, SyncS: 0.001, WorstS: 0.01},
 			Memory:      api.Memory{Used: 200e6, Left: 3e9, All: 4e9},
 			Certificate: api.Validity{From: now.Add(-day), Until: now.Add(80 * day)},
 			Authority:   api.Validity{From: now.Add(-day), Until: now.Add(7000 * day)},
-			BehindS:     0.002, Agents: []api.Share{{What: "v2", Hosts: 1000}},
+			BehindS:     0.002, Agents: []api.HostCount{{What: "v2", Hosts: 1000}},
 		},
 		Here: &Here{ClockKept: true, Installed: "v2"}, Now: now,
 	}
 }
 
 // ill are the names of the checks that want a person.
-func ill(checks []api.Check) (names []string) {
+func ill(checks []api.DoctorCheck) (names []string) {
 	for _, c := range checks {
 		if !c.OK {
 			names = append(names, c.Name)
@@ -77,7 +77,7 @@ func TestIll(t *testing.T) {
 			t.Errorf("%s: %q are ill, want %s", name, got, c.want)
 			continue
 		}
-		at := slices.IndexFunc(found, func(x api.Check) bool { return !x.OK })
+		at := slices.IndexFunc(found, func(x api.DoctorCheck) bool { return !x.OK })
 		if !strings.Contains(found[at].Says, c.says) {
 			t.Errorf("%s: it says %q, want %q in it", name, found[at].Says, c.says)
 		}
@@ -86,7 +86,7 @@ func TestIll(t *testing.T) {
 
 // TestWithoutServer: what can be said of the machine is said all the same.
 func TestWithoutServer(t *testing.T) {
-	f := Facts{Down: api.Error{Error: "the server does not run", Hint: "start it"}, Now: now,
+	f := Facts{Down: api.ErrorResponse{Error: "the server does not run", Hint: "start it"}, Now: now,
 		Here: &Here{ClockKept: true, Disk: &api.Disk{Size: 100e9, Free: 100e6, FreeFiles: 1e6, SyncS: 0.001}}}
 	found := Examine(f)
 	if got := ill(found); !slices.Equal(got, []string{"server", "disk space"}) || len(found) != 4 {
@@ -100,7 +100,7 @@ func TestWithoutServer(t *testing.T) {
 
 func TestOlderAgentsAreFine(t *testing.T) {
 	f := well()
-	f.Server.Agents = []api.Share{{What: "v2", Hosts: 900}, {What: "v1", Hosts: 100}}
+	f.Server.Agents = []api.HostCount{{What: "v2", Hosts: 900}, {What: "v1", Hosts: 100}}
 	found := Examine(f)
 	if last := found[len(found)-1]; !last.OK || !strings.Contains(last.Says, "100 of version v1") {
 		t.Errorf("%+v", last)

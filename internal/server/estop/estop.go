@@ -280,7 +280,7 @@ const (
 
 // wake nudges all hosts, and those again that have not asked since, until all
 // have or there is no more time.
-func (b *EmergencyStop) wake(ctx context.Context, hosts *nats.Conn) (h api.Braked) {
+func (b *EmergencyStop) wake(ctx context.Context, hosts *nats.Conn) (h api.StopResult) {
 	ctx, cancel := context.WithTimeout(ctx, HaltWithin)
 	defer cancel()
 	all := b.behind()
@@ -290,7 +290,7 @@ func (b *EmergencyStop) wake(ctx context.Context, hosts *nats.Conn) (h api.Brake
 		}
 	}
 	silent := b.behind()
-	return api.Braked{Told: len(all) - len(silent), Of: len(all), Silent: b.names(silent)}
+	return api.StopResult{Told: len(all) - len(silent), Of: len(all), Silent: b.names(silent)}
 }
 
 // maxSilent is how many hosts that a stop did not reach are named.
@@ -328,7 +328,7 @@ func NewStop(who audit.Actor, reason string, before *shards.Stop) *shards.Stop {
 
 // Broadcast tells the hosts how the brake stands, and makes that last meanwhile: a disk
 // that hangs must keep nobody from stopping.
-func (b *EmergencyStop) Broadcast(ctx context.Context, hosts *nats.Conn) api.Braked {
+func (b *EmergencyStop) Broadcast(ctx context.Context, hosts *nats.Conn) api.StopResult {
 	saved := make(chan error, 1) // it may come when nobody waits any more
 	go func() { saved <- b.save() }()
 	h := b.wake(context.WithoutCancel(ctx), hosts) // whoever asked may be gone: it counts all the same

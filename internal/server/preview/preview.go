@@ -15,7 +15,7 @@ import (
 )
 
 // Of plays a policy ahead on the hosts. takes is how long a host is out, 0 for as long as others were.
-// remedies are what the server knows of the hosts: see api.Checked.
+// remedies are what the server knows of the hosts: see api.PolicyCheck.
 func Of(p *policy.Policy, hosts []api.Host, remedies map[string]api.Remedy, takes time.Duration, took []api.ActionDurations, from time.Time) Plan {
 	if p.Target.CVE {
 		return ofCVE(p, hosts, remedies, takes, took, from)
@@ -78,7 +78,7 @@ type Plan struct {
 	Blocked int `json:"blocked,omitempty"`
 	Already int `json:"already,omitempty"`
 	// Refused is why the rollout could not start now, nil if it could.
-	Refused *api.Error `json:"refused,omitempty"`
+	Refused *api.ErrorResponse `json:"refused,omitempty"`
 }
 
 func labels(hosts []api.Host) iter.Seq[fleet.Labels] {

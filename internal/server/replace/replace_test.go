@@ -28,7 +28,7 @@ waves: [{size: 100%, soak: 1s}]
 // host boots a host that is to be replaced.
 func (w *world) host(name string) {
 	w.Helper()
-	var made api.TokenMade
+	var made api.CreatedToken
 	w.check(json.Unmarshal([]byte(w.afloat("token", "create", "--mode", "act", "--label", "service=web", "-o", "json")), &made))
 	w.check(w.boot(name, provider.Join{Server: made.Server, Token: made.Token}, draintest.Answer))
 	w.eventually("the host has reported", func() bool { return strings.Contains(w.afloat("explain", "host", name), "phase idle") })

@@ -24,8 +24,8 @@ type lockProblem struct{ Kind, Value string }
 // lockURL makes a token for a group and returns the base URL of its hosts.
 func (s *site) lockURL(t *testing.T, labels fleet.Labels) string {
 	t.Helper()
-	var made api.TokenMade
-	if code := post(t, s.operator, "http://x"+api.PathTokens, api.NewToken{Uses: 100, Labels: labels}, &made); code != http.StatusOK {
+	var made api.CreatedToken
+	if code := post(t, s.operator, "http://x"+api.PathTokens, api.CreateTokenRequest{Uses: 100, Labels: labels}, &made); code != http.StatusOK {
 		t.Fatalf("token: %d", code)
 	}
 	return s.base + hostapi.PathFleetLock + made.Token

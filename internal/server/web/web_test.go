@@ -67,8 +67,8 @@ func newSite(t *testing.T, tune ...func(*server.Config)) *site {
 	out := &site{server: s, base: s.URL()}
 	out.operator = &http.Client{Transport: &http.Transport{DisableKeepAlives: true,
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", socket) }}}
-	var made api.TokenMade
-	if code := post(t, out.operator, "http://x"+api.PathTokens, api.NewToken{}, &made); code != http.StatusOK {
+	var made api.CreatedToken
+	if code := post(t, out.operator, "http://x"+api.PathTokens, api.CreateTokenRequest{}, &made); code != http.StatusOK {
 		t.Fatalf("token: %d", code)
 	}
 	token, err := wire.ParseToken(made.Token)
@@ -130,8 +130,8 @@ func decode(t *testing.T, resp *http.Response, out any) int {
 
 func TestJoinAndRenewOverHTTPS(t *testing.T) {
 	s := newSite(t)
-	var made api.TokenMade
-	post(t, s.operator, "http://x"+api.PathTokens, api.NewToken{}, &made)
+	var made api.CreatedToken
+	post(t, s.operator, "http://x"+api.PathTokens, api.CreateTokenRequest{}, &made)
 	token, err := wire.ParseToken(made.Token)
 	if err != nil {
 		t.Fatal(err)
@@ -177,7 +177,7 @@ func TestJoinAndRenewOverHTTPS(t *testing.T) {
 func TestRequestsAreReadStrictly(t *testing.T) {
 	s := newSite(t)
 	for _, body := range []string{"", "{", `{"v":1,"unknown":2}`, `{} {}`, strings.Repeat(" ", wire.MaxMessage+1)} {
-		var e api.Error
+		var e api.ErrorResponse
 		want := http.StatusBadRequest
 		if strings.Contains(body, "unknown") {
 			want = http.StatusForbidden // a newer agent may say more: it is refused for what is missing
@@ -277,7 +277,7 @@ func TestBundleDownload(t *testing.T) {
 		t.Errorf("metrics: %s", body)
 	}
 	var gone api.Bundle
-	post(t, s.operator, "http://x"+api.PathWithdraw, api.Named{ID: added.Digest.Short(), Reason: "r"}, &gone)
+	post(t, s.operator, "http://x"+api.PathWithdraw, api.IDRequest{ID: added.Digest.Short(), Reason: "r"}, &gone)
 	if resp, _ := get(wire.PathBundle + string(added.Digest)); resp.StatusCode != http.StatusForbidden || gone.State != "withdrawn" {
 		t.Errorf("withdrawn bundle: %d, %+v", resp.StatusCode, gone)
 	}

@@ -31,7 +31,7 @@ func Read(w http.ResponseWriter, r *http.Request, v any) bool {
 		err = wire.Decode(data, v)
 	}
 	if err != nil {
-		Write(w, http.StatusBadRequest, api.Error{Error: BadRequest(err).Error()})
+		Write(w, http.StatusBadRequest, api.ErrorResponse{Error: BadRequest(err).Error()})
 		return false
 	}
 	return true
@@ -50,23 +50,23 @@ func RespondRefusing(w http.ResponseWriter, log *slog.Logger, v any, err error, 
 		return
 	}
 	if errors.Is(err, ErrBadRequest) {
-		Write(w, http.StatusBadRequest, api.Error{Error: err.Error()})
+		Write(w, http.StatusBadRequest, api.ErrorResponse{Error: err.Error()})
 		return
 	}
 	if refused, ok := errors.AsType[*server.RefusedError](err); ok {
-		Write(w, refusal, api.Error{Error: refused.Reason, Hint: refused.Hint, Partial: refused.Partial})
+		Write(w, refusal, api.ErrorResponse{Error: refused.Reason, Hint: refused.Hint, Partial: refused.Partial})
 		return
 	}
 	if errors.Is(err, store.ErrDeposed) {
-		Write(w, http.StatusBadGateway, api.Error{Error: "it was not carried out: " + store.ErrDeposed.Error(), Hint: "give it again, if it is still wanted"})
+		Write(w, http.StatusBadGateway, api.ErrorResponse{Error: "it was not carried out: " + store.ErrDeposed.Error(), Hint: "give it again, if it is still wanted"})
 		return
 	}
 	if errors.Is(err, store.ErrNotFound) {
-		Write(w, http.StatusNotFound, api.Error{Error: "not found"})
+		Write(w, http.StatusNotFound, api.ErrorResponse{Error: "not found"})
 		return
 	}
 	log.Error("request failed", "err", err)
-	Write(w, http.StatusInternalServerError, api.Error{Error: "the server could not do it: " + FirstLine(err.Error())})
+	Write(w, http.StatusInternalServerError, api.ErrorResponse{Error: "the server could not do it: " + FirstLine(err.Error())})
 }
 
 // FirstLine is the first line of an error text.

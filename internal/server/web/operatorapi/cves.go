@@ -45,7 +45,7 @@ func (o *API) exposure(r *http.Request, _ audit.Actor) (api.Exposure, error) {
 }
 
 // running is what the selected hosts run, for whoever judges CVEs by it.
-func (o *API) running(r *http.Request, _ audit.Actor) ([]api.Running, error) {
+func (o *API) running(r *http.Request, _ audit.Actor) ([]api.HostGroup, error) {
 	sel, err := fleet.ParseSelector(r.URL.Query().Get("select"))
 	if err != nil {
 		return nil, httpjson.BadRequest(err)

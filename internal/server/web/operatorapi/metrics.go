@@ -89,7 +89,7 @@ type collector struct {
 type count struct {
 	short    []explain.Shortfall
 	rollouts []explain.Status
-	fleet    api.Fleet
+	fleet    api.FleetSummary
 	overdue  int
 }
 

@@ -14,7 +14,7 @@ import (
 )
 
 // Now says whether all is well: for `afloat status`, and for the first page.
-func (o *API) Now(r *http.Request, who audit.Actor) (n api.Now, err error) {
+func (o *API) Now(r *http.Request, who audit.Actor) (n api.Overview, err error) {
 	n.At = time.Now()
 	if n.Status, err = o.status(r, who); err != nil {
 		return n, err
@@ -38,10 +38,10 @@ func (o *API) Now(r *http.Request, who audit.Actor) (n api.Now, err error) {
 const toldFor = 24 * time.Hour
 
 // Needs tells what waits for a person from what goes on by itself.
-func Needs(n api.Now, rollouts []api.Rollout, debts []api.Debt) (needs []api.Need, running []api.Rollout) {
-	needs, running = []api.Need{}, []api.Rollout{}
+func Needs(n api.Overview, rollouts []api.Rollout, debts []api.RebootDebt) (needs []api.Alert, running []api.Rollout) {
+	needs, running = []api.Alert{}, []api.Rollout{}
 	need := func(do, format string, args ...any) {
-		needs = append(needs, api.Need{Text: fmt.Sprintf(format, args...), Do: do})
+		needs = append(needs, api.Alert{Text: fmt.Sprintf(format, args...), Do: do})
 	}
 	if n.Stopped != "" {
 		need("afloat resume --all", "%s", n.Stopped)
@@ -54,17 +54,17 @@ func Needs(n api.Now, rollouts []api.Rollout, debts []api.Debt) (needs []api.Nee
 	for _, r := range rollouts {
 		switch {
 		case r.State == "held" || r.State == "paused" || r.Fault != "":
-			needs = append(needs, api.Need{Text: strings.TrimSuffix(fmt.Sprintf("rollout %s (%s) is %s: %s", r.ID, r.Name, r.State, r.Reason), ": "), Do: "afloat rollout status " + r.ID, Rollout: r.ID, Held: &r})
+			needs = append(needs, api.Alert{Text: strings.TrimSuffix(fmt.Sprintf("rollout %s (%s) is %s: %s", r.ID, r.Name, r.State, r.Reason), ": "), Do: "afloat rollout status " + r.ID, Rollout: r.ID, Held: &r})
 		case (r.State == "reverted" || r.State == "reverting") && (r.Rule == "" || n.At.Sub(r.Started) >= toldFor || slices.ContainsFunc(rollouts, r.FollowedBy)):
 		case r.State == "reverted" || r.State == "reverting":
-			needs = append(needs, api.Need{Text: fmt.Sprintf("rollout %s (%s) is %s: %s", r.ID, r.Name, r.State, r.Reason), Do: "afloat rollout evidence " + r.ID, Rollout: r.ID})
+			needs = append(needs, api.Alert{Text: fmt.Sprintf("rollout %s (%s) is %s: %s", r.ID, r.Name, r.State, r.Reason), Do: "afloat rollout evidence " + r.ID, Rollout: r.ID})
 		case r.Late != "":
-			needs = append(needs, api.Need{Text: fmt.Sprintf("rollout %s (%s) was through, and since then: %s", r.ID, r.Name, r.Late), Do: "afloat rollout evidence " + r.ID, Rollout: r.ID, Held: &r})
+			needs = append(needs, api.Alert{Text: fmt.Sprintf("rollout %s (%s) was through, and since then: %s", r.ID, r.Name, r.Late), Do: "afloat rollout evidence " + r.ID, Rollout: r.ID, Held: &r})
 		case !r.Ended:
 			running = append(running, r)
 			for _, l := range r.Lacks {
 				if strings.HasPrefix(l.Reason, explain.Cannot) {
-					needs = append(needs, api.Need{Text: fmt.Sprintf("%s of rollout %s (%s) wait for somebody: %s", fleet.Count(l.N), r.ID, r.Name, l.Reason), Do: "afloat rollout status " + r.ID, Rollout: r.ID})
+					needs = append(needs, api.Alert{Text: fmt.Sprintf("%s of rollout %s (%s) wait for somebody: %s", fleet.Count(l.N), r.ID, r.Name, l.Reason), Do: "afloat rollout status " + r.ID, Rollout: r.ID})
 				}
 			}
 		}
@@ -73,17 +73,17 @@ func Needs(n api.Now, rollouts []api.Rollout, debts []api.Debt) (needs []api.Nee
 		if slices.ContainsFunc(n.Shortfalls[i+1:], func(later api.Shortfall) bool { return later.Target == s.Target }) {
 			continue // a later rollout of the same says it too
 		}
-		needs = append(needs, api.Need{Text: fmt.Sprintf("%s without %s: %s", fleet.Count(s.Hosts), s.Target, s.Reason), Do: "afloat rollout status " + s.Rollout, Rollout: s.Rollout})
+		needs = append(needs, api.Alert{Text: fmt.Sprintf("%s without %s: %s", fleet.Count(s.Hosts), s.Target, s.Reason), Do: "afloat rollout status " + s.Rollout, Rollout: s.Rollout})
 	}
 	for _, q := range n.Fleet.Quarantined {
-		needs = append(needs, api.Need{Text: fmt.Sprintf("%s is kept from everything: %s", q.Name, q.Why), Do: hostCommand("afloat hosts release", q.Name, " --reason ..."), Host: q.Name})
+		needs = append(needs, api.Alert{Text: fmt.Sprintf("%s is kept from everything: %s", q.Name, q.Why), Do: hostCommand("afloat hosts release", q.Name, " --reason ..."), Host: q.Name})
 	}
 	if n.Fleet.Silent > 0 {
-		needs = append(needs, api.Need{Text: fmt.Sprintf("%s not heard: %s", hostsAre(n.Fleet.Silent), Named(n.Fleet.Unheard, n.Fleet.Silent)),
+		needs = append(needs, api.Alert{Text: fmt.Sprintf("%s not heard: %s", hostsAre(n.Fleet.Silent), Named(n.Fleet.Unheard, n.Fleet.Silent)),
 			Do: hostCommand("afloat explain host", n.Fleet.Unheard[0], ""), Host: n.Fleet.Unheard[0]})
 	}
 	if n.Fleet.Harmed > 0 {
-		needs = append(needs, api.Need{Text: fmt.Sprintf("%s to be rebooted soon, and is no canary until then, as the kernel has had a fault since it booted: %s", hostsAre(n.Fleet.Harmed), Named(n.Fleet.HarmedNames, n.Fleet.Harmed)),
+		needs = append(needs, api.Alert{Text: fmt.Sprintf("%s to be rebooted soon, and is no canary until then, as the kernel has had a fault since it booted: %s", hostsAre(n.Fleet.Harmed), Named(n.Fleet.HarmedNames, n.Fleet.Harmed)),
 			Do: hostCommand("afloat explain host", n.Fleet.HarmedNames[0], ""), Host: n.Fleet.HarmedNames[0]})
 	}
 	if late := overdue(debts, n.At); late > 0 {
@@ -93,7 +93,7 @@ func Needs(n api.Now, rollouts []api.Rollout, debts []api.Debt) (needs []api.Nee
 }
 
 // overdue counts the hosts that should have booted by now.
-func overdue(debts []api.Debt, now time.Time) (n int) {
+func overdue(debts []api.RebootDebt, now time.Time) (n int) {
 	for _, d := range debts {
 		if !d.Due.IsZero() && now.After(d.Due) {
 			n++
@@ -119,23 +119,23 @@ func Named(names []string, all int) string {
 }
 
 // shardNeeds are the shards that rollouts wait for.
-func shardNeeds(all []api.Shard) (needs []api.Need) {
+func shardNeeds(all []api.Shard) (needs []api.Alert) {
 	for _, s := range all {
 		do := "bring its server back, or: afloat cluster forget " + s.Name + " --reason ..."
 		if s.Own {
 			do = "see that all shards have the same shard-nats and shard-creds, and each its own name"
 		}
 		if s.Trouble != "" {
-			needs = append(needs, api.Need{Text: s.Trouble + "; rollouts with budgets over all shards wait, and a stop does not reach all", Do: do})
+			needs = append(needs, api.Alert{Text: s.Trouble + "; rollouts with budgets over all shards wait, and a stop does not reach all", Do: do})
 		}
 	}
 	return needs
 }
 
 // clusterNeeds are the NATS nodes and the servers that are away.
-func clusterNeeds(status api.Status) (needs []api.Need) {
+func clusterNeeds(status api.Status) (needs []api.Alert) {
 	if status.Cluster != "" {
-		needs = append(needs, api.Need{Text: status.Cluster, Do: "see to the NATS nodes"})
+		needs = append(needs, api.Alert{Text: status.Cluster, Do: "see to the NATS nodes"})
 	}
 	for _, s := range status.Servers {
 		text := "the server at " + strings.Join(s.HTTPS, ", ") + " is away: its hosts turn to the others within a minute"
@@ -143,7 +143,7 @@ func clusterNeeds(status api.Status) (needs []api.Need) {
 			text = "the gateway at " + strings.Join(s.HTTPS, ", ") + " is away: hosts with " + s.Gateway + " are cut off unless they reach another server"
 		}
 		if s.Away {
-			needs = append(needs, api.Need{Text: text, Do: "systemctl status afloat, on that machine; one that was retired is forgotten after an hour"})
+			needs = append(needs, api.Alert{Text: text, Do: "systemctl status afloat, on that machine; one that was retired is forgotten after an hour"})
 		}
 	}
 	return needs

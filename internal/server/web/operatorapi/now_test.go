@@ -10,12 +10,12 @@ import (
 
 func TestNeeds(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	n := api.Now{At: now, Fleet: api.Fleet{Hosts: 30, Silent: 12, Unheard: []string{"db1", "db2"}, Harmed: 1, HarmedNames: []string{"db9"}, Quarantined: []api.Quarantined{{Name: "web3", Why: "it failed 3 times in a row"}}}}
+	n := api.Overview{At: now, Fleet: api.FleetSummary{Hosts: 30, Silent: 12, Unheard: []string{"db1", "db2"}, Harmed: 1, HarmedNames: []string{"db9"}, Quarantined: []api.QuarantinedHost{{Name: "web3", Why: "it failed 3 times in a row"}}}}
 	n.Stopped, n.Held = "stopped by ann: latency", "the store is away"
 	n.Shortfalls = []api.Shortfall{{Rollout: "r1", Target: "live fix", Hosts: 1, Reason: "2 of 3 patched"}}
 	rollouts := []api.Rollout{{ID: "r2", Name: "ext4", State: "held", Reason: "2 crashes"}, {ID: "r3", Name: "tcp", State: "running"}, {ID: "r4", State: "complete", Ended: true}, {ID: "r5", Name: "x", State: "paused"},
 		{ID: "r6", Name: "udp", State: "reverted", Rule: "cap", Reason: "2 crashes", Ended: true, Started: now.Add(-time.Hour)}, {ID: "r7", State: "reverted", Ended: true, Started: now.Add(-30 * time.Hour)}}
-	debts := []api.Debt{{Due: now.Add(-time.Hour)}, {Due: now.Add(time.Hour)}, {}}
+	debts := []api.RebootDebt{{Due: now.Add(-time.Hour)}, {Due: now.Add(time.Hour)}, {}}
 	got, running := Needs(n, rollouts, debts)
 	if len(running) != 1 || running[0].ID != "r3" {
 		t.Errorf("running are %+v", running)
@@ -38,7 +38,7 @@ web3 is kept from everything: it failed 3 times in a row | afloat hosts release 
 	if text.String() != want {
 		t.Errorf("got\n%s\nwant\n%s", text.String(), want)
 	}
-	if got, running := Needs(api.Now{}, nil, nil); len(got)+len(running) != 0 || got == nil || running == nil {
+	if got, running := Needs(api.Overview{}, nil, nil); len(got)+len(running) != 0 || got == nil || running == nil {
 		t.Errorf("of nothing: %v, %v", got, running)
 	}
 }

@@ -121,14 +121,14 @@ func (o *API) withinRollout(r *http.Request, id string) error {
 	return o.within(r, sel)
 }
 
-func (o *API) access(r *http.Request, _ audit.Actor) ([]api.Access, error) {
+func (o *API) access(r *http.Request, _ audit.Actor) ([]api.Key, error) {
 	all, err := o.server.AllAccess(r.Context())
 	if err != nil {
 		return nil, err
 	}
-	out := make([]api.Access, len(all))
+	out := make([]api.Key, len(all))
 	for i, a := range all {
-		out[i] = api.Access{ID: a.ID, Name: a.Name, Role: api.Role(a.Role), Select: a.Select, Expires: a.Expires, By: a.By, State: api.KeyValid}
+		out[i] = api.Key{ID: a.ID, Name: a.Name, Role: api.Role(a.Role), Select: a.Select, Expires: a.Expires, By: a.By, State: api.KeyValid}
 		switch {
 		case a.Revoked:
 			out[i].State = api.KeyRevoked
@@ -139,36 +139,36 @@ func (o *API) access(r *http.Request, _ audit.Actor) ([]api.Access, error) {
 	return out, nil
 }
 
-func (o *API) newAccess(r *http.Request, who audit.Actor, req api.NewAccess) (api.AccessMade, error) {
+func (o *API) newAccess(r *http.Request, who audit.Actor, req api.CreateKeyRequest) (api.CreatedKey, error) {
 	if err := byHand(r); err != nil {
-		return api.AccessMade{}, err
+		return api.CreatedKey{}, err
 	}
 	if _, err := ParseRole(string(req.Role)); err != nil {
-		return api.AccessMade{}, httpjson.BadRequest(err)
+		return api.CreatedKey{}, httpjson.BadRequest(err)
 	}
 	key, a, err := o.server.NewAccess(r.Context(), who, enrol.Access{Name: req.Name, Role: string(req.Role), Person: wire.Line(req.Person, 100), Select: req.Select}, time.Duration(req.TTLSeconds)*time.Second)
 	if err != nil {
-		return api.AccessMade{}, err
+		return api.CreatedKey{}, err
 	}
-	return api.AccessMade{ID: a.ID, Key: enrol.KeyString(key), Expires: a.Expires, Server: o.server.URL()}, nil
+	return api.CreatedKey{ID: a.ID, Key: enrol.KeyString(key), Expires: a.Expires, Server: o.server.URL()}, nil
 }
 
-func (o *API) revokeAccess(r *http.Request, who audit.Actor, req api.Named) (struct{}, error) {
+func (o *API) revokeAccess(r *http.Request, who audit.Actor, req api.IDRequest) (struct{}, error) {
 	return struct{}{}, o.server.RevokeAccess(r.Context(), who, req.ID)
 }
 
 // signInLink makes a link for whoever asks on the local socket.
-func (o *API) signInLink(r *http.Request, who audit.Actor) (api.SignIn, error) {
+func (o *API) signInLink(r *http.Request, who audit.Actor) (api.SignInLink, error) {
 	if who.UID == nil { // a session would outlive the key that asks for it
-		return api.SignIn{}, &server.RefusedError{Reason: "a link to sign in is made on the server's machine only", Hint: "ask there: afloat web"}
+		return api.SignInLink{}, &server.RefusedError{Reason: "a link to sign in is made on the server's machine only", Hint: "ask there: afloat web"}
 	}
 	role, err := ParseRole(who.Role)
 	if err != nil {
-		return api.SignIn{}, err
+		return api.SignInLink{}, err
 	}
 	return o.UI.SignInLink(who, role), nil
 }
 
-func (o *API) signOutPerson(r *http.Request, who audit.Actor, req api.Named) (struct{}, error) {
+func (o *API) signOutPerson(r *http.Request, who audit.Actor, req api.IDRequest) (struct{}, error) {
 	return struct{}{}, o.UI.SignOut(r.Context(), who, req.ID)
 }

@@ -13,7 +13,7 @@ func TestSuggestedCommandsSurviveTheShell(t *testing.T) {
 	for name, want := range map[string][]string{
 		"web1": {"web1"}, "Bob's PC (old)": {"Bob's PC (old)"}, "$HOME *": {"$HOME *"}, "-x": {"--", "-x"},
 	} {
-		var n api.Now
+		var n api.Overview
 		n.Fleet.Silent, n.Fleet.Unheard = 1, []string{name}
 		all, _ := Needs(n, nil, nil)
 		out, err := exec.Command("sh", "-c", `printf '%s\n' `+all[0].Do).Output()

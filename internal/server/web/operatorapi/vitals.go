@@ -21,9 +21,9 @@ const vitalsLimit = 5 * time.Second
 
 // vitals say how the server and its machine are, for `afloat doctor`. What hangs is
 // in the answer, and keeps nothing else from it.
-func (o *API) vitals(r *http.Request, _ audit.Actor) (api.Vitals, error) {
-	v := api.Vitals{Places: o.server.Room().Hosts}
-	for _, look := range []func(context.Context, *api.Vitals){o.lookAtServer, o.lookAtMachine, o.lookAtTrail} {
+func (o *API) vitals(r *http.Request, _ audit.Actor) (api.Diagnostics, error) {
+	v := api.Diagnostics{Places: o.server.Room().Hosts}
+	for _, look := range []func(context.Context, *api.Diagnostics){o.lookAtServer, o.lookAtMachine, o.lookAtTrail} {
 		ctx, cancel := context.WithTimeout(r.Context(), vitalsLimit)
 		look(ctx, &v)
 		cancel()
@@ -32,7 +32,7 @@ func (o *API) vitals(r *http.Request, _ audit.Actor) (api.Vitals, error) {
 	return v, o.certificates(&v)
 }
 
-func (o *API) lookAtServer(ctx context.Context, v *api.Vitals) {
+func (o *API) lookAtServer(ctx context.Context, v *api.Diagnostics) {
 	status, err := o.server.Status(ctx)
 	if err == nil {
 		var hosts []api.Host
@@ -44,7 +44,7 @@ func (o *API) lookAtServer(ctx context.Context, v *api.Vitals) {
 	}
 }
 
-func (o *API) lookAtMachine(ctx context.Context, v *api.Vitals) {
+func (o *API) lookAtMachine(ctx context.Context, v *api.Diagnostics) {
 	v.Disk = o.disk.Look(ctx)
 	var err error
 	if v.Memory, err = vitals.Memory("/"); err != nil {
@@ -53,7 +53,7 @@ func (o *API) lookAtMachine(ctx context.Context, v *api.Vitals) {
 }
 
 // lookAtTrail measures how long it takes until the audit trail has all that was done so far.
-func (o *API) lookAtTrail(ctx context.Context, v *api.Vitals) {
+func (o *API) lookAtTrail(ctx context.Context, v *api.Diagnostics) {
 	begun := time.Now()
 	if _, err := o.server.Audit(ctx, o.server.AuditHead().Seq, 1); err != nil {
 		v.Behind = err.Error()
@@ -62,7 +62,7 @@ func (o *API) lookAtTrail(ctx context.Context, v *api.Vitals) {
 }
 
 // certificates says when those that hosts are shown count.
-func (o *API) certificates(v *api.Vitals) error {
+func (o *API) certificates(v *api.Diagnostics) error {
 	shown, err := o.certificate(nil)
 	if err != nil {
 		return fmt.Errorf("look at the server's certificate: %w", err)
@@ -77,17 +77,17 @@ func (o *API) certificates(v *api.Vitals) error {
 }
 
 // versions counts hosts by the version of their agent, the most first.
-func versions(hosts []api.Host) []api.Share {
+func versions(hosts []api.Host) []api.HostCount {
 	count := map[string]int{}
 	for _, h := range hosts {
 		if h.Report != nil && h.Report.Agent != "" {
 			count[h.Report.Agent]++
 		}
 	}
-	out := []api.Share{}
+	out := []api.HostCount{}
 	for _, version := range slices.Sorted(maps.Keys(count)) {
-		out = append(out, api.Share{What: version, Hosts: count[version]})
+		out = append(out, api.HostCount{What: version, Hosts: count[version]})
 	}
-	slices.SortStableFunc(out, func(a, b api.Share) int { return cmp.Compare(b.Hosts, a.Hosts) })
+	slices.SortStableFunc(out, func(a, b api.HostCount) int { return cmp.Compare(b.Hosts, a.Hosts) })
 	return out
 }

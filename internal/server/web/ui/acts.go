@@ -29,9 +29,9 @@ type offer struct {
 }
 
 // SignInLink makes a one-time link.
-func (p *Pages) SignInLink(who audit.Actor, role operatorapi.Role) api.SignIn {
+func (p *Pages) SignInLink(who audit.Actor, role operatorapi.Role) api.SignInLink {
 	key := p.sessions.link(who, grant{role: role})
-	return api.SignIn{URL: p.server.PublicURL() + pathSignIn + "?" + url.Values{"key": {key}}.Encode(), Expires: time.Now().Add(linkLasts)}
+	return api.SignInLink{URL: p.server.PublicURL() + pathSignIn + "?" + url.Values{"key": {key}}.Encode(), Expires: time.Now().Add(linkLasts)}
 }
 
 // signInPage asks once more: whoever merely looks at a link, as chat programs do, must not use it up.
@@ -94,7 +94,7 @@ func (p *Pages) act(w http.ResponseWriter, r *http.Request, s session) {
 		}
 	case "rollout":
 		back = "/rollouts/" + url.PathEscape(r.PostFormValue("id"))
-		_, err = p.api.Do(r, s.who, api.DoRollout{ID: r.PostFormValue("id"), Verb: api.RolloutVerb(r.PostFormValue("verb")), Reason: reason})
+		_, err = p.api.Do(r, s.who, api.ControlRolloutRequest{ID: r.PostFormValue("id"), Verb: api.RolloutVerb(r.PostFormValue("verb")), Reason: reason})
 	default:
 		http.NotFound(w, r)
 		return

@@ -93,13 +93,13 @@ const warmEvery = 5 * time.Second
 func (p *Pages) warm(ctx context.Context) {
 	tick := time.NewTicker(warmEvery)
 	defer tick.Stop()
-	for now := (api.Now{}); ; {
+	for now := (api.Overview{}); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
 		}
-		if fresh, is := p.ready(ctx, "/", "", p.nowPage).(api.Now); is {
+		if fresh, is := p.ready(ctx, "/", "", p.nowPage).(api.Overview); is {
 			now = fresh
 		}
 		for _, r := range now.Running {

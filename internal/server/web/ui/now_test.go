@@ -49,7 +49,7 @@ func TestHeldHasButtons(t *testing.T) {
 		{"through, and then a crash", explain.Status{ID: "r1", Phase: rollout.PhaseComplete, Hold: "a crash", Current: true}, operatorapi.Operator, "pause resume revert abort"},
 		{"a viewer", explain.Status{ID: "r1", Phase: rollout.PhasePaused, Current: true}, operatorapi.Viewer, ""},
 	} {
-		n := api.Now{}
+		n := api.Overview{}
 		n.Needs, _ = operatorapi.Needs(n, []api.Rollout{operatorapi.RolloutOf(tc.st, time.Now())}, nil)
 		var now, own strings.Builder
 		for out, draw := range map[*strings.Builder]struct {

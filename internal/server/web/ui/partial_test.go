@@ -25,7 +25,7 @@ func TestPartialFailureIsMarked(t *testing.T) {
 		}
 		answer := httptest.NewRecorder()
 		httpjson.Respond(answer, log, nil, refused)
-		var got api.Error
+		var got api.ErrorResponse
 		if err := json.Unmarshal(answer.Body.Bytes(), &got); err != nil || answer.Code < 400 || got.Partial != partial {
 			t.Errorf("partial=%v: API %d: %+v, %v", partial, answer.Code, got, err)
 		}

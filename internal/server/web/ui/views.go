@@ -215,7 +215,7 @@ type debtDay struct {
 	Day     string
 	Overdue bool
 	N       int
-	Hosts   []api.Debt // the first of them
+	Hosts   []api.RebootDebt // the first of them
 }
 
 // debtNamed is how many hosts a day names.
@@ -232,8 +232,8 @@ func (p *Pages) debtPage(r *http.Request, _ audit.Actor) (any, error) {
 	return calendar(debts, time.Now()), nil
 }
 
-func calendar(debts []api.Debt, now time.Time) (v debtView) {
-	slices.SortStableFunc(debts, func(a, b api.Debt) int {
+func calendar(debts []api.RebootDebt, now time.Time) (v debtView) {
+	slices.SortStableFunc(debts, func(a, b api.RebootDebt) int {
 		if a.Due.IsZero() != b.Due.IsZero() { // those without a date come last
 			return map[bool]int{true: 1, false: -1}[a.Due.IsZero()]
 		}
