@@ -22,6 +22,15 @@ const (
 	BundleWithdrawn BundleState = "withdrawn" // permanently refused by all hosts
 )
 
+// BootTestResult tells whether a live patch was tested on its kernel in QEMU before it was signed.
+type BootTestResult string
+
+// The results of a boot test. A live patch that fails it is never signed.
+const (
+	BootTestPassed BootTestResult = "passed"
+	BootTestNotRun BootTestResult = "not_run"
+)
+
 // Bundle is a signed live patch in the server's catalog.
 type Bundle struct {
 	// Shards names the shards that a withdrawal has not reached. It is set only in the response to one.
@@ -40,6 +49,8 @@ type Bundle struct {
 	// Reason is text that explains State.
 	Reason   string   `json:"reason,omitempty"`
 	Manifest Manifest `json:"manifest"`
+	// BootTest summarizes the manifest's evidence. Servers before 0.1.0 omit it.
+	BootTest BootTestResult `json:"boot_test,omitempty"`
 }
 
 // WithdrawalList summarizes a publisher's signed list of withdrawals that the server accepted.

@@ -210,8 +210,12 @@ func (o *owner) roomFor(entry store.CatalogEntry) error {
 
 // asBundle shows an entry of the catalog.
 func asBundle(e store.CatalogEntry) api.Bundle {
+	bootTest := api.BootTestNotRun
+	if bundle.BootTestPassed(e.Manifest.Evidence.BootTest) {
+		bootTest = api.BootTestPassed
+	}
 	return api.Bundle{Digest: api.Digest(e.Digest), State: api.BundleState(e.State), Size: e.Size, Signer: e.Signer, Added: e.Added,
-		By: e.By, Withdrawn: e.Withdrawn, Reason: e.Reason, Manifest: apiconv.Manifest(e.Manifest)}
+		By: e.By, Withdrawn: e.Withdrawn, Reason: e.Reason, Manifest: apiconv.Manifest(e.Manifest), BootTest: bootTest}
 }
 
 // Bundles lists the catalog, newest first.

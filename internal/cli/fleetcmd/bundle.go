@@ -54,14 +54,18 @@ func newBundleAdd(socket *string) *cobra.Command {
 }
 
 func bundleTable(bundles []api.Bundle) cmdutil.Table {
-	t := cmdutil.Table{Head: []string{"DIGEST", "NAME", "KERNEL", "STATE", "SIZE", "CVES", "REBOOT", "ADDED", "CHANGES"}}
+	t := cmdutil.Table{Head: []string{"DIGEST", "NAME", "KERNEL", "STATE", "SIZE", "CVES", "REBOOT", "BOOT-TEST", "ADDED", "CHANGES"}}
 	for _, b := range bundles {
 		var changes []string
 		for _, f := range b.Manifest.Functions {
 			changes = append(changes, f.Name)
 		}
+		bootTest := "not run" // from the manifest, because older servers omit b.BootTest
+		if bundle.BootTestPassed(b.Manifest.Evidence.BootTest) {
+			bootTest = "passed"
+		}
 		t.Add(b.Digest.Short(), b.Manifest.Name, b.Manifest.Kernel.String(), string(b.State),
-			fmt.Sprint(b.Size), strings.Join(b.Manifest.CVEs, ","), string(b.Manifest.Reboot), cmdutil.When(b.Added), cmdutil.FirstOf(changes, 3, len(changes)))
+			fmt.Sprint(b.Size), strings.Join(b.Manifest.CVEs, ","), string(b.Manifest.Reboot), bootTest, cmdutil.When(b.Added), cmdutil.FirstOf(changes, 3, len(changes)))
 	}
 	return t
 }

@@ -57,6 +57,13 @@ func NewPlan() *cobra.Command {
 		}
 		f := preview.Of(p, hosts, checked.Remedies, *takes, took, time.Now())
 		f.Hot, f.Refused = checked.Hot, checked.Refused
+		if preview.UsesBundles(p) {
+			catalog, err := cmdutil.Dial(*socket).Bundles(cmd.Context())
+			if err != nil {
+				return err
+			}
+			f.Untested = preview.Untested(p, hosts, catalog)
+		}
 		if *asJSON {
 			return cmp.Or(cmdutil.Write(cmd.OutOrStdout(), "json", f, cmdutil.Table{}), planVerdict(f))
 		}
@@ -85,6 +92,9 @@ func printPlan(w io.Writer, p *policy.Policy, f preview.Plan) error {
 			continue // planVerdict prints it as the error
 		}
 		fmt.Fprintln(w, h)
+	}
+	for _, u := range f.Untested {
+		fmt.Fprintln(w, "warning:", u)
 	}
 	for _, r := range f.Rest {
 		fmt.Fprintf(w, "not counted: %s: %s\n", r.Why, cmdutil.FirstOf(r.Hosts, 3, len(r.Hosts)))

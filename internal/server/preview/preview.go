@@ -77,6 +77,8 @@ type Plan struct {
 	// hosts of the forecast that have it.
 	Blocked int `json:"blocked,omitempty"`
 	Already int `json:"already,omitempty"`
+	// Untested are the bundles of the rollout that had no boot test.
+	Untested []UntestedBundle `json:"no_boot_test,omitempty"`
 	// Refused is why the rollout could not start now, nil if it could.
 	Refused *api.ErrorResponse `json:"refused,omitempty"`
 }
