@@ -267,6 +267,27 @@ func ask[T any](ctx context.Context, s *Server, fn func(*owner) (T, error)) (T, 
 	return await(ctx, s, reply)
 }
 
+// look is ask for what people want to know.
+func look[T any](ctx context.Context, s *Server, fn func(*owner) (T, error)) (T, error) {
+	var zero T
+	answered, err := s.Queries.Turn(ctx)
+	if err != nil {
+		return zero, err
+	}
+	reply := make(chan result[T], 1) // one answer, which must not block the owner
+	err = s.hand(ctx, func(o *owner) {
+		begun := time.Now()
+		v, err := answerSafely(o, fn)
+		answered(time.Since(begun)) // also if nobody waits for it any more
+		reply <- result[T]{v, err}
+	})
+	if err != nil {
+		answered(0)
+		return zero, err
+	}
+	return await(ctx, s, reply)
+}
+
 type result[T any] struct {
 	v   T
 	err error

@@ -96,27 +96,29 @@ type Config struct {
 // servers only the one that leads has it: see Member.
 type Server struct {
 	*front
+	// Queries limits read requests.
+	Queries ingress.QueryThrottle
+
 	storage *nats.Conn // to the store
 	fleet   *nats.Conn // to the hosts: another account, where nothing durable is
 	store   *store.Store
 	// member of a cluster, nil for a server that is alone.
-	member    *Member
-	desk      *enrol.Desk
-	uses      *enrol.Uses
-	lease     *store.Lease
-	recorder  *auditlog.Recorder
-	kernels   *net.UDPConn // where their last words arrive, nil for nowhere
-	meeting   sync.Mutex   // held while a host without an agent is looked up, or let in
-	revoking  sync.Mutex   // held while NATS is told of those that no longer belong here
-	changing  sync.Mutex   // held while a host or a bundle changes, so that the owner hears of it in the store's order
-	owner     *owner
-	clock     *clock.Clock
-	deaf      atomic.Bool // hosts sent more than the server could take, since the last turn
-	outlooks  outlooks
-	questions questions
-	brake     *estop.EmergencyStop
-	cves      atomic.Pointer[cve.Data]
-	shard     *shardsync.Syncer
+	member   *Member
+	desk     *enrol.Desk
+	uses     *enrol.Uses
+	lease    *store.Lease
+	recorder *auditlog.Recorder
+	kernels  *net.UDPConn // where their last words arrive, nil for nowhere
+	meeting  sync.Mutex   // held while a host without an agent is looked up, or let in
+	revoking sync.Mutex   // held while NATS is told of those that no longer belong here
+	changing sync.Mutex   // held while a host or a bundle changes, so that the owner hears of it in the store's order
+	owner    *owner
+	clock    *clock.Clock
+	deaf     atomic.Bool // hosts sent more than the server could take, since the last turn
+	outlooks outlooks
+	brake    *estop.EmergencyStop
+	cves     atomic.Pointer[cve.Data]
+	shard    *shardsync.Syncer
 
 	work   chan func(*owner) // for the owner; unbuffered: whoever asks waits
 	ready  chan struct{}     // closed once hosts are answered
@@ -140,7 +142,7 @@ func Open(ctx context.Context, cfg Config) (*Server, error) {
 }
 
 func newServer(f *front) *Server {
-	s := &Server{front: f, clock: cmp.Or(f.cfg.clock, clock.New()), questions: newQuestions(),
+	s := &Server{front: f, clock: cmp.Or(f.cfg.clock, clock.New()),
 		work: make(chan func(*owner)), ready: make(chan struct{}), ending: make(chan error, 1), ended: make(chan struct{})}
 	s.shard = shardsync.New(shardsync.Config{Shard: s.cfg.Shard, Board: s.cfg.Board, Identity: s.identity.Name(), Now: s.clock.Now, Log: s.log})
 	return s

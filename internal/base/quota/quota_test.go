@@ -58,27 +58,3 @@ func TestAddress(t *testing.T) {
 		}
 	}
 }
-
-func TestCrowd(t *testing.T) {
-	conns := func(addresses string) (out []Conn) {
-		for i, a := range addresses {
-			out = append(out, Conn{ID: uint64(i), Address: string(a)})
-		}
-		return out
-	}
-	for _, tc := range []struct {
-		open string
-		most int
-		want string
-	}{
-		{"aab", 3, "[]"}, {"", 0, "[]"},
-		{"aaaab", 4, "[0]"},     // the idlest of the address with the most
-		{"aaaabbc", 5, "[1 0]"}, // the others keep theirs
-		{"abcde", 3, "[1 0]"},   // everybody has one: the idlest
-		{"baaaaaaaaac", 3, "[8 7 6 5 4 3 2 1]"},
-	} {
-		if got := fmt.Sprint(Crowd(conns(tc.open), tc.most)); got != tc.want {
-			t.Errorf("%s, at most %d: close %s, want %s", tc.open, tc.most, got, tc.want)
-		}
-	}
-}

@@ -68,7 +68,7 @@ func Open(cfg Config, dir *statedir.Dir) (e *Edge, err error) {
 func (e *Edge) Guard(ctx context.Context, refused func(audit.Entry)) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() { e.NATS.Guard(ctx) })
+	wg.Go(func() { e.limitNATS(ctx) })
 	wg.Go(func() { e.expel(ctx, refused) })
 	e.NATS.Violations(ctx, func(v natsd.Violation) { refused(violated(v)) })
 }

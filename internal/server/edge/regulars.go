@@ -51,14 +51,6 @@ func (r *regulars) has(mark string) bool {
 	return time.Now().Before(r.until[mark])
 }
 
-// Browser is a connection that may be a browser's.
-type Browser interface {
-	// Hello is what came on it first.
-	Hello() []byte
-	// Marked tells it its mark, and whether somebody has signed in there.
-	Marked(mark string, known bool)
-}
-
 // markOf is the mark in the ticket that a browser shows, or a new one.
 func markOf(conf *tls.Config, hello []byte) string {
 	if s, err := conf.DecryptTicket(ticketIn(hello), tls.ConnectionState{}); err == nil && s != nil && len(s.Extra) == 1 {

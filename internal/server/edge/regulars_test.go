@@ -3,12 +3,17 @@ package edge
 import (
 	"crypto/tls"
 	"fmt"
+	"io"
+	"log/slog"
 	"net"
 	"slices"
 	"testing"
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/afloat-project/afloat/internal/base/quota"
+	"github.com/afloat-project/afloat/internal/server/statedir"
 )
 
 // TestTicketIn: whatever comes instead of a ClientHello, it has no ticket and does no harm.
@@ -42,5 +47,74 @@ func TestRegularsAreBounded(t *testing.T) {
 	}
 	if n := len(r.until); n != mostRegulars || !r.has(fmt.Sprint(mostRegulars+9)) || r.has("over") {
 		t.Errorf("%d are kept; the last one: %v, one that is over: %v", n, r.has(fmt.Sprint(mostRegulars+9)), r.has("over"))
+	}
+}
+
+// TestSignedInBrowserIsNoStranger: it gets in although strangers at its address have used up everything.
+func TestSignedInBrowserIsNoStranger(t *testing.T) {
+	dir, err := statedir.Load(t.TempDir())
+	check(t, err)
+	defer dir.Close()
+	s, err := Open(Config{NATSListen: "127.0.0.1:0", Log: slog.New(slog.DiscardHandler), Strangers: quota.New(quota.Rate{Burst: 10})}, dir)
+	check(t, err)
+	defer s.NATS.Close()
+	conf := s.TLS()
+	shake := func(client *tls.Config) (mark string, err error) {
+		here, there := net.Pipe()
+		c := &visitor{Conn: addressed{there}, hello: []byte{}}
+		done := make(chan error, 1)
+		go func() {
+			server := tls.Server(c, conf)
+			err := server.Handshake()
+			if err == nil {
+				_, err = server.Write([]byte("x")) // a ticket is read with what follows
+			}
+			done <- err
+			there.Close()
+		}()
+		client.InsecureSkipVerify = true
+		_, err = io.ReadAll(tls.Client(here, client))
+		here.Close()
+		<-done
+		return c.mark, err
+	}
+	browsers := [2]*tls.Config{}
+	marks := [2]string{}
+	for i := range browsers {
+		browsers[i] = &tls.Config{ServerName: "afloat", ClientSessionCache: tls.NewLRUClientSessionCache(1)}
+		var err error
+		marks[i], err = shake(browsers[i])
+		check(t, err)
+	}
+	for s.Grants("192.0.2.1:1") {
+	}
+	s.regulars.add(marks[0], time.Now().Add(time.Hour))
+	for range 3 {
+		if again, err := shake(browsers[0]); err != nil || again != marks[0] {
+			t.Fatalf("who has signed in pays for strangers: %v; its mark is %q, was %q", err, again, marks[0])
+		}
+	}
+	if _, err := shake(browsers[1]); err == nil {
+		t.Error("a browser in which nobody has signed in was served")
+	}
+	if _, err := shake(&tls.Config{}); err == nil {
+		t.Error("a stranger was served")
+	}
+	s.regulars.add(marks[0], time.Now().Add(-time.Second))
+	if _, err := shake(browsers[0]); err == nil {
+		t.Error("a browser was served whose session is over")
+	}
+
+}
+
+// addressed comes from one address.
+type addressed struct{ net.Conn }
+
+func (addressed) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1} }
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

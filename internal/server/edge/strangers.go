@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -51,9 +52,6 @@ func (e *Edge) Returned(id fleet.HostID, remote net.Addr) {
 	}
 }
 
-// Guest is a connection that wants to know who has called on it: a host by its nkey, or a key by its id.
-type Guest interface{ Host(who string) }
-
 // greet turns a handshake down before it costs anything. Who says that he belongs here
 // has his own account, whatever strangers at his address do. A host waits for its
 // turn, which is to be ended once the handshake is computed. mark is for a browser's tickets.
@@ -63,14 +61,14 @@ func (e *Edge) greet(hello *tls.ClientHelloInfo, conf *tls.Config) (end func(), 
 	if who == "" && e.cfg.Public.Proxies.Trusts(hello.Conn.RemoteAddr().String()) {
 		return func() {}, "", nil // its requests are limited by client address instead
 	}
-	if g, ok := hello.Conn.(Guest); ok && who != "" {
-		g.Host(who)
-	}
-	if b, ok := hello.Conn.(Browser); ok && who == "" {
-		mark = markOf(conf, b.Hello())
-		known := e.regulars.has(mark)
-		if b.Marked(mark, known); known {
-			who = mark
+	if v, ok := hello.Conn.(*visitor); ok {
+		if v.guest = who; who == "" {
+			if mark = markOf(conf, v.hello); e.regulars.has(mark) {
+				who = mark
+			}
+		}
+		if v.mark, v.hello = mark, nil; who != "" {
+			v.from.Store(&who) // who is known does not count with the strangers at his address
 		}
 	}
 	if who != "" && !e.GrantsKnown(who) || who == "" && !e.Grants(hello.Conn.RemoteAddr().String()) {
@@ -83,8 +81,19 @@ func (e *Edge) greet(hello *tls.ClientHelloInfo, conf *tls.Config) (end func(), 
 	return end, "", err
 }
 
-// Regular notes that somebody has signed in with the browser that has the mark.
-func (e *Edge) Regular(mark string, until time.Time) { e.regulars.add(mark, until) }
+// GrantsRequest reports whether a request is within its client's rate limit. who is the person or
+// key that it authenticates as, if any, and until the end of that person's session.
+func (e *Edge) GrantsRequest(r *http.Request, who string, until time.Time) bool {
+	v := visitorOf(r)
+	if !until.IsZero() && v.mark != "" {
+		e.regulars.add(v.mark, until)
+		v.from.Store(&v.mark)
+	}
+	if who = cmp.Or(who, v.guest); who != "" {
+		return e.GrantsKnown(who)
+	}
+	return e.Grants(r.RemoteAddr)
+}
 
 // Room is how many connections each listener may hold. The rest of the
 // process's descriptors is left to the store and the bundles.

@@ -1,5 +1,5 @@
-// Package ingress bounds the messages that hosts send: a quota for each host, and a bounded queue
-// for each subject.
+// Package ingress bounds the work that reaches the event loop: a quota for each host, a bounded
+// queue for each subject, and a throttle for operators' queries.
 package ingress
 
 import (

@@ -1,11 +1,9 @@
 package natsd
 
 import (
-	"context"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"math"
 	"strings"
 	"sync"
 	"time"
@@ -20,17 +18,11 @@ import (
 // before that the server does not yet know to be dead.
 const perIdentity = 2
 
-// maxStrangers is how many connections may be open on which nobody has proven
-// yet who it is, unless there is less room.
-const maxStrangers = 8192
-
-// door bounds the connections that one identity has, how often it comes, and
-// how many strangers there are.
+// door bounds the connections that one identity has, and how often it comes.
 type door struct {
-	ns        *server.Server
-	arrivals  *quota.Meter
-	strangers int
-	proven    func(remote string)
+	ns       *server.Server
+	arrivals *quota.Meter
+	proven   func(remote string)
 
 	mu      sync.Mutex           // guards what follows
 	open    map[string][]uint64  // the newest connections of each nkey, oldest first; they may have ended
@@ -38,47 +30,11 @@ type door struct {
 }
 
 func newDoor(ns *server.Server, cfg EmbedConfig) *door {
-	d := &door{ns: ns, arrivals: quota.New(quota.Rate{Burst: 60, PerSecond: 0.5}), open: map[string][]uint64{},
-		strangers: maxStrangers, proven: cfg.Proven}
-	if cfg.Room > 0 {
-		d.strangers = min(d.strangers, cfg.Room/2)
-	}
+	d := &door{ns: ns, arrivals: quota.New(quota.Rate{Burst: 60, PerSecond: 0.5}), open: map[string][]uint64{}, proven: cfg.Proven}
 	if d.proven == nil {
 		d.proven = func(string) {}
 	}
 	return d
-}
-
-// guardEvery is how often the strangers are counted.
-const guardEvery = 100 * time.Millisecond
-
-func (d *door) guard(ctx context.Context) {
-	tick := time.NewTicker(guardEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		if all := d.ns.GlobalAccount(); all.NumLocalConnections() > d.strangers {
-			d.thin(all.Name)
-		}
-	}
-}
-
-// thin closes connections of strangers. NATS keeps them in its global account
-// until they prove to belong to another.
-func (d *door) thin(account string) {
-	list, err := d.ns.Connz(&server.ConnzOptions{Account: account, Limit: math.MaxInt32})
-	if err != nil {
-		return // the server is ending
-	}
-	conns := make([]quota.Conn, len(list.Conns))
-	for i, c := range list.Conns {
-		conns[i] = quota.Conn{ID: c.Cid, Address: quota.Address(c.IP)}
-	}
-	d.close(quota.Crowd(conns, d.strangers)...)
 }
 
 // hear learns who connects to the hosts' account.

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"maps"
+	"math"
 	"net"
 	"os"
 	"path/filepath"
@@ -109,8 +110,22 @@ func (e *Embedded) hear(account string) (err error) {
 	return e.door.hear(e.system, account)
 }
 
-// Guard closes connections of strangers where there are too many, until ctx ends.
-func (e *Embedded) Guard(ctx context.Context) { e.door.guard(ctx) }
+// Conn describes a connection.
+type Conn = server.ConnInfo
+
+// Unauthenticated returns the connections that have proven no identity, oldest first, if there
+// are more than most. NATS keeps them in its global account until they prove to belong to another.
+func (e *Embedded) Unauthenticated(most int) []*Conn {
+	if all := e.ns.GlobalAccount(); all.NumLocalConnections() > most {
+		if list, err := e.ns.Connz(&server.ConnzOptions{Account: all.Name, Limit: math.MaxInt32}); err == nil { // else the server is ending
+			return list.Conns
+		}
+	}
+	return nil
+}
+
+// Disconnect closes a connection by its Cid.
+func (e *Embedded) Disconnect(cid uint64) { e.door.close(cid) }
 
 // Expel closes the connections of an nkey, which may come back a little later.
 func (e *Embedded) Expel(nkey string) { e.door.expel(nkey, time.Now()) }

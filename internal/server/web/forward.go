@@ -16,6 +16,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/edge"
 	"github.com/afloat-project/afloat/internal/server/web/hostapi"
 	"github.com/afloat-project/afloat/internal/server/web/httpjson"
 	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
@@ -62,13 +63,10 @@ func (d *Doors) Follow(m *server.Member) {
 		on.ServeHTTP(w, r.WithContext(ctx))
 	})
 	mux := http.NewServeMux()
-	hostapi.RegisterBundles(mux, m.OpenBundle, isGuest, d.cfg.Log)
+	hostapi.RegisterBundles(mux, m.OpenBundle, edge.Identified, d.cfg.Log)
 	mux.Handle("/", passed)
 	d.now.Store(&answers{local: d.keepingStops(m, passed), remote: measured(func(r *http.Request) bool {
-		if host := visitorOf(r).guest; host != "" {
-			return m.GrantsKnown(host)
-		}
-		return m.Grants(r.RemoteAddr)
+		return m.GrantsRequest(r, "", time.Time{})
 	}, speaking(mux))})
 }
 
@@ -125,9 +123,8 @@ func forwarded(s *server.Server, remote, local http.Handler) http.Handler {
 			httpjson.Write(w, http.StatusForbidden, api.Error{Error: "cannot tell who is calling: " + err.Error(), Hint: "look at the clocks of both servers"})
 			return
 		}
-		r = r.WithContext(context.WithValue(r.Context(), visitorKey{}, nil))
+		r = edge.Relayed(r, who.Address)
 		if who.Address != "" {
-			r.RemoteAddr = who.Address
 			remote.ServeHTTP(w, r)
 			return
 		}

@@ -31,22 +31,9 @@ type known struct {
 	people *ui.Pages
 }
 
-func isGuest(r *http.Request) bool { return visitorOf(r).guest != "" }
-
 func (o known) grants(r *http.Request) bool {
-	v := visitorOf(r)
 	who, until := o.shown(r)
-	if !until.IsZero() && v.mark != "" {
-		o.server.Regular(v.mark, until)
-		v.from.Store(&v.mark)
-	}
-	if who == "" {
-		who = v.guest
-	}
-	if who != "" {
-		return o.server.GrantsKnown(who)
-	}
-	return o.server.Grants(r.RemoteAddr)
+	return o.server.GrantsRequest(r, who, until)
 }
 
 // shown is who a request shows to be known here, "" for a stranger. It takes a hash and a look into a

@@ -86,24 +86,3 @@ func TestStrangersPayForThemselves(t *testing.T) {
 		t.Errorf("a person cannot stop everything: %v, %v", err, s.server.Stopped())
 	}
 }
-
-// TestCrowdOfStrangers: those at one address who hold connections push each other out, and nobody who has signed in there.
-func TestCrowdOfStrangers(t *testing.T) {
-	l := &crowded{most: 8}
-	var all []*visitor
-	for i := range 100 {
-		v, from := &visitor{}, "192.0.2.1"
-		v.from.Store(&from)
-		v.moved.Store(int64(i)) // the first is the idlest
-		if i == 0 {
-			v.Marked("a browser", true)
-		}
-		all = append(all, v)
-		for _, over := range l.came(v) {
-			if over == all[0] {
-				t.Fatalf("visitor %d pushed out who has signed in", i)
-			}
-			l.left(over)
-		}
-	}
-}

@@ -15,8 +15,8 @@ import (
 // peerContext puts the peer's uid, as the kernel tells it (SO_PEERCRED,
 // unix(7)), into the context of every request of a connection.
 func (d *Doors) peerContext(ctx context.Context, c net.Conn) context.Context {
-	if v, ok := c.(*visitor); ok {
-		c = v.Conn
+	if v, ok := c.(interface{ NetConn() net.Conn }); ok {
+		c = v.NetConn()
 	}
 	uid, err := peerUID(c)
 	if err != nil {
@@ -49,6 +49,15 @@ func peerUID(c net.Conn) (uint32, error) {
 func userName(uid uint32) string {
 	if u, err := user.LookupId(strconv.FormatUint(uint64(uid), 10)); err == nil {
 		return u.Username
+	}
+	return strconv.FormatUint(uint64(uid), 10)
+}
+
+// peerUser is the uid at the other end, "" if the kernel does not tell it.
+func peerUser(c net.Conn) string {
+	uid, err := peerUID(c)
+	if err != nil {
+		return "" // serve refuses it
 	}
 	return strconv.FormatUint(uint64(uid), 10)
 }

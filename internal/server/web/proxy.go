@@ -1,11 +1,9 @@
 package web
 
 import (
-	"context"
 	"net/http"
 	"strings"
 
-	"github.com/afloat-project/afloat/internal/base/quota"
 	"github.com/afloat-project/afloat/internal/server/edge"
 )
 
@@ -18,11 +16,7 @@ func behindProxies(proxies edge.Proxies, next http.Handler) http.Handler {
 			return
 		}
 		client := proxies.Client(r.RemoteAddr, strings.Join(r.Header.Values("X-Forwarded-For"), ","))
-		// The connection limit counts the connection for its latest client. The proxy reuses it
-		// for other clients, so nothing learned from its handshake applies to the request.
-		visitorOf(r).from.Store(new(quota.Address(client)))
-		r = r.WithContext(context.WithValue(r.Context(), visitorKey{}, nil))
-		r.RemoteAddr = client
-		next.ServeHTTP(w, r)
+		edge.CountFor(r, client)
+		next.ServeHTTP(w, edge.Relayed(r, client))
 	})
 }

@@ -98,7 +98,7 @@ func Open(f Front, cfg Config) (*Doors, error) {
 	d.local = &http.Server{Handler: d.handler(func(a *answers) http.Handler { return a.local }), ConnContext: d.peerContext, MaxHeaderBytes: api.MaxQuery,
 		ReadHeaderTimeout: headerLimit, IdleTimeout: idleLimit, ErrorLog: errs}
 	d.remote = &http.Server{Handler: behindProxies(f.Public().Proxies, d.handler(func(a *answers) http.Handler { return a.remote })),
-		ConnContext: visitorContext, ReadHeaderTimeout: headerLimit,
+		ConnContext: edge.ConnContext, ReadHeaderTimeout: headerLimit,
 		ReadTimeout: requestLimit, WriteTimeout: requestLimit, IdleTimeout: idleLimit, ErrorLog: errs}
 	return d, nil
 }
@@ -184,14 +184,14 @@ func listen(f Front, cfg Config, conf *tls.Config) (all []net.Listener, err erro
 	if err != nil {
 		return nil, fmt.Errorf("listen for operators: %w", err)
 	}
-	all = append(all, &crowded{Listener: socket, most: f.Room().Operators, who: peerUser})
+	all = append(all, edge.LimitSocket(socket, f.Room().Operators, peerUser))
 	most := f.Room().HTTPS / len(cfg.Listen)
 	for _, addr := range cfg.Listen {
 		l, err := net.Listen("tcp", addr)
 		if err != nil {
 			return all, fmt.Errorf("listen for hosts: %w", err)
 		}
-		all = append(all, tls.NewListener(&crowded{Listener: l, most: most, who: peerAddress, greets: true}, conf))
+		all = append(all, tls.NewListener(edge.LimitHTTPS(l, most), conf))
 	}
 	return all, nil
 }
@@ -221,7 +221,7 @@ func listenSocket(path string) (net.Listener, error) {
 func agentsAnd(s *server.Server, log *slog.Logger, o *operatorapi.API, people *ui.Pages) http.Handler {
 	mux := http.NewServeMux()
 	hostapi.Register(mux, s, log)
-	hostapi.RegisterBundles(mux, s.OpenBundle, isGuest, log)
+	hostapi.RegisterBundles(mux, s.OpenBundle, edge.Identified, log)
 	o.RegisterMonitoring(mux)
 	mux.Handle("/v1/", o.Remote())
 	mux.Handle("/", people.Handler())

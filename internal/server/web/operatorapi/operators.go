@@ -12,7 +12,6 @@ import (
 	"net/http"
 	"os"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/afloat-project/afloat/api"
@@ -49,28 +48,11 @@ type API struct {
 	UI     UI // set by ui.New
 	server *server.Server
 	log    *slog.Logger
-	asking sync.Map // of chan struct{}, by uid, or by who has signed in
 	disk   *vitals.Disk
 	// certificate is the one that hosts are shown now.
 	certificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 	// Patience is for how long an answer waits to be read.
 	Patience time.Duration
-}
-
-// atOnce is how many questions of one user are answered at once. Whoever asks more
-// waits, and not the hosts: their messages need the same processors.
-const atOnce = 4
-
-// Asks waits until a user may ask one thing more.
-func (o *API) Asks(ctx context.Context, who any) (done func(), err error) {
-	v, _ := o.asking.LoadOrStore(who, make(chan struct{}, atOnce))
-	room := v.(chan struct{})
-	select {
-	case room <- struct{}{}:
-		return func() { <-room }, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
 }
 
 func (o *API) serve(w http.ResponseWriter, req *http.Request, r route) {
@@ -92,7 +74,7 @@ func (o *API) answer(w http.ResponseWriter, req *http.Request, r route, who audi
 		return
 	}
 	if r.role == Viewer {
-		done, err := o.Asks(req.Context(), who.String())
+		done, err := o.server.Queries.Admit(req.Context(), who.String())
 		if err != nil {
 			return // nobody waits for the answer
 		}

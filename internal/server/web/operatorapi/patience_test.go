@@ -12,12 +12,14 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/ingress"
 )
 
 // TestUnreadAnswersKeepNobody: commands that hang with their answers unread do not
 // keep the same user's next one from being answered.
 func TestUnreadAnswersKeepNobody(t *testing.T) {
-	o := &API{log: slog.New(slog.DiscardHandler), Patience: 2 * time.Second}
+	o := &API{server: &server.Server{}, log: slog.New(slog.DiscardHandler), Patience: 2 * time.Second}
 	long := route{handler: plain(func(*http.Request, audit.Actor) (string, error) { return strings.Repeat("x", 1<<20), nil })}
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { o.serve(w, r, long) }))
 	socket := filepath.Join(t.TempDir(), "s")
@@ -29,7 +31,7 @@ func TestUnreadAnswersKeepNobody(t *testing.T) {
 	s.Listener, s.Config.ConnContext = l, func(ctx context.Context, _ net.Conn) context.Context { return WithPeer(ctx, Peer{}) }
 	s.Start()
 	defer s.Close()
-	for range atOnce {
+	for range ingress.PerUser {
 		c, err := net.Dial("unix", socket)
 		if err != nil {
 			t.Fatal(err)

@@ -131,7 +131,7 @@ func (p *Pages) Handler() http.Handler {
 // oneByOne lets a person ask for a few things at once, and no more.
 func (p *Pages) oneByOne(do func(http.ResponseWriter, *http.Request, session)) func(http.ResponseWriter, *http.Request, session) {
 	return func(w http.ResponseWriter, r *http.Request, s session) {
-		done, err := p.api.Asks(r.Context(), s.who.String())
+		done, err := p.server.Queries.Admit(r.Context(), s.who.String())
 		if err != nil {
 			p.fail(w, r, s, err)
 			return
@@ -204,7 +204,7 @@ func (p *Pages) to(r *http.Request, s session, title, told string, data any) pag
 
 // ask gets what a page shows. One person's pages do not keep the server from others.
 func (p *Pages) ask(r *http.Request, s session, v view) (any, error) {
-	done, err := p.api.Asks(r.Context(), s.who.String())
+	done, err := p.server.Queries.Admit(r.Context(), s.who.String())
 	if err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-package server
+package ingress
 
 import (
 	"context"
@@ -11,11 +11,11 @@ import (
 func TestQuestionsLeaveTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, end := context.WithCancel(t.Context())
-		q, answers := newQuestions(), make(chan time.Duration, 1000)
+		q, answers := new(QueryThrottle), make(chan time.Duration, 1000)
 		for range 50 {
 			go func() {
 				for {
-					answered, err := q.take(ctx)
+					answered, err := q.Turn(ctx)
 					if err != nil {
 						return
 					}
