@@ -6,6 +6,8 @@ import "time"
 type AuditHead struct {
 	// Head is a line signed by the server, as afloat audit --expect accepts it.
 	Head string `json:"head"`
+	// At is when the server signed the head.
+	At time.Time `json:"at,omitzero"`
 }
 
 // AuditPage is a run of consecutive audit records. It is empty at the end of the log.

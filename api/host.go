@@ -44,6 +44,12 @@ type Host struct {
 	Patches []string `json:"patches,omitempty"`
 	// Action is the action in progress while the host's phase is "rebooting".
 	Action Action `json:"action,omitempty"`
+	// Revoked is when the host was revoked. Lists omit revoked hosts.
+	Revoked time.Time `json:"revoked,omitzero"`
+	// QuarantinedSince is when the host was quarantined, if it is.
+	QuarantinedSince time.Time `json:"quarantined_since,omitzero"`
+	// LockedSince is when a host without an agent took its FleetLock reboot slot, if it holds one.
+	LockedSince time.Time `json:"locked_since,omitzero"`
 }
 
 // Patch returns the display name of h.Report.Live[i].
@@ -76,6 +82,20 @@ type Explanation struct {
 	Phase HostPhase `json:"phase,omitempty"`
 	// Reasons has one sentence for each wait, hold and refusal.
 	Reasons []string `json:"reasons"`
+	// Until is when the host's current wait ends, if that is known.
+	Until time.Time `json:"until,omitzero"`
+	// UntilEstimated is set if Until is an estimate from earlier hosts of the same hardware class.
+	UntilEstimated bool `json:"until_estimated,omitempty"`
+	// UntilTimeout is set if the host counts as failed when it is still waiting at Until.
+	UntilTimeout bool `json:"until_timeout,omitempty"`
+	// DebtSince is when the host's reboot debt began, if it has one.
+	DebtSince time.Time `json:"debt_since,omitzero"`
+	// DebtDue is the deadline for that reboot, if there is one.
+	DebtDue time.Time `json:"debt_due,omitzero"`
+	// DebtEnds is when the rollout's last reboot is expected to finish. It is set if the host will be late.
+	DebtEnds time.Time `json:"debt_ends,omitzero"`
+	// StoppedAt is when the emergency stop was set, if one is in effect.
+	StoppedAt time.Time `json:"stopped_at,omitzero"`
 }
 
 // SetModeRequest sets the mode of hosts.
@@ -160,6 +180,8 @@ type RebootDebt struct {
 	Late bool `json:"late,omitempty"`
 	// Outlook is text that explains that forecast for the whole rollout.
 	Outlook string `json:"outlook,omitempty"`
+	// OutlookEnds is when the rollout's last reboot is expected to finish. It is set with Outlook, if any host can reboot.
+	OutlookEnds time.Time `json:"outlook_ends,omitzero"`
 }
 
 // ActionDurations tells how long an action has taken on a class of hardware, from the host's

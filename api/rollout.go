@@ -110,6 +110,8 @@ type Rollout struct {
 	Acts []RolloutVerb `json:"acts,omitempty"`
 	// Stopped describes the emergency stop that is in effect, if any.
 	Stopped string `json:"stopped,omitempty"`
+	// StoppedAt is when the emergency stop was set, if one is in effect.
+	StoppedAt time.Time `json:"stopped_at,omitzero"`
 	// Reason is text that explains State.
 	Reason string `json:"reason,omitempty"`
 	// By identifies who started the rollout.
@@ -141,16 +143,27 @@ type Rollout struct {
 	Verdict VerdictLevel `json:"verdict,omitempty"`
 	// Reasons are the findings behind the verdict, as text.
 	Reasons []string `json:"reasons,omitempty"`
-	// ETA is text that gives the expected finish and what limits it. It is set only in a RolloutDetail.
+	// ETA is text that gives the expected finish and what limits it. Lists of rollouts omit it.
 	ETA string `json:"eta,omitempty"`
+	// ETADone is when the last host is expected to have the target. It is set with ETA, unless some hosts
+	// can never start. For a held rollout it assumes that the hold ends now.
+	ETADone time.Time `json:"eta_done,omitzero"`
+	// ETAOver is when the last soak is expected to end. It is set with ETADone.
+	ETAOver time.Time `json:"eta_over,omitzero"`
+	// ETAEarliest is the earliest ETADone that any schedule could achieve, if a limit determines one.
+	ETAEarliest time.Time `json:"eta_earliest,omitzero"`
 	// Reboot is how soon the publisher wants a reboot to follow the live patch.
 	Reboot RebootUrgency `json:"reboot,omitempty"`
 	// Passed describes the evidence that an operator last accepted by resuming.
 	Passed string `json:"passed,omitempty"`
 	// Unbound describes the hosts that a budget does not cover because they lack its label.
 	Unbound []string `json:"unbound,omitempty"`
-	// Debt is text that explains why reboots will miss their deadline. It is set only in a RolloutDetail.
+	// Debt is text that explains why reboots will miss their deadline. Lists of rollouts omit it.
 	Debt string `json:"debt,omitempty"`
+	// DebtDue is the first reboot deadline. It is set with Debt.
+	DebtDue time.Time `json:"debt_due,omitzero"`
+	// DebtEnds is when the last reboot is expected to finish. It is set with Debt, if any host can reboot.
+	DebtEnds time.Time `json:"debt_ends,omitzero"`
 }
 
 // Can reports whether the rollout accepts the verb now.
@@ -182,6 +195,8 @@ type RolloutHost struct {
 	Phase HostPhase `json:"phase"`
 	// Reason is text that explains Phase.
 	Reason string `json:"reason,omitempty"`
+	// Seen is the time of the host's last message, or when the server began to wait for one.
+	Seen time.Time `json:"seen,omitzero"`
 }
 
 // WaveState is the state of a wave.
@@ -207,6 +222,8 @@ type Wave struct {
 	Phases map[string]int `json:"phases"`
 	// SoakLeftS is the remaining soak time, in seconds.
 	SoakLeftS float64 `json:"soak_left_s,omitempty"`
+	// SoakUntil is when the soak ends. It is set while the wave is soaking.
+	SoakUntil time.Time `json:"soak_until,omitzero"`
 	// Reason is text that explains State.
 	Reason string `json:"reason,omitempty"`
 }

@@ -23,6 +23,8 @@ type Status struct {
 	Held string `json:"held,omitempty"`
 	// Stopped describes the emergency stop that is in effect, if any.
 	Stopped string `json:"stopped,omitempty"`
+	// StoppedAt is when the emergency stop was set, if one is in effect.
+	StoppedAt time.Time `json:"stopped_at,omitzero"`
 	// Shortfalls are the rollouts that ended without reaching all their hosts.
 	Shortfalls []Shortfall `json:"shortfalls,omitempty"`
 	// Leader is the node name of the cluster's leader.
@@ -111,6 +113,8 @@ type FleetSummary struct {
 type QuarantinedHost struct {
 	Name string `json:"name"`
 	Why  string `json:"why"`
+	// Since is when the quarantine began.
+	Since time.Time `json:"since,omitzero"`
 }
 
 // HostCount is the number of hosts that share a value, such as a kernel release.

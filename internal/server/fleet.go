@@ -41,7 +41,7 @@ func (s *Server) Fleet(ctx context.Context) (api.Fleet, error) {
 				f.HarmedNames = firstNames(f.HarmedNames, h.reg.Name)
 			}
 			if d := o.state.Decided(id); d != nil && d.Quarantine != nil {
-				f.Quarantined = append(f.Quarantined, api.Quarantined{Name: h.reg.Name, Why: d.Quarantine.Reason})
+				f.Quarantined = append(f.Quarantined, api.Quarantined{Name: h.reg.Name, Why: d.Quarantine.Reason, Since: d.Quarantine.Since})
 			}
 		}
 		slices.SortFunc(f.Quarantined, func(a, b api.Quarantined) int { return strings.Compare(a.Name, b.Name) })

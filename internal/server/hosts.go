@@ -39,7 +39,10 @@ func (s *Server) Hosts(ctx context.Context, sel fleet.Selector) ([]api.Host, err
 func (o *owner) show(h *host) api.Host {
 	c := o.server.clock
 	out := api.Host{ID: string(h.reg.Host), Name: h.reg.Name, Labels: h.labels, Mode: api.Mode(h.reg.Mode), Joined: h.reg.Joined,
-		Seen: c.Shown(h.seen), Silent: c.Now().Sub(h.seen) > silentAfter}
+		Seen: c.Shown(h.seen), Silent: c.Now().Sub(h.seen) > silentAfter, Revoked: h.reg.Revoked, LockedSince: h.reg.Locked}
+	if d := o.state.Decided(h.reg.Host); d != nil && d.Quarantine != nil {
+		out.QuarantinedSince = d.Quarantine.Since
+	}
 	if !h.told.IsZero() {
 		out.Report = apiconv.Report(h.report)
 	}

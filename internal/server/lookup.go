@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/model/bundle"
@@ -33,4 +34,12 @@ func (s *Server) HostsAfter(ctx context.Context, sel fleet.Selector, after fleet
 // FindBundle returns the digest of the bundle with that digest, digest prefix or name.
 func (s *Server) FindBundle(ctx context.Context, name string) (bundle.Digest, error) {
 	return look(ctx, s, func(o *owner) (bundle.Digest, error) { return o.findBundle(name) })
+}
+
+// StopNotice returns the emergency stop as text, and when it was set. Both are zero if there is none.
+func (s *Server) StopNotice() (text string, at time.Time) {
+	if stop := s.Stopped(); stop != nil {
+		return stop.String(), stop.At.UTC()
+	}
+	return "", time.Time{}
 }

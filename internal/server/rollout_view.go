@@ -17,6 +17,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/apiconv"
 )
@@ -91,6 +92,11 @@ func (s *Server) Follow(ctx context.Context, id string, cursor uint64) (explain.
 			if cursor != Nobody {
 				v.members, v.cursor = o.follow(o.state.Rollout(id), cursor, now)
 			}
+			for i, m := range v.members { // added here, so that a heartbeat does not count as a change
+				if seen := o.view.Host(fleet.HostID(m.ID)); seen != nil {
+					v.members[i].Seen = seen.Heard.UTC()
+				}
+			}
 			v.owing, v.owes = forecast.Deadlines(o.state, o.view.Inventory, id, now)
 			v.rest, v.going = forecast.RestOf(o.state, o.view, id, now)
 		})
@@ -109,10 +115,15 @@ func (s *Server) Follow(ctx context.Context, id string, cursor uint64) (explain.
 		return v.st, nil, 0, err
 	}
 	if v.owes {
-		v.st.Debt = s.outlooks.of(v.owing, s.clock.Now()).Text()
+		if o := s.outlooks.of(v.owing, s.clock.Now()); o.Late > 0 {
+			v.st.Debt, v.st.Times.DebtDue, v.st.Times.DebtEnds = o.Text(), o.Due, o.Ends
+		}
 	}
 	if v.going {
-		v.st.ETA = s.outlooks.eta(id, v.rest, s.clock.Now()).Text()
+		eta := s.outlooks.eta(id, v.rest, s.clock.Now())
+		if v.st.ETA = eta.Text(); eta.Stuck == "" {
+			v.st.Times.Done, v.st.Times.Over, v.st.Times.Earliest = eta.Done, eta.Over, eta.Least
+		}
 	}
 	return v.st, v.members, v.cursor, nil
 }
@@ -227,6 +238,8 @@ type ExplainView struct {
 	Target  string
 	Why     explain.Explanation
 	Reasons []string // beside Why
+	// DebtSince, DebtDue and DebtEnds are the times that Reasons mention for a reboot debt.
+	DebtSince, DebtDue, DebtEnds time.Time
 }
 
 // Explain says what a host is, what it should be, and what it waits for.
@@ -252,13 +265,14 @@ func (s *Server) Explain(ctx context.Context, name string) (ExplainView, error) 
 	if debt.Since.IsZero() || err != nil {
 		return v, err
 	}
+	v.DebtSince, v.DebtDue = debt.Since, debt.Due
 	why := "it owes a reboot since " + debt.Since.UTC().Format(time.RFC3339)
 	if !debt.Due.IsZero() {
 		why += ", due " + debt.Due.UTC().Format(time.RFC3339)
 	}
 	if all.planned { // else it is due for its CVEs, and nobody reboots it
 		if o := s.outlooks.of(all.owing, s.clock.Now()); o.IsLate(id) {
-			why += ". " + o.Text()
+			why, v.DebtEnds = why+". "+o.Text(), o.Ends
 		}
 	}
 	v.Reasons = append(v.Reasons, why)

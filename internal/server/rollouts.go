@@ -141,7 +141,7 @@ func (s *Server) Debts(ctx context.Context) ([]api.Debt, error) {
 		ahead := o.Outlook(s.clock.Now())
 		for i, d := range all.ledger {
 			if ahead.Of == d.Rollout && ahead.IsLate(d.Host) {
-				out[i].Late, out[i].Outlook = true, ahead.Text()
+				out[i].Late, out[i].Outlook, out[i].OutlookEnds = true, ahead.Text(), ahead.Ends
 			}
 		}
 	}

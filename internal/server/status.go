@@ -11,7 +11,8 @@ import (
 // Status describes the server, without Shortfalls. It fails when the owner does not answer.
 func (s *Server) Status(ctx context.Context) (api.Status, error) {
 	v := api.Status{Version: s.cfg.Version, Epoch: s.lease.Epoch(), CAHash: s.identity.CA().Hash(),
-		Connected: s.NATS.Connections(), Stopped: s.Stopped().String()}
+		Connected: s.NATS.Connections()}
+	v.Stopped, v.StoppedAt = s.StopNotice()
 	v.HTTPS, v.NATS = s.Addresses()
 	if s.member != nil {
 		v.Leader, v.Connected, v.Cluster = s.member.relay.node, 0, s.member.Trouble()

@@ -54,6 +54,14 @@ type Status struct {
 	Fault string `json:"fault,omitempty"`
 	// Current: it has not retired, so that commands reach it.
 	Current bool `json:"-"`
+	// Times are the times that ETA and Debt mention.
+	Times ForecastTimes `json:"-"`
+}
+
+// ForecastTimes are the results of a rollout's forecasts. Each is zero if it is unknown.
+type ForecastTimes struct {
+	Done, Over, Earliest time.Time // of the rollout
+	DebtDue, DebtEnds    time.Time // of the reboots that it owes
 }
 
 // WaveStatus is one wave with its progress.

@@ -273,7 +273,8 @@ func (o *API) audit(r *http.Request, _ audit.Actor) (api.AuditPage, error) {
 }
 
 func (o *API) auditHead(*http.Request, audit.Actor) (api.AuditHead, error) {
-	return api.AuditHead{Head: o.server.AuditHead().String()}, nil
+	head := o.server.AuditHead()
+	return api.AuditHead{Head: head.String(), At: head.At}, nil
 }
 
 func (o *API) forgetShard(r *http.Request, who audit.Actor, req api.Named) (struct{}, error) {

@@ -42,6 +42,7 @@ func (o *API) check(r *http.Request, _ audit.Actor, req api.StartRollout) (api.C
 	return o.server.Preflight(r.Context(), req.Policy, req.Supersede)
 }
 
+// Do pauses, resumes, reverts or aborts a rollout.
 func (o *API) Do(r *http.Request, who audit.Actor, req api.DoRollout) (api.Rollout, error) {
 	if !slices.Contains(api.RolloutVerbs(), req.Verb) {
 		return api.Rollout{}, httpjson.BadRequest(fmt.Errorf("verb %q: abort, revert, pause or resume", req.Verb))
@@ -56,6 +57,7 @@ func (o *API) Do(r *http.Request, who audit.Actor, req api.DoRollout) (api.Rollo
 	return o.Command(r, who, state.Command{Verb: state.Verb(req.Verb), Rollout: id, Reason: req.Reason, Few: limit(r) != ""})
 }
 
+// Command carries out c and returns its rollout. The caller checks the key's scope.
 func (o *API) Command(r *http.Request, who audit.Actor, c state.Command) (api.Rollout, error) {
 	id, err := o.server.Command(r.Context(), who, c)
 	if err != nil {
@@ -63,7 +65,7 @@ func (o *API) Command(r *http.Request, who audit.Actor, c state.Command) (api.Ro
 	}
 	st, _, err := o.server.Rollout(r.Context(), id)
 	out := o.RolloutOf(st, o.server.Now())
-	out.Stopped = o.server.Stopped().String() // also for one that is over: hosts may be on their way back
+	out.Stopped, out.StoppedAt = o.server.StopNotice() // also for one that is over: hosts may be on their way back
 	return out, err
 }
 
@@ -124,16 +126,20 @@ func (o *API) evidence(r *http.Request, _ audit.Actor) (api.Evidence, error) {
 // RolloutOf adds to a rollout that everything is stopped, as long as it may go on.
 func (o *API) RolloutOf(st explain.Status, now time.Time) api.Rollout {
 	r := RolloutOf(st, now)
-	if why := o.server.Stopped().String(); why != "" && !st.Phase.Over() {
-		r.Stopped, r.ETA = why, "" // nobody knows when it goes on
+	if why, at := o.server.StopNotice(); why != "" && !st.Phase.Over() {
+		r.Stopped, r.StoppedAt, r.ETA = why, at, "" // nobody knows when it goes on
+		r.ETADone, r.ETAOver, r.ETAEarliest = time.Time{}, time.Time{}, time.Time{}
 	}
 	return r
 }
 
+// RolloutOf converts a rollout's status to its API form.
 func RolloutOf(st explain.Status, now time.Time) api.Rollout {
 	r := api.Rollout{ID: st.ID, Name: st.Name, Target: st.Target, State: api.RolloutState(st.Phase), Reason: st.Reason, By: st.By,
 		Started: st.Started, Hosts: st.Selected, Phases: map[string]int{}, Waves: make([]api.Wave, len(st.Waves)),
 		Ended: st.Phase.Over(), Have: st.Tally.Have, Verdict: api.VerdictLevel(st.Gate.Level), Debt: st.Debt, Reboot: api.RebootUrgency(st.Reboot), ETA: st.ETA, Unbound: st.Unbound, Care: st.Care, Then: st.Then, Passed: st.Passed, Rule: string(st.StoppedBy)}
+	r.ETADone, r.ETAOver, r.ETAEarliest = st.Times.Done.UTC(), st.Times.Over.UTC(), st.Times.Earliest.UTC()
+	r.DebtDue, r.DebtEnds = st.Times.DebtDue.UTC(), st.Times.DebtEnds.UTC()
 	for _, l := range st.Tally.Lacks {
 		r.Lacks = append(r.Lacks, api.Lack{Reason: l.Reason, N: l.N, Hosts: apiconv.HostIDs(l.Hosts)})
 	}
@@ -186,7 +192,7 @@ func waveOf(w explain.WaveStatus, now time.Time) api.Wave {
 		out.Reason = "at its end: " + w.Why // it may have been soon after the last host got the target
 	}
 	if w.State == "soaking" {
-		out.SoakLeftS = max(0, w.SoakUntil.Sub(now).Seconds())
+		out.SoakLeftS, out.SoakUntil = max(0, w.SoakUntil.Sub(now).Seconds()), w.SoakUntil.UTC()
 	}
 	return out
 }
@@ -202,7 +208,12 @@ func (o *API) Explained(r *http.Request, host string) (api.Explanation, error) {
 		return api.Explanation{}, err
 	}
 	e := api.Explanation{Host: v.Host, Desired: "no live patch", Generation: v.Desired.Generation,
-		Rollout: v.Why.Rollout, Phase: api.HostPhase(v.Why.Phase), Reasons: v.Reasons}
+		Rollout: v.Why.Rollout, Phase: api.HostPhase(v.Why.Phase), Reasons: v.Reasons,
+		DebtSince: v.DebtSince, DebtDue: v.DebtDue, DebtEnds: v.DebtEnds}
+	_, e.StoppedAt = o.server.StopNotice()
+	if !v.Why.Until.IsZero() {
+		e.Until, e.UntilEstimated, e.UntilTimeout = v.Why.Until.UTC(), v.Why.About, v.Why.Limit
+	}
 	if d := v.Desired.Live; d != "" {
 		e.Desired = fmt.Sprintf("live patch %s (bundle %s)", v.Target, d.Short())
 	}
@@ -232,6 +243,7 @@ func (o *API) debts(r *http.Request, _ audit.Actor) ([]api.Debt, error) {
 	return o.server.Debts(r.Context())
 }
 
+// Took returns how long actions have taken, by class of hardware.
 func (o *API) Took(r *http.Request, _ audit.Actor) ([]api.ActionDurations, error) {
 	all, err := o.server.ActionDurations(r.Context())
 	if err != nil {
