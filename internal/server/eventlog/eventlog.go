@@ -29,7 +29,7 @@ type Event struct {
 	// Record is the decision, nil in an entry that begins an epoch.
 	Record *state.Record `json:"record,omitempty"`
 	// Before is what must be stored first, nil for nothing.
-	Before func(context.Context) error
+	Before func(context.Context) error `json:"-"`
 }
 
 // maxEvent bounds one entry, in bytes: half of what NATS carries.
