@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/lab/guestwire"
 )
 
@@ -80,14 +81,7 @@ func (h *Host) Script(ctx context.Context, script string) (string, error) {
 // connection itself would wait for ever for an answer.
 func (h *Host) watchBoot(ctx context.Context, end context.CancelCauseFunc) {
 	start := time.Now()
-	tick := time.NewTicker(2 * time.Second)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range wait.Ticks(ctx, 2*time.Second) {
 		s, err := h.Status(ctx)
 		age := time.Duration(s.Uptime * float64(time.Second))
 		switch {

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/lab/guestwire"
 )
 
@@ -169,9 +170,7 @@ func (h *Host) WaitReady(ctx context.Context) error {
 // WaitBoot waits until the guest answers from another boot than old, and
 // returns the new boot's id.
 func (h *Host) WaitBoot(ctx context.Context, old string) (string, error) {
-	tick := time.NewTicker(150 * time.Millisecond)
-	defer tick.Stop()
-	for {
+	for range wait.Poll(ctx, 150*time.Millisecond) {
 		// Short tries: a packet lost while the guest boots is not sent again for seconds.
 		try, cancel := context.WithTimeout(ctx, time.Second)
 		s, err := h.Status(try)
@@ -182,12 +181,8 @@ func (h *Host) WaitBoot(ctx context.Context, old string) (string, error) {
 		case errors.Is(err, ErrOff):
 			return "", fmt.Errorf("wait for %s: %w%s", h.Name, err, h.lastWords())
 		}
-		select {
-		case <-ctx.Done():
-			return "", fmt.Errorf("wait for %s: %w%s", h.Name, context.Cause(ctx), h.lastWords())
-		case <-tick.C:
-		}
 	}
+	return "", fmt.Errorf("wait for %s: %w%s", h.Name, context.Cause(ctx), h.lastWords())
 }
 
 // lastWords is the end of QEMU's and the kernel's output, for an error.

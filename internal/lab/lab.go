@@ -208,12 +208,7 @@ func (l *Lab) prepare(ctx context.Context) error {
 }
 
 func (l *Lab) inUse(initramfs string) bool {
-	for _, h := range l.hosts {
-		if h.vm.initramfs == initramfs && h.Running() {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(l.hosts, func(h *Host) bool { return h.vm.initramfs == initramfs && h.Running() })
 }
 
 func (l *Lab) waitAll(ctx context.Context) error {

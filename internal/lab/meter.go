@@ -13,6 +13,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/base/wait"
 )
 
 // Meter sends requests at a constant rate, whether or not earlier ones were
@@ -81,7 +83,7 @@ func (m *Meter) Run(ctx context.Context, duration time.Duration) (Load, error) {
 	start := time.Now()
 	for i := 0; ; i++ {
 		due := start.Add(time.Duration(float64(i) / m.Rate * float64(time.Second)))
-		if duration > 0 && due.Sub(start) >= duration || !sleepUntil(ctx, due) {
+		if duration > 0 && due.Sub(start) >= duration || wait.Sleep(ctx, time.Until(due)) != nil {
 			break
 		}
 		m.begin()
@@ -99,18 +101,6 @@ func (m *Meter) timeout() time.Duration {
 		return m.Timeout
 	}
 	return defaultTimeout
-}
-
-// sleepUntil returns false when ctx ended first.
-func sleepUntil(ctx context.Context, due time.Time) bool {
-	timer := time.NewTimer(time.Until(due))
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return ctx.Err() == nil
-	}
 }
 
 func (m *Meter) begin() {

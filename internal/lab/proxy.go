@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/afloat-project/afloat/internal/base/wait"
 )
 
 // Proxy is the HAProxy in front of the guests' workload. It never tries a
@@ -172,22 +174,17 @@ func (p *Proxy) WaitAllUp(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("hosts not healthy within %.0f s", limit.Seconds()))
 	defer cancel()
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		backends, err := p.Backends(ctx)
-		if err == nil && p.allUp(backends) {
+	var err error
+	for range wait.Poll(ctx, 100*time.Millisecond) {
+		var backends []Backend
+		if backends, err = p.Backends(ctx); err == nil && p.allUp(backends) {
 			return nil
 		}
 		if !p.Running() {
 			return fmt.Errorf("wait for load balancer: it ended: %s", lastLines(filepath.Join(p.dir, "haproxy.log")))
 		}
-		select {
-		case <-ctx.Done():
-			return errors.Join(fmt.Errorf("wait for load balancer: %w", context.Cause(ctx)), err)
-		case <-tick.C:
-		}
 	}
+	return errors.Join(fmt.Errorf("wait for load balancer: %w", context.Cause(ctx)), err)
 }
 
 // allUp wants a passed check of each host. HAProxy takes a server for up until
@@ -198,10 +195,5 @@ func (p *Proxy) allUp(backends []Backend) bool {
 	for _, b := range backends {
 		up[b.Host] = b.Status == "UP"
 	}
-	for _, h := range p.hosts {
-		if !up[h.Name] && !h.Vacant() {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(p.hosts, func(h *Host) bool { return !up[h.Name] && !h.Vacant() })
 }

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/afloat-project/afloat/internal/base/durable"
 )
 
 // stateVersion is the format of lab.json.
@@ -104,17 +106,7 @@ func (s state) checkPorts() error {
 	return nil
 }
 
-func (s state) write(dir string) error {
-	raw, err := json.MarshalIndent(s, "", "  ")
-	if err != nil {
-		return fmt.Errorf("save lab: %w", err)
-	}
-	tmp := statePath(dir) + ".new"
-	if err := os.WriteFile(tmp, append(raw, '\n'), 0o644); err != nil {
-		return fmt.Errorf("save lab: %w", err)
-	}
-	return os.Rename(tmp, statePath(dir))
-}
+func (s state) write(dir string) error { return durable.WriteJSON(statePath(dir), s, "  ", 0o644) }
 
 // newState gives each host its ports.
 func newState(cfg Config) (state, error) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/lab"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 )
@@ -179,11 +180,10 @@ func agentTicks(ctx context.Context, h *lab.Host) (sum int, err error) {
 func (b *bench) applied(ctx context.Context, env []string) (int64, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, 2*time.Minute, errors.New("the guest did not apply the patch within 2 minutes"))
 	defer cancel()
-	tick := time.NewTicker(500 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		out, err := b.afloat(ctx, env, "hosts", "-o", "json")
-		if err == nil {
+	var err error
+	for range wait.Poll(ctx, 500*time.Millisecond) {
+		var out string
+		if out, err = b.afloat(ctx, env, "hosts", "-o", "json"); err == nil {
 			var hosts []api.Host
 			if err := json.Unmarshal([]byte(out), &hosts); err != nil {
 				return 0, fmt.Errorf("read hosts: %w", err)
@@ -194,12 +194,8 @@ func (b *bench) applied(ctx context.Context, env []string) (int64, error) {
 				}
 			}
 		}
-		select {
-		case <-ctx.Done():
-			return 0, errors.Join(context.Cause(ctx), err)
-		case <-tick.C:
-		}
 	}
+	return 0, errors.Join(context.Cause(ctx), err)
 }
 
 // times of the rounds, in milliseconds.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -42,7 +41,7 @@ func (r *run) buildFile(ctx context.Context, file string) (Result, []byte, error
 		r.explain(limited, &result, in, err)
 		return result, nil, nil
 	}
-	result.Outcome, result.Module, result.SHA256 = Built, out.Manifest.Module, digest(out.Module)
+	result.Outcome, result.Module, result.SHA256 = Built, out.Manifest.Module, bundle.HexSum(out.Module)
 	result.Functions, result.NextBoot = len(out.Manifest.Functions), out.Manifest.Evidence.NextBoot
 	for _, risk := range out.Manifest.Evidence.Risks {
 		if risk.Kind == bundle.RiskStuck && !strings.HasPrefix(risk.Function, "vmlinux:") {
@@ -91,7 +90,7 @@ func (r *run) explain(ctx context.Context, result *Result, in build.Input, err e
 		return
 	}
 	if c, ok := errors.AsType[*kbuild.CompileError](err); ok && c.Patched {
-		result.Outcome, result.Detail = Alone, firstError(c.Output)
+		result.Outcome, result.Detail = Alone, c.First()
 		return
 	}
 	result.Outcome, result.Detail = Failed, err.Error()
@@ -100,16 +99,6 @@ func (r *run) explain(ctx context.Context, result *Result, in build.Input, err e
 func (r *run) hookless(source string) bool {
 	units, err := r.index.Units(source)
 	return err == nil && len(units) > 0 && !slices.ContainsFunc(units, kbuild.Unit.Traceable)
-}
-
-// firstError is the first line in which a compiler says error.
-func firstError(output string) string {
-	for line := range strings.Lines(output) {
-		if strings.Contains(line, "error:") {
-			return strings.TrimSpace(line)
-		}
-	}
-	return strings.TrimSpace(output)
 }
 
 // changesCode says whether a refused change reaches functions that run after
@@ -166,22 +155,13 @@ func (r *run) patched(in build.Input) (map[string][]byte, error) {
 }
 
 func (r *run) compare(p kbuild.Pair) (*elfdiff.Diff, error) {
-	before, err := readObject(p.Original)
+	before, err := build.ReadObject(p.Original)
 	if err != nil {
 		return nil, err
 	}
-	after, err := readObject(p.Patched)
+	after, err := build.ReadObject(p.Patched)
 	if err != nil {
 		return nil, err
 	}
 	return elfdiff.Compare(before, after, elfdiff.Options{Sizes: r.tables.Sizes})
-}
-
-// readObject reads an object whole: its source lines are read only when they are asked for.
-func readObject(path string) (*elfdiff.Object, error) {
-	file, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
-	return elfdiff.Read(bytes.NewReader(file))
 }

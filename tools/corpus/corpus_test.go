@@ -13,6 +13,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/builder/elfdiff"
 	"github.com/afloat-project/afloat/internal/builder/patch"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
 // trees are two versions of a source tree.
@@ -158,7 +159,7 @@ func TestStoreGoesOn(t *testing.T) {
 	if _, ok, err := s.get("fs/a.c"); ok || err != nil {
 		t.Fatalf("an empty store: %v, %v", ok, err)
 	}
-	want := Result{File: "fs/a.c", Outcome: Built, SHA256: digest([]byte("module")), Targets: []string{"vmlinux"}}
+	want := Result{File: "fs/a.c", Outcome: Built, SHA256: bundle.HexSum([]byte("module")), Targets: []string{"vmlinux"}}
 	if err := s.put(want, []byte("module")); err != nil {
 		t.Fatal(err)
 	}
@@ -169,7 +170,7 @@ func TestStoreGoesOn(t *testing.T) {
 	if module, err := s.module(got); err != nil || string(module) != "module" {
 		t.Errorf("module %q, %v", module, err)
 	}
-	got.SHA256 = digest([]byte("another"))
+	got.SHA256 = bundle.HexSum([]byte("another"))
 	if _, err := s.module(got); err == nil {
 		t.Error("a module that was not built is accepted")
 	}

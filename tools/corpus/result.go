@@ -1,8 +1,6 @@
 package main
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,7 +9,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/builder/elfdiff"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
 // Outcome is what became of one file.
@@ -151,7 +151,7 @@ func (s store) put(r Result, module []byte) error {
 		err = os.WriteFile(s.path(r.File, ".ko"), module, 0o644)
 	}
 	if err == nil {
-		err = writeAtomic(s.path(r.File, ".json"), data)
+		err = durable.Write(s.path(r.File, ".json"), data, 0o644)
 	}
 	if err != nil {
 		return fmt.Errorf("keep result of %s: %w", r.File, err)
@@ -165,21 +165,8 @@ func (s store) module(r Result) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read module of %s: %w", r.File, err)
 	}
-	if digest(data) != r.SHA256 {
+	if bundle.HexSum(data) != r.SHA256 {
 		return nil, fmt.Errorf("read module of %s: it is not the one that was built", r.File)
 	}
 	return data, nil
-}
-
-func digest(data []byte) string {
-	sum := sha256.Sum256(data)
-	return hex.EncodeToString(sum[:])
-}
-
-func writeAtomic(path string, data []byte) error {
-	temp := path + ".new"
-	if err := os.WriteFile(temp, data, 0o644); err != nil {
-		return err
-	}
-	return os.Rename(temp, path)
 }

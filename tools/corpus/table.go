@@ -1,10 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
 // Figures are what a corpus run comes down to.
@@ -172,13 +175,13 @@ func (r *Report) writeFiles(b *strings.Builder) {
 		what, why := string(x.Outcome), ""
 		switch {
 		case x.Error() != "":
-			what, why = "error", firstLine(x.Error())
+			what, why = "error", humanize.FirstLine(x.Error())
 		case x.Outcome == Hookless:
-			what, why = "refused, no entry hooks", firstLine(x.Detail)
+			what, why = "refused, no entry hooks", humanize.FirstLine(x.Detail)
 		case x.Outcome == Refused:
 			var lines []string
 			for _, f := range x.Refusals {
-				lines = append(lines, fmt.Sprintf("%s: `%s` %s", f.Class, subject(f.Symbol, f.Section), f.Why))
+				lines = append(lines, fmt.Sprintf("%s: `%s` %s", f.Class, cmp.Or(f.Symbol, f.Section), f.Why))
 			}
 			if len(lines) > 3 {
 				lines = append(lines[:3], fmt.Sprintf("and %d more", len(lines)-3))
@@ -229,19 +232,7 @@ func writeIdle(b *strings.Builder, results []Result) {
 	b.WriteString("\n## Loaded without its target\n\nThe guest cannot load these modules, so their live patches waited for them.\n\n| file | why |\n|---|---|\n")
 	for _, x := range results {
 		if x.Load != nil && x.Load.OK && !x.Load.Patching {
-			fmt.Fprintf(b, "| %s | %s |\n", x.File, firstLine(x.Load.Detail))
+			fmt.Fprintf(b, "| %s | %s |\n", x.File, humanize.FirstLine(x.Load.Detail))
 		}
 	}
-}
-
-func subject(symbol, section string) string {
-	if symbol == "" {
-		return section
-	}
-	return symbol
-}
-
-func firstLine(s string) string {
-	line, _, _ := strings.Cut(s, "\n")
-	return line
 }

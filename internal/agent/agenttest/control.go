@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/host/crash"
-	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -73,11 +72,6 @@ func (k *Kernel) Left(time.Time) (f *crash.Fault, err error) {
 		return nil
 	})
 	return f, err
-}
-
-// SetID makes it another kernel.
-func (k *Kernel) SetID(id kernel.ID) error {
-	return k.change(func(m *machine) error { m.ID, m.Loader.Default = id, id.Release; return nil })
 }
 
 // SetBuild gives the machine a module of this build, loaded or as a file alone.

@@ -1,11 +1,12 @@
 package converge
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/model/humanize"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -59,21 +60,15 @@ func (l Limits) Check() error {
 // OrDefaults fills in what is not set.
 func (l Limits) OrDefaults() Limits {
 	usual := DefaultLimits()
-	if l.Stall == 0 {
-		l.Stall = usual.Stall
-	}
-	if l.Proven == 0 {
-		l.Proven = usual.Proven
-	}
+	l.Stall = cmp.Or(l.Stall, usual.Stall)
+	l.Proven = cmp.Or(l.Proven, usual.Proven)
 	if l.Loads == (Rate{}) {
 		l.Loads = usual.Loads
 	}
 	if l.Actions == (Rate{}) {
 		l.Actions = usual.Actions
 	}
-	if l.Retired == 0 {
-		l.Retired = usual.Retired
-	}
+	l.Retired = cmp.Or(l.Retired, usual.Retired)
 	return l
 }
 
@@ -189,17 +184,5 @@ func (t *turn) bootsBack() bool {
 // hold names a time of the host's own clock, so that the reason stays the same while it holds.
 func (t *turn) hold(next time.Duration, r Rate, what string) bool {
 	return t.wait(wire.PhaseWaiting, next-t.now, "%d %s within %s, which is this host's limit: the next may start when it has been up for %s",
-		r.Count, what, span(r.Within), span(next.Truncate(time.Second)+time.Second))
-}
-
-// span is a time without the units that are zero: 1h, not 1h0m0s.
-func span(d time.Duration) string {
-	s := d.String()
-	if strings.HasSuffix(s, "m0s") {
-		s = strings.TrimSuffix(s, "0s")
-	}
-	if strings.HasSuffix(s, "h0m") {
-		s = strings.TrimSuffix(s, "0m")
-	}
-	return s
+		r.Count, what, humanize.Duration(r.Within), humanize.Duration(next.Truncate(time.Second)+time.Second))
 }

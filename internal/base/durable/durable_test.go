@@ -48,3 +48,38 @@ func TestWriteKeepsWhatIsNoOrdinaryFile(t *testing.T) {
 		t.Errorf("it is %v now (%v)", info.Mode(), err)
 	}
 }
+
+func TestWriteInStaysInsideItsRoot(t *testing.T) {
+	dir, err := os.OpenRoot(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer dir.Close()
+	for _, text := range []string{"a longer text", "short"} {
+		if err := WriteIn(dir, "f", []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := dir.ReadFile("f"); err != nil || string(got) != text {
+			t.Errorf("got %q, %v; want %q", got, err, text)
+		}
+	}
+	if files, err := os.ReadDir(dir.Name()); err != nil || len(files) != 1 {
+		t.Errorf("got files %v, %v; want only f", files, err)
+	}
+	if WriteIn(dir, "../f", nil, 0o600) == nil {
+		t.Error("wrote outside the root")
+	}
+}
+
+func TestWriteJSONKeepsTheFileIfEncodingFails(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "f")
+	if err := WriteJSON(path, []int{1}, " ", 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if WriteJSON(path, func() {}, "", 0o600) == nil {
+		t.Error("encoded a function")
+	}
+	if got, err := os.ReadFile(path); err != nil || string(got) != "[\n 1\n]\n" {
+		t.Errorf("got %q, %v", got, err)
+	}
+}

@@ -72,6 +72,22 @@ func Secret(path string) (string, error) {
 	return string(bytes.TrimSpace(text)), err
 }
 
+// Tail returns the last whole records of a file, at most limit of them. Each has size bytes.
+func Tail(path string, size, limit int64) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	all := info.Size() / size
+	n := min(all, limit)
+	return io.ReadAll(io.NewSectionReader(f, (all-n)*size, n*size))
+}
+
 // read enforces the limit even if the expected size is within it, because a file can grow.
 func read(r io.Reader, name string, size, limit int64) ([]byte, error) {
 	if size > limit {

@@ -37,6 +37,23 @@ func Output(cmd *exec.Cmd) (string, error) {
 	return string(out), gitError(err, &said)
 }
 
+// Stream runs git and parses its output while it is printed.
+func Stream[T any](cmd *exec.Cmd, parse func(io.Reader) (T, error)) (result T, err error) {
+	var said bytes.Buffer
+	cmd.Stderr = &said
+	out, err := cmd.StdoutPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		return result, err
+	}
+	if result, err = parse(out); err != nil {
+		out.Close() // git ends when nobody reads
+	}
+	return result, errors.Join(err, gitError(cmd.Wait(), &said))
+}
+
 func gitError(err error, said *bytes.Buffer) error {
 	if err == nil {
 		return nil
@@ -86,21 +103,8 @@ func (o Options) fromGit(ctx context.Context, dir string) (*cve.Data, error) {
 		root = "**/published"
 	}
 	cmd := Git(ctx, dir, "archive", "--format=tar", "HEAD", "--", ":(glob)"+root+"/**/CVE-*.json", ":(glob)"+root+"/**/CVE-*.dyad")
-	var said bytes.Buffer
-	cmd.Stderr = &said
-	out, err := cmd.StdoutPipe()
+	d, err := Stream(cmd, fromTar)
 	if err != nil {
-		return nil, err
-	}
-	if err := cmd.Start(); err != nil {
-		return nil, err
-	}
-	d, err := fromTar(out)
-	if err != nil {
-		out.Close() // git ends when nobody reads
-		return nil, errors.Join(err, gitError(cmd.Wait(), &said))
-	}
-	if err := gitError(cmd.Wait(), &said); err != nil {
 		return nil, err
 	}
 	d.Date, d.Source = date.UTC(), "the kernel's CVE authority"

@@ -88,7 +88,7 @@ const ClassFile elfdiff.Class = "file"
 // Build makes a bundle. Errors that callers tell apart: ErrUnchanged;
 // *elfdiff.RefusedError, what cannot be live patched; *patch.ConflictError, a
 // diff that does not apply, and within a *ClashError where an earlier one is
-// the reason; *OtherKernelError; *kbuild.CompileError.
+// the reason; *problem.HintError; *kbuild.CompileError.
 func Build(ctx context.Context, o Options) (*Output, error) {
 	d, err := Make(ctx, o)
 	if err != nil {

@@ -219,7 +219,7 @@ func (b *builder) check(ctx context.Context, img *proof.Image, p *part) (*proof.
 	if err != nil {
 		return nil, err
 	}
-	if in.Plain, err = readObject(path); err != nil {
+	if in.Plain, err = ReadObject(path); err != nil {
 		return nil, fmt.Errorf("read %s: %w", p.pair.Unit.Object, err)
 	}
 	return img.Check(in), nil
@@ -281,7 +281,7 @@ func (b *builder) manifest(module string, stats klpmod.Stats) bundle.Manifest {
 		m.States = append(m.States, bundle.State{ID: s.ID, Version: s.Version})
 	}
 	for _, in := range b.Patches {
-		m.Sources = append(m.Sources, bundle.Source{Name: in.Name, SHA256: hexSum(in.Text), Diff: string(in.Text)})
+		m.Sources = append(m.Sources, bundle.Source{Name: in.Name, SHA256: bundle.HexSum(in.Text), Diff: string(in.Text)})
 	}
 	for _, p := range b.parts {
 		m.Evidence.Objects = append(m.Evidence.Objects, p.pair.Unit.Object)

@@ -29,7 +29,7 @@ func TestReadObjectKeepsLines(t *testing.T) {
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
-		if objects[i], err = readObject(filepath.Join(dir, "unit.o")); err != nil {
+		if objects[i], err = ReadObject(filepath.Join(dir, "unit.o")); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -20,11 +20,11 @@ type part struct {
 }
 
 func (p *part) read(o elfdiff.Options) (*elfdiff.Unit, error) {
-	original, err := readObject(p.pair.Original)
+	original, err := ReadObject(p.pair.Original)
 	if err != nil {
 		return nil, fmt.Errorf("read original %s: %w", p.pair.Unit.Object, err)
 	}
-	if p.patched, err = readObject(p.pair.Patched); err != nil {
+	if p.patched, err = ReadObject(p.pair.Patched); err != nil {
 		return nil, fmt.Errorf("read patched %s: %w", p.pair.Unit.Object, err)
 	}
 	unit, err := elfdiff.NewUnit(original, p.patched, o)
@@ -54,8 +54,8 @@ func (p *part) defines(function string) bool {
 	})
 }
 
-// readObject reads an object whole: its source lines are read only when they are asked for.
-func readObject(path string) (*elfdiff.Object, error) {
+// ReadObject reads an object whole: its source lines are read only when they are asked for.
+func ReadObject(path string) (*elfdiff.Object, error) {
 	file, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err

@@ -2,17 +2,15 @@ package build
 
 import (
 	"crypto/ed25519"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/afloat-project/afloat/internal/base/problem"
 	"github.com/afloat-project/afloat/internal/builder/elfdiff"
 	"github.com/afloat-project/afloat/internal/builder/klpmod"
 	"github.com/afloat-project/afloat/internal/builder/patch"
 	"github.com/afloat-project/afloat/internal/model/bundle"
-	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
 // Predecessor is a bundle that a new one takes up: its diffs come first.
@@ -36,21 +34,11 @@ func ReadEarlier(file []byte, publishers ...ed25519.PublicKey) (*Predecessor, er
 		return nil, fmt.Errorf("read bundle %s: it holds no diffs", b.Manifest.Name)
 	}
 	for _, s := range b.Manifest.Sources {
-		if hexSum([]byte(s.Diff)) != s.SHA256 {
+		if bundle.HexSum([]byte(s.Diff)) != s.SHA256 {
 			return nil, fmt.Errorf("read bundle %s: diff %s is not the one whose hash it gives", b.Manifest.Name, s.Name)
 		}
 	}
 	return &Predecessor{Digest: bundle.DigestOf(file), Manifest: b.Manifest}, nil
-}
-
-// OtherKernelError says that an earlier bundle is for another kernel than the one to build for.
-type OtherKernelError struct {
-	Bundle     string
-	Have, Want kernel.ID
-}
-
-func (e *OtherKernelError) Error() string {
-	return fmt.Sprintf("cannot build on %s, which is for another kernel: %s", e.Bundle, e.Want.Mismatch(e.Have))
 }
 
 // ClashError says that a patch does not apply because of what a patch before it does.
@@ -78,7 +66,8 @@ func (o *Options) takeUp() error {
 	}
 	m := o.On.Manifest
 	if m.Kernel.Mismatch(o.Kit.ID) != "" {
-		return &OtherKernelError{Bundle: m.Name, Have: m.Kernel, Want: o.Kit.ID}
+		return problem.WithHint(fmt.Errorf("cannot build on %s, which is for another kernel: %s", m.Name, o.Kit.ID.Mismatch(m.Kernel)),
+			"give --on the bundle that was built for %s", o.Kit.ID.Release)
 	}
 	var inputs []Input
 	for _, s := range m.Sources {
@@ -154,9 +143,4 @@ func (e *Predecessor) takesOver(stats klpmod.Stats) (notes []string, err error) 
 		}
 	}
 	return notes, nil
-}
-
-func hexSum(b []byte) string {
-	sum := sha256.Sum256(b)
-	return hex.EncodeToString(sum[:])
 }

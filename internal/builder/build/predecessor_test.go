@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/afloat-project/afloat/internal/base/problem"
 	"github.com/afloat-project/afloat/internal/builder/elfdiff"
 	"github.com/afloat-project/afloat/internal/builder/kit"
 	"github.com/afloat-project/afloat/internal/builder/kit/kittest"
@@ -32,7 +33,7 @@ func testKey(t *testing.T) (ed25519.PublicKey, ed25519.PrivateKey) {
 func earlierManifest(diff string) bundle.Manifest {
 	return bundle.Manifest{Kind: bundle.KindLive, Name: "first", Module: "afloat_first", CVEs: []string{"CVE-1", "CVE-2"},
 		Kernel:  kernel.ID{Release: "6.1.0-x", Version: "#1", BuildID: "aa"},
-		Sources: []bundle.Source{{Name: "one.patch", SHA256: hexSum([]byte("one")), Diff: diff}}, Created: time.Unix(0, 0).UTC()}
+		Sources: []bundle.Source{{Name: "one.patch", SHA256: bundle.HexSum([]byte("one")), Diff: diff}}, Created: time.Unix(0, 0).UTC()}
 }
 
 func TestReadEarlier(t *testing.T) {
@@ -96,8 +97,9 @@ func TestTakeUp(t *testing.T) {
 		"release": {Release: "6.1.0-y", Version: "#1", BuildID: "aa"}, "build id": {Release: "6.1.0-x", Version: "#1", BuildID: "bb"}, "nothing": {},
 	} {
 		o := Options{Kit: &kit.Kit{Info: kit.Info{ID: id}}, On: &Predecessor{Manifest: m}}
-		if e, ok := errors.AsType[*OtherKernelError](o.takeUp()); !ok || e.Bundle != "first" {
-			t.Errorf("another %s: %+v, want OtherKernelError", name, e)
+		e, ok := errors.AsType[*problem.HintError](o.takeUp())
+		if !ok || e.Error() != "cannot build on first, which is for another kernel: "+id.Mismatch(m.Kernel) || e.Hint != "give --on the bundle that was built for "+id.Release {
+			t.Errorf("another %s: %+v, want a refusal with a hint", name, e)
 		}
 	}
 }

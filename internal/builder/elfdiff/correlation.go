@@ -286,17 +286,10 @@ func (p *correlation) collect(o, n *node, votes, back map[*node]map[*node]bool) 
 			continue
 		}
 		for i := range ns {
-			vote(votes, ns[i], os[i])
-			vote(back, os[i], ns[i])
+			remember(votes, ns[i], os[i])
+			remember(back, os[i], ns[i])
 		}
 	}
-}
-
-func vote(votes map[*node]map[*node]bool, from, to *node) {
-	if votes[from] == nil {
-		votes[from] = map[*node]bool{}
-	}
-	votes[from][to] = true
 }
 
 // statics lists the static variables that a function and its parts use, by

@@ -214,10 +214,7 @@ type Refusal struct {
 
 // String is one line: what, where and why.
 func (r Refusal) String() string {
-	where := r.Symbol
-	if where == "" {
-		where = r.Section
-	}
+	where := cmp.Or(r.Symbol, r.Section)
 	if r.Source != "" {
 		where += " (" + r.Source + ")"
 	}

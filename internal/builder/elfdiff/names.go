@@ -25,12 +25,7 @@ func baseName(name string) string {
 func numbered(name string) bool { return baseName(name) != name }
 
 func digits(s string) bool {
-	for i := range len(s) {
-		if s[i] < '0' || s[i] > '9' {
-			return false
-		}
-	}
-	return s != ""
+	return s != "" && strings.Trim(s, "0123456789") == ""
 }
 
 var initcallName = regexp.MustCompile(`^__initcall__(.*?)__\d+_\d+_(.*)$`)

@@ -31,8 +31,8 @@ func (c *comparison) pairSuccessors() (progress bool) {
 				if successor.table() && c.keeps(successor, o) || successor.subject() && c.diff.Waived(IgnoreFunction, o.name) {
 					continue // the author wants both: the old one goes on, and the new one is new
 				}
-				vote(votes, successor, o)
-				vote(back, o, successor)
+				remember(votes, successor, o)
+				remember(back, o, successor)
 			}
 		}
 	}

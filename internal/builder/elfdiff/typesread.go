@@ -289,11 +289,11 @@ func (rd *typeReader) mention(at dwarf.Offset, function string) (of string, poin
 	return of, pointer
 }
 
-func remember(in map[string]map[string]bool, function, kind string) {
-	if in[function] == nil {
-		in[function] = map[string]bool{}
+func remember[T comparable](in map[T]map[T]bool, from, to T) {
+	if in[from] == nil {
+		in[from] = map[T]bool{}
 	}
-	in[function][kind] = true
+	in[from][to] = true
 }
 
 func ofFunction(own, function string) string {

@@ -16,11 +16,11 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/builder/kit"
 )
 
@@ -188,23 +188,14 @@ func (b *Builder) make(ctx context.Context, j job) (string, error) {
 
 // keep copies an object into the cache, whole or not at all.
 func keep(object, cached string) error {
-	if err := os.MkdirAll(filepath.Dir(cached), 0o755); err != nil {
-		return fmt.Errorf("cache object: %w", err)
-	}
 	data, err := os.ReadFile(object)
+	if err == nil {
+		err = os.MkdirAll(filepath.Dir(cached), 0o755)
+	}
+	if err == nil {
+		err = durable.Write(cached, data, 0o600)
+	}
 	if err != nil {
-		return fmt.Errorf("cache object: %w", err)
-	}
-	f, err := os.CreateTemp(filepath.Dir(cached), ".new-*")
-	if err != nil {
-		return fmt.Errorf("cache object: %w", err)
-	}
-	defer os.Remove(f.Name())
-	_, err = f.Write(data)
-	if err := errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("cache object: %w", err)
-	}
-	if err := os.Rename(f.Name(), cached); err != nil {
 		return fmt.Errorf("cache object: %w", err)
 	}
 	return nil
@@ -225,11 +216,8 @@ func (b *Builder) key(j job) string {
 // run runs a command in the job's tree.
 func (b *Builder) run(ctx context.Context, j job, argv []string) error {
 	var out bytes.Buffer
-	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-	cmd.Dir, cmd.Env = cmp.Or(j.tree, b.Kit.Source()), kit.Environ(os.Environ())
+	cmd := kit.Command(ctx, cmp.Or(j.tree, b.Kit.Source()), argv[0], argv[1:]...)
 	cmd.Stdout, cmd.Stderr = &out, &out
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	err := cmd.Run()
 	switch {
 	case err == nil:

@@ -2,6 +2,7 @@ package kbuild
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -13,7 +14,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"github.com/afloat-project/afloat/internal/builder/kit"
 )
@@ -103,13 +103,7 @@ func (b *Builder) preprocess(ctx context.Context, u Unit, tree string, extra ...
 
 func (b *Builder) preprocessOnce(ctx context.Context, u Unit, tree string, extra []string) (string, error) {
 	argv := slices.Concat(u.Command(), extra, []string{"-fmacro-prefix-map=" + patchedPrefix + "=", "-E", "-P", "-o", "-", u.Source})
-	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-	cmd.Dir, cmd.Env = tree, kit.Environ(os.Environ())
-	if tree == "" {
-		cmd.Dir = b.Kit.Source()
-	}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	cmd := kit.Command(ctx, cmp.Or(tree, b.Kit.Source()), argv[0], argv[1:]...)
 	sum := sha256.New()
 	said := &limited{max: 1 << 16}
 	cmd.Stdout, cmd.Stderr = &withoutGaps{to: sum}, said

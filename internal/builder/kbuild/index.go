@@ -15,7 +15,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"github.com/afloat-project/afloat/internal/builder/kit"
 	"github.com/afloat-project/afloat/internal/model/kernel"
@@ -91,14 +90,7 @@ func (x *Index) checkModules(k *kit.Kit) error {
 }
 
 // Sources lists every source file that the kernel is built from, sorted.
-func (x *Index) Sources() []string {
-	out := make([]string, 0, len(x.units))
-	for s := range x.units {
-		out = append(out, s)
-	}
-	slices.Sort(out)
-	return out
-}
+func (x *Index) Sources() []string { return sortedKeys(x.units) }
 
 func newIndex(units []Unit) *Index {
 	x := &Index{units: make(map[string][]Unit, len(units)), fixed: map[string][]Unit{}}
@@ -238,11 +230,8 @@ func dryRun(ctx context.Context, k *kit.Kit, targets ...string) ([]Unit, error) 
 	// write at once, and their objects are lost. Without --no-print-directory newer
 	// kernels start make anew, which forgets what --old-file says.
 	args := append(kit.MakeArgs(k.Dir, k.Compiler, k.ID), "-n", "-k", "--no-print-directory", "--output-sync=target", "-j"+strconv.Itoa(runtime.NumCPU()))
-	cmd := exec.CommandContext(ctx, "make", append(args, targets...)...)
-	cmd.Dir, cmd.Env = k.Source(), kit.Environ(os.Environ())
+	cmd := kit.Command(ctx, k.Source(), "make", append(args, targets...)...)
 	cmd.Stdout = out
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	runErr := cmd.Run()
 	if _, ok := errors.AsType[*exec.ExitError](runErr); (runErr != nil && !ok) || ctx.Err() != nil {
 		return nil, errors.Join(runErr, context.Cause(ctx))

@@ -10,11 +10,12 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
 // MaxAffected is how many sources may use what a patch changes: each is
@@ -37,16 +38,7 @@ func (e *TooManyError) Error() string {
 // Why is the reason without the files' names before it.
 func (e *TooManyError) Why() string {
 	return fmt.Sprintf("touches %s objects through %s, more than the %s that a build looks at",
-		grouped(e.Objects), strings.Join(e.Files, ", "), grouped(cmp.Or(e.Most, MaxAffected)))
-}
-
-// grouped prints 23,530.
-func grouped(n int) string {
-	s := strconv.Itoa(n)
-	for at := len(s) - 3; at > 0; at -= 3 {
-		s = s[:at] + "," + s[at:]
-	}
-	return s
+		humanize.Thousands(e.Objects), strings.Join(e.Files, ", "), humanize.Thousands(cmp.Or(e.Most, MaxAffected)))
 }
 
 // Reach is what a patch changes beyond the objects of the sources in it.

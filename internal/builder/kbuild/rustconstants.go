@@ -7,14 +7,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"golang.org/x/sync/errgroup"
 
@@ -177,10 +175,7 @@ func rustValues(ctx context.Context, u Unit, tree string, names []string) (map[s
 		fmt.Fprintf(&source, "#ifdef %[1]s\n%[2]s\"%[1]s\" %[1]s\n#endif\n", n, mark)
 	}
 	argv := slices.Concat(u.Command(), []string{"-E", "-P", "-x", "c", "-I.", "-"})
-	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-	cmd.Dir, cmd.Env = tree, kit.Environ(os.Environ())
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	cmd := kit.Command(ctx, tree, argv[0], argv[1:]...)
 	said := &limited{max: 1 << 16}
 	cmd.Stdin, cmd.Stderr = strings.NewReader(source.String()), said
 	text, err := cmd.Output()

@@ -11,6 +11,7 @@
 package kbuild
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"slices"
@@ -34,10 +35,7 @@ func (u Unit) Command() []string { return slices.Concat(u.Compile, u.Own) }
 
 // Target names what the object is linked into: "vmlinux" or a module's name.
 func (u Unit) Target() string {
-	if u.Module == "" {
-		return "vmlinux"
-	}
-	return u.Module
+	return cmp.Or(u.Module, "vmlinux")
 }
 
 // Traceable says that the compiler is told to put an entry hook into the functions.

@@ -11,34 +11,13 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/problem"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
-// NotAddedError says that a local kernel has no kit: nothing can be fetched for it.
-type NotAddedError struct {
-	Ref Ref
-	Err error
-}
-
-func (e *NotAddedError) Error() string {
-	return fmt.Sprintf("cannot fetch %s: it is from no archive (%v)", e.Ref, e.Err)
-}
-
-func (e *NotAddedError) Unwrap() error { return e.Err }
-
-// TakenError says that another kernel has the name that one would be added by.
-type TakenError struct {
-	Ref       Ref
-	Have, New string // build ids
-}
-
-func (e *TakenError) Error() string {
-	return fmt.Sprintf("cannot add %s with build id %s: the kit of that name has build id %s", e.Ref, e.New, e.Have)
-}
-
 // Add makes a kit of a kernel that no archive has, from its parts, under the
 // name local:RELEASE, or local:RELEASE=tag. The parts are copied. Errors are a
-// *MismatchError where they do not belong together, a *TakenError where a kit
+// *MismatchError where they do not belong together, a *problem.HintError where a kit
 // of that name is of another kernel.
 func (c *Cache) Add(ctx context.Context, parts Parts, tag string) (*Kit, error) {
 	if tag != "" && !versionPattern.MatchString(tag) {
@@ -81,7 +60,8 @@ func (c *Cache) added(ref Ref, id kernel.ID) (*Kit, error) {
 	k, err := c.Open(ref)
 	switch {
 	case err == nil && k.ID != id:
-		return nil, &TakenError{Ref: ref, Have: k.ID.BuildID, New: id.BuildID}
+		return nil, problem.WithHint(fmt.Errorf("cannot add %s with build id %s: the kit of that name has build id %s", ref, id.BuildID, k.ID.BuildID),
+			"tell the two builds apart with --tag")
 	case errors.Is(err, ErrBrokenKit):
 		if err := os.RemoveAll(c.dir(ref)); err != nil {
 			return nil, fmt.Errorf("add %s: %w", ref, err)

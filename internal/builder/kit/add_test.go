@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/afloat-project/afloat/internal/base/problem"
 	"github.com/afloat-project/afloat/internal/builder/kit"
 	"github.com/afloat-project/afloat/internal/builder/kit/kittest"
 )
@@ -175,7 +176,7 @@ func TestAdd(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = cache.Fetch(t.Context(), added.Ref)
-	if _, ok := errors.AsType[*kit.NotAddedError](err); !ok {
+	if e, ok := errors.AsType[*problem.HintError](err); !ok || !strings.Contains(e.Error(), "from no archive") || !strings.Contains(e.Hint, "kernel add") {
 		t.Errorf("fetch of a removed local kernel: %v", err)
 	}
 }

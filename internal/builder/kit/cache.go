@@ -5,14 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"github.com/afloat-project/afloat/internal/base/filelock"
+	"github.com/afloat-project/afloat/internal/base/problem"
 )
 
 // Cache is a folder of kits. The zero value is not usable: set Dir.
@@ -128,7 +128,8 @@ func (c *Cache) Fetch(ctx context.Context, ref Ref) (*Kit, error) {
 		return k, nil
 	}
 	if ref.Distro == Local {
-		return nil, &NotAddedError{Ref: ref, Err: err}
+		return nil, problem.WithHint(fmt.Errorf("cannot fetch %s: it is from no archive (%w)", ref, err),
+			"`afloat kernel add --from DIR...` makes its kit, `afloat kernel list` names those that are there")
 	}
 	if errors.Is(err, ErrBrokenKit) {
 		if err := os.RemoveAll(dir); err != nil {
@@ -213,26 +214,9 @@ func describe(dir string) Entry {
 
 // Lock takes an exclusive lock on path between processes, waiting while another process holds it.
 func Lock(ctx context.Context, path string) (unlock func(), err error) {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o644)
+	f, err := filelock.Open(ctx, path, 0o644)
 	if err != nil {
-		return nil, fmt.Errorf("lock: %w", err)
+		return nil, fmt.Errorf("lock %s against other fetches: %w", path, err)
 	}
-	again := time.NewTicker(200 * time.Millisecond)
-	defer again.Stop()
-	for {
-		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-		if err == nil {
-			return func() { f.Close() }, nil
-		}
-		if !errors.Is(err, unix.EWOULDBLOCK) && !errors.Is(err, unix.EINTR) {
-			f.Close()
-			return nil, fmt.Errorf("lock %s: %w", path, &fs.PathError{Op: "flock", Path: path, Err: err})
-		}
-		select {
-		case <-ctx.Done():
-			f.Close()
-			return nil, fmt.Errorf("wait for another fetch: %w", context.Cause(ctx))
-		case <-again.C:
-		}
-	}
+	return func() { f.Close() }, nil
 }

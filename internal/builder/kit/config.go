@@ -2,21 +2,14 @@ package kit
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/problem"
 )
-
-// ConfigDriftError says that the tree here would be configured otherwise than
-// the kernel was, so that its objects would not be the kernel's.
-type ConfigDriftError struct {
-	Changes []string // CONFIG_X: was -> is
-}
-
-func (e *ConfigDriftError) Error() string {
-	return "configuration differs from the kernel's in " + strings.Join(e.Changes, ", ")
-}
 
 // parseConfig reads a .config: option to value; what is not set is left out.
 func parseConfig(r io.Reader) (map[string]string, error) {
@@ -46,7 +39,8 @@ func harmless(option string) bool {
 		strings.HasPrefix(option, "CONFIG_RUSTC_") || strings.HasPrefix(option, "CONFIG_BINDGEN_")
 }
 
-// compareConfig returns a *ConfigDriftError if the options differ in what can change code or structures.
+// compareConfig returns an error if the options differ in what can change code or structures:
+// the tree's objects would then not be the kernel's.
 func compareConfig(was, is map[string]string) error {
 	var changes []string
 	report := func(option string) {
@@ -68,12 +62,8 @@ func compareConfig(was, is map[string]string) error {
 		return nil
 	}
 	slices.Sort(changes)
-	return &ConfigDriftError{Changes: changes}
+	return problem.WithHint(fmt.Errorf("configuration differs from the kernel's in %s", strings.Join(changes, ", ")),
+		"install the compiler that the kernel was built with")
 }
 
-func orUnset(value string) string {
-	if value == "" {
-		return "not set"
-	}
-	return value
-}
+func orUnset(value string) string { return cmp.Or(value, "not set") }

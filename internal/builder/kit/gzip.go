@@ -2,6 +2,7 @@ package kit
 
 import (
 	"bufio"
+	"bytes"
 	"compress/gzip"
 	"encoding/gob"
 	"errors"
@@ -9,22 +10,20 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+
+	"github.com/afloat-project/afloat/internal/base/durable"
 )
 
 // StoreGzip writes a value packed, whole or not at all. It is for what
 // is derived from a kit and kept in its Cache folder: the file's name must
 // change with the value's form.
 func StoreGzip(file string, value any) error {
-	f, err := os.CreateTemp(filepath.Dir(file), ".new-*")
-	if err != nil {
+	var packed bytes.Buffer
+	z := gzip.NewWriter(&packed)
+	if err := errors.Join(gob.NewEncoder(z).Encode(value), z.Close()); err != nil {
 		return err
 	}
-	defer os.Remove(f.Name())
-	z := gzip.NewWriter(f)
-	if err := errors.Join(gob.NewEncoder(z).Encode(value), z.Close(), f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), file)
+	return durable.Write(file, packed.Bytes(), 0o600)
 }
 
 // Derive returns what is made from a kit and kept in its Cache folder under a name, which must

@@ -234,9 +234,5 @@ func checkFile(path string, size int64) error {
 
 // writeMarker makes the folder a kit, by an atomic rename.
 func (k *Kit) writeMarker() error {
-	data, err := json.MarshalIndent(k.Info, "", " ")
-	if err != nil {
-		return err
-	}
-	return durable.Write(filepath.Join(k.Dir, markerFile), data, 0o644)
+	return durable.WriteJSON(filepath.Join(k.Dir, markerFile), k.Info, " ", 0o644)
 }

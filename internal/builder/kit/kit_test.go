@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/afloat-project/afloat/internal/base/problem"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
@@ -59,11 +60,11 @@ func TestCompareConfig(t *testing.T) {
 		t.Errorf("harmless differences refused: %v", err)
 	}
 	err := compareConfig(was, parse("CONFIG_A=y\nCONFIG_DEBUG_INFO_BTF=y\nCONFIG_CC_VERSION_TEXT=\"gcc-12\"\n"))
-	drift, ok := errors.AsType[*ConfigDriftError](err)
+	drift, ok := errors.AsType[*problem.HintError](err)
 	if !ok {
 		t.Fatalf("error %v, want a drift", err)
 	}
-	if d := cmp.Diff([]string{"CONFIG_B: m -> not set", "CONFIG_DEBUG_INFO_BTF: not set -> y"}, drift.Changes); d != "" {
+	if d := cmp.Diff("configuration differs from the kernel's in CONFIG_B: m -> not set, CONFIG_DEBUG_INFO_BTF: not set -> y", drift.Error()); d != "" {
 		t.Error(d)
 	}
 }
@@ -404,7 +405,7 @@ func TestAbsent(t *testing.T) {
 			t.Errorf("%v is the archive's: %v, want %v", err, Absent(err), want)
 		}
 	}
-	if !Absent(fmt.Errorf("list: %w", ErrNoArchive)) || Absent(nil) || Absent(&MissingToolsError{}) {
+	if !Absent(fmt.Errorf("list: %w", ErrNoArchive)) || Absent(nil) || Absent(checkTools(t.Context(), tool{"no-such-program", "none"})) {
 		t.Error("no lists are the archive's, missing tools are this machine's")
 	}
 }
@@ -471,7 +472,7 @@ func TestAddedTwice(t *testing.T) {
 	other := made.ID
 	other.BuildID = "cd"
 	_, err := c.added(ref, other)
-	if e, ok := errors.AsType[*TakenError](err); !ok || e.Have != "ab" || e.New != "cd" {
+	if e, ok := errors.AsType[*problem.HintError](err); !ok || !strings.HasSuffix(e.Error(), "with build id cd: the kit of that name has build id ab") || !strings.Contains(e.Hint, "--tag") {
 		t.Errorf("another build: %v", err)
 	}
 	if err := os.WriteFile(made.Vmlinux(), nil, 0o644); err != nil {

@@ -126,12 +126,7 @@ func isSource(dir string) bool {
 }
 
 func isModule(name string) bool {
-	for _, end := range []string{".ko", ".ko.xz", ".ko.zst", ".ko.gz"} {
-		if strings.HasSuffix(name, end) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc([]string{".ko", ".ko.xz", ".ko.zst", ".ko.gz"}, func(end string) bool { return strings.HasSuffix(name, end) })
 }
 
 // addModule adds the folder that a module belongs to: the outermost "kernel", as

@@ -42,11 +42,18 @@ func run(ctx context.Context, dir, name string, args ...string) ([]byte, error) 
 	return out.Bytes(), nil
 }
 
-func command(ctx context.Context, dir, name string, args ...string) *exec.Cmd {
+// Command returns a command with the environment for builds. Canceling ctx kills the program and its children.
+func Command(ctx context.Context, dir, name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Dir, cmd.Env = dir, Environ(os.Environ())
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	return cmd
+}
+
+// command is Command for a program that may leave a daemon behind, which holds its output open.
+func command(ctx context.Context, dir, name string, args ...string) *exec.Cmd {
+	cmd := Command(ctx, dir, name, args...)
 	cmd.WaitDelay = 5 * time.Second
 	return cmd
 }

@@ -6,17 +6,9 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/problem"
 )
-
-// MissingToolsError lists what this machine lacks to prepare or build a kernel's objects.
-type MissingToolsError struct {
-	Tools   []string // programs and headers
-	Install string   // the command that brings them
-}
-
-func (e *MissingToolsError) Error() string {
-	return "this machine lacks " + strings.Join(e.Tools, ", ")
-}
 
 // tool is a program and the Debian package that brings it.
 type tool struct{ name, pkg string }
@@ -36,19 +28,20 @@ func toolsOf(ref Ref) []tool {
 	return tools
 }
 
-// checkTools returns a *MissingToolsError that names everything missing at once.
+// checkTools returns an error that names everything missing at once, with the command that installs it.
 func checkTools(ctx context.Context, more ...tool) error {
-	missing := MissingToolsError{Install: "apt-get install -y"}
+	var missing []string // programs and headers
+	install := "apt-get install -y"
 	if onlyDNF() {
-		missing.Install = "dnf install -y"
+		install = "dnf install -y"
 	}
 	need := func(what, pkg, file string) {
 		if onlyDNF() {
 			pkg = file // dnf finds the package
 		}
-		missing.Tools = append(missing.Tools, what)
-		if !slices.Contains(strings.Fields(missing.Install), pkg) {
-			missing.Install += " " + pkg
+		missing = append(missing, what)
+		if !slices.Contains(strings.Fields(install), pkg) {
+			install += " " + pkg
 		}
 	}
 	for _, tool := range append([]tool{
@@ -68,10 +61,10 @@ func checkTools(ctx context.Context, more ...tool) error {
 			}
 		}
 	}
-	if len(missing.Tools) == 0 {
+	if len(missing) == 0 {
 		return nil
 	}
-	return &missing
+	return problem.WithHint(fmt.Errorf("this machine lacks %s", strings.Join(missing, ", ")), "%s", install)
 }
 
 func hasHeader(ctx context.Context, name string) bool {

@@ -5,6 +5,7 @@ import (
 	"crypto/sha1"
 	"debug/elf"
 	"encoding/binary"
+	"maps"
 	"slices"
 )
 
@@ -140,14 +141,7 @@ func (e *encoder) addSymbol(key symbolKey, sym elf.Sym64) {
 }
 
 // objects lists a section's relocation groups, plain ones first.
-func objects(s *section) []string {
-	out := make([]string, 0, len(s.relas))
-	for object := range s.relas {
-		out = append(out, object)
-	}
-	slices.Sort(out)
-	return out
-}
+func objects(s *section) []string { return slices.Sorted(maps.Keys(s.relas)) }
 
 func (e *encoder) addRelas(s *section, symtab uint32) {
 	for _, object := range objects(s) {

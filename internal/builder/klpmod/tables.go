@@ -200,12 +200,7 @@ func (l *linker) modinfo() []byte {
 
 // versioned says that the kernel checks symbol versions (CONFIG_MODVERSIONS).
 func (l *linker) versioned() bool {
-	for field := range strings.FieldsSeq(l.spec.Kernel.Vermagic) {
-		if field == "modversions" {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(strings.Fields(l.spec.Kernel.Vermagic), "modversions")
 }
 
 // versions is an array of struct modversion_info; the kernel wants module_layout first.

@@ -5,6 +5,7 @@ import (
 	"debug/elf"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/builder/elfdiff"
@@ -101,12 +102,7 @@ func (l *Linked) holds(t thing) bool {
 	if t.kind != Function {
 		return l.names[plain(t.name)]
 	}
-	for _, code := range l.functions[len(t.code)] {
-		if sameCode(code, t.code) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(l.functions[len(t.code)], func(code []byte) bool { return sameCode(code, t.code) })
 }
 
 // sameCode compares two functions, where zeros in either stand for anything that

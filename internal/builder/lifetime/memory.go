@@ -1,6 +1,7 @@
 package lifetime
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -49,9 +50,7 @@ func (v *version) allocations(f *function, given map[string]func() size, depth i
 				a.stays = a.stays && stays
 			}
 			a.at = c.at
-			if a.within == "" {
-				a.within = c.name
-			}
+			a.within = cmp.Or(a.within, c.name)
 			out = append(out, a)
 		}
 	}

@@ -93,20 +93,9 @@ func openGit(ctx context.Context, dir string, running cve.Version) (*History, er
 		}
 	}
 	cmd := advisory.Git(ctx, dir, "log", "--reverse", "--topo-order", "--no-merges", "--name-only", "--no-renames", "--format=%x00%H%n%B%x00", stretch)
-	out, err := cmd.StdoutPipe()
+	commits, err := advisory.Stream(cmd, readLog)
 	if err != nil {
 		return nil, err
-	}
-	if err := cmd.Start(); err != nil {
-		return nil, err
-	}
-	commits, err := readLog(out)
-	if err != nil {
-		out.Close()
-		return nil, errors.Join(err, cmd.Wait())
-	}
-	if err := cmd.Wait(); err != nil {
-		return nil, fmt.Errorf("git log: %w", err)
 	}
 	h := newHistory(commits, func(ctx context.Context, c *Commit) ([]byte, error) {
 		text, err := advisory.Output(advisory.Git(ctx, dir, "diff-tree", "--root", "--no-commit-id", "-p", "--no-color", "--no-ext-diff", "--no-textconv", "--no-renames", "--end-of-options", c.ID))

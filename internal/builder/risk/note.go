@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
 // named is how many names a note lists.
@@ -81,17 +82,6 @@ func (c *Code) untraced(i int32) string {
 	}
 	slices.Sort(names)
 	names = slices.Compact(names)
-	more := ""
-	if n := len(names) - named; n > 0 {
-		names, more = names[:named], fmt.Sprintf(" and %d more", n)
-	}
-	return fmt.Sprintf("%s%s cannot be traced and %s it: their calls reach the patched function, but what the compiler inlined into them stays as it was",
-		strings.Join(names, ", "), more, plural(len(names), "calls", "call"))
-}
-
-func plural(n int, one, many string) string {
-	if n == 1 {
-		return one
-	}
-	return many
+	return fmt.Sprintf("%s cannot be traced and %s it: their calls reach the patched function, but what the compiler inlined into them stays as it was",
+		humanize.List(names, named, len(names)), humanize.Plural(len(names), "calls", "call"))
 }

@@ -138,43 +138,35 @@ func (f *function) waitsIn(c *Code) string {
 // belowThread finds what is called from a thread's main function, and from
 // nowhere else, down to where the thread waits.
 func (c *Code) belowThread(main int32, out stalls) {
-	own := map[int32]bool{main: true}
-	level := []int32{main}
-	for range threadDepth {
-		var next []int32
-		for _, i := range level {
-			for _, t := range c.functions[i].calls {
-				f := &c.functions[t]
-				if !own[t] && !f.boot && !waits(f.name) &&
-					!slices.ContainsFunc(f.callers, func(from int32) bool { return !own[from] }) {
-					own[t] = true
-					next = append(next, t)
-				}
-			}
-		}
-		level = next
-	}
+	own := c.below(main, threadDepth, func(f *function, own map[int32]bool) bool {
+		return !slices.ContainsFunc(f.callers, func(from int32) bool { return !own[from] })
+	})
 	c.mark(own, out, "the kernel thread of "+c.functions[main].name+" waits in it, or below it: no signal wakes it up")
 }
 
 // belowCall finds what leads from a system call to where its caller waits.
 func (c *Code) belowCall(entry int32, name string, out stalls) {
-	reach := map[int32]bool{entry: true}
-	level := []int32{entry}
-	for range syscallDepth {
+	reach := c.below(entry, syscallDepth, func(f *function, _ map[int32]bool) bool { return !short(f.name) && len(f.callers) <= shared })
+	c.mark(reach, out, "tasks in "+name+"(2) wait in it, or below it, for as long as they like: the kernel wakes them up after about 15 s")
+}
+
+// below returns root and the functions that it calls, down to depth, as far as follow accepts them.
+func (c *Code) below(root int32, depth int, follow func(f *function, found map[int32]bool) bool) map[int32]bool {
+	found := map[int32]bool{root: true}
+	level := []int32{root}
+	for range depth {
 		var next []int32
 		for _, i := range level {
 			for _, t := range c.functions[i].calls {
-				f := &c.functions[t]
-				if !reach[t] && !f.boot && !short(f.name) && !waits(f.name) && len(f.callers) <= shared {
-					reach[t] = true
+				if f := &c.functions[t]; !found[t] && !f.boot && !waits(f.name) && follow(f, found) {
+					found[t] = true
 					next = append(next, t)
 				}
 			}
 		}
 		level = next
 	}
-	c.mark(reach, out, "tasks in "+name+"(2) wait in it, or below it, for as long as they like: the kernel wakes them up after about 15 s")
+	return found
 }
 
 // mark keeps of a set the functions that wait, and those that lead to one in it.

@@ -410,9 +410,6 @@ func explainBuild(err error, kernel string) error {
 	if _, ok := errors.AsType[*lab.BootTestError](err); ok {
 		return cmdutil.WithExitCode(cmdutil.ExitRefused, err)
 	}
-	if other, ok := errors.AsType[*build.OtherKernelError](err); ok {
-		return cmdutil.WithHint(err, "give --on the bundle that was built for %s", other.Want.Release)
-	}
 	if clash, ok := errors.AsType[*build.ClashError](err); ok {
 		return cmdutil.WithExitCode(exitSource, cmdutil.WithHint(err, "make the diff against the source of %s with %s applied", kernel, clash.With))
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/problem"
 	"github.com/afloat-project/afloat/internal/builder/build"
 	"github.com/afloat-project/afloat/internal/builder/elfdiff"
 	"github.com/afloat-project/afloat/internal/builder/kbuild"
@@ -18,7 +19,6 @@ import (
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/lab"
 	"github.com/afloat-project/afloat/internal/model/bundle"
-	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
 // The exit codes of build are what scripts go by.
@@ -38,7 +38,7 @@ func TestBuildExitCodes(t *testing.T) {
 		{"conflict", &patch.ConflictError{Patch: "p", File: "f.c", Hunk: 2, Why: "gone"}, 4, []string{"f.c: hunk 2", "hint: the diff must be made against the source of debian:x"}},
 		{"clash", &build.ClashError{ConflictError: &patch.ConflictError{Patch: "p", File: "f.c", Hunk: 2, At: "@@ -1 +1 @@", Why: "gone"}, With: "q", Predecessor: true}, 4,
 			[]string{"patch p: f.c: hunk 2 (@@ -1 +1 @@): gone; it conflicts with q of the earlier bundle", "hint: make the diff against the source of debian:x with q applied"}},
-		{"another kernel", &build.OtherKernelError{Bundle: "b", Have: kernel.ID{Release: "1", Version: "v", BuildID: "a"}, Want: kernel.ID{Release: "2", Version: "v", BuildID: "a"}}, 1,
+		{"another kernel", fmt.Errorf("build: %w", problem.WithHint(errors.New("cannot build on b, which is for another kernel: release 1 is not 2"), "give --on the bundle that was built for 2")), 1,
 			[]string{"cannot build on b, which is for another kernel: release 1 is not 2", "hint: give --on the bundle that was built for 2"}},
 		{"does not compile", &kbuild.CompileError{Source: "f.c", Patched: true, Output: "f.c:1: error", Err: errors.New("exit status 1")}, 4, []string{"f.c:1: error"}},
 		{"original does not compile", &kbuild.CompileError{Source: "f.c", Err: errors.New("exit status 1")}, 1, []string{"original f.c"}},

@@ -114,14 +114,8 @@ func FetchKit(cmd *cobra.Command, cache *kit.Cache, arg string) (*kit.Kit, error
 
 // ExplainKit adds to an error of making a kit what the person can do.
 func ExplainKit(err error) error {
-	if t, ok := errors.AsType[*kit.MissingToolsError](err); ok {
-		return cmdutil.WithHint(err, "%s", t.Install)
-	}
 	if e, ok := errors.AsType[*kit.MismatchError](err); ok {
 		return cmdutil.WithHint(err, "%s", e.Hint)
-	}
-	if _, ok := errors.AsType[*kit.ConfigDriftError](err); ok {
-		return cmdutil.WithHint(err, "install the compiler that the kernel was built with")
 	}
 	if n, ok := errors.AsType[*kit.NotInArchiveError](err); ok {
 		refresh := "`apt-get update`"
@@ -141,9 +135,6 @@ func ExplainKit(err error) error {
 	}
 	if hint := explainSeries(err); hint != "" {
 		return cmdutil.WithHint(err, "%s", hint)
-	}
-	if _, ok := errors.AsType[*kit.NotAddedError](err); ok {
-		return cmdutil.WithHint(err, "`afloat kernel add --from DIR...` makes its kit, `afloat kernel list` names those that are there")
 	}
 	return err
 }
@@ -228,9 +219,6 @@ func addKernel(cmd *cobra.Command, parts kit.Parts, folders []string, tag string
 func explainAdd(err error) error {
 	if e, ok := errors.AsType[*kit.PartError](err); ok {
 		return cmdutil.WithHint(err, "name it with --%s", e.Part)
-	}
-	if _, ok := errors.AsType[*kit.TakenError](err); ok {
-		return cmdutil.WithHint(err, "tell the two builds apart with --tag")
 	}
 	return ExplainKit(err)
 }

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/afloat-project/afloat/internal/base/problem"
 )
 
 // Exit codes that several commands share.
@@ -28,17 +30,11 @@ func (e *exitError) Unwrap() error { return e.err }
 func WithExitCode(code int, err error) error { return &exitError{code, err} }
 
 // HintError adds what the person can do next.
-type HintError struct {
-	err  error
-	Hint string
-}
-
-func (e *HintError) Error() string { return e.err.Error() }
-func (e *HintError) Unwrap() error { return e.err }
+type HintError = problem.HintError
 
 // WithHint returns err with a hint that is printed below it.
 func WithHint(err error, format string, args ...any) error {
-	return &HintError{err: err, Hint: fmt.Sprintf(format, args...)}
+	return problem.WithHint(err, format, args...)
 }
 
 // Report prints an error, and below it what the person can do next.

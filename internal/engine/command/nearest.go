@@ -7,6 +7,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/nearest"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
 // Nobody says why a selector matches none of the hosts with these labels, and
@@ -33,13 +34,7 @@ func Nobody(sel fleet.Selector, hosts []fleet.Labels) (reason, hint string) {
 }
 
 // short is a selector as far as a person reads it.
-func short(text string) string {
-	const most = 200
-	if r := []rune(text); len(r) > most {
-		return string(r[:most]) + "..."
-	}
-	return text
-}
+func short(text string) string { return humanize.Truncate(text, 200) }
 
 // census is how many hosts have a label, and each of its values: it is counted once,
 // however many terms ask for it.

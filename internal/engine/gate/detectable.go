@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
 // DetectableHarm is the smallest harm that would have shown by some time.
@@ -33,7 +34,7 @@ func (h DetectableHarm) String() string {
 	if !tells(h.OnApply) {
 		return "each crash counts"
 	}
-	text := fmt.Sprintf("a crash on 1 host in %s would show", count(math.Floor(1/h.OnApply)))
+	text := fmt.Sprintf("a crash on 1 host in %s would show", humanize.Thousands(math.Floor(1/h.OnApply)))
 	if h.Ratio > 0 {
 		text += ", and later " + short(h.Ratio) + " times the crashes of healthy hosts"
 	}

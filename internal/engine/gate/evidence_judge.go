@@ -5,6 +5,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
 // HoldAt is the e-value at which admissions stop: at most one good rollout in
@@ -130,7 +132,7 @@ func (l Levels) lacking(e Evidence) string {
 	if !l.enoughSteady(e) {
 		text += " and too little time"
 	}
-	return fmt.Sprintf("%s to be sure (a crash on 1 host in %s would have shown, on 1 in %s not)", text, count(math.Floor(1/harm)), count(1/l.Aim.OnApply))
+	return fmt.Sprintf("%s to be sure (a crash on 1 host in %s would have shown, on 1 in %s not)", text, humanize.Thousands(math.Floor(1/harm)), humanize.Thousands(1/l.Aim.OnApply))
 }
 
 // tells says that a detectable harm is a number of use to a person, and not each host or every other.
@@ -143,7 +145,7 @@ const absurd = 1000
 func (l Levels) slow(e Evidence) string {
 	ratio := l.DetectableRatio(e)
 	if ratio > absurd {
-		return fmt.Sprintf("not even %s times the crashes of healthy hosts would have shown", count(absurd))
+		return fmt.Sprintf("not even %s times the crashes of healthy hosts would have shown", humanize.Thousands(absurd))
 	}
 	return fmt.Sprintf("%s times the crashes of healthy hosts would have shown, %s times not", short(ratio), short(l.Aim.Ratio))
 }
@@ -205,7 +207,7 @@ func (t Tally) time() string {
 	if t.Hours < 48 {
 		return short(t.Hours) + " host-hours"
 	}
-	return count(t.Hours/24) + " host-days"
+	return humanize.Thousands(t.Hours/24) + " host-days"
 }
 
 // chance says what E means, by Ville's inequality.
@@ -222,36 +224,22 @@ func eText(e float64) string {
 		return "over 10 million"
 	}
 	if e >= 100 {
-		return count(math.Floor(e))
+		return humanize.Thousands(math.Floor(e))
 	}
 	return short(e)
 }
 
-func crashes(n int) string {
-	if n == 1 {
-		return "1 crash"
-	}
-	return count(float64(n)) + " crashes"
-}
+func crashes(n int) string { return humanize.Thousands(n) + humanize.Plural(n, " crash", " crashes") }
 
 // short prints two significant digits, never as a power of ten: 0.002, 1.7, 23.
 func short(x float64) string {
 	if x == 0 || x >= 100 {
-		return count(x)
+		return humanize.Thousands(x)
 	}
 	digits := 1 - int(math.Floor(math.Log10(x)))
 	s := strconv.FormatFloat(x, 'f', max(0, digits), 64)
 	if strings.Contains(s, ".") {
 		s = strings.TrimRight(strings.TrimRight(s, "0"), ".")
-	}
-	return s
-}
-
-// count prints a whole number with commas: 1,240.
-func count(x float64) string {
-	s := strconv.FormatFloat(math.Round(x), 'f', 0, 64)
-	for i := len(s) - 3; i > 0; i -= 3 {
-		s = s[:i] + "," + s[i:]
 	}
 	return s
 }

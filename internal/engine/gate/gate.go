@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
 // Facts are what a verdict rests on.
@@ -225,12 +225,7 @@ func failures(_ policy.Gate, f Facts) *Finding {
 	return &Finding{RuleFailures, LevelHold, text}
 }
 
-func hosts(n int) string {
-	if n == 1 {
-		return "1 host"
-	}
-	return count(float64(n)) + " hosts"
-}
+func hosts(n int) string { return humanize.Thousands(n) + humanize.Plural(n, " host", " hosts") }
 
 // named is how many hosts a sentence names.
 const named = 3
@@ -250,9 +245,5 @@ func SomeOf(ids []fleet.HostID, n int, name func(fleet.HostID) string) string {
 			out = append(out, name(id))
 		}
 	}
-	text := strings.Join(out, ", ")
-	if more := n - named; more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
-	}
-	return text
+	return humanize.List(out, named, n)
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -297,13 +298,7 @@ func Span(d time.Duration) string {
 	if d >= 2*day && d%day == 0 {
 		return fmt.Sprintf("%dd", d/day)
 	}
-	s := d.String()
-	for _, zero := range []string{"m0s", "h0m"} {
-		if rest, ok := strings.CutSuffix(s, zero); ok {
-			s = rest + zero[:1]
-		}
-	}
-	return s
+	return humanize.Duration(d)
 }
 
 // ParseRate reads a rate such as "60 per 30m"; it is one line, so that its

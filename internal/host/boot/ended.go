@@ -5,13 +5,12 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"os"
 	"os/exec"
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -52,7 +51,7 @@ func goingBy(jobs string) wire.Going {
 func (Machine) Ordered(up time.Time) (string, error) { return orderedBy("/var/log/wtmp", up) }
 
 func orderedBy(path string, up time.Time) (string, error) {
-	tail, err := readTail(path, utmpSize, 1000)
+	tail, err := input.Tail(path, utmpSize, 1000)
 	if errors.Is(err, fs.ErrNotExist) { // newer distributions keep none
 		return "", nil
 	}
@@ -63,22 +62,6 @@ func orderedBy(path string, up time.Time) (string, error) {
 		return path + " has its shutdown", nil
 	}
 	return "", nil
-}
-
-// readTail reads the last whole records of a file of records, at most so many.
-func readTail(path string, size, most int64) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return nil, err
-	}
-	all := info.Size() / size
-	n := min(all, most)
-	return io.ReadAll(io.NewSectionReader(f, (all-n)*size, n*size))
 }
 
 // A record of utmp(5) on x86-64, which is the same for 32-bit programs.

@@ -1,6 +1,7 @@
 package boot
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -188,9 +189,7 @@ func (p *parser) fragment(rest string, quoted bool) fragment {
 		}
 	}
 	n := 1 + strings.IndexAny(rest[1:], " \t\r\n;{}\"'\\$")
-	if n == 0 {
-		n = len(rest)
-	}
+	n = cmp.Or(n, len(rest))
 	p.pos += n
 	return fragment{text: rest[:n], quoted: quoted}
 }

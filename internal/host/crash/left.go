@@ -3,13 +3,13 @@ package crash
 import (
 	"cmp"
 	"errors"
-	"io"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -110,19 +110,6 @@ func (f *Fault) resultOf(cause *Fault) bool {
 	return after <= atOnce || f.follows && after <= maxFollow
 }
 
-func readEnd(path string, most int64) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return nil, err
-	}
-	return io.ReadAll(io.NewSectionReader(f, max(0, info.Size()-most), most))
-}
-
 func (m Machine) path(p string) string { return filepath.Join(m.Root+"/", p) }
 
 // dump is what kdump saved of a kernel that panicked. The log is written first, so it is not the newest file.
@@ -137,7 +124,7 @@ func (m Machine) dump(up time.Time) (*Fault, error) {
 		if filepath.Dir(f.path) != filepath.Dir(files[0].path) || !isDumpedLog(filepath.Base(f.path)) {
 			continue
 		}
-		if log, err := readEnd(f.path, maxDump); err == nil { // else the dump alone shows the panic
+		if log, err := input.Tail(f.path, 1, maxDump); err == nil { // else the dump alone shows the panic
 			return m.told("kdump saved", f.path, lastFault(string(log))), nil
 		}
 	}

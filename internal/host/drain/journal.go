@@ -109,11 +109,7 @@ func readJournal(dir string) (*journal, error) {
 }
 
 func (j *journal) write(dir string) error {
-	data, err := json.Marshal(j)
-	if err == nil {
-		err = durable.Write(filepath.Join(dir, journalFile), append(data, '\n'), 0o600)
-	}
-	if err != nil {
+	if err := durable.WriteJSON(filepath.Join(dir, journalFile), j, "", 0o600); err != nil {
 		return fmt.Errorf("note what is taken out of rotation: %w", err)
 	}
 	return nil

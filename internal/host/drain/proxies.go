@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
 // lookAt asks about all servers. If one cannot be asked, nothing is known.
@@ -70,7 +72,7 @@ func (r *Rotation) drained(ctx context.Context, c Config, j *journal) error {
 			busy = append(busy, old)
 		}
 		if n := seen[i].sessions; n > 0 {
-			busy = append(busy, fmt.Sprintf("%s has %s left after %s", s, sessions(n), j.soFar()))
+			busy = append(busy, fmt.Sprintf("%s has %s left after %s", s, humanize.Count(n, "session"), j.soFar()))
 			if !c.overdue(j) {
 				continue
 			}
@@ -100,7 +102,7 @@ func (s Server) oldWork(ctx context.Context, c Config, j *journal, at standing) 
 		if c.overdue(j) {
 			err = s.cutOld(ctx, old)
 		}
-		return fmt.Sprintf("%s has %s left in HAProxy's old workers after %s", s, sessions(old.sessions), j.soFar()), err
+		return fmt.Sprintf("%s has %s left in HAProxy's old workers after %s", s, humanize.Count(old.sessions, "session"), j.soFar()), err
 	case len(old.unseen) > 0 && !c.overdue(j):
 		return fmt.Sprintf("%s may have sessions in HAProxy's old processes %v, which cannot be seen without its master CLI (haproxy -W -S)", s, old.unseen), nil
 	case old.remote.IsValid() && at.sessions == 0:
@@ -120,14 +122,7 @@ func (s Server) strayConnections(from netip.Addr, at standing, wait time.Duratio
 		return "", err
 	}
 	return fmt.Sprintf("%s may have %s in HAProxy's old workers, which cannot be seen without its master CLI: connections from %s are still open (waiting up to %s more)",
-		s, sessions(n), from, wait), nil
-}
-
-func sessions(n int) string {
-	if n == 1 {
-		return "1 session"
-	}
-	return fmt.Sprintf("%d sessions", n)
+		s, humanize.Count(n, "session"), from, wait), nil
 }
 
 // shut puts drained servers into maintenance to which clients would come back by a

@@ -5,6 +5,7 @@
 package exchange
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/filelock"
 )
 
 // Kernel loads and unloads modules. *livepatch.Kernel is the real one.
@@ -120,11 +122,7 @@ func (h *Host) try(name string) (old, next build, devices []device, err error) {
 
 // keep writes down what is under way.
 func (h *Host) keep(j journal) error {
-	data, err := json.Marshal(j)
-	if err == nil {
-		err = durable.Write(filepath.Join(h.Run, journalFile), data, 0o600)
-	}
-	if err != nil {
+	if err := durable.WriteJSON(filepath.Join(h.Run, journalFile), j, "", 0o600); err != nil {
 		return fmt.Errorf("keep what is under way: %w", err)
 	}
 	return nil
@@ -252,17 +250,9 @@ func (h *Host) lock() (unlock func(), err error) {
 	if err := os.MkdirAll(h.Run, 0o700); err != nil {
 		return nil, fmt.Errorf("keep what is under way: %w", err)
 	}
-	f, err := os.OpenFile(filepath.Join(h.Run, lockFile), os.O_CREATE|os.O_RDWR|unix.O_CLOEXEC, 0o600)
+	f, err := filelock.Open(context.Background(), filepath.Join(h.Run, lockFile), 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("lock: %w", err)
-	}
-	for {
-		if err = unix.Flock(int(f.Fd()), unix.LOCK_EX); !errors.Is(err, unix.EINTR) {
-			break
-		}
-	}
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("lock: %w", err), f.Close())
 	}
 	return func() { _ = f.Close() }, nil // which unlocks it
 }

@@ -18,6 +18,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/base/wait"
 )
 
 const (
@@ -225,12 +227,5 @@ func pause(ctx context.Context, polls int) error {
 	if polls >= fastPolls {
 		d = pollSlow
 	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-timer.C:
-		return nil
-	}
+	return wait.Sleep(ctx, d)
 }

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/base/wait"
 )
 
 // shell types afloat's own commands, as an operator would, and shows them.
@@ -110,10 +112,8 @@ func (s *shell) indent(r io.Reader) {
 func until(ctx context.Context, limit time.Duration, what string, done func() (bool, error)) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("wait for %s: not within %v", what, limit))
 	defer cancel()
-	tick := time.NewTicker(300 * time.Millisecond)
-	defer tick.Stop()
 	var last error
-	for {
+	for range wait.Poll(ctx, 300*time.Millisecond) {
 		ok, err := done()
 		if ok {
 			return nil
@@ -121,12 +121,8 @@ func until(ctx context.Context, limit time.Duration, what string, done func() (b
 		if err != nil {
 			last = err
 		}
-		select {
-		case <-ctx.Done():
-			return errors.Join(context.Cause(ctx), last)
-		case <-tick.C:
-		}
 	}
+	return errors.Join(context.Cause(ctx), last)
 }
 
 // quote joins arguments as they would be typed.

@@ -23,7 +23,7 @@ var (
 // fullManifest sets every top-level and evidence field, so that a new field cannot go unnoticed.
 func fullManifest(t *testing.T) Manifest {
 	m := manifest()
-	m.Reboot, m.On, m.Size, m.SHA256 = RebootPromptly, DigestOf(nil), 1, hexSum([]byte("x"))
+	m.Reboot, m.On, m.Size, m.SHA256 = RebootPromptly, DigestOf(nil), 1, HexSum([]byte("x"))
 	for _, v := range []reflect.Value{reflect.ValueOf(&m.Evidence).Elem(), reflect.ValueOf(&m).Elem()} {
 		for i := range v.NumField() {
 			switch f := v.Field(i); {

@@ -59,7 +59,7 @@ func (d Digest) Hex() string { return strings.TrimPrefix(string(d), "sha256:") }
 func (d Digest) Short() string { return fmt.Sprintf("%.12s", d.Hex()) }
 
 // DigestOf returns the digest of a whole bundle file.
-func DigestOf(file []byte) Digest { return Digest("sha256:" + hexSum(file)) }
+func DigestOf(file []byte) Digest { return Digest("sha256:" + HexSum(file)) }
 
 // Kind says what the payload is.
 type Kind string
@@ -255,7 +255,7 @@ type Bundle struct {
 
 // Seal fills in the payload's size and hash, signs, and returns the file.
 func Seal(key ed25519.PrivateKey, m Manifest, payload []byte) ([]byte, error) {
-	m.Size, m.SHA256 = int64(len(payload)), hexSum(payload)
+	m.Size, m.SHA256 = int64(len(payload)), HexSum(payload)
 	if err := m.validate(); err != nil {
 		return nil, fmt.Errorf("seal bundle: %w", err)
 	}
@@ -306,7 +306,7 @@ func decode(file []byte) (*Bundle, error) {
 	if err := b.Manifest.validate(); err != nil {
 		return nil, fmt.Errorf("read manifest: %w", err)
 	}
-	if int64(len(b.Payload)) != b.Manifest.Size || hexSum(b.Payload) != b.Manifest.SHA256 {
+	if int64(len(b.Payload)) != b.Manifest.Size || HexSum(b.Payload) != b.Manifest.SHA256 {
 		return nil, errors.New("payload is not the one the manifest names")
 	}
 	return b, nil
@@ -363,7 +363,8 @@ func (m Manifest) validate() error {
 
 func signed(manifest []byte) []byte { return append([]byte(magic), manifest...) }
 
-func hexSum(b []byte) string {
+// HexSum returns the SHA-256 of b in hexadecimal.
+func HexSum(b []byte) string {
 	sum := sha256.Sum256(b)
 	return hex.EncodeToString(sum[:])
 }

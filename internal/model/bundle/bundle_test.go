@@ -47,7 +47,7 @@ func TestRoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := manifest()
-	want.Size, want.SHA256 = int64(len(payload)), hexSum(payload)
+	want.Size, want.SHA256 = int64(len(payload)), HexSum(payload)
 	if diff := cmp.Diff(want, b.Manifest); diff != "" {
 		t.Errorf("manifest (-want +got):\n%s", diff)
 	}

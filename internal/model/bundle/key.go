@@ -60,7 +60,7 @@ func ParsePublicKey(data []byte) (ed25519.PublicKey, error) {
 }
 
 // KeyID is a short name for a public key, for people and logs: the head of its SHA-256.
-func KeyID(key ed25519.PublicKey) string { return hexSum(key)[:16] }
+func KeyID(key ed25519.PublicKey) string { return HexSum(key)[:16] }
 
 func pemBlock(data []byte, kind string) ([]byte, error) {
 	block, _ := pem.Decode(data)

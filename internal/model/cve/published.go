@@ -3,6 +3,7 @@ package cve
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -61,9 +62,7 @@ func ParseRecord(record, dyads []byte) (Record, error) {
 		}
 	}
 	for _, m := range cna.Metrics {
-		if r.Vector == "" {
-			r.Vector = m.V31.Vector
-		}
+		r.Vector = cmp.Or(r.Vector, m.V31.Vector)
 	}
 	if r.Spans, err = parseDyads(dyads); err != nil {
 		return Record{}, fmt.Errorf("%s: %w", id, err)

@@ -59,6 +59,3 @@ func roundUp(x float64) float64 {
 	}
 	return float64(n/10000+1) / 10
 }
-
-// ByNetwork says that the fault can be attacked from another machine.
-func (r Record) ByNetwork() bool { return strings.Contains(r.Vector, "/AV:N/") }

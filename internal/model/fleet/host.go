@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
 // HostID names one host for ever: a lower-case ULID given out at enrolment.
@@ -48,9 +50,4 @@ const (
 )
 
 // Count is a number of hosts in words.
-func Count(n int) string {
-	if n == 1 {
-		return "1 host"
-	}
-	return fmt.Sprintf("%d hosts", n)
-}
+func Count(n int) string { return humanize.Count(n, "host") }

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -88,7 +89,7 @@ func (d Desired) Validate() error {
 	case d.Action != ActionLive && kind.Effect != NewBoot && d.Object() == "":
 		return fmt.Errorf("action %s does not say of what", d.Action)
 	case kind.CheckPayload != nil:
-		return firstError(kind.CheckPayload(d.Object()), d.checkLift())
+		return cmp.Or(kind.CheckPayload(d.Object()), d.checkLift())
 	}
 	return d.checkLift()
 }

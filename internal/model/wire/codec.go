@@ -2,6 +2,7 @@ package wire
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ed25519"
 	"encoding/json"
 	"errors"
@@ -70,7 +71,7 @@ func DecodeReport(data []byte) (Report, error) {
 	if r.Boot == "" {
 		return Report{}, errors.New("read report: no boot id")
 	}
-	if err := firstError(r.checkAction(), r.bound()); err != nil {
+	if err := cmp.Or(r.checkAction(), r.bound()); err != nil {
 		return Report{}, fmt.Errorf("read report: %w", err)
 	}
 	return r, nil

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"unicode"
@@ -62,7 +63,7 @@ func (r *Report) bound() error {
 	for i := range r.Busy {
 		r.Busy[i] = Busy{Line(r.Busy[i].Function, maxID), min(max(r.Busy[i].Share, 0), 1000)}
 	}
-	return firstError(CheckLabels(r.Labels), r.boundLive(), r.boundCrashes(), r.boundRefusals(), r.Pending.bound(), r.Modules.bound(), r.Shield.bound())
+	return cmp.Or(CheckLabels(r.Labels), r.boundLive(), r.boundCrashes(), r.boundRefusals(), r.Pending.bound(), r.Modules.bound(), r.Shield.bound())
 }
 
 func (p *Pending) bound() error {
@@ -78,18 +79,9 @@ func (p *Pending) bound() error {
 	return nil
 }
 
-func firstError(errs ...error) error {
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func (r *Report) boundLive() error {
 	for _, l := range r.Live {
-		if err := firstError(checkName(l.Name, maxID), checkDigest(l.Bundle)); err != nil {
+		if err := cmp.Or(checkName(l.Name, maxID), checkDigest(l.Bundle)); err != nil {
 			return fmt.Errorf("live patch: %w", err)
 		}
 	}
@@ -104,7 +96,7 @@ func (r *Report) boundCrashes() error {
 				return fmt.Errorf("crash: %w", err)
 			}
 		}
-		if err := firstError(checkDigest(c.Live), checkDigest(c.Off)); err != nil {
+		if err := cmp.Or(checkDigest(c.Live), checkDigest(c.Off)); err != nil {
 			return fmt.Errorf("crash: %w", err)
 		}
 		if c.Kind.inferred() {
@@ -118,7 +110,7 @@ func (r *Report) boundCrashes() error {
 func (r *Report) boundRefusals() error {
 	for i := range r.Refusals {
 		f := &r.Refusals[i]
-		if err := firstError(checkName(f.ID, maxID), checkName(f.What, maxID), checkDigest(f.Digest)); err != nil {
+		if err := cmp.Or(checkName(f.ID, maxID), checkName(f.What, maxID), checkDigest(f.Digest)); err != nil {
 			return fmt.Errorf("refusal: %w", err)
 		}
 		f.Reason = Plain(f.Reason, maxReason)
@@ -140,7 +132,7 @@ func CheckLabels(l fleet.Labels) error {
 		return fmt.Errorf("%d labels, at most %d allowed", len(l), maxLabels)
 	}
 	for k, v := range l {
-		if err := firstError(checkName(k, maxLabel), checkName(v, maxLabel)); err != nil {
+		if err := cmp.Or(checkName(k, maxLabel), checkName(v, maxLabel)); err != nil {
 			return fmt.Errorf("label: %w", err)
 		}
 	}

@@ -1,0 +1,43 @@
+// Package wait sleeps and repeats work until a context ends.
+package wait
+
+import (
+	"context"
+	"time"
+)
+
+// Sleep waits for d or until ctx ends. It returns ctx's cause, which is nil while ctx is live.
+func Sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return context.Cause(ctx)
+}
+
+// Ticks yields once per interval until ctx ends. The first time is after one interval.
+func Ticks(ctx context.Context, interval time.Duration) func(yield func() bool) {
+	return func(yield func() bool) {
+		tick := time.NewTicker(interval)
+		defer tick.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-tick.C:
+			}
+			if !yield() {
+				return
+			}
+		}
+	}
+}
+
+// Poll yields at once, even if ctx has ended, and then like Ticks.
+func Poll(ctx context.Context, interval time.Duration) func(yield func() bool) {
+	return func(yield func() bool) {
+		if yield() {
+			Ticks(ctx, interval)(yield)
+		}
+	}
+}
