@@ -105,19 +105,10 @@ func (s *Server) Selects(ctx context.Context, id string) (fleet.Selector, error)
 	})
 }
 
-// KeepSessions keeps who is signed in to the pages, for the next server to lead. Those of a
-// server that is alone end with it: whoever takes its port meanwhile gets cookies that open nothing.
+// KeepSessions keeps who is signed in to the pages, for the next server to lead.
 func (s *Server) KeepSessions(ctx context.Context, data []byte) error {
-	if s.member == nil {
-		return nil
-	}
-	return s.store.ChangeKept(ctx, "sessions", func([]byte) ([]byte, error) { return data, s.lease.Check(ctx) })
+	return s.topology.SaveSessions(ctx, s.lease, data)
 }
 
 // Sessions is what KeepSessions has kept, nil for nothing.
-func (s *Server) Sessions(ctx context.Context) ([]byte, error) {
-	if s.member == nil {
-		return nil, nil
-	}
-	return s.store.Kept(ctx, "sessions")
-}
+func (s *Server) Sessions(ctx context.Context) ([]byte, error) { return s.topology.LoadSessions(ctx) }

@@ -1,159 +1,46 @@
 package server
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/server/notifier"
 	"github.com/afloat-project/afloat/internal/server/notify"
 )
 
-// alertsRepeat is how often firing alerts are sent again. Alertmanager keeps them in memory only.
-const alertsRepeat = time.Minute
+// notifySource is the notifiers' view of the fleet.
+type notifySource struct{ *Server }
 
-// alertSync is what an announcer needs to keep an Alertmanager's alerts equal to the state of the
-// rollouts. It follows the state and not the audit trail, so a missed update only delays.
-type alertSync struct {
-	sent     map[alertKey]sentAlert // since this server started
-	late     map[string]int         // overdue hosts by rollout
-	lateSeen time.Time
+func (s *Server) notifierConfig(to notify.Channel) notifier.Config {
+	return notifier.Config{To: to, Fleet: notifySource{s}, Trail: s.recorder, Progress: s.topology, Log: s.log}
 }
 
-// alertKey is the labels that identify an alert.
-type alertKey struct{ alert, rollout, name string }
-
-func keyOf(m notify.Message) alertKey { return alertKey{m.AlertName(), m.Rollout, m.Name} }
-
-type sentAlert struct {
-	event, text string
-	at          time.Time
+func (s notifySource) RolloutName(ctx context.Context, id string) (string, error) {
+	st, _, err := s.Rollout(ctx, id)
+	return st.Name, err
 }
 
-// syncAlerts fires the alerts that are new, changed or due for a repeat, and resolves those whose
-// cause has ended.
-func (a *announcer) syncAlerts(ctx context.Context, now time.Time) error {
-	wanted, err := a.wantedAlerts(ctx, now)
-	if err != nil {
-		return err
-	}
-	var ended []notify.Message
-	for _, m := range a.heard.Alerts {
-		switch {
-		case slices.ContainsFunc(wanted, func(w notify.Message) bool { return keyOf(w) == keyOf(m) }):
-		case m.Event == notify.EventReverted && now.Sub(m.At) < notify.RevertLasts: // its rollout has retired
-			wanted = append(wanted, m)
-		default:
-			ended = append(ended, m)
+func (s notifySource) OverdueHosts(ctx context.Context) (map[string]int, error) {
+	debts, err := s.Debts(ctx)
+	now, hosts := s.clock.Now(), map[string]int{}
+	for _, d := range debts {
+		if !d.Due.IsZero() && now.After(d.Due) {
+			hosts[d.Rollout]++
 		}
 	}
-	if err := a.remember(slices.Concat(wanted, ended)); err != nil { // first, so a crash leaves no alert unresolved
-		return err
-	}
-	var rejected error // one alert that Alertmanager rejects must not block the others
-	for _, m := range wanted {
-		err := a.fire(ctx, m, now)
-		if _, final := errors.AsType[*notify.FinalError](err); err != nil && !final {
-			return err
-		}
-		rejected = cmp.Or(rejected, err)
-	}
-	for _, m := range ended {
-		if err := deliver(ctx, a.to.Resolve, m); err != nil {
-			return err
-		}
-		delete(a.sent, keyOf(m))
-	}
-	return cmp.Or(a.remember(wanted), rejected)
+	return hosts, err
 }
 
-func (a *announcer) fire(ctx context.Context, m notify.Message, now time.Time) error {
-	last := a.sent[keyOf(m)]
-	if last.event == m.Event && last.text == m.Text && now.Sub(last.at) < alertsRepeat {
-		return nil
-	}
-	if m.Event == notify.EventReverted && last.event != m.Event { // Alertmanager never shortens a firing alert
-		if err := deliver(ctx, a.to.Resolve, m); err != nil {
-			return err
-		}
-	}
-	if err := deliver(ctx, a.to.Send, m); err != nil {
-		return err
-	}
-	if a.sent == nil {
-		a.sent = map[alertKey]sentAlert{}
-	}
-	a.sent[keyOf(m)] = sentAlert{m.Event, m.Text, now}
-	return nil
-}
-
-func deliver(ctx context.Context, send func(context.Context, notify.Message) error, m notify.Message) error {
-	ctx, cancel := context.WithTimeout(ctx, notifyLimit)
-	defer cancel()
-	return send(ctx, m)
-}
-
-// remember stores the alerts that may be firing, if they differ from the stored ones.
-func (a *announcer) remember(alerts []notify.Message) error {
-	same := func(x, y notify.Message) bool { return keyOf(x) == keyOf(y) && x.Event == y.Event }
-	if slices.EqualFunc(alerts, a.heard.Alerts, same) && len(a.heard.Late) == 0 {
-		return nil
-	}
-	before := a.heard
-	a.heard.Alerts, a.heard.Late = alerts, nil
-	err := a.save()
-	if err != nil {
-		a.heard = before
-	}
-	return err
-}
-
-// wantedAlerts returns the alerts that should be firing now.
-func (a *announcer) wantedAlerts(ctx context.Context, now time.Time) ([]notify.Message, error) {
-	if age := now.Sub(a.lateSeen); age >= debtsEvery || len(a.late) > 0 && age >= alertsRepeat {
-		late, err := a.overdueHosts(ctx)
-		if err != nil {
-			return nil, err
-		}
-		a.late, a.lateSeen = late, now
-	}
-	states, err := ask(ctx, a.Server, func(o *owner) (rolloutAlerts, error) { return o.rolloutAlerts(now), nil })
-	if err != nil {
-		return nil, err
-	}
-	overdue := func(id string) notify.Message {
-		m := notify.Overdue(id, a.late[id], now)
-		m.Name = states.names[id]
-		return m
-	}
-	for _, id := range a.heard.Late { // fired by a release that did not store its alerts
-		if m := overdue(id); !slices.ContainsFunc(a.heard.Alerts, func(f notify.Message) bool { return keyOf(f) == keyOf(m) }) {
-			a.heard.Alerts = append(a.heard.Alerts, m)
-		}
-	}
-	wanted := states.firing
-	for _, id := range slices.Sorted(maps.Keys(a.late)) {
-		wanted = append(wanted, overdue(id))
-	}
-	for i := range wanted {
-		wanted[i].Link = a.link(wanted[i].Rollout)
-	}
-	return wanted, nil
-}
-
-type rolloutAlerts struct {
-	firing []notify.Message
-	names  map[string]string // of all rollouts, by id
+func (s notifySource) RolloutAlerts(ctx context.Context, now time.Time) (notifier.RolloutAlerts, error) {
+	return ask(ctx, s.Server, func(o *owner) (notifier.RolloutAlerts, error) { return o.rolloutAlerts(now), nil })
 }
 
 // rolloutAlerts returns an alert for each rollout that is held, reverting or recently reverted.
-func (o *owner) rolloutAlerts(now time.Time) rolloutAlerts {
-	out := rolloutAlerts{names: map[string]string{}}
+func (o *owner) rolloutAlerts(now time.Time) notifier.RolloutAlerts {
+	out := notifier.RolloutAlerts{Names: map[string]string{}}
 	for _, r := range o.state.Rollouts() {
-		out.names[r.ID] = r.Policy.Name
+		out.Names[r.ID] = r.Policy.Name
 		m := notify.Message{Rollout: r.ID, Name: r.Policy.Name, Do: "afloat rollout status " + r.ID, At: now}
 		reason, began := r.Reason, time.Now().Add(r.Since.Sub(o.server.clock.Now())) // by the wall clock
 		switch {
@@ -171,7 +58,7 @@ func (o *owner) rolloutAlerts(now time.Time) rolloutAlerts {
 		if reason != "" {
 			m.Text += ": " + reason
 		}
-		out.firing = append(out.firing, m)
+		out.Firing = append(out.Firing, m)
 	}
 	return out
 }

@@ -1,7 +1,7 @@
 package server
 
 import (
-	"errors"
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -11,10 +11,11 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/server/metrics"
 	"github.com/afloat-project/afloat/internal/server/metrics/metricstest"
+	"github.com/afloat-project/afloat/internal/server/notifier"
 	"github.com/afloat-project/afloat/internal/server/notify"
 )
 
-// The test drives the announcer itself, so that it need not wait for the next repeat.
+// The test drives the notifier itself, so that it need not wait for the next repeat.
 func TestAlertsFollowTheRollouts(t *testing.T) {
 	am := metricstest.Alertmanager(t, "")
 	channel, err := notify.Parse("alertmanager:" + am.URL)
@@ -29,14 +30,17 @@ func TestAlertsFollowTheRollouts(t *testing.T) {
 		o.view.Metrics, o.dirty = map[string][]gate.Metric{id: {{Unknown: "404"}}}, true
 	}))
 
-	var a *announcer
+	var a *notifier.Notifier
+	cfg := s.notifierConfig(channel)
+	source := &lateHosts{Fleet: cfg.Fleet}
+	cfg.Fleet = source
 	reopen := func() {
-		a = &announcer{Server: s.Server, to: channel, name: "notified-test"}
-		check(t, a.open())
+		a, err = notifier.Open(cfg)
+		check(t, err)
 	}
 	// firing returns each alert's name, and in how many hours it ends.
 	firing := func(after time.Duration) string {
-		check(t, a.syncAlerts(t.Context(), time.Now().Add(after)))
+		check(t, a.Update(t.Context(), time.Now().Add(after)))
 		var all []string
 		for _, alert := range am.Firing(t) {
 			all = append(all, fmt.Sprintf("%s %s %.0fh", alert.Labels["alertname"], alert.Labels["name"], time.Until(alert.EndsAt).Hours()))
@@ -54,18 +58,20 @@ func TestAlertsFollowTheRollouts(t *testing.T) {
 
 	am.Restart(t)
 	expect("lost by a restart", fmt.Sprint(am.Firing(t)), "[]")
-	expect("repeated", firing(alertsRepeat), "AfloatRollout p 168h")
+	expect("repeated", firing(notifier.AlertsRepeat), "AfloatRollout p 168h")
 
-	a.late = map[string]int{id: 2}
-	a.lateSeen = time.Now().Add(time.Hour)
+	source.late = map[string]int{id: 2}
+	reopen() // so that it counts them now
 	if got := firing(0); !strings.Contains(got, "AfloatRebootsOverdue p") {
 		t.Errorf("overdue: got %q", got)
 	}
+	source.late = nil
 	reopen() // as after a restart of the server, which finds no overdue host
 	expect("rebooted", firing(0), "AfloatRollout p 168h")
 
 	am.Fire(t, time.Now().Add(-time.Hour), map[string]string{"alertname": "AfloatRebootsOverdue", "rollout": id, "name": "p", "severity": "warning"})
-	a.heard.Late = []string{id}
+	check(t, cfg.Progress.Save("notified-"+channel.ID, fmt.Appendf(nil, `{"seq": 0, "late": [%q]}`, id)))
+	reopen()
 	expect("overdue under an earlier release", firing(0), "AfloatRollout p 168h")
 
 	_, err = s.Command(t.Context(), operator, state.Command{Verb: state.Revert, Rollout: id, Reason: "test"})
@@ -74,13 +80,10 @@ func TestAlertsFollowTheRollouts(t *testing.T) {
 	expect("an hour later", firing(notify.RevertLasts), "")
 }
 
-func TestRetryDelay(t *testing.T) {
-	busy := errors.New("busy")
-	for _, tc := range []struct {
-		last, asked, want time.Duration
-	}{{time.Second, 0, 2 * time.Second}, {time.Second, 90 * time.Second, 90 * time.Second}, {time.Hour, 0, time.Minute}} {
-		if got := retryDelay(tc.last, errors.Join(&notify.RetryError{Err: busy, After: tc.asked}, nil)); got != tc.want {
-			t.Errorf("%+v: got %s", tc, got)
-		}
-	}
+// lateHosts is a fleet with overdue hosts of the test's choice.
+type lateHosts struct {
+	notifier.Fleet
+	late map[string]int
 }
+
+func (l *lateHosts) OverdueHosts(context.Context) (map[string]int, error) { return l.late, nil }

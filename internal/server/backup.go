@@ -94,7 +94,7 @@ func (s *Server) copyTo(ctx context.Context, dir string) error {
 	}
 	defer to.Close()
 	to.Identity = s.identity
-	if err := to.Fill(ctx, s.storage, s.log, func(string, uint64) {}); err != nil {
+	if err := to.Fill(ctx, s.topology.Resources().Storage, s.log, func(string, uint64) {}); err != nil {
 		return err
 	}
 	for _, name := range []string{"identity.json", estop.FileName, auditlog.HeadFile} {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/nearest"
+	"github.com/afloat-project/afloat/internal/base/problem"
 	"github.com/afloat-project/afloat/internal/engine/shards"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/bundle"
@@ -24,22 +25,12 @@ import (
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 
-// RefusedError is a request that was understood and turned down: the caller's
-// to fix, never the server's. Hint says how, "" for nothing to say.
-type RefusedError struct {
-	Reason string
-	Hint   string
-	// Partial is set if a part of the request was carried out. Reason says which.
-	Partial bool
-	// NotFound is set if the request names a host or rollout that does not exist.
-	NotFound bool
-}
+// RefusedError is a request that was understood and turned down.
+type RefusedError = problem.RefusedError
 
 func notFound(hint, kind, name string) error {
 	return &RefusedError{Reason: fmt.Sprintf("cannot find %s %q", kind, name), Hint: hint, NotFound: true}
 }
-
-func (e *RefusedError) Error() string { return e.Reason }
 
 func refuse(hint, format string, args ...any) error {
 	return &RefusedError{Reason: fmt.Sprintf(format, args...), Hint: hint}
@@ -90,7 +81,10 @@ func (s *Server) Renew(ctx context.Context, req wire.RenewRequest, remote net.Ad
 	}
 	if err == nil {
 		s.Returned(req.Host, remote)
-		reply.Servers = s.serversFor(ctx, req.Host)
+		reply.Servers = s.topology.ServersFor(func() (fleet.Labels, error) {
+			reg, err := s.store.Host(ctx, req.Host)
+			return s.labelsOf(reg), err
+		})
 	}
 	return reply, err
 }

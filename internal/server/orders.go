@@ -17,11 +17,7 @@ import (
 )
 
 // onOrders answers a host that asks what it should be.
-func (s *Server) onOrders(ctx context.Context, m *nats.Msg) {
-	id, ok := s.sender(ctx, m)
-	if !ok {
-		return
-	}
+func (s *Server) onOrders(ctx context.Context, id fleet.HostID, m *nats.Msg) {
 	now, protocol := s.clock.Now(), wire.Speaks(m.Header.Get(wire.HeaderProtocol))
 	proven := s.provenEpoch(ctx, id, m.Data)
 	orders, err := s.ordersOf(ctx, id, protocol, func(o *owner) (wire.Orders, error) { o.prove(proven); return o.orders(id, protocol, now) })
@@ -29,7 +25,7 @@ func (s *Server) onOrders(ctx context.Context, m *nats.Msg) {
 		s.log.Warn("orders not given", "host", id, "err", err)
 		return
 	}
-	orders.Crowded = orders.Permit == nil && s.crowded(m.Reply, orders.Servers) // a host at work stays
+	orders.Crowded = orders.Permit == nil && s.topology.Crowded(m.Reply, orders.Servers) // a host at work stays
 	data, err := json.Marshal(wire.For(protocol, orders))
 	if err != nil {
 		s.log.Error("orders not given", "host", id, "err", err)
@@ -89,7 +85,7 @@ func (o *owner) orders(id fleet.HostID, protocol int, now time.Time) (wire.Order
 		permit, err = o.permit(d.Rollout, now)
 	}
 	return wire.Orders{Desired: signed, Permit: permit, Lists: o.listed(), Console: o.server.console(id), Watch: o.watches(id),
-		Spread: o.spread(), Servers: o.server.others(h.labels), Modules: o.modules.lacks(id, h.report.Modules.Digest, now)}, err
+		Spread: o.spread(), Servers: o.server.topology.Others(h.labels), Modules: o.modules.lacks(id, h.report.Modules.Digest, now)}, err
 }
 
 // comeBack is the processor time that is set aside for each host that connects: some three times what it takes.

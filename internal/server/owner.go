@@ -120,7 +120,7 @@ func newOwner(ctx context.Context, s *Server) (*owner, error) {
 			return nil, err
 		}
 	}
-	return o, s.bar(o.revoked())
+	return o, s.topology.Revoke(o.revoked())
 }
 
 func (o *owner) loadHosts(ctx context.Context) error {
@@ -334,16 +334,7 @@ func (s *Server) shutOut(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.bar(revoked)
-}
-
-// bar keeps hosts out. Each member of a cluster does that by itself: it hears of them
-// from the store.
-func (s *Server) bar(revoked map[string]time.Time) error {
-	if s.member != nil {
-		return nil
-	}
-	return s.NATS.Revoke(revoked)
+	return s.topology.Revoke(revoked)
 }
 
 func (o *owner) revoked() map[string]time.Time {

@@ -54,7 +54,7 @@ func newPast(b testing.TB, dir string, hosts, days int, archive bool) {
 		b.Fatal(err)
 	}
 	defer s.Close()
-	js, err := jetstream.New(s.storage, jetstream.WithPublishAsyncMaxPending(256))
+	js, err := jetstream.New(s.topology.Resources().Storage, jetstream.WithPublishAsyncMaxPending(256))
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"maps"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -124,7 +123,7 @@ func requestOf(id fleet.HostID, nonce string) string { return string(id) + "-" +
 // mayLeave says whether a host may begin to do what it is ordered to. One that is replaced
 // leaves only when another does its work; without a provider somebody else sees to that.
 func (o *owner) mayLeave(d wire.Desired) bool {
-	return d.Action != wire.ActionReplace || !o.server.provided() || o.leaves[requestOf(d.Host, d.Nonce)]
+	return d.Action != wire.ActionReplace || !o.server.topology.HasProvider() || o.leaves[requestOf(d.Host, d.Nonce)]
 }
 
 // invited is how long a machine may take to join after it was asked for.
@@ -194,11 +193,6 @@ func (s *Server) Dismiss(ctx context.Context, id fleet.HostID, reason string) er
 	}
 	_, err = s.RevokeHost(ctx, audit.ServerActor(), string(id), reason, true)
 	return err
-}
-
-// provided says that a provider makes new machines, be it that of another server of the cluster.
-func (s *Server) provided() bool {
-	return s.cfg.Provider != "" || s.member != nil && slices.ContainsFunc(s.member.peers.list(time.Now()), func(p peer) bool { return p.Provider })
 }
 
 // CheckBrake fails while everything is stopped.

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -15,30 +14,8 @@ import (
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 
-// sender is the host that a message came from. One that names somebody else's
-// subject for the answer gets none: the server has rights there that no host has.
-func (s *Server) sender(ctx context.Context, m *nats.Msg) (fleet.HostID, bool) {
-	id, err := wire.SubjectHost(m.Subject)
-	if err != nil {
-		return "", false // NATS lets no enrolled host publish there
-	}
-	if s.member == nil && m.Reply != "" && !wire.IsInbox(id, m.Reply) { // else the server that it is connected to has looked
-		s.recorder.Refused(elsewhere(id, m.Reply))
-		return "", false
-	}
-	return id, true
-}
-
-func elsewhere(id fleet.HostID, reply string) audit.Entry {
-	return audit.Entry{Who: audit.HostActor(string(id)), What: "host.reply", Target: reply, Reason: "wants the answer outside its own inbox"}
-}
-
 // onReport takes a Report and acknowledges it once the owner has it.
-func (s *Server) onReport(ctx context.Context, m *nats.Msg) {
-	id, ok := s.sender(ctx, m)
-	if !ok {
-		return
-	}
+func (s *Server) onReport(ctx context.Context, id fleet.HostID, m *nats.Msg) {
 	r, err := wire.DecodeReport(m.Data)
 	if err == nil && r.Host != id {
 		err = fmt.Errorf("the report speaks for host %s", r.Host)
@@ -148,41 +125,6 @@ func differs(a, b wire.Report) bool {
 		a.Labels.String() != b.Labels.String() || a.Name != b.Name || a.Agent != b.Agent || a.Protocol != b.Protocol || a.Going != b.Going
 }
 
-// onBeat notes signs of life. Those that wait in the line together go to the owner together.
-func (s *Server) onBeat() func(context.Context, *nats.Msg, bool) {
-	beats, taken := map[fleet.HostID]wire.Beat{}, 0
-	return func(ctx context.Context, m *nats.Msg, idle bool) {
-		if id, b, ok := s.readBeat(ctx, m); ok {
-			beats[id] = b
-		}
-		if taken++; idle || taken == atATime {
-			s.noteBeats(ctx, beats)
-			beats, taken = map[fleet.HostID]wire.Beat{}, 0
-		}
-	}
-}
-
-func (s *Server) readBeat(ctx context.Context, m *nats.Msg) (id fleet.HostID, b wire.Beat, ok bool) {
-	if id, ok = s.sender(ctx, m); !ok {
-		return id, b, false
-	}
-	err := wire.Decode(m.Data, &b)
-	if err != nil {
-		s.recorder.Refused(audit.Entry{Who: audit.HostActor(string(id)), What: "host.beat", Target: string(id), Reason: err.Error()})
-	}
-	return id, b, err == nil
-}
-
-// onBeats notes those of many hosts, that are connected to one server of the cluster.
-func (s *Server) onBeats(ctx context.Context, m *nats.Msg) {
-	beats := map[fleet.HostID]wire.Beat{}
-	if err := json.Unmarshal(m.Data, &beats); err != nil {
-		s.log.Warn("heartbeats not taken", "err", err)
-		return
-	}
-	s.noteBeats(ctx, beats)
-}
-
 func (s *Server) noteBeats(ctx context.Context, beats map[fleet.HostID]wire.Beat) {
 	now := s.clock.Now()
 	_ = tell(ctx, s, func(o *owner) { // else the server ends
@@ -206,14 +148,4 @@ func (o *owner) beat(id fleet.HostID, b wire.Beat, now time.Time) {
 	if h.late != nil && h.late.still(b, now) {
 		o.heard(id, h.late.report, now)
 	}
-}
-
-// onRefused records what another server of the cluster has refused.
-func (s *Server) onRefused(_ context.Context, m *nats.Msg) {
-	var e audit.Entry
-	if err := json.Unmarshal(m.Data, &e); err != nil {
-		s.log.Warn("refusal not taken", "err", err)
-		return
-	}
-	s.recorder.Refused(e)
 }

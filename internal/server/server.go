@@ -9,7 +9,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/ed25519"
-	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -35,10 +34,13 @@ import (
 	"github.com/afloat-project/afloat/internal/server/estop"
 	"github.com/afloat-project/afloat/internal/server/ingress"
 	"github.com/afloat-project/afloat/internal/server/metrics"
+	"github.com/afloat-project/afloat/internal/server/notifier"
 	"github.com/afloat-project/afloat/internal/server/notify"
 	"github.com/afloat-project/afloat/internal/server/shardsync"
+	"github.com/afloat-project/afloat/internal/server/statedir"
 	"github.com/afloat-project/afloat/internal/server/store"
 	"github.com/afloat-project/afloat/internal/server/task"
+	"github.com/afloat-project/afloat/internal/server/topology"
 )
 
 // Config of a server.
@@ -93,17 +95,19 @@ type Config struct {
 }
 
 // Server decides for the fleet. Open makes it, Run runs it, Close ends it. Of several
-// servers only the one that leads has it: see Member.
+// servers only the one that leads has it: see Leaders.
 type Server struct {
-	*front
+	*edge.Edge
 	// Queries limits read requests.
 	Queries ingress.QueryThrottle
 
-	storage *nats.Conn // to the store
-	fleet   *nats.Conn // to the hosts: another account, where nothing durable is
-	store   *store.Store
-	// member of a cluster, nil for a server that is alone.
-	member   *Member
+	topology topology.Topology
+	cfg      Config
+	log      *slog.Logger
+	dir      *statedir.Dir
+	identity *enrol.Identity
+	fleet    *nats.Conn // to the hosts
+	store    *store.Store
 	desk     *enrol.Desk
 	uses     *enrol.Uses
 	lease    *store.Lease
@@ -126,55 +130,37 @@ type Server struct {
 	ended  chan struct{}     // closed when Run begins to end
 }
 
-// Open makes the state directory ready, starts the embedded NATS server, takes
-// the lease and rebuilds the state. Hosts cannot connect before Run.
+// Open opens a standalone server: it makes the state directory ready, starts the embedded
+// NATS server, takes the lease and rebuilds the state. Hosts cannot connect before Run.
 func Open(ctx context.Context, cfg Config) (*Server, error) {
-	f, err := openFront(cfg)
+	standalone, lease, err := topology.OpenStandalone(ctx, cfg.topology())
 	if err != nil {
 		return nil, fmt.Errorf("open server: %w", err)
 	}
-	s := newServer(f)
-	if err := s.open(ctx); err != nil {
+	s := newServer(cfg, standalone)
+	if err := s.restore(ctx, lease); err != nil {
 		s.Close()
 		return nil, fmt.Errorf("open server: %w", err)
 	}
 	return s, nil
 }
 
-func newServer(f *front) *Server {
-	s := &Server{front: f, clock: cmp.Or(f.cfg.clock, clock.New()),
-		work: make(chan func(*owner)), ready: make(chan struct{}), ending: make(chan error, 1), ended: make(chan struct{})}
+func newServer(cfg Config, t topology.Topology) *Server {
+	base := t.Resources()
+	s := &Server{Edge: base.Edge, topology: t, cfg: cfg, log: cfg.Log, dir: base.Dir, identity: base.Dir.Identity, fleet: base.Fleet, store: base.Store,
+		clock: cmp.Or(cfg.clock, clock.New()),
+		work:  make(chan func(*owner)), ready: make(chan struct{}), ending: make(chan error, 1), ended: make(chan struct{})}
 	s.shard = shardsync.New(shardsync.Config{Shard: s.cfg.Shard, Board: s.cfg.Board, Identity: s.identity.Name(), Now: s.clock.Now, Log: s.log})
 	return s
-}
-
-func (s *Server) open(ctx context.Context) (err error) {
-	if s.storage, err = s.NATS.Connect(); err != nil {
-		return err
-	}
-	if s.fleet, err = s.NATS.ConnectFleet(); err != nil {
-		return err
-	}
-	if s.store, err = store.Open(ctx, s.storage, store.Options{Replicas: 1, Bundles: s.dir.Bundles, Copy: s.dir.Root, Owner: s.identity.Name()}); err != nil {
-		return err
-	}
-	lease, err := s.store.Lead(ctx, s.identity.Name(), leaseTTL)
-	if err != nil {
-		return err
-	}
-	return s.restore(ctx, lease)
 }
 
 // restore rebuilds what the owner keeps in memory.
 func (s *Server) restore(ctx context.Context, lease *store.Lease) (err error) {
 	s.lease = lease
-	if err := s.claimShard(ctx, s.store, true); err != nil {
-		return err
-	}
 	if err := s.openConsole(); err != nil {
 		return err
 	}
-	if s.brake, err = s.openBrake(ctx); err != nil {
+	if s.brake, err = s.topology.OpenStop(ctx); err != nil {
 		return err
 	}
 	if err := s.store.SettleTokens(ctx); err != nil {
@@ -221,24 +207,25 @@ func (s *Server) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer stop(nil)
-	wg.Go(func() { stop(s.keepLease(ctx)) })
+	wg.Go(func() { stop(s.topology.Resources().KeepLease(ctx, s.lease)) })
 	wg.Go(func() { s.brake.Run(ctx, s.fleet, s.recorder.Record, s.log) })
 	for _, w := range append(s.cfg.Witnesses, auditlog.OwnWitness(s.dir.Root)) {
 		wg.Go(func() { s.recorder.Testify(ctx, s.identity.OrdersKey(), w) })
 	}
 	wg.Go(func() { task.Supervise(ctx, s.log, s.measure) })
 	wg.Go(func() { _ = task.Recover(s.log, func() { s.listenToKernels(ctx) }) })
-	if s.member != nil {
-		wg.Go(func() { s.reconcile(ctx) })
-	}
+	wg.Go(func() { s.topology.Reconcile(ctx, s.reconciler()) })
 	if s.cfg.Shard != "" {
 		wg.Go(func() { s.syncShards(ctx) })
 		wg.Go(func() { s.followWithdrawals(ctx) })
 	}
 	for _, to := range s.cfg.Notify {
-		wg.Go(func() { task.Supervise(ctx, s.log, func(ctx context.Context) { s.announce(ctx, to) }) })
+		wg.Go(func() {
+			task.Supervise(ctx, s.log, func(ctx context.Context) { notifier.Run(ctx, s.notifierConfig(to)) })
+		})
 	}
-	unsubscribe, err := ingress.Subscribe(ctx, s.fleet, s.routes(), &s.deaf, s.log)
+	routes := s.topology.Routes(s.lease.Term(), topology.Handlers{Report: s.onReport, Orders: s.onOrders, Beats: s.noteBeats, Refused: s.recorder.Refused})
+	unsubscribe, err := ingress.Subscribe(ctx, s.fleet, routes, &s.deaf, s.log)
 	if err != nil {
 		return fmt.Errorf("run server: %w", err)
 	}
@@ -262,12 +249,8 @@ func (s *Server) Run(ctx context.Context) error {
 // begin lets hosts in, or tells the other servers who leads now.
 func (s *Server) begin(ctx context.Context, wg *sync.WaitGroup) error {
 	defer close(s.ready)
-	s.desk = enrol.NewDesk(s.identity, s.store, s.uses, s.addresses)
-	if s.member != nil {
-		return s.member.leads(ctx, s.lease)
-	}
-	wg.Go(func() { s.Guard(ctx, s.recorder.Refused) })
-	return s.Accept()
+	s.desk = enrol.NewDesk(s.identity, s.store, s.uses, func(reg enrol.Registration) []string { return s.topology.NATSFor(s.labelsOf(reg)) })
+	return s.topology.Begin(ctx, wg, s.lease, s.recorder.Refused)
 }
 
 // Ending gives the cause as soon as Run begins to end. Run may then take for as
@@ -282,55 +265,5 @@ func (s *Server) Close() {
 	if s.kernels != nil {
 		s.kernels.Close()
 	}
-	if s.member != nil { // all else is the member's
-		return
-	}
-	for _, nc := range []*nats.Conn{s.fleet, s.storage} {
-		if nc != nil {
-			nc.Close()
-		}
-	}
-	s.front.close()
-	if s.store != nil {
-		s.store.Close() // the next start writes the copy anew
-	}
-}
-
-const (
-	leaseTTL = 15 * time.Second
-	// sharedTTL is short, for another server takes over when it is over.
-	sharedTTL = 5 * time.Second
-)
-
-// keepLease renews the lease until ctx ends. It gives up, and thereby ends the
-// server, when another server leads or the store has not taken it for too long.
-func (s *Server) keepLease(ctx context.Context) error {
-	tick := time.NewTicker(s.lease.TTL() / 3)
-	defer tick.Stop()
-	renewed := time.Now()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
-		err := s.lease.Renew(ctx)
-		switch {
-		case err == nil:
-			renewed = time.Now()
-		case errors.Is(err, store.ErrConflict):
-			if s.lease.Recover(ctx) == nil {
-				renewed = time.Now()
-				continue
-			}
-			return fmt.Errorf("keep lease: %w", err)
-		case s.dir.Hangs():
-			renewed = time.Now()
-			s.log.Error("the disk does not answer: hosts are, and nothing is decided", "err", err)
-		case time.Since(renewed) > giveUp: // before that hosts are answered, and the epoch guards what they are told
-			return fmt.Errorf("keep lease: not renewed for %s: %w", giveUp, err)
-		default:
-			s.log.Warn("lease not renewed", "err", err)
-		}
-	}
+	s.topology.End()
 }

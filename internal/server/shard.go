@@ -3,7 +3,6 @@ package server
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -32,22 +31,6 @@ const (
 	keepTurn  = 500 * time.Millisecond
 	postEvery = 3 * time.Second
 )
-
-// claimShard refuses to run the store of a shard as anything else: its hosts would start
-// without a look at the others. With keep it notes which shard that is from now on.
-func (f *front) claimShard(ctx context.Context, s *store.Store, keep bool) error {
-	was, err := s.Kept(ctx, "shard")
-	switch {
-	case err != nil || string(was) == string(f.cfg.Shard):
-		return err
-	case len(was) > 0 && !f.cfg.LeaveShards:
-		return &MovedError{fmt.Sprintf("these hosts are shard %s of a larger fleet", was),
-			fmt.Sprintf("give --shard %s; --shard none makes them a fleet of their own; another shard needs its own state directory and NATS account", was)}
-	case keep:
-		return s.Keep(ctx, "shard", []byte(f.cfg.Shard))
-	}
-	return nil
-}
 
 // checkShard refuses labels that would put a host into another shard.
 func (s *Server) checkShard(l fleet.Labels) error {

@@ -9,14 +9,6 @@ import (
 	"github.com/afloat-project/afloat/internal/server/estop"
 )
 
-// openBrake reads whether everything is stopped, here or for all servers.
-func (s *Server) openBrake(ctx context.Context) (*estop.EmergencyStop, error) {
-	if s.member == nil {
-		return estop.Open(s.dir.Root), nil
-	}
-	return estop.OpenShared(ctx, s.dir.Root, s.store)
-}
-
 // Stopped says by whose order everything is stopped, nil if it is not.
 func (s *Server) Stopped() *shards.Stop { return s.brake.Stopped() }
 

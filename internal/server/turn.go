@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/server/auditlog"
 	"github.com/afloat-project/afloat/internal/server/eventlog"
 	"github.com/afloat-project/afloat/internal/server/store"
+	"github.com/afloat-project/afloat/internal/server/topology"
 )
 
 // At most so many events, and so many changes of hosts, lie between two snapshots.
@@ -223,11 +224,6 @@ func (o *owner) settled() {
 	o.nudgeAll() // orders that were stored without our knowing
 }
 
-// giveUp is for how long the store may take nothing: a full disk or used-up
-// descriptors leave it in error, also when there is room again, until it is
-// opened anew.
-const giveUp = time.Minute
-
 // holdDeciding stops all deciding until the store answers. Hosts keep what they have:
 // they get the acknowledged orders and no permits. What is no trouble of the
 // store is returned: a deposed leader must end, and so must a broken state.
@@ -239,8 +235,8 @@ func (o *owner) holdDeciding(err error, now time.Time) error {
 		return err
 	case o.failing.IsZero() || o.server.dir.Hangs():
 		o.failing = now
-	case now.Sub(o.failing) >= giveUp:
-		return fmt.Errorf("the store has taken no decision for %s, and only a new start helps it (is the disk full?): %w", giveUp, err)
+	case now.Sub(o.failing) >= topology.GiveUp:
+		return fmt.Errorf("the store has taken no decision for %s, and only a new start helps it (is the disk full?): %w", topology.GiveUp, err)
 	}
 	o.held = "the store does not take decisions: " + err.Error()
 	o.log.Error("holding", "err", err)

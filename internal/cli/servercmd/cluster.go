@@ -15,9 +15,9 @@ import (
 
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/engine/shards"
-	"github.com/afloat-project/afloat/internal/server"
 	"github.com/afloat-project/afloat/internal/server/statedir"
 	"github.com/afloat-project/afloat/internal/server/store"
+	"github.com/afloat-project/afloat/internal/server/topology"
 )
 
 func NewCluster() *cobra.Command {
@@ -137,7 +137,7 @@ func moveCluster(ctx context.Context, out io.Writer, state string, c store.Clust
 	each := func(stream string, entries uint64) {
 		fmt.Fprintf(out, "%-22s %s\n", stream, cmdutil.Counted(int(entries), "record"))
 	}
-	err := server.Move(ctx, server.Config{Dir: state, Cluster: &c, Log: log, NATSListen: "127.0.0.1:0"}, back, each)
+	err := topology.Move(ctx, state, &c, log, back, each)
 	switch {
 	case errors.Is(err, statedir.ErrRunning):
 		return cmdutil.WithHint(err, "stop the server first, and start it again when this is done: hosts go on meanwhile")

@@ -30,7 +30,7 @@ func runMember(ctx context.Context, out io.Writer, config server.Config, listen 
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return doors.Run(ctx) })
 	group.Go(func() error {
-		return m.Run(ctx, func(ctx context.Context, s *server.Server) error { return lead(ctx, doors, s) })
+		return m.Run(ctx, server.Leaders(config, m, func(ctx context.Context, s *server.Server) error { return lead(ctx, doors, s) }))
 	})
 	return group.Wait()
 }

@@ -35,6 +35,7 @@ import (
 	"github.com/afloat-project/afloat/internal/server/notify"
 	"github.com/afloat-project/afloat/internal/server/statedir"
 	"github.com/afloat-project/afloat/internal/server/store"
+	"github.com/afloat-project/afloat/internal/server/topology"
 	"github.com/afloat-project/afloat/internal/server/web"
 	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
 )
@@ -302,7 +303,7 @@ func readRate(s string) (policy.Rate, error) {
 
 // explainOpen says what to do about a state directory that cannot be used.
 func explainOpen(err error, state string) error {
-	if moved, ok := errors.AsType[*server.MovedError](err); ok {
+	if moved, ok := errors.AsType[*topology.MovedError](err); ok {
 		return cmdutil.WithHint(err, "%s", moved.Hint)
 	}
 	switch {

@@ -17,6 +17,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/server"
 	"github.com/afloat-project/afloat/internal/server/edge"
+	"github.com/afloat-project/afloat/internal/server/topology"
 	"github.com/afloat-project/afloat/internal/server/web/hostapi"
 	"github.com/afloat-project/afloat/internal/server/web/httpjson"
 	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
@@ -37,7 +38,7 @@ type callerOf struct {
 
 // Follow has the leader of the cluster answer whenever this server does not lead itself:
 // all but bundles, which every server has.
-func (d *Doors) Follow(m *server.Member) {
+func (d *Doors) Follow(m *topology.ClusterNode) {
 	on := &httputil.ReverseProxy{
 		Rewrite:   func(r *httputil.ProxyRequest) { d.passOn(m, r) },
 		Transport: &http.Transport{TLSClientConfig: m.ToLeader(), MaxIdleConnsPerHost: 64, IdleConnTimeout: idleLimit, ResponseHeaderTimeout: requestLimit},
@@ -76,7 +77,7 @@ type (
 )
 
 // keepingStops lets an operator at this server's own socket stop everything while nobody leads.
-func (d *Doors) keepingStops(m *server.Member, next http.Handler) http.Handler {
+func (d *Doors) keepingStops(m *topology.ClusterNode, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if from, ok := operatorapi.PeerOf(r); ok && from.Role >= operatorapi.Operator && r.Method == http.MethodPost && r.URL.Path == api.PathStop {
 			var req api.Brake
@@ -92,7 +93,7 @@ func (d *Doors) keepingStops(m *server.Member, next http.Handler) http.Handler {
 }
 
 // passOn prepares a request for the leader.
-func (d *Doors) passOn(m *server.Member, r *httputil.ProxyRequest) {
+func (d *Doors) passOn(m *topology.ClusterNode, r *httputil.ProxyRequest) {
 	r.SetURL(r.In.Context().Value(leaderKey{}).(*url.URL))
 	r.Out.Host = r.In.Host
 	who := callerOf{Address: r.In.RemoteAddr}

@@ -1,9 +1,10 @@
-package server
+package topology
 
 import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -168,3 +169,35 @@ func (r *relay) subscribe(in *ingress.Quotas) error {
 
 // noLeader is when hosts are to ask again while nobody leads.
 const noLeader = 2 * time.Second
+
+// Routes returns the subjects on which the relays of all nodes reach the leader of a term. They
+// have checked each sender's quota and reply subject.
+func (m *ClusterNode) Routes(term uint64, h Handlers) []ingress.Route {
+	prefix := toLeader(term)
+	route := func(subject string, handle func(context.Context, *nats.Msg)) ingress.Route {
+		return ingress.Route{Subject: prefix + subject, Handle: func(ctx context.Context, msg *nats.Msg, _ bool) { handle(ctx, msg) },
+			Admit: func(msg *nats.Msg) bool { msg.Subject = strings.TrimPrefix(msg.Subject, prefix); return true }}
+	}
+	fromHost := func(subject string, handle func(context.Context, fleet.HostID, *nats.Msg)) ingress.Route {
+		return route(subject, func(ctx context.Context, msg *nats.Msg) {
+			if id, err := wire.SubjectHost(msg.Subject); err == nil {
+				handle(ctx, id, msg)
+			}
+		})
+	}
+	return []ingress.Route{fromHost(wire.AllReports, h.Report), fromHost(wire.AllRequests, h.Orders),
+		route(beatsTo, told(m.log, "heartbeats", h.Beats)),
+		route(refusedTo, told(m.log, "refusal", func(_ context.Context, e audit.Entry) { h.Refused(e) }))}
+}
+
+// told decodes what a relay has sent with tell.
+func told[T any](log *slog.Logger, what string, handle func(context.Context, T)) func(context.Context, *nats.Msg) {
+	return func(ctx context.Context, m *nats.Msg) {
+		var v T
+		if err := json.Unmarshal(m.Data, &v); err != nil {
+			log.Warn(what+" not taken", "err", err)
+			return
+		}
+		handle(ctx, v)
+	}
+}

@@ -1,7 +1,7 @@
-package server
+package topology
 
 import (
-	"context"
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
@@ -19,11 +19,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/afloat-project/afloat/api"
-	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/enrol"
-	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // peers are the servers of a cluster, as each tells the others of itself.
@@ -114,54 +112,61 @@ func (p *peers) addresses(host fleet.Labels, now time.Time) *wire.Servers {
 }
 
 // self is what this server tells the others.
-func (m *Member) self() api.Peer {
+func (m *ClusterNode) self() api.Peer {
 	https, nats := m.Addresses()
 	return api.Peer{Node: m.relay.node, HTTPS: https, NATS: nats,
-		Connected: m.NATS.Connections(), Version: m.cfg.Version, Gateway: m.cfg.Gateway.String(), Provider: m.cfg.Provider != ""}
+		Connected: m.NATS.Connections(), Version: m.cfg.Version, Gateway: m.cfg.Gateway.String(), Provider: m.cfg.HasProvider}
 }
 
-// addresses are where a host that joins finds the servers.
-func (s *Server) addresses(reg enrol.Registration) []string {
-	if s.member == nil {
-		_, nats := s.Addresses()
-		return nats
-	}
-	return s.member.peers.addresses(s.labelsOf(reg), time.Now()).NATS
+// NATSFor implements Topology.
+func (m *ClusterNode) NATSFor(host fleet.Labels) []string {
+	return m.peers.addresses(host, time.Now()).NATS
 }
 
-// JoinAt is where a host may join, as afloat-agent takes it: any server may be away by then.
-func (s *Server) JoinAt() string {
-	all := []string{s.URL()}
-	if s.member != nil {
-		for _, one := range s.member.peers.list(time.Now()) {
-			if one.site.All() && len(one.HTTPS) > 0 && !slices.Contains(all, one.HTTPS[0]) {
-				all = append(all, one.HTTPS[0])
-			}
+// JoinAt names all servers but gateways: any of them may be away by then.
+func (m *ClusterNode) JoinAt() string {
+	all := []string{m.URL()}
+	for _, one := range m.peers.list(time.Now()) {
+		if one.site.All() && len(one.HTTPS) > 0 && !slices.Contains(all, one.HTTPS[0]) {
+			all = append(all, one.HTTPS[0])
 		}
 	}
 	return strings.Join(all, ",")
 }
 
-// others are the servers that a host may turn to, nil for no change: also as long as this
-// server may not know of all.
-func (s *Server) others(host fleet.Labels) *wire.Servers {
-	if s.member == nil || time.Since(s.member.peers.since) < 2*gone {
+// Others returns nil as long as this server may not know of all.
+func (m *ClusterNode) Others(host fleet.Labels) *wire.Servers {
+	if time.Since(m.peers.since) < 2*gone {
 		return nil
 	}
-	return s.member.peers.addresses(host, time.Now())
+	return m.peers.addresses(host, time.Now())
 }
 
-// serversFor is others for a host that may know of servers that are no more.
-func (s *Server) serversFor(ctx context.Context, id fleet.HostID) *wire.Servers {
-	if s.member == nil {
-		_, nats := s.Addresses()
-		return &wire.Servers{HTTPS: []string{s.URL()}, NATS: nats}
+// ServersFor implements Topology.
+func (m *ClusterNode) ServersFor(host func() (fleet.Labels, error)) *wire.Servers {
+	if labels, err := host(); err == nil {
+		return m.Others(labels)
 	}
-	reg, err := s.store.Host(ctx, id)
-	if err != nil {
-		return nil
+	return nil
+}
+
+// HasProvider implements Topology.
+func (m *ClusterNode) HasProvider() bool {
+	return m.cfg.HasProvider || slices.ContainsFunc(m.peers.list(time.Now()), func(p peer) bool { return p.Provider })
+}
+
+// Describe implements Topology.
+func (m *ClusterNode) Describe(v *api.Status) {
+	v.Leader, v.Connected, v.Cluster = m.relay.node, 0, m.Trouble()
+	for _, one := range m.peers.list(time.Now()) {
+		if one.Away {
+			one.Connected = 0 // they count where they have gone
+		}
+		if !one.Away && one.Gateway == "" && !one.Provider && m.HasProvider() {
+			v.Cluster = cmp.Or(v.Cluster, "server "+one.Node+" lacks the --provider that another has: no machine is replaced while it leads")
+		}
+		v.Servers, v.Connected = append(v.Servers, one.Peer), v.Connected+one.Connected
 	}
-	return s.others(s.labelsOf(reg))
 }
 
 // processName tells this server from all others that run, also from one on a copy of its state
@@ -188,20 +193,4 @@ func nodeName(dir *os.Root) (string, error) {
 	}
 	name := strings.ToLower(rand.Text()[:12])
 	return name, enrol.WriteFile(dir, file, []byte(name+"\n"))
-}
-
-// OpenBundle opens a bundle for download, as the leader would.
-func (m *Member) OpenBundle(ctx context.Context, d bundle.Digest) (*os.File, error) {
-	if err := d.Validate(); err != nil {
-		return nil, refuse("", "cannot serve bundle: %v", err)
-	}
-	if state, _ := m.catalog.Load(d); state == store.BundlePresent {
-		return m.store.OpenBundle(ctx, d)
-	}
-	if err := m.store.Served(ctx, d); errors.Is(err, store.ErrConflict) {
-		return nil, refuse("", "bundle %s was withdrawn", d.Short())
-	} else if err != nil {
-		return nil, err
-	}
-	return m.store.OpenBundle(ctx, d)
 }

@@ -1,9 +1,10 @@
-package server
+package topology
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 
@@ -24,24 +25,20 @@ func (e *MovedError) Error() string { return e.Why }
 
 // dropForeign puts aside what a server of a cluster has kept under other keys: its package started
 // it once, before it was given those of the cluster.
-func (f *front) dropForeign() error {
-	if f.cfg.Cluster == nil || !f.dir.Has(statedir.OwnStore) {
+func (m *ClusterNode) dropForeign() error {
+	if !m.Dir.Has(statedir.OwnStore) {
 		return nil
 	}
-	claims, err := f.dir.Identity.Claims(nil)
-	if err != nil || f.dir.Has(statedir.OwnStore+"/"+claims.Storage) || f.dir.Has(statedir.OwnStore+"/"+claims.Account) {
+	claims, err := m.Dir.Identity.Claims(nil)
+	if err != nil || m.Dir.Has(statedir.OwnStore+"/"+claims.Storage) || m.Dir.Has(statedir.OwnStore+"/"+claims.Account) {
 		return err
 	}
-	return errors.Join(f.dir.Root.RemoveAll(auditlog.HeadFile), f.dir.Retire(context.Background()))
+	return errors.Join(m.Dir.Root.RemoveAll(auditlog.HeadFile), m.Dir.Retire(context.Background()))
 }
 
-// placed refuses to begin anew where there is a store elsewhere: hosts would be strangers.
-func (f *front) placed() error {
-	moved, kept := f.dir.Has(statedir.MovedName), f.dir.Has(statedir.OwnStore)
-	switch {
-	case moved && f.cfg.Cluster == nil:
-		return &MovedError{"what this server kept was moved to a cluster", "give the same --nats; afloat cluster move --back brings it back here"}
-	case !moved && kept && f.cfg.Cluster != nil:
+// placed refuses to join a cluster with a store of its own: hosts would be strangers.
+func (m *ClusterNode) placed() error {
+	if !m.Dir.Has(statedir.MovedName) && m.Dir.Has(statedir.OwnStore) {
 		return &MovedError{"this server has kept everything in its state directory until now", "bring it to the cluster first: afloat cluster move; or, to add it to a fleet that is there, copy identity.json from one of that fleet's servers"}
 	}
 	return nil
@@ -49,24 +46,24 @@ func (f *front) placed() error {
 
 // Move copies everything durable from the state directory to the cluster, or back, while no
 // server runs.
-func Move(ctx context.Context, cfg Config, back bool, each func(stream string, entries uint64)) (err error) {
-	f := &front{cfg: cfg, log: cfg.Log}
-	if _, err := os.Stat(filepath.Join(cfg.Dir, "identity.json")); err != nil { // before anything is changed there
-		return &MovedError{fmt.Sprintf("there is nothing to move: %s is no server's state directory: %v", cfg.Dir, err), "name it with --state"}
+func Move(ctx context.Context, dir string, to *store.Cluster, log *slog.Logger, back bool, each func(stream string, entries uint64)) (err error) {
+	m := &move{log: log, each: each}
+	if _, err := os.Stat(filepath.Join(dir, "identity.json")); err != nil { // before anything is changed there
+		return &MovedError{fmt.Sprintf("there is nothing to move: %s is no server's state directory: %v", dir, err), "name it with --state"}
 	}
-	if f.dir, err = statedir.Open(cfg.Dir); err != nil {
+	if m.Dir, err = statedir.Open(dir); err != nil {
 		return fmt.Errorf("move the store: %w", err)
 	}
-	defer func() { f.dir.Close(); err = errors.Join(err, statedir.GiveBack(cfg.Dir)) }()
-	if f.dir.Identity, err = enrol.Load(f.dir.Root); err != nil {
+	defer func() { m.Dir.Close(); err = errors.Join(err, statedir.GiveBack(dir)) }()
+	if m.Dir.Identity, err = enrol.Load(m.Dir.Root); err != nil {
 		return fmt.Errorf("move the store: %w", err)
 	}
-	cluster, err := cfg.Cluster.Dial("move", cfg.Log)
+	cluster, err := to.Dial("move", log)
 	if err != nil {
 		return fmt.Errorf("move the store: %w", err)
 	}
 	defer cluster.Close()
-	m := &move{front: f, cluster: cluster, each: each, shared: store.Options{Shared: true, Replicas: cfg.Cluster.Replicas, Bundles: f.dir.Bundles}}
+	m.cluster, m.shared = cluster, store.Options{Shared: true, Replicas: to.Replicas, Bundles: m.Dir.Bundles}
 	if m.there, err = store.Open(ctx, cluster, m.shared); err != nil {
 		return err
 	}
@@ -79,7 +76,8 @@ func Move(ctx context.Context, cfg Config, back bool, each func(stream string, e
 // move is one way between a state directory and a cluster. The file MovedName says which of both
 // has the store, and changes only when the copy is whole: a move that was cut off can be repeated.
 type move struct {
-	*front
+	Dir     *statedir.Dir
+	log     *slog.Logger
 	cluster *nats.Conn
 	there   *store.Store
 	shared  store.Options
@@ -89,12 +87,12 @@ type move struct {
 // out brings the store to the cluster. What was here stays under another name.
 func (m *move) out(ctx context.Context) error {
 	switch {
-	case m.dir.Has(statedir.MovedName):
+	case m.Dir.Has(statedir.MovedName):
 		return &MovedError{"what this server kept was moved already", "start it with --nats"}
-	case !m.dir.Has(statedir.OwnStore):
+	case !m.Dir.Has(statedir.OwnStore):
 		return &MovedError{"there is nothing to move: no server has kept anything in this state directory", "start the server with --nats"}
 	}
-	return inOrder(ctx, m.there.Vacate, m.copyOut, m.shareRest, m.dir.MarkMoved, m.claim, m.dir.Retire)
+	return inOrder(ctx, m.there.Vacate, m.copyOut, m.shareRest, m.Dir.MarkMoved, m.claim, m.Dir.Retire)
 }
 
 func inOrder(ctx context.Context, steps ...func(context.Context) error) error {
@@ -107,7 +105,7 @@ func inOrder(ctx context.Context, steps ...func(context.Context) error) error {
 }
 
 func (m *move) copyOut(ctx context.Context) error {
-	return m.dir.WithStore(m.log, func(own *nats.Conn) error {
+	return m.Dir.WithStore(m.log, func(own *nats.Conn) error {
 		if err := store.Disown(ctx, own); err != nil {
 			return err
 		}
@@ -127,35 +125,35 @@ func (m *move) shareRest(ctx context.Context) (err error) {
 
 // carryBrake has both sides know whether everything is stopped.
 func (m *move) carryBrake(ctx context.Context) error {
-	if err := (&estop.Pending{Dir: m.dir.Root}).HandOver(ctx, m.there); err != nil {
+	if err := (&estop.Pending{Dir: m.Dir.Root}).HandOver(ctx, m.there); err != nil {
 		return err
 	}
-	b, err := estop.OpenShared(ctx, m.dir.Root, m.there)
+	b, err := estop.OpenShared(ctx, m.Dir.Root, m.there)
 	if err != nil {
 		return err
 	}
 	return b.SaveHere()
 }
 
-func (m *move) claim(ctx context.Context) error { return m.there.Claim(ctx, m.dir.Identity.Name()) }
+func (m *move) claim(ctx context.Context) error { return m.there.Claim(ctx, m.Dir.Identity.Name()) }
 
 // back brings the store from the cluster. No server can lead there afterwards.
 func (m *move) back(ctx context.Context) error {
-	node, err1 := nodeName(m.dir.Root)
+	node, err1 := nodeName(m.Dir.Root)
 	owner, abandoned, err2 := m.there.Owner(ctx)
 	switch err := errors.Join(err1, err2); {
 	case err != nil:
 		return err
-	case m.dir.Has(statedir.OwnStore) && !m.dir.Has(statedir.MovedName):
+	case m.Dir.Has(statedir.OwnStore) && !m.Dir.Has(statedir.MovedName):
 		return &MovedError{"this server has a store of its own", "start it without --nats"}
 	case owner == "":
 		return &MovedError{"no server has kept anything on this cluster", "give the --nats and --nats-creds of the servers"}
-	case !abandoned || owner != node || !m.dir.Has(statedir.OwnStore): // else all but the last step was done before
+	case !abandoned || owner != node || !m.Dir.Has(statedir.OwnStore): // else all but the last step was done before
 		if err := m.takeOver(ctx, node); err != nil {
 			return err
 		}
 	}
-	return m.dir.Root.Remove(statedir.MovedName)
+	return m.Dir.Root.Remove(statedir.MovedName)
 }
 
 // takeOver copies the store under the lease, so that no server writes meanwhile.
@@ -163,7 +161,7 @@ func (m *move) takeOver(ctx context.Context, node string) error {
 	if err := m.claim(ctx); err != nil {
 		return err
 	}
-	name, err := processName(m.dir.Root)
+	name, err := processName(m.Dir.Root)
 	if err != nil {
 		return err
 	}
@@ -175,9 +173,9 @@ func (m *move) takeOver(ctx context.Context, node string) error {
 		return err
 	}
 	return keeping(ctx, lease, func(ctx context.Context) error {
-		return inOrder(ctx, m.dir.MarkMoved, m.there.FetchBundles, m.carryBrake, m.dir.Retire, m.copyBack, lease.Check,
+		return inOrder(ctx, m.Dir.MarkMoved, m.there.FetchBundles, m.carryBrake, m.Dir.Retire, m.copyBack, lease.Check,
 			func(ctx context.Context) error { return m.there.Abandon(ctx, node) })
 	})
 }
 
-func (m *move) copyBack(ctx context.Context) error { return m.dir.Fill(ctx, m.cluster, m.log, m.each) }
+func (m *move) copyBack(ctx context.Context) error { return m.Dir.Fill(ctx, m.cluster, m.log, m.each) }

@@ -1,4 +1,4 @@
-package server
+package topology
 
 import (
 	"math/rand/v2"
@@ -9,15 +9,15 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
-// crowded says whether a host is to leave the server by which it has asked for another of its
+// Crowded says whether a host is to leave the server by which it has asked for another of its
 // servers. After an upgrade, or when one is added, they would else all stay where they are.
-func (s *Server) crowded(reply string, its *wire.Servers) bool {
-	if s.member == nil || its == nil {
+func (m *ClusterNode) Crowded(reply string, its *wire.Servers) bool {
+	if its == nil {
 		return false
 	}
 	via, _, _ := strings.Cut(strings.TrimPrefix(reply, backPrefix), ".")
 	here, all := 0, []int{}
-	for _, one := range s.member.peers.list(time.Now()) {
+	for _, one := range m.peers.list(time.Now()) {
 		if one.Away || len(one.NATS) == 0 || !slices.Contains(its.NATS, one.NATS[0]) {
 			continue
 		}

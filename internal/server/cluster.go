@@ -1,0 +1,60 @@
+package server
+
+import (
+	"context"
+	"maps"
+
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server/edge"
+	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/store"
+	"github.com/afloat-project/afloat/internal/server/topology"
+)
+
+func (cfg Config) topology() topology.Config {
+	return topology.Config{Dir: cfg.Dir, Version: cfg.Version, Cluster: cfg.Cluster, Gateway: cfg.Gateway, Shard: cfg.Shard, LeaveShards: cfg.LeaveShards,
+		HasProvider: cfg.Provider != "",
+		Config:      edge.Config{NATSListen: cfg.NATSListen, Advertise: cfg.Advertise, Public: cfg.Public, Log: cfg.Log, Strangers: cfg.strangers}}
+}
+
+// JoinCluster connects a node to cfg.Cluster. Run it with Leaders.
+func JoinCluster(ctx context.Context, cfg Config) (*topology.ClusterNode, error) {
+	return topology.JoinCluster(ctx, cfg.topology())
+}
+
+// Leaders makes a Server each time that the node takes the lease, and passes it to lead, which calls its Run.
+func Leaders(cfg Config, node *topology.ClusterNode, lead func(context.Context, *Server) error) func() topology.Leader {
+	return func() topology.Leader {
+		s := newServer(cfg, node)
+		return topology.Leader{Restore: s.restore, Run: func(ctx context.Context) error { return lead(ctx, s) }, Close: s.Close}
+	}
+}
+
+// reconciler reloads a host or bundle by storing it unchanged.
+func (s *Server) reconciler() topology.Reconciler {
+	return topology.Reconciler{
+		DropKnown: func(ctx context.Context, hosts map[fleet.HostID]enrol.Registration, bundles map[bundle.Digest]store.BundleState) error {
+			return tell(ctx, s, func(o *owner) { o.dropKnown(hosts, bundles) })
+		},
+		ReloadHost: func(ctx context.Context, id fleet.HostID) error {
+			return s.changeHost(ctx, id, func(*enrol.Registration) {})
+		},
+		ReloadBundle: func(ctx context.Context, d bundle.Digest) error {
+			_, err := s.changeBundle(ctx, d, func(*store.CatalogEntry) {})
+			return err
+		},
+	}
+}
+
+// dropKnown leaves what the owner knows otherwise, or not at all.
+func (o *owner) dropKnown(hosts map[fleet.HostID]enrol.Registration, bundles map[bundle.Digest]store.BundleState) {
+	maps.DeleteFunc(hosts, func(id fleet.HostID, r enrol.Registration) bool {
+		h := o.hosts[id]
+		return h != nil && h.reg.Mode == r.Mode && maps.Equal(h.reg.Labels, r.Labels) && h.reg.Revoked.Equal(r.Revoked) && h.reg.Locked.Equal(r.Locked)
+	})
+	maps.DeleteFunc(bundles, func(d bundle.Digest, state store.BundleState) bool { return o.catalog[d].State == state })
+}
+
+// JoinAt returns where a host may join, as afloat-agent takes it.
+func (s *Server) JoinAt() string { return s.topology.JoinAt() }
