@@ -14,6 +14,7 @@ const (
 
 // CreateKeyRequest creates an API key, which authenticates requests over HTTPS.
 type CreateKeyRequest struct {
+	// Name identifies the key in lists and in the audit log.
 	Name string `json:"name"`
 	Role Role   `json:"role"`
 	// Person is the key's owner. The default is the caller.
@@ -26,9 +27,11 @@ type CreateKeyRequest struct {
 
 // CreatedKey is a new API key.
 type CreatedKey struct {
+	// ID identifies the key.
 	ID string `json:"id"`
 	// Key is the secret. It is returned only once.
-	Key     string    `json:"key"`
+	Key string `json:"key"`
+	// Expires is when the key stops working.
 	Expires time.Time `json:"expires"`
 	// Server is the URL at which to use the key.
 	Server string `json:"server"`
@@ -46,12 +49,15 @@ const (
 
 // Key describes an API key without its secret.
 type Key struct {
-	ID   string `json:"id"`
+	// ID identifies the key.
+	ID string `json:"id"`
+	// Name is the name given at creation.
 	Name string `json:"name"`
 	Role Role   `json:"role"`
 	// Select limits the hosts on which the key may act. Empty means all hosts.
-	Select  string    `json:"select,omitempty"`
-	State   KeyState  `json:"state"`
+	Select string   `json:"select,omitempty"`
+	State  KeyState `json:"state"`
+	// Expires is when the key stops working.
 	Expires time.Time `json:"expires"`
 	// By identifies the key's creator.
 	By string `json:"by,omitempty"`
@@ -59,7 +65,9 @@ type Key struct {
 
 // SignInLink is a single-use link that signs a browser in to the web UI.
 type SignInLink struct {
-	URL     string    `json:"url"`
+	// URL is the link to open in a browser.
+	URL string `json:"url"`
+	// Expires is when the link stops working.
 	Expires time.Time `json:"expires"`
 }
 
@@ -79,9 +87,11 @@ type CreateTokenRequest struct {
 
 // CreatedToken is a new join token.
 type CreatedToken struct {
+	// ID identifies the token.
 	ID string `json:"id"`
 	// Token is the secret. It is returned only once.
-	Token   string    `json:"token"`
+	Token string `json:"token"`
+	// Expires is when the token stops working.
 	Expires time.Time `json:"expires"`
 	// Server is the URL to pass to afloat-agent join.
 	Server string `json:"server"`
@@ -102,14 +112,20 @@ const (
 
 // Token describes a join token without its secret. See [CreateTokenRequest] for its settings.
 type Token struct {
-	ID      string            `json:"id"`
-	State   TokenState        `json:"state"`
-	Created time.Time         `json:"created"`
-	Expires time.Time         `json:"expires"`
-	Uses    int               `json:"uses"`
-	Mode    Mode              `json:"mode"`
-	Labels  map[string]string `json:"labels,omitempty"`
-	Claims  []string          `json:"claims,omitempty"`
+	// ID identifies the token.
+	ID    string     `json:"id"`
+	State TokenState `json:"state"`
+	// Created is when the token was created.
+	Created time.Time `json:"created"`
+	// Expires is when the token stops working.
+	Expires time.Time `json:"expires"`
+	// Uses is the number of hosts that may join in total.
+	Uses int  `json:"uses"`
+	Mode Mode `json:"mode"`
+	// Labels are assigned to each host that joins.
+	Labels map[string]string `json:"labels,omitempty"`
+	// Claims are the label keys whose values a host may choose when it joins.
+	Claims []string `json:"claims,omitempty"`
 	// By identifies the token's creator.
 	By string `json:"by"`
 	// Hosts are the IDs of the hosts that joined with the token.

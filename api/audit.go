@@ -12,6 +12,7 @@ type AuditHead struct {
 
 // AuditPage is a run of consecutive audit records. It is empty at the end of the log.
 type AuditPage struct {
+	// Records are in ascending order.
 	Records []AuditRecord `json:"records"`
 }
 
@@ -25,10 +26,12 @@ type AuditRecord struct {
 	// What names the operation as noun.verb, such as "rollout.start".
 	What string `json:"what"`
 	// Target identifies the object of the operation.
-	Target  string    `json:"target,omitempty"`
+	Target string `json:"target,omitempty"`
+	// When is the time of the operation.
 	When    time.Time `json:"when"`
 	Outcome Outcome   `json:"outcome"`
-	Reason  string    `json:"reason,omitempty"`
+	// Reason is the operator's reason, details of the operation, or why it did not succeed.
+	Reason string `json:"reason,omitempty"`
 	// Key deduplicates events that can be reported more than once.
 	Key string `json:"key,omitempty"`
 	// Hash is the SHA-256, in hex, of this record's JSON with an empty hash.

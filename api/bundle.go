@@ -36,15 +36,18 @@ type Bundle struct {
 	// Shards names the shards that a withdrawal has not reached. It is set only in the response to one.
 	Shards []string `json:"shards,omitempty"`
 
+	// Digest identifies the bundle.
 	Digest Digest      `json:"digest"`
 	State  BundleState `json:"state"`
 	// Size is the size of the file, in bytes.
 	Size int64 `json:"size"`
 	// Signer identifies the publisher's key, if the server knows it.
-	Signer string    `json:"signer,omitempty"`
-	Added  time.Time `json:"added"`
+	Signer string `json:"signer,omitempty"`
+	// Added is when the bundle entered the catalog.
+	Added time.Time `json:"added"`
 	// By identifies who added the bundle.
-	By        string    `json:"by"`
+	By string `json:"by"`
+	// Withdrawn is when the bundle was withdrawn, if it was.
 	Withdrawn time.Time `json:"withdrawn,omitzero"`
 	// Reason is text that explains State.
 	Reason   string   `json:"reason,omitempty"`
@@ -55,10 +58,12 @@ type Bundle struct {
 
 // WithdrawalList summarizes a publisher's signed list of withdrawals that the server accepted.
 type WithdrawalList struct {
+	// Publisher identifies the key that signed the list.
 	Publisher string `json:"publisher"`
 	// Counter increases with each version of the publisher's list.
 	Counter uint64 `json:"counter"`
-	Digest  Digest `json:"digest"`
+	// Digest identifies the list's file.
+	Digest Digest `json:"digest"`
 	// Withdrawn is the number of bundles in the catalog that the list withdrew.
 	Withdrawn int `json:"withdrawn"`
 }
@@ -95,16 +100,21 @@ type Manifest struct {
 	// SHA256 is the hash of the payload, in hex.
 	SHA256 string `json:"sha256"`
 	// Replace is set if the live patch atomically replaces all earlier ones.
-	Replace   bool              `json:"replace"`
+	Replace bool `json:"replace"`
+	// Functions lists the functions that the live patch replaces.
 	Functions []PatchedFunction `json:"functions"`
-	Callbacks []Callback        `json:"callbacks,omitempty"`
-	Modules   []PatchedModule   `json:"modules,omitempty"`
+	// Callbacks lists the live patch's callbacks.
+	Callbacks []Callback `json:"callbacks,omitempty"`
+	// Modules lists the kernel modules that the live patch changes.
+	Modules []PatchedModule `json:"modules,omitempty"`
 	// Detached is set if the builder has proven that the module can be unloaded safely.
 	Detached bool `json:"detached,omitempty"`
 	// Signatures are the kernel module signatures of the payload's copies.
-	Signatures [][]byte      `json:"signatures,omitempty"`
-	States     []SystemState `json:"states,omitempty"`
-	Waivers    []Waiver      `json:"waivers,omitempty"`
+	Signatures [][]byte `json:"signatures,omitempty"`
+	// States lists the system states that the live patch declares.
+	States []SystemState `json:"states,omitempty"`
+	// Waivers lists the builder's checks that the author overrode.
+	Waivers []Waiver `json:"waivers,omitempty"`
 	// KlpSymbols is the number of symbols that are resolved at load time.
 	KlpSymbols int `json:"klp_symbols"`
 	// Sources lists the diffs, the oldest first, including those of earlier live patches.
@@ -112,7 +122,8 @@ type Manifest struct {
 	// On is the bundle on which this one was built, if any.
 	On       Digest        `json:"on,omitempty"`
 	Evidence BuildEvidence `json:"evidence"`
-	Created  time.Time     `json:"created"`
+	// Created is when the bundle was built.
+	Created time.Time `json:"created"`
 	// Annexed is set if the file stores Detached and the ledger in an annex to the manifest.
 	Annexed bool `json:"annexed,omitempty"`
 }
@@ -121,16 +132,19 @@ type Manifest struct {
 type PatchedFunction struct {
 	// Object is "vmlinux" or the name of a module.
 	Object string `json:"object"`
-	Name   string `json:"name"`
+	// Name is the function's symbol.
+	Name string `json:"name"`
 	// Sympos distinguishes functions with the same name, as klp_func.old_sympos does.
 	Sympos int `json:"sympos"`
 }
 
 // Callback is a function that the kernel calls when a live patch is applied or reverted.
 type Callback struct {
+	// Object is "vmlinux" or the name of a module.
 	Object string `json:"object"`
 	// Kind is the member of struct klp_callbacks.
-	Kind     string `json:"kind"`
+	Kind string `json:"kind"`
+	// Function is the callback's symbol.
 	Function string `json:"function"`
 	// Source is the file and line that declare the callback.
 	Source string `json:"source,omitempty"`
@@ -138,21 +152,27 @@ type Callback struct {
 
 // PatchedModule is a kernel module that a live patch changes.
 type PatchedModule struct {
-	Name    string `json:"name"`
+	// Name is the module's name.
+	Name string `json:"name"`
+	// BuildID is the module's GNU build ID, in hex.
 	BuildID string `json:"build_id"`
 }
 
 // SystemState is a klp_state: a change beyond code, which any replacing live patch must support.
 type SystemState struct {
-	ID      uint64 `json:"id"`
+	// ID is klp_state.id.
+	ID uint64 `json:"id"`
+	// Version is klp_state.version.
 	Version uint32 `json:"version"`
 }
 
 // Waiver is the author's override of one of the builder's checks.
 type Waiver struct {
+	// Kind names the check.
 	Kind string `json:"kind"`
 	// Of names the symbol or file concerned.
-	Of     string `json:"of"`
+	Of string `json:"of"`
+	// Reason is the author's justification.
 	Reason string `json:"reason"`
 	// Source is the file and line that declare the waiver.
 	Source string `json:"source,omitempty"`
@@ -160,15 +180,19 @@ type Waiver struct {
 
 // Source is a diff from which a live patch was built.
 type Source struct {
-	Name   string `json:"name"`
+	// Name is the diff's file name.
+	Name string `json:"name"`
+	// SHA256 is the hash of the diff, in hex.
 	SHA256 string `json:"sha256"`
-	Diff   string `json:"diff"`
+	// Diff is the content of the diff.
+	Diff string `json:"diff"`
 }
 
 // BuildEvidence records how a bundle was built and tested.
 type BuildEvidence struct {
 	// Kit names the kernel's build kit, such as "debian:6.1.0-55-amd64".
-	Kit      string `json:"kit"`
+	Kit string `json:"kit"`
+	// Compiler is the compiler's name and version.
 	Compiler string `json:"compiler"`
 	// Objects lists the object files that were recompiled.
 	Objects []string `json:"objects"`
@@ -181,13 +205,15 @@ type BuildEvidence struct {
 	// NextBoot lists the changed functions that run only at boot, where the patch has no effect.
 	NextBoot []string `json:"next_boot,omitempty"`
 	// LoadMS is how long the module took to load in the boot test, in milliseconds.
-	LoadMS int64    `json:"load_ms,omitempty"`
-	Notes  []string `json:"notes,omitempty"`
+	LoadMS int64 `json:"load_ms,omitempty"`
+	// Notes are the builder's remarks, as text.
+	Notes []string `json:"notes,omitempty"`
 	// Ledger accounts for every difference that the diffs make. Old bundles have none.
 	Ledger []Difference `json:"ledger,omitempty"`
 	// LivePatching is text that describes the kernel's live patching configuration.
 	LivePatching string `json:"live_patching,omitempty"`
-	Risks        []Risk `json:"risks,omitempty"`
+	// Risks lists what can go wrong even if the live patch is correct.
+	Risks []Risk `json:"risks,omitempty"`
 }
 
 // Difference is a difference between the original and the patched object files.
@@ -196,10 +222,12 @@ type Difference struct {
 	Object string `json:"object"`
 	// Kind is "function", "variable", "section" or "file".
 	Kind string `json:"kind"`
+	// Name is the name of the function, variable or section.
 	Name string `json:"name,omitempty"`
 	// Fate is "replaced", "carried", "waived" or "left".
 	Fate string `json:"fate"`
-	Why  string `json:"why,omitempty"`
+	// Why is text that explains Fate.
+	Why string `json:"why,omitempty"`
 	// Diffs names the diffs that cause the difference, if the patch set has several.
 	Diffs []string `json:"diffs,omitempty"`
 }
@@ -223,5 +251,6 @@ type Risk struct {
 	Kind RiskKind `json:"kind"`
 	// Function is "object:name" if the risk concerns one function.
 	Function string `json:"function,omitempty"`
-	Why      string `json:"why"`
+	// Why is text that describes the risk.
+	Why string `json:"why"`
 }

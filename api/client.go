@@ -56,10 +56,11 @@ func (c *Client) Socket() string {
 
 // request is kept in memory so that it can be sent again.
 type request struct {
-	method, path string
+	method, path string // path is escaped
 	query        url.Values
 	contentType  string
 	body         []byte
+	nextCursor   *string // if set, receives the response's HeaderNextCursor
 }
 
 func get[T any](ctx context.Context, c *Client, path string, query url.Values) (T, error) {
@@ -67,11 +68,16 @@ func get[T any](ctx context.Context, c *Client, path string, query url.Values) (
 }
 
 func post[T, Body any](ctx context.Context, c *Client, path string, body Body) (T, error) {
+	return sendJSON[T](ctx, c, http.MethodPost, path, body)
+}
+
+func sendJSON[T, Body any](ctx context.Context, c *Client, method, path string, body Body) (T, error) {
 	req, err := jsonRequest(path, body)
 	if err != nil {
 		var zero T
 		return zero, c.wrap(err)
 	}
+	req.method = method
 	return call[T](ctx, c, req)
 }
 
@@ -123,6 +129,9 @@ func (c *Client) open(ctx context.Context, req request) (io.ReadCloser, error) {
 	}
 	resp, err := c.sendToLeader(ctx, req)
 	if err == nil && resp.StatusCode == http.StatusOK {
+		if req.nextCursor != nil {
+			*req.nextCursor = resp.Header.Get(HeaderNextCursor)
+		}
 		return resp.Body, nil
 	}
 	if err == nil {
@@ -171,8 +180,11 @@ func (c *Client) send(ctx context.Context, req request) (resp *http.Response, er
 }
 
 func (c *Client) sendTo(ctx context.Context, server url.URL, req request) (*http.Response, error) {
-	server.Path, server.RawQuery = req.path, req.query.Encode()
-	r, err := http.NewRequestWithContext(ctx, req.method, server.String(), bytes.NewReader(req.body))
+	target := server.String() + req.path
+	if len(req.query) > 0 {
+		target += "?" + req.query.Encode()
+	}
+	r, err := http.NewRequestWithContext(ctx, req.method, target, bytes.NewReader(req.body))
 	if err != nil {
 		return nil, err
 	}

@@ -25,12 +25,14 @@ type CVEData struct {
 
 // Exposure records which hosts were exposed to a CVE, and until when.
 type Exposure struct {
+	// CVE is the CVE's ID.
 	CVE string `json:"cve"`
 	// Since is when the first rollout for the CVE started the record.
 	Since time.Time `json:"recorded_since"`
 	// Deadline is when the policy requires all hosts to be protected, if it does.
-	Deadline time.Time      `json:"deadline,omitzero"`
-	Hosts    []HostExposure `json:"hosts"`
+	Deadline time.Time `json:"deadline,omitzero"`
+	// Hosts has one entry for each selected host.
+	Hosts []HostExposure `json:"hosts"`
 }
 
 // Cover is what protects a host from a CVE.
@@ -46,7 +48,9 @@ const (
 
 // HostExposure is one host's exposure to a CVE.
 type HostExposure struct {
-	ID    string `json:"id"`
+	// ID is the host's ID.
+	ID string `json:"id"`
+	// Name is the host's name.
 	Name  string `json:"name"`
 	Cover Cover  `json:"cover"`
 	// Until is the end of the last exposure. It is absent while the host is exposed.
@@ -61,6 +65,7 @@ type HostExposure struct {
 
 // CoverPeriod is a cover that lasted from Since until the next period.
 type CoverPeriod struct {
-	Cover Cover     `json:"cover"`
+	Cover Cover `json:"cover"`
+	// Since is when the period began.
 	Since time.Time `json:"since"`
 }

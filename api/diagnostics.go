@@ -25,12 +25,15 @@ type Diagnostics struct {
 
 // Validity is the validity period of a certificate.
 type Validity struct {
-	From  time.Time `json:"from"`
+	// From is the start of the period.
+	From time.Time `json:"from"`
+	// Until is the end of the period.
 	Until time.Time `json:"until"`
 }
 
 // Disk describes the file system that holds the state directory.
 type Disk struct {
+	// Dir is the path of the state directory.
 	Dir string `json:"dir"`
 	// Lost names the event that would erase the files. It is empty for persistent storage.
 	Lost string `json:"lost,omitempty"`
@@ -50,6 +53,7 @@ type Disk struct {
 
 // Memory describes the memory of the server's process, in bytes.
 type Memory struct {
+	// Used is what the server uses.
 	Used uint64 `json:"used"`
 	// Left is what remains before the kernel kills a process.
 	Left uint64 `json:"left"`

@@ -16,9 +16,11 @@ type Evidence struct {
 
 // CrashEvent is a crash or an unexpected reboot of a host that had a rollout's target.
 type CrashEvent struct {
+	// At is the time of the event.
 	At time.Time `json:"at"`
 	// Host is the host's ID.
-	Host string    `json:"host"`
+	Host string `json:"host"`
+	// Name is the host's name.
 	Name string    `json:"name"`
 	Kind CrashKind `json:"kind"`
 	// After is how long the host had had the target, in nanoseconds.
@@ -27,7 +29,8 @@ type CrashEvent struct {
 	Passed bool `json:"passed,omitempty"`
 	// Signature is a hash of the top stack frames.
 	Signature string `json:"signature,omitempty"`
-	Text      string `json:"text,omitempty"`
+	// Text is the first lines of the evidence.
+	Text string `json:"text,omitempty"`
 }
 
 // VerdictLevel is the gate's conclusion.
@@ -56,7 +59,8 @@ type Finding struct {
 	// Rule is the name of the stop rule.
 	Rule  string       `json:"rule"`
 	Level VerdictLevel `json:"level"`
-	Text  string       `json:"text"`
+	// Text describes what the rule found.
+	Text string `json:"text"`
 }
 
 // Thresholds are the limits at which the gate's verdict changes.

@@ -26,13 +26,16 @@ const (
 
 // Host is an enrolled host.
 type Host struct {
-	ID   string `json:"id"`
+	// ID is assigned when the host joins, and never changes.
+	ID string `json:"id"`
+	// Name is chosen by the host when it joins. It need not be unique.
 	Name string `json:"name"`
 	// Labels are assigned by the join token or an administrator. Selectors match these,
 	// not the labels in the report.
 	Labels map[string]string `json:"labels"`
 	// Mode is the mode that the server allows. The report has the effective mode.
-	Mode   Mode      `json:"mode"`
+	Mode Mode `json:"mode"`
+	// Joined is when the host enrolled.
 	Joined time.Time `json:"joined"`
 	// Seen is the time of the host's last message.
 	Seen time.Time `json:"seen,omitzero"`
@@ -148,7 +151,8 @@ type RevokeHostRequest struct {
 type RevokeHostResult struct {
 	// Token is the join token that was revoked, if any.
 	Token string `json:"token,omitempty"`
-	Host  string `json:"host"`
+	// Host is the host that the request named.
+	Host string `json:"host"`
 	// Also lists the other hosts that were revoked.
 	Also []string `json:"also,omitempty"`
 	// Left lists the hosts that joined with the same token and remain enrolled.
@@ -159,6 +163,7 @@ type RevokeHostResult struct {
 type RebootDebt struct {
 	// Host is the host's ID.
 	Host string `json:"id"`
+	// Name is the host's name.
 	Name string `json:"name"`
 	// Kernel is the release of the running kernel.
 	Kernel string `json:"kernel"`
@@ -187,7 +192,8 @@ type RebootDebt struct {
 // ActionDurations tells how long an action has taken on a class of hardware, from the host's
 // admission until it was back in service.
 type ActionDurations struct {
-	Action   Action `json:"action"`
+	Action Action `json:"action"`
+	// Hardware is the value of the hosts' hardware label.
 	Hardware string `json:"hardware,omitempty"`
 	// P90S is the 90th percentile, in seconds.
 	P90S float64 `json:"p90_s"`

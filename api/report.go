@@ -14,7 +14,8 @@ type Report struct {
 	// Seq increases with each report until the agent restarts.
 	Seq uint64 `json:"seq"`
 	// Agent is the agent's version.
-	Agent  string `json:"agent"`
+	Agent string `json:"agent"`
+	// Name is the name that the host claims.
 	Name   string `json:"name"`
 	Kernel Kernel `json:"kernel"`
 	// Boot is the kernel's boot ID.
@@ -122,9 +123,11 @@ const (
 // LivePatch is an entry of /sys/kernel/livepatch.
 type LivePatch struct {
 	// Name is the name of the kernel module.
-	Name       string `json:"name"`
-	Enabled    bool   `json:"enabled"`
-	Transition bool   `json:"transition"`
+	Name string `json:"name"`
+	// Enabled is set unless the live patch is disabled or being disabled.
+	Enabled bool `json:"enabled"`
+	// Transition is set while tasks are switching to or from the live patch.
+	Transition bool `json:"transition"`
 	// Bundle is empty for a live patch that afloat did not load.
 	Bundle Digest `json:"bundle,omitempty"`
 	// Proven is set once the patch has passed the health checks and run for 10 minutes.
@@ -174,6 +177,7 @@ type PendingUpdates struct {
 
 // BusyFunction is a kernel function with its share of CPU time.
 type BusyFunction struct {
+	// Function is the function's symbol.
 	Function string `json:"function,omitempty"`
 	// Share is in thousandths.
 	Share int `json:"share,omitempty"`
@@ -206,9 +210,12 @@ type Shield struct {
 
 // Refusal is a desired state or a bundle that an agent refused.
 type Refusal struct {
+	// ID stays the same when the refusal is reported again.
 	ID string `json:"id"`
 	// What is "desired" or "bundle".
-	What   string `json:"what"`
+	What string `json:"what"`
+	// Digest identifies the bundle concerned, if any.
 	Digest Digest `json:"digest,omitempty"`
+	// Reason is text that explains the refusal.
 	Reason string `json:"reason"`
 }

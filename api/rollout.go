@@ -97,7 +97,9 @@ const (
 
 // Rollout summarizes a rollout.
 type Rollout struct {
-	ID   string `json:"id"`
+	// ID is "r" followed by a number that increases with each rollout.
+	ID string `json:"id"`
+	// Name is the name in the policy. It need not be unique.
 	Name string `json:"name"`
 	// Target is the kind of change and its object, such as "live 2026-11-ext4".
 	Target string       `json:"target"`
@@ -115,7 +117,8 @@ type Rollout struct {
 	// Reason is text that explains State.
 	Reason string `json:"reason,omitempty"`
 	// By identifies who started the rollout.
-	By      string    `json:"by,omitempty"`
+	By string `json:"by,omitempty"`
+	// Started is when the rollout began.
 	Started time.Time `json:"started"`
 	// Hosts is the number of selected hosts.
 	Hosts int `json:"hosts"`
@@ -125,7 +128,8 @@ type Rollout struct {
 	Have int `json:"have"`
 	// Lacks groups the other hosts by the reason why they lack it.
 	Lacks []MissingHosts `json:"lacks,omitempty"`
-	Waves []Wave         `json:"waves"`
+	// Waves lists the waves in the order in which they run.
+	Waves []Wave `json:"waves"`
 	// Late describes evidence that arrived after the last wave and would have held the rollout.
 	Late string `json:"late,omitempty"`
 	// Fault is an internal error that keeps the server from evaluating the rollout.
@@ -188,7 +192,9 @@ type RolloutDetail struct {
 
 // RolloutHost is a host in a rollout.
 type RolloutHost struct {
-	ID   string `json:"id"`
+	// ID is the host's ID.
+	ID string `json:"id"`
+	// Name is the host's name.
 	Name string `json:"name"`
 	// Wave is empty until the host is assigned to a wave.
 	Wave  string    `json:"wave"`
@@ -214,6 +220,7 @@ const (
 
 // Wave is a wave of a rollout.
 type Wave struct {
+	// Name identifies the wave within its rollout.
 	Name  string    `json:"name"`
 	State WaveState `json:"state"`
 	// Hosts is the planned size of the wave.
@@ -230,6 +237,7 @@ type Wave struct {
 
 // MissingHosts are the hosts that lack a rollout's target for the same reason.
 type MissingHosts struct {
+	// Reason is text that says why the hosts lack the target.
 	Reason string `json:"reason"`
 	// N is the number of such hosts.
 	N int `json:"n"`
@@ -240,15 +248,19 @@ type MissingHosts struct {
 // Shortfall is a rollout whose waves are over although some hosts lack the target. The rollout
 // stays open for those hosts.
 type Shortfall struct {
+	// Rollout is the rollout's ID.
 	Rollout string `json:"rollout"`
-	Target  string `json:"target"`
+	// Target is the kind of change and its object.
+	Target string `json:"target"`
 	// Hosts is the number of hosts that lack the target.
-	Hosts  int    `json:"hosts"`
+	Hosts int `json:"hosts"`
+	// Reason is text that says how many hosts have the target, and why the others lack it.
 	Reason string `json:"reason"`
 }
 
 // RetiredPage is one page of archived rollouts, the newest first.
 type RetiredPage struct {
+	// Rollouts has up to 50 entries.
 	Rollouts []Rollout `json:"rollouts"`
 	// Next is the "before" parameter for the next page. It is zero on the last page.
 	Next uint64 `json:"next,omitempty"`

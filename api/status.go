@@ -4,6 +4,7 @@ import "time"
 
 // Status summarizes a server and its cluster.
 type Status struct {
+	// Version is the server's release.
 	Version string `json:"version"`
 	// Epoch increases each time a server becomes the leader.
 	Epoch uint64 `json:"epoch"`
@@ -39,9 +40,12 @@ type Status struct {
 
 // Shard is a part of a fleet that has its own leader.
 type Shard struct {
-	Name  string `json:"name"`
-	URL   string `json:"url"`
-	Hosts int    `json:"hosts"`
+	// Name identifies the shard.
+	Name string `json:"name"`
+	// URL is the address of the shard's leader.
+	URL string `json:"url"`
+	// Hosts is the number of hosts in the shard.
+	Hosts int `json:"hosts"`
 	// Own marks the shard that sent the response.
 	Own bool `json:"own,omitempty"`
 	// Trouble is the reason why rollouts cannot rely on the shard's data, if there is one.
@@ -50,12 +54,16 @@ type Shard struct {
 
 // Peer is a server of a cluster, as reported by that server.
 type Peer struct {
-	Node  string   `json:"node"`
+	// Node is the server's node name.
+	Node string `json:"node"`
+	// HTTPS lists the server's HTTPS URLs.
 	HTTPS []string `json:"https"`
-	NATS  []string `json:"nats"`
+	// NATS lists the server's NATS URLs.
+	NATS []string `json:"nats"`
 	// Connected is the number of hosts connected to it.
-	Connected int    `json:"connected"`
-	Version   string `json:"version"`
+	Connected int `json:"connected"`
+	// Version is the server's release.
+	Version string `json:"version"`
 	// Gateway is the selector of the hosts that a gateway serves. It is empty for a server that can lead.
 	Gateway string `json:"gateway,omitempty"`
 	// Away is set if the other servers have not seen it for several seconds.
@@ -78,6 +86,7 @@ type Overview struct {
 
 // Alert is a condition that requires an operator's attention.
 type Alert struct {
+	// Text describes the condition.
 	Text string `json:"text"`
 	// Do is a command that shows details or resolves the condition.
 	Do string `json:"do"`
@@ -91,13 +100,15 @@ type Alert struct {
 
 // FleetSummary counts the hosts by condition.
 type FleetSummary struct {
+	// Hosts is the number of enrolled hosts.
 	Hosts int `json:"hosts"`
 	// Silent is the number of offline hosts.
 	Silent int `json:"silent"`
 	// Observing is the number of hosts in observe mode.
 	Observing int `json:"observing"`
 	// Unheard names the first few offline hosts.
-	Unheard     []string          `json:"unheard,omitempty"`
+	Unheard []string `json:"unheard,omitempty"`
+	// Quarantined lists the first few quarantined hosts.
 	Quarantined []QuarantinedHost `json:"quarantined,omitempty"`
 	// Harmed is the number of hosts whose kernel has had an oops since it booted.
 	Harmed int `json:"harmed,omitempty"`
@@ -111,16 +122,20 @@ type FleetSummary struct {
 
 // QuarantinedHost is a host that rollouts skip because it has failed repeatedly.
 type QuarantinedHost struct {
+	// Name is the host's name.
 	Name string `json:"name"`
-	Why  string `json:"why"`
+	// Why is text that explains the quarantine.
+	Why string `json:"why"`
 	// Since is when the quarantine began.
 	Since time.Time `json:"since,omitzero"`
 }
 
 // HostCount is the number of hosts that share a value, such as a kernel release.
 type HostCount struct {
-	What  string `json:"what"`
-	Hosts int    `json:"hosts"`
+	// What is the value.
+	What string `json:"what"`
+	// Hosts is the number of hosts that have it.
+	Hosts int `json:"hosts"`
 }
 
 // StopRequest sets or lifts the emergency stop, during which no host starts a new action.
