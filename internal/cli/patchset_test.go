@@ -2,11 +2,13 @@ package cli
 
 import (
 	"bytes"
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/afloat-project/afloat/internal/builder/kit"
 	"github.com/afloat-project/afloat/internal/builder/kit/kittest"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 )
@@ -67,6 +69,25 @@ output: out-%k.afloat
 	}
 	if !strings.Contains(said.String(), "no bundle for 1 of 3 kernels") || !strings.Contains(said.String(), "kernel add --from") {
 		t.Errorf("said %s", said.String())
+	}
+
+	out.Reset()
+	var kits []kit.Entry
+	code := afloat("kernel", "fetch", "debian:6.1.0-47-amd64", "-o", "json")
+	if err := json.Unmarshal(out.Bytes(), &kits); err != nil || code != 0 || len(kits) != 1 || kits[0].BuildID == "" {
+		t.Errorf("kernel fetch: exit code %d, %v: %s", code, err, &out)
+	}
+	out.Reset()
+	var built []struct {
+		Result, File string
+		Digest       bundle.Digest
+	}
+	code = afloat("build", "--patch-set", filepath.Join(dir, "set.yaml"), "--kernel", "debian:6.1.0-47-amd64", "--key", key, "--no-boot-test", "--format", "json")
+	if err := json.Unmarshal(out.Bytes(), &built); err != nil || code != 0 || len(built) != 1 || built[0].Result != "built" {
+		t.Fatalf("build: exit code %d, %v: %s", code, err, &out)
+	}
+	if file, err := os.ReadFile(built[0].File); err != nil || bundle.DigestOf(file) != built[0].Digest {
+		t.Errorf("%s does not have digest %s: %v", built[0].File, built[0].Digest, err)
 	}
 }
 

@@ -1,16 +1,15 @@
 package agentcmd
 
 import (
-	"encoding/json"
-
 	"github.com/spf13/cobra"
 
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/host/probe"
 )
 
 // busy is run by the agent itself, outside its sandbox: see probe.Host.Busy.
 func (c *commands) busy() *cobra.Command {
-	return &cobra.Command{
+	return output.AddFlags(&cobra.Command{
 		Use:    "busy",
 		Short:  "Sample the kernel for ten seconds and print its busiest functions as JSON",
 		Hidden: true,
@@ -20,7 +19,7 @@ func (c *commands) busy() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return json.NewEncoder(cmd.OutOrStdout()).Encode(busy)
+			return output.Stream(cmd, busy)
 		},
-	}
+	}, output.JSON, output.YAML)
 }

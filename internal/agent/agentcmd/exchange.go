@@ -2,11 +2,11 @@ package agentcmd
 
 import (
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/host/exchange"
 )
 
@@ -29,23 +29,36 @@ func (c *commands) exchange() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			var doc exchangeResult
+			var waited time.Duration
 			switch {
 			case finish:
-				return h.Finish()
+				doc.Result, err = "finished", h.Finish()
 			case len(args) != 1:
 				return errors.New("want the name of one build")
 			case check:
-				return h.Check(args[0])
+				doc, err = exchangeResult{Build: args[0], Result: "possible"}, h.Check(args[0])
+			default:
+				waited, err = h.Exchange(args[0])
+				doc = exchangeResult{args[0], "exchanged", waited.Seconds()}
 			}
-			waited, err := h.Exchange(args[0])
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s is in place; I/O waited for %s at most\n", args[0], waited.Round(time.Millisecond))
-			return err
+			if finish || check {
+				return output.Document(cmd, doc)
+			}
+			return output.Printf(cmd, doc, "%s is in place; I/O waited for %s at most\n", args[0], waited.Round(time.Millisecond))
 		},
 	}
 	cmd.Flags().BoolVar(&check, "check", false, "only say whether anything is in the way")
 	cmd.Flags().BoolVar(&finish, "finish", false, "end an exchange that was cut off")
-	return cmd
+	return output.AddFlags(cmd)
+}
+
+// exchangeResult is the document of exchange.
+type exchangeResult struct {
+	Build   string  `json:"build,omitempty"`
+	Result  string  `json:"result"`
+	WaitedS float64 `json:"waited_s,omitempty"`
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/host/boot"
 )
 
@@ -28,6 +29,13 @@ const (
 	unitDir    = "/etc/systemd/system"
 	packageDir = "/usr/lib/systemd/system" // where the agent's package has its unit
 )
+
+// installedUnit is the document of install.
+type installedUnit struct {
+	Unit    string `json:"unit"`
+	Enabled bool   `json:"enabled"` // by this command, so false with --print
+	Content string `json:"content"`
+}
 
 func (c *commands) install() *cobra.Command {
 	var show, reboots bool
@@ -48,23 +56,25 @@ func (c *commands) install() *cobra.Command {
 				return err
 			}
 			if show {
-				_, err := io.WriteString(cmd.OutOrStdout(), unit)
-				return err
+				return output.Printf(cmd, installedUnit{unitName, false, unit}, "%s", unit)
 			}
 			if reboots {
 				if err := boot.LoaderOf("/", boot.Here).SetUp(cmd.Context()); err != nil {
 					return err
 				}
-				if _, err := fmt.Fprintln(cmd.OutOrStdout(), "the server may have this host boot another kernel: the boot loader tries that once, and keeps the present one as its default"); err != nil {
+				if _, err := fmt.Fprintln(output.Messages(cmd), "the server may have this host boot another kernel: the boot loader tries that once, and keeps the present one as its default"); err != nil {
 					return err
 				}
 			}
-			return enable(cmd.Context(), cmd.OutOrStdout(), unit, unitDir, packageDir)
+			if err := enable(cmd.Context(), output.Messages(cmd), unit, unitDir, packageDir); err != nil {
+				return err
+			}
+			return output.Document(cmd, installedUnit{unitName, true, unit})
 		},
 	}
 	cmd.Flags().BoolVar(&show, "print", false, "print the unit and change nothing")
 	cmd.Flags().BoolVar(&reboots, "reboots", false, "also set up the boot loader so that the server may have this host boot another kernel, and come back by itself")
-	return cmd
+	return output.AddFlags(cmd)
 }
 
 // plainPath has nothing in it that systemd would read as more than a path.

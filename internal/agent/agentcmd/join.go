@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
@@ -48,8 +49,8 @@ func (c *commands) join() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			out := cmd.OutOrStdout()
-			if _, err := fmt.Fprintf(out, "joined %s as host %s (%s), ceiling %s\n", id.Server, id.Host, o.Settings.Name, ceiling); err != nil {
+			out, doc := output.Messages(cmd), joined{id.Server, id.Host, o.Settings.Name, ceiling}
+			if err := output.Printf(cmd, doc, "joined %s as host %s (%s), ceiling %s\n", id.Server, id.Host, o.Settings.Name, ceiling); err != nil {
 				return err
 			}
 			if c.packaged() {
@@ -69,5 +70,13 @@ func (c *commands) join() *cobra.Command {
 	for _, name := range []string{"server", "token"} {
 		_ = cmd.MarkFlagRequired(name) // fails only for a flag that is not there
 	}
-	return cmd
+	return output.AddFlags(cmd)
+}
+
+// joined is the document of join.
+type joined struct {
+	Server  string       `json:"server"`
+	Host    fleet.HostID `json:"host"`
+	Name    string       `json:"name"`
+	Ceiling string       `json:"ceiling"`
 }

@@ -2,7 +2,6 @@ package agentcmd
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
@@ -14,8 +13,16 @@ import (
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
+
+// localResult is the document of apply and revert.
+type localResult struct {
+	Phase  wire.Phase `json:"phase"`
+	Reason string     `json:"reason"`
+}
 
 func (c *commands) apply() *cobra.Command {
 	var path string
@@ -37,18 +44,17 @@ func (c *commands) apply() *cobra.Command {
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), limit)
 			defer cancel()
-			a, err := l.Apply(ctx, file, progress(cmd.OutOrStdout()))
+			a, err := l.Apply(ctx, file, progress(output.Messages(cmd)))
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", a.Phase, a.Reason)
-			return err
+			return output.Printf(cmd, localResult{a.Phase, a.Reason}, "%s: %s\n", a.Phase, a.Reason)
 		},
 	}
 	cmd.Flags().StringVar(&path, "bundle", "", "bundle file")
 	cmd.Flags().DurationVar(&limit, "timeout", 3*time.Minute, "give up waiting after this time")
 	_ = cmd.MarkFlagRequired("bundle")
-	return cmd
+	return output.AddFlags(cmd)
 }
 
 func (c *commands) revert() *cobra.Command {
@@ -66,19 +72,19 @@ func (c *commands) revert() *cobra.Command {
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), limit)
 			defer cancel()
-			if _, err := l.Revert(ctx, progress(cmd.OutOrStdout())); err != nil {
+			a, err := l.Revert(ctx, progress(output.Messages(cmd)))
+			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintln(cmd.OutOrStdout(), "no live patch of afloat's is loaded")
-			return err
+			return output.Printf(cmd, localResult{a.Phase, a.Reason}, "no live patch of afloat's is loaded\n")
 		},
 	}
 	cmd.Flags().DurationVar(&limit, "timeout", 3*time.Minute, "give up waiting after this time")
-	return cmd
+	return output.AddFlags(cmd)
 }
 
 func (c *commands) anew() *cobra.Command {
-	return &cobra.Command{
+	return output.AddFlags(&cobra.Command{
 		Use:   "reset-epoch",
 		Short: "Take the server's next order, whatever epoch and generation this host has accepted",
 		Long: "Take the server's next order, whatever epoch and generation this host has accepted. For a host that refuses\n" +
@@ -89,14 +95,13 @@ func (c *commands) anew() *cobra.Command {
 			if err := disk.BeginAnew(cmd.Context(), c.folder.State); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintln(cmd.OutOrStdout(), "the server's next order counts, whatever its epoch and generation")
-			return err
+			return output.Printf(cmd, output.Change{Kind: "epoch", Result: "reset"}, "the server's next order counts, whatever its epoch and generation\n")
 		},
-	}
+	})
 }
 
 func (c *commands) withdrawals() *cobra.Command {
-	return &cobra.Command{
+	return output.AddFlags(&cobra.Command{
 		Use:   "withdrawals FILE",
 		Short: "Take a publisher's list of withdrawals by hand, without the server",
 		Long: "Take a publisher's list of withdrawals by hand, without the server, which hands it out as well. A list that is\n" +
@@ -115,18 +120,16 @@ func (c *commands) withdrawals() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			words := "this host heeds it now"
+			result, words := "accepted", "this host heeds it now"
 			if !newer {
-				words = "this host had it already"
+				result, words = "unchanged", "this host had it already"
 			}
-			_, err = fmt.Fprintln(cmd.OutOrStdout(), words)
-			return err
+			return output.Printf(cmd, output.Change{Kind: "withdrawals", Name: args[0], Result: result}, "%s\n", words)
 		},
-	}
+	})
 }
 
 func (c *commands) status() *cobra.Command {
-	var format string
 	cmd := &cobra.Command{
 		Use: "status", Short: "Say what this host is, from its journal and kernel alone", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -138,19 +141,10 @@ func (c *commands) status() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			switch format {
-			case "json", "yaml": // JSON is YAML too, and a YAML library would make this program a tenth larger
-				enc := json.NewEncoder(cmd.OutOrStdout())
-				enc.SetIndent("", "  ")
-				return enc.Encode(s)
-			case "table":
-				return printStatus(cmd.OutOrStdout(), s)
-			}
-			return fmt.Errorf("cannot print as %q: -o takes table, json or yaml", format)
+			return output.Print(cmd, s, func(w io.Writer) error { return printStatus(w, s) })
 		},
 	}
-	cmd.Flags().StringVarP(&format, "output", "o", "table", "output format: table, json or yaml")
-	return cmd
+	return output.AddFlags(cmd)
 }
 
 func printStatus(w io.Writer, s agent.Status) error {

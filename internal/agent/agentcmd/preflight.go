@@ -1,7 +1,6 @@
 package agentcmd
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -9,10 +8,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/internal/agent/executor"
+	"github.com/afloat-project/afloat/internal/base/output"
 )
 
 func (c *commands) preflight() *cobra.Command {
-	var format string
 	cmd := &cobra.Command{
 		Use:   "preflight",
 		Short: "Say what would keep this host from rebooting by order, and what would not survive it",
@@ -28,24 +27,14 @@ func (c *commands) preflight() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			switch format {
-			case "json", "yaml":
-				enc := json.NewEncoder(cmd.OutOrStdout())
-				enc.SetIndent("", "  ")
-				err = enc.Encode(p)
-			case "table":
-				err = printPreflight(cmd.OutOrStdout(), p)
-			default:
-				return fmt.Errorf("cannot print as %q: -o takes table, json or yaml", format)
-			}
+			err = output.Print(cmd, p, func(w io.Writer) error { return printPreflight(w, p) })
 			if err == nil && !p.Clear() {
 				err = errors.New("this host would not reboot by order now")
 			}
 			return err
 		},
 	}
-	cmd.Flags().StringVarP(&format, "output", "o", "table", "output format: table, json or yaml")
-	return cmd
+	return output.AddFlags(cmd)
 }
 
 func printPreflight(w io.Writer, p executor.Preflight) error {

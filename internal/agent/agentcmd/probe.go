@@ -1,16 +1,15 @@
 package agentcmd
 
 import (
-	"encoding/json"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/host/probe"
 )
 
 func (c *commands) probe() *cobra.Command {
-	var format string
 	var once bool
 	cmd := &cobra.Command{
 		Use:   "probe",
@@ -20,11 +19,8 @@ func (c *commands) probe() *cobra.Command {
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			results := probe.Battery(cmd.Context(), c.folder.Config, once)
-			if format == "json" {
-				return json.NewEncoder(cmd.OutOrStdout()).Encode(results)
-			}
-			if format != "table" {
-				return fmt.Errorf("cannot print as %q: -o takes table or json", format)
+			if output.Structured(cmd) {
+				return output.Stream(cmd, results) // its JSON has always been one line
 			}
 			failed := 0
 			for _, r := range results {
@@ -43,7 +39,6 @@ func (c *commands) probe() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().StringVarP(&format, "output", "o", "table", "output format: table or json")
 	cmd.Flags().BoolVar(&once, "once", false, "try each once, and do not measure how long it takes")
-	return cmd
+	return output.AddFlags(cmd)
 }

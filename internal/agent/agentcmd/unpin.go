@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/host/boot"
 )
 
@@ -24,13 +25,14 @@ func (c *commands) unpin() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("remove afloat's default kernel: %w", err)
 		}
+		doc := output.Change{Kind: "default-kernel", Result: "unchanged"}
 		message := "afloat has not set the default kernel."
 		if removed {
+			doc.Result = "removed"
 			release, _ := loader.Default() // only for the message
 			message = "Removed afloat's default kernel. The next boot starts " + cmp.Or(release, "the boot loader's own default") + "."
 		}
-		_, err = fmt.Fprintln(cmd.OutOrStdout(), message)
-		return err
+		return output.Printf(cmd, doc, "%s\n", message)
 	}
-	return cmd
+	return output.AddFlags(cmd)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/host/modprobe"
 	"github.com/afloat-project/afloat/internal/model/shield"
 )
@@ -29,8 +30,10 @@ func (c *commands) unshield() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("lift blocks: %w", err)
 		}
-		_, err = fmt.Fprintf(cmd.OutOrStdout(), "afloat blocks no module; lifted: %s\n", cmp.Or(strings.Join(lifted, ", "), "none"))
-		return err
+		doc := struct {
+			Lifted []string `json:"lifted"`
+		}{output.List(lifted)}
+		return output.Printf(cmd, doc, "afloat blocks no module; lifted: %s\n", cmp.Or(strings.Join(lifted, ", "), "none"))
 	}
-	return cmd
+	return output.AddFlags(cmd)
 }

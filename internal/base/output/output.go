@@ -30,15 +30,13 @@ type Format struct {
 	given bool
 }
 
-// Flag adds the formats table, json and yaml to cmd. See FlagOf.
-func Flag(cmd *cobra.Command) *Format { return FlagOf(cmd, Table, JSON, YAML) }
-
-// WideFlag is Flag with the format wide.
-func WideFlag(cmd *cobra.Command) *Format { return FlagOf(cmd, Table, Wide, JSON, YAML) }
-
-// FlagOf adds --format and -o, --output to cmd; the first format is the default. A command whose
-// -o names a file defines that flag first, and gets only --format.
-func FlagOf(cmd *cobra.Command, formats ...string) *Format {
+// AddFlags adds --format and -o, --output to cmd, and returns cmd. The formats are table, json and
+// yaml unless some are given; the first is the default. A command whose -o names a file defines
+// that flag first, and gets only --format.
+func AddFlags(cmd *cobra.Command, formats ...string) *cobra.Command {
+	if formats == nil {
+		formats = []string{Table, JSON, YAML}
+	}
 	f := &Format{name: formats[0], valid: formats, flag: "--format"}
 	usage := "output format: " + f.choices()
 	complete := cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp)
@@ -49,12 +47,25 @@ func FlagOf(cmd *cobra.Command, formats ...string) *Format {
 	}
 	cmd.Flags().Var(f, "format", usage)
 	_ = cmd.RegisterFlagCompletionFunc("format", complete)
-	return f
+	return cmd
 }
 
-// AddJSONFlag adds --json, which some commands had before -o json.
-func (f *Format) AddJSONFlag(cmd *cobra.Command, usage string) {
-	cmd.Flags().VarPF(jsonFlag{f}, "json", "", usage).NoOptDefVal = "true"
+// AddWideFlags is AddFlags with the format wide.
+func AddWideFlags(cmd *cobra.Command) *cobra.Command { return AddFlags(cmd, Table, Wide, JSON, YAML) }
+
+// Of returns the format of cmd, which is Table for a command without the flags.
+func Of(cmd *cobra.Command) *Format {
+	if flag := cmd.Flags().Lookup("format"); flag != nil {
+		if f, ok := flag.Value.(*Format); ok {
+			return f
+		}
+	}
+	return &Format{name: Table}
+}
+
+// AddJSONFlag adds --json, which some commands had before -o json. Call AddFlags first.
+func AddJSONFlag(cmd *cobra.Command, usage string) {
+	cmd.Flags().VarPF(jsonFlag{Of(cmd)}, "json", "", usage).NoOptDefVal = "true"
 }
 
 type jsonFlag struct{ format *Format }
@@ -111,54 +122,60 @@ func Hint(err error) string {
 // Given reports whether the command line names a format.
 func (f *Format) Given() bool { return f.given }
 
-// Structured reports whether the format is JSON or YAML.
-func (f *Format) Structured() bool { return f.name == JSON || f.name == YAML }
+// Structured reports whether the format of cmd is JSON or YAML.
+func Structured(cmd *cobra.Command) bool { return Of(cmd).name == JSON || Of(cmd).name == YAML }
 
 // Messages returns where cmd writes text for people. That is standard error in a structured
 // format, because standard output then holds only the document.
-func (f *Format) Messages(cmd *cobra.Command) io.Writer {
-	if f.Structured() {
+func Messages(cmd *cobra.Command) io.Writer {
+	if Structured(cmd) {
 		return cmd.ErrOrStderr()
 	}
 	return cmd.OutOrStdout()
 }
 
 // Document writes doc in a structured format, and nothing in any other.
-func (f *Format) Document(w io.Writer, doc any) error {
-	switch f.name {
+func Document(cmd *cobra.Command, doc any) error {
+	switch Of(cmd).name {
 	case JSON:
-		enc := json.NewEncoder(w)
+		enc := json.NewEncoder(cmd.OutOrStdout())
 		enc.SetIndent("", "  ")
 		return enc.Encode(doc)
 	case YAML:
-		return writeYAML(w, "", doc)
+		return writeYAML(cmd.OutOrStdout(), "", doc)
 	}
 	return nil
 }
 
 // Stream writes one of many documents: a line of JSON, or YAML after a "---" line.
-func (f *Format) Stream(w io.Writer, doc any) error {
-	if f.name == YAML {
-		return writeYAML(w, "---\n", doc)
+func Stream(cmd *cobra.Command, doc any) error {
+	if Of(cmd).name == YAML {
+		return writeYAML(cmd.OutOrStdout(), "---\n", doc)
 	}
-	return json.NewEncoder(w).Encode(doc)
+	return json.NewEncoder(cmd.OutOrStdout()).Encode(doc)
 }
 
 // Print writes doc in a structured format, and calls text in any other.
-func (f *Format) Print(w io.Writer, doc any, text func(io.Writer) error) error {
-	if f.Structured() {
-		return f.Document(w, doc)
+func Print(cmd *cobra.Command, doc any, text func(io.Writer) error) error {
+	if Structured(cmd) {
+		return Document(cmd, doc)
 	}
-	return text(w)
+	return text(cmd.OutOrStdout())
 }
 
 // Printf is Print for a result whose text is one formatted string.
-func (f *Format) Printf(w io.Writer, doc any, text string, args ...any) error {
-	if f.Structured() {
-		return f.Document(w, doc)
-	}
-	_, err := fmt.Fprintf(w, text, args...)
-	return err
+func Printf(cmd *cobra.Command, doc any, text string, args ...any) error {
+	return Print(cmd, doc, func(w io.Writer) error {
+		_, err := fmt.Fprintf(w, text, args...)
+		return err
+	})
+}
+
+// Change is the document of a command that changes one thing and has nothing more to report.
+type Change struct {
+	Kind   string `json:"kind"`           // such as token
+	Name   string `json:"name,omitempty"` // as the command line gave it
+	Result string `json:"result"`         // such as revoked
 }
 
 // List returns items, or an empty slice for nil, so that a document has [] instead of null.

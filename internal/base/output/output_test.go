@@ -112,11 +112,11 @@ func TestFlags(t *testing.T) {
 		if c.fileOutput {
 			cmd.Flags().StringP("output", "o", "", "")
 		}
-		format := Flag(cmd)
-		format.AddJSONFlag(cmd, "")
+		AddJSONFlag(AddFlags(cmd), "")
 		var out bytes.Buffer
-		cmd.RunE = func(*cobra.Command, []string) error { return format.Printf(&out, []int{1}, "text") }
+		cmd.RunE = func(*cobra.Command, []string) error { return Printf(cmd, []int{1}, "text") }
 		cmd.SetArgs(strings.Fields(c.args))
+		cmd.SetOut(&out)
 		cmd.SetErr(io.Discard)
 		if err := cmd.Execute(); out.String() != c.want || Hint(err) != c.hint {
 			t.Errorf("%s: printed %q with hint %q (%v), want %q and %q", c.args, &out, Hint(err), err, c.want, c.hint)
@@ -127,8 +127,10 @@ func TestFlags(t *testing.T) {
 func TestStream(t *testing.T) {
 	for name, want := range map[string]string{JSON: "{\"took\":0}\n{\"took\":1}\n", YAML: "---\ntook: 0\n---\ntook: 1\n"} {
 		var out bytes.Buffer
+		cmd := AddFlags(&cobra.Command{}, name)
+		cmd.SetOut(&out)
 		for took := range time.Duration(2) {
-			if err := (&Format{name: name}).Stream(&out, inner{took}); err != nil {
+			if err := Stream(cmd, inner{took}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -59,13 +59,12 @@ type report struct {
 // Command returns the version command, in the given group of its parent's help.
 func Command(group string, p Protocols) *cobra.Command {
 	cmd := &cobra.Command{Use: "version", Short: "Print the version", GroupID: group, Args: cobra.NoArgs}
-	format := output.Flag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		r := report{String(), p, commit, runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH}
 		if info, ok := debug.ReadBuildInfo(); ok && r.Commit == "" {
 			r.Commit = commitOf(info)
 		}
-		return format.Printf(cmd.OutOrStdout(), r, "%s %s (wire %d)\nprotocol %d\n", cmd.Root().Name(), r.Version, p.Wire, p.Current)
+		return output.Printf(cmd, r, "%s %s (wire %d)\nprotocol %d\n", cmd.Root().Name(), r.Version, p.Wire, p.Current)
 	}
-	return cmd
+	return output.AddFlags(cmd)
 }

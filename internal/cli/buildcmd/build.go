@@ -19,6 +19,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/builder/build"
 	"github.com/afloat-project/afloat/internal/builder/elfdiff"
 	"github.com/afloat-project/afloat/internal/builder/kbuild"
@@ -102,7 +103,7 @@ source does not compile.`,
 		},
 	}
 	f.bind(cmd.Flags())
-	return cmd
+	return output.AddFlags(cmd)
 }
 
 func (f *buildFlags) bind(flags *pflag.FlagSet) {
@@ -182,8 +183,8 @@ func runBuild(cmd *cobra.Command, f buildFlags, files []string) error {
 		return j.runMany(cmd, targets)
 	}
 	o := j.build(cmd, targets[0], "")
-	if o.err != nil {
-		return o.err
+	if o.err != nil || output.Structured(cmd) {
+		return cmp.Or(output.Document(cmd, buildResults(o)), o.err)
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "%s: %s for %s, %s, %d bytes, %s\n",
 		o.out, o.manifest.Name, o.manifest.Kernel, cmdutil.Counted(len(o.manifest.Functions), "function"), len(o.file), bundle.DigestOf(o.file))

@@ -81,10 +81,37 @@ func (j buildJob) runMany(cmd *cobra.Command, targets []kernelTarget) error {
 			cmdutil.Report(errOut, fmt.Errorf("%s: %w", o.kernel, o.err))
 		}
 	}
-	if err := outcomeTable(outcomes).Write(cmd.OutOrStdout()); err != nil {
+	if err := cmdutil.Write(cmd, buildResults(outcomes...), outcomeTable(outcomes)); err != nil {
 		return err
 	}
 	return worst(outcomes)
+}
+
+// buildResult is one entry in the document of build, which is a list for any number of kernels.
+type buildResult struct {
+	Kernel   string           `json:"kernel"`
+	Result   string           `json:"result"`
+	ExitCode int              `json:"exit_code"`
+	Seconds  float64          `json:"seconds"`
+	Error    string           `json:"error,omitempty"`
+	File     string           `json:"file,omitempty"`
+	Digest   bundle.Digest    `json:"digest,omitempty"`
+	Bytes    int              `json:"bytes,omitempty"`
+	Manifest *bundle.Manifest `json:"manifest,omitempty"`
+}
+
+func buildResults(outcomes ...outcome) (results []buildResult) {
+	for _, o := range outcomes {
+		r := buildResult{Kernel: o.kernel, Seconds: o.took.Seconds()}
+		if o.err != nil {
+			r.ExitCode, r.Error = cmdutil.ExitCode(o.err), o.err.Error()
+		} else {
+			r.File, r.Digest, r.Bytes, r.Manifest = o.out, bundle.DigestOf(o.file), len(o.file), &o.manifest
+		}
+		r.Result = resultWord(r.ExitCode)
+		results = append(results, r)
+	}
+	return results
 }
 
 func outcomeTable(outcomes []outcome) cmdutil.Table {

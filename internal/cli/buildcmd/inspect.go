@@ -13,6 +13,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/builder/risk"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/bundle"
@@ -57,7 +58,7 @@ cannot be traced; a kernel that its vendor no longer repairs; and, with
 		GroupID: "build",
 		Args:    cobra.ExactArgs(1),
 	}
-	format := cmdutil.OutputFlag(cmd)
+	output.AddFlags(cmd)
 	cmd.Flags().StringArrayVar(&f.keys, "publisher-key", nil, "public key that must have signed the bundle; may be repeated")
 	cmd.Flags().StringVar(&f.extract, "extract-module", "", "write the kernel module to this file")
 	cmd.Flags().StringVar(&f.profile, "profile", "", "what perf report --stdio or perf script printed, or folded stacks: says which functions are hot there")
@@ -68,8 +69,8 @@ cannot be traced; a kernel that its vendor no longer repairs; and, with
 		if err != nil {
 			return err
 		}
-		if *format != "table" {
-			return cmdutil.Write(cmd.OutOrStdout(), *format, i, cmdutil.Table{})
+		if output.Structured(cmd) {
+			return output.Document(cmd, i)
 		}
 		return i.print(cmd.OutOrStdout(), f.diffs)
 	}

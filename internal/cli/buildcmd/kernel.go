@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/builder/kbuild"
 	"github.com/afloat-project/afloat/internal/builder/kit"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
@@ -59,6 +60,7 @@ any other error.`,
 			if err != nil {
 				return err
 			}
+			var ready []kit.Entry
 			for _, arg := range args {
 				k, err := FetchKit(cmd, cache, arg)
 				if kit.Absent(err) {
@@ -70,12 +72,13 @@ any other error.`,
 				if err := readyKit(cmd, k); err != nil {
 					return err
 				}
+				ready = append(ready, entryOf(k))
 			}
-			return nil
+			return output.Document(cmd, ready)
 		},
 	}
 	packagesFlag(cmd.Flags(), &packages)
-	return cmd
+	return output.AddFlags(cmd)
 }
 
 // packagesFlag is --packages, which was --debs before there were others.
@@ -188,7 +191,7 @@ local:RELEASE=TAG, where two builds have one release.`,
 	cmd.Flags().StringVar(&parts.Modules, "modules", "", "folder of its modules")
 	cmd.Flags().StringVar(&parts.Source, "source", "", "its source tree")
 	cmd.Flags().StringVar(&tag, "tag", "", "name among several builds of one release; begins with a digit")
-	return cmd
+	return output.AddFlags(cmd)
 }
 
 func addKernel(cmd *cobra.Command, parts kit.Parts, folders []string, tag string) error {
@@ -212,7 +215,15 @@ func addKernel(cmd *cobra.Command, parts kit.Parts, folders []string, tag string
 		err = cmdutil.WithHint(fmt.Errorf("cannot make a kit: %s: %w", found.Config, foreign), "give the configuration and the source that the modules were built from")
 		return errors.Join(err, cache.Remove(cmd.Context(), k.Ref))
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return output.Document(cmd, entryOf(k))
+}
+
+// entryOf describes a kit that is ready, with the field names of kernel list.
+func entryOf(k *kit.Kit) kit.Entry {
+	return kit.Entry{Kernel: k.Ref.String(), State: "ready", Package: k.Package, Version: k.ID.Version, BuildID: k.ID.BuildID, Dir: k.Dir, Notes: k.Notes}
 }
 
 // explainAdd adds to an error what the person can do.
@@ -234,12 +245,12 @@ func readyKit(cmd *cobra.Command, k *kit.Kit) error {
 	if _, err := (&kbuild.Builder{Kit: k}).LoadIncludes(cmd.Context(), index, say); err != nil {
 		return err
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "%s is ready: %s, %s\n", k.Ref, k.ID, k.Dir)
+	fmt.Fprintf(output.Messages(cmd), "%s is ready: %s, %s\n", k.Ref, k.ID, k.Dir)
 	return nil
 }
 
 func newKernelRemove() *cobra.Command {
-	return &cobra.Command{
+	return output.AddFlags(&cobra.Command{
 		Use:   "remove KERNEL...",
 		Short: "Delete kits from the cache",
 		Args:  cobra.MinimumNArgs(1),
@@ -248,6 +259,7 @@ func newKernelRemove() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			var removed []output.Change
 			for _, arg := range args {
 				ref, err := kit.ParseRef(arg)
 				if err == nil {
@@ -256,10 +268,11 @@ func newKernelRemove() *cobra.Command {
 				if err != nil {
 					return cmdutil.WithHint(err, "`afloat kernel list` names the kits that are there")
 				}
+				removed = append(removed, output.Change{Kind: "kernel", Name: arg, Result: "removed"})
 			}
-			return nil
+			return output.Document(cmd, removed)
 		},
-	}
+	})
 }
 
 func newKernelList() *cobra.Command {
@@ -269,11 +282,11 @@ func newKernelList() *cobra.Command {
 		Short: "List the kits in the cache, or with --archive what the archive offers",
 		Args:  cobra.NoArgs,
 	}
-	format := cmdutil.OutputFlag(cmd)
+	output.AddFlags(cmd)
 	cmd.Flags().BoolVar(&archive, "archive", false, "list the kernels that the archive offers instead")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if archive {
-			return listArchive(cmd, *format)
+			return listArchive(cmd)
 		}
 		cache, err := KitCache(cmd.ErrOrStderr(), "")
 		if err != nil {
@@ -294,12 +307,12 @@ func newKernelList() *cobra.Command {
 			}
 			t.Add(e.Kernel, e.State, e.Package, fmt.Sprintf("%.12s", e.BuildID), fmt.Sprintf("%d MB", e.Cached.Bytes>>20), e.Dir, e.Why)
 		}
-		return cmdutil.Write(cmd.OutOrStdout(), *format, list, t)
+		return cmdutil.Write(cmd, list, t)
 	}
 	return cmd
 }
 
-func listArchive(cmd *cobra.Command, format string) error {
+func listArchive(cmd *cobra.Command) error {
 	offers, err := kit.Available(cmd.Context())
 	if err != nil {
 		return cmdutil.WithHint(err, "run `apt-get update`")
@@ -320,5 +333,5 @@ func listArchive(cmd *cobra.Command, format string) error {
 		}
 		t.Add(o.Ref.String(), o.Ref.Series(), o.Ref.Flavour(), o.Package, source)
 	}
-	return cmdutil.Write(cmd.OutOrStdout(), format, list, t)
+	return cmdutil.Write(cmd, list, t)
 }

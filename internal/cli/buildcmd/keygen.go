@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 )
@@ -28,15 +29,15 @@ pinned on the hosts when they join. The server needs neither.`,
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "%s and %s.pub: publisher key %s\n", path, path, bundle.KeyID(key))
-			return nil
+			doc := cmdutil.KeyPair{PrivateKeyFile: path, PublicKeyFile: path + ".pub", KeyID: bundle.KeyID(key)}
+			return output.Printf(cmd, doc, "%s and %s.pub: publisher key %s\n", path, path, doc.KeyID)
 		},
 	}
 	cmd.Flags().StringVarP(&path, "output", "o", "", "file for the private key (required)")
 	if err := cmd.MarkFlagRequired("output"); err != nil {
 		panic(err) // a flag that is not defined above
 	}
-	return cmd
+	return output.AddFlags(cmd)
 }
 
 // WriteKeys makes both files, or neither; it never overwrites one.

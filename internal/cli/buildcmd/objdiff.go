@@ -2,7 +2,7 @@ package buildcmd
 
 import (
 	"bytes"
-	"encoding/json"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/builder/elfdiff"
 	"github.com/afloat-project/afloat/internal/builder/ledger"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
@@ -24,7 +25,6 @@ const (
 )
 
 type objdiffFlags struct {
-	json    bool
 	entries []string
 	options elfdiff.Options
 }
@@ -45,7 +45,7 @@ change cannot be live patched, and 1 for any other error.`,
 		Args:    cobra.ExactArgs(2),
 		RunE:    func(cmd *cobra.Command, args []string) error { return runObjdiff(cmd, args, f) },
 	}
-	cmd.Flags().BoolVar(&f.json, "json", false, "print JSON")
+	output.AddJSONFlag(output.AddFlags(cmd), "print JSON")
 	cmd.Flags().BoolVar(&f.options.BuiltIn, "built-in", false, "the objects are part of vmlinux, so their init code has run and is gone")
 	cmd.Flags().StringArrayVar(&f.entries, "entry-size", nil,
 		"SECTION=BYTES, what the kernel's entries of a special section have; else it is inferred; may be repeated")
@@ -67,20 +67,11 @@ func runObjdiff(cmd *cobra.Command, args []string, f objdiffFlags) error {
 	if err != nil {
 		return err
 	}
-	if f.json {
-		enc := json.NewEncoder(cmd.OutOrStdout())
-		enc.SetIndent("", "  ")
-		err = enc.Encode(struct {
-			*elfdiff.Diff
-			Ledger []ledger.Entry `json:"ledger"`
-		}{diff, entries})
-	} else {
-		err = writeDiff(cmd.OutOrStdout(), diff, entries)
-	}
-	if err != nil {
-		return err
-	}
-	return diffResult(diff)
+	doc := struct {
+		*elfdiff.Diff
+		Ledger []ledger.Entry `json:"ledger"`
+	}{diff, entries}
+	return cmp.Or(output.Print(cmd, doc, func(w io.Writer) error { return writeDiff(w, diff, entries) }), diffResult(diff))
 }
 
 func objdiff(origPath, patchedPath string, o elfdiff.Options) (*elfdiff.Diff, []ledger.Entry, error) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/builder/kbuild"
 	"github.com/afloat-project/afloat/internal/builder/kit"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
@@ -29,6 +30,7 @@ a build asked for in the last ten minutes stays.`, kbuild.MaxCached>>20),
 			if err != nil {
 				return err
 			}
+			pruned := []prunedKit{}
 			for _, k := range kits {
 				removed, err := kbuild.Evict(k, limitMB<<20, time.Now())
 				if err != nil {
@@ -38,14 +40,22 @@ a build asked for in the last ten minutes stays.`, kbuild.MaxCached>>20),
 				if err != nil {
 					return err
 				}
-				fmt.Fprintf(cmd.OutOrStdout(), "%s: removed %s, %d MB; %s left, %d MB\n", k.Ref, cmdutil.Counted(removed.Objects, "object"), removed.Bytes>>20,
+				pruned = append(pruned, prunedKit{k.Ref.String(), removed, left})
+				fmt.Fprintf(output.Messages(cmd), "%s: removed %s, %d MB; %s left, %d MB\n", k.Ref, cmdutil.Counted(removed.Objects, "object"), removed.Bytes>>20,
 					cmdutil.Counted(left.Objects, "object"), left.Bytes>>20)
 			}
-			return nil
+			return output.Document(cmd, pruned)
 		},
 	}
 	cmd.Flags().Int64Var(&limitMB, "max-mb", kbuild.MaxCached>>20, "megabytes of objects that each kit keeps")
-	return cmd
+	return output.AddFlags(cmd)
+}
+
+// prunedKit is one entry in the document of kernel prune.
+type prunedKit struct {
+	Kernel  string        `json:"kernel"`
+	Removed kbuild.Cached `json:"removed"`
+	Left    kbuild.Cached `json:"left"`
 }
 
 // openKits opens the named kits, or all that are whole.

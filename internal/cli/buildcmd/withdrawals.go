@@ -12,6 +12,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 )
@@ -21,6 +22,16 @@ type withdrawalsEdit struct {
 	key, path             string
 	withdraw, least, lift []string
 	reset                 bool
+}
+
+// signedList is the document of withdrawals.
+type signedList struct {
+	File    string          `json:"file"`
+	Counter uint64          `json:"counter"`
+	Created time.Time       `json:"created"`
+	Bundles []bundle.Digest `json:"bundles"`
+	Least   []bundle.Least  `json:"least"`
+	Resets  uint64          `json:"resets"`
 }
 
 func NewWithdrawals() *cobra.Command {
@@ -40,8 +51,8 @@ at the host. Give the file to the server with ` + "`afloat bundle add FILE`" + `
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s: list %d, %d bundles withdrawn, %d least levels\n", e.path, w.Counter, len(w.Bundles), len(w.Least))
-			return err
+			doc := signedList{e.path, w.Counter, w.Created, output.List(w.Bundles), output.List(w.Least), w.Resets}
+			return output.Printf(cmd, doc, "%s: list %d, %d bundles withdrawn, %d least levels\n", e.path, w.Counter, len(w.Bundles), len(w.Least))
 		},
 	}
 	f := cmd.Flags()
@@ -56,7 +67,7 @@ at the host. Give the file to the server with ` + "`afloat bundle add FILE`" + `
 			panic(err) // a flag that is not defined above
 		}
 	}
-	return cmd
+	return output.AddFlags(cmd)
 }
 
 func (e withdrawalsEdit) sign() (bundle.Withdrawals, error) {
@@ -168,7 +179,7 @@ func AddWithdrawals(cmd *cobra.Command, c *api.Client, file []byte) error {
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(cmd.OutOrStdout(), "list %d of publisher %s: hosts are told of it; %d bundles of the catalog are withdrawn\n",
+	_, err = fmt.Fprintf(output.Messages(cmd), "list %d of publisher %s: hosts are told of it; %d bundles of the catalog are withdrawn\n",
 		w.Counter, w.Publisher, w.Withdrawn)
 	return err
 }

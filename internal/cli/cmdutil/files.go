@@ -41,6 +41,14 @@ func ParseLabels(pairs []string) (fleet.Labels, error) {
 	return labels, labels.Check()
 }
 
+// KeyPair is the document of a command that writes a key pair. It never holds a key itself.
+type KeyPair struct {
+	PrivateKeyFile string `json:"private_key_file"`
+	PublicKeyFile  string `json:"public_key_file"`
+	KeyID          string `json:"key_id,omitempty"`
+}
+
+// CreateKeyFile writes a new file, and refuses to overwrite one.
 func CreateKeyFile(path string, data []byte, mode os.FileMode) error {
 	if path == "" {
 		return WithHint(errors.New("cannot write key: the path is empty"), "name a file with -o")

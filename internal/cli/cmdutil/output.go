@@ -1,7 +1,6 @@
 package cmdutil
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
@@ -9,69 +8,11 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/goccy/go-yaml"
 	"github.com/spf13/cobra"
 
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
-
-// OutputFlag adds -o table|json|yaml to a listing.
-func OutputFlag(cmd *cobra.Command) *string {
-	format := outputFormat("table")
-	cmd.Flags().VarP(&format, "output", "o", "output format: table, json or yaml")
-	_ = cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(
-		[]string{"table", "json", "yaml"}, cobra.ShellCompDirectiveNoFileComp))
-	return (*string)(&format)
-}
-
-// ListFlag is outputFlag with -o wide, which adds columns that people seldom need.
-func ListFlag(cmd *cobra.Command) *ListFormat {
-	f := &ListFormat{Format: "table"}
-	cmd.Flags().VarP(f, "output", "o", "output format: table, wide, json or yaml")
-	_ = cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "wide", "json", "yaml"}, cobra.ShellCompDirectiveNoFileComp))
-	return f
-}
-
-// ListFormat is the value of such a flag.
-type ListFormat struct {
-	Format outputFormat
-	wide   bool
-}
-
-func (f *ListFormat) String() string { return string(f.Format) }
-func (f *ListFormat) Type() string   { return "string" }
-
-func (f *ListFormat) Set(value string) error {
-	if f.wide = value == "wide"; f.wide {
-		value = "table"
-	}
-	return f.Format.Set(value)
-}
-
-// Table says whether people read it.
-func (f *ListFormat) Table() bool { return f.Format == "table" }
-
-// Write is write, with the table's rare columns if they are wanted.
-func (f *ListFormat) Write(w io.Writer, value any, t Table) error {
-	if !f.wide {
-		t = t.without(t.Rare)
-	}
-	return Write(w, string(f.Format), value, t)
-}
-
-// outputFormat is the value of -o: a wrong one is refused before anything is done.
-type outputFormat string
-
-func (f *outputFormat) String() string { return string(*f) }
-func (f *outputFormat) Type() string   { return "string" }
-
-func (f *outputFormat) Set(value string) error {
-	if value != "table" && value != "json" && value != "yaml" {
-		return WithHint(fmt.Errorf("cannot print as %q", value), "-o takes table, json or yaml")
-	}
-	*f = outputFormat(value)
-	return nil
-}
 
 // Counted prints 1 host, 2 hosts.
 func Counted(n int, noun string) string {
@@ -112,26 +53,15 @@ func (t *Table) Add(cells ...string) {
 	t.Rows = append(t.Rows, cells)
 }
 
-// Write prints value as json or yaml, or the table.
-func Write(w io.Writer, format string, value any, t Table) error {
-	switch format {
-	case "json":
-		enc := json.NewEncoder(w)
-		enc.SetIndent("", "  ")
-		return enc.Encode(value)
-	case "yaml":
-		out, err := yaml.MarshalWithOptions(value, yaml.UseJSONMarshaler())
-		if err != nil {
-			return fmt.Errorf("encode yaml: %w", err)
-		}
-		_, err = w.Write(out)
-		return err
-	case "table":
-		return t.Write(w)
+// Write prints doc in a structured format, and the table in any other.
+func Write(cmd *cobra.Command, doc any, t Table) error {
+	if output.Of(cmd).String() != output.Wide {
+		t = t.without(t.Rare)
 	}
-	return WithHint(fmt.Errorf("cannot print as %q", format), "-o takes table, json or yaml")
+	return output.Print(cmd, doc, t.Write)
 }
 
+// Write prints the table with aligned columns.
 func (t Table) Write(w io.Writer) error {
 	tw := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)
 	if len(t.Head) > 0 {
@@ -152,6 +82,7 @@ func FirstOf(names []string, most, all int) string {
 	return text
 }
 
+// ThingsNeed returns the start of a sentence about n things.
 func ThingsNeed(n int) string {
 	if n == 1 {
 		return "1 thing needs"

@@ -17,6 +17,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/builder/advisory"
 	"github.com/afloat-project/afloat/internal/builder/kit"
 	"github.com/afloat-project/afloat/internal/cli/buildcmd"
@@ -74,7 +75,17 @@ to the next, unless --replace is given; ` + "`afloat cves --gate`" + ` needs the
 	f.BoolVar(&u.git, "git", false, "also fetch the stable commits that are later than the kernels, for afloat cves --fix")
 	f.StringVar(&u.stable, "stable", advisory.Stable, "with --git: clone or URL of the stable branches")
 	f.StringArrayVar(&u.kernels, "kernel", nil, "kernel to look at, such as debian:RELEASE; its kit is made if the cache has none (default all in the cache); may be repeated")
-	return cmd
+	return output.AddFlags(cmd)
+}
+
+// cveFile is the document of cve update.
+type cveFile struct {
+	File    string    `json:"file"`
+	Date    time.Time `json:"date"`
+	Stale   bool      `json:"stale"`
+	CVEs    int       `json:"cves"`
+	Kernels int       `json:"kernels"`
+	Bytes   int       `json:"bytes"`
 }
 
 func (u cveUpdate) run(cmd *cobra.Command) error {
@@ -109,9 +120,12 @@ func (u cveUpdate) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "%s: %s of %s, %s, %d bytes\n", out, cmdutil.Counted(len(d.Records), "CVE"), d.Date.Format(time.DateOnly), cmdutil.Counted(len(d.Kernels), "kernel"), size)
-	if d.Stale(u.now()) {
-		fmt.Fprintln(cmd.OutOrStdout(), d.Dated(u.now()))
+	doc := cveFile{out, d.Date, d.Stale(u.now()), len(d.Records), len(d.Kernels), size}
+	if err := output.Printf(cmd, doc, "%s: %s of %s, %s, %d bytes\n", out, cmdutil.Counted(len(d.Records), "CVE"), d.Date.Format(time.DateOnly), cmdutil.Counted(len(d.Kernels), "kernel"), size); err != nil {
+		return err
+	}
+	if doc.Stale {
+		fmt.Fprintln(output.Messages(cmd), d.Dated(u.now()))
 	}
 	if note := d.UnrecordedNote(); note != "" {
 		fmt.Fprintln(cmd.ErrOrStderr(), note)

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"regexp"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/builder/advisory"
 	"github.com/afloat-project/afloat/internal/builder/kit"
 	"github.com/afloat-project/afloat/internal/cli/buildcmd"
@@ -31,11 +31,10 @@ type cvesFlags struct {
 	explain, gate                 string
 	all                           bool
 	fix                           fixFlags
-	format                        cvesFormat
 }
 
 func NewCVEs() *cobra.Command {
-	f := cvesFlags{format: cvesFormat{ListFormat: cmdutil.ListFormat{Format: "table"}}}
+	var f cvesFlags
 	cmd := &cobra.Command{
 		Use: "cves", Short: "Which of the kernel's CVEs are yours, judged by the code that runs", GroupID: "fleet", Args: cobra.NoArgs,
 		Long: `Which of the kernel's CVEs are yours, judged by the code that runs and not by packages.
@@ -75,29 +74,36 @@ live: trivy and grype read OpenVEX (--vex), ids is one CVE a line to ignore.`,
 	flags.StringVar(&f.gate, "gate", "", "exit with 2 if one is exposed that is exploited, critical, high, medium or any")
 	flags.BoolVar(&f.all, "all", false, "list every CVE that the kernels have or had")
 	f.fix.bind(flags)
-	flags.VarP(&f.format, "output", "o", "output format: table, wide, json, yaml, openvex or ids; with --fix the file to write: %k stands for the kernel's release")
+	flags.VarP(cvesOutput{cmd, &f.fix.build.Out}, "output", "o", "output format: table, wide, json, yaml, openvex or ids; with --fix the file to write: %k stands for the kernel's release")
+	output.AddFlags(cmd, output.Table, output.Wide, output.JSON, output.YAML, "openvex", "ids")
 	cmd.MarkFlagsMutuallyExclusive("host", "select", "kernel")
 	cmd.MarkFlagsMutuallyExclusive("explain", "gate", "fix")
 	return cmd
 }
 
-// cvesFormat is a ListFormat with two more for scanners.
-type cvesFormat struct {
-	cmdutil.ListFormat
-	scanner string
-	file    string // of --fix
+// cvesOutput is the value of -o: a format, or the bundle file of --fix.
+type cvesOutput struct {
+	cmd  *cobra.Command
+	file *string
 }
 
-func (f *cvesFormat) Set(value string) error {
-	if value == "openvex" || value == "ids" {
-		f.scanner = value
-		return nil
-	}
+func (o cvesOutput) String() string { return output.Of(o.cmd).String() }
+func (o cvesOutput) Type() string   { return "string" }
+
+func (o cvesOutput) Set(value string) error {
 	if strings.HasSuffix(value, ".afloat") {
-		f.file = value
+		*o.file = value
 		return nil
 	}
-	return f.ListFormat.Set(value)
+	return output.Of(o.cmd).Set(value)
+}
+
+// scanner returns the format of cmd if it is one for scanners, and "" otherwise.
+func scanner(cmd *cobra.Command) string {
+	if name := output.Of(cmd).String(); name == "openvex" || name == "ids" {
+		return name
+	}
+	return ""
 }
 
 func (f *cvesFlags) run(cmd *cobra.Command) error {
@@ -118,30 +124,30 @@ func (f *cvesFlags) run(cmd *cobra.Command) error {
 	if f.fix.do {
 		return f.runFix(cmd, d, groups)
 	}
-	if f.explain != "" && cmd.Flags().Changed("output") {
-		return cmdutil.WithHint(errors.New("--explain answers in words alone"), "afloat cves --all -o json has a row for each CVE")
+	if f.explain != "" && scanner(cmd) != "" {
+		return cmdutil.WithHint(fmt.Errorf("--explain cannot print as %s", scanner(cmd)), "it takes -o table, json or yaml")
 	}
 	if f.explain != "" {
-		return explainCVE(cmd.OutOrStdout(), d, groups, f.explain)
+		return explainCVE(cmd, d, groups, f.explain)
 	}
-	if f.format.scanner != "" && d.Stale(time.Now()) {
+	if scanner(cmd) != "" && d.Stale(time.Now()) {
 		fmt.Fprintln(cmd.ErrOrStderr(), d.Dated(time.Now()))
 	}
 	rows := d.Judge(groups)
 	switch {
 	case f.gate == "":
-		return f.report(cmd.OutOrStdout(), d, groups, rows)
-	case cmd.Flags().Changed("output"):
-		return cmp.Or(f.report(cmd.OutOrStdout(), d, groups, rows), f.judge(cmd.ErrOrStderr(), d, rows))
+		return f.report(cmd, d, groups, rows)
+	case output.Of(cmd).Given():
+		return cmp.Or(f.report(cmd, d, groups, rows), f.judge(cmd.ErrOrStderr(), d, rows))
 	}
 	return f.judge(cmd.OutOrStdout(), d, rows)
 }
 
-func (f *cvesFlags) report(w io.Writer, d *cve.Data, groups []cve.Group, rows []cve.Row) error {
-	if f.format.scanner != "" {
-		return scannerList(w, f.format.scanner, d, groups, time.Now())
+func (f *cvesFlags) report(cmd *cobra.Command, d *cve.Data, groups []cve.Group, rows []cve.Row) error {
+	if scanner(cmd) != "" {
+		return scannerList(cmd.OutOrStdout(), scanner(cmd), d, groups, time.Now())
 	}
-	return f.show(w, d, groups, rows)
+	return f.show(cmd, d, groups, rows)
 }
 
 // read gets the data that answers rest on.
@@ -233,7 +239,7 @@ func readLsmod(text string) (map[string]bool, error) {
 }
 
 // show prints a line for each CVE that is near, and what all of them are below.
-func (f *cvesFlags) show(w io.Writer, d *cve.Data, groups []cve.Group, rows []cve.Row) error {
+func (f *cvesFlags) show(cmd *cobra.Command, d *cve.Data, groups []cve.Group, rows []cve.Row) error {
 	all := rows
 	if !f.all {
 		rows = slices.DeleteFunc(slices.Clone(all), func(r cve.Row) bool { return !r.Exposed() })
@@ -248,11 +254,11 @@ func (f *cvesFlags) show(w io.Writer, d *cve.Data, groups []cve.Group, rows []cv
 		Source string    `json:"source"`
 		CVEs   []cve.Row `json:"cves"`
 	}{d.Date, d.Stale(time.Now()), d.Source, rows}
-	if err := f.format.Write(w, answer, t); err != nil || !f.format.Table() {
+	if err := cmdutil.Write(cmd, answer, t); err != nil || output.Structured(cmd) {
 		return err
 	}
 	for _, line := range total(d, groups, all, time.Now()) {
-		fmt.Fprintln(w, line)
+		fmt.Fprintln(cmd.OutOrStdout(), line)
 	}
 	return nil
 }

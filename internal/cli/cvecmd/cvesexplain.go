@@ -7,6 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/kernel"
@@ -47,7 +50,7 @@ func (f *cvesFlags) judge(w io.Writer, d *cve.Data, rows []cve.Row) error {
 }
 
 // explainCVE says of one CVE how near it is to each kind of host, and why.
-func explainCVE(w io.Writer, d *cve.Data, groups []cve.Group, name string) error {
+func explainCVE(cmd *cobra.Command, d *cve.Data, groups []cve.Group, name string) error {
 	id, err := cve.ParseID(name)
 	if err != nil {
 		return err
@@ -61,14 +64,8 @@ func explainCVE(w io.Writer, d *cve.Data, groups []cve.Group, name string) error
 		return cmdutil.WithHint(fmt.Errorf("%s is no CVE of the kernel that the data have (%s)", id, d.Dated(time.Now())),
 			"afloat cve update gets newer ones; for a CVE that kernel.org did not assign, see your distribution's tracker")
 	}
-	fmt.Fprintf(w, "%s: %s\n", id, r.Title)
-	if score, ok := cve.Score(r.Vector); ok {
-		fmt.Fprintf(w, "  score %.1f (%s)\n", score, r.Vector)
-	}
-	if r.Exploited != "" {
-		fmt.Fprintf(w, "  exploited since %s\n", r.Exploited)
-	}
-	fmt.Fprintf(w, "  the fix changes %s\n\n", strings.Join(r.Files, ", "))
+	e := explainedCVE{ID: id, Title: r.Title, Vector: r.Vector, Exploited: r.Exploited, Files: output.List(r.Files), Date: d.Date, Stale: d.Stale(time.Now())}
+	e.Score, _ = cve.Score(r.Vector)
 	cases := map[kernel.ID]map[cve.ID]cve.Case{}
 	for _, g := range groups {
 		if cases[g.Kernel] == nil {
@@ -78,13 +75,51 @@ func explainCVE(w io.Writer, d *cve.Data, groups []cve.Group, name string) error
 			}
 		}
 		c, had := cases[g.Kernel][id]
-		fmt.Fprintf(w, "%s on %s\n", cmdutil.FirstOf(g.Names, 3, len(g.Names)), g.Kernel.Release)
-		for _, line := range because(c, had, g.Host) {
-			fmt.Fprintf(w, "  %s\n", line)
+		group := explainedGroup{Hosts: g.Names, Kernel: g.Kernel.Release, Class: "not-affected", Reasons: because(c, had, g.Host)}
+		if had {
+			a := c.On(g.Host)
+			group.Class, group.Way = a.Class, a.Way
 		}
+		e.Groups = append(e.Groups, group)
 	}
-	fmt.Fprintf(w, "\n%s\n", d.Dated(time.Now()))
-	return nil
+	return output.Printf(cmd, e, "%s\n%s\n", e.text(), d.Dated(time.Now()))
+}
+
+// explainedCVE is the document of cves --explain. It shares its field names with cve.Row.
+type explainedCVE struct {
+	ID        cve.ID           `json:"cve"`
+	Title     string           `json:"title"`
+	Vector    string           `json:"vector,omitempty"`
+	Score     float64          `json:"score,omitempty"`
+	Exploited string           `json:"exploited_since,omitempty"`
+	Files     []string         `json:"files"`
+	Groups    []explainedGroup `json:"groups"`
+	Date      time.Time        `json:"date"`
+	Stale     bool             `json:"stale,omitempty"`
+}
+
+type explainedGroup struct {
+	Hosts   []string  `json:"hosts"`
+	Kernel  string    `json:"kernel"`
+	Class   cve.Class `json:"class"`
+	Way     cve.Way   `json:"way,omitempty"`
+	Reasons []string  `json:"reasons"`
+}
+
+func (e explainedCVE) text() string {
+	w := &strings.Builder{}
+	fmt.Fprintf(w, "%s: %s\n", e.ID, e.Title)
+	if score, ok := cve.Score(e.Vector); ok {
+		fmt.Fprintf(w, "  score %.1f (%s)\n", score, e.Vector)
+	}
+	if e.Exploited != "" {
+		fmt.Fprintf(w, "  exploited since %s\n", e.Exploited)
+	}
+	fmt.Fprintf(w, "  the fix changes %s\n\n", strings.Join(e.Files, ", "))
+	for _, g := range e.Groups {
+		fmt.Fprintf(w, "%s on %s\n  %s\n", cmdutil.FirstOf(g.Hosts, 3, len(g.Hosts)), g.Kernel, strings.Join(g.Reasons, "\n  "))
+	}
+	return w.String()
 }
 
 // because is the answer for a host with its reasons.

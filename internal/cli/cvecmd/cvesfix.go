@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/builder/advisory"
 	"github.com/afloat-project/afloat/internal/builder/build"
 	"github.com/afloat-project/afloat/internal/builder/kit"
@@ -71,7 +72,7 @@ func (f *cvesFlags) runFix(cmd *cobra.Command, d *cve.Data, groups []cve.Group) 
 		return halfApplied(d, groups)
 	}
 	b := f.fix.build
-	b.Out, b.Name = f.format.file, cmp.Or(b.Name, "cves-"+time.Now().UTC().Format("2006-01-02-150405"))
+	b.Name = cmp.Or(b.Name, "cves-"+time.Now().UTC().Format("2006-01-02-150405"))
 	if f.fix.key == "" || b.Out == "" {
 		return cmdutil.WithHint(errors.New("cannot make a live patch without a key and a file"), "--key KEY -o cves-%%k.afloat")
 	}
@@ -284,7 +285,7 @@ func (f *cvesFlags) told(cmd *cobra.Command, all []fixed) error {
 		}
 		t.Add(string(x.ID), x.Kernel, x.State, fmt.Sprintf("%.12s", x.Commit), x.Why)
 	}
-	if err := f.format.Write(cmd.OutOrStdout(), all, t); err != nil || !f.format.Table() {
+	if err := cmdutil.Write(cmd, all, t); err != nil || output.Structured(cmd) {
 		return err
 	}
 	_, err := fmt.Fprintf(cmd.OutOrStdout(), "\n%d fixed live, %d need a reboot, %d without a commit, %d not loaded, %d not compiled\n",

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 )
 
@@ -19,7 +20,8 @@ a shield. The record begins with the first rollout that has target: {cve: ...}, 
 are when the server learned of a change; -o wide has each. Exits with 2 while a host is exposed.`,
 		Example: "  afloat exposure CVE-2026-46333 -o json > proof.json",
 	}
-	socket, format := cmdutil.ServerFlag(cmd), cmdutil.ListFlag(cmd)
+	socket := cmdutil.ServerFlag(cmd)
+	output.AddWideFlags(cmd)
 	sel := cmd.Flags().String("select", "", "only hosts whose labels match (default those of the rollouts for the CVE, or all if these differ)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		e, err := cmdutil.Dial(*socket).Exposure(cmd.Context(), args[0], *sel)
@@ -30,13 +32,13 @@ are when the server learned of a change; -o wide has each. Exits with 2 while a 
 			return cmdutil.WithHint(fmt.Errorf("no host is selected"), "`afloat hosts` lists them")
 		}
 		t, exposed, late := exposureTable(e)
-		if err := format.Write(cmd.OutOrStdout(), e, t); err != nil {
+		if err := cmdutil.Write(cmd, e, t); err != nil {
 			return err
 		}
-		if format.Table() {
+		if !output.Structured(cmd) {
 			fmt.Fprintf(cmd.OutOrStdout(), "\n%s, recorded since %s: %d of %s covered\n", e.CVE, e.Since.Format(time.RFC3339), len(e.Hosts)-exposed, cmdutil.Counted(len(e.Hosts), "host"))
 		}
-		if format.Table() && !e.Deadline.IsZero() {
+		if !output.Structured(cmd) && !e.Deadline.IsZero() {
 			fmt.Fprintf(cmd.OutOrStdout(), "deadline %s: %d exposed after it\n", e.Deadline.Format(time.RFC3339), late)
 		}
 		if exposed > 0 {

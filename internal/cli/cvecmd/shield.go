@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/cli/fleetcmd"
 	"github.com/afloat-project/afloat/internal/model/cve"
@@ -24,7 +24,6 @@ import (
 // shieldFlags are what `afloat shield` takes.
 type shieldFlags struct {
 	cves       cvesFlags
-	format     *cmdutil.ListFormat
 	only, file string
 	days       int
 	all, start bool
@@ -47,7 +46,8 @@ afloat rollout revert lifts those of a rollout; afloat-agent unshield, on a host
 		Example: "  afloat shield --select env=prod\n  afloat shield --cve CVE-2026-68320 --days 7 --start",
 		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
-	f.cves.socket, f.format = cmdutil.ServerFlag(cmd), cmdutil.ListFlag(cmd)
+	f.cves.socket = cmdutil.ServerFlag(cmd)
+	output.AddWideFlags(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&f.cves.sel, "select", "", "only hosts whose labels match, for example env=prod,service!=db")
 	flags.StringVar(&f.cves.data, "data", "", "afloat-cve file to go by (default that of afloat cve update)")
@@ -93,7 +93,7 @@ func (f *shieldFlags) run(cmd *cobra.Command) error {
 	}
 	p := planShield(d.Candidates(groups, cve.ID(f.only)), hosts, f.days)
 	p.Date = d.Date
-	if err := f.show(cmd.OutOrStdout(), p, d); err != nil || !f.start && f.file == "" {
+	if err := f.show(cmd, p, d); err != nil || !f.start && f.file == "" {
 		return err
 	}
 	return f.order(cmd, p)
@@ -136,7 +136,7 @@ func userOf(module string, hosts []api.Host, days int) string {
 	return ""
 }
 
-func (f *shieldFlags) show(w io.Writer, p shieldPlan, d *cve.Data) error {
+func (f *shieldFlags) show(cmd *cobra.Command, p shieldPlan, d *cve.Data) error {
 	t, rows := cmdutil.Table{Head: []string{"MODULE", "CVES", "WORST", "ALSO BREAKS", "VERDICT"}}, p.Block
 	if f.all || f.only != "" {
 		rows = slices.Concat(rows, p.Kept)
@@ -146,9 +146,10 @@ func (f *shieldFlags) show(w io.Writer, p shieldPlan, d *cve.Data) error {
 	for _, c := range rows {
 		t.Add(c.Module, fmt.Sprint(len(c.CVEs)), cve.ScoreText(c.Score), cmp.Or(cmdutil.FirstOf(c.Breaks, 4, len(c.Breaks)), "-"), cmp.Or(c.Kept, "block"))
 	}
-	if err := f.format.Write(w, p, t); err != nil || !f.format.Table() {
+	if err := cmdutil.Write(cmd, p, t); err != nil || output.Structured(cmd) {
 		return err
 	}
+	w := cmd.OutOrStdout()
 	if len(p.Block) == shield.MaxModules {
 		fmt.Fprintf(w, "\none rollout blocks %d modules at most: ask again for more when it is through\n", shield.MaxModules)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/base/syntax"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 )
@@ -33,15 +34,15 @@ func newAccessCreate(socket *string) *cobra.Command {
 	sel := cmd.Flags().String("select", "", "the only hosts that it may act on (default: all)")
 	whose := cmd.Flags().String("for", "", "the person whose it is (default: you): who starts a large rollout with it cannot be the second person, too")
 	ttl := cmd.Flags().Duration("ttl", 90*24*time.Hour, "how long it is good for")
-	format := cmdutil.OutputFlag(cmd)
+	output.AddFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		req := api.CreateKeyRequest{Name: args[0], Role: api.Role(*role), Person: *whose, Select: *sel, TTLSeconds: ttl.Seconds()}
 		made, err := cmdutil.Dial(*socket).CreateKey(cmd.Context(), req)
 		if err != nil {
 			return err
 		}
-		if *format != "table" {
-			return cmdutil.Write(cmd.OutOrStdout(), *format, made, cmdutil.Table{})
+		if output.Structured(cmd) {
+			return output.Document(cmd, made)
 		}
 		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s\n\nit is shown only now, and good until %s; on the other machine:\nafloat login %s\n", made.Key, cmdutil.When(made.Expires), made.Server)
 		return err
@@ -51,7 +52,7 @@ func newAccessCreate(socket *string) *cobra.Command {
 
 func newAccessList(socket *string) *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List the keys, without their secrets", Args: cobra.NoArgs}
-	format := cmdutil.OutputFlag(cmd)
+	output.AddFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		keys, err := cmdutil.Dial(*socket).Keys(cmd.Context())
 		if err != nil {
@@ -61,31 +62,36 @@ func newAccessList(socket *string) *cobra.Command {
 		for _, k := range keys {
 			t.Add(k.Name, string(k.Role), cmp.Or(k.Select, "all"), string(k.State), cmdutil.When(k.Expires), k.By, k.ID)
 		}
-		return cmdutil.Write(cmd.OutOrStdout(), *format, keys, t)
+		return cmdutil.Write(cmd, keys, t)
 	}
 	return cmd
 }
 
 func newAccessRevoke(socket *string) *cobra.Command {
-	return &cobra.Command{Use: "revoke KEY", Short: "Make a key worthless", Args: cobra.ExactArgs(1),
+	return output.AddFlags(&cobra.Command{Use: "revoke KEY", Short: "Make a key worthless", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := cmdutil.Dial(*socket).RevokeKey(cmd.Context(), args[0]); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "key %s is revoked\n", args[0])
-			return err
-		}}
+			return output.Printf(cmd, output.Change{Kind: "key", Name: args[0], Result: "revoked"}, "key %s is revoked\n", args[0])
+		}})
 }
 
 func newAccessSignOut(socket *string) *cobra.Command {
-	return &cobra.Command{Use: "sign-out PERSON", Short: "End somebody's sessions in all browsers", Args: cobra.ExactArgs(1),
+	return output.AddFlags(&cobra.Command{Use: "sign-out PERSON", Short: "End somebody's sessions in all browsers", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := cmdutil.Dial(*socket).SignOut(cmd.Context(), args[0]); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s is signed out of the pages\n", args[0])
-			return err
-		}}
+			return output.Printf(cmd, output.Change{Kind: "person", Name: args[0], Result: "signed-out"}, "%s is signed out of the pages\n", args[0])
+		}})
+}
+
+// loggedIn is the document of login.
+type loggedIn struct {
+	Server  string `json:"server"`
+	Version string `json:"version"`
+	Hosts   int    `json:"hosts"`
 }
 
 const maxKey = 1000
@@ -136,15 +142,14 @@ func NewLogin() *cobra.Command {
 			if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), durable.Write(path, data, 0o600)); err != nil {
 				return fmt.Errorf("keep login: %w", err)
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "afloat %s with %s is there; this command talks to it from now on\n", status.Version, cmdutil.Counted(status.Hosts, "host"))
-			return err
+			return output.Printf(cmd, loggedIn{l.Server, status.Version, status.Hosts}, "afloat %s with %s is there; this command talks to it from now on\n", status.Version, cmdutil.Counted(status.Hosts, "host"))
 		}}
 	cmd.Flags().StringVar(&ca, "ca", "", "to log in through a reverse proxy: PEM file with the CA of its certificate, or \"system\" for this machine's trust store")
-	return cmd
+	return output.AddFlags(cmd)
 }
 
 func NewLogout() *cobra.Command {
-	return &cobra.Command{Use: "logout", Short: "Forget the server that login named", GroupID: "fleet", Args: cobra.NoArgs,
+	return output.AddFlags(&cobra.Command{Use: "logout", Short: "Forget the server that login named", GroupID: "fleet", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			path, err := cmdutil.LoginFile()
 			if err == nil {
@@ -153,6 +158,9 @@ func NewLogout() *cobra.Command {
 			if errors.Is(err, os.ErrNotExist) {
 				return errors.New("nobody has logged in")
 			}
-			return err
-		}}
+			if err != nil {
+				return err
+			}
+			return output.Document(cmd, output.Change{Kind: "login", Name: path, Result: "removed"})
+		}})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/server/apiconv"
@@ -23,7 +24,7 @@ func NewAudit() *cobra.Command {
 		Use: "audit", Short: "Every act and refusal, in a hash chain", GroupID: "fleet", Args: cobra.NoArgs,
 	}
 	socket := cmdutil.ServerFlag(cmd)
-	format := cmdutil.OutputFlag(cmd)
+	output.AddFlags(cmd)
 	cmd.Flags().BoolVar(&verify, "verify", false, "check the chain instead of printing it")
 	cmd.Flags().BoolVar(&head, "head", false, "print the chain's head, signed by the server, to be kept elsewhere")
 	cmd.Flags().StringVar(&expect, "expect", "", "with --verify: a head that was kept elsewhere, or a file of them; the chain must still have it")
@@ -38,8 +39,7 @@ func NewAudit() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintln(cmd.OutOrStdout(), h.Head)
-			return err
+			return output.Printf(cmd, h, "%s\n", h.Head)
 		}
 		var known []audit.Sealed
 		if expects {
@@ -57,13 +57,13 @@ func NewAudit() *cobra.Command {
 		}
 		t := cmdutil.Table{Head: []string{"SEQ", "WHEN", "WHO", "WHAT", "TARGET", "OUTCOME", "REASON"}}
 		called := strings.NewReplacer()
-		if *format == "table" {
+		if !output.Structured(cmd) {
 			called = namesOfHosts(cmd.Context(), cmdutil.Dial(*socket))
 		}
 		for _, r := range records {
 			t.Add(fmt.Sprint(r.Seq), cmdutil.When(r.When), called.Replace(r.Who.String()), r.What, called.Replace(r.Target), string(r.Outcome), called.Replace(r.Reason))
 		}
-		return cmdutil.Write(cmd.OutOrStdout(), *format, records, t)
+		return cmdutil.Write(cmd, records, t)
 	}
 	return cmd
 }
@@ -129,6 +129,13 @@ func expected(ctx context.Context, c *api.Client, from string) ([]audit.Sealed, 
 	return kept, nil
 }
 
+// verifiedChain is the document of audit --verify. A broken chain is an error instead.
+type verifiedChain struct {
+	Verified      bool       `json:"verified"`
+	Head          audit.Head `json:"head"`
+	ExpectedHeads int        `json:"expected_heads"`
+}
+
 func verifyAudit(cmd *cobra.Command, records []audit.Record, known []audit.Sealed) error {
 	head, err := audit.Verify(records)
 	for i := 0; i < len(known) && err == nil; i++ {
@@ -141,8 +148,7 @@ func verifyAudit(cmd *cobra.Command, records []audit.Record, known []audit.Seale
 	if n := len(known); n > 0 {
 		says = fmt.Sprintf("it has what %s kept elsewhere tell of, up to record %d", cmdutil.Counted(n, "head"), newest(known))
 	}
-	_, err = fmt.Fprintf(cmd.OutOrStdout(), "the chain of %s holds; its head is %d:%s\n%s\n", cmdutil.Counted(int(head.Seq), "record"), head.Seq, head.Hash, says)
-	return err
+	return output.Printf(cmd, verifiedChain{true, head, len(known)}, "the chain of %s holds; its head is %d:%s\n%s\n", cmdutil.Counted(int(head.Seq), "record"), head.Seq, head.Hash, says)
 }
 
 func newest(heads []audit.Sealed) (seq uint64) {

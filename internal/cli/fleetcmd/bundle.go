@@ -1,6 +1,7 @@
 package fleetcmd
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -8,6 +9,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/buildcmd"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/bundle"
@@ -25,7 +27,7 @@ func newBundleAdd(socket *string) *cobra.Command {
 		Use: "add FILE...", Short: "Put signed bundles, or a publisher's list of withdrawals, into the catalog", Args: cobra.MinimumNArgs(1),
 		Example: "  afloat bundle add out.afloat\n  afloat bundle add publisher.withdrawals",
 	}
-	format := cmdutil.OutputFlag(cmd)
+	output.AddFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		added := []api.Bundle{}
 		for _, name := range args {
@@ -45,10 +47,10 @@ func newBundleAdd(socket *string) *cobra.Command {
 			}
 			added = append(added, b)
 		}
-		if len(added) == 0 {
+		if len(added) == 0 && !output.Structured(cmd) {
 			return nil // lists of withdrawals only, which have said so
 		}
-		return cmdutil.Write(cmd.OutOrStdout(), *format, added, bundleTable(added))
+		return cmdutil.Write(cmd, added, bundleTable(added))
 	}
 	return cmd
 }
@@ -72,13 +74,13 @@ func bundleTable(bundles []api.Bundle) cmdutil.Table {
 
 func newBundleList(socket *string) *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List the catalog", Args: cobra.NoArgs}
-	format := cmdutil.OutputFlag(cmd)
+	output.AddFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		bundles, err := cmdutil.Dial(*socket).Bundles(cmd.Context())
 		if err != nil {
 			return err
 		}
-		return cmdutil.Write(cmd.OutOrStdout(), *format, bundles, bundleTable(bundles))
+		return cmdutil.Write(cmd, bundles, bundleTable(bundles))
 	}
 	return cmd
 }
@@ -92,12 +94,11 @@ func newBundleWithdraw(socket *string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "bundle %s (%s) is withdrawn\n", b.Digest.Short(), b.Manifest.Name)
-			return notFollowed(b.Shards)
+			return cmp.Or(output.Printf(cmd, b, "bundle %s (%s) is withdrawn\n", b.Digest.Short(), b.Manifest.Name), notFollowed(b.Shards))
 		},
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "why, for the audit")
-	return cmd
+	return output.AddFlags(cmd)
 }
 
 func newBundleAllow(socket *string) *cobra.Command {
@@ -113,10 +114,9 @@ What was withdrawn stays out.`,
 			if err := cmdutil.Dial(*socket).AllowTarget(cmd.Context(), args[0], reason); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s may be rolled out again\n", args[0])
-			return err
+			return output.Printf(cmd, output.Change{Kind: "target", Name: args[0], Result: "allowed"}, "%s may be rolled out again\n", args[0])
 		},
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "why, for the audit")
-	return cmd
+	return output.AddFlags(cmd)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 )
 
@@ -17,7 +18,7 @@ func NewDebt() *cobra.Command {
 		Long: "A host that runs live patches owes a reboot into a fixed kernel: since its first live patch of this boot.\nDUE is by the policy's debt, OVERDUE that it has passed, LATE that the host will not have booted by then, by a forecast from now; below\nthe table it says what is in the way. PROVEN says that its kernel has booted by order on its class of hardware.\nCVES LEFT are those that its live patch leaves to a reboot: without a debt in the policy they are due after 30 days, and nobody reboots it.",
 	}
 	socket := cmdutil.ServerFlag(cmd)
-	format := cmdutil.ListFlag(cmd)
+	output.AddWideFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		debts, err := cmdutil.Dial(*socket).RebootDebts(cmd.Context())
 		if err != nil {
@@ -27,7 +28,7 @@ func NewDebt() *cobra.Command {
 		for _, d := range debts {
 			t.Add(d.Name, d.Kernel, d.Hardware, d.Since.Format(time.RFC3339), fmt.Sprint(d.Patches), due(d, time.Now()), fmt.Sprint(d.Proven), cmdutil.FirstOf(d.CVEs, 2, len(d.CVEs)), string(d.Host))
 		}
-		if err := format.Write(cmd.OutOrStdout(), debts, t); err != nil || !format.Table() {
+		if err := cmdutil.Write(cmd, debts, t); err != nil || output.Structured(cmd) {
 			return err
 		}
 		for _, line := range outlooks(debts) {

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/server/apiconv"
 )
@@ -15,22 +16,17 @@ import (
 func NewExplain() *cobra.Command {
 	cmd := &cobra.Command{Use: "explain HOST", Short: "Say what a host is, should be, and waits for", GroupID: "fleet", Args: cobra.ExactArgs(1)}
 	socket := cmdutil.ServerFlag(cmd)
-	format := cmdutil.OutputFlag(cmd)
+	output.AddFlags(cmd)
 	explain := func(cmd *cobra.Command, args []string) error {
 		e, err := cmdutil.Dial(*socket).ExplainHost(cmd.Context(), args[0])
 		if err != nil {
 			return err
 		}
-		if *format != "table" {
-			return cmdutil.Write(cmd.OutOrStdout(), *format, e, cmdutil.Table{})
-		}
-		_, err = fmt.Fprint(cmd.OutOrStdout(), explanation(e, time.Now()))
-		return err
+		return output.Printf(cmd, e, "%s", explanation(e, time.Now()))
 	}
 	cmd.RunE = explain
 	host := &cobra.Command{Use: "host HOST", Short: "The same", Args: cobra.ExactArgs(1), RunE: explain}
-	host.Flags().AddFlag(cmd.Flags().Lookup("output"))
-	cmd.AddCommand(host)
+	cmd.AddCommand(output.AddFlags(host))
 	return cmd
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/apiconv"
@@ -25,8 +26,8 @@ func NewHosts() *cobra.Command {
 	cmd.AddCommand(listing, newHostsMode(socket), newHostsLabel(socket), newHostsRevoke(socket), newHostsRelease(socket))
 	// "afloat hosts" alone lists.
 	sel := cmd.Flags().String("select", "", "only hosts whose labels match, for example env=prod,service!=db")
-	format := cmdutil.ListFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return listHosts(cmd, *socket, *sel, format) }
+	output.AddWideFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return listHosts(cmd, *socket, *sel) }
 	return cmd
 }
 
@@ -36,12 +37,12 @@ func newHostsList(socket *string) *cobra.Command {
 		Long: "List hosts with what they last said. \"reboot wanted\" beside a kernel is a host's own word: a newer one is installed, or\nits distribution wants a reboot after an update. `afloat explain host` says why.",
 	}
 	sel := cmd.Flags().String("select", "", "only hosts whose labels match, for example env=prod,service!=db")
-	format := cmdutil.ListFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return listHosts(cmd, *socket, *sel, format) }
+	output.AddWideFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return listHosts(cmd, *socket, *sel) }
 	return cmd
 }
 
-func listHosts(cmd *cobra.Command, socket, sel string, format *cmdutil.ListFormat) error {
+func listHosts(cmd *cobra.Command, socket, sel string) error {
 	hosts, err := cmdutil.Dial(socket).Hosts(cmd.Context(), sel)
 	if err != nil {
 		return err
@@ -50,7 +51,7 @@ func listHosts(cmd *cobra.Command, socket, sel string, format *cmdutil.ListForma
 	for _, h := range hosts {
 		t.Add(hostRow(h, time.Now())...)
 	}
-	if err := format.Write(cmd.OutOrStdout(), hosts, t); err != nil || !format.Table() {
+	if err := cmdutil.Write(cmd, hosts, t); err != nil || output.Structured(cmd) {
 		return err
 	}
 	status, err := cmdutil.Dial(socket).Status(cmd.Context())
@@ -159,14 +160,12 @@ func newHostsMode(socket *string) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if len(changed.Hosts) == 0 {
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "nothing to change: they are set to %s already\n", args[0])
-			return err
+		if changed.Hosts = output.List(changed.Hosts); len(changed.Hosts) == 0 {
+			return output.Printf(cmd, changed, "nothing to change: they are set to %s already\n", args[0])
 		}
-		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s set to %s\n", cmdutil.Counted(len(changed.Hosts), "host"), args[0])
-		return err
+		return output.Printf(cmd, changed, "%s set to %s\n", cmdutil.Counted(len(changed.Hosts), "host"), args[0])
 	}
-	return cmd
+	return output.AddFlags(cmd)
 }
 
 // describeHosts lists the first hosts by name and id, or by id alone if their names cannot be fetched.
@@ -216,15 +215,14 @@ the hosts that joined with that token are listed. --same-token revokes them as w
 			if !req.Stolen && !req.SameToken && !req.KeepToken {
 				text += fmt.Sprintf("if the machine was stolen or compromised, also run: afloat hosts revoke %s --stolen\n", done.Host)
 			}
-			_, err = fmt.Fprint(cmd.OutOrStdout(), text)
-			return err
+			return output.Printf(cmd, done, "%s", text)
 		},
 	}
 	cmd.Flags().StringVar(&req.Reason, "reason", "", "why, for the audit")
 	cmd.Flags().BoolVar(&req.Stolen, "stolen", false, "also revoke its join token, and list the other hosts that joined with it")
 	cmd.Flags().BoolVar(&req.SameToken, "same-token", false, "also revoke its join token and every host that joined with it")
 	cmd.Flags().BoolVar(&req.KeepToken, "keep-token", false, "keep the join token valid, even with --stolen or --same-token")
-	return cmd
+	return output.AddFlags(cmd)
 }
 
 func newHostsRelease(socket *string) *cobra.Command {
@@ -237,10 +235,9 @@ func newHostsRelease(socket *string) *cobra.Command {
 			if err := cmdutil.Dial(*socket).ReleaseHost(cmd.Context(), args[0], reason); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "host %s may take part again\n", args[0])
-			return err
+			return output.Printf(cmd, output.Change{Kind: "host", Name: args[0], Result: "released"}, "host %s may take part again\n", args[0])
 		},
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "why, for the audit")
-	return cmd
+	return output.AddFlags(cmd)
 }

@@ -2,13 +2,13 @@ package fleetcmd
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 )
 
@@ -46,10 +46,10 @@ host says of itself is its claim: --accept takes it over, as it is now.`,
 		if err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s labelled anew\n", cmdutil.Counted(len(changed.Hosts), "host"))
-		return err
+		changed.Hosts = output.List(changed.Hosts)
+		return output.Printf(cmd, changed, "%s labelled anew\n", cmdutil.Counted(len(changed.Hosts), "host"))
 	}
-	return cmd
+	return output.AddFlags(cmd)
 }
 
 // splitAtCommas accepts a=1,b=2 as two labels, as token create --label does.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -14,6 +15,7 @@ func NewPolicy() *cobra.Command {
 	cmd := &cobra.Command{Use: "policy", Short: "Check rollout policies, and help to write them", GroupID: "fleet"}
 	check := &cobra.Command{Use: "check POLICY.yaml...", Short: "Read policies as the server does, without one", Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			var checked []checkedPolicy
 			for _, file := range args {
 				source, err := cmdutil.ReadPolicy(file)
 				if err != nil {
@@ -27,29 +29,47 @@ func NewPolicy() *cobra.Command {
 				if !p.Select.All() {
 					who = "hosts with " + p.Select.String()
 				}
-				if _, err := fmt.Fprintf(cmd.OutOrStdout(), "%s: %s for %s\n", file, p.Target, who); err != nil {
+				if _, err := fmt.Fprintf(output.Messages(cmd), "%s: %s for %s\n", file, p.Target, who); err != nil {
 					return err
 				}
+				checked = append(checked, checkedPolicy{file, p.Name, p.Target.String(), p.Select.String()})
 			}
-			return nil
+			return output.Document(cmd, checked)
 		}}
 	schema := &cobra.Command{Use: "schema", Short: "Print a JSON schema of policies, for editors", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return cmdutil.Write(cmd.OutOrStdout(), "json", policy.Schema(), cmdutil.Table{})
+			return output.Document(cmd, policy.Schema())
 		}}
 	keys := &cobra.Command{Use: "keys", Short: "List every key of a policy, with what it means", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			t := cmdutil.Table{Head: []string{"KEY", "MEANING"}}
-			addKeys(&t, policy.Keys())
-			return t.Write(cmd.OutOrStdout())
+			all := flattenKeys(policy.Keys())
+			for _, k := range all {
+				t.Add(k.Key, k.Meaning)
+			}
+			return cmdutil.Write(cmd, all, t)
 		}}
-	cmd.AddCommand(check, keys, schema)
+	cmd.AddCommand(output.AddFlags(check), output.AddFlags(keys), output.AddFlags(schema, output.JSON, output.YAML))
 	return cmd
 }
 
-func addKeys(t *cmdutil.Table, keys []policy.Key) {
+// checkedPolicy is one entry in the document of policy check.
+type checkedPolicy struct {
+	File   string `json:"file"`
+	Name   string `json:"name"`
+	Target string `json:"target"`
+	Select string `json:"select"`
+}
+
+// policyKey is one entry in the document of policy keys.
+type policyKey struct {
+	Key     string `json:"key"`
+	Meaning string `json:"meaning"`
+}
+
+func flattenKeys(keys []policy.Key) (all []policyKey) {
 	for _, k := range keys {
-		t.Add(k.Path, k.Doc)
-		addKeys(t, k.Sub)
+		all = append(append(all, policyKey{k.Path, k.Doc}), flattenKeys(k.Sub)...)
 	}
+	return all
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/server/apiconv"
 )
@@ -32,7 +33,7 @@ func newRolloutStart(socket *string) *cobra.Command {
 		Use: "start POLICY.yaml", Short: "Start a rollout under a policy", Args: cobra.ExactArgs(1),
 		Example: "  afloat rollout start ext4.yaml",
 	}
-	format := cmdutil.OutputFlag(cmd)
+	output.AddFlags(cmd)
 	supersede := cmd.Flags().StringSlice("supersede", nil, "rollout whose place it takes, may be given again: that one is aborted, and hosts keep what they have until this one takes them")
 	_ = cmd.RegisterFlagCompletionFunc("supersede", func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 		return cmdutil.Offers()["ROLLOUT"](cmd), cobra.ShellCompDirectiveNoFileComp
@@ -47,8 +48,8 @@ func newRolloutStart(socket *string) *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("%s: %w", args[0], err)
 		}
-		if *format != "table" {
-			return cmdutil.Write(cmd.OutOrStdout(), *format, r, cmdutil.Table{})
+		if output.Structured(cmd) {
+			return output.Document(cmd, r)
 		}
 		return TellStarted(cmd.OutOrStdout(), r)
 	}
@@ -75,18 +76,18 @@ func newRolloutList(socket *string) *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List rollouts: those that go on, then those that ended, newest first", Args: cobra.NoArgs,
 		Long: `Lists the rollouts that hosts have something of, or may yet get something of.
 Those of which nothing follows any more have retired: --retired lists them.`}
-	format := cmdutil.OutputFlag(cmd)
+	output.AddFlags(cmd)
 	retired := cmd.Flags().Bool("retired", false, "list those that are over for good, the newest first")
 	before := cmd.Flags().Uint64("before", 0, "with --retired, the page before this place")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *retired {
-			return listRetired(cmd, cmdutil.Dial(*socket), *format, *before)
+			return listRetired(cmd, cmdutil.Dial(*socket), *before)
 		}
 		all, err := cmdutil.Dial(*socket).Rollouts(cmd.Context())
 		if err != nil {
 			return err
 		}
-		if err := cmdutil.Write(cmd.OutOrStdout(), *format, all, rolloutTable(all)); err != nil || *format != "table" {
+		if err := cmdutil.Write(cmd, all, rolloutTable(all)); err != nil || output.Structured(cmd) {
 			return err
 		}
 		if i := slices.IndexFunc(all, func(r api.Rollout) bool { return r.Stopped != "" }); i >= 0 {
@@ -105,7 +106,7 @@ func rolloutTable(all []api.Rollout) cmdutil.Table {
 	return t
 }
 
-func listRetired(cmd *cobra.Command, c *api.Client, format string, before uint64) error {
+func listRetired(cmd *cobra.Command, c *api.Client, before uint64) error {
 	page, err := c.RetiredRollouts(cmd.Context(), before)
 	if err != nil {
 		return err
@@ -113,7 +114,7 @@ func listRetired(cmd *cobra.Command, c *api.Client, format string, before uint64
 	if page.Next > 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "earlier ones: afloat rollout list --retired --before %d\n", page.Next)
 	}
-	return cmdutil.Write(cmd.OutOrStdout(), format, page, rolloutTable(page.Rollouts))
+	return cmdutil.Write(cmd, page, rolloutTable(page.Rollouts))
 }
 
 // progress counts a rollout's hosts by phase. Hosts that had the target without it do not wait.
@@ -146,7 +147,7 @@ func phases(counts map[string]int) string {
 func newRolloutStatus(socket *string) *cobra.Command {
 	cmd := &cobra.Command{Use: "status ROLLOUT", Short: "Show one rollout with its waves and hosts", Args: cobra.ExactArgs(1),
 		Long: "Shows one rollout with its waves and hosts. The exit code is 3 if it ended and not every host has its target."}
-	format := cmdutil.ListFlag(cmd)
+	output.AddWideFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		d, err := cmdutil.Dial(*socket).Rollout(cmd.Context(), args[0])
 		if err != nil {
@@ -156,12 +157,12 @@ func newRolloutStatus(socket *string) *cobra.Command {
 		for _, h := range d.Members {
 			t.Add(h.Name, h.Wave, apiconv.PhaseLabel(d.Rollout, h.Phase), h.Reason, string(h.ID))
 		}
-		if format.Table() {
+		if !output.Structured(cmd) {
 			if _, err := fmt.Fprintln(cmd.OutOrStdout(), strings.Join(summary(d.Rollout), "\n")); err != nil {
 				return err
 			}
 		}
-		if err := format.Write(cmd.OutOrStdout(), d, t); err != nil {
+		if err := cmdutil.Write(cmd, d, t); err != nil {
 			return err
 		}
 		return verdict(d.Rollout)
@@ -184,18 +185,20 @@ func newRolloutDo(socket *string, verb api.RolloutVerb, short string) *cobra.Com
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(cmd.OutOrStdout(), "rollout %s: %s\n", r.ID, r.State)
+		if err := output.Printf(cmd, r, "rollout %s: %s\n", r.ID, r.State); err != nil {
+			return err
+		}
 		switch verb {
 		case api.VerbRevert:
 			if !tookAny(r) {
-				fmt.Fprintf(cmd.OutOrStdout(), "it had brought %s to no host, so nothing comes off and nothing is kept out\n", r.Target)
+				fmt.Fprintf(output.Messages(cmd), "it had brought %s to no host, so nothing comes off and nothing is kept out\n", r.Target)
 				return nil
 			}
 			_, name, _ := strings.Cut(r.Target, " ")
-			fmt.Fprintf(cmd.OutOrStdout(), "no rollout brings %s from now on; afloat bundle allow %s --reason WHY lets it back\n", r.Target, name)
+			fmt.Fprintf(output.Messages(cmd), "no rollout brings %s from now on; afloat bundle allow %s --reason WHY lets it back\n", r.Target, name)
 		case api.VerbResume:
 			if r.Passed != "" {
-				fmt.Fprintln(cmd.OutOrStdout(), r.Passed)
+				fmt.Fprintln(output.Messages(cmd), r.Passed)
 			}
 		case api.VerbAbort:
 			if err := keepers(cmd, cmdutil.Dial(*socket), r); err != nil {
@@ -204,7 +207,7 @@ func newRolloutDo(socket *string, verb api.RolloutVerb, short string) *cobra.Com
 		}
 		return halted(cmd, verb, r)
 	}
-	return cmd
+	return output.AddFlags(cmd)
 }
 
 // tookAny says that a rollout brought anything to anybody.
@@ -232,7 +235,7 @@ func keepers(cmd *cobra.Command, c *api.Client, r api.Rollout) error {
 			have = append(have, h.Name)
 		}
 	}
-	_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s still with %s: %s\nafloat rollout revert %s --reason WHY takes it off\n", cmdutil.Counted(len(have), "host"), r.Target, cmdutil.FirstOf(have, 3, len(have)), r.ID)
+	_, err = fmt.Fprintf(output.Messages(cmd), "%s still with %s: %s\nafloat rollout revert %s --reason WHY takes it off\n", cmdutil.Counted(len(have), "host"), r.Target, cmdutil.FirstOf(have, 3, len(have)), r.ID)
 	return err
 }
 
@@ -243,7 +246,7 @@ func halted(cmd *cobra.Command, verb api.RolloutVerb, r api.Rollout) error {
 		return nil
 	}
 	if verb == api.VerbPause || verb == api.VerbAbort {
-		_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s\nafloat resume --all lifts it\n", r.Stopped)
+		_, err := fmt.Fprintf(output.Messages(cmd), "%s\nafloat resume --all lifts it\n", r.Stopped)
 		return err
 	}
 	return cmdutil.WithExitCode(cmdutil.ExitShort, cmdutil.WithHint(fmt.Errorf("no host does anything yet: %s", r.Stopped), "afloat resume --all lifts it, and rollout %s goes on by itself", r.ID))

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -15,14 +16,15 @@ import (
 func NewStatus() *cobra.Command {
 	cmd := &cobra.Command{Use: "status", Short: "Say whether all is well, and what goes on", GroupID: "fleet", Args: cobra.NoArgs,
 		Long: "Say whether all is well: what waits for a person comes first, each with the command that shows more.\nThe exit code is 0 if nothing does, and 2 if something does."}
-	socket, format := cmdutil.ServerFlag(cmd), cmdutil.OutputFlag(cmd)
+	socket := cmdutil.ServerFlag(cmd)
+	output.AddFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		n, err := cmdutil.Dial(*socket).Overview(cmd.Context())
 		if err != nil {
 			return err
 		}
-		if *format != "table" {
-			return cmdutil.Write(cmd.OutOrStdout(), *format, n, cmdutil.Table{})
+		if output.Structured(cmd) {
+			return output.Document(cmd, n)
 		}
 		printNow(cmd.OutOrStdout(), n)
 		if len(n.Needs) > 0 {

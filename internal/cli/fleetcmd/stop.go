@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 )
 
@@ -47,9 +48,11 @@ func newStopCommand(send func(*api.Client, context.Context, string) (api.StopRes
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(cmd.OutOrStdout(), "%s: %d of %s heard it at once\n", done, b.Told, cmdutil.Counted(b.Of, "host"))
+		if err := output.Printf(cmd, b, "%s: %d of %s heard it at once\n", done, b.Told, cmdutil.Counted(b.Of, "host")); err != nil {
+			return err
+		}
 		if n := b.Of - b.Told; n > 0 {
-			fmt.Fprintf(cmd.OutOrStdout(), "not heard from: %s\n", cmdutil.FirstOf(b.Silent, len(b.Silent), n))
+			fmt.Fprintf(output.Messages(cmd), "not heard from: %s\n", cmdutil.FirstOf(b.Silent, len(b.Silent), n))
 		}
 		if b.Unshared {
 			return cmdutil.WithHint(fmt.Errorf("the other servers may not know of this: %s", b.Unsaved), "they learn of it when this one reaches the cluster again: give the same command on another one now")
@@ -59,7 +62,7 @@ func newStopCommand(send func(*api.Client, context.Context, string) (api.StopRes
 		}
 		return notFollowed(b.Shards)
 	}
-	return cmd
+	return output.AddFlags(cmd)
 }
 
 // notFollowed says which shards a command has not reached, if any.

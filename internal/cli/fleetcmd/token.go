@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -28,7 +29,7 @@ func newTokenCreate(socket *string) *cobra.Command {
 		Use: "create", Short: "Make a join token and print the join command", Args: cobra.NoArgs,
 		Example: "  afloat token create --label tier=rc --mode act --uses 3\n  afloat token create --uses 1000 --claim zone,rack",
 	}
-	format := cmdutil.OutputFlag(cmd)
+	output.AddFlags(cmd)
 	f := cmd.Flags()
 	f.DurationVar(&ttl, "ttl", time.Hour, "how long it may be redeemed")
 	f.IntVar(&req.Uses, "uses", 1, "how many hosts may redeem it")
@@ -56,11 +57,7 @@ func newTokenCreate(socket *string) *cobra.Command {
 				return err
 			}
 		}
-		if *format == "table" {
-			_, err := fmt.Fprintln(cmd.OutOrStdout(), made.Join)
-			return err
-		}
-		return cmdutil.Write(cmd.OutOrStdout(), *format, made, cmdutil.Table{})
+		return output.Printf(cmd, made, "%s\n", made.Join)
 	}
 	return cmd
 }
@@ -70,7 +67,7 @@ const severalActing = "note: whoever gets hold of this token can join as %d host
 
 func newTokenList(socket *string) *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List join tokens, without their secrets", Args: cobra.NoArgs}
-	format := cmdutil.OutputFlag(cmd)
+	output.AddFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		tokens, err := cmdutil.Dial(*socket).Tokens(cmd.Context())
 		if err != nil {
@@ -80,20 +77,19 @@ func newTokenList(socket *string) *cobra.Command {
 		for _, k := range tokens {
 			t.Add(k.ID, string(k.State), fmt.Sprintf("%d/%d", len(k.Hosts), k.Uses), string(k.Mode), fleet.Labels(k.Labels).String(), strings.Join(k.Claims, ","), cmdutil.When(k.Expires), k.By)
 		}
-		return cmdutil.Write(cmd.OutOrStdout(), *format, tokens, t)
+		return cmdutil.Write(cmd, tokens, t)
 	}
 	return cmd
 }
 
 func newTokenRevoke(socket *string) *cobra.Command {
-	return &cobra.Command{
+	return output.AddFlags(&cobra.Command{
 		Use: "revoke TOKEN", Short: "Make a token worthless; hosts that joined with it stay", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := cmdutil.Dial(*socket).RevokeToken(cmd.Context(), args[0]); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "token %s is revoked\n", args[0])
-			return err
+			return output.Printf(cmd, output.Change{Kind: "token", Name: args[0], Result: "revoked"}, "token %s is revoked\n", args[0])
 		},
-	}
+	})
 }

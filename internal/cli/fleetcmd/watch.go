@@ -1,6 +1,7 @@
 package fleetcmd
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -20,19 +22,23 @@ import (
 )
 
 func newRolloutWatch(socket *string) *cobra.Command {
-	return &cobra.Command{
+	return output.AddFlags(&cobra.Command{
 		Use: "watch ROLLOUT", Short: "Follow a rollout until it ends", Args: cobra.ExactArgs(1),
 		Long: `Follows a rollout until it ends: a live view on a terminal, a line for each
 change otherwise. The exit code is 0 only if every host that the rollout selects
 has its target, and 3 if it ended otherwise.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return watch(cmd.Context(), cmd.OutOrStdout(), cmdutil.Dial(*socket), args[0])
+			if !output.Structured(cmd) {
+				return watch(cmd.Context(), newView(cmd.OutOrStdout()), cmdutil.Dial(*socket), args[0])
+			}
+			view := newDocuments(cmd)
+			err := watch(cmd.Context(), view, cmdutil.Dial(*socket), args[0])
+			return cmp.Or(view.err, err)
 		},
-	}
+	})
 }
 
-func watch(ctx context.Context, out io.Writer, c *api.Client, id string) error {
-	view := newView(out)
+func watch(ctx context.Context, view view, c *api.Client, id string) error {
 	r, err := c.WatchRollout(ctx, id, api.WatchOptions{
 		OnUpdate: view.show,
 		OnRetry:  func(error) { view.note("the server does not answer; the hosts keep what they have") },
@@ -70,8 +76,40 @@ func newView(out io.Writer) view {
 			return &screen{out: out, width: max(40, int(size.Col)), height: max(4, int(size.Row)-1)}
 		}
 	}
+	return newLines(out)
+}
+
+func newLines(out io.Writer) *lines {
 	return &lines{out: out, phases: map[string]string{}, waves: map[string]string{}}
 }
+
+// documents streams the rollout whenever it changes, with the hosts that have changed. Countdowns
+// and forecasts move with the clock, so it lets a lines view decide what else is a change.
+type documents struct {
+	cmd     *cobra.Command
+	text    bytes.Buffer
+	changes *lines // writes to text
+	notes   *lines
+	err     error // of the first write that failed
+}
+
+func newDocuments(cmd *cobra.Command) *documents {
+	v := &documents{cmd: cmd, notes: newLines(cmd.ErrOrStderr())}
+	v.changes = newLines(&v.text)
+	return v
+}
+
+func (v *documents) show(d api.RolloutDetail) {
+	v.text.Reset()
+	v.notes.noted = ""
+	v.changes.show(d)
+	if v.text.Len() > 0 || len(d.Members) > 0 || d.Ended {
+		d.Members = output.List(d.Members)
+		v.err = cmp.Or(v.err, output.Stream(v.cmd, d))
+	}
+}
+
+func (v *documents) note(text string) { v.notes.note(text) }
 
 // screen redraws the same few lines of a terminal.
 type screen struct {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/lab"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -85,14 +86,14 @@ type labStatus struct {
 
 func newLabStatus(dir *string) *cobra.Command {
 	cmd := &cobra.Command{Use: "status", Short: "Show the lab's hosts, load balancer and server", Args: cobra.NoArgs}
-	format := cmdutil.OutputFlag(cmd)
+	output.AddFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		l, err := openLab(*dir)
 		if err != nil {
 			return err
 		}
 		s := readLab(cmd.Context(), l)
-		if *format == "table" {
+		if !output.Structured(cmd) {
 			fmt.Fprintf(cmd.OutOrStdout(), "service %s (%s)\nserver  %s (%s)\n\n",
 				s.Service, runs(s.Proxy), s.Socket, runs(s.Server))
 		}
@@ -100,7 +101,7 @@ func newLabStatus(dir *string) *cobra.Command {
 		for _, h := range s.Hosts {
 			t.Add(h.Host, h.State, h.Kernel, (time.Duration(h.Uptime) * time.Second).String(), h.Balancer, h.Workload, h.BootID)
 		}
-		return cmdutil.Write(cmd.OutOrStdout(), *format, s, t)
+		return cmdutil.Write(cmd, s, t)
 	}
 	return cmd
 }
@@ -225,7 +226,7 @@ var labFaults = map[string]func(context.Context, *lab.Host) error{
 
 func newLabFault(dir *string) *cobra.Command {
 	kinds := []string{"cut", "restore", "power-off", "power-on", "reset", "crash"}
-	return &cobra.Command{
+	return output.AddFlags(&cobra.Command{
 		Use:   "fault HOST " + strings.Join(kinds, "|"),
 		Short: "Break a host, or mend it",
 		Long: `cut        packets to and from the host vanish; lab exec still works
@@ -247,14 +248,19 @@ crash      panic the kernel; it boots again after 3 s`,
 			if err := do(cmd.Context(), h); err != nil {
 				return labHint(err)
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "%s: %s done\n", h.Name, args[1])
-			return nil
+			return output.Printf(cmd, output.Change{Kind: "host", Name: h.Name, Result: args[1]}, "%s: %s done\n", h.Name, args[1])
 		},
-	}
+	})
+}
+
+// consoleLog is the document of lab console.
+type consoleLog struct {
+	Host string `json:"host"`
+	Log  string `json:"log"`
 }
 
 func newLabConsole(dir *string) *cobra.Command {
-	return &cobra.Command{
+	return output.AddFlags(&cobra.Command{
 		Use: "console HOST", Short: "Print all that a host's kernel said, over every boot", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			h, err := labHost(*dir, args[0])
@@ -262,10 +268,13 @@ func newLabConsole(dir *string) *cobra.Command {
 				return err
 			}
 			log, err := h.ConsoleLog()
-			fmt.Fprint(wire.Unmasked(cmd.OutOrStdout()), log)
+			if err == nil && output.Structured(cmd) {
+				return output.Document(cmd, consoleLog{h.Name, log})
+			}
+			fmt.Fprint(wire.Unmasked(output.Messages(cmd)), log)
 			return err
 		},
-	}
+	})
 }
 
 func newLabDown(dir *string) *cobra.Command {
@@ -282,14 +291,14 @@ func newLabDown(dir *string) *cobra.Command {
 			} else {
 				err = l.Remove(cmd.Context())
 			}
-			if err == nil {
-				fmt.Fprintf(cmd.OutOrStdout(), "lab %s is down\n", l.Dir())
+			if err != nil {
+				return err
 			}
-			return err
+			return output.Printf(cmd, output.Change{Kind: "lab", Name: l.Dir(), Result: "down"}, "lab %s is down\n", l.Dir())
 		},
 	}
 	cmd.Flags().BoolVar(&keep, "keep", false, "keep disks, logs and the server's state; lab up goes on with them")
-	return cmd
+	return output.AddFlags(cmd)
 }
 
 func newLabLoad(dir *string) *cobra.Command {
@@ -303,7 +312,7 @@ earlier ones were answered, each once. A request fails when its answer is not
 2xx, its connection breaks, or it takes over 5 s. Exit code 1 when any failed.`,
 		Args: cobra.NoArgs,
 	}
-	format := cmdutil.OutputFlag(cmd)
+	output.AddFlags(cmd)
 	cmd.Flags().Float64Var(&rate, "rate", 40, "requests per second")
 	cmd.Flags().DurationVar(&duration, "duration", 10*time.Second, "how long; 0 until interrupted")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -318,7 +327,7 @@ earlier ones were answered, each once. A request fails when its answer is not
 		t := cmdutil.Table{Head: []string{"REQUESTS", "FAILED", "P50", "P95", "P99", "MAX", "FAILURES"}}
 		t.Add(strconv.Itoa(load.Requests), strconv.Itoa(load.Failed), milliseconds(load.P50), milliseconds(load.P95),
 			milliseconds(load.P99), milliseconds(load.Max), load.Kinds())
-		if err := cmdutil.Write(cmd.OutOrStdout(), *format, load, t); err != nil {
+		if err := cmdutil.Write(cmd, load, t); err != nil {
 			return err
 		}
 		if load.Failed > 0 {

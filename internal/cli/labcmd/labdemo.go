@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/lab"
 	"github.com/afloat-project/afloat/internal/lab/demo"
@@ -45,7 +46,7 @@ the exit code is 0 only if all of them are as they must be.
 	f.DurationVar(&o.Patience, "patience", 90*time.Second, "how long the bad patch may take to come off")
 	f.BoolVar(&o.Keep, "keep", false, "leave the lab running at the end")
 	f.DurationVar(&limit, "limit", 20*time.Minute, "give up after this time")
-	return cmd
+	return output.AddFlags(cmd)
 }
 
 func runDemo(cmd *cobra.Command, o demo.Options, limit time.Duration) error {
@@ -78,7 +79,7 @@ func runDemo(cmd *cobra.Command, o demo.Options, limit time.Duration) error {
 	if o.Dir, err = filepath.Abs(o.Dir); err != nil {
 		return fmt.Errorf("make demo folder: %w", err)
 	}
-	o.Out = wire.Unmasked(cmd.OutOrStdout())
+	o.Out = wire.Unmasked(output.Messages(cmd))
 	ctx, cancel := contextWithLimit(cmd.Context(), limit)
 	defer cancel()
 	result, err := demo.Run(ctx, o)
@@ -86,7 +87,21 @@ func runDemo(cmd *cobra.Command, o demo.Options, limit time.Duration) error {
 		err = result.Check()
 	}
 	fmt.Fprintf(o.Out, "\n%s\n", result)
-	return err
+	return cmp.Or(err, output.Document(cmd, demoFigures{err == nil, result.Hosts, result.Patched, result.Requests, result.Failed,
+		result.BadPatch, result.Exposed, result.ApplyP50.Milliseconds(), int(result.Took.Seconds())}))
+}
+
+// demoFigures is the document of lab demo. It has the names of the text's last line.
+type demoFigures struct {
+	OK         bool   `json:"ok"`
+	Hosts      int    `json:"hosts"`
+	Patched    int    `json:"patched"`
+	Requests   int    `json:"requests"`
+	Failed     int    `json:"failed"`
+	BadPatch   string `json:"bad_patch"`
+	Exposed    int    `json:"exposed"`
+	ApplyMSP50 int64  `json:"apply_ms_p50"`
+	Seconds    int    `json:"seconds"`
 }
 
 func contextWithLimit(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/buildcmd"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/lab"
@@ -83,7 +84,7 @@ Run again it starts what does not run, on the same disks.`,
 	f.StringArrayVar(&o.agentFlags, "agent-flag", nil, "flag of afloat-agent run, such as --proven-after=10s; may be given again")
 	f.IntVar(&o.memory, "memory", 0, "MB of memory of each host (default 224, full hosts 1024 at least)")
 	f.IntSliceVar(&o.open, "open", nil, "ports of the hosts that this machine, and as 10.0.2.2 the other hosts, reach: lab status -o json says where")
-	return cmd
+	return output.AddFlags(cmd)
 }
 
 func labUp(cmd *cobra.Command, dir string, o labUpOptions) error {
@@ -106,10 +107,13 @@ func labUp(cmd *cobra.Command, dir string, o labUpOptions) error {
 			return err
 		}
 	}
-	if err := l.Up(ctx); err != nil || o.bare {
-		return err
+	if err = l.Up(ctx); err == nil && !o.bare {
+		err = o.join(ctx, l)
 	}
-	if err := o.join(ctx, l); err != nil {
+	if err == nil && output.Structured(cmd) {
+		return output.Document(cmd, readLab(ctx, l))
+	}
+	if err != nil || o.bare {
 		return err
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "service: %s\nexport AFLOAT_LAB=%s", l.Proxy().URL(), l.Dir())

@@ -14,6 +14,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/server/backup"
 	"github.com/afloat-project/afloat/internal/server/statedir"
@@ -44,7 +45,7 @@ The file is a tar archive encrypted with age: age -d -i OPERATOR -o state.tar FI
 					return cmdutil.Dial(socketIn(state, at)).Backup(cmd.Context(), api.BackupRequest{To: key.Encoded}, f)
 				})
 			}
-			return told(cmd, err, "%s has everything: afloat restore makes a state directory of it", out)
+			return told(cmd, err, output.Change{Kind: "backup", Name: out, Result: "written"}, "%s has everything: afloat restore makes a state directory of it", out)
 		},
 	}
 	socket = cmdutil.ServerFlag(cmd)
@@ -54,15 +55,15 @@ The file is a tar archive encrypted with age: age -d -i OPERATOR -o state.tar FI
 	_ = cmd.MarkFlagRequired("to")
 	_ = cmd.MarkFlagRequired("output")
 	cmd.AddCommand(newBackupKeygen())
-	return cmd
+	return output.AddFlags(cmd)
 }
 
 // told says what was done, unless it has failed.
-func told(cmd *cobra.Command, err error, format string, args ...any) error {
-	if err == nil {
-		_, err = fmt.Fprintf(cmd.OutOrStdout(), format+"\n", args...)
+func told(cmd *cobra.Command, err error, doc any, format string, args ...any) error {
+	if err != nil {
+		return err
 	}
-	return err
+	return output.Printf(cmd, doc, format+"\n", args...)
 }
 
 // socketIn is the socket that was named, or else the one in a state directory, if that has one.
@@ -146,13 +147,13 @@ func newBackupKeygen() *cobra.Command {
 			if err := cmdutil.CreateKeyFile(out+".pub", public, 0o644); err != nil {
 				return errors.Join(err, os.Remove(out)) // both files or neither
 			}
-			return told(cmd, nil, "backups are made with %s.pub, and read with %[1]s: keep that off the server", out)
+			return told(cmd, nil, cmdutil.KeyPair{PrivateKeyFile: out, PublicKeyFile: out + ".pub"}, "backups are made with %s.pub, and read with %[1]s: keep that off the server", out)
 		},
 	}
 	cmd.Flags().StringVarP(&out, "output", "o", "", "file to write")
 	cmd.Flags().StringVar(&from, "from", "", "convert this private key from PEM to the format of age, instead of making a new key")
 	_ = cmd.MarkFlagRequired("output")
-	return cmd
+	return output.AddFlags(cmd)
 }
 
 func NewRestore() *cobra.Command {
@@ -162,13 +163,13 @@ func NewRestore() *cobra.Command {
 		Long: `Makes a new state directory from a backup. Start the server on it under the
 same name: hosts that have moved on meanwhile are adopted as they are.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return told(cmd, restore(state, key, args[0]), "%s is restored: start a server on it, under the same name", state)
+			return told(cmd, restore(state, key, args[0]), output.Change{Kind: "state", Name: state, Result: "restored"}, "%s is restored: start a server on it, under the same name", state)
 		},
 	}
 	cmd.Flags().StringVar(&state, "state", stateOfServer(), "state directory to make; it must not exist, or be empty")
 	cmd.Flags().StringVar(&key, "key", "", "the operator's private key: an age identity file, or an X25519 key in PEM")
 	_ = cmd.MarkFlagRequired("key")
-	return cmd
+	return output.AddFlags(cmd)
 }
 
 func restore(state, keyFile, file string) error {

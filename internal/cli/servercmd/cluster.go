@@ -1,10 +1,8 @@
 package servercmd
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -13,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/engine/shards"
 	"github.com/afloat-project/afloat/internal/server/statedir"
@@ -42,19 +41,26 @@ func clusterFlags(f *pflag.FlagSet, c *store.Cluster) {
 }
 
 func newClusterAccounts() *cobra.Command {
-	return &cobra.Command{
+	return output.AddFlags(&cobra.Command{
 		Use: "accounts DIR ACCOUNT...", Short: "Make NATS accounts with the permissions that afloat needs", Args: cobra.MinimumNArgs(2),
 		Long: `Writes ACCOUNT.creds for each account, and afloat.conf, which the nodes of the
 cluster include. A fleet needs one account; a fleet in shards one for each, and
 one where they meet. Credentials that are in DIR stay, so it may be repeated.`,
 		Example: "  afloat cluster accounts nats-accounts fleet\n  afloat cluster accounts nats-accounts eu us shards",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return writeAccounts(cmd.OutOrStdout(), args[0], args[1:])
+			return writeAccounts(cmd, args[0], args[1:])
 		},
-	}
+	})
 }
 
-func writeAccounts(out io.Writer, dir string, names []string) error {
+// accountFiles is the document of cluster accounts.
+type accountFiles struct {
+	Dir         string   `json:"dir"`
+	Credentials []string `json:"credentials"` // names in Dir
+	Config      string   `json:"config"`
+}
+
+func writeAccounts(cmd *cobra.Command, dir string, names []string) error {
 	for _, name := range names {
 		if !shards.Word(name) {
 			return cmdutil.WithHint(fmt.Errorf("cannot name an account %.80q", name), "take at most 63 letters, digits, - and _")
@@ -64,9 +70,9 @@ func writeAccounts(out io.Writer, dir string, names []string) error {
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(out, "for the servers, in %s: %s\nfor each NATS node: put %s beside its configuration, add this there, and restart it\n  accounts { include %s }\n",
-		dir, strings.Join(creds, ", "), filepath.Join(dir, store.AccountsFile), store.AccountsFile)
-	return err
+	doc := accountFiles{dir, creds, filepath.Join(dir, store.AccountsFile)}
+	return output.Printf(cmd, doc, "for the servers, in %s: %s\nfor each NATS node: put %s beside its configuration, add this there, and restart it\n  accounts { include %s }\n",
+		dir, strings.Join(creds, ", "), doc.Config, store.AccountsFile)
 }
 
 func newClusterInit() *cobra.Command {
@@ -78,23 +84,33 @@ func newClusterInit() *cobra.Command {
 that are missing. It changes nothing that is there, and may be repeated.`,
 		Example: "  afloat cluster init --nats nats://n1:4222,nats://n2:4222,nats://n3:4222 --monitor http://n1:8222,http://n2:8222,http://n3:8222",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return initCluster(cmd.Context(), cmd.OutOrStdout(), c, monitors)
+			return initCluster(cmd, c, monitors)
 		},
 	}
 	clusterFlags(cmd.Flags(), &c)
 	_ = cmd.MarkFlagRequired("nats")
 	cmd.Flags().StringSliceVar(&monitors, "monitor", nil, "monitoring address of each node, such as http://n1:8222: only there a node says whether it writes everything to its disk at once")
-	return cmd
+	return output.AddFlags(cmd)
 }
 
-func initCluster(ctx context.Context, out io.Writer, c store.Cluster, monitors []string) error {
+// clusterCheck is one entry in the document of cluster init.
+type clusterCheck struct {
+	Verdict string `json:"verdict"` // ok, unknown or bad
+	Text    string `json:"text"`
+	Hint    string `json:"hint,omitempty"`
+}
+
+var verdictNames = map[store.Verdict]string{store.CheckGood: "ok", store.CheckUnknown: "unknown", store.CheckBad: "bad"}
+
+func initCluster(cmd *cobra.Command, c store.Cluster, monitors []string) error {
 	nc, err := c.Dial("init", slog.New(slog.DiscardHandler))
 	if err != nil {
 		return cmdutil.WithHint(err, "give --nats the client addresses of its nodes, and --nats-creds if it wants to know who comes: afloat cluster accounts makes them")
 	}
 	defer nc.Close()
-	bad := 0
-	for check := range store.CheckCluster(ctx, nc, c, monitors) {
+	bad, out, checks := 0, output.Messages(cmd), []clusterCheck{}
+	for check := range store.CheckCluster(cmd.Context(), nc, c, monitors) {
+		checks = append(checks, clusterCheck{verdictNames[check.Verdict], check.Text, check.Hint})
 		fmt.Fprintf(out, "%-4s %s\n", check.Verdict, check.Text)
 		if check.Hint != "" {
 			fmt.Fprintf(out, "     %s\n", check.Hint)
@@ -102,6 +118,9 @@ func initCluster(ctx context.Context, out io.Writer, c store.Cluster, monitors [
 		if check.Verdict == store.CheckBad {
 			bad++
 		}
+	}
+	if err := output.Document(cmd, checks); err != nil {
+		return err
 	}
 	if bad > 0 {
 		return fmt.Errorf("the cluster is not fit for afloat yet: %s to mend", cmdutil.Counted(bad, "thing"))
@@ -122,22 +141,30 @@ it, and come back to it. Start it with the same --nats then.
 With --back it copies everything from the cluster into the state directory. All
 servers must be stopped; start one of them without --nats then.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return moveCluster(cmd.Context(), cmd.OutOrStdout(), state, c, back)
+			return moveCluster(cmd, state, c, back)
 		},
 	}
 	clusterFlags(cmd.Flags(), &c)
 	_ = cmd.MarkFlagRequired("nats")
 	cmd.Flags().StringVar(&state, "state", stateOfServer(), "state directory")
 	cmd.Flags().BoolVar(&back, "back", false, "from the cluster into the state directory")
-	return cmd
+	return output.AddFlags(cmd)
 }
 
-func moveCluster(ctx context.Context, out io.Writer, state string, c store.Cluster, back bool) error {
+// movedStore is the document of cluster move.
+type movedStore struct {
+	To      string            `json:"to"`      // cluster or state
+	Records map[string]uint64 `json:"records"` // by stream
+}
+
+func moveCluster(cmd *cobra.Command, state string, c store.Cluster, back bool) error {
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	records := map[string]uint64{}
 	each := func(stream string, entries uint64) {
-		fmt.Fprintf(out, "%-22s %s\n", stream, cmdutil.Counted(int(entries), "record"))
+		records[stream] = entries
+		fmt.Fprintf(output.Messages(cmd), "%-22s %s\n", stream, cmdutil.Counted(int(entries), "record"))
 	}
-	err := topology.Move(ctx, state, &c, log, back, each)
+	err := topology.Move(cmd.Context(), state, &c, log, back, each)
 	switch {
 	case errors.Is(err, statedir.ErrRunning):
 		return cmdutil.WithHint(err, "stop the server first, and start it again when this is done: hosts go on meanwhile")
@@ -146,9 +173,7 @@ func moveCluster(ctx context.Context, out io.Writer, state string, c store.Clust
 	case err != nil:
 		return explainOpen(err, state)
 	case back:
-		fmt.Fprintln(out, "everything is back: start one server without --nats, and the others no more")
-		return nil
+		return output.Printf(cmd, movedStore{"state", records}, "everything is back: start one server without --nats, and the others no more\n")
 	}
-	fmt.Fprintln(out, "everything is on the cluster: start the server again, with the same --nats")
-	return nil
+	return output.Printf(cmd, movedStore{"cluster", records}, "everything is on the cluster: start the server again, with the same --nats\n")
 }

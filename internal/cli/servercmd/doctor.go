@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/base/version"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -27,13 +28,14 @@ what helps below it. The exit code is 0 if none does, and 2 if one does.
 
 Run it on the server's machine. From elsewhere, after afloat login, it sees less.
 If the server does not run, it looks at the disk of the state directory itself.`}
-	socket, format := cmdutil.ServerFlag(cmd), cmdutil.OutputFlag(cmd)
+	socket := cmdutil.ServerFlag(cmd)
+	output.AddFlags(cmd)
 	cmd.Flags().StringVar(&state, "state", stateOfServer(), "state directory of a server that does not run")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		checks := doctor.Examine(examined(cmd.Context(), cmdutil.Dial(*socket), state))
-		if *format == "table" {
+		if !output.Structured(cmd) {
 			printChecks(cmd.OutOrStdout(), checks)
-		} else if err := cmdutil.Write(cmd.OutOrStdout(), *format, checks, cmdutil.Table{}); err != nil {
+		} else if err := output.Document(cmd, checks); err != nil {
 			return err
 		}
 		ill := 0

@@ -1,14 +1,13 @@
 package servercmd
 
 import (
-	"encoding/json"
 	"fmt"
-	"io"
 	"net"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/host/crash"
 	"github.com/afloat-project/afloat/internal/host/netconsole"
@@ -24,7 +23,7 @@ func NewNetconsole() *cobra.Command {
 	}
 	listen := cmd.Flags().String("listen", ":6666", "UDP `address` to receive at")
 	faults := cmd.Flags().Bool("faults", false, "only faults, each with the signature that it has on every host")
-	format := cmdutil.OutputFlag(cmd)
+	output.AddFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := checkListen("listen", *listen); err != nil {
 			return err
@@ -39,7 +38,7 @@ func NewNetconsole() *cobra.Command {
 		}
 		defer conn.Close()
 		fmt.Fprintf(cmd.ErrOrStderr(), "listening at %s\n", conn.LocalAddr())
-		log := kernelLog{cmd.OutOrStdout(), *format, *faults}
+		log := kernelLog{cmd, *faults}
 		r := netconsole.Receiver{Heard: log.fault, Read: log.line}
 		err = r.Run(cmd.Context(), conn)
 		fmt.Fprintf(cmd.ErrOrStderr(), "%s lost on the way\n", cmdutil.Counted(int(r.Lost.Load()), "line"))
@@ -50,8 +49,7 @@ func NewNetconsole() *cobra.Command {
 
 // kernelLog prints what kernels say.
 type kernelLog struct {
-	out    io.Writer
-	format string
+	cmd    *cobra.Command
 	faults bool
 }
 
@@ -76,18 +74,13 @@ func (k kernelLog) fault(from fleet.HostID, f crash.Fault) {
 
 func (k kernelLog) print(s kernelSaid) {
 	s.At = time.Now()
-	switch k.format {
-	case "json": // one a line
-		_ = json.NewEncoder(k.out).Encode(s)
-		return
-	case "yaml":
-		fmt.Fprintln(k.out, "---")
-		_ = cmdutil.Write(k.out, k.format, s, cmdutil.Table{})
+	if output.Structured(k.cmd) {
+		_ = output.Stream(k.cmd, s)
 		return
 	}
 	text := wire.Plain(s.Text, len(s.Text))
 	if s.Signature != "" {
 		text = "FAULT " + s.Signature + ": " + text
 	}
-	fmt.Fprintf(k.out, "%s %-15s %s\n", s.At.Format(time.TimeOnly), s.From, text)
+	fmt.Fprintf(k.cmd.OutOrStdout(), "%s %-15s %s\n", s.At.Format(time.TimeOnly), s.From, text)
 }

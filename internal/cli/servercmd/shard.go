@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/engine/shards"
 	"github.com/afloat-project/afloat/internal/server"
@@ -56,8 +57,7 @@ no longer count against any quorum. The shard is back as soon as its server is.`
 		if err := cmdutil.Dial(*socket).ForgetShard(cmd.Context(), args[0], *reason); err != nil {
 			return err
 		}
-		_, err := fmt.Fprintf(cmd.OutOrStdout(), "shard %s is forgotten: budgets do not count its hosts until it is back\n", args[0])
-		return err
+		return output.Printf(cmd, output.Change{Kind: "shard", Name: args[0], Result: "forgotten"}, "shard %s is forgotten: budgets do not count its hosts until it is back\n", args[0])
 	}
-	return cmd
+	return output.AddFlags(cmd)
 }

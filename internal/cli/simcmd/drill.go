@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/sim"
 )
@@ -24,7 +25,7 @@ func NewDrill() *cobra.Command {
 	hosts := cmd.Flags().Int("hosts", 2000, "size of the virtual fleet")
 	runs := cmd.Flags().Int("runs", 5, "runs of each rehearsal, each with another seed")
 	seed := cmd.Flags().Uint64("seed", 1, "first seed")
-	format := cmdutil.OutputFlag(cmd)
+	output.AddFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		results, err := playDrills(args, *hosts, *runs, *seed)
 		if err != nil {
@@ -36,7 +37,7 @@ func NewDrill() *cobra.Command {
 			passed, all = passed+r.Passed, all+r.Runs
 			t.Add(r.Drill, fmt.Sprintf("%d/%d", r.Passed, r.Runs), ends(r), fmt.Sprint(r.Exposed), fmt.Sprint(r.Crashes), r.Took.Round(time.Minute).String(), strings.Join(r.Failures, "; "))
 		}
-		if err := cmdutil.Write(cmd.OutOrStdout(), *format, results, t); err != nil {
+		if err := cmdutil.Write(cmd, results, t); err != nil {
 			return err
 		}
 		if passed < all {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -25,7 +26,7 @@ func NewPlan() *cobra.Command {
 	}
 	socket := cmdutil.ServerFlag(cmd)
 	takes := cmd.Flags().Duration("takes", 0, "how long a host is out; default 1.5s for a live patch, otherwise what nine of ten hosts of its hardware label took before, or 10m")
-	asJSON := cmd.Flags().Bool("json", false, "print the whole forecast as JSON")
+	output.AddJSONFlag(output.AddFlags(cmd), "print the whole forecast as JSON")
 	supersede := cmd.Flags().StringSlice("supersede", nil, "plan as if this rollout were replaced, as with rollout start; may be repeated")
 	assumeReady := cmd.Flags().Bool("assume-ready", false, "forecast also for hosts that lack a bundle or an ability, are offline, or have the target already")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -64,10 +65,7 @@ func NewPlan() *cobra.Command {
 			}
 			f.Untested = preview.Untested(p, hosts, catalog)
 		}
-		if *asJSON {
-			return cmp.Or(cmdutil.Write(cmd.OutOrStdout(), "json", f, cmdutil.Table{}), planVerdict(f))
-		}
-		return cmp.Or(printPlan(cmd.OutOrStdout(), p, f), planVerdict(f))
+		return cmp.Or(output.Print(cmd, f, func(w io.Writer) error { return printPlan(w, p, f) }), planVerdict(f))
 	}
 	return cmd
 }
@@ -75,7 +73,7 @@ func NewPlan() *cobra.Command {
 func printPlan(w io.Writer, p *policy.Policy, f preview.Plan) error {
 	if f.Hosts == 0 {
 		fmt.Fprintf(w, "%s of 0 hosts\n", p.Target)
-	} else if err := printForecast(w, p, f.Foreseen, false); err != nil {
+	} else if err := printForecast(w, p, f.Foreseen); err != nil {
 		return err
 	}
 	if f.Already > 0 {

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/engine/forecast"
 	"github.com/afloat-project/afloat/internal/engine/gate"
@@ -29,7 +30,6 @@ type simOptions struct {
 	seed    uint64
 	faults  []string
 	horizon time.Duration
-	json    bool
 	svg     string
 	takes   time.Duration
 
@@ -51,7 +51,7 @@ func NewSim() *cobra.Command {
 	f.Uint64Var(&o.seed, "seed", 1, "the same seed gives the same run")
 	f.StringArrayVar(&o.faults, "fault", nil, "something that goes wrong; may be repeated")
 	f.DurationVar(&o.horizon, "horizon", 30*24*time.Hour, "longest virtual time")
-	f.BoolVar(&o.json, "json", false, "print the whole result as JSON")
+	output.AddJSONFlag(output.AddFlags(cmd), "print the whole result as JSON")
 	f.StringVar(&o.svg, "svg", "", "draw the run into this file")
 	f.BoolVar(&o.forecast, "forecast", false, "only forecast, as afloat plan does: no faults, every host on time")
 	f.DurationVar(&o.takes, "takes", 0, "how long a host is out in the forecast, default as the fleet says")
@@ -103,7 +103,8 @@ func runSim(cmd *cobra.Command, file string, o simOptions) error {
 	}
 	work := fleet.Work(p.Target, o.takes)
 	if o.forecast {
-		return printForecast(cmd.OutOrStdout(), p, preview.Ahead(p, work, sim.Started()), o.json)
+		f := preview.Ahead(p, work, sim.Started())
+		return output.Print(cmd, f, func(w io.Writer) error { return printForecast(w, p, f) })
 	}
 	foretold := forecast.Ahead(p, work, sim.Started())
 	options := sim.Options{Policy: string(source), Fleet: fleet, Seed: o.seed, Horizon: o.horizon, Check: fleet.Size() <= 2000, Stop: cmd.Context().Done()}
@@ -121,7 +122,11 @@ func runSim(cmd *cobra.Command, file string, o simOptions) error {
 	if err := o.draw(res); err != nil {
 		return err
 	}
-	if err := printSim(cmd.OutOrStdout(), res, foretold, o.json); err != nil {
+	doc := struct {
+		sim.Result
+		Forecast forecast.Forecast `json:"forecast"`
+	}{res, foretold}
+	if err := output.Print(cmd, doc, func(w io.Writer) error { return printSim(w, res, foretold) }); err != nil {
 		return err
 	}
 	if len(res.Broken) > 0 {
@@ -169,13 +174,7 @@ func (o simOptions) draw(res sim.Result) error {
 	return f.Close()
 }
 
-func printSim(w io.Writer, res sim.Result, f forecast.Forecast, asJSON bool) error {
-	if asJSON {
-		return cmdutil.Write(w, "json", struct {
-			sim.Result
-			Forecast forecast.Forecast `json:"forecast"`
-		}{res, f}, cmdutil.Table{})
-	}
+func printSim(w io.Writer, res sim.Result, f forecast.Forecast) error {
 	for _, m := range res.Moments {
 		fmt.Fprintf(w, "%10s  %s\n", m.At.Round(time.Second), m.Text)
 	}
@@ -212,10 +211,7 @@ func printSim(w io.Writer, res sim.Result, f forecast.Forecast, asJSON bool) err
 	return forecastLines(w, f)
 }
 
-func printForecast(w io.Writer, p *policy.Policy, f preview.Foreseen, asJSON bool) error {
-	if asJSON {
-		return cmdutil.Write(w, "json", f, cmdutil.Table{})
-	}
+func printForecast(w io.Writer, p *policy.Policy, f preview.Foreseen) error {
 	fmt.Fprintf(w, "%s of %s\n", p.Target, cmdutil.Counted(f.Hosts, "host"))
 	care := gate.Care(p, f.Hosts)
 	for _, wave := range f.Waves {
