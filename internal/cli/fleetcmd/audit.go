@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -106,7 +107,7 @@ func expected(ctx context.Context, c *api.Client, from string) ([]audit.Sealed, 
 	case err == nil:
 		defer f.Close()
 		kept, err = audit.Heads(f)
-	case errors.Is(err, fs.ErrNotExist):
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENAMETOOLONG): // a signed head can exceed the limit on file names
 		kept[0], err = audit.ParseHead(from)
 	}
 	if err != nil {
