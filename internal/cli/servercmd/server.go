@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
 	"github.com/afloat-project/afloat/api"
@@ -32,6 +31,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server"
 	"github.com/afloat-project/afloat/internal/server/auditlog"
+	"github.com/afloat-project/afloat/internal/server/daemon"
 	"github.com/afloat-project/afloat/internal/server/notify"
 	"github.com/afloat-project/afloat/internal/server/statedir"
 	"github.com/afloat-project/afloat/internal/server/store"
@@ -232,61 +232,17 @@ func runServer(ctx context.Context, out io.Writer, o serverOptions) error {
 		return err
 	}
 	listen := web.Config{State: o.state, Listen: o.listen, Socket: o.socket, Roles: roles, OpenID: people, Log: config.Log}
-	if config.Cluster != nil {
-		return explainOpen(explainListen(runMember(ctx, out, config, listen)), o.state)
-	}
-	s, err := server.Open(ctx, config)
-	if err != nil {
-		return explainOpen(err, o.state)
-	}
-	listen.Server = s
-	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return s.Run(ctx) })
-	group.Go(func() error {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-s.Ready():
+	err = daemon.Run(ctx, config, listen, func(ctx context.Context, url string) {
+		if config.Cluster != nil {
+			fmt.Fprintf(out, "afloat %s serves %s, with the cluster at %s\nsocket: %s\n", config.Version, url, config.Cluster, o.socket)
+		} else if err := greet(ctx, out, o.socket); err != nil && ctx.Err() == nil {
+			config.Log.Warn("no join command", "err", err) // the server itself is up
 		}
-		return web.Serve(ctx, listen,
-			func() {
-				if err := tellReady(); err != nil {
-					config.Log.Warn("not told", "err", err)
-				}
-				group.Go(func() error {
-					if err := greet(ctx, out, o.socket); err != nil && ctx.Err() == nil {
-						config.Log.Warn("no join command", "err", err) // the server itself is up
-					}
-					return nil
-				})
-			})
 	})
-	done := make(chan error, 1) // it may come when nobody waits any more
-	go func() {
-		err := group.Wait()
-		s.Close()
-		done <- err
-	}()
-	return explainListen(awaitEnd(s.Ending(), done, endLimit))
-}
-
-// endLimit is how long a server may take to end. The process ends then, whatever
-// hangs: systemd starts the next one only after that.
-const endLimit = 15 * time.Second
-
-func awaitEnd(ending, done <-chan error, limit time.Duration) error {
-	var cause error
-	select {
-	case err := <-done:
-		return err
-	case cause = <-ending:
+	if _, unopened := errors.AsType[daemon.OpenError](err); unopened || config.Cluster != nil {
+		return explainOpen(explainListen(err), o.state)
 	}
-	select {
-	case err := <-done:
-		return err
-	case <-time.After(limit):
-		return fmt.Errorf("the server did not end within %s, and was cut off: %w", limit, cause)
-	}
+	return explainListen(err)
 }
 
 // readRate reads the change rate of the fleet.
@@ -364,6 +320,7 @@ func isTerminal(out io.Writer) bool {
 	return err == nil
 }
 
+// ReadPublishers reads the .pub files in dir, which may be "".
 func ReadPublishers(dir string) ([]ed25519.PublicKey, error) {
 	if dir == "" {
 		return nil, nil

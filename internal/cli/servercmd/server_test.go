@@ -7,7 +7,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/server/statedir"
@@ -47,14 +46,5 @@ func TestCheckListen(t *testing.T) {
 		if _, ok := errors.AsType[*cmdutil.HintError](err); err != nil && !ok {
 			t.Errorf("%s: no hint", addr)
 		}
-	}
-}
-
-// A server that must end does, although what it waits for never comes.
-func TestServerEndsWhateverHangs(t *testing.T) {
-	ending, cause := make(chan error, 1), errors.New("the lease is lost")
-	ending <- cause
-	if err := awaitEnd(ending, make(chan error), time.Millisecond); !errors.Is(err, cause) {
-		t.Errorf("it ended with %v", err)
 	}
 }

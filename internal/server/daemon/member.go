@@ -1,9 +1,7 @@
-package servercmd
+package daemon
 
 import (
 	"context"
-	"fmt"
-	"io"
 
 	"golang.org/x/sync/errgroup"
 
@@ -12,7 +10,7 @@ import (
 )
 
 // runMember runs one of several servers on a NATS cluster, until ctx ends.
-func runMember(ctx context.Context, out io.Writer, config server.Config, listen web.Config) error {
+func runMember(ctx context.Context, config server.Config, listen web.Config, ready func(context.Context, string)) error {
 	m, err := server.JoinCluster(ctx, config)
 	if err != nil {
 		return err
@@ -23,20 +21,19 @@ func runMember(ctx context.Context, out io.Writer, config server.Config, listen 
 		return err
 	}
 	doors.Follow(m)
-	if err := tellReady(); err != nil {
-		config.Log.Warn("not told", "err", err)
-	}
-	fmt.Fprintf(out, "afloat %s serves %s, with the cluster at %s\nsocket: %s\n", config.Version, m.URL(), config.Cluster, listen.Socket)
+	ready(ctx, m.URL())
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return doors.Run(ctx) })
 	group.Go(func() error {
-		return m.Run(ctx, server.Leaders(config, m, func(ctx context.Context, s *server.Server) error { return lead(ctx, doors, s) }))
+		return m.Run(ctx, server.Leaders(config, m, func(ctx context.Context, s *server.Server) error {
+			return lead(ctx, s, func(ctx context.Context) error { return doors.Lead(ctx, s, func() {}) })
+		}))
 	})
 	return group.Wait()
 }
 
-// lead decides for the fleet, and answers, until another server does.
-func lead(ctx context.Context, doors *web.Doors, s *server.Server) error {
+// lead decides for the fleet, and answers by serve, until it ends or another server leads.
+func lead(ctx context.Context, s *server.Server, serve func(context.Context) error) error {
 	group, ctx := errgroup.WithContext(ctx)
 	ctx, end := context.WithCancel(ctx)
 	group.Go(func() error { defer end(); return s.Run(ctx) })
@@ -45,7 +42,7 @@ func lead(ctx context.Context, doors *web.Doors, s *server.Server) error {
 		case <-ctx.Done():
 			return nil
 		case <-s.Ready():
-			return doors.Lead(ctx, s, func() {})
+			return serve(ctx)
 		}
 	})
 	return group.Wait()
