@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/agent/executor"
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -26,7 +26,7 @@ func (a *Agent) followBusy(ctx context.Context) {
 			a.o.Log.Warn("cannot sample the kernel, so its busy functions are not reported", "err", err)
 		}
 		a.busy.Store(&busy)
-		if executor.Sleep(ctx, busyAgain) != nil {
+		if wait.Sleep(ctx, busyAgain) != nil {
 			return
 		}
 	}

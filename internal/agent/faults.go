@@ -9,7 +9,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/disk"
-	"github.com/afloat-project/afloat/internal/agent/executor"
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/host/crash"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -60,7 +60,7 @@ const taintLags = 100 * time.Millisecond
 // cannot be asked, the log counts.
 func (a *Agent) backed(ctx context.Context, f crash.Fault) bool {
 	for try := range 2 {
-		if try > 0 && executor.Sleep(ctx, taintLags) != nil {
+		if try > 0 && wait.Sleep(ctx, taintLags) != nil {
 			return false
 		}
 		flags, err := a.o.Crash.Tainted()
@@ -97,7 +97,7 @@ func (a *Agent) follow(ctx context.Context, lines chan<- crash.Line) {
 	}
 	a.o.Log.Error("kernel log not followed: crash evidence in it goes unseen", "err", err)
 	a.blind.Store(new(err.Error()))
-	_ = executor.Sleep(ctx, followAgain) // an error means that ctx has ended, which the caller sees
+	_ = wait.Sleep(ctx, followAgain) // an error means that ctx has ended, which the caller sees
 }
 
 func (a *Agent) fault(ctx context.Context, f crash.Fault) {

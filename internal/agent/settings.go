@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -43,9 +42,5 @@ func loadSettings(dir string) (Settings, error) {
 }
 
 func (s Settings) store(dir string) error {
-	data, err := json.MarshalIndent(s, "", "  ")
-	if err != nil {
-		return fmt.Errorf("write settings: %w", err)
-	}
-	return durable.Write(filepath.Join(dir, settingsFile), append(data, '\n'), 0o644)
+	return durable.WriteJSON(filepath.Join(dir, settingsFile), s, "  ", 0o644)
 }

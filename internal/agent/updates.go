@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/agent/executor"
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -44,7 +44,7 @@ func (a *Agent) followUpdates(ctx context.Context) {
 		if !a.actedWithin(ctx, again) {
 			continue
 		}
-		if executor.Sleep(ctx, bootingAgain) != nil { // the unit that was restarted is up by then
+		if wait.Sleep(ctx, bootingAgain) != nil { // the unit that was restarted is up by then
 			return
 		}
 	}

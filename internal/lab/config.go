@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -55,12 +56,8 @@ func Hosts(n int, kernel Kernel) []HostConfig {
 }
 
 func (c Config) withDefaults() Config {
-	if c.MemoryMB == 0 {
-		c.MemoryMB = defaultMemoryMB
-	}
-	if c.DiskMB == 0 {
-		c.DiskMB = defaultDiskMB
-	}
+	c.MemoryMB = cmp.Or(c.MemoryMB, defaultMemoryMB)
+	c.DiskMB = cmp.Or(c.DiskMB, defaultDiskMB)
 	return c
 }
 

@@ -19,9 +19,6 @@ import (
 func (s *Server) NewAccess(ctx context.Context, who audit.Actor, a enrol.Access, ttl time.Duration) (wire.Token, enrol.Access, error) {
 	a.By, a.Person = who.String(), cmp.Or(a.Person, who.Person, who.Name)
 	key, a, err := enrol.NewAccess(s.identity.CA().Hash(), a, ttl, time.Now())
-	if r, ok := errors.AsType[*enrol.RefusedError](err); ok {
-		return key, a, refuse("", "%s", r.Reason)
-	}
 	if err != nil {
 		return key, a, err
 	}

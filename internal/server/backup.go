@@ -8,10 +8,10 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/server/auditlog"
 	"github.com/afloat-project/afloat/internal/server/backup"
-	"github.com/afloat-project/afloat/internal/server/enrol"
 	"github.com/afloat-project/afloat/internal/server/estop"
 	"github.com/afloat-project/afloat/internal/server/statedir"
 )
@@ -99,7 +99,7 @@ func (s *Server) copyTo(ctx context.Context, dir string) error {
 	}
 	for _, name := range []string{"identity.json", estop.FileName, auditlog.HeadFile} {
 		if data, err := s.dir.Root.ReadFile(name); err == nil {
-			if err := enrol.WriteFile(to.Root, name, data); err != nil {
+			if err := durable.WriteIn(to.Root, name, data, 0o600); err != nil {
 				return err
 			}
 		} else if !errors.Is(err, os.ErrNotExist) {

@@ -5,6 +5,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/host/crash"
 	"github.com/afloat-project/afloat/internal/host/netconsole"
@@ -38,14 +39,8 @@ const consoleLogged = 10 * time.Minute
 
 // logLosses says what was lost, and what strangers have sent, if there was anything.
 func (s *Server) logLosses(ctx context.Context, r *netconsole.Receiver) {
-	tick := time.NewTicker(consoleLogged)
-	defer tick.Stop()
-	for lost, unknown := uint64(0), uint64(0); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	lost, unknown := uint64(0), uint64(0)
+	for range wait.Ticks(ctx, consoleLogged) {
 		if l, u := r.Lost.Load(), r.Unknown.Load(); l != lost || u != unknown {
 			s.log.Warn("logs of kernels are not whole", "lines lost", l-lost, "datagrams of strangers", u-unknown)
 			lost, unknown = l, u

@@ -106,7 +106,7 @@ func (s *Server) lockClient(ctx context.Context, c LockClient) (fleet.HostID, er
 		}
 		reg, err = s.desk.LockClient(ctx, c.Token, c.ID, time.Now())
 	}
-	if r, ok := errors.AsType[*enrol.RefusedError](err); ok {
+	if r, ok := errors.AsType[*RefusedError](err); ok {
 		s.recorder.Refused(audit.Entry{Who: audit.StrangerActor(edge.HostOf(c.From.String())), What: "host.lock", Target: "token " + c.Token.ID, Reason: r.Reason})
 		return "", &LockError{LockStranger, r.Reason}
 	}

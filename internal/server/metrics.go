@@ -48,10 +48,8 @@ func (s *Server) measure(ctx context.Context) {
 		if err := tell(ctx, s, func(o *owner) { o.view.Metrics = known }); err != nil {
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if !task.Sleep(ctx, measureEvery) {
 			return
-		case <-time.After(measureEvery):
 		}
 	}
 }

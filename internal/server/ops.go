@@ -39,10 +39,9 @@ func refuse(hint, format string, args ...any) error {
 // Join answers a host that redeems a token; remote is where it came from.
 func (s *Server) Join(ctx context.Context, req wire.JoinRequest, remote net.Addr) (wire.JoinReply, error) {
 	reply, reg, err := s.desk.Join(ctx, req, time.Now())
-	if r, ok := errors.AsType[*enrol.RefusedError](err); ok {
+	if r, ok := errors.AsType[*RefusedError](err); ok {
 		s.recorder.Refused(audit.Entry{Who: audit.StrangerActor(edge.HostOf(remote.String())), What: "host.join",
 			Target: "token " + req.TokenID, Reason: r.Reason})
-		return reply, refuse("", "%s", r.Reason)
 	}
 	if err != nil {
 		return reply, err
@@ -74,10 +73,9 @@ func (s *Server) Nonce() wire.Nonce { return s.desk.Nonce(time.Now()) }
 // Renew gives a host a fresh JWT.
 func (s *Server) Renew(ctx context.Context, req wire.RenewRequest, remote net.Addr) (wire.RenewReply, error) {
 	reply, err := s.desk.Renew(ctx, req, time.Now())
-	if r, ok := errors.AsType[*enrol.RefusedError](err); ok {
+	if r, ok := errors.AsType[*RefusedError](err); ok {
 		s.recorder.Refused(audit.Entry{Who: audit.StrangerActor(edge.HostOf(remote.String())), What: "host.renew",
 			Target: string(req.Host), Reason: r.Reason})
-		return reply, refuse("", "%s", r.Reason)
 	}
 	if err == nil {
 		s.Returned(req.Host, remote)
@@ -96,9 +94,6 @@ func (s *Server) NewToken(ctx context.Context, who audit.Actor, o enrol.TokenOpt
 		return wire.Token{}, enrol.Token{}, err
 	}
 	token, record, err := enrol.NewToken(s.identity.CA().Hash(), o, time.Now())
-	if r, ok := errors.AsType[*enrol.RefusedError](err); ok {
-		return token, record, refuse("", "%s", r.Reason)
-	}
 	if err != nil {
 		return token, record, err
 	}

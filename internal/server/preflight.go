@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -19,12 +20,12 @@ func (s *Server) StartWarnings(ctx context.Context, text string) ([]string, erro
 	if err := s.read(&c); err != nil {
 		return nil, err
 	}
-	warnings, err := s.check(ctx, c)
+	found, err := s.check(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	return look(ctx, s, func(o *owner) ([]string, error) {
-		return append(warnings, explain.Unable(o.state, o.view.Inventory, c.Parsed, s.clock.Now())...), nil
+		return append(found.hot, explain.Unable(o.state, o.view.Inventory, c.Parsed, s.clock.Now())...), nil
 	})
 }
 
@@ -35,7 +36,8 @@ func (s *Server) Preflight(ctx context.Context, text string, supersede []string)
 	if err := s.read(&c); err != nil {
 		return out, err
 	}
-	if out.Hot, err = s.check(ctx, c); err != nil {
+	found, err := s.check(ctx, c)
+	if out.Hot = found.hot; err != nil {
 		return out, err
 	}
 	remedies, err := s.remedies(ctx, c)
@@ -45,10 +47,7 @@ func (s *Server) Preflight(ctx context.Context, text string, supersede []string)
 	out.Remedies = apiconv.Remedies(remedies)
 	c.Supersede = slices.Clone(supersede)
 	_, err = look(ctx, s, func(o *owner) (struct{}, error) {
-		if stop := s.Stopped(); stop != nil {
-			return struct{}{}, refuse("afloat resume --all lifts it", "cannot start rollout: %s", stop)
-		}
-		return struct{}{}, asRefusal(command.CheckNow(o.state, o.view.Inventory, c))
+		return struct{}{}, cmp.Or(s.refuseIfStopped(), asRefusal(command.CheckNow(o.state, o.view.Inventory, &c, found.target)))
 	})
 	refused, ok := errors.AsType[*RefusedError](err)
 	if !ok {

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/command"
@@ -58,7 +57,7 @@ func (o *owner) statusOf(id string, now time.Time) (st explain.Status, found, wh
 		return st, false, false
 	}
 	if f := o.view.Faults.Of(id); f != nil {
-		return explain.Degraded(r, fmt.Sprintf("internal error while %s: %s", f.Stage, f.Cause)), true, false
+		return explain.Degraded(r, f.String()), true, false
 	}
 	if err := o.safely(func() { st, _ = explain.StatusOf(o.state, o.view, id, now) }); err != nil {
 		return explain.Degraded(r, err.Error()), true, false

@@ -88,20 +88,34 @@ func (s *Server) read(c *state.Command) error {
 
 // check refuses a policy of which a rollout could not start, as its target or its
 // hosts are not there. hot are the functions of its live patch that keep hosts busy.
-func (s *Server) check(ctx context.Context, c state.Command) (hot []string, err error) {
-	hot, err = look(ctx, s, func(o *owner) ([]string, error) {
+func (s *Server) check(ctx context.Context, c state.Command) (checked, error) {
+	out, err := look(ctx, s, func(o *owner) (checked, error) {
 		notes := append(explain.Unfixes(o.state, o.view.Inventory, c.Parsed), explain.Hot(o.view.Inventory, c.Parsed)...)
 		notes = append(notes, command.SelectorWarnings(o.state, o.view.Inventory, c.Parsed)...)
 		notes = append(notes, explain.AlreadyApplied(o.state, o.view.Inventory, c.Parsed)...)
-		if why := command.NotYet(o.state, o.view.Inventory, c); why != "" {
-			notes = append(notes, why)
+		target := command.CheckTarget(o.state, o.view.Inventory, c.Parsed.Target)
+		if target != nil {
+			notes = append(notes, command.AsThingsAre+target.Error())
 		}
 		if s.cfg.Shard != "" {
 			notes = append(notes, "this plan knows the hosts of shard "+string(s.cfg.Shard)+" alone: the rollout's budgets will count those of all shards")
 		}
-		return notes, command.Check(o.state, o.view.Inventory, c)
+		return checked{notes, target}, command.Check(o.state, o.view.Inventory, c)
 	})
-	return hot, asRefusal(err)
+	return out, asRefusal(err)
+}
+
+type checked struct {
+	hot    []string
+	target error // why no host could get the target now
+}
+
+// refuseIfStopped refuses to start a rollout during an emergency stop.
+func (s *Server) refuseIfStopped() error {
+	if stop := s.Stopped(); stop != nil {
+		return refuse("afloat resume --all lifts it", "cannot start rollout: %s", stop)
+	}
+	return nil
 }
 
 // Release lets a quarantined host, by id or name, take part again.

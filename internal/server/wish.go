@@ -55,8 +55,8 @@ func (o *owner) fulfil(now time.Time) state.Record {
 		if w.ctx.Err() != nil {
 			continue
 		}
-		if stop := o.server.Stopped(); stop != nil && w.command.Verb == state.Start {
-			w.answer <- wished{err: refuse("afloat resume --all lifts it", "cannot start rollout: %s", stop)}
+		if err := o.server.refuseIfStopped(); err != nil && w.command.Verb == state.Start {
+			w.answer <- wished{err: err}
 			continue
 		}
 		w.command.Alone = o.server.cfg.Alone

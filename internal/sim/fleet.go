@@ -260,10 +260,7 @@ func (f Fleet) hosts() []host {
 	return out
 }
 
-const (
-	usualKernel = "6.1.0-55-amd64"
-	usualImage  = "image-1"
-)
+const usualKernel = "6.1.0-55-amd64"
 
 // kernelOf is the identity of a kernel of that release.
 func kernelOf(release string) kernel.ID {

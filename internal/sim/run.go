@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"math/rand/v2"
 	"time"
@@ -30,9 +31,7 @@ func Run(o Options) (Result, error) {
 	if err := o.check(); err != nil {
 		return Result{}, err
 	}
-	if o.Horizon == 0 {
-		o.Horizon = 30 * 24 * time.Hour
-	}
+	o.Horizon = cmp.Or(o.Horizon, 30*24*time.Hour)
 	w := newWorld(o, orders)
 	if err := w.aims(); err != nil {
 		return Result{}, err

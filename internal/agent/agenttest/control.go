@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/host/crash"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -138,12 +139,7 @@ func (k *Kernel) Follow(ctx context.Context, each func(crash.Line)) error {
 		for _, l := range lines {
 			each(crash.Dumped(l))
 		}
-		timer := time.NewTimer(20 * time.Millisecond)
-		select {
-		case <-ctx.Done():
-			timer.Stop()
-		case <-timer.C:
-		}
+		_ = wait.Sleep(ctx, 20*time.Millisecond)
 	}
 	return nil
 }

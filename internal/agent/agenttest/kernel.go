@@ -20,6 +20,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/host/crash"
 	"github.com/afloat-project/afloat/internal/host/livepatch"
 	"github.com/afloat-project/afloat/internal/model/kernel"
@@ -363,12 +364,8 @@ func (k *Kernel) Settle(ctx context.Context, name string) (livepatch.Patch, erro
 		if !patches[i].Transition {
 			return patches[i], nil
 		}
-		timer := time.NewTimer(5 * time.Millisecond)
-		select {
-		case <-ctx.Done():
-			timer.Stop()
-			return patches[i], context.Cause(ctx)
-		case <-timer.C:
+		if err := wait.Sleep(ctx, 5*time.Millisecond); err != nil {
+			return patches[i], err
 		}
 	}
 }

@@ -59,11 +59,7 @@ func LoadIdentity(dir string) (Identity, error) {
 
 // Store writes the identity so that it survives a power cut.
 func (id Identity) Store(dir string) error {
-	data, err := json.MarshalIndent(id, "", "  ")
-	if err != nil {
-		return fmt.Errorf("write identity: %w", err)
-	}
-	return durable.Write(filepath.Join(dir, identityFile), append(data, '\n'), 0o600)
+	return durable.WriteJSON(filepath.Join(dir, identityFile), id, "  ", 0o600)
 }
 
 // parseCA reads the server's CA certificate and its SHA-256 in hex.

@@ -156,14 +156,6 @@ func (l *Link) failed(err error) {
 	}
 }
 
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return context.Cause(ctx)
-}
-
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/nats-io/nkeys"
 
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -38,7 +39,7 @@ func (l *Link) renewLoop(ctx context.Context) {
 		if ctx.Err() == nil {
 			l.log.Warn("identity not renewed", "err", err, "again", pause)
 		}
-		if sleep(ctx, pause) != nil {
+		if wait.Sleep(ctx, pause) != nil {
 			return
 		}
 		pause = min(2*pause, renewRetryMax)

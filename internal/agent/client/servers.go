@@ -7,6 +7,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -39,7 +40,7 @@ func (l *Link) learnServers(nc *nats.Conn, s *wire.Servers) {
 // searchLoop asks where the servers are whenever none has been reached for a while, or none has
 // orders: a gateway or a whole cluster may be no more, or cut off from the rest.
 func (l *Link) searchLoop(ctx context.Context, nc *nats.Conn) {
-	for lost := false; sleep(ctx, l.pace.round()+l.o.Orders/2+rand.N(l.o.Orders)) == nil; lost = !nc.IsConnected() {
+	for lost := false; wait.Sleep(ctx, l.pace.round()+l.o.Orders/2+rand.N(l.o.Orders)) == nil; lost = !nc.IsConnected() {
 		there := l.pace.wasReached() || !lost || nc.IsConnected() // one that is busy needs no further questions
 		if there && !l.pace.starved(l.o.Orders*3/2) {
 			continue

@@ -15,6 +15,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/disk"
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/host/crash"
 	"github.com/afloat-project/afloat/internal/host/livepatch"
 	"github.com/afloat-project/afloat/internal/model/bundle"
@@ -502,25 +503,13 @@ func (h *Executor) settle(ctx context.Context, progress func(converge.Action)) (
 		case a.Kind == converge.Wait && a.After == 0, a.Kind == converge.Wait && a.After > 2*time.Second:
 			return a, nil
 		case a.Kind == converge.Wait:
-			err = Sleep(ctx, a.After)
+			err = wait.Sleep(ctx, a.After)
 		case h.Backoff(a) > 0:
-			err = Sleep(ctx, h.Backoff(a))
+			err = wait.Sleep(ctx, h.Backoff(a))
 		}
 		if err != nil {
 			return a, err
 		}
-	}
-}
-
-// Sleep waits for d, or returns the cause if ctx ends first.
-func Sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-timer.C:
-		return nil
 	}
 }
 

@@ -11,22 +11,18 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/disk"
+	"github.com/afloat-project/afloat/internal/base/problem"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
-
-// RefusedError says why the host will not do what its owner asked.
-type RefusedError struct{ Reason string }
-
-func (e *RefusedError) Error() string { return e.Reason }
 
 // Apply loads a bundle by hand, with every refusal that holds for an order of the server.
 func (h *Executor) Apply(ctx context.Context, file []byte, progress func(converge.Action)) (converge.Action, error) {
 	d := bundle.DigestOf(file)
 	b, err := h.bundles.Verify(d, file)
 	if err != nil {
-		return converge.Action{}, &RefusedError{fmt.Sprintf("cannot apply bundle %s: %v", d.Short(), err)}
+		return converge.Action{}, problem.Refuse("cannot apply bundle %s: %v", d.Short(), err)
 	}
 	if err := os.MkdirAll(h.Journal.Dir, 0o700); err != nil {
 		return converge.Action{}, err
@@ -44,7 +40,7 @@ func (h *Executor) Apply(ctx context.Context, file []byte, progress func(converg
 			_, err := h.bundles.Put(d, file)
 			return err
 		}
-		return &RefusedError{fmt.Sprintf("cannot apply %s: %s", b.Manifest.Name, reason)}
+		return problem.Refuse("cannot apply %s: %s", b.Manifest.Name, reason)
 	})
 	if err != nil {
 		return converge.Action{}, err
@@ -96,7 +92,7 @@ func (h *Executor) conclude(ctx context.Context, progress func(converge.Action),
 	if slices.Contains(good, a.Phase) {
 		return a, nil
 	}
-	return a, &RefusedError{fmt.Sprintf("%s: %s", a.Phase, a.Reason)}
+	return a, problem.Refuse("%s: %s", a.Phase, a.Reason)
 }
 
 // MarkShutdown journals that this boot is about to end in order, so that the

@@ -8,6 +8,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/disk"
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/drain"
 	"github.com/afloat-project/afloat/internal/host/modprobe"
@@ -296,7 +297,7 @@ func (h *Executor) perform(ctx context.Context, a converge.Action) error {
 		err = h.shield(ctx, a)
 	default:
 		if err = h.reboot(ctx, a); err == nil {
-			return Sleep(ctx, goesDown)
+			return wait.Sleep(ctx, goesDown)
 		}
 	}
 	if ctx.Err() != nil || a.Back {

@@ -69,10 +69,7 @@ func (s *shields) note(file, boot string, now time.Duration, loaded []string) er
 	if !news {
 		return nil
 	}
-	data, err := json.Marshal(s.history)
-	if err == nil {
-		err = durable.Write(file, data, 0o600)
-	}
+	err := durable.WriteJSON(file, s.history, "", 0o600)
 	if err == nil {
 		s.saved = s.history
 	}

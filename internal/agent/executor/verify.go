@@ -67,11 +67,7 @@ func (h *Executor) remember(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	data, err := json.Marshal(s)
-	if err != nil {
-		return err
-	}
-	return durable.Write(filepath.Join(h.Journal.Dir, beforeFile), data, 0o600)
+	return durable.WriteJSON(filepath.Join(h.Journal.Dir, beforeFile), s, "", 0o600)
 }
 
 // state is how the host is now, with what its probes say.

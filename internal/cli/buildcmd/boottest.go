@@ -16,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/lab"
 	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
 // bootTestSkipReason returns why the boot test is skipped, or "" if it runs. obstacle is what keeps
@@ -105,7 +106,7 @@ func bootSentences(release string, r lab.BootReport, checked bool) []string {
 		fmt.Sprintf("%s in QEMU loaded the module, ended its transition, and took it off again without a kernel warning; %.1f s with the boot",
 			release, r.Took.Seconds()),
 		fmt.Sprintf("loading took %.2f s and the transition %.2f s, without hardware virtualisation; %s redirected; files, sockets, processes, timers, modules, /proc and /sys in use before, meanwhile and after",
-			first.Load.Seconds(), first.Transition.Seconds(), cmdutil.Counted(first.Redirected, "function")),
+			first.Load.Seconds(), first.Transition.Seconds(), humanize.Count(first.Redirected, "function")),
 	}
 	if checked {
 		said = append(said, "the author's check script passed while the live patch was in effect")

@@ -27,6 +27,7 @@ import (
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/lab"
 	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
 // exitSource: the patch does not apply, or the patched source does not compile.
@@ -187,7 +188,7 @@ func runBuild(cmd *cobra.Command, f buildFlags, files []string) error {
 		return cmp.Or(output.Document(cmd, buildResults(o)), o.err)
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "%s: %s for %s, %s, %d bytes, %s\n",
-		o.out, o.manifest.Name, o.manifest.Kernel, cmdutil.Counted(len(o.manifest.Functions), "function"), len(o.file), bundle.DigestOf(o.file))
+		o.out, o.manifest.Name, o.manifest.Kernel, humanize.Count(len(o.manifest.Functions), "function"), len(o.file), bundle.DigestOf(o.file))
 	if without := leftOut(o.manifest); without != "" {
 		fmt.Fprintf(cmd.OutOrStdout(), "%s: %s; `afloat inspect` says why\n", o.out, without)
 	}
@@ -286,7 +287,7 @@ func (j buildJob) try(cmd *cobra.Command, t kernelTarget, prefix string) (*build
 		}
 	}
 	if n := len(out.Manifest.Evidence.Risks); n > 0 {
-		tell(cmdutil.Counted(n, "risk") + " to weigh: afloat inspect " + t.out)
+		tell(humanize.Count(n, "risk") + " to weigh: afloat inspect " + t.out)
 	}
 	tell("done")
 	return out, nil

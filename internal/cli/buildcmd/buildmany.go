@@ -17,6 +17,7 @@ import (
 	"github.com/afloat-project/afloat/internal/builder/kit"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
 // KernelMark in a path stands for the kernel's release.
@@ -134,14 +135,9 @@ func shortly(err error) string {
 		if more := len(r.Refusals) - 1; more > 0 {
 			why += fmt.Sprintf("; and %d more", more)
 		}
-		return firstLine(why)
+		return humanize.FirstLine(why)
 	}
-	return firstLine(err.Error())
-}
-
-func firstLine(s string) string {
-	line, _, _ := strings.Cut(s, "\n")
-	return line
+	return humanize.FirstLine(err.Error())
 }
 
 // severity lists the exit codes of build, the worst first.

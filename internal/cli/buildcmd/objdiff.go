@@ -17,6 +17,7 @@ import (
 	"github.com/afloat-project/afloat/internal/builder/elfdiff"
 	"github.com/afloat-project/afloat/internal/builder/ledger"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
 // Exit codes of objdiff and build.
@@ -110,18 +111,11 @@ func account(path string, objects [2]*elfdiff.Object, d *elfdiff.Diff) []ledger.
 func diffResult(d *elfdiff.Diff) error {
 	switch {
 	case len(d.Refusals) > 0:
-		return cmdutil.WithExitCode(cmdutil.ExitRefused, fmt.Errorf("cannot live patch this change, for %s", countOf(len(d.Refusals), "reason")))
+		return cmdutil.WithExitCode(cmdutil.ExitRefused, fmt.Errorf("cannot live patch this change, for %s", humanize.Count(len(d.Refusals), "reason")))
 	case d.Empty():
 		return cmdutil.WithExitCode(exitNothing, errors.New("nothing changed in what the objects do"))
 	}
 	return nil
-}
-
-func countOf(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }
 
 // writeDiff prints a diff for people.

@@ -10,6 +10,7 @@ import (
 	"github.com/afloat-project/afloat/internal/builder/kbuild"
 	"github.com/afloat-project/afloat/internal/builder/kit"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
 func newKernelPrune() *cobra.Command {
@@ -41,8 +42,8 @@ a build asked for in the last ten minutes stays.`, kbuild.MaxCached>>20),
 					return err
 				}
 				pruned = append(pruned, prunedKit{k.Ref.String(), removed, left})
-				fmt.Fprintf(output.Messages(cmd), "%s: removed %s, %d MB; %s left, %d MB\n", k.Ref, cmdutil.Counted(removed.Objects, "object"), removed.Bytes>>20,
-					cmdutil.Counted(left.Objects, "object"), left.Bytes>>20)
+				fmt.Fprintf(output.Messages(cmd), "%s: removed %s, %d MB; %s left, %d MB\n", k.Ref, humanize.Count(removed.Objects, "object"), removed.Bytes>>20,
+					humanize.Count(left.Objects, "object"), left.Bytes>>20)
 			}
 			return output.Document(cmd, pruned)
 		},

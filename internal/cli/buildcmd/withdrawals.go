@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
@@ -87,7 +87,7 @@ func (e withdrawalsEdit) sign() (bundle.Withdrawals, error) {
 	if err != nil {
 		return w, err
 	}
-	return w, replaceFile(e.path, file)
+	return w, durable.Write(e.path, file, 0o644)
 }
 
 // before is the list so far.
@@ -153,23 +153,6 @@ func demand(w *bundle.Withdrawals, name string) error {
 		return fmt.Errorf("cannot make %s the least level: it is withdrawn", name)
 	}
 	w.Demand(b.Manifest.Kernel.BuildID, b.Manifest.Created)
-	return nil
-}
-
-// replaceFile writes a file so that it is the old one or the new one, whole.
-func replaceFile(path string, data []byte) error {
-	tmp := path + ".tmp"
-	f, err := os.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
-	if err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
-	}
-	_, err = f.Write(data)
-	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		err = os.Rename(tmp, path)
-	}
-	if err != nil {
-		return errors.Join(fmt.Errorf("write %s: %w", path, err), os.Remove(tmp))
-	}
 	return nil
 }
 

@@ -11,16 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/internal/base/output"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
-
-// Counted prints 1 host, 2 hosts.
-func Counted(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
 
 // Table is what a listing looks like for people.
 type Table struct {
@@ -73,21 +66,9 @@ func (t Table) Write(w io.Writer) error {
 	return tw.Flush()
 }
 
-// FirstOf lists at most that many names, and how many of all it left out.
-func FirstOf(names []string, most, all int) string {
-	text := strings.Join(names[:min(most, len(names))], ", ")
-	if left := all - min(most, len(names)); left > 0 {
-		text += fmt.Sprintf(" and %d more", left)
-	}
-	return text
-}
-
 // ThingsNeed returns the start of a sentence about n things.
 func ThingsNeed(n int) string {
-	if n == 1 {
-		return "1 thing needs"
-	}
-	return fmt.Sprintf("%d things need", n)
+	return humanize.Count(n, "thing") + humanize.Plural(n, " needs", " need")
 }
 
 // When prints a time for people, in their zone.

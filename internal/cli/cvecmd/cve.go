@@ -23,6 +23,7 @@ import (
 	"github.com/afloat-project/afloat/internal/cli/buildcmd"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
 func NewCVE() *cobra.Command {
@@ -121,7 +122,7 @@ func (u cveUpdate) run(cmd *cobra.Command) error {
 		return err
 	}
 	doc := cveFile{out, d.Date, d.Stale(u.now()), len(d.Records), len(d.Kernels), size}
-	if err := output.Printf(cmd, doc, "%s: %s of %s, %s, %d bytes\n", out, cmdutil.Counted(len(d.Records), "CVE"), d.Date.Format(time.DateOnly), cmdutil.Counted(len(d.Kernels), "kernel"), size); err != nil {
+	if err := output.Printf(cmd, doc, "%s: %s of %s, %s, %d bytes\n", out, humanize.Count(len(d.Records), "CVE"), d.Date.Format(time.DateOnly), humanize.Count(len(d.Kernels), "kernel"), size); err != nil {
 		return err
 	}
 	if doc.Stale {

@@ -20,6 +20,7 @@ import (
 	"github.com/afloat-project/afloat/internal/cli/buildcmd"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/server/apiconv"
 )
@@ -276,7 +277,7 @@ func total(d *cve.Data, groups []cve.Group, rows []cve.Row, now time.Time) []str
 	for _, g := range groups {
 		hosts += len(g.Names)
 	}
-	out := []string{"", fmt.Sprintf("%s, of %s:", cmdutil.Counted(hosts, "host"), d.Dated(now))}
+	out := []string{"", fmt.Sprintf("%s, of %s:", humanize.Count(hosts, "host"), d.Dated(now))}
 	for _, c := range []cve.Class{cve.Runs, cve.NotLoaded, cve.NotCompiled, cve.FixedLive, cve.FixedKernel} {
 		for _, w := range []cve.Way{cve.ByUser, cve.ByNamespace, cve.ByRoot} {
 			if n := count[cve.Near(c, w)]; n > 0 {

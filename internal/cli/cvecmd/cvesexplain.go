@@ -12,6 +12,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
@@ -40,7 +41,7 @@ func (f *cvesFlags) judge(w io.Writer, d *cve.Data, rows []cve.Row) error {
 		if unscored > 0 {
 			hint += fmt.Sprintf("; without a score, and so counted as high: %d, which --fix takes with --all", unscored)
 		}
-		return cmdutil.WithExitCode(cmdutil.ExitRefused, cmdutil.WithHint(fmt.Errorf("%s exposed: %s", cmdutil.Counted(len(bad), "CVE"), cmdutil.FirstOf(bad, 10, len(bad))), "%s", hint))
+		return cmdutil.WithExitCode(cmdutil.ExitRefused, cmdutil.WithHint(fmt.Errorf("%s exposed: %s", humanize.Count(len(bad), "CVE"), humanize.List(bad, 10, len(bad))), "%s", hint))
 	}
 	if why := d.Doubt(time.Now()); why != "" {
 		return cmdutil.WithExitCode(cmdutil.ExitRefused, cmdutil.WithHint(fmt.Errorf("cannot tell: %s", why), "afloat cve update --exploited FILE"))
@@ -117,7 +118,7 @@ func (e explainedCVE) text() string {
 	}
 	fmt.Fprintf(w, "  the fix changes %s\n\n", strings.Join(e.Files, ", "))
 	for _, g := range e.Groups {
-		fmt.Fprintf(w, "%s on %s\n  %s\n", cmdutil.FirstOf(g.Hosts, 3, len(g.Hosts)), g.Kernel, strings.Join(g.Reasons, "\n  "))
+		fmt.Fprintf(w, "%s on %s\n  %s\n", humanize.List(g.Hosts, 3, len(g.Hosts)), g.Kernel, strings.Join(g.Reasons, "\n  "))
 	}
 	return w.String()
 }

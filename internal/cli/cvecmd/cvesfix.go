@@ -26,6 +26,7 @@ import (
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
@@ -151,7 +152,7 @@ func (f *cvesFlags) fixOne(cmd *cobra.Command, cache *kit.Cache, k *kit.Kit, d *
 	if err != nil {
 		return nil, err
 	}
-	tell(fmt.Sprintf("%s to mend", cmdutil.Counted(len(wanted), "CVE")))
+	tell(fmt.Sprintf("%s to mend", humanize.Count(len(wanted), "CVE")))
 	plan, err := o.Plan(cmd.Context(), wanted)
 	if err == nil {
 		err = keepsFixes(plan, groups)
@@ -178,7 +179,7 @@ func (f *cvesFlags) fixOne(cmd *cobra.Command, cache *kit.Cache, k *kit.Kit, d *
 		return nil, err
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "%s: %s for %s, %s fixed by %s\n", j.Out, made.Name, made.Kernel,
-		cmdutil.Counted(len(made.CVEs), "CVE"), cmdutil.Counted(len(made.Functions), "function"))
+		humanize.Count(len(made.CVEs), "CVE"), humanize.Count(len(made.Functions), "function"))
 	return append(rows, outcomes(k, plan, &made)...), nil
 }
 
@@ -291,7 +292,7 @@ func (f *cvesFlags) told(cmd *cobra.Command, all []fixed) error {
 	_, err := fmt.Fprintf(cmd.OutOrStdout(), "\n%d fixed live, %d need a reboot, %d without a commit, %d not loaded, %d not compiled\n",
 		count["live"], count["reboot"], count["no-commit"], count[string(cve.NotLoaded)], count[string(cve.NotCompiled)])
 	if n := count["not-asked"]; n > 0 {
-		fmt.Fprintf(cmd.OutOrStdout(), "left open with a score below %.1f, or with none: %s, which --all takes\n", high, cmdutil.Counted(n, "CVE"))
+		fmt.Fprintf(cmd.OutOrStdout(), "left open with a score below %.1f, or with none: %s, which --all takes\n", high, humanize.Count(n, "CVE"))
 	}
 	return err
 }

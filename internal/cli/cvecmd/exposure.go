@@ -10,6 +10,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
 func NewExposure() *cobra.Command {
@@ -36,13 +37,13 @@ are when the server learned of a change; -o wide has each. Exits with 2 while a 
 			return err
 		}
 		if !output.Structured(cmd) {
-			fmt.Fprintf(cmd.OutOrStdout(), "\n%s, recorded since %s: %d of %s covered\n", e.CVE, e.Since.Format(time.RFC3339), len(e.Hosts)-exposed, cmdutil.Counted(len(e.Hosts), "host"))
+			fmt.Fprintf(cmd.OutOrStdout(), "\n%s, recorded since %s: %d of %s covered\n", e.CVE, e.Since.Format(time.RFC3339), len(e.Hosts)-exposed, humanize.Count(len(e.Hosts), "host"))
 		}
 		if !output.Structured(cmd) && !e.Deadline.IsZero() {
 			fmt.Fprintf(cmd.OutOrStdout(), "deadline %s: %d exposed after it\n", e.Deadline.Format(time.RFC3339), late)
 		}
 		if exposed > 0 {
-			return cmdutil.WithExitCode(cmdutil.ExitRefused, cmdutil.WithHint(fmt.Errorf("%s still exposed", cmdutil.Counted(exposed, "host")), "afloat explain host NAME says what one waits for"))
+			return cmdutil.WithExitCode(cmdutil.ExitRefused, cmdutil.WithHint(fmt.Errorf("%s still exposed", humanize.Count(exposed, "host")), "afloat explain host NAME says what one waits for"))
 		}
 		return nil
 	}

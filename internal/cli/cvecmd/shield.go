@@ -16,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/cli/fleetcmd"
 	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 	"github.com/afloat-project/afloat/internal/model/shield"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/enrol"
@@ -144,7 +145,7 @@ func (f *shieldFlags) show(cmd *cobra.Command, p shieldPlan, d *cve.Data) error 
 		rows = p.Kept[:min(10, len(p.Kept))]
 	}
 	for _, c := range rows {
-		t.Add(c.Module, fmt.Sprint(len(c.CVEs)), cve.ScoreText(c.Score), cmp.Or(cmdutil.FirstOf(c.Breaks, 4, len(c.Breaks)), "-"), cmp.Or(c.Kept, "block"))
+		t.Add(c.Module, fmt.Sprint(len(c.CVEs)), cve.ScoreText(c.Score), cmp.Or(humanize.List(c.Breaks, 4, len(c.Breaks)), "-"), cmp.Or(c.Kept, "block"))
 	}
 	if err := cmdutil.Write(cmd, p, t); err != nil || output.Structured(cmd) {
 		return err
@@ -153,13 +154,13 @@ func (f *shieldFlags) show(cmd *cobra.Command, p shieldPlan, d *cve.Data) error 
 	if len(p.Block) == shield.MaxModules {
 		fmt.Fprintf(w, "\none rollout blocks %d modules at most: ask again for more when it is through\n", shield.MaxModules)
 	}
-	fmt.Fprintf(w, "\n%s to block, %d kept (--all says why), by %s\n", cmdutil.Counted(len(p.Block), "module"), len(p.Kept), d.Dated(time.Now()))
+	fmt.Fprintf(w, "\n%s to block, %d kept (--all says why), by %s\n", humanize.Count(len(p.Block), "module"), len(p.Kept), d.Dated(time.Now()))
 	if f.only != "" && len(rows) == 0 {
 		fmt.Fprintf(w, "no block would change anything: afloat cves --explain %s says why\n", f.only)
 	}
 	var blocked []string
 	for m, n := range p.InForce {
-		blocked = append(blocked, m+" on "+cmdutil.Counted(n, "host"))
+		blocked = append(blocked, m+" on "+humanize.Count(n, "host"))
 	}
 	slices.Sort(blocked)
 	_, err := fmt.Fprintf(w, "blocked now: %s\n", cmp.Or(strings.Join(blocked, ", "), "none"))

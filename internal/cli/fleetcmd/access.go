@@ -18,6 +18,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/base/syntax"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
 func NewAccess() *cobra.Command {
@@ -142,7 +143,7 @@ func NewLogin() *cobra.Command {
 			if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), durable.Write(path, data, 0o600)); err != nil {
 				return fmt.Errorf("keep login: %w", err)
 			}
-			return output.Printf(cmd, loggedIn{l.Server, status.Version, status.Hosts}, "afloat %s with %s is there; this command talks to it from now on\n", status.Version, cmdutil.Counted(status.Hosts, "host"))
+			return output.Printf(cmd, loggedIn{l.Server, status.Version, status.Hosts}, "afloat %s with %s is there; this command talks to it from now on\n", status.Version, humanize.Count(status.Hosts, "host"))
 		}}
 	cmd.Flags().StringVar(&ca, "ca", "", "to log in through a reverse proxy: PEM file with the CA of its certificate, or \"system\" for this machine's trust store")
 	return output.AddFlags(cmd)

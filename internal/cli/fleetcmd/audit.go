@@ -15,6 +15,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 	"github.com/afloat-project/afloat/internal/server/apiconv"
 )
 
@@ -147,9 +148,9 @@ func verifyAudit(cmd *cobra.Command, records []audit.Record, known []audit.Seale
 	}
 	says := "whoever can write to the server's disk can write such a chain anew: --expect compares it with heads that were kept elsewhere"
 	if n := len(known); n > 0 {
-		says = fmt.Sprintf("it has what %s kept elsewhere tell of, up to record %d", cmdutil.Counted(n, "head"), newest(known))
+		says = fmt.Sprintf("it has what %s kept elsewhere tell of, up to record %d", humanize.Count(n, "head"), newest(known))
 	}
-	return output.Printf(cmd, verifiedChain{true, head, len(known)}, "the chain of %s holds; its head is %d:%s\n%s\n", cmdutil.Counted(int(head.Seq), "record"), head.Seq, head.Hash, says)
+	return output.Printf(cmd, verifiedChain{true, head, len(known)}, "the chain of %s holds; its head is %d:%s\n%s\n", humanize.Count(int(head.Seq), "record"), head.Seq, head.Hash, says)
 }
 
 func newest(heads []audit.Sealed) (seq uint64) {

@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/cli/buildcmd"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
 func NewBundle() *cobra.Command {
@@ -67,7 +68,7 @@ func bundleTable(bundles []api.Bundle) cmdutil.Table {
 			bootTest = "passed"
 		}
 		t.Add(b.Digest.Short(), b.Manifest.Name, b.Manifest.Kernel.String(), string(b.State),
-			fmt.Sprint(b.Size), strings.Join(b.Manifest.CVEs, ","), string(b.Manifest.Reboot), bootTest, cmdutil.When(b.Added), cmdutil.FirstOf(changes, 3, len(changes)))
+			fmt.Sprint(b.Size), strings.Join(b.Manifest.CVEs, ","), string(b.Manifest.Reboot), bootTest, cmdutil.When(b.Added), humanize.List(changes, 3, len(changes)))
 	}
 	return t
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
 func NewDebt() *cobra.Command {
@@ -26,7 +27,7 @@ func NewDebt() *cobra.Command {
 		}
 		t := cmdutil.Table{Head: []string{"NAME", "KERNEL", "HARDWARE", "SINCE", "PATCHES", "DUE", "PROVEN", "CVES LEFT", "ID"}, Rare: []string{"ID"}}
 		for _, d := range debts {
-			t.Add(d.Name, d.Kernel, d.Hardware, d.Since.Format(time.RFC3339), fmt.Sprint(d.Patches), due(d, time.Now()), fmt.Sprint(d.Proven), cmdutil.FirstOf(d.CVEs, 2, len(d.CVEs)), string(d.Host))
+			t.Add(d.Name, d.Kernel, d.Hardware, d.Since.Format(time.RFC3339), fmt.Sprint(d.Patches), due(d, time.Now()), fmt.Sprint(d.Proven), humanize.List(d.CVEs, 2, len(d.CVEs)), string(d.Host))
 		}
 		if err := cmdutil.Write(cmd, debts, t); err != nil || output.Structured(cmd) {
 			return err

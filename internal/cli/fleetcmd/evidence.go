@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
 func newRolloutEvidence(socket *string) *cobra.Command {
@@ -35,7 +36,7 @@ func newRolloutEvidence(socket *string) *cobra.Command {
 			return cmdutil.Write(cmd, e, t)
 		}
 		out := cmd.OutOrStdout()
-		fmt.Fprintf(out, "%s had it, for %.1f hours all together; the evidence against it weighs %.3g: at %.3g it holds, at %.3g it is taken off\n", cmdutil.Counted(e.Exposed, "host"), e.Hours, e.Gate.E, e.Levels.Hold, e.Levels.Revert)
+		fmt.Fprintf(out, "%s had it, for %.1f hours all together; the evidence against it weighs %.3g: at %.3g it holds, at %.3g it is taken off\n", humanize.Count(e.Exposed, "host"), e.Hours, e.Gate.E, e.Levels.Hold, e.Levels.Revert)
 		for _, f := range e.Gate.Findings {
 			fmt.Fprintf(out, "%s\n", gate.Level(f.Level).With(f.Text))
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 	"github.com/afloat-project/afloat/internal/server/apiconv"
 )
 
@@ -70,7 +71,7 @@ func notes(out io.Writer, s api.Status) error {
 		fmt.Fprintf(out, "\nnothing is decided now: %s\n", s.Held)
 	}
 	for _, x := range s.Shortfalls {
-		fmt.Fprintf(out, "\n%s without %s (rollout %s): %s\n", cmdutil.Counted(x.Hosts, "host"), x.Target, x.Rollout, x.Reason)
+		fmt.Fprintf(out, "\n%s without %s (rollout %s): %s\n", humanize.Count(x.Hosts, "host"), x.Target, x.Rollout, x.Reason)
 	}
 	return nil
 }
@@ -163,7 +164,7 @@ func newHostsMode(socket *string) *cobra.Command {
 		if changed.Hosts = output.List(changed.Hosts); len(changed.Hosts) == 0 {
 			return output.Printf(cmd, changed, "nothing to change: they are set to %s already\n", args[0])
 		}
-		return output.Printf(cmd, changed, "%s set to %s\n", cmdutil.Counted(len(changed.Hosts), "host"), args[0])
+		return output.Printf(cmd, changed, "%s set to %s\n", humanize.Count(len(changed.Hosts), "host"), args[0])
 	}
 	return output.AddFlags(cmd)
 }
@@ -182,7 +183,7 @@ func describeHosts(ctx context.Context, c *api.Client, ids []string) string {
 			}
 		}
 	}
-	return cmdutil.FirstOf(names, len(names), len(ids))
+	return humanize.List(names, len(names), len(ids))
 }
 
 func newHostsRevoke(socket *string) *cobra.Command {
@@ -206,11 +207,11 @@ the hosts that joined with that token are listed. --same-token revokes them as w
 				text += fmt.Sprintf("token %s, which let it in, is revoked too; afloat token create makes another\n", done.Token)
 			}
 			if n := len(done.Also); n > 0 {
-				text += fmt.Sprintf("%s that joined with the same token: revoked too\n", cmdutil.Counted(n, "host"))
+				text += fmt.Sprintf("%s that joined with the same token: revoked too\n", humanize.Count(n, "host"))
 			}
 			if n := len(done.Left); n > 0 && req.Stolen {
 				text += fmt.Sprintf("%s joined with the same token and may be the same machine: %s\nto revoke all of them: afloat hosts revoke %s --same-token\n",
-					cmdutil.Counted(n, "other host"), describeHosts(cmd.Context(), cmdutil.Dial(*socket), done.Left), done.Host)
+					humanize.Count(n, "other host"), describeHosts(cmd.Context(), cmdutil.Dial(*socket), done.Left), done.Host)
 			}
 			if !req.Stolen && !req.SameToken && !req.KeepToken {
 				text += fmt.Sprintf("if the machine was stolen or compromised, also run: afloat hosts revoke %s --stolen\n", done.Host)

@@ -10,6 +10,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
 func newHostsLabel(socket *string) *cobra.Command {
@@ -47,7 +48,7 @@ host says of itself is its claim: --accept takes it over, as it is now.`,
 			return err
 		}
 		changed.Hosts = output.List(changed.Hosts)
-		return output.Printf(cmd, changed, "%s labelled anew\n", cmdutil.Counted(len(changed.Hosts), "host"))
+		return output.Printf(cmd, changed, "%s labelled anew\n", humanize.Count(len(changed.Hosts), "host"))
 	}
 	return output.AddFlags(cmd)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 	"github.com/afloat-project/afloat/internal/server/apiconv"
 )
 
@@ -68,7 +69,7 @@ func TellStarted(w io.Writer, r api.Rollout) error {
 		}
 	}
 	_, err := fmt.Fprintf(w, "rollout %s started: %s on %s in %s\n%sfollow it with: afloat rollout watch %s\n",
-		r.ID, r.Target, cmdutil.Counted(r.Hosts, "host"), cmdutil.Counted(len(r.Waves), "wave"), notes, r.ID)
+		r.ID, r.Target, humanize.Count(r.Hosts, "host"), humanize.Count(len(r.Waves), "wave"), notes, r.ID)
 	return err
 }
 
@@ -235,7 +236,7 @@ func keepers(cmd *cobra.Command, c *api.Client, r api.Rollout) error {
 			have = append(have, h.Name)
 		}
 	}
-	_, err = fmt.Fprintf(output.Messages(cmd), "%s still with %s: %s\nafloat rollout revert %s --reason WHY takes it off\n", cmdutil.Counted(len(have), "host"), r.Target, cmdutil.FirstOf(have, 3, len(have)), r.ID)
+	_, err = fmt.Fprintf(output.Messages(cmd), "%s still with %s: %s\nafloat rollout revert %s --reason WHY takes it off\n", humanize.Count(len(have), "host"), r.Target, humanize.List(have, 3, len(have)), r.ID)
 	return err
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -43,15 +44,15 @@ func printNow(out io.Writer, n api.Overview) {
 		fmt.Fprintln(out, "all is well")
 	}
 	for _, r := range n.Running {
-		fmt.Fprintf(out, "rollout %s (%s): %d of %s have %s\n", r.ID, r.Name, r.Have, cmdutil.Counted(r.Hosts, "host"), r.Target)
+		fmt.Fprintf(out, "rollout %s (%s): %d of %s have %s\n", r.ID, r.Name, r.Have, humanize.Count(r.Hosts, "host"), r.Target)
 	}
 	switch {
 	case n.Fleet.Hosts == 0:
 		fmt.Fprintln(out, "no host has joined yet: afloat token create prints the command for it")
 	case n.Fleet.Observing > 0 && n.Stopped == "": // else they act again when the rest does
-		fmt.Fprintf(out, "%s, of which %d only report: afloat hosts mode act --all lets them act\n", cmdutil.Counted(n.Fleet.Hosts, "host"), n.Fleet.Observing)
+		fmt.Fprintf(out, "%s, of which %d only report: afloat hosts mode act --all lets them act\n", humanize.Count(n.Fleet.Hosts, "host"), n.Fleet.Observing)
 	default:
-		fmt.Fprintf(out, "%s\n", cmdutil.Counted(n.Fleet.Hosts, "host"))
+		fmt.Fprintf(out, "%s\n", humanize.Count(n.Fleet.Hosts, "host"))
 	}
 	for _, k := range n.Fleet.Kernels {
 		fmt.Fprintf(out, "  %6d  %s\n", k.Hosts, k.What)
@@ -63,12 +64,12 @@ func printNow(out io.Writer, n api.Overview) {
 		} else if s.Gateway != "" {
 			leads = ", gateway for " + wire.Line(s.Gateway, wire.MaxMessage)
 		}
-		fmt.Fprintf(out, "server %s: %s connected%s\n", wire.Line(strings.Join(s.HTTPS, ", "), wire.MaxMessage), cmdutil.Counted(s.Connected, "host"), leads)
+		fmt.Fprintf(out, "server %s: %s connected%s\n", wire.Line(strings.Join(s.HTTPS, ", "), wire.MaxMessage), humanize.Count(s.Connected, "host"), leads)
 	}
 	for _, s := range n.Shards {
 		if s.Own {
 			s.URL = "this one"
 		}
-		fmt.Fprintf(out, "shard %s (%s): %s\n", s.Name, s.URL, cmdutil.Counted(s.Hosts, "host"))
+		fmt.Fprintf(out, "shard %s (%s): %s\n", s.Name, s.URL, humanize.Count(s.Hosts, "host"))
 	}
 }

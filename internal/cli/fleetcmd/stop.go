@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
 func NewStop() *cobra.Command {
@@ -48,11 +49,11 @@ func newStopCommand(send func(*api.Client, context.Context, string) (api.StopRes
 		if err != nil {
 			return err
 		}
-		if err := output.Printf(cmd, b, "%s: %d of %s heard it at once\n", done, b.Told, cmdutil.Counted(b.Of, "host")); err != nil {
+		if err := output.Printf(cmd, b, "%s: %d of %s heard it at once\n", done, b.Told, humanize.Count(b.Of, "host")); err != nil {
 			return err
 		}
 		if n := b.Of - b.Told; n > 0 {
-			fmt.Fprintf(output.Messages(cmd), "not heard from: %s\n", cmdutil.FirstOf(b.Silent, len(b.Silent), n))
+			fmt.Fprintf(output.Messages(cmd), "not heard from: %s\n", humanize.List(b.Silent, len(b.Silent), n))
 		}
 		if b.Unshared {
 			return cmdutil.WithHint(fmt.Errorf("the other servers may not know of this: %s", b.Unsaved), "they learn of it when this one reaches the cluster again: give the same command on another one now")

@@ -16,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/base/output"
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/cli/buildcmd"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/lab"
@@ -245,22 +246,15 @@ func startLabServer(ctx context.Context, l *lab.Lab) error {
 	const limit = time.Minute
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no answer within %v", limit))
 	defer cancel()
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		_, err := cmdutil.Dial(l.ServerSocket()).Status(ctx)
-		if err == nil {
+	for range wait.Poll(ctx, 100*time.Millisecond) {
+		if _, err = cmdutil.Dial(l.ServerSocket()).Status(ctx); err == nil {
 			return nil
 		}
 		if !l.ServerRunning() {
 			return cmdutil.WithHint(errors.New("the lab's server ended"), "see %s", l.ServerLog())
 		}
-		select {
-		case <-ctx.Done():
-			return cmdutil.WithHint(fmt.Errorf("wait for the lab's server: %w", errors.Join(context.Cause(ctx), err)), "see %s", l.ServerLog())
-		case <-tick.C:
-		}
 	}
+	return cmdutil.WithHint(fmt.Errorf("wait for the lab's server: %w", errors.Join(context.Cause(ctx), err)), "see %s", l.ServerLog())
 }
 
 // join lets every host join that has not, with one token each so that the

@@ -14,6 +14,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/engine/shards"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 	"github.com/afloat-project/afloat/internal/server/statedir"
 	"github.com/afloat-project/afloat/internal/server/store"
 	"github.com/afloat-project/afloat/internal/server/topology"
@@ -123,7 +124,7 @@ func initCluster(cmd *cobra.Command, c store.Cluster, monitors []string) error {
 		return err
 	}
 	if bad > 0 {
-		return fmt.Errorf("the cluster is not fit for afloat yet: %s to mend", cmdutil.Counted(bad, "thing"))
+		return fmt.Errorf("the cluster is not fit for afloat yet: %s to mend", humanize.Count(bad, "thing"))
 	}
 	return nil
 }
@@ -162,7 +163,7 @@ func moveCluster(cmd *cobra.Command, state string, c store.Cluster, back bool) e
 	records := map[string]uint64{}
 	each := func(stream string, entries uint64) {
 		records[stream] = entries
-		fmt.Fprintf(output.Messages(cmd), "%-22s %s\n", stream, cmdutil.Counted(int(entries), "record"))
+		fmt.Fprintf(output.Messages(cmd), "%-22s %s\n", stream, humanize.Count(int(entries), "record"))
 	}
 	err := topology.Move(cmd.Context(), state, &c, log, back, each)
 	switch {

@@ -12,6 +12,7 @@ import (
 	"github.com/afloat-project/afloat/internal/host/crash"
 	"github.com/afloat-project/afloat/internal/host/netconsole"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -41,7 +42,7 @@ func NewNetconsole() *cobra.Command {
 		log := kernelLog{cmd, *faults}
 		r := netconsole.Receiver{Heard: log.fault, Read: log.line}
 		err = r.Run(cmd.Context(), conn)
-		fmt.Fprintf(cmd.ErrOrStderr(), "%s lost on the way\n", cmdutil.Counted(int(r.Lost.Load()), "line"))
+		fmt.Fprintf(cmd.ErrOrStderr(), "%s lost on the way\n", humanize.Count(int(r.Lost.Load()), "line"))
 		return err
 	}
 	return cmd

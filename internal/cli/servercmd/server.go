@@ -35,7 +35,6 @@ import (
 	"github.com/afloat-project/afloat/internal/server/notify"
 	"github.com/afloat-project/afloat/internal/server/statedir"
 	"github.com/afloat-project/afloat/internal/server/store"
-	"github.com/afloat-project/afloat/internal/server/topology"
 	"github.com/afloat-project/afloat/internal/server/web"
 	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
 )
@@ -259,10 +258,8 @@ func readRate(s string) (policy.Rate, error) {
 
 // explainOpen says what to do about a state directory that cannot be used.
 func explainOpen(err error, state string) error {
-	if moved, ok := errors.AsType[*topology.MovedError](err); ok {
-		return cmdutil.WithHint(err, "%s", moved.Hint)
-	}
-	switch {
+	switch _, hinted := errors.AsType[*cmdutil.HintError](err); {
+	case hinted:
 	case errors.Is(err, statedir.ErrRunning):
 		return cmdutil.WithHint(err, "stop it first, or give another --state")
 	case errors.Is(err, store.ErrAbandoned):

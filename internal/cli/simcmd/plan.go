@@ -15,6 +15,7 @@ import (
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 	"github.com/afloat-project/afloat/internal/server/preview"
 )
 
@@ -77,7 +78,7 @@ func printPlan(w io.Writer, p *policy.Policy, f preview.Plan) error {
 		return err
 	}
 	if f.Already > 0 {
-		fmt.Fprintf(w, "nothing to do on %s: already at %s\n", cmdutil.Counted(f.Already, "host"), p.Target)
+		fmt.Fprintf(w, "nothing to do on %s: already at %s\n", humanize.Count(f.Already, "host"), p.Target)
 	}
 	if then := p.Debt.String(); then != "" {
 		fmt.Fprintln(w, then)
@@ -95,7 +96,7 @@ func printPlan(w io.Writer, p *policy.Policy, f preview.Plan) error {
 		fmt.Fprintln(w, "warning:", u)
 	}
 	for _, r := range f.Rest {
-		fmt.Fprintf(w, "not counted: %s: %s\n", r.Why, cmdutil.FirstOf(r.Hosts, 3, len(r.Hosts)))
+		fmt.Fprintf(w, "not counted: %s: %s\n", r.Why, humanize.List(r.Hosts, 3, len(r.Hosts)))
 	}
 	printAgainst(w, f.Against)
 	return nil
@@ -107,7 +108,7 @@ func printAgainst(w io.Writer, a *preview.Against) {
 		return
 	}
 	for _, r := range a.Remedies {
-		fmt.Fprintf(w, "%s: %s\n", cmdutil.FirstOf(r.Hosts, 3, len(r.Hosts)), r.Why)
+		fmt.Fprintf(w, "%s: %s\n", humanize.List(r.Hosts, 3, len(r.Hosts)), r.Why)
 	}
 	fmt.Fprintln(w, a.Verdict())
 }

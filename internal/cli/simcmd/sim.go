@@ -20,6 +20,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 	"github.com/afloat-project/afloat/internal/server/preview"
 	"github.com/afloat-project/afloat/internal/sim"
 )
@@ -183,7 +184,7 @@ func printSim(w io.Writer, res sim.Result, f forecast.Forecast) error {
 	if res.Phase == rollout.PhaseComplete {
 		after = res.Ended
 	}
-	fmt.Fprintf(w, "\n%s after %s: %d of %s run it now, it was given %s\n", state, after.Round(time.Second), res.Running, cmdutil.Counted(res.Hosts, "host"), cmdutil.Counted(res.Exposed, "time"))
+	fmt.Fprintf(w, "\n%s after %s: %d of %s run it now, it was given %s\n", state, after.Round(time.Second), res.Running, humanize.Count(res.Hosts, "host"), humanize.Count(res.Exposed, "time"))
 	if res.Late > 0 {
 		fmt.Fprintf(w, "it was taken off %s after its last wave was over\n", res.Late.Round(time.Second))
 	}
@@ -212,7 +213,7 @@ func printSim(w io.Writer, res sim.Result, f forecast.Forecast) error {
 }
 
 func printForecast(w io.Writer, p *policy.Policy, f preview.Foreseen) error {
-	fmt.Fprintf(w, "%s of %s\n", p.Target, cmdutil.Counted(f.Hosts, "host"))
+	fmt.Fprintf(w, "%s of %s\n", p.Target, humanize.Count(f.Hosts, "host"))
 	care := gate.Care(p, f.Hosts)
 	for _, wave := range f.Waves {
 		noun := "hosts"
@@ -253,10 +254,10 @@ func unsure(g policy.Gate) string {
 
 func forecastLines(w io.Writer, f forecast.Forecast) error {
 	if f.Stuck != "" {
-		fmt.Fprintf(w, "%s can never start: %s\n", cmdutil.Counted(f.Left, "host"), f.Stuck)
+		fmt.Fprintf(w, "%s can never start: %s\n", humanize.Count(f.Left, "host"), f.Stuck)
 	}
 	fmt.Fprintf(w, "forecast: last start after %s, done after %s, soaked after %s, at most %s out at once\n",
-		f.Started.Round(time.Second), f.Done.Round(time.Second), f.Over.Round(time.Second), cmdutil.Counted(f.Peak, "host"))
+		f.Started.Round(time.Second), f.Done.Round(time.Second), f.Over.Round(time.Second), humanize.Count(f.Peak, "host"))
 	if len(f.Bounds) > 0 {
 		b := f.Bounds[0]
 		_, err := fmt.Fprintf(w, "no schedule beats %s (%s: %s); the forecast is %.1f %% above\n", b.Least.Round(time.Second), b.Name, b.Why, f.Above*100)

@@ -63,16 +63,9 @@ func Check(s *state.State, v *inventory.Inventory, c state.Command) error {
 const AsThingsAre = "as things are: "
 
 // CheckNow refuses a start, which passed Check, for what may change: other rollouts, and the state of its target.
-func CheckNow(s *state.State, v *inventory.Inventory, c state.Command) error {
-	return cmp.Or(checkRivals(s, v, c.Parsed, &c), checkTarget(s, v, c.Parsed.Target), checkSuspect(s, v, c.Parsed.Target))
-}
-
-// NotYet says why a start would be refused now whose plan is sound, "" for nothing.
-func NotYet(s *state.State, v *inventory.Inventory, c state.Command) string {
-	if err := checkTarget(s, v, c.Parsed.Target); err != nil {
-		return AsThingsAre + err.Error()
-	}
-	return ""
+// target is the result of CheckTarget.
+func CheckNow(s *state.State, v *inventory.Inventory, c *state.Command, target error) error {
+	return cmp.Or(checkRivals(s, v, c.Parsed, c), target, checkSuspect(s, v, c.Parsed.Target))
 }
 
 func checkStart(s *state.State, v *inventory.Inventory, c *state.Command) error {
@@ -84,19 +77,10 @@ func checkStart(s *state.State, v *inventory.Inventory, c *state.Command) error 
 		return checkStart(s, v, c)
 	}
 	p := c.Parsed
-	if err := checkRivals(s, v, p, c); err != nil {
+	if err := CheckNow(s, v, c, CheckTarget(s, v, p.Target)); err != nil {
 		return err
 	}
-	if err := checkTarget(s, v, p.Target); err != nil {
-		return err
-	}
-	if err := checkSuspect(s, v, p.Target); err != nil {
-		return err
-	}
-	if err := checkHosts(v, p); err != nil {
-		return err
-	}
-	if err := cmp.Or(checkBudgets(s, v, p), checkCVE(s, v, p), checkKind(v, p)); err != nil {
+	if err := cmp.Or(checkHosts(v, p), checkBudgets(s, v, p), checkCVE(s, v, p), checkKind(v, p)); err != nil {
 		return err
 	}
 	c.Rollout, c.Reboot, c.Second, c.Most = s.NextID(), "", alone(s, v, *c), c.Alone.Of(len(v.ByID))
@@ -153,8 +137,8 @@ func checkHosts(v *inventory.Inventory, p *policy.Policy) error {
 	return nil
 }
 
-// checkTarget refuses what no host may get.
-func checkTarget(s *state.State, v *inventory.Inventory, t policy.Target) error {
+// CheckTarget refuses what no host may get.
+func CheckTarget(s *state.State, v *inventory.Inventory, t policy.Target) error {
 	if t.CVE {
 		return nil // see checkCVE
 	}

@@ -74,7 +74,7 @@ func holdFaulty(s *state.State, faults *index.Faults, now time.Time) state.Recor
 		switch f := faults.Of(r.ID); {
 		case f == nil || !r.Phase.Open():
 		case r.Hold.Rule != gate.RuleError:
-			text := fmt.Sprintf("internal error while %s: %s; see the server log, then resume, abort or revert the rollout", f.Stage, state.Clip(f.Cause, state.MaxClaim))
+			text := f.String() + "; see the server log, then resume, abort or revert the rollout"
 			rec.Changes = append(rec.Changes, state.Change{Rollout: r.ID, Change: rollout.Change{Phase: r.Phase, Hold: rollout.Hold{Rule: gate.RuleError, Text: text}}})
 		case !slices.Contains(f.Held, r.ID):
 			f.Held = append(f.Held, r.ID)

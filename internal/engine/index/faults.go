@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
 )
 
 // Task is one stage of a turn for one rollout. Rollout is "" for the part of a
@@ -25,6 +26,11 @@ type Fault struct {
 	Stack string
 	// Held lists the rollouts that were seen on hold because of it.
 	Held []string
+}
+
+// String describes the fault for operators.
+func (f Fault) String() string {
+	return "internal error while " + f.Stage + ": " + state.Clip(f.Cause, state.MaxClaim)
 }
 
 // Faults tracks the running task, so that a panic can be attributed, and the

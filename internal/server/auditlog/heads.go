@@ -16,8 +16,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/model/audit"
-	"github.com/afloat-project/afloat/internal/server/enrol"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 
@@ -100,7 +100,7 @@ func (r *Recorder) Head() audit.Head {
 // OwnWitness keeps the last head beside the store, for the next start.
 func OwnWitness(dir *os.Root) Witness {
 	return Witness{HeadFile, func(_ context.Context, line string) error {
-		return enrol.WriteFile(dir, HeadFile, []byte(line+"\n"))
+		return durable.WriteIn(dir, HeadFile, []byte(line+"\n"), 0o600)
 	}}
 }
 

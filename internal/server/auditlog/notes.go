@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/server/task"
 )
 
 // note is what the audit trail gets in its own time: nobody waits for the disk.
@@ -74,10 +75,8 @@ func (r *Recorder) write(ctx context.Context, n note) {
 				break
 			}
 			r.log.Error("not audited yet", "what", e.What, "target", e.Target, "err", err)
-			select {
-			case <-ctx.Done():
+			if !task.Sleep(ctx, time.Second) {
 				return
-			case <-time.After(time.Second):
 			}
 		}
 	}

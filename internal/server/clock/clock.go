@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/afloat-project/afloat/internal/base/durable"
 )
 
 // Clock is the time that decisions count with: soaks, silence, permits. It begins
@@ -80,13 +82,13 @@ func (c *Clock) Start(dir *os.Root, last time.Time) error {
 	c.mu.Lock()
 	c.anchor = a
 	c.mu.Unlock()
-	if data, err = json.Marshal(a); err != nil {
+	if data, err = json.Marshal(a); err == nil {
+		err = durable.WriteIn(dir, clockName, data, 0o600)
+	}
+	if err != nil {
 		return fmt.Errorf("write clock: %w", err)
 	}
-	if err := dir.WriteFile(clockName+".tmp", data, 0o600); err != nil {
-		return fmt.Errorf("write clock: %w", err)
-	}
-	return dir.Rename(clockName+".tmp", clockName) // a torn one counts as none
+	return nil
 }
 
 // Since is when the first server of this boot started.

@@ -1,6 +1,7 @@
 package enrol
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/problem"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -37,17 +39,15 @@ const (
 
 // NewAccess makes a key. a has its name, role and hosts; ttl is 0 for the usual.
 func NewAccess(caHash string, a Access, ttl time.Duration, now time.Time) (wire.Token, Access, error) {
-	if ttl == 0 {
-		ttl = defaultAccessTTL
-	}
+	ttl = cmp.Or(ttl, defaultAccessTTL)
 	if ttl < 0 || ttl > maxAccessTTL {
-		return wire.Token{}, a, refuse("cannot make a key that lives %s: at most %s", ttl, maxAccessTTL)
+		return wire.Token{}, a, problem.Refuse("cannot make a key that lives %s: at most %s", ttl, maxAccessTTL)
 	}
 	if a.Name == "" || wire.Line(a.Name, maxAccessName) != a.Name {
-		return wire.Token{}, a, refuse("cannot make a key without a name of at most %d letters: the audit needs one", maxAccessName)
+		return wire.Token{}, a, problem.Refuse("cannot make a key without a name of at most %d letters: the audit needs one", maxAccessName)
 	}
 	if _, err := fleet.ParseSelector(a.Select); err != nil {
-		return wire.Token{}, a, refuse("cannot make a key: %v", err)
+		return wire.Token{}, a, problem.Refuse("cannot make a key: %v", err)
 	}
 	secret := make([]byte, 32)
 	rand.Read(secret) // never fails: crypto/rand aborts the process instead
@@ -60,11 +60,11 @@ func NewAccess(caHash string, a Access, ttl time.Duration, now time.Time) (wire.
 func (a Access) Opens(secret string, now time.Time) error {
 	switch {
 	case subtle.ConstantTimeCompare([]byte(a.Hash), []byte(hashSecret(secret))) != 1:
-		return refuse("the key's secret is wrong")
+		return problem.Refuse("the key's secret is wrong")
 	case a.Revoked:
-		return refuse("the key was revoked")
+		return problem.Refuse("the key was revoked")
 	case now.After(a.Expires):
-		return refuse("the key ended at %s", a.Expires.Format(time.RFC3339))
+		return problem.Refuse("the key ended at %s", a.Expires.Format(time.RFC3339))
 	}
 	return nil
 }
@@ -107,7 +107,7 @@ func KeyString(t wire.Token) string {
 func ParseKey(s string) (wire.Token, error) {
 	rest, ok := strings.CutPrefix(strings.TrimSpace(s), keyPrefix)
 	if !ok {
-		return wire.Token{}, refuse("this is no key: those of `afloat access create` begin with %s", keyPrefix)
+		return wire.Token{}, problem.Refuse("this is no key: those of `afloat access create` begin with %s", keyPrefix)
 	}
 	return wire.ParseToken("afloat1." + rest)
 }

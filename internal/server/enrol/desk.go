@@ -15,6 +15,7 @@ import (
 
 	"github.com/nats-io/nkeys"
 
+	"github.com/afloat-project/afloat/internal/base/problem"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -48,7 +49,7 @@ func NewDesk(identity *Identity, registry Registry, uses *Uses, urls func(Regist
 
 const maxName = 253
 
-// Join redeems a token. A *RefusedError is the caller's fault and is to be
+// Join redeems a token. A *problem.RefusedError is the caller's fault and is to be
 // audited; any other error is the server's.
 func (d *Desk) Join(ctx context.Context, req wire.JoinRequest, now time.Time) (wire.JoinReply, Registration, error) {
 	if err := checkJoin(req); err != nil {
@@ -71,7 +72,7 @@ func (d *Desk) Join(ctx context.Context, req wire.JoinRequest, now time.Time) (w
 func (d *Desk) redeem(ctx context.Context, req wire.JoinRequest, now time.Time) (Registration, error) {
 	token, err := d.registry.Token(ctx, req.TokenID)
 	if errors.Is(err, ErrNotFound) {
-		return Registration{}, refuse("the join token is not known here")
+		return Registration{}, problem.Refuse("the join token is not known here")
 	}
 	if err != nil {
 		return Registration{}, fmt.Errorf("read token: %w", err)
@@ -84,22 +85,22 @@ func (d *Desk) redeem(ctx context.Context, req wire.JoinRequest, now time.Time) 
 		return reg, fmt.Errorf("record host: %w", err) // its use stays taken, for the same key to come again
 	}
 	if !reg.Revoked.IsZero() {
-		return reg, refuse("host %s was revoked", reg.Host)
+		return reg, problem.Refuse("host %s was revoked", reg.Host)
 	}
 	return reg, nil
 }
 
 // CheckLock says whether a token is good for the hosts without an agent of a group, until it
-// is revoked. A *RefusedError is the caller's fault.
+// is revoked. A *problem.RefusedError is the caller's fault.
 func (d *Desk) CheckLock(ctx context.Context, t wire.Token, group string) error {
 	token, err := d.registry.Token(ctx, t.ID)
 	switch {
 	case errors.Is(err, ErrNotFound):
-		return refuse("the join token is not known here")
+		return problem.Refuse("the join token is not known here")
 	case err != nil:
 		return fmt.Errorf("read token: %w", err)
 	case token.Labels[LabelLockGroup] != group:
-		return refuse("the join token is not for the group %q", group)
+		return problem.Refuse("the join token is not for the group %q", group)
 	}
 	return token.opens(t.Secret)
 }
@@ -107,7 +108,7 @@ func (d *Desk) CheckLock(ctx context.Context, t wire.Token, group string) error 
 // LockClient lets a host without an agent in that comes for the first time.
 func (d *Desk) LockClient(ctx context.Context, t wire.Token, id string, now time.Time) (Registration, error) {
 	if !namable(id) {
-		return Registration{}, refuse("%q is no id for a host: want one of letters, digits, dots and the like, without what means something in a command or an address", id)
+		return Registration{}, problem.Refuse("%q is no id for a host: want one of letters, digits, dots and the like, without what means something in a command or an address", id)
 	}
 	return d.redeem(ctx, wire.JoinRequest{TokenID: t.ID, Secret: t.Secret, NKey: agentless + id, Name: id}, now)
 }
@@ -115,17 +116,17 @@ func (d *Desk) LockClient(ctx context.Context, t wire.Token, id string, now time
 func checkJoin(req wire.JoinRequest) error {
 	switch {
 	case req.Version != wire.Version:
-		return refuse("the agent speaks wire version %d, this server %d", req.Version, wire.Version)
+		return problem.Refuse("the agent speaks wire version %d, this server %d", req.Version, wire.Version)
 	case len(req.Name) > maxName:
-		return refuse("the name is too long")
+		return problem.Refuse("the name is too long")
 	case !namable(req.Name):
-		return refuse("%q is no name for a host: want one of letters, digits, dots and the like, without what means something in a command or an address", req.Name)
+		return problem.Refuse("%q is no name for a host: want one of letters, digits, dots and the like, without what means something in a command or an address", req.Name)
 	}
 	if err := wire.CheckLabels(req.Labels); err != nil {
-		return refuse("%v", err)
+		return problem.Refuse("%v", err)
 	}
 	if _, err := fleet.ParseHostID(req.TokenID); err != nil {
-		return refuse("the join token's id is malformed")
+		return problem.Refuse("the join token's id is malformed")
 	}
 	return checkSig(req.NKey, wire.JoinBytes(req.TokenID, req.Secret, req.NKey), req.Sig)
 }
@@ -138,14 +139,14 @@ func namable(name string) bool {
 
 func checkSig(nkey string, signed, sig []byte) error {
 	if !nkeys.IsValidPublicUserKey(nkey) {
-		return refuse("the public key is not a user nkey")
+		return problem.Refuse("the public key is not a user nkey")
 	}
 	pub, err := nkeys.FromPublicKey(nkey)
 	if err != nil {
-		return refuse("the public key is not a user nkey")
+		return problem.Refuse("the public key is not a user nkey")
 	}
 	if pub.Verify(signed, sig) != nil {
-		return refuse("the signature is not by the key %s", nkey)
+		return problem.Refuse("the signature is not by the key %s", nkey)
 	}
 	return nil
 }
@@ -171,30 +172,30 @@ func (d *Desk) mac(b []byte) []byte {
 func (d *Desk) checkNonce(nonce string, now time.Time) error {
 	b, err := base64.RawURLEncoding.DecodeString(nonce)
 	if err != nil || len(b) != 8+16+sha256.Size {
-		return refuse("the nonce is malformed")
+		return problem.Refuse("the nonce is malformed")
 	}
 	head, mac := b[:24], b[24:]
 	if !hmac.Equal(mac, d.mac(head)) {
-		return refuse("the nonce was not made by this server")
+		return problem.Refuse("the nonce was not made by this server")
 	}
 	age := now.Sub(time.UnixMilli(int64(binary.BigEndian.Uint64(head))))
 	if age > nonceLife || age < -nonceLife {
-		return refuse("the nonce is %s old, at most %s allowed", age.Round(time.Second), nonceLife)
+		return problem.Refuse("the nonce is %s old, at most %s allowed", age.Round(time.Second), nonceLife)
 	}
 	return nil
 }
 
 // Renew issues a fresh JWT to a host that proves it still holds its nkey.
-// A *RefusedError is the caller's fault and is to be audited.
+// A *problem.RefusedError is the caller's fault and is to be audited.
 func (d *Desk) Renew(ctx context.Context, req wire.RenewRequest, now time.Time) (wire.RenewReply, error) {
 	if req.Version != wire.Version {
-		return wire.RenewReply{}, refuse("the agent speaks wire version %d, this server %d", req.Version, wire.Version)
+		return wire.RenewReply{}, problem.Refuse("the agent speaks wire version %d, this server %d", req.Version, wire.Version)
 	}
 	if err := d.checkNonce(req.Nonce, now); err != nil {
 		return wire.RenewReply{}, err
 	}
 	if _, err := fleet.ParseHostID(string(req.Host)); err != nil {
-		return wire.RenewReply{}, refuse("the host id is malformed")
+		return wire.RenewReply{}, problem.Refuse("the host id is malformed")
 	}
 	if err := checkSig(req.NKey, wire.RenewBytes(req.Host, req.NKey, req.Nonce), req.Sig); err != nil {
 		return wire.RenewReply{}, err
@@ -202,13 +203,13 @@ func (d *Desk) Renew(ctx context.Context, req wire.RenewRequest, now time.Time) 
 	reg, err := d.registry.Host(ctx, req.Host)
 	switch {
 	case errors.Is(err, ErrNotFound):
-		return wire.RenewReply{}, refuse("host %s is not known here", req.Host)
+		return wire.RenewReply{}, problem.Refuse("host %s is not known here", req.Host)
 	case err != nil:
 		return wire.RenewReply{}, fmt.Errorf("renew jwt: %w", err)
 	case reg.NKey != req.NKey:
-		return wire.RenewReply{}, refuse("host %s has another key", req.Host)
+		return wire.RenewReply{}, problem.Refuse("host %s has another key", req.Host)
 	case !reg.Revoked.IsZero():
-		return wire.RenewReply{}, refuse("host %s was revoked", req.Host)
+		return wire.RenewReply{}, problem.Refuse("host %s was revoked", req.Host)
 	}
 	token, expires, err := d.identity.issue(reg.Host, reg.NKey, now)
 	if err != nil {

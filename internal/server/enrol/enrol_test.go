@@ -15,6 +15,7 @@ import (
 	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nkeys"
 
+	"github.com/afloat-project/afloat/internal/base/problem"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -118,7 +119,7 @@ func joinReq(t *testing.T, wt wire.Token) (wire.JoinRequest, nkeys.KeyPair) {
 }
 
 func isRefused(err error, part string) bool {
-	r, ok := errors.AsType[*RefusedError](err)
+	r, ok := errors.AsType[*problem.RefusedError](err)
 	return ok && strings.Contains(r.Reason, part)
 }
 

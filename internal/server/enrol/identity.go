@@ -16,6 +16,8 @@ import (
 	"os"
 
 	"github.com/nats-io/nkeys"
+
+	"github.com/afloat-project/afloat/internal/base/durable"
 )
 
 // identityFile holds every secret of one server. One file, so that a first
@@ -95,7 +97,7 @@ func (j identityJSON) store(dir *os.Root) (*Identity, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make server identity: %w", err)
 	}
-	if err := WriteFile(dir, identityFile, data); err != nil {
+	if err := durable.WriteIn(dir, identityFile, data, 0o600); err != nil {
 		return nil, fmt.Errorf("write server identity: %w", err)
 	}
 	return j.open()
@@ -174,27 +176,6 @@ func (id *Identity) OrdersKey() ed25519.PrivateKey { return id.orders }
 
 // CA is the authority behind the server's certificates.
 func (id *Identity) CA() *CA { return id.ca }
-
-// WriteFile replaces a file so that a crash leaves the old or the new one, whole.
-func WriteFile(dir *os.Root, name string, data []byte) error {
-	tmp := name + ".tmp"
-	f, err := dir.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := dir.Rename(tmp, name); err != nil {
-		return err
-	}
-	d, err := dir.Open(".")
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
-}
 
 // Name tells this server from others: the head of a hash of its CA certificate.
 func (id *Identity) Name() string { return id.ca.Hash()[:16] }

@@ -7,13 +7,13 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"maps"
 	"strings"
 	"time"
 
 	"github.com/oklog/ulid/v2"
 
+	"github.com/afloat-project/afloat/internal/base/problem"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -63,15 +63,6 @@ const agentless = "fleetlock:"
 // to bind it.
 const LabelLockGroup = "fleetlock"
 
-// RefusedError is a request that was understood and turned down, with the reason.
-type RefusedError struct{ Reason string }
-
-func (e *RefusedError) Error() string { return e.Reason }
-
-func refuse(format string, args ...any) error {
-	return &RefusedError{Reason: fmt.Sprintf(format, args...)}
-}
-
 // TokenOptions are the bounds of a new token.
 type TokenOptions struct {
 	TTL    time.Duration // 0: one hour
@@ -90,25 +81,19 @@ const (
 
 // NewToken makes a token and the record the server keeps of it.
 func NewToken(caHash string, o TokenOptions, now time.Time) (wire.Token, Token, error) {
-	if o.TTL == 0 {
-		o.TTL = defaultTTL
-	}
-	if o.Uses == 0 {
-		o.Uses = 1
-	}
-	if o.Mode == "" {
-		o.Mode = fleet.ModeObserve
-	}
+	o.TTL = cmp.Or(o.TTL, defaultTTL)
+	o.Uses = cmp.Or(o.Uses, 1)
+	o.Mode = cmp.Or(o.Mode, fleet.ModeObserve)
 	switch {
 	case o.TTL < 0 || o.TTL > maxTTL:
-		return wire.Token{}, Token{}, refuse("cannot make a token that lives %s: at most %s", o.TTL, maxTTL)
+		return wire.Token{}, Token{}, problem.Refuse("cannot make a token that lives %s: at most %s", o.TTL, maxTTL)
 	case o.Uses < 0 || o.Uses > maxUses:
-		return wire.Token{}, Token{}, refuse("cannot make a token for %d hosts: 1 to %d", o.Uses, maxUses)
+		return wire.Token{}, Token{}, problem.Refuse("cannot make a token for %d hosts: 1 to %d", o.Uses, maxUses)
 	case o.Mode != fleet.ModeObserve && o.Mode != fleet.ModeAct:
-		return wire.Token{}, Token{}, refuse("cannot make a token with mode %q: observe or act", o.Mode)
+		return wire.Token{}, Token{}, problem.Refuse("cannot make a token with mode %q: observe or act", o.Mode)
 	}
 	if err := checkBound(o.Labels, o.Claims); err != nil {
-		return wire.Token{}, Token{}, refuse("cannot make a token: %v", err)
+		return wire.Token{}, Token{}, problem.Refuse("cannot make a token: %v", err)
 	}
 	secret := make([]byte, 32)
 	rand.Read(secret) // never fails: crypto/rand aborts the process instead

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/problem"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -82,10 +83,10 @@ func (u *Uses) redeem(t Token, req wire.JoinRequest, host fleet.HostID, now time
 		return r, nil
 	}
 	if used := len(u.hosts[t.ID]); used >= t.Uses {
-		return Registration{}, refuse("the join token is used up (%d of %d)", used, t.Uses)
+		return Registration{}, problem.Refuse("the join token is used up (%d of %d)", used, t.Uses)
 	}
 	if !now.Before(t.Expires) {
-		return Registration{}, refuse("the join token expired at %s; the server's clock says %s",
+		return Registration{}, problem.Refuse("the join token expired at %s; the server's clock says %s",
 			t.Expires.Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	}
 	r := t.register(req, host, now)
@@ -99,10 +100,10 @@ func (u *Uses) redeem(t Token, req wire.JoinRequest, host fleet.HostID, now time
 // opens refuses a token with another secret, and one that was revoked.
 func (t Token) opens(secret string) error {
 	if subtle.ConstantTimeCompare([]byte(t.Hash), []byte(hashSecret(secret))) != 1 {
-		return refuse("the join token's secret is wrong")
+		return problem.Refuse("the join token's secret is wrong")
 	}
 	if t.Revoked {
-		return refuse("the join token was revoked")
+		return problem.Refuse("the join token was revoked")
 	}
 	return nil
 }

@@ -20,12 +20,13 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/shards"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
-	"github.com/afloat-project/afloat/internal/server/enrol"
 	"github.com/afloat-project/afloat/internal/server/store"
 	"github.com/afloat-project/afloat/internal/server/task"
 )
@@ -199,9 +200,9 @@ func (b *EmergencyStop) SaveHere() error {
 
 // write gives the room kept for it to a file that has none, and keeps some again.
 func (b *EmergencyStop) write(data []byte) error {
-	err := enrol.WriteFile(b.dir, FileName, data)
+	err := durable.WriteIn(b.dir, FileName, data, 0o600)
 	if errors.Is(err, syscall.ENOSPC) && b.dir.Remove(spareName) == nil {
-		err = enrol.WriteFile(b.dir, FileName, data)
+		err = durable.WriteIn(b.dir, FileName, data, 0o600)
 	}
 	if err == nil {
 		b.spare()
@@ -214,7 +215,7 @@ func (b *EmergencyStop) spare() {
 	if _, err := b.dir.Stat(spareName); err == nil {
 		return
 	}
-	if enrol.WriteFile(b.dir, spareName, make([]byte, spareSize)) != nil { // then a stop waits for room
+	if durable.WriteIn(b.dir, spareName, make([]byte, spareSize), 0o600) != nil { // then a stop waits for room
 		_ = b.dir.Remove(spareName + ".tmp") // it may not be there
 	}
 }
@@ -350,14 +351,7 @@ func (b *EmergencyStop) Broadcast(ctx context.Context, hosts *nats.Conn) api.Sto
 // takes them, and into their file if the disk would not have them at first. It
 // runs until ctx ends.
 func (b *EmergencyStop) Run(ctx context.Context, hosts *nats.Conn, record func(context.Context, audit.Entry) error, log *slog.Logger) {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range wait.Ticks(ctx, time.Second) {
 		if b.share(ctx) == nil && b.news() { // the lease tells of a cluster that does not answer
 			b.Broadcast(ctx, hosts)
 		}

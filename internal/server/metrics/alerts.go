@@ -16,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/outbound"
 )
@@ -200,12 +201,13 @@ func judgeAlerts(asked policy.Metric, all []alert, hosts []Host, found map[strin
 	}
 	if len(out.Above) == 0 && len(unknown) > 0 && float64(most+len(unknown)) > asked.Max {
 		return out, fmt.Errorf("%s began after the first host was patched, on %s, which matches no host; %s, or silence the alert",
-			alertNames(unknown), firstOf(unmatched), matchHint(unmatched[0]))
+			alertNames(unknown), humanize.List(unmatched, 3, len(unmatched)), matchHint(unmatched[0]))
 	}
 	out.Alerts = alertNames(names)
 	return out, nil
 }
 
 func alertNames(names []string) string {
-	return firstOf(slices.Compact(slices.Sorted(slices.Values(names))))
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	return humanize.List(names, 3, len(names))
 }

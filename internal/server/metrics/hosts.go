@@ -204,12 +204,3 @@ func (u Unmanaged) names(name string) bool { return slices.Contains(u.globs, nam
 func matchHint(name string) string {
 	return fmt.Sprintf("if it is an enrolled host, run `afloat hosts label HOST %s=ADDRESS`; if not, add %s to the server's --unmanaged", LabelInstance, name)
 }
-
-// firstOf lists up to three names.
-func firstOf(names []string) string {
-	text := strings.Join(names[:min(3, len(names))], ", ")
-	if more := len(names) - 3; more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
-	}
-	return text
-}

@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
 // Host is one that a rollout is about.
@@ -297,7 +298,7 @@ func (o observation) judgeLimit(asked policy.Metric, patched, hosts []Host) (out
 	case o.tooMany(missing, patched):
 		return out, o.explain(missing, asked)
 	case len(above) > 0:
-		return out, fmt.Errorf("it is above the limit on %s, which matches no host; %s", firstOf(above), matchHint(above[0]))
+		return out, fmt.Errorf("it is above the limit on %s, which matches no host; %s", humanize.List(above, 3, len(above)), matchHint(above[0]))
 	}
 	return out, nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
 // readings are the values of a query over a window, matched to hosts.
@@ -108,7 +109,7 @@ func (m *Meter) assign(ctx context.Context, v Values, by string, hosts []Host) (
 		case len(candidates) == 0:
 			continue
 		case len(candidates) > 1:
-			return r, fmt.Errorf("several series match host %s: %s; choose one with `afloat hosts label %s %s=ADDRESS`", h.Name, firstOf(candidates), h.Name, LabelInstance)
+			return r, fmt.Errorf("several series match host %s: %s; choose one with `afloat hosts label %s %s=ADDRESS`", h.Name, humanize.List(candidates, 3, len(candidates)), h.Name, LabelInstance)
 		case len(found[candidates[0]].hosts) > 1 && !found[candidates[0]].exact:
 			return r, fmt.Errorf("the series with %s %s matches several hosts, among them %s; set by to a label that tells them apart", by, candidates[0], h.Name)
 		}
@@ -129,7 +130,7 @@ func (r readings) explain(missing []Host, asked policy.Metric) error {
 	for _, h := range missing {
 		names = append(names, h.Name)
 	}
-	head := "there is no value for " + firstOf(names)
+	head := "there is no value for " + humanize.List(names, 3, len(names))
 	x, present := r.byID[missing[0].ID]
 	switch {
 	case present:

@@ -24,6 +24,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
 
+	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
@@ -145,11 +146,7 @@ func moveStorage(dir, from, to string) error {
 	if err != nil {
 		return fmt.Errorf("move the store to its own account: %w", err)
 	}
-	d, err := os.Open(root)
-	if err != nil {
-		return fmt.Errorf("move the store to its own account: %w", err)
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return durable.SyncDir(root)
 }
 
 func splitListen(listen string) (string, int, error) {

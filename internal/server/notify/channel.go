@@ -17,6 +17,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/hook"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 	"github.com/afloat-project/afloat/internal/server/outbound"
 )
 
@@ -230,11 +231,7 @@ func asJSON(v any) (string, error) {
 
 // oneLine cuts a text, and takes out what would begin another header.
 func oneLine(s string, most int) string {
-	s = strings.Join(strings.Fields(s), " ")
-	if r := []rune(s); len(r) > most {
-		s = string(r[:most]) + "..."
-	}
-	return s
+	return humanize.Truncate(strings.Join(strings.Fields(s), " "), most)
 }
 
 // call runs a program of the owner's with the message as JSON on its standard input.

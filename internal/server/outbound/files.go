@@ -1,6 +1,7 @@
 package outbound
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -54,9 +55,7 @@ func TLSConfig(ca, cert, key string) (*tls.Config, error) {
 		}
 		return config, nil
 	}
-	if key == "" {
-		key = cert
-	}
+	key = cmp.Or(key, cert)
 	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return loadKeyPair(cert, key) }
 	_, err := loadKeyPair(cert, key)
 	return config, err

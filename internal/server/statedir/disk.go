@@ -3,7 +3,7 @@ package statedir
 import (
 	"time"
 
-	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/base/durable"
 )
 
 // diskAnswers is within which time a disk writes a few bytes.
@@ -20,7 +20,7 @@ func (d *Dir) Hangs() bool {
 	}
 	go func() {
 		defer d.asked.Store(0)
-		_ = enrol.WriteFile(d.Root, "disk", nil) // an error is an answer too
+		_ = durable.WriteIn(d.Root, "disk", nil, 0o600) // an error is an answer too
 	}()
 	return false
 }

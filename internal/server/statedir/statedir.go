@@ -17,6 +17,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"golang.org/x/sys/unix"
 
+	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/filelock"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 	"github.com/afloat-project/afloat/internal/server/natsd"
 	"github.com/afloat-project/afloat/internal/server/store"
@@ -88,22 +90,14 @@ func (d *Dir) JetStream() string { return filepath.Join(d.Root.Name(), "jetstrea
 // is closed or the process ends. It returns ErrRunning when somebody still does
 // after lockPatience: a server that was killed takes a moment to be gone.
 func Lock(dir *os.Root) (*os.File, error) {
+	ctx, cancel := context.WithTimeoutCause(context.Background(), lockPatience, ErrRunning)
+	defer cancel()
 	lock, err := dir.OpenFile("lock", os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
-		return nil, fmt.Errorf("lock state directory: %w", err)
-	}
-	tick := time.NewTicker(lockPatience / 20)
-	defer tick.Stop()
-	err = unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-	for begun := time.Now(); errors.Is(err, unix.EWOULDBLOCK) && time.Since(begun) < lockPatience; <-tick.C {
-		err = unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+	if err == nil {
+		err = filelock.Lock(ctx, lock)
 	}
 	if err != nil {
-		lock.Close()
-		if errors.Is(err, unix.EWOULDBLOCK) {
-			return nil, fmt.Errorf("lock state directory %s: %w", dir.Name(), ErrRunning)
-		}
-		return nil, fmt.Errorf("lock state directory: %w", err)
+		return nil, fmt.Errorf("lock state directory %s: %w", dir.Name(), err)
 	}
 	return lock, nil
 }
@@ -197,5 +191,5 @@ func (d *Dir) MarkMoved(context.Context) error {
 	if d.Has(MovedName) {
 		return nil
 	}
-	return enrol.WriteFile(d.Root, MovedName, []byte(time.Now().UTC().Format(time.RFC3339)+"\n"))
+	return durable.WriteIn(d.Root, MovedName, []byte(time.Now().UTC().Format(time.RFC3339)+"\n"), 0o600)
 }

@@ -8,12 +8,7 @@ import (
 
 // AddAccess records a new key for operators elsewhere.
 func (s *Store) AddAccess(ctx context.Context, a enrol.Access) error {
-	return change(ctx, s.access, a.ID, func(_ enrol.Access, found bool) (enrol.Access, error) {
-		if found {
-			return a, ErrConflict
-		}
-		return a, nil
-	})
+	return create(ctx, s.access, a.ID, a)
 }
 
 // Access is one of them.
@@ -24,12 +19,7 @@ func (s *Store) Access(ctx context.Context, id string) (enrol.Access, error) {
 
 // ChangeAccess replaces one by compare and swap.
 func (s *Store) ChangeAccess(ctx context.Context, id string, fn func(enrol.Access) enrol.Access) error {
-	return change(ctx, s.access, id, func(old enrol.Access, found bool) (enrol.Access, error) {
-		if !found {
-			return old, ErrNotFound
-		}
-		return fn(old), nil
-	})
+	return update(ctx, s.access, id, func(old enrol.Access) (enrol.Access, error) { return fn(old), nil })
 }
 
 // AllAccess lists them, ended ones included.

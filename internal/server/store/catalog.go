@@ -12,6 +12,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
@@ -60,12 +61,7 @@ func (s *Store) AddBundle(ctx context.Context, e CatalogEntry, file []byte) erro
 
 // ChangeBundle replaces a catalog entry by compare and swap.
 func (s *Store) ChangeBundle(ctx context.Context, d bundle.Digest, fn func(CatalogEntry) (CatalogEntry, error)) error {
-	return change(ctx, s.catalog, d.Hex(), func(old CatalogEntry, found bool) (CatalogEntry, error) {
-		if !found {
-			return old, ErrNotFound
-		}
-		return fn(old)
-	})
+	return update(ctx, s.catalog, d.Hex(), fn)
 }
 
 // Catalog lists every bundle, withdrawn ones included.
@@ -226,21 +222,5 @@ func writeBundle(dir *os.Root, d bundle.Digest, file []byte) error {
 	if _, err := dir.Stat(d.Hex()); err == nil {
 		return nil
 	}
-	tmp := d.Hex() + ".tmp"
-	f, err := dir.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(file)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := dir.Rename(tmp, d.Hex()); err != nil {
-		return err
-	}
-	parent, err := dir.Open(".")
-	if err != nil {
-		return err
-	}
-	return errors.Join(parent.Sync(), parent.Close())
+	return durable.WriteIn(dir, d.Hex(), file, 0o644)
 }

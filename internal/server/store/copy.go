@@ -11,7 +11,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/base/durable"
 )
 
 // copyName is a file that holds a second copy of the registry: hosts, tokens,
@@ -193,7 +193,7 @@ func (c *registryCopy) begin(all map[place]entry) error {
 	if err := c.close(); err != nil {
 		return err
 	}
-	err := enrol.WriteFile(c.dir, copyName, data)
+	err := durable.WriteIn(c.dir, copyName, data, 0o600)
 	if err == nil {
 		c.file, err = c.dir.OpenFile(copyName, os.O_WRONLY|os.O_APPEND, 0)
 	}

@@ -191,3 +191,23 @@ func follow[T any](ctx context.Context, kv jetstream.KeyValue, each func(T), set
 		}
 	}
 }
+
+// create is change for a new key. It returns ErrConflict if the key exists.
+func create[T any](ctx context.Context, kv jetstream.KeyValue, key string, value T) error {
+	return change(ctx, kv, key, func(_ T, found bool) (T, error) {
+		if found {
+			return value, ErrConflict
+		}
+		return value, nil
+	})
+}
+
+// update is change for an existing key. It returns ErrNotFound if there is none.
+func update[T any](ctx context.Context, kv jetstream.KeyValue, key string, fn func(T) (T, error)) error {
+	return change(ctx, kv, key, func(old T, found bool) (T, error) {
+		if !found {
+			return old, ErrNotFound
+		}
+		return fn(old)
+	})
+}

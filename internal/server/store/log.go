@@ -9,6 +9,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/nats-io/nuid"
+
+	"github.com/afloat-project/afloat/internal/base/wait"
 )
 
 // Log is an append-only stream. Sequences run from 1 without gaps; Trim, which
@@ -141,7 +143,7 @@ func (l *Log) Replay(ctx context.Context, after uint64, each func(seq uint64, da
 		switch {
 		case errors.Is(err, nats.ErrNoResponders) && silent < replayTries: // the cluster chooses who answers
 			silent++
-			err = pause(ctx, replayPause)
+			err = wait.Sleep(ctx, replayPause)
 		case err == nil && n == 0:
 			err = fmt.Errorf("entry %d of %d did not arrive: %w", next, last, ErrLost)
 		}
@@ -157,15 +159,6 @@ const (
 	replayTries = 50
 	replayPause = 200 * time.Millisecond
 )
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(d):
-		return nil
-	}
-}
 
 // replaySome replays entries until the last or until something fails, and says how many came.
 func (l *Log) replaySome(ctx context.Context, next, last uint64, each func(uint64, []byte) error) (came uint64, err error) {

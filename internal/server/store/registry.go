@@ -13,12 +13,7 @@ import (
 
 // AddToken records a new join token.
 func (s *Store) AddToken(ctx context.Context, t enrol.Token) error {
-	return change(ctx, s.tokens, t.ID, func(_ enrol.Token, found bool) (enrol.Token, error) {
-		if found {
-			return t, ErrConflict
-		}
-		return t, nil
-	})
+	return create(ctx, s.tokens, t.ID, t)
 }
 
 // Token implements enrol.Registry.
@@ -29,12 +24,7 @@ func (s *Store) Token(ctx context.Context, id string) (enrol.Token, error) {
 
 // ChangeToken replaces a token by compare and swap.
 func (s *Store) ChangeToken(ctx context.Context, id string, fn func(enrol.Token) (enrol.Token, error)) error {
-	return change(ctx, s.tokens, id, func(old enrol.Token, found bool) (enrol.Token, error) {
-		if !found {
-			return old, ErrNotFound
-		}
-		return fn(old)
-	})
+	return update(ctx, s.tokens, id, fn)
 }
 
 // Tokens lists every join token, used ones included.
@@ -61,12 +51,7 @@ func (s *Store) Host(ctx context.Context, id fleet.HostID) (enrol.Registration, 
 
 // ChangeHost replaces a registration by compare and swap.
 func (s *Store) ChangeHost(ctx context.Context, id fleet.HostID, fn func(enrol.Registration) (enrol.Registration, error)) error {
-	return change(ctx, s.hosts, string(id), func(old enrol.Registration, found bool) (enrol.Registration, error) {
-		if !found {
-			return old, ErrNotFound
-		}
-		return fn(old)
-	})
+	return update(ctx, s.hosts, string(id), fn)
 }
 
 // Hosts lists every registration, revoked ones included.

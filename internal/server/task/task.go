@@ -8,17 +8,12 @@ import (
 	"log/slog"
 	"runtime/debug"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/base/wait"
 )
 
 // Sleep waits, and says false when ctx has ended.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}
+func Sleep(ctx context.Context, d time.Duration) bool { return wait.Sleep(ctx, d) == nil }
 
 // Recover calls fn, and logs and returns a panic as an error.
 func Recover(log *slog.Logger, fn func()) (err error) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/problem"
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -96,7 +97,7 @@ func (m *ClusterNode) connect(ctx context.Context) (err error) {
 func (m *ClusterNode) found(ctx context.Context) error {
 	owner, _, err := m.Store.Owner(ctx)
 	if err == nil && owner == "" && m.Dir.Has(statedir.MovedName) && !m.Dir.Has(statedir.OwnStore) { // with that, a move was cut off before its claim
-		return &MovedError{"this server's fleet is on a cluster, and this one has none", "look at --nats and --nats-creds; if the cluster has lost it: afloat restore, then afloat cluster move"}
+		return problem.WithHint(errors.New("this server's fleet is on a cluster, and this one has none"), "look at --nats and --nats-creds; if the cluster has lost it: afloat restore, then afloat cluster move")
 	}
 	return err
 }
@@ -153,14 +154,7 @@ const contendEvery = 200 * time.Millisecond
 
 // contend takes the lead whenever nobody has it.
 func (m *ClusterNode) contend(ctx context.Context, newLeader func() Leader) error {
-	tick := time.NewTicker(contendEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
+	for range wait.Ticks(ctx, contendEvery) {
 		lease, err := m.Store.Lead(ctx, m.relay.node, sharedTTL)
 		if held, ok := errors.AsType[*store.HeldError](err); ok {
 			m.follow(held.Leader)
@@ -176,6 +170,7 @@ func (m *ClusterNode) contend(ctx context.Context, newLeader func() Leader) erro
 			task.Sleep(ctx, time.Second) // another one may do better
 		}
 	}
+	return nil
 }
 
 // watchLead is contend for a gateway, which never leads: its line to the store is thin.

@@ -10,18 +10,13 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/afloat-project/afloat/internal/base/problem"
 	"github.com/afloat-project/afloat/internal/server/auditlog"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 	"github.com/afloat-project/afloat/internal/server/estop"
 	"github.com/afloat-project/afloat/internal/server/statedir"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
-
-// MovedError says that a server was started without the cluster that has its store, or on one
-// with a store of its own.
-type MovedError struct{ Why, Hint string }
-
-func (e *MovedError) Error() string { return e.Why }
 
 // dropForeign puts aside what a server of a cluster has kept under other keys: its package started
 // it once, before it was given those of the cluster.
@@ -39,7 +34,7 @@ func (m *ClusterNode) dropForeign() error {
 // placed refuses to join a cluster with a store of its own: hosts would be strangers.
 func (m *ClusterNode) placed() error {
 	if !m.Dir.Has(statedir.MovedName) && m.Dir.Has(statedir.OwnStore) {
-		return &MovedError{"this server has kept everything in its state directory until now", "bring it to the cluster first: afloat cluster move; or, to add it to a fleet that is there, copy identity.json from one of that fleet's servers"}
+		return problem.WithHint(errors.New("this server has kept everything in its state directory until now"), "bring it to the cluster first: afloat cluster move; or, to add it to a fleet that is there, copy identity.json from one of that fleet's servers")
 	}
 	return nil
 }
@@ -49,7 +44,7 @@ func (m *ClusterNode) placed() error {
 func Move(ctx context.Context, dir string, to *store.Cluster, log *slog.Logger, back bool, each func(stream string, entries uint64)) (err error) {
 	m := &move{log: log, each: each}
 	if _, err := os.Stat(filepath.Join(dir, "identity.json")); err != nil { // before anything is changed there
-		return &MovedError{fmt.Sprintf("there is nothing to move: %s is no server's state directory: %v", dir, err), "name it with --state"}
+		return problem.WithHint(fmt.Errorf("there is nothing to move: %s is no server's state directory: %w", dir, err), "name it with --state")
 	}
 	if m.Dir, err = statedir.Open(dir); err != nil {
 		return fmt.Errorf("move the store: %w", err)
@@ -88,9 +83,9 @@ type move struct {
 func (m *move) out(ctx context.Context) error {
 	switch {
 	case m.Dir.Has(statedir.MovedName):
-		return &MovedError{"what this server kept was moved already", "start it with --nats"}
+		return problem.WithHint(errors.New("what this server kept was moved already"), "start it with --nats")
 	case !m.Dir.Has(statedir.OwnStore):
-		return &MovedError{"there is nothing to move: no server has kept anything in this state directory", "start the server with --nats"}
+		return problem.WithHint(errors.New("there is nothing to move: no server has kept anything in this state directory"), "start the server with --nats")
 	}
 	return inOrder(ctx, m.there.Vacate, m.copyOut, m.shareRest, m.Dir.MarkMoved, m.claim, m.Dir.Retire)
 }
@@ -145,9 +140,9 @@ func (m *move) back(ctx context.Context) error {
 	case err != nil:
 		return err
 	case m.Dir.Has(statedir.OwnStore) && !m.Dir.Has(statedir.MovedName):
-		return &MovedError{"this server has a store of its own", "start it without --nats"}
+		return problem.WithHint(errors.New("this server has a store of its own"), "start it without --nats")
 	case owner == "":
-		return &MovedError{"no server has kept anything on this cluster", "give the --nats and --nats-creds of the servers"}
+		return problem.WithHint(errors.New("no server has kept anything on this cluster"), "give the --nats and --nats-creds of the servers")
 	case !abandoned || owner != node || !m.Dir.Has(statedir.OwnStore): // else all but the last step was done before
 		if err := m.takeOver(ctx, node); err != nil {
 			return err
@@ -167,7 +162,7 @@ func (m *move) takeOver(ctx context.Context, node string) error {
 	}
 	lease, err := m.there.Lead(ctx, name, leaseTTL)
 	if held, ok := errors.AsType[*store.HeldError](err); ok {
-		return &MovedError{"a server leads at " + held.URL, "stop all servers first; one that was killed is forgotten within seconds"}
+		return problem.WithHint(errors.New("a server leads at "+held.URL), "stop all servers first; one that was killed is forgotten within seconds")
 	}
 	if err != nil {
 		return err

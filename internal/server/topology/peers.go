@@ -19,9 +19,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
-	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 // peers are the servers of a cluster, as each tells the others of itself.
@@ -192,5 +192,5 @@ func nodeName(dir *os.Root) (string, error) {
 		return "", fmt.Errorf("read this server's name: %w", err)
 	}
 	name := strings.ToLower(rand.Text()[:12])
-	return name, enrol.WriteFile(dir, file, []byte(name+"\n"))
+	return name, durable.WriteIn(dir, file, []byte(name+"\n"), 0o600)
 }

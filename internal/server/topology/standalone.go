@@ -10,10 +10,11 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/problem"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
-	"github.com/afloat-project/afloat/internal/server/enrol"
 	"github.com/afloat-project/afloat/internal/server/estop"
 	"github.com/afloat-project/afloat/internal/server/ingress"
 	"github.com/afloat-project/afloat/internal/server/statedir"
@@ -41,7 +42,7 @@ func OpenStandalone(ctx context.Context, cfg Config) (*Standalone, *store.Lease,
 // placed refuses to begin anew where there is a store elsewhere: hosts would be strangers.
 func (s *Standalone) placed() error {
 	if s.Dir.Has(statedir.MovedName) {
-		return &MovedError{"what this server kept was moved to a cluster", "give the same --nats; afloat cluster move --back brings it back here"}
+		return problem.WithHint(errors.New("what this server kept was moved to a cluster"), "give the same --nats; afloat cluster move --back brings it back here")
 	}
 	return nil
 }
@@ -133,7 +134,7 @@ func (s *Standalone) ServersFor(func() (fleet.Labels, error)) *wire.Servers {
 }
 
 func (s *Standalone) Save(name string, data []byte) error {
-	return enrol.WriteFile(s.Dir.Root, name+".json", data)
+	return durable.WriteIn(s.Dir.Root, name+".json", data, 0o600)
 }
 
 func (s *Standalone) Load(name string) ([]byte, error) {

@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/problem"
 	"github.com/afloat-project/afloat/internal/engine/shards"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -128,8 +129,8 @@ func (b *Base) claimShard(ctx context.Context, keep bool) error {
 	case err != nil || string(was) == string(b.cfg.Shard):
 		return err
 	case len(was) > 0 && !b.cfg.LeaveShards:
-		return &MovedError{fmt.Sprintf("these hosts are shard %s of a larger fleet", was),
-			fmt.Sprintf("give --shard %s; --shard none makes them a fleet of their own; another shard needs its own state directory and NATS account", was)}
+		return problem.WithHint(fmt.Errorf("these hosts are shard %s of a larger fleet", was),
+			"give --shard %s; --shard none makes them a fleet of their own; another shard needs its own state directory and NATS account", was)
 	case keep:
 		return b.Store.Keep(ctx, "shard", []byte(b.cfg.Shard))
 	}

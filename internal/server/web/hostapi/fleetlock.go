@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"regexp"
 
+	"github.com/afloat-project/afloat/internal/model/humanize"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server"
 	"github.com/afloat-project/afloat/internal/server/web/httpjson"
@@ -99,5 +100,5 @@ func (f *fleetLock) answer(w http.ResponseWriter, err error) {
 		return
 	}
 	f.log.Error("leave to reboot not settled", "err", err)
-	httpjson.Write(w, http.StatusInternalServerError, lockProblem{"failed_lock", "the server could not do it: " + httpjson.FirstLine(err.Error())})
+	httpjson.Write(w, http.StatusInternalServerError, lockProblem{"failed_lock", "the server could not do it: " + humanize.FirstLine(err.Error())})
 }

@@ -9,10 +9,10 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"strings"
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/quota"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server"
 	"github.com/afloat-project/afloat/internal/server/store"
@@ -66,13 +66,7 @@ func RespondRefusing(w http.ResponseWriter, log *slog.Logger, v any, err error, 
 		return
 	}
 	log.Error("request failed", "err", err)
-	Write(w, http.StatusInternalServerError, api.ErrorResponse{Error: "the server could not do it: " + FirstLine(err.Error())})
-}
-
-// FirstLine is the first line of an error text.
-func FirstLine(s string) string {
-	line, _, _ := strings.Cut(s, "\n")
-	return line
+	Write(w, http.StatusInternalServerError, api.ErrorResponse{Error: "the server could not do it: " + humanize.FirstLine(err.Error())})
 }
 
 func Write(w http.ResponseWriter, status int, v any) {

@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
 // Now says whether all is well: for `afloat status`, and for the first page.
@@ -79,11 +80,11 @@ func Needs(n api.Overview, rollouts []api.Rollout, debts []api.RebootDebt) (need
 		needs = append(needs, api.Alert{Text: fmt.Sprintf("%s is kept from everything: %s", q.Name, q.Why), Do: hostCommand("afloat hosts release", q.Name, " --reason ..."), Host: q.Name})
 	}
 	if n.Fleet.Silent > 0 {
-		needs = append(needs, api.Alert{Text: fmt.Sprintf("%s not heard: %s", hostsAre(n.Fleet.Silent), Named(n.Fleet.Unheard, n.Fleet.Silent)),
+		needs = append(needs, api.Alert{Text: fmt.Sprintf("%s not heard: %s", hostsAre(n.Fleet.Silent), humanize.List(n.Fleet.Unheard, len(n.Fleet.Unheard), n.Fleet.Silent)),
 			Do: hostCommand("afloat explain host", n.Fleet.Unheard[0], ""), Host: n.Fleet.Unheard[0]})
 	}
 	if n.Fleet.Harmed > 0 {
-		needs = append(needs, api.Alert{Text: fmt.Sprintf("%s to be rebooted soon, and is no canary until then, as the kernel has had a fault since it booted: %s", hostsAre(n.Fleet.Harmed), Named(n.Fleet.HarmedNames, n.Fleet.Harmed)),
+		needs = append(needs, api.Alert{Text: fmt.Sprintf("%s to be rebooted soon, and is no canary until then, as the kernel has had a fault since it booted: %s", hostsAre(n.Fleet.Harmed), humanize.List(n.Fleet.HarmedNames, len(n.Fleet.HarmedNames), n.Fleet.Harmed)),
 			Do: hostCommand("afloat explain host", n.Fleet.HarmedNames[0], ""), Host: n.Fleet.HarmedNames[0]})
 	}
 	if late := overdue(debts, n.At); late > 0 {
@@ -102,21 +103,7 @@ func overdue(debts []api.RebootDebt, now time.Time) (n int) {
 	return n
 }
 
-func hostsAre(n int) string {
-	if n == 1 {
-		return "1 host is"
-	}
-	return fmt.Sprintf("%d hosts are", n)
-}
-
-// Named lists the first names, and how many there are beside.
-func Named(names []string, all int) string {
-	text := strings.Join(names, ", ")
-	if left := all - len(names); left > 0 {
-		text += fmt.Sprintf(" and %d more", left)
-	}
-	return text
-}
+func hostsAre(n int) string { return humanize.Count(n, "host") + humanize.Plural(n, " is", " are") }
 
 // shardNeeds are the shards that rollouts wait for.
 func shardNeeds(all []api.Shard) (needs []api.Alert) {

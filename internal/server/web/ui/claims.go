@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 	"github.com/afloat-project/afloat/internal/model/wire"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
 )
 
 // claims are the members of an ID token or of a UserInfo response.
@@ -166,5 +166,5 @@ func (c claims) names() string { return abridged(slices.Sorted(maps.Keys(c))) }
 
 func abridged(values []string) string {
 	const most = 30
-	return wire.Line(operatorapi.Named(values[:min(len(values), most)], len(values)), 1500)
+	return wire.Line(humanize.List(values, most, len(values)), 1500)
 }

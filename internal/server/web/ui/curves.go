@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/server"
 )
 
@@ -29,9 +30,7 @@ type curves struct {
 func newCurves() *curves { return &curves{of: map[string][]point{}} }
 
 func (c *curves) follow(ctx context.Context, s *server.Server) {
-	tick := time.NewTicker(curveEvery)
-	defer tick.Stop()
-	for {
+	for range wait.Poll(ctx, curveEvery) {
 		if all, err := s.Rollouts(ctx); err == nil {
 			seen := map[string]bool{}
 			for _, r := range all {
@@ -40,11 +39,6 @@ func (c *curves) follow(ctx context.Context, s *server.Server) {
 				}
 			}
 			c.keep(seen)
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
 		}
 	}
 }

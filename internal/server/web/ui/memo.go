@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/model/audit"
 )
 
@@ -91,14 +92,8 @@ const warmEvery = 5 * time.Second
 
 // warm keeps the pages ready that people open first: Now, and the rollouts that are under way.
 func (p *Pages) warm(ctx context.Context) {
-	tick := time.NewTicker(warmEvery)
-	defer tick.Stop()
-	for now := (api.Overview{}); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	var now api.Overview
+	for range wait.Ticks(ctx, warmEvery) {
 		if fresh, is := p.ready(ctx, "/", "", p.nowPage).(api.Overview); is {
 			now = fresh
 		}

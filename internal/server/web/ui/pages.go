@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 	"github.com/afloat-project/afloat/internal/server"
 	"github.com/afloat-project/afloat/internal/server/web/httpjson"
 	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
@@ -254,7 +255,7 @@ func (p *Pages) words(r *http.Request, err error) (status int, text string) {
 		return http.StatusBadRequest, err.Error()
 	}
 	p.log.Error("page failed", "path", r.URL.Path, "err", err)
-	return http.StatusInternalServerError, "the server could not do it: " + httpjson.FirstLine(err.Error())
+	return http.StatusInternalServerError, "the server could not do it: " + humanize.FirstLine(err.Error())
 }
 
 func (p *Pages) draw(w http.ResponseWriter, status int, data page, name string) {

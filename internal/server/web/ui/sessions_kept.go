@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 	"github.com/afloat-project/afloat/internal/server"
 	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
 )
@@ -118,7 +119,7 @@ func (p *Pages) SignOut(ctx context.Context, who audit.Actor, name string) error
 	}
 	refused := &server.RefusedError{Reason: fmt.Sprintf("%.100q is not signed in", name)}
 	if len(others) > 0 {
-		refused.Hint = "these are: " + operatorapi.Named(others[:min(len(others), 20)], len(others))
+		refused.Hint = "these are: " + humanize.List(others, 20, len(others))
 	}
 	return refused
 }

@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"cmp"
 	"fmt"
 	"html/template"
 	"net/url"
@@ -9,23 +10,18 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 	"github.com/afloat-project/afloat/internal/server/apiconv"
-	"github.com/afloat-project/afloat/internal/server/web/httpjson"
 )
 
 // words are how templates put figures.
 func words() template.FuncMap {
 	return template.FuncMap{
-		"count": func(n int, noun string) string {
-			if n == 1 {
-				return "1 " + noun
-			}
-			return fmt.Sprintf("%d %ss", n, noun)
-		},
+		"count":     humanize.Count,
 		"span":      func(d time.Duration) string { return policy.Span(d.Round(time.Second)) },
 		"seconds":   func(s float64) string { return policy.Span(time.Duration(s) * time.Second) },
 		"clock":     func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05") },
-		"firstLine": httpjson.FirstLine,
+		"firstLine": humanize.FirstLine,
 		"times":     func(text string) string { return readable(text, time.Now()) },
 		"segment":   url.PathEscape,
 		"phase":     apiconv.PhaseLabel,
@@ -94,9 +90,7 @@ func barOf(phases map[string]int, all int) bar {
 		text = append(text, fmt.Sprintf("%d %s", n, part.class))
 	}
 	b.Text = strings.Join(text, ", ")
-	if b.Text == "" {
-		b.Text = "none yet"
-	}
+	b.Text = cmp.Or(b.Text, "none yet")
 	b.Text += fmt.Sprintf(" of %d", all)
 	return b
 }
