@@ -18,9 +18,9 @@ const (
 )
 
 // Fleet is all hosts in a few numbers.
-func (s *Server) Fleet(ctx context.Context) (api.Fleet, error) {
-	return look(ctx, s, func(o *owner) (api.Fleet, error) {
-		f, now := api.Fleet{}, o.server.clock.Now()
+func (s *Server) Fleet(ctx context.Context) (api.FleetSummary, error) {
+	return look(ctx, s, func(o *owner) (api.FleetSummary, error) {
+		f, now := api.FleetSummary{}, o.server.clock.Now()
 		kernels, live := map[string]int{}, map[string]int{}
 		for id, h := range o.hosts {
 			if !h.reg.Revoked.IsZero() {
@@ -41,10 +41,10 @@ func (s *Server) Fleet(ctx context.Context) (api.Fleet, error) {
 				f.HarmedNames = firstNames(f.HarmedNames, h.reg.Name)
 			}
 			if d := o.state.Decided(id); d != nil && d.Quarantine != nil {
-				f.Quarantined = append(f.Quarantined, api.Quarantined{Name: h.reg.Name, Why: d.Quarantine.Reason, Since: d.Quarantine.Since})
+				f.Quarantined = append(f.Quarantined, api.QuarantinedHost{Name: h.reg.Name, Why: d.Quarantine.Reason, Since: d.Quarantine.Since})
 			}
 		}
-		slices.SortFunc(f.Quarantined, func(a, b api.Quarantined) int { return strings.Compare(a.Name, b.Name) })
+		slices.SortFunc(f.Quarantined, func(a, b api.QuarantinedHost) int { return strings.Compare(a.Name, b.Name) })
 		f.Quarantined = f.Quarantined[:min(len(f.Quarantined), namedHosts)]
 		f.Kernels, f.Live = shares(kernels), shares(live)
 		return f, nil
@@ -73,16 +73,16 @@ func firstNames(names []string, name string) []string {
 }
 
 // shares are the most hosts first; what is left over is the last.
-func shares(of map[string]int) []api.Share {
-	out := []api.Share{}
+func shares(of map[string]int) []api.HostCount {
+	out := []api.HostCount{}
 	for _, what := range slices.Sorted(maps.Keys(of)) {
-		out = append(out, api.Share{What: what, Hosts: of[what]})
+		out = append(out, api.HostCount{What: what, Hosts: of[what]})
 	}
-	slices.SortStableFunc(out, func(a, b api.Share) int { return b.Hosts - a.Hosts })
+	slices.SortStableFunc(out, func(a, b api.HostCount) int { return b.Hosts - a.Hosts })
 	if len(out) <= namedShares {
 		return out
 	}
-	rest := api.Share{What: "others"}
+	rest := api.HostCount{What: "others"}
 	for _, s := range out[namedShares-1:] {
 		rest.Hosts += s.Hosts
 	}

@@ -174,7 +174,7 @@ func (s *Server) RevokeHost(ctx context.Context, who audit.Actor, name, reason s
 
 // RevokeHosts revokes a host, and with sameToken all that its token let in: one
 // machine may have joined under several names.
-func (s *Server) RevokeHosts(ctx context.Context, who audit.Actor, name, reason string, keepToken, sameToken bool) (done api.HostRevoked, err error) {
+func (s *Server) RevokeHosts(ctx context.Context, who audit.Actor, name, reason string, keepToken, sameToken bool) (done api.RevokeHostResult, err error) {
 	first, _ := s.FindHost(ctx, name) // RevokeHost says what is wrong with the name, and audits it
 	done.Host = string(first)
 	if done.Token, err = s.RevokeHost(ctx, who, name, reason, keepToken); err != nil {

@@ -139,7 +139,7 @@ func (s *Server) Allow(ctx context.Context, who audit.Actor, name, reason string
 
 // Debts lists the hosts that owe a reboot, the longest first, and whether they
 // will be in time.
-func (s *Server) Debts(ctx context.Context) ([]api.Debt, error) {
+func (s *Server) Debts(ctx context.Context) ([]api.RebootDebt, error) {
 	type owed struct {
 		ledger []explain.RebootDebt
 		owing  []forecast.Owing
@@ -147,7 +147,7 @@ func (s *Server) Debts(ctx context.Context) ([]api.Debt, error) {
 	all, err := look(ctx, s, func(o *owner) (owed, error) {
 		return owed{explain.Ledger(o.state, o.view.Inventory), forecast.Owed(o.state, o.view.Inventory, s.clock.Now())}, nil
 	})
-	out := make([]api.Debt, len(all.ledger))
+	out := make([]api.RebootDebt, len(all.ledger))
 	for i, d := range all.ledger {
 		out[i] = apiconv.RebootDebt(d)
 	}

@@ -80,7 +80,7 @@ type (
 func (d *Doors) keepingStops(m *topology.ClusterNode, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if from, ok := operatorapi.PeerOf(r); ok && from.Role >= operatorapi.Operator && r.Method == http.MethodPost && r.URL.Path == api.PathStop {
-			var req api.Brake
+			var req api.StopRequest
 			if !httpjson.Read(w, r, &req) {
 				return
 			}
@@ -121,7 +121,7 @@ func forwarded(s *server.Server, remote, local http.Handler) http.Handler {
 			err = json.Unmarshal(data, &who)
 		}
 		if err != nil {
-			httpjson.Write(w, http.StatusForbidden, api.Error{Error: "cannot tell who is calling: " + err.Error(), Hint: "look at the clocks of both servers"})
+			httpjson.Write(w, http.StatusForbidden, api.ErrorResponse{Error: "cannot tell who is calling: " + err.Error(), Hint: "look at the clocks of both servers"})
 			return
 		}
 		r = edge.Relayed(r, who.Address)
@@ -141,7 +141,7 @@ func gone(w http.ResponseWriter, r *http.Request, why string) {
 		nobody(w, r, why)
 		return
 	}
-	httpjson.Write(w, http.StatusBadGateway, api.Error{Error: "the server that leads has not answered: it may have done this or not", Hint: "look whether it is done before you try again"})
+	httpjson.Write(w, http.StatusBadGateway, api.ErrorResponse{Error: "the server that leads has not answered: it may have done this or not", Hint: "look whether it is done before you try again"})
 }
 
 // nobody answers while no server leads; why is "" where nothing else is known to be wrong.
@@ -153,5 +153,5 @@ func nobody(w http.ResponseWriter, r *http.Request, why string) {
 	}
 	const again = 2 * time.Second
 	w.Header().Set("Retry-After", strconv.Itoa(int(again.Seconds())))
-	httpjson.Write(w, http.StatusServiceUnavailable, api.Error{Error: "no server leads just now", Hint: cmp.Or(why, "try again in a few seconds: another one takes over")})
+	httpjson.Write(w, http.StatusServiceUnavailable, api.ErrorResponse{Error: "no server leads just now", Hint: cmp.Or(why, "try again in a few seconds: another one takes over")})
 }

@@ -17,7 +17,7 @@ func measured(grants func(*http.Request) bool, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !grants(r) {
 			w.Header().Set("Retry-After", "1")
-			httpjson.Write(w, http.StatusTooManyRequests, api.Error{Error: "too many requests from this address", Hint: "try again in a few seconds"})
+			httpjson.Write(w, http.StatusTooManyRequests, api.ErrorResponse{Error: "too many requests from this address", Hint: "try again in a few seconds"})
 			return
 		}
 		next.ServeHTTP(w, r)

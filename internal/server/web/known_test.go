@@ -29,13 +29,13 @@ func TestStrangersPayForThemselves(t *testing.T) {
 		return &http.Client{Jar: jar, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: conf}}
 	}
 	person := client(func(c *tls.Config) { c.ClientSessionCache = tls.NewLRUClientSessionCache(2) })
-	var link api.SignIn
+	var link api.SignInLink
 	post(t, s.operator, "http://x"+api.PathSignIn, struct{}{}, &link)
 	if resp, err := person.PostForm(link.URL, nil); err != nil || decode(t, resp, nil) != http.StatusOK {
 		t.Fatalf("cannot sign in: %v", err)
 	}
-	var made api.AccessMade
-	post(t, s.operator, "http://x"+api.PathAccess, api.NewAccess{Name: "ci", Role: "viewer"}, &made)
+	var made api.CreatedKey
+	post(t, s.operator, "http://x"+api.PathAccess, api.CreateKeyRequest{Name: "ci", Role: "viewer"}, &made)
 	key, err := enrol.ParseKey(made.Key)
 	if err != nil {
 		t.Fatal(err)

@@ -123,7 +123,7 @@ func (d *Doors) confess(w http.ResponseWriter, r *http.Request) {
 		panic(fault)
 	default:
 		d.cfg.Log.Error("request not answered: a bug in afloat", "path", r.URL.Path, "panic", fault, "stack", string(debug.Stack()))
-		httpjson.Write(w, http.StatusInternalServerError, api.Error{Error: "the server has met a bug in afloat", Hint: "its log says where"})
+		httpjson.Write(w, http.StatusInternalServerError, api.ErrorResponse{Error: "the server has met a bug in afloat", Hint: "its log says where"})
 	}
 }
 

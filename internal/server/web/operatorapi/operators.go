@@ -32,7 +32,7 @@ func (o *API) Socket() http.Handler { return o.mux(o.serve) }
 
 // UI is what the API needs from the web UI, which owns the browser sessions.
 type UI interface {
-	SignInLink(who audit.Actor, role Role) api.SignIn
+	SignInLink(who audit.Actor, role Role) api.SignInLink
 	SignOut(ctx context.Context, who audit.Actor, name string) error
 	// Invalidate drops cached pages after a change.
 	Invalidate()
@@ -59,7 +59,7 @@ func (o *API) serve(w http.ResponseWriter, req *http.Request, r route) {
 	w = patient{w, o.Patience}
 	from, ok := PeerOf(req)
 	if !ok {
-		httpjson.Write(w, http.StatusForbidden, api.Error{Error: "cannot tell who is calling"})
+		httpjson.Write(w, http.StatusForbidden, api.ErrorResponse{Error: "cannot tell who is calling"})
 		return
 	}
 	o.answer(w, req, r, from.Actor(), from.Role, "an admin can name your uid in the server's --roles file")
@@ -70,7 +70,7 @@ func (o *API) answer(w http.ResponseWriter, req *http.Request, r route, who audi
 	if role < r.role {
 		reason := fmt.Sprintf("this takes the role %s; %s is %s", r.role, asker(who), role)
 		o.server.Refuse(req.Context(), who, "api.call", r.pattern, reason)
-		httpjson.Write(w, http.StatusForbidden, api.Error{Error: reason, Hint: way})
+		httpjson.Write(w, http.StatusForbidden, api.ErrorResponse{Error: reason, Hint: way})
 		return
 	}
 	if r.role == Viewer {
@@ -101,7 +101,7 @@ func (o *API) answer(w http.ResponseWriter, req *http.Request, r route, who audi
 }
 
 // backup is everything that the server keeps, for the holder of one key.
-func (o *API) backup(r *http.Request, who audit.Actor, req api.Backup) (*os.File, error) {
+func (o *API) backup(r *http.Request, who audit.Actor, req api.BackupRequest) (*os.File, error) {
 	if err := byHand(r); err != nil { // it has the server's own keys
 		return nil, err
 	}
@@ -144,11 +144,11 @@ func (o *API) status(r *http.Request, _ audit.Actor) (api.Status, error) {
 	return s, err
 }
 
-func (o *API) stop(r *http.Request, who audit.Actor, req api.Brake) (api.Braked, error) {
+func (o *API) stop(r *http.Request, who audit.Actor, req api.StopRequest) (api.StopResult, error) {
 	return o.server.StopAll(r.Context(), who, req.Reason)
 }
 
-func (o *API) resume(r *http.Request, who audit.Actor, req api.Brake) (api.Braked, error) {
+func (o *API) resume(r *http.Request, who audit.Actor, req api.StopRequest) (api.StopResult, error) {
 	return o.server.ResumeAll(r.Context(), who, req.Reason)
 }
 
@@ -160,40 +160,40 @@ func (o *API) hosts(r *http.Request, _ audit.Actor) ([]api.Host, error) {
 	return o.server.Hosts(r.Context(), sel)
 }
 
-func (o *API) hostMode(r *http.Request, who audit.Actor, req api.HostMode) (api.Changed, error) {
+func (o *API) hostMode(r *http.Request, who audit.Actor, req api.SetModeRequest) (api.ChangedHosts, error) {
 	sel, err := fleet.ParseSelector(req.Select)
 	if err != nil {
-		return api.Changed{}, httpjson.BadRequest(err)
+		return api.ChangedHosts{}, httpjson.BadRequest(err)
 	}
 	if err := o.within(r, sel); err != nil {
-		return api.Changed{}, err
+		return api.ChangedHosts{}, err
 	}
 	ids, err := o.server.SetMode(r.Context(), who, sel, fleet.Mode(req.Mode))
-	return api.Changed{Hosts: apiconv.HostIDs(ids)}, err
+	return api.ChangedHosts{Hosts: apiconv.HostIDs(ids)}, err
 }
 
-func (o *API) hostRevoke(r *http.Request, who audit.Actor, req api.HostRevoke) (api.HostRevoked, error) {
+func (o *API) hostRevoke(r *http.Request, who audit.Actor, req api.RevokeHostRequest) (api.RevokeHostResult, error) {
 	keepToken := req.KeepToken || !req.Stolen && !req.SameToken
 	return o.server.RevokeHosts(r.Context(), who, req.ID, req.Reason, keepToken, req.SameToken)
 }
 
-func (o *API) hostLabel(r *http.Request, who audit.Actor, req api.HostLabel) (api.Changed, error) {
+func (o *API) hostLabel(r *http.Request, who audit.Actor, req api.LabelRequest) (api.ChangedHosts, error) {
 	if req.Host != "" {
 		id, err := o.server.FindHost(r.Context(), req.Host)
 		if err != nil {
-			return api.Changed{}, err
+			return api.ChangedHosts{}, err
 		}
 		req.Select = "host=" + string(id)
 	}
 	sel, err := fleet.ParseSelector(req.Select)
 	if err != nil {
-		return api.Changed{}, httpjson.BadRequest(err)
+		return api.ChangedHosts{}, httpjson.BadRequest(err)
 	}
 	ids, err := o.server.LabelHosts(r.Context(), who, sel, req.LabelChange)
-	return api.Changed{Hosts: apiconv.HostIDs(ids)}, err
+	return api.ChangedHosts{Hosts: apiconv.HostIDs(ids)}, err
 }
 
-func (o *API) hostRelease(r *http.Request, who audit.Actor, req api.Named) (struct{}, error) {
+func (o *API) hostRelease(r *http.Request, who audit.Actor, req api.IDRequest) (struct{}, error) {
 	return struct{}{}, o.server.Release(r.Context(), who, req.ID, req.Reason)
 }
 
@@ -201,13 +201,13 @@ func (o *API) tokens(r *http.Request, _ audit.Actor) ([]api.Token, error) {
 	return o.server.Tokens(r.Context())
 }
 
-func (o *API) newToken(r *http.Request, who audit.Actor, req api.NewToken) (api.TokenMade, error) {
+func (o *API) newToken(r *http.Request, who audit.Actor, req api.CreateTokenRequest) (api.CreatedToken, error) {
 	token, record, err := o.server.NewToken(r.Context(), who, enrol.TokenOptions{
 		TTL: time.Duration(req.TTLSeconds) * time.Second, Uses: req.Uses, Mode: fleet.Mode(req.Mode), Labels: req.Labels, Claims: req.Claims})
 	if err != nil {
-		return api.TokenMade{}, err
+		return api.CreatedToken{}, err
 	}
-	made := api.TokenMade{ID: record.ID, Token: token.String(), Expires: record.Expires, Server: o.server.JoinAt()}
+	made := api.CreatedToken{ID: record.ID, Token: token.String(), Expires: record.Expires, Server: o.server.JoinAt()}
 	made.Join = JoinCommand(made.Server, made.Token)
 	if record.Labels[enrol.LabelLockGroup] != "" {
 		made.Join = o.server.URL() + hostapi.PathFleetLock + made.Token + "/"
@@ -221,7 +221,7 @@ func JoinCommand(url, token string) string {
 	return fmt.Sprintf("afloat-agent join --server %s --token %s --publisher-key PUBLISHER.pub", url, token)
 }
 
-func (o *API) tokenRevoke(r *http.Request, who audit.Actor, req api.Named) (struct{}, error) {
+func (o *API) tokenRevoke(r *http.Request, who audit.Actor, req api.IDRequest) (struct{}, error) {
 	return struct{}{}, o.server.RevokeToken(r.Context(), who, req.ID)
 }
 
@@ -242,21 +242,21 @@ func (o *API) addBundle(r *http.Request, who audit.Actor) (api.Bundle, error) {
 	return o.server.AddBundle(r.Context(), who, file)
 }
 
-func (o *API) allow(r *http.Request, who audit.Actor, req api.Named) (struct{}, error) {
+func (o *API) allow(r *http.Request, who audit.Actor, req api.IDRequest) (struct{}, error) {
 	return struct{}{}, o.server.Allow(r.Context(), who, req.ID, req.Reason)
 }
 
 // addWithdrawals takes a publisher's signed file as the request's body.
-func (o *API) addWithdrawals(r *http.Request, who audit.Actor) (api.Withdrawals, error) {
+func (o *API) addWithdrawals(r *http.Request, who audit.Actor) (api.WithdrawalList, error) {
 	file, err := io.ReadAll(io.LimitReader(r.Body, bundle.MaxWithdrawals+1))
 	if err != nil {
-		return api.Withdrawals{}, httpjson.BadRequest(err)
+		return api.WithdrawalList{}, httpjson.BadRequest(err)
 	}
 	l, n, err := o.server.AddWithdrawals(r.Context(), who, file)
-	return api.Withdrawals{Publisher: l.Publisher, Counter: l.Counter, Digest: api.Digest(l.Digest), Withdrawn: n}, err
+	return api.WithdrawalList{Publisher: l.Publisher, Counter: l.Counter, Digest: api.Digest(l.Digest), Withdrawn: n}, err
 }
 
-func (o *API) withdraw(r *http.Request, who audit.Actor, req api.Named) (api.Bundle, error) {
+func (o *API) withdraw(r *http.Request, who audit.Actor, req api.IDRequest) (api.Bundle, error) {
 	return o.server.Withdraw(r.Context(), who, req.ID, req.Reason)
 }
 
@@ -277,6 +277,6 @@ func (o *API) auditHead(*http.Request, audit.Actor) (api.AuditHead, error) {
 	return api.AuditHead{Head: head.String(), At: head.At}, nil
 }
 
-func (o *API) forgetShard(r *http.Request, who audit.Actor, req api.Named) (struct{}, error) {
+func (o *API) forgetShard(r *http.Request, who audit.Actor, req api.IDRequest) (struct{}, error) {
 	return struct{}{}, o.server.ForgetShard(r.Context(), who, req.ID, req.Reason)
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/afloat-project/afloat/internal/server/web/httpjson"
 )
 
-func (o *API) start(r *http.Request, who audit.Actor, req api.StartRollout) (api.Rollout, error) {
+func (o *API) start(r *http.Request, who audit.Actor, req api.StartRolloutRequest) (api.Rollout, error) {
 	err := o.WithinPolicy(r, req.Policy)
 	for _, id := range req.Supersede {
 		err = errors.Join(err, o.withinRollout(r, id))
@@ -38,12 +38,12 @@ func (o *API) start(r *http.Request, who audit.Actor, req api.StartRollout) (api
 }
 
 // check says whether there is what a policy names, and changes nothing.
-func (o *API) check(r *http.Request, _ audit.Actor, req api.StartRollout) (api.Checked, error) {
+func (o *API) check(r *http.Request, _ audit.Actor, req api.StartRolloutRequest) (api.PolicyCheck, error) {
 	return o.server.Preflight(r.Context(), req.Policy, req.Supersede)
 }
 
 // Do pauses, resumes, reverts or aborts a rollout.
-func (o *API) Do(r *http.Request, who audit.Actor, req api.DoRollout) (api.Rollout, error) {
+func (o *API) Do(r *http.Request, who audit.Actor, req api.ControlRolloutRequest) (api.Rollout, error) {
 	if !slices.Contains(api.RolloutVerbs(), req.Verb) {
 		return api.Rollout{}, httpjson.BadRequest(fmt.Errorf("verb %q: abort, revert, pause or resume", req.Verb))
 	}
@@ -141,7 +141,7 @@ func RolloutOf(st explain.Status, now time.Time) api.Rollout {
 	r.ETADone, r.ETAOver, r.ETAEarliest = st.Times.Done.UTC(), st.Times.Over.UTC(), st.Times.Earliest.UTC()
 	r.DebtDue, r.DebtEnds = st.Times.DebtDue.UTC(), st.Times.DebtEnds.UTC()
 	for _, l := range st.Tally.Lacks {
-		r.Lacks = append(r.Lacks, api.Lack{Reason: l.Reason, N: l.N, Hosts: apiconv.HostIDs(l.Hosts)})
+		r.Lacks = append(r.Lacks, api.MissingHosts{Reason: l.Reason, N: l.N, Hosts: apiconv.HostIDs(l.Hosts)})
 	}
 	switch {
 	case st.Phase == rollout.PhaseComplete:
@@ -239,7 +239,7 @@ func ended(by string) string {
 	return "; " + by + " ends this"
 }
 
-func (o *API) debts(r *http.Request, _ audit.Actor) ([]api.Debt, error) {
+func (o *API) debts(r *http.Request, _ audit.Actor) ([]api.RebootDebt, error) {
 	return o.server.Debts(r.Context())
 }
 
