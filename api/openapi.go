@@ -1,4 +1,11 @@
 package api
 
-// PathOpenAPI serves the OpenAPI document as JSON. It needs no key.
+import _ "embed" // for OpenAPI
+
+// PathOpenAPI serves [OpenAPI] as JSON. It needs no key.
 const PathOpenAPI = "/v1/openapi.json"
+
+// OpenAPI is the OpenAPI 3 document of the API, in YAML.
+//
+//go:embed openapi.yaml
+var OpenAPI string

@@ -28,6 +28,8 @@ type caller struct {
 	t    *testing.T
 	site *site
 	key  string
+	// statuses, if set, records for each operation 200 if it ever succeeded, and otherwise its last status.
+	statuses map[string]int
 }
 
 type response struct {
@@ -36,7 +38,8 @@ type response struct {
 	body   []byte
 }
 
-// send makes a request such as "GET /v1/hosts". The body is a string, bytes or a value for JSON.
+// send makes a request such as "GET /v1/hosts", and checks the exchange against the OpenAPI
+// document. The body is a string, bytes or a value for JSON.
 func (c caller) send(request string, body any) response {
 	c.t.Helper()
 	method, path, _ := strings.Cut(request, " ")
@@ -70,6 +73,15 @@ func (c caller) send(request string, body any) response {
 	out := response{status: resp.StatusCode, header: resp.Header}
 	out.body, err = io.ReadAll(resp.Body)
 	must(c.t, err)
+	req.Body = io.NopCloser(bytes.NewReader(data))
+	contract, err := apiContract()
+	must(c.t, err)
+	if err := contract.check(req, out); err != nil {
+		c.t.Errorf("%s does not match the OpenAPI document: %.1000v", request, err)
+	}
+	if pattern := contract.find(req); c.statuses != nil && c.statuses[pattern] != http.StatusOK {
+		c.statuses[pattern] = out.status
+	}
 	return out
 }
 
@@ -169,10 +181,10 @@ func (f fleetSite) run(name, team string) {
 }
 
 // publish adds a live patch that the simulated kernels can load.
-func (f fleetSite) publish(name string) api.Bundle {
+func (f fleetSite) publish(name string, cves ...string) api.Bundle {
 	f.t.Helper()
 	module := agenttest.Module{Name: name}
-	file, err := bundle.Seal(f.signer, bundle.Manifest{Kind: bundle.KindLive, Name: name, Module: name, Kernel: agenttest.DefaultID(), Replace: true}, module.Bytes())
+	file, err := bundle.Seal(f.signer, bundle.Manifest{Kind: bundle.KindLive, Name: name, CVEs: cves, Module: name, Kernel: agenttest.DefaultID(), Replace: true}, module.Bytes())
 	must(f.t, err)
 	return call[api.Bundle](f.caller, "POST /v1/bundles", file)
 }

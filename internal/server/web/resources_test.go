@@ -147,7 +147,7 @@ func TestResourceRoutesCheckKeysAndAudit(t *testing.T) {
 	f.publish("dbfix")
 	f.start("db", "dbfix", "team=db")
 	viewer, limited := f.withKey("viewer", "viewer", ""), f.withKey("web", "admin", "team=web")
-	caller{t, f.site, "invalid"}.fails("GET /v1/hosts/web1", nil, http.StatusForbidden, "key")
+	caller{t: t, site: f.site, key: "invalid"}.fails("GET /v1/hosts/web1", nil, http.StatusForbidden, "key")
 	call[api.Host](viewer, "GET /v1/hosts/web1", nil)
 	viewer.fails("POST /v1/rollouts/web/pause", nil, http.StatusForbidden, "role operator")
 	call[api.Rollout](limited, "POST /v1/rollouts/web/pause", `{"reason": "lunch"}`)

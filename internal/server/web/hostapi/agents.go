@@ -16,7 +16,7 @@ import (
 )
 
 // Register adds the routes that only the leader serves.
-func Register(mux *http.ServeMux, s *server.Server, log *slog.Logger) {
+func Register(mux httpjson.Mux, s *server.Server, log *slog.Logger) {
 	h := &agents{server: s, log: log}
 	mux.HandleFunc("POST "+wire.PathJoin, asked(h, s.Join))
 	mux.HandleFunc("GET "+wire.PathNonce, h.nonce)
@@ -25,7 +25,7 @@ func Register(mux *http.ServeMux, s *server.Server, log *slog.Logger) {
 }
 
 // RegisterBundles adds the bundle download, which every server of a cluster serves.
-func RegisterBundles(mux *http.ServeMux, open func(context.Context, bundle.Digest) (*os.File, error), isGuest func(*http.Request) bool, log *slog.Logger) {
+func RegisterBundles(mux httpjson.Mux, open func(context.Context, bundle.Digest) (*os.File, error), isGuest func(*http.Request) bool, log *slog.Logger) {
 	mux.HandleFunc("GET "+wire.PathBundle+"{digest}", (&agents{log: log, bundles: open, isGuest: isGuest}).bundle)
 }
 

@@ -25,7 +25,7 @@ type fleetLock struct {
 	log    *slog.Logger
 }
 
-func (f *fleetLock) routes(mux *http.ServeMux) {
+func (f *fleetLock) routes(mux httpjson.Mux) {
 	mux.HandleFunc("POST "+PathFleetLock+"{token}/v1/pre-reboot", func(w http.ResponseWriter, r *http.Request) {
 		if c, ok := f.client(w, r); ok {
 			f.answer(w, f.server.Lock(r.Context(), c))

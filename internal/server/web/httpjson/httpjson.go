@@ -18,6 +18,11 @@ import (
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 
+// Mux is an http.ServeMux, or the recorder with which a test compares routes with the OpenAPI document.
+type Mux interface {
+	HandleFunc(pattern string, handler func(http.ResponseWriter, *http.Request))
+}
+
 // ErrBadRequest marks a request that cannot be read.
 var ErrBadRequest = errors.New("cannot read request")
 

@@ -2,6 +2,7 @@ package operatorapi
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"net/http"
 
@@ -41,6 +42,9 @@ func (o *API) exposure(r *http.Request, _ audit.Actor) (api.Exposure, error) {
 		return api.Exposure{}, httpjson.BadRequest(err)
 	}
 	e, err := o.server.Exposure(r.Context(), id, sel)
+	if refused, ok := errors.AsType[*server.RefusedError](err); ok {
+		refused.NotFound = true // no rollout has started a record for the CVE
+	}
 	return apiconv.Exposure(e), err
 }
 

@@ -22,9 +22,9 @@ import (
 const metricsLimit = 5 * time.Second
 
 // RegisterMonitoring adds the health check and the Prometheus metrics. They need no key.
-func (o *API) RegisterMonitoring(mux *http.ServeMux) {
+func (o *API) RegisterMonitoring(mux httpjson.Mux) {
 	mux.HandleFunc("GET /healthz", o.health)
-	mux.Handle("GET /metrics", promhttp.HandlerFor(registry(o.server), promhttp.HandlerOpts{}))
+	mux.HandleFunc("GET /metrics", promhttp.HandlerFor(registry(o.server), promhttp.HandlerOpts{}).ServeHTTP)
 }
 
 func (o *API) health(w http.ResponseWriter, r *http.Request) {

@@ -114,6 +114,7 @@ func (o *API) mux(serve func(http.ResponseWriter, *http.Request, route)) http.Ha
 			resources.HandleFunc(r.pattern, handle)
 		}
 	}
+	mux.HandleFunc("GET "+api.PathOpenAPI, o.openAPI)
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { noRoute(w, r, mux) })
 	return mux
 }
