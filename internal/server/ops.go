@@ -232,7 +232,7 @@ func (s *Server) Bundles(ctx context.Context) ([]api.Bundle, error) {
 func (s *Server) Withdraw(ctx context.Context, who audit.Actor, prefix, reason string) (api.Bundle, error) {
 	var entry store.CatalogEntry
 	err := s.act(ctx, who, "bundle.withdraw", prefix, func() (string, error) {
-		d, err := look(ctx, s, func(o *owner) (bundle.Digest, error) { return o.findBundle(prefix) })
+		d, err := s.FindBundle(ctx, prefix)
 		if err != nil {
 			return "", err
 		}

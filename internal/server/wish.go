@@ -14,21 +14,16 @@ import (
 type wish struct {
 	ctx     context.Context // of the operator, who may have given up
 	command state.Command
-	answer  chan<- wished // takes one without anybody waiting
-}
-
-type wished struct {
-	id  string // of the rollout
-	err error
+	answer  chan<- result[string] // takes the rollout's id without anybody waiting
 }
 
 // wish carries out a command and returns the rollout's id. It is refused while
 // the store takes no decisions.
 func (s *Server) wish(ctx context.Context, c state.Command) (string, error) {
-	answer := make(chan wished, 1)
+	answer := make(chan result[string], 1)
 	err := tell(ctx, s, func(o *owner) {
 		if o.held != "" {
-			answer <- wished{err: fmt.Errorf("held: %s", o.held)}
+			answer <- result[string]{err: fmt.Errorf("held: %s", o.held)}
 			return
 		}
 		o.wishes = append(o.wishes, &wish{ctx, c, answer})
@@ -36,14 +31,7 @@ func (s *Server) wish(ctx context.Context, c state.Command) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	select {
-	case <-ctx.Done():
-		return "", fmt.Errorf("ask server: %w", context.Cause(ctx))
-	case <-s.ended:
-		return "", errEnded
-	case w := <-answer:
-		return w.id, w.err
-	}
+	return await(ctx, s, answer)
 }
 
 // fulfil turns the oldest wish that is possible into a record, which is empty if
@@ -56,7 +44,7 @@ func (o *owner) fulfil(now time.Time) state.Record {
 			continue
 		}
 		if err := o.server.refuseIfStopped(); err != nil && w.command.Verb == state.Start {
-			w.answer <- wished{err: err}
+			w.answer <- result[string]{err: err}
 			continue
 		}
 		w.command.Alone = o.server.cfg.Alone
@@ -66,7 +54,7 @@ func (o *owner) fulfil(now time.Time) state.Record {
 			o.state.Expect(w.command)
 			return r
 		}
-		w.answer <- wished{err: asRefusal(err)}
+		w.answer <- result[string]{err: asRefusal(err)}
 	}
 	return state.Record{}
 }
@@ -74,7 +62,7 @@ func (o *owner) fulfil(now time.Time) state.Record {
 // grant answers the wish that was stored, if it was one.
 func (o *owner) grant(r state.Record) {
 	if o.granted != nil {
-		o.granted.answer <- wished{id: r.Command.Rollout}
+		o.granted.answer <- result[string]{v: r.Command.Rollout}
 		o.granted = nil
 	}
 }
@@ -86,7 +74,7 @@ func (o *owner) deny() {
 		o.wishes = append(o.wishes, o.granted)
 	}
 	for _, w := range o.wishes {
-		w.answer <- wished{err: errors.New("held: " + o.held)}
+		w.answer <- result[string]{err: errors.New("held: " + o.held)}
 	}
 	o.wishes, o.granted = nil, nil
 }

@@ -32,7 +32,7 @@ import (
 )
 
 // EmergencyStop is the one stop for everything. It works while the store hangs and the
-// owner with it: what it needs is here, and in a file of its own.
+// event loop with it: what it needs is here, and in a file of its own.
 type EmergencyStop struct {
 	dir *os.Root
 	// cluster keeps the state for the other servers, nil where there are none.

@@ -67,7 +67,7 @@ func (h *History) Encode(e Event) ([]byte, error) {
 	return data, nil
 }
 
-// Write asks the log to store an entry, and returns what the owner makes of the
+// Write asks the log to store an entry, and returns what the event loop makes of the
 // answer. It touches nothing of the history: that goes on being read meanwhile.
 // After an error nothing was applied, and nothing may be appended before the log
 // was read again.

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// waitingMessages and waitingBytes bound what waits for the owner, on each
+	// waitingMessages and waitingBytes bound what waits for the event loop, on each
 	// subject. What does not fit is dropped, and the hosts repeat themselves.
 	waitingMessages = 32768
 	waitingBytes    = 32 << 20

@@ -51,7 +51,6 @@ type Embedded struct {
 	watch    *watch
 	door     *door
 	system   *nats.Conn
-	addr     net.Addr
 }
 
 const (
@@ -174,7 +173,6 @@ func (e *Embedded) Accept() (net.Addr, error) {
 	if !ok || addr == nil {
 		return nil, fmt.Errorf("listen for hosts%s", e.watch.lastError())
 	}
-	e.addr = addr
 	return addr, nil
 }
 

@@ -115,7 +115,7 @@ func (c *Syncer) begin(ctx context.Context) error {
 	return c.lease.Check(ctx)
 }
 
-// next does what comes next, and tells the owner how the board stands then.
+// next does what comes next, and tells the event loop how the board stands then.
 func (c *Syncer) next(ctx context.Context) error {
 	do, posts := c.follow, false
 	select {
@@ -199,7 +199,7 @@ func (c *Syncer) take(p store.Posted) {
 	c.board = c.board.With(e)
 }
 
-// deliver hands the board over; posted says that the owner's post is off the syncer's hands.
+// deliver hands the board over; posted says that the event loop's post is off the syncer's hands.
 func (c *Syncer) deliver(posted bool) {
 	board := c.board
 	c.last.Store(&board)
