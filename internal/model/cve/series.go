@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	deb "pault.ag/go/debian/version"
 )
 
 // Series is what a distribution's changelog says of the CVEs in its kernels of one series,
@@ -44,51 +46,7 @@ func (s *Series) correct(id ID, pkg string, upstream Standing) Standing {
 
 // comparePackage orders versions of Debian's packages.
 func comparePackage(a, b string) int {
-	for a != "" || b != "" {
-		var x, y string
-		x, a = cutWhere(a, false)
-		y, b = cutWhere(b, false)
-		if c := compareWords(x, y); c != 0 {
-			return c
-		}
-		x, a = cutWhere(a, true)
-		y, b = cutWhere(b, true)
-		x, y = strings.TrimLeft(x, "0"), strings.TrimLeft(y, "0")
-		if c := cmp.Or(cmp.Compare(len(x), len(y)), strings.Compare(x, y)); c != 0 {
-			return c
-		}
-	}
-	return 0
-}
-
-// cutWhere cuts the digits, or what is none, off the beginning.
-func cutWhere(s string, digits bool) (head, rest string) {
-	n := 0
-	for n < len(s) && (s[n] >= '0' && s[n] <= '9') == digits {
-		n++
-	}
-	return s[:n], s[n:]
-}
-
-// compareWords orders what is between numbers: a tilde before the end, letters before all else.
-func compareWords(a, b string) int {
-	rank := func(s string, i int) int {
-		switch {
-		case i >= len(s):
-			return 0
-		case s[i] == '~':
-			return -1
-		case s[i] >= 'A' && s[i] <= 'Z' || s[i] >= 'a' && s[i] <= 'z':
-			return int(s[i])
-		}
-		return int(s[i]) + 256
-	}
-	for i := range max(len(a), len(b)) {
-		if c := cmp.Compare(rank(a, i), rank(b, i)); c != 0 {
-			return c
-		}
-	}
-	return 0
+	return cmp.Compare(deb.Compare(deb.Version{Version: a}, deb.Version{Version: b}), 0)
 }
 
 var (
