@@ -1,5 +1,5 @@
-# Settings of this host's afloat agent: the flags of "afloat-agent run". They count from its next start:
-# systemctl restart afloat-agent
+# Settings of this host's afloat agent. To use one, remove the # in front of it.
+# Changes to rotation apply at once; the others after: systemctl restart afloat-agent
 
 # how many reboots and other actions the server may order here within an hour
 #actions-per-hour: 6
@@ -33,3 +33,23 @@
 
 # how long after an ordered reboot a new kernel may take to prove itself, until the host goes back to the one before
 #verify-within: 10m0s
+
+# the most that the server may raise this host to: observe (report only) or act
+#ceiling: act
+
+# the name under which this host joins (default: its host name)
+#name: web-7
+
+# labels that this host claims; they select nothing until the token or an administrator accepts them
+#labels:
+#  zone: a
+
+# how this host leaves rotation before a reboot; every key is optional
+#rotation:
+#  haproxy:
+#    - socket: /run/haproxy/admin.sock
+#      servers: [web/web-7]
+#  units: [worker.service]
+#  provider: /etc/afloat/provider
+#  hook_limit: 10m
+#  session_limit: 5m

@@ -11,7 +11,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,7 +19,9 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/agent/executor"
+	"github.com/afloat-project/afloat/internal/agent/settings"
 	"github.com/afloat-project/afloat/internal/host/crash"
+	"github.com/afloat-project/afloat/internal/host/drain"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -47,6 +48,8 @@ type Options struct {
 	Timing      Timing
 	// Console has the kernel send its log to the server; nil: it does not.
 	Console Console
+	// Settings give the name, labels, ceiling and rotation. If nil, New reads them from Config.
+	Settings *settings.Settings
 	// Metrics is the file for Prometheus's node exporter, "" for none.
 	Metrics string
 }
@@ -54,13 +57,29 @@ type Options struct {
 // Folder names the host's state and configuration directories.
 type Folder = executor.Folder
 
+// Settings are the settings that Join can store.
+type Settings = settings.Host
+
 // Defaults of Folder.
 const (
 	DefaultState  = "/var/lib/afloat"
 	DefaultConfig = "/etc/afloat"
 )
 
+// loaded returns s, or if that is nil the settings in a folder.
+func loaded(s *settings.Settings, f Folder) (*settings.Settings, error) {
+	if s != nil {
+		return s, nil
+	}
+	s = settings.New(&f.State, &f.Config)
+	return s, s.Load()
+}
+
 func (o Options) executor(ceiling fleet.Mode) executor.Options {
+	if o.Rotation == nil && o.Settings != nil {
+		r := drain.New(o.Config, o.State)
+		r.Config, o.Rotation = o.Settings.Rotation, r
+	}
 	return executor.Options{Folder: o.Folder, Drivers: o.Drivers, Kernel: o.Kernel, Machine: o.Machine, Crash: o.Crash,
 		Checks: o.Checks, VerifyWithin: o.VerifyWithin, Limits: o.Limits.OrDefaults(), Ceiling: ceiling, Log: o.Log}
 }
@@ -87,12 +106,11 @@ func (t Timing) withDefaults() Timing {
 
 // Agent is a host's daemon.
 type Agent struct {
-	o        Options
-	id       client.Identity
-	settings Settings
-	host     *executor.Executor
-	link     *client.Link
-	faults   chan crash.Fault
+	o      Options
+	id     client.Identity
+	host   *executor.Executor
+	link   *client.Link
+	faults chan crash.Fault
 
 	blind   atomic.Pointer[string]  // why the kernel log cannot be followed, nil if it can
 	updates atomic.Pointer[updates] // nil before the first look
@@ -114,17 +132,16 @@ func New(o Options) (*Agent, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start agent: %w", err)
 	}
-	settings, err := loadSettings(o.Config)
-	if err != nil {
+	if o.Settings, err = loaded(o.Settings, o.Folder); err != nil {
 		return nil, fmt.Errorf("start agent: %w", err)
 	}
 	o.Timing = o.Timing.withDefaults()
-	a := &Agent{o: o, id: id, settings: settings, faults: make(chan crash.Fault), acted: make(chan struct{}, 1), console: make(chan pointed, 1), watch: make(chan struct{}, 1)}
+	a := &Agent{o: o, id: id, faults: make(chan crash.Fault), acted: make(chan struct{}, 1), console: make(chan pointed, 1), watch: make(chan struct{}, 1)}
 	line := client.Options{State: o.State, BundleCache: o.BundleCache, Orders: o.Timing.Orders, Beat: o.Timing.Beat, Ack: o.Timing.Ack, Uptime: o.Machine.Uptime, Log: o.Log}
 	if a.link, err = client.New(line, id); err != nil {
 		return nil, fmt.Errorf("start agent: %w", err)
 	}
-	a.host = executor.New(o.executor(settings.Ceiling), &executor.Daemon{
+	a.host = executor.New(o.executor(o.Settings.Ceiling), &executor.Daemon{
 		Fetch: a.link.Bundle, Reached: func() bool { return a.link.Spoken() > 0 },
 		Blind: func() string {
 			if why := a.blind.Load(); why != nil {
@@ -307,16 +324,4 @@ func (a *Agent) takeList(ctx context.Context, file []byte) {
 	case newer:
 		a.o.Log.Info("publisher's list of withdrawals taken", "list", bundle.DigestOf(file).Short())
 	}
-}
-
-// hostname is the name for people, if the owner gave none.
-func (s Settings) hostname() string {
-	if s.Name != "" {
-		return s.Name
-	}
-	name, err := os.Hostname()
-	if err != nil {
-		return "unknown"
-	}
-	return name
 }

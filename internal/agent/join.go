@@ -9,6 +9,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent/client"
 	"github.com/afloat-project/afloat/internal/agent/disk"
+	"github.com/afloat-project/afloat/internal/agent/settings"
 	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/model/bundle"
@@ -19,17 +20,27 @@ type JoinOptions struct {
 	Folder
 	Server       string // https://host:port, or several with commas between them
 	Token        string
-	PublisherKey string // path of a PEM public key; empty if publishers.d has one already
-	Settings     Settings
+	PublisherKey string   // path of a PEM public key; empty if publishers.d has one already
+	Settings     Settings // given on the command line
+	// Current are the settings in the files, which Join updates. If nil, they are read from Config.
+	Current *settings.Settings
 }
 
 // Join enrols the host: it makes the host's key, redeems the token, and stores
 // the identity and the owner's settings. The publisher's key comes from the
 // operator's hand and never from the server (law 5).
 func Join(ctx context.Context, o JoinOptions) (client.Identity, error) {
-	e := client.Enrolment{State: o.State, Server: o.Server, Token: o.Token, Name: o.Settings.Name, Labels: o.Settings.Labels}
+	s, err := loaded(o.Current, o.Folder)
+	if err != nil {
+		return client.Identity{}, fmt.Errorf("join: %w", err)
+	}
+	store, err := s.Record(o.Settings)
+	if err != nil {
+		return client.Identity{}, fmt.Errorf("join: %w", err)
+	}
+	e := client.Enrolment{State: o.State, Server: o.Server, Token: o.Token, Name: s.Hostname(), Labels: s.Labels}
 	id, err := e.Join(ctx, func() error { return prepare(o) }, func() error {
-		if err := o.Settings.store(o.Config); err != nil {
+		if err := store(); err != nil {
 			return err
 		}
 		return disk.BeginAnew(ctx, o.State)

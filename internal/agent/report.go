@@ -37,7 +37,7 @@ func (a *Agent) publish() {
 func (a *Agent) head() wire.Report {
 	return wire.Report{
 		Version: wire.Version, Host: a.id.Host, Agent: a.o.Version,
-		Name: a.settings.hostname(), Labels: a.settings.Labels, Refusals: a.refusals,
+		Name: a.o.Settings.Hostname(), Labels: a.o.Settings.Labels, Refusals: a.refusals,
 	}
 }
 

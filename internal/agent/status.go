@@ -8,18 +8,22 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/agent/executor"
+	"github.com/afloat-project/afloat/internal/agent/settings"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Local is the host's owner at the machine. It needs no server, no identity
 // and no daemon; with a daemon running, the two take turns.
-type Local struct{ *executor.Executor }
+type Local struct {
+	*executor.Executor
+	settings *settings.Settings
+}
 
-// NewLocal opens the host. Of o only Folder, Kernel, Machine, Log and Limits count.
+// NewLocal opens the host. Of o only Folder, Kernel, Machine, Log, Limits and Settings count.
 func NewLocal(o Options) *Local {
 	o.Modprobe = nil // only the daemon changes the blocks
-	return &Local{executor.New(o.executor(fleet.ModeAct), nil)}
+	return &Local{executor.New(o.executor(fleet.ModeAct), nil), o.Settings}
 }
 
 // Status is what the host is, from journal and kernel alone.
@@ -37,14 +41,14 @@ func (l *Local) Status(ctx context.Context, f Folder) (Status, error) {
 	if err != nil {
 		return Status{}, err
 	}
-	s, err := loadSettings(f.Config)
+	s, err := loaded(l.settings, f)
 	if err != nil {
 		return Status{}, err
 	}
 	o, now, next := l.Inspect(ctx, j, s.Ceiling)
 	st := Status{Journal: j, Foreign: j.Foreign(o.Patches), Problem: o.Problem}
 	st.Report = Describe(j, o, now, next)
-	st.Report.Name, st.Report.Labels = s.hostname(), s.Labels
+	st.Report.Name, st.Report.Labels = s.Hostname(), s.Labels
 	id, err := client.LoadIdentity(f.State)
 	switch {
 	case err == nil:

@@ -8,15 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"log/slog"
 	"math/rand/v2"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -24,6 +21,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/client"
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/disk"
+	"github.com/afloat-project/afloat/internal/agent/settings"
 	"github.com/afloat-project/afloat/internal/base/flags"
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/base/version"
@@ -57,21 +55,6 @@ func Main(host Host, args []string) int {
 	return 1
 }
 
-// logLevel is the value of --log: a wrong one is refused before anything is done.
-type logLevel slog.Level
-
-func (l *logLevel) String() string { return strings.ToLower(slog.Level(*l).String()) }
-func (l *logLevel) Type() string   { return "string" }
-
-func (l *logLevel) Set(value string) error {
-	var level slog.Level
-	if err := level.UnmarshalText([]byte(value)); err != nil {
-		return fmt.Errorf("cannot log at %q: want debug, info, warn or error", value)
-	}
-	*l = logLevel(level)
-	return nil
-}
-
 func hintFor(err error) string {
 	switch {
 	case errors.Is(err, client.ErrNotJoined):
@@ -86,7 +69,8 @@ func hintFor(err error) string {
 
 // New returns the whole command tree.
 func New(host Host) *cobra.Command {
-	c := &commands{host: host}
+	c := &commands{host: host, folder: agent.Folder{State: agent.DefaultState, Config: agent.DefaultConfig}}
+	c.settings = settings.New(&c.folder.State, &c.folder.Config)
 	root := &cobra.Command{
 		Use:           "afloat-agent",
 		Short:         "Keep this host at what its afloat server asks, as far as its owner allows",
@@ -94,21 +78,7 @@ func New(host Host) *cobra.Command {
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	f := root.PersistentFlags()
-	f.StringVar(&c.folder.State, "state", agent.DefaultState, "folder of journal, identity and bundles")
-	f.StringVar(&c.folder.Config, "config", agent.DefaultConfig, "folder of settings, publishers.d and the stop file")
-	f.Var(&c.logLevel, "log", "least level of log lines on standard error: debug, info, warn, error")
-	limits := converge.DefaultLimits()
-	f.DurationVar(&c.limits.Proven, "proven-after", limits.Proven, "how long a live patch must be up to count as proven")
-	f.DurationVar(&c.limits.Stall, "stall-after", limits.Stall, "how long a transition may take before it is reversed")
-	f.DurationVar(&c.limits.Alone, "alone-for", 0, "how long a live patch that is not proven stays while the server is not heard (default: for as long as it takes)")
-	f.IntVar(&c.limits.Loads.Count, "loads-per-hour", limits.Loads.Count, "how many live patches the server may have loaded here within an hour")
-	f.IntVar(&c.limits.Actions.Count, "actions-per-hour", limits.Actions.Count, "how many reboots and other actions the server may order here within an hour")
-	f.Int64Var(&c.retiredMB, "retired-mb", limits.Retired>>20, "how much memory the modules of earlier live patches may take up, in MB: they stay loaded until the next boot")
-	f.DurationVar(&c.verifyWithin, "verify-within", 10*time.Minute, "how long after an ordered reboot a new kernel may take to prove itself, until the host goes back to the one before")
-	f.StringVar(&c.bundleCache, "bundle-cache", "", "address of an HTTP cache in front of the server, such as http://cache:8080: bundles come from there, and from the server if that fails")
-	f.BoolVar(&c.replaceable, "replaceable", false, "let the server have another machine take this one's place: it leaves rotation, and waits to be taken away")
-	f.StringVar(&c.metrics, "metrics", "/var/lib/prometheus/node-exporter/afloat.prom", "file with this host's metrics for Prometheus's node exporter; none is written where there is no such folder")
+	root.PersistentFlags().AddFlagSet(c.settings.Flags)
 	root.AddCommand(c.join(), c.run(), c.status(), c.apply(), c.revert(), c.unshield(), c.unpin(), c.busy(), c.anew(), c.withdrawals(), c.install(), c.preflight(), c.probe(), c.exchange(), c.mark())
 	root.AddCommand(version.Command("", version.Protocols{Current: wire.Protocol, Oldest: wire.OldestProtocol, Wire: wire.Version}))
 	return root
@@ -116,42 +86,33 @@ func New(host Host) *cobra.Command {
 
 // commands is what all subcommands share.
 type commands struct {
-	host         Host
-	folder       agent.Folder
-	limits       converge.Limits
-	retiredMB    int64
-	verifyWithin time.Duration
-	replaceable  bool
-	metrics      string
-	bundleCache  string
-	logLevel     logLevel
+	host     Host
+	folder   agent.Folder
+	settings *settings.Settings
 }
 
-// settingsFile has the flags that hold for each start of the agent.
-const settingsFile = "agent.yaml"
+// load reads the settings files and prints their warnings.
+func (c *commands) load(cmd *cobra.Command) error {
+	err := c.settings.Load()
+	for _, warning := range c.settings.Warnings {
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
+	}
+	return err
+}
 
+// options combines the loaded settings with this machine.
 func (c *commands) options(cmd *cobra.Command) (agent.Options, error) {
-	if err := flags.ReadFile(filepath.Join(c.folder.Config, settingsFile), cmd.Flags()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return agent.Options{}, err
-	}
-	if c.limits.Proven <= 0 || c.limits.Stall <= 0 {
-		return agent.Options{}, errors.New("cannot use a time of 0 for --proven-after or --stall-after")
-	}
-	c.limits.Loads.Within, c.limits.Actions.Within = time.Hour, time.Hour
-	c.limits.Retired = c.retiredMB << 20
-	if err := c.limits.Check(); err != nil {
-		return agent.Options{}, err
-	}
-	if c.limits.Alone > 0 { // hosts that lose their server together do not act together
-		c.limits.Alone += rand.N(c.limits.Alone / 4)
-	}
+	s := c.settings
 	o, err := c.host()
-	o.Folder, o.Version, o.Limits, o.VerifyWithin = c.folder, version.String(), c.limits, c.verifyWithin
-	o.BundleCache = c.bundleCache
-	if o.Replaceable = c.replaceable; c.folder.State == agent.DefaultState || cmd.Flags().Changed("metrics") {
-		o.Metrics = c.metrics // a second agent on the host would overwrite it
+	o.Folder, o.Version, o.Settings, o.Limits = c.folder, version.String(), s, s.Limits
+	o.VerifyWithin, o.BundleCache, o.Replaceable = s.VerifyWithin, s.BundleCache, s.Replaceable
+	if o.Limits.Alone > 0 { // hosts that lose their server together do not act together
+		o.Limits.Alone += rand.N(o.Limits.Alone / 4)
 	}
-	o.Log = slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: slog.Level(c.logLevel)}))
+	if c.folder.State == agent.DefaultState || s.Flags.Changed("metrics") {
+		o.Metrics = s.Metrics // a second agent on the host would overwrite it
+	}
+	o.Log = slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: s.Log}))
 	return o, err
 }
 
@@ -159,6 +120,9 @@ func (c *commands) run() *cobra.Command {
 	return &cobra.Command{
 		Use: "run", Short: "Run the agent until it is told to stop", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := c.load(cmd); err != nil {
+				return err
+			}
 			o, err := c.options(cmd)
 			if err != nil {
 				return err
@@ -190,11 +154,22 @@ func (c *commands) mark() *cobra.Command {
 }
 
 func (c *commands) local(cmd *cobra.Command) (*agent.Local, error) {
-	o, err := c.options(cmd)
-	if err != nil {
+	if err := c.load(cmd); err != nil {
 		return nil, err
 	}
-	return agent.NewLocal(o), nil
+	o, err := c.options(cmd)
+	return agent.NewLocal(o), err
+}
+
+// rescue is local for the commands that inspect or undo, which must work when agent.yaml is
+// broken. It warns, and continues with the folders that are known and the default limits.
+func (c *commands) rescue(cmd *cobra.Command) (*agent.Local, error) {
+	if err := c.load(cmd); err != nil {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %v\nwarning: continuing with default settings and the state in %s\n", err, c.folder.State)
+		c.settings.Limits = converge.DefaultLimits()
+	}
+	o, err := c.options(cmd)
+	return agent.NewLocal(o), err
 }
 
 // progress prints each action that does something.

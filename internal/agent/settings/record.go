@@ -1,0 +1,117 @@
+package settings
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/syntax"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+// Record applies the flags of join to loaded settings, and returns the function that stores them.
+//
+// Only values that change are written, because releases up to 5654a0f reject these keys in
+// agent.yaml. They go to agent.json if the host has one, or if agent.yaml cannot be appended to.
+func (s *Settings) Record(given Host) (store func() error, err error) {
+	if given.Labels != nil {
+		all := fleet.Labels{}
+		maps.Copy(all, s.Labels)
+		maps.Copy(all, given.Labels)
+		given.Labels = all
+	}
+	if s.hasLegacy && given.Name == "" { // it may be the name of the machine that this one was cloned from
+		given.Name = s.own.Hostname()
+	}
+	s.Host = given.over(s.Host)
+	for _, toLegacy := range []bool{s.hasLegacy, true} {
+		legacy := s.legacy
+		if toLegacy {
+			legacy = given.over(legacy)
+		}
+		text, ok := s.edited(changes(s.own.over(legacy), s.Host))
+		if !ok {
+			continue
+		}
+		return func() (err error) {
+			if toLegacy {
+				data, _ := json.MarshalIndent(legacy, "", "  ") // strings always marshal
+				err = replace(filepath.Join(*s.config, legacyName), append(data, '\n'))
+			}
+			if err == nil && !bytes.Equal(text, s.text) {
+				err = replace(s.path, text)
+			}
+			return err
+		}, nil
+	}
+	return nil, fmt.Errorf("cannot update %s without rewriting it: set name, labels and ceiling there, and join without those flags", s.path)
+}
+
+// changes returns the settings in which to differs from from, as fields of agent.yaml.
+func changes(from, to Host) (fields []syntax.Field) {
+	scalar := func(key, value string) syntax.Field {
+		return syntax.Field{Key: key, Value: &syntax.Node{Kind: syntax.Scalar, Text: value}}
+	}
+	if to.Name != from.Name {
+		fields = append(fields, scalar("name", to.Name))
+	}
+	if !maps.Equal(to.Labels, from.Labels) {
+		labels := &syntax.Node{Kind: syntax.Mapping}
+		for _, key := range slices.Sorted(maps.Keys(to.Labels)) {
+			labels.Fields = append(labels.Fields, scalar(key, to.Labels[key]))
+		}
+		fields = append(fields, syntax.Field{Key: "labels", Value: labels})
+	}
+	if to.Ceiling != from.Ceiling {
+		fields = append(fields, scalar("ceiling", string(to.Ceiling)))
+	}
+	return fields
+}
+
+// edited returns agent.yaml with fields appended, and the entries that they replace commented
+// out. It reports whether the result has exactly the intended settings.
+func (s *Settings) edited(fields []syntax.Field) (text []byte, ok bool) {
+	if len(fields) == 0 {
+		return s.text, true
+	}
+	format := func(fields []syntax.Field) []byte {
+		return (&syntax.Node{Kind: syntax.Mapping, Fields: fields}).Format()
+	}
+	var kept []syntax.Field
+	replaced := false
+	for i, line := range slices.Collect(bytes.Lines(s.text)) {
+		for _, f := range s.fields {
+			if f.Line != i+1 {
+				continue
+			}
+			if replaced = slices.ContainsFunc(fields, func(g syntax.Field) bool { return g.Key == f.Key }); !replaced {
+				kept = append(kept, f)
+			}
+		}
+		if content := bytes.TrimSpace(line); replaced && len(content) > 0 && content[0] != '#' {
+			text = append(text, '#')
+		}
+		text = append(text, line...)
+	}
+	text = fmt.Appendf(text, "\n# Set by afloat-agent join.\n%s", format(fields))
+	root, err := syntax.YAML(text)
+	return text, err == nil && bytes.Equal(root.Format(), format(append(kept, fields...)))
+}
+
+// replace writes a file through a symbolic link, and keeps its mode.
+func replace(path string, data []byte) error {
+	mode := fs.FileMode(0o644)
+	if info, err := os.Stat(path); err == nil {
+		mode = info.Mode().Perm()
+		if path, err = filepath.EvalSymlinks(path); err != nil {
+			return err
+		}
+	}
+	return durable.Write(path, data, mode)
+}

@@ -1,0 +1,60 @@
+package settings
+
+import (
+	"flag"
+	"os"
+	"regexp"
+	"testing"
+
+	"github.com/afloat-project/afloat/internal/base/flags"
+)
+
+var update = flag.Bool("update", false, "write the generated file anew")
+
+const sampleHead = `Settings of this host's afloat agent. To use one, remove the # in front of it.
+Changes to rotation apply at once; the others after: systemctl restart afloat-agent
+`
+
+const sampleTail = `
+# the most that the server may raise this host to: observe (report only) or act
+#ceiling: act
+
+# the name under which this host joins (default: its host name)
+#name: web-7
+
+# labels that this host claims; they select nothing until the token or an administrator accepts them
+#labels:
+#  zone: a
+
+# how this host leaves rotation before a reboot; every key is optional
+#rotation:
+#  haproxy:
+#    - socket: /run/haproxy/admin.sock
+#      servers: [web/web-7]
+#  units: [worker.service]
+#  provider: /etc/afloat/provider
+#  hook_limit: 10m
+#  session_limit: 5m
+`
+
+// TestSettings: the file of settings that the package brings names every setting.
+func TestSettings(t *testing.T) {
+	const path = "../../../packaging/agent.yaml"
+	defaults := New(new(string), new(string))
+	want := flags.Sample(sampleHead, defaults.Flags, "config", "state") + sampleTail
+	if *update {
+		must(t, os.WriteFile(path, []byte(want), 0o644))
+	}
+	if got, err := os.ReadFile(path); err != nil || string(got) != want {
+		t.Errorf("%s is not what the flags are (%v); go test ./internal/agent/settings -run TestSettings -update writes it anew", path, err)
+	}
+
+	// bundle-cache has no default to show.
+	active := regexp.MustCompile(`(?m)^#([a-z]|  )`).ReplaceAllString(want, "$1")
+	active = regexp.MustCompile(`bundle-cache:`).ReplaceAllString(active, "$0 http://cache:8080")
+	s, err := load(configDir(t, files{fileName: active}))
+	must(t, err)
+	if keys := len(defaults.readers()) - len([]string{"config", "state"}); len(s.fields) != keys {
+		t.Errorf("the sample has %d settings, want %d", len(s.fields), keys)
+	}
+}

@@ -1,0 +1,243 @@
+// Package settings declares the agent's settings and reads them from agent.yaml.
+//
+// The command line takes precedence over agent.yaml, and agent.yaml over agent.json, which
+// earlier releases wrote. A value that is overridden produces a warning.
+package settings
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/base/flags"
+	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/syntax"
+	"github.com/afloat-project/afloat/internal/host/drain"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+const fileName, legacyName = "agent.yaml", "agent.json"
+
+// Host holds the settings that join can write. An empty field is not set.
+type Host struct {
+	Name    string       `json:"name,omitempty"`
+	Labels  fleet.Labels `json:"labels,omitzero"`
+	Ceiling fleet.Mode   `json:"ceiling,omitempty"` // the most that the server may raise this host to
+}
+
+// over returns h, with the values of base where h has none.
+func (h Host) over(base Host) Host {
+	if h.Labels == nil {
+		h.Labels = base.Labels
+	}
+	return Host{cmp.Or(h.Name, base.Name), h.Labels, cmp.Or(h.Ceiling, base.Ceiling)}
+}
+
+// Hostname is the name for people: Name, or else the machine's.
+func (h Host) Hostname() string {
+	name, _ := os.Hostname() // empty after an error
+	return cmp.Or(h.Name, name, "unknown")
+}
+
+// CheckCeiling rejects a mode that cannot be a ceiling.
+func CheckCeiling(m fleet.Mode) error {
+	if m != fleet.ModeAct && m != fleet.ModeObserve {
+		return fmt.Errorf("cannot use ceiling %q: it is observe or act", m)
+	}
+	return nil
+}
+
+// Settings are everything that an administrator sets for the agent.
+type Settings struct {
+	Host
+	Log                  slog.Level
+	Limits               converge.Limits
+	VerifyWithin         time.Duration
+	BundleCache, Metrics string
+	Replaceable          bool
+	// Flags are the settings that can also be given on the command line.
+	Flags *pflag.FlagSet
+	// Warnings name the values that Load found overridden.
+	Warnings []string
+
+	retiredMB int64
+	config    *string         // the folder of the legacy files, which agent.yaml can change
+	given     map[string]bool // flags on the command line
+	path      string          // of agent.yaml
+	text      []byte
+	fields    []syntax.Field
+	own       Host          // as agent.yaml has it
+	rotation  *drain.Config // nil if agent.yaml has no such section
+	legacy    Host          // as agent.json has it
+	hasLegacy bool
+}
+
+// New returns the default settings. The flags --state and --config write to the arguments.
+func New(state, config *string) *Settings {
+	f := pflag.NewFlagSet("", pflag.ContinueOnError)
+	s := &Settings{Host: Host{Ceiling: fleet.ModeAct}, Flags: f, config: config, given: map[string]bool{}}
+	s.Limits.Loads.Within, s.Limits.Actions.Within = time.Hour, time.Hour
+	f.StringVar(state, "state", *state, "folder of journal, identity and bundles")
+	f.StringVar(config, "config", *config, "folder of settings, publishers.d and the stop file")
+	f.Var((*logLevel)(&s.Log), "log", "least level of log lines on standard error: debug, info, warn, error")
+	limits := converge.DefaultLimits()
+	f.DurationVar(&s.Limits.Proven, "proven-after", limits.Proven, "how long a live patch must be up to count as proven")
+	f.DurationVar(&s.Limits.Stall, "stall-after", limits.Stall, "how long a transition may take before it is reversed")
+	f.DurationVar(&s.Limits.Alone, "alone-for", 0, "how long a live patch that is not proven stays while the server is not heard (default: for as long as it takes)")
+	f.IntVar(&s.Limits.Loads.Count, "loads-per-hour", limits.Loads.Count, "how many live patches the server may have loaded here within an hour")
+	f.IntVar(&s.Limits.Actions.Count, "actions-per-hour", limits.Actions.Count, "how many reboots and other actions the server may order here within an hour")
+	f.Int64Var(&s.retiredMB, "retired-mb", limits.Retired>>20, "how much memory the modules of earlier live patches may take up, in MB: they stay loaded until the next boot")
+	f.DurationVar(&s.VerifyWithin, "verify-within", 10*time.Minute, "how long after an ordered reboot a new kernel may take to prove itself, until the host goes back to the one before")
+	f.StringVar(&s.BundleCache, "bundle-cache", "", "address of an HTTP cache in front of the server, such as http://cache:8080: bundles come from there, and from the server if that fails")
+	f.BoolVar(&s.Replaceable, "replaceable", false, "let the server have another machine take this one's place: it leaves rotation, and waits to be taken away")
+	f.StringVar(&s.Metrics, "metrics", "/var/lib/prometheus/node-exporter/afloat.prom", "file with this host's metrics for Prometheus's node exporter; none is written where there is no such folder")
+	return s
+}
+
+// Load reads the files, after the command line has been parsed. It applies every valid setting
+// even if it fails, for commands that must work with a broken file.
+func (s *Settings) Load() error {
+	s.Flags.VisitAll(func(f *pflag.Flag) { s.given[f.Name] = f.Changed })
+	err := cmp.Or(s.check(), s.read(filepath.Join(*s.config, fileName)), s.readLegacy())
+	s.Host = s.own.over(s.legacy)
+	if s.hasLegacy {
+		for _, f := range changes(s.legacy.over(s.Host), s.Host) {
+			s.warn("%s in %s is ignored, because %s sets it", f.Key, legacyName, s.path)
+		}
+	}
+	if _, conflict := s.Rotation(); err == nil && conflict != nil {
+		s.warn("this host cannot be drained: %v", conflict)
+	}
+	return err
+}
+
+func (s *Settings) warn(format string, args ...any) {
+	s.Warnings = append(s.Warnings, fmt.Sprintf(format, args...))
+}
+
+// check completes the limits and validates them.
+func (s *Settings) check() error {
+	s.Limits.Retired = s.retiredMB << 20
+	if s.Limits.Proven <= 0 || s.Limits.Stall <= 0 {
+		return errors.New("cannot use a time of 0 for --proven-after or --stall-after")
+	}
+	return s.Limits.Check()
+}
+
+// read applies agent.yaml, if it exists, and returns the first error.
+func (s *Settings) read(path string) (err error) {
+	s.path = path
+	if s.text, err = input.Text(path, input.MaxSettings); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("read settings: %w", err)
+	}
+	root, err := syntax.YAML(s.text)
+	if err == nil && root.Kind != syntax.Null {
+		err, s.fields = root.Want(syntax.Mapping), root.Fields
+	}
+	readers := s.readers()
+	for _, f := range s.fields { // one at a time, so that an error hides no later setting
+		err = cmp.Or(err, (&syntax.Node{Kind: syntax.Mapping, Fields: []syntax.Field{f}}).EachField(readers))
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return nil
+}
+
+// readers returns the reader of each key of agent.yaml.
+func (s *Settings) readers() map[string]func(*syntax.Node) error {
+	readers := map[string]func(*syntax.Node) error{
+		"name":     func(n *syntax.Node) error { return syntax.Decode(n, &s.own.Name) },
+		"labels":   func(n *syntax.Node) error { return decode(n, &s.own.Labels, wire.CheckLabels) },
+		"ceiling":  func(n *syntax.Node) error { return decode(n, &s.own.Ceiling, CheckCeiling) },
+		"rotation": func(n *syntax.Node) error { return syntax.Decode(n, &s.rotation) },
+	}
+	s.Flags.VisitAll(func(f *pflag.Flag) {
+		readers[f.Name] = func(n *syntax.Node) error {
+			if !s.given[f.Name] {
+				return errorAt(n, cmp.Or(flags.Set(s.Flags, f.Name, n), s.check()))
+			}
+			if n.Text != f.Value.String() {
+				s.warn("%s in %s is ignored, because the command line (or RUN_FLAGS in /etc/default/afloat-agent) has --%[1]s", f.Name, s.path)
+			}
+			return nil
+		}
+	})
+	return readers
+}
+
+func decode[T fleet.Labels | fleet.Mode](n *syntax.Node, into *T, check func(T) error) error {
+	if err := syntax.Decode(n, into); err != nil {
+		return err
+	}
+	return errorAt(n, check(*into))
+}
+
+func errorAt(n *syntax.Node, err error) error {
+	if err == nil {
+		return nil
+	}
+	return n.Errorf("%v", flags.Explain(err))
+}
+
+func (s *Settings) readLegacy() error {
+	s.legacy.Ceiling = fleet.ModeAct
+	path := filepath.Join(*s.config, legacyName)
+	data, err := input.Bytes(path, input.MaxSettings)
+	if s.hasLegacy = !errors.Is(err, fs.ErrNotExist); !s.hasLegacy {
+		return nil
+	}
+	err = cmp.Or(err, syntax.JSON(data, &s.legacy))
+	if err = cmp.Or(err, CheckCeiling(s.legacy.Ceiling)); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return nil
+}
+
+// Rotation reads the rotation settings again, so that changes apply without a restart. Any error
+// in agent.yaml fails it: the key may be misspelled, and the agent would not start after a reboot.
+// If rotation.json disagrees, neither file wins, because the wrong one would drop traffic.
+func (s *Settings) Rotation() (drain.Config, error) {
+	now := New(new(string), new(string))
+	now.given = s.given
+	if err := now.read(s.path); err != nil {
+		return drain.Config{}, err
+	}
+	path := filepath.Join(*s.config, drain.ConfigFile)
+	legacy, err := drain.ReadConfig(path)
+	if now.rotation == nil || err != nil {
+		return legacy, err
+	}
+	if _, err := os.Stat(path); err == nil && !reflect.DeepEqual(legacy, *now.rotation) {
+		return drain.Config{}, fmt.Errorf("rotation in %s differs from %s: merge that file into %s and delete it", s.path, path, fileName)
+	}
+	return *now.rotation, nil
+}
+
+// logLevel is the value of --log: a wrong one is refused before anything is done.
+type logLevel slog.Level
+
+func (l *logLevel) String() string { return strings.ToLower(slog.Level(*l).String()) }
+func (l *logLevel) Type() string   { return "string" }
+
+func (l *logLevel) Set(value string) error {
+	var level slog.Level
+	if err := level.UnmarshalText([]byte(value)); err != nil {
+		return fmt.Errorf("cannot log at %q: want debug, info, warn or error", value)
+	}
+	*l = logLevel(level)
+	return nil
+}
