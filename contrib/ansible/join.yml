@@ -2,7 +2,11 @@
 #   afloat token create --uses 300 --ttl 4h
 # and beside this file put afloat-agent.deb (or .rpm) and publisher.pub. Then, wherever you use Ansible:
 #   ansible-playbook -i hosts join.yml -e server=https://afloat.example.org:7443 -e token=TOKEN
-# Hosts that have joined already stay as they are, so it may be run again at any time.
+# Hosts that have joined already stay joined, so it may be run again at any time.
+# The variable afloat_agent_settings, per host or group, becomes a block of /etc/afloat/agent.yaml:
+#   afloat_agent_settings:
+#     ceiling: observe
+#     rotation: {units: [worker.service]}
 - name: Join hosts to afloat
   hosts: all
   become: true
@@ -29,6 +33,13 @@
           when: ansible_facts.pkg_mgr != 'apt'
     - name: Pin the publisher's key
       ansible.builtin.copy: {src: publisher.pub, dest: "{{ config }}/publishers.d/", mode: '0644', directory_mode: '0755'}
+    - name: Write the settings
+      ansible.builtin.blockinfile:
+        path: "{{ config }}/agent.yaml"
+        block: "{{ afloat_agent_settings | to_nice_yaml if afloat_agent_settings else '' }}"
+        create: true
+      when: afloat_agent_settings is defined
+      notify: Restart the agent
     - name: Join
       ansible.builtin.command:
         argv:
@@ -46,3 +57,7 @@
     - name: Say why it could not join
       ansible.builtin.fail: {msg: "{{ joined.stderr or joined.msg }}"}
       when: joined.rc != 0
+  handlers:
+    - name: Restart the agent
+      ansible.builtin.command: systemctl try-restart afloat-agent.service
+      when: "'package' not in ansible_skip_tags" # handlers ignore tags

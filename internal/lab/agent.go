@@ -1,9 +1,12 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -67,7 +70,7 @@ func (h *Host) StartAgent(ctx context.Context, flags ...string) error {
 		return h.startAgentUnit(ctx, flags)
 	}
 	if slices.Contains(flags, "--replaceable") { // it leaves rotation by itself
-		if err := h.Put(ctx, "/etc/afloat/rotation.json", 0o644, []byte(h.rotation())); err != nil {
+		if err := h.configureAgent(ctx, nil); err != nil {
 			return err
 		}
 	}
@@ -77,6 +80,38 @@ func (h *Host) StartAgent(ctx context.Context, flags ...string) error {
 		script.WriteString(" '" + f + "'")
 	}
 	return h.Put(ctx, agentStart, 0o755, []byte(script.String()+"\n"))
+}
+
+// configureScript replaces the lab's block in agent.yaml, below the root $1. Agents up to 5654a0f
+// have no version -o, and get the files that they read.
+const configureScript = `cd "$1/etc"
+if ! afloat-agent version -o json >/dev/null 2>&1; then
+	printf '%s\n' "$3" >afloat/rotation.json
+	[ ! -d default ] || printf 'RUN_FLAGS=%s\n' "$4" >default/afloat-agent
+	exit
+fi
+rm -f afloat/rotation.json default/afloat-agent
+touch afloat/agent.yaml
+sed -i '/^# BEGIN afloat lab/,/^# END afloat lab/d' afloat/agent.yaml
+printf '\n# BEGIN afloat lab\n%srotation: %s\n# END afloat lab\n' "$2" "$3" >>afloat/agent.yaml`
+
+// configureAgent writes flags and the lab's load balancer to the agent's settings.
+func (h *Host) configureAgent(ctx context.Context, flags []string) error {
+	_, err := h.Run(ctx, "sh", "-ec", configureScript, "sh", "/.", settingsOf(flags), h.rotation(), strings.Join(flags, " "))
+	return err
+}
+
+var agentFlag = regexp.MustCompile(`--([^= ]+)(?:=(\S*)| ([^- ]\S*))?`)
+
+// settingsOf converts flags to lines of agent.yaml. The last use of a flag counts.
+func settingsOf(flags []string) string {
+	lines := map[string]string{}
+	for _, m := range agentFlag.FindAllStringSubmatch(strings.Join(flags, " "), -1) {
+		if lines[m[1]] = fmt.Sprintf("%s: %q\n", m[1], cmp.Or(m[2], m[3], "true")); strings.HasSuffix(m[0], "=") {
+			delete(lines, m[1]) // agent.yaml has no empty values
+		}
+	}
+	return strings.Join(slices.Sorted(maps.Values(lines)), "")
 }
 
 // StopAgent ends the agent and keeps it from starting again, also at boot.

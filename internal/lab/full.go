@@ -85,11 +85,7 @@ func (h *Host) InstallAgent(ctx context.Context) error {
 
 // startAgentUnit also lets the server reboot the host: that is what full guests are for.
 func (h *Host) startAgentUnit(ctx context.Context, flags []string) error {
-	settings := "RUN_FLAGS=" + strings.Join(flags, " ") + "\n"
-	if err := h.Put(ctx, "/etc/default/afloat-agent", 0o644, []byte(settings)); err != nil {
-		return err
-	}
-	if err := h.Put(ctx, "/etc/afloat/rotation.json", 0o644, []byte(h.rotation())); err != nil {
+	if err := h.configureAgent(ctx, flags); err != nil {
 		return err
 	}
 	_, err := h.Run(ctx, "afloat-agent", "install", "--reboots")
@@ -99,9 +95,9 @@ func (h *Host) startAgentUnit(ctx context.Context, flags []string) error {
 // rotation tells the agent which load balancer sends work to the host.
 func (h *Host) rotation() string {
 	if h.vm.admin == 0 { // a version 1 lab
-		return "{}\n"
+		return "{}"
 	}
-	return fmt.Sprintf(`{"haproxy": [{"socket": "%s:%d", "servers": ["hosts/%s"]}]}`+"\n", guestwire.Gateway, h.vm.admin, h.Name)
+	return fmt.Sprintf(`{"haproxy": [{"socket": "%s:%d", "servers": ["hosts/%s"]}]}`, guestwire.Gateway, h.vm.admin, h.Name)
 }
 
 // grubConfig is read by the guest's GRUB at each boot, before its menu. It

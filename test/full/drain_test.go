@@ -50,7 +50,7 @@ func TestDrainRolling(t *testing.T) {
 		t.Errorf("%d of %d requests failed", load.Failed, load.Requests)
 	}
 	for _, h := range f.Hosts() {
-		f.script(h, "rm /etc/afloat/rotation.json")
+		f.script(h, "sed -i /^rotation:/d /etc/afloat/agent.yaml")
 	}
 	if load := roll("undrained", old); load.Failed == 0 {
 		t.Errorf("none of %d requests failed although nobody told the load balancer", load.Requests)

@@ -149,7 +149,7 @@ func (f *fleet) silence() {
 		if h.Vacant() {
 			continue
 		}
-		f.script(h, "rm /etc/afloat/rotation.json")
+		f.script(h, "sed -i /^rotation:/d /etc/afloat/agent.yaml")
 		f.afloat("hosts", "label", "--select", "name="+h.Name, "victim=yes")
 		break
 	}
