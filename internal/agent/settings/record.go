@@ -40,7 +40,10 @@ func (s *Settings) Record(given Host) (store func() error, err error) {
 			continue
 		}
 		return func() (err error) {
-			if toLegacy {
+			if given.Ceiling == fleet.ModeObserve {
+				err = replace(filepath.Join(*s.state, observeMark), nil)
+			}
+			if err == nil && toLegacy {
 				data, _ := json.MarshalIndent(legacy, "", "  ") // strings always marshal
 				err = replace(filepath.Join(*s.config, legacyName), append(data, '\n'))
 			}

@@ -27,7 +27,12 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
-const fileName, legacyName = "agent.yaml", "agent.json"
+const (
+	fileName, legacyName = "agent.yaml", "agent.json"
+	// observeMark is in the state folder after join --ceiling observe. It makes that the default,
+	// so that a tool which replaces agent.yaml cannot raise the ceiling by accident.
+	observeMark = "joined-observe"
+)
 
 // Host holds the settings that join can write. An empty field is not set.
 type Host struct {
@@ -71,22 +76,22 @@ type Settings struct {
 	// Warnings name the values that Load found overridden.
 	Warnings []string
 
-	retiredMB int64
-	config    *string         // the folder of the legacy files, which agent.yaml can change
-	given     map[string]bool // flags on the command line
-	path      string          // of agent.yaml
-	text      []byte
-	fields    []syntax.Field
-	own       Host          // as agent.yaml has it
-	rotation  *drain.Config // nil if agent.yaml has no such section
-	legacy    Host          // as agent.json has it
-	hasLegacy bool
+	retiredMB     int64
+	state, config *string         // folders, which agent.yaml can change
+	given         map[string]bool // flags on the command line
+	path          string          // of agent.yaml
+	text          []byte
+	fields        []syntax.Field
+	own           Host          // as agent.yaml has it
+	rotation      *drain.Config // nil if agent.yaml has no such section
+	legacy        Host          // as agent.json has it, or the defaults
+	hasLegacy     bool
 }
 
 // New returns the default settings. The flags --state and --config write to the arguments.
 func New(state, config *string) *Settings {
 	f := pflag.NewFlagSet("", pflag.ContinueOnError)
-	s := &Settings{Host: Host{Ceiling: fleet.ModeAct}, Flags: f, config: config, given: map[string]bool{}}
+	s := &Settings{Host: Host{Ceiling: fleet.ModeAct}, Flags: f, state: state, config: config, given: map[string]bool{}}
 	s.Limits.Loads.Within, s.Limits.Actions.Within = time.Hour, time.Hour
 	f.StringVar(state, "state", *state, "folder of journal, identity and bundles")
 	f.StringVar(config, "config", *config, "folder of settings, publishers.d and the stop file")
@@ -115,6 +120,8 @@ func (s *Settings) Load() error {
 		for _, f := range changes(s.legacy.over(s.Host), s.Host) {
 			s.warn("%s in %s is ignored, because %s sets it", f.Key, legacyName, s.path)
 		}
+	} else if s.own.Ceiling == "" && s.Ceiling == fleet.ModeObserve {
+		s.warn("this host joined with --ceiling observe, which applies until %s sets a ceiling", s.path)
 	}
 	if _, conflict := s.Rotation(); err == nil && conflict != nil {
 		s.warn("this host cannot be drained: %v", conflict)
@@ -195,6 +202,9 @@ func errorAt(n *syntax.Node, err error) error {
 
 func (s *Settings) readLegacy() error {
 	s.legacy.Ceiling = fleet.ModeAct
+	if _, err := os.Stat(filepath.Join(*s.state, observeMark)); err == nil {
+		s.legacy.Ceiling = fleet.ModeObserve
+	}
 	path := filepath.Join(*s.config, legacyName)
 	data, err := input.Bytes(path, input.MaxSettings)
 	if s.hasLegacy = !errors.Is(err, fs.ErrNotExist); !s.hasLegacy {

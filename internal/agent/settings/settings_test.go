@@ -38,7 +38,7 @@ func configDir(t *testing.T, f files) string {
 }
 
 func load(dir string, args ...string) (*Settings, error) {
-	s := New(new(string), &dir)
+	s := New(new(filepath.Dir(dir)), &dir) // the parent is the test's own too
 	if err := s.Flags.Parse(args); err != nil {
 		return nil, err
 	}
@@ -190,6 +190,23 @@ func TestRecord(t *testing.T) {
 				t.Error(diff)
 			}
 		})
+	}
+}
+
+func TestReplacingTheFileKeepsTheCeiling(t *testing.T) {
+	dir := t.TempDir()
+	s, err := load(dir)
+	must(t, err)
+	store, err := s.Record(Host{Ceiling: fleet.ModeObserve})
+	must(t, err)
+	must(t, store())
+	files{fileName: "log: warn"}.write(t, dir)
+	if s, err = load(dir); err != nil || s.Ceiling != fleet.ModeObserve || len(s.Warnings) != 1 {
+		t.Errorf("without the key: %s, %q, %v", s.Ceiling, s.Warnings, err)
+	}
+	files{fileName: "ceiling: act"}.write(t, dir)
+	if s, err = load(dir); err != nil || s.Ceiling != fleet.ModeAct || len(s.Warnings) != 0 {
+		t.Errorf("with the key: %s, %q, %v", s.Ceiling, s.Warnings, err)
 	}
 }
 
