@@ -86,8 +86,8 @@ func (b *killBench) rebooting(t *testing.T, balancer *draintest.Balancer, name s
 	t.Helper()
 	h := &rebooting{b.enrol(t, name), balancer.Serve(t, name, http.HandlerFunc(draintest.Answer))}
 	if drained {
-		config := fmt.Sprintf(`{"haproxy": [{"socket": %q, "servers": ["web/%s"]}]}`, balancer.Socket(), name)
-		check(t, os.WriteFile(filepath.Join(h.folder.Config, "rotation.json"), []byte(config), 0o600))
+		config := fmt.Sprintf("name: %[2]s\nrotation:\n  haproxy:\n    - socket: %[1]s\n      servers: [web/%[2]s]\n", balancer.Socket(), name)
+		check(t, os.WriteFile(filepath.Join(h.folder.Config, "agent.yaml"), []byte(config), 0o600))
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var life sync.WaitGroup
