@@ -1,6 +1,7 @@
 package agentcmd
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -8,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/agent/settings"
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -22,7 +24,6 @@ func (c *commands) packaged() bool {
 
 func (c *commands) join() *cobra.Command {
 	var o agent.JoinOptions
-	var labels map[string]string
 	var ceiling string
 	cmd := &cobra.Command{
 		Use:   "join --server https://HOST:PORT --token TOKEN --publisher-key FILE",
@@ -31,26 +32,24 @@ func (c *commands) join() *cobra.Command {
 			"The publisher's public key must come to the host by another way than through that server: it is what\n" +
 			"keeps a stolen server from loading code. The host begins in the token's mode: observe, unless the token\n" +
 			"was created with --mode act. It never acts if --ceiling is observe.\n" +
+			"--name, --label and --ceiling default to the values in agent.yaml, and are saved there.\n" +
 			"On a host that has the agent from its package, the agent runs from then on, and after each boot.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			o.Folder, o.Settings.Labels, o.Settings.Ceiling = c.folder, labels, fleet.Mode(ceiling)
-			if o.Settings.Ceiling != fleet.ModeAct && o.Settings.Ceiling != fleet.ModeObserve {
-				return fmt.Errorf("cannot use ceiling %q: it is observe or act", ceiling)
+			if cmd.Flags().Changed("ceiling") {
+				o.Settings.Ceiling = fleet.Mode(ceiling)
 			}
-			if o.Settings.Name == "" {
-				name, err := os.Hostname()
-				if err != nil {
-					return fmt.Errorf("find this host's name: %w", err)
-				}
-				o.Settings.Name = name
+			if err := cmp.Or(settings.CheckCeiling(fleet.Mode(ceiling)), c.load(cmd)); err != nil {
+				return err
 			}
+			o.Folder, o.Current = c.folder, c.settings
 			id, err := agent.Join(cmd.Context(), o)
 			if err != nil {
 				return err
 			}
-			out, doc := output.Messages(cmd), joined{id.Server, id.Host, o.Settings.Name, ceiling}
-			if err := output.Printf(cmd, doc, "joined %s as host %s (%s), ceiling %s\n", id.Server, id.Host, o.Settings.Name, ceiling); err != nil {
+			name, ceiling := c.settings.Hostname(), string(c.settings.Ceiling)
+			out, doc := output.Messages(cmd), joined{id.Server, id.Host, name, ceiling}
+			if err := output.Printf(cmd, doc, "joined %s as host %s (%s), ceiling %s\n", id.Server, id.Host, name, ceiling); err != nil {
 				return err
 			}
 			if c.packaged() {
@@ -64,7 +63,7 @@ func (c *commands) join() *cobra.Command {
 	f.StringVar(&o.Server, "server", "", "the server's HTTPS address: https://HOST:PORT; several servers with commas between them")
 	f.StringVar(&o.Token, "token", "", "one-time join token")
 	f.StringVar(&o.PublisherKey, "publisher-key", "", "publisher's public key, pinned on this host; may be left out if publishers.d has one")
-	f.StringToStringVarP(&labels, "label", "l", nil, "label of this host, key=value; may be repeated")
+	f.StringToStringVarP((*map[string]string)(&o.Settings.Labels), "label", "l", nil, "label of this host, key=value; may be repeated")
 	f.StringVar(&o.Settings.Name, "name", "", "name of this host for people (default: its host name)")
 	f.StringVar(&ceiling, "ceiling", string(fleet.ModeAct), "the most that the server may raise this host to: observe or act")
 	for _, name := range []string{"server", "token"} {
