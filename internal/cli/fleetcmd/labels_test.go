@@ -15,8 +15,8 @@ func TestRestartIsNotShownAsReboot(t *testing.T) {
 			Rollout: api.Rollout{ID: "r1", Target: target, State: "running", Phases: counts, Waves: []api.Wave{{Name: "all", Hosts: 1, Phases: counts}}},
 			Members: []api.RolloutHost{{Name: "h1", Phase: "rebooting"}},
 		}
-		action, _, _ := strings.Cut(target, " ")
-		host := api.Host{Action: api.Action(action), Report: &api.Report{Phase: api.AgentRebooting}}
+		action := map[string]api.Action{"restarting": api.ActionRestart, "rebooting": api.ActionReboot}[want]
+		host := api.Host{Action: action, Report: &api.Report{Phase: api.AgentRebooting}}
 		var out strings.Builder
 		newView(&out).show(d)
 		list := rolloutTable([]api.Rollout{d.Rollout})

@@ -33,7 +33,7 @@ func TestConversionsKeepTheJSON(t *testing.T) {
 	sameJSON(t, Exposure)
 	sameJSON(t, Remedies)
 	sameJSON(t, HostIDs)
-	sameJSON(t, RebootDebt, ".late,omitempty bool", ".outlook,omitempty string")
+	sameJSON(t, RebootDebt, ".late,omitempty bool", ".outlook,omitempty string", ".outlook_ends,omitzero struct") // the forecast
 }
 
 func TestDriftIsDetected(t *testing.T) {
@@ -181,8 +181,10 @@ func TestEnumerationsMatch(t *testing.T) {
 		"WaveState":     slices.DeleteFunc(literals(t, "engine/explain", "func waveStatus"), func(s string) bool { return s == "" }),
 	}
 	public := constants(t, "../api")
-	delete(public, "KeyState")    // the server uses api's constants
-	delete(public, "RolloutVerb") // likewise
+	// These have no internal counterpart: the server uses api's constants.
+	for _, name := range []string{"BootTestResult", "KeyState", "RolloutVerb"} {
+		delete(public, name)
+	}
 	if diff := cmp.Diff(sources, public, cmpopts.SortSlices(strings.Compare)); diff != "" {
 		t.Errorf("enumerations differ (-internal +api):\n%s", diff)
 	}
