@@ -2407,7 +2407,7 @@ components:
         - to
       properties:
         to:
-          description: "`to` is the recipient's X25519 public key, in PKIX DER form."
+          description: "`to` is an age recipients file, or an X25519 public key in PKIX DER form."
           type: string
           format: byte
           nullable: true

@@ -162,6 +162,6 @@ type StopResult struct {
 
 // BackupRequest requests an encrypted backup of the server's state.
 type BackupRequest struct {
-	// To is the recipient's X25519 public key, in PKIX DER form.
+	// To is an age recipients file, or an X25519 public key in PKIX DER form.
 	To []byte `json:"to"`
 }

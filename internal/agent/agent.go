@@ -20,6 +20,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/agent/executor"
 	"github.com/afloat-project/afloat/internal/agent/settings"
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/host/crash"
 	"github.com/afloat-project/afloat/internal/host/drain"
 	"github.com/afloat-project/afloat/internal/model/bundle"
@@ -228,10 +229,7 @@ func (a *Agent) turn(ctx context.Context) {
 	}
 	a.host.Finish(ctx, action)
 	if action.Kind == converge.Perform {
-		select {
-		case a.acted <- struct{}{}:
-		default: // it is said already
-		}
+		wait.Signal(a.acted)
 	}
 	a.events(ctx, a.pause(action))
 }

@@ -37,8 +37,5 @@ func (a *Agent) watches(o wire.Orders) {
 	if !o.Watch {
 		return
 	}
-	select {
-	case a.watch <- struct{}{}:
-	default: // it is known already
-	}
+	wait.Signal(a.watch)
 }

@@ -41,26 +41,13 @@ func (a *Agent) followUpdates(ctx context.Context) {
 		if booting {
 			again = bootingAgain
 		}
-		if !a.actedWithin(ctx, again) {
+		if !wait.For(ctx, a.acted, again) {
 			continue
 		}
 		if wait.Sleep(ctx, bootingAgain) != nil { // the unit that was restarted is up by then
 			return
 		}
 	}
-}
-
-// actedWithin waits for an ordered action, for a while at most.
-func (a *Agent) actedWithin(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-a.acted:
-		return true
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-	return false
 }
 
 func (a *Agent) lookAtUpdates(ctx context.Context) (u updates, booting bool) {

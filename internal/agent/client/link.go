@@ -17,6 +17,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
 
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -133,7 +134,7 @@ func (l *Link) connect() (*nats.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := nc.Subscribe(wire.NudgeSubject(id.Host), func(*nats.Msg) { signal(l.nudged) }); err != nil {
+	if _, err := nc.Subscribe(wire.NudgeSubject(id.Host), func(*nats.Msg) { wait.Signal(l.nudged) }); err != nil {
 		nc.Close()
 		return nil, err
 	}
@@ -144,39 +145,24 @@ func (l *Link) connected(nc *nats.Conn) {
 	l.log.Info("connected", "server", nc.ConnectedUrlRedacted())
 	l.pace.admitted()
 	l.learn(0) // it may be another server
-	signal(l.nudged)
-	signal(l.changed)
+	wait.Signal(l.nudged)
+	wait.Signal(l.changed)
 }
 
 // failed looks for what a new JWT mends.
 func (l *Link) failed(err error) {
 	l.log.Debug("connection", "err", err)
 	if errors.Is(err, nats.ErrAuthorization) || errors.Is(err, nats.ErrAuthExpired) {
-		signal(l.refused)
-	}
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
+		wait.Signal(l.refused)
 	}
 }
 
 // askLoop requests orders on connect, on a nudge and on a slow timer.
 func (l *Link) askLoop(ctx context.Context, nc *nats.Conn) {
-	next := l.o.Orders
-	for {
-		timer := time.NewTimer(next)
-		select {
-		case <-ctx.Done():
-			timer.Stop()
+	for next := l.o.Orders; ; next = l.ask(ctx, nc) {
+		if wait.For(ctx, l.nudged, next); ctx.Err() != nil {
 			return
-		case <-l.nudged:
-			timer.Stop()
-		case <-timer.C:
 		}
-		next = l.ask(ctx, nc)
 	}
 }
 
@@ -228,7 +214,7 @@ func (l *Link) Show(proof *wire.Signed) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if proof != nil && proof != l.proof {
-		signal(l.nudged)
+		wait.Signal(l.nudged)
 	}
 	l.proof = proof
 }
@@ -313,7 +299,7 @@ func (l *Link) learn(protocol int) {
 	defer l.mu.Unlock()
 	if before := l.speaks; protocol > before && l.latest != nil &&
 		!reflect.DeepEqual(wire.For(before, *l.latest), wire.For(protocol, *l.latest)) {
-		signal(l.changed)
+		wait.Signal(l.changed)
 	}
 	l.speaks = protocol
 }
@@ -336,7 +322,7 @@ func (l *Link) Report(r, head wire.Report) {
 		return
 	}
 	l.latest = &r
-	signal(l.changed)
+	wait.Signal(l.changed)
 }
 
 // lastWord is how long a machine that goes down waits for the server to hear of it.
@@ -452,7 +438,7 @@ func (l *Link) deliver(ctx context.Context, nc *nats.Conn, r wire.Report) time.D
 		l.acked[refusal.ID] = true
 	}
 	if r.Going != "" && l.speaks == speaks { // else it is told again, and more
-		signal(l.left)
+		wait.Signal(l.left)
 	}
 	return 0
 }

@@ -22,14 +22,8 @@ const (
 func (l *Link) renewLoop(ctx context.Context) {
 	pause := renewRetryMin
 	for {
-		timer := time.NewTimer(renewAt(l.identity(), time.Now()))
-		select {
-		case <-ctx.Done():
-			timer.Stop()
+		if wait.For(ctx, l.refused, renewAt(l.identity(), time.Now())); ctx.Err() != nil {
 			return
-		case <-l.refused:
-			timer.Stop()
-		case <-timer.C:
 		}
 		err := l.renew(ctx)
 		if err == nil {

@@ -15,6 +15,25 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	return context.Cause(ctx)
 }
 
+// Signal sets a signal, which is a channel of size 1. It never blocks.
+func Signal(signal chan<- struct{}) {
+	select {
+	case signal <- struct{}{}:
+	default: // it is set already
+	}
+}
+
+// For waits for a signal, for d, or until ctx ends. It reports whether the signal came.
+func For(ctx context.Context, signal <-chan struct{}, d time.Duration) bool {
+	select {
+	case <-signal:
+		return true
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return false
+}
+
 // Ticks yields once per interval until ctx ends. The first time is after one interval.
 func Ticks(ctx context.Context, interval time.Duration) func(yield func() bool) {
 	return func(yield func() bool) {

@@ -8,6 +8,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/afloat-project/afloat/internal/base/wait"
 )
 
 const (
@@ -50,10 +52,7 @@ func OpenBoard(ctx context.Context, nc *nats.Conn, replicas int) (*Board, error)
 }
 
 func (b *Board) ring(*nats.Msg) {
-	select {
-	case b.Rings <- struct{}{}:
-	default: // it has rung already
-	}
+	wait.Signal(b.Rings)
 }
 
 // After is the oldest post behind a place, or ErrNotFound.
