@@ -66,7 +66,8 @@ type shieldPlan struct {
 	Date    time.Time       `json:"date"`
 	Block   []cve.Candidate `json:"block"`
 	Kept    []cve.Candidate `json:"kept"`
-	InForce map[string]int  `json:"in_force"` // on how many hosts
+	InForce map[string]int  `json:"in_force"`          // on how many hosts
+	Rollout *api.Rollout    `json:"rollout,omitempty"` // that --start has started
 }
 
 func (f *shieldFlags) run(cmd *cobra.Command) error {
@@ -94,10 +95,19 @@ func (f *shieldFlags) run(cmd *cobra.Command) error {
 	}
 	p := planShield(d.Candidates(groups, cve.ID(f.only)), hosts, f.days)
 	p.Date = d.Date
-	if err := f.show(cmd, p, d); err != nil || !f.start && f.file == "" {
+	if f.start || f.file != "" {
+		err = f.order(cmd, &p)
+	}
+	if err := cmp.Or(f.show(cmd, p, d), err); err != nil {
 		return err
 	}
-	return f.order(cmd, p)
+	switch {
+	case p.Rollout != nil:
+		return fleetcmd.TellStarted(cmd.ErrOrStderr(), *p.Rollout)
+	case f.file != "":
+		fmt.Fprintf(cmd.ErrOrStderr(), "start it with: afloat rollout start %s\n", f.file)
+	}
+	return nil
 }
 
 func planShield(all []cve.Candidate, hosts []api.Host, days int) shieldPlan {
@@ -168,7 +178,7 @@ func (f *shieldFlags) show(cmd *cobra.Command, p shieldPlan, d *cve.Data) error 
 }
 
 // order starts the rollout, or writes its policy.
-func (f *shieldFlags) order(cmd *cobra.Command, p shieldPlan) error {
+func (f *shieldFlags) order(cmd *cobra.Command, p *shieldPlan) error {
 	if len(p.Block) == 0 {
 		return cmdutil.WithHint(errors.New("there is nothing to block"), "--days asks for a shorter time, --select leaves hosts out; afloat cves --explain CVE says where a fault is")
 	}
@@ -184,12 +194,12 @@ func (f *shieldFlags) order(cmd *cobra.Command, p shieldPlan) error {
 		if err := os.WriteFile(f.file, []byte(text), 0o644); err != nil {
 			return fmt.Errorf("write policy: %w", err)
 		}
-		_, err := fmt.Fprintf(cmd.ErrOrStderr(), "start it with: afloat rollout start %s\n", f.file)
-		return err
+		return nil
 	}
 	r, err := cmdutil.Dial(*f.cves.socket).StartRollout(cmd.Context(), api.StartRolloutRequest{Policy: text})
 	if err != nil {
 		return err
 	}
-	return fleetcmd.TellStarted(cmd.ErrOrStderr(), r)
+	p.Rollout = &r
+	return nil
 }

@@ -136,6 +136,7 @@ type verifiedChain struct {
 	Verified      bool       `json:"verified"`
 	Head          audit.Head `json:"head"`
 	ExpectedHeads int        `json:"expected_heads"`
+	Message       string     `json:"message"` // earlier releases printed this line in every format
 }
 
 func verifyAudit(cmd *cobra.Command, records []audit.Record, known []audit.Sealed) error {
@@ -150,7 +151,8 @@ func verifyAudit(cmd *cobra.Command, records []audit.Record, known []audit.Seale
 	if n := len(known); n > 0 {
 		says = fmt.Sprintf("it has what %s kept elsewhere tell of, up to record %d", humanize.Count(n, "head"), newest(known))
 	}
-	return output.Printf(cmd, verifiedChain{true, head, len(known)}, "the chain of %s holds; its head is %d:%s\n%s\n", humanize.Count(int(head.Seq), "record"), head.Seq, head.Hash, says)
+	message := fmt.Sprintf("the chain of %s holds; its head is %d:%s", humanize.Count(int(head.Seq), "record"), head.Seq, head.Hash)
+	return output.Printf(cmd, verifiedChain{true, head, len(known), message}, "%s\n%s\n", message, says)
 }
 
 func newest(heads []audit.Sealed) (seq uint64) {
