@@ -20,10 +20,8 @@ import (
 	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
-// Exit codes of objdiff and build.
-const (
-	exitNothing = 3
-)
+// exitNothing is the exit code of objdiff and build when nothing changed.
+const exitNothing = 3
 
 type objdiffFlags struct {
 	entries []string

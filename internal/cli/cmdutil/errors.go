@@ -8,6 +8,7 @@ import (
 	"io"
 
 	"github.com/afloat-project/afloat/internal/base/problem"
+	"github.com/afloat-project/afloat/internal/model/humanize"
 )
 
 // Exit codes that several commands share.
@@ -51,4 +52,12 @@ func ExitCode(err error) int {
 		return e.code
 	}
 	return 1
+}
+
+// NeedsAttention returns the error for n things that wait for a person, or nil if n is 0.
+func NeedsAttention(n int) error {
+	if n == 0 {
+		return nil
+	}
+	return WithExitCode(ExitAttention, fmt.Errorf("%d %s you", n, humanize.Plural(n, "thing needs", "things need")))
 }

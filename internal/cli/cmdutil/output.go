@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/internal/base/output"
-	"github.com/afloat-project/afloat/internal/model/humanize"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -64,11 +63,6 @@ func (t Table) Write(w io.Writer) error {
 		fmt.Fprintln(tw, strings.Join(row, "\t"))
 	}
 	return tw.Flush()
-}
-
-// ThingsNeed returns the start of a sentence about n things.
-func ThingsNeed(n int) string {
-	return humanize.Count(n, "thing") + humanize.Plural(n, " needs", " need")
 }
 
 // When prints a time for people, in their zone.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"compress/gzip"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -229,7 +228,7 @@ func (u cveUpdate) survey(cmd *cobra.Command, cache *kit.Cache, d *cve.Data) err
 	paths := d.Paths()
 	for _, k := range kits {
 		fmt.Fprintf(cmd.ErrOrStderr(), "looking at what %s is made of\n", k.Ref)
-		known, err := surveyKit(cmd.Context(), cmd.ErrOrStderr(), k, paths)
+		known, err := advisory.Survey(cmd.Context(), k, paths, func(s string) { fmt.Fprintln(cmd.ErrOrStderr(), s) })
 		if err != nil {
 			return err
 		}
@@ -257,10 +256,6 @@ func (u cveUpdate) fetchStable(cmd *cobra.Command, cache *kit.Cache, kits []*kit
 		}
 	}
 	return nil
-}
-
-func surveyKit(ctx context.Context, progress io.Writer, k *kit.Kit, paths []string) (*cve.Kernel, error) {
-	return advisory.Survey(ctx, k, paths, func(s string) { fmt.Fprintln(progress, s) })
 }
 
 // kits are those of --kernel, else all finished ones.

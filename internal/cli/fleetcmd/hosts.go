@@ -23,20 +23,18 @@ import (
 func NewHosts() *cobra.Command {
 	cmd := &cobra.Command{Use: "hosts", Short: "The fleet's hosts", GroupID: "fleet", Args: cobra.NoArgs}
 	socket := cmdutil.ServerFlag(cmd)
-	listing := newHostsList(socket)
-	cmd.AddCommand(listing, newHostsMode(socket), newHostsLabel(socket), newHostsRevoke(socket), newHostsRelease(socket))
-	// "afloat hosts" alone lists.
-	sel := cmd.Flags().String("select", "", "only hosts whose labels match, for example env=prod,service!=db")
-	output.AddWideFlags(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return listHosts(cmd, *socket, *sel) }
-	return cmd
+	cmd.AddCommand(newHostsList(socket), newHostsMode(socket), newHostsLabel(socket), newHostsRevoke(socket), newHostsRelease(socket))
+	return listsHosts(cmd, socket) // "afloat hosts" alone lists.
 }
 
 func newHostsList(socket *string) *cobra.Command {
-	cmd := &cobra.Command{
+	return listsHosts(&cobra.Command{
 		Use: "list", Short: "List hosts with what they last said", Args: cobra.NoArgs,
 		Long: "List hosts with what they last said. \"reboot wanted\" beside a kernel is a host's own word: a newer one is installed, or\nits distribution wants a reboot after an update. `afloat explain host` says why.",
-	}
+	}, socket)
+}
+
+func listsHosts(cmd *cobra.Command, socket *string) *cobra.Command {
 	sel := cmd.Flags().String("select", "", "only hosts whose labels match, for example env=prod,service!=db")
 	output.AddWideFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return listHosts(cmd, *socket, *sel) }

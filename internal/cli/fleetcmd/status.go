@@ -28,10 +28,7 @@ func NewStatus() *cobra.Command {
 			return output.Document(cmd, n)
 		}
 		printNow(cmd.OutOrStdout(), n)
-		if len(n.Needs) > 0 {
-			return cmdutil.WithExitCode(cmdutil.ExitAttention, fmt.Errorf("%s you", cmdutil.ThingsNeed(len(n.Needs))))
-		}
-		return nil
+		return cmdutil.NeedsAttention(len(n.Needs))
 	}
 	return cmd
 }

@@ -80,7 +80,7 @@ func runDemo(cmd *cobra.Command, o demo.Options, limit time.Duration) error {
 		return fmt.Errorf("make demo folder: %w", err)
 	}
 	o.Out = wire.Unmasked(output.Messages(cmd))
-	ctx, cancel := contextWithLimit(cmd.Context(), limit)
+	ctx, cancel := context.WithTimeoutCause(cmd.Context(), limit, fmt.Errorf("the demo took longer than %v", limit))
 	defer cancel()
 	result, err := demo.Run(ctx, o)
 	if err == nil {
@@ -102,8 +102,4 @@ type demoFigures struct {
 	Exposed    int    `json:"exposed"`
 	ApplyMSP50 int64  `json:"apply_ms_p50"`
 	Seconds    int    `json:"seconds"`
-}
-
-func contextWithLimit(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
-	return context.WithTimeoutCause(ctx, limit, fmt.Errorf("the demo took longer than %v", limit))
 }

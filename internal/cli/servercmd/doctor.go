@@ -44,10 +44,7 @@ If the server does not run, it looks at the disk of the state directory itself.`
 				ill++
 			}
 		}
-		if ill > 0 {
-			return cmdutil.WithExitCode(cmdutil.ExitAttention, fmt.Errorf("%s you", cmdutil.ThingsNeed(ill)))
-		}
-		return nil
+		return cmdutil.NeedsAttention(ill)
 	}
 	return cmd
 }
