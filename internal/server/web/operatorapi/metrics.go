@@ -49,36 +49,34 @@ func (o *API) health(w http.ResponseWriter, r *http.Request) {
 
 func registry(s *server.Server) *prometheus.Registry {
 	r := prometheus.NewRegistry()
-	r.MustRegister(&collector{server: s,
-		epoch:     desc("epoch", "Epoch of this leader."),
-		hosts:     desc("hosts", "Enrolled hosts, revoked ones left out."),
-		connected: desc("hosts_connected", "Hosts connected now."),
-		held:      desc("held", "1 while the server holds all decisions, 0 otherwise."),
-		stopped:   desc("stopped", "1 while everything is stopped by an operator's order, 0 otherwise."),
-		silent:    desc("hosts_silent", "Hosts that were not heard for two minutes."),
-		kept:      desc("hosts_quarantined", "Hosts that are admitted to nothing, as they have failed again and again; at most ten are counted."),
-		shards:    desc("shards_unheard", "Shards of the fleet whose word is missing: rollouts with budgets over all shards wait."),
-		degraded:  desc("cluster_degraded", "1 while a server or a NATS node is away or behind, 0 otherwise."),
-		overdue:   desc("reboots_overdue", "Hosts that should have booted into another kernel by now."),
-		rollouts:  desc("rollout_held", "1 while a rollout waits for a person, 0 while it goes on.", "rollout", "name"),
-		have:      desc("rollout_hosts_done", "Hosts that have what an open rollout brings.", "rollout", "name"),
-		wanted:    desc("rollout_hosts", "Hosts that an open rollout selects.", "rollout", "name"),
-		lacking:   desc("hosts_lacking", "Hosts that a rollout left out whose waves are all over.", "rollout", "target"),
-
-		responsive: desc("responsive", "1 if the event loop answered this scrape. At 0, afloat_stopped is the only other metric."),
-	})
+	c := &collector{server: s, gauges: map[string]*prometheus.Desc{}}
+	c.desc("epoch", "Epoch of this leader.")
+	c.desc("hosts", "Enrolled hosts, revoked ones left out.")
+	c.desc("hosts_connected", "Hosts connected now.")
+	c.desc("held", "1 while the server holds all decisions, 0 otherwise.")
+	c.desc("stopped", "1 while everything is stopped by an operator's order, 0 otherwise.")
+	c.desc("hosts_silent", "Hosts that were not heard for two minutes.")
+	c.desc("hosts_quarantined", "Hosts that are admitted to nothing, as they have failed again and again; at most ten are counted.")
+	c.desc("shards_unheard", "Shards of the fleet whose word is missing: rollouts with budgets over all shards wait.")
+	c.desc("cluster_degraded", "1 while a server or a NATS node is away or behind, 0 otherwise.")
+	c.desc("reboots_overdue", "Hosts that should have booted into another kernel by now.")
+	c.desc("rollout_held", "1 while a rollout waits for a person, 0 while it goes on.", "rollout", "name")
+	c.desc("rollout_hosts_done", "Hosts that have what an open rollout brings.", "rollout", "name")
+	c.desc("rollout_hosts", "Hosts that an open rollout selects.", "rollout", "name")
+	c.desc("hosts_lacking", "Hosts that a rollout left out whose waves are all over.", "rollout", "target")
+	c.desc("responsive", "1 if the event loop answered this scrape. At 0, afloat_stopped is the only other metric.")
+	r.MustRegister(c)
 	return r
 }
 
-func desc(name, help string, labels ...string) *prometheus.Desc {
-	return prometheus.NewDesc("afloat_"+name, help, labels, nil)
+func (c *collector) desc(name, help string, labels ...string) {
+	c.gauges[name] = prometheus.NewDesc("afloat_"+name, help, labels, nil)
 }
 
 // collector asks the server at each scrape, so that it keeps no second truth.
 type collector struct {
-	server                                                        *server.Server
-	epoch, hosts, connected, held, stopped, lacking, silent, kept *prometheus.Desc
-	overdue, rollouts, have, wanted, shards, degraded, responsive *prometheus.Desc
+	server *server.Server
+	gauges map[string]*prometheus.Desc // by name, without the prefix
 
 	mu      sync.Mutex // guards what follows
 	counted time.Time
@@ -116,7 +114,7 @@ func (c *collector) count(ctx context.Context) count {
 
 // Describe implements prometheus.Collector.
 func (c *collector) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{c.epoch, c.hosts, c.connected, c.held, c.stopped, c.lacking, c.silent, c.kept, c.overdue, c.rollouts, c.have, c.wanted, c.shards, c.degraded, c.responsive} {
+	for _, d := range c.gauges {
 		out <- d
 	}
 }
@@ -125,42 +123,33 @@ func (c *collector) Describe(out chan<- *prometheus.Desc) {
 func (c *collector) Collect(out chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), metricsLimit)
 	defer cancel()
-	braked := 0.0
-	if c.server.Stopped() != nil {
-		braked = 1
+	gauge := func(name string, value int, labels ...string) {
+		out <- prometheus.MustNewConstMetric(c.gauges[name], prometheus.GaugeValue, float64(value), labels...)
 	}
-	out <- prometheus.MustNewConstMetric(c.stopped, prometheus.GaugeValue, braked) // also while the owner hangs
+	oneIf := map[bool]int{true: 1}
+	gauge("stopped", oneIf[c.server.Stopped() != nil]) // also while the owner hangs
 	status, err := c.server.Status(ctx)
+	gauge("responsive", oneIf[err == nil]) // an invalid metric would fail the whole scrape
 	if err != nil {
-		out <- prometheus.MustNewConstMetric(c.responsive, prometheus.GaugeValue, 0) // an invalid metric would fail the whole scrape
 		return
 	}
-	out <- prometheus.MustNewConstMetric(c.responsive, prometheus.GaugeValue, 1)
 	n := c.count(ctx)
 	for _, x := range n.short {
-		out <- prometheus.MustNewConstMetric(c.lacking, prometheus.GaugeValue, float64(x.Of-x.Have), x.Rollout, x.Target.String())
+		gauge("hosts_lacking", x.Of-x.Have, x.Rollout, x.Target.String())
 	}
 	for _, r := range n.rollouts {
 		if r.Phase.Over() {
 			continue
 		}
-		waits := 0.0
-		if r.Hold != "" || r.Phase == rollout.PhasePaused && r.StoppedBy != "" {
-			waits = 1
-		}
-		out <- prometheus.MustNewConstMetric(c.rollouts, prometheus.GaugeValue, waits, r.ID, r.Name)
-		out <- prometheus.MustNewConstMetric(c.have, prometheus.GaugeValue, float64(r.Tally.Have), r.ID, r.Name)
-		out <- prometheus.MustNewConstMetric(c.wanted, prometheus.GaugeValue, float64(r.Selected), r.ID, r.Name)
+		gauge("rollout_held", oneIf[r.Hold != "" || r.Phase == rollout.PhasePaused && r.StoppedBy != ""], r.ID, r.Name)
+		gauge("rollout_hosts_done", r.Tally.Have, r.ID, r.Name)
+		gauge("rollout_hosts", r.Selected, r.ID, r.Name)
 	}
-	held := 0.0
-	if status.Held != "" {
-		held = 1
-	}
-	for d, v := range map[*prometheus.Desc]float64{
-		c.epoch: float64(status.Epoch), c.hosts: float64(status.Hosts), c.connected: float64(status.Connected), c.held: held,
-		c.silent: float64(n.fleet.Silent), c.kept: float64(len(n.fleet.Quarantined)), c.overdue: float64(n.overdue),
-		c.shards: float64(len(shardNeeds(status.Shards))), c.degraded: float64(min(1, len(clusterNeeds(status)))),
+	for name, value := range map[string]int{
+		"epoch": int(status.Epoch), "hosts": status.Hosts, "hosts_connected": status.Connected, "held": oneIf[status.Held != ""],
+		"hosts_silent": n.fleet.Silent, "hosts_quarantined": len(n.fleet.Quarantined), "reboots_overdue": n.overdue,
+		"shards_unheard": len(shardNeeds(status.Shards)), "cluster_degraded": min(1, len(clusterNeeds(status))),
 	} {
-		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v)
+		gauge(name, value)
 	}
 }

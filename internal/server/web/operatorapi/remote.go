@@ -35,6 +35,7 @@ func (o *API) Remote() http.Handler {
 	})
 }
 
+// Key returns the valid API key that a request carries.
 func (o *API) Key(r *http.Request) (enrol.Access, error) {
 	text, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	if !ok {
@@ -102,6 +103,7 @@ func outside(reason, hint string) error {
 	return OutsideError{&server.RefusedError{Reason: reason, Hint: hint}}
 }
 
+// WithinPolicy refuses a policy that selects hosts outside the caller's scope.
 func (o *API) WithinPolicy(r *http.Request, text string) error {
 	p, err := policy.Parse(policy.WithWaves([]byte(text), func(fleet.Selector) int { return 1 }))
 	if err != nil {
