@@ -48,7 +48,7 @@ output: out-%k.afloat
 	if code := afloat("keygen", "-o", key); code != 0 {
 		t.Fatalf("keygen: exit code %d: %s", code, said.String())
 	}
-	if code := afloat("build", "--patch-set", filepath.Join(dir, "set.yaml"), "--key", key); code != 1 {
+	if code := afloat("build", "--patch-set", filepath.Join(dir, "set.yaml"), "--key", key, "--no-boot-test"); code != 1 {
 		t.Errorf("exit code %d, want that of the kernel that has no kit: %s", code, said.String())
 	}
 	for _, release := range []string{"6.1.0-47-amd64", "6.1.0-47-cloud-amd64"} {
