@@ -117,6 +117,12 @@ func TestInstall(t *testing.T) {
 				contains(t, out, "demo: hosts=3 patched=3 ", " failed=0 bad_patch=reverted ")
 				t.Log(out[strings.LastIndex(strings.TrimSpace(out), "\n")+1:])
 			})
+			if in.name == "deb" { // which accepts the dynamically linked busybox that many machines have
+				t.Run("dynamic-busybox", func(t *testing.T) {
+					contains(t, s.root(t, "apt-get install -qqy busybox; ldd /bin/busybox"), "libc.so.6 =>")
+					contains(t, s.user(t, build("")), "exit code 0", "in QEMU loaded the module")
+				})
+			}
 		})
 	}
 }
