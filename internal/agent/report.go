@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/agent/executor"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -50,7 +51,7 @@ func Describe(j converge.Journal, o converge.Observed, now time.Duration, last c
 		Mode: converge.Mode(j.Desired, o.Ceiling), Stopped: o.Stopped,
 		Epoch: j.Epoch, Generation: j.Desired.Generation,
 		Phase: last.Phase, Reason: last.Reason, Crashes: j.Recent(time.Now().Add(-crashAge)),
-		Nonce: j.LastExecuted, LastBoot: j.LastBoot, Out: o.Out, Abilities: o.Abilities, Unable: o.Unable, Blind: o.Blind, RetiredBytes: o.Retired,
+		Nonce: j.LastExecuted, LastBoot: j.LastBoot, Out: o.Out, Abilities: o.Abilities, Kinds: executor.Kinds(), Unable: o.Unable, Blind: o.Blind, RetiredBytes: o.Retired,
 	}
 	if r.Phase == "" {
 		r.Phase = wire.PhaseWaiting

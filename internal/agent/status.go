@@ -28,11 +28,13 @@ func NewLocal(o Options) *Local {
 
 // Status is what the host is, from journal and kernel alone.
 type Status struct {
-	Report  wire.Report      `json:"report"`
-	Journal converge.Journal `json:"journal"`
-	Foreign []string         `json:"foreign,omitempty"`
-	Server  string           `json:"server,omitempty"`
-	Problem string           `json:"problem,omitempty"`
+	Report wire.Report `json:"report"`
+	// PhaseLabel is Report.Phase as people read it.
+	PhaseLabel string           `json:"phase_label"`
+	Journal    converge.Journal `json:"journal"`
+	Foreign    []string         `json:"foreign,omitempty"`
+	Server     string           `json:"server,omitempty"`
+	Problem    string           `json:"problem,omitempty"`
 }
 
 // Status changes nothing.
@@ -48,6 +50,7 @@ func (l *Local) Status(ctx context.Context, f Folder) (Status, error) {
 	o, now, next := l.Inspect(ctx, j, s.Ceiling)
 	st := Status{Journal: j, Foreign: j.Foreign(o.Patches), Problem: o.Problem}
 	st.Report = Describe(j, o, now, next)
+	st.PhaseLabel = next.Does.Kind().PhaseLabel(string(st.Report.Phase))
 	st.Report.Name, st.Report.Labels = s.Hostname(), s.Labels
 	id, err := client.LoadIdentity(f.State)
 	switch {

@@ -105,17 +105,11 @@ func (t Times) read() (out takes, err error) {
 }
 
 // out is how long a host is out of service for an action, on average.
-func (t takes) out(a policy.Action) time.Duration {
-	around := t.drain + t.verify + t.warm
-	switch a {
-	case policy.Live:
+func (t takes) out(a wire.Action) time.Duration {
+	if a == wire.ActionLive {
 		return 1500 * time.Millisecond // the middle of what load draws
-	case policy.Kernel:
-		return around + t.boot
-	case policy.Replace:
-		return around + t.replace
 	}
-	return around + t.act
+	return t.drain + t.verify + t.warm + t.of(a)
 }
 
 // MaxHosts bounds a virtual fleet, maxCrashes the crashes of a healthy host in a year.
@@ -298,7 +292,7 @@ func (f Fleet) Work(t policy.Target, takes time.Duration) []plan.Work {
 	hosts := f.hosts()
 	out := make([]plan.Work, len(hosts))
 	for i := range hosts {
-		out[i] = plan.Work{Labels: hosts[i].labels, Takes: cmp.Or(takes, hosts[i].group.takes.out(t.Action))}
+		out[i] = plan.Work{Labels: hosts[i].labels, Takes: cmp.Or(takes, hosts[i].group.takes.out(t.Kind().Action))}
 	}
 	return out
 }

@@ -1,11 +1,10 @@
 package sim
 
 import (
-	"slices"
+	"cmp"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
-	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/shield"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -173,36 +172,34 @@ func (h *host) perform(s *shard, a converge.Action, now time.Duration) {
 	if m.acts[a.Nonce] {
 		s.fail("host %s: acted twice on nonce %s: %s %s", h.id, a.Nonce, a.Does, a.Object)
 	}
-	hot := a.Does == wire.ActionShield || a.Does == wire.ActionModule && slices.Contains(h.group.Hot, a.Object)
-	if !h.out(now) && !hot {
+	if !h.out(now) && a.Does.Kind().Drains(a.Object, h.group.Hot) {
 		s.fail("host %s: %s %s in rotation", h.id, a.Does, a.Object)
 	}
 	if m.acts == nil {
 		m.acts = map[string]bool{}
 	}
-	m.acts[a.Nonce], m.probes, m.sent = true, 0, a.Does == wire.ActionReboot || a.Does == wire.ActionReplace
+	m.acts[a.Nonce], m.probes, m.sent = true, 0, a.Does.EndsBoot()
 	h.tell(s, now)
-	switch a.Does {
-	case wire.ActionReboot:
-		m.next = a.Object
-		if a.Object == "" {
-			m.next = h.kernel.Release
-		}
-		if m.next != h.kernel.Release && s.hit("boots-old-kernel", h) {
-			m.next = h.standard
-		}
-		h.goDown(s, now, h.about(s, h.group.takes.boot))
-	case wire.ActionReplace:
-		h.remake(a)
-		h.goDown(s, now, h.about(s, h.group.takes.replace))
-	default:
-		m.acting = &a
-		s.schedule(now+max(1, h.about(s, h.group.takes.act)), h, evActed)
+	if begin := behaviorOf(a.Does).begin; begin != nil {
+		begin(h, s, a)
+	}
+	if takes := h.about(s, h.group.takes.of(a.Does)); m.sent {
+		h.goDown(s, now, takes)
+	} else {
+		m.acting = new(a)
+		s.schedule(now+max(1, takes), h, evActed)
+	}
+}
+
+// pickKernel decides which kernel an ordered boot ends in.
+func (h *host) pickKernel(s *shard, a converge.Action) {
+	if h.m.next = cmp.Or(a.Object, h.kernel.Release); h.m.next != h.kernel.Release && s.hit("boots-old-kernel", h) {
+		h.m.next = h.standard
 	}
 }
 
 // remake is the provisioner's work: another machine with an empty disk.
-func (h *host) remake(a converge.Action) {
+func (h *host) remake(_ *shard, a converge.Action) {
 	h.m.made = converge.Made{Nonce: a.Nonce, Generation: h.j.Desired.Generation}
 	h.m.image, h.standard = a.Object, h.group.id.Release
 	h.j, h.have, h.loads = converge.Journal{}, nil, nil
@@ -216,8 +213,8 @@ func (h *host) acted(s *shard, now time.Duration) {
 	a := *h.m.acting
 	h.m.acting, h.m.last = nil, a.Object
 	var err error
-	if a.Does == wire.ActionShield {
-		err = h.block(a.Object)
+	if finish := behaviorOf(a.Does).finish; finish != nil {
+		err = finish(h, s, a.Object)
 	}
 	r := converge.Acted(a, h.observe(s, now), err)
 	r.Time, r.Uptime = s.at(now), h.clock(now)
@@ -229,7 +226,7 @@ func (h *host) acted(s *shard, now time.Duration) {
 // goDown ends the boot for a time, or for good.
 func (h *host) goDown(s *shard, now, takes time.Duration) {
 	aim := s.w.blame().read.Target
-	broken := s.w.blamed != "" && h.runs(s.w.blamed) || h.m != nil && aim.Action == policy.Kernel && h.m.next == aim.Name
+	broken := s.w.blamed != "" && h.runs(s.w.blamed) || h.m != nil && h.m.next == aim.Name && aim.Kind().Effect == wire.NewBoot
 	h.down, h.patches, h.modules, h.permit, h.offered = true, nil, nil, nil, nil
 	if h.m != nil {
 		h.m.acting, h.m.probes = nil, 0
@@ -260,17 +257,14 @@ func (h *host) onTarget(o *ordered) bool {
 	if h.down || h.gone || h.away {
 		return false
 	}
-	switch o.read.Target.Action {
-	case policy.Live:
+	t := &o.read.Target
+	if !t.Disrupts() {
 		return h.runs(o.digest)
-	case policy.Kernel:
-		return h.kernel.Named(o.read.Target.Name) || o.read.Target.Name == "" && h.j.LastExecuted != ""
-	case policy.Shield:
-		return h.m != nil && slices.Contains(h.m.rules.Blocked, o.read.Target.Modules()[0])
-	case policy.Replace:
-		return h.m != nil && h.m.image == o.read.Target.Name
 	}
-	return h.m != nil && h.m.last == o.read.Target.Name
+	if has := behaviorOf(t.Kind().Action).has; has != nil {
+		return has(h, *t)
+	}
+	return h.m != nil && h.m.last == t.Name
 }
 
 // has says that the host runs the bundle, or is on the target that is to blame

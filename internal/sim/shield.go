@@ -17,7 +17,7 @@ func (h *host) shield(s *shard) *wire.Shield {
 }
 
 // block carries out an order to block modules, each of which is a protocol of its own here.
-func (h *host) block(text string) error {
+func (h *host) block(_ *shard, text string) error {
 	order, err := shield.ParseOrder(text)
 	if err != nil {
 		return err

@@ -178,7 +178,7 @@ func (t *turn) tooManyActions() bool {
 
 func (t *turn) bootsBack() bool {
 	last := t.j.OrderedAction
-	return last != nil && last.From != nil && !last.Beyond && t.j.Desired.Action == wire.ActionReboot && last.From.Named(t.j.Desired.Kernel)
+	return last != nil && last.From != nil && !last.Beyond && t.j.Desired.Action.Boots() && last.From.Named(t.j.Desired.Object())
 }
 
 // hold names a time of the host's own clock, so that the reason stays the same while it holds.

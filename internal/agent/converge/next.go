@@ -199,8 +199,8 @@ func (t *turn) toTarget() bool {
 // allow holds back an action that the host's owner does not let happen (law 9).
 func (t *turn) allow() {
 	would := t.out.Phase
-	if t.out.Kind == Prepare {
-		would = wire.PhaseRebooting
+	if t.out.Kind == Prepare || t.out.Kind == Perform {
+		would = wire.Phase(t.out.Does.Kind().Label)
 	}
 	switch {
 	case !t.out.Acts():

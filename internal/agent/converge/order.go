@@ -47,9 +47,9 @@ func refuseDesired(j Journal, d wire.Desired) string {
 }
 
 // content is what a generation says, and says for ever.
-func content(d wire.Desired) [10]string {
+func content(d wire.Desired) [11]string {
 	return [...]string{
-		d.Rollout, string(d.Live), d.Kernel, d.Module, d.Replace, d.Restart, d.Shield, string(d.Action), d.Nonce, strconv.FormatBool(d.Out),
+		d.Rollout, string(d.Live), d.Kernel, d.Module, d.Replace, d.Restart, d.Shield, d.Payload, string(d.Action), d.Nonce, strconv.FormatBool(d.Out),
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/model/shield"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -26,7 +25,7 @@ func (t *turn) ordered() bool {
 		return t.wait(wire.PhaseFailed, 0, "%s", t.j.Ending.Reason)
 	case slices.Contains(t.j.Nonces, d.Nonce):
 		return t.underWay()
-	case d.Acted && d.Kernel == "" && d.Replace == "": // nothing shows that it was done, but the server's word
+	case d.Acted && (d.Object() == "" || !d.Action.EndsBoot()): // nothing shows that it was done, but the server's word
 		return false
 	case !slices.Contains(t.o.Abilities, d.Action):
 		return t.refuseOrder("cannot %s: this agent is not able to", t.what())
@@ -37,31 +36,15 @@ func (t *turn) ordered() bool {
 }
 
 // what is the ordered action in words.
-func (t *turn) what() string {
-	d := t.j.Desired
-	switch object := d.Object(); {
-	case d.Action == wire.ActionReboot && object == "":
-		return "reboot this host"
-	case d.Action == wire.ActionReboot:
-		return "reboot this host into " + object
-	case d.Action == wire.ActionReplace:
-		return "replace this host by " + object
-	case d.Action == wire.ActionModule:
-		return "exchange module " + object
-	case d.Action == wire.ActionShield:
-		return shield.Words(object)
-	default:
-		return string(d.Action) + " " + object
-	}
-}
+func (t *turn) what() string { return t.j.Desired.Action.Kind().Verb(t.j.Desired.Object()) }
 
 // isOrdered says whether the host is what is ordered, without doing anything.
 func (t *turn) isOrdered() bool {
-	switch d := t.j.Desired; d.Action {
-	case wire.ActionReboot:
-		return t.o.Kernel.Named(d.Kernel)
-	case wire.ActionReplace:
-		return t.o.Image == d.Replace
+	switch d := &t.j.Desired; d.Action.Kind().Effect {
+	case wire.NewBoot:
+		return t.o.Kernel.Named(d.Object())
+	case wire.NewMachine:
+		return t.o.Image == d.Object()
 	}
 	return false
 }
@@ -127,7 +110,7 @@ func (t *turn) unready(phase wire.Phase) bool {
 // itself. It is done once, whatever the server has ordered since, or has not.
 func (t *turn) goBack() bool {
 	last := t.j.OrderedAction
-	if last == nil || last.Failed == "" || !last.Done || last.Action != wire.ActionReboot || last.From == nil || last.Returned ||
+	if last == nil || last.Failed == "" || !last.Done || !last.Action.Boots() || last.From == nil || last.Returned ||
 		t.o.Default == "" || t.o.Default == t.o.Kernel.Release || last.From.Release == t.o.Kernel.Release {
 		return false
 	}
@@ -143,8 +126,7 @@ func (t *turn) goBack() bool {
 // disrupts says whether the host's work would suffer from the action.
 func (t *turn) disrupts() bool {
 	d := t.j.Desired
-	hot := d.Action == wire.ActionShield || d.Action == wire.ActionModule && slices.Contains(t.o.Hot, d.Module)
-	return d.Out || !hot
+	return d.Out || d.Action.Kind().Drains(d.Object(), t.o.Hot)
 }
 
 func (t *turn) perform(run string) bool {
@@ -176,7 +158,7 @@ func (t *turn) underWay() bool {
 		return t.disrupts() && t.leave() || t.perform(last.Run)
 	}
 	switch got := t.got(); {
-	case d.Action == wire.ActionReboot && d.Kernel == "", t.isOrdered(), got == "":
+	case d.Object() == "", t.isOrdered(), got == "":
 		return false
 	case last.From != nil && last.From.Release == t.o.Kernel.Release:
 		return t.unmet("kernel %s did not come up, and the host is back on %s: %s", d.Object(), t.o.Kernel.Release,
@@ -188,10 +170,10 @@ func (t *turn) underWay() bool {
 
 // got is what the host came back with, "" if the action is none that shows.
 func (t *turn) got() string {
-	switch t.j.Desired.Action {
-	case wire.ActionReboot:
+	switch t.j.Desired.Action.Kind().Effect {
+	case wire.NewBoot:
 		return "kernel " + t.o.Kernel.Release
-	case wire.ActionReplace:
+	case wire.NewMachine:
 		return fmt.Sprintf("image %q", t.o.Image)
 	}
 	return ""
@@ -200,8 +182,8 @@ func (t *turn) got() string {
 // stillMet: the host was brought to what was ordered, and may have lost it
 // since. A nonce is not acted on twice.
 func (t *turn) stillMet() bool {
-	if d := t.j.Desired; d.Action == wire.ActionReboot && d.Kernel != "" && !t.isOrdered() {
-		return t.wait(wire.PhaseFailed, 0, "runs kernel %s again, though it was booted into %s", t.o.Kernel.Release, d.Kernel)
+	if d := t.j.Desired; d.Action.Boots() && d.Object() != "" && !t.isOrdered() {
+		return t.wait(wire.PhaseFailed, 0, "runs kernel %s again, though it was booted into %s", t.o.Kernel.Release, d.Object())
 	}
 	return false
 }
@@ -309,7 +291,7 @@ func (t *turn) verify(open bool) bool {
 }
 
 func (t *turn) commit(open bool) bool {
-	if !open || !t.acted() || t.j.Desired.Action != wire.ActionReboot || t.o.Default == t.o.Kernel.Release {
+	if !open || !t.acted() || !t.j.Desired.Action.Boots() || t.o.Default == t.o.Kernel.Release {
 		return false
 	}
 	if t.o.Default == "" {

@@ -38,11 +38,6 @@ type OrderedAction struct {
 	Returned  bool `json:"returned,omitempty"`
 }
 
-// endsBoot says that the action cannot be over in the boot it began in.
-func (a OrderedAction) endsBoot() bool {
-	return a.Action == wire.ActionReboot || a.Action == wire.ActionReplace
-}
-
 // open says that the action may still be under way.
 func (a OrderedAction) open() bool { return !a.Done && a.Failed == "" }
 
@@ -97,7 +92,7 @@ func foldBegun(j Journal, r Record) (Journal, error) {
 }
 
 func foldActed(j Journal, r Record) (Journal, error) {
-	if j.OrderedAction == nil || j.OrderedAction.Nonce != r.Nonce || !j.OrderedAction.open() || j.OrderedAction.endsBoot() && r.Reason == "" {
+	if j.OrderedAction == nil || j.OrderedAction.Nonce != r.Nonce || !j.OrderedAction.open() || j.OrderedAction.Action.EndsBoot() && r.Reason == "" {
 		return j, fmt.Errorf("no action of nonce %s is under way", r.Nonce)
 	}
 	if r.Reason != "" {
@@ -145,7 +140,7 @@ func foldEntered(j Journal, r Record) (Journal, error) {
 
 // bootOrdered says whether the journal expects the present boot to end.
 func (j Journal) bootOrdered() bool {
-	return j.OrderedAction != nil && (j.OrderedAction.open() && j.OrderedAction.endsBoot() || j.OrderedAction.Returning)
+	return j.OrderedAction != nil && (j.OrderedAction.open() && j.OrderedAction.Action.EndsBoot() || j.OrderedAction.Returning)
 }
 
 // actionAfterBoot is what a new boot says about the newest ordered action: one that
@@ -169,7 +164,7 @@ func (j Journal) actionAfterBoot(r Record) Journal {
 			j.OrderedAction.Words, _, _ = strings.Cut(r.Crash.Text, "\n")
 		}
 	case j.OrderedAction == nil || j.OrderedAction.Failed != "" || j.LastSatisfied == j.OrderedAction.Nonce:
-	case !j.OrderedAction.Done && j.OrderedAction.Action == wire.ActionRestart && r.Clean:
+	case !j.OrderedAction.Done && j.OrderedAction.Action.Kind().DoneByBoot && r.Clean:
 		return j.actionDone()
 	case !j.OrderedAction.Done:
 		return j.actionFailed("the host went down while it was under way")

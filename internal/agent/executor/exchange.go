@@ -2,10 +2,8 @@ package executor
 
 import (
 	"context"
-	"errors"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
-	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Modules exchanges kernel modules under load. *exchange.Helper is the real one.
@@ -23,27 +21,28 @@ type Modules interface {
 
 // lookAtModules finds out what can be exchanged, and ends what an agent before this one
 // has left: devices whose I/O waits.
-func (h *Executor) lookAtModules(ctx context.Context) {
+func (h *Executor) lookAtModules(ctx context.Context) bool {
 	s := &h.hands.seen
 	if s.hot = nil; h.hands.modules == nil {
-		return
+		return false
 	}
 	if err := h.hands.modules.Finish(ctx); err != nil {
 		h.log.Error("an exchange of a module was cut off, and ended so", "err", err)
 	}
-	if s.hot = h.hands.modules.Names(); len(s.hot) > 0 {
-		s.abilities = append(s.abilities, wire.ActionModule)
-	}
+	s.hot = h.hands.modules.Names()
+	return len(s.hot) > 0
+}
+
+func (h *Executor) checkModule(ctx context.Context, a converge.Action, _ bool) (string, error) {
+	return "", h.hands.modules.Check(ctx, a.Object)
 }
 
 func (h *Executor) exchange(ctx context.Context, a converge.Action) error {
 	if h.hands.modules == nil {
-		return errors.New("this agent is not able to")
+		return errUnable
 	}
-	if err := h.remember(ctx); err != nil {
+	if err := h.announce(ctx, a); err != nil {
 		return err
 	}
-	h.hands.seen.probes, h.hands.probing = converge.Probes{}, 0
-	h.log.Info("exchanging", "module", a.Object)
 	return h.hands.modules.Exchange(ctx, a.Object)
 }

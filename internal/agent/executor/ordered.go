@@ -141,33 +141,28 @@ func (h *Executor) lookAround(ctx context.Context) {
 	}
 	s.out, s.outBy = out, by
 	s.abilities, s.standard = nil, ""
-	if h.hands.Units != nil {
-		s.abilities = []wire.Action{wire.ActionRestart}
-	}
-	if h.hands.Replaceable {
-		s.abilities = append(s.abilities, wire.ActionReplace)
-	}
-	h.lookAtModules(ctx)
-	h.lookAtShields()
-	if h.hands.Boots != nil {
-		h.lookAtBoots()
+	for _, k := range handlers {
+		if k.enabled(h, ctx) {
+			s.abilities = append(s.abilities, k.action)
+		}
 	}
 }
 
 // lookAtBoots finds out whether the host can be rebooted by order.
-func (h *Executor) lookAtBoots() {
+func (h *Executor) lookAtBoots(context.Context) bool {
+	if h.hands.Boots == nil {
+		return false
+	}
 	s := &h.hands.seen
 	err := h.hands.Boots.Able()
 	if err == nil {
 		s.standard, err = h.hands.Boots.Default()
 	}
-	if err == nil {
-		s.abilities = append(s.abilities, wire.ActionReboot)
-	}
 	if unable := said(err); unable != s.unable {
 		h.log.Info("what this host can be ordered to do has changed", "reboot", err == nil, "why", unable)
 		s.unable = unable
 	}
+	return err == nil
 }
 
 // handle carries out a step of an ordered action, if a is one.
@@ -214,7 +209,7 @@ func (h *Executor) Backoff(a converge.Action) time.Duration {
 	if h.trouble != "" {
 		return actAgain
 	}
-	if a.Kind == converge.Perform && a.Does == wire.ActionReplace { // the machine is taken away, or the order is
+	if a.Kind == converge.Perform && a.Does.Replaces() { // the machine is taken away, or the order is
 		return time.Second
 	}
 	if a.Kind == converge.Trial && h.hands.trials.running != nil || a.Kind == converge.Prepare && h.hands.preparing != nil || a.Kind == converge.Leave && !s.out || a.Kind == converge.Enter && s.out && s.outBy == "" || a.Kind == converge.Probe && !s.probes.Known {
@@ -256,19 +251,8 @@ func (h *Executor) getReady(ctx context.Context, a converge.Action, out, halted 
 	r := converge.Ready{Nonce: a.Nonce, Out: out}
 	holds := readyHolds
 	var err error
-	switch a.Does {
-	case wire.ActionReboot:
-		var running kernel.ID
-		if running, err = h.machine.Kernel(); err == nil {
-			r.Run, err = h.hands.Boots.Prepare(ctx, a.Object, running)
-		}
-		if err == nil && a.Kexec {
-			err = h.hands.Boots.CanKexec()
-		}
-	case wire.ActionRestart:
-		r.Run, err = h.hands.Units.Find(ctx, a.Object, halted)
-	case wire.ActionModule:
-		err = h.hands.modules.Check(ctx, a.Object)
+	if prepare := handlerOf(a.Does).prepare; prepare != nil {
+		r.Run, err = prepare(h, ctx, a, halted)
 	}
 	if err != nil {
 		r.Not, r.Passing, holds = err.Error(), errors.Is(err, boot.ErrForNow), objectionHolds
@@ -284,23 +268,14 @@ func (h *Executor) getReady(ctx context.Context, a converge.Action, out, halted 
 // perform carries out an ordered action, and journals what came of it. After a reboot it
 // returns only if that fails, or does not come to an end.
 func (h *Executor) perform(ctx context.Context, a converge.Action) error {
-	var err error
-	if a.Does == wire.ActionReplace && h.hands.Replaceable {
-		return nil
+	err := errUnable
+	if perform := handlerOf(a.Does).perform; perform != nil {
+		err = perform(h, ctx, a)
 	}
-	switch a.Does {
-	case wire.ActionRestart:
-		err = h.restart(ctx, a)
-	case wire.ActionModule:
-		err = h.exchange(ctx, a)
-	case wire.ActionShield:
-		err = h.shield(ctx, a)
-	default:
-		if err = h.reboot(ctx, a); err == nil {
-			return wait.Sleep(ctx, goesDown)
-		}
+	if err == nil && a.Does.Boots() {
+		return wait.Sleep(ctx, goesDown)
 	}
-	if ctx.Err() != nil || a.Back {
+	if err == nil && a.Does.Replaces() || ctx.Err() != nil || a.Back {
 		return err
 	}
 	return errors.Join(err, h.Journal.Do(ctx, func(t *disk.Tx) error {
@@ -311,9 +286,32 @@ func (h *Executor) perform(ctx context.Context, a converge.Action) error {
 	}))
 }
 
+var errUnable = errors.New("this agent is not able to")
+
+// announce is called just before an action changes the host in place: it keeps the state to compare with.
+func (h *Executor) announce(ctx context.Context, a converge.Action) error {
+	if err := h.remember(ctx); err != nil {
+		return err
+	}
+	h.hands.seen.probes, h.hands.probing = converge.Probes{}, 0
+	h.log.Info(a.Does.Kind().Label, "object", a.Object)
+	return nil
+}
+
+func (h *Executor) prepareKernel(ctx context.Context, a converge.Action, _ bool) (release string, err error) {
+	running, err := h.machine.Kernel()
+	if err == nil {
+		release, err = h.hands.Boots.Prepare(ctx, a.Object, running)
+	}
+	if err == nil && a.Kexec {
+		err = h.hands.Boots.CanKexec()
+	}
+	return release, err
+}
+
 func (h *Executor) reboot(ctx context.Context, a converge.Action) error {
-	if a.Does != wire.ActionReboot || h.hands.Boots == nil {
-		return errors.New("this agent is not able to")
+	if h.hands.Boots == nil {
+		return errUnable
 	}
 	running, err := h.machine.Kernel()
 	if err != nil {

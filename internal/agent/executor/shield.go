@@ -128,34 +128,31 @@ func (s *shields) overruled(r shield.Rules, order *shield.Order) ([]string, erro
 }
 
 // lookAtShields keeps the blocks as they should be, and finds out whether more can be ordered.
-func (h *Executor) lookAtShields() {
+func (h *Executor) lookAtShields(context.Context) bool {
 	s := &h.hands.shields
 	if s.host == nil {
-		return
+		return false
 	}
 	trouble := said(h.changeRules(nil))
-	if trouble == "" {
-		h.hands.seen.abilities = append(h.hands.seen.abilities, wire.ActionShield)
-	} else if trouble != s.trouble {
+	if trouble != "" && trouble != s.trouble {
 		h.log.Info("modules cannot be blocked on this host", "why", trouble)
 	}
 	s.trouble = trouble
+	return trouble == ""
 }
 
 // shield carries out an order to block modules, by what this host itself knows of them.
 func (h *Executor) shield(ctx context.Context, a converge.Action) error {
 	if h.hands.shields.host == nil {
-		return errors.New("this agent is not able to")
+		return errUnable
 	}
 	order, err := shield.ParseOrder(a.Object)
 	if err != nil {
 		return err
 	}
-	if err := h.remember(ctx); err != nil {
+	if err := h.announce(ctx, a); err != nil {
 		return err
 	}
-	h.hands.seen.probes, h.hands.probing = converge.Probes{}, 0
 	h.hands.shields.tree = nil // a driver may have been installed since
-	h.log.Info("changing the blocks of modules", "order", a.Object)
 	return h.changeRules(&order)
 }

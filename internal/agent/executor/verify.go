@@ -110,9 +110,9 @@ func (h *Executor) probe(ctx context.Context) {
 	if acted { // also an agent that is started again and again comes to an end
 		since = began
 	}
-	unit := h.unitBack(ctx)
-	wrong := []string{said(unit)}
-	if unit == nil {
+	final, unmet := h.verify(ctx)
+	wrong := []string{said(unmet)}
+	if unmet == nil {
 		wrong = h.unfit(ctx, acted)
 	}
 	lacking := strings.Join(wrong, "; ")
@@ -125,7 +125,7 @@ func (h *Executor) probe(ctx context.Context) {
 	p := converge.Probes{Known: true}
 	switch {
 	case lacking == "":
-	case gone(unit):
+	case final:
 		p.Failed = lacking
 	case now-since < h.hands.within:
 		p = converge.Probes{Lacking: lacking}
@@ -133,6 +133,18 @@ func (h *Executor) probe(ctx context.Context) {
 		p.Failed = fmt.Sprintf("%s, also after %s", lacking, (now - since).Truncate(time.Second))
 	}
 	h.hands.seen.probes, h.hands.probed = p, now
+}
+
+// verify runs the kind's own check of the last ordered action. Until that passes
+// the host stays out of rotation, whatever is ordered now.
+func (h *Executor) verify(ctx context.Context) (final bool, err error) {
+	j := h.Journal.State
+	if last := j.OrderedAction; last != nil && last.Done && last.Nonce != j.LastSatisfied {
+		if verify := handlerOf(last.Action).verify; verify != nil {
+			return verify(h, ctx, *last)
+		}
+	}
+	return false, nil
 }
 
 // disrupted says since when the host, up again by order, has had to be fit for use.
@@ -196,7 +208,7 @@ func (h *Executor) objections(ctx context.Context, does wire.Action) error {
 	if h.hands.checks == nil {
 		return nil
 	}
-	if does != wire.ActionReboot {
+	if !does.Boots() {
 		return joined(h.hands.checks.Vetoes(ctx, h.config))
 	}
 	lost, err := h.hands.checks.Losses(ctx, h.config)

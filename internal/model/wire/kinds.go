@@ -32,6 +32,8 @@ type ActionKind struct {
 	Result Result
 	// PatchesKernel: an oops after the action may be its fault.
 	PatchesKernel bool
+	// DoneByBoot: a clean boot does the action's work too.
+	DoneByBoot bool
 	// Takes estimates how long a host is out until the fleet has measured it. 0 means as long as a boot.
 	Takes time.Duration
 
@@ -107,7 +109,7 @@ var actionKinds = []ActionKind{{
 }, {
 	Action: ActionRestart, Key: "restart", Doc: "restart this systemd unit, such as 'app.service'", Protocol: 1,
 	CheckName: checkUnit,
-	Revert:    RevertNever, Result: Transient, Takes: time.Minute,
+	Revert:    RevertNever, Result: Transient, DoneByBoot: true, Takes: time.Minute,
 	Label: "restarting", Verb: phrase("restart", " "), Noun: phrase("restart", " of "),
 	Ability: "restart its units", Disabled: "cannot restart its units",
 }, {
