@@ -21,6 +21,11 @@ func (o *owner) desired(h *host) wire.Desired {
 	if o.server.Stopped() != nil {
 		d.Mode = fleet.ModeObserve
 	}
+	// The agent was downgraded after its admission. It only observes until control has called the action off.
+	if seen := o.view.Host(h.reg.Host); seen != nil && seen.CannotRead(d.Action) {
+		d.Order(d.Action, "", "")
+		d.Action, d.Acted, d.Mode = wire.ActionLive, false, fleet.ModeObserve
+	}
 	return d
 }
 

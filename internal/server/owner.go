@@ -153,6 +153,9 @@ func (o *owner) loadHosts(ctx context.Context) error {
 		if !h.told.IsZero() {
 			o.view.Report(h.report, o.looked)
 		}
+		if seen := o.view.Host(h.reg.Host); seen != nil {
+			seen.Restored = true
+		}
 		if h.reg.Revoked.IsZero() && !h.reg.Agentless() {
 			o.server.brake.Expect(h.reg.Host, h.reg.Name)
 		}

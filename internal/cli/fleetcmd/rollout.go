@@ -15,6 +15,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/humanize"
+	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/apiconv"
 )
 
@@ -223,7 +224,7 @@ func tookAny(r api.Rollout) bool {
 
 // keepers says which hosts keep what an aborted rollout brought, and how to take it off.
 func keepers(cmd *cobra.Command, c *api.Client, r api.Rollout) error {
-	if r.Phases["done"] == 0 || strings.HasPrefix(r.Target, "restart ") { // there is no way back from a restart
+	if key, _, _ := strings.Cut(r.Target, " "); r.Phases["done"] == 0 || key != "cve" && wire.KindByKey(key).Revert == wire.RevertNever {
 		return nil
 	}
 	d, err := c.Rollout(cmd.Context(), r.ID)

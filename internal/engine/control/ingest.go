@@ -114,7 +114,7 @@ func (t *turn) ingestPhase(seen *inventory.HostStatus, h *state.Host) bool {
 	phase := r.HostPhase(h.Phase, h.Wave)
 	to, reason := phase, ""
 	switch {
-	case h.Act != nil && !h.Act.CalledOff && phase.Acting() && !seen.Report.Supports(h.Act.Action): // the agent was downgraded
+	case h.Act != nil && !h.Act.CalledOff && phase.Acting() && seen.CannotRead(h.Act.Action): // the agent was downgraded
 		to, reason = rollout.Failed, report.Cannot(h.Act.Action)
 	case report.Generation >= h.Generation:
 		to, reason = nextPhase(phase, h, report)

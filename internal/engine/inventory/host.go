@@ -33,6 +33,8 @@ type HostStatus struct {
 	Back time.Time
 	// Unheard: nothing came since it is listened for, so it may be alive or not.
 	Unheard bool
+	// Restored: Report was read from the store, and may be older than the last decisions.
+	Restored bool
 	// Behind: see Behind.
 	Behind bool
 	// Relabelled: it got other labels since the planners were told.
@@ -48,6 +50,11 @@ func Quiet(r *rollout.Rollout, seen *HostStatus, now time.Time) bool {
 // QuietFor says that nothing was heard of the host for so long.
 func (h *HostStatus) QuietFor(limit time.Duration, now time.Time) bool {
 	return h.Report.Boot == "" || now.Sub(h.Heard) > limit
+}
+
+// CannotRead reports whether the host's agent is known not to support a kind of action.
+func (h *HostStatus) CannotRead(a wire.Action) bool {
+	return h.Report.Boot != "" && !h.Restored && !h.Report.Supports(a)
 }
 
 // Observes says that the host only reports: it may say what it likes at no risk,

@@ -153,7 +153,7 @@ func (v *Inventory) Report(r wire.Report, at time.Time) {
 		if boots {
 			h.booted(r, at)
 		}
-		h.Report, h.Behind = r, false
+		h.Report, h.Behind, h.Restored = r, false, false
 		v.leaves(r)
 		v.news.Changed = append(v.news.Changed, h)
 		if v.hears(h, at); (was || boots) && !h.SaysOut() {
