@@ -28,7 +28,7 @@ func TestDowngradedAgentIsNotSentAKindItCannotRead(t *testing.T) {
 	}
 	g.until(t, func() bool { d, _ = g.orders(t); return d.Action == wire.ActionRestart })
 	g.say(t, agent(wire.ActionRestart))
-	g.until(t, func() bool { now, _ := g.orders(t); return now.Acted })
+	g.until(t, func() bool { st, _, err := s.Rollout(t.Context(), "r1"); return err == nil && st.Tally.Have == 1 })
 
 	g.say(t, agent(wire.ActionReboot))
 	if got, _ := g.orders(t); got.Action != wire.ActionLive || got.Restart != "" || got.Mode != fleet.ModeObserve {

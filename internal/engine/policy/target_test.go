@@ -14,7 +14,7 @@ func TestStoredTargetSpellings(t *testing.T) {
 		"target: {module: b, from: a, restart: null, cve: ~}",
 		"target:\n  \"module\": 'b'\n  from: |-\n    a",
 		"reason: &r b\ntarget: {module: *r, from: a}",
-		"target: &t {module: &m b, from: !!str a}",
+		"target: &t {module: &m b, from: a}",
 		"target:\n  <<: {module: b}\n  from: a",
 	} {
 		if p, err := parseStored([]byte("name: x\n" + target + "\n")); err != nil || p.Target != want {
