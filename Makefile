@@ -68,6 +68,10 @@ test-release: ## make release gives the same files in two different folders (fiv
 test-install: setup packages kubernetes ## each installation runs the boot test and the demo without root; INSTALL=deb, make, go or packages selects (root, 30 minutes)
 	$(GO) test -count=1 -tags install -timeout 120m -v -run '^TestInstall$$/$(if $(INSTALL),^$(INSTALL)$$)' ./test/install
 
+.PHONY: test-action-kind
+test-action-kind: ## a sample kind of action, added in at most 6 source files, works from the policy to the agent (a minute)
+	$(GO) test -count=1 -tags actionkind -timeout 20m -v ./test/actionkind
+
 .PHONY: test-kubernetes
 test-kubernetes: setup kubernetes ## bin/afloat-drain-kubernetes against a real API server, which the test installs with micromamba (two minutes)
 	AFLOAT_DRAIN_KUBERNETES=$(CURDIR)/bin/afloat-drain-kubernetes $(GO) -C cmd/afloat-drain-kubernetes test -count=1 -parallel 12 -timeout 30m -v ./realcluster

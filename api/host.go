@@ -47,6 +47,8 @@ type Host struct {
 	Patches []string `json:"patches,omitempty"`
 	// Action is the action in progress while the host's phase is "rebooting".
 	Action Action `json:"action,omitempty"`
+	// PhaseLabel is the display name of that phase for Action, such as "restarting".
+	PhaseLabel string `json:"phase_label,omitempty"`
 	// Revoked is when the host was revoked. Lists omit revoked hosts.
 	Revoked time.Time `json:"revoked,omitzero"`
 	// QuarantinedSince is when the host was quarantined, if it is.

@@ -124,6 +124,8 @@ type Rollout struct {
 	Hosts int `json:"hosts"`
 	// Phases counts the hosts by HostPhase.
 	Phases map[string]int `json:"phases"`
+	// ActionLabel is the display name of the phase "rebooting" in this rollout, such as "restarting".
+	ActionLabel string `json:"action_label,omitempty"`
 	// Have is the number of hosts that have the target.
 	Have int `json:"have"`
 	// Lacks groups the other hosts by the reason why they lack it.
@@ -199,6 +201,8 @@ type RolloutHost struct {
 	// Wave is empty until the host is assigned to a wave.
 	Wave  string    `json:"wave"`
 	Phase HostPhase `json:"phase"`
+	// PhaseLabel is the display name of Phase while the host performs an action, such as "restarting".
+	PhaseLabel string `json:"phase_label,omitempty"`
 	// Reason is text that explains Phase.
 	Reason string `json:"reason,omitempty"`
 	// Seen is the time of the host's last message, or when the server began to wait for one.
@@ -289,4 +293,6 @@ type SpreadGroup struct {
 type Cell struct {
 	Name  string    `json:"name"`
 	Phase HostPhase `json:"phase"`
+	// PhaseLabel is that of RolloutHost.
+	PhaseLabel string `json:"phase_label,omitempty"`
 }

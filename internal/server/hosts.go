@@ -47,7 +47,7 @@ func (o *owner) show(h *host) api.Host {
 		out.Report = apiconv.Report(h.report)
 	}
 	if d := o.state.Decided(h.reg.Host); d != nil && d.Act != nil && (d.Phase == rollout.Rebooting || h.report.Phase == wire.PhaseRebooting) {
-		out.Action = api.Action(d.Act.Action)
+		out.Action, out.PhaseLabel = api.Action(d.Act.Action), d.Label(rollout.Rebooting)
 	}
 	for _, l := range h.report.Live {
 		out.Patches = append(out.Patches, o.patchName(l))

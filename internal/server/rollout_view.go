@@ -189,8 +189,10 @@ func (o *owner) members(r *rollout.Rollout, now time.Time) []api.RolloutHost {
 func currentMember(r *rollout.Rollout, h *state.Host, seen *inventory.HostStatus) api.RolloutHost {
 	phase := r.HostPhase(h.Phase, h.Wave)
 	m := api.RolloutHost{ID: string(seen.ID), Name: seen.Name, Wave: r.Waves[h.Wave].Name, Phase: api.HostPhase(phase), Reason: h.Reason}
-	if phase == rollout.Rebooting && h.Act != nil && h.Act.Action == wire.ActionShield {
-		m.Phase = api.HostApplying // the step of any action is called after that of a reboot
+	if phase == rollout.Rebooting && h.Act != nil {
+		if m.PhaseLabel = h.Label(phase); h.Act.Action == wire.ActionShield {
+			m.Phase = api.HostApplying // the value that earlier releases gave
+		}
 	}
 	if m.Reason == "" && phase.Acting() && seen.Report.Generation == h.Generation {
 		m.Reason = seen.Report.Reason // what the host itself waits for

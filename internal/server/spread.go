@@ -48,7 +48,7 @@ func (s *Server) Spread(ctx context.Context, id, by string) (api.Spread, error) 
 			g.Hosts++
 			g.Phases[string(m.Phase)]++
 			if len(members) <= mostCells {
-				g.Cells = append(g.Cells, api.Cell{Name: m.Name, Phase: m.Phase})
+				g.Cells = append(g.Cells, api.Cell{Name: m.Name, Phase: m.Phase, PhaseLabel: m.PhaseLabel})
 			}
 		}
 		for _, g := range groups {

@@ -2,6 +2,7 @@
 package fleetcmd
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -157,7 +158,7 @@ func newRolloutStatus(socket *string) *cobra.Command {
 		}
 		t := cmdutil.Table{Head: []string{"HOST", "WAVE", "PHASE", "REASON", "ID"}, Rare: []string{"ID"}}
 		for _, h := range d.Members {
-			t.Add(h.Name, h.Wave, apiconv.PhaseLabel(d.Rollout, h.Phase), h.Reason, string(h.ID))
+			t.Add(h.Name, h.Wave, cmp.Or(h.PhaseLabel, apiconv.PhaseLabel(d.Rollout, h.Phase)), h.Reason, string(h.ID))
 		}
 		if !output.Structured(cmd) {
 			if _, err := fmt.Fprintln(cmd.OutOrStdout(), strings.Join(summary(d.Rollout), "\n")); err != nil {

@@ -153,7 +153,7 @@ type lines struct {
 func (l *lines) show(d api.RolloutDetail) {
 	l.noted = ""
 	for _, h := range d.Members {
-		is := apiconv.PhaseLabel(d.Rollout, h.Phase)
+		is := cmp.Or(h.PhaseLabel, apiconv.PhaseLabel(d.Rollout, h.Phase))
 		if h.Reason != "" {
 			is += ": " + h.Reason
 		}

@@ -316,7 +316,7 @@ func takenBy(s *state.State, r *rollout.Rollout, x sameBlock) *Blocker {
 	switch {
 	case x.by == nil:
 	case x.phase.Acting() || x.phase == rollout.Soaking:
-		return Blocked(KindBusy, "when it is done there", "it is %s in rollout %s", x.by.Policy.Target.Kind().PhaseLabel(string(x.phase)), x.by.ID)
+		return Blocked(KindBusy, "when it is done there", "it is %s in rollout %s", x.by.Label(x.phase), x.by.ID)
 	case x.has != nil:
 		return Blocked(KindHas, "", "it has %s already, from rollout %s", x.has, x.by.ID)
 	case s.Newer(x.by, r):

@@ -151,7 +151,7 @@ const notStarted = "not started"
 func endedLacks(s *state.State, v *inventory.Inventory, r *rollout.Rollout, scope *rollout.Scope, skipped int) (out []Lack) {
 	lacks := map[string]*Lack{}
 	eachMember(s, v, r, scope, func(m rollout.Member) {
-		reason := r.Policy.Target.Kind().PhaseLabel(string(m.Phase))
+		reason := r.Label(m.Phase)
 		switch {
 		case m.Had || m.Phase.Exposed():
 			return

@@ -14,14 +14,16 @@ import (
 
 // Status is one rollout with its progress, for people.
 type Status struct {
-	ID      string        `json:"id"`
-	Name    string        `json:"name"`
-	Target  string        `json:"target"`
-	By      string        `json:"by"`
-	Started time.Time     `json:"started"`
-	Phase   rollout.Phase `json:"phase"`
-	Reason  string        `json:"reason,omitempty"`
-	Hold    string        `json:"hold,omitempty"`
+	ID     string `json:"id"`
+	Name   string `json:"name"`
+	Target string `json:"target"`
+	// ActionLabel is the display name of the phase in which hosts act.
+	ActionLabel string        `json:"-"`
+	By          string        `json:"by"`
+	Started     time.Time     `json:"started"`
+	Phase       rollout.Phase `json:"phase"`
+	Reason      string        `json:"reason,omitempty"`
+	Hold        string        `json:"hold,omitempty"`
 	// Gate is the verdict at this moment.
 	Gate gate.Verdict `json:"gate"`
 	// Selected hosts, those of them that cannot be admitted, and those that ever had the patch.
@@ -131,7 +133,7 @@ func Final(s *state.State, id string) Status {
 
 // ofRecords is what the records alone say of a rollout.
 func ofRecords(r *rollout.Rollout) Status {
-	return Status{ID: r.ID, Name: r.Policy.Name, Target: r.Policy.Target.String(), By: r.By, Started: r.Started, Phase: r.Phase,
+	return Status{ID: r.ID, Name: r.Policy.Name, Target: r.Policy.Target.String(), ActionLabel: r.Label(rollout.Rebooting), By: r.By, Started: r.Started, Phase: r.Phase,
 		Reason: r.Reason, Exposed: r.Exposure.Exposed, Reboot: r.Reboot, StoppedBy: r.StoppedBy}
 }
 

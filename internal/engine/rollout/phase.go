@@ -4,7 +4,12 @@
 // Events are what the store keeps: the same events give the same state.
 package rollout
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
 
 // HostPhase is where one host stands in a rollout.
 type HostPhase string
@@ -127,3 +132,14 @@ func (p Phase) Open() bool { return p == PhaseRunning || p == PhaseComplete }
 
 // Over says that nothing more happens by itself.
 func (p Phase) Over() bool { return p == PhaseAborted || p == PhaseReverted }
+
+// Label returns a phase of the rollout's hosts as people read it.
+func (r *Rollout) Label(p HostPhase) string {
+	if p != Rebooting || !r.Policy.Target.CVE {
+		return r.Policy.Target.Kind().PhaseLabel(string(p))
+	}
+	if r.Policy.Fallback == policy.FallbackReboot {
+		return wire.ActionShield.Kind().Label + " or " + string(p)
+	}
+	return wire.ActionShield.Kind().Label
+}

@@ -18,18 +18,26 @@ func ReportedPhase(h api.Host) string {
 	if h.Report == nil {
 		return ""
 	}
-	return wire.Action(h.Action).Kind().PhaseLabel(string(h.Report.Phase))
+	return label(string(h.Report.Phase), h.PhaseLabel, wire.Action(h.Action).Kind())
 }
 
 // ExplainedPhase returns the display name of a host's phase in its rollout.
 func ExplainedPhase(e api.Explanation) string {
-	return wire.Action(e.Host.Action).Kind().PhaseLabel(string(e.Phase))
+	return label(string(e.Phase), e.Host.PhaseLabel, wire.Action(e.Host.Action).Kind())
 }
 
 // PhaseLabel returns the display name of a phase of a rollout's hosts.
 func PhaseLabel(r api.Rollout, phase api.HostPhase) string {
 	action, _, _ := strings.Cut(r.Target, " ")
-	return wire.KindByKey(action).PhaseLabel(string(phase))
+	return label(string(phase), r.ActionLabel, wire.KindByKey(action))
+}
+
+// label prefers the server's name for the main step of an action. Earlier servers send none.
+func label(phase, sent string, kind *wire.ActionKind) string {
+	if phase == string(api.HostRebooting) && sent != "" {
+		return sent
+	}
+	return kind.PhaseLabel(phase)
 }
 
 // PhaseCounts returns a rollout's or a wave's host counts by display name.

@@ -24,7 +24,6 @@ func words() template.FuncMap {
 		"firstLine": humanize.FirstLine,
 		"times":     func(text string) string { return readable(text, time.Now()) },
 		"segment":   url.PathEscape,
-		"phase":     apiconv.PhaseLabel,
 		"hostPhase": apiconv.ExplainedPhase,
 		"bar":       barOf,
 		"names":     func(all ...string) []string { return all },
