@@ -121,7 +121,7 @@ var actionKinds = []ActionKind{{
 }}
 
 // unknownKind stands in for a kind in data that a later version wrote.
-var unknownKind = ActionKind{Label: "acting", Verb: phrase("act", " on "), Noun: phrase("action", " on ")}
+var unknownKind = ActionKind{Label: string(PhaseRebooting), Verb: phrase("act", " on "), Noun: phrase("action", " on ")}
 
 // ActionKinds returns all declarations. Callers must not change them.
 func ActionKinds() []ActionKind { return actionKinds }
