@@ -165,7 +165,7 @@ func printStatus(w io.Writer, s agent.Status) error {
 		row("stopped", "by the stop file")
 	}
 	row("generation", fmt.Sprintf("%d (epoch %d)", r.Generation, r.Epoch))
-	row("phase", string(r.Phase))
+	row("phase", s.PhaseLabel)
 	row("reason", r.Reason)
 	row("last boot ended", r.LastBoot)
 	row("cannot reboot", r.Unable)

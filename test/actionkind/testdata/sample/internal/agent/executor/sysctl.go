@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -40,7 +41,7 @@ func (h *Executor) findParameter(_ context.Context, a converge.Action, _ bool) (
 func (h *Executor) setParameter(ctx context.Context, a converge.Action) error {
 	path, value := h.parameter(a.Object)
 	for exists(path + ".lock") {
-		if err := Sleep(ctx, 20*time.Millisecond); err != nil {
+		if err := wait.Sleep(ctx, 20*time.Millisecond); err != nil {
 			return err
 		}
 	}
