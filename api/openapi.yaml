@@ -3270,6 +3270,9 @@ components:
           description: "`action` is the action in progress while the host's phase is \"rebooting\"."
           allOf:
             - $ref: "#/components/schemas/Action"
+        phase_label:
+          description: "`phase_label` is the display name of that phase for `action`, such as \"restarting\"."
+          type: string
         revoked:
           description: "`revoked` is when the host was revoked. Lists omit revoked hosts."
           type: string
@@ -4377,6 +4380,9 @@ components:
             type: integer
             format: int64
           nullable: true
+        action_label:
+          description: "`action_label` is the display name of the phase \"rebooting\" in this rollout, such as \"restarting\"."
+          type: string
         have:
           description: "`have` is the number of hosts that have the target."
           type: integer
@@ -4526,6 +4532,9 @@ components:
             type: integer
             format: int64
           nullable: true
+        action_label:
+          description: "`action_label` is the display name of the phase \"rebooting\" in this rollout, such as \"restarting\"."
+          type: string
         have:
           description: "`have` is the number of hosts that have the target."
           type: integer
@@ -4639,6 +4648,9 @@ components:
           type: string
         phase:
           $ref: "#/components/schemas/HostPhase"
+        phase_label:
+          description: "`phase_label` is the display name of `phase` while the host performs an action, such as \"restarting\"."
+          type: string
         reason:
           description: "`reason` is text that explains `phase`."
           type: string
