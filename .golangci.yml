@@ -2,6 +2,7 @@
 version: "2"
 run:
   relative-path-mode: gitroot
+  build-tags: [actionkind, install, trivy]
 linters:
   default: standard
   enable: [errorlint, misspell, unconvert]

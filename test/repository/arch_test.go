@@ -1,5 +1,5 @@
-// Package internal holds afloat's packages. Its tests enforce the rules of ARCHITECTURE.md.
-package internal
+// Package repository checks the source tree itself: the rules of ARCHITECTURE.md, the docs' references to code, and the scripts.
+package repository
 
 import (
 	"bytes"
@@ -18,6 +18,15 @@ import (
 )
 
 const module = "github.com/afloat-project/afloat/"
+
+// TestMain makes all paths in these tests relative to internal/.
+func TestMain(m *testing.M) {
+	if err := os.Chdir("../../internal"); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	m.Run()
+}
 
 // allowedImports lists what each group may import besides itself: whole groups or single packages.
 var allowedImports = map[string][]string{
@@ -138,7 +147,7 @@ func TestRulesCatchViolations(t *testing.T) {
 
 // TestPackagesStaySmall keeps packages readable. Split one that outgrows its limit by responsibility.
 func TestPackagesStaySmall(t *testing.T) {
-	const maxPackage, maxEnginePackage, maxEngineFile = 10000, 2500, 500
+	const maxPackage, maxEnginePackage, maxEngineFile = 5000, 2500, 500
 	sizes := map[string]int{}
 	for _, name := range sources(t, ".") {
 		lines := bytes.Count(read(t, name), []byte("\n"))
