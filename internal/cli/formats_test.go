@@ -116,7 +116,7 @@ func jsonDocument(ts *testscript.TestScript, neg bool, args []string) {
 }
 
 // formats PATTERN COMMAND... is json for a command that may be repeated: its YAML must hold the
-// same keys and values.
+// same keys and values, apart from the differences of releasedYAML.
 func sameFormats(ts *testscript.TestScript, neg bool, args []string) {
 	var fromYAML, fromJSON any
 	text := runFormat(ts, neg, args[1:], "yaml")
@@ -126,7 +126,13 @@ func sameFormats(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(json.Unmarshal(data, &fromYAML))
 	jsonDocument(ts, neg, args)
 	ts.Check(json.Unmarshal([]byte(ts.ReadFile("stdout")), &fromJSON))
-	if !reflect.DeepEqual(fromYAML, fromJSON) || strings.HasPrefix(text, "{\n") {
+	same := reflect.DeepEqual
+	if cmd, _, err := New().Find(args[2:]); err == nil && args[1] == "afloat" {
+		if r, ok := releasedYAML[strings.TrimPrefix(cmd.CommandPath(), "afloat ")]; ok {
+			same = func(y, j any) bool { return sameReleased(y, j, r.Group) }
+		}
+	}
+	if !same(fromYAML, fromJSON) || strings.HasPrefix(text, "{\n") {
 		ts.Fatalf("the YAML is not the JSON's translation")
 	}
 }

@@ -56,6 +56,7 @@ func New() *cobra.Command {
 		root.AddCommand(add)
 	}
 	refuseUnknown(root)
+	keepReleasedYAML(root)
 	cmdutil.CompleteArguments(root, labcmd.CompleteHosts)
 	cmdutil.CompleteFlags(root)
 	return root

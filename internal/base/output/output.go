@@ -28,6 +28,8 @@ type Format struct {
 	valid []string
 	flag  string // how error messages name the flag
 	given bool
+	// released is nil unless the command printed YAML in release 5654a0f.
+	released *Released
 }
 
 // AddFlags adds --format and -o, --output to cmd, and returns cmd. The formats are table, json and
@@ -142,7 +144,7 @@ func Document(cmd *cobra.Command, doc any) error {
 		enc.SetIndent("", "  ")
 		return enc.Encode(doc)
 	case YAML:
-		return writeYAML(cmd.OutOrStdout(), "", doc)
+		return writeYAML(cmd.OutOrStdout(), "", doc, Of(cmd).released)
 	}
 	return nil
 }
@@ -150,7 +152,7 @@ func Document(cmd *cobra.Command, doc any) error {
 // Stream writes one of many documents: a line of JSON, or YAML after a "---" line.
 func Stream(cmd *cobra.Command, doc any) error {
 	if Of(cmd).name == YAML {
-		return writeYAML(cmd.OutOrStdout(), "---\n", doc)
+		return writeYAML(cmd.OutOrStdout(), "---\n", doc, Of(cmd).released)
 	}
 	return json.NewEncoder(cmd.OutOrStdout()).Encode(doc)
 }

@@ -64,7 +64,7 @@ nested:
       - 2
 `
 	var got bytes.Buffer
-	if err := writeYAML(&got, "", doc); err != nil || got.String() != want {
+	if err := writeYAML(&got, "", doc, nil); err != nil || got.String() != want {
 		t.Errorf("got %v:\n%s\nwant:\n%s", err, &got, want)
 	}
 }
@@ -76,7 +76,7 @@ func FuzzYAMLStrings(f *testing.F) {
 	f.Fuzz(func(t *testing.T, s string) {
 		doc := []map[string][]string{{s: {s}}}
 		var text bytes.Buffer
-		if err := writeYAML(&text, "", doc); err != nil {
+		if err := writeYAML(&text, "", doc, nil); err != nil {
 			t.Fatal(err)
 		}
 		data, _ := json.Marshal(doc)

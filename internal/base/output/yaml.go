@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"reflect"
 	"regexp"
 	"strconv"
 	"strings"
@@ -12,16 +13,21 @@ import (
 
 // writeYAML translates the JSON encoding of doc token by token, so both formats have the same keys,
 // order and values. A YAML library would encode durations and embedded structs its own way, and
-// quote only the strings that its own parser misreads.
-func writeYAML(w io.Writer, prefix string, doc any) error {
+// quote only the strings that its own parser misreads. released, if not nil, lists the exceptions.
+func writeYAML(w io.Writer, prefix string, doc any, released *Released) error {
 	data, err := json.Marshal(doc)
+	var t reflect.Type
+	if err == nil && released != nil {
+		t = reflect.TypeOf(doc)
+		data, err = released.regroup(data)
+	}
 	if err != nil {
 		return err
 	}
-	y := yamlWriter{in: json.NewDecoder(bytes.NewReader(data))}
+	y := yamlWriter{in: json.NewDecoder(bytes.NewReader(data)), released: released}
 	y.in.UseNumber()
 	y.out.WriteString(prefix)
-	if err := y.value("", false); err != nil {
+	if err := y.value("", false, t); err != nil {
 		return fmt.Errorf("encode YAML: %w", err)
 	}
 	_, err = y.out.WriteTo(w)
@@ -29,13 +35,14 @@ func writeYAML(w io.Writer, prefix string, doc any) error {
 }
 
 type yamlWriter struct {
-	in  *json.Decoder
-	out bytes.Buffer
+	in       *json.Decoder
+	out      bytes.Buffer
+	released *Released
 }
 
 // value writes the next JSON value. indent is that of the key that precedes it if afterKey, and
-// that of the current column otherwise.
-func (y *yamlWriter) value(indent string, afterKey bool) error {
+// that of the current column otherwise. t is its Go type in a released document, and nil in any other.
+func (y *yamlWriter) value(indent string, afterKey bool, t reflect.Type) error {
 	token, err := y.in.Token()
 	if err != nil {
 		return err
@@ -48,9 +55,9 @@ func (y *yamlWriter) value(indent string, afterKey bool) error {
 			}
 			y.out.WriteString("\n" + indent)
 		}
-		return y.members(indent, open == '{')
+		return y.members(indent, open == '{', t)
 	}
-	text := scalar(token)
+	text := releasedScalar(token, t)
 	if nested {
 		if token, err = y.in.Token(); err != nil {
 			return err
@@ -68,9 +75,9 @@ func (y *yamlWriter) value(indent string, afterKey bool) error {
 const longKey = 1000
 
 // members writes the rest of an object or array that is not empty.
-func (y *yamlWriter) members(indent string, object bool) error {
+func (y *yamlWriter) members(indent string, object bool, t reflect.Type) error {
 	for lead := ""; y.in.More(); lead = indent {
-		label, inner := "- ", indent+"  "
+		label, inner, name := "- ", indent+"  ", ""
 		if object {
 			key, err := y.in.Token()
 			if err != nil {
@@ -79,10 +86,10 @@ func (y *yamlWriter) members(indent string, object bool) error {
 			if label = scalar(key); len(label) >= longKey {
 				label = "? " + label + "\n" + indent
 			}
-			label, inner = label+":", indent
+			label, inner, name = label+":", indent, fmt.Sprint(key)
 		}
 		y.out.WriteString(lead + label)
-		if err := y.value(inner, object); err != nil {
+		if err := y.value(inner, object, y.released.member(t, name)); err != nil {
 			return err
 		}
 	}
