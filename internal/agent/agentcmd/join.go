@@ -32,7 +32,7 @@ func (c *commands) join() *cobra.Command {
 			"The publisher's public key must come to the host by another way than through that server: it is what\n" +
 			"keeps a stolen server from loading code. The host begins in the token's mode: observe, unless the token\n" +
 			"was created with --mode act. It never acts if --ceiling is observe.\n" +
-			"--name, --label and --ceiling default to the values in agent.yaml, and are saved there.\n" +
+			"--name, --label and --ceiling default to the values in agent.yaml. They are saved there if it has their key,\nand otherwise in agent.json.\n" +
 			"On a host that has the agent from its package, the agent runs from then on, and after each boot.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

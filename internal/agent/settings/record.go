@@ -2,6 +2,7 @@ package settings
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io/fs"
@@ -12,48 +13,47 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/syntax"
-	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 // Record applies the flags of join to loaded settings, and returns the function that stores them.
 //
-// Only values that change are written, because releases up to 5654a0f reject these keys in
-// agent.yaml. They go to agent.json if the host has one, or if agent.yaml cannot be appended to.
+// A value goes to agent.yaml only if that file already has its key, and otherwise to agent.json.
+// Release 5654a0f rejects these keys in agent.yaml, and configuration management that was written
+// for it replaces that file and expects the flags of join to survive.
 func (s *Settings) Record(given Host) (store func() error, err error) {
-	if given.Labels != nil {
-		all := fleet.Labels{}
-		maps.Copy(all, s.Labels)
-		maps.Copy(all, given.Labels)
-		given.Labels = all
+	// The earlier name and labels may be those of the machine that this one was cloned from.
+	own, legacy := s.own, Host{Ceiling: s.legacy.Ceiling}
+	if own.Name != "" {
+		own.Name = cmp.Or(given.Name, own.Name)
+	} else {
+		legacy.Name = given.Name
 	}
-	if s.hasLegacy && given.Name == "" { // it may be the name of the machine that this one was cloned from
-		given.Name = s.own.Hostname()
+	if own.Labels != nil {
+		own.Labels = maps.Clone(own.Labels)
+		maps.Copy(own.Labels, given.Labels)
+	} else {
+		legacy.Labels = given.Labels
 	}
-	s.Host = given.over(s.Host)
-	for _, toLegacy := range []bool{s.hasLegacy, true} {
-		legacy := s.legacy
-		if toLegacy {
-			legacy = given.over(legacy)
+	if own.Ceiling != "" {
+		own.Ceiling = cmp.Or(given.Ceiling, own.Ceiling)
+	} else {
+		legacy.Ceiling = cmp.Or(given.Ceiling, legacy.Ceiling)
+	}
+	text, ok := s.edited(changes(s.own, own))
+	if !ok {
+		return nil, fmt.Errorf("cannot update %s without rewriting it: set name, labels and ceiling there, and join without those flags", s.path)
+	}
+	s.Host = own.over(legacy).over(defaults)
+	return func() (err error) {
+		if s.hasLegacy || len(changes(Host{}, legacy)) > 0 {
+			data, _ := json.MarshalIndent(legacy, "", "  ") // strings always marshal
+			err = replace(filepath.Join(*s.config, legacyName), append(data, '\n'))
 		}
-		text, ok := s.edited(changes(s.own.over(legacy), s.Host))
-		if !ok {
-			continue
+		if err == nil && !bytes.Equal(text, s.text) {
+			err = replace(s.path, text)
 		}
-		return func() (err error) {
-			if given.Ceiling == fleet.ModeObserve {
-				err = replace(filepath.Join(*s.state, observeMark), nil)
-			}
-			if err == nil && toLegacy {
-				data, _ := json.MarshalIndent(legacy, "", "  ") // strings always marshal
-				err = replace(filepath.Join(*s.config, legacyName), append(data, '\n'))
-			}
-			if err == nil && !bytes.Equal(text, s.text) {
-				err = replace(s.path, text)
-			}
-			return err
-		}, nil
-	}
-	return nil, fmt.Errorf("cannot update %s without rewriting it: set name, labels and ceiling there, and join without those flags", s.path)
+		return err
+	}, nil
 }
 
 // changes returns the settings in which to differs from from, as fields of agent.yaml.

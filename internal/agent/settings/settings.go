@@ -1,7 +1,7 @@
 // Package settings declares the agent's settings and reads them from agent.yaml.
 //
 // The command line takes precedence over agent.yaml, and agent.yaml over agent.json, which
-// earlier releases wrote. A value that is overridden produces a warning.
+// holds the flags of join. A value that is overridden produces a warning.
 package settings
 
 import (
@@ -27,12 +27,9 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
-const (
-	fileName, legacyName = "agent.yaml", "agent.json"
-	// observeMark is in the state folder after join --ceiling observe. It makes that the default,
-	// so that a tool which replaces agent.yaml cannot raise the ceiling by accident.
-	observeMark = "joined-observe"
-)
+const fileName, legacyName = "agent.yaml", "agent.json"
+
+var defaults = Host{Ceiling: fleet.ModeAct}
 
 // Host holds the settings that join can write. An empty field is not set.
 type Host struct {
@@ -76,22 +73,22 @@ type Settings struct {
 	// Warnings name the values that Load found overridden.
 	Warnings []string
 
-	retiredMB     int64
-	state, config *string         // folders, which agent.yaml can change
-	given         map[string]bool // flags on the command line
-	path          string          // of agent.yaml
-	text          []byte
-	fields        []syntax.Field
-	own           Host          // as agent.yaml has it
-	rotation      *drain.Config // nil if agent.yaml has no such section
-	legacy        Host          // as agent.json has it, or the defaults
-	hasLegacy     bool
+	retiredMB int64
+	config    *string         // the folder of agent.json and rotation.json, which agent.yaml can change
+	given     map[string]bool // flags on the command line
+	path      string          // of agent.yaml
+	text      []byte
+	fields    []syntax.Field
+	own       Host          // as agent.yaml has it
+	rotation  *drain.Config // nil if agent.yaml has no such section
+	legacy    Host          // as agent.json has it
+	hasLegacy bool
 }
 
 // New returns the default settings. The flags --state and --config write to the arguments.
 func New(state, config *string) *Settings {
 	f := pflag.NewFlagSet("", pflag.ContinueOnError)
-	s := &Settings{Host: Host{Ceiling: fleet.ModeAct}, Flags: f, state: state, config: config, given: map[string]bool{}}
+	s := &Settings{Host: defaults, Flags: f, config: config, given: map[string]bool{}}
 	s.Limits.Loads.Within, s.Limits.Actions.Within = time.Hour, time.Hour
 	f.StringVar(state, "state", *state, "folder of journal, identity and bundles")
 	f.StringVar(config, "config", *config, "folder of settings, publishers.d and the stop file")
@@ -115,13 +112,9 @@ func New(state, config *string) *Settings {
 func (s *Settings) Load() error {
 	s.Flags.VisitAll(func(f *pflag.Flag) { s.given[f.Name] = f.Changed })
 	err := cmp.Or(s.check(), s.read(filepath.Join(*s.config, fileName)), s.readLegacy())
-	s.Host = s.own.over(s.legacy)
-	if s.hasLegacy {
-		for _, f := range changes(s.legacy.over(s.Host), s.Host) {
-			s.warn("%s in %s is ignored, because %s sets it", f.Key, legacyName, s.path)
-		}
-	} else if s.own.Ceiling == "" && s.Ceiling == fleet.ModeObserve {
-		s.warn("this host joined with --ceiling observe, which applies until %s sets a ceiling", s.path)
+	s.Host = s.own.over(s.legacy).over(defaults)
+	for _, f := range changes(s.legacy.over(s.Host), s.Host) {
+		s.warn("%s in %s is ignored, because %s sets it", f.Key, legacyName, s.path)
 	}
 	if _, conflict := s.Rotation(); err == nil && conflict != nil {
 		s.warn("this host cannot be drained: %v", conflict)
@@ -201,17 +194,14 @@ func errorAt(n *syntax.Node, err error) error {
 }
 
 func (s *Settings) readLegacy() error {
-	s.legacy.Ceiling = fleet.ModeAct
-	if _, err := os.Stat(filepath.Join(*s.state, observeMark)); err == nil {
-		s.legacy.Ceiling = fleet.ModeObserve
-	}
 	path := filepath.Join(*s.config, legacyName)
 	data, err := input.Bytes(path, input.MaxSettings)
 	if s.hasLegacy = !errors.Is(err, fs.ErrNotExist); !s.hasLegacy {
 		return nil
 	}
-	err = cmp.Or(err, syntax.JSON(data, &s.legacy))
-	if err = cmp.Or(err, CheckCeiling(s.legacy.Ceiling)); err != nil {
+	checked := defaults // tells an absent ceiling from an empty one
+	err = cmp.Or(err, syntax.JSON(data, &s.legacy), syntax.JSON(data, &checked))
+	if err = cmp.Or(err, CheckCeiling(checked.Ceiling)); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	return nil

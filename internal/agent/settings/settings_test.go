@@ -136,30 +136,29 @@ func TestRotationIsReadAgain(t *testing.T) {
 
 func TestRecord(t *testing.T) {
 	const mark = "\n# Set by afloat-agent join.\n"
-	hostname := Host{}.Hostname()
 	for name, c := range map[string]struct {
 		before files
 		given  Host
 		after  files // nil if it is refused
 	}{
 		"no flags":     {files{}, Host{}, files{}},
-		"the defaults": {files{fileName: "# mine"}, Host{Ceiling: "act"}, files{fileName: "# mine"}},
+		"the defaults": {files{fileName: "# mine"}, Host{Ceiling: "act"}, files{fileName: "# mine", legacyName: "{\n  \"ceiling\": \"act\"\n}\n"}},
 		"the same":     {files{fileName: "name: a\nceiling: observe"}, Host{Name: "a"}, files{fileName: "name: a\nceiling: observe"}},
-		"appended": {
+		"readable by 5654a0f": {
 			files{fileName: "# mine\nlog: warn # why"}, Host{"007", fleet.Labels{"zone": "a", "load": "90%"}, "observe"},
-			files{fileName: "# mine\nlog: warn # why" + mark + "name: 007\nlabels:\n  load: 90%\n  zone: a\nceiling: observe\n"},
+			files{fileName: "# mine\nlog: warn # why", legacyName: "{\n  \"name\": \"007\",\n  \"labels\": {\n    \"load\": \"90%\",\n    \"zone\": \"a\"\n  },\n  \"ceiling\": \"observe\"\n}\n"},
 		},
 		"replaced": {
 			files{fileName: "labels:\n  # why\n  rack: r1\n\nlog: warn\nname: a\n"}, Host{Name: "b", Labels: fleet.Labels{"zone": "a"}},
 			files{fileName: "#labels:\n  # why\n#  rack: r1\n\nlog: warn\n#name: a\n" + mark + "name: b\nlabels:\n  rack: r1\n  zone: a\n"},
 		},
 		"joined by an earlier release": {
-			files{fileName: "log: warn", legacyName: `{"name": "clone-of", "ceiling": "observe"}`}, Host{},
-			files{fileName: "log: warn", legacyName: "{\n  \"name\": \"" + hostname + "\",\n  \"ceiling\": \"observe\"\n}\n"},
+			files{fileName: "log: warn", legacyName: `{"name": "clone-of", "labels": {"zone": "a"}, "ceiling": "observe"}`}, Host{},
+			files{fileName: "log: warn", legacyName: "{\n  \"ceiling\": \"observe\"\n}\n"},
 		},
 		"JSON": {
 			files{fileName: `{"log": "warn"}`}, Host{Name: "a"},
-			files{fileName: `{"log": "warn"}`, legacyName: "{\n  \"name\": \"a\",\n  \"ceiling\": \"act\"\n}\n"},
+			files{fileName: `{"log": "warn"}`, legacyName: "{\n  \"name\": \"a\"\n}\n"},
 		},
 		"JSON that disagrees": {files{fileName: `{"name": "a", "log": "warn"}`}, Host{Name: "b"}, nil},
 		"anchor in use":       {files{fileName: "name: &n a\nlabels: {host: *n}"}, Host{Name: "b"}, nil},
@@ -197,22 +196,22 @@ func TestReplacingTheFileKeepsTheCeiling(t *testing.T) {
 	dir := t.TempDir()
 	s, err := load(dir)
 	must(t, err)
-	store, err := s.Record(Host{Ceiling: fleet.ModeObserve})
+	store, err := s.Record(Host{Labels: fleet.Labels{"zone": "a"}, Ceiling: fleet.ModeObserve})
 	must(t, err)
 	must(t, store())
 	files{fileName: "log: warn"}.write(t, dir)
-	if s, err = load(dir); err != nil || s.Ceiling != fleet.ModeObserve || len(s.Warnings) != 1 {
+	if s, err = load(dir); err != nil || s.Ceiling != fleet.ModeObserve || s.Labels["zone"] != "a" || len(s.Warnings) != 0 {
 		t.Errorf("without the key: %s, %q, %v", s.Ceiling, s.Warnings, err)
 	}
 	files{fileName: "ceiling: act"}.write(t, dir)
-	if s, err = load(dir); err != nil || s.Ceiling != fleet.ModeAct || len(s.Warnings) != 0 {
+	if s, err = load(dir); err != nil || s.Ceiling != fleet.ModeAct || len(s.Warnings) != 1 {
 		t.Errorf("with the key: %s, %q, %v", s.Ceiling, s.Warnings, err)
 	}
 }
 
 func TestRecordKeepsLinkAndMode(t *testing.T) {
 	dir, target := t.TempDir(), filepath.Join(t.TempDir(), "managed.yaml")
-	must(t, os.WriteFile(target, []byte("log: warn\n"), 0o600))
+	must(t, os.WriteFile(target, []byte("name: b\n"), 0o600))
 	must(t, os.Symlink(target, filepath.Join(dir, fileName)))
 	s, err := load(dir)
 	must(t, err)
