@@ -48,6 +48,7 @@ func ParseHead(line string) (Sealed, error) {
 		seq, hash, _ := strings.Cut(strings.TrimSpace(line), ":")
 		return plainHead(seq, hash)
 	}
+	fields, _, _ = strings.Cut(fields, `"`) // the end of a string in audit --head -o json or yaml
 	f := map[string]string{}
 	for field := range strings.FieldsSeq(fields) {
 		k, v, _ := strings.Cut(field, "=")

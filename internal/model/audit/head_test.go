@@ -60,3 +60,12 @@ func TestHeadShowsACutChain(t *testing.T) {
 		t.Errorf("%+v, %v", h, err)
 	}
 }
+
+func TestHeadsInDocuments(t *testing.T) {
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	head := Seal(key, Head{Seq: 1, Hash: strings.Repeat("a", 64)}, time.Now()).String()
+	all, err := Heads(strings.NewReader("{\n  \"head\": \"" + head + "\",\n}\nhead: \"" + head + "\"\n"))
+	if err != nil || len(all) != 2 {
+		t.Errorf("read %+v, %v", all, err)
+	}
+}
