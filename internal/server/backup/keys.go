@@ -30,6 +30,9 @@ func ParseRecipients(data []byte) (Recipients, error) {
 	}
 	block, _ := pem.Decode(data)
 	if block != nil {
+		if recipientLine.Match(data) {
+			return Recipients{}, errors.New("it has both a PEM key and age recipients: convert the PEM key with afloat backup keygen --from")
+		}
 		data = block.Bytes
 	}
 	text := string(data)
@@ -93,6 +96,9 @@ func KeyFiles(from *Identities) (private, public []byte, err error) {
 	}
 	return fmt.Appendf(nil, "# public key: %s\n%s\n", id.Recipient(), id), fmt.Appendln(nil, id.Recipient()), nil
 }
+
+// recipientLine matches an age recipient. Base64 lines of a PEM key do not match, since they have capitals.
+var recipientLine = regexp.MustCompile(`(?m)^[ \t]*age1[a-z0-9]{58,}\s*$`)
 
 var padding = regexp.MustCompile(`(?m)^[ \t]+|[ \t]+$`)
 
