@@ -92,10 +92,16 @@ func (d *Doors) keepingStops(m *topology.ClusterNode, next http.Handler) http.Ha
 	})
 }
 
-// passOn prepares a request for the leader.
-func (d *Doors) passOn(m *topology.ClusterNode, r *httputil.ProxyRequest) {
+// addressLeader points a request at the leader.
+func addressLeader(r *httputil.ProxyRequest) {
 	r.SetURL(r.In.Context().Value(leaderKey{}).(*url.URL))
 	r.Out.Host = r.In.Host
+	r.Out.URL.RawQuery = r.In.URL.RawQuery // the proxy drops malformed parameters, which the leader must reject
+}
+
+// passOn prepares a request for the leader.
+func (d *Doors) passOn(m *topology.ClusterNode, r *httputil.ProxyRequest) {
+	addressLeader(r)
 	who := callerOf{Address: r.In.RemoteAddr}
 	if from, ok := operatorapi.PeerOf(r.In); ok {
 		who = callerOf{UID: from.UID, User: from.Name, Role: from.Role.String()}

@@ -94,6 +94,8 @@ func TestStatusCodes(t *testing.T) {
 			{"GET /v1/hosts/web1/absent", nil, 404, "no such route"},
 			{"GET /v1/hosts/web2", nil, 404, "cannot find host"},
 			{"GET /v1/hosts/a%2Fb", nil, 404, `"a/b"`},
+			{"GET /v1/hosts?select=team=db;rack=r1", nil, 400, "query"}, // must not list all hosts
+			{"GET /v1/hosts?limit=1&select=team%3Ddb%", nil, 400, "query"},
 			{"PUT /v1/hosts/web2/mode", `{"mode": "act"}`, 404, "cannot find host"},
 			{"PATCH /v1/hosts/web2/labels", `{"set": {"a": "b"}}`, 404, "cannot find host"},
 			{"POST /v1/hosts/web2/revoke", nil, 404, "cannot find host"},

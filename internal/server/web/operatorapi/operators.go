@@ -10,6 +10,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"os"
 	"strconv"
 	"time"
@@ -71,6 +72,11 @@ func (o *API) answer(w http.ResponseWriter, req *http.Request, r route, who audi
 		reason := fmt.Sprintf("this takes the role %s; %s is %s", r.role, asker(who), role)
 		o.server.Refuse(req.Context(), who, "api.call", r.pattern, reason)
 		httpjson.Write(w, http.StatusForbidden, api.ErrorResponse{Error: reason, Hint: way})
+		return
+	}
+	// URL.Query drops what it cannot parse, and a dropped selector would select every host.
+	if _, err := url.ParseQuery(req.URL.RawQuery); err != nil {
+		httpjson.Respond(w, o.log, nil, httpjson.BadRequest(fmt.Errorf("query: %w", err)))
 		return
 	}
 	if r.role == Viewer {
