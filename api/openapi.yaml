@@ -4405,7 +4405,10 @@ components:
           description: "`fault` is an internal error that keeps the server from evaluating the rollout."
           type: string
         rule:
-          description: "`rule` is the stop rule that paused or reverted the rollout. It is empty if an operator did."
+          description: "`rule` is the stop rule that paused or reverted the rollout. It is empty if an operator did, or if the rule has no stored name."
+          type: string
+        hold_rule:
+          description: "`hold_rule` is the stop rule that holds the rollout."
           type: string
         care:
           description: "`care` is text that describes the safeguards of a rollout with too few hosts for statistics."
@@ -4557,7 +4560,10 @@ components:
           description: "`fault` is an internal error that keeps the server from evaluating the rollout."
           type: string
         rule:
-          description: "`rule` is the stop rule that paused or reverted the rollout. It is empty if an operator did."
+          description: "`rule` is the stop rule that paused or reverted the rollout. It is empty if an operator did, or if the rule has no stored name."
+          type: string
+        hold_rule:
+          description: "`hold_rule` is the stop rule that holds the rollout."
           type: string
         care:
           description: "`care` is text that describes the safeguards of a rollout with too few hosts for statistics."

@@ -136,8 +136,11 @@ type Rollout struct {
 	Late string `json:"late,omitempty"`
 	// Fault is an internal error that keeps the server from evaluating the rollout.
 	Fault string `json:"fault,omitempty"`
-	// Rule is the stop rule that paused or reverted the rollout. It is empty if an operator did.
+	// Rule is the stop rule that paused or reverted the rollout. It is empty if an operator did,
+	// or if the rule has no stored name.
 	Rule string `json:"rule,omitempty"`
+	// HoldRule is the stop rule that holds the rollout.
+	HoldRule string `json:"hold_rule,omitempty"`
 	// Care is text that describes the safeguards of a rollout with too few hosts for statistics.
 	Care string `json:"care,omitempty"`
 	// Then is text that describes the reboots that follow the rollout, if any.

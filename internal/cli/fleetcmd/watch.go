@@ -262,6 +262,9 @@ func summary(r api.Rollout) []string {
 	if said := gate.Level(r.Verdict).With(strings.Join(r.Reasons, "; ")); said != "" {
 		out = append(out, "  gate: "+said)
 	}
+	if rule := cmp.Or(r.HoldRule, r.Rule); rule != "" {
+		out = append(out, "  rule: "+rule)
+	}
 	if r.State == "held" {
 		out = append(out, fmt.Sprintf("  next: afloat rollout evidence %s shows more; resume %[1]s goes on past this, revert %[1]s takes it off, abort %[1]s leaves it where it is", r.ID))
 	}

@@ -46,6 +46,8 @@ type Status struct {
 	Care string `json:"care,omitempty"`
 	// StoppedBy is the rule that paused or reverted it, "" if a person did.
 	StoppedBy gate.Rule `json:"stopped_by,omitempty"`
+	// HoldRule is the rule behind Hold. It is not archived: a retired rollout has no hold.
+	HoldRule gate.Rule `json:"-"`
 	// Then says which reboots follow, "" for none.
 	Then string `json:"then,omitempty"`
 	// Passed says what a person let pass last, "" for nothing.
@@ -134,7 +136,7 @@ func Final(s *state.State, id string) Status {
 // ofRecords is what the records alone say of a rollout.
 func ofRecords(r *rollout.Rollout) Status {
 	return Status{ID: r.ID, Name: r.Policy.Name, Target: r.Policy.Target.String(), ActionLabel: r.Label(rollout.Rebooting), By: r.By, Started: r.Started, Phase: r.Phase,
-		Reason: r.Reason, Exposed: r.Exposure.Exposed, Reboot: r.Reboot, StoppedBy: r.StoppedBy}
+		Reason: r.Reason, Exposed: r.Exposure.Exposed, Reboot: r.Reboot, StoppedBy: r.StoppedBy, HoldRule: r.Hold.Rule}
 }
 
 func waveStatus(r *rollout.Rollout, goal, i int) WaveStatus {

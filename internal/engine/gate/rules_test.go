@@ -18,7 +18,7 @@ const stopRulesIntro = `# Stop rules
 
 Generated from the table that the engine evaluates, in ~internal/engine/gate/rules.go~.
 
-Run ~afloat rollout status r1~ to see why a rollout has stopped, then find the rule below. The commands on this page take the name of the rollout, host or bundle.
+Run ~afloat rollout status r1~ to see why a rollout has stopped. Its line ~rule:~ has the stored name, if the rule has one: look that up below. The commands on this page take the name of the rollout, host or bundle.
 
 - **A hold** admits no more hosts. Patched hosts keep the patch. A complete rollout can be held too: it then takes no new hosts.
 - **A revert** undoes the change on all hosts of the rollout and blocks the bundle until you run ~afloat bundle allow~. With ~gate.onRevert: pause~, the rollout is paused instead.
@@ -27,7 +27,7 @@ Run ~afloat rollout status r1~ to see why a rollout has stopped, then find the r
 - **E** measures the evidence against the patch: a harmless rollout reaches E = x with a chance of at most 1/x. The limits for E assume the default ~gate.crashes.falseRevert~.
   [The crash gate](../gate.md) explains the statistics, and what "too many to be chance" means.
 
-The rules are listed in order of precedence, and a revert comes before any hold except ~internal-error~. The stored name is the value of ~rule~ in JSON.
+The rules are listed in order of precedence, and a revert comes before any hold except ~internal-error~. In JSON, the stored name is in ~hold_rule~ for a held rollout, and in ~rule~ for one that the gate paused or reverted.
 
 | Rule | Stored name | Trigger |
 |---|---|---|

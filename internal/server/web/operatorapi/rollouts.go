@@ -150,10 +150,10 @@ func RolloutOf(st explain.Status, now time.Time) api.Rollout {
 			r.State = "incomplete"
 		}
 		if st.Hold != "" { // nobody gets it any more by himself
-			r.Ended, r.Reason, r.Late = true, r.Reason+"; held: "+st.Hold, st.Hold
+			r.Ended, r.Reason, r.Late, r.HoldRule = true, r.Reason+"; held: "+st.Hold, st.Hold, string(st.HoldRule)
 		}
 	case st.Hold != "" && st.Phase.Open():
-		r.State, r.Reason = "held", st.Hold
+		r.State, r.Reason, r.HoldRule = "held", st.Hold, string(st.HoldRule)
 	}
 	if st.Fault != "" {
 		r.Fault, r.Good = st.Fault, false
