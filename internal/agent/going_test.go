@@ -25,7 +25,11 @@ func TestLastWord(t *testing.T) {
 			t.Errorf("going %q: the last report is %+v", going, last)
 		}
 		must(t, h.kernel.GoDown(""))
+		stopped, err := h.kernel.Uptime() // a report of the stopped agent may still be on its way
+		must(t, err)
 		h.start()
-		h.server.wait(h.id, "no going", func(r wire.Report) bool { return r.Seq > last.Seq && r.Going == "" && r.Phase == wire.PhaseApplied })
+		h.server.wait(h.id, "no going", func(r wire.Report) bool {
+			return r.Seq > last.Seq && r.UptimeS > stopped.Seconds() && r.Going == "" && r.Phase == wire.PhaseApplied
+		})
 	}
 }

@@ -102,6 +102,9 @@ func signIn(t *testing.T, ca *operatorCA, provider, public, user string) string 
 
 // TestGlewlwyd signs in with a real provider, through a real reverse proxy.
 func TestGlewlwyd(t *testing.T) {
+	if testing.Short() {
+		t.Skip("needs glewlwyd")
+	}
 	ca, port, serverPort := newOperatorCA(t), freePort(t), freePort(t)
 	public, secret := "https://afloat.test:"+port, filepath.Join(t.TempDir(), "secret")
 	check(t, os.WriteFile(secret, []byte("secret\n"), 0o600))

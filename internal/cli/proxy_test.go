@@ -42,6 +42,9 @@ func (b *killBench) newKey(t *testing.T) api.CreatedKey {
 }
 
 func TestBehindHAProxy(t *testing.T) {
+	if testing.Short() {
+		t.Skip("needs haproxy")
+	}
 	ca, port, serverPort := newOperatorCA(t), freePort(t), freePort(t)
 	public := "https://afloat.test:" + port
 	b := newKillServer(t, nil, "--listen", "127.0.0.1:"+serverPort, "--public-url", public+"/", "--trusted-proxies", "127.0.0.1")

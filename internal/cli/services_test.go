@@ -25,6 +25,9 @@ import (
 // TestServices runs the server and real agents against a real Prometheus and a real SMTP server.
 // make test-prometheus sets AFLOAT_SERVER to the shipped binary, and adds the script that takes minutes.
 func TestServices(t *testing.T) {
+	if testing.Short() {
+		t.Skip("needs Prometheus and an SMTP server")
+	}
 	files := []string{"testdata/services/before-the-patch.txtar", "testdata/services/settings.txtar"}
 	if os.Getenv("AFLOAT_SERVER") != "" {
 		files = append(files, "testdata/services/after-the-patch.txtar")

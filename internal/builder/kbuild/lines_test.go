@@ -11,6 +11,9 @@ import (
 
 // What does not change keeps its __LINE__, wherever lines are added or removed.
 func TestKeepLines(t *testing.T) {
+	if testing.Short() {
+		t.Skip("needs gcc")
+	}
 	original := strings.Join([]string{
 		"#define LONG(a) { \\", "\ta }", "/* words", " * words */", "int a[] = {", "__LINE__,", "};",
 		"int b = f(", "\t__LINE__,", "\t1);", "#if 1", "int c = __LINE__;", "#else", "int d = __LINE__;", "#endif", "int e = __LINE__;", "",

@@ -14,6 +14,9 @@ import (
 // TestShift: of harmless rollouts hardly any ever looks bad, whatever the load does, and of harmful
 // ones nearly all do.
 func TestShift(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for ten seconds")
+	}
 	share := func(hosts int, factor float64, runs uint64) float64 {
 		n := 0
 		for seed := range runs {

@@ -41,6 +41,9 @@ SYSTEMD_RELAX_ESP_CHECKS=1 LD_LIBRARY_PATH=$(echo "$3"/usr/lib/*/systemd) "$3/us
 }
 
 func TestConfirmedKernelStaysWithRealBootctl(t *testing.T) {
+	if testing.Short() {
+		t.Skip("needs bootctl and root")
+	}
 	for name, tc := range map[string]struct {
 		oldID, oldKeys, newID, newKeys string
 		pinned                         bool

@@ -158,6 +158,9 @@ func TestLayersUnderBoot(t *testing.T) {
 // blsHost returns a host like RHEL with a menu in each of the directories. The ids are those of the old and the new kernel's entry.
 func blsHost(t *testing.T, oldID, newID string, dirs ...string) *Kernels {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("needs grub-editenv")
+	}
 	run := func(ctx context.Context, name string, args ...string) (string, error) {
 		return Here(ctx, strings.Replace(name, "grub2", "grub", 1), args...)
 	}

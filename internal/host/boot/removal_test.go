@@ -9,6 +9,9 @@ import (
 // TestPackageRemoval runs the package's scripts and the real agent on a temporary root, with the
 // arguments that dpkg and rpm pass.
 func TestPackageRemoval(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds the agent")
+	}
 	t.Parallel()
 	agent := filepath.Join(t.TempDir(), "afloat-agent")
 	_, err := Here(t.Context(), "go", "build", "-o", agent, "github.com/afloat-project/afloat/cmd/afloat-agent")

@@ -84,6 +84,9 @@ func TestOrderAgreesWithDpkg(t *testing.T) {
 }
 
 func TestOrderAgreesWithRPM(t *testing.T) {
+	if testing.Short() {
+		t.Skip("needs rpm")
+	}
 	var versions []string
 	for _, version := range []string{"4.18.0", "5.14.0", "5.14.0~rc1", "5.14.0^1", "5.14"} {
 		for release := range strings.FieldsSeq("553.el8_10 553.el8_9 553.el8 553.58.1.el8_10 553.058.1.el8_10 553.el8_10.0.1 553.rt7.342.el8 70.el9 70~1.el9 0.rc7.62.fc41") {
@@ -99,6 +102,9 @@ func TestOrderAgreesWithRPM(t *testing.T) {
 }
 
 func TestOrderAgreesWithSystemd(t *testing.T) {
+	if testing.Short() {
+		t.Skip("needs systemd")
+	}
 	versions := strings.Fields("6.1 6.1~rc1 6.1-9 6.1-10 6.1-010 6.1^1 6.1.0 6.1a 6.1+b 6.1-a 0f-6.1 a0-6.1")
 	agree(t, versions, `systemd-analyze compare-versions "$a" "$b" >/dev/null; case $? in 0) echo 0;; 11) echo 1;; 12) echo -1;; esac`, compareUAPI)
 }

@@ -73,6 +73,9 @@ func must(t *testing.T, err error) {
 func (p *proxy) expand(s string) string { return strings.ReplaceAll(s, "DIR", p.Dir) }
 
 func (p *proxy) run(more ...string) {
+	if testing.Short() {
+		p.t.Skip("needs haproxy")
+	}
 	cmd := exec.Command("haproxy", append(p.flags, more...)...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	must(p.t, cmd.Start())

@@ -25,6 +25,9 @@ neighbour add 2001:db8:1::9 lladdr 02:00:00:00:00:09 dev near
 
 // TestSenderIPv6 asks the real kernel for routes and neighbours, in a network namespace of its own.
 func TestSenderIPv6(t *testing.T) {
+	if testing.Short() {
+		t.Skip("needs a network namespace")
+	}
 	const inside = "AFLOAT_TEST_NAMESPACE"
 	if os.Getenv(inside) == "" {
 		cmd := exec.Command(os.Args[0], "-test.run=^TestSenderIPv6$")

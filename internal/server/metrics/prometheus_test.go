@@ -21,6 +21,9 @@ import (
 // time patched. Selectors with store="remote" also go to a remote store that is down.
 func startAwkwardPrometheus(t *testing.T, patched time.Time) *Store {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("needs Prometheus")
+	}
 	var text strings.Builder
 	write := func(metric, labels string, value func(host int, after time.Duration) float64) {
 		fmt.Fprintf(&text, "# TYPE %s gauge\n", metric)

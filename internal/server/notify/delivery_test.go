@@ -30,6 +30,9 @@ type mailServer struct {
 
 func startMailServer(t *testing.T) mailServer {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("needs an SMTP server")
+	}
 	cert, key := outboundtest.SelfSigned(t)
 	s := mailServer{ca: cert, dir: t.TempDir()}
 	cmd := exec.Command("/usr/bin/python3", "-W", "ignore", "testdata/smtpd.py", cert, key, s.dir)

@@ -46,6 +46,9 @@ func write(t testing.TB, dir, config string) string {
 
 func start(t testing.TB, line ...string) *Service {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("needs Prometheus or Alertmanager")
+	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
