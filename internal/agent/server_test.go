@@ -37,6 +37,7 @@ type testServer struct {
 	url      string
 
 	deaf    atomic.Bool // it answers nobody
+	slow    atomic.Bool // it answers requests for orders late
 	mu      sync.Mutex  // guards what follows
 	tokens  map[string]enrol.Token
 	hosts   map[fleet.HostID]enrol.Registration
@@ -131,6 +132,9 @@ func acknowledge(m *nats.Msg, data []byte) error {
 }
 
 func (s *testServer) onOrders(id fleet.HostID, m *nats.Msg) {
+	if s.slow.Load() {
+		time.Sleep(100 * time.Millisecond)
+	}
 	var o wire.Orders
 	var q wire.OrdersRequest
 	if len(m.Data) > 0 {
@@ -154,7 +158,7 @@ func (s *testServer) onOrders(id fleet.HostID, m *nats.Msg) {
 	if err == nil {
 		err = acknowledge(m, data)
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, nats.ErrConnectionClosed) { // else the test is over
 		s.t.Error(err)
 	}
 }

@@ -382,6 +382,12 @@ func (l *Link) reportLoop(ctx context.Context, nc *nats.Conn) {
 			continue
 		case <-l.changed:
 			pending = l.take()
+			if pending != nil && len(pending.Crashes) > 0 && l.Spoken() == 0 {
+				// The server attributes a crash on first sight, and protocol 1 lacks fields for that.
+				// Its first answer states its protocol, and learn then ends this wait.
+				retry.Reset(l.o.Ack)
+				continue
+			}
 		case <-retry.C:
 		}
 		if pending != nil && nc.IsConnected() {
