@@ -48,7 +48,7 @@ var notScripted = map[string]string{
 }
 
 // documentLine matches a script's check of a document, and captures the command line.
-var documentLine = regexp.MustCompile(`(?m)^(?:! )?(?:json|formats) '[^']*' (.*)$`)
+var documentLine = regexp.MustCompile(`(?m)^(?:\[root\] )?(?:! )?(?:json|formats) '[^']*' (.*)$`)
 
 func TestEveryCommandOffersFormats(t *testing.T) {
 	roots := map[string]*cobra.Command{"afloat": New(), "afloat-agent": agentcmd.New(nil)}
