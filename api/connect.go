@@ -105,7 +105,7 @@ type apiKey struct{ id, secret, caHash string }
 func parseKey(text string) (apiKey, error) {
 	rest, ok := strings.CutPrefix(text, keyPrefix)
 	if !ok {
-		return apiKey{}, errors.New("this is no key: those of `afloat access create` begin with " + keyPrefix)
+		return apiKey{}, fmt.Errorf("this is no key: those of `afloat access create` begin with %q", keyPrefix)
 	}
 	parts := keyPattern.FindStringSubmatch(rest)
 	if parts == nil {

@@ -110,7 +110,7 @@ func releasedScalar(token json.Token, t reflect.Type) string {
 		}
 		var data []byte
 		if t == reflect.TypeOf(data) && json.Unmarshal(fmt.Appendf(nil, "%q", v), &data) == nil {
-			return strings.ReplaceAll(fmt.Sprint(data), " ", ", ")
+			return strings.ReplaceAll(fmt.Sprintf("%d", data), " ", ", ")
 		}
 	}
 	return scalar(token)

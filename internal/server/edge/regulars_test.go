@@ -75,7 +75,7 @@ func TestSignedInBrowserIsNoStranger(t *testing.T) {
 		client.InsecureSkipVerify = true
 		_, err = io.ReadAll(tls.Client(here, client))
 		here.Close()
-		<-done
+		<-done //nolint:errcheck // the client has the result
 		return c.mark, err
 	}
 	browsers := [2]*tls.Config{}
