@@ -79,6 +79,9 @@ func TestSecondLoadIsNotWritten(t *testing.T) {
 // TestTornAtAnyByte cuts the journal anywhere: what was whole stays, and the
 // host can go on writing.
 func TestTornAtAnyByte(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	dir := t.TempDir()
 	writeJournal(t, dir, records())
 	whole, err := os.ReadFile(filepath.Join(dir, journalFile))

@@ -94,6 +94,9 @@ func (l *lab) turns() {
 
 // TestPowerCutAfterManyRollouts: each crash names the rollouts whose hosts stood by.
 func TestPowerCutAfterManyRollouts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	l := newLab(t, 250)
 	for range 110 {
 		id := l.start("good", "waves: [{size: 100%, soak: 1s}]")

@@ -64,6 +64,9 @@ func TestStateDoesNotGrowWithOneHost(t *testing.T) {
 
 // A good patch stays on a fleet whose hosts go down now and then, with it or without.
 func TestGoodPatchStaysWhereHostsGoDown(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	const n = 600
 	l := newLab(t, 0)
 	for i := range n {

@@ -10,6 +10,9 @@ import (
 // Whatever somebody sends as a policy costs little: forty kilobytes of [ took
 // 2.5 GB. The race detector takes memory of its own, so the bound has room for it.
 func TestBombsAreRefusedCheaply(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	const size = 64 << 10
 	steps := &strings.Builder{}
 	for i := 0; steps.Len() < size-1000; i++ {

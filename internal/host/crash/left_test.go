@@ -136,6 +136,9 @@ func TestLastWordsHaveTheSignatureOfTheFault(t *testing.T) {
 // In a folder that everybody may write to, a user can put a file that root has
 // written, and hide what root puts there among a hundred thousand of their own.
 func TestUsersNeitherMakeUpADumpNorHideOne(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	root := t.TempDir()
 	crash := filepath.Join(root, "var/crash")
 	m, up := Machine{Root: root}, time.Now().Add(-time.Hour)

@@ -59,6 +59,9 @@ func costs(t *testing.T, what string, most uint64, read func() error) {
 // Kilobytes that unpack to gigabytes are given up early, one by one and many in
 // one image.
 func TestPackedBombs(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	for name, bomb := range map[string][]byte{
 		"gzip": swollen(t, 48<<20, func(w io.Writer) (io.WriteCloser, error) { return gzip.NewWriterLevel(w, gzip.BestSpeed) }),
 		"zstd": swollen(t, 64<<20, func(w io.Writer) (io.WriteCloser, error) { return zstd.NewWriter(w) }),
@@ -86,6 +89,9 @@ func TestPackedBombs(t *testing.T) {
 
 // An ELF file is not believed what its sections unpack to.
 func TestELFBombs(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	var packed bytes.Buffer
 	binary.Write(&packed, binary.LittleEndian, elf.Chdr64{Type: uint32(elf.COMPRESS_ZLIB), Size: 256 << 20, Addralign: 1})
 	z := zlib.NewWriter(&packed)

@@ -14,6 +14,9 @@ import (
 )
 
 func TestEmbeddedConforms(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	storetest.Run(t, func(t *testing.T) *store.Store { return opened(t, embedded(t), store.Options{Replicas: 1}) })
 }
 

@@ -39,6 +39,9 @@ func opened(t *testing.T, dir string, use func(*Store)) {
 // What the disk damages in the store's own files is whole again after the next
 // start, whatever byte it was, and a revoked host stays revoked.
 func TestDamagedRegistryIsMended(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	const hosts = 6
 	dice := rand.New(rand.NewPCG(1, 2))
 	for _, how := range []struct {
