@@ -2,7 +2,10 @@ package full
 
 import (
 	"context"
-	"strings"
+	"fmt"
+	"io"
+	"net"
+	"regexp"
 	"testing"
 	"time"
 
@@ -68,12 +71,23 @@ func availableKernels(t *testing.T) image.Pair {
 	return pair
 }
 
-// drained reports whether HAProxy was told to send the first host no requests.
+// drained reports whether HAProxy was told to send the host no requests. It reads the
+// administrative state, because the status of a drained server is DOWN while its checks fail.
 func (f *fleet) drained(ctx context.Context) bool {
 	f.Helper()
-	backends, err := f.Proxy().Backends(ctx)
-	if err != nil || ctx.Err() != nil {
-		f.Fatalf("ask HAProxy for the host's state: %v %v\n%s", err, ctx.Err(), f.afloat("hosts"))
+	conn, err := new(net.Dialer).DialContext(ctx, "unix", f.Proxy().Socket())
+	if err != nil {
+		f.Fatalf("%v\n%s", err, f.afloat("hosts"))
 	}
-	return strings.HasPrefix(backends[0].Status, "DRAIN") || strings.HasPrefix(backends[0].Status, "MAINT")
+	defer conn.Close()
+	fmt.Fprintln(conn, "show servers state hosts")
+	answer, err := io.ReadAll(conn)
+	state := adminState.FindSubmatch(answer)
+	if err != nil || state == nil {
+		f.Fatalf("HAProxy answered %q (%v)", answer, err)
+	}
+	return string(state[1]) != "0"
 }
+
+// adminState captures srv_admin_state, the seventh column.
+var adminState = regexp.MustCompile(`(?m)^\d+ hosts \d+ h1 \S+ \d+ (\d+) `)
