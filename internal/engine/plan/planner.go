@@ -173,10 +173,13 @@ func (p *Planner) Update(i int32, state State, out bool) {
 	if x.state == state && x.out == out {
 		return
 	}
-	was := x.state.Selected()
-	p.count(i, -1)
+	was, count := x.state.Selected(), p.count
+	if was && state.Selected() { // its groups keep their size, load and work
+		count = p.countState
+	}
+	count(i, -1)
 	x.state, x.out = state, out
-	p.count(i, 1)
+	count(i, 1)
 	p.cool(x, x.back)
 	switch is := state.Selected(); {
 	case is && !was:
@@ -207,6 +210,19 @@ func (p *Planner) work(x *host, d int) {
 // count adds host i to every sum that it is part of, or takes it away (d is 1 or -1),
 // and opens the gates that have room by that.
 func (p *Planner) count(i int32, d int) {
+	if x := &p.hosts[i]; x.state != Absent {
+		for _, g := range p.groupsOf(x) {
+			gr := &p.groups[g]
+			p.touch(g) // a host that is not selected bounds the others too: its group's limit may be a share
+			gr.total += int32(d)
+			gr.load += p.loads.of(gr.budget, i) * float64(d)
+		}
+	}
+	p.countState(i, d)
+}
+
+// countState is the part of count that changes when a host is admitted or returns.
+func (p *Planner) countState(i int32, d int) {
 	x := &p.hosts[i]
 	if x.state.Selected() {
 		p.countOwn(x, d)
@@ -253,9 +269,6 @@ func (p *Planner) groupsOf(x *host) []int32 { return p.members[x.groups : x.grou
 
 func (p *Planner) countIn(g, i int32, d int) {
 	gr, x := &p.groups[g], &p.hosts[i]
-	p.touch(g) // a host that is not selected bounds the others too: its group's limit may be a share
-	gr.total += int32(d)
-	gr.load += p.loads.of(gr.budget, i) * float64(d)
 	if x.out {
 		p.outIn(g, d)
 	}
