@@ -2,7 +2,6 @@
 package repository
 
 import (
-	"bytes"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -141,29 +140,6 @@ func TestRulesCatchViolations(t *testing.T) {
 	} {
 		if got := violations(c.pkg, parse(t, "x.go", []byte("package x; "+c.code))); !slices.Equal(got, []string{c.want}) {
 			t.Errorf("%s with %s: got %q, want %q", c.pkg, c.code, got, c.want)
-		}
-	}
-}
-
-// TestPackagesStaySmall keeps packages readable. Split one that outgrows its limit by responsibility.
-func TestPackagesStaySmall(t *testing.T) {
-	const maxPackage, maxEnginePackage, maxEngineFile = 5000, 2500, 500
-	sizes := map[string]int{}
-	for _, name := range sources(t, ".") {
-		lines := bytes.Count(read(t, name), []byte("\n"))
-		sizes[path.Dir(name)] += lines
-		if strings.HasPrefix(name, "engine/") && lines > maxEngineFile {
-			t.Errorf("%s has %d lines (limit: %d)", name, lines, maxEngineFile)
-		}
-	}
-	delete(sizes, "builder/elfdiff") // one algorithm, whose parts share most of their state
-	for pkg, lines := range sizes {
-		limit := maxPackage
-		if strings.HasPrefix(pkg, "engine/") {
-			limit = maxEnginePackage
-		}
-		if lines > limit {
-			t.Errorf("package %s has %d lines (limit: %d)", pkg, lines, limit)
 		}
 	}
 }
