@@ -105,8 +105,9 @@ func (p *packageHost) Refresh(ctx context.Context) error {
 	return p.effect(ctx, "refresh", func() error { delete(p.errs, "stale lists"); return nil })
 }
 
-func (p *packageHost) OtherUpdaters(context.Context) []string { return []string{"unattended-upgrades"} }
-func (p *packageHost) Prune(...pkgmgr.Transaction) error      { return nil }
+func (p *packageHost) OtherUpdaters(context.Context) []string                       { return []string{"unattended-upgrades"} }
+func (p *packageHost) Prune(...pkgmgr.Transaction) error                            { return nil }
+func (p *packageHost) RemoveOldKernels(context.Context, []string) ([]string, error) { return nil, nil }
 
 func (p *packageHost) Pending(context.Context) (l packages.List, err error) {
 	p.with(func() {

@@ -58,8 +58,9 @@ func (m fakeManager) read(name string) map[string][]string {
 	return all
 }
 
-func (fakeManager) Refresh(context.Context) error     { return nil }
-func (fakeManager) Prune(...pkgmgr.Transaction) error { return nil }
+func (fakeManager) Refresh(context.Context) error                                { return nil }
+func (fakeManager) Prune(...pkgmgr.Transaction) error                            { return nil }
+func (fakeManager) RemoveOldKernels(context.Context, []string) ([]string, error) { return nil, nil }
 
 func (m fakeManager) OtherUpdaters(context.Context) []string {
 	if m.has("updater") {

@@ -18,12 +18,13 @@ type listing struct{ list packages.List }
 
 var errListOnly = errors.New("this package manager only lists updates")
 
-func (listing) Refresh(context.Context) error                     { return nil }
-func (l listing) Pending(context.Context) (packages.List, error)  { return l.list, nil }
-func (listing) OtherUpdaters(context.Context) []string            { return nil }
-func (listing) Install(context.Context, pkgmgr.Transaction) error { return errListOnly }
-func (listing) Undo(context.Context, pkgmgr.Transaction) error    { return errListOnly }
-func (listing) Prune(...pkgmgr.Transaction) error                 { return nil }
+func (listing) Refresh(context.Context) error                                { return nil }
+func (l listing) Pending(context.Context) (packages.List, error)             { return l.list, nil }
+func (listing) OtherUpdaters(context.Context) []string                       { return nil }
+func (listing) Install(context.Context, pkgmgr.Transaction) error            { return errListOnly }
+func (listing) Undo(context.Context, pkgmgr.Transaction) error               { return errListOnly }
+func (listing) Prune(...pkgmgr.Transaction) error                            { return nil }
+func (listing) RemoveOldKernels(context.Context, []string) ([]string, error) { return nil, nil }
 func (listing) Prepare(context.Context, *packages.Set) (pkgmgr.Transaction, error) {
 	return pkgmgr.Transaction{}, errListOnly
 }

@@ -28,6 +28,11 @@ func (u *Updates) FirstSeen(on packages.Platform, p packages.Package) time.Time 
 	return u.firstSeen[Version{on, p.Name, p.Version}]
 }
 
+// RipeAt returns when an update of a list has reached a minimum age.
+func (u *Updates) RipeAt(l *packages.List, update *packages.Update, minAge time.Duration) time.Time {
+	return u.FirstSeen(l.Platform, update.Package).Add(minAge)
+}
+
 // Revision changes whenever the result of AllFirstSeen does.
 func (u *Updates) Revision() int { return u.revision }
 

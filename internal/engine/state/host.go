@@ -40,6 +40,10 @@ type Host struct {
 	// Strikes are its failures in a row, Quarantine what came of them.
 	Strikes    int         `json:"strikes,omitempty"`
 	Quarantine *Quarantine `json:"quarantine,omitempty"`
+	// Aside and FailedRevert are nil for most hosts.
+	Aside        *Aside        `json:"aside,omitempty"`
+	FailedRevert *FailedRevert `json:"failed_revert,omitempty"`
+	Rejected     []Rejection   `json:"rejected,omitempty"`
 	// Crashes are the ids of its crashes that were taken in, newest last.
 	Crashes []string `json:"crashes,omitempty"`
 	// Kept is the live patch that it keeps of an earlier rollout, nil for none.

@@ -3,6 +3,8 @@ package pkgmgr
 
 import (
 	"context"
+	"errors"
+	"slices"
 
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
@@ -13,18 +15,27 @@ type Manager interface {
 	// Refresh downloads the archives' package lists.
 	Refresh(ctx context.Context) error
 	// Pending returns the updates in the lists that the host has. The caller sets Platform and Kernel.
+	// Updates that cannot be installed are in the list too, and its LeftOut says why.
+	// The error wraps ErrNoLists if the host has no package lists.
 	Pending(ctx context.Context) (packages.List, error)
 	// OtherUpdaters names the enabled services that also install updates, such as unattended-upgrades.
 	OtherUpdaters(ctx context.Context) []string
 	// Prepare works out what the set changes on this host, and downloads both the new and the
-	// current versions. It installs nothing. It fails if the transaction would remove or downgrade
-	// a package, or install a version that is not in the set. Held packages are left out.
+	// current versions. It installs nothing. The transaction is the largest part of the set that
+	// resolves, downloads and fits, without removing or downgrading a package or installing a version
+	// that is not in the set. Every other one of set.Packages is in its LeftOut. An error means that
+	// the fault is the host's and not one package's.
 	Prepare(ctx context.Context, set *packages.Set) (Transaction, error)
 	// Install performs a prepared transaction without the network, and first repairs an interrupted
-	// one. It keeps edited configuration files, holds and automatic marks.
+	// one. It keeps edited configuration files, holds and automatic marks. t may be a Part, if the
+	// units that it needs are installed.
 	Install(ctx context.Context, t Transaction) error
 	// Undo restores the old versions of a transaction, also of a partly installed one, without the network.
+	// It succeeds only if their files are back. t may be a Part, if no installed unit needs it.
 	Undo(ctx context.Context, t Transaction) error
+	// RemoveOldKernels removes the kernels that the distribution would remove, and returns their
+	// releases. It keeps the given releases, and those that the administrator holds.
+	RemoveOldKernels(ctx context.Context, keep []string) ([]string, error)
 	// Prune shrinks the cache of package files to its limit. It keeps those of the given transactions.
 	Prune(keep ...Transaction) error
 }
@@ -34,6 +45,10 @@ type Transaction struct {
 	Changes []Change `json:"changes,omitempty"`
 	// Space is the free disk space that installing needs, in bytes.
 	Space int64 `json:"space,omitempty"`
+	// Units divide the changes into parts that can be installed and undone separately. Each comes
+	// after those that it needs. A transaction without units is indivisible.
+	Units   []Unit             `json:"units,omitempty"`
+	LeftOut []packages.LeftOut `json:"left_out,omitempty"`
 }
 
 // Change is one package of a transaction.
@@ -44,4 +59,23 @@ type Change struct {
 	// File and OldFile are names in the cache. OldFile is "" if the old version could not be saved.
 	File    string `json:"file"`
 	OldFile string `json:"old_file,omitempty"`
+	// Source is the source package, named as in packages.Update.Release.
+	Source string `json:"source,omitempty"`
+	// Unit is an index of the transaction's Units.
+	Unit int `json:"unit,omitempty"`
 }
+
+// Unit is the changes of one source package, or of several that need each other.
+type Unit struct {
+	// Needs are the indexes of the earlier units that must be installed with it.
+	Needs []int `json:"needs,omitempty"`
+}
+
+// Part returns the transaction with only the changes of some units. Their indexes stay valid.
+func (t Transaction) Part(units []int) Transaction {
+	t.Changes = slices.DeleteFunc(slices.Clone(t.Changes), func(c Change) bool { return !slices.Contains(units, c.Unit) })
+	return t
+}
+
+// ErrNoLists means that the host has never downloaded its archives' package lists.
+var ErrNoLists = errors.New("the host has no package lists")

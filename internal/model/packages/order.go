@@ -26,17 +26,20 @@ type Order struct {
 	// Set is the digest of the frozen set.
 	Set  string
 	Then Then
+	// Only limits an undo to these source packages, joined by commas, and to the updates that need
+	// them. It is "" for the whole set, and for agents before wire.UpdatesProtocol.
+	Only string
 }
 
-var orderPattern = regexp.MustCompile(`^(install|undo):([0-9a-f]{32}):(nothing|restart|restart-or-reboot|reboot)$`)
+var orderPattern = regexp.MustCompile(`^(install|undo):([0-9a-f]{32}):(nothing|restart|restart-or-reboot|reboot)(?::([A-Za-z0-9_][A-Za-z0-9_.+,-]*))?$`)
 
 // ParseOrder reads the result of Order.String.
 func ParseOrder(payload string) (Order, error) {
 	m := orderPattern.FindStringSubmatch(payload)
-	if m == nil {
+	if m == nil || m[1] == "install" && m[4] != "" {
 		return Order{}, fmt.Errorf("invalid package order %q", payload)
 	}
-	return Order{Undo: m[1] == "undo", Set: m[2], Then: Then(m[3])}, nil
+	return Order{Undo: m[1] == "undo", Set: m[2], Then: Then(m[3]), Only: m[4]}, nil
 }
 
 func (o Order) String() string {
@@ -44,7 +47,7 @@ func (o Order) String() string {
 	if o.Undo {
 		verb = "undo"
 	}
-	return fmt.Sprintf("%s:%s:%s", verb, o.Set, o.Then)
+	return strings.TrimSuffix(fmt.Sprintf("%s:%s:%s:%s", verb, o.Set, o.Then, o.Only), ":")
 }
 
 // CheckWanted rejects text that is neither NAME nor NAME=VERSION.
@@ -56,7 +59,8 @@ func CheckWanted(text string) error {
 	return nil
 }
 
-// Unhealthy starts the reason of an update that failed a health check. A stop rule looks for it.
+// Unhealthy starts the reason of an update that failed a health check. Released servers look for
+// it, and it is all that released agents send.
 const Unhealthy = "health check failed: "
 
 // Short returns the start of a set's digest, by which people name the set.

@@ -101,6 +101,9 @@ type List struct {
 	Updates  []Update `json:"updates,omitempty"`
 	// Kernel is the newest release of the running kernel's flavour that is installed or available.
 	Kernel string `json:"kernel,omitempty"`
+	// LeftOut are those of Updates that the package manager already knows it cannot install. They
+	// travel beside the list, because released servers compute its digest from the fields above.
+	LeftOut []LeftOut `json:"-"`
 }
 
 // Digest identifies a list by its content.

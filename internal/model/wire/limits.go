@@ -41,7 +41,7 @@ func (r *Report) bound() error {
 		field, value string
 		most         int
 	}{
-		{"agent", r.Agent, maxID}, {"boot", r.Boot, maxID}, {"phase", string(r.Phase), maxID}, {"mode", string(r.Mode), maxID}, {"going", string(r.Going), maxID},
+		{"agent", r.Agent, maxID}, {"boot", r.Boot, maxID}, {"phase", string(r.Phase), maxID}, {"mode", string(r.Mode), maxID}, {"going", string(r.Going), maxID}, {"code", string(r.Code), maxID},
 		{"kernel release", r.Kernel.Release, maxKernel}, {"kernel build ID", r.Kernel.BuildID, maxKernel},
 	} {
 		if err := checkName(f.value, f.most); err != nil {
@@ -66,7 +66,7 @@ func (r *Report) bound() error {
 	for i := range r.Busy {
 		r.Busy[i] = Busy{Line(r.Busy[i].Function, maxID), min(max(r.Busy[i].Share, 0), 1000)}
 	}
-	return cmp.Or(CheckLabels(r.Labels), r.boundLive(), r.boundCrashes(), r.boundRefusals(), r.Facts.Validate(), r.Pending.bound(), r.Modules.bound(), r.Updates.bound(), r.Shield.bound())
+	return cmp.Or(CheckLabels(r.Labels), r.boundLive(), r.boundCrashes(), r.boundRefusals(), r.Facts.Validate(), r.Pending.bound(), r.Modules.bound(), r.Updates.bound(), r.UpdateResult.bound(), r.Shield.bound())
 }
 
 func (p *Pending) bound() error {

@@ -14,12 +14,16 @@ import (
 //   - 3 understands HeaderLater.
 //   - 4 reads bundles and withdrawal lists whose signature covers a hash.
 //   - 5 follows the rotations of publisher keys.
+//   - 6 installs and undoes parts of a package set, and reports an UpdateResult.
 //
 // So a field that came after protocol 1 is sent only to a peer that speaks more:
 // give it the tag `since:"2"`, and For leaves it out where it must. It needs
 // omitempty or omitzero too. Signed payloads are read by the same rule: the
 // signature covers what was sent.
-const Protocol = 5
+const Protocol = 6
+
+// UpdatesProtocol is the first protocol whose agents treat each update of a set separately.
+const UpdatesProtocol = 6
 
 // RotationProtocol is the first protocol whose agents follow the rotations of publisher keys.
 const RotationProtocol = 5

@@ -1,10 +1,12 @@
 package wire
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
@@ -18,6 +20,11 @@ type Updates struct {
 	Updaters []string `json:"updaters,omitempty" since:"2"`
 	// Error says why the list is unknown. With a Digest, it says why the last refresh failed.
 	Error string `json:"error,omitempty" since:"2"`
+	// Code classifies Error: reason.NoUpdateList, EmptyUpdateList or StaleUpdateList. Use Trouble to read it.
+	Code reason.Code `json:"code,omitempty" since:"2"`
+	// LeftOut are the updates of the list that the host cannot install: those that its package
+	// manager keeps back, and those that it left out when it last prepared them.
+	LeftOut []packages.LeftOut `json:"left_out,omitempty" since:"2"`
 }
 
 // Limits of Updates. MaxUpdateList is in bytes of JSON, and leaves room for the rest of a report.
@@ -28,7 +35,18 @@ const (
 
 // Equal reports whether two reports describe the same updates, with or without the list.
 func (u Updates) Equal(v Updates) bool {
-	return u.Digest == v.Digest && u.Error == v.Error && slices.Equal(u.Updaters, v.Updaters)
+	return u.Digest == v.Digest && u.Error == v.Error && u.Code == v.Code && slices.Equal(u.Updaters, v.Updaters) && sameLeftOut(u.LeftOut, v.LeftOut)
+}
+
+// Trouble returns why the list is unknown or may be outdated, or "". Released agents send no code.
+func (u Updates) Trouble() reason.Code {
+	switch {
+	case u.Code != "" || u.Error == "":
+		return u.Code
+	case u.Digest == "":
+		return reason.NoUpdateList
+	}
+	return reason.StaleUpdateList
 }
 
 func (u *Updates) bound() error {
@@ -42,6 +60,9 @@ func (u *Updates) bound() error {
 		u.Updaters[i] = Line(u.Updaters[i], MaxPendingName)
 	}
 	u.Error = Line(u.Error, maxReason)
+	if err := cmp.Or(checkName(string(u.Code), maxID), boundLeftOut(u.LeftOut)); err != nil {
+		return fmt.Errorf("updates: %w", err)
+	}
 	if u.List == nil {
 		return nil
 	}

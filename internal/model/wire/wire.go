@@ -6,6 +6,7 @@ package wire
 import (
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/kernel"
@@ -43,6 +44,9 @@ type Desired struct {
 	Shield string `json:"shield,omitempty" since:"2"`
 	// Payload is what an action of any later kind is about.
 	Payload string `json:"payload,omitempty" since:"2"`
+	// Soak is how long the host repeats its health checks after a package update, if that is
+	// longer than its own setting.
+	Soak time.Duration `json:"soak_ns,omitempty" since:"2"`
 	// Lift says which blocks of modules the host needs no longer, nil for none.
 	Lift *Lift `json:"lift,omitempty" since:"2"`
 	// Action is what Nonce orders, ActionLive when it orders nothing.
@@ -238,6 +242,8 @@ type Report struct {
 	Generation uint64       `json:"generation"` // generation this phase belongs to
 	Phase      Phase        `json:"phase"`
 	Reason     string       `json:"reason,omitempty"`
+	// Code classifies Reason where the server decides by it. Agents before UpdatesProtocol send none.
+	Code reason.Code `json:"code,omitempty" since:"2"`
 	// ApplyMS is how long the last load and transition took on this host, download excluded.
 	ApplyMS int64 `json:"apply_ms,omitempty"`
 	// UnpatchedMS is how long tasks ran without a live patch before the last one
@@ -270,6 +276,8 @@ type Report struct {
 	Facts   Facts   `json:"facts,omitzero" since:"2"`
 	// Updates are the package updates that are available to the host.
 	Updates Updates `json:"updates,omitzero" since:"2"`
+	// UpdateResult is nil until the current packages order has a result.
+	UpdateResult *UpdateResult `json:"update_result,omitempty" since:"2"`
 	// Shield is which modules it has used and blocks, nil where that is not known.
 	Shield *Shield `json:"shield,omitempty" since:"2"`
 	// ModuleTrust is nil for older agents.

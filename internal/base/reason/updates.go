@@ -1,0 +1,23 @@
+package reason
+
+// The codes of an update that one host left out.
+var (
+	PackageNotNeeded     = Wait.define("package-not-needed", "The host does not have the package, or already has that version or a newer one.", noAction)
+	PackageNotOffered    = Wait.define("package-not-offered", "The host's repositories do not offer that version: its mirror lags, or the version was superseded.", "Check the host's mirror. The next run takes the version that the host is offered.")
+	PackageUnresolved    = Wait.define("package-unresolved", "An update needs a package that is missing, held, excluded or blocked.", "Make the dependency available, or stop excluding or holding it.")
+	PackageRemoves       = Wait.define("package-removes", "An update would remove or replace an installed package, which afloat never does.", "Install the update on the host yourself, or exclude it.")
+	PackageNoSpace       = Wait.define("package-no-space", "The host has too little disk space for an update.", "Free space on the host. afloat tries again by itself.")
+	PackageNotFetched    = Wait.define("package-not-fetched", "The host could not download an update, or could not save the installed version.", "Check the host's access to its archives. afloat tries again by itself.")
+	PackageKernelUnsafe  = Wait.define("package-kernel-unsafe", "A kernel package is left out, because the host could not fall back to its running kernel.", "Run `afloat-agent install --reboots` on the host, or exclude the kernel.")
+	PackageUnhealthy     = Wait.define("package-unhealthy", "The host failed its health checks with an update, and undid it.", "Run `afloat rollout evidence ROLLOUT`. To try again on that host, run `afloat host release HOST`.")
+	PackageInstallFailed = Wait.define("package-install-failed", "The package manager failed to install an update, and the host undid it.", "Run `afloat rollout evidence ROLLOUT`. To try again on that host, run `afloat host release HOST`.")
+	PackageSuspected     = Wait.define("package-suspected", "The host failed with several updates, and could not find out which one was at fault.", "Run `afloat rollout evidence ROLLOUT`. Another canary tests the updates.")
+)
+
+// The codes of a host that cannot take package updates for now.
+var (
+	UpdateOnTrial   = Wait.define("update-on-trial", "An update that the host needs has not passed the soak on its canary yet.", noAction)
+	HostSetAside    = Wait.define("host-set-aside", "The host failed before it changed anything, so the rollout went on without it.", "Repair the host. afloat tries again by itself.")
+	UnhealthyBefore = Wait.define("unhealthy-before", "The host failed its health checks before the update, or without it.", "Repair the host. afloat tries again by itself.")
+	EmptyUpdateList = Wait.define("empty-update-list", "The host has no package lists, so its pending updates are unknown.", "Enable package updates on the host, or refresh its lists.")
+)
