@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/host/boot"
 )
@@ -95,7 +96,7 @@ type Need struct {
 // spare is the room for the package database, logs and files that scripts generate.
 const spare = 16 << 20
 
-// CheckSpace returns an error if a file system lacks room for the sum of its needs.
+// CheckSpace returns a Refusal if a file system lacks room for the sum of its needs.
 func CheckSpace(needs ...Need) error {
 	sums := map[uint64]int64{}
 	for _, n := range needs {
@@ -113,7 +114,7 @@ func CheckSpace(needs ...Need) error {
 			if filepath.Base(n.Dir) == "boot" {
 				hint = "; remove old kernels"
 			}
-			return fmt.Errorf("not enough disk space in %s: the update needs %d MB, and %d MB are free%s", n.Dir, need, free, hint)
+			return Refuse(reason.PackageNoSpace, "not enough disk space in %s: the update needs %d MB, and %d MB are free%s", n.Dir, need, free, hint)
 		}
 	}
 	return nil

@@ -63,6 +63,8 @@ type Change struct {
 	Source string `json:"source,omitempty"`
 	// Unit is an index of the transaction's Units.
 	Unit int `json:"unit,omitempty"`
+	// Space is its share of the transaction's Space.
+	Space int64 `json:"space,omitempty"`
 }
 
 // Unit is the changes of one source package, or of several that need each other.
@@ -73,7 +75,15 @@ type Unit struct {
 
 // Part returns the transaction with only the changes of some units. Their indexes stay valid.
 func (t Transaction) Part(units []int) Transaction {
-	t.Changes = slices.DeleteFunc(slices.Clone(t.Changes), func(c Change) bool { return !slices.Contains(units, c.Unit) })
+	all := t.Changes
+	t.Changes = nil
+	for _, c := range all {
+		if slices.Contains(units, c.Unit) {
+			t.Changes = append(t.Changes, c)
+		} else {
+			t.Space -= c.Space
+		}
+	}
 	return t
 }
 
