@@ -284,7 +284,7 @@ func (v *Inventory) Archive() { v.Archives = true }
 func (v *Inventory) Limit(r policy.Rate) { v.basis.Rate = r }
 
 // Dated says what the wall clock shows, by which windows and freezes go.
-func (v *Inventory) Dated(c plan.Calendar) { v.basis.Calendar = c }
+func (v *Inventory) Dated(c plan.Calendar) { v.basis.Calendar, v.Updates.ahead = c, c.Ahead }
 
 // Brake notes whether everything is stopped, and when that was lifted last. Hosts
 // are told to observe meanwhile: that they do is not their owners' decision, and

@@ -22,6 +22,8 @@ type Updates struct {
 	waiting map[fleet.HostID]string
 	// requests holds the host that was last asked for each unknown list.
 	requests map[string]request
+	// ahead is how far the wall clock, which dates advisories, is ahead of the server's.
+	ahead time.Duration
 	// used is the number of lists that hosts had at the last sweep.
 	used int
 }

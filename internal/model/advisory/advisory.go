@@ -48,6 +48,7 @@ type Feed struct {
 type fix struct {
 	version    string
 	advisories []int32
+	published  time.Time // of the version, or zero if it is unknown
 }
 
 // For returns the feeds of a platform.
@@ -79,13 +80,19 @@ func (d *Data) Stale(on packages.Platform, now time.Time) bool {
 	return len(feeds) > 0 && !slices.ContainsFunc(feeds, func(f *Feed) bool { return now.Sub(f.Date) <= StaleAfter })
 }
 
-// between returns the fixes above the installed source version, up to the candidate's.
-func (f *Feed) between(u *packages.Update) []fix {
-	source, from, to := cmp.Or(u.Source, u.Name), cmp.Or(u.SourceInstalled, u.Installed), cmp.Or(u.SourceVersion, u.Version)
+// versions returns an update's source package, with its installed and its new version, as the feed names them.
+func (f *Feed) versions(u *packages.Update) (source, from, to string) {
+	source = cmp.Or(u.Source, u.Name)
 	if f.OS == "debian" && strings.HasPrefix(source, "linux-signed-") {
 		// Signed kernels are repacked from linux, and only their binaries keep its version.
-		source, from, to = "linux", u.Installed, u.Version
+		return "linux", u.Installed, u.Version
 	}
+	return source, cmp.Or(u.SourceInstalled, u.Installed), cmp.Or(u.SourceVersion, u.Version)
+}
+
+// between returns the fixes above the installed source version, up to the candidate's.
+func (f *Feed) between(u *packages.Update) []fix {
+	source, from, to := f.versions(u)
 	if u.Installed == "" {
 		return nil
 	}
@@ -100,6 +107,19 @@ func (f *Feed) between(u *packages.Update) []fix {
 // IsSecurity reports whether the host's archive or the data says that an update fixes a vulnerability.
 func (d *Data) IsSecurity(on packages.Platform, u *packages.Update) bool {
 	return u.Security || len(u.Advisories) > 0 || slices.ContainsFunc(d.For(on), func(f *Feed) bool { return len(f.between(u)) > 0 })
+}
+
+// Published returns when the version of an update was published, or the zero time if the data does not say.
+func (d *Data) Published(on packages.Platform, u *packages.Update) time.Time {
+	for _, f := range d.For(on) {
+		if fixes := f.between(u); len(fixes) > 0 {
+			last := fixes[len(fixes)-1]
+			if _, _, to := f.versions(u); packages.Deb.Compare(last.version, to) == 0 && !last.published.IsZero() {
+				return last.published
+			}
+		}
+	}
+	return time.Time{}
 }
 
 // Resolved returns the advisories that an update resolves, the host's own included, sorted by ID.

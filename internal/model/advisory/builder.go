@@ -60,6 +60,7 @@ type draft struct {
 	advisories []packages.Advisory
 	index      map[string]int32 // of advisories, by their line in the file
 	fixes      map[[2]string][]int32
+	published  map[[2]string]time.Time // of some of the fixes
 }
 
 // add records that a version of a source package resolves an advisory.
@@ -76,7 +77,7 @@ func (b *Builder) add(key Key, date time.Time, a packages.Advisory, source, vers
 	}
 	d := b.drafts[key]
 	if d == nil {
-		d = &draft{index: map[string]int32{}, fixes: map[[2]string][]int32{}}
+		d = &draft{index: map[string]int32{}, fixes: map[[2]string][]int32{}, published: map[[2]string]time.Time{}}
 		b.drafts[key] = d
 		b.size.feeds++
 	}
@@ -100,6 +101,15 @@ func (b *Builder) add(key Key, date time.Time, a packages.Advisory, source, vers
 	return b.size.check()
 }
 
+// publish records when a version that was added came out. Of several dates the latest counts, which
+// cannot make the version look older than it is.
+func (b *Builder) publish(key Key, source, version string, date time.Time) {
+	at := [2]string{source, version}
+	if d := b.drafts[key]; d != nil && d.fixes[at] != nil && date.Unix() > 0 && date.After(d.published[at]) {
+		d.published[at] = date.UTC().Truncate(time.Second)
+	}
+}
+
 // Data returns what was collected. A date after now counts as now, so that the data can become stale.
 func (b *Builder) Data(now time.Time) (*Data, error) {
 	if len(b.drafts) == 0 {
@@ -113,7 +123,7 @@ func (b *Builder) Data(now time.Time) (*Data, error) {
 		}
 		f.Date = f.Date.UTC().Truncate(time.Second)
 		for at, advisories := range d.fixes {
-			f.fixes[at[0]] = append(f.fixes[at[0]], fix{at[1], slices.Compact(slices.Sorted(slices.Values(advisories)))})
+			f.fixes[at[0]] = append(f.fixes[at[0]], fix{at[1], slices.Compact(slices.Sorted(slices.Values(advisories))), d.published[at]})
 		}
 		f.sortFixes()
 		data.Feeds = append(data.Feeds, f)

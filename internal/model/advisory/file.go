@@ -22,9 +22,13 @@ import (
 //	feed OS RELEASE ORIGIN DATE
 //	advisory ID SEVERITY CVE...     "-" is an unknown severity
 //	fix SOURCE VERSION INDEX...     INDEX counts the feed's advisory lines from 0
+//	published SOURCE DATE           of the fix in the line before; only in format 2
+//
+// Data without publication dates is written in format 1, which every release reads.
 const (
 	magic         = "afloat-advisories "
 	formatVersion = "1"
+	formatDated   = "2"
 )
 
 // MaxFile is the size limit of an advisory file, in bytes.
@@ -47,7 +51,7 @@ func (d *Data) Encode() ([]byte, error) {
 	var file bytes.Buffer
 	packed := gzip.NewWriter(&file)
 	w := bufio.NewWriter(packed)
-	fmt.Fprintln(w, magic+formatVersion)
+	fmt.Fprintln(w, magic+d.format())
 	for _, f := range d.All() {
 		fmt.Fprintln(w, "feed", f.OS, f.Release, f.Origin, f.Date.Format(time.RFC3339))
 		for _, a := range f.Advisories {
@@ -60,6 +64,9 @@ func (d *Data) Encode() ([]byte, error) {
 					fmt.Fprint(w, " ", i)
 				}
 				fmt.Fprintln(w)
+				if !fix.published.IsZero() {
+					fmt.Fprintln(w, "published", source, fix.published.Format(time.RFC3339))
+				}
 			}
 		}
 	}
@@ -70,6 +77,17 @@ func (d *Data) Encode() ([]byte, error) {
 		return nil, fmt.Errorf("the advisory data is too large: %d bytes (limit: %d)", file.Len(), MaxFile)
 	}
 	return file.Bytes(), nil
+}
+
+func (d *Data) format() string {
+	for _, f := range d.All() {
+		for _, fixes := range f.fixes {
+			if slices.ContainsFunc(fixes, func(x fix) bool { return !x.published.IsZero() }) {
+				return formatDated
+			}
+		}
+	}
+	return formatVersion
 }
 
 // Decode reads an advisory file.
@@ -84,7 +102,7 @@ func Decode(r io.Reader) (*Data, error) {
 	switch version, ours := strings.CutPrefix(lines.Text(), magic); {
 	case !ours:
 		return nil, ErrOtherFormat
-	case version != formatVersion && lines.Err() == nil:
+	case version != formatVersion && version != formatDated && lines.Err() == nil:
 		return nil, fmt.Errorf("the advisory file has format %.20q, from a newer release; upgrade afloat", version)
 	}
 	var p parser
@@ -127,6 +145,8 @@ func (p *parser) line(words []string) error {
 		return nil
 	case len(words) >= 4 && words[0] == "fix" && p.feed != nil:
 		return p.addFix(words[1], words[2], words[3:])
+	case len(words) == 3 && words[0] == "published" && p.feed != nil:
+		return p.dateFix(words[1], words[2])
 	}
 	return fmt.Errorf("unexpected line %.80q", strings.Join(words, " "))
 }
@@ -149,7 +169,7 @@ func (p *parser) addFix(source, version string, indexes []string) error {
 	if err := cmp.Or(packages.CheckName(source), packages.CheckVersion(version)); err != nil {
 		return err
 	}
-	f := fix{strings.Clone(version), make([]int32, len(indexes))} // a clone, so that the line can be freed
+	f := fix{version: strings.Clone(version), advisories: make([]int32, len(indexes))} // a clone, so that the line can be freed
 	for n, word := range indexes {
 		i, err := strconv.Atoi(word)
 		if err != nil || i < 0 || i >= len(p.feed.Advisories) {
@@ -160,6 +180,16 @@ func (p *parser) addFix(source, version string, indexes []string) error {
 	p.feed.fixes[strings.Clone(source)] = append(p.feed.fixes[source], f)
 	p.size.versions++
 	p.size.fixes += len(indexes)
+	return nil
+}
+
+func (p *parser) dateFix(source, date string) error {
+	at, err := time.Parse(time.RFC3339, date)
+	fixes := p.feed.fixes[source]
+	if err != nil || len(fixes) == 0 || at.Unix() <= 0 || at.UTC().Year() > 9999 {
+		return fmt.Errorf("invalid publication date %.40q of %.80q", date, source)
+	}
+	fixes[len(fixes)-1].published = at.UTC()
 	return nil
 }
 

@@ -26,6 +26,7 @@ const (
 type osvRecord struct {
 	ID        string        `json:"id"`
 	Modified  time.Time     `json:"modified"`
+	Published string        `json:"published"`
 	Withdrawn string        `json:"withdrawn"`
 	Aliases   []string      `json:"aliases"`
 	Upstream  []string      `json:"upstream"`
@@ -160,10 +161,21 @@ func (b *Builder) addOSV(r io.Reader) error {
 				if err := b.add(key, record.Modified, a, affected.Package.Name, event.Fixed); err != nil {
 					return err
 				}
+				b.publish(key, affected.Package.Name, event.Fixed, record.released())
 			}
 		}
 	}
 	return nil
+}
+
+// released returns when the record's fixed versions came out, or the zero time if it does not say.
+// A notice such as a DSA or USN appears with its fix. The record of a CVE appears before it.
+func (r *osvRecord) released() time.Time {
+	at, err := time.Parse(time.RFC3339, r.Published)
+	if err != nil || len(cvesIn(r.ID)) > 0 || at.UTC().Year() > 9999 {
+		return time.Time{}
+	}
+	return at
 }
 
 // advisory names the record of a single CVE after that CVE, as Debian's tracker does.

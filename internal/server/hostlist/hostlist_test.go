@@ -34,7 +34,7 @@ func names(rows []*Row) string {
 }
 
 func list(plain, security int) inventory.DatedList {
-	l := inventory.DatedList{List: &packages.List{}, FirstSeen: make([]time.Time, plain+security)}
+	l := inventory.DatedList{List: &packages.List{}, FirstSeen: make([]time.Time, plain+security), NeededSince: make([]time.Time, plain+security)}
 	for i := range plain + security {
 		l.Updates = append(l.Updates, packages.Update{Package: packages.Package{Name: fmt.Sprint("p", i), Version: "2"}, Installed: "1", Security: i < security})
 	}

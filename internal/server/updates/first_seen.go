@@ -33,6 +33,14 @@ type ages struct {
 	Boot     string        `json:"boot"`
 	Uptime   time.Duration `json:"uptime_ns"`
 	Versions []age         `json:"versions"`
+	// Needs and Fixes are for how long hosts with an installed version have needed an update, and a security update.
+	Needs []age `json:"needs,omitempty"`
+	Fixes []age `json:"fixes,omitempty"`
+}
+
+// lists returns where the file keeps each kind of time.
+func (a *ages) lists() map[inventory.Need]*[]age {
+	return map[inventory.Need]*[]age{inventory.Offered: &a.Versions, inventory.NeedsUpdate: &a.Needs, inventory.NeedsFix: &a.Fixes}
 }
 
 type age struct {
@@ -47,8 +55,9 @@ func (s *Service) saveFirstSeen(ctx context.Context, seen map[inventory.Version]
 	now := s.Clock.Now()
 	file := ages{Version: agesVersion, Boot: s.Clock.Boot, Uptime: s.Clock.Up()}
 	oldest := slices.SortedFunc(maps.Keys(seen), func(a, b inventory.Version) int { return seen[a].Compare(seen[b]) })
+	lists := file.lists()
 	for _, v := range oldest[:min(len(oldest), inventory.MaxVersions)] {
-		file.Versions = append(file.Versions, age{v.Platform, v.Name, v.Version, now.Sub(seen[v])})
+		*lists[v.Need] = append(*lists[v.Need], age{v.Platform, v.Name, v.Version, now.Sub(seen[v])})
 	}
 	data, err := json.Marshal(file)
 	if err != nil {
@@ -79,8 +88,10 @@ func (s *Service) loadFirstSeen(ctx context.Context) (map[inventory.Version]time
 		saved = saved.Add(-max(0, up-file.Uptime))
 	}
 	seen := make(map[inventory.Version]time.Time, len(file.Versions))
-	for _, v := range file.Versions {
-		seen[inventory.Version{Platform: v.Platform, Name: v.Name, Version: v.Version}] = saved.Add(-max(0, v.Age))
+	for need, list := range file.lists() {
+		for _, v := range *list {
+			seen[inventory.Version{Platform: v.Platform, Name: v.Name, Version: v.Version, Need: need}] = saved.Add(-max(0, v.Age))
+		}
 	}
 	return seen, nil
 }

@@ -26,14 +26,15 @@ type target struct {
 // update is the step from one installed version to a target. Lists share it.
 type update struct {
 	target
-	installed  string
-	format     packages.Format
-	security   bool
-	severity   string
-	advisories []packages.Advisory
-	firstSeen  time.Time
-	held       bool
-	hosts      api.HostSample
+	installed   string
+	format      packages.Format
+	security    bool
+	severity    string
+	advisories  []packages.Advisory
+	firstSeen   time.Time
+	neededSince time.Time
+	held        bool
+	hosts       api.HostSample
 }
 
 // group is the hosts that share a list, with the updates that the query keeps.
@@ -100,7 +101,7 @@ func (s *Snapshot) evaluate(q api.UpdateQuery) *report {
 			}
 			found, ok := known[k]
 			if !ok {
-				found = r.lookUp(l.List, u, l.FirstSeen[j])
+				found = r.lookUp(l.List, u, l.FirstSeen[j], l.NeededSince[j])
 				known[k] = found
 			}
 			if found != nil {
@@ -112,9 +113,10 @@ func (s *Snapshot) evaluate(q api.UpdateQuery) *report {
 }
 
 // lookUp returns nil for a new dependency, and for an update that the query leaves out.
-func (r *report) lookUp(l *packages.List, u *packages.Update, firstSeen time.Time) *update {
+func (r *report) lookUp(l *packages.List, u *packages.Update, firstSeen, neededSince time.Time) *update {
 	found := &update{target: target{l.Platform, u.Package}, installed: u.Installed, format: l.Format, held: u.Held,
-		advisories: r.advisories.Resolved(l.Platform, u), firstSeen: firstSeen.Add(r.ahead).UTC().Truncate(time.Second)}
+		advisories: r.advisories.Resolved(l.Platform, u), firstSeen: firstSeen.Add(r.ahead).UTC().Truncate(time.Second),
+		neededSince: neededSince.Add(r.ahead).UTC().Truncate(time.Second)}
 	found.security = u.Security || len(found.advisories) > 0
 	if match := r.query.Match; match != "" && match != u.Name && match != u.Source {
 		is := func(id string) bool { return strings.EqualFold(id, match) }
@@ -139,7 +141,7 @@ func (g *group) add(u *update) {
 	if g.counts.Updates++; u.security {
 		g.counts.SecurityUpdates++
 		g.counts.Severity = advisory.Worse(g.counts.Severity, u.severity)
-		g.counts.OldestSecurity = earlier(g.counts.OldestSecurity, u.firstSeen)
+		g.counts.OldestSecurity = earlier(g.counts.OldestSecurity, u.neededSince)
 	}
 }
 
@@ -149,7 +151,9 @@ func (r *report) summary(eachHost func(api.PendingHost)) api.UpdateSummary {
 	for _, u := range r.updates {
 		if u.security && !security[u.target] {
 			sum.SecurityUpdates++
-			sum.OldestSecurity = earlier(sum.OldestSecurity, u.firstSeen)
+		}
+		if u.security {
+			sum.OldestSecurity = earlier(sum.OldestSecurity, u.neededSince)
 		}
 		security[u.target] = security[u.target] || u.security
 	}

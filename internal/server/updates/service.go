@@ -95,7 +95,7 @@ func (s *Service) Import(ctx context.Context, who audit.Actor, d *advisory.Data,
 		for i, f := range d.Feeds {
 			names[i] = fmt.Sprintf("%s of %s", f.Key, humanize.Date(f.Date))
 		}
-		return humanize.List(names, 10, len(names)), s.InLoop(ctx, func(v *inventory.Inventory) { v.Updates.Advisories = merged })
+		return humanize.List(names, 10, len(names)), s.InLoop(ctx, func(v *inventory.Inventory) { v.Updates.SetAdvisories(merged) })
 	})
 	return Feeds(s.advisories, s.Clock.Wall()), err
 }
