@@ -12,6 +12,28 @@ type Evidence struct {
 	Exposed int `json:"exposed"`
 	// Hours is the total time for which they have had it.
 	Hours float64 `json:"hours"`
+	// Updates lists the package updates that hosts could not install or keep, the oldest first.
+	Updates []UpdateFailure `json:"updates,omitempty"`
+}
+
+// UpdateFailure is a group of package updates that one host could not install or keep.
+type UpdateFailure struct {
+	// Host is the host's ID.
+	Host string `json:"host"`
+	// Name is the host's name.
+	Name string `json:"name"`
+	// Updates lists the updates as SOURCE=VERSION.
+	Updates []string `json:"updates,omitempty"`
+	// Code is the stable identifier of the reason, such as "package-unhealthy".
+	Code string `json:"code"`
+	// Detail is text that describes the reason.
+	Detail string `json:"detail,omitempty"`
+	// Installations is the number of combinations of updates that the host installed and checked.
+	Installations int `json:"installations,omitempty"`
+	// UnitLog has the last log lines of the unit that failed.
+	UnitLog string `json:"unit_log,omitempty"`
+	// Output has the last lines of the package manager's output.
+	Output string `json:"output,omitempty"`
 }
 
 // CrashEvent is a crash or an unexpected reboot of a host that had a rollout's target.

@@ -117,6 +117,9 @@ type ReportFigures struct {
 	ExposedHosts int `json:"exposed_hosts"`
 	// OverdueHosts is the number of those that were past a deadline.
 	OverdueHosts int `json:"overdue_hosts"`
+	// UnknownHosts is the number of hosts whose package lists were empty or out of date at the end of
+	// the period. They may have needed more fixes than the other figures show.
+	UnknownHosts int `json:"unknown_hosts,omitempty"`
 	// RebootDebt describes the reboots that hosts owed at the end of the period.
 	RebootDebt DebtSummary `json:"reboot_debt"`
 	// InRotation is the availability of the hosts, summed over hosts. It is not that of a service.

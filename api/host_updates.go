@@ -10,6 +10,36 @@ type HostUpdates struct {
 	Updaters []string `json:"updaters,omitempty"`
 	// Error is the reason why the list is unknown, or why the last refresh of the archives failed.
 	Error string `json:"error,omitempty"`
+	// Code is the stable identifier of Error, such as "stale-update-list". Older agents send none.
+	Code string `json:"code,omitempty"`
+	// LeftOut lists the pending updates that the host cannot install.
+	LeftOut []LeftOutPackages `json:"left_out,omitempty"`
+}
+
+// LeftOutPackages is a group of packages that a host cannot install or keep, for one reason.
+type LeftOutPackages struct {
+	// Packages are binary packages, in the versions that were offered or ordered.
+	Packages []PackageVersion `json:"packages"`
+	// Code is the stable identifier of the reason, such as "package-no-space".
+	Code string `json:"code"`
+	// Detail is text that describes the reason.
+	Detail string `json:"detail,omitempty"`
+}
+
+// UpdateResult is the result of a host's latest package update.
+type UpdateResult struct {
+	// Nonce identifies the order.
+	Nonce string `json:"nonce,omitempty"`
+	// Changed is set while the host has packages that the order installed.
+	Changed bool `json:"changed,omitempty"`
+	// LeftOut lists the ordered packages that are not installed.
+	LeftOut []LeftOutPackages `json:"left_out,omitempty"`
+	// Installations is the number of combinations of updates that the host installed and checked.
+	Installations int `json:"installations,omitempty"`
+	// UnitLog has the last log lines of the unit that failed.
+	UnitLog string `json:"unit_log,omitempty"`
+	// Output has the last lines of the package manager's output.
+	Output string `json:"output,omitempty"`
 }
 
 // HostUpdateList is what a full upgrade of a host would install.

@@ -3011,6 +3011,15 @@ components:
         host:
           description: "`host` is the name of the host concerned, if any."
           type: string
+        hosts:
+          description: "`hosts` is all hosts concerned, if the condition is about package updates."
+          allOf:
+            - $ref: "#/components/schemas/HostSample"
+        updates:
+          description: "`updates` lists up to 100 of the package updates concerned, as SOURCE=VERSION."
+          type: array
+          items:
+            type: string
     AppliedPolicy:
       description: AppliedPolicy is the result of applying a policy.
       type: object
@@ -3950,6 +3959,11 @@ components:
           description: "`hours` is the total time for which they have had it."
           type: number
           format: double
+        updates:
+          description: "`updates` lists the package updates that hosts could not install or keep, the oldest first."
+          type: array
+          items:
+            $ref: "#/components/schemas/UpdateFailure"
     Explanation:
       description: Explanation describes a host's state, its desired state, and what it is waiting for.
       type: object
@@ -4318,6 +4332,10 @@ components:
           type: array
           items:
             type: string
+        out_of_rotation:
+          description: "`out_of_rotation` is the other hosts that afloat has drained, and that cannot return to rotation."
+          allOf:
+            - $ref: "#/components/schemas/HostSample"
         kernels:
           description: "`kernels` counts hosts by kernel, the most common first."
           type: array
@@ -4695,6 +4713,14 @@ components:
         error:
           description: "`error` is the reason why the list is unknown, or why the last refresh of the archives failed."
           type: string
+        code:
+          description: "`code` is the stable identifier of `error`, such as \"stale-update-list\". Older agents send none."
+          type: string
+        left_out:
+          description: "`left_out` lists the pending updates that the host cannot install."
+          type: array
+          items:
+            $ref: "#/components/schemas/LeftOutPackages"
     IDRequest:
       description: IDRequest names the object of an operation that needs no other arguments.
       type: object
@@ -4805,6 +4831,25 @@ components:
           type: array
           items:
             type: string
+    LeftOutPackages:
+      description: LeftOutPackages is a group of packages that a host cannot install or keep, for one reason.
+      type: object
+      required:
+        - packages
+        - code
+      properties:
+        packages:
+          description: "`packages` are binary packages, in the versions that were offered or ordered."
+          type: array
+          items:
+            $ref: "#/components/schemas/PackageVersion"
+          nullable: true
+        code:
+          description: "`code` is the stable identifier of the reason, such as \"package-no-space\"."
+          type: string
+        detail:
+          description: "`detail` is text that describes the reason."
+          type: string
     LivePatch:
       description: LivePatch is an entry of /sys/kernel/livepatch.
       type: object
@@ -5204,7 +5249,7 @@ components:
         fleet:
           $ref: "#/components/schemas/FleetSummary"
         updates:
-          description: "`updates` counts the pending package updates, reboots and restarts. They are not among `needs`."
+          description: "`updates` counts the pending package updates, reboots and restarts. Those that are stuck are also among `needs`."
           allOf:
             - $ref: "#/components/schemas/UpdateSummary"
         needs:
@@ -5486,7 +5531,7 @@ components:
           description: "`severity` is the highest among the security updates, if known."
           type: string
         oldest_security:
-          description: "`oldest_security` is when the oldest of them was first seen in the fleet."
+          description: "`oldest_security` is since when the host has needed one of them."
           type: string
           format: date-time
         needs_reboot:
@@ -5496,11 +5541,19 @@ components:
           description: "`needs_restart` is set if a service runs replaced code and is safe to restart."
           type: boolean
         unknown:
-          description: "`unknown` is set if the server does not have the host's list of updates."
+          description: "`unknown` is set if the host's list of updates is missing, empty or out of date. It may then need more updates."
           type: boolean
         problem:
           description: "`problem` says why the list is unknown, or why it may be out of date."
           type: string
+        code:
+          description: "`code` is the stable identifier of `problem`, such as \"stale-update-list\"."
+          type: string
+        obstacles:
+          description: "`obstacles` lists the reasons why the host does not get some of its updates."
+          type: array
+          items:
+            $ref: "#/components/schemas/UpdateObstacle"
     PendingPackage:
       description: PendingPackage is a package version that hosts of one platform can update to.
       type: object
@@ -5557,6 +5610,15 @@ components:
           description: "`held` is the number of hosts whose administrator holds the package."
           type: integer
           format: int64
+        needed_since:
+          description: "`needed_since` is since when a host has needed this version, or an earlier one that it did not get."
+          type: string
+          format: date-time
+        obstacles:
+          description: "`obstacles` lists the reasons why hosts do not get the update."
+          type: array
+          items:
+            $ref: "#/components/schemas/UpdateObstacle"
     PendingUpdates:
       description: PendingUpdates are installed updates that are not yet in effect.
       type: object
@@ -5873,6 +5935,9 @@ components:
         reason:
           description: "`reason` is text that explains `phase`."
           type: string
+        code:
+          description: "`code` is the stable identifier of `reason`. It is often absent, and older agents send none."
+          type: string
         apply_ms:
           description: "`apply_ms` is how long the last live patch took to load and transition, in milliseconds."
           type: integer
@@ -5926,6 +5991,10 @@ components:
           $ref: "#/components/schemas/Facts"
         updates:
           $ref: "#/components/schemas/HostUpdates"
+        update_result:
+          description: "`update_result` is absent until the host's current package update has a result."
+          allOf:
+            - $ref: "#/components/schemas/UpdateResult"
         shield:
           $ref: "#/components/schemas/Shield"
         module_trust:
@@ -6023,6 +6092,10 @@ components:
           format: int64
         overdue_hosts:
           description: "`overdue_hosts` is the number of those that were past a deadline."
+          type: integer
+          format: int64
+        unknown_hosts:
+          description: "`unknown_hosts` is the number of hosts whose package lists were empty or out of date at the end of the period. They may have needed more fixes than the other figures show."
           type: integer
           format: int64
         reboot_debt:
@@ -6294,6 +6367,17 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/MissingHosts"
+        progress:
+          description: "`progress` is text that says how many hosts have the target, and why the others lack it."
+          type: string
+        obstacles:
+          description: "`obstacles` lists the package updates that are blocked or that hosts left out."
+          type: array
+          items:
+            $ref: "#/components/schemas/UpdateObstacle"
+        stalled:
+          description: "`stalled` is text that says why the rollout has been unable to start a host for close to an hour."
+          type: string
         waves:
           description: "`waves` lists the waves in the order in which they run."
           type: array
@@ -6465,6 +6549,17 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/MissingHosts"
+        progress:
+          description: "`progress` is text that says how many hosts have the target, and why the others lack it."
+          type: string
+        obstacles:
+          description: "`obstacles` lists the package updates that are blocked or that hosts left out."
+          type: array
+          items:
+            $ref: "#/components/schemas/UpdateObstacle"
+        stalled:
+          description: "`stalled` is text that says why the rollout has been unable to start a host for close to an hour."
+          type: string
         waves:
           description: "`waves` lists the waves in the order in which they run."
           type: array
@@ -7104,6 +7199,65 @@ components:
         - used up
         - expired
         - revoked
+    UpdateFailure:
+      description: UpdateFailure is a group of package updates that one host could not install or keep.
+      type: object
+      required:
+        - host
+        - name
+        - code
+      properties:
+        host:
+          description: "`host` is the host's ID."
+          type: string
+        name:
+          description: "`name` is the host's name."
+          type: string
+        updates:
+          description: "`updates` lists the updates as SOURCE=VERSION."
+          type: array
+          items:
+            type: string
+        code:
+          description: "`code` is the stable identifier of the reason, such as \"package-unhealthy\"."
+          type: string
+        detail:
+          description: "`detail` is text that describes the reason."
+          type: string
+        installations:
+          description: "`installations` is the number of combinations of updates that the host installed and checked."
+          type: integer
+          format: int64
+        unit_log:
+          description: "`unit_log` has the last log lines of the unit that failed."
+          type: string
+        output:
+          description: "`output` has the last lines of the package manager's output."
+          type: string
+    UpdateObstacle:
+      description: UpdateObstacle is one reason why hosts do not get updates.
+      type: object
+      required:
+        - code
+      properties:
+        code:
+          description: "`code` is the stable identifier of the reason, such as \"package-blocked\" or \"package-held\"."
+          type: string
+        detail:
+          description: "`detail` is text that describes the reason. If it differs between hosts, it is that of one of them."
+          type: string
+        rollout:
+          description: "`rollout` is the ID of the rollout in which the updates or the hosts failed, if any."
+          type: string
+        updates:
+          description: "`updates` lists the updates as SOURCE=VERSION. It is absent in a PendingPackage."
+          type: array
+          items:
+            type: string
+        hosts:
+          description: "`hosts` is the hosts that lack the updates for this reason. In a `rollout`, it is those that reported the reason."
+          allOf:
+            - $ref: "#/components/schemas/HostSample"
     UpdateReport:
       description: UpdateReport describes the pending updates of the selected hosts. Of Packages, Advisories and Hosts, it has the one that was asked for.
       type: object
@@ -7141,6 +7295,35 @@ components:
           items:
             $ref: "#/components/schemas/Alert"
           nullable: true
+        at:
+          description: "`at` is the server's current time."
+          type: string
+          format: date-time
+    UpdateResult:
+      description: UpdateResult is the result of a host's latest package update.
+      type: object
+      properties:
+        nonce:
+          description: "`nonce` identifies the order."
+          type: string
+        changed:
+          description: "`changed` is set while the host has packages that the order installed."
+          type: boolean
+        left_out:
+          description: "`left_out` lists the ordered packages that are not installed."
+          type: array
+          items:
+            $ref: "#/components/schemas/LeftOutPackages"
+        installations:
+          description: "`installations` is the number of combinations of updates that the host installed and checked."
+          type: integer
+          format: int64
+        unit_log:
+          description: "`unit_log` has the last log lines of the unit that failed."
+          type: string
+        output:
+          description: "`output` has the last lines of the package manager's output."
+          type: string
     UpdateSummary:
       description: UpdateSummary counts pending updates. A package version counts once for each platform.
       type: object
@@ -7167,7 +7350,7 @@ components:
           type: integer
           format: int64
         oldest_security:
-          description: "`oldest_security` is when the oldest pending security update was first seen."
+          description: "`oldest_security` is since when a host has needed a security update. A newer version does not reset it."
           type: string
           format: date-time
         need_updates:
@@ -7187,7 +7370,23 @@ components:
           allOf:
             - $ref: "#/components/schemas/HostSample"
         unknown:
-          description: "`unknown` is the hosts whose list of updates the server does not have."
+          description: "`unknown` is the hosts whose list of updates is missing, empty or out of date."
+          allOf:
+            - $ref: "#/components/schemas/HostSample"
+        blocked_security:
+          description: "`blocked_security` is the number of security updates that are blocked, or that a host has rejected or left out."
+          type: integer
+          format: int64
+        excluded_security:
+          description: "`excluded_security` is the number of security updates that the policies of a host exclude."
+          type: integer
+          format: int64
+        held_security:
+          description: "`held_security` is the number of security updates that a host's administrator holds."
+          type: integer
+          format: int64
+        set_aside:
+          description: "`set_aside` is the hosts that package rollouts skip for now, because of a fault on the host."
           allOf:
             - $ref: "#/components/schemas/HostSample"
     Uptime:

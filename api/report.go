@@ -43,6 +43,8 @@ type Report struct {
 	Phase      AgentPhase `json:"phase"`
 	// Reason is text that explains Phase.
 	Reason string `json:"reason,omitempty"`
+	// Code is the stable identifier of Reason. It is often absent, and older agents send none.
+	Code string `json:"code,omitempty"`
 	// ApplyMS is how long the last live patch took to load and transition, in milliseconds.
 	ApplyMS int64 `json:"apply_ms,omitempty"`
 	// UnpatchedMS is how long the host ran unpatched because the last live patch could not
@@ -70,7 +72,9 @@ type Report struct {
 	Modules Modules        `json:"modules,omitzero"`
 	Facts   Facts          `json:"facts,omitzero"`
 	Updates HostUpdates    `json:"updates,omitzero"`
-	Shield  *Shield        `json:"shield,omitempty"`
+	// UpdateResult is absent until the host's current package update has a result.
+	UpdateResult *UpdateResult `json:"update_result,omitempty"`
+	Shield       *Shield       `json:"shield,omitempty"`
 	// ModuleTrust is absent for older agents.
 	ModuleTrust *ModuleTrust `json:"module_trust,omitempty"`
 	// PublisherKeys is absent for older agents.

@@ -145,6 +145,12 @@ type Rollout struct {
 	Have int `json:"have"`
 	// Lacks groups the other hosts by the reason why they lack it.
 	Lacks []MissingHosts `json:"lacks,omitempty"`
+	// Progress is text that says how many hosts have the target, and why the others lack it.
+	Progress string `json:"progress,omitempty"`
+	// Obstacles lists the package updates that are blocked or that hosts left out.
+	Obstacles []UpdateObstacle `json:"obstacles,omitempty"`
+	// Stalled is text that says why the rollout has been unable to start a host for close to an hour.
+	Stalled string `json:"stalled,omitempty"`
 	// Waves lists the waves in the order in which they run.
 	Waves []Wave `json:"waves"`
 	// Late describes evidence that arrived after the last wave and would have held the rollout.

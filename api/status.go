@@ -76,7 +76,7 @@ type Peer struct {
 type Overview struct {
 	Status
 	Fleet FleetSummary `json:"fleet"`
-	// Updates counts the pending package updates, reboots and restarts. They are not among Needs.
+	// Updates counts the pending package updates, reboots and restarts. Those that are stuck are also among Needs.
 	Updates UpdateSummary `json:"updates,omitzero"`
 	// Needs lists what requires an operator, the most serious first.
 	Needs []Alert `json:"needs"`
@@ -98,6 +98,10 @@ type Alert struct {
 	Rollout string `json:"rollout,omitempty"`
 	// Host is the name of the host concerned, if any.
 	Host string `json:"host,omitempty"`
+	// Hosts is all hosts concerned, if the condition is about package updates.
+	Hosts HostSample `json:"hosts,omitzero"`
+	// Updates lists up to 100 of the package updates concerned, as SOURCE=VERSION.
+	Updates []string `json:"updates,omitempty"`
 	// Held is the rollout that awaits a decision. Only the web UI uses it; it is nil in responses.
 	Held *Rollout `json:"-"`
 }
@@ -122,6 +126,8 @@ type FleetSummary struct {
 	RevertFailed int `json:"revert_failed,omitempty"`
 	// RevertFailedNames names the first few of those hosts.
 	RevertFailedNames []string `json:"revert_failed_names,omitempty"`
+	// OutOfRotation is the other hosts that afloat has drained, and that cannot return to rotation.
+	OutOfRotation HostSample `json:"out_of_rotation,omitzero"`
 	// Kernels counts hosts by kernel, the most common first.
 	Kernels []HostCount `json:"kernels"`
 	// Live counts hosts by live patch.

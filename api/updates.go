@@ -46,6 +46,8 @@ type UpdateReport struct {
 	Feeds []AdvisoryFeed `json:"feeds"`
 	// Warnings lists the reasons why updates may be missing, or not be marked as security updates.
 	Warnings []Alert `json:"warnings"`
+	// At is the server's current time.
+	At time.Time `json:"at,omitzero"`
 }
 
 // UpdateSummary counts pending updates. A package version counts once for each platform.
@@ -56,7 +58,7 @@ type UpdateSummary struct {
 	Updates int `json:"updates"`
 	// SecurityUpdates is the number of those that fix a vulnerability.
 	SecurityUpdates int `json:"security_updates"`
-	// OldestSecurity is when the oldest pending security update was first seen.
+	// OldestSecurity is since when a host has needed a security update. A newer version does not reset it.
 	OldestSecurity time.Time `json:"oldest_security,omitzero"`
 	// NeedUpdates is the hosts that have a pending update.
 	NeedUpdates HostSample `json:"need_updates"`
@@ -66,8 +68,16 @@ type UpdateSummary struct {
 	NeedReboot HostSample `json:"need_reboot"`
 	// NeedRestart is the hosts with services that run replaced code and are safe to restart.
 	NeedRestart HostSample `json:"need_restart"`
-	// Unknown is the hosts whose list of updates the server does not have.
+	// Unknown is the hosts whose list of updates is missing, empty or out of date.
 	Unknown HostSample `json:"unknown"`
+	// BlockedSecurity is the number of security updates that are blocked, or that a host has rejected or left out.
+	BlockedSecurity int `json:"blocked_security,omitempty"`
+	// ExcludedSecurity is the number of security updates that the policies of a host exclude.
+	ExcludedSecurity int `json:"excluded_security,omitempty"`
+	// HeldSecurity is the number of security updates that a host's administrator holds.
+	HeldSecurity int `json:"held_security,omitempty"`
+	// SetAside is the hosts that package rollouts skip for now, because of a fault on the host.
+	SetAside HostSample `json:"set_aside,omitzero"`
 }
 
 // Outstanding reports whether a host needs a security update, a reboot or a restart.
@@ -107,6 +117,24 @@ type PendingPackage struct {
 	Hosts     HostSample `json:"hosts"`
 	// Held is the number of hosts whose administrator holds the package.
 	Held int `json:"held,omitempty"`
+	// NeededSince is since when a host has needed this version, or an earlier one that it did not get.
+	NeededSince time.Time `json:"needed_since,omitzero"`
+	// Obstacles lists the reasons why hosts do not get the update.
+	Obstacles []UpdateObstacle `json:"obstacles,omitempty"`
+}
+
+// UpdateObstacle is one reason why hosts do not get updates.
+type UpdateObstacle struct {
+	// Code is the stable identifier of the reason, such as "package-blocked" or "package-held".
+	Code string `json:"code"`
+	// Detail is text that describes the reason. If it differs between hosts, it is that of one of them.
+	Detail string `json:"detail,omitempty"`
+	// Rollout is the ID of the rollout in which the updates or the hosts failed, if any.
+	Rollout string `json:"rollout,omitempty"`
+	// Updates lists the updates as SOURCE=VERSION. It is absent in a [PendingPackage].
+	Updates []string `json:"updates,omitempty"`
+	// Hosts is the hosts that lack the updates for this reason. In a [Rollout], it is those that reported the reason.
+	Hosts HostSample `json:"hosts,omitzero"`
 }
 
 // PendingAdvisory is a security advisory that a pending update resolves.
@@ -136,16 +164,20 @@ type PendingHost struct {
 	SecurityUpdates int `json:"security_updates"`
 	// Severity is the highest among the security updates, if known.
 	Severity string `json:"severity,omitempty"`
-	// OldestSecurity is when the oldest of them was first seen in the fleet.
+	// OldestSecurity is since when the host has needed one of them.
 	OldestSecurity time.Time `json:"oldest_security,omitzero"`
 	// NeedsReboot is set if an installed update takes effect only after a reboot.
 	NeedsReboot bool `json:"needs_reboot,omitempty"`
 	// NeedsRestart is set if a service runs replaced code and is safe to restart.
 	NeedsRestart bool `json:"needs_restart,omitempty"`
-	// Unknown is set if the server does not have the host's list of updates.
+	// Unknown is set if the host's list of updates is missing, empty or out of date. It may then need more updates.
 	Unknown bool `json:"unknown,omitempty"`
 	// Problem says why the list is unknown, or why it may be out of date.
 	Problem string `json:"problem,omitempty"`
+	// Code is the stable identifier of Problem, such as "stale-update-list".
+	Code string `json:"code,omitempty"`
+	// Obstacles lists the reasons why the host does not get some of its updates.
+	Obstacles []UpdateObstacle `json:"obstacles,omitempty"`
 }
 
 // AdvisoryFeed describes the advisory data from one origin for one release of a distribution.

@@ -12,6 +12,9 @@ import (
 // Now is the time that decisions count with: soaks and deadlines are in it.
 func (s *Server) Now() time.Time { return s.clock.Now() }
 
+// WallTime returns the time on the server's wall clock, which dates and ages are shown in.
+func (s *Server) WallTime() time.Time { return s.clock.Wall() }
+
 const (
 	// setBy is by how much the wall clock must depart from this one to have been set.
 	setBy = 5 * time.Second

@@ -5,10 +5,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
 // Evidence is what the gate's verdict on a rollout rests on.
@@ -20,6 +22,20 @@ type Evidence struct {
 	// Exposed is how many hosts ever had the target, and Hours for how long, all together.
 	Exposed int     `json:"exposed"`
 	Hours   float64 `json:"hours"`
+	// Updates are the package updates that hosts could not install or keep.
+	Updates []UpdateFailure `json:"updates,omitempty"`
+}
+
+// UpdateFailure is a group of package updates that one host could not install or keep.
+type UpdateFailure struct {
+	Host          fleet.HostID       `json:"host"`
+	Name          string             `json:"name"`
+	Updates       []packages.Release `json:"updates,omitempty"`
+	Code          reason.Code        `json:"code"`
+	Detail        string             `json:"detail,omitempty"`
+	Installations int                `json:"installations,omitempty"`
+	UnitLog       string             `json:"unit_log,omitempty"`
+	Output        string             `json:"output,omitempty"`
 }
 
 // Event is one crash, or one boot that nobody explained.

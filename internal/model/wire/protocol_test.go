@@ -77,7 +77,7 @@ func eachField(t reflect.Type, visit func(owner reflect.Type, f reflect.StructFi
 			if f.IsExported() {
 				visit(t, f)
 				// For drops a late field whole, so the shared types inside one need no tags.
-				if shared := f.Type.Kind() == reflect.Pointer && f.Type.Elem().PkgPath() != t.PkgPath(); !shared || f.Tag.Get("since") == "" {
+				if shared := (f.Type.Kind() == reflect.Pointer || f.Type.Kind() == reflect.Slice) && f.Type.Elem().PkgPath() != t.PkgPath(); !shared || f.Tag.Get("since") == "" {
 					eachField(f.Type, visit)
 				}
 			}

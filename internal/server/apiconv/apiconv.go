@@ -44,6 +44,8 @@ func Report(r wire.Report) *api.Report {
 		Facts: api.Facts(r.Facts), Modules: api.Modules(r.Modules), Updates: hostUpdates(r.Updates), Shield: (*api.Shield)(r.Shield), Blind: r.Blind,
 		ModuleTrust: moduleTrust(r.ModuleTrust), SelfCheck: selfCheck(r.SelfCheck), PublisherKeys: (*api.PublisherKeys)(r.PublisherKeys),
 
+		Code: string(r.Code), UpdateResult: updateResult(r.UpdateResult),
+
 		Vendor:    hostVendor(r.Vendor),
 		Abilities: each(r.Abilities, func(a wire.Action) api.Action { return api.Action(a) }),
 		Kinds:     each(r.Kinds, func(a wire.Action) api.Action { return api.Action(a) }),
@@ -113,7 +115,7 @@ func Evidence(e explain.Evidence) api.Evidence {
 	return api.Evidence{
 		Gate:    api.Verdict{Level: api.VerdictLevel(e.Gate.Level), Findings: findings, E: e.Gate.E},
 		Levels:  api.Thresholds{Hold: e.Levels.Hold, Revert: e.Levels.Revert, Hosts: e.Levels.Hosts, Aim: api.Sensitivity(e.Levels.Aim)},
-		Exposed: e.Exposed, Hours: e.Hours,
+		Exposed: e.Exposed, Hours: e.Hours, Updates: each(e.Updates, updateFailure),
 		Events: each(e.Events, func(x explain.Event) api.CrashEvent {
 			return api.CrashEvent{At: x.At, Host: string(x.Host), Name: x.Name, Kind: api.CrashKind(x.Kind), After: x.After,
 				Passed: x.Passed, Signature: x.Signature, Text: x.Text}

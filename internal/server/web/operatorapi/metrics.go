@@ -115,7 +115,7 @@ const countFor = 5 * time.Second
 func (c *collector) count(ctx context.Context) count {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if time.Since(c.counted) <= countFor {
+	if c.server.Now().Sub(c.counted) <= countFor {
 		return c.last
 	}
 	short, err1 := c.server.Shortfalls(ctx)
@@ -124,7 +124,7 @@ func (c *collector) count(ctx context.Context) count {
 	debts, err4 := c.server.Debts(ctx)
 	updates, err5 := updateSummary(ctx, c.server)
 	if errors.Join(err1, err2, err3, err4, err5) == nil {
-		c.last, c.counted = count{short, all, fleet, overdue(debts, time.Now()), updates, nil}, time.Now()
+		c.last, c.counted = count{short, all, fleet, overdue(debts, c.server.WallTime()), updates, nil}, c.server.Now()
 		if report, err := c.server.Reports.Totals(ctx); err == nil {
 			c.last.report = &report
 		}
@@ -182,7 +182,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	}
 	var oldest time.Duration
 	if n.updates.SecurityUpdates > 0 {
-		oldest = max(0, time.Since(n.updates.OldestSecurity))
+		oldest = max(0, c.server.WallTime().Sub(n.updates.OldestSecurity))
 	}
 	for name, value := range map[string]int{
 		"security_updates_pending": n.updates.SecurityUpdates, "security_update_oldest_age_seconds": int(oldest.Seconds()),

@@ -17,7 +17,7 @@ import (
 
 // Now says whether all is well: for `afloat status`, and for the first page.
 func (o *API) Now(r *http.Request, who audit.Actor) (n api.Overview, err error) {
-	n.At = time.Now()
+	n.At = o.server.WallTime()
 	if n.Status, err = o.status(r, who); err != nil {
 		return n, err
 	}

@@ -294,7 +294,7 @@ func (o *API) auditAfter(r *http.Request, after uint64, limit int) ([]audit.Reco
 	var since time.Time
 	if q := r.URL.Query(); q.Has("since") {
 		var err error
-		if since, err = humanize.ParseSince(q.Get("since"), time.Now().UTC()); err != nil {
+		if since, err = humanize.ParseSince(q.Get("since"), o.server.WallTime().UTC()); err != nil {
 			return nil, httpjson.BadRequest(fmt.Errorf("since: %w", err))
 		}
 	}

@@ -326,7 +326,7 @@ func (o *API) retired(r *http.Request, _ audit.Actor) (api.RetiredPage, error) {
 	}
 	out := api.RetiredPage{Rollouts: make([]api.Rollout, len(page)), Next: next}
 	for i, st := range page {
-		out.Rollouts[i] = RolloutOf(st, time.Now())
+		out.Rollouts[i] = RolloutOf(st, o.server.Now())
 	}
 	return out, nil
 }
