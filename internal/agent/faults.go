@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -95,8 +96,13 @@ func (a *Agent) follow(ctx context.Context, lines chan<- crash.Line) {
 	if err == nil {
 		err = errors.New("the kernel log ended")
 	}
-	a.o.Log.Error("cannot read the kernel log; crash detection is unavailable", "err", err)
-	a.blind.Store(new(err.Error()))
+	level := slog.LevelError
+	if a.o.Container {
+		level, err = slog.LevelInfo, fmt.Errorf("the host is a container: %w", err)
+	}
+	if before := a.blind.Swap(new(err.Error())); before == nil || *before != err.Error() {
+		a.o.Log.Log(ctx, level, "cannot read the kernel log; crash detection is unavailable", "err", err)
+	}
 	_ = wait.Sleep(ctx, followAgain) // an error means that ctx has ended, which the caller sees
 }
 

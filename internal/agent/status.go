@@ -35,6 +35,8 @@ type Status struct {
 	Foreign    []string         `json:"foreign,omitempty"`
 	Server     string           `json:"server,omitempty"`
 	Problem    string           `json:"problem,omitempty"`
+	// Revoked is set once the server has refused the agent because the host was revoked.
+	Revoked bool `json:"revoked,omitempty"`
 }
 
 // Status changes nothing.
@@ -56,7 +58,7 @@ func (l *Local) Status(ctx context.Context, f Folder) (Status, error) {
 	id, err := client.LoadIdentity(f.State)
 	switch {
 	case err == nil:
-		st.Server, st.Report.Host = id.Server, id.Host
+		st.Server, st.Report.Host, st.Revoked = id.Server, id.Host, id.Revoked(f.State)
 	case !errors.Is(err, client.ErrNotJoined):
 		return Status{}, err
 	}

@@ -60,6 +60,8 @@ panic. This needs systemd, and GRUB or systemd-boot.
   GRUB on Fedora and RHEL     Adds panic=30 to all kernels with grubby
   systemd-boot                Adds panic=30 to its entries and to /etc/kernel/cmdline
 
+If the boot loader cannot be set up, the command does everything else and exits with 1.
+
 A host whose boot loader is already set up this way accepts reboots without --reboots.
 To prevent them, set "ceiling: observe" or create the stop file.`,
 		Example: `  afloat-agent install
@@ -83,15 +85,11 @@ To prevent them, set "ceiling: observe" or create the stop file.`,
 					return err
 				}
 			}
+			var loader boot.Loader
 			if reboots {
-				if err := boot.LoaderOf("/", boot.Here).SetUp(cmd.Context()); err != nil {
-					return err
-				}
-				if _, err := fmt.Fprintln(output.Messages(cmd), "Reboots are enabled. The boot loader will try a new kernel once and keep the current one as the fallback."); err != nil {
-					return err
-				}
+				loader = boot.LoaderOf("/", boot.Here)
 			}
-			if err := enable(cmd.Context(), output.Messages(cmd), unit, unitDir, packageDir); err != nil {
+			if err := setUp(cmd.Context(), output.Messages(cmd), loader, unit, unitDir, packageDir); err != nil {
 				return err
 			}
 			return output.Document(cmd, installedUnit{unitName, true, unit})
@@ -100,6 +98,26 @@ To prevent them, set "ceiling: observe" or create the stop file.`,
 	cmd.Flags().BoolVar(&show, "print", false, "print the unit and change nothing")
 	cmd.Flags().BoolVar(&reboots, "reboots", false, "also set up the boot loader, so that afloat can reboot this host into another kernel")
 	return output.AddFlags(cmd)
+}
+
+// setUp prepares the boot loader, unless that is nil, and enables the service. The service is
+// enabled even if the boot loader fails, because only reboots depend on it.
+func setUp(ctx context.Context, w io.Writer, loader boot.Loader, unit, dir, packageDir string) error {
+	var noReboots error
+	if loader != nil {
+		if noReboots = loader.SetUp(ctx); noReboots == nil {
+			if _, err := fmt.Fprintln(w, "Reboots are enabled. The boot loader will try a new kernel once and keep the current one as the fallback."); err != nil {
+				return err
+			}
+		}
+	}
+	if err := enable(ctx, w, unit, dir, packageDir); err != nil {
+		return errors.Join(err, noReboots)
+	}
+	if noReboots != nil {
+		return fmt.Errorf("the agent is installed, but reboots are not enabled: %w; if this host has no boot loader, as in a container, leave out --reboots", noReboots)
+	}
+	return nil
 }
 
 // enablePackages saves --packages, which the service's command line does not have.

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/host/boot"
 )
 
 func TestUnitFor(t *testing.T) {
@@ -91,5 +92,17 @@ func TestTheUnitOfThePackage(t *testing.T) {
 	}
 	if _, err := os.Stat(filepath.Join(dir, unitName)); err == nil {
 		t.Error("an older unit hides the package's")
+	}
+}
+
+func TestAgentIsEnabledWithoutABootLoader(t *testing.T) {
+	bin, dir := t.TempDir(), t.TempDir()
+	if err := os.WriteFile(filepath.Join(bin, "systemctl"), []byte("#!/bin/sh\necho \"$@\" >>"+dir+"/calls\n"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", bin)
+	err := setUp(t.Context(), t.Output(), boot.LoaderOf(t.TempDir(), nil), "unit", dir, t.TempDir())
+	if calls, _ := os.ReadFile(filepath.Join(dir, "calls")); err == nil || !strings.Contains(string(calls), "enable "+unitName) {
+		t.Errorf("got %v after the calls %q; want an error after the service is enabled", err, calls)
 	}
 }

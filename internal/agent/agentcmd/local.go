@@ -161,7 +161,8 @@ func (c *commands) status() *cobra.Command {
 		Use:   "status",
 		Short: "Show this host's live patches and the agent's state",
 		Long: `Show this host's live patches, the agent's current phase, how the last boot ended and
-recent crashes. It also warns about errors in agent.yaml.
+recent crashes. It also warns about errors in agent.yaml, and says if the server has
+revoked the host.
 
 The command reads only the local journal and the kernel, so it works without the
 server or a running agent. Use -o json for the full report and journal.`,
@@ -194,6 +195,9 @@ func printStatus(w io.Writer, s agent.Status) error {
 	row("host", string(r.Host))
 	row("name", r.Name)
 	row("server", s.Server)
+	if s.Revoked {
+		row("revoked", `yes; this host gets no more updates; to enroll it again, run "afloat-agent join" with a new token`)
+	}
 	row("labels", r.Labels.String())
 	row("kernel", r.Kernel.String())
 	if keys := r.PublisherKeys; keys != nil {

@@ -22,6 +22,7 @@ import (
 	"github.com/nats-io/nkeys"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -192,7 +193,7 @@ func (w *web) ask(ctx context.Context, base, method, path string, body []byte, l
 }
 
 func statusError(resp *http.Response, text string) error {
-	var refused struct{ Error, Hint string }
+	var refused struct{ Error, Hint, Code string }
 	if json.Unmarshal([]byte(text), &refused) == nil && refused.Error != "" {
 		text = strings.TrimSuffix(refused.Error+" ("+refused.Hint+")", " ()")
 	}
@@ -200,7 +201,7 @@ func statusError(resp *http.Response, text string) error {
 	if skew := skewOf(resp.Header.Get("Date")); skew != "" {
 		err = fmt.Errorf("%w (%s)", err, skew)
 	}
-	return err
+	return &serverError{err, reason.Code(refused.Code)}
 }
 
 func skewOf(date string) string {

@@ -71,6 +71,7 @@ func (l *Link) prove(ctx context.Context) (reply wire.RenewReply, err error) {
 	}
 	err = l.web.post(ctx, wire.PathRenew, wire.RenewRequest{
 		Version: wire.Version, Host: id.Host, NKey: public, Nonce: nonce.Nonce, Sig: sig}, &reply)
+	l.noteStanding(err)
 	switch {
 	case err != nil && skew != "":
 		return reply, fmt.Errorf("%w (%s)", err, skew)

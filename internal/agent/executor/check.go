@@ -34,6 +34,12 @@ func (h *Executor) restriction() string {
 	return ""
 }
 
+// confined reports whether the host is a container without access to the kernel. That is no
+// fault: the host takes package updates, and no changes to the kernel.
+func (h *Executor) confined() bool {
+	return h.hands.Container && h.daemon != nil && h.daemon.Blind() != ""
+}
+
 // SelfCheck tests the agent's abilities and changes nothing. Given the results of an earlier run, it
 // repeats only the checks that failed. It may run beside Step. trust may be nil.
 func (h *Executor) SelfCheck(ctx context.Context, trust *wire.ModuleTrust, earlier []wire.CheckResult) (results []wire.CheckResult) {
@@ -79,6 +85,8 @@ func outcome(err error, passed string) (status, detail string) {
 func (h *Executor) testModules(context.Context) (status, detail string) {
 	const name, elfHeader = "afloat_check", 64
 	switch _, err := h.kernel.Patches(); {
+	case h.confined():
+		return wire.CheckSkipped, "the host is a container without access to the kernel"
 	case errors.Is(err, livepatch.ErrUnsupported):
 		return wire.CheckSkipped, err.Error()
 	case err != nil:
@@ -112,7 +120,7 @@ func (h *Executor) testSignatures(trust *wire.ModuleTrust) (status, detail strin
 
 func (h *Executor) testProbes(ctx context.Context) (status, detail string) {
 	switch {
-	case h.daemon != nil && h.daemon.Blind() != "":
+	case h.daemon != nil && h.daemon.Blind() != "" && !h.confined():
 		return wire.CheckFailed, "the agent cannot detect crashes: " + h.daemon.Blind()
 	case h.hands.checks == nil:
 		return wire.CheckSkipped, "this agent has no health checks"
@@ -131,6 +139,9 @@ func (h *Executor) testProbes(ctx context.Context) (status, detail string) {
 	}
 	if len(failing) > 0 {
 		return wire.CheckWarning, "already failing, so ignored after a live patch: " + strings.Join(failing, "; ")
+	}
+	if err == nil && h.confined() {
+		return wire.CheckWarning, "the health checks pass, but a container cannot detect kernel crashes, so the host takes only package updates"
 	}
 	return outcome(err, "the health checks pass")
 }

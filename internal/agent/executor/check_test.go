@@ -115,3 +115,13 @@ func TestProbesFailWithoutCrashDetection(t *testing.T) {
 		t.Errorf("got %s (%s)", status, detail)
 	}
 }
+
+func TestContainerPassesWithoutTheKernel(t *testing.T) {
+	probes := &countedProbes{}
+	h := checking(t, &refusingKernel{empty: unix.EPERM}, probes, fleet.ModeAct)
+	h.hands.Container, h.daemon = true, &Daemon{Blind: func() string { return "cannot read the kernel log" }}
+	modules, _ := h.testModules(t.Context())
+	if status, _ := h.testProbes(t.Context()); modules != wire.CheckSkipped || status != wire.CheckWarning || probes.runs != 1 {
+		t.Errorf("modules: %s; probes: %s after %d runs", modules, status, probes.runs)
+	}
+}

@@ -68,6 +68,8 @@ type Drivers struct {
 	// Replaceable: the server may have another machine take this one's place. It then leaves
 	// rotation, and waits to be taken away.
 	Replaceable bool
+	// Container is set if the host runs in a container, where the kernel's facilities may be missing.
+	Container bool
 }
 
 // hands carry out ordered actions. What they know of the host is in seen.

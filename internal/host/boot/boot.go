@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"sync/atomic"
@@ -47,21 +48,26 @@ func Uptime() (time.Duration, error) {
 	return time.Duration(ts.Nano()), nil
 }
 
-// Kernel is the identity of the running kernel; every part of it is there.
-func Kernel() (kernel.ID, error) {
+// Kernel returns the identity of the running kernel. It is complete, except in a container that
+// hides the build ID. No live patch matches such an identity.
+func Kernel() (kernel.ID, error) { return kernelAt("/") }
+
+func kernelAt(root string) (kernel.ID, error) {
 	var u unix.Utsname
 	if err := unix.Uname(&u); err != nil {
 		return kernel.ID{}, fmt.Errorf("read kernel identity: uname: %w", err)
 	}
-	notes, err := os.ReadFile("/sys/kernel/notes")
-	if err != nil {
-		return kernel.ID{}, fmt.Errorf("read kernel identity: %w", err)
-	}
+	notes, err := os.ReadFile(filepath.Join(root, "sys/kernel/notes"))
 	build, ok := kernel.ParseBuildID(notes)
-	if !ok {
+	id := kernel.ID{Release: unix.ByteSliceToString(u.Release[:]), Version: unix.ByteSliceToString(u.Version[:]), BuildID: build}
+	switch {
+	case !ok && InContainer(root):
+		return id, nil
+	case err != nil:
+		return kernel.ID{}, fmt.Errorf("read kernel identity: %w", err)
+	case !ok:
 		return kernel.ID{}, errors.New("read kernel identity: /sys/kernel/notes has no build ID")
 	}
-	id := kernel.ID{Release: unix.ByteSliceToString(u.Release[:]), Version: unix.ByteSliceToString(u.Version[:]), BuildID: build}
 	return id, id.Validate()
 }
 

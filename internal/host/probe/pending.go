@@ -111,7 +111,7 @@ func (h *Host) has(program string) bool {
 
 // BootTook is how long the last boot took, until everything had started; 0 while it goes on.
 func (h *Host) BootTook(ctx context.Context) (time.Duration, error) {
-	said, err := h.Ask(ctx, "systemctl", "show", "--property=FirmwareTimestampMonotonic", "--property=FinishTimestampMonotonic")
+	said, err := h.Ask(ctx, "systemctl", "show", "--property=FirmwareTimestampMonotonic", "--property=FinishTimestampMonotonic", "--property=UserspaceTimestampMonotonic")
 	if err != nil {
 		return 0, fmt.Errorf("read the duration of the last boot: %w", err)
 	}
@@ -120,6 +120,12 @@ func (h *Host) BootTook(ctx context.Context) (time.Duration, error) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		us, err := strconv.ParseInt(value, 10, 64)
 		if err != nil {
+			continue
+		}
+		if name == "UserspaceTimestampMonotonic" {
+			if boot.InContainer(h.Root) { // the clock started with the machine, long before the container
+				took -= time.Duration(us) * time.Microsecond
+			}
 			continue
 		}
 		if took += time.Duration(us) * time.Microsecond; name == "FinishTimestampMonotonic" { // firmware and loader come before the kernel's clock

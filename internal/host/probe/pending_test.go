@@ -3,6 +3,7 @@ package probe
 import (
 	"context"
 	"errors"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -76,6 +77,18 @@ func TestBootTook(t *testing.T) {
 		h := &Host{Ask: said(map[string]string{"systemctl show": answer})}
 		if got, err := h.BootTook(t.Context()); got != want || err != nil {
 			t.Errorf("%q: %s, %v", answer, got, err)
+		}
+	}
+}
+
+func TestBootOfAContainerStartsWithItsInit(t *testing.T) {
+	h := &Host{Root: t.TempDir(), Ask: said(map[string]string{"systemctl show": "UserspaceTimestampMonotonic=900000000\nFinishTimestampMonotonic=902000000\n"})}
+	for _, want := range []time.Duration{902 * time.Second, 2 * time.Second} {
+		if got, err := h.BootTook(t.Context()); got != want || err != nil {
+			t.Errorf("got %s, %v; want %s", got, err, want)
+		}
+		if err := os.WriteFile(filepath.Join(h.Root, ".dockerenv"), nil, 0o644); err != nil {
+			t.Fatal(err)
 		}
 	}
 }
