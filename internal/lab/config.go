@@ -37,6 +37,8 @@ type HostConfig struct {
 	// Image is the disk that a full guest starts from, see package image. A
 	// guest without one is of the fast tier.
 	Image string `json:"image,omitempty"`
+	// Container is set if Image is a root directory for systemd-nspawn. Kernel is then this machine's.
+	Container bool `json:"container,omitempty"`
 	// Seed is a folder that is copied to /data when the disk is made, or "".
 	Seed string `json:"seed,omitempty"`
 }
@@ -59,6 +61,15 @@ func (c Config) withDefaults() Config {
 	c.MemoryMB = cmp.Or(c.MemoryMB, defaultMemoryMB)
 	c.DiskMB = cmp.Or(c.DiskMB, defaultDiskMB)
 	return c
+}
+
+// labFiles returns the paths of the files that a Debian host has in /lab, by their names there.
+func (c Config) labFiles() map[string]string {
+	files := map[string]string{"lab-guest": c.Guest}
+	if c.Package != "" {
+		files[packageFile] = c.Package
+	}
+	return files
 }
 
 var hostName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,31}$`)

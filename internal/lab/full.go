@@ -25,7 +25,7 @@ const (
 	packageFile  = "afloat-agent.deb"
 )
 
-// Full says whether the host boots as real machines do.
+// Full reports whether the host is a complete Debian with systemd: a full guest or a container.
 func (h *Host) Full() bool { return h.vm.image != "" }
 
 func (m machine) fullArgs() []string {
@@ -85,7 +85,11 @@ func (h *Host) startAgentUnit(ctx context.Context, flags []string) error {
 	if err := h.configureAgent(ctx, flags); err != nil {
 		return err
 	}
-	_, err := h.Run(ctx, "afloat-agent", "install", "--reboots")
+	install := []string{"afloat-agent", "install"}
+	if !h.Container() { // it has no boot loader
+		install = append(install, "--reboots")
+	}
+	_, err := h.Run(ctx, install...)
 	return err
 }
 
@@ -141,11 +145,7 @@ func (m machine) prepareFull(ctx context.Context, c Config) error {
 		return fmt.Errorf("create the disk of %s: %w", m.host, err)
 	}
 	defer os.RemoveAll(seed)
-	files := map[string]string{"lab-guest": c.Guest}
-	if c.Package != "" {
-		files[packageFile] = c.Package
-	}
-	for name, from := range files {
+	for name, from := range c.labFiles() {
 		if err := copyFile(filepath.Join(seed, name), from); err != nil {
 			return fmt.Errorf("create the disk of %s: %w", m.host, err)
 		}

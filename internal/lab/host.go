@@ -25,12 +25,28 @@ type Host struct {
 	vm     machine
 }
 
+// hostRuntime is the program that runs a host: QEMU or systemd-nspawn.
+type hostRuntime interface {
+	process() process
+	start() error
+	powerOff(ctx context.Context) error
+	reset(ctx context.Context) error
+	setLink(ctx context.Context, up bool) error
+}
+
+func (h *Host) runtime() hostRuntime {
+	if h.Container() {
+		return container{h.vm}
+	}
+	return h.vm
+}
+
 // ErrOff says that a host's QEMU does not run.
 var ErrOff = errors.New("host is powered off")
 
 // Start powers the host on; one that runs is left alone.
 func (h *Host) Start() error {
-	if err := h.vm.start(); err != nil {
+	if err := h.runtime().start(); err != nil {
 		return fmt.Errorf("start %s: %w", h.Name, err)
 	}
 	return nil
@@ -38,7 +54,7 @@ func (h *Host) Start() error {
 
 // PowerOff takes the power away, as a pulled plug: nothing is flushed.
 func (h *Host) PowerOff(ctx context.Context) error {
-	if err := h.vm.powerOff(ctx); err != nil {
+	if err := h.runtime().powerOff(ctx); err != nil {
 		return fmt.Errorf("power off %s: %w", h.Name, err)
 	}
 	return nil
@@ -46,23 +62,36 @@ func (h *Host) PowerOff(ctx context.Context) error {
 
 // Reset presses the reset button. The guest boots again in the same QEMU.
 func (h *Host) Reset(ctx context.Context) error {
-	return h.fault(ctx, "reset", h.vm.reset)
+	return h.fault(ctx, "reset", h.runtime().reset)
 }
 
 // Cut takes the host off the fleet's network without notice: packets vanish.
 // Exec, Put and Status still work, on a network of their own.
 func (h *Host) Cut(ctx context.Context) error {
-	return h.fault(ctx, "cut", func(ctx context.Context) error { return h.vm.setLink(ctx, false) })
+	return h.fault(ctx, "cut", func(ctx context.Context) error {
+		if err := h.runtime().setLink(ctx, false); err != nil {
+			return err
+		}
+		return os.WriteFile(filepath.Join(h.vm.dir, cutMark), nil, 0o644)
+	})
 }
 
 // Restore undoes Cut.
 func (h *Host) Restore(ctx context.Context) error {
-	return h.fault(ctx, "restore", func(ctx context.Context) error { return h.vm.setLink(ctx, true) })
+	return h.fault(ctx, "restore", func(ctx context.Context) error {
+		if err := h.runtime().setLink(ctx, true); err != nil {
+			return err
+		}
+		return removeIfThere(filepath.Join(h.vm.dir, cutMark))
+	})
 }
 
 // Crash panics the guest's kernel; it boots again after 3 s.
 func (h *Host) Crash(ctx context.Context) error {
 	return h.fault(ctx, "crash", func(ctx context.Context) error {
+		if h.Container() {
+			return ErrSharedKernel
+		}
 		_, err := h.Exec(ctx, "sh", "-c", "(sleep 0.3; echo c >/proc/sysrq-trigger) >/dev/null 2>&1 &")
 		return err
 	})
@@ -80,13 +109,13 @@ func (h *Host) fault(ctx context.Context, name string, do func(context.Context) 
 }
 
 // Running says whether the host's QEMU runs, not whether its kernel is well.
-func (h *Host) Running() bool { return h.vm.process().pid() != 0 }
+func (h *Host) Running() bool { return h.runtime().process().pid() != 0 }
 
 // IsCut says whether Cut is in force.
 func (h *Host) IsCut() bool { return h.vm.isCut() }
 
 // PID is the number of the host's QEMU, 0 when it is off.
-func (h *Host) PID() int { return h.vm.process().pid() }
+func (h *Host) PID() int { return h.runtime().process().pid() }
 
 // WorkloadPort is the workload's port on 127.0.0.1.
 func (h *Host) WorkloadPort() int { return h.vm.workload }

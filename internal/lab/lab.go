@@ -90,6 +90,7 @@ func open(dir string, s state) (*Lab, error) {
 			host:      h.Name,
 			vmlinux:   h.Kernel.Vmlinux,
 			initramfs: l.initramfs(h.Kernel),
+			container: h.Container,
 			memoryMB:  s.Config.MemoryMB,
 			image:     h.Image,
 			arm64:     strings.HasSuffix(h.Kernel.Release, "-arm64"),
@@ -185,6 +186,12 @@ func (l *Lab) prepare(ctx context.Context) error {
 		}
 		if err := os.MkdirAll(h.vm.dir, 0o755); err != nil {
 			return fmt.Errorf("create host directory: %w", err)
+		}
+		if h.Container() {
+			if err := (container{h.vm}).prepare(ctx, l.state.Config); err != nil {
+				return fmt.Errorf("create the root directory of %s: %w", h.Name, err)
+			}
+			continue
 		}
 		if h.Full() {
 			if err := h.vm.prepareFull(ctx, l.state.Config); err != nil {

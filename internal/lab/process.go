@@ -37,6 +37,10 @@ var programs = map[string]string{
 	"mke2fs":              "e2fsprogs",
 	"qemu-img":            "qemu-utils",
 	"mmdebstrap":          "mmdebstrap",
+	"systemd-nspawn":      "systemd-container",
+	"slirp4netns":         "slirp4netns",
+	"ip":                  "iproute2",
+	"unshare":             "util-linux",
 	"kmod":                "kmod",
 }
 
@@ -55,9 +59,11 @@ func Lookup(name string) (string, error) {
 }
 
 // CheckPrograms returns one *MissingError for all programs that a lab of the fast tier lacks.
-func CheckPrograms() error {
+func CheckPrograms() error { return checkPrograms(QEMU, "busybox", "mke2fs", "haproxy") }
+
+func checkPrograms(wanted ...string) error {
 	var names, packages []string
-	for _, name := range []string{QEMU, "busybox", "mke2fs", "haproxy"} {
+	for _, name := range wanted {
 		if _, err := Lookup(name); err != nil {
 			names, packages = append(names, name), append(packages, programs[name])
 		}

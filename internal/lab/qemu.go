@@ -32,6 +32,7 @@ type machine struct {
 	initramfs string
 	image     string // what a full guest's disk begins as, "" for a fast one
 	arm64     bool   // only for a full guest that boots by UEFI
+	container bool   // image is a root directory, which systemd-nspawn boots
 	memoryMB  int
 	workload  int // ports on 127.0.0.1
 	control   int
@@ -120,13 +121,7 @@ func (m machine) powerOff(ctx context.Context) error {
 
 // setLink connects or cuts the fleet's network; the lab's own stays.
 func (m machine) setLink(ctx context.Context, up bool) error {
-	if err := qmp(ctx, m.dir, "set_link", map[string]any{"name": "n0", "up": up}); err != nil {
-		return err
-	}
-	if up {
-		return removeIfThere(filepath.Join(m.dir, cutMark))
-	}
-	return os.WriteFile(filepath.Join(m.dir, cutMark), nil, 0o644)
+	return qmp(ctx, m.dir, "set_link", map[string]any{"name": "n0", "up": up})
 }
 
 func (m machine) isCut() bool {

@@ -3,11 +3,13 @@ package full
 import (
 	"context"
 	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -44,6 +46,13 @@ func bootKernel(t *testing.T, kernel string, hosts int, flags ...string) *fleet 
 	return up(t, labDir(t), append([]string{"--tier", "full", "--kernel", kernel, "--hosts", strconv.Itoa(hosts)}, flags...)...)
 }
 
+// containers brings up container hosts, with further flags of `afloat lab up`.
+func containers(t *testing.T, hosts int, flags ...string) *fleet {
+	t.Helper()
+	onlyInASuite(t)
+	return up(t, labDir(t), append([]string{"--tier", "container", "--hosts", strconv.Itoa(hosts)}, flags...)...)
+}
+
 // labDir returns the directory for a test's lab. With AFLOAT_KEEP=DIR it is DIR/TEST, and the lab outlives a failed test.
 func labDir(t *testing.T) string {
 	t.Helper()
@@ -57,6 +66,9 @@ func labDir(t *testing.T) string {
 func up(t *testing.T, dir string, flags ...string) *fleet {
 	t.Helper()
 	f := &fleet{T: t, env: append(os.Environ(), "AFLOAT_LAB="+dir)}
+	if os.Getenv("AFLOAT_KEEP") == "" {
+		f.removeAfterExit()
+	}
 	t.Cleanup(func() { f.end(dir) })
 	f.afloat(append([]string{"lab", "up"}, flags...)...)
 	var err error
@@ -65,6 +77,26 @@ func up(t *testing.T, dir string, flags ...string) *fleet {
 	}
 	f.env = append(f.env, "AFLOAT_SOCKET="+f.ServerSocket())
 	return f
+}
+
+// removeAfterExit takes the lab down if the test process ends without its cleanup, as after a timeout or an interrupt.
+func (f *fleet) removeAfterExit() {
+	f.Helper()
+	cmd := exec.Command("sh", "-c", "read -r cleaned || exec ../../bin/afloat lab down")
+	cmd.Env, cmd.SysProcAttr = f.env, &syscall.SysProcAttr{Setsid: true}
+	stdin, err := cmd.StdinPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		f.Fatal(err)
+	}
+	f.Cleanup(func() {
+		_, err := io.WriteString(stdin, "\n")
+		if err := errors.Join(err, cmd.Wait()); err != nil {
+			f.Error(err)
+		}
+	})
 }
 
 // bootWith is boot with live patches in the server's catalog: from diffs, by name.

@@ -32,7 +32,7 @@ A lab has a few QEMU guests, an HAProxy load balancer with retries off, and an
 afloat server. Each guest runs a real kernel, the agent and a small HTTP service.
 
 The lab's files are in one directory, and it runs until "afloat lab down".
-It needs neither KVM nor root.`,
+It needs neither KVM nor root. With root, hosts can also be containers.`,
 		Example: `  afloat lab demo
   afloat lab up --kernel debian:6.1.0-47-amd64
   afloat lab down`,
@@ -155,7 +155,7 @@ func readLabHost(ctx context.Context, h *lab.Host) labRow {
 	if h.IsCut() {
 		row.State = "cut"
 	}
-	if h.Full() { // it has two
+	if h.Full() && !h.Container() { // it has two
 		row.Kernel = "debian:" + status.Release
 	}
 	return row
@@ -245,7 +245,7 @@ func newLabFault(dir *string) *cobra.Command {
   power-off  cut the power without flushing the disk
   power-on   boot the host and wait until it responds
   reset      press the reset button
-  crash      panic the kernel, which reboots after 3s`,
+  crash      panic the kernel, which reboots after 3s (not for containers)`,
 		Example: "  afloat lab fault h2 crash\n  afloat lab fault h1 cut\n  afloat lab fault h1 restore",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
 
 	"github.com/afloat-project/afloat/internal/builder/kit"
 	"github.com/afloat-project/afloat/internal/cli/buildcmd"
@@ -14,8 +15,9 @@ import (
 )
 
 const (
-	tierFast = "fast"
-	tierFull = "full"
+	tierFast      = "fast"
+	tierFull      = "full"
+	tierContainer = "container"
 )
 
 // perHost reads the values of a flag that sets something for all hosts, or for
@@ -60,8 +62,10 @@ func (o labUpOptions) kinds(hosts []lab.HostConfig) ([]hostKind, error) {
 	for i, h := range hosts {
 		kinds[i] = hostKind{tiers[i], kernels[i]}
 		switch {
-		case tiers[i] != tierFast && tiers[i] != tierFull:
-			return nil, cmdutil.WithHint(fmt.Errorf("invalid tier %q for %s", tiers[i], h.Name), "--tier takes fast or full")
+		case tiers[i] != tierFast && tiers[i] != tierFull && tiers[i] != tierContainer:
+			return nil, cmdutil.WithHint(fmt.Errorf("invalid tier %q for %s", tiers[i], h.Name), "--tier takes fast, full or container")
+		case tiers[i] == tierContainer && kernels[i] != "":
+			return nil, cmdutil.WithHint(fmt.Errorf("cannot give %s a kernel: a container runs on this machine's", h.Name), "use --kernel HOST=KERNEL for the other hosts")
 		case tiers[i] == tierFast && kernels[i] == "":
 			return nil, cmdutil.WithHint(fmt.Errorf("no kernel given for %s", h.Name), `add --kernel debian:6.1.0-47-amd64, or another kernel from "afloat kernel list --archive"`)
 		}
@@ -76,9 +80,12 @@ func (o labUpOptions) setKernels(cmd *cobra.Command, hosts []lab.HostConfig, kin
 		h, ok := have[kind]
 		if !ok {
 			var err error
-			if kind.tier == tierFull {
+			switch kind.tier {
+			case tierFull:
 				h, err = o.fullHost(cmd, kind.kernel)
-			} else {
+			case tierContainer:
+				h, err = o.containerHost(cmd)
+			default:
 				h, err = fastHost(cmd, kind.kernel)
 			}
 			if err != nil {
@@ -86,7 +93,7 @@ func (o labUpOptions) setKernels(cmd *cobra.Command, hosts []lab.HostConfig, kin
 			}
 			have[kind] = h
 		}
-		hosts[i].Kernel, hosts[i].Image = h.Kernel, h.Image
+		hosts[i].Kernel, hosts[i].Image, hosts[i].Container = h.Kernel, h.Image, h.Container
 	}
 	return nil
 }
@@ -114,4 +121,21 @@ func (o labUpOptions) fullHost(cmd *cobra.Command, ref string) (lab.HostConfig, 
 	}
 	old := kernels.Old.Ref
 	return lab.HostConfig{Image: path, Kernel: lab.Kernel{Name: old.String(), Release: old.Release}}, nil
+}
+
+func (o labUpOptions) containerHost(cmd *cobra.Command) (lab.HostConfig, error) {
+	if err := lab.CheckContainers(); err != nil {
+		return lab.HostConfig{}, err
+	}
+	var uname unix.Utsname
+	if err := unix.Uname(&uname); err != nil {
+		return lab.HostConfig{}, fmt.Errorf("read this machine's kernel release: %w", err)
+	}
+	cache, err := buildcmd.KitCache(cmd.ErrOrStderr(), "")
+	if err != nil {
+		return lab.HostConfig{}, err
+	}
+	path, err := image.Container(cmd.Context(), cache, o.installed, func(line string) { fmt.Fprintln(cmd.ErrOrStderr(), line) })
+	release := unix.ByteSliceToString(uname.Release[:])
+	return lab.HostConfig{Image: path, Container: true, Kernel: lab.Kernel{Name: release, Release: release}}, err
 }

@@ -54,25 +54,28 @@ func newLabUp(dir *string) *cobra.Command {
 		Long: `Start the lab: hosts h1, h2 and so on, a load balancer and an afloat server. The
 hosts join that server, or the one given with --server.
 
-Each host has one of two tiers:
+Each host has one of three tiers:
 
-  fast  a kernel, the agent and little else; boots in seconds
-  full  Debian with GRUB, systemd, the agent's package and the next kernel
+  fast       a kernel, the agent and little else; boots in seconds
+  full       Debian with GRUB, systemd, the agent's package and the next kernel
+  container  Debian with systemd and the agent's package, on this machine's kernel
 
 The first full host needs root and a few minutes to build a disk image.
+Containers always need root.
 
 On an existing lab, the command restarts stopped parts and keeps the disks.`,
 		Example: `  afloat publisher keygen -o publisher
   afloat lab up --hosts 3 --kernel debian:6.1.0-47-amd64 --publisher-key publisher.pub
   afloat lab up --kernel debian:6.1.0-47-amd64 --kernel h3=debian:6.1.0-47-cloud-amd64 --label h1:tier=canary
-  afloat lab up --tier full --hosts 1`,
+  afloat lab up --tier full --hosts 1
+  afloat lab up --tier container --agent-flag=--packages`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return labHint(labUp(cmd, *dir, o)) },
 	}
 	f := cmd.Flags()
 	f.IntVar(&o.hosts, "hosts", 3, "number of hosts")
 	f.IntVar(&o.spares, "spares", 0, "number of spare slots for machines that replace hosts")
-	f.StringArrayVar(&o.tiers, "tier", []string{tierFast}, "tier of all hosts (fast or full), or HOST=TIER for one (repeatable)")
+	f.StringArrayVar(&o.tiers, "tier", []string{tierFast}, "tier of all hosts (fast, full or container), or HOST=TIER for one (repeatable)")
 	f.StringArrayVar(&o.kernels, "kernel", nil, "kernel of all hosts, or HOST=KERNEL for one (repeatable)")
 	f.StringArrayVar(&o.publishers, "publisher-key", nil, "public key of a publisher that the hosts trust (repeatable; default: a new key)")
 	f.StringArrayVar(&o.labels, "label", nil, "label for all hosts or for one, as [HOST:]KEY=VALUE (repeatable)")
@@ -83,8 +86,8 @@ On an existing lab, the command restarts stopped parts and keeps the disks.`,
 	f.StringVar(&o.server, "server", "", "URL of an existing server to join (guests reach this machine as 10.0.2.2); needs --token")
 	f.StringVar(&o.token, "token", "", "join token for --server, with one use per host")
 	f.StringVar(&o.agent, "agent", "", "the afloat-agent program for the guests (default: the one installed with this program)")
-	f.StringVar(&o.pkg, "package", "", "the agent's .deb, for full hosts (default: the one next to this program)")
-	f.StringSliceVar(&o.installed, "install", nil, "extra Debian packages for full hosts, such as etcd-server,postgresql")
+	f.StringVar(&o.pkg, "package", "", "the agent's .deb, for full and container hosts (default: the one next to this program)")
+	f.StringSliceVar(&o.installed, "install", nil, "extra Debian packages for full and container hosts, such as etcd-server,postgresql")
 	f.StringArrayVar(&o.agentFlags, "agent-flag", nil, `flag for "afloat-agent run", such as --proven-after=10s (repeatable)`)
 	f.IntVar(&o.memory, "memory", 0, "memory per host in MB (default 224; at least 1024 for full hosts)")
 	f.IntSliceVar(&o.open, "open", nil, `guest ports to forward to this machine (10.0.2.2 for other guests); "afloat lab status -o json" shows the mapping`)
@@ -171,7 +174,7 @@ func makeLab(cmd *cobra.Command, dir string, o labUpOptions) (*lab.Lab, error) {
 			return nil, err
 		}
 	}
-	if cfg.Package == "" && slices.ContainsFunc(kinds, func(k hostKind) bool { return k.tier == tierFull }) {
+	if cfg.Package == "" && slices.ContainsFunc(kinds, func(k hostKind) bool { return k.tier != tierFast }) {
 		if cfg.Package, err = cmdutil.Beside("afloat-agent.deb", `give the agent's package with --package, or run "make packages" to build it`); err != nil {
 			return nil, err
 		}

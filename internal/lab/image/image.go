@@ -1,6 +1,6 @@
 // Package image makes the disk that the lab's full guests start from: a Debian
 // with systemd, GRUB, two kernels and a small web service. It is made once; each
-// guest writes to a layer of its own above it.
+// guest writes to a layer of its own above it. It also makes the root directory of container hosts.
 package image
 
 import (
@@ -85,15 +85,16 @@ type recipe struct {
 
 // arguments of the script.
 func (r recipe) arguments() []string {
-	var more strings.Builder
-	for _, p := range r.packages {
-		more.WriteString("," + p)
-	}
-	args := []string{more.String()}
+	args := []string{afterCommas(r.packages)}
 	for _, k := range []kit.Offer{r.kernels.Old, r.kernels.New} {
 		args = append(args, k.Ref.Release+"="+k.Package)
 	}
 	return args
+}
+
+// afterCommas returns the packages as the scripts append them to their own lists.
+func afterCommas(packages []string) string {
+	return strings.Join(append([]string{""}, packages...), ",")
 }
 
 // path names the image after all that it is made from.
@@ -107,8 +108,13 @@ var ErrNotRoot = errors.New("building the disk image for full guests requires ro
 
 // get returns the path of the image in folder dir, once it is there.
 func (r recipe) get(ctx context.Context, dir string, notify func(line string)) (string, error) {
-	path := r.path(dir)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	what := fmt.Sprintf("the disk image for full guests, with %s and %s", r.kernels.Old.Ref.Release, r.kernels.New.Ref.Release)
+	return cached(ctx, r.path(dir), what, buildScript, r.arguments(), notify)
+}
+
+// cached returns path, after running a build script if nothing is there yet.
+func cached(ctx context.Context, path, what, script string, args []string, notify func(line string)) (string, error) {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return "", fmt.Errorf("build image: %w", err)
 	}
 	if _, err := os.Stat(path); err == nil {
@@ -125,16 +131,16 @@ func (r recipe) get(ctx context.Context, dir string, notify func(line string)) (
 	if _, err := os.Stat(path); err == nil { // another process made it meanwhile
 		return path, nil
 	}
-	notify(fmt.Sprintf("building the disk image for full guests, with %s and %s (takes a few minutes, first time only)", r.kernels.Old.Ref.Release, r.kernels.New.Ref.Release))
+	notify("building " + what + " (takes a few minutes, first time only)")
 	start := time.Now()
-	if err := r.build(ctx, path); err != nil {
+	if err := build(ctx, path, script, args); err != nil {
 		return "", fmt.Errorf("build image: %w", err)
 	}
 	notify(fmt.Sprintf("built %s in %.0f s", path, time.Since(start).Seconds()))
 	return path, nil
 }
 
-func (r recipe) build(ctx context.Context, path string) error {
+func build(ctx context.Context, path, script string, args []string) error {
 	if _, err := lab.Lookup("mmdebstrap"); err != nil {
 		return err
 	}
@@ -144,7 +150,7 @@ func (r recipe) build(ctx context.Context, path string) error {
 	}
 	defer os.RemoveAll(work)
 	half := filepath.Join(work, "image")
-	args := append([]string{"-c", buildScript, "build.sh", half, filepath.Join(work, "files")}, r.arguments()...)
+	args = append([]string{"-c", script, "build.sh", half, filepath.Join(work, "files")}, args...)
 	cmd := exec.CommandContext(ctx, "bash", args...)
 	cmd.Env = append(os.Environ(), "LC_ALL=C.UTF-8", "PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin")
 	if out, err := cmd.CombinedOutput(); err != nil {
