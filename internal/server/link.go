@@ -2,15 +2,19 @@ package server
 
 import (
 	"context"
+	"errors"
+	"time"
 
+	"github.com/afloat-project/afloat/internal/engine/control"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/clock"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
-// OpenSimulated is Open with a virtual clock, which may jump only inside Step.
+// OpenSimulated is Open with a virtual clock, which may jump only inside Step and Pass.
 func OpenSimulated(ctx context.Context, cfg Config, c *clock.Clock) (*Server, error) {
 	cfg.clock = c
 	s, err := Open(ctx, cfg)
@@ -20,7 +24,7 @@ func OpenSimulated(ctx context.Context, cfg Config, c *clock.Clock) (*Server, er
 	return s, err
 }
 
-// Link connects simulated hosts to the event loop, in place of NATS. It is valid only inside Step.
+// Link connects simulated hosts to the event loop, in place of NATS. It is valid only inside Step and Pass.
 type Link struct{ o *owner }
 
 // Step runs before, then makes all decisions that are due, and then runs after.
@@ -49,13 +53,51 @@ func (s *Server) Step(ctx context.Context, before, after func(Link)) (bool, erro
 	return true, s.recorder.Flush(ctx)
 }
 
+// Pass is Step without decisions.
+func (s *Server) Pass(ctx context.Context, do func(Link)) error {
+	return tell(ctx, s, func(o *owner) {
+		do(Link{o})
+		o.looked = s.clock.Now()
+		s.Reports.Sweep(o.fleetAt(o.looked))
+	})
+}
+
 // RecordExposure does at once what the server does every few seconds of real time.
 func (s *Server) RecordExposure(ctx context.Context) error {
 	_, err := s.exposure.Record(ctx)
 	return err
 }
 
-// Report delivers a report. It is not stored, because a simulated server never restarts.
+// MeasureErrorBudgets does at once what the server does every few seconds of real time.
+func (s *Server) MeasureErrorBudgets(ctx context.Context) error { return s.budgetMeter().Measure(ctx) }
+
+// SaveSimulated stores the reports and the ages of versions, as a real server does in the background.
+// Call it before a simulated server restarts.
+func (s *Server) SaveSimulated(ctx context.Context) error {
+	_, err := ask(ctx, s, func(o *owner) (_ struct{}, err error) {
+		for _, h := range o.hosts {
+			if err == nil && !h.told.IsZero() {
+				err = o.store.SaveReport(store.LastReport{At: h.told, Report: h.report})
+			}
+		}
+		return struct{}{}, err
+	})
+	return errors.Join(err, s.Updates.SaveFirstSeen(ctx))
+}
+
+// Due returns when time alone next leads to a decision, or the zero time. polls is set while the
+// scheduler tries a policy again and again, because it is continuous or its run could not start.
+func (l Link) Due() (due time.Time, polls bool) {
+	o, now := l.o, l.o.server.clock.Now()
+	due, _ = control.Due(o.state, o.view, now)
+	next, polls := o.scheduler.Due(o.state, now)
+	if due.IsZero() || !next.IsZero() && next.Before(due) {
+		due = next
+	}
+	return due, polls
+}
+
+// Report delivers a report. Only SaveSimulated stores it.
 func (l Link) Report(r wire.Report) {
 	l.o.heard(r.Host, r, l.o.server.clock.Now())
 	delete(l.o.unsaved, r.Host)
@@ -67,6 +109,15 @@ func (l Link) Alive(id fleet.HostID) {
 	l.o.view.Given(id, h.seen, now)
 	h.seen = now
 }
+
+// AliveUntil stands for a host's future heartbeats, so that Due does not expect it to go offline.
+// The host's last contact then lies in the future, until Pause is called.
+func (l Link) AliveUntil(id fleet.HostID, until time.Time) {
+	l.o.view.Given(id, l.o.server.clock.Now(), until)
+}
+
+// Pause takes back the heartbeats of AliveUntil that lie in the future.
+func (l Link) Pause(id fleet.HostID) { l.o.view.Lost(id, l.o.server.clock.Now()) }
 
 // Orders returns a host's orders without signatures, and the self-check that it owes.
 func (l Link) Orders(id fleet.HostID) (d wire.Desired, set *packages.Set, permit bool, check uint64) {

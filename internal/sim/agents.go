@@ -1,12 +1,13 @@
 package sim
 
 import (
-	"cmp"
 	"errors"
+	"math"
 	"strings"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/base/splitmix"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -30,14 +31,25 @@ type Orders struct {
 
 // NewAgents boots the hosts of a fleet under the given IDs. They have no pending reboot or restart.
 func NewAgents(f Fleet, ids []fleet.HostID, now time.Time) *Agents {
-	w := newWorld(Options{Fleet: f, shardSize: len(ids)}, []ordered{{read: &policy.Policy{Target: policy.Target{Action: policy.Live}}}})
+	w := newWorld(Options{Fleet: f, shardSize: math.MaxInt32}, []ordered{{read: &policy.Policy{Target: policy.Target{Action: policy.Live}}}})
 	w.start, w.facts, w.answers = now, true, make([]Orders, len(ids))
 	for i := range w.hosts {
 		h := &w.hosts[i]
 		h.id, h.boots, h.since, h.rebootedFor, h.restartedFor = ids[i], 1, -time.Hour, 1, 1
 	}
 	w.bundles = map[bundle.Digest]map[bundle.Digest]converge.Bundle{}
+	w.shards = []shard{{w: w}} // one, also for a fleet that has no hosts yet
 	return &Agents{w, &w.shards[0]}
+}
+
+// Add boots one more host of the fleet's first group, and returns its place.
+func (a *Agents) Add(id fleet.HostID, labels fleet.Labels) int {
+	w := a.w
+	i, g := len(w.hosts), &w.o.Fleet.Groups[0]
+	w.hosts = append(w.hosts, host{id: id, i: int32(i), chance: splitmix.New(w.o.Seed, i), group: g, labels: labels, kernel: g.id, standard: g.id.Release,
+		boots: 1, since: w.now - time.Hour, rebootedFor: 1, restartedFor: 1})
+	w.answers, w.index[id] = append(w.answers, Orders{}), int32(i)
+	return i
 }
 
 // ordersOf returns the answer of the simulated server, or the last one of the server that Agents follow.
@@ -82,6 +94,20 @@ func (a *Agents) Run(until time.Time, report func(i int, r wire.Report)) error {
 	return nil
 }
 
+// RunToNews plays the hosts until one sends a report or goes down, at most up to limit, and returns
+// the time reached. The next call of Run delivers the reports.
+func (a *Agents) RunToNews(limit time.Time) time.Time {
+	for end := limit.Sub(a.w.start); len(a.s.said) == 0; {
+		at, ok := a.s.queue.next()
+		if !ok || at > end {
+			return limit
+		}
+		a.w.now = max(a.w.now, at)
+		a.s.until(at)
+	}
+	return a.w.at(a.w.now)
+}
+
 // Next returns when a host next does something by itself.
 func (a *Agents) Next() time.Time {
 	at, ok := a.w.first()
@@ -94,17 +120,12 @@ func (a *Agents) Next() time.Time {
 // Online reports whether a host is up.
 func (a *Agents) Online(i int) bool { return !a.w.hosts[i].down }
 
-// Installed returns the version of a package that a rollout has installed on a host, or else original.
-func (a *Agents) Installed(i int, name, original string) string {
-	if p := a.w.hosts[i].pkgs; p != nil {
-		return cmp.Or(p.installed[name], original)
-	}
-	return original
-}
-
 // Resend makes a host report although it has no news.
 func (a *Agents) Resend(i int) {
 	if h := &a.w.hosts[i]; !h.down {
+		if h.pkgs != nil {
+			h.pkgs.expires = 0
+		}
 		h.told = told{}
 		h.tell(a.s, a.w.now)
 	}
@@ -118,6 +139,14 @@ func (a *Agents) Outdate(i int) {
 
 // PowerOff cuts a host's power for a time.
 func (a *Agents) PowerOff(i int, lasts time.Duration) { a.w.hosts[i].die(a.s, a.w.now, lasts) }
+
+// ShutDown switches a host off for a time, after its agent has told the server.
+func (a *Agents) ShutDown(i int, lasts time.Duration) {
+	if h := &a.w.hosts[i]; !h.down {
+		h.leaves(a.s, wire.GoingOff, a.w.now)
+		h.die(a.s, a.w.now, lasts)
+	}
+}
 
 // Crash makes a host's kernel panic.
 func (a *Agents) Crash(i int) { a.w.hosts[i].crash(a.s, a.w.now) }

@@ -56,7 +56,7 @@ type host struct {
 	harmed   bundle.Digest // what made this boot print an oops, "" for nothing
 	words    bool          // the last boot ended in a crash that left a sign
 	m        *machine
-	pkgs     *hostPackages // nil until it is offered a set
+	pkgs     *hostPackages // nil if the run has no packages
 	vendor   *hostVendor   // nil until it is told to change a vendor's level
 	// rebootedFor and restartedFor count the releases of the archive, with release 0, whose code the host runs.
 	rebootedFor, restartedFor int32
@@ -296,7 +296,7 @@ func (h *host) tell(s *shard, now time.Duration) {
 		}
 	}
 	news := told{h.last.Phase, h.j.Desired.Generation, h.boots, len(h.j.Crashes), live, converge.Mode(h.j.Desired, fleet.ModeAct),
-		h.j.LastExecuted, h.out(now), h.blind != "", h.updates(s).Digest, s.w.archive.published(), h.vendorLevel()}
+		h.j.LastExecuted, h.out(now), h.blind != "", h.updates(s, now).Digest, s.w.archive.published(), h.vendorLevel()}
 	if news == h.told || h.quiet || h.down {
 		return
 	}
@@ -313,7 +313,7 @@ func (h *host) report(s *shard, now time.Duration) *wire.Report {
 	r.Kernel, r.Boot, r.UptimeS, r.Out, r.Shield, r.Blind = *h.kernel, h.bootID(), h.clock(now).Seconds(), h.out(now), h.shield(s), h.blind
 	r.Epoch, r.Generation, r.Nonce, r.Mode = h.j.Epoch, h.j.Desired.Generation, h.j.LastExecuted, converge.Mode(h.j.Desired, h.group.ceiling())
 	r.Phase, r.Reason, r.Crashes = cmp.Or(h.last.Phase, wire.PhaseIdle), h.last.Reason, h.j.Recent(h.wall(s, now).Add(-7*24*time.Hour))
-	h.describe(s, r)
+	h.describe(s, r, now)
 	r.Vendor = h.vendorReport(s.w.archive)
 	for _, p := range h.patches {
 		r.Live = append(r.Live, wire.LivePatch{Name: p.Name, Enabled: p.Enabled, Transition: p.Transition, Bundle: p.digest})
@@ -358,7 +358,9 @@ func (h *host) reboot(s *shard, now time.Duration) {
 	if h.down || h.gone || h.away || h.busy() {
 		return
 	}
-	h.leaves(s, wire.GoingReboot, now)
+	if h.tellsShutdown() {
+		h.leaves(s, wire.GoingReboot, now)
+	}
 	h.die(s, now, 0)
 }
 
@@ -368,17 +370,19 @@ func (h *host) retire(s *shard, now time.Duration) {
 		return
 	}
 	if !h.down && !h.gone {
-		h.leaves(s, wire.GoingOff, now)
+		if h.tellsShutdown() {
+			h.leaves(s, wire.GoingOff, now)
+		}
 		h.die(s, now, 0)
 	}
 	h.gone = true
 }
 
+// tellsShutdown reports whether the agent notices an orderly shutdown. In a simulated run, every second one does.
+func (h *host) tellsShutdown() bool { return h.i%2 == 0 }
+
 // leaves is the last word of an agent that can tell a shutdown.
 func (h *host) leaves(s *shard, going wire.Going, now time.Duration) {
-	if h.i%2 != 0 {
-		return
-	}
 	h.write(s, &converge.Record{Kind: converge.RecordShutdown, Boot: h.bootID(), Time: h.wall(s, now)})
 	r := h.report(s, now)
 	h.seq++

@@ -113,7 +113,7 @@ func (h *host) ordered(s *shard, a converge.Action, now time.Duration) bool {
 	case converge.Prepare:
 		m.ready = converge.Ready{Nonce: a.Nonce, Out: h.out(now), Until: h.clock(now) + time.Minute}
 		if a.Does == wire.ActionPackages {
-			h.prepareUpdate(s, a)
+			h.prepareUpdate(s, a, now)
 		}
 		if a.Does == wire.ActionVendor {
 			h.vendor, m.ready.Run = cmp.Or(h.vendor, &hostVendor{}), h.vendorLevel()
@@ -232,7 +232,7 @@ func (h *host) acted(s *shard, now time.Duration) {
 	if a.Vendor != nil {
 		r = h.stepVendor(s, a, now)
 	} else if a.Update != nil {
-		outdated := h.stepUpdate(s, a.Update.Update, now)
+		outdated, err := h.stepUpdate(s, a.Update.Update, now)
 		r = converge.Stepped(a, *h.observe(s, now), outdated, err)
 	} else {
 		r = converge.Acted(a, *h.observe(s, now), err)

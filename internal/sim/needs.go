@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
@@ -54,8 +55,8 @@ func (a *archive) newestKernel(g *Group) string {
 }
 
 // describe adds the host's facts, updates and needs to its report.
-func (h *host) describe(s *shard, r *wire.Report) {
-	r.Updates = h.updates(s)
+func (h *host) describe(s *shard, r *wire.Report, now time.Duration) {
+	r.Updates = h.updates(s, now)
 	if s.w.facts {
 		r.Facts = simulatedFacts
 	}

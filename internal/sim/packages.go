@@ -1,314 +1,277 @@
 package sim
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
-	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
-	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
-// The archive begins with a month-old update of each package. Then one package after the other gets a new version.
-const (
-	firstRelease = 30 * time.Minute
-	releaseEvery = 2 * 24 * time.Hour
-	updatesAge   = 30 * 24 * time.Hour
-	// oldVersion is what hosts have installed at first. It sorts before any version that a policy names.
-	oldVersion = "0~old"
-)
-
-// All but tzdata have security updates. Only a reboot replaces the C library in use.
-var usualPackages = []string{"nginx", "libssl3", "libc6", "curl", "tzdata"}
-
-var simulatedPlatform = packages.Platform{OS: "debian", Release: "12", Arch: "amd64"}
-
-// archive is the package archive of a run. A run whose targets do not depend on it has none.
-type archive struct {
-	// names begins with those that the policies name. The fault bad-package concerns the first.
-	names      []string
-	pinned     map[string]string // versions that a policy names: these packages get no others
-	releases   int               // so far
-	unattended bool              // see releasesPerKernel
-	vendor     policy.Target     // that of a policy with target.vendor, if any
+// PackageFaults is what is wrong with a host's package manager. The zero value is a working host.
+type PackageFaults struct {
+	DiskFull, InstallFails, UndoFails bool
+	// StaleSince is when the package lists were last refreshed, or zero while refreshing works.
+	StaleSince time.Time
+	// Lag is how far the host's mirror is behind the repository.
+	Lag time.Duration
+	// Held are the packages that the administrator holds.
+	Held []string
 }
 
 // hostPackages is the package state of one host.
 type hostPackages struct {
-	installed versions
-	before    map[string]versions // by digest of an installed set
-	offered   *packages.Set
-	// brokenAt is when a bad version starts to fail the health checks, if brokenBy, its set, is not "".
-	brokenAt time.Duration
-	brokenBy string
+	repository *Repository
+	name       string // of the host, for the repository's globs
+	faults     PackageFaults
+	installed  map[string]installation // packages without an entry have their base version
+	defects    []Defect                // of this host alone
+	drawn      []string                // see drawDefect
+
+	offered      *packages.Set
+	transactions []transaction // oldest first
+
+	// listed is the last result of host.updates. It holds for one revision of the repository, until expires.
+	listed   wire.Updates
+	revision int
+	expires  time.Duration
 }
 
-// versions maps package names to versions. Packages without an entry have oldVersion. It is replaced, never changed.
-type versions map[string]string
+type installation struct {
+	version string
+	at      time.Duration
+}
 
-func (v versions) of(name string) string {
-	if version, updated := v[name]; updated {
-		return version
+// transaction is what one order changes on a host.
+type transaction struct {
+	nonce, rollout string
+	changes        []change
+}
+
+type change struct {
+	packages.Package
+	old     string
+	applied bool
+}
+
+func (p *hostPackages) mirror(now time.Time) mirror {
+	return mirror{p.repository, p.name, cmp.Or(p.faults.StaleSince, now).Add(-p.faults.Lag)}
+}
+
+// version returns the installed version of a package, or "" if the host lacks it.
+func (p *hostPackages) version(name string) string {
+	if i, updated := p.installed[name]; updated {
+		return i.version
 	}
-	return oldVersion
+	return mirror{Repository: p.repository, host: p.name}.base(name)
 }
 
-// with returns the versions after installing a set.
-func (v versions) with(set *packages.Set) versions {
-	out := versions{}
-	maps.Copy(out, v)
-	for _, p := range set.Packages {
-		if packages.Deb.Compare(v.of(p.Name), p.Version) < 0 {
-			out[p.Name] = p.Version
+func (p *hostPackages) older(name, than string) bool {
+	has := p.version(name)
+	return has != "" && p.repository.Format.Compare(has, than) < 0
+}
+
+// pending returns the host's updates, and when its mirror gets the next release, or the zero time.
+func (p *hostPackages) pending(now time.Time) (l *packages.List, next time.Time) {
+	m := p.mirror(now)
+	l = &packages.List{Platform: m.Platform, Format: m.Format, Kernel: m.Kernel}
+	for _, name := range m.names {
+		r, coming := m.newest(name)
+		if coming != nil && p.faults.StaleSince.IsZero() && (next.IsZero() || coming.At.Add(p.faults.Lag).Before(next)) {
+			next = coming.At.Add(p.faults.Lag)
+		}
+		if r != nil && p.older(name, r.Version) {
+			l.Updates = append(l.Updates, packages.Update{Package: r.Package, Installed: p.version(name), Security: r.Security,
+				Advisories: r.Advisories, Held: slices.Contains(p.faults.Held, name)})
 		}
 	}
-	return out
+	return l, next
 }
 
-func newArchive(orders []ordered) *archive {
-	a, used := &archive{pinned: map[string]string{}}, false
-	add := func(name string) {
-		if name != policy.SecurityUpdates && name != policy.AllUpdates && !slices.Contains(a.names, name) {
-			a.names = append(a.names, name)
-		}
-	}
-	for _, o := range orders {
-		a.unattended = a.unattended || o.read.Target.PerHost()
-		if o.read.Target.Action == policy.Vendor {
-			a.vendor = o.read.Target
-		}
-		if o.read.Target.Action != policy.Packages {
-			continue
-		}
-		used = true
-		for _, item := range o.read.Target.Names() {
-			name, version, _ := strings.Cut(item, "=")
-			if add(name); version != "" {
-				a.pinned[name] = version
-			}
-		}
-	}
-	if !used && !a.unattended && a.vendor.Name == "" {
-		return nil
-	}
-	for _, name := range usualPackages {
-		add(name)
-	}
-	return a
-}
-
-// releaseTime returns when release n appears. Release 0 is what the archive begins with.
-func releaseTime(n int) time.Duration {
-	if n == 0 {
-		return -updatesAge
-	}
-	return firstRelease + time.Duration(n-1)*releaseEvery
-}
-
-// releasesBy returns the number of releases up to a time.
-func releasesBy(at time.Duration) (n int) {
-	for releaseTime(n+1) <= at {
-		n++
-	}
-	return n
-}
-
-// candidate returns the newest version of package i after a number of releases. Release n is of package n, in rotation.
-func (a *archive) candidate(i, releases int) string {
-	if version := a.pinned[a.names[i]]; version != "" {
-		return version
-	}
-	count := releases / len(a.names)
-	if i > 0 && releases%len(a.names) >= i {
-		count++
-	}
-	return fmt.Sprintf("1.%d-1", count)
-}
-
-// pending returns the updates of a host after a number of releases.
-func (a *archive) pending(installed versions, releases int) *packages.List {
-	l := &packages.List{Platform: simulatedPlatform, Format: packages.Deb}
-	for i, name := range a.names {
-		if version := a.candidate(i, releases); version != installed.of(name) {
-			l.Updates = append(l.Updates, packages.Update{Package: packages.Package{Name: name, Arch: "amd64", Version: version},
-				Installed: installed.of(name), Security: name != "tzdata"})
-		}
-	}
-	slices.SortFunc(l.Updates, func(x, y packages.Update) int { return x.Compare(y.Package) })
-	return l
-}
-
-// stockArchive tells a new leader when each version was first seen, as the store would.
-func (w *world) stockArchive() {
-	for n := 0; w.archive != nil && n <= w.archive.releases; n++ {
-		w.view.AddList(w.archive.pending(nil, n), w.at(releaseTime(n)))
-	}
-}
-
-// plantRelease schedules the archive's next release.
-func (w *world) plantRelease() {
-	if w.archive != nil {
-		w.queue.push(event{at: releaseTime(w.archive.releases + 1), kind: evRelease})
-	}
-}
-
-// release publishes a new version. Hosts see it at once.
-func (w *world) release() {
-	a := w.archive
-	a.releases++
-	if a.vendor.Name != "" && a.vendor.Level == "" && !w.closing {
-		w.say("%s publishes level %s", a.vendor.Name, a.level(a.releases))
-	} else if i := a.releases % len(a.names); a.vendor.Name == "" && a.pinned[a.names[i]] == "" && !w.closing {
-		w.say("the archive publishes %s %s", a.names[i], a.candidate(i, a.releases))
-	}
-	for i := range w.hosts {
-		if h := &w.hosts[i]; !h.down && !h.gone && !h.away {
-			h.tell(w.shard(h.i), w.now)
-		}
-	}
-	w.plantRelease()
-}
+// maxSharedLists bounds a shard's cache of lists.
+const maxSharedLists = 1000
 
 // updates returns what a host reports of its pending updates. Hosts in the same state share one list.
-func (h *host) updates(s *shard) wire.Updates {
-	a := s.w.archive
-	if a == nil {
+func (h *host) updates(s *shard, now time.Duration) wire.Updates {
+	p := h.pkgs
+	if p == nil {
 		return wire.Updates{}
 	}
-	var installed versions
-	if h.pkgs != nil {
-		installed = h.pkgs.installed
+	if p.revision == p.repository.revision && now < p.expires {
+		return p.listed
 	}
-	key := fmt.Sprint(a.releases, installed, h.group.id.Release)
-	u, known := s.lists[key]
-	if !known {
-		if s.lists == nil {
-			s.lists = map[string]wire.Updates{}
-		}
-		u.List = a.pending(installed, a.releases)
-		u.List.Kernel = a.newestKernel(h.group)
-		u.Digest = u.List.Digest()
-		s.lists[key] = u
+	list, next := p.pending(s.at(now))
+	if a := s.w.archive; a != nil {
+		list.Kernel = a.newestKernel(h.group)
 	}
-	return u
+	if p.revision, p.expires = p.repository.revision, forever; !next.IsZero() {
+		p.expires = next.Sub(s.w.start)
+		s.schedule(p.expires, h, evWake)
+	}
+	if s.lists == nil || len(s.lists) > maxSharedLists {
+		s.lists = map[string]wire.Updates{}
+	}
+	digest := list.Digest()
+	if _, known := s.lists[digest]; !known {
+		s.lists[digest] = wire.Updates{Digest: digest, List: list}
+	}
+	if p.listed = s.lists[digest]; !p.faults.StaleSince.IsZero() {
+		p.listed.Code, p.listed.Error = reason.StaleUpdateList, "apt-get update: the mirror is unreachable"
+	}
+	return p.listed
 }
 
 // offer hands a host the set that comes with its orders, if any.
 func (h *host) offer(set *packages.Set) {
-	if set == nil {
-		return
-	}
-	if h.pkgs == nil {
-		h.pkgs = &hostPackages{installed: versions{}, before: map[string]versions{}}
-	}
-	h.pkgs.offered = set
-}
-
-// prepareUpdate completes the result of a Prepare for an install order.
-func (h *host) prepareUpdate(s *shard, a converge.Action) {
-	order, err := packages.ParseOrder(a.Object)
-	switch {
-	case err != nil || order.Undo:
-	case h.pkgs == nil || h.pkgs.offered.Digest() != order.Set:
-		s.fail("host %s: the server did not send the set of %s", h.id, a.Object)
-	default:
-		h.m.ready.Update.Nothing = maps.Equal(h.pkgs.installed, h.pkgs.installed.with(h.pkgs.offered))
+	if set != nil && h.pkgs != nil {
+		h.pkgs.offered = set
 	}
 }
 
-// stepUpdate ends a step of an update, and returns what still runs replaced code.
-func (h *host) stepUpdate(s *shard, u converge.Update, now time.Duration) converge.Outdated {
+// install puts a version on the host, and wakes the agent when a defect of that version begins to show.
+func (h *host) install(s *shard, name, version string, now time.Duration) {
 	p := h.pkgs
-	if u.Step != converge.StepChange || p == nil {
-		return converge.Outdated{}
+	if p.installed == nil {
+		p.installed = map[string]installation{}
 	}
-	was := p.installed
-	if old, installed := p.before[u.Of.Set]; u.Undo && installed {
-		p.installed = old
-		delete(p.before, u.Of.Set)
-		if p.brokenBy == u.Of.Set {
-			p.brokenBy = ""
-		}
-	} else if !u.Undo && !installed {
-		p.before[u.Of.Set], p.installed = was, was.with(p.offered)
-		h.drawBadPackage(s, was, u.Of.Set, now)
-		s.reached(h, now)
+	p.installed[name], p.expires = installation{version, now}, 0
+	if at := p.breaksAt(name); at != never {
+		s.schedule(at, h, evWake)
 	}
-	return converge.Outdated{Restart: []string{"app.service"}, Reboot: was.of("libc6") != p.installed.of("libc6")}
 }
 
-// drawBadPackage decides whether the version that a host has just installed breaks it.
-func (h *host) drawBadPackage(s *shard, was versions, set string, now time.Duration) {
-	a, p := s.w.archive, h.pkgs
-	if a == nil {
-		return
+// breaksAt returns when the installed version of a package starts to fail the health checks, or never.
+func (p *hostPackages) breaksAt(name string) time.Duration {
+	at, i := never, p.installed[name]
+	if i.version == (mirror{Repository: p.repository, host: p.name}).base(name) {
+		return at
 	}
-	version := p.installed.of(a.names[0])
-	if version == was.of(a.names[0]) {
-		return
-	}
-	p.brokenBy = ""
-	for _, f := range s.w.faults.named("bad-package") {
-		if version == a.candidate(0, releasesBy(f.At)) && f.On.Matches(h.labels) && s.random(h) < f.Share {
-			p.brokenAt, p.brokenBy = now+f.For, set
-			s.unhealthy++
-			s.schedule(p.brokenAt, h, evWake)
+	for _, defects := range [][]Defect{p.repository.defects, p.defects} {
+		for _, d := range defects {
+			if d.Name == name && Match(d.Version, i.version) && Match(d.Hosts, p.name) {
+				at = min(at, i.at+d.After)
+			}
 		}
 	}
+	return at
 }
 
 // broken reports whether a bad package makes the host fail its health checks.
 func (h *host) broken(now time.Duration) bool {
-	return h.pkgs != nil && h.pkgs.brokenBy != "" && now >= h.pkgs.brokenAt
-}
-
-// hasSet reports whether the host has a set that the rollout installed.
-func (h *host) hasSet(r *rollout.Rollout) bool {
-	if h.pkgs == nil || r == nil {
+	p := h.pkgs
+	if p == nil || len(p.repository.defects)+len(p.defects) == 0 {
 		return false
 	}
-	return slices.ContainsFunc(slices.Collect(maps.Keys(h.pkgs.before)), func(digest string) bool { return r.UsedSet(digest) != nil })
+	for name := range p.installed {
+		if p.breaksAt(name) <= now {
+			return true
+		}
+	}
+	return false
 }
 
-// checkSets tests the hosts' packages against a record. No host is told to install a set that was
-// reverted, and none counts as reverted while it has the set.
-func (c *checker) checkSets(rec state.Record) {
-	for _, m := range rec.Moves {
-		r := c.w.state.Rollout(m.Rollout)
-		if r == nil || len(r.Sets) == 0 {
-			continue
+// hasSet reports whether the host has a package that the rollout installed.
+func (h *host) hasSet(r *rollout.Rollout) bool {
+	return h.pkgs != nil && r != nil && slices.ContainsFunc(h.pkgs.transactions, func(t transaction) bool { return t.rollout == r.ID && t.applied() })
+}
+
+func (t transaction) applied() bool {
+	return slices.ContainsFunc(t.changes, func(c change) bool { return c.applied })
+}
+
+// transaction returns that of an install order, or nil.
+func (p *hostPackages) transaction(nonce string) *transaction {
+	for i := range p.transactions {
+		if p.transactions[i].nonce == nonce {
+			return &p.transactions[i]
 		}
-		for _, id := range m.Hosts {
-			if h := &c.w.hosts[c.w.index[id]]; m.To == rollout.Reverted && h.hasSet(r) {
-				c.w.fail("host %s counts as reverted in rollout %s, but has its packages", id, r.ID)
-			}
-		}
-		if m.To != rollout.Admitted {
-			continue
-		}
-		for _, old := range c.w.state.Rollouts() {
-			if old.Phase == rollout.PhaseReverted && old.TakenAny() && len(old.Sets) > 0 && slices.Equal(old.Sets[0].Packages, r.Sets[0].Packages) {
-				c.w.fail("rollout %s installs the packages that rollout %s reverted", r.ID, old.ID)
-			}
-		}
+	}
+	return nil
+}
+
+// prepareUpdate completes the result of a Prepare for a packages order.
+func (h *host) prepareUpdate(s *shard, a converge.Action, now time.Duration) {
+	order, err := packages.ParseOrder(a.Object)
+	p, ready := h.pkgs, &h.m.ready
+	switch {
+	case err != nil:
+	case order.Undo:
+		err = p.checkUndo(h.j.Installed[converge.Undoable(h.j.Installed, order):])
+	case p == nil || p.offered == nil || p.offered.Digest() != order.Set:
+		s.fail("host %s: the server did not send the set of %s", h.id, a.Object)
+	default:
+		t := transaction{nonce: a.Nonce, rollout: h.j.Desired.Rollout}
+		t.changes, err = p.resolve(s.at(now))
+		ready.Update.Nothing = err == nil && len(t.changes) == 0
+		p.transactions = append(slices.DeleteFunc(p.transactions, func(t transaction) bool {
+			return !slices.ContainsFunc(h.j.Installed, func(i converge.InstalledSet) bool { return i.Nonce == t.nonce })
+		}), t)
+	}
+	if err != nil {
+		ready.Not = err.Error()
 	}
 }
 
-// packageDrills are the drills of a package rollout.
-func packageDrills() []Drill {
-	const weekly = "name: drill\ntarget: {packages: security}\npackages: {then: restart-or-reboot}\nunavailable: 10%\n"
-	return []Drill{
-		{Name: "packages", Story: "a version is published and the server crashes during a package update, and 10% of the messages are lost",
-			Faults: []string{"server-crash@62m+2m", "lost:10%"}, Ends: rollout.PhaseComplete, Policy: weekly},
-		{Name: "bad-package", Story: "a package update fails the health checks on every host",
-			Faults: []string{"bad-package"}, Ends: rollout.PhaseReverted, MostExposed: 0.25, Policy: weekly},
-		{Name: "bad-package-late", Story: "a package update fails the health checks after six minutes, on half of the hosts",
-			Faults: []string{"bad-package:50%+6m"}, Ends: rollout.PhaseReverted, MostExposed: 1, Policy: weekly},
+// resolve returns what the offered set changes.
+func (p *hostPackages) resolve(now time.Time) (changes []change, err error) {
+	for _, wanted := range p.offered.Packages {
+		switch {
+		case !p.older(wanted.Name, wanted.Version) || slices.Contains(p.faults.Held, wanted.Name):
+		case p.faults.DiskFull:
+			return nil, errors.New("not enough free space in /var")
+		case !p.mirror(now).offers(wanted):
+			return nil, fmt.Errorf("%s is not in the host's archives", wanted)
+		default:
+			changes = append(changes, change{Package: wanted, old: p.version(wanted.Name)})
+		}
 	}
+	return changes, nil
+}
+
+// checkUndo returns why the first of the sets cannot be undone. The others were installed after it.
+func (p *hostPackages) checkUndo(sets []converge.InstalledSet) error {
+	for _, later := range sets[1:] {
+		for _, c := range p.transaction(later.Nonce).changes {
+			if c.applied && slices.ContainsFunc(p.transaction(sets[0].Nonce).changes, func(d change) bool { return d.applied && d.Name == c.Name }) {
+				return fmt.Errorf("a later update (set %.8s) changed %s again; revert that one first", later.Set, c.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// stepUpdate ends a step of an update, and returns what still runs replaced code.
+func (h *host) stepUpdate(s *shard, u converge.Update, now time.Duration) (x converge.Outdated, err error) {
+	p := h.pkgs
+	if u.Step != converge.StepChange || p == nil {
+		return x, nil
+	}
+	if u.Undo && p.faults.UndoFails || !u.Undo && p.faults.InstallFails {
+		return x, errors.New("dpkg exited with status 1")
+	}
+	t := p.transaction(u.Of.Nonce)
+	for i := range t.changes {
+		c := &t.changes[i]
+		if c.applied != u.Undo {
+			continue
+		}
+		version := c.old
+		if c.applied = !u.Undo; c.applied {
+			version = c.Version
+			h.drawDefect(s, c.Name, version)
+		}
+		h.install(s, c.Name, version, now)
+		x.Reboot = x.Reboot || c.Name == "libc6"
+	}
+	if !u.Undo {
+		s.reached(h, now)
+	}
+	x.Restart = []string{"app.service"}
+	return x, nil
 }

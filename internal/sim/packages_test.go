@@ -35,11 +35,7 @@ func playPackages(t *testing.T, o Options, faults ...string) (res Result, w *wor
 func installedOf(w *world, name string) map[string]int {
 	count := map[string]int{}
 	for i := range w.hosts {
-		var installed versions
-		if p := w.hosts[i].pkgs; p != nil {
-			installed = p.installed
-		}
-		count[installed.of(name)]++
+		count[w.hosts[i].pkgs.version(name)]++
 	}
 	return count
 }

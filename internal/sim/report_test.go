@@ -242,24 +242,20 @@ func (g *groundTruth) elapse(d time.Duration) {
 
 // packages follows each published version until the host has installed it, or a later one.
 func (g *groundTruth) packages(w *world, h *host, mine *trueHost) {
-	var installed versions
-	if h.pkgs != nil {
-		installed = h.pkgs.installed
-	}
-	key := fmt.Sprint(w.archive.releases, installed, h.down)
+	key := fmt.Sprint(w.archive.releases, h.pkgs.installed, h.down)
 	if key == mine.seen {
 		return
 	}
 	mine.seen = key
 	for i, name := range w.archive.names {
 		v := [2]string{name, w.archive.candidate(i, w.archive.releases)}
-		if _, known := mine.needs[v]; !known && !h.down && reportSeverities[name] != "" && installed.of(name) != v[1] {
+		if _, known := mine.needs[v]; !known && !h.down && reportSeverities[name] != "" && h.pkgs.version(name) != v[1] {
 			mine.needs[v] = w.now
 		}
 	}
 	longest := map[string]time.Duration{}
 	for v, since := range mine.needs {
-		if severity := reportSeverities[v[0]]; packages.Deb.Compare(installed.of(v[0]), v[1]) >= 0 {
+		if severity := reportSeverities[v[0]]; packages.Deb.Compare(h.pkgs.version(v[0]), v[1]) >= 0 {
 			longest[severity] = max(longest[severity], w.now-since)
 			delete(mine.needs, v)
 		}

@@ -73,6 +73,7 @@ func newWorld(o Options, orders []ordered) *world {
 	}
 	w.enlist()
 	w.archive, w.facts = newArchive(orders), needsFacts(orders)
+	w.openArchive()
 	w.view.Limit(o.Rate)
 	w.stock()
 	if o.Check {

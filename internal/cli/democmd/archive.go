@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/sim"
 )
 
 // distro is a simulated distribution.
@@ -80,32 +81,46 @@ func (r release) advisory(n int) packages.Advisory {
 
 // archive is the package archive of all distributions.
 type archive struct {
-	published int // releases so far
-	newKernel bool
+	published    int // releases so far
+	newKernel    bool
+	repositories map[*distro]*sim.Repository
 }
 
-// pending returns the updates of a host. installed returns its version of a package.
-func (a *archive) pending(of *role, installed func(name, original string) string) *packages.List {
-	o := of.distro
-	list := &packages.List{Platform: o.facts.Platform(), Format: o.format, Kernel: o.kernels[0].Release}
-	if a.newKernel {
-		list.Kernel = o.kernels[len(o.kernels)-1].Release
+// repository returns that of a distribution.
+func (a *archive) repository(o *distro) *sim.Repository {
+	if a.repositories == nil {
+		a.repositories = map[*distro]*sim.Repository{}
 	}
-	for n, r := range releases[:a.published] {
-		if r.services != nil && !slices.Contains(r.services, of.name) {
-			continue
-		}
-		u := packages.Update{Package: r.in(o, n), Security: r.severity != ""}
-		if u.Installed = installed(u.Name, r.in(o, -1).Version); o.format.Compare(u.Installed, u.Version) >= 0 {
-			continue
-		}
-		if u.Security && o.format == packages.RPM { // apt has no advisories: see advisories
-			u.Advisories = []packages.Advisory{r.advisory(n)}
-		}
-		list.Updates = append(slices.DeleteFunc(list.Updates, func(old packages.Update) bool { return old.Name == u.Name }), u)
+	if a.repositories[o] == nil {
+		a.repositories[o] = &sim.Repository{Platform: o.facts.Platform(), Format: o.format, Kernel: o.kernels[0].Release}
 	}
-	slices.SortFunc(list.Updates, func(x, y packages.Update) int { return x.Compare(y.Package) })
-	return list
+	return a.repositories[o]
+}
+
+// publish makes the first n releases available.
+func (a *archive) publish(n int, now time.Time) {
+	for ; a.published < n; a.published++ {
+		r := releases[a.published]
+		for _, of := range roles {
+			if r.services != nil && !slices.Contains(r.services, of.name) {
+				continue
+			}
+			o := of.distro
+			u := sim.Release{Package: r.in(o, a.published), Base: r.in(o, -1).Version, Security: r.severity != "", Hosts: of.name + "-*", At: now}
+			if u.Security && o.format == packages.RPM { // apt has no advisories: see advisories
+				u.Advisories = []packages.Advisory{r.advisory(a.published)}
+			}
+			a.repository(o).Publish(u)
+		}
+	}
+}
+
+// publishKernels makes the last kernel of each distribution available.
+func (a *archive) publishKernels() {
+	a.newKernel = true
+	for _, o := range distros {
+		a.repository(o).Kernel = o.kernels[len(o.kernels)-1].Release
+	}
 }
 
 // advisories returns the feeds of Debian and Ubuntu.

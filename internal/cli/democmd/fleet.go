@@ -71,6 +71,9 @@ func (d *driver) enroll(ctx context.Context) error {
 			Times: sim.Times{Drain: "10s", Boot: h.role.boot, Act: "10s", Verify: "8s", Spread: "25%"}})
 	}
 	d.agents = sim.NewAgents(sim.Fleet{Groups: groups}, ids, d.clock.now())
+	for i, h := range d.hosts {
+		d.agents.UseRepository(i, h.name, d.archive.repository(h.role.distro))
+	}
 	return d.step(ctx, func() {})
 }
 
@@ -100,15 +103,12 @@ func (d *driver) hostNamed(name string) int {
 func (d *driver) describe(i int, r *wire.Report) {
 	h := &d.hosts[i]
 	os := h.role.distro
-	installed := func(name, original string) string { return d.agents.Installed(i, name, original) }
 	r.Name, r.Labels, r.Agent, r.Protocol, r.Facts = h.name, nil, version.Release, wire.Protocol, os.facts
 	if at := slices.IndexFunc(os.kernels, func(k kernel.ID) bool { return k.Release == r.Kernel.Release }); at >= 0 {
 		r.Kernel = os.kernels[at]
 	}
 	r.Modules = wire.Modules{Digest: wire.DigestModules(h.role.modules), Loaded: h.role.modules, Namespaces: wire.NamespacesOn, Blocked: r.Shield.Effective()}
-	list := d.archive.pending(h.role, installed)
-	r.Updates = wire.Updates{Digest: list.Digest(), List: list}
-	if libc := installed(os.libc(), ""); r.Boot != h.boot {
+	if libc := d.agents.Updated(i, os.libc()); r.Boot != h.boot {
 		h.boot, h.bootedLibc = r.Boot, libc
 	} else if libc != h.bootedLibc {
 		r.Pending.Reboot = []string{os.libc()}

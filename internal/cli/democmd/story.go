@@ -113,7 +113,7 @@ func story(now time.Time) []event {
 		{ago(2 * time.Hour), crash("db-7")},
 		{ago(90 * time.Minute), powerOff("api-8", forGood)},
 		{ago(38 * time.Minute), start(admin, debianKernel)},
-		{day(kernelDay, 0), func(_ context.Context, d *driver) error { d.archive.newKernel = true; return d.resendAll() }},
+		{day(kernelDay, 0), func(_ context.Context, d *driver) error { d.archive.publishKernels(); return d.resendAll() }},
 	}
 	for n, r := range releases {
 		events = append(events, event{day(r.day, 0), publishPackage(n + 1)})
@@ -161,7 +161,7 @@ func refuse(role, what string) action {
 // publishPackage makes the first n releases and their advisories available.
 func publishPackage(n int) action {
 	return func(ctx context.Context, d *driver) error {
-		d.archive.published = n
+		d.archive.publish(n, d.clock.now())
 		data, err := d.archive.advisories(d.clock.now())
 		if err != nil {
 			return err

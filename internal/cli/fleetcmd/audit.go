@@ -64,7 +64,7 @@ must be in the log, so start a new file after you restore a backup.`,
 				return err
 			}
 		}
-		from, err := humanize.ParseSince(since, time.Now())
+		from, err := humanize.ParseSince(since, cmdutil.Now())
 		if err != nil && cmd.Flags().Changed("since") {
 			return fmt.Errorf("--since: %w", err)
 		}

@@ -38,7 +38,7 @@ their reboot debt.
 		}
 		t := cmdutil.Table{Head: []string{"NAME", "KERNEL", "HARDWARE", "SINCE", "PATCHES", "DUE", "PROVEN", "CVES LEFT", "ID"}, Rare: []string{"ID"}}
 		for _, d := range debts {
-			t.Add(d.Name, d.Kernel, d.Hardware, humanize.Time(d.Since.Local()), fmt.Sprint(d.Patches), due(d, time.Now()), fmt.Sprint(d.Proven), humanize.List(d.CVEs, 2, len(d.CVEs)), string(d.Host))
+			t.Add(d.Name, d.Kernel, d.Hardware, humanize.Time(d.Since.Local()), fmt.Sprint(d.Patches), due(d, cmdutil.Now()), fmt.Sprint(d.Proven), humanize.List(d.CVEs, 2, len(d.CVEs)), string(d.Host))
 		}
 		if err := cmdutil.Write(cmd, debts, t); err != nil || output.Structured(cmd) {
 			return err

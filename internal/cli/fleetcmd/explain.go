@@ -30,7 +30,7 @@ Name the host by its name or its ID.`,
 		if err != nil {
 			return err
 		}
-		return output.Printf(cmd, e, "%s", explanation(e, time.Now()))
+		return output.Printf(cmd, e, "%s", explanation(e, cmdutil.Now()))
 	}
 	cmd.RunE = explain
 	host := &cobra.Command{Use: "host HOST", Short: "Show a host's state and what it is waiting for",

@@ -66,7 +66,7 @@ func listHosts(cmd *cobra.Command, socket, sel string) error {
 	}
 	t := cmdutil.Table{Head: []string{"NAME", "KERNEL", "LIVE PATCHES", "MODE", "PHASE", "SEEN", "LABELS", "REASON", "CLAIMS", "GEN", "ID"}, Rare: []string{"CLAIMS", "GEN", "ID"}}
 	for _, h := range hosts {
-		t.Add(hostRow(h, time.Now())...)
+		t.Add(hostRow(h, cmdutil.Now())...)
 	}
 	if err := cmdutil.Write(cmd, hosts, t); err != nil || output.Structured(cmd) {
 		return err

@@ -59,7 +59,7 @@ day, and -o html prints one self-contained page.`,
 		if !f.Changed("limit") {
 			o.limit = format.Rows
 		}
-		q, err := o.query(time.Now())
+		q, err := o.query(cmdutil.Now())
 		if err != nil {
 			return err
 		}

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -217,7 +216,7 @@ The exit code is 3 if the rollout has ended and not every host has its target.`,
 		}
 		details := *verbose || output.Of(cmd).String() == output.Wide
 		if !output.Structured(cmd) {
-			if _, err := fmt.Fprintln(cmd.OutOrStdout(), strings.Join(summary(d, time.Now(), details), "\n")); err != nil {
+			if _, err := fmt.Fprintln(cmd.OutOrStdout(), strings.Join(summary(d, cmdutil.Now(), details), "\n")); err != nil {
 				return err
 			}
 			if !details {

@@ -9,7 +9,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
@@ -166,7 +165,7 @@ func (s *screen) show(d api.RolloutDetail) {
 		}
 	}
 	d.Members = s.members
-	s.draw(slices.DeleteFunc(summary(d, time.Now(), false), func(line string) bool {
+	s.draw(slices.DeleteFunc(summary(d, cmdutil.Now(), false), func(line string) bool {
 		return strings.HasPrefix(line, "Next:") && strings.Contains(line, "afloat rollout watch ")
 	}))
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -67,7 +66,7 @@ Exit codes:
 		if *assumeReady && !p.Target.CVE {
 			checked.Remedies = nil
 		}
-		f := preview.Of(p, hosts, checked.Remedies, *takes, took, time.Now())
+		f := preview.Of(p, hosts, checked.Remedies, *takes, took, cmdutil.Now())
 		f.Hot, f.Refused, f.Packages, f.ErrorBudget = checked.Hot, checked.Refused, checked.Packages, checked.ErrorBudget
 		if preview.UsesBundles(p) {
 			catalog, err := cmdutil.Dial(*socket).Bundles(cmd.Context())

@@ -53,23 +53,28 @@ type job struct {
 
 // Run keeps the inventory's readings current until ctx ends.
 func (m Meter) Run(ctx context.Context) {
-	for again := true; again; again = task.Sleep(ctx, pollEvery) {
-		var jobs map[source]*job
-		if m.InLoop(ctx, func(s *state.State, v *inventory.Inventory) { jobs = due(s, v, m.Clock.Now()) }) != nil {
-			return
-		}
-		var wg sync.WaitGroup
-		slots := make(chan struct{}, maxParallel)
-		for _, j := range jobs {
-			slots <- struct{}{}
-			wg.Go(func() {
-				defer func() { <-slots }()
-				j.reading = m.measure(ctx, j.policy)
-				_ = m.InLoop(ctx, j.publish) // without it the last reading expires, which blocks
-			})
-		}
-		wg.Wait()
+	for m.Measure(ctx) == nil && task.Sleep(ctx, pollEvery) {
 	}
+}
+
+// Measure renews the readings that are due. It fails only if ctx or the server ends.
+func (m Meter) Measure(ctx context.Context) error {
+	var jobs map[source]*job
+	if err := m.InLoop(ctx, func(s *state.State, v *inventory.Inventory) { jobs = due(s, v, m.Clock.Now()) }); err != nil {
+		return err
+	}
+	var wg sync.WaitGroup
+	slots := make(chan struct{}, maxParallel)
+	for _, j := range jobs {
+		slots <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-slots }()
+			j.reading = m.measure(ctx, j.policy)
+			_ = m.InLoop(ctx, j.publish) // without it the last reading expires, which blocks
+		})
+	}
+	wg.Wait()
+	return nil
 }
 
 func (j *job) publish(_ *state.State, v *inventory.Inventory) {

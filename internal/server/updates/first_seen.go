@@ -51,6 +51,15 @@ type age struct {
 }
 
 // saveFirstSeen stores the oldest inventory.MaxVersions times.
+// SaveFirstSeen does at once what Run does in the background.
+func (s *Service) SaveFirstSeen(ctx context.Context) error {
+	var seen map[inventory.Version]time.Time
+	if err := s.InLoop(ctx, func(v *inventory.Inventory) { seen = v.Updates.AllFirstSeen() }); err != nil {
+		return err
+	}
+	return s.saveFirstSeen(ctx, seen)
+}
+
 func (s *Service) saveFirstSeen(ctx context.Context, seen map[inventory.Version]time.Time) error {
 	now := s.Clock.Now()
 	file := ages{Version: agesVersion, Boot: s.Clock.Boot, Uptime: s.Clock.Up()}

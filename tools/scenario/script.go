@@ -1,0 +1,120 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+)
+
+// runner plays the lines of one script.
+type runner struct {
+	*world
+	out    io.Writer
+	line   int
+	joined map[string]int // hosts by prefix
+	// output and exit are those of the last command.
+	output string
+	exit   int
+	unmet  []string // expectations
+}
+
+// statement is a kind of line.
+type statement struct {
+	usage       string
+	least, most int // arguments
+	run         func(r *runner, ctx context.Context, l line) error
+}
+
+// line is what follows a statement's name.
+type line struct {
+	args []string
+	text string
+}
+
+// arg returns an optional argument.
+func (l line) arg(i int, otherwise string) string {
+	if i < len(l.args) {
+		return l.args[i]
+	}
+	return otherwise
+}
+
+const many = math.MaxInt
+
+var statements = map[string]statement{
+	"join":          {"PREFIX N [k=v,k=v]", 2, 3, (*runner).join},
+	"apply":         {"POLICY", 1, many, (*runner).apply},
+	"publish":       {"NAME VERSION [HOSTS]", 2, 3, func(r *runner, ctx context.Context, l line) error { return r.publish(ctx, l, true) }},
+	"publish-plain": {"NAME VERSION [HOSTS]", 2, 3, func(r *runner, ctx context.Context, l line) error { return r.publish(ctx, l, false) }},
+	"bad":           {"NAME VERSION [HOSTS [DELAY]]", 2, 4, (*runner).bad},
+	"flag":          {"HOSTS FLAG [off]", 2, 3, (*runner).flag},
+	"lag":           {"HOSTS DURATION", 2, 2, (*runner).lag},
+	"put":           {"HOSTS NAME VERSION", 3, 3, (*runner).put},
+	"off":           {"HOSTS [DURATION]", 1, 2, func(r *runner, _ context.Context, l line) error { return r.switchOff(l, r.agents.PowerOff) }},
+	"shutdown":      {"HOSTS [DURATION]", 1, 2, func(r *runner, _ context.Context, l line) error { return r.switchOff(l, r.agents.ShutDown) }},
+	"restart":       {"[DURATION]", 0, 1, (*runner).restart},
+	"wait":          {"DURATION", 1, 1, (*runner).wait},
+	"meter":         {"", 0, 0, func(r *runner, _ context.Context, _ line) error { r.metered = true; return nil }},
+	"versions":      {"NAME", 1, 1, (*runner).versions},
+	"$":             {"COMMAND", 1, many, (*runner).shell},
+	"expect": {"WHAT ...", 1, many, func(r *runner, ctx context.Context, l line) error {
+		return r.dispatch(ctx, expectations, "expect ", l.text)
+	}},
+}
+
+// maxLine is the length limit of a line, in bytes.
+const maxLine = 1 << 20
+
+// play runs a script. It stops at a bad line, but goes on after an unmet expectation.
+func play(ctx context.Context, script io.Reader, out io.Writer) (r *runner, err error) {
+	w, err := newWorld(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, w.close()) }()
+	r = &runner{world: w, out: out, joined: map[string]int{}}
+	in := bufio.NewScanner(script)
+	in.Buffer(nil, maxLine)
+	for r.line = 1; in.Scan(); r.line++ {
+		text := strings.TrimSpace(in.Text())
+		if text == "" || text[0] == '#' {
+			continue
+		}
+		if err := r.dispatch(ctx, statements, "", text); err != nil {
+			return r, fmt.Errorf("line %d: %w", r.line, err)
+		}
+	}
+	if err := in.Err(); err != nil {
+		return r, fmt.Errorf("line %d: %w", r.line, err)
+	}
+	if len(r.unmet) > 0 {
+		return r, errors.New(strings.Join(r.unmet, "\n"))
+	}
+	return r, nil
+}
+
+// dispatch runs the statement that text starts with. prefix is what came before it on the line.
+func (r *runner) dispatch(ctx context.Context, known map[string]statement, prefix, text string) error {
+	words := strings.Fields(text)
+	name, l := words[0], line{words[1:], strings.TrimSpace(text[len(words[0]):])}
+	s, found := known[name]
+	if !found {
+		return fmt.Errorf("unknown statement %q; use one of: %s", prefix+name, strings.Join(slices.Sorted(maps.Keys(known)), ", "))
+	}
+	if len(l.args) < s.least || len(l.args) > s.most {
+		return fmt.Errorf("wrong number of arguments; write: %s", strings.TrimSpace(prefix+name+" "+s.usage))
+	}
+	return s.run(r, ctx, l)
+}
+
+// say prints a line that starts with the virtual time.
+func (r *runner) say(text string) error {
+	_, err := fmt.Fprintln(r.out, r.now().Format("--- Mon Jan 2 15:04"), text)
+	return err
+}

@@ -1,0 +1,284 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nkeys"
+
+	"github.com/afloat-project/afloat/internal/base/version"
+	"github.com/afloat-project/afloat/internal/engine/scheduler"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/clock"
+	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/sim"
+)
+
+const (
+	day  = 24 * time.Hour
+	week = 7 * day
+	// forever is longer than any script may run.
+	forever = 3650 * day
+	// baseVersion is that of a package that was never updated.
+	baseVersion = "1.0"
+)
+
+var (
+	start    = time.Date(2025, 11, 3, 8, 0, 0, 0, time.UTC) // a Monday
+	admin    = audit.Actor{Kind: audit.ActorOperator, Name: "admin", Role: "admin"}
+	platform = packages.Platform{OS: "debian", Release: "12", Arch: "amd64"}
+)
+
+// world is a server and its simulated hosts. It carries their messages, and moves the clock.
+type world struct {
+	dir        string
+	server     *instance // nil while it is down
+	agents     *sim.Agents
+	repository sim.Repository
+	hosts      []*host // in the order of agents
+	metered    bool    // error budgets are measured at each step
+
+	elapsed atomic.Int64 // since start; the server's goroutines read it
+	active  time.Time    // when something was last reported or decided
+	due     time.Time    // when the server next needs a step
+}
+
+type host struct {
+	id     fleet.HostID
+	name   string
+	orders sim.Orders
+	// connected is set from a host's first report until it or the server goes down.
+	connected bool
+	// ahead is set while the server takes the host's future heartbeats as given.
+	ahead bool
+}
+
+func newWorld(ctx context.Context) (*world, error) {
+	dir, err := stateDir()
+	if err != nil {
+		return nil, err
+	}
+	group := sim.Group{Times: sim.Times{Drain: "10s", Boot: "50s", Act: "10s", Verify: "8s"}}
+	w := &world{dir: dir, agents: sim.NewAgents(sim.Fleet{Groups: []sim.Group{group}}, nil, start),
+		repository: sim.Repository{Platform: platform, Format: packages.Deb}, active: start}
+	if err := w.startServer(ctx); err != nil {
+		return nil, errors.Join(err, w.close())
+	}
+	return w, nil
+}
+
+func (w *world) startServer(ctx context.Context) (err error) {
+	up := func() time.Duration { return time.Duration(w.elapsed.Load()) }
+	if w.server, err = startServer(ctx, w.dir, &clock.Clock{Boot: "scenario", Wall: w.now, Up: up}); err != nil {
+		return err
+	}
+	return w.step(ctx, w.now())
+}
+
+func (w *world) close() (err error) {
+	if w.server != nil {
+		err = w.server.stop()
+	}
+	return errors.Join(err, os.RemoveAll(w.dir))
+}
+
+func (w *world) now() time.Time { return start.Add(time.Duration(w.elapsed.Load())) }
+
+func (w *world) setClock(t time.Time) { w.elapsed.Store(int64(t.Sub(start))) }
+
+// join enrols hosts with one token.
+func (w *world) join(ctx context.Context, names []string, o enrol.TokenOptions) error {
+	o.TTL, o.Uses, o.Mode = day, len(names), fleet.ModeAct
+	token, _, err := w.server.NewToken(ctx, admin, o)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		// A host's ID starts with its millisecond. Distinct ones keep the order of hosts, and so the run, repeatable.
+		w.setClock(w.now().Add(time.Millisecond))
+		id, err := w.redeem(ctx, token, name)
+		if err != nil {
+			return fmt.Errorf("join %s: %w", name, err)
+		}
+		w.agents.UseRepository(w.agents.Add(id, o.Labels), name, &w.repository)
+		w.hosts = append(w.hosts, &host{id: id, name: name})
+	}
+	return w.step(ctx, w.now())
+}
+
+func (w *world) redeem(ctx context.Context, token wire.Token, name string) (fleet.HostID, error) {
+	pair, err := nkeys.CreateUser()
+	if err != nil {
+		return "", err
+	}
+	req := wire.JoinRequest{Version: wire.Version, TokenID: token.ID, Secret: token.Secret, Name: name}
+	if req.NKey, err = pair.PublicKey(); err != nil {
+		return "", err
+	}
+	if req.Sig, err = pair.Sign(wire.JoinBytes(token.ID, token.Secret, req.NKey)); err != nil {
+		return "", err
+	}
+	reply, err := w.server.Join(ctx, req, &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	return reply.Host, err
+}
+
+// restart stops the server, and starts it again after a time. Hosts go on with the orders that they have.
+func (w *world) restart(ctx context.Context, down time.Duration) error {
+	if err := w.server.SaveSimulated(ctx); err != nil {
+		return err
+	}
+	err := w.server.stop()
+	if w.server = nil; err != nil {
+		return err
+	}
+	for i, h := range w.hosts {
+		if h.connected, h.ahead = false, false; h.orders.Permit {
+			h.orders.Permit = false
+			w.agents.Order(i, h.orders)
+		}
+	}
+	w.setClock(w.now().Add(down))
+	if err := w.agents.Run(w.now(), func(int, wire.Report) {}); err != nil {
+		return err
+	}
+	for i := range w.hosts {
+		w.agents.Resend(i)
+	}
+	return w.startServer(ctx)
+}
+
+// waitUntil lets time pass. Like the real server, it decides at whole seconds, but only at those at
+// which a host has reported or something is due.
+func (w *world) waitUntil(ctx context.Context, end time.Time) error {
+	for w.now().Before(end) {
+		news := w.agents.RunToNews(earlier(w.due, end))
+		if err := w.step(ctx, earlier(news.Add(time.Second-1).Truncate(time.Second), end)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func earlier(a, b time.Time) time.Time {
+	if b.Before(a) {
+		return b
+	}
+	return a
+}
+
+// step moves the clock, delivers the hosts' reports, lets the server decide, and delivers its orders.
+func (w *world) step(ctx context.Context, to time.Time) error {
+	if w.metered {
+		if err := w.server.Pass(ctx, func(l server.Link) { w.setClock(to); w.beat(l) }); err != nil {
+			return err
+		}
+		if err := w.server.MeasureErrorBudgets(ctx); err != nil {
+			return err
+		}
+	}
+	var failed error
+	var due time.Time
+	var polls bool
+	decided, err := w.server.Step(ctx, func(l server.Link) {
+		w.setClock(to)
+		failed = w.report(l)
+	}, func(l server.Link) {
+		w.deliverOrders(l)
+		due, polls = l.Due()
+	})
+	if decided {
+		w.active = to
+	}
+	w.plan(due, polls || w.metered)
+	return errors.Join(err, failed)
+}
+
+// plan sets the time of the next step. There is one at least every hour. What the server only finds
+// by polling is looked at less often the longer nothing has happened.
+func (w *world) plan(due time.Time, polls bool) {
+	now := w.now()
+	idle := now.Sub(w.active)
+	w.due = now.Truncate(time.Hour).Add(time.Hour)
+	if polls {
+		w.due = earlier(w.due, now.Add(max(scheduler.Retry, idle)))
+	}
+	switch {
+	case due.After(now):
+		w.due = earlier(w.due, due)
+	case !due.IsZero():
+		w.due = earlier(w.due, now.Add(time.Second))
+	}
+}
+
+func (w *world) beat(l server.Link) {
+	for _, h := range w.hosts {
+		if h.connected = h.connected && l.Enrolled(h.id); h.connected {
+			l.Alive(h.id)
+		}
+	}
+}
+
+func (w *world) report(l server.Link) error {
+	w.beat(l)
+	err := w.agents.Run(w.now(), func(i int, r wire.Report) {
+		if h := w.hosts[i]; l.Enrolled(h.id) {
+			r.Name, r.Labels, r.Agent, r.Protocol = h.name, nil, version.Release, wire.Protocol
+			h.connected, w.active = true, w.now()
+			l.Report(r)
+		}
+	})
+	for i, h := range w.hosts {
+		h.connected = h.connected && w.agents.Online(i)
+		if h.connected && !h.ahead {
+			l.AliveUntil(h.id, start.Add(forever))
+		} else if !h.connected && h.ahead {
+			l.Pause(h.id)
+		}
+		h.ahead = h.connected
+	}
+	return err
+}
+
+// deliverOrders gives new orders to the hosts whose orders have changed.
+func (w *world) deliverOrders(l server.Link) {
+	for i, h := range w.hosts {
+		if !l.Enrolled(h.id) {
+			continue
+		}
+		d, set, permit, _ := l.Orders(h.id)
+		if was := h.orders.Desired; d.Generation != was.Generation || d.Mode != was.Mode || d.Epoch != was.Epoch || permit != h.orders.Permit {
+			h.orders = sim.Orders{Desired: d, Packages: set, Permit: permit}
+			w.agents.Order(i, h.orders)
+		}
+	}
+}
+
+// operate runs an operator's requests, and then lets the server act on them. Meanwhile each
+// connected host was last heard now.
+func (w *world) operate(ctx context.Context, requests func() error) error {
+	err := w.server.Pass(ctx, func(l server.Link) {
+		for _, h := range w.hosts {
+			if h.ahead {
+				h.ahead = false
+				l.Pause(h.id)
+			}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	if err := requests(); err != nil {
+		return err
+	}
+	w.active = w.now()
+	return w.step(ctx, w.now())
+}
