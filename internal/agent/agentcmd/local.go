@@ -196,7 +196,7 @@ func printStatus(w io.Writer, s agent.Status) error {
 	row("name", r.Name)
 	row("server", s.Server)
 	if s.Revoked {
-		row("revoked", `yes; this host gets no more updates; to enroll it again, run "afloat-agent join" with a new token`)
+		row("revoked", `yes; this host gets no more updates; to enroll it again, remove identity.json from the state directory and run "afloat-agent join"`)
 	}
 	row("labels", r.Labels.String())
 	row("kernel", r.Kernel.String())
