@@ -64,13 +64,13 @@ func TestPackagesRevertedLocally(t *testing.T) {
 	for version, reason := range map[string]string{
 		failsToStart:  "health check failed: unit web.service failed to restart",
 		failsProbe:    "health check failed: web does not answer",
-		failsPostinst: "): the postinst script of web failed",
+		failsPostinst: "update: the postinst script of web failed",
 	} {
 		t.Run(version, func(t *testing.T) {
 			p := newPackageHost(t)
 			p.start()
 			p.order(1, false, packages.ThenRestart, pkg("web", version))
-			if r := p.wait(wire.PhaseFailed, 1, reason); r.Out || r.Nonce != "" || !strings.HasSuffix(r.Reason, "the agent reverted the update") {
+			if r := p.wait(wire.PhaseFailed, 1, reason); r.Out || r.Nonce != "" || !strings.Contains(r.Reason, "): the agent reverted the update: ") {
 				t.Errorf("report is %+v", r)
 			}
 			p.order(2, true, packages.ThenRestart, pkg("web", version))

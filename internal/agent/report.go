@@ -62,6 +62,7 @@ func Describe(j converge.Journal, o converge.Observed, now time.Duration, last c
 	if r.Phase == "" {
 		r.Phase = wire.PhaseWaiting
 	}
+	r.UpdateResult, r.Code = j.Outcome(&o, last)
 	if order.Local != 0 {
 		r.Reason = strings.TrimSuffix("local override by the host's administrator: "+r.Reason, ": ")
 	}

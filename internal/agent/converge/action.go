@@ -10,6 +10,7 @@ package converge
 import (
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/kernel"
@@ -230,7 +231,10 @@ type Ready struct {
 	// Not says what keeps the host from acting, "" for nothing. Passing: that goes by itself.
 	Not     string
 	Passing bool
-	Update  PreparedUpdate
+	// Fault is set if Not is a fault, such as an unreachable archive, and not somebody's objection. Code may classify it.
+	Fault  bool
+	Code   reason.Code
+	Update PreparedUpdate
 }
 
 // Probes are the outcome of the host's own probes since it was last disrupted.

@@ -97,6 +97,7 @@ type Record struct {
 	// Beyond: let through beyond the limit, because it is the way back.
 	Beyond bool          `json:"beyond,omitempty"`
 	Update *Update       `json:"update,omitempty"`
+	Plan   *Plan         `json:"plan,omitempty"`
 	Vendor *VendorChange `json:"vendor,omitempty"`
 }
 
@@ -261,6 +262,9 @@ func foldDesired(j *Journal, r Record) error {
 	if all := union(j.Withdrawn, d.Withdrawn); len(all) <= maxWithdrawn {
 		j.Withdrawn = all
 	}
+	if d.Action == wire.ActionPackages && d.Nonce != j.Desired.Nonce {
+		j.Ordered = j.StartTimes.Before + r.Uptime
+	}
 	j.Desired, j.Epoch = *d, d.Epoch
 	return nil
 }
@@ -403,6 +407,7 @@ func foldReached(j *Journal, r Record) error {
 	}
 	if r.Nonce != "" {
 		j.LastSatisfied, j.LastExecuted = r.Nonce, r.Nonce
+		j.Updates = j.withPlan(r)
 	}
 	j.Ending = &Ending{Order: r.Order, Phase: r.Phase, Digest: r.Digest, MS: r.MS}
 	return nil

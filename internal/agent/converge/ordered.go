@@ -93,6 +93,7 @@ func (t *turn) lacksPermit(phase wire.Phase) bool {
 // long, and others may have objected since.
 func (t *turn) unready(phase wire.Phase) bool {
 	d, r := t.j.Desired, t.o.Ready
+	r.Passing = r.Passing && !t.preparationStalled()
 	asked, reason := r.Nonce == d.Nonce, "preparing to "+t.what()
 	switch {
 	case asked && r.Not != "" && r.Passing:
@@ -344,6 +345,9 @@ func (t *turn) reach(open bool) bool {
 	}
 	r := t.record(RecordReached)
 	r.Order, r.Digest, r.Phase, r.Nonce = t.order, t.target, wire.PhaseApplied, t.j.Desired.Nonce
+	if t.o.Ready.Nonce == r.Nonce && t.o.Ready.Update.Nothing {
+		r.Plan = t.o.Ready.Update.Plan
+	}
 	return t.note(r, "the host reached the requested state")
 }
 

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -15,13 +16,18 @@ import (
 type UpdateTask struct {
 	Update
 	Installed []InstalledSet
+	Plan      *Plan
 }
 
-// PreparedUpdate is the result of a Prepare for an install order.
+// PreparedUpdate is the result of a Prepare for a packages order.
 type PreparedUpdate struct {
-	Nothing bool   // the set changes nothing on this host
+	Nothing bool   // the order changes nothing on this host
 	Tx      string // digest of the stored transaction
 	Kernel  string // release of the kernel that it installs for the running flavour, if any
+	// Plan is set for an install order, also with Nothing.
+	Plan *Plan
+	// Undoes is set for an undo order: the UndoWork of each installed set with its digest, newest first.
+	Undoes []Work
 }
 
 // UpdateStatus is what the executor knows about the current update.
@@ -34,36 +40,53 @@ type UpdateStatus struct {
 	// Patience is how long a drained host waits for objections to its reboot.
 	Patience time.Duration
 	Broken   string // the health check that has failed since the host returned to rotation
+	// Fault describes the newest failure: a step's error, Probes.Failed or Broken.
+	Fault Fault
+	// Restarts are the services that the update restarted, with their counts of automatic restarts
+	// when the health checks passed.
+	Restarts map[string]int
 }
 
 // Outdated is what still runs replaced code after packages have changed.
 type Outdated struct {
 	Restart []string // services that are safe to restart
 	Reboot  bool     // something else, which only a reboot replaces
-	Down    []string // after an undo or a power cut: services that went down since the update
+	Down    []string // when Retrying or after a power cut: services that went down since the update
 }
 
 // Stepped returns the record of the result of a Perform that is a step of an update.
 func Stepped(a Action, o Observed, x Outdated, err error) Record {
-	u := a.Update.Update
+	u, p := a.Update.Update, a.Update.Plan
 	switch {
-	case err != nil:
+	case err != nil && u.Step == StepBooting:
 		u = u.fail(err.Error())
+	case err != nil && u.Step == StepChange:
+		u = u.trialFailed(p, reason.PackageInstallFailed, err.Error(), o.Update.Fault)
+	case err != nil:
+		u = u.trialFailed(p, reason.PackageUnhealthy, err.Error(), o.Update.Fault)
 	case u.Step == StepChange:
-		u = u.changed(x, slices.Contains(o.Abilities, wire.ActionReboot))
+		u = u.changed(p, x, slices.Contains(o.Abilities, wire.ActionReboot))
 	default:
 		u = u.to(StepVerify)
 	}
 	return Record{Kind: RecordUpdate, Boot: o.Boot, Update: &u}
 }
 
-// changed chooses between restarts and a reboot.
-func (u Update) changed(x Outdated, canReboot bool) Update {
+// changed goes on to the rest of a trial's work, or chooses between restarts and a reboot.
+func (u Update) changed(p *Plan, x Outdated, canReboot bool) Update {
 	u.Restored, u.Back, u.Release, u.Units = u.Undo, false, "", x.Down
-	if u.Then != packages.ThenNothing {
-		u.Units = slices.Compact(slices.Sorted(slices.Values(slices.Concat(x.Restart, x.Down))))
+	if u.Search != nil {
+		if u.Search = new(u.Search.worked(true)); len(u.Work()) > 0 {
+			u.Units = nil
+			return u.to(StepChange)
+		}
+		u.Units = slices.Concat(u.Units, u.Search.Services)
 	}
-	if !u.Undo {
+	if u.Then != packages.ThenNothing {
+		u.Units = slices.Concat(u.Units, x.Restart)
+	}
+	u.Units = slices.Compact(slices.Sorted(slices.Values(u.Units)))
+	if u.bringsKernel(p) {
 		u.Release = u.Of.Kernel
 	}
 	if canReboot && MayReboot(u.Then) && (x.Reboot || u.Release != "" || u.Then == packages.ThenReboot && !u.Undo) {
@@ -111,10 +134,16 @@ func (t *turn) packageOrder() (packages.Order, bool) {
 // nothingToUpdate reports whether a packages order leaves the host as it is.
 func (t *turn) nothingToUpdate() bool {
 	order, ok := t.packageOrder()
-	if ok && order.Undo {
-		return Undoable(t.j.Installed, order) < 0
+	if ok && order.Undo && Undoable(t.j.Installed, order) < 0 {
+		return true
 	}
 	return ok && t.o.Ready.Nonce == t.j.Desired.Nonce && t.o.Ready.Update.Nothing
+}
+
+// preparationStalled reports whether a fault has kept a packages order from starting for too long.
+// The refusal lets the server go on without the host.
+func (t *turn) preparationStalled() bool {
+	return t.j.Desired.Action == wire.ActionPackages && t.o.Ready.Fault && t.j.StartTimes.Before+t.now >= t.j.Ordered+PrepareWithin
 }
 
 // undoesUpdate exempts an undo from the rate limit. Each one needs an install, which is limited.
@@ -128,8 +157,19 @@ func (t *turn) beginUpdate(r Record, order packages.Order) bool {
 	ready := t.o.Ready.Update
 	r.Kind, r.Update = RecordUpdateBegun, &Update{Nonce: r.Nonce, Then: order.Then, Undo: order.Undo, Step: StepChange,
 		Of: InstalledSet{Nonce: r.Nonce, Set: order.Set, Tx: ready.Tx, From: t.o.Kernel.Release, Kernel: ready.Kernel}}
-	if order.Undo {
-		r.Update.Of = t.j.Installed[Undoable(t.j.Installed, order)]
+	switch u := r.Update; {
+	case order.Undo:
+		u.Of, u.Undoes = t.j.Installed[Undoable(t.j.Installed, order)], ready.Undoes
+		if len(u.Undoes) > 0 {
+			u.Of.Kernel = ""
+		}
+		for _, w := range u.Undoes {
+			if w.Kernel && u.Of.Kernel != t.o.Kernel.Release {
+				u.Of.From, u.Of.Kernel = w.Of.From, w.Of.Kernel
+			}
+		}
+	case ready.Plan != nil:
+		r.Plan, u.Search = ready.Plan, newSearch(ready.Plan)
 	}
 	return t.note(r, "about to "+t.what())
 }
@@ -152,9 +192,10 @@ func (t *turn) updating() bool {
 	case u.Step != StepChange:
 	case u.Cuts >= maxCuts:
 		return t.advance(u.fail(fmt.Sprintf("the host went down %d times during the installation", u.Cuts)), "giving up the installation")
-	case u.Undo && u.Of.Kernel == t.o.Kernel.Release && u.Back && u.Cuts == maxCuts-1:
+	case u.Of.Kernel != t.o.Kernel.Release || !u.removesKernel(t.j.Plan):
+	case u.Back && u.Cuts == maxCuts-1:
 		return t.advance(u.fail("kernel "+u.Of.From+" did not boot"), "cannot leave the update's kernel")
-	case u.Undo && u.Of.Kernel == t.o.Kernel.Release:
+	default:
 		if u.Back { // the power may have failed before the boot loader was told
 			u.Cuts++
 		}
@@ -165,7 +206,7 @@ func (t *turn) updating() bool {
 }
 
 func (t *turn) performStep(u Update) bool {
-	a := Action{Kind: Perform, Phase: wire.PhaseRebooting, Does: wire.ActionPackages, Nonce: u.stepID(), After: soon, Update: &UpdateTask{u, t.j.Installed},
+	a := Action{Kind: Perform, Phase: wire.PhaseRebooting, Does: wire.ActionPackages, Nonce: u.stepID(), After: soon, Update: &UpdateTask{u, t.j.Installed, t.j.Plan},
 		Object: packages.Order{Undo: u.Undo, Set: u.Of.Set, Then: u.Then}.String()}
 	switch {
 	case u.Step == StepBooting:
@@ -174,6 +215,8 @@ func (t *turn) performStep(u Update) bool {
 		a.Reason = "restarting services"
 	case u.Undo:
 		a.Reason = "restoring the previous packages"
+	case u.Retrying():
+		a.Reason = fmt.Sprintf("looking for the update at fault (installation %d)", u.Search.Installations)
 	default:
 		a.Reason = "installing packages"
 	}
@@ -205,12 +248,12 @@ func (t *turn) rebootForUpdate(u Update) bool {
 	}
 	switch {
 	case r.Not == "":
-		if u.Release = cmp.Or(r.Run, u.Release, t.o.Kernel.Release); !u.Undo && u.Release != u.Of.From {
+		if u.Release = cmp.Or(r.Run, u.Release, t.o.Kernel.Release); u.bringsKernel(t.j.Plan) && !u.Back && u.Release != u.Of.From {
 			u.Of.Kernel = u.Release
 		}
 		return t.advance(u.to(StepBooting), "about to reboot")
 	case !r.Passing && u.Release != "":
-		return t.advance(u.fail("cannot boot kernel "+u.Release+": "+r.Not), "cannot reboot")
+		return t.advance(u.bootFailed(t.j.Plan, reason.PackageKernelUnsafe, "cannot boot kernel "+u.Release+": "+r.Not), "cannot reboot")
 	}
 	return t.advance(u.withoutReboot(), "leaving the reboot pending: "+r.Not)
 }
@@ -219,16 +262,21 @@ func (t *turn) verifyUpdate(u Update) bool {
 	running := t.o.Kernel.Release
 	switch p := t.o.Probes; {
 	case u.Release != "" && u.Release != running:
-		return t.advance(u.fail(fmt.Sprintf("%skernel %s failed to boot and the host fell back to %s: %s", Unhealthy, u.Release, running,
+		return t.advance(u.bootFailed(t.j.Plan, reason.PackageUnhealthy, fmt.Sprintf("%skernel %s failed to boot and the host fell back to %s: %s", Unhealthy, u.Release, running,
 			cmp.Or(t.j.OrderedAction.Words, "no crash log was found"))), "the kernel failed to boot")
 	case !p.Known:
 		return t.do(Action{Kind: Probe, Phase: wire.PhaseVerifying, After: soon * 2, Reason: with("running health checks", p.Lacking)})
 	case p.Failed != "":
-		return t.advance(u.fail(Unhealthy+p.Failed), Unhealthy+p.Failed)
-	case u.Release != "" && t.o.Default != running:
+		return t.advance(u.trialFailed(t.j.Plan, reason.PackageUnhealthy, Unhealthy+p.Failed, t.o.Update.Fault), Unhealthy+p.Failed)
+	}
+	u, more := u.trialPassed(t.j.Plan, t.now-u.Since > t.o.Update.Patience/trialShare)
+	switch {
+	case more:
+		return t.advance(u, "the health checks pass with a part of the update")
+	case (u.Release != "" || u.Search != nil && u.Of.Kernel == running) && t.o.Default != running:
 		return t.makeDefault()
 	case !u.Undo:
-		return t.advance(u.to(StepWatch), "packages updated")
+		return t.advance(u.kept(t.j.Plan, t.o.Update.Restarts), "packages updated")
 	case u.Cause == "":
 		return t.advance(u.to(StepDone), "package update reverted")
 	}
@@ -244,8 +292,11 @@ func (t *turn) watched() bool {
 	switch u := *t.j.Update; {
 	case t.o.Update.Broken != "":
 		u.Cause = wire.Line(Unhealthy+t.o.Update.Broken, maxCause)
+		if u.Search != nil {
+			u.Search = new(u.Search.brokeLater(t.j.Plan, u.Cause, t.o.Update.Fault))
+		}
 		return t.advance(u.to(StepFailed), u.Cause)
-	case t.now >= u.Since+t.o.Limits.Proven:
+	case t.now >= u.Since+max(t.o.Limits.Proven, t.j.Desired.Soak):
 		return t.advance(u.to(StepDone), "package update is stable")
 	}
 	return false
@@ -257,8 +308,8 @@ func (t *turn) returnsAfterRevert() bool {
 	return u != nil && u.Nonce == t.j.Desired.Nonce && u.Step == StepReverted && t.enter(false)
 }
 
-func (t *turn) advance(u Update, reason string) bool {
+func (t *turn) advance(u Update, why string) bool {
 	r := t.record(RecordUpdate)
 	r.Order, r.Update = t.order, &u
-	return t.note(r, reason)
+	return t.note(r, why)
 }

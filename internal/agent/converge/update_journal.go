@@ -3,10 +3,12 @@ package converge
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -27,7 +29,7 @@ const (
 	StepReboot   Step = "reboot"   // wait until nothing objects to a reboot
 	StepBooting  Step = "booting"  // reboot into Release
 	StepVerify   Step = "verify"   // run the health checks
-	StepWatch    Step = "watch"    // repeat them in rotation, until Limits.Proven has passed
+	StepWatch    Step = "watch"    // repeat them in rotation, until Limits.Proven and Desired.Soak have passed
 	StepDone     Step = "done"     // the order is carried out
 	StepReverted Step = "reverted" // the update failed, and the agent has undone it
 	StepFailed   Step = "failed"   // the host is unhealthy, or may still have the update
@@ -42,6 +44,8 @@ type InstalledSet struct {
 	// From is the kernel that ran before, and Kernel the one that the update brought, if any.
 	From   string `json:"from"`
 	Kernel string `json:"kernel,omitempty"`
+	// Without are the units of the transaction that were left out or have been undone.
+	Without Units `json:"without,omitempty"`
 }
 
 // Update is the state of the newest packages action.
@@ -56,7 +60,7 @@ type Update struct {
 	// Undo is set on the way back, and Restored once the old packages are installed again.
 	Undo     bool `json:"undo,omitempty"`
 	Restored bool `json:"restored,omitempty"`
-	// Cause is why the update failed. It is "" while an ordered undo goes well.
+	// Cause is why the update failed. It is "" while an ordered undo goes well, and once a part is kept.
 	Cause string `json:"cause,omitempty"`
 	// Units are the services to restart and verify.
 	Units []string `json:"units,omitempty"`
@@ -66,16 +70,32 @@ type Update struct {
 	Back    bool   `json:"back,omitempty"`
 	// Cuts counts the boots that interrupted StepChange, or the way back to it.
 	Cuts int `json:"cuts,omitempty"`
+	// Reset is set once an unexplained boot has interrupted the health checks of this trial.
+	Reset  bool    `json:"reset,omitempty"`
+	Search *Search `json:"search,omitempty"`
+	// Undoes is the work of an ordered undo. If it is empty, all of Of is undone.
+	Undoes []Work `json:"undoes,omitempty"`
+	// Restarts is UpdateStatus.Restarts during the watch. A boot makes the counts UnknownRestarts.
+	Restarts map[string]int `json:"restarts,omitempty"`
 }
 
 // Updates is what a journal knows of package updates.
 type Updates struct {
 	Update    *Update        `json:"update,omitempty"`
 	Installed []InstalledSet `json:"installed,omitempty"` // oldest first, without those that were undone
+	// Plan is that of the newest install order that began, or had nothing to install.
+	Plan *Plan `json:"plan,omitempty"`
+	// Ordered is when the newest packages order was accepted, on the clock of StartTimes.
+	Ordered time.Duration `json:"ordered_ns,omitempty"`
 }
 
 const (
-	maxInstalled = 16
+	// PrepareWithin is how long a fault that may pass can keep a packages order from starting.
+	PrepareWithin = 10 * time.Minute
+	// UnknownRestarts stands for a count that has to be read again.
+	UnknownRestarts = -1
+
+	maxInstalled = 512 // three weeks of hourly updates
 	maxCuts      = 3
 	maxCause     = 400 // bytes; a report has room for two
 	// Unhealthy starts the reason of every health failure. A stop rule of the server looks for it.
@@ -100,18 +120,28 @@ func (u Update) to(step Step) Update {
 	return u
 }
 
-// fail starts the way back, or gives up if the update is on it already.
-func (u Update) fail(cause string) Update {
-	cause = wire.Line(cause, maxCause)
-	if !u.Undo {
-		u.Undo, u.Cause, u.Cuts = true, cause, 0
-		return u.to(StepChange)
+// withPlan keeps the plan of a record, if it has one.
+func (u Updates) withPlan(r Record) Updates {
+	if r.Plan != nil {
+		plan := *r.Plan
+		plan.Nonce, u.Plan = r.Nonce, &plan
 	}
-	if u.Cause != "" {
-		cause = u.Cause + "; the revert failed too: " + cause
+	return u
+}
+
+// afterUndo returns what remains installed after some work.
+func afterUndo(installed []InstalledSet, w Work) []InstalledSet {
+	i := slices.IndexFunc(installed, func(s InstalledSet) bool { return s.Nonce == w.Of.Nonce })
+	switch installed = slices.Clone(installed); {
+	case i < 0:
+	case !w.Partial:
+		installed = slices.Delete(installed, i, i+1)
+	default:
+		if installed[i].Without = installed[i].Without.plus(w.Units); w.Kernel {
+			installed[i].Kernel = ""
+		}
 	}
-	u.Cause = cause
-	return u.to(StepFailed)
+	return installed
 }
 
 func foldUpdateBegun(j Journal, r Record) (Journal, error) {
@@ -122,6 +152,7 @@ func foldUpdateBegun(j Journal, r Record) (Journal, error) {
 	if err != nil {
 		return j, err
 	}
+	j.Updates = j.withPlan(r)
 	return foldUpdate(j, r)
 }
 
@@ -130,11 +161,18 @@ func foldUpdate(j Journal, r Record) (Journal, error) {
 		return j, errors.New("no matching package update was started")
 	}
 	u := *r.Update
+	if u.Search != nil && (j.Plan == nil || j.Plan.Nonce != u.Nonce) {
+		return j, errors.New("the plan of the package update is missing")
+	}
 	u.Since = r.Uptime
 	j.Update = &u
-	same := func(s InstalledSet) bool { return s.Nonce == u.Of.Nonce }
-	if !u.Undo || u.Restored {
-		j.Installed = slices.DeleteFunc(slices.Clone(j.Installed), same)
+	switch {
+	case len(u.Undoes) > 0 && u.Restored:
+		for _, w := range u.Undoes {
+			j.Installed = afterUndo(j.Installed, w)
+		}
+	case !u.Undo || u.Restored:
+		j.Installed = afterUndo(j.Installed, Work{Of: u.Of})
 	}
 	if !u.Undo {
 		j.Installed = tail(append(j.Installed, u.Of), maxInstalled)
@@ -145,7 +183,7 @@ func foldUpdate(j Journal, r Record) (Journal, error) {
 	switch u.Step {
 	case StepChange, StepRestart, StepReboot, StepBooting, StepVerify, StepWatch, StepDone:
 	case StepReverted:
-		j = j.actionFailed(u.Cause + "; the agent reverted the update")
+		j = j.actionFailed("the agent reverted the update: " + u.Cause) // first, because long reasons are cut
 	case StepFailed:
 		j = j.actionFailed(u.Cause)
 	default:
@@ -173,8 +211,17 @@ func (j Journal) updateAfterBoot(r Record) Journal {
 			last.Words, _, _ = strings.Cut(r.Crash.Text, "\n")
 			j.OrderedAction = &last
 		}
+	case u.Step == StepVerify && !u.Undo && u.Search != nil && !u.Reset && (r.Crash == nil || r.Crash.Kind == wire.CrashUnorderedBoot):
+		if u.Reset, u.Units = true, nil; u.Release != "" { // one power cut says nothing against the update
+			u.Step = StepReboot
+		}
 	case u.Step == StepVerify && !u.Undo:
-		u = u.fail(Unhealthy + "the host went down before its health checks passed")
+		u = u.trialFailed(j.Plan, reason.PackageUnhealthy, Unhealthy+"the host went down before its health checks passed", Fault{})
+	case len(u.Restarts) > 0:
+		u.Restarts = maps.Clone(u.Restarts)
+		for name := range u.Restarts {
+			u.Restarts[name] = UnknownRestarts
+		}
 	}
 	j.Update = &u
 	return j

@@ -1,0 +1,115 @@
+package converge
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/afloat-project/afloat/internal/model/packages"
+)
+
+// Plan is what the decisions need to know of a prepared transaction. It is journalled once per order.
+type Plan struct {
+	// Nonce is that of the order. The executor leaves it empty.
+	Nonce string `json:"nonce,omitempty"`
+	// Units can be installed and undone separately. Each comes after those that it needs.
+	Units []PlanUnit `json:"units,omitempty"`
+	// LeftOut are the packages of the set that are in no unit.
+	LeftOut []packages.LeftOut `json:"left_out,omitempty"`
+}
+
+// PlanUnit is the update of one source package, or of several that need each other.
+type PlanUnit struct {
+	Packages []packages.Package `json:"packages"`
+	// Sources is empty in a transaction that was prepared before protocol 6.
+	Sources []string `json:"sources,omitempty"`
+	Needs   []int    `json:"needs,omitempty"`
+	// Kernel is set if the unit has the kernel that PreparedUpdate.Kernel names.
+	Kernel bool `json:"kernel,omitempty"`
+}
+
+// Units is a sorted set of indexes of a plan's units.
+type Units []int
+
+func (a Units) has(unit int) bool {
+	_, found := slices.BinarySearch(a, unit)
+	return found
+}
+
+func (a Units) minus(b Units) Units { return slices.DeleteFunc(slices.Clone(a), b.has) }
+func (a Units) among(b Units) Units { return a.minus(a.minus(b)) }
+
+func (a Units) plus(b Units) Units {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
+}
+
+func (p *Plan) where(match func(PlanUnit) bool) (units Units) {
+	for i, u := range p.Units {
+		if match(u) {
+			units = append(units, i)
+		}
+	}
+	return units
+}
+
+func (p *Plan) all() Units    { return p.where(func(PlanUnit) bool { return true }) }
+func (p *Plan) kernel() Units { return p.where(func(u PlanUnit) bool { return u.Kernel }) }
+
+// containing returns the units that have one of the named binary packages.
+func (p *Plan) containing(names []string) Units {
+	return p.where(func(u PlanUnit) bool {
+		return slices.ContainsFunc(u.Packages, func(p packages.Package) bool { return slices.Contains(names, p.Name) })
+	})
+}
+
+// WithDependents returns some units, and all that need them directly or indirectly.
+func (p *Plan) WithDependents(units Units) (all Units) {
+	for i, u := range p.Units {
+		if units.has(i) || slices.ContainsFunc(u.Needs, all.has) {
+			all = append(all, i)
+		}
+	}
+	return all
+}
+
+// Work is one call of the package manager.
+type Work struct {
+	Of   InstalledSet `json:"of"`
+	Undo bool         `json:"undo,omitempty"`
+	// Units is the part of the transaction to install or undo, or nil for all of it.
+	Units Units `json:"units,omitempty"`
+	// Partial is set if an ordered undo leaves other units installed, and Kernel if it takes Of.Kernel away.
+	Partial bool `json:"partial,omitempty"`
+	Kernel  bool `json:"kernel,omitempty"`
+}
+
+// UndoWork returns what an undo order does to one installed set, whose plan is p. only is
+// packages.Order.Only. It returns false if the order leaves the set as it is.
+func UndoWork(set InstalledSet, p *Plan, only string) (Work, bool) {
+	installed := p.all().minus(set.Without)
+	w := Work{Of: set, Undo: true, Units: installed}
+	if only != "" {
+		sources := strings.Split(only, ",")
+		named := p.where(func(u PlanUnit) bool {
+			return len(u.Sources) == 0 || slices.ContainsFunc(u.Sources, func(s string) bool { return slices.Contains(sources, s) })
+		})
+		w.Units = p.WithDependents(named).among(installed)
+	}
+	w.Partial = len(w.Units) < len(installed)
+	w.Kernel = set.Kernel != "" && (!w.Partial || len(p.kernel().among(w.Units)) > 0)
+	return w, len(w.Units) > 0
+}
+
+// Work returns what StepChange has to do, in order. Repeating it is safe.
+func (u Update) Work() []Work {
+	switch s := u.Search; {
+	case len(u.Undoes) > 0:
+		return u.Undoes
+	case s == nil:
+		return []Work{{Of: u.Of, Undo: u.Undo}}
+	case len(s.unwanted()) > 0:
+		return []Work{{Of: u.Of, Undo: true, Units: s.unwanted()}}
+	case len(s.missing()) > 0:
+		return []Work{{Of: u.Of, Units: s.missing()}}
+	}
+	return nil
+}

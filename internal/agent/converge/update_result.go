@@ -1,0 +1,106 @@
+package converge
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// Outcome returns the UpdateResult and the Code of a report. last is the newest action with a Phase.
+func (j *Journal) Outcome(o *Observed, last Action) (*wire.UpdateResult, reason.Code) {
+	var code reason.Code
+	switch last.Phase {
+	case wire.PhaseApplied, wire.PhaseFailed, wire.PhaseRefused:
+	default:
+		if strings.HasPrefix(last.Reason, "cannot ") {
+			code = reason.AgentBlocked
+		}
+		return nil, code
+	}
+	d := &j.Desired
+	if d.Action != wire.ActionPackages {
+		return nil, ""
+	}
+	r := &wire.UpdateResult{Nonce: d.Nonce, Changed: slices.ContainsFunc(j.Installed, func(s InstalledSet) bool { return s.Nonce == d.Nonce })}
+	switch u, p := j.Update, j.Plan; {
+	case last.Phase == wire.PhaseRefused && o.Ready.Nonce == d.Nonce:
+		if p, code = o.Ready.Update.Plan, o.Ready.Code; p != nil && code != "" {
+			r.LeftOut = p.leftOut(Verdict{Units: p.all(), Code: code, Detail: o.Ready.Not})
+		}
+	case p == nil || p.Nonce != d.Nonce:
+		order, _ := packages.ParseOrder(d.Payload) // the server's word counts if the journal was lost
+		r.Changed = r.Changed || d.Acted && !order.Undo && !slices.Contains(j.Nonces, d.Nonce)
+	case u == nil || u.Nonce != d.Nonce || u.Search == nil:
+		r.LeftOut = p.leftOut()
+	default:
+		s := u.Search
+		r.LeftOut, r.Installations, r.UnitLog, r.Output = p.leftOut(s.verdicts(p, u.Undo)...), s.Installations, s.UnitLog, s.Output
+		if u.Undo && u.Restored && s.Last && s.Verdict.Code != reason.PackageSuspected {
+			code = s.Verdict.Code
+		}
+	}
+	return r, code
+}
+
+// verdicts returns why each unit is left out. undone reports whether the host has, or should have, none of them.
+func (s Search) verdicts(p *Plan, undone bool) []Verdict {
+	rest := p.all().minus(s.rejected())
+	if !undone {
+		rest = rest.minus(s.Have)
+	}
+	all := slices.Clone(s.Rejected)
+	for _, v := range s.Rejected {
+		if needing := p.WithDependents(v.Units).among(rest); len(needing) > 0 {
+			rest = rest.minus(needing)
+			all = append(all, Verdict{needing, reason.PackageUnresolved, "needs " + p.Units[v.Units[0]].name() + ", which is left out"})
+		}
+	}
+	return append(all, Verdict{rest, s.Verdict.Code, s.Verdict.Detail})
+}
+
+func (u PlanUnit) name() string {
+	if len(u.Packages) == 0 {
+		return "an update"
+	}
+	return cmp.Or(strings.Join(u.Sources, ", "), u.Packages[0].Name)
+}
+
+// leftOut returns the packages of the verdicts, and then those that the preparation left out.
+func (p *Plan) leftOut(verdicts ...Verdict) (all []packages.LeftOut) {
+	for _, v := range verdicts {
+		group := packages.LeftOut{Code: v.Code, Detail: v.Detail}
+		for _, unit := range v.Units {
+			group.Packages = append(group.Packages, p.Units[unit].Packages...)
+		}
+		all = append(all, group)
+	}
+	return FitLeftOut(append(all, p.LeftOut...))
+}
+
+// maxLeftOut is the room for a list of left-out packages, in bytes of JSON. A report may have two.
+const maxLeftOut = wire.MaxMessage * 3 / 8
+
+// FitLeftOut returns as much of the groups as a report has room for, without empty ones.
+func FitLeftOut(groups []packages.LeftOut) (fit []packages.LeftOut) {
+	const groupKeys, packageKeys = len(`{"packages":[],"code":"","detail":""},`), len(`{"name":"","arch":"","version":""},`)
+	size, count := 0, 0
+	for _, g := range groups {
+		g.Detail = wire.Line(g.Detail, wire.MaxLeftOutDetail)
+		size += groupKeys + len(g.Code) + 2*len(g.Detail) // JSON escapes some characters
+		n := 0
+		for _, p := range g.Packages {
+			if size += packageKeys + len(p.Name) + len(p.Arch) + len(p.Version); size > maxLeftOut || count == packages.MaxPackages {
+				break
+			}
+			n, count = n+1, count+1
+		}
+		if g.Packages = g.Packages[:n:n]; n > 0 {
+			fit = append(fit, g)
+		}
+	}
+	return fit
+}

@@ -1,0 +1,199 @@
+package converge
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// Search finds the largest part of a plan that the host can keep. It tries one combination of
+// units after the other, beginning with all of them.
+//
+// Good has passed the health checks and Bad, which contains it, has failed, so a culprit is among
+// the units between them. Each trial moves one of the two closer to the other. Once one unit is
+// left it is rejected, and the next trial has everything that does not need a rejected unit. The
+// search ends only with a combination that is installed and has just passed.
+type Search struct {
+	// Want is the combination on trial. Have is installed, and Dirty may be partly installed.
+	Want  Units `json:"want,omitempty"`
+	Have  Units `json:"have,omitempty"`
+	Dirty Units `json:"dirty,omitempty"`
+	// Good is empty and only presumed healthy until Passed is set.
+	Good   Units `json:"good,omitempty"`
+	Passed bool  `json:"passed,omitempty"`
+	Bad    Units `json:"bad,omitempty"`
+	// Verdict is why Bad failed, and Guesses are the likely culprits, the best guess first.
+	Verdict Verdict `json:"verdict,omitzero"`
+	Guesses []Units `json:"guesses,omitempty"`
+	// Rejected are the culprits so far.
+	Rejected []Verdict `json:"rejected,omitempty"`
+	// Last is set if no trial follows this one. Verdict then applies to the undecided units.
+	Last bool `json:"last,omitempty"`
+	// Patient is set once the host has turned out to need more than a trial's short time to become healthy.
+	Patient       bool `json:"patient,omitempty"`
+	Installations int  `json:"installations,omitempty"`
+	// Services are those that failed in any trial. Each later trial restarts them.
+	Services []string `json:"services,omitempty"`
+	UnitLog  string   `json:"unit_log,omitempty"`
+	Output   string   `json:"output,omitempty"`
+}
+
+// Verdict is why some units are left out.
+type Verdict struct {
+	Units  Units       `json:"units,omitempty"`
+	Code   reason.Code `json:"code"`
+	Detail string      `json:"detail,omitempty"`
+}
+
+// Fault is what the executor has found out about a failed step or health check. Every field is optional.
+type Fault struct {
+	// Code replaces the usual PackageInstallFailed or PackageUnhealthy. One that names no culprit,
+	// such as PackageNoSpace, undoes the update without a search.
+	Code reason.Code
+	// Service is the systemd unit that failed.
+	Service string
+	// Owners are the binary packages that have its unit file or its executable, or that the package
+	// manager names. Libraries are those that have its shared libraries.
+	Owners, Libraries []string
+	UnitLog, Output   string
+}
+
+const (
+	// usualInstallations is enough for one culprit among 64 units, whatever the guesses.
+	usualInstallations = 8
+	// MaxInstallations ends a search for several culprits.
+	MaxInstallations = 24
+)
+
+func newSearch(p *Plan) *Search { return new(Search{}.try(p.all())) }
+
+func (s Search) unwanted() Units { return s.Have.minus(s.Want).plus(s.Dirty) }
+func (s Search) missing() Units  { return s.Want.minus(s.Have) }
+
+func (s Search) rejected() (units Units) {
+	for _, v := range s.Rejected {
+		units = units.plus(v.Units)
+	}
+	return units
+}
+
+func (s Search) try(units Units) Search {
+	if s.Want = units; len(units) > 0 {
+		s.Installations++
+	}
+	return s
+}
+
+// worked records that the package manager has done the next piece of work, or has failed in the middle of it.
+func (s Search) worked(ok bool) Search {
+	switch unwanted := s.unwanted(); {
+	case len(unwanted) > 0 && ok:
+		s.Have, s.Dirty = s.Have.minus(unwanted), nil
+	case len(unwanted) > 0:
+		s.Have, s.Dirty = s.Have.minus(unwanted), unwanted
+	case ok:
+		s.Have = s.Want
+	default:
+		s.Dirty = s.missing()
+	}
+	return s
+}
+
+// noting keeps the evidence of a failure.
+func (s Search) noting(f Fault) Search {
+	s.UnitLog = cmp.Or(wire.Plain(f.UnitLog, wire.MaxUpdateLog), s.UnitLog)
+	s.Output = cmp.Or(wire.Plain(f.Output, wire.MaxUpdateLog), s.Output)
+	if f.Service != "" && !slices.Contains(s.Services, f.Service) {
+		s.Services = append(slices.Clone(s.Services), f.Service)
+	}
+	return s
+}
+
+// failed returns the trial that follows a failed one.
+func (s Search) failed(p *Plan, v Verdict, guesses ...Units) Search {
+	if len(s.Want.minus(s.Good)) == 0 { // it passed before, so the results cannot be trusted
+		s.Rejected = nil
+		return s.abandon(Verdict{Code: reason.PackageSuspected, Detail: v.Detail})
+	}
+	s.Bad, s.Verdict, s.Guesses = s.Want, v, guesses
+	return s.next(p)
+}
+
+// passed returns the trial that follows a successful one, or false if the search is over.
+func (s Search) passed(p *Plan) (Search, bool) {
+	if s.Good, s.Passed = s.Want, true; s.Last {
+		return s, false
+	}
+	next := s.next(p)
+	if slices.Equal(next.Want, s.Want) {
+		next.Installations = s.Installations
+		return next, false
+	}
+	return next, true
+}
+
+// reject leaves out units that are known to be at fault.
+func (s Search) reject(p *Plan, v Verdict) Search {
+	s.Rejected, s.Bad = append(slices.Clone(s.Rejected), v), nil
+	s.Good = s.Good.minus(p.WithDependents(v.Units))
+	return s.next(p)
+}
+
+// abandon undoes everything.
+func (s Search) abandon(v Verdict) Search {
+	s.Verdict, s.Last = v, true
+	return s.try(nil)
+}
+
+func (s Search) next(p *Plan) Search {
+	suspects := s.Bad.minus(s.Good)
+	rest := p.all().minus(p.WithDependents(s.rejected()))
+	switch {
+	case len(suspects) == 1:
+		s.Verdict.Units = suspects
+		return s.reject(p, s.Verdict)
+	case s.Installations >= MaxInstallations-1:
+		s.Verdict, s.Last = Verdict{Code: reason.PackageSuspected, Detail: s.Verdict.Detail}, true
+		return s.try(s.Good)
+	case len(suspects) == 0:
+		return s.try(rest)
+	case !s.Passed && len(s.Rejected) > 0: // every trial has failed, so the host may be unhealthy without any update
+		return s.try(nil)
+	}
+	return s.try(s.Bad.minus(s.toUndo(p, suspects)))
+}
+
+// toUndo returns the suspects that the next trial does without: a guess, or else the later half.
+// No remaining suspect needs them.
+//
+// k trials settle 2^(k-1) suspects, because the last one verifies the result. A guess is filled
+// up with other suspects, so that usualInstallations is enough even if it is wrong.
+func (s Search) toUndo(p *Plan, suspects Units) Units {
+	n, settled := len(suspects), 1<<max(0, usualInstallations-s.Installations-1)/2
+	for _, guess := range s.Guesses {
+		out := p.WithDependents(guess.among(suspects)).among(suspects)
+		switch others := suspects.minus(out); {
+		case len(out) == 0, len(others) == 0:
+		case n > 2*settled: // halving would not be enough either
+			return out
+		case len(out) <= settled:
+			return out.plus(others[min(settled, len(others)):])
+		}
+	}
+	return suspects[n/2:]
+}
+
+// brokeLater records a failure in rotation, where the host cannot search.
+func (s Search) brokeLater(p *Plan, cause string, f Fault) Search {
+	v := Verdict{Units: p.containing(slices.Concat(f.Owners, f.Libraries)).among(s.Have), Code: reason.PackageSuspected, Detail: cause}
+	switch len(v.Units) {
+	case 0:
+		v.Units = s.Have
+	case 1:
+		v.Code = reason.PackageUnhealthy
+	}
+	s.Rejected = append(slices.Clone(s.Rejected), v)
+	return s.noting(f)
+}

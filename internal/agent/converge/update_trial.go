@@ -1,0 +1,135 @@
+package converge
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// This file connects the steps of an Update to its Search. An update has no Search if it is an
+// ordered undo, or if an agent before protocol 6 began it. It then stands or falls as a whole.
+
+// trialShare divides the time for the health checks of a search's trials.
+const trialShare = 5
+
+// Retrying reports whether an earlier trial of the update has failed, or the update is being undone.
+func (u Update) Retrying() bool { return u.Undo || u.Cause != "" }
+
+// VerifyWithin returns how long the health checks may keep failing, given the host's usual limit.
+func (u Update) VerifyWithin(usual time.Duration) time.Duration {
+	if u.Search == nil || u.Search.Patient || u.Search.Last || u.Undo || u.Cause == "" {
+		return usual
+	}
+	return usual / trialShare
+}
+
+// trying begins the next trial of a search.
+func (u Update) trying(s Search, cause string) Update {
+	u.Search, u.Cause = &s, cmp.Or(u.Cause, wire.Line(cause, maxCause))
+	u.Undo, u.Restored, u.Cuts, u.Reset = len(s.Want) == 0, false, 0, false
+	return u.to(StepChange)
+}
+
+// fail undoes the whole update, or gives up if it is being undone already.
+func (u Update) fail(cause string) Update { return u.abandon(reason.PackageSuspected, cause) }
+
+func (u Update) abandon(code reason.Code, cause string) Update {
+	cause = wire.Line(cause, maxCause)
+	switch {
+	case !u.Undo && u.Search != nil:
+		s := *u.Search
+		if u.Step == StepChange {
+			s = s.worked(false)
+		}
+		return u.trying(s.abandon(Verdict{Code: code, Detail: cause}), cause)
+	case !u.Undo:
+		u.Undo, u.Cause, u.Cuts = true, cause, 0
+		return u.to(StepChange)
+	case u.Search != nil:
+		s := u.Search.abandon(Verdict{Code: reason.PackageSuspected, Detail: cause})
+		if u.Restored {
+			s.Rejected, s.Verdict.Code = nil, reason.UnhealthyBefore
+		}
+		u.Search = &s
+	}
+	if u.Cause != "" {
+		cause = u.Cause + "; the revert failed too: " + cause
+	}
+	u.Cause = cause
+	return u.to(StepFailed)
+}
+
+// trialFailed goes on with the search after an installation or a health check has failed.
+func (u Update) trialFailed(p *Plan, code reason.Code, cause string, f Fault) Update {
+	if u.Search == nil {
+		return u.fail(cause)
+	}
+	s := u.Search.noting(f)
+	u.Search, code = &s, cmp.Or(f.Code, code)
+	switch {
+	case u.Undo, u.Step == StepChange && len(s.unwanted()) > 0: // a failed undo says nothing about the trial
+		return u.fail(cause)
+	case !packages.Culprit(code):
+		return u.abandon(code, cause)
+	case u.Release != "" && u.Release == u.Of.Kernel && u.Step != StepChange && len(p.kernel()) == 0: // the host also booted a kernel from before the update
+		return u.fail(cause)
+	case u.Step == StepChange:
+		s = s.worked(false)
+	}
+	guesses := []Units{p.containing(f.Owners), p.containing(f.Libraries)}
+	if u.Release != "" {
+		guesses = append(guesses, p.kernel())
+	}
+	return u.trying(s.failed(p, Verdict{Code: code, Detail: wire.Line(cause, wire.MaxLeftOutDetail)}, guesses...), cause)
+}
+
+// bootFailed leaves out the kernel that the host could not boot, if the update brought it.
+func (u Update) bootFailed(p *Plan, code reason.Code, cause string) Update {
+	if u.Search == nil || u.Search.Last || u.Undo || u.Back || u.Release != u.Of.Kernel || len(p.kernel().among(u.Search.Want)) == 0 {
+		return u.fail(cause)
+	}
+	return u.trying(u.Search.reject(p, Verdict{Units: p.kernel(), Code: code, Detail: wire.Line(cause, wire.MaxLeftOutDetail)}), cause)
+}
+
+// trialPassed returns the update with its next trial, or false if the installed combination is the result.
+// slow reports whether the checks took longer than a trial may.
+func (u Update) trialPassed(p *Plan, slow bool) (Update, bool) {
+	if u.Search == nil {
+		return u, false
+	}
+	s := *u.Search
+	if slow && u.Undo && !s.Patient && !s.Last && s.Installations > 1 { // the earlier trials may have failed only for lack of time
+		s.Patient, s.Rejected, s.Bad = true, nil, p.all()
+	}
+	s, more := s.passed(p)
+	if more {
+		return u.trying(s, ""), true
+	}
+	u.Search = &s
+	return u, false
+}
+
+// bringsKernel reports whether the combination on trial is to run Of.Kernel.
+func (u Update) bringsKernel(p *Plan) bool {
+	return !u.Undo && (u.Search == nil || len(p.kernel().minus(u.Search.Want)) == 0)
+}
+
+// removesKernel reports whether StepChange is about to take Of.Kernel away.
+func (u Update) removesKernel(p *Plan) bool {
+	return u.Undo || u.Search != nil && len(p.kernel().among(u.Search.unwanted())) > 0
+}
+
+// kept begins the watch of the combination that has passed.
+func (u Update) kept(p *Plan, restarts map[string]int) Update {
+	if !u.bringsKernel(p) {
+		u.Of.Kernel = ""
+	}
+	if u.Search != nil {
+		u.Of.Without = p.all().minus(u.Search.Have)
+	}
+	u.Cause, u.Restarts = "", restarts
+	return u.to(StepWatch)
+}
