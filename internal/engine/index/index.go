@@ -3,11 +3,13 @@ package index
 import (
 	"cmp"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/plan"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -34,6 +36,7 @@ type Index struct {
 	offers   map[string]*offer // by complete rollout
 	Watch    map[string]*Watch
 	earliest time.Time // when a host may next go silent or get stuck
+	rescan   time.Time // when a host that was admitted after the last scan may get stuck
 	stale    bool      // a host came back that was silent
 	checked  mark      // when watch was last gone through
 	batches  map[string]*batch
@@ -250,6 +253,9 @@ func (x *Host) Without() string {
 // host counts as silent or stuck, a batch settles, a budget frees.
 func (m *Index) Due(now time.Time, at func(time.Time)) {
 	at(m.earliest)
+	if slices.ContainsFunc(m.state.Rollouts(), (*rollout.Rollout).AnyActing) {
+		at(m.rescan)
+	}
 	for _, until := range m.state.Trials {
 		if until.After(now) {
 			at(until)

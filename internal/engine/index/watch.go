@@ -36,11 +36,11 @@ func (w *Watch) Hears() bool { return w.heard > 0 }
 // message tells of it, but when it may next be so is known.
 func (m *Index) scan(now time.Time) {
 	active := m.state.Watched(now)
-	if m.Watch != nil && len(m.Watch) == len(active) && !m.stale && now.Before(m.earliest) {
+	if m.Watch != nil && len(m.Watch) == len(active) && !m.stale && now.Before(m.earliest) && now.Before(m.rescan) {
 		m.recheck(now)
 		return
 	}
-	m.stale, m.earliest, m.Watch = false, now.Add(always), map[string]*Watch{}
+	m.stale, m.earliest, m.rescan, m.Watch = false, now.Add(always), now.Add(always), map[string]*Watch{}
 	for i := range m.view.Pulses {
 		m.view.Pulses[i].Silent = false
 	}
@@ -49,7 +49,9 @@ func (m *Index) scan(now time.Time) {
 	}
 	for r := range m.faults.Each(active) {
 		t := r.Policy.Timeouts
-		m.soon(now.Add(min(t.Stuck, t.Drain, t.Boot))) // who is admitted after this scan
+		if at := now.Add(min(t.Stuck, t.Drain, t.Boot)); at.Before(m.rescan) {
+			m.rescan = at
+		}
 		m.Watch[r.ID] = m.look(r, now)
 	}
 	for _, p := range m.planners {
@@ -81,7 +83,7 @@ func (m *Index) look(r *rollout.Rollout, now time.Time) *Watch {
 		p, back = back, nil
 	}
 	limit, all := now.Add(-r.Policy.Timeouts.Silent).UnixNano(), r.Policy.Select.All()
-	oldest := now.UnixNano() // of those that are heard
+	oldest := now.Add(always).UnixNano() // of those that are heard; any other makes the scan stale when it is
 	for i := range m.Hosts {
 		x, pulse := &m.Hosts[i], &m.view.Pulses[i]
 		silent := pulse.Heard == 0 || pulse.Heard < limit
