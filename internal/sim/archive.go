@@ -173,7 +173,7 @@ func packageDrills() []Drill {
 		{Name: "packages", Story: "a version is published and the server crashes during a package update, and 10% of the messages are lost",
 			Faults: []string{"server-crash@62m+2m", "lost:10%"}, Ends: rollout.PhaseComplete, Policy: weekly},
 		{Name: "bad-package", Story: "a package update fails the health checks on every host",
-			Faults: []string{"bad-package"}, Ends: rollout.PhaseReverted, MostExposed: 0.25, Policy: weekly},
+			Faults: []string{"bad-package"}, Ends: rollout.PhaseReverted, MostExposed: 0.25, Policy: strings.Replace(weekly, "security", "[nginx]", 1)},
 		{Name: "bad-package-late", Story: "a package update fails the health checks after six minutes, on half of the hosts",
 			Faults: []string{"bad-package:50%+6m"}, Ends: rollout.PhaseReverted, MostExposed: 1, Policy: weekly},
 	}

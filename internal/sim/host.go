@@ -314,6 +314,10 @@ func (h *host) report(s *shard, now time.Duration) *wire.Report {
 	r.Epoch, r.Generation, r.Nonce, r.Mode = h.j.Epoch, h.j.Desired.Generation, h.j.LastExecuted, converge.Mode(h.j.Desired, h.group.ceiling())
 	r.Phase, r.Reason, r.Crashes = cmp.Or(h.last.Phase, wire.PhaseIdle), h.last.Reason, h.j.Recent(h.wall(s, now).Add(-7*24*time.Hour))
 	h.describe(s, r, now)
+	if h.pkgs != nil {
+		r.Protocol = wire.Protocol
+		r.UpdateResult, r.Code = h.j.Outcome(h.observe(s, now), converge.Action{Phase: h.last.Phase, Reason: h.last.Reason})
+	}
 	r.Vendor = h.vendorReport(s.w.archive)
 	for _, p := range h.patches {
 		r.Live = append(r.Live, wire.LivePatch{Name: p.Name, Enabled: p.Enabled, Transition: p.Transition, Bundle: p.digest})

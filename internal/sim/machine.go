@@ -97,9 +97,7 @@ func (h *host) observeMachine(o *converge.Observed, now time.Duration) {
 			o.Probes.Failed = noAnswer
 		}
 	}
-	if h.broken(now) {
-		o.Update.Broken = noAnswer
-	}
+	h.observeUpdate(&o.Update, now)
 }
 
 // ordered does what an ordered action asks of the world. It says whether to go

@@ -2,14 +2,11 @@ package sim
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -35,7 +32,8 @@ type hostPackages struct {
 	drawn      []string                // see drawDefect
 
 	offered      *packages.Set
-	transactions []transaction // oldest first
+	transactions []transaction      // oldest first
+	leftOut      []packages.LeftOut // by the last Prepare
 
 	// listed is the last result of host.updates. It holds for one revision of the repository, until expires.
 	listed   wire.Updates
@@ -46,18 +44,6 @@ type hostPackages struct {
 type installation struct {
 	version string
 	at      time.Duration
-}
-
-// transaction is what one order changes on a host.
-type transaction struct {
-	nonce, rollout string
-	changes        []change
-}
-
-type change struct {
-	packages.Package
-	old     string
-	applied bool
 }
 
 func (p *hostPackages) mirror(now time.Time) mirror {
@@ -124,6 +110,11 @@ func (h *host) updates(s *shard, now time.Duration) wire.Updates {
 	if p.listed = s.lists[digest]; !p.faults.StaleSince.IsZero() {
 		p.listed.Code, p.listed.Error = reason.StaleUpdateList, "apt-get update: the mirror is unreachable"
 	}
+	for _, out := range p.leftOut {
+		if slices.ContainsFunc(list.Updates, func(u packages.Update) bool { return u.Package == out.Packages[0] && !u.Held }) && out.Code != reason.PackageHeld {
+			p.listed.LeftOut = append(p.listed.LeftOut, out)
+		}
+	}
 	return p.listed
 }
 
@@ -162,116 +153,33 @@ func (p *hostPackages) breaksAt(name string) time.Duration {
 	return at
 }
 
-// broken reports whether a bad package makes the host fail its health checks.
-func (h *host) broken(now time.Duration) bool {
-	p := h.pkgs
+// culprit returns the first package that makes the host fail its health checks, or "".
+func (p *hostPackages) culprit(now time.Duration) string {
 	if p == nil || len(p.repository.defects)+len(p.defects) == 0 {
-		return false
+		return ""
 	}
+	first := ""
 	for name := range p.installed {
-		if p.breaksAt(name) <= now {
-			return true
+		if (first == "" || name < first) && p.breaksAt(name) <= now {
+			first = name
 		}
 	}
-	return false
+	return first
 }
 
-// hasSet reports whether the host has a package that the rollout installed.
-func (h *host) hasSet(r *rollout.Rollout) bool {
-	return h.pkgs != nil && r != nil && slices.ContainsFunc(h.pkgs.transactions, func(t transaction) bool { return t.rollout == r.ID && t.applied() })
-}
+// broken reports whether a bad package makes the host fail its health checks.
+func (h *host) broken(now time.Duration) bool { return h.pkgs.culprit(now) != "" }
 
-func (t transaction) applied() bool {
-	return slices.ContainsFunc(t.changes, func(c change) bool { return c.applied })
-}
-
-// transaction returns that of an install order, or nil.
-func (p *hostPackages) transaction(nonce string) *transaction {
-	for i := range p.transactions {
-		if p.transactions[i].nonce == nonce {
-			return &p.transactions[i]
+// observeUpdate adds the health of the host's packages. A defect that shows only later is a service
+// that dies, so its package is known. One that shows at once fails a check that names no package.
+func (h *host) observeUpdate(u *converge.UpdateStatus, now time.Duration) {
+	u.Patience = checksWithin
+	if name := h.pkgs.culprit(now); name != "" {
+		if u.Broken = noAnswer; h.pkgs.breaksAt(name) > h.pkgs.installed[name].at {
+			u.Fault = converge.Fault{Service: name + ".service", Owners: []string{name}, UnitLog: noAnswer}
 		}
 	}
-	return nil
 }
 
-// prepareUpdate completes the result of a Prepare for a packages order.
-func (h *host) prepareUpdate(s *shard, a converge.Action, now time.Duration) {
-	order, err := packages.ParseOrder(a.Object)
-	p, ready := h.pkgs, &h.m.ready
-	switch {
-	case err != nil:
-	case order.Undo:
-		err = p.checkUndo(h.j.Installed[converge.Undoable(h.j.Installed, order):])
-	case p == nil || p.offered == nil || p.offered.Digest() != order.Set:
-		s.fail("host %s: the server did not send the set of %s", h.id, a.Object)
-	default:
-		t := transaction{nonce: a.Nonce, rollout: h.j.Desired.Rollout}
-		t.changes, err = p.resolve(s.at(now))
-		ready.Update.Nothing = err == nil && len(t.changes) == 0
-		p.transactions = append(slices.DeleteFunc(p.transactions, func(t transaction) bool {
-			return !slices.ContainsFunc(h.j.Installed, func(i converge.InstalledSet) bool { return i.Nonce == t.nonce })
-		}), t)
-	}
-	if err != nil {
-		ready.Not = err.Error()
-	}
-}
-
-// resolve returns what the offered set changes.
-func (p *hostPackages) resolve(now time.Time) (changes []change, err error) {
-	for _, wanted := range p.offered.Packages {
-		switch {
-		case !p.older(wanted.Name, wanted.Version) || slices.Contains(p.faults.Held, wanted.Name):
-		case p.faults.DiskFull:
-			return nil, errors.New("not enough free space in /var")
-		case !p.mirror(now).offers(wanted):
-			return nil, fmt.Errorf("%s is not in the host's archives", wanted)
-		default:
-			changes = append(changes, change{Package: wanted, old: p.version(wanted.Name)})
-		}
-	}
-	return changes, nil
-}
-
-// checkUndo returns why the first of the sets cannot be undone. The others were installed after it.
-func (p *hostPackages) checkUndo(sets []converge.InstalledSet) error {
-	for _, later := range sets[1:] {
-		for _, c := range p.transaction(later.Nonce).changes {
-			if c.applied && slices.ContainsFunc(p.transaction(sets[0].Nonce).changes, func(d change) bool { return d.applied && d.Name == c.Name }) {
-				return fmt.Errorf("a later update (set %.8s) changed %s again; revert that one first", later.Set, c.Name)
-			}
-		}
-	}
-	return nil
-}
-
-// stepUpdate ends a step of an update, and returns what still runs replaced code.
-func (h *host) stepUpdate(s *shard, u converge.Update, now time.Duration) (x converge.Outdated, err error) {
-	p := h.pkgs
-	if u.Step != converge.StepChange || p == nil {
-		return x, nil
-	}
-	if u.Undo && p.faults.UndoFails || !u.Undo && p.faults.InstallFails {
-		return x, errors.New("dpkg exited with status 1")
-	}
-	t := p.transaction(u.Of.Nonce)
-	for i := range t.changes {
-		c := &t.changes[i]
-		if c.applied != u.Undo {
-			continue
-		}
-		version := c.old
-		if c.applied = !u.Undo; c.applied {
-			version = c.Version
-			h.drawDefect(s, c.Name, version)
-		}
-		h.install(s, c.Name, version, now)
-		x.Reboot = x.Reboot || c.Name == "libc6"
-	}
-	if !u.Undo {
-		s.reached(h, now)
-	}
-	x.Restart = []string{"app.service"}
-	return x, nil
-}
+// checksWithin is the agent's default time limit for health checks.
+const checksWithin = 5 * time.Minute

@@ -1,0 +1,149 @@
+package sim
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/packages"
+)
+
+// transaction is what one install order changes on a host. Change i is unit i of the plan.
+type transaction struct {
+	nonce, rollout string
+	plan           *converge.Plan
+	changes        []change
+}
+
+type change struct {
+	packages.Package
+	old     string
+	applied bool
+}
+
+func (t transaction) applied() bool {
+	return slices.ContainsFunc(t.changes, func(c change) bool { return c.applied })
+}
+
+// transaction returns that of an install order. It exists while the journal lists the order as installed.
+func (p *hostPackages) transaction(nonce string) *transaction {
+	return &p.transactions[slices.IndexFunc(p.transactions, func(t transaction) bool { return t.nonce == nonce })]
+}
+
+// hasSet reports whether the host has a package that the rollout installed.
+func (h *host) hasSet(r *rollout.Rollout) bool {
+	return h.pkgs != nil && r != nil && slices.ContainsFunc(h.pkgs.transactions, func(t transaction) bool { return t.rollout == r.ID && t.applied() })
+}
+
+// prepareUpdate completes the result of a Prepare for a packages order.
+func (h *host) prepareUpdate(s *shard, a converge.Action, now time.Duration) {
+	order, err := packages.ParseOrder(a.Object)
+	p, ready := h.pkgs, &h.m.ready
+	switch {
+	case err != nil:
+	case order.Undo:
+		ready.Update.Undoes, err = p.planUndo(h.j.Installed, order)
+		ready.Update.Nothing = err == nil && len(ready.Update.Undoes) == 0
+	case p == nil || p.offered == nil || p.offered.Digest() != order.Set:
+		s.fail("host %s: the server did not send the set of %s", h.id, a.Object)
+	default:
+		t := p.resolve(s.at(now))
+		t.nonce, t.rollout = a.Nonce, h.j.Desired.Rollout
+		p.keep(t, h.j.Installed)
+		if ready.Update.Plan, ready.Update.Nothing = t.plan, len(t.changes) == 0; len(t.changes) > 0 && !ready.Out && h.broken(now) {
+			ready.Code, err = reason.UnhealthyBefore, errors.New("the host is unhealthy before the update: "+noAnswer)
+		}
+	}
+	if err != nil {
+		ready.Not = err.Error()
+	}
+}
+
+// keep stores a prepared transaction, and forgets those that can no longer be undone.
+func (p *hostPackages) keep(t transaction, installed []converge.InstalledSet) {
+	p.transactions = append(slices.DeleteFunc(p.transactions, func(old transaction) bool {
+		return !slices.ContainsFunc(installed, func(i converge.InstalledSet) bool { return i.Nonce == old.nonce })
+	}), t)
+	p.leftOut, p.expires = t.plan.LeftOut, 0
+}
+
+// resolve returns the largest part of the offered set that the host can install.
+func (p *hostPackages) resolve(now time.Time) transaction {
+	t := transaction{plan: &converge.Plan{}}
+	for _, wanted := range p.offered.Packages {
+		out := packages.LeftOut{Packages: []packages.Package{wanted}}
+		switch {
+		case !p.older(wanted.Name, wanted.Version):
+			out.Code = reason.PackageNotNeeded
+		case slices.Contains(p.faults.Held, wanted.Name):
+			out.Code, out.Detail = reason.PackageHeld, "the package is held"
+		case !p.mirror(now).offers(wanted):
+			out.Code, out.Detail = reason.PackageNotOffered, wanted.String()+" is not in the host's archives"
+		case p.faults.DiskFull:
+			out.Code, out.Detail = reason.PackageNoSpace, "not enough free space in /var"
+		default:
+			t.changes = append(t.changes, change{Package: wanted, old: p.version(wanted.Name)})
+			t.plan.Units = append(t.plan.Units, converge.PlanUnit{Packages: out.Packages, Sources: []string{wanted.Name}})
+			continue
+		}
+		t.plan.LeftOut = append(t.plan.LeftOut, out)
+	}
+	return t
+}
+
+// planUndo returns the work of an undo order, newest first. It fails if a later update has changed one of its packages.
+func (p *hostPackages) planUndo(installed []converge.InstalledSet, order packages.Order) (all []converge.Work, err error) {
+	changedBy := map[string]string{} // package name to the later set
+	for _, set := range slices.Backward(installed) {
+		t, work := p.transaction(set.Nonce), converge.Work{}
+		if w, changes := converge.UndoWork(set, t.plan, order.Only); changes && set.Set == order.Set {
+			work, all = w, append(all, w)
+		}
+		for unit, c := range t.changes {
+			switch undone := slices.Contains(work.Units, unit); {
+			case undone && changedBy[c.Name] != "":
+				return nil, fmt.Errorf("a later update (set %.8s) changed %s again; revert that one first", changedBy[c.Name], c.Name)
+			case !undone && c.applied:
+				changedBy[c.Name] = set.Set
+			}
+		}
+	}
+	return all, nil
+}
+
+// stepUpdate ends a step of an update, and returns what still runs replaced code.
+func (h *host) stepUpdate(s *shard, u converge.Update, now time.Duration) (x converge.Outdated, err error) {
+	p := h.pkgs
+	if u.Step != converge.StepChange || p == nil {
+		return x, nil
+	}
+	had := p.transaction(u.Of.Nonce).applied()
+	for _, w := range u.Work() {
+		t := p.transaction(w.Of.Nonce)
+		for unit := range t.changes {
+			c := &t.changes[unit]
+			if c.applied != w.Undo || w.Units != nil && !slices.Contains(w.Units, unit) {
+				continue
+			}
+			if w.Undo && p.faults.UndoFails || !w.Undo && p.faults.InstallFails {
+				return x, errors.New("dpkg exited with status 1")
+			}
+			version := c.old
+			if c.applied = !w.Undo; c.applied {
+				version = c.Version
+				h.drawDefect(s, c.Name, version)
+			}
+			h.install(s, c.Name, version, now)
+			x.Reboot = x.Reboot || c.Name == "libc6"
+		}
+	}
+	if !u.Undo && !had {
+		s.reached(h, now)
+	}
+	x.Restart = []string{"app.service"}
+	return x, nil
+}
