@@ -83,6 +83,9 @@ type CreateTokenRequest struct {
 	Labels map[string]string `json:"labels,omitempty"`
 	// Claims are the label keys whose values a host may choose when it joins.
 	Claims []string `json:"claims,omitempty"`
+	// EphemeralSeconds marks the hosts as short-lived: each is removed once it has been offline for
+	// this long, and its going offline is no crash. The range is 2 minutes to 30 days.
+	EphemeralSeconds int64 `json:"ephemeral_s,omitempty"`
 }
 
 // CreatedToken is a new join token.
@@ -126,6 +129,8 @@ type Token struct {
 	Labels map[string]string `json:"labels,omitempty"`
 	// Claims are the label keys whose values a host may choose when it joins.
 	Claims []string `json:"claims,omitempty"`
+	// EphemeralSeconds is how long its hosts may be offline before they are removed, if they are short-lived.
+	EphemeralSeconds int64 `json:"ephemeral_s,omitempty"`
 	// By identifies the token's creator.
 	By string `json:"by"`
 	// Hosts are the IDs of the hosts that joined with the token.

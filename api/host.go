@@ -57,6 +57,8 @@ type Host struct {
 	PhaseLabel string `json:"phase_label,omitempty"`
 	// Revoked is when the host was revoked. Lists omit revoked hosts.
 	Revoked time.Time `json:"revoked,omitzero"`
+	// EphemeralSeconds is how long a short-lived host may be offline before it is removed. Its join token sets it.
+	EphemeralSeconds int64 `json:"ephemeral_s,omitempty"`
 	// QuarantinedSince is when the host was quarantined, if it is.
 	QuarantinedSince time.Time `json:"quarantined_since,omitzero"`
 	// LockedSince is when a host without an agent took its FleetLock reboot slot, if it holds one.
@@ -155,10 +157,18 @@ type ChangedHosts struct {
 	Hosts []string `json:"hosts"`
 }
 
-// RevokeHostRequest revokes a host's credentials.
+// RevokeHostRequest revokes the credentials of one host, or of those that Select and OfflineSeconds choose.
 type RevokeHostRequest struct {
-	// ID is the host's ID or name.
+	// ID is the host's ID or name. It is empty if Select or OfflineSeconds is set.
 	ID string `json:"id"`
+	// Select chooses hosts by their labels and facts.
+	Select string `json:"select,omitempty"`
+	// OfflineSeconds chooses the hosts that have been offline for longer than this.
+	OfflineSeconds int64 `json:"offline_s,omitempty"`
+	// Online allows Select to revoke hosts that are online. Without it such a request is refused.
+	Online bool `json:"online,omitempty"`
+	// DryRun lists the chosen hosts, and revokes none.
+	DryRun bool `json:"dry_run,omitempty"`
 	// Reason is recorded in the audit log.
 	Reason string `json:"reason,omitempty"`
 	// KeepToken leaves the host's join token valid despite SameToken or Stolen.
@@ -179,6 +189,20 @@ type RevokeHostResult struct {
 	Also []string `json:"also,omitempty"`
 	// Left lists the hosts that joined with the same token and remain enrolled.
 	Left []string `json:"left,omitempty"`
+	// Selected lists the hosts that a selector or an offline time chose.
+	Selected []RevokedHost `json:"selected,omitempty"`
+}
+
+// RevokedHost is a host that was revoked, or would be in a dry run.
+type RevokedHost struct {
+	// ID identifies the host.
+	ID string `json:"id"`
+	// Name is the host's name.
+	Name string `json:"name"`
+	// Seen is when the host was last known to be online.
+	Seen time.Time `json:"seen,omitzero"`
+	// Online is set unless the host is known to be offline.
+	Online bool `json:"online"`
 }
 
 // RebootDebt describes a host that relies on live patches and has yet to boot a fixed kernel.

@@ -1109,7 +1109,7 @@ paths:
       operationId: revokeHostByBody
       tags:
         - Hosts
-      summary: Revoke a host named in the body
+      summary: Revoke a host named in the body, or the hosts that it selects
       description: Needs the role admin. A key that is limited to some hosts cannot call it.
       x-afloat-role: admin
       requestBody:
@@ -3622,6 +3622,10 @@ components:
           type: array
           items:
             type: string
+        ephemeral_s:
+          description: "`ephemeral_s` marks the hosts as short-lived: each is removed once it has been offline for this long, and its going offline is no crash. The range is 2 minutes to 30 days."
+          type: integer
+          format: int64
     CreatedKey:
       description: CreatedKey is a new API key.
       type: object
@@ -4411,6 +4415,10 @@ components:
           description: "`revoked` is when the host was revoked. Lists omit revoked hosts."
           type: string
           format: date-time
+        ephemeral_s:
+          description: "`ephemeral_s` is how long a short-lived host may be offline before it is removed. Its join token sets it."
+          type: integer
+          format: int64
         quarantined_since:
           description: "`quarantined_since` is when the host was quarantined, if it is."
           type: string
@@ -6177,14 +6185,27 @@ components:
           format: int64
           minimum: 0
     RevokeHostRequest:
-      description: RevokeHostRequest revokes a host's credentials.
+      description: RevokeHostRequest revokes the credentials of one host, or of those that Select and OfflineSeconds choose.
       type: object
       required:
         - id
       properties:
         id:
-          description: "`id` is the host's ID or name."
+          description: "`id` is the host's ID or name. It is empty if `select` or `offline_s` is set."
           type: string
+        select:
+          description: "`select` chooses hosts by their labels and facts."
+          type: string
+        offline_s:
+          description: "`offline_s` chooses the hosts that have been offline for longer than this."
+          type: integer
+          format: int64
+        online:
+          description: "`online` allows `select` to revoke hosts that are online. Without it such a request is refused."
+          type: boolean
+        dry_run:
+          description: "`dry_run` lists the chosen hosts, and revokes none."
+          type: boolean
         reason:
           description: "`reason` is recorded in the audit log."
           type: string
@@ -6219,6 +6240,11 @@ components:
           type: array
           items:
             type: string
+        selected:
+          description: "`selected` lists the hosts that a selector or an offline time chose."
+          type: array
+          items:
+            $ref: "#/components/schemas/RevokedHost"
     RevokeRequest:
       description: RevokeRequest is the optional body of a request to revoke one host.
       type: object
@@ -6234,6 +6260,27 @@ components:
           type: boolean
         keep_token:
           description: "`keep_token` keeps the join token valid despite `stolen` or `same_token`."
+          type: boolean
+    RevokedHost:
+      description: RevokedHost is a host that was revoked, or would be in a dry run.
+      type: object
+      required:
+        - id
+        - name
+        - online
+      properties:
+        id:
+          description: "`id` identifies the host."
+          type: string
+        name:
+          description: "`name` is the host's name."
+          type: string
+        seen:
+          description: "`seen` is when the host was last known to be online."
+          type: string
+          format: date-time
+        online:
+          description: "`online` is set unless the host is known to be offline."
           type: boolean
     Risk:
       description: Risk is something that can go wrong even if the live patch is correct.
@@ -7182,6 +7229,10 @@ components:
           type: array
           items:
             type: string
+        ephemeral_s:
+          description: "`ephemeral_s` is how long its hosts may be offline before they are removed, if they are short-lived."
+          type: integer
+          format: int64
         by:
           description: "`by` identifies the token's creator."
           type: string

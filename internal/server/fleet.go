@@ -21,7 +21,7 @@ func (s *Server) Fleet(ctx context.Context) (f api.FleetSummary, err error) {
 		err = s.walk(ctx, func(o *owner, h *host) {
 			add(summary.Host{Name: h.reg.Name, Kernel: h.report.Kernel.Release, Live: cmp.Or(o.liveOn(h), "none"), Decided: o.state.Decided(h.reg.Host),
 				Observing: h.observing(),
-				Offline:   h.offline(now), Harmed: health.Harmed(h.report)})
+				Offline:   h.offline(now) && h.reg.Ephemeral == 0, Harmed: health.Harmed(h.report)})
 		})
 	})
 	return f, err

@@ -45,7 +45,7 @@ func (s *Server) Hosts(ctx context.Context, sel fleet.Selector) ([]api.Host, err
 // show is a copy for people, whose clocks are on the wall.
 func (o *owner) show(h *host, at clock.Reading) api.Host {
 	out := api.Host{ID: string(h.reg.Host), Name: h.reg.Name, Labels: h.labels, Mode: api.Mode(h.reg.Mode), Joined: h.reg.Joined,
-		Seen: at.Shown(h.seen), Silent: h.offline(at.Now), Revoked: h.reg.Revoked, LockedSince: h.reg.Locked}
+		Seen: at.Shown(h.seen), Silent: h.offline(at.Now), Revoked: h.reg.Revoked, LockedSince: h.reg.Locked, EphemeralSeconds: int64(h.reg.Ephemeral / time.Second)}
 	if d := o.state.Decided(h.reg.Host); d != nil && d.Quarantine != nil {
 		out.QuarantinedSince = d.Quarantine.Since
 	}
@@ -165,17 +165,10 @@ func (s *Server) RevokeHost(ctx context.Context, who audit.Actor, name, reason s
 		if err != nil {
 			return "", err
 		}
-		var reg enrol.Registration
-		err = s.changeHost(ctx, id, func(r *enrol.Registration) {
-			if r.Revoked.IsZero() {
-				r.Revoked = time.Now().UTC()
-			}
-			reg = *r
-		})
+		reg, err := s.markRevoked(ctx, id)
 		if err != nil {
 			return "", err
 		}
-		s.brake.Forget(id)
 		// The token of a host without an agent is that of its whole group, which would never reboot again.
 		if err = s.shutOut(ctx); err != nil || keepToken || reg.Agentless() {
 			return reason, err
@@ -183,6 +176,20 @@ func (s *Server) RevokeHost(ctx context.Context, who audit.Actor, name, reason s
 		token, err = s.revokeTokenOf(ctx, who, reg)
 		return reason, err
 	})
+}
+
+// markRevoked stores that a host is revoked. The caller then calls shutOut.
+func (s *Server) markRevoked(ctx context.Context, id fleet.HostID) (reg enrol.Registration, err error) {
+	err = s.changeHost(ctx, id, func(r *enrol.Registration) {
+		if r.Revoked.IsZero() {
+			r.Revoked = s.clock.Wall().UTC()
+		}
+		reg = *r
+	})
+	if err == nil {
+		s.brake.Forget(id)
+	}
+	return reg, err
 }
 
 // RevokeHosts revokes a host, and with sameToken all that its token let in: one

@@ -94,6 +94,8 @@ type host struct {
 	late   *late        // see rewound
 	labels fleet.Labels // see labelsOf; replaced, never changed
 	check  uint64       // the Seq of the self-check that it has yet to report, 0 for none
+	// offlineSince is that of the stored report: see noteOffline.
+	offlineSince time.Time
 	// reserved: it gets leave to reboot, which may not be in the store yet.
 	reserved bool
 }
@@ -153,7 +155,7 @@ func (o *owner) loadHosts(ctx context.Context) error {
 		if h := o.hosts[r.Report.Host]; h != nil {
 			intern.Strings(&r.Report)
 			o.shared.Share(&r.Report, &h.report)
-			h.report, h.told, h.seen, h.loaded = r.Report, r.At, r.At, o.looked
+			h.report, h.told, h.seen, h.loaded, h.offlineSince = r.Report, r.At, r.At, o.looked, r.OfflineSince
 		} else {
 			strangers++
 		}
@@ -184,11 +186,16 @@ func (o *owner) enrol(h *host) {
 	o.server.Belongs(h.reg)
 	if !h.reg.Revoked.IsZero() {
 		o.server.uses.Free(h.reg)
-		o.view.Forget(h.reg.Host)
+		if h.reg.Ephemeral > 0 {
+			o.view.Depart(h.reg.Host)
+		} else {
+			o.view.Forget(h.reg.Host)
+		}
 		delete(o.agentless, h.reg.Host)
 		return
 	}
 	o.view.Enrol(h.reg.Host, h.reg.Name, h.labels, h.reg.Mode)
+	o.view.Host(h.reg.Host).Ephemeral = h.reg.Ephemeral > 0
 	if h.reg.Agentless() {
 		o.agentless[h.reg.Host] = h
 		o.speakFor(h)

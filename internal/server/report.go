@@ -115,7 +115,7 @@ func (o *owner) saveReports(now time.Time) {
 			return
 		}
 		h := o.hosts[id]
-		if err := o.store.SaveReport(store.LastReport{At: h.told, Report: h.report}); err != nil {
+		if err := o.store.SaveReport(store.LastReport{At: h.told, Report: h.report, OfflineSince: h.offlineSince}); err != nil {
 			o.log.Warn("cannot save the host's report", "host", id, "err", err)
 			return
 		}

@@ -130,6 +130,8 @@ type Server struct {
 	meeting  sync.Mutex // held while a host without an agent is looked up, or let in
 	revoking sync.Mutex // held while NATS is told of those that no longer belong here
 	changing sync.Mutex // held while a host or a bundle changes, so that the owner hears of it in the store's order
+	sweeping sync.Mutex // held during SweepHosts, guards purged
+	purged   time.Time  // when removed hosts were last deleted
 	owner    *owner
 	clock    *clock.Clock
 	deaf     atomic.Bool // hosts sent more than the server could take, since the last turn
@@ -231,6 +233,7 @@ func (s *Server) Run(ctx context.Context) error {
 	wg.Go(func() { task.Supervise(ctx, s.log, s.budgetMeter().Run) })
 	wg.Go(func() { task.Supervise(ctx, s.log, s.exposure.Run) })
 	wg.Go(func() { task.Supervise(ctx, s.log, s.Updates.Run) })
+	wg.Go(func() { task.Supervise(ctx, s.log, s.sweepHosts) })
 	wg.Go(func() { s.Feeds.Run(ctx) })
 	wg.Go(func() { task.Supervise(ctx, s.log, s.Reports.Run) })
 	faulted := func(id fleet.HostID, text string) {

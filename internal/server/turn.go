@@ -303,6 +303,10 @@ func (o *owner) logRecord(r state.Record) {
 		o.log.Warn("host crashed", "host", c.Host, "kind", c.Kind, "rollout", c.Patched, "also", c.Also)
 	}
 	for _, a := range r.Adopts {
+		if a.Departed {
+			o.log.Info("an offline host gave its place in a wave to another", "host", a.Host)
+			continue
+		}
 		o.log.Warn("host is ahead of the store; adopted its current state", "host", a.Host, "generation", a.Generation, "live", a.Live)
 	}
 }

@@ -83,6 +83,9 @@ func explanation(e api.Explanation, now time.Time) string {
 	var f fields
 	f.add("Host", fmt.Sprintf("%s (%s)", e.Host.Name, e.Host.ID))
 	f.add("Status", connection(e.Host, now))
+	if s := e.Host.EphemeralSeconds; s > 0 {
+		f.add("Ephemeral", "removed after "+humanize.Duration(time.Duration(s)*time.Second)+" offline")
+	}
 	f.add("Labels", row[6])
 	f.add("Facts", fleet.Labels(e.Host.Facts).String())
 	f.add("Kernel", row[1])

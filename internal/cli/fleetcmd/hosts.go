@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/flags"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
@@ -222,18 +223,32 @@ func describeHosts(ctx context.Context, c *api.Client, ids []string) string {
 
 func newHostsRevoke(socket *string) *cobra.Command {
 	var req api.RevokeHostRequest
+	var offlineFor time.Duration
 	cmd := &cobra.Command{
-		Use: "revoke HOST", Short: "Revoke a host's identity and disconnect it",
+		Use: "revoke [HOST]", Short: "Revoke a host's identity and disconnect it",
 		Long: `Revoke a host's identity and disconnect it. Other hosts and the join token are
 not affected.
 
 If the machine was stolen or compromised, add --stolen. It may still hold its join
 token, so the token is revoked too. It may also have joined under other names, so
-the hosts that joined with that token are listed. --same-token revokes them as well.`,
+the hosts that joined with that token are listed. --same-token revokes them as well.
+
+Instead of a name, give --select, --offline-for or both. The offline time carries
+over restarts of the server. If a selected host is online, nothing is revoked
+without --yes. A revocation cannot be undone, so check with --dry-run first.`,
 		Example: `  afloat host revoke web1 --reason decommissioned
-  afloat host revoke web2 --stolen`,
-		Args: cobra.ExactArgs(1),
+  afloat host revoke web2 --stolen
+  afloat host revoke --select env=test --offline-for 7d --dry-run`,
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			switch chooses := strings.TrimSpace(req.Select) != "" || cmd.Flags().Changed("offline-for"); {
+			case chooses == (len(args) == 1):
+				return cmdutil.WithHint(errors.New("expected either HOST, or --select or --offline-for"), `for example "afloat host revoke web1" or "afloat host revoke --offline-for 7d"`)
+			case chooses:
+				return revokeSelected(cmd, cmdutil.Dial(*socket), req, offlineFor)
+			case req.DryRun:
+				return errors.New("--dry-run needs --select or --offline-for")
+			}
 			req.ID = args[0]
 			done, err := cmdutil.Dial(*socket).RevokeHost(cmd.Context(), req)
 			if err != nil {
@@ -257,6 +272,10 @@ the hosts that joined with that token are listed. --same-token revokes them as w
 		},
 	}
 	cmd.Flags().StringVar(&req.Reason, "reason", "", "reason to record in the audit log")
+	cmd.Flags().StringVar(&req.Select, "select", "", "revoke the hosts whose labels or facts match, for example env=test")
+	flags.DurationVar(cmd.Flags(), &offlineFor, "offline-for", 0, "revoke the hosts that have been offline for longer than this")
+	cmd.Flags().BoolVar(&req.DryRun, "dry-run", false, "list the selected hosts, and revoke none")
+	cmd.Flags().BoolVar(&req.Online, "yes", false, "revoke the selected hosts even if they are online")
 	cmd.Flags().BoolVar(&req.Stolen, "stolen", false, "also revoke its join token, and list the other hosts that joined with it")
 	cmd.Flags().BoolVar(&req.SameToken, "same-token", false, "also revoke its join token and every host that joined with it")
 	cmd.Flags().BoolVar(&req.KeepToken, "keep-token", false, "keep the join token valid, even with --stolen or --same-token")

@@ -27,21 +27,27 @@ func NewToken() *cobra.Command {
 }
 
 func newTokenCreate(socket *string) *cobra.Command {
-	var ttl time.Duration
+	var ttl, ephemeral time.Duration
 	var mode string
 	var labels []string
 	req := api.CreateTokenRequest{}
 	cmd := &cobra.Command{
 		Use: "create", Short: "Create a join token and print the join command",
 		Long: `Create a join token, and print the command to run on each host. The token sets the
-hosts' labels and their initial mode.`,
+hosts' labels and their initial mode.
+
+--ephemeral marks the hosts as short-lived, as in an autoscaling group. The server
+removes such a host once it has been offline for that long. Its going offline is
+no crash, holds no rollout and is not listed by "afloat status".`,
 		Example: `  afloat token create --label tier=rc --mode act --uses 3
-  afloat token create --uses 1000 --claim zone,rack`,
+  afloat token create --uses 1000 --claim zone,rack
+  afloat token create --mode act --uses 10000 --ttl 90d --ephemeral 30m`,
 		Args: cobra.NoArgs,
 	}
 	output.AddFlags(cmd)
 	f := cmd.Flags()
 	flags.DurationVar(f, &ttl, "ttl", time.Hour, "lifetime of the token")
+	flags.DurationVar(f, &ephemeral, "ephemeral", 0, "remove the hosts once they have been offline for this long (2m to 30d)")
 	f.IntVar(&req.Uses, "uses", 1, "number of hosts that can join with it")
 	f.StringVar(&mode, "mode", string(fleet.ModeObserve), "initial mode of the hosts: observe (report only) or act")
 	f.StringSliceVar(&labels, "label", nil, "KEY=VALUE label to assign to the hosts (repeatable)")
@@ -54,6 +60,9 @@ hosts' labels and their initial mode.`,
 		req.TTLSeconds, req.Mode = int64(ttl/time.Second), api.Mode(mode)
 		if ttl < time.Second {
 			return cmdutil.WithHint(fmt.Errorf("invalid --ttl %s", humanize.Duration(ttl)), "use 1s or more")
+		}
+		if req.EphemeralSeconds = int64(ephemeral / time.Second); f.Changed("ephemeral") && ephemeral < time.Second {
+			return cmdutil.WithHint(fmt.Errorf("invalid --ephemeral %s", humanize.Duration(ephemeral)), "use 2m to 30d")
 		}
 		if req.Uses < 1 {
 			return cmdutil.WithHint(fmt.Errorf("invalid --uses %d", req.Uses), "use 1 or more")
@@ -85,9 +94,13 @@ func newTokenList(socket *string) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		t := cmdutil.Table{Head: []string{"ID", "STATE", "USED", "MODE", "LABELS", "CLAIMS", "EXPIRES", "BY"}}
+		t := cmdutil.Table{Head: []string{"ID", "STATE", "USED", "MODE", "LABELS", "CLAIMS", "EXPIRES", "BY", "EPHEMERAL"}}
 		for _, k := range tokens {
-			t.Add(k.ID, string(k.State), fmt.Sprintf("%d/%d", len(k.Hosts), k.Uses), string(k.Mode), fleet.Labels(k.Labels).String(), strings.Join(k.Claims, ","), cmdutil.When(k.Expires), k.By)
+			ephemeral := ""
+			if k.EphemeralSeconds > 0 {
+				ephemeral = humanize.Duration(time.Duration(k.EphemeralSeconds) * time.Second)
+			}
+			t.Add(k.ID, string(k.State), fmt.Sprintf("%d/%d", len(k.Hosts), k.Uses), string(k.Mode), fleet.Labels(k.Labels).String(), strings.Join(k.Claims, ","), cmdutil.When(k.Expires), k.By, ephemeral)
 		}
 		return cmdutil.Write(cmd, tokens, t)
 	}

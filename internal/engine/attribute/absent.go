@@ -22,7 +22,7 @@ const Soonest = policy.DefaultSilent
 // policy gives, also when others are lost: two that are missed take the patch off all.
 func Absent(t *index.Moment, seen *inventory.HostStatus) (*rollout.Rollout, time.Time) {
 	h := t.State.Decided(seen.ID)
-	if h == nil || seen.Observes() || h.Phase.Acting() || h.Phase == rollout.Failed || slices.Contains(h.Crashes, Absence(seen)) {
+	if h == nil || seen.Observes() || seen.Ephemeral || h.Phase.Acting() || h.Phase == rollout.Failed || slices.Contains(h.Crashes, Absence(seen)) {
 		return nil, time.Time{} // whoever ordered it to boot misses it himself
 	}
 	live := inventory.Enabled(seen.Report.Live)

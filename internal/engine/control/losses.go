@@ -81,6 +81,7 @@ func (t *turn) losses() {
 		if w == nil {
 			continue
 		}
+		t.departures(r, w.Departed)
 		for _, id := range w.Lost {
 			h, seen := t.State.Decided(id), t.Inventory.Host(id)
 			if slices.Contains(h.Crashes, attribute.LostID(h)) || h.Phase == rollout.Reverting && w.Alone() {
@@ -100,7 +101,10 @@ func (t *turn) losses() {
 	}
 	t.unreplaced()
 	for _, id := range t.Index.Revoked {
-		if h := t.State.Decided(id); h != nil && h.Rollout != "" && h.Phase.Acting() && !t.mayBeReplacedYet(h) {
+		if h := t.State.Decided(id); h != nil && t.makesRoom(id, h) && !t.full() {
+			t.hosts++
+			t.rec.Forgets = append(t.rec.Forgets, id)
+		} else if h != nil && h.Rollout != "" && h.Phase.Acting() && !t.mayBeReplacedYet(h) {
 			t.lose(t.State.Rollout(h.Rollout), h, &inventory.HostStatus{ID: id}, state.Move{Reason: "the host was revoked", Gone: true})
 		}
 	}

@@ -70,7 +70,7 @@ func (t *turn) needed(id fleet.HostID, h *state.Host) bool {
 		case r == nil || r.Phase == rollout.PhaseComplete || r.Phase.Over():
 			return false
 		case of == h.Rollout && soaksStill(r, h):
-			return t.Inventory.Revoked[id] && !r.Passes(gate.RuleGone)
+			return t.Inventory.Revoked[id] && !r.Passes(gate.RuleGone) || t.Inventory.Departed[id] // see departures
 		}
 		return true
 	})

@@ -103,6 +103,8 @@ func (m *Index) place(p *Planner, i int32, now time.Time) (plan.State, bool) {
 		return plan.Absent, false
 	case h != nil && h.Rollout == r.ID && h.Phase != rollout.Waiting:
 		return plan.Taken, out
+	case seen.Ended():
+		return plan.Absent, false
 	case !r.Policy.Select.Matches(seen.Labels):
 		return plan.Other, out
 	}
@@ -172,9 +174,10 @@ func place(r *rollout.Rollout, seen *inventory.HostStatus) uint64 {
 const goesLast = 1 << 63
 
 // penalty returns goesLast if the rollout is of a live patch and the host's kernel has had a fault since
-// it booted. Such a host is a bad canary, because the earlier fault may still crash it.
+// it booted. Such a host is a bad canary, because the earlier fault may still crash it. So is an ephemeral
+// host in any rollout, because it may vanish.
 func penalty(r *rollout.Rollout, seen *inventory.HostStatus) uint64 {
-	if len(seen.Report.Crashes) > 0 && !r.Policy.Target.Disrupts() && health.Harmed(seen.Report) {
+	if seen.Ephemeral || len(seen.Report.Crashes) > 0 && !r.Policy.Target.Disrupts() && health.Harmed(seen.Report) {
 		return goesLast
 	}
 	return 0

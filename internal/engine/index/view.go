@@ -106,7 +106,11 @@ func (t *Moment) ControlUntil(r *rollout.Rollout, i int) time.Time {
 
 // Unheard says that a host of the rollout has not been heard since the caller
 // listens and is not silent yet: what became of it there nobody can say.
+// The same holds for an open wave whose hosts have all departed.
 func (t *Moment) Unheard(r *rollout.Rollout) bool {
+	if r.Phase == rollout.PhaseRunning && t.awaitsReplacement(r) {
+		return true
+	}
 	if t.Inventory.ListensSince.IsZero() || t.Now.Sub(t.Inventory.ListensSince) > r.Policy.Timeouts.Silent {
 		return false
 	}

@@ -17,7 +17,9 @@ type Watch struct {
 	Silent, Stuck []fleet.HostID
 	Lost          []fleet.HostID // did not come back from what they were ordered to do
 	Blind         []fleet.HostID // cannot see their crash evidence
-	all, heard    int
+	// Departed are offline on their way or in their soak, which is no crash: see departs.
+	Departed   []fleet.HostID
+	all, heard int
 }
 
 // neighbours is the share of the other hosts that must be heard for the
@@ -121,6 +123,13 @@ func (m *Index) attend(w *Watch, r *rollout.Rollout, i int32, silent bool, now t
 	}
 	phase := r.HostPhase(h.Phase, h.Wave)
 	switch back := state.Later(seen.Heard, h.Since).Add(r.Policy.Timeouts.Boot); {
+	case silent && phase != rollout.Reverting && departs(r, seen):
+		if phase.Acting() || phase == rollout.Soaking {
+			w.Departed = append(w.Departed, seen.ID)
+		}
+		if at := GivenUpAt(r, seen); at.After(now) {
+			m.soon(at)
+		}
 	case silent && h.MayBeDown(phase) && !now.After(back):
 		m.soon(back)
 	case silent && h.MayBeDown(phase):
@@ -162,9 +171,9 @@ func (x *Host) selectedBy(r *rollout.Rollout) bool {
 }
 
 // excluded says that the host's silence tells nothing of its neighbours': it is
-// gone, or was ordered to go down.
+// gone, ephemeral, or was ordered to go down.
 func (x *Host) excluded(silent bool) bool {
-	return x.Gone || silent && x.Decided != nil && x.Decided.MayBeDown(x.Decided.Phase)
+	return x.Gone || silent && x.Status.Ephemeral || silent && x.Decided != nil && x.Decided.MayBeDown(x.Decided.Phase)
 }
 
 // recheck drops from the last scan what is no longer so.
@@ -176,13 +185,13 @@ func (m *Index) recheck(now time.Time) {
 	for id, w := range m.Watch {
 		r := m.state.Rollout(id)
 		again := &Watch{}
-		for _, host := range slices.Concat(w.Silent, w.Stuck, w.Lost) {
+		for _, host := range slices.Concat(w.Silent, w.Stuck, w.Lost, w.Departed) {
 			if i, ok := m.view.Place(host); ok {
 				m.attend(again, r, i, inventory.Quiet(r, m.Hosts[i].Status, now), now)
 			}
 		}
 		m.sighted(r, w)
-		w.Silent, w.Stuck, w.Lost = again.Silent, again.Stuck, again.Lost
+		w.Silent, w.Stuck, w.Lost, w.Departed = again.Silent, again.Stuck, again.Lost, again.Departed
 	}
 }
 

@@ -16,6 +16,8 @@ type HostStatus struct {
 	Name   string
 	Labels fleet.Labels
 	Mode   fleet.Mode // that the server raises it to
+	// Ephemeral is set by the host's join token. Such a host may vanish at any time, which is no crash.
+	Ephemeral bool
 	// Replaces is the host that it stands in for, by its labels.
 	Replaces fleet.HostID
 	// Heard is its last sign of life, or since when one is listened for.
@@ -52,6 +54,9 @@ func Quiet(r *rollout.Rollout, seen *HostStatus, now time.Time) bool {
 func (h *HostStatus) QuietFor(limit time.Duration, now time.Time) bool {
 	return h.Report.Boot == "" || now.Sub(h.Heard) > limit
 }
+
+// Ended reports whether an ephemeral host has announced its shutdown. It is not expected back.
+func (h *HostStatus) Ended() bool { return h.Ephemeral && h.Report.Going == wire.GoingOff }
 
 // CannotRead reports whether the host's agent is known not to support a kind of action.
 func (h *HostStatus) CannotRead(a wire.Action) bool {

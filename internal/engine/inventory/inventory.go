@@ -34,8 +34,10 @@ type Inventory struct {
 	ByID map[fleet.HostID]*HostStatus
 	// Revoked are the hosts whose enrolment was, and whether they were silent before.
 	Revoked map[fleet.HostID]bool
-	Booting map[fleet.HostID]*HostStatus // said so in their last report
-	Catalog map[bundle.Digest]Entry
+	// Departed are those of Revoked that were ephemeral.
+	Departed map[fleet.HostID]bool
+	Booting  map[fleet.HostID]*HostStatus // said so in their last report
+	Catalog  map[bundle.Digest]Entry
 	// StandIns are the hosts that ever named another as the one they stand in for, by that.
 	StandIns map[fleet.HostID][]fleet.HostID
 
@@ -111,7 +113,7 @@ func (v *Inventory) TakeNews() News {
 
 // NewInventory knows of nothing.
 func NewInventory() *Inventory {
-	return &Inventory{ByID: map[fleet.HostID]*HostStatus{}, Revoked: map[fleet.HostID]bool{}, Catalog: map[bundle.Digest]Entry{}, StandIns: map[fleet.HostID][]fleet.HostID{}}
+	return &Inventory{ByID: map[fleet.HostID]*HostStatus{}, Revoked: map[fleet.HostID]bool{}, Departed: map[fleet.HostID]bool{}, Catalog: map[bundle.Digest]Entry{}, StandIns: map[fleet.HostID][]fleet.HostID{}}
 }
 
 // LabelReplaces is the label of a new machine that names the host it stands in
@@ -151,7 +153,8 @@ const quiet = 2 * time.Minute
 // those that were revoked before, too: a rollout may still wait for one.
 func (v *Inventory) Forget(id fleet.HostID) {
 	h := v.ByID[id]
-	v.Revoked[id] = h == nil || v.Latest.Sub(h.Heard) > quiet
+	v.Revoked[id] = h == nil || v.Latest.Sub(h.Heard) > quiet && h.Report.Going != wire.GoingOff
+	delete(v.Words, id)
 	delete(v.ByID, id)
 	delete(v.Booting, id)
 	delete(v.StandIns, id)
@@ -159,6 +162,18 @@ func (v *Inventory) Forget(id fleet.HostID) {
 	delete(v.Updates.waiting, id)
 	v.ids = nil
 	v.basis.roster++
+}
+
+// Depart is Forget for an ephemeral host, whose having been offline is no sign of a fault.
+func (v *Inventory) Depart(id fleet.HostID) {
+	v.Forget(id)
+	v.Revoked[id], v.Departed[id] = false, true
+}
+
+// Purge drops the last trace of a departed host that no rollout refers to.
+func (v *Inventory) Purge(id fleet.HostID) {
+	delete(v.Revoked, id)
+	delete(v.Departed, id)
 }
 
 // Report notes what an enrolled host says. The caller has put reports in order.

@@ -151,6 +151,9 @@ func (s *State) applyAdopt(a Adopt, r Record) error {
 	s.leave(a.Host, h, r.At)
 	h.Generation, h.Live, h.Prev = a.Generation, a.Live, a.Live
 	h.Rollout, h.Phase, h.Reason = "", "", ""
+	if a.Departed {
+		h.Act = nil
+	}
 	if r.Version > 3 {
 		h.Since = r.At
 	}

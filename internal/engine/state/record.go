@@ -165,6 +165,8 @@ type Adopt struct {
 	Host       fleet.HostID  `json:"host"`
 	Generation uint64        `json:"generation"`
 	Live       bundle.Digest `json:"live,omitempty"`
+	// Departed is set if the host went offline, and gives its place in a wave to another. Its order ends.
+	Departed bool `json:"departed,omitempty"`
 }
 
 // ControlGroup is a rollout and the hosts that it compares with the crashed one: those with

@@ -74,6 +74,10 @@ func decisions(r state.Record) []audit.Entry {
 		out = append(out, audit.Entry{What: "policy." + string(c.Standing.Kind), Target: c.Standing.Name, Reason: c.Standing.Reason + c.Rollout})
 	}
 	for _, a := range r.Adopts {
+		if a.Departed {
+			out = append(out, audit.Entry{What: "host.departed", Target: string(a.Host), Reason: "the host went offline, and another takes its place in the wave"})
+			continue
+		}
 		out = append(out, audit.Entry{What: "host.adopted", Target: string(a.Host), Reason: fmt.Sprintf("generation %d, live patch %s", a.Generation, a.Live)})
 	}
 	return out

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/base/humanize"
 )
 
 // Terms describes what a token grants, for the audit log.
@@ -14,6 +16,9 @@ func (t Token) Terms() string {
 	}
 	if len(t.Claims) > 0 {
 		labels += ", host-supplied labels " + strings.Join(t.Claims, ",")
+	}
+	if t.Ephemeral > 0 {
+		labels += ", hosts removed after " + humanize.Duration(t.Ephemeral) + " offline"
 	}
 	return fmt.Sprintf("uses %d, mode %s, %s, expires %s", t.Uses, t.Mode, labels, t.Expires.Format(time.RFC3339))
 }

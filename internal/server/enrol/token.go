@@ -32,6 +32,8 @@ type Token struct {
 	Claims  []string `json:"claims,omitempty"`
 	By      string   `json:"by,omitempty"`
 	Revoked bool     `json:"revoked,omitempty"`
+	// Ephemeral is for how long its hosts may be offline before they are removed, 0 for ever.
+	Ephemeral time.Duration `json:"ephemeral_ns,omitempty"`
 	// Redeemed is what tokens of the first servers bought. Now the hosts' own
 	// records tell: see Uses.
 	Redeemed []Registration `json:"redeemed,omitempty"`
@@ -47,6 +49,8 @@ type Registration struct {
 	Mode   fleet.Mode   `json:"mode"`
 	Token  string       `json:"token"`
 	Joined time.Time    `json:"joined"`
+	// Ephemeral is that of its token.
+	Ephemeral time.Duration `json:"ephemeral_ns,omitempty"`
 	// Revoked is when the host's identity was taken away, zero while it holds.
 	Revoked time.Time `json:"revoked,omitzero"`
 	// Locked is since when a host without an agent has leave to reboot, zero if it has none.
@@ -71,12 +75,17 @@ type TokenOptions struct {
 	Labels fleet.Labels
 	Claims []string
 	By     string
+	// Ephemeral is that of Token.
+	Ephemeral time.Duration
 }
 
 const (
 	defaultTTL = time.Hour
 	maxTTL     = 90 * 24 * time.Hour
 	maxUses    = 10000
+	// A host counts as offline only after minEphemeral.
+	minEphemeral = 2 * time.Minute
+	maxEphemeral = 30 * 24 * time.Hour
 )
 
 // NewToken makes a token and the record the server keeps of it.
@@ -91,6 +100,10 @@ func NewToken(caHash string, o TokenOptions, now time.Time) (wire.Token, Token, 
 		return wire.Token{}, Token{}, invalid("cannot create token: invalid number of uses %d: expected 1 to %d", o.Uses, maxUses)
 	case o.Mode != fleet.ModeObserve && o.Mode != fleet.ModeAct:
 		return wire.Token{}, Token{}, invalid("cannot create token: invalid mode %q: expected observe or act", o.Mode)
+	case o.Ephemeral != 0 && (o.Ephemeral < minEphemeral || o.Ephemeral > maxEphemeral):
+		return wire.Token{}, Token{}, invalid("cannot create token: invalid offline time for ephemeral hosts: expected %s to %s", humanize.Duration(minEphemeral), humanize.Duration(maxEphemeral))
+	case o.Ephemeral != 0 && o.Labels[LabelLockGroup] != "":
+		return wire.Token{}, Token{}, invalid("cannot create token: FleetLock hosts cannot be ephemeral, because they send no heartbeats")
 	}
 	if err := checkBound(o.Labels, o.Claims); err != nil {
 		return wire.Token{}, Token{}, invalid("cannot create token: %v", err)
@@ -100,7 +113,7 @@ func NewToken(caHash string, o TokenOptions, now time.Time) (wire.Token, Token, 
 	t := wire.Token{ID: newID(now), Secret: base64.RawURLEncoding.EncodeToString(secret), CAHash: caHash}
 	return t, Token{
 		ID: t.ID, Hash: hashSecret(t.Secret), Created: now.UTC(), Expires: now.Add(o.TTL).UTC(),
-		Uses: o.Uses, Mode: o.Mode, Labels: o.Labels, Claims: o.Claims, By: o.By,
+		Uses: o.Uses, Mode: o.Mode, Labels: o.Labels, Claims: o.Claims, By: o.By, Ephemeral: o.Ephemeral,
 	}, nil
 }
 
@@ -146,7 +159,7 @@ func (t Token) register(req wire.JoinRequest, host fleet.HostID, now time.Time) 
 	}
 	maps.Copy(labels, t.Labels)
 	return Registration{Host: host, NKey: req.NKey, Name: wire.Line(cmp.Or(req.Name, string(host)), maxName), Labels: labels,
-		Mode: t.Mode, Token: t.ID, Joined: now.UTC()}
+		Mode: t.Mode, Token: t.ID, Joined: now.UTC(), Ephemeral: t.Ephemeral}
 }
 
 // newID is a lower-case ULID: sortable by time, of [a-z0-9] only.

@@ -51,6 +51,15 @@ func (u *Uses) Free(r Registration) {
 	}
 }
 
+// Forget drops a revoked host whose token has expired.
+func (u *Uses) Forget(r Registration) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if delete(u.hosts[r.Token], r.NKey); len(u.hosts[r.Token]) == 0 {
+		delete(u.hosts, r.Token)
+	}
+}
+
 // own is a name that no other host has: a second web1 is web1-2.
 func (u *Uses) own(name string) string {
 	out := name

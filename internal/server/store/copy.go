@@ -182,6 +182,14 @@ func anew(ctx context.Context, js jetstream.JetStream, kv *jetstream.KeyValue, a
 
 // begin replaces the copy, and opens it for what comes.
 func (c *registryCopy) begin(all map[place]entry) error {
+	if err := c.close(); err != nil {
+		return err
+	}
+	return c.replace(all)
+}
+
+// replace is begin for a caller that closes the old file itself.
+func (c *registryCopy) replace(all map[place]entry) error {
 	var data []byte
 	for _, e := range all {
 		line, err := e.line(c.owner)
@@ -189,9 +197,6 @@ func (c *registryCopy) begin(all map[place]entry) error {
 			return fmt.Errorf("copy %s %s: %w", e.Bucket, e.Key, err)
 		}
 		data = append(data, line...)
-	}
-	if err := c.close(); err != nil {
-		return err
 	}
 	err := durable.WriteIn(c.dir, copyName, data, 0o600)
 	if err == nil {

@@ -93,6 +93,8 @@ func (s *Store) SettleTokens(ctx context.Context) error {
 type LastReport struct {
 	At     time.Time   `json:"at"` // when the server got it
 	Report wire.Report `json:"report"`
+	// OfflineSince is when the host was last known to be online, if it has gone offline.
+	OfflineSince time.Time `json:"offline_since,omitzero"`
 }
 
 // SaveReport keeps a host's last report. It does not wait for the disk: a lost

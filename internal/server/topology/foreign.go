@@ -52,7 +52,7 @@ func (m *ClusterNode) Reconcile(ctx context.Context, r Reconciler) {
 			continue
 		}
 		for id, reg := range hosts { // read anew: what was noted may be older than what the leader has
-			if r.ReloadHost(ctx, id) != nil {
+			if err := r.ReloadHost(ctx, id); err != nil && !errors.Is(err, store.ErrNotFound) {
 				m.hosts.note(id, reg)
 			}
 		}

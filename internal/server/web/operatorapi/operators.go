@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"net/http"
 	"net/url"
 	"os"
@@ -185,6 +186,13 @@ func (o *API) hostMode(r *http.Request, who audit.Actor, req api.SetModeRequest)
 }
 
 func (o *API) hostRevoke(r *http.Request, who audit.Actor, req api.RevokeHostRequest) (api.RevokeHostResult, error) {
+	if req.Select != "" || req.OfflineSeconds != 0 || req.DryRun {
+		sel, err := fleet.ParseSelector(req.Select)
+		if err != nil {
+			return api.RevokeHostResult{}, httpjson.BadRequest(err)
+		}
+		return o.server.RevokeSelected(r.Context(), who, sel, req)
+	}
 	keepToken := req.KeepToken || !req.Stolen && !req.SameToken
 	return o.server.RevokeHosts(r.Context(), who, req.ID, req.Reason, keepToken, req.SameToken)
 }
@@ -215,7 +223,8 @@ func (o *API) tokens(r *http.Request, _ audit.Actor) ([]api.Token, error) {
 
 func (o *API) newToken(r *http.Request, who audit.Actor, req api.CreateTokenRequest) (api.CreatedToken, error) {
 	token, record, err := o.server.NewToken(r.Context(), who, enrol.TokenOptions{
-		TTL: time.Duration(req.TTLSeconds) * time.Second, Uses: req.Uses, Mode: fleet.Mode(req.Mode), Labels: req.Labels, Claims: req.Claims})
+		TTL: time.Duration(req.TTLSeconds) * time.Second, Uses: req.Uses, Mode: fleet.Mode(req.Mode), Labels: req.Labels, Claims: req.Claims,
+		Ephemeral: time.Duration(min(max(req.EphemeralSeconds, -1), math.MaxInt32)) * time.Second})
 	if err != nil {
 		return api.CreatedToken{}, err
 	}

@@ -332,7 +332,7 @@ operations:
   POST /v1/hosts/revoke:
     id: revokeHostByBody
     tag: Hosts
-    summary: Revoke a host named in the body
+    summary: Revoke a host named in the body, or the hosts that it selects
   POST /v1/hosts/release:
     id: releaseHostByBody
     tag: Hosts

@@ -1,0 +1,40 @@
+package control
+
+import (
+	"github.com/afloat-project/afloat/internal/engine/index"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+// departures stops waiting for hosts whose going offline is no crash. They stay counted in their
+// wave, because each replacement restarts the soak. Only if no other host is left to soak do they
+// make room for others.
+func (t *turn) departures(r *rollout.Rollout, departed []fleet.HostID) {
+	if len(departed) == 0 {
+		return
+	}
+	open, _ := r.Current()
+	deserted := r.Phase == rollout.PhaseRunning && t.Deserted(r)
+	for _, id := range departed {
+		switch h, seen := t.State.Decided(id), t.Inventory.Host(id); {
+		case t.Now.Before(index.GivenUpAt(r, seen)) || t.full():
+		case deserted && h.Wave == open:
+			t.hosts++
+			t.rec.Adopts = append(t.rec.Adopts, state.Adopt{Host: id, Generation: h.Generation + 1, Live: inventory.Enabled(seen.Report.Live), Departed: true})
+		case h.Phase.Acting():
+			t.lose(r, h, seen, state.Move{Reason: "the host was shut down", Gone: true})
+		}
+	}
+}
+
+// makesRoom reports whether a removed ephemeral host must give its place in the open wave to another.
+func (t *turn) makesRoom(id fleet.HostID, h *state.Host) bool {
+	r := t.State.Rollout(h.Rollout)
+	if r == nil || !t.Inventory.Departed[id] || r.Phase != rollout.PhaseRunning {
+		return false
+	}
+	open, _ := r.Current()
+	return h.Wave == open && t.Deserted(r)
+}

@@ -1,0 +1,51 @@
+package index
+
+import (
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// departs reports whether a host's going offline says nothing about a rollout's change: the host is
+// ephemeral, or it announced that it was switched off while it had a package update.
+func departs(r *rollout.Rollout, seen *inventory.HostStatus) bool {
+	return seen.Ephemeral || seen.Report.Going == wire.GoingOff && r.Policy.Target.Action == policy.Packages
+}
+
+// GivenUpAt returns when a rollout stops waiting for a host of Watch.Departed. One that did not
+// announce its shutdown has the time of a boot to come back with a crash report.
+func GivenUpAt(r *rollout.Rollout, seen *inventory.HostStatus) time.Time {
+	if seen.Report.Going == wire.GoingOff {
+		return seen.Heard
+	}
+	return seen.Heard.Add(r.Policy.Timeouts.Boot)
+}
+
+// Deserted reports whether the rollout's open wave has no online host that has the change or is
+// getting it. The soak of such a wave would prove nothing.
+func (t *Moment) Deserted(r *rollout.Rollout) bool {
+	wave, opened := r.Current()
+	return opened && !slices.ContainsFunc(t.Index.Hosts, func(x Host) bool {
+		h := x.Decided
+		return h != nil && h.Rollout == r.ID && h.Wave == wave && (h.Phase.Acting() || h.Phase == rollout.Soaking) && !inventory.Quiet(r, x.Status, t.Now)
+	})
+}
+
+// awaitsReplacement reports whether only departed hosts are left in the open wave.
+func (t *Moment) awaitsReplacement(r *rollout.Rollout) bool {
+	w := t.Index.Watch[r.ID]
+	if w == nil || len(w.Departed) == 0 {
+		return false
+	}
+	wave, _ := r.Current()
+	for _, id := range w.Departed {
+		if t.State.Decided(id).Wave == wave {
+			return t.Deserted(r)
+		}
+	}
+	return false
+}
