@@ -105,7 +105,9 @@ func (c Cache) Prune(keep ...Transaction) error {
 	kept := map[string]bool{}
 	for _, t := range keep {
 		for _, change := range t.Changes {
-			kept[change.File], kept[change.OldFile] = true, true
+			for _, name := range change.files() {
+				kept[name] = true
+			}
 		}
 	}
 	var files []fs.FileInfo

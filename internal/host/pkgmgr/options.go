@@ -143,8 +143,10 @@ func (o Options) Needs(t Transaction) []Need {
 // Ready reports whether the cache has all files of a transaction, and the disks have room for it.
 func (o Options) Ready(t Transaction) bool {
 	for _, c := range t.Changes {
-		if !o.Cache.Has(c.File) || c.OldFile != "" && !o.Cache.Has(c.OldFile) {
-			return false
+		for _, name := range c.files() {
+			if !o.Cache.Has(name) {
+				return false
+			}
 		}
 	}
 	return CheckSpace(o.Needs(t)...) == nil

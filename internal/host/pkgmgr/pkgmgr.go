@@ -10,7 +10,8 @@ import (
 )
 
 // Manager lists, installs and reverts package updates. Every method is safe to repeat after a crash.
-// An error that may pass by itself, such as a held lock or an unreachable archive, wraps boot.ErrForNow.
+// An error that may pass by itself, such as a held lock, wraps boot.ErrForNow.
+// In an error of Install or Undo, the lines after the first are the end of the package manager's output.
 type Manager interface {
 	// Refresh downloads the archives' package lists.
 	Refresh(ctx context.Context) error
@@ -49,6 +50,9 @@ type Transaction struct {
 	// after those that it needs. A transaction without units is indivisible.
 	Units   []Unit             `json:"units,omitempty"`
 	LeftOut []packages.LeftOut `json:"left_out,omitempty"`
+	// Differed are the files of the old versions that were missing or changed before the update, so
+	// that Undo does not expect them. A path that ends in a slash stands for all below it.
+	Differed []string `json:"differed,omitempty"`
 }
 
 // Change is one package of a transaction.
@@ -65,6 +69,28 @@ type Change struct {
 	Unit int `json:"unit,omitempty"`
 	// Space is its share of the transaction's Space.
 	Space int64 `json:"space,omitempty"`
+	// Unconfigured is set if the old version was not configured, so that Undo may leave it so.
+	Unconfigured bool `json:"unconfigured,omitempty"`
+	// Overwrites are the packages outside the transaction whose files it takes over. Undo reinstalls them.
+	Overwrites []Saved `json:"overwrites,omitempty"`
+}
+
+// Saved is an installed package and its file in the cache.
+type Saved struct {
+	packages.Package
+	File string `json:"file"`
+}
+
+// files returns the names in the cache that installing and undoing the change need.
+func (c Change) files() []string {
+	names := []string{c.File}
+	if c.OldFile != "" {
+		names = append(names, c.OldFile)
+	}
+	for _, s := range c.Overwrites {
+		names = append(names, s.File)
+	}
+	return names
 }
 
 // Unit is the changes of one source package, or of several that need each other.

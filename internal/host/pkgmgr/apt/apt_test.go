@@ -3,6 +3,7 @@ package apt
 import (
 	"cmp"
 	"context"
+	"crypto/md5"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -15,6 +16,8 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -31,6 +34,7 @@ type host struct {
 	manager
 	archive string
 	index   map[string]string // stanzas by "suite/file"
+	mu      sync.Mutex        // guards ran and log
 	ran     []string
 	log     string
 }
@@ -67,12 +71,14 @@ func (h *host) sources(address string) {
 }
 
 func (h *host) tool(ctx context.Context, name string, args ...string) (string, error) {
-	h.ran = append(h.ran, name)
 	if name == "dpkg" {
 		args = append([]string{"--root=" + h.Root, "--log=/dev/null"}, args...)
 	}
 	env := []string{"APT_CONFIG=" + h.Path("apt.conf"), "DPKG_ADMINDIR=" + h.Path("var/lib/dpkg"), "DPKG_FORCE=script-chrootless,unsafe-io,downgrade", name}
 	out, err := boot.Here(ctx, "env", append(env, args...)...)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.ran = append(h.ran, name)
 	if name == "apt-get" || name == "dpkg" {
 		h.log += fmt.Sprintf("$ %s %s\n%s%s", name, strings.Join(slices.DeleteFunc(slices.Clone(args), func(a string) bool { return a == "-o" || strings.Contains(a, "::") }), " "), out, boot.Complaint(err))
 	}
@@ -137,8 +143,8 @@ func (h *host) publish(spec string, parts ...string) {
 	p, tree, suite := parse(spec)[0], h.TempDir(), "main"
 	control := fmt.Sprintf("Package: %s\nVersion: %s\nArchitecture: %s\nMaintainer: nobody <nobody@localhost>\n", p.Name, p.Version, p.Arch)
 	own := "usr/lib/" + p.Arch + "/" + p.Name
-	var conffiles string
-	for _, part := range append(parts, own+"<"+p.Version, fmt.Sprintf("DEBIAN/md5sums<%.16x  %s\n", sha256.Sum256([]byte(spec)), own)) {
+	var conffiles, sums string
+	for _, part := range append(parts, own+"<"+p.Version) {
 		path, text, isFile := strings.Cut(part, "<")
 		link, target, isLink := strings.Cut(part, ">")
 		switch {
@@ -149,6 +155,8 @@ func (h *host) publish(spec string, parts ...string) {
 		case isFile:
 			if h.put(filepath.Join(tree, path), text); strings.HasPrefix(path, "etc/") {
 				conffiles += "/" + path + "\n"
+			} else if !strings.HasPrefix(path, "DEBIAN/") {
+				sums += fmt.Sprintf("%x  %s\n", md5.Sum([]byte(text)), path)
 			}
 		case isLink:
 			h.must(os.Symlink(target, filepath.Join(tree, link)))
@@ -157,6 +165,7 @@ func (h *host) publish(spec string, parts ...string) {
 	control += "Description: a test\n"
 	h.put(filepath.Join(tree, "DEBIAN/control"), control)
 	h.put(filepath.Join(tree, "DEBIAN/conffiles"), conffiles)
+	h.put(filepath.Join(tree, "DEBIAN/md5sums"), sums)
 	file := suite + "/" + strings.ReplaceAll(deb(p), "%3a", "-")
 	h.must(os.MkdirAll(filepath.Join(h.archive, suite), 0o755))
 	h.run("dpkg-deb --build -Znone " + tree + " " + filepath.Join(h.archive, file))
@@ -210,6 +219,18 @@ func (h *host) prepare(wanted, dependencies string) pkgmgr.Transaction {
 	return t
 }
 
+// codes describes the groups that are left out, in a fixed order.
+func codes(left []packages.LeftOut) string {
+	var words []string
+	for _, l := range left {
+		for _, p := range l.Packages {
+			words = append(words, p.Name+":"+strings.TrimPrefix(string(l.Code), "package-"))
+		}
+	}
+	slices.Sort(words)
+	return strings.Join(words, " ")
+}
+
 // expect checks which packages are installed, that they have their files, and that dpkg has finished.
 func (h *host) expect(want string) {
 	h.Helper()
@@ -220,7 +241,7 @@ func (h *host) expect(want string) {
 		got = append(got, exact(db[id].Package))
 		h.equal(h.read("usr/lib/"+db[id].Arch+"/"+db[id].Name), db[id].Version)
 	}
-	if h.equal(strings.Join(got, " "), want); h.interrupted(db) {
+	if h.equal(strings.Join(got, " "), want); len(db.unfinished()) > 0 || h.journaled() {
 		h.Fatalf("dpkg has not finished: %v", db)
 	}
 }
@@ -293,9 +314,12 @@ held=2<1 held(<) security=false held=true
 needy=2<1 needy(<) security=false held=true
 new=1< new(<) security=true held=false
 rebuilt=2+b1<1+b1 origin(2<1) security=false held=false
-tied=2<1 tied(<) security=false held=true`)
+tied=2<1 tied(<) security=false held=true
+user=2<1 user(<) security=false held=false`)
+	h.equal(codes(list.LeftOut), "held:held needy:unresolved tied:unresolved user:unresolved")
 
 	tx := h.prepare("held=2 tied=2 pinned=2 user=2 phased=2 curl=2 needy=2", "banned=1")
+	h.equal(codes(tx.LeftOut), "held:held needy:unresolved pinned:held tied:unresolved user:unresolved")
 	h.run("apt-mark hold curl")
 	h.fails(h.Install(t.Context(), tx), "curl is on hold", false)
 	h.must(h.Undo(t.Context(), tx))
@@ -320,19 +344,21 @@ func TestRefusals(t *testing.T) {
 	h.drop("app=6")
 	h.put(filepath.Join(h.archive, "main", deb(parse("app=7")[0])), "tampered")
 	for _, c := range [][3]string{
-		{"app=2", "", "would remove other"},
-		{"app=3", "", "needs lib 2, which is not in the rollout's set"},
-		{"app=3", "lib=1", "lib 1 is not in the host's archives"},
-		{"app=4", "", "not enough disk space"},
-		{"app=5", "", "unmet dependency: app : Depends: nowhere"},
-		{"app=6", "", "cannot download the update"},
-		{"app=7", "", "cannot download the update"},
-		{"app=8", "", "app 8 is not in the host's archives"},
-		{"-oDebug=1", "", "invalid package name"},
+		{"app=2", "", "removes"},
+		{"app=3", "", "unresolved"},
+		{"app=3", "lib=1", "not-offered"},
+		{"app=4", "", "no-space"},
+		{"app=5", "", "unresolved"},
+		{"app=6", "", "not-fetched"},
+		{"app=7", "", "not-fetched"},
+		{"app=8", "", "not-offered"},
+		{"app=1", "", "not-needed"},
 	} {
-		_, err := h.try(c[0], c[1])
-		h.fails(err, c[2], false)
+		tx := h.prepare(c[0], c[1])
+		h.equal(fmt.Sprint(codes(tx.LeftOut), tx.Changes), "app:"+c[2]+"[]")
 	}
+	_, err := h.try("-oDebug=1", "")
+	h.fails(err, "invalid package name", false)
 	tx := h.prepare("app=3", "lib=2")
 	full := tx
 	full.Space = 1 << 60
@@ -355,26 +381,46 @@ func TestRefusals(t *testing.T) {
 
 func TestArchiveMustBeTrustedAndReachable(t *testing.T) {
 	h := newHost(t)
-	server := httptest.NewServer(http.FileServer(http.Dir(h.archive)))
+	var stall atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if stall.Load() && strings.Contains(r.URL.Path, "app_2") {
+			<-r.Context().Done()
+			return
+		}
+		http.FileServer(http.Dir(h.archive)).ServeHTTP(w, r)
+	}))
 	defer server.Close()
-	h.sources("[trusted=yes] " + server.URL)
-	for _, spec := range []string{"app=1", "app=2", "app=3"} {
+	sources := func(option string) {
+		h.write("etc/apt/sources.list", fmt.Sprintf("deb [%s=yes] %s main/\ndeb [trusted=yes] copy:%s stable-security/\n", option, server.URL, h.archive))
+	}
+	sources("trusted")
+	for _, spec := range []string{"app=1", "app=2", "app=3", "curl=1"} {
 		h.publish(spec)
 	}
-	h.start("app=1")
+	h.publish("curl=2", "security")
+	h.start("app=1 curl=1")
+	onlyCurl := func(ctx context.Context, app string) {
+		t.Helper()
+		h.must(os.RemoveAll(h.Cache.Dir))
+		tx, err := h.Prepare(ctx, &packages.Set{Packages: parse(app + " curl=2")})
+		h.must(err)
+		h.equal(units(tx)+" "+codes(tx.LeftOut), "curl app:not-fetched")
+	}
 	h.drop("app=3")
-	_, err := h.try("app=3", "")
-	h.fails(err, "404", false)
+	onlyCurl(t.Context(), "app=3")
 
-	h.sources("[allow-insecure=yes] " + server.URL)
+	sources("allow-insecure")
 	h.write("etc/apt/apt.conf.d/lax", `APT::Get::AllowUnauthenticated "true";`)
-	_, err = h.try("app=2", "")
-	h.fails(err, "could not be authenticated", false)
+	onlyCurl(t.Context(), "app=2")
 
-	h.sources("[trusted=yes] " + server.URL)
+	sources("trusted")
+	stall.Store(true)
+	ctx, cancel := context.WithTimeout(t.Context(), 16*time.Second)
+	defer cancel()
+	onlyCurl(ctx, "app=2")
+
 	server.Close()
-	_, err = h.try("app=2", "")
-	h.fails(err, "Failed to fetch", true)
+	onlyCurl(t.Context(), "app=2")
 	h.fails(h.Refresh(t.Context()), "Failed to fetch", true)
 }
 
@@ -435,14 +481,13 @@ func TestFailingScript(t *testing.T) {
 			h.publish("common=1")
 			h.publish("common=2")
 			h.publish("new=1", "Depends: common (= 2)")
-			h.publish("app=2", "Depends: common (= 2), new", "DEBIAN/"+script+"<#!/bin/sh\nexit 3")
+			h.publish("app=2", "Depends: common (= 2), new", "DEBIAN/"+script+"<#!/bin/sh\necho the reason\nexit 3")
 			h.start("app=1 common=1")
 			tx := h.prepare("app=2", "common=2 new=1")
 			err := h.Install(t.Context(), tx)
 			h.fails(err, "dpkg failed on app: ", false)
 			h.fails(err, want, false)
-			_, err = h.try("app=2", "common=2 new=1")
-			h.fails(err, "half-installed packages", false)
+			h.fails(err, "\nthe reason\n", false)
 			h.must(h.Undo(t.Context(), tx))
 			h.expect("app=1 common=1")
 		})

@@ -1,6 +1,7 @@
 package apt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,8 +9,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
+	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
 // offline makes apt-get install local files, with no archives and without touching its binary caches.
@@ -20,7 +23,35 @@ var offline = []string{
 }
 
 // target is the version that Install or Undo brings a package to.
-type target struct{ id, version, file string }
+type target struct {
+	packages.Package
+	file string
+	// unconfigured is set for an old version that was not configured before the update either.
+	unconfigured bool
+}
+
+// operation is the work of one Install or Undo.
+type operation struct {
+	targets []target
+	undo    bool
+	// remove are the ids that an undo removes, unless something else needs them by now.
+	remove []string
+}
+
+// ids returns the packages that the operation changes.
+func (o operation) ids() []string {
+	ids := slices.Clone(o.remove)
+	for _, t := range o.targets {
+		ids = append(ids, idOf(t.Package))
+	}
+	return ids
+}
+
+// others returns the unfinished packages that the operation does not change.
+func (o operation) others(host database) []string {
+	own := o.ids()
+	return slices.DeleteFunc(host.unfinished(), func(id string) bool { return slices.Contains(own, id) })
+}
 
 // idle returns dpkg's database once no other package manager runs.
 func (m manager) idle(ctx context.Context) (database, error) {
@@ -35,9 +66,9 @@ func (m manager) Install(ctx context.Context, t pkgmgr.Transaction) error {
 	if err != nil {
 		return err
 	}
-	var targets []target
+	var o operation
 	var added []string
-	begun := m.interrupted(host)
+	begun := m.journaled()
 	for _, c := range t.Changes {
 		id, now := idOf(c.Package), ""
 		if host.has(id) {
@@ -46,12 +77,13 @@ func (m manager) Install(ctx context.Context, t pkgmgr.Transaction) error {
 		switch {
 		case now != "" && older(c.Version, now):
 			continue
-		case now == c.Version:
+		case now == c.Version, host[id].reinstall:
 			begun = true
-		case now != c.Old && (c.Old != "" || !host[id].reinstall):
+		}
+		if now != c.Version && now != c.Old && (c.Old != "" || !host[id].reinstall) {
 			return fmt.Errorf("%s was changed by another program after the update was prepared", id)
 		}
-		if targets = append(targets, target{id, c.Version, c.File}); c.Old == "" {
+		if o.targets = append(o.targets, target{Package: c.Package, file: c.File}); c.Old == "" {
 			added = append(added, id)
 		}
 	}
@@ -60,135 +92,149 @@ func (m manager) Install(ctx context.Context, t pkgmgr.Transaction) error {
 			return err
 		}
 	}
-	err = m.apply(ctx, host, targets, func([]string) ([]string, error) { return []string{"--no-remove"}, nil })
+	_, err = m.apply(ctx, host, o)
 	if err == nil && begun && len(added) > 0 { // apt may have ended before it saved the marks
 		_, err = m.apt(ctx, "apt-mark", append([]string{"auto"}, added...)...)
 	}
 	if err == nil {
 		m.Cache.Used(t, false)
 	}
-	return err
+	return withOutput(err)
 }
 
-// Undo skips the packages that another program has since removed or brought to a third version.
-func (m manager) Undo(ctx context.Context, t pkgmgr.Transaction) error {
-	host, err := m.idle(ctx)
-	if err != nil {
-		return err
-	}
-	var targets []target
-	var added []string
-	for _, c := range t.Changes {
-		id := idOf(c.Package)
-		switch s := host[id]; {
-		case !host.has(id), s.Version != c.Version && s.Version != c.Old && !s.reinstall:
-		case c.Old != "":
-			targets = append(targets, target{id, c.Old, c.OldFile})
-		case !s.held:
-			running, err := m.Running()
-			if err != nil {
-				return err
-			}
-			if strings.HasSuffix(c.Name, "-"+running) || boot.ReleaseIn(c.Package) == running {
-				continue
-			}
-			if added = append(added, id); s.reinstall { // dpkg removes only what is completely unpacked
-				if err := m.dpkg(ctx, "--unpack", m.Cache.Path(c.File)); errors.Is(err, boot.ErrForNow) {
-					return err
-				}
-			}
-		}
-	}
-	if len(targets)+len(added) == 0 {
-		return nil
-	}
-	err = m.apply(ctx, host, targets, func(files []string) ([]string, error) { return m.removals(ctx, files, added) })
-	if err == nil {
-		m.Cache.Used(t, true)
-	}
-	return err
-}
-
-// removals returns the further arguments for an undo. It removes the added packages that nothing else
-// needs by now, and no others.
-func (m manager) removals(ctx context.Context, files, added []string) ([]string, error) {
-	if len(added) == 0 {
-		return []string{"--allow-downgrades", "--no-remove"}, nil
-	}
-	all := []string{"--allow-downgrades"}
-	for _, id := range added {
-		all = append(all, id+"-")
-	}
-	var err error
-	for _, args := range [][]string{all, all[:1]} {
-		var s simulation
-		if s, err = m.simulate(ctx, slices.Concat(offline, files, args)...); err != nil {
-			continue
-		}
-		others := slices.DeleteFunc(s.remove, func(id string) bool { return slices.Contains(added, id) })
-		if len(others) == 0 {
-			return args, nil
-		}
-		err = fmt.Errorf("the revert would remove %s", names(others))
-	}
-	return nil, err
-}
-
-// apply brings packages to their targets from any state that an interrupted dpkg can leave.
-// more returns apt's further arguments, given the files. On a sound host, Install runs apt-get once.
-func (m manager) apply(ctx context.Context, host database, targets []target, more func(files []string) ([]string, error)) error {
+// apply brings packages to their targets from any state that an interrupted dpkg can leave, and
+// returns the database afterwards. On a sound host, Install runs apt-get once.
+func (m manager) apply(ctx context.Context, host database, o operation) (database, error) {
 	var files, unpack []string
-	for _, t := range targets {
-		s := host[t.id]
-		switch {
-		case host.has(t.id) && s.Version == t.version && !s.reinstall:
+	for _, t := range o.targets {
+		id := idOf(t.Package)
+		switch s := host[id]; {
+		case host.has(id) && s.Version == t.Version && !s.reinstall:
 			continue
 		case s.held:
-			return fmt.Errorf(`%s is on hold; run "apt-mark unhold %[1]s" on the host`, t.id)
+			return nil, fmt.Errorf(`%s is on hold; run "apt-mark unhold %[1]s" on the host`, id)
 		case !m.Cache.Has(t.file):
-			return fmt.Errorf("the package cache has no copy of %s %s", t.id, t.version)
+			return nil, fmt.Errorf("the package cache has no copy of %s %s", id, t.Version)
 		case s.reinstall:
 			unpack = append(unpack, m.Cache.Path(t.file))
 		default: // given only files, apt refuses to start while dependencies are broken
-			files = append(files, m.Cache.Path(t.file), t.id+"="+t.version)
+			files = append(files, m.Cache.Path(t.file), exact(t.Package))
 		}
 	}
-	// apt does not start until dpkg's journal is empty and no package is half unpacked.
-	if len(unpack) > 0 {
-		if err := m.dpkg(ctx, append([]string{"--auto-deconfigure", "--unpack"}, unpack...)...); err != nil {
-			return err
-		}
-	} else if m.journaled() {
-		// This fails for packages whose dependencies are still to come. apt configures those.
-		if err := m.dpkg(ctx, "--configure", "--pending"); errors.Is(err, boot.ErrForNow) {
-			return err
-		}
-	}
-	args, err := more(files)
+	host, err := m.repair(ctx, host, o, unpack)
 	if err != nil {
-		return err
+		return nil, err
+	}
+	stuck := o.others(host)
+	if m, err = m.hiding(ctx, host, o.ids()); err != nil {
+		return nil, err
+	}
+	args := []string{"--no-remove"}
+	if o.undo {
+		args, err = m.undoArguments(ctx, files, o.remove, len(stuck) > 0)
+	} else {
+		err = m.checkConfigurable(ctx, host, o.targets, stuck)
+	}
+	if err != nil {
+		return nil, err
 	}
 	removes := slices.ContainsFunc(args, func(arg string) bool { return strings.HasSuffix(arg, "-") })
-	if len(files) == 0 && !removes && !m.interrupted(host) {
-		return nil
+	if len(files) == 0 && !removes && len(host.unfinished()) == len(stuck) {
+		return host, nil
 	}
-	if _, err := m.apt(ctx, "apt-get", slices.Concat(offline, files, args)...); err != nil {
-		return err
+	out, failed := m.change(ctx, slices.Concat(offline, files, args)...)
+	if failed != nil && !slices.ContainsFunc(o.targets, func(t target) bool { return t.unconfigured }) {
+		return nil, failed
 	}
-	if host, err = m.installed(ctx); err == nil && len(host.unfinished()) > 0 { // apt can leave triggers pending
-		if err = m.dpkg(ctx, "--configure", "--pending"); err == nil {
-			host, err = m.installed(ctx)
+	if host, err = m.finish(ctx, o, stuck); err != nil {
+		return nil, cmp.Or(failed, err)
+	}
+	for _, t := range o.targets {
+		if s := host[idOf(t.Package)]; s.Version != t.Version || s.reinstall || !s.configured() && !t.unconfigured {
+			return nil, cmp.Or(failed, error(&failure{fmt.Errorf("apt did not install %s %s; see /var/log/apt/term.log", idOf(t.Package), t.Version), clean(out)}))
 		}
 	}
-	if err != nil {
-		return err
+	return host, nil
+}
+
+// repair lets apt start: it empties dpkg's journal and completes half-unpacked files. It then
+// configures the packages that others left unfinished, as far as that works.
+func (m manager) repair(ctx context.Context, host database, o operation, unpack []string) (database, error) {
+	others := o.others(host)
+	if len(unpack)+len(others) == 0 {
+		return host, m.mergeJournal(ctx)
 	}
+	if len(unpack) > 0 {
+		if err := m.dpkg(ctx, append([]string{"--auto-deconfigure", "--unpack"}, unpack...)...); err != nil {
+			return nil, err
+		}
+	}
+	if err := m.configure(ctx, others); errors.Is(err, boot.ErrForNow) {
+		return nil, err
+	}
+	return m.installed(ctx)
+}
+
+// checkConfigurable returns a Refusal if a target depends on a package that cannot be configured.
+// dpkg would unpack the target, and leave it unconfigured too.
+func (m manager) checkConfigurable(ctx context.Context, host database, targets []target, stuck []string) error {
+	if len(stuck) == 0 {
+		return nil
+	}
+	x := host.index()
+	var controls []control
 	for _, t := range targets {
-		if s := host[t.id]; s.Version != t.version || s.state != "installed" {
-			return fmt.Errorf("apt did not install %s %s; see /var/log/apt/term.log", t.id, t.version)
+		if s := host[idOf(t.Package)]; s.Version == t.Version && s.configured() {
+			continue
+		}
+		out, err := m.Ask(ctx, "dpkg-deb", "--field", m.Cache.Path(t.file))
+		if err != nil {
+			return fmt.Errorf("read %s: %w", t.file, err)
+		}
+		controls = append(controls, controlOf(fieldsOf(out)))
+		x.add(controls[len(controls)-1])
+	}
+	usable := func(p packages.Package) bool { return !slices.Contains(stuck, idOf(p)) || host[idOf(p)].configured() }
+	for _, c := range controls {
+		for _, clause := range clauses(c.depends) {
+			if found := x.satisfying(c, clause); len(found) > 0 && !slices.ContainsFunc(found, usable) {
+				return pkgmgr.Refuse(reason.PackageUnresolved, `%s needs %s, which cannot be configured; run "dpkg --configure -a" on the host`, c.Name, idOf(found[0]))
+			}
 		}
 	}
 	return nil
+}
+
+// finish configures what apt left, such as pending triggers, and returns the database. Packages that
+// were stuck before may stay so. An undo tries them again, because it may have removed the cause.
+func (m manager) finish(ctx context.Context, o operation, stuck []string) (database, error) {
+	host, err := m.installed(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range o.targets {
+		if t.unconfigured {
+			stuck = append(stuck, idOf(t.Package))
+		}
+	}
+	isNew := func(id string) bool { return !slices.Contains(stuck, id) }
+	ids := slices.DeleteFunc(host.unfinished(), func(id string) bool { return !o.undo && !isNew(id) })
+	if len(ids) == 0 {
+		return host, nil
+	}
+	failed := m.configure(ctx, ids)
+	if host, err = m.installed(ctx); err == nil && slices.ContainsFunc(host.unfinished(), isNew) {
+		err = failed
+	}
+	return host, err
+}
+
+// configure configures the given packages, or runs their pending triggers. A failure does not stop the others.
+func (m manager) configure(ctx context.Context, ids []string) error {
+	if len(ids) == 0 {
+		return nil
+	}
+	return m.dpkg(ctx, append([]string{"--abort-after=1000000", "--configure"}, ids...)...)
 }
 
 func (m manager) dpkg(ctx context.Context, args ...string) error {
@@ -201,4 +247,10 @@ func (m manager) journaled() bool {
 	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return strings.Trim(e.Name(), "0123456789") == "" })
 }
 
-func (m manager) interrupted(host database) bool { return len(host.unfinished()) > 0 || m.journaled() }
+// mergeJournal has dpkg rewrite its database without running a script: its input has no selections.
+func (m manager) mergeJournal(ctx context.Context) error {
+	if !m.journaled() {
+		return nil
+	}
+	return m.dpkg(ctx, "--set-selections")
+}

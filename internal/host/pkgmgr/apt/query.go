@@ -35,30 +35,40 @@ func older(a, b string) bool { return packages.Deb.Compare(a, b) < 0 }
 
 // status is a package in dpkg's database.
 type status struct {
-	packages.Package
-	held, reinstall      bool
-	state, sourceVersion string
-	size                 int64 // bytes on disk
+	control
+	held, reinstall bool
+	state           string
+}
+
+// finished reports whether dpkg has nothing left to do for the package.
+func (s status) finished() bool { return s.state == "installed" && !s.reinstall }
+
+// configured reports whether the package satisfies dependencies.
+func (s status) configured() bool {
+	return !s.reinstall && (s.state == "installed" || strings.HasPrefix(s.state, "triggers-"))
 }
 
 // database is dpkg's database, by id.
 type database map[string]status
 
 func (m manager) installed(ctx context.Context) (database, error) {
-	out, err := m.Ask(ctx, "dpkg-query", "--show", "--showformat", "${Package}|${Architecture}|${Version}|${Status}|${source:Version}|${Installed-Size}\n",
+	out, err := m.Ask(ctx, "dpkg-query", "--show", "--showformat", "${Status}\t${"+strings.Join(controlFields, "}\t${")+"}\n",
 		"*") // without a pattern it omits the holds on packages that are not installed
 	if err != nil {
 		return nil, fmt.Errorf("list the installed packages: %w", err)
 	}
 	host := database{}
 	for line := range strings.Lines(out) {
-		f := strings.Split(strings.TrimSpace(line), "|")
-		if len(f) != 6 || len(strings.Fields(f[3])) != 3 {
+		values := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
+		flags := strings.Fields(values[0])
+		if len(values) != 1+len(controlFields) || len(flags) != 3 {
 			return nil, fmt.Errorf("unexpected output of dpkg-query: %.200q", line)
 		}
-		flags := strings.Fields(f[3])
-		s := status{Package: packages.Package{Name: f[0], Arch: f[1], Version: f[2]}, sourceVersion: f[4], size: number(f[5]) << 10,
-			held: flags[0] == "hold", reinstall: flags[1] != "ok" || flags[2] == "half-installed", state: flags[2]}
+		f := map[string]string{}
+		for i, name := range controlFields {
+			f[name] = values[1+i]
+		}
+		s := status{control: controlOf(f), held: flags[0] == "hold", reinstall: flags[1] != "ok" || flags[2] == "half-installed", state: flags[2]}
 		if s.held || s.state != "not-installed" {
 			host[idOf(s.Package)] = s
 		}
@@ -82,11 +92,15 @@ func (d database) where(f func(string, status) bool) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(d)), func(id string) bool { return !f(id, d[id]) })
 }
 
+func (d database) present() []string {
+	return d.where(func(id string, _ status) bool { return d.has(id) })
+}
+
 func (d database) held() []string { return d.where(func(_ string, s status) bool { return s.held }) }
 
 // unfinished returns the packages that dpkg has begun to change.
 func (d database) unfinished() []string {
-	return d.where(func(id string, s status) bool { return d.has(id) && (s.state != "installed" || s.reinstall) })
+	return d.where(func(id string, s status) bool { return d.has(id) && !s.finished() })
 }
 
 type step struct {
@@ -98,15 +112,30 @@ type step struct {
 type simulation struct {
 	install map[string]step // by id
 	remove  []string        // ids
+	kept    []string        // the ids that an upgrade keeps back
+	unmet   []string        // the ids on both sides of the relations that apt could not satisfy
 }
+
+// sorted returns the packages of some steps, ordered by id.
+func sorted(steps map[string]step) (pkgs []packages.Package) {
+	for _, id := range slices.Sorted(maps.Keys(steps)) {
+		pkgs = append(pkgs, steps[id].Package)
+	}
+	return pkgs
+}
+
+var keptBack = regexp.MustCompile(`(?m)^The following packages have been kept back:\n((?:  .*\n)+)`)
 
 var instLine = regexp.MustCompile(`^Inst ([^\s:]+)\S* (?:\[\S+\] )?\((\S+) (.*?) ?\[([a-z0-9-]+)\]\)`)
 
 func (m manager) simulate(ctx context.Context, args ...string) (simulation, error) {
 	s := simulation{install: map[string]step{}}
-	out, err := m.apt(ctx, "apt-get", slices.Concat(args, []string{"--simulate"})...)
+	out, err := m.apt(ctx, "apt-get", slices.Concat(args, []string{"--simulate", "-o", "APT::Get::Show-Versions=false"}, m.viewOptions(m.Cache.Path(viewFile)))...)
 	if err != nil {
 		return s, err
+	}
+	if match := keptBack.FindStringSubmatch(out); match != nil {
+		s.kept = strings.Fields(match[1])
 	}
 	for line := range strings.Lines(out) {
 		switch f := strings.Fields(line); {
@@ -146,11 +175,11 @@ func (p policy) allows(version string) bool {
 var versionLine = regexp.MustCompile(`^ (?:\*\*\*|   ) (\S+) (-?\d+)\b`)
 
 // policies returns the policies of packages, by id.
-func (m manager) policies(ctx context.Context, pkgs []packages.Package) (map[string]policy, error) {
-	if len(pkgs) == 0 {
+func (m manager) policies(ctx context.Context, ids []string) (map[string]policy, error) {
+	if len(ids) == 0 {
 		return nil, nil
 	}
-	out, err := m.apt(ctx, "apt-cache", append([]string{"policy", "-o", includePhased}, each(pkgs, idOf)...)...)
+	out, err := m.apt(ctx, "apt-cache", append([]string{"policy", "-o", includePhased}, ids...)...)
 	if err != nil {
 		return nil, err
 	}
@@ -181,8 +210,10 @@ func (m manager) policies(ctx context.Context, pkgs []packages.Package) (map[str
 
 // record is a version's entry in the package lists.
 type record struct {
-	source, sourceVersion, sha256 string
-	download, size                int64 // bytes
+	control
+	sha256   string
+	download int64 // bytes
+	phased   bool  // whether only some machines are offered it yet
 }
 
 // records returns the records of packages, by their exact argument.
@@ -194,14 +225,10 @@ func (m manager) records(ctx context.Context, pkgs []packages.Package) (map[stri
 			return nil, err
 		}
 		for stanza := range strings.SplitSeq(out, "\n\n") {
-			f := map[string]string{}
-			for line := range strings.Lines(stanza) {
-				key, value, _ := strings.Cut(line, ":")
-				f[key] = strings.TrimSpace(value)
-			}
-			source, version, _ := strings.Cut(strings.TrimSuffix(f["Source"], ")"), " (")
-			if key := exact(packages.Package{Name: f["Package"], Arch: f["Architecture"], Version: f["Version"]}); all[key].download == 0 {
-				all[key] = record{source, version, f["SHA256"], number(f["Size"]), number(f["Installed-Size"]) << 10}
+			f := fieldsOf(stanza)
+			if c := controlOf(f); c.Name != "" && all[exact(c.Package)].download == 0 {
+				phase := f["Phased-Update-Percentage"]
+				all[exact(c.Package)] = record{c, f["SHA256"], number(f["Size"]), phase != "" && phase != "100"}
 			}
 		}
 	}

@@ -1,0 +1,130 @@
+package apt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/afloat-project/afloat/internal/host/boot"
+	"github.com/afloat-project/afloat/internal/host/pkgmgr"
+	"github.com/afloat-project/afloat/internal/model/packages"
+)
+
+// Undo skips the packages that another program has since removed or brought to a third version.
+func (m manager) Undo(ctx context.Context, t pkgmgr.Transaction) error {
+	host, err := m.idle(ctx)
+	if err != nil {
+		return err
+	}
+	o, err := m.reverse(ctx, host, t)
+	if err != nil || len(o.ids()) == 0 {
+		return err
+	}
+	if host, err = m.apply(ctx, host, o); err == nil {
+		err = m.restoreFiles(ctx, host, o, t)
+	}
+	if err == nil {
+		m.Cache.Used(t, true)
+	}
+	return withOutput(err)
+}
+
+// reverse returns the operation that undoes a transaction.
+func (m manager) reverse(ctx context.Context, host database, t pkgmgr.Transaction) (operation, error) {
+	o := operation{undo: true}
+	for _, c := range t.Changes {
+		id := idOf(c.Package)
+		switch s := host[id]; {
+		case !host.has(id), s.Version != c.Version && s.Version != c.Old && !s.reinstall:
+		case c.Old != "":
+			o.targets = append(o.targets, target{packages.Package{Name: c.Name, Arch: c.Arch, Version: c.Old}, c.OldFile, c.Unconfigured})
+		case !s.held:
+			running, err := m.Running()
+			if err != nil {
+				return o, err
+			}
+			if strings.HasSuffix(c.Name, "-"+running) || boot.ReleaseIn(c.Package) == running {
+				continue
+			}
+			if o.remove = append(o.remove, id); s.reinstall { // dpkg removes only what is completely unpacked
+				if err := m.dpkg(ctx, "--unpack", m.Cache.Path(c.File)); errors.Is(err, boot.ErrForNow) {
+					return o, err
+				}
+			}
+		}
+		for _, old := range c.Overwrites {
+			if id := idOf(old.Package); host.has(id) && host[id].Version == old.Version && !slices.Contains(o.ids(), id) {
+				o.targets = append(o.targets, target{Package: old.Package, file: old.File})
+			}
+		}
+	}
+	return o, nil
+}
+
+// undoArguments returns apt's further arguments for an undo. They remove the added packages that
+// nothing else needs by now, and no others.
+func (m manager) undoArguments(ctx context.Context, files, added []string, stuck bool) ([]string, error) {
+	base := []string{"--allow-downgrades"}
+	if stuck { // apt checks the dependencies; dpkg would also insist that they are configured
+		base = append(base, "-o", "Dpkg::Options::=--force-depends")
+	}
+	if len(added) == 0 {
+		return append(base, "--no-remove"), nil
+	}
+	all := slices.Clone(base)
+	for _, id := range added {
+		all = append(all, id+"-")
+	}
+	var err error
+	for _, args := range [][]string{all, base} {
+		var s simulation
+		if s, err = m.simulate(ctx, slices.Concat(offline, files, args)...); err != nil {
+			continue
+		}
+		others := slices.DeleteFunc(s.remove, func(id string) bool { return slices.Contains(added, id) })
+		if len(others) == 0 {
+			return args, nil
+		}
+		err = fmt.Errorf("the revert would remove %s", names(others))
+	}
+	return nil, err
+}
+
+// restoreFiles checks the files of the old versions, and unpacks those versions again whose files are not back.
+func (m manager) restoreFiles(ctx context.Context, host database, o operation, t pkgmgr.Transaction) error {
+	for i, old := range o.targets { // an update may change the architecture to or from "all"
+		o.targets[i].Package = host[idOf(old.Package)].Package
+	}
+	var successors []packages.Package
+	for _, id := range o.remove {
+		if host.has(id) {
+			successors = append(successors, host[id].Package)
+		}
+	}
+	bad, _, err := m.damaged(ctx, o.targets, successors, t.Differed)
+	if err != nil || len(bad) == 0 {
+		return err
+	}
+	stuck := o.others(host)
+	unpack := []string{"--unpack"}
+	for _, old := range bad {
+		if !m.Cache.Has(old.file) {
+			return fmt.Errorf("files of %s are missing or changed, and the package cache has no copy of version %s", idOf(old.Package), old.Version)
+		}
+		unpack = append(unpack, m.Cache.Path(old.file))
+	}
+	out, err := m.Run(ctx, "dpkg", append([]string{"--force-confold"}, unpack...)...)
+	if err != nil {
+		return explain(out, err)
+	}
+	if _, err := m.finish(ctx, o, stuck); err != nil {
+		return err
+	}
+	bad, lost, err := m.damaged(ctx, bad, successors, t.Differed)
+	if err == nil && len(bad) > 0 {
+		err = &failure{fmt.Errorf("the revert did not restore %s of %s", names(lost), idOf(bad[0].Package)), clean(out)}
+	}
+	return err
+}
