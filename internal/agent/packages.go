@@ -21,17 +21,24 @@ func (a *Agent) followPackages(ctx context.Context) {
 	a.o.Packages.Follow(ctx, a.o.Timing.Look, running.Release, a.host.Stopped)
 }
 
-// addUpdates completes a report. It has the list only if the server asked for it and there is
-// room: a report that is too large would not be delivered at all.
+// addUpdates completes a report. It has the list only if the server asked for it. A report that is
+// too large would not be delivered at all, so the list displaces its left-out updates, and may itself have to wait.
 func (a *Agent) addUpdates(r *wire.Report) {
 	if a.o.Packages == nil {
 		return
 	}
-	if r.Updates = a.o.Packages.Pending(); a.sendUpdates {
+	all := a.o.Packages.PendingAfter(a.host.Journal.State.Plan)
+	if !a.sendUpdates {
+		all.List = nil
+	}
+	if r.Updates = all; all.List == nil && len(all.LeftOut) == 0 {
+		return
+	}
+	for _, less := range []wire.Updates{all, {List: all.List}, {LeftOut: all.LeftOut}, {}} {
+		r.Updates.List, r.Updates.LeftOut = less.List, less.LeftOut
 		data, _ := json.Marshal([]wire.Report{*r, a.head()}) // a report always encodes
 		if len(data) < wire.MaxMessage {
 			return
 		}
 	}
-	r.Updates.List = nil
 }

@@ -2,8 +2,10 @@ package agent_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -38,12 +40,17 @@ type packageHost struct {
 	loader agenttest.Boots
 	root   string
 	config update.Config
+	only   string // of the next undo order
+	// keptKernels takes the argument of each RemoveOldKernels.
+	keptKernels chan []string
 
 	mu        sync.Mutex
 	installed map[string]string
 	running   map[string]string // the versions in memory
 	half      bool              // an installation was interrupted
 	out, sick bool
+	restarted bool             // web.service was
+	exits     int              // its automatic restarts
 	errs      map[string]error // by effect
 	effects   []string
 	crashAt   int // the effect in the middle of which the agent hangs, from 1
@@ -55,13 +62,14 @@ func newPackageHost(t *testing.T) *packageHost {
 	t.Parallel()
 	h := joined(t, startServer(t), newPublisher(t))
 	p := &packageHost{testHost: h, Checks: agenttest.Checks{Kernel: h.kernel}, loader: agenttest.Boots{Kernel: h.kernel}, root: t.TempDir(),
-		installed: map[string]string{"web": "1", "libc": "1"}, errs: map[string]error{}, hung: make(chan struct{}), release: make(chan struct{})}
+		installed: map[string]string{"web": "1", "libc": "1"}, errs: map[string]error{}, hung: make(chan struct{}), release: make(chan struct{}),
+		keptKernels: make(chan []string, 100)}
 	p.running, p.config = maps.Clone(p.installed), update.Config{State: h.folder.State, Enabled: true}
 	must(t, os.MkdirAll(filepath.Join(p.root, "var/lib/dpkg"), 0o755))
 	h.boots, h.limits.Proven = p.loader, time.Minute
 	h.adjust = func(o *agent.Options) {
 		p.config.Log, o.Checks, o.Rotation = o.Log, packageChecks{p.Checks, p}, p
-		o.Packages = update.New(p.config, update.Host{Root: p.root, Manager: p, Installer: p, Loader: p, Services: p,
+		o.Packages = update.New(p.config, update.Host{Root: p.root, Manager: p, Installer: p, Loader: p, Services: p, Origins: p,
 			Platform: func() (packages.Platform, error) { return debian, nil }})
 	}
 	return p
@@ -105,9 +113,13 @@ func (p *packageHost) Refresh(ctx context.Context) error {
 	return p.effect(ctx, "refresh", func() error { delete(p.errs, "stale lists"); return nil })
 }
 
-func (p *packageHost) OtherUpdaters(context.Context) []string                       { return []string{"unattended-upgrades"} }
-func (p *packageHost) Prune(...pkgmgr.Transaction) error                            { return nil }
-func (p *packageHost) RemoveOldKernels(context.Context, []string) ([]string, error) { return nil, nil }
+func (p *packageHost) OtherUpdaters(context.Context) []string { return []string{"unattended-upgrades"} }
+func (p *packageHost) Prune(...pkgmgr.Transaction) error      { return nil }
+
+func (p *packageHost) RemoveOldKernels(_ context.Context, keep []string) ([]string, error) {
+	p.keptKernels <- keep
+	return nil, errors.New("a failure is only logged")
+}
 
 func (p *packageHost) Pending(context.Context) (l packages.List, err error) {
 	p.with(func() {
@@ -124,7 +136,8 @@ func (p *packageHost) Prepare(ctx context.Context, set *packages.Set) (t pkgmgr.
 	err = p.effect(ctx, "prepare", func() error {
 		for _, want := range set.Packages {
 			if old := p.installed[want.Name]; old < want.Version {
-				t.Changes = append(t.Changes, pkgmgr.Change{Package: want, Old: old, File: "new", OldFile: "old"})
+				t.Changes = append(t.Changes, pkgmgr.Change{Package: want, Old: old, File: "new", OldFile: "old", Source: want.Name, Unit: len(t.Units)})
+				t.Units = append(t.Units, pkgmgr.Unit{})
 			}
 		}
 		return p.errs["stale lists"]
@@ -138,7 +151,7 @@ func (p *packageHost) Install(ctx context.Context, t pkgmgr.Transaction) error {
 			p.installed[c.Name] = c.Version
 		}
 		if p.half = p.installed["web"] == failsPostinst; p.half {
-			return fmt.Errorf("the postinst script of web failed")
+			return errors.New("the postinst script of web failed\ncannot bind port 80")
 		}
 		return p.writeStatus()
 	})
@@ -181,23 +194,28 @@ func (p *packageHost) Revive(ctx context.Context, names []string) error {
 	if !slices.Equal(names, []string{"web.service"}) {
 		p.t.Errorf("restarting %v", names)
 	}
-	return p.effect(ctx, "restart", func() error { p.running["web"] = p.installed["web"]; return nil })
+	return p.effect(ctx, "restart", func() error { p.running["web"], p.restarted = p.installed["web"], true; return nil })
 }
 
-func (p *packageHost) Up(ctx context.Context, name string) error {
-	if failed, _, _ := p.Down(ctx); slices.Contains(failed, name) {
-		return fmt.Errorf("unit %s %w", name, unit.ErrGone)
-	}
-	return nil
-}
-
-func (p *packageHost) Down(context.Context) (failed, looping []string, err error) {
+func (p *packageHost) Services(context.Context, ...string) ([]unit.Service, error) {
+	web := unit.Service{Name: "web.service", State: unit.Running, Age: math.MaxInt64}
 	p.with(func() {
-		if failed = []string{"long-dead.service"}; p.running["web"] == failsToStart {
-			failed = append(failed, "web.service")
+		if web.Restarts = p.exits; p.restarted {
+			web.Age = 0
+		}
+		if p.running["web"] == failsToStart {
+			web.State = unit.Failed
 		}
 	})
-	return failed, nil, nil
+	return []unit.Service{{Name: "long-dead.service", State: unit.Failed}, web}, nil
+}
+
+func (p *packageHost) Log(context.Context, string) (string, error) {
+	return "cannot bind port 80\n", nil
+}
+
+func (p *packageHost) Of(context.Context, string) (own, programs, libraries []string) {
+	return []string{"web"}, nil, []string{"libc"}
 }
 
 func (p *packageHost) Leave(ctx context.Context) error {
@@ -265,7 +283,7 @@ func (p *packageHost) order(generation uint64, undo bool, then packages.Then, pk
 	p.server.locked(func() { p.server.set = set })
 	p.allow("r1")
 	d := p.desired(generation, "")
-	d.Order(wire.ActionPackages, packages.Order{Undo: undo, Set: set.Digest(), Then: then}.String(), fmt.Sprint("n", generation))
+	d.Order(wire.ActionPackages, packages.Order{Undo: undo, Set: set.Digest(), Then: then, Only: p.only}.String(), fmt.Sprint("n", generation))
 	p.server.order(d)
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -62,7 +63,7 @@ func TestPackagesUndoOnlyTheLastChange(t *testing.T) {
 
 func TestPackagesRevertedLocally(t *testing.T) {
 	for version, reason := range map[string]string{
-		failsToStart:  "health check failed: unit web.service failed to restart",
+		failsToStart:  "health check failed: unit web.service has failed",
 		failsProbe:    "health check failed: web does not answer",
 		failsPostinst: "update: the postinst script of web failed",
 	} {
@@ -126,15 +127,13 @@ func TestPackagesRefusedInRotation(t *testing.T) {
 		{"not enabled on this host", func(p *packageHost) { p.config.Enabled = false }, packages.ThenRestart, web2},
 		{"web=2 is gone", func(p *packageHost) { p.errs["prepare"] = errors.New("web=2 is gone") }, packages.ThenRestart, web2},
 		{"it needs a reboot", func(p *packageHost) { p.boots = nil }, packages.ThenReboot, web2},
-		{"default kernel untried", func(p *packageHost) { p.errs["loader"] = errors.New("not set up") }, packages.ThenRestart, newKernel},
-		{"overwrite the running kernel", func(*packageHost) {}, packages.ThenRestart, pkg("linux-image-"+oldKernel, "2")},
 	} {
 		t.Run(c.reason, func(t *testing.T) {
 			p := newPackageHost(t)
 			c.setUp(p)
 			p.start()
 			p.order(1, false, c.then, c.pkg)
-			p.wait(wire.PhaseRefused, 1, c.reason)
+			p.result(p.wait(wire.PhaseRefused, 1, c.reason), false, nil)
 			p.with(func() {
 				if slices.Contains(p.effects, "drain") {
 					t.Errorf("effects are %v", p.effects)
@@ -248,7 +247,7 @@ func TestPackagesBootTheirKernelOnce(t *testing.T) {
 }
 
 func TestPackagesKernelFallsBack(t *testing.T) {
-	for reason, boots := range map[string]int{"failed to boot and the host fell back to " + oldKernel + ": Kernel panic": 1, "the service does not answer": 2} {
+	for cause, boots := range map[string]int{"failed to boot and the host fell back to " + oldKernel + ": Kernel panic": 1, "the service does not answer": 2} {
 		t.Run(fmt.Sprint(boots), func(t *testing.T) {
 			p := newPackageHost(t)
 			if must(t, p.Sicken(otherKernel)); boots == 1 {
@@ -259,11 +258,13 @@ func TestPackagesKernelFallsBack(t *testing.T) {
 			for range boots {
 				p.reboots()
 			}
-			if r := p.wait(wire.PhaseFailed, 1, reason); r.Kernel.Release != oldKernel || r.Out || len(r.Crashes) > 0 {
-				t.Errorf("report is %+v", r)
+			r := p.done(1)
+			left := p.result(r, true, map[string]reason.Code{newKernel.Name: reason.PackageUnhealthy}).LeftOut
+			if r.Kernel.Release != oldKernel || len(r.Crashes) > 0 || !strings.Contains(fmt.Sprint(left), cause) {
+				t.Errorf("report is %+v, and leaves out %v", r, left)
 			}
 			p.isDefault(p.loader, oldKernel)
-			p.has("1", "")
+			p.has("2", "")
 		})
 	}
 }

@@ -39,8 +39,16 @@ func (j *Journal) Outcome(o *Observed, last Action) (*wire.UpdateResult, reason.
 	default:
 		s := u.Search
 		r.LeftOut, r.Installations, r.UnitLog, r.Output = p.leftOut(s.verdicts(p, u.Undo)...), s.Installations, s.UnitLog, s.Output
-		if u.Undo && u.Restored && s.Last && s.Verdict.Code != reason.PackageSuspected {
+		switch {
+		case last.Phase != wire.PhaseFailed:
+		case u.Step == StepFailed && !u.Undo:
+			code = reason.PackageUnhealthy
+		case u.Undo && !u.Restored:
+			code = reason.RevertFailed
+		case u.Undo && s.Last:
 			code = s.Verdict.Code
+		case u.Undo && len(s.Rejected) > 0:
+			code = s.Rejected[0].Code
 		}
 	}
 	return r, code

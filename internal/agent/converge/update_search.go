@@ -185,9 +185,13 @@ func (s Search) toUndo(p *Plan, suspects Units) Units {
 	return suspects[n/2:]
 }
 
-// brokeLater records a failure in rotation, where the host cannot search.
+// brokeLater records a failure in rotation, where the host cannot search. The update of the failed
+// service itself is blamed before its libraries, which nearly every update includes.
 func (s Search) brokeLater(p *Plan, cause string, f Fault) Search {
-	v := Verdict{Units: p.containing(slices.Concat(f.Owners, f.Libraries)).among(s.Have), Code: reason.PackageSuspected, Detail: cause}
+	v := Verdict{Units: p.containing(f.Owners).among(s.Have), Code: reason.PackageSuspected, Detail: cause}
+	if len(v.Units) != 1 {
+		v.Units = v.Units.plus(p.containing(f.Libraries).among(s.Have))
+	}
 	switch len(v.Units) {
 	case 0:
 		v.Units = s.Have

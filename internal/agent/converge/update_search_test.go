@@ -295,7 +295,8 @@ func TestFailureInRotationNamesWhatTheServiceUses(t *testing.T) {
 		left  map[string]reason.Code
 	}{
 		{Fault{}, map[string]reason.Code{"p0": reason.PackageSuspected, "p1": reason.PackageSuspected, "p2": reason.PackageSuspected}},
-		{Fault{Owners: []string{"p1"}}, map[string]reason.Code{"p1": reason.PackageUnhealthy}},
+		{Fault{Owners: []string{"p1"}, Libraries: []string{"p0"}}, map[string]reason.Code{"p1": reason.PackageUnhealthy}},
+		{Fault{Owners: []string{"other"}, Libraries: []string{"p1"}}, map[string]reason.Code{"p1": reason.PackageUnhealthy}},
 		{Fault{Libraries: []string{"p0", "p2"}}, map[string]reason.Code{"p0": reason.PackageSuspected, "p2": reason.PackageSuspected}},
 	} {
 		w := newSearchWorld(t, 3)
@@ -305,7 +306,7 @@ func TestFailureInRotationNamesWhatTheServiceUses(t *testing.T) {
 		w.now += 50 * time.Minute
 		w.settle(nil)
 		w.o.Update.Broken, w.o.Update.Fault = "sick", c.fault
-		if e := w.settle(nil); e.phase != wire.PhaseFailed || !e.Changed || !maps.Equal(e.left, c.left) || len(w.have) != 3 {
+		if e := w.settle(nil); e.phase != wire.PhaseFailed || e.code != reason.PackageUnhealthy || !e.Changed || !maps.Equal(e.left, c.left) || len(w.have) != 3 {
 			t.Errorf("%+v: got %+v", c.fault, e)
 		}
 	}

@@ -312,6 +312,7 @@ func (h *Executor) getReady(ctx context.Context, a converge.Action, out, halted 
 	}
 	if a.Does == wire.ActionPackages {
 		r.Update, like, err = h.prepareUpdate(ctx, a, out)
+		r.Fault, r.Code = err != nil, faultCode(err)
 	} else if prepare := handlerOf(a.Does).prepare; prepare != nil {
 		r.Run, err = prepare(h, ctx, a, halted)
 	}

@@ -4,15 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/disk"
+	"github.com/afloat-project/afloat/internal/agent/update"
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/host/boot"
-	"github.com/afloat-project/afloat/internal/host/unit"
+	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -25,12 +28,16 @@ type updating struct {
 	leaving    time.Time   // since when a drain in the middle of an update is unfinished
 	remembered atomic.Pointer[time.Time]
 	watch      updateWatch
+	round      update.Settling // of the health checks after the last step
+	failing    string          // the service that they last found unhealthy, if any
+	tidied     string          // the nonce of the last update after which old kernels were removed
 }
 
 // updateStep runs beside the agent's loop, which keeps reporting and taking orders.
 type updateStep struct {
 	done     chan struct{}
 	outdated converge.Outdated
+	fault    converge.Fault
 	err      error
 }
 
@@ -40,6 +47,8 @@ const (
 	// failedFor is how long a service must stay failed until waiting for it is pointless.
 	failedFor = 5 * time.Second
 )
+
+var errUnhealthyBefore = errors.New("the host is unhealthy before the update")
 
 // OfferPackages hands over the set that came with a verified order.
 func (h *Executor) OfferPackages(d wire.Desired, set *packages.Set) error {
@@ -81,6 +90,11 @@ func (h *Executor) lookAtPackages(ctx context.Context) bool {
 	ordered := j.Desired.Action == wire.ActionPackages && !slices.Contains(j.Nonces, j.Desired.Nonce)
 	p.Reserve(j.Update.Active() || ordered && (h.hands.preparing != nil || j.Turning == converge.TurningOut))
 	h.watchUpdate(ctx)
+	if done := j.Update; done != nil && done.Nonce != u.tidied && done.Of.Kernel != "" && !done.Undo && p.Enabled &&
+		(done.Step == converge.StepDone || done.Step == converge.StepWatch && !j.Watching()) && converge.Mode(j.Desired, h.ceiling) == fleet.ModeAct {
+		u.tidied = done.Nonce
+		p.TidyKernels(j.Installed)
+	}
 	return p.Enabled
 }
 
@@ -96,11 +110,11 @@ func (h *Executor) prepareUpdate(ctx context.Context, a converge.Action, out boo
 	}
 	reboots := false
 	if order.Undo {
-		sets := a.Update.Installed[converge.Undoable(a.Update.Installed, order):]
-		if reboots = sets[0].Kernel == running.Release; reboots && !converge.MayReboot(order.Then) {
-			return p, like, fmt.Errorf("the host runs kernel %s of that update; reboot it into %s first", running.Release, sets[0].From)
+		p, err = h.hands.Packages.PrepareUndo(a.Update.Installed, order)
+		i := slices.IndexFunc(p.Undoes, func(w converge.Work) bool { return w.Kernel && w.Of.Kernel == running.Release })
+		if reboots = i >= 0; reboots && !converge.MayReboot(order.Then) {
+			return p, like, fmt.Errorf("the host runs kernel %s of that update; reboot it into %s first", running.Release, p.Undoes[i].Of.From)
 		}
-		err = h.hands.Packages.CheckUndo(sets)
 	} else {
 		p, err = h.hands.Packages.Prepare(ctx, a.Nonce, order, running.Release, a.Update.Installed)
 		reboots = order.Then == packages.ThenReboot || converge.MayReboot(order.Then) && p.Kernel != ""
@@ -122,6 +136,17 @@ func (h *Executor) prepareUpdate(ctx context.Context, a converge.Action, out boo
 	return p, like, nil
 }
 
+// faultCode returns the code of an error of prepareUpdate, or "".
+func faultCode(err error) reason.Code {
+	if refusal, ok := errors.AsType[*pkgmgr.Refusal](err); ok {
+		return refusal.Code
+	}
+	if errors.Is(err, errUnhealthyBefore) {
+		return reason.UnhealthyBefore
+	}
+	return ""
+}
+
 // takeBaseline stores the state that the health checks compare with. The administrator's checks have no
 // baseline: one that fails already would be blamed on the update, and keep the host out of rotation.
 func (h *Executor) takeBaseline(ctx context.Context, mustBeHealthy bool) error {
@@ -131,7 +156,7 @@ func (h *Executor) takeBaseline(ctx context.Context, mustBeHealthy bool) error {
 	}
 	if mustBeHealthy {
 		if err := joined(h.hands.checks.Checks(ctx, h.config)); err != nil {
-			return fmt.Errorf("the host is unhealthy before the update: %w", err)
+			return fmt.Errorf("%w: %w", errUnhealthyBefore, err)
 		}
 	}
 	err := h.remember(ctx)
@@ -150,10 +175,16 @@ func (h *Executor) stepUpdate(ctx context.Context, a converge.Action) error {
 		}
 		step := &updateStep{done: make(chan struct{})}
 		u.step, seen.update.Busy, seen.probes, h.hands.probing = step, true, converge.Probes{}, 0
+		u.round, u.failing = update.Settling{}, ""
 		u.remembered.Store(nil)
 		h.log.Info("starting a step of a package update", "step", a.Update.Step, "undo", a.Update.Undo, "set", a.Update.Of.Set, "units", a.Update.Units)
 		// Rest does not wait for the step: the agent's own package restarts the agent from inside dpkg.
-		go func() { defer close(step.done); step.outdated, step.err = h.runStep(ctx, a.Update.Update) }()
+		go func() {
+			defer close(step.done)
+			if step.outdated, step.err = h.runStep(ctx, a.Update.Update); step.err != nil {
+				step.fault, step.err = h.stepFault(ctx, a.Update.Update, step.err)
+			}
+		}()
 	}
 	select {
 	case <-u.step.done:
@@ -170,6 +201,7 @@ func (h *Executor) stepUpdate(ctx context.Context, a converge.Action) error {
 		seen.update.Waiting, u.retry = u.step.err.Error(), time.Now().Add(min(5*time.Second, h.hands.within))
 	} else if err := h.Journal.Do(ctx, func(t *disk.Tx) error {
 		o, now := h.Observe(t.State())
+		o.Update.Fault = u.step.fault
 		r := converge.Stepped(a, o, u.step.outdated, u.step.err)
 		r.Uptime = now
 		return t.Append(r)
@@ -200,15 +232,31 @@ func (h *Executor) runStep(ctx context.Context, u converge.Update) (x converge.O
 	case u.Step == converge.StepBooting:
 		return x, h.bootOnce(ctx, u.Release, fallback)
 	}
-	if err = p.Change(ctx, u, fallback); err == nil {
-		return h.outdated(ctx, u, running.Release)
-	}
-	if !u.Undo && u.Cuts == 0 && !errors.Is(err, boot.ErrForNow) { // a package's script fails if its service does not start
-		if failed, looping, _ := p.WentDown(ctx, u.Of); len(failed)+len(looping) > 0 {
-			err = fmt.Errorf("%s%s: %w", converge.Unhealthy, describeDown(failed, looping), err)
+	for _, w := range u.Work() {
+		if err := p.Change(ctx, w, fallback); err != nil {
+			return x, err
 		}
 	}
-	return x, err
+	return h.outdated(ctx, u, running.Release)
+}
+
+// stepFault returns the evidence about a step that failed, and the error to report.
+func (h *Executor) stepFault(ctx context.Context, u converge.Update, err error) (converge.Fault, error) {
+	p := h.hands.Packages
+	if p == nil || u.Step != converge.StepChange || errors.Is(err, boot.ErrForNow) {
+		return converge.Fault{}, err
+	}
+	f, err := p.ChangeFault(u.Of, err)
+	if u.Undo || u.Cuts > 0 || f.Code != "" {
+		return f, err
+	}
+	down, _ := p.WentDown(ctx, u.Of) // a package's script fails if its service does not start
+	if len(down) == 0 {
+		return f, err
+	}
+	broken := p.ServiceFault(ctx, u.Of, down[0].Service)
+	broken.Code, broken.Output, broken.Owners = reason.PackageUnhealthy, f.Output, append(broken.Owners, f.Owners...)
+	return broken, fmt.Errorf("%s%w: %w", converge.Unhealthy, down[0], err)
 }
 
 // bootOnce returns only if the reboot fails or the agent stops.
@@ -227,12 +275,14 @@ func (h *Executor) bootOnce(ctx context.Context, release, fallback string) error
 
 // outdated finds what a change of packages has left to restart.
 func (h *Executor) outdated(ctx context.Context, u converge.Update, running string) (x converge.Outdated, err error) {
-	if u.Undo || u.Cuts > 0 { // a half-installed service cannot have started at boot
-		failed, looping, err := h.hands.Packages.WentDown(ctx, u.Of)
+	if u.Retrying() || u.Cuts > 0 { // a half-installed service cannot have started at boot
+		down, err := h.hands.Packages.WentDown(ctx, u.Of)
 		if err != nil {
 			return x, fmt.Errorf("%w: %w", boot.ErrForNow, err)
 		}
-		x.Down = append(failed, looping...)
+		for _, t := range down {
+			x.Down = append(x.Down, t.Service)
+		}
 	}
 	if h.hands.checks == nil || u.Then == packages.ThenNothing {
 		return x, nil
@@ -255,34 +305,40 @@ func (h *Executor) outdated(ctx context.Context, u converge.Update, running stri
 }
 
 // verifyUpdate passes once the restarted services stay up, and the update has taken no other down.
-func (h *Executor) verifyUpdate(ctx context.Context, _ converge.OrderedAction) (final bool, err error) {
-	u, p := h.Journal.State.Update, h.hands.Packages
-	if u == nil || p == nil {
+func (h *Executor) verifyUpdate(ctx context.Context, action converge.OrderedAction) (final bool, err error) {
+	j, p, u := &h.Journal.State, h.hands.Packages, h.hands.updating
+	if j.Update == nil || p == nil {
 		return false, nil
 	}
 	_ = h.hands.Rotation.Serve(ctx) // starts what the drain stopped; unfit reports its errors
-	for _, name := range u.Units {
-		if p.Services == nil {
-			break
-		}
-		if err := p.Services.Up(ctx, name); err != nil {
-			return errors.Is(err, unit.ErrGone), err
-		}
+	now, err := h.machine.Uptime()
+	if err != nil {
+		return false, err
 	}
-	failed, looping, err := p.WentDown(ctx, u.Of)
-	if down := describeDown(failed, looping); down != "" && err == nil {
-		now, _ := h.machine.Uptime()
-		return len(failed) > 0 && now-h.hands.probing > failedFor, errors.New(down)
+	updating, checking := now-action.Began, now-h.hands.probing
+	if action.Boot != j.Boot {
+		updating = math.MaxInt64 // the boot has started every service
 	}
-	return false, err
+	err = p.Settled(ctx, j.Update.Of, &u.round, updating, checking)
+	h.hands.seen.update.Restarts, u.failing = u.round.Restarts, ""
+	if t, ok := errors.AsType[*update.Trouble](err); ok {
+		u.failing, final = t.Service, t.Final && checking > min(failedFor, h.hands.within/10)
+	}
+	return final, err
 }
 
-func describeDown(failed, looping []string) string {
+// probeFault returns the evidence about health checks that an update has failed.
+func (h *Executor) probeFault(ctx context.Context) (f converge.Fault) {
+	p, u, of := h.hands.Packages, h.hands.updating, h.Journal.State.Update.Of
 	switch {
-	case len(failed) > 0:
-		return "unit " + failed[0] + " has failed"
-	case len(looping) > 0:
-		return "unit " + looping[0] + " keeps exiting"
+	case p == nil:
+	case u.failing != "":
+		f = p.ServiceFault(ctx, of, u.failing)
+	case len(u.round.Restarts) == 1: // the administrator's checks probably test that service
+		for name := range u.round.Restarts {
+			f = p.ServiceFault(ctx, of, name)
+			f.Service = "" // it runs, and need not be safe to restart
+		}
 	}
-	return ""
+	return f
 }

@@ -14,49 +14,84 @@ import (
 // updateWatch repeats the health checks after an update, while the host is in rotation.
 type updateWatch struct {
 	nonce   string
-	running chan string // takes the result of the current round; nil between rounds
-	next    time.Time
-	failed  bool // the last round did
+	running chan watchRound // takes the result of the current round; nil between rounds
+	// next is the time of the next round, and nextFull that of the next one with all checks.
+	next, nextFull time.Time
+	failed         bool // the last full round did
+	// restarts is converge.Update.Restarts, kept current. It belongs to the round while one runs.
+	restarts map[string]int
 }
 
-const watchEvery = 30 * time.Second
+type watchRound struct {
+	full, final bool
+	broken      string
+	fault       converge.Fault
+}
 
-// watchUpdate starts or collects a round. Only two failures in a row count, because an
-// administrator's check may fail once for any reason.
+// All checks run at watchEvery. The restart counts are cheap to read, and are read more often at first.
+const watchEvery, countEvery = 30 * time.Second, 4 * time.Second
+
+// watchUpdate starts or collects a round. A service that systemd had to restart fails the host at
+// once. Otherwise only two failures in a row count, because an administrator's check may fail once for any reason.
 func (h *Executor) watchUpdate(ctx context.Context) {
-	w, j := &h.hands.updating.watch, h.Journal.State
+	w, j, status := &h.hands.updating.watch, h.Journal.State, &h.hands.seen.update
 	watching := j.Watching() && j.Turning == converge.TurningNot && h.daemon != nil && h.hands.checks != nil
 	if !j.Watching() {
-		h.hands.seen.update.Broken, w.failed = "", false
+		status.Broken, w.failed = "", false
 	}
 	select {
-	case broken := <-w.running:
-		w.running, w.next = nil, time.Now().Add(min(watchEvery, h.limits.Proven/10))
-		if ctx.Err() != nil || !watching || w.nonce != j.Update.Nonce {
+	case r := <-w.running:
+		if w.running = nil; ctx.Err() != nil || !watching || w.nonce != j.Update.Nonce {
 			return
 		}
-		if broken != "" && w.failed {
-			h.hands.seen.update.Broken = broken
+		if r.broken != "" && (r.final || w.failed) {
+			status.Broken, status.Fault = r.broken, r.fault
 		}
-		w.failed = broken != ""
+		if r.full {
+			w.failed, w.nextFull = r.broken != "", time.Now().Add(min(watchEvery, h.limits.Proven/10))
+		}
+		if now, _ := h.machine.Uptime(); now > j.Update.Since+h.limits.Proven || time.Until(w.nextFull) < countEvery {
+			w.next = w.nextFull
+		} else {
+			w.next = time.Now().Add(countEvery)
+		}
 	default:
 	}
 	if watching && w.running == nil && time.Now().After(w.next) {
-		result, u := make(chan string, 1), *j.Update
+		result, u := make(chan watchRound, 1), *j.Update
+		if w.nonce != u.Nonce {
+			w.restarts = maps.Clone(u.Restarts)
+		}
 		w.running, w.nonce = result, u.Nonce
-		go func() { result <- h.brokenSince(ctx, u) }() // Rest waits for it
+		restarts, full := w.restarts, time.Now().After(w.nextFull)
+		go func() { result <- h.watchRound(ctx, u, restarts, full) }() // Rest waits for it
 	}
+}
+
+func (h *Executor) watchRound(ctx context.Context, u converge.Update, restarts map[string]int, full bool) watchRound {
+	r, p := watchRound{full: full}, h.hands.Packages
+	if starting, _ := h.hands.checks.Starting(ctx); starting != "" {
+		return r // somebody rebooted the host
+	}
+	trouble, _ := p.Exited(ctx, restarts) // after an error, the next round tries again
+	if r.final = trouble != nil; trouble == nil && full {
+		if down, _ := p.WentDown(ctx, u.Of); len(down) > 0 {
+			trouble = down[0]
+		}
+	}
+	switch {
+	case trouble == nil && !full, h.machine.Going(ctx) != "":
+	case trouble != nil:
+		r.broken, r.fault = trouble.Error(), p.ServiceFault(ctx, u.Of, trouble.Service)
+	default:
+		r.broken = h.brokenSince(ctx, u)
+	}
+	return r
 }
 
 // brokenSince returns what worked before an update and fails now, or "".
 func (h *Executor) brokenSince(ctx context.Context, u converge.Update) string {
-	if starting, _ := h.hands.checks.Starting(ctx); starting != "" || h.machine.Going(ctx) != "" {
-		return "" // somebody rebooted the host
-	}
-	if failed, looping, err := h.hands.Packages.WentDown(ctx, u.Of); err == nil && len(failed)+len(looping) > 0 {
-		return describeDown(failed, looping)
-	}
-	wrong := slices.Concat(h.worse(ctx, true), h.hands.checks.Checks(ctx, h.config))
+	wrong := slices.Concat(h.worse(ctx, true, true), h.hands.checks.Checks(ctx, h.config))
 	now, _ := h.machine.Uptime()
 	since := max(now-u.Since, time.Second)
 	dumps, err := h.hands.checks.Dumps(ctx, since)

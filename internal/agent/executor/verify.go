@@ -61,8 +61,9 @@ const (
 	probeAgain = time.Minute
 	// reconnects is how long an agent that has just started may take to reach the server, even if
 	// the time for the checks is already over.
-	reconnects  = time.Minute
-	unreachable = "the server is unreachable"
+	reconnects    = time.Minute
+	unreachable   = "the server is unreachable"
+	stillStarting = "systemd is still starting "
 	// beforeFile holds the host's state from before the last ordered reboot or restart.
 	beforeFile = "before-reboot.json"
 )
@@ -140,15 +141,21 @@ func (h *Executor) probe(ctx context.Context) {
 	if later, err := h.machine.Uptime(); err == nil { // the checks may have taken a minute each
 		now = later
 	}
-	p := converge.Probes{Known: true}
+	p, update, within := converge.Probes{Known: true}, h.Journal.State.Update, h.hands.within
+	if update.Active() && lacking != unreachable && !strings.HasPrefix(lacking, stillStarting) {
+		within = update.VerifyWithin(within)
+	}
 	switch {
 	case lacking == "":
 	case final:
 		p.Failed = lacking
-	case now-since < h.hands.within, lacking == unreachable && now-h.hands.probing < min(h.hands.within, reconnects):
+	case now-since < within, lacking == unreachable && now-h.hands.probing < min(h.hands.within, reconnects):
 		p = converge.Probes{Lacking: lacking}
 	default:
 		p.Failed = fmt.Sprintf("%s (still failing after %s)", lacking, humanize.Rounded(now-since))
+	}
+	if p.Failed != "" && update.Active() {
+		h.hands.seen.update.Fault = h.probeFault(ctx)
 	}
 	h.hands.seen.probes, h.hands.probed = p, now
 }
@@ -195,21 +202,22 @@ func (h *Executor) unfit(ctx context.Context, acted bool) []string {
 	}
 	if acted {
 		// The built-in probes test the kernel. If an update kept it running, they can wait until the host is back in rotation.
-		if wrong := h.worse(ctx, !h.Journal.State.Update.InPlace() || probe.HasProbes(h.config)); len(wrong) > 0 {
+		j := &h.Journal.State
+		if wrong := h.worse(ctx, !j.Update.InPlace() || probe.HasProbes(h.config), j.Update.Active() || j.Desired.Action == wire.ActionPackages); len(wrong) > 0 {
 			return wrong
 		}
 	}
 	return h.hands.checks.Checks(ctx, h.config)
 }
 
-// worse is what the ordered action has done to the host.
-func (h *Executor) worse(ctx context.Context, probes bool) []string {
+// worse is what the ordered action has done to the host. After an update, failed jobs do not count.
+func (h *Executor) worse(ctx context.Context, probes, update bool) []string {
 	starting, err := h.hands.checks.Starting(ctx)
 	switch {
 	case err != nil:
 		return []string{err.Error()}
 	case starting != "":
-		return []string{"systemd is still starting " + starting}
+		return []string{stillStarting + starting}
 	}
 	before, err := h.remembered()
 	if err != nil {
@@ -221,6 +229,8 @@ func (h *Executor) worse(ctx context.Context, probes bool) []string {
 		return []string{err.Error()}
 	case before == nil:
 		return nil
+	case update && h.hands.Packages != nil:
+		now.Failed = h.hands.Packages.WithoutTasks(ctx, now.Failed)
 	}
 	return now.Since(*before)
 }

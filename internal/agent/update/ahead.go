@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -58,7 +59,7 @@ func (u *Updater) downloadExpected(ctx context.Context) {
 		if errors.Is(ctx.Err(), context.Canceled) {
 			return
 		}
-		u.downloaded = downloaded{set.Digest(), stamp, err == nil, t}
+		u.downloaded = downloaded{set.Digest(), stamp, err == nil && !leavesOut(t, reason.PackageNotFetched, reason.PackageNoSpace), t}
 		u.Log.Info("downloaded packages ahead of the update", "set", set.Digest(), "err", err)
 	})
 }

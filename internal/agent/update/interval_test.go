@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
@@ -21,6 +22,23 @@ type lister struct {
 func (m *lister) Pending(context.Context) (packages.List, error) {
 	m.listings.Add(1)
 	return packages.List{Format: packages.Deb}, nil
+}
+
+func TestListsThatNothingRefreshesBecomeStale(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		root := t.TempDir()
+		lists := filepath.Join(root, "var/lib/apt/lists")
+		if os.MkdirAll(lists, 0o755) != nil || os.Chtimes(lists, time.Now(), time.Now()) != nil {
+			t.Fatal("cannot write", lists)
+		}
+		u := expecting(Host{Root: root, Manager: &lister{}})
+		go u.Follow(t.Context(), time.Hour, "6.1.0", func() bool { return true })
+		for _, want := range []reason.Code{"", reason.StaleUpdateList} {
+			if time.Sleep(7 * 24 * time.Hour); u.Pending().Code != want || u.Pending().Digest == "" {
+				t.Errorf("got %+v, want code %q", u.Pending(), want)
+			}
+		}
+	})
 }
 
 func TestListsOnlyAfterAChangeOrTheInterval(t *testing.T) {

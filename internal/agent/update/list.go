@@ -4,15 +4,21 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"slices"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/host/boot"
+	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/host/probe"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -34,6 +40,13 @@ var surroundings = []string{
 	"etc/dnf/automatic.conf", "etc/dnf/dnf5-plugins/automatic.conf", "etc/dnf/vars/*", "etc/dnf/modules.d/*",
 }
 
+// refreshed are the files of which one changes when any program refreshes the package lists. The
+// lists themselves have the times of their archives.
+var refreshed = []string{
+	"var/lib/apt/lists", "var/lib/apt/lists/partial", "var/lib/apt/periodic/update-success-stamp",
+	"var/cache/*dnf*/*/repodata", "var/cache/*dnf*/*/repodata/*",
+}
+
 // ListInterval is how often the updates are listed although no watched file has changed. A listing
 // takes seconds of processor time, as much as hours of the agent's other work.
 const ListInterval = 6 * time.Hour
@@ -41,6 +54,8 @@ const ListInterval = 6 * time.Hour
 const (
 	retryList    = time.Minute
 	retryRefresh = 10 * time.Minute
+	// staleAfter is the age at which package lists no longer tell which updates are pending.
+	staleAfter = 8 * 24 * time.Hour
 )
 
 // stamp returns a text that changes whenever one of the files does.
@@ -57,6 +72,32 @@ func (u *Updater) Pending() wire.Updates {
 	return wire.Updates{}
 }
 
+// PendingAfter is Pending for a host whose last preparation had the given plan, or nil. It adds
+// the updates that the plan left out, and that are still pending.
+func (u *Updater) PendingAfter(plan *converge.Plan) wire.Updates {
+	p := u.Pending()
+	if plan == nil || len(plan.LeftOut) == 0 || p.List == nil {
+		return p
+	}
+	open := map[packages.Package]bool{}
+	for _, update := range p.List.Updates {
+		open[update.Package] = true
+	}
+	var all []packages.LeftOut
+	for _, group := range slices.Concat(p.LeftOut, plan.LeftOut) {
+		group.Packages = slices.DeleteFunc(slices.Clone(group.Packages), func(pkg packages.Package) bool { return !open[pkg] })
+		for _, pkg := range group.Packages {
+			delete(open, pkg)
+		}
+		// The list has the version, so these two reasons have passed.
+		if group.Code != reason.PackageNotOffered && group.Code != reason.PackageNotNeeded {
+			all = append(all, group)
+		}
+	}
+	p.LeftOut = converge.FitLeftOut(all)
+	return p
+}
+
 // Follow keeps Pending up to date until ctx ends. It looks at file times at each interval, and runs
 // the package manager only after they have changed. stopped reports whether the stop file exists.
 func (u *Updater) Follow(ctx context.Context, interval time.Duration, running string, stopped func() bool) {
@@ -68,6 +109,9 @@ func (u *Updater) Follow(ctx context.Context, interval time.Duration, running st
 		if u.expected.Load() != nil && !stopped() {
 			u.downloadExpected(ctx)
 		}
+		if u.tidy.Load() != nil && !stopped() {
+			u.unlessReserved(ctx, func() { u.removeOldKernels(ctx, running, *u.tidy.Swap(nil)) })
+		}
 		if !first && u.Enabled && u.Refresh > 0 && time.Now().After(refreshAt) && !stopped() {
 			if !u.unlessReserved(ctx, func() { stale = u.refresh(ctx) }) {
 				continue
@@ -78,19 +122,25 @@ func (u *Updater) Follow(ctx context.Context, interval time.Duration, running st
 		}
 		// Files that are still changing belong to a package manager that is still running.
 		stamp := u.inputs() + u.stamp(surroundings)
-		changed := stamp != listed && stamp == seen
+		changed := stamp != listed && stamp == seen || u.changed.Load()
 		if seen = stamp; !changed && time.Now().Before(listAt) {
 			continue
 		}
 		var p wire.Updates
-		if !u.unlessReserved(ctx, func() { p = u.list(ctx, running) }) || ctx.Err() != nil {
+		if !u.unlessReserved(ctx, func() { u.changed.Store(false); p = u.list(ctx, running) }) || ctx.Err() != nil {
 			continue
 		}
 		if listed, listAt = stamp, time.Now().Add(wait.Jitter(ListInterval)); p.Digest == "" {
 			listAt = time.Now().Add(retryList)
 		}
-		if stale != nil && p.Error == "" {
-			p.Error = "cannot refresh the package lists: " + stale.Error()
+		switch age := u.listAge(); {
+		case p.Code == reason.EmptyUpdateList && stale != nil:
+			p.Error += "; cannot refresh them: " + stale.Error()
+		case p.Error != "":
+		case stale != nil:
+			p.Code, p.Error = reason.StaleUpdateList, "cannot refresh the package lists: "+stale.Error()
+		case age > staleAfter:
+			p.Code, p.Error = reason.StaleUpdateList, "nothing has refreshed the package lists for "+humanize.Count(int(age.Hours()/24), "day")
 		}
 		if p.Error != "" && p.Error != u.Pending().Error {
 			u.Log.Warn("the list of pending updates is missing or outdated", "err", p.Error)
@@ -101,6 +151,25 @@ func (u *Updater) Follow(ctx context.Context, interval time.Duration, running st
 }
 
 func (u *Updater) refreshMark() string { return filepath.Join(u.State, "packages-refreshed") }
+
+// listAge returns the time since the package lists were refreshed, or 0 if that is unknown.
+func (u *Updater) listAge() time.Duration {
+	files := []string{u.refreshMark()}
+	for _, pattern := range refreshed {
+		matches, _ := filepath.Glob(filepath.Join(u.Root, pattern)) // the patterns are valid
+		files = append(files, matches...)
+	}
+	var newest time.Time
+	for _, file := range files {
+		if info, err := os.Stat(file); err == nil && info.ModTime().After(newest) {
+			newest = info.ModTime()
+		}
+	}
+	if newest.IsZero() {
+		return 0
+	}
+	return time.Since(newest)
+}
 
 // firstRefresh continues the schedule of the previous agent process.
 func (u *Updater) firstRefresh() time.Time {
@@ -124,7 +193,7 @@ func (u *Updater) refresh(ctx context.Context) error {
 func (u *Updater) list(ctx context.Context, running string) (p wire.Updates) {
 	ctx, cancel := context.WithTimeout(ctx, listLimit)
 	defer cancel()
-	if kept := u.store.all(); len(kept) > 0 { // first, because the list says which versions are cached
+	if kept := u.store.cached(u.Cache); len(kept) > 0 { // first, because the list says which versions are cached
 		if err := u.Manager.Prune(append(kept, u.downloaded.Transaction)...); err != nil {
 			u.Log.Warn("cannot shrink the package cache", "err", err)
 		}
@@ -142,10 +211,12 @@ func (u *Updater) list(ctx context.Context, running string) (p wire.Updates) {
 		err = fit(&list)
 	}
 	if err != nil {
-		p.Error = "cannot list updates: " + err.Error()
+		if p.Code, p.Error = reason.NoUpdateList, "cannot list updates: "+err.Error(); errors.Is(err, pkgmgr.ErrNoLists) {
+			p.Code = reason.EmptyUpdateList
+		}
 		return p
 	}
-	p.Digest, p.List = list.Digest(), &list
+	p.Digest, p.List, p.LeftOut = list.Digest(), &list, converge.FitLeftOut(list.LeftOut)
 	return p
 }
 

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/base/durable"
@@ -23,16 +24,20 @@ type stored struct {
 	Version int           `json:"v"`
 	Set     *packages.Set `json:"set"`
 	pkgmgr.Transaction
-	// Down are the services that were down before the update.
-	Down []string `json:"down,omitempty"`
+	baseline
 }
 
 const (
 	storeVersion = 1
 	maxStored    = 16 << 20 // bytes
-	// keptBefore is how many earlier updates can still be undone after a new one is prepared.
+	// keptFor is how long an update can be undone: the two weeks in which a finished rollout can
+	// be reverted, and a week for the rollout itself.
+	keptFor = 21 * 24 * time.Hour
+	// keptBefore is how many earlier updates are kept whatever their age and the size of their files.
 	keptBefore = 2
 )
+
+var errExpired = errors.New("the host no longer has the transaction (it keeps each for three weeks)")
 
 // store keeps each transaction under the digest of its file. The journal has that digest, so an
 // undo can restore only what the journal recorded.
@@ -45,7 +50,7 @@ func digestOf(data []byte) string {
 	return hex.EncodeToString(sum[:16])
 }
 
-// put stores a transaction, and deletes those that are neither new nor among the last installed.
+// put stores a transaction, and deletes those that are not installed, or are too old.
 func (s store) put(t stored, installed []converge.InstalledSet) (digest string, err error) {
 	t.Version = storeVersion
 	data, _ := json.Marshal(t) // strings always encode
@@ -56,14 +61,28 @@ func (s store) put(t stored, installed []converge.InstalledSet) (digest string, 
 	if err != nil {
 		return "", fmt.Errorf("store the transaction: %w", err)
 	}
-	kept := installed[max(0, len(installed)-keptBefore):]
+	kept := map[string]bool{digest: true}
+	for i, set := range installed {
+		kept[set.Tx] = kept[set.Tx] || i >= len(installed)-keptBefore || s.recent(set.Tx)
+	}
 	for _, name := range s.digests() {
-		if name != digest && !slices.ContainsFunc(kept, func(k converge.InstalledSet) bool { return k.Tx == name }) {
+		if !kept[name] {
 			_ = os.Remove(filepath.Join(s.dir, name)) // the next update tries again
 		}
 	}
 	return digest, nil
 }
+
+// prepared returns when a transaction was stored, or the zero time.
+func (s store) prepared(digest string) time.Time {
+	info, err := os.Stat(filepath.Join(s.dir, digest))
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime()
+}
+
+func (s store) recent(digest string) bool { return time.Since(s.prepared(digest)) < keptFor }
 
 func (s store) digests() (names []string) {
 	entries, _ := os.ReadDir(s.dir) // absent before the first update
@@ -78,7 +97,7 @@ func (s store) get(digest string) (t stored, err error) {
 	data, err := input.Bytes(path, maxStored)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return t, fmt.Errorf("the host no longer has the transaction (it keeps the last %d)", keptBefore+1)
+		return t, errExpired
 	case err != nil:
 		return t, fmt.Errorf("read the transaction: %w", err)
 	case digestOf(data) != digest:
@@ -89,12 +108,32 @@ func (s store) get(digest string) (t stored, err error) {
 	return t, nil
 }
 
-// all returns the transactions whose package files must stay in the cache.
-func (s store) all() (all []pkgmgr.Transaction) {
-	for _, name := range s.digests() {
-		if t, err := s.get(name); err == nil {
-			all = append(all, t.Transaction)
+// cached returns the transactions whose package files must stay in the cache: the newest ones, as
+// many as fit its limit. cache may be nil.
+func (s store) cached(cache *pkgmgr.Cache) (kept []pkgmgr.Transaction) {
+	names := s.digests()
+	slices.SortFunc(names, func(a, b string) int { return s.prepared(b).Compare(s.prepared(a)) })
+	var total int64
+	counted := map[string]bool{"": true}
+	for _, name := range names {
+		t, err := s.get(name)
+		if err != nil {
+			continue
 		}
+		for _, c := range t.Changes {
+			for _, file := range []string{c.File, c.OldFile} {
+				if cache == nil || counted[file] {
+					continue
+				}
+				if info, err := os.Stat(cache.Path(file)); err == nil {
+					total, counted[file] = total+info.Size(), true
+				}
+			}
+		}
+		if cache != nil && total > cache.Limit && len(kept) > keptBefore {
+			break
+		}
+		kept = append(kept, t.Transaction)
 	}
-	return all
+	return kept
 }

@@ -13,8 +13,10 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
+	"github.com/afloat-project/afloat/internal/host/unit"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -26,6 +28,9 @@ type Config struct {
 	Refresh time.Duration
 	CacheMB int64
 	Log     *slog.Logger
+	// Settle is how long a restarted service must stay up before the host returns to rotation.
+	// OfThisHost sets it to settlingTime.
+	Settle time.Duration
 }
 
 // Loader is the part of boot.Loader that keeps an untried kernel from becoming the default.
@@ -38,8 +43,8 @@ type Loader interface {
 // Services is the part of *unit.Systemd that an update needs.
 type Services interface {
 	Revive(ctx context.Context, names []string) error
-	Up(ctx context.Context, name string) error
-	Down(ctx context.Context) (failed, looping []string, err error)
+	Services(ctx context.Context, names ...string) ([]unit.Service, error)
+	Log(ctx context.Context, name string) (string, error)
 }
 
 // Host is the machine that an Updater works on.
@@ -50,6 +55,10 @@ type Host struct {
 	Manager, Installer pkgmgr.Manager
 	Loader             Loader
 	Services           Services // nil without systemd
+	// Origins, DefaultKernel and Cache may be nil.
+	Origins       Origins
+	DefaultKernel func() (string, error)
+	Cache         *pkgmgr.Cache
 	// Ready reports whether a transaction still has its files and its disk space. It may be nil.
 	Ready func(pkgmgr.Transaction) bool
 }
@@ -69,6 +78,8 @@ type Updater struct {
 	reserved    atomic.Pointer[time.Time] // until when the package manager is kept free for an update's next step
 	offered     atomic.Pointer[packages.Set]
 	pending     atomic.Pointer[wire.Updates]
+	changed     atomic.Bool                             // packages have changed since the last listing
+	tidy        atomic.Pointer[[]converge.InstalledSet] // see TidyKernels
 }
 
 // prepared is the last successful Prepare. It holds until the package database changes, so the
@@ -149,7 +160,11 @@ func (u *Updater) Prepare(ctx context.Context, nonce string, order packages.Orde
 	ctx, cancel := context.WithTimeout(ctx, prepareLimit)
 	defer cancel()
 	err = u.exclusive(ctx, func() (err error) {
-		if database := u.stamp(databases); u.prepared.nonce != nonce || u.prepared.database != database {
+		if u.prepared.nonce != nonce || u.prepared.database != u.stamp(databases) {
+			if slices.ContainsFunc(set.Packages, isKernel) || slices.ContainsFunc(set.Dependencies, isKernel) {
+				u.removeOldKernels(ctx, running, installed)
+			}
+			database := u.stamp(databases)
 			if p, err = u.prepare(ctx, set, running, installed); err != nil {
 				return err
 			}
@@ -171,115 +186,62 @@ func (u *Updater) prepare(ctx context.Context, set *packages.Set, running string
 		return p, fmt.Errorf("the package set is for %s, but the host runs %s", set.Platform, platform)
 	}
 	s := stored{Set: set}
-	if s.Transaction, err = u.resolve(ctx, set); err != nil && !errors.Is(err, boot.ErrForNow) {
+	if s.Transaction, err = u.resolve(ctx, set); err != nil && !errors.Is(err, boot.ErrForNow) ||
+		leavesOut(s.Transaction, reason.PackageNotOffered, reason.PackageNotFetched) {
 		// The host's lists may be older than the set. Some may be refreshed although others fail.
 		stale := u.refresh(ctx)
 		if s.Transaction, err = u.Manager.Prepare(ctx, set); err != nil && stale != nil {
 			err = fmt.Errorf("%w (the package lists could not be refreshed: %s)", err, stale.Error())
 		}
 	}
-	if p.Nothing = err == nil && len(s.Changes) == 0; err != nil || p.Nothing {
+	if err == nil {
+		s.Transaction, err = u.withoutUnsafeKernels(s.Transaction, set, running)
+	}
+	if err != nil {
 		return p, err
 	}
-	if p.Kernel, err = u.newKernel(s.Transaction, running); err != nil {
-		return p, err
+	p.Kernel = newKernel(s.Transaction, running)
+	if p.Plan, p.Nothing = planOf(s.Transaction, p.Kernel), len(s.Changes) == 0; p.Nothing {
+		return p, nil
 	}
-	if u.Services != nil {
-		failed, looping, err := u.Services.Down(ctx)
-		if err != nil {
-			return p, fmt.Errorf("%w: %w", boot.ErrForNow, err)
-		}
-		s.Down = append(failed, looping...)
+	services, err := u.daemons(ctx, baseline{})
+	if err != nil {
+		return p, fmt.Errorf("%w: %w", boot.ErrForNow, err)
 	}
+	s.baseline = baselineOf(services)
 	p.Tx, err = u.store.put(s, installed)
 	return p, err
 }
 
-// kernelsIn returns the packages of a transaction that contain a kernel.
-func kernelsIn(t pkgmgr.Transaction) (kernels []packages.Package) {
-	for _, c := range t.Changes {
-		if boot.ReleaseIn(c.Package) != "" {
-			kernels = append(kernels, c.Package)
-		}
-	}
-	return kernels
+// leavesOut reports whether a transaction leaves a package out for one of some reasons.
+func leavesOut(t pkgmgr.Transaction, codes ...reason.Code) bool {
+	return slices.ContainsFunc(t.LeftOut, func(l packages.LeftOut) bool { return slices.Contains(codes, l.Code) })
 }
 
-// newKernel returns the successor of the running kernel in a transaction, or "". It refuses a
-// kernel that the next boot would run without a fallback.
-func (u *Updater) newKernel(t pkgmgr.Transaction, running string) (string, error) {
-	kernels := kernelsIn(t)
-	for _, k := range kernels {
-		if boot.ReleaseIn(k) == running {
-			return "", fmt.Errorf("%s would overwrite the running kernel and leave no fallback; exclude it in the policy", k)
-		}
-		if err := u.Loader.Able(); err != nil {
-			return "", fmt.Errorf("%s would become the default kernel untried: %w; or exclude it in the policy", k.Name, err)
-		}
-	}
-	if latest := boot.LatestOf(running, kernels); latest != running {
-		return latest, nil
-	}
-	return "", nil
-}
-
-// CheckUndo returns why the first of the sets cannot be undone. The others were installed after it.
-func (u *Updater) CheckUndo(sets []converge.InstalledSet) error {
-	u.cancelDownload("")
-	s, err := u.store.get(sets[0].Tx)
-	if err != nil {
-		return err
-	}
-	if i := slices.IndexFunc(s.Changes, func(c pkgmgr.Change) bool { return c.Old != "" && c.OldFile == "" }); i >= 0 {
-		return fmt.Errorf("the host has no copy of %s %s", s.Changes[i].Name, s.Changes[i].Old)
-	}
-	for _, later := range sets[1:] {
-		l, err := u.store.get(later.Tx)
-		if err != nil {
-			return err
-		}
-		for _, c := range l.Changes {
-			if slices.ContainsFunc(s.Changes, func(d pkgmgr.Change) bool { return d.Compare(c.Package) == 0 }) {
-				return fmt.Errorf("a later update (set %.8s) changed %s again; revert that one first", later.Set, c.Name)
-			}
-		}
-	}
-	return nil
-}
-
-// Change installs or undoes the transaction of an update. fallback stays the default kernel.
-func (u *Updater) Change(ctx context.Context, update converge.Update, fallback string) error {
-	s, err := u.store.get(update.Of.Tx)
+// Change installs or undoes a transaction, or a part of it. fallback stays the default kernel.
+func (u *Updater) Change(ctx context.Context, w converge.Work, fallback string) error {
+	s, err := u.store.get(w.Of.Tx)
 	if err != nil {
 		return err
 	}
 	u.cancelDownload("")
-	change := u.Installer.Install
-	if update.Undo {
+	t, change := s.Transaction, u.Installer.Install
+	if w.Units != nil {
+		t = t.Part(w.Units)
+	}
+	if w.Undo {
 		change = u.Installer.Undo
 	}
 	return u.exclusive(ctx, func() error {
 		u.prepared = prepared{}
-		if len(kernelsIn(s.Transaction)) == 0 {
-			return change(ctx, s.Transaction)
+		u.changed.Store(true)
+		if len(kernelsIn(t)) == 0 {
+			return change(ctx, t)
 		}
-		if err := u.Loader.Pin(ctx, fallback); err != nil && !update.Undo {
+		if err := u.Loader.Pin(ctx, fallback); err != nil && !w.Undo {
 			return err
 		}
 		// Some distributions make each kernel that they install the default, even if the installation then fails.
-		return cmp.Or(change(ctx, s.Transaction), u.Loader.Keep(ctx, fallback))
+		return cmp.Or(change(ctx, t), u.Loader.Keep(ctx, fallback))
 	})
-}
-
-// WentDown returns the services that are down now and were not before an update.
-func (u *Updater) WentDown(ctx context.Context, of converge.InstalledSet) (failed, looping []string, err error) {
-	if u.Services == nil {
-		return nil, nil, nil
-	}
-	if failed, looping, err = u.Services.Down(ctx); err != nil || len(failed)+len(looping) == 0 {
-		return nil, nil, err
-	}
-	s, err := u.store.get(of.Tx)
-	before := func(name string) bool { return slices.Contains(s.Down, name) }
-	return slices.DeleteFunc(failed, before), slices.DeleteFunc(looping, before), err
 }

@@ -3,7 +3,6 @@ package unit
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 )
 
@@ -19,7 +18,8 @@ func (s *Systemd) Revive(ctx context.Context, names []string) error {
 
 // Refuses reports whether a restart failed because the unit does not allow one, or no longer exists.
 func Refuses(err error) bool {
-	return err != nil && (strings.Contains(err.Error(), "by dependency only") || strings.Contains(err.Error(), " not found"))
+	return err != nil && (strings.Contains(err.Error(), "by dependency only") || strings.Contains(err.Error(), " not found") ||
+		strings.Contains(err.Error(), " is masked"))
 }
 
 // Up is Back after Revive. A service that is started on demand may have exited cleanly since.
@@ -31,29 +31,4 @@ func (s *Systemd) Up(ctx context.Context, name string) error {
 		}
 	}
 	return err
-}
-
-// Down returns the services that have failed, and those that wait for an automatic restart.
-// One-shot jobs are left out: running one again is not a repair.
-func (s *Systemd) Down(ctx context.Context) (failed, looping []string, err error) {
-	text, err := s.Ask(ctx, "systemctl", "list-units", "--plain", "--no-legend", "--full", "--type=service", "--state=failed,auto-restart")
-	if err != nil {
-		return nil, nil, fmt.Errorf("list failed services: %w", err)
-	}
-	for line := range strings.Lines(text) {
-		name, _, _ := strings.Cut(strings.TrimSpace(line), " ")
-		if !pattern().MatchString(name) || strings.HasPrefix(name, "user@") {
-			continue
-		}
-		switch u, err := s.show(ctx, name); {
-		case err != nil:
-			return nil, nil, err
-		case u["Type"] == "oneshot", u["LoadState"] != "loaded":
-		case u["ActiveState"] == "failed":
-			failed = append(failed, name)
-		default:
-			looping = append(looping, name)
-		}
-	}
-	return failed, looping, nil
 }

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 )
 
 func TestDownAndRevive(t *testing.T) {
@@ -19,8 +20,14 @@ func TestDownAndRevive(t *testing.T) {
 		"fixed.service":   "[Unit]\nRefuseManualStop=yes\n[Service]\nExecStart=sleep 1000\n",
 	})
 	down := func() error {
-		failed, looping, err := s.Down(t.Context())
-		return fmt.Errorf("failed %v, looping %v (%w)", failed, looping, err)
+		all, err := s.Services(t.Context())
+		names := map[State][]string{}
+		for _, service := range all {
+			if !service.Task {
+				names[service.State] = append(names[service.State], service.Name)
+			}
+		}
+		return fmt.Errorf("failed %v, looping %v (%w)", names[Failed], names[Looping], err)
 	}
 	until(t, down, "failed [limited.service], looping [loop.service]")
 	if err := os.WriteFile(fixed, nil, 0o644); err != nil {
@@ -34,4 +41,7 @@ func TestDownAndRevive(t *testing.T) {
 		until(t, func() error { return s.Up(t.Context(), name) }, "")
 	}
 	until(t, down, "failed [], looping []")
+	if all, err := s.Services(t.Context(), "loop.service", "missing.service"); err != nil || len(all) != 1 || all[0].State != Running || all[0].Age > time.Hour || all[0].Restarts != 0 {
+		t.Errorf("got %+v (%v)", all, err)
+	}
 }

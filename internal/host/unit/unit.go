@@ -118,15 +118,21 @@ func (s *Systemd) show(ctx context.Context, name string) (map[string]string, err
 	if err != nil {
 		return nil, fmt.Errorf("query unit %s: %w", name, err)
 	}
+	u := parse(text)
+	if u["ActiveState"] == "" {
+		return nil, fmt.Errorf("query unit %s: empty response from systemctl", name)
+	}
+	return u, nil
+}
+
+// parse reads the properties of one unit.
+func parse(text string) map[string]string {
 	u := map[string]string{}
 	for line := range strings.Lines(text) {
 		property, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		u[property] = value
 	}
-	if u["ActiveState"] == "" {
-		return nil, fmt.Errorf("query unit %s: empty response from systemctl", name)
-	}
-	return u, nil
+	return u
 }
 
 // words are the last lines that the programs of a run have logged.

@@ -1,0 +1,88 @@
+package update
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/host/pkgmgr"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// Origins finds the binary packages that a service is made of. It leaves out what it cannot find out.
+type Origins interface {
+	// Of returns the packages that have a service's unit file and scripts, its executables, and its shared libraries.
+	Of(ctx context.Context, service string) (own, programs, libraries []string)
+}
+
+// faultLimit is the time for collecting evidence, while the host is drained.
+const faultLimit = 30 * time.Second
+
+// ServiceFault returns the evidence about a service that an update has broken.
+func (u *Updater) ServiceFault(ctx context.Context, of converge.InstalledSet, service string) converge.Fault {
+	ctx, cancel := context.WithTimeout(ctx, faultLimit)
+	defer cancel()
+	f := converge.Fault{Service: service}
+	log, err := u.Services.Log(ctx, service)
+	if err != nil {
+		log = "cannot read the log: " + err.Error()
+	}
+	f.UnitLog = lastLines(log)
+	t, err := u.store.get(of.Tx)
+	if err != nil || u.Origins == nil {
+		return f
+	}
+	own, programs, libraries := u.Origins.Of(ctx, service)
+	// An interpreter that runs an updated script is no more suspect than a library.
+	if !slices.ContainsFunc(t.Changes, func(c pkgmgr.Change) bool { return slices.Contains(own, c.Name) }) {
+		own = programs
+	}
+	f.Owners, f.Libraries = own, slices.Concat(programs, libraries)
+	return f
+}
+
+// ChangeFault returns the evidence about an error of Change, and the error without the package
+// manager's output, which follows its first line.
+func (u *Updater) ChangeFault(of converge.InstalledSet, err error) (converge.Fault, error) {
+	message, _, _ := strings.Cut(err.Error(), "\n")
+	f := converge.Fault{Output: lastLines(err.Error())}
+	if refusal, ok := errors.AsType[*pkgmgr.Refusal](err); ok {
+		f.Code = refusal.Code
+	}
+	t, _ := u.store.get(of.Tx) // without it there is no guess
+	for _, c := range t.Changes {
+		if names(message, c) {
+			f.Owners = append(f.Owners, c.Name)
+		}
+	}
+	return f, errors.New(message)
+}
+
+// names reports whether a message has a package as NAME, NAME:ARCH or NAME-VERSION. The name of
+// the package manager at its start does not count.
+func names(message string, c pkgmgr.Change) bool {
+	for i, word := range strings.Fields(message) {
+		word = strings.Trim(word, `"'(),;:`)
+		rest, ok := strings.CutPrefix(word, c.Name)
+		manager := i == 0 && slices.Contains([]string{"apt", "dpkg", "dnf", "rpm"}, word)
+		if ok && !manager && (rest == "" || rest == ":"+c.Arch || len(rest) > 1 && rest[0] == '-' && rest[1] >= '0' && rest[1] <= '9') {
+			return true
+		}
+	}
+	return false
+}
+
+// lastLines returns the end of a text, as much as a report takes.
+func lastLines(text string) string {
+	text = strings.TrimSpace(text)
+	if over := len(text) - wire.MaxUpdateLog; over > 0 {
+		text = text[over:]
+		if _, whole, ok := strings.Cut(text, "\n"); ok {
+			text = whole
+		}
+	}
+	return text
+}

@@ -1,0 +1,193 @@
+package update
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/host/unit"
+)
+
+const (
+	settlingTime = 10 * time.Second
+	// maxExits is how often a service may exit meanwhile, for example because what it needs is still starting.
+	maxExits = 3
+	// agentService restarts with its own package, and has its own way back.
+	agentService = "afloat-agent.service"
+)
+
+// baseline is the state of the services before an update.
+type baseline struct {
+	// Down had failed, or did not stay up. They say nothing about the update.
+	Down []string `json:"down,omitempty"`
+	// Restless restarted regularly, so a restart after the update is no failure.
+	Restless []string `json:"restless,omitempty"`
+	// Running were resident, so they must not end.
+	Running []string `json:"running,omitempty"`
+}
+
+func baselineOf(services []unit.Service) (b baseline) {
+	for _, s := range services {
+		switch {
+		case s.State == unit.Failed, s.State == unit.Looping, s.State == unit.Changing && s.Age > time.Minute && s.Restarts == 0,
+			s.Restarts >= 2 && s.Age < 2*settlingTime:
+			b.Down = append(b.Down, s.Name)
+		case s.Restarts >= 1 && s.Age < time.Hour, s.Restarts >= 3 && s.Age < 24*time.Hour:
+			b.Restless = append(b.Restless, s.Name)
+		}
+		if s.State == unit.Running && s.Resident {
+			b.Running = append(b.Running, s.Name)
+		}
+	}
+	return b
+}
+
+// Trouble is what is wrong with a service.
+type Trouble struct {
+	Service, What string
+	// Final is set if waiting will not help.
+	Final bool
+}
+
+func (t *Trouble) Error() string { return "unit " + t.Service + " " + t.What }
+
+func troubleOf(s unit.Service) *Trouble {
+	if s.State == unit.Failed {
+		return &Trouble{s.Name, "has failed (result: " + s.Result + ")", true}
+	}
+	return &Trouble{s.Name, "keeps exiting", false}
+}
+
+// daemons returns the named services, or all, without those that cannot tell whether an update is healthy.
+func (u *Updater) daemons(ctx context.Context, b baseline, names ...string) ([]unit.Service, error) {
+	if u.Services == nil {
+		return nil, nil
+	}
+	all, err := u.Services.Services(ctx, names...)
+	return slices.DeleteFunc(all, func(s unit.Service) bool {
+		return s.Task || s.Name == agentService || slices.Contains(b.Down, s.Name)
+	}), err
+}
+
+// WentDown returns the services that are down now and were not before an update.
+func (u *Updater) WentDown(ctx context.Context, of converge.InstalledSet) (down []*Trouble, err error) {
+	t, err := u.store.get(of.Tx)
+	if err != nil {
+		return nil, err
+	}
+	services, err := u.daemons(ctx, t.baseline)
+	for _, s := range services {
+		if s.State == unit.Failed || s.State == unit.Looping && !slices.Contains(t.Restless, s.Name) {
+			down = append(down, troubleOf(s))
+		}
+	}
+	return down, err
+}
+
+// WithoutTasks removes the jobs from a list of failed units, because one may fail at any time and
+// an undo would not repair it. It also removes the services that an undo has uninstalled.
+func (u *Updater) WithoutTasks(ctx context.Context, failed []string) []string {
+	if u.Services == nil || len(failed) == 0 {
+		return failed
+	}
+	services, err := u.Services.Services(ctx, failed...)
+	return slices.DeleteFunc(failed, func(name string) bool {
+		counts := func(s unit.Service) bool { return s.Name == name && (!s.Task || s.Setup) }
+		return err == nil && strings.HasSuffix(name, ".service") && !slices.ContainsFunc(services, counts)
+	})
+}
+
+// Settling follows the services through one round of health checks. Its zero value begins a round.
+type Settling struct {
+	// Restarts has the services that the update restarted, with their counts of automatic restarts.
+	// It is set once they have all settled.
+	Restarts map[string]int
+	first    map[string]int // the counts when the round first saw each service
+	waiting  []string       // listing only these is much cheaper
+}
+
+// Settled returns nil once each service that has started since the update began has stayed up for
+// the settling time, and no other went down. The error is a *Trouble if it concerns a service.
+// updating is the time since the update began, and checking the time since the round did.
+func (u *Updater) Settled(ctx context.Context, of converge.InstalledSet, round *Settling, updating, checking time.Duration) error {
+	t, err := u.store.get(of.Tx)
+	for err == nil {
+		var services []unit.Service
+		all := len(round.waiting) == 0
+		if services, err = u.daemons(ctx, t.baseline, round.waiting...); err != nil {
+			break
+		}
+		if trouble := round.judge(t.baseline, services, u.Settle, updating, checking); trouble != nil {
+			return trouble
+		} else if all {
+			break
+		}
+	}
+	return err
+}
+
+// judge returns the worst trouble of the services, or nil.
+func (r *Settling) judge(b baseline, services []unit.Service, settle, updating, checking time.Duration) (worst *Trouble) {
+	if r.first == nil {
+		r.first = map[string]int{}
+	}
+	restarts := map[string]int{}
+	r.waiting = nil
+	for _, s := range services {
+		if first, seen := r.first[s.Name]; !seen || s.Restarts < first {
+			r.first[s.Name] = s.Restarts
+		}
+		var t *Trouble
+		switch exits, restarted := s.Restarts-r.first[s.Name], s.Age < updating; {
+		case s.State == unit.Failed:
+			t = troubleOf(s)
+		case s.State == unit.Stopped && restarted && slices.Contains(b.Running, s.Name):
+			t = &Trouble{s.Name, "has exited", true}
+		case s.State == unit.Stopped, s.State == unit.Running && !restarted:
+		case s.State == unit.Running && s.Age >= settle,
+			s.State != unit.Looping && s.Restarts == 0 && s.Age < settle && checking >= 2*settle && !s.Resident: // it starts on demand, again and again
+			if !slices.Contains(b.Restless, s.Name) {
+				restarts[s.Name] = s.Restarts
+			}
+		case exits > 0 || s.State == unit.Looping:
+			t = &Trouble{s.Name, "keeps exiting", exits >= maxExits}
+		case s.State == unit.Changing:
+			t = &Trouble{s.Name, "is starting", false}
+		default:
+			t = &Trouble{s.Name, "has not been up for " + humanize.Duration(settle) + " yet", false}
+		}
+		if t != nil {
+			if r.waiting = append(r.waiting, s.Name); worst == nil || t.Final && !worst.Final {
+				worst = t
+			}
+		}
+	}
+	if worst == nil {
+		r.Restarts = restarts
+	}
+	return worst
+}
+
+// Exited returns a service of restarts that systemd has had to restart, or nil. It replaces the
+// counts that are unknown, or that a restart by hand has lowered.
+func (u *Updater) Exited(ctx context.Context, restarts map[string]int) (*Trouble, error) {
+	if len(restarts) == 0 {
+		return nil, nil
+	}
+	services, err := u.daemons(ctx, baseline{}, slices.Sorted(maps.Keys(restarts))...)
+	for _, s := range services {
+		before := restarts[s.Name]
+		if before != converge.UnknownRestarts && s.Restarts > before {
+			return &Trouble{s.Name, fmt.Sprintf("exited %s after the update, and systemd restarted it", humanize.Count(s.Restarts-before, "time")), true}, nil
+		}
+		if before != converge.UnknownRestarts || s.Age >= u.Settle {
+			restarts[s.Name] = s.Restarts
+		}
+	}
+	return nil, err
+}

@@ -1,0 +1,62 @@
+package update
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/host/pkgmgr"
+	"github.com/afloat-project/afloat/internal/model/packages"
+)
+
+// PrepareUndo returns the work of an undo order, or why it cannot be done. A set has several
+// transactions if the host installed a part of it at first, and the rest later.
+func (u *Updater) PrepareUndo(installed []converge.InstalledSet, order packages.Order) (p converge.PreparedUpdate, err error) {
+	u.cancelDownload("")
+	installed = slices.Clone(installed)
+	newest := converge.Undoable(installed, order)
+	for i := newest; i >= 0; i-- {
+		set := installed[i]
+		if set.Set != order.Set {
+			continue
+		}
+		s, err := u.store.get(set.Tx)
+		if errors.Is(err, errExpired) && i < newest {
+			break
+		} else if err != nil {
+			return p, err
+		}
+		w, affected := converge.UndoWork(set, planOf(s.Transaction, set.Kernel), order.Only)
+		if !affected {
+			continue
+		}
+		if err := u.checkUndo(s.Part(w.Units), installed[i+1:]); err != nil {
+			return p, err
+		}
+		p.Undoes, installed[i].Without = append(p.Undoes, w), slices.Concat(set.Without, w.Units)
+	}
+	p.Nothing = len(p.Undoes) == 0
+	return p, nil
+}
+
+// checkUndo returns why some changes cannot be undone. The sets were installed after them.
+func (u *Updater) checkUndo(t pkgmgr.Transaction, sets []converge.InstalledSet) error {
+	for _, c := range t.Changes {
+		if c.Old != "" && (c.OldFile == "" || u.Cache != nil && !u.Cache.Has(c.OldFile)) {
+			return fmt.Errorf("the host has no copy of %s %s", c.Name, c.Old)
+		}
+	}
+	for _, later := range sets {
+		l, err := u.store.get(later.Tx)
+		if err != nil {
+			return err
+		}
+		for _, c := range l.Changes {
+			if !slices.Contains(later.Without, c.Unit) && slices.ContainsFunc(t.Changes, func(d pkgmgr.Change) bool { return d.Compare(c.Package) == 0 }) {
+				return fmt.Errorf("a later update (set %.8s) changed %s again; revert that one first", later.Set, c.Name)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,135 @@
+package unit
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// State is what a service is doing.
+type State string
+
+// The states of a service.
+const (
+	Running  State = "running"
+	Changing State = "starting" // or stopping, or about to
+	Looping  State = "waiting for an automatic restart"
+	Stopped  State = "stopped"
+	Failed   State = "failed"
+)
+
+// Service is the status of one service unit.
+type Service struct {
+	Name  string
+	State State
+	// Result is how its last run ended, such as exit-code.
+	Result string
+	// Restarts counts the automatic restarts. A restart by hand sets it to 0.
+	Restarts int
+	// Age is the time since it last started or became active. It is very long if it never did.
+	Age time.Duration
+	// Task is set if it is meant to end: a one-shot, a transient unit, the job of a timer or path
+	// unit, the handler of one connection, or a part of a login. Setup marks a one-shot that then stays active.
+	Task, Setup bool
+	// Resident is set if it is enabled, and no socket or bus starts it on demand.
+	Resident bool
+}
+
+const serviceProperties = "Id,LoadState,ActiveState,SubState,Result,Type,RemainAfterExit,Transient,TriggeredBy,UnitFileState,Job,NRestarts," +
+	"ActiveEnterTimestampMonotonic,InactiveExitTimestampMonotonic,ExecMainStartTimestampMonotonic"
+
+// Services returns the named services, or all that systemd has loaded.
+func (s *Systemd) Services(ctx context.Context, names ...string) ([]Service, error) {
+	if len(names) == 0 {
+		names = []string{"*.service"}
+	}
+	text, err := s.Ask(ctx, "systemctl", append([]string{"show", "--all", "--property=" + serviceProperties, "--"}, names...)...)
+	if err != nil {
+		return nil, fmt.Errorf("list services: %w", err)
+	}
+	var now unix.Timespec
+	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &now); err != nil {
+		return nil, fmt.Errorf("read clock: %w", err)
+	}
+	var all []Service
+	for part := range strings.SplitSeq(text, "\n\n") {
+		if u := parse(part); u["LoadState"] == "loaded" && strings.HasSuffix(u["Id"], ".service") {
+			all = append(all, serviceOf(u, time.Duration(now.Nano())))
+		}
+	}
+	slices.SortFunc(all, func(a, b Service) int { return strings.Compare(a.Name, b.Name) })
+	return all, nil
+}
+
+func serviceOf(u map[string]string, now time.Duration) Service {
+	s := Service{Name: u["Id"], Result: u["Result"], Age: math.MaxInt64}
+	s.Restarts, _ = strconv.Atoi(u["NRestarts"]) // absent before systemd 235
+	for _, event := range []string{"ActiveEnter", "InactiveExit", "ExecMainStart"} {
+		if at, _ := strconv.ParseInt(u[event+"TimestampMonotonic"], 10, 64); at > 0 {
+			s.Age = min(s.Age, now-time.Duration(at)*time.Microsecond)
+		}
+	}
+	switch active := u["ActiveState"]; {
+	case strings.HasPrefix(u["SubState"], "auto-restart"):
+		s.State = Looping
+	case u["Job"] != "", active == "activating", active == "deactivating":
+		s.State = Changing
+	case active == "failed":
+		s.State = Failed
+	case active == "inactive":
+		s.State = Stopped
+	default:
+		s.State = Running
+	}
+	triggers := u["TriggeredBy"]
+	s.Setup = u["Type"] == "oneshot" && u["RemainAfterExit"] == "yes" && u["Transient"] != "yes"
+	s.Task = u["Type"] == "oneshot" || u["Transient"] == "yes" || strings.Contains(triggers, ".timer") || strings.Contains(triggers, ".path") ||
+		triggers != "" && strings.Contains(s.Name, "@") || strings.HasPrefix(s.Name, "user@") || strings.Contains(s.Name, "getty")
+	s.Resident = u["UnitFileState"] == "enabled" && triggers == "" && u["Type"] != "dbus"
+	return s
+}
+
+// Files are the files that a service is made of.
+type Files struct {
+	// Own are its unit file and the arguments of its commands, such as a script.
+	Own []string
+	// Programs are the executables of its commands.
+	Programs []string
+	// PID is its main process, or 0.
+	PID int
+}
+
+// Files returns the files of a service, also of one that does not run.
+func (s *Systemd) Files(ctx context.Context, name string) (f Files, err error) {
+	text, err := s.Ask(ctx, "systemctl", "show", "--property=FragmentPath,ExecStartPre,ExecStart,MainPID", "--", name)
+	if err != nil {
+		return f, fmt.Errorf("query unit %s: %w", name, err)
+	}
+	for line := range strings.Lines(text) {
+		property, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		if property == "MainPID" {
+			f.PID, _ = strconv.Atoi(value)
+			continue
+		}
+		for word := range strings.FieldsSeq(value) { // { path=/bin/sh ; argv[]=/bin/sh /opt/run ; ... }
+			if program, ok := strings.CutPrefix(word, "path="); ok && filepath.IsAbs(program) {
+				f.Programs = append(f.Programs, program)
+			} else if filepath.IsAbs(word) {
+				f.Own = append(f.Own, word)
+			}
+		}
+	}
+	return f, nil
+}
+
+// Log returns the last lines that a unit, and systemd about it, have logged in this boot.
+func (s *Systemd) Log(ctx context.Context, name string) (string, error) {
+	return s.Ask(ctx, "journalctl", "--quiet", "--no-pager", "--no-hostname", "--boot", "--lines=20", "--unit="+name)
+}
