@@ -340,6 +340,8 @@ func TestRefusals(t *testing.T) {
 	h.publish("app=5", "Depends: nowhere")
 	h.publish("app=6")
 	h.publish("app=7")
+	h.publish("app=9", "Conflicts: other (<< 2)")
+	h.publish("other=2", "Conflicts: app (<< 9)")
 	h.start("app=1 other=1")
 	h.drop("app=6")
 	h.put(filepath.Join(h.archive, "main", deb(parse("app=7")[0])), "tampered")
@@ -357,6 +359,7 @@ func TestRefusals(t *testing.T) {
 		tx := h.prepare(c[0], c[1])
 		h.equal(fmt.Sprint(codes(tx.LeftOut), tx.Changes), "app:"+c[2]+"[]")
 	}
+	h.equal(units(h.prepare("app=9", "other=2")), "app+other")
 	_, err := h.try("-oDebug=1", "")
 	h.fails(err, "invalid package name", false)
 	tx := h.prepare("app=3", "lib=2")

@@ -206,7 +206,8 @@ func (m manager) checkConfigurable(ctx context.Context, host database, targets [
 }
 
 // finish configures what apt left, such as pending triggers, and returns the database. Packages that
-// were stuck before may stay so. An undo tries them again, because it may have removed the cause.
+// were stuck before may stay so. They are tried again if they waited for a dependency, or after an
+// undo, because the cause may be gone.
 func (m manager) finish(ctx context.Context, o operation, stuck []string) (database, error) {
 	host, err := m.installed(ctx)
 	if err != nil {
@@ -218,7 +219,7 @@ func (m manager) finish(ctx context.Context, o operation, stuck []string) (datab
 		}
 	}
 	isNew := func(id string) bool { return !slices.Contains(stuck, id) }
-	ids := slices.DeleteFunc(host.unfinished(), func(id string) bool { return !o.undo && !isNew(id) })
+	ids := slices.DeleteFunc(host.unfinished(), func(id string) bool { return !o.undo && !isNew(id) && host[id].state != "unpacked" })
 	if len(ids) == 0 {
 		return host, nil
 	}

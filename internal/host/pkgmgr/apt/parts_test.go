@@ -155,11 +155,12 @@ func TestLeftUnconfigured(t *testing.T) {
 	h.publish("stuck=1", failing)
 	h.publish("stuck=2")
 	h.publish("needy=1", "Depends: nowhere")
+	h.publish("early=1", "Depends: curl (>= 2)")
 	h.versions("curl")
 	h.versions("user", "Depends: stuck")
 	h.publish("watcher=1", "DEBIAN/triggers<interest /usr/lib\n", "DEBIAN/postinst<#!/bin/sh\necho $1 >$DPKG_ROOT/watched")
 	h.start("curl=1 user=1 watcher")
-	for _, p := range parse("app=1 stuck=1 needy=1") {
+	for _, p := range parse("app=1 stuck=1 needy=1 early=1") {
 		h.run("dpkg --unpack " + h.archive + "/main/" + deb(p))
 	}
 	list, err := h.Pending(t.Context())
@@ -168,7 +169,7 @@ func TestLeftUnconfigured(t *testing.T) {
 	tx := h.prepare("curl=2 stuck=2 user=2", "")
 	h.equal(h.states("app"), "app=1:unpacked")
 	h.must(h.Install(t.Context(), part(tx, "curl")))
-	h.equal(h.states("app curl needy stuck watcher"), "app=1:installed curl=2:installed needy=1:unpacked stuck=1:half-configured watcher=1:installed")
+	h.equal(h.states("app curl early needy stuck watcher"), "app=1:installed curl=2:installed early=1:installed needy=1:unpacked stuck=1:half-configured watcher=1:installed")
 	h.equal(h.read("watched"), "triggered\n")
 	if r, ok := errors.AsType[*pkgmgr.Refusal](h.Install(t.Context(), part(tx, "user"))); !ok || r.Code != reason.PackageUnresolved {
 		t.Errorf("an update that needs an unconfigured package: %v", r)
@@ -176,6 +177,7 @@ func TestLeftUnconfigured(t *testing.T) {
 	h.equal(h.states("user"), "user=1:installed")
 	h.must(h.Install(t.Context(), tx))
 	h.equal(h.states("stuck user"), "stuck=2:installed user=2:installed")
+	h.run("dpkg --purge early") // it needs curl 2
 	h.must(h.Undo(t.Context(), tx))
 	h.equal(h.states("curl stuck user"), "curl=1:installed stuck=1:half-configured user=1:installed")
 }
@@ -228,6 +230,11 @@ func TestUndoVerifiesFiles(t *testing.T) {
 	h.write("etc/apt/apt.conf.d/docs", `DPkg::Options { "--path-exclude=/usr/share/doc/*"; };`) // dpkg reads its settings outside the root
 	h.must(h.Undo(t.Context(), tx))
 	h.equal(h.read("usr/share/doc/app/README"), "")
+
+	released := tx // as earlier agents stored it
+	released.Units, released.Differed = nil, nil
+	h.must(h.Install(t.Context(), released))
+	h.must(h.Undo(t.Context(), released))
 
 	h.must(h.Install(t.Context(), tx))
 	h.write("harm", "")

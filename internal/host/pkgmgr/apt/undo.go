@@ -122,7 +122,11 @@ func (m manager) restoreFiles(ctx context.Context, host database, o operation, t
 	if _, err := m.finish(ctx, o, stuck); err != nil {
 		return err
 	}
-	bad, lost, err := m.damaged(ctx, bad, successors, t.Differed)
+	differed := t.Differed
+	if len(t.Units) == 0 { // earlier releases did not record what differed
+		differed = []string{"/"}
+	}
+	bad, lost, err := m.damaged(ctx, bad, successors, differed)
 	if err == nil && len(bad) > 0 {
 		err = &failure{fmt.Errorf("the revert did not restore %s of %s", names(lost), idOf(bad[0].Package)), clean(out)}
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -84,12 +83,9 @@ func summarize(paths []string) []string {
 
 // covers reports whether a result of summarize includes a file.
 func covers(summary []string, file string) bool {
-	for dir := file; len(dir) > 1; dir = path.Dir(dir) {
-		if slices.Contains(summary, dir+"/") {
-			return true
-		}
-	}
-	return slices.Contains(summary, file)
+	return slices.ContainsFunc(summary, func(entry string) bool {
+		return entry == file || strings.HasSuffix(entry, "/") && strings.HasPrefix(file, entry)
+	})
 }
 
 // contentsLine matches a line of dpkg-deb --contents, unless it is about a directory.
