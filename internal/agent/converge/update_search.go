@@ -49,8 +49,8 @@ type Verdict struct {
 
 // Fault is what the executor has found out about a failed step or health check. Every field is optional.
 type Fault struct {
-	// Code replaces the usual PackageInstallFailed or PackageUnhealthy. One that names no culprit,
-	// such as PackageNoSpace, undoes the update without a search.
+	// Code replaces the usual PackageInstallFailed or PackageUnhealthy. PackageNoSpace is no
+	// package's fault, and undoes the update without a search.
 	Code reason.Code
 	// Service is the systemd unit that failed.
 	Service string

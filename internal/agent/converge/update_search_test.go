@@ -23,6 +23,7 @@ type searchWorld struct {
 	unhealthy   Units // fail the health checks
 	uninstalled Units // fail to install
 	always      bool  // the health checks fail without any update too
+	sticky      bool  // an undo fails if it leaves an unhealthy unit installed
 	unbootable  bool  // the kernel new does not boot
 	needs       time.Duration
 	fault       Fault
@@ -146,6 +147,9 @@ func (w *searchWorld) change(all []Work) error {
 			w.t.Fatal("packages change in rotation")
 		case work.Undo && w.o.Kernel.Release == "new" && len(w.plan.kernel().among(work.Units)) > 0:
 			w.t.Fatal("the running kernel was removed")
+		case work.Undo && w.sticky && len(w.have.minus(work.Units).among(w.unhealthy)) > 0:
+			w.half = w.half.plus(work.Units)
+			return errors.New("a service does not start")
 		case work.Undo:
 			w.have = w.have.minus(work.Units)
 		case len(work.Units.among(w.uninstalled)) > 0:
@@ -262,6 +266,12 @@ func TestNothingIsKept(t *testing.T) {
 	if e.phase != wire.PhaseFailed || e.code != reason.UnhealthyBefore || e.Changed || !maps.Equal(e.left, want) || len(w.have) > 0 || !w.o.Out {
 		t.Errorf("a host that is unhealthy anyway: %+v", e)
 	}
+}
+
+func TestSearchGoesOnIfTheCulpritBreaksAnUndo(t *testing.T) {
+	w := newSearchWorld(t, 8)
+	w.unhealthy, w.sticky = Units{1}, true
+	w.expect(w.order(packages.Order{}), map[string]reason.Code{"p1": reason.PackageUnhealthy})
 }
 
 func TestSlowHostBlamesOnlyTheCulprit(t *testing.T) {

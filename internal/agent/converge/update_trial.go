@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -70,9 +69,16 @@ func (u Update) trialFailed(p *Plan, code reason.Code, cause string, f Fault) Up
 	s := u.Search.noting(f)
 	u.Search, code = &s, cmp.Or(f.Code, code)
 	switch {
-	case u.Undo, u.Step == StepChange && len(s.unwanted()) > 0: // a failed undo says nothing about the trial
+	case u.Undo:
 		return u.fail(cause)
-	case !packages.Culprit(code):
+	case u.Step == StepChange && len(s.unwanted()) > 0:
+		if len(s.Have.minus(s.unwanted())) == 0 {
+			return u.fail(cause)
+		}
+		// A script may have failed because the culprit is still there. The trial begins again from the old packages.
+		s.Have, s.Dirty = nil, s.Have.plus(s.Dirty)
+		return u.trying(s, cause)
+	case code == reason.PackageNoSpace:
 		return u.abandon(code, cause)
 	case u.Release != "" && u.Release == u.Of.Kernel && u.Step != StepChange && len(p.kernel()) == 0: // the host also booted a kernel from before the update
 		return u.fail(cause)

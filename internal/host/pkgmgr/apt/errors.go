@@ -7,7 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/host/boot"
+	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 )
 
 var (
@@ -52,7 +54,7 @@ func explain(out string, err error) error {
 func cause(text string, err error) error {
 	if m := dpkgError.FindStringSubmatch(text); m != nil {
 		if strings.Contains(text, "No space left on device") {
-			return fmt.Errorf("the disk became full while dpkg processed %s", m[1])
+			return pkgmgr.Refuse(reason.PackageNoSpace, "the disk became full while dpkg processed %s", m[1])
 		}
 		return fmt.Errorf("dpkg failed on %s: %s; see /var/log/apt/term.log", m[1], m[2])
 	}
