@@ -28,7 +28,7 @@ func OfThisHost(c Config) *Updater {
 		facts, err := probe.Facts("/")
 		return facts.Platform(), err
 	}}
-	o := pkgmgr.Options{Root: "/", Run: boot.Here, Ask: boot.Here, LockWait: 10 * time.Second,
+	o := pkgmgr.Options{Root: "/", Run: boot.Here, Ask: boot.Here, LockWait: 10 * time.Second, Log: c.Log,
 		Cache: pkgmgr.Cache{Dir: filepath.Join(c.State, "packages"), Limit: c.CacheMB << 20}}
 	if systemd := unit.OfThisHost(); systemd != nil {
 		h.Services, h.Origins, o.Run = systemd, origins{systemd, format}, boot.BySystemd

@@ -3,6 +3,7 @@ package pkgmgr
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -27,6 +28,8 @@ type Options struct {
 	Cache Cache
 	// LockWait is how long Install and Undo wait for another package manager to finish.
 	LockWait time.Duration
+	// Log takes warnings about faults that do not fail an update. It may be nil.
+	Log *slog.Logger
 }
 
 // Path returns the path of one of the host's files.

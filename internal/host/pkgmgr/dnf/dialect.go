@@ -18,6 +18,10 @@ type dialect struct {
 	log         string
 	// lockEntry is a regular expression for a package's version lock in lockFile, with %s for its name.
 	lockFile, lockEntry string
+	// lockedVersion is one for the lock on a given version, with a second %s for that, without its epoch.
+	lockedVersion string
+	// settings returns the host's main configuration, as lines of "key = value".
+	settings func(context.Context, manager) (string, error)
 	// parse reads the output of a transaction. prompted is set if dnf asked for confirmation.
 	parse func(out string, prompted bool) (simulation, error)
 	// advisories returns the security advisories that the host lacks, by package name.

@@ -3,10 +3,12 @@ package dnf
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
@@ -19,11 +21,23 @@ func dnf4() dialect {
 		dependency: "remove",
 		log:        "/var/log/dnf.rpm.log",
 		lockFile:   "etc/dnf/plugins/versionlock.list", lockEntry: `(?m)^(\d+:)?%s-\d[^-\s]*-[^-\s]+\.\*\s*$`,
+		lockedVersion: `(?m)^(\d+:)?%s-(\d+:)?%s\.`,
+		settings: func(_ context.Context, m manager) (string, error) {
+			text, err := input.Bytes(m.Path("etc/dnf/dnf.conf"), input.MaxSettings)
+			if errors.Is(err, fs.ErrNotExist) {
+				return "", nil
+			}
+			return string(text), err
+		},
 		parse: parseSteps, advisories: advisories4,
 	}
 }
 
-var stepLine = regexp.MustCompile(`(?m)^---> Package (\S+)\.(\S+) (\S+) will be (.*)$`)
+var (
+	stepLine = regexp.MustCompile(`(?m)^---> Package (\S+)\.(\S+) (\S+) will be (.*)$`)
+	// tableLine matches the name that starts a row of the table, or a package that the row obsoletes.
+	tableLine = regexp.MustCompile(`(?m)^ (\S+)|^ +replacing +(\S+)\.(\w+) (\S+)`)
+)
 
 // parseSteps reads the solver's steps, which unlike the table of dnf 4 are never wrapped.
 func parseSteps(out string, prompted bool) (s simulation, err error) {
@@ -39,6 +53,14 @@ func parseSteps(out string, prompted bool) (s simulation, err error) {
 			s.replace = append(s.replace, p)
 		default:
 			s.remove = append(s.remove, p)
+		}
+	}
+	var name string
+	for _, row := range tableLine.FindAllStringSubmatch(out, -1) {
+		if row[1] != "" {
+			name = row[1]
+		} else {
+			s.obsolete(name, pkg(row[2], row[3], row[4]))
 		}
 	}
 	return s, nil

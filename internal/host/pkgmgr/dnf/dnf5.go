@@ -22,6 +22,11 @@ func dnf5() dialect {
 		log:        "/var/log/dnf5.log",
 		// dnf 5 applies the other kinds of entry, such as ranges, to local files by itself.
 		lockFile: "etc/dnf/versionlock.toml", lockEntry: `(?m)^name *= *"%s"[^[]*\[\[packages\.conditions\]\][^[]*^comparator *= *"="`,
+		lockedVersion: `(?m)^name *= *"%s"[^[]*(\[\[packages\.conditions\]\][^[]*)+^value *= *"(\d+:)?%s"`,
+		settings: func(ctx context.Context, m manager) (string, error) {
+			out, err := m.Run(ctx, "dnf", "--dump-main-config")
+			return out, m.explain(out, err)
+		},
 		parse: parseTable, advisories: advisories5,
 	}
 }
@@ -35,8 +40,9 @@ var (
 // parseTable reads the transaction table, and checks it against the summary below it.
 func parseTable(out string, prompted bool) (s simulation, err error) {
 	table, summary, complete := strings.Cut(out, "Transaction Summary:")
-	var action string
+	var action, name string
 	var replaced []packages.Package
+	replaces := map[string][]packages.Package{}
 	for line := range strings.Lines(table) {
 		row := tableRow.FindStringSubmatch(line)
 		if row == nil {
@@ -45,7 +51,13 @@ func parseTable(out string, prompted bool) (s simulation, err error) {
 			}
 			continue
 		}
-		switch p := pkg(row[2], row[3], row[4]); {
+		p := pkg(row[2], row[3], row[4])
+		if row[1] == "" {
+			name = p.Name
+		} else {
+			replaces[name] = append(replaces[name], p)
+		}
+		switch {
 		case row[1] != "" && !slices.Contains(replaced, p):
 			replaced = append(replaced, p)
 		case row[1] != "": // several packages replace it
@@ -60,6 +72,11 @@ func parseTable(out string, prompted bool) (s simulation, err error) {
 			s.replace = append(s.replace, old)
 		} else { // obsoleted
 			s.remove = append(s.remove, old)
+		}
+	}
+	for name, all := range replaces {
+		for _, old := range all {
+			s.obsolete(name, old)
 		}
 	}
 	listed, total := len(s.install)+len(s.replace)+len(s.remove), 0

@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -27,6 +29,7 @@ type host struct {
 	manager
 	work, log string
 	server    *httptest.Server
+	warnings  strings.Builder
 	five      bool // the machine's dnf is dnf 5, as under make test-dnf5
 }
 
@@ -44,6 +47,7 @@ func newHost(t *testing.T, long bool) *host {
 	t.Parallel()
 	h := &host{T: t, work: t.TempDir()}
 	h.Options = pkgmgr.Options{Root: t.TempDir(), Run: h.tool, Ask: h.tool, Cache: pkgmgr.Cache{Dir: h.work + "/cache", Limit: 1 << 30}}
+	h.Options.Log = slog.New(slog.NewTextHandler(&h.warnings, nil))
 	h.server = httptest.NewServer(http.FileServer(http.Dir(h.work + "/repo")))
 	t.Cleanup(func() {
 		if h.server.Close(); t.Failed() {
@@ -142,10 +146,25 @@ func parse(specs string) (pkgs []packages.Package) {
 }
 
 // publish builds one version of several packages from one source. Each is a name, followed by lines
-// of tags, and then by a scriptlet in Lua.
+// of tags, and then by a scriptlet in Lua. The tag "File: NAME" adds /opt/NAME.
 func (h *host) publish(version string, pkgs ...string) {
 	h.Helper()
-	spec := "Name: source\nVersion: " + version + "\nRelease: 1\nSummary: test\nLicense: none\nBuildArch: noarch\nAutoReqProv: no\n%description\n"
+	h.build("source", version, pkgs...)
+}
+
+// publishEach builds each package from a source of its own, whose name ends in "-src".
+func (h *host) publishEach(version string, pkgs ...string) {
+	h.Helper()
+	for _, p := range pkgs {
+		h.build(strings.Fields(p)[0]+"-src", version, p)
+	}
+}
+
+var fileTag = regexp.MustCompile(`(?m)^File: (.*)$`)
+
+func (h *host) build(source, version string, pkgs ...string) {
+	h.Helper()
+	spec := "Name: " + source + "\nVersion: " + version + "\nRelease: 1\nSummary: test\nLicense: none\nBuildArch: noarch\nAutoReqProv: no\n%description\n"
 	install := "%install\nmkdir -p %{buildroot}/etc %{buildroot}/opt\n"
 	for _, p := range pkgs {
 		head, scripts, _ := strings.Cut(p+"\n", "\n%")
@@ -155,7 +174,11 @@ func (h *host) publish(version string, pkgs ...string) {
 			files = "/opt/" + name + "\n%config(noreplace) /etc/" + name
 			install += fmt.Sprintf("printf %s | tee %%{buildroot}/opt/%s >%%{buildroot}/etc/%[2]s\n", version, name)
 		}
-		spec += fmt.Sprintf("%%package -n %s\nSummary: test\n%s\n%%description -n %[1]s\n%%files -n %[1]s\n%[3]s\n", name, tags, files)
+		for _, tag := range fileTag.FindAllStringSubmatch(tags, -1) {
+			files += "\n/opt/" + tag[1]
+			install += fmt.Sprintf("printf %s >%%{buildroot}/opt/%s\n", version, tag[1])
+		}
+		spec += fmt.Sprintf("%%package -n %s\nSummary: test\n%s\n%%description -n %[1]s\n%%files -n %[1]s\n%[3]s\n", name, fileTag.ReplaceAllString(tags, ""), files)
 		if script, body, ok := strings.Cut(scripts, " "); ok {
 			spec += fmt.Sprintf("%%%s -n %s -p <lua>\n%s\n", script, name, body)
 		}
@@ -179,13 +202,9 @@ func (h *host) refresh(updateinfo string) {
 	h.must(h.Refresh(h.Context()))
 }
 
-func (h *host) try(wanted, dependencies string) (pkgmgr.Transaction, error) {
-	return h.Prepare(h.Context(), &packages.Set{Packages: parse(wanted), Dependencies: parse(dependencies)})
-}
-
 func (h *host) prepare(wanted, dependencies string) pkgmgr.Transaction {
 	h.Helper()
-	t, err := h.try(wanted, dependencies)
+	t, err := h.Prepare(h.Context(), &packages.Set{Packages: parse(wanted), Dependencies: parse(dependencies)})
 	h.must(err)
 	return t
 }
@@ -218,9 +237,50 @@ func (h *host) pending() string {
 				line += []string{" security", " held", " irreversible"}[i]
 			}
 		}
+		if code := codeOf(list.LeftOut, u.Package); u.Held != (code == "held") {
+			h.Errorf("%s: Held is %t, and the code %q", u.Package, u.Held, code)
+		} else if code != "" && !u.Held {
+			line += " " + code
+		}
 		got = append(got, line)
 	}
 	return strings.Join(got, "\n")
+}
+
+// codeOf returns why a package is left out, without the prefix of the code, or "".
+func codeOf(all []packages.LeftOut, p packages.Package) (codes string) {
+	for _, l := range all {
+		if slices.Contains(l.Packages, p) {
+			codes += strings.TrimPrefix(string(l.Code), "package-")
+		}
+	}
+	return codes
+}
+
+// leftOut checks the reasons in a transaction, written as "name:code".
+func (h *host) leftOut(t pkgmgr.Transaction, want string) {
+	h.Helper()
+	var got []string
+	for _, l := range t.LeftOut {
+		if h.Logf("%v", l); l.Detail == "" {
+			h.Errorf("%v has no detail", l)
+		}
+		for _, p := range l.Packages {
+			got = append(got, p.Name+":"+codeOf(t.LeftOut, p))
+		}
+	}
+	slices.Sort(got)
+	h.equal(strings.Join(got, " "), want)
+}
+
+// preinstall installs packages with rpm, which is faster than dnf.
+func (h *host) preinstall(specs string) {
+	h.Helper()
+	command := "rpm -i"
+	for spec := range strings.FieldsSeq(specs) {
+		command += " " + h.rpm(spec)
+	}
+	h.run(command)
 }
 
 func advisory(id, kind, severity, version string, cves ...string) string {
@@ -243,6 +303,7 @@ func TestInstallAndRevert(t *testing.T) {
 	h.write("etc/app", "mine")
 	h.equal(h.pending(), "app=3-1<1-1 source [{SA-2 high [CVE-2026-2 CVE-2026-3]}] security\nlib=3-1<1-1 source []\nnew=3-1< source []")
 	tx := h.prepare("app=2 absent=2", "lib=2 new=2")
+	h.leftOut(tx, "absent:not-needed")
 	h.expect("app=1 lib=1")
 
 	h.server.Close()
@@ -264,14 +325,16 @@ func TestInstallAndRevert(t *testing.T) {
 func TestHoldsAndKernels(t *testing.T) {
 	h := newHost(t, true)
 	for _, v := range []string{"1", "2", "3"} {
-		h.publish(v, "locked\nRequires: tied = "+v, "tied", "excluded", "free", "kernel-core\nProvides: installonlypkg(kernel)")
+		h.publish(v, "locked\nRequires: tied = "+v, "tied")
+		h.publishEach(v, "excluded", "free", "kernel-core\nProvides: installonlypkg(kernel)")
 	}
 	h.refresh("")
 	h.run("dnf install -y locked-1 tied-1 excluded-1 free-1 kernel-core-1 kernel-core-2")
 	h.run("dnf versionlock add locked")
 	h.configure("exclude=excl*")
-	h.equal(h.pending(), "excluded=3-1<1-1 source [] held\nfree=3-1<1-1 source []\nkernel-core=3-1<2-1 source []\nlocked=3-1<1-1 source [] held\ntied=3-1<1-1 source [] held")
+	h.equal(h.pending(), "excluded=3-1<1-1 excluded-src [] held\nfree=3-1<1-1 free-src []\nkernel-core=3-1<2-1 kernel-core-src []\nlocked=3-1<1-1 source [] held\ntied=3-1<1-1 source [] held")
 	tx := h.prepare("excluded=2 free=2 kernel-core=3 locked=2 tied=2", "")
+	h.leftOut(tx, "excluded:held locked:held tied:held")
 	const updated = "excluded=1 free=2 kernel-core=1 kernel-core=2 kernel-core=3 locked=1 tied=1"
 	for range 2 {
 		h.must(h.Install(t.Context(), tx))
@@ -299,15 +362,18 @@ func TestRefusals(t *testing.T) {
 	h.run("dnf install -y app-1 other-1 --setopt=obsoletes=0")
 	h.must(os.Remove(h.rpm("app=5")))
 	for _, c := range [][3]string{
-		{"app=2", "", "would remove other-1-1.noarch"},
-		{"app=3", "", "needs lib-2-1.noarch, which is not in the rollout's set"},
-		{"app=3", "lib=1", h.either("Unable to find a match: lib-1-1.noarch", "No match for argument: lib-1-1.noarch")},
-		{"app=4", "", "conflicts with other"},
-		{"app=5", "", "cannot download the update"},
-		{"app=6", "", "app 6-1 is not in the host's repositories"},
+		{"app=2", "", "app:removes"},
+		{"app=3", "", "app:unresolved"},
+		{"app=3", "lib=1", "app:unresolved"},
+		{"app=4", "", "app:unresolved"},
+		{"app=5", "", "app:not-fetched"},
+		{"app=6", "", "app:not-offered"},
+		{"app=1", "", "app:not-needed"},
 	} {
-		_, err := h.try(c[0], c[1])
-		h.fails(err, c[2], false)
+		tx := h.prepare(c[0], c[1])
+		if h.leftOut(tx, c[2]); len(tx.Changes) > 0 {
+			t.Errorf("%s: got changes %v", c[0], tx.Changes)
+		}
 	}
 	tx := h.prepare("app=3", "lib=2")
 	full := tx
@@ -331,12 +397,15 @@ func TestRefusals(t *testing.T) {
 	h.expect("app=1 other=1")
 
 	h.server.Close()
-	_, err = h.try("app=5", "")
-	h.fails(err, "cannot download the update", true)
+	h.leftOut(h.prepare("app=5", ""), "app:not-fetched")
 	h.fails(h.Refresh(t.Context()), "Failed to download metadata", true)
 	h.must(os.RemoveAll(h.Path(h.either("var/cache/dnf", "var/cache/libdnf5"))))
-	_, err = h.Pending(t.Context())
-	h.fails(err, "no cache", false)
+	for _, skip := range []string{"True", "False"} {
+		h.write("etc/yum.repos.d/test.repo", "[test]\nname=test\nskip_if_unavailable="+skip+"\nbaseurl="+h.server.URL)
+		if _, err = h.Pending(t.Context()); !errors.Is(err, pkgmgr.ErrNoLists) {
+			t.Errorf("skip_if_unavailable=%s: got error %v, want ErrNoLists", skip, err)
+		}
+	}
 }
 
 func TestSignatures(t *testing.T) {
@@ -355,8 +424,7 @@ func TestSignatures(t *testing.T) {
 	h.run("dnf install -y app-1 unsigned-1")
 	h.write("etc/yum.repos.d/test.repo", h.read("etc/yum.repos.d/test.repo")+"\ngpgcheck=1\ngpgkey=file://"+h.work+"/key\n")
 	for wanted, unsigned := range map[string]string{"app=3": "app=3", "unsigned=2": "unsigned=1"} {
-		_, err := h.try(wanted, "")
-		if h.fails(err, "is not signed", false); h.Cache.Has(file(parse(unsigned)[0])) {
+		if h.leftOut(h.prepare(wanted, ""), parse(wanted)[0].Name+":not-fetched"); h.Cache.Has(file(parse(unsigned)[0])) {
 			t.Errorf("%s is in the cache", unsigned)
 		}
 	}
@@ -383,7 +451,9 @@ func TestOldVersionLeftTheRepository(t *testing.T) {
 		h.refresh("")
 		h.equal(h.pending(), "app="+version+"-1<2-1 source []")
 		next := h.prepare("app="+version, "")
-		h.fails(h.Install(t.Context(), next), "scriptlet of app failed", false)
+		err := h.Install(t.Context(), next)
+		h.fails(err, "scriptlet of app failed", false)
+		h.fails(err, "broken", false) // the scriptlet's own output
 		h.must(h.Undo(t.Context(), next))
 		h.expect("app=2")
 	}
@@ -437,30 +507,43 @@ func TestOtherUpdaters(t *testing.T) {
 func TestLongNamesAndBrokenUpdates(t *testing.T) {
 	const long = "a-package-with-a-name-that-is-much-too-long-for-a-table-of-eighty-columns"
 	h := newHost(t, true)
-	h.publish("1", long+"\nEpoch: 3", "broken")
+	h.publish("1", long+"\nEpoch: 3")
+	h.publishEach("1", "broken")
+	const broken = "broken=2-1<1-1 broken-src [] unresolved"
 	h.run("rpm -i " + h.rpm(long+"=1") + " " + h.rpm("broken=1"))
-	h.publish("2", "broken\nRequires: nothing")
+	h.publishEach("2", "broken\nRequires: nothing")
 	h.refresh("")
-	h.equal(h.pending(), "")
+	h.equal(h.pending(), broken)
 	h.publish("2.0123456789.0123456789.0123456789", long+"\nEpoch: 3")
 	h.refresh("")
-	h.equal(h.pending(), long+"=3:2.0123456789.0123456789.0123456789-1<3:1-1 source []")
-	_, err := h.try("broken=2", "")
-	h.fails(err, "nothing provides nothing", false)
+	h.equal(h.pending(), long+"=3:2.0123456789.0123456789.0123456789-1<3:1-1 source []\n"+broken)
+	list, err := h.Pending(t.Context())
+	h.must(err)
+	h.equal(fmt.Sprint(list.Updates[0].Release(), " ", list.Updates[1].SourceVersion), "source=2.0123456789.0123456789.0123456789-1 ")
+	h.leftOut(h.prepare("broken=2", ""), "broken:unresolved")
 	h.must(h.Install(t.Context(), h.prepare(long+"=3:2.0123456789.0123456789.0123456789", "")))
-	h.equal(h.pending(), "")
+	h.equal(h.pending(), broken)
 }
 
-func TestRevertPassesOverRemovalScriptlet(t *testing.T) {
-	h := newHost(t, true)
-	h.publish("1", "app")
-	h.run("rpm -i " + h.rpm("app=1"))
-	h.publish("2", "app\n%postun error('broken')")
-	h.refresh("")
-	tx := h.prepare("app=2", "")
-	h.must(h.Install(t.Context(), tx))
-	h.must(h.Undo(t.Context(), tx))
-	h.expect("app=1")
+func TestScriptletsOfDepartingVersions(t *testing.T) {
+	for _, script := range []string{"preun", "postun"} {
+		t.Run(script, func(t *testing.T) {
+			h := newHost(t, true)
+			broken := "\n%" + script + " error('broken')"
+			h.publish("1", "app"+broken)
+			h.publish("2", "app\nRequires: new"+broken, "new"+broken)
+			h.preinstall("app=1")
+			h.refresh("")
+			tx := h.prepare("app=2", "new=2")
+			h.must(h.Install(t.Context(), tx))
+			h.expect("app=2 new=2")
+			if !strings.Contains(h.warnings.String(), "WARN") {
+				t.Error("no warning was logged")
+			}
+			h.must(h.Undo(t.Context(), tx))
+			h.expect("app=1")
+		})
+	}
 }
 
 func TestTableThatDisagreesWithItsSummary(t *testing.T) {

@@ -37,12 +37,16 @@ func (t target) reached(host database) bool {
 // idle returns rpm's database once no other transaction runs.
 func (m manager) idle(ctx context.Context) (database, error) {
 	if err := m.AwaitUnlocked(ctx, m.LockWait, locks...); err != nil {
-		return nil, err
+		return database{}, err
 	}
 	return m.installed(ctx)
 }
 
 func (m manager) Install(ctx context.Context, t pkgmgr.Transaction) error {
+	return withOutput(m.install(ctx, t))
+}
+
+func (m manager) install(ctx context.Context, t pkgmgr.Transaction) error {
 	host, err := m.idle(ctx)
 	if err != nil {
 		return err
@@ -71,7 +75,7 @@ func (m manager) Install(ctx context.Context, t pkgmgr.Transaction) error {
 			return err
 		}
 	}
-	if err := m.apply(ctx, host, targets, false, nil); err != nil {
+	if err := m.apply(ctx, host, targets, nil); err != nil {
 		return err
 	}
 	if len(added) > 0 { // dnf takes a file on its command line for the administrator's choice
@@ -85,6 +89,10 @@ func (m manager) Install(ctx context.Context, t pkgmgr.Transaction) error {
 
 // Undo skips the packages that another program has since removed or brought to a third version.
 func (m manager) Undo(ctx context.Context, t pkgmgr.Transaction) error {
+	return withOutput(m.undo(ctx, t))
+}
+
+func (m manager) undo(ctx context.Context, t pkgmgr.Transaction) error {
 	host, err := m.idle(ctx)
 	if err != nil {
 		return err
@@ -98,32 +106,48 @@ func (m manager) Undo(ctx context.Context, t pkgmgr.Transaction) error {
 	for _, c := range t.Changes {
 		switch now, _ := host.newest(c.Package); {
 		case c.Old == "":
-			ofRunning := strings.HasPrefix(running, c.Version[strings.IndexByte(c.Version, ':')+1:]+".")
+			ofRunning := strings.HasPrefix(running, withoutEpoch(c.Version)+".")
 			if host.has(c.Package) && !ofRunning && !m.locked(c.Name) {
 				added = append(added, c.Package)
 			}
 		case now.Version == c.Version, now.Version == c.Old && c.OldFile != "":
-			targets = append(targets, target{pkg(c.Name, c.Arch, c.Old), c.OldFile, false})
+			targets = append(targets, target{oldOf(c), c.OldFile, false})
 		}
 	}
-	if err := m.apply(ctx, host, targets, true, added); err != nil {
+	if err := m.apply(ctx, host, targets, added); err != nil {
 		return err
 	}
-	if len(added) > 0 {
-		if host, err = m.installed(ctx); err != nil {
-			return err
-		}
-		// They stay if another package needs one of them by now.
-		if added = slices.DeleteFunc(added, func(p packages.Package) bool { return !host.has(p) }); len(added) > 0 {
-			out, err := m.Run(ctx, "rpm", append([]string{"--erase"}, nevras(added)...)...)
-			if err != nil && !strings.Contains(boot.Complaint(err), "Failed dependencies") {
-				return m.explain(out, err)
-			}
-		}
+	if err := m.erase(ctx, added); err != nil {
+		return err
 	}
 	_ = os.Remove(m.script()) // it is left if the interrupted transaction only added packages
+	if err := m.restoreFiles(ctx, t, targets); err != nil {
+		return err
+	}
 	m.Cache.Used(t, true)
 	return nil
+}
+
+// erase removes the packages that an update added. They stay if another package needs one of them by now.
+func (m manager) erase(ctx context.Context, added []packages.Package, options ...string) error {
+	if len(added) == 0 {
+		return nil
+	}
+	host, err := m.installed(ctx)
+	if err != nil {
+		return err
+	}
+	if added = slices.DeleteFunc(slices.Clone(added), func(p packages.Package) bool { return !host.has(p) }); len(added) == 0 {
+		return nil
+	}
+	out, err := m.Run(ctx, "rpm", slices.Concat([]string{"--erase"}, options, nevras(added))...)
+	switch text := boot.Complaint(err); {
+	case err == nil, strings.Contains(text, "Failed dependencies"):
+		return nil
+	case len(options) == 0 && m.passOverRemovalScripts(text):
+		return m.erase(ctx, added, "--nopreun", "--nopostun")
+	}
+	return m.explain(out, err)
 }
 
 // locked reports whether a package is locked to one version. Neither rpm nor dnf 4 applies that to local files.
@@ -134,7 +158,7 @@ func (m manager) locked(name string) bool {
 }
 
 // apply brings packages to their targets. It may erase the removable ones to do so.
-func (m manager) apply(ctx context.Context, host database, targets []target, undo bool, removable []packages.Package) error {
+func (m manager) apply(ctx context.Context, host database, targets []target, removable []packages.Package) error {
 	// After an interruption, rpm's database does not show which files were written or which scriptlets ran.
 	repair := m.interrupted() || slices.ContainsFunc(targets, func(t target) bool { return !t.beside && len(host.versions(t.Package)) > 1 })
 	replacing, beside, err := m.files(host, targets, repair)
@@ -147,18 +171,48 @@ func (m manager) apply(ctx context.Context, host database, targets []target, und
 			return err
 		}
 	}
-	if err := m.transact(ctx, commands, undo); err != nil {
+	out, err := m.transact(ctx, commands)
+	if ctx.Err() == nil && onlyConflictsWith(out, removable) {
+		// dnf cannot install and erase in one transaction, so the files change their owner first.
+		out, err = m.transact(ctx, repairCommands(replacing, beside))
+	}
+	if err != nil {
 		return err
 	}
-	if host, err = m.installed(ctx); err != nil {
-		return err
+	left, err := m.unreached(ctx, targets)
+	if err == nil && m.interrupted() { // the failed scriptlet has ended the commands early
+		left = targets
 	}
-	for _, t := range targets {
-		if !t.reached(host) {
-			return fmt.Errorf("dnf did not replace %s with version %s; see %s", t.Name, t.Version, m.dialect().log)
+	// rpm keeps a version whose %preun has failed, beside the one that replaces it.
+	if len(left) > 0 && scriptError.MatchString(out) {
+		if replacing, beside, err = m.files(host, left, true); err != nil {
+			return err
 		}
+		if out, err = m.transact(ctx, repairCommands(replacing, beside, "--nopreun")); err != nil {
+			return err
+		}
+		left, err = m.unreached(ctx, targets)
 	}
-	return nil
+	if len(left) > 0 {
+		return &failure{fmt.Errorf("dnf did not replace %s with version %s; see %s", left[0].Name, left[0].Version, m.dialect().log), out}
+	}
+	return err
+}
+
+func (m manager) unreached(ctx context.Context, targets []target) ([]target, error) {
+	host, err := m.installed(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(slices.Clone(targets), func(t target) bool { return t.reached(host) }), nil
+}
+
+var fileConflict = regexp.MustCompile(`conflicts with file from package (\S+)`)
+
+// onlyConflictsWith reports whether rpm refused a transaction because of files that belong to the given packages.
+func onlyConflictsWith(out string, pkgs []packages.Package) bool {
+	conflicts, owners := fileConflict.FindAllStringSubmatch(out, -1), nevras(pkgs)
+	return len(conflicts) > 0 && !slices.ContainsFunc(conflicts, func(f []string) bool { return !slices.Contains(owners, f[1]) })
 }
 
 // files returns the cached files of the targets that are not reached yet. A repair needs all of them.
@@ -198,26 +252,30 @@ func (m manager) installCommands(ctx context.Context, files []string, removable 
 }
 
 // repairCommands returns the shell commands that write the files again with rpm.
-func repairCommands(replacing, beside []string) (commands string) {
+func repairCommands(replacing, beside []string, options ...string) (commands string) {
 	for i, files := range [][]string{replacing, beside} {
 		if len(files) > 0 { // Prepare resolved the dependencies, and they are broken until both commands have run
-			commands += quote(append([]string{"rpm", []string{"--upgrade", "--install"}[i], "--replacepkgs", "--replacefiles", "--oldpackage", "--nodeps"}, files...)) + "|| exit\n"
+			commands += quote(slices.Concat([]string{"rpm", []string{"--upgrade", "--install"}[i], "--replacepkgs", "--replacefiles", "--oldpackage", "--nodeps"}, options, files)) + "|| exit\n"
 		}
 	}
 	return commands
 }
 
 // transact runs commands as a script that syncs and deletes itself, because the agent may be restarted by its own update.
-func (m manager) transact(ctx context.Context, commands string, undo bool) error {
+// It returns their output. The caller must check the result, because a failed removal scriptlet is no error.
+func (m manager) transact(ctx context.Context, commands string) (string, error) {
 	script := "exec 2>&1\nstatus=0\n" + commands + `sync -f "$0" ` + quote([]string{m.Path("usr")}) + "\nrm \"$0\"\nexit $status\n"
 	if err := durable.Write(m.script(), []byte(script), 0o600); err != nil {
-		return fmt.Errorf("record the transaction: %w", err)
+		return "", fmt.Errorf("record the transaction: %w", err)
 	}
 	out, err := m.Run(ctx, "sh", m.script())
-	if err != nil && (!undo || !scriptError.MatchString(out)) {
-		return m.explain(out, err)
+	if m.passOverRemovalScripts(out) {
+		return out, nil
 	}
-	return m.failedScript(out, undo)
+	if err == nil && scriptError.MatchString(out) { // dnf 4 exits with 0 after most
+		return out, &failure{m.failedScript(out), out}
+	}
+	return out, m.explain(out, err)
 }
 
 // script returns the path of the file that runs a transaction. It exists until the transaction has ended.

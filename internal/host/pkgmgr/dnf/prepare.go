@@ -1,19 +1,30 @@
 package dnf
 
 import (
+	"cmp"
 	"context"
-	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
 func names(pkgs []packages.Package) string { return humanize.List(nevras(pkgs), 3, len(pkgs)) }
+
+// preparation is the state of one call of Prepare.
+type preparation struct {
+	manager
+	host      database
+	available catalog
+	offered   []packages.Package // what the transaction may install
+	hidden    []string           // the options that exclude all other versions of these
+	// replaces has the installed version that each resolved package replaces, if any.
+	replaces map[packages.Package]packages.Package
+	// unreachable has the repositories that did not answer, so that each costs only one timeout.
+	unreachable map[string]error
+}
 
 func (m manager) Prepare(ctx context.Context, set *packages.Set) (t pkgmgr.Transaction, err error) {
 	if err := set.Validate(); err != nil {
@@ -22,44 +33,103 @@ func (m manager) Prepare(ctx context.Context, set *packages.Set) (t pkgmgr.Trans
 	if err := m.AwaitUnlocked(ctx, 0, locks...); err != nil {
 		return t, err
 	}
-	host, err := m.installed(ctx)
+	p := preparation{manager: m, offered: slices.Concat(set.Packages, set.Dependencies),
+		replaces: map[packages.Package]packages.Package{}, unreachable: map[string]error{}}
+	if p.host, err = m.installed(ctx); err != nil {
+		return t, err
+	}
+	groups, left, err := p.choose(ctx, set.Packages)
 	if err != nil {
 		return t, err
 	}
-	wanted := slices.DeleteFunc(slices.Clone(set.Packages), func(p packages.Package) bool {
-		old, ok := host.newest(p)
-		return !ok || !older(old.Version, p.Version)
+	defer p.removeDownloads()
+	install, refused, err := pkgmgr.Largest(groups, func(wanted []packages.Package) ([]packages.Package, error) {
+		install, err := p.resolve(ctx, wanted)
+		if err != nil {
+			return nil, err
+		}
+		return install, p.fillCache(ctx, install)
 	})
-	if len(wanted) == 0 {
-		return t, nil
-	}
-	offered := slices.Concat(set.Packages, set.Dependencies)
-	available, err := m.available(ctx, offered)
 	if err != nil {
 		return t, err
 	}
-	for _, p := range wanted {
-		if _, ok := available[p]; !ok {
-			return t, fmt.Errorf("%s %s is not in the host's repositories; it may have been superseded", p.Name, p.Version)
+	t = p.transaction(install)
+	for _, l := range slices.Concat(left, refused) { // a package that the host lacked may have become a dependency
+		t.LeftOut = pkgmgr.Leave(t.LeftOut, l.Code, l.Detail, slices.DeleteFunc(l.Packages, func(q packages.Package) bool { return slices.Contains(install, q) })...)
+	}
+	needs, err := p.needs(ctx, t.Changes)
+	if err != nil {
+		return t, err
+	}
+	t.Divide(needs)
+	t.Differed, err = m.differedBefore(ctx, t.Changes)
+	return t, err
+}
+
+// choose groups the packages that the host needs by source, smallest first, so that the most fit on the disk.
+// It leaves out what can be decided without the solver.
+func (p *preparation) choose(ctx context.Context, pkgs []packages.Package) (groups [][]packages.Package, left []packages.LeftOut, err error) {
+	var wanted, absent []packages.Package
+	for _, q := range pkgs {
+		switch old, ok := p.host.newest(q); {
+		case !ok:
+			absent = append(absent, q)
+		case older(old.Version, q.Version):
+			wanted = append(wanted, q)
+		default:
+			left = pkgmgr.Leave(left, reason.PackageNotNeeded, "already up to date", q)
 		}
 	}
-	hidden := hideOthers(host, offered, available)
-	if wanted, err = m.unheld(ctx, wanted, offered, hidden); err != nil || len(wanted) == 0 {
-		return t, err
+	if len(wanted)+len(absent) == 0 {
+		return nil, left, nil
 	}
-	install := slices.Concat([]string{"install"}, nevras(wanted), hidden)
-	s, err := m.simulate(ctx, install...)
+	if p.available, err = p.manager.available(ctx, p.offered); err != nil {
+		return nil, nil, err
+	}
+	for _, q := range absent {
+		if obsoleted := p.host.obsoletedBy(p.available[q]); len(obsoleted) > 0 {
+			left = pkgmgr.Leave(left, reason.PackageRemoves, "would remove "+names(obsoleted), q)
+		} else {
+			left = pkgmgr.Leave(left, reason.PackageNotNeeded, "not installed", q)
+		}
+	}
+	if len(wanted) == 0 {
+		return nil, left, nil
+	}
+	p.hidden = hideOthers(p.host, p.offered, p.available)
+	candidates, err := p.candidates(ctx, p.hidden...)
 	if err != nil {
-		return t, err
+		return nil, nil, err
 	}
-	if t, err = m.transaction(s, offered, available); err != nil {
-		return t, err
+	for _, group := range pkgmgr.BySource(wanted, p.sourceName) {
+		if i := slices.IndexFunc(group, func(q packages.Package) bool { return !p.available.has(q) }); i >= 0 {
+			left = pkgmgr.Leave(left, reason.PackageNotOffered, nevra(group[i])+" is not in the host's repositories", group...)
+		} else if i := slices.IndexFunc(group, func(q packages.Package) bool { return !slices.Contains(candidates, q) }); i >= 0 {
+			left = pkgmgr.Leave(left, reason.PackageHeld, group[i].Name+" is held by an exclude, a version lock or a repository's priority", group...)
+		} else {
+			groups = append(groups, group)
+			continue
+		}
+		p.offered = slices.DeleteFunc(p.offered, func(q packages.Package) bool { return slices.Contains(group, q) })
 	}
-	return t, m.fillCache(ctx, t, s, install, available)
+	size := func(group []packages.Package) (bytes int64) {
+		for _, q := range group {
+			bytes += p.available[q].size
+		}
+		return bytes
+	}
+	slices.SortStableFunc(groups, func(a, b []packages.Package) int { return cmp.Compare(size(a), size(b)) })
+	return groups, left, nil
+}
+
+// sourceName returns the source of a package. For a version that is not offered, it is that of the installed one.
+func (p *preparation) sourceName(q packages.Package) string {
+	old, _ := p.host.newest(q)
+	return cmp.Or(p.available[q].source.name, p.host.sources[old].name)
 }
 
 // hideOthers returns the options that exclude all other candidates, so that dnf takes the offered version of each dependency.
-func hideOthers(host database, offered []packages.Package, available map[packages.Package]record) (options []string) {
+func hideOthers(host database, offered []packages.Package, available catalog) (options []string) {
 	for p := range available {
 		if old, ok := host.newest(p); (!ok || older(old.Version, p.Version)) && !slices.Contains(offered, p) &&
 			slices.ContainsFunc(offered, func(q packages.Package) bool { return alike(p, q) }) {
@@ -69,117 +139,49 @@ func hideOthers(host database, offered []packages.Package, available map[package
 	return options
 }
 
-// transaction returns the changes of a simulation, unless it goes beyond the offered packages.
-func (m manager) transaction(s simulation, offered []packages.Package, available map[packages.Package]record) (t pkgmgr.Transaction, err error) {
-	if len(s.remove) > 0 {
-		return t, fmt.Errorf("the update would remove %s", names(s.remove))
+// resolve returns all that dnf would install for the wanted packages, or a Refusal if it goes beyond the offered ones.
+func (p *preparation) resolve(ctx context.Context, wanted []packages.Package) ([]packages.Package, error) {
+	if err := p.checkReachable(wanted); err != nil {
+		return nil, err
 	}
-	for _, p := range s.install {
-		c := pkgmgr.Change{Package: p, File: file(p)}
-		if !slices.Contains(offered, p) {
-			return t, fmt.Errorf("the update needs %s, which is not in the rollout's set", nevra(p))
+	s, err := p.simulate(ctx, slices.Concat([]string{"install"}, nevras(wanted), p.hidden)...)
+	switch {
+	case unresolvable(err):
+		return nil, pkgmgr.Refuse(reason.PackageUnresolved, "%s", cmp.Or(causeOf(problemText.FindString(outputOf(err))), err.Error()))
+	case err != nil:
+		return nil, err
+	case len(s.remove) > 0:
+		return nil, pkgmgr.Refuse(reason.PackageRemoves, "would remove %s", names(s.remove))
+	}
+	for _, q := range wanted {
+		if !slices.Contains(s.install, q) {
+			return nil, pkgmgr.Refuse(reason.PackageUnresolved, "dnf would not install %s", nevra(q))
 		}
-		if i := slices.IndexFunc(s.replace, func(old packages.Package) bool { return alike(old, p) }); i >= 0 {
-			old := s.replace[i]
-			if older(p.Version, old.Version) {
-				return t, fmt.Errorf("the update would downgrade %s", nevra(old))
+	}
+	for _, q := range s.install {
+		if i := slices.IndexFunc(s.replace, func(old packages.Package) bool { return alike(old, q) }); i >= 0 {
+			if p.replaces[q] = s.replace[i]; older(q.Version, s.replace[i].Version) {
+				return nil, pkgmgr.Refuse(reason.PackageUnresolved, "would downgrade %s", nevra(s.replace[i]))
 			}
-			_, archived := available[old]
-			if c.Old = old.Version; archived || m.Cache.Has(file(old)) {
+		}
+		if !slices.Contains(p.offered, q) {
+			return nil, pkgmgr.Refuse(reason.PackageUnresolved, "needs %s, which is left out or not in the rollout's set", nevra(q))
+		}
+	}
+	return s.install, nil
+}
+
+// transaction returns the changes that install resolved packages.
+func (p *preparation) transaction(install []packages.Package) (t pkgmgr.Transaction) {
+	for _, q := range install {
+		// rpm deletes the old files only at the end of the transaction, so they free no space.
+		c := pkgmgr.Change{Package: q, File: file(q), Source: p.available[q].source.name, Space: p.available[q].size}
+		if old, ok := p.replaces[q]; ok {
+			if c.Old = old.Version; p.available.has(old) || p.Cache.Has(file(old)) {
 				c.OldFile = file(old)
 			}
 		}
-		// rpm deletes the old files only at the end of the transaction.
-		t.Changes, t.Space = append(t.Changes, c), t.Space+available[p].size
+		t.Changes, t.Space = append(t.Changes, c), t.Space+c.Space
 	}
-	return t, nil
-}
-
-// fillCache downloads the packages of the command install, and the versions that they replace.
-func (m manager) fillCache(ctx context.Context, t pkgmgr.Transaction, s simulation, install []string, available map[packages.Package]record) error {
-	saved := slices.DeleteFunc(slices.Clone(s.replace), func(p packages.Package) bool {
-		_, archived := available[p]
-		return !archived || m.Cache.Has(file(p))
-	})
-	var downloads int64
-	for _, p := range slices.Concat(s.install, saved) {
-		downloads += available[p].download
-	}
-	if err := pkgmgr.CheckSpace(append(m.Needs(t), pkgmgr.Need{Dir: m.Cache.Dir, Bytes: 2 * downloads})...); err != nil {
-		return err
-	}
-	if err := m.download(ctx, s.install, install); err != nil {
-		return fmt.Errorf("cannot download the update: %w", err)
-	}
-	// Unlike "dnf download", a reinstall checks the signatures.
-	if err := m.download(ctx, saved, slices.Concat([]string{"reinstall"}, nevras(saved), m.dialect().unlocked)); err != nil {
-		return fmt.Errorf("cannot save the installed versions for a revert: %w", err)
-	}
-	return nil
-}
-
-// unheld leaves out the packages that excludes, version locks or repository priorities keep back.
-// It fails if a package cannot be installed for any other reason.
-func (m manager) unheld(ctx context.Context, wanted, offered []packages.Package, hidden []string) ([]packages.Package, error) {
-	all, err := m.simulate(ctx, slices.Concat(upgrade, hidden)...)
-	if err != nil {
-		return nil, err
-	}
-	free := slices.DeleteFunc(slices.Clone(wanted), func(p packages.Package) bool { return !slices.Contains(all.install, p) })
-	if len(free) == len(wanted) {
-		return free, nil
-	}
-	unlocked := m.dialect().unlocked
-	s, err := m.simulate(ctx, slices.Concat([]string{"install"}, nevras(wanted), unlocked)...)
-	// Without excludes dnf sees the hidden versions too, so the set's versions must be named.
-	needed := slices.DeleteFunc(slices.Clone(offered), func(p packages.Package) bool {
-		return !slices.ContainsFunc(s.install, func(q packages.Package) bool { return alike(p, q) })
-	})
-	if err == nil && slices.ContainsFunc(needed, func(p packages.Package) bool { return !slices.Contains(s.install, p) }) {
-		s, err = m.simulate(ctx, slices.Concat([]string{"install"}, nevras(needed), unlocked)...)
-	}
-	if err == nil && len(s.remove) > 0 {
-		err = fmt.Errorf("the update would remove %s", names(s.remove))
-	}
-	return free, err
-}
-
-// download has a dnf command fetch and verify its packages, and moves the wanted ones to the cache.
-func (m manager) download(ctx context.Context, wanted []packages.Package, command []string) error {
-	missing := func(p packages.Package) bool { return !m.Cache.Has(file(p)) }
-	if !slices.ContainsFunc(wanted, missing) {
-		return nil
-	}
-	dir := m.Cache.Path(".download")
-	if err := os.RemoveAll(dir); err != nil {
-		return err
-	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	defer func() { _ = os.RemoveAll(dir) }() // Prune tries again
-	d := m.dialect()
-	if _, err := m.dnf(ctx, slices.Concat(command, d.fetch, []string{"--assumeyes", d.destination + dir, "--setopt=*.metadata_expire=-1"})...); err != nil {
-		return err
-	}
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return err
-	}
-	for _, e := range entries {
-		path := filepath.Join(dir, e.Name())
-		out, err := m.Ask(ctx, "rpm", "--query", "--nosignature", "--queryformat", queryFormat, "--package", path)
-		if err != nil {
-			return err
-		}
-		if f := strings.Fields(out); len(f) == 3 && slices.Contains(wanted, pkg(f[0], f[1], f[2])) {
-			if err := m.Cache.Import(file(pkg(f[0], f[1], f[2])), path, ""); err != nil {
-				return err
-			}
-		}
-	}
-	if i := slices.IndexFunc(wanted, missing); i >= 0 {
-		return fmt.Errorf("dnf did not fetch %s", nevra(wanted[i]))
-	}
-	return nil
+	return t
 }

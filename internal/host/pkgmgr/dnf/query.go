@@ -1,6 +1,7 @@
 package dnf
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,37 +32,64 @@ func file(p packages.Package) string { return pkgmgr.FileName(p, ".rpm") }
 
 func older(a, b string) bool { return packages.RPM.Compare(a, b) < 0 }
 
+func withoutEpoch(version string) string { return version[strings.IndexByte(version, ':')+1:] }
+
 // alike reports whether two packages are versions of the same one. An update may change to or from noarch.
 func alike(p, q packages.Package) bool {
 	return p.Name == q.Name && (p.Arch == q.Arch || p.Arch == "noarch" || q.Arch == "noarch")
 }
 
-// database is the installed packages, by name. A kernel has several versions, as does any package
-// whose update was interrupted.
-type database map[string][]packages.Package
+// source is a source package. Its version has no epoch, because its binaries may have different ones.
+type source struct{ name, version string }
 
-const queryFormat = "%{NAME} %{ARCH} %{EVR}\n"
+var sourceFile = regexp.MustCompile(`^(.+)-([^-]+-[^-]+)\.(?:no)?src\.rpm$`)
+
+// sourceOf reads the name of a package's source RPM. A package without one is its own source.
+func sourceOf(p packages.Package, sourceRPM string) source {
+	if f := sourceFile.FindStringSubmatch(sourceRPM); f != nil {
+		return source{f[1], f[2]}
+	}
+	return source{p.Name, p.Version}
+}
+
+// versionFor returns the source's version, or "" if it equals that of its binary p.
+func (s source) versionFor(p packages.Package) string {
+	if s.version == p.Version {
+		return ""
+	}
+	return s.version
+}
+
+// database is the installed packages.
+type database struct {
+	// byName has several versions of a kernel, and of any package whose update was interrupted.
+	byName  map[string][]packages.Package
+	sources map[packages.Package]source
+}
+
+const queryFormat = "%{NAME} %{ARCH} %{EVR}"
 
 // installed uses Run, which first waits for a transaction that an earlier agent started.
 func (m manager) installed(ctx context.Context) (database, error) {
-	out, err := m.Run(ctx, "rpm", "--query", "--all", "--queryformat", queryFormat)
+	out, err := m.Run(ctx, "rpm", "--query", "--all", "--queryformat", queryFormat+" %{SOURCERPM}\n")
 	if err != nil {
-		return nil, fmt.Errorf("list the installed packages: %w", err)
+		return database{}, fmt.Errorf("list the installed packages: %w", err)
 	}
-	host := database{}
+	host := database{map[string][]packages.Package{}, map[packages.Package]source{}}
 	for line := range strings.Lines(out) {
-		if f := strings.Fields(line); len(f) == 3 {
-			host[f[0]] = append(host[f[0]], pkg(f[0], f[1], f[2]))
+		if f := strings.Fields(line); len(f) >= 3 {
+			p := pkg(f[0], f[1], f[2])
+			host.byName[p.Name], host.sources[p] = append(host.byName[p.Name], p), sourceOf(p, f[len(f)-1])
 		}
 	}
 	return host, nil
 }
 
-func (d database) has(p packages.Package) bool { return slices.Contains(d[p.Name], p) }
+func (d database) has(p packages.Package) bool { return slices.Contains(d.byName[p.Name], p) }
 
 // versions returns the installed versions of a package, oldest first.
 func (d database) versions(p packages.Package) []packages.Package {
-	all := slices.DeleteFunc(slices.Clone(d[p.Name]), func(q packages.Package) bool { return !alike(p, q) })
+	all := slices.DeleteFunc(slices.Clone(d.byName[p.Name]), func(q packages.Package) bool { return !alike(p, q) })
 	slices.SortFunc(all, func(a, b packages.Package) int { return packages.RPM.Compare(a.Version, b.Version) })
 	return all
 }
@@ -73,10 +101,35 @@ func (d database) newest(p packages.Package) (packages.Package, bool) {
 	return packages.Package{}, false
 }
 
-// simulation is what a dnf command would do. replace has the installed versions that are upgraded.
-type simulation struct{ install, replace, remove []packages.Package }
+// obsoletedBy returns the installed packages that a package in the repositories would replace.
+func (d database) obsoletedBy(r record) (pkgs []packages.Package) {
+	for _, c := range r.obsoletes {
+		for _, p := range d.byName[c.name] {
+			if c.includes(p.Version) {
+				pkgs = append(pkgs, p)
+			}
+		}
+	}
+	return pkgs
+}
 
-var upgrade = []string{"upgrade", "--nobest", "--setopt=obsoletes=False"}
+// simulation is what a dnf command would do.
+type simulation struct {
+	// replace has the installed versions that are upgraded.
+	install, replace, remove []packages.Package
+	// obsoletes has the removed packages that another one obsoletes, by its name.
+	obsoletes map[string][]packages.Package
+}
+
+// obsolete records that the package with a name takes the place of old, if that is removed.
+func (s *simulation) obsolete(name string, old packages.Package) {
+	if s.obsoletes == nil {
+		s.obsoletes = map[string][]packages.Package{}
+	}
+	if slices.Contains(s.remove, old) {
+		s.obsoletes[name] = append(s.obsoletes[name], old)
+	}
+}
 
 func (m manager) simulate(ctx context.Context, args ...string) (simulation, error) {
 	d := m.dialect()
@@ -89,27 +142,57 @@ func (m manager) simulate(ctx context.Context, args ...string) (simulation, erro
 	return s, err
 }
 
-// record is a package in a repository.
-type record struct {
-	source         string
-	download, size int64 // bytes
+// upgradeRow matches a row of "dnf check-update". dnf 4 wraps it after a long field.
+var upgradeRow = regexp.MustCompile(`(?m)^(\S+)\.(\w+)\s+(\S+-\S+)\s+\S+ *$`)
+
+// candidates returns the newest versions that excludes, version locks and repository priorities allow,
+// whether or not they resolve.
+func (m manager) candidates(ctx context.Context, options ...string) (pkgs []packages.Package, err error) {
+	out, err := m.dnf(ctx, slices.Concat([]string{"check-update", "--cacheonly", "--quiet"}, options)...)
+	table, _, more := strings.Cut(out, "Obsoleting ")
+	for _, row := range upgradeRow.FindAllStringSubmatch(table, -1) {
+		pkgs = append(pkgs, pkg(row[1], row[2], row[3]))
+	}
+	if len(pkgs) > 0 || more { // dnf then exits with 100
+		return pkgs, ctx.Err()
+	}
+	return nil, err
 }
 
-var sourceFile = regexp.MustCompile(`^(.+)-[^-]+-[^-]+\.rpm$`)
+// record is a package in the repositories.
+type record struct {
+	source         source
+	download, size int64 // bytes
+	repositories   []string
+	obsoletes      []capability
+}
+
+// catalog is versions of packages in the repositories.
+type catalog map[packages.Package]record
+
+func (c catalog) has(p packages.Package) bool {
+	_, ok := c[p]
+	return ok
+}
 
 // available returns all versions of the packages in the repositories, including the excluded ones.
-func (m manager) available(ctx context.Context, pkgs []packages.Package) (map[packages.Package]record, error) {
-	args := slices.Concat(m.dialect().unlocked, []string{"repoquery", "--cacheonly", "--quiet", "--queryformat", "%{name} %{arch} %{evr} %{downloadsize} %{installsize} %{sourcerpm}\n"})
+func (m manager) available(ctx context.Context, pkgs []packages.Package) (catalog, error) {
+	args := slices.Concat(m.dialect().unlocked, []string{"repoquery", "--cacheonly", "--quiet", "--queryformat", "%{name} %{arch} %{evr} %{downloadsize} %{installsize} %{repoid} %{sourcerpm}\n%{obsoletes}\n"})
 	for _, p := range pkgs {
 		args = append(args, p.Name)
 	}
 	out, err := m.dnf(ctx, args...)
-	all := map[packages.Package]record{}
+	all := catalog{}
+	var p packages.Package
 	for line := range strings.Lines(out) {
-		if f := strings.Fields(line); len(f) == 6 {
+		if f := strings.Fields(line); len(f) >= 6 {
 			download, _ := strconv.ParseUint(f[3], 10, 50) // an unknown size counts as 0
 			size, _ := strconv.ParseUint(f[4], 10, 50)
-			all[pkg(f[0], f[1], f[2])] = record{sourceFile.ReplaceAllString(f[5], "$1"), int64(download), int64(size)}
+			p = pkg(f[0], f[1], f[2])
+			all[p] = record{sourceOf(p, f[len(f)-1]), int64(download), int64(size), append(all[p].repositories, f[5]), nil}
+		} else if r, ok := all[p]; ok {
+			r.obsoletes = append(r.obsoletes, capabilities(line)...)
+			all[p] = r
 		}
 	}
 	return all, err
@@ -122,3 +205,10 @@ type fix struct {
 }
 
 var severities = map[string]string{"Critical": "critical", "Important": "high", "Moderate": "medium", "Low": "low"}
+
+// oldOf returns the version that a change replaces. Only its file's name records the architecture, which an update may change.
+func oldOf(c pkgmgr.Change) packages.Package {
+	old := pkg(c.Name, "", c.Old)
+	old.Arch = cmp.Or(strings.TrimSuffix(strings.TrimPrefix(c.OldFile, pkgmgr.FileName(old, "")), ".rpm"), c.Arch)
+	return old
+}

@@ -1,0 +1,110 @@
+package dnf
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/afloat-project/afloat/internal/host/boot"
+)
+
+var (
+	errDeclined = errors.New("dnf stopped at its confirmation prompt")
+	// scriptError matches the messages of rpm (for a program and for Lua), dnf 4 and dnf 5. Each has the scriptlet, then the package.
+	scriptError = regexp.MustCompile(`(%[a-z]+)\((\S+?)-[^-\s]+-[^-\s)]+\)(?: scriptlet failed|"\]:)|Error in ([A-Z]+) scriptlet in rpm package (\S+)|[Ee]rror in (\S+) scriptlet: (\S+)-\d+:`)
+	onRemoval   = regexp.MustCompile(`(?i)un(trans|install)?$`)
+)
+
+// failure is an error of dnf or rpm, with all that the program printed.
+type failure struct {
+	error
+	output string
+}
+
+func (f *failure) Unwrap() error { return f.error }
+
+// outputOf returns what the program behind an error printed, or "".
+func outputOf(err error) string {
+	if f, ok := errors.AsType[*failure](err); ok {
+		return f.output
+	}
+	return ""
+}
+
+// explain replaces the error of dnf or rpm with its cause.
+func (m manager) explain(out string, err error) error {
+	switch text := out + "\n" + boot.Complaint(err); {
+	case err == nil:
+		return nil
+	case strings.Contains(text, "Operation aborted"):
+		return errDeclined
+	case m.failedScript(text) != nil:
+		return &failure{m.failedScript(text), text}
+	default:
+		return &failure{boot.ExplainDNF(out, err), text}
+	}
+}
+
+// failedScript returns the first failed scriptlet of an arriving version in dnf's output, or nil.
+func (m manager) failedScript(text string) error {
+	for _, f := range scriptError.FindAllStringSubmatch(text, -1) {
+		if script := f[1] + f[3] + f[5]; !onRemoval.MatchString(script) {
+			return fmt.Errorf("the %s scriptlet of %s failed; see %s", script, f[2]+f[4]+f[6], m.dialect().log)
+		}
+	}
+	return nil
+}
+
+// passOverRemovalScripts reports whether scriptlets have failed, but only those of departing versions,
+// and logs a warning then. Failing would bring back the version that is at fault.
+func (m manager) passOverRemovalScripts(text string) bool {
+	failed := scriptError.FindAllString(text, 10)
+	if len(failed) == 0 || m.failedScript(text) != nil {
+		return false
+	}
+	if m.Log != nil {
+		m.Log.Warn("ignoring a failed scriptlet of a removed package version", "failed", slices.Compact(failed), "log", m.dialect().log)
+	}
+	return true
+}
+
+// Limits of the output in an error.
+const maxLines, maxLineLength = 12, 200
+
+// withOutput adds the last lines of the program's output to an error.
+func withOutput(err error) error {
+	var lines []string
+	for line := range strings.Lines(outputOf(err)) {
+		if line = strings.Join(strings.Fields(line), " "); strings.Trim(line, "-=") != "" {
+			lines = append(lines, strings.ToValidUTF8(line[:min(len(line), maxLineLength)], ""))
+		}
+	}
+	if len(lines) == 0 || errors.Is(err, boot.ErrForNow) {
+		return err
+	}
+	return fmt.Errorf("%w\n%s", err, strings.Join(lines[max(0, len(lines)-maxLines):], "\n"))
+}
+
+var (
+	resolveError = regexp.MustCompile(`(?m)^ *Problem[ \d]*: |Unable to find a match|No match for argument|Failed to resolve the transaction`)
+	// problemText is one problem of the solver: a line, and a list of the rules that lead to it.
+	problemText = regexp.MustCompile(`Problem[ \d]*: .*(\n +- .*)*`)
+	problemRule = regexp.MustCompile(`(?m)^(?:Problem[ \d]*:| +-) (.*)`)
+	genericRule = regexp.MustCompile(`^(cannot install the best|conflicting requests|problem with installed package)`)
+)
+
+// unresolvable reports whether dnf failed because it cannot install the packages that it was asked for.
+func unresolvable(err error) bool { return resolveError.MatchString(outputOf(err)) }
+
+// causeOf returns the rules of a solver's problem that say more than that there is one.
+func causeOf(problem string) string {
+	var causes []string
+	for _, rule := range problemRule.FindAllStringSubmatch(problem, -1) {
+		if !genericRule.MatchString(rule[1]) {
+			causes = append(causes, rule[1])
+		}
+	}
+	return strings.Join(causes, "; ")
+}

@@ -1,0 +1,33 @@
+package dnf
+
+import "testing"
+
+func TestRevertOfASplitPackage(t *testing.T) {
+	h := newHost(t, true)
+	h.publish("1", "engine\nFile: tool")
+	h.preinstall("engine=1")
+	h.publish("2", "engine\nRequires: cli", "cli\nFile: tool")
+	h.refresh("")
+	tx := h.prepare("engine=2", "cli=2")
+	h.must(h.Install(t.Context(), tx))
+	h.must(h.Undo(t.Context(), tx))
+	h.expect("engine=1")
+	h.equal(h.read("opt/tool"), "1")
+}
+
+func TestRevertChecksFiles(t *testing.T) {
+	h := newHost(t, true)
+	// The old version always rewrites one of its files, and deletes another once /armed exists.
+	h.publish("1", "app\nFile: tool\nFile: generated\n"+`%post local f = io.open("/opt/generated", "w") f:write("mine") f:close() if posix.stat("/armed") then os.remove("/opt/tool") end`)
+	h.preinstall("app=1")
+	h.publish("2", "app\n"+`%postun os.remove("/opt/tool")`)
+	h.refresh("")
+	tx := h.prepare("app=2", "")
+	h.must(h.Install(t.Context(), tx))
+	h.must(h.Undo(t.Context(), tx))
+	h.equal(h.read("opt/tool"), "1")
+
+	h.must(h.Install(t.Context(), tx))
+	h.write("armed", "")
+	h.fails(h.Undo(t.Context(), tx), "/opt/tool", false)
+}
