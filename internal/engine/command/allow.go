@@ -33,7 +33,8 @@ func checkAllow(s *state.State, v *inventory.Inventory, c *state.Command) error 
 	}
 	for target, b := range s.BadTargets {
 		known = append(known, target)
-		if _, name, _ := strings.Cut(target, " "); target == c.Target || name == c.Target || (b.Set != nil || strings.HasPrefix(target, string(policy.Vendor)+" ")) && b.Rollout == c.Target {
+		release, update := state.BlockedRelease(target)
+		if _, name, _ := strings.Cut(target, " "); target == c.Target || name == c.Target || update && release.Source() == c.Target || (b.Set != nil || update || strings.HasPrefix(target, string(policy.Vendor)+" ")) && b.Rollout == c.Target {
 			c.Targets, by = append(c.Targets, target), append(by, b.Rollout)
 		}
 	}
@@ -102,7 +103,7 @@ func allowed(t policy.Target) string {
 }
 
 func checkRelease(s *state.State, c *state.Command) error {
-	if h := s.Decided(c.Host); h == nil || h.Quarantine == nil && !h.RevertFailed() {
+	if h := s.Decided(c.Host); h == nil || h.Quarantine == nil && !h.RevertFailed() && h.Aside == nil && len(h.Rejected) == 0 {
 		return refuse(reason.InvalidState, state.Release, AboutHost, "host %s is not quarantined", c.Host)
 	}
 	return nil

@@ -29,6 +29,9 @@ func Do(s *state.State, v *inventory.Inventory, c state.Command, now time.Time) 
 			return state.Record{}, err
 		}
 	}
+	if r := s.Rollout(c.Rollout); c.Verb == state.Revert && len(r.Sets) > 0 && r.Phase == rollout.PhaseComplete && rec.At.After(state.RevertibleUntil(r)) {
+		return state.Record{}, refuse(reason.InvalidState, c.Verb, AboutPhase, "rollout %s ended more than two weeks ago, so its hosts may have deleted the old packages", r.ID)
+	}
 	if c.Verb == state.Start {
 		if err := Freeze(s, v, &c, rec.At); err != nil {
 			return state.Record{}, err
@@ -57,6 +60,11 @@ func check(s *state.State, v *inventory.Inventory, c *state.Command) error {
 	if c.Verb == state.Promote {
 		return checkPromote(r)
 	}
+	if c.Verb == state.Revert && len(c.Packages) > 0 {
+		if err := namePackages(s, v, r, c); err != nil || len(c.Releases) > 0 {
+			return err
+		}
+	}
 	c.Passes = state.Clip(passes(v, r, c.Verb), state.MaxSaid)
 	to, ok := c.Verb.Phase()
 	switch {
@@ -65,7 +73,7 @@ func check(s *state.State, v *inventory.Inventory, c *state.Command) error {
 	case c.Verb == state.Resume && (r.StoppedBy == state.SecondPerson || r.Hold.Rule == state.SecondPerson) && r.Person == c.Person:
 		return refuse(reason.ApprovalRequired, c.Verb, AboutPhase, "%s", cmp.Or(r.Hold.Text, r.Reason))
 	case c.Verb == state.Revert && r.Phase.CanGo(to):
-		return checkRevert(s, v, r)
+		return cmp.Or(checkRevert(s, v, r), checkUndo(s, v, r, nil))
 	case Possible(c.Verb, r.Phase, r.Hold.Rule != ""):
 		return nil
 	case r.Phase == to:

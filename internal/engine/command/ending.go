@@ -26,10 +26,10 @@ func checkRevert(s *state.State, v *inventory.Inventory, r *rollout.Rollout) err
 // scopes returns the scopes of the rollouts that an accepted command ends, by rollout ID.
 func scopes(s *state.State, v *inventory.Inventory, c *state.Command, now time.Time) map[string]*rollout.Scope {
 	var ids []string
-	switch c.Verb {
-	case state.Start:
+	switch {
+	case c.Verb == state.Start:
 		ids = c.Supersede
-	case state.Abort, state.Revert:
+	case c.Verb == state.Abort, c.Verb == state.Revert && len(c.Releases) == 0:
 		ids = []string{c.Rollout}
 	}
 	var out map[string]*rollout.Scope
@@ -48,7 +48,7 @@ func scopes(s *state.State, v *inventory.Inventory, c *state.Command, now time.T
 // hosts. It is the way out when Do panics. It reports false for other commands.
 func BareEnding(s *state.State, c state.Command, now time.Time) (state.Record, bool) {
 	r := s.Rollout(c.Rollout)
-	if c.Verb != state.Abort && c.Verb != state.Revert || r == nil || !Possible(c.Verb, r.Phase, false) {
+	if c.Verb != state.Abort && c.Verb != state.Revert || r == nil || len(c.Packages) > 0 || !Possible(c.Verb, r.Phase, false) {
 		return state.Record{}, false
 	}
 	c.By, c.Reason = state.Clip(c.By, state.MaxClaim), state.Clip(c.Reason, state.MaxSaid)

@@ -70,11 +70,11 @@ func jsonSize[T string | packages.Set](v T) int {
 
 // needed reports whether a set would upgrade a package on a selected host.
 func needed(v *inventory.Inventory, p *policy.Policy, sets []packages.Set) bool {
-	checked := map[*packages.List]bool{nil: true}
+	checked, choosers := map[*packages.List]bool{nil: true}, freeze.Choosers{Sets: sets, Target: p.Target}
 	for _, h := range v.ByID {
 		if l := v.Updates.List(h.Report.Updates.Digest); !checked[l] && p.Select.Matches(h.Labels) {
 			checked[l] = true
-			if changes, _ := freeze.Changes(freeze.SetFor(sets, l.Platform), l); len(changes) > 0 {
+			if changes, _ := choosers.On(l.Platform).Changes(l); len(changes) > 0 {
 				return true
 			}
 		}
@@ -119,10 +119,6 @@ func Pending(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.
 			continue
 		}
 		switch task, b := terms.Offer(h, now); {
-		case b != nil && b.Kind == eligible.KindHas && p.Target.Action == policy.Packages && h.Report.Updates.Error != "":
-			if w.Blocked++; w.Blocker == nil { // an outdated list does not show that the host needs nothing
-				w.Blocker = eligible.Blocked(eligible.KindAbility, "the host reaches its archives", "%s", state.Clip(h.Report.Updates.Error, state.MaxClaim))
-			}
 		case b != nil && b.Kind == eligible.KindHas:
 		case awaitsVendor(p, b):
 			w.Reverted = b

@@ -62,7 +62,7 @@ func checkPromote(r *rollout.Rollout) error {
 		return refuse(reason.InvalidState, state.Promote, AboutPhase, "rollout %s is %s", r.ID, r.Phase)
 	case r.Hold.Rule != "":
 		return refuse(reason.InvalidState, state.Promote, AboutPhase, "rollout %s is held: %s", r.ID, r.Hold)
-	case !opened || r.Waves[i].Soaking.IsZero():
+	case !opened || r.Waves[i].Soaking.IsZero() && !r.CanarySoaks():
 		return refuse(reason.InvalidState, state.Promote, AboutPhase, "no wave of rollout %s is soaking yet", r.ID)
 	}
 	return nil

@@ -57,7 +57,7 @@ func (t *turn) admitWave(r *rollout.Rollout, w int) {
 	p := t.Planner(r)
 	for _, i := range p.Next(w, t.Now, min(maxHosts-t.hosts, t.BatchRoom(r, p, w))) {
 		t.Index.Given = t.rec.Seq
-		if m := p.Tasks[i].Admission(r, w, t.Index.Hosts[i].Decided); !t.hasCanary(r, m) {
+		if m := p.Tasks[i].Admission(r, w, t.Index.Hosts[i].Decided); !t.hasCanary(r, m) && !t.sharesTrial(m) {
 			t.move(t.Index.Hosts[i].Status, m)
 		}
 	}

@@ -28,6 +28,7 @@ func Due(s *state.State, v *index.View, now time.Time) (time.Time, bool) {
 		}
 	}
 	t.Index.Due(now, sooner)
+	sooner(s.NextRetry())
 	attribute.MissesNext(t, sooner)
 	for id, w := range t.Index.Watch {
 		for _, host := range w.Silent {
@@ -49,6 +50,9 @@ func dueOf(t *index.Moment, r *rollout.Rollout, at func(time.Time)) {
 		at(r.SoakEnd(i))
 	case !opened && i < len(r.Waves) && r.Policy.Waves[i].Control:
 		at(r.Started.Add(r.Policy.Gate.Control.By))
+	}
+	for _, c := range r.Canaries {
+		at(c.Until)
 	}
 	if learns(r) {
 		at(learned(r, t.Now))

@@ -50,6 +50,8 @@ func (t *turn) keepFirstKind() {
 		t.rec.Drops = all.Drops
 	case len(all.Owes) > 0:
 		t.rec.Owes = all.Owes
+	case len(all.Updates) > 0:
+		t.rec.Updates = all.Updates
 	case len(all.Moves) > 0:
 		t.rec.Moves = all.Moves
 	default:
@@ -64,7 +66,7 @@ func (t *turn) ingestOne(x *index.Host) bool {
 	}
 	before := len(t.rec.Crashes)
 	t.ingestCrashes(x.Status)
-	return len(t.rec.Crashes) > before || t.standsIn(x.Status, x.Decided) || t.ingestPhase(x.Status, x.Decided) || t.ingestCovers(x.Status)
+	return len(t.rec.Crashes) > before || t.standsIn(x.Status, x.Decided) || t.ingestPhase(x.Status, x.Decided) || t.ingestAside(x.Status, x.Decided) || t.ingestCovers(x.Status)
 }
 
 func (t *turn) ingestCrashes(seen *inventory.HostStatus) {
@@ -119,15 +121,22 @@ func (t *turn) ingestPhase(seen *inventory.HostStatus, h *state.Host) bool {
 	case report.Generation >= h.Generation:
 		to, reason = nextPhase(phase, h, report)
 	}
-	if to == phase {
+	if to == phase && (report.Phase != wire.PhaseFailed || report.UpdateResult == nil) {
 		return false
 	}
 	m := state.Move{Rollout: r.ID, Wave: h.Wave, To: to, Reason: reason}
 	if to == rollout.Failed {
+		m.Code = failureCode(phase, h, report)
 		m.Live = t.restores(h, report.Kernel) // whether it is fit to serve is for its own probes to say
 	}
 	if to == rollout.Soaking && phase != rollout.Reverting || to == rollout.Failed && phase.Acting() {
 		m.Booted = proves(h.Act, seen)
+	}
+	if t.ingestUpdate(r, seen, h, phase, m) {
+		return true
+	}
+	if to == phase || phase.Exposed() && r.Undoing[seen.ID] { // its failure is recorded, and it waits for the undo
+		return false
 	}
 	t.move(seen, m)
 	return true

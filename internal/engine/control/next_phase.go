@@ -2,13 +2,12 @@ package control
 
 import (
 	"cmp"
-	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
-	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -32,6 +31,17 @@ func nextPhase(phase rollout.HostPhase, h *state.Host, r *wire.Report) (rollout.
 		return nextPhaseActing(phase, h, r)
 	}
 	return nextPhaseLive(phase, h, r)
+}
+
+// failureCode classifies the failure of a host that was in a phase, where that decides something.
+func failureCode(from rollout.HostPhase, h *state.Host, r *wire.Report) reason.Code {
+	switch {
+	case from == rollout.Reverting && (h.Act == nil || !h.Act.CalledOff):
+		return reason.RevertFailed
+	case unhealthy(r):
+		return reason.RuleUpdateUnhealthy
+	}
+	return ""
 }
 
 // settled says that the host does nothing at the moment, and is back in rotation
@@ -88,7 +98,7 @@ func nextPhaseActing(phase rollout.HostPhase, h *state.Host, r *wire.Report) (ro
 			return rollout.Failed, why
 		}
 		// The agent goes on checking its health after an update. A live patch's failure is not the update's.
-		if h.Act.Action == wire.ActionPackages && r.Phase == wire.PhaseFailed && r.Nonce == h.Act.Nonce && strings.HasPrefix(r.Reason, packages.Unhealthy) {
+		if h.Act.Action == wire.ActionPackages && r.Phase == wire.PhaseFailed && r.Nonce == h.Act.Nonce && !h.Act.CalledOff && unhealthy(r) {
 			return rollout.Failed, said(r)
 		}
 		if h.Act.Action == wire.ActionVendor && r.Phase == wire.PhaseFailed && r.Nonce == h.Act.Nonce {

@@ -63,7 +63,7 @@ func (l *lab) wantStartRefused(text string, code reason.Code, saying string) {
 func TestOneUnhealthyHostHoldsAndTwoRevert(t *testing.T) {
 	l := newPackageLab(t, 4)
 	id := l.begin(updateAll + "waves: [{size: 100%, soak: 2h}]")
-	l.tick(10 * time.Minute)
+	l.tick(rollout.MaxCanarySoak + 30*time.Minute)
 	l.sicken("h1")
 	l.wantPhase(id, rollout.PhaseRunning)
 	l.wantCode(id, reason.RuleUpdateUnhealthy)
@@ -91,13 +91,17 @@ func TestOneUnhealthyHostHoldsAndTwoRevert(t *testing.T) {
 	l.begin(updateAll)
 }
 
-func TestUnhealthyHostsWakeARolloutThatRests(t *testing.T) {
-	l := newPackageLab(t, 1)
-	id := l.begin(updateAll)
-	l.tick(time.Hour)
-	l.tick(48 * time.Hour)
-	l.sicken("h1")
-	l.wantPhase(id, rollout.PhaseReverting)
+func TestUnhealthyHostRevertsARolloutOnlyWhileItIsWatched(t *testing.T) {
+	for after, want := range map[time.Duration]rollout.Phase{12 * time.Hour: rollout.PhaseReverting, 48 * time.Hour: rollout.PhaseComplete} {
+		l := newPackageLab(t, 1)
+		id := l.begin(updateAll)
+		l.tick(time.Hour)
+		l.tick(after)
+		l.sicken("h1")
+		if l.wantPhase(id, want); !strings.HasPrefix(l.s.Desired("h1").Payload, "undo:") {
+			t.Errorf("after %s, h1 is ordered %+v", after, l.s.Desired("h1"))
+		}
+	}
 }
 
 func TestWavesWaitForAListThatIsOnItsWay(t *testing.T) {
@@ -265,8 +269,12 @@ func TestTwoPackageRolloutsRevertNewestFirst(t *testing.T) {
 	l.pendingOn(l.ids, "nginx=3")
 	second := l.begin(updateAll)
 	l.tick(time.Hour)
-	l.mustDo(state.Revert, first)
+	_, err := l.do(state.Command{Verb: state.Revert, Rollout: first})
+	if refused, ok := errors.AsType[*command.RefusedError](err); !ok || refused.Code != reason.RevertIncomplete || refused.Rival != second {
+		t.Errorf("a revert that %s would defeat: %v", second, err)
+	}
 	l.mustDo(state.Revert, second)
+	l.mustDo(state.Revert, first)
 	l.tick(time.Minute)
 	if h := l.s.Host("h1"); h.Rollout != second || h.Phase != rollout.Reverting {
 		t.Errorf("h1 is %+v", h)
@@ -306,10 +314,12 @@ func TestRestartedAgentKeepsAnOldRolloutComplete(t *testing.T) {
 }
 
 func TestNextHostsDownloadAhead(t *testing.T) {
-	l := newPackageLab(t, 6)
+	l := newPackageLab(t, 7)
 	var u index.Upcoming
-	id := l.begin("name: p\ntarget: {packages: all}\nunavailable: 1\nwaves: [{size: 4, soak: 1h}, {size: 100%}]")
-	l.tick(0)
+	id := l.begin("name: p\ntarget: {packages: all}\nunavailable: 1\nwaves: [{size: 5, soak: 1h}, {size: 100%}]")
+	for l.tick(0); l.s.Rollout(id).Taken(0) < 2; { // until the canary has passed
+		l.beat(30 * time.Second)
+	}
 	for _, want := range []int{2, 2, 1, 0} { // never beyond the open wave
 		u.Refresh(l.v.At(l.s, l.now))
 		if len(u.Sets) != want {
@@ -320,7 +330,7 @@ func TestNextHostsDownloadAhead(t *testing.T) {
 			l.beat(10 * time.Second)
 		}
 		for _, host := range l.ids {
-			if set := l.s.PackageSet(host); want > 0 && set != nil && set != u.Sets[host] {
+			if set := l.s.PackageSet(host); want > 0 && set != nil && (u.Sets[host] == nil || set.Digest() != u.Sets[host].Digest()) {
 				t.Errorf("%s was admitted next, but had not been told to download", host)
 			}
 		}

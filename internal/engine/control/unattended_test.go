@@ -159,8 +159,9 @@ func TestHostsThatCannotUpdateDoNotChooseTheVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := l.s.Rollout(id).Sets[0].Packages[0].Version; got != "3" {
-		t.Errorf("froze version %s, which the only host that can update is not offered", got)
+	l.turn()
+	if got := l.s.PackageSet(l.ids[0]); got == nil || len(got.Packages) != 1 || got.Packages[0].Version != "3" {
+		t.Errorf("rollout %s orders %+v on the only host that can update", id, got)
 	}
 }
 

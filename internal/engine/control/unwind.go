@@ -8,6 +8,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/index"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -22,6 +23,11 @@ import (
 // an abort, unless they are past the point of no return.
 func (t *turn) unwind() {
 	for r := range t.faults.Each(t.State.Rollouts()) {
+		if len(r.Undoing) > 0 {
+			if t.undoUpdates(r); !t.rec.Empty() {
+				return
+			}
+		}
 		if r.Phase != rollout.PhaseReverting && (r.Phase != rollout.PhaseAborted || !r.AnyActing()) {
 			continue
 		}
@@ -64,6 +70,9 @@ func (t *turn) unwindAll(r *rollout.Rollout) (left bool) {
 			return true
 		}
 		h := t.State.Decided(id)
+		if h.InstallOf(r.ID) != nil && !h.Phase.Acting() && inventory.Quiet(r, t.Inventory.Host(id), t.Now) {
+			continue // it undoes its updates when it returns, and must not keep later runs waiting
+		}
 		if h == nil || h.Rollout != r.ID {
 			left = t.drop(r, id, h) || t.reclaim(r, id, h) || left
 			continue
@@ -101,17 +110,22 @@ func (t *turn) drop(r *rollout.Rollout, id fleet.HostID, h *state.Host) bool {
 // has finished with it. It reports whether there is such a host. The agent refuses the undo if a later
 // update has changed the same packages.
 func (t *turn) reclaim(r *rollout.Rollout, id fleet.HostID, h *state.Host) bool {
-	if !r.Policy.Target.Freezes() || r.Phase != rollout.PhaseReverting || !h.ActedFor(r) {
+	if !r.Policy.Target.Freezes() || r.Phase != rollout.PhaseReverting {
 		return false
 	}
 	report := &t.Inventory.Host(id).Report
-	act := t.applied(r, report)
+	var act *state.Act
+	if x := h.InstallOf(r.ID); x != nil && x.Pick != "" && (h.FailedRevert == nil || h.FailedRevert.Rollout != r.ID) {
+		act = new(x.Act(r.Policy.Packages.Then))
+	} else if x == nil && h.ActedFor(r) {
+		act = t.applied(r, report)
+	}
 	if act == nil {
 		return false
 	}
 	// A later rollout that is reverting goes first.
 	later := t.State.Rollout(h.Rollout)
-	if !h.Phase.Acting() && (later == nil || later.Phase != rollout.PhaseReverting || h.Phase == rollout.Reverted || h.Phase == rollout.Failed && !h.NeedsWayBack(h.Phase, *report)) {
+	if !h.Phase.Acting() && (later == nil || later.Phase != rollout.PhaseReverting || h.Phase == rollout.Reverted || h.Phase == rollout.Waiting || h.Phase == rollout.Failed && !h.NeedsWayBack(h.Phase, *report)) {
 		t.hosts++
 		t.rec.Reclaims = append(t.rec.Reclaims, state.Reclaim{Host: id, Rollout: r.ID, Act: *act})
 	}
@@ -147,7 +161,7 @@ func (t *turn) bringBack(r *rollout.Rollout) {
 	for _, i := range p.Next(0, t.Now, maxHosts-t.hosts) {
 		t.Index.Given = t.rec.Seq
 		h := t.Index.Hosts[i].Decided
-		act := &state.Act{Action: h.Act.Action, Name: h.Act.Was, Was: h.Act.Name, WayBack: true}
+		act := &state.Act{Action: h.Act.Action, Name: undoPayload(r, t.Index.Hosts[i].Status, h), Was: h.Act.Name, WayBack: true}
 		t.move(t.Index.Hosts[i].Status, state.Move{Rollout: r.ID, Wave: h.Wave, To: rollout.Reverting, Live: t.restores(h, t.Index.Hosts[i].Status.Report.Kernel), Act: act})
 	}
 }

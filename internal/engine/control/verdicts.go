@@ -39,6 +39,9 @@ func (t *turn) verdict(r *rollout.Rollout) rollout.Change {
 			return c.WithCode(rule.Code)
 		}
 	}
+	if c := t.allUpdatesFailed(r); c.Phase != "" {
+		return c
+	}
 	return t.judged(r)
 }
 
@@ -94,7 +97,7 @@ func (t *turn) judged(r *rollout.Rollout) rollout.Change {
 		if r.Policy.Gate.OnRevert != policy.RevertRevert || !t.Now.Before(state.WatchedUntil(r)) {
 			return rollout.Change{}
 		}
-	} else if t.State.Rests(r, t.Now) {
+	} else if t.State.Rests(r, t.Now) || r.Proven(t.Now) && r.Hold.Rule == "" {
 		return rollout.Change{}
 	}
 	facts := t.Facts(r)

@@ -66,6 +66,8 @@ func (t *turn) idle(r *rollout.Rollout, i int) string {
 		return ""
 	case r.Policy.Waves[i].Select != nil && p.Matching(i) == 0:
 		return "no host matches the wave's selector"
+	case !idle && len(r.Sets) > 0 && p.Room(i) == 0 && !t.awaitsHosts(r, i):
+		return "no host can take the updates"
 	case !idle:
 		return ""
 	case had > 0:

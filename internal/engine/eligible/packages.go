@@ -1,98 +1,263 @@
 package eligible
 
 import (
+	"maps"
 	"regexp"
 	"slices"
 
+	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/freeze"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
-// listChoice is what hosts with one list of pending updates get.
-type listChoice struct {
-	*choice
-	kernel string // a kernel package among the updates, or ""
+// updateTerms is what Terms remember about a package rollout.
+type updateTerms struct {
+	blocks   state.Blocks
+	choosers freeze.Choosers
+	choices  map[updateKey]*choice
+}
+
+// updateKey is all that decides what a host gets, unless it has rejected updates.
+type updateKey struct {
+	list *packages.List
+	// kernels: the host can boot a new kernel once, with a fallback.
+	kernels bool
+	// probe: the host is asked for the whole set if its list shows no need, because it has to test the set for later waves.
+	probe bool
 }
 
 // kernelPackage matches the packages that bring a new kernel image.
 var kernelPackage = regexp.MustCompile(`^linux-image-|^kernel(-[a-z0-9]+)?-core$`)
 
-const enableOnHost = "the host's administrator enables the action or upgrades the agent"
+const (
+	enableOnHost = "the host's administrator enables the action or upgrades the agent"
+	// maxCarried limits the packages that late hosts add to a rollout.
+	maxCarried = 2 * packages.MaxPackages
+	// maxTries is how often a host installs an update that works elsewhere, but fails its health checks.
+	maxTries = 2
+)
 
-// updateHost returns the order for a host that has an older version of a package in its platform's set.
+func refusal(b *Blocker) *choice { return &choice{block: b} }
+
+// updateHost returns the order for a host that has an older version of a package of the rollout.
 func updateHost(e *Terms, h *inventory.HostStatus, _ *choice) *choice {
-	r := &h.Report
+	r, decided := &h.Report, e.s.Decided(h.ID)
 	l := e.v.Updates.List(r.Updates.Digest)
 	switch {
 	case l != nil:
 	case !r.Can(wire.ActionPackages):
-		return &choice{block: Blocked(KindAbility, enableOnHost, "%s", r.Cannot(wire.ActionPackages))}
+		return refusal(Blocked(KindAbility, enableOnHost, "%s", r.Cannot(wire.ActionPackages)))
 	case r.Updates.Digest == "" && r.Updates.Error != "":
-		return &choice{block: Blocked(KindAbility, "the package manager works again", "cannot list its updates: %s", state.Clip(r.Updates.Error, state.MaxClaim)).WithCode(reason.NoUpdateList)}
+		return refusal(Blocked(KindAbility, "the package manager works again", "cannot list its updates: %s", state.Clip(r.Updates.Error, state.MaxClaim)).WithCode(r.Updates.Trouble()))
 	default:
-		return &choice{block: Blocked(KindAbility, "the agent sends the list", "the agent has not sent its list of updates yet").WithCode(reason.UpdateListPending)}
+		return refusal(Blocked(KindAbility, "the agent sends the list", "the agent has not sent its list of updates yet").WithCode(reason.UpdateListPending))
 	}
-	c, known := e.lists[l]
-	if !known {
-		if e.lists == nil || len(e.lists) >= maxChoices {
-			e.lists = map[*packages.List]listChoice{}
+	if x := decided.InstallOf(e.Rollout.ID); x != nil {
+		if b := e.LeftOut(h); b != nil {
+			return refusal(b)
 		}
-		c = e.chooseSet(l)
-		e.lists[l] = c
+		return has("has the rollout's updates")
 	}
-	if c.block != nil {
-		return c.choice
-	}
-	if by := e.successor(h); by != "" {
-		return &choice{block: Blocked(KindOver, "", "gets its updates from the newer rollout %s", by)}
-	}
+	c := e.chooseFor(updateKey{l, r.Can(wire.ActionReboot) || !r.Can(wire.ActionPackages), e.probes(h)}, decided)
 	switch {
-	case !r.Can(wire.ActionPackages) || r.Can(wire.ActionReboot):
-	case e.Rollout.Policy.Packages.Then == packages.ThenReboot:
-		return &choice{block: Blocked(KindAbility, enableOnHost, "the policy has \"then: reboot\", but %s", r.Cannot(wire.ActionReboot))}
-	case c.kernel != "":
-		return &choice{block: Blocked(KindAbility, enableOnHost+", or you exclude the kernel", "%s brings a new kernel, but %s", c.kernel, r.Cannot(wire.ActionReboot))}
+	case c.block != nil && c.block.Kind == KindHas && r.Updates.Error != "": // an outdated list does not show that the host needs nothing
+		return refusal(Blocked(KindAbility, "the host reaches its archives", "its package lists are out of date").WithCode(r.Updates.Trouble()))
+	case c.block != nil:
+		return c
 	}
-	return c.choice
-}
-
-func (e *Terms) chooseSet(l *packages.List) listChoice {
-	set := freeze.SetFor(e.Rollout.Sets, l.Platform)
-	changes, _ := freeze.Changes(set, l)
-	if len(changes) == 0 {
-		return listChoice{choice: &choice{block: Blocked(KindHas, "", "needs none of the rollout's packages")}}
+	// The host waits for the next run: it is drained once, and the older versions may have left the archive.
+	if by := e.s.Successor(e.Rollout, h.Labels); by != nil {
+		return refusal(Blocked(KindOver, "", "gets its updates from the newer rollout %s", by.ID))
 	}
-	for _, bad := range e.s.BlockedSets() {
-		if freeze.Contains(set, bad.Set) {
-			return listChoice{choice: &choice{block: Blocked(KindBad, `you run "afloat bundle allow `+bad.Rollout+`", or start a rollout with newer versions`,
-				"these package versions are blocked since rollout %s: %s", bad.Rollout, bad.Reason)}}
-		}
+	if r.Can(wire.ActionPackages) && !r.Can(wire.ActionReboot) && e.Rollout.Policy.Packages.Then == packages.ThenReboot {
+		return refusal(Blocked(KindAbility, enableOnHost, "the policy has \"then: reboot\", but %s", r.Cannot(wire.ActionReboot)))
 	}
-	install := packages.Order{Set: set.Digest(), Then: e.Rollout.Policy.Packages.Then}
-	undo := install
-	undo.Undo = true
-	c := listChoice{choice: order(e.Rollout.Policy.Target, install.String(), undo.String())}
-	if i := slices.IndexFunc(changes, func(u *packages.Update) bool { return kernelPackage.MatchString(u.Name) }); i >= 0 {
-		c.kernel = changes[i].Name
+	if b := e.unready(h, decided); b != nil {
+		return refusal(b)
 	}
 	return c
 }
 
-// successor returns a newer rollout of the same target that selects the host, or "". The host waits
-// for that one: it is drained once, and the older versions may have left the archive.
-func (e *Terms) successor(h *inventory.HostStatus) string {
-	at := slices.Index(e.s.RolloutIDs, e.Rollout.ID)
-	if at < 0 { // a draft
-		return ""
+// unready returns why a host takes no package order for now, or nil.
+func (e *Terms) unready(seen *inventory.HostStatus, h *state.Host) *Blocker {
+	if h == nil {
+		return nil
 	}
-	for _, id := range e.s.RolloutIDs[at+1:] {
-		if p := e.s.Rollout(id).Policy; p.Target == e.Rollout.Policy.Target && p.Select.Matches(h.Labels) {
-			return id
+	if a := h.Aside; a != nil && !a.Retry.IsZero() {
+		b := Blocked(KindFailed, "afloat tries again", "set aside: %s", a.Reason).WithCode(reason.HostSetAside)
+		b.Until = a.Retry
+		return b
+	}
+	for _, x := range h.Installs { // a new update of the same packages would defeat the undo
+		by := e.s.Rollout(x.Rollout)
+		if _, undoing := by.Undoing[seen.ID]; undoing || by.Phase == rollout.PhaseReverting && x.Pick != "" && h.FailedRevert == nil {
+			return Blocked(KindBusy, "the host has undone them", "has updates that rollout %s is reverting", by.ID)
 		}
 	}
-	return ""
+	return nil
 }
+
+// probes reports whether a host belongs to a wave with a selector that later waves still depend on.
+// Its list cannot tell a package that it lacks from one that its mirror has not received.
+func (e *Terms) probes(h *inventory.HostStatus) bool {
+	r := e.Rollout
+	if h.Report.Protocol < wire.UpdatesProtocol || e.s.Rollout(r.ID) == nil {
+		return false
+	}
+	i := slices.IndexFunc(r.Policy.Waves, func(w policy.Wave) bool { return w.Select != nil && w.Select.Matches(h.Labels) })
+	return i >= 0 && i < len(r.Waves)-1 && !r.Over(i)
+}
+
+func (e *Terms) updateTerms() *updateTerms {
+	if e.updates == nil {
+		e.updates = &updateTerms{e.s.Blocks(), freeze.Choosers{Sets: e.Rollout.AllSets(), Target: e.Rollout.Policy.Target}, map[updateKey]*choice{}}
+	}
+	return e.updates
+}
+
+func (e *Terms) chooseFor(key updateKey, h *state.Host) *choice {
+	if h != nil && len(h.Rejected) > 0 {
+		return e.chooseUpdates(key, h)
+	}
+	known := e.updateTerms().choices
+	if known[key] == nil {
+		if len(known) >= maxChoices {
+			clear(known)
+		}
+		known[key] = e.chooseUpdates(key, nil)
+	}
+	return known[key]
+}
+
+// obstacle returns why a host may not get a package, or nil. h may be nil.
+func (e *Terms) obstacle(x packages.Entry, h *state.Host) *Blocker {
+	if bad, blocked := e.updateTerms().blocks.Of(x.Release, x.Package); blocked {
+		return Blocked(KindBad, `a newer version appears, or you run "afloat bundle allow `+bad.Rollout+`"`, "%s is blocked since rollout %s", x.Release, bad.Rollout).WithCode(reason.PackageBlocked)
+	}
+	if slices.Contains(e.Rollout.Withdrawn, x.Release) {
+		return Blocked(KindBad, "you start a new rollout", "%s was reverted", x.Release).WithCode(reason.PackageBlocked)
+	}
+	// A failed installation harms nothing, because the host is drained. So each run tries it again.
+	if no := h.Rejection(x.Release); no != nil && (no.Rollout == e.Rollout.ID || !e.s.Updates.Of(x.Release).Works() || no.Tries >= maxTries && no.Code != reason.PackageInstallFailed) {
+		return Blocked(KindBad, `a newer version appears, or you run "afloat host release"`, "%s failed on the host in rollout %s", x.Release, no.Rollout).WithCode(no.Code)
+	}
+	return nil
+}
+
+// chooseUpdates picks the updates of a host, or says why it gets none.
+func (e *Terms) chooseUpdates(key updateKey, h *state.Host) *choice {
+	r, l := e.Rollout, key.list
+	chooser := e.updateTerms().choosers.On(l.Platform)
+	var why *Blocker // the first obstacle to an update that the host needs
+	kernels, waits := e.kernelSources(key), map[packages.Release]bool{}
+	allowed := func(x packages.Entry) bool {
+		b := e.obstacle(x, h)
+		switch kernel := kernels[x.Release.Source()]; {
+		case b != nil:
+		case kernel != "":
+			b = Blocked(KindAbility, enableOnHost+", or you exclude the kernel", "%s brings a new kernel, but reboots are not enabled on the host", kernel).WithCode(reason.PackageKernelUnsafe)
+		case !x.Dependency && r.CanaryOf(l.Platform, x.Release) != nil && r.Elusive(x.Release):
+			b = Blocked(KindAbility, "a canary has installed it", "several hosts could not install %s, so hosts try it one at a time", x.Release).WithCode(reason.UpdateOnTrial)
+		}
+		if why == nil && !x.Dependency {
+			why = b
+		}
+		return b == nil
+	}
+	c := &choice{}
+	if c.carry = e.carry(chooser, l, func(x packages.Entry) bool { return e.obstacle(x, h) == nil && kernels[x.Release.Source()] == "" }); c.carry != nil {
+		chooser = freeze.NewChooser(append(slices.Clip(r.AllSets()), *c.carry), l.Platform, r.Policy.Target)
+	}
+	picked := chooser.Choose(l, allowed)
+	if len(picked.Install) == 0 && why != nil {
+		return refusal(why)
+	}
+	if len(picked.Install) == 0 && key.probe {
+		picked = chooser.Newest(l, allowed)
+	}
+	if len(picked.Install) == 0 {
+		return has("needs none of the rollout's packages")
+	}
+	for _, release := range picked.Releases() {
+		if r.CanaryOf(l.Platform, release) != nil {
+			waits[release] = true
+		} else if e.s.Updates.Of(release).NeedsCanary(r, l.Platform) {
+			c.trial = append(c.trial, release)
+		}
+	}
+	c.set = picked.Set()
+	x := state.Install{Set: c.set.Digest(), Pick: picked.Pick(picked.Install, picked.Dependencies)}
+	c.act, c.keep, c.wait = new(x.Act(r.Policy.Packages.Then)), true, e.awaitCanary(l.Platform, slices.Sorted(maps.Keys(waits)))
+	return c
+}
+
+// kernelSources returns the sources that would bring a kernel to a host that cannot boot it safely, each with that package.
+func (e *Terms) kernelSources(key updateKey) map[string]string {
+	if key.kernels {
+		return nil
+	}
+	sources := map[string]string{}
+	for i := range key.list.Updates {
+		if u := &key.list.Updates[i]; kernelPackage.MatchString(u.Name) && (u.Installed != "" || sources[u.Release().Source()] == "") {
+			sources[u.Release().Source()] = u.Name
+		}
+	}
+	return sources
+}
+
+// carry returns the updates that earlier runs of the policy have proven, and that a host lacks. It returns nil for none.
+func (e *Terms) carry(chooser *freeze.Chooser, l *packages.List, allowed func(packages.Entry) bool) *packages.Set {
+	r, carried := e.Rollout, 0
+	for _, set := range r.Carried {
+		carried += len(set.Packages) + len(set.Dependencies)
+	}
+	if len(e.s.Updates) == 0 || carried >= maxCarried {
+		return nil
+	}
+	return chooser.Proven(l, r.Policy, func(source string) []string { return e.s.Updates.Proven(source, r, l.Platform) }, allowed)
+}
+
+// awaitCanary returns the blocker of a host that needs updates which other hosts are testing, or nil.
+func (e *Terms) awaitCanary(on packages.Platform, releases []packages.Release) *Blocker {
+	if len(releases) == 0 {
+		return nil
+	}
+	c, names := e.Rollout.CanaryOf(on, releases[0]), make([]string, len(releases))
+	for i, release := range releases {
+		names[i] = string(release)
+	}
+	b := Blocked(KindWave, "that host's soak is over", "%s is testing %s first", e.v.Name(c.Host), humanize.List(names, 3, len(names))).WithCode(reason.UpdateOnTrial)
+	b.Until = c.Until
+	return b
+}
+
+// LeftOut returns which updates of the rollout a host has left out and still lacks, or nil.
+func (e *Terms) LeftOut(h *inventory.HostStatus) *Blocker {
+	x, l := e.s.Decided(h.ID).InstallOf(e.Rollout.ID), e.v.Updates.List(h.Report.Updates.Digest)
+	if x == nil || x.Lacks == "" || l == nil {
+		return nil
+	}
+	kept := x.Pick.In(e.Rollout.AllSets()).Releases()
+	var names []string
+	for _, release := range e.updateTerms().choosers.On(l.Platform).Choose(l, freeze.Any).Releases() {
+		if !slices.Contains(kept, release) {
+			names = append(names, string(release))
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return Blocked(KindOver, "a later rollout installs them", "left out %s", humanize.List(names, 3, len(names))).WithCode(x.Lacks)
+}
+
+// Set returns the packages that the task installs, or nil.
+func (o *Task) Set() *packages.Set { return o.set }
+
+// Untested returns the updates for which the task would make its host the canary.
+func (o *Task) Untested() []packages.Release { return o.trial }

@@ -27,6 +27,9 @@ type Task struct {
 	act  *state.Act
 	// keep leaves the live patch of the host as it is.
 	keep bool
+	// set is what a package order installs. For trial and carry, see state.Move.
+	set, carry *packages.Set
+	trial      []packages.Release
 }
 
 // Terms say which hosts may get what from one rollout.
@@ -41,13 +44,15 @@ type Terms struct {
 	braked  bool
 	choices map[kernel.ID]*choice
 	same    map[sameBlock]*Blocker
-	lists   map[*packages.List]listChoice
+	updates *updateTerms // nil until a package rollout needs it
 }
 
 // choice is what hosts of one kernel get, or why they get nothing.
 type choice struct {
 	Task
 	block *Blocker
+	// wait is a blocker that counts only if no other does.
+	wait  *Blocker
 	fault cve.Case // of a target that is a CVE
 }
 
@@ -69,7 +74,7 @@ func (e *Terms) Offer(h *inventory.HostStatus, now time.Time) (*Task, *Blocker) 
 	if b := OwnerBlocks(h); b != nil && (b.Kind != KindObserve || !e.Halted(h)) {
 		return nil, b
 	}
-	if b := blind(h); b != nil {
+	if b := blind(h); b != nil && e.Rollout.Policy.Target.Action != policy.Packages { // health checks judge an update
 		return nil, b
 	}
 	if b := Quarantined(e.s, h.ID); b != nil {
@@ -95,7 +100,7 @@ func (e *Terms) Offer(h *inventory.HostStatus, now time.Time) (*Task, *Blocker) 
 		return nil, old
 	}
 	if b == nil {
-		b = e.onTrial(c.live, now)
+		b = cmp.Or(c.wait, e.onTrial(c.live, now))
 	}
 	return &c.Task, b
 }
@@ -206,7 +211,7 @@ func choose(s *state.State, v *inventory.Inventory, r *rollout.Rollout, id kerne
 		}
 	}
 	if p.Target.CVE {
-		return &choice{Task{live: digest}, b, v.CVEs.Case(cve.ID(p.Target.Name), id)}
+		return &choice{Task: Task{live: digest}, block: b, fault: v.CVEs.Case(cve.ID(p.Target.Name), id)}
 	}
 	if b != nil && (b.Kind == KindKernel || b.Kind == KindDebt) && p.Fallback == policy.FallbackReboot {
 		return chooseAction(s, r, policy.Target{Action: policy.Kernel, Name: p.FallbackKernel}, id)
@@ -358,6 +363,7 @@ func takenBy(s *state.State, r *rollout.Rollout, x sameBlock) *Blocker {
 		return Blocked(KindBusy, "the host is done in rollout "+x.by.ID, "%s in rollout %s", x.by.Label(x.phase), x.by.ID)
 	case x.has != nil:
 		return Blocked(KindHas, "", "already has %s from rollout %s", x.has, x.by.ID)
+	case r.Policy.Target.Action == policy.Packages: // updates add up, so the host returns for those that it still lacks
 	case s.Newer(x.by, r) && s.Rollout(r.ID) != nil: // a draft would be the newest
 		return Blocked(KindBusy, "", "taken over by the newer rollout %s", x.by.ID)
 	}
@@ -376,7 +382,7 @@ func (o *Task) Disrupts() bool { return o.Does().Kind().Drain != wire.DrainNever
 
 // Admission is the move of a host that starts.
 func (o *Task) Admission(r *rollout.Rollout, w int, h *state.Host) state.Move {
-	m := state.Move{Rollout: r.ID, Wave: w, To: rollout.Admitted, Live: o.live, Act: o.act}
+	m := state.Move{Rollout: r.ID, Wave: w, To: rollout.Admitted, Live: o.live, Act: o.act, Trial: o.trial, Carry: o.carry}
 	if o.keep && h != nil {
 		m.Live = h.Live
 	}

@@ -204,6 +204,14 @@ func newerCode(s *state.State, r *rollout.Rollout) map[string]bool {
 // lacksOnceTaken is lacking for a host that the rollout has taken.
 func lacksOnceTaken(t *index.Moment, r *rollout.Rollout, x *index.Host) (why cause, way bool) {
 	phase := r.HostPhase(x.Decided.Phase, x.Decided.Wave)
+	if len(r.Sets) > 0 && phase.Exposed() {
+		if r.Undoing[x.Status.ID] {
+			return cause{reason.PackageUnhealthy, "waits to undo its updates"}, false
+		}
+		if b := t.Planner(r).LeftOut(x.Status); b != nil {
+			return cause{b.Code, b.Reason}, false
+		}
+	}
 	switch {
 	case phase.Exposed() && (r.Policy.Target.CVE || r.Policy.Target.Disrupts()):
 		return lost(lostCover(t.State, t.Inventory, r, x.Status)), false

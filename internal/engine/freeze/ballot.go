@@ -4,29 +4,38 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
-// ballot counts the hosts of one platform that report each candidate version.
+// maxVersions limits the versions of one source in a set, so that a few hosts cannot fill it.
+const maxVersions = 8
+
+// ballot collects the updates that the hosts of one platform are offered.
 type ballot struct {
 	platform packages.Platform
 	format   packages.Format
-	sources  map[string]*source
+	minAge   time.Duration
+	sources  map[string]source
 }
 
-// source is the candidates that are built from one source package.
-type source struct {
-	hosts      map[string]int // by version of the source
-	candidates map[packages.Package]*candidate
+// source has the offered versions of one source package.
+type source map[packages.Release]*offer
+
+// offer is one version of a source package.
+type offer struct {
+	release  packages.Release
+	hosts    int
+	binaries map[packages.Package]*candidate
+	// ripe is when the first of its binaries reaches the minimum age.
+	ripe time.Time
 }
 
 // candidate is one version of a binary package.
 type candidate struct {
 	packages.Package
-	sourceVersion string
-	hosts         int
 	// installed: a host has an older version. upgradable: one of those hosts does not hold it.
 	installed, upgradable, security bool
 }
@@ -34,48 +43,54 @@ type candidate struct {
 // add counts a list that n hosts report. The result does not depend on the order of the lists.
 func (b *ballot) add(updates *inventory.Updates, l *packages.List, n int) {
 	b.format = max(b.format, l.Format)
-	counted := map[[2]string]bool{}
+	counted := map[*offer]bool{}
 	for i := range l.Updates {
 		u := &l.Updates[i]
-		name, version := cmp.Or(u.Source, u.Name), cmp.Or(u.SourceVersion, u.Version)
-		s := b.sources[name]
-		if s == nil {
-			s = &source{hosts: map[string]int{}, candidates: map[packages.Package]*candidate{}}
-			b.sources[name] = s
+		o := b.offer(u.Release())
+		if !counted[o] {
+			counted[o], o.hosts = true, o.hosts+n
 		}
-		if key := [2]string{name, version}; !counted[key] {
-			counted[key] = true
-			s.hosts[version] += n
+		if b.minAge > 0 {
+			if ripe := updates.RipeAt(l, u, b.minAge); len(o.binaries) == 0 || ripe.Before(o.ripe) {
+				o.ripe = ripe
+			}
 		}
-		c := s.candidates[u.Package]
+		c := o.binaries[u.Package]
 		if c == nil {
 			c = &candidate{Package: u.Package}
-			s.candidates[u.Package] = c
+			o.binaries[u.Package] = c
 		}
-		c.hosts += n
-		c.sourceVersion = max(c.sourceVersion, version)
 		if u.Installed != "" {
 			c.installed, c.upgradable, c.security = true, c.upgradable || !u.Held, c.security || updates.IsSecurity(l, u)
 		}
 	}
 }
 
-// winners returns the version of a source that most hosts report, the newest of equals, and one
-// candidate for each binary package: of that version if there is one, else chosen the same way.
-func (b *ballot) winners(s *source) (version string, binaries []candidate) {
-	order := func(x, y string) int { return cmp.Or(b.format.Compare(x, y), cmp.Compare(x, y)) }
-	version = slices.MaxFunc(slices.Collect(maps.Keys(s.hosts)), func(x, y string) int { return cmp.Or(s.hosts[x]-s.hosts[y], order(x, y)) })
-	matches := func(c candidate) int {
-		if c.sourceVersion == version {
-			return 1
-		}
-		return 0
+func (b *ballot) offer(release packages.Release) *offer {
+	s := b.sources[release.Source()]
+	if s == nil {
+		s = source{}
+		b.sources[release.Source()] = s
 	}
-	for _, c := range s.candidates {
-		binaries = append(binaries, *c)
+	if s[release] == nil {
+		s[release] = &offer{release: release, binaries: map[packages.Package]*candidate{}}
 	}
-	slices.SortFunc(binaries, func(x, y candidate) int {
-		return cmp.Or(x.Compare(y.Package), matches(y)-matches(x), y.hosts-x.hosts, order(y.Version, x.Version))
+	return s[release]
+}
+
+// offers returns the versions of a source that most hosts are offered, newer ones first among equals.
+func (b *ballot) offers(s source) []*offer {
+	all := slices.SortedFunc(maps.Values(s), func(x, y *offer) int {
+		return cmp.Or(y.hosts-x.hosts, b.format.Compare(y.release.Version(), x.release.Version()), cmp.Compare(y.release, x.release))
 	})
-	return version, slices.CompactFunc(binaries, func(x, y candidate) bool { return x.Compare(y.Package) == 0 })
+	return all[:min(len(all), maxVersions)]
+}
+
+// candidates returns the binaries of an offer, sorted.
+func (o *offer) candidates() (all []candidate) {
+	for _, c := range o.binaries {
+		all = append(all, *c)
+	}
+	slices.SortFunc(all, func(x, y candidate) int { return cmp.Or(x.Compare(y.Package), cmp.Compare(x.Version, y.Version)) })
+	return all
 }

@@ -70,15 +70,15 @@ func Of(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time)
 	ballots := map[packages.Platform]*ballot{}
 	for l, n := range hosts {
 		if ballots[l.Platform] == nil {
-			ballots[l.Platform] = &ballot{platform: l.Platform, sources: map[string]*source{}}
+			ballots[l.Platform] = &ballot{platform: l.Platform, minAge: p.Packages.MinAge, sources: map[string]source{}}
 		}
 		ballots[l.Platform].add(&v.Updates, l, n)
 	}
 	for _, on := range slices.SortedFunc(maps.Keys(ballots), func(a, b packages.Platform) int { return cmp.Compare(a.String(), b.String()) }) {
-		r := resolver{ballot: ballots[on], policy: p, updates: &v.Updates, now: now}
-		r.resolve(s.BlockedSets())
-		if out.Omitted = append(out.Omitted, r.omitted...); len(r.set.Packages) > 0 {
-			out.Sets = append(out.Sets, r.set)
+		r := resolver{ballot: ballots[on], policy: p, blocks: s.Blocks(), now: now}
+		set := r.resolve()
+		if out.Omitted = append(out.Omitted, r.omitted...); len(set.Packages) > 0 {
+			out.Sets = append(out.Sets, set)
 		}
 	}
 	return out
@@ -90,39 +90,4 @@ func Draft(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Ti
 	r := rollout.New(s.NextID(), "", "", p.ForRun(frozen.Feed), now)
 	r.Sets, r.Kernels = frozen.Sets, frozen.Kernels
 	return r
-}
-
-// SetFor returns the set of a platform, or nil.
-func SetFor(sets []packages.Set, on packages.Platform) *packages.Set {
-	if i := slices.IndexFunc(sets, func(s packages.Set) bool { return s.Platform == on }); i >= 0 {
-		return &sets[i]
-	}
-	return nil
-}
-
-// Changes returns the pending updates of a host that a set upgrades, and those that it would
-// upgrade if the host's administrator did not hold them. The set may be nil.
-func Changes(set *packages.Set, l *packages.List) (upgraded, held []*packages.Update) {
-	if set == nil {
-		return nil, nil
-	}
-	for i := range l.Updates {
-		u := &l.Updates[i]
-		switch at, found := slices.BinarySearchFunc(set.Packages, u.Package, packages.Package.Compare); {
-		case !found || u.Installed == "" || l.Format.Compare(u.Installed, set.Packages[at].Version) >= 0:
-		case u.Held:
-			held = append(held, u)
-		default:
-			upgraded = append(upgraded, u)
-		}
-	}
-	return upgraded, held
-}
-
-// Contains reports whether a set has every package of another, in the same version.
-func Contains(set, other *packages.Set) bool {
-	return set.Platform == other.Platform && !slices.ContainsFunc(other.Packages, func(p packages.Package) bool {
-		at, found := slices.BinarySearchFunc(set.Packages, p, packages.Package.Compare)
-		return !found || set.Packages[at] != p
-	})
 }

@@ -84,12 +84,13 @@ func TestFreeze(t *testing.T) {
 		want     string
 	}{
 		"security, and the rest as dependencies": {"security}", []string{"a=2,security b=2 c=2,new"}, nil, "debian[a=2] [b=2 c=2]"},
-		"most hosts decide":                      {"all}", []string{"a=2", "a=2", "a=9"}, nil, "debian[a=2] []"},
-		"a tie goes to the newest":               {"all}", []string{"a=9", "a=10", "a=10~rc1"}, nil, "debian[a=10] []"},
+		"every offered version":                  {"all}", []string{"a=2", "a=2", "a=9"}, nil, "debian[a=2 a=9] []"},
+		"versions are in the order of dpkg":      {"all}", []string{"a=9", "a=10", "a=10~rc1"}, nil, "debian[a=9 a=10~rc1 a=10] []"},
+		"an unwanted version decides nothing":    {"security}", []string{"a=9", "a=9,held", "a=2,security"}, nil, "debian[a=2] [a=9]"},
 		"offline hosts have no vote":             {"all}", []string{"offline a=2 b=2", "offline a=2", "a=3"}, nil, "debian[a=3] []"},
 		"one set per platform":                   {"all}", []string{"ubuntu a=3", "a=2"}, nil, "debian[a=2] []; ubuntu[a=3] []"},
 		"a source goes together":                 {"security}", []string{"lib=2/s,security tool=2/s"}, nil, "debian[lib=2 tool=2] []"},
-		"a source has one version":               {"all}", []string{"lib=2/s", "lib=2/s", "lib=2/s tool=2/s", "lib=3/s tool=3/s", "lib=3/s tool=3/s"}, nil, "debian[lib=2 tool=2] []"},
+		"each version has its binaries":          {"all}", []string{"lib=2/s", "lib=2/s tool=2/s", "lib=3/s tool=3/s"}, nil, "debian[lib=2 lib=3 tool=2 tool=3] []"},
 		"a name brings its source":               {"[lib]}", []string{"lib=2/s other=2 tool=2/s"}, nil, "debian[lib=2 tool=2] [other=2]"},
 		"a version is taken as given":            {"[lib=2]}\npackages: {minAge: 2d}", []string{"young lib=3/s tool=3/s"}, nil, "debian[lib=2 tool=2] []"},
 		"minAge":                                 {"all}\npackages: {minAge: 2d}", []string{"a=2", "young a=2 b=2"}, nil, "debian[a=2] [b=2]; package-too-new [b=2]"},
@@ -97,11 +98,11 @@ func TestFreeze(t *testing.T) {
 		"an exclusion takes its source along":    {"all}\npackages: {exclude: ['pg-*']}", []string{"a=2 libpq=2/pg pg-15=2/pg pg-16=2,new"}, nil, "debian[a=2] []; package-excluded [libpq=2 pg-15=2]"},
 		"the server is left out":                 {"all}", []string{"afloat=2/s afloat-agent=2/s"}, nil, "debian[afloat-agent=2] []; package-excluded [afloat=2]"},
 		"unless it is named":                     {"[afloat]}", []string{"afloat=2"}, nil, "debian[afloat=2] []"},
-		"held on some or all hosts":              {"all}", []string{"a=2,held b=2,held", "a=2"}, nil, "debian[a=2] [b=2]; package-held [b=2]"},
+		"held on some or all hosts":              {"all}", []string{"a=2,held b=2,held", "a=2"}, nil, "debian[a=2] []; package-held [b=2]"},
 		"a reverted set is dropped":              {"all}", []string{"a=2 b=2 c=2"}, []string{"a=2 b=2"}, "debian[c=2] []; package-blocked [a=2 b=2]"},
-		"a newer version gives it another try":   {"all}", []string{"a=3 b=2"}, []string{"a=2 b=2"}, "debian[a=3 b=2] []"},
+		"a newer version frees only itself":      {"all}", []string{"a=3 b=2"}, []string{"a=2 b=2"}, "debian[a=3] []; package-blocked [b=2]"},
 		"overlapping reverted sets":              {"all}", []string{"a=2 b=2 c=2"}, []string{"a=2 b=2", "b=2 c=2"}, "package-blocked [a=2 b=2 c=2]"},
-		"a revert on another platform":           {"all}", []string{"a=2"}, []string{"ubuntu a=2"}, "debian[a=2] []"},
+		"a block holds on every platform":        {"all}", []string{"a=2"}, []string{"ubuntu a=2"}, "package-blocked [a=2]"},
 	} {
 		p, err := policy.Parse([]byte("name: x\nwaves: [{size: 100%}]\ntarget: {packages: " + c.policy + "\n"))
 		if err != nil {

@@ -1,6 +1,7 @@
 package freeze
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,7 +10,6 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -22,25 +22,30 @@ const serverPackage = "afloat"
 type resolver struct {
 	*ballot
 	policy  *policy.Policy
-	updates *inventory.Updates
+	blocks  state.Blocks
 	now     time.Time
 	named   map[string]string // the target's packages, with their versions or ""
-	set     packages.Set
+	entries []packages.Entry
 	omitted []Omitted
 }
 
-func (r *resolver) resolve(blocked []state.Bad) {
-	r.set.Platform, r.named = r.platform, named(r.policy.Target)
+func (r *resolver) resolve() packages.Set {
+	r.named = named(r.policy.Target)
 	for _, name := range slices.Sorted(maps.Keys(r.sources)) {
-		r.addSource(r.winners(r.sources[name]))
+		offers := r.offers(r.sources[name])
+		excluded := slices.ContainsFunc(offers, func(o *offer) bool {
+			return slices.ContainsFunc(o.candidates(), func(c candidate) bool { return c.installed && r.policy.Packages.Excludes(c.Name) })
+		})
+		for _, o := range offers {
+			r.addOffer(o, excluded)
+		}
 	}
-	// Hosts may disagree about the source of a package.
-	r.set.Packages, r.set.Dependencies = distinct(r.set.Packages), distinct(r.set.Dependencies)
-	r.set.Dependencies = slices.DeleteFunc(r.set.Dependencies, func(p packages.Package) bool {
-		_, found := slices.BinarySearchFunc(r.set.Packages, p, packages.Package.Compare)
-		return found
+	// Hosts may disagree about the source of a package. It is a dependency only if none wants it.
+	rank := map[bool]int{true: 1}
+	slices.SortStableFunc(r.entries, func(a, b packages.Entry) int {
+		return cmp.Or(a.Compare(b.Package), r.format.Compare(a.Version, b.Version), cmp.Compare(a.Version, b.Version), rank[a.Dependency]-rank[b.Dependency])
 	})
-	r.dropBlocked(blocked)
+	return packages.SetOf(r.platform, slices.CompactFunc(r.entries, func(a, b packages.Entry) bool { return a.Package == b.Package }))
 }
 
 // named returns the packages that a target names, each with its version or "".
@@ -55,21 +60,15 @@ func named(t policy.Target) map[string]string {
 	return versions
 }
 
-func distinct(list []packages.Package) []packages.Package {
-	slices.SortStableFunc(list, packages.Package.Compare)
-	return slices.CompactFunc(list, func(a, b packages.Package) bool { return a.Compare(b) == 0 })
-}
-
-// addSource decides for all binaries of a source together, because they often require each other's exact version.
-func (r *resolver) addSource(version string, binaries []candidate) {
-	some := func(is func(candidate) bool) bool { return slices.ContainsFunc(binaries, is) }
-	wanted := some(r.wants)
-	excluded := some(func(c candidate) bool { return c.installed && r.policy.Packages.Excludes(c.Name) })
-	// A binary that only a new host has is as old as its source.
-	aged := r.pin(binaries) || some(func(c candidate) bool { return c.sourceVersion == version && r.oldEnough(c) })
-	upgradable := some(func(c candidate) bool { return c.upgradable })
+// addOffer decides for all binaries of an update together, because they often require each other's exact version.
+func (r *resolver) addOffer(o *offer, excluded bool) {
+	binaries := o.candidates()
+	release, pinned := r.pin(o.release, binaries)
+	wanted := slices.ContainsFunc(binaries, r.wants)
+	upgradable := slices.ContainsFunc(binaries, func(c candidate) bool { return c.upgradable })
 	for _, c := range binaries {
 		_, named := r.named[c.Name]
+		bad, blocked := r.blocks.Of(release, c.Package)
 		allowed := !excluded && !r.policy.Packages.Excludes(c.Name) && (named || c.Name != serverPackage)
 		switch {
 		case !wanted || !c.installed:
@@ -77,16 +76,18 @@ func (r *resolver) addSource(version string, binaries []candidate) {
 			r.omit(c.Package, reason.PackageExcluded, "excluded by the policy")
 		case !allowed:
 			r.omit(c.Package, reason.PackageExcluded, "afloat's server is updated only if the policy names it")
+		case blocked:
+			r.omit(c.Package, reason.PackageBlocked, fmt.Sprintf("blocked since rollout %s (to unblock: afloat bundle allow %[1]s --reason WHY)", bad.Rollout))
 		case !upgradable:
 			r.omit(c.Package, reason.PackageHeld, "held on every host")
-		case !aged || c.sourceVersion != version && r.named[c.Name] == "" && !r.oldEnough(c):
+		case !pinned && o.ripe.After(r.now):
 			r.omit(c.Package, reason.PackageTooNew, "first seen less than "+humanize.Duration(r.policy.Packages.MinAge)+" ago")
 		default:
-			r.set.Packages = append(r.set.Packages, c.Package)
+			r.entries = append(r.entries, packages.Entry{Package: c.Package, Release: release})
 			continue
 		}
-		if allowed {
-			r.set.Dependencies = append(r.set.Dependencies, c.Package)
+		if allowed && !blocked && (c.upgradable || !c.installed) {
+			r.entries = append(r.entries, packages.Entry{Package: c.Package, Release: release, Dependency: true})
 		}
 	}
 }
@@ -97,14 +98,10 @@ func (r *resolver) wants(c candidate) bool {
 	return c.installed && (named || target == policy.AllUpdates || target == policy.SecurityUpdates && c.security)
 }
 
-func (r *resolver) oldEnough(c candidate) bool {
-	seen, minAge := r.updates.FirstSeen(r.platform, c.Package), r.policy.Packages.MinAge
-	return minAge == 0 || !seen.IsZero() && r.now.Sub(seen) >= minAge
-}
-
 // pin gives a binary the version that the target names, and with it the other binaries that had the
-// same version. It reports whether there was one: a version that a person chose has no minimum age.
-func (r *resolver) pin(binaries []candidate) bool {
+// same version. It returns the update that they then are, and whether there was such a version:
+// one that a person chose has no minimum age.
+func (r *resolver) pin(release packages.Release, binaries []candidate) (packages.Release, bool) {
 	instead := map[string]string{}
 	for _, c := range binaries {
 		if version := r.named[c.Name]; version != "" {
@@ -118,26 +115,11 @@ func (r *resolver) pin(binaries []candidate) bool {
 			c.Version = version
 		}
 	}
-	return len(instead) > 0
-}
-
-// dropBlocked removes the versions of each reverted set that the set contains completely. Nobody
-// knows which package was at fault, so a newer version of any of them gives all another try.
-func (r *resolver) dropBlocked(blocked []state.Bad) {
-	by := map[packages.Package]string{}
-	for _, bad := range blocked {
-		if Contains(&r.set, bad.Set) {
-			for _, p := range bad.Set.Packages {
-				by[p] = bad.Rollout
-			}
-		}
+	if len(instead) == 0 {
+		return release, false
 	}
-	r.set.Packages = slices.DeleteFunc(r.set.Packages, func(p packages.Package) bool {
-		if by[p] != "" {
-			r.omit(p, reason.PackageBlocked, fmt.Sprintf("blocked since rollout %s (to unblock: afloat bundle allow %[1]s --reason WHY)", by[p]))
-		}
-		return by[p] != ""
-	})
+	version := cmp.Or(instead[release.Version()], slices.Min(slices.Collect(maps.Values(instead))))
+	return packages.ReleaseOf(release.Source(), version), true
 }
 
 func (r *resolver) omit(p packages.Package, code reason.Code, why string) {
@@ -145,5 +127,7 @@ func (r *resolver) omit(p packages.Package, code reason.Code, why string) {
 	if i < 0 {
 		i, r.omitted = len(r.omitted), append(r.omitted, Omitted{Platform: r.platform, Code: code, Reason: why})
 	}
-	r.omitted[i].Packages = append(r.omitted[i].Packages, p)
+	if !slices.Contains(r.omitted[i].Packages, p) {
+		r.omitted[i].Packages = append(r.omitted[i].Packages, p)
+	}
 }

@@ -22,6 +22,16 @@ type Warning struct {
 	Subjects []string
 }
 
+// obstacles describes why a host cannot install an update.
+var obstacles = map[reason.Code]string{
+	reason.PackageNotOffered:   "the frozen version was not in the host's repositories",
+	reason.PackageUnresolved:   "a dependency is missing, held or excluded",
+	reason.PackageRemoves:      "another package would be removed",
+	reason.PackageNoSpace:      "not enough disk space",
+	reason.PackageNotFetched:   "the download failed",
+	reason.PackageKernelUnsafe: "the host could not fall back to its running kernel",
+}
+
 // Text describes the warning without its hosts.
 func (w Warning) Text() string {
 	subjects := humanize.List(w.Subjects, 5, len(w.Subjects))
@@ -36,6 +46,11 @@ func (w Warning) Text() string {
 		return fmt.Sprintf(advisory.StaleText, subjects) + `; run "afloat updates import"`
 	case reason.OtherUpdater:
 		return "updates are also installed by " + subjects + ", outside of waves and budgets"
+	case reason.CannotDetect:
+		return "the agent cannot read the kernel log, as in a container: the gate sees failed health checks and hosts that go offline, but no kernel faults"
+	}
+	if why := obstacles[w.Code]; why != "" {
+		return subjects + " will probably be left out: " + why
 	}
 	return "the package lists could not be refreshed, so updates may be missing"
 }
@@ -54,8 +69,8 @@ func Warnings(v *inventory.Inventory, p *policy.Policy, sets []packages.Set) (al
 			subjects[code][name] = true
 		}
 	}
-	type risks struct{ irreversible, held []string }
-	byList := map[*packages.List]risks{nil: {}}
+	type risks struct{ upgraded, irreversible, held []string }
+	byList, choosers := map[*packages.List]risks{nil: {}}, Choosers{Sets: sets, Target: p.Target}
 	for _, id := range v.Hosts() {
 		h := v.Host(id)
 		if !p.Select.Matches(h.Labels) {
@@ -64,8 +79,8 @@ func Warnings(v *inventory.Inventory, p *policy.Policy, sets []packages.Set) (al
 		l := v.Updates.List(h.Report.Updates.Digest)
 		found, known := byList[l]
 		if !known {
-			upgraded, held := Changes(SetFor(sets, l.Platform), l)
-			found = risks{names(slices.DeleteFunc(upgraded, func(u *packages.Update) bool { return !u.Irreversible })), names(held)}
+			upgraded, held := choosers.On(l.Platform).Changes(l)
+			found = risks{names(upgraded), names(slices.DeleteFunc(upgraded, func(u *packages.Update) bool { return !u.Irreversible })), names(held)}
 			byList[l] = found
 		}
 		note(reason.NoWayBack, id, found.irreversible)
@@ -73,6 +88,22 @@ func Warnings(v *inventory.Inventory, p *policy.Policy, sets []packages.Set) (al
 		note(reason.OtherUpdater, id, h.Report.Updates.Updaters)
 		if l != nil && h.Report.Updates.Error != "" {
 			hosts[reason.StaleUpdateList] = append(hosts[reason.StaleUpdateList], id)
+		}
+		if h.Report.Blind != "" {
+			hosts[reason.CannotDetect] = append(hosts[reason.CannotDetect], id)
+		}
+		leftOut := map[reason.Code][]string{}
+		for _, left := range h.Report.Updates.LeftOut {
+			for _, pkg := range left.Packages {
+				if slices.Contains(found.upgraded, pkg.Name) {
+					leftOut[left.Code] = append(leftOut[left.Code], pkg.Name)
+				}
+			}
+		}
+		for code, names := range leftOut {
+			if obstacles[code] != "" {
+				note(code, id, names)
+			}
 		}
 	}
 	for _, code := range slices.Sorted(maps.Keys(hosts)) {

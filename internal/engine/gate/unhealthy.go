@@ -18,7 +18,10 @@ func unhealthy(_ policy.Gate, f Facts) *Finding {
 	for _, failure := range f.Unhealthy {
 		ids = append(ids, failure.Host)
 	}
-	_, symptom, _ := strings.Cut(f.Unhealthy[0].Reason, packages.Unhealthy)
+	symptom := f.Unhealthy[0].Reason
+	if _, rest, found := strings.Cut(symptom, packages.Unhealthy); found {
+		symptom = rest
+	}
 	found := &Finding{Level: LevelRevert, Text: fmt.Sprintf("%s failed a health check after the update: %s", Some(ids, f.Name), symptom)}
 	if len(ids) < RevertHosts && f.Updated > 0 { // one host's report moves no other host
 		found.Level, found.Detail = LevelHold, ifAlone(len(ids))

@@ -54,9 +54,10 @@ func (m *Index) placeBack(p *Planner, i int32, silent bool) plan.State {
 		return plan.Other
 	}
 	phase := r.HostPhase(h.Phase, h.Wave)
-	switch {
+	switch _, undoing := r.Undoing[seen.ID]; {
 	case phase == rollout.Reverting || phase == rollout.Reverted:
 		return plan.Taken
+	case r.Phase != rollout.PhaseReverting && !undoing:
 	case !silent && !seen.Unheard && GoesBack(rollout.PhaseReverting, phase, h, seen.Report) && h.NeedsWayBack(phase, seen.Report):
 		return plan.Fit
 	}

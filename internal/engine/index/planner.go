@@ -40,6 +40,9 @@ type Planner struct {
 // Has reports whether a host needs nothing from the rollout by its last report.
 func (p *Planner) Has(h *inventory.HostStatus) bool { return p.terms.Has(h) }
 
+// LeftOut returns which updates of the rollout a host has left out and still lacks, or nil.
+func (p *Planner) LeftOut(h *inventory.HostStatus) *eligible.Blocker { return p.terms.LeftOut(h) }
+
 // OutsideFeed reports whether a rollout of a feed has no bundle for the host's kernel.
 func (p *Planner) OutsideFeed(h *inventory.HostStatus) bool { return p.terms.OutsideFeed(h) }
 
@@ -79,8 +82,9 @@ func (m *Index) newPlanner(r *rollout.Rollout, back bool, now time.Time) *Planne
 
 // tell introduces host i to a planner.
 func (m *Index) tell(p *Planner, i int32, now time.Time) {
+	state, out := m.place(p, i, now)
 	h := m.entry(p, m.Hosts[i].Status)
-	h.State, h.Out = m.place(p, i, now)
+	h.State, h.Out = state, out
 	p.Set(i, h)
 	m.recall(p, i)
 }
@@ -112,7 +116,7 @@ func (m *Index) place(p *Planner, i int32, now time.Time) (plan.State, bool) {
 	if b != nil {
 		if p.Blocks[i] = b; b.Kind == eligible.KindHas {
 			return plan.AlreadyDone, out
-		} else if b.Code == reason.UpdateListPending { // it keeps its place, so that no wave ends without it
+		} else if b.Code == reason.UpdateListPending || b.Code == reason.UpdateOnTrial && b.Kind == eligible.KindWave { // it keeps its place, so that no wave ends without it
 			return plan.LivenessUnknown, out
 		}
 		return plan.Unfit, out
@@ -140,7 +144,7 @@ func (m *Index) refit(i int32, now time.Time) {
 		if m.Hosts[i].Status.Relabelled {
 			p.unbound, p.alike = nil, nil
 		}
-		if seen := m.Hosts[i].Status; seen.Relabelled || p.State(i) == plan.Absent || p.Observer(i) != m.Hosts[i].Observer() || p.Order(i)&goesLast != penalty(p.Rollout, seen) {
+		if seen := m.Hosts[i].Status; seen.Relabelled || p.State(i) == plan.Absent || p.Observer(i) != m.Hosts[i].Observer() || p.Order(i)&p.priorityBits() != m.priority(p, seen) {
 			h := m.entry(p, seen)
 			h.State, h.Out = state, out
 			p.Set(i, h)
@@ -162,12 +166,38 @@ func (m *Index) refit(i int32, now time.Time) {
 
 // entry is what a planner knows of a host for good.
 func (m *Index) entry(p *Planner, seen *inventory.HostStatus) plan.Host {
-	return plan.Host{Labels: p.Labels(seen), Order: place(p.Rollout, seen), Takes: m.state.Takes(p.Rollout, seen.Labels), Observer: m.Hosts[seen.Place-1].Observer()}
+	return plan.Host{Labels: p.Labels(seen), Order: m.position(p, seen), Takes: m.state.Takes(p.Rollout, seen.Labels), Observer: m.Hosts[seen.Place-1].Observer()}
 }
 
-// place returns a host's position in the rollout's queue. Only its penalty can change.
-func place(r *rollout.Rollout, seen *inventory.HostStatus) uint64 {
-	return plan.Order(r.ID, seen.ID)>>1 | penalty(r, seen)
+// position returns a host's position in the rollout's queue. Only its priority can change.
+func (m *Index) position(p *Planner, seen *inventory.HostStatus) uint64 {
+	return plan.Order(p.Rollout.ID, seen.ID)>>1&^p.priorityBits() | m.priority(p, seen)
+}
+
+// Eight bits of a position order the hosts of a package rollout by the number of untested updates that they need.
+const untestedShift, maxUntested = 55, 1<<8 - 1
+
+func (p *Planner) priorityBits() uint64 {
+	if len(p.Rollout.Sets) == 0 {
+		return goesLast
+	}
+	return goesLast | maxUntested<<untestedShift
+}
+
+// priority puts the hosts first that can test the most updates, so that few canaries cover them all.
+// A host that has failed before is a poor witness, and goes last.
+func (m *Index) priority(p *Planner, seen *inventory.HostStatus) uint64 {
+	if len(p.Rollout.Sets) == 0 {
+		return penalty(p.Rollout, seen)
+	}
+	i, untested := seen.Place-1, 0
+	if h := m.Hosts[i].Decided; h != nil && !p.back && (h.Aside != nil || len(h.Rejected) > 0) {
+		return goesLast
+	}
+	if task := p.Tasks[i]; task != nil {
+		untested = min(len(task.Untested()), maxUntested)
+	}
+	return uint64(maxUntested-untested) << untestedShift
 }
 
 // goesLast is the bit of a position that puts a host behind all hosts without it.

@@ -38,15 +38,9 @@ func (u *Upcoming) Refresh(m *Moment) (added []fleet.HostID) {
 		u.next = m.Now.Add(max(upcomingEvery, time.Duration(len(m.Index.Hosts))*upcomingPerHost))
 		p := m.Planner(r)
 		for _, i := range p.Upcoming(w, lookAhead*r.ActingIn(w)) {
-			id, act := m.Index.Hosts[i].Status.ID, p.Tasks[i].Admission(r, w, nil).Act
-			if act == nil {
-				continue
-			}
-			order, _ := packages.ParseOrder(act.Name) // the payload of another action names no set
-			if set := r.UsedSet(order.Set); set != nil {
-				if u.Sets[id] = set; before[id] != set {
-					added = append(added, id)
-				}
+			id, set := m.Index.Hosts[i].Status.ID, p.Tasks[i].Set()
+			if u.Sets[id] = set; before[id] != set {
+				added = append(added, id)
 			}
 		}
 	}

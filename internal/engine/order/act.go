@@ -1,7 +1,10 @@
 // Package order describes the actions that hosts are ordered to take.
 package order
 
-import "github.com/afloat-project/afloat/internal/model/wire"
+import (
+	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
 
 // Act is the action that a host was ordered to take beyond running its live patch. It
 // stands until it is called off, whether or not another machine has taken it over; WayBack
@@ -13,6 +16,8 @@ type Act struct {
 	// Was is what the host goes back to: the kernel it ran, or the earlier
 	// module or image. "" when there is nothing to go back to.
 	Was string `json:"was,omitempty"`
+	// Pick is what a package order installs. It is "" for a whole set, which earlier releases ordered.
+	Pick packages.Pick `json:"pick,omitempty"`
 	// Nonce is set when the order is applied: a host acts once on each.
 	Nonce string `json:"nonce,omitempty"`
 	// CalledOff: the host need not act. One that had acted before it heard so says that by

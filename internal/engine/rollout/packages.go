@@ -3,7 +3,6 @@ package rollout
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/model/bundle"
@@ -25,6 +24,52 @@ func (r *Rollout) NoteOrder(payload string) {
 	}
 }
 
+// AllSets returns the sets that a packages.Pick refers to.
+func (r *Rollout) AllSets() []packages.Set {
+	if len(r.Carried) == 0 {
+		return r.Sets
+	}
+	return slices.Concat(r.Sets, r.Carried)
+}
+
+// NoteUsed records that hosts were ordered to install a part of the set at an index of AllSets.
+func (r *Rollout) NoteUsed(index int) {
+	if index < len(r.Sets) && !slices.Contains(slices.Collect(maps.Values(r.UsedSets)), index) {
+		r.NoteOrder(packages.Order{Set: r.Sets[index].Digest(), Then: packages.ThenNothing}.String())
+	}
+}
+
+// Releases returns the updates that the rollout has frozen for their own sake, sorted.
+func (r *Rollout) Releases() []packages.Release { return releasesOf(r.Sets) }
+
+// UsedReleases is Releases for the platforms on which hosts were ordered to install.
+func (r *Rollout) UsedReleases() []packages.Release {
+	var used []packages.Set
+	for digest := range r.UsedSets {
+		if set := r.UsedSet(digest); set != nil {
+			used = append(used, *set)
+		}
+	}
+	return releasesOf(used)
+}
+
+func releasesOf(sets []packages.Set) (all []packages.Release) {
+	for i := range sets {
+		for _, e := range sets[i].Entries() {
+			if !e.Dependency {
+				all = append(all, e.Release)
+			}
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// Continues reports whether a rollout is a run of the same package policy as another.
+func (r *Rollout) Continues(other *Rollout) bool {
+	return r.Policy.Name == other.Policy.Name && r.Policy.Target == other.Policy.Target
+}
+
 // UsedSet returns the set with a digest if a host was ordered to install it, or else nil.
 func (r *Rollout) UsedSet(digest string) *packages.Set {
 	if i, used := r.UsedSets[digest]; used && i >= 0 && i < len(r.Sets) {
@@ -33,10 +78,10 @@ func (r *Rollout) UsedSet(digest string) *packages.Set {
 	return nil
 }
 
-// NoteFailure counts hosts whose package update or feed bundle failed its health checks, and reports whether
-// that is the reason.
-func (r *Rollout) NoteFailure(hosts []fleet.HostID, why string) bool {
-	if !r.Policy.Target.Freezes() && r.Policy.Target.Feed == "" || r.Phase.Ending() || !strings.Contains(why, packages.Unhealthy) {
+// NoteUnhealthy counts hosts whose package update or feed bundle failed its health checks, and reports
+// whether the rollout is of a kind that counts them.
+func (r *Rollout) NoteUnhealthy(hosts []fleet.HostID, why string) bool {
+	if !r.Policy.Target.Freezes() && r.Policy.Target.Feed == "" || r.Phase.Ending() {
 		return false
 	}
 	for _, id := range hosts {

@@ -69,7 +69,20 @@ type Rollout struct {
 	Feed *feedpolicy.Run `json:"feed,omitempty"`
 	// UsedSets maps the digests of the sets that hosts were ordered to install to their index in Sets.
 	UsedSets map[string]int `json:"used_sets,omitempty"`
-	// Unhealthy are the hosts that failed their health checks after a package update, oldest first.
+	// Carried are updates that earlier rollouts of the policy have proven, and that late hosts needed.
+	Carried []packages.Set `json:"carried,omitempty"`
+	// Canaries are the hosts that are testing updates now, and Tested is when the last one passed.
+	Canaries []Canary  `json:"canaries,omitempty"`
+	Tested   time.Time `json:"tested,omitzero"`
+	// Missed counts the canaries that could not install an update.
+	Missed map[packages.Release]int `json:"missed,omitempty"`
+	// Withdrawn are the updates that an operator has reverted by name.
+	Withdrawn []packages.Release `json:"withdrawn,omitempty"`
+	// Undoing are the hosts that wait to undo updates although the rollout is not reverting: their
+	// whole set if the value is true, or else the withdrawn updates.
+	Undoing  map[fleet.HostID]bool `json:"undoing,omitempty"`
+	Findings []Finding             `json:"findings,omitempty"`
+	// Unhealthy are the hosts that failed their health checks and cannot name a culprit, oldest first.
 	Unhealthy []gate.Failure `json:"unhealthy,omitempty"`
 
 	Exposure health.Exposure `json:"exposure"`
@@ -303,7 +316,7 @@ func (r *Rollout) Step(m Move) error {
 	if m.To != Waiting {
 		w.Hosts[to] += m.N
 	}
-	if w.Closed.IsZero() && (m.To == Admitted || m.From == Failed && m.To == Waiting) {
+	if w.Closed.IsZero() && (m.To == Admitted || m.To == Waiting) {
 		w.Soaking = time.Time{} // the soak begins anew, so that this host soaks as long as the others
 	}
 	w.countLateFailures(m)

@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -22,6 +23,11 @@ func (r *Rollout) Promote(at time.Time) error {
 	if !opened {
 		return fmt.Errorf("promotion of rollout %s, which has no open wave: %w", r.ID, ErrIllegal)
 	}
-	r.Waves[i].Promoted = at
+	r.Waves[i].Promoted, r.Canaries = at, slices.Clone(r.Canaries)
+	for n, c := range r.Canaries {
+		if c.Until.After(at) {
+			r.Canaries[n].Until = at
+		}
+	}
 	return nil
 }

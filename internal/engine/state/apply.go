@@ -46,6 +46,7 @@ func (s *State) apply(r Record) error {
 	err = each(err, r, r.Covers, s.applyCovered)
 	err = each(err, r, r.Drops, s.applyDrop)
 	err = each(err, r, r.Reclaims, s.applyReclaim)
+	err = each(err, r, r.Updates, s.applyUpdateEvent)
 	err = each(err, r, r.Forgets, s.applyForget)
 	err = each(err, r, r.RebootRollouts, s.applyRebootRollout)
 	err = each(err, r, r.Moves, s.applyMove)
@@ -113,15 +114,18 @@ func (s *State) applyMove(m Move, rec Record) error {
 		}
 		if m.To == rollout.Failed && len(m.Hosts) > 0 {
 			r.Failure = gate.Failure{Host: m.Hosts[0], Reason: FirstLine(m.Reason)}
-			if r.NoteFailure(m.Hosts, r.Failure.Reason) {
+			if m.unhealthy(rec.Version) && r.NoteUnhealthy(m.Hosts, r.Failure.Reason) {
 				r.Stirred = rec.At // the gate does not look at a rollout that rests
 			}
 		}
-		if m.To == rollout.Admitted && m.Act != nil {
+		if m.To == rollout.Admitted && m.Act != nil && m.Act.Pick != "" {
+			s.noteAdmission(r, m)
+		} else if m.To == rollout.Admitted && m.Act != nil {
 			r.NoteOrder(m.Act.Name)
 		}
+		updates := updateMove{s: s, r: r, Move: m, at: rec.At}
 		for n, h := range hosts {
-			trial := s.OnTrial(h)
+			trial, act := s.OnTrial(h), h.Act
 			if h.Rollout != r.ID && s.rollouts[h.Rollout] != nil {
 				s.rollouts[h.Rollout].Remember(h.Member(m.Hosts[n]))
 			}
@@ -130,6 +134,9 @@ func (s *State) applyMove(m Move, rec Record) error {
 			h.move(r, m, rec.At, trial)
 			s.dropCarriedPatch(h, h.Kept == nil || h.Kept.Rollout != r.ID, rec.Version)
 			s.took(h, m, rec.At)
+			if rec.Version >= updatesVersion {
+				updates.apply(m.Hosts[n], h, act)
+			}
 			if n < len(m.Boots) {
 				h.settle(m.Boots[n], rec.At)
 			}
@@ -176,6 +183,10 @@ func (s *State) applyForget(id fleet.HostID, r Record) error {
 		s.leave(id, h, r.At)
 		h.Before = nil
 		s.dropCarriedPatch(h, false, r.Version)
+		s.clearAside(id, h)
+		for _, x := range h.Installs {
+			dropUndo(s.rollouts[x.Rollout], id)
+		}
 		delete(s.hosts, id)
 	}
 	for _, t := range s.Tracked {
@@ -208,7 +219,10 @@ func (s *State) cohort(r *rollout.Rollout, h *Host) cohort {
 func (s *State) applyChange(c Change, rec Record) error {
 	return s.with(c.Rollout, func(r *rollout.Rollout) error {
 		if c.Phase == rollout.PhaseReverting && r.Phase != c.Phase && !c.Few {
-			s.keepOut(r, c.Reason, rec.At, c.By != "", c.Cleared)
+			s.keepOut(r, Bad{Rollout: r.ID, Reason: c.Reason, At: rec.At}, c.By != "", c.Cleared, rec.Version)
+		}
+		if rec.Version >= updatesVersion {
+			s.notePhase(r, c.Phase, rec.At)
 		}
 		r.Freeze(c.Scope)
 		s.markBoot(r, c, rec)
@@ -282,6 +296,10 @@ func (s *State) applyCommand(c Command, rec Record) error {
 	reason := fmt.Sprintf("by %s", c.By)
 	if c.Reason != "" {
 		reason += ": " + c.Reason
+	}
+	if len(c.Releases) > 0 {
+		s.applyWithdrawal(r, c, Bad{Rollout: r.ID, Reason: reason, At: rec.At})
+		return nil
 	}
 	if c.Verb == Resume {
 		r.Passed = c.Passes

@@ -2,6 +2,7 @@ package state
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/gate"
@@ -40,15 +41,16 @@ func (s *State) TargetReverted(t policy.Target) (Bad, bool) {
 }
 
 // keepOut refuses what a rollout has brought from now on.
-func (s *State) keepOut(r *rollout.Rollout, why string, at time.Time, judged bool, cleared []bundle.Digest) {
-	bad := Bad{Rollout: r.ID, Reason: why, At: at}
+func (s *State) keepOut(r *rollout.Rollout, bad Bad, judged bool, cleared []bundle.Digest, version int) {
 	for _, d := range r.Bundles {
 		if !s.BadBundles[d].Everywhere() && !slices.Contains(cleared, d) { // the first reason is the one to know
 			bad.Proven = judged && len(r.CrashedWith(d)) >= gate.RevertHosts
 			s.BadBundles[d] = bad
 		}
 	}
-	if t := r.Policy.Target; t.Action == policy.Packages {
+	if t := r.Policy.Target; t.Action == policy.Packages && version >= updatesVersion {
+		s.blockReverted(r, bad, judged, bad.At)
+	} else if t.Action == policy.Packages {
 		s.blockSets(r, bad)
 	} else if t.Action == policy.Vendor {
 		for release, level := range r.Kernels { // for all kernels, as vendors ship the same fixes for each
@@ -82,7 +84,10 @@ func (s *State) applyAllow(c Command) {
 		delete(s.BadBundles, d)
 	}
 	for _, t := range c.Targets {
-		delete(s.BadTargets, t)
+		if delete(s.BadTargets, t); strings.HasPrefix(t, updatePrefix) {
+			release, _ := BlockedRelease(t)
+			s.unblockUpdate(release)
+		}
 	}
 	s.pardon(c.Targets)
 	s.allowed++

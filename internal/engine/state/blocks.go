@@ -1,37 +1,138 @@
 package state
 
 import (
+	"maps"
 	"slices"
+	"strings"
+	"time"
 
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
+const (
+	updatePrefix = "update "
+	// maxBlockedUpdates bounds the state. Newer versions have long replaced the oldest.
+	maxBlockedUpdates = 10_000
+)
+
 // updateKey returns the key of a blocked update in BadTargets.
-func updateKey(release packages.Release) string { return "update " + string(release) }
+func updateKey(release packages.Release) string { return updatePrefix + string(release) }
+
+// BlockedRelease returns the update that a key of BadTargets names, and whether it names one.
+func BlockedRelease(key string) (packages.Release, bool) {
+	release, is := strings.CutPrefix(key, updatePrefix)
+	return packages.Release(release), is
+}
 
 // Blocks answers which updates are blocked in the whole fleet. It is a copy, so it may be read outside of the event loop.
 type Blocks struct {
-	targets map[string]Bad
-	sets    []Bad
+	releases map[packages.Release]Bad
+	// binaries are those of the sets that earlier releases of afloat blocked, and of aborted rollouts with crashes.
+	binaries map[packages.Package]Bad
 }
 
 // Blocks returns the updates that are blocked now.
 func (s *State) Blocks() Blocks {
-	b := Blocks{targets: map[string]Bad{}, sets: s.BlockedSets()}
+	b := Blocks{map[packages.Release]Bad{}, map[packages.Package]Bad{}}
 	for key, bad := range s.BadTargets {
-		b.targets[key] = bad
+		if release, is := BlockedRelease(key); is {
+			b.releases[release] = bad
+		}
+	}
+	for _, bad := range s.BlockedSets() {
+		for _, p := range bad.Set.Packages {
+			b.binaries[p] = bad
+		}
 	}
 	return b
 }
 
 // Of returns why a binary package of an update is blocked, and whether it is.
 func (b Blocks) Of(release packages.Release, p packages.Package) (Bad, bool) {
-	if bad, blocked := b.targets[updateKey(release)]; blocked {
-		return bad, true
+	bad, blocked := b.releases[release]
+	if !blocked {
+		bad, blocked = b.binaries[p]
 	}
-	i := slices.IndexFunc(b.sets, func(bad Bad) bool { return slices.Contains(bad.Set.Packages, p) })
-	if i < 0 {
-		return Bad{}, false
+	return bad, blocked
+}
+
+// UpdateBlocked reports whether an update is blocked by its name.
+func (s *State) UpdateBlocked(release packages.Release) bool {
+	_, blocked := s.BadTargets[updateKey(release)]
+	return blocked
+}
+
+// blockUpdates blocks updates. One that is blocked already keeps its first reason.
+func (s *State) blockUpdates(releases []packages.Release, bad Bad) {
+	for _, release := range releases {
+		if !s.UpdateBlocked(release) {
+			s.BadTargets[updateKey(release)] = bad
+		}
 	}
-	return b.sets[i], true
+	if s.allowed++; len(s.BadTargets) <= maxBlockedUpdates {
+		return
+	}
+	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(s.BadTargets)), func(key string) bool { return !strings.HasPrefix(key, updatePrefix) })
+	slices.SortStableFunc(keys, func(a, b string) int { return s.BadTargets[a].At.Compare(s.BadTargets[b].At) })
+	for _, key := range keys[:max(0, len(keys)-maxBlockedUpdates)] {
+		delete(s.BadTargets, key)
+	}
+}
+
+// blockReverted blocks the updates of a reverted rollout. The gate's verdict spares those that were
+// proven before: they were in the set only for hosts that came late.
+func (s *State) blockReverted(r *rollout.Rollout, bad Bad, judged bool, at time.Time) {
+	s.blockUpdates(slices.DeleteFunc(r.UsedReleases(), func(release packages.Release) bool {
+		return judged && slices.ContainsFunc(r.Sets, func(set packages.Set) bool { return s.Updates.Of(release).Final(r, set.Platform, at) })
+	}), bad)
+}
+
+// unblockUpdate lets an update start again with a canary, on every host.
+func (s *State) unblockUpdate(release packages.Release) {
+	delete(s.BadTargets, updateKey(release))
+	s.Updates.forget(release)
+	for _, h := range s.hosts {
+		if h.Rejection(release) != nil {
+			h.Rejected = without(h.Rejected, func(x Rejection) bool { return x.Release == release })
+		}
+	}
+	s.allowed++
+}
+
+// applyWithdrawal reverts and blocks some updates of a rollout. If the whole rollout is reverted
+// already, it frees the others.
+func (s *State) applyWithdrawal(r *rollout.Rollout, c Command, bad Bad) {
+	if !c.Few {
+		s.blockUpdates(c.Releases, bad)
+	}
+	if r.Phase == rollout.PhaseReverting || r.Phase == rollout.PhaseReverted {
+		for key, old := range maps.Clone(s.BadTargets) {
+			if old.Rollout != r.ID || c.Few {
+				continue
+			}
+			if release, is := BlockedRelease(key); is && !slices.Contains(c.Releases, release) {
+				s.unblockUpdate(release)
+			} else if old.Set != nil {
+				delete(s.BadTargets, key)
+			}
+		}
+		return
+	}
+	r.Withdrawn = slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Withdrawn, c.Releases))))
+	conflicts := NewConflicts(s, r, c.Releases)
+	for id, h := range s.hosts {
+		if c := conflicts.Of(h); len(c.Releases) > 0 && c.Later == "" {
+			s.orderUndo(r, id, false)
+		}
+	}
+	s.allowed++
+}
+
+// WithdrawnOf returns the updates of a pick that an operator has reverted by name.
+func WithdrawnOf(r *rollout.Rollout, pick packages.Pick) []packages.Release {
+	if len(r.Withdrawn) == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(pick.In(r.AllSets()).Releases(), func(release packages.Release) bool { return !slices.Contains(r.Withdrawn, release) })
 }

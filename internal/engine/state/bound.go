@@ -41,6 +41,7 @@ func (r *Record) Cut() bool {
 	r.Covers = fitting(&left, r.Covers, func(c coverage.Covered) int { return 40 + len(c.Host) + len(c.CVE) + len(c.Cover) })
 	r.Drops = fitting(&left, r.Drops, idSize)
 	r.Reclaims = fitting(&left, r.Reclaims, func(c Reclaim) int { return encoded(c) })
+	r.Updates = fitting(&left, r.Updates, func(e UpdateEvent) int { return encoded(e) })
 	r.Forgets = fitting(&left, r.Forgets, idSize)
 	r.RebootRollouts = fitting(&left, r.RebootRollouts, func(p RebootRollout) int { return encoded(p) })
 	r.cutMoves(&left)
@@ -50,7 +51,7 @@ func (r *Record) Cut() bool {
 }
 
 func (r *Record) parts() int {
-	n := len(r.Adopts) + len(r.Crashes) + len(r.Successions) + len(r.Owes) + len(r.Covers) + len(r.Drops) + len(r.Reclaims) + len(r.Forgets) + len(r.RebootRollouts) + len(r.Waves) + len(r.Changes)
+	n := len(r.Adopts) + len(r.Crashes) + len(r.Successions) + len(r.Owes) + len(r.Covers) + len(r.Drops) + len(r.Reclaims) + len(r.Updates) + len(r.Forgets) + len(r.RebootRollouts) + len(r.Waves) + len(r.Changes)
 	for _, m := range r.Moves {
 		n += len(m.Hosts)
 	}

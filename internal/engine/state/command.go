@@ -66,6 +66,9 @@ type Command struct {
 	Target  string          `json:"target,omitempty"`
 	Digests []bundle.Digest `json:"digests,omitempty"`
 	Targets []string        `json:"targets,omitempty"`
+	// Packages limit a revert to some updates, by the name of a source or a binary package. Do fills in Releases.
+	Packages []string           `json:"packages,omitempty"`
+	Releases []packages.Release `json:"releases,omitempty"`
 	// Host that is meant by release.
 	Host   fleet.HostID `json:"host,omitempty"`
 	Reason string       `json:"reason,omitempty"`

@@ -44,6 +44,8 @@ type Host struct {
 	Aside        *Aside        `json:"aside,omitempty"`
 	FailedRevert *FailedRevert `json:"failed_revert,omitempty"`
 	Rejected     []Rejection   `json:"rejected,omitempty"`
+	// Installs are oldest first.
+	Installs []Install `json:"installs,omitempty"`
 	// Crashes are the ids of its crashes that were taken in, newest last.
 	Crashes []string `json:"crashes,omitempty"`
 	// Kept is the live patch that it keeps of an earlier rollout, nil for none.

@@ -1,10 +1,14 @@
 package state
 
 import (
+	"slices"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Aside is why package rollouts go on without a host. It is tried again at Retry, or when its list of updates changes.
@@ -20,8 +24,7 @@ type Aside struct {
 	Retry time.Time `json:"retry,omitzero"`
 }
 
-// Rejection is an update that failed on one host. The host gets it again only if it has passed
-// elsewhere, and then only once.
+// Rejection is an update that failed on one host. The host gets it again only if it works elsewhere.
 type Rejection struct {
 	Release packages.Release `json:"release"`
 	Rollout string           `json:"rollout"`
@@ -43,9 +46,135 @@ func (h *Host) Rejection(release packages.Release) *Rejection {
 	return nil
 }
 
-// FailedRevert is a revert that a host could not carry out. It stays until an operator releases the host.
+// FailedRevert is a revert that a host could not carry out. It stays until an operator releases
+// the host, or later changes have replaced what was to be reverted.
 type FailedRevert struct {
-	Rollout string    `json:"rollout"`
-	Reason  string    `json:"reason,omitempty"`
-	At      time.Time `json:"at"`
+	Rollout string      `json:"rollout"`
+	Reason  string      `json:"reason,omitempty"`
+	At      time.Time   `json:"at"`
+	Action  wire.Action `json:"action,omitempty"`
+	// Sources are the source packages that the host could not take back.
+	Sources []string `json:"sources,omitempty"`
+}
+
+// Install is what a host has of one package rollout. It lasts as long as the rollout can be reverted.
+type Install struct {
+	Rollout string `json:"rollout"`
+	Wave    int    `json:"wave,omitempty"`
+	// Set is the digest by which the host knows the order.
+	Set string `json:"set"`
+	// Pick is the packages that the host kept, or "" for none.
+	Pick packages.Pick `json:"pick,omitempty"`
+	// Lacks is why it left others out, or "".
+	Lacks reason.Code `json:"lacks,omitempty"`
+}
+
+// Act returns the order that made the Install.
+func (x *Install) Act(then packages.Then) Act {
+	install, undo := packages.Order{Set: x.Set, Then: then}, packages.Order{Undo: true, Set: x.Set, Then: then}
+	return Act{Action: wire.ActionPackages, Name: install.String(), Was: undo.String(), Pick: x.Pick}
+}
+
+// InstallOf returns what the host has of a rollout, or nil. The host may be nil.
+func (h *Host) InstallOf(id string) *Install {
+	if h == nil {
+		return nil
+	}
+	for i := range h.Installs {
+		if h.Installs[i].Rollout == id {
+			return &h.Installs[i]
+		}
+	}
+	return nil
+}
+
+func (h *Host) dropInstall(id string) {
+	if h.InstallOf(id) != nil {
+		h.Installs = without(h.Installs, func(x Install) bool { return x.Rollout == id })
+	}
+}
+
+// without returns a copy of a list without some elements, or nil. Copies of a Host share the old list.
+func without[T any](list []T, drop func(T) bool) []T {
+	if list = slices.DeleteFunc(slices.Clone(list), drop); len(list) == 0 {
+		return nil
+	}
+	return list
+}
+
+// The first retry of a host that was set aside follows after retryFirst. Each later one takes twice as long.
+const retryFirst, retryLast = time.Hour, 24 * time.Hour
+
+func (s *State) setAside(id fleet.HostID, h *Host, a Aside, at time.Time) {
+	if a.Since, a.Tries = at, 1; h.Aside != nil {
+		a.Since, a.Tries = h.Aside.Since, h.Aside.Tries+1
+	}
+	a.Retry = at.Add(min(retryFirst<<min(a.Tries-1, 8), retryLast))
+	h.Aside, s.retries[id] = &a, a.Retry
+	if a.Retry.Before(s.nextRetry) {
+		s.nextRetry = a.Retry
+	}
+}
+
+func (s *State) clearAside(id fleet.HostID, h *Host) {
+	if h.Aside != nil {
+		h.Aside, s.nextRetry = nil, time.Time{}
+		delete(s.retries, id)
+	}
+}
+
+// NextRetry returns when the next host that was set aside may be tried again, or the zero time.
+func (s *State) NextRetry() time.Time {
+	if s.nextRetry.IsZero() {
+		for _, at := range s.retries {
+			if s.nextRetry.IsZero() || at.Before(s.nextRetry) {
+				s.nextRetry = at
+			}
+		}
+	}
+	return s.nextRetry
+}
+
+// DueRetries returns the hosts that were set aside and may be tried again now, sorted.
+func (s *State) DueRetries(now time.Time) (due []fleet.HostID) {
+	if next := s.NextRetry(); next.IsZero() || next.After(now) {
+		return nil
+	}
+	for id, at := range s.retries {
+		if !at.After(now) {
+			due = append(due, id)
+		}
+	}
+	slices.Sort(due)
+	return due
+}
+
+// maxRejected bounds the state of a host on which nothing installs.
+const maxRejected = 500
+
+func (h *Host) reject(id string, f rollout.Finding) {
+	for _, release := range f.Releases {
+		x := Rejection{Release: release, Rollout: id, Code: f.Code, Reason: Clip(f.Detail, MaxClaim), Tries: 1}
+		if old := h.Rejection(release); old != nil {
+			x.Tries += old.Tries
+		}
+		h.Rejected = append(without(h.Rejected, func(old Rejection) bool { return old.Release == release }), x)
+	}
+	h.Rejected = h.Rejected[max(0, len(h.Rejected)-maxRejected):]
+}
+
+// repair forgets the failures of the sources that a host has now updated.
+func (h *Host) repair(installed []packages.Release) {
+	updated := func(source string) bool {
+		return slices.ContainsFunc(installed, func(r packages.Release) bool { return r.Source() == source })
+	}
+	if len(h.Rejected) > 0 {
+		h.Rejected = without(h.Rejected, func(x Rejection) bool { return updated(x.Release.Source()) })
+	}
+	if h.FailedRevert != nil && len(h.FailedRevert.Sources) > 0 {
+		f := *h.FailedRevert
+		if f.Sources, h.FailedRevert = without(f.Sources, updated), &f; f.Sources == nil {
+			h.FailedRevert = nil
+		}
+	}
 }

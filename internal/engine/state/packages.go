@@ -58,6 +58,9 @@ func (s *State) PackageSet(id fleet.HostID) *packages.Set {
 	if r == nil || h.Act == nil || h.Act.CalledOff || h.Act.WayBack || !h.Phase.Acting() {
 		return nil
 	}
+	if h.Act.Pick != "" {
+		return h.Act.Pick.In(r.AllSets()).Set()
+	}
 	order, _ := packages.ParseOrder(h.Act.Name) // the payload of another action names no set
 	return r.UsedSet(order.Set)
 }
@@ -75,6 +78,9 @@ func (s *State) applyReclaim(c Reclaim, _ Record) error {
 	return s.with(c.Rollout, func(r *rollout.Rollout) error {
 		h := s.host(c.Host)
 		i := slices.IndexFunc(h.Earlier, func(a Admission) bool { return a.Rollout == r.ID && a.Left.Exposed() })
+		if x := h.InstallOf(r.ID); i < 0 && x != nil { // many rollouts have taken the host since
+			i, h.Earlier = 0, slices.Insert(slices.Clone(h.Earlier), 0, Admission{Rollout: r.ID, At: r.Started, Left: rollout.Soaking, Wave: x.Wave})
+		}
 		if i < 0 || h.Rollout == r.ID {
 			return fmt.Errorf("reclaim host %s for rollout %s: %w", c.Host, r.ID, rollout.ErrIllegal)
 		}

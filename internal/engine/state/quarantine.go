@@ -35,11 +35,12 @@ const RevertFailure = "revert failed: "
 
 // RevertFailed reports whether the host's last revert failed, and no operator has released it since.
 func (h *Host) RevertFailed() bool {
-	return h.Phase == rollout.Failed && h.Strikes > 0 && (h.Act != nil && h.Act.WayBack || strings.HasPrefix(h.Reason, RevertFailure))
+	return h.FailedRevert != nil || h.Phase == rollout.Failed && h.Strikes > 0 && (h.Act != nil && h.Act.WayBack || strings.HasPrefix(h.Reason, RevertFailure))
 }
 
 func (s *State) applyRelease(c Command) error {
 	h := s.host(c.Host)
-	h.Quarantine, h.Strikes = nil, 0
+	h.Quarantine, h.Strikes, h.FailedRevert, h.Rejected = nil, 0, nil, nil
+	s.clearAside(c.Host, h)
 	return nil
 }

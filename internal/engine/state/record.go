@@ -2,15 +2,19 @@ package state
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/coverage"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
 // Record is what one turn decided: the unit that the store appends. Applying
@@ -39,6 +43,8 @@ type Record struct {
 	Changes []Change       `json:"changes,omitempty"`
 	// Reclaims are hosts that a reverting package rollout takes back from later rollouts.
 	Reclaims []Reclaim `json:"reclaims,omitempty"`
+	// Updates are steps of package rollouts that change no host's phase.
+	Updates []UpdateEvent `json:"updates,omitempty"`
 	// Retires are rollouts that leave the State: the caller has put them into its
 	// archive before.
 	Retires []string `json:"retires,omitempty"`
@@ -54,9 +60,10 @@ type Record struct {
 // stays out when its aborted rollout retires. From 4 on, a machine that stands in for
 // a replaced one has time of its own to pass its checks, and a person who reverts reboots says
 // nothing of the live patch. Version 5 adds package updates, the targets that go by host facts,
-// and standing policies. Version 6 adds the rollouts of feeds. How crashes are weighed changes for all
+// and standing policies. Version 6 adds the rollouts of feeds. Version 7 tests, blocks and
+// reverts each package update separately, and classifies failures by code. How crashes are weighed changes for all
 // records: what was decided by that is a record of its own.
-const RecordVersion = 6
+const RecordVersion = 7
 
 // CheckVersion refuses a record whose rules this release does not know.
 func (r Record) CheckVersion() error {
@@ -108,6 +115,13 @@ type Move struct {
 	// Act is what they are told to do; none calls off what they were told before.
 	Act    *Act   `json:"act,omitempty"`
 	Reason string `json:"reason,omitempty"`
+	// Code classifies a failure where that decides something: reason.RuleUpdateUnhealthy or reason.RevertFailed.
+	Code reason.Code `json:"code,omitempty"`
+	// Trial are the updates of which the one admitted host is the canary. Carry adds to the rollout's sets.
+	Trial []packages.Release `json:"trial,omitempty"`
+	Carry *packages.Set      `json:"carry,omitempty"`
+	// Outcome is nil for a host that has simply done what it was ordered to.
+	Outcome *Outcome `json:"outcome,omitempty"`
 	// Gone: the hosts are enrolled no more, which is not a failure of the target.
 	Gone bool `json:"gone,omitempty"`
 	// Booted is what the end of an ordered boot proved.
@@ -119,7 +133,8 @@ type Move struct {
 
 // Like says whether two moves differ in nothing but their hosts.
 func (m Move) Like(o Move) bool {
-	return o.Rollout == m.Rollout && o.Wave == m.Wave && o.To == m.To && o.Live == m.Live && o.Reason == m.Reason && o.Gone == m.Gone && same(o.Act, m.Act) && same(o.Booted, m.Booted)
+	return o.Rollout == m.Rollout && o.Wave == m.Wave && o.To == m.To && o.Live == m.Live && o.Reason == m.Reason && o.Gone == m.Gone && same(o.Act, m.Act) && same(o.Booted, m.Booted) &&
+		o.Code == m.Code && o.Carry == m.Carry && len(o.Trial)+len(m.Trial) == 0 && (o.Outcome == m.Outcome || reflect.DeepEqual(o.Outcome, m.Outcome))
 }
 
 // Orders says whether the move changes what the hosts are told.
@@ -127,8 +142,18 @@ func (m Move) Orders() bool {
 	switch m.To {
 	case rollout.Admitted, rollout.Failed, rollout.Reverting:
 		return true
+	case rollout.Waiting: // a package order is called off
+		return m.Outcome != nil
 	}
 	return false
+}
+
+// unhealthy reports whether hosts failed their health checks. Records before updatesVersion say so only in their text.
+func (m Move) unhealthy(version int) bool {
+	if version < updatesVersion {
+		return strings.Contains(FirstLine(m.Reason), packages.Unhealthy)
+	}
+	return m.Code == reason.RuleUpdateUnhealthy
 }
 
 // CrashEvent is a new crash and the rollouts it counts in.

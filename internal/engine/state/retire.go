@@ -49,12 +49,45 @@ func ExpiresAt(r *rollout.Rollout) time.Time {
 	return WatchedUntil(r).Add(packagesKept)
 }
 
+// RevertibleUntil returns until when hosts keep what they need to undo a complete package rollout.
+func RevertibleUntil(r *rollout.Rollout) time.Time { return r.WatchedUntil().Add(packagesKept) }
+
+// Successor returns the next run of a package rollout's policy that selects a host with these labels, or nil.
+// A run that was reverted does not count: hosts need what the one before it has proven.
+func (s *State) Successor(r *rollout.Rollout, labels fleet.Labels) *rollout.Rollout {
+	return s.successor(r, func(later *rollout.Rollout) bool { return later.Policy.Select.Matches(labels) })
+}
+
+func (s *State) successor(r *rollout.Rollout, fits func(*rollout.Rollout) bool) *rollout.Rollout {
+	at := slices.Index(s.RolloutIDs, r.ID)
+	if at < 0 { // a draft
+		return nil
+	}
+	for _, id := range s.RolloutIDs[at+1:] {
+		if later := s.rollouts[id]; later.Continues(r) && later.Phase != rollout.PhaseReverting && later.Phase != rollout.PhaseReverted && fits(later) {
+			return later
+		}
+	}
+	return nil
+}
+
+// ServesLateHosts reports whether a rollout is the last good run of an active stored policy. It stays
+// beyond ExpiresAt, because new hosts get the policy's proven updates from it.
+func (s *State) ServesLateHosts(r *rollout.Rollout) bool {
+	p := s.Standing[r.Policy.Name]
+	if p == nil || p.Suspended != "" || len(r.Sets) == 0 || r.Phase != rollout.PhaseComplete {
+		return false
+	}
+	last := s.rollouts[p.Rollout]
+	return (last == nil || last.Continues(r)) && s.successor(r, func(*rollout.Rollout) bool { return true }) == nil
+}
+
 // applyRetire takes a rollout out of the State. Hosts that are enrolled no more
 // may have been left in it. What hosts crashed with stays out: nobody has let it pass.
 func (s *State) applyRetire(id string, rec Record) error {
 	r := s.rollouts[id]
 	if rec.Version > 2 && r != nil && Suspect(r) {
-		s.keepOut(r, fleet.Count(len(r.Struck()))+" crashed after the change, and the rollout was aborted", r.Since, false, nil)
+		s.keepOut(r, Bad{Rollout: id, Reason: fleet.Count(len(r.Struck())) + " crashed after the change, and the rollout was aborted", At: r.Since}, false, nil, rec.Version)
 	}
 	delete(s.rollouts, id)
 	s.RolloutIDs = slices.DeleteFunc(s.RolloutIDs, func(x string) bool { return x == id })
@@ -69,6 +102,7 @@ func (s *State) applyRetire(id string, rec Record) error {
 				h.Generation, h.Act = h.Generation+1, nil
 			}
 		}
+		h.dropInstall(id)
 		if h.Kept != nil && h.Kept.Rollout == id {
 			h.Kept = nil
 		}

@@ -20,29 +20,31 @@ import (
 
 // snapshot is State as it is stored.
 type snapshot struct {
-	Version  int                         `json:"version"`
-	Seq      uint64                      `json:"seq"`
-	At       time.Time                   `json:"at"`
-	Hosts    map[fleet.HostID]*Host      `json:"hosts"`
-	Rollouts []*rollout.Rollout          `json:"rollouts"`
-	Count    int                         `json:"count,omitempty"` // of rollouts, those that have retired too
-	Bad      map[bundle.Digest]Bad       `json:"bad"`
-	BadName  map[string]Bad              `json:"bad_name,omitempty"`
-	Proofs   map[string]Proof            `json:"proofs,omitempty"`
-	Times    durations.Table             `json:"times,omitempty"`
-	Normal   gate.Normal                 `json:"normal,omitzero"`
-	Outages  map[string]time.Time        `json:"outages,omitempty"`
-	Trials   map[bundle.Digest]time.Time `json:"trials,omitempty"`
-	Tracked  []*coverage.Tracked         `json:"tracked,omitempty"`
-	Standing standing.Policies           `json:"standing,omitempty"`
+	Version   int                         `json:"version"`
+	Seq       uint64                      `json:"seq"`
+	At        time.Time                   `json:"at"`
+	Hosts     map[fleet.HostID]*Host      `json:"hosts"`
+	Rollouts  []*rollout.Rollout          `json:"rollouts"`
+	Count     int                         `json:"count,omitempty"` // of rollouts, those that have retired too
+	Bad       map[bundle.Digest]Bad       `json:"bad"`
+	BadName   map[string]Bad              `json:"bad_name,omitempty"`
+	Proofs    map[string]Proof            `json:"proofs,omitempty"`
+	Times     durations.Table             `json:"times,omitempty"`
+	Normal    gate.Normal                 `json:"normal,omitzero"`
+	Outages   map[string]time.Time        `json:"outages,omitempty"`
+	Trials    map[bundle.Digest]time.Time `json:"trials,omitempty"`
+	Tracked   []*coverage.Tracked         `json:"tracked,omitempty"`
+	Standing  standing.Policies           `json:"standing,omitempty"`
+	Updates   TrackRecords                `json:"updates,omitempty"`
+	Confirmed []Confirmed                 `json:"confirmed,omitempty"`
 }
 
-// snapshotVersion 2 adds the data of record version 5, and 3 that of version 6. Earlier snapshots are read as they are.
-const snapshotVersion = 3
+// snapshotVersion 2 adds the data of record version 5, 3 that of version 6, and 4 that of version 7. Earlier snapshots are read as they are.
+const snapshotVersion = 4
 
 // Snapshot encodes the state, so that only later records need to be replayed.
 func (s *State) Snapshot() ([]byte, error) {
-	data, err := json.Marshal(snapshot{snapshotVersion, s.seq, s.at, s.hosts, s.Rollouts(), s.Begun, s.BadBundles, s.BadTargets, s.proofs, s.times, s.normal, s.outages, s.Trials, s.Tracked, s.Standing})
+	data, err := json.Marshal(snapshot{snapshotVersion, s.seq, s.at, s.hosts, s.Rollouts(), s.Begun, s.BadBundles, s.BadTargets, s.proofs, s.times, s.normal, s.outages, s.Trials, s.Tracked, s.Standing, s.Updates, s.Confirmed})
 	if err != nil {
 		return nil, fmt.Errorf("encode snapshot: %w", err)
 	}
@@ -70,7 +72,9 @@ func RestoreSharing(data []byte, shelf policy.Shelf) (*State, error) {
 	for id, h := range snap.Hosts {
 		if h != nil {
 			h.share()
-			s.hosts[id] = h
+			if s.hosts[id] = h; h.Aside != nil && !h.Aside.Retry.IsZero() {
+				s.retries[id] = h.Aside.Retry
+			}
 		}
 	}
 	maps.Copy(s.BadBundles, snap.Bad)
@@ -80,6 +84,12 @@ func RestoreSharing(data []byte, shelf policy.Shelf) (*State, error) {
 	maps.Copy(s.outages, snap.Outages)
 	maps.Copy(s.Trials, snap.Trials)
 	maps.Copy(s.Standing, snap.Standing)
+	for source, records := range snap.Updates {
+		if records = without(records, func(t *TrackRecord) bool { return t == nil }); records != nil {
+			s.Updates[source] = records
+		}
+	}
+	s.Confirmed = snap.Confirmed
 	maps.DeleteFunc(s.Standing, func(_ string, p *standing.Policy) bool { return p == nil })
 	s.Tracked = slices.DeleteFunc(snap.Tracked, func(t *coverage.Tracked) bool { return t == nil || t.Hosts == nil })
 	for _, r := range snap.Rollouts {
@@ -105,6 +115,10 @@ func (h *Host) share() {
 	h.Live, h.Prev, h.Phase = one(h.Live), one(h.Prev), one(h.Phase)
 	h.Rollout, h.Reason, h.BackIn = one(h.Rollout), one(h.Reason), one(h.BackIn)
 	h.Earlier = slices.Clone(h.Earlier) // without room for more
+	for i := range h.Installs {
+		x := &h.Installs[i]
+		x.Rollout, x.Set, x.Pick = one(x.Rollout), one(x.Set), one(x.Pick)
+	}
 	for i := range h.Earlier {
 		h.Earlier[i].Rollout = one(h.Earlier[i].Rollout)
 	}

@@ -37,7 +37,11 @@ type State struct {
 	BadTargets map[string]Bad      // targets that are no bundle, by their name: see TargetReverted
 	Tracked    []*coverage.Tracked // oldest first
 	Standing   standing.Policies
-	allowed    int // how often something reverted was let back; not stored
+	Updates    TrackRecords
+	Confirmed  []Confirmed
+	retries    map[fleet.HostID]time.Time // when each host that was set aside is tried again; not stored
+	nextRetry  time.Time                  // the earliest of them, or zero if that is not known
+	allowed    int                        // how often something reverted was let back; not stored
 	proofs     map[string]Proof
 	times      durations.Table
 	normal     gate.Normal
@@ -63,7 +67,7 @@ func New() *State { return NewSharing(nil) }
 // NewSharing is New for one of several states of the same log: they take the
 // policies from the shelf. nil shares nothing.
 func NewSharing(shelf policy.Shelf) *State {
-	return &State{shelf: shelf, Standing: standing.Policies{}, hosts: map[fleet.HostID]*Host{}, rollouts: map[string]*rollout.Rollout{}, BadBundles: map[bundle.Digest]Bad{}, Trials: map[bundle.Digest]time.Time{}, BadTargets: map[string]Bad{}, proofs: map[string]Proof{}, times: durations.Table{}, outages: map[string]time.Time{}}
+	return &State{shelf: shelf, Updates: TrackRecords{}, retries: map[fleet.HostID]time.Time{}, Standing: standing.Policies{}, hosts: map[fleet.HostID]*Host{}, rollouts: map[string]*rollout.Rollout{}, BadBundles: map[bundle.Digest]Bad{}, Trials: map[bundle.Digest]time.Time{}, BadTargets: map[string]Bad{}, proofs: map[string]Proof{}, times: durations.Table{}, outages: map[string]time.Time{}}
 }
 
 // Seq is the number of records applied.
@@ -122,6 +126,8 @@ func (s *State) Desired(id fleet.HostID) wire.Desired {
 	d.Acted = d.Nonce != "" && (h.Phase == rollout.Soaking || h.Phase == rollout.Done)
 	if r := s.rollouts[h.Rollout]; r != nil && d.Action.Boots() {
 		d.Kexec = r.Policy.Kexec
+	} else if r != nil && d.Action == wire.ActionPackages && !h.Act.WayBack {
+		d.Soak = r.Policy.Waves[h.Wave].Soak
 	}
 	return d
 }

@@ -116,10 +116,16 @@ type Set struct {
 	Packages []Package `json:"packages"`
 	// Dependencies may be installed or upgraded, but only where one of Packages requires it.
 	Dependencies []Package `json:"dependencies,omitempty"`
+	// Releases has the update of each of Packages and then Dependencies, or "" where that has the
+	// package's own name and version. Only the set that a rollout freezes has it, and only that set
+	// may have several versions of a package. Each host is sent a Pick of it.
+	Releases []Release `json:"releases,omitempty"`
 }
 
-// Digest identifies a set by its content.
-func (s *Set) Digest() string { return digest(s) }
+// Digest identifies a set by its packages.
+func (s *Set) Digest() string {
+	return digest(&Set{Platform: s.Platform, Packages: s.Packages, Dependencies: s.Dependencies})
+}
 
 func digest[T List | Set](v *T) string {
 	data, _ := json.Marshal(v) // strings and booleans always encode

@@ -2,6 +2,7 @@ package preview
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/afloat-project/afloat/api"
@@ -45,7 +46,7 @@ func SetLines(sets []api.PackageSet) (lines []string) {
 		lines = append(lines, fmt.Sprintf("%s: %s (set %s)", packages.Platform(s.Platform), humanize.Count(len(s.Packages), "package"), packages.Short(s.Digest)))
 		for i, p := range s.Packages {
 			name := p.Name
-			if i > 0 && s.Packages[i-1].Name == name || i+1 < len(s.Packages) && s.Packages[i+1].Name == name {
+			if slices.ContainsFunc(s.Packages[max(0, i-8):min(len(s.Packages), i+9)], func(q api.PackageVersion) bool { return q.Name == p.Name && q.Arch != p.Arch }) {
 				name += ":" + p.Arch
 			}
 			lines = append(lines, "  "+name+" "+p.Version)

@@ -1,0 +1,202 @@
+package control
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// revertedByAgent ends the reason of a released agent that has installed a set, and undone it.
+const revertedByAgent = "; the agent reverted the update"
+
+// maxFindings limits the findings of one order in a record.
+const maxFindings = 20
+
+// unhealthy reports whether a host has failed its health checks. Released agents say so only in their text.
+func unhealthy(r *wire.Report) bool {
+	if r.Code != "" {
+		return r.Code == reason.PackageUnhealthy || r.Code == reason.RuleUpdateUnhealthy
+	}
+	return strings.Contains(state.FirstLine(r.Reason), packages.Unhealthy)
+}
+
+// resultOf returns the result of a host's install order, or nil if its failure has to be judged as
+// one of the whole set. It makes one up for a released agent whose failure concerns no other host.
+func (t *turn) resultOf(r *rollout.Rollout, h *state.Host, report *wire.Report) *wire.UpdateResult {
+	if result := report.UpdateResult; result != nil && result.Nonce == h.Act.Nonce {
+		return result
+	}
+	acted := report.Nonce == h.Act.Nonce
+	switch picked := h.Act.Pick.In(r.AllSets()); {
+	case !gaveUp(report.Phase):
+	case !acted && !unhealthy(report) && !strings.HasSuffix(report.Reason, revertedByAgent):
+		return &wire.UpdateResult{}
+	case !slices.ContainsFunc(picked.Releases(), func(x packages.Release) bool { return !t.State.Updates.Of(x).Final(r, picked.Platform, t.Now) }):
+		return &wire.UpdateResult{Changed: acted, LeftOut: []packages.LeftOut{{Packages: picked.Set().Packages, Code: reason.PackageSuspected, Detail: said(report)}}}
+	}
+	return nil
+}
+
+// ingestUpdate takes in the end of a package order. m is the move that the host's phase alone
+// would cause, and has the present phase if there is none. It reports whether it has recorded something.
+func (t *turn) ingestUpdate(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host, from rollout.HostPhase, m state.Move) bool {
+	report := &seen.Report
+	switch {
+	case h.Act == nil || h.Act.Action != wire.ActionPackages || report.Generation < h.Generation:
+		return false
+	case h.Act.WayBack:
+		return from == rollout.Reverting && m.To != from && t.undoEnded(r, seen, h, m)
+	case h.Act.Pick == "" || from == rollout.Reverting && m.To != rollout.Soaking:
+		return false
+	case from.Exposed():
+		return t.soakFailed(r, seen, h, m)
+	case m.To == from || m.To.Acting():
+		return false
+	}
+	result := t.resultOf(r, h, report)
+	if result == nil || m.To == rollout.Soaking && result.Changed && len(result.LeftOut) == 0 {
+		return false
+	}
+	o, live := t.outcome(r, h, result), t.restores(h, report.Kernel)
+	accuses := slices.ContainsFunc(o.Findings, rollout.Finding.Accuses)
+	if m.To == rollout.Soaking && result.Changed {
+		m.Outcome = o
+		t.move(seen, m)
+		return true
+	}
+	if m.To == rollout.Failed && result.Changed {
+		m.Code, o.Kept = reason.RevertFailed, h.Act.Pick
+	} else if m.Code = ""; !accuses && (m.To == rollout.Failed || len(o.Findings) > 0) {
+		if len(o.Findings) == 0 {
+			o.Findings = []rollout.Finding{{Code: cmp.Or(report.Code, reason.HostSetAside), Detail: said(report), UnitLog: result.UnitLog, Output: result.Output}}
+		}
+		m.Reason = cmp.Or(o.Findings[0].Detail, string(o.Findings[0].Code))
+		o.Aside = &state.Aside{Rollout: r.ID, Code: o.Findings[0].Code, Reason: m.Reason, List: report.Updates.Digest}
+	}
+	m.To, m.Live, m.Booted, m.Outcome = rollout.Waiting, live, nil, o
+	t.move(seen, m)
+	return true
+}
+
+// outcome translates a host's result from packages to updates.
+func (t *turn) outcome(r *rollout.Rollout, h *state.Host, result *wire.UpdateResult) *state.Outcome {
+	picked, o := h.Act.Pick.In(r.AllSets()), &state.Outcome{}
+	releases, left := map[packages.Package]packages.Release{}, map[packages.Package]bool{}
+	for _, i := range picked.Install {
+		releases[picked.Entries[i].Package] = picked.Entries[i].Release
+	}
+	for _, l := range result.LeftOut {
+		f := rollout.Finding{Code: l.Code, Detail: l.Detail}
+		for _, p := range l.Packages {
+			if release, ordered := releases[p]; ordered && !left[p] {
+				left[p], f.Releases = true, append(f.Releases, release)
+			}
+		}
+		if f.Releases = slices.Compact(slices.Sorted(slices.Values(f.Releases))); l.Code == reason.PackageSuspected {
+			f.Releases = t.suspects(r, picked.Platform, f.Releases)
+		}
+		if len(f.Releases) > 0 && l.Code != reason.PackageNotNeeded && l.Code != reason.PackageHeld {
+			o.Findings = append(o.Findings, f)
+		}
+	}
+	order := map[bool]int{false: 1}
+	slices.SortStableFunc(o.Findings, func(a, b rollout.Finding) int { return order[a.Accuses()] - order[b.Accuses()] })
+	if o.Findings = o.Findings[:min(len(o.Findings), maxFindings)]; len(o.Findings) > 0 {
+		f := &o.Findings[0]
+		f.UnitLog, f.Output, f.Installations = result.UnitLog, result.Output, result.Installations
+	}
+	for _, f := range o.Findings {
+		for _, release := range f.Releases {
+			// A host is a witness once, and only until the update is proven.
+			if f.Accuses() && h.Rejection(release) == nil && !t.State.Updates.Of(release).Final(r, picked.Platform, t.Now) {
+				o.Claims = append(o.Claims, release)
+			}
+		}
+	}
+	if result.Changed {
+		o.Kept = picked.Without(func(e packages.Entry) bool { return left[e.Package] })
+	}
+	return o
+}
+
+// suspects narrows the updates of a failure that names none to the untested ones, if there are any.
+func (t *turn) suspects(r *rollout.Rollout, on packages.Platform, all []packages.Release) []packages.Release {
+	untested := slices.DeleteFunc(slices.Clone(all), func(x packages.Release) bool { return !t.State.Updates.Of(x).NeedsCanary(r, on) })
+	if len(untested) == 0 {
+		return all
+	}
+	return untested
+}
+
+// soakFailed records that a host which is back in rotation has failed its health checks.
+func (t *turn) soakFailed(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host, m state.Move) bool {
+	report := &seen.Report
+	if h.Act.CalledOff || report.Phase != wire.PhaseFailed || report.Nonce != h.Act.Nonce || r.Undoing[seen.ID] || r.Phase == rollout.PhaseReverting {
+		return false
+	}
+	if report.UpdateResult == nil && m.To != rollout.Failed { // a live patch has failed, not the update
+		return false
+	}
+	result := t.resultOf(r, h, report)
+	if result == nil {
+		return false
+	}
+	o := t.outcome(r, h, result)
+	// The result also repeats the culprits that the host found before it returned to rotation.
+	kept := h.InstallOf(r.ID)
+	if kept == nil {
+		return false
+	}
+	installed := kept.Pick.In(r.AllSets()).Releases()
+	absent := func(x packages.Release) bool { return !slices.Contains(installed, x) }
+	for i := range o.Findings {
+		o.Findings[i].Releases = slices.DeleteFunc(o.Findings[i].Releases, absent)
+	}
+	o.Findings = slices.DeleteFunc(o.Findings, func(f rollout.Finding) bool { return !f.Accuses() || len(f.Releases) == 0 })
+	if o.Kept, o.Claims = "", slices.DeleteFunc(o.Claims, absent); len(o.Findings) == 0 {
+		return false
+	}
+	o.Findings[0].UnitLog, o.Findings[0].Output = result.UnitLog, result.Output
+	t.event(state.UpdateEvent{Kind: state.SoakFailed, Rollout: r.ID, Host: seen.ID, Reason: said(report), Outcome: o})
+	return true
+}
+
+// undoEnded places a host that has undone updates although its rollout goes on.
+func (t *turn) undoEnded(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host, m state.Move) bool {
+	x := h.InstallOf(r.ID)
+	order, _ := packages.ParseOrder(h.Act.Name) // the server wrote it
+	only := strings.Split(order.Only, ",")
+	switch {
+	case x == nil:
+		return false
+	case order.Only != "" && m.To == rollout.Reverted:
+		rest := x.Pick.In(r.AllSets()).Without(func(e packages.Entry) bool { return slices.Contains(only, e.Release.Source()) })
+		if rest == "" {
+			return false
+		}
+		m.To, m.Outcome = rollout.Soaking, &state.Outcome{Kept: rest}
+	case r.Phase.Ending():
+		return false
+	default: // it gets the innocent updates again, or is shown as not reverted, and holds nobody
+		m.To, m.Live, m.Outcome = rollout.Waiting, t.restores(h, seen.Report.Kernel), &state.Outcome{}
+	}
+	t.move(seen, m)
+	return true
+}
+
+// ingestAside ends the wait of a host that was set aside once it has other updates pending.
+func (t *turn) ingestAside(seen *inventory.HostStatus, h *state.Host) bool {
+	digest := seen.Report.Updates.Digest
+	if h == nil || h.Aside == nil || h.Phase.Acting() || digest == "" || digest == h.Aside.List || seen.Restored {
+		return false
+	}
+	t.event(state.UpdateEvent{Kind: state.AsideCleared, Host: seen.ID})
+	return true
+}

@@ -1,0 +1,59 @@
+package freeze
+
+import (
+	"slices"
+
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/model/packages"
+)
+
+// Proven returns the proven updates that a host lacks and the catalog does not have, with the
+// dependencies that they may need, or nil. versions returns those of a source that are proven.
+func (c *Chooser) Proven(l *packages.List, p *policy.Policy, versions func(source string) []string, allowed func(packages.Entry) bool) *packages.Set {
+	excluded := map[string]bool{}
+	for i := range l.Updates {
+		if u := &l.Updates[i]; u.Installed != "" && p.Packages.Excludes(u.Name) {
+			excluded[u.Release().Source()] = true
+		}
+	}
+	var entries []packages.Entry
+	for i := range l.Updates {
+		u := &l.Updates[i]
+		if u.Held || u.Name == serverPackage || excluded[u.Release().Source()] || p.Packages.Excludes(u.Name) {
+			continue
+		}
+		e := c.provenFor(l.Format, u, versions(u.Release().Source()), allowed)
+		known := slices.ContainsFunc(c.versions[binary{u.Name, u.Arch}], func(at int) bool {
+			return c.Entries[at].Version == e.Version && (e.Dependency || !c.Entries[at].Dependency)
+		})
+		if !known && allowed(e) {
+			entries = append(entries, e)
+		}
+	}
+	if set := packages.SetOf(l.Platform, entries); len(set.Packages) > 0 {
+		return &set
+	}
+	return nil
+}
+
+// provenFor returns the newest proven version that improves on what the catalog has for a pending
+// update. Without one, it returns the offered version as a dependency.
+func (c *Chooser) provenFor(format packages.Format, u *packages.Update, versions []string, allowed func(packages.Entry) bool) packages.Entry {
+	best, floor := packages.Entry{Package: u.Package, Release: u.Release(), Dependency: true}, u.Installed
+	if at := c.Upgrade(format, u, allowed); at >= 0 {
+		floor = c.Entries[at].Version
+	}
+	for _, version := range versions {
+		e := packages.Entry{Package: u.Package, Release: packages.ReleaseOf(u.Release().Source(), version)}
+		if e.Release != u.Release() {
+			if u.SourceVersion != "" { // the binary's version cannot be derived from its source's
+				continue
+			}
+			e.Version = version
+		}
+		if u.Installed != "" && format.Compare(floor, e.Version) < 0 && format.Compare(e.Version, u.Version) <= 0 && allowed(e) {
+			best, floor = e, e.Version
+		}
+	}
+	return best
+}

@@ -1,0 +1,64 @@
+package rollout
+
+import (
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/packages"
+)
+
+// Canary is a host that tests updates before any other host of the rollout gets them.
+type Canary struct {
+	Host     fleet.HostID       `json:"host"`
+	Platform packages.Platform  `json:"platform"`
+	Releases []packages.Release `json:"releases"`
+	// Until is when its soak ends. It is zero while the host is still installing.
+	Until time.Time `json:"until,omitzero"`
+}
+
+// MaxCanarySoak limits how long other hosts wait for a canary. The wave's own soak still follows.
+const MaxCanarySoak = time.Hour
+
+// CanarySoak returns how long a canary of wave i must run its updates.
+func (r *Rollout) CanarySoak(i int) time.Duration { return min(r.Policy.Waves[i].Soak, MaxCanarySoak) }
+
+// CanarySoaks reports whether a canary has installed its updates, and other hosts wait for its soak.
+func (r *Rollout) CanarySoaks() bool {
+	return slices.ContainsFunc(r.Canaries, func(c Canary) bool { return !c.Until.IsZero() })
+}
+
+// CanaryOf returns the canary that is testing an update, or nil.
+func (r *Rollout) CanaryOf(on packages.Platform, release packages.Release) *Canary {
+	for i := range r.Canaries {
+		if c := &r.Canaries[i]; c.Platform == on && slices.Contains(c.Releases, release) {
+			return c
+		}
+	}
+	return nil
+}
+
+// TakeCanary removes a host from the canaries, and reports whether it was one.
+func (r *Rollout) TakeCanary(id fleet.HostID) (Canary, bool) {
+	i := slices.IndexFunc(r.Canaries, func(c Canary) bool { return c.Host == id })
+	if i < 0 {
+		return Canary{}, false
+	}
+	c := r.Canaries[i]
+	r.Canaries = slices.Concat(r.Canaries[:i], r.Canaries[i+1:])
+	return c, true
+}
+
+// elusiveAfter is how many canaries may fail to install an update before hosts stop waiting for it.
+const elusiveAfter = 3
+
+// Elusive reports whether canaries keep leaving an update out. Hosts that waited for each of them
+// would be updated one at a time.
+func (r *Rollout) Elusive(release packages.Release) bool { return r.Missed[release] >= elusiveAfter }
+
+// Proven reports whether a package rollout is past its watch period. From then on, whatever happens
+// to one host changes nothing for the others.
+func (r *Rollout) Proven(now time.Time) bool {
+	within := r.Policy.Gate.Crashes.Cap.Within
+	return len(r.Sets) > 0 && r.Phase == PhaseComplete && len(r.Canaries) == 0 && now.Sub(r.Since) >= within && now.Sub(r.Tested) >= within
+}

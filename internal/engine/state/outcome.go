@@ -1,0 +1,302 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// updatesVersion is the first record version in which each update of a set is treated separately.
+const updatesVersion = 7
+
+// Outcome is what came of a package order that did not simply install all of its pick.
+type Outcome struct {
+	// Kept is what the host has of the order now, or "" for nothing.
+	Kept packages.Pick `json:"kept,omitempty"`
+	// Findings say why it does not have the rest. Their Host is empty.
+	Findings []rollout.Finding `json:"findings,omitempty"`
+	// Claims are the updates that the findings count against in the whole fleet.
+	Claims []packages.Release `json:"claims,omitempty"`
+	// Aside is set if the host is not tried again at once.
+	Aside *Aside `json:"aside,omitempty"`
+}
+
+// UpdateEvent is a step of a package rollout that moves no host to another phase.
+type UpdateEvent struct {
+	Kind    UpdateEventKind  `json:"kind"`
+	Rollout string           `json:"rollout,omitempty"`
+	Host    fleet.HostID     `json:"host,omitempty"`
+	Release packages.Release `json:"release,omitempty"`
+	Reason  string           `json:"reason,omitempty"`
+	Outcome *Outcome         `json:"outcome,omitempty"`
+}
+
+// UpdateEventKind says what an UpdateEvent does.
+type UpdateEventKind string
+
+// The kinds of UpdateEvent.
+const (
+	CanaryPassed  UpdateEventKind = "canary-passed"  // Host has soaked with its updates
+	CanaryLost    UpdateEventKind = "canary-lost"    // Host cannot finish its soak, so another takes its place
+	SoakFailed    UpdateEventKind = "soak-failed"    // Host failed its checks in rotation, and has to undo its set
+	UpdateBlocked UpdateEventKind = "update-blocked" // Release is blocked in the whole fleet
+	RetryDue      UpdateEventKind = "retry-due"      // Host was set aside, and may be tried again
+	AsideCleared  UpdateEventKind = "aside-cleared"  // Host was set aside, but has other updates pending now
+)
+
+func (s *State) applyUpdateEvent(e UpdateEvent, rec Record) error {
+	switch e.Kind {
+	case UpdateBlocked:
+		s.Confirmed = without(s.Confirmed, func(c Confirmed) bool { return c.Release == e.Release })
+		s.blockUpdates([]packages.Release{e.Release}, Bad{Rollout: e.Rollout, Reason: e.Reason, At: rec.At})
+		return nil
+	case RetryDue, AsideCleared:
+		h := s.host(e.Host)
+		was := h.Aside
+		if s.clearAside(e.Host, h); e.Kind == RetryDue && was != nil {
+			h.Aside = new(*was)
+			h.Aside.Retry = time.Time{}
+		}
+		return nil
+	}
+	return s.with(e.Rollout, func(r *rollout.Rollout) error {
+		c, canary := r.TakeCanary(e.Host)
+		s.allowed++
+		switch {
+		case e.Kind == CanaryPassed && canary:
+			s.notePass(r, c, rec.At)
+		case e.Kind == CanaryLost:
+		case e.Kind == SoakFailed && e.Outcome != nil:
+			for _, release := range e.Outcome.Claims {
+				t := s.Updates.edit(release, rec.At)
+				t.Healthy = max(0, t.Healthy-1)
+			}
+			s.noteFindings(r, e.Host, e.Outcome, rec.At)
+			s.orderUndo(r, e.Host, true)
+		default:
+			return fmt.Errorf("update event %q of host %s in rollout %s: %w", e.Kind, e.Host, r.ID, rollout.ErrIllegal)
+		}
+		return nil
+	})
+}
+
+// orderUndo queues a host for undoing its whole set, or the withdrawn updates, as the budgets allow.
+func (s *State) orderUndo(r *rollout.Rollout, id fleet.HostID, whole bool) {
+	if r.Undoing == nil {
+		r.Undoing = map[fleet.HostID]bool{}
+	}
+	r.Undoing[id] = r.Undoing[id] || whole
+	s.host(id)
+}
+
+func dropUndo(r *rollout.Rollout, id fleet.HostID) {
+	if delete(r.Undoing, id); len(r.Undoing) == 0 {
+		r.Undoing = nil
+	}
+}
+
+func (s *State) noteFindings(r *rollout.Rollout, id fleet.HostID, o *Outcome, at time.Time) {
+	h := s.host(id)
+	for _, f := range o.Findings {
+		f.Host = id
+		if r.Note(f); !f.Accuses() {
+			continue
+		}
+		h.reject(r.ID, f)
+		for _, release := range f.Releases {
+			if slices.Contains(o.Claims, release) {
+				s.noteClaim(r, release, id, f.Detail, at)
+			}
+		}
+	}
+}
+
+// updateMove applies what one Move means for the updates of its hosts.
+type updateMove struct {
+	s *State
+	r *rollout.Rollout
+	Move
+	at       time.Time
+	releases map[packages.Pick][]packages.Release
+}
+
+// noteAdmission records what a package order brings into the rollout.
+func (s *State) noteAdmission(r *rollout.Rollout, m Move) {
+	if m.Carry != nil {
+		r.Carried = append(slices.Clip(r.Carried), *m.Carry)
+		s.allowed++
+	}
+	picked := m.Act.Pick.In(r.AllSets())
+	if r.NoteUsed(picked.Index); len(m.Trial) > 0 {
+		r.Canaries = append(slices.Clip(r.Canaries), rollout.Canary{Host: m.Hosts[0], Platform: picked.Platform, Releases: m.Trial})
+		s.allowed++
+	}
+}
+
+func (m *updateMove) releasesOf(pick packages.Pick) []packages.Release {
+	releases, known := m.releases[pick]
+	if !known {
+		if m.releases == nil {
+			m.releases = map[packages.Pick][]packages.Release{}
+		}
+		releases = pick.In(m.r.AllSets()).Releases()
+		m.releases[pick] = releases
+	}
+	return releases
+}
+
+// apply follows a host that has moved. act is the order that it had before.
+func (m *updateMove) apply(id fleet.HostID, h *Host, act *Act) {
+	if act == nil || m.To == rollout.Admitted {
+		return
+	}
+	if m.Code == reason.RevertFailed || m.To == rollout.Failed && act.WayBack && !m.Gone {
+		m.noteFailedRevert(h, act)
+	} else if f := h.FailedRevert; f != nil && m.To == rollout.Soaking && f.Action == act.Action && len(f.Sources) == 0 {
+		h.FailedRevert = nil
+	}
+	if act.Action != wire.ActionPackages {
+		return
+	}
+	if m.Outcome != nil {
+		if m.s.noteFindings(m.r, id, m.Outcome, m.at); m.Outcome.Aside != nil {
+			m.s.setAside(id, h, *m.Outcome.Aside, m.at)
+		}
+	}
+	switch {
+	case m.To == rollout.Reverting:
+		dropUndo(m.r, id)
+		m.endTrial(id, nil)
+	case m.To.Acting():
+	case act.WayBack:
+		m.undone(id, h)
+	default:
+		m.installed(id, h, act)
+	}
+}
+
+func (m *updateMove) noteFailedRevert(h *Host, act *Act) {
+	f := &FailedRevert{Rollout: m.r.ID, Reason: m.Reason, At: m.at, Action: act.Action}
+	pick := act.Pick
+	if x := h.InstallOf(m.r.ID); x != nil {
+		pick = x.Pick
+	}
+	order, _ := packages.ParseOrder(act.Name) // the payload of another action limits nothing
+	for _, release := range m.releasesOf(pick) {
+		if order.Only == "" || slices.Contains(m.r.Withdrawn, release) {
+			f.Sources = append(f.Sources, release.Source())
+		}
+	}
+	if old := h.FailedRevert; old != nil && len(f.Sources) > 0 {
+		f.Sources = slices.Compact(slices.Sorted(slices.Values(slices.Concat(f.Sources, old.Sources))))
+	}
+	h.FailedRevert = f
+}
+
+// undone follows a host whose undo has ended.
+func (m *updateMove) undone(id fleet.HostID, h *Host) {
+	x := h.InstallOf(m.r.ID)
+	switch {
+	case x == nil || m.To == rollout.Failed || m.Code == reason.RevertFailed:
+	case m.To == rollout.Soaking && m.Outcome != nil: // it keeps the rest, which a later revert can still undo
+		h.Installs = slices.Clone(h.Installs)
+		x = h.InstallOf(m.r.ID)
+		x.Pick = m.Outcome.Kept
+		act := x.Act(m.r.Policy.Packages.Then)
+		act.CalledOff = true
+		if h.Act = &act; len(WithdrawnOf(m.r, x.Pick)) > 0 {
+			m.s.orderUndo(m.r, id, false)
+		}
+	default:
+		h.dropInstall(m.r.ID)
+	}
+}
+
+// installed follows a host whose install order has ended.
+func (m *updateMove) installed(id fleet.HostID, h *Host, act *Act) {
+	order, _ := packages.ParseOrder(act.Name) // the server wrote it
+	x := Install{Rollout: m.r.ID, Wave: m.Wave, Set: one(order.Set), Pick: one(act.Pick)}
+	if o := m.Outcome; o != nil {
+		if x.Pick = one(o.Kept); len(o.Findings) > 0 {
+			x.Lacks = o.Findings[0].Code
+		}
+	}
+	if m.To != rollout.Soaking {
+		m.endTrial(id, nil)
+		if m.To == rollout.Waiting && (x.Pick != "" || x.Lacks == "") { // it needs nothing, or could not undo what failed
+			h.dropInstall(m.r.ID)
+			h.Installs = append(slices.Clip(h.Installs), x)
+		}
+		if m.To == rollout.Waiting && x.Lacks == "" {
+			m.s.clearAside(id, h)
+		}
+		return
+	}
+	if act.Pick == "" { // an earlier release ordered the whole set
+		return
+	}
+	kept := m.releasesOf(x.Pick)
+	h.dropInstall(m.r.ID)
+	h.Installs = append(slices.Clip(h.Installs), x)
+	h.repair(kept)
+	m.s.clearAside(id, h)
+	for _, release := range kept {
+		m.s.Updates.edit(release, m.at).Healthy++
+	}
+	if m.endTrial(id, kept); len(WithdrawnOf(m.r, x.Pick)) > 0 {
+		m.s.orderUndo(m.r, id, false)
+	}
+}
+
+// endTrial starts the soak of a canary with the updates that it has kept, and frees the others.
+func (m *updateMove) endTrial(id fleet.HostID, kept []packages.Release) {
+	c, canary := m.r.TakeCanary(id)
+	if !canary {
+		return
+	}
+	m.s.allowed++
+	if m.Outcome != nil {
+		for _, f := range m.Outcome.Findings {
+			for _, release := range f.Releases {
+				if !f.Accuses() && slices.Contains(c.Releases, release) {
+					if m.r.Missed == nil {
+						m.r.Missed = map[packages.Release]int{}
+					}
+					m.r.Missed[release]++
+				}
+			}
+		}
+	}
+	if c.Releases = without(c.Releases, func(release packages.Release) bool { return !slices.Contains(kept, release) }); c.Releases != nil {
+		c.Until = m.at.Add(m.r.CanarySoak(m.Wave))
+		m.r.Canaries = append(m.r.Canaries, c)
+	}
+}
+
+// notePhase does what a new phase of a package rollout means for its updates.
+func (s *State) notePhase(r *rollout.Rollout, to rollout.Phase, at time.Time) {
+	switch {
+	case to == r.Phase || len(r.Sets) == 0:
+	case to == rollout.PhaseComplete:
+		s.noteComplete(r, at)
+	case to == rollout.PhaseReverting:
+		r.Canaries, r.Undoing = nil, nil
+		s.allowed++
+	case to == rollout.PhaseAborted:
+		r.Canaries = nil
+		s.allowed++
+	case to == rollout.PhaseReverted: // hosts that are offline undo their updates when they return
+		for id, h := range s.hosts {
+			if x := h.InstallOf(r.ID); x != nil && x.Pick != "" && (h.FailedRevert == nil || h.FailedRevert.Rollout != r.ID) {
+				s.orderUndo(r, id, true)
+			}
+		}
+		s.allowed++
+	}
+}

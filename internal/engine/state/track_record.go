@@ -1,0 +1,185 @@
+package state
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/packages"
+)
+
+// TrackRecord is the fleet's experience with one version of a source package. It outlives rollouts.
+type TrackRecord struct {
+	Version string `json:"version"`
+	Passes  []Pass `json:"passes,omitempty"`
+	// Healthy counts the hosts that installed it and passed their checks.
+	Healthy int `json:"healthy,omitempty"`
+	// Claims counts the hosts that failed with it since a canary last passed. Claimants are the first
+	// of them, and Symptom is what the first one reported.
+	Claims    int            `json:"claims,omitempty"`
+	Claimants []fleet.HostID `json:"claimants,omitempty"`
+	Symptom   string         `json:"symptom,omitempty"`
+	// At is when it last changed.
+	At time.Time `json:"at"`
+}
+
+// Pass says that an update has passed its canary under one policy, on one platform.
+type Pass struct {
+	Policy   string            `json:"policy"`
+	Target   string            `json:"target"`
+	Platform packages.Platform `json:"platform"`
+	// Complete is when a rollout with the update finished its waves, or the zero time.
+	Complete time.Time `json:"complete,omitzero"`
+}
+
+// TrackRecords has the records of each source package.
+type TrackRecords map[string][]*TrackRecord
+
+const (
+	// claimWeight is how many healthy hosts outweigh one that failed.
+	claimWeight = 10
+	// maxClaimants, maxTrackedVersions and maxTrackedSources bound the state.
+	maxClaimants, maxTrackedVersions, maxTrackedSources = 3, 8, 10_000
+)
+
+// Of returns the record of an update. That of an update which no host has tried is nil, and can be read.
+func (all TrackRecords) Of(release packages.Release) *TrackRecord {
+	for _, t := range all[release.Source()] {
+		if t.Version == release.Version() {
+			return t
+		}
+	}
+	return nil
+}
+
+// edit returns the record of an update that is about to change.
+func (all TrackRecords) edit(release packages.Release, at time.Time) *TrackRecord {
+	t := all.Of(release)
+	if t == nil {
+		t = &TrackRecord{Version: release.Version()}
+		others := all[release.Source()]
+		slices.SortStableFunc(others, func(a, b *TrackRecord) int { return a.At.Compare(b.At) })
+		all[release.Source()] = append(others[max(0, len(others)-maxTrackedVersions+1):], t)
+	}
+	t.At = at
+	return t
+}
+
+// forget makes an update untried again.
+func (all TrackRecords) forget(release packages.Release) {
+	source := release.Source()
+	if all[source] = slices.DeleteFunc(all[source], func(t *TrackRecord) bool { return t.Version == release.Version() }); len(all[source]) == 0 {
+		delete(all, source)
+	}
+}
+
+// prune drops the sources that have not changed for longest, once there are too many.
+func (all TrackRecords) prune() {
+	if len(all) <= maxTrackedSources {
+		return
+	}
+	last := func(source string) time.Time { return all[source][len(all[source])-1].At }
+	sources := slices.SortedFunc(maps.Keys(all), func(a, b string) int { return cmp.Or(last(a).Compare(last(b)), cmp.Compare(a, b)) })
+	for _, source := range sources[:len(sources)-maxTrackedSources] {
+		delete(all, source)
+	}
+}
+
+// Proven returns the versions of a source that a rollout's policy has taken through all its waves.
+func (all TrackRecords) Proven(source string, r *rollout.Rollout, on packages.Platform) (versions []string) {
+	for _, t := range all[source] {
+		if p := t.pass(r, on); p != nil && !p.Complete.IsZero() {
+			versions = append(versions, t.Version)
+		}
+	}
+	return versions
+}
+
+func (t *TrackRecord) pass(r *rollout.Rollout, on packages.Platform) *Pass {
+	if t == nil {
+		return nil
+	}
+	for i := range t.Passes {
+		if p := &t.Passes[i]; p.Platform == on && p.Policy == r.Policy.Name && p.Target == r.Policy.Target.Name {
+			return p
+		}
+	}
+	return nil
+}
+
+// Disputed reports whether enough hosts have failed with the update that a canary has to test it again.
+func (t *TrackRecord) Disputed() bool {
+	return t != nil && t.Claims > 0 && t.Claims*claimWeight >= t.Healthy
+}
+
+// Confirmed reports whether a second host has confirmed that the update is bad.
+func (t *TrackRecord) Confirmed() bool { return t.Disputed() && t.Claims >= gate.RevertHosts }
+
+// Outweighed reports whether at least as many hosts have failed with the update as run it well.
+func (t *TrackRecord) Outweighed() bool { return t != nil && t.Claims > 0 && t.Claims >= t.Healthy }
+
+// Works reports whether hosts run the update well, and nothing disputes that.
+func (t *TrackRecord) Works() bool { return t != nil && len(t.Passes) > 0 && !t.Disputed() }
+
+// Final reports whether the update is past its watch period under a rollout's policy.
+func (t *TrackRecord) Final(r *rollout.Rollout, on packages.Platform, now time.Time) bool {
+	p := t.pass(r, on)
+	return p != nil && !p.Complete.IsZero() && now.Sub(p.Complete) >= r.Policy.Gate.Crashes.Cap.Within
+}
+
+// NeedsCanary reports whether a rollout may give the update to only one host at a time.
+func (t *TrackRecord) NeedsCanary(r *rollout.Rollout, on packages.Platform) bool {
+	p := t.pass(r, on)
+	return p == nil || t.Disputed() && p.Complete.IsZero()
+}
+
+// notePass records that a canary has soaked with its updates. That clears the claims against them.
+func (s *State) notePass(r *rollout.Rollout, c rollout.Canary, at time.Time) {
+	for _, release := range c.Releases {
+		t := s.Updates.edit(release, at)
+		t.Claims, t.Claimants, t.Symptom = 0, nil, ""
+		if t.pass(r, c.Platform) == nil {
+			t.Passes = append(t.Passes, Pass{Policy: r.Policy.Name, Target: r.Policy.Target.Name, Platform: c.Platform})
+		}
+		if r.Phase == rollout.PhaseComplete {
+			t.pass(r, c.Platform).Complete = at
+		}
+	}
+	r.Tested = at
+}
+
+// noteComplete starts the watch period of the updates that have passed in a rollout.
+func (s *State) noteComplete(r *rollout.Rollout, at time.Time) {
+	for i := range r.Sets {
+		for _, e := range r.Sets[i].Entries() {
+			t := s.Updates.Of(e.Release)
+			if p := t.pass(r, r.Sets[i].Platform); p != nil && p.Complete.IsZero() && !t.Disputed() {
+				p.Complete = at
+			}
+		}
+	}
+	s.Updates.prune()
+	s.allowed++
+}
+
+// noteClaim counts a host that failed with an update.
+func (s *State) noteClaim(r *rollout.Rollout, release packages.Release, id fleet.HostID, symptom string, at time.Time) {
+	t := s.Updates.edit(release, at)
+	if t.Claims, t.Symptom = t.Claims+1, cmp.Or(t.Symptom, symptom); len(t.Claimants) < maxClaimants {
+		t.Claimants = append(t.Claimants, id)
+	}
+	if _, blocked := s.BadTargets[updateKey(release)]; t.Confirmed() && !blocked && !slices.ContainsFunc(s.Confirmed, func(c Confirmed) bool { return c.Release == release }) {
+		s.Confirmed = append(s.Confirmed, Confirmed{release, r.ID})
+	}
+	s.allowed++
+}
+
+// Confirmed is a bad update that the next record blocks.
+type Confirmed struct {
+	Release packages.Release `json:"release"`
+	Rollout string           `json:"rollout"`
+}
