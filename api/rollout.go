@@ -25,9 +25,12 @@ const (
 	VerbPause   RolloutVerb = "pause"   // admit no more hosts until resumed
 	VerbPromote RolloutVerb = "promote" // end the current soak early
 	VerbResume  RolloutVerb = "resume"  // continue after a pause or a hold
+	// VerbRevertPackages undoes and blocks some updates of a package rollout. It is a verb of its own, so
+	// that an older server refuses it instead of reverting everything.
+	VerbRevertPackages RolloutVerb = "revert-packages"
 )
 
-// RolloutVerbs returns the verbs that change a rollout's state: all but VerbPromote.
+// RolloutVerbs returns the verbs that change a rollout's state: all but VerbPromote and VerbRevertPackages.
 func RolloutVerbs() []RolloutVerb { return []RolloutVerb{VerbPause, VerbResume, VerbRevert, VerbAbort} }
 
 // ControlRolloutRequest pauses, resumes, aborts or reverts a rollout.
@@ -35,6 +38,8 @@ type ControlRolloutRequest struct {
 	// ID is the rollout's ID or name.
 	ID   string      `json:"id"`
 	Verb RolloutVerb `json:"verb"`
+	// Packages are the source or binary packages of the verb revert-packages, as NAME or NAME=VERSION.
+	Packages []string `json:"packages,omitempty"`
 	// Reason is recorded in the audit log.
 	Reason string `json:"reason,omitempty"`
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/durations"
@@ -45,12 +46,15 @@ func (s *Server) Command(ctx context.Context, who audit.Actor, c state.Command) 
 		}
 		var err error
 		id, err = s.wish(ctx, c)
+		if len(c.Packages) > 0 {
+			return fmt.Sprintf("only %s: %s", humanize.List(c.Packages, 20, len(c.Packages)), c.Reason), err
+		}
 		if id != "" && c.Reason == "" {
 			return id, err
 		}
 		return c.Reason, err
 	})
-	if err == nil && c.Verb == state.Revert {
+	if err == nil && c.Verb == state.Revert && len(c.Packages) == 0 {
 		err = s.checkReverted(ctx, id)
 	}
 	return id, err

@@ -50,6 +50,10 @@ A revert undoes only what this rollout applied. If hosts keep the target because
 another rollout applied it, the error names that rollout and the exit code is 1.
 This rollout's own changes are still reverted.
 
+With --package, only those updates of a package rollout are reverted and blocked,
+and the rollout goes on with the others. If it is reverted already, the others are
+unblocked. A revert is refused if a later rollout has updated the same packages.
+
 The exit code is 3 while the emergency stop keeps hosts from reverting.`
 	promoteHelp = `End the soak of the current wave early. The next wave starts once each host of
 this one has reported again, and the gate finds nothing wrong. Later waves keep
@@ -241,7 +245,15 @@ func newRolloutDo(socket *string, verb api.RolloutVerb, short, long string) *cob
 	cmd := &cobra.Command{Use: string(verb) + " ROLLOUT", Short: short, Long: long, Args: cobra.ExactArgs(1),
 		Example: fmt.Sprintf("  afloat rollout %[1]s r1\n  afloat rollout %[1]s r1 --reason \"see incident 4711\"", verb)}
 	cmd.Flags().StringVar(&reason, "reason", "", "reason to record in the audit log")
+	var packages []string
+	if verb == api.VerbRevert {
+		cmd.Flags().StringSliceVar(&packages, "package", nil, "revert and block only the update of this source or binary `package`; repeatable")
+		cmd.Example += "\n  afloat rollout revert r1 --package nginx --reason \"corrupts uploads\""
+	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if cmd.Flags().Changed("package") { // even if it is empty, which must not revert everything
+			return revertPackages(cmd, cmdutil.Dial(*socket), api.ControlRolloutRequest{ID: args[0], Verb: api.VerbRevertPackages, Packages: packages, Reason: reason})
+		}
 		r, err := cmdutil.Dial(*socket).ControlRollout(cmd.Context(), api.ControlRolloutRequest{ID: args[0], Verb: verb, Reason: reason})
 		if err != nil {
 			return err
@@ -257,7 +269,7 @@ func newRolloutDo(socket *string, verb api.RolloutVerb, short, long string) *cob
 			}
 			kind, name, _ := strings.Cut(r.Target, " ")
 			if kind == string(wire.ActionPackages) { // the block is on the frozen versions, not on the target
-				fmt.Fprintf(output.Messages(cmd), "its package versions are now blocked; to roll them out again, run \"afloat bundle allow %s --reason WHY\"\n", r.ID)
+				fmt.Fprintf(output.Messages(cmd), "each of its updates is now blocked until it has a newer version; to keep only the culprit blocked, run \"afloat rollout revert %[1]s --package NAME --reason WHY\"; to roll all out again, run \"afloat bundle allow %[1]s --reason WHY\"\n", r.ID)
 				return nil
 			}
 			fmt.Fprintf(output.Messages(cmd), "target %q is now blocked; to roll it out again, run \"afloat bundle allow %s --reason WHY\"\n", r.Target, name)

@@ -63,10 +63,13 @@ func decisions(r state.Record) []audit.Entry {
 		out = append(out, audit.Entry{What: "wave." + string(w.What), Target: fmt.Sprintf("%s wave %d", w.Rollout, w.Wave+1), Reason: w.Verdict.With(w.Why)})
 	}
 	for _, m := range r.Moves {
-		if m.Orders() || m.To == rollout.Reverted {
+		if m.To == rollout.Waiting && m.Outcome != nil {
+			out = append(out, outcomeEntries(m)...)
+		} else if m.Orders() || m.To == rollout.Reverted {
 			out = append(out, audit.Entry{What: "host." + string(m.To), Target: targets(m), Reason: m.Reason})
 		}
 	}
+	out = append(out, updateEntries(r)...)
 	for _, c := range r.Crashes {
 		out = append(out, audit.Entry{What: "host.crash", Target: string(c.Host), Reason: fmt.Sprintf("%s: %s", c.Kind, c.Text)})
 	}

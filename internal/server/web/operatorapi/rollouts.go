@@ -47,8 +47,13 @@ func (o *API) check(r *http.Request, _ audit.Actor, req api.StartRolloutRequest)
 
 // Do pauses, resumes, reverts or aborts a rollout.
 func (o *API) Do(r *http.Request, who audit.Actor, req api.ControlRolloutRequest) (api.Rollout, error) {
+	if named := req.Verb == api.VerbRevertPackages; named != (len(req.Packages) > 0) {
+		return api.Rollout{}, httpjson.BadRequest(fmt.Errorf("packages: required for the verb %s, and allowed for no other", api.VerbRevertPackages))
+	} else if named {
+		req.Verb = api.VerbRevert
+	}
 	if !slices.Contains(api.RolloutVerbs(), req.Verb) && req.Verb != api.VerbPromote {
-		return api.Rollout{}, httpjson.BadRequest(fmt.Errorf("unknown verb %q: expected abort, revert, pause, resume or promote", req.Verb))
+		return api.Rollout{}, httpjson.BadRequest(fmt.Errorf("unknown verb %q: expected abort, revert, revert-packages, pause, resume or promote", req.Verb))
 	}
 	id, err := o.server.FindRollout(r.Context(), req.ID)
 	if err != nil {
@@ -57,7 +62,7 @@ func (o *API) Do(r *http.Request, who audit.Actor, req api.ControlRolloutRequest
 	if err := o.withinRollout(r, id); err != nil {
 		return api.Rollout{}, err
 	}
-	return o.Command(r, who, state.Command{Verb: state.Verb(req.Verb), Rollout: id, Reason: req.Reason, Few: limit(r) != ""})
+	return o.Command(r, who, state.Command{Verb: state.Verb(req.Verb), Rollout: id, Reason: req.Reason, Packages: req.Packages, Few: limit(r) != ""})
 }
 
 // Command carries out c and returns its rollout. The caller checks the key's scope.

@@ -1,0 +1,30 @@
+package fleetcmd
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/output"
+)
+
+// revertPackages reverts and blocks some updates of a rollout.
+func revertPackages(cmd *cobra.Command, client *api.Client, req api.ControlRolloutRequest) error {
+	r, err := client.ControlRollout(cmd.Context(), req)
+	if err != nil {
+		return err
+	}
+	names := strings.Join(req.Packages, ", ")
+	if r.State == api.RolloutReverting || r.State == api.RolloutReverted {
+		err = output.Printf(cmd, r, "rollout %s is %s; of its updates, only %s is blocked\n", r.ID, r.State, names)
+	} else {
+		err = output.Printf(cmd, r, "rollout %s is reverting %s, and keeps its other updates\n", r.ID, names)
+	}
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(output.Messages(cmd), "the block ends with a newer version, or when you run \"afloat bundle allow %s --reason WHY\"\n", r.ID)
+	return halted(cmd, api.VerbRevert, r)
+}
