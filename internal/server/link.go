@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/control"
+	"github.com/afloat-project/afloat/internal/engine/index"
+	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -125,6 +127,15 @@ func (l Link) Orders(id fleet.HostID) (d wire.Desired, set *packages.Set, permit
 	d = o.desired(h)
 	return d, o.state.PackageSet(id), o.permitted(d.Rollout), h.check
 }
+
+// RecordCheck sees each decision in the event loop. It must call apply, which adds the record to the state.
+type RecordCheck func(s *state.State, v *index.View, rec state.Record, apply func() error) error
+
+// CheckRecords passes all later decisions through check.
+func (l Link) CheckRecords(check RecordCheck) { l.o.checkRecord = check }
+
+// Engine returns what the server has decided and what it knows. The caller must not change them.
+func (l Link) Engine() (*state.State, *index.View) { return l.o.state, l.o.view }
 
 // Enrolled reports whether a host has not been revoked.
 func (l Link) Enrolled(id fleet.HostID) bool { return l.o.view.Host(id) != nil }

@@ -57,6 +57,8 @@ type owner struct {
 	posting   posting
 	scheduler scheduler.Scheduler
 	beats     uint64
+	// checkRecord is nil except in a simulated server.
+	checkRecord RecordCheck
 
 	// dirty: something changed that a decision may rest on.
 	dirty     bool

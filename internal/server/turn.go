@@ -105,6 +105,9 @@ func (o *owner) apply(e eventlog.Event) error {
 		o.changes += len(m.Hosts)
 	}
 	o.server.Reports.Decided(o.fleetAt(e.Record.At), *e.Record)
+	if o.checkRecord != nil {
+		return o.checkRecord(o.state, o.view, *e.Record, func() error { return o.state.Apply(*e.Record) })
+	}
 	return o.state.Apply(*e.Record)
 }
 

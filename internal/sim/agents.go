@@ -83,7 +83,11 @@ func (a *Agents) Run(until time.Time, report func(i int, r wire.Report)) error {
 	a.w.now = max(a.w.now, until.Sub(a.w.start))
 	a.s.until(a.w.now)
 	for _, m := range a.s.said {
-		if m.report != nil {
+		h := &a.w.hosts[m.host]
+		if h.given || m.report != nil {
+			a.w.heard(h, m.at)
+		}
+		if h.given = m.report != nil && !h.down; m.report != nil {
 			report(int(m.host), *m.report)
 		}
 	}

@@ -145,7 +145,7 @@ func (p *hostPackages) breaksAt(name string) time.Duration {
 	}
 	for _, defects := range [][]Defect{p.repository.defects, p.defects} {
 		for _, d := range defects {
-			if d.Name == name && Match(d.Version, i.version) && Match(d.Hosts, p.name) {
+			if d.concerns(p.name, name, i.version) {
 				at = min(at, i.at+d.After)
 			}
 		}

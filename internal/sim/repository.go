@@ -41,6 +41,10 @@ type Defect struct {
 	After time.Duration
 }
 
+func (d Defect) concerns(host, name, version string) bool {
+	return d.Name == name && Match(d.Version, version) && Match(d.Hosts, host)
+}
+
 // Publish adds a release. Releases must be published in the order of their times.
 func (r *Repository) Publish(release Release) {
 	if at, found := slices.BinarySearch(r.names, release.Name); !found {

@@ -37,6 +37,7 @@ type shard struct {
 
 	unshielded *wire.Shield            // what its hosts without blocks report
 	lists      map[string]wire.Updates // see host.updates
+	changes    []PackageChange         // only for Agents that check
 }
 
 // said is a sign of life, or that there are no more.

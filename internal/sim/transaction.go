@@ -121,7 +121,7 @@ func (h *host) stepUpdate(s *shard, u converge.Update, now time.Duration) (x con
 	if u.Step != converge.StepChange || p == nil {
 		return x, nil
 	}
-	had := p.transaction(u.Of.Nonce).applied()
+	had, unhealthy := p.transaction(u.Of.Nonce).applied(), h.broken(now)
 	for _, w := range u.Work() {
 		t := p.transaction(w.Of.Nonce)
 		for unit := range t.changes {
@@ -136,6 +136,9 @@ func (h *host) stepUpdate(s *shard, u converge.Update, now time.Duration) (x con
 			if c.applied = !w.Undo; c.applied {
 				version = c.Version
 				h.drawDefect(s, c.Name, version)
+			}
+			if s.w.answers != nil && s.w.check != nil {
+				s.changes = append(s.changes, PackageChange{int(h.i), c.Name, p.version(c.Name), version, w.Undo, u.Nonce, unhealthy, s.at(now)})
 			}
 			h.install(s, c.Name, version, now)
 			x.Reboot = x.Reboot || c.Name == "libc6"

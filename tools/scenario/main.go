@@ -15,18 +15,32 @@ import (
 func main() { os.Exit(run()) }
 
 func run() int {
+	var o yearOptions
+	flag.IntVar(&o.fleets, "fleets", 0, "play so many random fleets instead of a script, and check the invariants")
+	flag.Uint64Var(&o.seed, "seed", 1, "the seed of the first random fleet")
+	flag.IntVar(&o.weeks, "weeks", 52, "how long each random fleet lives")
+	printScript := flag.Bool("print", false, "print the script of the random fleet with that seed")
 	flag.Usage = func() {
-		fmt.Fprintln(os.Stderr, "Usage: scenario < SCRIPT\n\nPlay a script against a simulated fleet. afloat must be on PATH.")
+		fmt.Fprintln(os.Stderr, "Usage: scenario < SCRIPT\n       scenario -fleets N\n       scenario -print -seed N\n\nPlay a script against a simulated fleet. afloat must be on PATH.")
 		flag.PrintDefaults()
 	}
-	if flag.Parse(); flag.NArg() > 0 {
+	if flag.Parse(); flag.NArg() > 0 || o.fleets < 0 || o.weeks < 1 || o.weeks >= int(forever/week) {
 		flag.Usage()
 		return 2
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal ends a run that is waiting for input
-	if _, err := play(ctx, os.Stdin, os.Stdout); err != nil {
+	var err error
+	switch {
+	case *printScript:
+		_, err = fmt.Print(generate(o.seed, o.weeks).script())
+	case o.fleets > 0:
+		_, err = playYears(ctx, o, os.Stdout)
+	default:
+		_, err = play(ctx, os.Stdin, os.Stdout)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "scenario:", err)
 		return 1
 	}

@@ -48,21 +48,24 @@ func (l line) arg(i int, otherwise string) string {
 const many = math.MaxInt
 
 var statements = map[string]statement{
-	"join":          {"PREFIX N [k=v,k=v]", 2, 3, (*runner).join},
-	"apply":         {"POLICY", 1, many, (*runner).apply},
-	"publish":       {"NAME VERSION [HOSTS]", 2, 3, func(r *runner, ctx context.Context, l line) error { return r.publish(ctx, l, true) }},
-	"publish-plain": {"NAME VERSION [HOSTS]", 2, 3, func(r *runner, ctx context.Context, l line) error { return r.publish(ctx, l, false) }},
-	"bad":           {"NAME VERSION [HOSTS [DELAY]]", 2, 4, (*runner).bad},
-	"flag":          {"HOSTS FLAG [off]", 2, 3, (*runner).flag},
-	"lag":           {"HOSTS DURATION", 2, 2, (*runner).lag},
-	"put":           {"HOSTS NAME VERSION", 3, 3, (*runner).put},
-	"off":           {"HOSTS [DURATION]", 1, 2, func(r *runner, _ context.Context, l line) error { return r.switchOff(l, r.agents.PowerOff) }},
-	"shutdown":      {"HOSTS [DURATION]", 1, 2, func(r *runner, _ context.Context, l line) error { return r.switchOff(l, r.agents.ShutDown) }},
-	"restart":       {"[DURATION]", 0, 1, (*runner).restart},
-	"wait":          {"DURATION", 1, 1, (*runner).wait},
-	"meter":         {"", 0, 0, func(r *runner, _ context.Context, _ line) error { r.metered = true; return nil }},
-	"versions":      {"NAME", 1, 1, (*runner).versions},
-	"$":             {"COMMAND", 1, many, (*runner).shell},
+	"join":           {"PREFIX N [k=v,k=v]", 2, 3, (*runner).join},
+	"join-ephemeral": {"PREFIX N DURATION [k=v,k=v]", 3, 4, (*runner).joinEphemeral},
+	"until":          {"YYYY-MM-DDTHH:MM", 1, 1, (*runner).until},
+	"check":          {"", 0, 0, (*runner).check},
+	"apply":          {"POLICY", 1, many, (*runner).apply},
+	"publish":        {"NAME VERSION [HOSTS]", 2, 3, func(r *runner, ctx context.Context, l line) error { return r.publish(ctx, l, true) }},
+	"publish-plain":  {"NAME VERSION [HOSTS]", 2, 3, func(r *runner, ctx context.Context, l line) error { return r.publish(ctx, l, false) }},
+	"bad":            {"NAME VERSION [HOSTS [DELAY]]", 2, 4, (*runner).bad},
+	"flag":           {"HOSTS FLAG [off]", 2, 3, (*runner).flag},
+	"lag":            {"HOSTS DURATION", 2, 2, (*runner).lag},
+	"put":            {"HOSTS NAME VERSION", 3, 3, (*runner).put},
+	"off":            {"HOSTS [DURATION]", 1, 2, func(r *runner, _ context.Context, l line) error { return r.switchOff(l, false) }},
+	"shutdown":       {"HOSTS [DURATION]", 1, 2, func(r *runner, _ context.Context, l line) error { return r.switchOff(l, true) }},
+	"restart":        {"[DURATION]", 0, 1, (*runner).restart},
+	"wait":           {"DURATION", 1, 1, (*runner).wait},
+	"meter":          {"", 0, 0, func(r *runner, _ context.Context, _ line) error { r.metered = true; return nil }},
+	"versions":       {"NAME", 1, 1, (*runner).versions},
+	"$":              {"COMMAND", 1, many, (*runner).shell},
 	"expect": {"WHAT ...", 1, many, func(r *runner, ctx context.Context, l line) error {
 		return r.dispatch(ctx, expectations, "expect ", l.text)
 	}},
@@ -71,14 +74,22 @@ var statements = map[string]statement{
 // maxLine is the length limit of a line, in bytes.
 const maxLine = 1 << 20
 
-// play runs a script. It stops at a bad line, but goes on after an unmet expectation.
+// play runs a script. It stops at a bad line, but goes on after an unmet expectation or a violation.
 func play(ctx context.Context, script io.Reader, out io.Writer) (r *runner, err error) {
 	w, err := newWorld(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, w.close()) }()
-	r = &runner{world: w, out: out, joined: map[string]int{}}
+	r = newRunner(w, out)
+	return r, r.play(ctx, script)
+}
+
+func newRunner(w *world, out io.Writer) *runner {
+	return &runner{world: w, out: out, joined: map[string]int{}}
+}
+
+func (r *runner) play(ctx context.Context, script io.Reader) error {
 	in := bufio.NewScanner(script)
 	in.Buffer(nil, maxLine)
 	for r.line = 1; in.Scan(); r.line++ {
@@ -86,17 +97,27 @@ func play(ctx context.Context, script io.Reader, out io.Writer) (r *runner, err 
 		if text == "" || text[0] == '#' {
 			continue
 		}
-		if err := r.dispatch(ctx, statements, "", text); err != nil {
-			return r, fmt.Errorf("line %d: %w", r.line, err)
+		err := r.dispatch(ctx, statements, "", text)
+		if err == nil && r.auditor != nil {
+			err = r.auditor.look(ctx)
+		}
+		if err != nil {
+			return fmt.Errorf("line %d: %w", r.line, err)
 		}
 	}
 	if err := in.Err(); err != nil {
-		return r, fmt.Errorf("line %d: %w", r.line, err)
+		return fmt.Errorf("line %d: %w", r.line, err)
 	}
-	if len(r.unmet) > 0 {
-		return r, errors.New(strings.Join(r.unmet, "\n"))
+	failures := r.unmet
+	if r.auditor != nil {
+		for _, v := range r.auditor.violations {
+			failures = append(failures, v.String())
+		}
 	}
-	return r, nil
+	if len(failures) > 0 {
+		return errors.New(strings.Join(failures, "\n"))
+	}
+	return nil
 }
 
 // dispatch runs the statement that text starts with. prefix is what came before it on the line.

@@ -66,12 +66,22 @@ func (r *runner) wakeAll() {
 	}
 }
 
-func (r *runner) join(ctx context.Context, l line) error {
+func (r *runner) join(ctx context.Context, l line) error { return r.joinFor(ctx, l, 0) }
+
+func (r *runner) joinEphemeral(ctx context.Context, l line) error {
+	offline, err := parseDuration(l.args[2])
+	if err != nil || offline == 0 {
+		return cmp.Or(err, errors.New("the time that the hosts may be offline must not be 0"))
+	}
+	return r.joinFor(ctx, line{args: slices.Delete(l.args, 2, 3)}, offline)
+}
+
+func (r *runner) joinFor(ctx context.Context, l line, ephemeral time.Duration) error {
 	n, err := strconv.Atoi(l.args[1])
 	if err != nil || n < 1 || n > maxHosts-len(r.hosts) {
 		return fmt.Errorf("%q is not a number of hosts between 1 and %d", l.args[1], maxHosts-len(r.hosts))
 	}
-	o := enrol.TokenOptions{Labels: fleet.Labels{}}
+	o := enrol.TokenOptions{Labels: fleet.Labels{}, Ephemeral: ephemeral}
 	for pair := range strings.FieldsFuncSeq(l.arg(2, ""), func(c rune) bool { return c == ',' }) {
 		key, value, found := strings.Cut(pair, "=")
 		if !found {
@@ -167,12 +177,21 @@ func (r *runner) put(_ context.Context, l line) error {
 	return r.each(l.args[0], func(i int) { r.agents.Put(i, l.args[1], l.args[2]) })
 }
 
-func (r *runner) switchOff(l line, how func(i int, lasts time.Duration)) error {
+func (r *runner) switchOff(l line, orderly bool) error {
 	lasts, err := parseDuration(l.arg(1, forever.String()))
 	if err != nil {
 		return err
 	}
-	return r.each(l.args[0], func(i int) { how(i, lasts) })
+	return r.each(l.args[0], func(i int) {
+		if r.auditor != nil && r.agents.Online(i) {
+			r.auditor.wentDown(r.hosts[i], orderly)
+		}
+		if orderly {
+			r.agents.ShutDown(i, lasts)
+		} else {
+			r.agents.PowerOff(i, lasts)
+		}
+	})
 }
 
 func (r *runner) restart(ctx context.Context, l line) error {
@@ -189,6 +208,16 @@ func (r *runner) wait(ctx context.Context, l line) error {
 		return err
 	}
 	return r.waitUntil(ctx, r.now().Add(d))
+}
+
+const untilLayout = "2006-01-02T15:04"
+
+func (r *runner) until(ctx context.Context, l line) error {
+	end, err := time.Parse(untilLayout, l.args[0])
+	if err != nil || end.Sub(start) >= forever {
+		return fmt.Errorf("%q is not a time such as %s within %dd of it", l.args[0], start.Format(untilLayout), forever/day)
+	}
+	return r.waitUntil(ctx, end)
 }
 
 // countVersions counts the online hosts by PREFIX:VERSION.
@@ -213,7 +242,14 @@ func (r *runner) apply(ctx context.Context, l line) error {
 	if err := r.say("apply " + l.text); err != nil {
 		return err
 	}
-	return r.command(ctx, `cat >"$STATE/p.yaml"; afloat apply "$STATE/p.yaml"`, l.text)
+	err := r.command(ctx, `cat >"$STATE/p.yaml"; afloat apply "$STATE/p.yaml"`, l.text)
+	switch {
+	case err != nil || r.auditor == nil:
+		return err
+	case r.exit != 0:
+		return r.fail("the policy was not stored: %s", r.output)
+	}
+	return r.auditor.readPolicies(ctx)
 }
 
 func (r *runner) shell(ctx context.Context, l line) error {

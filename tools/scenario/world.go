@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"sync/atomic"
@@ -44,8 +45,11 @@ type world struct {
 	server     *instance // nil while it is down
 	agents     *sim.Agents
 	repository sim.Repository
-	hosts      []*host // in the order of agents
-	metered    bool    // error budgets are measured at each step
+	hosts      []*host  // in the order of agents
+	metered    bool     // error budgets are measured at each step
+	auditor    *auditor // nil unless the script checks invariants
+	// tamper changes each report on its way. Only tests set it.
+	tamper func(*host, *wire.Report)
 
 	elapsed atomic.Int64 // since start; the server's goroutines read it
 	active  time.Time    // when something was last reported or decided
@@ -55,7 +59,12 @@ type world struct {
 type host struct {
 	id     fleet.HostID
 	name   string
-	orders sim.Orders
+	labels fleet.Labels
+	// ephemeral is for how long the host may be offline before the server removes it, or 0.
+	ephemeral time.Duration
+	removed   bool      // by the server or an operator
+	seen      time.Time // when it was last connected
+	orders    sim.Orders
 	// connected is set from a host's first report until it or the server goes down.
 	connected bool
 	// ahead is set while the server takes the host's future heartbeats as given.
@@ -109,8 +118,10 @@ func (w *world) join(ctx context.Context, names []string, o enrol.TokenOptions) 
 		if err != nil {
 			return fmt.Errorf("join %s: %w", name, err)
 		}
-		w.agents.UseRepository(w.agents.Add(id, o.Labels), name, &w.repository)
-		w.hosts = append(w.hosts, &host{id: id, name: name})
+		labels := fleet.Labels{"name": name}
+		maps.Copy(labels, o.Labels)
+		w.agents.UseRepository(w.agents.Add(id, labels), name, &w.repository)
+		w.hosts = append(w.hosts, &host{id: id, name: name, labels: labels, ephemeral: o.Ephemeral, seen: w.now()})
 	}
 	return w.step(ctx, w.now())
 }
@@ -150,6 +161,7 @@ func (w *world) restart(ctx context.Context, down time.Duration) error {
 	if err := w.agents.Run(w.now(), func(int, wire.Report) {}); err != nil {
 		return err
 	}
+	w.agents.ServerRestarted()
 	for i := range w.hosts {
 		w.agents.Resend(i)
 	}
@@ -164,6 +176,11 @@ func (w *world) waitUntil(ctx context.Context, end time.Time) error {
 		if err := w.step(ctx, earlier(news.Add(time.Second-1).Truncate(time.Second), end)); err != nil {
 			return err
 		}
+		if w.auditor != nil && w.now().Truncate(time.Hour).Equal(w.now()) {
+			if err := w.auditor.look(ctx); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }
@@ -177,22 +194,21 @@ func earlier(a, b time.Time) time.Time {
 
 // step moves the clock, delivers the hosts' reports, lets the server decide, and delivers its orders.
 func (w *world) step(ctx context.Context, to time.Time) error {
-	if w.metered {
-		if err := w.server.Pass(ctx, func(l server.Link) { w.setClock(to); w.beat(l) }); err != nil {
-			return err
-		}
-		if err := w.server.MeasureErrorBudgets(ctx); err != nil {
-			return err
-		}
+	if err := w.background(ctx, to); err != nil {
+		return err
 	}
 	var failed error
 	var due time.Time
 	var polls bool
 	decided, err := w.server.Step(ctx, func(l server.Link) {
-		w.setClock(to)
+		if w.setClock(to); w.auditor != nil {
+			l.CheckRecords(w.agents.CheckRecord)
+		}
 		failed = w.report(l)
 	}, func(l server.Link) {
-		w.deliverOrders(l)
+		if w.deliverOrders(l); w.auditor != nil {
+			w.agents.CheckHosts(l.Engine())
+		}
 		due, polls = l.Due()
 	})
 	if decided {
@@ -202,12 +218,44 @@ func (w *world) step(ctx context.Context, to time.Time) error {
 	return errors.Join(err, failed)
 }
 
+// background does the work that the server does every few seconds of real time, if any is due.
+func (w *world) background(ctx context.Context, to time.Time) error {
+	removes := !to.Before(w.nextRemoval())
+	if !w.metered && !removes {
+		return nil
+	}
+	err := w.server.Pass(ctx, func(l server.Link) { w.setClock(to); w.beat(l) })
+	if err == nil && removes {
+		err = w.server.SweepHosts(ctx)
+	}
+	if err == nil && w.metered {
+		err = w.server.MeasureErrorBudgets(ctx)
+	}
+	return err
+}
+
+// nextRemoval returns when the first short-lived host has been offline for too long.
+func (w *world) nextRemoval() time.Time {
+	at := start.Add(forever)
+	for _, h := range w.hosts {
+		if h.ephemeral > 0 && !h.connected && !h.removed {
+			at = earlier(at, h.seen.Add(h.ephemeral+time.Second))
+		}
+	}
+	return at
+}
+
 // plan sets the time of the next step. There is one at least every hour. What the server only finds
 // by polling is looked at less often the longer nothing has happened.
 func (w *world) plan(due time.Time, polls bool) {
 	now := w.now()
 	idle := now.Sub(w.active)
 	w.due = now.Truncate(time.Hour).Add(time.Hour)
+	if removal := w.nextRemoval(); removal.After(now) {
+		w.due = earlier(w.due, removal)
+	} else {
+		polls = true
+	}
 	if polls {
 		w.due = earlier(w.due, now.Add(max(scheduler.Retry, idle)))
 	}
@@ -221,7 +269,9 @@ func (w *world) plan(due time.Time, polls bool) {
 
 func (w *world) beat(l server.Link) {
 	for _, h := range w.hosts {
-		if h.connected = h.connected && l.Enrolled(h.id); h.connected {
+		h.removed = h.removed || !l.Enrolled(h.id)
+		if h.connected = h.connected && !h.removed; h.connected {
+			h.seen = w.now()
 			l.Alive(h.id)
 		}
 	}
@@ -230,9 +280,11 @@ func (w *world) beat(l server.Link) {
 func (w *world) report(l server.Link) error {
 	w.beat(l)
 	err := w.agents.Run(w.now(), func(i int, r wire.Report) {
-		if h := w.hosts[i]; l.Enrolled(h.id) {
+		if h := w.hosts[i]; !h.removed {
 			r.Name, r.Labels, r.Agent, r.Protocol = h.name, nil, version.Release, wire.Protocol
-			h.connected, w.active = true, w.now()
+			if h.connected, h.seen, w.active = true, w.now(), w.now(); w.tamper != nil {
+				w.tamper(h, &r)
+			}
 			l.Report(r)
 		}
 	})
@@ -251,7 +303,7 @@ func (w *world) report(l server.Link) error {
 // deliverOrders gives new orders to the hosts whose orders have changed.
 func (w *world) deliverOrders(l server.Link) {
 	for i, h := range w.hosts {
-		if !l.Enrolled(h.id) {
+		if h.removed {
 			continue
 		}
 		d, set, permit, _ := l.Orders(h.id)

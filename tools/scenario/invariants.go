@@ -1,0 +1,318 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/command"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/sim"
+)
+
+// invariant names something that must hold for a fleet that is left alone.
+type invariant string
+
+const (
+	safety    invariant = "safety"    // those of the simulator: budgets, waves, soaks
+	arrives   invariant = "arrives"   // a good update reaches every working host within two runs
+	shown     invariant = "shown"     // status lists every other missing fix within a day
+	quiet     invariant = "quiet"     // status lists nothing while the fleet is healthy
+	contained invariant = "contained" // a bad version reaches only its canaries, and never returns
+	kept      invariant = "kept"      // no healthy host loses a proven fix
+)
+
+type violation struct {
+	invariant invariant
+	at        time.Time
+	text      string
+}
+
+func (v violation) String() string {
+	return fmt.Sprintf("%s: %s: %s", v.at.Format("Mon Jan 2 15:04"), v.invariant, v.text)
+}
+
+const (
+	// statusEvery is less than a day, so that the looks fall on every hour of the day.
+	statusEvery = 23 * time.Hour
+	// runTakes is how long a run may take to reach its last host.
+	runTakes = day
+	// canaries are the host that finds a bad version, and the one that confirms it.
+	canaries = 2
+	// provenAfter is how long a version must have run on some host until a crash says nothing against it.
+	provenAfter = 2 * day
+)
+
+// auditor judges the invariants from the true state of the simulated hosts. Of the server it reads
+// only what an operator sees: the stored policies, the enrolled hosts and the status.
+type auditor struct {
+	*world
+	policies   []*standingPolicy
+	truth      []*hostTruth // in the order of hosts
+	releases   map[packages.Release]*releaseTruth
+	lastCrash  time.Time       // when a host last lost power
+	lostIn     map[string]bool // the rollouts in which a host went down without an explanation
+	unhealthy  time.Time       // when the fleet was last seen with a fault
+	nextStatus time.Time
+	violations []violation
+	counts     counts
+}
+
+// counts show that the invariants had something to judge.
+type counts struct {
+	installed int // updates on hosts
+	shown     int // faults that status had to list
+	quiet     int // looks at the status of a healthy fleet
+	excused   int // days on which a budget or a crash kept a policy from running
+}
+
+type standingPolicy struct {
+	*policy.Policy
+	applied time.Time
+	// forbidden is when a budget or an unexplained crash last kept it from changing hosts.
+	forbidden time.Time
+}
+
+type hostTruth struct {
+	// faults has the start of each present fault, and faulty the last time that there was any.
+	faults map[fault]time.Time
+	faulty time.Time
+	needs  map[string]*need // by package
+	// orders has the order under which each version was installed.
+	orders map[packages.Release]string
+	// broke is when the host last failed its health checks, and since when it has each package's version.
+	broke time.Time
+	since map[string]time.Time
+}
+
+// need is a package that a host has to update.
+type need struct {
+	offered packages.Update
+	// versions are those that the host was offered and does not have yet, oldest first.
+	versions []offer
+	// bad is when the host was last offered a bad version.
+	bad time.Time
+}
+
+type offer struct {
+	version string
+	at      time.Time
+}
+
+type releaseTruth struct {
+	first time.Time // installation on any host
+	broke []int     // the hosts that installed it although it is bad for them
+}
+
+// check starts to judge the invariants.
+func (r *runner) check(ctx context.Context, _ line) error {
+	if len(r.hosts) > 0 || r.auditor != nil {
+		return errors.New(`"check" must come once, before the first "join"`)
+	}
+	r.agents.StartChecks()
+	r.auditor = &auditor{world: r.world, releases: map[packages.Release]*releaseTruth{}, lostIn: map[string]bool{}, nextStatus: r.now()}
+	return r.step(ctx, r.now())
+}
+
+// maxViolations bounds what one run reports. Most faults repeat every hour.
+const maxViolations = 5
+
+func (a *auditor) violated(i invariant, format string, args ...any) {
+	v, same := violation{i, a.now(), fmt.Sprintf(format, args...)}, 0
+	for _, old := range a.violations {
+		if old.text == v.text {
+			return
+		} else if old.invariant == i {
+			same++
+		}
+	}
+	if same < maxViolations {
+		a.violations = append(a.violations, v)
+	}
+}
+
+// readPolicies learns the stored package policies, after an "apply".
+func (a *auditor) readPolicies(ctx context.Context) error {
+	stored, err := a.server.client.Policies(ctx)
+	a.policies = nil
+	for _, s := range stored {
+		p, err := command.ParseStored(s.Policy)
+		if err != nil {
+			return err
+		}
+		if p.Target.Action == policy.Packages && !p.Schedule.Once() {
+			a.policies = append(a.policies, &standingPolicy{Policy: p, applied: a.now()})
+		}
+	}
+	return err
+}
+
+// look is called every hour, and after each line of the script.
+func (a *auditor) look(ctx context.Context) error {
+	for len(a.truth) < len(a.hosts) {
+		a.truth = append(a.truth, &hostTruth{faults: map[fault]time.Time{}, needs: map[string]*need{}, orders: map[packages.Release]string{}, since: map[string]time.Time{}})
+	}
+	for _, text := range a.agents.TakeViolations() {
+		a.violated(safety, "%s", text)
+	}
+	for _, c := range a.agents.TakeChanges() {
+		a.changed(c)
+	}
+	a.noteBudgets()
+	for i, h := range a.hosts {
+		if !h.removed {
+			a.noteFaults(i)
+			a.noteNeeds(i)
+		}
+	}
+	if a.now().Before(a.nextStatus) {
+		return nil
+	}
+	a.nextStatus = a.now().Add(statusEvery)
+	if err := a.checkStatus(ctx); err != nil {
+		return err
+	}
+	for i, h := range a.hosts {
+		if !h.removed {
+			a.checkArrival(i)
+		}
+	}
+	return nil
+}
+
+// changed judges an installation or an undo.
+func (a *auditor) changed(c sim.PackageChange) {
+	name, t := a.hosts[c.Host].name, a.truth[c.Host]
+	if c.Unhealthy {
+		t.broke = c.At
+	}
+	if c.Undo {
+		a.checkLoss(c)
+		return
+	}
+	release := packages.ReleaseOf(c.Name, c.To)
+	if a.releases[release] == nil {
+		a.releases[release] = &releaseTruth{first: c.At}
+	}
+	r, order := a.releases[release], t.orders[release]
+	if t.orders[release], t.since[c.Name] = c.Order, c.At; order == "" {
+		a.counts.installed++
+	}
+	switch {
+	case !a.repository.Defective(name, c.Name, c.To) || order == c.Order:
+	case order != "":
+		a.violated(contained, "the bad %s returned to %s", release, name)
+	default:
+		if r.broke = append(r.broke, c.Host); len(r.broke) > canaries {
+			a.violated(contained, "the bad %s reached %d hosts, the last being %s", release, len(r.broke), name)
+		}
+	}
+}
+
+// checkLoss judges an undo. A host may give up what it has never run in good health.
+func (a *auditor) checkLoss(c sim.PackageChange) {
+	name, t, release := a.hosts[c.Host].name, a.truth[c.Host], packages.ReleaseOf(c.Name, c.From)
+	first := a.releases[release].first
+	switch {
+	case t.orders[release] == c.Order, a.repository.Defective(name, c.Name, c.From):
+	case !t.broke.Before(t.since[c.Name]) && t.broke.Sub(t.since[c.Name]) < provenAfter:
+	case a.lastCrash.After(first) && a.lastCrash.Sub(first) < provenAfter:
+	default:
+		a.violated(kept, "%s lost the good %s", name, release)
+	}
+}
+
+// noteNeeds follows the versions that a host is offered.
+func (a *auditor) noteNeeds(i int) {
+	pending, t, now := a.agents.Pending(i), a.truth[i], a.now()
+	maps.DeleteFunc(t.needs, func(name string, _ *need) bool {
+		return !slices.ContainsFunc(pending, func(u packages.Update) bool { return u.Name == name })
+	})
+	for _, u := range pending {
+		n := t.needs[u.Name]
+		if n == nil {
+			n = &need{}
+			t.needs[u.Name] = n
+		}
+		if n.offered.Installed != u.Installed {
+			n.versions = slices.DeleteFunc(n.versions, func(o offer) bool { return packages.Deb.Compare(o.version, u.Installed) <= 0 })
+		}
+		if len(n.versions) == 0 || n.offered.Version != u.Version {
+			n.versions = append(n.versions, offer{u.Version, now})
+		}
+		if n.offered = u; a.repository.Defective(a.hosts[i].name, u.Name, u.Version) {
+			n.bad = now
+		}
+	}
+}
+
+// noteBudgets finds the policies that may take no host, because too many are offline.
+func (a *auditor) noteBudgets() {
+	for _, p := range a.policies {
+		total, out := 0, 0
+		for i, h := range a.hosts {
+			if h.removed || !p.Select.Matches(h.labels) {
+				continue
+			}
+			if total++; !a.agents.Online(i) && h.ephemeral == 0 {
+				out++
+			}
+		}
+		if out > 0 && !p.Down.Zero() && out >= p.Down.Of(total) {
+			p.forbidden = a.now()
+		}
+	}
+}
+
+// wentDown notes the end of a host's boot. Only a short-lived host's orderly shutdown explains itself.
+func (a *auditor) wentDown(h *host, orderly bool) {
+	if !orderly || h.ephemeral == 0 {
+		a.lastCrash, a.lostIn[h.orders.Desired.Rollout] = a.now(), true
+	}
+}
+
+func (p *standingPolicy) covers(h *host, u packages.Update) bool {
+	if u.Held || !p.Select.Matches(h.labels) || p.Packages.Excludes(u.Name) {
+		return false
+	}
+	names := p.Target.Names()
+	return slices.Contains(names, policy.AllUpdates) || u.Security && slices.Contains(names, policy.SecurityUpdates) || slices.Contains(names, u.Name)
+}
+
+// afterRuns returns when so many of the policy's runs since a time have ended.
+func (p *standingPolicy) afterRuns(runs int, since time.Time) time.Time {
+	for range runs {
+		if p.Schedule.Continuous() {
+			since = since.Add(runTakes / 2)
+		} else {
+			since = p.Schedule.Next(since)
+		}
+	}
+	return since.Add(runTakes)
+}
+
+// ripe returns when a need has reached the policy's minimum age. Newer versions can double that.
+func (p *standingPolicy) ripe(n *need) time.Time {
+	return later(p.applied, later(n.versions[0].at, n.bad).Add(p.Packages.MinAge*time.Duration(min(2, len(n.versions)))))
+}
+
+func later(first time.Time, others ...time.Time) time.Time {
+	return slices.MaxFunc(append(others, first), time.Time.Compare)
+}
+
+// checkArrival finds the good updates that a working host should have by now.
+func (a *auditor) checkArrival(i int) {
+	h, t, now := a.hosts[i], a.truth[i], a.now()
+	for name, n := range t.needs {
+		for _, p := range a.policies {
+			since := later(p.ripe(n), t.faulty, p.forbidden)
+			if now.Sub(since) > runTakes && p.covers(h, n.offered) && now.After(p.afterRuns(2, since)) {
+				a.violated(arrives, "%s lacks %s %s after two runs of policy %s since %s", h.name, name, n.versions[0].version, p.Name, since.Format("Jan 2 15:04"))
+			}
+		}
+	}
+}
