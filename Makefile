@@ -182,6 +182,11 @@ soak: ## Check the invariants on a million random rollouts (under 1 hour)
 	@# in its own folder go test shows what is printed at once: how far it is, and which seed broke
 	cd internal/sim && GOGC=off GOMEMLIMIT=100MiB AFLOAT_SOAK=1000000 $(GO) test -run '^TestSoak$$' -timeout 120m
 
+.PHONY: year
+year: build ## Check that 200 random fleets stay patched for a year without an operator (8 minutes)
+	CGO_ENABLED=0 $(GO) build -trimpath -o out/scenario ./tools/scenario
+	PATH="$(CURDIR)/bin:$$PATH" GOGC=400 out/scenario -fleets 200
+
 .PHONY: bench-plan
 bench-plan: ## Measure the planner and the simulator with a million hosts
 	$(GO) test ./internal/engine/plan -run '^$$' -bench Million -benchtime 1x | grep '^bench '

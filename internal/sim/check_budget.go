@@ -23,6 +23,7 @@ type tally struct {
 
 // budgets counts by hand how many hosts are out in each group that a host of m
 // belongs to. Whoever is down counts, for whatever reason, selected or not.
+// Only a short-lived host that was shut down has left the fleet.
 func (c *checker) budgets(r *rollout.Rollout, m state.Move) {
 	moved := map[fleet.HostID]bool{}
 	for _, id := range m.Hosts {
@@ -33,7 +34,7 @@ func (c *checker) budgets(r *rollout.Rollout, m state.Move) {
 		for _, id := range c.w.view.Hosts() {
 			seen := c.w.view.Host(id)
 			value, ok := seen.Labels[b.GroupBy]
-			if !b.Select.Matches(seen.Labels) || b.GroupBy != "" && !ok {
+			if seen.Ended() || !b.Select.Matches(seen.Labels) || b.GroupBy != "" && !ok {
 				continue
 			}
 			if groups[value] == nil {
@@ -159,7 +160,7 @@ func (c *checker) whole(r *rollout.Rollout, took bool) {
 	}
 	total, out := 0, 0
 	for _, id := range c.w.view.Hosts() {
-		if c.concerns(r, id) {
+		if c.concerns(r, id) && !c.w.view.Host(id).Ended() {
 			total++
 			if c.isOut(r, id) || c.unheard(id) {
 				out++
