@@ -67,7 +67,7 @@ func updateHost(e *Terms, h *inventory.HostStatus, _ *choice) *choice {
 	c := e.chooseFor(updateKey{l, r.Can(wire.ActionReboot) || !r.Can(wire.ActionPackages), e.probes(h)}, decided)
 	switch {
 	case c.block != nil && c.block.Kind == KindHas && r.Updates.Error != "": // an outdated list does not show that the host needs nothing
-		return refusal(Blocked(KindAbility, "the host reaches its archives", "its package lists are out of date").WithCode(r.Updates.Trouble()))
+		return refusal(Blocked(KindAbility, "the host reaches its archives", "%s", state.Clip(r.Updates.Error, state.MaxClaim)).WithCode(r.Updates.Trouble()))
 	case c.block != nil:
 		return c
 	}
