@@ -94,8 +94,10 @@ type Config struct {
 	Board store.Cluster
 	// LeaveShards lets hosts that were a shard be a fleet of their own.
 	LeaveShards bool
-	Version     string
-	Log         *slog.Logger
+	// RepeatableIDs is for simulated fleets: see enrol.Desk.Repeatable.
+	RepeatableIDs bool
+	Version       string
+	Log           *slog.Logger
 
 	clock *clock.Clock // nil for the machine's
 	// strangers measures what addresses ask for, nil for the usual meter.
@@ -276,6 +278,7 @@ func (s *Server) Run(ctx context.Context) error {
 func (s *Server) begin(ctx context.Context, wg *sync.WaitGroup) error {
 	defer close(s.ready)
 	s.desk = enrol.NewDesk(s.identity, s.store, s.uses, func(reg enrol.Registration) []string { return s.topology.NATSFor(s.labelsOf(reg)) })
+	s.desk.Repeatable = s.cfg.RepeatableIDs
 	return s.topology.Begin(ctx, wg, s.lease, s.recorder.Refused)
 }
 

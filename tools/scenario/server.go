@@ -37,7 +37,8 @@ func stateDir() (string, error) {
 // startServer returns once the server answers on its socket.
 func startServer(ctx context.Context, dir string, c *clock.Clock) (*instance, error) {
 	log := output.Logger(os.Stderr, slog.LevelError)
-	s, err := server.OpenSimulated(ctx, server.Config{Dir: dir, NATSListen: "127.0.0.1:0", Advertise: []string{"127.0.0.1"}, Version: version.String(), Log: log}, c)
+	s, err := server.OpenSimulated(ctx, server.Config{Dir: dir, NATSListen: "127.0.0.1:0", Advertise: []string{"127.0.0.1"},
+		RepeatableIDs: true, Version: version.String(), Log: log}, c)
 	if err != nil {
 		return nil, err
 	}

@@ -112,7 +112,7 @@ func (w *world) join(ctx context.Context, names []string, o enrol.TokenOptions) 
 		return err
 	}
 	for _, name := range names {
-		// A host's ID starts with its millisecond. Distinct ones keep the order of hosts, and so the run, repeatable.
+		// A host's ID starts with its millisecond. Distinct ones keep the hosts in the order of their numbers.
 		w.setClock(w.now().Add(time.Millisecond))
 		id, err := w.redeem(ctx, token, name)
 		if err != nil {
@@ -165,7 +165,10 @@ func (w *world) restart(ctx context.Context, down time.Duration) error {
 	for i := range w.hosts {
 		w.agents.Resend(i)
 	}
-	return w.startServer(ctx)
+	if err := w.startServer(ctx); err != nil {
+		return err
+	}
+	return w.step(ctx, w.now().Add(time.Second)) // the hosts connect again
 }
 
 // waitUntil lets time pass. Like the real server, it decides at whole seconds, but only at those at

@@ -50,6 +50,10 @@ type Registry interface {
 
 // Desk answers hosts that want an identity.
 type Desk struct {
+	// Repeatable derives a host's ID from its name and the time, so that a simulated fleet is always
+	// patched in the same order. Set it before the first join.
+	Repeatable bool
+
 	identity *Identity
 	registry Registry
 	uses     *Uses
@@ -92,7 +96,11 @@ func (d *Desk) redeem(ctx context.Context, req wire.JoinRequest, now time.Time) 
 	if err != nil {
 		return Registration{}, fmt.Errorf("read token: %w", err)
 	}
-	reg, err := d.uses.redeem(token, req, fleet.HostID(newID(now)), now)
+	id := newID(now)
+	if d.Repeatable {
+		id = idOf(now, req.Name)
+	}
+	reg, err := d.uses.redeem(token, req, fleet.HostID(id), now)
 	if err != nil {
 		return reg, err
 	}

@@ -167,6 +167,11 @@ func newID(now time.Time) string {
 	return strings.ToLower(ulid.MustNew(ulid.Timestamp(now), rand.Reader).String())
 }
 
+// idOf is newID with a hash of a name in place of the random part.
+func idOf(now time.Time, name string) string {
+	return strings.ToLower(ulid.MustNew(ulid.Timestamp(now), strings.NewReader(hashSecret(name))).String())
+}
+
 func hashSecret(secret string) string {
 	sum := sha256.Sum256([]byte(secret))
 	return hex.EncodeToString(sum[:])
