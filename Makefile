@@ -279,11 +279,11 @@ SUITE ?= reboot
 
 # In its own folder go test shows at once what the tests print.
 .PHONY: lab
-lab: setup packages $(if $(filter arm64,$(SUITE)),packages-arm64) ## Run one suite on fully booting guests: make lab SUITE=reboot (root, up to 2 hours)
+lab: setup packages $(if $(filter arm64,$(SUITE)),packages-arm64) ## Run one suite on fully booting guests or containers: make lab SUITE=reboot (root, up to 2 hours)
 	@mkdir -p out
-	@suite=$(SUITE); cd test/full && AFLOAT_SUITE=$$suite $(GO) test -count=1 -timeout 120m -v -run "(?i)^Test$${suite//-/}" | tee $(CURDIR)/out/lab.log
+	@suite=$(SUITE); cd test/full && AFLOAT_SUITE=$$suite $(GO) test -count=1 -parallel 6 -timeout 120m -v -run "(?i)^Test$${suite//-/}" | tee $(CURDIR)/out/lab.log
 	@awk '/^--- PASS/ {p++} /^--- FAIL/ {f++} /^FAIL/ {bad = 1} END {f += bad && !f; printf "lab: %d passed, %d failed\n", p, f; exit f || !p}' out/lab.log
-	@sed -n '/^$(SUITE): /p' out/lab.log
+	@sed -En '/^($(SUITE)|$(firstword $(subst -, ,$(SUITE)))): /p' out/lab.log
 
 .PHONY: cves
 cves: setup build ## Build one live patch from 49 real CVE fixes, load it, and test a shield (up to 20 minutes)

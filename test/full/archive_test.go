@@ -108,13 +108,19 @@ const (
 // hangs between unpacking the next version and recording that.
 func (f *fleet) shop(version, behavior string) (deb string) {
 	f.Helper()
-	dir := f.writeFiles(map[string]string{
-		"DEBIAN/control":           "Package: shop\nVersion: " + version + "\nArchitecture: all\nMaintainer: afloat <lab@example.org>\nDescription: web site of the lab\n",
+	return f.deb("shop", version, "", map[string]string{
 		"DEBIAN/postinst":          "#!/bin/sh -e\nln -sf /usr/share/shop/site.conf /etc/nginx/sites-enabled/default\nsystemctl restart nginx\n",
 		"DEBIAN/postrm":            "#!/bin/sh\nif [ -e /run/hang ]; then touch /run/hanging; sleep infinity; fi\n",
 		"usr/share/shop/site.conf": "server { listen 8000 default_server; access_log off; " + fmt.Sprintf(behavior, version) + " }\n",
 	})
-	deb = filepath.Join(filepath.Dir(dir), "shop.deb")
+}
+
+// deb builds a package from its files and further lines of its control file, and returns its path.
+func (f *fleet) deb(name, version, fields string, files map[string]string) string {
+	f.Helper()
+	files["DEBIAN/control"] = fmt.Sprintf("Package: %s\nVersion: %s\n%sArchitecture: all\nMaintainer: afloat <lab@example.org>\nDescription: package of the lab\n", name, version, fields)
+	dir := f.writeFiles(files)
+	deb := filepath.Join(filepath.Dir(dir), name+".deb")
 	f.local("", "dpkg-deb", "--build", "--root-owner-group", "-Zgzip", dir, deb)
 	return deb
 }

@@ -76,7 +76,7 @@ func (f *fleet) updatesNginx() {
 	if f.script(h, process) == before {
 		f.Error("nginx was not restarted")
 	}
-	f.runsNoReplacedCode()
+	f.runsNoReplacedCode(h)
 	f.must(f.Proxy().WaitAllUp(f.Context()))
 }
 

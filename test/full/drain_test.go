@@ -9,12 +9,15 @@ import (
 	"github.com/afloat-project/afloat/internal/lab"
 )
 
+// requestRate is the load in requests per second.
+const requestRate = 10
+
 // under does something while requests come, none of which is tried twice, and returns what became of them.
 func (f *fleet) under(do func()) lab.Load {
 	f.Helper()
 	ctx, stop := context.WithCancel(f.Context())
 	defer stop()
-	meter, ended := f.Meter(10), make(chan error, 1)
+	meter, ended := f.Meter(requestRate), make(chan error, 1)
 	go func() {
 		_, err := meter.Run(ctx, 0)
 		ended <- err

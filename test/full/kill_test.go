@@ -63,6 +63,11 @@ func (f *fleet) killServer() {
 	if err := f.KillServer(f.Context()); err != nil {
 		f.Fatal(err)
 	}
+	f.startServer()
+}
+
+func (f *fleet) startServer() {
+	f.Helper()
 	program, err := filepath.Abs("../../bin/afloat")
 	if err == nil {
 		err = f.StartServer(program)

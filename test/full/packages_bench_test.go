@@ -6,14 +6,17 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"testing"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/wait"
 )
 
-// benchPackages updates nginx on one host after the other: by hand, with Ansible and with afloat.
-// It prints the times and their ratios, and asserts none of them.
-func (f *fleet) benchPackages() {
+// TestPackagesBench updates nginx on one host after the other: by hand, with Ansible and with afloat.
+// It prints the times and their ratios, and asserts none of them. It runs before the other package tests, alone.
+func TestPackagesBench(t *testing.T) {
+	f := containers(t, 3, append(packagesFlags, "--install=python3-apt")...) // Python is for Ansible's modules
+	f.addSiteCheck()
 	u := f.downloadUpdate("nginx")
 	a := f.newArchive(u.newFiles...)
 	// measure returns how long an update of all hosts takes, and their total time out of rotation.
@@ -29,19 +32,18 @@ func (f *fleet) benchPackages() {
 
 	// An agent lists its updates after each installation, which would slow the other two.
 	f.everywhere("systemctl stop afloat-agent")
-	a.downgrade(u)
+	a.install(u.oldFiles...)
 	bare, _ := measure(func() {
 		for _, h := range f.Hosts() {
 			f.script(h, "DEBIAN_FRONTEND=noninteractive apt-get install -qy "+strings.Join(u.names, " ")+"\nsystemctl restart nginx")
 		}
 	})
-	a.downgrade(u)
+	a.install(u.oldFiles...)
 	ansible, ansibleOut := measure(func() { f.playbook(u.names) })
 
-	a.downgrade(u)
+	a.install(u.oldFiles...)
 	f.everywhere("rm -rf /var/lib/afloat/packages\nsystemctl start afloat-agent") // afloat has to download too
 	f.awaitUpdate("nginx")
-	f.pause(20 * time.Second) // an agent samples the kernel when it starts
 	afloat, afloatOut := measure(func() {
 		id := f.start("name: bench\ntarget: {packages: security}\nwaves: [{size: 100%, soak: 0s}]\nunavailable: 1\n")
 		f.afloat("rollout", "watch", id, "--timeout", "20m")
@@ -62,6 +64,7 @@ func (f *fleet) benchPackages() {
 		{"rollout_vs_ansible", afloat.Seconds() / ansible.Seconds(), "x"},
 	} {
 		fmt.Printf("bench packages_%s %.2f %s\n", figure.name, figure.value, figure.unit)
+		f.figure("%s %.2f %s", figure.name, figure.value, figure.unit)
 	}
 }
 

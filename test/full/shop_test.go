@@ -21,6 +21,8 @@ var packagesFlags = []string{"--agent-flag=--packages", "--agent-flag=--updates-
 
 var (
 	reverted = inState(api.RolloutReverted)
+	// incomplete is the end of a rollout that has left an update out.
+	incomplete = inState(api.RolloutIncomplete)
 	// settled is met once a rollout does nothing more by itself.
 	settled = condition{"it has ended or is held", func(d api.RolloutDetail) bool {
 		return d.Ended || complete.met(d) || d.State == api.RolloutHeld || d.State == api.RolloutPaused
@@ -43,14 +45,20 @@ func (f *fleet) everywhere(script string) {
 	}
 }
 
-// installShop installs a version of shop from a file, so that neither the archive nor apt's cache has it.
 func (a *archive) installShop(version string) {
 	a.Helper()
-	deb := a.shop(version, shopWorks)
+	a.install(a.shop(version, shopWorks))
+}
+
+// install installs package files on all hosts, so that apt's cache does not have them, and subscribes the hosts.
+func (a *archive) install(debs ...string) {
+	a.Helper()
 	for _, h := range a.Hosts() {
-		a.put(h, "shop.deb", deb)
+		for i, file := range debs {
+			a.put(h, fmt.Sprintf("debs/%d.deb", i), file)
+		}
 	}
-	a.everywhere("dpkg -i /root/shop.deb\nrm /root/shop.deb\n" + a.subscribe())
+	a.everywhere("DEBIAN_FRONTEND=noninteractive dpkg --force-confold -i /root/debs/*.deb\nrm -r /root/debs\napt-get clean\n" + a.subscribe())
 }
 
 func (f *fleet) policyFile(policy string) string {
@@ -58,7 +66,7 @@ func (f *fleet) policyFile(policy string) string {
 	return filepath.Join(f.writeFiles(map[string]string{"policy.yaml": policy}), "policy.yaml")
 }
 
-// awaitUpdate waits until all hosts report an update, given by its name or version.
+// awaitUpdate waits until all hosts that have joined report an update, given by its name or version.
 func (f *fleet) awaitUpdate(update string) {
 	f.Helper()
 	f.await("all hosts report "+update, func() bool {
@@ -67,7 +75,7 @@ func (f *fleet) awaitUpdate(update string) {
 			f.Fatal(err)
 		}
 		return slices.ContainsFunc(report.Packages, func(p api.PendingPackage) bool {
-			return (p.Name == update || p.Version == update) && p.Hosts.Count == len(f.Hosts())
+			return (p.Name == update || p.Version == update) && p.Hosts.Count == report.Summary.Hosts
 		})
 	})
 }
@@ -133,22 +141,4 @@ func (f *fleet) everUnpacked(version string) (hosts []string) {
 		}
 	}
 	return hosts
-}
-
-// updatesAndReverts is the short form of the packages suite, for one guest.
-func (f *fleet) updatesAndReverts() {
-	a := f.newArchive(f.shop("1.0.2", shopWorks), f.shop("1.0.3", shopCrashes))
-	a.installShop("1.0.1")
-	const policy = "name: shop\ntarget: {packages: %s}\nselect: host.os=debian\nwaves: [{size: 100%%, soak: 0s}]\nunavailable: 100%%\n"
-	f.finishes(f.startOnce("1.0.3", fmt.Sprintf(policy, "[shop=1.0.2]")), complete)
-	f.runsShop("1.0.2", f.Hosts()...)
-
-	d := f.finishes(f.startOnce("1.0.3", fmt.Sprintf(policy, "security")), reverted)
-	if !mentions("nginx.service").met(d) {
-		f.Errorf("the reason for the revert does not name the service:\n%s", reasons(d))
-	}
-	if len(f.everUnpacked("1.0.3")) == 0 {
-		f.Error("the broken version was never installed")
-	}
-	f.runsShop("1.0.2", f.Hosts()...)
 }

@@ -15,11 +15,10 @@ import (
 
 // TestSmokeRebootWithDrain is the one real reboot of make test. A rollout drains a guest in the
 // real HAProxy, boots another kernel through GRUB and returns the guest to rotation.
-// The same guest then takes a package update, and reverts a broken one.
 func TestSmokeRebootWithDrain(t *testing.T) {
 	onlyInASuite(t)
 	kernels := availableKernels(t)
-	f := bootKernel(t, kernels.Old.Ref.String(), 1, packagesFlags...)
+	f := bootKernel(t, kernels.Old.Ref.String(), 1)
 	h := f.Hosts()[0]
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
 	defer cancel()
@@ -52,7 +51,25 @@ func TestSmokeRebootWithDrain(t *testing.T) {
 	if err := f.Proxy().WaitAllUp(ctx); err != nil {
 		t.Fatalf("the host did not return to rotation: %v", err)
 	}
-	t.Run("packages", func(t *testing.T) { (&fleet{t, f.Lab, f.env}).updatesAndReverts() })
+}
+
+// TestSmokePackages is the short form of the packages suite: one container takes an update, and reverts a broken one.
+func TestSmokePackages(t *testing.T) {
+	f := containers(t, 1, packagesFlags...)
+	a := f.newArchive(f.shop("1.0.2", shopWorks), f.shop("1.0.3", shopCrashes))
+	a.installShop("1.0.1")
+	const policy = "name: shop\ntarget: {packages: %s}\nselect: host.os=debian\nwaves: [{size: 100%%, soak: 0s}]\nunavailable: 100%%\n"
+	f.finishes(f.startOnce("1.0.3", fmt.Sprintf(policy, "[shop=1.0.2]")), complete)
+	f.runsShop("1.0.2", f.Hosts()...)
+
+	d := f.finishes(f.startOnce("1.0.3", fmt.Sprintf(policy, "security")), reverted)
+	if !mentions("nginx.service").met(d) {
+		f.Errorf("the reason for the revert does not name the service:\n%s", reasons(d))
+	}
+	if len(f.everUnpacked("1.0.3")) == 0 {
+		f.Error("the broken version was never installed")
+	}
+	f.runsShop("1.0.2", f.Hosts()...)
 }
 
 // availableKernels returns the kernels of the other suites, whose image may be cached, or the
