@@ -20,8 +20,15 @@ type Canary struct {
 // MaxCanarySoak limits how long other hosts wait for a canary. The wave's own soak still follows.
 const MaxCanarySoak = time.Hour
 
-// CanarySoak returns how long a canary of wave i must run its updates.
-func (r *Rollout) CanarySoak(i int) time.Duration { return min(r.Policy.Waves[i].Soak, MaxCanarySoak) }
+// CanarySoak returns how long a canary of wave i must run its updates: the longest soak up to that wave.
+// The last wave often has none, but an update that first appears there is as untested as in the first.
+func (r *Rollout) CanarySoak(i int) time.Duration {
+	var soak time.Duration
+	for _, w := range r.Policy.Waves[:i+1] {
+		soak = max(soak, w.Soak)
+	}
+	return min(soak, MaxCanarySoak)
+}
 
 // CanarySoaks reports whether a canary has installed its updates, and other hosts wait for its soak.
 func (r *Rollout) CanarySoaks() bool {
