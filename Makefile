@@ -78,7 +78,7 @@ test-action-kind: ## Check that a sample action kind needs at most 6 source file
 	$(GO) test -count=1 -tags actionkind -timeout 20m -v ./test/actionkind
 
 .PHONY: test-dnf
-test-dnf: setup ## Test package updates against the real dnf and rpm: locks, signatures, failures and kills (root, 1 minute)
+test-dnf: setup ## Test package updates against the real dnf and rpm: locks, signatures, failures and kills (root, 2 minutes)
 	AFLOAT_DNF=1 $(GO) test -count=1 -timeout 20m ./internal/host/pkgmgr/dnf
 
 .PHONY: test-dnf5
