@@ -119,7 +119,8 @@ func (o *Observer) usePolicy(p *policy.Policy) {
 func (o *Observer) Host(f Fleet, id fleet.HostID) {
 	o.Advance(f.Now)
 	h, d := f.Inventory.Host(id), cmp.Or(f.State.Decided(id), &undecided)
-	if h == nil || d.Gone != "" {
+	// An ephemeral host that goes offline by itself has left the fleet, and is not down.
+	if h == nil || d.Gone != "" || h.Ephemeral && !d.Phase.Acting() && (h.Ended() || h.QuietFor(policy.DefaultSilent, f.Now)) {
 		o.Leave(id)
 		delete(o.last, id)
 		return

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/history"
 )
 
 // seconds divides observed time.
@@ -111,4 +112,20 @@ func (c *calculation) sweep(members []int, quorum bool) (s seconds) {
 		hosts[change>>1&3] += 1 - 2*(change&1)
 	}
 	return s
+}
+
+// dropFormerHosts deselects the members of hosts that were revoked or replaced.
+func (c *calculation) dropFormerHosts() {
+	current := make([]bool, len(c.members)) // by member.host
+	for _, p := range c.profiles {
+		for _, slot := range p.members {
+			if c.snapshot.Members[slot].Until == history.Open {
+				current[c.members[slot].host] = true
+			}
+		}
+	}
+	c.selected = slices.DeleteFunc(c.selected, func(slot int) bool {
+		c.members[slot].selected = current[c.members[slot].host]
+		return !c.members[slot].selected
+	})
 }

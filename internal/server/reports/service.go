@@ -132,7 +132,8 @@ func (s *Service) Report(ctx context.Context, in api.ReportQuery) (r api.FleetRe
 }
 
 // Availability returns the time that the selected hosts were in rotation during a window that ends
-// now, and the time in which at least one was. It ignores terms about facts that are not recorded.
+// now, and the time in which at least one was. It ignores terms about facts that are not recorded,
+// and hosts that have left the fleet: a dead machine must not use up the budget of the others.
 func (s *Service) Availability(ctx context.Context, sel fleet.Selector, window time.Duration) (inRotation, service api.Availability, err error) {
 	in := func(now int64) api.ReportQuery {
 		return api.ReportQuery{Since: timeOf(now).Add(-min(window, api.MaxReportPeriod))}
@@ -140,6 +141,7 @@ func (s *Service) Availability(ctx context.Context, sel fleet.Selector, window t
 	err = s.calculate(ctx, in, func(snap *history.Snapshot, q query) error {
 		q.selector = sel
 		c := newCalculation(snap, q)
+		c.dropFormerHosts()
 		err := snap.Each(q.since, q.until, func(iv *history.Interval) {
 			if iv.Kind.Down() && c.members[iv.Member].selected {
 				c.addDowntime(iv)

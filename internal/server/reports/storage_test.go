@@ -163,6 +163,16 @@ func TestAvailabilityInASlidingWindow(t *testing.T) {
 	equal(t, "an outage in progress", [][3]int64{split(hosts), split(service)}, [][3]int64{{3 * 86400, 0, 2 * 86400}, {3 * 86400, 0, 2 * 86400}})
 }
 
+func TestAvailabilityLeavesOutRevokedHosts(t *testing.T) {
+	s := eventfulWeek()
+	s.Leave("c") // offline for two days
+	hosts, _, err := serving(memory{}, s.at(9*oneDay)).Availability(t.Context(), fleet.Selector{}, 4*oneDay)
+	if err != nil {
+		t.Fatal(err)
+	}
+	equal(t, "the two others", split(hosts), [3]int64{2 * 4 * 86400, 0, 0})
+}
+
 // BenchmarkLargeFleet has 100,000 hosts that get fixes of three severities and a reboot every week.
 func BenchmarkLargeFleet(b *testing.B) {
 	const hosts = 100_000
