@@ -100,6 +100,9 @@ func printPlan(w io.Writer, p *policy.Policy, f preview.Plan) error {
 	if then := p.Debt.String(); then != "" {
 		fmt.Fprintln(w, then)
 	}
+	if f.LateReboots != "" {
+		fmt.Fprintln(w, "warning:", f.LateReboots)
+	}
 	for _, u := range f.Unbound {
 		fmt.Fprintln(w, "warning:", u)
 	}
@@ -192,6 +195,8 @@ func planVerdict(f preview.Plan) error {
 	case short != "":
 		return cmdutil.WithExitCode(cmdutil.ExitShort, cmdutil.WithHint(fmt.Errorf("the rollout would be incomplete: %s", short),
 			`run "afloat host explain HOST" for details, or exclude these hosts with "select" in the policy`))
+	case f.LateReboots != "":
+		return cmdutil.WithExitCode(cmdutil.ExitRefused, cmdutil.WithHint(errors.New("the deadline for reboots would be missed"), "raise debt.reboot, or shorten the freeze"))
 	}
 	return nil
 }

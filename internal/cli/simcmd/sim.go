@@ -115,11 +115,14 @@ func runSim(cmd *cobra.Command, file string, o simOptions) error {
 		fmt.Fprintln(cmd.ErrOrStderr(), warning)
 	}
 	work := fleet.Work(p.Target, o.takes)
+	foretold := forecast.Ahead(p, work, sim.Started())
+	if late := forecast.FrozenDebt(p, work, foretold, sim.Started()); late != "" {
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", late)
+	}
 	if o.forecast {
 		f := preview.Ahead(p, work, sim.Started())
 		return output.Print(cmd, f, func(w io.Writer) error { return printForecast(w, p, f) })
 	}
-	foretold := forecast.Ahead(p, work, sim.Started())
 	options := sim.Options{Policy: string(source), Fleet: fleet, Seed: o.seed, Horizon: o.horizon, Check: fleet.Size() <= 2000, Stop: cmd.Context().Done()}
 	for _, s := range o.faults {
 		f, err := sim.ParseFault(s)

@@ -44,6 +44,7 @@ func Of(p *policy.Policy, hosts []api.Host, remedies map[string]api.Remedy, take
 		}
 	}
 	out.Foreseen = Ahead(p, all, from)
+	out.LateReboots = forecast.FrozenDebt(p, all, out.Forecast, from)
 	out.Hosts -= unfit
 	return out
 }
@@ -101,6 +102,8 @@ type Plan struct {
 	Untested []UntestedBundle `json:"no_boot_test,omitempty"`
 	// ErrorBudget is the policy's error budget now. The forecast assumes that it suffices.
 	ErrorBudget *api.ErrorBudget `json:"error_budget,omitempty"`
+	// LateReboots is set if a freeze would push the reboots after a live patch past their deadline.
+	LateReboots string `json:"late_reboots,omitempty"`
 	// Refused is why the rollout could not start now, nil if it could.
 	Refused *api.ErrorResponse `json:"refused,omitempty"`
 }
