@@ -60,6 +60,9 @@ type owner struct {
 	// checkRecord is nil except in a simulated server.
 	checkRecord RecordCheck
 
+	// restored is when the state was restored from a backup, until its policies are suspended.
+	restored time.Time
+
 	// dirty: something changed that a decision may rest on.
 	dirty     bool
 	overtaken overtaken
@@ -130,7 +133,7 @@ func newOwner(ctx context.Context, s *Server) (*owner, error) {
 	if s.cfg.Shard != "" {
 		o.view.Beside(*s.shard.Board())
 	}
-	for _, load := range []func(context.Context) error{o.loadState, o.loadHosts, o.loadCatalog, o.loadLists, o.loadCVEs, o.loadUpdates, o.loadFeeds, o.loadHistory} {
+	for _, load := range []func(context.Context) error{o.loadState, o.loadHosts, o.loadCatalog, o.loadLists, o.loadCVEs, o.loadUpdates, o.loadFeeds, o.loadRestored, o.loadHistory} {
 		if err := load(ctx); err != nil {
 			return nil, err
 		}

@@ -195,7 +195,10 @@ func (o *owner) append(ctx context.Context, e eventlog.Event, done func()) {
 // decide carries out what an operator wants, or else what follows from what is
 // known, and saves a snapshot when there is nothing to do.
 func (o *owner) decide(ctx context.Context, now time.Time) error {
-	r := o.fulfil(now)
+	r := o.suspendRestored(now)
+	if r.Empty() {
+		r = o.fulfil(now)
+	}
 	if r.Empty() && o.server.Stopped() == nil {
 		r = o.nextRecord(now)
 	}

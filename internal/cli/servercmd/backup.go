@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -207,10 +208,17 @@ If the directory exists, the restored files get its owner.
 
 Start the server on it with the same --advertise name. The server adopts the
 current state of hosts that changed after the backup. It does not know rollouts
-that started after the backup, and hosts keep their changes.`,
+that started after the backup, and hosts keep their changes.
+
+API keys, join tokens and hosts that were revoked after the backup are valid
+again. The command lists the valid keys and tokens. Stored policies start
+suspended: check each, then run "afloat policy resume".`,
 		Example: `  afloat backup restore --key operator --state /var/lib/afloat-server afloat.backup`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return told(cmd, restore(state, key, args[0]), output.Change{Kind: "state", Name: state, Result: "restored"}, "restored %s; start the server on it with the same --advertise name", state)
+			if err := restore(state, key, args[0]); err != nil {
+				return err
+			}
+			return printRestored(cmd, state)
 		},
 	}
 	cmd.Flags().StringVar(&state, "state", stateOfServer(), "state directory to restore into, which must be empty or not exist"+packagedState)
@@ -240,5 +248,8 @@ func restore(state, keyFile, file string) error {
 		return fmt.Errorf("open state directory: %w", err)
 	}
 	defer dir.Close()
-	return errors.Join(backup.Restore(f, keys, dir), statedir.GiveBack(state))
+	if err = backup.Restore(f, keys, dir); err == nil {
+		err = statedir.MarkRestored(dir, time.Now())
+	}
+	return errors.Join(err, statedir.GiveBack(state))
 }

@@ -1,0 +1,121 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/eventlog"
+	"github.com/afloat-project/afloat/internal/server/statedir"
+	"github.com/afloat-project/afloat/internal/server/store"
+)
+
+// Contents are the parts of a restored state that grant access or change hosts.
+type Contents struct {
+	Keys     []Credential `json:"valid_keys"`
+	Tokens   []Credential `json:"valid_tokens"`
+	Hosts    int          `json:"hosts"`
+	Policies []string     `json:"suspended_policies"`
+	Rollouts []string     `json:"running_rollouts"`
+}
+
+// Credential is a valid API key or join token.
+type Credential struct {
+	ID      string    `json:"id"`
+	Name    string    `json:"name,omitempty"`
+	Role    string    `json:"role,omitempty"`
+	Expires time.Time `json:"expires"`
+}
+
+// List reads a restored state directory. It works on a copy of the store, so that the server's
+// first start finds the files as they were backed up.
+func List(ctx context.Context, path string, now time.Time) (c Contents, err error) {
+	scratch, err := os.MkdirTemp(path, "backup-")
+	if err != nil {
+		return c, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
+	identity, err := os.ReadFile(filepath.Join(path, "identity.json"))
+	if err == nil {
+		err = errors.Join(os.WriteFile(filepath.Join(scratch, "identity.json"), identity, 0o600),
+			os.CopyFS(filepath.Join(scratch, "jetstream"), os.DirFS(filepath.Join(path, "jetstream"))))
+	}
+	if err != nil {
+		return c, err
+	}
+	dir, err := statedir.Load(scratch)
+	if err != nil {
+		return c, err
+	}
+	defer dir.Close()
+	c = Contents{Keys: []Credential{}, Tokens: []Credential{}, Policies: []string{}, Rollouts: []string{}}
+	err = dir.WithStore(slog.New(slog.DiscardHandler), func(conn *nats.Conn) error {
+		s, err := store.Open(ctx, conn, store.Options{Replicas: 1, Bundles: dir.Bundles})
+		if err != nil {
+			return err
+		}
+		return errors.Join(c.addCredentials(ctx, s, now), c.addDecisions(ctx, s), s.Close())
+	})
+	return c, err
+}
+
+func (c *Contents) addCredentials(ctx context.Context, s *store.Store, now time.Time) error {
+	keys, keysErr := s.AllAccess(ctx)
+	tokens, tokensErr := s.Tokens(ctx)
+	hosts, hostsErr := s.Hosts(ctx)
+	for _, k := range keys {
+		if !k.Revoked && now.Before(k.Expires) {
+			c.Keys = append(c.Keys, Credential{k.ID, k.Name, k.Role, k.Expires})
+		}
+	}
+	uses := enrol.NewUses(hosts)
+	for _, t := range tokens {
+		if t.State(len(uses.Hosts(t.ID)), now) == enrol.Valid {
+			c.Tokens = append(c.Tokens, Credential{ID: t.ID, Expires: t.Expires})
+		}
+	}
+	for _, h := range hosts {
+		if h.Revoked.IsZero() {
+			c.Hosts++
+		}
+	}
+	return errors.Join(keysErr, tokensErr, hostsErr)
+}
+
+func (c *Contents) addDecisions(ctx context.Context, s *store.Store) error {
+	decided := state.New()
+	snap, err := s.LoadSnapshot(ctx, math.MaxUint64)
+	if err == nil && snap.Seq > 0 {
+		decided, err = state.Restore(snap.Data)
+	}
+	if err != nil {
+		return err
+	}
+	history := eventlog.History{Log: s.Events, Last: snap.Seq, Apply: func(e eventlog.Event) error {
+		if e.Record == nil {
+			return nil
+		}
+		return decided.Apply(*e.Record)
+	}}
+	if err := s.Events.Replay(ctx, snap.Seq, history.Take); err != nil {
+		return err
+	}
+	c.Policies = append(c.Policies, slices.Sorted(maps.Keys(decided.Standing))...)
+	for _, r := range decided.Rollouts() {
+		if r.Phase == rollout.PhaseRunning {
+			c.Rollouts = append(c.Rollouts, r.ID)
+		}
+	}
+	return nil
+}
