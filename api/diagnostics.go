@@ -23,6 +23,22 @@ type Diagnostics struct {
 	Agents []HostCount `json:"agents"`
 	// Feeds are the feeds that the server follows.
 	Feeds []Feed `json:"feeds,omitempty"`
+	// Tokens are the join tokens that are neither revoked nor used up.
+	Tokens []CredentialLife `json:"tokens,omitempty"`
+	// Keys are the API keys that are not revoked.
+	Keys []CredentialLife `json:"keys,omitempty"`
+}
+
+// CredentialLife is the lifetime of a join token or an API key.
+type CredentialLife struct {
+	// ID identifies the token or key.
+	ID string `json:"id"`
+	// Purpose is the name of a key, or the mode and labels of a token. Credentials with the same one replace each other.
+	Purpose string `json:"purpose"`
+	// From is when it was created.
+	From time.Time `json:"from"`
+	// Until is when it expires.
+	Until time.Time `json:"until"`
 }
 
 // Validity is the validity period of a certificate.

@@ -1563,6 +1563,39 @@ paths:
           $ref: "#/components/responses/Conflict"
         default:
           $ref: "#/components/responses/Error"
+  /v1/policies/{name}/stop:
+    post:
+      operationId: stopPolicyRollouts
+      tags:
+        - Rollouts
+      summary: Abort the rollouts of a policy that may still change hosts
+      description: It also works after the policy was deleted. Needs the role operator.
+      x-afloat-role: operator
+      parameters:
+        - $ref: "#/components/parameters/PolicyName"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ActionRequest"
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/StoppedRollouts"
+        "400":
+          $ref: "#/components/responses/BadRequest"
+        "403":
+          $ref: "#/components/responses/Forbidden"
+        "404":
+          $ref: "#/components/responses/NotFound"
+        "409":
+          $ref: "#/components/responses/Conflict"
+        default:
+          $ref: "#/components/responses/Error"
   /v1/policies/{name}/suspend:
     post:
       operationId: suspendPolicy
@@ -3038,6 +3071,11 @@ components:
           type: array
           items:
             type: string
+        rollouts:
+          description: "`rollouts` are those that go on with the settings from before the change."
+          type: array
+          items:
+            $ref: "#/components/schemas/PolicyRollout"
         stored:
           description: "`stored` is the policy afterwards. It is absent in a dry run."
           allOf:
@@ -3457,6 +3495,11 @@ components:
           type: string
         verb:
           $ref: "#/components/schemas/RolloutVerb"
+        packages:
+          description: "`packages` are the source or binary packages of the verb revert-packages, as NAME or NAME=VERSION."
+          type: array
+          items:
+            type: string
         reason:
           description: "`reason` is recorded in the audit log."
           type: string
@@ -3674,6 +3717,29 @@ components:
         join:
           description: "`join` is the command to run on a host, or the FleetLock URL for hosts without an agent."
           type: string
+    CredentialLife:
+      description: CredentialLife is the lifetime of a join token or an API key.
+      type: object
+      required:
+        - id
+        - purpose
+        - from
+        - until
+      properties:
+        id:
+          description: "`id` identifies the token or key."
+          type: string
+        purpose:
+          description: "`purpose` is the name of a key, or the mode and labels of a token. Credentials with the same one replace each other."
+          type: string
+        from:
+          description: "`from` is when it was created."
+          type: string
+          format: date-time
+        until:
+          description: "`until` is when it expires."
+          type: string
+          format: date-time
     DebtSummary:
       description: DebtSummary counts the hosts that owe a reboot because they run a live patch.
       type: object
@@ -3818,6 +3884,16 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/Feed"
+        tokens:
+          description: "`tokens` are the join tokens that are neither revoked nor used up."
+          type: array
+          items:
+            $ref: "#/components/schemas/CredentialLife"
+        keys:
+          description: "`keys` are the API keys that are not revoked."
+          type: array
+          items:
+            $ref: "#/components/schemas/CredentialLife"
     Difference:
       description: Difference is a difference between the original and the patched object files.
       type: object
@@ -5702,6 +5778,19 @@ components:
           description: "`refused` is the reason why the rollout could not start now, if there is one."
           allOf:
             - $ref: "#/components/schemas/ErrorResponse"
+    PolicyRollout:
+      description: PolicyRollout is a rollout that keeps the settings with which it started, whatever becomes of its policy.
+      type: object
+      required:
+        - id
+        - phase
+      properties:
+        id:
+          description: "`id` identifies the rollout."
+          type: string
+        phase:
+          description: "`phase` is running, paused or complete. A complete rollout serves hosts that join or return later."
+          type: string
     PublisherKeys:
       description: PublisherKeys are the publisher keys that a host trusts, by their IDs.
       type: object
@@ -6787,6 +6876,7 @@ components:
         - pause
         - promote
         - resume
+        - revert-packages
     SelfCheck:
       description: SelfCheck is an agent's latest test of its own abilities. It is empty until one is requested, and after the agent restarts.
       type: object
@@ -7097,6 +7187,18 @@ components:
         reason:
           description: "`reason` is the gate's reason."
           type: string
+    StoppedRollouts:
+      description: StoppedRollouts is the result of stopping the rollouts of a policy.
+      type: object
+      required:
+        - rollouts
+      properties:
+        rollouts:
+          description: "`rollouts` were aborted. Each has the phase that it had before."
+          type: array
+          items:
+            $ref: "#/components/schemas/PolicyRollout"
+          nullable: true
     StoredPolicy:
       description: StoredPolicy is a policy that the server keeps and starts rollouts from.
       type: object
@@ -7123,6 +7225,9 @@ components:
         by:
           description: "`by` is the operator who applied the policy."
           type: string
+        key_id:
+          description: "`key_id` is the API key with which it was applied, if any."
+          type: string
         applied:
           description: "`applied` is when its content last changed."
           type: string
@@ -7147,6 +7252,23 @@ components:
           description: "`next` is the next scheduled time."
           type: string
           format: date-time
+        queued:
+          description: "`queued` is set if the state is blocked only by another rollout that makes progress, or by a freeze. The run starts by itself afterwards."
+          type: boolean
+        waiting_hosts:
+          description: "`waiting_hosts` counts the hosts that need the change of a continuous policy whose next run has yet to start."
+          type: integer
+          format: int64
+        blocked_updates:
+          description: "`blocked_updates` are the first 100 pending updates that the policy asks for but that are blocked, as NAME=VERSION."
+          type: array
+          items:
+            type: string
+        rollouts:
+          description: "`rollouts` are those of the policy that may still change hosts."
+          type: array
+          items:
+            $ref: "#/components/schemas/PolicyRollout"
     SystemState:
       description: "SystemState is a klp_state: a change beyond code, which any replacing live patch must support."
       type: object

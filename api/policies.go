@@ -20,6 +20,8 @@ type StoredPolicy struct {
 	Schedule string `json:"schedule,omitempty"`
 	// By is the operator who applied the policy.
 	By string `json:"by"`
+	// KeyID is the API key with which it was applied, if any.
+	KeyID string `json:"key_id,omitempty"`
 	// Applied is when its content last changed.
 	Applied time.Time `json:"applied"`
 	// State is idle, due, running, blocked, stuck or suspended.
@@ -34,12 +36,35 @@ type StoredPolicy struct {
 	Rollout string `json:"rollout,omitempty"`
 	// Next is the next scheduled time.
 	Next time.Time `json:"next,omitzero"`
+	// Queued is set if the state is blocked only by another rollout that makes progress, or by a
+	// freeze. The run starts by itself afterwards.
+	Queued bool `json:"queued,omitempty"`
+	// WaitingHosts counts the hosts that need the change of a continuous policy whose next run has yet to start.
+	WaitingHosts int `json:"waiting_hosts,omitempty"`
+	// BlockedUpdates are the first 100 pending updates that the policy asks for but that are blocked, as NAME=VERSION.
+	BlockedUpdates []string `json:"blocked_updates,omitempty"`
+	// Rollouts are those of the policy that may still change hosts.
+	Rollouts []PolicyRollout `json:"rollouts,omitempty"`
+}
+
+// PolicyRollout is a rollout that keeps the settings with which it started, whatever becomes of its policy.
+type PolicyRollout struct {
+	// ID identifies the rollout.
+	ID string `json:"id"`
+	// Phase is running, paused or complete. A complete rollout serves hosts that join or return later.
+	Phase string `json:"phase"`
+}
+
+// StoppedRollouts is the result of stopping the rollouts of a policy.
+type StoppedRollouts struct {
+	// Rollouts were aborted. Each has the phase that it had before.
+	Rollouts []PolicyRollout `json:"rollouts"`
 }
 
 // The states of a stored policy.
 const (
 	PolicyIdle      = "idle"      // it waits for its schedule, or has run
-	PolicyDue       = "due"       // a run was requested, and the server has yet to try it
+	PolicyDue       = "due"       // a run was requested or is needed, and the server has yet to try it
 	PolicyRunning   = "running"   // its latest rollout is active
 	PolicyBlocked   = "blocked"   // a run is due but cannot start, and is retried
 	PolicyStuck     = "stuck"     // it has been blocked for an hour, or has missed a run
@@ -62,6 +87,8 @@ type AppliedPolicy struct {
 	Result string `json:"result"`
 	// Warnings are what the server knows against a run of the policy now.
 	Warnings []string `json:"warnings,omitempty"`
+	// Rollouts are those that go on with the settings from before the change.
+	Rollouts []PolicyRollout `json:"rollouts,omitempty"`
 	// Stored is the policy afterwards. It is absent in a dry run.
 	Stored *StoredPolicy `json:"stored,omitempty"`
 }
@@ -85,4 +112,9 @@ func (c *Client) Policy(ctx context.Context, name string) (StoredPolicy, error) 
 // "resume" or "delete". It returns the policy afterwards, or as it was before it was deleted.
 func (c *Client) ControlPolicy(ctx context.Context, name, verb, reason string) (StoredPolicy, error) {
 	return post[StoredPolicy](ctx, c, resourcePath(PathPolicies, name)+"/"+verb, ActionRequest{Reason: reason})
+}
+
+// StopPolicyRollouts aborts the rollouts of a policy that may still change hosts. The policy may have been deleted.
+func (c *Client) StopPolicyRollouts(ctx context.Context, name, reason string) (StoppedRollouts, error) {
+	return post[StoppedRollouts](ctx, c, resourcePath(PathPolicies, name)+"/stop", ActionRequest{Reason: reason})
 }

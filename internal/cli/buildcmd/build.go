@@ -309,7 +309,7 @@ func (j buildJob) draft(cmd *cobra.Command, t kernelTarget, progress io.Writer, 
 	draft, err := build.Make(cmd.Context(), build.Options{
 		Kit: k, Name: f.name, CVEs: f.cves, Reboot: j.reboot, On: earlier, Patches: inputs, Parallel: f.jobs, NoCache: f.noCache, LeaveOutStuck: f.leaveOutStuck,
 		KeepGoing: f.keepGoing, Replaces: j.predecessors(),
-		Now:       time.Now(), Progress: tell, Signer: j.keys.Module,
+		Now: time.Now(), Progress: tell, Signer: j.keys.Module,
 	})
 	if err == nil {
 		draft.Manifest.Evidence.Notes = slices.Concat(draft.Manifest.Evidence.Notes, j.notes, droppedNotes(draft.Manifest))

@@ -85,18 +85,6 @@ func newAccessList(socket *string) *cobra.Command {
 	return cmd
 }
 
-func newAccessRevoke(socket *string) *cobra.Command {
-	return output.AddFlags(&cobra.Command{Use: "revoke KEY", Short: "Revoke an API key",
-		Example: `  afloat access revoke laptop`,
-		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := cmdutil.Dial(*socket).RevokeKey(cmd.Context(), args[0]); err != nil {
-				return err
-			}
-			return output.Printf(cmd, output.Change{Kind: "key", Name: args[0], Result: "revoked"}, "key %s is revoked\n", args[0])
-		}})
-}
-
 func newAccessSignOut(socket *string) *cobra.Command {
 	return output.AddFlags(&cobra.Command{Use: "sign-out PERSON", Short: "End all of a user's browser sessions",
 		Example: `  afloat access sign-out ann@example.org`,

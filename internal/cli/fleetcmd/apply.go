@@ -28,6 +28,9 @@ A policy with "schedule" runs on that schedule. One without runs once for each
 change of its content. Applying the same content again does nothing, so the
 command is safe to repeat from CI. Comments and layout do not count as a change.
 
+A change does not affect rollouts that have started. Add --stop-rollouts to abort
+those of each policy that changes.
+
 A stored policy keeps running after the API key that applied it expires or is
 revoked. Removing a file does not remove its policy: run "afloat policy delete".
 
@@ -39,6 +42,7 @@ With --wait, the exit code is 2 if a run cannot start, and 3 if it ends badly.`,
 	socket := cmdutil.ServerFlag(cmd)
 	dryRun := cmd.Flags().Bool("dry-run", false, "show what would change, and store nothing")
 	follow := cmd.Flags().Bool("wait", false, "follow each policy's current rollout until it ends; does not wait for a scheduled time")
+	stop := cmd.Flags().Bool("stop-rollouts", false, "abort the rollouts of each changed policy that may still change hosts")
 	limit := timeoutFlag(cmd)
 	cmd.MarkFlagsMutuallyExclusive("dry-run", "wait")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -48,6 +52,9 @@ With --wait, the exit code is 2 if a run cannot start, and 3 if it ends badly.`,
 			return err
 		}
 		results, err := applyFiles(cmd.Context(), c, files, true)
+		if err == nil && *stop {
+			err = stopOutdated(cmd, c, results, *dryRun)
+		}
 		if err == nil && !*dryRun {
 			results, err = applyFiles(cmd.Context(), c, files, false)
 		}
@@ -64,6 +71,26 @@ With --wait, the exit code is 2 if a run cannot start, and 3 if it ends badly.`,
 		return err
 	}
 	return output.AddFlags(cmd)
+}
+
+// stopOutdated aborts the rollouts that a dry run has listed. It comes before the policies are
+// stored, so that it cannot abort a run with the new settings.
+func stopOutdated(cmd *cobra.Command, c *api.Client, results []api.AppliedPolicy, dryRun bool) error {
+	for i, r := range results {
+		if len(r.Rollouts) == 0 {
+			continue
+		}
+		if results[i].Rollouts = nil; dryRun {
+			results[i].Warnings = append(r.Warnings, "--stop-rollouts would abort "+rolloutIDs(r.Rollouts))
+			continue
+		}
+		stopped, err := c.StopPolicyRollouts(cmd.Context(), r.Name, "policy "+r.Name+" was changed")
+		if err != nil {
+			return err
+		}
+		fmt.Fprintln(output.Messages(cmd), stoppedText(r.Name, stopped.Rollouts))
+	}
+	return nil
 }
 
 type policyFile struct{ path, text string }
@@ -127,6 +154,7 @@ func appliedText(results []api.AppliedPolicy) string {
 		for _, w := range r.Warnings {
 			fmt.Fprintf(&b, "  %s\n", w)
 		}
+		b.WriteString(unaffectedText(r.Name, r.Rollouts))
 	}
 	return b.String()
 }
@@ -137,13 +165,16 @@ func followPolicy(cmd *cobra.Command, c *api.Client, name string, requested bool
 	announced := false
 	for {
 		p, err := c.Policy(cmd.Context(), name)
+		if p.WaitingHosts > 0 { // no run was requested, and the next one may be an hour away
+			p.State = api.PolicyIdle
+		}
 		switch {
 		case cmd.Context().Err() != nil:
 			return fmt.Errorf("stopped waiting for policy %s: %w", name, context.Cause(cmd.Context()))
 		case err != nil:
 			return err
-		case p.State == api.PolicyDue, p.Code == string(reason.PreviousRunActive) && (p.State == api.PolicyBlocked || p.Next.IsZero()):
-			if p.Code == string(reason.PreviousRunActive) && !announced {
+		case p.State == api.PolicyDue, p.Queued && (requested || p.Code != string(reason.OutsideWindow)), p.Code == string(reason.PreviousRunActive) && (p.State == api.PolicyBlocked || p.Next.IsZero()):
+			if p.State != api.PolicyDue && !announced {
 				announced = true
 				fmt.Fprintf(output.Messages(cmd), "policy %s is waiting: %s\n", name, p.Reason)
 			}
@@ -151,7 +182,7 @@ func followPolicy(cmd *cobra.Command, c *api.Client, name string, requested bool
 		case p.State == api.PolicyIdle && p.Code == string(reason.PackageBlocked) && (requested || p.Schedule == ""):
 			err := cmdutil.WithExitCode(cmdutil.ExitAttention, fmt.Errorf("policy %s did not run: %s", name, p.Reason))
 			return cmdutil.WithHint(err, `wait for a fixed version, or run "afloat bundle allow ROLLOUT"`)
-		case p.State != api.PolicyIdle && p.State != api.PolicyRunning:
+		case p.State != api.PolicyIdle && p.State != api.PolicyRunning && !p.Queued:
 			err := cmdutil.WithExitCode(cmdutil.ExitAttention, fmt.Errorf("policy %s is %s: %s", name, p.State, p.Reason))
 			return cmdutil.WithHint(err, `run "afloat policy show %s"`, name)
 		case p.State == api.PolicyRunning, (p.Schedule == "" || requested && !p.Since.IsZero()) && p.Rollout != "" && p.Reason == "":

@@ -1,6 +1,7 @@
 package fleetcmd
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -8,16 +9,20 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/output"
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 )
 
 // storedPolicyCommands returns the subcommands of "afloat policy" that manage stored policies.
 func storedPolicyCommands() []*cobra.Command {
-	return []*cobra.Command{newPolicyList(), newPolicyShow(), newPolicyRun(),
-		newPolicyDo("suspend", "Stop a stored policy from starting rollouts", `A rollout that is already running continues: pause or abort it separately.`),
+	return []*cobra.Command{newPolicyList(), newPolicyShow(), newPolicyRun(), newPolicyStop(),
+		newPolicyDo("suspend", "Stop a stored policy from starting rollouts", rolloutsContinue),
 		newPolicyDo("resume", "Resume a suspended policy", "Scheduled times that passed meanwhile are skipped."),
-		newPolicyDo("delete", "Delete a stored policy", "Its rollouts are kept, and a running one continues.")}
+		newPolicyDo("delete", "Delete a stored policy", rolloutsContinue)}
 }
+
+const rolloutsContinue = `Its rollouts continue, and complete ones still serve hosts that join later.
+Add --stop-rollouts to abort them.`
 
 func newPolicyList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List the stored policies", Example: "  afloat policy list", Args: cobra.NoArgs}
@@ -33,7 +38,7 @@ func newPolicyList() *cobra.Command {
 			if !p.Next.IsZero() {
 				next = cmdutil.When(p.Next)
 			}
-			t.Add(p.Name, p.Target, scheduleOf(p), p.State, p.Rollout, next, p.Reason)
+			t.Add(p.Name, p.Target, scheduleOf(p), policyState(p), p.Rollout, next, strings.Join(reasonsOf(p), "; "))
 		}
 		return cmdutil.Write(cmd, all, t)
 	}
@@ -50,10 +55,11 @@ func newPolicyShow() *cobra.Command {
 		}
 		var f fields
 		f.add("Policy", p.Name+", target: "+p.Target)
-		f.add("State", p.State)
-		f.add("Reason", p.Reason)
+		f.add("State", policyState(p))
+		f.add("Reason", reasonsOf(p)...)
 		f.add("Schedule", scheduleOf(p)+"; "+nextRun(p))
 		f.add("Last run", p.Rollout)
+		f.add("Rollouts", rolloutLines(p.Rollouts)...)
 		f.add("Applied", humanize.Time(p.Applied.Local())+" by "+p.By)
 		return output.Printf(cmd, p, "%s\n\n%s\n", strings.Join(f.lines(), "\n"), strings.TrimRight(p.Policy, "\n"))
 	}
@@ -80,15 +86,50 @@ func newPolicyDo(verb, short, more string) *cobra.Command {
 	cmd := &cobra.Command{Use: verb + " POLICY", Short: short, Long: short + ".\n\n" + more, Example: "  afloat policy " + verb + " weekly-security", Args: cobra.ExactArgs(1)}
 	socket := cmdutil.ServerFlag(cmd)
 	why := cmd.Flags().String("reason", "", "reason to record in the audit log")
+	stops, stop := verb == "suspend" || verb == "delete", false
+	if stops {
+		cmd.Flags().BoolVar(&stop, "stop-rollouts", false, "also abort its rollouts that may still change hosts")
+	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		p, err := cmdutil.Dial(*socket).ControlPolicy(cmd.Context(), args[0], verb, *why)
 		if err != nil {
 			return err
 		}
 		result := map[string]string{"run": "will run now", "suspend": "is suspended", "resume": "is resumed; " + nextRun(p), "delete": "is deleted"}[verb]
-		return output.Printf(cmd, p, "policy %s %s\n", p.Name, result)
+		var rollouts string
+		if stop && len(p.Rollouts) > 0 {
+			stopped, err := cmdutil.Dial(*socket).StopPolicyRollouts(cmd.Context(), p.Name, *why)
+			if err != nil {
+				return cmdutil.WithHint(fmt.Errorf("policy %s %s, but its rollouts were not all stopped: %w", p.Name, result, err), `run "afloat policy stop %s"`, p.Name)
+			}
+			rollouts, p.Rollouts = "  "+stoppedText(p.Name, stopped.Rollouts)+"\n", nil
+		} else if stops {
+			rollouts = unaffectedText(p.Name, p.Rollouts)
+		}
+		return output.Printf(cmd, p, "policy %s %s\n%s", p.Name, result, rollouts)
 	}
 	return output.AddFlags(cmd)
+}
+
+func policyState(p api.StoredPolicy) string {
+	if p.Queued {
+		return "queued"
+	}
+	return p.State
+}
+
+func reasonsOf(p api.StoredPolicy) (reasons []string) {
+	if n := p.WaitingHosts; n > 0 {
+		reasons = append(reasons, humanize.Count(n, "host")+humanize.Plural(n, " needs", " need")+" the change")
+	}
+	// The last run's reason may name updates that are no longer blocked, or only some that are.
+	if p.Reason != "" && (p.Code != string(reason.PackageBlocked) || len(p.BlockedUpdates) == 0) {
+		reasons = append(reasons, p.Reason)
+	}
+	if n := len(p.BlockedUpdates); n > 0 {
+		reasons = append(reasons, "blocked updates: "+humanize.List(p.BlockedUpdates, 5, n)+` (see "afloat updates")`)
+	}
+	return reasons
 }
 
 func scheduleOf(p api.StoredPolicy) string {
@@ -103,6 +144,8 @@ func nextRun(p api.StoredPolicy) string {
 	switch {
 	case p.State == api.PolicySuspended:
 		return "it is suspended"
+	case p.Queued:
+		return "a run is queued"
 	case !p.Next.IsZero():
 		return "next run: " + humanize.Time(p.Next.Local())
 	case p.Schedule != "":

@@ -31,7 +31,7 @@ resolves an advisory. dnf hosts report their own advisories. For apt hosts, run
 "afloat updates import": the security suite alone misses fixes.
 
   SECURITY  the highest severity, or "yes" if the data has none
-  AGE       the time since a host first reported the version; minAge uses it
+  AGE       the time since a host first reported the version
 
 To install updates, start a rollout with target: {packages: security}.`,
 		Example: `  afloat updates --security

@@ -22,6 +22,20 @@ func clash(a, b policy.Target) bool {
 	return a.Action == b.Action && (a.Name == b.Name || a.Kind().Result == wire.Exclusive)
 }
 
+// Compete reports whether scheduled runs of two policies take turns, because they share a host and
+// either clash or both update packages.
+func Compete(v *inventory.Inventory, a, b *policy.Policy) bool {
+	if !clash(a.Target, b.Target) && (a.Target.Action != policy.Packages || b.Target.Action != policy.Packages) {
+		return false
+	}
+	for _, h := range v.ByID {
+		if a.Select.Matches(h.Labels) && b.Select.Matches(h.Labels) {
+			return true
+		}
+	}
+	return false
+}
+
 // checkRivals refuses a rollout that would take hosts that another one has or is
 // about to take, unless it takes that one's place.
 func checkRivals(s *state.State, v *inventory.Inventory, p *policy.Policy, c *state.Command) error {

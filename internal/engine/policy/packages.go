@@ -34,7 +34,7 @@ func (o *PackageOptions) Excludes(name string) bool {
 
 type rawPackages struct {
 	Exclude []text `yaml:"exclude" doc:"list of packages to leave out, with the wildcards '*' and '?'. Packages built from the same source are left out with them"`
-	MinAge  text   `yaml:"minAge" doc:"leave out versions that afloat first saw less than this long ago, such as '2d'. Default: '0s'"`
+	MinAge  text   `yaml:"minAge" doc:"leave out versions younger than this, such as '2d'. The age counts from when afloat first saw the version, or from its DSA or USN in imported OSV data. A package that keeps getting new versions waits at most twice this long. Default: '0s'"`
 	Then    text   `yaml:"then" doc:"what follows the installation: 'restart' (default) restarts the services that run replaced code, 'restart-or-reboot' reboots if that is not enough, 'reboot' always reboots, and 'nothing' does neither"`
 }
 

@@ -80,8 +80,11 @@ func (x *Scheduler) Next(s *state.State, v *inventory.Inventory, now time.Time) 
 		x.known = map[string]*entry{}
 	}
 	maps.DeleteFunc(x.known, func(name string, _ *entry) bool { return s.Standing[name] == nil })
+	for name, p := range s.Standing { // first, because a policy may have to let another go ahead
+		x.refresh(name, p)
+	}
 	for _, name := range slices.Sorted(maps.Keys(s.Standing)) {
-		a := attempt{Scheduler: x, s: s, v: v, now: now, wall: now.Add(calendar.Ahead).UTC().Round(0), name: name, entry: x.entry(name, s.Standing[name])}
+		a := attempt{Scheduler: x, s: s, v: v, now: now, wall: now.Add(calendar.Ahead).UTC().Round(0), name: name, entry: x.known[name]}
 		if rec := a.tend(); !rec.Empty() {
 			return rec
 		}
@@ -92,7 +95,7 @@ func (x *Scheduler) Next(s *state.State, v *inventory.Inventory, now time.Time) 
 	return state.Record{}
 }
 
-func (x *Scheduler) entry(name string, p *standing.Policy) *entry {
+func (x *Scheduler) refresh(name string, p *standing.Policy) {
 	e := x.known[name]
 	if e == nil || e.stored.Text != p.Text {
 		e = &entry{}
@@ -103,7 +106,6 @@ func (x *Scheduler) entry(name string, p *standing.Policy) *entry {
 		e.tried = time.Time{}
 	}
 	e.stored = *p
-	return e
 }
 
 // attempt is one look at one policy.
@@ -133,6 +135,10 @@ func (a *attempt) decide() state.Record {
 	case !timed && !p.Requested && !schedule.Continuous():
 		a.unsettled = time.Time{}
 		return state.Record{}
+	case frozen(a.parsed, a.wall) != "": // versions that were picked now would be old by its end
+		return a.queue(reason.OutsideWindow, frozen(a.parsed, a.wall))
+	case !p.Requested && !schedule.Open(a.wall) && p.Outcome.Queued: // it keeps its place
+		return a.queue(p.Outcome.Code, "the run could not start within its hours, and waits for the next ones")
 	case !p.Requested && !schedule.Open(a.wall):
 		return a.record(standing.Change{Kind: standing.Stuck, Code: reason.RunMissed, Reason: "the run of " + humanize.Time(next) + " could not start within its hours" + cause(p.Outcome)})
 	case a.settling():
@@ -142,6 +148,9 @@ func (a *attempt) decide() state.Record {
 	if last := a.s.Rollout(p.Rollout); last != nil {
 		if a.overtakes(last) {
 			return a.start(last.ID)
+		}
+		if rec := a.replace(last); !rec.Empty() {
+			return rec
 		}
 		if rec, waits := a.waitFor(last); waits {
 			return rec
@@ -199,7 +208,7 @@ func (a *attempt) waitFor(last *rollout.Rollout) (rec state.Record, waits bool) 
 	case Active(last) && stopped(last):
 		return a.blocked(reason.PreviousRunStopped, fmt.Sprintf("the previous run, rollout %s, is held or paused", last.ID)), true
 	case Active(last) && !unprompted:
-		return a.blocked(reason.PreviousRunActive, fmt.Sprintf("the previous run, rollout %s, has not finished", last.ID)), true
+		return a.waitBehind(last, reason.PreviousRunActive, fmt.Sprintf("the previous run, rollout %s, has not finished", last.ID)), true
 	case Active(last):
 		if rec, waits = a.waitAfterRevert(last); waits {
 			return rec, true
@@ -241,10 +250,18 @@ func (a *attempt) start(supersede ...string) state.Record {
 	}
 	rec, err := command.Do(a.s, a.v, c, a.now)
 	refused, _ := errors.AsType[*command.RefusedError](err)
+	conflict := refused != nil && refused.Code == reason.RolloutConflict
 	switch {
+	case conflict && work.Ready+work.Busy+work.Blocked == 0:
+		err = nil // there is nothing to wait for
+	case conflict && a.progresses(a.s.Rollout(refused.Rival)):
+		return a.queue(refused.Code, behind(a.s.Rollout(refused.Rival)))
 	case err == nil && work.Ready > 0 && a.repeats(a.s.Rollout(p.Rollout), work, rec.Command):
 		return a.blocked(reason.RunHadNoEffect, fmt.Sprintf("rollout %s left %s still needing the change", p.Rollout, humanize.Count(work.Ready, "host")))
 	case err == nil && work.Ready > 0:
+		if why := a.yield(); why != "" && c.Feed == nil { // an urgent live patch does not wait for its turn
+			return a.queue(reason.RolloutConflict, why)
+		}
 		rec.Command.Standing = &standing.Change{Name: a.name, Kind: standing.Started, At: a.wall}
 		return rec
 	case err != nil && refused == nil:
@@ -278,7 +295,7 @@ func (a *attempt) repeats(last *rollout.Rollout, work command.Work, start *state
 func (a *attempt) idle(code reason.Code, why string) state.Record {
 	p := &a.stored
 	news := p.Outcome.Kind == standing.Blocked || p.Outcome.Kind == standing.Stuck ||
-		a.parsed.Target.Feed != "" && p.Outcome.Reason != why && (code != reason.NothingToDo || p.Outcome.Kind == standing.Idle)
+		p.Outcome.Reason != why && (code != reason.NothingToDo || p.Outcome.Kind == standing.Idle)
 	if a.parsed.Schedule.Continuous() && !p.Requested && !news {
 		return state.Record{}
 	}
@@ -295,7 +312,7 @@ func (a *attempt) blocked(code reason.Code, why string) state.Record {
 	switch {
 	case last.Kind == standing.Stuck && !timed:
 		return state.Record{}
-	case last.Kind != standing.Blocked:
+	case last.Kind != standing.Blocked || last.Queued:
 	case a.wall.Sub(last.At) >= Patience:
 		change.Kind = standing.Stuck
 	case last.Code == code:

@@ -44,6 +44,8 @@ type Outcome struct {
 	Reason string      `json:"reason,omitempty"`
 	// At is when the attempt was made. While a policy is blocked or stuck, it is when that began.
 	At time.Time `json:"at"`
+	// Queued is set while a blocked run waits for something that ends by itself.
+	Queued bool `json:"queued,omitempty"`
 }
 
 // Kind says what a change does.
@@ -83,6 +85,10 @@ type Change struct {
 	Due    bool        `json:"due,omitempty"`
 	Code   reason.Code `json:"code,omitempty"`
 	Reason string      `json:"reason,omitempty"`
+	// Queued is that of Outcome, for Blocked.
+	Queued bool `json:"queued,omitempty"`
+	// Pardon is set for Started if the crashes of the run that it supersedes have been explained.
+	Pardon bool `json:"pardon,omitempty"`
 	// Open has the deadline of each open CVE, for Surveyed.
 	Open map[cve.ID]time.Duration `json:"open,omitempty"`
 }
@@ -105,7 +111,7 @@ func (all Policies) Change(c Change, who Actor, rollout string) error {
 	if p == nil && c.Kind != Apply {
 		return fmt.Errorf("%s of policy %q, which is not stored", c.Kind, c.Name)
 	}
-	outcome := Outcome{c.Kind, c.Code, c.Reason, c.At}
+	outcome := Outcome{c.Kind, c.Code, c.Reason, c.At, c.Queued}
 	switch c.Kind {
 	case Apply:
 		if p == nil {
@@ -129,7 +135,7 @@ func (all Policies) Change(c Change, who Actor, rollout string) error {
 	case Idle:
 		p.Requested, p.Handled, p.Outcome = false, c.At, outcome
 	case Blocked, Stuck:
-		if p.Outcome.Kind == Blocked {
+		if was := p.Outcome; was.Kind == Blocked && was.Queued == c.Queued && (!c.Queued || was.Code == c.Code) {
 			outcome.At = p.Outcome.At
 		}
 		if p.Outcome = outcome; c.Kind == Stuck && !c.Due {

@@ -337,6 +337,9 @@ func (s *State) applyStart(c Command, rec Record) error {
 		p = p.Prompt()
 	}
 	for _, id := range c.Supersede {
+		if old := s.rollouts[id]; old != nil && c.Standing != nil && c.Standing.Pardon {
+			old.Pardoned = len(old.Crashed)
+		}
 		change := rollout.Change{Phase: rollout.PhaseAborted, Reason: "superseded by rollout " + c.Rollout, Code: rollout.CodeSuperseded}
 		if err := s.applyChange(Change{Rollout: id, Change: change, Scope: c.Scopes[id]}, rec); err != nil {
 			return err

@@ -50,6 +50,8 @@ func checks() []check {
 		{"memory", memory},
 		{"connections", connections},
 		{"certificates", ofServer(certificates)},
+		{"join tokens", ofServer(joinTokens)},
+		{"API keys", ofServer(apiKeys)},
 		{"cluster", ofServer(cluster)},
 		{"servers", ofServer(servers)},
 		{"feeds", ofServer(feeds)},

@@ -56,6 +56,16 @@ func (s Service) StartWarnings(ctx context.Context, text string) ([]string, erro
 	return append(out.Hot, unable...), err
 }
 
+// StoreWarnings is StartWarnings for a policy that is being stored.
+func (s Service) StoreWarnings(ctx context.Context, text string) ([]string, error) {
+	var more []string
+	out, err := s.examine(ctx, forStart, text, func(c *check) error {
+		more = append(explain.Unable(c.State, c.Inventory, c.start.Parsed, c.Now), command.StoredWarnings(c.State, c.Inventory, c.start.Parsed, c.Now)...)
+		return nil
+	})
+	return append(out.Hot, more...), err
+}
+
 // Check returns what the server knows against a policy: warnings, the hosts that would not get the
 // target, and why the start would be refused now. supersede are the rollouts that it would replace.
 func (s Service) Check(ctx context.Context, text string, supersede []string) (api.PolicyCheck, error) {

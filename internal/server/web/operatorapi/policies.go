@@ -24,16 +24,26 @@ func (o *API) policies(r *http.Request, _ audit.Actor) ([]api.StoredPolicy, erro
 	return o.storedPolicies(r, func(string) bool { return true })
 }
 
+// listPolicies is policies with the outlook of each.
+func (o *API) listPolicies(r *http.Request, who audit.Actor) ([]api.StoredPolicy, error) {
+	all, err := o.policies(r, who)
+	for i := 0; i < len(all) && err == nil; i++ {
+		all[i], err = o.withOutlook(r, all[i])
+	}
+	return all, err
+}
+
 func (o *API) storedPolicies(r *http.Request, wanted func(name string) bool) ([]api.StoredPolicy, error) {
 	type found struct {
 		standing.Policy
-		active bool
+		active   bool
+		rollouts []api.PolicyRollout
 	}
 	all := map[string]found{}
 	err := o.server.Inspect(r.Context(), func(s *state.State, _ *inventory.Inventory, _ time.Time) {
 		for name, p := range s.Standing {
 			if last := s.Rollout(p.Rollout); wanted(name) {
-				all[name] = found{*p, last != nil && scheduler.Active(last)}
+				all[name] = found{*p, last != nil && scheduler.Active(last), unfinished(s, name)}
 			}
 		}
 	})
@@ -42,13 +52,15 @@ func (o *API) storedPolicies(r *http.Request, wanted func(name string) bool) ([]
 	}
 	out := []api.StoredPolicy{}
 	for _, name := range slices.Sorted(maps.Keys(all)) { // parsed here, because hosts wait for the event loop
-		out = append(out, describePolicy(name, all[name].Policy, all[name].active))
+		p := describePolicy(name, all[name].Policy, all[name].active)
+		p.Rollouts = all[name].rollouts
+		out = append(out, p)
 	}
 	return out, nil
 }
 
 func describePolicy(name string, p standing.Policy, active bool) api.StoredPolicy {
-	out := api.StoredPolicy{Name: name, Policy: p.Text, By: p.By, Applied: p.Applied, Rollout: p.Rollout, State: api.PolicyIdle,
+	out := api.StoredPolicy{Name: name, Policy: p.Text, By: p.By, KeyID: keyOf(p.By), Applied: p.Applied, Rollout: p.Rollout, State: api.PolicyIdle,
 		Reason: p.Outcome.Reason, Code: string(p.Outcome.Code), Since: p.Outcome.At}
 	if parsed, err := command.ParseStored(p.Text); err == nil { // otherwise the outcome has the error
 		out.Target, out.Schedule, out.Next = parsed.Target.String(), parsed.Schedule.String(), parsed.Schedule.Next(p.Handled).UTC()
@@ -57,7 +69,7 @@ func describePolicy(name string, p standing.Policy, active bool) api.StoredPolic
 	case p.Suspended != "":
 		out.State, out.Reason, out.Code, out.Next = api.PolicySuspended, p.Suspended, string(reason.Operator), time.Time{}
 	case p.Outcome.Kind == standing.Blocked:
-		out.State = api.PolicyBlocked
+		out.State, out.Queued = api.PolicyBlocked, p.Outcome.Queued
 	case p.Outcome.Kind == standing.Stuck:
 		out.State = api.PolicyStuck
 	case p.Requested:
@@ -69,7 +81,11 @@ func describePolicy(name string, p standing.Policy, active bool) api.StoredPolic
 }
 
 func (o *API) policy(r *http.Request, _ audit.Actor) (api.StoredPolicy, error) {
-	return o.policyNamed(r, r.PathValue("name"))
+	p, err := o.policyNamed(r, r.PathValue("name"))
+	if err != nil {
+		return p, err
+	}
+	return o.withOutlook(r, p)
 }
 
 func (o *API) policyNamed(r *http.Request, name string) (api.StoredPolicy, error) {
@@ -103,8 +119,11 @@ func (o *API) storePolicy(r *http.Request, who audit.Actor, req api.ApplyPolicyR
 		return out, err
 	}
 	if out.Result != "unchanged" {
+		if out.Rollouts, err = o.unfinishedOf(r, p.Name); err != nil {
+			return out, err
+		}
 		// What a scheduled policy lacks today, such as hosts or a bundle, may be there when it runs.
-		out.Warnings, err = o.server.Preflight().StartWarnings(r.Context(), req.Policy)
+		out.Warnings, err = o.server.Preflight().StoreWarnings(r.Context(), req.Policy)
 		if refused, ok := errors.AsType[*server.RefusedError](err); ok && !p.Schedule.Once() && refused.Code != reason.NotConfigured {
 			out.Warnings = []string{"warning: " + command.AsThingsAre + refused.Reason}
 		} else if err != nil {

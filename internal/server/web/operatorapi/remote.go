@@ -31,7 +31,7 @@ func (o *API) Remote() http.Handler {
 			httpjson.Respond(w, o.log, nil, err)
 			return
 		}
-		who := audit.Actor{Kind: audit.ActorOperator, Name: key.Name + " (key " + key.ID + ")", Person: key.Person, Role: key.Role}
+		who := audit.Actor{Kind: audit.ActorOperator, Name: key.Name + keyMark + key.ID + ")", Person: key.Person, Role: key.Role}
 		o.answer(w, WithLimit(req, key.Select), r, who, role, `ask an administrator to run "afloat access create" with that role`)
 	})
 }
@@ -174,4 +174,16 @@ func (o *API) signInLink(r *http.Request, who audit.Actor) (api.SignInLink, erro
 
 func (o *API) signOutPerson(r *http.Request, who audit.Actor, req api.IDRequest) (struct{}, error) {
 	return struct{}{}, o.UI.SignOut(r.Context(), who, req.ID)
+}
+
+// keyMark precedes the ID in the name of an operator who uses an API key. Stored policies have such names.
+const keyMark = " (key "
+
+// keyOf returns the ID of the API key in an operator's name, or "".
+func keyOf(name string) string {
+	i := strings.LastIndex(name, keyMark)
+	if i < 0 || !strings.HasSuffix(name, ")") {
+		return ""
+	}
+	return name[i+len(keyMark) : len(name)-1]
 }

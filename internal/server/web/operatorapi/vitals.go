@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/afloat-project/afloat/api"
@@ -23,7 +25,7 @@ const vitalsLimit = 5 * time.Second
 // in the answer, and keeps nothing else from it.
 func (o *API) vitals(r *http.Request, _ audit.Actor) (api.Diagnostics, error) {
 	v := api.Diagnostics{Places: o.server.Room().Hosts, Feeds: o.server.Feeds.List()}
-	for _, look := range []func(context.Context, *api.Diagnostics){o.lookAtServer, o.lookAtMachine, o.lookAtTrail} {
+	for _, look := range []func(context.Context, *api.Diagnostics){o.lookAtServer, o.lookAtMachine, o.lookAtTrail, o.lookAtCredentials} {
 		ctx, cancel := context.WithTimeout(r.Context(), vitalsLimit)
 		look(ctx, &v)
 		cancel()
@@ -59,6 +61,27 @@ func (o *API) lookAtTrail(ctx context.Context, v *api.Diagnostics) {
 		v.Behind = err.Error()
 	}
 	v.BehindS = time.Since(begun).Seconds()
+}
+
+// lookAtCredentials adds the credentials that are valid, or were until lately.
+func (o *API) lookAtCredentials(ctx context.Context, v *api.Diagnostics) {
+	tokens, tokensErr := o.server.Tokens(ctx)
+	keys, keysErr := o.server.AllAccess(ctx)
+	if err := errors.Join(tokensErr, keysErr); err != nil {
+		o.log.Warn("cannot check the expiry of tokens and keys", "err", err) // the other checks show a store that fails
+	}
+	recent := time.Now().AddDate(0, -1, 0)
+	for _, t := range tokens {
+		if (t.State == api.TokenValid || t.State == api.TokenExpired) && t.Expires.After(recent) {
+			purpose := strings.TrimSuffix("mode "+string(t.Mode)+", "+fleet.Labels(t.Labels).String(), ", ")
+			v.Tokens = append(v.Tokens, api.CredentialLife{ID: t.ID, Purpose: purpose, From: t.Created, Until: t.Expires})
+		}
+	}
+	for _, k := range keys {
+		if !k.Revoked && k.Expires.After(recent) {
+			v.Keys = append(v.Keys, api.CredentialLife{ID: k.ID, Purpose: k.Name, From: k.Created, Until: k.Expires})
+		}
+	}
 }
 
 // certificates says when those that hosts are shown count.

@@ -47,6 +47,9 @@ func (v policyView) Badge() badge {
 	case api.PolicyDue:
 		return badge{toneBusy, "Due"}
 	case api.PolicyBlocked, api.PolicySuspended:
+		if v.Queued {
+			return badge{toneBusy, "Queued"}
+		}
 		return badge{toneWarn, capitalize(v.State)}
 	case api.PolicyStuck:
 		return badge{toneBad, "Stuck"}

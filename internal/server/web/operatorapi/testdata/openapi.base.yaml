@@ -425,6 +425,12 @@ operations:
     tag: Rollouts
     summary: Resume a stored policy
     parameters: [PolicyName]
+  POST /v1/policies/{name}/stop:
+    id: stopPolicyRollouts
+    tag: Rollouts
+    summary: Abort the rollouts of a policy that may still change hosts
+    description: "It also works after the policy was deleted."
+    parameters: [PolicyName]
   POST /v1/policies/{name}/delete:
     id: deletePolicy
     tag: Rollouts

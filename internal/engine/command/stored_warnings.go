@@ -1,0 +1,100 @@
+package command
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/calendar"
+	"github.com/afloat-project/afloat/internal/engine/freeze"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/packages"
+)
+
+// StoredWarnings returns what an operator should know about a policy that is being stored.
+func StoredWarnings(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time) (warnings []string) {
+	if names := overlapping(s, v, p); len(names) > 0 {
+		warnings = append(warnings, fmt.Sprintf("warning: %s %s some of the same hosts, so their runs take turns and may start late",
+			humanize.Plural(len(names), "policy", "policies")+" "+humanize.List(names, 5, len(names)), humanize.Plural(len(names), "changes", "change")))
+	}
+	ripe := firstRipe(s, v, p, now)
+	if ripe.IsZero() {
+		return warnings
+	}
+	ripe = ripe.Add(v.Basis(now).Calendar.Ahead).UTC()
+	text := "warning: packages.minAge holds back every pending update until " + humanize.Time(ripe)
+	if p.Schedule.Once() {
+		return append(warnings, text+`, so this run installs nothing; run "afloat policy run `+p.Name+`" then`)
+	}
+	return append(warnings, text+", so the first host will be patched at "+humanize.Time(firstRun(p, ripe).UTC()))
+}
+
+// overlapping returns the other policies with a schedule whose runs would wait for those of p, or the other way round.
+func overlapping(s *state.State, v *inventory.Inventory, p *policy.Policy) (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(s.Standing)) {
+		if name == p.Name || p.Schedule.Once() || s.Standing[name].Suspended != "" {
+			continue
+		}
+		if other, err := ParseStored(s.Standing[name].Text); err == nil && !other.Schedule.Once() && Compete(v, p, other) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// firstRipe returns when the first update reaches the minimum age, if only that keeps a run from
+// installing anything now. Otherwise it returns the zero time.
+func firstRipe(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time) (first time.Time) {
+	if p.Target.Action != policy.Packages || p.Packages.MinAge == 0 {
+		return first
+	}
+	frozen := freeze.Of(s, v, p, now)
+	if len(frozen.Sets) > 0 {
+		return first
+	}
+	young := map[inventory.Version]bool{}
+	version := func(on packages.Platform, p packages.Package) inventory.Version {
+		return inventory.Version{Platform: on, Name: p.Name, Version: p.Version}
+	}
+	for _, o := range frozen.Omitted {
+		for _, update := range o.Packages {
+			young[version(o.Platform, update)] = o.Code == reason.PackageTooNew
+		}
+	}
+	checked := map[*packages.List]bool{nil: true}
+	for _, h := range v.ByID {
+		l := v.Updates.List(h.Report.Updates.Digest)
+		if checked[l] || !p.Select.Matches(h.Labels) {
+			continue
+		}
+		checked[l] = true
+		for i := range l.Updates {
+			if u := &l.Updates[i]; young[version(l.Platform, u.Package)] {
+				if at := v.Updates.RipeAt(l, u, p.Packages.MinAge); at.After(now) && (first.IsZero() || at.Before(first)) {
+					first = at
+				}
+			}
+		}
+	}
+	return first
+}
+
+// firstRun returns when a policy with a schedule first changes a host, from a given time on.
+func firstRun(p *policy.Policy, from time.Time) time.Time {
+	if next := p.Schedule.Next(from.Add(-time.Nanosecond)); !next.IsZero() {
+		from = next
+	}
+	for range 2*len(p.Freezes) + 1 { // a window may open inside a freeze
+		open, _, until := calendar.Open(p.Windows, p.Freezes, from)
+		if open {
+			break
+		}
+		from = until
+	}
+	return from
+}
