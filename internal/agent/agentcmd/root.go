@@ -95,7 +95,7 @@ The host's administrator can always override the server:
 		SilenceErrors: true,
 	}
 	root.PersistentFlags().AddFlagSet(c.settings.Flags)
-	root.AddCommand(c.join(), c.run(), c.status(), c.apply(), c.sync(), c.revert(), c.unshield(), c.unpin(), c.busy(), c.anew(), c.withdrawals(), c.install(), c.preflight(), c.probe(), c.exchange(), c.mark())
+	root.AddCommand(c.join(), c.run(), c.status(), c.apply(), c.sync(), c.revert(), c.unshield(), c.unpin(), c.busy(), c.anew(), c.withdrawals(), c.install(), c.preflight(), c.probe(), c.exchange(), c.mark(), c.watchdog())
 	root.AddCommand(version.Command("", version.Protocols{Current: wire.Protocol, Oldest: wire.OldestProtocol, Wire: wire.Version}))
 	return root
 }
@@ -228,12 +228,16 @@ func (c *commands) local(cmd *cobra.Command) (*agent.Local, error) {
 // rescue is local for the commands that inspect or undo, which must work when agent.yaml is
 // broken. It warns, and continues with the folders that are known and the default limits.
 func (c *commands) rescue(cmd *cobra.Command) (*agent.Local, error) {
+	c.loadOrWarn(cmd)
+	o, err := c.options(cmd)
+	return agent.NewLocal(o), err
+}
+
+func (c *commands) loadOrWarn(cmd *cobra.Command) {
 	if err := c.load(cmd); err != nil {
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %v\nwarning: continuing with default settings and the state in %s\n", err, c.folder.State)
 		c.settings.Limits = converge.DefaultLimits()
 	}
-	o, err := c.options(cmd)
-	return agent.NewLocal(o), err
 }
 
 // progress prints each action that does something.

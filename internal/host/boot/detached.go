@@ -43,13 +43,19 @@ func (d *Detached) Run(ctx context.Context, name string, args ...string) (string
 	return out, called(err, name, args)
 }
 
+// DetachedRunning reports whether systemd still runs a program that any Detached has started.
+func DetachedRunning(ctx context.Context) (bool, error) {
+	units, err := Here(ctx, "systemctl", "list-units", "--plain", "--no-legend", "--state=active,activating,deactivating", detachedPrefix+"*")
+	return strings.TrimSpace(units) != "", err
+}
+
 func (d *Detached) awaitIdle(ctx context.Context) error {
 	for !d.idle {
-		units, err := Here(ctx, "systemctl", "list-units", "--plain", "--no-legend", "--state=active,activating,deactivating", detachedPrefix+"*")
+		running, err := DetachedRunning(ctx)
 		if err != nil { // systemd may be re-executing itself after its own upgrade
 			return fmt.Errorf("%w: %w", ErrForNow, err)
 		}
-		if d.idle = strings.TrimSpace(units) == ""; !d.idle {
+		if d.idle = !running; running {
 			if err := wait.Sleep(ctx, 500*time.Millisecond); err != nil {
 				return err
 			}
