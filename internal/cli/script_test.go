@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 		"afloat": func() { os.Exit(Main()) },
 		// The real agent on the pretended kernel in $AFLOAT_TEST_KERNEL.
 		"afloat-agent":  func() { agenttest.Main() },
-		"package-agent": packageAgent,
+		"package-agent": agenttest.PackageAgent,
 		"kernel-agent":  kernelAgent,
 	})
 }

@@ -1,4 +1,4 @@
-package cli
+package agenttest
 
 import (
 	"context"
@@ -12,8 +12,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/agentcmd"
-	"github.com/afloat-project/afloat/internal/agent/agenttest"
-	updater "github.com/afloat-project/afloat/internal/agent/update"
+	"github.com/afloat-project/afloat/internal/agent/update"
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/host/probe"
@@ -21,15 +20,15 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
-// packageAgent is "package-agent DIR ARGS...": the real agent on a fake kernel and package manager in DIR.
-func packageAgent() {
+// PackageAgent is "package-agent DIR ARGS...": the real agent on a fake kernel and package manager in DIR.
+func PackageAgent() {
 	dir := os.Args[1]
 	os.Exit(agentcmd.Main(func() (agent.Options, error) {
-		k, err := agenttest.NewKernel(filepath.Join(dir, "kernel"))
+		k, err := NewKernel(filepath.Join(dir, "kernel"))
 		m := fakeManager(dir)
-		o := agent.Options{Kernel: k, Machine: k, Crash: k, Checks: fakeChecks{agenttest.Checks{Kernel: k}, m}, Timing: agent.Timing{Look: 100 * time.Millisecond}}
-		o.NewUpdater = func(c updater.Config) *updater.Updater {
-			return updater.New(c, updater.Host{Root: dir, Manager: m, Installer: m, Platform: func() (packages.Platform, error) {
+		o := agent.Options{Kernel: k, Machine: k, Crash: k, Checks: fakeChecks{Checks{Kernel: k}, m}, Timing: agent.Timing{Look: 100 * time.Millisecond}}
+		o.NewUpdater = func(c update.Config) *update.Updater {
+			return update.New(c, update.Host{Root: dir, Manager: m, Installer: m, Platform: func() (packages.Platform, error) {
 				return packages.Platform{OS: "debian", Release: "12", Arch: "amd64"}, nil
 			}})
 		}
@@ -117,7 +116,7 @@ func (m fakeManager) change(t pkgmgr.Transaction, version func(pkgmgr.Change) st
 	return os.Rename(path+".new", path)
 }
 
-type usualChecks = agenttest.Checks
+type usualChecks = Checks
 
 // fakeChecks fail while the host has a version of nginx that ends in "bad".
 type fakeChecks struct {
