@@ -116,9 +116,10 @@ test-long: ## Run every other test and benchmark target; resumable. SUITES="clus
 	@scripts/test-long $(SUITES)
 
 .PHONY: compat
-compat: setup kits ## Check that the data, interfaces and agents of earlier releases still work (5 minutes)
+compat: setup kits packages ## Check that the data, interfaces and agents of earlier releases still work (root, 10 minutes)
 	$(GO) test -count=1 -run 'OfLastRelease$$' ./internal/host/drain ./internal/host/exchange ./internal/server/replace ./internal/server/updates
 	AFLOAT_COMPAT=1 $(GO) test -count=1 -timeout 30m ./test/compat
+	AFLOAT_SUITE=released $(GO) test -count=1 -timeout 30m -run '^TestReleased' ./test/full
 
 .PHONY: kits
 kits: build ## Fetch the kernel kits that the tests use

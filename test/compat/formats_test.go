@@ -181,6 +181,12 @@ func TestProtocols(t *testing.T) {
 // TestUnversionedFiles covers the formats with exported types. Packages drain, exchange and replace
 // test their own fixtures, and TestReleaseState covers the rest.
 func TestUnversionedFiles(t *testing.T) {
+	for _, dir := range compattest.Fixtures(t, "testdata/files") {
+		t.Run(filepath.Base(dir), func(t *testing.T) { checkFiles(t, filepath.Base(dir)+"/") })
+	}
+}
+
+func checkFiles(t *testing.T, dir string) {
 	for name, decodes := range map[string]func(testing.TB, []byte){
 		"archive.json":        compattest.Decodes[explain.Status],
 		"before-reboot.json":  compattest.Decodes[probe.State],
@@ -188,15 +194,15 @@ func TestUnversionedFiles(t *testing.T) {
 		"module-history.json": compattest.Decodes[shield.History],
 		"peer.json":           compattest.Decodes[api.Peer],
 	} {
-		t.Run(name, func(t *testing.T) { decodes(t, fixture(t, "files/"+name)) })
+		t.Run(name, func(t *testing.T) { decodes(t, fixture(t, dir+name)) })
 	}
 	t.Run("shard post", func(t *testing.T) {
-		post, err := shards.Decode(fixture(t, "files/post"))
+		post, err := shards.Decode(fixture(t, dir+"post"))
 		check(t, err)
-		compattest.Whole(t, fixture(t, "files/post.json"), post)
+		compattest.Whole(t, fixture(t, dir+"post.json"), post)
 	})
 	t.Run("modprobe rules", func(t *testing.T) {
-		compattest.Whole(t, fixture(t, "files/modprobe.json"), shield.ParseRules(string(fixture(t, "files/modprobe.conf"))))
+		compattest.Whole(t, fixture(t, dir+"modprobe.json"), shield.ParseRules(string(fixture(t, dir+"modprobe.conf"))))
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/afloat-project/afloat/internal/builder/kit/kittest"
+	"github.com/afloat-project/afloat/test/compat/compattest"
 )
 
 const guestKernel = "debian:6.1.0-47-amd64"
@@ -49,19 +50,18 @@ func TestReleasedAgents(t *testing.T) {
 		}
 	})
 	for _, release := range releases {
-		t.Run(release, func(t *testing.T) { patchGuest(newWorld(t, bin), root, release, publisher.dir) })
+		t.Run(release, func(t *testing.T) { patchGuest(newWorld(t, bin), release, publisher.dir) })
 	}
 }
 
-func patchGuest(w *world, root, release, publisher string) {
-	_, err := sh(w.dir, `mkdir src; git -C "$1" archive "$2" | tar x -C src
-CGO_ENABLED=0 go -C src build -trimpath -ldflags "-s -w -X afloat/internal/agent.Version=$2" -o ../afloat-agent ./cmd/afloat-agent`, root, release)
+func patchGuest(w *world, release, publisher string) {
+	agent, err := compattest.Agent(release)
 	check(w.t, err)
 	w.t.Cleanup(func() { w.afloat("lab", "down", "--dir", "lab") })
-	w.afloat("lab", "up", "--dir", "lab", "--hosts", "1", "--kernel", guestKernel, "--agent", filepath.Join(w.dir, "afloat-agent"),
+	w.afloat("lab", "up", "--dir", "lab", "--hosts", "1", "--kernel", guestKernel, "--agent", agent,
 		"--publisher-key", filepath.Join(publisher, "pub.pub"), "--agent-flag=--proven-after=2s")
 	check(w.t, os.Symlink("lab/server", filepath.Join(w.dir, "st")))
-	w.until("the agent of "+release, func() bool { h := w.host(); return h.Report != nil && h.Report.Agent == release })
+	w.until("the agent of "+release, func() bool { h := w.host(); return h.Report != nil && strings.HasSuffix(h.Report.Agent, release) })
 	patched := func() bool {
 		return strings.Contains(w.afloat("lab", "exec", "--dir", "lab", "h1", "--", "cat", "/proc/version"), "patched while running")
 	}

@@ -14,10 +14,13 @@ import (
 	"testing"
 )
 
-// promised returns the lines of a list of the last release.
-func promised(t *testing.T, name string) []string {
+// promised returns the lines of a list of each release, oldest first.
+func promised(t *testing.T, name string, by []string) (lines []string) {
 	t.Helper()
-	return strings.Split(strings.TrimSpace(string(fixture(t, "interface-5654a0f/"+name))), "\n")
+	for _, release := range by {
+		lines = append(lines, strings.Split(strings.TrimSpace(string(fixture(t, "interface-"+release+"/"+name))), "\n")...)
+	}
+	return lines
 }
 
 func missing(want, have []string) []string {
@@ -27,13 +30,14 @@ func missing(want, have []string) []string {
 func TestInterfaceIsKept(t *testing.T) {
 	have, err := surface("../../internal")
 	check(t, err)
-	want := promised(t, "interface.txt")
+	want := slices.Compact(slices.Sorted(slices.Values(promised(t, "interface.txt", since(firstListed)))))
 	for _, line := range missing(want, have) {
 		t.Errorf("the release has this, and today's product does not: %s", line)
 	}
 	// Control: the removal of one item of each kind is reported.
 	for _, line := range []string{"command afloat rollout revert", "flag afloat-agent join --token", "policy target.live",
-		"json Host.name string", `value rollout "reverted"`, "output cli state"} {
+		"json Host.name string", `value rollout "reverted"`, "output cli state",
+		"api StoredPolicy.name string", "code update-unhealthy", "metric afloat_feed_healthy"} {
 		if !slices.Contains(missing(want, missing(have, []string{line})), line) {
 			t.Errorf("removing %q went unnoticed", line)
 		}
@@ -41,13 +45,17 @@ func TestInterfaceIsKept(t *testing.T) {
 }
 
 // TestRunningInterface checks routes, metrics and exit codes on a running server and agent. The
-// full run does the same with the release, which shows that the lists are true of it.
+// full run does the same with each release, which shows that its lists and the earlier ones are true of it.
 func TestRunningInterface(t *testing.T) {
-	tested := map[string]programs{"today": today(t)}
-	if full() {
-		tested["5654a0f"] = built(t, "5654a0f")
+	listed := since(firstListed)
+	tested := map[string][]string{"today": listed}
+	for i, release := range listed {
+		if full() {
+			tested[release] = listed[:i+1]
+		}
 	}
-	for name, p := range tested {
+	for name, by := range tested {
+		p := programsOf(t, name)
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := newWorld(t, p)
@@ -58,9 +66,9 @@ func TestRunningInterface(t *testing.T) {
 			w.publish("fix")
 			w.afloat("rollout", "start", "policy.yaml")
 			w.afloat("rollout", "watch", "r1")
-			w.checkMetrics(https)
-			w.checkExitCodes()
-			w.checkRoutes(https)
+			w.checkMetrics(https, promised(t, "metrics.txt", by))
+			w.checkExitCodes(promised(t, "exit-codes.txt", by))
+			w.checkRoutes(https, promised(t, "routes.txt", by))
 		})
 	}
 }
@@ -77,7 +85,7 @@ func (w *world) request(address, method, path string) (status int, body string) 
 		}
 	}
 	var payload io.Reader
-	if method == http.MethodPost {
+	if method != http.MethodGet {
 		payload = strings.NewReader("{") // invalid, so that no route acts on it
 	}
 	req, err := http.NewRequestWithContext(w.t.Context(), method, url, payload)
@@ -90,13 +98,13 @@ func (w *world) request(address, method, path string) (status int, body string) 
 	return resp.StatusCode, string(text)
 }
 
-func (w *world) checkRoutes(https string) {
+func (w *world) checkRoutes(https string, routes []string) {
 	routed := func(line string) bool {
 		f := strings.Fields(line)
 		status, body := w.request(map[string]string{"https": https}[f[0]], f[1], f[2])
 		return status != http.StatusMethodNotAllowed && !strings.HasPrefix(body, "404 page not found") && !strings.Contains(body, "no such route")
 	}
-	for _, line := range promised(w.t, "routes.txt") {
+	for _, line := range routes {
 		if !routed(line) {
 			w.t.Errorf("route is gone: %s", line)
 		}
@@ -113,7 +121,7 @@ var (
 	labelPattern  = regexp.MustCompile(`(\w+)="(?:[^"\\]|\\.)*"`)
 )
 
-func (w *world) checkMetrics(https string) {
+func (w *world) checkMetrics(https string, metrics []string) {
 	// A host in observe mode lacks the completed rollout, which afloat_hosts_lacking needs.
 	token := decode[struct{ Server, Token string }](w.t, w.json("token", "create"))
 	folders := []string{"--state", "host2", "--config", "etc2"}
@@ -134,16 +142,17 @@ func (w *world) checkMetrics(https string) {
 				have = append(have, sample[1]+" "+label[1])
 			}
 		}
-		lost = missing(promised(w.t, "metrics.txt"), have)
+		lost = missing(metrics, have)
 		return len(lost) == 0
 	})
 }
 
 // checkExitCodes runs the commands of exit-codes.txt in order.
-func (w *world) checkExitCodes() {
+func (w *world) checkExitCodes(commands []string) {
 	w.write("invalid.yaml", []byte("name: x\ntarjet: {}\n"))
+	w.write("weekly.yaml", []byte("name: weekly\ntarget: {packages: security}\nschedule: Tue 09:00 UTC\n"))
 	w.write("cves", fixture(w.t, "cve-1/cves"))
-	for _, line := range promised(w.t, "exit-codes.txt") {
+	for _, line := range commands {
 		f := strings.Fields(line)
 		w.exits(int(f[0][0]-'0'), f[1], f[2:]...)
 	}

@@ -3,12 +3,16 @@ package compat
 import (
 	"encoding"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
+	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -24,7 +28,7 @@ import (
 
 // This file is also compiled in a release's tree to write that release's interface.txt.
 
-// surface lists the commands, flags, policy keys, JSON fields and JSON values, one per line.
+// surface lists the commands, flags, policy keys, JSON fields and values, reason codes and metrics, one per line.
 func surface(internal string) ([]string, error) {
 	lines := slices.Concat(commandLines(cli.New()), commandLines(agentcmd.New(nil)), policyLines(policy.Keys()))
 	fields := reflect.TypeFor[jsonDocuments]()
@@ -36,7 +40,26 @@ func surface(internal string) ([]string, error) {
 		lines = append(lines, fieldLines(fields.Field(i).Name, fields.Field(i).Type, seen)...)
 	}
 	declared, err := sourceLines(internal)
-	return slices.Compact(slices.Sorted(slices.Values(append(lines, declared...)))), err
+	documented, unread := documentedLines(filepath.Join(internal, "../docs/reference"))
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(lines, declared, documented)))), errors.Join(err, unread)
+}
+
+// documentedLines lists the reason codes and metrics of the reference pages.
+func documentedLines(dir string) (lines []string, err error) {
+	for _, page := range []struct{ kind, name, pattern string }{
+		{"code", "codes.md", "(?m)^\\| `([a-z0-9-]+)` \\|"},
+		{"metric", "server.md", "`(afloat_\\w+)`"},
+		{"metric", "agent.md", "`(afloat_\\w+)`"},
+	} {
+		text, err := os.ReadFile(filepath.Join(dir, page.name))
+		if err != nil && !errors.Is(err, os.ErrNotExist) { // an early release lacks the page
+			return nil, err
+		}
+		for _, match := range regexp.MustCompile(page.pattern).FindAllSubmatch(text, -1) {
+			lines = append(lines, page.kind+" "+string(match[1]))
+		}
+	}
+	return lines, nil
 }
 
 // jsonDocuments names the requests and responses of the API. The field names appear in
@@ -201,19 +224,41 @@ func sourceLines(internal string) (lines []string, err error) {
 				if line := declaredBy(node, pkg); line != "" {
 					lines = append(lines, line)
 				}
+				if spec, ok := node.(*ast.TypeSpec); ok && pkg == "../api" && spec.Name.IsExported() {
+					lines = append(lines, publicFields(spec)...)
+				}
 			}
 		}
 	}
 	return lines, nil
 }
 
+// publicFields lists the JSON fields of a type of the Go client, whose type names are public too.
+func publicFields(spec *ast.TypeSpec) (lines []string) {
+	for node := range ast.Preorder(spec.Type) {
+		if f, ok := node.(*ast.Field); ok && jsonName(f) != "" {
+			if kind := types.ExprString(f.Type); !strings.Contains(kind, "struct{") { // an unnamed struct may gain fields
+				lines = append(lines, fmt.Sprintf("api %s.%s %s", spec.Name, jsonName(f), kind))
+			}
+		}
+	}
+	return lines
+}
+
+// jsonName returns the name in a field's tag, or "".
+func jsonName(f *ast.Field) string {
+	if f.Tag == nil {
+		return ""
+	}
+	name, _, _ := strings.Cut(reflect.StructTag(strings.Trim(f.Tag.Value, "`")).Get("json"), ",")
+	return strings.TrimPrefix(name, "-")
+}
+
 func declaredBy(node ast.Node, pkg string) string {
 	pkg = strings.TrimSuffix(pkg, "/*") // subpackages are listed under their parent's name
 	command := pkg == "cli" || pkg == "agent/agentcmd"
-	if f, ok := node.(*ast.Field); ok && command && f.Tag != nil {
-		if name, _, _ := strings.Cut(reflect.StructTag(strings.Trim(f.Tag.Value, "`")).Get("json"), ","); name != "" && name != "-" {
-			return fmt.Sprintf("output %s %s", filepath.Base(pkg), name)
-		}
+	if f, ok := node.(*ast.Field); ok && command && jsonName(f) != "" {
+		return fmt.Sprintf("output %s %s", filepath.Base(pkg), jsonName(f))
 	}
 	if v, ok := node.(*ast.ValueSpec); ok && !command && v.Type != nil && len(v.Values) == 1 {
 		if text, ok := v.Values[0].(*ast.BasicLit); ok && text.Kind == token.STRING {

@@ -2,6 +2,7 @@ package compat
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -17,12 +18,14 @@ import (
 	"github.com/afloat-project/afloat/internal/base/porttest"
 	"github.com/afloat-project/afloat/internal/cli"
 	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/test/compat/compattest"
 )
 
 func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){
-		"afloat":       func() { os.Exit(cli.Main()) },
-		"afloat-agent": func() { agenttest.Main() },
+		"afloat":        func() { os.Exit(cli.Main()) },
+		"afloat-agent":  func() { agenttest.Main() },
+		"package-agent": agenttest.PackageAgent,
 	})
 }
 
@@ -64,34 +67,16 @@ func check(t *testing.T, err error) {
 // a test binary that goes by their names, so that its agent runs on a pretended kernel.
 func built(t *testing.T, commit string) programs {
 	t.Helper()
-	cache, err := os.UserCacheDir()
-	check(t, err)
-	dir := filepath.Join(cache, "afloat", "earlier", commit)
-	program := filepath.Join(dir, "cli.test")
-	if _, err := os.Stat(program); err != nil {
-		build(t, commit, filepath.Join(dir, "src"), program)
+	program, err := compattest.TestPrograms(commit)
+	if errors.Is(err, compattest.ErrNoCommit) {
+		skip(t, err.Error())
 	}
+	check(t, err)
 	p := programs{dir: t.TempDir()}
-	for _, name := range []string{"afloat", "afloat-agent"} {
+	for _, name := range []string{"afloat", "afloat-agent", "package-agent"} {
 		check(t, os.Symlink(program, filepath.Join(p.dir, name)))
 	}
 	return p
-}
-
-func build(t *testing.T, commit, src, program string) {
-	t.Helper()
-	check(t, os.MkdirAll(src, 0o755))
-	top, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
-	if err == nil {
-		_, err = sh(src, `git -C "$1" archive "$2" | tar x`, strings.TrimSpace(string(top)), commit)
-	}
-	if err != nil {
-		skip(t, fmt.Sprintf("commit %s is not in the history that is here: %v", commit, err))
-	}
-	if out, err := sh(src, `go test -c -o "$1.new" ./internal/cli && mv "$1.new" "$1"`, program); err != nil {
-		t.Fatalf("build %s: %v\n%s", commit, err, out)
-	}
-	check(t, os.RemoveAll(src))
 }
 
 func sh(dir, script string, args ...string) (string, error) {

@@ -3,16 +3,31 @@ package compat
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 )
 
-// releases are the commits that users may run.
-var releases = []string{"dafb397", "5654a0f"}
+// releases are the commits that users may run, oldest first.
+var releases = []string{"dafb397", "5654a0f", "6429702a"}
+
+// since returns a release and those after it.
+func since(release string) []string { return releases[slices.Index(releases, release):] }
+
+// The first releases that have lists of their interfaces, and package updates.
+const firstListed, firstWithPackages = "5654a0f", "6429702a"
 
 // full reports whether the slow tests run too, as in `make compat`.
 func full() bool { return os.Getenv("AFLOAT_COMPAT") != "" }
 
 func today(t *testing.T) programs { return programs{dir: filepath.Dir(look(t, "afloat"))} }
+
+// programsOf returns the programs of a release, or of "today".
+func programsOf(t *testing.T, name string) programs {
+	if name == "today" {
+		return today(t)
+	}
+	return built(t, name)
+}
 
 func newWorld(t *testing.T, p programs) *world {
 	return &world{t: t, dir: t.TempDir(), server: p, agent: p}
@@ -34,9 +49,15 @@ func (w *world) read(name string) []byte {
 func (w *world) serve() string {
 	w.t.Helper()
 	https := free(w.t)
-	w.run(w.server, "afloat", "server", "--state", "st", "--advertise", "127.0.0.1", "--listen", https, "--listen-nats", "127.0.0.1:0")
-	w.until("the server to answer", func() bool { _, err := w.try("hosts"); return err == nil })
+	w.serveAt(https, "127.0.0.1:0")
 	return https
+}
+
+func (w *world) serveAt(https, nats string) (kill func()) {
+	w.t.Helper()
+	kill = w.run(w.server, "afloat", "server", "--state", "st", "--advertise", "127.0.0.1", "--listen", https, "--listen-nats", nats)
+	w.until("the server to answer", func() bool { _, err := w.try("hosts"); return err == nil })
+	return kill
 }
 
 // unpack extracts a fixture into the world's directory.

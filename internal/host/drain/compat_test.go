@@ -8,14 +8,15 @@ import (
 )
 
 func TestJournalOfLastRelease(t *testing.T) {
-	const dir = "../../../test/compat/testdata/rotation"
-	stored, err := os.ReadFile(dir + "/rotation")
-	if err != nil {
-		t.Fatal(err)
+	for _, dir := range compattest.Fixtures(t, "../../../test/compat/testdata/rotation") {
+		stored, err := os.ReadFile(dir + "/rotation")
+		if err != nil {
+			t.Fatal(err)
+		}
+		j, err := readJournal(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		compattest.Whole(t, stored, j)
 	}
-	j, err := readJournal(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	compattest.Whole(t, stored, j)
 }

@@ -8,9 +8,11 @@ import (
 )
 
 func TestJournalOfLastRelease(t *testing.T) {
-	stored, err := os.ReadFile("../../../test/compat/testdata/exchange/exchange.json")
-	if err != nil {
-		t.Fatal(err)
+	for _, dir := range compattest.Fixtures(t, "../../../test/compat/testdata/exchange") {
+		stored, err := os.ReadFile(dir + "/exchange.json")
+		if err != nil {
+			t.Fatal(err)
+		}
+		compattest.Decodes[journal](t, stored)
 	}
-	compattest.Decodes[journal](t, stored)
 }

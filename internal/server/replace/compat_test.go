@@ -8,9 +8,11 @@ import (
 )
 
 func TestJobOfLastRelease(t *testing.T) {
-	stored, err := os.ReadFile("../../../test/compat/testdata/replace/job.json")
-	if err != nil {
-		t.Fatal(err)
+	for _, dir := range compattest.Fixtures(t, "../../../test/compat/testdata/replace") {
+		stored, err := os.ReadFile(dir + "/job.json")
+		if err != nil {
+			t.Fatal(err)
+		}
+		compattest.Decodes[job](t, stored)
 	}
-	compattest.Decodes[job](t, stored)
 }

@@ -6,9 +6,21 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"testing"
 )
+
+// Fixtures returns the directory of a format's first fixture, and those of later releases, whose
+// names continue with "-COMMIT".
+func Fixtures(t testing.TB, first string) []string {
+	t.Helper()
+	later, err := filepath.Glob(first + "-*")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return append([]string{first}, later...)
+}
 
 // Whole fails the test unless got, encoded as JSON, has every value of the stored JSON document.
 // Additional fields are allowed. Fields named in ignore are skipped at any depth.

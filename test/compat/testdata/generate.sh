@@ -11,11 +11,11 @@ git -C "$here/../../.." archive "$commit" | tar x -C "$src"
 mkdir "$OUT" # an existing fixture is never replaced
 cd "$src"
 
-if [ "$generator" = release ]; then
+if [ -f "$here/generators/$generator.txtar" ]; then
   later='s/^#later //'
   [ "$commit" != dafb397 ] || later='/^#later /d'
-  sed "$later; s|OUT|$OUT|; s|CVES|$here/cve-1/cves|" "$here/generators/release.txtar" >internal/cli/testdata/script/release.txtar
-  go test -count=1 ./internal/cli -run '^TestScripts$/^release$'
+  sed "$later; s|OUT|$OUT|; s|CVES|$here/cve-1/cves|" "$here/generators/$generator.txtar" >internal/cli/testdata/script/release.txtar
+  go test -vet=off -count=1 ./internal/cli -run '^TestScripts$/^release$'
   exit
 fi
 
@@ -26,7 +26,7 @@ if [ -f "$here/generators/${generator}_test.go" ]; then
   rm -f "$dir"/*_test.go
   cp "$here/generators/${generator}_test.go" "$dir/"
   sed "s/^package main/package $package/" "$here/generators/common.go" >"$dir/common_test.go"
-  go test -count=1 "./$dir"
+  go test -vet=off -count=1 "./$dir"
   exit
 fi
 
@@ -38,7 +38,10 @@ if [ "$generator" = log ] && [ -d internal/state ]; then # control had been spli
     s|"afloat/internal/control"|&; "afloat/internal/state"; "afloat/internal/index"; "afloat/internal/command"|' internal/generator/log.go
 fi
 if [ "$generator" = interface ]; then
+  sed 's/^package compat/package main/' "$here/../surface_test.go" >internal/generator/surface.go
+fi
+if [ "$generator" = interface -o "$generator" = files ] && [ ! -d internal/model ]; then
   # The release had another module path, and no groups of packages.
-  sed -E 's/^package compat/package main/; s|github.com/afloat-project/||; s|afloat/api|afloat/internal/api|; s#(model|engine|\.\.)/##g' "$here/../surface_test.go" >internal/generator/surface.go
+  sed -i -E 's|github.com/afloat-project/||; s|afloat/api|afloat/internal/api|; s#(model|engine|builder|host|\.\.)/##g' internal/generator/*.go
 fi
 go run ./internal/generator

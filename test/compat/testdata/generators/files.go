@@ -1,12 +1,12 @@
 package main
 
 import (
-	"afloat/internal/api"
-	"afloat/internal/explain"
-	"afloat/internal/kit"
-	"afloat/internal/probe"
-	"afloat/internal/shards"
-	"afloat/internal/shield"
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/builder/kit"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/shards"
+	"github.com/afloat-project/afloat/internal/host/probe"
+	"github.com/afloat-project/afloat/internal/model/shield"
 )
 
 func main() {
