@@ -167,6 +167,9 @@ func New(o Options) (*Agent, error) {
 	if a.link, err = client.New(line, id); err != nil {
 		return nil, fmt.Errorf("start agent: %w", err)
 	}
+	if o.Packages != nil {
+		o.Packages.Guard = o.newGuard(o.Outside, func(context.Context) bool { return a.link.Spoken() > 0 })
+	}
 	a.host = executor.New(o.executor(o.Settings.Ceiling), &executor.Daemon{
 		Fetch: a.link.Bundle, Reached: func() bool { return a.link.Spoken() > 0 },
 		Blind: func() string {

@@ -3,11 +3,14 @@ package update
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/agent/guard"
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -47,6 +50,9 @@ func (u *Updater) ServiceFault(ctx context.Context, of converge.InstalledSet, se
 // ChangeFault returns the evidence about an error of Change, and the error without the package
 // manager's output, which follows its first line.
 func (u *Updater) ChangeFault(of converge.InstalledSet, err error) (converge.Fault, error) {
+	if reverted, ok := errors.AsType[*guard.RevertedError](err); ok {
+		return converge.Fault{Code: reason.PackageUnhealthy, Owners: []string{reverted.Change.Name}, UnitLog: lastLines(reverted.Log)}, fmt.Errorf("%s%w", converge.Unhealthy, err)
+	}
 	message, _, _ := strings.Cut(err.Error(), "\n")
 	f := converge.Fault{Output: lastLines(err.Error())}
 	if refusal, ok := errors.AsType[*pkgmgr.Refusal](err); ok {

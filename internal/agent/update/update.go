@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/agent/guard"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
@@ -67,6 +68,8 @@ type Host struct {
 type Updater struct {
 	Config
 	Host
+	// Guard protects updates of the agent's own package. It may be nil.
+	Guard       *guard.Guard
 	store       store
 	manager     chan struct{} // held while the package manager runs; guards prepared and downloaded
 	prepared    prepared
@@ -225,12 +228,15 @@ func (u *Updater) Change(ctx context.Context, w converge.Work, fallback string) 
 		return err
 	}
 	u.cancelDownload("")
-	t, change := s.Transaction, u.Installer.Install
+	t := s.Transaction
 	if w.Units != nil {
 		t = t.Part(w.Units)
 	}
-	if w.Undo {
-		change = u.Installer.Undo
+	change := func(ctx context.Context, t pkgmgr.Transaction) error {
+		if w.Undo {
+			return u.Guard.Undo(ctx, t, u.Installer.Undo)
+		}
+		return u.Guard.Install(ctx, w.Of.Nonce, t, u.Installer.Install)
 	}
 	return u.exclusive(ctx, func() error {
 		u.prepared = prepared{}
