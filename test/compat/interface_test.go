@@ -122,6 +122,9 @@ var (
 )
 
 func (w *world) checkMetrics(https string, metrics []string) {
+	if !full() { // the first report takes half a minute
+		metrics = slices.DeleteFunc(metrics, func(line string) bool { return strings.HasPrefix(line, "afloat_report_") })
+	}
 	// A host in observe mode lacks the completed rollout, which afloat_hosts_lacking needs.
 	token := decode[struct{ Server, Token string }](w.t, w.json("token", "create"))
 	folders := []string{"--state", "host2", "--config", "etc2"}

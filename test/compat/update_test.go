@@ -10,11 +10,14 @@ import (
 )
 
 func TestAgentJournalWithUpdates(t *testing.T) {
-	j, err := disk.ReadJournal("testdata/journal-2")
-	check(t, err)
-	compattest.Whole(t, fixture(t, "journal-2/contents.json"), j)
-	p, err := update.New(update.Config{State: "testdata/journal-2"}, update.Host{}).PrepareUndo(j.Installed[1:], packages.Order{Undo: true, Set: j.Installed[1].Set})
-	if check(t, err); len(p.Undoes) != 1 {
-		t.Errorf("the undo of the stored transaction is %+v", p)
+	for _, name := range []string{"journal-2", "journal-4"} {
+		dir := "testdata/" + name
+		j, err := disk.ReadJournal(dir)
+		check(t, err)
+		compattest.Whole(t, fixture(t, name+"/contents.json"), j)
+		p, err := update.New(update.Config{State: dir}, update.Host{}).PrepareUndo(j.Installed[1:], packages.Order{Undo: true, Set: j.Installed[1].Set})
+		if check(t, err); len(p.Undoes) != 1 {
+			t.Errorf("%s: the undo of the stored transaction is %+v", name, p)
+		}
 	}
 }
