@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -173,8 +174,10 @@ func packageDrills() []Drill {
 		{Name: "packages", Story: "a version is published and the server crashes during a package update, and 10% of the messages are lost",
 			Faults: []string{"server-crash@62m+2m", "lost:10%"}, Ends: rollout.PhaseComplete, Policy: weekly},
 		{Name: "bad-package", Story: "a package update fails the health checks on every host",
-			Faults: []string{"bad-package"}, Ends: rollout.PhaseReverted, MostExposed: 0.25, Policy: strings.Replace(weekly, "security", "[nginx]", 1)},
+			Faults: []string{"bad-package"}, Ends: rollout.PhaseReverted, MostUnhealthy: gate.RevertHosts, Policy: "name: drill\ntarget: {packages: [nginx]}\nunavailable: 10%\n"},
+		{Name: "bad-among-good", Story: "one of several package updates fails the health checks, and the others reach every host",
+			Faults: []string{"bad-package"}, Ends: rollout.PhaseComplete, MostUnhealthy: gate.RevertHosts, Policy: weekly},
 		{Name: "bad-package-late", Story: "a package update fails the health checks after six minutes, on half of the hosts",
-			Faults: []string{"bad-package:50%+6m"}, Ends: rollout.PhaseReverted, MostExposed: 1, Policy: weekly},
+			Faults: []string{"bad-package:50%+6m"}, Ends: rollout.PhaseComplete, Policy: weekly},
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -23,8 +24,9 @@ type checker struct {
 	hosts    map[fleet.HostID]*checked
 	rollouts map[string]*watched
 	bad      map[bundle.Digest]string // reverted, and by which rollout
-	starts   []start                  // of all rollouts
-	listens  time.Duration            // when the present server began
+	blocked  map[packages.Release]bool
+	starts   []start       // of all rollouts
+	listens  time.Duration // when the present server began
 	// snapshot is the state at some record on the way, and tail the log after it.
 	snapshot []byte
 	tail     int
@@ -57,7 +59,7 @@ type watched struct {
 }
 
 func newChecker(w *world) *checker {
-	return &checker{w: w, hosts: map[fleet.HostID]*checked{}, rollouts: map[string]*watched{}, bad: map[bundle.Digest]string{}}
+	return &checker{w: w, hosts: map[fleet.HostID]*checked{}, rollouts: map[string]*watched{}, bad: map[bundle.Digest]string{}, blocked: map[packages.Release]bool{}}
 }
 
 func (c *checker) host(id fleet.HostID) *checked {

@@ -1,14 +1,13 @@
 package sim
 
 import (
-	"slices"
-
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
-// checkSets tests the hosts' packages against a record. No host is told to install a set that was
-// reverted, and none counts as reverted while it has the set.
+// checkSets tests the hosts' packages against a record. No host is told to install an update that
+// was blocked or that an operator reverted, and none counts as reverted while it has the rollout's packages.
 func (c *checker) checkSets(rec state.Record) {
 	for _, m := range rec.Moves {
 		r := c.w.state.Rollout(m.Rollout)
@@ -16,17 +15,45 @@ func (c *checker) checkSets(rec state.Record) {
 			continue
 		}
 		for _, id := range m.Hosts {
-			if h := &c.w.hosts[c.w.index[id]]; m.To == rollout.Reverted && h.hasSet(r) {
+			if i, known := c.w.index[id]; known && m.To == rollout.Reverted && c.w.hosts[i].hasSet(r) {
 				c.w.fail("host %s counts as reverted in rollout %s, but has its packages", id, r.ID)
 			}
 		}
-		if m.To != rollout.Admitted {
+		if m.To != rollout.Admitted || m.Act == nil {
 			continue
 		}
-		for _, old := range c.w.state.Rollouts() {
-			if old.Phase == rollout.PhaseReverted && old.TakenAny() && len(old.Sets) > 0 && slices.Equal(old.Sets[0].Packages, r.Sets[0].Packages) {
-				c.w.fail("rollout %s installs the packages that rollout %s reverted", r.ID, old.ID)
+		sets := r.AllSets()
+		if m.Carry != nil {
+			sets = append(sets[:len(sets):len(sets)], *m.Carry)
+		}
+		for _, release := range m.Act.Pick.In(sets).Releases() {
+			if c.blocked[release] {
+				c.w.fail("rollout %s installs the blocked update %s", r.ID, release)
 			}
+		}
+	}
+	c.noteBlocks(rec)
+}
+
+func (c *checker) noteBlocks(rec state.Record) {
+	var blocked []packages.Release
+	switch cmd := rec.Command; {
+	case cmd == nil:
+	case cmd.Verb == state.Allow:
+		clear(c.blocked)
+	case cmd.Verb == state.Withdraw:
+		blocked = cmd.Releases
+	case cmd.Verb == state.Revert && len(cmd.Releases) == 0:
+		if r := c.w.state.Rollout(cmd.Rollout); r != nil && r.TakenAny() {
+			blocked = r.Releases()
+		}
+	}
+	for _, release := range blocked {
+		c.blocked[release] = true
+	}
+	for _, e := range rec.Updates {
+		if e.Kind == state.UpdateBlocked {
+			c.blocked[e.Release] = true
 		}
 	}
 }

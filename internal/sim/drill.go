@@ -23,6 +23,8 @@ type Drill struct {
 	Ends        rollout.Phase
 	MostExposed float64 // share of the fleet
 	MostCrashes int
+	// MostUnhealthy is how many hosts a bad package may break (0: any).
+	MostUnhealthy int
 	// Policy is what is rolled out. Default: a live patch.
 	Policy string
 	// Horizon is how long the drill may take. Default: two days.
@@ -123,8 +125,14 @@ func (d Drill) wrong(res Result) string {
 		return res.Broken[0]
 	case res.Phase != d.Ends && !d.held(res):
 		return fmt.Sprintf("ended %s (%s; hold %q), expected %s", res.Phase, res.Reason, res.Hold, d.Ends)
-	case len(res.Runs) > 0 && (res.Runs[0].Phase != rollout.PhaseReverted || res.Unhealthy > max(1, res.Hosts/1000)):
-		return fmt.Sprintf("the first run ended %s, and the bad package broke %s", res.Runs[0].Phase, humanize.Count(res.Unhealthy, "host"))
+	case len(res.Runs) > 0 && res.Runs[0].Phase != rollout.PhaseReverted:
+		return fmt.Sprintf("the first run ended %s", res.Runs[0].Phase)
+	case d.MostUnhealthy > 0 && res.Unhealthy > d.MostUnhealthy:
+		return fmt.Sprintf("the bad package broke %d hosts (limit: %d)", res.Unhealthy, d.MostUnhealthy)
+	case res.StillUnhealthy > 0:
+		return fmt.Sprintf("the bad package is still on %s", humanize.Count(res.StillUnhealthy, "host"))
+	case d.MostUnhealthy > 0 && res.Phase == rollout.PhaseComplete && res.Running < res.Hosts:
+		return fmt.Sprintf("the good updates reached %d of %d hosts", res.Running, res.Hosts)
 	case d.MostExposed > 0 && float64(res.Exposed) > max(d.MostExposed*float64(res.Hosts), float64(res.Before)+math.Ceil(batch*float64(res.Hosts))):
 		return fmt.Sprintf("%d of %d hosts had the bad patch", res.Exposed, res.Hosts)
 	case d.MostCrashes > 0 && res.Crashes > d.MostCrashes:

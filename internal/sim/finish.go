@@ -34,6 +34,9 @@ func (w *world) finish() {
 	w.out.Waits, w.out.WaitCodes = w.waits()
 	w.out.Later = make([]int, len(w.orders)-1)
 	for i := range w.hosts {
+		if w.hosts[i].broken(w.now) {
+			w.out.StillUnhealthy++
+		}
 		for n := range w.orders {
 			if !w.hosts[i].onTarget(w, &w.orders[n]) {
 				continue

@@ -22,6 +22,7 @@ type host struct {
 	id      fleet.HostID
 	i       int32 // its index
 	service int32 // in world.services
+	lastRun int32 // the last scheduled run that admitted it, counted from 1
 	chance  splitmix.Stream
 	group   *Group
 	status  *inventory.HostStatus // at the server

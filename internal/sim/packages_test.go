@@ -8,6 +8,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
 )
 
 const weeklyPolicy = "name: weekly\ntarget: {packages: security}\npackages: {then: restart-or-reboot}\nunavailable: 20%\n"
@@ -61,7 +62,7 @@ func TestHostsGetTheFrozenVersions(t *testing.T) {
 func TestBadPackageIsBlockedUntilItIsFixed(t *testing.T) {
 	const policy = "name: web\ntarget: {packages: [nginx]}\nunavailable: 20%\n"
 	res, w := playPackages(t, Options{Policy: policy, Also: []Start{{policy, 24 * time.Hour}, {policy, 9 * 24 * time.Hour}}}, "bad-package")
-	if res.Phase != rollout.PhaseReverted || res.Code != reason.RuleUpdateUnhealthy || res.Unhealthy != 1 {
+	if res.Phase != rollout.PhaseReverted || res.Code != reason.RuleUpdateUnhealthy || res.Unhealthy != 2 {
 		t.Fatalf("%s (%s) with %d broken hosts", res.Phase, res.Code, res.Unhealthy)
 	}
 	if !slices.ContainsFunc(res.Moments, func(m Moment) bool {
@@ -75,11 +76,19 @@ func TestBadPackageIsBlockedUntilItIsFixed(t *testing.T) {
 }
 
 // The checker tests the budget on the way back, too.
-func TestLateFailuresRevertEveryHost(t *testing.T) {
+func TestLateFailuresCostOnlyTheBadUpdate(t *testing.T) {
 	policy := weeklyPolicy + "waves: [{select: zone=z0, soak: 1m}, {size: 100%}]\n"
 	res, w := playPackages(t, Options{Policy: policy}, "bad-package+6m?zone=z1")
-	if res.Phase != rollout.PhaseReverted || res.Exposed < 8 || installedOf(w, "nginx")[oldVersion] != 20 {
+	if res.Phase != rollout.PhaseComplete || installedOf(w, "curl")["1.0-1"] != 20 || res.Unhealthy < 2 || res.StillUnhealthy > 0 || !w.state.UpdateBlocked("nginx=1.0-1") {
 		t.Errorf("%s after %d hosts, which have nginx %v: %s", res.Phase, res.Exposed, installedOf(w, "nginx"), res.Reason)
+	}
+}
+
+func TestCheckerSeesABlockedUpdate(t *testing.T) {
+	w := begun(t, Options{Policy: weeklyPolicy, Fleet: Generated(5), Check: true})
+	w.check.before(state.Record{Updates: []state.UpdateEvent{{Kind: state.UpdateBlocked, Release: "nginx=1.0-1"}}})
+	if w.turn(); len(w.out.Broken) == 0 || !strings.Contains(w.out.Broken[0], "nginx=1.0-1") {
+		t.Errorf("the checker found %v", w.out.Broken)
 	}
 }
 

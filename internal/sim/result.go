@@ -30,6 +30,8 @@ type Result struct {
 	Counted int           `json:"counted"` // crashes held against the rollout
 	// Unhealthy counts the hosts that a bad package broke.
 	Unhealthy int `json:"unhealthy,omitempty"`
+	// StillUnhealthy counts those that fail their health checks at the end.
+	StillUnhealthy int `json:"still_unhealthy,omitempty"`
 	// Struck is on how many hosts those were, and Before how many hosts had the
 	// target when it crashed the first one.
 	Struck  int `json:"struck"`

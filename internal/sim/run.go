@@ -402,6 +402,9 @@ func (w *world) pending() bool {
 // note puts what a record decided into the timeline.
 func (w *world) note(rec state.Record) {
 	w.noteRun(rec.Command)
+	for _, m := range rec.Moves {
+		w.noteAdmissions(m)
+	}
 	for _, c := range rec.Changes {
 		switch {
 		case c.Hold.Rule != "":
@@ -421,6 +424,11 @@ func (w *world) note(rec state.Record) {
 			w.say("%swave %s %s: %s", other(e.Rollout), name, e.What, why)
 		} else {
 			w.say("%swave %s %s", other(e.Rollout), name, e.What)
+		}
+	}
+	for _, e := range rec.Updates {
+		if e.Kind == state.UpdateBlocked {
+			w.say("%supdate blocked: %s", other(e.Rollout), e.Reason)
 		}
 	}
 	for _, c := range rec.Crashes {

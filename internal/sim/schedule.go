@@ -3,8 +3,10 @@ package sim
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/standing"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -72,6 +74,20 @@ func (w *world) noteRun(c *state.Command) {
 	}
 }
 
+// noteAdmissions counts the hosts of each run. A host that is tried again counts once.
+func (w *world) noteAdmissions(m state.Move) {
+	i := slices.IndexFunc(w.out.Runs, func(run ScheduledRun) bool { return run.Rollout == m.Rollout })
+	if i < 0 || m.To != rollout.Admitted {
+		return
+	}
+	for _, id := range m.Hosts {
+		if h := &w.hosts[w.index[id]]; int(h.lastRun) != i+1 {
+			h.lastRun = int32(i + 1)
+			w.out.Runs[i].Hosts++
+		}
+	}
+}
+
 // finishRuns adds how each run ended. It fails if there was none, because the result describes the last one.
 func (w *world) finishRuns() error {
 	why := "no scheduled time falls within the horizon"
@@ -79,9 +95,6 @@ func (w *world) finishRuns() error {
 		run := &w.out.Runs[i]
 		if r := w.state.Rollout(run.Rollout); r != nil {
 			run.Phase, run.Reason = r.Phase, cmp.Or(r.Hold.Text, r.Reason)
-			for wave := range r.Waves {
-				run.Hosts += r.Taken(wave)
-			}
 		}
 		why = run.Reason
 	}
@@ -94,6 +107,6 @@ func (w *world) finishRuns() error {
 // scheduleDrill rehearses two runs of the weekly job.
 func scheduleDrill() Drill {
 	return Drill{Name: "weekly", Story: "a weekly policy meets a bad package, reverts it, and rolls out the fixed version a week later",
-		Faults: []string{"bad-package"}, Ends: rollout.PhaseComplete, Horizon: 12 * 24 * time.Hour,
+		Faults: []string{"bad-package"}, Ends: rollout.PhaseComplete, MostUnhealthy: gate.RevertHosts, Horizon: 12 * 24 * time.Hour,
 		Policy: "name: drill\ntarget: {packages: [nginx]}\nschedule: Tue 09:00\nunavailable: 10%\n"}
 }

@@ -10,20 +10,21 @@ import (
 const oneDay = 24 * time.Hour
 
 // The run begins on a Saturday. nginx is fixed on day 8, and has another new version on day 18.
+// The fix does not wait for its minimum age, because hosts have needed it for more than twice that.
 func TestWeeksOfAStandingPolicy(t *testing.T) {
-	const policy = "name: web\ntarget: {packages: [nginx]}\npackages: {minAge: 3d}\nschedule: Tue 09:00\nunavailable: 20%\n"
-	res, w := playPackages(t, Options{Policy: policy, Horizon: 26 * oneDay}, "bad-package", "server-crash@407h+2h")
+	const policy = "name: web\ntarget: {packages: [nginx]}\npackages: {minAge: 7d}\nschedule: Tue 09:00\nunavailable: 20%\n"
+	res, w := playPackages(t, Options{Policy: policy, Horizon: 26 * oneDay}, "bad-package", "server-crash@239h+2h")
 	var got []string
 	for _, run := range res.Runs {
 		got = append(got, fmt.Sprintf("%dd %s %s %d", run.At/oneDay, run.Rollout, run.Phase, run.Hosts))
 	}
-	if want := "3d r1 reverted 1, 10d   0, 17d r2 complete 20, 24d r3 complete 20"; strings.Join(got, ", ") != want {
+	if want := "3d r1 reverted 2, 10d r2 complete 20, 17d   0, 24d   0"; strings.Join(got, ", ") != want {
 		t.Fatalf("got %+v, want %s", res.Runs, want)
 	}
-	if why := res.Runs[1].Reason; !strings.Contains(why, "nginx=1.1-1: first seen less than 3d ago") {
-		t.Errorf("the second week was skipped because: %s", why)
+	if why := res.Runs[3].Reason; !strings.Contains(why, "nginx=1.2-1: first seen less than 7d ago") {
+		t.Errorf("the last week was skipped because: %s", why)
 	}
-	if res.Running != 20 || installedOf(w, "nginx")["1.2-1"] != 20 {
+	if res.Running != 20 || installedOf(w, "nginx")["1.1-1"] != 20 {
 		t.Errorf("%d hosts have the last set: %v", res.Running, installedOf(w, "nginx"))
 	}
 }
