@@ -49,8 +49,9 @@ type packageHost struct {
 	running   map[string]string // the versions in memory
 	half      bool              // an installation was interrupted
 	out, sick bool
-	restarted bool             // web.service was
-	exits     int              // its automatic restarts
+	restarted bool // web.service was
+	exits     int  // its automatic restarts
+	listTakes time.Duration
 	errs      map[string]error // by effect
 	effects   []string
 	crashAt   int // the effect in the middle of which the agent hangs, from 1
@@ -122,8 +123,10 @@ func (p *packageHost) RemoveOldKernels(_ context.Context, keep []string) ([]stri
 }
 
 func (p *packageHost) Pending(context.Context) (l packages.List, err error) {
+	var takes time.Duration
+	defer func() { time.Sleep(takes) }()
 	p.with(func() {
-		l.Format, err = packages.Deb, p.errs["list"]
+		l.Format, err, takes = packages.Deb, p.errs["list"], p.listTakes
 		l.Updates = []packages.Update{{Package: pkg("linux-image-"+otherKernel, "1")}}
 		if p.installed["web"] == "1" {
 			l.Updates = append(l.Updates, packages.Update{Package: pkg("web", "2"), Installed: "1"})

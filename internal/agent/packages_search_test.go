@@ -108,6 +108,19 @@ func TestPackagesUndoOnlySomeSources(t *testing.T) {
 	})
 }
 
+func TestPackagesUndoEndsWithAFreshList(t *testing.T) {
+	p := newPackageHost(t)
+	p.start()
+	before := p.server.wait(p.id, "a list", func(r wire.Report) bool { return r.Updates.Digest != "" }).Updates.Digest
+	p.order(1, false, packages.ThenRestart, web2)
+	p.server.wait(p.id, "a shorter list", func(r wire.Report) bool { return r.Updates.Digest != before && r.Nonce == "n1" })
+	p.with(func() { p.listTakes = time.Second })
+	p.order(2, true, packages.ThenRestart, web2)
+	if r := p.done(2); r.Updates.Digest != before {
+		t.Errorf("the undo ended with the list %s, want %s", r.Updates.Digest, before)
+	}
+}
+
 func TestPackagesGoInWithoutAnUnsafeKernel(t *testing.T) {
 	for name, kernel := range map[string]packages.Package{"no fallback": newKernel, "overwrites the running one": pkg("linux-image-"+oldKernel, "2")} {
 		t.Run(name, func(t *testing.T) {

@@ -268,7 +268,7 @@ func (t *turn) back() bool {
 		return false
 	}
 	open := t.order.Local == 0 && d.Action != wire.ActionLive && t.j.LastSatisfied != d.Nonce
-	for _, step := range []func(open bool) bool{t.verify, t.commit, t.enter, t.warm, t.reach} {
+	for _, step := range []func(open bool) bool{t.verify, t.commit, t.enter, t.warm, t.awaitsList, t.reach} {
 		if step(open) {
 			return true
 		}

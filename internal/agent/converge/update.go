@@ -40,6 +40,8 @@ type UpdateStatus struct {
 	// Patience is how long a drained host waits for objections to its reboot.
 	Patience time.Duration
 	Broken   string // the health check that has failed since the host returned to rotation
+	// Listing is set while the list of pending updates does not show the last change of packages.
+	Listing bool
 	// Fault describes the newest failure: a step's error, Probes.Failed or Broken.
 	Fault Fault
 	// Restarts are the services that the update restarted, with their counts of automatic restarts
@@ -300,6 +302,16 @@ func (t *turn) watched() bool {
 		return t.advance(u.to(StepDone), "package update is stable")
 	}
 	return false
+}
+
+// awaitsList delays the end of an ordered undo until the report has the updates that are pending
+// again, because the server then decides at once whether the host needs them. It is back in rotation meanwhile.
+func (t *turn) awaitsList(open bool) bool {
+	u := t.j.Update
+	if !open || !t.o.Update.Listing || u == nil || u.Nonce != t.j.Desired.Nonce || !u.Undo || t.now >= u.Since+listWithin {
+		return false
+	}
+	return t.rest(wire.PhaseVerifying, soon, "listing the pending updates")
 }
 
 // returnsAfterRevert puts a host back in rotation that has undone its update, before it reports the failure.

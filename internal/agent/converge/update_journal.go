@@ -95,7 +95,8 @@ const (
 	// UnknownRestarts stands for a count that has to be read again.
 	UnknownRestarts = -1
 
-	maxInstalled = 512 // three weeks of hourly updates
+	listWithin   = 2 * time.Minute // see awaitsList
+	maxInstalled = 512             // three weeks of hourly updates
 	maxCuts      = 3
 	maxCause     = 400 // bytes; a report has room for two
 	// Unhealthy starts the reason of every health failure. A stop rule of the server looks for it.

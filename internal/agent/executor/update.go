@@ -89,6 +89,7 @@ func (h *Executor) lookAtPackages(ctx context.Context) bool {
 	status.Patience, status.Undrainable = h.hands.within, !u.leaving.IsZero() && time.Since(u.leaving) > h.hands.within
 	ordered := j.Desired.Action == wire.ActionPackages && !slices.Contains(j.Nonces, j.Desired.Nonce)
 	p.Reserve(j.Update.Active() || ordered && (h.hands.preparing != nil || j.Turning == converge.TurningOut))
+	status.Listing = h.daemon != nil && (p.ListOutdated() || p.Pending().Digest == "" && p.Pending().Error == "")
 	h.watchUpdate(ctx)
 	if done := j.Update; done != nil && done.Nonce != u.tidied && done.Of.Kernel != "" && !done.Undo && p.Enabled &&
 		(done.Step == converge.StepDone || done.Step == converge.StepWatch && !j.Watching()) && converge.Mode(j.Desired, h.ceiling) == fleet.ModeAct {
@@ -177,7 +178,7 @@ func (h *Executor) stepUpdate(ctx context.Context, a converge.Action) error {
 		u.step, seen.update.Busy, seen.probes, h.hands.probing = step, true, converge.Probes{}, 0
 		u.round, u.failing = update.Settling{}, ""
 		u.remembered.Store(nil)
-		h.log.Info("starting a step of a package update", "step", a.Update.Step, "undo", a.Update.Undo, "set", a.Update.Of.Set, "units", a.Update.Units)
+		h.log.Info("starting a step of a package update", "step", a.Update.Step, "undo", slices.ContainsFunc(a.Update.Work(), func(w converge.Work) bool { return w.Undo }), "set", a.Update.Of.Set, "units", a.Update.Units)
 		// Rest does not wait for the step: the agent's own package restarts the agent from inside dpkg.
 		go func() {
 			defer close(step.done)

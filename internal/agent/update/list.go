@@ -122,12 +122,13 @@ func (u *Updater) Follow(ctx context.Context, interval time.Duration, running st
 		}
 		// Files that are still changing belong to a package manager that is still running.
 		stamp := u.inputs() + u.stamp(surroundings)
-		changed := stamp != listed && stamp == seen || u.changed.Load()
+		changed := stamp != listed && stamp == seen || u.ListOutdated()
 		if seen = stamp; !changed && time.Now().Before(listAt) {
 			continue
 		}
 		var p wire.Updates
-		if !u.unlessReserved(ctx, func() { u.changed.Store(false); p = u.list(ctx, running) }) || ctx.Err() != nil {
+		var changes int64
+		if !u.unlessReserved(ctx, func() { changes, p = u.changes.Load(), u.list(ctx, running) }) || ctx.Err() != nil {
 			continue
 		}
 		if listed, listAt = stamp, time.Now().Add(wait.Jitter(ListInterval)); p.Digest == "" {
@@ -146,6 +147,7 @@ func (u *Updater) Follow(ctx context.Context, interval time.Duration, running st
 			u.Log.Warn("the list of pending updates is missing or outdated", "err", p.Error)
 		}
 		u.pending.Store(&p)
+		u.listed.Store(changes)
 		debug.FreeOSMemory() // a listing needs more memory than anything else that an idle agent does
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/guard"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/host/unit"
@@ -81,8 +82,9 @@ type Updater struct {
 	reserved    atomic.Pointer[time.Time] // until when the package manager is kept free for an update's next step
 	offered     atomic.Pointer[packages.Set]
 	pending     atomic.Pointer[wire.Updates]
-	changed     atomic.Bool                             // packages have changed since the last listing
-	tidy        atomic.Pointer[[]converge.InstalledSet] // see TidyKernels
+	// changes counts the calls of Change, and listed is that count at the last listing.
+	changes, listed atomic.Int64
+	tidy            atomic.Pointer[[]converge.InstalledSet] // see TidyKernels
 }
 
 // prepared is the last successful Prepare. It holds until the package database changes, so the
@@ -114,14 +116,20 @@ func (u *Updater) exclusive(ctx context.Context, f func() error) error {
 	}
 }
 
-// Reserve postpones listing and refreshing while the host is updating and for a moment afterwards,
-// so that a drained host does not wait for them.
+// Reserve postpones listing and refreshing while the host is updating, so that a drained host does
+// not wait for them. If packages have changed, they are listed at once afterwards.
 func (u *Updater) Reserve(updating bool) {
-	if u.updating.Load() {
+	switch was := u.updating.Swap(updating); {
+	case was && !updating && u.ListOutdated():
+		u.reserved.Store(nil)
+		wait.Signal(u.wake)
+	case was:
 		u.reserveBriefly()
 	}
-	u.updating.Store(updating)
 }
+
+// ListOutdated reports whether Pending does not show the agent's last change of packages yet.
+func (u *Updater) ListOutdated() bool { return u.changes.Load() != u.listed.Load() }
 
 func (u *Updater) reserveBriefly() { u.reserved.Store(new(time.Now().Add(reservedFor))) }
 
@@ -240,7 +248,7 @@ func (u *Updater) Change(ctx context.Context, w converge.Work, fallback string) 
 	}
 	return u.exclusive(ctx, func() error {
 		u.prepared = prepared{}
-		u.changed.Store(true)
+		u.changes.Add(1)
 		if len(kernelsIn(t)) == 0 {
 			return change(ctx, t)
 		}

@@ -129,7 +129,7 @@ func (s *Systemd) Files(ctx context.Context, name string) (f Files, err error) {
 	return f, nil
 }
 
-// Log returns the last lines that a unit, and systemd about it, have logged in this boot.
+// Log returns the last lines that a unit, and systemd about it, have logged.
 func (s *Systemd) Log(ctx context.Context, name string) (string, error) {
-	return s.Ask(ctx, "journalctl", "--quiet", "--no-pager", "--no-hostname", "--boot", "--lines=20", "--unit="+name)
+	return s.Ask(ctx, "journalctl", "--quiet", "--no-pager", "--no-hostname", "--lines=20", "--unit="+name)
 }
