@@ -50,6 +50,42 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: A security update has been pending for more than 14 days. Run `afloat updates --security` to list them.
+      - alert: AfloatSecurityUpdatesBlocked
+        expr: afloat_security_updates_blocked > 0
+        for: 4h
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Security updates are blocked, or hosts cannot install them ({{ $value }}). Run `afloat status` to see why.'
+      - alert: AfloatUpdateListsFailing
+        expr: afloat_hosts_update_lists_failing > 0
+        for: 6h
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Hosts have stale or empty package lists, so their pending updates are unknown ({{ $value }}). Run `afloat status` to list them.'
+      - alert: AfloatHostsSetAside
+        expr: afloat_hosts_set_aside > 0
+        for: 6h
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Package rollouts go on without hosts that have a fault ({{ $value }}). Run `afloat status` to list them.'
+      - alert: AfloatRolloutStalled
+        expr: afloat_rollout_stalled == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Rollout {{ $labels.rollout }} ({{ $labels.name }}) cannot start any host. Run `afloat rollout status {{ $labels.rollout }}` to see why.'
+      - alert: AfloatPolicyNotRunning
+        expr: afloat_policy_stuck == 1
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Policy {{ $labels.policy }} is stuck. Run `afloat policy show {{ $labels.policy }}` to see why.'
+      - alert: AfloatPolicySuspended
+        expr: afloat_policy_suspended == 1
+        for: 7d
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Policy {{ $labels.policy }} has been suspended for a week. Run `afloat policy resume {{ $labels.policy }}` to resume it.'
       - alert: AfloatFeedUnhealthy
         expr: afloat_feed_healthy == 0
         for: 1h

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/model/advisory"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -21,7 +22,7 @@ func (s *Server) Fleet(ctx context.Context) (f api.FleetSummary, err error) {
 		err = s.walk(ctx, func(o *owner, h *host) {
 			add(summary.Host{Name: h.reg.Name, Kernel: h.report.Kernel.Release, Live: cmp.Or(o.liveOn(h), "none"), Decided: o.state.Decided(h.reg.Host),
 				Observing: h.observing(),
-				Offline:   h.offline(now) && h.reg.Ephemeral == 0, Harmed: health.Harmed(h.report)})
+				Offline:   h.offline(now) && h.reg.Ephemeral == 0, Harmed: health.Harmed(h.report), CannotReturn: explain.CannotReturn(&h.report) && !h.offline(now)})
 		})
 	})
 	return f, err
@@ -70,6 +71,7 @@ func (o *owner) copyHosts(out []hostlist.Host, ids []fleet.HostID) []hostlist.Ho
 		c := hostlist.Host{ID: id, Name: h.reg.Name, Labels: seen.Labels, Seen: at.Shown(h.seen), Offline: h.offline(at.Now),
 			Observing: h.observing(), Quarantined: decided != nil && decided.Quarantine != nil,
 			Live: o.liveOn(h), Kernel: r.Kernel, Modules: r.Modules, Fixed: o.effective(*r), Vendor: r.Vendor, Pending: r.Pending, List: o.view.Updates.Dated(r.Updates.Digest)}
+		c.Stale = seen.ListTrouble(at.Now) != ""
 		c.Modules.Loaded = o.modules.List(r.Modules.Digest)
 		out = append(out, c)
 	}

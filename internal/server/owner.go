@@ -201,6 +201,7 @@ func (o *owner) enrol(h *host) {
 	}
 	o.view.Enrol(h.reg.Host, h.reg.Name, h.labels, h.reg.Mode)
 	o.view.Host(h.reg.Host).Ephemeral = h.reg.Ephemeral > 0
+	o.view.Host(h.reg.Host).Joined = h.reg.Joined
 	if h.reg.Agentless() {
 		o.agentless[h.reg.Host] = h
 		o.speakFor(h)

@@ -294,6 +294,10 @@ func (o *owner) explain(h *host, now time.Time) ExplainView {
 		}
 		v.note(explain.AgentCode(h.report), who+` reports phase "`+apiconv.ReportedPhase(v.Host)+`": `+h.report.Reason)
 	}
+	if d := o.state.Decided(id); d != nil && d.FailedRevert != nil {
+		v.note(reason.RevertFailed, "the revert of rollout "+d.FailedRevert.Rollout+" failed: "+strings.TrimPrefix(d.FailedRevert.Reason, state.RevertFailure)+
+			`; repair the host, then run "afloat host release `+string(id)+` --reason ..."`)
+	}
 	if o.held != "" {
 		v.note(reason.ServerHeld, o.held)
 	}

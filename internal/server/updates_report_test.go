@@ -55,7 +55,7 @@ func TestUpdateCounts(t *testing.T) {
 	operatorapi.New(s, nil, nil, slog.New(slog.DiscardHandler)).RegisterMonitoring(mux)
 	mux.ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/metrics", nil))
 	for _, want := range []string{"security_updates_pending 2", `security_update_oldest_age_seconds [1-9]\d?`, "hosts_needing_security_updates 7",
-		"hosts_needing_reboot 2", "hosts_needing_restart 0", "hosts_updates_unknown 1"} {
+		"hosts_needing_reboot 2", "hosts_needing_restart 0", "hosts_updates_unknown 2"} {
 		if !regexp.MustCompile("(?m)^afloat_" + want + "$").Match(page.Body.Bytes()) {
 			t.Errorf("no metric %s in:\n%s", want, page.Body)
 		}

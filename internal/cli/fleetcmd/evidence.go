@@ -13,10 +13,11 @@ import (
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 func newRolloutEvidence(socket *string) *cobra.Command {
-	cmd := &cobra.Command{Use: "evidence ROLLOUT", Short: "Show the crashes and statistics behind the gate's verdict",
+	cmd := &cobra.Command{Use: "evidence ROLLOUT", Short: "Show the crashes, failed updates and statistics behind the gate's verdict",
 		Long: `Show the crashes on a rollout's hosts, and the findings of each stop rule.
 
 The risk score is an e-value. It stays near 1 or below for a harmless change, and
@@ -24,7 +25,10 @@ grows as changed hosts crash more often than expected. Other stop rules, such as
 crash-cap, can hold or revert a rollout at any score.
 
 In the table, AFTER is the time from the change to the crash. COUNTS is "no" for
-a crash that an operator accepted by resuming the rollout.`,
+a crash that an operator accepted by resuming the rollout.
+
+For package updates, it also shows each update that a host could not install or
+keep, with the failed unit's last log lines and the package manager's output.`,
 		Example: `  afloat rollout evidence r1`,
 		Args:    cobra.ExactArgs(1)}
 	output.AddFlags(cmd)
@@ -45,7 +49,7 @@ a crash that an operator accepted by resuming the rollout.`,
 		if output.Structured(cmd) {
 			return cmdutil.Write(cmd, e, t)
 		}
-		if _, err := fmt.Fprintln(cmd.OutOrStdout(), strings.Join(findings(e).lines(), "\n")); err != nil || len(e.Events) == 0 {
+		if _, err := fmt.Fprintln(cmd.OutOrStdout(), strings.Join(append(findings(e).lines(), failedUpdates(e.Updates)...), "\n")); err != nil || len(e.Events) == 0 {
 			return err
 		}
 		fmt.Fprintln(cmd.OutOrStdout())
@@ -70,6 +74,33 @@ func findings(e api.Evidence) (f fields) {
 	f.add("Crashes", crashes)
 	f.add("Risk", fmt.Sprintf("score %s from the crash rate alone (holds at %s, reverts at %s)", score(e.Gate.E), score(e.Levels.Hold), score(e.Levels.Revert)))
 	return f
+}
+
+// failedUpdates describes each failure in a paragraph. Log lines come from hosts, so they are made safe for a terminal.
+func failedUpdates(all []api.UpdateFailure) (lines []string) {
+	for _, u := range all {
+		var f fields
+		f.add("Host", wire.Line(u.Name, wire.MaxMessage))
+		f.add("Updates", wire.Line(strings.Join(u.Updates, ", "), wire.MaxMessage))
+		f.add("Cause", wire.Line(strings.TrimSuffix(u.Code+": "+u.Detail, ": "), wire.MaxMessage))
+		if u.Installations > 1 {
+			f.add("Search", humanize.Count(u.Installations, "installation"))
+		}
+		lines = append(append(lines, ""), f.lines()...)
+		lines = append(append(lines, quoted("Unit log", u.UnitLog)...), quoted("Package manager", u.Output)...)
+	}
+	return lines
+}
+
+func quoted(title, text string) (lines []string) {
+	if text = strings.TrimSpace(text); text == "" {
+		return nil
+	}
+	lines = []string{title + ":"}
+	for line := range strings.Lines(text) {
+		lines = append(lines, "  "+wire.Line(strings.TrimRight(line, "\r\n"), wire.MaxUpdateLog))
+	}
+	return lines
 }
 
 // hostTime formats a sum of host-hours, which can exceed the range of time.Duration.

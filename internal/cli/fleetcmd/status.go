@@ -22,7 +22,9 @@ pending security updates, reboots and restarts, the active rollouts, the hosts
 by kernel, and the servers.
 
 The exit code is 2 if something needs attention, and 0 otherwise. Pending
-updates, reboots and restarts do not change it.`,
+updates, reboots and restarts do not change it. A security update does if it is
+blocked, if a host cannot take it, or if it has been needed for 14 days. Updates
+that a policy excludes or an administrator holds are only counted.`,
 		Example: `  afloat status
   afloat status -o json`,
 		GroupID: "fleet", Args: cobra.NoArgs}

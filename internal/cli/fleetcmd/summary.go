@@ -29,15 +29,16 @@ const (
 func summary(d api.RolloutDetail, now time.Time, verbose bool) []string {
 	r := d.Rollout
 	waves, current := waveLines(r)
-	groups, warnings := hostGroups(d), warningsOf(r)
+	groups, obstacles, warnings := hostGroups(d), obstacleLines(r), warningsOf(r)
 	if !verbose {
+		obstacles = firstOf(obstacles, maxGroups, "reason")
 		waves, groups, warnings = around(waves, current), firstOf(groups, maxGroups, "reason"), firstOf(warnings, maxWarnings, "warning")
 	}
 	var f fields
 	f.add("Rollout", fmt.Sprintf("%s (%s), target: %s", r.ID, r.Name, humanize.Target(r.Target)))
 	f.add("State", stateOf(r))
 	why := reasonOf(r)
-	if strings.HasPrefix(why, "by ") { // an operator's command, recorded as "by NAME: REASON"
+	if reason.Code(r.Code) == reason.Operator && r.State != api.RolloutRunning && !wavesOver(r) && why != "" { // recorded as "by NAME: REASON"
 		why = "requested " + why
 	}
 	f.add("Reason", why)
@@ -46,6 +47,7 @@ func summary(d api.RolloutDetail, now time.Time, verbose bool) []string {
 	f.add("Progress", progressOf(r))
 	f.add("Waves", waves...)
 	f.add("Hosts", groups...)
+	f.add("Updates", obstacles...)
 	f.add("Waiting", waitOf(d))
 	if b := r.ErrorBudget; b != nil && b.Reason != r.Reason {
 		f.add("Budget", b.Reason)
@@ -138,8 +140,7 @@ func reasonOf(r api.Rollout) string {
 
 func progressOf(r api.Rollout) string {
 	if wavesOver(r) && len(r.Lacks) == 0 {
-		text, _, _ := strings.Cut(r.Reason, "; held: ")
-		return strings.TrimSuffix(text, "; "+r.Fault)
+		return cmp.Or(r.Progress, r.Reason) // older servers send only the reason
 	}
 	total := r.Have
 	for _, l := range r.Lacks {
@@ -231,7 +232,7 @@ func hostGroups(d api.RolloutDetail) (lines []string) {
 		for i, id := range l.Hosts {
 			hosts[i], listed[id] = cmp.Or(names[id], id), true
 		}
-		if why, failed := strings.CutPrefix(l.Reason, "failed: "); failed && strings.Contains(shown, why) {
+		if _, why, _ := strings.Cut(l.Reason, ": "); reason.Code(l.Code) == reason.HostFailed && why != "" && strings.Contains(shown, why) { // it is printed once
 			l.Reason = "failed"
 		}
 		slices.Sort(hosts)
@@ -250,6 +251,18 @@ func hostGroups(d api.RolloutDetail) (lines []string) {
 	return lines
 }
 
+// obstacleLines lists the package updates that are blocked or that hosts left out.
+func obstacleLines(r api.Rollout) (lines []string) {
+	for _, o := range r.Obstacles {
+		line := humanize.List(o.Updates, maxNames, len(o.Updates))
+		if o.Hosts.Count > 0 {
+			line += " (" + humanize.List(o.Hosts.Names, maxNames, o.Hosts.Count) + ")"
+		}
+		lines = append(lines, strings.TrimSpace(line)+": "+apiconv.ObstacleText(o))
+	}
+	return lines
+}
+
 // manyOffline reports whether l counts offline hosts that it does not name.
 func manyOffline(l api.MissingHosts) bool {
 	return reason.Code(l.Code) == reason.HostOffline && l.N > len(l.Hosts)
@@ -264,6 +277,8 @@ func waitOf(d api.RolloutDetail) string {
 		return "for the emergency stop to be lifted"
 	case d.State == api.RolloutPaused || d.State == api.RolloutHeld:
 		return decisionOf(d.Rollout)
+	case d.Stalled != "":
+		return "for hosts to be repaired or revoked; " + d.Stalled
 	}
 	if text := queueOf(d); text != "" || len(d.Waves) == 0 {
 		return text

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -14,9 +15,11 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/output"
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/apiconv"
 )
 
 // NewUpdates returns "afloat updates".
@@ -31,7 +34,11 @@ resolves an advisory. dnf hosts report their own advisories. For apt hosts, run
 "afloat updates import": the security suite alone misses fixes.
 
   SECURITY  the highest severity, or "yes" if the data has none
-  AGE       the time since a host first reported the version
+  AGE       how long a host has needed it; a newer version does not reset it
+  STATUS    why hosts do not get it: blocked, failed, left out, held, excluded,
+            set aside, skipped, suspended or overdue
+
+A host whose package lists are stale or empty counts as unknown.
 
 To install updates, start a rollout with target: {packages: security}.`,
 		Example: `  afloat updates --security
@@ -56,7 +63,7 @@ To install updates, start a rollout with target: {packages: security}.`,
 		if output.Structured(cmd) {
 			return output.Document(cmd, report)
 		}
-		return printReport(cmd, q, report, cmdutil.Now())
+		return printReport(cmd, q, report, cmp.Or(report.At, cmdutil.Now()))
 	}
 	cmd.AddCommand(newImport(socket))
 	return cmd
@@ -70,20 +77,24 @@ func printReport(cmd *cobra.Command, q api.UpdateQuery, r api.UpdateReport, now 
 		}
 		fmt.Fprintln(out)
 	}
+	stale := slices.ContainsFunc(r.Warnings, func(w api.Alert) bool { return reason.Code(w.Code) == reason.StaleUpdateList })
 	known := humanize.Count(sum.Hosts-sum.Unknown.Count, "host")
 	switch {
 	case sum.Hosts == 0 && q.Select == "":
 		fmt.Fprintln(out, `no hosts yet; to add one, run "afloat token create"`)
 	case sum.Hosts == 0:
 		fmt.Fprintln(out, "no host matches the selector")
-	case sum.Hosts == sum.Unknown.Count:
+	case sum.Hosts == sum.Unknown.Count && sum.Updates == 0:
 	case sum.Updates == 0 && (q.Security || q.Match != ""):
 		fmt.Fprintf(out, "no matching updates on %s\n", known)
 	case sum.Updates == 0:
 		fmt.Fprintf(out, "no pending updates on %s\n", known)
+	case !q.Security && (stale || sum.NeedUpdates.Count > sum.Hosts-sum.Unknown.Count): // some of them count as unknown
+		fmt.Fprintf(out, "%s pending on %s\n", humanize.Count(sum.Updates, "update"), humanize.Count(sum.NeedUpdates.Count, "host"))
 	case !q.Security:
 		fmt.Fprintf(out, "%s pending on %d of %s\n", humanize.Count(sum.Updates, "update"), sum.NeedUpdates.Count, known)
 	}
+	printObstacles(out, r.Packages)
 	PrintNeeds(out, sum, now)
 	for _, w := range r.Warnings {
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s; run %q\n", wire.Line(w.Text, wire.MaxMessage), w.Do)
@@ -94,8 +105,8 @@ func printReport(cmd *cobra.Command, q api.UpdateQuery, r api.UpdateReport, now 
 // PrintNeeds prints a line each for pending security updates, reboots, restarts and unknown lists.
 func PrintNeeds(out io.Writer, sum api.UpdateSummary, now time.Time) {
 	if sum.SecurityUpdates > 0 {
-		fmt.Fprintf(out, "%s pending on %s, the oldest for %s\n", humanize.Count(sum.SecurityUpdates, "security update"),
-			humanize.Count(sum.NeedSecurity.Count, "host"), age(sum.OldestSecurity, now))
+		fmt.Fprintf(out, "%s pending on %s, the oldest for %s%s\n", humanize.Count(sum.SecurityUpdates, "security update"),
+			humanize.Count(sum.NeedSecurity.Count, "host"), age(sum.OldestSecurity, now), byCause(sum))
 	}
 	line := func(what string, hosts api.HostSample) {
 		if hosts.Count > 0 {
@@ -105,7 +116,7 @@ func PrintNeeds(out io.Writer, sum api.UpdateSummary, now time.Time) {
 	line("reboot needed", sum.NeedReboot)
 	line("service restart needed", sum.NeedRestart)
 	if hosts := sum.Unknown; hosts.Count > 0 {
-		fmt.Fprintf(out, "no list of pending updates from %s: %s; run \"afloat updates --by host\" to see why\n",
+		fmt.Fprintf(out, "pending updates unknown on %s: %s; run \"afloat updates --by host\" to see why\n",
 			humanize.Count(hosts.Count, "host"), wire.Line(names(hosts), wire.MaxMessage))
 	}
 }
@@ -122,9 +133,9 @@ func table(by string, r api.UpdateReport, now time.Time) (t cmdutil.Table) {
 		for _, h := range r.Hosts {
 			updates, security := strconv.Itoa(h.Updates), strconv.Itoa(h.SecurityUpdates)
 			if h.Unknown {
-				updates, security = "unknown", "unknown"
+				updates, security = atLeast(h.Updates), atLeast(h.SecurityUpdates)
 			}
-			t.Add(h.Name, updates, security, cmp.Or(h.Severity, "-"), age(h.OldestSecurity, now), needs(h), h.ID, cmp.Or(h.Problem, "-"))
+			t.Add(h.Name, updates, security, cmp.Or(h.Severity, "-"), age(h.OldestSecurity, now), needs(h), h.ID, problems(h))
 		}
 	default:
 		t = packageTable(r.Packages, now)
@@ -134,11 +145,11 @@ func table(by string, r api.UpdateReport, now time.Time) (t cmdutil.Table) {
 
 // packageTable shows the platform only if there are several.
 func packageTable(rows []api.PendingPackage, now time.Time) cmdutil.Table {
-	t := cmdutil.Table{Head: []string{"PACKAGE", "ARCH", "PLATFORM", "INSTALLED", "AVAILABLE", "SECURITY", "HOSTS", "AGE", "CVES", "ADVISORIES", "HOST NAMES"},
+	t := cmdutil.Table{Head: []string{"PACKAGE", "ARCH", "PLATFORM", "INSTALLED", "AVAILABLE", "SECURITY", "HOSTS", "AGE", "CVES", "STATUS", "ADVISORIES", "HOST NAMES"},
 		Rare: []string{"ARCH", "ADVISORIES", "HOST NAMES"}}
-	onePlatform := true
+	onePlatform, unhindered := true, true
 	for _, p := range rows {
-		onePlatform = onePlatform && p.Platform == rows[0].Platform
+		onePlatform, unhindered = onePlatform && p.Platform == rows[0].Platform, unhindered && len(p.Obstacles) == 0
 		security, hosts := "-", strconv.Itoa(p.Hosts.Count)
 		if p.Security {
 			security = cmp.Or(p.Severity, "yes")
@@ -147,7 +158,10 @@ func packageTable(rows []api.PendingPackage, now time.Time) cmdutil.Table {
 			hosts += fmt.Sprintf(" (%d held)", p.Held)
 		}
 		t.Add(p.Name, p.Arch, packages.Platform(p.Platform).String(), humanize.List(p.Installed, 1, len(p.Installed)), p.Version,
-			security, hosts, age(p.FirstSeen, now), few(p.CVEs), few(p.Advisories), names(p.Hosts))
+			security, hosts, age(cmp.Or(p.NeededSince, p.FirstSeen), now), few(p.CVEs), cmp.Or(apiconv.Obstacles(p), "-"), few(p.Advisories), names(p.Hosts))
+	}
+	if unhindered {
+		t.Rare = append(t.Rare, "STATUS")
 	}
 	if onePlatform {
 		t.Rare = append(t.Rare, "PLATFORM")

@@ -65,6 +65,12 @@ func AgentCode(r wire.Report) reason.Code {
 	return reason.InProgress
 }
 
+// CannotReturn reports whether a host is drained and fails the checks for its return to rotation.
+// Released agents say so only in the text of their reason.
+func CannotReturn(r *wire.Report) bool {
+	return r.Code == reason.OutOfRotation || strings.HasPrefix(r.Reason, Cannot+"return to rotation")
+}
+
 // MemberCode returns the code of a host that a rollout has admitted.
 func MemberCode(h *state.Host, phase rollout.HostPhase, seen *inventory.HostStatus, now time.Time) reason.Code {
 	switch {

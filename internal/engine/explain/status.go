@@ -68,6 +68,8 @@ type Status struct {
 	Fault string `json:"fault,omitempty"`
 	// ErrorBudget is nil unless one applies to the rollout.
 	ErrorBudget *errorbudget.Status `json:"-"`
+	// Stalled says why it has been unable to start any host for StalledAfter, "" if that is not so.
+	Stalled string `json:"-"`
 	// Current: it has not retired, so that commands reach it.
 	Current bool `json:"-"`
 	// Times are the times that ETA and Debt mention.
@@ -116,7 +118,7 @@ func StatusOf(s *state.State, v *index.View, id string, now time.Time) (Status, 
 	if r.Phase == rollout.PhaseComplete {
 		st.Reason = st.Tally.Text // the record has how it was when the last wave ended
 	}
-	st.ErrorBudget = t.Index.ErrorBudget(r, t.Now)
+	st.ErrorBudget, st.Stalled = t.Index.ErrorBudget(r, t.Now), stalled(t, r)
 	for i, b := range p.Blocks {
 		if p.Deferred(i) {
 			st.ErrorBudget.Waiting = true

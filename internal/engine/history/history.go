@@ -43,6 +43,7 @@ const (
 	Needed                      // needs fixes, or did until they were withdrawn or rated anew
 	LivePatched                 // completed a live patch; has no length
 	RebootDebt                  // owed a reboot
+	ListUnknown                 // its package lists were empty or out of date
 )
 
 // Down reports whether a host is out of rotation during an interval of this kind.
@@ -81,6 +82,8 @@ type Member struct {
 	Detail  string `json:"detail,omitempty"`
 	// Debt is the reboot debt in progress, if any.
 	Debt *Interval `json:"debt,omitempty"`
+	// Unknown is since when its package lists have been empty or out of date, or 0.
+	Unknown int64 `json:"unknown,omitempty"`
 	// Evidence is explained at Recorder.SetNeeds. Live patches applied up to Counted are recorded.
 	Evidence uint32 `json:"evidence,omitempty"`
 	Counted  int64  `json:"counted,omitempty"`

@@ -142,6 +142,9 @@ func (o *Observer) Host(f Fleet, id fleet.HostID) {
 	}
 	o.observeRotation(f, h, d)
 	o.observeNeeds(f, h, d, last)
+	if unknown := h.ListTrouble(f.Now) != ""; unknown || !h.Unheard && !h.Restored { // a restart of the server proves nothing
+		o.SetUnknown(id, unknown)
+	}
 	if d.Debt == nil {
 		o.SetDebt(id, 0, 0)
 	} else {

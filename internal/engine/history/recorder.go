@@ -151,6 +151,9 @@ func (m Member) continued(now int64) *Member {
 	for i := range m.batches {
 		m.batches[i].from = now
 	}
+	if m.Unknown != 0 {
+		m.Unknown = now
+	}
 	if m.Debt != nil {
 		m.Debt = new(*m.Debt)
 		m.Debt.From = now
@@ -166,6 +169,7 @@ func (r *Recorder) Leave(id fleet.HostID) {
 	}
 	r.SetDown(id, 0, "", r.now)
 	r.SetDebt(id, 0, 0)
+	r.SetUnknown(id, false)
 	m := r.edit(slot)
 	r.need(slot, m, Needs{}, Needed)
 	m.Until = r.now
@@ -225,6 +229,25 @@ func (r *Recorder) SetDebt(id fleet.HostID, since, due int64) {
 	if since != 0 {
 		m.Debt = &Interval{Kind: RebootDebt, From: r.now, Until: Open, Since: since, Value: due}
 	}
+}
+
+// SetUnknown records whether a member may need fixes that it has not reported.
+func (r *Recorder) SetUnknown(id fleet.HostID, unknown bool) {
+	slot, known := r.slots[id]
+	if !known || unknown == (r.members[slot].Unknown != 0) {
+		return
+	}
+	m := r.edit(slot)
+	if unknown {
+		m.Unknown = r.now
+		return
+	}
+	r.add(m, m.unknown(slot, r.now))
+	m.Unknown = 0
+}
+
+func (m *Member) unknown(slot int, until int64) Interval {
+	return Interval{Member: slot, Kind: ListUnknown, From: m.Unknown, Since: m.Unknown, Until: until}
 }
 
 // AddLivePatch records that a member completed a live patch. reboot is how long a reboot would

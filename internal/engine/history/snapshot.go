@@ -11,8 +11,8 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
-// Version is that of the stored formats: the checkpoint and the day.
-const Version = 1
+// Version is that of the stored formats: the checkpoint and the day. Version 2 added ListUnknown.
+const Version = 2
 
 // ErrNewer means that a newer release wrote a file.
 var ErrNewer = errors.New("a newer release of afloat wrote it; run that release")
@@ -74,6 +74,10 @@ func (s *Snapshot) Each(since, until int64, visit func(*Interval)) error {
 		}
 		if m.Down != 0 {
 			iv = m.downtime(slot, Open)
+			touching(&iv)
+		}
+		if m.Unknown != 0 {
+			iv = m.unknown(slot, Open)
 			touching(&iv)
 		}
 		if m.Debt != nil {

@@ -32,6 +32,10 @@ type HostStatus struct {
 	// Back is when it was last heard to be back in service after it was out of
 	// it, whoever took it out, zero for never.
 	Back time.Time
+	// Joined is when it enrolled, on the wall clock. It is zero if that is unknown.
+	Joined time.Time
+	// Unlisted is since when its reports have had no usable list of updates, zero while they have one.
+	Unlisted time.Time
 	// Unheard: nothing came since it is listened for, so it may be alive or not.
 	Unheard bool
 	// Restored: Report was read from the store, and may be older than the last decisions.

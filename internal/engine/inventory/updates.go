@@ -3,6 +3,7 @@ package inventory
 import (
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/advisory"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -85,7 +86,7 @@ func (v *Inventory) AddList(l *packages.List, at time.Time) {
 		}
 		delete(u.waiting, id)
 		if h := v.ByID[id]; h != nil {
-			v.news.Changed = append(v.news.Changed, h)
+			h.Unlisted, v.news.Changed = time.Time{}, append(v.news.Changed, h)
 		}
 	}
 }
@@ -116,4 +117,21 @@ func (v *Inventory) noteUpdates(h *HostStatus, r *wire.Report, at time.Time) {
 		}
 		u.waiting[h.ID] = digest
 	}
+	if u.List(r.Updates.Digest) != nil && r.Updates.Code != reason.EmptyUpdateList {
+		h.Unlisted = time.Time{}
+	} else if h.Unlisted.IsZero() {
+		h.Unlisted = at
+	}
+}
+
+// listLasts is how long the list of an offline host counts as current.
+const listLasts = 24 * time.Hour
+
+// ListTrouble returns why a host may need updates that it has not reported, or "".
+func (h *HostStatus) ListTrouble(now time.Time) reason.Code {
+	u := &h.Report.Updates
+	if code := u.Trouble(); code != "" || u.Digest == "" || !h.QuietFor(listLasts, now) {
+		return code
+	}
+	return reason.HostOffline
 }

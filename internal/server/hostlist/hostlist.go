@@ -34,6 +34,8 @@ type Host struct {
 	Vendor  *wire.Vendor
 	Pending wire.Pending
 	List    inventory.DatedList // of pending updates
+	// Stale is set if List may lack updates.
+	Stale bool
 }
 
 // Row is a host in a snapshot.
@@ -104,6 +106,9 @@ func (b *Builder) Add(hosts []Host) {
 	rows := make([]Row, len(hosts))
 	for i := range hosts {
 		h := &hosts[i]
+		if h.Stale && h.List.List != nil && len(h.List.Updates) == 0 { // it is unknown, not up to date
+			h.List = inventory.DatedList{}
+		}
 		pending := b.lists[h.List.List]
 		if pending == nil {
 			pending = &Updates{Known: h.List.List != nil, list: h.List}

@@ -101,6 +101,9 @@ func writeCSV(w io.Writer, r api.FleetReport) error {
 
 func putSummary(put func(section, name string, c record), r api.FleetReport) {
 	severities := func(group string, f api.ReportFigures) {
+		if f.UnknownHosts > 0 {
+			put("unknown_hosts", "", record{"group": group, "hosts": itoa(f.UnknownHosts)})
+		}
 		for _, p := range f.TimeToPatch {
 			c := record{"hosts": itoa(p.Hosts), "exposed_hosts": itoa(p.ExposedHosts), "overdue_hosts": itoa(p.OverdueHosts), "hosts_within_deadline": itoa(p.HostsWithinDeadline)}
 			if p.Hosts > 0 {

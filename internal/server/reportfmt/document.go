@@ -110,8 +110,12 @@ func figures(r api.FleetReport) []Figure {
 	if t.Avoided.Estimated > 0 && t.Avoided.Estimated < t.Avoided.Reboots {
 		avoided += ", counting the " + count(t.Avoided.Estimated) + " whose reboot time is known"
 	}
+	unpatched := count(t.ExposedHosts) + " unpatched at the end"
+	if t.UnknownHosts > 0 {
+		unpatched = count(t.UnknownHosts) + " unknown (stale or empty package lists) and " + count(t.ExposedHosts) + " known to be unpatched at the end"
+	}
 	return []Figure{
-		{"Hosts", count(t.Hosts), count(t.ExposedHosts) + " unpatched at the end"},
+		{"Hosts", count(t.Hosts), unpatched},
 		{"Overdue hosts", count(t.OverdueHosts), "past a patch deadline"},
 		{"Reboot debt", count(t.RebootDebt.Hosts), debt},
 		{"Reboots avoided", count(t.Avoided.Reboots), avoided},

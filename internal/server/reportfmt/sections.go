@@ -58,7 +58,7 @@ func groups(r api.FleetReport) Section {
 		Columns: columns(1, "Group", "Hosts", "Unpatched", "Overdue", "Reboot debt", "Reboots avoided", "Downtime avoided")}
 	for _, g := range r.Groups {
 		f := g.Figures
-		s.add([]string{groupName(r, g), count(f.Hosts), count(f.ExposedHosts), count(f.OverdueHosts), count(f.RebootDebt.Hosts), count(f.Avoided.Reboots), downtimeAvoided(f.Avoided)})
+		s.add([]string{groupName(r, g), count(f.Hosts), unpatchedCell(f), count(f.OverdueHosts), count(f.RebootDebt.Hosts), count(f.Avoided.Reboots), downtimeAvoided(f.Avoided)})
 	}
 	return s
 }
@@ -144,4 +144,11 @@ func days(r api.FleetReport) Section {
 		}
 	}
 	return s
+}
+
+func unpatchedCell(f api.ReportFigures) string {
+	if f.UnknownHosts == 0 {
+		return count(f.ExposedHosts)
+	}
+	return count(f.ExposedHosts) + " (" + count(f.UnknownHosts) + " unknown)"
 }

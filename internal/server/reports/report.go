@@ -52,6 +52,9 @@ func (c *calculation) figures(slots []int) api.ReportFigures {
 			}
 			f.Avoided.Reboots, f.Avoided.Estimated, avoided = f.Avoided.Reboots+m.livePatches, f.Avoided.Estimated+m.estimated, avoided+m.avoided
 			c.addDebt(&f.RebootDebt, m)
+			if m.unknown { // only one member of a host reaches the end of the period
+				f.UnknownHosts++
+			}
 		}
 		f.Hosts, f.ExposedHosts, f.OverdueHosts = f.Hosts+1, f.ExposedHosts+int(min(exposed, 1)), f.OverdueHosts+int(min(overdue, 1))
 		for i := range f.TimeToPatch {

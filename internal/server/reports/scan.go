@@ -34,10 +34,12 @@ type member struct {
 	waits       []wait
 	// Each has a bit per severity. needed and late are about the whole period, the others about its end.
 	needed, late, exposed, overdue uint8
-	mostOverdue                    *history.Interval
-	debtSince, debtDue             int64
-	livePatches, estimated         int
-	avoided                        int64
+	// unknown is set if its package lists were empty or out of date at the end of the period.
+	unknown                bool
+	mostOverdue            *history.Interval
+	debtSince, debtDue     int64
+	livePatches, estimated int
+	avoided                int64
 }
 
 type wait struct {
@@ -166,6 +168,8 @@ func (c *calculation) scan() error {
 			c.addNeed(m, iv)
 		case iv.Kind == history.RebootDebt && iv.Until > c.until:
 			m.debtSince, m.debtDue = iv.Since, iv.Value
+		case iv.Kind == history.ListUnknown && iv.Until > c.until:
+			m.unknown = true
 		case iv.Kind == history.LivePatched:
 			m.livePatches, m.avoided = m.livePatches+iv.Count, m.avoided+iv.Value
 			if iv.Value > 0 {

@@ -107,7 +107,7 @@ func TestDamagedStore(t *testing.T) {
 	s.at(9 * oneDay)
 	save(t, service)
 	newer := memory{}
-	if err := serving(newer, s).write(t.Context(), "history-2", []byte(`{"version": 2, "days": "other"}`)); err != nil {
+	if err := serving(newer, s).write(t.Context(), "history-2", []byte(`{"version": 3, "days": "other"}`)); err != nil {
 		t.Fatal(err)
 	}
 	garbage := []byte("garbage")

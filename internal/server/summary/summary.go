@@ -13,6 +13,7 @@ import (
 
 const (
 	maxNames  = 10 // hosts in each list
+	maxSample = 5  // names in an api.HostSample
 	maxGroups = 20
 )
 
@@ -20,6 +21,8 @@ const (
 type Host struct {
 	Name, Kernel, Live         string
 	Observing, Offline, Harmed bool
+	// CannotReturn is set if it is online and drained, and fails the checks for its return.
+	CannotReturn bool
 	// Decided is nil for a host that no rollout has taken.
 	Decided *state.Host
 }
@@ -39,6 +42,11 @@ func Of(each func(add func(Host))) (f api.FleetSummary) {
 		}
 		if h.Harmed {
 			f.Harmed, f.HarmedNames = f.Harmed+1, firstNames(f.HarmedNames, h.Name)
+		}
+		// A rollout reports the hosts that it is changing, and a failed revert has its own alert.
+		if h.CannotReturn && (h.Decided == nil || !h.Decided.Phase.Acting() && !h.Decided.RevertFailed()) {
+			names := firstNames(f.OutOfRotation.Names, h.Name)
+			f.OutOfRotation = api.HostSample{Count: f.OutOfRotation.Count + 1, Names: names[:min(len(names), maxSample)]}
 		}
 		if h.Decided == nil {
 			return

@@ -10,8 +10,8 @@ import (
 func CountLists(lists []inventory.DatedList, advisories *advisory.Data) []api.PendingHost {
 	s := Snapshot{lists: lists, advisories: advisories}
 	counts := make([]api.PendingHost, len(lists))
-	for i, g := range s.evaluate(api.UpdateQuery{}).groups {
-		counts[i] = g.counts
+	for i, l := range s.lookUpAll(api.UpdateQuery{}).lists {
+		counts[i] = l.counts
 	}
 	return counts
 }
@@ -19,5 +19,5 @@ func CountLists(lists []inventory.DatedList, advisories *advisory.Data) []api.Pe
 // PackagesOf returns the updates in one list, the most severe first.
 func PackagesOf(list inventory.DatedList, advisories *advisory.Data) []api.PendingPackage {
 	s := Snapshot{lists: []inventory.DatedList{list}, advisories: advisories}
-	return s.evaluate(api.UpdateQuery{}).byPackage()
+	return s.lookUpAll(api.UpdateQuery{}).byPackage()
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/model/advisory"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
@@ -26,39 +27,65 @@ type target struct {
 // update is the step from one installed version to a target. Lists share it.
 type update struct {
 	target
-	installed   string
-	format      packages.Format
-	security    bool
-	severity    string
-	advisories  []packages.Advisory
-	firstSeen   time.Time
-	neededSince time.Time
-	held        bool
-	hosts       api.HostSample
+	release    packages.Release
+	installed  string
+	format     packages.Format
+	security   bool
+	severity   string
+	advisories []packages.Advisory
+	held       bool
+	// kept is unset if the query leaves the update out.
+	kept bool
+	// hostsSince is neededSince, or when the oldest of the hosts joined if that was later.
+	firstSeen, neededSince, hostsSince time.Time
+	hosts                              api.HostSample
+	obstacles                          []api.UpdateObstacle
 }
 
-// group is the hosts that share a list, with the updates that the query keeps.
-type group struct {
-	hosts   api.HostSample
-	updates []*update
-	counts  api.PendingHost // without the fields that differ between hosts
+// list is one distinct list of pending updates, with the hosts that have it.
+type list struct {
+	hosts api.HostSample
+	// updates and security have an element for each of the list's. updates has nil for a new dependency.
+	updates  []*update
+	security []bool
+	counts   api.PendingHost // without the fields that differ between hosts
 }
 
 // report is one query in progress.
 type report struct {
 	*Snapshot
-	query   api.UpdateQuery
-	groups  []group // one for each list
-	updates []*update
+	query       api.UpdateQuery
+	lists       []list
+	updates     []*update // those that the query keeps
+	groups      []*group
+	groupOf     []*group // for each host
+	stuck       map[stuckUpdate]bool
+	hasPolicies bool
 }
 
-// Summary counts all updates of the snapshot.
-func (s *Snapshot) Summary() api.UpdateSummary { return s.evaluate(api.UpdateQuery{}).summary(nil) }
+// Totals are the counts behind the metrics.
+type Totals struct {
+	api.UpdateSummary
+	// FailingLists is the number of hosts whose unknown list needs attention.
+	FailingLists int
+}
+
+// Totals counts all updates of the snapshot.
+func (s *Snapshot) Totals() Totals {
+	r := s.evaluate(api.UpdateQuery{})
+	t := Totals{UpdateSummary: r.summary(nil)}
+	for i := range r.hosts {
+		if r.listFault(i) {
+			t.FailingLists++
+		}
+	}
+	return t
+}
 
 // Report answers a query, whose Select was applied by Take.
 func (s *Snapshot) Report(q api.UpdateQuery) api.UpdateReport {
 	r := s.evaluate(q)
-	out := api.UpdateReport{Feeds: Feeds(s.advisories, s.now), Warnings: r.warnings()}
+	out := api.UpdateReport{Feeds: Feeds(s.advisories, s.now), Warnings: r.warnings(), At: s.now.UTC()}
 	var eachHost func(api.PendingHost)
 	switch q.By {
 	case api.ByAdvisory:
@@ -66,7 +93,7 @@ func (s *Snapshot) Report(q api.UpdateQuery) api.UpdateReport {
 	case api.ByHost:
 		out.Hosts = make([]api.PendingHost, 0, len(s.hosts))
 		eachHost = func(h api.PendingHost) {
-			if h.Updates > 0 || h.Unknown || q.Match == "" && (h.NeedsReboot || h.NeedsRestart || h.Problem != "") {
+			if h.Updates > 0 || h.Unknown || q.Match == "" && (h.NeedsReboot || h.NeedsRestart) {
 				out.Hosts = append(out.Hosts, h)
 			}
 		}
@@ -78,14 +105,21 @@ func (s *Snapshot) Report(q api.UpdateQuery) api.UpdateReport {
 	return out
 }
 
-// evaluate looks up each distinct update once, however many lists and hosts have it.
+// evaluate works once for each distinct situation of a host.
 func (s *Snapshot) evaluate(q api.UpdateQuery) *report {
-	r := &report{Snapshot: s, query: q, groups: make([]group, len(s.lists))}
-	for i := range s.hosts {
-		if h := &s.hosts[i]; h.list >= 0 {
-			addHost(&r.groups[h.list].hosts, h.name)
+	r := s.lookUpAll(q)
+	r.groupHosts()
+	for _, g := range r.groups {
+		if g.list >= 0 {
+			r.findCauses(g)
 		}
 	}
+	return r
+}
+
+// lookUpAll looks up each distinct update once, however many lists have it.
+func (s *Snapshot) lookUpAll(q api.UpdateQuery) *report {
+	r := &report{Snapshot: s, query: q, lists: make([]list, len(s.lists)), stuck: map[stuckUpdate]bool{}}
 	type key struct {
 		target
 		installed, source, sourceInstalled, sourceVersion, advisories string
@@ -93,55 +127,55 @@ func (s *Snapshot) evaluate(q api.UpdateQuery) *report {
 	}
 	known := map[key]*update{}
 	for i, l := range s.lists {
+		r.lists[i] = list{updates: make([]*update, len(l.Updates)), security: make([]bool, len(l.Updates))}
 		for j := range l.Updates {
 			u := &l.Updates[j]
+			if u.Installed == "" {
+				continue
+			}
 			k := key{target{l.Platform, u.Package}, u.Installed, u.Source, u.SourceInstalled, u.SourceVersion, "", u.Security, u.Held}
 			if len(u.Advisories) > 0 {
 				k.advisories = fmt.Sprint(u.Advisories)
 			}
-			found, ok := known[k]
-			if !ok {
-				found = r.lookUp(l.List, u, l.FirstSeen[j], l.NeededSince[j])
-				known[k] = found
+			if known[k] == nil {
+				known[k] = r.lookUp(l, j)
 			}
-			if found != nil {
-				r.groups[i].add(found)
-			}
+			r.lists[i].set(j, known[k])
 		}
 	}
 	return r
 }
 
-// lookUp returns nil for a new dependency, and for an update that the query leaves out.
-func (r *report) lookUp(l *packages.List, u *packages.Update, firstSeen, neededSince time.Time) *update {
-	found := &update{target: target{l.Platform, u.Package}, installed: u.Installed, format: l.Format, held: u.Held,
-		advisories: r.advisories.Resolved(l.Platform, u), firstSeen: firstSeen.Add(r.ahead).UTC().Truncate(time.Second),
-		neededSince: neededSince.Add(r.ahead).UTC().Truncate(time.Second)}
+func (r *report) lookUp(l inventory.DatedList, i int) *update {
+	u := &l.Updates[i]
+	found := &update{target: target{l.Platform, u.Package}, release: u.Release(), installed: u.Installed, format: l.Format, held: u.Held,
+		advisories: r.advisories.Resolved(l.Platform, u), firstSeen: r.shown(l.FirstSeen[i]), neededSince: r.shown(l.NeededSince[i])}
 	found.security = u.Security || len(found.advisories) > 0
 	if match := r.query.Match; match != "" && match != u.Name && match != u.Source {
 		is := func(id string) bool { return strings.EqualFold(id, match) }
 		found.advisories = slices.DeleteFunc(found.advisories, func(a packages.Advisory) bool { return !is(a.ID) && !slices.ContainsFunc(a.CVEs, is) })
 		if len(found.advisories) == 0 {
-			return nil
+			return found
 		}
 	}
-	if u.Installed == "" || r.query.Security && !found.security {
-		return nil
+	if r.query.Security && !found.security {
+		return found
 	}
 	for _, a := range found.advisories {
 		found.severity = advisory.Worse(found.severity, a.Severity)
 	}
-	r.updates = append(r.updates, found)
+	found.kept, r.updates = true, append(r.updates, found)
 	return found
 }
 
-func (g *group) add(u *update) {
-	g.updates = append(g.updates, u)
-	addHosts(&u.hosts, g.hosts)
-	if g.counts.Updates++; u.security {
-		g.counts.SecurityUpdates++
-		g.counts.Severity = advisory.Worse(g.counts.Severity, u.severity)
-		g.counts.OldestSecurity = earlier(g.counts.OldestSecurity, u.neededSince)
+func (l *list) set(i int, u *update) {
+	if l.updates[i], l.security[i] = u, u.security; !u.kept {
+		return
+	}
+	if l.counts.Updates++; u.security {
+		l.counts.SecurityUpdates++
+		l.counts.Severity = advisory.Worse(l.counts.Severity, u.severity)
+		l.counts.OldestSecurity = earlier(l.counts.OldestSecurity, u.neededSince)
 	}
 }
 
@@ -153,11 +187,12 @@ func (r *report) summary(eachHost func(api.PendingHost)) api.UpdateSummary {
 			sum.SecurityUpdates++
 		}
 		if u.security {
-			sum.OldestSecurity = earlier(sum.OldestSecurity, u.neededSince)
+			sum.OldestSecurity = earlier(sum.OldestSecurity, u.hostsSince)
 		}
 		security[u.target] = security[u.target] || u.security
 	}
 	sum.Updates = len(security)
+	r.countCauses(&sum)
 	type needs struct{ reboot, restart bool }
 	type pending struct {
 		kernel, reboot bool
@@ -165,17 +200,19 @@ func (r *report) summary(eachHost func(api.PendingHost)) api.UpdateSummary {
 	}
 	classified := map[pending]needs{} // classifying a service is slow, and many hosts have the same ones
 	for i := range r.hosts {
-		h, row := &r.hosts[i], api.PendingHost{Unknown: true}
+		h, row := &r.hosts[i], api.PendingHost{}
 		if h.list >= 0 {
-			row = r.groups[h.list].counts
+			row = r.lists[h.list].counts
 		}
+		row.OldestSecurity, row.Obstacles = r.since(h, row.OldestSecurity), r.groupOf[i].shown
+		row.Unknown, row.Code = h.unknown.Code != "", string(h.unknown.Code)
 		key := pending{h.pending.Kernel != "", len(h.pending.Reboot) > 0, strings.Join(h.pending.Restart, "\n")}
 		n, known := classified[key]
 		if !known {
 			n = needs{h.pending.NeedsReboot(), h.pending.NeedsRestart()}
 			classified[key] = n
 		}
-		row.ID, row.Name, row.Problem, row.NeedsReboot, row.NeedsRestart = string(h.id), h.name, h.problem, n.reboot, n.restart
+		row.ID, row.Name, row.Problem, row.NeedsReboot, row.NeedsRestart = string(h.id), h.name, h.unknown.Detail, n.reboot, n.restart
 		count := func(sample *api.HostSample, applies bool) {
 			if applies {
 				addHost(sample, h.name)
@@ -211,6 +248,10 @@ func (r *report) byPackage() []api.PendingPackage {
 			row.Advisories, row.CVEs = append(row.Advisories, a.ID), append(row.CVEs, a.CVEs...)
 		}
 		row.Advisories, row.CVEs = distinct(row.Advisories), distinct(row.CVEs)
+		row.NeededSince = earlier(row.NeededSince, cmp.Or(u.hostsSince, u.neededSince))
+		for _, o := range u.obstacles {
+			row.Obstacles = addObstacle(row.Obstacles, o)
+		}
 		if addHosts(&row.Hosts, u.hosts); u.held {
 			row.Held += u.hosts.Count
 		}
@@ -239,13 +280,16 @@ func (r *report) byAdvisory() []api.PendingAdvisory {
 			row.CVEs, row.Packages = distinct(append(row.CVEs, a.CVEs...)), distinct(append(row.Packages, u.Name))
 		}
 	}
-	counted := make([]int, len(rows)) // the last group that each row has counted, from 1
-	for n, g := range r.groups {
-		for _, u := range g.updates {
+	counted := make([]int, len(rows)) // the last list that each row has counted, from 1
+	for n, l := range r.lists {
+		for _, u := range l.updates {
+			if u == nil || !u.kept {
+				continue
+			}
 			for _, a := range u.advisories {
 				if i := indexes[a.ID]; counted[i] != n+1 {
 					counted[i] = n + 1
-					addHosts(&rows[i].Hosts, g.hosts)
+					addHosts(&rows[i].Hosts, l.hosts)
 				}
 			}
 		}
@@ -257,8 +301,19 @@ func (r *report) byAdvisory() []api.PendingAdvisory {
 }
 
 func (r *report) warnings() []api.Alert {
+	var failed api.HostSample
+	for i := range r.hosts {
+		if h := &r.hosts[i]; h.unknown.Code == reason.StaleUpdateList {
+			addHost(&failed, h.name)
+		}
+	}
+	return warn(r.advisoryWarnings(), reason.StaleUpdateList, failed.Names, failed.Count,
+		"the package lists of %s could not be refreshed, so updates may be missing", "afloat updates --by host")
+}
+
+func (r *report) advisoryWarnings() []api.Alert {
 	lacking, stale := map[string]bool{}, map[string]bool{}
-	for _, l := range r.lists {
+	for _, l := range r.Snapshot.lists {
 		name := strings.TrimSpace(l.Platform.OS + " " + l.Platform.Release)
 		if r.advisories.Lacks(l.List) {
 			lacking[name] = true
@@ -266,22 +321,16 @@ func (r *report) warnings() []api.Alert {
 			stale[name] = true
 		}
 	}
-	warnings := []api.Alert{}
-	warn := func(code reason.Code, names []string, total int, format, do string) {
-		if total > 0 {
-			warnings = append(warnings, api.Alert{Code: string(code), Text: fmt.Sprintf(format, humanize.List(names, maxNames, total)), Do: do})
-		}
+	warnings := warn([]api.Alert{}, reason.NoAdvisoryData, slices.Sorted(maps.Keys(lacking)), len(lacking), advisory.MissingText, "afloat updates import")
+	return warn(warnings, reason.StaleAdvisoryData, slices.Sorted(maps.Keys(stale)), len(stale), advisory.StaleText, "afloat updates import")
+}
+
+// warn appends a warning about the first names of a total, unless that is 0.
+func warn(warnings []api.Alert, code reason.Code, names []string, total int, format, do string) []api.Alert {
+	if total == 0 {
+		return warnings
 	}
-	warn(reason.NoAdvisoryData, slices.Sorted(maps.Keys(lacking)), len(lacking), advisory.MissingText, "afloat updates import")
-	warn(reason.StaleAdvisoryData, slices.Sorted(maps.Keys(stale)), len(stale), advisory.StaleText, "afloat updates import")
-	var failed api.HostSample
-	for i := range r.hosts {
-		if h := &r.hosts[i]; h.list >= 0 && h.problem != "" {
-			addHost(&failed, h.name)
-		}
-	}
-	warn(reason.StaleUpdateList, failed.Names, failed.Count, "the package lists of %s could not be refreshed, so updates may be missing", "afloat updates --by host")
-	return warnings
+	return append(warnings, api.Alert{Code: string(code), Text: fmt.Sprintf(format, humanize.List(names, maxNames, total)), Do: do})
 }
 
 func addHost(to *api.HostSample, name string) {

@@ -15,7 +15,7 @@ func TestFaultIsReportedInEveryPhase(t *testing.T) {
 	const fault = "internal error while reverting hosts: boom"
 	for _, phase := range []rollout.Phase{rollout.PhaseRunning, rollout.PhasePaused, rollout.PhaseComplete, rollout.PhaseReverting, rollout.PhaseAborted} {
 		r := RolloutOf(explain.Status{ID: "r1", Phase: phase, Fault: fault}, time.Now())
-		all, _ := Needs(api.Overview{}, []api.Rollout{r}, nil)
+		all, _ := Needs(api.Overview{}, Findings{Rollouts: []api.Rollout{r}})
 		if r.Good || !strings.Contains(r.Reason, fault) || len(all) != 1 || !strings.Contains(all[0].Text, fault) {
 			t.Errorf("%s: good %v, reason %q, needs %+v", phase, r.Good, r.Reason, all)
 		}

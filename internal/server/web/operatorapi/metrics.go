@@ -15,9 +15,12 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/standing"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server"
 	"github.com/afloat-project/afloat/internal/server/reports"
+	"github.com/afloat-project/afloat/internal/server/updates"
 	"github.com/afloat-project/afloat/internal/server/web/httpjson"
 )
 
@@ -65,11 +68,17 @@ func registry(s *server.Server) *prometheus.Registry {
 	c.desc("reboots_overdue", "Hosts that have missed the deadline for booting a fixed kernel.")
 	c.desc("cves_overdue", "Severe CVEs that are open past the deadline of a policy that follows a feed.")
 	c.desc("security_updates_pending", "Package versions that fix a vulnerability and are pending on at least one host.")
-	c.desc("security_update_oldest_age_seconds", "Time since the oldest pending security update was first seen, or 0 if there is none.")
+	c.desc("security_update_oldest_age_seconds", "Longest time for which a host has needed a security update, or 0 if none is pending. A newer version does not reset it.")
 	c.desc("hosts_needing_security_updates", "Hosts with a pending security update.")
 	c.desc("hosts_needing_reboot", "Hosts on which an installed update takes effect only after a reboot.")
 	c.desc("hosts_needing_restart", "Hosts with a service that runs replaced code and is safe to restart.")
-	c.desc("hosts_updates_unknown", "Hosts whose list of pending updates is unknown.")
+	c.desc("hosts_updates_unknown", "Hosts whose list of pending updates is missing, empty or out of date.")
+	c.desc("hosts_update_lists_failing", "Online hosts whose unknown list of pending updates needs attention.")
+	c.desc("security_updates_blocked", "Pending security updates that are blocked, or that an online host has rejected or left out.")
+	c.desc("hosts_set_aside", "Hosts that package rollouts skip for now, because of a fault on the host.")
+	c.desc("policy_stuck", "1 while a stored policy has been unable to run for an hour, or has missed a run, 0 otherwise.", "policy")
+	c.desc("policy_suspended", "1 while a stored policy is suspended, 0 otherwise.", "policy")
+	c.desc("rollout_stalled", "1 while the rollout has been unable to start any host for close to an hour, 0 otherwise.", "rollout", "name")
 	c.desc("rollout_held", "1 while a stop rule holds or pauses the rollout, 0 otherwise.", "rollout", "name")
 	c.desc("rollout_hosts_done", "Hosts that have the target of the rollout.", "rollout", "name")
 	c.desc("rollout_hosts", "Hosts that the rollout selects.", "rollout", "name")
@@ -103,7 +112,7 @@ type count struct {
 	rollouts []explain.Status
 	fleet    api.FleetSummary
 	overdue  int
-	updates  api.UpdateSummary
+	updates  updates.Totals
 	report   *reports.Totals // nil if the history is unavailable
 }
 
@@ -120,11 +129,11 @@ func (c *collector) count(ctx context.Context) count {
 	}
 	short, err1 := c.server.Shortfalls(ctx)
 	all, err2 := c.server.Rollouts(ctx)
-	fleet, err3 := c.server.Fleet(ctx)
+	hosts, err3 := c.server.Fleet(ctx)
 	debts, err4 := c.server.Debts(ctx)
-	updates, err5 := updateSummary(ctx, c.server)
+	pending, err5 := pendingUpdates(ctx, c.server, fleet.Selector{})
 	if errors.Join(err1, err2, err3, err4, err5) == nil {
-		c.last, c.counted = count{short, all, fleet, overdue(debts, c.server.WallTime()), updates, nil}, c.server.Now()
+		c.last, c.counted = count{short, all, hosts, overdue(debts, c.server.WallTime()), pending.Totals(), nil}, c.server.Now()
 		if report, err := c.server.Reports.Totals(ctx); err == nil {
 			c.last.report = &report
 		}
@@ -156,8 +165,19 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	}
 	feedMetrics(c.server.Feeds.List(), exact)
 	var late int
-	if c.server.Inspect(ctx, func(s *state.State, v *inventory.Inventory, now time.Time) { late = overdueCVEs(s, v.Wall(now)) }) == nil {
+	policies := map[string]standing.Policy{}
+	err = c.server.Inspect(ctx, func(s *state.State, v *inventory.Inventory, now time.Time) {
+		late = overdueCVEs(s, v.Wall(now))
+		for name, p := range s.Standing {
+			policies[name] = *p
+		}
+	})
+	if err == nil {
 		gauge("cves_overdue", late)
+		for name, p := range policies {
+			gauge("policy_stuck", oneIf[p.Outcome.Kind == standing.Stuck], name)
+			gauge("policy_suspended", oneIf[p.Suspended != ""], name)
+		}
 	}
 	n := c.count(ctx)
 	for _, x := range n.short {
@@ -168,6 +188,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 			continue
 		}
 		gauge("rollout_held", oneIf[r.Hold != "" || r.Phase == rollout.PhasePaused && r.StoppedBy != ""], r.ID, r.Name)
+		gauge("rollout_stalled", oneIf[r.Stalled != ""], r.ID, r.Name)
 		gauge("rollout_hosts_done", r.Tally.Have, r.ID, r.Name)
 		gauge("rollout_hosts", r.Selected, r.ID, r.Name)
 		if b := r.ErrorBudget; b != nil {
@@ -187,6 +208,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	for name, value := range map[string]int{
 		"security_updates_pending": n.updates.SecurityUpdates, "security_update_oldest_age_seconds": int(oldest.Seconds()),
 		"hosts_needing_security_updates": n.updates.NeedSecurity.Count, "hosts_updates_unknown": n.updates.Unknown.Count,
+		"hosts_update_lists_failing": n.updates.FailingLists, "security_updates_blocked": n.updates.BlockedSecurity, "hosts_set_aside": n.updates.SetAside.Count,
 		"hosts_needing_reboot": n.updates.NeedReboot.Count, "hosts_needing_restart": n.updates.NeedRestart.Count,
 		"epoch": int(status.Epoch), "hosts": status.Hosts, "hosts_connected": status.Connected, "held": oneIf[status.Held != ""],
 		"hosts_silent": n.fleet.Silent, "hosts_quarantined": len(n.fleet.Quarantined), "reboots_overdue": n.overdue,

@@ -11,8 +11,8 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 // Now says whether all is well: for `afloat status`, and for the first page.
@@ -24,29 +24,39 @@ func (o *API) Now(r *http.Request, who audit.Actor) (n api.Overview, err error) 
 	if n.Fleet, err = o.server.Fleet(r.Context()); err != nil {
 		return n, err
 	}
-	if n.Updates, err = updateSummary(r.Context(), o.server); err != nil {
-		return n, err
-	}
-	all, err := o.Rollouts(r, who)
+	snapshot, err := pendingUpdates(r.Context(), o.server, fleet.Selector{})
 	if err != nil {
 		return n, err
 	}
-	debts, err := o.server.Debts(r.Context())
-	if err != nil {
+	var f Findings
+	n.Updates, f.Updates = snapshot.Attention(hostCommand)
+	if f.Rollouts, err = o.Rollouts(r, who); err != nil {
 		return n, err
 	}
-	n.Needs, n.Running = Needs(n, all, debts)
+	if f.Debts, err = o.server.Debts(r.Context()); err != nil {
+		return n, err
+	}
+	if f.Policies, err = o.policies(r, who); err != nil {
+		return n, err
+	}
+	n.Needs, n.Running = Needs(n, f)
 	stuck, err := o.stuckPolicies(r)
 	n.Needs = append(n.Needs, stuck...)
 	return n, err
 }
 
-// toldFor is how long after its start a rollout that went back is among what somebody should look at.
-const toldFor = 24 * time.Hour
+// Findings is what Needs reads besides the overview.
+type Findings struct {
+	Rollouts []api.Rollout
+	Debts    []api.RebootDebt
+	Policies []api.StoredPolicy
+	// Updates are the alerts for package updates that hosts do not get.
+	Updates []api.Alert
+}
 
-// Needs tells what waits for a person from what goes on by itself.
-func Needs(n api.Overview, rollouts []api.Rollout, debts []api.RebootDebt) (needs []api.Alert, running []api.Rollout) {
-	needs, running = []api.Alert{}, []api.Rollout{}
+// Needs returns what requires an operator, and the rollouts that go on by themselves.
+func Needs(n api.Overview, f Findings) (needs []api.Alert, running []api.Rollout) {
+	needs = []api.Alert{}
 	if n.Stopped != "" {
 		needs = append(needs, api.Alert{Code: string(reason.Stopped), Text: n.Stopped, Do: "afloat resume --all"})
 	}
@@ -55,42 +65,9 @@ func Needs(n api.Overview, rollouts []api.Rollout, debts []api.RebootDebt) (need
 	}
 	needs = append(needs, clusterNeeds(n.Status)...)
 	needs = append(needs, shardNeeds(n.Shards)...)
-	for _, r := range rollouts {
-		alert := api.Alert{Code: r.Code, Text: strings.TrimSuffix(fmt.Sprintf("rollout %s (%s) is %s: %s", r.ID, r.Name, r.State, r.Reason), ": "),
-			Do: "afloat rollout evidence " + r.ID, Rollout: r.ID}
-		switch {
-		case r.State == "held" || r.State == "paused" || r.Fault != "":
-			alert.Do, alert.Held = "afloat rollout status "+r.ID, &r
-			needs = append(needs, alert)
-		case (r.State == "reverted" || r.State == "reverting") && (r.Rule == "" || n.At.Sub(r.Started) >= toldFor || slices.ContainsFunc(rollouts, r.FollowedBy)):
-			if r.State == "reverting" { // it needs no attention, but hosts are still changing
-				running = append(running, r)
-			}
-		case r.State == "reverted" || r.State == "reverting":
-			needs = append(needs, alert)
-		case r.Late != "":
-			alert.Text, alert.Held = fmt.Sprintf("rollout %s (%s) found a problem after its last wave: %s", r.ID, r.Name, r.Late), &r
-			needs = append(needs, alert)
-		case !r.Ended:
-			running = append(running, r)
-			if b := r.ErrorBudget; b != nil && b.Waiting {
-				needs = append(needs, api.Alert{Code: b.Code, Text: fmt.Sprintf("rollout %s (%s) is waiting: %s", r.ID, r.Name, b.Reason), Do: "afloat rollout status " + r.ID, Rollout: r.ID})
-			}
-			for _, l := range r.Lacks {
-				if strings.HasPrefix(l.Reason, explain.Cannot) {
-					needs = append(needs, api.Alert{Code: l.Code, Text: fmt.Sprintf("%s blocked in rollout %s (%s): %s", hostsAre(l.N), r.ID, r.Name, l.Reason), Do: "afloat rollout status " + r.ID, Rollout: r.ID})
-				}
-			}
-		}
-	}
-	for i, s := range n.Shortfalls {
-		if slices.ContainsFunc(n.Shortfalls[i+1:], func(later api.Shortfall) bool { return later.Target == s.Target }) {
-			continue // a later rollout of the same says it too
-		}
-		needs = append(needs, api.Alert{Code: string(reason.Incomplete), Text: fmt.Sprintf("rollout %s (%s) is incomplete: %s", s.Rollout, humanize.Target(s.Target), s.Reason), Do: "afloat rollout status " + s.Rollout, Rollout: s.Rollout})
-	}
-	needs = append(needs, hostNeeds(n.Fleet)...)
-	if late := overdue(debts, n.At); late > 0 {
+	ofRollouts, running := f.rolloutNeeds(n.At)
+	needs = append(needs, slices.Concat(ofRollouts, f.shortfallNeeds(n.Shortfalls), hostNeeds(n.Fleet), f.Updates)...)
+	if late := overdue(f.Debts, n.At); late > 0 {
 		needs = append(needs, api.Alert{Code: string(reason.RebootOverdue), Text: hostsAre(late) + " overdue for a reboot into a fixed kernel", Do: "afloat host debt"})
 	}
 	return needs, running
@@ -106,6 +83,10 @@ func hostNeeds(f api.FleetSummary) (needs []api.Alert) {
 		first := f.RevertFailedNames[0]
 		needs = append(needs, api.Alert{Code: string(reason.RevertFailed), Do: hostCommand("afloat host explain", first, ""), Host: first,
 			Text: fmt.Sprintf(`a revert failed on %s; repair each host, then run "afloat host release"`, humanize.List(f.RevertFailedNames, len(f.RevertFailedNames), f.RevertFailed))})
+	}
+	if out := f.OutOfRotation; out.Count > 0 {
+		needs = append(needs, api.Alert{Code: string(reason.OutOfRotation), Do: hostCommand("afloat host explain", out.Names[0], ""), Host: out.Names[0],
+			Text: fmt.Sprintf("%s drained and cannot return to rotation: %s", hostsAre(out.Count), humanize.List(out.Names, len(out.Names), out.Count))})
 	}
 	if f.Silent > 0 {
 		needs = append(needs, api.Alert{Code: string(reason.HostOffline), Text: fmt.Sprintf("%s offline: %s", hostsAre(f.Silent), humanize.List(f.Unheard, len(f.Unheard), f.Silent)),

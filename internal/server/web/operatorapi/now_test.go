@@ -17,7 +17,7 @@ func TestNeeds(t *testing.T) {
 	rollouts := []api.Rollout{{ID: "r2", Name: "ext4", State: "held", Reason: "2 crashes"}, {ID: "r3", Name: "tcp", State: "running"}, {ID: "r4", State: "complete", Ended: true}, {ID: "r5", Name: "x", State: "paused"},
 		{ID: "r6", Name: "udp", State: "reverted", Rule: "cap", Reason: "2 crashes", Ended: true, Started: now.Add(-time.Hour)}, {ID: "r7", State: "reverted", Ended: true, Started: now.Add(-30 * time.Hour)}}
 	debts := []api.RebootDebt{{Due: now.Add(-time.Hour)}, {Due: now.Add(time.Hour)}, {}}
-	got, running := Needs(n, rollouts, debts)
+	got, running := Needs(n, Findings{Rollouts: rollouts, Debts: debts})
 	if len(running) != 1 || running[0].ID != "r3" {
 		t.Errorf("running are %+v", running)
 	}
@@ -40,7 +40,7 @@ db9 had a kernel oops; reboot it before patching again | afloat host explain db9
 	if text.String() != want {
 		t.Errorf("got\n%s\nwant\n%s", text.String(), want)
 	}
-	if got, running := Needs(api.Overview{}, nil, nil); len(got)+len(running) != 0 || got == nil || running == nil {
+	if got, running := Needs(api.Overview{}, Findings{}); len(got)+len(running) != 0 || got == nil || running == nil {
 		t.Errorf("of nothing: %v, %v", got, running)
 	}
 }
@@ -56,7 +56,7 @@ func TestNewestEndedFirst(t *testing.T) {
 }
 
 func TestAnOperatorsRevertIsListedUntilItEnds(t *testing.T) {
-	needs, running := Needs(api.Overview{}, []api.Rollout{{ID: "r1", State: "reverted"}, {ID: "r2", State: "reverting"}}, nil)
+	needs, running := Needs(api.Overview{}, Findings{Rollouts: []api.Rollout{{ID: "r1", State: "reverted"}, {ID: "r2", State: "reverting"}}})
 	if len(needs) != 0 || len(running) != 1 || running[0].ID != "r2" {
 		t.Errorf("needs %v, running %v; want only r2 running", needs, running)
 	}
@@ -65,7 +65,7 @@ func TestAnOperatorsRevertIsListedUntilItEnds(t *testing.T) {
 func TestWaitingForTheErrorBudgetNeedsAttention(t *testing.T) {
 	spent := api.ErrorBudget{Code: "error-budget-low", Reason: "the error budget is spent"}
 	for _, spent.Waiting = range []bool{false, true} {
-		needs, _ := Needs(api.Overview{}, []api.Rollout{{ID: "r1", State: "running", ErrorBudget: &spent}}, nil)
+		needs, _ := Needs(api.Overview{}, Findings{Rollouts: []api.Rollout{{ID: "r1", State: "running", ErrorBudget: &spent}}})
 		if (len(needs) == 1 && needs[0].Code == spent.Code) != spent.Waiting {
 			t.Errorf("waiting %t: %+v", spent.Waiting, needs)
 		}

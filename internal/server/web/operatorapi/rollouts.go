@@ -18,6 +18,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/apiconv"
 	"github.com/afloat-project/afloat/internal/server/web/httpjson"
@@ -155,6 +156,7 @@ func RolloutOf(st explain.Status, now time.Time) api.Rollout {
 		Ended: st.Phase.Over(), Have: st.Tally.Have, Verdict: api.VerdictLevel(st.Gate.Level), Debt: st.Debt, Reboot: api.RebootUrgency(st.Reboot), ETA: st.ETA, Unbound: st.Unbound, Care: st.Care, Then: st.Then, Passed: st.Passed, Rule: string(st.StoppedBy)}
 	r.ETADone, r.ETAOver, r.ETAEarliest = st.Times.Done.UTC(), st.Times.Over.UTC(), st.Times.Earliest.UTC()
 	r.ErrorBudget, r.AddedCVEs = apiconv.ErrorBudget(st.ErrorBudget), st.AddedCVEs
+	r.Progress, r.Stalled = st.Tally.Text, st.Stalled
 	r.DebtDue, r.DebtEnds = st.Times.DebtDue.UTC(), st.Times.DebtEnds.UTC()
 	for _, l := range st.Tally.Lacks {
 		r.Lacks = append(r.Lacks, api.MissingHosts{Reason: l.Reason, Code: string(l.Code), N: l.N, Hosts: apiconv.HostIDs(l.Hosts)})
@@ -291,6 +293,13 @@ func (o *API) Explained(r *http.Request, host string) (api.Explanation, error) {
 			why += "; ends when: " + first.EndsWhen
 		}
 		e.Reasons, e.Causes = slices.Concat([]string{why}, e.Reasons), slices.Insert(e.Causes, 0, first)
+	}
+	lacking, err := updateCauses(r.Context(), o.server, fleet.HostID(v.Host.ID))
+	if err != nil {
+		return api.Explanation{}, err
+	}
+	for _, c := range lacking {
+		e.Reasons, e.Causes = append(e.Reasons, c.Text), append(e.Causes, c)
 	}
 	if len(e.Causes) > 0 {
 		e.Code = e.Causes[0].Code

@@ -62,17 +62,19 @@ func parseBool(name, text string) (bool, error) {
 
 func pendingUpdates(ctx context.Context, s *server.Server, sel fleet.Selector) (*updates.Snapshot, error) {
 	var snapshot *updates.Snapshot
-	if err := s.Inspect(ctx, func(_ *state.State, v *inventory.Inventory, now time.Time) { snapshot = updates.Take(v, sel, now) }); err != nil {
+	if err := s.Inspect(ctx, func(st *state.State, v *inventory.Inventory, now time.Time) { snapshot = updates.Take(st, v, sel, now) }); err != nil {
 		return nil, err
 	}
 	return snapshot, nil
 }
 
-// updateSummary counts the pending updates of all hosts.
-func updateSummary(ctx context.Context, s *server.Server) (api.UpdateSummary, error) {
-	snapshot, err := pendingUpdates(ctx, s, fleet.Selector{})
-	if err != nil {
-		return api.UpdateSummary{}, err
+// updateCauses returns why a host does not get its package updates.
+func updateCauses(ctx context.Context, s *server.Server, id fleet.HostID) ([]api.Cause, error) {
+	var snapshot *updates.Snapshot
+	if err := s.Inspect(ctx, func(st *state.State, v *inventory.Inventory, now time.Time) {
+		snapshot = updates.TakeHost(st, v, id, now)
+	}); err != nil {
+		return nil, err
 	}
-	return snapshot.Summary(), nil
+	return snapshot.Explain(), nil
 }

@@ -30,7 +30,7 @@ func TestBarOf(t *testing.T) {
 // The overview offers the commands of a rollout that needs attention.
 func TestHeldHasButtons(t *testing.T) {
 	held := operatorapi.RolloutOf(explain.Status{ID: "r1", Phase: rollout.PhaseRunning, Hold: "a crash", Current: true}, time.Now())
-	needs, _ := operatorapi.Needs(api.Overview{}, []api.Rollout{held}, nil)
+	needs, _ := operatorapi.Needs(api.Overview{}, operatorapi.Findings{Rollouts: []api.Rollout{held}})
 	overview := overviewView{Overview: api.Overview{Needs: needs}, Items: []attentionItem{attentionOf(needs[0])}}
 	for role, want := range map[operatorapi.Role]string{operatorapi.Operator: "resume pause revert abort", operatorapi.Viewer: ""} {
 		if got := commandsOn(renderFor(t, "now", role, overview)); got != want {

@@ -128,7 +128,9 @@ func attentionOf(a api.Alert) attentionItem {
 		item.Tone, item.Links = toneBad, []link{{"View offline hosts", "/hosts?status=offline"}}
 	case code == reason.RebootOverdue:
 		item.Links = []link{{"View reboot debt", "/debt"}}
-	case code == reason.PolicyStuck:
+	case code == reason.SecurityUpdateOverdue:
+		item.Links = []link{{"View updates", "/updates"}}
+	case code == reason.PolicyStuck || code == reason.PolicySuspended:
 		item.Links = []link{{"View policies", "/policies"}}
 	case a.Host != "":
 		item.Links = []link{{"View host", "/hosts/" + url.PathEscape(a.Host)}}

@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/advisory"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/server/apiconv"
 )
 
 func init() { register((*Pages).updateArea) }
@@ -83,6 +85,8 @@ type updateRow struct {
 	Hosts            api.HostSample
 	Held             int
 	FirstSeen        time.Time
+	// Causes are the reasons why hosts do not get the update.
+	Causes []string
 }
 
 func (u updateRow) rank() int {
@@ -96,6 +100,11 @@ func updateRows(report api.UpdateReport) (rows []updateRow) {
 	for _, u := range report.Packages {
 		row := updateRow{Name: u.Name, Platform: packages.Platform(u.Platform).String(), From: strings.Join(u.Installed, ", "), To: u.Version,
 			CVEs: u.CVEs, Advisories: u.Advisories, Packages: u.Name, Hosts: u.Hosts, Held: u.Held, FirstSeen: u.FirstSeen}
+		for _, o := range u.Obstacles {
+			if reason.Code(o.Code) != reason.PackageHeld { // Held counts those
+				row.Causes = append(row.Causes, count(o.Hosts.Count, "host")+": "+apiconv.ObstacleText(o))
+			}
+		}
 		if u.Security {
 			row.Severity = cmp.Or(u.Severity, "security")
 		}

@@ -1,0 +1,79 @@
+package explain
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/index"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/plan"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+// StalledAfter is how long a rollout may be unable to start any host before it is reported. It
+// leaves time for a check every few minutes to report it within the hour.
+const StalledAfter = 50 * time.Minute
+
+// stalled returns why a running rollout has been unable to start any host for StalledAfter, or "".
+// Waits that end by themselves do not count: soaks, windows, freezes and rate limits.
+func stalled(t *index.Moment, r *rollout.Rollout) string {
+	w, opened := r.Current()
+	if r.Phase != rollout.PhaseRunning || r.Hold.Rule != "" || r.AnyActing() || !opened || !r.Waves[w].Soaking.IsZero() {
+		return ""
+	}
+	if last := slices.MaxFunc([]time.Time{r.Since, r.Freed, r.Stirred, r.Waves[w].Opened}, time.Time.Compare); t.Now.Sub(last) < StalledAfter {
+		return ""
+	}
+	p := t.Planner(r)
+	var full *plan.Block
+	var absent []fleet.HostID
+	for n := range t.Index.Hosts {
+		i, x := int32(n), &t.Index.Hosts[n]
+		place := p.State(i)
+		if place != plan.Fit && place != plan.Unfit && place != plan.LivenessUnknown || !mayBeIn(r, w, x.Status.Labels) {
+			continue
+		}
+		limit, own := p.Blocked(i, t.Now), p.Blocks[i]
+		switch {
+		case limit != nil && limit.Code == reason.OutsideWindow:
+			return ""
+		case inventory.Quiet(r, x.Status, t.Now) || own != nil && (own.Code == reason.HostOffline || own.Code == reason.HostSetAside):
+			absent = append(absent, x.Status.ID)
+		case place == plan.Unfit:
+		case place == plan.LivenessUnknown || limit == nil || limit.Code != reason.BudgetFull || !limit.Until.IsZero():
+			return ""
+		case full == nil || full.First:
+			full = limit
+		}
+	}
+	switch {
+	case full != nil && !freesByItself(t, r, full):
+		return heldByBudget(t, r, full).Reason
+	case full == nil && len(absent) > 0:
+		return fmt.Sprintf("wave %s waits for %s offline or set aside: %s", r.Waves[w].Name,
+			humanize.Count(len(absent), "host")+humanize.Plural(len(absent), " that is", " that are"), t.Some(absent))
+	}
+	return ""
+}
+
+// mayBeIn reports whether wave w could take a host. Unlike Planner.WaveOf, it does not look at other hosts.
+func mayBeIn(r *rollout.Rollout, w int, labels fleet.Labels) bool {
+	own := slices.IndexFunc(r.Policy.Waves, func(wave policy.Wave) bool { return wave.Select != nil && wave.Select.Matches(labels) })
+	return own == w || own < 0 && r.Policy.Waves[w].Select == nil
+}
+
+// freesByItself reports whether a host that uses up a budget is being changed by another rollout, or is warming up.
+func freesByItself(t *index.Moment, r *rollout.Rollout, b *plan.Block) bool {
+	for i := range t.Index.Hosts {
+		x := &t.Index.Hosts[i]
+		if why, _ := usesUp(t, r, b, x); why != "" && !inventory.Quiet(r, x.Status, t.Now) && (x.Acting || !x.Out) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,163 @@
+// Package needs says why a host lacks a pending package update. Status, the list of updates and the
+// metrics only display its results.
+//
+// HostOf, PoliciesOf and State.Blocks copy what Causes reads, so that Causes can run outside of the
+// event loop, once for all hosts in the same situation.
+package needs
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/packages"
+)
+
+// OverdueAfter is how long a host may need a security update before that is a fault, whatever its cause.
+const OverdueAfter = 14 * 24 * time.Hour
+
+// Cause is why a host does not get a pending update. The zero value means that nothing is known to
+// be in the way.
+type Cause struct {
+	Code reason.Code
+	// Detail is one line for people.
+	Detail string
+	// Rollout is the one in which the update or the host failed, and Policy the one that is suspended.
+	Rollout, Policy string
+	// Attention is set if an operator has to act, and no other condition of the host says so.
+	Attention bool
+}
+
+// Kind groups the codes of causes. Its value is the label that lists show.
+type Kind string
+
+// The kinds of cause.
+const (
+	Held      Kind = "held"      // by the host's administrator
+	Excluded  Kind = "excluded"  // by the host's policies
+	Blocked   Kind = "blocked"   // in the whole fleet
+	Failed    Kind = "failed"    // on this host
+	LeftOut   Kind = "left out"  // this host cannot install it
+	SetAside  Kind = "set aside" // rollouts go on without this host
+	Skipped   Kind = "skipped"   // this host takes no updates
+	Suspended Kind = "suspended" // its policy does not run
+	Overdue   Kind = "overdue"   // no cause is known, but it has waited for too long
+)
+
+// KindOf returns the kind of a cause's code. Any other code is one that an agent gave for leaving an update out.
+func KindOf(code reason.Code) Kind {
+	switch code {
+	case reason.PackageHeld:
+		return Held
+	case reason.PackageExcluded:
+		return Excluded
+	case reason.PackageBlocked:
+		return Blocked
+	case reason.PackageUnhealthy, reason.PackageInstallFailed, reason.PackageSuspected:
+		return Failed
+	case reason.HostSetAside:
+		return SetAside
+	case reason.ObserveMode, reason.StopFile, reason.ForeignPatch, reason.NoAgent, reason.UnsupportedAction, reason.CheckFailed, reason.Quarantined:
+		return Skipped
+	case reason.PolicySuspended:
+		return Suspended
+	case reason.SecurityUpdateOverdue:
+		return Overdue
+	}
+	return LeftOut
+}
+
+// Situation is everything that decides the causes on one host.
+type Situation struct {
+	Host
+	List inventory.DatedList
+	// Security says for each update of List whether it fixes a vulnerability.
+	Security []bool
+	// Policies are those that select the host.
+	Policies []*Policy
+	Blocks   state.Blocks
+	Now      time.Time
+}
+
+// Causes returns the cause for each update of the list. New dependencies have none.
+func Causes(s Situation) []Cause {
+	out := make([]Cause, len(s.List.Updates))
+	intents, leftOut := s.intents(), map[packages.Package]*packages.LeftOut{}
+	for i := range s.LeftOut {
+		for _, p := range s.LeftOut[i].Packages {
+			if s.LeftOut[i].Code != reason.PackageNotNeeded {
+				leftOut[p] = &s.LeftOut[i]
+			}
+		}
+	}
+	if !s.stillAside(intents) {
+		s.Aside = nil
+	}
+	for i := range s.List.Updates {
+		if u := &s.List.Updates[i]; u.Installed != "" {
+			out[i] = s.cause(i, intents[sourceOf(u)], leftOut[u.Package])
+			out[i].Attention = out[i].Attention && !s.Offline
+		}
+	}
+	return out
+}
+
+// cause checks what people have chosen first, then the update, then the host, then the policy.
+func (s *Situation) cause(i int, want intent, leftOut *packages.LeftOut) Cause {
+	u, security := &s.List.Updates[i], s.Security[i]
+	switch {
+	case u.Held:
+		return Cause{Code: reason.PackageHeld, Detail: "held by the host's administrator"}
+	case want.excludedBy != "" && !want.wanted:
+		return Cause{Code: reason.PackageExcluded, Detail: "excluded by policy " + want.excludedBy}
+	}
+	release := u.Release()
+	if bad, blocked := s.Blocks.Of(release, u.Package); blocked {
+		return Cause{Code: reason.PackageBlocked, Detail: bad.Reason, Rollout: bad.Rollout, Attention: security}
+	}
+	if at := slices.IndexFunc(s.Rejected, func(r state.Rejection) bool { return r.Release == release }); at >= 0 {
+		r := &s.Rejected[at]
+		return Cause{Code: cmp.Or(r.Code, reason.PackageSuspected), Detail: r.Reason, Rollout: r.Rollout, Attention: security}
+	}
+	aside := s.Aside != nil && want.wanted
+	switch {
+	case leftOut != nil && (!aside || leftOut.Code != s.Aside.Code):
+		return Cause{Code: leftOut.Code, Detail: leftOut.Detail, Attention: security && leftOut.Code != reason.PackageHeld}
+	case s.Unable.Code != "" && want.scheduled:
+		return s.Unable
+	case aside:
+		return Cause{Code: reason.HostSetAside, Detail: cmp.Or(s.Aside.Reason, string(s.Aside.Code)), Rollout: s.Aside.Rollout, Attention: true}
+	case s.NoReboots && want.scheduled && want.needsReboot:
+		return Cause{Code: reason.PackageKernelUnsafe, Detail: `the update needs a reboot, and reboots are not enabled on the host ("afloat-agent install --reboots")`, Attention: true}
+	case want.suspendedIn != "" && !want.scheduled:
+		return Cause{Code: reason.PolicySuspended, Detail: "policy " + want.suspendedIn + " is suspended", Policy: want.suspendedIn, Attention: security}
+	case !security || s.Now.Sub(state.Later(s.List.NeededSince[i], s.Joined)) <= OverdueAfter:
+		return Cause{}
+	case want.scheduled:
+		return Cause{Code: reason.SecurityUpdateOverdue, Detail: "the runs of its policy have not installed it", Attention: true}
+	}
+	return Cause{Code: reason.SecurityUpdateOverdue, Detail: "no scheduled policy installs it", Attention: true}
+}
+
+// stillAside reports whether the host lacks something that it failed to get. If an administrator has
+// installed all of that, no rollout tries the host again, so nothing clears the stored fault.
+func (s *Situation) stillAside(intents map[string]intent) bool {
+	if s.Aside == nil || s.SameList {
+		return s.Aside != nil
+	}
+	for i := range s.List.Updates {
+		if u := &s.List.Updates[i]; u.Installed != "" && !u.Held && intents[sourceOf(u)].wanted && !s.List.NeededSince[i].After(s.Aside.Since) {
+			return true
+		}
+	}
+	return s.Aside.Retry.After(s.Now)
+}
+
+func sourceOf(u *packages.Update) string { return cmp.Or(u.Source, u.Name) }
+
+// kernelPackage matches the packages that bring a new kernel image.
+var kernelPackage = regexp.MustCompile(`^linux-image-|^kernel(-[a-z0-9]+)?-core$`)
