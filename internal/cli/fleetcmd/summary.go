@@ -29,7 +29,7 @@ const (
 func summary(d api.RolloutDetail, now time.Time, verbose bool) []string {
 	r := d.Rollout
 	waves, current := waveLines(r)
-	groups, obstacles, warnings := hostGroups(d), obstacleLines(r), warningsOf(r)
+	groups, obstacles, warnings := hostGroups(d), obstacleLines(r, verbose), warningsOf(r)
 	if !verbose {
 		obstacles = firstOf(obstacles, maxGroups, "reason")
 		waves, groups, warnings = around(waves, current), firstOf(groups, maxGroups, "reason"), firstOf(warnings, maxWarnings, "warning")
@@ -252,13 +252,21 @@ func hostGroups(d api.RolloutDetail) (lines []string) {
 }
 
 // obstacleLines lists the package updates that are blocked or that hosts left out.
-func obstacleLines(r api.Rollout) (lines []string) {
+func obstacleLines(r api.Rollout, verbose bool) (lines []string) {
 	for _, o := range r.Obstacles {
-		line := humanize.List(o.Updates, maxNames, len(o.Updates))
-		if o.Hosts.Count > 0 {
-			line += " (" + humanize.List(o.Hosts.Names, maxNames, o.Hosts.Count) + ")"
+		if reason.Code(o.Code) == reason.HostSetAside && slices.ContainsFunc(r.Lacks, func(l api.MissingHosts) bool { return l.Code == o.Code }) {
+			continue // hostGroups lists those
 		}
-		lines = append(lines, strings.TrimSpace(line)+": "+apiconv.ObstacleText(o))
+		updates := humanize.List(o.Updates, maxNames, len(o.Updates))
+		if verbose {
+			updates = strings.Join(o.Updates, ", ")
+		}
+		subject := slices.DeleteFunc([]string{updates, humanize.List(o.Hosts.Names, maxNames, o.Hosts.Count)}, func(s string) bool { return s == "" })
+		text := apiconv.ObstacleText(o)
+		if o.Detail != "" && strings.Contains(reasonOf(r), o.Detail) { // it is printed once
+			text = strings.TrimSuffix(text, ": "+o.Detail)
+		}
+		lines = append(lines, strings.Join(subject, " on ")+": "+text)
 	}
 	return lines
 }
@@ -411,6 +419,8 @@ func nextSteps(d api.RolloutDetail) []step {
 		return []step{serverLog}
 	case !d.Ended:
 		return []step{do("watch", "follow the progress")}
+	case len(d.Obstacles) > 0 && len(d.Acts) > 0 && wavesOver(d.Rollout):
+		return []step{do("evidence", "see why updates did not go in"), {"afloat updates --by host", "see what each host lacks"}}
 	case d.State == api.RolloutIncomplete:
 		return []step{{"afloat host explain HOST", "see why a host lacks the change"}, {"afloat rollout start POLICY", "retry failed hosts; skipped hosts follow by themselves"}}
 	case d.State == api.RolloutAborted && d.Have > 0 && d.Can(api.VerbRevert) && code != reason.Superseded:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/apiconv"
 )
@@ -33,7 +34,7 @@ func printObstacles(out io.Writer, rows []api.PendingPackage) {
 	}
 }
 
-// byCause returns the counts of the security updates that will not be installed, in parentheses.
+// byCause returns a line that counts the security updates that will not be installed, or "".
 func byCause(sum api.UpdateSummary) string {
 	var parts []string
 	for _, c := range []struct {
@@ -47,7 +48,7 @@ func byCause(sum api.UpdateSummary) string {
 	if len(parts) == 0 {
 		return ""
 	}
-	return " (" + strings.Join(parts, ", ") + ")"
+	return "  of these: " + strings.Join(parts, ", ") + "\n"
 }
 
 // problems returns why a host's list is unknown, and why it does not get its updates.
@@ -57,7 +58,9 @@ func problems(h api.PendingHost) string {
 		all = append(all, h.Problem)
 	}
 	for _, o := range h.Obstacles {
-		all = append(all, few(o.Updates)+" "+apiconv.ObstacleText(o))
+		if reason.Code(o.Code) != reason.PackageHeld { // a hold is no problem
+			all = append(all, strings.TrimPrefix(few(o.Updates)+" ", "- ")+apiconv.ObstacleText(o))
+		}
 	}
 	return cmp.Or(strings.Join(all, "; "), "-")
 }

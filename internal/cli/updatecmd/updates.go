@@ -35,8 +35,8 @@ resolves an advisory. dnf hosts report their own advisories. For apt hosts, run
 
   SECURITY  the highest severity, or "yes" if the data has none
   AGE       how long a host has needed it; a newer version does not reset it
-  STATUS    why hosts do not get it: blocked, failed, left out, held, excluded,
-            set aside, skipped, suspended or overdue
+  STATUS    why hosts do not get it: blocked, failed, left out, excluded,
+            set aside, skipped, suspended or overdue; HOSTS counts the holds
 
 A host whose package lists are stale or empty counts as unknown.
 
@@ -105,7 +105,7 @@ func printReport(cmd *cobra.Command, q api.UpdateQuery, r api.UpdateReport, now 
 // PrintNeeds prints a line each for pending security updates, reboots, restarts and unknown lists.
 func PrintNeeds(out io.Writer, sum api.UpdateSummary, now time.Time) {
 	if sum.SecurityUpdates > 0 {
-		fmt.Fprintf(out, "%s pending on %s, the oldest for %s%s\n", humanize.Count(sum.SecurityUpdates, "security update"),
+		fmt.Fprintf(out, "%s pending on %s, the oldest for %s\n%s", humanize.Count(sum.SecurityUpdates, "security update"),
 			humanize.Count(sum.NeedSecurity.Count, "host"), age(sum.OldestSecurity, now), byCause(sum))
 	}
 	line := func(what string, hosts api.HostSample) {
@@ -149,7 +149,7 @@ func packageTable(rows []api.PendingPackage, now time.Time) cmdutil.Table {
 		Rare: []string{"ARCH", "ADVISORIES", "HOST NAMES"}}
 	onePlatform, unhindered := true, true
 	for _, p := range rows {
-		onePlatform, unhindered = onePlatform && p.Platform == rows[0].Platform, unhindered && len(p.Obstacles) == 0
+		onePlatform, unhindered = onePlatform && p.Platform == rows[0].Platform, unhindered && apiconv.Obstacles(p) == ""
 		security, hosts := "-", strconv.Itoa(p.Hosts.Count)
 		if p.Security {
 			security = cmp.Or(p.Severity, "yes")

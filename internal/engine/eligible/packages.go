@@ -35,6 +35,9 @@ type updateKey struct {
 // kernelPackage matches the packages that bring a new kernel image.
 var kernelPackage = regexp.MustCompile(`^linux-image-|^kernel(-[a-z0-9]+)?-core$`)
 
+// BringsKernel reports whether a binary package has a kernel image.
+func BringsKernel(name string) bool { return kernelPackage.MatchString(name) }
+
 const (
 	enableOnHost = "the host's administrator enables the action or upgrades the agent"
 	// maxCarried limits the packages that late hosts add to a rollout.

@@ -61,6 +61,7 @@ func EvidenceOf(s *state.State, v *index.View, id string, now time.Time) (Eviden
 	t := v.At(s, now)
 	facts := t.Facts(r)
 	e := Evidence{Events: []Event{}, Gate: gate.Decide(r.Policy.Gate, facts), Levels: gate.LevelsOf(r.Policy.Gate), Exposed: facts.Exposed, Hours: facts.Hours}
+	e.Updates = updateFailures(t.Inventory, r)
 	for i, c := range r.Crashed {
 		e.Events = append(e.Events, Event{At: c.At, Host: c.Host, Name: t.Inventory.Name(c.Host), Kind: string(c.Kind), After: c.After,
 			Passed: i < r.Pardoned, Signature: c.Signature, Text: strings.TrimSpace(c.Text)})

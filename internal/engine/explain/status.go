@@ -64,6 +64,8 @@ type Status struct {
 	AddedCVEs []string `json:"added_cves,omitempty"`
 	// Sets are the package versions that it froze.
 	Sets []packages.Set `json:"sets,omitempty"`
+	// Obstacles are the updates that are blocked or that hosts left out. An archive has only the blocked ones.
+	Obstacles []Obstacle `json:"obstacles,omitempty"`
 	// Fault is the internal error that keeps the server from deciding or describing it, "" for none.
 	Fault string `json:"fault,omitempty"`
 	// ErrorBudget is nil unless one applies to the rollout.
@@ -104,7 +106,7 @@ func StatusOf(s *state.State, v *index.View, id string, now time.Time) (Status, 
 	t := v.At(s, now)
 	facts := t.Facts(r)
 	st := ofRecords(r)
-	st.Current = true
+	st.Current, st.Obstacles = true, obstaclesOf(s, v.Inventory, r)
 	st.Hold, st.Passed, st.Gate, st.Crashed = r.Hold.String(), r.Passed, gate.Decide(r.Policy.Gate, facts), facts.Crashed
 	if r.Phase.Ending() {
 		scope := endedScope(s, v.Inventory, r, t.Now)
@@ -140,6 +142,7 @@ func StatusOf(s *state.State, v *index.View, id string, now time.Time) (Status, 
 func Final(s *state.State, id string) Status {
 	r := s.Rollout(id)
 	st := ofRecords(r)
+	st.Obstacles = blockedBy(s, r)
 	if r.Scope != nil {
 		st.addHistory(r, r.Scope)
 		return st

@@ -7,7 +7,6 @@ package needs
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"time"
 
@@ -130,7 +129,7 @@ func (s *Situation) cause(i int, want intent, leftOut *packages.LeftOut) Cause {
 	case s.Unable.Code != "" && want.scheduled:
 		return s.Unable
 	case aside:
-		return Cause{Code: reason.HostSetAside, Detail: cmp.Or(s.Aside.Reason, string(s.Aside.Code)), Rollout: s.Aside.Rollout, Attention: true}
+		return s.asideCause()
 	case s.NoReboots && want.scheduled && want.needsReboot:
 		return Cause{Code: reason.PackageKernelUnsafe, Detail: `the update needs a reboot, and reboots are not enabled on the host ("afloat-agent install --reboots")`, Attention: true}
 	case want.suspendedIn != "" && !want.scheduled:
@@ -141,6 +140,23 @@ func (s *Situation) cause(i int, want intent, leftOut *packages.LeftOut) Cause {
 		return Cause{Code: reason.SecurityUpdateOverdue, Detail: "the runs of its policy have not installed it", Attention: true}
 	}
 	return Cause{Code: reason.SecurityUpdateOverdue, Detail: "no scheduled policy installs it", Attention: true}
+}
+
+func (h *Host) asideCause() Cause {
+	return Cause{Code: reason.HostSetAside, Detail: cmp.Or(h.Aside.Reason, string(h.Aside.Code)), Rollout: h.Aside.Rollout, Attention: true}
+}
+
+// HostCause returns a cause that needs attention even if the host's list has no update for it, given
+// whether any update has a cause.
+func (s *Situation) HostCause(explained bool) Cause {
+	switch {
+	case s.Offline:
+	case s.Unable.Code == reason.UnsupportedAction && slices.ContainsFunc(s.Policies, (*Policy).Runs):
+		return s.Unable // its agent does not refresh the package lists
+	case s.Aside != nil && s.SameList && !s.Aside.Retry.IsZero() && !explained:
+		return s.asideCause() // its mirror may lack what it was ordered to install
+	}
+	return Cause{}
 }
 
 // stillAside reports whether the host lacks something that it failed to get. If an administrator has
@@ -158,6 +174,3 @@ func (s *Situation) stillAside(intents map[string]intent) bool {
 }
 
 func sourceOf(u *packages.Update) string { return cmp.Or(u.Source, u.Name) }
-
-// kernelPackage matches the packages that bring a new kernel image.
-var kernelPackage = regexp.MustCompile(`^linux-image-|^kernel(-[a-z0-9]+)?-core$`)

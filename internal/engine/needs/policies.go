@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/engine/command"
+	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -84,7 +85,7 @@ func (s *Situation) intents() map[string]intent {
 	for i := range s.List.Updates {
 		if u := &s.List.Updates[i]; u.Installed != "" {
 			src := sources[sourceOf(u)]
-			sources[sourceOf(u)] = source{append(src.installed, u.Name), src.security || s.Security[i], src.kernel || s.NoReboots && kernelPackage.MatchString(u.Name)}
+			sources[sourceOf(u)] = source{append(src.installed, u.Name), src.security || s.Security[i], src.kernel || s.NoReboots && eligible.BringsKernel(u.Name)}
 		}
 	}
 	out := make(map[string]intent, len(sources))

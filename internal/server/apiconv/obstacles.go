@@ -7,17 +7,27 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/needs"
 )
 
+// RolloutObstacles converts the updates of a rollout that did not go in.
+func RolloutObstacles(all []explain.Obstacle) []api.UpdateObstacle {
+	const maxNames = 5
+	return each(all, func(o explain.Obstacle) api.UpdateObstacle {
+		return api.UpdateObstacle{Code: string(o.Code), Detail: o.Detail, Updates: Releases(o.Updates),
+			Hosts: api.HostSample{Count: len(o.Hosts), Names: o.Hosts[:min(len(o.Hosts), maxNames)]}}
+	})
+}
+
 // Obstacles returns the labels of the reasons why hosts do not get a package, such as "blocked" or
-// "held on 2". It returns "" if there are none.
+// "left out on 2". It returns "" if there are none. Holds are not among them, as p.Held counts those.
 func Obstacles(p api.PendingPackage) string {
 	var kinds []needs.Kind
 	hosts := map[needs.Kind]int{}
 	for _, o := range p.Obstacles {
 		kind := needs.KindOf(reason.Code(o.Code))
-		if hosts[kind] += o.Hosts.Count; !slices.Contains(kinds, kind) {
+		if hosts[kind] += o.Hosts.Count; kind != needs.Held && !slices.Contains(kinds, kind) {
 			kinds = append(kinds, kind)
 		}
 	}

@@ -78,19 +78,10 @@ func (r *report) obstacles() (all []*obstacle) {
 				add(g, o, counted)
 			}
 		}
-		if g.disabled() {
-			add(g, &obstacle{Cause: g.Unable}, counted)
-		}
 	}
 	rank := func(o *obstacle) int { return slices.Index(order, needs.KindOf(o.Code)) }
 	slices.SortStableFunc(all, func(a, b *obstacle) int { return cmp.Or(rank(a)-rank(b), b.hosts.Count-a.hosts.Count) })
 	return all
-}
-
-// disabled reports whether a policy selects hosts that have package updates turned off. Their agents
-// do not refresh the package lists, so it matters also while nothing seems to be pending.
-func (g *group) disabled() bool {
-	return g.Unable.Code == reason.UnsupportedAction && !g.Offline && slices.ContainsFunc(g.Policies, (*needs.Policy).Runs)
 }
 
 func (r *report) alertOf(o *obstacle, hostCommand HostCommand) api.Alert {
@@ -114,7 +105,7 @@ func (r *report) alertOf(o *obstacle, hostCommand HostCommand) api.Alert {
 	case needs.LeftOut:
 		a.Text = fmt.Sprintf("%s cannot be installed on %s: %s; %s", humanize.Count(n, "update"), hosts, updates, detail)
 	case needs.SetAside:
-		a.Text = fmt.Sprintf("rollouts have set aside %s: %s; missing: %s", hosts, detail, updates)
+		a.Text = strings.TrimSuffix(fmt.Sprintf("rollouts have set aside %s: %s; missing: %s", hosts, detail, updates), "; missing: ")
 	case needs.Skipped:
 		a.Text = strings.TrimSuffix(fmt.Sprintf("a package policy cannot update %s: %s; missing: %s", hosts, detail, updates), "; missing: ")
 	case needs.Suspended:
@@ -146,7 +137,7 @@ func someHosts(hosts api.HostSample) string {
 // live patches none does, and a host without a package manager matters only to a policy that selects it.
 func (r *report) listFault(i int) bool {
 	u, g := &r.hosts[i].unknown, r.groupOf[i]
-	if !u.Lasting || g.disabled() {
+	if !u.Lasting || g.HostCause(true).Code == reason.UnsupportedAction {
 		return false
 	}
 	return u.Reported && (r.inUse || r.hasPolicies) || slices.ContainsFunc(g.Policies, (*needs.Policy).Runs)

@@ -108,6 +108,14 @@ func (r *report) findCauses(g *group) {
 			r.stuck[stuckUpdate{u.target, counted(kind)}] = true
 		}
 	}
+}
+
+// finish adds the cause that concerns the hosts themselves, and prepares their rows.
+func (g *group) finish() {
+	explained := slices.ContainsFunc(g.obstacles, func(o *obstacle) bool { return needs.KindOf(o.Code) != needs.Held })
+	if c := g.HostCause(explained); c.Code != "" {
+		obstacleFor(&g.obstacles, c)
+	}
 	for _, o := range g.obstacles {
 		g.shown = append(g.shown, api.UpdateObstacle{Code: string(o.Code), Detail: o.Detail, Rollout: o.Rollout, Updates: o.updates()})
 	}

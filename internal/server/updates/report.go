@@ -113,6 +113,7 @@ func (s *Snapshot) evaluate(q api.UpdateQuery) *report {
 		if g.list >= 0 {
 			r.findCauses(g)
 		}
+		g.finish()
 	}
 	return r
 }

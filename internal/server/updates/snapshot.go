@@ -88,7 +88,7 @@ func (s *Snapshot) shown(t time.Time) time.Time {
 // keys share one evaluation, and the texts of the first of them.
 func (h *host) appendKey(key []byte, now time.Time) []byte {
 	key = binary.AppendVarint(key, int64(h.list))
-	for _, flag := range [...]bool{h.Offline, h.NoReboots, h.SameList, now.Sub(h.Joined) > needs.OverdueAfter} {
+	for _, flag := range [...]bool{h.Offline, h.NoReboots, h.SameList, h.Aside != nil && h.Aside.Retry.IsZero(), now.Sub(h.Joined) > needs.OverdueAfter} {
 		if key = append(key, 0); flag {
 			key[len(key)-1] = 1
 		}

@@ -156,7 +156,7 @@ func RolloutOf(st explain.Status, now time.Time) api.Rollout {
 		Ended: st.Phase.Over(), Have: st.Tally.Have, Verdict: api.VerdictLevel(st.Gate.Level), Debt: st.Debt, Reboot: api.RebootUrgency(st.Reboot), ETA: st.ETA, Unbound: st.Unbound, Care: st.Care, Then: st.Then, Passed: st.Passed, Rule: string(st.StoppedBy)}
 	r.ETADone, r.ETAOver, r.ETAEarliest = st.Times.Done.UTC(), st.Times.Over.UTC(), st.Times.Earliest.UTC()
 	r.ErrorBudget, r.AddedCVEs = apiconv.ErrorBudget(st.ErrorBudget), st.AddedCVEs
-	r.Progress, r.Stalled = st.Tally.Text, st.Stalled
+	r.Progress, r.Stalled, r.Obstacles = st.Tally.Text, st.Stalled, apiconv.RolloutObstacles(st.Obstacles)
 	r.DebtDue, r.DebtEnds = st.Times.DebtDue.UTC(), st.Times.DebtEnds.UTC()
 	for _, l := range st.Tally.Lacks {
 		r.Lacks = append(r.Lacks, api.MissingHosts{Reason: l.Reason, Code: string(l.Code), N: l.N, Hosts: apiconv.HostIDs(l.Hosts)})

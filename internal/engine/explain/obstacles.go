@@ -1,0 +1,78 @@
+package explain
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/packages"
+)
+
+// Obstacle is a group of a rollout's updates that did not go in, for one reason.
+type Obstacle struct {
+	Code   reason.Code `json:"code"`
+	Detail string      `json:"detail,omitempty"`
+	// Updates is empty if the cause concerns no particular update.
+	Updates []packages.Release `json:"updates,omitempty"`
+	// Hosts are the names of the hosts that reported the cause, sorted.
+	Hosts []string `json:"hosts,omitempty"`
+}
+
+// blockedBy returns the updates that are blocked since a rollout, grouped by the reason.
+func blockedBy(s *state.State, r *rollout.Rollout) (out []Obstacle) {
+	if len(r.Sets) == 0 {
+		return nil
+	}
+	byReason := map[string][]packages.Release{}
+	for key, bad := range s.BadTargets {
+		if release, is := state.BlockedRelease(key); is && bad.Rollout == r.ID {
+			byReason[bad.Reason] = append(byReason[bad.Reason], release)
+		}
+	}
+	for why, releases := range byReason {
+		slices.Sort(releases)
+		out = append(out, Obstacle{Code: reason.PackageBlocked, Detail: why, Updates: releases})
+	}
+	slices.SortFunc(out, func(a, b Obstacle) int { return cmp.Compare(a.Updates[0], b.Updates[0]) })
+	return out
+}
+
+// obstaclesOf returns the updates that a rollout has blocked, and those that hosts left out and have not installed since.
+func obstaclesOf(s *state.State, v *inventory.Inventory, r *rollout.Rollout) []Obstacle {
+	out := blockedBy(s, r)
+	for _, f := range r.Findings {
+		h := s.Decided(f.Host)
+		var kept []packages.Release
+		if x := h.InstallOf(r.ID); x != nil {
+			kept = x.Pick.In(r.AllSets()).Releases()
+		}
+		o := Obstacle{Code: f.Code, Detail: f.Detail, Updates: slices.DeleteFunc(slices.Clone(f.Releases), func(release packages.Release) bool {
+			return slices.Contains(kept, release) || s.UpdateBlocked(release)
+		})}
+		if len(f.Releases) == 0 && h != nil && h.Aside != nil && h.Aside.Rollout == r.ID {
+			o.Code = reason.HostSetAside
+		} else if len(o.Updates) == 0 || f.Code == reason.PackageNotNeeded {
+			continue
+		}
+		at := slices.IndexFunc(out, func(other Obstacle) bool {
+			return other.Code == o.Code && slices.Equal(other.Updates, o.Updates) && (len(o.Updates) > 0 || other.Detail == o.Detail)
+		})
+		if at < 0 {
+			at, out = len(out), append(out, o)
+		}
+		out[at].Hosts = slices.Compact(slices.Sorted(slices.Values(append(out[at].Hosts, v.Name(f.Host)))))
+	}
+	return out
+}
+
+// updateFailures returns all findings of a rollout, with their logs.
+func updateFailures(v *inventory.Inventory, r *rollout.Rollout) (out []UpdateFailure) {
+	for _, f := range r.Findings {
+		out = append(out, UpdateFailure{Host: f.Host, Name: v.Name(f.Host), Updates: f.Releases, Code: f.Code, Detail: f.Detail,
+			Installations: f.Installations, UnitLog: f.UnitLog, Output: f.Output})
+	}
+	return out
+}
