@@ -7468,10 +7468,6 @@ components:
           items:
             $ref: "#/components/schemas/Alert"
           nullable: true
-        at:
-          description: "`at` is the server's current time."
-          type: string
-          format: date-time
     UpdateResult:
       description: UpdateResult is the result of a host's latest package update.
       type: object

@@ -46,8 +46,6 @@ type UpdateReport struct {
 	Feeds []AdvisoryFeed `json:"feeds"`
 	// Warnings lists the reasons why updates may be missing, or not be marked as security updates.
 	Warnings []Alert `json:"warnings"`
-	// At is the server's current time.
-	At time.Time `json:"at,omitzero"`
 }
 
 // UpdateSummary counts pending updates. A package version counts once for each platform.

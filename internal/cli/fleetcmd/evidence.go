@@ -72,6 +72,9 @@ func findings(e api.Evidence) (f fields) {
 		crashes = fmt.Sprint(len(e.Events), ", listed below")
 	}
 	f.add("Crashes", crashes)
+	if len(e.Updates) > 0 {
+		f.add("Updates", humanize.Count(len(e.Updates), "failure")+", listed below")
+	}
 	f.add("Risk", fmt.Sprintf("score %s from the crash rate alone (holds at %s, reverts at %s)", score(e.Gate.E), score(e.Levels.Hold), score(e.Levels.Revert)))
 	return f
 }

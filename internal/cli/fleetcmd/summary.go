@@ -417,6 +417,8 @@ func nextSteps(d api.RolloutDetail) []step {
 		return []step{inspection(d), do("revert", "if the change is the cause"), do("resume", "if it is not")}
 	case d.Fault != "":
 		return []step{serverLog}
+	case d.Stalled != "":
+		return []step{{"afloat host explain HOST", "see why a host is out"}, {"afloat host revoke HOST", "if it is gone for good"}}
 	case !d.Ended:
 		return []step{do("watch", "follow the progress")}
 	case len(d.Obstacles) > 0 && len(d.Acts) > 0 && wavesOver(d.Rollout):

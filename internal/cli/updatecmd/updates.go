@@ -63,7 +63,7 @@ To install updates, start a rollout with target: {packages: security}.`,
 		if output.Structured(cmd) {
 			return output.Document(cmd, report)
 		}
-		return printReport(cmd, q, report, cmp.Or(report.At, cmdutil.Now()))
+		return printReport(cmd, q, report, cmdutil.Now())
 	}
 	cmd.AddCommand(newImport(socket))
 	return cmd

@@ -85,7 +85,7 @@ func (s *Snapshot) Totals() Totals {
 // Report answers a query, whose Select was applied by Take.
 func (s *Snapshot) Report(q api.UpdateQuery) api.UpdateReport {
 	r := s.evaluate(q)
-	out := api.UpdateReport{Feeds: Feeds(s.advisories, s.now), Warnings: r.warnings(), At: s.now.UTC()}
+	out := api.UpdateReport{Feeds: Feeds(s.advisories, s.now), Warnings: r.warnings()}
 	var eachHost func(api.PendingHost)
 	switch q.By {
 	case api.ByAdvisory:
