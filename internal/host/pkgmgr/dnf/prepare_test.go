@@ -153,13 +153,15 @@ func TestVersionOfAnotherModuleStream(t *testing.T) {
 		modules += fmt.Sprintf(`---
 document: modulemd
 version: 2
-data: {name: php, stream: "%s", version: 1, context: c, arch: noarch, summary: s, description: d, license: {module: [MIT]}, artifacts: {rpms: ["php-0:%[1]s-1.noarch"]}}
+data: {name: php, stream: "%s", version: 1, context: c, arch: %s, summary: s, description: d, license: {module: [MIT]}, artifacts: {rpms: ["php-0:%[1]s-1.noarch"]}}
 ...
-`, stream)
+`, stream, h.run("uname -m"))
 	}
-	h.put(h.work+"/repo/modules.yaml", modules) // createrepo_c includes it
+	h.put(h.work+"/modules.yaml", modules)
 	h.write("etc/dnf/modules.d/php.module", "[php]\nname=php\nstream=7\nprofiles=\nstate=enabled\n")
-	h.refresh("")
+	h.run("createrepo_c --no-database " + h.work + "/repo")
+	h.run("modifyrepo_c --mdtype=modules " + h.work + "/modules.yaml " + h.work + "/repo/repodata")
+	h.must(h.Refresh(t.Context()))
 	h.equal(h.pending(), "curl=2-1<1-1 curl-src []\nphp=7-1<1-1 php-src [] irreversible")
 	tx := h.prepare("curl=2 php=8", "")
 	h.leftOut(tx, "php:not-offered")
