@@ -57,6 +57,9 @@ func namePackages(s *state.State, v *inventory.Inventory, r *rollout.Rollout, c 
 	if len(r.Carried) == 0 && slices.Equal(named, r.Releases()) && checkUndo(s, v, r, nil) == nil {
 		return nil
 	}
+	if slices.ContainsFunc(v.Hosts(), func(id fleet.HostID) bool { return s.Decided(id).HasWholeSet(r) }) {
+		return refuse(reason.InvalidState, c.Verb, AboutPhase, "an earlier release of afloat installed rollout %s, so it can be reverted only as a whole; name the package afterwards to unblock the others", r.ID)
+	}
 	c.Releases = named
 	return checkUndo(s, v, r, named)
 }

@@ -115,7 +115,7 @@ func (t *turn) reclaim(r *rollout.Rollout, id fleet.HostID, h *state.Host) bool 
 	}
 	report := &t.Inventory.Host(id).Report
 	var act *state.Act
-	if x := h.InstallOf(r.ID); x != nil && x.Pick != "" && (h.FailedRevert == nil || h.FailedRevert.Rollout != r.ID) {
+	if x := h.InstallOf(r.ID); x != nil && x.Pick != "" {
 		act = new(x.Act(r.Policy.Packages.Then))
 	} else if x == nil && h.ActedFor(r) {
 		act = t.applied(r, report)

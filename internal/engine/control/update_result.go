@@ -72,7 +72,7 @@ func (t *turn) ingestUpdate(r *rollout.Rollout, seen *inventory.HostStatus, h *s
 		return true
 	}
 	if m.To == rollout.Failed && result.Changed {
-		m.Code, o.Kept = reason.RevertFailed, h.Act.Pick
+		m.Code, o.Kept = reason.RevertFailed, ""
 	} else if m.Code = ""; !accuses && (m.To == rollout.Failed || len(o.Findings) > 0) {
 		if len(o.Findings) == 0 {
 			o.Findings = []rollout.Finding{{Code: cmp.Or(report.Code, reason.HostSetAside), Detail: said(report), UnitLog: result.UnitLog, Output: result.Output}}

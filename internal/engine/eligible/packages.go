@@ -99,7 +99,7 @@ func (e *Terms) unready(seen *inventory.HostStatus, h *state.Host) *Blocker {
 	}
 	for _, x := range h.Installs { // a new update of the same packages would defeat the undo
 		by := e.s.Rollout(x.Rollout)
-		if _, undoing := by.Undoing[seen.ID]; undoing || by.Phase == rollout.PhaseReverting && x.Pick != "" && h.FailedRevert == nil {
+		if _, undoing := by.Undoing[seen.ID]; undoing || by.Phase == rollout.PhaseReverting && x.Pick != "" {
 			return Blocked(KindBusy, "the host has undone them", "has updates that rollout %s is reverting", by.ID)
 		}
 	}

@@ -173,6 +173,8 @@ func (s *State) leave(id fleet.HostID, h *Host, at time.Time) {
 	if x := s.rollouts[h.Rollout]; x != nil {
 		c := s.cohort(x, h)
 		x.Remove(h.Member(id), rollout.Move{Wave: h.Wave, From: c.from, N: 1, At: at, Applied: c.applied})
+		h.dropInstall(x.ID)
+		dropUndo(x, id)
 	}
 }
 

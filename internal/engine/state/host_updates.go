@@ -63,7 +63,7 @@ type Install struct {
 	Wave    int    `json:"wave,omitempty"`
 	// Set is the digest by which the host knows the order.
 	Set string `json:"set"`
-	// Pick is the packages that the host kept, or "" for none.
+	// Pick is the packages that the host kept and can undo, or "" for none. While there are some, Wave counts the host.
 	Pick packages.Pick `json:"pick,omitempty"`
 	// Lacks is why it left others out, or "".
 	Lacks reason.Code `json:"lacks,omitempty"`
@@ -86,6 +86,44 @@ func (h *Host) InstallOf(id string) *Install {
 		}
 	}
 	return nil
+}
+
+// HasWholeSet reports whether a host has a rollout's set from an order that had no pick. The host may be nil.
+func (h *Host) HasWholeSet(r *rollout.Rollout) bool {
+	return h != nil && h.InstallOf(r.ID) == nil && (h.ActedFor(r) || h.Rollout == r.ID && h.Phase.Exposed())
+}
+
+func (h *Host) setInstall(x Install) {
+	h.Installs = slices.Clone(h.Installs)
+	if old := h.InstallOf(x.Rollout); old != nil {
+		*old = x
+	} else {
+		h.Installs = append(h.Installs, x)
+	}
+}
+
+// expireUndo flags a host that was offline for as long as a rollout could be reverted.
+func (h *Host) expireUndo(r *rollout.Rollout, whole bool, at time.Time) {
+	x := h.InstallOf(r.ID)
+	if x == nil {
+		return
+	}
+	releases := WithdrawnOf(r, x.Pick)
+	if whole {
+		releases = x.Pick.In(r.AllSets()).Releases()
+	}
+	h.failRevert(FailedRevert{Rollout: r.ID, Reason: "the host could not start its revert before the rollout expired", At: at, Action: wire.ActionPackages}, releases)
+}
+
+// failRevert flags a host that still has updates, or another change if there are none.
+func (h *Host) failRevert(f FailedRevert, releases []packages.Release) {
+	for _, release := range releases {
+		f.Sources = append(f.Sources, release.Source())
+	}
+	if old := h.FailedRevert; old != nil && len(f.Sources) > 0 {
+		f.Sources = slices.Compact(slices.Sorted(slices.Values(slices.Concat(f.Sources, old.Sources))))
+	}
+	h.FailedRevert = &f
 }
 
 func (h *Host) dropInstall(id string) {

@@ -182,35 +182,31 @@ func (m *updateMove) apply(id fleet.HostID, h *Host, act *Act) {
 }
 
 func (m *updateMove) noteFailedRevert(h *Host, act *Act) {
-	f := &FailedRevert{Rollout: m.r.ID, Reason: m.Reason, At: m.at, Action: act.Action}
 	pick := act.Pick
 	if x := h.InstallOf(m.r.ID); x != nil {
 		pick = x.Pick
 	}
-	order, _ := packages.ParseOrder(act.Name) // the payload of another action limits nothing
-	for _, release := range m.releasesOf(pick) {
-		if order.Only == "" || slices.Contains(m.r.Withdrawn, release) {
-			f.Sources = append(f.Sources, release.Source())
-		}
+	releases := m.releasesOf(pick)
+	if order, _ := packages.ParseOrder(act.Name); order.Only != "" { // the payload of another action limits nothing
+		releases = WithdrawnOf(m.r, pick)
 	}
-	if old := h.FailedRevert; old != nil && len(f.Sources) > 0 {
-		f.Sources = slices.Compact(slices.Sorted(slices.Values(slices.Concat(f.Sources, old.Sources))))
-	}
-	h.FailedRevert = f
+	h.failRevert(FailedRevert{Rollout: m.r.ID, Reason: m.Reason, At: m.at, Action: act.Action}, releases)
 }
 
 // undone follows a host whose undo has ended.
 func (m *updateMove) undone(id fleet.HostID, h *Host) {
 	x := h.InstallOf(m.r.ID)
 	switch {
-	case x == nil || m.To == rollout.Failed || m.Code == reason.RevertFailed:
+	case x == nil:
+	case m.To == rollout.Failed || m.Code == reason.RevertFailed:
+		h.setInstall(Install{Rollout: x.Rollout, Set: x.Set, Lacks: reason.RevertFailed})
 	case m.To == rollout.Soaking && m.Outcome != nil: // it keeps the rest, which a later revert can still undo
-		h.Installs = slices.Clone(h.Installs)
-		x = h.InstallOf(m.r.ID)
-		x.Pick = m.Outcome.Kept
-		act := x.Act(m.r.Policy.Packages.Then)
+		rest := *x
+		rest.Pick = one(m.Outcome.Kept)
+		h.setInstall(rest)
+		act := rest.Act(m.r.Policy.Packages.Then)
 		act.CalledOff = true
-		if h.Act = &act; len(WithdrawnOf(m.r, x.Pick)) > 0 {
+		if h.Act = &act; len(WithdrawnOf(m.r, rest.Pick)) > 0 {
 			m.s.orderUndo(m.r, id, false)
 		}
 	default:
@@ -229,11 +225,12 @@ func (m *updateMove) installed(id fleet.HostID, h *Host, act *Act) {
 	}
 	if m.To != rollout.Soaking {
 		m.endTrial(id, nil)
-		if m.To == rollout.Waiting && (x.Pick != "" || x.Lacks == "") { // it needs nothing, or could not undo what failed
-			h.dropInstall(m.r.ID)
-			h.Installs = append(slices.Clip(h.Installs), x)
-		}
-		if m.To == rollout.Waiting && x.Lacks == "" {
+		h.dropInstall(m.r.ID)
+		switch dropUndo(m.r, id); {
+		case m.Code == reason.RevertFailed:
+			h.setInstall(Install{Rollout: x.Rollout, Set: x.Set, Lacks: reason.RevertFailed})
+		case m.To == rollout.Waiting && x.Lacks == "": // it needs nothing
+			h.setInstall(Install{Rollout: x.Rollout, Set: x.Set})
 			m.s.clearAside(id, h)
 		}
 		return
@@ -242,8 +239,7 @@ func (m *updateMove) installed(id fleet.HostID, h *Host, act *Act) {
 		return
 	}
 	kept := m.releasesOf(x.Pick)
-	h.dropInstall(m.r.ID)
-	h.Installs = append(slices.Clip(h.Installs), x)
+	h.setInstall(x)
 	h.repair(kept)
 	m.s.clearAside(id, h)
 	for _, release := range kept {
@@ -293,7 +289,7 @@ func (s *State) notePhase(r *rollout.Rollout, to rollout.Phase, at time.Time) {
 		s.allowed++
 	case to == rollout.PhaseReverted: // hosts that are offline undo their updates when they return
 		for id, h := range s.hosts {
-			if x := h.InstallOf(r.ID); x != nil && x.Pick != "" && (h.FailedRevert == nil || h.FailedRevert.Rollout != r.ID) {
+			if x := h.InstallOf(r.ID); x != nil && x.Pick != "" {
 				s.orderUndo(r, id, true)
 			}
 		}

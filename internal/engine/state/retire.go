@@ -89,6 +89,11 @@ func (s *State) applyRetire(id string, rec Record) error {
 	if rec.Version > 2 && r != nil && Suspect(r) {
 		s.keepOut(r, Bad{Rollout: id, Reason: fleet.Count(len(r.Struck())) + " crashed after the change, and the rollout was aborted", At: r.Since}, false, nil, rec.Version)
 	}
+	if r != nil {
+		for host, whole := range r.Undoing {
+			s.hosts[host].expireUndo(r, whole, rec.At)
+		}
+	}
 	delete(s.rollouts, id)
 	s.RolloutIDs = slices.DeleteFunc(s.RolloutIDs, func(x string) bool { return x == id })
 	expired := r != nil && (len(r.Sets) > 0 || r.Policy.Target.PerHost())
