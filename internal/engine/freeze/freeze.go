@@ -71,6 +71,9 @@ func Of(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time)
 	for l, n := range hosts {
 		if ballots[l.Platform] == nil {
 			ballots[l.Platform] = &ballot{platform: l.Platform, minAge: p.Packages.MinAge, sources: map[string]source{}}
+			if from := p.Packages.From; from != "" {
+				ballots[l.Platform].proven = func(source string) []string { return s.Updates.ProvenBy(source, from, l.Platform) }
+			}
 		}
 		ballots[l.Platform].add(&v.Updates, l, n)
 	}

@@ -39,10 +39,19 @@ func (c *Chooser) Proven(l *packages.List, p *policy.Policy, versions func(sourc
 // provenFor returns the newest proven version that improves on what the catalog has for a pending
 // update. Without one, it returns the offered version as a dependency.
 func (c *Chooser) provenFor(format packages.Format, u *packages.Update, versions []string, allowed func(packages.Entry) bool) packages.Entry {
-	best, floor := packages.Entry{Package: u.Package, Release: u.Release(), Dependency: true}, u.Installed
+	floor := u.Installed
 	if at := c.Upgrade(format, u, allowed); at >= 0 {
 		floor = c.Entries[at].Version
 	}
+	if e, found := newestProven(format, u, floor, versions, allowed); found && u.Installed != "" {
+		return e
+	}
+	return packages.Entry{Package: u.Package, Release: u.Release(), Dependency: true}
+}
+
+// newestProven returns the newest of some versions of an update's source that is above a floor and
+// not above the offered one. It reports whether there is one.
+func newestProven(format packages.Format, u *packages.Update, floor string, versions []string, allowed func(packages.Entry) bool) (best packages.Entry, found bool) {
 	for _, version := range versions {
 		e := packages.Entry{Package: u.Package, Release: packages.ReleaseOf(u.Release().Source(), version)}
 		if e.Release != u.Release() {
@@ -51,9 +60,9 @@ func (c *Chooser) provenFor(format packages.Format, u *packages.Update, versions
 			}
 			e.Version = version
 		}
-		if u.Installed != "" && format.Compare(floor, e.Version) < 0 && format.Compare(e.Version, u.Version) <= 0 && allowed(e) {
-			best, floor = e, e.Version
+		if (floor == "" || format.Compare(floor, e.Version) < 0) && format.Compare(e.Version, u.Version) <= 0 && allowed(e) {
+			best, floor, found = e, e.Version, true
 		}
 	}
-	return best
+	return best, found
 }

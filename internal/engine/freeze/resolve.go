@@ -80,6 +80,9 @@ func (r *resolver) addOffer(o *offer, excluded bool) {
 			r.omit(c.Package, reason.PackageBlocked, fmt.Sprintf("blocked since rollout %s (to unblock: afloat bundle allow %[1]s --reason WHY)", bad.Rollout))
 		case !upgradable:
 			r.omit(c.Package, reason.PackageHeld, "held on every host")
+		case o.unproven:
+			r.omit(c.Package, reason.PackageUnproven, "not proven by policy "+r.policy.Packages.From)
+			continue
 		case !pinned && o.ripe.After(r.now):
 			r.omit(c.Package, reason.PackageTooNew, "first seen less than "+humanize.Duration(r.policy.Packages.MinAge)+" ago")
 		default:

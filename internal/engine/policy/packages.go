@@ -21,7 +21,9 @@ const (
 type PackageOptions struct {
 	Exclude []string // names, with the wildcards * and ?
 	MinAge  time.Duration
-	Then    packages.Then
+	// From names the policy whose proven versions are the only ones to install, or is "".
+	From string
+	Then packages.Then
 }
 
 // Excludes reports whether a package name matches an entry of Exclude.
@@ -35,6 +37,7 @@ func (o *PackageOptions) Excludes(name string) bool {
 type rawPackages struct {
 	Exclude []text `yaml:"exclude" doc:"list of packages to leave out, with the wildcards '*' and '?'. Packages built from the same source are left out with them"`
 	MinAge  text   `yaml:"minAge" doc:"leave out versions younger than this, such as '2d'. The age counts from when afloat first saw the version, or from its DSA or USN in imported OSV data. A package that keeps getting new versions waits at most twice this long. Default: '0s'"`
+	From    text   `yaml:"from" doc:"name of another policy, such as one for staging. Install only the versions that a complete rollout of that policy has proven, never a newer one in their place"`
 	Then    text   `yaml:"then" doc:"what follows the installation: 'restart' (default) restarts the services that run replaced code, 'restart-or-reboot' reboots if that is not enough, 'reboot' always reboots, and 'nothing' does neither"`
 }
 
@@ -43,7 +46,7 @@ var excludePattern = regexp.MustCompile(`^[A-Za-z0-9_.+*?-]{1,200}$`)
 func (p *Policy) readPackages(d *document) (err error) {
 	r, o := &d.Packages, &p.Packages
 	if p.Target.Action != Packages {
-		if at := cmp.Or(append([]text{r.MinAge, r.Then}, r.Exclude...)...); at.s != "" {
+		if at := cmp.Or(append([]text{r.MinAge, r.From, r.Then}, r.Exclude...)...); at.s != "" {
 			return at.errorf("packages applies only to target.packages")
 		}
 		return nil
@@ -56,6 +59,9 @@ func (p *Policy) readPackages(d *document) (err error) {
 			return t.malformed("exclude %q: expected a package name or a pattern such as postgresql-*", t.s)
 		}
 		o.Exclude = append(o.Exclude, t.s)
+	}
+	if o.From = r.From.s; o.From != "" && (!namePattern.MatchString(o.From) || o.From == d.Name.s) {
+		return r.From.errorf("from %q: expected the name of another policy", o.From)
 	}
 	if o.MinAge, err = r.MinAge.duration(0); err != nil {
 		return err

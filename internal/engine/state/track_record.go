@@ -99,6 +99,16 @@ func (all TrackRecords) Proven(source string, r *rollout.Rollout, on packages.Pl
 	return versions
 }
 
+// ProvenBy returns the versions of a source that a policy of a name has proven on a platform.
+func (all TrackRecords) ProvenBy(source, policy string, on packages.Platform) (versions []string) {
+	for _, t := range all[source] {
+		if slices.ContainsFunc(t.Passes, func(p Pass) bool { return p.Policy == policy && p.Platform == on && !p.Complete.IsZero() }) {
+			versions = append(versions, t.Version)
+		}
+	}
+	return versions
+}
+
 func (t *TrackRecord) pass(r *rollout.Rollout, on packages.Platform) *Pass {
 	if t == nil {
 		return nil
