@@ -1,7 +1,6 @@
 package eligible
 
 import (
-	"maps"
 	"regexp"
 	"slices"
 
@@ -158,14 +157,14 @@ func (e *Terms) chooseUpdates(key updateKey, h *state.Host) *choice {
 	r, l := e.Rollout, key.list
 	chooser := e.updateTerms().choosers.On(l.Platform)
 	var why *Blocker // the first obstacle to an update that the host needs
-	kernels, waits := e.kernelSources(key), map[packages.Release]bool{}
+	kernels := e.kernelSources(key)
 	allowed := func(x packages.Entry) bool {
 		b := e.obstacle(x, h)
 		switch kernel := kernels[x.Release.Source()]; {
 		case b != nil:
 		case kernel != "":
 			b = Blocked(KindAbility, enableOnHost+", or you exclude the kernel", "%s brings a new kernel, but reboots are not enabled on the host", kernel).WithCode(reason.PackageKernelUnsafe)
-		case !x.Dependency && r.CanaryOf(l.Platform, x.Release) != nil && r.Elusive(x.Release):
+		case !x.Dependency && r.Elusive(x.Release) && e.s.CanaryFor(r, l.Platform, x.Release) != nil:
 			b = Blocked(KindAbility, "a canary has installed it", "several hosts could not install %s, so hosts try it one at a time", x.Release).WithCode(reason.UpdateOnTrial)
 		}
 		if why == nil && !x.Dependency {
@@ -187,16 +186,17 @@ func (e *Terms) chooseUpdates(key updateKey, h *state.Host) *choice {
 	if len(picked.Install) == 0 {
 		return has("needs none of the rollout's packages")
 	}
+	var waits []packages.Release
 	for _, release := range picked.Releases() {
-		if r.CanaryOf(l.Platform, release) != nil {
-			waits[release] = true
+		if e.s.CanaryFor(r, l.Platform, release) != nil {
+			waits = append(waits, release)
 		} else if e.s.Updates.Of(release).NeedsCanary(r, l.Platform) {
 			c.trial = append(c.trial, release)
 		}
 	}
 	c.set = picked.Set()
 	x := state.Install{Set: c.set.Digest(), Pick: picked.Pick(picked.Install, picked.Dependencies)}
-	c.act, c.keep, c.wait = new(x.Act(r.Policy.Packages.Then)), true, e.awaitCanary(l.Platform, slices.Sorted(maps.Keys(waits)))
+	c.act, c.keep, c.wait = new(x.Act(r.Policy.Packages.Then)), true, e.awaitCanary(l.Platform, waits)
 	return c
 }
 
@@ -231,7 +231,7 @@ func (e *Terms) awaitCanary(on packages.Platform, releases []packages.Release) *
 	if len(releases) == 0 {
 		return nil
 	}
-	c, names := e.Rollout.CanaryOf(on, releases[0]), make([]string, len(releases))
+	c, names := e.s.CanaryFor(e.Rollout, on, releases[0]), make([]string, len(releases))
 	for i, release := range releases {
 		names[i] = string(release)
 	}

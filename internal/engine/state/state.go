@@ -59,7 +59,7 @@ type HostChange struct {
 }
 
 // Basis is what plans rest on besides hosts: once it changes, they are made anew.
-type Basis struct{ badBundles, badTargets, rollouts, allowed, requiring int }
+type Basis struct{ badBundles, badTargets, rollouts, allowed, requiring, canaries int }
 
 // New is the state before the first record.
 func New() *State { return NewSharing(nil) }
@@ -103,7 +103,7 @@ func (s *State) Decided(id fleet.HostID) *Host { return s.hosts[id] }
 // Basis is that of now. What was reverted only grows but for Allow, and the rollouts
 // that require a boot only become fewer unless there is a new one: counts are enough.
 func (s *State) Basis() Basis {
-	return Basis{len(s.BadBundles), len(s.BadTargets), s.Begun, s.allowed, len(s.RequireBoot())}
+	return Basis{len(s.BadBundles), len(s.BadTargets), s.Begun, s.allowed, len(s.RequireBoot()), s.activeCanaries()}
 }
 
 // TakeChanges are the hosts that records were about since it was called last.

@@ -147,6 +147,30 @@ func (t *TrackRecord) NeedsCanary(r *rollout.Rollout, on packages.Platform) bool
 	return p == nil || t.Disputed() && p.Complete.IsZero()
 }
 
+// CanaryFor returns the canary whose result a rollout has to wait for before it gives an update to
+// another host, or nil. It may be one of another rollout, unless that is held or paused.
+func (s *State) CanaryFor(r *rollout.Rollout, on packages.Platform, release packages.Release) *rollout.Canary {
+	if c := r.CanaryOf(on, release); c != nil || !s.Updates.Of(release).NeedsCanary(r, on) {
+		return c
+	}
+	for _, id := range s.RolloutIDs {
+		if c := s.rollouts[id].CanaryOf(on, release); c != nil && s.Permits(id) {
+			return c
+		}
+	}
+	return nil
+}
+
+// activeCanaries counts the canaries that other rollouts wait for.
+func (s *State) activeCanaries() (n int) {
+	for id, r := range s.rollouts {
+		if len(r.Canaries) > 0 && s.Permits(id) {
+			n += len(r.Canaries)
+		}
+	}
+	return n
+}
+
 // notePass records that a canary has soaked with its updates. That clears the claims against them.
 func (s *State) notePass(r *rollout.Rollout, c rollout.Canary, at time.Time) {
 	for _, release := range c.Releases {
