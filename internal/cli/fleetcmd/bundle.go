@@ -121,11 +121,12 @@ func newBundleAllow(socket *string) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
 		Use: "allow BUNDLE --reason WHY", Short: "Unblock a reverted bundle or other target",
-		Long: `Unblock a reverted bundle, kernel, module or package set, so that a new rollout can use it.
+		Long: `Unblock a reverted bundle, kernel, module or package update, so that a new rollout can use it.
 
 A revert blocks its target, whether the gate or an operator started it. Give a
 patch set's name, a digest, or a target such as "kernel 6.1.192-2". For package
-updates, give the reverted rollout's ID. A withdrawn bundle cannot be unblocked.`,
+updates, give a source package, SOURCE=VERSION, or the ID of the rollout that
+blocked them. A withdrawn bundle cannot be unblocked.`,
 		Example: `  afloat bundle allow 2026-11-ext4 --reason "the crash was a bad disk"
   afloat bundle allow "kernel 6.1.192-2" --reason "the racks had lost power"
   afloat bundle allow r7 --reason "the health check itself was broken"`,
