@@ -127,7 +127,7 @@ func (s *State) Desired(id fleet.HostID) wire.Desired {
 	if r := s.rollouts[h.Rollout]; r != nil && d.Action.Boots() {
 		d.Kexec = r.Policy.Kexec
 	} else if r != nil && d.Action == wire.ActionPackages && !h.Act.WayBack {
-		d.Soak = r.Policy.Waves[h.Wave].Soak
+		d.Soak = max(r.Policy.Waves[h.Wave].Soak, r.CanarySoak(h.Wave))
 	}
 	return d
 }

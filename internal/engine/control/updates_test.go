@@ -1,0 +1,108 @@
+package control
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// installing returns the hosts that have an install order which they have not carried out.
+func (l *lab) installing() (ids []fleet.HostID) {
+	for _, id := range l.ids {
+		if l.s.PackageSet(id) != nil {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// endOrder makes a host report the end of its install order, and decides what follows.
+func (l *lab) endOrder(id fleet.HostID, phase wire.Phase, why string, result *wire.UpdateResult) {
+	d, r := l.s.Desired(id), &l.hosts[id].report
+	r.Seq, r.Generation, r.Phase, r.Reason, r.UpdateResult = r.Seq+1, d.Generation, phase, why, result
+	if result != nil {
+		result.Nonce, r.Nonce = d.Nonce, d.Nonce
+	}
+	l.v.Report(*r, l.now)
+	l.turn()
+}
+
+func TestFewCanariesCoverAllUpdates(t *testing.T) {
+	l := newPackageLab(t, 12)
+	l.pendingOn([]fleet.HostID{"h7"}, "a=2", "b=2", "nginx=2")
+	l.pendingOn([]fleet.HostID{"h2", "h3"}, "a=2", "nginx=2")
+	l.pendingOn([]fleet.HostID{"h4", "h5"}, "db=2")
+	l.begin(updateAll + "waves: [{size: 100%, soak: 1h}]")
+	l.turn()
+	got := l.installing()
+	if len(got) != 2 || got[0] != "h4" && got[0] != "h5" || got[1] != "h7" {
+		t.Errorf("the canaries are %v, want one of h4 and h5, and h7", got)
+	}
+	if e := explain.Explain(l.s, l.v, "h2", l.now); e.Code != reason.UpdateOnTrial {
+		t.Errorf("h2: %+v", e)
+	}
+}
+
+func TestHostsStopWaitingForAnUpdateThatNoCanaryInstalls(t *testing.T) {
+	l := newPackageLab(t, 12)
+	l.pendingOn(l.ids, "app=2", "nginx=2")
+	id := l.begin(updateAll + "waves: [{size: 100%}]")
+	for range 3 {
+		l.turn()
+		canaries := l.installing()
+		if len(canaries) != 1 {
+			t.Fatalf("admitted %v, want one canary", canaries)
+		}
+		app := l.s.PackageSet(canaries[0]).Packages[:1]
+		l.endOrder(canaries[0], wire.PhaseApplied, "", &wire.UpdateResult{Changed: true, LeftOut: []packages.LeftOut{{Packages: app, Code: reason.PackageRemoves}}})
+	}
+	withApp := 0
+	for _, host := range l.installing() {
+		withApp += len(l.s.PackageSet(host).Packages) - 1
+	}
+	if len(l.installing()) != 9 || withApp != 1 {
+		t.Errorf("admitted %v, %d of them with app; want the other 9, and 1", l.installing(), withApp)
+	}
+	if c := l.tally(id); c.Have != 0 || !slices.ContainsFunc(c.Lacks, func(x explain.Lack) bool { return x.Code == reason.PackageRemoves && x.N == 3 }) {
+		t.Errorf("got %+v", c)
+	}
+	l.checkReplay()
+}
+
+func TestReleasedAgentThatChangedNothingIsSetAside(t *testing.T) {
+	l := newPackageLab(t, 3)
+	id := l.begin(updateAll + "waves: [{size: 1}, {size: 100%}]")
+	l.turn()
+	full := l.installing()[0]
+	l.endOrder(full, wire.PhaseRefused, "not enough free space in /var", nil)
+	l.tick(30 * time.Minute)
+	l.wantPhase(id, rollout.PhaseComplete)
+	if e := explain.Explain(l.s, l.v, full, l.now); e.Code != reason.HostSetAside || l.tally(id).Have != 2 {
+		t.Errorf("%s: %+v; %s", full, e, l.tally(id).Text)
+	}
+	l.tick(time.Hour)
+	if c := l.tally(id); !c.All() || l.s.Host(full).Aside != nil {
+		t.Errorf("after the retry: %s", c.Text)
+	}
+	l.checkReplay()
+}
+
+func TestPackageUpdatesNeedNoKernelLog(t *testing.T) {
+	l := newPackageLab(t, 2)
+	for _, g := range l.hosts {
+		g.report.Blind = "no /dev/kmsg"
+	}
+	l.tick(0)
+	id := l.begin(updateAll)
+	l.tick(time.Hour)
+	if c := l.tally(id); !c.All() {
+		t.Error(c.Text)
+	}
+}
