@@ -117,7 +117,7 @@ test-long: ## Run every other test and benchmark target; resumable. SUITES="clus
 
 .PHONY: compat
 compat: setup kits packages ## Check that the data, interfaces and agents of earlier releases still work (root, 10 minutes)
-	$(GO) test -count=1 -run 'OfLastRelease$$' ./internal/host/drain ./internal/host/exchange ./internal/server/replace ./internal/server/updates
+	$(GO) test -count=1 -run 'OfLastRelease$$' ./internal/agent/guard ./internal/host/drain ./internal/host/exchange ./internal/server/replace ./internal/server/updates
 	AFLOAT_COMPAT=1 $(GO) test -count=1 -timeout 30m ./test/compat
 	AFLOAT_SUITE=released $(GO) test -count=1 -timeout 30m -run '^TestReleased' ./test/full
 

@@ -18,6 +18,7 @@ import (
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/test/compat/compattest"
 )
 
 // program is how a version of the agent behaves.
@@ -333,4 +334,15 @@ func TestUndoEndsTheTrial(t *testing.T) {
 			h.t.Errorf("the watchdog is left, or restored %v", h.restored)
 		}
 	})
+}
+
+// The watchdog of one release writes the trial that the agent of a later one reads.
+func TestTrialOfLastRelease(t *testing.T) {
+	g := &Guard{State: "../../../test/compat/testdata/trial-1"}
+	stored, err := os.ReadFile(filepath.Join(g.dir(), "trial.json"))
+	got, unread := g.load()
+	if err := errors.Join(err, unread); err != nil || got.Outcome != open {
+		t.Fatalf("got %+v, %v", got, err)
+	}
+	compattest.Whole(t, stored, got)
 }
