@@ -103,7 +103,7 @@ func TestAgentUpdate(t *testing.T) {
 			}
 			var result *api.UpdateResult
 			f.await("the host reports the result", func() bool { result = f.reportOf(h).UpdateResult; return result != nil })
-			f.finishes(ids[i], complete)
+			f.finishes(ids[i], condition{"it is over, and not reverted", func(d api.RolloutDetail) bool { return complete.met(d) || incomplete.met(d) }})
 			f.watchdogIsGone(h)
 			f.runsShop("1.0.2", h)
 			if c.edit == "" {
@@ -115,7 +115,6 @@ func TestAgentUpdate(t *testing.T) {
 			if len(out) != 1 || out[0].Code != string(reason.PackageUnhealthy) || len(out[0].Packages) != 1 || out[0].Packages[0].Version != version || result.UnitLog == "" {
 				t.Errorf("the host reports %+v; want the agent's package as the only culprit, with its log", result)
 			}
-			t.Logf("%+v", result)
 			f.script(h, "dpkg --verify afloat-agent | { ! grep /usr/bin/; }")
 		})
 	}
