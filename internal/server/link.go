@@ -79,6 +79,7 @@ func (s *Server) SaveSimulated(ctx context.Context) error {
 	_, err := ask(ctx, s, func(o *owner) (_ struct{}, err error) {
 		for _, h := range o.hosts {
 			if err == nil && !h.told.IsZero() {
+				o.noteOffline(h, s.clock.Now())
 				err = o.store.SaveReport(store.LastReport{At: h.told, Report: h.report, OfflineSince: h.offlineSince})
 			}
 		}

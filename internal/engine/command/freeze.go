@@ -130,6 +130,7 @@ func Pending(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.
 		case task != nil && (b == nil || terms.Rollout.Feed == nil):
 			w.Ready++
 			w.From[s.Host(id).Rollout]++
+		case h.Ephemeral && h.QuietFor(p.Timeouts.Silent, now): // it is about to be removed
 		case !terms.Has(h):
 			if w.Blocked++; w.Blocker == nil {
 				w.Blocker = b

@@ -61,7 +61,8 @@ func TallyOf(t *index.Moment, r *rollout.Rollout) Tally {
 			continue
 		}
 		why, way, counts := lacking(t, r, int32(i), newer)
-		switch {
+		switch h := t.Index.Hosts[i].Status; {
+		case why.text != "" && h.Ephemeral && inventory.Quiet(r, h, t.Now): // it is about to be removed
 		case counts:
 			c.count(lacks, t.Index.Hosts[i].Status.ID, why, way)
 		case !p.State(int32(i)).Selected():
