@@ -302,7 +302,7 @@ func (t *turn) verify(open bool) bool {
 	if open {
 		phase = wire.PhaseFailed
 	}
-	return t.wait(phase, time.Minute, "cannot return to rotation: health check failed: %s", t.o.Probes.Failed)
+	return t.wait(phase, time.Minute, cannotReturn+": health check failed: %s", t.o.Probes.Failed)
 }
 
 func (t *turn) commit(open bool) bool {

@@ -10,13 +10,18 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
+// cannotReturn starts the reason of a drained host that fails its health checks. Servers read it where a report has another code.
+const cannotReturn = "cannot return to rotation"
+
 // Outcome returns the UpdateResult and the Code of a report. last is the newest action with a Phase.
 func (j *Journal) Outcome(o *Observed, last Action) (*wire.UpdateResult, reason.Code) {
 	var code reason.Code
 	switch last.Phase {
 	case wire.PhaseApplied, wire.PhaseFailed, wire.PhaseRefused:
 	default:
-		if strings.HasPrefix(last.Reason, "cannot ") {
+		if strings.HasPrefix(last.Reason, cannotReturn) {
+			code = reason.OutOfRotation
+		} else if strings.HasPrefix(last.Reason, "cannot ") {
 			code = reason.AgentBlocked
 		}
 		return nil, code

@@ -41,15 +41,15 @@ func PhaseCode(phase rollout.HostPhase) reason.Code {
 	}
 }
 
-// AgentCode returns the code of the reason in an agent's report. Reports carry no code, so it is
-// derived from the fields that all releases of the agent send.
+// AgentCode returns the code of the reason in an agent's report. Released agents send none, so it is
+// derived from the fields that all releases send.
 func AgentCode(r wire.Report) reason.Code {
 	switch {
 	case r.Phase == wire.PhaseRefused:
 		return reason.AgentRefused
 	case r.Phase == wire.PhaseFailed:
 		return reason.HostFailed
-	case strings.HasPrefix(r.Reason, Cannot):
+	case waitsForRepair(&r):
 		return reason.AgentBlocked
 	case r.Phase == wire.PhaseWaiting && r.Stopped:
 		return reason.StopFile
@@ -65,8 +65,13 @@ func AgentCode(r wire.Report) reason.Code {
 	return reason.InProgress
 }
 
+// waitsForRepair reports whether an agent cannot continue until something on its host changes.
+func waitsForRepair(r *wire.Report) bool {
+	return r.Code == reason.AgentBlocked || r.Code == reason.OutOfRotation || r.Code == "" && strings.HasPrefix(r.Reason, Cannot)
+}
+
 // CannotReturn reports whether a host is drained and fails the checks for its return to rotation.
-// Released agents say so only in the text of their reason.
+// Released agents say so only in the text of their reason, as do reports whose code is that of a failed order.
 func CannotReturn(r *wire.Report) bool {
 	return r.Code == reason.OutOfRotation || strings.HasPrefix(r.Reason, Cannot+"return to rotation")
 }

@@ -222,7 +222,7 @@ func lacksOnceTaken(t *index.Moment, r *rollout.Rollout, x *index.Host) (why cau
 		return cause{reason.HostFailed, "failed: " + state.FirstLine(x.Decided.Reason)}, false
 	case phase.Acting() && inventory.Quiet(r, x.Status, t.Now):
 		return cause{reason.HostOffline, "offline while " + x.Decided.Label(phase)}, false
-	case phase.Acting() && strings.HasPrefix(x.Status.Report.Reason, Cannot): // somebody objects, or something is in the way
+	case phase.Acting() && waitsForRepair(&x.Status.Report): // somebody objects, or something is in the way
 		return cause{reason.AgentBlocked, state.FirstLine(x.Status.Report.Reason)}, false
 	}
 	return cause{PhaseCode(phase), x.Decided.Label(phase)}, phase.Acting()

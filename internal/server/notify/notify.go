@@ -13,6 +13,10 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 )
 
+// EventUpdateBlocked is the event of a package update that failed on its canaries. The message's
+// Name is the update, and there is no rollout.
+const EventUpdateBlocked = "update.blocked"
+
 // Message is one thing that people want to hear of.
 type Message struct {
 	// Event is the name of the entry in the trail, such as rollout.held, or debt.overdue.
@@ -82,6 +86,8 @@ func Of(r audit.Record) (m Message, ok bool) {
 		return stuck, true
 	case r.What == EventFeedFailed || r.What == EventFeedRecovered:
 		return feedMessage(r, m.Key), true
+	case r.What == EventUpdateBlocked:
+		return Message{Event: r.What, Name: r.Target, Code: reason.PackageBlocked, Text: "is blocked: " + r.Reason, Do: "afloat updates", At: r.When, Key: m.Key}, true
 	case r.What == "wave.closes" && isWave:
 		m.Text = "finished " + wave
 	default:
@@ -108,6 +114,9 @@ func Stuck(policy, why string, at time.Time) Message {
 func (m Message) String() string {
 	if m.Event == EventStuck {
 		return "policy " + m.Name + " " + m.Text
+	}
+	if m.Event == EventUpdateBlocked {
+		return "update " + m.Name + " " + m.Text
 	}
 	if m.Event == EventFeedFailed || m.Event == EventFeedRecovered {
 		return "feed " + m.Name + " " + m.Text

@@ -288,3 +288,24 @@ func TestInvalidQueries(t *testing.T) {
 	}
 	equal(t, "hosts in an empty period", s.report(t, api.ReportQuery{Since: s.Now()}).Total.Hosts, 0)
 }
+
+func TestHostsWithStaleListsAreUnknownAtTheEndOfThePeriod(t *testing.T) {
+	s := newScript("a@1", "b@1")
+	s.at(oneDay).SetUnknown("a", true)
+	s.at(2*oneDay).Join("a", fleet.Labels{"name": "a", "zone": "2"})
+	s.at(4*oneDay).SetUnknown("a", false)
+	s.at(5*oneDay).SetUnknown("b", true)
+	stored, err := s.Checkpoint().Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.at(6 * oneDay)
+	for hours, want := range map[time.Duration]int{12: 0, 36: 1, 72: 1, 108: 0, 144: 1} {
+		r := s.report(t, api.ReportQuery{Until: start.Add(hours * time.Hour)})
+		equal(t, fmt.Sprint("unknown hosts after ", int(hours), " hours"), r.Total.UnknownHosts, want)
+	}
+	if s.Recorder, err = history.Decode(stored); err != nil {
+		t.Fatal(err)
+	}
+	equal(t, "unknown hosts after a restart", s.at(6*oneDay).report(t, api.ReportQuery{}).Total.UnknownHosts, 1)
+}

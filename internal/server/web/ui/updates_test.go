@@ -49,6 +49,17 @@ func TestUpdatesAreSortedAndPrepareRollouts(t *testing.T) {
 	}
 }
 
+func TestUpdatesShowTheirObstacles(t *testing.T) {
+	r := httptest.NewRequest(http.MethodGet, "/updates", nil)
+	v := updatesView{By: api.ByPackage}
+	v.fixFilter, _ = newFixFilter(r, updateOrders...)
+	v.fill(r, api.UpdateReport{Packages: []api.PendingPackage{{Name: "nginx", Version: "1.1",
+		Obstacles: []api.UpdateObstacle{{Code: "package-blocked", Rollout: "r7", Detail: "<b>it failed"}}}}})
+	if page := renderFor(t, "updates", operatorapi.Viewer, v); !strings.Contains(page, "r7") || !strings.Contains(page, "&lt;b&gt;it failed") {
+		t.Errorf("the page lacks the rollout or the escaped detail:\n%s", page)
+	}
+}
+
 func TestCVEsAreSorted(t *testing.T) {
 	row := func(id cve.ID, class cve.Class, severity string, score float64, hosts int) cve.Row {
 		return cve.Row{ID: id, Class: class, Severity: severity, Score: score, ExposedHosts: hosts}
