@@ -2,6 +2,7 @@ package compat
 
 import (
 	"crypto/ed25519"
+	"slices"
 	"strings"
 	"testing"
 
@@ -29,12 +30,12 @@ func TestKeyHistory(t *testing.T) {
 	}
 }
 
-// TestKeyRotationAndReleasedAgents rotates the key of a host with a released agent, and then upgrades the agent.
+// TestKeyRotationAndReleasedAgents rotates the key of a host whose agent predates rotations, and then upgrades the agent.
 func TestKeyRotationAndReleasedAgents(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds earlier versions")
 	}
-	for _, release := range releases {
+	for _, release := range releases[:slices.Index(releases, firstWithRotation)] {
 		t.Run(release, func(t *testing.T) {
 			w := newWorld(t, today(t))
 			w.agent = built(t, release)
