@@ -28,7 +28,10 @@ func (j *Journal) Outcome(o *Observed, last Action) (*wire.UpdateResult, reason.
 	}
 	d := &j.Desired
 	if d.Action != wire.ActionPackages {
-		return nil, ""
+		if last.Phase == wire.PhaseFailed && strings.Contains(firstLine(last.Reason), Unhealthy) {
+			code = reason.RuleUpdateUnhealthy
+		}
+		return nil, code
 	}
 	r := &wire.UpdateResult{Nonce: d.Nonce, Changed: slices.ContainsFunc(j.Installed, func(s InstalledSet) bool { return s.Nonce == d.Nonce })}
 	switch u, p := j.Update, j.Plan; {

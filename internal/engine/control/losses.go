@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/attribute"
 	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/health"
@@ -90,7 +91,7 @@ func (t *turn) losses() {
 		}
 		for _, id := range w.Stuck {
 			if h := t.State.Decided(id); h.Phase == rollout.Reverting && h.Act == nil { // it stays told, and the others need not wait for it
-				t.lose(r, h, t.Inventory.Host(id), state.Move{Reason: staysAsItIs(t.Inventory.Host(id))})
+				t.lose(r, h, t.Inventory.Host(id), state.Move{Reason: staysAsItIs(t.Inventory.Host(id)), Code: reason.RevertFailed})
 			}
 		}
 		for _, id := range w.Silent {

@@ -1,6 +1,7 @@
 package eligible
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 
@@ -242,21 +243,24 @@ func (e *Terms) awaitCanary(on packages.Platform, releases []packages.Release) *
 
 // LeftOut returns which updates of the rollout a host has left out and still lacks, or nil.
 func (e *Terms) LeftOut(h *inventory.HostStatus) *Blocker {
-	x, l := e.s.Decided(h.ID).InstallOf(e.Rollout.ID), e.v.Updates.List(h.Report.Updates.Digest)
-	if x == nil || x.Lacks == "" || l == nil {
+	decided := e.s.Decided(h.ID)
+	x, l := decided.InstallOf(e.Rollout.ID), e.v.Updates.List(h.Report.Updates.Digest)
+	if x == nil || x.Lacks == "" && len(decided.Rejected) == 0 || l == nil {
 		return nil
 	}
-	kept := x.Pick.In(e.Rollout.AllSets()).Releases()
+	kept, code := x.Pick.In(e.Rollout.AllSets()).Releases(), x.Lacks
 	var names []string
 	for _, release := range e.updateTerms().choosers.On(l.Platform).Choose(l, freeze.Any).Releases() {
-		if !slices.Contains(kept, release) {
+		if no := decided.Rejection(release); no != nil {
+			names, code = append(names, string(release)), cmp.Or(code, no.Code)
+		} else if x.Lacks != "" && !slices.Contains(kept, release) {
 			names = append(names, string(release))
 		}
 	}
 	if len(names) == 0 {
 		return nil
 	}
-	return Blocked(KindOver, "a later rollout installs them", "left out %s", humanize.List(names, 3, len(names))).WithCode(x.Lacks)
+	return Blocked(KindOver, "a later rollout installs them", "left out %s", humanize.List(names, 3, len(names))).WithCode(code)
 }
 
 // Set returns the packages that the task installs, or nil.

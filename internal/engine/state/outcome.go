@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -151,11 +152,15 @@ func (m *updateMove) releasesOf(pick packages.Pick) []packages.Release {
 	return releases
 }
 
+// livePatch stands for the order of a host that has no action.
+var livePatch = &Act{Action: wire.ActionLive}
+
 // apply follows a host that has moved. act is the order that it had before.
 func (m *updateMove) apply(id fleet.HostID, h *Host, act *Act) {
-	if act == nil || m.To == rollout.Admitted {
+	if m.To == rollout.Admitted {
 		return
 	}
+	act = cmp.Or(act, livePatch)
 	if m.Code == reason.RevertFailed || m.To == rollout.Failed && act.WayBack && !m.Gone {
 		m.noteFailedRevert(h, act)
 	} else if f := h.FailedRevert; f != nil && m.To == rollout.Soaking && f.Action == act.Action && len(f.Sources) == 0 {
