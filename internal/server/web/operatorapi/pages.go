@@ -19,7 +19,11 @@ func (o *API) StoredPolicies(r *http.Request) ([]api.StoredPolicy, error) {
 
 // StoredPolicy returns one stored policy.
 func (o *API) StoredPolicy(r *http.Request, name string) (api.StoredPolicy, error) {
-	return o.policyNamed(r, name)
+	p, err := o.policyNamed(r, name)
+	if err != nil {
+		return p, err
+	}
+	return o.withOutlook(r, p)
 }
 
 // ControlPolicy runs, suspends, resumes or deletes a stored policy. It returns the policy as it was before.

@@ -81,11 +81,7 @@ func describePolicy(name string, p standing.Policy, active bool) api.StoredPolic
 }
 
 func (o *API) policy(r *http.Request, _ audit.Actor) (api.StoredPolicy, error) {
-	p, err := o.policyNamed(r, r.PathValue("name"))
-	if err != nil {
-		return p, err
-	}
-	return o.withOutlook(r, p)
+	return o.StoredPolicy(r, r.PathValue("name"))
 }
 
 func (o *API) policyNamed(r *http.Request, name string) (api.StoredPolicy, error) {
