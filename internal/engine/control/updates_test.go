@@ -8,6 +8,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -105,4 +106,28 @@ func TestPackageUpdatesNeedNoKernelLog(t *testing.T) {
 	if c := l.tally(id); !c.All() {
 		t.Error(c.Text)
 	}
+}
+
+// An agent refuses an order that differs from the one that it has accepted with the same generation.
+func TestOrderChangesItsGenerationAfterAPartialRevert(t *testing.T) {
+	l := newPackageLab(t, 1)
+	l.hosts["h1"].report.Protocol = wire.UpdatesProtocol
+	l.pendingOn(l.ids, "app=2", "nginx=2")
+	id := l.begin(updateAll)
+	l.tick(time.Hour)
+	if _, err := l.do(state.Command{Verb: state.Revert, By: "op", Rollout: id, Packages: []string{"app"}}); err != nil {
+		t.Fatal(err)
+	}
+	l.turn()
+	undo := l.s.Desired("h1")
+	if order, err := packages.ParseOrder(undo.Payload); err != nil || order.Only != "app" {
+		t.Fatalf("h1 is ordered %+v", undo)
+	}
+	l.endOrder("h1", wire.PhaseApplied, "", &wire.UpdateResult{})
+	if next := l.s.Desired("h1"); next.Payload != "" || next.Generation <= undo.Generation {
+		t.Errorf("after generation %d, h1 is ordered %+v", undo.Generation, next)
+	}
+	l.tick(time.Hour)
+	l.wantPhase(id, rollout.PhaseComplete)
+	l.checkReplay()
 }

@@ -211,6 +211,7 @@ func (m *updateMove) undone(id fleet.HostID, h *Host) {
 		h.setInstall(rest)
 		act := rest.Act(m.r.Policy.Packages.Then)
 		act.CalledOff = true
+		h.Generation++ // the undo leaves its order, which an agent accepts only as a new one
 		if h.Act = &act; len(WithdrawnOf(m.r, rest.Pick)) > 0 {
 			m.s.orderUndo(m.r, id, false)
 		}
