@@ -103,7 +103,7 @@ func TestAgentUpdate(t *testing.T) {
 			}
 			var result *api.UpdateResult
 			f.await("the host reports the result", func() bool { result = f.reportOf(h).UpdateResult; return result != nil })
-			f.finishes(ids[i], condition{"it is over, and not reverted", func(d api.RolloutDetail) bool { return complete.met(d) || incomplete.met(d) }})
+			f.finishes(ids[i], condition{"it is over, and not reverted", func(d api.RolloutDetail) bool { return complete.met(d) || inState(api.RolloutIncomplete).met(d) }})
 			f.watchdogIsGone(h)
 			f.runsShop("1.0.2", h)
 			if c.edit == "" {

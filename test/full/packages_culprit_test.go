@@ -58,7 +58,7 @@ func TestPackagesDiesLater(t *testing.T) {
 	const restart, dies = "Restart=always", "(sleep 25; echo " + shopLogLine + " >&2; echo >>/var/log/shop-deaths; kill -KILL $$) &\n" + shopServes
 	u := f.offerWithPending(f.shopService(goodShop, restart, shopServes), f.shopService(badShop, restart, dies))
 	var id string
-	load := f.measured("rollout", func() { id = f.rollsOut(time.Minute, incomplete) })
+	load := f.measured("rollout", func() { id = f.rollsOut(time.Minute) })
 	canaries := f.onlyBadUpdateIsMissing(id, u, shopLogLine)
 
 	deaths, unanswered := 0, 0
@@ -107,10 +107,10 @@ func (f *fleet) offerWithPending(installed string, offered ...string) debianUpda
 	return u
 }
 
-// rollsOut runs a rollout of all security updates until it ends as wanted, and returns its ID.
-func (f *fleet) rollsOut(canarySoak time.Duration, want condition) string {
+// rollsOut runs a rollout of all security updates to all hosts, and returns its ID.
+func (f *fleet) rollsOut(canarySoak time.Duration) string {
 	f.Helper()
-	return f.finishes(f.start(fmt.Sprintf(shopPolicy, "weekly", canarySoak)), want).ID
+	return f.finishes(f.start(fmt.Sprintf(shopPolicy, "weekly", canarySoak)), f.allDone()).ID
 }
 
 // isolates checks that the canaries find a package that is broken at once, before they return to rotation.
@@ -118,7 +118,7 @@ func (f *fleet) isolates(good, bad, logLine string) {
 	f.Helper()
 	u := f.offerWithPending(good, bad)
 	var id string
-	f.losesNothing("rollout", func() { id = f.rollsOut(5*time.Second, incomplete) })
+	f.losesNothing("rollout", func() { id = f.rollsOut(5*time.Second) })
 	f.onlyBadUpdateIsMissing(id, u, logLine)
 	for _, h := range f.Hosts() {
 		if n := f.drains(h); n != 1 {

@@ -3,6 +3,7 @@ package full
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/lab"
@@ -35,10 +36,7 @@ func TestPackagesLateHost(t *testing.T) {
 
 	f.losesNothing("catching up", func() {
 		f.join(late)
-		f.await("the late host has its updates, and is in rotation", func() bool {
-			d, err := f.status("r3")
-			return err == nil && d.Phases[string(api.HostDone)] == len(f.Hosts())
-		})
+		f.untilRollout(20*time.Minute, "r3", f.allDone())
 	})
 	f.hasVersions(u, u.newVersions, f.Hosts()...)
 	f.runsShop("1.0.4", f.Hosts()...)

@@ -25,18 +25,21 @@ dpkg-query --show --showformat '${db:Status-Status} ${Package}=${Version}\n' 'en
 	}
 
 	var id string
-	f.losesNothing("rollout", func() { id = f.rollsOut(5*time.Second, complete) })
+	f.losesNothing("rollout", func() { id = f.rollsOut(5*time.Second) })
 	hasEngine("tool 2\nruntime 2\nengine=2\nengine-cli=2\nengine-runtime=2")
 
 	f.losesNothing("revert of one package", func() {
-		undo := f.nextRollout()
 		f.afloat("rollout", "revert", id, "--package", "engine", "--reason", "the test asks for it")
-		if d := f.untilRollout(20*time.Minute, undo(), settled); hostFailed("").met(d) || !complete.met(d) && !reverted.met(d) {
-			t.Errorf("the revert is %s:\n%s", d.State, reasons(d))
-		}
+		f.awaitUpdate("engine")
+		f.untilRollout(20*time.Minute, id, f.allDone())
+		f.must(f.Proxy().WaitAllUp(t.Context()))
 	})
 	hasEngine("tool 1\nruntime 1\nengine=1")
 	f.hasVersions(u, u.newVersions, f.Hosts()...)
-	f.awaitUpdate("engine")
 	f.statusNames("engine=2")
+
+	// The other updates can still be reverted.
+	f.losesNothing("revert of the rest", func() { f.reverts(id) })
+	f.hasVersions(u, u.oldVersions, f.Hosts()...)
+	hasEngine("tool 1\nruntime 1\nengine=1")
 }

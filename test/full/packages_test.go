@@ -59,7 +59,20 @@ func (f *fleet) measured(what string, do func()) lab.Load {
 	start := time.Now()
 	load := f.under(do)
 	f.figure("%s: %d of %d requests failed in %.0f s; the slowest took %s", what, load.Failed, load.Requests, time.Since(start).Seconds(), load.Max.Round(time.Millisecond))
+	f.nothingWasRefused()
 	return load
+}
+
+// nothingWasRefused checks in the audit log that the agents have accepted all orders of the server.
+func (f *fleet) nothingWasRefused() {
+	f.Helper()
+	page, err := api.NewSocketClient(f.ServerSocket()).Audit(f.Context(), 0)
+	f.must(err)
+	for _, r := range page.Records {
+		if r.Outcome == api.OutcomeRefused {
+			f.Errorf("the audit log has a refusal: %+v", r)
+		}
+	}
 }
 
 // nextRollout returns a function that waits for the first rollout to start from now on, and returns its id.

@@ -21,13 +21,18 @@ var packagesFlags = []string{"--agent-flag=--packages", "--agent-flag=--updates-
 
 var (
 	reverted = inState(api.RolloutReverted)
-	// incomplete is the end of a rollout that has left an update out.
-	incomplete = inState(api.RolloutIncomplete)
 	// settled is met once a rollout does nothing more by itself.
 	settled = condition{"it has ended or is held", func(d api.RolloutDetail) bool {
 		return d.Ended || complete.met(d) || d.State == api.RolloutHeld || d.State == api.RolloutPaused
 	}}
 )
+
+// allDone is met once the waves of a rollout are over and every host has had its turn. It may have left updates out.
+func (f *fleet) allDone() condition {
+	return condition{"all hosts are done", func(d api.RolloutDetail) bool {
+		return (complete.met(d) || d.State == api.RolloutIncomplete) && d.Phases[string(api.HostDone)] == len(f.Hosts())
+	}}
+}
 
 // everywhere runs a script in all guests at once. It must succeed in each.
 func (f *fleet) everywhere(script string) {
