@@ -23,11 +23,11 @@ import (
 
 // Contents are the parts of a restored state that grant access or change hosts.
 type Contents struct {
-	Keys     []Credential `json:"valid_keys"`
-	Tokens   []Credential `json:"valid_tokens"`
-	Hosts    int          `json:"hosts"`
-	Policies []string     `json:"suspended_policies"`
-	Rollouts []string     `json:"running_rollouts"`
+	Keys     []Credential `json:"valid_keys,omitempty"`
+	Tokens   []Credential `json:"valid_tokens,omitempty"`
+	Hosts    int          `json:"hosts,omitempty"`
+	Policies []string     `json:"suspended_policies,omitempty"`
+	Rollouts []string     `json:"running_rollouts,omitempty"`
 }
 
 // Credential is a valid API key or join token.
@@ -59,7 +59,6 @@ func List(ctx context.Context, path string, now time.Time) (c Contents, err erro
 		return c, err
 	}
 	defer dir.Close()
-	c = Contents{Keys: []Credential{}, Tokens: []Credential{}, Policies: []string{}, Rollouts: []string{}}
 	err = dir.WithStore(slog.New(slog.DiscardHandler), func(conn *nats.Conn) error {
 		s, err := store.Open(ctx, conn, store.Options{Replicas: 1, Bundles: dir.Bundles})
 		if err != nil {
@@ -111,7 +110,7 @@ func (c *Contents) addDecisions(ctx context.Context, s *store.Store) error {
 	if err := s.Events.Replay(ctx, snap.Seq, history.Take); err != nil {
 		return err
 	}
-	c.Policies = append(c.Policies, slices.Sorted(maps.Keys(decided.Standing))...)
+	c.Policies = slices.Sorted(maps.Keys(decided.Standing))
 	for _, r := range decided.Rollouts() {
 		if r.Phase == rollout.PhaseRunning {
 			c.Rollouts = append(c.Rollouts, r.ID)
