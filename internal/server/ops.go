@@ -111,7 +111,7 @@ func (s *Server) Tokens(ctx context.Context) ([]api.Token, error) {
 	out := make([]api.Token, len(tokens))
 	for i, t := range tokens {
 		hosts := s.uses.Hosts(t.ID)
-		out[i] = api.Token{ID: t.ID, State: api.TokenState(t.State(len(hosts), time.Now())), Created: t.Created, Expires: t.Expires, Uses: t.Uses,
+		out[i] = api.Token{ID: t.ID, State: api.TokenState(t.State(len(hosts), s.clock.Wall())), Created: t.Created, Expires: t.Expires, Uses: t.Uses,
 			Mode: api.Mode(t.Mode), Labels: t.Labels, Claims: t.Claims, By: t.By, Hosts: apiconv.HostIDs(hosts), EphemeralSeconds: int64(t.Ephemeral / time.Second)}
 	}
 	return out, err

@@ -5,11 +5,11 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 )
 
 // eventLog prints a line for each event, for pipes and logs.
@@ -165,5 +165,5 @@ func (l *eventLog) note(text string) {
 }
 
 func (l *eventLog) say(format string, args ...any) {
-	fmt.Fprintln(l.out, humanize.Clock(time.Now()), fmt.Sprintf(format, args...))
+	fmt.Fprintln(l.out, humanize.Clock(cmdutil.Now()), fmt.Sprintf(format, args...))
 }

@@ -78,7 +78,7 @@ func examined(ctx context.Context, c *api.Client, state string) doctor.Facts {
 		f.Here = &doctor.Here{ClockKept: vitals.ClockKept(), Installed: version.String()}
 	}
 	v, err := c.Diagnostics(ctx)
-	f.Now = time.Now()
+	f.Now = cmdutil.Now()
 	if err == nil {
 		f.Server = &v
 		return f

@@ -72,7 +72,7 @@ access, copy the file, and import it.`,
 			if err := durable.Write(*out, file, 0o644); err != nil {
 				return fmt.Errorf("write advisories: %w", err)
 			}
-			return printFeeds(cmd, fmt.Sprintf("wrote advisory data to %s (%s bytes):", *out, humanize.Thousands(len(file))), updates.Feeds(data, time.Now()))
+			return printFeeds(cmd, fmt.Sprintf("wrote advisory data to %s (%s bytes):", *out, humanize.Thousands(len(file))), updates.Feeds(data, cmdutil.Now()))
 		}
 		feeds, err := cmdutil.Dial(*socket).UploadAdvisories(cmd.Context(), file, *replace)
 		if err != nil {
@@ -127,7 +127,7 @@ func load(cmd *cobra.Command, sources []string) (*advisory.Data, error) {
 	if !im.haveRaw {
 		return im.compact, nil
 	}
-	data, err := im.raw.Data(time.Now())
+	data, err := im.raw.Data(cmdutil.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -215,7 +215,7 @@ func (im *importer) addURL(ctx context.Context, u *url.URL) error {
 	}
 	date, err := http.ParseTime(resp.Header.Get("Last-Modified"))
 	if err != nil {
-		date = time.Now()
+		date = cmdutil.Now()
 	}
 	return im.addFile(io.NewSectionReader(f, 0, size), date)
 }

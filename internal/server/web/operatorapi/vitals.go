@@ -30,7 +30,7 @@ func (o *API) vitals(r *http.Request, _ audit.Actor) (api.Diagnostics, error) {
 		look(ctx, &v)
 		cancel()
 	}
-	v.At = time.Now()
+	v.At = o.server.WallTime()
 	return v, o.certificates(&v)
 }
 
@@ -70,7 +70,7 @@ func (o *API) lookAtCredentials(ctx context.Context, v *api.Diagnostics) {
 	if err := errors.Join(tokensErr, keysErr); err != nil {
 		o.log.Warn("cannot check the expiry of tokens and keys", "err", err) // the other checks show a store that fails
 	}
-	recent := time.Now().AddDate(0, -1, 0)
+	recent := o.server.WallTime().AddDate(0, -1, 0)
 	for _, t := range tokens {
 		if (t.State == api.TokenValid || t.State == api.TokenExpired) && t.Expires.After(recent) {
 			purpose := strings.TrimSuffix("mode "+string(t.Mode)+", "+fleet.Labels(t.Labels).String(), ", ")
