@@ -55,7 +55,7 @@ type auditor struct {
 	truth      []*hostTruth // in the order of hosts
 	releases   map[packages.Release]*releaseTruth
 	lastCrash  time.Time       // when a host last lost power
-	lostIn     map[string]bool // the rollouts in which a host went down without an explanation
+	lostIn     map[string]bool // the rollouts that a host belonged to while it had vanished
 	unhealthy  time.Time       // when the fleet was last seen with a fault
 	nextStatus time.Time
 	violations []violation
@@ -81,7 +81,9 @@ type hostTruth struct {
 	// faults has the start of each present fault, and faulty the last time that there was any.
 	faults map[fault]time.Time
 	faulty time.Time
-	needs  map[string]*need // by package
+	// vanished is set if the host last went down without telling the server.
+	vanished bool
+	needs    map[string]*need // by package
 	// orders has the order under which each version was installed.
 	orders map[packages.Release]string
 	// broke is when the host last failed its health checks, and since when it has each package's version.
@@ -268,10 +270,10 @@ func (a *auditor) noteBudgets() {
 	}
 }
 
-// wentDown notes the end of a host's boot. Only a short-lived host's orderly shutdown explains itself.
-func (a *auditor) wentDown(h *host, orderly bool) {
-	if !orderly || h.ephemeral == 0 {
-		a.lastCrash, a.lostIn[h.orders.Desired.Rollout] = a.now(), true
+// wentDown notes the end of a host's boot. An orderly shutdown excuses nothing.
+func (a *auditor) wentDown(i int, orderly bool) {
+	if a.truth[i].vanished = !orderly; !orderly {
+		a.lastCrash = a.now()
 	}
 }
 

@@ -49,6 +49,9 @@ func (a *auditor) noteFaults(i int) {
 		}
 	}
 	note(offline, !a.agents.Online(i))
+	if t.vanished && !a.agents.Online(i) { // it may be admitted before the server misses it
+		a.lostIn[a.hosts[i].orders.Desired.Rollout] = true
+	}
 	note(stale, !f.StaleSince.IsZero())
 	note(diskFull, f.DiskFull)
 	note(installFails, f.InstallFails)

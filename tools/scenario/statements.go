@@ -184,7 +184,7 @@ func (r *runner) switchOff(l line, orderly bool) error {
 	}
 	return r.each(l.args[0], func(i int) {
 		if r.auditor != nil && r.agents.Online(i) {
-			r.auditor.wentDown(r.hosts[i], orderly)
+			r.auditor.wentDown(i, orderly)
 		}
 		if orderly {
 			r.agents.ShutDown(i, lasts)
@@ -278,7 +278,8 @@ func (r *runner) command(ctx context.Context, text, stdin string) error {
 		}
 		var output firstBytes
 		cmd := exec.CommandContext(ctx, "bash", "-c", text)
-		cmd.Env = append(os.Environ(), "AFLOAT_SOCKET="+r.server.socket, "STATE="+r.dir, cmdutil.EnvNow+"="+r.now().Format(time.RFC3339Nano))
+		cmd.Env = append(os.Environ(), "AFLOAT_SOCKET="+r.server.socket, "STATE="+r.dir, "METRICS="+r.server.JoinAt()+"/metrics",
+			cmdutil.EnvNow+"="+r.now().Format(time.RFC3339Nano))
 		cmd.Stdin, cmd.Stdout = strings.NewReader(stdin), io.MultiWriter(r.out, &output)
 		cmd.Stderr = cmd.Stdout
 		err := cmd.Run()
