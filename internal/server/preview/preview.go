@@ -28,7 +28,7 @@ func Of(p *policy.Policy, hosts []api.Host, remedies map[string]api.Remedy, take
 			continue
 		}
 		r := remedies[h.ID]
-		switch why, code, blocked := leftOut(h, r); {
+		switch why, code, blocked := leftOut(p, h, r); {
 		case why != "": // it still counts in the budgets
 			out.Rest, all[i].Done, all[i].Unfit = grouped(out.Rest, why, code, h.Name), true, true
 			if unfit++; blocked {
@@ -143,7 +143,7 @@ func Concerned(p *policy.Policy) string {
 
 // leftOut returns why a selected host is not in the forecast, or "" if it is. blocked is false for
 // hosts that may yet take the target by themselves, and for those that no rollout is meant for.
-func leftOut(h api.Host, r api.Remedy) (why string, code reason.Code, blocked bool) {
+func leftOut(p *policy.Policy, h api.Host, r api.Remedy) (why string, code reason.Code, blocked bool) {
 	switch {
 	case h.Labels[enrol.LabelLockGroup] != "":
 		return "no agent: reboots are coordinated through FleetLock", reason.NoAgent, false
@@ -157,7 +157,7 @@ func leftOut(h api.Host, r api.Remedy) (why string, code reason.Code, blocked bo
 		return "kept in observe mode by the server", reason.ObserveMode, false
 	case h.Report.Mode != api.ModeAct:
 		return "in observe mode", reason.ObserveMode, true
-	case h.Report.Blind != "":
+	case h.Report.Blind != "" && p.Target.Action != policy.Packages: // health checks judge a package update
 		return "cannot detect crashes", reason.CannotDetect, true
 	}
 	return r.Not, reason.Code(r.Code), r.Not != "" && !r.Offline
