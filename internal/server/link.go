@@ -126,7 +126,7 @@ func (l Link) Pause(id fleet.HostID) { l.o.view.Lost(id, l.o.server.clock.Now())
 func (l Link) Orders(id fleet.HostID) (d wire.Desired, set *packages.Set, permit bool, check uint64) {
 	o, h := l.o, l.o.hosts[id]
 	d = o.desired(h)
-	return d, o.state.PackageSet(id), o.permitted(d.Rollout), h.check
+	return d, o.state.PackageSet(id), o.permitted(d.Rollout, id), h.check
 }
 
 // RecordCheck sees each decision in the event loop. It must call apply, which adds the record to the state.

@@ -86,7 +86,7 @@ func (o *owner) orders(id fleet.HostID, protocol int, now time.Time) (wire.Order
 		return wire.Orders{}, err
 	}
 	var permit *wire.Signed
-	if o.mayLeave(d) {
+	if o.mayLeave(d) && o.permitted(d.Rollout, id) {
 		permit, err = o.permit(d.Rollout, now)
 	}
 	return wire.Orders{Desired: signed, Permit: permit, Lists: o.lists.Offered(protocol), Console: o.server.kernels.For(id), Watch: o.watches(id), Check: h.check,

@@ -3,6 +3,7 @@ package server
 import (
 	"time"
 
+	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -25,11 +26,8 @@ type issued struct {
 	at     time.Time
 }
 
-// permit is the rollout's permit of this period, nil when it may start nothing new.
+// permit returns the rollout's permit of this period.
 func (o *owner) permit(rollout string, now time.Time) (*wire.Signed, error) {
-	if !o.permitted(rollout) {
-		return nil, nil
-	}
 	if p, ok := o.permits.issued[rollout]; ok && now.Sub(p.at) < permitPeriod {
 		return &p.signed, nil
 	}
@@ -44,7 +42,7 @@ func (o *owner) permit(rollout string, now time.Time) (*wire.Signed, error) {
 	return &signed, nil
 }
 
-// permitted reports whether the hosts of a rollout may start new work.
-func (o *owner) permitted(rollout string) bool {
-	return rollout != "" && o.held == "" && o.server.Stopped() == nil && o.state.Permits(rollout)
+// permitted reports whether a host may start what a rollout has ordered.
+func (o *owner) permitted(rollout string, id fleet.HostID) bool {
+	return rollout != "" && o.held == "" && o.server.Stopped() == nil && o.state.PermitsHost(rollout, id)
 }

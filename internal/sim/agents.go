@@ -59,7 +59,7 @@ func (w *world) ordersOf(h *host) Orders {
 	}
 	d := w.state.Desired(h.id)
 	d.Epoch, d.Mode = w.epoch, fleet.ModeAct
-	o := Orders{Desired: d, Permit: w.state.Permits(d.Rollout)}
+	o := Orders{Desired: d, Permit: w.state.PermitsHost(d.Rollout, h.id)}
 	if d.Action == wire.ActionPackages {
 		o.Packages = w.state.PackageSet(h.id)
 	}

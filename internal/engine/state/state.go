@@ -141,6 +141,12 @@ func (s *State) Permits(id string) bool {
 	return r != nil && r.Phase != rollout.PhasePaused && r.Hold.Rule == ""
 }
 
+// PermitsHost is Permits for one host. A paused or held rollout still lets a host undo package updates.
+func (s *State) PermitsHost(rolloutID string, id fleet.HostID) bool {
+	h := s.Decided(id)
+	return s.Permits(rolloutID) || h != nil && h.Rollout == rolloutID && h.Act != nil && h.Act.WayBack && h.Act.Action == wire.ActionPackages
+}
+
 // Active are the rollouts of which something may still follow, oldest first.
 func (s *State) Active() []*rollout.Rollout {
 	return slices.DeleteFunc(s.Rollouts(), func(r *rollout.Rollout) bool { return r.Phase.Over() })
