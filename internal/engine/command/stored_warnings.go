@@ -22,6 +22,9 @@ func StoredWarnings(s *state.State, v *inventory.Inventory, p *policy.Policy, no
 		warnings = append(warnings, fmt.Sprintf("warning: %s %s some of the same hosts, so their runs take turns and may start late",
 			humanize.Plural(len(names), "policy", "policies")+" "+humanize.List(names, 5, len(names)), humanize.Plural(len(names), "changes", "change")))
 	}
+	if from := p.Packages.From; from != "" && s.Standing[from] == nil {
+		warnings = append(warnings, fmt.Sprintf("warning: packages.from names %s, which is not a stored policy; only updates that a rollout of that name has proven are installed", from))
+	}
 	ripe := firstRipe(s, v, p, now)
 	if ripe.IsZero() {
 		return warnings

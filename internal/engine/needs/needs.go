@@ -25,7 +25,7 @@ type Cause struct {
 	Code reason.Code
 	// Detail is one line for people.
 	Detail string
-	// Rollout is the one in which the update or the host failed, and Policy the one that is suspended.
+	// Rollout is the one in which the update or the host failed, and Policy the one that is suspended or has to prove it.
 	Rollout, Policy string
 	// Attention is set if an operator has to act, and no other condition of the host says so.
 	Attention bool
@@ -136,6 +136,9 @@ func (s *Situation) cause(i int, want intent, leftOut *packages.LeftOut) Cause {
 		return Cause{Code: reason.PolicySuspended, Detail: "policy " + want.suspendedIn + " is suspended", Policy: want.suspendedIn, Attention: security}
 	case !security || s.Now.Sub(state.Later(s.List.NeededSince[i], s.Joined)) <= OverdueAfter:
 		return Cause{}
+	case want.from != "":
+		return Cause{Code: reason.SecurityUpdateOverdue, Policy: want.from, Attention: true,
+			Detail: "its policy installs only what policy " + want.from + " has proven (packages.from); check that the hosts of " + want.from + " have the package and get this update"}
 	case want.scheduled:
 		return Cause{Code: reason.SecurityUpdateOverdue, Detail: "the runs of its policy have not installed it", Attention: true}
 	}

@@ -69,6 +69,8 @@ type intent struct {
 	needsReboot bool // under each of those
 	// excludedBy and suspendedIn name a policy that excludes it, and a suspended one that wants it.
 	excludedBy, suspendedIn string
+	// from is a policy that has to prove it first, if each policy that runs has one.
+	from string
 }
 
 // source is the pending updates that were built from one source package. Policies take or exclude them together.
@@ -115,6 +117,9 @@ func (in *intent) add(p *Policy, src source, named map[string]bool) {
 	}
 	switch {
 	case p.Runs():
+		if !in.scheduled || p.Packages.From == "" {
+			in.from = p.Packages.From
+		}
 		in.needsReboot = (in.needsReboot || !in.scheduled) && (src.kernel || p.Packages.Then == packages.ThenReboot)
 		in.wanted, in.scheduled = true, true
 	case p.Recurs:
