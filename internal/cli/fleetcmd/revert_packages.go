@@ -18,7 +18,7 @@ func revertPackages(cmd *cobra.Command, client *api.Client, req api.ControlRollo
 	}
 	names := strings.Join(req.Packages, ", ")
 	if r.State == api.RolloutReverting || r.State == api.RolloutReverted {
-		err = output.Printf(cmd, r, "rollout %s is %s; of its updates, only %s is blocked\n", r.ID, r.State, names)
+		err = output.Printf(cmd, r, "rollout %s is %s; %s stays blocked, and the updates that were neither named nor found at fault can be rolled out again\n", r.ID, r.State, names)
 	} else {
 		err = output.Printf(cmd, r, "rollout %s is reverting %s, and keeps its other updates\n", r.ID, names)
 	}

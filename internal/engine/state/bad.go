@@ -21,6 +21,8 @@ type Bad struct {
 	NoBoot bool `json:"no_boot,omitempty"`
 	// Proven: two hosts or more crashed with it, and that took it off.
 	Proven bool `json:"proven,omitempty"`
+	// Presumed is set if an update is blocked only because its whole rollout was reverted.
+	Presumed bool `json:"presumed,omitempty"`
 	// Set is the package versions, if that is what was reverted.
 	Set *packages.Set `json:"set,omitempty"`
 }

@@ -63,10 +63,11 @@ func (s *State) UpdateBlocked(release packages.Release) bool {
 	return blocked
 }
 
-// blockUpdates blocks updates. One that is blocked already keeps its first reason.
+// blockUpdates blocks updates. One that is blocked already keeps its first reason, unless that was
+// only presumed and the new one names the update.
 func (s *State) blockUpdates(releases []packages.Release, bad Bad) {
 	for _, release := range releases {
-		if !s.UpdateBlocked(release) {
+		if old, blocked := s.BadTargets[updateKey(release)]; !blocked || old.Presumed && !bad.Presumed {
 			s.BadTargets[updateKey(release)] = bad
 		}
 	}
@@ -83,6 +84,7 @@ func (s *State) blockUpdates(releases []packages.Release, bad Bad) {
 // blockReverted blocks the updates of a reverted rollout. The gate's verdict spares those that were
 // proven before: they were in the set only for hosts that came late.
 func (s *State) blockReverted(r *rollout.Rollout, bad Bad, judged bool, at time.Time) {
+	bad.Presumed = true
 	s.blockUpdates(slices.DeleteFunc(r.UsedReleases(), func(release packages.Release) bool {
 		return judged && slices.ContainsFunc(r.Sets, func(set packages.Set) bool { return s.Updates.Of(release).Final(r, set.Platform, at) })
 	}), bad)
@@ -101,7 +103,7 @@ func (s *State) unblockUpdate(release packages.Release) {
 }
 
 // applyWithdrawal reverts and blocks some updates of a rollout. If the whole rollout is reverted
-// already, it frees the others.
+// already, it frees the others, except those that hosts have failed with or that were named before.
 func (s *State) applyWithdrawal(r *rollout.Rollout, c Command, bad Bad) {
 	if !c.Few {
 		s.blockUpdates(c.Releases, bad)
@@ -111,7 +113,7 @@ func (s *State) applyWithdrawal(r *rollout.Rollout, c Command, bad Bad) {
 			if old.Rollout != r.ID || c.Few {
 				continue
 			}
-			if release, is := BlockedRelease(key); is && !slices.Contains(c.Releases, release) {
+			if release, is := BlockedRelease(key); is && old.Presumed {
 				s.unblockUpdate(release)
 			} else if old.Set != nil {
 				delete(s.BadTargets, key)
