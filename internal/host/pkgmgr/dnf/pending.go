@@ -37,6 +37,7 @@ func (m manager) Pending(ctx context.Context) (packages.List, error) {
 		return list, err
 	}
 	free, stopped := map[string][]packages.Package{}, map[string]pkgmgr.Refusal{} // by source
+	var renamed []packages.Package
 	for _, p := range pkgs {
 		old, installed := host.newest(p)
 		if installed && !older(old.Version, p.Version) {
@@ -52,7 +53,9 @@ func (m manager) Pending(ctx context.Context) (packages.List, error) {
 			update.Installed, update.SourceInstalled = old.Version, host.sources[old].versionFor(old)
 			update.Irreversible = slices.Contains(u.safe.replace, old) && !available.has(old) && !m.Cache.Has(file(old))
 			update.Advisories = resolved(fixes[p.Name], old, p)
-			update.Security = len(update.Advisories) > 0
+			if update.Security = len(update.Advisories) > 0; !update.Security && old.Name != p.Name {
+				renamed = append(renamed, p)
+			}
 			// The other binaries of a source stay out with this one, unless it is only held or renamed.
 			if code == "" {
 				free[from.name] = append(free[from.name], p)
@@ -65,7 +68,24 @@ func (m manager) Pending(ctx context.Context) (packages.List, error) {
 	for _, name := range slices.Sorted(maps.Keys(stopped)) {
 		list.LeftOut = pkgmgr.Leave(list.LeftOut, stopped[name].Code, stopped[name].Detail, free[name]...)
 	}
-	return list, nil
+	return list, m.markSuccessors(ctx, list.Updates, renamed)
+}
+
+// markSuccessors sets Security on the renamed packages that have a security fix. dnf lists advisories
+// only for installed names, so it is asked for the fixed packages instead.
+func (m manager) markSuccessors(ctx context.Context, updates []packages.Update, renamed []packages.Package) error {
+	if len(renamed) == 0 {
+		return nil
+	}
+	fixed, err := m.available(ctx, renamed, "--security")
+	for i, u := range updates {
+		for p := range fixed {
+			if slices.Contains(renamed, u.Package) && alike(p, u.Package) && !older(u.Version, p.Version) {
+				updates[i].Security = true
+			}
+		}
+	}
+	return err
 }
 
 // resolved returns the advisories that an update from old to p resolves.

@@ -23,7 +23,7 @@ func TestOthersGoInWhenOneCannot(t *testing.T) {
 	h.publishEach("2", "curl", "app\nRequires: libnew", "libnew\nObsoletes: libold", "engine\nRequires: runtime >= 2", "runtime", "vendor",
 		"successor\nObsoletes: renamed < 2", kernel)
 	h.publish("2", "main\nObsoletes: sub < 2", "sibling")
-	h.refresh("")
+	h.refresh(strings.Replace(advisory("SA-1", "security", "Important", "2"), `name="app"`, `name="successor"`, 1))
 	h.equal(h.pending(), `app=2-1<1-1 app-src [] removes
 curl=2-1<1-1 curl-src []
 engine=2-1<1-1 engine-src []
@@ -32,7 +32,7 @@ libnew=2-1<1-1 libnew-src [] removes
 main=2-1<1-1 source [] removes
 runtime=2-1<1-1 runtime-src []
 sibling=2-1<1-1 source [] removes
-successor=2-1<1-1 successor-src [] removes
+successor=2-1<1-1 successor-src [] security removes
 vendor=2-1<1-1 vendor-src []`)
 
 	h.must(os.Remove(h.rpm("vendor=2")))

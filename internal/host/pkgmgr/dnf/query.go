@@ -176,8 +176,8 @@ func (c catalog) has(p packages.Package) bool {
 }
 
 // available returns all versions of the packages in the repositories, including the excluded ones.
-func (m manager) available(ctx context.Context, pkgs []packages.Package) (catalog, error) {
-	args := slices.Concat(m.dialect().unlocked, []string{"repoquery", "--cacheonly", "--quiet", "--queryformat", "%{name} %{arch} %{evr} %{downloadsize} %{installsize} %{repoid} %{sourcerpm}\n%{obsoletes}\n"})
+func (m manager) available(ctx context.Context, pkgs []packages.Package, filters ...string) (catalog, error) {
+	args := slices.Concat(m.dialect().unlocked, []string{"repoquery", "--cacheonly", "--quiet", "--queryformat", "%{name} %{arch} %{evr} %{downloadsize} %{installsize} %{repoid} %{sourcerpm}\n%{obsoletes}\n"}, filters)
 	for _, p := range pkgs {
 		args = append(args, p.Name)
 	}
