@@ -50,7 +50,9 @@ func (c *Chooser) newest(format packages.Format, id binary, fits func(packages.E
 func (c *Chooser) Upgrade(format packages.Format, u *packages.Update, allowed func(packages.Entry) bool) int {
 	return c.newest(format, binary{u.Name, u.Arch}, func(e packages.Entry) bool {
 		return !e.Dependency && u.Installed != "" && format.Compare(u.Installed, e.Version) < 0 &&
-			(c.pinned[e.Release] || format.Compare(e.Version, u.Version) <= 0) && allowed(e)
+			(c.pinned[e.Release] || format.Compare(e.Version, u.Version) <= 0) && allowed(e) &&
+			// Hosts may disagree about the source of a package: released agents add its epoch on dnf hosts.
+			(e.Version != u.Version || e.Release == u.Release() || allowed(packages.Entry{Package: e.Package, Release: u.Release()}))
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
 func TestEachHostGetsWhatItsRepositoriesOffer(t *testing.T) {
@@ -32,5 +33,18 @@ func TestEachHostGetsWhatItsRepositoriesOffer(t *testing.T) {
 		if got := fmt.Sprint(set.Packages, set.Dependencies); got != c.want {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
 		}
+	}
+}
+
+func TestAnotherSourceNameDoesNotLiftABlock(t *testing.T) {
+	l := listOf("nginx=2")
+	own := l.Updates[0].Release()
+	set := packages.SetOf(debian, []packages.Entry{{Package: l.Updates[0].Package, Release: "other=2"}})
+	c := NewChooser([]packages.Set{set}, debian, policy.Target{})
+	if got := c.Choose(l, Any).Install; len(got) != 1 {
+		t.Errorf("without a block: got %v", got)
+	}
+	if got := c.Choose(l, func(e packages.Entry) bool { return e.Release != own }).Install; len(got) != 0 {
+		t.Errorf("with %s blocked: got %v", own, got)
 	}
 }
