@@ -108,8 +108,9 @@ func (t *turn) awaitsHosts(r *rollout.Rollout, wave int) bool {
 		return false
 	}
 	for i, b := range p.Blocks {
-		if selector == nil && b.Kind == eligible.KindBusy ||
-			selector != nil && b.Kind != eligible.KindHas && b.Kind != eligible.KindBad && selector.Matches(t.Index.Hosts[i].Status.Labels) {
+		// The planner is not told when a host that is already out of service goes offline.
+		if seen := t.Index.Hosts[i].Status; selector == nil && b.Kind == eligible.KindBusy && !inventory.Quiet(r, seen, t.Now) ||
+			selector != nil && b.Kind != eligible.KindHas && b.Kind != eligible.KindBad && selector.Matches(seen.Labels) {
 			return true
 		}
 	}

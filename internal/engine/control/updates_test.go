@@ -131,3 +131,31 @@ func TestOrderChangesItsGenerationAfterAPartialRevert(t *testing.T) {
 	l.wantPhase(id, rollout.PhaseComplete)
 	l.checkReplay()
 }
+
+func TestRevertedRestartFreesItsHosts(t *testing.T) {
+	l := newPackageLab(t, 1)
+	restart := l.begin("name: s\ntarget: {restart: app.service}\nunavailable: 100%\nwaves: [{size: 100%, soak: 2h}]")
+	l.tick(30 * time.Minute)
+	l.mustDo(state.Revert, restart)
+	id := l.begin(updateAll)
+	l.tick(time.Hour)
+	l.wantPhase(id, rollout.PhaseComplete)
+}
+
+func TestUpdateNamedDuringAnUndoIsNotUndoneAgain(t *testing.T) {
+	l := newPackageLab(t, 1)
+	l.hosts["h1"].report.Protocol = wire.UpdatesProtocol
+	l.pendingOn(l.ids, "app=2", "nginx=2")
+	id := l.begin(updateAll)
+	l.tick(time.Hour)
+	for range 2 {
+		if _, err := l.do(state.Command{Verb: state.Revert, By: "op", Rollout: id, Packages: []string{"app"}}); err != nil {
+			t.Fatal(err)
+		}
+		l.turn()
+	}
+	l.endOrder("h1", wire.PhaseApplied, "", &wire.UpdateResult{})
+	if d := l.s.Desired("h1"); d.Payload != "" || len(l.s.Rollout(id).Undoing) > 0 {
+		t.Errorf("h1 is ordered %+v, and %v wait for an undo", d, l.s.Rollout(id).Undoing)
+	}
+}

@@ -261,7 +261,9 @@ func (e *Terms) busy(seen *inventory.HostStatus, o *Task) *Blocker {
 	}
 	same := sameBlock{by: e.s.Rollout(h.Rollout)}
 	if same.by != nil {
-		same.phase = same.by.HostPhase(h.Phase, h.Wave)
+		if same.phase = same.by.HostPhase(h.Phase, h.Wave); same.phase == rollout.Soaking && same.by.Phase.Over() {
+			same.phase = rollout.Done // a restart has no revert, and its wave never closes
+		}
 	}
 	if e.owesStill(h) || e.feedTakes(h, same, o) {
 		return nil

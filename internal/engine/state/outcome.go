@@ -201,6 +201,7 @@ func (m *updateMove) noteFailedRevert(h *Host, act *Act) {
 // undone follows a host whose undo has ended.
 func (m *updateMove) undone(id fleet.HostID, h *Host) {
 	x := h.InstallOf(m.r.ID)
+	dropUndo(m.r, id) // an operator may have named updates during the undo
 	switch {
 	case x == nil:
 	case m.To == rollout.Failed || m.Code == reason.RevertFailed:
