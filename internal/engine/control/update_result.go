@@ -200,3 +200,17 @@ func (t *turn) ingestAside(seen *inventory.HostStatus, h *state.Host) bool {
 	t.event(state.UpdateEvent{Kind: state.AsideCleared, Host: seen.ID})
 	return true
 }
+
+// ingestReturn queues the undo of a host that was given up during its order, and has finished it after the rollout's revert ended.
+func (t *turn) ingestReturn(seen *inventory.HostStatus, h *state.Host) bool {
+	if h == nil || h.Phase != rollout.Failed || h.Act == nil || h.Act.Pick == "" {
+		return false
+	}
+	r, report := t.State.Rollout(h.Rollout), &seen.Report
+	if r.Phase != rollout.PhaseReverted || r.Undoing[seen.ID] || !settled(report.Phase) || !h.NeedsWayBack(h.Phase, *report) ||
+		report.UpdateResult != nil && !report.UpdateResult.Changed {
+		return false
+	}
+	t.event(state.UpdateEvent{Kind: state.UndoDue, Rollout: r.ID, Host: seen.ID})
+	return true
+}

@@ -49,7 +49,7 @@ type randomFleet struct {
 	installed map[fleet.HostID]map[string]int
 	orders    map[fleet.HostID]randomOrder
 	before    map[string]map[string]int // by host and rollout
-	// excused are the hosts that may keep a reverted update, because the server has said so or has lost track of them.
+	// excused are the hosts that may keep a reverted update: they have failed, or the server has lost track of them.
 	excused map[fleet.HostID]bool
 	calm    bool // no more faults
 	story   []string
@@ -296,7 +296,7 @@ func (f *randomFleet) checkState() {
 	for _, r := range f.s.Rollouts() {
 		f.tally(r.ID)
 		for id := range r.Undoing {
-			if x := f.s.Decided(id).InstallOf(r.ID); x == nil || x.Pick == "" {
+			if x := f.s.Decided(id).InstallOf(r.ID); x == nil && f.s.Host(id).Phase != rollout.Failed || x != nil && x.Pick == "" {
 				f.t.Fatalf("%s waits for an undo of %s, but has %+v", id, r.ID, x)
 			}
 		}
@@ -308,7 +308,8 @@ func (f *randomFleet) checkState() {
 	}
 	for _, id := range f.ids {
 		explain.Explain(f.s, f.v, id, f.now)
-		f.excused[id] = f.excused[id] || f.s.Host(id).FailedRevert != nil
+		h := f.s.Host(id) // one that has failed loses its way back once another rollout takes it
+		f.excused[id] = f.excused[id] || h.FailedRevert != nil || h.Phase == rollout.Failed
 	}
 }
 

@@ -159,3 +159,20 @@ func TestUpdateNamedDuringAnUndoIsNotUndoneAgain(t *testing.T) {
 		t.Errorf("h1 is ordered %+v, and %v wait for an undo", d, l.s.Rollout(id).Undoing)
 	}
 }
+
+func TestHostThatReturnsAfterTheRevertUndoesItsUpdate(t *testing.T) {
+	l := newPackageLab(t, 2)
+	id := l.begin(updateAll)
+	l.turn()
+	canary := l.installing()[0]
+	g := l.hosts[canary]
+	g.deed.lost = true
+	l.tick(2 * time.Hour)
+	l.wantPhase(id, rollout.PhaseReverted)
+	g.deed.lost = false
+	l.tick(time.Hour)
+	if h := l.s.Host(canary); h.Phase != rollout.Reverted || !h.Act.WayBack || len(l.s.Rollout(id).Undoing) > 0 {
+		t.Errorf("%s is %+v", canary, h)
+	}
+	l.checkReplay()
+}

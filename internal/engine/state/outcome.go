@@ -46,6 +46,7 @@ const (
 	CanaryPassed  UpdateEventKind = "canary-passed"  // Host has soaked with its updates
 	CanaryLost    UpdateEventKind = "canary-lost"    // Host cannot finish its soak, so another takes its place
 	SoakFailed    UpdateEventKind = "soak-failed"    // Host failed its checks in rotation, and has to undo its set
+	UndoDue       UpdateEventKind = "undo-due"       // Host was given up, and has come back with the set of a reverted rollout
 	UpdateBlocked UpdateEventKind = "update-blocked" // Release is blocked in the whole fleet
 	RetryDue      UpdateEventKind = "retry-due"      // Host was set aside, and may be tried again
 	AsideCleared  UpdateEventKind = "aside-cleared"  // Host was set aside, but has other updates pending now
@@ -73,6 +74,8 @@ func (s *State) applyUpdateEvent(e UpdateEvent, rec Record) error {
 		case e.Kind == CanaryPassed && canary:
 			s.notePass(r, c, rec.At)
 		case e.Kind == CanaryLost:
+		case e.Kind == UndoDue:
+			s.orderUndo(r, e.Host, true)
 		case e.Kind == SoakFailed && e.Outcome != nil:
 			for _, release := range e.Outcome.Claims {
 				t := s.Updates.edit(release, rec.At)
