@@ -245,8 +245,11 @@ func (e *Terms) awaitCanary(on packages.Platform, releases []packages.Release) *
 func (e *Terms) LeftOut(h *inventory.HostStatus) *Blocker {
 	decided := e.s.Decided(h.ID)
 	x, l := decided.InstallOf(e.Rollout.ID), e.v.Updates.List(h.Report.Updates.Digest)
-	if x == nil || x.Lacks == "" && len(decided.Rejected) == 0 || l == nil {
+	switch {
+	case x == nil || x.Lacks == "" && (len(decided.Rejected) == 0 || l == nil):
 		return nil
+	case l == nil: // an agent has no list for a while after each start
+		return Blocked(KindOver, "a later rollout installs them", "left out some updates").WithCode(x.Lacks)
 	}
 	kept, code := x.Pick.In(e.Rollout.AllSets()).Releases(), x.Lacks
 	var names []string
