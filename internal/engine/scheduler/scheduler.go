@@ -134,7 +134,7 @@ func (a *attempt) decide() state.Record {
 	switch timed := !next.IsZero() && !next.After(a.wall); {
 	case !timed && !p.Requested && !schedule.Continuous():
 		a.unsettled = time.Time{}
-		return state.Record{}
+		return a.recovered()
 	case frozen(a.parsed, a.wall) != "": // versions that were picked now would be old by its end
 		return a.queue(reason.OutsideWindow, frozen(a.parsed, a.wall))
 	case !p.Requested && !schedule.Open(a.wall) && p.Outcome.Queued: // it keeps its place
@@ -163,6 +163,18 @@ func (a *attempt) decide() state.Record {
 		}
 	}
 	return rec
+}
+
+// recovered ends the stuck state of a policy whose hosts can take a run again. The run that was
+// given up is not repeated.
+func (a *attempt) recovered() state.Record {
+	if o := a.stored.Outcome; o.Kind != standing.Stuck || o.Code != reason.HostsNotReady {
+		return state.Record{}
+	}
+	if a.tried = a.now; command.Pending(a.s, a.v, a.parsed, a.now).Blocked > 0 {
+		return state.Record{}
+	}
+	return a.idle(reason.RunMissed, "the last run was skipped, because hosts could not take it; they are ready for the next one")
 }
 
 func cause(o standing.Outcome) string {
