@@ -152,10 +152,13 @@ func undoPayload(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host) 
 	}
 	var sources []string
 	for _, release := range state.WithdrawnOf(r, x.Pick) {
+		if packages.CheckName(release.Source()) != nil { // a host has made it up, and a comma would split it
+			return h.Act.Was
+		}
 		sources = append(sources, release.Source())
 	}
 	order := packages.Order{Undo: true, Set: x.Set, Then: r.Policy.Packages.Then, Only: strings.Join(sources, ",")}
-	if (wire.Desired{Action: wire.ActionPackages, Payload: order.String(), Nonce: r.ID}).Validate() != nil { // too many names, or one that a host has made up
+	if (wire.Desired{Action: wire.ActionPackages, Payload: order.String(), Nonce: r.ID}).Validate() != nil { // too many names
 		return h.Act.Was
 	}
 	return order.String()

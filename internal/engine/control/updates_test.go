@@ -176,3 +176,23 @@ func TestHostThatReturnsAfterTheRevertUndoesItsUpdate(t *testing.T) {
 	}
 	l.checkReplay()
 }
+
+func TestSourceNameWithACommaIsUndoneWithItsSet(t *testing.T) {
+	l := newPackageLab(t, 1)
+	l.pendingOn(l.ids, "app=2", "nginx=2")
+	r := &l.hosts["h1"].report
+	list := *r.Updates.List
+	list.Updates = slices.Clone(list.Updates)
+	list.Updates[0].Source = "a,b"
+	r.Protocol, r.Updates = wire.UpdatesProtocol, wire.Updates{Digest: list.Digest(), List: &list}
+	l.tick(0)
+	id := l.begin(updateAll)
+	l.tick(time.Hour)
+	if _, err := l.do(state.Command{Verb: state.Revert, By: "op", Rollout: id, Packages: []string{"app"}}); err != nil {
+		t.Fatal(err)
+	}
+	l.turn()
+	if order, err := packages.ParseOrder(l.s.Desired("h1").Payload); err != nil || !order.Undo || order.Only != "" {
+		t.Errorf("h1 is ordered %+v, %v", order, err)
+	}
+}
