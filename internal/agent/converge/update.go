@@ -271,7 +271,7 @@ func (t *turn) verifyUpdate(u Update) bool {
 	case p.Failed != "":
 		return t.advance(u.trialFailed(t.j.Plan, reason.PackageUnhealthy, Unhealthy+p.Failed, t.o.Update.Fault), Unhealthy+p.Failed)
 	}
-	u, more := u.trialPassed(t.j.Plan, t.now-u.Since > t.o.Update.Patience/trialShare)
+	u, more := u.trialPassed(t.j.Plan, t.now-u.Since > trialTime(t.o.Update.Patience))
 	switch {
 	case more:
 		return t.advance(u, "the health checks pass with a part of the update")

@@ -280,6 +280,15 @@ func TestSlowHostBlamesOnlyTheCulprit(t *testing.T) {
 	w.expect(w.order(packages.Order{}), map[string]reason.Code{"p6": reason.PackageUnhealthy})
 }
 
+func TestShortLimitLeavesTrialsTheTimeToSettle(t *testing.T) {
+	w := newSearchWorld(t, 40)
+	w.unhealthy, w.needs, w.o.Update.Patience = Units{36}, 11*time.Second, 30*time.Second
+	e := w.order(packages.Order{})
+	if w.expect(e, map[string]reason.Code{"p36": reason.PackageUnhealthy}); e.Installations > usualInstallations {
+		t.Errorf("%d installations", e.Installations)
+	}
+}
+
 func TestSearchWithAKernel(t *testing.T) {
 	for culprit := -1; culprit < 6; culprit++ {
 		w := newSearchWorld(t, 6)

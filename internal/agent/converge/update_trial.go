@@ -11,8 +11,15 @@ import (
 // This file connects the steps of an Update to its Search. An update has no Search if it is an
 // ordered undo, or if an agent before protocol 6 began it. It then stands or falls as a whole.
 
-// trialShare divides the time for the health checks of a search's trials.
-const trialShare = 5
+const (
+	// trialShare divides the time for the health checks of a search's trials.
+	trialShare = 5
+	// minTrial leaves a restarted service the time to start, and to stay up for its 10 s.
+	minTrial = 30 * time.Second
+)
+
+// trialTime returns the time for the health checks of a trial, given the host's usual limit.
+func trialTime(usual time.Duration) time.Duration { return min(usual, max(usual/trialShare, minTrial)) }
 
 // Retrying reports whether an earlier trial of the update has failed, or the update is being undone.
 func (u Update) Retrying() bool { return u.Undo || u.Cause != "" }
@@ -22,7 +29,7 @@ func (u Update) VerifyWithin(usual time.Duration) time.Duration {
 	if u.Search == nil || u.Search.Patient || u.Search.Last || u.Undo || u.Cause == "" {
 		return usual
 	}
-	return usual / trialShare
+	return trialTime(usual)
 }
 
 // trying begins the next trial of a search.
