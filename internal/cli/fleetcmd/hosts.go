@@ -242,6 +242,8 @@ without --yes. A revocation cannot be undone, so check with --dry-run first.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch chooses := strings.TrimSpace(req.Select) != "" || cmd.Flags().Changed("offline-for"); {
+			case cmd.Flags().Changed("select") && strings.TrimSpace(req.Select) == "": // an unset variable must not select every host
+				return cmdutil.WithHint(errors.New("--select is empty"), "give a selector such as env=test, or leave the flag out")
 			case chooses == (len(args) == 1):
 				return cmdutil.WithHint(errors.New("expected either HOST, or --select or --offline-for"), `for example "afloat host revoke web1" or "afloat host revoke --offline-for 7d"`)
 			case chooses:
