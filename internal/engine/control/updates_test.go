@@ -196,3 +196,21 @@ func TestSourceNameWithACommaIsUndoneWithItsSet(t *testing.T) {
 		t.Errorf("h1 is ordered %+v, %v", order, err)
 	}
 }
+
+func TestFailedHostThatARevertCannotReachIsFlagged(t *testing.T) {
+	l := newPackageLab(t, 3)
+	id := l.begin(updateAll)
+	l.tick(time.Hour)
+	l.sicken("h1")
+	l.begin("name: s\ntarget: {restart: app.service}\nunavailable: 100%\n")
+	l.tick(time.Hour)
+	l.mustDo(state.Revert, id)
+	l.tick(time.Hour)
+	l.wantPhase(id, rollout.PhaseReverted)
+	for _, host := range l.ids {
+		if h := l.s.Host(host); h.RevertFailed() != (host == "h1") {
+			t.Errorf("%s is %+v", host, h)
+		}
+	}
+	l.checkReplay()
+}

@@ -126,6 +126,8 @@ func (s *State) applyWithdrawal(r *rollout.Rollout, c Command, bad Bad) {
 	for id, h := range s.hosts {
 		if c := conflicts.Of(h); len(c.Releases) > 0 && c.Later == "" {
 			s.orderUndo(r, id, false)
+		} else if x := h.InstallOf(r.ID); x != nil {
+			h.flagStranded(r, WithdrawnOf(r, x.Stranded), bad.At)
 		}
 	}
 	s.allowed++

@@ -65,6 +65,8 @@ type Install struct {
 	Set string `json:"set"`
 	// Pick is the packages that the host kept and can undo, or "" for none. While there are some, Wave counts the host.
 	Pick packages.Pick `json:"pick,omitempty"`
+	// Stranded is what a host had when it failed and left the count. Only the rollout that has the host can undo that.
+	Stranded packages.Pick `json:"stranded,omitempty"`
 	// Lacks is why it left others out, or "".
 	Lacks reason.Code `json:"lacks,omitempty"`
 }
@@ -113,6 +115,13 @@ func (h *Host) expireUndo(r *rollout.Rollout, whole bool, at time.Time) {
 		releases = x.Pick.In(r.AllSets()).Releases()
 	}
 	h.failRevert(FailedRevert{Rollout: r.ID, Reason: "the host could not start its revert before the rollout expired", At: at, Action: wire.ActionPackages}, releases)
+}
+
+// flagStranded flags a failed host that keeps reverted updates, if there are any.
+func (h *Host) flagStranded(r *rollout.Rollout, releases []packages.Release, at time.Time) {
+	if len(releases) > 0 {
+		h.failRevert(FailedRevert{Rollout: r.ID, Reason: "the host had failed, so the revert did not reach it", At: at, Action: wire.ActionPackages}, releases)
+	}
 }
 
 // failRevert flags a host that still has updates, or another change if there are none.

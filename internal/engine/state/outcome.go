@@ -235,8 +235,12 @@ func (m *updateMove) installed(id fleet.HostID, h *Host, act *Act) {
 	}
 	if m.To != rollout.Soaking {
 		m.endTrial(id, nil)
+		had := h.InstallOf(m.r.ID)
 		h.dropInstall(m.r.ID)
 		switch dropUndo(m.r, id); {
+		case had != nil && m.To == rollout.Failed && !m.Gone:
+			h.setInstall(Install{Rollout: x.Rollout, Set: x.Set, Lacks: reason.HostFailed, Stranded: cmp.Or(had.Pick, had.Stranded)})
+			h.flagStranded(m.r, WithdrawnOf(m.r, had.Pick), m.at)
 		case m.Code == reason.RevertFailed:
 			h.setInstall(Install{Rollout: x.Rollout, Set: x.Set, Lacks: reason.RevertFailed})
 		case m.To == rollout.Waiting && x.Lacks == "": // it needs nothing
@@ -301,6 +305,8 @@ func (s *State) notePhase(r *rollout.Rollout, to rollout.Phase, at time.Time) {
 		for id, h := range s.hosts {
 			if x := h.InstallOf(r.ID); x != nil && x.Pick != "" {
 				s.orderUndo(r, id, true)
+			} else if x != nil {
+				h.flagStranded(r, x.Stranded.In(r.AllSets()).Releases(), at)
 			}
 		}
 		s.allowed++
