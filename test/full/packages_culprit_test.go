@@ -118,7 +118,7 @@ func (f *fleet) isolates(good, bad, logLine string) {
 	f.Helper()
 	u := f.offerWithPending(good, bad)
 	var id string
-	f.losesNothing("rollout", func() { id = f.rollsOut(5*time.Second) })
+	f.losesNothing("rollout", func() { id = f.rollsOut(5 * time.Second) })
 	f.onlyBadUpdateIsMissing(id, u, logLine)
 	for _, h := range f.Hosts() {
 		if n := f.drains(h); n != 1 {

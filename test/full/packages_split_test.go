@@ -25,7 +25,7 @@ dpkg-query --show --showformat '${db:Status-Status} ${Package}=${Version}\n' 'en
 	}
 
 	var id string
-	f.losesNothing("rollout", func() { id = f.rollsOut(5*time.Second) })
+	f.losesNothing("rollout", func() { id = f.rollsOut(5 * time.Second) })
 	hasEngine("tool 2\nruntime 2\nengine=2\nengine-cli=2\nengine-runtime=2")
 
 	f.losesNothing("revert of one package", func() {

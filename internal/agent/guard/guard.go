@@ -50,7 +50,7 @@ type RevertedError struct {
 	Log    string // the last log lines of the new agent
 }
 
-func (e *RevertedError) Error() string { return e.Change.Package.String() + " " + e.Cause }
+func (e *RevertedError) Error() string { return e.Change.String() + " " + e.Cause }
 
 var errReverting = fmt.Errorf("%w: the watchdog is restoring the agent's package", boot.ErrForNow)
 
