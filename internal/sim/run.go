@@ -351,6 +351,9 @@ func (w *world) turnAt() time.Duration {
 		every = restEvery
 	}
 	end := min(w.now+every, max(w.now+turnEvery, w.due.Truncate(turnEvery)+turnEvery))
+	if w.now < w.o.Horizon {
+		end = min(end, max(w.now+turnEvery, w.o.Horizon))
+	}
 	if first, ok := w.first(); ok {
 		end = min(end, max(w.now+turnEvery, first.Truncate(turnEvery)+turnEvery))
 	}

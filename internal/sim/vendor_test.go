@@ -87,7 +87,7 @@ func TestLiveRevertUsesNoBudget(t *testing.T) {
 }
 
 func TestHostThatUndidAChangeItselfCountsAsReverted(t *testing.T) {
-	for _, policy := range []string{kpatchPolicy, "name: p\ntarget: {packages: all}\nunavailable: 20%\n"} {
+	for _, policy := range []string{kpatchPolicy, "name: p\ntarget: {packages: [nginx]}\nunavailable: 20%\n"} {
 		for _, fault := range []string{"bad-package", "bad-package+3m"} {
 			res, w := playPackages(t, Options{Policy: policy}, fault)
 			for i := range w.hosts {
