@@ -23,10 +23,10 @@ func (h *host) rewound(r wire.Report, now time.Time) bool {
 	if h.late != nil && r.Seq >= h.late.report.Seq && now.Sub(h.late.at) > onItsWay {
 		return true
 	}
-	if h.late == nil || r.Seq < h.late.report.Seq {
-		r.Refusals = nil
+	if r.Refusals = nil; h.late == nil || r.Seq < h.late.report.Seq {
 		h.late = &late{r, now}
 	}
+	h.late.report = r // heartbeats name the newest one
 	return false
 }
 
