@@ -184,7 +184,7 @@ soak: ## Check the invariants on a million random rollouts (under 1 hour)
 	cd internal/sim && GOGC=off GOMEMLIMIT=100MiB AFLOAT_SOAK=1000000 $(GO) test -run '^TestSoak$$' -timeout 120m
 
 .PHONY: year
-year: build ## Check that 200 random fleets stay patched for a year without an operator (8 minutes)
+year: build ## Check that 200 random fleets stay patched for a year without an operator (15 minutes)
 	CGO_ENABLED=0 $(GO) build -trimpath -o out/scenario ./tools/scenario
 	PATH="$(CURDIR)/bin:$$PATH" GOGC=400 out/scenario -fleets 200
 

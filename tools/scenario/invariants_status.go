@@ -89,9 +89,34 @@ func (a *auditor) checkStatus(ctx context.Context) error {
 	}
 	a.counts.quiet++
 	for _, item := range items {
-		a.violated(quiet, "the fleet is healthy, but status lists %s: %s", item.Code, item.Text)
+		if due, err := a.awaitsLaterRun(ctx, item); err != nil {
+			return err
+		} else if !due {
+			a.violated(quiet, "the fleet is healthy, but status lists %s: %s", item.Code, item.Text)
+		}
 	}
 	return nil
+}
+
+// awaitsLaterRun reports whether an item is a revert that no finished run of its policy has followed.
+// Status has to list it until then, although all hosts may already have a good version.
+func (a *auditor) awaitsLaterRun(ctx context.Context, item api.Alert) (bool, error) {
+	if reason.Code(item.Code) != reason.RuleUpdateUnhealthy || item.Rollout == "" {
+		return false, nil
+	}
+	all, err := a.server.client.Rollouts(ctx)
+	at := slices.IndexFunc(all, func(r api.Rollout) bool { return r.ID == item.Rollout && r.State == api.RolloutReverted })
+	if err != nil || at < 0 {
+		return false, err
+	}
+	reverted := all[at]
+	if slices.ContainsFunc(all, func(r api.Rollout) bool {
+		return r.Name == reverted.Name && r.Started.After(reverted.Started) && r.Ended
+	}) {
+		return false, nil
+	}
+	p, err := a.server.client.Policy(ctx, reverted.Name)
+	return p.State == api.PolicyRunning || p.Queued || !p.Since.After(reverted.Finished), err
 }
 
 // crashHolds are the codes of the holds that a host's unexplained end may cause.
@@ -109,7 +134,8 @@ func (a *auditor) noteHolds(ctx context.Context, items []api.Alert) error {
 			return err
 		}
 		for _, p := range a.policies {
-			if p.Name == r.Name {
+			// Hosts that soak in the held rollout take nothing from other policies either.
+			if p.Name == r.Name || slices.ContainsFunc(a.hosts, func(h *host) bool { return h.orders.Desired.Rollout == r.ID && p.Select.Matches(h.labels) }) {
 				p.forbidden, a.unhealthy = a.now(), a.now()
 			}
 		}
