@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/humanize"
@@ -20,6 +21,7 @@ type eventLog struct {
 	hosts map[string]string        // the last event of each host, by ID
 	told  map[string]string        // the first host that had each reason
 	noted string
+	debt  debtTracker
 }
 
 func newEventLog(out io.Writer) *eventLog {
@@ -52,7 +54,7 @@ func (l *eventLog) show(d api.RolloutDetail) {
 		l.state(r)
 	}
 	l.showHosts(r, reverts)
-	if debtOf(r) != debtOf(l.last) && r.Debt != "" {
+	if l.debt.update(r) && r.Debt != "" {
 		l.say("warning: %s", r.Debt)
 	}
 	if r.Stopped != l.last.Stopped && r.Stopped != "" {
@@ -66,10 +68,21 @@ func (l *eventLog) show(d api.RolloutDetail) {
 	l.last = r
 }
 
-// debtOf returns the part of a rollout's Debt that does not move with the clock.
-func debtOf(r api.Rollout) string {
-	text, _, _ := strings.Cut(r.Debt, "; the forecast")
-	return text
+// debtTracker follows a rollout's Debt, whose text changes with every forecast.
+type debtTracker struct {
+	text          string
+	due, reported time.Time
+}
+
+// update reports whether the debt has appeared, gone, moved its deadline or passed it.
+func (t *debtTracker) update(r api.Rollout) bool {
+	now := time.Now()
+	passed := t.reported.Before(r.DebtDue) && now.After(r.DebtDue)
+	news := r.Debt != t.text && (r.Debt == "" || t.text == "" || !r.DebtDue.Equal(t.due) || passed)
+	if t.text, t.due = r.Debt, r.DebtDue; news {
+		t.reported = now
+	}
+	return news
 }
 
 func (l *eventLog) state(r api.Rollout) {

@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/server/apiconv"
 	"github.com/afloat-project/afloat/internal/server/preview"
 )
@@ -222,18 +223,19 @@ func troubled(r api.Rollout) []api.MissingHosts {
 }
 
 func hostGroups(d api.RolloutDetail) (lines []string) {
-	names, listed := make(map[string]string, len(d.Members)), map[string]bool{}
-	for _, h := range d.Members {
-		names[h.ID] = h.Name
+	members, listed := make(map[string]*api.RolloutHost, len(d.Members)), map[string]bool{}
+	for i, h := range d.Members {
+		members[h.ID] = &d.Members[i]
 	}
 	shown := reasonOf(d.Rollout)
 	for _, l := range troubled(d.Rollout) {
 		hosts := make([]string, len(l.Hosts))
 		for i, id := range l.Hosts {
-			hosts[i], listed[id] = cmp.Or(names[id], id), true
-		}
-		if _, why, _ := strings.Cut(l.Reason, ": "); reason.Code(l.Code) == reason.HostFailed && why != "" && strings.Contains(shown, why) { // it is printed once
-			l.Reason = "failed"
+			h := cmp.Or(members[id], &api.RolloutHost{})
+			hosts[i], listed[id] = cmp.Or(h.Name, id), true
+			if why := state.FirstLine(h.Reason); reason.Code(l.Code) == reason.HostFailed && why != "" && strings.Contains(shown, why) { // it is printed once
+				l.Reason = "failed"
+			}
 		}
 		slices.Sort(hosts)
 		lines = append(lines, humanize.List(hosts, maxNames, l.N)+": "+l.Reason)

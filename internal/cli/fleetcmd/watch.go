@@ -116,6 +116,7 @@ func newView(out io.Writer) view {
 type documents struct {
 	cmd   *cobra.Command
 	last  string // the fingerprint of the last document
+	debt  debtTracker
 	notes *eventLog
 	err   error // of the first write that failed
 }
@@ -126,7 +127,7 @@ func newDocuments(cmd *cobra.Command) *documents {
 
 func (v *documents) show(d api.RolloutDetail) {
 	v.notes.noted = ""
-	if now := fingerprint(d.Rollout); now != v.last || len(d.Members) > 0 || d.Ended {
+	if now := fingerprint(d.Rollout); v.debt.update(d.Rollout) || now != v.last || len(d.Members) > 0 || d.Ended {
 		d.Members, v.last = output.List(d.Members), now
 		v.err = cmp.Or(v.err, output.Stream(v.cmd, d))
 	}
@@ -136,7 +137,7 @@ func (v *documents) note(text string) { v.notes.note(text) }
 
 // fingerprint leaves out countdowns and forecasts, which move with the clock.
 func fingerprint(r api.Rollout) string {
-	parts := []string{string(r.State), r.Reason, r.Stopped, debtOf(r)}
+	parts := []string{string(r.State), r.Reason, r.Stopped}
 	for _, w := range r.Waves {
 		parts = append(parts, string(w.State), w.Reason)
 	}
