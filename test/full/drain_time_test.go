@@ -28,6 +28,7 @@ type orderedReboot struct {
 
 // TestDrainTime measures by turns for how long a reboot by order keeps a host out of rotation, and
 // how long a bare reboot of the same host takes until systemd has finished. It asserts no time.
+// The bare time includes the delay of polling the guest, which lowers the ratio.
 func TestDrainTime(t *testing.T) {
 	rounds, err := strconv.Atoi(cmp.Or(os.Getenv("AFLOAT_ROUNDS"), "3"))
 	if err != nil || rounds < 1 {

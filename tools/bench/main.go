@@ -2,7 +2,11 @@
 // compiler's own time, applying one against a bare module load, memory and
 // sizes. Whatever is compared is measured by turns, so that a busy machine
 // hits both sides. Each line of the output is "bench NAME VALUE UNIT";
-// docs/performance.md says what they mean.
+// docs/performance.md has the results.
+//
+// The apply ratio uses the same bundle each time, so it omits the bundle's first write to disk.
+// Unlike a bare load, the agent verifies the signature, inspects the kernel before each step, and
+// syncs its journal twice: before the load, to detect a crash, and before it reports the result.
 package main
 
 import (

@@ -1,6 +1,7 @@
 // Command idle compares the processor time and memory of an idle agent with those of Prometheus's
-// node exporter, which is scraped every 15 seconds. Both run at the same time on this machine.
-// Each line of the output is "bench NAME VALUE UNIT"; docs/performance.md describes the method.
+// node exporter, which is scraped every 15 seconds. Both run at the same time on this machine,
+// with their default settings, and their child processes count.
+// Each line of the output is "bench NAME VALUE UNIT"; docs/performance.md has the results.
 package main
 
 import (

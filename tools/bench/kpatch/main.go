@@ -1,6 +1,10 @@
 // Command kpatch builds the same patches with kpatch-build and with afloat, by turns. It prints
 // their times as "bench NAME VALUE UNIT", and the patches on which they disagree.
 // Run it at the top of the repository, through make bench-kpatch.
+//
+// A cold build starts from the source and the finished kernel: afloat prepares a kit, and kpatch-build
+// compiles the kernel. A warm one keeps the kit or the compiled tree, but not afloat's object cache.
+// Debian's kpatch-build passes create-diff-object --klp-arch, which makes it crash on mm-mmap.patch.
 package main
 
 import (
