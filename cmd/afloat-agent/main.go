@@ -33,7 +33,7 @@ func thisHost() (agent.Options, error) {
 	o.Facts = func() (wire.Facts, error) { return probe.Facts("/") }
 	o.ModuleTrust, o.Outside = keyring.Trust, probe.OfThisHost(program).Run
 	o.UpdateStamp = func() string { return probe.UpdateStamp("/") }
-	o.Boots, o.Container = boot.OfThisHost(), boot.InContainer("/")
+	o.Boots, o.Container = boot.OfThisHost(update.KernelPackages()), boot.InContainer("/")
 	if units := unit.OfThisHost(); units != nil {
 		o.Units = units
 	}

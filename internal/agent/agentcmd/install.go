@@ -193,8 +193,8 @@ func enable(ctx context.Context, w io.Writer, unit, dir, packageDir string) erro
 		done = "is enabled and started"
 	}
 	for _, args := range steps {
-		if out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput(); err != nil {
-			return fmt.Errorf("systemctl %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(string(out)))
+		if _, err := boot.Here(ctx, "systemctl", args...); err != nil {
+			return err
 		}
 	}
 	_, err = fmt.Fprintf(w, "%s %s\n", path, done)

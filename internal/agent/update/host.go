@@ -40,6 +40,18 @@ func OfThisHost(c Config) *Updater {
 	return New(c, h)
 }
 
+// KernelPackages returns the source of this machine's kernels, or nil if it has no supported package manager.
+func KernelPackages() boot.Packages {
+	o := pkgmgr.Options{Root: "/", Run: boot.BySystemd, Ask: boot.Here, LockWait: time.Minute}
+	switch _, format := managerOf("/"); format {
+	case packages.Deb:
+		return apt.Kernels(o)
+	case packages.RPM:
+		return dnf.Kernels(o)
+	}
+	return nil
+}
+
 func managerOf(root string) (func(pkgmgr.Options) pkgmgr.Manager, packages.Format) {
 	has := func(name string) bool {
 		info, err := os.Stat(filepath.Join(root, name))

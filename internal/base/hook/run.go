@@ -2,52 +2,39 @@ package hook
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os/exec"
-	"runtime"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 	"unicode"
+
+	"github.com/afloat-project/afloat/internal/base/subprocess"
 )
 
 // KillAfter is how long a program has to end when it is told to.
 const KillAfter = 5 * time.Second
 
-// Run runs a program of the owner, made with exec.CommandContext and ctx, with all that it
-// starts. It ends with this process at the latest. words are what an error says of it. stop
-// tells it to end, nil for by a signal.
+// Exec runs an administrator's program in the mode subprocess.Contained. Its standard error goes to words,
+// and so does its output unless c has a writer for it. An error ends with the last line of words.
+func Exec(ctx context.Context, c subprocess.Command, words *LastLine) error {
+	c.Mode, c.Grace = subprocess.Contained, KillAfter
+	c.Stdout, c.Stderr = cmp.Or[io.Writer](c.Stdout, words), words
+	_, err := c.Run(ctx)
+	if last := words.Last(); err != nil && last != "" {
+		return fmt.Errorf("%w: %s", err, last)
+	}
+	return err
+}
+
+// Run is Exec for the arguments, input and output of cmd.
 func Run(ctx context.Context, cmd *exec.Cmd, words *LastLine, stop func() error) error {
-	// The kernel ends the program when the thread ends that started it.
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	cmd.WaitDelay = KillAfter
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	cmd.Cancel = stop
-	if stop == nil {
-		cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
-	}
-	err := cmd.Run()
-	if cmd.Process != nil { // whom it has left behind
-		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
-	}
-	said := words.Last()
-	if said != "" {
-		said = ": " + said
-	}
-	switch {
-	case ctx.Err() != nil:
-		return fmt.Errorf("%w%s", context.Cause(ctx), said)
-	case errors.Is(err, exec.ErrWaitDelay): // it ended well, and left somebody with its output
-		return nil
-	case err != nil:
-		return fmt.Errorf("%w%s", err, said)
-	}
-	return nil
+	return Exec(ctx, subprocess.Command{Args: cmd.Args, Stdin: cmd.Stdin, Stdout: cmd.Stdout, Stop: stop}, words)
 }
 
 // maxAnswer is more than any program has to say.

@@ -1,7 +1,6 @@
 package kbuild
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -215,18 +214,14 @@ func (b *Builder) key(j job) string {
 
 // run runs a command in the job's tree.
 func (b *Builder) run(ctx context.Context, j job, argv []string) error {
-	var out bytes.Buffer
-	cmd := kit.Command(ctx, cmp.Or(j.tree, b.Kit.Source()), argv[0], argv[1:]...)
-	cmd.Stdout, cmd.Stderr = &out, &out
-	err := cmd.Run()
-	switch {
-	case err == nil:
+	cmd := kit.Command(cmp.Or(j.tree, b.Kit.Source()), argv[0], argv[1:]...)
+	cmd.Combined = true
+	out, err := cmd.Run(ctx)
+	if err == nil {
 		return nil
-	case ctx.Err() != nil:
-		return fmt.Errorf("compile %s: %w", j.unit.Source, context.Cause(ctx))
 	}
 	if _, ok := errors.AsType[*exec.ExitError](err); !ok {
 		return fmt.Errorf("compile %s: %w", j.unit.Source, err)
 	}
-	return compileError(j.unit.Source, j.tree != "", out.String(), err)
+	return compileError(j.unit.Source, j.tree != "", out.Stdout, err)
 }

@@ -103,13 +103,12 @@ func (b *Builder) preprocess(ctx context.Context, u Unit, tree string, extra ...
 
 func (b *Builder) preprocessOnce(ctx context.Context, u Unit, tree string, extra []string) (string, error) {
 	argv := slices.Concat(u.Command(), extra, []string{"-fmacro-prefix-map=" + patchedPrefix + "=", "-E", "-P", "-o", "-", u.Source})
-	cmd := kit.Command(ctx, cmp.Or(tree, b.Kit.Source()), argv[0], argv[1:]...)
+	cmd := kit.Command(cmp.Or(tree, b.Kit.Source()), argv[0], argv[1:]...)
 	sum := sha256.New()
-	said := &limited{max: 1 << 16}
-	cmd.Stdout, cmd.Stderr = &withoutGaps{to: sum}, said
-	err := cmd.Run()
-	if _, ok := errors.AsType[*exec.ExitError](err); ok && ctx.Err() == nil {
-		return "", compileError(u.Source, tree != "", string(said.text), err)
+	cmd.Stdout = &withoutGaps{to: sum}
+	out, err := cmd.Run(ctx)
+	if _, ok := errors.AsType[*exec.ExitError](err); ok {
+		return "", compileError(u.Source, tree != "", out.Stderr, err)
 	}
 	if err != nil {
 		return "", fmt.Errorf("preprocess %s: %w", u.Source, err)
@@ -133,15 +132,4 @@ func (w *withoutGaps) Write(p []byte) (int, error) {
 	}
 	_, err := w.to.Write(kept)
 	return len(p), err
-}
-
-// limited keeps the first bytes of what is written to it.
-type limited struct {
-	text []byte
-	max  int
-}
-
-func (l *limited) Write(p []byte) (int, error) {
-	l.text = append(l.text, p[:min(len(p), l.max-len(l.text))]...)
-	return len(p), nil
 }

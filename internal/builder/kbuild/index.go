@@ -2,6 +2,7 @@ package kbuild
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -234,11 +235,11 @@ func dryRun(ctx context.Context, k *kit.Kit, targets ...string) ([]Unit, error) 
 	// write at once, and their objects are lost. Without --no-print-directory newer
 	// kernels start make anew, which forgets what --old-file says.
 	args := append(kit.MakeArgs(k.Dir, k.Compiler, k.ID), "-n", "-k", "--no-print-directory", "--output-sync=target", "-j"+strconv.Itoa(runtime.NumCPU()))
-	cmd := kit.Command(ctx, k.Source(), "make", append(args, targets...)...)
-	cmd.Stdout = out
-	runErr := cmd.Run()
+	cmd := kit.Command(k.Source(), "make", append(args, targets...)...)
+	cmd.Stdout, cmd.Stderr = out, io.Discard
+	_, runErr := cmd.Run(ctx)
 	if _, ok := errors.AsType[*exec.ExitError](runErr); (runErr != nil && !ok) || ctx.Err() != nil {
-		return nil, errors.Join(runErr, context.Cause(ctx))
+		return nil, cmp.Or(context.Cause(ctx), runErr)
 	}
 	if _, err := out.Seek(0, io.SeekStart); err != nil {
 		return nil, err

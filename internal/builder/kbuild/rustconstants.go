@@ -178,14 +178,13 @@ func rustValues(ctx context.Context, u Unit, tree string, names []string) (map[s
 		fmt.Fprintf(&source, "#ifdef %[1]s\n%[2]s\"%[1]s\" %[1]s\n#endif\n", n, mark)
 	}
 	argv := slices.Concat(u.Command(), []string{"-E", "-P", "-x", "c", "-I.", "-"})
-	cmd := kit.Command(ctx, tree, argv[0], argv[1:]...)
-	said := &limited{max: 1 << 16}
-	cmd.Stdin, cmd.Stderr = strings.NewReader(source.String()), said
-	text, err := cmd.Output()
+	cmd := kit.Command(tree, argv[0], argv[1:]...)
+	cmd.Stdin = strings.NewReader(source.String())
+	printed, err := cmd.Run(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("read the C constants used by Rust code: %w: %s", err, said.text)
+		return nil, fmt.Errorf("read the C constants used by Rust code: %w: %.65536s", err, printed.Stderr)
 	}
-	declarations, macros, _ := strings.Cut(string(text), "\n"+mark)
+	declarations, macros, _ := strings.Cut(printed.Stdout, "\n"+mark)
 	enums := enumerated(declarations)
 	out := map[string]string{}
 	for _, n := range names {

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/subprocess"
 	"github.com/afloat-project/afloat/internal/builder/kit"
 	"github.com/afloat-project/afloat/internal/builder/signer"
 	"github.com/afloat-project/afloat/internal/model/bundle"
@@ -109,14 +110,14 @@ func Sign(ctx context.Context, k *kit.Kit, m ModuleKey, module []byte) ([]byte, 
 	if err := os.WriteFile(file, module, 0o600); err != nil {
 		return nil, fmt.Errorf("sign module: %w", err)
 	}
-	cmd := exec.CommandContext(ctx, tool, k.SignatureHash(), m.Key, m.Cert, file)
-	cmd.Env = kit.Environ(os.Environ())
+	cmd := kit.Command("", tool, k.SignatureHash(), m.Key, m.Cert, file)
+	cmd.Mode, cmd.Combined = subprocess.Foreground, true // it may ask for a PIN
 	if pin, ok := os.LookupEnv("KBUILD_SIGN_PIN"); ok {
 		cmd.Env = append(cmd.Env, "KBUILD_SIGN_PIN="+pin)
 	}
-	said, err := cmd.CombinedOutput()
-	if _, ok := errors.AsType[*exec.ExitError](err); ok && ctx.Err() == nil {
-		return nil, &SignError{m.Key, strings.TrimSpace(string(said))}
+	said, err := cmd.Run(ctx)
+	if _, ok := errors.AsType[*exec.ExitError](err); ok {
+		return nil, &SignError{m.Key, strings.TrimSpace(said.Stdout)}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("sign module: %w", err)

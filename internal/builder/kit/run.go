@@ -1,14 +1,13 @@
 package kit
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"strings"
-	"syscall"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/base/subprocess"
 )
 
 // CommandError is a program that ended badly, with the end of what it wrote.
@@ -30,32 +29,21 @@ func (e *CommandError) Unwrap() error { return e.Err }
 // run runs a program in dir and returns what it wrote to standard output.
 // A cancelled context ends the program and its children.
 func run(ctx context.Context, dir, name string, args ...string) ([]byte, error) {
-	var out, said bytes.Buffer
-	cmd := command(ctx, dir, name, args...)
-	cmd.Stdout, cmd.Stderr = &out, &said
-	if err := cmd.Run(); err != nil {
-		if ctx.Err() != nil {
-			return nil, fmt.Errorf("run %s: %w", name, context.Cause(ctx))
-		}
-		return nil, &CommandError{Command: strings.Join(append([]string{name}, args...), " "), Output: tail(out.String()+said.String(), 15), Err: err}
+	cmd := Command(dir, name, args...)
+	cmd.Grace = 5 * time.Second // it may leave a daemon behind, which holds its output open
+	out, err := cmd.Run(ctx)
+	switch {
+	case err == nil:
+		return []byte(out.Stdout), nil
+	case ctx.Err() != nil:
+		return nil, fmt.Errorf("run %s: %w", name, err)
 	}
-	return out.Bytes(), nil
+	return nil, &CommandError{Command: strings.Join(cmd.Args, " "), Output: tail(out.Stdout+out.Stderr, 15), Err: err}
 }
 
-// Command returns a command with the environment for builds. Canceling ctx kills the program and its children.
-func Command(ctx context.Context, dir, name string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.Dir, cmd.Env = dir, Environ(os.Environ())
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	return cmd
-}
-
-// command is Command for a program that may leave a daemon behind, which holds its output open.
-func command(ctx context.Context, dir, name string, args ...string) *exec.Cmd {
-	cmd := Command(ctx, dir, name, args...)
-	cmd.WaitDelay = 5 * time.Second
-	return cmd
+// Command returns a command with the environment and the output limit for builds.
+func Command(dir, name string, args ...string) subprocess.Command {
+	return subprocess.Command{Args: append([]string{name}, args...), Dir: dir, Env: Environ(os.Environ()), Limit: 256 << 20}
 }
 
 // Environ is the environment for make and gcc: the caller's without what

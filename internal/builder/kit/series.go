@@ -104,15 +104,17 @@ func parseSeries(text []byte) ([]string, error) {
 // context must be there, though it may have moved. It knows git's renames,
 // modes, new and deleted files.
 func applyPatch(ctx context.Context, tree, file, name string) error {
-	out, err := command(ctx, tree, "patch", "--batch", "--forward", "--fuzz=0", "--strip=1", "--remove-empty-files",
-		"--no-backup-if-mismatch", "--reject-file=-", "--quoting-style=literal", "--input="+file).CombinedOutput()
+	cmd := Command(tree, "patch", "--batch", "--forward", "--fuzz=0", "--strip=1", "--remove-empty-files",
+		"--no-backup-if-mismatch", "--reject-file=-", "--quoting-style=literal", "--input="+file)
+	cmd.Combined = true
+	out, err := cmd.Run(ctx)
 	switch {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
 		return fmt.Errorf("apply %s: %w", name, context.Cause(ctx))
 	}
-	return seriesError(name, string(out), err)
+	return seriesError(name, out.Stdout, err)
 }
 
 // seriesError reads what the patch program said: a file by name as it comes to

@@ -68,9 +68,10 @@ func checkTools(ctx context.Context, more ...tool) error {
 }
 
 func hasHeader(ctx context.Context, name string) bool {
-	cmd := command(ctx, "", "gcc", "-E", "-x", "c", "-")
+	cmd := Command("", "gcc", "-E", "-x", "c", "-")
 	cmd.Stdin = strings.NewReader("#include <" + name + ">\n")
-	return cmd.Run() == nil
+	_, err := cmd.Run(ctx)
+	return err == nil
 }
 
 // compilerFor picks the compiler that the kernel names in its banner ("gcc-12

@@ -61,10 +61,9 @@ func difference(ctx context.Context, from, to, path string) ([]byte, error) {
 			return nil, fmt.Errorf("the file must exist in both versions: %w", err)
 		}
 	}
-	cmd := exec.CommandContext(ctx, "diff", "-up", "--label", "a/"+path, "--label", "b/"+path, filepath.Join(from, path), filepath.Join(to, path))
-	out, err := cmd.Output()
+	out, err := Command("", "diff", "-up", "--label", "a/"+path, "--label", "b/"+path, filepath.Join(from, path), filepath.Join(to, path)).Run(ctx)
 	if e, ok := errors.AsType[*exec.ExitError](err); ok && e.ExitCode() == 1 { // they differ
-		return out, nil
+		return []byte(out.Stdout), nil
 	}
 	return nil, err
 }

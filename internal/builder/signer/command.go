@@ -16,10 +16,11 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"sync"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/base/subprocess"
 )
 
 const (
@@ -100,28 +101,8 @@ func run(ctx context.Context, script string, message []byte, stderr io.Writer) (
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, commandTimeout, fmt.Errorf("no result after %s", commandTimeout))
 	defer cancel()
-	var out boundedBuffer
-	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", script)
-	cmd.Env = append(os.Environ(), "AFLOAT_MESSAGE="+messageFile, "AFLOAT_DIGEST="+digestFile)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = os.Stdin, &out, stderr, time.Second
-	// A helper that the command leaves running, such as a key agent, may keep its output open.
-	if err := cmd.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
-		return nil, cmp.Or(context.Cause(ctx), out.err, err)
-	}
-	return out.data, nil
-}
-
-// boundedBuffer holds up to maxSignature bytes.
-type boundedBuffer struct {
-	data []byte
-	err  error
-}
-
-func (b *boundedBuffer) Write(p []byte) (int, error) {
-	if len(b.data)+len(p) > maxSignature {
-		b.err = fmt.Errorf("its output is larger than %d bytes", maxSignature)
-		return 0, b.err
-	}
-	b.data = append(b.data, p...)
-	return len(p), nil
+	// The command may ask for a PIN. A helper that it leaves running, such as a key agent, may keep its output open.
+	out, err := subprocess.Command{Args: []string{"/bin/sh", "-c", script}, Env: append(os.Environ(), "AFLOAT_MESSAGE="+messageFile, "AFLOAT_DIGEST="+digestFile),
+		Stdin: os.Stdin, Stderr: cmp.Or(stderr, io.Discard), Limit: maxSignature, Mode: subprocess.Foreground, Grace: time.Second}.Run(ctx)
+	return []byte(out.Stdout), err
 }

@@ -14,10 +14,15 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
-const current = "linux-image-6.1.0-55-amd64"
+const imagePrefix, current = "linux-image-", "linux-image-6.1.0-55-amd64"
+
+// Apt and DNF return the drivers of pkgmgr for a scratch root. drivers_test.go sets them.
+var Apt, DNF func(root string, run Runner) Packages
 
 // archive is a folder with packages that the real apt and dpkg install into another.
 type archive struct {
@@ -111,7 +116,7 @@ func TestGetsAKernel(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			k := testHost(t)
 			a := newArchive(t, k)
-			k.Packages = Apt{Run: a.tool, Ask: a.tool}
+			k.Packages = Apt(k.Root, a.tool)
 			// It is found only in newer lists than the host has.
 			a.publish("linux-image-6.1.0-57-cloud-amd64", "6.1.199-1", "")
 			a.publish(imagePrefix+wanted, "6.1.199-1", "")
@@ -157,7 +162,7 @@ func TestWhatKeepsAptFromIt(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			k := testHost(t)
 			a := newArchive(t, k)
-			k.Packages = Apt{Run: a.tool, Ask: a.tool}
+			k.Packages = Apt(k.Root, a.tool)
 			a.publish(imagePrefix+wanted, "6.1.199-1", "")
 			a.run("apt-get", "-q", "update")
 			tc.change(a, k)
@@ -178,7 +183,7 @@ func TestHalfInstalled(t *testing.T) {
 	const wanted = "6.1.0-57-amd64"
 	k := testHost(t)
 	a := newArchive(t, k)
-	k.Packages = Apt{Run: a.tool, Ask: a.tool}
+	k.Packages = Apt(k.Root, a.tool)
 	a.publish(imagePrefix+wanted, "6.1.199-1", "", [2]string{"postinst", "#!/bin/sh\necho 'run-parts: dkms exited with return code 11' >&2\nexit 1\n"})
 	change(t, k, "boot/grub/grub.cfg", "6.1.0-54-amd64", wanted)
 	change(t, k, "boot/grub/grub.cfg", "ro  quiet\n", "ro panic=9\n")
@@ -199,12 +204,48 @@ func TestFlavour(t *testing.T) {
 	}
 }
 
+// A repository that cannot be reached hides only its own kernels, and does so temporarily.
+func TestKernelBesideUnreachableRepository(t *testing.T) {
+	t.Parallel()
+	k := testHost(t)
+	a := newArchive(t, k)
+	k.Packages = Apt(k.Root, a.tool)
+	a.publish(imagePrefix+"6.1.0-57-amd64", "6.1.199-1", "")
+	// apt names no suite for the first source.
+	put(t, k, "etc/apt/sources.list", "deb [trusted=yes] file:"+a.dir+" /\ndeb [trusted=yes] file:"+a.dir+"/gone ./\n")
+	if p, err := k.Packages.Find(t.Context(), "6.1.199-1", running); p.Release != "6.1.0-57-amd64" || err != nil {
+		t.Errorf("got %+v, %v", p, err)
+	}
+	if _, err := k.Packages.Find(t.Context(), "6.1.200-1", running); !errors.Is(err, ErrForNow) {
+		t.Errorf("an unknown kernel: %v", err)
+	}
+}
+
+// Packages that a running dpkg has not finished yet need no administrator.
+func TestUnfinishedPackagesWhileLocked(t *testing.T) {
+	t.Parallel()
+	k := testHost(t)
+	k.Packages = Apt(k.Root, newArchive(t, k).tool)
+	change(t, k, "var/lib/dpkg/status", "install ok installed", "install ok half-configured")
+	lock, err := os.Create(filepath.Join(k.Root, "var/lib/dpkg/lock-frontend"))
+	must(t, err)
+	must(t, unix.FcntlFlock(lock.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK}))
+	if err := k.Packages.Sound(t.Context()); !errors.Is(err, ErrForNow) {
+		t.Errorf("while locked: %v", err)
+	}
+	must(t, unix.FcntlFlock(lock.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_UNLCK}))
+	must(t, lock.Close())
+	if err := k.Packages.Sound(t.Context()); err == nil || errors.Is(err, ErrForNow) {
+		t.Errorf("afterwards: %v", err)
+	}
+}
+
 // TestPackageThatHasMoved in the archive since the lists were fetched: newer lists say where to.
 func TestPackageThatHasMoved(t *testing.T) {
 	const wanted = "6.1.0-57-amd64"
 	k := testHost(t)
 	a := newArchive(t, k)
-	k.Packages = Apt{Run: a.tool, Ask: a.tool}
+	k.Packages = Apt(k.Root, a.tool)
 	a.publish(imagePrefix+wanted, "6.1.199-1", "")
 	web := httptest.NewServer(http.FileServer(http.Dir(a.dir)))
 	defer web.Close()

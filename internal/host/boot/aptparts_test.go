@@ -27,7 +27,7 @@ func ubuntuHost(t *testing.T, without string) (*Kernels, *archive) {
 	t.Helper()
 	k := hostWith(t, fixture(t, "ubuntu.cfg"))
 	a := newArchive(t, k)
-	k.Packages = Apt{Run: a.tool, Ask: a.tool}
+	k.Packages = Apt(k.Root, a.tool)
 	a.publishUbuntu(ubuntuOld, "6.8.0-49.49", "")
 	a.publishUbuntu(ubuntuNew, "6.8.0-51.52", without)
 	a.run("apt-get", "-q", "update")

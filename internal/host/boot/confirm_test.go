@@ -22,7 +22,7 @@ func TestConfirmFindsChangesWithoutStartingAProgram(t *testing.T) {
 			t.Errorf("started %s", name)
 			return "", nil
 		}
-		k.Loader, k.Packages = GRUB{Root: k.Root, Run: k.Run}, Apt{Run: k.Run, Ask: k.Run}
+		k.Loader, k.Packages = GRUB{Root: k.Root, Run: k.Run}, Apt(k.Root, k.Run)
 		if tc.emptied != "" {
 			put(t, k, tc.emptied, "")
 		}

@@ -3,17 +3,11 @@ package boot
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
-	"io"
-	"os"
-	"os/exec"
 	"strings"
-	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/afloat-project/afloat/internal/base/subprocess"
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/host/transient"
 )
@@ -21,8 +15,7 @@ import (
 const detachedPrefix = "afloat-packages-"
 
 // Detached runs programs that must not be interrupted, such as dpkg. They keep running when the
-// context or this process ends, and write to files in memory because a pipe would break.
-// It runs one program at a time.
+// context or this process ends. It runs one program at a time.
 type Detached struct {
 	// Systemd runs each program as a transient unit, outside the agent's sandbox and control group.
 	Systemd bool
@@ -38,7 +31,7 @@ func (d *Detached) Run(ctx context.Context, name string, args ...string) (string
 		}
 		argv = transient.Command(detachedPrefix+strings.ToLower(rand.Text())+".service", unitOptions(), name, args...)
 	}
-	out, err := runDetached(ctx, argv)
+	out, err := run(ctx, subprocess.Detached, argv)
 	d.idle = err == nil
 	return out, called(err, name, args)
 }
@@ -62,52 +55,4 @@ func (d *Detached) awaitIdle(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-func runDetached(ctx context.Context, argv []string) (string, error) {
-	stdout, errOut := memoryFile()
-	stderr, errErr := memoryFile()
-	defer func() { _, _ = stdout.Close(), stderr.Close() }()
-	if err := errors.Join(errOut, errErr); err != nil {
-		return "", err
-	}
-	cmd := exec.Command(argv[0], argv[1:]...)
-	cmd.Env = append(os.Environ(), programEnv...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	cmd.Stdout, cmd.Stderr = stdout, stderr
-	if err := cmd.Start(); err != nil {
-		return "", err
-	}
-	done := make(chan error, 1)
-	go func() { done <- cmd.Wait() }()
-	select {
-	case <-ctx.Done():
-		return "", context.Cause(ctx)
-	case err := <-done:
-		said, complaint := lastOutput(stdout), lastOutput(stderr)
-		if err != nil {
-			return said, &failed{words(err, complaint+said), complaint}
-		}
-		return said, nil
-	}
-}
-
-func memoryFile() (*os.File, error) {
-	fd, err := unix.MemfdCreate("afloat-output", unix.MFD_CLOEXEC)
-	if err != nil {
-		return nil, fmt.Errorf("create a file for the output: %w", err)
-	}
-	f := os.NewFile(uintptr(fd), "output")
-	_, err = unix.FcntlInt(uintptr(fd), unix.F_SETFL, unix.O_APPEND) // scripts reopen and truncate /dev/stderr
-	return f, err
-}
-
-// lastOutput returns as much of the end of a file as a Runner may keep.
-func lastOutput(f *os.File) string {
-	info, err := f.Stat()
-	if err != nil {
-		return ""
-	}
-	data, _ := io.ReadAll(io.NewSectionReader(f, max(0, info.Size()-most), most)) // reading memory does not fail
-	return string(data)
 }

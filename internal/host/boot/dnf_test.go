@@ -33,7 +33,7 @@ func elHost(t *testing.T) (*Kernels, *repository) {
 		}
 	}
 	r := &repository{T: t, dir: t.TempDir(), root: t.TempDir()}
-	k := &Kernels{Loader: GRUB{Root: r.root, Run: r.tool}, Packages: DNF{Run: r.tool, Ask: r.tool}, Root: r.root, Run: r.tool}
+	k := &Kernels{Loader: GRUB{Root: r.root, Run: r.tool}, Packages: DNF(r.root, r.tool), Root: r.root, Run: r.tool}
 	put(t, k, "boot/grub2/grub.cfg", fixture(t, "el.cfg"))
 	put(t, k, "etc/yum.repos.d/test.repo", "[test]\nname=test\nbaseurl=file://"+r.dir+"\ngpgcheck=0\n")
 	if _, err := Here(t.Context(), "grub-editenv", filepath.Join(r.root, "boot/grub2/grubenv"), "create"); err != nil {
@@ -191,7 +191,7 @@ func TestDNFHookDoesNotChangeTheDefault(t *testing.T) {
 	r.posttrans = `local s = "# GRUB Environment Block\nsaved_entry=0f0f-` + elNewer + `\n"
 local f = io.open("/boot/grub2/grubenv", "w") f:write(s .. string.rep("#", 1024 - #s)) f:close()`
 	r.publish(elNewer)
-	k.Packages = DNF{Ask: r.tool, Run: func(ctx context.Context, name string, args ...string) (string, error) {
+	k.Packages = DNF(r.root, func(ctx context.Context, name string, args ...string) (string, error) {
 		out, err := r.tool(ctx, name, args...)
 		if k.image(elNewer) {
 			if is, _ := k.Default(); is != elNewer {
@@ -200,7 +200,7 @@ local f = io.open("/boot/grub2/grubenv", "w") f:write(s .. string.rep("#", 1024 
 			err = context.DeadlineExceeded
 		}
 		return out, err
-	}}
+	})
 	wantPrepare(t, k, elNewer, elRunning, "deadline exceeded")
 	if is, err := k.Default(); is != elRunning || err != nil {
 		t.Errorf("%s, %v is the default after a failed installation", is, err)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os/exec"
 	"runtime"
 	"strings"
 	"time"
@@ -21,12 +20,12 @@ import (
 func (Machine) Going(ctx context.Context) wire.Going {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second) // everything is busy then
 	defer cancel()
-	out, _ := exec.CommandContext(ctx, "systemctl", "is-system-running").Output() // it fails for any state but running
-	if strings.TrimSpace(string(out)) != "stopping" {
+	out, _ := Here(ctx, "systemctl", "is-system-running") // it fails for any state but running
+	if strings.TrimSpace(out) != "stopping" {
 		return ""
 	}
-	jobs, _ := exec.CommandContext(ctx, "systemctl", "list-jobs", "--full", "--no-legend", "--no-pager").Output()
-	return goingBy(string(jobs))
+	jobs, _ := Here(ctx, "systemctl", "list-jobs", "--full", "--no-legend", "--no-pager")
+	return goingBy(jobs)
 }
 
 // goingBy reads from systemd's jobs what the machine stops for: lines such as

@@ -17,23 +17,44 @@ import (
 	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
+// Packages is a distribution's way to get a kernel. The drivers in pkgmgr implement it.
+type Packages interface {
+	// Find is the package of a kernel, by its release or the package's version, for a
+	// host that runs a given release. It is of the same flavour.
+	Find(ctx context.Context, name, running string) (Package, error)
+	// Missing returns an installed kernel with the driver packages that it lacks and the running one has.
+	// With is empty if it lacks none.
+	Missing(ctx context.Context, release, running string) (Package, error)
+	// Sound says that packages of the host are half installed, nil if none is.
+	Sound(ctx context.Context) error
+	// Check says what would keep a package from being installed, nil for nothing.
+	Check(ctx context.Context, p Package) error
+	// Install is safe to repeat.
+	Install(ctx context.Context, p Package) error
+	// Cleanup is the command that removes kernels which are not used any more.
+	Cleanup() string
+}
+
+// Package is one kernel, on the host or in an archive.
+type Package struct {
+	Name, Version, Release string
+	With                   []string // further packages of the same kernel
+	Installed              bool
+}
+
 // Kernels are those that a host has and can get, and the way to boot one of them.
 type Kernels struct {
 	Loader
-	Packages Packages
-	Root     string // where the host's files are: "/"
+	Packages Packages // nil without a supported package manager
+	Root     string   // where the host's files are: "/"
 	Run      Runner
 	Ask      Runner // starts a program inside the agent's sandbox, which is quicker; may be nil
 }
 
 // OfThisHost is what this host boots its kernels by and gets them from. It needs systemd, and
 // the boot loader or its set-up may be missing: see Able.
-func OfThisHost() *Kernels {
-	k := &Kernels{Loader: LoaderOf("/", BySystemd), Packages: Apt{Run: BySystemd, Ask: Here}, Root: "/", Run: BySystemd, Ask: Here}
-	if size("/var/lib/dpkg/status") == 0 {
-		k.Packages = DNF{Run: BySystemd, Ask: Here}
-	}
-	return k
+func OfThisHost(packages Packages) *Kernels {
+	return &Kernels{Loader: LoaderOf("/", BySystemd), Packages: packages, Root: "/", Run: BySystemd, Ask: Here}
 }
 
 // Prepare makes sure that a kernel can be booted once, and gets it if the host does not
@@ -59,6 +80,8 @@ func (k *Kernels) Prepare(ctx context.Context, name string, running kernel.ID) (
 		release = running.Release
 	case k.image(name):
 		release = name
+	case k.Packages == nil:
+		return "", fmt.Errorf("kernel %s is not installed, and the host has neither apt nor dnf; install it manually", name)
 	default:
 		if release, err = k.get(ctx, name, running); err != nil {
 			return "", err

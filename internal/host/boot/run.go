@@ -7,13 +7,23 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"regexp"
 	"strings"
-	"syscall"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/subprocess"
 	"github.com/afloat-project/afloat/internal/host/transient"
 )
+
+// ErrForNow is wrapped by what is in the way and goes by itself.
+var ErrForNow = errors.New("temporary problem")
+
+// ForNow marks an error as temporary, unless it is nil or already marked.
+func ForNow(err error) error {
+	if err == nil || errors.Is(err, ErrForNow) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", ErrForNow, err)
+}
 
 // Runner runs a program of this host and returns what it printed. An error has its
 // last words.
@@ -34,28 +44,16 @@ func unitOptions() (options []string) {
 
 // Here runs a program as a child, with the rights that this process has.
 func Here(ctx context.Context, name string, args ...string) (string, error) {
-	out, err := run(ctx, name, args)
+	out, err := run(ctx, subprocess.Group, append([]string{name}, args...))
 	return out, called(err, name, args)
 }
 
-func run(ctx context.Context, name string, args []string) (string, error) {
-	ctx, end := context.WithCancelCause(ctx)
-	defer end(nil)
-	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.Env = append(os.Environ(), programEnv...)
-	cmd.WaitDelay = lets // others may hold its output
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	said, complained := output{full: end}, output{full: end}
-	cmd.Stdout, cmd.Stderr = &said, &complained
-	err := cmd.Run()
-	switch {
-	case err == nil, errors.Is(err, exec.ErrWaitDelay) && ctx.Err() == nil: // it has left somebody behind
-		return said.String(), nil
-	case ctx.Err() != nil:
-		return said.String(), context.Cause(ctx)
+func run(ctx context.Context, mode subprocess.Mode, argv []string) (string, error) {
+	out, err := subprocess.Command{Args: argv, Env: append(os.Environ(), programEnv...), Mode: mode, Grace: 2 * time.Second}.Run(ctx)
+	if _, exited := errors.AsType[*exec.ExitError](err); exited {
+		err = &failed{words(err, out.Stderr+out.Stdout), out.Stderr}
 	}
-	return said.String(), &failed{words(err, complained.String()+said.String()), complained.String()}
+	return out.Stdout, err
 }
 
 // failed is a program that did, with all that it complained of.
@@ -67,32 +65,12 @@ type failed struct {
 // Unwrap lets callers see how it ended.
 func (f *failed) Unwrap() error { return f.error }
 
-// complains says whether a program that failed has said something of the kind.
-func complains(err error, of *regexp.Regexp) bool {
-	f, ok := errors.AsType[*failed](err)
-	return ok && of.MatchString(f.complaint)
-}
-
-const (
-	lets = 2 * time.Second // that a program has to let go of its output when it is ended
-	most = 8 << 20         // of what a program says
-)
-
-var errLoud = errors.New("killed because it printed too much output")
-
-// output keeps what a program says. One that says too much is ended: a host must not run out of memory for it.
-type output struct {
-	strings.Builder
-	full context.CancelCauseFunc
-}
-
-// Write implements io.Writer.
-func (o *output) Write(p []byte) (int, error) {
-	if o.Len()+len(p) > most {
-		o.full(errLoud)
-		return len(p), nil
+// Complaint returns everything that a failed program wrote to standard error, given a Runner's error.
+func Complaint(err error) string {
+	if f, ok := errors.AsType[*failed](err); ok {
+		return f.complaint
 	}
-	return o.Builder.Write(p)
+	return ""
 }
 
 // called adds to an error which program it is of, with its first word if that is a command.
@@ -108,16 +86,11 @@ func called(err error, name string, args []string) error {
 
 // words are the last two lines that a program left, or else how it ended.
 func words(err error, said string) error {
-	said, _, ofDpkg := strings.Cut(said, "Errors were encountered while processing:") // it goes on with names only
-	most := 2
-	if ofDpkg {
-		most = 3 // the first is the cause
-	}
 	lines := strings.FieldsFunc(said, func(c rune) bool { return c == '\n' || c == '\r' })
-	if _, ended := errors.AsType[*exec.ExitError](err); !ended || len(lines) == 0 {
+	if len(lines) == 0 {
 		return err
 	}
-	return errors.New(strings.TrimSpace(strings.Join(lines[max(0, len(lines)-most):], "; ")))
+	return errors.New(strings.TrimSpace(strings.Join(lines[max(0, len(lines)-2):], "; ")))
 }
 
 // BySystemd has the service manager run the program, outside of the sandbox that this
@@ -129,11 +102,11 @@ func BySystemd(ctx context.Context, name string, args ...string) (string, error)
 		how = append(how, fmt.Sprintf("--property=RuntimeMaxSec=%d", max(1, int(time.Until(end).Seconds()))))
 	}
 	argv := transient.Command(unit, how, name, args...)
-	out, err := run(ctx, argv[0], argv[1:])
-	if ctx.Err() != nil || errors.Is(err, errLoud) { // the program is the service manager's child, and goes on
+	out, err := run(ctx, subprocess.Group, argv)
+	if ctx.Err() != nil || errors.Is(err, subprocess.ErrOutputLimit) { // the program is the service manager's child, and goes on
 		late, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 		defer cancel()
-		_ = exec.CommandContext(late, "systemctl", "kill", "--signal=KILL", unit).Run() // it may be over
+		_, _ = Here(late, "systemctl", "kill", "--signal=KILL", unit) // it may be over
 	}
 	return out, called(err, name, args)
 }

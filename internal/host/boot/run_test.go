@@ -6,12 +6,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/base/subprocess"
 )
 
 // TestProgramsAreBounded: one that does not stop talking, or leaves somebody behind who holds its output, keeps
 // neither the host's memory nor its agent.
 func TestProgramsAreBounded(t *testing.T) {
-	if _, err := Here(t.Context(), "yes"); !errors.Is(err, errLoud) {
+	if _, err := Here(t.Context(), "yes"); !errors.Is(err, subprocess.ErrOutputLimit) {
 		t.Errorf("one that goes on talking: %v", err)
 	}
 	start := time.Now()
@@ -27,7 +29,7 @@ func TestProgramsAreBounded(t *testing.T) {
 		t.Errorf("it took %s", took)
 	}
 	_, err := Here(t.Context(), "sh", "-c", "echo E: Failed to fetch x >&2; for i in 1 2 3; do echo talk; done; exit 1")
-	if err == nil || !complains(err, aptAway) || !strings.Contains(err.Error(), "talk") {
+	if err == nil || Complaint(err) != "E: Failed to fetch x\n" || !strings.Contains(err.Error(), "talk") {
 		t.Errorf("what went wrong is said on standard error, among others: %v", err)
 	}
 }

@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"os/exec"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/hook"
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/subprocess"
 	"github.com/afloat-project/afloat/internal/host/transient"
 )
 
@@ -67,23 +67,22 @@ func (r *Rotation) start(ctx context.Context, p program, limit time.Duration) *r
 }
 
 func (r *Rotation) runHook(ctx context.Context, h *run, limit time.Duration) error {
-	cmd, stop := exec.CommandContext(ctx, h.path, h.args...), (func() error)(nil)
+	cmd := subprocess.Command{Args: append([]string{h.path}, h.args...), Stdin: bytes.NewReader(h.in)}
 	if r.systemd {
 		// One of an earlier life of this process may still run.
 		_, _ = systemctl(ctx, "stop", "--", hookUnit)
-		cmd = outside(ctx, h.program, limit)
-		stop = func() error {
+		cmd.Args = outside(h.program, limit)
+		cmd.Stop = func() error {
 			_, err := systemctl(context.WithoutCancel(ctx), "stop", "--", hookUnit)
 			return err
 		}
 	}
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(h.in), &h.words, &h.words
 	if h.judge == nil {
-		return hook.Run(ctx, cmd, &h.words, stop)
+		return hook.Exec(ctx, cmd, &h.words)
 	}
 	var answer hook.Answer
 	cmd.Stdout = &answer
-	if err := hook.Run(ctx, cmd, &h.words, stop); err != nil {
+	if err := hook.Exec(ctx, cmd, &h.words); err != nil {
 		return err
 	}
 	return h.judge(&answer)
@@ -94,8 +93,7 @@ const hookUnit = "afloat-hook.service"
 
 // outside has the service manager run the hook, as this process may be in a sandbox that
 // lets it do little.
-func outside(ctx context.Context, p program, limit time.Duration) *exec.Cmd {
-	argv := transient.Command(hookUnit, []string{fmt.Sprintf("--property=RuntimeMaxSec=%d", int(limit.Seconds())),
+func outside(p program, limit time.Duration) []string {
+	return transient.Command(hookUnit, []string{fmt.Sprintf("--property=RuntimeMaxSec=%d", int(limit.Seconds())),
 		fmt.Sprintf("--property=TimeoutStopSec=%d", int(hook.KillAfter.Seconds()))}, p.path, p.args...)
-	return exec.CommandContext(ctx, argv[0], argv[1:]...)
 }

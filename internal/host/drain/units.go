@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/subprocess"
 )
 
 // booted says whether systemd is the init that runs, see sd_booted(3).
@@ -24,11 +25,9 @@ const systemctlLimit = 10 * time.Second
 func systemctl(ctx context.Context, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, systemctlLimit, fmt.Errorf("timed out after %s", humanize.Duration(systemctlLimit)))
 	defer cancel()
-	out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput()
-	text := strings.TrimSpace(string(out))
-	if err != nil && ctx.Err() != nil {
-		err = context.Cause(ctx)
-	} else if _, ended := errors.AsType[*exec.ExitError](err); ended && text != "" {
+	out, err := subprocess.Command{Args: append([]string{"systemctl"}, args...), Combined: true, Grace: time.Second}.Run(ctx)
+	text := strings.TrimSpace(out.Stdout)
+	if _, ended := errors.AsType[*exec.ExitError](err); ended && text != "" {
 		err = fmt.Errorf("%.200q", text)
 	}
 	if err != nil {

@@ -23,6 +23,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/hook"
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/subprocess"
 )
 
 // Result is what came of one probe.
@@ -208,11 +209,8 @@ func owners(dir string) []single {
 	}
 	for _, name := range names {
 		all = append(all, single{probes + "/" + name, func(ctx context.Context) error {
-			var said hook.LastLine
-			cmd := exec.CommandContext(ctx, filepath.Join(dir, name))
-			cmd.Stdout, cmd.Stderr = &said, &said
-			err := hook.Run(ctx, cmd, &said, nil)
-			if err != nil && cmd.Process == nil {
+			err := hook.Exec(ctx, subprocess.Command{Args: []string{filepath.Join(dir, name)}}, new(hook.LastLine))
+			if _, ok := errors.AsType[subprocess.StartError](err); ok {
 				return startError{err}
 			}
 			return err

@@ -79,8 +79,8 @@ func (h *Host) rpmLevel(ctx context.Context, name string, enabled []string) (str
 	return p.level, nil
 }
 
-// rpmInstall brings the package to a level with a command, or removes it if the level is "".
-func (h *Host) rpmInstall(ctx context.Context, name, level string, command ...string) (rpmPatch, error) {
+// rpmInstall brings the package to a level with install, or removes it if the level is "".
+func (h *Host) rpmInstall(ctx context.Context, name, level string, install func() (string, error)) (rpmPatch, error) {
 	p, err := h.installed(ctx, name)
 	if err != nil || p.level == level && !p.mixed {
 		return p, err
@@ -90,7 +90,7 @@ func (h *Host) rpmInstall(ctx context.Context, name, level string, command ...st
 		_, failed = h.Run(ctx, "rpm", "--erase", "--allmatches", name)
 	}
 	if level != "" {
-		_, failed = h.Run(ctx, command[0], command[1:]...)
+		_, failed = install()
 	}
 	if p, err = h.installed(ctx, name); err == nil && (p.level != level || p.mixed) {
 		err = cmp.Or(failed, fmt.Errorf("the installed version of %s is %q, expected %q", name, p.level, level))
@@ -172,7 +172,7 @@ func (k kpatch) offered(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	out, err := k.Run(ctx, "dnf", "repoquery", "--quiet", "--refresh", "--setopt=*.skip_if_unavailable=False", "--queryformat", `%{version}-%{release}\n`, name)
+	out, err := dnf.Run(ctx, k.Options, "repoquery", "--quiet", "--refresh", "--setopt=*.skip_if_unavailable=False", "--queryformat", `%{version}-%{release}\n`, name)
 	return slices.DeleteFunc(strings.Fields(out), emptyLevel.MatchString), err
 }
 
@@ -200,7 +200,9 @@ func (k kpatch) set(ctx context.Context, level string) error {
 // install brings the package to a level. For none, a host that had the empty package gets it back if it can.
 func (k kpatch) install(ctx context.Context, name, level string) (rpmPatch, error) {
 	to := func(level string) (rpmPatch, error) {
-		return k.rpmInstall(ctx, name, level, "dnf", "install", "--assumeyes", "--setopt=install_weak_deps=False", name+"-"+level)
+		return k.rpmInstall(ctx, name, level, func() (string, error) {
+			return dnf.Run(ctx, k.Options, "install", "--assumeyes", "--setopt=install_weak_deps=False", name+"-"+level)
+		})
 	}
 	if p, _ := k.installed(ctx, name); emptyLevel.MatchString(p.level) {
 		k.remember("kpatch-empty", p.level)
@@ -286,7 +288,9 @@ func (s suse) set(ctx context.Context, level string) error {
 	if err != nil {
 		return err
 	}
-	p, err := s.rpmInstall(ctx, name, level, "zypper", "--non-interactive", "install", "--oldpackage", "--no-recommends", name+"="+level)
+	p, err := s.rpmInstall(ctx, name, level, func() (string, error) {
+		return s.Run(ctx, "zypper", "--non-interactive", "install", "--oldpackage", "--no-recommends", name+"="+level)
+	})
 	if level == "" {
 		return cmp.Or(s.disableOthers(ctx, vendors.SUSE, rpmPatch{}), err)
 	}

@@ -8,8 +8,6 @@ package apt
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -43,10 +41,7 @@ func (m manager) apt(ctx context.Context, program string, args ...string) (strin
 
 func (m manager) Refresh(ctx context.Context) error {
 	_, err := m.apt(ctx, "apt-get", "update", "--yes", "-o", "APT::Update::Error-Mode=any")
-	if err != nil && !errors.Is(err, boot.ErrForNow) {
-		return fmt.Errorf("%w: %w", boot.ErrForNow, err)
-	}
-	return err
+	return boot.ForNow(err)
 }
 
 func (m manager) Prune(keep ...pkgmgr.Transaction) error { return m.Cache.Prune(keep...) }

@@ -13,42 +13,21 @@ import (
 )
 
 var (
-	lockError   = regexp.MustCompile(`(?m)^(?:E|dpkg): .*(?:(?:get|acquire) .*\block\b|lock was locked|locked by another).*`)
-	dpkgError   = regexp.MustCompile(`(?m)^dpkg: error processing (?:package |archive )?(?:\S*/(?:\d+-)?)?([^\s_]+)\S* \(.*\n\s*(.*)`)
-	unmetError  = regexp.MustCompile(`unmet dependencies:\n\s*(.*)`)
-	aptError    = regexp.MustCompile(`(?m)^E: (.*)`)
-	credentials = regexp.MustCompile(`://[^/@\s]*@`)
+	lockError  = regexp.MustCompile(`(?m)^(?:E|dpkg): .*(?:(?:get|acquire) .*\block\b|lock was locked|locked by another).*`)
+	dpkgError  = regexp.MustCompile(`(?m)^dpkg: error processing (?:package |archive )?(?:\S*/(?:\d+-)?)?([^\s_]+)\S* \(.*\n\s*(.*)`)
+	unmetError = regexp.MustCompile(`unmet dependencies:\n\s*(.*)`)
+	aptError   = regexp.MustCompile(`(?m)^E: (.*)`)
 	// progress matches the lines that would push a script's messages out of the last lines.
 	progress = regexp.MustCompile(`^(\s*$|\(?Reading |Building |Get:|Selecting previously |Preparing to unpack |Unpacking |Setting up |Processing triggers )`)
 )
-
-// failure is an error of apt or dpkg, with all that the program printed.
-type failure struct {
-	error
-	output string
-}
-
-func (f *failure) Unwrap() error { return f.error }
-
-// outputOf returns what a failed program printed.
-func outputOf(err error) string {
-	if f, ok := errors.AsType[*failure](err); ok {
-		return f.output
-	}
-	return ""
-}
-
-func clean(output string) string {
-	return credentials.ReplaceAllString(strings.ReplaceAll(output, "\r", ""), "://")
-}
 
 // explain replaces the error of apt or dpkg with the first cause in its output.
 func explain(out string, err error) error {
 	if err == nil {
 		return nil
 	}
-	text := clean(out + "\n" + boot.Complaint(err))
-	return &failure{cause(text, err), text}
+	text := pkgmgr.Clean(out + "\n" + boot.Complaint(err))
+	return pkgmgr.Failed(cause(text, err), text)
 }
 
 func cause(text string, err error) error {
@@ -70,10 +49,14 @@ func cause(text string, err error) error {
 	return err
 }
 
+func onHold(id string) error {
+	return fmt.Errorf(`%s is on hold; run "apt-mark unhold %[1]s" on the host`, id)
+}
+
 // withOutput appends the last lines that apt or dpkg printed to an error, each on a line of its own.
 func withOutput(err error) error {
 	const maxLines, maxLine = 20, 200
-	lines := slices.DeleteFunc(strings.Split(outputOf(err), "\n"), progress.MatchString)
+	lines := slices.DeleteFunc(strings.Split(pkgmgr.OutputOf(err), "\n"), progress.MatchString)
 	if len(lines) == 0 || errors.Is(err, boot.ErrForNow) {
 		return err
 	}

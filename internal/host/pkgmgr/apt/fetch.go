@@ -149,7 +149,7 @@ var fetchError = regexp.MustCompile(`(?m)^E: (Failed to fetch (\S+).*)`)
 func (p *preparation) downloadTo(ctx context.Context, dir string, pkgs []packages.Package, failed map[packages.Package]error) {
 	_, err := p.apt(ctx, "env", append([]string{"--chdir=" + dir, "apt-get", "download"}, each(pkgs, exact)...)...)
 	causes := map[string]error{} // by package name
-	for _, match := range fetchError.FindAllStringSubmatch(outputOf(err), -1) {
+	for _, match := range fetchError.FindAllStringSubmatch(pkgmgr.OutputOf(err), -1) {
 		name, _, _ := strings.Cut(filepath.Base(strings.ReplaceAll(match[2], "%2b", "+")), "_")
 		causes[name] = errors.New(match[1])
 	}

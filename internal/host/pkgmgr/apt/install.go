@@ -19,8 +19,10 @@ import (
 // With --mark-auto, new packages become automatic and the others keep their marks.
 var offline = []string{
 	"install", "--yes", "--mark-auto", "-o", "Dir::Etc::SourceList=/dev/null", "-o", "Dir::Etc::SourceParts=/dev/null",
-	"-o", "Dir::Cache::pkgcache=", "-o", "Dir::Cache::srcpkgcache=", "-o", "APT::Sandbox::User=root", "-o", "Dpkg::Options::=--force-confold",
+	"-o", "Dir::Cache::pkgcache=", "-o", "Dir::Cache::srcpkgcache=", "-o", "APT::Sandbox::User=root", "-o", keepConfiguration,
 }
+
+const keepConfiguration = "Dpkg::Options::=--force-confold"
 
 // target is the version that Install or Undo brings a package to.
 type target struct {
@@ -112,7 +114,7 @@ func (m manager) apply(ctx context.Context, host database, o operation) (databas
 		case host.has(id) && s.Version == t.Version && !s.reinstall:
 			continue
 		case s.held:
-			return nil, fmt.Errorf(`%s is on hold; run "apt-mark unhold %[1]s" on the host`, id)
+			return nil, onHold(id)
 		case !m.Cache.Has(t.file):
 			return nil, fmt.Errorf("the package cache has no copy of %s %s", id, t.Version)
 		case s.reinstall:
@@ -151,7 +153,7 @@ func (m manager) apply(ctx context.Context, host database, o operation) (databas
 	}
 	for _, t := range o.targets {
 		if s := host[idOf(t.Package)]; s.Version != t.Version || s.reinstall || !s.configured() && !t.unconfigured {
-			return nil, cmp.Or(failed, error(&failure{fmt.Errorf("apt did not install %s %s; see /var/log/apt/term.log", idOf(t.Package), t.Version), clean(out)}))
+			return nil, cmp.Or(failed, pkgmgr.Failed(fmt.Errorf("apt did not install %s %s; see /var/log/apt/term.log", idOf(t.Package), t.Version), out))
 		}
 	}
 	return host, nil

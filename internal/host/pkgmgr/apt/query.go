@@ -199,7 +199,7 @@ func (m manager) policies(ctx context.Context, ids []string) (map[string]policy,
 			o := all[id].versions[version]
 			o.priority, _ = strconv.Atoi(match[2]) // the pattern allows only a number
 			all[id].versions[version] = o
-		case len(f) > 3 && f[len(f)-1] == "Packages": // priority, address, suite
+		case len(f) > 2 && f[len(f)-1] == "Packages": // priority, address, and a suite unless the archive is flat
 			o := all[id].versions[version]
 			o.archived, o.security = true, o.security || strings.Contains(f[2], "-security")
 			all[id].versions[version] = o

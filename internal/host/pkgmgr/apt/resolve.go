@@ -123,7 +123,7 @@ func (m manager) tryInstall(ctx context.Context, host database, pkgs []packages.
 	if ctx.Err() != nil {
 		return s, errors.Join(err, ctx.Err())
 	}
-	if output := outputOf(err); resolverError.MatchString(output) {
+	if output := pkgmgr.OutputOf(err); resolverError.MatchString(output) {
 		for _, match := range unmetLine.FindAllStringSubmatch(output, -1) {
 			s.unmet = append(s.unmet, match[2], match[1])
 		}

@@ -128,7 +128,7 @@ func (m manager) restoreFiles(ctx context.Context, host database, o operation, t
 	}
 	bad, lost, err := m.damaged(ctx, bad, successors, differed)
 	if err == nil && len(bad) > 0 {
-		err = &failure{fmt.Errorf("the revert did not restore %s of %s", names(lost), idOf(bad[0].Package)), clean(out)}
+		err = pkgmgr.Failed(fmt.Errorf("the revert did not restore %s of %s", names(lost), idOf(bad[0].Package)), out)
 	}
 	return err
 }

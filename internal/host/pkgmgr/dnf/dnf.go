@@ -31,8 +31,13 @@ var (
 
 // dnf runs dnf with the host's repositories.
 func (m manager) dnf(ctx context.Context, args ...string) (string, error) {
-	out, err := m.Run(ctx, "dnf", slices.Concat(args, common, m.dialect().strict)...)
-	return out, m.explain(out, err)
+	return Run(ctx, m.Options, slices.Concat(args, common, m.dialect().strict)...)
+}
+
+// Run runs dnf with the host's settings unchanged. The error names the first cause in its output.
+func Run(ctx context.Context, o pkgmgr.Options, args ...string) (string, error) {
+	out, err := o.Run(ctx, "dnf", args...)
+	return out, manager{o}.explain(out, err)
 }
 
 // Refresh fails if any repository does, but refreshes the others.

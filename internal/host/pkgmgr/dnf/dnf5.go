@@ -24,8 +24,7 @@ func dnf5() dialect {
 		lockFile: "etc/dnf/versionlock.toml", lockEntry: `(?m)^name *= *"%s"[^[]*\[\[packages\.conditions\]\][^[]*^comparator *= *"="`,
 		lockedVersion: `(?m)^name *= *"%s"[^[]*(\[\[packages\.conditions\]\][^[]*)+^value *= *"(\d+:)?%s"`,
 		settings: func(ctx context.Context, m manager) (string, error) {
-			out, err := m.Run(ctx, "dnf", "--dump-main-config")
-			return out, m.explain(out, err)
+			return Run(ctx, m.Options, "--dump-main-config")
 		},
 		parse: parseTable, advisories: advisories5,
 	}

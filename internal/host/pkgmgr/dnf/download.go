@@ -87,7 +87,7 @@ func (p *preparation) download(ctx context.Context, what string, pkgs []packages
 	// The other repositories are disabled, so that dnf does not wait for one that is gone.
 	_, err := p.dnf(ctx, slices.Concat(command, nevras(pkgs), d.fetch, []string{"--assumeyes", d.destination + p.downloads(),
 		"--repo=" + strings.Join(p.repositories(pkgs), ","), anyRepository, "--setopt=*.metadata_expire=-1"})...)
-	switch text := outputOf(err); {
+	switch text := pkgmgr.OutputOf(err); {
 	case err == nil:
 		return p.importDownloads(ctx, p.missing(pkgs))
 	case ctx.Err() != nil, lockError.MatchString(text):
@@ -98,7 +98,7 @@ func (p *preparation) download(ctx context.Context, what string, pkgs []packages
 		return pkgmgr.Refuse(reason.PackageUnresolved, "a file %s", fileConflict.FindString(text))
 	}
 	refusal := pkgmgr.Refuse(reason.PackageNotFetched, "%s: %s", what, strings.TrimPrefix(err.Error(), boot.ErrForNow.Error()+": "))
-	if errors.Is(err, boot.ErrForNow) && !answered.MatchString(outputOf(err)) {
+	if errors.Is(err, boot.ErrForNow) && !answered.MatchString(pkgmgr.OutputOf(err)) {
 		p.unreachable[strings.Join(p.repositories(p.missing(pkgs)), ",")] = refusal
 	}
 	return refusal

@@ -1,6 +1,7 @@
 package dnf
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -8,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/host/boot"
+	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 )
 
 var (
@@ -17,34 +19,45 @@ var (
 	onRemoval   = regexp.MustCompile(`(?i)un(trans|install)?$`)
 )
 
-// failure is an error of dnf or rpm, with all that the program printed.
-type failure struct {
-	error
-	output string
-}
-
-func (f *failure) Unwrap() error { return f.error }
-
-// outputOf returns what the program behind an error printed, or "".
-func outputOf(err error) string {
-	if f, ok := errors.AsType[*failure](err); ok {
-		return f.output
-	}
-	return ""
-}
-
 // explain replaces the error of dnf or rpm with its cause.
 func (m manager) explain(out string, err error) error {
-	switch text := out + "\n" + boot.Complaint(err); {
-	case err == nil:
+	if err == nil {
 		return nil
-	case strings.Contains(text, "Operation aborted"):
-		return errDeclined
-	case m.failedScript(text) != nil:
-		return &failure{m.failedScript(text), text}
-	default:
-		return &failure{boot.ExplainDNF(out, err), text}
 	}
+	text := pkgmgr.Clean(out + "\n" + boot.Complaint(err))
+	if strings.Contains(text, "Operation aborted") {
+		return errDeclined
+	}
+	return pkgmgr.Failed(cmp.Or(m.failedScript(text), cause(pkgmgr.Clean(boot.Complaint(err)+"\n"+out)), err), text)
+}
+
+// Each expression has the messages of dnf 4, then those of dnf 5.
+var (
+	busyError  = regexp.MustCompile(`.*(already locked by \d+|can't create transaction lock|Failed to obtain rpm transaction lock).*`)
+	fetchError = regexp.MustCompile(`Error downloading packages:\s*.*|Failed to download (metadata|packages).*(\n +\S.*)?`)
+	// These mean that the metadata is outdated, so waiting does not help.
+	goneError  = regexp.MustCompile(`Status code: (404|410)|checksum doesn't match|incorrect checksum`)
+	otherError = regexp.MustCompile(`.*(is not signed|[Pp]ublic key for .* is not installed|more space .*filesystem|nothing provides).*|Problem[ \d]*: .*(\n +- .*)?|Error: \S.*` +
+		`|you do not have any GPG public keys installed|Failed to resolve the transaction:\s*.*(\n +- .*)?|.*PGP check for package .*|Cache-only enabled but .*`)
+)
+
+// cause returns the first cause in the output of dnf or rpm, or nil.
+// It wraps boot.ErrForNow for a held lock or an unreachable repository.
+func cause(text string) error {
+	find := func(r *regexp.Regexp) string {
+		return strings.Join(strings.Fields(strings.TrimPrefix(r.FindString(text), "Error: ")), " ")
+	}
+	switch {
+	case busyError.MatchString(text):
+		return fmt.Errorf("%w: %s", boot.ErrForNow, find(busyError))
+	case fetchError.MatchString(text) && !goneError.MatchString(text):
+		return fmt.Errorf("%w: %s", boot.ErrForNow, find(fetchError))
+	case fetchError.MatchString(text):
+		return errors.New(find(fetchError))
+	case otherError.MatchString(text):
+		return errors.New(find(otherError))
+	}
+	return nil
 }
 
 // failedScript returns the first failed scriptlet of an arriving version in dnf's output, or nil.
@@ -76,7 +89,7 @@ const maxLines, maxLineLength = 12, 200
 // withOutput adds the last lines of the program's output to an error.
 func withOutput(err error) error {
 	var lines []string
-	for line := range strings.Lines(outputOf(err)) {
+	for line := range strings.Lines(pkgmgr.OutputOf(err)) {
 		if line = strings.Join(strings.Fields(line), " "); strings.Trim(line, "-=") != "" {
 			lines = append(lines, strings.ToValidUTF8(line[:min(len(line), maxLineLength)], ""))
 		}
@@ -96,7 +109,7 @@ var (
 )
 
 // unresolvable reports whether dnf failed because it cannot install the packages that it was asked for.
-func unresolvable(err error) bool { return resolveError.MatchString(outputOf(err)) }
+func unresolvable(err error) bool { return resolveError.MatchString(pkgmgr.OutputOf(err)) }
 
 // causeOf returns the rules of a solver's problem that say more than that there is one.
 func causeOf(problem string) string {

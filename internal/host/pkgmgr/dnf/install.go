@@ -194,7 +194,7 @@ func (m manager) apply(ctx context.Context, host database, targets []target, rem
 		left, err = m.unreached(ctx, targets)
 	}
 	if len(left) > 0 {
-		return &failure{fmt.Errorf("dnf did not replace %s with version %s; see %s", left[0].Name, left[0].Version, m.dialect().log), out}
+		return pkgmgr.Failed(fmt.Errorf("dnf did not replace %s with version %s; see %s", left[0].Name, left[0].Version, m.dialect().log), out)
 	}
 	return err
 }
@@ -273,7 +273,7 @@ func (m manager) transact(ctx context.Context, commands string) (string, error) 
 		return out, nil
 	}
 	if err == nil && scriptError.MatchString(out) { // dnf 4 exits with 0 after most
-		return out, &failure{m.failedScript(out), out}
+		return out, pkgmgr.Failed(m.failedScript(out), out)
 	}
 	return out, m.explain(out, err)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/host/boot"
+	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
@@ -87,12 +88,12 @@ func (m manager) removeKernel(ctx context.Context, host database, image packages
 		return false, nil
 	}
 	out, err := m.dnf(ctx, append(remove, "--assumeyes")...)
-	if err != nil && !m.passOverRemovalScripts(outputOf(err)) {
+	if err != nil && !m.passOverRemovalScripts(pkgmgr.OutputOf(err)) {
 		return false, err
 	}
-	out = cmp.Or(outputOf(err), out)
+	out = cmp.Or(pkgmgr.OutputOf(err), out)
 	if host, err = m.installed(ctx); err == nil && host.has(image) {
-		err = &failure{fmt.Errorf("dnf did not remove %s; see %s", nevra(image), m.dialect().log), out}
+		err = pkgmgr.Failed(fmt.Errorf("dnf did not remove %s; see %s", nevra(image), m.dialect().log), out)
 	}
 	return err == nil, err
 }

@@ -126,7 +126,7 @@ func (m manager) upgrades(ctx context.Context) (u upgrades, err error) {
 	if u.unheld, err = upgrade(append(unlocked, "--best")...); !unresolvable(err) {
 		return u, err
 	}
-	u.problems = outputOf(err)
+	u.problems = pkgmgr.OutputOf(err)
 	if u.unheld, err = upgrade(append(unlocked, "--nobest")...); err != nil {
 		return u, err
 	}
@@ -159,14 +159,14 @@ var noCache = regexp.MustCompile(`Cache-only enabled but`)
 // checkLists returns ErrNoLists if no repository has metadata, and otherwise the error of the listing.
 // dnf finds no updates then, unless it must not skip a repository.
 func (m manager) checkLists(ctx context.Context, listing error) error {
-	if listing != nil && !noCache.MatchString(outputOf(listing)) {
+	if listing != nil && !noCache.MatchString(pkgmgr.OutputOf(listing)) {
 		return listing
 	}
 	out, err := m.dnf(ctx, slices.Concat(m.dialect().unlocked, []string{"repoquery", "--cacheonly", "--quiet", anyRepository, "--queryformat", "%{repoid}\n"})...)
 	switch {
 	case strings.TrimSpace(out) != "":
 		return listing
-	case err != nil && !noCache.MatchString(outputOf(err)):
+	case err != nil && !noCache.MatchString(pkgmgr.OutputOf(err)):
 		return err
 	}
 	return fmt.Errorf("%w: dnf has no metadata of any repository", pkgmgr.ErrNoLists)

@@ -103,7 +103,7 @@ func (m manager) restoreFiles(ctx context.Context, t pkgmgr.Transaction, targets
 		return err
 	}
 	if paths, err = m.damaged(ctx, t, restored...); len(paths) > 0 {
-		return &failure{fmt.Errorf("the revert did not restore %s", humanize.List(paths, 3, len(paths))), out}
+		return pkgmgr.Failed(fmt.Errorf("the revert did not restore %s", humanize.List(paths, 3, len(paths))), out)
 	}
 	return err
 }

@@ -1,10 +1,14 @@
-package boot
+package dnf
 
 import (
 	"context"
 	"slices"
 	"testing"
+
+	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 )
+
+const elRunning, elNewer = "5.14.0-427.13.1.el9_4.x86_64", "5.14.0-503.11.1.el9_5.x86_64"
 
 // RHEL split kernel-modules-core off kernel-core in 9.2. An older kernel is complete without it.
 // kernel-modules-extra-matched is only ever installed in one version.
@@ -17,7 +21,7 @@ func TestOlderKernelWithoutModulesCore(t *testing.T) {
 		}
 		return "kernel-core 5.14.0-162.6.1.el9_1 " + uname + " " + older + "\n", nil
 	}
-	p, err := DNF{Ask: rpm}.Missing(t.Context(), older, elRunning)
+	p, err := Kernels(pkgmgr.Options{Ask: rpm}).Missing(t.Context(), older, elRunning)
 	if want := []string{"kernel-modules-extra"}; err != nil || !slices.Equal(p.With, want) {
 		t.Errorf("got %v, %v, want %v", p.With, err, want)
 	}
@@ -29,7 +33,7 @@ func TestUnifiedImageBesideKernelCore(t *testing.T) {
 		return "kernel-uki-virt 5.14.0-427.13.1.el9_4 " + uname + " " + elRunning + "\nkernel-core 5.14.0-427.13.1.el9_4 " + uname + " " + elRunning +
 			"\nkernel-uki-virt 5.14.0-503.11.1.el9_5 " + uname + " " + elNewer + "\nkernel-core 5.14.0-503.11.1.el9_5 " + uname + " " + elNewer + "\n", nil
 	}
-	if p, err := (DNF{Ask: rpm}).Find(t.Context(), elNewer, elRunning); p.Name != "kernel-core" || err != nil {
+	if p, err := Kernels(pkgmgr.Options{Ask: rpm}).Find(t.Context(), elNewer, elRunning); p.Name != "kernel-core" || err != nil {
 		t.Errorf("got %+v, %v", p, err)
 	}
 }
