@@ -162,7 +162,7 @@ func stringLiterals(source string) (texts []string) {
 }
 
 func TestMakeTargets(t *testing.T) {
-	makefile, call := read(t, "Makefile"), regexp.MustCompile("(?m)(?:`|^)make ([a-z][a-z0-9-]*)")
+	makefile, call := read(t, "Makefile")+read(t, "test/suites.mk"), regexp.MustCompile("(?m)(?:`|^)make ([a-z][a-z0-9-]*)")
 	checkPages(t, func(p page) (problems []string) {
 		text := strings.Join(spanPattern.FindAllString(p.prose, -1), "\n")
 		for _, b := range p.blocks {

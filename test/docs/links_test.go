@@ -65,7 +65,7 @@ func TestIndexListsEveryPage(t *testing.T) {
 
 func TestPagesNamedInCodeExist(t *testing.T) {
 	named := regexp.MustCompile(`\bdocs/[\w/-]+\.md`)
-	for _, file := range files(t, ".go", ".yaml", ".yml", ".html", ".service", ".h", "Makefile") {
+	for _, file := range files(t, ".go", ".yaml", ".yml", ".html", ".service", ".h", ".mk", "Makefile") {
 		for _, name := range named.FindAllString(read(t, file), -1) {
 			if _, err := os.Stat(name); err != nil {
 				t.Errorf("%s names %s, which does not exist", file, name)

@@ -13,7 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/lab/image"
 )
 
-// TestSmokeRebootWithDrain is the one real reboot of make test. A rollout drains a guest in the
+// TestSmokeRebootWithDrain is the one real reboot of make test-system. A rollout drains a guest in the
 // real HAProxy, boots another kernel through GRUB and returns the guest to rotation.
 func TestSmokeRebootWithDrain(t *testing.T) {
 	onlyInASuite(t)

@@ -1,50 +1,68 @@
-// Testreport reads the output of "go test -json" from standard input. It prints one line per
-// package, the output of failed tests, and every skipped test with its reason.
+// Testreport reports on the output of "go test -json".
 //
-// It exits with status 1 if a test failed, if none passed, or, with -strict, if a skipped test is
-// not on the allow-list.
+// Without arguments it follows a run on standard input, and prints one line per package and the
+// output of failed tests. With the files of finished runs, it lists every skipped test with its
+// reason, and the totals. It then exits with status 1 if a test failed, if none passed, or, with
+// -strict, if a skipped test is not on the allow-list.
 package main
 
 import (
 	"flag"
 	"fmt"
+	"io"
 	"os"
 )
 
 func main() {
-	allowFile := flag.String("allow", "", "`file` that lists the tests that may be skipped; without it skips are only counted")
-	strict := flag.Bool("strict", false, "fail if a skipped test is not on the allow-list")
+	var s summary
+	flag.StringVar(&s.allowFile, "allow", os.DevNull, "`file` that lists the tests that may be skipped")
+	flag.StringVar(&s.shortFile, "short", "", "the `file` among the arguments that ran with -short; its skips are only counted")
+	flag.BoolVar(&s.strict, "strict", false, "fail if a skipped test is not on the allow-list")
 	flag.Parse()
-	if err := run(*allowFile, *strict); err != nil {
+	var err error
+	if flag.NArg() == 0 {
+		err = newReport(os.Stdout).read(os.Stdin)
+	} else {
+		err = s.print(os.Stdout, flag.Args())
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "testreport:", err)
 		os.Exit(1)
 	}
 }
 
-func run(allowFile string, strict bool) error {
-	var allowed allowList
-	if allowFile != "" {
-		text, err := os.ReadFile(allowFile)
-		if err != nil {
-			return err
-		}
-		if allowed, err = parseAllowList(allowFile, string(text)); err != nil {
-			return err
-		}
-	}
-	r, err := read(os.Stdin, os.Stdout)
+type summary struct {
+	allowFile, shortFile string
+	strict               bool
+}
+
+func (s summary) print(out io.Writer, files []string) error {
+	text, err := os.ReadFile(s.allowFile)
 	if err != nil {
 		return err
 	}
-	unexpected := 0
-	if allowFile != "" {
-		unexpected = r.listSkips(os.Stdout, allowed)
-	}
-	if err := r.summarize(os.Stdout); err != nil {
+	allowed, err := parseAllowList(s.allowFile, string(text))
+	if err != nil {
 		return err
 	}
-	if strict && unexpected > 0 {
-		return fmt.Errorf("%d skipped tests are not on the allow-list %s", unexpected, allowFile)
+	r := newReport(io.Discard)
+	for _, file := range files {
+		events, err := os.Open(file)
+		if err != nil {
+			return err
+		}
+		defer events.Close()
+		r.short = file == s.shortFile
+		if err := r.read(events); err != nil {
+			return err
+		}
+	}
+	unexpected := r.listSkips(out, allowed)
+	if err := r.summarize(out); err != nil {
+		return err
+	}
+	if s.strict && unexpected > 0 {
+		return fmt.Errorf("%d skipped tests are not on the allow-list %s", unexpected, s.allowFile)
 	}
 	return nil
 }

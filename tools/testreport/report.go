@@ -26,18 +26,24 @@ type report struct {
 	passed  int
 	failed  []string
 	skipped map[string]string // reason by "package.TestName"
+
+	short    bool // the events come from a run with -short
+	deferred int  // the skips of such runs
+}
+
+func newReport(out io.Writer) *report {
+	return &report{out: out, running: map[string]map[string][]string{}, skipped: map[string]string{}}
 }
 
 // read consumes events and prints results as they arrive. A line that is not an event counts as a
 // failure: it is an error of the go command itself.
-func read(in io.Reader, out io.Writer) (*report, error) {
-	r := &report{out: out, running: map[string]map[string][]string{}, skipped: map[string]string{}}
+func (r *report) read(in io.Reader) error {
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, 16<<20)
 	for lines.Scan() {
 		var e event
 		if err := json.Unmarshal(lines.Bytes(), &e); err != nil {
-			fmt.Fprintln(out, lines.Text())
+			fmt.Fprintln(r.out, lines.Text())
 			r.failed = append(r.failed, lines.Text())
 			continue
 		}
@@ -46,7 +52,7 @@ func read(in io.Reader, out io.Writer) (*report, error) {
 	for _, pkg := range slices.Sorted(maps.Keys(r.running)) {
 		r.endPackage(pkg, event{Action: "fail"}) // the run was cut off
 	}
-	return r, lines.Err()
+	return lines.Err()
 }
 
 func (r *report) add(e event) {
@@ -76,7 +82,11 @@ func (r *report) endTest(name, action string, output []string) {
 	case "pass":
 		r.passed++
 	case "skip":
-		r.skipped[name] = lastMessage(output)
+		if r.short {
+			r.deferred++
+		} else {
+			r.skipped[name] = lastMessage(output)
+		}
 	case "fail":
 		r.failed = append(r.failed, name)
 		fmt.Fprint(r.out, strings.Join(output, ""))
@@ -119,6 +129,9 @@ func (r *report) listSkips(out io.Writer, allowed allowList) (unexpected int) {
 		}
 		fmt.Fprintf(out, "%s %s: %s\n", label, test, r.skipped[test])
 	}
+	if r.deferred > 0 {
+		fmt.Fprintf(out, "skip %d tests that need root, other programs or a long wait: make test-system runs them\n", r.deferred)
+	}
 	return unexpected
 }
 
@@ -126,7 +139,7 @@ func (r *report) summarize(out io.Writer) error {
 	for _, name := range r.failed {
 		fmt.Fprintln(out, "FAIL", name)
 	}
-	fmt.Fprintf(out, "tests: %d passed, %d failed, %d skipped\n", r.passed, len(r.failed), len(r.skipped))
+	fmt.Fprintf(out, "tests: %d passed, %d failed, %d skipped\n", r.passed, len(r.failed), len(r.skipped)+r.deferred)
 	switch {
 	case len(r.failed) > 0:
 		return errors.New("tests failed")

@@ -42,8 +42,8 @@ func TestResults(t *testing.T) {
 		"nothing":       {nil, "0 passed", false},
 	} {
 		var out strings.Builder
-		r, err := read(bytes.NewReader(c.events), &out)
-		if err != nil {
+		r := newReport(&out)
+		if err := r.read(bytes.NewReader(c.events)); err != nil {
 			t.Fatal(err)
 		}
 		if err := r.summarize(&out); (err == nil) != c.ok || !strings.Contains(out.String(), c.want) || strings.Contains(out.String(), "quiet") {
@@ -53,26 +53,37 @@ func TestResults(t *testing.T) {
 }
 
 func TestSkips(t *testing.T) {
-	allowed, err := parseAllowList("list", "# comment\np.TestLong(/.*)?: make test-long\r\n")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var out strings.Builder
-	r, err := read(bytes.NewReader(goTest(t, `
+	dir := t.TempDir()
+	list, events := filepath.Join(dir, "list"), filepath.Join(dir, "events")
+	if err := errors.Join(
+		os.WriteFile(list, []byte("# comment\np.TestLong(/.*)?: make test-long\r\n"), 0o644),
+		os.WriteFile(events, goTest(t, `
 func TestLong(t *testing.T) {
 	t.Run("listed", func(t *testing.T) { t.Log("first"); t.Skip("make test-long runs it") })
 	t.Run("cause", func(t *testing.T) { t.Skip("no gcc") })
 }
-func TestLonger(t *testing.T) { t.Skip("make test-long runs it") }`)), &strings.Builder{})
-	if err != nil {
+func TestLonger(t *testing.T) { t.Skip("make test-long runs it") }`), 0o644),
+	); err != nil {
 		t.Fatal(err)
 	}
-	const want = `UNEXPECTED SKIP p.TestLong/cause: no gcc
+	const totals = "tests: 1 passed, 0 failed, 3 skipped\n"
+	const listed = `UNEXPECTED SKIP p.TestLong/cause: no gcc
 skip p.TestLong/listed: make test-long runs it
 UNEXPECTED SKIP p.TestLonger: make test-long runs it
-`
-	if n := r.listSkips(&out, allowed); n != 2 || out.String() != want {
-		t.Errorf("got %d unexpected skips, want 2:\n%s", n, &out)
+` + totals
+	for _, c := range []struct {
+		summary
+		want string
+		ok   bool
+	}{
+		{summary{allowFile: list}, listed, true},
+		{summary{allowFile: list, strict: true}, listed, false},
+		{summary{allowFile: list, strict: true, shortFile: events}, totals, true},
+	} {
+		var out strings.Builder
+		if err := c.print(&out, []string{events}); (err == nil) != c.ok || !strings.HasSuffix(out.String(), c.want) {
+			t.Errorf("%+v: error %v, want success %v:\n%s", c.summary, err, c.ok, &out)
+		}
 	}
 	for _, bad := range []string{"\nTestA", "\nTest(: x", "\nTestA: ("} {
 		if _, err := parseAllowList("list", bad); err == nil || !strings.HasPrefix(err.Error(), "list:2: ") {

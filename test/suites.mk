@@ -1,0 +1,178 @@
+# The table of suites and benchmarks. An entry is "NAME: PREREQUISITES ## DESCRIPTION" and its commands.
+# make NAME runs one, make suites lists them, and make test-long runs them all in this order.
+.PHONY: $(shell sed -n 's/^\([a-z0-9-]*\):.*/\1/p' test/suites.mk)
+
+# Defaults of the suites' variables.
+AGENTS ?= 15000
+CLUSTER ?= 2000
+COLD ?= 1
+# 0 means all files. CORPUS_SAMPLE=200 takes some by a fixed seed.
+CORPUS_SAMPLE ?= 0
+CUTS ?= 100
+# Where corpus and pictures write. Empty means their places in the repository.
+DOCS_OUT ?=
+FLEET ?= 100000
+FUZZTIME ?= 30s
+HOSTS ?= 300
+KPATCH_DIR ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/afloat/bench-kpatch
+ROUNDS ?= 3
+SERIES ?= 5.10 6.18 7.3
+SHARD ?= 1000
+SUITE ?= reboot
+
+# $(call run,DIR,TESTS,TIMEOUT) runs the tests whose names match TESTS. In its own folder, go test shows their output at once.
+run = $(GO) -C $1 test -count=1 -run '^$2$$' -timeout $3
+# $(call benchmark,DIR,NAME) runs a Go benchmark once.
+benchmark = $(GO) -C $1 test -run '^$$' -bench $2 -benchtime 1x -timeout 60m
+# Filters of their output. log keeps it in out/NAME.log.
+figures = grep -E '^(bench |FAIL|---| )'
+log = (mkdir -p out && tee out/$@.log)
+unlogged = grep --line-buffered -v level=
+
+# Installation and compatibility
+
+test-release: ## Check that make release gives the same files in two directories (5 minutes)
+	$(call run,test/install,TestRelease,60m) -v -tags install
+
+test-install: setup packages kubernetes ## Run the boot test and the demo from each kind of installation; INSTALL=deb, make, go or packages selects one (root, 30 minutes; AFLOAT_INSTALL_DIR keeps a cache)
+	$(call run,test/install,TestInstall$$/^$(or $(INSTALL),.*),120m) -v -tags install
+
+test-action-kind: ## Check that a sample action kind needs at most 6 source files (1 minute)
+	$(call run,test/actionkind,.*,20m) -v -tags actionkind
+
+compat: setup kits packages ## Check that the data, interfaces and agents of earlier releases still work (root, 10 minutes)
+	$(GO) test -count=1 -run 'OfLastRelease$$' ./internal/agent/guard ./internal/host/drain ./internal/host/exchange ./internal/server/replace ./internal/server/updates
+	AFLOAT_COMPAT=1 $(call run,test/compat,.*,30m)
+	AFLOAT_SUITE=released $(call run,test/full,TestReleased.*,30m)
+
+# Real programs
+
+test-dnf: setup ## Test package updates against the real dnf and rpm: locks, signatures, failures and kills (root, 2 minutes)
+	AFLOAT_DNF=1 $(call run,internal/host/pkgmgr/dnf,.*,20m)
+
+test-dnf5: ## Run those tests and the kernel installations against the real dnf 5, in a Debian chroot (root, 2 minutes)
+	scripts/test-dnf5
+
+test-kubernetes: setup kubernetes ## Test the drain hooks against a real Kubernetes API server (micromamba, 2 minutes)
+	AFLOAT_DRAIN_KUBERNETES=$(CURDIR)/bin/afloat-drain-kubernetes $(call run,cmd/afloat-drain-kubernetes/realcluster,.*,30m) -v -parallel 12
+
+test-prometheus: setup build ## Test the metrics gate against a real Prometheus that returns empty, NaN and partial results (5 minutes)
+	AFLOAT_SERVER=$(CURDIR)/bin/afloat $(call run,internal/cli,TestServices,20m)
+
+test-trivy: ## Test VEX documents against a real trivy (micromamba, 1 minute)
+	test -x out/trivy/bin/trivy || micromamba create -y -q -p $(CURDIR)/out/trivy --override-channels -c conda-forge trivy
+	AFLOAT_TRIVY=$(CURDIR)/out/trivy/bin/trivy $(call run,internal/model/cve,TestTrivy,10m) -tags trivy
+
+ansible: setup ## Join HOSTS hosts to a real server with the Ansible playbook (4 minutes)
+	AFLOAT_ANSIBLE=$(HOSTS) $(call run,internal/cli,TestScripts$$/^ansible,60m)
+
+pictures: setup ## Take the README's screenshots in docs/pictures
+	mkdir -p $(or $(DOCS_OUT),$(CURDIR)/docs)/pictures
+	AFLOAT_PICTURES=$(or $(DOCS_OUT),$(CURDIR)/docs)/pictures $(call run,test/browser,TestPages$$/^(overview|rollout),10m)
+
+# Live patches
+
+corpus: setup build ## Build and load a live patch for each of the 978 files that a Debian update changed (under 1 hour)
+	$(GO) run ./tools/corpus -sample $(CORPUS_SAMPLE) -seed 1 -j 2 -o $(if $(DOCS_OUT),$(DOCS_OUT)/corpus.md,tools/corpus/results.md)
+
+second-look: ## Check 50 live patches of the last corpus run by disassembly (minutes)
+	$(GO) run ./tools/secondlook -n 50
+
+# Of the rt kernels the newest whose source package could be had: mirrors drop sources early.
+patches: TEST_KITS += debian:6.12.117+deb12-amd64 debian:6.1.0-53-rt-amd64 debian:6.12.107+deb12-rt-amd64
+patches: setup build kits ## Build and load the feature and refusal test patches on several kernels (5 minutes)
+	AFLOAT_PATCHES=1 $(GO) test -count=1 -p 1 -timeout 40m -v ./test/patches ./internal/builder/kit
+
+series: ## Run those patches on the oldest and newest kernel series, in Debian chroots (root, 10 minutes)
+	@set -e; for s in $(SERIES); do scripts/series $$s; done
+
+cves: setup build ## Build one live patch from 49 real CVE fixes, load it, and test a shield (up to 20 minutes)
+	@scripts/kits debian:6.1.0-47-amd64
+	@AFLOAT_CVES=1 $(call run,test/e2e,Test(CVEs|Shield),60m) -v | $(log)
+	@grep -E '^(bench|cves)_' out/cves.log
+
+# Random tests
+
+soak: ## Check the invariants on a million random rollouts (under 1 hour)
+	GOGC=off GOMEMLIMIT=100MiB AFLOAT_SOAK=1000000 $(call run,internal/sim,TestSoak,120m)
+
+year: build ## Check that 200 random fleets stay patched for a year without an operator (15 minutes)
+	CGO_ENABLED=0 $(GO) build -trimpath -o out/scenario ./tools/scenario
+	PATH="$(CURDIR)/bin:$$PATH" GOGC=400 out/scenario -fleets 200
+
+fuzz: ## Run each fuzz target for FUZZTIME (default 30s)
+	@set -e; for f in $$(grep -rl --include='*_test.go' '^func Fuzz' internal api test); do \
+	  for t in $$(sed -n 's/^func \(Fuzz[A-Za-z0-9]*\)(.*/\1/p' $$f); do \
+	    echo "fuzz $$(dirname $$f) $$t"; $(GO) test ./$$(dirname $$f) -run '^$$' -fuzz "^$$t$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 10x; \
+	  done; done
+
+# Faults
+
+attack: setup ## Test a real server and agents against forged reports, floods and a stolen server (5 minutes)
+	AFLOAT_ATTACK=all $(call run,test/attack,TestAttacks,15m) | $(log)
+	@grep '^attack: ' out/attack.log
+
+cluster: setup ## Break each node of a cluster with CLUSTER hosts during a rollout, and test its log 100 times (15 minutes)
+	AFLOAT_RUNS=100 $(call run,internal/server/store,Test(LogIsLinearizable|ClusterConforms|Ferry),15m)
+	AFLOAT_CLUSTER=$(CLUSTER) $(call run,test/attack,TestCluster,15m) | $(log) | $(unlogged)
+	@grep '^cluster: rounds' out/cluster.log
+
+shards: ## Test one budget across two shards of SHARD real agents, and 25 simulated shards (10 minutes)
+	@AFLOAT_SHARDS=$(SHARD) $(call run,test/attack,TestShards,30m) | $(unlogged)
+	$(call benchmark,internal/sim,Shards)
+
+power: setup ## Cut the power of a server at CUTS random points, and check for lost writes (root, 10 minutes)
+	AFLOAT_POWER=$(CUTS) $(call run,test/power,.*,20m) | $(log)
+	@grep '^power: ' out/power.log
+
+night: setup build kits ## Simulate two weeks of faults, and run one night of them on three guests (10 minutes)
+	AFLOAT_NIGHT=1 $(call run,test/e2e,TestNight.*,15m) -v | $(log)
+	@grep '^night: ' out/night.log | tail -n 1
+
+lab: setup packages $(if $(filter arm64,$(SUITE)),packages-arm64) ## Run one suite on fully booting guests or containers: make lab SUITE=reboot (root, up to 2 hours)
+	@AFLOAT_SUITE=$(SUITE) $(call run,test/full,(?i)Test$(subst -,,$(SUITE)).*,120m) -v -parallel 6 | $(log) || true
+	@awk '/^--- PASS/ {p++} /^--- FAIL/ {f++} /^FAIL/ {bad = 1} END {f += bad && !f; printf "lab: %d passed, %d failed\n", p, f; exit f || !p}' out/lab.log
+	@sed -En '/^($(SUITE)|$(firstword $(subst -, ,$(SUITE)))): /p' out/lab.log
+
+# Benchmarks
+
+bench-build: setup build ## Measure the sizes of the programs, and the build of a live patch against the compiler alone (minutes)
+	$(GO) run ./tools/bench -part sizes,builds,many
+
+bench-apply: setup build ## Compare the agent's apply with a bare module load, in a guest (4 minutes)
+	@CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o bin/bench-applier ./tools/bench/applier
+	$(GO) run ./tools/bench -part guest
+
+bench-idle: setup build ## Compare the idle agent's processor time and memory with the node exporter's (3 minutes)
+	$(GO) run ./tools/bench/idle
+
+bench-reboot: setup packages ## Compare a host's time out of rotation for a reboot with a bare reboot, ROUNDS times (root, 10 minutes)
+	@AFLOAT_SUITE=drain-time AFLOAT_ROUNDS=$(ROUNDS) $(call run,test/full,TestDrainTime,60m) -v | $(figures)
+
+bench-gate: ## Measure how often the gate stops good patches, and how early it stops bad ones (minutes)
+	$(GO) run ./tools/gatebench
+
+bench-plan: ## Measure the planner and the simulator with a million hosts
+	@$(call benchmark,internal/engine/plan,Million) | $(figures)
+	@$(call run,internal/engine/forecast,TestMakespan.*,10m) -v | grep '^bench '
+	@$(call benchmark,internal/sim,Million) | $(figures)
+
+bench-history: ## Measure the cost of 500 completed rollouts on a server with 10,000 hosts (minutes)
+	@$(call benchmark,internal/server,History) | grep '^bench '
+
+bench-updates: ## Measure the memory and the query time of pending updates with 100,000 hosts (a minute)
+	@$(call benchmark,internal/server,Updates) | $(figures)
+
+bench-publish: setup build ## Measure afloat publish with 50 real fixes: cold, with one more, and with nothing new (5 minutes)
+	@scripts/kits debian:6.1.0-47-amd64
+	@$(call benchmark,test/e2e,Publish) | $(figures)
+
+bench-kpatch: setup build ## Build five patches with afloat and with kpatch-build, COLD of them also cold (20 minutes, 6 GB of disk)
+	@tools/bench/kpatch/prepare '$(KPATCH_DIR)'
+	@$(GO) run ./tools/bench/kpatch -dir '$(KPATCH_DIR)' -cold '$(COLD)'
+
+bench-web: setup build ## Measure the first opening of each page with FLEET hosts in a real browser (minutes)
+	@AFLOAT_HOSTS=$(FLEET) $(call run,test/browser,TestManyHosts,30m) -v | $(figures)
+
+bench-scale: ## Measure one server with AGENTS real agents (30 minutes, 12 GB); PART=storm omits heartbeats and the cluster
+	@AFLOAT_SCALE=$(AGENTS) AFLOAT_SCALE_PART=$(PART) $(call run,test/attack,TestScale,60m) -v | $(unlogged)
