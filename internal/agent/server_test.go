@@ -25,8 +25,8 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/edge"
 	"github.com/afloat-project/afloat/internal/server/enrol"
-	"github.com/afloat-project/afloat/internal/server/natsd"
 )
 
 // testServer is the least that an agent can be enrolled with and led by: the
@@ -67,7 +67,7 @@ func startServer(t *testing.T) *testServer {
 		bundles: map[bundle.Digest][]byte{}, reports: map[fleet.HostID][]wire.Report{}, changed: make(chan struct{}, 1),
 		shown: map[fleet.HostID]wire.OrdersRequest{},
 	}
-	e, err := natsd.Embed(natsd.EmbedConfig{
+	e, err := edge.Embed(edge.EmbedConfig{
 		Dir: t.TempDir(), Listen: "127.0.0.1:0", TLS: identity.CA().TLS([]string{"127.0.0.1"}), Identity: identity, Log: slog.New(slog.DiscardHandler),
 	})
 	must(t, err)

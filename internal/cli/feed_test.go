@@ -14,7 +14,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/feed"
-	"github.com/afloat-project/afloat/internal/server/feeds/feedtest"
+	"github.com/afloat-project/afloat/internal/server/catalog/feedtest"
 )
 
 // writefeed KEY DIR COUNTER AGE FILE... writes a feed whose index was signed AGE ago. If

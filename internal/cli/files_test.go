@@ -14,7 +14,7 @@ import (
 	"github.com/afloat-project/afloat/internal/cli/cvecmd"
 	"github.com/afloat-project/afloat/internal/cli/servercmd"
 	"github.com/afloat-project/afloat/internal/model/cve"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 // Each reader accepts its file as Notepad and PowerShell save it.
@@ -35,7 +35,7 @@ func TestFilesSavedOnWindows(t *testing.T) {
 		},
 		"1234 viewer\n": func(path string) (bool, error) {
 			data, _ := os.ReadFile(path)
-			roles, err := operatorapi.ReadRoles(strings.NewReader(string(data)))
+			roles, err := httpapi.ReadRoles(strings.NewReader(string(data)))
 			_, ok := roles[1234]
 			return ok, err
 		},

@@ -18,7 +18,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/flags"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/cli/servercmd"
-	"github.com/afloat-project/afloat/internal/engine/policydoc"
+	"github.com/afloat-project/afloat/internal/engine/policy"
 )
 
 var update = flag.Bool("update", false, "rewrite the generated files")
@@ -32,7 +32,7 @@ func TestReference(t *testing.T) {
 
 // TestPolicyReference keeps docs/reference/policy.md what the code reads.
 func TestPolicyReference(t *testing.T) {
-	generated(t, "docs/reference/policy.md", policydoc.Reference())
+	generated(t, "docs/reference/policy.md", policy.Reference())
 }
 
 // TestServerSettings: the file of settings that the package brings names every flag.

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/afloat-project/afloat/internal/server/provider"
+	"github.com/afloat-project/afloat/internal/server/replace"
 )
 
 // Provider makes the lab's machines for its server: see package provider. It is an example
@@ -19,29 +19,29 @@ type Provider struct {
 }
 
 // Create makes the machine of a request, or finds it, and lets it join.
-func (p Provider) Create(ctx context.Context, r provider.Request) (provider.Machine, error) {
+func (p Provider) Create(ctx context.Context, r replace.Request) (replace.Machine, error) {
 	h, err := p.Lab.Make(ctx, r.ID, r.Image)
 	if err != nil {
-		return provider.Machine{}, err
+		return replace.Machine{}, err
 	}
 	joined, err := h.Joined(ctx)
 	if err != nil {
-		return provider.Machine{}, err
+		return replace.Machine{}, err
 	}
 	if !joined {
 		publishers, err := p.Lab.Publishers()
 		if err != nil {
-			return provider.Machine{}, err
+			return replace.Machine{}, err
 		}
 		if err := h.Join(ctx, Join{Server: r.Join.Server, Token: r.Join.Token, Publishers: publishers, RunFlags: p.RunFlags}); err != nil {
-			return provider.Machine{}, err
+			return replace.Machine{}, err
 		}
 	}
-	return provider.Machine{Name: h.Name, HAProxy: []provider.Pair{{Socket: p.Lab.Proxy().Socket(), Backend: "hosts", Old: r.Host.Name, New: h.Name}}}, nil
+	return replace.Machine{Name: h.Name, HAProxy: []replace.Pair{{Socket: p.Lab.Proxy().Socket(), Backend: "hosts", Old: r.Host.Name, New: h.Name}}}, nil
 }
 
 // Retire takes the replaced machine away.
-func (p Provider) Retire(ctx context.Context, r provider.Request) error {
+func (p Provider) Retire(ctx context.Context, r replace.Request) error {
 	h, err := p.Lab.Host(r.Host.Name)
 	if err != nil {
 		return err
@@ -50,7 +50,7 @@ func (p Provider) Retire(ctx context.Context, r provider.Request) error {
 }
 
 // Discard takes the machine of a request away, if there is one.
-func (p Provider) Discard(ctx context.Context, r provider.Request) error {
+func (p Provider) Discard(ctx context.Context, r replace.Request) error {
 	if h := p.Lab.MadeFor(r.ID); h != nil {
 		return h.Vacate(ctx)
 	}

@@ -7,15 +7,14 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/server/auditlog"
-	"github.com/afloat-project/afloat/internal/server/notifier"
 	"github.com/afloat-project/afloat/internal/server/notify"
 )
 
 // notifySource is the notifiers' view of the fleet.
 type notifySource struct{ *Server }
 
-func (s *Server) notifierConfig(to notify.Channel) notifier.Config {
-	return notifier.Config{To: to, Fleet: notifySource{s}, Trail: s.recorder, Progress: s.topology, Log: s.log}
+func (s *Server) notifierConfig(to notify.Channel) notify.Config {
+	return notify.Config{To: to, Fleet: notifySource{s}, Trail: s.recorder, Progress: s.topology, Log: s.log}
 }
 
 func (s notifySource) RolloutName(ctx context.Context, id string) (string, error) {
@@ -47,10 +46,10 @@ func (s notifySource) OverdueHosts(ctx context.Context) (map[string]int, error) 
 	return hosts, err
 }
 
-func (s notifySource) RolloutAlerts(ctx context.Context, now time.Time) (notifier.RolloutAlerts, error) {
+func (s notifySource) RolloutAlerts(ctx context.Context, now time.Time) (notify.RolloutAlerts, error) {
 	feeds := s.Feeds.Alerts(now)
-	return ask(ctx, s.Server, func(o *owner) (notifier.RolloutAlerts, error) {
-		alerts := notifier.AlertsOf(o.state, now, time.Since(s.clock.Now().Round(0)))
+	return ask(ctx, s.Server, func(o *owner) (notify.RolloutAlerts, error) {
+		alerts := notify.AlertsOf(o.state, now, time.Since(s.clock.Now().Round(0)))
 		alerts.Firing = append(alerts.Firing, feeds...)
 		return alerts, nil
 	})

@@ -11,7 +11,6 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/server/metrics"
 	"github.com/afloat-project/afloat/internal/server/metrics/metricstest"
-	"github.com/afloat-project/afloat/internal/server/notifier"
 	"github.com/afloat-project/afloat/internal/server/notify"
 )
 
@@ -30,12 +29,12 @@ func TestAlertsFollowTheRollouts(t *testing.T) {
 		o.view.Metrics, o.dirty = map[string][]gate.Metric{id: {{Unknown: "404"}}}, true
 	}))
 
-	var a *notifier.Notifier
+	var a *notify.Notifier
 	cfg := s.notifierConfig(channel)
 	source := &lateHosts{Fleet: cfg.Fleet}
 	cfg.Fleet = source
 	reopen := func() {
-		a, err = notifier.Open(cfg)
+		a, err = notify.Open(cfg)
 		check(t, err)
 	}
 	// firing returns each alert's name, and in how many hours it ends.
@@ -58,7 +57,7 @@ func TestAlertsFollowTheRollouts(t *testing.T) {
 
 	am.Restart(t)
 	expect("lost by a restart", fmt.Sprint(am.Firing(t)), "[]")
-	expect("repeated", firing(notifier.AlertsRepeat), "AfloatRollout p 168h")
+	expect("repeated", firing(notify.AlertsRepeat), "AfloatRollout p 168h")
 
 	source.late = map[string]int{id: 2}
 	reopen() // so that it counts them now
@@ -82,7 +81,7 @@ func TestAlertsFollowTheRollouts(t *testing.T) {
 
 // lateHosts is a fleet with overdue hosts of the test's choice.
 type lateHosts struct {
-	notifier.Fleet
+	notify.Fleet
 	late map[string]int
 }
 

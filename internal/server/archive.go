@@ -5,18 +5,18 @@ import (
 
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/state"
-	"github.com/afloat-project/afloat/internal/server/archive"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 func (o *owner) archives(r state.Record) func(context.Context) error {
-	return archive.Writer(o.store.Retired, o.state, r)
+	return store.Writer(o.store.Retired, o.state, r)
 }
 
 // Retired returns a page of archived rollouts: see archive.Page.
 func (s *Server) Retired(ctx context.Context, before uint64) (page []explain.Status, next uint64, err error) {
-	return archive.Page(ctx, s.store.Retired, before)
+	return store.Page(ctx, s.store.Retired, before)
 }
 
 func (s *Server) retired(ctx context.Context, id string) (explain.Status, error) {
-	return archive.Get(ctx, s.store.Retired, id)
+	return store.Get(ctx, s.store.Retired, id)
 }

@@ -6,11 +6,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/clock"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
-	"github.com/afloat-project/afloat/internal/server/clock"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 

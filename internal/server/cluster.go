@@ -6,34 +6,34 @@ import (
 
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server/cluster"
 	"github.com/afloat-project/afloat/internal/server/edge"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 	"github.com/afloat-project/afloat/internal/server/store"
-	"github.com/afloat-project/afloat/internal/server/topology"
 )
 
-func (cfg Config) topology() topology.Config {
-	return topology.Config{Dir: cfg.Dir, Version: cfg.Version, Cluster: cfg.Cluster, Gateway: cfg.Gateway, Shard: cfg.Shard, LeaveShards: cfg.LeaveShards,
+func (cfg Config) topology() cluster.Config {
+	return cluster.Config{Dir: cfg.Dir, Version: cfg.Version, Cluster: cfg.Cluster, Gateway: cfg.Gateway, Shard: cfg.Shard, LeaveShards: cfg.LeaveShards,
 		HasProvider: cfg.Provider != "",
 		Config:      edge.Config{NATSListen: cfg.NATSListen, Advertise: cfg.Advertise, Public: cfg.Public, Log: cfg.Log, Strangers: cfg.strangers}}
 }
 
 // JoinCluster connects a node to cfg.Cluster. Run it with Leaders.
-func JoinCluster(ctx context.Context, cfg Config) (*topology.ClusterNode, error) {
-	return topology.JoinCluster(ctx, cfg.topology())
+func JoinCluster(ctx context.Context, cfg Config) (*cluster.ClusterNode, error) {
+	return cluster.JoinCluster(ctx, cfg.topology())
 }
 
 // Leaders makes a Server each time that the node takes the lease, and passes it to lead, which calls its Run.
-func Leaders(cfg Config, node *topology.ClusterNode, lead func(context.Context, *Server) error) func() topology.Leader {
-	return func() topology.Leader {
+func Leaders(cfg Config, node *cluster.ClusterNode, lead func(context.Context, *Server) error) func() cluster.Leader {
+	return func() cluster.Leader {
 		s := newServer(cfg, node)
-		return topology.Leader{Restore: s.restore, Run: func(ctx context.Context) error { return lead(ctx, s) }, Close: s.Close}
+		return cluster.Leader{Restore: s.restore, Run: func(ctx context.Context) error { return lead(ctx, s) }, Close: s.Close}
 	}
 }
 
 // reconciler reloads a host or bundle by storing it unchanged.
-func (s *Server) reconciler() topology.Reconciler {
-	return topology.Reconciler{
+func (s *Server) reconciler() cluster.Reconciler {
+	return cluster.Reconciler{
 		DropKnown: func(ctx context.Context, hosts map[fleet.HostID]enrol.Registration, bundles map[bundle.Digest]store.BundleState) error {
 			return tell(ctx, s, func(o *owner) { o.dropKnown(hosts, bundles) })
 		},

@@ -10,7 +10,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/fleet"
-	"github.com/afloat-project/afloat/internal/server/exposure"
+	"github.com/afloat-project/afloat/internal/server/reports"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 
@@ -77,5 +77,5 @@ func (s *Server) Exposure(ctx context.Context, id cve.ID, sel fleet.Selector) (e
 	if _, unknown := errors.AsType[*RefusedError](err); tracked.CVE == "" || err != nil && !unknown {
 		return recorded, err
 	}
-	return exposure.Extend(tracked, recorded), nil
+	return reports.Extend(tracked, recorded), nil
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
-	"github.com/afloat-project/afloat/internal/server/eventlog"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 
@@ -72,7 +71,7 @@ func (o *owner) raise(ctx context.Context, now time.Time) bool {
 	}
 	lease := o.server.lease
 	o.request(ctx, func(ctx context.Context) func() error {
-		ctx, cancel := context.WithTimeout(ctx, eventlog.RequestLimit)
+		ctx, cancel := context.WithTimeout(ctx, store.RequestLimit)
 		defer cancel()
 		epoch, err := lease.Raise(ctx, to)
 		return func() error { return o.raised(epoch, to, now, err) }
@@ -83,7 +82,7 @@ func (o *owner) raise(ctx context.Context, now time.Time) bool {
 // raised notes the epoch that the store gave; it begins with its entry in the log.
 func (o *owner) raised(epoch, to uint64, now time.Time, err error) error {
 	if errors.Is(err, store.ErrConflict) {
-		return fmt.Errorf("%w: %w", eventlog.ErrDeposed, err)
+		return fmt.Errorf("%w: %w", store.ErrLaterEpoch, err)
 	}
 	if err != nil {
 		o.held = "the store cannot start an epoch (leader term) newer than the hosts have seen: " + err.Error()

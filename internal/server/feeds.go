@@ -5,13 +5,13 @@ import (
 
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/model/bundle"
-	"github.com/afloat-project/afloat/internal/server/feeds"
+	"github.com/afloat-project/afloat/internal/server/catalog"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 func (o *owner) loadFeeds(ctx context.Context) (err error) {
 	s := o.server
-	s.Feeds, err = feeds.Open(ctx, feeds.Config{Server: feedHost{s}, Store: s.store, HTTP: s.cfg.FeedHTTP, Now: s.clock.Wall, Log: s.log, Audited: s.act}, o.view.Inventory)
+	s.Feeds, err = catalog.OpenFeeds(ctx, catalog.FeedsConfig{Server: feedHost{s}, Store: s.store, HTTP: s.cfg.FeedHTTP, Now: s.clock.Wall, Log: s.log, Audited: s.act}, o.view.Inventory)
 	return err
 }
 
@@ -24,7 +24,7 @@ func (s feedHost) SetFeeds(ctx context.Context, all map[string]inventory.Feed) e
 
 func (s feedHost) Release(ctx context.Context, old []bundle.Digest) ([]bundle.Digest, error) {
 	return ask(ctx, s.Server, func(o *owner) ([]bundle.Digest, error) {
-		unused := feeds.Unused(o.state, o.view.Inventory, old)
+		unused := catalog.Unused(o.state, o.view.Inventory, old)
 		for _, d := range unused {
 			if o.catalog[d].State == store.BundlePresent && o.catalog[d].FromFeed() {
 				o.list(store.CatalogEntry{Digest: d, State: store.BundlePruned})

@@ -24,8 +24,8 @@ import (
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/feed"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/catalog/feedtest"
 	"github.com/afloat-project/afloat/internal/server/enrol"
-	"github.com/afloat-project/afloat/internal/server/feeds/feedtest"
 	"github.com/afloat-project/afloat/internal/server/notify"
 	"github.com/afloat-project/afloat/internal/server/store"
 )

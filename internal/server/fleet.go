@@ -8,21 +8,20 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/engine/explain"
-	"github.com/afloat-project/afloat/internal/engine/health"
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/model/advisory"
 	"github.com/afloat-project/afloat/internal/model/fleet"
-	"github.com/afloat-project/afloat/internal/server/hostlist"
-	"github.com/afloat-project/afloat/internal/server/summary"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // Fleet is all hosts in a few numbers.
 func (s *Server) Fleet(ctx context.Context) (f api.FleetSummary, err error) {
 	now := s.clock.Now()
-	f = summary.Of(func(add func(summary.Host)) {
+	f = view.Summary(func(add func(view.SummaryHost)) {
 		err = s.walk(ctx, func(o *owner, h *host) {
-			add(summary.Host{Name: h.reg.Name, Kernel: h.report.Kernel.Release, Live: cmp.Or(o.liveOn(h), "none"), Decided: o.state.Decided(h.reg.Host),
+			add(view.SummaryHost{Name: h.reg.Name, Kernel: h.report.Kernel.Release, Live: cmp.Or(o.liveOn(h), "none"), Decided: o.state.Decided(h.reg.Host),
 				Observing: h.observing(),
-				Offline:   h.offline(now) && h.reg.Ephemeral == 0, Harmed: health.Harmed(h.report), CannotReturn: explain.CannotReturn(&h.report) && !h.offline(now)})
+				Offline:   h.offline(now) && h.reg.Ephemeral == 0, Harmed: gate.Harmed(h.report), CannotReturn: explain.CannotReturn(&h.report) && !h.offline(now)})
 		})
 	})
 	return f, err
@@ -40,7 +39,7 @@ func (o *owner) liveOn(h *host) string {
 }
 
 // HostList returns a snapshot of all hosts. previous may be nil.
-func (s *Server) HostList(ctx context.Context, previous *hostlist.Snapshot) (*hostlist.Snapshot, error) {
+func (s *Server) HostList(ctx context.Context, previous *view.Snapshot) (*view.Snapshot, error) {
 	var advisories *advisory.Data
 	ids, err := look(ctx, s, func(o *owner) ([]fleet.HostID, error) {
 		advisories = o.view.Updates.Advisories
@@ -49,9 +48,9 @@ func (s *Server) HostList(ctx context.Context, previous *hostlist.Snapshot) (*ho
 	if err != nil {
 		return nil, err
 	}
-	list, buffer := hostlist.NewBuilder(), make([]hostlist.Host, 0, min(len(ids), hostsPerStep))
+	list, buffer := view.NewBuilder(), make([]view.Host, 0, min(len(ids), hostsPerStep))
 	for part := range slices.Chunk(ids, hostsPerStep) {
-		hosts, err := look(ctx, s, func(o *owner) ([]hostlist.Host, error) { return o.copyHosts(buffer, part), nil })
+		hosts, err := look(ctx, s, func(o *owner) ([]view.Host, error) { return o.copyHosts(buffer, part), nil })
 		if err != nil {
 			return nil, err
 		}
@@ -60,7 +59,7 @@ func (s *Server) HostList(ctx context.Context, previous *hostlist.Snapshot) (*ho
 	return list.Snapshot(advisories, s.CVEs(), previous), nil
 }
 
-func (o *owner) copyHosts(out []hostlist.Host, ids []fleet.HostID) []hostlist.Host {
+func (o *owner) copyHosts(out []view.Host, ids []fleet.HostID) []view.Host {
 	at := o.server.clock.Read()
 	for _, id := range ids {
 		h, seen, decided := o.hosts[id], o.view.Host(id), o.state.Decided(id)
@@ -68,7 +67,7 @@ func (o *owner) copyHosts(out []hostlist.Host, ids []fleet.HostID) []hostlist.Ho
 			continue
 		}
 		r := &h.report
-		c := hostlist.Host{ID: id, Name: h.reg.Name, Labels: seen.Labels, Seen: at.Shown(h.seen), Offline: h.offline(at.Now),
+		c := view.Host{ID: id, Name: h.reg.Name, Labels: seen.Labels, Seen: at.Shown(h.seen), Offline: h.offline(at.Now),
 			Observing: h.observing(), Quarantined: decided != nil && decided.Quarantine != nil,
 			Live: o.liveOn(h), Kernel: r.Kernel, Modules: r.Modules, Fixed: o.effective(*r), Vendor: r.Vendor, Pending: r.Pending, List: o.view.Updates.Dated(r.Updates.Digest)}
 		c.Stale = seen.ListTrouble(at.Now) != ""

@@ -3,7 +3,7 @@ package server
 import (
 	"testing"
 
-	"github.com/afloat-project/afloat/internal/engine/health"
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -18,7 +18,7 @@ func TestHarmed(t *testing.T) {
 		{wire.Crash{Kind: wire.CrashPanic, Boot: "before"}, false},
 		{wire.Crash{Kind: wire.CrashWarning, Boot: "now"}, false},
 	} {
-		if got := health.Harmed(wire.Report{Boot: "now", Crashes: []wire.Crash{tc.crash}}); got != tc.want {
+		if got := gate.Harmed(wire.Report{Boot: "now", Crashes: []wire.Crash{tc.crash}}); got != tc.want {
 			t.Errorf("%+v: %v", tc.crash, got)
 		}
 	}

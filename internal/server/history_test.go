@@ -10,8 +10,8 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/cluster"
 	"github.com/afloat-project/afloat/internal/server/store"
-	"github.com/afloat-project/afloat/internal/server/topology"
 )
 
 // flakyLog is an event log in memory whose answers can be lost: the store's
@@ -144,7 +144,7 @@ func TestStoreThatTakesNothingEndsTheServer(t *testing.T) {
 	if _, err := s.Command(t.Context(), operator, state.Command{Verb: state.Start, Policy: onePolicy}); err == nil {
 		t.Fatal("a command succeeded without the store")
 	}
-	if err := tell(t.Context(), s, func(o *owner) { o.failing = o.failing.Add(-topology.GiveUp) }); err != nil {
+	if err := tell(t.Context(), s, func(o *owner) { o.failing = o.failing.Add(-cluster.GiveUp) }); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-ended; !errors.Is(err, store.ErrUnknown) || !strings.Contains(err.Error(), "is the disk full?") {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/clock"
 	"github.com/afloat-project/afloat/internal/base/nearest"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/command"
@@ -17,10 +18,9 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
-	"github.com/afloat-project/afloat/internal/server/apiconv"
-	"github.com/afloat-project/afloat/internal/server/clock"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 	"github.com/afloat-project/afloat/internal/server/store"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // quietFor reports whether the server has heard nothing from the host for longer than limit.
@@ -50,7 +50,7 @@ func (o *owner) show(h *host, at clock.Reading) api.Host {
 		out.QuarantinedSince = d.Quarantine.Since
 	}
 	if !h.told.IsZero() {
-		out.Report, out.Facts = apiconv.Report(h.report), h.report.Selectable().Map()
+		out.Report, out.Facts = view.Report(h.report), h.report.Selectable().Map()
 	}
 	if d := o.state.Decided(h.reg.Host); d != nil && d.Act != nil && (d.Phase == rollout.Rebooting || h.report.Phase == wire.PhaseRebooting) {
 		out.Action, out.PhaseLabel = api.Action(d.Act.Action), d.Label(rollout.Rebooting)

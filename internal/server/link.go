@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/clock"
 	"github.com/afloat-project/afloat/internal/engine/control"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -12,7 +13,6 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
-	"github.com/afloat-project/afloat/internal/server/clock"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 

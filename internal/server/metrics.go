@@ -6,12 +6,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/task"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/metrics"
-	"github.com/afloat-project/afloat/internal/server/task"
 )
 
 // measureEvery is how often the metrics store is asked for what is new.

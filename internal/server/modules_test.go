@@ -11,13 +11,12 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/enrol"
-	"github.com/afloat-project/afloat/internal/server/intern"
 )
 
 // wanted says whether the server asks the host for its list of modules.
 func (g *guest) wanted(t *testing.T) bool {
 	t.Helper()
-	m, err := g.nc.RequestMsg(&nats.Msg{Subject: wire.OrdersSubject(g.id), Header: nats.Header{wire.HeaderProtocol: {"2"}}}, intern.AskAgain)
+	m, err := g.nc.RequestMsg(&nats.Msg{Subject: wire.OrdersSubject(g.id), Header: nats.Header{wire.HeaderProtocol: {"2"}}}, AskAgain)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,15 +15,15 @@ import (
 	"github.com/afloat-project/afloat/internal/base/nearest"
 	"github.com/afloat-project/afloat/internal/base/problem"
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/shards"
+	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
-	"github.com/afloat-project/afloat/internal/server/apiconv"
 	"github.com/afloat-project/afloat/internal/server/edge"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 	"github.com/afloat-project/afloat/internal/server/store"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // RefusedError is a request that was understood and turned down.
@@ -112,7 +112,7 @@ func (s *Server) Tokens(ctx context.Context) ([]api.Token, error) {
 	for i, t := range tokens {
 		hosts := s.uses.Hosts(t.ID)
 		out[i] = api.Token{ID: t.ID, State: api.TokenState(t.State(len(hosts), s.clock.Wall())), Created: t.Created, Expires: t.Expires, Uses: t.Uses,
-			Mode: api.Mode(t.Mode), Labels: t.Labels, Claims: t.Claims, By: t.By, Hosts: apiconv.HostIDs(hosts), EphemeralSeconds: int64(t.Ephemeral / time.Second)}
+			Mode: api.Mode(t.Mode), Labels: t.Labels, Claims: t.Claims, By: t.By, Hosts: view.HostIDs(hosts), EphemeralSeconds: int64(t.Ephemeral / time.Second)}
 	}
 	return out, err
 }
@@ -195,7 +195,7 @@ func asBundle(e store.CatalogEntry) api.Bundle {
 		bootTest = api.BootTestPassed
 	}
 	return api.Bundle{Digest: api.Digest(e.Digest), State: api.BundleState(e.State), Size: e.Size, Signer: e.Signer, Added: e.Added,
-		By: e.By, Withdrawn: e.Withdrawn, Reason: e.Reason, Manifest: apiconv.Manifest(e.Manifest), BootTest: bootTest}
+		By: e.By, Withdrawn: e.Withdrawn, Reason: e.Reason, Manifest: view.Manifest(e.Manifest), BootTest: bootTest}
 }
 
 // Bundles lists the catalog, newest first.
@@ -240,7 +240,7 @@ func (s *Server) Withdraw(ctx context.Context, who audit.Actor, prefix, reason s
 	out := asBundle(entry)
 	if err == nil && who.Kind != audit.ActorServer {
 		since := s.clock.Now().Add(2 * keepTurn)
-		out.Shards = s.shard.Await(ctx, func(b *shards.Board) []string { return b.SilentSince(since) })
+		out.Shards = s.shard.Await(ctx, func(b *plan.Board) []string { return b.SilentSince(since) })
 	}
 	return out, err
 }

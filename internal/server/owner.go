@@ -11,19 +11,16 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/quota"
-	"github.com/afloat-project/afloat/internal/engine/errorbudget"
+	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/plan"
-	"github.com/afloat-project/afloat/internal/engine/scheduler"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/catalog"
 	"github.com/afloat-project/afloat/internal/server/enrol"
-	"github.com/afloat-project/afloat/internal/server/eventlog"
-	"github.com/afloat-project/afloat/internal/server/intern"
-	"github.com/afloat-project/afloat/internal/server/publishers"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 
@@ -38,24 +35,24 @@ type owner struct {
 	hosts     map[fleet.HostID]*host
 	agentless map[fleet.HostID]*host // those of hosts that have no agent
 	catalog   map[bundle.Digest]store.CatalogEntry
-	lists     publishers.Set
+	lists     catalog.Set
 	// withdrawn bundles by the build id of their kernel, nil until it is asked for.
 	withdrawn map[string][]bundle.Digest
 	// view is what the decisions rest on and state what they have made: state
 	// follows from the history and nothing else.
 	view      *index.View
 	state     *state.State
-	history   eventlog.History
+	history   store.History
 	permits   permits
 	leaves    map[string]bool // requests for replacement whose hosts may leave: see mayLeave
 	pending   []decided       // applied and not audited yet
-	shared    intern.Parts
+	shared    Parts
 	upcoming  index.Upcoming
 	unsaved   map[fleet.HostID]bool // hosts whose last report is not in the store
 	saves     *quota.Meter          // of those: each is a synced write that decisions would wait behind
-	modules   intern.Modules
+	modules   Modules
 	posting   posting
-	scheduler scheduler.Scheduler
+	scheduler command.Scheduler
 	beats     uint64
 	// checkRecord is nil except in a simulated server.
 	checkRecord RecordCheck
@@ -122,13 +119,13 @@ func newOwner(ctx context.Context, s *Server) (*owner, error) {
 	o := &owner{
 		server: s, store: s.store, log: s.log, key: s.identity.OrdersKey(), epoch: s.lease.Epoch(),
 		hosts: map[fleet.HostID]*host{}, agentless: map[fleet.HostID]*host{}, catalog: map[bundle.Digest]store.CatalogEntry{},
-		lists: publishers.Set{Pinned: s.cfg.Publishers}, saves: quota.New(quota.Rate{Burst: 1000, PerSecond: 100}),
+		lists: catalog.Set{Pinned: s.cfg.Publishers}, saves: quota.New(quota.Rate{Burst: 1000, PerSecond: 100}),
 		view: index.NewView(), permits: permits{issued: map[string]issued{}}, leaves: map[string]bool{}, every: snapshotEvery,
-		unsaved: map[fleet.HostID]bool{}, modules: intern.NewModules(), follows: map[string]*followed{}, answers: make(chan func() error, 1),
+		unsaved: map[fleet.HostID]bool{}, modules: NewModules(), follows: map[string]*followed{}, answers: make(chan func() error, 1),
 	}
 	o.view.Limit(s.cfg.Rate)
 	o.view.Metrics = map[string][]gate.Metric{} // not known yet, also for rollouts that run already
-	o.view.ErrorBudgets = map[string]errorbudget.Reading{}
+	o.view.ErrorBudgets = map[string]gate.Reading{}
 	o.view.Archive()
 	if s.cfg.Shard != "" {
 		o.view.Beside(*s.shard.Board())
@@ -158,7 +155,7 @@ func (o *owner) loadHosts(ctx context.Context) error {
 	strangers := 0
 	for _, r := range reports {
 		if h := o.hosts[r.Report.Host]; h != nil {
-			intern.Strings(&r.Report)
+			Strings(&r.Report)
 			o.shared.Share(&r.Report, &h.report)
 			h.report, h.told, h.seen, h.loaded, h.offlineSince = r.Report, r.At, r.At, o.looked, r.OfflineSince
 		} else {

@@ -28,7 +28,6 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/auditlog"
 	"github.com/afloat-project/afloat/internal/server/enrol"
-	"github.com/afloat-project/afloat/internal/server/eventlog"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 
@@ -158,7 +157,7 @@ func (p *past) commit(r state.Record) {
 		p.put("afloat.archive."+id, explain.Final(p.state, id))
 	}
 	p.seq++
-	p.put("afloat.log.events", eventlog.Event{Epoch: p.s.lease.Epoch(), At: r.At, Record: &r})
+	p.put("afloat.log.events", store.Event{Epoch: p.s.lease.Epoch(), At: r.At, Record: &r})
 	for _, e := range auditlog.EntriesOf(p.seq, r) {
 		e.When = r.At
 		rec, err := audit.Chain(p.head, e)

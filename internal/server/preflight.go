@@ -3,16 +3,16 @@ package server
 import (
 	"context"
 
-	"github.com/afloat-project/afloat/internal/server/preflight"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // Preflight returns the service that examines policies before they start.
-func (s *Server) Preflight() preflight.Service {
-	return preflight.Service{Shard: s.cfg.Shard, Log: s.log, Queries: &s.Queries, Meter: s.budgetMeter(),
+func (s *Server) Preflight() view.Service {
+	return view.Service{Shard: s.cfg.Shard, Log: s.log, Queries: &s.Queries, Meter: s.budgetMeter(),
 		Read: s.read, Stopped: s.refuseIfStopped, AsRefusal: asRefusal, Copy: s.copyFleet}
 }
 
-func (s *Server) copyFleet(ctx context.Context, c *preflight.Copier) (consistent bool, err error) {
+func (s *Server) copyFleet(ctx context.Context, c *view.Copier) (consistent bool, err error) {
 	hosts, err := ask(ctx, s, func(o *owner) (int, error) { return len(o.view.ByID), nil })
 	if err != nil {
 		return false, err

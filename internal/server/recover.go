@@ -3,11 +3,11 @@ package server
 import (
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/task"
 	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/control"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/state"
-	"github.com/afloat-project/afloat/internal/server/task"
 )
 
 // safely is task.Recover for the event loop, whose index a panic may leave half updated.

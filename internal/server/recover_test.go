@@ -8,7 +8,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/wire"
-	"github.com/afloat-project/afloat/internal/server/rolloutview"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 func TestPanicInQueryFailsOnlyThatQuery(t *testing.T) {
@@ -74,7 +74,7 @@ func TestPanicInDetailsLeavesAStatus(t *testing.T) {
 	if err != nil || st.Phase != rollout.PhaseAborted || !strings.Contains(st.Fault, "out of range") {
 		t.Errorf("status: %+v, %v", st, err)
 	}
-	if _, err := s.RolloutPage(t.Context(), id, rolloutview.Query{}); err != nil {
+	if _, err := s.RolloutPage(t.Context(), id, view.RolloutQuery{}); err != nil {
 		t.Errorf("the rollout's page, which has the revert button, fails: %v", err)
 	}
 }

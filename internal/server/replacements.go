@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/task"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -16,9 +17,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/enrol"
-	"github.com/afloat-project/afloat/internal/server/provider"
 	"github.com/afloat-project/afloat/internal/server/replace"
-	"github.com/afloat-project/afloat/internal/server/task"
 )
 
 // labelRequest is the label of a new machine that has no place in the fleet yet. It names
@@ -33,7 +32,7 @@ func (s *Server) replaceHosts(ctx context.Context) error {
 	if err := replace.MigrateJobs(ctx, s.dir.Root, s.lease.KeepJob); err != nil {
 		return fmt.Errorf("resume unfinished replacements: %w", err)
 	}
-	r := replace.Replacer{Fleet: s, Provider: provider.Program(s.cfg.Provider), Lease: s.lease, Log: s.log}
+	r := replace.Replacer{Fleet: s, Provider: replace.Program(s.cfg.Provider), Lease: s.lease, Log: s.log}
 	r.Run(ctx)
 	return nil
 }
@@ -60,8 +59,8 @@ func (o *owner) replacements() (out []replace.Order) {
 		}
 		request := requestOf(id, was.Act.Nonce)
 		r, heir := o.state.Rollout(was.Rollout), o.hosts[heirs[request]]
-		order := replace.Order{Shift: r.Policy.Shift, Heir: heirs[request], Up: heir != nil && !heir.told.IsZero(), Request: provider.Request{
-			ID: request, Image: was.Act.Name, Host: provider.Host{ID: id, Name: h.reg.Name, Labels: h.reg.Labels}}}
+		order := replace.Order{Shift: r.Policy.Shift, Heir: heirs[request], Up: heir != nil && !heir.told.IsZero(), Request: replace.Request{
+			ID: request, Image: was.Act.Name, Host: replace.Host{ID: id, Name: h.reg.Name, Labels: h.reg.Labels}}}
 		switch stop := o.server.Stopped(); {
 		case stop != nil:
 			order.Held = stop.String()
@@ -109,9 +108,9 @@ func (o *owner) mayLeave(d wire.Desired) bool {
 const invited = 24 * time.Hour
 
 // Invite makes the token by which a new machine joins. It only reports until it takes its place.
-func (s *Server) Invite(ctx context.Context, order replace.Order) (provider.Join, error) {
+func (s *Server) Invite(ctx context.Context, order replace.Order) (replace.Join, error) {
 	token, _, err := s.NewToken(ctx, audit.ServerActor(), enrol.TokenOptions{TTL: invited, Labels: fleet.Labels{labelRequest: order.ID}})
-	return provider.Join{Server: s.JoinAt(), Token: token.String()}, err
+	return replace.Join{Server: s.JoinAt(), Token: token.String()}, err
 }
 
 // Progress notes how far a replacement is, and lets the old host leave when it may.

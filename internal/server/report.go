@@ -11,7 +11,6 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
-	"github.com/afloat-project/afloat/internal/server/intern"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 
@@ -26,7 +25,7 @@ func (s *Server) onReport(ctx context.Context, id fleet.HostID, m *nats.Msg) {
 		return
 	}
 	r.Protocol = wire.Speaks(m.Header.Get(wire.HeaderProtocol))
-	intern.Strings(&r)
+	Strings(&r)
 	now := s.clock.Now()
 	refusals := s.newRefusals(id, r.Refusals, now)
 	if tell(ctx, s, func(o *owner) { o.heard(id, r, now) }) != nil {

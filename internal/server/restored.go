@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
-	"github.com/afloat-project/afloat/internal/engine/standing"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
 )
@@ -31,7 +30,7 @@ func (o *owner) suspendRestored(now time.Time) state.Record {
 		// In a cluster, another server may have led since the restore, and operators may have used the policy.
 		if p := o.state.Standing[name]; p.Suspended == "" && p.Handled.Before(o.restored) {
 			rec := o.state.NextRecord(now)
-			rec.Command = &state.Command{Verb: state.Policy, Standing: &standing.Change{Name: name, Kind: standing.Suspend, At: o.server.clock.Wall().UTC(),
+			rec.Command = &state.Command{Verb: state.Policy, Standing: &state.PolicyChange{Name: name, Kind: state.PolicySuspend, At: o.server.clock.Wall().UTC(),
 				Reason: "by the restore of a backup: check the policy, then resume it"}}
 			return rec
 		}

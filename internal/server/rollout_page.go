@@ -9,22 +9,22 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
-	"github.com/afloat-project/afloat/internal/server/rolloutview"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // RolloutPage returns what the web UI shows of a rollout, without the forecasts of Follow.
-func (s *Server) RolloutPage(ctx context.Context, id string, q rolloutview.Query) (rolloutview.Page, error) {
-	page, err := look(ctx, s, func(o *owner) (p rolloutview.Page, _ error) {
+func (s *Server) RolloutPage(ctx context.Context, id string, q view.RolloutQuery) (view.Page, error) {
+	page, err := look(ctx, s, func(o *owner) (p view.Page, _ error) {
 		now, whole := s.clock.Now(), false
 		if p.Status, _, whole = o.statusOf(id, now); !whole {
 			return p, nil
 		}
 		err := o.safely(func() { // the page must still offer abort and revert
 			r := o.state.Rollout(id)
-			p.Record = rolloutview.RecordOf(r, now)
+			p.Record = view.RecordOf(r, now)
 			p.Evidence, _ = explain.EvidenceOf(o.state, o.view, id, now)
 			roster := o.roster(r, now)
-			p.Hosts = rolloutview.Survey(roster.Shown(p.Evidence.Events), r.Policy.Waves, q)
+			p.Hosts = view.RolloutSurvey(roster.Shown(p.Evidence.Events), r.Policy.Waves, q)
 			for i := range o.withTimes(r, p.Hosts.Rows) {
 				roster.ExplainWait(&p.Hosts.Rows[i])
 			}
@@ -41,11 +41,11 @@ func (s *Server) RolloutPage(ctx context.Context, id string, q rolloutview.Query
 }
 
 // PreviewCommand returns what a command would do to a rollout. It changes nothing.
-func (s *Server) PreviewCommand(ctx context.Context, who audit.Actor, id string, verb api.RolloutVerb) (rolloutview.Preview, error) {
-	return look(ctx, s, func(o *owner) (rolloutview.Preview, error) {
-		r, f := o.state.Rollout(id), rolloutview.Facts{Now: s.clock.Now()}
+func (s *Server) PreviewCommand(ctx context.Context, who audit.Actor, id string, verb api.RolloutVerb) (view.Preview, error) {
+	return look(ctx, s, func(o *owner) (view.Preview, error) {
+		r, f := o.state.Rollout(id), view.Facts{Now: s.clock.Now()}
 		if r == nil {
-			return rolloutview.Preview{}, &RefusedError{Code: reason.NotFound, NotFound: true, Reason: "rollout " + id + " is archived or does not exist"}
+			return view.Preview{}, &RefusedError{Code: reason.NotFound, NotFound: true, Reason: "rollout " + id + " is archived or does not exist"}
 		}
 		f.Status, _, _ = o.statusOf(id, f.Now)
 		f.Target = r.Policy.Target
@@ -60,7 +60,7 @@ func (s *Server) PreviewCommand(ctx context.Context, who audit.Actor, id string,
 		if rec.Command != nil {
 			f.Overrides = rec.Command.Passes
 		}
-		p := rolloutview.PreviewOf(verb, f)
+		p := view.PreviewOf(verb, f)
 		p.Refused = asRefusal(refused)
 		return p, nil
 	})

@@ -15,13 +15,11 @@ import (
 	"github.com/afloat-project/afloat/internal/base/nearest"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/explain"
-	"github.com/afloat-project/afloat/internal/engine/forecast"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
-	"github.com/afloat-project/afloat/internal/server/apiconv"
-	"github.com/afloat-project/afloat/internal/server/rolloutview"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // Rollouts lists all rollouts, oldest first.
@@ -99,8 +97,8 @@ func (s *Server) Follow(ctx context.Context, id string, cursor uint64) (explain.
 					v.members[i].Seen = seen.Heard.UTC()
 				}
 			}
-			v.owing, v.owes = forecast.Deadlines(o.state, o.view.Inventory, id, now)
-			v.rest, v.going = forecast.RestOf(o.state, o.view, id, now)
+			v.owing, v.owes = explain.Deadlines(o.state, o.view.Inventory, id, now)
+			v.rest, v.going = explain.RestOf(o.state, o.view, id, now)
 		})
 		if err != nil { // the answer to an abort or revert comes from here too, and must not fail
 			v = followedView{st: v.st, members: []api.RolloutHost{}, cursor: cursor}
@@ -135,8 +133,8 @@ type followedView struct {
 	st          explain.Status
 	members     []api.RolloutHost
 	cursor      uint64
-	owing       forecast.Owing
-	rest        forecast.Rest
+	owing       explain.Owing
+	rest        explain.Rest
 	owes, going bool
 }
 
@@ -152,8 +150,8 @@ func (s *Server) Evidence(ctx context.Context, id string) (explain.Evidence, err
 }
 
 // roster returns the hosts of a rollout. It is valid only in the event loop.
-func (o *owner) roster(r *rollout.Rollout, now time.Time) rolloutview.Roster {
-	return rolloutview.Roster{State: o.state, View: o.view, Rollout: r, Now: now, Enrolled: func(id fleet.HostID) (string, fleet.Labels) {
+func (o *owner) roster(r *rollout.Rollout, now time.Time) view.Roster {
+	return view.Roster{State: o.state, View: o.view, Rollout: r, Now: now, Enrolled: func(id fleet.HostID) (string, fleet.Labels) {
 		if h := o.hosts[id]; h != nil {
 			return h.reg.Name, h.labels
 		}
@@ -192,13 +190,13 @@ func (s *Server) Explain(ctx context.Context, name string) (ExplainView, error) 
 	type known struct {
 		view    ExplainView
 		debt    explain.RebootDebt
-		owing   forecast.Owing
+		owing   explain.Owing
 		planned bool
 	}
 	all, err := look(ctx, s, func(o *owner) (known, error) {
 		k := known{view: o.explain(o.hosts[id], s.clock.Now()), debt: explain.DebtOf(o.state, o.view.Inventory, id)}
 		if k.debt.Rollout != "" {
-			k.owing, k.planned = forecast.Deadlines(o.state, o.view.Inventory, k.debt.Rollout, s.clock.Now())
+			k.owing, k.planned = explain.Deadlines(o.state, o.view.Inventory, k.debt.Rollout, s.clock.Now())
 		}
 		return k, nil
 	})
@@ -229,12 +227,12 @@ type outlooks struct {
 }
 
 type eta struct {
-	forecast.ETA
+	explain.ETA
 	at   time.Time
-	rest forecast.Rest
+	rest explain.Rest
 }
 
-func (x *outlooks) eta(id string, rest forecast.Rest, now time.Time) forecast.ETA {
+func (x *outlooks) eta(id string, rest explain.Rest, now time.Time) explain.ETA {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	last, ok := x.etas[id]
@@ -249,15 +247,15 @@ func (x *outlooks) eta(id string, rest forecast.Rest, now time.Time) forecast.ET
 }
 
 type outlook struct {
-	forecast.Outlook
+	explain.Outlook
 	at    time.Time
-	owing forecast.Owing
+	owing explain.Owing
 }
 
 // fresh is how long an outlook is good for while nothing else has changed.
 const fresh = 15 * time.Second
 
-func (x *outlooks) of(o forecast.Owing, now time.Time) forecast.Outlook {
+func (x *outlooks) of(o explain.Owing, now time.Time) explain.Outlook {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	last, ok := x.all[o.Of]
@@ -292,7 +290,7 @@ func (o *owner) explain(h *host, now time.Time) ExplainView {
 		if h.reg.Agentless() {
 			who = "FleetLock"
 		}
-		v.note(explain.AgentCode(h.report), who+` reports phase "`+apiconv.ReportedPhase(v.Host)+`": `+h.report.Reason)
+		v.note(explain.AgentCode(h.report), who+` reports phase "`+view.ReportedPhase(v.Host)+`": `+h.report.Reason)
 	}
 	if d := o.state.Decided(id); d != nil && d.FailedRevert != nil {
 		v.note(reason.RevertFailed, "the revert of rollout "+d.FailedRevert.Rollout+" failed: "+strings.TrimPrefix(d.FailedRevert.Reason, state.RevertFailure)+

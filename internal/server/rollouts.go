@@ -12,15 +12,12 @@ import (
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/command"
-	"github.com/afloat-project/afloat/internal/engine/durations"
 	"github.com/afloat-project/afloat/internal/engine/explain"
-	"github.com/afloat-project/afloat/internal/engine/forecast"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
-	"github.com/afloat-project/afloat/internal/server/apiconv"
-	"github.com/afloat-project/afloat/internal/server/preview"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // Command carries out what an operator wants done to a rollout, and returns
@@ -141,16 +138,16 @@ func (s *Server) Debts(ctx context.Context) ([]api.RebootDebt, error) {
 	var ledger []*api.RebootDebt
 	err := s.walk(ctx, func(o *owner, h *host) {
 		if d := explain.DebtOf(o.state, o.view.Inventory, h.reg.Host); !d.Since.IsZero() {
-			ledger = append(ledger, new(apiconv.RebootDebt(d)))
+			ledger = append(ledger, new(view.RebootDebt(d)))
 		}
 	})
 	if err != nil {
 		return nil, err
 	}
-	owing, err := look(ctx, s, func(o *owner) ([]forecast.Owing, error) {
-		return forecast.Owed(o.state, o.view.Inventory, s.clock.Now()), nil
+	owing, err := look(ctx, s, func(o *owner) ([]explain.Owing, error) {
+		return explain.Owed(o.state, o.view.Inventory, s.clock.Now()), nil
 	})
-	return preview.Debts(ledger, owing, s.clock.Now()), err
+	return view.Debts(ledger, owing, s.clock.Now()), err
 }
 
 // Inspect runs a query in the event loop. It must change and keep nothing. After an error, it may still be running.
@@ -163,8 +160,8 @@ func (s *Server) Inspect(ctx context.Context, query func(*state.State, *inventor
 }
 
 // ActionDurations lists how long actions have taken, by action and class of hardware.
-func (s *Server) ActionDurations(ctx context.Context) ([]durations.Class, error) {
-	return look(ctx, s, func(o *owner) ([]durations.Class, error) { return o.state.ActionDurations(), nil })
+func (s *Server) ActionDurations(ctx context.Context) ([]state.Class, error) {
+	return look(ctx, s, func(o *owner) ([]state.Class, error) { return o.state.ActionDurations(), nil })
 }
 
 // asRefusal marks what is the caller's to fix.

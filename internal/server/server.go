@@ -1,8 +1,3 @@
-// Package server turns what hosts report into what hosts are told. Reports and
-// commands go to one goroutine, the owner; it decides (control), stores the
-// decision, and only then signs new orders and wakes the hosts they concern.
-// Everything that is durable lives in the store; what is in memory here is
-// rebuilt from it at each start.
 package server
 
 import (
@@ -20,33 +15,26 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/afloat-project/afloat/internal/base/clock"
 	"github.com/afloat-project/afloat/internal/base/quota"
+	"github.com/afloat-project/afloat/internal/base/task"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/engine/policy"
-	"github.com/afloat-project/afloat/internal/engine/shards"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/auditlog"
-	"github.com/afloat-project/afloat/internal/server/clock"
-	"github.com/afloat-project/afloat/internal/server/console"
+	"github.com/afloat-project/afloat/internal/server/catalog"
+	"github.com/afloat-project/afloat/internal/server/cluster"
 	"github.com/afloat-project/afloat/internal/server/edge"
 	"github.com/afloat-project/afloat/internal/server/enrol"
-	"github.com/afloat-project/afloat/internal/server/estop"
-	"github.com/afloat-project/afloat/internal/server/exposure"
-	"github.com/afloat-project/afloat/internal/server/feeds"
-	"github.com/afloat-project/afloat/internal/server/ingress"
 	"github.com/afloat-project/afloat/internal/server/metrics"
-	"github.com/afloat-project/afloat/internal/server/notifier"
 	"github.com/afloat-project/afloat/internal/server/notify"
 	"github.com/afloat-project/afloat/internal/server/outbound"
 	"github.com/afloat-project/afloat/internal/server/reports"
-	"github.com/afloat-project/afloat/internal/server/shardsync"
 	"github.com/afloat-project/afloat/internal/server/statedir"
 	"github.com/afloat-project/afloat/internal/server/store"
-	"github.com/afloat-project/afloat/internal/server/task"
-	"github.com/afloat-project/afloat/internal/server/topology"
-	"github.com/afloat-project/afloat/internal/server/updates"
 )
 
 // Config of a server.
@@ -90,7 +78,7 @@ type Config struct {
 	// Gateway selects the hosts of a site, if this server is there for them alone and never leads.
 	Gateway fleet.Selector
 	// Shard is the part of a larger fleet that the hosts are, "" for none, and Board where its shards meet.
-	Shard shards.Name
+	Shard plan.Name
 	Board store.Cluster
 	// LeaveShards lets hosts that were a shard be a fleet of their own.
 	LeaveShards bool
@@ -109,15 +97,15 @@ type Config struct {
 type Server struct {
 	*edge.Edge
 	// Queries limits read requests.
-	Queries ingress.QueryThrottle
+	Queries edge.QueryThrottle
 	// Updates stores advisory data and the ages of package versions.
-	Updates *updates.Service
+	Updates *catalog.UpdateService
 	// Feeds follows publishers' feeds.
-	Feeds *feeds.Service
+	Feeds *catalog.FeedService
 	// Reports records the fleet's history, and calculates reports from it.
 	Reports *reports.Service
 
-	topology topology.Topology
+	topology cluster.Topology
 	cfg      Config
 	log      *slog.Logger
 	dir      *statedir.Dir
@@ -128,7 +116,7 @@ type Server struct {
 	uses     *enrol.Uses
 	lease    *store.Lease
 	recorder *auditlog.Recorder
-	kernels  *console.Listener
+	kernels  *Listener
 	meeting  sync.Mutex // held while a host without an agent is looked up, or let in
 	revoking sync.Mutex // held while NATS is told of those that no longer belong here
 	changing sync.Mutex // held while a host or a bundle changes, so that the owner hears of it in the store's order
@@ -138,10 +126,10 @@ type Server struct {
 	clock    *clock.Clock
 	deaf     atomic.Bool // hosts sent more than the server could take, since the last turn
 	outlooks outlooks
-	brake    *estop.EmergencyStop
+	brake    *cluster.EmergencyStop
 	cves     atomic.Pointer[cve.Data]
-	exposure *exposure.Journal
-	shard    *shardsync.Syncer
+	exposure *reports.Journal
+	shard    *cluster.Syncer
 
 	work   chan func(*owner) // for the owner; unbuffered: whoever asks waits
 	ready  chan struct{}     // closed once hosts are answered
@@ -152,7 +140,7 @@ type Server struct {
 // Open opens a standalone server: it makes the state directory ready, starts the embedded
 // NATS server, takes the lease and rebuilds the state. Hosts cannot connect before Run.
 func Open(ctx context.Context, cfg Config) (*Server, error) {
-	standalone, lease, err := topology.OpenStandalone(ctx, cfg.topology())
+	standalone, lease, err := cluster.OpenStandalone(ctx, cfg.topology())
 	if err != nil {
 		return nil, fmt.Errorf("open server: %w", err)
 	}
@@ -164,19 +152,19 @@ func Open(ctx context.Context, cfg Config) (*Server, error) {
 	return s, nil
 }
 
-func newServer(cfg Config, t topology.Topology) *Server {
+func newServer(cfg Config, t cluster.Topology) *Server {
 	base := t.Resources()
 	s := &Server{Edge: base.Edge, topology: t, cfg: cfg, log: cfg.Log, dir: base.Dir, identity: base.Dir.Identity, fleet: base.Fleet, store: base.Store,
 		clock: cmp.Or(cfg.clock, clock.New()),
 		work:  make(chan func(*owner)), ready: make(chan struct{}), ending: make(chan error, 1), ended: make(chan struct{})}
-	s.shard = shardsync.New(shardsync.Config{Shard: s.cfg.Shard, Board: s.cfg.Board, Identity: s.identity.Name(), Now: s.clock.Now, Log: s.log})
+	s.shard = cluster.New(cluster.SyncerConfig{Shard: s.cfg.Shard, Board: s.cfg.Board, Identity: s.identity.Name(), Now: s.clock.Now, Log: s.log})
 	return s
 }
 
 // restore rebuilds what the owner keeps in memory.
 func (s *Server) restore(ctx context.Context, lease *store.Lease) (err error) {
 	s.lease = lease
-	if s.kernels, err = console.Listen(s.cfg.Console, s.identity.OrdersKey().Seed(), s.log); err != nil {
+	if s.kernels, err = Listen(s.cfg.Console, s.identity.OrdersKey().Seed(), s.log); err != nil {
 		return err
 	}
 	if s.brake, err = s.topology.OpenStop(ctx); err != nil {
@@ -249,11 +237,11 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 	for _, to := range s.cfg.Notify {
 		wg.Go(func() {
-			task.Supervise(ctx, s.log, func(ctx context.Context) { notifier.Run(ctx, s.notifierConfig(to)) })
+			task.Supervise(ctx, s.log, func(ctx context.Context) { notify.Run(ctx, s.notifierConfig(to)) })
 		})
 	}
-	routes := s.topology.Routes(s.lease.Term(), topology.Handlers{Report: s.onReport, Orders: s.onOrders, Beats: s.noteBeats, Refused: s.recorder.Refused})
-	unsubscribe, err := ingress.Subscribe(ctx, s.fleet, routes, &s.deaf, s.log)
+	routes := s.topology.Routes(s.lease.Term(), cluster.Handlers{Report: s.onReport, Orders: s.onOrders, Beats: s.noteBeats, Refused: s.recorder.Refused})
+	unsubscribe, err := edge.Subscribe(ctx, s.fleet, routes, &s.deaf, s.log)
 	if err != nil {
 		return fmt.Errorf("run server: %w", err)
 	}

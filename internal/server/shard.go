@@ -10,20 +10,20 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/shards"
+	"github.com/afloat-project/afloat/internal/base/task"
+	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/store"
-	"github.com/afloat-project/afloat/internal/server/task"
 )
 
 // posting is what the owner knows of its posts.
 type posting struct {
 	underWay bool
-	at       time.Time    // of the last one
-	stop     *shards.Stop // that it told of
+	at       time.Time  // of the last one
+	stop     *plan.Stop // that it told of
 	// waiting run when the shard has the turn, or with the next post.
 	waiting []func()
 }
@@ -44,7 +44,7 @@ func (s *Server) checkShard(l fleet.Labels) error {
 }
 
 // beside takes over what the syncer has read.
-func (o *owner) beside(b shards.Board, posted bool) {
+func (o *owner) beside(b plan.Board, posted bool) {
 	if o.posting.underWay = o.posting.underWay && !posted; o.posting.underWay {
 		b.Posted = 0
 	}
@@ -91,7 +91,7 @@ func askInTurn[T any](ctx context.Context, s *Server, fn func(*owner) (T, error)
 	if s.cfg.Shard == "" || s.shard.Board().Unknown(s.clock.Now()) != "" {
 		return ask(ctx, s, fn)
 	}
-	ctx, cancel := context.WithTimeout(ctx, shards.Silent)
+	ctx, cancel := context.WithTimeout(ctx, plan.Silent)
 	defer cancel()
 	reply := make(chan result[T], 1)
 	_ = s.hand(ctx, func(o *owner) { // await says what has failed
@@ -109,8 +109,8 @@ func askInTurn[T any](ctx context.Context, s *Server, fn func(*owner) (T, error)
 func (o *owner) withdrawals() map[bundle.Digest]string {
 	out := map[bundle.Digest]string{}
 	for _, e := range slices.SortedFunc(maps.Values(o.catalog), func(a, b store.CatalogEntry) int { return b.Withdrawn.Compare(a.Withdrawn) }) {
-		if e.State == store.BundleWithdrawn && len(out) < shards.MaxBundles {
-			out[e.Digest] = wire.Line(e.Reason, shards.MaxReason)
+		if e.State == store.BundleWithdrawn && len(out) < plan.MaxBundles {
+			out[e.Digest] = wire.Line(e.Reason, plan.MaxReason)
 		}
 	}
 	return out
@@ -151,8 +151,8 @@ func (o *owner) shards() []api.Shard {
 
 // ForgetShard lets the other shards go on without one that is silent. It is back with its next post.
 func (s *Server) ForgetShard(ctx context.Context, who audit.Actor, name, why string) error {
-	return s.act(ctx, who, "shard.forget", wire.Line(name, shards.MaxReason), func() (string, error) {
-		e, err := s.forgettable(shards.Name(name))
+	return s.act(ctx, who, "shard.forget", wire.Line(name, plan.MaxReason), func() (string, error) {
+		e, err := s.forgettable(plan.Name(name))
 		if err != nil || why == "" {
 			return "", cmp.Or(err, refuse(reason.InvalidRequest, "add --reason WHY", "cannot forget a shard without a reason"))
 		}
@@ -160,23 +160,23 @@ func (s *Server) ForgetShard(ctx context.Context, who audit.Actor, name, why str
 	})
 }
 
-func (s *Server) forgettable(name shards.Name) (e shards.Entry, err error) {
+func (s *Server) forgettable(name plan.Name) (e plan.Entry, err error) {
 	b := s.shard.Board()
-	i := slices.IndexFunc(b.Others, func(e shards.Entry) bool { return e.Shard == name && !e.Gone })
+	i := slices.IndexFunc(b.Others, func(e plan.Entry) bool { return e.Shard == name && !e.Gone })
 	switch {
 	case i < 0:
 		return e, refuse(reason.NotFound, "run \"afloat status\" to list the shards", "cannot forget shard %.80q: no other shard has that name", name)
 	case b.CutOff() != "":
 		return e, refuse(reason.InvalidState, "", "cannot forget shard %s: %s", name, b.CutOff())
-	case s.clock.Now().Sub(b.Others[i].Seen) <= shards.Silent:
-		return e, refuse(reason.InvalidState, "stop the shard's servers first", "cannot forget shard %s: it was online within the last %s", name, humanize.Duration(shards.Silent))
+	case s.clock.Now().Sub(b.Others[i].Seen) <= plan.Silent:
+		return e, refuse(reason.InvalidState, "stop the shard's servers first", "cannot forget shard %s: it was online within the last %s", name, humanize.Duration(plan.Silent))
 	}
 	return b.Others[i], nil
 }
 
 // syncShards passes the other shards' posts to the emergency stop and the event loop until ctx ends.
 func (s *Server) syncShards(ctx context.Context) {
-	s.shard.Run(ctx, s.lease, func(board shards.Board, posted bool) {
+	s.shard.Run(ctx, s.lease, func(board plan.Board, posted bool) {
 		if s.brake.Follow(board.Others) {
 			go s.brake.Broadcast(ctx, s.fleet) // takes seconds at most
 		}

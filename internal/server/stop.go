@@ -5,18 +5,18 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/shards"
+	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/model/audit"
-	"github.com/afloat-project/afloat/internal/server/estop"
+	"github.com/afloat-project/afloat/internal/server/cluster"
 )
 
 // Stopped says by whose order everything is stopped, nil if it is not.
-func (s *Server) Stopped() *shards.Stop { return s.brake.Stopped() }
+func (s *Server) Stopped() *plan.Stop { return s.brake.Stopped() }
 
 // StopAll keeps everything new from happening in the whole fleet, going back
 // included, until ResumeAll. Hosts that cannot be reached have no permit a minute later.
 func (s *Server) StopAll(ctx context.Context, who audit.Actor, reason string) (api.StopResult, error) {
-	stop := estop.NewStop(who, reason, s.Stopped())
+	stop := cluster.NewStop(who, reason, s.Stopped())
 	return s.brakeBy(ctx, who, stop.Reason, stop), nil
 }
 
@@ -29,7 +29,7 @@ func (s *Server) ResumeAll(ctx context.Context, who audit.Actor, why string) (ap
 }
 
 // brakeBy sets the brake, and waits for hosts and other shards to hear of it.
-func (s *Server) brakeBy(ctx context.Context, who audit.Actor, reason string, stop *shards.Stop) api.StopResult {
+func (s *Server) brakeBy(ctx context.Context, who audit.Actor, reason string, stop *plan.Stop) api.StopResult {
 	s.brake.Set(stop, s.shard.Board().Others, who, reason)
 	msg := "emergency stop is on"
 	if stop == nil {
@@ -37,6 +37,6 @@ func (s *Server) brakeBy(ctx context.Context, who audit.Actor, reason string, st
 	}
 	s.log.Warn(msg, "stopped", stop != nil, "by", who.String(), "reason", reason)
 	h := s.brake.Broadcast(ctx, s.fleet)
-	h.Shards = s.shard.Await(ctx, func(b *shards.Board) []string { return b.Behind(s.brake.State(), s.clock.Now()) })
+	h.Shards = s.shard.Await(ctx, func(b *plan.Board) []string { return b.Behind(s.brake.State(), s.clock.Now()) })
 	return h
 }

@@ -26,8 +26,8 @@ import (
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/cluster"
 	"github.com/afloat-project/afloat/internal/server/enrol"
-	"github.com/afloat-project/afloat/internal/server/estop"
 )
 
 // site lets real agents join a server under test and fetch bundles.
@@ -163,7 +163,7 @@ func TestStopAllWhileTheStoreHangs(t *testing.T) {
 	<-hung
 	began := time.Now()
 	h, err := s.StopAll(t.Context(), operator, "drill")
-	if took := time.Since(began); err != nil || h.Told != 3 || h.Of != 3 || h.Unsaved != "" || took > estop.HaltWithin {
+	if took := time.Since(began); err != nil || h.Told != 3 || h.Of != 3 || h.Unsaved != "" || took > cluster.HaltWithin {
 		t.Errorf("stopped within %s: %+v, %v", took, h, err)
 	}
 	close(release)
@@ -213,7 +213,7 @@ func TestStopAllSurvivesARestart(t *testing.T) {
 		t.Errorf("a stop without a reason: %v, %v", s.Stopped(), err)
 	}
 	s.stop()
-	if err := os.WriteFile(filepath.Join(dir, estop.FileName), []byte("{"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, cluster.FileName), []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if s = start(t, dir, nil); s.Stopped() == nil {
@@ -260,7 +260,7 @@ func TestStopAllReachesTenThousand(t *testing.T) {
 	close(over)
 	asking.Wait()
 	t.Logf("%d of %d have heard within %s: half of them after %s, the last after %s", h.Told, h.Of, took, half, last)
-	if err != nil || h.Told != hosts || took > estop.HaltWithin+time.Second || half < estop.WakeOver/4*time.Duration(hosts)/10_000 {
+	if err != nil || h.Told != hosts || took > cluster.HaltWithin+time.Second || half < cluster.WakeOver/4*time.Duration(hosts)/10_000 {
 		t.Errorf("%+v, %v", h, err)
 	}
 }

@@ -10,9 +10,8 @@ import (
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/server/auditlog"
-	"github.com/afloat-project/afloat/internal/server/eventlog"
+	"github.com/afloat-project/afloat/internal/server/cluster"
 	"github.com/afloat-project/afloat/internal/server/store"
-	"github.com/afloat-project/afloat/internal/server/topology"
 )
 
 // At most so many events, and so many changes of hosts, lie between two snapshots.
@@ -68,7 +67,7 @@ func (o *owner) rebuild(ctx context.Context, damaged bool) error {
 			return err
 		}
 	}
-	o.pending, o.history = nil, eventlog.History{Log: o.store.Events, Last: o.whole, Apply: o.apply}
+	o.pending, o.history = nil, store.History{Log: o.store.Events, Last: o.whole, Apply: o.apply}
 	return o.store.Events.Replay(ctx, o.whole, o.history.Take)
 }
 
@@ -96,7 +95,7 @@ func (o *owner) loadSnapshot(ctx context.Context) error {
 }
 
 // apply adds an acknowledged event to the state. An entry that begins an epoch decides nothing.
-func (o *owner) apply(e eventlog.Event) error {
+func (o *owner) apply(e store.Event) error {
 	if e.Record == nil {
 		return nil
 	}
@@ -149,7 +148,7 @@ func (o *owner) turn(ctx context.Context, now time.Time) error {
 	case o.history.Unsettled != nil:
 		o.request(ctx, o.history.Read(), o.settled)
 	case !o.history.Leads():
-		o.append(ctx, eventlog.Event{At: now}, o.leads)
+		o.append(ctx, store.Event{At: now}, o.leads)
 	case o.raise(ctx, now), o.copy(ctx):
 	case o.server.recorder.Behind():
 		o.held = "writes to the audit log are lagging"
@@ -177,7 +176,7 @@ func (o *owner) request(ctx context.Context, io func(context.Context) func() err
 }
 
 // append stores an event; done runs after it was applied.
-func (o *owner) append(ctx context.Context, e eventlog.Event, done func()) {
+func (o *owner) append(ctx context.Context, e store.Event, done func()) {
 	data, err := o.history.Encode(e)
 	if err != nil { // hosts go on being answered, and a later decision may be another one
 		o.held = "cannot store a decision: " + err.Error()
@@ -204,7 +203,7 @@ func (o *owner) decide(ctx context.Context, now time.Time) error {
 	}
 	switch {
 	case r.Empty() && !o.failing.IsZero(): // does it take anything again?
-		o.append(ctx, eventlog.Event{At: now}, func() {})
+		o.append(ctx, store.Event{At: now}, func() {})
 		return nil
 	case r.Empty():
 		o.held = ""
@@ -213,7 +212,7 @@ func (o *owner) decide(ctx context.Context, now time.Time) error {
 		o.snapshot(ctx)
 		return nil
 	}
-	o.append(ctx, eventlog.Event{At: r.At, Record: &r, Before: o.archives(r)}, func() {
+	o.append(ctx, store.Event{At: r.At, Record: &r, Before: o.archives(r)}, func() {
 		o.logRecord(r)
 		o.nudge(r.Hosts()...)
 		o.grant(r)
@@ -242,12 +241,12 @@ func (o *owner) holdDeciding(err error, now time.Time) error {
 	switch {
 	case err == nil || errors.Is(err, context.Canceled): // the server ends
 		return nil
-	case errors.Is(err, eventlog.ErrDeposed) || o.history.Unsettled == nil:
+	case errors.Is(err, store.ErrLaterEpoch) || o.history.Unsettled == nil:
 		return err
 	case o.failing.IsZero() || o.server.dir.Hangs():
 		o.failing = now
-	case now.Sub(o.failing) >= topology.GiveUp:
-		return fmt.Errorf("exiting: writes to the store have failed for %s, and only a restart reopens it (is the disk full?): %w", humanize.Duration(topology.GiveUp), err)
+	case now.Sub(o.failing) >= cluster.GiveUp:
+		return fmt.Errorf("exiting: writes to the store have failed for %s, and only a restart reopens it (is the disk full?): %w", humanize.Duration(cluster.GiveUp), err)
 	}
 	o.held = "cannot write to the store: " + err.Error()
 	o.log.Error("cannot store a decision; all rollouts are held", "err", err)
@@ -283,7 +282,7 @@ func (o *owner) snapshot(ctx context.Context) {
 // cover: nobody reads them any more. What a snapshot covers must be in the audit
 // trail, for a start audits only what is behind it.
 func (s *Server) keep(ctx context.Context, snap store.Snapshot, before uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, eventlog.RequestLimit)
+	ctx, cancel := context.WithTimeout(ctx, store.RequestLimit)
 	defer cancel()
 	if err := s.recorder.Flush(ctx); err != nil {
 		return err

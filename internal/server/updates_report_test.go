@@ -12,7 +12,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 // TestUpdateCounts checks that a host counts once, however many of its packages share an advisory.
@@ -52,7 +52,7 @@ func TestUpdateCounts(t *testing.T) {
 
 	time.Sleep(time.Until(report.Summary.OldestSecurity.Add(time.Second)))
 	mux, page := http.NewServeMux(), httptest.NewRecorder()
-	operatorapi.New(s, nil, nil, slog.New(slog.DiscardHandler)).RegisterMonitoring(mux)
+	httpapi.New(s, nil, nil, slog.New(slog.DiscardHandler)).RegisterMonitoring(mux)
 	mux.ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/metrics", nil))
 	for _, want := range []string{"security_updates_pending 2", `security_update_oldest_age_seconds [1-9]\d?`, "hosts_needing_security_updates 7",
 		"hosts_needing_reboot 2", "hosts_needing_restart 0", "hosts_updates_unknown 2"} {

@@ -14,7 +14,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/enrol"
-	"github.com/afloat-project/afloat/internal/server/preview"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // idleServer returns a server with hosts, whose event loop is run by countSteps.
@@ -127,12 +127,12 @@ func TestForecastMatchesPlan(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var got *preview.Plan
-	var want preview.Plan
+	var got *view.Plan
+	var want view.Plan
 	countSteps(t, s, func(ctx context.Context) (err error) {
 		checked, checkErr := s.Preflight().Check(ctx, text, nil)
 		hosts, hostsErr := s.Hosts(ctx, fleet.Selector{})
-		want = preview.Of(p, hosts, checked.Remedies, 0, nil, from)
+		want = view.PlanOf(p, hosts, checked.Remedies, 0, nil, from)
 		want.Hot, want.Refused = checked.Hot, checked.Refused
 		got, err = s.Preflight().Forecast(ctx, text, nil, from)
 		return errors.Join(checkErr, hostsErr, err)

@@ -13,7 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/bundle"
-	"github.com/afloat-project/afloat/internal/server/publishers"
+	"github.com/afloat-project/afloat/internal/server/catalog"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 
@@ -21,7 +21,7 @@ import (
 // names is withdrawn here too. It returns how many bundles of the catalog that were.
 func (s *Server) AddWithdrawals(ctx context.Context, who audit.Actor, file []byte) (store.WithdrawalList, int, error) {
 	entry := store.WithdrawalList{Digest: bundle.DigestOf(file), Added: time.Now().UTC(), By: who.String()}
-	var added publishers.List
+	var added catalog.List
 	err := s.act(ctx, who, "withdrawals.add", string(entry.Digest), func() (string, error) {
 		lists, err := s.publishers(ctx)
 		if err != nil {
@@ -47,8 +47,8 @@ func (s *Server) AddWithdrawals(ctx context.Context, who audit.Actor, file []byt
 	return added.WithdrawalList, n, err
 }
 
-func (s *Server) publishers(ctx context.Context) (publishers.Set, error) {
-	return ask(ctx, s, func(o *owner) (publishers.Set, error) { return o.lists, nil })
+func (s *Server) publishers(ctx context.Context) (catalog.Set, error) {
+	return ask(ctx, s, func(o *owner) (catalog.Set, error) { return o.lists, nil })
 }
 
 func refuseList(err error) error {
@@ -56,16 +56,16 @@ func refuseList(err error) error {
 	switch {
 	case errors.Is(err, bundle.ErrUnknownPublisher), errors.Is(err, bundle.ErrKeyConflict):
 		code = reason.UntrustedPublisher
-	case errors.Is(err, publishers.ErrFull):
+	case errors.Is(err, catalog.ErrFull):
 		code = reason.InvalidState
-	case errors.Is(err, publishers.ErrOutdated):
+	case errors.Is(err, catalog.ErrOutdated):
 		code, hint = reason.OutdatedData, "pass the publisher's latest list to \"afloat publisher\" with -o, and add the result"
 	}
 	return refuse(code, hint, "cannot add withdrawal list: %v", err)
 }
 
 // identifySigners records the key of each bundle that was added before the server knew that key.
-func (s *Server) identifySigners(ctx context.Context, lists publishers.Set) error {
+func (s *Server) identifySigners(ctx context.Context, lists catalog.Set) error {
 	entries, err := ask(ctx, s, func(o *owner) ([]store.CatalogEntry, error) { return slices.Collect(maps.Values(o.catalog)), nil })
 	for _, e := range entries {
 		if e.Signer != "" || e.State != store.BundlePresent {
@@ -84,7 +84,7 @@ func (s *Server) identifySigners(ctx context.Context, lists publishers.Set) erro
 	return err
 }
 
-func (s *Server) keepWithdrawals(ctx context.Context, l publishers.List, file []byte) error {
+func (s *Server) keepWithdrawals(ctx context.Context, l catalog.List, file []byte) error {
 	err := s.store.AddWithdrawals(ctx, l.WithdrawalList, file)
 	if errors.Is(err, store.ErrConflict) {
 		return refuse(reason.OutdatedData, "extend the publisher's latest list with \"afloat publisher withdrawals\", which raises its number",
@@ -100,7 +100,7 @@ func (s *Server) keepWithdrawals(ctx context.Context, l publishers.List, file []
 }
 
 // withdrawListed withdraws what the catalog has of a list.
-func (s *Server) withdrawListed(ctx context.Context, who audit.Actor, l publishers.List) (int, error) {
+func (s *Server) withdrawListed(ctx context.Context, who audit.Actor, l catalog.List) (int, error) {
 	present, err := ask(ctx, s, func(o *owner) ([]bundle.Digest, error) {
 		return slices.DeleteFunc(slices.Clone(l.Content.Bundles), func(d bundle.Digest) bool {
 			return o.catalog[d].State != store.BundlePresent
@@ -120,7 +120,7 @@ func (o *owner) loadLists(ctx context.Context) error {
 	slices.SortFunc(entries, func(a, b store.WithdrawalList) int { return a.Added.Compare(b.Added) })
 	for _, e := range entries {
 		file, err := o.server.readStored(ctx, e.Digest, bundle.MaxWithdrawals)
-		l, damaged := publishers.Restore(e, file)
+		l, damaged := catalog.Restore(e, file)
 		if err != nil || damaged != nil { // hosts have it; it can be added again
 			o.log.Error("cannot read a publisher's withdrawal list; add it again with \"afloat bundle add\"", "publisher", e.Publisher, "err", errors.Join(err, damaged))
 			continue
@@ -132,7 +132,7 @@ func (o *owner) loadLists(ctx context.Context) error {
 
 // heed notes a list. What it names may run on no host, also where the catalog does not
 // know it: a host may have it from before the server was restored.
-func (o *owner) heed(l publishers.List) {
+func (o *owner) heed(l catalog.List) {
 	o.lists, o.dirty = o.lists.With(l), true
 	for _, d := range l.Content.Bundles {
 		if _, known := o.catalog[d]; !known {

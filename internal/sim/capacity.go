@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/engine/forecast"
+	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -92,7 +92,7 @@ func (w *world) spend() float64 {
 		k := useKey{u.Budget, u.Group}
 		b := w.used[k]
 		if b == nil {
-			b = &forecast.Peak{Budget: u.Budget, Group: u.Group, Hosts: u.Hosts, Limit: u.Limit}
+			b = &explain.Peak{Budget: u.Budget, Group: u.Group, Hosts: u.Hosts, Limit: u.Limit}
 			w.used[k] = b
 		}
 		if share(u.Out, u.Limit) > share(b.Most, b.Limit) {
@@ -112,7 +112,7 @@ func (w *world) enlist() {
 		if !ok {
 			n = int32(len(w.services))
 			known[name] = n
-			w.services = append(w.services, forecast.Low{Service: name})
+			w.services = append(w.services, explain.Low{Service: name})
 		}
 		h.service = n
 		w.services[n].Hosts++
@@ -144,16 +144,16 @@ func (w *world) serve() (least float64) {
 }
 
 // capacity lists what was used, the most used first.
-func (w *world) capacity() ([]forecast.Peak, []forecast.Low) {
-	var budgets []forecast.Peak
+func (w *world) capacity() ([]explain.Peak, []explain.Low) {
+	var budgets []explain.Peak
 	for _, b := range w.used {
 		budgets = append(budgets, *b)
 	}
-	slices.SortFunc(budgets, func(a, b forecast.Peak) int {
+	slices.SortFunc(budgets, func(a, b explain.Peak) int {
 		return cmp.Or(cmp.Compare(share(b.Most, b.Limit), share(a.Most, a.Limit)), cmp.Compare(a.Budget, b.Budget), cmp.Compare(a.Group, b.Group))
 	})
 	services := slices.Clone(w.services)
-	slices.SortFunc(services, func(a, b forecast.Low) int {
+	slices.SortFunc(services, func(a, b explain.Low) int {
 		return cmp.Or(cmp.Compare(b.Load, a.Load), cmp.Compare(share(a.Least, a.Hosts), share(b.Least, b.Hosts)), cmp.Compare(a.Service, b.Service))
 	})
 	return budgets, services

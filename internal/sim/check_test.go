@@ -9,7 +9,6 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/gate"
-	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -250,7 +249,7 @@ func TestCheckerSees(t *testing.T) {
 		{"outside the window", "windows: ['Sat 09:00-09:30']", policy.Rate{}, func(f *forger) { f.admit("a-0"); f.pass(time.Hour) },
 			func(f *forger) { f.admit("a-1") }, "outside the window"},
 		{"a crash under the patch as one without it", "", policy.Rate{}, func(f *forger) { f.applied("a-0") }, func(f *forger) {
-			crash := state.CrashEvent{Crash: health.Crash{Host: "a-0", ID: "x", Kind: wire.CrashOops, Live: digestOf(0)}, Control: []state.ControlGroup{{Rollout: "r1", AtRisk: gate.AtRisk{Control: 9}}}}
+			crash := state.CrashEvent{Crash: gate.Crash{Host: "a-0", ID: "x", Kind: wire.CrashOops, Live: digestOf(0)}, Control: []state.ControlGroup{{Rollout: "r1", AtRisk: gate.AtRisk{Control: 9}}}}
 			f.record(state.Record{Crashes: []state.CrashEvent{crash}})
 		}, "counts as one without the patch in rollout r1"},
 		{"exposure of nobody", "", policy.Rate{}, func(f *forger) { f.applied("a-0") },

@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/afloat-project/afloat/internal/engine/forecast"
+	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 )
@@ -37,7 +37,7 @@ func TestForecastAgrees(t *testing.T) {
 			t.Fatalf("%s: %v: %s (%s, hold %q) %v", text, err, res.Phase, res.Reason, res.Hold, res.Broken)
 		}
 		work := f.Work(p.Target, 0)
-		forecast := forecast.Ahead(p, work, Started())
+		forecast := explain.Ahead(p, work, Started())
 		warm := time.Duration(0)
 		for _, b := range p.Budgets {
 			warm = max(warm, b.Warm)

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/afloat-project/afloat/internal/engine/forecast"
+	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 )
@@ -38,7 +38,7 @@ func TestMostConstrainedFirst(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		bound := forecast.Ahead(p, uneven().Work(p.Target, 0), Started()).Bounds[0]
+		bound := explain.Ahead(p, uneven().Work(p.Target, 0), Started()).Bounds[0]
 		const runs = 8
 		for seed := range uint64(runs) {
 			res := mustRun(t, Options{Policy: source, Fleet: uneven(), Seed: seed + 1, Check: true})

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/forecast"
+	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 )
@@ -57,10 +57,10 @@ type Result struct {
 	// Verdict is the gate's last word: revert, hold, or that of the last wave that ended.
 	Verdict gate.Level `json:"verdict,omitempty"`
 	// Budgets and Services are the most used and the worst served first.
-	Budgets  []forecast.Peak `json:"budgets,omitempty"`
-	Services []forecast.Low  `json:"services,omitempty"`
-	Moments  []Moment        `json:"timeline"`
-	Samples  []Sample        `json:"samples,omitempty"`
+	Budgets  []explain.Peak `json:"budgets,omitempty"`
+	Services []explain.Low  `json:"services,omitempty"`
+	Moments  []Moment       `json:"timeline"`
+	Samples  []Sample       `json:"samples,omitempty"`
 	// Levels are those of E at which the policy's gate holds and reverts.
 	Levels gate.Levels `json:"levels"`
 	// Broken lists the invariants that did not hold: a bug, never a result.

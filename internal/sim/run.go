@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/splitmix"
+	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/control"
-	"github.com/afloat-project/afloat/internal/engine/forecast"
+	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/policy"
-	"github.com/afloat-project/afloat/internal/engine/scheduler"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -61,7 +61,7 @@ func newWorld(o Options, orders []ordered) *world {
 		shelf[x.Policy] = x.read
 	}
 	w := &world{o: o, start: Started(), shelf: shelf, rng: rand.New(rand.NewPCG(o.Seed, 0x5eed)), faults: o.Faults, orders: orders, blamed: digestOf(o.Blame),
-		state: state.NewSharing(shelf), view: index.NewView(), epoch: 1, cut: map[int][]int32{}, used: map[useKey]*forecast.Peak{}, out: &Result{Seed: o.Seed, Hosts: o.Fleet.Size()}}
+		state: state.NewSharing(shelf), view: index.NewView(), epoch: 1, cut: map[int][]int32{}, used: map[useKey]*explain.Peak{}, out: &Result{Seed: o.Seed, Hosts: o.Fleet.Size()}}
 	w.reports.New = func() any { return new(wire.Report) }
 	w.hosts = o.Fleet.hosts()
 	w.index = make(map[fleet.HostID]int32, len(w.hosts))
@@ -243,7 +243,7 @@ func (w *world) failOver() {
 	if w.check != nil {
 		w.state = w.check.replayed()
 	}
-	w.scheduler = scheduler.Scheduler{}
+	w.scheduler = command.Scheduler{}
 	kept := w.view
 	w.view = index.NewView()
 	w.view.Limit(w.o.Rate)

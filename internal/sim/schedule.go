@@ -8,7 +8,6 @@ import (
 
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
-	"github.com/afloat-project/afloat/internal/engine/standing"
 	"github.com/afloat-project/afloat/internal/engine/state"
 )
 
@@ -37,8 +36,8 @@ func (w *world) launch() error {
 		return w.give(0)
 	}
 	w.scheduleEnds, w.o.Horizon = w.o.Horizon, min(w.o.Horizon, forever)+lastRunWithin
-	_, err := w.do(state.Command{Verb: state.Policy, Standing: &standing.Change{
-		Name: first.read.Name, Kind: standing.Apply, Text: first.Policy, Due: first.read.Schedule.Continuous()}})
+	_, err := w.do(state.Command{Verb: state.Policy, Standing: &state.PolicyChange{
+		Name: first.read.Name, Kind: state.PolicyApply, Text: first.Policy, Due: first.read.Schedule.Continuous()}})
 	return err
 }
 
@@ -65,11 +64,11 @@ func (w *world) noteRun(c *state.Command) {
 		return
 	}
 	switch change := c.Standing; change.Kind {
-	case standing.Started:
+	case state.Started:
 		w.orders[0].id = c.Rollout
 		w.say("the schedule starts rollout %s", c.Rollout)
 		w.out.Runs = append(w.out.Runs, ScheduledRun{At: w.now, Rollout: c.Rollout})
-	case standing.Idle, standing.Stuck:
+	case state.Idle, state.Stuck:
 		w.out.Runs = append(w.out.Runs, ScheduledRun{At: w.now, Reason: change.Reason})
 	}
 }

@@ -7,15 +7,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
-	"github.com/afloat-project/afloat/internal/engine/shards"
 )
 
 // sharded is a fleet with a leader for each region. They meet on a board, as servers do.
 type sharded struct {
 	t      testing.TB
 	worlds []*world
-	posts  []shards.Entry
+	posts  []plan.Entry
 	seq    uint64
 	alone  bool // the control: nobody looks at the board
 	// largest post, and the time that all of them took.
@@ -25,7 +25,7 @@ type sharded struct {
 
 // newSharded has racks, zones, pairs and clusters that reach over the regions. The faults strike the first.
 func newSharded(t testing.TB, regions, each int, policy string, seed uint64, faults ...Fault) *sharded {
-	s := &sharded{t: t, posts: make([]shards.Entry, regions)}
+	s := &sharded{t: t, posts: make([]plan.Entry, regions)}
 	for i := range regions {
 		f, err := ParseFleet(fmt.Appendf(nil, `groups: [{name: h%d, hosts: %d, drain: 1m, boot: 4m, verify: 30s, spread: 20%%,
   labels: {region: r%d, zone: "z{n%%3}", service: "s{n%%50}", cluster: "c{n}", load: "0.6", side: %s}}]`, i, each, i, []string{"active", "passive"}[min(i, 1)]))
@@ -38,7 +38,7 @@ func newSharded(t testing.TB, regions, each int, policy string, seed uint64, fau
 		w.turn()
 		s.check(w.give(0))
 		w.plant()
-		s.worlds, s.posts[i].Shard, faults = append(s.worlds, w), shards.Name(fmt.Sprint("region=r", i)), nil
+		s.worlds, s.posts[i].Shard, faults = append(s.worlds, w), plan.Name(fmt.Sprint("region=r", i)), nil
 	}
 	return s
 }
@@ -53,7 +53,7 @@ func (s *sharded) check(err error) {
 func (s *sharded) decide(i int) {
 	w := s.worlds[i]
 	if !s.alone {
-		w.view.Beside(shards.Board{Own: s.posts[i].Shard, Posted: s.posts[i].Seq, Others: slices.Delete(slices.Clone(s.posts), i, i+1)})
+		w.view.Beside(plan.Board{Own: s.posts[i].Shard, Posted: s.posts[i].Seq, Others: slices.Delete(slices.Clone(s.posts), i, i+1)})
 	}
 	if w.turn(); len(w.out.Broken) > 0 {
 		s.t.Fatal(w.out.Broken)
@@ -76,7 +76,7 @@ func (s *sharded) post(i int) {
 
 // run plays until all rollouts are over. Each step has a round of the leaders, and then a look at the hosts.
 func (s *sharded) run(round, look func()) time.Duration {
-	for now := shards.Silent; now < 48*time.Hour; now += shards.Silent {
+	for now := plan.Silent; now < 48*time.Hour; now += plan.Silent {
 		for _, w := range s.worlds {
 			w.play(now)
 		}

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/control"
-	"github.com/afloat-project/afloat/internal/engine/forecast"
+	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/policy"
-	"github.com/afloat-project/afloat/internal/engine/scheduler"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -71,7 +71,7 @@ type world struct {
 	archive      *archive
 	facts        bool // see needsFacts
 	state        *state.State
-	scheduler    scheduler.Scheduler
+	scheduler    command.Scheduler
 	scheduleEnds time.Duration // until when the first policy's schedule starts runs
 	shelf        policy.Shelf
 	view         *index.View
@@ -88,8 +88,8 @@ type world struct {
 	cut          map[int][]int32
 	check        *checker
 	out          *Result
-	used         map[useKey]*forecast.Peak
-	services     []forecast.Low
+	used         map[useKey]*explain.Peak
+	services     []explain.Low
 	up           []int         // in service, by service
 	looked       time.Duration // when who serves was counted
 	rate         float64       // crashes of healthy hosts per hour, whole fleet

@@ -11,7 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/feed"
-	"github.com/afloat-project/afloat/internal/server/feeds/feedtest"
+	"github.com/afloat-project/afloat/internal/server/catalog/feedtest"
 )
 
 // TestFailoverKeepsFeeds replays an old index to the next leader.

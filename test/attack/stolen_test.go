@@ -25,8 +25,8 @@ import (
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/edge"
 	"github.com/afloat-project/afloat/internal/server/enrol"
-	"github.com/afloat-project/afloat/internal/server/natsd"
 )
 
 // stolen are about a server whose state directory is in an attacker's hands:
@@ -70,7 +70,7 @@ func (w *World) Steal() *Stolen {
 	s.identity, err = enrol.Load(root)
 	w.check(err)
 	conf := s.identity.CA().TLS([]string{"127.0.0.1"})
-	e, err := natsd.Embed(natsd.EmbedConfig{Stores: true, Dir: w.t.TempDir(), Listen: w.flag("--listen-nats"), TLS: conf,
+	e, err := edge.Embed(edge.EmbedConfig{Stores: true, Dir: w.t.TempDir(), Listen: w.flag("--listen-nats"), TLS: conf,
 		Identity: s.identity, Log: slog.New(slog.DiscardHandler)})
 	w.check(err)
 	w.t.Cleanup(e.Close)

@@ -15,8 +15,8 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/feed"
-	"github.com/afloat-project/afloat/internal/server/feeds"
-	"github.com/afloat-project/afloat/internal/server/feeds/feedtest"
+	"github.com/afloat-project/afloat/internal/server/catalog"
+	"github.com/afloat-project/afloat/internal/server/catalog/feedtest"
 )
 
 func TestFeedIndex(t *testing.T) {
@@ -40,7 +40,7 @@ func TestFeedIndex(t *testing.T) {
 
 // storedFeed is a store with one record.
 type storedFeed struct {
-	feeds.Store
+	catalog.Store
 	record []byte
 }
 
@@ -50,8 +50,8 @@ func (s storedFeed) Feeds(context.Context) ([]json.RawMessage, error) {
 
 func TestFollowedFeed(t *testing.T) {
 	record, then := fixture(t, "followed-feed-1/record.json"), time.Unix(1795251600, 0)
-	open := func(record []byte) (*feeds.Service, error) {
-		return feeds.Open(t.Context(), feeds.Config{Store: storedFeed{record: record}, Now: func() time.Time { return then },
+	open := func(record []byte) (*catalog.FeedService, error) {
+		return catalog.OpenFeeds(t.Context(), catalog.FeedsConfig{Store: storedFeed{record: record}, Now: func() time.Time { return then },
 			Audited: func(_ context.Context, _ audit.Actor, _, _ string, action func() (string, error)) error {
 				_, err := action()
 				return err

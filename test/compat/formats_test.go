@@ -20,7 +20,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/builder/kit"
 	"github.com/afloat-project/afloat/internal/engine/explain"
-	"github.com/afloat-project/afloat/internal/engine/shards"
+	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/host/probe"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/bundle"
@@ -197,7 +197,7 @@ func checkFiles(t *testing.T, dir string) {
 		t.Run(name, func(t *testing.T) { decodes(t, fixture(t, dir+name)) })
 	}
 	t.Run("shard post", func(t *testing.T) {
-		post, err := shards.Decode(fixture(t, dir+"post"))
+		post, err := plan.Decode(fixture(t, dir+"post"))
 		check(t, err)
 		compattest.Whole(t, fixture(t, dir+"post.json"), post)
 	})

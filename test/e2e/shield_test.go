@@ -9,8 +9,8 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/builder/kit/kittest"
-	"github.com/afloat-project/afloat/internal/engine/coverage"
 	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/test/stabletest"
 )
@@ -71,7 +71,7 @@ func (w *world) liftsByRevertAndFix(friday string) {
 	w.userLoads("sctp", true)
 	var e explain.Exposure
 	w.ask(&e, "exposure", inSCTP)
-	if h := e.Hosts[0]; len(h.Periods) != 3 || h.Periods[0].Cover != coverage.Exposed || h.Periods[1].Cover != coverage.ByShield || h.Cover != coverage.ByLive || !h.Until.Equal(h.Periods[1].Since) {
+	if h := e.Hosts[0]; len(h.Periods) != 3 || h.Periods[0].Cover != state.Exposed || h.Periods[1].Cover != state.ByShield || h.Cover != state.ByLive || !h.Until.Equal(h.Periods[1].Since) {
 		w.Errorf("the proof is %+v", h)
 	}
 	w.says("1 of 1 host protected", "exposure", inSCTP, "-o", "wide")

@@ -13,7 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
-	"github.com/afloat-project/afloat/internal/server/apiconv"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // Fact is something that the server has acknowledged. Whenever the power goes from
@@ -150,7 +150,7 @@ func (s *Server) trail(seen *Seen) error {
 		for _, r := range page.Records {
 			seen.Trail[r.What+" "+r.Target], seen.Trail[r.What+" "+r.Reason] = true, true
 		}
-		seen.Records = append(seen.Records, apiconv.AuditChain(page.Records)...)
+		seen.Records = append(seen.Records, view.AuditChain(page.Records)...)
 	}
 }
 

@@ -41,7 +41,7 @@ func TestPower(t *testing.T) {
 		return
 	}
 	t.Run("a server that does not sync loses something", func(t *testing.T) {
-		careless := trial{program: changed(t, "server/natsd/embedded.go", "SyncAlways: true", "SyncAlways: false"), cuts: 5, load: 2 * time.Second, careless: true}
+		careless := trial{program: changed(t, "server/edge/embedded.go", "SyncAlways: true", "SyncAlways: false"), cuts: 5, load: 2 * time.Second, careless: true}
 		if careless.run(t); careless.lost == 0 {
 			t.Error("nothing was lost: this test would not see it")
 		}

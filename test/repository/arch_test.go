@@ -8,7 +8,6 @@ import (
 	"go/token"
 	"io/fs"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -30,7 +29,7 @@ func TestMain(m *testing.M) {
 // allowedImports lists what each group may import besides itself: whole groups or single packages.
 var allowedImports = map[string][]string{
 	"cli":     {"api", "examples", "lab", "sim", "server", "agent", "builder", "engine", "host", "model", "base"},
-	"lab":     {"api", "examples", "server/provider", "builder", "model", "base"},
+	"lab":     {"api", "examples", "server/replace", "builder", "model", "base"},
 	"sim":     {"agent/converge", "engine", "model", "base"},
 	"server":  {"api", "engine", "host", "model", "base"},
 	"agent":   {"host", "model", "base"},
@@ -46,7 +45,12 @@ var pure = []string{
 	"api", "engine", "model", "agent/converge",
 	"base/heap", "base/humanize", "base/lazy", "base/reason", "base/nearest", "base/quota", "base/syntax",
 	"builder/elfdiff", "builder/ledger", "builder/lifetime", "builder/patch", "builder/proof", "builder/risk",
-	"server/doctor", "server/shift",
+}
+
+// pureFiles decide in packages that also measure or act. The same rules hold for them.
+var pureFiles = []string{
+	"server/doctor/checks.go", "server/doctor/credentials.go", "server/doctor/doctor.go", "server/doctor/feeds.go",
+	"server/replace/shift.go",
 }
 
 var (
@@ -58,15 +62,15 @@ func within(pkg string, roots []string) bool {
 	return slices.ContainsFunc(roots, func(root string) bool { return strings.HasPrefix(pkg+"/", root+"/") })
 }
 
-// violations returns the rules that a source file of package pkg breaks.
-func violations(pkg string, file *ast.File) []string {
-	group, _, _ := strings.Cut(pkg, "/")
+// violations returns the rules that the source file at a path breaks.
+func violations(source string, file *ast.File) []string {
+	group, _, _ := strings.Cut(source, "/")
 	allowed, known := allowedImports[group]
 	if !known {
 		return []string{"is in no group"}
 	}
 	var found []string
-	isPure := within(pkg, pure)
+	isPure := within(source, pure) || slices.Contains(pureFiles, source)
 	for _, spec := range file.Imports {
 		imported, _ := strconv.Unquote(spec.Path.Value) // the parser has checked it
 		name, ours := strings.CutPrefix(imported, module)
@@ -122,7 +126,7 @@ func read(t *testing.T, name string) []byte {
 
 func TestGroupAndPurityRules(t *testing.T) {
 	for _, name := range sources(t, ".") {
-		for _, v := range violations(path.Dir(name), parse(t, name, nil)) {
+		for _, v := range violations(name, parse(t, name, nil)) {
 			t.Errorf("%s %s", name, v)
 		}
 	}
@@ -136,6 +140,7 @@ func TestRulesCatchViolations(t *testing.T) {
 		{"engine/plan", `import "` + module + `internal/base/durable"`, "is pure but imports base/durable"},
 		{"model/wire", `import "os"`, "is pure but imports os"},
 		{"agent/converge", `var now = time.Now`, "is pure but uses time.Now"},
+		{"server/replace/shift.go", `import "os"`, "is pure but imports os"},
 		{"engine/gate", `func f() { go f() }`, "is pure but starts a goroutine"},
 	} {
 		if got := violations(c.pkg, parse(t, "x.go", []byte("package x; "+c.code))); !slices.Equal(got, []string{c.want}) {

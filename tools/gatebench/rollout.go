@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/gate"
-	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -188,7 +187,7 @@ func (r *rollout) report(c crash) {
 		r.hourly++
 	}
 	host := fleet.HostID(strconv.Itoa(c.rank))
-	if !r.filter.Count(health.Crash{Host: host, Domains: r.domains(c), At: moment(c.at)}) {
+	if !r.filter.Count(gate.Crash{Host: host, Domains: r.domains(c), At: moment(c.at)}) {
 		return
 	}
 	if arm != gate.ArmControl && c.at-r.appliedAt(c.rank) <= r.gate.Crashes.Cap.Within.Hours() &&

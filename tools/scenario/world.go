@@ -12,14 +12,14 @@ import (
 
 	"github.com/nats-io/nkeys"
 
+	"github.com/afloat-project/afloat/internal/base/clock"
 	"github.com/afloat-project/afloat/internal/base/version"
-	"github.com/afloat-project/afloat/internal/engine/scheduler"
+	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server"
-	"github.com/afloat-project/afloat/internal/server/clock"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 	"github.com/afloat-project/afloat/internal/sim"
 )
@@ -260,7 +260,7 @@ func (w *world) plan(due time.Time, polls bool) {
 		polls = true
 	}
 	if polls {
-		w.due = earlier(w.due, now.Add(max(scheduler.Retry, idle)))
+		w.due = earlier(w.due, now.Add(max(command.Retry, idle)))
 	}
 	switch {
 	case due.After(now):

@@ -26,7 +26,7 @@ import (
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/kernel"
-	"github.com/afloat-project/afloat/internal/server/apiconv"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // cvesFlags are the flags of "afloat cves". "cve list", "cve explain" and "cve fix" each bind a part of them.
@@ -201,7 +201,7 @@ func (f *cvesFlags) groups(cmd *cobra.Command) ([]cve.Group, error) {
 			return nil, err
 		}
 	}
-	return apiconv.CVEGroups(all), nil
+	return view.CVEGroups(all), nil
 }
 
 // supposed is one host that runs a kernel, and what a file lists.

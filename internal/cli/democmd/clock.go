@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/server/clock"
+	"github.com/afloat-project/afloat/internal/base/clock"
 )
 
 // virtualClock starts in the past and moves only when it is set. After goLive it shows the real time.

@@ -4,26 +4,24 @@ import (
 	"testing"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/engine/coverage"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server"
-	"github.com/afloat-project/afloat/internal/server/apiconv"
-	"github.com/afloat-project/afloat/internal/server/cvefix"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // checkExposure compares the list of CVEs with each one's history.
 func checkExposure(t *testing.T, s *server.Server, today time.Time) {
 	groups, err := s.Running(t.Context(), fleet.Selector{})
 	check(t, err)
-	for _, row := range s.CVEs().Judge(apiconv.CVEGroups(groups)) {
+	for _, row := range s.CVEs().Judge(view.CVEGroups(groups)) {
 		e, err := s.Exposure(t.Context(), row.ID, fleet.Selector{})
 		check(t, err)
 		exposed := 0
 		for _, h := range e.Hosts {
-			if h.Cover == coverage.Exposed {
+			if h.Cover == state.Exposed {
 				exposed++
 			}
 		}
@@ -38,11 +36,11 @@ func checkFixes(t *testing.T, s *server.Server) {
 	for id, want := range map[cve.ID]string{
 		"CVE-2099-1003": "Rollouts skip the exposed hosts", "CVE-2099-1004": "Live patch", "CVE-2099-1006": "Live patch or shield", "CVE-2099-1007": "None available",
 	} {
-		p, err := cvefix.Policy(id)
+		p, err := view.Policy(id)
 		check(t, err)
-		var fix cvefix.Fix
+		var fix view.Fix
 		check(t, s.Inspect(t.Context(), func(st *state.State, v *inventory.Inventory, now time.Time) {
-			fix = cvefix.NewSurvey(st, v, v.Hosts(), fleet.Selector{}, now).Fix(p)
+			fix = view.NewSurvey(st, v, v.Hosts(), fleet.Selector{}, now).Fix(p)
 		}))
 		plan, err := s.Preflight().Check(t.Context(), "name: a\ntarget: {cve: "+string(id)+"}", nil)
 		check(t, err)
@@ -72,7 +70,7 @@ func checkRebootsExposeNobody(t *testing.T, d *driver) {
 		booting := 0
 		for _, h := range e.Hosts {
 			if i := d.hostNamed(h.Name); !d.agents.Online(i) && d.hosts[i].role.distro == debian {
-				if booting++; h.Cover == coverage.Exposed {
+				if booting++; h.Cover == state.Exposed {
 					t.Errorf("%s counts as exposed while it is down", h.Name)
 				}
 			}

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/task"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server"
-	"github.com/afloat-project/afloat/internal/server/task"
 	"github.com/afloat-project/afloat/internal/sim"
 )
 

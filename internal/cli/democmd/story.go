@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/engine/standing"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/bundle"
@@ -138,7 +137,7 @@ func start(who audit.Actor, policy string) action {
 
 func store(name, policy string) action {
 	return func(ctx context.Context, d *driver) error {
-		_, err := d.server.Command(ctx, admin, state.Command{Verb: state.Policy, Standing: &standing.Change{Name: name, Kind: standing.Apply, Text: policy}})
+		_, err := d.server.Command(ctx, admin, state.Command{Verb: state.Policy, Standing: &state.PolicyChange{Name: name, Kind: state.PolicyApply, Text: policy}})
 		return err
 	}
 }

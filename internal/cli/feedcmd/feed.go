@@ -19,7 +19,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/bundle"
-	"github.com/afloat-project/afloat/internal/server/feeds"
+	"github.com/afloat-project/afloat/internal/server/catalog"
 )
 
 // NewFeed returns "afloat feed".
@@ -53,7 +53,7 @@ In a sharded fleet, add the feed to each shard.`,
 	}
 	name := cmd.Flags().String("name", "", "name by which policies refer to the feed")
 	keyFile := cmd.Flags().String("key", "", "file with the publisher's public key")
-	interval := flags.Duration(cmd.Flags(), "interval", feeds.DefaultInterval, "time between refreshes, from 1s to 24h")
+	interval := flags.Duration(cmd.Flags(), "interval", catalog.DefaultInterval, "time between refreshes, from 1s to 24h")
 	_ = errors.Join(cmd.MarkFlagRequired("name"), cmd.MarkFlagRequired("key")) // both exist
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		key, err := input.Text(*keyFile, input.MaxSecret)

@@ -18,7 +18,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/audit"
-	"github.com/afloat-project/afloat/internal/server/apiconv"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 func NewAudit() *cobra.Command {
@@ -116,7 +116,7 @@ func auditSince(ctx context.Context, c *api.Client, since time.Time) ([]audit.Re
 			return records, nil
 		}
 		after = page.Records[len(page.Records)-1].Seq
-		records = append(records, slices.DeleteFunc(apiconv.AuditChain(page.Records), func(r audit.Record) bool { return r.When.Before(since) })...)
+		records = append(records, slices.DeleteFunc(view.AuditChain(page.Records), func(r audit.Record) bool { return r.When.Before(since) })...)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/fleet"
-	"github.com/afloat-project/afloat/internal/server/apiconv"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 func NewExplain() *cobra.Command {
@@ -54,7 +54,7 @@ func updates(r api.Report) (lines []string) {
 	if len(r.Pending.Restart) > 0 {
 		lines = append(lines, "these services need a restart after an update: "+strings.Join(r.Pending.Restart, ", "))
 	}
-	if apiconv.Harmed(r) {
+	if view.Harmed(r) {
 		lines = append(lines, "the kernel has had an oops since it booted; reboot the host before patching it again")
 	}
 	for _, c := range r.Crashes[max(0, len(r.Crashes)-maxComplaints):] {
@@ -98,7 +98,7 @@ func explanation(e api.Explanation, now time.Time) string {
 	}
 	f.add("Desired", e.Desired)
 	if e.Rollout != "" {
-		f.add("Rollout", fmt.Sprintf("%s (this host: %s)", e.Rollout, apiconv.ExplainedPhase(e)))
+		f.add("Rollout", fmt.Sprintf("%s (this host: %s)", e.Rollout, view.ExplainedPhase(e)))
 	}
 	addCauses(&f, e)
 	return strings.Join(f.lines(), "\n") + "\n"

@@ -8,14 +8,14 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/wire"
-	"github.com/afloat-project/afloat/internal/server/apiconv"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // TestSaysWhatUpdatesWaitFor, as the host's word.
 func TestSaysWhatUpdatesWaitFor(t *testing.T) {
 	r := wire.Report{Kernel: kernel.ID{Release: "6.1.0-55-amd64"}, BootS: 72,
 		Pending: wire.Pending{Kernel: "6.1.0-56-amd64", Reboot: []string{"libc6", "dbus"}, Restart: []string{"nginx.service"}}}
-	got := explanation(api.Explanation{Host: api.Host{Name: "h1", Report: apiconv.Report(r)}}, time.Now())
+	got := explanation(api.Explanation{Host: api.Host{Name: "h1", Report: view.Report(r)}}, time.Now())
 	for _, want := range []string{
 		"Kernel:    6.1.0-55-amd64 (reboot needed)",
 		"kernel 6.1.0-56-amd64 is installed but not running",
@@ -28,7 +28,7 @@ func TestSaysWhatUpdatesWaitFor(t *testing.T) {
 		}
 	}
 	r.Pending = wire.Pending{}
-	if got := explanation(api.Explanation{Host: api.Host{Report: apiconv.Report(r)}}, time.Now()); strings.Contains(got, "need") {
+	if got := explanation(api.Explanation{Host: api.Host{Report: view.Report(r)}}, time.Now()); strings.Contains(got, "need") {
 		t.Errorf("of a host that is up to date:\n%s", got)
 	}
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/vendors"
-	"github.com/afloat-project/afloat/internal/server/apiconv"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 func NewHosts() *cobra.Command {
@@ -99,7 +99,7 @@ func notes(out io.Writer, s api.Status) error {
 func hostRow(h api.Host, now time.Time) []string {
 	kernel, live, mode, phase, gen, reason := "-", "-", string(h.Mode), "-", "-", ""
 	if r := h.Report; r != nil {
-		kernel, live, phase, gen, reason = cmp.Or(r.Kernel.Release, "-"), livePatches(h), apiconv.ReportedPhase(h), fmt.Sprint(r.Generation), r.Reason
+		kernel, live, phase, gen, reason = cmp.Or(r.Kernel.Release, "-"), livePatches(h), view.ReportedPhase(h), fmt.Sprint(r.Generation), r.Reason
 		if len(r.Pending.Reboot) > 0 || r.Pending.Kernel != "" {
 			kernel += " (reboot needed)"
 		}

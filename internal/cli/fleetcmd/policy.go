@@ -8,7 +8,6 @@ import (
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/engine/policy"
-	"github.com/afloat-project/afloat/internal/engine/policydoc"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
@@ -51,7 +50,7 @@ check a policy against your fleet, run "afloat rollout plan".`,
 		Example: `  afloat policy schema >policy.schema.json`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return output.Document(cmd, policydoc.Schema())
+			return output.Document(cmd, policy.Schema())
 		}}
 	keys := &cobra.Command{Use: "keys", Short: "List all policy keys and their meaning",
 		Example: `  afloat policy keys`,

@@ -13,11 +13,11 @@ import (
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
-	"github.com/afloat-project/afloat/internal/server/reportfmt"
+	"github.com/afloat-project/afloat/internal/server/reports"
 )
 
 type reportFlags struct {
-	reportfmt.Input
+	reports.Input
 	deadlines []string
 	month     string
 	limit     int
@@ -48,14 +48,14 @@ day, and -o html prints one self-contained page.`,
 	f.StringVar(&o.month, "month", "", "calendar month to report instead: last, current, or one such as 2026-11")
 	f.StringVar(&o.Select, "select", "", "only hosts whose labels matched at the time")
 	f.StringVar(&o.By, "by", "", "add figures for each value of this label")
-	f.StringArrayVar(&o.deadlines, "deadline", nil, "time allowed for a fix: 14d for all severities, or a list (default: "+reportfmt.DefaultDeadlines()+")")
+	f.StringArrayVar(&o.deadlines, "deadline", nil, "time allowed for a fix: 14d for all severities, or a list (default: "+reports.DefaultDeadlines()+")")
 	f.IntVar(&o.limit, "limit", 0, "rows in each list (default: 20 in a table, 100 in HTML, otherwise 100,000)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		name := output.Of(cmd).String()
 		if output.Structured(cmd) {
 			name = output.JSON
 		}
-		format := reportfmt.Formats()[name]
+		format := reports.Formats()[name]
 		if !f.Changed("limit") {
 			o.limit = format.Rows
 		}
@@ -80,7 +80,7 @@ func (o reportFlags) query(now time.Time) (q api.ReportQuery, err error) {
 		if o.Since != "" || o.Until != "" {
 			return q, errors.New("--month cannot be combined with --since or --until")
 		}
-		if o.Since, o.Until, err = reportfmt.Month(o.month, now); err != nil {
+		if o.Since, o.Until, err = reports.Month(o.month, now); err != nil {
 			return q, fmt.Errorf("invalid --month: %w", err)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/wire"
-	"github.com/afloat-project/afloat/internal/server/apiconv"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 func NewRollout() *cobra.Command {
@@ -171,7 +171,7 @@ func listRetired(cmd *cobra.Command, c *api.Client, before uint64) error {
 
 // progress counts a rollout's hosts by phase. Hosts that had the target without it do not wait.
 func progress(r api.Rollout) map[string]int {
-	counts := apiconv.PhaseCounts(r, r.Phases)
+	counts := view.PhaseCounts(r, r.Phases)
 	if n := min(counts["waiting"], r.Have-counts["done"]-counts["soaking"]); n > 0 {
 		counts["unchanged"] = n
 		if counts["waiting"] -= n; counts["waiting"] == 0 {

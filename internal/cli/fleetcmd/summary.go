@@ -12,8 +12,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
-	"github.com/afloat-project/afloat/internal/server/apiconv"
-	"github.com/afloat-project/afloat/internal/server/preview"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // The lengths of the summary's lists, chosen so that it fits screenRows.
@@ -57,7 +56,7 @@ func summary(d api.RolloutDetail, now time.Time, verbose bool) []string {
 	f.add("Warning", warnings...)
 	if verbose {
 		addDetails(&f, r)
-		f.add("Packages", preview.SetLines(d.PackageSets)...)
+		f.add("Packages", view.SetLines(d.PackageSets)...)
 	}
 	f.add("Next", nextCommands(d)...)
 	if !verbose {
@@ -179,7 +178,7 @@ func waveLines(r api.Rollout) (lines []string, current int) {
 	}
 	for _, w := range r.Waves {
 		line := fmt.Sprintf("%-*s  %s  %*s  %s", nameWidth, w.Name, bar(w), 2*countWidth+1, fmt.Sprintf("%d/%d", settled(w), w.Hosts), waveState(w))
-		counts := apiconv.PhaseCounts(r, w.Phases)
+		counts := view.PhaseCounts(r, w.Phases)
 		delete(counts, string(api.HostDone)) // the bar shows these two
 		delete(counts, string(api.HostSoaking))
 		if len(counts) > 0 {
@@ -264,7 +263,7 @@ func obstacleLines(r api.Rollout, verbose bool) (lines []string) {
 			updates = strings.Join(o.Updates, ", ")
 		}
 		subject := slices.DeleteFunc([]string{updates, humanize.List(o.Hosts.Names, maxNames, o.Hosts.Count)}, func(s string) bool { return s == "" })
-		text := apiconv.ObstacleText(o)
+		text := view.ObstacleText(o)
 		if o.Detail != "" && strings.Contains(reasonOf(r), o.Detail) { // it is printed once
 			text = strings.TrimSuffix(text, ": "+o.Detail)
 		}
@@ -361,7 +360,7 @@ func queueOf(d api.RolloutDetail) string {
 }
 
 func hostPhase(r api.Rollout, h api.RolloutHost) string {
-	return cmp.Or(h.PhaseLabel, apiconv.PhaseLabel(r, h.Phase))
+	return cmp.Or(h.PhaseLabel, view.PhaseLabel(r, h.Phase))
 }
 
 // hostReason returns a host's reason without the rollout's, which the caller prints once.

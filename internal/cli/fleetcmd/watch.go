@@ -64,7 +64,7 @@ func timeoutFlag(cmd *cobra.Command) func(*cobra.Command) context.CancelFunc {
 	}
 }
 
-func watch(cmd *cobra.Command, view view, c *api.Client, id string) error {
+func watch(cmd *cobra.Command, view display, c *api.Client, id string) error {
 	ctx := cmd.Context()
 	r, err := c.WatchRollout(ctx, id, api.WatchOptions{
 		OnUpdate: view.show,
@@ -97,13 +97,13 @@ func verdict(cmd *cobra.Command, r api.Rollout) error {
 	return cmdutil.WithExitCode(cmdutil.ExitShort, err)
 }
 
-// view is what watch draws on.
-type view interface {
+// display is what watch draws on.
+type display interface {
 	show(api.RolloutDetail)
 	note(string)
 }
 
-func newView(out io.Writer) view {
+func newView(out io.Writer) display {
 	if f, ok := wire.Unmasked(out).(*os.File); ok {
 		if size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ); err == nil {
 			return &screen{out: out, width: max(40, int(size.Col)), height: max(4, int(size.Row)-1)}

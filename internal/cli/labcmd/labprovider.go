@@ -10,7 +10,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/lab"
-	"github.com/afloat-project/afloat/internal/server/provider"
+	"github.com/afloat-project/afloat/internal/server/replace"
 )
 
 func newLabProvider(dir *string) *cobra.Command {
@@ -30,7 +30,7 @@ in docs/how-to/replace-machines.md.`,
 			if err != nil {
 				return err
 			}
-			var r provider.Request
+			var r replace.Request
 			if err := json.NewDecoder(io.LimitReader(cmd.InOrStdin(), 1<<20)).Decode(&r); err != nil {
 				return fmt.Errorf("read the request: %w", err)
 			}
@@ -41,7 +41,7 @@ in docs/how-to/replace-machines.md.`,
 	return cmd
 }
 
-func provide(ctx context.Context, out io.Writer, p lab.Provider, what string, r provider.Request) error {
+func provide(ctx context.Context, out io.Writer, p lab.Provider, what string, r replace.Request) error {
 	switch what {
 	case "create":
 		if r.Join == nil {

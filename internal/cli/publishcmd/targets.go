@@ -18,7 +18,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/kernel"
-	"github.com/afloat-project/afloat/internal/server/apiconv"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // maxTargets bounds the kernels of one feed, which are the hosts' own claims.
@@ -91,7 +91,7 @@ func targetsOf(s publish.Settings, groups []api.HostGroup, cached []kit.Entry) [
 			targets[i].Loaded = append(targets[i].Loaded, bundle.Digest(d))
 		}
 	}
-	hosts := apiconv.CVEGroups(groups)
+	hosts := view.CVEGroups(groups)
 	for i, g := range hosts {
 		add(kitName(g.Kernel, cached), g.Kernel, g.Host, groups[i].Bundles)
 	}

@@ -14,10 +14,10 @@ import (
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
-	"github.com/afloat-project/afloat/internal/engine/shards"
+	"github.com/afloat-project/afloat/internal/engine/plan"
+	"github.com/afloat-project/afloat/internal/server/cluster"
 	"github.com/afloat-project/afloat/internal/server/statedir"
 	"github.com/afloat-project/afloat/internal/server/store"
-	"github.com/afloat-project/afloat/internal/server/topology"
 )
 
 func NewCluster() *cobra.Command {
@@ -75,7 +75,7 @@ type accountFiles struct {
 
 func writeAccounts(cmd *cobra.Command, dir string, names []string) error {
 	for _, name := range names {
-		if !shards.Word(name) {
+		if !plan.Word(name) {
 			return cmdutil.WithHint(fmt.Errorf("invalid account name %.80q", name), "use at most 63 letters, digits, - and _")
 		}
 	}
@@ -182,7 +182,7 @@ func moveCluster(cmd *cobra.Command, state string, c store.Cluster, back bool) e
 		records[stream] = entries
 		fmt.Fprintf(output.Messages(cmd), "%-22s %s\n", stream, humanize.Count(int(entries), "record"))
 	}
-	err := topology.Move(cmd.Context(), state, &c, log, back, each)
+	err := cluster.Move(cmd.Context(), state, &c, log, back, each)
 	switch {
 	case errors.Is(err, statedir.ErrRunning):
 		return cmdutil.WithHint(err, "stop the server first, and start it again after the move; hosts keep running")

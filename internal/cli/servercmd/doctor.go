@@ -16,7 +16,6 @@ import (
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/doctor"
-	"github.com/afloat-project/afloat/internal/server/vitals"
 )
 
 func NewDoctor() *cobra.Command {
@@ -75,7 +74,7 @@ const lookLimit = 10 * time.Second
 func examined(ctx context.Context, c *api.Client, state string) doctor.Facts {
 	f := doctor.Facts{}
 	if c.Socket() != "" {
-		f.Here = &doctor.Here{ClockKept: vitals.ClockKept(), Installed: version.String()}
+		f.Here = &doctor.Here{ClockKept: doctor.ClockKept(), Installed: version.String()}
 	}
 	v, err := c.Diagnostics(ctx)
 	f.Now = cmdutil.Now()
@@ -90,7 +89,7 @@ func examined(ctx context.Context, c *api.Client, state string) doctor.Facts {
 	if f.Here != nil {
 		ctx, cancel := context.WithTimeout(ctx, lookLimit)
 		defer cancel()
-		d := vitals.NewDisk(state).Look(ctx)
+		d := doctor.NewDisk(state).Look(ctx)
 		f.Here.Disk = &d
 	}
 	return f

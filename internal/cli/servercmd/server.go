@@ -32,12 +32,11 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server"
 	"github.com/afloat-project/afloat/internal/server/auditlog"
-	"github.com/afloat-project/afloat/internal/server/daemon"
 	"github.com/afloat-project/afloat/internal/server/notify"
 	"github.com/afloat-project/afloat/internal/server/statedir"
 	"github.com/afloat-project/afloat/internal/server/store"
 	"github.com/afloat-project/afloat/internal/server/web"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 type serverOptions struct {
@@ -157,7 +156,7 @@ func checkListen(flag, addr string) error {
 }
 
 // config reads what the flags name.
-func (o *serverOptions) config() (c server.Config, roles operatorapi.Roles, err error) {
+func (o *serverOptions) config() (c server.Config, roles httpapi.Roles, err error) {
 	if err := o.defaults(); err != nil {
 		return c, nil, err
 	}
@@ -233,14 +232,14 @@ func runServer(ctx context.Context, out io.Writer, o serverOptions) error {
 		return err
 	}
 	listen := web.Config{State: o.state, Listen: o.listen, Socket: o.socket, Roles: roles, OpenID: people, Log: config.Log}
-	err = daemon.Run(ctx, config, listen, func(ctx context.Context, url string) {
+	err = Run(ctx, config, listen, func(ctx context.Context, url string) {
 		if config.Cluster != nil {
 			fmt.Fprintf(out, "afloat %s is serving %s, with the NATS cluster at %s\nsocket: %s\n", config.Version, url, config.Cluster, o.socket)
 		} else if err := greet(ctx, out, o.socket); err != nil && ctx.Err() == nil {
 			config.Log.Warn("cannot print the join command", "err", err) // the server itself is up
 		}
 	})
-	if _, unopened := errors.AsType[daemon.OpenError](err); unopened || config.Cluster != nil {
+	if _, unopened := errors.AsType[OpenError](err); unopened || config.Cluster != nil {
 		return explainOpen(explainListen(err), o.state)
 	}
 	return explainListen(err)
@@ -346,7 +345,7 @@ func ReadPublishers(dir string) ([]ed25519.PublicKey, error) {
 	return keys, nil
 }
 
-func readRoles(path string) (operatorapi.Roles, error) {
+func readRoles(path string) (httpapi.Roles, error) {
 	if path == "" {
 		return nil, nil
 	}
@@ -355,7 +354,7 @@ func readRoles(path string) (operatorapi.Roles, error) {
 		return nil, fmt.Errorf("read roles: %w", err)
 	}
 	defer f.Close()
-	roles, err := operatorapi.ReadRoles(f)
+	roles, err := httpapi.ReadRoles(f)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
-	"github.com/afloat-project/afloat/internal/engine/shards"
+	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/server"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
@@ -31,7 +31,7 @@ func (o *shardOptions) apply(c *server.Config, own store.Cluster) (err error) {
 	if c.LeaveShards = o.name == "none"; c.LeaveShards || o.name == "" && o.creds == "" && len(o.urls) == 0 {
 		return nil
 	}
-	if c.Shard, err = shards.ParseName(o.name); err != nil {
+	if c.Shard, err = plan.ParseName(o.name); err != nil {
 		return cmdutil.WithHint(fmt.Errorf("cannot use --shard: %w", err), "for example: --shard region=eu")
 	}
 	c.Board, c.Board.Creds = own, o.creds

@@ -17,7 +17,7 @@ import (
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/fleet"
-	"github.com/afloat-project/afloat/internal/server/preview"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 func NewPlan() *cobra.Command {
@@ -52,11 +52,11 @@ Exit codes:
 		if err != nil {
 			return fmt.Errorf("%s: %w", args[0], err)
 		}
-		hosts, err := cmdutil.Dial(*socket).Hosts(cmd.Context(), preview.Concerned(p))
+		hosts, err := cmdutil.Dial(*socket).Hosts(cmd.Context(), view.Concerned(p))
 		if err != nil {
 			return err
 		}
-		if p, err = policy.Parse(policy.WithWaves(source, func(s fleet.Selector) int { return preview.Selected(s, hosts) })); err != nil {
+		if p, err = policy.Parse(policy.WithWaves(source, func(s fleet.Selector) int { return view.Selected(s, hosts) })); err != nil {
 			return fmt.Errorf("%s: %w", args[0], err)
 		}
 		took, err := cmdutil.Dial(*socket).ActionDurations(cmd.Context())
@@ -66,21 +66,21 @@ Exit codes:
 		if *assumeReady && !p.Target.CVE {
 			checked.Remedies = nil
 		}
-		f := preview.Of(p, hosts, checked.Remedies, *takes, took, cmdutil.Now())
+		f := view.PlanOf(p, hosts, checked.Remedies, *takes, took, cmdutil.Now())
 		f.Hot, f.Refused, f.Packages, f.ErrorBudget = checked.Hot, checked.Refused, checked.Packages, checked.ErrorBudget
-		if preview.UsesBundles(p) {
+		if view.UsesBundles(p) {
 			catalog, err := cmdutil.Dial(*socket).Bundles(cmd.Context())
 			if err != nil {
 				return err
 			}
-			f.Untested = preview.Untested(p, hosts, catalog)
+			f.Untested = view.Untested(p, hosts, catalog)
 		}
 		return cmp.Or(output.Print(cmd, f, func(w io.Writer) error { return printPlan(w, p, f) }), planVerdict(f))
 	}
 	return cmd
 }
 
-func printPlan(w io.Writer, p *policy.Policy, f preview.Plan) error {
+func printPlan(w io.Writer, p *policy.Policy, f view.Plan) error {
 	waits := f.ErrorBudget != nil && f.ErrorBudget.Waiting
 	if waits {
 		fmt.Fprintf(w, "warning: %s\nThey start by themselves when the budget allows it; the times below count from then.\n", f.ErrorBudget.Reason)
@@ -128,7 +128,7 @@ func printPlan(w io.Writer, p *policy.Policy, f preview.Plan) error {
 }
 
 // printStandstill explains a forecast in which no host starts.
-func printStandstill(w io.Writer, f preview.Plan) {
+func printStandstill(w io.Writer, f view.Plan) {
 	if f.Stuck == "" {
 		fmt.Fprintln(w, "no host would be changed")
 		return
@@ -140,7 +140,7 @@ func printStandstill(w io.Writer, f preview.Plan) {
 }
 
 // offlineInTheWay returns the number of selected offline hosts, if a budget is what keeps the others waiting.
-func offlineInTheWay(f preview.Plan) (n int) {
+func offlineInTheWay(f view.Plan) (n int) {
 	skipped := f.Rest
 	if f.Against != nil {
 		skipped = f.Against.Remedies
@@ -153,21 +153,21 @@ func offlineInTheWay(f preview.Plan) (n int) {
 	return n
 }
 
-func standstill(f preview.Plan) string {
+func standstill(f view.Plan) string {
 	if f.Left == 1 {
 		return "the host cannot start: " + f.Stuck
 	}
 	return fmt.Sprintf("none of the %s can start: %s", humanize.Count(f.Left, "host"), f.Stuck)
 }
 
-func printGroups(w io.Writer, label string, groups []preview.Left) {
+func printGroups(w io.Writer, label string, groups []view.Left) {
 	for _, g := range groups {
 		fmt.Fprintf(w, "%s: %s: %s\n", label, humanize.List(g.Hosts, 3, len(g.Hosts)), g.Why)
 	}
 }
 
 // printAgainst says which hosts get what against a CVE, and by when.
-func printAgainst(w io.Writer, a *preview.Against) {
+func printAgainst(w io.Writer, a *view.Against) {
 	if a == nil {
 		return
 	}
@@ -178,7 +178,7 @@ func printAgainst(w io.Writer, a *preview.Against) {
 }
 
 // planVerdict returns the error, with its exit code, for a plan that is known to fall short.
-func planVerdict(f preview.Plan) error {
+func planVerdict(f view.Plan) error {
 	switch short := f.Shortfall(); {
 	case f.Against.Late():
 		return cmdutil.WithExitCode(cmdutil.ExitRefused, errors.New("the deadline would be missed"))

@@ -9,24 +9,24 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
-	"github.com/afloat-project/afloat/internal/engine/forecast"
+	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/policy"
-	"github.com/afloat-project/afloat/internal/server/preview"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 func TestPlanExitCodes(t *testing.T) {
-	some := preview.Foreseen{Forecast: forecast.Forecast{Hosts: 2}}
+	some := view.Foreseen{Forecast: explain.Forecast{Hosts: 2}}
 	for name, tt := range map[string]struct {
-		plan preview.Plan
+		plan view.Plan
 		want int
 	}{
-		"fine":         {preview.Plan{Foreseen: some}, 0},
-		"cannot start": {preview.Plan{Foreseen: some, Blocked: 1, Refused: &api.ErrorResponse{Error: "no"}}, 1},
-		"late":         {preview.Plan{Foreseen: some, Against: &preview.Against{Exposed: 1, Deadline: time.Unix(1, 0)}}, 2},
-		"exposed":      {preview.Plan{Foreseen: some, Against: &preview.Against{Exposed: 1}}, 3},
-		"blocked":      {preview.Plan{Foreseen: some, Blocked: 1}, 3},
-		"all offline":  {preview.Plan{}, 3},
-		"stuck":        {preview.Plan{Foreseen: preview.Foreseen{Forecast: forecast.Forecast{Hosts: 2, Left: 2, Stuck: "budget"}}}, 3},
+		"fine":         {view.Plan{Foreseen: some}, 0},
+		"cannot start": {view.Plan{Foreseen: some, Blocked: 1, Refused: &api.ErrorResponse{Error: "no"}}, 1},
+		"late":         {view.Plan{Foreseen: some, Against: &view.Against{Exposed: 1, Deadline: time.Unix(1, 0)}}, 2},
+		"exposed":      {view.Plan{Foreseen: some, Against: &view.Against{Exposed: 1}}, 3},
+		"blocked":      {view.Plan{Foreseen: some, Blocked: 1}, 3},
+		"all offline":  {view.Plan{}, 3},
+		"stuck":        {view.Plan{Foreseen: view.Foreseen{Forecast: explain.Forecast{Hosts: 2, Left: 2, Stuck: "budget"}}}, 3},
 	} {
 		got, err := 0, planVerdict(tt.plan)
 		if err != nil {
@@ -53,7 +53,7 @@ func TestPlanSaysWhyNoHostCanStart(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f := preview.Of(p, hosts, remedies, 0, nil, time.Unix(0, 0))
+		f := view.PlanOf(p, hosts, remedies, 0, nil, time.Unix(0, 0))
 		if f.ErrorBudget = budget; budget != nil {
 			f.Hot = []string{"warning: " + budget.Reason}
 		}

@@ -19,11 +19,11 @@ import (
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
-	"github.com/afloat-project/afloat/internal/engine/forecast"
+	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
-	"github.com/afloat-project/afloat/internal/server/preview"
+	"github.com/afloat-project/afloat/internal/server/view"
 	"github.com/afloat-project/afloat/internal/sim"
 )
 
@@ -115,12 +115,12 @@ func runSim(cmd *cobra.Command, file string, o simOptions) error {
 		fmt.Fprintln(cmd.ErrOrStderr(), warning)
 	}
 	work := fleet.Work(p.Target, o.takes)
-	foretold := forecast.Ahead(p, work, sim.Started())
-	if late := forecast.FrozenDebt(p, work, foretold, sim.Started()); late != "" {
+	foretold := explain.Ahead(p, work, sim.Started())
+	if late := explain.FrozenDebt(p, work, foretold, sim.Started()); late != "" {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", late)
 	}
 	if o.forecast {
-		f := preview.Ahead(p, work, sim.Started())
+		f := view.Ahead(p, work, sim.Started())
 		return output.Print(cmd, f, func(w io.Writer) error { return printForecast(w, p, f) })
 	}
 	options := sim.Options{Policy: string(source), Fleet: fleet, Seed: o.seed, Horizon: o.horizon, Check: fleet.Size() <= 2000, Stop: cmd.Context().Done()}
@@ -140,7 +140,7 @@ func runSim(cmd *cobra.Command, file string, o simOptions) error {
 	}
 	doc := struct {
 		sim.Result
-		Forecast forecast.Forecast `json:"forecast"`
+		Forecast explain.Forecast `json:"forecast"`
 	}{res, foretold}
 	if err := output.Print(cmd, doc, func(w io.Writer) error { return printSim(w, res, foretold) }); err != nil {
 		return err
@@ -193,7 +193,7 @@ func (o simOptions) draw(res sim.Result) error {
 // span formats a simulated duration to the second.
 func span(d time.Duration) string { return humanize.Rounded(d.Round(time.Second)) }
 
-func printSim(w io.Writer, res sim.Result, f forecast.Forecast) error {
+func printSim(w io.Writer, res sim.Result, f explain.Forecast) error {
 	for _, m := range res.Moments {
 		fmt.Fprintf(w, "%10s  %s\n", humanize.Duration(m.At.Round(time.Second)), m.Text)
 	}
@@ -246,7 +246,7 @@ func printRuns(w io.Writer, runs []sim.ScheduledRun) {
 	}
 }
 
-func printForecast(w io.Writer, p *policy.Policy, f preview.Foreseen) error {
+func printForecast(w io.Writer, p *policy.Policy, f view.Foreseen) error {
 	fmt.Fprintf(w, "target %q on %s\n", p.Target, humanize.Count(f.Hosts, "host"))
 	care := gate.Care(p, f.Hosts)
 	for _, wave := range f.Waves {
@@ -259,7 +259,7 @@ func printForecast(w io.Writer, p *policy.Policy, f preview.Foreseen) error {
 	switch {
 	case care != "":
 		fmt.Fprintln(w, care)
-	case slices.ContainsFunc(f.Waves, func(w forecast.WavePlan) bool { return w.Lacks != "" }):
+	case slices.ContainsFunc(f.Waves, func(w explain.WavePlan) bool { return w.Lacks != "" }):
 		fmt.Fprintln(w, unsure(p.Gate))
 	}
 	capacity(w, f.Budgets, f.Services)
@@ -267,7 +267,7 @@ func printForecast(w io.Writer, p *policy.Policy, f preview.Foreseen) error {
 }
 
 // said is what the gate can say at the end of a wave in which nothing crashes.
-func said(w forecast.WavePlan) string {
+func said(w explain.WavePlan) string {
 	if w.Lacks == "" {
 		return "enough data"
 	}
@@ -282,7 +282,7 @@ func unsure(g policy.Gate) string {
 	return `An inconclusive wave has too little data to rule out rare crashes. The rollout continues; set "gate.onInconclusive: hold" to wait.`
 }
 
-func forecastLines(w io.Writer, f forecast.Forecast) error {
+func forecastLines(w io.Writer, f explain.Forecast) error {
 	if f.Stuck != "" {
 		fmt.Fprintf(w, "%s can never start: %s\n", humanize.Count(f.Left, "host"), f.Stuck)
 	}

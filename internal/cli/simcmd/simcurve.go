@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
-	"github.com/afloat-project/afloat/internal/engine/forecast"
+	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/sim"
 )
 
@@ -52,7 +52,7 @@ func spark(res sim.Result, value func(sim.Sample) float64) string {
 }
 
 // capacity prints what is used of the budgets and what the services have left.
-func capacity(w io.Writer, budgets []forecast.Peak, services []forecast.Low) {
+func capacity(w io.Writer, budgets []explain.Peak, services []explain.Low) {
 	const most = 5
 	for i, b := range budgets {
 		if i == most {

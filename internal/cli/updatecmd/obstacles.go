@@ -11,7 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/wire"
-	"github.com/afloat-project/afloat/internal/server/apiconv"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // printObstacles prints each reason why hosts do not get updates once, with its packages.
@@ -20,7 +20,7 @@ func printObstacles(out io.Writer, rows []api.PendingPackage) {
 	names := map[string][]string{}
 	for _, p := range rows {
 		for _, o := range p.Obstacles {
-			why := apiconv.ObstacleText(o)
+			why := view.ObstacleText(o)
 			if names[why] == nil {
 				reasons = append(reasons, why)
 			}
@@ -59,7 +59,7 @@ func problems(h api.PendingHost) string {
 	}
 	for _, o := range h.Obstacles {
 		if reason.Code(o.Code) != reason.PackageHeld { // a hold is no problem
-			all = append(all, strings.TrimPrefix(few(o.Updates)+" ", "- ")+apiconv.ObstacleText(o))
+			all = append(all, strings.TrimPrefix(few(o.Updates)+" ", "- ")+view.ObstacleText(o))
 		}
 	}
 	return cmp.Or(strings.Join(all, "; "), "-")

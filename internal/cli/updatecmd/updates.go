@@ -19,7 +19,7 @@ import (
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
-	"github.com/afloat-project/afloat/internal/server/apiconv"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // NewUpdates returns "afloat updates".
@@ -149,7 +149,7 @@ func packageTable(rows []api.PendingPackage, now time.Time) cmdutil.Table {
 		Rare: []string{"ARCH", "ADVISORIES", "HOST NAMES"}}
 	onePlatform, unhindered := true, true
 	for _, p := range rows {
-		onePlatform, unhindered = onePlatform && p.Platform == rows[0].Platform, unhindered && apiconv.Obstacles(p) == ""
+		onePlatform, unhindered = onePlatform && p.Platform == rows[0].Platform, unhindered && view.Obstacles(p) == ""
 		security, hosts := "-", strconv.Itoa(p.Hosts.Count)
 		if p.Security {
 			security = cmp.Or(p.Severity, "yes")
@@ -158,7 +158,7 @@ func packageTable(rows []api.PendingPackage, now time.Time) cmdutil.Table {
 			hosts += fmt.Sprintf(" (%d held)", p.Held)
 		}
 		t.Add(p.Name, p.Arch, packages.Platform(p.Platform).String(), humanize.List(p.Installed, 1, len(p.Installed)), p.Version,
-			security, hosts, age(cmp.Or(p.NeededSince, p.FirstSeen), now), few(p.CVEs), cmp.Or(apiconv.Obstacles(p), "-"), few(p.Advisories), names(p.Hosts))
+			security, hosts, age(cmp.Or(p.NeededSince, p.FirstSeen), now), few(p.CVEs), cmp.Or(view.Obstacles(p), "-"), few(p.Advisories), names(p.Hosts))
 	}
 	if unhindered {
 		t.Rare = append(t.Rare, "STATUS")

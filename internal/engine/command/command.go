@@ -1,5 +1,3 @@
-// Package command turns what an operator wants into a record, or refuses it and says
-// what to do instead.
 package command
 
 import (

@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/freeze"
+	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/state"
 )
 
 // freezeFeed fills in the bundles of a start. It refuses one whose feed is unusable, or has nothing for any host.
-func freezeFeed(s *state.State, v *inventory.Inventory, c *state.Command, frozen freeze.Result, now time.Time) error {
+func freezeFeed(s *state.State, v *inventory.Inventory, c *state.Command, frozen eligible.Result, now time.Time) error {
 	if why := v.FeedTrouble(c.Parsed.Target.Feed, now); why != "" {
 		return &RefusedError{Code: reason.FeedUnusable, Verb: state.Start, Subject: AboutTarget, Reason: why, Hint: `run "afloat feed list"`}
 	}
@@ -32,7 +32,7 @@ func freezeFeed(s *state.State, v *inventory.Inventory, c *state.Command, frozen
 }
 
 // FeedWait returns what the kernels of a usable feed wait for. A wait after a revert decides the code.
-func FeedWait(v *inventory.Inventory, feed string, picks []freeze.Pick) (code reason.Code, why string) {
+func FeedWait(v *inventory.Inventory, feed string, picks []eligible.Pick) (code reason.Code, why string) {
 	var waits []string
 	for _, x := range picks {
 		switch {

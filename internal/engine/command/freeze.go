@@ -9,7 +9,6 @@ import (
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/eligible"
-	"github.com/afloat-project/afloat/internal/engine/freeze"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
@@ -27,7 +26,7 @@ const (
 // Freeze fills in the versions of a start that was read. It refuses one that has nothing to install.
 func Freeze(s *state.State, v *inventory.Inventory, c *state.Command, now time.Time) error {
 	p := c.Parsed.ForRun(c.Feed)
-	frozen := freeze.Of(s, v, p, now)
+	frozen := eligible.Of(s, v, p, now)
 	c.Sets, c.Kernels = frozen.Sets, frozen.Kernels
 	refused := func(code reason.Code, hint, why string) error {
 		return &RefusedError{Code: code, Verb: state.Start, Reason: why, Hint: hint}
@@ -73,7 +72,7 @@ func jsonSize[T string | packages.Set](v T) int {
 
 // needed reports whether a set would upgrade a package on a selected host.
 func needed(v *inventory.Inventory, p *policy.Policy, sets []packages.Set) bool {
-	checked, choosers := map[*packages.List]bool{nil: true}, freeze.Choosers{Sets: sets, Target: p.Target}
+	checked, choosers := map[*packages.List]bool{nil: true}, eligible.Choosers{Sets: sets, Target: p.Target}
 	for _, h := range v.ByID {
 		if l := v.Updates.List(h.Report.Updates.Digest); !checked[l] && p.Select.Matches(h.Labels) {
 			checked[l] = true
@@ -85,11 +84,11 @@ func needed(v *inventory.Inventory, p *policy.Policy, sets []packages.Set) bool 
 	return false
 }
 
-func whyNothing(frozen freeze.Result) (reason.Code, string) {
+func whyNothing(frozen eligible.Result) (reason.Code, string) {
 	if len(frozen.Omitted) == 0 {
 		return "", "no selected host has a matching update"
 	}
-	o := frozen.Omitted[max(0, slices.IndexFunc(frozen.Omitted, func(o freeze.Omitted) bool { return o.Code == reason.PackageBlocked }))]
+	o := frozen.Omitted[max(0, slices.IndexFunc(frozen.Omitted, func(o eligible.Omitted) bool { return o.Code == reason.PackageBlocked }))]
 	var names []string
 	for _, p := range o.Packages {
 		names = append(names, p.String())
@@ -115,7 +114,7 @@ type Work struct {
 // Pending answers whether a rollout of the policy would change any host now, for every kind of target.
 func Pending(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time) (w Work) {
 	w.From = map[string]int{}
-	terms := eligible.NewTerms(s, v, freeze.Draft(s, v, p, now), now)
+	terms := eligible.NewTerms(s, v, eligible.Draft(s, v, p, now), now)
 	for _, id := range v.Hosts() {
 		h := v.Host(id)
 		if !p.Select.Matches(h.Labels) || eligible.Agentless(h) != nil || s.Host(id).Gone != "" || terms.OutsideFeed(h) {

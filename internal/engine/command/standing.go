@@ -11,7 +11,6 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
-	"github.com/afloat-project/afloat/internal/engine/standing"
 	"github.com/afloat-project/afloat/internal/engine/state"
 )
 
@@ -38,18 +37,18 @@ func checkStanding(s *state.State, v *inventory.Inventory, c *state.Command, now
 		return &RefusedError{Code: reason.InvalidState, Verb: state.Policy, Reason: fmt.Sprintf("policy %s %s", change.Name, why), Hint: hint}
 	}
 	switch kind := change.Kind; {
-	case kind == standing.Apply && p == nil && len(s.Standing) >= standing.MaxPolicies:
-		return refused(`run "afloat policy delete" on one that you no longer need`, fmt.Sprintf("would exceed the limit of %d stored policies", standing.MaxPolicies))
-	case kind == standing.Apply && p != nil && SamePolicy(p.Text, change.Text):
+	case kind == state.PolicyApply && p == nil && len(s.Standing) >= state.MaxPolicies:
+		return refused(`run "afloat policy delete" on one that you no longer need`, fmt.Sprintf("would exceed the limit of %d stored policies", state.MaxPolicies))
+	case kind == state.PolicyApply && p != nil && SamePolicy(p.Text, change.Text):
 		return &RefusedError{Code: reason.NothingToDo, Verb: state.Policy, Reason: "the same policy is already stored"}
-	case kind == standing.Apply:
+	case kind == state.PolicyApply:
 	case p == nil:
 		return refused(`run "afloat policy list"`, "is not stored")
-	case kind == standing.Run && p.Suspended != "":
+	case kind == state.PolicyRun && p.Suspended != "":
 		return refused(`run "afloat policy resume `+change.Name+`" first`, "is suspended")
-	case kind == standing.Resume && p.Suspended == "":
+	case kind == state.PolicyResume && p.Suspended == "":
 		return refused("", "is not suspended")
-	case kind == standing.Suspend:
+	case kind == state.PolicySuspend:
 		change.Reason = strings.TrimSuffix("by "+c.By+": "+c.Reason, ": ")
 	}
 	return nil

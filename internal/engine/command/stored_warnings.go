@@ -8,8 +8,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/calendar"
-	"github.com/afloat-project/afloat/internal/engine/freeze"
+	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -56,7 +55,7 @@ func firstRipe(s *state.State, v *inventory.Inventory, p *policy.Policy, now tim
 	if p.Target.Action != policy.Packages || p.Packages.MinAge == 0 {
 		return first
 	}
-	frozen := freeze.Of(s, v, p, now)
+	frozen := eligible.Of(s, v, p, now)
 	if len(frozen.Sets) > 0 {
 		return first
 	}
@@ -93,7 +92,7 @@ func firstRun(p *policy.Policy, from time.Time) time.Time {
 		from = next
 	}
 	for range 2*len(p.Freezes) + 1 { // a window may open inside a freeze
-		open, _, until := calendar.Open(p.Windows, p.Freezes, from)
+		open, _, until := policy.Open(p.Windows, p.Freezes, from)
 		if open {
 			break
 		}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/gate"
-	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -85,7 +84,7 @@ func TestBystandersOfOldRecords(t *testing.T) {
 	l := newMixed(t, "{size: 10%, soak: 30h}, {size: 100%}")
 	at := l.now.Add(time.Minute)
 	rec := state.Record{Seq: l.s.Seq() + 1, At: at, Crashes: []state.CrashEvent{{
-		Crash:   health.Crash{Host: "h199", ID: "x", Kind: wire.CrashOops, At: at},
+		Crash:   gate.Crash{Host: "h199", ID: "x", Kind: wire.CrashOops, At: at},
 		Control: []state.ControlGroup{{Rollout: l.s.Rollouts()[0].ID, AtRisk: gate.AtRisk{Control: 180}}},
 	}}}
 	if err := l.s.Apply(rec); err != nil {

@@ -5,8 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/engine/attribute"
-	"github.com/afloat-project/afloat/internal/engine/health"
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -87,7 +86,7 @@ func TestBlame(t *testing.T) {
 		if !tt.act {
 			h.Act = nil
 		}
-		if patched, also := attribute.Blame(l.s, &h, health.Crash{Kind: tt.kind, Live: tt.live}); patched != tt.patched || also != tt.also {
+		if patched, also := Blame(l.s, &h, gate.Crash{Kind: tt.kind, Live: tt.live}); patched != tt.patched || also != tt.also {
 			t.Errorf("%s: held against %q and %q, want %q and %q", tt.name, patched, also, tt.patched, tt.also)
 		}
 	}

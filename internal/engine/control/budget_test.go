@@ -10,7 +10,6 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/explain"
-	"github.com/afloat-project/afloat/internal/engine/forecast"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -69,7 +68,7 @@ func TestBudgetsCountHostsThatAreDownAndNotSelected(t *testing.T) {
 	if st, _ := explain.StatusOf(l.s, l.v, id, l.now); st.Selected != 2 || l.s.Host("1a").Rollout != "" || l.s.Host("2a").Rollout != id {
 		t.Errorf("%d are selected; 1a, whose other half is silent, is %+v; 2a is %+v", st.Selected, l.s.Host("1a"), l.s.Host("2a"))
 	}
-	rest, _ := forecast.RestOf(l.s, l.v, id, l.now)
+	rest, _ := explain.RestOf(l.s, l.v, id, l.now)
 	if eta := rest.ETA(l.now); eta.Left != 1 || !strings.Contains(eta.Stuck, "budget ha (pair 1)") {
 		t.Errorf("the forecast is %+v", eta)
 	}

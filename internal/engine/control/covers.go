@@ -1,9 +1,9 @@
 package control
 
 import (
-	"github.com/afloat-project/afloat/internal/engine/coverage"
 	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 )
@@ -20,7 +20,7 @@ func (t *turn) ingestCovers(seen *inventory.HostStatus) (changed bool) {
 		was, is := tracked.Cover(seen.ID), eligible.CoverOf(t.Inventory, t.caseOf(fault{tracked.CVE, seen.Report.Kernel}), seen.Report)
 		if is != was || len(tracked.Hosts[seen.ID]) == 0 && seen.Report.Boot != "" {
 			t.hosts++
-			t.rec.Covers, changed = append(t.rec.Covers, coverage.Covered{Host: seen.ID, CVE: tracked.CVE, Cover: is}), true
+			t.rec.Covers, changed = append(t.rec.Covers, state.Covered{Host: seen.ID, CVE: tracked.CVE, Cover: is}), true
 		}
 	}
 	return changed

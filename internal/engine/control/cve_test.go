@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/engine/coverage"
 	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/policy"
@@ -52,11 +51,11 @@ func (g *guest) block(text string) {
 	}
 }
 
-func (l *lab) wantCovers(want ...coverage.Cover) []explain.HostExposure {
+func (l *lab) wantCovers(want ...state.Cover) []explain.HostExposure {
 	l.t.Helper()
 	hosts := explain.ExposureOf(l.s.Tracking(inRDS), l.v.Inventory, fleet.Selector{}, l.now).Hosts
 	for i, h := range hosts {
-		if h.Cover != want[i] || h.Until.IsZero() != (h.Cover == coverage.Exposed) {
+		if h.Cover != want[i] || h.Until.IsZero() != (h.Cover == state.Exposed) {
 			l.t.Errorf("want %s: %+v", want[i], h)
 		}
 	}
@@ -68,13 +67,13 @@ func TestEachHostGetsItsRemedy(t *testing.T) {
 	id := l.begin(byFriday + "fallback: reboot\nfallbackKernel: 6.1.193-1")
 	l.minutes(30)
 	l.wantPhase(id, rollout.PhaseComplete)
-	hosts := l.wantCovers(coverage.ByLive, coverage.ByShield, coverage.ByKernel, coverage.ByKernel, coverage.ByKernel)
+	hosts := l.wantCovers(state.ByLive, state.ByShield, state.ByKernel, state.ByKernel, state.ByKernel)
 	if hosts[0].Late || !hosts[2].Late || l.s.Host("h5").Rollout != "" {
 		t.Errorf("only those that rebooted are late, and h5 is left alone: %+v", hosts)
 	}
 	l.hosts["h2"].block("") // root has lifted it
 	l.tick(time.Minute)
-	l.wantCovers(coverage.ByLive, coverage.Exposed, coverage.ByKernel, coverage.ByKernel, coverage.ByKernel)
+	l.wantCovers(state.ByLive, state.Exposed, state.ByKernel, state.ByKernel, state.ByKernel)
 	l.checkReplay()
 	data, err := l.s.Snapshot()
 	if err != nil {
@@ -89,7 +88,7 @@ func TestCVEWithoutRebootsAndBack(t *testing.T) {
 	l := newCVELab(t)
 	id := l.begin(byFriday)
 	l.minutes(30)
-	l.wantCovers(coverage.ByLive, coverage.ByShield, coverage.Exposed, coverage.Exposed, coverage.ByKernel)
+	l.wantCovers(state.ByLive, state.ByShield, state.Exposed, state.Exposed, state.ByKernel)
 	if why := explain.Explain(l.s, l.v, "h3", l.now).Reason; !strings.Contains(why, "rds is loaded") {
 		t.Errorf("h3: %s", why)
 	}
@@ -98,7 +97,7 @@ func TestCVEWithoutRebootsAndBack(t *testing.T) {
 	}
 	l.minutes(30)
 	l.wantPhase(id, rollout.PhaseReverted)
-	l.wantCovers(coverage.Exposed, coverage.Exposed, coverage.Exposed, coverage.Exposed, coverage.ByKernel)
+	l.wantCovers(state.Exposed, state.Exposed, state.Exposed, state.Exposed, state.ByKernel)
 }
 
 func TestCVETakesNoFixAway(t *testing.T) {
@@ -108,7 +107,7 @@ func TestCVETakesNoFixAway(t *testing.T) {
 	l.minutes(30)
 	l.begin(byFriday)
 	l.minutes(30)
-	l.wantCovers(coverage.ByShield, coverage.ByShield, coverage.Exposed, coverage.Exposed, coverage.ByKernel)
+	l.wantCovers(state.ByShield, state.ByShield, state.Exposed, state.Exposed, state.ByKernel)
 	if len(l.running(digest('d'))) != 1 {
 		t.Error("h1 has lost its live patch")
 	}
@@ -192,7 +191,7 @@ func TestRecordHidesNoExposure(t *testing.T) {
 	}
 	l.v.Learn(nil)
 	l.minutes(1)
-	l.wantCovers(coverage.ByLive, coverage.Exposed, coverage.Exposed, coverage.Exposed, coverage.Exposed)
+	l.wantCovers(state.ByLive, state.Exposed, state.Exposed, state.Exposed, state.Exposed)
 }
 
 func TestModuleLoadedInSpiteOfTheShieldIsNamed(t *testing.T) {

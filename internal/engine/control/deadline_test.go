@@ -6,15 +6,14 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/explain"
-	"github.com/afloat-project/afloat/internal/engine/forecast"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
-func (l *lab) outlook(id string) forecast.Outlook {
+func (l *lab) outlook(id string) explain.Outlook {
 	l.t.Helper()
-	o, ok := forecast.Deadlines(l.s, l.v.Inventory, id, l.now)
+	o, ok := explain.Deadlines(l.s, l.v.Inventory, id, l.now)
 	if !ok {
 		l.t.Fatalf("nobody owes a reboot for rollout %s", id)
 	}
@@ -122,13 +121,13 @@ func TestNoDeadlineNoOutlook(t *testing.T) {
 	l := newRebootLab(t, 4)
 	l.begin(owing)
 	l.minutes(3)
-	if got := forecast.Owed(l.s, l.v.Inventory, l.now); len(got) != 0 || len(explain.Ledger(l.s, l.v.Inventory)) != 4 {
+	if got := explain.Owed(l.s, l.v.Inventory, l.now); len(got) != 0 || len(explain.Ledger(l.s, l.v.Inventory)) != 4 {
 		t.Errorf("without a rule: %+v", got)
 	}
 	if got := l.s.RebootDue(l.s.Decided(fleet.HostID("h1"))); !got.IsZero() {
 		t.Errorf("due %s", got)
 	}
-	if _, ok := forecast.Deadlines(l.s, l.v.Inventory, "r9", l.now); ok {
+	if _, ok := explain.Deadlines(l.s, l.v.Inventory, "r9", l.now); ok {
 		t.Error("there is no rollout r9")
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/engine/durations"
 	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
@@ -232,7 +231,7 @@ func TestTimesOfAClass(t *testing.T) {
 	if p := got[0].P90(); p < drains+boots || p > drains+boots+2*time.Minute {
 		t.Errorf("P90 is %s, a reboot takes %s", p, drains+boots)
 	}
-	if p := (durations.Class{Times: []time.Duration{9, 1, 2, 3, 4, 5, 6, 7, 8, 100}}).P90(); p != 9 {
+	if p := (state.Class{Times: []time.Duration{9, 1, 2, 3, 4, 5, 6, 7, 8, 100}}).P90(); p != 9 {
 		t.Errorf("P90 of ten is %d, want the ninth", p)
 	}
 	l.checkReplay()
@@ -252,7 +251,7 @@ func TestLongestFirst(t *testing.T) {
 	}
 	l.begin(toNewKernel + "unavailable: 4")
 	var late []fleet.HostID
-	for slices.ContainsFunc(l.s.ActionDurations(), func(d durations.Class) bool { return d.Expect == 0 }) || len(l.s.ActionDurations()) < 2 {
+	for slices.ContainsFunc(l.s.ActionDurations(), func(d state.Class) bool { return d.Expect == 0 }) || len(l.s.ActionDurations()) < 2 {
 		if l.minutes(1); l.now.Sub(l.s.Rollout("r1").Started) > 5*time.Hour {
 			t.Fatalf("took %+v", l.s.ActionDurations())
 		}

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/engine/attribute"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
@@ -58,13 +57,13 @@ type turn struct {
 	faults *index.Faults
 	rec    state.Record
 	hosts  int // in the record
-	judge  attribute.Judge
+	judge  Judge
 	cases  map[fault]cve.Case
 }
 
 func newTurn(s *state.State, v *index.View, now time.Time) *turn {
 	m := v.At(s, now)
-	return &turn{Moment: m, faults: &v.Faults, rec: s.NextRecord(now), judge: attribute.Judge{Moment: m}}
+	return &turn{Moment: m, faults: &v.Faults, rec: s.NextRecord(now), judge: Judge{Moment: m}}
 }
 
 // maxHosts and maxCrashes bound the work of one turn; how long its record may be is for state to say.

@@ -46,4 +46,7 @@
 // costs nothing until a host joins, or crashes with its target. Once nobody has
 // or would get anything of it, it retires. A crash counts against the rollout whose
 // bundle was loaded when it happened.
+//
+// Blame attributes a crash: it returns the rollouts in which the crash counts. Absent and Dark decide what an
+// offline host means, and whether its rack or site went down with it.
 package control

@@ -3,8 +3,7 @@ package control
 import (
 	"time"
 
-	"github.com/afloat-project/afloat/internal/engine/attribute"
-	"github.com/afloat-project/afloat/internal/engine/forecast"
+	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
@@ -29,7 +28,7 @@ func Due(s *state.State, v *index.View, now time.Time) (time.Time, bool) {
 	}
 	t.Index.Due(now, sooner)
 	sooner(s.NextRetry())
-	attribute.MissesNext(t, sooner)
+	MissesNext(t, sooner)
 	for id, w := range t.Index.Watch {
 		for _, host := range w.Silent {
 			sooner(index.CrashedAt(v.Host(host), s.Rollout(id), s.Decided(host)))
@@ -64,7 +63,7 @@ func dueOf(t *index.Moment, r *rollout.Rollout, at func(time.Time)) {
 	if !mayOwe(t, r) {
 		return
 	}
-	press := forecast.RebootsPressAt(t, r)
+	press := explain.RebootsPressAt(t, r)
 	if !press.IsZero() && len(r.Policy.Windows) > 0 {
 		press = t.Now // what windows leave of the time changes with the hour
 	}

@@ -6,11 +6,9 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/errorbudget"
 	"github.com/afloat-project/afloat/internal/engine/explain"
-	"github.com/afloat-project/afloat/internal/engine/forecast"
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
-	"github.com/afloat-project/afloat/internal/engine/standing"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -21,9 +19,9 @@ const tenPercentLeft = "errorBudget: {objective: 99.9%, minRemaining: 10%}\n"
 func (l *lab) measure(minutes int, remaining func() float64) {
 	l.t.Helper()
 	for range minutes {
-		l.v.ErrorBudgets = map[string]errorbudget.Reading{}
+		l.v.ErrorBudgets = map[string]gate.Reading{}
 		for _, id := range l.s.RolloutIDs {
-			l.v.ErrorBudgets[id] = errorbudget.Reading{Remaining: remaining(), At: l.now}
+			l.v.ErrorBudgets[id] = gate.Reading{Remaining: remaining(), At: l.now}
 		}
 		l.tick(time.Minute)
 	}
@@ -51,7 +49,7 @@ func (l *lab) wantWaiting(id string, host fleet.HostID, code reason.Code, text s
 
 func TestRebootsWaitForTheErrorBudget(t *testing.T) {
 	l := newRebootLab(t, 4)
-	l.v.ErrorBudgets = map[string]errorbudget.Reading{}
+	l.v.ErrorBudgets = map[string]gate.Reading{}
 	id := l.begin(toNewKernel + tenPercentLeft + "unavailable: 4\n" + canaryThenAll)
 	l.minutes(30)
 	l.wantRebooted(0)
@@ -60,7 +58,7 @@ func TestRebootsWaitForTheErrorBudget(t *testing.T) {
 	l.measure(60, tooLittle)
 	l.wantRebooted(0)
 	l.wantWaiting(id, "h1", reason.ErrorBudgetLow, "4% of the error budget is left (minimum: 10%)")
-	rest, _ := forecast.RestOf(l.s, l.v, id, l.now)
+	rest, _ := explain.RestOf(l.s, l.v, id, l.now)
 	if eta := rest.ETA(l.now); !strings.Contains(eta.Text(), "if it continued now (too little error budget") || eta.Done.Sub(l.now) < 20*time.Minute {
 		t.Errorf("ETA: %+v", eta)
 	}
@@ -130,7 +128,7 @@ func TestRebootDebtOfAnEmergencyWaits(t *testing.T) {
 func TestScheduledRunWaitsAcrossARestart(t *testing.T) {
 	l := newScheduled(t, tenPercentLeft+"target: {restart: needed}\nschedule: Sat 10:00")
 	l.measure(1, plenty)
-	l.run(61*time.Minute, 1, standing.Started, "")
+	l.run(61*time.Minute, 1, state.Started, "")
 	l.restart(0)
 	l.measure(30, tooLittle)
 	l.wantWaiting("r1", "h2", reason.ErrorBudgetLow, "4%")

@@ -5,14 +5,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/engine/forecast"
+	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 )
 
-func (l *lab) eta(id string) forecast.ETA {
+func (l *lab) eta(id string) explain.ETA {
 	l.t.Helper()
-	rest, ok := forecast.RestOf(l.s, l.v, id, l.now)
+	rest, ok := explain.RestOf(l.s, l.v, id, l.now)
 	if !ok {
 		l.t.Fatalf("rollout %s has nothing left", id)
 	}
@@ -34,7 +34,7 @@ func TestETAHolds(t *testing.T) {
 			}
 			id := l.begin(policy)
 			l.tick(0)
-			said := map[time.Time]forecast.ETA{}
+			said := map[time.Time]explain.ETA{}
 			for l.s.Rollout(id).Phase == rollout.PhaseRunning {
 				said[l.now] = l.eta(id)
 				if l.minutes(5); len(said) > 100 {
@@ -50,7 +50,7 @@ func TestETAHolds(t *testing.T) {
 					t.Errorf("at %s: done %s, before the bound %s", at, e.Done, e.Least)
 				}
 			}
-			if _, ok := forecast.RestOf(l.s, l.v, id, l.now); ok {
+			if _, ok := explain.RestOf(l.s, l.v, id, l.now); ok {
 				t.Error("a rollout that is complete has something left")
 			}
 		})

@@ -13,7 +13,6 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
-	"github.com/afloat-project/afloat/internal/engine/standing"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/cve"
@@ -47,7 +46,7 @@ func newFeedLab(t *testing.T, hosts int, rest string) *feedLab {
 	l := &feedLab{scheduled: scheduled{lab: newRebootLab(t, hosts)}, ran: map[bundle.Digest][]fleet.HostID{}}
 	l.feed.Expires = l.now.Add(100 * oneDay)
 	l.refresh()
-	l.change(standing.Change{Kind: standing.Apply, Text: followFeed + rest, Due: true})
+	l.change(state.PolicyChange{Kind: state.PolicyApply, Text: followFeed + rest, Due: true})
 	return l
 }
 

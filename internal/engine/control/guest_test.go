@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/explain"
-	"github.com/afloat-project/afloat/internal/engine/health"
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -112,7 +112,7 @@ func TestCrashesOfObserversWait(t *testing.T) {
 		t.Errorf("the log has %v", had)
 	}
 	turn := newTurn(l.s, l.v, l.now)
-	if e := turn.judge.Event(l.v.Host("h1"), l.s.Host("h1"), health.Crash{Host: "h1", Kind: wire.CrashSilent}, 0); e.Fleet != 1 {
+	if e := turn.judge.Event(l.v.Host("h1"), l.s.Host("h1"), gate.Crash{Host: "h1", Kind: wire.CrashSilent}, 0); e.Fleet != 1 {
 		t.Errorf("what is usual goes by %d hosts", e.Fleet)
 	}
 	l.v.Enrol("x", "x", nil, fleet.ModeAct)

@@ -3,7 +3,7 @@ package control
 import (
 	"slices"
 
-	"github.com/afloat-project/afloat/internal/engine/health"
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
@@ -78,7 +78,7 @@ func (t *turn) ingestCrashes(seen *inventory.HostStatus) {
 	if seen.Mode != fleet.ModeAct && h.Adopted() {
 		return // nothing follows, and a record for each would hold up what does: many such hosts may be one machine
 	}
-	for _, c := range health.Crashes(seen.Report, h.Crashes, seen.Labels, seen.Down, t.Now) {
+	for _, c := range gate.Crashes(seen.Report, h.Crashes, seen.Labels, seen.Down, t.Now) {
 		t.crash(seen, h, c)
 	}
 }

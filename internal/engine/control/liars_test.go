@@ -8,7 +8,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/afloat-project/afloat/internal/engine/explain"
-	"github.com/afloat-project/afloat/internal/engine/forecast"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/bundle"
@@ -117,7 +116,7 @@ func (l *lab) newcomer(labels fleet.Labels) {
 func (l *lab) ask(t *rapid.T) {
 	explain.Shortfalls(l.s, l.v, l.now)
 	explain.Ledger(l.s, l.v.Inventory)
-	forecast.Owed(l.s, l.v.Inventory, l.now)
+	explain.Owed(l.s, l.v.Inventory, l.now)
 	Due(l.s, l.v, l.now)
 	for _, id := range l.ids {
 		explain.Explain(l.s, l.v, id, l.now)
@@ -126,8 +125,8 @@ func (l *lab) ask(t *rapid.T) {
 	for _, r := range l.s.Rollouts() {
 		explain.StatusOf(l.s, l.v, r.ID, l.now)
 		explain.Final(l.s, r.ID)
-		forecast.Deadlines(l.s, l.v.Inventory, r.ID, l.now)
-		forecast.RestOf(l.s, l.v, r.ID, l.now)
+		explain.Deadlines(l.s, l.v.Inventory, r.ID, l.now)
+		explain.RestOf(l.s, l.v, r.ID, l.now)
 		countsAreCounts(t, r)
 	}
 }

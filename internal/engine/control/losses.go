@@ -8,9 +8,8 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/attribute"
 	"github.com/afloat-project/afloat/internal/engine/eligible"
-	"github.com/afloat-project/afloat/internal/engine/health"
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
@@ -28,10 +27,10 @@ func (t *turn) silence() {
 			continue
 		}
 		for _, id := range w.Silent {
-			t.counts(id, attribute.Silent(t.Moment, r, id))
+			t.counts(id, Silent(t.Moment, r, id))
 		}
 		for _, id := range w.Lost {
-			t.counts(id, attribute.Lost(t.Moment, r, id))
+			t.counts(id, Lost(t.Moment, r, id))
 		}
 	}
 }
@@ -44,31 +43,31 @@ func (t *turn) absences() {
 	}
 	var away []fleet.HostID
 	for id, seen := range t.Inventory.Booting {
-		if t.Now.Sub(seen.Heard) >= attribute.Soonest {
+		if t.Now.Sub(seen.Heard) >= Soonest {
 			away = append(away, id)
 		}
 	}
 	slices.Sort(away)
 	for _, id := range away {
 		seen := t.Inventory.Host(id)
-		r, from := attribute.Absent(t.Moment, seen)
+		r, from := Absent(t.Moment, seen)
 		if r == nil || t.Now.Before(from) || len(t.rec.Crashes) >= maxCrashes {
 			continue
 		}
-		t.rec.Crashes = append(t.rec.Crashes, state.CrashEvent{Patched: r.ID, Crash: health.Crash{
-			Host: id, ID: attribute.Absence(seen), Kind: wire.CrashNotBack, Live: inventory.Enabled(seen.Report.Live), At: seen.Heard, Domains: attribute.Dark(t.Moment, seen),
+		t.rec.Crashes = append(t.rec.Crashes, state.CrashEvent{Patched: r.ID, Crash: gate.Crash{
+			Host: id, ID: Absence(seen), Kind: wire.CrashNotBack, Live: inventory.Enabled(seen.Report.Live), At: seen.Heard, Domains: Dark(t.Moment, seen),
 			Text: fmt.Sprintf("announced a reboot and has been offline since %s", humanize.Time(seen.Heard.UTC()))}})
 	}
 }
 
 // counts notes a crash that a host did not tell of itself, nil for none.
-func (t *turn) counts(id fleet.HostID, c *health.Crash) {
+func (t *turn) counts(id fleet.HostID, c *gate.Crash) {
 	if c != nil && len(t.rec.Crashes) < maxCrashes {
 		t.crash(t.Inventory.Host(id), *t.State.Decided(id), *c)
 	}
 }
 
-func (t *turn) crash(seen *inventory.HostStatus, h state.Host, c health.Crash) {
+func (t *turn) crash(seen *inventory.HostStatus, h state.Host, c gate.Crash) {
 	t.rec.Crashes = append(t.rec.Crashes, t.judge.Event(seen, h, c, len(t.rec.Crashes)))
 }
 
@@ -85,8 +84,8 @@ func (t *turn) losses() {
 		t.departures(r, w.Departed)
 		for _, id := range w.Lost {
 			h, seen := t.State.Decided(id), t.Inventory.Host(id)
-			if slices.Contains(h.Crashes, attribute.LostID(h)) || h.Phase == rollout.Reverting && w.Alone() {
-				t.lose(r, h, seen, state.Move{Reason: attribute.NeverCame(r, seen), Booted: proves(h.Act, seen)})
+			if slices.Contains(h.Crashes, LostID(h)) || h.Phase == rollout.Reverting && w.Alone() {
+				t.lose(r, h, seen, state.Move{Reason: NeverCame(r, seen), Booted: proves(h.Act, seen)})
 			}
 		}
 		for _, id := range w.Stuck {
@@ -96,7 +95,7 @@ func (t *turn) losses() {
 		}
 		for _, id := range w.Silent {
 			if h, seen := t.State.Decided(id), t.Inventory.Host(id); t.dead(r, w, h, seen) {
-				t.lose(r, h, seen, state.Move{Reason: attribute.WentQuiet(seen), Booted: proves(h.Act, seen)})
+				t.lose(r, h, seen, state.Move{Reason: WentQuiet(seen), Booted: proves(h.Act, seen)})
 			}
 		}
 	}
@@ -142,7 +141,7 @@ func (t *turn) dead(r *rollout.Rollout, w *index.Watch, h *state.Host, seen *inv
 	if h.Phase == rollout.Reverting {
 		return w.Hears()
 	}
-	counted := slices.Contains(h.Crashes, attribute.SilentID(h)) || r.CrashedHost(seen.ID)
+	counted := slices.Contains(h.Crashes, SilentID(h)) || r.CrashedHost(seen.ID)
 	return counted && h.Phase.Acting() && h.Phase != rollout.Reverting && w.Alone() && !t.Now.Before(index.CrashedAt(seen, r, h))
 }
 

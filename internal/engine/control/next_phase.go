@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/health"
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -58,14 +58,14 @@ func runs(h *state.Host, r *wire.Report) bool {
 	if h.Live == "" {
 		return inventory.Enabled(r.Live) == ""
 	}
-	return health.Runs(r, h.Live)
+	return gate.Runs(r, h.Live)
 }
 
 func said(r *wire.Report) string { return state.Clip(r.Reason, state.MaxClaim) }
 
 // nextPhaseLive is nextPhase for a host that gets a live patch, or has it.
 func nextPhaseLive(phase rollout.HostPhase, h *state.Host, r *wire.Report) (rollout.HostPhase, string) {
-	has := h.Live != "" && health.Runs(r, h.Live)
+	has := h.Live != "" && gate.Runs(r, h.Live)
 	switch {
 	case phase.Exposed() && has:
 	case phase.Exposed() && (r.Phase == wire.PhaseReverted || r.Phase == wire.PhaseIdle):
@@ -110,7 +110,7 @@ func nextPhaseActing(phase rollout.HostPhase, h *state.Host, r *wire.Report) (ro
 	switch {
 	case gaveUp(r.Phase):
 		return rollout.Failed, said(r)
-	case settled(r.Phase) && h.Act.Done(*r) && (h.Live == "" || health.Runs(r, h.Live)):
+	case settled(r.Phase) && h.Act.Done(*r) && (h.Live == "" || gate.Runs(r, h.Live)):
 		return rollout.Soaking, ""
 	case settled(r.Phase) && r.Nonce == h.Act.Nonce && h.Act.Astray(*r) != "":
 		return rollout.Failed, h.Act.Astray(*r)

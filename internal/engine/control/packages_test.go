@@ -12,9 +12,9 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/index"
+	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
-	"github.com/afloat-project/afloat/internal/engine/shards"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -166,7 +166,7 @@ func TestPackageStartsThatAreRefused(t *testing.T) {
 	l.begin(updateAll + "select: rack=r1")
 	l.wantStartRefused(updateAll, reason.RolloutConflict, "already in rollout r1")
 	l = newPackageLab(t, 2)
-	l.v.Board = &shards.Board{}
+	l.v.Board = &plan.Board{}
 	l.wantStartRefused(updateAll, reason.TargetUnavailable, "sharded")
 }
 

@@ -8,14 +8,13 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
-	"github.com/afloat-project/afloat/internal/engine/standing"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 func (l *scheduled) store(name, rest string) {
 	l.t.Helper()
-	change := standing.Change{Name: name, Kind: standing.Apply, Text: "name: " + name + "\nunavailable: 100%\n" + rest}
+	change := state.PolicyChange{Name: name, Kind: state.PolicyApply, Text: "name: " + name + "\nunavailable: 100%\n" + rest}
 	if _, err := l.do(state.Command{Verb: state.Policy, By: "op", Standing: &change}); err != nil {
 		l.t.Fatal(err)
 	}
@@ -26,7 +25,7 @@ func (l *scheduled) pass(d time.Duration) {
 	l.t.Helper()
 	for end := l.now.Add(d); l.now.Before(end); l.beat(4 * time.Minute) {
 		for rec := l.x.Next(l.s, l.v.Inventory, l.now); !rec.Empty(); rec = l.x.Next(l.s, l.v.Inventory, l.now) {
-			if l.commit(rec); rec.Command.Standing.Kind == standing.Stuck {
+			if l.commit(rec); rec.Command.Standing.Kind == state.Stuck {
 				l.t.Fatalf("at %s: %+v", l.now, rec.Command.Standing)
 			}
 		}
@@ -88,7 +87,7 @@ func TestPackageRunsQueueWhateverTheirTargets(t *testing.T) {
 	}
 	l.pass(4 * time.Hour)
 	l.wantQueued("b", reason.RolloutConflict)
-	if _, err := l.do(state.Command{Verb: state.Policy, By: "op", Standing: &standing.Change{Name: "b", Kind: standing.Run}}); err != nil {
+	if _, err := l.do(state.Command{Verb: state.Policy, By: "op", Standing: &state.PolicyChange{Name: "b", Kind: state.PolicyRun}}); err != nil {
 		t.Fatal(err)
 	}
 	l.pass(10 * time.Minute)
@@ -116,10 +115,10 @@ func TestPolicyWithOfflineHostsRunsAtItsNextTime(t *testing.T) {
 			g.silent = offline
 		}
 		if offline {
-			l.run(5*time.Hour, 0, standing.Stuck, reason.TargetUnavailable)
+			l.run(5*time.Hour, 0, state.Stuck, reason.TargetUnavailable)
 		}
 	}
-	l.run(24*time.Hour, 1, standing.Started, "")
+	l.run(24*time.Hour, 1, state.Started, "")
 }
 
 func TestHeldRunIsReplacedOnceItsCauseHasGone(t *testing.T) {
@@ -160,13 +159,13 @@ func TestHeldRunIsReplacedOnceItsCauseHasGone(t *testing.T) {
 func TestContinuousPolicySaysWhyItInstallsNothing(t *testing.T) {
 	l := &scheduled{lab: newPackageLab(t, 2)}
 	l.store("p", "target: {packages: all}\npackages: {minAge: 2h}\nwaves: [{size: 100%, soak: 10m}]\nschedule: continuous")
-	l.run(10*time.Minute, 0, standing.Idle, reason.PackageTooNew)
+	l.run(10*time.Minute, 0, state.Idle, reason.PackageTooNew)
 	p, err := command.ParseStored(l.s.Standing["p"].Text)
 	if warnings := command.StoredWarnings(l.s, l.v.Inventory, p, l.now); err != nil || len(warnings) != 1 {
 		t.Errorf("warnings %q, %v", warnings, err)
 	}
-	l.run(2*time.Hour, 1, standing.Started, "")
+	l.run(2*time.Hour, 1, state.Started, "")
 	l.mustDo(state.Revert, "r1")
 	l.pendingOn(l.ids, "nginx=2")
-	l.run(30*time.Minute, 1, standing.Idle, reason.PackageBlocked)
+	l.run(30*time.Minute, 1, state.Idle, reason.PackageBlocked)
 }

@@ -5,9 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/engine/attribute"
 	"github.com/afloat-project/afloat/internal/engine/gate"
-	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -102,19 +100,19 @@ func TestCulprit(t *testing.T) {
 		{"none any more", 0, 'b', bad},
 		{"another one that nobody knows", 'a', 'c', good},
 	} {
-		c := health.Crash{Kind: wire.CrashPanic}
+		c := gate.Crash{Kind: wire.CrashPanic}
 		if tt.live != 0 {
 			c.Live = digest(tt.live)
 		}
 		if tt.off != 0 {
 			c.Off = digest(tt.off)
 		}
-		if got, _ := attribute.Blame(l.s, &h, c); got != tt.want {
+		if got, _ := Blame(l.s, &h, c); got != tt.want {
 			t.Errorf("%s: held against %q, want %q", tt.name, got, tt.want)
 		}
 	}
 	l.commit(state.Record{Seq: l.s.Seq() + 1, At: l.now, Retires: []string{bad}})
-	if got, _ := attribute.Blame(l.s, &h, health.Crash{Live: digest('a'), Off: digest('b')}); got != "" {
+	if got, _ := Blame(l.s, &h, gate.Crash{Live: digest('a'), Off: digest('b')}); got != "" {
 		t.Errorf("the rollout of the bad one has retired, and it is held against %q", got)
 	}
 }
@@ -128,7 +126,7 @@ func TestGoingBackIsNoNewApply(t *testing.T) {
 		t.Errorf("%d hosts count in the exposure, %d ever, want 3", n, r.Exposure.Exposed)
 	}
 	l.tick(time.Minute)
-	if since := h.HadSince(good, health.Crash{At: l.now}); l.now.Sub(since) < 20*time.Minute {
+	if since := h.HadSince(good, gate.Crash{At: l.now}); l.now.Sub(since) < 20*time.Minute {
 		t.Errorf("it has the patch since %s, as if it had got it anew", since)
 	}
 	l.panics(hit[0], wire.Crash{}) // which the oops before it explains

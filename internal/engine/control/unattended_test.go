@@ -8,7 +8,6 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
-	"github.com/afloat-project/afloat/internal/engine/standing"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -17,12 +16,12 @@ import (
 // The lab's hosts report the same needs after a reboot, as a host does whose boot scripts replace a library.
 func TestContinuousPolicyDoesNotRebootInALoop(t *testing.T) {
 	l := newScheduled(t, "target: {reboot: needed}\nschedule: continuous")
-	l.run(2*time.Hour, 1, standing.Stuck, reason.RunHadNoEffect)
+	l.run(2*time.Hour, 1, state.Stuck, reason.RunHadNoEffect)
 	if boots := l.hosts["h3"].deed.boots; boots != 1 {
 		t.Errorf("h3 was rebooted %d times", boots)
 	}
 	l.hosts["h4"].report.Pending.Reboot = []string{"libc6"}
-	l.run(2*time.Minute, 2, standing.Started, "")
+	l.run(2*time.Minute, 2, state.Started, "")
 }
 
 func TestOperatorCannotApproveTheRunThatTheyRequested(t *testing.T) {
@@ -34,20 +33,20 @@ func TestOperatorCannotApproveTheRunThatTheyRequested(t *testing.T) {
 		return err
 	}
 	text := "name: p\ntarget: {reboot: always}\nunavailable: 100%\nschedule: Sun 09:00"
-	if err := as("ann", state.Command{Verb: state.Policy, Standing: &standing.Change{Name: "p", Kind: standing.Apply, Text: text}}); err != nil {
+	if err := as("ann", state.Command{Verb: state.Policy, Standing: &state.PolicyChange{Name: "p", Kind: state.PolicyApply, Text: text}}); err != nil {
 		t.Fatal(err)
 	}
-	if err := as("bob", state.Command{Verb: state.Policy, Standing: &standing.Change{Name: "p", Kind: standing.Run}}); err != nil {
+	if err := as("bob", state.Command{Verb: state.Policy, Standing: &state.PolicyChange{Name: "p", Kind: state.PolicyRun}}); err != nil {
 		t.Fatal(err)
 	}
-	l.run(5*time.Minute, 1, standing.Started, "")
+	l.run(5*time.Minute, 1, state.Started, "")
 	if as("bob", state.Command{Verb: state.Resume, Rollout: "r1"}) == nil {
 		t.Error("bob requested a run and approved it alone")
 	}
 	if err := as("ann", state.Command{Verb: state.Abort, Rollout: "r1"}); err != nil {
 		t.Fatal(err)
 	}
-	if l.run(25*time.Hour, 2, standing.Started, ""); l.s.Rollout("r2").Person != "ann" {
+	if l.run(25*time.Hour, 2, state.Started, ""); l.s.Rollout("r2").Person != "ann" {
 		t.Errorf("the scheduled run is by %s", l.s.Rollout("r2").By)
 	}
 }
@@ -139,7 +138,7 @@ func TestOfflineHostDoesNotPostponeARunForever(t *testing.T) {
 			l.commit(rec)
 		}
 	}
-	l.run(0, 1, standing.Started, "")
+	l.run(0, 1, state.Started, "")
 }
 
 // Only hosts with package updates enabled refresh their lists, so the others report versions that have left the archive.
@@ -172,7 +171,7 @@ func TestOutdatedListsMakeThePolicyStuck(t *testing.T) {
 		list := &packages.List{Platform: g.report.Facts.Platform(), Format: packages.Deb}
 		g.report.Updates = wire.Updates{Digest: list.Digest(), List: list, Error: "cannot refresh the package lists: EXPKEYSIG"}
 	}
-	l.run(70*time.Minute, 0, standing.Stuck, reason.HostsNotReady)
+	l.run(70*time.Minute, 0, state.Stuck, reason.HostsNotReady)
 	if why := l.s.Standing["p"].Outcome.Reason; !strings.Contains(why, "EXPKEYSIG") {
 		t.Errorf("the reason is %q", why)
 	}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/standing"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/vendors"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -17,9 +16,9 @@ func TestRunThatFindsOnlyABlockedLevelSaysSo(t *testing.T) {
 		h.report.Vendor = &wire.Vendor{Name: vendors.Kpatch, Latest: "1-2", Revert: vendors.RevertLive}
 	}
 	l.tick(time.Minute)
-	l.change(standing.Change{Kind: standing.Apply, Text: "name: p\ntarget: {vendor: kpatch}\nwaves: [{size: 100%, soak: 10h}]", Due: true})
-	l.run(5*time.Minute, 1, standing.Started, "")
+	l.change(state.PolicyChange{Kind: state.PolicyApply, Text: "name: p\ntarget: {vendor: kpatch}\nwaves: [{size: 100%, soak: 10h}]", Due: true})
+	l.run(5*time.Minute, 1, state.Started, "")
 	l.mustDo(state.Revert, "r1")
-	l.change(standing.Change{Kind: standing.Run})
-	l.run(30*time.Minute, 1, standing.Idle, reason.PackageBlocked)
+	l.change(state.PolicyChange{Kind: state.PolicyRun})
+	l.run(30*time.Minute, 1, state.Idle, reason.PackageBlocked)
 }

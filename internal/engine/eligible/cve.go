@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/afloat-project/afloat/internal/engine/coverage"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -18,7 +17,7 @@ import (
 
 // CoverOf says what keeps a CVE from a host by its last report. A module that merely is not
 // loaded is no cover: it may be at any time.
-func CoverOf(v *inventory.Inventory, c cve.Case, r wire.Report) coverage.Cover {
+func CoverOf(v *inventory.Inventory, c cve.Case, r wire.Report) state.Cover {
 	_, live := v.InEffect(r)
 	id := string(c.Record.ID)
 	return Cover(c, slices.Contains(live.CVEs, id) || r.Vendor.Value().CVEs.Has(id), r.Shield.Effective())
@@ -26,16 +25,16 @@ func CoverOf(v *inventory.Inventory, c cve.Case, r wire.Report) coverage.Cover {
 
 // Cover returns what protects a kernel from a CVE, given whether a live patch fixes it and which
 // modules are shielded.
-func Cover(c cve.Case, live bool, shielded []string) coverage.Cover {
+func Cover(c cve.Case, live bool, shielded []string) state.Cover {
 	switch {
 	case c.Absent():
-		return coverage.ByKernel
+		return state.ByKernel
 	case live:
-		return coverage.ByLive
+		return state.ByLive
 	case !slices.ContainsFunc(c.In, func(module string) bool { return !slices.Contains(shielded, module) }):
-		return coverage.ByShield
+		return state.ByShield
 	}
-	return coverage.Exposed
+	return state.Exposed
 }
 
 // remedy is what a host gets against the rollout's CVE: a live patch, as that fixes it and
@@ -44,14 +43,14 @@ func (e *Terms) remedy(h *inventory.HostStatus, live *choice) *choice {
 	p := e.Rollout.Policy
 	cover := CoverOf(e.v, live.fault, h.Report)
 	has := &choice{block: Blocked(KindHas, "", "already protected from %s by its %s", p.Target.Name, cover)}
-	if cover == coverage.ByKernel || cover == coverage.ByLive {
+	if cover == state.ByKernel || cover == state.ByLive {
 		return has
 	}
 	noLive := e.noLive(h, live)
 	if noLive == nil {
 		return live
 	}
-	if cover == coverage.ByShield {
+	if cover == state.ByShield {
 		return has
 	}
 	noShield := e.noShield(h, live.fault)

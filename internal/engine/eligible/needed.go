@@ -2,7 +2,6 @@ package eligible
 
 import (
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/freeze"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
@@ -54,7 +53,7 @@ func (e *Terms) reboot(r *wire.Report) *choice {
 }
 
 func (e *Terms) latest(r *wire.Report) *choice {
-	release := e.Rollout.Kernels[freeze.KernelLine(r)]
+	release := e.Rollout.Kernels[KernelLine(r)]
 	switch {
 	case release == "":
 		return &choice{block: Blocked(KindAbility, "you start a new rollout", "no host of its distribution and kernel flavour had listed its updates when the rollout started").WithCode(reason.NoUpdateList)}

@@ -2,7 +2,7 @@ package eligible
 
 import (
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/health"
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -30,7 +30,7 @@ func OwnerBlocks(h *inventory.HostStatus) *Blocker {
 	case h.Report.Stopped:
 		return Blocked(KindStopped, "the host's administrator removes the stop file", "stopped by the stop file on the host")
 	}
-	if name := health.Foreign(h.Report); name != "" {
+	if name := gate.Foreign(h.Report); name != "" {
 		return Blocked(KindForeign, "the host's administrator unloads that live patch", "runs live patch %s, which afloat did not load", name)
 	}
 	if h.Report.Mode != fleet.ModeAct {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/freeze"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
@@ -19,7 +18,7 @@ import (
 // updateTerms is what Terms remember about a package rollout.
 type updateTerms struct {
 	blocks   state.Blocks
-	choosers freeze.Choosers
+	choosers Choosers
 	choices  map[updateKey]*choice
 }
 
@@ -119,7 +118,7 @@ func (e *Terms) probes(h *inventory.HostStatus) bool {
 
 func (e *Terms) updateTerms() *updateTerms {
 	if e.updates == nil {
-		e.updates = &updateTerms{e.s.Blocks(), freeze.Choosers{Sets: e.Rollout.AllSets(), Target: e.Rollout.Policy.Target}, map[updateKey]*choice{}}
+		e.updates = &updateTerms{e.s.Blocks(), Choosers{Sets: e.Rollout.AllSets(), Target: e.Rollout.Policy.Target}, map[updateKey]*choice{}}
 	}
 	return e.updates
 }
@@ -175,7 +174,7 @@ func (e *Terms) chooseUpdates(key updateKey, h *state.Host) *choice {
 	}
 	c := &choice{}
 	if c.carry = e.carry(chooser, l, func(x packages.Entry) bool { return e.obstacle(x, h) == nil && kernels[x.Release.Source()] == "" }); c.carry != nil {
-		chooser = freeze.NewChooser(append(slices.Clip(r.AllSets()), *c.carry), l.Platform, r.Policy.Target)
+		chooser = NewChooser(append(slices.Clip(r.AllSets()), *c.carry), l.Platform, r.Policy.Target)
 	}
 	picked := chooser.Choose(l, allowed)
 	if len(picked.Install) == 0 && why != nil {
@@ -216,7 +215,7 @@ func (e *Terms) kernelSources(key updateKey) map[string]string {
 }
 
 // carry returns the updates that earlier runs of the policy have proven, and that a host lacks. It returns nil for none.
-func (e *Terms) carry(chooser *freeze.Chooser, l *packages.List, allowed func(packages.Entry) bool) *packages.Set {
+func (e *Terms) carry(chooser *Chooser, l *packages.List, allowed func(packages.Entry) bool) *packages.Set {
 	r, carried := e.Rollout, 0
 	for _, set := range r.Carried {
 		carried += len(set.Packages) + len(set.Dependencies)
@@ -253,7 +252,7 @@ func (e *Terms) LeftOut(h *inventory.HostStatus) *Blocker {
 	}
 	kept, code := x.Pick.In(e.Rollout.AllSets()).Releases(), x.Lacks
 	var names []string
-	for _, release := range e.updateTerms().choosers.On(l.Platform).Choose(l, freeze.Any).Releases() {
+	for _, release := range e.updateTerms().choosers.On(l.Platform).Choose(l, Any).Releases() {
 		if no := decided.Rejection(release); no != nil {
 			names, code = append(names, string(release)), cmp.Or(code, no.Code)
 		} else if x.Lacks != "" && !slices.Contains(kept, release) {

@@ -1,5 +1,3 @@
-// Package eligible says what a host would get from a rollout, or the one thing about
-// the host that is in the way. Waves, budgets and holds are not its business.
 package eligible
 
 import (

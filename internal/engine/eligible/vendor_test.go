@@ -7,8 +7,6 @@ import (
 	"unsafe"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/coverage"
-	"github.com/afloat-project/afloat/internal/engine/freeze"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -70,7 +68,7 @@ func TestVendorOrders(t *testing.T) {
 		}
 		s, v := state.New(), vendorFleet(tc.host, at(tc.host.Name, "1", "2"), at(tc.host.Name, "1", "2"))
 		var got string
-		if task, b := NewTerms(s, v, freeze.Draft(s, v, p, vendorNow), vendorNow).Offer(v.Host("a"), vendorNow); b != nil {
+		if task, b := NewTerms(s, v, Draft(s, v, p, vendorNow), vendorNow).Offer(v.Host("a"), vendorNow); b != nil {
 			got = b.Reason
 		} else {
 			got = task.act.Name + " " + task.act.Was + "."
@@ -84,7 +82,7 @@ func TestVendorOrders(t *testing.T) {
 func TestVendorsCVEsCountAndAreStoredOnce(t *testing.T) {
 	v := vendorFleet(wire.Vendor{CVEs: vendors.FindCVEs("CVE-2026-11111")}, wire.Vendor{CVEs: vendors.FindCVEs("CVE-2026-11111")})
 	a, b := v.Host("a").Report, v.Host("b").Report
-	if fixed, open := CoverOf(v, v.CVEs.Case("CVE-2026-11111", fixKernel), a), CoverOf(v, v.CVEs.Case("CVE-2026-22222", fixKernel), a); fixed != coverage.ByLive || open != coverage.Exposed {
+	if fixed, open := CoverOf(v, v.CVEs.Case("CVE-2026-11111", fixKernel), a), CoverOf(v, v.CVEs.Case("CVE-2026-22222", fixKernel), a); fixed != state.ByLive || open != state.Exposed {
 		t.Errorf("the fixed CVE is covered by %q, and another by %q", fixed, open)
 	}
 	if unsafe.StringData(string(a.Vendor.CVEs)) != unsafe.StringData(string(b.Vendor.CVEs)) {

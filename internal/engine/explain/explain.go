@@ -1,5 +1,3 @@
-// Package explain says for people how things stand: what one host waits for, how far
-// a rollout is, which hosts lack what it brings, and who owes a reboot.
 package explain
 
 import (

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/coverage"
 	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
@@ -31,19 +30,19 @@ type Exposure struct {
 
 // HostExposure is that of one host.
 type HostExposure struct {
-	ID    fleet.HostID   `json:"id"`
-	Name  string         `json:"name"`
-	Cover coverage.Cover `json:"cover"`
+	ID    fleet.HostID `json:"id"`
+	Name  string       `json:"name"`
+	Cover state.Cover  `json:"cover"`
 	// Until is the end of its last exposure, zero while that lasts.
 	Until time.Time `json:"exposed_until,omitzero"`
 	// Late: it was exposed after the deadline.
-	Late    bool              `json:"late,omitempty"`
-	Heard   time.Time         `json:"heard,omitzero"`
-	Periods []coverage.Period `json:"periods,omitempty"`
+	Late    bool           `json:"late,omitempty"`
+	Heard   time.Time      `json:"heard,omitzero"`
+	Periods []state.Period `json:"periods,omitempty"`
 }
 
 // ExposureOf is that of the selected hosts, by what was recorded.
-func ExposureOf(t *coverage.Tracked, v *inventory.Inventory, sel fleet.Selector, now time.Time) Exposure {
+func ExposureOf(t *state.Tracked, v *inventory.Inventory, sel fleet.Selector, now time.Time) Exposure {
 	e := Exposure{CVE: t.CVE, Since: t.Since, Deadline: t.Deadline, Hosts: []HostExposure{}}
 	for _, id := range v.Hosts() {
 		seen := v.Host(id)
@@ -52,12 +51,12 @@ func ExposureOf(t *coverage.Tracked, v *inventory.Inventory, sel fleet.Selector,
 		}
 		h, end := HostExposure{ID: id, Name: seen.Name, Cover: t.Cover(id), Heard: seen.Heard, Periods: slices.Clone(t.Hosts[id])}, now
 		for _, p := range slices.Backward(h.Periods) {
-			if p.Cover == coverage.Exposed {
+			if p.Cover == state.Exposed {
 				break
 			}
 			h.Until, end = p.Since, p.Since
 		}
-		cameFixed := len(h.Periods) == 1 && h.Cover == coverage.ByKernel
+		cameFixed := len(h.Periods) == 1 && h.Cover == state.ByKernel
 		h.Late = !cameFixed && !t.Deadline.IsZero() && end.After(t.Deadline)
 		e.Hosts = append(e.Hosts, h)
 	}
@@ -102,7 +101,7 @@ func lostCover(s *state.State, v *inventory.Inventory, r *rollout.Rollout, h *in
 	if !r.Policy.Target.CVE {
 		return eligible.Lost(s, v, r, h)
 	}
-	if t := s.Tracking(cve.ID(r.Policy.Target.Name)); t != nil && t.Cover(h.ID) == coverage.Exposed {
+	if t := s.Tracking(cve.ID(r.Policy.Target.Name)); t != nil && t.Cover(h.ID) == state.Exposed {
 		return "exposed again: the live patch or shield was removed"
 	}
 	return ""

@@ -6,8 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/engine/feedpolicy"
-	"github.com/afloat-project/afloat/internal/engine/freeze"
+	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
@@ -26,11 +25,11 @@ func FeedNotes(s *state.State, v *inventory.Inventory, p *policy.Policy, now tim
 		notes = append(notes, "warning: "+trouble)
 	}
 	notes = append(notes, lateByAge(&p.Feed)...)
-	frozen := freeze.Of(s, v, p, now)
+	frozen := eligible.Of(s, v, p, now)
 	for _, x := range frozen.Picks {
 		if m := v.Catalog[x.Bundle].Manifest; x.Bundle != "" {
 			note := fmt.Sprintf("kernel %s (%s): bundle %s (%s)", x.Kernel.Release, fleet.Count(x.Hosts), m.Name, x.Bundle.Short())
-			if x.Severity > feedpolicy.Other {
+			if x.Severity > policy.Other {
 				note += fmt.Sprintf(", which adds %s (%s)", x.CVE, x.Severity)
 			}
 			if notes = append(notes, note); !bundle.BootTestPassed(m.Evidence.BootTest) {
@@ -52,8 +51,8 @@ func FeedNotes(s *state.State, v *inventory.Inventory, p *policy.Policy, now tim
 }
 
 // lateByAge warns of each severity whose bundles wait past its deadline.
-func lateByAge(rules *feedpolicy.Rules) (warnings []string) {
-	for s := feedpolicy.High; s <= feedpolicy.Exploited; s++ {
+func lateByAge(rules *policy.Rules) (warnings []string) {
+	for s := policy.High; s <= policy.Exploited; s++ {
 		if r := rules[s]; r.Deadline > 0 && r.MinAge >= r.Deadline {
 			warnings = append(warnings, fmt.Sprintf("warning: %s CVEs will be overdue before their bundle is rolled out: minAge is %s and the deadline is %s", s, policy.Span(r.MinAge), policy.Span(r.Deadline)))
 		}

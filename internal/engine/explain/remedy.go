@@ -6,7 +6,6 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/eligible"
-	"github.com/afloat-project/afloat/internal/engine/freeze"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
@@ -18,7 +17,7 @@ import (
 // that have it, cannot take it, are offline, get the fallback, or may reject it. It asks the same rules as a
 // running rollout does. For a target that is a CVE, use Remedies.
 func Exceptions(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time) map[fleet.HostID]Remedy {
-	terms, out := eligible.NewTerms(s, v, freeze.Draft(s, v, p, now), now), map[fleet.HostID]Remedy{}
+	terms, out := eligible.NewTerms(s, v, eligible.Draft(s, v, p, now), now), map[fleet.HostID]Remedy{}
 	for id, h := range v.ByID {
 		if !p.Select.Matches(h.Labels) {
 			continue

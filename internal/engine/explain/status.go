@@ -5,7 +5,6 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/eligible"
-	"github.com/afloat-project/afloat/internal/engine/errorbudget"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
@@ -69,7 +68,7 @@ type Status struct {
 	// Fault is the internal error that keeps the server from deciding or describing it, "" for none.
 	Fault string `json:"fault,omitempty"`
 	// ErrorBudget is nil unless one applies to the rollout.
-	ErrorBudget *errorbudget.Status `json:"-"`
+	ErrorBudget *gate.Status `json:"-"`
 	// Stalled says why it has been unable to start any host for StalledAfter, "" if that is not so.
 	Stalled string `json:"-"`
 	// Current: it has not retired, so that commands reach it.

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/eligible"
-	"github.com/afloat-project/afloat/internal/engine/freeze"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
@@ -28,7 +27,7 @@ func VendorNotes(s *state.State, v *inventory.Inventory, p *policy.Policy, now t
 	if p.Target.Action != policy.Vendor {
 		return nil
 	}
-	draft := freeze.Draft(s, v, p, now)
+	draft := eligible.Draft(s, v, p, now)
 	terms, hosts := eligible.NewTerms(s, v, draft, now), map[string][]fleet.HostID{}
 	for _, id := range v.Hosts() {
 		h := v.Host(id)

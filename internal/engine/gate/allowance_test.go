@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -37,9 +36,9 @@ func TestAllowanceAddsUpToFalseRevert(t *testing.T) {
 // reverts a harmless rollout during 400 reboots, of which 1 in 200 fails by chance.
 func TestRebootsKeepToTheirAllowance(t *testing.T) {
 	g := policy.Gate{Crashes: policy.Crashes{FalseRevert: 0.01}}
-	var lost []health.Crash
+	var lost []Crash
 	for i := range 16 {
-		lost = append(lost, health.Crash{Host: fleet.HostID(strconv.Itoa(i))})
+		lost = append(lost, Crash{Host: fleet.HostID(strconv.Itoa(i))})
 	}
 	running, reverted := make([]float64, len(lost)), 0.0 // running[n]: n hosts lost and no revert yet
 	running[0] = 1

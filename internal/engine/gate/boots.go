@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -53,7 +52,7 @@ type Boots struct {
 
 // Boot is one unexplained boot.
 type Boot struct {
-	Crash health.Crash
+	Crash Crash
 	// Arm is that of the host when it went down.
 	Arm Arm
 	// After is how long it had the patch.

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -57,7 +56,7 @@ func (f *booting) fall(i int, arm Arm) {
 			}
 		}
 	}
-	b := Boot{Crash: health.Crash{Host: fleet.HostID(fmt.Sprint("h", i)), At: f.now}, Arm: arm, Known: f.now.Unix(), Last: f.last[i],
+	b := Boot{Crash: Crash{Host: fleet.HostID(fmt.Sprint("h", i)), At: f.now}, Arm: arm, Known: f.now.Unix(), Last: f.last[i],
 		AtRisk: AtRisk{Patched: f.left[0], Control: f.left[1]}, Exposed: f.patched, Fleet: len(f.last)}
 	if arm == ArmPatched {
 		b.After = time.Hour
@@ -149,7 +148,7 @@ func TestNewcomersTakeNoFixOff(t *testing.T) {
 		at := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 		for i := range 2 {
 			at = at.Add(time.Hour)
-			b.Observe(Boot{Crash: health.Crash{Host: fleet.HostID(fmt.Sprint("new", i)), At: at}, Arm: ArmFresh, After: time.Minute, Exposed: exposed})
+			b.Observe(Boot{Crash: Crash{Host: fleet.HostID(fmt.Sprint("new", i)), At: at}, Arm: ArmFresh, After: time.Minute, Exposed: exposed})
 		}
 		g := policy.Gate{Crashes: policy.Crashes{FalseRevert: 0.01}}
 		if f := earlyBoots(g, Facts{Boots: &b, Name: func(id fleet.HostID) string { return string(id) }}); f == nil || f.Level != want {

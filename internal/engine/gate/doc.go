@@ -15,4 +15,8 @@
 // The rules that count events (the cap, early boots and lost reboots) compare a Poisson tail with
 // their part of the Allowance: see atCount. With the defaults, 2 lost reboots revert if up to 4
 // hosts came back, 3 if 20 did, and 10 if 300 did.
+//
+// The inputs come from hosts' reports: Crashes finds the new crashes and the live patch that each belongs to,
+// and Exposure adds up how long hosts have run it. JudgeBudget decides whether enough of a policy's error
+// budget is left for disruptive actions.
 package gate

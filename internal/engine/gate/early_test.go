@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -16,7 +15,7 @@ import (
 // patch for so long, or did not have it (after is below 0).
 func boot(host string, minute float64, after time.Duration, exposed int) Boot {
 	at := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).Add(time.Duration(minute * float64(time.Minute)))
-	x := Boot{Crash: health.Crash{Host: fleet.HostID(host), At: at}, Arm: ArmFresh, After: after, Exposed: exposed}
+	x := Boot{Crash: Crash{Host: fleet.HostID(host), At: at}, Arm: ArmFresh, After: after, Exposed: exposed}
 	if after < 0 {
 		x.Arm, x.After = ArmControl, 0
 	}

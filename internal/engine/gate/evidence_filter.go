@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
@@ -31,16 +30,16 @@ type Filter struct {
 
 // Count says whether the crash counts, and remembers it if so. Times are
 // compared in both directions, as reports come late and out of order.
-func (f *Filter) Count(c health.Crash) bool { return f.count(unpatchedKey(c.Host), c) }
+func (f *Filter) Count(c Crash) bool { return f.count(unpatchedKey(c.Host), c) }
 
 // CountPatched is Count for a host with the patch. That it crashed before it had the
 // patch does not hide what the patch did to it.
-func (f *Filter) CountPatched(c health.Crash) bool { return f.count(patchedKey(c.Host), c) }
+func (f *Filter) CountPatched(c Crash) bool { return f.count(patchedKey(c.Host), c) }
 
 func unpatchedKey(h fleet.HostID) string { return "host=" + string(h) }
 func patchedKey(h fleet.HostID) string   { return "patched=" + string(h) }
 
-func (f *Filter) count(host string, c health.Crash) bool {
+func (f *Filter) count(host string, c Crash) bool {
 	if f.near(host, c.At, HostQuiet) || slices.ContainsFunc(c.Domains, func(d string) bool { return f.near(d, c.At, DomainQuiet) }) {
 		return false
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
@@ -45,7 +44,7 @@ func TestFilter(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var f Filter
 			for i, s := range steps {
-				if got := f.Count(health.Crash{Host: fleet.HostID(s.host), Domains: s.domains, At: minute(s.at)}); got != s.want {
+				if got := f.Count(Crash{Host: fleet.HostID(s.host), Domains: s.domains, At: minute(s.at)}); got != s.want {
 					t.Errorf("step %d, %s at %v: counts = %v, want %v", i, s.host, s.at, got, s.want)
 				}
 			}
@@ -55,10 +54,10 @@ func TestFilter(t *testing.T) {
 
 func TestFilterForgets(t *testing.T) {
 	var f Filter
-	f.Count(health.Crash{Host: "a", Domains: []string{"rack=r1"}, At: minute(0)})
-	f.Count(health.Crash{Host: "b", At: minute(7)})
+	f.Count(Crash{Host: "a", Domains: []string{"rack=r1"}, At: minute(0)})
+	f.Count(Crash{Host: "b", At: minute(7)})
 	f.Forget(minute(5))
-	if len(f.Counted) != 1 || f.Count(health.Crash{Host: "b", At: minute(8)}) {
+	if len(f.Counted) != 1 || f.Count(Crash{Host: "b", At: minute(8)}) {
 		t.Errorf("after Forget: %v", f.Counted)
 	}
 }
@@ -68,10 +67,10 @@ func TestFilterForgets(t *testing.T) {
 func TestFilterProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var f Filter
-		var counted []health.Crash
+		var counted []Crash
 		for i := range rapid.IntRange(1, 60).Draw(t, "n") {
 			host := rapid.IntRange(0, 5).Draw(t, "host")
-			e := health.Crash{
+			e := Crash{
 				Host:    fleet.HostID(strconv.Itoa(host)),
 				Domains: []string{"rack=" + strconv.Itoa(host/2)},
 				At:      minute(rapid.Float64Range(0, 60).Draw(t, "at")),

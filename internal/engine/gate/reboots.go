@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
-	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -17,7 +16,7 @@ type Reboots struct {
 	// Back is how many hosts with the patch came back from a boot, each once in a month.
 	Back int `json:"back,omitempty"`
 	// Lost are the hosts that did not, at most 64: more are no stronger evidence.
-	Lost []health.Crash `json:"lost,omitempty"`
+	Lost []Crash `json:"lost,omitempty"`
 	// Ever is how many were lost, those that came back late among them.
 	Ever int `json:"ever,omitempty"`
 }
@@ -26,8 +25,8 @@ const mostLost = 64
 
 // Lose counts a host that is not back, once. Domains are those in which no other
 // host is heard either.
-func (b *Reboots) Lose(c health.Crash) {
-	if i := slices.IndexFunc(b.Lost, func(o health.Crash) bool { return o.Host == c.Host }); i >= 0 {
+func (b *Reboots) Lose(c Crash) {
+	if i := slices.IndexFunc(b.Lost, func(o Crash) bool { return o.Host == c.Host }); i >= 0 {
 		b.Lost[i] = c // it was there meanwhile
 		return
 	}
@@ -38,11 +37,11 @@ func (b *Reboots) Lose(c health.Crash) {
 
 // Return takes back that a host was lost.
 func (b *Reboots) Return(host fleet.HostID) {
-	b.Lost = slices.DeleteFunc(b.Lost, func(c health.Crash) bool { return c.Host == host })
+	b.Lost = slices.DeleteFunc(b.Lost, func(c Crash) bool { return c.Host == host })
 }
 
 // Without is b without the losses for which back is true.
-func (b Reboots) Without(back func(health.Crash) bool) Reboots {
+func (b Reboots) Without(back func(Crash) bool) Reboots {
 	b.Lost = slices.DeleteFunc(slices.Clone(b.Lost), back)
 	return b
 }
@@ -80,7 +79,7 @@ func reboots(g policy.Gate, f Facts) *Finding {
 	detail := fmt.Sprintf("%s came back from a reboot; normally 1 reboot in %s fails", hosts(f.Reboots.Back), short(1/usualLost))
 	if level == LevelRevert && f.Anew != nil {
 		anew := f.Anew(lost)
-		rest := f.Reboots.Without(func(c health.Crash) bool { return slices.Contains(anew, c.Host) })
+		rest := f.Reboots.Without(func(c Crash) bool { return slices.Contains(anew, c.Host) })
 		if rest.level(AllowanceOf(g).Reboots) != LevelRevert {
 			level = LevelHold
 			text += fmt.Sprintf(`, and %s joined under the same name; for a reinstalled host, run "afloat host revoke %s"`, humanize.Count(len(anew), "new host"), anew[0])

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -25,7 +24,7 @@ func TestReboots(t *testing.T) {
 	} {
 		b := Reboots{Back: tt.back}
 		for i := range tt.lost {
-			e := health.Crash{Host: fleet.HostID(fmt.Sprint("h", i)), At: time.Unix(int64(i), 0)}
+			e := Crash{Host: fleet.HostID(fmt.Sprint("h", i)), At: time.Unix(int64(i), 0)}
 			if tt.rack != "" {
 				e.Domains = []string{tt.rack}
 			}

@@ -5,16 +5,16 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/eligible"
-	"github.com/afloat-project/afloat/internal/engine/errorbudget"
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 )
 
 // ErrorBudget returns the status of a rollout's error budget, or nil if none applies.
-func (m *Index) ErrorBudget(r *rollout.Rollout, now time.Time) *errorbudget.Status {
+func (m *Index) ErrorBudget(r *rollout.Rollout, now time.Time) *gate.Status {
 	if m.view.ErrorBudgets == nil || !r.Policy.HasErrorBudget() || r.Phase.Ending() {
 		return nil
 	}
-	s := errorbudget.Judge(r.Policy.ErrorBudget, m.view.ErrorBudgets[r.ID], now)
+	s := gate.JudgeBudget(r.Policy.ErrorBudget, m.view.ErrorBudgets[r.ID], now)
 	return &s
 }
 

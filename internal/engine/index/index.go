@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/engine/health"
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
@@ -243,7 +243,7 @@ func (x *Host) Observer() bool { return x.observes && !x.Acting }
 // moment, "" if it does.
 func (x *Host) Without() string {
 	h, r := x.Decided, &x.Status.Report
-	if h == nil || h.Live == "" || r.Boot == "" || health.Runs(r, h.Live) {
+	if h == nil || h.Live == "" || r.Boot == "" || gate.Runs(r, h.Live) {
 		return ""
 	}
 	return state.Clip("the live patch is not loaded: "+cmp.Or(state.FirstLine(r.Reason), string(r.Phase)), state.MaxClaim)

@@ -7,12 +7,11 @@ import (
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/eligible"
-	"github.com/afloat-project/afloat/internal/engine/health"
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
-	"github.com/afloat-project/afloat/internal/engine/shards"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -33,7 +32,7 @@ type Planner struct {
 	alike   map[Class][]int32 // see PeersOf
 	used    time.Time         // when somebody last asked for it
 	// board is the one that it was told of, and unknown what spoke against that then.
-	board   *shards.Board
+	board   *plan.Board
 	unknown string
 }
 
@@ -207,7 +206,7 @@ const goesLast = 1 << 63
 // it booted. Such a host is a bad canary, because the earlier fault may still crash it. So is an ephemeral
 // host in any rollout, because it may vanish.
 func penalty(r *rollout.Rollout, seen *inventory.HostStatus) uint64 {
-	if seen.Ephemeral || len(seen.Report.Crashes) > 0 && !r.Policy.Target.Disrupts() && health.Harmed(seen.Report) {
+	if seen.Ephemeral || len(seen.Report.Crashes) > 0 && !r.Policy.Target.Disrupts() && gate.Harmed(seen.Report) {
 		return goesLast
 	}
 	return 0

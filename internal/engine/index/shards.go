@@ -8,13 +8,12 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
-	"github.com/afloat-project/afloat/internal/engine/shards"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
 // beside tells a planner what the other shards have, if that is news to it.
-func (p *Planner) beside(b *shards.Board, now time.Time) {
+func (p *Planner) beside(b *plan.Board, now time.Time) {
 	if b == nil {
 		return
 	}
@@ -34,18 +33,18 @@ func planned(r *rollout.Rollout, back bool) *policy.Policy {
 
 // Post is what this shard has to tell the others of its hosts. guests says that some of them
 // reboot themselves: those ask the budgets of complete rollouts too.
-func (t *Moment) Post(guests bool) shards.Post {
-	p := shards.Post{Hosts: len(t.Index.Hosts), Asks: t.asks(guests), Bad: t.bad()}
+func (t *Moment) Post(guests bool) plan.Post {
+	p := plan.Post{Hosts: len(t.Index.Hosts), Asks: t.asks(guests), Bad: t.bad()}
 	for _, a := range t.Inventory.Board.Asked() {
 		if b, err := a.Budget(); err == nil { // else whoever asks goes on waiting, and says for whom
-			p.Answers = append(p.Answers, shards.Answer{Ask: a, Groups: t.census(a, b)})
+			p.Answers = append(p.Answers, plan.Answer{Ask: a, Groups: t.census(a, b)})
 		}
 	}
 	return p
 }
 
 // asks are those of the rollouts that have hosts to admit: a fleet at rest counts nothing.
-func (t *Moment) asks(guests bool) (out []shards.Ask) {
+func (t *Moment) asks(guests bool) (out []plan.Ask) {
 	ask := func(p *policy.Policy) {
 		for _, a := range t.Inventory.Board.Own.Asks(p) {
 			if !slices.Contains(out, a) {
@@ -68,15 +67,15 @@ func (t *Moment) asks(guests bool) (out []shards.Ask) {
 func (t *Moment) bad() map[bundle.Digest]string {
 	all, out := t.State.BadBundles, map[bundle.Digest]string{}
 	for _, d := range slices.SortedFunc(maps.Keys(all), func(a, b bundle.Digest) int { return all[b].At.Compare(all[a].At) }) {
-		if all[d].Everywhere() && len(out) < shards.MaxBundles {
-			out[d] = state.Clip(all[d].Reason, shards.MaxReason)
+		if all[d].Everywhere() && len(out) < plan.MaxBundles {
+			out[d] = state.Clip(all[d].Reason, plan.MaxReason)
 		}
 	}
 	return out
 }
 
 // census counts the shard's hosts in a budget, as a planner of its own would.
-func (t *Moment) census(a shards.Ask, b *policy.Budget) map[string]plan.Count {
+func (t *Moment) census(a plan.Ask, b *policy.Budget) map[string]plan.Count {
 	groups, planners := map[string]plan.Count{}, t.plannersTo(a.Target)
 	for i := range t.Index.Hosts {
 		x := &t.Index.Hosts[i]
@@ -104,7 +103,7 @@ func (t *Moment) plannersTo(target string) (out []*Planner) {
 }
 
 // uses is what one host takes of a budget.
-func (x *Host) uses(a shards.Ask, now time.Time) plan.Count {
+func (x *Host) uses(a plan.Ask, now time.Time) plan.Count {
 	within := func(at time.Time, span time.Duration) bool { return span > 0 && at.After(now.Add(-span)) }
 	out := x.Away(x.Status.QuietFor(a.Silent, now))
 	c := plan.Count{Hosts: 1, Out: one(out), Cold: one(!out && a.Warm > 0 && within(x.InServiceSince(), a.Warm))}

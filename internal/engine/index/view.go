@@ -1,13 +1,9 @@
-// Package index keeps what each host is to each rollout from one turn to the next, so
-// that a turn costs what has changed and not the fleet. It decides nothing that an
-// index made afresh would not.
 package index
 
 import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/gate"
-	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -62,7 +58,7 @@ func (t *Moment) Facts(r *rollout.Rollout) gate.Facts {
 		f.Elsewhere = t.elsewhere(r, f)
 	}
 	f.Metrics = t.metrics(r)
-	f.Reboots = f.Reboots.Without(func(c health.Crash) bool { // its owner knows where one is that was revoked
+	f.Reboots = f.Reboots.Without(func(c gate.Crash) bool { // its owner knows where one is that was revoked
 		h := t.Inventory.Host(c.Host)
 		return h == nil || h.Report.Going == "" || h.Heard.After(c.At) // it was there again: its reboot was called off
 	})

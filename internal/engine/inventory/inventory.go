@@ -1,6 +1,3 @@
-// Package inventory is what is known of hosts and not decided: who is enrolled, what
-// each said last and when, and which bundles the catalog has. It can be told again
-// at any time.
 package inventory
 
 import (
@@ -8,11 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/engine/errorbudget"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/engine/policy"
-	"github.com/afloat-project/afloat/internal/engine/shards"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/cve"
@@ -47,7 +42,7 @@ type Inventory struct {
 
 	// ErrorBudgets are the latest readings by rollout. A missing one blocks. The map is nil in a
 	// simulation, which ignores error budgets.
-	ErrorBudgets map[string]errorbudget.Reading
+	ErrorBudgets map[string]gate.Reading
 
 	// CVEs are the data that the server was sent, nil for none: see Learn.
 	CVEs *cve.Lookup
@@ -65,7 +60,7 @@ type Inventory struct {
 
 	// Board is what is known of the fleet's other shards, nil where it has none, and BadElsewhere
 	// why bundles came off there: see Beside.
-	Board        *shards.Board
+	Board        *plan.Board
 	BadElsewhere map[bundle.Digest]string
 
 	ListensSince time.Time // see Listen

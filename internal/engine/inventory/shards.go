@@ -3,11 +3,11 @@ package inventory
 import (
 	"maps"
 
-	"github.com/afloat-project/afloat/internal/engine/shards"
+	"github.com/afloat-project/afloat/internal/engine/plan"
 )
 
 // Beside notes what is known of the fleet's other shards.
-func (v *Inventory) Beside(b shards.Board) {
+func (v *Inventory) Beside(b plan.Board) {
 	v.Board = &b
 	if bad := b.Bad(); !maps.Equal(bad, v.BadElsewhere) {
 		v.BadElsewhere = bad

@@ -1,12 +1,3 @@
-// Package plan decides which hosts may start next. A Planner is told what each
-// host is and does, one delta at a time; Next admits greedily, in order, as
-// long as every budget holds. It knows hosts only by a dense index, so that a
-// million of them fit into little memory.
-//
-// A host that a budget keeps from starting is parked at that budget's gate and
-// looked at again only when the gate opens, so that a turn costs what has
-// changed, not what is waiting. The admissions are the same as if every host
-// were tried in order each time.
 package plan
 
 import (

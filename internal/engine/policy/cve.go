@@ -4,7 +4,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/engine/calendar"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/shield"
 )
@@ -56,15 +55,15 @@ func (p *Policy) readDeadline(d *document) error {
 		return d.Deadline.errorf("deadline applies only to target.cve: use debt.reboot for a reboot deadline")
 	}
 	date, name, _ := strings.Cut(d.Deadline.s, " ")
-	zone, err := calendar.Location(name)
+	zone, err := Location(name)
 	if err != nil {
 		return d.Deadline.malformed("deadline %q: unknown time zone %q", d.Deadline.s, name)
 	}
-	at, err := calendar.Day(date, 1)
+	at, err := Day(date, 1)
 	if err != nil || at.Year() < 2000 || at.Year() > 2200 {
 		return d.Deadline.malformed("deadline %q: expected a date such as 2027-01-08 or 2027-01-08T17:00 Europe/Paris", d.Deadline.s)
 	}
-	at, _ = calendar.Reaches(at, zone)
+	at, _ = Reaches(at, zone)
 	p.Deadline = at.In(time.UTC)
 	return nil
 }

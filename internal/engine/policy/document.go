@@ -8,7 +8,6 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/nearest"
 	"github.com/afloat-project/afloat/internal/base/syntax"
-	"github.com/afloat-project/afloat/internal/engine/policy/normalize"
 )
 
 // MaxNew is the size limit of a new policy, in bytes.
@@ -26,7 +25,7 @@ func readDocument(data []byte) (*document, *syntax.Node, error) {
 	if root.Kind == syntax.Null {
 		return nil, nil, &Error{Msg: "is empty"}
 	}
-	if err := normalize.Tree(root, names(Keys())); err != nil {
+	if err := Tree(root, names(Keys())); err != nil {
 		return nil, nil, err
 	}
 	var d document

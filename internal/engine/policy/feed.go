@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/afloat-project/afloat/internal/engine/feedpolicy"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/shield"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -27,7 +26,7 @@ type rawSeverity struct {
 
 func (p *Policy) readFeed(d *document) (err error) {
 	r, name := &d.Feed, d.Target["feed"]
-	classes := []rawSeverity{feedpolicy.High: r.High, feedpolicy.Critical: r.Critical, feedpolicy.Exploited: r.Exploited}
+	classes := []rawSeverity{High: r.High, Critical: r.Critical, Exploited: r.Exploited}
 	switch {
 	case name.s == "":
 		some := cmp.Or(classes...)
@@ -42,22 +41,22 @@ func (p *Policy) readFeed(d *document) (err error) {
 	case p.Fallback == FallbackReboot:
 		return d.Fallback.errorf("fallback does not apply to target.feed: use debt to reboot hosts that have no live patch")
 	}
-	p.Feed[feedpolicy.Other].MinAge, err = r.MinAge.duration(0)
-	for s := feedpolicy.High; s <= feedpolicy.Exploited && err == nil; s++ {
+	p.Feed[Other].MinAge, err = r.MinAge.duration(0)
+	for s := High; s <= Exploited && err == nil; s++ {
 		p.Feed[s], err = classes[s].read(p.Feed.Inherited(s))
 	}
 	return err
 }
 
-func (r rawSeverity) read(inherited feedpolicy.Rule) (feedpolicy.Rule, error) {
+func (r rawSeverity) read(inherited Rule) (Rule, error) {
 	minAge, err1 := r.MinAge.duration(inherited.MinAge)
 	deadline, err2 := r.Deadline.duration(inherited.Deadline)
 	urgency, err3 := oneOf(r.Urgency, "", Normal, Emergency)
-	return feedpolicy.Rule{MinAge: minAge, Deadline: deadline, Emergency: urgency == Emergency || urgency == "" && inherited.Emergency}, cmp.Or(err1, err2, err3)
+	return Rule{MinAge: minAge, Deadline: deadline, Emergency: urgency == Emergency || urgency == "" && inherited.Emergency}, cmp.Or(err1, err2, err3)
 }
 
 // ForRun returns the policy of one rollout of a feed policy. It returns p if run is nil.
-func (p *Policy) ForRun(run *feedpolicy.Run) *Policy {
+func (p *Policy) ForRun(run *Run) *Policy {
 	if run == nil {
 		return p
 	}
@@ -72,7 +71,7 @@ func (p *Policy) ForRun(run *feedpolicy.Run) *Policy {
 		if !out.bounded() {
 			out.Down = Amount{Share: DefaultDown}
 		}
-	case run.Severity > feedpolicy.Other && run.Severity <= feedpolicy.Exploited && p.Feed[run.Severity].Emergency && p.Urgency != Emergency:
+	case run.Severity > Other && run.Severity <= Exploited && p.Feed[run.Severity].Emergency && p.Urgency != Emergency:
 		out.Urgency, out.Reason = Emergency, fmt.Sprintf("fixes %s (%s)", run.CVE, run.Severity)
 		out.Waves, out.Budgets = slices.Clone(p.Waves), slices.Clone(p.Budgets)
 		out.hasten()

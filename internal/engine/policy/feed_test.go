@@ -4,8 +4,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/afloat-project/afloat/internal/engine/feedpolicy"
 )
 
 const feedHead = "name: x\nwaves: [{size: 100%, soak: 4h}]\nunavailable: 1\n"
@@ -13,13 +11,13 @@ const feedHead = "name: x\nwaves: [{size: 100%, soak: 4h}]\nunavailable: 1\n"
 func TestFeedRulesInherit(t *testing.T) {
 	const day = 24 * time.Hour
 	text := []byte(feedHead + "target: {live: latest, feed: main}\nfeed: {minAge: 2d, high: {deadline: 10d}, critical: {minAge: 1d, urgency: emergency}}")
-	want := feedpolicy.Rules{{MinAge: 2 * day}, {MinAge: 2 * day, Deadline: 10 * day}, {MinAge: day, Emergency: true, Deadline: 10 * day}, {MinAge: day, Emergency: true, Deadline: 7 * day}}
+	want := Rules{{MinAge: 2 * day}, {MinAge: 2 * day, Deadline: 10 * day}, {MinAge: day, Emergency: true, Deadline: 10 * day}, {MinAge: day, Emergency: true, Deadline: 7 * day}}
 	for _, read := range []func([]byte) (*Policy, error){Parse, parseStored} {
 		p, err := read(text)
 		if err != nil || p.Feed != want {
 			t.Fatalf("%+v, %v", p, err)
 		}
-		urgent := p.ForRun(&feedpolicy.Run{Severity: feedpolicy.Critical})
+		urgent := p.ForRun(&Run{Severity: Critical})
 		if urgent.Waves[0].Soak != time.Hour || p.Waves[0].Soak != 4*time.Hour {
 			t.Errorf("the emergency soaks for %s, and the stored policy for %s", urgent.Waves[0].Soak, p.Waves[0].Soak)
 		}

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/engine/calendar"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
@@ -388,14 +387,14 @@ func (r rawBudget) check(b Budget) error {
 
 func (p *Policy) readTimes(d *document) error {
 	for _, t := range d.Windows {
-		w, err := calendar.ParseWindow(t.s)
+		w, err := ParseWindow(t.s)
 		if err != nil {
 			return t.malformed("%v", err)
 		}
 		p.Windows = append(p.Windows, w)
 	}
 	for _, t := range d.Freezes {
-		f, err := calendar.ParseFreeze(t.s, t.stored)
+		f, err := ParseFreeze(t.s, t.stored)
 		if err != nil {
 			return t.malformed("%v", err)
 		}

@@ -1,7 +1,3 @@
-// Package policy reads a rollout policy, the YAML that says which hosts get
-// which change, in what waves, under which budgets and behind which gate, into
-// typed values. Errors carry line and column; an unknown field is an error,
-// and so is a field that this version cannot honour: nothing is ignored.
 package policy
 
 import (
@@ -11,9 +7,6 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
-	"github.com/afloat-project/afloat/internal/engine/calendar"
-	"github.com/afloat-project/afloat/internal/engine/feedpolicy"
-	"github.com/afloat-project/afloat/internal/engine/quantity"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/vendors"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -37,11 +30,11 @@ type Policy struct {
 	// ErrorBudget applies only if HasErrorBudget reports so.
 	ErrorBudget ErrorBudget
 	// Windows are when hosts may start; none means always.
-	Windows []calendar.Window
+	Windows []Window
 	// Schedule is when a stored policy runs.
-	Schedule calendar.Schedule
+	Schedule Schedule
 	// Freezes are when no host may start, whatever the windows say.
-	Freezes []calendar.Freeze
+	Freezes []Freeze
 	// Down bounds how many of the selected hosts may be unavailable at once; zero means no bound.
 	Down Amount
 	// Rate bounds how many hosts may start in a time; zero means no bound.
@@ -53,8 +46,8 @@ type Policy struct {
 	// Packages are the options of target.packages.
 	Packages PackageOptions
 	// Feed are the rules of target.feed. Run is set in the policy of one of its rollouts: see ForRun.
-	Feed feedpolicy.Rules
-	Run  *feedpolicy.Run
+	Feed Rules
+	Run  *Run
 	Debt Debt
 	// Reboot says how soon hosts must boot for this change, "" for when it suits.
 	Reboot RebootUrgency
@@ -68,7 +61,7 @@ type Policy struct {
 
 // Open reports whether hosts may start at t. If not, it returns what is in the way and when that ends.
 func (p *Policy) Open(t time.Time) (open bool, why string, until time.Time) {
-	return calendar.Open(p.Windows, p.Freezes, t)
+	return Open(p.Windows, p.Freezes, t)
 }
 
 // Action is what a rollout does to a host: the key of a wire.ActionKind.
@@ -297,12 +290,6 @@ type Timeouts struct {
 	Drain  time.Duration // out of rotation
 	Boot   time.Duration // from the last sign of life to the first after the action
 }
-
-// Amount is a number or share of hosts.
-type Amount = quantity.Amount
-
-// Rate is a limit on starts per period.
-type Rate = quantity.Rate
 
 // Span returns a duration in the form that policies use: 30m, 24h, 7d.
 func Span(d time.Duration) string { return humanize.Duration(d) }

@@ -1,12 +1,11 @@
 package policy
 
 import (
-	"github.com/afloat-project/afloat/internal/engine/calendar"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 func (p *Policy) readSchedule(d *document) (err error) {
-	if p.Schedule, err = calendar.ParseSchedule(d.Schedule.s); err != nil {
+	if p.Schedule, err = ParseSchedule(d.Schedule.s); err != nil {
 		return d.Schedule.malformed("%v", err)
 	}
 	if t := p.Target; p.Schedule.Continuous() && (t.Action == Reboot && t.Name == wire.Always || t.Action == Restart && t.Name != wire.Needed) {

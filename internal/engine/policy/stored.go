@@ -11,7 +11,6 @@ import (
 	"github.com/goccy/go-yaml/ast"
 
 	"github.com/afloat-project/afloat/internal/base/syntax"
-	"github.com/afloat-project/afloat/internal/engine/policy/normalize"
 )
 
 // The log stores a policy as text, so this decoder is part of the storage format and must not
@@ -81,7 +80,7 @@ var marker = regexp.MustCompile(`(?m)^(%|---|\.\.\.)`)
 // storable reports whether text can be stored as it is: it means want both as a new and as a
 // stored policy, and is safe to print.
 func storable(text []byte, want *Policy) bool {
-	if bytes.ContainsFunc(text, normalize.IsControl) || marker.Match(bytes.TrimPrefix(text, []byte("---\n"))) {
+	if bytes.ContainsFunc(text, IsControl) || marker.Match(bytes.TrimPrefix(text, []byte("---\n"))) {
 		return false
 	}
 	if p, err := Parse(text); err != nil || !reflect.DeepEqual(p, want) {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/gate"
-	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
@@ -19,7 +18,7 @@ func (r *Rollout) Miss(b gate.Boot, applied time.Time, at gate.AtRisk) (compared
 }
 
 // Lose counts a host with the target that did not come back from a boot.
-func (r *Rollout) Lose(c health.Crash) {
+func (r *Rollout) Lose(c gate.Crash) {
 	r.Reboots.Lose(c)
 	r.stir(c.At)
 }
@@ -32,7 +31,7 @@ func (r *Rollout) stir(at time.Time) {
 
 // armOf says where a crash counts, by since when the host had the target; applied is
 // zero for a host without it.
-func armOf(c health.Crash, applied time.Time) gate.Arm {
+func armOf(c gate.Crash, applied time.Time) gate.Arm {
 	switch {
 	case applied.IsZero():
 		return gate.ArmControl
@@ -44,7 +43,7 @@ func armOf(c health.Crash, applied time.Time) gate.Arm {
 
 // Observe counts one crash: on a host that has the target since applied, or on
 // a host without it (applied is zero).
-func (r *Rollout) Observe(c health.Crash, applied time.Time, at gate.AtRisk) {
+func (r *Rollout) Observe(c gate.Crash, applied time.Time, at gate.AtRisk) {
 	if !c.Counts() {
 		return
 	}
@@ -70,9 +69,9 @@ func (r *Rollout) Observe(c health.Crash, applied time.Time, at gate.AtRisk) {
 // crashesAgain says that a crash of the host with the target has counted already: one host
 // with bad memory, and any second one, are no evidence against a patch, and it hides no
 // crash of its neighbours. The crash soonest after apply is kept, as the cap looks at those.
-func (r *Rollout) crashesAgain(c health.Crash, applied time.Time) bool {
+func (r *Rollout) crashesAgain(c gate.Crash, applied time.Time) bool {
 	now := r.Crashed[r.Pardoned:]
-	i := slices.IndexFunc(now, func(o health.Crash) bool { return o.Host == c.Host })
+	i := slices.IndexFunc(now, func(o gate.Crash) bool { return o.Host == c.Host })
 	if i < 0 {
 		return false
 	}
@@ -84,7 +83,7 @@ func (r *Rollout) crashesAgain(c health.Crash, applied time.Time) bool {
 }
 
 // sign notes on which side the crash's signature was seen.
-func (r *Rollout) sign(c health.Crash, onPatched bool) {
+func (r *Rollout) sign(c gate.Crash, onPatched bool) {
 	same := func(s gate.Signature) bool { return s.Sum == c.Signature }
 	i := slices.IndexFunc(r.Signatures, same)
 	if c.Signature == "" || (i < 0 || !r.Signatures[i].ToldBy(c.Host)) && !r.hears(c.Host) {

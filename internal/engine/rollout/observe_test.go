@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/gate"
-	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -16,7 +15,7 @@ import (
 func TestOneHostThatCrashesOn(t *testing.T) {
 	r := started(t)
 	crash := func(host fleet.HostID, signature string, after time.Duration, applied time.Time) {
-		r.Observe(health.Crash{Host: host, Kind: wire.CrashOops, Signature: signature, At: applied.Add(after)}, applied, gate.AtRisk{})
+		r.Observe(gate.Crash{Host: host, Kind: wire.CrashOops, Signature: signature, At: applied.Add(after)}, applied, gate.AtRisk{})
 	}
 	crash("a", "shared", 40*time.Hour, start)
 	crash("b", "shared", 41*time.Hour, start)

@@ -8,9 +8,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/feedpolicy"
 	"github.com/afloat-project/afloat/internal/engine/gate"
-	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -66,7 +64,7 @@ type Rollout struct {
 	Sets    []packages.Set    `json:"sets,omitempty"`
 	Kernels map[string]string `json:"kernels,omitempty"`
 	// Feed is what a rollout of a feed policy does. Policy includes it already.
-	Feed *feedpolicy.Run `json:"feed,omitempty"`
+	Feed *policy.Run `json:"feed,omitempty"`
 	// UsedSets maps the digests of the sets that hosts were ordered to install to their index in Sets.
 	UsedSets map[string]int `json:"used_sets,omitempty"`
 	// Carried are updates that earlier rollouts of the policy have proven, and that late hosts needed.
@@ -85,16 +83,16 @@ type Rollout struct {
 	// Unhealthy are the hosts that failed their health checks and cannot name a culprit, oldest first.
 	Unhealthy []gate.Failure `json:"unhealthy,omitempty"`
 
-	Exposure health.Exposure `json:"exposure"`
-	Evidence gate.Evidence   `json:"evidence"`
-	Filter   gate.Filter     `json:"filter"`
+	Exposure gate.Exposure `json:"exposure"`
+	Evidence gate.Evidence `json:"evidence"`
+	Filter   gate.Filter   `json:"filter"`
 	// Boots are the boots that nobody explained, on either side.
 	Boots gate.Boots `json:"boots,omitzero"`
 	// Reboots are those of hosts with the target that their owners booted.
 	Reboots gate.Reboots `json:"reboots,omitzero"`
 	// Crashed are the counted crashes on hosts with the target, oldest first: one of each
 	// host since the last that a person let pass.
-	Crashed []health.Crash `json:"crashed,omitempty"`
+	Crashed []gate.Crash `json:"crashed,omitempty"`
 	// Pardoned is how many of Crashed, from the first on, a person has let pass.
 	Pardoned int `json:"pardoned,omitempty"`
 	// Passed says in a sentence what the last resume let pass, "" for nothing.
@@ -378,7 +376,7 @@ func (r *Rollout) expose(m Move) {
 func (r *Rollout) Advance(at time.Time) { r.lived(&r.Evidence, &r.Exposure, at) }
 
 // lived adds to the evidence what the hosts with the target have lived through until then.
-func (r *Rollout) lived(e *gate.Evidence, x *health.Exposure, until time.Time) {
+func (r *Rollout) lived(e *gate.Evidence, x *gate.Exposure, until time.Time) {
 	apply, steady := x.Advance(until, gate.ApplyWindow)
 	e.Expose(gate.BaselineOf(r.Policy.Gate.Crashes), apply, steady)
 }
@@ -506,5 +504,5 @@ func (r *Rollout) StepPhase(c Change, at time.Time) error {
 
 // CrashedHost says whether the host has a counted crash in this rollout.
 func (r *Rollout) CrashedHost(id fleet.HostID) bool {
-	return slices.ContainsFunc(r.Crashed, func(c health.Crash) bool { return c.Host == id })
+	return slices.ContainsFunc(r.Crashed, func(c gate.Crash) bool { return c.Host == id })
 }

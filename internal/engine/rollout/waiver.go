@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/gate"
-	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -76,7 +75,7 @@ func (r *Rollout) Struck() (out []fleet.HostID) {
 // CrashedWith are the hosts of Struck that ran a certain live patch.
 func (r *Rollout) CrashedWith(d bundle.Digest) []fleet.HostID {
 	return slices.DeleteFunc(r.Struck(), func(id fleet.HostID) bool {
-		return !slices.ContainsFunc(r.Crashed, func(c health.Crash) bool { return c.Host == id && c.Live == d })
+		return !slices.ContainsFunc(r.Crashed, func(c gate.Crash) bool { return c.Host == id && c.Live == d })
 	})
 }
 

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/gate"
-	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -13,8 +12,8 @@ import (
 // TestWhatPassesIsGone: a rule that a person let a rollout go on past says nothing
 // of what it had counted, and speaks again on as much anew.
 func TestWhatPassesIsGone(t *testing.T) {
-	crash := func(n int, kind wire.CrashKind, at time.Time) health.Crash {
-		return health.Crash{Host: fleet.HostID(rune('a' + n)), ID: "x", Kind: kind, At: at}
+	crash := func(n int, kind wire.CrashKind, at time.Time) gate.Crash {
+		return gate.Crash{Host: fleet.HostID(rune('a' + n)), ID: "x", Kind: kind, At: at}
 	}
 	for rule, goesWrong := range map[gate.Rule]func(r *Rollout, n int, at time.Time){
 		gate.RuleCap: func(r *Rollout, n int, at time.Time) {

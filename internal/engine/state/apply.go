@@ -7,7 +7,6 @@ import (
 
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
-	"github.com/afloat-project/afloat/internal/engine/standing"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
@@ -275,7 +274,7 @@ func (s *State) applySuccession(c Succession, rec Record) error {
 
 func (s *State) applyCommand(c Command, rec Record) error {
 	if c.Standing != nil {
-		if err := s.Standing.Change(*c.Standing, standing.Actor{By: c.By, Person: c.Person}, c.Rollout); err != nil || c.Verb == Policy {
+		if err := s.Standing.Change(*c.Standing, Actor{By: c.By, Person: c.Person}, c.Rollout); err != nil || c.Verb == Policy {
 			return err
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"slices"
 
-	"github.com/afloat-project/afloat/internal/engine/coverage"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
@@ -38,7 +37,7 @@ func (r *Record) Cut() bool {
 	r.Crashes = fitting(&left, r.Crashes, func(c CrashEvent) int { return encoded(c) })
 	r.Successions = fitting(&left, r.Successions, func(s Succession) int { return encoded(s) })
 	r.Owes = fitting(&left, r.Owes, func(o Owes) int { return 50 + len(o.Host) })
-	r.Covers = fitting(&left, r.Covers, func(c coverage.Covered) int { return 40 + len(c.Host) + len(c.CVE) + len(c.Cover) })
+	r.Covers = fitting(&left, r.Covers, func(c Covered) int { return 40 + len(c.Host) + len(c.CVE) + len(c.Cover) })
 	r.Drops = fitting(&left, r.Drops, idSize)
 	r.Reclaims = fitting(&left, r.Reclaims, func(c Reclaim) int { return encoded(c) })
 	r.Updates = fitting(&left, r.Updates, func(e UpdateEvent) int { return encoded(e) })

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/engine/health"
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -60,7 +60,7 @@ func (s *State) leadsBack(h *Host, k *CarriedPatch) bool {
 
 // HadSince is from when on a host had what a crash of it is held against: from the
 // crash, if it went down while that went on.
-func (h *Host) HadSince(id string, c health.Crash) time.Time {
+func (h *Host) HadSince(id string, c gate.Crash) time.Time {
 	applied := h.Applied
 	for _, k := range []*CarriedPatch{h.Before, h.Kept} {
 		if k != nil && k.Rollout == id && h.Rollout != id {
@@ -136,7 +136,7 @@ func (s *State) PatchedBy(h *Host, live bundle.Digest) (by *rollout.Rollout) {
 // LostPatch says how a host came to its end without the live patch that it is told to
 // run, "" if it runs that or is on its way there.
 func (h *Host) LostPatch(r wire.Report) string {
-	if h.Live == "" || r.Generation < h.Generation || health.Runs(&r, h.Live) {
+	if h.Live == "" || r.Generation < h.Generation || gate.Runs(&r, h.Live) {
 		return ""
 	}
 	switch r.Phase {
@@ -158,7 +158,7 @@ func (s *State) WentBack(h *Host) bool {
 // RunsAgain says that a host went back from a newer rollout to what r had brought,
 // and runs that by its report.
 func (s *State) RunsAgain(r *rollout.Rollout, h Host, report wire.Report) bool {
-	return s.WentBack(&h) && slices.Contains(r.Bundles, h.Live) && health.Runs(&report, h.Live)
+	return s.WentBack(&h) && slices.Contains(r.Bundles, h.Live) && gate.Runs(&report, h.Live)
 }
 
 // FirstLine is what a host says in a sentence: what its kernel said follows it.

@@ -3,11 +3,9 @@ package state
 import (
 	"slices"
 
-	"github.com/afloat-project/afloat/internal/engine/feedpolicy"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
-	"github.com/afloat-project/afloat/internal/engine/standing"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -50,7 +48,7 @@ type Command struct {
 	// levels, by kernel release: Do fills them in.
 	Kernels map[string]string `json:"kernels,omitempty"`
 	// Feed is what the start of a feed policy does. Do fills in the bundles.
-	Feed *feedpolicy.Run `json:"feed,omitempty"`
+	Feed *policy.Run `json:"feed,omitempty"`
 	// Person is who that is, by whatever name he comes.
 	Person string `json:"person,omitempty"`
 	// Few: who asks speaks for some hosts only, so that what he takes off is kept out nowhere else.
@@ -75,7 +73,7 @@ type Command struct {
 	// Passes says what a resume lets pass: Do fills it in.
 	Passes string `json:"passes,omitempty"`
 	// Standing is the change of a stored policy: that of Policy, or the run that a Start is.
-	Standing *standing.Change `json:"standing,omitempty"`
+	Standing *PolicyChange `json:"standing,omitempty"`
 	// Scopes are those of the rollouts that the command ends, by ID: Do fills them in.
 	Scopes map[string]*rollout.Scope `json:"scopes,omitempty"`
 

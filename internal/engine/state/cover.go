@@ -3,14 +3,13 @@ package state
 import (
 	"slices"
 
-	"github.com/afloat-project/afloat/internal/engine/coverage"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 // Tracking is what is kept of a CVE, nil for nothing. The caller must not change it.
-func (s *State) Tracking(id cve.ID) *coverage.Tracked {
+func (s *State) Tracking(id cve.ID) *Tracked {
 	for _, t := range s.Tracked {
 		if t.CVE == id {
 			return t
@@ -27,7 +26,7 @@ func (s *State) track(r *rollout.Rollout) {
 	id := cve.ID(r.Policy.Target.Name)
 	t := s.Tracking(id)
 	if t == nil {
-		t = &coverage.Tracked{CVE: id, Since: r.Started, Select: r.Policy.Select.String(), Hosts: map[fleet.HostID][]coverage.Period{}}
+		t = &Tracked{CVE: id, Since: r.Started, Select: r.Policy.Select.String(), Hosts: map[fleet.HostID][]Period{}}
 	}
 	if t.Select != r.Policy.Select.String() {
 		t.Select = ""
@@ -35,11 +34,11 @@ func (s *State) track(r *rollout.Rollout) {
 	if t.Deadline.IsZero() || t.Deadline.After(r.Started) && !r.Policy.Deadline.IsZero() {
 		t.Deadline = r.Policy.Deadline
 	}
-	s.Tracked = append(slices.DeleteFunc(s.Tracked, func(o *coverage.Tracked) bool { return o == t }), t)
-	s.Tracked = slices.Delete(s.Tracked, 0, max(0, len(s.Tracked)-coverage.MaxTracked))
+	s.Tracked = append(slices.DeleteFunc(s.Tracked, func(o *Tracked) bool { return o == t }), t)
+	s.Tracked = slices.Delete(s.Tracked, 0, max(0, len(s.Tracked)-MaxTracked))
 }
 
-func (s *State) applyCovered(c coverage.Covered, r Record) error {
+func (s *State) applyCovered(c Covered, r Record) error {
 	if t := s.Tracking(c.CVE); t != nil {
 		t.Add(c.Host, one(c.Cover), r.At)
 	}

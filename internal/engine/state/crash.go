@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/gate"
-	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -46,7 +45,7 @@ func (s *State) applyCrash(c CrashEvent, rec Record) error {
 // Compared says that a rollout has compared such a crash of the host already, with the
 // patch or without it. Each host counts once there, and is at risk until then: what one
 // does again and again says nothing about the others.
-func (h *Host) Compared(r *rollout.Rollout, c health.Crash) bool {
+func (h *Host) Compared(r *rollout.Rollout, c gate.Crash) bool {
 	switch {
 	case h == nil:
 		return false

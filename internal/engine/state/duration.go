@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/engine/durations"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -31,7 +30,7 @@ func (s *State) Takes(r *rollout.Rollout, l fleet.Labels) time.Duration {
 }
 
 // ActionDurations lists how long actions have taken, by action and class.
-func (s *State) ActionDurations() []durations.Class { return s.times.Sorted() }
+func (s *State) ActionDurations() []Class { return s.times.Sorted() }
 
 // UsualBoot is what a reboot takes of which nothing is known, with drain and probes.
 const UsualBoot = 10 * time.Minute

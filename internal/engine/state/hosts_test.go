@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/afloat-project/afloat/internal/engine/coverage"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -14,7 +13,7 @@ func TestOutlineHasNoHosts(t *testing.T) {
 	s := New()
 	s.hosts[id], s.RolloutIDs = &Host{}, []string{"r1"}
 	s.rollouts["r1"] = &rollout.Rollout{ID: "r1", Scope: &rollout.Scope{Others: []rollout.Member{{Host: id}}}}
-	s.Tracked = []*coverage.Tracked{{Hosts: map[fleet.HostID][]coverage.Period{id: nil}}}
+	s.Tracked = []*Tracked{{Hosts: map[fleet.HostID][]Period{id: nil}}}
 	if data, err := s.Outline().Snapshot(); err != nil || strings.Contains(string(data), id) || !strings.Contains(string(data), `"r1"`) {
 		t.Errorf("the outline is %s (%v)", data, err)
 	}

@@ -8,9 +8,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/coverage"
 	"github.com/afloat-project/afloat/internal/engine/gate"
-	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -31,7 +29,7 @@ type Record struct {
 	Owes           []Owes          `json:"owes,omitempty"`
 	RebootRollouts []RebootRollout `json:"payoffs,omitempty"`
 	// Covers are hosts that are exposed to a tracked CVE no longer, or again.
-	Covers []coverage.Covered `json:"covers,omitempty"`
+	Covers []Covered `json:"covers,omitempty"`
 	// Successions are machines that stand in for replaced ones.
 	Successions []Succession `json:"successions,omitempty"`
 	// Drops are hosts told to take off a live patch that was reverted, though
@@ -158,7 +156,7 @@ func (m Move) unhealthy(version int) bool {
 
 // CrashEvent is a new crash and the rollouts it counts in.
 type CrashEvent struct {
-	health.Crash
+	gate.Crash
 	// Patched is the rollout that it is held against, "" for none, and Also
 	// another one that may have done it as well.
 	Patched string `json:"patched,omitempty"`

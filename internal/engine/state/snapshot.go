@@ -8,12 +8,9 @@ import (
 	"time"
 	"unique"
 
-	"github.com/afloat-project/afloat/internal/engine/coverage"
-	"github.com/afloat-project/afloat/internal/engine/durations"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
-	"github.com/afloat-project/afloat/internal/engine/standing"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -29,12 +26,12 @@ type snapshot struct {
 	Bad       map[bundle.Digest]Bad       `json:"bad"`
 	BadName   map[string]Bad              `json:"bad_name,omitempty"`
 	Proofs    map[string]Proof            `json:"proofs,omitempty"`
-	Times     durations.Table             `json:"times,omitempty"`
+	Times     Table                       `json:"times,omitempty"`
 	Normal    gate.Normal                 `json:"normal,omitzero"`
 	Outages   map[string]time.Time        `json:"outages,omitempty"`
 	Trials    map[bundle.Digest]time.Time `json:"trials,omitempty"`
-	Tracked   []*coverage.Tracked         `json:"tracked,omitempty"`
-	Standing  standing.Policies           `json:"standing,omitempty"`
+	Tracked   []*Tracked                  `json:"tracked,omitempty"`
+	Standing  Policies                    `json:"standing,omitempty"`
 	Updates   TrackRecords                `json:"updates,omitempty"`
 	Confirmed []Confirmed                 `json:"confirmed,omitempty"`
 }
@@ -90,8 +87,8 @@ func RestoreSharing(data []byte, shelf policy.Shelf) (*State, error) {
 		}
 	}
 	s.Confirmed = snap.Confirmed
-	maps.DeleteFunc(s.Standing, func(_ string, p *standing.Policy) bool { return p == nil })
-	s.Tracked = slices.DeleteFunc(snap.Tracked, func(t *coverage.Tracked) bool { return t == nil || t.Hosts == nil })
+	maps.DeleteFunc(s.Standing, func(_ string, p *StoredPolicy) bool { return p == nil })
+	s.Tracked = slices.DeleteFunc(snap.Tracked, func(t *Tracked) bool { return t == nil || t.Hosts == nil })
 	for _, r := range snap.Rollouts {
 		if r == nil {
 			return nil, fmt.Errorf("read snapshot: a rollout is missing")

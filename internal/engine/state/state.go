@@ -1,6 +1,3 @@
-// Package state is what was decided for hosts and rollouts, and nothing else. It is
-// made of Records: the same ones in the same order give the same State, on every
-// server and in the simulator. It decides nothing.
 package state
 
 import (
@@ -10,12 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/engine/coverage"
-	"github.com/afloat-project/afloat/internal/engine/durations"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
-	"github.com/afloat-project/afloat/internal/engine/standing"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -34,16 +28,16 @@ type State struct {
 	// Trials are the live patches that any host was ever told to run, and until when the
 	// first one tries them for the others: see try.
 	Trials     map[bundle.Digest]time.Time
-	BadTargets map[string]Bad      // targets that are no bundle, by their name: see TargetReverted
-	Tracked    []*coverage.Tracked // oldest first
-	Standing   standing.Policies
+	BadTargets map[string]Bad // targets that are no bundle, by their name: see TargetReverted
+	Tracked    []*Tracked     // oldest first
+	Standing   Policies
 	Updates    TrackRecords
 	Confirmed  []Confirmed
 	retries    map[fleet.HostID]time.Time // when each host that was set aside is tried again; not stored
 	nextRetry  time.Time                  // the earliest of them, or zero if that is not known
 	allowed    int                        // how often something reverted was let back; not stored
 	proofs     map[string]Proof
-	times      durations.Table
+	times      Table
 	normal     gate.Normal
 	outages    map[string]time.Time // see noteOutage
 	learned    int                  // how often what is expected of a class changed; not stored
@@ -67,7 +61,7 @@ func New() *State { return NewSharing(nil) }
 // NewSharing is New for one of several states of the same log: they take the
 // policies from the shelf. nil shares nothing.
 func NewSharing(shelf policy.Shelf) *State {
-	return &State{shelf: shelf, Updates: TrackRecords{}, retries: map[fleet.HostID]time.Time{}, Standing: standing.Policies{}, hosts: map[fleet.HostID]*Host{}, rollouts: map[string]*rollout.Rollout{}, BadBundles: map[bundle.Digest]Bad{}, Trials: map[bundle.Digest]time.Time{}, BadTargets: map[string]Bad{}, proofs: map[string]Proof{}, times: durations.Table{}, outages: map[string]time.Time{}}
+	return &State{shelf: shelf, Updates: TrackRecords{}, retries: map[fleet.HostID]time.Time{}, Standing: Policies{}, hosts: map[fleet.HostID]*Host{}, rollouts: map[string]*rollout.Rollout{}, BadBundles: map[bundle.Digest]Bad{}, Trials: map[bundle.Digest]time.Time{}, BadTargets: map[string]Bad{}, proofs: map[string]Proof{}, times: Table{}, outages: map[string]time.Time{}}
 }
 
 // Seq is the number of records applied.

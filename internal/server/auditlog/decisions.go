@@ -11,7 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
-	"github.com/afloat-project/afloat/internal/server/eventlog"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // EntriesOf are the entries of a decision. Each one's key follows from the event's
@@ -28,15 +28,15 @@ func EntriesOf(event uint64, r state.Record) []audit.Entry {
 // CodeOf returns the code of the rollout change that an audit record describes. The record cannot
 // carry it, because older releases would compute another hash, so it is read from the rollout log.
 // It is "" for other records, and once the log has been trimmed past the decision.
-func CodeOf(ctx context.Context, log eventlog.Log, r audit.Record) (code reason.Code) {
+func CodeOf(ctx context.Context, log store.EventLog, r audit.Record) (code reason.Code) {
 	at, ok := placeOf(r.Key)
 	if !ok || at.event == 0 || !strings.HasPrefix(r.What, "rollout.") {
 		return ""
 	}
-	ctx, cancel := context.WithTimeout(ctx, eventlog.RequestLimit)
+	ctx, cancel := context.WithTimeout(ctx, store.RequestLimit)
 	defer cancel()
 	_ = log.Replay(ctx, at.event-1, func(_ uint64, data []byte) error { // a failure leaves the code empty
-		var e eventlog.Event
+		var e store.Event
 		if json.Unmarshal(data, &e) == nil && e.Record != nil && at.entry >= 1 && at.entry <= len(e.Record.Changes) {
 			code = e.Record.Changes[at.entry-1].ReasonCode() // a decision's first entries are its changes
 		}

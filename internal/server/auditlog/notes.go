@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/task"
 	"github.com/afloat-project/afloat/internal/model/audit"
-	"github.com/afloat-project/afloat/internal/server/task"
 )
 
 // note is what the audit trail gets in its own time: nobody waits for the disk.

@@ -16,7 +16,6 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/server/enrol"
-	"github.com/afloat-project/afloat/internal/server/eventlog"
 	"github.com/afloat-project/afloat/internal/server/statedir"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
@@ -101,7 +100,7 @@ func (c *Contents) addDecisions(ctx context.Context, s *store.Store) error {
 	if err != nil {
 		return err
 	}
-	history := eventlog.History{Log: s.Events, Last: snap.Seq, Apply: func(e eventlog.Event) error {
+	history := store.History{Log: s.Events, Last: snap.Seq, Apply: func(e store.Event) error {
 		if e.Record == nil {
 			return nil
 		}

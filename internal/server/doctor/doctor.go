@@ -1,5 +1,3 @@
-// Package doctor turns what a server and its machine say of themselves into what
-// a person has to do, for `afloat doctor`. It measures nothing: internal/server/vitals does.
 package doctor
 
 import (
@@ -40,7 +38,7 @@ type check struct {
 }
 
 // checks are in the order in which they are shown. To add one, write its function
-// and name it here; what it goes by is measured in internal/server/web/operatorapi/vitals.go.
+// and name it here; what it goes by is measured in internal/server/web/httpapi/vitals.go.
 func checks() []check {
 	return []check{
 		{"server", server},

@@ -13,8 +13,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/quota"
-	"github.com/afloat-project/afloat/internal/server/natsd"
-	"github.com/afloat-project/afloat/internal/server/task"
+	"github.com/afloat-project/afloat/internal/base/task"
 )
 
 // evict is the policy of every listener.
@@ -64,7 +63,7 @@ const (
 func (e *Edge) limitNATS(ctx context.Context) {
 	most := min(maxStrangers, e.room.Hosts/2)
 	for task.Sleep(ctx, guardEvery) {
-		for _, c := range evict(e.NATS.Unauthenticated(most), most, func(c *natsd.Conn) string { return quota.Address(c.IP) }) {
+		for _, c := range evict(e.NATS.Unauthenticated(most), most, func(c *Conn) string { return quota.Address(c.IP) }) {
 			e.NATS.Disconnect(c.Cid)
 		}
 	}

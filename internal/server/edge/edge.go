@@ -1,6 +1,3 @@
-// Package edge is where connections arrive. It owns the TLS configuration and the embedded NATS
-// server, identifies clients before their handshake, and rate-limits them. An Edge lasts as long
-// as the process, whichever server leads.
 package edge
 
 import (
@@ -17,9 +14,6 @@ import (
 	"github.com/afloat-project/afloat/internal/base/quota"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/server/enrol"
-	"github.com/afloat-project/afloat/internal/server/ingress"
-	"github.com/afloat-project/afloat/internal/server/natsd"
-	"github.com/afloat-project/afloat/internal/server/statedir"
 )
 
 // Config configures an Edge. server.Config describes the fields that it shares.
@@ -34,8 +28,8 @@ type Config struct {
 
 // Edge has the listener for hosts, and the limits of all listeners.
 type Edge struct {
-	NATS   *natsd.Embedded
-	Quotas *ingress.Quotas
+	NATS   *Embedded
+	Quotas *Quotas
 
 	cfg      Config
 	identity *enrol.Identity
@@ -57,13 +51,13 @@ type Edge struct {
 }
 
 // Open starts the embedded NATS server. Hosts cannot connect before Accept. To end it, close NATS.
-func Open(cfg Config, dir *statedir.Dir) (e *Edge, err error) {
-	e = &Edge{cfg: cfg, identity: dir.Identity, strangers: cmp.Or(cfg.Strangers, strangers()), known: known(), proofs: proofs(),
-		regulars: newRegulars(), Quotas: ingress.NewQuotas(), turns: newTurns(2 * runtime.GOMAXPROCS(0)), signatureCheck: signatureCheckTime()}
+func Open(cfg Config, identity *enrol.Identity, jetStreamDir string) (e *Edge, err error) {
+	e = &Edge{cfg: cfg, identity: identity, strangers: cmp.Or(cfg.Strangers, strangers()), known: known(), proofs: proofs(),
+		regulars: newRegulars(), Quotas: NewQuotas(), turns: newTurns(2 * runtime.GOMAXPROCS(0)), signatureCheck: signatureCheckTime()}
 	if e.room, err = room(); err != nil {
 		return nil, err
 	}
-	e.NATS, err = natsd.Embed(natsd.EmbedConfig{Dir: dir.JetStream(), Listen: cfg.NATSListen, TLS: e.TLS(), Stores: cfg.Stores,
+	e.NATS, err = Embed(EmbedConfig{Dir: jetStreamDir, Listen: cfg.NATSListen, TLS: e.TLS(), Stores: cfg.Stores,
 		Identity: e.identity, Log: cfg.Log, Room: e.room.Hosts, Proven: e.Proven})
 	return e, err
 }
@@ -74,7 +68,7 @@ func (e *Edge) Guard(ctx context.Context, refused func(audit.Entry)) {
 	defer wg.Wait()
 	wg.Go(func() { e.limitNATS(ctx) })
 	wg.Go(func() { e.expel(ctx, refused) })
-	e.NATS.Violations(ctx, func(v natsd.Violation) { refused(violated(v)) })
+	e.NATS.Violations(ctx, func(v Violation) { refused(violated(v)) })
 }
 
 // Accept opens the listener for hosts.
@@ -216,7 +210,7 @@ func (e *Edge) expel(ctx context.Context, refused func(audit.Entry)) {
 }
 
 // violated is what NATS refused a client.
-func violated(v natsd.Violation) audit.Entry {
+func violated(v Violation) audit.Entry {
 	who := audit.StrangerActor(HostOf(v.Remote))
 	if v.Host != "" {
 		who = audit.HostActor(string(v.Host))

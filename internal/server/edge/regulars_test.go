@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -13,7 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/afloat-project/afloat/internal/base/quota"
-	"github.com/afloat-project/afloat/internal/server/statedir"
+	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 // TestTicketIn: whatever comes instead of a ClientHello, it has no ticket and does no harm.
@@ -52,10 +53,12 @@ func TestRegularsAreBounded(t *testing.T) {
 
 // TestSignedInBrowserIsNoStranger: it gets in although strangers at its address have used up everything.
 func TestSignedInBrowserIsNoStranger(t *testing.T) {
-	dir, err := statedir.Load(t.TempDir())
+	root, err := os.OpenRoot(t.TempDir())
 	check(t, err)
-	defer dir.Close()
-	s, err := Open(Config{NATSListen: "127.0.0.1:0", Log: slog.New(slog.DiscardHandler), Strangers: quota.New(quota.Rate{Burst: 10})}, dir)
+	defer root.Close()
+	identity, err := enrol.Load(root)
+	check(t, err)
+	s, err := Open(Config{NATSListen: "127.0.0.1:0", Log: slog.New(slog.DiscardHandler), Strangers: quota.New(quota.Rate{Burst: 10})}, identity, t.TempDir())
 	check(t, err)
 	defer s.NATS.Close()
 	conf := s.TLS()

@@ -1,6 +1,3 @@
-// Package metrics asks a metrics store, Prometheus or what speaks its protocol, how hosts
-// did before they got a patch and after, next to those for which nothing changed. What
-// follows from that is package gate's to say.
 package metrics
 
 import (

@@ -1,6 +1,3 @@
-// Package notify tells people, and the programs that page them, what a fleet's rollouts
-// come to. A Message is made from the audit trail, so that each is sent, and none twice;
-// a Channel brings it to one place.
 package notify
 
 import (

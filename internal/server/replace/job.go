@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/model/fleet"
-	"github.com/afloat-project/afloat/internal/server/provider"
-	"github.com/afloat-project/afloat/internal/server/shift"
 )
 
 // stage is what is being done about a replacement.
@@ -27,10 +25,10 @@ const (
 
 // job is one replacement, as far as it is kept.
 type job struct {
-	provider.Request
-	Stage   stage            `json:"stage,omitempty"`
-	Machine provider.Machine `json:"machine,omitzero"`
-	Heir    fleet.HostID     `json:"heir,omitempty"`
+	Request
+	Stage   stage        `json:"stage,omitempty"`
+	Machine Machine      `json:"machine,omitzero"`
+	Heir    fleet.HostID `json:"heir,omitempty"`
 	// Weights are those that the old machine had before the shift, by the places in HAProxy.
 	Weights []int `json:"weights,omitempty"`
 	// Failed is why the host is not replaced.
@@ -43,7 +41,7 @@ type job struct {
 	idle     time.Time
 }
 
-type counts struct{ fresh, old shift.Count }
+type counts struct{ fresh, old Count }
 
 func (r *Replacer) save(ctx context.Context, j *job) error {
 	data, err := json.Marshal(j)

@@ -1,7 +1,3 @@
-// Package replace carries out replacements: it has the provider make a machine, lets the
-// work go over to that step by step, has the old one leave and taken away. Each step can be
-// taken again, and what is about to be changed is in a file first: so the server may end at
-// any moment, and the next one goes on.
 package replace
 
 import (
@@ -14,12 +10,11 @@ import (
 
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/fleet"
-	"github.com/afloat-project/afloat/internal/server/provider"
 )
 
 // Order is a host that a rollout wants replaced.
 type Order struct {
-	provider.Request
+	Request
 	Shift policy.Shift
 	Held  string       // why the rollout does not go on now, "" if it does
 	Left  bool         // the host has left rotation, and waits to be taken away
@@ -42,7 +37,7 @@ type Fleet interface {
 	// Replacements are all orders that are open.
 	Replacements(ctx context.Context) ([]Order, error)
 	// Invite is by which the new machine joins. It gets no place in the fleet by that.
-	Invite(ctx context.Context, o Order) (provider.Join, error)
+	Invite(ctx context.Context, o Order) (Join, error)
 	// Progress tells the fleet how far a replacement is.
 	Progress(ctx context.Context, p Progress) error
 	// Succeed gives a new machine the place of a host. It says whether that is so yet.
@@ -71,7 +66,7 @@ type Lease interface {
 // Replacer carries out the orders of a fleet.
 type Replacer struct {
 	Fleet    Fleet
-	Provider provider.Program
+	Provider Program
 	Lease    Lease
 	Log      *slog.Logger
 	// Every is how often it looks at each replacement, 1 s if it is 0.

@@ -13,7 +13,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/host/drain/draintest"
 	"github.com/afloat-project/afloat/internal/lab"
-	"github.com/afloat-project/afloat/internal/server/provider"
+	"github.com/afloat-project/afloat/internal/server/replace"
 	"github.com/afloat-project/afloat/internal/server/store/natstest"
 )
 
@@ -30,7 +30,7 @@ func (w *world) host(name string) {
 	w.Helper()
 	var made api.CreatedToken
 	w.check(json.Unmarshal([]byte(w.afloat("token", "create", "--mode", "act", "--label", "service=web", "-o", "json")), &made))
-	w.check(w.boot(name, provider.Join{Server: made.Server, Token: made.Token}, draintest.Answer))
+	w.check(w.boot(name, replace.Join{Server: made.Server, Token: made.Token}, draintest.Answer))
 	w.eventually("the host has reported", func() bool { return strings.Contains(w.afloat("explain", "host", name), "phase idle") })
 }
 

@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"time"
-
-	"github.com/afloat-project/afloat/internal/server/provider"
 )
 
 // step does what comes next. o is the order, nil if it is open no more.
@@ -75,7 +73,7 @@ func (r *Replacer) make(ctx context.Context, j *job, o Order) (Progress, error) 
 		request.Join = &join
 		err = r.call(ctx, func(ctx context.Context) (err error) { j.Machine, err = r.Provider.Create(ctx, request); return err })
 		if err != nil {
-			j.Machine = provider.Machine{}
+			j.Machine = Machine{}
 			return Progress{}, err
 		}
 		if err := r.save(ctx, j); err != nil {

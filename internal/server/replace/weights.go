@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/host/drain"
-	"github.com/afloat-project/afloat/internal/server/shift"
 )
 
 // both is what HAProxy says of the old machine and the new one, all places together.
@@ -53,8 +52,8 @@ func (r *Replacer) look(ctx context.Context, j *job) (both, error) {
 	return b, nil
 }
 
-func sum(c shift.Count, t drain.Traffic) shift.Count {
-	return shift.Count{Answers: c.Answers + t.Answers, Errors: c.Errors + t.Errors}
+func sum(c Count, t drain.Traffic) Count {
+	return Count{Answers: c.Answers + t.Answers, Errors: c.Errors + t.Errors}
 }
 
 // first keeps the first reason why a machine gets no work.
@@ -118,7 +117,7 @@ func (r *Replacer) shift(ctx context.Context, j *job, o Order) (Progress, error)
 		j.from, j.at = b.counts, b.counts
 		return Progress{Says: "all traffic is back on the old machine: " + o.Held}, err
 	}
-	d := shift.Next(o.Shift, shift.Seen{Share: j.share, For: time.Since(j.since), NewOff: b.freshOff,
+	d := Next(o.Shift, Seen{Share: j.share, For: time.Since(j.since), NewOff: b.freshOff,
 		Step: b.fresh.Since(j.at.fresh), New: b.fresh.Since(j.from.fresh), Old: b.old.Since(j.from.old)})
 	switch {
 	case d.Back:

@@ -28,7 +28,7 @@ import (
 	"github.com/afloat-project/afloat/internal/host/drain"
 	"github.com/afloat-project/afloat/internal/host/drain/draintest"
 	"github.com/afloat-project/afloat/internal/model/fleet"
-	"github.com/afloat-project/afloat/internal/server/provider"
+	"github.com/afloat-project/afloat/internal/server/replace"
 	"github.com/afloat-project/afloat/internal/server/store/natstest"
 )
 
@@ -162,7 +162,7 @@ func (w *world) afloat(args ...string) string {
 }
 
 // boot starts a machine: its service, and its agent, which joins.
-func (w *world) boot(name string, join provider.Join, service http.HandlerFunc) error {
+func (w *world) boot(name string, join replace.Join, service http.HandlerFunc) error {
 	dir := filepath.Join(w.dir, name)
 	folder := agent.Folder{State: filepath.Join(dir, "state"), Config: filepath.Join(dir, "etc")}
 	if err := os.MkdirAll(folder.Config, 0o700); err != nil {
@@ -208,7 +208,7 @@ func (w *world) boot(name string, join provider.Join, service http.HandlerFunc) 
 
 // provide does what the server asks its provider for.
 func (w *world) provide(res http.ResponseWriter, req *http.Request) {
-	var r provider.Request
+	var r replace.Request
 	err := json.NewDecoder(req.Body).Decode(&r)
 	what := strings.TrimPrefix(req.URL.Path, "/")
 	w.mu.Lock()
@@ -244,9 +244,9 @@ func (w *world) provide(res http.ResponseWriter, req *http.Request) {
 		http.Error(res, err.Error(), http.StatusInternalServerError)
 		return
 	}
-	m := provider.Machine{Name: name}
+	m := replace.Machine{Name: name}
 	if !w.blind {
-		m.HAProxy = []provider.Pair{{Socket: w.balancer.Socket(), Backend: "web", Old: r.Host.Name, New: name}}
+		m.HAProxy = []replace.Pair{{Socket: w.balancer.Socket(), Backend: "web", Old: r.Host.Name, New: name}}
 	}
 	_ = json.NewEncoder(res).Encode(m)
 }

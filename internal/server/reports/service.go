@@ -1,5 +1,3 @@
-// Package reports keeps the fleet's history in the store, and calculates reports from it. The event
-// loop only records. Reports are calculated from snapshots, in the caller's goroutine.
 package reports
 
 import (
@@ -10,10 +8,10 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/task"
 	"github.com/afloat-project/afloat/internal/engine/history"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
-	"github.com/afloat-project/afloat/internal/server/task"
 )
 
 const (

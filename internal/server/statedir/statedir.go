@@ -1,4 +1,3 @@
-// Package statedir opens and locks a server's state directory, and manages the embedded store in it.
 package statedir
 
 import (
@@ -19,8 +18,8 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/filelock"
+	"github.com/afloat-project/afloat/internal/server/edge"
 	"github.com/afloat-project/afloat/internal/server/enrol"
-	"github.com/afloat-project/afloat/internal/server/natsd"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 
@@ -142,7 +141,7 @@ const OwnStore = "jetstream/jetstream"
 
 // WithStore runs the embedded store for the duration of use, without a listener.
 func (d *Dir) WithStore(log *slog.Logger, use func(*nats.Conn) error) error {
-	embedded, err := natsd.Embed(natsd.EmbedConfig{Dir: d.JetStream(), Listen: "127.0.0.1:0", TLS: d.Identity.CA().TLS(nil),
+	embedded, err := edge.Embed(edge.EmbedConfig{Dir: d.JetStream(), Listen: "127.0.0.1:0", TLS: d.Identity.CA().TLS(nil),
 		Stores: true, Identity: d.Identity, Log: log})
 	if err != nil {
 		return err

@@ -7,8 +7,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/afloat-project/afloat/internal/server/edge"
 	"github.com/afloat-project/afloat/internal/server/enrol"
-	"github.com/afloat-project/afloat/internal/server/natsd"
 	"github.com/afloat-project/afloat/internal/server/store"
 	"github.com/afloat-project/afloat/internal/server/store/storetest"
 )
@@ -32,7 +32,7 @@ func embedded(t *testing.T) *nats.Conn {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e, err := natsd.Embed(natsd.EmbedConfig{Stores: true, Dir: t.TempDir(), Listen: "127.0.0.1:0", Identity: identity,
+	e, err := edge.Embed(edge.EmbedConfig{Stores: true, Dir: t.TempDir(), Listen: "127.0.0.1:0", Identity: identity,
 		TLS: identity.CA().TLS(nil), Log: slog.New(slog.NewTextHandler(t.Output(), nil))})
 	if err != nil {
 		t.Fatal(err)

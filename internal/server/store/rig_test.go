@@ -7,8 +7,8 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/afloat-project/afloat/internal/server/edge"
 	"github.com/afloat-project/afloat/internal/server/enrol"
-	"github.com/afloat-project/afloat/internal/server/natsd"
 	"github.com/afloat-project/afloat/internal/server/store/natstest"
 )
 
@@ -25,13 +25,13 @@ func TestMain(m *testing.M) {
 type rig struct{ store *Store }
 
 // embed starts the server of a state directory.
-func embed(t *testing.T, dir string, root *os.Root) (*natsd.Embedded, *enrol.Identity) {
+func embed(t *testing.T, dir string, root *os.Root) (*edge.Embedded, *enrol.Identity) {
 	t.Helper()
 	identity, err := enrol.Load(root)
 	if err != nil {
 		t.Fatal(err)
 	}
-	e, err := natsd.Embed(natsd.EmbedConfig{Stores: true, Dir: dir + "/jetstream", Listen: "127.0.0.1:0", Identity: identity,
+	e, err := edge.Embed(edge.EmbedConfig{Stores: true, Dir: dir + "/jetstream", Listen: "127.0.0.1:0", Identity: identity,
 		TLS: identity.CA().TLS([]string{"127.0.0.1"}), Log: slog.New(slog.NewTextHandler(t.Output(), nil))})
 	if err != nil {
 		t.Fatal(err)

@@ -1,9 +1,3 @@
-// Package store keeps what afloat must not lose in NATS with JetStream: the
-// rollout log, the catalog, the hosts, the join tokens, the audit chain, and
-// the leader's lease and epoch.
-//
-// One writer decides what is written (the server); the store makes each write
-// conditional, so that a second writer is told ErrConflict instead of being obeyed.
 package store
 
 import (

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/server/edge"
 	"github.com/afloat-project/afloat/internal/server/enrol"
-	"github.com/afloat-project/afloat/internal/server/natsd"
 )
 
 // victimEnv makes the test binary a process that appends until it is killed.
@@ -23,7 +23,7 @@ func victim(dir string) {
 	check(err)
 	identity, err := enrol.Load(root)
 	check(err)
-	e, err := natsd.Embed(natsd.EmbedConfig{Stores: true, Dir: dir + "/jetstream", Listen: "127.0.0.1:0", Identity: identity,
+	e, err := edge.Embed(edge.EmbedConfig{Stores: true, Dir: dir + "/jetstream", Listen: "127.0.0.1:0", Identity: identity,
 		TLS: identity.CA().TLS([]string{"127.0.0.1"}), Log: slog.New(slog.DiscardHandler)})
 	check(err)
 	nc, err := e.Connect()

@@ -7,7 +7,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/feed"
-	"github.com/afloat-project/afloat/internal/server/feeds/feedtest"
+	"github.com/afloat-project/afloat/internal/server/catalog/feedtest"
 )
 
 func exerciseFeeds(f fleetSite, ok func(string, any)) {

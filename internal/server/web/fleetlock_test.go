@@ -15,7 +15,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server"
-	"github.com/afloat-project/afloat/internal/server/web/hostapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 // lockProblem is the error format of the FleetLock protocol.
@@ -28,7 +28,7 @@ func (s *site) lockURL(t *testing.T, labels fleet.Labels) string {
 	if code := post(t, s.operator, "http://x"+api.PathTokens, api.CreateTokenRequest{Uses: 100, Labels: labels}, &made); code != http.StatusOK {
 		t.Fatalf("token: %d", code)
 	}
-	return s.base + hostapi.PathFleetLock + made.Token
+	return s.base + httpapi.PathFleetLock + made.Token
 }
 
 // lock asks as Zincati does.
@@ -117,7 +117,7 @@ func TestFleetLockStrangers(t *testing.T) {
 	}
 	token.Secret = strings.Repeat("A", 43)
 	for what, url := range map[string]string{
-		"another secret": s.base + hostapi.PathFleetLock + token.String(), "no token": s.base + hostapi.PathFleetLock + "x", "a token for agents": s.lockURL(t, nil),
+		"another secret": s.base + httpapi.PathFleetLock + token.String(), "no token": s.base + httpapi.PathFleetLock + "x", "a token for agents": s.lockURL(t, nil),
 	} {
 		if status, p := s.lock(t, url, preReboot, "workers", "a"); status != http.StatusForbidden || p.Kind != server.LockStranger {
 			t.Errorf("%s: %d %+v", what, status, p)

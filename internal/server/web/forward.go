@@ -17,11 +17,9 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/cluster"
 	"github.com/afloat-project/afloat/internal/server/edge"
-	"github.com/afloat-project/afloat/internal/server/topology"
-	"github.com/afloat-project/afloat/internal/server/web/hostapi"
-	"github.com/afloat-project/afloat/internal/server/web/httpjson"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 // headerCaller is in what one server passes on to another: who asked, and that a server
@@ -39,7 +37,7 @@ type callerOf struct {
 
 // Follow has the leader of the cluster answer whenever this server does not lead itself:
 // all but bundles, which every server has.
-func (d *Doors) Follow(m *topology.ClusterNode) {
+func (d *Doors) Follow(m *cluster.ClusterNode) {
 	on := &httputil.ReverseProxy{
 		Rewrite:   func(r *httputil.ProxyRequest) { d.passOn(m, r) },
 		Transport: &http.Transport{TLSClientConfig: m.ToLeader(), MaxIdleConnsPerHost: 64, IdleConnTimeout: idleLimit, ResponseHeaderTimeout: requestLimit},
@@ -65,7 +63,7 @@ func (d *Doors) Follow(m *topology.ClusterNode) {
 		on.ServeHTTP(w, r.WithContext(ctx))
 	})
 	mux := http.NewServeMux()
-	hostapi.RegisterBundles(mux, m.OpenBundle, edge.Identified, d.cfg.Log)
+	httpapi.RegisterBundles(mux, m.OpenBundle, edge.Identified, d.cfg.Log)
 	mux.Handle("/", passed)
 	d.now.Store(&answers{local: d.keepingStops(m, passed), remote: measured(func(r *http.Request) bool {
 		return m.GrantsRequest(r, "", time.Time{})
@@ -78,11 +76,11 @@ type (
 )
 
 // keepingStops lets an operator at this server's own socket stop everything while nobody leads.
-func (d *Doors) keepingStops(m *topology.ClusterNode, next http.Handler) http.Handler {
+func (d *Doors) keepingStops(m *cluster.ClusterNode, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if from, ok := operatorapi.PeerOf(r); ok && from.Role >= operatorapi.Operator && r.Method == http.MethodPost && r.URL.Path == api.PathStop {
+		if from, ok := httpapi.PeerOf(r); ok && from.Role >= httpapi.Operator && r.Method == http.MethodPost && r.URL.Path == api.PathStop {
 			var req api.StopRequest
-			if !httpjson.Read(w, r, &req) {
+			if !httpapi.Read(w, r, &req) {
 				return
 			}
 			body, _ := json.Marshal(req) // plain data
@@ -101,10 +99,10 @@ func addressLeader(r *httputil.ProxyRequest) {
 }
 
 // passOn prepares a request for the leader.
-func (d *Doors) passOn(m *topology.ClusterNode, r *httputil.ProxyRequest) {
+func (d *Doors) passOn(m *cluster.ClusterNode, r *httputil.ProxyRequest) {
 	addressLeader(r)
 	who := callerOf{Address: r.In.RemoteAddr}
-	if from, ok := operatorapi.PeerOf(r.In); ok {
+	if from, ok := httpapi.PeerOf(r.In); ok {
 		who = callerOf{UID: from.UID, User: from.Name, Role: from.Role.String()}
 	}
 	data, err := json.Marshal(who)
@@ -128,7 +126,7 @@ func forwarded(s *server.Server, remote, local http.Handler) http.Handler {
 			err = json.Unmarshal(data, &who)
 		}
 		if err != nil {
-			httpjson.Fail(w, http.StatusForbidden, reason.Unauthenticated, "cannot verify a forwarded request: "+err.Error(), "check that the clocks of the cluster's servers agree")
+			httpapi.Fail(w, http.StatusForbidden, reason.Unauthenticated, "cannot verify a forwarded request: "+err.Error(), "check that the clocks of the cluster's servers agree")
 			return
 		}
 		r = edge.Relayed(r, who.Address)
@@ -136,8 +134,8 @@ func forwarded(s *server.Server, remote, local http.Handler) http.Handler {
 			remote.ServeHTTP(w, r)
 			return
 		}
-		role, _ := operatorapi.ParseRole(who.Role) // what is none is a viewer's
-		local.ServeHTTP(w, r.WithContext(operatorapi.WithPeer(r.Context(), operatorapi.Peer{UID: who.UID, Name: who.User, Role: role})))
+		role, _ := httpapi.ParseRole(who.Role) // what is none is a viewer's
+		local.ServeHTTP(w, r.WithContext(httpapi.WithPeer(r.Context(), httpapi.Peer{UID: who.UID, Name: who.User, Role: role})))
 	})
 }
 
@@ -148,7 +146,7 @@ func gone(w http.ResponseWriter, r *http.Request, why string) {
 		nobody(w, r, why)
 		return
 	}
-	httpjson.Fail(w, http.StatusBadGateway, reason.OutcomeUnknown, "the leader did not respond, so the request may or may not have been carried out", "check the result before you try again")
+	httpapi.Fail(w, http.StatusBadGateway, reason.OutcomeUnknown, "the leader did not respond, so the request may or may not have been carried out", "check the result before you try again")
 }
 
 // nobody answers while no server leads; why is "" where nothing else is known to be wrong.
@@ -160,5 +158,5 @@ func nobody(w http.ResponseWriter, r *http.Request, why string) {
 	}
 	const again = 2 * time.Second
 	w.Header().Set("Retry-After", strconv.Itoa(int(again.Seconds())))
-	httpjson.Fail(w, http.StatusServiceUnavailable, reason.NoLeader, "no server is currently the leader", cmp.Or(why, "try again in a few seconds, after another server takes over"))
+	httpapi.Fail(w, http.StatusServiceUnavailable, reason.NoLeader, "no server is currently the leader", cmp.Or(why, "try again in a few seconds, after another server takes over"))
 }

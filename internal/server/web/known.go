@@ -6,8 +6,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/server"
-	"github.com/afloat-project/afloat/internal/server/web/httpjson"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 	"github.com/afloat-project/afloat/internal/server/web/ui"
 )
 
@@ -17,7 +16,7 @@ func measured(grants func(*http.Request) bool, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !grants(r) {
 			w.Header().Set("Retry-After", "1")
-			httpjson.Fail(w, http.StatusTooManyRequests, reason.RateLimited, "too many requests from this address", "try again in a few seconds")
+			httpapi.Fail(w, http.StatusTooManyRequests, reason.RateLimited, "too many requests from this address", "try again in a few seconds")
 			return
 		}
 		next.ServeHTTP(w, r)
@@ -27,7 +26,7 @@ func measured(grants func(*http.Request) bool, next http.Handler) http.Handler {
 // known tells authenticated clients from the others.
 type known struct {
 	server *server.Server
-	api    *operatorapi.API
+	api    *httpapi.API
 	people *ui.Pages
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 // peerContext puts the peer's uid, as the kernel tells it (SO_PEERCRED,
@@ -22,7 +22,7 @@ func (d *Doors) peerContext(ctx context.Context, c net.Conn) context.Context {
 	if err != nil {
 		return ctx // serve refuses a caller without a uid
 	}
-	return operatorapi.WithPeer(ctx, operatorapi.Peer{UID: uid, Name: userName(uid), Role: d.cfg.Roles.Of(uid)})
+	return httpapi.WithPeer(ctx, httpapi.Peer{UID: uid, Name: userName(uid), Role: d.cfg.Roles.Of(uid)})
 }
 
 func peerUID(c net.Conn) (uint32, error) {

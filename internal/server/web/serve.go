@@ -1,6 +1,3 @@
-// Package web owns the listeners: HTTPS, and the operators' unix socket. It limits clients, forwards
-// requests to the leader and hands them to hostapi, operatorapi or ui, which translate between
-// HTTP and the server's methods and decide nothing else.
 package web
 
 import (
@@ -23,11 +20,9 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/doctor"
 	"github.com/afloat-project/afloat/internal/server/edge"
-	"github.com/afloat-project/afloat/internal/server/vitals"
-	"github.com/afloat-project/afloat/internal/server/web/hostapi"
-	"github.com/afloat-project/afloat/internal/server/web/httpjson"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 	"github.com/afloat-project/afloat/internal/server/web/ui"
 )
 
@@ -37,7 +32,7 @@ type Config struct {
 	State  string         // the server's state directory
 	Listen []string       // HOST:PORT of the HTTPS listeners
 	Socket string         // path of the operators' socket
-	Roles  operatorapi.Roles
+	Roles  httpapi.Roles
 	OpenID *ui.OpenID // nil: people sign in by links alone
 	Log    *slog.Logger
 	// Simulated marks every web page as showing a simulated fleet.
@@ -126,13 +121,13 @@ func (d *Doors) confess(w http.ResponseWriter, r *http.Request) {
 		panic(fault)
 	default:
 		d.cfg.Log.Error("internal error while handling a request", "path", r.URL.Path, "panic", fault, "stack", string(debug.Stack()))
-		httpjson.Fail(w, http.StatusInternalServerError, reason.InternalError, "internal error: this is a bug in afloat", "the server's log has the stack trace")
+		httpapi.Fail(w, http.StatusInternalServerError, reason.InternalError, "internal error: this is a bug in afloat", "the server's log has the stack trace")
 	}
 }
 
 // Lead has a running server answer until ctx ends. It calls ready once it does.
 func (d *Doors) Lead(ctx context.Context, s *server.Server, ready func()) error {
-	o := operatorapi.New(s, vitals.NewDisk(d.cfg.State), d.certificate, d.cfg.Log)
+	o := httpapi.New(s, doctor.NewDisk(d.cfg.State), d.certificate, d.cfg.Log)
 	people, err := ui.New(s, o, d.cfg.OpenID, d.cfg.Log)
 	if err != nil {
 		return err
@@ -222,10 +217,10 @@ func listenSocket(path string) (net.Listener, error) {
 
 // agentsAnd is the handler of the TLS listener: hosts have their paths, operators
 // elsewhere the API, and people with a browser all others.
-func agentsAnd(s *server.Server, log *slog.Logger, o *operatorapi.API, people *ui.Pages) http.Handler {
+func agentsAnd(s *server.Server, log *slog.Logger, o *httpapi.API, people *ui.Pages) http.Handler {
 	mux := http.NewServeMux()
-	hostapi.Register(mux, s, log)
-	hostapi.RegisterBundles(mux, s.OpenBundle, edge.Identified, log)
+	httpapi.Register(mux, s, log)
+	httpapi.RegisterBundles(mux, s.OpenBundle, edge.Identified, log)
 	o.RegisterMonitoring(mux)
 	mux.Handle("/v1/", o.Remote())
 	mux.Handle("/", people.Handler())

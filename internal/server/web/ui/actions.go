@@ -9,8 +9,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server"
-	"github.com/afloat-project/afloat/internal/server/web/httpjson"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 // mutation is what a button does.
@@ -32,7 +31,7 @@ func (p *Pages) action(back string, do mutation) func(http.ResponseWriter, *http
 // fleetWide refuses a mutation to a user who may act only on some hosts.
 func fleetWide(do mutation) mutation {
 	return func(r *http.Request, who audit.Actor) error {
-		if err := operatorapi.Unlimited(r); err != nil {
+		if err := httpapi.Unlimited(r); err != nil {
 			return err
 		}
 		return do(r, who)
@@ -44,9 +43,9 @@ func posted(r *http.Request, name string) string { return strings.TrimSpace(r.Po
 
 // inputError reports whether the user can fix err by changing a form's input.
 func inputError(err error) bool {
-	_, outside := errors.AsType[operatorapi.OutsideError](err)
+	_, outside := errors.AsType[httpapi.OutsideError](err)
 	_, refused := errors.AsType[*server.RefusedError](err)
-	return !outside && (refused || errors.Is(err, httpjson.ErrBadRequest))
+	return !outside && (refused || errors.Is(err, httpapi.ErrBadRequest))
 }
 
 // splitList splits a list at commas and space.

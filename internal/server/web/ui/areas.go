@@ -11,24 +11,24 @@ import (
 	"sync"
 
 	"github.com/afloat-project/afloat/internal/model/audit"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 // area is a group of pages with its actions and template functions. Each area registers itself from its own file.
 type area struct {
-	views  []view
+	views  []viewRoute
 	routes []route
 	funcs  template.FuncMap // available in all templates
 }
 
-// view is a page that is served by GET.
-type view struct {
+// viewRoute is a page that is served by GET.
+type viewRoute struct {
 	path     string // a pattern of http.ServeMux, without the method
 	template string // pages/NAME.html, which defines "page"
 	title    string // data with a method pageTitle overrides it
 	section  string // the navigation item to highlight; default: the first segment of the path
 	assets   []string
-	needs    operatorapi.Role // default: viewer
+	needs    httpapi.Role // default: viewer
 	live     bool
 	warm     bool   // the page without a query is computed ahead, if that is slow
 	shared   string // the memo key of slow data that the page shares with others, if any
@@ -39,7 +39,7 @@ type view struct {
 // route is an action, a download or a page fragment.
 type route struct {
 	pattern string // with the method
-	needs   operatorapi.Role
+	needs   httpapi.Role
 	serve   func(http.ResponseWriter, *http.Request, session)
 }
 
@@ -50,14 +50,14 @@ func register(declare func(*Pages) area) { registered = append(registered, decla
 
 func (p *Pages) mount(mux *http.ServeMux, a area) {
 	for _, v := range a.views {
-		needs := max(v.needs, operatorapi.Viewer)
+		needs := max(v.needs, httpapi.Viewer)
 		mux.HandleFunc("GET "+v.path, p.signedIn(needs, func(w http.ResponseWriter, r *http.Request, s session) { p.show(w, r, s, v, "") }))
 		if v.live {
 			mux.HandleFunc("GET /live"+v.path, p.signedIn(needs, func(w http.ResponseWriter, r *http.Request, s session) { p.follow(w, r, s, v) }))
 		}
 	}
 	for _, rt := range a.routes {
-		mux.HandleFunc(rt.pattern, p.signedIn(max(rt.needs, operatorapi.Viewer), rt.serve))
+		mux.HandleFunc(rt.pattern, p.signedIn(max(rt.needs, httpapi.Viewer), rt.serve))
 	}
 }
 

@@ -19,7 +19,7 @@ import (
 func init() { register((*Pages).auditArea) }
 
 func (p *Pages) auditArea() area {
-	return area{views: []view{{path: "/audit", template: "audit", title: "Audit", assets: []string{"fleet.css"}, data: p.auditPage}}}
+	return area{views: []viewRoute{{path: "/audit", template: "audit", title: "Audit", assets: []string{"fleet.css"}, data: p.auditPage}}}
 }
 
 const (

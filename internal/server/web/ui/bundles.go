@@ -10,18 +10,18 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/server"
-	"github.com/afloat-project/afloat/internal/server/hostlist"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/view"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 func init() { register((*Pages).bundlesArea) }
 
 func (p *Pages) bundlesArea() area {
 	return area{
-		views: []view{{path: "/bundles", template: "bundles", title: "Bundles", live: true, data: p.bundlesPage}},
+		views: []viewRoute{{path: "/bundles", template: "bundles", title: "Bundles", live: true, data: p.bundlesPage}},
 		routes: []route{
-			{"POST /bundles/withdraw", operatorapi.Operator, p.action("/bundles", fleetWide(p.withdrawBundle))},
-			{"POST /bundles/allow", operatorapi.Operator, p.action("/bundles", fleetWide(p.allowBundle))},
+			{"POST /bundles/withdraw", httpapi.Operator, p.action("/bundles", fleetWide(p.withdrawBundle))},
+			{"POST /bundles/allow", httpapi.Operator, p.action("/bundles", fleetWide(p.allowBundle))},
 		},
 	}
 }
@@ -72,9 +72,9 @@ func (p *Pages) bundlesPage(r *http.Request, _ audit.Actor) (any, error) {
 	slices.SortStableFunc(rows, func(a, b bundleRow) int {
 		switch v.Sort.Key {
 		case "name":
-			return v.Sort.directed(hostlist.CompareNatural(a.Manifest.Name, b.Manifest.Name))
+			return v.Sort.directed(view.CompareNatural(a.Manifest.Name, b.Manifest.Name))
 		case "kernel":
-			return v.Sort.directed(hostlist.CompareNatural(a.Manifest.Kernel.Release, b.Manifest.Kernel.Release))
+			return v.Sort.directed(view.CompareNatural(a.Manifest.Kernel.Release, b.Manifest.Kernel.Release))
 		case "state":
 			return v.Sort.directed(cmp.Compare(a.State, b.State))
 		}

@@ -13,8 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/fleet"
-	"github.com/afloat-project/afloat/internal/server/apiconv"
-	"github.com/afloat-project/afloat/internal/server/cvefix"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 var cveOrders = []string{"-exposure", "-severity", "-hosts"}
@@ -31,8 +30,8 @@ type cvesView struct {
 
 type cveRow struct {
 	cve.Row
-	Fix    cvefix.Fix
-	Action *cvefix.Action
+	Fix    view.Fix
+	Action *view.Action
 	// place is the row's position by exposure, from the nearest and worst.
 	place int
 }
@@ -56,9 +55,9 @@ func (c cveRow) Exposure() badge {
 // addFixes finds the next step for each row, and returns the CVEs that have a live patch. It looks at
 // one host, or at all that match the selector if only is "".
 func (p *Pages) addFixes(ctx context.Context, rows []cveRow, sel fleet.Selector, only fleet.HostID) (map[cve.ID]bool, error) {
-	policies, fixes := make([]*policy.Policy, len(rows)), make([]cvefix.Fix, len(rows))
+	policies, fixes := make([]*policy.Policy, len(rows)), make([]view.Fix, len(rows))
 	for i, row := range rows {
-		policies[i], _ = cvefix.Policy(row.ID) // an ID that no policy can name gets no button
+		policies[i], _ = view.Policy(row.ID) // an ID that no policy can name gets no button
 	}
 	var patched map[cve.ID]bool
 	err := p.server.Inspect(ctx, func(s *state.State, v *inventory.Inventory, now time.Time) {
@@ -66,7 +65,7 @@ func (p *Pages) addFixes(ctx context.Context, rows []cveRow, sel fleet.Selector,
 		if only == "" {
 			hosts = v.Hosts()
 		}
-		survey := cvefix.NewSurvey(s, v, hosts, sel, now)
+		survey := view.NewSurvey(s, v, hosts, sel, now)
 		patched = survey.LivePatched()
 		for i, against := range policies {
 			if against != nil {
@@ -101,7 +100,7 @@ func (p *Pages) cvesPage(r *http.Request, _ audit.Actor) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	listed := v.fill(r, d.Judge(apiconv.CVEGroups(groups)))
+	listed := v.fill(r, d.Judge(view.CVEGroups(groups)))
 	patched, err := p.addFixes(r.Context(), v.Rows, sel, "")
 	v.Patchable = len(slices.DeleteFunc(listed, func(id cve.ID) bool { return !patched[id] }))
 	return v, err

@@ -13,8 +13,8 @@ import (
 	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
-	"github.com/afloat-project/afloat/internal/server/apiconv"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/view"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 func TestShieldedHostIsNotExposed(t *testing.T) {
@@ -28,7 +28,7 @@ func TestShieldedHostIsNotExposed(t *testing.T) {
 		groups[i].Kernel.BuildID = "aa"
 	}
 	data.AddKernel(&cve.Kernel{ID: kernel.ID(groups[0].Kernel), Files: map[string][]string{"a.c": {"rds"}}})
-	if rows := data.Judge(apiconv.CVEGroups(groups)); len(rows) != 1 || rows[0].ExposedHosts != 1 {
+	if rows := data.Judge(view.CVEGroups(groups)); len(rows) != 1 || rows[0].ExposedHosts != 1 {
 		t.Errorf("got %+v, want 1 exposed host", rows)
 	}
 }
@@ -46,7 +46,7 @@ func TestCVEHasAButtonOnlyIfARolloutCouldFixIt(t *testing.T) {
 	var file bytes.Buffer
 	g.check(data.Write(&file))
 	g.check(g.pages.server.LearnCVEs(t.Context(), audit.ServerActor(), data, file.Bytes()))
-	operator, host := g.signIn(operatorapi.Operator, ""), &g.reports[0]
+	operator, host := g.signIn(httpapi.Operator, ""), &g.reports[0]
 	host.Kernel, host.Facts, host.Abilities = old, wire.Facts{OS: "debian", Release: "12"}, []wire.Action{wire.ActionReboot}
 	check := func(links int, shows string) (page string) {
 		t.Helper()
@@ -63,7 +63,7 @@ func TestCVEHasAButtonOnlyIfARolloutCouldFixIt(t *testing.T) {
 	list := &packages.List{Format: packages.Deb, Kernel: "6.1.0-57-amd64"}
 	host.Updates = wire.Updates{Digest: list.Digest(), List: list}
 	page := check(1, "Kernel 6.1.0-57-amd64")
-	if links := patchLinks(g.signIn(operatorapi.Viewer, "").get("/cves")); links != "" {
+	if links := patchLinks(g.signIn(httpapi.Viewer, "").get("/cves")); links != "" {
 		t.Errorf("a viewer is offered %s", links)
 	}
 	form := operator.get("/new?"+strings.ReplaceAll(patchLinks(page), "&#43;", "+"), "name: CVE-2026-1001", "kernel: latest", `value="host.os=debian,host.release=12"`)

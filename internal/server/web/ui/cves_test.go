@@ -13,14 +13,14 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/cve"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 // TestCVEPage: the page says what to do before there are data, takes what is sent, and shows its date.
 func TestCVEPage(t *testing.T) {
 	p := newPages(t, nil)
 	who := audit.Actor{Kind: audit.ActorOperator, Name: "ann"}
-	key := url.Values{"key": {p.sessions.link(who, grant{role: operatorapi.Viewer})}}
+	key := url.Values{"key": {p.sessions.link(who, grant{role: httpapi.Viewer})}}
 	r := httptest.NewRequest(http.MethodPost, "https://afloat/sign-in", strings.NewReader(key.Encode()))
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	w := httptest.NewRecorder()

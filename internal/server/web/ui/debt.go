@@ -10,13 +10,13 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/model/audit"
-	"github.com/afloat-project/afloat/internal/server/hostlist"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 func init() { register((*Pages).debtArea) }
 
 func (p *Pages) debtArea() area {
-	return area{views: []view{{path: "/debt", template: "debt", title: "Reboot debt", live: true, shared: keyDebts, data: p.debtPage}}}
+	return area{views: []viewRoute{{path: "/debt", template: "debt", title: "Reboot debt", live: true, shared: keyDebts, data: p.debtPage}}}
 }
 
 type debtView struct {
@@ -55,7 +55,7 @@ func (p *Pages) debtPage(r *http.Request, _ audit.Actor) (any, error) {
 
 func debtsOf(r *http.Request, debts []api.RebootDebt, now time.Time) debtView {
 	v := debtView{Search: strings.TrimSpace(r.URL.Query().Get("q")), Total: len(debts), Sort: sortingOf(r, "due", "name", "since", "-patches"), Pager: pagerOf(r, hostsPerPage)}
-	top := hostlist.NewTop(v.Pager.Offset+v.Pager.Size, debtOrder(v.Sort))
+	top := view.NewTop(v.Pager.Offset+v.Pager.Size, debtOrder(v.Sort))
 	search, oldest := strings.ToLower(v.Search), now
 	var matching, overdue, soon int
 	for i := range debts {
@@ -102,12 +102,12 @@ func debtOrder(s sorting) func(a, b *api.RebootDebt) int {
 		case "patches":
 			order = a.Patches - b.Patches
 		case "name":
-			order = hostlist.CompareNatural(a.Name, b.Name)
+			order = view.CompareNatural(a.Name, b.Name)
 		}
 		if order != 0 {
 			return s.directed(order)
 		}
-		return cmp.Or(hostlist.CompareNatural(a.Name, b.Name), strings.Compare(a.Host, b.Host))
+		return cmp.Or(view.CompareNatural(a.Name, b.Name), strings.Compare(a.Host, b.Host))
 	}
 }
 

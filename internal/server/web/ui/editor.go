@@ -16,32 +16,30 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/server"
-	"github.com/afloat-project/afloat/internal/server/policyform"
-	"github.com/afloat-project/afloat/internal/server/web/httpjson"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 func init() { register((*Pages).editorArea) }
 
-var editorPage = view{template: "new", section: "/rollouts", assets: []string{rolloutStyles, "editor.css", "new.js"}}
+var editorPage = viewRoute{template: "new", section: "/rollouts", assets: []string{rolloutStyles, "editor.css", "new.js"}}
 
 func (p *Pages) editorArea() area {
 	create, edit := editorPage, editorPage
 	create.path, create.data = "/new", p.newPage
 	edit.path, edit.section, edit.data = "/policies/{name}/edit", "/policies", p.editPage
 	return area{
-		views: []view{create, edit},
+		views: []viewRoute{create, edit},
 		routes: []route{
-			{"POST /new/edit", operatorapi.Viewer, p.oneByOne(p.syncEditor)},
-			{"POST /new/preview", operatorapi.Viewer, p.oneByOne(p.preview)},
-			{"POST /new", operatorapi.Operator, p.changes(p.oneByOne(p.submitPolicy))},
+			{"POST /new/edit", httpapi.Viewer, p.oneByOne(p.syncEditor)},
+			{"POST /new/preview", httpapi.Viewer, p.oneByOne(p.preview)},
+			{"POST /new", httpapi.Operator, p.changes(p.oneByOne(p.submitPolicy))},
 		},
 	}
 }
 
 // editorView is the page on which a policy is written.
 type editorView struct {
-	*policyform.Form
+	*Form
 	// Stored is the name of the stored policy that is being edited, "" for a new policy.
 	Stored string
 	// Revision is that of the stored policy when the edit began. Conflict is what is stored now, if it differs.
@@ -74,7 +72,7 @@ func (v editorView) Stores() bool {
 }
 
 // Inputs adds the IDs of their elements to fields.
-func (editorView) Inputs(fields []*policyform.Field) []editorInput {
+func (editorView) Inputs(fields []*Field) []editorInput {
 	out := make([]editorInput, len(fields))
 	for i, f := range fields {
 		out[i] = editorInput{Field: f, Element: "f-" + strings.ReplaceAll(f.ID, ".", "-")}
@@ -84,7 +82,7 @@ func (editorView) Inputs(fields []*policyform.Field) []editorInput {
 
 // editorInput is a field with the ID of its element.
 type editorInput struct {
-	*policyform.Field
+	*Field
 	Element string
 }
 
@@ -115,10 +113,10 @@ func (c catalog) defaults() map[string]string {
 const maxSuggestions = 100
 
 // newEditor validates a form's policy. It asks nothing about the fleet, so it is fast.
-func newEditor(form *policyform.Form, stored string, c catalog) editorView {
+func newEditor(form *Form, stored string, c catalog) editorView {
 	v := editorView{Form: form, Stored: stored}
-	if known := map[string][]string{"live": c.sets, "cve": c.cves}[form.Field(policyform.KindID).Synced]; known != nil {
-		form.Field(policyform.ValueID).Suggestions = known[:min(len(known), maxSuggestions)]
+	if known := map[string][]string{"live": c.sets, "cve": c.cves}[form.Field(KindID).Synced]; known != nil {
+		form.Field(ValueID).Suggestions = known[:min(len(known), maxSuggestions)]
 	}
 	parsed, err := command.ParseStored(form.YAML)
 	if bad, ok := errors.AsType[*policy.Error](err); ok {
@@ -143,16 +141,16 @@ func (p *Pages) newPage(r *http.Request, _ audit.Actor) (any, error) {
 		kind = string(policy.Live)
 	}
 	if query.Get("schedule") == "weekly" {
-		query.Set("schedule", policyform.WeeklySchedule)
+		query.Set("schedule", WeeklySchedule)
 	}
-	form := policyform.Prefill(query, kind, c.defaults())
+	form := Prefill(query, kind, c.defaults())
 	if query.Get("schedule") != "" {
 		name, err := p.unusedName(r, form.Field("name").Value)
 		if err != nil {
 			return nil, err
 		}
 		query.Set("name", name)
-		form = policyform.Prefill(query, kind, c.defaults())
+		form = Prefill(query, kind, c.defaults())
 	}
 	return newEditor(form, "", c), nil
 }
@@ -173,18 +171,18 @@ func (p *Pages) editPage(r *http.Request, _ audit.Actor) (any, error) {
 		return nil, err
 	}
 	c, err := p.catalog(r)
-	v := newEditor(policyform.Read(stored.Policy), stored.Name, c)
-	v.Revision = operatorapi.Revision(stored)
+	v := newEditor(Read(stored.Policy), stored.Name, c)
+	v.Revision = httpapi.Revision(stored)
 	return v, err
 }
 
 // postedEditor returns the submitted editor, with its changed fields written into the YAML.
 func (p *Pages) postedEditor(r *http.Request) (editorView, error) {
 	if err := r.ParseForm(); err != nil {
-		return editorView{}, httpjson.BadRequest(err)
+		return editorView{}, httpapi.BadRequest(err)
 	}
 	c, _ := p.catalog(r) // it only suggests values, and the user's input must not be lost for that
-	v := newEditor(policyform.Submit(r.PostForm, c.defaults()), r.PostForm.Get("stored"), c)
+	v := newEditor(Submit(r.PostForm, c.defaults()), r.PostForm.Get("stored"), c)
 	v.Revision = r.PostForm.Get("revision")
 	if v.Stored != "" && r.PostForm.Has("conflict") { // it stays in view while the user merges
 		if current, err := p.api.StoredPolicy(r, v.Stored); err == nil {
@@ -222,8 +220,8 @@ func (p *Pages) submitPolicy(w http.ResponseWriter, r *http.Request, s session) 
 			http.Redirect(w, r, next, http.StatusSeeOther)
 			return
 		}
-		if conflict, ok := errors.AsType[operatorapi.EditConflict](err); ok && v.Stored != "" {
-			v.Conflict, v.Revision = &conflict.Current, operatorapi.Revision(conflict.Current)
+		if conflict, ok := errors.AsType[httpapi.EditConflict](err); ok && v.Stored != "" {
+			v.Conflict, v.Revision = &conflict.Current, httpapi.Revision(conflict.Current)
 			message = "Nothing was stored, because the policy changed while you were editing it."
 		} else {
 			p.rejectSubmission(r, s, v.Form, err)
@@ -247,13 +245,13 @@ func (p *Pages) carryOut(r *http.Request, s session, v editorView) (string, erro
 }
 
 // rejectSubmission shows the server's refusal beside the field that it concerns.
-func (p *Pages) rejectSubmission(r *http.Request, s session, form *policyform.Form, err error) {
-	if _, taken := errors.AsType[operatorapi.EditConflict](err); taken {
+func (p *Pages) rejectSubmission(r *http.Request, s session, form *Form, err error) {
+	if _, taken := errors.AsType[httpapi.EditConflict](err); taken {
 		form.Reject("name", "a policy with this name is already stored: edit that one, or choose another name")
 		return
 	}
 	id := ""
-	if outside, ok := errors.AsType[operatorapi.OutsideError](err); ok {
+	if outside, ok := errors.AsType[httpapi.OutsideError](err); ok {
 		p.server.Refuse(r.Context(), s.who, "page.call", r.URL.Path, outside.Reason)
 		id = "select"
 	} else if refused, ok := errors.AsType[*server.RefusedError](err); ok {
@@ -264,6 +262,6 @@ func (p *Pages) rejectSubmission(r *http.Request, s session, form *policyform.Fo
 }
 
 var refusedFields = map[reason.Code]string{
-	reason.NoMatchingHosts: "select", reason.NotFound: policyform.ValueID, reason.NothingToDo: policyform.ValueID,
-	reason.TargetBlocked: policyform.ValueID, reason.TargetUnavailable: policyform.ValueID, reason.PackageBlocked: policyform.ValueID,
+	reason.NoMatchingHosts: "select", reason.NotFound: ValueID, reason.NothingToDo: ValueID,
+	reason.TargetBlocked: ValueID, reason.TargetUnavailable: ValueID, reason.PackageBlocked: ValueID,
 }

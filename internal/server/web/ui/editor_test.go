@@ -5,12 +5,12 @@ import (
 	"net/url"
 	"testing"
 
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 func TestEditorStartsARollout(t *testing.T) {
 	g := newRolloutRig(t, "web-1", "web-2")
-	operator, viewer := g.signIn(operatorapi.Operator, ""), g.signIn(operatorapi.Viewer, "")
+	operator, viewer := g.signIn(httpapi.Operator, ""), g.signIn(httpapi.Viewer, "")
 	page := operator.get("/new?restart=app.service&select=env%3Dprod", "New rollout", "restart: app.service", "select: env=prod", "Start rollout")
 	viewer.post("/new/preview", editorValues(page), http.StatusOK, "<dt>Hosts</dt><dd>2</dd>", "canary")
 	viewer.post("/new/edit", editorValues(page, "rate", "1 per 1m"), http.StatusOK, "rate: 1 per 1m", "needs the operator role", "canary")
@@ -19,7 +19,7 @@ func TestEditorStartsARollout(t *testing.T) {
 	operator.post("/new", editorValues(page, "unavailable", "<blink>", "reason", "kept"), http.StatusBadRequest,
 		`id="f-unavailable-note" class="error`, `value="<blink>"`, "reason: kept")
 	operator.post("/new", editorValues(page, "select", "env=none"), http.StatusBadRequest, `id="f-select-note" class="error`, `value="env=none"`)
-	g.signIn(operatorapi.Operator, "service=db").post("/new", editorValues(page), http.StatusBadRequest, `id="f-select-note" class="error`, "limited to hosts with service=db")
+	g.signIn(httpapi.Operator, "service=db").post("/new", editorValues(page), http.StatusBadRequest, `id="f-select-note" class="error`, "limited to hosts with service=db")
 	broken := editorValues(page, "rate", "1 per 1m")
 	broken.Set("policy", "name: [</textarea><blink>")
 	operator.post("/new", broken, http.StatusBadRequest, `id="policy-error"`, "name: [</textarea><blink>", `value="1 per 1m"`)
@@ -31,7 +31,7 @@ func TestEditorStartsARollout(t *testing.T) {
 
 func TestStoredPolicies(t *testing.T) {
 	g := newRolloutRig(t, "web-1")
-	operator, viewer, limited := g.signIn(operatorapi.Operator, ""), g.signIn(operatorapi.Viewer, ""), g.signIn(operatorapi.Operator, "service=db")
+	operator, viewer, limited := g.signIn(httpapi.Operator, ""), g.signIn(httpapi.Viewer, ""), g.signIn(httpapi.Operator, "service=db")
 	const weekly, path = "/new?packages=security&schedule=weekly", "/policies/security-updates"
 	viewer.get("/policies", "No stored policies")
 	page := operator.get(weekly, "New policy", "Apply policy", "Tue 09:00 UTC")
@@ -67,7 +67,7 @@ func TestStoredPolicies(t *testing.T) {
 
 func TestEditorDoesNotOverwriteAnotherEdit(t *testing.T) {
 	g := newRolloutRig(t, "web-1")
-	first, second := g.signIn(operatorapi.Admin, ""), g.signIn(operatorapi.Operator, "")
+	first, second := g.signIn(httpapi.Admin, ""), g.signIn(httpapi.Operator, "")
 	const path = "/policies/security-updates"
 	first.post("/new", editorValues(first.get("/new?packages=security&schedule=weekly")), http.StatusSeeOther)
 	stale := second.get(path + "/edit")

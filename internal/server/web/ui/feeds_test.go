@@ -14,13 +14,13 @@ import (
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/feed"
 	"github.com/afloat-project/afloat/internal/model/kernel"
-	"github.com/afloat-project/afloat/internal/server/feeds/feedtest"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/catalog/feedtest"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 func TestBundlesPageListsFeeds(t *testing.T) {
 	g, key := newRolloutRig(t), ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
-	viewer := g.signIn(operatorapi.Viewer, "")
+	viewer := g.signIn(httpapi.Viewer, "")
 	if strings.Contains(viewer.get("/bundles"), `aria-label="Feeds"`) {
 		t.Error("the page has a table of no feeds")
 	}
@@ -55,6 +55,6 @@ func TestCVEWaitsOnlyForARolloutThatFixesIt(t *testing.T) {
 		}
 		_, err := g.pages.server.Command(t.Context(), audit.ServerActor(), state.Command{Verb: state.Start, Policy: "name: p\ntarget: {live: " + target + "}\n"})
 		g.check(err)
-		g.signIn(operatorapi.Operator, "").get("/cves", want)
+		g.signIn(httpapi.Operator, "").get("/cves", want)
 	}
 }

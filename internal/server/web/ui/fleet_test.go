@@ -18,7 +18,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server"
 	"github.com/afloat-project/afloat/internal/server/enrol"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 // visitor is a signed-in user who requests pages.
@@ -148,16 +148,16 @@ func TestEveryPageRendersForEachRole(t *testing.T) {
 			enrollHost(t, p, "web-2", "prod", "")
 			paths = append(paths, "/hosts/web-1", "/hosts/web-2", "/hosts?by=env")
 		}
-		for _, role := range []operatorapi.Role{operatorapi.Viewer, operatorapi.Operator, operatorapi.Admin} {
+		for _, role := range []httpapi.Role{httpapi.Viewer, httpapi.Operator, httpapi.Admin} {
 			user := newVisitor(t, p, grant{role: role})
 			for _, path := range paths {
 				status := http.StatusOK
-				if adminOnly[path] && role != operatorapi.Admin {
+				if adminOnly[path] && role != httpapi.Admin {
 					status = http.StatusForbidden
 				}
 				page := mainOf(user.send(path, nil, status))
 				wantAll(t, page, "<h1>", "This fleet is simulated")
-				if role == operatorapi.Viewer && strings.Contains(page, "<dialog") {
+				if role == httpapi.Viewer && strings.Contains(page, "<dialog") {
 					t.Errorf("%s offers a viewer an action", path)
 				}
 			}
@@ -175,22 +175,22 @@ func TestEveryPageRendersForEachRole(t *testing.T) {
 func TestActionsCheckRoleAndScope(t *testing.T) {
 	p := newPages(t, nil)
 	enrollHost(t, p, "web-1", "prod", "6.1.0")
-	scoped := newVisitor(t, p, grant{role: operatorapi.Admin, hosts: "env=staging"})
+	scoped := newVisitor(t, p, grant{role: httpapi.Admin, hosts: "env=staging"})
 	actions := []struct {
 		path  string
-		needs operatorapi.Role
+		needs httpapi.Role
 		form  url.Values
 	}{
-		{"/do/resume-all", operatorapi.Operator, url.Values{}},
-		{"/do/release", operatorapi.Operator, url.Values{"host": {"web-1"}}},
-		{"/bundles/withdraw", operatorapi.Operator, url.Values{"digest": {"abcdef"}}},
-		{"/bundles/allow", operatorapi.Operator, url.Values{"name": {"fix"}}},
-		{"/edit-hosts", operatorapi.Admin, url.Values{"select": {"env=prod"}, "mode": {"observe"}}},
-		{"/edit-hosts", operatorapi.Admin, url.Values{"select": {"env=prod"}, "set": {"env=staging"}}},
-		{"/settings/tokens/new", operatorapi.Admin, url.Values{"uses": {"1"}, "ttl": {"1h"}, "mode": {"act"}}},
-		{"/settings/keys/new", operatorapi.Admin, url.Values{"name": {"ci"}, "role": {"admin"}, "ttl": {"1h"}}},
-		{"/settings/tokens/revoke", operatorapi.Admin, url.Values{"id": {"x"}}},
-		{"/settings/keys/revoke", operatorapi.Admin, url.Values{"id": {"x"}}},
+		{"/do/resume-all", httpapi.Operator, url.Values{}},
+		{"/do/release", httpapi.Operator, url.Values{"host": {"web-1"}}},
+		{"/bundles/withdraw", httpapi.Operator, url.Values{"digest": {"abcdef"}}},
+		{"/bundles/allow", httpapi.Operator, url.Values{"name": {"fix"}}},
+		{"/edit-hosts", httpapi.Admin, url.Values{"select": {"env=prod"}, "mode": {"observe"}}},
+		{"/edit-hosts", httpapi.Admin, url.Values{"select": {"env=prod"}, "set": {"env=staging"}}},
+		{"/settings/tokens/new", httpapi.Admin, url.Values{"uses": {"1"}, "ttl": {"1h"}, "mode": {"act"}}},
+		{"/settings/keys/new", httpapi.Admin, url.Values{"name": {"ci"}, "role": {"admin"}, "ttl": {"1h"}}},
+		{"/settings/tokens/revoke", httpapi.Admin, url.Values{"id": {"x"}}},
+		{"/settings/keys/revoke", httpapi.Admin, url.Values{"id": {"x"}}},
 	}
 	for _, a := range actions {
 		wantAll(t, mainOf(newVisitor(t, p, grant{role: a.needs - 1}).send(a.path, a.form, http.StatusForbidden)), "needs the "+a.needs.String()+" role")

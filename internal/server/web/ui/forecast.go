@@ -8,14 +8,14 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/engine/command"
-	"github.com/afloat-project/afloat/internal/engine/forecast"
+	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/model/audit"
-	"github.com/afloat-project/afloat/internal/server/preview"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // forecastView is what a policy would do to the current fleet.
 type forecastView struct {
-	*preview.Plan
+	*view.Plan
 	// Invalid is set if the policy has an error. Problem is that error, or why no plan could be made.
 	Invalid bool
 	Problem string
@@ -62,7 +62,7 @@ type forecastOutcome struct {
 
 // Outcomes returns the remedies for a CVE, and the hosts that are skipped or get a fallback.
 func (f forecastView) Outcomes() (out []forecastOutcome) {
-	add := func(prefix string, groups []preview.Left) {
+	add := func(prefix string, groups []view.Left) {
 		for _, g := range groups {
 			out = append(out, forecastOutcome{prefix + g.Why, humanize.List(g.Hosts, 3, len(g.Hosts)), len(g.Hosts)})
 		}
@@ -80,7 +80,7 @@ func (f forecastView) Outcomes() (out []forecastOutcome) {
 }
 
 // Span returns the position of a wave on the forecast's time axis, in percent.
-func (f forecastView) Span(w forecast.WavePlan) barPart {
+func (f forecastView) Span(w explain.WavePlan) barPart {
 	total := float64(max(f.Over, 1))
 	return barPart{X: 100 * float64(w.Opens) / total, Width: max(1, 100*float64(w.Ends-w.Opens)/total)}
 }
@@ -115,7 +115,7 @@ func (p *Pages) forecast(r *http.Request, source string, stored bool) *forecastV
 	return f
 }
 
-func (p *Pages) plan(r *http.Request, source string) (*preview.Plan, error) {
+func (p *Pages) plan(r *http.Request, source string) (*view.Plan, error) {
 	took, err := p.api.Took(r, audit.Actor{})
 	if err != nil {
 		return nil, err

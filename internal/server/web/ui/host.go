@@ -12,14 +12,13 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/history"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
-	"github.com/afloat-project/afloat/internal/server/apiconv"
-	"github.com/afloat-project/afloat/internal/server/hostlist"
 	"github.com/afloat-project/afloat/internal/server/reports"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 type hostView struct {
 	api.Explanation
-	Row       *hostlist.Row        // nil for a host that is revoked, or newer than the snapshot
+	Row       *view.Row            // nil for a host that is revoked, or newer than the snapshot
 	Notices   []hostNotice         // problems
 	Remarks   []hostNotice         // the normal course of a rollout
 	Packages  []api.PendingPackage // the most severe
@@ -120,7 +119,7 @@ func hostNotices(e api.Explanation) (notices, remarks []hostNotice) {
 			notices = append(notices, n)
 		}
 	}
-	if h.Report != nil && apiconv.Harmed(*h.Report) {
+	if h.Report != nil && view.Harmed(*h.Report) {
 		notices = append(notices, hostNotice{Tone: toneWarn, Text: "This host has had a kernel fault since it booted. Reboot it before patching it again."})
 	}
 	return notices, remarks
@@ -140,7 +139,7 @@ func (v hostView) Selector() string { return "host=" + v.Host.ID }
 func (v hostView) Labels() []string { return labelPairs(v.Host.Labels) }
 
 // AgentState returns the agent's state, in the words of the CLI.
-func (v hostView) AgentState() string { return apiconv.ReportedPhase(v.Host) }
+func (v hostView) AgentState() string { return view.ReportedPhase(v.Host) }
 
 // timeline merges a host's recorded history with its entries in the audit log, the newest first.
 func (p *Pages) timeline(r *http.Request, h api.Host) ([]timelineEvent, error) {

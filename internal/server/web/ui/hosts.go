@@ -11,38 +11,38 @@ import (
 
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
-	"github.com/afloat-project/afloat/internal/server/hostlist"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/view"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 func init() { register((*Pages).hostsArea) }
 
 func (p *Pages) hostsArea() area {
 	return area{
-		views: []view{
+		views: []viewRoute{
 			{path: "/hosts", template: "hosts", title: "Hosts", live: true, shared: keyHosts, assets: []string{"fleet.css", "hosts.js"}, data: p.hostsPage},
 			{path: "/hosts/{name}", template: "host", title: "Host", live: true, assets: []string{"fleet.css"}, data: p.hostPage},
 			p.editHostsView(),
 		},
 		routes: []route{
-			{"POST /do/release", operatorapi.Operator, p.release},
-			{"POST /do/select-hosts", operatorapi.Operator, p.selectHosts},
-			{"POST /edit-hosts", operatorapi.Admin, p.changes(p.editHosts)},
+			{"POST /do/release", httpapi.Operator, p.release},
+			{"POST /do/select-hosts", httpapi.Operator, p.selectHosts},
+			{"POST /edit-hosts", httpapi.Admin, p.changes(p.editHosts)},
 		},
 		funcs: template.FuncMap{"labelPairs": labelPairs},
 	}
 }
 
 // hostList returns the snapshot from which pages list hosts. That of a large fleet is a few seconds old.
-func (p *Pages) hostList(ctx context.Context) (*hostlist.Snapshot, error) {
+func (p *Pages) hostList(ctx context.Context) (*view.Snapshot, error) {
 	list, err := p.memo.get(keyHosts, func() (any, error) { return p.copyHosts(ctx) })
 	if err != nil {
 		return nil, err
 	}
-	return list.(*hostlist.Snapshot), nil
+	return list.(*view.Snapshot), nil
 }
 
-func (p *Pages) copyHosts(ctx context.Context) (*hostlist.Snapshot, error) {
+func (p *Pages) copyHosts(ctx context.Context) (*view.Snapshot, error) {
 	list, err := p.server.HostList(ctx, p.lastHosts.Load())
 	if err == nil {
 		p.lastHosts.Store(list)
@@ -59,18 +59,18 @@ type tab struct {
 
 var hostFilters = []struct {
 	value, label string
-	status       hostlist.Status
+	status       view.Status
 	always       bool // it is shown even if no host has the status
 }{
-	{"", "All", hostlist.All, true},
-	{"online", "Online", hostlist.Online, true},
-	{"offline", "Offline", hostlist.Offline, true},
-	{"current", "Up to date", hostlist.UpToDate, false},
-	{"outdated", "Not up to date", hostlist.Outdated, false},
-	{"security", "Security updates", hostlist.NeedsSecurity, false},
-	{"reboot", "Reboot needed", hostlist.NeedsReboot, false},
-	{"quarantined", "Quarantined", hostlist.Quarantined, false},
-	{"observe", "Observe mode", hostlist.Observing, false},
+	{"", "All", view.All, true},
+	{"online", "Online", view.Online, true},
+	{"offline", "Offline", view.Offline, true},
+	{"current", "Up to date", view.UpToDate, false},
+	{"outdated", "Not up to date", view.Outdated, false},
+	{"security", "Security updates", view.NeedsSecurity, false},
+	{"reboot", "Reboot needed", view.NeedsReboot, false},
+	{"quarantined", "Quarantined", view.Quarantined, false},
+	{"observe", "Observe mode", view.Observing, false},
 }
 
 type hostsView struct {
@@ -81,7 +81,7 @@ type hostsView struct {
 	Tabs                       []tab
 	Groups                     []share
 	MoreGroups                 int
-	Rows                       []*hostlist.Row
+	Rows                       []*view.Row
 }
 
 const (
@@ -119,10 +119,10 @@ func (p *Pages) hostsPage(r *http.Request, _ audit.Actor) (any, error) {
 }
 
 // query parses the filters, and records the errors in them.
-func (v *hostsView) query() hostlist.Query {
-	q := hostlist.Query{Status: -1, By: v.By, Sort: v.Sort.Key, Desc: v.Sort.Desc, Offset: v.Pager.Offset, Limit: v.Pager.Size}
+func (v *hostsView) query() view.Query {
+	q := view.Query{Status: -1, By: v.By, Sort: v.Sort.Key, Desc: v.Sort.Desc, Offset: v.Pager.Offset, Limit: v.Pager.Size}
 	var err error
-	q.Search, err = hostlist.ParseSearch(v.Search)
+	q.Search, err = view.ParseSearch(v.Search)
 	v.reject("q", err)
 	if q.Select, err = fleet.ParseSelector(v.Select); err != nil && strings.Contains(v.Select, "*") {
 		err = fmt.Errorf("%w. Wildcards work in the search field", err)
@@ -145,7 +145,7 @@ func (v *hostsView) query() hostlist.Query {
 
 // group lists the largest groups, each with a link to its hosts.
 func (v *hostsView) group(sizes map[string]int, at address) {
-	top := hostlist.NewTop(maxHostGroups, func(a, b string) int { return cmp.Or(sizes[b]-sizes[a], hostlist.CompareNatural(a, b)) })
+	top := view.NewTop(maxHostGroups, func(a, b string) int { return cmp.Or(sizes[b]-sizes[a], view.CompareNatural(a, b)) })
 	for value := range sizes {
 		top.Add(value)
 	}

@@ -11,9 +11,8 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
-	"github.com/afloat-project/afloat/internal/server/hostlist"
-	"github.com/afloat-project/afloat/internal/server/web/httpjson"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/view"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 // selectHosts serves the bulk actions. It turns the checked hosts, or else the list's selector,
@@ -39,21 +38,21 @@ func (p *Pages) selectHosts(w http.ResponseWriter, r *http.Request, s session) {
 
 // selectorOf returns a selector of exactly these hosts: by name if that is unambiguous, otherwise by ID.
 // It includes the user's scope if all hosts are within it, because actions require that.
-func selectorOf(list *hostlist.Snapshot, ids []string, scope string) (string, error) {
+func selectorOf(list *view.Snapshot, ids []string, scope string) (string, error) {
 	if len(ids) == 0 || len(ids) > hostsPerPage {
-		return "", httpjson.BadRequest(fmt.Errorf("select 1 to %d hosts", hostsPerPage))
+		return "", httpapi.BadRequest(fmt.Errorf("select 1 to %d hosts", hostsPerPage))
 	}
-	find := func(selector string, limit int) hostlist.Result {
+	find := func(selector string, limit int) view.Result {
 		sel, err := fleet.ParseSelector(selector)
 		if err != nil {
-			return hostlist.Result{}
+			return view.Result{}
 		}
-		return list.Query(hostlist.Query{Select: sel, Limit: limit})
+		return list.Query(view.Query{Select: sel, Limit: limit})
 	}
 	selector := "host in (" + strings.Join(ids, ",") + ")"
 	rows := find(selector, len(ids)).Rows
-	if len(rows) != len(ids) || slices.ContainsFunc(rows, func(r *hostlist.Row) bool { return !slices.Contains(ids, string(r.ID)) }) {
-		return "", httpjson.BadRequest(errors.New("a selected host is no longer enrolled: reload the list"))
+	if len(rows) != len(ids) || slices.ContainsFunc(rows, func(r *view.Row) bool { return !slices.Contains(ids, string(r.ID)) }) {
+		return "", httpapi.BadRequest(errors.New("a selected host is no longer enrolled: reload the list"))
 	}
 	names := make([]string, len(rows))
 	for i, row := range rows {
@@ -62,14 +61,14 @@ func selectorOf(list *hostlist.Snapshot, ids []string, scope string) (string, er
 	if byName := "name in (" + strings.Join(names, ",") + ")"; slices.Equal(find(byName, len(rows)+1).Rows, rows) {
 		selector = byName
 	}
-	if scoped := scope + "," + selector; scope != "" && find(scoped, 0).Counts[hostlist.All] == len(rows) {
+	if scoped := scope + "," + selector; scope != "" && find(scoped, 0).Counts[view.All] == len(rows) {
 		selector = scoped
 	}
 	return selector, nil
 }
 
-func (p *Pages) editHostsView() view {
-	return view{path: "/edit-hosts", section: "/hosts", template: "hosts-edit", title: "Edit hosts", needs: operatorapi.Admin, assets: []string{"fleet.css"},
+func (p *Pages) editHostsView() viewRoute {
+	return viewRoute{path: "/edit-hosts", section: "/hosts", template: "hosts-edit", title: "Edit hosts", needs: httpapi.Admin, assets: []string{"fleet.css"},
 		data: func(r *http.Request, _ audit.Actor) (any, error) {
 			v := editHostsView{Select: r.URL.Query().Get("select")}
 			err := p.matchHosts(r, &v)
@@ -81,7 +80,7 @@ type editHostsView struct {
 	form
 	Select, Mode, Set, Remove string
 	Total                     int
-	First                     []*hostlist.Row
+	First                     []*view.Row
 	Done                      string
 }
 
@@ -98,8 +97,8 @@ func (p *Pages) matchHosts(r *http.Request, v *editHostsView) error {
 	if err != nil {
 		return err
 	}
-	found := list.Query(hostlist.Query{Select: sel, Limit: hostsPerPage})
-	v.First, v.Total = found.Rows, found.Counts[hostlist.All]
+	found := list.Query(view.Query{Select: sel, Limit: hostsPerPage})
+	v.First, v.Total = found.Rows, found.Counts[view.All]
 	return nil
 }
 
@@ -108,7 +107,7 @@ func (p *Pages) editHosts(w http.ResponseWriter, r *http.Request, s session) {
 	v := editHostsView{Select: posted(r, "select"), Mode: posted(r, "mode"), Set: posted(r, "set"), Remove: posted(r, "remove")}
 	err := p.matchHosts(r, &v)
 	if !r.PostForm.Has("select") { // an empty selector means all hosts, so a missing one must not
-		err = httpjson.BadRequest(errors.New("the form has no selector"))
+		err = httpapi.BadRequest(errors.New("the form has no selector"))
 	}
 	if err == nil && !v.invalid() {
 		err = p.applyEdit(r, s.who, &v)

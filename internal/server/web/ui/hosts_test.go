@@ -12,8 +12,8 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/server/hostlist"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/view"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 func TestHostList(t *testing.T) {
@@ -21,7 +21,7 @@ func TestHostList(t *testing.T) {
 	enrollHost(t, p, "web-10", "prod", "6.1.9")
 	enrollHost(t, p, "web-4", "prod", "")
 	enrollHost(t, p, "db-1", "staging", "6.1.10<b>")
-	user := newVisitor(t, p, grant{role: operatorapi.Viewer})
+	user := newVisitor(t, p, grant{role: httpapi.Viewer})
 	for query, want := range map[string]string{
 		"":                           "db-1 web-4 web-10",
 		"q=web-4":                    "web-4",
@@ -54,7 +54,7 @@ func TestBulkActions(t *testing.T) {
 	p := newPages(t, nil)
 	web, twin := string(enrollHost(t, p, "web-1", "prod", "6.1.0")), string(enrollHost(t, p, "twin", "prod", "6.1.0"))
 	enrollHost(t, p, "other", "staging", "6.1.0")
-	admin := newVisitor(t, p, grant{role: operatorapi.Admin})
+	admin := newVisitor(t, p, grant{role: httpapi.Admin})
 	admin.send("/edit-hosts", url.Values{"select": {"name=other"}, "set": {"name=twin"}}, http.StatusOK)
 	for _, tc := range []struct {
 		user visitor
@@ -64,7 +64,7 @@ func TestBulkActions(t *testing.T) {
 		{admin, url.Values{"host": {web}, "select": {"env=prod"}}, "/new?select=name in (web-1)"},
 		{admin, url.Values{"host": {twin}, "next": {"edit"}}, "/edit-hosts?select=host in (" + twin + ")"},
 		{admin, url.Values{"select": {"env=prod"}}, "/new?select=env=prod"},
-		{newVisitor(t, p, grant{role: operatorapi.Operator, hosts: "env=prod"}), url.Values{"host": {web}}, "/new?select=env=prod,name in (web-1)"},
+		{newVisitor(t, p, grant{role: httpapi.Operator, hosts: "env=prod"}), url.Values{"host": {web}}, "/new?select=env=prod,name in (web-1)"},
 	} {
 		if got, _ := url.QueryUnescape(tc.user.send("/do/select-hosts", tc.form, http.StatusSeeOther).Header().Get("Location")); got != tc.want {
 			t.Errorf("%v leads to %q, want %q", tc.form, got, tc.want)
@@ -106,7 +106,7 @@ func TestOnlyQuarantinedHostsOfferRelease(t *testing.T) {
 		"not undone":  {Causes: []api.Cause{{Code: string(reason.RevertFailed)}}},
 	} {
 		var out strings.Builder
-		if err := p.drawn["host"].ExecuteTemplate(&out, "page", page{Name: "ops", role: operatorapi.Operator, Data: hostView{Explanation: e}}); err != nil {
+		if err := p.drawn["host"].ExecuteTemplate(&out, "page", page{Name: "ops", role: httpapi.Operator, Data: hostView{Explanation: e}}); err != nil {
 			t.Fatal(err)
 		}
 		if got := strings.Contains(out.String(), "Release from quarantine"); got != (name != "healthy") {
@@ -145,9 +145,9 @@ func TestDebtOrderAndCounts(t *testing.T) {
 func TestLargeFleetOpensBeforeItsDataIsReady(t *testing.T) {
 	p := newPages(t, nil)
 	enrollHost(t, p, "web-1", "prod", "6.1.0")
-	user := newVisitor(t, p, grant{role: operatorapi.Operator})
-	large := hostlist.NewBuilder()
-	large.Add(make([]hostlist.Host, largeFleet+1))
+	user := newVisitor(t, p, grant{role: httpapi.Operator})
+	large := view.NewBuilder()
+	large.Add(make([]view.Host, largeFleet+1))
 	snapshot := large.Snapshot(nil, nil, nil)
 	for path, want := range map[string]string{"/": "Packages up to date", "/hosts?q=web": "web-1", "/debt": "No reboot debt", "/hosts/web-1": "Joined the fleet"} {
 		p.lastHosts.Store(snapshot)
@@ -180,7 +180,7 @@ func firstUpdate(user visitor, path string) string {
 
 // A browser ends a line of an event stream at a carriage return too.
 func TestInputCannotEndALiveEvent(t *testing.T) {
-	user := newVisitor(t, newPages(t, nil), grant{role: operatorapi.Viewer})
+	user := newVisitor(t, newPages(t, nil), grant{role: httpapi.Viewer})
 	event := firstUpdate(user, "/hosts?q=a%0d%0db%0d%0ac")
 	if strings.Contains(event, "\r") || strings.Count(event, "\n\n") != 1 || !strings.Contains(event, "a\ndata: \ndata: b\ndata: c") {
 		t.Errorf("the event is %q", event)

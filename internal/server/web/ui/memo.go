@@ -9,7 +9,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/model/audit"
-	"github.com/afloat-project/afloat/internal/server/ingress"
+	"github.com/afloat-project/afloat/internal/server/edge"
 )
 
 // memo caches page data that is slow to compute, as it is for a large fleet. All users and all live
@@ -87,9 +87,9 @@ func (m *memo) renew(ctx context.Context, key string, ask func(context.Context) 
 		a.until = start.Add(warmFor) // it was shorter if a request computed the answer
 		return a.value
 	}
-	urgent := !a.fast && !start.Before(a.until) && !ingress.IsBackground(ctx)
+	urgent := !a.fast && !start.Before(a.until) && !edge.IsBackground(ctx)
 	if !urgent {
-		ctx = ingress.Background(ctx)
+		ctx = edge.Background(ctx)
 		a.mu.Unlock()
 	}
 	value, err := ask(ctx)
@@ -141,7 +141,7 @@ const largeFleet = 5000
 
 // deferred reports whether a page should open without its data, because that is not ready and would take seconds.
 // The navigation and the emergency stop then work at once.
-func (p *Pages) deferred(r *http.Request, v view) bool {
+func (p *Pages) deferred(r *http.Request, v viewRoute) bool {
 	key := v.shared
 	if v.warm && r.URL.RawQuery == "" {
 		key = r.URL.Path
@@ -171,7 +171,7 @@ func (p *Pages) warmOnce(ctx context.Context) {
 		p.memo.renew(ctx, keyHosts, func(ctx context.Context) (any, error) { return p.copyHosts(ctx) })
 	})
 	overview, _ := p.ready(ctx, "/", "", p.overviewPage).(overviewView)
-	background := ingress.Background(ctx) // a request can compute any other page by itself in time
+	background := edge.Background(ctx) // a request can compute any other page by itself in time
 	for _, a := range p.areas {
 		for _, v := range a.views {
 			if v.warm && v.path != "/{$}" {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
-	"github.com/afloat-project/afloat/internal/server/ingress"
+	"github.com/afloat-project/afloat/internal/server/edge"
 )
 
 // TestMemo: what takes long is asked for once for all who look, until somebody changes something.
@@ -91,7 +91,7 @@ func TestMissingAnswerIsComputedOnce(t *testing.T) {
 		var m memo
 		for _, background := range []bool{false, true} {
 			m.renew(t.Context(), "/", func(ctx context.Context) (any, error) {
-				if got := ingress.IsBackground(ctx); got != background {
+				if got := edge.IsBackground(ctx); got != background {
 					t.Errorf("in the background: %v, want %v", got, background)
 				}
 				a := m.of("/")

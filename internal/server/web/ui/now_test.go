@@ -7,7 +7,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 func TestReadable(t *testing.T) {
@@ -29,10 +29,10 @@ func TestBarOf(t *testing.T) {
 
 // The overview offers the commands of a rollout that needs attention.
 func TestHeldHasButtons(t *testing.T) {
-	held := operatorapi.RolloutOf(explain.Status{ID: "r1", Phase: rollout.PhaseRunning, Hold: "a crash", Current: true}, time.Now())
-	needs, _ := operatorapi.Needs(api.Overview{}, operatorapi.Findings{Rollouts: []api.Rollout{held}})
+	held := httpapi.RolloutOf(explain.Status{ID: "r1", Phase: rollout.PhaseRunning, Hold: "a crash", Current: true}, time.Now())
+	needs, _ := httpapi.Needs(api.Overview{}, httpapi.Findings{Rollouts: []api.Rollout{held}})
 	overview := overviewView{Overview: api.Overview{Needs: needs}, Items: []attentionItem{attentionOf(needs[0])}}
-	for role, want := range map[operatorapi.Role]string{operatorapi.Operator: "resume pause revert abort", operatorapi.Viewer: ""} {
+	for role, want := range map[httpapi.Role]string{httpapi.Operator: "resume pause revert abort", httpapi.Viewer: ""} {
 		if got := commandsOn(renderFor(t, "now", role, overview)); got != want {
 			t.Errorf("role %s is offered %q, want %q", role, got, want)
 		}

@@ -26,8 +26,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server"
-	"github.com/afloat-project/afloat/internal/server/web/httpjson"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 // OpenIDSettings are the OpenID flags as they were given.
@@ -53,7 +52,7 @@ type OpenID struct {
 
 // grant is what people of a group may do, and on which hosts: a selector, "" for all.
 type grant struct {
-	role  operatorapi.Role
+	role  httpapi.Role
 	hosts string
 }
 
@@ -63,7 +62,7 @@ func parseGrant(text string) (g grant, err error) {
 	if limited && strings.TrimSpace(hosts) == "" {
 		return g, fmt.Errorf("role %q has an empty selector: give one, or remove the colon for all hosts", text)
 	}
-	if g.role, err = operatorapi.ParseRole(role); err == nil {
+	if g.role, err = httpapi.ParseRole(role); err == nil {
 		_, err = fleet.ParseSelector(hosts)
 	}
 	g.hosts = hosts
@@ -256,7 +255,7 @@ func (p *Pages) fromProvider(w http.ResponseWriter, r *http.Request) {
 		p.notIn(w, r, err)
 		return
 	}
-	value, _, _ := p.sessions.signIn(p.sessions.link(who, may), httpjson.Address(r))
+	value, _, _ := p.sessions.signIn(p.sessions.link(who, may), httpapi.Address(r))
 	if err := p.server.Note(r.Context(), who, "page.sign-in", p.openID.Issuer); err != nil {
 		p.notIn(w, r, err)
 		return
@@ -343,6 +342,6 @@ func deny(format string, args ...any) error {
 // notIn says why somebody is not signed in, and records it.
 func (p *Pages) notIn(w http.ResponseWriter, r *http.Request, err error) {
 	status, text := p.words(r, err)
-	p.server.Refuse(r.Context(), audit.Actor{Kind: audit.ActorStranger, Name: httpjson.Address(r)}, "page.sign-in", p.openID.Issuer, text)
+	p.server.Refuse(r.Context(), audit.Actor{Kind: audit.ActorStranger, Name: httpapi.Address(r)}, "page.sign-in", p.openID.Issuer, text)
 	p.draw(w, status, page{Title: "Sign in", Told: text, Data: offer{OpenID: true}}, "sign-in")
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/oauth2-proxy/mockoidc"
 
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 // TestOpenID signs people in by a provider: with the role of their groups, once for each time that they were
@@ -70,7 +70,7 @@ func TestOpenID(t *testing.T) {
 	}
 	refused("the same once more", "rejected the authorization code", ask(back, state))
 
-	if g, err := parseGrant("operator:service=db"); err != nil || g != (grant{operatorapi.Operator, "service=db"}) || g.beats(grant{role: operatorapi.Operator}) || !g.beats(grant{role: operatorapi.Viewer}) {
+	if g, err := parseGrant("operator:service=db"); err != nil || g != (grant{httpapi.Operator, "service=db"}) || g.beats(grant{role: httpapi.Operator}) || !g.beats(grant{role: httpapi.Viewer}) {
 		t.Errorf("a role for some hosts: %+v, %v", g, err)
 	}
 	back, state = there("cooks")

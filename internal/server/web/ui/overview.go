@@ -10,18 +10,18 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/audit"
-	"github.com/afloat-project/afloat/internal/server/hostlist"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/view"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 func init() { register((*Pages).overviewArea) }
 
 func (p *Pages) overviewArea() area {
 	return area{
-		views: []view{{path: "/{$}", template: "now", title: "Overview", live: true, warm: true, assets: withCharts("fleet.css"), data: p.overviewPage}},
+		views: []viewRoute{{path: "/{$}", template: "now", title: "Overview", live: true, warm: true, assets: withCharts("fleet.css"), data: p.overviewPage}},
 		routes: []route{
-			{"POST /do/stop", operatorapi.Operator, p.action("/", p.stopAll)},
-			{"POST /do/resume-all", operatorapi.Operator, p.action("/", fleetWide(p.resumeAll))},
+			{"POST /do/stop", httpapi.Operator, p.action("/", p.stopAll)},
+			{"POST /do/resume-all", httpapi.Operator, p.action("/", fleetWide(p.resumeAll))},
 		},
 	}
 }
@@ -62,7 +62,7 @@ func (p *Pages) overviewPage(r *http.Request, who audit.Actor) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := overviewView{Overview: now, Tiles: overviewTiles(now, hosts.Query(hostlist.Query{})), Scheduled: upcoming(policies), Trends: p.trends(r.Context())}
+	v := overviewView{Overview: now, Tiles: overviewTiles(now, hosts.Query(view.Query{})), Scheduled: upcoming(policies), Trends: p.trends(r.Context())}
 	for _, alert := range now.Needs {
 		v.Items = append(v.Items, attentionOf(alert))
 	}
@@ -76,15 +76,15 @@ func upcoming(policies []api.StoredPolicy) []api.StoredPolicy {
 	return policies[:min(len(policies), overviewPolicies)]
 }
 
-func overviewTiles(now api.Overview, hosts hostlist.Result) []tile {
+func overviewTiles(now api.Overview, hosts view.Result) []tile {
 	total, offline := now.Fleet.Hosts, now.Fleet.Silent
-	current := hosts.Counts[hostlist.UpToDate]
-	known := current + hosts.Counts[hostlist.Outdated]
+	current := hosts.Counts[view.UpToDate]
+	known := current + hosts.Counts[view.Outdated]
 	upToDate := tile{Label: "Packages up to date", Value: "–", Note: "No host reports its updates", Link: "/hosts?status=current"}
 	if known > 0 {
 		upToDate.Value = fmt.Sprintf("%d%%", 100*current/known) // rounded down, so that 100% means all
 		upToDate.Note, upToDate.NoteLink = count(known-current, "host")+" not up to date", "/hosts?status=outdated"
-		if unknown := hosts.Counts[hostlist.All] - known; unknown > 0 {
+		if unknown := hosts.Counts[view.All] - known; unknown > 0 {
 			upToDate.Note += ", " + number(unknown) + " unknown"
 		}
 	}

@@ -1,4 +1,3 @@
-// Package ui serves the web pages and signs people in, by one-time link or OpenID Connect.
 package ui
 
 import (
@@ -18,10 +17,8 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/server"
-	"github.com/afloat-project/afloat/internal/server/hostlist"
-	"github.com/afloat-project/afloat/internal/server/rolloutwatch"
-	"github.com/afloat-project/afloat/internal/server/web/httpjson"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/view"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 //go:embed pages static
@@ -33,13 +30,13 @@ type Pages struct {
 	// Simulated puts a banner on every page that says that the fleet is simulated. Set it before serving.
 	Simulated bool
 
-	api       *operatorapi.API
+	api       *httpapi.API
 	server    *server.Server
 	log       *slog.Logger
 	sessions  *sessions
 	memo      memo // of what pages show
-	lastHosts atomic.Pointer[hostlist.Snapshot]
-	watcher   *rolloutwatch.Watcher
+	lastHosts atomic.Pointer[view.Snapshot]
+	watcher   *Watcher
 	openID    *OpenID // nil for none
 	attempts  *attempts
 	areas     []area
@@ -47,8 +44,8 @@ type Pages struct {
 }
 
 // New returns the pages of a running server, and makes them the UI of its API.
-func New(s *server.Server, o *operatorapi.API, id *OpenID, log *slog.Logger) (*Pages, error) {
-	p := &Pages{api: o, server: s, log: log, sessions: newSessions(), watcher: rolloutwatch.New(), openID: id, attempts: newAttempts(), drawn: map[string]*template.Template{}}
+func New(s *server.Server, o *httpapi.API, id *OpenID, log *slog.Logger) (*Pages, error) {
+	p := &Pages{api: o, server: s, log: log, sessions: newSessions(), watcher: newWatcher(), openID: id, attempts: newAttempts(), drawn: map[string]*template.Template{}}
 	for _, declare := range registered {
 		p.areas = append(p.areas, declare(p))
 	}
@@ -75,7 +72,7 @@ type page struct {
 	Title, At, Told string
 	Live            string // where it is sent anew, "" for never
 	Name, Role      string // of who looks at it
-	role            operatorapi.Role
+	role            httpapi.Role
 	Data            any
 	Simulated       bool
 	Local           bool     // the user signed in with a link from the server's socket
@@ -85,7 +82,7 @@ type page struct {
 
 // May says whether who looks at it has a role.
 func (p page) May(role string) bool {
-	needs, err := operatorapi.ParseRole(role)
+	needs, err := httpapi.ParseRole(role)
 	return err == nil && p.Name != "" && p.role >= needs
 }
 
@@ -158,13 +155,13 @@ func cached(next http.Handler) http.Handler {
 }
 
 // signedIn lets a request through that belongs to a person with the role.
-func (p *Pages) signedIn(needs operatorapi.Role, next func(http.ResponseWriter, *http.Request, session)) http.HandlerFunc {
+func (p *Pages) signedIn(needs httpapi.Role, next func(http.ResponseWriter, *http.Request, session)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		s, ok := p.sessions.of(r)
 		switch {
 		case !ok:
 			p.draw(w, http.StatusUnauthorized, page{Title: "Sign in", Data: offer{OpenID: p.openID != nil}}, "sign-in")
-		case needs > operatorapi.Viewer && s.from != httpjson.Address(r): // browsers send cookies to every port of a machine, so that others there may have it
+		case needs > httpapi.Viewer && s.from != httpapi.Address(r): // browsers send cookies to every port of a machine, so that others there may have it
 			reason := "you signed in from " + s.from + ", and this request comes from another address: sign out and sign in again"
 			p.server.Refuse(r.Context(), s.who, "page.call", r.URL.Path, reason)
 			p.draw(w, http.StatusForbidden, p.to(r, s, "Permission denied", reason, nil), "not-done")
@@ -174,7 +171,7 @@ func (p *Pages) signedIn(needs operatorapi.Role, next func(http.ResponseWriter, 
 			p.draw(w, http.StatusForbidden, p.to(r, s, "Permission denied", reason, nil), "not-done")
 		default:
 			if s.hosts != "" {
-				r = operatorapi.WithLimit(r, s.hosts)
+				r = httpapi.WithLimit(r, s.hosts)
 			}
 			next(w, r, s)
 		}
@@ -186,7 +183,7 @@ func (p *Pages) to(r *http.Request, s session, title, told string, data any) pag
 }
 
 // ask gets what a page shows. One person's pages do not keep the server from others.
-func (p *Pages) ask(r *http.Request, s session, v view) (any, error) {
+func (p *Pages) ask(r *http.Request, s session, v viewRoute) (any, error) {
 	done, err := p.server.Queries.Admit(r.Context(), s.who.String())
 	if err != nil {
 		return nil, err
@@ -196,7 +193,7 @@ func (p *Pages) ask(r *http.Request, s session, v view) (any, error) {
 }
 
 // show draws a page with what there is to say now. told is what came of an act, "" for nothing.
-func (p *Pages) show(w http.ResponseWriter, r *http.Request, s session, v view, told string) {
+func (p *Pages) show(w http.ResponseWriter, r *http.Request, s session, v viewRoute, told string) {
 	if p.deferred(r, v) {
 		v.template = "loading"
 		p.render(w, r, s, v, told, nil)
@@ -211,7 +208,7 @@ func (p *Pages) show(w http.ResponseWriter, r *http.Request, s session, v view, 
 }
 
 // render draws a view with the given data. Data with form errors gets status 400 and no live updates.
-func (p *Pages) render(w http.ResponseWriter, r *http.Request, s session, v view, told string, data any) {
+func (p *Pages) render(w http.ResponseWriter, r *http.Request, s session, v viewRoute, told string, data any) {
 	out, status := p.to(r, s, v.title, told, data), http.StatusOK
 	out.Assets, out.At = v.assets, cmp.Or(v.section, out.At)
 	if titled, ok := data.(interface{ pageTitle() string }); ok {
@@ -240,7 +237,7 @@ func (p *Pages) notFound(w http.ResponseWriter, r *http.Request) {
 
 // fail says what went wrong.
 func (p *Pages) fail(w http.ResponseWriter, r *http.Request, s session, err error) {
-	if e, ok := errors.AsType[operatorapi.OutsideError](err); ok {
+	if e, ok := errors.AsType[httpapi.OutsideError](err); ok {
 		p.server.Refuse(r.Context(), s.who, "page.call", r.URL.Path, e.Reason)
 	}
 	status, text := p.words(r, err)
@@ -262,7 +259,7 @@ func (p *Pages) words(r *http.Request, err error) (status int, text string) {
 		}
 		return status, refused.Reason
 	}
-	if errors.Is(err, httpjson.ErrBadRequest) {
+	if errors.Is(err, httpapi.ErrBadRequest) {
 		return http.StatusBadRequest, err.Error()
 	}
 	p.log.Error("page failed", "path", r.URL.Path, "err", err)
@@ -289,7 +286,7 @@ const liveEvery = 2 * time.Second
 var eventLines = strings.NewReplacer("\r\n", "\ndata: ", "\r", "\ndata: ", "\n", "\ndata: ")
 
 // follow sends a page anew each time that it has changed, as server-sent events.
-func (p *Pages) follow(w http.ResponseWriter, r *http.Request, s session, v view) {
+func (p *Pages) follow(w http.ResponseWriter, r *http.Request, s session, v viewRoute) {
 	out := http.NewResponseController(w)
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("X-Accel-Buffering", "no") // or nginx holds the events back

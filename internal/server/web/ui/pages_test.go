@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/afloat-project/afloat/internal/model/audit"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 // TestSigningIn: a link works once and for its owner's role, and no other site can press a button.
@@ -29,7 +29,7 @@ func TestSigningIn(t *testing.T) {
 		p.Handler().ServeHTTP(w, r)
 		return w
 	}
-	signIn := func(role operatorapi.Role) string {
+	signIn := func(role httpapi.Role) string {
 		t.Helper()
 		key := p.sessions.link(audit.Actor{Kind: audit.ActorOperator, Name: "ann", Role: role.String()}, grant{role: role})
 		for range 2 { // to look at it does not use it up
@@ -47,7 +47,7 @@ func TestSigningIn(t *testing.T) {
 		}
 		return cookies[0].Value
 	}
-	admin, viewer := signIn(operatorapi.Admin), signIn(operatorapi.Viewer)
+	admin, viewer := signIn(httpapi.Admin), signIn(httpapi.Viewer)
 	reason := url.Values{"reason": {"a test"}}
 	for _, tc := range []struct {
 		name, method, target, cookie string
@@ -96,9 +96,9 @@ func TestSigningIn(t *testing.T) {
 
 func TestSessionsAreFew(t *testing.T) {
 	s := newSessions()
-	first := s.link(audit.Actor{Name: "first"}, grant{role: operatorapi.Viewer})
+	first := s.link(audit.Actor{Name: "first"}, grant{role: httpapi.Viewer})
 	for range mostSessions {
-		s.link(audit.Actor{}, grant{role: operatorapi.Viewer})
+		s.link(audit.Actor{}, grant{role: httpapi.Viewer})
 	}
 	if _, there := s.peek(first); !there || len(s.links) != mostSessions {
 		t.Errorf("%d links are kept; that of who has only one: %v", len(s.links), there)

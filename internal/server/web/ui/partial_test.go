@@ -9,7 +9,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/server"
-	"github.com/afloat-project/afloat/internal/server/web/httpjson"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 // A revert that is under way on some hosts fails, but must not claim that nothing changed.
@@ -24,7 +24,7 @@ func TestPartialFailureIsMarked(t *testing.T) {
 			t.Errorf("partial=%v: page %d: %s", partial, page.Code, text)
 		}
 		answer := httptest.NewRecorder()
-		httpjson.Respond(answer, log, nil, refused)
+		httpapi.Respond(answer, log, nil, refused)
 		var got api.ErrorResponse
 		if err := json.Unmarshal(answer.Body.Bytes(), &got); err != nil || answer.Code < 400 || got.Partial != partial {
 			t.Errorf("partial=%v: API %d: %+v, %v", partial, answer.Code, got, err)

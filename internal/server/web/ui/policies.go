@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/api"
-	"github.com/afloat-project/afloat/internal/engine/standing"
+	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 func init() { register((*Pages).policyArea) }
@@ -17,12 +17,12 @@ func init() { register((*Pages).policyArea) }
 func (p *Pages) policyArea() area {
 	styles := []string{rolloutStyles}
 	return area{
-		views: []view{
+		views: []viewRoute{
 			{path: "/policies", template: "policies", title: "Policies", assets: styles, live: true, shared: keyRollouts, data: p.policiesPage},
 			{path: "/policies/{name}", template: "policy", assets: styles, live: true, data: p.policyPage},
-			{path: "/policies/{name}/delete", template: "policy-delete", assets: styles, needs: operatorapi.Operator, data: p.policyPage},
+			{path: "/policies/{name}/delete", template: "policy-delete", assets: styles, needs: httpapi.Operator, data: p.policyPage},
 		},
-		routes: []route{{"POST /policies/{name}/{verb}", operatorapi.Operator, p.changes(p.commandPolicy)}},
+		routes: []route{{"POST /policies/{name}/{verb}", httpapi.Operator, p.changes(p.commandPolicy)}},
 	}
 }
 
@@ -100,8 +100,8 @@ func (p *Pages) policyPage(r *http.Request, _ audit.Actor) (any, error) {
 
 // commandPolicy runs, suspends, resumes or deletes a stored policy.
 func (p *Pages) commandPolicy(w http.ResponseWriter, r *http.Request, s session) {
-	name, kind := r.PathValue("name"), standing.Kind(r.PathValue("verb"))
-	if !slices.Contains([]standing.Kind{standing.Run, standing.Suspend, standing.Resume, standing.Delete}, kind) {
+	name, kind := r.PathValue("name"), state.Kind(r.PathValue("verb"))
+	if !slices.Contains([]state.Kind{state.PolicyRun, state.PolicySuspend, state.PolicyResume, state.PolicyDelete}, kind) {
 		p.notFound(w, r)
 		return
 	}
@@ -110,7 +110,7 @@ func (p *Pages) commandPolicy(w http.ResponseWriter, r *http.Request, s session)
 		return
 	}
 	next := "/policies"
-	if kind != standing.Delete {
+	if kind != state.PolicyDelete {
 		next += "/" + url.PathEscape(name)
 	}
 	http.Redirect(w, r, next, http.StatusSeeOther)

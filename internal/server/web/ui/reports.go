@@ -11,8 +11,8 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/model/audit"
-	"github.com/afloat-project/afloat/internal/server/reportfmt"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/reports"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 func init() { register((*Pages).reportArea) }
@@ -20,27 +20,27 @@ func init() { register((*Pages).reportArea) }
 const reportPageRows = 10
 
 // defaultReport is the query of reports.Service.Summary.
-var defaultReport = reportfmt.Input{Since: "30d"}
+var defaultReport = reports.Input{Since: "30d"}
 
 func firstReportRows[T any](rows []T) []T { return rows[:min(len(rows), reportPageRows)] }
 
 func (p *Pages) reportArea() area {
 	return area{
-		views:  []view{p.reportView()},
-		routes: []route{{"GET /reports/download/{format}", operatorapi.Viewer, p.oneByOne(p.downloadReport)}},
+		views:  []viewRoute{p.reportView()},
+		routes: []route{{"GET /reports/download/{format}", httpapi.Viewer, p.oneByOne(p.downloadReport)}},
 		funcs:  template.FuncMap{"reportLink": reportLink},
 	}
 }
 
-func (p *Pages) reportView() view {
-	return view{path: "/reports", template: "reports", title: "Reports", assets: withCharts("reports.css"), data: p.reportsPage}
+func (p *Pages) reportView() viewRoute {
+	return viewRoute{path: "/reports", template: "reports", title: "Reports", assets: withCharts("reports.css"), data: p.reportsPage}
 }
 
 type reportsView struct {
 	form
-	Input              reportfmt.Input
+	Input              reports.Input
 	Periods            []reportPeriod
-	Report             *reportfmt.Document // nil if the form is invalid
+	Report             *reports.Document // nil if the form is invalid
 	Exposure, Downtime chart
 	values             url.Values
 }
@@ -58,7 +58,7 @@ func (v reportsView) Download(format string) string {
 // readReportForm returns the page without its report, and the query if the form is valid.
 func (p *Pages) readReportForm(r *http.Request) (reportsView, api.ReportQuery) {
 	values, now := r.URL.Query(), p.server.Now()
-	in := reportfmt.Input{Since: values.Get("since"), Until: values.Get("until"), Select: values.Get("select"), By: values.Get("by"), Deadline: values.Get("deadline")}
+	in := reports.Input{Since: values.Get("since"), Until: values.Get("until"), Select: values.Get("select"), By: values.Get("by"), Deadline: values.Get("deadline")}
 	if in.Since == "" && in.Until == "" {
 		in.Since = defaultReport.Since
 	}
@@ -71,7 +71,7 @@ func (p *Pages) readReportForm(r *http.Request) (reportsView, api.ReportQuery) {
 		period(days+" days", days+"d", "")
 	}
 	for _, month := range [][2]string{{"This month", "current"}, {"Last month", "last"}} {
-		since, until, _ := reportfmt.Month(month[1], now) // both names are valid
+		since, until, _ := reports.Month(month[1], now) // both names are valid
 		period(month[0], since, until)
 	}
 	q, errs := in.Query(now)
@@ -99,13 +99,13 @@ func (p *Pages) reportsPage(r *http.Request, _ audit.Actor) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	v.Report = new(reportfmt.Describe(report))
+	v.Report = new(reports.Describe(report))
 	v.Exposure, v.Downtime = reportCharts(report.Days)
 	return v, nil
 }
 
 func (p *Pages) downloadReport(w http.ResponseWriter, r *http.Request, s session) {
-	format, ok := reportfmt.Formats()[r.PathValue("format")]
+	format, ok := reports.Formats()[r.PathValue("format")]
 	if !ok {
 		p.notFound(w, r)
 		return
@@ -122,7 +122,7 @@ func (p *Pages) downloadReport(w http.ResponseWriter, r *http.Request, s session
 		return
 	}
 	w.Header().Set("Content-Type", format.MediaType)
-	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": reportfmt.FileName(report, format.Extension)}))
+	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": reports.FileName(report, format.Extension)}))
 	if err := format.Write(w, report); err != nil {
 		p.log.Warn("cannot send the report", "err", err)
 	}
@@ -156,9 +156,9 @@ func reportCharts(days []api.ReportDay) (exposure, downtime chart) {
 // reportLink returns the page of the host or rollout that starts a row of a section, or "".
 func reportLink(section, name string) string {
 	switch section {
-	case reportfmt.SectionHosts, reportfmt.SectionOverdue:
+	case reports.SectionHosts, reports.SectionOverdue:
 		return "/hosts/" + url.PathEscape(name)
-	case reportfmt.SectionStopped:
+	case reports.SectionStopped:
 		return "/rollouts/" + url.PathEscape(name)
 	}
 	return ""

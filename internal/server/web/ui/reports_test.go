@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/model/audit"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 // reportViewer signs in as a viewer, and returns a function that gets a page.
 func reportViewer(p *Pages) func(path string) *httptest.ResponseRecorder {
-	key := url.Values{"key": {p.sessions.link(audit.Actor{Kind: audit.ActorOperator, Name: "auditor"}, grant{role: operatorapi.Viewer})}}
+	key := url.Values{"key": {p.sessions.link(audit.Actor{Kind: audit.ActorOperator, Name: "auditor"}, grant{role: httpapi.Viewer})}}
 	r := httptest.NewRequest(http.MethodPost, "https://afloat/sign-in", strings.NewReader(key.Encode()))
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	signedIn := httptest.NewRecorder()

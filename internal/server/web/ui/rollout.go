@@ -17,20 +17,18 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/audit"
-	"github.com/afloat-project/afloat/internal/server/apiconv"
-	"github.com/afloat-project/afloat/internal/server/preview"
-	"github.com/afloat-project/afloat/internal/server/rolloutview"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // rolloutView is one rollout with all that its page shows.
 type rolloutView struct {
 	api.Rollout
-	Record   rolloutview.Record
+	Record   view.Record
 	Steps    []waveStep
 	Gate     gateView
-	Events   []rolloutview.Event
-	Map      rolloutview.Hosts
-	Query    rolloutview.Query
+	Events   []view.Event
+	Map      view.Hosts
+	Query    view.RolloutQuery
 	Packages []string
 	At       address
 }
@@ -58,7 +56,7 @@ const maxEvents = 200
 
 func (p *Pages) rolloutPage(r *http.Request, _ audit.Actor) (any, error) {
 	id, query := r.PathValue("id"), r.URL.Query()
-	q := rolloutview.Query{By: query.Get("by"), Stage: query.Get("stage"), Search: query.Get("q"), After: query.Get("after")}
+	q := view.RolloutQuery{By: query.Get("by"), Stage: query.Get("stage"), Search: query.Get("q"), After: query.Get("after")}
 	page, err := p.server.RolloutPage(r.Context(), id, q)
 	if err != nil {
 		return nil, err
@@ -68,14 +66,14 @@ func (p *Pages) rolloutPage(r *http.Request, _ audit.Actor) (any, error) {
 	samples, logged := p.watcher.History(id)
 	now := p.server.Now()
 	v := newRolloutView(p.api.RolloutOf(page.Status, now), page, logged)
-	v.Gate.draw(rolloutview.RiskOf(page, samples, now), v.Events)
+	v.Gate.draw(view.RiskOf(page, samples, now), v.Events)
 	v.Query, v.At = q, addressOf(r)
 	return v, nil
 }
 
-func newRolloutView(r api.Rollout, page rolloutview.Page, logged []rolloutview.Event) rolloutView {
+func newRolloutView(r api.Rollout, page view.Page, logged []view.Event) rolloutView {
 	v := rolloutView{Rollout: r, Record: page.Record, Map: page.Hosts, Gate: gateView{Evidence: page.Evidence},
-		Packages: preview.SetLines(apiconv.PackageSets(page.Status.Sets))}
+		Packages: view.SetLines(view.PackageSets(page.Status.Sets))}
 	for i, w := range r.Waves {
 		step := waveStep{Wave: w, Badge: stateBadge(waveState(w))}
 		if pol := page.Record.Policy; pol != nil && i < len(pol.Waves) {
@@ -98,10 +96,10 @@ func newRolloutView(r api.Rollout, page rolloutview.Page, logged []rolloutview.E
 			v.Map.Rows[i].Reason = ""
 		}
 	}
-	v.Events = rolloutview.Events(page, logged)
+	v.Events = view.Events(page, logged)
 	v.Events = v.Events[:min(len(v.Events), maxEvents)]
 	if v.State == api.RolloutIncomplete && v.Late == "" && v.Fault == "" && len(v.Obstacles()) > 0 { // a table has the reasons
-		lacking := v.Hosts - v.Have - rolloutview.Replaced(v.Rollout)
+		lacking := v.Hosts - v.Have - view.Replaced(v.Rollout)
 		v.Reason = "all waves have ended, with " + count(lacking, "host") + " still to change"
 	}
 	v.dropRepeats()
@@ -168,9 +166,9 @@ func (v rolloutView) Obstacles() []api.MissingHosts {
 
 // Figures returns the tiles at the top of the page.
 func (v rolloutView) Figures() []tile {
-	hosts := rolloutview.CountsOf(v.Phases, v.Hosts)
-	changed := rolloutview.ChangedBy(v.Rollout)
-	failed := max(hosts[rolloutview.Failed], v.Map.Counts[rolloutview.Failed])
+	hosts := view.CountsOf(v.Phases, v.Hosts)
+	changed := view.ChangedBy(v.Rollout)
+	failed := max(hosts[view.Failed], v.Map.Counts[view.Failed])
 	all := []tile{{Label: "Hosts changed", Value: changed.Figure, Note: changed.Note}, {Label: "Wave", Value: v.waveProgress()}}
 	if v.Record.Policy != nil { // the archive does not count crashes
 		all = append(all, tile{Label: "Failed or crashed", Value: number(failed), Tone: toneIf(failed > 0, toneBad)})
@@ -302,8 +300,8 @@ func scoreText(score float64) string {
 }
 
 // draw makes the chart, unless no host has had a fault and the score has never risen.
-func (g *gateView) draw(risk rolloutview.Risk, events []rolloutview.Event) {
-	if len(g.Events) == 0 && !slices.ContainsFunc(risk.Steps, func(s rolloutview.Sample) bool { return s.Score > 1 }) {
+func (g *gateView) draw(risk view.Risk, events []view.Event) {
+	if len(g.Events) == 0 && !slices.ContainsFunc(risk.Steps, func(s view.Sample) bool { return s.Score > 1 }) {
 		return
 	}
 	c := &chart{ID: "gate-chart", Title: "The gate's risk score over time, with the thresholds for a hold and a revert", Label: "Risk score", Log: true,
@@ -320,7 +318,7 @@ func (g *gateView) draw(risk rolloutview.Risk, events []rolloutview.Event) {
 }
 
 // eventMarks returns the chart's marks for a timeline. Faults that are less than gap apart share one.
-func eventMarks(events []rolloutview.Event, gap time.Duration) (marks []chartMark) {
+func eventMarks(events []view.Event, gap time.Duration) (marks []chartMark) {
 	faults, first := 0, 0 // the size of the current group, and the index of its mark
 	for _, e := range slices.Backward(events) {
 		switch {

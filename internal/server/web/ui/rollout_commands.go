@@ -11,8 +11,8 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/server"
-	"github.com/afloat-project/afloat/internal/server/rolloutview"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/view"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 // rolloutCommand is a button of a rollout. Its name is that of the CLI's command.
@@ -46,7 +46,7 @@ func commandsOf(r api.Rollout) []rolloutCommand {
 // commandView is the page on which a command is confirmed.
 type commandView struct {
 	form
-	rolloutview.Preview
+	view.Preview
 	Command rolloutCommand
 	Rollout api.Rollout
 	Refusal string
@@ -55,14 +55,14 @@ type commandView struct {
 
 func (v commandView) pageTitle() string { return v.Command.Name() + " " + v.Rollout.Name }
 
-var commandPage = view{template: "rollout-command", section: "/rollouts", assets: []string{rolloutStyles}}
+var commandPage = viewRoute{template: "rollout-command", section: "/rollouts", assets: []string{rolloutStyles}}
 
 func (p *Pages) commandView(r *http.Request, s session, id string, c rolloutCommand) (v commandView, err error) {
 	if v.Preview, err = p.server.PreviewCommand(r.Context(), s.who, id, c.Verb); err != nil {
 		return v, err
 	}
 	v.Command, v.Rollout = c, p.api.RolloutOf(v.Status, p.server.Now())
-	if outside, ok := errors.AsType[operatorapi.OutsideError](p.api.WithinRollout(r, id)); ok {
+	if outside, ok := errors.AsType[httpapi.OutsideError](p.api.WithinRollout(r, id)); ok {
 		v.Refusal = outside.Reason
 	} else if v.Refused != nil {
 		_, v.Refusal = p.words(r, v.Refused)

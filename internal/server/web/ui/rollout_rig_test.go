@@ -19,7 +19,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server"
 	"github.com/afloat-project/afloat/internal/server/enrol"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 // rolloutRig is a running server whose hosts restart services when told to.
@@ -82,7 +82,7 @@ type rigUser struct {
 	cookie string
 }
 
-func (g *rolloutRig) signIn(role operatorapi.Role, hosts string) rigUser {
+func (g *rolloutRig) signIn(role httpapi.Role, hosts string) rigUser {
 	who := audit.Actor{Kind: audit.ActorOperator, Name: role.String(), Role: role.String()}
 	cookie, _, _ := g.pages.sessions.signIn(g.pages.sessions.link(who, grant{role, hosts}), "192.0.2.1") // httptest's address
 	return rigUser{g, cookie}

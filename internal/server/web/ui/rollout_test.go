@@ -15,11 +15,10 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/gate"
-	"github.com/afloat-project/afloat/internal/engine/health"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
-	"github.com/afloat-project/afloat/internal/server/rolloutview"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/view"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 var commandLink = regexp.MustCompile(`data-verb="(\w+)"`)
@@ -34,7 +33,7 @@ func commandsOn(page string) string {
 
 func TestCommandsArePreviewedAndCarriedOut(t *testing.T) {
 	g := newRolloutRig(t, "web-1", "web-2", "web-3")
-	operator, viewer, limited := g.signIn(operatorapi.Operator, ""), g.signIn(operatorapi.Viewer, ""), g.signIn(operatorapi.Operator, "service=db")
+	operator, viewer, limited := g.signIn(httpapi.Operator, ""), g.signIn(httpapi.Viewer, ""), g.signIn(httpapi.Operator, "service=db")
 	command := func(verb, reason string) url.Values {
 		return url.Values{"id": {"r1"}, "verb": {verb}, "reason": {reason}}
 	}
@@ -82,7 +81,7 @@ func TestCommandsOfARollout(t *testing.T) {
 		"":                           {Phase: rollout.PhaseComplete},
 	} {
 		var verbs []string
-		for _, c := range commandsOf(operatorapi.RolloutOf(st, time.Now())) {
+		for _, c := range commandsOf(httpapi.RolloutOf(st, time.Now())) {
 			verbs = append(verbs, string(c.Verb))
 		}
 		if got := strings.Join(verbs, " "); got != want {
@@ -99,22 +98,22 @@ var heldStart = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 func heldRollout(score float64) rolloutView {
 	crash := heldStart.Add(20 * time.Minute)
 	verdict := gate.Verdict{E: score, Findings: []gate.Finding{{Level: gate.LevelHold, Text: heldBecause}, {Level: gate.LevelHold, Text: "a second finding"}}}
-	page := rolloutview.Page{
+	page := view.Page{
 		Status: explain.Status{ID: "r1", Started: heldStart, Phase: rollout.PhaseRunning, Hold: heldBecause, Gate: verdict, Waves: []explain.WaveStatus{{State: "held", Why: heldBecause}},
 			Tally: explain.Tally{Lacks: []explain.Lack{{N: 2, Reason: "rollout r1 is held: " + heldBecause}}}},
-		Record:   rolloutview.Record{Policy: &policy.Policy{}, Crashes: []health.Crash{{At: crash}}},
+		Record:   view.Record{Policy: &policy.Policy{}, Crashes: []gate.Crash{{At: crash}}},
 		Evidence: explain.Evidence{Gate: verdict, Levels: gate.Levels{Hold: 20, Revert: 182}, Events: []explain.Event{{At: crash, Name: "web-2", Text: "BUG: <blink>"}}},
-		Hosts:    rolloutview.Hosts{Rows: []api.RolloutHost{{Name: "web-3", Reason: "rollout r1 is held: " + heldBecause}}},
+		Hosts:    view.Hosts{Rows: []api.RolloutHost{{Name: "web-3", Reason: "rollout r1 is held: " + heldBecause}}},
 	}
-	v := newRolloutView(operatorapi.RolloutOf(page.Status, crash), page, []rolloutview.Event{{At: crash, Title: "Held by the gate", Detail: heldBecause}})
-	v.Gate.draw(rolloutview.RiskOf(page, []rolloutview.Sample{{At: heldStart.Add(time.Minute), Score: 1}}, crash.Add(time.Hour)), v.Events)
+	v := newRolloutView(httpapi.RolloutOf(page.Status, crash), page, []view.Event{{At: crash, Title: "Held by the gate", Detail: heldBecause}})
+	v.Gate.draw(view.RiskOf(page, []view.Sample{{At: heldStart.Add(time.Minute), Score: 1}}, crash.Add(time.Hour)), v.Events)
 	v.At = addressOf(httptest.NewRequest(http.MethodGet, "/rollouts/r1", nil))
 	return v
 }
 
-func renderFor(t *testing.T, name string, role operatorapi.Role, data any) string {
+func renderFor(t *testing.T, name string, role httpapi.Role, data any) string {
 	t.Helper()
-	p, err := New(nil, &operatorapi.API{}, nil, nil)
+	p, err := New(nil, &httpapi.API{}, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +128,7 @@ func renderFor(t *testing.T, name string, role operatorapi.Role, data any) strin
 }
 
 func TestRolloutPageGivesEachReasonOnce(t *testing.T) {
-	text := renderFor(t, "rollout", operatorapi.Operator, heldRollout(500))
+	text := renderFor(t, "rollout", httpapi.Operator, heldRollout(500))
 	for _, want := range []string{heldBecause, "second finding", "BUG: &lt;blink&gt;"} {
 		if n := strings.Count(text, want); n != 1 {
 			t.Errorf("%q appears %d times in:\n%s", want, n, text)
@@ -138,10 +137,10 @@ func TestRolloutPageGivesEachReasonOnce(t *testing.T) {
 }
 
 func TestFaultsCloseTogetherShareAMark(t *testing.T) {
-	fault := func(host string, after time.Duration) rolloutview.Event {
-		return rolloutview.Event{At: heldStart.Add(after), Host: host, Mark: host + " crashed"}
+	fault := func(host string, after time.Duration) view.Event {
+		return view.Event{At: heldStart.Add(after), Host: host, Mark: host + " crashed"}
 	}
-	marks := eventMarks([]rolloutview.Event{fault("c", time.Hour), fault("b", time.Second), fault("a", 0)}, time.Minute)
+	marks := eventMarks([]view.Event{fault("c", time.Hour), fault("b", time.Second), fault("a", 0)}, time.Minute)
 	if len(marks) != 2 || marks[0].Label != "2 host faults" || marks[1].Label != "c crashed" {
 		t.Errorf("got %v", marks)
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/model/audit"
-	"github.com/afloat-project/afloat/internal/server/rolloutview"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/view"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 func init() { register((*Pages).rolloutArea) }
@@ -20,23 +20,23 @@ func init() { register((*Pages).rolloutArea) }
 const rolloutStyles = "rollouts.css"
 
 func (p *Pages) rolloutArea() area {
-	one := view{template: "rollout", title: "Rollout", assets: withCharts(rolloutStyles, "countdown.js"), live: true, data: p.rolloutPage}
+	one := viewRoute{template: "rollout", title: "Rollout", assets: withCharts(rolloutStyles, "countdown.js"), live: true, data: p.rolloutPage}
 	return area{
-		views: []view{
+		views: []viewRoute{
 			{path: "/rollouts", template: "rollouts", title: "Rollouts", assets: []string{rolloutStyles}, live: true, warm: true, data: p.rolloutsPage},
 		},
 		routes: []route{
-			{"GET /rollouts/{id}", operatorapi.Viewer, func(w http.ResponseWriter, r *http.Request, s session) { p.show(w, r, s, p.deferrable(one, r), "") }},
-			{"GET /live/rollouts/{id}", operatorapi.Viewer, func(w http.ResponseWriter, r *http.Request, s session) { p.follow(w, r, s, one) }},
-			{"GET /rollouts/{id}/{verb}", operatorapi.Operator, p.oneByOne(p.previewCommand)},
-			{"POST /do/rollout", operatorapi.Operator, p.changes(p.commandRollout)},
+			{"GET /rollouts/{id}", httpapi.Viewer, func(w http.ResponseWriter, r *http.Request, s session) { p.show(w, r, s, p.deferrable(one, r), "") }},
+			{"GET /live/rollouts/{id}", httpapi.Viewer, func(w http.ResponseWriter, r *http.Request, s session) { p.follow(w, r, s, one) }},
+			{"GET /rollouts/{id}/{verb}", httpapi.Operator, p.oneByOne(p.previewCommand)},
+			{"POST /do/rollout", httpapi.Operator, p.changes(p.commandRollout)},
 		},
 		funcs: template.FuncMap{
 			"commandsOf":      commandsOf,
-			"stages":          rolloutview.CountsOf,
-			"stageOf":         rolloutview.StageOf,
+			"stages":          view.CountsOf,
+			"stageOf":         view.StageOf,
 			"sentence":        sentence,
-			"changedBy":       rolloutview.ChangedBy,
+			"changedBy":       view.ChangedBy,
 			"target":          humanize.Target,
 			"secondsUntil":    func(t time.Time) float64 { return max(0, t.Sub(p.server.Now()).Seconds()) },
 			"minute":          minute,
@@ -48,7 +48,7 @@ func (p *Pages) rolloutArea() area {
 
 // deferrable lets a rollout's page open before its hosts are counted. Only a current rollout qualifies:
 // an archived one is fast, and an unknown one must get its error page.
-func (p *Pages) deferrable(v view, r *http.Request) view {
+func (p *Pages) deferrable(v viewRoute, r *http.Request) viewRoute {
 	if p.watcher.Current(r.PathValue("id")) {
 		v.shared = r.URL.RequestURI()
 	}
@@ -97,7 +97,7 @@ func (p *Pages) listRollouts(r *http.Request, before uint64) (rolloutsView, erro
 	}
 	for _, st := range archived {
 		if !slices.ContainsFunc(v.Finished, func(r api.Rollout) bool { return r.ID == st.ID }) { // it is archived before it leaves the state
-			v.Finished = append(v.Finished, operatorapi.RolloutOf(st, p.server.Now()))
+			v.Finished = append(v.Finished, httpapi.RolloutOf(st, p.server.Now()))
 		}
 	}
 	slices.Reverse(v.Active)

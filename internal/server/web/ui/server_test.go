@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/afloat-project/afloat/internal/server"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 // newPages returns the pages of a running server that has no listeners.
@@ -30,7 +30,7 @@ func newPages(t *testing.T, id *OpenID) *Pages {
 	t.Cleanup(func() { wg.Wait(); s.Close() })
 	<-s.Ready()
 	s.SetHTTPS(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 7443}) // only appears in URLs
-	p, err := New(s, operatorapi.New(s, nil, nil, log), id, log)
+	p, err := New(s, httpapi.New(s, nil, nil, log), id, log)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func newPages(t *testing.T, id *OpenID) *Pages {
 
 // callAPI sends a request to the API as an administrator at the socket.
 func callAPI(p *Pages, method, path string, body []byte) *httptest.ResponseRecorder {
-	ctx := operatorapi.WithPeer(context.Background(), operatorapi.Peer{Name: "ann", Role: operatorapi.Admin})
+	ctx := httpapi.WithPeer(context.Background(), httpapi.Peer{Name: "ann", Role: httpapi.Admin})
 	w := httptest.NewRecorder()
 	p.api.Socket().ServeHTTP(w, httptest.NewRequestWithContext(ctx, method, path, bytes.NewReader(body)))
 	return w

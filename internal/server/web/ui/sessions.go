@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/model/audit"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 const (
@@ -22,7 +22,7 @@ const (
 // session is a person who has signed in with a browser.
 type session struct {
 	who   audit.Actor
-	role  operatorapi.Role
+	role  httpapi.Role
 	until time.Time
 	from  string // the address from which they have signed in
 	hosts string // selector of the only hosts that they may act on, "" for all

@@ -13,7 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/server"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 // keptSessions are the open sessions as the store has them, for whichever server leads next.
@@ -24,16 +24,16 @@ type keptSessions struct {
 }
 
 type keptSession struct {
-	Hash  []byte           `json:"hash"`
-	Who   audit.Actor      `json:"who"`
-	Role  operatorapi.Role `json:"role"`
-	Until time.Time        `json:"until"`
-	From  string           `json:"from"`
-	Hosts string           `json:"hosts,omitempty"`
+	Hash  []byte       `json:"hash"`
+	Who   audit.Actor  `json:"who"`
+	Role  httpapi.Role `json:"role"`
+	Until time.Time    `json:"until"`
+	From  string       `json:"from"`
+	Hosts string       `json:"hosts,omitempty"`
 }
 
 // rules are all settings by which people get their roles.
-func (o *OpenID) rules(roles operatorapi.Roles) string {
+func (o *OpenID) rules(roles httpapi.Roles) string {
 	if o == nil {
 		return fmt.Sprint(roles)
 	}
@@ -45,7 +45,7 @@ func (o *OpenID) rules(roles operatorapi.Roles) string {
 }
 
 // LoadSessions goes on with those that were opened under the same rules, and ends the others for good.
-func (p *Pages) LoadSessions(ctx context.Context, roles operatorapi.Roles) error {
+func (p *Pages) LoadSessions(ctx context.Context, roles httpapi.Roles) error {
 	rules := p.openID.rules(roles)
 	p.sessions.rules = rules
 	data, err := p.server.Sessions(ctx)
@@ -59,7 +59,7 @@ func (p *Pages) LoadSessions(ctx context.Context, roles operatorapi.Roles) error
 	for _, k := range kept.Open {
 		var hash [32]byte
 		copy(hash[:], k.Hash)
-		p.sessions.open[hash] = session{who: k.Who, role: min(max(k.Role, operatorapi.Viewer), operatorapi.Admin), until: k.Until, from: k.From, hosts: k.Hosts}
+		p.sessions.open[hash] = session{who: k.Who, role: min(max(k.Role, httpapi.Viewer), httpapi.Admin), until: k.Until, from: k.From, hosts: k.Hosts}
 	}
 	return nil
 }

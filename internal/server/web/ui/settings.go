@@ -13,15 +13,15 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/enrol"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 func init() { register((*Pages).settingsArea) }
 
 func (p *Pages) settingsArea() area {
-	const admin = operatorapi.Admin
+	const admin = httpapi.Admin
 	return area{
-		views: []view{
+		views: []viewRoute{
 			{path: "/settings", template: "settings-tokens", title: "Join tokens", live: true, data: p.tokensPage},
 			{path: "/settings/keys", template: "settings-keys", title: "API keys", needs: admin, data: p.keysPage},
 			{path: "/settings/server", template: "settings-server", title: "Server", data: func(r *http.Request, _ audit.Actor) (any, error) { return p.server.Status(r.Context()) }},
@@ -69,8 +69,8 @@ type tokenForm struct {
 	Created                 *api.CreatedToken
 }
 
-func newTokenView() view {
-	return view{path: "/settings/tokens/new", template: "new-token", title: "Add hosts", needs: operatorapi.Admin, assets: []string{"fleet.css"},
+func newTokenView() viewRoute {
+	return viewRoute{path: "/settings/tokens/new", template: "new-token", title: "Add hosts", needs: httpapi.Admin, assets: []string{"fleet.css"},
 		data: func(*http.Request, audit.Actor) (any, error) {
 			return tokenForm{Uses: "1", TTL: "1h", Mode: string(api.ModeObserve)}, nil
 		}}
@@ -111,8 +111,8 @@ type keyForm struct {
 	Created                 *api.CreatedKey
 }
 
-func newKeyView() view {
-	return view{path: "/settings/keys/new", template: "new-key", title: "Create API key", needs: operatorapi.Admin, assets: []string{"fleet.css"},
+func newKeyView() viewRoute {
+	return viewRoute{path: "/settings/keys/new", template: "new-key", title: "Create API key", needs: httpapi.Admin, assets: []string{"fleet.css"},
 		data: func(*http.Request, audit.Actor) (any, error) {
 			return keyForm{Role: string(api.RoleViewer), TTL: "90d"}, nil
 		}}
@@ -120,7 +120,7 @@ func newKeyView() view {
 
 func (p *Pages) createKey(w http.ResponseWriter, r *http.Request, s session) {
 	v := keyForm{Name: posted(r, "name"), Role: posted(r, "role"), TTL: posted(r, "ttl"), Select: posted(r, "select")}
-	_, err := operatorapi.ParseRole(v.Role)
+	_, err := httpapi.ParseRole(v.Role)
 	v.reject("role", err)
 	_, err = fleet.ParseSelector(v.Select)
 	v.reject("select", err)

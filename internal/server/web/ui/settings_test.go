@@ -11,7 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/enrol"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 // rejectsEach posts a valid form with one field replaced at a time, and expects the error at that field.
@@ -29,7 +29,7 @@ func rejectsEach(user visitor, path string, valid url.Values, invalid ...[2]stri
 
 func TestJoinTokenForm(t *testing.T) {
 	p := newPages(t, nil)
-	admin := newVisitor(t, p, grant{role: operatorapi.Admin})
+	admin := newVisitor(t, p, grant{role: httpapi.Admin})
 	form := url.Values{"uses": {"2"}, "ttl": {"3h"}, "mode": {"act"}, "labels": {"env=prod, zone=a"}}
 	rejectsEach(admin, "/settings/tokens/new", form, [2]string{"uses", "0"}, [2]string{"uses", "10001"}, [2]string{"ttl", "91d"}, [2]string{"ttl", "0"},
 		[2]string{"mode", "x"}, [2]string{"labels", "env"}, [2]string{"labels", "host=a"}, [2]string{"labels", "a=1 a=2"})
@@ -56,7 +56,7 @@ func TestJoinTokenForm(t *testing.T) {
 
 func TestAPIKeyForm(t *testing.T) {
 	p := newPages(t, nil)
-	admin := newVisitor(t, p, grant{role: operatorapi.Admin})
+	admin := newVisitor(t, p, grant{role: httpapi.Admin})
 	form := url.Values{"name": {"<i>ci"}, "role": {"operator"}, "ttl": {"30d"}, "select": {"env=staging"}}
 	rejectsEach(admin, "/settings/keys/new", form, [2]string{"name", ""}, [2]string{"role", "root"}, [2]string{"ttl", "soon"}, [2]string{"select", "a in"})
 
@@ -80,7 +80,7 @@ func TestAPIKeyForm(t *testing.T) {
 func TestAuditPage(t *testing.T) {
 	p := newPages(t, nil)
 	id := string(enrollHost(t, p, "web-1", "prod", "6.1.0"))
-	admin := newVisitor(t, p, grant{role: operatorapi.Admin})
+	admin := newVisitor(t, p, grant{role: httpapi.Admin})
 	note := func(what, target string) {
 		if err := p.server.Note(t.Context(), audit.Actor{Kind: audit.ActorOperator, Name: "ci"}, what, target); err != nil {
 			t.Fatal(err)
@@ -124,7 +124,7 @@ func TestAuditPage(t *testing.T) {
 // A key would outlive an account at the identity provider, so only users of the server's socket may create one.
 func TestOpenIDSessionCannotCreateKeys(t *testing.T) {
 	p := newPages(t, nil)
-	remote := visitorAs(t, p, audit.Actor{Kind: audit.ActorOperator, Name: "admin@example.org", Role: "admin"}, grant{role: operatorapi.Admin})
+	remote := visitorAs(t, p, audit.Actor{Kind: audit.ActorOperator, Name: "admin@example.org", Role: "admin"}, grant{role: httpapi.Admin})
 	wantAll(t, mainOf(remote.send("/settings/keys/new", url.Values{"name": {"ci"}, "role": {"admin"}, "ttl": {"1h"}}, http.StatusConflict)), "permission denied")
 	wantAll(t, remote.get("/settings/keys"), "No API keys")
 	if page := remote.get("/settings/keys/new"); strings.Contains(page, `name="ttl"`) || !strings.Contains(page, "afloat access create") {

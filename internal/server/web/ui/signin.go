@@ -7,8 +7,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/model/audit"
-	"github.com/afloat-project/afloat/internal/server/web/httpjson"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 // pathSignIn has the key of a link in its query, also when a person presses the button there.
@@ -23,7 +22,7 @@ type offer struct {
 }
 
 // SignInLink makes a one-time link.
-func (p *Pages) SignInLink(who audit.Actor, role operatorapi.Role) api.SignInLink {
+func (p *Pages) SignInLink(who audit.Actor, role httpapi.Role) api.SignInLink {
 	key := p.sessions.link(who, grant{role: role})
 	return api.SignInLink{URL: p.server.PublicURL() + pathSignIn + "?" + url.Values{"key": {key}}.Encode(), Expires: time.Now().Add(linkLasts)}
 }
@@ -44,13 +43,13 @@ func (p *Pages) signInPage(w http.ResponseWriter, r *http.Request) {
 }
 
 func (p *Pages) signIn(w http.ResponseWriter, r *http.Request) {
-	value, s, ok := p.sessions.signIn(r.FormValue("key"), httpjson.Address(r))
+	value, s, ok := p.sessions.signIn(r.FormValue("key"), httpapi.Address(r))
 	if !ok {
-		p.server.Refuse(r.Context(), audit.Actor{Kind: audit.ActorStranger, Name: httpjson.Address(r)}, "page.sign-in", "", "the sign-in link is used, expired or unknown")
+		p.server.Refuse(r.Context(), audit.Actor{Kind: audit.ActorStranger, Name: httpapi.Address(r)}, "page.sign-in", "", "the sign-in link is used, expired or unknown")
 		p.draw(w, http.StatusUnauthorized, page{Title: "Sign in", Told: linkExpired, Data: offer{OpenID: p.openID != nil}}, "sign-in")
 		return
 	}
-	if err := p.server.Note(r.Context(), s.who, "page.sign-in", httpjson.Address(r)); err != nil {
+	if err := p.server.Note(r.Context(), s.who, "page.sign-in", httpapi.Address(r)); err != nil {
 		p.fail(w, r, s, err)
 		return
 	}
@@ -64,7 +63,7 @@ func (p *Pages) signOut(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	p.sessions.signOut(r)
-	if err := p.server.Note(r.Context(), s.who, "page.sign-out", httpjson.Address(r)); err != nil {
+	if err := p.server.Note(r.Context(), s.who, "page.sign-out", httpapi.Address(r)); err != nil {
 		p.log.Error("cannot write the sign-out to the audit log", "err", err)
 	}
 	p.setCookie(w, r, "", -time.Second)

@@ -14,14 +14,14 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
-	"github.com/afloat-project/afloat/internal/server/apiconv"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 func init() { register((*Pages).updateArea) }
 
 func (p *Pages) updateArea() area {
 	styles := []string{rolloutStyles}
-	return area{views: []view{
+	return area{views: []viewRoute{
 		{path: "/updates", template: "updates", title: "Updates", assets: styles, live: true, warm: true, data: p.updatesPage},
 		{path: "/cves", template: "cves", title: "CVEs", assets: styles, live: true, warm: true, data: p.cvesPage},
 	}}
@@ -102,7 +102,7 @@ func updateRows(report api.UpdateReport) (rows []updateRow) {
 			CVEs: u.CVEs, Advisories: u.Advisories, Packages: u.Name, Hosts: u.Hosts, Held: u.Held, FirstSeen: u.FirstSeen}
 		for _, o := range u.Obstacles {
 			if reason.Code(o.Code) != reason.PackageHeld { // Held counts those
-				row.Causes = append(row.Causes, count(o.Hosts.Count, "host")+": "+apiconv.ObstacleText(o))
+				row.Causes = append(row.Causes, count(o.Hosts.Count, "host")+": "+view.ObstacleText(o))
 			}
 		}
 		if u.Security {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/model/cve"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 var patchLink = regexp.MustCompile(`patch" href="/new\?([^"]*)"`)
@@ -40,10 +40,10 @@ func TestUpdatesAreSortedAndPrepareRollouts(t *testing.T) {
 		v := updatesView{By: api.ByPackage}
 		v.fixFilter, _ = newFixFilter(r, updateOrders...)
 		v.fill(r, report)
-		if got := patchLinks(renderFor(t, "updates", operatorapi.Operator, v)); got != want {
+		if got := patchLinks(renderFor(t, "updates", httpapi.Operator, v)); got != want {
 			t.Errorf("%s: got %s", query, got)
 		}
-		if got := patchLinks(renderFor(t, "updates", operatorapi.Viewer, v)); got != "" {
+		if got := patchLinks(renderFor(t, "updates", httpapi.Viewer, v)); got != "" {
 			t.Errorf("a viewer is offered %s", got)
 		}
 	}
@@ -55,7 +55,7 @@ func TestUpdatesShowTheirObstacles(t *testing.T) {
 	v.fixFilter, _ = newFixFilter(r, updateOrders...)
 	v.fill(r, api.UpdateReport{Packages: []api.PendingPackage{{Name: "nginx", Version: "1.1",
 		Obstacles: []api.UpdateObstacle{{Code: "package-blocked", Rollout: "r7", Detail: "<b>it failed"}}}}})
-	if page := renderFor(t, "updates", operatorapi.Viewer, v); !strings.Contains(page, "r7") || !strings.Contains(page, "&lt;b&gt;it failed") {
+	if page := renderFor(t, "updates", httpapi.Viewer, v); !strings.Contains(page, "r7") || !strings.Contains(page, "&lt;b&gt;it failed") {
 		t.Errorf("the page lacks the rollout or the escaped detail:\n%s", page)
 	}
 }
@@ -81,7 +81,7 @@ func TestCVEsAreSorted(t *testing.T) {
 }
 
 func TestInvalidSelectorKeepsTheFilter(t *testing.T) {
-	viewer := newRolloutRig(t, "web-1").signIn(operatorapi.Viewer, "")
+	viewer := newRolloutRig(t, "web-1").signIn(httpapi.Viewer, "")
 	viewer.get("/updates", "No host has reported its updates")
 	viewer.request(http.MethodGet, "/updates?q=ssl&select=%3Cblink%3E+in", nil, http.StatusBadRequest, `id="select-note" class="error"`, `value="<blink> in"`, `value="ssl"`)
 }

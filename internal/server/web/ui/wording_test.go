@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/afloat-project/afloat/api"
-	"github.com/afloat-project/afloat/internal/server/hostlist"
-	"github.com/afloat-project/afloat/internal/server/web/operatorapi"
+	"github.com/afloat-project/afloat/internal/server/view"
+	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
 func TestHostsChangedLeavesOutHostsThatNeedNothing(t *testing.T) {
@@ -25,14 +25,14 @@ func TestHostsChangedLeavesOutHostsThatNeedNothing(t *testing.T) {
 }
 
 func TestAuditShowsAStartedRolloutAsItsTarget(t *testing.T) {
-	operator := newRolloutRig(t, "web-1").signIn(operatorapi.Operator, "")
+	operator := newRolloutRig(t, "web-1").signIn(httpapi.Operator, "")
 	operator.post("/new", editorValues(operator.get("/new?restart=app.service")), http.StatusSeeOther)
 	operator.get("/audit?q=rollout.start", `<a href="/rollouts/r1">r1</a></td>`)
 }
 
 func TestUpToDateTileLinksToWhatItSays(t *testing.T) {
-	var hosts hostlist.Result
-	hosts.Counts[hostlist.All], hosts.Counts[hostlist.UpToDate], hosts.Counts[hostlist.Outdated] = 4, 3, 1
+	var hosts view.Result
+	hosts.Counts[view.All], hosts.Counts[view.UpToDate], hosts.Counts[view.Outdated] = 4, 3, 1
 	got := overviewTiles(api.Overview{}, hosts)[1]
 	if got.Value != "75%" || got.Link != "/hosts?status=current" || got.Note != "1 host not up to date" || got.NoteLink != "/hosts?status=outdated" {
 		t.Errorf("got %+v", got)

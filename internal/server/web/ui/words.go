@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
-	"github.com/afloat-project/afloat/internal/server/apiconv"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // words are how templates put figures.
@@ -26,7 +26,7 @@ func words() template.FuncMap {
 		"firstLine":  humanize.FirstLine,
 		"times":      readable,
 		"segment":    url.PathEscape,
-		"hostPhase":  apiconv.ExplainedPhase,
+		"hostPhase":  view.ExplainedPhase,
 		"bar":        barOf,
 		"number":     number,
 		"badge":      func(t tone, text string) badge { return badge{t, text} },

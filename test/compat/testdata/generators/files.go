@@ -4,7 +4,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/builder/kit"
 	"github.com/afloat-project/afloat/internal/engine/explain"
-	"github.com/afloat-project/afloat/internal/engine/shards"
+	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/host/probe"
 	"github.com/afloat-project/afloat/internal/model/shield"
 )
@@ -15,7 +15,7 @@ func main() {
 	emitJSON("kit.json", filled[kit.Info]())
 	emitJSON("module-history.json", filled[shield.History]())
 	emitJSON("peer.json", filled[api.Peer]())
-	post := filled[shards.Post]()
+	post := filled[plan.Post]()
 	for _, answer := range post.Answers {
 		count := answer.Groups["key"]
 		count.Hosts = 3 // at least Out and Cold together

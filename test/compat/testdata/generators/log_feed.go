@@ -9,8 +9,6 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/control"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
-	"github.com/afloat-project/afloat/internal/engine/scheduler"
-	"github.com/afloat-project/afloat/internal/engine/standing"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/cve"
@@ -30,7 +28,7 @@ debt: {reboot: within 30d, kernel: installed}
 
 var (
 	s, v    = state.New(), index.NewView()
-	runs    scheduler.Scheduler
+	runs    command.Scheduler
 	now     = fixtureTime
 	feed    = inventory.Feed{Expires: fixtureTime.Add(72 * time.Hour)}
 	reports []*wire.Report
@@ -49,7 +47,7 @@ func main() {
 	v.Learn(cve.NewLookup(&cve.Data{Records: []cve.Record{{ID: "CVE-2026-1000", Files: []string{"mm/a.c"}, Spans: []cve.Span{"4.1:6.1.193:"}, Exploited: "2026-11-01"}}}))
 	publish()
 	pass(1)
-	do(state.Command{Verb: state.Policy, Standing: &standing.Change{Name: "follow", Kind: standing.Apply, Text: policy, Due: true}})
+	do(state.Command{Verb: state.Policy, Standing: &state.PolicyChange{Name: "follow", Kind: state.PolicyApply, Text: policy, Due: true}})
 	pass(40)
 	publish()
 	pass(16)

@@ -8,8 +8,6 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/control"
 	"github.com/afloat-project/afloat/internal/engine/index"
-	"github.com/afloat-project/afloat/internal/engine/scheduler"
-	"github.com/afloat-project/afloat/internal/engine/standing"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/kernel"
@@ -19,7 +17,7 @@ import (
 
 var (
 	s, v    = state.New(), index.NewView()
-	runs    scheduler.Scheduler
+	runs    command.Scheduler
 	now     = fixtureTime
 	facts   = wire.Facts{OS: "debian", Release: "12", Arch: "amd64"}
 	reports []*wire.Report
@@ -36,7 +34,7 @@ func main() {
 			Kernel: kernel.ID{Release: "6.1.0-47-amd64", Version: "#1 Debian", BuildID: "aa"}, Facts: facts, Abilities: wire.Actions(), Kinds: wire.Actions()})
 	}
 	publish("1", "2")
-	do(state.Command{Verb: state.Policy, Standing: &standing.Change{Name: "weekly", Kind: standing.Apply,
+	do(state.Command{Verb: state.Policy, Standing: &state.PolicyChange{Name: "weekly", Kind: state.PolicyApply,
 		Text: policy("weekly", "packages: security", 1) + "packages: {exclude: [\"postgresql-*\"], then: restart-or-reboot}\nschedule: Sat 09:01\n"}})
 	pass(6)
 	do(state.Command{Verb: state.Promote, Rollout: "r1", Reason: "the canary is fine"})

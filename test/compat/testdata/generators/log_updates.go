@@ -12,8 +12,6 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/control"
 	"github.com/afloat-project/afloat/internal/engine/index"
-	"github.com/afloat-project/afloat/internal/engine/scheduler"
-	"github.com/afloat-project/afloat/internal/engine/standing"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/kernel"
@@ -29,7 +27,7 @@ type host struct {
 
 var (
 	s, v    = state.New(), index.NewView()
-	runs    scheduler.Scheduler
+	runs    command.Scheduler
 	now     = fixtureTime
 	facts   = wire.Facts{OS: "debian", Release: "12", Arch: "amd64"}
 	hosts   []*host
@@ -48,7 +46,7 @@ func main() {
 			Kernel: kernel.ID{Release: "6.1.0-47-amd64", Version: "#1 Debian", BuildID: "aa"}, Facts: facts, Abilities: wire.Actions(), Kinds: wire.Actions()}})
 	}
 	pass(1)
-	do(state.Command{Verb: state.Policy, Standing: &standing.Change{Name: "weekly", Kind: standing.Apply, Text: policy("weekly", "security") + "schedule: Sat 09:01\n"}})
+	do(state.Command{Verb: state.Policy, Standing: &state.PolicyChange{Name: "weekly", Kind: state.PolicyApply, Text: policy("weekly", "security") + "schedule: Sat 09:01\n"}})
 	pass(90)
 	archive["bash"] = "2"
 	pass(1)

@@ -1,0 +1,25 @@
+package command
+
+import (
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/state"
+)
+
+// Due returns the next scheduled time of any stored policy, or the zero time. polls is set if a
+// policy is continuous or overdue, so that Next may return a record at any time. It is for callers
+// with a virtual clock, and holds after a call of Next.
+func (x *Scheduler) Due(s *state.State, now time.Time) (due time.Time, polls bool) {
+	for name, p := range s.Standing {
+		e := x.known[name]
+		if e == nil || e.err != nil || p.Suspended != "" {
+			continue
+		}
+		next := e.parsed.Schedule.Next(p.Handled)
+		polls = polls || p.Requested || e.parsed.Schedule.Continuous() || !next.IsZero() && !next.After(now)
+		if next.After(now) && (due.IsZero() || next.Before(due)) {
+			due = next
+		}
+	}
+	return due, polls
+}

@@ -1,0 +1,102 @@
+package command
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+)
+
+// stalledAfter is how long a rollout may change no host, for no reason that ends at a known time,
+// before runs stop queuing behind it.
+const stalledAfter = 6 * time.Hour
+
+// queue records that a run waits for something that ends by itself. It stays due, and never gets stuck.
+func (a *attempt) queue(code reason.Code, why string) state.Record {
+	a.tried = a.now
+	if last := a.stored.Outcome; last.Queued && last.Code == code && last.Reason == state.Clip(why, state.MaxSaid) {
+		return state.Record{}
+	}
+	return a.record(state.PolicyChange{Kind: state.Blocked, Code: code, Reason: why, Queued: true})
+}
+
+// waitBehind queues a run behind a rollout that makes progress, and blocks it otherwise.
+func (a *attempt) waitBehind(r *rollout.Rollout, code reason.Code, why string) state.Record {
+	if a.progresses(r) {
+		return a.queue(code, why)
+	}
+	return a.blocked(code, why)
+}
+
+// progresses reports whether an active rollout can be expected to end without an operator.
+func (a *attempt) progresses(r *rollout.Rollout) bool {
+	if stopped(r) {
+		return false
+	}
+	if open, _, _ := r.Policy.Open(a.wall); !open || r.AnyActing() {
+		return true
+	}
+	last := slices.MaxFunc([]time.Time{r.Since, r.Freed, r.Stirred}, time.Time.Compare)
+	if wave, opened := r.Current(); opened && !r.Waves[wave].Soaking.IsZero() {
+		last = state.Later(last, r.SoakEnd(wave))
+	} else if opened {
+		last = state.Later(last, r.Waves[wave].Opened)
+	} else if wave < len(r.Waves) && r.Policy.Waves[wave].Control {
+		last = state.Later(last, r.Started.Add(r.Policy.Gate.Control.By))
+	}
+	for _, b := range r.Policy.Budgets { // a limit over time frees by itself
+		last = state.Later(last, r.Stirred.Add(max(b.Starts.Per, b.Disruptions.Per, b.Warm)))
+	}
+	wasOpen, _, _ := r.Policy.Open(a.wall.Add(-Patience)) // it may not have had time since its window opened
+	return a.now.Sub(last) < stalledAfter || !wasOpen
+}
+
+// frozen returns why a freeze forbids changes now, or "".
+func frozen(p *policy.Policy, wall time.Time) string {
+	if open, why, until := policy.Open(nil, p.Freezes, wall); !open {
+		return fmt.Sprintf("the run starts after the %s, at %s", why, humanize.Time(until.UTC()))
+	}
+	return ""
+}
+
+// yield returns what a run that could start must wait for instead, or "". A run that an operator
+// asked for does not take turns.
+func (a *attempt) yield() string {
+	if a.parsed.Schedule.Once() || a.stored.Requester != (state.Actor{}) {
+		return ""
+	}
+	if a.parsed.Target.Action == policy.Packages {
+		for _, r := range a.s.Active() {
+			if r.Phase == rollout.PhaseRunning && r.ID != a.stored.Rollout && a.progresses(r) && frozen(r.Policy, a.wall) == "" && Compete(a.v, a.parsed, r.Policy) {
+				return behind(r)
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(a.s.Standing)) {
+		p, other := a.s.Standing[name], a.known[name]
+		if name == a.name || !takesTurn(p) || other.err != nil || !p.Requested && !other.parsed.Schedule.Open(a.wall) {
+			continue
+		}
+		first := !takesTurn(&a.stored) || cmp.Or(p.Outcome.At.Compare(a.stored.Outcome.At), cmp.Compare(name, a.name)) < 0
+		if first && Compete(a.v, a.parsed, other.parsed) {
+			return "policy " + name + " has waited longer for some of the same hosts"
+		}
+	}
+	return ""
+}
+
+// takesTurn reports whether a policy has a place in the queue for hosts. Outcome.At gives the order.
+func takesTurn(p *state.StoredPolicy) bool {
+	return p.Outcome.Queued && p.Outcome.Code == reason.RolloutConflict
+}
+
+func behind(r *rollout.Rollout) string {
+	return fmt.Sprintf("the run starts after rollout %s (%s), which has some of the same hosts", r.ID, r.Policy.Name)
+}

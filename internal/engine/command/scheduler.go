@@ -1,0 +1,336 @@
+package command
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/kernel"
+)
+
+const (
+	// Retry is how often a continuous or blocked policy is tried. Each try looks at every host.
+	Retry = 30 * time.Second
+	// Patience is how long a run may be blocked before the policy counts as stuck.
+	Patience = time.Hour
+	// settle is how long hosts may take to report after the server starts.
+	settle = 3 * time.Minute
+	// maxSettle limits how long a run waits for those reports in total.
+	maxSettle = 15 * time.Minute
+	// afterRun lets hosts report their new state before a continuous policy looks again.
+	afterRun = time.Minute
+	// afterEnd keeps a continuous policy from undoing an operator's abort or revert at once.
+	afterEnd = time.Hour
+	// afterNoEffect is how long a continuous policy waits before it repeats a run that did not help.
+	afterNoEffect = 24 * time.Hour
+)
+
+// Scheduler remembers parsed policies and when they were last tried. Its zero value is ready, and
+// losing it changes only timing.
+type Scheduler struct {
+	// Alone is the number of hosts that one operator may change without a second one.
+	Alone policy.Amount
+	// Configured refuses a policy that needs a service which the server lacks. It may be nil.
+	Configured func(*policy.Policy) error
+	known      map[string]*entry
+	// cases caches the severe CVEs of each kernel in the data casesOf.
+	cases   map[kernel.ID]map[cve.ID]cve.Case
+	casesOf *cve.Lookup
+}
+
+type entry struct {
+	stored state.StoredPolicy // as it was when it was last tried
+	parsed *policy.Policy
+	err    error
+	tried  time.Time
+	// ending is the last run that was seen to be reverted or aborted.
+	ending string
+	// unsettled is when a due run began to wait for reports.
+	unsettled time.Time
+	// tended is when the hosts of a feed policy were last surveyed, and shields and owes what they needed then.
+	tended  time.Time
+	shields map[string]policy.Severity
+	owes    []state.Owes
+}
+
+// Next returns the record that follows for one policy, or an empty record.
+func (x *Scheduler) Next(s *state.State, v *inventory.Inventory, now time.Time) state.Record {
+	calendar := v.Basis(now).Calendar
+	if len(s.Standing) == 0 || now.Before(calendar.Sure) {
+		return state.Record{}
+	}
+	if x.known == nil {
+		x.known = map[string]*entry{}
+	}
+	maps.DeleteFunc(x.known, func(name string, _ *entry) bool { return s.Standing[name] == nil })
+	for name, p := range s.Standing { // first, because a policy may have to let another go ahead
+		x.refresh(name, p)
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Standing)) {
+		a := attempt{Scheduler: x, s: s, v: v, now: now, wall: now.Add(calendar.Ahead).UTC().Round(0), name: name, entry: x.known[name]}
+		if rec := a.tend(); !rec.Empty() {
+			return rec
+		}
+		if rec := a.decide(); !rec.Empty() {
+			return rec
+		}
+	}
+	return state.Record{}
+}
+
+func (x *Scheduler) refresh(name string, p *state.StoredPolicy) {
+	e := x.known[name]
+	if e == nil || e.stored.Text != p.Text {
+		e = &entry{}
+		e.parsed, e.err = ParseStored(p.Text)
+		x.known[name] = e
+	}
+	if p.Outcome.Kind == "" && !reflect.DeepEqual(&e.stored, p) { // an operator has changed it
+		e.tried = time.Time{}
+	}
+	e.stored = *p
+}
+
+// attempt is one look at one policy.
+type attempt struct {
+	*Scheduler
+	*entry
+	s         *state.State
+	v         *inventory.Inventory
+	now, wall time.Time
+	name      string
+}
+
+func (a *attempt) decide() state.Record {
+	p := &a.stored
+	a.noticeRevert()
+	switch {
+	case p.Suspended != "" || a.now.Sub(a.tried) < a.interval():
+		return state.Record{}
+	case a.err != nil:
+		return a.blocked(reason.InvalidPolicy, "this release cannot read the stored policy: "+a.err.Error())
+	case p.Handled.Sub(a.wall) > 24*time.Hour && !p.Requested:
+		return a.record(state.PolicyChange{Kind: state.Idle, Code: reason.RunMissed, Reason: "the server's clock was set back, so the schedule starts again from now"})
+	}
+	schedule := a.parsed.Schedule
+	next := schedule.Next(p.Handled)
+	switch timed := !next.IsZero() && !next.After(a.wall); {
+	case !timed && !p.Requested && !schedule.Continuous():
+		a.unsettled = time.Time{}
+		return a.recovered()
+	case frozen(a.parsed, a.wall) != "": // versions that were picked now would be old by its end
+		return a.queue(reason.OutsideWindow, frozen(a.parsed, a.wall))
+	case !p.Requested && !schedule.Open(a.wall) && p.Outcome.Queued: // it keeps its place
+		return a.queue(p.Outcome.Code, "the run could not start within its hours, and waits for the next ones")
+	case !p.Requested && !schedule.Open(a.wall):
+		return a.record(state.PolicyChange{Kind: state.Stuck, Code: reason.RunMissed, Reason: "the run of " + humanize.Time(next) + " could not start within its hours" + cause(p.Outcome)})
+	case a.settling():
+		return state.Record{}
+	}
+	a.tried = a.now
+	if last := a.s.Rollout(p.Rollout); last != nil {
+		if a.overtakes(last) {
+			return a.start(last.ID)
+		}
+		if rec := a.replace(last); !rec.Empty() {
+			return rec
+		}
+		if rec, waits := a.waitFor(last); waits {
+			return rec
+		}
+	}
+	rec := a.start()
+	if rec.Empty() || rec.Command.Verb != state.Start { // live patches go first
+		if shields := a.startShields(); !shields.Empty() {
+			return shields
+		}
+	}
+	return rec
+}
+
+// recovered ends the stuck state of a policy whose hosts can take a run again. The run that was
+// given up is not repeated.
+func (a *attempt) recovered() state.Record {
+	if o := a.stored.Outcome; o.Kind != state.Stuck || o.Code != reason.HostsNotReady {
+		return state.Record{}
+	}
+	if a.tried = a.now; Pending(a.s, a.v, a.parsed, a.now).Blocked > 0 {
+		return state.Record{}
+	}
+	return a.idle(reason.RunMissed, "the last run was skipped, because hosts could not take it; they are ready for the next one")
+}
+
+func cause(o state.PolicyOutcome) string {
+	if o.Kind != state.Blocked {
+		return ""
+	}
+	return ": " + o.Reason
+}
+
+// settling reports whether the server has just started and lacks reports, so that a run would
+// overlook hosts or freeze the versions of a few.
+func (a *attempt) settling() bool {
+	if a.now.Sub(a.v.ListensSince) >= settle {
+		a.unsettled = time.Time{}
+		return false
+	}
+	// An overloaded server starts to listen again and again, and an offline host never reports.
+	if a.unsettled = cmp.Or(a.unsettled, a.now); a.now.Sub(a.unsettled) >= maxSettle {
+		return false
+	}
+	for _, h := range a.v.ByID {
+		digest := h.Report.Updates.Digest
+		if (h.Unheard || digest != "" && a.v.Updates.List(digest) == nil) && a.parsed.Select.Matches(h.Labels) {
+			a.tried = a.now.Add(time.Second - a.interval())
+			return true
+		}
+	}
+	a.unsettled = time.Time{}
+	return false
+}
+
+// Active reports whether a run still changes hosts, or may do so.
+func Active(r *rollout.Rollout) bool {
+	return !r.Phase.Over() && r.Phase != rollout.PhaseComplete || r.AnyActing()
+}
+
+func stopped(r *rollout.Rollout) bool { return r.Phase == rollout.PhasePaused || r.Hold.Rule != "" }
+
+// waitFor reports whether the previous run keeps the next one from starting.
+func (a *attempt) waitFor(last *rollout.Rollout) (rec state.Record, waits bool) {
+	unprompted := a.parsed.Schedule.Continuous() && !a.stored.Requested
+	switch {
+	case Active(last) && stopped(last):
+		return a.blocked(reason.PreviousRunStopped, fmt.Sprintf("the previous run, rollout %s, is held or paused", last.ID)), true
+	case Active(last) && !unprompted:
+		return a.waitBehind(last, reason.PreviousRunActive, fmt.Sprintf("the previous run, rollout %s, has not finished", last.ID)), true
+	case Active(last):
+		if rec, waits = a.waitAfterRevert(last); waits {
+			return rec, true
+		}
+		return a.idle(reason.NothingToDo, "rollout "+last.ID+" is running"), true
+	case !unprompted:
+		return rec, false
+	case a.now.Sub(last.Since) < afterRun, last.Phase.Over() && !blocksItself(last) && a.now.Sub(last.Since) < afterEnd:
+		rec, _ = a.waitAfterRevert(last)
+		return rec, true
+	}
+	return rec, false
+}
+
+// blocksItself reports whether what an ended rollout brought is refused from now on.
+func blocksItself(r *rollout.Rollout) bool {
+	return r.Phase == rollout.PhaseReverted && r.Policy.Target.Lasts()
+}
+
+func (a *attempt) startCommand(run *policy.Run) state.Command {
+	who := a.stored.Starter()
+	return state.Command{Verb: state.Start, By: who.By + " (policy " + a.name + ")", Person: who.Person, Policy: a.stored.Text, Alone: a.Alone, Feed: run}
+}
+
+func (a *attempt) start(supersede ...string) state.Record {
+	p := &a.stored
+	if a.Configured != nil {
+		if err := a.Configured(a.parsed); err != nil {
+			return a.blocked(reason.NotConfigured, err.Error())
+		}
+	}
+	work := Pending(a.s, a.v, a.parsed, a.now)
+	c := a.startCommand(nil)
+	if a.parsed.Target.Feed != "" {
+		c.Feed = &policy.Run{Policy: a.name}
+	}
+	if c.Supersede = supersede; len(supersede) > 0 {
+		work.Ready += work.Busy
+	}
+	rec, err := Do(a.s, a.v, c, a.now)
+	refused, _ := errors.AsType[*RefusedError](err)
+	conflict := refused != nil && refused.Code == reason.RolloutConflict
+	switch {
+	case conflict && work.Ready+work.Busy+work.Blocked == 0:
+		err = nil // there is nothing to wait for
+	case conflict && a.progresses(a.s.Rollout(refused.Rival)):
+		return a.queue(refused.Code, behind(a.s.Rollout(refused.Rival)))
+	case err == nil && work.Ready > 0 && a.repeats(a.s.Rollout(p.Rollout), work, rec.Command):
+		return a.blocked(reason.RunHadNoEffect, fmt.Sprintf("rollout %s left %s still needing the change", p.Rollout, humanize.Count(work.Ready, "host")))
+	case err == nil && work.Ready > 0:
+		if why := a.yield(); why != "" && c.Feed == nil { // an urgent live patch does not wait for its turn
+			return a.queue(reason.RolloutConflict, why)
+		}
+		rec.Command.Standing = &state.PolicyChange{Name: a.name, Kind: state.Started, At: a.wall}
+		return rec
+	case err != nil && refused == nil:
+		return a.blocked(reason.InvalidPolicy, err.Error())
+	case err != nil && refused.Code != reason.NothingToDo:
+		return a.blocked(refused.Code, strings.TrimSuffix(refused.Reason+"; "+refused.Hint, "; "))
+	}
+	switch code, why := a.feedWait(); {
+	case code == reason.AwaitingBundle || code != "" && work.Blocked == 0:
+		return a.idle(code, why)
+	case work.Blocked > 0:
+		return a.blocked(reason.HostsNotReady, fmt.Sprintf("%s may need the change but cannot take it; first reason: %s", humanize.Count(work.Blocked, "host"), work.Blocker.Reason))
+	case err != nil:
+		return a.idle(cmp.Or(refused.Cause, refused.Code), refused.Reason)
+	}
+	return a.idle(reason.NothingToDo, "every selected host is up to date")
+}
+
+// repeats reports whether a continuous policy would give the same change to only hosts that its
+// last run has just handled. A need that survives the change would otherwise disrupt them in a loop.
+func (a *attempt) repeats(last *rollout.Rollout, work Work, start *state.Command) bool {
+	prompted := !a.parsed.Schedule.Continuous() || a.stored.Requested
+	if prompted && (start.Feed == nil || !start.Feed.Reboots) || last == nil || last.Phase != rollout.PhaseComplete {
+		return false
+	}
+	return a.now.Sub(last.Since) < afterNoEffect && (work.From[last.ID] == work.Ready || last.Feed != nil && !last.TakenAny()) &&
+		last.SameChange(&rollout.Rollout{Policy: a.parsed.ForRun(start.Feed), Sets: start.Sets, Kernels: start.Kernels})
+}
+
+// idle ends an attempt that found nothing to do. A continuous policy records that only if it is news.
+func (a *attempt) idle(code reason.Code, why string) state.Record {
+	p := &a.stored
+	news := p.Outcome.Kind == state.Blocked || p.Outcome.Kind == state.Stuck ||
+		p.Outcome.Reason != why && (code != reason.NothingToDo || p.Outcome.Kind == state.Idle)
+	if a.parsed.Schedule.Continuous() && !p.Requested && !news {
+		return state.Record{}
+	}
+	return a.record(state.PolicyChange{Kind: state.Idle, Code: code, Reason: why})
+}
+
+// blocked records why a run cannot start, once for each cause. After Patience the policy is stuck.
+// A run with a scheduled time is then given up, so that it does not start at an unexpected hour.
+func (a *attempt) blocked(code reason.Code, why string) state.Record {
+	a.tried = a.now
+	last := a.stored.Outcome
+	timed := a.err == nil && !a.parsed.Schedule.Next(a.wall).IsZero()
+	change := state.PolicyChange{Kind: state.Blocked, Code: code, Reason: why, Due: !timed}
+	switch {
+	case last.Kind == state.Stuck && !timed:
+		return state.Record{}
+	case last.Kind != state.Blocked || last.Queued:
+	case a.wall.Sub(last.At) >= Patience:
+		change.Kind = state.Stuck
+	case last.Code == code:
+		return state.Record{}
+	}
+	return a.record(change)
+}
+
+func (a *attempt) record(c state.PolicyChange) state.Record {
+	c.Name, c.At, c.Reason = a.name, a.wall, state.Clip(c.Reason, state.MaxSaid)
+	rec := a.s.NextRecord(a.now)
+	rec.Command = &state.Command{Verb: state.Policy, Standing: &c}
+	return rec
+}

@@ -1,0 +1,36 @@
+package eligible
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/model/packages"
+)
+
+// AdvisoryWarnings returns the selected hosts whose security updates are chosen without current advisory data.
+func AdvisoryWarnings(v *inventory.Inventory, p *policy.Policy, now time.Time) (all []Warning) {
+	if p.Target.Name != policy.SecurityUpdates {
+		return nil
+	}
+	data, wall := v.Updates.Advisories, now.Add(v.Basis(now).Calendar.Ahead)
+	warn := func(code reason.Code, applies func(*packages.List) bool) {
+		w, releases := Warning{Code: code}, map[string]bool{}
+		for _, id := range v.Hosts() {
+			h := v.Host(id)
+			if l := v.Updates.List(h.Report.Updates.Digest); l != nil && applies(l) && p.Select.Matches(h.Labels) {
+				w.Hosts, releases[strings.TrimSpace(l.Platform.OS+" "+l.Platform.Release)] = append(w.Hosts, id), true
+			}
+		}
+		if w.Subjects = slices.Sorted(maps.Keys(releases)); len(w.Hosts) > 0 {
+			all = append(all, w)
+		}
+	}
+	warn(reason.NoAdvisoryData, data.Lacks)
+	warn(reason.StaleAdvisoryData, func(l *packages.List) bool { return data.Stale(l.Platform, wall) })
+	return all
+}

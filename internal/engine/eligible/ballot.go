@@ -1,0 +1,115 @@
+package eligible
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/model/packages"
+)
+
+// maxVersions limits the versions of one source in a set, so that a few hosts cannot fill it.
+const maxVersions = 8
+
+// ballot collects the updates that the hosts of one platform are offered.
+type ballot struct {
+	platform packages.Platform
+	format   packages.Format
+	minAge   time.Duration
+	// proven returns the versions of a source that packages.from allows. It is nil without that key.
+	proven  func(source string) []string
+	sources map[string]source
+}
+
+// source has the offered versions of one source package.
+type source map[packages.Release]*offer
+
+// offer is one version of a source package.
+type offer struct {
+	release  packages.Release
+	hosts    int
+	binaries map[packages.Package]*candidate
+	// ripe is when the first of its binaries reaches the minimum age.
+	ripe time.Time
+	// unproven: packages.from does not allow it.
+	unproven bool
+}
+
+// candidate is one version of a binary package.
+type candidate struct {
+	packages.Package
+	// installed: a host has an older version. upgradable: one of those hosts does not hold it.
+	installed, upgradable, security bool
+}
+
+// add counts a list that n hosts report. The result does not depend on the order of the lists.
+func (b *ballot) add(updates *inventory.Updates, l *packages.List, n int) {
+	b.format = max(b.format, l.Format)
+	counted := map[*offer]bool{}
+	for i := range l.Updates {
+		u, proven := b.candidate(&l.Updates[i])
+		o := b.offer(u.Release())
+		o.unproven = !proven
+		if !counted[o] {
+			counted[o], o.hosts = true, o.hosts+n
+		}
+		if b.minAge > 0 {
+			if ripe := updates.RipeAt(l, u, b.minAge); len(o.binaries) == 0 || ripe.Before(o.ripe) {
+				o.ripe = ripe
+			}
+		}
+		c := o.binaries[u.Package]
+		if c == nil {
+			c = &candidate{Package: u.Package}
+			o.binaries[u.Package] = c
+		}
+		if u.Installed != "" {
+			c.installed, c.upgradable, c.security = true, c.upgradable || !u.Held, c.security || updates.IsSecurity(l, &l.Updates[i])
+		}
+	}
+}
+
+// candidate returns an update, or in its place the newest version that packages.from allows. It reports whether there is one.
+func (b *ballot) candidate(u *packages.Update) (*packages.Update, bool) {
+	if b.proven == nil {
+		return u, true
+	}
+	e, found := newestProven(b.format, u, u.Installed, b.proven(u.Release().Source()), Any)
+	if !found {
+		return u, false
+	}
+	older := *u
+	older.Package = e.Package
+	return &older, true
+}
+
+func (b *ballot) offer(release packages.Release) *offer {
+	s := b.sources[release.Source()]
+	if s == nil {
+		s = source{}
+		b.sources[release.Source()] = s
+	}
+	if s[release] == nil {
+		s[release] = &offer{release: release, binaries: map[packages.Package]*candidate{}}
+	}
+	return s[release]
+}
+
+// offers returns the versions of a source that most hosts are offered, newer ones first among equals.
+func (b *ballot) offers(s source) []*offer {
+	all := slices.SortedFunc(maps.Values(s), func(x, y *offer) int {
+		return cmp.Or(y.hosts-x.hosts, b.format.Compare(y.release.Version(), x.release.Version()), cmp.Compare(y.release, x.release))
+	})
+	return all[:min(len(all), maxVersions)]
+}
+
+// candidates returns the binaries of an offer, sorted.
+func (o *offer) candidates() (all []candidate) {
+	for _, c := range o.binaries {
+		all = append(all, *c)
+	}
+	slices.SortFunc(all, func(x, y candidate) int { return cmp.Or(x.Compare(y.Package), cmp.Compare(x.Version, y.Version)) })
+	return all
+}

@@ -1,0 +1,93 @@
+package eligible
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// Result is what a rollout would freeze. It is empty for a target that names its version itself.
+type Result struct {
+	// Sets has one set for each platform with something to install.
+	Sets []packages.Set
+	// Kernels is state.Command.Kernels.
+	Kernels map[string]string
+	// Feed is state.Command.Feed, and Picks are the choices behind it.
+	Feed  *policy.Run
+	Picks []Pick
+	// Omitted are the updates that the target asks for, but that are in no set.
+	Omitted []Omitted
+	// Listed counts the selected hosts that are online and whose list of updates is known.
+	Listed int
+}
+
+// Omitted is a group of updates that are left out of a platform's set for the same reason.
+type Omitted struct {
+	Platform packages.Platform
+	Code     reason.Code
+	Reason   string
+	Packages []packages.Package
+}
+
+// Of returns what a rollout of the policy would freeze now.
+func Of(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time) (out Result) {
+	if p.Target.Action == policy.Kernel && p.Target.Name == wire.Latest {
+		out.Kernels = kernels(v, p, now)
+	}
+	if p.Target.Feed != "" {
+		out.Picks = picks(s, v, p, now)
+		out.Feed = runOf(out.Picks)
+	}
+	if p.Target.Action == policy.Vendor {
+		out.Kernels = levels(v, p, now)
+	}
+	if p.Target.Action != policy.Packages {
+		return out
+	}
+	hosts := map[*packages.List]int{}
+	for _, h := range v.ByID {
+		// An offline host's list may name versions that have left the archive.
+		if l := v.Updates.List(h.Report.Updates.Digest); l != nil && p.Select.Matches(h.Labels) && !h.QuietFor(p.Timeouts.Silent, now) {
+			hosts[l]++
+			if h.Report.Can(wire.ActionPackages) { // it outvotes all that cannot update, which do not refresh their lists
+				hosts[l] += len(v.ByID)
+			}
+			out.Listed++
+		}
+	}
+	ballots := map[packages.Platform]*ballot{}
+	for l, n := range hosts {
+		if ballots[l.Platform] == nil {
+			ballots[l.Platform] = &ballot{platform: l.Platform, minAge: p.Packages.MinAge, sources: map[string]source{}}
+			if from := p.Packages.From; from != "" {
+				ballots[l.Platform].proven = func(source string) []string { return s.Updates.ProvenBy(source, from, l.Platform) }
+			}
+		}
+		ballots[l.Platform].add(&v.Updates, l, n)
+	}
+	for _, on := range slices.SortedFunc(maps.Keys(ballots), func(a, b packages.Platform) int { return cmp.Compare(a.String(), b.String()) }) {
+		r := resolver{ballot: ballots[on], policy: p, blocks: s.Blocks(), now: now}
+		set := r.resolve()
+		if out.Omitted = append(out.Omitted, r.omitted...); len(set.Packages) > 0 {
+			out.Sets = append(out.Sets, set)
+		}
+	}
+	return out
+}
+
+// Draft returns the rollout that would start now, for questions about hosts. It is not part of the state.
+func Draft(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time) *rollout.Rollout {
+	frozen := Of(s, v, p, now)
+	r := rollout.New(s.NextID(), "", "", p.ForRun(frozen.Feed), now)
+	r.Sets, r.Kernels = frozen.Sets, frozen.Kernels
+	return r
+}

@@ -1,0 +1,136 @@
+package eligible
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/packages"
+)
+
+// serverPackage contains afloat's server, whose restart would interrupt the rollout's own supervision.
+const serverPackage = "afloat"
+
+// resolver makes the set of one platform.
+type resolver struct {
+	*ballot
+	policy  *policy.Policy
+	blocks  state.Blocks
+	now     time.Time
+	named   map[string]string // the target's packages, with their versions or ""
+	entries []packages.Entry
+	omitted []Omitted
+}
+
+func (r *resolver) resolve() packages.Set {
+	r.named = named(r.policy.Target)
+	for _, name := range slices.Sorted(maps.Keys(r.sources)) {
+		offers := r.offers(r.sources[name])
+		excluded := slices.ContainsFunc(offers, func(o *offer) bool {
+			return slices.ContainsFunc(o.candidates(), func(c candidate) bool { return c.installed && r.policy.Packages.Excludes(c.Name) })
+		})
+		for _, o := range offers {
+			r.addOffer(o, excluded)
+		}
+	}
+	// Hosts may disagree about the source of a package. It is a dependency only if none wants it.
+	rank := map[bool]int{true: 1}
+	slices.SortStableFunc(r.entries, func(a, b packages.Entry) int {
+		return cmp.Or(a.Compare(b.Package), r.format.Compare(a.Version, b.Version), cmp.Compare(a.Version, b.Version), rank[a.Dependency]-rank[b.Dependency])
+	})
+	return packages.SetOf(r.platform, slices.CompactFunc(r.entries, func(a, b packages.Entry) bool { return a.Package == b.Package }))
+}
+
+// named returns the packages that a target names, each with its version or "".
+func named(t policy.Target) map[string]string {
+	versions := map[string]string{}
+	if t.Name != policy.SecurityUpdates && t.Name != policy.AllUpdates {
+		for _, item := range t.Names() {
+			name, version, _ := strings.Cut(item, "=")
+			versions[name] = version
+		}
+	}
+	return versions
+}
+
+// addOffer decides for all binaries of an update together, because they often require each other's exact version.
+func (r *resolver) addOffer(o *offer, excluded bool) {
+	binaries := o.candidates()
+	release, pinned := r.pin(o.release, binaries)
+	wanted := slices.ContainsFunc(binaries, r.wants)
+	upgradable := slices.ContainsFunc(binaries, func(c candidate) bool { return c.upgradable })
+	for _, c := range binaries {
+		_, named := r.named[c.Name]
+		bad, blocked := r.blocks.Of(release, c.Package)
+		allowed := !excluded && !r.policy.Packages.Excludes(c.Name) && (named || c.Name != serverPackage)
+		switch {
+		case !wanted || !c.installed:
+		case excluded:
+			r.omit(c.Package, reason.PackageExcluded, "excluded by the policy")
+		case !allowed:
+			r.omit(c.Package, reason.PackageExcluded, "afloat's server is updated only if the policy names it")
+		case blocked:
+			r.omit(c.Package, reason.PackageBlocked, fmt.Sprintf("blocked since rollout %s (to unblock: afloat bundle allow %[1]s --reason WHY)", bad.Rollout))
+		case !upgradable:
+			r.omit(c.Package, reason.PackageHeld, "held on every host")
+		case o.unproven:
+			r.omit(c.Package, reason.PackageUnproven, "not proven by policy "+r.policy.Packages.From)
+			continue
+		case !pinned && o.ripe.After(r.now):
+			r.omit(c.Package, reason.PackageTooNew, "first seen less than "+humanize.Duration(r.policy.Packages.MinAge)+" ago")
+		default:
+			r.entries = append(r.entries, packages.Entry{Package: c.Package, Release: release})
+			continue
+		}
+		if allowed && !blocked && (c.upgradable || !c.installed) {
+			r.entries = append(r.entries, packages.Entry{Package: c.Package, Release: release, Dependency: true})
+		}
+	}
+}
+
+func (r *resolver) wants(c candidate) bool {
+	_, named := r.named[c.Name]
+	target := r.policy.Target.Name
+	return c.installed && (named || target == policy.AllUpdates || target == policy.SecurityUpdates && c.security)
+}
+
+// pin gives a binary the version that the target names, and with it the other binaries that had the
+// same version. It returns the update that they then are, and whether there was such a version:
+// one that a person chose has no minimum age.
+func (r *resolver) pin(release packages.Release, binaries []candidate) (packages.Release, bool) {
+	instead := map[string]string{}
+	for _, c := range binaries {
+		if version := r.named[c.Name]; version != "" {
+			instead[c.Version] = version
+		}
+	}
+	for i := range binaries {
+		if c := &binaries[i]; r.named[c.Name] != "" {
+			c.Version = r.named[c.Name]
+		} else if version := instead[c.Version]; version != "" {
+			c.Version = version
+		}
+	}
+	if len(instead) == 0 {
+		return release, false
+	}
+	version := cmp.Or(instead[release.Version()], slices.Min(slices.Collect(maps.Values(instead))))
+	return packages.ReleaseOf(release.Source(), version), true
+}
+
+func (r *resolver) omit(p packages.Package, code reason.Code, why string) {
+	i := slices.IndexFunc(r.omitted, func(o Omitted) bool { return o.Reason == why })
+	if i < 0 {
+		i, r.omitted = len(r.omitted), append(r.omitted, Omitted{Platform: r.platform, Code: code, Reason: why})
+	}
+	if !slices.Contains(r.omitted[i].Packages, p) {
+		r.omitted[i].Packages = append(r.omitted[i].Packages, p)
+	}
+}

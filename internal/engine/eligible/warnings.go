@@ -1,0 +1,134 @@
+package eligible
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/model/advisory"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/packages"
+)
+
+// Warning is a risk of a package rollout that does not keep it from starting.
+type Warning struct {
+	Code  reason.Code
+	Hosts []fleet.HostID
+	// Subjects are the packages, services or releases that it is about, sorted.
+	Subjects []string
+}
+
+// obstacles describes why a host cannot install an update.
+var obstacles = map[reason.Code]string{
+	reason.PackageNotOffered:   "the frozen version was not in the host's repositories",
+	reason.PackageUnresolved:   "a dependency is missing, held or excluded",
+	reason.PackageRemoves:      "another package would be removed",
+	reason.PackageNoSpace:      "not enough disk space",
+	reason.PackageNotFetched:   "the download failed",
+	reason.PackageKernelUnsafe: "the host could not fall back to its running kernel",
+}
+
+// Text describes the warning without its hosts.
+func (w Warning) Text() string {
+	subjects := humanize.List(w.Subjects, 5, len(w.Subjects))
+	switch w.Code {
+	case reason.NoWayBack:
+		return "an update of " + subjects + " would be irreversible: no copy of the installed version is available"
+	case reason.PackageHeld:
+		return subjects + " will not be updated: held by the host's administrator"
+	case reason.NoAdvisoryData:
+		return fmt.Sprintf(advisory.MissingText, subjects) + `; run "afloat updates import"`
+	case reason.StaleAdvisoryData:
+		return fmt.Sprintf(advisory.StaleText, subjects) + `; run "afloat updates import"`
+	case reason.OtherUpdater:
+		return "updates are also installed by " + subjects + ", outside of waves and budgets"
+	case reason.CannotDetect:
+		return "the agent cannot read the kernel log, as in a container: the gate sees failed health checks and hosts that go offline, but no kernel faults"
+	}
+	if why := obstacles[w.Code]; why != "" {
+		return subjects + " will probably be left out: " + why
+	}
+	return "the package lists could not be refreshed, so updates may be missing"
+}
+
+// Warnings returns what the selected hosts report against installing the sets.
+func Warnings(v *inventory.Inventory, p *policy.Policy, sets []packages.Set) (all []Warning) {
+	hosts, subjects := map[reason.Code][]fleet.HostID{}, map[reason.Code]map[string]bool{}
+	note := func(code reason.Code, id fleet.HostID, names []string) {
+		if len(names) == 0 {
+			return
+		}
+		if hosts[code] = append(hosts[code], id); subjects[code] == nil {
+			subjects[code] = map[string]bool{}
+		}
+		for _, name := range names {
+			subjects[code][name] = true
+		}
+	}
+	type risks struct{ upgraded, irreversible, held []string }
+	byList, choosers := map[*packages.List]risks{nil: {}}, Choosers{Sets: sets, Target: p.Target}
+	for _, id := range v.Hosts() {
+		h := v.Host(id)
+		if !p.Select.Matches(h.Labels) {
+			continue
+		}
+		l := v.Updates.List(h.Report.Updates.Digest)
+		found, known := byList[l]
+		if !known {
+			upgraded, held := choosers.On(l.Platform).Changes(l)
+			found = risks{names(upgraded), names(slices.DeleteFunc(upgraded, func(u *packages.Update) bool { return !u.Irreversible })), names(held)}
+			byList[l] = found
+		}
+		note(reason.NoWayBack, id, found.irreversible)
+		note(reason.PackageHeld, id, found.held)
+		note(reason.OtherUpdater, id, h.Report.Updates.Updaters)
+		if l != nil && h.Report.Updates.Error != "" {
+			hosts[reason.StaleUpdateList] = append(hosts[reason.StaleUpdateList], id)
+		}
+		if h.Report.Blind != "" {
+			hosts[reason.CannotDetect] = append(hosts[reason.CannotDetect], id)
+		}
+		leftOut := map[reason.Code][]string{}
+		for _, left := range h.Report.Updates.LeftOut {
+			for _, pkg := range left.Packages {
+				if slices.Contains(found.upgraded, pkg.Name) {
+					leftOut[left.Code] = append(leftOut[left.Code], pkg.Name)
+				}
+			}
+		}
+		for code, names := range leftOut {
+			if obstacles[code] != "" {
+				note(code, id, names)
+			}
+		}
+	}
+	for _, code := range slices.Sorted(maps.Keys(hosts)) {
+		all = append(all, Warning{code, hosts[code], slices.Sorted(maps.Keys(subjects[code]))})
+	}
+	return all
+}
+
+func names(updates []*packages.Update) (out []string) {
+	for _, u := range updates {
+		out = append(out, u.Name)
+	}
+	return out
+}
+
+// Unmatched returns the packages that a policy names, but for which no selected host has an update.
+func Unmatched(v *inventory.Inventory, p *policy.Policy) []string {
+	missing, checked := named(p.Target), map[*packages.List]bool{nil: true}
+	for _, h := range v.ByID {
+		if l := v.Updates.List(h.Report.Updates.Digest); len(missing) > 0 && !checked[l] && p.Select.Matches(h.Labels) {
+			checked[l] = true
+			for i := range l.Updates {
+				delete(missing, l.Updates[i].Name)
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(missing))
+}

@@ -1,0 +1,160 @@
+package explain
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/index"
+	"github.com/afloat-project/afloat/internal/engine/plan"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+// Rest is what a rollout has still to do, ready to be played ahead. It shares
+// nothing with the State.
+type Rest struct {
+	pol    *policy.Policy // with the waves that are left
+	work   []plan.Work
+	others plan.Others
+	delay  time.Duration // until the first host of them may start
+	waits  string        // why nobody is let start now, "" for no such thing
+}
+
+// ETA is when a running rollout will be through, if nothing goes wrong from now on.
+type ETA struct {
+	// Done is when the last host has the target, Over when the last soak is over.
+	Done time.Time `json:"done"`
+	Over time.Time `json:"over"`
+	// Least is the earliest that any schedule could have them done, Binds why.
+	Least time.Time `json:"least,omitzero"`
+	Binds string    `json:"binds,omitempty"`
+	// Stuck says why Left hosts can never start as things are.
+	Stuck string `json:"stuck,omitempty"`
+	Left  int    `json:"left,omitempty"`
+	// Waits is why nobody is let start now: then the times are as if that ended now.
+	Waits string `json:"waits,omitempty"`
+}
+
+// RestOf is what is left of a rollout, false if that is nothing or nobody's to do.
+func RestOf(s *state.State, v *index.View, id string, now time.Time) (Rest, bool) {
+	r := s.Rollout(id)
+	if r == nil || r.Phase != rollout.PhaseRunning && r.Phase != rollout.PhasePaused {
+		return Rest{}, false
+	}
+	t := v.At(s, now)
+	p := t.Planner(r)
+	rest := Rest{pol: policyLeft(t, r, p), others: p.Others().AtRest(), waits: p.Others().Unknown}
+	if rest.delay = soakLeft(t, r); len(rest.pol.Waves) == 0 && rest.delay == 0 && !r.AnyActing() {
+		return Rest{}, false
+	}
+	switch {
+	case r.Phase == rollout.PhasePaused:
+		rest.waits = "the rollout is paused"
+	case r.Hold.Rule != "":
+		rest.waits = "the rollout is held"
+	}
+	for i := range t.Index.Hosts {
+		x := &t.Index.Hosts[i]
+		state := p.State(int32(i))
+		if state == plan.Absent {
+			continue
+		}
+		if p.Deferred(int32(i)) {
+			state, rest.waits = plan.Fit, cmp.Or(rest.waits, p.Blocks[int32(i)].Reason)
+		}
+		rest.work = append(rest.work, plan.Work{Labels: p.Labels(x.Status), Order: plan.Order(r.ID, x.Status.ID), Takes: s.OutFor(r, x.Status.Labels, x.Status.Report.BootTook()),
+			Out: p.Out(int32(i)) && !x.Acting, Done: state != plan.Fit, Observer: x.Observer()})
+	}
+	return rest, true
+}
+
+// Like says that two are about the same moment of a rollout: the same is in the
+// way, and as many waves are left.
+func (x Rest) Like(y Rest) bool { return x.waits == y.waits && len(x.pol.Waves) == len(y.pol.Waves) }
+
+// policyLeft is the rollout's policy with the waves that have hosts to take, by what
+// they still lack. The gate is left out: it is not known what it will see.
+func policyLeft(t *index.Moment, r *rollout.Rollout, p *index.Planner) *policy.Policy {
+	out := *r.Policy
+	out.Gate.OnInconclusive, out.Waves = policy.InconclusiveContinue, nil
+	current, _ := r.Current()
+	for i := current; i < len(r.Waves); i++ {
+		w := r.Policy.Waves[i]
+		lacks := p.Goal(i)
+		if i == current {
+			lacks = room(r, p, i)
+		}
+		if lacks == 0 {
+			continue
+		}
+		if w.Select == nil && w.Size.Share < 1 {
+			w.Size = policy.Amount{N: lacks}
+		}
+		if w.Control {
+			out.Gate.Control.By = max(0, t.ControlUntil(r, i).Sub(t.Now))
+		}
+		out.Waves = append(out.Waves, w)
+	}
+	return &out
+}
+
+// soakLeft is how long the open wave still takes, if it has all its hosts.
+func soakLeft(t *index.Moment, r *rollout.Rollout) time.Duration {
+	i, opened := r.Current()
+	if !opened || r.Taken(i) == 0 || room(r, t.Planner(r), i) > 0 {
+		return 0
+	}
+	soak := r.Policy.Waves[i].Soak
+	if !r.Waves[i].Soaking.IsZero() {
+		return max(0, r.SoakEnd(i).Sub(t.Now))
+	}
+	return soak + untilBack(t, r, i)
+}
+
+// room is how many hosts a wave still takes.
+func room(r *rollout.Rollout, p *index.Planner, i int) int {
+	if r.AdmissionClosed(i) {
+		return 0
+	}
+	return p.Room(i)
+}
+
+// untilBack is until the last host under way in a wave is through, by what its class takes.
+func untilBack(t *index.Moment, r *rollout.Rollout, wave int) (left time.Duration) {
+	for i := range t.Index.Hosts {
+		if x := &t.Index.Hosts[i]; x.Acting && x.Decided.Rollout == r.ID && x.Decided.Wave == wave {
+			left = max(left, x.Decided.Started.Add(t.State.OutFor(r, x.Status.Labels, x.Status.Report.BootTook())).Sub(t.Now))
+		}
+	}
+	return left
+}
+
+// ETA plays the rest ahead. For a big fleet that takes seconds: not for the
+// owner of a State to wait for.
+func (x Rest) ETA(now time.Time) ETA {
+	from := now.Add(x.delay)
+	out := ETA{Done: from, Over: from, Waits: x.waits}
+	if len(x.pol.Waves) == 0 {
+		return out
+	}
+	f := aheadBeside(x.pol, x.work, x.others, from)
+	out.Done, out.Over, out.Stuck, out.Left = from.Add(f.Done), from.Add(f.Over), f.Stuck, f.Left
+	if len(f.Bounds) > 0 {
+		out.Least, out.Binds = from.Add(f.Bounds[0].Least), f.Bounds[0].Why
+	}
+	return out
+}
+
+// Text returns the ETA, to follow "ETA:". It leaves out the reason of a hold, which is printed beside it.
+func (e ETA) Text() string {
+	if e.Stuck != "" {
+		return fmt.Sprintf("unknown, because %s cannot start: %s", fleet.Count(e.Left), e.Stuck)
+	}
+	if e.Waits != "" {
+		return stamp(e.Over) + " if it continued now (" + e.Waits + ")"
+	}
+	return stamp(e.Over)
+}

@@ -1,0 +1,149 @@
+package state
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/model/cve"
+)
+
+// MaxPolicies limits how many policies are stored.
+const MaxPolicies = 200
+
+// StoredPolicy is a stored policy. Its times are those of the wall clock.
+type StoredPolicy struct {
+	Text string `json:"text"`
+	// By and Person applied the text, and count as the operator who starts its scheduled runs.
+	By      string    `json:"by"`
+	Person  string    `json:"person,omitempty"`
+	Applied time.Time `json:"applied"`
+	// Suspended says who suspended the policy, and why. It is "" for an active one.
+	Suspended string `json:"suspended,omitempty"`
+	// Requested is set while a run is due regardless of the schedule.
+	Requested bool `json:"requested,omitempty"`
+	// Requester asked for the run that is due, and counts as the operator who starts it.
+	Requester Actor `json:"requester,omitzero"`
+	// Handled is the moment up to which all scheduled times have been dealt with.
+	Handled time.Time `json:"handled"`
+	// Rollout is the latest run.
+	Rollout string `json:"rollout,omitempty"`
+	// Outcome is what came of the latest attempt to run.
+	Outcome PolicyOutcome `json:"outcome,omitzero"`
+	// Open are the CVEs with a deadline that are open on the hosts of a feed policy. The map is replaced, never changed.
+	Open map[cve.ID]OpenCVE `json:"open,omitempty"`
+}
+
+// PolicyOutcome is the result of an attempt to run a policy.
+type PolicyOutcome struct {
+	Kind   Kind        `json:"kind"`
+	Code   reason.Code `json:"code,omitempty"`
+	Reason string      `json:"reason,omitempty"`
+	// At is when the attempt was made. While a policy is blocked or stuck, it is when that began.
+	At time.Time `json:"at"`
+	// Queued is set while a blocked run waits for something that ends by itself.
+	Queued bool `json:"queued,omitempty"`
+}
+
+// Kind says what a change does.
+type Kind string
+
+// Changes by an operator.
+const (
+	PolicyApply   Kind = "apply"
+	PolicyRun     Kind = "run"
+	PolicySuspend Kind = "suspend"
+	PolicyResume  Kind = "resume"
+	PolicyDelete  Kind = "delete"
+)
+
+// Outcomes of the scheduler.
+const (
+	Started Kind = "started" // the same record starts the rollout
+	Idle    Kind = "idle"    // there was nothing to do
+	Blocked Kind = "blocked" // the run cannot start, and is retried
+	Stuck   Kind = "stuck"   // it has been blocked for too long
+)
+
+// Surveyed replaces Policy.Open. It is no outcome.
+const Surveyed Kind = "surveyed"
+
+// ByScheduler reports whether the kind is an outcome.
+func (k Kind) ByScheduler() bool { return k == Started || k == Idle || k == Blocked || k == Stuck }
+
+// PolicyChange is one change of one policy.
+type PolicyChange struct {
+	Name string    `json:"name"`
+	Kind Kind      `json:"kind"`
+	At   time.Time `json:"at"`
+	// Text is the policy, for Apply.
+	Text string `json:"text,omitempty"`
+	// Due is Policy.Requested after Apply. For Stuck it means that the run is still retried.
+	Due    bool        `json:"due,omitempty"`
+	Code   reason.Code `json:"code,omitempty"`
+	Reason string      `json:"reason,omitempty"`
+	// Queued is that of Outcome, for Blocked.
+	Queued bool `json:"queued,omitempty"`
+	// Pardon is set for Started if the crashes of the run that it supersedes have been explained.
+	Pardon bool `json:"pardon,omitempty"`
+	// Open has the deadline of each open CVE, for Surveyed.
+	Open map[cve.ID]time.Duration `json:"open,omitempty"`
+}
+
+// Actor is who made a change.
+type Actor struct {
+	By     string `json:"by"`
+	Person string `json:"person,omitempty"`
+}
+
+// Starter returns the operator who counts as starting the next run.
+func (p *StoredPolicy) Starter() Actor { return cmp.Or(p.Requester, Actor{p.By, p.Person}) }
+
+// Policies are the stored policies by name.
+type Policies map[string]*StoredPolicy
+
+// Change applies c. rollout is the ID of the rollout that the same record starts.
+func (all Policies) Change(c PolicyChange, who Actor, rollout string) error {
+	p := all[c.Name]
+	if p == nil && c.Kind != PolicyApply {
+		return fmt.Errorf("%s of policy %q, which is not stored", c.Kind, c.Name)
+	}
+	outcome := PolicyOutcome{c.Kind, c.Code, c.Reason, c.At, c.Queued}
+	switch c.Kind {
+	case PolicyApply:
+		if p == nil {
+			p = &StoredPolicy{}
+			all[c.Name] = p
+		}
+		p.Text, p.By, p.Person, p.Applied = c.Text, who.By, who.Person, c.At
+		p.Requested, p.Handled, p.Outcome = c.Due, c.At, PolicyOutcome{}
+	case PolicyRun:
+		p.Requested, p.Requester, p.Outcome = true, who, PolicyOutcome{}
+	case PolicySuspend:
+		p.Suspended, p.Outcome = c.Reason, PolicyOutcome{}
+	case PolicyResume: // times that passed meanwhile are skipped
+		p.Suspended, p.Handled = "", c.At
+	case Surveyed:
+		p.setOpen(c.Open, c.At)
+	case PolicyDelete:
+		delete(all, c.Name)
+	case Started:
+		p.Rollout, p.Requested, p.Handled, p.Outcome = rollout, false, c.At, outcome
+	case Idle:
+		p.Requested, p.Handled, p.Outcome = false, c.At, outcome
+	case Blocked, Stuck:
+		if was := p.Outcome; was.Kind == Blocked && was.Queued == c.Queued && (!c.Queued || was.Code == c.Code) {
+			outcome.At = p.Outcome.At
+		}
+		if p.Outcome = outcome; c.Kind == Stuck && !c.Due {
+			p.Requested, p.Handled = false, c.At
+		}
+	default:
+		return fmt.Errorf("unknown change %q of policy %q", c.Kind, c.Name)
+	}
+	if !p.Requested || c.Kind == PolicyApply {
+		p.Requester = Actor{}
+	}
+	return nil
+}

@@ -1,0 +1,40 @@
+package state
+
+import (
+	"fmt"
+
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// same says whether both are nothing or equal.
+func same[T comparable](a, b *T) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return *a == *b
+}
+
+// nonce is one that no other order of the host has: generations only grow.
+func nonce(rollout string, generation uint64) string {
+	return fmt.Sprintf("%s-%d", rollout, generation)
+}
+
+// NoWayBack says that the host has acted and there is no way back from that: a
+// restart, or a module of which the policy does not say what came before it. A
+// boot of the same kernel is different: its live patch can be taken off.
+func (h *Host) NoWayBack(phase rollout.HostPhase, r wire.Report) bool {
+	return h.Acted(phase, r) && !h.Act.WayBack && h.Act.Was == "" && !h.Act.BootsSame()
+}
+
+// NeedsWayBack says that the host goes back by an action that disrupts it again.
+func (h *Host) NeedsWayBack(phase rollout.HostPhase, r wire.Report) bool {
+	act := h.Act
+	if act == nil || act.WayBack || act.Was == "" {
+		return false
+	}
+	if phase == rollout.Failed || phase == rollout.Admitted || phase == rollout.Draining {
+		return r.Nonce == act.Nonce && (!act.Action.Boots() || !r.Kernel.Named(act.Was))
+	}
+	return true
+}

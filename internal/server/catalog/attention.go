@@ -1,0 +1,196 @@
+package catalog
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/needs"
+	"github.com/afloat-project/afloat/internal/engine/state"
+)
+
+// maxItems is how many alerts one kind of cause may have. Hosts can invent any number of codes.
+const maxItems = 10
+
+// HostCommand returns a command about a host that can be pasted into a shell.
+type HostCommand func(command, name, flags string) string
+
+// Attention counts all updates of the snapshot, and returns an alert for each cause that needs an operator.
+func (s *Snapshot) Attention(hostCommand HostCommand) (api.UpdateSummary, []api.Alert) {
+	r := s.evaluate(api.UpdateQuery{})
+	var alerts []api.Alert
+	counts := map[needs.Kind]int{}
+	for _, o := range r.obstacles() {
+		kind := needs.KindOf(o.Code)
+		if counts[kind]++; counts[kind] <= maxItems {
+			alerts = append(alerts, r.alertOf(o, hostCommand))
+		} else if counts[kind] == maxItems+1 {
+			alerts = append(alerts, api.Alert{Code: string(o.Code), Text: fmt.Sprintf("more updates are marked as %s", kind), Do: "afloat updates --security"})
+		}
+	}
+	alerts = append(alerts, r.unknownLists(hostCommand)...)
+	for _, w := range r.advisoryWarnings() {
+		if reason.Code(w.Code) == reason.StaleAdvisoryData {
+			alerts = append(alerts, w)
+		}
+	}
+	return r.summary(nil), alerts
+}
+
+// order has the kinds of cause that need attention, the most serious first.
+var order = []needs.Kind{needs.Blocked, needs.Failed, needs.LeftOut, needs.SetAside, needs.Skipped, needs.Suspended, needs.Overdue}
+
+// obstacles merges the causes that need attention over all groups.
+func (r *report) obstacles() (all []*obstacle) {
+	merged := map[needs.Cause]*obstacle{}
+	add := func(g *group, from *obstacle, counted map[*obstacle]bool) {
+		key := needs.Cause{Code: from.Code, Policy: from.Policy}
+		switch needs.KindOf(from.Code) {
+		case needs.Blocked, needs.Failed:
+			key.Rollout = from.Rollout
+		case needs.SetAside:
+			key.Detail = string(g.Aside.Code)
+		}
+		o := merged[key]
+		if o == nil {
+			o = newObstacle(from.Cause)
+			merged[key], all = o, append(all, o)
+		}
+		if o.first == "" || g.first < o.first {
+			o.Cause, o.first = from.Cause, g.first
+		}
+		for release := range from.releases {
+			o.releases[release] = true
+		}
+		if !counted[o] {
+			counted[o] = true
+			addHosts(&o.hosts, g.hosts)
+		}
+	}
+	for _, g := range r.groups {
+		counted := map[*obstacle]bool{}
+		for _, o := range g.obstacles {
+			if o.Attention {
+				add(g, o, counted)
+			}
+		}
+	}
+	rank := func(o *obstacle) int { return slices.Index(order, needs.KindOf(o.Code)) }
+	slices.SortStableFunc(all, func(a, b *obstacle) int { return cmp.Or(rank(a)-rank(b), b.hosts.Count-a.hosts.Count) })
+	return all
+}
+
+func (r *report) alertOf(o *obstacle, hostCommand HostCommand) api.Alert {
+	a := api.Alert{Code: string(o.Code), Hosts: o.hosts, Updates: o.updates(), Host: o.first, Do: hostCommand("afloat host explain", o.first, "")}
+	n, hosts, detail := len(o.releases), someHosts(o.hosts), strings.TrimSuffix(state.FirstLine(o.Detail), ".")
+	updates := humanize.List(a.Updates, maxNames, n)
+	security := humanize.Count(n, "security update")
+	if o.hosts.Count > 1 && needs.KindOf(o.Code) != needs.Blocked {
+		detail = o.first + ": " + detail
+	}
+	switch needs.KindOf(o.Code) {
+	case needs.Blocked:
+		a.Host, a.Rollout, a.Do = "", o.Rollout, r.evidence(o.Rollout)
+		a.Text = fmt.Sprintf(`%s %s blocked since rollout %s: %s, needed on %s; %s; wait for a newer version, exclude it, or run "afloat bundle allow %[3]s --reason ..."`,
+			security, humanize.Plural(n, "is", "are"), o.Rollout, updates, hosts, detail)
+	case needs.Failed:
+		a.Text = fmt.Sprintf(`%s failed on %s: %s; %s; to try again, run %q`, security, hosts, updates, detail, hostCommand("afloat host release", o.first, " --reason ..."))
+		if r.rollouts[o.Rollout] {
+			a.Rollout, a.Do = o.Rollout, r.evidence(o.Rollout)
+		}
+	case needs.LeftOut:
+		a.Text = fmt.Sprintf("%s cannot be installed on %s: %s; %s", humanize.Count(n, "update"), hosts, updates, detail)
+	case needs.SetAside:
+		a.Text = strings.TrimSuffix(fmt.Sprintf("rollouts have set aside %s: %s; missing: %s", hosts, detail, updates), "; missing: ")
+	case needs.Skipped:
+		a.Text = strings.TrimSuffix(fmt.Sprintf("a package policy cannot update %s: %s; missing: %s", hosts, detail, updates), "; missing: ")
+	case needs.Suspended:
+		a.Host, a.Do = "", "afloat policy resume "+o.Policy
+		a.Text = fmt.Sprintf("policy %s is suspended: %s pending on %s: %s", o.Policy, security, hosts, updates)
+	default:
+		a.Host, a.Do = "", "afloat updates --security"
+		a.Text = fmt.Sprintf("%s pending for more than %s on %s: %s; %s", security, humanize.Duration(needs.OverdueAfter), hosts, updates, o.Detail)
+	}
+	return a
+}
+
+// evidence returns the command that shows why updates failed in a rollout.
+func (r *report) evidence(rollout string) string {
+	if r.rollouts[rollout] {
+		return "afloat rollout evidence " + rollout
+	}
+	return "afloat rollout status " + rollout
+}
+
+func someHosts(hosts api.HostSample) string {
+	if hosts.Count == 1 {
+		return hosts.Names[0]
+	}
+	return fmt.Sprintf("%d hosts (%s)", hosts.Count, humanize.List(hosts.Names, 3, hosts.Count))
+}
+
+// listFault reports whether the unknown list of host i needs attention. In a fleet that only takes
+// live patches none does, and a host without a package manager matters only to a policy that selects it.
+func (r *report) listFault(i int) bool {
+	u, g := &r.hosts[i].unknown, r.groupOf[i]
+	if !u.Lasting || g.HostCause(true).Code == reason.UnsupportedAction {
+		return false
+	}
+	return u.Reported && (r.inUse || r.hasPolicies) || slices.ContainsFunc(g.Policies, (*needs.Policy).Runs)
+}
+
+// unknownLists returns an alert for each reason why lists of updates are unknown.
+func (r *report) unknownLists(hostCommand HostCommand) (alerts []api.Alert) {
+	for _, kind := range []struct {
+		code   reason.Code
+		format string
+	}{
+		{reason.StaleUpdateList, "the package lists of %s are stale, so pending updates are unknown: %s"},
+		{reason.EmptyUpdateList, "the package lists of %s are empty, so pending updates are unknown: %s"},
+		{reason.NoUpdateList, "the pending updates of %s are unknown: %s"},
+	} {
+		var hosts api.HostSample
+		var first *host
+		for i := range r.hosts {
+			h := &r.hosts[i]
+			code := h.unknown.Code
+			if code != reason.StaleUpdateList && code != reason.EmptyUpdateList {
+				code = reason.NoUpdateList
+			}
+			if code != kind.code || !r.listFault(i) {
+				continue
+			}
+			if addHost(&hosts, h.name); first == nil || h.name < first.name {
+				first = h
+			}
+		}
+		if first != nil {
+			alerts = append(alerts, api.Alert{Code: string(kind.code), Text: fmt.Sprintf(kind.format, someHosts(hosts), state.FirstLine(first.unknown.Detail)),
+				Do: hostCommand("afloat host explain", first.name, ""), Host: first.name, Hosts: hosts})
+		}
+	}
+	return alerts
+}
+
+// Explain returns the causes that need attention on the first host of the snapshot.
+func (s *Snapshot) Explain() (causes []api.Cause) {
+	if len(s.hosts) == 0 {
+		return nil
+	}
+	r := s.evaluate(api.UpdateQuery{})
+	for _, o := range r.obstacles() {
+		text := o.Detail
+		if n := len(o.releases); n > 0 {
+			text = fmt.Sprintf("the host lacks %s (%s): %s", humanize.List(o.updates(), maxNames, n), needs.KindOf(o.Code), o.Detail)
+		}
+		causes = append(causes, api.Cause{Code: string(o.Code), Text: text})
+	}
+	if u := s.hosts[0].unknown; u.Reported || r.listFault(0) {
+		causes = append(causes, api.Cause{Code: string(u.Code), Text: "the host's pending updates are unknown: " + u.Detail})
+	}
+	return causes
+}

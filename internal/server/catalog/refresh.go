@@ -1,0 +1,188 @@
+package catalog
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/problem"
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/feed"
+	"github.com/afloat-project/afloat/internal/server/store"
+)
+
+// refresh is one reading of a feed. It changes its own copy of the record, which is stored also
+// after an error.
+type refresh struct {
+	*FeedService
+	record
+	read source
+	// leading ends only with the server. Removing a feed stops its downloads, but not an operation
+	// that has begun to change the server.
+	leading context.Context
+	// declined are the server's refusals of files in the current index. Remembering them keeps each
+	// poll from downloading and auditing those files again.
+	declined map[bundle.Digest]error
+}
+
+// verify reads the index and checks its signer, counter and expiry. It returns the withdrawal
+// lists that are new. They are read before the signer is trusted, because they carry key rotations.
+func (r *refresh) verify(ctx context.Context) (x feed.Signed, lists map[feed.File][]byte, err error) {
+	if r.read, err = openSource(r.Source, r.HTTP); err != nil {
+		return x, nil, err
+	}
+	file, err := r.read(ctx, feed.IndexName, feed.MaxIndex)
+	if err != nil {
+		return x, nil, err
+	}
+	if x, err = feed.Decode(file); err != nil {
+		return x, nil, err
+	}
+	keys, lists := r.keyring(), map[feed.File][]byte{}
+	for _, f := range x.Withdrawals {
+		if slices.Contains(r.Withdrawals, f) {
+			continue
+		}
+		if lists[f], err = r.read.file(ctx, f); err != nil {
+			return x, nil, err
+		}
+		if next, err := keys.With(bundle.WithdrawalsHistory(lists[f])); err == nil { // a refused history adds no key
+			keys = next
+		}
+	}
+	if err := x.Verify(keys.Current()); err != nil {
+		return x, nil, err
+	}
+	if err := x.Follows(r.Mark, r.Now()); err != nil {
+		return x, nil, err
+	}
+	if r.Mark.Digest != x.Digest {
+		clear(r.declined)
+	}
+	r.Mark, r.Histories = x.Mark(), keys.Histories
+	return x, lists, nil
+}
+
+// run applies withdrawals first, so that a mirror cannot delay them by withholding another file.
+func (r *refresh) run(ctx context.Context) error {
+	x, lists, err := r.verify(ctx)
+	if err != nil {
+		return err
+	}
+	for _, f := range x.Withdrawals {
+		if file, isNew := lists[f]; isNew {
+			err := r.offer(f, reason.OutdatedData, func() error {
+				_, _, err := r.Server.AddWithdrawals(r.leading, store.FeedActor(r.Name), file)
+				return err
+			})
+			if err != nil {
+				return err
+			}
+		}
+	}
+	r.Withdrawals = x.Withdrawals
+	if x.CVEs != (feed.File{}) && x.CVEs != r.CVEs {
+		if err := r.offer(x.CVEs, "", func() error { return r.addCVEs(ctx, x.CVEs) }); err != nil {
+			return err
+		}
+		r.CVEs = x.CVEs
+	}
+	bundles, err := r.addBundles(ctx, x.Bundles)
+	if err != nil {
+		return err
+	}
+	r.record = r.accept(x, bundles, r.Now())
+	if err := r.prune(x); err != nil && ctx.Err() == nil {
+		r.Log.Warn("cannot remove a feed's old bundles; retrying at the next refresh", "feed", r.Name, "err", err)
+	}
+	return nil
+}
+
+// offer calls add unless the server has already refused the file. A refusal with the code
+// harmless is not an error.
+func (r *refresh) offer(f feed.File, harmless reason.Code, add func() error) error {
+	err, known := r.declined[f.Digest]
+	if !known {
+		err = add()
+	}
+	if refused, ok := errors.AsType[*problem.RefusedError](err); ok {
+		if r.declined[f.Digest] = err; refused.Code == harmless {
+			return nil
+		}
+	}
+	return err
+}
+
+func (r *refresh) addCVEs(ctx context.Context, f feed.File) error {
+	file, err := r.read.file(ctx, f)
+	if err != nil {
+		return err
+	}
+	d, err := cve.Read(bytes.NewReader(file))
+	if err == nil && d.Date.After(r.Now().Add(24*time.Hour)) { // it would outrank all later data
+		err = errors.New("the CVE data is dated in the future")
+	}
+	if err != nil {
+		return problem.RefuseAs(reason.FeedInvalid, "", "%s is invalid: %v", f.Path(), err)
+	}
+	r.merging.Lock()
+	defer r.merging.Unlock()
+	if current := r.Server.CVEs(); current != nil {
+		var merged bytes.Buffer
+		if err := mergeCVEs(current, d).Write(&merged); err != nil {
+			return err
+		}
+		file = merged.Bytes()
+		if d, err = cve.Read(&merged); err != nil { // the limits apply to the sum, and the next start must read it
+			return problem.RefuseAs(reason.FeedInvalid, "", "cannot merge the feed's CVE data with the server's: %v", err)
+		}
+	}
+	return r.Server.LearnCVEs(r.leading, store.FeedActor(r.Name), d, file)
+}
+
+// addBundles adds the bundles that the catalog lacks, and returns all listed ones that it then has.
+func (r *refresh) addBundles(ctx context.Context, listed []feed.Bundle) (have []bundle.Digest, err error) {
+	known := map[bundle.Digest]bool{}
+	err = r.Server.Inspect(ctx, func(_ *state.State, v *inventory.Inventory, _ time.Time) {
+		for _, b := range listed {
+			_, known[b.Digest] = v.Catalog[b.Digest]
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, b := range listed {
+		if !known[b.Digest] {
+			if err := r.offer(b.File, reason.BundleWithdrawn, func() error { return r.addBundle(ctx, b) }); err != nil {
+				return nil, fmt.Errorf("bundle %s for %s: %w", b.Name, b.Kernel.Release, err)
+			}
+		}
+		if known[b.Digest] || r.declined[b.Digest] == nil {
+			have = append(have, b.Digest)
+		}
+	}
+	return have, nil
+}
+
+func (r *refresh) addBundle(ctx context.Context, listed feed.Bundle) error {
+	file, err := r.read.file(ctx, listed.File)
+	if err != nil {
+		return err
+	}
+	if b, err := bundle.Decode(file); err == nil { // otherwise AddBundle refuses it
+		keys := r.keyring()
+		signer, _ := b.Verify(keys.Known())
+		if _, err := keys.Verify(b, listed.Digest); err != nil && keys.Retired(signer) {
+			return problem.RefuseAs(reason.BundleWithdrawn, "", "%v", err)
+		}
+	}
+	_, err = r.Server.AddBundle(r.leading, store.FeedActor(r.Name), file)
+	return err
+}

@@ -1,0 +1,115 @@
+package catalog
+
+import (
+	"cmp"
+	"encoding/binary"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/needs"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/advisory"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// Snapshot is what a report needs of the state and the inventory. It refers only to values that
+// never change, so that the report is built outside of the event loop.
+type Snapshot struct {
+	hosts      []host // in the order of their IDs
+	lists      []inventory.DatedList
+	advisories *advisory.Data
+	policies   needs.Policies
+	blocks     state.Blocks
+	rollouts   map[string]bool // the IDs of those that have not retired
+	// inUse is set if any host has package updates enabled.
+	inUse bool
+	ahead time.Duration // of the wall clock, compared with the server's
+	now   time.Time     // on the wall clock
+}
+
+type host struct {
+	needs.Host
+	id      fleet.HostID
+	name    string
+	labels  fleet.Labels
+	list    int // index in lists, or -1 if there is none
+	pending wire.Pending
+	unknown needs.Unknown
+}
+
+// Take copies the selected hosts. now is the server's time.
+func Take(st *state.State, v *inventory.Inventory, sel fleet.Selector, now time.Time) *Snapshot {
+	return take(st, v, v.Hosts(), sel, now)
+}
+
+// TakeHost copies one host, or none if it is not enrolled.
+func TakeHost(st *state.State, v *inventory.Inventory, id fleet.HostID, now time.Time) *Snapshot {
+	return take(st, v, []fleet.HostID{id}, fleet.Selector{}, now)
+}
+
+func take(st *state.State, v *inventory.Inventory, ids []fleet.HostID, sel fleet.Selector, now time.Time) *Snapshot {
+	ahead := v.Basis(now).Calendar.Ahead
+	s := &Snapshot{advisories: v.Updates.Advisories, policies: needs.PoliciesOf(st), blocks: st.Blocks(), rollouts: map[string]bool{},
+		ahead: ahead, now: now.Add(ahead), hosts: make([]host, 0, len(ids))}
+	for _, id := range st.RolloutIDs {
+		s.rollouts[id] = true
+	}
+	indexes := map[string]int{}
+	for _, id := range ids {
+		h := v.ByID[id]
+		if h == nil || !sel.Matches(h.Labels) {
+			continue
+		}
+		digest := h.Report.Updates.Digest
+		i, known := indexes[digest]
+		if !known {
+			i = -1
+			if l := v.Updates.Dated(digest); l.List != nil {
+				i, s.lists = len(s.lists), append(s.lists, l)
+			}
+			indexes[digest] = i
+		}
+		s.inUse = s.inUse || h.Report.Can(wire.ActionPackages)
+		s.hosts = append(s.hosts, host{needs.HostOf(st, v, h, now), id, cmp.Or(h.Name, string(id)), h.Labels, i, h.Report.Pending, needs.UnknownOf(v, h, now)})
+	}
+	return s
+}
+
+// shown returns a time of the server's clock as the API has it.
+func (s *Snapshot) shown(t time.Time) time.Time {
+	if t.IsZero() {
+		return t
+	}
+	return t.Add(s.ahead).UTC().Truncate(time.Second)
+}
+
+// appendKey appends what the causes on a host depend on, apart from its policies. Hosts with equal
+// keys share one evaluation, and the texts of the first of them.
+func (h *host) appendKey(key []byte, now time.Time) []byte {
+	key = binary.AppendVarint(key, int64(h.list))
+	for _, flag := range [...]bool{h.Offline, h.NoReboots, h.SameList, h.Aside != nil && h.Aside.Retry.IsZero(), now.Sub(h.Joined) > needs.OverdueAfter} {
+		if key = append(key, 0); flag {
+			key[len(key)-1] = 1
+		}
+	}
+	add := func(texts ...string) {
+		for _, text := range texts {
+			key = append(append(key, text...), 0)
+		}
+	}
+	add(string(h.Unable.Code))
+	if a := h.Aside; a != nil {
+		add("aside", string(a.Code), a.Rollout)
+	}
+	for _, r := range h.Rejected {
+		add("rejected", string(r.Release), string(r.Code), r.Rollout)
+	}
+	for _, l := range h.LeftOut {
+		add("left out", string(l.Code))
+		for _, p := range l.Packages {
+			add(p.Name, p.Arch, p.Version)
+		}
+	}
+	return key
+}

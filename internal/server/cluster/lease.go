@@ -1,0 +1,71 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/task"
+	"github.com/afloat-project/afloat/internal/server/store"
+)
+
+const (
+	leaseTTL = 15 * time.Second
+	// sharedTTL is short, for another server takes over when it is over.
+	sharedTTL = 5 * time.Second
+)
+
+// KeepLease renews the lease until ctx ends. It gives up, and thereby ends the
+// server, when another server leads or the store has not taken it for too long.
+func (b *Base) KeepLease(ctx context.Context, lease *store.Lease) error {
+	tick := time.NewTicker(lease.TTL() / 3)
+	defer tick.Stop()
+	renewed := time.Now()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		}
+		err := lease.Renew(ctx)
+		switch {
+		case err == nil:
+			renewed = time.Now()
+		case errors.Is(err, store.ErrConflict):
+			if lease.Recover(ctx) == nil {
+				renewed = time.Now()
+				continue
+			}
+			return fmt.Errorf("lost the leader lease: %w", err)
+		case b.Dir.Hangs():
+			renewed = time.Now()
+			b.log.Error("the disk is not responding; hosts stay connected, but rollouts make no progress", "err", err)
+		case time.Since(renewed) > GiveUp: // before that hosts are answered, and the epoch guards what they are told
+			return fmt.Errorf("lost the leader lease: not renewed for %s: %w", humanize.Duration(GiveUp), err)
+		default:
+			b.log.Warn("cannot renew the leader lease; retrying", "err", err)
+		}
+	}
+}
+
+// GiveUp is for how long the store may take nothing: a full disk or used-up
+// descriptors leave it in error, also when there is room again, until it is
+// opened anew.
+const GiveUp = time.Minute
+
+// keeping renews the lease while the state is rebuilt, which takes long for a large fleet.
+func keeping(ctx context.Context, lease *store.Lease, do func(context.Context) error) error {
+	ctx, stop := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer stop()
+	wg.Go(func() {
+		for task.Sleep(ctx, lease.TTL()/3) {
+			_ = lease.Renew(ctx) // if it is lost, the first entry of this epoch says so
+		}
+	})
+	return do(ctx)
+}

@@ -1,0 +1,8 @@
+// Package edge is where connections arrive. An Edge lasts as long as the process, whichever server leads.
+//
+// It owns the TLS configuration, identifies clients before their handshake and rate-limits them. It runs the
+// embedded NATS server, which carries the hosts' connections and, on a standalone server, the store.
+//
+// It also bounds the work that reaches the event loop: a quota for each host, a bounded queue for each
+// subject, and a throttle for operators' queries.
+package edge

@@ -1,0 +1,57 @@
+package server
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// pool keeps one copy of each distinct value. Its zero value is empty.
+type pool[T any] struct{ values map[[sha256.Size]byte]*T }
+
+// maxPooled bounds a pool. A full one starts again, and hosts keep the copies that they have.
+const maxPooled = 1000
+
+// intern returns the pool's copy of v, which may be nil.
+func (p *pool[T]) intern(v *T) *T {
+	if v == nil {
+		return nil
+	}
+	data, _ := json.Marshal(v) // it was decoded from JSON
+	key := sha256.Sum256(data)
+	if known := p.values[key]; known != nil {
+		return known
+	}
+	if p.values == nil || len(p.values) >= maxPooled {
+		p.values = map[[sha256.Size]byte]*T{}
+	}
+	p.values[key] = v
+	return v
+}
+
+// Parts are the parts of reports that most hosts have in common. Each costs a host one pointer.
+type Parts struct {
+	trust  pool[wire.ModuleTrust]
+	checks pool[wire.SelfCheck]
+	keys   pool[wire.PublisherKeys]
+}
+
+// Share replaces the parts of a report with shared copies. last is the host's previous report.
+func (s *Parts) Share(r, last *wire.Report) {
+	if r.ModuleTrust.Equal(last.ModuleTrust) {
+		r.ModuleTrust = last.ModuleTrust
+	} else {
+		r.ModuleTrust = s.trust.intern(r.ModuleTrust)
+	}
+	if r.PublisherKeys.Equal(last.PublisherKeys) {
+		r.PublisherKeys = last.PublisherKeys
+	} else {
+		r.PublisherKeys = s.keys.intern(r.PublisherKeys)
+	}
+	if r.SelfCheck.Equal(last.SelfCheck) {
+		r.SelfCheck = last.SelfCheck
+	} else {
+		r.SelfCheck = s.checks.intern(r.SelfCheck)
+	}
+}

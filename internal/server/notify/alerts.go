@@ -1,0 +1,148 @@
+package notify
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+)
+
+// AlertsRepeat is how often firing alerts are sent again. Alertmanager keeps them in memory only.
+const AlertsRepeat = time.Minute
+
+// alertSync is what a Notifier needs to keep an Alertmanager's alerts equal to the state of the
+// rollouts. It follows the state and not the audit trail, so a missed update only delays.
+type alertSync struct {
+	sent     map[alertKey]sentAlert // since this server started
+	late     map[string]int         // overdue hosts by rollout
+	lateSeen time.Time
+}
+
+// alertKey is the labels that identify an alert.
+type alertKey struct{ alert, rollout, name string }
+
+func keyOf(m Message) alertKey { return alertKey{m.AlertName(), m.Rollout, m.Name} }
+
+type sentAlert struct {
+	event, text string
+	at          time.Time
+}
+
+// syncAlerts fires the alerts that are new, changed or due for a repeat, and resolves those whose
+// cause has ended.
+func (a *Notifier) syncAlerts(ctx context.Context, now time.Time) error {
+	wanted, err := a.wantedAlerts(ctx, now)
+	if err != nil {
+		return err
+	}
+	var ended []Message
+	for _, m := range a.heard.Alerts {
+		switch {
+		case slices.ContainsFunc(wanted, func(w Message) bool { return keyOf(w) == keyOf(m) }):
+		case m.Event == EventReverted && now.Sub(m.At) < RevertLasts: // its rollout has retired
+			wanted = append(wanted, m)
+		default:
+			ended = append(ended, m)
+		}
+	}
+	if err := a.remember(slices.Concat(wanted, ended)); err != nil { // first, so a crash leaves no alert unresolved
+		return err
+	}
+	var rejected error // one alert that Alertmanager rejects must not block the others
+	for _, m := range wanted {
+		err := a.fire(ctx, m, now)
+		if _, final := errors.AsType[*FinalError](err); err != nil && !final {
+			return err
+		}
+		rejected = cmp.Or(rejected, err)
+	}
+	for _, m := range ended {
+		if err := deliver(ctx, a.To.Resolve, m); err != nil {
+			return err
+		}
+		delete(a.sent, keyOf(m))
+	}
+	return cmp.Or(a.remember(wanted), rejected)
+}
+
+func (a *Notifier) fire(ctx context.Context, m Message, now time.Time) error {
+	last := a.sent[keyOf(m)]
+	if last.event == m.Event && last.text == m.Text && now.Sub(last.at) < AlertsRepeat {
+		return nil
+	}
+	if m.Event == EventReverted && last.event != m.Event { // Alertmanager never shortens a firing alert
+		if err := deliver(ctx, a.To.Resolve, m); err != nil {
+			return err
+		}
+	}
+	if err := deliver(ctx, a.To.Send, m); err != nil {
+		return err
+	}
+	if a.sent == nil {
+		a.sent = map[alertKey]sentAlert{}
+	}
+	a.sent[keyOf(m)] = sentAlert{m.Event, m.Text, now}
+	return nil
+}
+
+func deliver(ctx context.Context, send func(context.Context, Message) error, m Message) error {
+	ctx, cancel := context.WithTimeout(ctx, notifyLimit)
+	defer cancel()
+	return send(ctx, m)
+}
+
+// remember stores the alerts that may be firing, if they differ from the stored ones.
+func (a *Notifier) remember(alerts []Message) error {
+	same := func(x, y Message) bool { return keyOf(x) == keyOf(y) && x.Event == y.Event }
+	if slices.EqualFunc(alerts, a.heard.Alerts, same) && len(a.heard.Late) == 0 {
+		return nil
+	}
+	before := a.heard
+	a.heard.Alerts, a.heard.Late = alerts, nil
+	err := a.save()
+	if err != nil {
+		a.heard = before
+	}
+	return err
+}
+
+// wantedAlerts returns the alerts that should be firing now.
+func (a *Notifier) wantedAlerts(ctx context.Context, now time.Time) ([]Message, error) {
+	if age := now.Sub(a.lateSeen); age >= debtsEvery || len(a.late) > 0 && age >= AlertsRepeat {
+		late, err := a.Fleet.OverdueHosts(ctx)
+		if err != nil {
+			return nil, err
+		}
+		a.late, a.lateSeen = late, now
+	}
+	states, err := a.Fleet.RolloutAlerts(ctx, now)
+	if err != nil {
+		return nil, err
+	}
+	overdue := func(id string) Message {
+		m := Overdue(id, a.late[id], now)
+		m.Name = states.Names[id]
+		return m
+	}
+	for _, id := range a.heard.Late { // fired by a release that did not store its alerts
+		if m := overdue(id); !slices.ContainsFunc(a.heard.Alerts, func(f Message) bool { return keyOf(f) == keyOf(m) }) {
+			a.heard.Alerts = append(a.heard.Alerts, m)
+		}
+	}
+	wanted := states.Firing
+	for _, id := range slices.Sorted(maps.Keys(a.late)) {
+		wanted = append(wanted, overdue(id))
+	}
+	for i := range wanted {
+		wanted[i].Link = a.link(wanted[i].Rollout)
+	}
+	return wanted, nil
+}
+
+// RolloutAlerts are the alerts that follow from the state of the rollouts.
+type RolloutAlerts struct {
+	Firing []Message
+	Names  map[string]string // of all rollouts, by id
+}

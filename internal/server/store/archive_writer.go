@@ -1,0 +1,69 @@
+package store
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/state"
+)
+
+// pageSize is the number of rollouts that Page returns.
+const pageSize = 50
+
+// Writer returns a function that archives the rollouts that r retires, or nil if there are none.
+// It must succeed before r is applied. Only Writer itself reads s.
+func Writer(a *Archive, s *state.State, r state.Record) func(context.Context) error {
+	if len(r.Retires) == 0 {
+		return nil
+	}
+	old := make([]explain.Status, len(r.Retires))
+	for i, id := range r.Retires {
+		old[i] = explain.Final(s, id)
+	}
+	return func(ctx context.Context) error {
+		for _, st := range old {
+			data, err := json.Marshal(st)
+			if err != nil {
+				return fmt.Errorf("archive rollout %s: %w", st.ID, err)
+			}
+			if err := a.Put(ctx, st.ID, data); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+// Page returns rollouts from before a position, newest first; 0 starts at the newest. next is the
+// position of the following page, or 0 at the end.
+func Page(ctx context.Context, a *Archive, before uint64) (page []explain.Status, next uint64, err error) {
+	docs, next, err := a.Page(ctx, before, pageSize)
+	if err != nil {
+		return nil, 0, err
+	}
+	page = make([]explain.Status, len(docs))
+	for i, data := range docs {
+		if err := json.Unmarshal(data, &page[i]); err != nil {
+			return nil, 0, fmt.Errorf("read archive: %w", err)
+		}
+	}
+	return page, next, nil
+}
+
+// Get returns one rollout, or store.ErrNotFound.
+func Get(ctx context.Context, a *Archive, id string) (st explain.Status, err error) {
+	if n, ok := strings.CutPrefix(id, "r"); !ok || strings.Trim(n, "0123456789") != "" {
+		return st, ErrNotFound // it would not be a valid NATS subject
+	}
+	data, err := a.Get(ctx, id)
+	if err != nil {
+		return st, err
+	}
+	if err := json.Unmarshal(data, &st); err != nil {
+		return st, fmt.Errorf("read archive: %w", err)
+	}
+	return st, nil
+}

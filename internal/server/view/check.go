@@ -1,0 +1,96 @@
+package view
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/command"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/plan"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+// check is a start that was read, and is being examined.
+type check struct {
+	Fleet
+	start  state.Command
+	target error // why no host could get the target now
+	out    *api.PolicyCheck
+}
+
+// examine collects the warnings. It fails if the policy's target or hosts do not exist, and once ctx ends.
+func (c *check) examine(ctx context.Context, shard plan.Name) error {
+	s, v, p, out := c.State, c.Inventory, c.start.Parsed, c.out
+	for _, pass := range []func() []string{
+		func() []string { return explain.Unfixes(s, v, p) },
+		func() []string { return explain.Hot(v, p) },
+		func() []string { return command.SelectorWarnings(s, v, p) },
+		func() []string { return explain.AlreadyApplied(s, v, p) },
+		func() []string { return explain.VendorNotes(s, v, p, c.Now) },
+		func() []string { return explain.FeedNotes(s, v, p, c.Now) },
+		func() (warnings []string) { out.Packages, warnings = Packages(s, v, p, c.Now); return warnings },
+	} {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		out.Hot = append(out.Hot, pass()...)
+	}
+	if c.target = command.CheckTarget(s, v, p.Target); c.target != nil {
+		out.Hot = append(out.Hot, command.AsThingsAre+c.target.Error())
+	}
+	if shard != "" {
+		out.Hot = append(out.Hot, "this plan covers only the hosts of shard "+string(shard)+"; the rollout's budgets will count the hosts of all shards")
+	}
+	return cmp.Or(command.Check(s, v, c.start), context.Cause(ctx))
+}
+
+// remedies returns what the policy would do to each host. If its target is no CVE, hosts that simply get it are left out.
+func (c *check) remedies() map[string]api.Remedy {
+	remedies := explain.Exceptions
+	if c.start.Parsed.Target.CVE {
+		remedies = explain.Remedies
+	}
+	return Remedies(remedies(c.State, c.Inventory, c.start.Parsed, c.Now))
+}
+
+// refusal returns why the start would be refused now, or nil.
+func (c *check) refusal(supersede []string) error {
+	start := c.start
+	start.Supersede = slices.Clone(supersede)
+	return cmp.Or(command.CheckNow(c.State, c.Inventory, &start, c.target), command.Freeze(c.State, c.Inventory, &start, c.Now))
+}
+
+// forecast plays the policy ahead, with the remedies that were found.
+func (c *check) forecast(took []api.ActionDurations, from time.Time) (Plan, error) {
+	sel, err := fleet.ParseSelector(Concerned(c.start.Parsed))
+	if err != nil {
+		return Plan{}, err
+	}
+	p, err := policy.Parse(policy.WithWaves([]byte(c.start.Policy), c.Inventory.Selecting))
+	if err != nil {
+		return Plan{}, err
+	}
+	return PlanOf(p, c.hosts(sel), c.out.Remedies, 0, took, from), nil
+}
+
+// hosts returns what a forecast needs of the selected hosts.
+func (f Fleet) hosts(sel fleet.Selector) []api.Host {
+	out := make([]api.Host, 0, len(f.offline))
+	for i, id := range f.Inventory.Hosts() {
+		h := f.Inventory.Host(id)
+		if !sel.Matches(h.Labels) {
+			continue
+		}
+		host := api.Host{ID: string(id), Name: h.Name, Labels: h.Labels, Mode: api.Mode(h.Mode), Silent: f.offline[i]}
+		if h.Report.Boot != "" {
+			host.Report = Report(h.Report)
+		}
+		out = append(out, host)
+	}
+	return out
+}

@@ -1,0 +1,209 @@
+package view
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/model/advisory"
+	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/kernel"
+	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/catalog"
+)
+
+// Host is what the event loop copies of one host. Its maps and slices never change.
+type Host struct {
+	ID     fleet.HostID
+	Name   string
+	Labels fleet.Labels // with facts
+	Seen   time.Time    // on the wall clock; zero for never
+
+	Offline, Observing, Quarantined bool
+
+	Live    string // names of its live patches, "" for none
+	Kernel  kernel.ID
+	Modules wire.Modules
+	Fixed   []string // CVEs that its live patches fix
+	Vendor  *wire.Vendor
+	Pending wire.Pending
+	List    inventory.DatedList // of pending updates
+	// Stale is set if List may lack updates.
+	Stale bool
+}
+
+// Row is a host in a snapshot.
+type Row struct {
+	ID     fleet.HostID
+	Name   string
+	Labels fleet.Labels // with facts
+	Seen   time.Time
+	Live   string
+	*System
+	Updates *Updates
+
+	Offline, Observing, Quarantined bool
+	NeedsReboot, NeedsRestart       bool
+	// Ambiguous is set if the name cannot stand for the host in a URL, as when another host has it too.
+	Ambiguous bool
+
+	text string // what a search looks at: lower-case values, one on each line
+	rank int32  // the position in the order of names
+}
+
+// Updates are the pending package updates of the hosts that share a list.
+type Updates struct {
+	Known           bool
+	Count, Security int
+	Severity        string // the worst of the security updates, if known
+	list            inventory.DatedList
+}
+
+// OS returns the distribution and its release, or "" if the agent does not report them.
+func (r *Row) OS() string {
+	name, _ := r.Labels.Fact("host.os")
+	release, _ := r.Labels.Fact("host.release")
+	return strings.TrimSpace(name + " " + release)
+}
+
+// Agent returns the agent's version, or "" if it is unknown.
+func (r *Row) Agent() string {
+	version, _ := r.Labels.Fact("host.agent")
+	return version
+}
+
+// Snapshot is the fleet at one time. It never changes.
+type Snapshot struct {
+	rows       []*Row // by name
+	advisories *advisory.Data
+	cves       *cve.Data
+	systems    map[string]*System
+	openCases  map[kernel.ID][]cve.Case
+}
+
+// Builder makes a snapshot from hosts that arrive in parts.
+type Builder struct {
+	rows    []*Row
+	systems map[string]*System
+	lists   map[*packages.List]*Updates
+	needs   map[string][2]bool
+	buffer  []byte
+}
+
+// NewBuilder returns an empty builder.
+func NewBuilder() *Builder {
+	return &Builder{systems: map[string]*System{}, lists: map[*packages.List]*Updates{}, needs: map[string][2]bool{}}
+}
+
+// Add adds hosts. It does not keep the slice.
+func (b *Builder) Add(hosts []Host) {
+	rows := make([]Row, len(hosts))
+	for i := range hosts {
+		h := &hosts[i]
+		if h.Stale && h.List.List != nil && len(h.List.Updates) == 0 { // it is unknown, not up to date
+			h.List = inventory.DatedList{}
+		}
+		pending := b.lists[h.List.List]
+		if pending == nil {
+			pending = &Updates{Known: h.List.List != nil, list: h.List}
+			b.lists[h.List.List] = pending
+		}
+		rows[i] = Row{
+			ID: h.ID, Name: h.Name, Labels: h.Labels, Seen: h.Seen, Live: h.Live, System: b.system(h), Updates: pending,
+			Offline: h.Offline, Observing: h.Observing, Quarantined: h.Quarantined,
+		}
+		rows[i].NeedsReboot, rows[i].NeedsRestart = b.classify(h.Pending)
+		rows[i].text = b.searchText(h)
+		b.rows = append(b.rows, &rows[i])
+	}
+}
+
+func (b *Builder) searchText(h *Host) string {
+	text := b.buffer[:0]
+	add := func(value string) {
+		if value != "" {
+			text = append(append(text, strings.ToLower(value)...), '\n')
+		}
+	}
+	add(h.Name)
+	add(h.Kernel.Release)
+	add(h.Live)
+	for key, value := range h.Labels.All() {
+		if key != "host" && key != "host.secure-boot" && key != "host.reboot-needed" && value != h.Name && value != h.Kernel.Release {
+			add(value)
+		}
+	}
+	b.buffer = text
+	return string(text)
+}
+
+// classify looks at each distinct list of services once, because that is slow.
+func (b *Builder) classify(p wire.Pending) (reboot, restart bool) {
+	key := strings.Join(p.Restart, "\n")
+	needs, known := b.needs[key]
+	if !known {
+		services := wire.Pending{Restart: p.Restart}
+		needs = [2]bool{services.NeedsReboot(), services.NeedsRestart()}
+		b.needs[key] = needs
+	}
+	p.Restart = nil
+	return needs[0] || p.NeedsReboot(), needs[1]
+}
+
+// Snapshot finishes the builder. It reuses the CVE counts of previous. Any argument may be nil.
+func (b *Builder) Snapshot(advisories *advisory.Data, cves *cve.Data, previous *Snapshot) *Snapshot {
+	s := &Snapshot{rows: b.rows, advisories: advisories, cves: cves, systems: b.systems}
+	slices.SortFunc(s.rows, func(a, b *Row) int {
+		if order := CompareNatural(a.Name, b.Name); order != 0 {
+			return order
+		}
+		return cmp.Compare(a.ID, b.ID)
+	})
+	for i, r := range s.rows {
+		r.rank, r.Ambiguous = int32(i), strings.Trim(r.Name, ".") == ""
+		if i > 0 && s.rows[i-1].Name == r.Name {
+			r.Ambiguous, s.rows[i-1].Ambiguous = true, true
+		}
+	}
+	var known []*Updates
+	var lists []inventory.DatedList
+	for _, u := range b.lists {
+		if u.Known {
+			known, lists = append(known, u), append(lists, u.list)
+		}
+	}
+	for i, counts := range catalog.CountLists(lists, advisories) {
+		known[i].Count, known[i].Security, known[i].Severity = counts.Updates, counts.SecurityUpdates, counts.Severity
+	}
+	s.countCVEs(previous)
+	return s
+}
+
+// Len returns the number of hosts.
+func (s *Snapshot) Len() int { return len(s.rows) }
+
+// Find returns the host with an ID, or else the only host with that name, or nil.
+func (s *Snapshot) Find(key string) (found *Row) {
+	for _, r := range s.rows {
+		if string(r.ID) == key {
+			return r
+		}
+		if r.Name == key && !r.Ambiguous {
+			found = r
+		}
+	}
+	return found
+}
+
+// Packages returns a host's pending updates, the most severe first.
+func (s *Snapshot) Packages(r *Row) []api.PendingPackage {
+	if !r.Updates.Known {
+		return nil
+	}
+	return catalog.PackagesOf(r.Updates.list, s.advisories)
+}

@@ -1,0 +1,93 @@
+package view
+
+import (
+	"cmp"
+	"iter"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/plan"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+// Members yields the hosts of a rollout with their labels.
+type Members = iter.Seq2[api.RolloutHost, fleet.Labels]
+
+type amendment func(api.RolloutHost) api.RolloutHost
+
+func (f amendment) to(members Members) Members {
+	return func(yield func(api.RolloutHost, fleet.Labels) bool) {
+		for m, labels := range members {
+			if !yield(f(m), labels) {
+				return
+			}
+		}
+	}
+}
+
+// withFaults shows the hosts that crashed or went down as failed, unless a resume accepted that. Their
+// phase does not tell, because a host that comes back with the change continues its soak.
+func withFaults(members Members, faults []explain.Event) Members {
+	labels := map[string]string{}
+	for _, e := range faults {
+		if !e.Passed {
+			labels[string(e.Host)] = faultLabel(e)
+		}
+	}
+	return amendment(func(m api.RolloutHost) api.RolloutHost {
+		if label := labels[m.ID]; label != "" {
+			if m.Phase != api.HostFailed {
+				m.Reason = "current phase: " + cmp.Or(m.PhaseLabel, string(m.Phase))
+			}
+			m.Phase, m.PhaseLabel = api.HostFailed, label
+		}
+		return m
+	}).to(members)
+}
+
+// hostSkipped is the phase that the page gives a host which the rollout will not change.
+const hostSkipped api.HostPhase = "skipped"
+
+// Shown returns the hosts as the page shows them. A host is waiting only if its turn can still come.
+func (x Roster) Shown(faults []explain.Event) Members {
+	r, resolve := x.Rollout, func(m api.RolloutHost) api.RolloutHost {
+		m.Phase = hostSkipped
+		return m
+	}
+	if !r.Phase.Ending() {
+		resolve = x.resolveWaiting()
+	}
+	return withFaults(amendment(func(m api.RolloutHost) api.RolloutHost {
+		switch m.Phase {
+		case api.HostWaiting:
+			return resolve(m)
+		case api.HostReverted:
+			m.Reason = "" // the agent's last message, which is about the state that the host returned to
+		}
+		return m
+	}).to(x.All()), faults)
+}
+
+// resolveWaiting tells the hosts that wait for an open rollout from those that it no longer waits for.
+func (x Roster) resolveWaiting() amendment {
+	r, complete := x.Rollout, x.Rollout.Phase == rollout.PhaseComplete
+	planner, position := x.View.At(x.State, x.Now).Planner(r), explain.Positions(x.State, r)
+	return func(m api.RolloutHost) api.RolloutHost {
+		id := fleet.HostID(m.ID)
+		if complete { // a later rollout may have taken the host since
+			if was, admitted := position(id); admitted && was.Phase == rollout.Done {
+				m.Phase, m.Wave = api.HostDone, r.Waves[was.Wave].Name
+				return m
+			}
+		}
+		switch i, placed := x.View.Place(id); {
+		case !placed:
+		case planner.State(i) == plan.AlreadyDone:
+			m.Phase, m.Reason = hostSkipped, "needs no change"
+		case complete && planner.Blocks[i] != nil:
+			m.Phase, m.Reason = hostSkipped, planner.Blocks[i].Reason
+		}
+		return m
+	}
+}

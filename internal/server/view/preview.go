@@ -1,0 +1,195 @@
+package view
+
+import (
+	"cmp"
+	"iter"
+	"time"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/plan"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server/enrol"
+)
+
+// PlanOf plays a policy ahead on the hosts. takes is how long a host is out, 0 for as long as others were.
+// remedies are what the server knows of the hosts: see api.PolicyCheck.
+func PlanOf(p *policy.Policy, hosts []api.Host, remedies map[string]api.Remedy, takes time.Duration, took []api.ActionDurations, from time.Time) Plan {
+	if p.Target.CVE {
+		return ofCVE(p, hosts, remedies, takes, took, from)
+	}
+	out, all, unfit := Plan{Unbound: plan.UnboundBy(p, labels(hosts))}, work(p, hosts, takes, took), 0
+	for i, h := range hosts {
+		if !p.Select.Matches(selectable(h)) {
+			continue
+		}
+		r := remedies[h.ID]
+		switch why, code, blocked := leftOutLines(p, h, r); {
+		case why != "": // it still counts in the budgets
+			out.Rest, all[i].Done, all[i].Unfit = grouped(out.Rest, why, code, h.Name), true, true
+			if unfit++; blocked {
+				out.Blocked++
+			}
+		case r.Covered:
+			out.Already, all[i].Done = out.Already+1, true
+		case r.Does == api.ActionReboot:
+			out.Fallback = grouped(out.Fallback, fallback(p, r), "", h.Name)
+			all[i].Takes = cmp.Or(takes, usual(policy.Target{Action: policy.Kernel}, h, took))
+		case r.Note != "":
+			out.MayReject = grouped(out.MayReject, r.Note, "", h.Name)
+		}
+	}
+	out.Foreseen = Ahead(p, all, from)
+	out.LateReboots = explain.FrozenDebt(p, all, out.Forecast, from)
+	out.Hosts -= unfit
+	return out
+}
+
+// fallback describes what a host gets in place of a live patch. Older servers send no reason.
+func fallback(p *policy.Policy, r api.Remedy) string {
+	text := "reboot into " + cmp.Or(p.FallbackKernel, "the boot loader's default kernel")
+	if r.Note == "" {
+		return text
+	}
+	return text + ", because " + r.Note
+}
+
+// Selected counts the hosts that a selector matches.
+func Selected(s fleet.Selector, hosts []api.Host) (n int) {
+	for _, h := range hosts {
+		if s.Matches(selectable(h)) {
+			n++
+		}
+	}
+	return n
+}
+
+// Foreseen is a forecast with what it leaves of the capacity.
+type Foreseen struct {
+	explain.Forecast
+	Budgets  []explain.Peak `json:"budgets,omitempty"`
+	Services []explain.Low  `json:"services,omitempty"`
+}
+
+// Ahead plays a policy ahead on hosts, real or not.
+func Ahead(p *policy.Policy, hosts []plan.Work, from time.Time) Foreseen {
+	f := explain.Ahead(p, hosts, from)
+	return Foreseen{f, explain.Peaks(p, hosts, f), explain.Lows(p, hosts, f)}
+}
+
+// Plan is the forecast and who has no part in it.
+type Plan struct {
+	Foreseen
+	Against *Against       `json:"cve,omitempty"`
+	Rest    []Left         `json:"not_counted,omitempty"`
+	Unbound []plan.Unbound `json:"unbound,omitempty"`
+	Hot     []string       `json:"hot,omitempty"`
+	// Blocked counts the hosts of Rest that are known to refuse the target, and Already the
+	// hosts of the forecast that have it.
+	Blocked int `json:"blocked,omitempty"`
+	Already int `json:"already,omitempty"`
+	// Fallback are the hosts of the forecast that get the policy's fallback, and MayReject those whose
+	// kernel enforces module signatures and is not known to trust the bundle's.
+	Fallback  []Left `json:"fallback,omitempty"`
+	MayReject []Left `json:"may_reject,omitempty"`
+	// Packages is what a rollout of package updates would install.
+	Packages *api.PackagePlan `json:"packages,omitempty"`
+	// Untested are the bundles of the rollout that had no boot test.
+	Untested []UntestedBundle `json:"no_boot_test,omitempty"`
+	// ErrorBudget is the policy's error budget now. The forecast assumes that it suffices.
+	ErrorBudget *api.ErrorBudget `json:"error_budget,omitempty"`
+	// LateReboots is set if a freeze would push the reboots after a live patch past their deadline.
+	LateReboots string `json:"late_reboots,omitempty"`
+	// Refused is why the rollout could not start now, nil if it could.
+	Refused *api.ErrorResponse `json:"refused,omitempty"`
+}
+
+func selectable(h api.Host) fleet.Labels {
+	if h.Facts == nil { // the labels may include them already
+		return h.Labels
+	}
+	return fleet.Labels(h.Labels).WithFacts(fleet.FactsOf(h.Facts))
+}
+
+func labels(hosts []api.Host) iter.Seq[fleet.Labels] {
+	return func(yield func(fleet.Labels) bool) {
+		for _, h := range hosts {
+			if !yield(selectable(h)) {
+				return
+			}
+		}
+	}
+}
+
+// Left are hosts that no rollout would take as they are now.
+type Left struct {
+	Why   string      `json:"why"`
+	Code  reason.Code `json:"code,omitempty"`
+	Hosts []string    `json:"hosts"`
+}
+
+// Concerned selects the hosts that the forecast needs: budgets count hosts that
+// the policy does not select, too.
+func Concerned(p *policy.Policy) string {
+	if len(p.Budgets) > 0 {
+		return ""
+	}
+	return p.Select.String()
+}
+
+// leftOutLines returns why a selected host is not in the forecast, or "" if it is. blocked is false for
+// hosts that may yet take the target by themselves, and for those that no rollout is meant for.
+func leftOutLines(p *policy.Policy, h api.Host, r api.Remedy) (why string, code reason.Code, blocked bool) {
+	switch {
+	case h.Labels[enrol.LabelLockGroup] != "":
+		return "no agent: reboots are coordinated through FleetLock", reason.NoAgent, false
+	case h.Report == nil:
+		return "never seen", reason.HostOffline, false
+	case r.Covered:
+		return "", "", false
+	case h.Report.Stopped:
+		return "stopped by the agent's stop file", reason.StopFile, true
+	case h.Mode != api.ModeAct:
+		return "kept in observe mode by the server", reason.ObserveMode, false
+	case h.Report.Mode != api.ModeAct:
+		return "in observe mode", reason.ObserveMode, true
+	case h.Report.Blind != "" && p.Target.Action != policy.Packages: // health checks judge a package update
+		return "cannot detect crashes", reason.CannotDetect, true
+	}
+	return r.Not, reason.Code(r.Code), r.Not != "" && !r.Offline
+}
+
+func work(p *policy.Policy, hosts []api.Host, takes time.Duration, took []api.ActionDurations) []plan.Work {
+	out := make([]plan.Work, len(hosts))
+	for i, h := range hosts {
+		out[i] = plan.Work{Labels: selectable(h), Takes: takes, Out: h.Silent, Observer: h.Mode != api.ModeAct}
+		if takes == 0 {
+			out[i].Takes = usual(p.Target, h, took)
+		}
+	}
+	return out
+}
+
+// enough is how many hosts a usual time rests on at least.
+const enough = 5
+
+// usual is how long a host is out for the policy's target, as others of its class of
+// hardware were. Where none was, its own last boot counts if that took longer than most.
+func usual(target policy.Target, h api.Host, took []api.ActionDurations) time.Duration {
+	kind := target.Kind()
+	for _, t := range took {
+		if target.Disrupts() && t.Action == api.Action(kind.Action) && t.Hardware == h.Labels["hardware"] && t.Hosts >= enough {
+			return time.Duration(t.P90S * float64(time.Second))
+		}
+	}
+	if kind.Takes != 0 {
+		return kind.Takes
+	}
+	if h.Report != nil {
+		return max(state.UsualBoot, h.Report.BootTook())
+	}
+	return state.UsualBoot
+}

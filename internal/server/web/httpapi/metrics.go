@@ -1,0 +1,217 @@
+package httpapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/catalog"
+	"github.com/afloat-project/afloat/internal/server/reports"
+)
+
+// metricsLimit bounds one scrape's question to the server.
+const metricsLimit = 5 * time.Second
+
+// RegisterMonitoring adds the health check and the Prometheus metrics. They need no key.
+func (o *API) RegisterMonitoring(mux Mux) {
+	mux.HandleFunc("GET /healthz", o.health)
+	mux.HandleFunc("GET /metrics", promhttp.HandlerFor(registry(o.server), promhttp.HandlerOpts{}).ServeHTTP)
+}
+
+func (o *API) health(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), metricsLimit)
+	defer cancel()
+	status, err := o.server.Status(ctx)
+	if err == nil && status.Held != "" {
+		w.WriteHeader(http.StatusServiceUnavailable)
+		fmt.Fprintln(w, "held: "+status.Held)
+		return
+	}
+	if err != nil {
+		Respond(w, o.log, nil, err)
+		return
+	}
+	if status.Stopped != "" { // by whom and why is not for strangers
+		fmt.Fprintln(w, "ok; everything is stopped")
+		return
+	}
+	fmt.Fprintln(w, "ok")
+}
+
+func registry(s *server.Server) *prometheus.Registry {
+	r := prometheus.NewRegistry()
+	c := &collector{server: s, gauges: map[string]*prometheus.Desc{}}
+	c.desc("epoch", "Epoch of this leader.")
+	c.desc("hosts", "Enrolled hosts, excluding revoked ones.")
+	c.desc("hosts_connected", "Hosts connected now.")
+	c.desc("held", "1 while the server cannot make decisions, 0 otherwise.")
+	c.desc("stopped", "1 while the emergency stop is on, 0 otherwise.")
+	c.desc("hosts_silent", "Offline hosts: not seen for two minutes.")
+	c.desc("hosts_quarantined", "Hosts that rollouts skip because they failed repeatedly. The count stops at 10.")
+	c.desc("shards_unheard", "Unreachable shards. Rollouts with fleet-wide budgets wait for them.")
+	c.desc("cluster_degraded", "1 while a server or a NATS node is offline or behind, 0 otherwise.")
+	c.desc("reboots_overdue", "Hosts that have missed the deadline for booting a fixed kernel.")
+	c.desc("cves_overdue", "Severe CVEs that are open past the deadline of a policy that follows a feed.")
+	c.desc("security_updates_pending", "Package versions that fix a vulnerability and are pending on at least one host.")
+	c.desc("security_update_oldest_age_seconds", "Longest time for which a host has needed a security update, or 0 if none is pending. A newer version does not reset it.")
+	c.desc("hosts_needing_security_updates", "Hosts with a pending security update.")
+	c.desc("hosts_needing_reboot", "Hosts on which an installed update takes effect only after a reboot.")
+	c.desc("hosts_needing_restart", "Hosts with a service that runs replaced code and is safe to restart.")
+	c.desc("hosts_updates_unknown", "Hosts whose list of pending updates is missing, empty or out of date.")
+	c.desc("hosts_update_lists_failing", "Online hosts whose unknown list of pending updates needs attention.")
+	c.desc("security_updates_blocked", "Pending security updates that are blocked, or that an online host has rejected or left out.")
+	c.desc("hosts_set_aside", "Hosts that package rollouts skip for now, because of a fault on the host.")
+	c.desc("policy_stuck", "1 while a stored policy has been unable to run for an hour, or has missed a run, 0 otherwise.", "policy")
+	c.desc("policy_suspended", "1 while a stored policy is suspended, 0 otherwise.", "policy")
+	c.desc("rollout_stalled", "1 while the rollout has been unable to start any host for close to an hour, 0 otherwise.", "rollout", "name")
+	c.desc("rollout_held", "1 while a stop rule holds or pauses the rollout, 0 otherwise.", "rollout", "name")
+	c.desc("rollout_hosts_done", "Hosts that have the target of the rollout.", "rollout", "name")
+	c.desc("rollout_hosts", "Hosts that the rollout selects.", "rollout", "name")
+	c.desc("hosts_lacking", "Hosts that lack the target of a rollout whose waves are all over.", "rollout", "target")
+	c.desc("error_budget_remaining_ratio", "Share of the rollout's error budget that is left: 1 is untouched, and 0 or less is spent. Absent while unknown.", "rollout", "name")
+	c.desc("rollout_waiting_for_error_budget", "1 while the rollout waits because too little of its error budget is left, or the budget is unknown.", "rollout", "name")
+	c.describeReport()
+	c.describeFeeds()
+	c.desc("responsive", "1 if the event loop answered this scrape. At 0, afloat_stopped is the only other metric.")
+	r.MustRegister(c)
+	return r
+}
+
+func (c *collector) desc(name, help string, labels ...string) {
+	c.gauges[name] = prometheus.NewDesc("afloat_"+name, help, labels, nil)
+}
+
+// collector asks the server at each scrape, so that it keeps no second truth.
+type collector struct {
+	server *server.Server
+	gauges map[string]*prometheus.Desc // by name, without the prefix
+
+	mu      sync.Mutex // guards what follows
+	counted time.Time
+	last    count
+}
+
+// count is what takes a look at every host.
+type count struct {
+	short    []explain.Shortfall
+	rollouts []explain.Status
+	fleet    api.FleetSummary
+	overdue  int
+	updates  catalog.Totals
+	report   *reports.Totals // nil if the history is unavailable
+}
+
+// countFor is how long a count of the fleet is good for: whoever scrapes often
+// costs the server no more than one in that time.
+const countFor = 5 * time.Second
+
+// count is the last one if the server does not answer.
+func (c *collector) count(ctx context.Context) count {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.server.Now().Sub(c.counted) <= countFor {
+		return c.last
+	}
+	short, err1 := c.server.Shortfalls(ctx)
+	all, err2 := c.server.Rollouts(ctx)
+	hosts, err3 := c.server.Fleet(ctx)
+	debts, err4 := c.server.Debts(ctx)
+	pending, err5 := pendingUpdates(ctx, c.server, fleet.Selector{})
+	if errors.Join(err1, err2, err3, err4, err5) == nil {
+		c.last, c.counted = count{short, all, hosts, overdue(debts, c.server.WallTime()), pending.Totals(), nil}, c.server.Now()
+		if report, err := c.server.Reports.Totals(ctx); err == nil {
+			c.last.report = &report
+		}
+	}
+	return c.last
+}
+
+// Describe implements prometheus.Collector.
+func (c *collector) Describe(out chan<- *prometheus.Desc) {
+	for _, d := range c.gauges {
+		out <- d
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (c *collector) Collect(out chan<- prometheus.Metric) {
+	ctx, cancel := context.WithTimeout(context.Background(), metricsLimit)
+	defer cancel()
+	exact := func(name string, value float64, labels ...string) {
+		out <- prometheus.MustNewConstMetric(c.gauges[name], prometheus.GaugeValue, value, labels...)
+	}
+	gauge := func(name string, value int, labels ...string) { exact(name, float64(value), labels...) }
+	oneIf := map[bool]int{true: 1}
+	gauge("stopped", oneIf[c.server.Stopped() != nil]) // also while the owner hangs
+	status, err := c.server.Status(ctx)
+	gauge("responsive", oneIf[err == nil]) // an invalid metric would fail the whole scrape
+	if err != nil {
+		return
+	}
+	feedMetrics(c.server.Feeds.List(), exact)
+	var late int
+	policies := map[string]state.StoredPolicy{}
+	err = c.server.Inspect(ctx, func(s *state.State, v *inventory.Inventory, now time.Time) {
+		late = overdueCVEs(s, v.Wall(now))
+		for name, p := range s.Standing {
+			policies[name] = *p
+		}
+	})
+	if err == nil {
+		gauge("cves_overdue", late)
+		for name, p := range policies {
+			gauge("policy_stuck", oneIf[p.Outcome.Kind == state.Stuck], name)
+			gauge("policy_suspended", oneIf[p.Suspended != ""], name)
+		}
+	}
+	n := c.count(ctx)
+	for _, x := range n.short {
+		gauge("hosts_lacking", x.Of-x.Have, x.Rollout, x.Target.String())
+	}
+	for _, r := range n.rollouts {
+		if r.Phase.Over() {
+			continue
+		}
+		gauge("rollout_held", oneIf[r.Hold != "" || r.Phase == rollout.PhasePaused && r.StoppedBy != ""], r.ID, r.Name)
+		gauge("rollout_stalled", oneIf[r.Stalled != ""], r.ID, r.Name)
+		gauge("rollout_hosts_done", r.Tally.Have, r.ID, r.Name)
+		gauge("rollout_hosts", r.Selected, r.ID, r.Name)
+		if b := r.ErrorBudget; b != nil {
+			gauge("rollout_waiting_for_error_budget", oneIf[b.Waiting], r.ID, r.Name)
+			if b.Known {
+				exact("error_budget_remaining_ratio", b.Remaining, r.ID, r.Name)
+			}
+		}
+	}
+	if n.report != nil {
+		reportMetrics(*n.report, exact)
+	}
+	var oldest time.Duration
+	if n.updates.SecurityUpdates > 0 {
+		oldest = max(0, c.server.WallTime().Sub(n.updates.OldestSecurity))
+	}
+	for name, value := range map[string]int{
+		"security_updates_pending": n.updates.SecurityUpdates, "security_update_oldest_age_seconds": int(oldest.Seconds()),
+		"hosts_needing_security_updates": n.updates.NeedSecurity.Count, "hosts_updates_unknown": n.updates.Unknown.Count,
+		"hosts_update_lists_failing": n.updates.FailingLists, "security_updates_blocked": n.updates.BlockedSecurity, "hosts_set_aside": n.updates.SetAside.Count,
+		"hosts_needing_reboot": n.updates.NeedReboot.Count, "hosts_needing_restart": n.updates.NeedRestart.Count,
+		"epoch": int(status.Epoch), "hosts": status.Hosts, "hosts_connected": status.Connected, "held": oneIf[status.Held != ""],
+		"hosts_silent": n.fleet.Silent, "hosts_quarantined": len(n.fleet.Quarantined), "reboots_overdue": n.overdue,
+		"shards_unheard": len(shardNeeds(status.Shards)), "cluster_degraded": min(1, len(clusterNeeds(status))),
+	} {
+		gauge(name, value)
+	}
+}

@@ -1,0 +1,40 @@
+package httpapi
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/afloat-project/afloat/internal/server"
+)
+
+func TestMetricsWhileTheEventLoopDoesNotAnswer(t *testing.T) {
+	s, err := server.Open(t.Context(), server.Config{Dir: t.TempDir(), NATSListen: "127.0.0.1:0", Advertise: []string{"127.0.0.1"}, Log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan error)
+	go func() { done <- s.Run(ctx) }()
+	<-s.Ready()
+	expect := func(responsive string) {
+		t.Helper()
+		w := httptest.NewRecorder()
+		promhttp.HandlerFor(registry(s), promhttp.HandlerOpts{}).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+		if text := w.Body.String(); w.Code != http.StatusOK || !strings.Contains(text, "\nafloat_stopped 0\n") || !strings.Contains(text, "\nafloat_responsive "+responsive+"\n") {
+			t.Errorf("want afloat_responsive %s, got %d:\n%s", responsive, w.Code, text)
+		}
+	}
+	expect("1")
+	cancel()
+	if err := <-done; err != nil {
+		t.Fatal(err)
+	}
+	expect("0")
+}

@@ -1,0 +1,158 @@
+package httpapi
+
+import (
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+// Now says whether all is well: for `afloat status`, and for the first page.
+func (o *API) Now(r *http.Request, who audit.Actor) (n api.Overview, err error) {
+	n.At = o.server.WallTime()
+	if n.Status, err = o.status(r, who); err != nil {
+		return n, err
+	}
+	if n.Fleet, err = o.server.Fleet(r.Context()); err != nil {
+		return n, err
+	}
+	snapshot, err := pendingUpdates(r.Context(), o.server, fleet.Selector{})
+	if err != nil {
+		return n, err
+	}
+	var f Findings
+	n.Updates, f.Updates = snapshot.Attention(hostCommand)
+	if f.Rollouts, err = o.Rollouts(r, who); err != nil {
+		return n, err
+	}
+	if f.Debts, err = o.server.Debts(r.Context()); err != nil {
+		return n, err
+	}
+	if f.Policies, err = o.policies(r, who); err != nil {
+		return n, err
+	}
+	n.Needs, n.Running = Needs(n, f)
+	stuck, err := o.stuckPolicies(r)
+	n.Needs = append(n.Needs, stuck...)
+	return n, err
+}
+
+// Findings is what Needs reads besides the overview.
+type Findings struct {
+	Rollouts []api.Rollout
+	Debts    []api.RebootDebt
+	Policies []api.StoredPolicy
+	// Updates are the alerts for package updates that hosts do not get.
+	Updates []api.Alert
+}
+
+// Needs returns what requires an operator, and the rollouts that go on by themselves.
+func Needs(n api.Overview, f Findings) (needs []api.Alert, running []api.Rollout) {
+	needs = []api.Alert{}
+	if n.Stopped != "" {
+		needs = append(needs, api.Alert{Code: string(reason.Stopped), Text: n.Stopped, Do: "afloat resume --all"})
+	}
+	if n.Held != "" {
+		needs = append(needs, api.Alert{Code: string(reason.ServerHeld), Text: "the server is making no decisions: " + n.Held, Do: "journalctl -u afloat"})
+	}
+	needs = append(needs, clusterNeeds(n.Status)...)
+	needs = append(needs, shardNeeds(n.Shards)...)
+	ofRollouts, running := f.rolloutNeeds(n.At)
+	needs = append(needs, slices.Concat(ofRollouts, f.shortfallNeeds(n.Shortfalls), hostNeeds(n.Fleet), f.Updates)...)
+	if late := overdue(f.Debts, n.At); late > 0 {
+		needs = append(needs, api.Alert{Code: string(reason.RebootOverdue), Text: hostsAre(late) + " overdue for a reboot into a fixed kernel", Do: "afloat host debt"})
+	}
+	return needs, running
+}
+
+// hostNeeds returns the alerts for hosts that are quarantined, not reverted, offline, or have had a kernel fault.
+func hostNeeds(f api.FleetSummary) (needs []api.Alert) {
+	for _, q := range f.Quarantined {
+		needs = append(needs, api.Alert{Code: string(reason.Quarantined), Text: fmt.Sprintf("%s is quarantined, so rollouts skip it: %s", q.Name, q.Why),
+			Do: hostCommand("afloat host release", q.Name, " --reason ..."), Host: q.Name})
+	}
+	if f.RevertFailed > 0 {
+		first := f.RevertFailedNames[0]
+		needs = append(needs, api.Alert{Code: string(reason.RevertFailed), Do: hostCommand("afloat host explain", first, ""), Host: first,
+			Text: fmt.Sprintf(`a revert failed on %s; repair each host, then run "afloat host release"`, humanize.List(f.RevertFailedNames, len(f.RevertFailedNames), f.RevertFailed))})
+	}
+	if out := f.OutOfRotation; out.Count > 0 {
+		needs = append(needs, api.Alert{Code: string(reason.OutOfRotation), Do: hostCommand("afloat host explain", out.Names[0], ""), Host: out.Names[0],
+			Text: fmt.Sprintf("%s drained and cannot return to rotation: %s", hostsAre(out.Count), humanize.List(out.Names, len(out.Names), out.Count))})
+	}
+	if f.Silent > 0 {
+		needs = append(needs, api.Alert{Code: string(reason.HostOffline), Text: fmt.Sprintf("%s offline: %s", hostsAre(f.Silent), humanize.List(f.Unheard, len(f.Unheard), f.Silent)),
+			Do: hostCommand("afloat host explain", f.Unheard[0], ""), Host: f.Unheard[0]})
+	}
+	if f.Harmed > 0 {
+		text := fmt.Sprintf("%s had a kernel oops; reboot %s before patching again", humanize.List(f.HarmedNames, len(f.HarmedNames), f.Harmed), humanize.Plural(f.Harmed, "it", "them"))
+		needs = append(needs, api.Alert{Code: string(reason.KernelOops), Text: text, Do: hostCommand("afloat host explain", f.HarmedNames[0], ""), Host: f.HarmedNames[0]})
+	}
+	return needs
+}
+
+// overdue counts the hosts that should have booted by now.
+func overdue(debts []api.RebootDebt, now time.Time) (n int) {
+	for _, d := range debts {
+		if !d.Due.IsZero() && now.After(d.Due) {
+			n++
+		}
+	}
+	return n
+}
+
+func hostsAre(n int) string { return humanize.Count(n, "host") + humanize.Plural(n, " is", " are") }
+
+// shardNeeds are the shards that rollouts wait for.
+func shardNeeds(all []api.Shard) (needs []api.Alert) {
+	for _, s := range all {
+		do := `restore the shard's server, or run "afloat cluster forget ` + s.Name + ` --reason ..."`
+		if s.Own {
+			do = "check that all shards have the same shard-nats and shard-creds settings, and different names"
+		}
+		if s.Trouble != "" {
+			needs = append(needs, api.Alert{Code: string(reason.ShardUnavailable), Text: s.Trouble + "; rollouts with fleet-wide budgets wait, and an emergency stop would not reach all hosts", Do: do})
+		}
+	}
+	return needs
+}
+
+// clusterNeeds are the NATS nodes and the servers that are away.
+func clusterNeeds(status api.Status) (needs []api.Alert) {
+	if status.Cluster != "" {
+		needs = append(needs, api.Alert{Code: string(reason.ClusterDegraded), Text: status.Cluster, Do: "check the NATS nodes"})
+	}
+	for _, s := range status.Servers {
+		text := "the server at " + strings.Join(s.HTTPS, ", ") + " is offline; its hosts switch to the other servers within a minute"
+		if s.Gateway != "" {
+			text = "the gateway at " + strings.Join(s.HTTPS, ", ") + " is offline; hosts with " + s.Gateway + " are cut off unless they reach another server"
+		}
+		if s.Away {
+			needs = append(needs, api.Alert{Code: string(reason.ClusterDegraded), Text: text, Do: `run "systemctl status afloat" on that machine; a server that was removed leaves this list after an hour`})
+		}
+	}
+	return needs
+}
+
+var plainWord = regexp.MustCompile(`^[A-Za-z0-9_.:@+,][A-Za-z0-9_.:@+,-]*$`)
+
+// hostCommand returns a command about a host that can be pasted into a shell. Hosts that
+// joined under an early release may have any name, also one that looks like a flag.
+func hostCommand(command, name, flags string) string {
+	if plainWord.MatchString(name) {
+		return command + " " + name + flags
+	}
+	quoted := "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
+	if strings.HasPrefix(name, "-") {
+		return command + flags + " -- " + quoted
+	}
+	return command + " " + quoted + flags
+}

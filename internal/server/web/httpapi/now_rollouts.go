@@ -1,0 +1,145 @@
+package httpapi
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/needs"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+)
+
+// revertShownFor is how long an automatic revert is listed if no later run can be expected.
+const revertShownFor = 24 * time.Hour
+
+// rolloutNeeds returns the alerts for rollouts, and the rollouts that are still changing hosts.
+func (f Findings) rolloutNeeds(now time.Time) (alerts []api.Alert, running []api.Rollout) {
+	running = []api.Rollout{}
+	for _, r := range f.Rollouts {
+		alert := api.Alert{Code: r.Code, Text: strings.TrimSuffix(fmt.Sprintf("rollout %s (%s) is %s: %s", r.ID, r.Name, r.State, r.Reason), ": "),
+			Do: "afloat rollout evidence " + r.ID, Rollout: r.ID}
+		switch {
+		case r.State == api.RolloutHeld || r.State == api.RolloutPaused || r.Fault != "":
+			alert.Do, alert.Held = "afloat rollout status "+r.ID, &r
+			alerts = append(alerts, alert)
+		case wentBack(r) && f.revertStands(r, now):
+			alerts = append(alerts, alert)
+		case r.State == api.RolloutReverted:
+		case r.State == api.RolloutReverting:
+			running = append(running, r)
+		case r.Late != "":
+			alert.Text, alert.Held = fmt.Sprintf("rollout %s (%s) found a problem after its last wave: %s", r.ID, r.Name, r.Late), &r
+			alerts = append(alerts, alert)
+		case !r.Ended:
+			alerts, running = append(alerts, waits(r)...), append(running, r)
+		}
+	}
+	return alerts, running
+}
+
+// waits returns the alerts for a running rollout that cannot go on by itself.
+func waits(r api.Rollout) (alerts []api.Alert) {
+	add := func(code, text string) {
+		alerts = append(alerts, api.Alert{Code: code, Text: text, Do: "afloat rollout status " + r.ID, Rollout: r.ID})
+	}
+	if b := r.ErrorBudget; b != nil && b.Waiting {
+		add(b.Code, fmt.Sprintf("rollout %s (%s) is waiting: %s", r.ID, r.Name, b.Reason))
+	}
+	if r.Stalled != "" {
+		add(string(reason.RolloutStalled), fmt.Sprintf(`rollout %s (%s) cannot start any host: %s; repair those hosts, or remove them with "afloat host revoke"`, r.ID, r.Name, r.Stalled))
+	}
+	for _, l := range r.Lacks {
+		if code := reason.Code(l.Code); code == reason.AgentBlocked || code == reason.CannotDetect {
+			add(l.Code, fmt.Sprintf("%s blocked in rollout %s (%s): %s", hostsAre(l.N), r.ID, r.Name, l.Reason))
+		}
+	}
+	return alerts
+}
+
+func wentBack(r api.Rollout) bool {
+	return r.State == api.RolloutReverted || r.State == api.RolloutReverting
+}
+
+func revertedByGate(r api.Rollout) bool {
+	return wentBack(r) && (r.Rule != "" || reason.Code(r.Code) == reason.RuleUpdateUnhealthy)
+}
+
+func wavesOver(r api.Rollout) bool {
+	return r.State == api.RolloutComplete || r.State == api.RolloutIncomplete
+}
+
+func updatesPackages(r api.Rollout) bool {
+	action, _, _ := strings.Cut(r.Target, " ")
+	return action == string(policy.Packages)
+}
+
+// revertStands reports whether the gate reverted a rollout, and no later run has succeeded. Of
+// several reverts in a row, only the last one stands.
+func (f Findings) revertStands(r api.Rollout, now time.Time) bool {
+	if !revertedByGate(r) {
+		return false
+	}
+	stored := slices.IndexFunc(f.Policies, func(p api.StoredPolicy) bool { return p.Name == r.Name })
+	for _, later := range f.Rollouts {
+		repeats := later.Started.After(r.Started) && (later.Name == r.Name || stored < 0 && later.Target == r.Target)
+		if repeats && (wavesOver(later) || revertedByGate(later) || stored < 0 && !updatesPackages(r)) {
+			return false
+		}
+	}
+	switch {
+	case r.State == api.RolloutReverting:
+		return true
+	case stored >= 0: // a run that found nothing to do has succeeded too
+		p := f.Policies[stored]
+		return p.State != api.PolicyIdle || !p.Since.After(r.Finished) || p.Code != string(reason.NothingToDo) && p.Code != string(reason.PackageExcluded)
+	}
+	return updatesPackages(r) || now.Sub(cmp.Or(r.Finished, r.Started)) < revertShownFor
+}
+
+// shortfallNeeds returns the alerts for the rollouts that ended without reaching all their hosts.
+func (f Findings) shortfallNeeds(all []api.Shortfall) (alerts []api.Alert) {
+	for i, s := range all {
+		if at := slices.IndexFunc(f.Rollouts, func(r api.Rollout) bool { return r.ID == s.Rollout }); at >= 0 && updatesPackages(f.Rollouts[at]) {
+			if !f.leavesHostsBehind(f.Rollouts[at]) {
+				continue
+			}
+		} else if slices.ContainsFunc(all[i+1:], func(later api.Shortfall) bool { return later.Target == s.Target }) {
+			continue
+		}
+		alerts = append(alerts, api.Alert{Code: string(reason.Incomplete), Text: fmt.Sprintf("rollout %s (%s) is incomplete: %s", s.Rollout, humanize.Target(s.Target), s.Reason),
+			Do: "afloat rollout status " + s.Rollout, Rollout: s.Rollout})
+	}
+	return alerts
+}
+
+// leavesHostsBehind reports whether hosts lack the updates of a finished package rollout for a
+// reason that will not pass and that no other alert has. Only a policy's last such rollout counts.
+func (f Findings) leavesHostsBehind(r api.Rollout) bool {
+	if slices.ContainsFunc(f.Rollouts, func(later api.Rollout) bool {
+		return later.Started.After(r.Started) && later.Name == r.Name && wavesOver(later)
+	}) {
+		return false
+	}
+	return slices.ContainsFunc(r.Lacks, func(l api.MissingHosts) bool {
+		code := reason.Code(l.Code)
+		if needs.KindOf(code) == needs.Skipped && code != reason.Quarantined {
+			return !slices.ContainsFunc(f.Updates, func(a api.Alert) bool { return a.Code == l.Code })
+		}
+		return !slices.Contains(passing, code) && !slices.Contains(listedElsewhere, code)
+	})
+}
+
+var (
+	// passing are the reasons for lacking a rollout's updates that end by themselves.
+	passing = []reason.Code{reason.NotStarted, reason.InProgress, reason.OtherRollout, reason.RolloutEnded, reason.UpdateOnTrial, reason.UpdateListPending}
+	// listedElsewhere are those that have an alert of their own for as long as they matter.
+	listedElsewhere = []reason.Code{reason.HostOffline, reason.Quarantined, reason.HostSetAside, reason.UnhealthyBefore, reason.ErrorBudgetLow, reason.ErrorBudgetUnknown,
+		reason.NoUpdateList, reason.EmptyUpdateList, reason.StaleUpdateList, reason.PackageBlocked, reason.PackageHeld, reason.PackageExcluded,
+		reason.PackageNotNeeded, reason.PackageNotOffered, reason.PackageUnresolved, reason.PackageRemoves, reason.PackageNoSpace, reason.PackageNotFetched,
+		reason.PackageKernelUnsafe, reason.PackageUnhealthy, reason.PackageInstallFailed, reason.PackageSuspected}
+)

@@ -1,0 +1,182 @@
+package httpapi
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/command"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/server"
+)
+
+// policies returns the stored policies, by name.
+func (o *API) policies(r *http.Request, _ audit.Actor) ([]api.StoredPolicy, error) {
+	return o.storedPolicies(r, func(string) bool { return true })
+}
+
+// listPolicies is policies with the outlook of each.
+func (o *API) listPolicies(r *http.Request, who audit.Actor) ([]api.StoredPolicy, error) {
+	all, err := o.policies(r, who)
+	for i := 0; i < len(all) && err == nil; i++ {
+		all[i], err = o.withOutlook(r, all[i])
+	}
+	return all, err
+}
+
+func (o *API) storedPolicies(r *http.Request, wanted func(name string) bool) ([]api.StoredPolicy, error) {
+	type found struct {
+		state.StoredPolicy
+		active   bool
+		rollouts []api.PolicyRollout
+	}
+	all := map[string]found{}
+	err := o.server.Inspect(r.Context(), func(s *state.State, _ *inventory.Inventory, _ time.Time) {
+		for name, p := range s.Standing {
+			if last := s.Rollout(p.Rollout); wanted(name) {
+				all[name] = found{*p, last != nil && command.Active(last), unfinished(s, name)}
+			}
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	out := []api.StoredPolicy{}
+	for _, name := range slices.Sorted(maps.Keys(all)) { // parsed here, because hosts wait for the event loop
+		p := describePolicy(name, all[name].StoredPolicy, all[name].active)
+		p.Rollouts = all[name].rollouts
+		out = append(out, p)
+	}
+	return out, nil
+}
+
+func describePolicy(name string, p state.StoredPolicy, active bool) api.StoredPolicy {
+	out := api.StoredPolicy{Name: name, Policy: p.Text, By: p.By, KeyID: keyOf(p.By), Applied: p.Applied, Rollout: p.Rollout, State: api.PolicyIdle,
+		Reason: p.Outcome.Reason, Code: string(p.Outcome.Code), Since: p.Outcome.At}
+	if parsed, err := command.ParseStored(p.Text); err == nil { // otherwise the outcome has the error
+		out.Target, out.Schedule, out.Next = parsed.Target.String(), parsed.Schedule.String(), parsed.Schedule.Next(p.Handled).UTC()
+	}
+	switch {
+	case p.Suspended != "":
+		out.State, out.Reason, out.Code, out.Next = api.PolicySuspended, p.Suspended, string(reason.Operator), time.Time{}
+	case p.Outcome.Kind == state.Blocked:
+		out.State, out.Queued = api.PolicyBlocked, p.Outcome.Queued
+	case p.Outcome.Kind == state.Stuck:
+		out.State = api.PolicyStuck
+	case p.Requested:
+		out.State = api.PolicyDue
+	case active:
+		out.State = api.PolicyRunning
+	}
+	return out
+}
+
+func (o *API) policy(r *http.Request, _ audit.Actor) (api.StoredPolicy, error) {
+	return o.StoredPolicy(r, r.PathValue("name"))
+}
+
+func (o *API) policyNamed(r *http.Request, name string) (api.StoredPolicy, error) {
+	all, err := o.storedPolicies(r, func(n string) bool { return n == name })
+	if err != nil {
+		return api.StoredPolicy{}, err
+	}
+	if len(all) > 0 {
+		return all[0], nil
+	}
+	return api.StoredPolicy{}, &server.RefusedError{Code: reason.NotFound, NotFound: true, Reason: fmt.Sprintf("no stored policy is named %.100q", name), Hint: `run "afloat policy list"`}
+}
+
+// storePolicy needs o.editing to be locked.
+func (o *API) storePolicy(r *http.Request, who audit.Actor, req api.ApplyPolicyRequest) (api.AppliedPolicy, error) {
+	p, err := command.ParseStored(req.Policy)
+	if err != nil {
+		return api.AppliedPolicy{}, &server.RefusedError{Code: reason.InvalidPolicy, Reason: err.Error()}
+	}
+	out := api.AppliedPolicy{Name: p.Name, Result: "changed"}
+	old, err := o.policyNamed(r, p.Name)
+	switch {
+	case isNotFound(err):
+		out.Result = "created"
+	case err != nil:
+		return out, err
+	case command.SamePolicy(old.Policy, req.Policy):
+		out.Result = "unchanged"
+	}
+	if err := errors.Join(o.within(r, p.Select), o.WithinPolicy(r, old.Policy)); err != nil {
+		return out, err
+	}
+	if out.Result != "unchanged" {
+		if out.Rollouts, err = o.unfinishedOf(r, p.Name); err != nil {
+			return out, err
+		}
+		// What a scheduled policy lacks today, such as hosts or a bundle, may be there when it runs.
+		out.Warnings, err = o.server.Preflight().StoreWarnings(r.Context(), req.Policy)
+		if refused, ok := errors.AsType[*server.RefusedError](err); ok && !p.Schedule.Once() && refused.Code != reason.NotConfigured {
+			out.Warnings = []string{"warning: " + command.AsThingsAre + refused.Reason}
+		} else if err != nil {
+			return out, err
+		}
+	}
+	if req.DryRun {
+		return out, nil
+	}
+	if out.Result != "unchanged" {
+		change := state.PolicyChange{Name: p.Name, Kind: state.PolicyApply, Text: req.Policy, Due: p.Schedule.Once() || p.Schedule.Continuous()}
+		_, err = o.server.Command(r.Context(), who, state.Command{Verb: state.Policy, Standing: &change})
+		if refused, ok := errors.AsType[*server.RefusedError](err); ok && refused.Code == reason.NothingToDo { // another request was first
+			out.Result = "unchanged"
+		} else if err != nil {
+			return out, err
+		}
+	}
+	stored, err := o.policyNamed(r, p.Name)
+	out.Stored = &stored
+	return out, err
+}
+
+func (o *API) policyAction(kind state.Kind) handler {
+	return action("name", func(r *http.Request, who audit.Actor, req api.IDRequest) (api.StoredPolicy, error) {
+		p, err := o.ControlPolicy(r, who, kind, req)
+		if err != nil || kind == state.PolicyDelete {
+			return p, err
+		}
+		return o.policyNamed(r, req.ID)
+	})
+}
+
+// stuckPolicies returns an alert for each stored policy that is stuck, after those of feedNeeds.
+func (o *API) stuckPolicies(r *http.Request) (needs []api.Alert, err error) {
+	err = o.server.Inspect(r.Context(), func(s *state.State, v *inventory.Inventory, now time.Time) {
+		needs = feedNeeds(s, v, now)
+		for _, name := range slices.Sorted(maps.Keys(s.Standing)) {
+			if last := s.Standing[name].Outcome; last.Kind == state.Stuck && !causeGone(s, v, s.Standing[name], now) {
+				needs = append(needs, api.Alert{Code: string(reason.PolicyStuck), Text: fmt.Sprintf("policy %s is stuck: %s", name, last.Reason), Do: "afloat policy show " + name})
+			}
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	return needs, nil
+}
+
+// causeGone reports whether a policy gave up a run because of hosts or a previous run that are no longer
+// in the way. The stored outcome stays until its next scheduled run, which needs no operator.
+func causeGone(s *state.State, v *inventory.Inventory, p *state.StoredPolicy, now time.Time) bool {
+	switch p.Outcome.Code {
+	case reason.HostsNotReady:
+		parsed, err := command.ParseStored(p.Text)
+		return err == nil && command.Pending(s, v, parsed, now).Blocked == 0
+	case reason.PreviousRunStopped, reason.PreviousRunActive:
+		last := s.Rollout(p.Rollout)
+		return last == nil || !command.Active(last)
+	}
+	return false
+}

@@ -1,0 +1,80 @@
+package httpapi
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/command"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/server"
+)
+
+// maxBlockedUpdates limits StoredPolicy.BlockedUpdates.
+const maxBlockedUpdates = 100
+
+func unfinished(s *state.State, name string) (out []api.PolicyRollout) {
+	for _, r := range command.Unfinished(s, name) {
+		out = append(out, api.PolicyRollout{ID: r.ID, Phase: string(r.Phase)})
+	}
+	return out
+}
+
+// unfinishedOf also answers for a policy that is not stored.
+func (o *API) unfinishedOf(r *http.Request, name string) ([]api.PolicyRollout, error) {
+	var out []api.PolicyRollout
+	if err := o.server.Inspect(r.Context(), func(s *state.State, _ *inventory.Inventory, _ time.Time) { out = unfinished(s, name) }); err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// withOutlook adds what a policy finds on the hosts now. That takes a pass over the fleet.
+func (o *API) withOutlook(r *http.Request, p api.StoredPolicy) (api.StoredPolicy, error) {
+	parsed, err := command.ParseStored(p.Policy)
+	if err != nil { // the policy's reason has the error
+		return p, nil
+	}
+	var blocked []string
+	var waiting int
+	idle := p.State == api.PolicyIdle
+	err = o.server.Inspect(r.Context(), func(s *state.State, v *inventory.Inventory, now time.Time) {
+		if blocked = command.BlockedUpdates(s, v, parsed, now); idle {
+			waiting = command.Waiting(s, v, parsed, now)
+		}
+	})
+	if err != nil {
+		return p, err
+	}
+	if p.BlockedUpdates, p.WaitingHosts = blocked[:min(len(blocked), maxBlockedUpdates)], waiting; waiting > 0 {
+		p.State, p.Reason, p.Code = api.PolicyDue, "", ""
+	}
+	return p, nil
+}
+
+// stopPolicy aborts the rollouts of a policy that may still change hosts, also after it was deleted.
+func (o *API) stopPolicy(r *http.Request, who audit.Actor, req api.IDRequest) (api.StoppedRollouts, error) {
+	out := api.StoppedRollouts{Rollouts: []api.PolicyRollout{}}
+	all, err := o.unfinishedOf(r, req.ID)
+	if err == nil && len(all) == 0 {
+		_, err = o.policyNamed(r, req.ID) // the name may be mistyped
+	}
+	for i := 0; i < len(all) && err == nil; i++ {
+		err = o.withinRollout(r, all[i].ID)
+	}
+	for i := 0; i < len(all) && err == nil; i++ { // the oldest first, or it would take over the late hosts
+		_, err = o.server.Command(r.Context(), who, state.Command{Verb: state.Abort, Rollout: all[i].ID, Few: limit(r) != "",
+			Reason: cmp.Or(req.Reason, "the rollouts of policy "+req.ID+" were stopped")})
+		if refused, ok := errors.AsType[*server.RefusedError](err); ok && refused.Code == reason.InvalidState { // it has ended meanwhile
+			err = nil
+		} else if err == nil {
+			out.Rollouts = append(out.Rollouts, all[i])
+		}
+	}
+	return out, err
+}

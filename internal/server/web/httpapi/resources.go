@@ -1,0 +1,121 @@
+package httpapi
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server"
+)
+
+// The handlers of the routes that name a resource in their path. Those that change something
+// call the handler of the equivalent route with a body, so that both have the same guards.
+
+func (o *API) host(r *http.Request, _ audit.Actor) (api.Host, error) {
+	return o.server.Host(r.Context(), r.PathValue("name"))
+}
+
+func (o *API) setMode(r *http.Request, who audit.Actor, req api.ModeRequest) (api.Host, error) {
+	mode := req.Mode
+	if mode != api.ModeObserve && mode != api.ModeAct {
+		return api.Host{}, BadRequest(fmt.Errorf("mode %.30q: expected observe or act", mode))
+	}
+	h, err := o.host(r, who)
+	if err != nil {
+		return h, err
+	}
+	selector := "host=" + h.ID
+	if mine, err := fleet.ParseSelector(limit(r)); err == nil && !mine.All() {
+		if !mine.Matches(h.Labels) {
+			return h, outside(fmt.Sprintf("the key is limited to hosts with %s, and %s is not one of them", mine, h.Name), "")
+		}
+		selector += "," + mine.String()
+	}
+	if _, err := o.hostMode(r, who, api.SetModeRequest{Select: selector, Mode: mode}); err != nil {
+		return h, err
+	}
+	return o.server.Host(r.Context(), h.ID)
+}
+
+func (o *API) patchLabels(r *http.Request, who audit.Actor, req api.LabelChange) (api.Host, error) {
+	if err := server.CheckLabelling(req); err != nil {
+		return api.Host{}, BadRequest(err)
+	}
+	if _, err := o.hostLabel(r, who, api.LabelRequest{Host: r.PathValue("name"), LabelChange: req}); err != nil {
+		return api.Host{}, err
+	}
+	return o.host(r, who)
+}
+
+func (o *API) revokeHost(r *http.Request, who audit.Actor, req api.RevokeRequest) (api.RevokeHostResult, error) {
+	return o.hostRevoke(r, who, api.RevokeHostRequest{ID: r.PathValue("name"), Reason: req.Reason, Stolen: req.Stolen, SameToken: req.SameToken, KeepToken: req.KeepToken})
+}
+
+func (o *API) rolloutStatus(r *http.Request, _ audit.Actor) (api.Rollout, error) {
+	detail, err := o.follow(r, server.Nobody)
+	return detail.Rollout, err
+}
+
+func (o *API) rolloutHosts(r *http.Request, _ audit.Actor) ([]api.RolloutHost, error) {
+	detail, err := o.follow(r, 0)
+	return detail.Members, err
+}
+
+func (o *API) rolloutAction(verb api.RolloutVerb) handler {
+	return on(o.rolloutStatus, action("id", func(r *http.Request, who audit.Actor, req api.IDRequest) (api.Rollout, error) {
+		return o.Do(r, who, api.ControlRolloutRequest{ID: req.ID, Verb: verb, Reason: req.Reason})
+	}))
+}
+
+func (o *API) bundle(r *http.Request, who audit.Actor) (api.Bundle, error) {
+	digest, err := o.server.FindBundle(r.Context(), r.PathValue("digest"))
+	if err != nil {
+		return api.Bundle{}, err
+	}
+	all, err := o.bundles(r, who)
+	return find(all, err, "bundle", string(digest), func(b api.Bundle) bool { return string(b.Digest) == string(digest) })
+}
+
+// allowBundle also accepts a digest prefix, like the other routes of a bundle.
+func (o *API) allowBundle(r *http.Request, who audit.Actor, req api.IDRequest) (struct{}, error) {
+	if strings.TrimSpace(req.Reason) == "" {
+		return struct{}{}, BadRequest(errors.New("reason: required to allow a reverted bundle"))
+	}
+	if b, err := o.bundle(r, who); err == nil && b.Manifest.Name != req.ID {
+		req.ID = string(b.Digest)
+	}
+	return o.allow(r, who, req)
+}
+
+func (o *API) token(r *http.Request, who audit.Actor) (api.Token, error) {
+	id := r.PathValue("id")
+	all, err := o.tokens(r, who)
+	return find(all, err, "token", id, func(t api.Token) bool { return t.ID == id })
+}
+
+// accessKey returns the API key with that ID, or the only one with that name that is not revoked.
+func (o *API) accessKey(r *http.Request, who audit.Actor) (api.Key, error) {
+	id := r.PathValue("id")
+	all, err := o.access(r, who)
+	return find(all, err, "key", id, func(a api.Key) bool { return a.ID == id || a.Name == id && a.State != api.KeyRevoked })
+}
+
+// find returns the only item that matches. err is the error of listing the items.
+func find[T any](all []T, err error, kind, name string, matches func(T) bool) (none T, _ error) {
+	all = slices.DeleteFunc(all, func(item T) bool { return !matches(item) })
+	switch {
+	case err != nil:
+		return none, err
+	case len(all) == 0:
+		return none, &server.RefusedError{Code: reason.NotFound, Reason: fmt.Sprintf("%s %.100q not found", kind, name), NotFound: true}
+	case len(all) > 1:
+		return none, &server.RefusedError{Code: reason.AmbiguousName, Reason: fmt.Sprintf("%d %ss are named %q", len(all), kind, name), Hint: "use the ID"}
+	}
+	return all[0], nil
+}

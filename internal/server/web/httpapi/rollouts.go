@@ -1,0 +1,345 @@
+package httpapi
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/command"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/view"
+)
+
+func (o *API) start(r *http.Request, who audit.Actor, req api.StartRolloutRequest) (api.Rollout, error) {
+	err := o.WithinPolicy(r, req.Policy)
+	for _, id := range req.Supersede {
+		err = errors.Join(err, o.withinRollout(r, id))
+	}
+	if err != nil {
+		return api.Rollout{}, err
+	}
+	hot, err := o.server.Preflight().StartWarnings(r.Context(), req.Policy)
+	if err != nil {
+		hot = nil // the start itself is refused, and audited
+	}
+	started, err := o.Command(r, who, state.Command{Verb: state.Start, Policy: req.Policy, Supersede: req.Supersede})
+	started.Hot = hot
+	return started, err
+}
+
+// check says whether there is what a policy names, and changes nothing.
+func (o *API) check(r *http.Request, _ audit.Actor, req api.StartRolloutRequest) (api.PolicyCheck, error) {
+	return o.server.Preflight().Check(r.Context(), req.Policy, req.Supersede)
+}
+
+// Do pauses, resumes, reverts or aborts a rollout.
+func (o *API) Do(r *http.Request, who audit.Actor, req api.ControlRolloutRequest) (api.Rollout, error) {
+	if named := req.Verb == api.VerbRevertPackages; named != (len(req.Packages) > 0) {
+		return api.Rollout{}, BadRequest(fmt.Errorf("packages: required for the verb %s, and allowed for no other", api.VerbRevertPackages))
+	} else if named {
+		req.Verb = api.VerbRevert
+	}
+	if !slices.Contains(api.RolloutVerbs(), req.Verb) && req.Verb != api.VerbPromote {
+		return api.Rollout{}, BadRequest(fmt.Errorf("unknown verb %q: expected abort, revert, revert-packages, pause, resume or promote", req.Verb))
+	}
+	id, err := o.server.FindRollout(r.Context(), req.ID)
+	if err != nil {
+		return api.Rollout{}, err
+	}
+	if err := o.withinRollout(r, id); err != nil {
+		return api.Rollout{}, err
+	}
+	return o.Command(r, who, state.Command{Verb: state.Verb(req.Verb), Rollout: id, Reason: req.Reason, Packages: req.Packages, Few: limit(r) != ""})
+}
+
+// Command carries out c and returns its rollout. The caller checks the key's scope.
+func (o *API) Command(r *http.Request, who audit.Actor, c state.Command) (api.Rollout, error) {
+	id, err := o.server.Command(r.Context(), who, c)
+	if err != nil {
+		return api.Rollout{}, err
+	}
+	st, _, err := o.server.Rollout(r.Context(), id)
+	out := o.RolloutOf(st, o.server.Now())
+	out.Stopped, out.StoppedAt = o.server.StopNotice() // also for one that is over: hosts may be on their way back
+	return out, err
+}
+
+// Rollouts are those that go on, as they began, and then those that ended, the newest first.
+func (o *API) Rollouts(r *http.Request, _ audit.Actor) ([]api.Rollout, error) {
+	all, err := o.server.Rollouts(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	now := o.server.Now()
+	out := make([]api.Rollout, len(all))
+	for i, st := range all {
+		out[i] = o.RolloutOf(st, now)
+	}
+	return newestEnded(out), nil
+}
+
+func newestEnded(all []api.Rollout) []api.Rollout {
+	open, ended := []api.Rollout{}, []api.Rollout{}
+	for _, r := range all {
+		if r.Ended {
+			ended = append(ended, r)
+		} else {
+			open = append(open, r)
+		}
+	}
+	slices.Reverse(ended)
+	return append(open, ended...)
+}
+
+func (o *API) rollout(r *http.Request, _ audit.Actor) (api.RolloutDetail, error) {
+	cursor, _ := strconv.ParseUint(r.URL.Query().Get("cursor"), 10, 64) // anything else asks for all
+	return o.follow(r, cursor)
+}
+
+// follow returns the requested rollout with the hosts that changed since the cursor.
+func (o *API) follow(r *http.Request, cursor uint64) (api.RolloutDetail, error) {
+	id, err := o.server.FindRollout(r.Context(), param(r, "id", "id"))
+	if err != nil {
+		return api.RolloutDetail{}, err
+	}
+	st, members, next, err := o.server.Follow(r.Context(), id, cursor)
+	if err != nil {
+		return api.RolloutDetail{}, err
+	}
+	for i, m := range members {
+		members[i].Code = cmp.Or(m.Code, string(explain.PhaseCode(rollout.HostPhase(m.Phase))))
+	}
+	d := api.RolloutDetail{Cursor: next, Rollout: o.RolloutOf(st, o.server.Now()), Members: members}
+	if cursor == 0 {
+		d.PackageSets = view.PackageSets(st.Sets)
+	}
+	return d, nil
+}
+
+func (o *API) evidence(r *http.Request, _ audit.Actor) (api.Evidence, error) {
+	id, err := o.server.FindRollout(r.Context(), param(r, "id", "id"))
+	if err != nil {
+		return api.Evidence{}, err
+	}
+	e, err := o.server.Evidence(r.Context(), id)
+	return view.Evidence(e), err
+}
+
+// RolloutOf adds to a rollout that everything is stopped, as long as it may go on.
+func (o *API) RolloutOf(st explain.Status, now time.Time) api.Rollout {
+	r := RolloutOf(st, now)
+	if why, at := o.server.StopNotice(); why != "" && !st.Phase.Over() {
+		r.Stopped, r.StoppedAt, r.ETA = why, at, "" // nobody knows when it goes on
+		r.ETADone, r.ETAOver, r.ETAEarliest = time.Time{}, time.Time{}, time.Time{}
+	}
+	return r
+}
+
+// RolloutOf converts a rollout's status to its API form.
+func RolloutOf(st explain.Status, now time.Time) api.Rollout {
+	r := api.Rollout{ID: st.ID, Name: st.Name, Target: st.Target, ActionLabel: st.ActionLabel, State: api.RolloutState(st.Phase), Reason: st.Reason, By: st.By,
+		Started: st.Started, Finished: st.Finished, Hosts: st.Selected, Phases: map[string]int{}, Waves: make([]api.Wave, len(st.Waves)),
+		Ended: st.Phase.Over(), Have: st.Tally.Have, Verdict: api.VerdictLevel(st.Gate.Level), Debt: st.Debt, Reboot: api.RebootUrgency(st.Reboot), ETA: st.ETA, Unbound: st.Unbound, Care: st.Care, Then: st.Then, Passed: st.Passed, Rule: string(st.StoppedBy)}
+	r.ETADone, r.ETAOver, r.ETAEarliest = st.Times.Done.UTC(), st.Times.Over.UTC(), st.Times.Earliest.UTC()
+	r.ErrorBudget, r.AddedCVEs = view.ErrorBudget(st.ErrorBudget), st.AddedCVEs
+	r.Progress, r.Stalled, r.Obstacles = st.Tally.Text, st.Stalled, view.RolloutObstacles(st.Obstacles)
+	r.DebtDue, r.DebtEnds = st.Times.DebtDue.UTC(), st.Times.DebtEnds.UTC()
+	for _, l := range st.Tally.Lacks {
+		r.Lacks = append(r.Lacks, api.MissingHosts{Reason: l.Reason, Code: string(l.Code), N: l.N, Hosts: view.HostIDs(l.Hosts)})
+	}
+	switch {
+	case st.Phase == rollout.PhaseComplete:
+		r.Ended, r.Good = st.Tally.Underway == 0, st.Tally.All()
+		if !r.Good {
+			r.State = "incomplete"
+		}
+		if st.Hold != "" { // nobody gets it any more by himself
+			r.Ended, r.Reason, r.Late, r.HoldRule = true, r.Reason+"; held: "+st.Hold, st.Hold, string(st.HoldRule)
+		}
+	case st.Hold != "" && st.Phase.Open():
+		r.State, r.Reason, r.HoldRule = "held", st.Hold, string(st.HoldRule)
+	case st.Phase == rollout.PhaseRunning && st.ErrorBudget != nil && st.ErrorBudget.Waiting:
+		r.Reason, st.Code = st.ErrorBudget.Reason(), st.ErrorBudget.Code
+		r.ETADone, r.ETAOver, r.ETAEarliest = time.Time{}, time.Time{}, time.Time{} // nobody knows when the budget recovers
+	}
+	if st.Fault != "" {
+		r.Fault, r.Good = st.Fault, false
+		if !strings.Contains(r.Reason, "internal error") { // a hold says it already
+			r.Reason = strings.TrimPrefix(r.Reason+"; "+st.Fault, "; ")
+		}
+	}
+	r.Code = string(rolloutCode(st, r))
+	for _, verb := range api.RolloutVerbs() {
+		if st.Current && command.Possible(state.Verb(verb), st.Phase, st.Hold != "") {
+			r.Acts = append(r.Acts, verb)
+		}
+	}
+	for _, f := range st.Gate.Findings {
+		r.Reasons = append(r.Reasons, f.Text)
+	}
+	taken := 0
+	for i, w := range st.Waves {
+		r.Waves[i] = waveOf(w, now)
+		r.Waves[i].Code = string(waveCode(w, st))
+		for phase, n := range r.Waves[i].Phases {
+			r.Phases[phase] += n
+			taken += n
+		}
+	}
+	if left := st.Selected - taken; left > 0 {
+		r.Phases[string(rollout.Waiting)] = left
+	}
+	return r
+}
+
+// rolloutCode returns the code of r.Reason, or "" if the rollout is running without one.
+func rolloutCode(st explain.Status, r api.Rollout) reason.Code {
+	switch {
+	case st.Code != "":
+		return st.Code
+	case st.Fault != "":
+		return reason.RuleInternalError
+	case r.State == api.RolloutComplete:
+		return reason.Complete
+	case r.State == api.RolloutIncomplete:
+		return reason.Incomplete
+	case r.State == api.RolloutRunning && r.Reason == "":
+		return ""
+	case r.State == api.RolloutRunning: // resumed
+		return reason.Operator
+	case st.StoppedBy != "": // archived by an older server
+		return cmp.Or(gate.CodeOf(st.StoppedBy), reason.Unrecorded)
+	}
+	return reason.Unrecorded
+}
+
+func waveCode(w explain.WaveStatus, st explain.Status) reason.Code {
+	switch api.WaveState(w.State) {
+	case api.WaveWaiting:
+		return reason.WaveNotOpen
+	case api.WaveSoaking:
+		return reason.Soaking
+	case api.WaveHeld:
+		return cmp.Or(st.Code, reason.RolloutHeld)
+	case api.WaveCanceled:
+		return reason.RolloutEnded
+	case api.WaveOver:
+		if w.Verdict == "" {
+			return reason.WaveEmpty
+		}
+		return reason.WavePassed
+	default:
+		return reason.InProgress
+	}
+}
+
+func waveOf(w explain.WaveStatus, now time.Time) api.Wave {
+	out := api.Wave{Name: w.Name, State: api.WaveState(w.State), Hosts: w.Goal, Phases: map[string]int{}, Reason: w.Why}
+	for phase, n := range w.Hosts {
+		out.Phases[string(phase)] = n
+	}
+	if w.State == "over" && w.Verdict != "" {
+		out.Reason = "when the wave ended: " + w.Why // it may have been soon after the last host got the target
+	}
+	if w.State == "soaking" {
+		out.SoakLeftS, out.SoakUntil = max(0, w.SoakUntil.Sub(now).Seconds()), w.SoakUntil.UTC()
+	}
+	return out
+}
+
+func (o *API) explain(r *http.Request, _ audit.Actor) (api.Explanation, error) {
+	return o.Explained(r, param(r, "name", "id"))
+}
+
+// Explained is a host, by id or name, and what it waits for.
+func (o *API) Explained(r *http.Request, host string) (api.Explanation, error) {
+	v, err := o.server.Explain(r.Context(), host)
+	if err != nil {
+		return api.Explanation{}, err
+	}
+	e := api.Explanation{Host: v.Host, Desired: "no live patch", Generation: v.Desired.Generation,
+		Rollout: v.Why.Rollout, Phase: api.HostPhase(v.Why.Phase), Reasons: v.Reasons,
+		DebtSince: v.DebtSince, DebtDue: v.DebtDue, DebtEnds: v.DebtEnds}
+	_, e.StoppedAt = o.server.StopNotice()
+	if !v.Why.Until.IsZero() {
+		e.Until, e.UntilEstimated, e.UntilTimeout = v.Why.Until.UTC(), v.Why.About, v.Why.Limit
+	}
+	if d := v.Desired.Live; d != "" {
+		e.Desired = fmt.Sprintf("live patch %s (bundle %s)", v.Target, d.Short())
+	}
+	if d := v.Desired; d.Action != wire.ActionLive && (v.Host.Report == nil || v.Host.Report.Nonce != d.Nonce) { // else it is done
+		e.Desired += fmt.Sprintf(", %s %s (order %s)", d.Action, d.Object(), d.Nonce)
+	}
+	for i, text := range v.Reasons {
+		e.Causes = append(e.Causes, api.Cause{Code: string(v.Codes[i]), Text: text})
+	}
+	if why := v.Why.Reason; why != "" {
+		first := api.Cause{Code: string(v.Why.Code), Text: why, EndsWhen: v.Why.Ends()}
+		if first.EndsWhen != "" {
+			why += "; ends when: " + first.EndsWhen
+		}
+		e.Reasons, e.Causes = slices.Concat([]string{why}, e.Reasons), slices.Insert(e.Causes, 0, first)
+	}
+	lacking, err := updateCauses(r.Context(), o.server, fleet.HostID(v.Host.ID))
+	if err != nil {
+		return api.Explanation{}, err
+	}
+	for _, c := range lacking {
+		e.Reasons, e.Causes = append(e.Reasons, c.Text), append(e.Causes, c)
+	}
+	if len(e.Causes) > 0 {
+		e.Code = e.Causes[0].Code
+	}
+	return e, nil
+}
+
+func (o *API) debts(r *http.Request, _ audit.Actor) ([]api.RebootDebt, error) {
+	return o.server.Debts(r.Context())
+}
+
+// Took returns how long actions have taken, by class of hardware.
+func (o *API) Took(r *http.Request, _ audit.Actor) ([]api.ActionDurations, error) {
+	all, err := o.server.ActionDurations(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	out := make([]api.ActionDurations, len(all))
+	for i, t := range all {
+		out[i] = api.ActionDurations{Action: api.Action(t.Action), Hardware: t.Hardware, P90S: t.P90().Seconds(), Hosts: len(t.Times)}
+	}
+	return out, nil
+}
+
+// retired is one page of the rollouts that are over for good.
+func (o *API) retired(r *http.Request, _ audit.Actor) (api.RetiredPage, error) {
+	before := uint64(0)
+	if text := r.URL.Query().Get("before"); text != "" {
+		n, err := strconv.ParseUint(text, 10, 64)
+		if err != nil {
+			return api.RetiredPage{}, BadRequest(fmt.Errorf("before %q: expected the value of next from an earlier page", text))
+		}
+		before = n
+	}
+	page, next, err := o.server.Retired(r.Context(), before)
+	if err != nil {
+		return api.RetiredPage{}, err
+	}
+	out := api.RetiredPage{Rollouts: make([]api.Rollout, len(page)), Next: next}
+	for i, st := range page {
+		out.Rollouts[i] = RolloutOf(st, o.server.Now())
+	}
+	return out, nil
+}

@@ -1,0 +1,176 @@
+package httpapi
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/server"
+)
+
+// route is one operation of the API, and the role that it needs.
+type route struct {
+	pattern string
+	role    Role
+	handler
+}
+
+// routes is the table from which the socket, the HTTPS listener and the OpenAPI document are built.
+// After a change, describe the route in testdata/openapi.base.yaml and run the tests with -update.
+func (o *API) routes() []route {
+	const (
+		host    = api.PathHosts + "/{name}"
+		rollout = api.PathRollouts + "/{id}"
+		stored  = api.PathPolicies + "/{name}"
+		feed    = api.PathFeeds + "/{name}"
+		bundle  = api.PathBundles + "/{digest}" // GET on this path is the hosts' download
+		token   = api.PathTokens + "/{id}"
+		key     = api.PathAccess + "/{id}"
+	)
+	return []route{
+		{"GET " + api.PathStatus, Viewer, plain(o.status)},
+		{"GET " + api.PathNow, Viewer, plain(o.Now)},
+		{"GET " + api.PathVitals, Viewer, plain(o.vitals)},
+		{"GET " + api.PathHosts, Viewer, pagedBy(o.hosts, hostOrder.list, o.hostPage)},
+		{"POST " + api.PathHostMode, Admin, with(o.hostMode)},
+		{"POST " + api.PathHostCheck, Operator, with(o.hostCheck)},
+		{"POST " + api.PathHostRevoke, Admin, fleetWide(with(o.hostRevoke))},
+		{"POST " + api.PathHostLabel, Admin, fleetWide(with(o.hostLabel))}, // labels say whose a host is
+		{"POST " + api.PathHostRelease, Operator, fleetWide(with(o.hostRelease))},
+		{"GET " + api.PathDebts, Viewer, paged(o.debts, debtOrder)},
+		{"GET " + api.PathTook, Viewer, plain(o.Took)},
+		{"GET " + api.PathRunning, Viewer, plain(o.running)},
+		{"GET " + api.PathExposure, Viewer, plain(o.exposure)},
+		{"GET " + api.PathCVEs, Viewer, plain(o.cveFile)},
+		{"POST " + api.PathCVEs, Operator, fleetWide(plain(o.addCVEs))},
+		{"GET " + api.PathUpdates, Viewer, plain(o.updates)},
+		{"GET " + api.PathReport, Viewer, plain(o.fleetReport)},
+		{"POST " + api.PathAdvisories, Operator, fleetWide(plain(o.addAdvisories))},
+		{"GET " + api.PathTokens, Viewer, paged(o.tokens, tokenOrder)},
+		{"POST " + api.PathTokens, Admin, fleetWide(with(o.newToken))},
+		{"POST " + api.PathTokenRevoke, Admin, fleetWide(with(o.tokenRevoke))},
+		{"GET " + api.PathBundles, Viewer, paged(o.bundles, bundleOrder)},
+		{"POST " + api.PathBundles, Operator, fleetWide(plain(o.addBundle))}, // a rollout that is under way would give it to other hosts
+		{"POST " + api.PathWithdraw, Operator, fleetWide(with(o.withdraw))},
+		{"POST " + api.PathAllow, Operator, fleetWide(with(o.allow))},
+		{"POST " + api.PathWithdrawals, Operator, fleetWide(plain(o.addWithdrawals))},
+		{"GET " + api.PathAudit, Viewer, pagedBy(o.audit, auditList, o.auditRecords)},
+		{"GET " + api.PathAuditHead, Viewer, plain(o.auditHead)},
+		{"POST " + api.PathShardForget, Admin, fleetWide(with(o.forgetShard))},
+		{"POST " + api.PathStop, Operator, fleetWide(with(o.stop))},
+		{"POST " + api.PathResume, Operator, fleetWide(with(o.resume))},
+		{"GET " + api.PathExplain, Viewer, idInQuery(plain(o.explain))},
+		{"GET " + api.PathRollouts, Viewer, paged(o.Rollouts, rolloutOrder)},
+		{"GET " + api.PathRollout, Viewer, idInQuery(plain(o.rollout))},
+		{"GET " + api.PathEvidence, Viewer, idInQuery(plain(o.evidence))},
+		{"GET " + api.PathRetired, Viewer, plain(o.retired)},
+		{"POST " + api.PathRollouts, Operator, with(o.start)},
+		{"POST " + api.PathCheck, Viewer, with(o.check)},
+		{"POST " + api.PathRolloutDo, Operator, with(o.Do)},
+		{"POST " + api.PathSignIn, Viewer, plain(o.signInLink)},
+		{"POST " + api.PathBackup, Admin, with(o.backup)},
+		{"GET " + api.PathAccess, Admin, paged(o.access, keyOrder)},
+		{"POST " + api.PathAccess, Admin, with(o.newAccess)},
+		{"POST " + api.PathSignOut, Admin, fleetWide(with(o.signOutPerson))},
+		{"POST " + api.PathAccessEnd, Admin, fleetWide(with(o.revokeAccess))},
+
+		{"GET " + host, Viewer, plain(o.host)},
+		{"GET " + host + "/explanation", Viewer, plain(o.explain)},
+		{"PUT " + host + "/mode", Admin, with(o.setMode)},
+		{"PATCH " + host + "/labels", Admin, fleetWide(with(o.patchLabels))},
+		{"POST " + host + "/revoke", Admin, fleetWide(withOptional(o.revokeHost))},
+		{"POST " + host + "/release", Operator, fleetWide(action("name", o.hostRelease))},
+		{"GET " + rollout, Viewer, plain(o.rolloutStatus)},
+		{"GET " + rollout + "/status", Viewer, plain(o.rolloutStatus)}, // for a rollout named "retired"
+		{"GET " + rollout + "/hosts", Viewer, paged(o.rolloutHosts, memberOrder)},
+		{"GET " + rollout + "/evidence", Viewer, on(o.rolloutStatus, plain(o.evidence))},
+		{"POST " + rollout + "/pause", Operator, o.rolloutAction(api.VerbPause)},
+		{"POST " + rollout + "/resume", Operator, o.rolloutAction(api.VerbResume)},
+		{"POST " + rollout + "/revert", Operator, o.rolloutAction(api.VerbRevert)},
+		{"POST " + rollout + "/abort", Operator, o.rolloutAction(api.VerbAbort)},
+		{"POST " + rollout + "/promote", Operator, o.rolloutAction(api.VerbPromote)},
+		{"GET " + api.PathPolicies, Viewer, plain(o.listPolicies)},
+		{"POST " + api.PathPolicies, Operator, with(o.applyPolicy)},
+		{"GET " + stored, Viewer, plain(o.policy)},
+		{"POST " + stored + "/run", Operator, o.policyAction(state.PolicyRun)},
+		{"POST " + stored + "/suspend", Operator, o.policyAction(state.PolicySuspend)},
+		{"POST " + stored + "/resume", Operator, o.policyAction(state.PolicyResume)},
+		{"POST " + stored + "/stop", Operator, action("name", o.stopPolicy)},
+		{"POST " + stored + "/delete", Operator, o.policyAction(state.PolicyDelete)},
+		{"GET " + api.PathFeeds, Viewer, plain(o.feeds)},
+		{"POST " + api.PathFeeds, Admin, fleetWide(with(o.addFeed))},
+		{"GET " + feed, Viewer, plain(o.feed)},
+		{"POST " + feed + "/refresh", Admin, fleetWide(action("name", o.refreshFeed))},
+		{"POST " + feed + "/remove", Admin, fleetWide(action("name", o.removeFeed))},
+		{"GET " + bundle + "/info", Viewer, plain(o.bundle)},
+		{"POST " + bundle + "/withdraw", Operator, fleetWide(action("digest", o.withdraw))},
+		{"POST " + bundle + "/allow", Operator, fleetWide(on(o.bundle, action("digest", o.allowBundle)))},
+		{"GET " + token, Viewer, plain(o.token)},
+		{"POST " + token + "/revoke", Admin, fleetWide(on(o.token, action("id", o.tokenRevoke)))},
+		{"GET " + key, Admin, plain(o.accessKey)},
+		{"POST " + key + "/revoke", Admin, fleetWide(on(o.accessKey, action("id", o.revokeAccess)))},
+		{"GET " + api.PathCVEs + "/{cve}/exposure", Viewer, plain(o.exposure)},
+	}
+}
+
+// isResource reports whether the route names a resource in its path.
+func (r route) isResource() bool { return strings.Contains(r.pattern, "{") }
+
+// mux serves all routes. serve authenticates the caller and runs the route.
+func (o *API) mux(serve func(http.ResponseWriter, *http.Request, route)) http.Handler {
+	mux, resources := http.NewServeMux(), http.NewServeMux()
+	for _, r := range o.routes() {
+		handle := func(w http.ResponseWriter, req *http.Request) {
+			if r.idInQuery && !req.URL.Query().Has("id") { // the last segment is a resource's name
+				resources.ServeHTTP(w, req)
+				return
+			}
+			serve(w, req, r)
+		}
+		mux.HandleFunc(r.pattern, handle)
+		if r.isResource() {
+			resources.HandleFunc(r.pattern, handle)
+		}
+	}
+	mux.HandleFunc("GET "+api.PathOpenAPI, o.openAPI)
+	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { noRoute(w, r, mux) })
+	return mux
+}
+
+// noRoute answers 405 if another method has a route for the path, and 404 otherwise.
+func noRoute(w http.ResponseWriter, r *http.Request, mux *http.ServeMux) {
+	var allowed []string
+	for _, method := range []string{http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete} {
+		if _, pattern := mux.Handler(&http.Request{Method: method, Host: r.Host, URL: r.URL}); pattern != "/" {
+			allowed = append(allowed, method)
+		}
+	}
+	if len(allowed) == 0 {
+		Fail(w, http.StatusNotFound, reason.NoSuchRoute, fmt.Sprintf("no such route: %.200q", r.URL.Path), api.PathOpenAPI+" lists the routes")
+		return
+	}
+	allow := strings.Join(allowed, ", ")
+	w.Header().Set("Allow", allow)
+	Fail(w, http.StatusMethodNotAllowed, reason.NoSuchRoute, fmt.Sprintf("method %.20s is not allowed on %.200q", r.Method, r.URL.Path), "allowed methods: "+allow)
+}
+
+// refusalStatus returns the status code for a refusal. The routes without a resource in their
+// path have always answered 403, and programs depend on that.
+func (r route) refusalStatus(err error) int {
+	if _, outside := errors.AsType[OutsideError](err); outside || !r.isResource() {
+		return http.StatusForbidden
+	}
+	if isNotFound(err) {
+		return http.StatusNotFound
+	}
+	return http.StatusConflict
+}
+
+func isNotFound(err error) bool {
+	refused, ok := errors.AsType[*server.RefusedError](err)
+	return ok && refused.NotFound
+}

@@ -1,0 +1,116 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server/doctor"
+)
+
+// vitalsLimit is how long each part may take to say how it is.
+const vitalsLimit = 5 * time.Second
+
+// vitals say how the server and its machine are, for `afloat doctor`. What hangs is
+// in the answer, and keeps nothing else from it.
+func (o *API) vitals(r *http.Request, _ audit.Actor) (api.Diagnostics, error) {
+	v := api.Diagnostics{Places: o.server.Room().Hosts, Feeds: o.server.Feeds.List()}
+	for _, look := range []func(context.Context, *api.Diagnostics){o.lookAtServer, o.lookAtMachine, o.lookAtTrail, o.lookAtCredentials} {
+		ctx, cancel := context.WithTimeout(r.Context(), vitalsLimit)
+		look(ctx, &v)
+		cancel()
+	}
+	v.At = o.server.WallTime()
+	return v, o.certificates(&v)
+}
+
+func (o *API) lookAtServer(ctx context.Context, v *api.Diagnostics) {
+	status, err := o.server.Status(ctx)
+	if err == nil {
+		var hosts []api.Host
+		hosts, err = o.server.Hosts(ctx, fleet.Selector{})
+		v.Agents = versions(hosts)
+	}
+	if v.Status = status; err != nil && v.Held == "" {
+		v.Held = fmt.Sprintf("the server's event loop did not respond within %s", vitalsLimit)
+	}
+}
+
+func (o *API) lookAtMachine(ctx context.Context, v *api.Diagnostics) {
+	v.Disk = o.disk.Look(ctx)
+	var err error
+	if v.Memory, err = doctor.Memory("/"); err != nil {
+		o.log.Warn("memory not measured", "err", err) // the answer says that nothing is known of it
+	}
+}
+
+// lookAtTrail measures how long it takes until the audit trail has all that was done so far.
+func (o *API) lookAtTrail(ctx context.Context, v *api.Diagnostics) {
+	begun := time.Now()
+	if _, err := o.server.Audit(ctx, o.server.AuditHead().Seq, 1); err != nil {
+		v.Behind = err.Error()
+	}
+	v.BehindS = time.Since(begun).Seconds()
+}
+
+// lookAtCredentials adds the credentials that are valid, or were until lately.
+func (o *API) lookAtCredentials(ctx context.Context, v *api.Diagnostics) {
+	tokens, tokensErr := o.server.Tokens(ctx)
+	keys, keysErr := o.server.AllAccess(ctx)
+	if err := errors.Join(tokensErr, keysErr); err != nil {
+		o.log.Warn("cannot check the expiry of tokens and keys", "err", err) // the other checks show a store that fails
+	}
+	recent := o.server.WallTime().AddDate(0, -1, 0)
+	for _, t := range tokens {
+		if (t.State == api.TokenValid || t.State == api.TokenExpired) && t.Expires.After(recent) {
+			purpose := strings.TrimSuffix("mode "+string(t.Mode)+", "+fleet.Labels(t.Labels).String(), ", ")
+			v.Tokens = append(v.Tokens, api.CredentialLife{ID: t.ID, Purpose: purpose, From: t.Created, Until: t.Expires})
+		}
+	}
+	for _, k := range keys {
+		if !k.Revoked && k.Expires.After(recent) {
+			v.Keys = append(v.Keys, api.CredentialLife{ID: k.ID, Purpose: k.Name, From: k.Created, Until: k.Expires})
+		}
+	}
+}
+
+// certificates says when those that hosts are shown count.
+func (o *API) certificates(v *api.Diagnostics) error {
+	shown, err := o.certificate(nil)
+	if err != nil {
+		return fmt.Errorf("read the server's certificate: %w", err)
+	}
+	authority, err := x509.ParseCertificate(shown.Certificate[len(shown.Certificate)-1])
+	if err != nil {
+		return fmt.Errorf("read the CA certificate: %w", err)
+	}
+	v.Certificate = api.Validity{From: shown.Leaf.NotBefore, Until: shown.Leaf.NotAfter}
+	v.Authority = api.Validity{From: authority.NotBefore, Until: authority.NotAfter}
+	return nil
+}
+
+// versions counts hosts by the version of their agent, the most first.
+func versions(hosts []api.Host) []api.HostCount {
+	count := map[string]int{}
+	for _, h := range hosts {
+		if h.Report != nil && h.Report.Agent != "" {
+			count[h.Report.Agent]++
+		}
+	}
+	out := []api.HostCount{}
+	for _, version := range slices.Sorted(maps.Keys(count)) {
+		out = append(out, api.HostCount{What: version, Hosts: count[version]})
+	}
+	slices.SortStableFunc(out, func(a, b api.HostCount) int { return cmp.Compare(b.Hosts, a.Hosts) })
+	return out
+}
