@@ -44,6 +44,9 @@ func mustRead(t *testing.T, path string) *object {
 
 // A live patch must hold every function that a change makes different, as the change makes it.
 func TestFindsWhatIsLeftOut(t *testing.T) {
+	if testing.Short() {
+		t.Skip("needs gcc and binutils")
+	}
 	before, after := mustRead(t, compile(t, "")), compile(t, "+1")
 	l := newLooker(nil)
 	changed := l.changed(before, mustRead(t, after))

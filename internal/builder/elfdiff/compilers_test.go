@@ -21,8 +21,8 @@ var compilers = []string{
 func TestCompareCompilers(t *testing.T) {
 	for _, compiler := range compilers {
 		t.Run(compiler, func(t *testing.T) {
-			if _, err := exec.LookPath(compiler); err != nil {
-				t.Skip("no " + compiler)
+			if _, err := exec.LookPath(compiler); testing.Short() || err != nil {
+				t.Skip("no " + compiler + ", or -short")
 			}
 			for _, tt := range cases {
 				t.Run(tt.name, func(t *testing.T) {

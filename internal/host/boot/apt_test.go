@@ -34,7 +34,7 @@ type archive struct {
 // newArchive has a host with one kernel installed.
 func newArchive(t *testing.T, k *Kernels) *archive {
 	t.Helper()
-	if _, err := exec.LookPath("apt-get"); err != nil || os.Getuid() != 0 {
+	if _, err := exec.LookPath("apt-get"); testing.Short() || err != nil || os.Getuid() != 0 {
 		t.Skip("needs apt, and root: dpkg makes files of root's")
 	}
 	a := &archive{T: t, dir: t.TempDir(), root: k.Root}

@@ -28,7 +28,7 @@ type repository struct {
 func elHost(t *testing.T) (*Kernels, *repository) {
 	t.Helper()
 	for _, tool := range []string{"dnf", "rpmbuild", "createrepo_c", "grub-editenv"} {
-		if _, err := exec.LookPath(tool); err != nil || os.Getuid() != 0 {
+		if _, err := exec.LookPath(tool); testing.Short() || err != nil || os.Getuid() != 0 {
 			t.Skip("needs dnf, rpmbuild, createrepo_c and GRUB's tools, and root: rpm makes files of root's")
 		}
 	}

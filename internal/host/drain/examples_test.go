@@ -43,7 +43,7 @@ func TestRAIDExample(t *testing.T) {
 // TestEtcdExample asks for the members of a real cluster of three.
 func TestEtcdExample(t *testing.T) {
 	for _, program := range []string{"etcd", "etcdctl"} {
-		if _, err := exec.LookPath(program); err != nil {
+		if _, err := exec.LookPath(program); testing.Short() || err != nil {
 			t.Skip("needs etcd: make setup installs it")
 		}
 	}

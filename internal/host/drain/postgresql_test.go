@@ -90,7 +90,7 @@ func startPair(t *testing.T) (primary, standby half) {
 // TestPostgreSQLExample takes each half of a real pair out and back, while a client writes.
 // What was acknowledged is there at the end.
 func TestPostgreSQLExample(t *testing.T) {
-	if _, err := exec.LookPath("pg_createcluster"); err != nil || os.Geteuid() != 0 {
+	if _, err := exec.LookPath("pg_createcluster"); testing.Short() || err != nil || os.Geteuid() != 0 {
 		t.Skip("needs Debian's PostgreSQL (make setup installs it), and root")
 	}
 	first, second := startPair(t)
@@ -149,7 +149,7 @@ func writeUntil(t *testing.T, stop <-chan struct{}, ports string) (n int) {
 // TestInterruptedHandover: the primary has stopped and the standby does not lead yet when the
 // host is called back, or the machine dies. One half leads again, and never both.
 func TestInterruptedHandover(t *testing.T) {
-	if _, err := exec.LookPath("pg_createcluster"); err != nil || os.Geteuid() != 0 {
+	if _, err := exec.LookPath("pg_createcluster"); testing.Short() || err != nil || os.Geteuid() != 0 {
 		t.Skip("needs Debian's PostgreSQL (make setup installs it), and root")
 	}
 	first, second := startPair(t)

@@ -28,7 +28,7 @@ wait` // as process 1 it would take itself for that of a system
 // manager starts a service manager that has these units.
 func manager(t *testing.T, units map[string]string) *Systemd {
 	t.Helper()
-	if _, err := os.Stat("/usr/lib/systemd/systemd"); err != nil || os.Getuid() != 0 {
+	if _, err := os.Stat("/usr/lib/systemd/systemd"); testing.Short() || err != nil || os.Getuid() != 0 {
 		t.Skip("needs systemd and root")
 	}
 	dir := t.TempDir()

@@ -33,7 +33,7 @@ func (b *Balancer) Socket() string { return filepath.Join(b.Dir, "admin.sock") }
 func Start(t *testing.T, backend string) *Balancer {
 	t.Helper()
 	program, err := exec.LookPath("haproxy")
-	if err != nil {
+	if testing.Short() || err != nil {
 		t.Skip("needs haproxy: make setup installs it")
 	}
 	dir, err := os.MkdirTemp("", "drain") // t.TempDir is too long for the path of a socket

@@ -41,7 +41,7 @@ type host struct {
 
 func newHost(t *testing.T) *host {
 	t.Helper()
-	if _, err := exec.LookPath("apt-get"); err != nil || os.Getuid() != 0 {
+	if _, err := exec.LookPath("apt-get"); testing.Short() || err != nil || os.Getuid() != 0 {
 		t.Skip("needs apt, and root for dpkg")
 	}
 	t.Parallel()
