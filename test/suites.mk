@@ -41,7 +41,7 @@ test-action-kind: ## Check that a sample action kind needs at most 6 source file
 	$(call run,test/actionkind,.*,20m) -v -tags actionkind
 
 compat: setup kits packages ## Check that the data, interfaces and agents of earlier releases still work (root, 10 minutes)
-	$(GO) test -count=1 -run 'OfLastRelease$$' ./internal/agent/guard ./internal/host/drain ./internal/host/exchange ./internal/server/replace ./internal/server/updates
+	$(GO) test -count=1 -run 'OfLastRelease$$' ./internal/agent/guard ./internal/host/drain ./internal/host/exchange ./internal/server/replace ./internal/server/catalog
 	AFLOAT_COMPAT=1 $(call run,test/compat,.*,30m)
 	AFLOAT_SUITE=released $(call run,test/full,TestReleased.*,30m)
 
@@ -154,7 +154,7 @@ bench-gate: ## Measure how often the gate stops good patches, and how early it s
 
 bench-plan: ## Measure the planner and the simulator with a million hosts
 	@$(call benchmark,internal/engine/plan,Million) | $(figures)
-	@$(call run,internal/engine/forecast,TestMakespan.*,10m) -v | grep '^bench '
+	@$(call run,internal/engine/explain,TestMakespan.*,10m) -v | grep '^bench '
 	@$(call benchmark,internal/sim,Million) | $(figures)
 
 bench-history: ## Measure the cost of 500 completed rollouts on a server with 10,000 hosts (minutes)
