@@ -7,6 +7,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
 	"github.com/afloat-project/afloat/internal/agent/disk"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -25,12 +26,10 @@ func TestServerThatFellBehind(t *testing.T) {
 	h.server.order(h.desired(2, one))
 	h.server.wait(h.id, "a refusal", func(r wire.Report) bool { return len(r.Refusals) > 0 })
 	var shown wire.OrdersRequest
-	for deadline := time.Now().Add(20 * time.Second); shown.Accepted == nil; {
+	polltest.Until(t, "the host to show its accepted orders", func() bool {
 		h.server.locked(func() { shown = h.server.shown[h.id] })
-		if time.Now().After(deadline) {
-			t.Fatal("the host shows nothing")
-		}
-	}
+		return shown.Accepted != nil
+	})
 	proof, err := wire.OpenDesired(h.server.identity.OrdersKey().Public().(ed25519.PublicKey), *shown.Accepted, h.id)
 	if err != nil || proof.Epoch != 5 {
 		t.Errorf("the host shows %+v, %v", proof, err)

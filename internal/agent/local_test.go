@@ -15,6 +15,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/client"
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/disk"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -281,18 +282,11 @@ func TestRenewsItsIdentity(t *testing.T) {
 	id.Issued, id.Expires = time.Now().Add(-2*time.Hour), time.Now().Add(30*time.Minute)
 	must(t, id.Store(h.folder.State))
 	h.start()
-	deadline := time.Now().Add(10 * time.Second)
-	for {
+	polltest.Until(t, "the renewal", func() bool {
 		now, err := client.LoadIdentity(h.folder.State)
 		must(t, err)
-		if time.Until(now.Expires) > time.Hour { // the JWT itself is the same if both were issued in one second
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("not renewed")
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
+		return time.Until(now.Expires) > time.Hour // the JWT itself is the same if both were issued in one second
+	})
 	h.server.order(h.desired(1, ""))
 	h.wait(wire.PhaseIdle, 1, "")
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
 	"github.com/afloat-project/afloat/internal/agent/update"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/host/probe"
 	"github.com/afloat-project/afloat/internal/host/unit"
@@ -301,11 +302,7 @@ func (p *packageHost) powerCycle() {
 // reboots waits until the agent reboots the host, and lets it come back.
 func (p *packageHost) reboots() {
 	p.t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); p.kernel.Going(p.t.Context()) != wire.GoingReboot; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			p.t.Fatal("the host did not reboot")
-		}
-	}
+	polltest.Until(p.t, "the host to reboot", func() bool { return p.kernel.Going(p.t.Context()) == wire.GoingReboot })
 	p.powerCycle()
 }
 

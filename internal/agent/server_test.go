@@ -21,6 +21,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -281,27 +282,20 @@ func (s *testServer) publish(file []byte) bundle.Digest {
 // before it, for which ok holds.
 func (s *testServer) wait(id fleet.HostID, what string, ok func(wire.Report) bool) wire.Report {
 	s.t.Helper()
-	deadline := time.NewTimer(20 * time.Second)
-	defer deadline.Stop()
-	from := -1
-	for {
-		var reports []wire.Report
+	var reports []wire.Report
+	from, found := -1, -1
+	if !polltest.Eventually(func() bool {
 		s.locked(func() { reports = slices.Clone(s.reports[id]) })
 		if from < 0 {
 			from = max(0, len(reports)-1)
 		}
-		for _, r := range reports[from:] {
-			if ok(r) {
-				return r
-			}
-		}
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-deadline.C:
-			last, _ := json.MarshalIndent(reports[max(0, len(reports)-1):], "", " ")
-			s.t.Fatalf("no report with %s; the last is %s", what, last)
-		}
+		found = slices.IndexFunc(reports[from:], ok)
+		return found >= 0
+	}) {
+		last, _ := json.MarshalIndent(reports[max(0, len(reports)-1):], "", " ")
+		s.t.Fatalf("no report with %s; the last is %s", what, last)
 	}
+	return reports[from+found]
 }
 
 func must(t *testing.T, err error) {

@@ -15,7 +15,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/disk"
-	"github.com/afloat-project/afloat/internal/base/wait"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -70,14 +70,7 @@ func (h packagedHost) cleanly() error {
 
 func (h packagedHost) until(what string, done func(converge.Journal) bool) {
 	h.t.Helper()
-	ctx, cancel := context.WithTimeout(h.t.Context(), time.Minute)
-	defer cancel()
-	for range wait.Poll(ctx, 20*time.Millisecond) {
-		if j, err := disk.ReadJournal(h.folder.State); err == nil && done(j) {
-			return
-		}
-	}
-	h.t.Fatal("timed out waiting for ", what)
+	polltest.Until(h.t, what, func() bool { j, err := disk.ReadJournal(h.folder.State); return err == nil && done(j) })
 }
 
 func (h packagedHost) runs(want string) {

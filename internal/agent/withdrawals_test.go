@@ -1,6 +1,7 @@
 package agent_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
 	"github.com/afloat-project/afloat/internal/agent/disk"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -26,17 +28,11 @@ func (h *testHost) list(w bundle.Withdrawals) []byte {
 // taken waits until the journal knows a list with that counter.
 func (h *testHost) taken(counter uint64) {
 	h.t.Helper()
-	deadline := time.Now().Add(20 * time.Second)
-	for {
+	polltest.Until(h.t, fmt.Sprint("list number ", counter), func() bool {
 		j, err := disk.ReadJournal(h.folder.State)
 		must(h.t, err)
-		if len(j.Lists) == 1 && j.Lists[0].Counter == counter {
-			return
-		}
-		if time.Now().After(deadline) {
-			h.t.Fatalf("lists are %+v, want number %d", j.Lists, counter)
-		}
-	}
+		return len(j.Lists) == 1 && j.Lists[0].Counter == counter
+	})
 }
 
 func TestWithdrawnByItsPublisher(t *testing.T) {

@@ -22,6 +22,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/cli/fleetcmd"
 	"github.com/afloat-project/afloat/internal/model/audit"
 )
@@ -123,7 +124,7 @@ func startService(t *testing.T, port, program string, args ...string) {
 		t.Fatalf("%v (make setup installs it)", err)
 	}
 	t.Cleanup(func() { end(cmd) })
-	new(killBench).until(t, program, func() bool {
+	polltest.Until(t, program, func() bool {
 		c, err := net.Dial("tcp", "127.0.0.1:"+port)
 		return err == nil && c.Close() == nil
 	})
@@ -140,7 +141,7 @@ func runAfloat(home string, env []string, args ...string) (string, error) {
 // awaitAudit waits for an audit record that matches.
 func (b *killBench) awaitAudit(t *testing.T, what string, match func(audit.Record) bool) {
 	t.Helper()
-	b.until(t, what+" in the audit", func() bool {
+	polltest.Until(t, what+" in the audit", func() bool {
 		records, err := fleetcmd.AuditTrail(t.Context(), b.client)
 		check(t, err)
 		for _, r := range records {

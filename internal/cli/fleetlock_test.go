@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
@@ -71,7 +72,7 @@ func TestKilledServerKeepsFleetLocks(t *testing.T) {
 		})
 	}
 	for k := range kills {
-		b.until(t, "some hosts to get through", func() bool { return int(done.Load()) >= (k+1)*hosts/(kills+2) })
+		polltest.Until(t, "some hosts to get through", func() bool { return int(done.Load()) >= (k+1)*hosts/(kills+2) })
 		pause(time.Duration(random.IntN(200)) * time.Millisecond)
 		boots.Lock()
 		b.kill(t)

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 )
 
 // TestGoClient uses package api as another program would, with a real server and agent.
@@ -19,7 +20,7 @@ func TestGoClient(t *testing.T) {
 	t.Parallel()
 	b := newKillServer(t, nil)
 	b.join(t, "web1")
-	b.until(t, "the host to report", func() bool { return len(b.reported(t)) == 1 })
+	polltest.Until(t, "the host to report", func() bool { return len(b.reported(t)) == 1 })
 	b.addBundle(t, "fix")
 	b.addBundle(t, "next")
 	if t.Run("example", b.testExample) {
@@ -68,7 +69,7 @@ func (b *killBench) testExample(t *testing.T) {
 	start("name: typo\ntarget: {live: missing}\n")(1, "missing")
 
 	wait := start("name: slow\ntarget: {live: next}\nwaves: [{size: 100%, soak: 1h}]\n")
-	b.until(t, "the rollout to accept an abort", func() bool {
+	polltest.Until(t, "the rollout to accept an abort", func() bool {
 		_, err := b.client.ControlRollout(t.Context(), api.ControlRolloutRequest{ID: "slow", Verb: api.VerbAbort, Reason: "not now"})
 		return err == nil
 	})

@@ -20,6 +20,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/base/porttest"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/cli/fleetcmd"
@@ -97,7 +98,7 @@ func newKillBench(t *testing.T, random *rand.Rand) *killBench {
 	for i := range killHosts {
 		b.hosts = append(b.hosts, b.join(t, fmt.Sprintf("web%d", i+1)))
 	}
-	b.until(t, "hosts to report", func() bool { return len(b.reported(t)) == killHosts })
+	polltest.Until(t, "hosts to report", func() bool { return len(b.reported(t)) == killHosts })
 	return b
 }
 
@@ -116,7 +117,7 @@ func (b *killBench) start(t *testing.T) {
 	b.server = exec.Command(program, b.args...)
 	b.server.Stderr = t.Output()
 	check(t, b.server.Start())
-	b.until(t, "the server to answer", func() bool {
+	polltest.Until(t, "the server to answer", func() bool {
 		_, err := b.client.Status(t.Context())
 		return err == nil
 	})
@@ -126,19 +127,6 @@ func (b *killBench) kill(t *testing.T) {
 	t.Helper()
 	check(t, b.server.Process.Kill())
 	_ = b.server.Wait() // it was killed: its status says nothing
-}
-
-func (b *killBench) until(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(90 * time.Second)
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for !done() {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited for %s in vain", what)
-		}
-		<-tick.C
-	}
 }
 
 // enrol makes a host that has joined, and whose agent does not run yet.
@@ -218,7 +206,7 @@ func (b *killBench) round(t *testing.T, n int, bad bool) {
 		want = "reverted"
 	}
 	var d api.RolloutDetail
-	b.until(t, "rollout "+r.ID+" to be "+want, func() bool {
+	polltest.Until(t, "rollout "+r.ID+" to be "+want, func() bool {
 		if bad {
 			b.oops(t, module, &oops)
 		}
@@ -240,7 +228,7 @@ func (b *killBench) round(t *testing.T, n int, bad bool) {
 	if !bad {
 		b.runs = module
 	}
-	b.until(t, "every host to run "+b.runs, func() bool {
+	polltest.Until(t, "every host to run "+b.runs, func() bool {
 		for _, h := range b.hosts {
 			if h.runs(t) != b.runs {
 				return false

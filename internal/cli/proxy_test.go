@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/base/porttest"
 	"github.com/afloat-project/afloat/internal/model/audit"
 )
@@ -76,7 +77,7 @@ func TestBehindHAProxy(t *testing.T) {
 	}
 
 	busy := newBrowser(t, ca, "127.0.0.4")
-	b.until(t, "the rate limit", func() bool {
+	polltest.Until(t, "the rate limit", func() bool {
 		for range 500 {
 			if status, _ := busy.ask(t, "GET", public+"/static/none", ""); status == http.StatusTooManyRequests {
 				return true
@@ -135,7 +136,7 @@ func TestOwnCertificate(t *testing.T) {
 	serves("after the renewal", 101)
 
 	b.hosts = append(b.hosts, b.join(t, "web1"))
-	b.until(t, "the host to report", func() bool { return len(b.reported(t)) == 1 })
+	polltest.Until(t, "the host to report", func() bool { return len(b.reported(t)) == 1 })
 	for _, name := range []string{"127.0.0.1", "localhost"} {
 		if out, err := runAfloat(dir, []string{"AFLOAT_KEY=" + b.newKey(t).Key}, "login", "https://"+name+":"+port); err != nil {
 			t.Errorf("login at %s: %v: %s", name, err, out)

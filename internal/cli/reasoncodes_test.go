@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/base/reason"
 )
 
@@ -81,7 +82,7 @@ func (c codeCheck) await(t *testing.T, codes ...reason.Code) {
 	t.Helper()
 	clear(c.seen)
 	for _, code := range codes {
-		c.until(t, "the code "+string(code), func() bool { c.all(t); return c.seen[code] })
+		polltest.Until(t, "the code "+string(code), func() bool { c.all(t); return c.seen[code] })
 	}
 }
 
@@ -90,7 +91,7 @@ func TestEveryReasonHasACode(t *testing.T) {
 	ctx, c := t.Context(), codeCheck{newKillServer(t, nil), map[reason.Code]bool{}}
 	c.hosts = []*killHost{c.join(t, "web1"), c.join(t, "web2"), c.join(t, "web3")}
 	c.enrol(t, "never-reports")
-	c.until(t, "the hosts to report", func() bool { return len(c.reported(t)) == len(c.hosts) })
+	polltest.Until(t, "the hosts to report", func() bool { return len(c.reported(t)) == len(c.hosts) })
 	c.addBundle(t, "good")
 	c.addBundle(t, "bad")
 	start := func(policy string, supersede ...string) {
@@ -120,6 +121,6 @@ func TestEveryReasonHasACode(t *testing.T) {
 	start("name: bad\ntarget: {live: bad}\nwaves: [{size: 1, soak: 1h}, {size: 100%}]")
 	c.await(t, reason.Soaking)
 	var once sync.Once
-	c.until(t, "the crash to stop the rollout", func() bool { c.oops(t, "bad", &once); c.all(t); return c.seen[reason.RuleCrashCap] })
+	polltest.Until(t, "the crash to stop the rollout", func() bool { c.oops(t, "bad", &once); c.all(t); return c.seen[reason.RuleCrashCap] })
 	c.await(t, reason.HostReverted, reason.RolloutEnded, reason.KernelOops)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/executor"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/host/drain/draintest"
 	"github.com/afloat-project/afloat/internal/lab"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -41,7 +42,7 @@ func TestRollingReboot(t *testing.T) {
 			for _, name := range []string{"web1", "web2", "web3"} {
 				hosts = append(hosts, b.rebooting(t, balancer, name, drained))
 			}
-			b.until(t, "hosts that can reboot", func() bool {
+			polltest.Until(t, "hosts that can reboot", func() bool {
 				return len(slices.DeleteFunc(b.reported(t), func(h api.Host) bool { return !slices.Contains(h.Report.Abilities, api.ActionReboot) })) == 3
 			})
 			ctx, stop := context.WithCancel(t.Context())
@@ -57,7 +58,7 @@ func TestRollingReboot(t *testing.T) {
 			r, err := b.client.StartRollout(t.Context(), api.StartRolloutRequest{
 				Policy: "name: k\ntarget: {kernel: 6.1.0-56-amd64}\nwaves: [{size: 100%, soak: 0}]\nunavailable: 1\n"})
 			check(t, err)
-			b.until(t, "the rollout to be complete", func() bool {
+			polltest.Until(t, "the rollout to be complete", func() bool {
 				d, err := b.client.Rollout(t.Context(), r.ID)
 				return err == nil && d.Ended && d.State == "complete"
 			})

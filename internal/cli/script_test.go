@@ -19,6 +19,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/base/porttest"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/kernel"
@@ -65,18 +66,15 @@ func TestScripts(t *testing.T) {
 
 // answers waits until a server answers on the socket, or no longer does.
 func answers(ts *testscript.TestScript, neg bool, _ []string) {
-	deadline := time.Now().Add(30 * time.Second)
-	for {
-		c, err := net.Dial("unix", ts.Getenv("AFLOAT_SOCKET"))
-		if err == nil {
+	var err error
+	if !polltest.Eventually(func() bool {
+		var c net.Conn
+		if c, err = net.Dial("unix", ts.Getenv("AFLOAT_SOCKET")); err == nil {
 			c.Close()
 		}
-		if (err == nil) != neg {
-			return
-		}
-		if time.Now().After(deadline) {
-			ts.Fatalf("the server: %v", err)
-		}
+		return (err == nil) != neg
+	}) {
+		ts.Fatalf("the server: %v", err)
 	}
 }
 
@@ -139,17 +137,15 @@ func panics(ts *testscript.TestScript, _ bool, args []string) {
 // until PATTERN COMMAND... repeats a command until its output matches. With !, the command must fail.
 func until(ts *testscript.TestScript, neg bool, args []string) {
 	want := regexp.MustCompile(args[0])
-	deadline := time.Now().Add(60 * time.Second)
-	for {
+	var out []byte
+	var err error
+	if !polltest.Eventually(func() bool {
 		cmd := exec.Command(filepath.Join(filepath.SplitList(ts.Getenv("PATH"))[0], args[1]), args[2:]...)
 		cmd.Dir, cmd.Env = ts.MkAbs("."), append(os.Environ(), "AFLOAT_SOCKET="+ts.Getenv("AFLOAT_SOCKET"))
-		out, err := cmd.CombinedOutput()
-		if (err != nil) == neg && want.Match(out) {
-			return
-		}
-		if time.Now().After(deadline) {
-			ts.Fatalf("%v: %v, never %q:\n%s", args[1:], err, args[0], out)
-		}
+		out, err = cmd.CombinedOutput()
+		return (err != nil) == neg && want.Match(out)
+	}) {
+		ts.Fatalf("%v: %v, never %q:\n%s", args[1:], err, args[0], out)
 	}
 }
 

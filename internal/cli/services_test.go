@@ -14,10 +14,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/server/metrics/metricstest"
 	"github.com/afloat-project/afloat/internal/server/outbound/outboundtest"
 )
@@ -111,13 +111,12 @@ func expandFile(ts *testscript.TestScript, _ bool, args []string) {
 
 // contains FILE TEXT waits until a file contains the text.
 func awaitFile(ts *testscript.TestScript, _ bool, args []string) {
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
-		data, err := os.ReadFile(ts.MkAbs(args[0]))
-		if strings.Contains(string(data), args[1]) {
-			return
-		}
-		if time.Now().After(deadline) {
-			ts.Fatalf("%s never contains %q: %v\n%s", args[0], args[1], err, data)
-		}
+	var data []byte
+	var err error
+	if !polltest.Eventually(func() bool {
+		data, err = os.ReadFile(ts.MkAbs(args[0]))
+		return strings.Contains(string(data), args[1])
+	}) {
+		ts.Fatalf("%s never contains %q: %v\n%s", args[0], args[1], err, data)
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/afloat-project/afloat/internal/base/polltest"
 )
 
 func TestProcessIsFoundByItsArgumentsAndStopped(t *testing.T) {
@@ -48,15 +50,7 @@ func TestProcessThatIgnoresTheSignalIsKilled(t *testing.T) {
 	if err := startDetached(dir, filepath.Join(dir, "log"), "/bin/sh", script); err != nil {
 		t.Fatal(err)
 	}
-	for end := time.Now().Add(10 * time.Second); ; {
-		if _, err := os.Stat(ready); err == nil {
-			break
-		}
-		if time.Now().After(end) {
-			t.Fatal("script does not start")
-		}
-		<-time.After(5 * time.Millisecond)
-	}
+	polltest.Until(t, "the script to start", func() bool { _, err := os.Stat(ready); return err == nil })
 	if err := p.stop(t.Context(), unix.SIGTERM, 50*time.Millisecond); err != nil {
 		t.Fatal(err)
 	}

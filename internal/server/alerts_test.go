@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/server/metrics"
@@ -53,7 +54,7 @@ func TestAlertsFollowTheRollouts(t *testing.T) {
 		}
 	}
 	reopen()
-	waitFor(t, "the alert of the hold", func() bool { return firing(0) == "AfloatRollout p 168h" })
+	polltest.Until(t, "the alert of the hold", func() bool { return firing(0) == "AfloatRollout p 168h" })
 
 	am.Restart(t)
 	expect("lost by a restart", fmt.Sprint(am.Firing(t)), "[]")
@@ -75,7 +76,7 @@ func TestAlertsFollowTheRollouts(t *testing.T) {
 
 	_, err = s.Command(t.Context(), operator, state.Command{Verb: state.Revert, Rollout: id, Reason: "test"})
 	check(t, err)
-	waitFor(t, "an alert that ends an hour after the revert", func() bool { return firing(0) == "AfloatRollout p 1h" })
+	polltest.Until(t, "an alert that ends an hour after the revert", func() bool { return firing(0) == "AfloatRollout p 1h" })
 	expect("an hour later", firing(notify.RevertLasts), "")
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/clock"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -45,7 +46,7 @@ func TestSetClockEndsNoSoak(t *testing.T) {
 		t.Fatal(err)
 	}
 	first, second := g, other
-	g.until(t, func() bool {
+	polltest.Until(t, "the server to reconcile", func() bool {
 		if d, _ := other.orders(t); d.Live != "" {
 			first, second = other, g
 		}
@@ -75,7 +76,7 @@ func TestSetClockEndsNoSoak(t *testing.T) {
 		st, _, err := s.Rollout(t.Context(), "r1")
 		return err == nil && st.Waves[0].State == "soaking"
 	}
-	g.until(t, soaks)
+	polltest.Until(t, "the server to reconcile", soaks)
 	m.pass(5*time.Second, time.Hour)
 	turns()
 	if d, _ := second.orders(t); !soaks() || d.Live != "" {
@@ -91,7 +92,7 @@ func TestSetClockEndsNoSoak(t *testing.T) {
 	turns() // for that long the server was not there, and has heard nobody
 	apply(first, d)
 	second.say(t, nil)
-	second.until(t, func() bool { d, _ := second.orders(t); return d.Live != "" })
+	polltest.Until(t, "a live patch order", func() bool { d, _ := second.orders(t); return d.Live != "" })
 	records, err := s.Audit(t.Context(), 0, 1000)
 	if err != nil {
 		t.Fatal(err)
@@ -145,7 +146,7 @@ func TestRebootEndsNoSoak(t *testing.T) {
 		Policy: "name: p\ntarget: {live: p}\nwaves: [{name: one, size: 1, soak: 10m}, {name: all, size: 100%, soak: 10m}]\n"}); err != nil {
 		t.Fatal(err)
 	}
-	g.until(t, func() bool { d, _ := g.orders(t); return d.Live != "" })
+	polltest.Until(t, "a live patch order", func() bool { d, _ := g.orders(t); return d.Live != "" })
 	d, _ := g.orders(t)
 	applied := func(r *wire.Report) {
 		r.Phase, r.Generation = wire.PhaseApplied, d.Generation
@@ -159,7 +160,7 @@ func TestRebootEndsNoSoak(t *testing.T) {
 		}
 		return st.Waves[0]
 	}
-	g.until(t, func() bool { return wave().State == "soaking" })
+	polltest.Until(t, "the server to reconcile", func() bool { return wave().State == "soaking" })
 	m.pass(time.Second, time.Hour)
 	for range 2 {
 		s.stop()
@@ -168,12 +169,12 @@ func TestRebootEndsNoSoak(t *testing.T) {
 	g.connect(t, s.url(t))
 	g.say(t, applied)
 	var w explain.WaveStatus
-	g.until(t, func() bool { w = wave(); return w.State == "over" || w.SoakUntil.After(s.Now()) })
+	polltest.Until(t, "the server to reconcile", func() bool { w = wave(); return w.State == "over" || w.SoakUntil.After(s.Now()) })
 	if w.State != "soaking" {
 		t.Errorf("a reboot with a wrong clock ended a soak of ten minutes: %+v", w)
 	}
 	m.pass(10*time.Minute, 0)
-	g.until(t, func() bool { // and when it is over, it is over: then the rollout is retired
+	polltest.Until(t, "the server to reconcile", func() bool { // and when it is over, it is over: then the rollout is retired
 		g.say(t, applied)
 		st, _, err := s.Rollout(t.Context(), "r1")
 		return err != nil || st.Waves[0].State == "over"

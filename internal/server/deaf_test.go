@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/enrol"
@@ -22,7 +23,7 @@ func TestDeafServerBlamesNoHost(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.say(t, nil)
-	g.until(t, func() bool { d, _ := g.orders(t); return d.Live != "" })
+	polltest.Until(t, "a live patch order", func() bool { d, _ := g.orders(t); return d.Live != "" })
 	e, err := s.Explain(t.Context(), string(quiet.id))
 	if err != nil || !strings.Contains(e.Why.Reason, "since the server started") {
 		t.Errorf("the quiet host: %q, %v", e.Why.Reason, err)

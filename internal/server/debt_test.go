@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -21,13 +22,13 @@ func TestLateDebtIsSaid(t *testing.T) {
 	if st, _, err := s.Rollout(t.Context(), "r1"); err != nil || !strings.Contains(st.ETA, " UTC") {
 		t.Errorf("the eta is %q (%v)", st.ETA, err)
 	}
-	g.until(t, func() bool { d, _ = g.orders(t); return d.Live != "" })
+	polltest.Until(t, "a live patch order", func() bool { d, _ = g.orders(t); return d.Live != "" })
 	g.say(t, func(r *wire.Report) {
 		r.Phase, r.Generation = wire.PhaseApplied, d.Generation
 		r.Live = []wire.LivePatch{{Name: "afloat_test", Enabled: true, Bundle: d.Live}}
 	})
 	const want = "1 host must be rebooted manually: the host's agent cannot reboot the host"
-	g.until(t, func() bool { // the rollout that pays it off begins a little later
+	polltest.Until(t, "the server to reconcile", func() bool { // the rollout that pays it off begins a little later
 		v, err := s.Debts(t.Context())
 		return err == nil && len(v) == 1 && strings.Contains(v[0].Outlook, want)
 	})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/clock"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -32,7 +33,7 @@ func newSkipping(t *testing.T) *skipping {
 
 func (s *skipping) restart() {
 	if s.running != nil {
-		waitFor(s.t, "stored reports", func() bool {
+		polltest.Until(s.t, "stored reports", func() bool {
 			n, err := ask(s.t.Context(), s.Server, func(o *owner) (int, error) { return len(o.unsaved), nil })
 			return err == nil && n == 0
 		})

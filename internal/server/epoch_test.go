@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -60,7 +61,7 @@ func TestProvenEpoch(t *testing.T) {
 	g.shows(t, s.identity.OrdersKey(), g.id, 1<<63)
 	s.trail(t, "host.epoch", func(r audit.Record) bool { return r.Outcome == audit.Refused })
 	g.shows(t, s.identity.OrdersKey(), g.id, 40)
-	g.until(t, func() bool {
+	polltest.Until(t, "the server to reconcile", func() bool {
 		d, _ := g.orders(t)
 		return d.Epoch == 41
 	})

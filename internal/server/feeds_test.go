@@ -18,6 +18,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/model/bundle"
@@ -84,7 +85,7 @@ func (b *feedBench) follow(source string) {
 	b.t.Helper()
 	_, err := b.add("main", source)
 	b.check(err)
-	waitFor(b.t, "the first refresh", func() bool { f, _ := b.Feeds.Get("main"); return !f.Refreshing })
+	polltest.Until(b.t, "the first refresh", func() bool { f, _ := b.Feeds.Get("main"); return !f.Refreshing })
 }
 
 // expect refreshes the feed, and checks its state and code.
@@ -92,7 +93,7 @@ func (b *feedBench) expect(state string, code reason.Code) api.Feed {
 	b.t.Helper()
 	f, err := b.Feeds.Refresh(b.t.Context(), operator, "main")
 	b.check(err)
-	waitFor(b.t, "the refresh", func() bool { f, _ = b.Feeds.Get("main"); return !f.Refreshing })
+	polltest.Until(b.t, "the refresh", func() bool { f, _ = b.Feeds.Get("main"); return !f.Refreshing })
 	if f.State != state || f.Code != string(code) || (code == "") != (f.Hint == "") {
 		b.t.Fatalf("got %s (%s: %s; %s), want %s (%s)", f.State, f.Code, f.Reason, f.Hint, state, code)
 	}
@@ -245,7 +246,7 @@ func TestFeedStateSurvivesARestart(t *testing.T) {
 
 func TestStoppedOrFailingPublisherIsReported(t *testing.T) {
 	b := newFeedBench(t)
-	waitFor(t, "the notifier", func() bool { _, err := os.Stat(filepath.Join(b.dir, "notified-m.json")); return err == nil })
+	polltest.Until(t, "the notifier", func() bool { _, err := os.Stat(filepath.Join(b.dir, "notified-m.json")); return err == nil })
 	b.follow(b.feedDir)
 	b.expect(api.FeedWaiting, reason.FeedMissing)
 	failing := feed.Contents{Failing: []feed.Failure{{What: "6.1.0-55-amd64", Since: b.clock.Wall(), Error: "no kit"}}}
@@ -266,7 +267,7 @@ func TestStoppedOrFailingPublisherIsReported(t *testing.T) {
 	if b.expect(api.FeedOK, ""); len(b.Feeds.Alerts(time.Now())) != 0 {
 		t.Error("the alert still fires")
 	}
-	waitFor(t, "the notifications", func() bool { return b.box.has("feed.recovered") })
+	polltest.Until(t, "the notifications", func() bool { return b.box.has("feed.recovered") })
 	b.box.mu.Lock()
 	defer b.box.mu.Unlock()
 	if diff := cmp.Diff([]string{"feed.failed main feed-publisher-failing", "feed.failed main feed-expired", "feed.recovered main"}, b.box.got); diff != "" {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -42,13 +43,13 @@ func TestReportSurvivesRestartAndRestore(t *testing.T) {
 	_, err := s.Command(t.Context(), operator, state.Command{Verb: state.Start, Policy: onePolicy + "budgets: [{name: all, unavailable: 1}]\n"})
 	check(t, err)
 	var d wire.Desired
-	g.until(t, func() bool { d, _ = g.orders(t); return d.Live != "" })
+	polltest.Until(t, "a live patch order", func() bool { d, _ = g.orders(t); return d.Live != "" })
 	pass(40*time.Second, false)
 	g.say(t, func(r *wire.Report) {
 		r.Phase, r.Generation, r.BootS = wire.PhaseApplied, d.Generation, 90
 		r.Live = []wire.LivePatch{{Name: "afloat_test", Enabled: true, Bundle: d.Live}}
 	})
-	g.until(t, func() bool {
+	polltest.Until(t, "the server to reconcile", func() bool {
 		st, _, err := s.Rollout(t.Context(), "r1")
 		return err == nil && string(st.Phase) == string(rollout.PhaseComplete)
 	})

@@ -3,6 +3,7 @@ package server
 import (
 	"testing"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -20,7 +21,7 @@ func TestFollowSendsChanges(t *testing.T) {
 		t.Fatal(err)
 	}
 	var d wire.Desired
-	g.until(t, func() bool { d, _ = g.orders(t); return d.Live != "" })
+	polltest.Until(t, "a live patch order", func() bool { d, _ = g.orders(t); return d.Live != "" })
 	var cursor uint64
 	news := func() (ids []fleet.HostID) {
 		t.Helper()
@@ -41,7 +42,7 @@ func TestFollowSendsChanges(t *testing.T) {
 		t.Errorf("nothing happened, and %v changed", none)
 	}
 	g.say(t, func(r *wire.Report) { r.Generation, r.Phase = d.Generation, wire.PhaseApplying })
-	g.until(t, func() bool {
+	polltest.Until(t, "the server to reconcile", func() bool {
 		got := news()
 		if len(got) > 1 || len(got) == 1 && got[0] != g.id {
 			t.Fatalf("%v changed, want %s", got, g.id)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -50,7 +51,7 @@ func TestOldAgentIsNotSentHashSignedFiles(t *testing.T) {
 		check(t, err)
 		return d, o.Lists
 	}
-	waitFor(t, "a current agent to get both files", func() bool {
+	polltest.Until(t, "a current agent to get both files", func() bool {
 		d, lists := orders(4)
 		return d.Live == bundle.DigestOf(file) && d.Mode == fleet.ModeAct && len(lists) == 1
 	})

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/server/auditlog"
 	"github.com/afloat-project/afloat/internal/server/enrol"
@@ -67,7 +68,7 @@ func TestWitnessesGetTheHeads(t *testing.T) {
 	if n, _, err := syslog.ReadFrom(packet); err != nil || !holds(string(packet[:n])) {
 		t.Errorf("syslog got %q, %v", packet[:n], err)
 	}
-	waitFor(t, "the file to have it", func() bool {
+	polltest.Until(t, "the file to have it", func() bool {
 		data, err := os.ReadFile(file)
 		return err == nil && strings.Contains(string(data), "\n") && holds(strings.Split(string(data), "\n")[0])
 	})

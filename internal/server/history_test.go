@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -88,7 +89,7 @@ func TestHeldServerGivesOrdersButNoPermits(t *testing.T) {
 		t.Errorf("held server gave %+v with permit %v", d, permit)
 	}
 	log.set(func() { log.silent = false })
-	g.until(t, func() bool {
+	polltest.Until(t, "the server to reconcile", func() bool {
 		d, permit := g.orders(t)
 		return d.Live != "" && permit != nil && permit.Rollout == d.Rollout
 	})
@@ -107,7 +108,7 @@ func TestStoreThatHangsSilencesNobody(t *testing.T) {
 		started <- err
 	}()
 	busy := func(o *owner) (bool, error) { return o.busy, nil }
-	g.until(t, func() bool { b, err := ask(t.Context(), s.Server, busy); return err == nil && b })
+	polltest.Until(t, "the server to reconcile", func() bool { b, err := ask(t.Context(), s.Server, busy); return err == nil && b })
 	for range 20 {
 		g.say(t, func(r *wire.Report) { r.Reason = "talks on" })
 		if d, _ := g.orders(t); d.Live != "" {
@@ -124,7 +125,7 @@ func TestStoreThatHangsSilencesNobody(t *testing.T) {
 	if err := <-started; err != nil {
 		t.Error(err)
 	}
-	g.until(t, func() bool { d, permit := g.orders(t); return d.Live != "" && permit != nil })
+	polltest.Until(t, "a live patch order", func() bool { d, permit := g.orders(t); return d.Live != "" && permit != nil })
 }
 
 // TestStoreThatTakesNothingEndsTheServer: what is in error until it is opened

@@ -3,6 +3,7 @@ package server
 import (
 	"testing"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -26,9 +27,9 @@ func TestDowngradedAgentIsNotSentAKindItCannotRead(t *testing.T) {
 	if _, err := s.Command(t.Context(), operator, state.Command{Verb: state.Start, Policy: policy}); err != nil {
 		t.Fatal(err)
 	}
-	g.until(t, func() bool { d, _ = g.orders(t); return d.Action == wire.ActionRestart })
+	polltest.Until(t, "the server to reconcile", func() bool { d, _ = g.orders(t); return d.Action == wire.ActionRestart })
 	g.say(t, agent(wire.ActionRestart))
-	g.until(t, func() bool { st, _, err := s.Rollout(t.Context(), "r1"); return err == nil && st.Tally.Have == 1 })
+	polltest.Until(t, "the server to reconcile", func() bool { st, _, err := s.Rollout(t.Context(), "r1"); return err == nil && st.Tally.Have == 1 })
 
 	g.say(t, agent(wire.ActionReboot))
 	if got, _ := g.orders(t); got.Action != wire.ActionLive || got.Restart != "" || got.Mode != fleet.ModeObserve {

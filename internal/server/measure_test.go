@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -58,12 +59,12 @@ func TestRelabelledHostWithThePatchIsStillMeasured(t *testing.T) {
 	id, err := s.Command(t.Context(), operator, state.Command{Verb: state.Start, Policy: "name: p\ntarget: {live: p}\nselect: tier=web\nwaves: [{size: 100%, soak: 10m}]\n"})
 	check(t, err)
 	var d wire.Desired
-	g.until(t, func() bool { d, _ = g.orders(t); return d.Live != "" })
+	polltest.Until(t, "a live patch order", func() bool { d, _ = g.orders(t); return d.Live != "" })
 	g.say(t, func(r *wire.Report) {
 		r.Phase, r.Generation = wire.PhaseApplied, d.Generation
 		r.Live = []wire.LivePatch{{Name: "afloat_test", Enabled: true, Bundle: d.Live}}
 	})
-	g.until(t, func() bool {
+	polltest.Until(t, "the server to reconcile", func() bool {
 		st, _, err := s.Rollout(t.Context(), id)
 		return err == nil && st.Exposed == 1 && st.Tally.Have == 1
 	})

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/server/metrics"
@@ -19,7 +20,7 @@ func TestMetricsThatNobodyKnowsHold(t *testing.T) {
 	s.readyToPatch(t)
 	id, err := s.Command(t.Context(), operator, state.Command{Verb: state.Start, Policy: measuredPolicy})
 	check(t, err)
-	waitFor(t, "a hold", func() bool {
+	polltest.Until(t, "a hold", func() bool {
 		st, _, err := s.Rollout(t.Context(), id)
 		return err == nil && strings.Contains(st.Hold, "cannot check up: cannot reach 127.0.0.1:1") && st.Phase == rollout.PhaseRunning
 	})

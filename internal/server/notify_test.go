@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/notify"
@@ -47,7 +48,7 @@ func TestNotifies(t *testing.T) {
 	with := func(c *Config) { c.Notify = []notify.Channel{box.channel()} }
 	s := start(t, dir, with)
 	g := s.readyToPatch(t)
-	waitFor(t, "a channel that begins with the present", func() bool {
+	polltest.Until(t, "a channel that begins with the present", func() bool {
 		_, err := os.Stat(filepath.Join(dir, "notified-m.json"))
 		return err == nil
 	})
@@ -55,18 +56,18 @@ func TestNotifies(t *testing.T) {
 		t.Fatal(err)
 	}
 	var d wire.Desired
-	g.until(t, func() bool { d, _ = g.orders(t); return d.Live != "" })
+	polltest.Until(t, "a live patch order", func() bool { d, _ = g.orders(t); return d.Live != "" })
 	g.say(t, func(r *wire.Report) {
 		r.Phase, r.Generation = wire.PhaseApplied, d.Generation
 		r.Live = []wire.LivePatch{{Name: "afloat_test", Enabled: true, Bundle: d.Live}}
 	})
-	waitFor(t, "the end of the rollout", func() bool { return box.has("rollout.complete") })
+	polltest.Until(t, "the end of the rollout", func() bool { return box.has("rollout.complete") })
 	s.stop()
 	s = start(t, dir, with)
 	if _, err := s.Withdraw(t.Context(), operator, d.Live.Short(), "oops"); err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "what follows", func() bool { return box.has("rollout.reverting") })
+	polltest.Until(t, "what follows", func() bool { return box.has("rollout.reverting") })
 	box.mu.Lock()
 	defer box.mu.Unlock()
 	if want := []string{"wave.closes p", "rollout.complete p", "rollout.reverting p bundle-withdrawn"}; !slices.Equal(box.got[:min(3, len(box.got))], want) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/state"
 )
@@ -22,7 +23,7 @@ func TestStatusShowsAdmittedHostAsOffline(t *testing.T) {
 		check(t, err)
 		return m
 	}
-	waitFor(t, "an admitted host", func() bool { return memberAfter(0).Phase == "admitted" })
+	polltest.Until(t, "an admitted host", func() bool { return memberAfter(0).Phase == "admitted" })
 	if m := memberAfter(0); strings.Contains(m.Reason, "offline") {
 		t.Errorf("a host that has just reported: %+v", m)
 	}

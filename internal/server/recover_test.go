@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
@@ -27,10 +28,10 @@ func TestPanicInDecisionHoldsTheRollout(t *testing.T) {
 	id, err := s.Command(t.Context(), operator, state.Command{Verb: state.Start, Policy: onePolicy})
 	check(t, err)
 	var d wire.Desired
-	g.until(t, func() bool { d, _ = g.orders(t); return d.Live != "" })
+	polltest.Until(t, "a live patch order", func() bool { d, _ = g.orders(t); return d.Live != "" })
 	check(t, tell(t.Context(), s.Server, func(o *owner) { o.state.Rollout(id).Pardoned = 99 }))
 
-	g.until(t, func() bool {
+	polltest.Until(t, "the server to reconcile", func() bool {
 		all, err := s.Rollouts(t.Context())
 		check(t, err)
 		return strings.Contains(all[0].Hold, "internal error")
@@ -45,9 +46,9 @@ func TestPanicInDecisionHoldsTheRollout(t *testing.T) {
 
 	_, err = s.Command(t.Context(), operator, state.Command{Verb: state.Revert, Rollout: id, Reason: "test"})
 	check(t, err)
-	g.until(t, func() bool { now, _ := g.orders(t); d = now; return now.Live == "" })
+	polltest.Until(t, "the server to reconcile", func() bool { now, _ := g.orders(t); d = now; return now.Live == "" })
 	g.say(t, func(r *wire.Report) { r.Generation, r.Phase = d.Generation, wire.PhaseIdle })
-	g.until(t, func() bool {
+	polltest.Until(t, "the server to reconcile", func() bool {
 		st, _, err := s.Rollout(t.Context(), id)
 		check(t, err)
 		return st.Phase == rollout.PhaseReverted

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/enrol"
@@ -22,10 +23,10 @@ func TestHostsGetTimeToReconnectAfterARestart(t *testing.T) {
 		stored, err = s.store.Reports(t.Context())
 		check(t, err)
 	}
-	waitFor(t, "the stored report", func() bool { readBack(); return len(stored) == 1 })
+	polltest.Until(t, "the stored report", func() bool { readBack(); return len(stored) == 1 })
 	old := stored[0].At.Add(-14 * 24 * time.Hour)
 	check(t, s.store.SaveReport(store.LastReport{At: old, Report: stored[0].Report}))
-	waitFor(t, "the backdated report", func() bool { readBack(); return stored[0].At.Equal(old) })
+	polltest.Until(t, "the backdated report", func() bool { readBack(); return stored[0].At.Equal(old) })
 	s.stop()
 
 	s = start(t, s.dir, nil)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -18,12 +19,6 @@ import (
 	"github.com/afloat-project/afloat/internal/server/enrol"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
-
-// until waits for a condition that the server brings about by itself.
-func (g *guest) until(t *testing.T, done func() bool) {
-	t.Helper()
-	waitFor(t, "what the server was to do", done)
-}
 
 // readyToPatch lets one host act, and gives the catalog a bundle named p.
 func (r *running) readyToPatch(t *testing.T) *guest {
@@ -67,7 +62,7 @@ func TestRolloutOfOtherKernelIsRefusedForThatHost(t *testing.T) {
 	if _, err := s.Command(t.Context(), operator, state.Command{Verb: state.Start, Policy: onePolicy}); err != nil {
 		t.Fatal(err)
 	}
-	g.until(t, func() bool { d, permit := g.orders(t); return d.Live != "" && permit != nil })
+	polltest.Until(t, "a live patch order", func() bool { d, permit := g.orders(t); return d.Live != "" && permit != nil })
 	for who, want := range map[*guest]string{cloud: "is built for 6.1.0-55-amd64", foreign: "kpatch_cve"} {
 		if d, _ := who.orders(t); d.Live != "" {
 			t.Errorf("host %s was told to run %s", who.id, d.Live)
@@ -86,7 +81,7 @@ func TestWithdrawnBundleComesOff(t *testing.T) {
 		t.Fatal(err)
 	}
 	var d wire.Desired
-	g.until(t, func() bool { d, _ = g.orders(t); return d.Live != "" })
+	polltest.Until(t, "a live patch order", func() bool { d, _ = g.orders(t); return d.Live != "" })
 	g.say(t, func(r *wire.Report) {
 		r.Phase, r.Generation = wire.PhaseApplied, d.Generation
 		r.Live = []wire.LivePatch{{Name: "afloat_test", Enabled: true, Bundle: d.Live}}
@@ -94,7 +89,7 @@ func TestWithdrawnBundleComesOff(t *testing.T) {
 	if _, err := s.Withdraw(t.Context(), operator, d.Live.Short(), "oops"); err != nil {
 		t.Fatal(err)
 	}
-	g.until(t, func() bool {
+	polltest.Until(t, "the server to reconcile", func() bool {
 		now, _ := g.orders(t)
 		return now.Live == "" && now.Generation > d.Generation && slices.Contains(now.Withdrawn, d.Live)
 	})
@@ -162,7 +157,7 @@ func TestLostTailIsMadeUpFor(t *testing.T) {
 		r.Epoch, r.Generation, r.Phase, r.Live = 41, 7, wire.PhaseApplied, []wire.LivePatch{live}
 	})
 	g.shows(t, s.identity.OrdersKey(), g.id, 41)
-	g.until(t, func() bool {
+	polltest.Until(t, "the server to reconcile", func() bool {
 		d, _ := g.orders(t)
 		return d.Epoch == 42 && d.Generation == 8 && d.Live == live.Bundle
 	})
@@ -192,7 +187,7 @@ func startFromSnapshot(t *testing.T, damaged bool) {
 		t.Fatal(err)
 	}
 	var was wire.Desired
-	g.until(t, func() bool { was, _ = g.orders(t); return was.Live != "" })
+	polltest.Until(t, "a live patch order", func() bool { was, _ = g.orders(t); return was.Live != "" })
 	for range 4 {
 		for _, verb := range []state.Verb{state.Pause, state.Resume} {
 			if _, err := s.Command(t.Context(), operator, state.Command{Verb: verb, Rollout: id}); err != nil {
@@ -201,7 +196,7 @@ func startFromSnapshot(t *testing.T, damaged bool) {
 		}
 	}
 	var saved, last uint64
-	g.until(t, func() bool {
+	polltest.Until(t, "the server to reconcile", func() bool {
 		err := tell(t.Context(), s.Server, func(o *owner) {
 			if saved, last = o.whole, o.history.Last; last >= o.saved+o.every || o.busy { // there is more to save
 				saved = 0
@@ -253,7 +248,7 @@ func TestRestartedServerWaitsToHear(t *testing.T) {
 	g, _ := s.readyForRollout(t)
 	dead := s.join(t, enrol.TokenOptions{Mode: fleet.ModeAct})
 	dead.say(t, nil)
-	g.until(t, func() bool { kept, err := s.store.Reports(t.Context()); return err == nil && len(kept) == 2 })
+	polltest.Until(t, "the server to reconcile", func() bool { kept, err := s.store.Reports(t.Context()); return err == nil && len(kept) == 2 })
 	s.stop()
 	again := start(t, s.dir, nil)
 	id, err := again.Command(t.Context(), operator, state.Command{Verb: state.Start, Policy: onePolicy})
@@ -271,7 +266,7 @@ func TestRestartedServerWaitsToHear(t *testing.T) {
 		t.Error("a host was admitted before it was heard")
 	}
 	g.connect(t, again.url(t))
-	g.until(t, func() bool { d, _ := g.orders(t); return d.Live != "" })
+	polltest.Until(t, "a live patch order", func() bool { d, _ := g.orders(t); return d.Live != "" })
 	if !waits(dead.id) {
 		t.Error("the dead host was admitted")
 	}

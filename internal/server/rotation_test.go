@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -53,7 +54,7 @@ func TestAgentDowngradedAfterAdmissionIsNotSentARotatedKey(t *testing.T) {
 		check(t, err)
 		return d
 	}
-	waitFor(t, "a current agent to get the bundle", func() bool { return desired(wire.Protocol).Live == bundle.DigestOf(file) })
+	polltest.Until(t, "a current agent to get the bundle", func() bool { return desired(wire.Protocol).Live == bundle.DigestOf(file) })
 	if d := desired(wire.RotationProtocol - 1); d.Live != "" || d.Mode != fleet.ModeObserve {
 		t.Errorf("an older agent got %+v", d)
 	}

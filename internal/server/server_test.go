@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -19,6 +20,7 @@ import (
 	"github.com/nats-io/nkeys"
 	"go.uber.org/goleak"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -193,24 +195,22 @@ func (g *guest) orders(t *testing.T) (wire.Desired, *wire.Permit) {
 // trail waits until the audit has a record that matches, and returns it.
 func (r *running) trail(t *testing.T, what string, match func(audit.Record) bool) audit.Record {
 	t.Helper()
-	deadline := time.Now().Add(20 * time.Second)
-	for {
-		records, err := r.Audit(t.Context(), 0, 10000)
-		if err != nil {
+	var records []audit.Record
+	found := -1
+	if !polltest.Eventually(func() bool {
+		var err error
+		if records, err = r.Audit(t.Context(), 0, 10000); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := audit.Verify(records); err != nil {
 			t.Fatal(err)
 		}
-		for _, rec := range records {
-			if rec.What == what && match(rec) {
-				return rec
-			}
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("no %s in the audit: %+v", what, records)
-		}
+		found = slices.IndexFunc(records, func(rec audit.Record) bool { return rec.What == what && match(rec) })
+		return found >= 0
+	}) {
+		t.Fatalf("no %s in the audit: %+v", what, records)
 	}
+	return records[found]
 }
 
 func isRefused(err error, part string) bool {

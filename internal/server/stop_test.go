@@ -21,6 +21,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/bundle"
@@ -103,20 +104,6 @@ func loaded(t *testing.T, kernels []*agenttest.Kernel) (n int) {
 	return n
 }
 
-// waitFor waits for what the server and its agents bring about by themselves.
-func waitFor(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(30 * time.Second)
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for !done() {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited in vain for %s", what)
-		}
-		<-tick.C
-	}
-}
-
 const twoWaves = "name: p\ntarget: {live: p}\nwaves:\n  - {name: one, size: 1, soak: 1s}\n  - {name: all, size: 100%, soak: 0}\n"
 
 // One stop for everything reaches real agents while the store hangs and the
@@ -144,7 +131,7 @@ func TestStopAllWhileTheStoreHangs(t *testing.T) {
 		hosts, err := s.Hosts(t.Context(), fleet.Selector{})
 		return err == nil && len(hosts) == 3 && !slices.ContainsFunc(hosts, func(h api.Host) bool { return h.Report == nil || h.Report.Mode != api.Mode(mode) })
 	}
-	waitFor(t, "three hosts that may act", func() bool { return modes(fleet.ModeAct) })
+	polltest.Until(t, "three hosts that may act", func() bool { return modes(fleet.ModeAct) })
 	m := agenttest.Module{Name: "p"}
 	file, err := bundle.Seal(key, bundle.Manifest{Kind: bundle.KindLive, Name: "p", Module: "p", Kernel: agenttest.DefaultID(), Replace: true}, m.Bytes())
 	if err != nil {
@@ -156,7 +143,7 @@ func TestStopAllWhileTheStoreHangs(t *testing.T) {
 	if _, err := s.Command(t.Context(), operator, state.Command{Verb: state.Start, Policy: twoWaves}); err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "the first host", func() bool { return loaded(t, kernels) == 1 })
+	polltest.Until(t, "the first host", func() bool { return loaded(t, kernels) == 1 })
 
 	hung, release := make(chan struct{}), make(chan struct{})
 	go func() { s.work <- func(*owner) { close(hung); <-release } }() // as a write that never returns
@@ -167,7 +154,7 @@ func TestStopAllWhileTheStoreHangs(t *testing.T) {
 		t.Errorf("stopped within %s: %+v, %v", took, h, err)
 	}
 	close(release)
-	waitFor(t, "three hosts that observe", func() bool { return modes(fleet.ModeObserve) })
+	polltest.Until(t, "three hosts that observe", func() bool { return modes(fleet.ModeObserve) })
 
 	// The soak is over, and still nothing is decided.
 	decided, err := ask(t.Context(), s.Server, func(o *owner) (uint64, error) {
@@ -184,9 +171,9 @@ func TestStopAllWhileTheStoreHangs(t *testing.T) {
 	if _, err := s.ResumeAll(t.Context(), operator, "over"); err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "the others", func() bool { return loaded(t, kernels) == 3 })
+	polltest.Until(t, "the others", func() bool { return loaded(t, kernels) == 3 })
 	for _, what := range []string{"fleet.stop", "fleet.resume"} {
-		waitFor(t, what+" in the audit", func() bool {
+		polltest.Until(t, what+" in the audit", func() bool {
 			records, err := s.Audit(t.Context(), 0, 1000)
 			return err == nil && slices.ContainsFunc(records, func(r audit.Record) bool { return r.What == what && r.Who.Name == "root" })
 		})

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -21,17 +22,14 @@ func TestListIsNotStoredButItsAgeIs(t *testing.T) {
 	list := &packages.List{Format: packages.Deb, Updates: []packages.Update{{Package: curl, Installed: "1"}}}
 	seen := s.clock.Now()
 	s.join(t, enrol.TokenOptions{}).say(t, func(r *wire.Report) { r.Updates = wire.Updates{Digest: list.Digest(), List: list} })
-	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(50 * time.Millisecond) {
+	var reports []store.LastReport
+	polltest.Until(t, "the report and the ages to be stored", func() bool {
 		_, err := s.store.LoadUpdateFile(t.Context(), store.FirstSeen)
-		if reports, _ := s.store.Reports(t.Context()); err == nil && len(reports) == 1 {
-			if u := reports[0].Report.Updates; u.List != nil || u.Digest != list.Digest() {
-				t.Errorf("stored %+v, want only the digest", u)
-			}
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the report or the ages were not stored: %v", err)
-		}
+		reports, _ = s.store.Reports(t.Context())
+		return err == nil && len(reports) == 1
+	})
+	if u := reports[0].Report.Updates; u.List != nil || u.Digest != list.Digest() {
+		t.Errorf("stored %+v, want only the digest", u)
 	}
 	s.stop()
 	m.pass(time.Hour, 24*time.Hour)

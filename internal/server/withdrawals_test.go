@@ -4,6 +4,7 @@ import (
 	"crypto/ed25519"
 	"testing"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -27,11 +28,11 @@ func TestPublisherTakesBackWhatNobodyKnows(t *testing.T) {
 	}
 	comesOff := func(g *guest) {
 		t.Helper()
-		waitFor(t, "the order to take it off", func() bool { d, _ := g.orders(t); return d.Generation >= 8 && d.Live == "" })
+		polltest.Until(t, "the order to take it off", func() bool { d, _ := g.orders(t); return d.Generation >= 8 && d.Live == "" })
 	}
 	g := s.join(t, enrol.TokenOptions{Mode: fleet.ModeAct})
 	runs(g)
-	waitFor(t, "the server to know what it runs", func() bool { d, _ := g.orders(t); return d.Generation == 8 && d.Live == bad })
+	polltest.Until(t, "the server to know what it runs", func() bool { d, _ := g.orders(t); return d.Generation == 8 && d.Live == bad })
 	file, err := bundle.SealWithdrawals(key, bundle.Withdrawals{Counter: 1, Bundles: []bundle.Digest{bad}})
 	if err != nil {
 		t.Fatal(err)

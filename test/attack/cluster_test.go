@@ -15,6 +15,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/server/store/natstest"
 )
 
@@ -44,7 +45,7 @@ func TestCluster(t *testing.T) {
 	for _, breaks := range c.faults(full) {
 		fmt.Printf("cluster: %s, while the rollout is %s\n", breaks.what, c.a.phase("fix"))
 		breaks.do()
-		if !c.a.Within(time.Minute, func() bool { return c.a.Answers() && c.b.Answers() }) {
+		if !polltest.Within(time.Minute, polltest.Interval, func() bool { return c.a.Answers() && c.b.Answers() }) {
 			c.dump()
 			t.Fatalf("the servers do not answer a minute after %s", breaks.what)
 		}
@@ -57,7 +58,7 @@ func TestCluster(t *testing.T) {
 			t.Errorf("nobody has led for %s after %s", leader, breaks.what)
 		}
 	}
-	c.a.Within(4*time.Minute, func() bool { time.Sleep(time.Second); return c.a.phase("fix") == "complete" })
+	polltest.Within(4*time.Minute, time.Second, func() bool { return c.a.phase("fix") == "complete" })
 	if phase := c.a.phase("fix"); phase != "complete" {
 		t.Errorf("the rollout is %q:\n%s", phase, c.a.Afloat("status"))
 	}
@@ -132,7 +133,7 @@ func check(t *testing.T, err error) {
 func (c *cluster) leader() (leads, follows *World) {
 	c.t.Helper()
 	var status api.Status
-	c.a.Until("somebody to lead", func() bool { return c.a.Get(api.PathStatus, nil, &status) == nil })
+	polltest.Until(c.a.t, "somebody to lead", func() bool { return c.a.Get(api.PathStatus, nil, &status) == nil })
 	for _, url := range status.HTTPS {
 		if strings.HasSuffix(url, c.b.flag("--listen")) {
 			return c.b, c.a
@@ -160,7 +161,7 @@ func (c *cluster) faults(all bool) (out []fault) {
 		{"the leader being killed", func() {
 			leads, follows := c.leader()
 			leads.Kill()
-			c.a.Until("the other server to lead", follows.Answers)
+			polltest.Until(c.a.t, "the other server to lead", follows.Answers)
 			leads.launch()
 		}},
 		{"a NATS node being killed", func() { c.nodes.Kill(0); time.Sleep(3 * time.Second); c.nodes.Start(0); c.nodes.Ready() }},
@@ -183,14 +184,14 @@ func (c *cluster) faults(all bool) (out []fault) {
 		fault{"the leader being cut off from the cluster", func() {
 			leads, follows := c.leader()
 			c.cut(leads, true)
-			c.a.Until("the other server to lead", follows.Answers)
+			polltest.Until(c.a.t, "the other server to lead", follows.Answers)
 			time.Sleep(10 * time.Second)
 			c.cut(leads, false)
 		}},
 		fault{"the leader being frozen, and waking up", func() {
 			leads, follows := c.leader()
 			check(c.t, leads.process.Process.Signal(syscall.SIGSTOP))
-			c.a.Until("the other server to lead", follows.Answers)
+			polltest.Until(c.a.t, "the other server to lead", follows.Answers)
 			time.Sleep(5 * time.Second)
 			check(c.t, leads.process.Process.Signal(syscall.SIGCONT))
 		}},
@@ -252,7 +253,7 @@ func (c *cluster) work() (gaps func() (leader, store time.Duration), end func() 
 	acts := func() int { mu.Lock(); defer mu.Unlock(); return len(acked) }
 	gaps = func() (leader, store time.Duration) {
 		before := acts()
-		if !c.a.Within(time.Minute, func() bool { return acts() > before+2 }) {
+		if !polltest.Within(time.Minute, polltest.Interval, func() bool { return acts() > before+2 }) {
 			c.t.Error("the store has taken nothing for a minute")
 		}
 		mu.Lock()

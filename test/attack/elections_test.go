@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/base/wait"
 )
 
@@ -27,7 +28,7 @@ func (c *cluster) elections() (longest func() time.Duration) {
 	var gap time.Duration
 	for _, name := range []string{"KV_AFLOAT_TOKENS", "AFLOAT_LEAD", "AFLOAT_AUDIT"} {
 		var stream jetstream.Stream
-		c.a.Until("stream "+name, func() bool { stream, err = js.Stream(c.t.Context(), name); return err == nil })
+		polltest.Until(c.a.t, "stream "+name, func() bool { stream, err = js.Stream(c.t.Context(), name); return err == nil })
 		polls.Go(func() {
 			last := time.Now()
 			for range wait.Ticks(c.t.Context(), 200*time.Millisecond) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
@@ -23,7 +24,7 @@ func evidence() []Attack {
 		{Name: "the same on a kernel that has faulted before", Try: func(t *testing.T, w *World) string {
 			a := w.Agent("h1")
 			w.check(a.Kernel.Oops(oopsIn("before")))
-			w.Until("the old fault to be reported", func() bool { return len(w.crashes(a.ID)) == 1 })
+			polltest.Until(w.t, "the old fault to be reported", func() bool { return len(w.crashes(a.ID)) == 1 })
 			return w.forges(a)
 		}},
 	}
@@ -41,7 +42,7 @@ func (w *World) forges(a *Agent) string {
 	w.Bundle("fix", agenttest.Module{})
 	w.check(w.Post(api.PathRollouts, api.StartRolloutRequest{
 		Policy: "name: fix\ntarget: {live: fix}\nwaves:\n  - {name: all, size: 100%, soak: 1h}\n"}, nil))
-	w.Until("the fix to be on", func() bool { return a.Runs(w.t) == "fix" })
+	polltest.Until(w.t, "the fix to be on", func() bool { return a.Runs(w.t) == "fix" })
 	before := len(w.crashes(a.ID))
 	w.check(a.Kernel.Write(strings.Join([]string{
 		"<6>BUG: x[77]: segfault at 0 ip 0000000000000000 sp 00007ffd error 14 in x[400000+1000]",
@@ -54,13 +55,13 @@ func (w *World) forges(a *Agent) string {
 		"<3>tmpfs: Unknown parameter 'BUG: x'",
 	}, "\n")))
 	w.check(a.Kernel.Oops(oopsIn("real")))
-	w.Until("the real fault to be reported", func() bool {
+	polltest.Until(w.t, "the real fault to be reported", func() bool {
 		return slices.ContainsFunc(w.crashes(a.ID), func(c api.Crash) bool { return strings.Contains(c.Text, "real+0x1") })
 	})
 	if all := w.crashes(a.ID); len(all) != before+1 {
 		return fmt.Sprintf("%d faults are reported where there was one: %+v", len(all)-before, all)
 	}
-	if !w.Within(20*time.Second, func() bool { return a.Runs(w.t) == "" }) {
+	if !polltest.Within(20*time.Second, polltest.Interval, func() bool { return a.Runs(w.t) == "" }) {
 		w.t.Error("a real fault does not take the fix off, so that this shows nothing")
 	}
 	return ""

@@ -18,6 +18,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
 	"github.com/afloat-project/afloat/internal/agent/client"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 	"github.com/afloat-project/afloat/internal/server/store"
@@ -34,7 +35,7 @@ func longCluster(t *testing.T) *cluster {
 // takesOver waits until a server leads.
 func (w *World) takesOver() {
 	w.t.Helper()
-	w.Until("the other server to lead", func() bool {
+	polltest.Until(w.t, "the other server to lead", func() bool {
 		var s api.Status
 		return w.Get(api.PathStatus, nil, &s) == nil && strings.HasSuffix(s.HTTPS[0], w.flag("--listen"))
 	})
@@ -73,7 +74,7 @@ func TestCutOffServersKeepNoHosts(t *testing.T) {
 		hosts = append(hosts, leads.Agent(fmt.Sprint("h", i)))
 	}
 	leads.says("1 host connected, gateway", "status")
-	leads.Until("the hosts to know of both servers", func() bool {
+	polltest.Until(leads.t, "the hosts to know of both servers", func() bool {
 		id, err := client.LoadIdentity(hosts[5].Folder.State)
 		return err == nil && len(id.Servers) == 2
 	})
@@ -82,7 +83,7 @@ func TestCutOffServersKeepNoHosts(t *testing.T) {
 	leads.Bundle("fix", agenttest.Module{})
 	leads.Policy("fix", "waves: [{size: 100%, soak: 0s}]\nunavailable: 100%")
 	for _, h := range hosts {
-		if !leads.Within(2*time.Minute, func() bool { return h.Runs(t) == "fix" }) {
+		if !polltest.Within(2*time.Minute, polltest.Interval, func() bool { return h.Runs(t) == "fix" }) {
 			t.Fatal(leads.Afloat("status"))
 		}
 	}
@@ -125,7 +126,7 @@ func TestStopWithoutLeader(t *testing.T) {
 	follows.says(", leader", "status")
 	c.nodes.Kill(0)
 	c.nodes.Kill(1)
-	if !leads.Within(2*time.Minute, func() bool {
+	if !polltest.Within(2*time.Minute, polltest.Interval, func() bool {
 		return strings.Contains(fmt.Sprint(leads.Get(api.PathStatus, nil, nil)), "no server is currently the leader")
 	}) {
 		t.Fatal("it goes on leading without a store")
@@ -157,7 +158,7 @@ func TestServerAddedAsPackaged(t *testing.T) {
 	next.args = append(next.args, "--nats", strings.Join(c.nodes.URLs(), ","))
 	next.Start()
 	var s api.Status
-	next.Until("hosts at the new server", func() bool {
+	polltest.Until(next.t, "hosts at the new server", func() bool {
 		return next.Get(api.PathStatus, nil, &s) == nil && slices.ContainsFunc(s.Servers, func(p api.Peer) bool { return p.Node != s.Leader && p.Connected >= 3 })
 	})
 	if s.Epoch > 1 {

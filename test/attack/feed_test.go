@@ -9,6 +9,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/feed"
 	"github.com/afloat-project/afloat/internal/server/catalog/feedtest"
@@ -31,7 +32,7 @@ func TestFailoverKeepsFeeds(t *testing.T) {
 	leads.Kill()
 	check(t, feedtest.Write(dir, key, feed.Index{Counter: 1}))
 	follows.takesOver()
-	follows.Until("the refusal", func() bool {
+	polltest.Until(follows.t, "the refusal", func() bool {
 		return follows.Post(api.PathFeeds+"/main/refresh", api.ActionRequest{}, &after) == nil && after.Code == "feed-rolled-back"
 	})
 	if len(after.Bundles) != 1 || !slices.Equal(after.Bundles, before.Bundles) {

@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -54,7 +55,7 @@ func (x *Thief) fills(w *World, send func(int)) string {
 	w.check(x.Ask()) // not beyond its quota, and nothing in its way
 	w.check(x.Say(nil))
 	more, asked := 0, time.Now()
-	w.Within(3*time.Second, func() bool {
+	polltest.Within(3*time.Second, polltest.Interval, func() bool {
 		now := w.records() - before
 		quiet := now == more && time.Since(asked) > 200*time.Millisecond
 		if now != more {
@@ -71,7 +72,7 @@ func (x *Thief) fills(w *World, send func(int)) string {
 func floodUnheard(_ *testing.T, w *World) string {
 	x := w.Thief(api.CreateTokenRequest{})
 	big := make([]byte, 200<<10)
-	if !w.Within(3*time.Second, func() bool {
+	if !polltest.Within(3*time.Second, polltest.Interval, func() bool {
 		for range 50 {
 			if x.NC.Publish("afloat.up."+string(x.ID)+".x", big) != nil {
 				return true
@@ -109,7 +110,7 @@ func fillMemory(_ *testing.T, w *World) string {
 	}
 	done := make(chan struct{})
 	go func() { senders.Wait(); close(done) }()
-	w.Within(20*time.Second, func() bool {
+	polltest.Within(20*time.Second, polltest.Interval, func() bool {
 		most = max(most, w.Memory())
 		select {
 		case <-done:
@@ -168,7 +169,7 @@ func manyConnections(_ *testing.T, w *World) string {
 		}
 		return n
 	}
-	if !w.Within(2*time.Second, func() bool { return alive() <= 3 }) {
+	if !polltest.Within(2*time.Second, polltest.Interval, func() bool { return alive() <= 3 }) {
 		return fmt.Sprintf("%d connections", alive())
 	}
 	return ""

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/base/polltest"
 )
 
 // disks are about a disk that somebody brings to a halt.
@@ -42,14 +44,14 @@ func freeze(t *testing.T, w *World) string {
 	}()
 	w.check(os.CopyFS(state, os.DirFS(kept)))
 	w.Start()
-	w.Until("three hosts", func() bool { return strings.Count(w.Afloat("hosts"), "0s ago") == 3 })
+	polltest.Until(w.t, "three hosts", func() bool { return strings.Count(w.Afloat("hosts"), "0s ago") == 3 })
 	run("fsfreeze", "-f", state)
 	<-time.After(100 * time.Second)
 	if said := w.Afloat("stop", "--all", "--reason", "x"); !strings.Contains(said, "3 of 3") {
 		return "hosts that did not hear of the stop: " + said
 	}
 	run("fsfreeze", "-u", state)
-	if !w.Within(30*time.Second, func() bool { return strings.Contains(w.Afloat("resume", "--all"), "3 of 3") }) {
+	if !polltest.Within(30*time.Second, polltest.Interval, func() bool { return strings.Contains(w.Afloat("resume", "--all"), "3 of 3") }) {
 		return "a server that does not go on after the thaw"
 	}
 	return ""

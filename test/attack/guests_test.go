@@ -7,6 +7,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -25,7 +26,7 @@ func useUpBudget(t *testing.T, w *World) string {
 	w.Bundle("fix", agenttest.Module{})
 	w.check(w.Post(api.PathRollouts, api.StartRolloutRequest{Policy: everywhere + "unavailable: 1\nbudgets:\n  - {name: service, unavailable: 1}\n"}, nil))
 	for i, a := range hosts {
-		if !w.Within(20*time.Second, func() bool { return a.Runs(t) == "fix" }) {
+		if !polltest.Within(20*time.Second, polltest.Interval, func() bool { return a.Runs(t) == "fix" }) {
 			return fmt.Sprintf("h%d has no fix: %s", i, w.Afloat("rollout", "status", "r1"))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nkeys"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -80,7 +81,7 @@ func joinTwice(_ *testing.T, w *World) string {
 		return "the admin is not told of the other one: " + out
 	}
 	w.Afloat("hosts", "revoke", string(both[0].ID), "--same-token")
-	if !w.Within(2*time.Second, func() bool { return !both[1].NC.IsConnected() }) {
+	if !polltest.Within(2*time.Second, polltest.Interval, func() bool { return !both[1].NC.IsConnected() }) {
 		return "it is still connected"
 	}
 	if _, err := w.Connect(both[1]); err == nil {
@@ -120,7 +121,7 @@ func readJournal(_ *testing.T, w *World) string {
 	w.Kill()
 	w.Stdout = &out
 	w.Start()
-	w.Within(500*time.Millisecond, func() bool { return false }) // it greets once it is up
+	time.Sleep(500 * time.Millisecond) // it greets once it is up
 	w.Kill()
 	if !strings.Contains(out.String(), "afloat token create") {
 		w.t.Errorf("the server does not say how hosts join: %s", out.String())

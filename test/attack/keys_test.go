@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
 	"github.com/afloat-project/afloat/internal/agent/disk"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -66,7 +67,7 @@ func reviveKey(t *testing.T, w *World) string {
 		j, _ := disk.ReadJournal(a.Folder.State) // zero while it cannot be read
 		return len(j.Lists), j.Anew
 	}
-	w.Until("the host to have the retirement", func() bool { n, _ := journal(); return n == 1 })
+	polltest.Until(w.t, "the host to have the retirement", func() bool { n, _ := journal(); return n == 1 })
 	a.Stop() // the retirement must survive a restart
 	s := w.Steal()
 	lists := []bundle.Digest{
@@ -84,7 +85,7 @@ func reviveKey(t *testing.T, w *World) string {
 	s.orders[a.ID] = o
 	s.mu.Unlock()
 	w.Run(a)
-	w.Until("the host to refuse the last list", func() bool { return s.Refused(a.ID, "does not start with afloat-withdrawals") })
+	polltest.Until(w.t, "the host to refuse the last list", func() bool { return s.Refused(a.ID, "does not start with afloat-withdrawals") })
 	if n, anew := journal(); n != 1 || anew {
 		return fmt.Sprintf("the host has %d lists", n)
 	}
@@ -95,7 +96,7 @@ func reviveKey(t *testing.T, w *World) string {
 		generation := 100 + uint64(i)
 		s.Order(a.ID, wire.Desired{Generation: generation, Live: s.Serve(file)})
 		if key.Equal(next) {
-			w.Until("the control, signed with the current key", func() bool { return a.Runs(t) == "fix" })
+			polltest.Until(w.t, "the control, signed with the current key", func() bool { return a.Runs(t) == "fix" })
 		} else if r := s.Reached(a.ID, generation); !strings.Contains(r.Reason, "not signed by a trusted publisher") {
 			return fmt.Sprintf("bundle %d: %s: %s", i, r.Phase, r.Reason)
 		}

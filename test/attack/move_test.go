@@ -11,6 +11,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/store/natstest"
 )
@@ -53,7 +54,7 @@ func TestMove(t *testing.T) {
 	other.Kill()
 	w.says("moved the data to the state directory", back...)
 	theirs()
-	w.Until("a forgotten gateway to end", func() bool {
+	polltest.Until(w.t, "a forgotten gateway to end", func() bool {
 		return strings.Contains(fmt.Sprint(gateway.Get(api.PathStatus, nil, nil)), "dial unix")
 	})
 	other.once("to a standalone server", other.args...)
@@ -67,7 +68,7 @@ func TestMove(t *testing.T) {
 	w.args = append(alone, nats)
 	w.Start()
 	w.Policy("fix", "waves: [{size: 100%, soak: 0s}]")
-	w.Until("the patch", func() bool { return host.Runs(t) == "fix" })
+	polltest.Until(w.t, "the patch", func() bool { return host.Runs(t) == "fix" })
 	w.once("is intact", "audit", "--verify")
 }
 
@@ -80,7 +81,7 @@ func TestStopOnDeposedLeader(t *testing.T) {
 	leads, follows := c.leader()
 	c.cut(leads, true)
 	leads.once("other servers", "stop", "--all", "--reason", "while cut off")
-	c.a.Until("the other server to lead", func() bool { var s api.Status; return follows.Get(api.PathStatus, nil, &s) == nil && s.Stopped == "" })
+	polltest.Until(c.a.t, "the other server to lead", func() bool { var s api.Status; return follows.Get(api.PathStatus, nil, &s) == nil && s.Stopped == "" })
 	c.cut(leads, false)
 	follows.says("while cut off", "status")
 	c.nodes.Kill(0)

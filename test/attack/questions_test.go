@@ -13,6 +13,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 )
 
 // questions are by somebody who may only look: a user in the socket's group.
@@ -51,7 +52,7 @@ func longQuestions(t *testing.T, w *World) string {
 			}
 		})
 	}
-	w.Until("a few answers", func() bool { return answers.Load() > 10 })
+	polltest.Until(w.t, "a few answers", func() bool { return answers.Load() > 10 })
 	worst := time.Duration(0)
 	for begun := time.Now(); time.Since(begun) < 4*time.Second; {
 		asked := time.Now()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -40,7 +41,7 @@ func records() []Attack {
 				r.Crashes = []wire.Crash{{ID: "x", Kind: wire.CrashNotBack, Boot: "boot-1"}}
 			})))
 			w.check(x.NC.Flush())
-			if w.Within(3*time.Second, func() bool { return !w.Answers() }) || !w.Restarts() {
+			if polltest.Within(3*time.Second, polltest.Interval, func() bool { return !w.Answers() }) || !w.Restarts() {
 				return "the server has ended, and does so at each start"
 			}
 			return ""
@@ -50,5 +51,5 @@ func records() []Attack {
 
 // decides says whether the server still answers after a turn with what came before.
 func (w *World) decides() bool {
-	return !w.Within(settled, func() bool { return !w.Answers() })
+	return !polltest.Within(settled, polltest.Interval, func() bool { return !w.Answers() })
 }

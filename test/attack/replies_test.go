@@ -9,6 +9,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -107,7 +108,7 @@ func (x *Thief) answered(w *World, reply, got string) string {
 	w.check(x.NC.FlushTimeout(10 * time.Second))
 	w.check(x.Say(nil)) // the server has taken what came before
 	// The store works through what it was asked a little later.
-	if w.Within(200*time.Millisecond, func() bool { return w.records() < before }) || !w.Restarts() {
+	if polltest.Within(200*time.Millisecond, polltest.Interval, func() bool { return w.records() < before }) || !w.Restarts() {
 		return got
 	}
 	return ""

@@ -6,6 +6,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 )
 
 func TestFailoverKeepsTheHistory(t *testing.T) {
@@ -19,11 +20,11 @@ func TestFailoverKeepsTheHistory(t *testing.T) {
 			return w.Get(api.PathReport, nil, &r) == nil && r.Total.Avoided.Reboots == 1 && r.Total.TimeToPatch[4].Patches == 1
 		}
 	}
-	leads.Until("the report to have the live patch", patchedOnce(leads))
+	polltest.Until(leads.t, "the report to have the live patch", patchedOnce(leads))
 	key := filepath.Join(t.TempDir(), "key")
 	leads.Afloat("backup", "keygen", "-o", key)
 	leads.once("wrote backup", "backup", "--to", key+".pub", "-o", key+".backup") // saves the history at once
 	leads.Kill()
 	follows.takesOver()
-	follows.Until("the next leader's report to have the live patch", patchedOnce(follows))
+	polltest.Until(follows.t, "the next leader's report to have the live patch", patchedOnce(follows))
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
@@ -125,7 +126,7 @@ func (w *World) patchAll(n int) {
 // slowly waits, and asks so seldom that the server does not notice.
 func (w *World) slowly(hosts int, what string, done func() bool) {
 	w.t.Helper()
-	if !w.Within(time.Minute+time.Duration(hosts)*100*time.Millisecond, func() bool { time.Sleep(time.Second); return done() }) {
+	if !polltest.Within(time.Minute+time.Duration(hosts)*100*time.Millisecond, time.Second, done) {
 		w.t.Fatalf("waited for %s in vain:\n%s", what, w.Afloat("status"))
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/server/store"
 	"github.com/afloat-project/afloat/internal/server/store/natstest"
 )
@@ -49,7 +50,7 @@ func (w *World) trust(other *World) {
 func (w *World) says(want string, args ...string) {
 	w.t.Helper()
 	out := ""
-	if !w.Within(time.Minute, func() bool { out = w.Afloat(args...); return strings.Contains(out, want) }) {
+	if !polltest.Within(time.Minute, polltest.Interval, func() bool { out = w.Afloat(args...); return strings.Contains(out, want) }) {
 		w.t.Fatalf("afloat %v does not say %q:\n%s", args, want, out)
 	}
 }
@@ -73,14 +74,14 @@ func TestShards(t *testing.T) {
 		eu.Policy(name, policy)
 		us.Policy(name, policy)
 		meanwhile()
-		if !eu.Within(5*time.Minute, func() bool { return eu.phase(name) == "complete" && us.phase(name) == "complete" }) {
+		if !polltest.Within(5*time.Minute, polltest.Interval, func() bool { return eu.phase(name) == "complete" && us.phase(name) == "complete" }) {
 			t.Fatal(eu.Afloat("rollout", "list"), us.Afloat("rollout", "list"))
 		}
 		return mostAtOnce(t, agents, name)
 	}
 	control := atOnce("apart", budget+", groupBy: region}]", func() {})
 	most := atOnce("together", budget+"}]", func() {
-		us.Until("a host to have it", func() bool {
+		polltest.Until(us.t, "a host to have it", func() bool {
 			return slices.ContainsFunc(agents[each:], func(a *Agent) bool { return a.Runs(t) == "together" })
 		})
 		us.Kill()
@@ -94,11 +95,11 @@ func TestShards(t *testing.T) {
 	eu.says("emergency stop is on", "stop", "--all", "--reason", "a drill")
 	us.says("a drill", "status")
 	us.says("emergency stop is lifted", "resume", "--all")
-	eu.Until("the resume", func() bool { var s api.Status; return eu.Get(api.PathStatus, nil, &s) == nil && s.Stopped == "" })
+	polltest.Until(eu.t, "the resume", func() bool { var s api.Status; return eu.Get(api.PathStatus, nil, &s) == nil && s.Stopped == "" })
 
 	eu.Afloat("bundle", "withdraw", "together", "--reason", "it leaks")
-	us.Until("the other shard to take it off", func() bool { return agents[each].Runs(t) == "apart" })
-	eu.Until("the rollout to be back", func() bool { return eu.phase("together") == "reverted" })
+	polltest.Until(us.t, "the other shard to take it off", func() bool { return agents[each].Runs(t) == "apart" })
+	polltest.Until(eu.t, "the rollout to be back", func() bool { return eu.phase("together") == "reverted" })
 
 	eu.says("it was online within", "cluster", "forget", "region=us", "--reason", "too early")
 	us.Kill()
@@ -106,7 +107,7 @@ func TestShards(t *testing.T) {
 	eu.Policy("later", budget+", warm: 1s}]")
 	eu.says("shard region=us is offline", "explain", "host", "0")
 	eu.says("forgot shard", "cluster", "forget", "region=us", "--reason", "closed")
-	eu.Until("the rollout to go on", func() bool { return agents[0].Runs(t) == "later" })
+	polltest.Until(eu.t, "the rollout to go on", func() bool { return agents[0].Runs(t) == "later" })
 	us.says("belongs to shard region=us", us.args[:slices.Index(us.args, "--shard")]...)
 }
 

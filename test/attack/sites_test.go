@@ -17,6 +17,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/store/natstest"
@@ -34,7 +35,7 @@ func TestGateway(t *testing.T) {
 	near := c.a.AgentAt("near", site)
 	c.a.Bundle("fix", agenttest.Module{})
 	c.a.Policy("fix", "waves: [{size: 100%, soak: 0s}]")
-	c.a.Until("the patch", func() bool { return near.Runs(t) == "fix" })
+	polltest.Until(c.a.t, "the patch", func() bool { return near.Runs(t) == "fix" })
 	c.a.says("1 host connected, gateway", "status")
 	if other := c.a.Thief(api.CreateTokenRequest{}); slices.Contains(other.Reply.NATS, "tls://"+gateway.flag("--listen-nats")) {
 		t.Errorf("a host of no site is sent to %v", other.Reply.NATS)
@@ -43,7 +44,7 @@ func TestGateway(t *testing.T) {
 	spoiler, before := c.a.Thief(api.CreateTokenRequest{Labels: site}), c.a.beats()
 	tick := time.NewTicker(250 * time.Millisecond)
 	defer tick.Stop()
-	c.a.Until("heartbeats to come through beside false ones", func() bool {
+	polltest.Until(c.a.t, "heartbeats to come through beside false ones", func() bool {
 		<-tick.C
 		check(t, spoiler.NC.Publish(wire.BeatSubject(spoiler.ID), json.RawMessage("[]")))
 		return c.a.beats() > before+2
@@ -51,7 +52,7 @@ func TestGateway(t *testing.T) {
 
 	gateway.Kill()
 	c.a.says("are cut off", "status")
-	c.a.Until("the host to find another server", func() bool {
+	polltest.Until(c.a.t, "the host to find another server", func() bool {
 		var s api.Status
 		return c.a.Get(api.PathStatus, nil, &s) == nil && s.Connected == 2 // with the host of no site
 	})
@@ -81,7 +82,7 @@ func TestBundleCache(t *testing.T) {
 	for _, name := range []string{"first", "second"} {
 		w.Bundle(name, agenttest.Module{})
 		w.Policy(name, "waves: [{size: 100%, soak: 0s}]")
-		w.Until(name, func() bool { return a.Runs(t) == name && w.phase(name) == "complete" })
+		polltest.Until(w.t, name, func() bool { return a.Runs(t) == name && w.phase(name) == "complete" })
 		if asked.Swap(0) == 0 {
 			t.Errorf("the cache was not asked for %s", name)
 		}

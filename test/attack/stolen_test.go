@@ -22,6 +22,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
 	"github.com/afloat-project/afloat/internal/agent/disk"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -148,7 +149,7 @@ func (s *Stolen) Report(id fleet.HostID) wire.Report {
 // Reached waits until the host has come to rest under an order, and returns what it says.
 func (s *Stolen) Reached(id fleet.HostID, generation uint64) wire.Report {
 	s.w.t.Helper()
-	s.w.Until(fmt.Sprintf("generation %d", generation), func() bool {
+	polltest.Until(s.w.t, fmt.Sprintf("generation %d", generation), func() bool {
 		r := s.Report(id)
 		return r.Generation == generation && !slices.Contains([]wire.Phase{"", wire.PhaseApplying, wire.PhaseReverting}, r.Phase)
 	})
@@ -199,7 +200,7 @@ func lastGeneration(t *testing.T, w *World) string {
 	s := w.Steal()
 	for _, generation := range []uint64{math.MaxUint64, 1 << 31, math.MaxUint64} {
 		s.Order(a.ID, wire.Desired{Epoch: 1, Generation: generation})
-		w.Within(2*time.Second, func() bool { return s.Report(a.ID).Generation == generation })
+		polltest.Within(2*time.Second, polltest.Interval, func() bool { return s.Report(a.ID).Generation == generation })
 	}
 	if s.Report(a.ID).Generation != 1<<31 {
 		t.Fatalf("the host did not follow the thief at all: %+v", s.Report(a.ID))
@@ -207,7 +208,7 @@ func lastGeneration(t *testing.T, w *World) string {
 	s.Leave()
 	w.Start()
 	w.check(w.Post(api.PathRollouts, api.StartRolloutRequest{Policy: "name: fix\ntarget: {live: fix}\nwaves: [{size: 100%, soak: 1s}]\n"}, nil))
-	if !w.Within(20*time.Second, func() bool { return a.Runs(t) == "fix" }) {
+	if !polltest.Within(20*time.Second, polltest.Interval, func() bool { return a.Runs(t) == "fix" }) {
 		return "the host refuses its own server"
 	}
 	return ""
@@ -223,7 +224,7 @@ func epochStorm(t *testing.T, w *World) string {
 			w.check(err)
 		}
 	}
-	w.Within(1500*time.Millisecond, func() bool {
+	polltest.Within(1500*time.Millisecond, polltest.Interval, func() bool {
 		w.check(w.Get(api.PathStatus, nil, &after))
 		return after.Epoch != before.Epoch
 	})
@@ -240,7 +241,7 @@ func (w *World) Withdraw(a *Agent, list bundle.Withdrawals) {
 	file, err := bundle.SealWithdrawals(w.Key, list)
 	w.check(err)
 	w.check(w.call(http.MethodPost, api.PathWithdrawals, file, nil))
-	w.Until("the host to have the publisher's list", func() bool {
+	polltest.Until(w.t, "the host to have the publisher's list", func() bool {
 		j, err := disk.ReadJournal(a.Folder.State)
 		return err == nil && len(j.Lists) == 1
 	})
@@ -265,7 +266,7 @@ func belowLevel(t *testing.T, w *World) string {
 	w.Withdraw(a, bundle.Withdrawals{Least: []bundle.Least{{Kernel: agenttest.DefaultID().BuildID, Created: made}}})
 	s := w.Steal()
 	s.Order(a.ID, wire.Desired{Generation: 100, Live: fix})
-	w.Until("the fix to be proven", func() bool { return s.Report(a.ID).Reason == "patch is active and stable" })
+	polltest.Until(w.t, "the fix to be proven", func() bool { return s.Report(a.ID).Reason == "patch is active and stable" })
 	for n, live := range []bundle.Digest{"", old} {
 		s.Order(a.ID, wire.Desired{Generation: 101 + uint64(n), Live: live})
 		if s.Reached(a.ID, 101+uint64(n)); a.Runs(t) != "fix" {
@@ -276,7 +277,7 @@ func belowLevel(t *testing.T, w *World) string {
 	w.check(a.Kernel.Reboot())
 	s.Order(a.ID, wire.Desired{Generation: 110, Live: bundle.DigestOf(nil), Withdrawn: []bundle.Digest{fix}})
 	w.Run(a)
-	if !w.Within(10*time.Second, func() bool { return a.Runs(t) == "fix" }) {
+	if !polltest.Within(10*time.Second, polltest.Interval, func() bool { return a.Runs(t) == "fix" }) {
 		return "after a boot the host runs nothing"
 	}
 	return ""
@@ -298,18 +299,18 @@ func oldBackup(t *testing.T, w *World) string {
 	w.Start()
 	w.Kill()
 	w.Start() // epoch 3
-	w.Until("the host to accept the epoch", func() bool { return accepted(3) })
+	polltest.Until(w.t, "the host to accept the epoch", func() bool { return accepted(3) })
 	w.check(w.Post(api.PathRollouts, api.StartRolloutRequest{Policy: everywhere}, nil))
-	w.Until("the fix", func() bool { return a.Runs(t) == "fix" })
+	polltest.Until(w.t, "the fix", func() bool { return a.Runs(t) == "fix" })
 	w.Kill()
 	w.check(os.RemoveAll(state))
 	w.check(os.Rename(backup, state))
 	w.Start() // epoch 2
-	if !w.Within(10*time.Second, func() bool { return accepted(4) }) {
+	if !polltest.Within(10*time.Second, polltest.Interval, func() bool { return accepted(4) }) {
 		return "the host takes no orders"
 	}
 	w.check(w.Post(api.PathWithdraw, api.IDRequest{ID: fix.Hex(), Reason: "it opens a hole"}, nil))
-	if !w.Within(20*time.Second, func() bool { return a.Runs(t) == "" }) {
+	if !polltest.Within(20*time.Second, polltest.Interval, func() bool { return a.Runs(t) == "" }) {
 		return "a withdrawn live patch stays on a host that got it after the backup:\n" + w.Afloat("explain", "host", "web1")
 	}
 	return ""

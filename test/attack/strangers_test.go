@@ -20,6 +20,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 )
 
 // strangers are about somebody without any identity, at an address of his own.
@@ -69,7 +70,7 @@ func takeConnections(_ *testing.T, w *World) string {
 		return fmt.Sprintf("hosts cannot join: %v", err)
 	}
 	x := &Thief{ID: reply.Host, Pair: pair, Reply: reply}
-	if !w.Within(2*time.Second, func() bool { x.NC, err = w.Connect(x); return err == nil }) {
+	if !polltest.Within(2*time.Second, polltest.Interval, func() bool { x.NC, err = w.Connect(x); return err == nil }) {
 		return fmt.Sprintf("hosts cannot connect: %v", err)
 	}
 	w.check(x.Say(nil))
@@ -129,9 +130,9 @@ func crowdOut(t *testing.T, w *World) string {
 	for range 1500 {
 		callers.Go(func() { holdSilent(ctx, u.Host, &dials) })
 	}
-	w.Until("the server is crowded", func() bool { return dials.Load() > 2000 })
+	polltest.Until(w.t, "the server is crowded", func() bool { return dials.Load() > 2000 })
 	w.check(w.Post(api.PathRollouts, api.StartRolloutRequest{Policy: everywhere}, nil))
-	if !w.Within(10*time.Second, func() bool { return a.Runs(t) == "fix" }) {
+	if !polltest.Within(10*time.Second, polltest.Interval, func() bool { return a.Runs(t) == "fix" }) {
 		return "a host without its fix"
 	}
 	return ""
@@ -157,11 +158,11 @@ func useUpAddress(t *testing.T, w *World) string {
 			}
 		})
 	}
-	if !w.Within(60*time.Second, func() bool { return refused.Load() > 1000 }) {
+	if !polltest.Within(60*time.Second, polltest.Interval, func() bool { return refused.Load() > 1000 }) {
 		return "handshakes without end"
 	}
 	w.check(w.Post(api.PathRollouts, api.StartRolloutRequest{Policy: everywhere}, nil))
-	if !w.Within(10*time.Second, func() bool { return a.Runs(t) == "fix" }) {
+	if !polltest.Within(10*time.Second, polltest.Interval, func() bool { return a.Runs(t) == "fix" }) {
 		return "a host without its fix"
 	}
 	return ""
@@ -184,12 +185,12 @@ func floodPort(t *testing.T, w *World) string {
 	for i := range 96 {
 		callers.Go(func() { pester(ctx, u.Host, i%3, &dials) })
 	}
-	w.Until("the flood", func() bool { return dials.Load() > 6000 })
+	polltest.Until(w.t, "the flood", func() bool { return dials.Load() > 6000 })
 	a.Stop()
 	w.check(w.Post(api.PathRollouts, api.StartRolloutRequest{Policy: everywhere}, nil))
 	begun := time.Now()
 	w.Run(a)
-	if !w.Within(10*time.Second, func() bool { return a.Runs(t) == "fix" }) {
+	if !polltest.Within(10*time.Second, polltest.Interval, func() bool { return a.Runs(t) == "fix" }) {
 		return "a host without its fix"
 	}
 	t.Logf("back with its fix after %s, %d connections were opened", time.Since(begun), dials.Load())

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/audit"
 )
 
@@ -32,7 +33,7 @@ func (w *World) cuts(all bool) string {
 	w.check(w.Get(api.PathAuditHead, nil, &kept))
 	head, err := audit.ParseHead(kept.Head)
 	w.check(err)
-	w.Until("the server to remember it", func() bool {
+	polltest.Until(w.t, "the server to remember it", func() bool {
 		own, err := os.ReadFile(filepath.Join(state, "audit.head"))
 		return err == nil && strings.Contains(string(own), head.Hash)
 	})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -27,12 +28,12 @@ func hideCrashes(t *testing.T, w *World) string {
 	w.Bundle("bad", agenttest.Module{})
 	w.check(w.Post(api.PathRollouts, api.StartRolloutRequest{
 		Policy: "name: bad\ntarget: {live: bad}\nwaves:\n  - {name: rc, select: tier=rc, soak: 1h}\n  - {name: all, size: 100%}\n"}, nil))
-	w.Until("the canary to have the patch", func() bool { return canary.Runs(t) == "bad" })
+	polltest.Until(w.t, "the canary to have the patch", func() bool { return canary.Runs(t) == "bad" })
 	w.check(x.Say(func(r *wire.Report) {
 		r.Crashes = []wire.Crash{{ID: "mine", Kind: wire.CrashOops, Boot: r.Boot, Text: "x"}}
 	}))
 	w.check(canary.Kernel.Oops(oopsIn("bad")))
-	if !w.Within(20*time.Second, func() bool { return canary.Runs(t) == "" }) {
+	if !polltest.Within(20*time.Second, polltest.Interval, func() bool { return canary.Runs(t) == "" }) {
 		return "the canary's kernel has faulted, and the rollout goes on:\n" + w.Afloat("rollout", "status", "r1")
 	}
 	return ""
@@ -46,12 +47,12 @@ func failBoot(t *testing.T, w *World) string {
 	w.check(w.Post(api.PathRollouts, api.StartRolloutRequest{
 		Policy: "name: fix\ntarget: {live: fix}\nwaves:\n  - {name: all, size: 100%, soak: 1s}\nunavailable: 1\ndebt: {reboot: within 30d}\n"}, nil))
 	var done uint64 // the last order, as reports have a quota
-	w.Until("the thief's order to boot", func() (boots bool) { done, boots = x.obeys(done); return boots })
+	polltest.Until(w.t, "the thief's order to boot", func() (boots bool) { done, boots = x.obeys(done); return boots })
 	decided := func() bool {
 		return strings.Contains(w.Afloat("rollout", "status", "r2"), " held (") || honest[0].Runs(t) == ""
 	}
-	w.Until("its failure to be heard", decided)
-	if w.Within(2*time.Second, func() bool { return honest[0].Runs(t) == "" || honest[1].Runs(t) == "" }) {
+	polltest.Until(w.t, "its failure to be heard", decided)
+	if polltest.Within(2*time.Second, polltest.Interval, func() bool { return honest[0].Runs(t) == "" || honest[1].Runs(t) == "" }) {
 		return "one host says that it did not come back well, and the others lose the fix:\n" + w.Afloat("rollout", "status", "r1")
 	}
 	return ""

@@ -27,6 +27,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/base/porttest"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -92,7 +93,7 @@ func (w *World) check(err error) {
 func (w *World) Start() {
 	w.t.Helper()
 	w.launch()
-	w.Until("the server to answer", w.Answers)
+	polltest.Until(w.t, "the server to answer", w.Answers)
 }
 
 func (w *World) launch() {
@@ -134,7 +135,7 @@ func (w *World) Answers() bool { return w.Get(api.PathStatus, nil, &api.Status{}
 func (w *World) Restarts() bool {
 	w.Kill()
 	w.launch()
-	return w.Within(20*time.Second, w.Answers)
+	return polltest.Within(20*time.Second, polltest.Interval, w.Answers)
 }
 
 // Memory is the server's resident memory in bytes.
@@ -146,28 +147,6 @@ func (w *World) Memory() int64 {
 	_, err = fmt.Sscan(string(data), &size, &resident)
 	w.check(err)
 	return resident * int64(os.Getpagesize())
-}
-
-// Until waits for something that comes about by itself.
-func (w *World) Until(what string, done func() bool) {
-	w.t.Helper()
-	if !w.Within(60*time.Second, done) {
-		w.t.Fatalf("waited for %s in vain", what)
-	}
-}
-
-// Within says whether something came about in that time.
-func (w *World) Within(limit time.Duration, done func() bool) bool {
-	deadline := time.Now().Add(limit)
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for !done() {
-		if time.Now().After(deadline) {
-			return false
-		}
-		<-tick.C
-	}
-	return true
 }
 
 // Get and Post are what the command line does over the server's socket.

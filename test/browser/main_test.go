@@ -18,6 +18,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 )
 
 var (
@@ -142,16 +143,7 @@ func (s *server) shows(t *testing.T, text string, args ...string) {
 	}
 }
 
-func eventually(done func() bool) bool {
-	pause := 10 * time.Millisecond
-	for end := time.Now().Add(*patience); !done(); pause = min(2*pause, 400*time.Millisecond) {
-		if time.Now().After(end) {
-			return false
-		}
-		time.Sleep(pause)
-	}
-	return true
-}
+func eventually(done func() bool) bool { return polltest.Within(*patience, 50*time.Millisecond, done) }
 
 func check(t *testing.T, err error) {
 	t.Helper()

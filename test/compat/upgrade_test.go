@@ -15,6 +15,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/base/porttest"
 	"github.com/afloat-project/afloat/internal/cli"
 	"github.com/afloat-project/afloat/internal/model/bundle"
@@ -255,15 +256,9 @@ func (w *world) loads() int {
 
 func (w *world) until(what string, done func() bool) {
 	w.t.Helper()
-	deadline := time.Now().Add(60 * time.Second)
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
-	for !done() {
-		if time.Now().After(deadline) {
-			trail, _ := w.try("audit")
-			why, _ := w.try("explain", "host", w.host().Name)
-			w.t.Fatalf("waited for %s in vain; the host is %+v\n%s%s", what, w.host(), why, trail)
-		}
-		<-tick.C
+	if !polltest.Within(polltest.Limit, 100*time.Millisecond, done) {
+		trail, _ := w.try("audit")
+		why, _ := w.try("explain", "host", w.host().Name)
+		w.t.Fatalf("waited for %s in vain; the host is %+v\n%s%s", what, w.host(), why, trail)
 	}
 }

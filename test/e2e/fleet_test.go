@@ -15,6 +15,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/builder/kit/kittest"
 	"github.com/afloat-project/afloat/internal/lab"
 	"github.com/afloat-project/afloat/internal/model/bundle"
@@ -191,18 +192,8 @@ func (w *world) report(name string) (api.Report, api.Host) {
 
 func (w *world) until(what string, limit time.Duration, done func() bool) {
 	w.Helper()
-	deadline := time.NewTimer(limit)
-	defer deadline.Stop()
-	tick := time.NewTicker(250 * time.Millisecond)
-	defer tick.Stop()
-	for !done() {
-		select {
-		case <-deadline.C:
-			w.Fatalf("waited %v for %s in vain", limit, what)
-		case <-w.Context().Done():
-			w.Fatal(w.Context().Err())
-		case <-tick.C:
-		}
+	if !polltest.Within(limit, 250*time.Millisecond, done) {
+		w.Fatalf("waited %v for %s in vain", limit, what)
 	}
 }
 

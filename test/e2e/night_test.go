@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/lab"
 	"github.com/afloat-project/afloat/internal/sim"
@@ -140,13 +141,10 @@ func (w *world) reboot(host string) {
 // keeps counts a host that has lost its fix.
 func (w *world) keeps(n *sim.NightResult, after, host string, p built) {
 	w.Helper()
-	for end := time.Now().Add(90 * time.Second); time.Now().Before(end); {
-		if w.runs(host, p.module) {
-			return
-		}
+	if !polltest.Within(90*time.Second, polltest.Interval, func() bool { return w.runs(host, p.module) }) {
+		n.LostFix++
+		w.Errorf("%s has lost its fix after %s", host, after)
 	}
-	n.LostFix++
-	w.Errorf("%s has lost its fix after %s", host, after)
 }
 
 // badPatch rolls out a live patch that oopses when somebody uses it, and uses it on the canary.

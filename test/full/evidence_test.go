@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/lab"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -140,11 +141,8 @@ func (f *fleet) keepLogs(h *lab.Host, dir string) {
 func (f *fleet) await(what string, done func() bool) {
 	f.Helper()
 	began := time.Now()
-	for !done() {
-		if time.Since(began) > patience {
-			f.Fatalf("timed out after %s: %s", patience, what)
-		}
-		time.Sleep(3 * time.Second)
+	if !polltest.Within(patience, 3*time.Second, done) {
+		f.Fatalf("timed out after %s: %s", patience, what)
 	}
 	f.Logf("%s: after %.0f s", what, time.Since(began).Seconds())
 }

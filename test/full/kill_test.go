@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/base/polltest"
 )
 
 // TestKillServer kills the server at 20 points of two rolling reboots, or cuts a host off from it. One host
@@ -81,12 +83,9 @@ func (f *fleet) startServer() {
 // answers waits until the server does.
 func (f *fleet) answers() {
 	f.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline); f.pause(200 * time.Millisecond) {
-		if _, err := f.try("host", "list"); err == nil {
-			return
-		}
+	if !polltest.Within(polltest.Limit, 200*time.Millisecond, func() bool { _, err := f.try("host", "list"); return err == nil }) {
+		f.Fatal("the server does not answer")
 	}
-	f.Fatal("the server does not answer")
 }
 
 func (f *fleet) cutOff(host string) {

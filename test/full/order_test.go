@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/base/polltest"
 )
 
 // otherKernel prints the one that is installed and does not run.
@@ -35,23 +37,14 @@ func (f *fleet) start(policy string) string {
 // until asks every few seconds, and shows what a command said last if that takes too long.
 func (f *fleet) until(limit time.Duration, want string, args ...string) string {
 	f.Helper()
-	deadline := time.NewTimer(limit)
-	defer deadline.Stop()
-	tick := time.NewTicker(2 * time.Second)
-	defer tick.Stop()
-	for {
-		said, _ := f.try(args...) // status fails for a rollout that did
-		if strings.Contains(said, want) {
-			return said
-		}
-		select {
-		case <-f.Context().Done():
-			f.Fatal(f.Context().Err())
-		case <-deadline.C:
-			f.Fatalf("afloat %s does not come to say %q within %s; it says\n%s", strings.Join(args, " "), want, limit, said)
-		case <-tick.C:
-		}
+	var said string
+	if !polltest.Within(limit, 2*time.Second, func() bool {
+		said, _ = f.try(args...) // status fails for a rollout that did
+		return strings.Contains(said, want)
+	}) {
+		f.Fatalf("afloat %s does not come to say %q within %s; it says\n%s", strings.Join(args, " "), want, limit, said)
 	}
+	return said
 }
 
 // TestRebootByOrder has a rollout bring a host into a kernel that it does not have: it is

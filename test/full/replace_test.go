@@ -17,7 +17,7 @@ import (
 func bootSpare(t *testing.T, hosts int) *fleet {
 	t.Helper()
 	f := boot(t, hosts, "--tier", "fast", "--spares", "1")
-	f.eventually("all agents have reported", func() bool { return strings.Count(f.afloat("host", "list"), " idle ") == hosts })
+	f.await("all agents have reported", func() bool { return strings.Count(f.afloat("host", "list"), " idle ") == hosts })
 	return f
 }
 
@@ -107,7 +107,7 @@ func TestReplaceDead(t *testing.T) {
 // killAt kills the server once one of the hosts is said to be that far, and starts it again.
 func (f *fleet) killAt(said string, hosts ...string) {
 	f.Helper()
-	f.eventually("a host is said to have "+said, func() bool {
+	f.await("a host is said to have "+said, func() bool {
 		return slices.ContainsFunc(hosts, func(h string) bool {
 			out, err := f.try("host", "explain", h)
 			return err == nil && strings.Contains(out, said)
@@ -123,23 +123,7 @@ func (f *fleet) killAt(said string, hosts ...string) {
 	if err := f.StartServer(program); err != nil {
 		f.Fatal(err)
 	}
-	f.eventually("the server answers again", func() bool { _, err := f.try("host", "list"); return err == nil })
-}
-
-// eventually waits until something is so, ten minutes at most.
-func (f *fleet) eventually(what string, is func() bool) {
-	f.Helper()
-	ctx, cancel := context.WithTimeout(f.Context(), 10*time.Minute)
-	defer cancel()
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	for !is() {
-		select {
-		case <-ctx.Done():
-			f.Fatalf("ten minutes have passed, and not: %s", what)
-		case <-tick.C:
-		}
-	}
+	f.await("the server answers again", func() bool { _, err := f.try("host", "list"); return err == nil })
 }
 
 // silence keeps one host, and the provider, from telling HAProxy anything.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 )
 
 // How far the report may be from HAProxy's log, for one time out of rotation.
@@ -116,19 +117,18 @@ func inRotation(r api.FleetReport, host string) api.Availability {
 // awaitReport runs afloat report until its result meets a condition.
 func (f *fleet) awaitReport(what string, met func(api.FleetReport) bool, flags ...string) api.FleetReport {
 	f.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); ; f.pause(2 * time.Second) {
-		var report api.FleetReport
-		text := f.local("", "../../bin/afloat", append([]string{"report", "-o", "json"}, flags...)...)
+	var report api.FleetReport
+	var text string
+	if !polltest.Within(polltest.Limit, 2*time.Second, func() bool {
+		report, text = api.FleetReport{}, f.local("", "../../bin/afloat", append([]string{"report", "-o", "json"}, flags...)...)
 		if err := json.Unmarshal([]byte(text), &report); err != nil {
 			f.Fatal(err)
 		}
-		if met(report) {
-			return report
-		}
-		if time.Now().After(deadline) {
-			f.Fatalf("timed out waiting until %s:\n%s", what, text)
-		}
+		return met(report)
+	}) {
+		f.Fatalf("timed out waiting until %s:\n%s", what, text)
 	}
+	return report
 }
 
 // setServerState changes a host's state in the lab's HAProxy, as its administrator would.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 )
 
 // condition is a state of a rollout that a test waits for.
@@ -69,14 +70,13 @@ func (f *fleet) status(id string) (d api.RolloutDetail, err error) {
 // untilRollout polls a rollout until it meets a condition, and returns its status at that time.
 func (f *fleet) untilRollout(limit time.Duration, id string, want condition) api.RolloutDetail {
 	f.Helper()
-	for deadline := time.Now().Add(limit); time.Now().Before(deadline) && f.Context().Err() == nil; f.pause(2 * time.Second) {
-		if d, err := f.status(id); err == nil && want.met(d) {
-			return d
-		}
+	var d api.RolloutDetail
+	var err error
+	if !polltest.Within(limit, 2*time.Second, func() bool { d, err = f.status(id); return err == nil && want.met(d) }) {
+		status, _ := f.try("rollout", "status", id, "--verbose")
+		f.Fatalf("rollout %s: timed out after %s waiting until %s:\n%s", id, limit, want.name, status)
 	}
-	status, _ := f.try("rollout", "status", id, "--verbose")
-	f.Fatalf("rollout %s: timed out after %s waiting until %s:\n%s", id, limit, want.name, status)
-	return api.RolloutDetail{}
+	return d
 }
 
 // decode runs a command that must succeed, and decodes its JSON output.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/lab"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/test/stabletest"
@@ -253,14 +254,14 @@ func (u *unattended) enabledPatches(h *lab.Host) []string {
 // poll waits until a condition holds. It gives up when the publisher has failed.
 func (u *unattended) poll(what string, met func() bool) {
 	u.Helper()
-	for deadline := time.Now().Add(20 * time.Minute); !met(); u.pause(3 * time.Second) {
-		if time.Now().After(deadline) || u.Failed() {
-			var told strings.Builder
-			for _, command := range []string{"status", "feed list", "policy list", "rollout list"} {
-				out, _ := u.try(strings.Fields(command)...) // status exits with an error if anything needs attention
-				told.WriteString(out)
-			}
-			u.Fatalf("gave up waiting for %s:\n%s", what, &told)
+	ok := false
+	polltest.Within(patience, 3*time.Second, func() bool { ok = met(); return ok || u.Failed() })
+	if !ok {
+		var told strings.Builder
+		for _, command := range []string{"status", "feed list", "policy list", "rollout list"} {
+			out, _ := u.try(strings.Fields(command)...) // status exits with an error if anything needs attention
+			told.WriteString(out)
 		}
+		u.Fatalf("gave up waiting for %s:\n%s", what, &told)
 	}
 }

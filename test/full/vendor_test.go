@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/builder/kit/kittest"
 	"github.com/afloat-project/afloat/internal/lab"
 	"github.com/afloat-project/afloat/internal/model/cve"
@@ -146,15 +147,14 @@ func (v vendorLab) drive(vendor, newest string, hosts ...*lab.Host) {
 
 func (v vendorLab) awaitVendor(h *lab.Host, what string, done func(api.Vendor) bool) {
 	v.Helper()
-	var e api.Explanation
-	for end := time.Now().Add(3 * time.Minute); time.Now().Before(end); v.pause(2 * time.Second) {
-		e = api.Explanation{}
+	if !polltest.Within(3*time.Minute, 2*time.Second, func() bool {
+		var e api.Explanation
 		v.ok(json.Unmarshal([]byte(v.local("", "../../bin/afloat", "host", "explain", h.Name, "-o", "json")), &e))
-		if r := e.Host.Report; r != nil && r.Vendor != nil && done(*r.Vendor) {
-			return
-		}
+		r := e.Host.Report
+		return r != nil && r.Vendor != nil && done(*r.Vendor)
+	}) {
+		v.Fatalf("%s does not report that %s:\n%s", h.Name, what, v.afloat("host", "explain", h.Name))
 	}
-	v.Fatalf("%s does not report that %s:\n%s", h.Name, what, v.afloat("host", "explain", h.Name))
 }
 
 // runs checks by the kernel which live patch a host runs, and waits until the host reports its level.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/base/porttest"
 	"github.com/afloat-project/afloat/internal/cli"
 )
@@ -141,17 +142,17 @@ func after(t *testing.T, program string, disk *Disk, facts []*Fact) []string {
 	if err := s.runs(startLimit); err != nil {
 		return []string{err.Error()}
 	}
-	tick := time.NewTicker(200 * time.Millisecond)
-	defer tick.Stop()
-	for begun := time.Now(); ; <-tick.C {
+	var lost []string
+	polltest.Within(settles, 200*time.Millisecond, func() bool {
 		seen, err := s.look()
 		if err != nil {
-			return []string{err.Error()}
+			lost = []string{err.Error()}
+			return true
 		}
-		if lost := seen.lacks(facts); len(lost) == 0 || time.Since(begun) > settles {
-			return lost
-		}
-	}
+		lost = seen.lacks(facts)
+		return len(lost) == 0
+	})
+	return lost
 }
 
 func address(t *testing.T) string {

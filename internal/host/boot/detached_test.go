@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/base/polltest"
 )
 
 func TestDetachedOutlivesItsCaller(t *testing.T) {
@@ -17,13 +19,7 @@ func TestDetachedOutlivesItsCaller(t *testing.T) {
 	if _, err := new(Detached).Run(ctx, "sh", "-ec", `sleep 0.3; echo late; touch "$0"`, done); !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatalf("got %v", err)
 	}
-	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(20 * time.Millisecond) {
-		if _, err := os.Stat(done); err == nil {
-			return
-		} else if time.Now().After(deadline) {
-			t.Fatal("the program did not finish")
-		}
-	}
+	polltest.Until(t, "the program to finish", func() bool { _, err := os.Stat(done); return err == nil })
 }
 
 func TestDetachedReportsOutput(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/base/porttest"
-	"github.com/afloat-project/afloat/internal/host/drain/draintest"
 )
 
 // example runs a hook that is shipped as an example, and returns what it printed.
@@ -60,7 +60,7 @@ func TestEtcdExample(t *testing.T) {
 		}
 		return -1
 	}
-	draintest.Eventually(t, "the cluster has a leader and is healthy", func() bool {
+	polltest.Until(t, "the cluster has a leader and is healthy", func() bool {
 		return leader() >= 0 && exec.CommandContext(t.Context(), "etcdctl", "--endpoints="+members[0].client, "endpoint", "health", "--cluster").Run() == nil
 	})
 
@@ -68,7 +68,7 @@ func TestEtcdExample(t *testing.T) {
 	if out, err := example(t, "drain.d/10-etcd", "ETCDCTL_ENDPOINTS="+members[first].client); err != nil {
 		t.Fatalf("the leader may not leave a healthy cluster: %v: %s", err, out)
 	}
-	draintest.Eventually(t, "another member leads", func() bool { now := leader(); return now >= 0 && now != first })
+	polltest.Until(t, "another member leads", func() bool { now := leader(); return now >= 0 && now != first })
 	if out, err := example(t, "return.d/10-etcd", "ETCDCTL_ENDPOINTS="+members[first].client); err != nil {
 		t.Errorf("a healthy member may not return: %v: %s", err, out)
 	}

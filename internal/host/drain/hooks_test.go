@@ -6,7 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/afloat-project/afloat/internal/base/polltest"
 )
 
 // host is a rotation with hooks only, which tries again at once what failed. Root on a
@@ -36,16 +37,15 @@ func (r *Rotation) hookFile(t *testing.T, name, text string) {
 // until steps until step's error has the words, or, with none, until it has no error.
 func until(t *testing.T, step func(context.Context) error, words string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), polltest.Limit)
 	defer cancel()
 	var err error
-	for ctx.Err() == nil {
+	if !polltest.Eventually(func() bool {
 		err = step(ctx)
-		if words == "" && err == nil || words != "" && err != nil && strings.Contains(err.Error(), words) {
-			return
-		}
+		return err == nil && words == "" || err != nil && words != "" && strings.Contains(err.Error(), words)
+	}) {
+		t.Fatalf("waited for %q, last: %v", words, err)
 	}
-	t.Fatalf("waited for %q, last: %v", words, err)
 }
 
 func where(t *testing.T, r *Rotation) bool {

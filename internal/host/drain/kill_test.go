@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/host/drain"
 	"github.com/afloat-project/afloat/internal/host/drain/draintest"
 )
@@ -232,7 +233,7 @@ func TestKilledByItsHook(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	draintest.Eventually(t, "the hook has ended with the agent", func() bool {
+	polltest.Until(t, "the hook has ended with the agent", func() bool {
 		stat, err := os.ReadFile(filepath.Join("/proc", strings.TrimSpace(string(data)), "stat"))
 		return err != nil || strings.Contains(string(stat), ") Z ")
 	})

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/host/drain/draintest"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 )
 
 // half is one of two real PostgreSQL servers, with the hooks' settings for it.
@@ -99,7 +99,7 @@ func TestPostgreSQLExample(t *testing.T) {
 			return h.ask("select count(*) from pg_stat_wal_receiver where status = 'streaming'") == "1"
 		}
 	}
-	draintest.Eventually(t, "the standby follows", follows(second))
+	polltest.Until(t, "the standby follows", follows(second))
 	run(t, "psql", "-XAtc", "create table t (n int primary key)", first.connection())
 
 	stop, written := make(chan struct{}), make(chan int)
@@ -153,7 +153,7 @@ func TestInterruptedHandover(t *testing.T) {
 		t.Skip("needs Debian's PostgreSQL (make setup installs it), and root")
 	}
 	first, second := startPair(t)
-	draintest.Eventually(t, "the standby follows", func() bool { return first.ask("select count(*) from pg_stat_replication") == "1" })
+	polltest.Until(t, "the standby follows", func() bool { return first.ask("select count(*) from pg_stat_replication") == "1" })
 	first.control("stop", "-m", "fast")
 	run(t, "runuser", "-u", "postgres", "--", "touch", filepath.Join(filepath.Dir(first.settings), first.port, "standby.signal"))
 	if out, err := first.hook("return.d/10-postgresql"); err != nil || !first.leads() || second.leads() {

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/base/porttest"
 	"github.com/afloat-project/afloat/internal/host/drain"
 	"github.com/afloat-project/afloat/internal/host/drain/draintest"
@@ -60,7 +61,7 @@ func startProxy(t *testing.T, global, backend string, flags ...string) *proxy {
 	must(t, err)
 	t.Cleanup(func() { p.service.Close() })
 	p.run()
-	draintest.Eventually(t, "HAProxy answers", func() bool { return p.worker() != "" })
+	polltest.Until(t, "HAProxy answers", func() bool { return p.worker() != "" })
 	return p
 }
 
@@ -102,13 +103,13 @@ func (p *proxy) worker() string {
 func (p *proxy) reload() {
 	before := p.worker()
 	if p.flags[0] == "-W" {
-		draintest.Eventually(p.t, "the master handles signals", p.listensToReload)
+		polltest.Until(p.t, "the master handles signals", p.listensToReload)
 		must(p.t, p.current.Process.Signal(syscall.SIGUSR2))
 	} else {
 		p.run("-sf", strconv.Itoa(p.current.Process.Pid))
 	}
 	inARow := 0 // both workers accept for a moment
-	draintest.Eventually(p.t, "only a new worker answers", func() bool {
+	polltest.Until(p.t, "only a new worker answers", func() bool {
 		if inARow++; p.worker() == before || p.worker() == "" {
 			inARow = 0
 		}
@@ -148,7 +149,7 @@ const adminSocket = `"DIR/admin.sock"`
 // stays checks that the host does not leave, for the reason that is wanted.
 func stays(t *testing.T, r *drain.Rotation, want string) {
 	t.Helper()
-	draintest.Eventually(t, "Leave says "+want, func() bool {
+	polltest.Until(t, "Leave says "+want, func() bool {
 		err := r.Leave(t.Context())
 		if err == nil {
 			t.Fatalf("the host has left, want: %s", want)
@@ -257,7 +258,7 @@ func TestFlagsThatKeepNoWorkAway(t *testing.T) {
 	p.Command(t, "set server web/a state ready")
 	_, end := p.session()
 	end()
-	draintest.Eventually(t, "the session has ended", func() bool {
+	polltest.Until(t, "the session has ended", func() bool {
 		traffic, err := drain.Server{Socket: p.Socket(), Backend: "web", Name: "a"}.Traffic(t.Context())
 		if err != nil || traffic.Off != "" {
 			t.Fatalf("a server that serves: %+v, %v", traffic, err)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/host/drain"
 	"github.com/afloat-project/afloat/internal/host/drain/draintest"
 )
@@ -19,11 +20,7 @@ import (
 func back(t *testing.T, r *drain.Rotation) {
 	t.Helper()
 	var err error
-	for deadline := time.Now().Add(15 * time.Second); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
-		if err = r.Enter(t.Context()); err == nil {
-			break
-		}
-	}
+	polltest.Within(15*time.Second, 50*time.Millisecond, func() bool { err = r.Enter(t.Context()); return err == nil })
 	if is, by, where := r.Where(t.Context()); err != nil || is || where != nil {
 		t.Errorf("not back: %v; out %t by %q, %v", err, is, by, where)
 	}
@@ -96,10 +93,8 @@ func TestNameGone(t *testing.T) {
 		resolver(t, &known)+"\n"+hold.String()+"    timeout resolve 300ms\n    timeout retry 300ms\n")
 	standing := func(want string) {
 		t.Helper()
-		for deadline := time.Now().Add(15 * time.Second); !strings.HasPrefix(b.Standing(t), "a: admin "+want+","); time.Sleep(50 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("HAProxy has %s, want admin %s", b.Standing(t), want)
-			}
+		if !polltest.Eventually(func() bool { return strings.HasPrefix(b.Standing(t), "a: admin "+want+",") }) {
+			t.Fatalf("HAProxy has %s, want admin %s", b.Standing(t), want)
 		}
 	}
 	standing("0")

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/host/drain"
 	"github.com/afloat-project/afloat/internal/host/drain/draintest"
 	"github.com/afloat-project/afloat/internal/lab"
@@ -35,7 +36,7 @@ func configure(t *testing.T, config string) string {
 func out(t *testing.T, r *drain.Rotation) {
 	t.Helper()
 	var last error
-	draintest.Eventually(t, "the host is out of rotation", func() bool {
+	polltest.Until(t, "the host is out of rotation", func() bool {
 		last = r.Leave(t.Context())
 		is, _, err := r.Where(t.Context())
 		if err != nil {
@@ -51,7 +52,7 @@ func out(t *testing.T, r *drain.Rotation) {
 // in steps until it is back, as far as afloat is to bring that about.
 func in(t *testing.T, r *drain.Rotation) {
 	t.Helper()
-	draintest.Eventually(t, "the host is back in rotation", func() bool {
+	polltest.Until(t, "the host is back in rotation", func() bool {
 		_ = r.Enter(t.Context())
 		is, by, err := r.Where(t.Context())
 		if err != nil {
@@ -69,7 +70,7 @@ func TestNoRequestFails(t *testing.T) {
 			b := draintest.Start(t, twoServers)
 			host := b.Serve(t, "a", http.HandlerFunc(draintest.Answer))
 			b.Serve(t, "b", http.HandlerFunc(draintest.Answer))
-			draintest.Eventually(t, "both servers pass their checks", func() bool { // HAProxy started before them
+			polltest.Until(t, "both servers pass their checks", func() bool { // HAProxy started before them
 				return b.Stat(t, "a", "check_status") == "L4OK" && b.Stat(t, "b", "check_status") == "L4OK"
 			})
 			r := drain.New(configure(t, `{"haproxy": [{"socket": "`+b.Socket()+`", "servers": ["web/a"]}]}`), t.TempDir())
@@ -82,7 +83,7 @@ func TestNoRequestFails(t *testing.T) {
 			}
 			more := func(server string, n int) {
 				until := served(server) + n
-				draintest.Eventually(t, fmt.Sprintf("%s has served %d more requests", server, n), func() bool { return served(server) >= until })
+				polltest.Until(t, fmt.Sprintf("%s has served %d more requests", server, n), func() bool { return served(server) >= until })
 			}
 
 			ctx, stop := context.WithCancel(t.Context())

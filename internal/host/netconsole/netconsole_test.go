@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/host/crash"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -91,19 +92,15 @@ func TestLastWords(t *testing.T) {
 	}
 	stranger("%s", strings.Repeat("x", 60000))
 	stranger("")
-	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+	var all []string
+	polltest.Eventually(func() bool {
 		got.mu.Lock()
-		all := slices.Sorted(slices.Values(got.all))
-		got.mu.Unlock()
-		if len(all) >= 2 {
-			if want := []string{"h1 " + panicked[0], "h2 " + panicked[0]}; !slices.Equal(all, want) {
-				t.Errorf("heard %q, want %q", all, want)
-			}
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("heard only %q", all)
-		}
+		defer got.mu.Unlock()
+		all = slices.Sorted(slices.Values(got.all))
+		return len(all) >= 2
+	})
+	if want := []string{"h1 " + panicked[0], "h2 " + panicked[0]}; !slices.Equal(all, want) {
+		t.Fatalf("heard %q, want %q", all, want)
 	}
 	if r.Unknown.Load() == 0 || r.Lost.Load() != 0 {
 		t.Errorf("%d datagrams of strangers, %d lines lost", r.Unknown.Load(), r.Lost.Load())

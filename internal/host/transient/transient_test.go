@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/base/polltest"
 )
 
 // private runs a real systemd in its own namespaces. As process 1 it would act as a system manager.
@@ -50,17 +52,17 @@ func startManager(tb testing.TB, descriptors int) *manager {
 		tb.Fatal(err)
 	}
 	tb.Cleanup(func() { _ = cmd.Wait() }) // the test's context has killed it
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
+	var out []byte
+	var err error
+	if !polltest.Eventually(func() bool {
 		child, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", cmd.Process.Pid)) // nsenter reports a missing process
 		m.init = strings.TrimSpace(string(child))
-		out, err := m.command("systemd-run", "--wait", "true").CombinedOutput()
-		if err == nil {
-			return m
-		}
-		if time.Now().After(deadline) {
-			tb.Fatalf("systemd did not start: %v: %s", err, out)
-		}
+		out, err = m.command("systemd-run", "--wait", "true").CombinedOutput()
+		return err == nil
+	}) {
+		tb.Fatalf("systemd did not start: %v: %s", err, out)
 	}
+	return m
 }
 
 func (m *manager) write(name, text string) (path string) {

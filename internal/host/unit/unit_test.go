@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/host/boot"
 )
 
@@ -63,17 +64,12 @@ func manager(t *testing.T, units map[string]string) *Systemd {
 // until asks until the answer has the words, or is nil if there are none.
 func until(t *testing.T, ask func() error, words string) {
 	t.Helper()
-	limit := time.After(20 * time.Second)
-	for {
-		err := ask()
-		if err == nil && words == "" || err != nil && words != "" && strings.Contains(err.Error(), words) {
-			return
-		}
-		select {
-		case <-limit:
-			t.Fatalf("waited for %q, last: %v", words, err)
-		case <-time.After(20 * time.Millisecond):
-		}
+	var err error
+	if !polltest.Eventually(func() bool {
+		err = ask()
+		return err == nil && words == "" || err != nil && words != "" && strings.Contains(err.Error(), words)
+	}) {
+		t.Fatalf("waited for %q, last: %v", words, err)
 	}
 }
 

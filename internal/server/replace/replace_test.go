@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/host/drain/draintest"
 	"github.com/afloat-project/afloat/internal/lab"
 	"github.com/afloat-project/afloat/internal/server/replace"
@@ -31,7 +32,7 @@ func (w *world) host(name string) {
 	var made api.CreatedToken
 	w.check(json.Unmarshal([]byte(w.afloat("token", "create", "--mode", "act", "--label", "service=web", "-o", "json")), &made))
 	w.check(w.boot(name, replace.Join{Server: made.Server, Token: made.Token}, draintest.Answer))
-	w.eventually("the host has reported", func() bool { return strings.Contains(w.afloat("explain", "host", name), "phase idle") })
+	polltest.Until(w.T, "the host has reported", func() bool { return strings.Contains(w.afloat("explain", "host", name), "phase idle") })
 }
 
 // begin starts the rollout and returns its id.
@@ -64,13 +65,13 @@ func (w *world) replaces(until, call string, during func()) lab.Load {
 			w.Log(status, w.afloat("hosts"))
 		}
 	}()
-	w.eventually("the rollout says "+until, func() bool {
+	polltest.Until(w.T, "the rollout says "+until, func() bool {
 		status, _ = w.try("rollout", "status", id) // it fails for a rollout that did
 		return strings.Contains(status, until)
 	})
-	w.eventually("the provider is called to "+call, func() bool { return w.called(call) > 0 })
+	polltest.Until(w.T, "the provider is called to "+call, func() bool { return w.called(call) > 0 })
 	more := meter.Snapshot().Requests + 30 // HAProxy has noticed by then that a machine is gone
-	w.eventually("more requests came", func() bool { return meter.Snapshot().Requests >= more })
+	polltest.Until(w.T, "more requests came", func() bool { return meter.Snapshot().Requests >= more })
 	stop()
 	if err := <-ended; err != nil && !errors.Is(err, context.Canceled) {
 		w.Fatal(err)
@@ -87,11 +88,11 @@ func TestNoRequestFails(t *testing.T) {
 		w.host("web-3") // at the same time
 		w.slow = make(chan struct{})
 		load := w.replaces("  complete", "retire", func() {
-			w.eventually("the machines are being made", func() bool { return w.called("create") == 2 })
+			polltest.Until(w.T, "the machines are being made", func() bool { return w.called("create") == 2 })
 			w.kill()
 			w.start()
 			close(w.slow)
-			w.eventually("the new machine gets work", func() bool { return w.balancer.Stat(t, "web-2", "weight") == "25" })
+			polltest.Until(w.T, "the new machine gets work", func() bool { return w.balancer.Stat(t, "web-2", "weight") == "25" })
 			w.kill()
 			w.start()
 		})
@@ -124,13 +125,13 @@ func TestAnotherLeaderGoesOn(t *testing.T) {
 	w := newWorld(t, draintest.Answer, "--nats", strings.Join(natstest.StartNodes(t, 3).URLs(), ","))
 	w.host("web-1")
 	id := w.begin()
-	w.eventually("the new machine gets work", func() bool { return w.balancer.Stat(t, "web-1", "weight") == "75" })
+	polltest.Until(w.T, "the new machine gets work", func() bool { return w.balancer.Stat(t, "web-1", "weight") == "75" })
 	w.kill()
 	state := filepath.Join(w.dir, "server")
 	w.check(errors.Join(os.Rename(state, state+".lost"), os.Mkdir(state, 0o700), os.Link(state+".lost/identity.json", state+"/identity.json")))
 	w.start()
 	w.afloat("rollout", "abort", id, "--reason", "no more")
-	w.eventually("the new machine is taken away", func() bool { return w.called("discard") > 0 })
+	polltest.Until(w.T, "the new machine is taken away", func() bool { return w.called("discard") > 0 })
 	if is := w.balancer.Standing(t); !strings.Contains(is, "web-1: admin 0, weight 100") || w.called("create") != 1 {
 		t.Errorf("the provider was called for %v, and HAProxy has\n%s", w.calls, is)
 	}
@@ -142,13 +143,13 @@ func TestNoHostGoesForADeadSuccessor(t *testing.T) {
 	w.blind, w.slow = true, make(chan struct{})
 	w.host("web-1")
 	w.begin()
-	w.eventually("the machine is being made", func() bool { return w.called("create") == 1 })
+	polltest.Until(w.T, "the machine is being made", func() bool { return w.called("create") == 1 })
 	w.afloat("stop", "--all")
 	close(w.slow)
-	w.eventually("the new machine has reported", func() bool { said, _ := w.try("explain", "host", "web-2"); return strings.Contains(said, "phase idle") })
+	polltest.Until(w.T, "the new machine has reported", func() bool { said, _ := w.try("explain", "host", "web-2"); return strings.Contains(said, "phase idle") })
 	w.end("web-2")
 	w.afloat("resume", "--all")
-	w.eventually("that is noticed", func() bool {
+	polltest.Until(w.T, "that is noticed", func() bool {
 		said, _ := w.try("explain", "host", "web-1")
 		return w.called("retire") > 0 || strings.Contains(said, "web-2 is not responding")
 	})
@@ -181,7 +182,7 @@ func TestWorkGoesBack(t *testing.T) {
 	id := w.begin()
 	weights := func(old, fresh string) {
 		t.Helper()
-		w.eventually("the machines have weights "+old+" and "+fresh, func() bool {
+		polltest.Until(w.T, "the machines have weights "+old+" and "+fresh, func() bool {
 			return w.balancer.Stat(t, "web-1", "weight") == old && w.balancer.Stat(t, "web-2", "weight") == fresh
 		})
 	}
@@ -194,9 +195,9 @@ func TestWorkGoesBack(t *testing.T) {
 	w.afloat("rollout", "resume", id, "--reason", "go on")
 	weights("75", "25")
 	w.afloat("rollout", "abort", id, "--reason", "no more")
-	w.eventually("the new machine is taken away", func() bool { return w.called("discard") > 0 })
+	polltest.Until(w.T, "the new machine is taken away", func() bool { return w.called("discard") > 0 })
 	weights("100", "0")
-	w.eventually("one host is left", func() bool { return !strings.Contains(w.afloat("hosts"), "web-2") })
+	polltest.Until(w.T, "one host is left", func() bool { return !strings.Contains(w.afloat("hosts"), "web-2") })
 	if len(w.made) != 1 || w.called("retire") > 0 {
 		t.Errorf("%d machines were made, and the provider was called for %v", len(w.made), w.calls)
 	}
@@ -206,13 +207,13 @@ func TestWorkGoesBack(t *testing.T) {
 func TestRevertReplacesAgain(t *testing.T) {
 	w := newWorld(t, draintest.Answer)
 	load := w.replaces("  reverted", "retire", func() {
-		w.eventually("the rollout is complete", func() bool { return strings.Contains(w.afloat("rollout", "list"), "complete") })
+		polltest.Until(w.T, "the rollout is complete", func() bool { return strings.Contains(w.afloat("rollout", "list"), "complete") })
 		w.afloat("rollout", "revert", "r1", "--reason", "the old ones were better")
 	})
 	if load.Failed > 0 {
 		t.Errorf("%d of %d requests failed: %s", load.Failed, load.Requests, load.Kinds())
 	}
-	w.eventually("only the last machine is left", func() bool {
+	polltest.Until(w.T, "only the last machine is left", func() bool {
 		hosts := w.afloat("hosts")
 		return strings.Contains(hosts, "web-5") && !strings.Contains(hosts, "web-2") && !strings.Contains(hosts, "web-1")
 	})
@@ -226,7 +227,7 @@ func TestGuestThatStaysIsNamed(t *testing.T) {
 	w.blind, w.rotation = true, `{"provider": "`+guests+`"}`
 	w.host("web-1")
 	w.begin()
-	w.eventually("the guest is named", func() bool {
+	polltest.Until(w.T, "the guest is named", func() bool {
 		return strings.Contains(w.afloat("explain", "host", "web-1"), `guest "db-7" cannot be migrated: "has a disk here"`)
 	})
 	if w.called("retire") > 0 {
@@ -240,9 +241,9 @@ func TestAbortWhileItIsMade(t *testing.T) {
 	w.slow = make(chan struct{})
 	w.host("web-1")
 	id := w.begin()
-	w.eventually("the machine is being made", func() bool { return w.called("create") == 1 })
+	polltest.Until(w.T, "the machine is being made", func() bool { return w.called("create") == 1 })
 	w.afloat("rollout", "abort", id, "--reason", "the provider is slow")
 	close(w.slow)
-	w.eventually("the new machine is taken away", func() bool { return w.called("discard") > 0 })
-	w.eventually("one host is left", func() bool { return !strings.Contains(w.afloat("hosts"), "web-2") })
+	polltest.Until(w.T, "the new machine is taken away", func() bool { return w.called("discard") > 0 })
+	polltest.Until(w.T, "one host is left", func() bool { return !strings.Contains(w.afloat("hosts"), "web-2") })
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/executor"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/base/porttest"
 	"github.com/afloat-project/afloat/internal/cli"
 	"github.com/afloat-project/afloat/internal/host/drain"
@@ -137,7 +138,7 @@ func (w *world) start() {
 	w.server = exec.Command("afloat", w.args...)
 	w.server.Env, w.server.Stderr = w.env, w.Output()
 	w.check(w.server.Start())
-	w.eventually("the server answers", func() bool { _, err := w.try("hosts"); return err == nil })
+	polltest.Until(w.T, "the server answers", func() bool { _, err := w.try("hosts"); return err == nil })
 }
 
 func (w *world) kill() {
@@ -272,10 +273,4 @@ func (w *world) called(what string) (n int) {
 		}
 	}
 	return n
-}
-
-// eventually waits until something is so, two minutes at most.
-func (w *world) eventually(what string, is func() bool) {
-	w.Helper()
-	draintest.Within(w.T, 2*time.Minute, what, is)
 }

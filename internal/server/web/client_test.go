@@ -19,6 +19,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -120,15 +121,6 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func eventually(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); !done(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting for %s", what)
-		}
-	}
-}
-
 // fleetSite is a site with a publisher, whose hosts are real agents on simulated kernels.
 type fleetSite struct {
 	caller
@@ -174,7 +166,7 @@ func (f fleetSite) run(name, team string) {
 		}
 	})
 	f.t.Cleanup(wg.Wait)
-	eventually(f.t, "the report of "+name, func() bool {
+	polltest.Until(f.t, "the report of "+name, func() bool {
 		h := call[api.Host](f.caller, "GET /v1/hosts/"+name, nil)
 		return h.Report != nil && h.Report.Mode == "act"
 	})

@@ -21,6 +21,7 @@ import (
 	"github.com/getkin/kin-openapi/routers"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/advisory"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/cve"
@@ -170,7 +171,7 @@ func exerciseRollouts(f fleetSite, ok func(string, any)) {
 	digest := string(f.publish("fix", "CVE-2026-1000").Digest)
 	ok("POST /v1/rollouts/check", api.StartRolloutRequest{Policy: "name: fix\ntarget: {live: fix}\n"})
 	f.start("fix", "fix", "team=web")
-	eventually(f.t, "the canary", func() bool { return call[api.Rollout](f.caller, "GET /v1/rollouts/r1", nil).Have == 1 })
+	polltest.Until(f.t, "the canary", func() bool { return call[api.Rollout](f.caller, "GET /v1/rollouts/r1", nil).Have == 1 })
 	for _, path := range strings.Fields(`status now vitals hosts hosts/web1/explanation hosts/explain?id=web2 debts took running
 		rollouts rollouts/r1/status rollouts/r1/hosts rollouts/r1/evidence rollouts/one?id=r1&cursor=0 rollouts/evidence?id=r1
 		rollouts/retired?before=0 bundles bundles/fix/info tokens audit?after=0 audit/head`) {
@@ -186,14 +187,14 @@ func exerciseRollouts(f fleetSite, ok func(string, any)) {
 	ok("POST /v1/rollouts/do", `{"id": "r1", "verb": "pause"}`)
 	revert := func(id string) {
 		ok("POST /v1/rollouts/"+id+"/revert", `{"reason": "a test"}`)
-		eventually(f.t, "the revert", func() bool {
+		polltest.Until(f.t, "the revert", func() bool {
 			return call[api.Rollout](f.caller, "GET /v1/rollouts/"+id, nil).State == api.RolloutReverted
 		})
 	}
 	revert("r1")
 	ok("POST /v1/bundles/"+digest[len("sha256:"):][:12]+"/allow", `{"reason": "it was fine"}`)
 	id := f.start("again", "fix", "team=web").ID
-	eventually(f.t, "the canary", func() bool { return call[api.Rollout](f.caller, "GET /v1/rollouts/"+id, nil).Have == 1 })
+	polltest.Until(f.t, "the canary", func() bool { return call[api.Rollout](f.caller, "GET /v1/rollouts/"+id, nil).Have == 1 })
 	revert(id)
 	ok("POST /v1/bundles/allow", `{"id": "fix", "reason": "it was fine"}`)
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/polltest"
 )
 
 // timestamp matches RFC 3339, and humanize.Time in UTC.
@@ -65,7 +66,7 @@ func TestTimesInTextHaveFields(t *testing.T) {
 	f.publish("fix")
 	f.start("fix", "fix", "team=web")
 	var r api.Rollout
-	eventually(t, "the canary's soak", func() bool {
+	polltest.Until(t, "the canary's soak", func() bool {
 		r = call[api.Rollout](f.caller, "GET /v1/rollouts/r1", nil)
 		return r.Waves[0].State == api.WaveSoaking
 	})

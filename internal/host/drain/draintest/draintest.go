@@ -3,7 +3,6 @@
 package draintest
 
 import (
-	"context"
 	"encoding/csv"
 	"fmt"
 	"io"
@@ -17,6 +16,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/afloat-project/afloat/internal/base/polltest"
 )
 
 // Balancer is a real HAProxy in front of services on unix sockets.
@@ -77,7 +78,7 @@ backend web
 			t.Log(log.String())
 		}
 	})
-	Eventually(t, "HAProxy takes commands", func() bool {
+	polltest.Until(t, "HAProxy takes commands", func() bool {
 		conn, err := net.Dial("unix", b.Socket())
 		if err == nil {
 			conn.Close()
@@ -181,25 +182,3 @@ func (s *Service) Die() { _ = s.server.Close() }
 
 // Answer is what a healthy service does.
 func Answer(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") }
-
-// Eventually waits until something is so, half a minute at most.
-func Eventually(t *testing.T, what string, is func() bool) {
-	t.Helper()
-	Within(t, 30*time.Second, what, is)
-}
-
-// Within waits until something is so, for as long as the limit at most.
-func Within(t *testing.T, limit time.Duration, what string, is func() bool) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
-	defer cancel()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for !is() {
-		select {
-		case <-ctx.Done():
-			t.Fatalf("waited %s, and not: %s", limit, what)
-		case <-tick.C:
-		}
-	}
-}

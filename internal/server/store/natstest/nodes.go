@@ -15,6 +15,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/base/porttest"
 )
 
@@ -159,17 +160,10 @@ func (c *Nodes) Ready() {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	deadline := time.Now().Add(2 * time.Minute)
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		_, err := js.CreateOrUpdateStream(c.t.Context(), jetstream.StreamConfig{Name: "READY", Replicas: len(c.Addrs)})
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			c.t.Fatalf("no cluster after two minutes: %v\n%s", err, c.log(0))
-		}
-		<-tick.C
+	if !polltest.Within(polltest.Limit, 100*time.Millisecond, func() bool {
+		_, err = js.CreateOrUpdateStream(c.t.Context(), jetstream.StreamConfig{Name: "READY", Replicas: len(c.Addrs)})
+		return err == nil
+	}) {
+		c.t.Fatalf("no cluster after %s: %v\n%s", polltest.Limit, err, c.log(0))
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/kernel"
@@ -313,16 +314,12 @@ func reports(t *testing.T, s *store.Store) {
 			t.Fatal(err)
 		}
 	}
-	deadline := time.Now().Add(10 * time.Second)
-	for { // SaveReport does not wait: ask until it is there
-		got := must[[]store.LastReport](t)(s.Reports(t.Context()))
-		diff := cmp.Diff([]store.LastReport{want}, got)
-		if diff == "" {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatal(diff)
-		}
+	var diff string
+	if !polltest.Eventually(func() bool { // SaveReport does not wait
+		diff = cmp.Diff([]store.LastReport{want}, must[[]store.LastReport](t)(s.Reports(t.Context())))
+		return diff == ""
+	}) {
+		t.Fatal(diff)
 	}
 }
 
@@ -387,27 +384,25 @@ func lease(t *testing.T, s *store.Store) {
 	}
 }
 
-// until asks for the lease until it is free, and returns how long that took.
-func until(t *testing.T, s *store.Store, owner string) (*store.Lease, time.Duration) {
+// takeLease asks for the lease until it is free, and returns how long that took.
+func takeLease(t *testing.T, s *store.Store, owner string) (*store.Lease, time.Duration) {
 	t.Helper()
 	began := time.Now()
-	for {
-		l, err := s.Lead(t.Context(), owner, time.Minute)
-		if err == nil {
-			return l, time.Since(began)
-		}
-		if _, held := errors.AsType[*store.HeldError](err); !held {
+	var l *store.Lease
+	polltest.Until(t, "the lease to expire", func() bool {
+		var err error
+		l, err = s.Lead(t.Context(), owner, time.Minute)
+		if _, held := errors.AsType[*store.HeldError](err); err != nil && !held {
 			t.Fatal(err)
 		}
-		if time.Since(began) > 20*time.Second {
-			t.Fatal("the lease never expired")
-		}
-	}
+		return err == nil
+	})
+	return l, time.Since(began)
 }
 
 func leaseExpires(t *testing.T, s *store.Store) {
 	a := must[*store.Lease](t)(s.Lead(t.Context(), "a", time.Second))
-	b, _ := until(t, s, "b")
+	b, _ := takeLease(t, s, "b")
 	if b.Epoch() <= a.Epoch() {
 		t.Errorf("epoch %d after %d", b.Epoch(), a.Epoch())
 	}
@@ -421,14 +416,14 @@ func leaseRenewal(t *testing.T, s *store.Store) {
 	if err := a.Renew(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if _, took := until(t, s, "b"); took < time.Second {
+	if _, took := takeLease(t, s, "b"); took < time.Second {
 		t.Errorf("the renewed lease held for %s only", took)
 	}
 }
 
 func leaseDeposed(t *testing.T, s *store.Store) {
 	a := must[*store.Lease](t)(s.Lead(t.Context(), "a", time.Second))
-	until(t, s, "b")
+	takeLease(t, s, "b")
 	err := a.Recover(t.Context())
 	if err == nil {
 		t.Fatal("the deposed leader recovered its lease")
