@@ -30,7 +30,7 @@ func (s *Server) Backup(ctx context.Context, who audit.Actor, to backup.Recipien
 		return nil, fmt.Errorf("create backup: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	return f, s.act(ctx, who, "server.backup", "", func() (string, error) {
+	err = s.act(ctx, who, "server.backup", "", func() (string, error) {
 		done := make(chan result[struct{}], 1)
 		c := copying{func(ctx context.Context) error {
 			return s.Reports.WithSaved(ctx, func() error {
@@ -46,6 +46,7 @@ func (s *Server) Backup(ctx context.Context, who audit.Actor, to backup.Recipien
 		f, err = backup.Seal(dir, to)
 		return "", err
 	})
+	return f, err
 }
 
 // copy begins the backup that has waited longest, and says whether there was one.

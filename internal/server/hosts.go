@@ -160,7 +160,7 @@ func (s *Server) changeHost(ctx context.Context, id fleet.HostID, change func(*e
 // another name: unless keepToken says otherwise. It returns that token's id, ""
 // when nothing could be done with it any more.
 func (s *Server) RevokeHost(ctx context.Context, who audit.Actor, name, reason string, keepToken bool) (token string, err error) {
-	return token, s.act(ctx, who, "host.revoke", name, func() (string, error) {
+	err = s.act(ctx, who, "host.revoke", name, func() (string, error) {
 		id, err := s.FindHost(ctx, name)
 		if err != nil {
 			return "", err
@@ -176,6 +176,7 @@ func (s *Server) RevokeHost(ctx context.Context, who audit.Actor, name, reason s
 		token, err = s.revokeTokenOf(ctx, who, reg)
 		return reason, err
 	})
+	return token, err
 }
 
 // markRevoked stores that a host is revoked. The caller then calls shutOut.

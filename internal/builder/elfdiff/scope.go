@@ -39,7 +39,8 @@ func readDeclarations(info *debugInfo, o *Object) (out map[*Symbol]declaration, 
 	if w.indexed, err = addresses(info.file, o, ".rela.debug_addr"); err != nil {
 		return nil, err
 	}
-	return w.out, w.walk()
+	err = w.walk()
+	return w.out, err
 }
 
 // address is a place of the debug information that the linker fills with that of a datum.

@@ -195,7 +195,8 @@ func (m *mender) find(ctx context.Context, w Wanted) (Fix, error) {
 			f.needs(c)
 		}
 	}
-	return f, m.settle(ctx, &f)
+	err := m.settle(ctx, &f)
+	return f, err
 }
 
 // settle adds the repairs of a fix and the commits that it needs to apply, and has all of them vouched for.

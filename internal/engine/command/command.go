@@ -18,7 +18,8 @@ func Do(s *state.State, v *inventory.Inventory, c state.Command, now time.Time) 
 		return state.Record{}, refuse(reason.InvalidRequest, c.Verb, "", "the reason is too long: %d bytes (limit: %d)", len(c.Reason), state.MaxSaid)
 	}
 	c.By = state.Clip(c.By, state.MaxClaim)
-	if err := cmp.Or(check(s, v, &c), CheckReason(c.Verb, c.Reason)); err != nil {
+	refused := check(s, v, &c)
+	if err := cmp.Or(refused, CheckReason(c.Verb, c.Reason)); err != nil {
 		return state.Record{}, err
 	}
 	rec := s.NextRecord(now)

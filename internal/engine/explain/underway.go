@@ -42,7 +42,8 @@ func whileTaken(t *index.Moment, r *rollout.Rollout, seen *inventory.HostStatus,
 	case phase == rollout.Done && r.Phase == rollout.PhaseAborted:
 		return eligible.Blocked(eligible.KindOver, newRollout, "the host keeps the change, because rollout %s was aborted: %s", r.ID, r.Reason)
 	case phase.Acting():
-		return coded(MemberCode(&h, phase, seen, t.Now), eligible.KindNone, "the agent reports the result", "the host is %s%s", h.Label(phase), said)
+		code := MemberCode(&h, phase, seen, t.Now)
+		return coded(code, eligible.KindNone, "the agent reports the result", "the host is %s%s", h.Label(phase), said)
 	}
 	if phase == rollout.Done {
 		if why := lostCover(t.State, t.Inventory, r, seen); why != "" {

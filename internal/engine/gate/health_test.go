@@ -30,7 +30,7 @@ func TestCrashesAreCountedOnce(t *testing.T) {
 func TestForeignAndRuns(t *testing.T) {
 	r := wire.Report{Live: []wire.LivePatch{{Name: "afloat_x", Bundle: "sha256:x", Enabled: true}, {Name: "kpatch_y", Enabled: true}}}
 	if !Runs(&r, "sha256:x") || Runs(&r, "sha256:z") || Foreign(r) != "kpatch_y" {
-		t.Errorf("runs x %v, z %v, foreign %q", Runs(&r, "sha256:x"), Runs(&r, "sha256:z"), Foreign(r))
+		t.Errorf("foreign %q, runs x %v, z %v", Foreign(r), Runs(&r, "sha256:x"), Runs(&r, "sha256:z"))
 	}
 }
 

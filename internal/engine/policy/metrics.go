@@ -64,7 +64,8 @@ func (r rawMetric) read() (m Metric, err error) {
 	if m.Window < time.Minute || m.Window > 24*time.Hour {
 		return m, r.Window.errorf("window %q: expected 1m to 24h", r.Window.s)
 	}
-	return m, m.limit(r.Max)
+	err = m.limit(r.Max)
+	return m, err
 }
 
 // matcher is one condition on a label, as Prometheus writes it.

@@ -107,7 +107,8 @@ func Decode(r io.Reader) (*Data, error) {
 	}
 	var p parser
 	for n := 2; lines.Scan() && lines.Err() == nil; n++ {
-		if err := cmp.Or(p.line(strings.Fields(lines.Text())), p.size.check()); err != nil {
+		invalid := p.line(strings.Fields(lines.Text()))
+		if err := cmp.Or(invalid, p.size.check()); err != nil {
 			return nil, fmt.Errorf("line %d: %w", n, err)
 		}
 	}

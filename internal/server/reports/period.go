@@ -33,7 +33,8 @@ func newPeriod(q query, s *history.Snapshot) period {
 		p.before = append(p.before, p.before[i]+g.Until-g.From)
 	}
 	for d := range p.days() + 1 {
-		p.midnights = append(p.midnights, p.known(p.midnight(d)))
+		midnight := p.known(p.midnight(d))
+		p.midnights = append(p.midnights, midnight)
 	}
 	return p
 }

@@ -63,7 +63,8 @@ func parseQuery(in api.ReportQuery, now int64) (q query, err error) {
 			return q, invalid("the history does not record the fact %s: use a label, host.os, host.release or host.arch", t.Key)
 		}
 	}
-	return q, q.setDeadlines(in.Deadlines)
+	err = q.setDeadlines(in.Deadlines)
+	return q, err
 }
 
 func (q *query) setDeadlines(stated map[string]time.Duration) error {

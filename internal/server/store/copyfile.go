@@ -95,5 +95,6 @@ func parseLine(line []byte, owner string) (e entry, ok bool) {
 	if !found || err != nil || uint32(want) != checksum(owner, data) {
 		return e, false
 	}
-	return e, json.Unmarshal(data, &e) == nil
+	err = json.Unmarshal(data, &e)
+	return e, err == nil
 }

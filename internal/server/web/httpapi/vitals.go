@@ -31,7 +31,8 @@ func (o *API) vitals(r *http.Request, _ audit.Actor) (api.Diagnostics, error) {
 		cancel()
 	}
 	v.At = o.server.WallTime()
-	return v, o.certificates(&v)
+	err := o.certificates(&v)
+	return v, err
 }
 
 func (o *API) lookAtServer(ctx context.Context, v *api.Diagnostics) {
