@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os/exec"
 	"strings"
 	"sync"
 	"time"
@@ -30,11 +29,6 @@ func Exec(ctx context.Context, c subprocess.Command, words *LastLine) error {
 		return fmt.Errorf("%w: %s", err, last)
 	}
 	return err
-}
-
-// Run is Exec for the arguments, input and output of cmd.
-func Run(ctx context.Context, cmd *exec.Cmd, words *LastLine, stop func() error) error {
-	return Exec(ctx, subprocess.Command{Args: cmd.Args, Stdin: cmd.Stdin, Stdout: cmd.Stdout, Stop: stop}, words)
 }
 
 // maxAnswer is more than any program has to say.

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/mail"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"text/template"
@@ -18,6 +17,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/hook"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/subprocess"
 	"github.com/afloat-project/afloat/internal/server/outbound"
 )
 
@@ -244,8 +244,5 @@ func call(ctx context.Context, program string, m Message) error {
 }
 
 func run(ctx context.Context, input, program string, args ...string) error {
-	var said hook.LastLine
-	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), &said, &said
-	return hook.Run(ctx, cmd, &said, nil)
+	return hook.Exec(ctx, subprocess.Command{Args: append([]string{program}, args...), Stdin: strings.NewReader(input)}, new(hook.LastLine))
 }

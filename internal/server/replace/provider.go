@@ -6,11 +6,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os/exec"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/hook"
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/subprocess"
 	"github.com/afloat-project/afloat/internal/host/drain"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -118,11 +118,9 @@ func (p Program) call(ctx context.Context, what string, in, out any) error {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %s", humanize.Duration(limit)))
 	defer cancel()
-	var words hook.LastLine
 	var answer hook.Answer
-	cmd := exec.CommandContext(ctx, string(p), what)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(question), &answer, &words
-	if err := hook.Run(ctx, cmd, &words, nil); err != nil {
+	cmd := subprocess.Command{Args: []string{string(p), what}, Stdin: bytes.NewReader(question), Stdout: &answer}
+	if err := hook.Exec(ctx, cmd, new(hook.LastLine)); err != nil {
 		return fmt.Errorf("provider %s %s: %w", p, what, err)
 	}
 	if out == nil {
