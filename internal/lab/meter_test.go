@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/base/porttest"
 )
 
@@ -29,7 +30,7 @@ func measure(t *testing.T, n int, timeout time.Duration, h http.HandlerFunc) Loa
 
 func TestMeterCountsEachRequestOnce(t *testing.T) {
 	var served atomic.Int64
-	load := measure(t, 40, 0, func(w http.ResponseWriter, r *http.Request) {
+	load := measure(t, 40, polltest.Limit, func(w http.ResponseWriter, r *http.Request) {
 		served.Add(1)
 		w.WriteHeader(http.StatusNoContent)
 	})
@@ -54,11 +55,10 @@ func TestMeterSeesFailures(t *testing.T) {
 			w.Header().Set("Content-Length", "100")
 			fmt.Fprint(w, "half")
 		}, "cut short"},
-		"hangs": {func(w http.ResponseWriter, r *http.Request) { <-r.Context().Done() }, "timeout"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var n, failed atomic.Int64
-			load := measure(t, 20, 300*time.Millisecond, func(w http.ResponseWriter, r *http.Request) {
+			load := measure(t, 20, polltest.Limit, func(w http.ResponseWriter, r *http.Request) {
 				if n.Add(1)%4 == 0 {
 					failed.Add(1)
 					test.fail(w, r)
@@ -74,28 +74,28 @@ func TestMeterSeesFailures(t *testing.T) {
 	}
 }
 
+func TestMeterSeesTimeouts(t *testing.T) {
+	load := measure(t, 5, 50*time.Millisecond, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	if load.Requests != 5 || load.Failed != 5 || load.Failures["timeout"] != 5 {
+		t.Errorf("load %+v, want 5 timeouts", load)
+	}
+}
+
 func TestMeterIsOpenLoop(t *testing.T) {
-	// Every answer takes 60 ms; a meter that waited for answers would send 4
-	// requests in 200 ms and not 40.
-	var most, now atomic.Int64
-	load := measure(t, 40, 0, func(w http.ResponseWriter, r *http.Request) {
-		for n := now.Add(1); ; {
-			old := most.Load()
-			if n <= old || most.CompareAndSwap(old, n) {
-				break
-			}
+	// No request is answered before all have arrived, so a meter that waited for answers would time out.
+	var arrived atomic.Int64
+	all := make(chan struct{})
+	load := measure(t, 40, polltest.Limit, func(w http.ResponseWriter, r *http.Request) {
+		if arrived.Add(1) == 40 {
+			close(all)
 		}
-		defer now.Add(-1)
 		select {
-		case <-time.After(60 * time.Millisecond):
+		case <-all:
 		case <-r.Context().Done():
 		}
 	})
 	if load.Requests != 40 || load.Failed != 0 || load.P50 < 60*time.Millisecond {
-		t.Errorf("load %+v, want 40 requests of 60 ms", load)
-	}
-	if most.Load() < 4 {
-		t.Errorf("at most %d requests were open at once", most.Load())
+		t.Errorf("load %+v, want 40 requests, half of which waited at least 60 ms", load)
 	}
 }
 

@@ -43,13 +43,13 @@ type running struct {
 	stop func()
 }
 
-func config(t *testing.T, dir string) Config {
+func config(t testing.TB, dir string) Config {
 	return Config{Dir: dir, NATSListen: "127.0.0.1:0", Advertise: []string{"127.0.0.1"}, Version: "test",
 		Log: slog.New(slog.NewTextHandler(t.Output(), nil))}
 }
 
 // start runs a server over dir until the test ends or stop is called.
-func start(t *testing.T, dir string, tune func(*Config)) *running {
+func start(t testing.TB, dir string, tune func(*Config)) *running {
 	t.Helper()
 	cfg := config(t, dir)
 	if tune != nil {

@@ -11,11 +11,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 	"unsafe"
 
+	"github.com/afloat-project/afloat/internal/base/cputest"
 	"github.com/afloat-project/afloat/internal/cli/updatecmd"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -58,9 +58,9 @@ func BenchmarkUpdates(b *testing.B) {
 			var took, cpu []float64
 			for range 5 {
 				time.Sleep(time.Second) // the server throttles queries that follow each other
-				begun, used := time.Now(), cpuSeconds(b)
+				begun, used := time.Now(), cputest.Used(b).Seconds()
 				out := command(b, socket, "--by", by)
-				took, cpu = append(took, time.Since(begun).Seconds()), append(cpu, cpuSeconds(b)-used)
+				took, cpu = append(took, time.Since(begun).Seconds()), append(cpu, cputest.Used(b).Seconds()-used)
 				if want := fmt.Sprintf("%d updates pending on %d of %[2]d hosts", benchPackages, benchHosts); !strings.Contains(out, want) {
 					b.Fatalf("the output lacks %q", want)
 				}
@@ -125,13 +125,6 @@ func command(b *testing.B, socket string, args ...string) string {
 	cmd.SetArgs(append(args, "--socket", socket))
 	check(b, cmd.ExecuteContext(b.Context()))
 	return out.String()
-}
-
-// cpuSeconds returns the processor time of server and client together, which other load affects little.
-func cpuSeconds(b *testing.B) float64 {
-	var usage syscall.Rusage
-	check(b, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano()).Seconds()
 }
 
 func liveHeap() float64 {

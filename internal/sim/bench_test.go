@@ -3,10 +3,10 @@ package sim
 import (
 	"fmt"
 	"os"
-	"syscall"
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/cputest"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 )
 
@@ -28,7 +28,7 @@ func BenchmarkMillion(b *testing.B) {
 		if s := os.Getenv("AFLOAT_SIM_HOSTS"); s != "" {
 			fmt.Sscan(s, &n)
 		}
-		start, used := time.Now(), cpu(b)
+		start, used := time.Now(), cputest.Used(b)
 		res, err := Run(Options{Policy: sixWaves, Fleet: Generated(n), Seed: 1, unwatched: true})
 		if err != nil {
 			b.Fatal(err)
@@ -36,16 +36,7 @@ func BenchmarkMillion(b *testing.B) {
 		if res.Phase != rollout.PhaseComplete || len(res.Broken) > 0 {
 			b.Fatalf("%s (%s, hold %q): %v", res.Phase, res.Reason, res.Hold, res.Broken)
 		}
-		fmt.Printf("bench sim_1m_s %.1f s\nbench sim_1m_cpu_s %.1f s\n", time.Since(start).Seconds(), (cpu(b) - used).Seconds())
+		fmt.Printf("bench sim_1m_s %.1f s\nbench sim_1m_cpu_s %.1f s\n", time.Since(start).Seconds(), (cputest.Used(b) - used).Seconds())
 		b.Logf("%d records, %d exposed, took %s virtual", res.Records, res.Exposed, res.Took)
 	}
-}
-
-// cpu is the processor time of this process: what a busy machine does not change.
-func cpu(b *testing.B) time.Duration {
-	var r syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &r); err != nil {
-		b.Fatal(err)
-	}
-	return time.Duration(r.Utime.Nano() + r.Stime.Nano())
 }

@@ -16,14 +16,17 @@ func bombs() []Attack {
 			x := w.Thief(api.CreateTokenRequest{})
 			before := w.Memory()
 			for _, p := range []string{strings.Repeat("[", 40_000), "waves: " + strings.Repeat("- ", 20_000), strings.Repeat("a: &a [*a]\n", 3000)} {
+				used := w.processor()
 				done := make(chan error, 1)
 				go func() { done <- w.Post(api.PathRollouts, api.StartRolloutRequest{Policy: p}, nil) }()
-				began := time.Now()
-				if err := x.Say(nil); err != nil || time.Since(began) > time.Second {
-					return fmt.Sprintf("a host waited %s for its answer: %v", time.Since(began), err)
+				if err := x.Say(nil); err != nil {
+					return fmt.Sprintf("a host got no answer: %v", err)
 				}
 				if err := <-done; err == nil {
 					return "the policy was taken"
+				}
+				if used = w.processor() - used; used > time.Second {
+					return fmt.Sprintf("%s of the server's processor time", used)
 				}
 			}
 			if grown := w.Memory() - before; grown > 200<<20 {

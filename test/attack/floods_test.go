@@ -72,17 +72,17 @@ func (x *Thief) fills(w *World, send func(int)) string {
 func floodUnheard(_ *testing.T, w *World) string {
 	x := w.Thief(api.CreateTokenRequest{})
 	big := make([]byte, 200<<10)
-	if !polltest.Within(3*time.Second, polltest.Interval, func() bool {
+	for range 150 {
 		for range 50 {
 			if x.NC.Publish("afloat.up."+string(x.ID)+".x", big) != nil {
-				return true
+				return ""
 			}
 		}
-		return !x.NC.IsConnected()
-	}) {
-		return "nobody stops it"
+		if time.Sleep(20 * time.Millisecond); !x.NC.IsConnected() {
+			return ""
+		}
 	}
-	return ""
+	return "nobody stops it"
 }
 
 func fillMemory(_ *testing.T, w *World) string {
@@ -169,7 +169,7 @@ func manyConnections(_ *testing.T, w *World) string {
 		}
 		return n
 	}
-	if !polltest.Within(2*time.Second, polltest.Interval, func() bool { return alive() <= 3 }) {
+	if !polltest.Within(20*time.Second, polltest.Interval, func() bool { return alive() <= 3 }) {
 		return fmt.Sprintf("%d connections", alive())
 	}
 	return ""

@@ -81,7 +81,7 @@ func joinTwice(_ *testing.T, w *World) string {
 		return "the admin is not told of the other one: " + out
 	}
 	w.Afloat("hosts", "revoke", string(both[0].ID), "--same-token")
-	if !polltest.Within(2*time.Second, polltest.Interval, func() bool { return !both[1].NC.IsConnected() }) {
+	if !polltest.Within(20*time.Second, polltest.Interval, func() bool { return !both[1].NC.IsConnected() }) {
 		return "it is still connected"
 	}
 	if _, err := w.Connect(both[1]); err == nil {

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"net/url"
@@ -276,6 +277,10 @@ func takeSocket(t *testing.T, w *World) string {
 	for dir := socket; dir != os.TempDir() && dir != "/"; dir = filepath.Dir(dir) {
 		w.check(os.Chmod(dir, 0o777))
 	}
+	// The server does not evict another user's only connection, so this is the first one to time out.
+	oldest, err := net.Dial("unix", socket)
+	w.check(err)
+	defer oldest.Close()
 	dialled := make(chan int)
 	go func() {
 		runtime.LockOSThread() // and never unlocked: the thread ends with its user
@@ -298,9 +303,12 @@ func takeSocket(t *testing.T, w *World) string {
 	if n := <-dialled; n < 1000 {
 		t.Fatalf("only %d connections were made", n)
 	}
-	begun := time.Now()
-	if !w.Answers() || time.Since(begun) > 3*time.Second {
-		return fmt.Sprintf("the operator waited %s for an answer", time.Since(begun))
+	if !w.Answers() {
+		return "the operator is not answered"
+	}
+	w.check(oldest.SetReadDeadline(time.Now().Add(10 * time.Millisecond)))
+	if _, err := oldest.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
+		return "the operator waited until the silent connections timed out"
 	}
 	fds, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", w.process.Process.Pid))
 	w.check(err)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/cputest"
 	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -22,7 +23,7 @@ func TestNobodyIsFoundQuickly(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	begun := time.Now()
+	used := cputest.Used(t)
 	for _, l := range hosts {
 		if sel.Matches(l) {
 			t.Fatalf("%v is selected", l)
@@ -32,7 +33,7 @@ func TestNobodyIsFoundQuickly(t *testing.T) {
 	if reason != "no host matches env=prdo" || hint != "did you mean prod?" {
 		t.Errorf("%s; %s", reason, hint)
 	}
-	if took := time.Since(begun); took > 10*time.Second {
-		t.Errorf("it took %s", took)
+	if took := cputest.Used(t) - used; took > 10*time.Second {
+		t.Errorf("it took %s of processor time", took)
 	}
 }

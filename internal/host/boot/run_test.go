@@ -3,6 +3,8 @@ package boot
 import (
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -16,17 +18,17 @@ func TestProgramsAreBounded(t *testing.T) {
 	if _, err := Here(t.Context(), "yes"); !errors.Is(err, subprocess.ErrOutputLimit) {
 		t.Errorf("one that goes on talking: %v", err)
 	}
-	start := time.Now()
+	ended := filepath.Join(t.TempDir(), "ended")
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
-	if _, err := Here(ctx, "sh", "-c", "sleep 60 & sleep 60"); !errors.Is(err, context.DeadlineExceeded) {
+	if _, err := Here(ctx, "sh", "-c", `(sleep 60; touch "$0") & wait`, ended); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("one that hangs: %v", err)
 	}
-	if said, err := Here(t.Context(), "sh", "-c", "sleep 60 & echo done"); err != nil || said != "done\n" {
+	if said, err := Here(t.Context(), "sh", "-c", `(sleep 60; touch "$0") & echo done`, ended); err != nil || said != "done\n" {
 		t.Errorf("one that leaves somebody behind: %q, %v", said, err)
 	}
-	if took := time.Since(start); took > 30*time.Second {
-		t.Errorf("it took %s", took)
+	if _, err := os.Stat(ended); err == nil {
+		t.Error("it waited for a process that was left behind")
 	}
 	_, err := Here(t.Context(), "sh", "-c", "echo E: Failed to fetch x >&2; for i in 1 2 3; do echo talk; done; exit 1")
 	if err == nil || Complaint(err) != "E: Failed to fetch x\n" || !strings.Contains(err.Error(), "talk") {

@@ -7,11 +7,26 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/afloat-project/afloat/internal/lab/guestwire"
 )
+
+// rounds is a context that ends after 200 rounds of the verifier, each of which calls Err.
+type rounds struct {
+	context.Context
+	done    atomic.Int64
+	between func()
+}
+
+func (r *rounds) Err() error {
+	if r.done.Add(1) > 200 {
+		return context.Canceled
+	}
+	r.between()
+	return nil
+}
 
 // TestVerify finds what somebody else writes, and nothing else.
 func TestVerify(t *testing.T) {
@@ -20,20 +35,16 @@ func TestVerify(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, disturbed := range []bool{false, true} {
-		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-		defer cancel()
-		if disturbed {
-			other, err := os.OpenFile(path, os.O_WRONLY, 0) // not cut to nothing: a disk has its size at any time
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer other.Close()
-			go func() {
-				for ctx.Err() == nil {
-					_, _ = other.WriteAt(make([]byte, 64*verifyBlock), 0)
-				}
-			}()
+		other, err := os.OpenFile(path, os.O_WRONLY, 0) // not cut to nothing: a disk has its size at any time
+		if err != nil {
+			t.Fatal(err)
 		}
+		defer other.Close()
+		ctx := &rounds{Context: t.Context(), between: func() {
+			if disturbed {
+				_, _ = other.WriteAt(make([]byte, 64*verifyBlock), 0)
+			}
+		}}
 		var out bytes.Buffer
 		if err := verify(ctx, path, &out); err != nil {
 			if strings.Contains(err.Error(), "invalid argument") {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"time"
 )
 
 func TestSelectorMatches(t *testing.T) {
@@ -68,10 +67,9 @@ func TestLongSelectorIsQuick(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for n, begun := 0, time.Now(); n < 100_000; n++ {
-		if s.Matches(Labels{"env": "prod"}); time.Since(begun) > 10*time.Second {
-			t.Fatalf("%d hosts took 10 s", n)
-		}
+	s.terms, s.plain = nil, nil // Matches must not go through them
+	if s.long == nil || len(s.long.byKey) != 1 || !s.Matches(Labels{"env": "prod"}) || s.Matches(Labels{"a": "b"}) {
+		t.Error("the terms were not reduced to one lookup")
 	}
 }
 

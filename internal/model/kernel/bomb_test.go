@@ -15,6 +15,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 	"github.com/ulikunitz/xz"
+
+	"github.com/afloat-project/afloat/internal/base/cputest"
 )
 
 // swollen packs an ELF file of zeros of that size.
@@ -45,14 +47,14 @@ func costs(t *testing.T, what string, most uint64, read func() error) {
 	t.Helper()
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	began := time.Now()
+	used := cputest.Used(t)
 	if read() == nil {
 		t.Errorf("%s was read", what)
 	}
-	took := time.Since(began)
+	took := cputest.Used(t) - used
 	runtime.ReadMemStats(&after)
 	if got := (after.TotalAlloc - before.TotalAlloc) >> 20; got > most || took > 10*time.Second {
-		t.Errorf("%s took %d MB and %s", what, got, took)
+		t.Errorf("%s took %d MB and %s of processor time", what, got, took)
 	}
 }
 

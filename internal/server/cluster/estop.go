@@ -277,9 +277,14 @@ const (
 	fewHosts = 50
 )
 
+// publisher is the part of a NATS connection that wakes hosts.
+type publisher interface {
+	Publish(subject string, data []byte) error
+}
+
 // wake nudges all hosts, and those again that have not asked since, until all
 // have or there is no more time.
-func (b *EmergencyStop) wake(ctx context.Context, hosts *nats.Conn) (h api.StopResult) {
+func (b *EmergencyStop) wake(ctx context.Context, hosts publisher) (h api.StopResult) {
 	ctx, cancel := context.WithTimeout(ctx, HaltWithin)
 	defer cancel()
 	all := b.behind()
@@ -307,7 +312,7 @@ func (b *EmergencyStop) names(ids []fleet.HostID) (names []string) {
 }
 
 // nudgeSlowly wakes hosts over WakeOver, a few at once.
-func nudgeSlowly(ctx context.Context, hosts *nats.Conn, ids []fleet.HostID) {
+func nudgeSlowly(ctx context.Context, hosts publisher, ids []fleet.HostID) {
 	portion := max(fewHosts, len(ids)/wakeSteps+1)
 	for ids := range slices.Chunk(ids, portion) {
 		for _, id := range ids {

@@ -1,13 +1,18 @@
 package cluster
 
 import (
+	"fmt"
 	"os"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // A stop lasts also when the disk is full.
@@ -33,4 +38,38 @@ func TestStopOnAFullDisk(t *testing.T) {
 	if stop := Open(dir).Stopped(); stop == nil || stop.Reason != "drill" {
 		t.Errorf("after a restart: %v", stop)
 	}
+}
+
+type publishFunc func(subject string)
+
+func (f publishFunc) Publish(subject string, _ []byte) error { f(subject); return nil }
+
+// Ten thousand hosts are told of a stop within HaltWithin, and not all at once. The result comes in time even if a host is offline.
+func TestWakeTenThousand(t *testing.T) {
+	const hosts = 10_000
+	synctest.Test(t, func(t *testing.T) {
+		b := &EmergencyStop{told: map[fleet.HostID]toldHost{}, asked: map[fleet.HostID]bool{}}
+		online := map[string]fleet.HostID{}
+		for n := range hosts {
+			id := fleet.HostID(fmt.Sprint("h", n))
+			b.Note("", wire.Desired{Host: id})
+			online[wire.NudgeSubject(id)] = id
+		}
+		b.Expect("offline", "offline")
+		clear(b.asked)
+		began := time.Now()
+		var asked []time.Duration
+		h := b.wake(t.Context(), publishFunc(func(subject string) {
+			if id, ok := online[subject]; ok {
+				b.Halted(id)
+				asked = append(asked, time.Since(began))
+			}
+		}))
+		if took := time.Since(began); h.Told != hosts || h.Of != hosts+1 || len(asked) != hosts || took > HaltWithin {
+			t.Fatalf("%+v after %s and %d requests", h, took, len(asked))
+		}
+		if half := asked[hosts/2]; half < WakeOver/4 {
+			t.Errorf("half of the hosts asked within %s", half)
+		}
+	})
 }

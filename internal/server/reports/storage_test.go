@@ -8,11 +8,11 @@ import (
 	"maps"
 	"runtime"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/cputest"
 	"github.com/afloat-project/afloat/internal/engine/history"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -216,22 +216,14 @@ func BenchmarkLargeFleet(b *testing.B) {
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			runtime.GC()
-			before := cpuTime(b)
+			before := cputest.Used(b)
 			for b.Loop() {
 				c.do()
 			}
-			b.ReportMetric(float64((cpuTime(b)-before).Milliseconds())/float64(b.N), "cpu-ms/op")
+			b.ReportMetric(float64((cputest.Used(b)-before).Milliseconds())/float64(b.N), "cpu-ms/op")
 			b.ReportMetric(float64(stored)/1e6, "MB-stored")
 		})
 	}
-}
-
-func cpuTime(b *testing.B) time.Duration {
-	var usage syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
-		b.Fatal(err)
-	}
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
 func fromStore(b *testing.B, s *Service, q api.ReportQuery) {

@@ -3,6 +3,8 @@ package store
 import (
 	"testing"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/base/polltest"
 )
 
 // Hosts are answered with the epoch while the lease waits for a store that hangs.
@@ -18,7 +20,7 @@ func TestEpochWhileTheStoreHangs(t *testing.T) {
 		if got != 7 {
 			t.Errorf("epoch %d, want 7", got)
 		}
-	case <-time.After(5 * time.Second):
+	case <-time.After(polltest.Limit):
 		t.Error("whoever reads the epoch waits for the store")
 	}
 }
