@@ -20,12 +20,21 @@ import (
 func (Machine) Going(ctx context.Context) wire.Going {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second) // everything is busy then
 	defer cancel()
-	out, _ := Here(ctx, "systemctl", "is-system-running") // it fails for any state but running
-	if strings.TrimSpace(out) != "stopping" {
+	if askSystemd(ctx, "is-system-running") != "stopping" {
 		return ""
 	}
-	jobs, _ := Here(ctx, "systemctl", "list-jobs", "--full", "--no-legend", "--no-pager")
-	return goingBy(jobs)
+	return goingBy(askSystemd(ctx, "list-jobs", "--full", "--no-legend", "--no-pager"))
+}
+
+// askSystemd returns what systemctl prints, whatever its exit status. It asks again if there is no
+// answer: while systemd stops the agent, it also signals the processes that the agent has just started.
+func askSystemd(ctx context.Context, args ...string) string {
+	for range 5 {
+		if out, err := Here(ctx, "systemctl", args...); out != "" || err == nil {
+			return strings.TrimSpace(out)
+		}
+	}
+	return ""
 }
 
 // goingBy reads from systemd's jobs what the machine stops for: lines such as

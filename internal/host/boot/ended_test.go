@@ -19,6 +19,22 @@ func record(kind uint16, user string, pid byte, at int64) []byte {
 	return r
 }
 
+// When systemd stops the agent, it also signals the processes that the agent starts at that moment.
+func TestGoingOutlastsAKilledSystemctl(t *testing.T) {
+	dir := t.TempDir()
+	script := `#!/bin/sh
+[ -e "$0.$1" ] || { : >"$0.$1"; kill -TERM $$; }
+case $1 in is-system-running) echo stopping; exit 1 ;; list-jobs) echo 7 reboot.target start waiting ;; esac
+`
+	if err := os.WriteFile(filepath.Join(dir, "systemctl"), []byte(script), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir)
+	if got := (Machine{}).Going(t.Context()); got != wire.GoingReboot {
+		t.Errorf("got %q, want %q", got, wire.GoingReboot)
+	}
+}
+
 func TestShutDown(t *testing.T) {
 	const up = 1000
 	boot := func(at int64) []byte { return record(utmpBoot, "reboot", 0, at) }
