@@ -37,6 +37,9 @@
 # memory limit in MB for the modules of earlier live patches, which stay loaded until the next boot
 #retired-mb: 64
 
+# how long each service that a package update restarted must stay up before the host returns to rotation
+#settle-for: 10s
+
 # how long the kernel may take to switch all tasks to a live patch before the agent reverts it
 #stall-after: 1m
 

@@ -49,14 +49,23 @@ func crashLoops(t *testing.T, restart string) {
 	f.isolates(f.shopService(goodShop, restart, shopServes), f.shopService(badShop, restart, "echo "+shopLogLine+" >&2\nexit 1"), shopLogLine)
 }
 
-// TestPackagesDiesLater has a service that dies every 25 s, which is after its canary has returned
-// to rotation. No drain can save the requests that reach it until systemd has restarted it, so the
-// test allows those failures and no others.
+const shopDies = "(sleep 25; echo " + shopLogLine + " >&2; echo >>/var/log/shop-deaths; kill -KILL $$) &\n" + shopServes
+
+// TestPackagesDiesWhileSettling has a service that dies every 25 s, on hosts that wait 30 s for it.
+func TestPackagesDiesWhileSettling(t *testing.T) {
+	f := packageFleet(t, 3, "--agent-flag=--settle-for=30s")
+	f.everywhere("rm /etc/afloat/checks.d/site")
+	f.isolates(f.shopService(goodShop, "Restart=always", shopServes), f.shopService(badShop, "Restart=always", shopDies), shopLogLine)
+}
+
+// TestPackagesDiesLater has the same service on hosts with the default settling time, so it dies
+// after its canary has returned to rotation. No drain can save the requests that reach it until
+// systemd has restarted it, so the test allows those failures and no others.
 func TestPackagesDiesLater(t *testing.T) {
 	f := packageFleet(t, 3)
 	f.everywhere("rm /etc/afloat/checks.d/site")
-	const restart, dies = "Restart=always", "(sleep 25; echo " + shopLogLine + " >&2; echo >>/var/log/shop-deaths; kill -KILL $$) &\n" + shopServes
-	u := f.offerWithPending(f.shopService(goodShop, restart, shopServes), f.shopService(badShop, restart, dies))
+	const restart = "Restart=always"
+	u := f.offerWithPending(f.shopService(goodShop, restart, shopServes), f.shopService(badShop, restart, shopDies))
 	var id string
 	load := f.measured("rollout", func() { id = f.rollsOut(time.Minute) })
 	canaries := f.onlyBadUpdateIsMissing(id, u, shopLogLine)

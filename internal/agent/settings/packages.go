@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/afloat-project/afloat/internal/base/flags"
+	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/syntax"
 )
 
@@ -16,12 +17,24 @@ type Packages struct {
 	Enabled bool
 	Refresh time.Duration
 	CacheMB int64
+	Settle  time.Duration
 }
+
+const defaultSettle = 10 * time.Second
 
 func (p *Packages) declare(f *pflag.FlagSet) {
 	f.BoolVar(&p.Enabled, "packages", false, "allow rollouts to install and revert package updates on this host, and the agent to refresh its package lists")
 	flags.DurationVar(f, &p.Refresh, "updates-refresh", 6*time.Hour, "how often to refresh the package lists if packages is set, with 10% jitter; 0 leaves that to another program")
 	f.Int64Var(&p.CacheMB, "package-cache-mb", 2048, "disk limit in MB for the package files that reverts need; those of the last 3 updates are kept even above it")
+	flags.DurationVar(f, &p.Settle, "settle-for", defaultSettle, "how long each service that a package update restarted must stay up before the host returns to rotation")
+}
+
+// checkSettle leaves a service time to settle twice in each trial of a search, which has a fifth of verifyWithin.
+func (p *Packages) checkSettle(verifyWithin time.Duration) error {
+	if most := max(defaultSettle, verifyWithin/10); p.Settle < 0 || p.Settle > most {
+		return fmt.Errorf("invalid settle-for %s: expected 0 to %s; for more, set verify-within to ten times as much", humanize.Duration(p.Settle), humanize.Duration(most))
+	}
+	return nil
 }
 
 func (p *Packages) check() error {

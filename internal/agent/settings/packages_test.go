@@ -24,3 +24,14 @@ func TestInvalidPackageSettings(t *testing.T) {
 		}
 	}
 }
+
+func TestSettlingFitsInATrial(t *testing.T) {
+	for text, ok := range map[string]bool{
+		"settle-for: 0s": true, "settle-for: 1m": true, "verify-within: 1s": true, "settle-for: 2m\nverify-within: 20m": true,
+		"settle-for: 2m": false, "settle-for: -1s": false, "settle-for: 30s\nverify-within: 1m": false,
+	} {
+		if _, err := load(configDir(t, files{fileName: text})); (err == nil) != ok || !ok && !strings.Contains(err.Error(), "settle-for") {
+			t.Errorf("%q: got %v", text, err)
+		}
+	}
+}

@@ -127,6 +127,7 @@ func New(state, config *string) *Settings {
 func (s *Settings) Load() error {
 	s.Flags.VisitAll(func(f *pflag.Flag) { s.given[f.Name] = f.Changed })
 	err := cmp.Or(s.check(), s.read(filepath.Join(*s.config, fileName)), s.readLegacy())
+	err = cmp.Or(err, s.Packages.checkSettle(s.VerifyWithin)) // the keys may come in either order
 	s.Host = s.own.over(s.legacy).over(defaults)
 	for _, f := range changes(s.legacy.over(s.Host), s.Host) {
 		s.warn("%s in %s is ignored, because %s sets it", f.Key, legacyName, s.path)

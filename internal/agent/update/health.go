@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	settlingTime = 10 * time.Second
+	// loopAge is the age below which a service that has restarted twice counts as looping.
+	loopAge = 20 * time.Second
 	// maxExits is how often a service may exit meanwhile, for example because what it needs is still starting.
 	maxExits = 3
 	// agentService restarts with its own package, and has its own way back.
@@ -35,7 +36,7 @@ func baselineOf(services []unit.Service) (b baseline) {
 	for _, s := range services {
 		switch {
 		case s.State == unit.Failed, s.State == unit.Looping, s.State == unit.Changing && s.Age > time.Minute && s.Restarts == 0,
-			s.Restarts >= 2 && s.Age < 2*settlingTime:
+			s.Restarts >= 2 && s.Age < loopAge:
 			b.Down = append(b.Down, s.Name)
 		case s.Restarts >= 1 && s.Age < time.Hour, s.Restarts >= 3 && s.Age < 24*time.Hour:
 			b.Restless = append(b.Restless, s.Name)

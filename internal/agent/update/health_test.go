@@ -59,7 +59,7 @@ func TestSettling(t *testing.T) {
 		"restless, now looping": {unit.Service{State: unit.Running, Restarts: 9, Age: time.Minute}, looping(1, 5), 18, false, false},
 	} {
 		s := &oneService{}
-		u := New(Config{State: t.TempDir(), Settle: settlingTime}, Host{Services: s})
+		u := New(Config{State: t.TempDir(), Settle: 10 * time.Second}, Host{Services: s})
 		tx, err := u.store.put(stored{baseline: baselineOf([]unit.Service{c.before})}, nil)
 		if err != nil {
 			t.Fatal(err)

@@ -36,7 +36,6 @@ func OfThisHost(c Config) *Updater {
 	h.Manager, h.Ready, h.Cache = newManager(o), o.Ready, &o.Cache
 	o.Run = (&boot.Detached{Systemd: h.Services != nil}).Run
 	h.Installer = newManager(o)
-	c.Settle = settlingTime
 	return New(c, h)
 }
 

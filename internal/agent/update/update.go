@@ -31,7 +31,6 @@ type Config struct {
 	CacheMB int64
 	Log     *slog.Logger
 	// Settle is how long a restarted service must stay up before the host returns to rotation.
-	// OfThisHost sets it to settlingTime.
 	Settle time.Duration
 }
 
