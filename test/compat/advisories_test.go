@@ -10,11 +10,16 @@ import (
 )
 
 func TestAdvisoryFile(t *testing.T) {
-	d, err := advisory.Decode(bytes.NewReader(fixture(t, "advisories-1/advisories")))
-	check(t, err)
+	on := packages.Platform{OS: "debian", Release: "13"}
 	update := packages.Update{Package: packages.Package{Name: "curl", Version: "8.14.1-2"}, Installed: "8.14.1-1"}
-	got := fmt.Sprint(d.Feeds[0].Date.Unix(), d.Resolved(packages.Platform{OS: "debian", Release: "13"}, &update))
-	if want := "1796083200 [{CVE-2026-0001 high [CVE-2026-0001]} {TEMP-0000000-ABCDEF  []}]"; got != want {
-		t.Errorf("got %s, want %s", got, want)
+	for dir, want := range map[string]string{
+		"advisories-1": "1796083200 [{CVE-2026-0001 high [CVE-2026-0001]} {TEMP-0000000-ABCDEF  []}] 0001-01-01 00:00:00 +0000 UTC",
+		"advisories-2": "1796083200 [{DSA-6000-1 high [CVE-2026-0001]}] 2026-11-20 12:00:00 +0000 UTC",
+	} {
+		d, err := advisory.Decode(bytes.NewReader(fixture(t, dir+"/advisories")))
+		check(t, err)
+		if got := fmt.Sprint(d.Feeds[0].Date.Unix(), d.Resolved(on, &update), d.Published(on, &update)); got != want {
+			t.Errorf("%s: got %s, want %s", dir, got, want)
+		}
 	}
 }
