@@ -139,8 +139,13 @@ func (a *attempt) decide() state.Record {
 	case a.settling():
 		return state.Record{}
 	}
+	return a.run()
+}
+
+// run returns the record that starts a run now, or says why none starts.
+func (a *attempt) run() state.Record {
 	a.tried = a.now
-	if last := a.s.Rollout(p.Rollout); last != nil {
+	if last := a.s.Rollout(a.stored.Rollout); last != nil {
 		if a.overtakes(last) {
 			return a.start(last.ID)
 		}
@@ -160,16 +165,24 @@ func (a *attempt) decide() state.Record {
 	return rec
 }
 
-// recovered ends the stuck state of a policy whose hosts can take a run again. The run that was
-// given up is not repeated.
+// recovered ends the stuck state of a policy once nothing would block a run, and otherwise keeps
+// its cause current. The run that was given up is not repeated.
 func (a *attempt) recovered() state.Record {
-	if o := a.stored.Outcome; o.Kind != state.Stuck || o.Code != reason.HostsNotReady {
+	was := a.stored.Outcome
+	if was.Kind != state.Stuck || was.Code == reason.RunMissed || a.settling() {
 		return state.Record{}
 	}
-	if a.tried = a.now; Pending(a.s, a.v, a.parsed, a.now).Blocked > 0 {
-		return state.Record{}
+	rec := a.run()
+	if rec.Empty() {
+		return rec
 	}
-	return a.idle(reason.RunMissed, "the last run was skipped, because hosts could not take it; they are ready for the next one")
+	switch c := rec.Command.Standing; {
+	case c == nil || c.Kind != state.Blocked || c.Queued:
+		return a.idle(reason.RunMissed, "the last run was skipped; nothing blocks the next one")
+	case c.Code != was.Code:
+		return a.record(state.PolicyChange{Kind: state.Stuck, Code: c.Code, Reason: c.Reason})
+	}
+	return state.Record{}
 }
 
 func cause(o state.PolicyOutcome) string {
@@ -224,7 +237,9 @@ func (a *attempt) waitFor(last *rollout.Rollout) (rec state.Record, waits bool) 
 	case !unprompted:
 		return rec, false
 	case a.now.Sub(last.Since) < afterRun, last.Phase.Over() && !blocksItself(last) && a.now.Sub(last.Since) < afterEnd:
-		rec, _ = a.waitAfterRevert(last)
+		if rec, waits = a.waitAfterRevert(last); !waits && a.stored.Outcome.Kind == state.Stuck {
+			rec = a.idle(reason.NothingToDo, "rollout "+last.ID+" has just ended")
+		}
 		return rec, true
 	}
 	return rec, false

@@ -99,7 +99,7 @@ func TestPausedRunMakesThePolicyStuck(t *testing.T) {
 	if _, err := l.do(state.Command{Verb: state.Abort, Rollout: "r1"}); err != nil {
 		t.Fatal(err)
 	}
-	l.run(24*time.Hour, 1, state.Stuck, reason.PreviousRunStopped) // not at an unscheduled hour
+	l.run(24*time.Hour, 1, state.Idle, reason.RunMissed) // not at an unscheduled hour
 	l.run(6*24*time.Hour, 2, state.Started, "")
 }
 

@@ -156,7 +156,7 @@ func (o *API) stuckPolicies(r *http.Request) (needs []api.Alert, err error) {
 	err = o.server.Inspect(r.Context(), func(s *state.State, v *inventory.Inventory, now time.Time) {
 		needs = feedNeeds(s, v, now)
 		for _, name := range slices.Sorted(maps.Keys(s.Standing)) {
-			if last := s.Standing[name].Outcome; last.Kind == state.Stuck && !causeGone(s, v, s.Standing[name], now) {
+			if last := s.Standing[name].Outcome; last.Kind == state.Stuck {
 				needs = append(needs, api.Alert{Code: string(reason.PolicyStuck), Text: fmt.Sprintf("policy %s is stuck: %s", name, last.Reason), Do: "afloat policy show " + name})
 			}
 		}
@@ -165,18 +165,4 @@ func (o *API) stuckPolicies(r *http.Request) (needs []api.Alert, err error) {
 		return nil, err
 	}
 	return needs, nil
-}
-
-// causeGone reports whether a policy gave up a run because of hosts or a previous run that are no longer
-// in the way. The stored outcome stays until its next scheduled run, which needs no operator.
-func causeGone(s *state.State, v *inventory.Inventory, p *state.StoredPolicy, now time.Time) bool {
-	switch p.Outcome.Code {
-	case reason.HostsNotReady:
-		parsed, err := command.ParseStored(p.Text)
-		return err == nil && command.Pending(s, v, parsed, now).Blocked == 0
-	case reason.PreviousRunStopped, reason.PreviousRunActive:
-		last := s.Rollout(p.Rollout)
-		return last == nil || !command.Active(last)
-	}
-	return false
 }
