@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"slices"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/index"
@@ -83,5 +82,16 @@ func (a *Agents) OutOfRotation(i int) bool { return a.w.hosts[i].out(a.w.now) }
 
 // Defective reports whether a version would break the named host.
 func (r *Repository) Defective(host, name, version string) bool {
-	return slices.ContainsFunc(r.defects, func(d Defect) bool { return d.concerns(host, name, version) })
+	_, bad := r.FailsAfter(host, name, version)
+	return bad
+}
+
+// FailsAfter returns how long a version works on a host, and whether it fails at all.
+func (r *Repository) FailsAfter(host, name, version string) (after time.Duration, bad bool) {
+	for _, d := range r.defects {
+		if d.concerns(host, name, version) && (!bad || d.After < after) {
+			after, bad = d.After, true
+		}
+	}
+	return after, bad
 }

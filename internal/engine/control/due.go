@@ -51,7 +51,9 @@ func dueOf(t *index.Moment, r *rollout.Rollout, at func(time.Time)) {
 		at(r.Started.Add(r.Policy.Gate.Control.By))
 	}
 	for _, c := range r.Canaries {
-		at(c.Until)
+		if at(c.Until); !c.Interrupted.IsZero() {
+			at(r.RetestBy(c))
+		}
 	}
 	if learns(r) {
 		at(learned(r, t.Now))

@@ -164,7 +164,7 @@ func (t *turn) soakFailed(r *rollout.Rollout, seen *inventory.HostStatus, h *sta
 		return false
 	}
 	o.Findings[0].UnitLog, o.Findings[0].Output = result.UnitLog, result.Output
-	t.event(state.UpdateEvent{Kind: state.SoakFailed, Rollout: r.ID, Host: seen.ID, Reason: said(report), Outcome: o})
+	t.event(state.UpdateEvent{Kind: state.SoakFailed, Rollout: r.ID, Host: seen.ID, Reason: said(report), Outcome: o, Retest: true})
 	return true
 }
 

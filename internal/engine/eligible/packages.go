@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -66,7 +67,7 @@ func updateHost(e *Terms, h *inventory.HostStatus, _ *choice) *choice {
 		}
 		return has("has the rollout's updates")
 	}
-	c := e.chooseFor(updateKey{l, r.Can(wire.ActionReboot) || !r.Can(wire.ActionPackages), e.probes(h)}, decided)
+	c := e.chooseFor(updateKey{l, r.Can(wire.ActionReboot) || !r.Can(wire.ActionPackages), e.probes(h)}, h.ID, decided)
 	switch {
 	case c.block != nil && c.block.Kind == KindHas && r.Updates.Error != "": // an outdated list does not show that the host needs nothing
 		return refusal(Blocked(KindAbility, "the host reaches its archives", "%s", state.Clip(r.Updates.Error, state.MaxClaim)).WithCode(r.Updates.Trouble()))
@@ -123,16 +124,16 @@ func (e *Terms) updateTerms() *updateTerms {
 	return e.updates
 }
 
-func (e *Terms) chooseFor(key updateKey, h *state.Host) *choice {
+func (e *Terms) chooseFor(key updateKey, id fleet.HostID, h *state.Host) *choice {
 	if h != nil && len(h.Rejected) > 0 {
-		return e.chooseUpdates(key, h)
+		return e.chooseUpdates(key, id, h)
 	}
 	known := e.updateTerms().choices
 	if known[key] == nil {
 		if len(known) >= maxChoices {
 			clear(known)
 		}
-		known[key] = e.chooseUpdates(key, nil)
+		known[key] = e.chooseUpdates(key, "", nil)
 	}
 	return known[key]
 }
@@ -153,18 +154,22 @@ func (e *Terms) obstacle(x packages.Entry, h *state.Host) *Blocker {
 }
 
 // chooseUpdates picks the updates of a host, or says why it gets none.
-func (e *Terms) chooseUpdates(key updateKey, h *state.Host) *choice {
+func (e *Terms) chooseUpdates(key updateKey, id fleet.HostID, h *state.Host) *choice {
 	r, l := e.Rollout, key.list
 	chooser := e.updateTerms().choosers.On(l.Platform)
 	var why *Blocker // the first obstacle to an update that the host needs
 	kernels := e.kernelSources(key)
+	testedElsewhere := func(release packages.Release) bool {
+		c := e.s.CanaryFor(r, l.Platform, release)
+		return c != nil && (c.Host != id || c.Interrupted.IsZero())
+	}
 	allowed := func(x packages.Entry) bool {
 		b := e.obstacle(x, h)
 		switch kernel := kernels[x.Release.Source()]; {
 		case b != nil:
 		case kernel != "":
 			b = Blocked(KindAbility, enableOnHost+", or you exclude the kernel", "%s brings a new kernel, but reboots are not enabled on the host", kernel).WithCode(reason.PackageKernelUnsafe)
-		case !x.Dependency && r.Elusive(x.Release) && e.s.CanaryFor(r, l.Platform, x.Release) != nil:
+		case !x.Dependency && r.Elusive(x.Release) && testedElsewhere(x.Release):
 			b = Blocked(KindAbility, "a canary has installed it", "several hosts could not install %s, so hosts try it one at a time", x.Release).WithCode(reason.UpdateOnTrial)
 		}
 		if why == nil && !x.Dependency {
@@ -188,7 +193,7 @@ func (e *Terms) chooseUpdates(key updateKey, h *state.Host) *choice {
 	}
 	var waits []packages.Release
 	for _, release := range picked.Releases() {
-		if e.s.CanaryFor(r, l.Platform, release) != nil {
+		if testedElsewhere(release) {
 			waits = append(waits, release)
 		} else if e.s.Updates.Of(release).NeedsCanary(r, l.Platform) {
 			c.trial = append(c.trial, release)

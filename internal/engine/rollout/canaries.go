@@ -15,6 +15,21 @@ type Canary struct {
 	Releases []packages.Release `json:"releases"`
 	// Until is when its soak ends. It is zero while the host is still installing.
 	Until time.Time `json:"until,omitzero"`
+	// Interrupted is when another update failed on the host, or the zero time. The host undoes its whole
+	// set and then installs Releases again, so that no further host is exposed to them without a verdict.
+	Interrupted time.Time `json:"interrupted,omitzero"`
+}
+
+// RetestBy returns until when other hosts wait for an interrupted canary to start again. The time
+// counts from when a wave could last begin to take it.
+func (r *Rollout) RetestBy(c Canary) time.Time {
+	times := []time.Time{c.Interrupted}
+	for i, w := range r.Waves {
+		if times = append(times, w.Closed); r.AdmissionClosed(i) {
+			times = append(times, r.SoakEnd(i))
+		}
+	}
+	return slices.MaxFunc(times, time.Time.Compare).Add(MaxCanarySoak)
 }
 
 // MaxCanarySoak limits how long other hosts wait for a canary. The wave's own soak still follows.

@@ -36,6 +36,8 @@ type UpdateEvent struct {
 	Release packages.Release `json:"release,omitempty"`
 	Reason  string           `json:"reason,omitempty"`
 	Outcome *Outcome         `json:"outcome,omitempty"`
+	// Retest is set for SoakFailed if Host stays the canary of the updates that it does not accuse.
+	Retest bool `json:"retest,omitempty"`
 }
 
 // UpdateEventKind says what an UpdateEvent does.
@@ -83,6 +85,10 @@ func (s *State) applyUpdateEvent(e UpdateEvent, rec Record) error {
 			}
 			s.noteFindings(r, e.Host, e.Outcome, rec.At)
 			s.orderUndo(r, e.Host, true)
+			if c.Releases = without(c.Releases, func(x packages.Release) bool { return s.host(e.Host).Rejection(x) != nil }); e.Retest && c.Releases != nil {
+				c.Until, c.Interrupted = time.Time{}, rec.At
+				r.Canaries = append(r.Canaries, c)
+			}
 		default:
 			return fmt.Errorf("update event %q of host %s in rollout %s: %w", e.Kind, e.Host, r.ID, rollout.ErrIllegal)
 		}
@@ -138,6 +144,7 @@ func (s *State) noteAdmission(r *rollout.Rollout, m Move) {
 	}
 	picked := m.Act.Pick.In(r.AllSets())
 	if r.NoteUsed(picked.Index); len(m.Trial) > 0 {
+		r.TakeCanary(m.Hosts[0]) // its interrupted trial
 		r.Canaries = append(slices.Clip(r.Canaries), rollout.Canary{Host: m.Hosts[0], Platform: picked.Platform, Releases: m.Trial})
 		s.allowed++
 	}
@@ -180,7 +187,9 @@ func (m *updateMove) apply(id fleet.HostID, h *Host, act *Act) {
 	switch {
 	case m.To == rollout.Reverting:
 		dropUndo(m.r, id)
-		m.endTrial(id, nil)
+		if !slices.ContainsFunc(m.r.Canaries, func(c rollout.Canary) bool { return c.Host == id && !c.Interrupted.IsZero() }) {
+			m.endTrial(id, nil)
+		}
 	case m.To.Acting():
 	case act.WayBack:
 		m.undone(id, h)
@@ -208,6 +217,7 @@ func (m *updateMove) undone(id fleet.HostID, h *Host) {
 	switch {
 	case x == nil:
 	case m.To == rollout.Failed || m.Code == reason.RevertFailed:
+		m.endTrial(id, nil)
 		h.setInstall(Install{Rollout: x.Rollout, Set: x.Set, Lacks: reason.RevertFailed})
 	case m.To == rollout.Soaking && m.Outcome != nil: // it keeps the rest, which a later revert can still undo
 		rest := *x
@@ -284,7 +294,7 @@ func (m *updateMove) endTrial(id fleet.HostID, kept []packages.Release) {
 		}
 	}
 	if c.Releases = without(c.Releases, func(release packages.Release) bool { return !slices.Contains(kept, release) }); c.Releases != nil {
-		c.Until = m.at.Add(m.r.CanarySoak(m.Wave))
+		c.Until, c.Interrupted = m.at.Add(m.r.CanarySoak(m.Wave)), time.Time{}
 		m.r.Canaries = append(m.r.Canaries, c)
 	}
 }
