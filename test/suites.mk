@@ -160,6 +160,9 @@ bench-plan: ## Measure the planner and the simulator with a million hosts
 bench-history: ## Measure the cost of 500 completed rollouts on a server with 10,000 hosts (minutes)
 	@$(call benchmark,internal/server,History) | grep '^bench '
 
+bench-stop: ## Check that an emergency stop reaches 10,000 hosts within 5 seconds (seconds)
+	@$(call benchmark,internal/server,StopAll)
+
 bench-updates: ## Measure the memory and the query time of pending updates with 100,000 hosts (a minute)
 	@$(call benchmark,internal/server,Updates) | $(figures)
 
