@@ -94,7 +94,7 @@ func TestDrainedHostRepeatsOnlyWhatCanHaveChanged(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			h, s := orderSpiedReboot(t, tc.setUp)
-			h.server.wait(h.id, "that it reboots", func(r wire.Report) bool { return r.Phase == wire.PhaseRebooting })
+			h.server.wait(h.id, "that it reboots", func(r wire.Report) bool { return r.Phase == wire.PhasePerforming })
 			h.awaitShutdown()
 			if prepares, probes := s.prepares.Load(), s.probes.Load(); prepares != tc.prepares || probes != tc.probes {
 				t.Errorf("the drained host prepared the kernel %d times and probed %d times, want %d and %d", prepares, probes, tc.prepares, tc.probes)

@@ -154,7 +154,7 @@ func TestKernelThatDoesNotProveItself(t *testing.T) {
 				must(t, agenttest.Checks{Kernel: h.kernel}.Sicken(otherKernel))
 			}
 			h.rebootInto(1, otherKernel)
-			h.server.wait(h.id, "that it goes", func(r wire.Report) bool { return r.Phase == wire.PhaseRebooting })
+			h.server.wait(h.id, "that it goes", func(r wire.Report) bool { return r.Phase == wire.PhasePerforming })
 			h.server.deaf.Store(strings.Contains(why, "server"))
 			h.goesDown()
 			h.goesDown()

@@ -287,7 +287,7 @@ func (p *packageHost) order(generation uint64, undo bool, then packages.Then, pk
 	p.server.locked(func() { p.server.set = set })
 	p.allow("r1")
 	d := p.desired(generation, "")
-	d.Order(wire.ActionPackages, packages.Order{Undo: undo, Set: set.Digest(), Then: then, Only: p.only}.String(), fmt.Sprint("n", generation))
+	d.Action, d.Packages, d.Nonce = wire.ActionPackages, packages.Order{Undo: undo, Set: set.Digest(), Then: then, Only: p.only}, fmt.Sprint("n", generation)
 	p.server.order(d)
 }
 

@@ -160,7 +160,7 @@ func TestPackagesWaitForTheRightSetAndTheLock(t *testing.T) {
 	p.start()
 	p.wait(wire.PhaseWaiting, 1, "the server has not sent the package set")
 	p.order(1, false, packages.ThenRestart, web2)
-	p.wait(wire.PhaseRebooting, 1, "apt holds the lock")
+	p.wait(wire.PhasePerforming, 1, "apt holds the lock")
 	p.with(func() { delete(p.errs, "install") })
 	p.done(1)
 	p.has("2", "")
@@ -173,7 +173,7 @@ func TestPackagesInstallSurvivesOrdersAndTheStopFile(t *testing.T) {
 	p.order(1, false, packages.ThenRestart, web2)
 	<-p.hung
 	p.server.order(p.desired(2, ""))
-	p.wait(wire.PhaseRebooting, 2, "installing packages")
+	p.wait(wire.PhasePerforming, 2, "installing packages")
 	stop := filepath.Join(p.folder.Config, "stop")
 	must(t, os.WriteFile(stop, nil, 0o644))
 	p.wait(wire.PhaseWaiting, 2, "stop file")
@@ -228,7 +228,7 @@ func TestPackagesBootTheirKernelOnce(t *testing.T) {
 	p := newPackageHost(t)
 	p.start()
 	p.order(1, false, packages.ThenRestartOrReboot, newKernel, web2)
-	p.wait(wire.PhaseRebooting, 1, "rebooting into kernel "+otherKernel)
+	p.wait(wire.PhasePerforming, 1, "rebooting into kernel "+otherKernel)
 	p.isDefault(p.loader, oldKernel)
 	p.reboots()
 	if r := p.done(1); r.Kernel.Release != otherKernel || len(r.Crashes) > 0 {

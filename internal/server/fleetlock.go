@@ -181,7 +181,7 @@ func (o *owner) speakFor(h *host) {
 	h.report = wire.Report{Version: wire.Version, Host: h.reg.Host, Name: h.reg.Name, Boot: "unknown", Mode: fleet.ModeObserve, Phase: wire.PhaseIdle,
 		Reason: "no agent; the host requests its reboots through FleetLock"}
 	if h.away() {
-		h.report.Phase, h.report.Out, h.report.Reason = wire.PhaseRebooting, true, "holds a reboot slot"+since(h.reg.Locked)
+		h.report.Phase, h.report.Out, h.report.Reason = wire.PhasePerforming, true, "holds a reboot slot"+since(h.reg.Locked)
 	}
 	h.told, h.seen = o.looked, o.looked
 	o.view.Report(h.report, o.looked)

@@ -52,8 +52,8 @@ func (o *owner) show(h *host, at clock.Reading) api.Host {
 	if !h.told.IsZero() {
 		out.Report, out.Facts = view.Report(h.report), h.report.Selectable().Map()
 	}
-	if d := o.state.Decided(h.reg.Host); d != nil && d.Act != nil && (d.Phase == rollout.Rebooting || h.report.Phase == wire.PhaseRebooting) {
-		out.Action, out.PhaseLabel = api.Action(d.Act.Action), d.Label(rollout.Rebooting)
+	if d := o.state.Decided(h.reg.Host); d != nil && d.Act != nil && (d.Phase == rollout.Performing || h.report.Phase == wire.PhasePerforming) {
+		out.Action, out.PhaseLabel = api.Action(d.Act.Action), d.Label(rollout.Performing)
 	}
 	for _, l := range h.report.Live {
 		out.Patches = append(out.Patches, o.patchName(l))

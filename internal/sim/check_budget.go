@@ -59,7 +59,7 @@ func (c *checker) isOut(r *rollout.Rollout, id fleet.HostID) bool {
 		return true
 	}
 	switch seen.Report.Phase {
-	case wire.PhaseDraining, wire.PhaseRebooting, wire.PhaseVerifying, wire.PhaseWarming:
+	case wire.PhaseDraining, wire.PhasePerforming, wire.PhaseVerifying, wire.PhaseWarming:
 		return true
 	}
 	return c.host(id).phase.Acting() || seen.Report.Boot == "" || seen.Report.Out || c.w.at(c.w.now).Sub(seen.Heard) > r.Policy.Timeouts.Silent

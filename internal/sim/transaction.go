@@ -41,15 +41,14 @@ func (h *host) hasSet(r *rollout.Rollout) bool {
 
 // prepareUpdate completes the result of a Prepare for a packages order.
 func (h *host) prepareUpdate(s *shard, a converge.Action, now time.Duration) {
-	order, err := packages.ParseOrder(a.Object)
-	p, ready := h.pkgs, &h.m.ready
+	var err error
+	order, p, ready := a.Update.Order, h.pkgs, &h.m.ready
 	switch {
-	case err != nil:
 	case order.Undo:
 		ready.Update.Undoes, err = p.planUndo(h.j.Installed, order)
 		ready.Update.Nothing = err == nil && len(ready.Update.Undoes) == 0
 	case p == nil || p.offered == nil || p.offered.Digest() != order.Set:
-		s.fail("host %s: the server did not send the set of %s", h.id, a.Object)
+		s.fail("host %s: the server did not send the set of %s", h.id, order)
 	default:
 		t := p.resolve(s.at(now))
 		t.nonce, t.rollout = a.Nonce, h.j.Desired.Rollout
@@ -100,7 +99,7 @@ func (p *hostPackages) planUndo(installed []converge.InstalledSet, order package
 	changedBy := map[string]string{} // package name to the later set
 	for _, set := range slices.Backward(installed) {
 		t, work := p.transaction(set.Nonce), converge.Work{}
-		if w, changes := converge.UndoWork(set, t.plan, order.Only); changes && set.Set == order.Set {
+		if w, changes := converge.UndoWork(set, t.plan, order); changes && set.Set == order.Set {
 			work, all = w, append(all, w)
 		}
 		for unit, c := range t.changes {

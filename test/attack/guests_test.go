@@ -22,7 +22,7 @@ func useUpBudget(t *testing.T, w *World) string {
 	hosts := []*Agent{w.Agent("h0"), w.Agent("h1")}
 	xs := w.Thieves(api.CreateTokenRequest{Mode: api.ModeObserve}, 2)
 	w.check(xs[0].Say(func(r *wire.Report) { r.Out = true }))
-	w.check(xs[1].Say(func(r *wire.Report) { r.Phase = wire.PhaseRebooting }))
+	w.check(xs[1].Say(func(r *wire.Report) { r.Phase = wire.PhasePerforming }))
 	w.Bundle("fix", agenttest.Module{})
 	w.check(w.Post(api.PathRollouts, api.StartRolloutRequest{Policy: everywhere + "unavailable: 1\nbudgets:\n  - {name: service, unavailable: 1}\n"}, nil))
 	for i, a := range hosts {

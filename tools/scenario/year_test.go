@@ -57,7 +57,7 @@ func TestEachInvariantHasAControl(t *testing.T) {
 		tamper                func(*host, *wire.Report)
 	}{
 		{name: "hosts hide that they are drained", breaks: safety, script: "wait 2d", tamper: func(h *host, r *wire.Report) {
-			if r.Phase == wire.PhaseRebooting || r.Phase == wire.PhaseDraining {
+			if r.Phase == wire.PhasePerforming || r.Phase == wire.PhaseDraining {
 				r.Phase, r.Out, r.Nonce = wire.PhaseApplied, false, h.orders.Desired.Nonce
 			}
 		}},

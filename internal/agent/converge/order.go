@@ -40,7 +40,7 @@ func refuseDesired(j *Journal, d *wire.Desired) string {
 		return fmt.Sprintf("the order is outdated or replayed (generation %d, but the machine was created at generation %d)", d.Generation, j.Floor)
 	case d.Generation > old.Generation:
 		return ""
-	case content(d) != content(old):
+	case content(d) != content(old) || d.Packages != old.Packages:
 		return fmt.Sprintf("the order differs from the one that the host already accepted as generation %d", d.Generation)
 	}
 	return ""

@@ -38,7 +38,13 @@ func (t *turn) ordered() bool {
 }
 
 // what is the ordered action in words.
-func (t *turn) what() string { return t.j.Desired.Action.Kind().Verb(t.j.Desired.Object()) }
+func (t *turn) what() string {
+	d := &t.j.Desired
+	if d.Action == wire.ActionPackages {
+		return d.Packages.Describe("update packages", "revert the package update")
+	}
+	return d.Action.Kind().Verb(d.Object())
+}
 
 // isOrdered says whether the host is what is ordered, without doing anything.
 func (t *turn) isOrdered() bool {
@@ -71,13 +77,13 @@ func (t *turn) begin() bool {
 		return true
 	}
 	r := t.record(RecordBegun)
-	r.Order, r.Nonce, r.Action, r.Object = t.order, d.Nonce, d.Action, d.Object()
+	r.Order, r.Nonce, r.Action, r.Object = t.order, d.Nonce, d.Action, d.EncodedObject()
 	r.From, r.Run, r.Beyond = new(t.o.Kernel), t.o.Ready.Run, t.until(t.j.StartTimes.Acts, t.o.Limits.Actions) != 0
 	if d.Rollout != "" {
 		r.Permit = t.o.Permit
 	}
-	if order, ok := t.packageOrder(); ok {
-		return t.beginUpdate(r, order)
+	if d.Action == wire.ActionPackages {
+		return t.beginUpdate(r, d.Packages)
 	}
 	t.perform(r.Run)
 	t.out.Record = r
@@ -104,7 +110,7 @@ func (t *turn) unready(phase wire.Phase) bool {
 	switch {
 	case !asked || r.Out != t.o.Out || r.Until <= t.now:
 		return t.do(Action{Kind: Prepare, Phase: phase, Does: d.Action, Object: d.Object(), Nonce: d.Nonce, Kexec: d.Kexec, After: soon * 5, Reason: reason,
-			Update: &UpdateTask{Installed: t.j.Installed}})
+			Update: &UpdateTask{Order: d.Packages, Installed: t.j.Installed}})
 	case r.Not == "":
 		return false
 	case r.Passing:
@@ -121,7 +127,7 @@ func (t *turn) goBack() bool {
 		t.o.Default == "" || t.o.Default == t.o.Kernel.Release || last.From.Release == t.o.Kernel.Release {
 		return false
 	}
-	a := Action{Kind: Perform, Phase: wire.PhaseRebooting, Does: wire.ActionReboot, Object: last.From.Release, Nonce: last.Nonce + "-back", Back: true,
+	a := Action{Kind: Perform, Phase: wire.PhasePerforming, Does: wire.ActionReboot, Object: last.From.Release, Nonce: last.Nonce + "-back", Back: true,
 		Reason: fmt.Sprintf("rebooting into the previous kernel %s: %s", last.From.Release, last.Failed)}
 	if !last.Returning {
 		a.Record = t.record(RecordReturning)
@@ -138,7 +144,7 @@ func (t *turn) disrupts() bool {
 
 func (t *turn) perform(run string) bool {
 	d := t.j.Desired
-	return t.do(Action{Kind: Perform, Phase: wire.PhaseRebooting, Does: d.Action, Object: d.Object(), Nonce: d.Nonce, Kexec: d.Kexec, Run: run, Reason: "about to " + t.what()})
+	return t.do(Action{Kind: Perform, Phase: wire.PhasePerforming, Does: d.Action, Object: d.Object(), Nonce: d.Nonce, Kexec: d.Kexec, Run: run, Reason: "about to " + t.what()})
 }
 
 // Acted is the record of what came of a Perform that does not end the boot.

@@ -62,7 +62,7 @@ func TestNextOfOrders(t *testing.T) {
 		phase  wire.Phase
 		reason string
 	}{
-		{"boots", ordered, func(s *situation) {}, Perform, wire.PhaseRebooting, "reboot the host into " + goodKernel},
+		{"boots", ordered, func(s *situation) {}, Perform, wire.PhasePerforming, "reboot the host into " + goodKernel},
 		{"prepares before it leaves", ordered, func(s *situation) { s.o.Out, s.j.Turning = false, TurningNot }, Prepare, wire.PhaseWaiting, "preparing to reboot"},
 		{"then leaves", ordered, func(s *situation) { s.o.Out, s.o.Ready.Out, s.j.Turning = false, false, TurningNot }, Leave, wire.PhaseDraining, "draining"},
 		{"asks again when it is out", ordered, func(s *situation) { s.o.Ready.Out = false }, Prepare, wire.PhaseDraining, "preparing to reboot"},
@@ -80,14 +80,14 @@ func TestNextOfOrders(t *testing.T) {
 		}, Wait, wire.PhaseRefused, "cannot drain the host"},
 		{"no permit", ordered, func(s *situation) { s.o.Permit = nil }, Wait, wire.PhaseDraining, "the server's permission"},
 		{"no permit to leave", ordered, func(s *situation) { s.o.Permit, s.o.Out, s.j.Turning = nil, false, TurningNot }, Wait, wire.PhaseWaiting, "the server's permission"},
-		{"no rollout, no permit needed", ordered, func(s *situation) { s.o.Permit, s.j.Desired.Rollout = nil, "" }, Perform, wire.PhaseRebooting, ""},
+		{"no rollout, no permit needed", ordered, func(s *situation) { s.o.Permit, s.j.Desired.Rollout = nil, "" }, Perform, wire.PhasePerforming, ""},
 		{"observe mode", ordered, func(s *situation) { s.o.Ceiling = fleet.ModeObserve }, Wait, wire.PhaseWaiting, "observe mode, which blocks the next step (rebooting)"},
 		{"stop file", ordered, func(s *situation) { s.o.Stopped = true }, Wait, wire.PhaseWaiting, "stop file"},
 		{"stop file holds the owner's agent too", ordered, func(s *situation) { s.o.Stopped, s.o.ByHand = true, true }, Wait, wire.PhaseWaiting, "stop file"},
 		{"is on that kernel", ordered, func(s *situation) { s.o.Kernel.Release, s.o.Out, s.j.Turning = goodKernel, false, TurningNot }, Note, "", "no afloat live patch"},
 		{"agent died before the boot ended", ordered, func(s *situation) {
 			s.j.Nonces, s.j.OrderedAction = []string{"n7"}, &OrderedAction{Nonce: "n7", Action: wire.ActionReboot, Object: goodKernel, Boot: "b"}
-		}, Perform, wire.PhaseRebooting, ""},
+		}, Perform, wire.PhasePerforming, ""},
 		{"agent died before the boot ended, and the owner put the host back", ordered, func(s *situation) {
 			s.j.Nonces, s.j.OrderedAction = []string{"n7"}, &OrderedAction{Nonce: "n7", Action: wire.ActionReboot, Object: goodKernel, Boot: "b"}
 			s.o.Out, s.j.Turning = false, TurningNot
@@ -100,11 +100,11 @@ func TestNextOfOrders(t *testing.T) {
 		{"probes", booted, func(s *situation) {}, Probe, wire.PhaseVerifying, ""},
 		{"old kernel came back", booted, func(s *situation) { s.o.Kernel.Release = modelKernel.Release }, Note, "", "did not reach"},
 		{"probe fails", booted, func(s *situation) { s.o.Probes = Probes{Known: true, Failed: "no answer"} }, Note, "", "did not reach"},
-		{"and it goes back", booted, failed, Perform, wire.PhaseRebooting, "rebooting into the previous kernel " + modelKernel.Release + ": no answer"},
+		{"and it goes back", booted, failed, Perform, wire.PhasePerforming, "rebooting into the previous kernel " + modelKernel.Release + ": no answer"},
 		{"and it goes back, whatever is ordered now", booted, func(s *situation) {
 			failed(s)
 			s.j.Desired.Action, s.j.Desired.Nonce, s.j.Desired.Kernel = wire.ActionLive, "", ""
-		}, Perform, wire.PhaseRebooting, "into the previous kernel"},
+		}, Perform, wire.PhasePerforming, "into the previous kernel"},
 		{"once", booted, func(s *situation) { failed(s); s.j.OrderedAction.Returned = true }, Wait, wire.PhaseFailed, "no answer; the host fell back"},
 		{"not from a default", booted, func(s *situation) { failed(s); s.o.Default = goodKernel }, Wait, wire.PhaseFailed, "no answer"},
 		{"not while stopped", booted, func(s *situation) { failed(s); s.o.Stopped = true }, Wait, wire.PhaseWaiting, "stop file"},
@@ -132,13 +132,13 @@ func TestNextOfOrders(t *testing.T) {
 			s.j.LastSatisfied, s.j.Turning, s.o.Out, s.o.Kernel.Release = "n7", TurningNot, false, modelKernel.Release
 		}, Wait, wire.PhaseFailed, "again after it was rebooted into"},
 
-		{"agent died before it knew of the restart", restarting, func(s *situation) {}, Perform, wire.PhaseRebooting, "restart web.service"},
+		{"agent died before it knew of the restart", restarting, func(s *situation) {}, Perform, wire.PhasePerforming, "restart web.service"},
 		{"restart is replaced by another order", restarting, func(s *situation) { s.j.Desired.Nonce, s.now = "n8", time.Hour }, Note, "", "no recorded result"},
 
-		{"agent died before it knew of the exchange", exchanging, func(s *situation) {}, Perform, wire.PhaseRebooting, "swap in module child"},
+		{"agent died before it knew of the exchange", exchanging, func(s *situation) {}, Perform, wire.PhasePerforming, "swap in module child"},
 		{"hot module needs no way out", exchanging, func(s *situation) {
 			s.j.OrderedAction, s.j.Nonces, s.j.Turning, s.o.Out, s.o.Ready.Out, s.o.Hot = nil, nil, TurningNot, false, false, []string{"child"}
-		}, Perform, wire.PhaseRebooting, "swap in module child"},
+		}, Perform, wire.PhasePerforming, "swap in module child"},
 		{"cold module does", exchanging, func(s *situation) {
 			s.j.OrderedAction, s.j.Nonces, s.j.Turning, s.o.Out, s.o.Ready.Out = nil, nil, TurningNot, false, false
 		}, Leave, wire.PhaseDraining, ""},

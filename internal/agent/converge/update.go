@@ -12,9 +12,10 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
-// UpdateTask is what the executor needs for a step of a package update. A Prepare has only Installed.
+// UpdateTask is what the executor needs for a step of a package update. A Prepare has only Order and Installed.
 type UpdateTask struct {
 	Update
+	Order     packages.Order // zero for a step
 	Installed []InstalledSet
 	Plan      *Plan
 }
@@ -124,34 +125,19 @@ func Undoable(installed []InstalledSet, order packages.Order) int {
 	return -1
 }
 
-// packageOrder returns the desired packages action, if that is what is ordered.
-func (t *turn) packageOrder() (packages.Order, bool) {
-	if t.j.Desired.Action != wire.ActionPackages {
-		return packages.Order{}, false
-	}
-	order, err := packages.ParseOrder(t.j.Desired.Payload)
-	return order, err == nil
-}
-
 // nothingToUpdate reports whether a packages order leaves the host as it is.
 func (t *turn) nothingToUpdate() bool {
-	order, ok := t.packageOrder()
-	if ok && order.Undo && Undoable(t.j.Installed, order) < 0 {
+	d := &t.j.Desired
+	if d.Packages.Undo && Undoable(t.j.Installed, d.Packages) < 0 {
 		return true
 	}
-	return ok && t.o.Ready.Nonce == t.j.Desired.Nonce && t.o.Ready.Update.Nothing
+	return d.Action == wire.ActionPackages && t.o.Ready.Nonce == d.Nonce && t.o.Ready.Update.Nothing
 }
 
 // preparationStalled reports whether a fault has kept a packages order from starting for too long.
 // The refusal lets the server go on without the host.
 func (t *turn) preparationStalled() bool {
 	return t.j.Desired.Action == wire.ActionPackages && t.o.Ready.Fault && t.j.StartTimes.Before+t.now >= t.j.Ordered+PrepareWithin
-}
-
-// undoesUpdate exempts an undo from the rate limit. Each one needs an install, which is limited.
-func (t *turn) undoesUpdate() bool {
-	order, _ := t.packageOrder()
-	return order.Undo
 }
 
 // beginUpdate journals the record that begins an action, as the start of an update.
@@ -208,8 +194,8 @@ func (t *turn) updating() bool {
 }
 
 func (t *turn) performStep(u Update) bool {
-	a := Action{Kind: Perform, Phase: wire.PhaseRebooting, Does: wire.ActionPackages, Nonce: u.stepID(), After: soon, Update: &UpdateTask{u, t.j.Installed, t.j.Plan},
-		Object: packages.Order{Undo: u.Undo, Set: u.Of.Set, Then: u.Then}.String()}
+	a := Action{Kind: Perform, Phase: wire.PhasePerforming, Does: wire.ActionPackages, Object: u.Of.Set, Nonce: u.stepID(), After: soon,
+		Update: &UpdateTask{Update: u, Installed: t.j.Installed, Plan: t.j.Plan}}
 	switch {
 	case u.Step == StepBooting:
 		a.Does, a.Object, a.Run, a.Back, a.Reason = wire.ActionReboot, u.Release, u.Release, u.Back, "rebooting into kernel "+u.Release
@@ -244,9 +230,9 @@ func (t *turn) rebootForUpdate(u Update) bool {
 		r = Ready{Not: cmp.Or(t.o.Unable, "reboots are not enabled on this host")}
 	case asked && r.Passing && !u.Back && t.now >= u.Since+t.o.Update.Patience:
 	case !asked || r.Until <= t.now:
-		return t.do(Action{Kind: Prepare, Phase: wire.PhaseRebooting, Does: wire.ActionReboot, Object: u.Release, Nonce: u.stepID(), After: soon, Reason: "preparing to reboot"})
+		return t.do(Action{Kind: Prepare, Phase: wire.PhasePerforming, Does: wire.ActionReboot, Object: u.Release, Nonce: u.stepID(), After: soon, Reason: "preparing to reboot"})
 	case r.Passing:
-		return t.wait(wire.PhaseRebooting, r.Until-t.now, "cannot reboot yet: %s", r.Not)
+		return t.wait(wire.PhasePerforming, r.Until-t.now, "cannot reboot yet: %s", r.Not)
 	}
 	switch {
 	case r.Not == "":

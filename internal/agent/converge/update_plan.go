@@ -2,7 +2,6 @@ package converge
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
@@ -82,15 +81,14 @@ type Work struct {
 	Kernel  bool `json:"kernel,omitempty"`
 }
 
-// UndoWork returns what an undo order does to one installed set, whose plan is p. only is
-// packages.Order.Only. It returns false if the order leaves the set as it is.
-func UndoWork(set InstalledSet, p *Plan, only string) (Work, bool) {
+// UndoWork returns what an undo order does to one installed set, whose plan is p.
+// It returns false if the order leaves the set as it is.
+func UndoWork(set InstalledSet, p *Plan, order packages.Order) (Work, bool) {
 	installed := p.all().minus(set.Without)
 	w := Work{Of: set, Undo: true, Units: installed}
-	if only != "" {
-		sources := strings.Split(only, ",")
+	if order.Only != "" {
 		named := p.where(func(u PlanUnit) bool {
-			return len(u.Sources) == 0 || slices.ContainsFunc(u.Sources, func(s string) bool { return slices.Contains(sources, s) })
+			return len(u.Sources) == 0 || slices.ContainsFunc(u.Sources, order.Names)
 		})
 		w.Units = p.WithDependents(named).among(installed)
 	}

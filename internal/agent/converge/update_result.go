@@ -40,8 +40,7 @@ func (j *Journal) Outcome(o *Observed, last Action) (*wire.UpdateResult, reason.
 			r.LeftOut = p.leftOut(Verdict{Units: p.all(), Code: code, Detail: o.Ready.Not})
 		}
 	case p == nil || p.Nonce != d.Nonce:
-		order, _ := packages.ParseOrder(d.Payload) // the server's word counts if the journal was lost
-		r.Changed = r.Changed || d.Acted && !order.Undo && !slices.Contains(j.Nonces, d.Nonce)
+		r.Changed = r.Changed || d.Acted && !d.Packages.Undo && !slices.Contains(j.Nonces, d.Nonce) // the server's word counts if the journal was lost
 	case u == nil || u.Nonce != d.Nonce || u.Search == nil:
 		r.LeftOut = p.leftOut()
 	default:

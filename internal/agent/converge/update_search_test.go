@@ -62,7 +62,7 @@ func (w *searchWorld) order(order packages.Order, cuts ...int) ending {
 	w.generation++
 	order.Set, order.Then = strings.Repeat("a", 32), packages.ThenRestartOrReboot
 	d := wire.Desired{Generation: w.generation, Mode: fleet.ModeAct}
-	d.Order(wire.ActionPackages, order.String(), fmt.Sprint("n", w.generation))
+	d.Action, d.Packages, d.Nonce = wire.ActionPackages, order, fmt.Sprint("n", w.generation)
 	return w.settle(&d, cuts...)
 }
 
@@ -129,8 +129,9 @@ func (w *searchWorld) apply(a Action) {
 func (w *searchWorld) prepare(a Action) {
 	r := w.ready
 	r.Nonce, r.Out, r.Until = a.Nonce, w.o.Out, w.now+time.Minute
-	if order, _ := packages.ParseOrder(a.Object); order.Undo {
-		work, ok := UndoWork(w.j.Installed[Undoable(w.j.Installed, order)], w.plan, order.Only)
+	if a.Does == wire.ActionPackages && a.Update.Order.Undo {
+		order := a.Update.Order
+		work, ok := UndoWork(w.j.Installed[Undoable(w.j.Installed, order)], w.plan, order)
 		r.Update = PreparedUpdate{Nothing: !ok, Undoes: []Work{work}}
 	} else if r.Update = (PreparedUpdate{Plan: w.plan, Nothing: len(w.plan.Units) == 0}); len(w.plan.kernel()) > 0 {
 		r.Update.Kernel = "new"
@@ -320,7 +321,7 @@ func TestFailureInRotationNamesWhatTheServiceUses(t *testing.T) {
 	} {
 		w := newSearchWorld(t, 3)
 		d := wire.Desired{Generation: 1, Mode: fleet.ModeAct, Soak: time.Hour}
-		d.Order(wire.ActionPackages, packages.Order{Set: strings.Repeat("a", 32), Then: packages.ThenRestart}.String(), "n")
+		d.Action, d.Packages, d.Nonce = wire.ActionPackages, packages.Order{Set: strings.Repeat("a", 32), Then: packages.ThenRestart}, "n"
 		w.settle(&d)
 		w.now += 50 * time.Minute
 		w.settle(nil)

@@ -41,7 +41,7 @@ func (w *updateWorld) fold(r Record) {
 // run follows an order to its end. The power fails before the effect of each action that cuts names.
 func (w *updateWorld) run(generation uint64, undo bool, cuts func(step int) bool) Action {
 	d := wire.Desired{Generation: generation, Mode: fleet.ModeAct}
-	d.Order(wire.ActionPackages, packages.Order{Undo: undo, Set: strings.Repeat("a", 32), Then: packages.ThenRestartOrReboot}.String(), fmt.Sprint("n", generation))
+	d.Action, d.Packages, d.Nonce = wire.ActionPackages, packages.Order{Undo: undo, Set: strings.Repeat("a", 32), Then: packages.ThenRestartOrReboot}, fmt.Sprint("n", generation)
 	for step := range 200 {
 		w.now += time.Second
 		a := Next(&d, w.j, w.o, w.now)
@@ -138,5 +138,16 @@ func TestInstallationThatKeepsTakingTheHostDownIsUndone(t *testing.T) {
 	})
 	if w.check(a, false); !strings.Contains(a.Reason, "went down 3 times during the installation") || len(w.j.Crashes) > 0 {
 		t.Errorf("got %q and crashes %v", a.Reason, w.j.Crashes)
+	}
+}
+
+func TestGenerationKeepsItsPackageOrder(t *testing.T) {
+	d := wire.Desired{Generation: 1, Action: wire.ActionPackages, Nonce: "n", Packages: packages.Order{Set: strings.Repeat("a", 32), Then: packages.ThenRestart}}
+	j := Journal{Desired: d}
+	if why := refuseDesired(&j, &d); why != "" {
+		t.Errorf("the same order was refused: %s", why)
+	}
+	if d.Packages.Undo = true; refuseDesired(&j, &d) == "" {
+		t.Error("another order of the same generation was accepted")
 	}
 }

@@ -103,7 +103,7 @@ func (t *turn) followVendor(c VendorChange) bool {
 	case c.Step == VendorApply && t.vendorBaseline(c), c.Step == VendorBoot && t.leave():
 		return true
 	}
-	a := Action{Kind: Perform, Phase: wire.PhaseRebooting, Does: wire.ActionVendor, Object: c.Order.String(), Nonce: fmt.Sprint(c.Nonce, "-", c.Seq), Vendor: &c}
+	a := Action{Kind: Perform, Phase: wire.PhasePerforming, Does: wire.ActionVendor, Object: c.Order.String(), Nonce: fmt.Sprint(c.Nonce, "-", c.Seq), Vendor: &c}
 	switch c.Step {
 	case VendorApply:
 		a.Reason = fmt.Sprintf("applying %s level %s", c.Order.Vendor, c.Order.Level)

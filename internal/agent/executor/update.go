@@ -52,11 +52,10 @@ var errUnhealthyBefore = errors.New("the host is unhealthy before the update")
 
 // OfferPackages hands over the set that came with a verified order.
 func (h *Executor) OfferPackages(d wire.Desired, set *packages.Set) error {
-	order, err := packages.ParseOrder(d.Payload)
-	if set == nil || h.hands.Packages == nil || d.Action != wire.ActionPackages || err != nil || order.Undo {
+	if set == nil || h.hands.Packages == nil || d.Action != wire.ActionPackages || d.Packages.Undo {
 		return nil
 	}
-	fresh, err := h.hands.Packages.Offer(set, order)
+	fresh, err := h.hands.Packages.Offer(set, d.Packages)
 	if fresh && h.hands.seen.ready.Passing {
 		h.hands.seen.ready.Until = 0 // it may have waited for this
 	}
@@ -101,15 +100,11 @@ func (h *Executor) lookAtPackages(ctx context.Context) bool {
 
 // prepareUpdate does in rotation all that can be done there. It also returns the action whose objections apply.
 func (h *Executor) prepareUpdate(ctx context.Context, a converge.Action, out bool) (p converge.PreparedUpdate, like wire.Action, err error) {
-	order, err := packages.ParseOrder(a.Object)
-	if err != nil {
-		return p, like, err
-	}
 	running, err := h.machine.Kernel()
 	if err != nil {
 		return p, like, err
 	}
-	reboots := false
+	order, reboots := a.Update.Order, false
 	if order.Undo {
 		p, err = h.hands.Packages.PrepareUndo(a.Update.Installed, order)
 		i := slices.IndexFunc(p.Undoes, func(w converge.Work) bool { return w.Kernel && w.Of.Kernel == running.Release })

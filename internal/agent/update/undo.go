@@ -27,7 +27,7 @@ func (u *Updater) PrepareUndo(installed []converge.InstalledSet, order packages.
 		} else if err != nil {
 			return p, err
 		}
-		w, affected := converge.UndoWork(set, planOf(s.Transaction, set.Kernel), order.Only)
+		w, affected := converge.UndoWork(set, planOf(s.Transaction, set.Kernel), order)
 		if !affected {
 			continue
 		}

@@ -70,8 +70,8 @@ func (l *lab) act(g *guest, d wire.Desired) bool {
 			a.did = map[string]bool{}
 		}
 		a.did[d.Nonce] = true
-		r.Phase, a.nonce, a.until = wire.PhaseRebooting, d.Nonce, l.now.Add(boots+a.slow)
-	case !a.down && r.Phase == wire.PhaseRebooting:
+		r.Phase, a.nonce, a.until = wire.PhasePerforming, d.Nonce, l.now.Add(boots+a.slow)
+	case !a.down && r.Phase == wire.PhasePerforming:
 		a.down = true
 	case a.lost:
 	default:
@@ -220,7 +220,7 @@ func TestAbortLetsHostsBeyondTheReturnFinish(t *testing.T) {
 	id := l.begin(toNewKernel + "unavailable: 4\nrate: 2 per 2m")
 	l.tick(2*time.Minute + 31*time.Second) // two are down, two drain
 	phases := l.s.Rollout(id).Waves[0].Hosts
-	if phases[rollout.Rebooting] != 2 || phases[rollout.Draining] != 2 {
+	if phases[rollout.Performing] != 2 || phases[rollout.Draining] != 2 {
 		t.Fatalf("phases are %v, want 2 rebooting and 2 draining", phases)
 	}
 	if _, err := l.do(state.Command{Verb: state.Abort, By: "op", Rollout: id}); err != nil {

@@ -74,7 +74,7 @@ func TestBlame(t *testing.T) {
 		{"boot after a restart", two, true, rollout.Verifying, wire.CrashUnorderedBoot, digest('a'), one, two},
 		{"silent after a restart", two, true, rollout.Soaking, "silent", digest('a'), one, two},
 		{"boot before the restart", two, true, rollout.Draining, wire.CrashUnorderedBoot, digest('a'), one, ""},
-		{"never came back", two, true, rollout.Rebooting, wire.CrashLost, digest('a'), two, ""},
+		{"never came back", two, true, rollout.Performing, wire.CrashLost, digest('a'), two, ""},
 		{"no patch loaded", two, true, rollout.Soaking, wire.CrashOops, "", two, ""},
 		{"no patch loaded and nothing done", two, true, rollout.Admitted, wire.CrashOops, "", "", ""},
 		{"somebody else's patch", two, true, rollout.Admitted, wire.CrashOops, digest('c'), "", ""},

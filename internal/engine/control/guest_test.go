@@ -25,7 +25,7 @@ func (l *lab) observer(id fleet.HostID, labels fleet.Labels) *guest {
 func TestObserversUseUpNoBudgetButTheirOwn(t *testing.T) {
 	down := map[string]func(*guest){
 		"it says it is out":     func(g *guest) { g.report.Out, g.deed.sick = true, true },
-		"it says it reboots":    func(g *guest) { g.report.Phase = wire.PhaseRebooting },
+		"it says it reboots":    func(g *guest) { g.report.Phase = wire.PhasePerforming },
 		"it was not seen since": func(g *guest) { g.silent = true },
 	}
 	for bound, blocks := range map[string]bool{

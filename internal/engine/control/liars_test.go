@@ -26,7 +26,7 @@ func (l *lab) lie(t *rapid.T, id fleet.HostID) {
 	switch pick(t, "lie", "phase", "generation", "live", "boot", "nonce", "going", "crash", "kernel", "out", "silent", "mode") {
 	case "phase":
 		r.Phase = pick(t, "phase", wire.PhaseIdle, wire.PhaseWaiting, wire.PhaseApplying, wire.PhaseApplied, wire.PhaseReverting, wire.PhaseReverted,
-			wire.PhaseFailed, wire.PhaseRefused, wire.PhaseDraining, wire.PhaseRebooting, wire.PhaseVerifying, wire.PhaseWarming)
+			wire.PhaseFailed, wire.PhaseRefused, wire.PhaseDraining, wire.PhasePerforming, wire.PhaseVerifying, wire.PhaseWarming)
 	case "generation":
 		g := l.s.Desired(id).Generation
 		r.Generation = pick(t, "generation", g, g+1, g+3, max(g, 1)-1)

@@ -135,9 +135,9 @@ func nextPhaseBack(h *state.Host, r *wire.Report) (rollout.HostPhase, string) {
 	switch {
 	case !acted && (gaveUp(r.Phase) || settled(r.Phase)):
 		return rollout.Reverted, said(r)
-	case acted && h.Act.Was == "" && (settled(r.Phase) && runs(h, r) || gaveUp(r.Phase) && !r.Out): // nothing to go back to
+	case acted && !h.Act.Reversible() && (settled(r.Phase) && runs(h, r) || gaveUp(r.Phase) && !r.Out): // nothing to go back to
 		return rollout.Reverted, said(r)
-	case acted && h.Act.Was != "" && settled(r.Phase):
+	case acted && h.Act.Reversible() && settled(r.Phase):
 		return rollout.Soaking, "the host made the change before it was canceled"
 	case acted && (h.Act.Action == wire.ActionPackages || h.Act.Action == wire.ActionVendor) && gaveUp(r.Phase): // a revert then orders the undo
 		return rollout.Failed, said(r)

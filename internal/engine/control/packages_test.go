@@ -76,7 +76,7 @@ func TestOneUnhealthyHostHoldsAndTwoRevert(t *testing.T) {
 	l.sicken("h3")
 	l.wantPhase(id, rollout.PhaseReverting)
 	for _, host := range l.ids {
-		if d := l.s.Desired(host); !strings.HasPrefix(d.Payload, "undo:") || l.s.PackageSet(host) != nil {
+		if d := l.s.Desired(host); !d.Packages.Undo || l.s.PackageSet(host) != nil {
 			t.Errorf("%s is ordered %+v", host, d)
 		}
 	}
@@ -98,7 +98,7 @@ func TestUnhealthyHostRevertsARolloutOnlyWhileItIsWatched(t *testing.T) {
 		l.tick(time.Hour)
 		l.tick(after)
 		l.sicken("h1")
-		if l.wantPhase(id, want); !strings.HasPrefix(l.s.Desired("h1").Payload, "undo:") {
+		if l.wantPhase(id, want); !l.s.Desired("h1").Packages.Undo {
 			t.Errorf("after %s, h1 is ordered %+v", after, l.s.Desired("h1"))
 		}
 	}
@@ -186,7 +186,7 @@ func TestUpdateThatBootsAnotherKernel(t *testing.T) {
 		l.v.Report(r, l.now)
 		l.turn()
 	}
-	say(0, wire.PhaseRebooting)
+	say(0, wire.PhasePerforming)
 	r.Boot, r.Kernel, r.Live = "boot-2", kernelNew, nil
 	say(20*time.Minute, wire.PhaseVerifying)
 	if l.s.Desired("h1").Live != digest('a') {
@@ -246,7 +246,7 @@ func TestRevertReachesHostsThatLaterRolloutsTook(t *testing.T) {
 	}
 	l.wantPhase(id, rollout.PhaseReverted)
 	for _, host := range l.ids {
-		if h := l.s.Host(host); h.Rollout != id || h.Phase != rollout.Reverted || !strings.HasPrefix(h.Act.Name, "undo:") || l.hosts[host].report.Nonce != h.Act.Nonce {
+		if h := l.s.Host(host); h.Rollout != id || h.Phase != rollout.Reverted || !h.Act.Packages.Undo || l.hosts[host].report.Nonce != h.Act.Nonce {
 			t.Errorf("%s is %+v", host, h)
 		}
 	}

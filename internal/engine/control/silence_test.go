@@ -60,7 +60,7 @@ func TestSilentHostUnderWayIsNotTakenBack(t *testing.T) {
 			continue
 		}
 		down++
-		if h := l.s.Host(host); h.Phase != rollout.Rebooting || h.Act.WayBack {
+		if h := l.s.Host(host); h.Phase != rollout.Performing || h.Act.WayBack {
 			t.Errorf("%s is silent, and %s: %+v", host, h.Phase, h.Act)
 		}
 	}

@@ -32,7 +32,7 @@ func TestExplainsAnAction(t *testing.T) {
 		t.Errorf("behind the budget: %+v", e)
 	}
 	l.tick(2 * time.Minute)
-	if e := said(rollout.Rebooting); !strings.HasPrefix(e.Reason, "reboot into 6.1.192-2: in progress") || e.Until.IsZero() {
+	if e := said(rollout.Performing); !strings.HasPrefix(e.Reason, "reboot into 6.1.192-2: in progress") || e.Until.IsZero() {
 		t.Errorf("rebooting: %+v", e)
 	}
 	l.minutes(25)

@@ -15,7 +15,6 @@ import (
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/kernel"
-	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -147,9 +146,7 @@ func (t *turn) applied(r *rollout.Rollout, report *wire.Report) *state.Act {
 	}
 	for digest := range r.UsedSets {
 		if set := r.UsedSet(digest); set != nil && set.Platform == on {
-			install := packages.Order{Set: digest, Then: r.Policy.Packages.Then}
-			undo := packages.Order{Undo: true, Set: digest, Then: install.Then}
-			return &state.Act{Action: wire.ActionPackages, Name: install.String(), Was: undo.String()}
+			return new((&state.Install{Set: digest}).Act(r.Policy.Packages.Then))
 		}
 	}
 	return nil
@@ -161,7 +158,10 @@ func (t *turn) bringBack(r *rollout.Rollout) {
 	for _, i := range p.Next(0, t.Now, maxHosts-t.hosts) {
 		t.Index.Given = t.rec.Seq
 		h := t.Index.Hosts[i].Decided
-		act := &state.Act{Action: h.Act.Action, Name: undoPayload(r, t.Index.Hosts[i].Status, h), Was: h.Act.Name, WayBack: true}
+		act := &state.Act{Action: h.Act.Action, Name: h.Act.Was, Was: h.Act.Name, WayBack: true}
+		if act.Action == wire.ActionPackages {
+			act.Packages = undoOrder(r, t.Index.Hosts[i].Status, h)
+		}
 		t.move(t.Index.Hosts[i].Status, state.Move{Rollout: r.ID, Wave: h.Wave, To: rollout.Reverting, Live: t.restores(h, t.Index.Hosts[i].Status.Report.Kernel), Act: act})
 	}
 }

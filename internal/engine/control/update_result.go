@@ -170,14 +170,12 @@ func (t *turn) soakFailed(r *rollout.Rollout, seen *inventory.HostStatus, h *sta
 
 // undoEnded places a host that has undone updates although its rollout goes on.
 func (t *turn) undoEnded(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host, m state.Move) bool {
-	x := h.InstallOf(r.ID)
-	order, _ := packages.ParseOrder(h.Act.Name) // the server wrote it
-	only := strings.Split(order.Only, ",")
+	x, order := h.InstallOf(r.ID), h.Act.Packages
 	switch {
 	case x == nil:
 		return false
 	case order.Only != "" && m.To == rollout.Reverted:
-		rest := x.Pick.In(r.AllSets()).Without(func(e packages.Entry) bool { return slices.Contains(only, e.Release.Source()) })
+		rest := x.Pick.In(r.AllSets()).Without(func(e packages.Entry) bool { return order.Names(e.Release.Source()) })
 		if rest == "" {
 			return false
 		}

@@ -145,23 +145,23 @@ func (t *turn) undoesLater(r *rollout.Rollout, id fleet.HostID, h *state.Host) b
 	})
 }
 
-// undoPayload returns the order by which a host goes back. An agent that can do so undoes only the withdrawn updates.
-func undoPayload(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host) string {
+// undoOrder returns the order by which a host goes back. An agent that can do so undoes only the withdrawn updates.
+func undoOrder(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host) packages.Order {
 	whole, undoing := r.Undoing[seen.ID]
 	x := h.InstallOf(r.ID)
 	if whole || !undoing || x == nil || seen.Report.Protocol < wire.UpdatesProtocol {
-		return h.Act.Was
+		return h.Act.Packages.Reversed()
 	}
 	var sources []string
 	for _, release := range state.WithdrawnOf(r, x.Pick) {
 		if packages.CheckName(release.Source()) != nil { // a host has made it up, and a comma would split it
-			return h.Act.Was
+			return h.Act.Packages.Reversed()
 		}
 		sources = append(sources, release.Source())
 	}
 	order := packages.Order{Undo: true, Set: x.Set, Then: r.Policy.Packages.Then, Only: strings.Join(sources, ",")}
-	if (wire.Desired{Action: wire.ActionPackages, Payload: order.String(), Nonce: r.ID}).Validate() != nil { // too many names
-		return h.Act.Was
+	if (wire.Desired{Action: wire.ActionPackages, Packages: order, Nonce: r.ID}).Validate() != nil { // too many names
+		return h.Act.Packages.Reversed()
 	}
-	return order.String()
+	return order
 }

@@ -250,8 +250,8 @@ type randomOrder struct {
 func (f *randomFleet) finish(id fleet.HostID, g *guest) {
 	r, d := &g.report, f.orders[id]
 	r.Phase, r.Out, r.Nonce, g.deed.nonce = wire.PhaseApplied, false, d.Nonce, ""
-	order, err := packages.ParseOrder(d.Payload)
-	if err != nil {
+	order := d.Packages
+	if d.Action != wire.ActionPackages {
 		return
 	}
 	result, key := &wire.UpdateResult{Nonce: d.Nonce}, string(id)+d.Rollout

@@ -120,11 +120,11 @@ func TestOrderChangesItsGenerationAfterAPartialRevert(t *testing.T) {
 	}
 	l.turn()
 	undo := l.s.Desired("h1")
-	if order, err := packages.ParseOrder(undo.Payload); err != nil || order.Only != "app" {
+	if undo.Packages.Only != "app" {
 		t.Fatalf("h1 is ordered %+v", undo)
 	}
 	l.endOrder("h1", wire.PhaseApplied, "", &wire.UpdateResult{})
-	if next := l.s.Desired("h1"); next.Payload != "" || next.Generation <= undo.Generation {
+	if next := l.s.Desired("h1"); next.Packages != (packages.Order{}) || next.Generation <= undo.Generation {
 		t.Errorf("after generation %d, h1 is ordered %+v", undo.Generation, next)
 	}
 	l.tick(time.Hour)
@@ -155,7 +155,7 @@ func TestUpdateNamedDuringAnUndoIsNotUndoneAgain(t *testing.T) {
 		l.turn()
 	}
 	l.endOrder("h1", wire.PhaseApplied, "", &wire.UpdateResult{})
-	if d := l.s.Desired("h1"); d.Payload != "" || len(l.s.Rollout(id).Undoing) > 0 {
+	if d := l.s.Desired("h1"); d.Packages != (packages.Order{}) || len(l.s.Rollout(id).Undoing) > 0 {
 		t.Errorf("h1 is ordered %+v, and %v wait for an undo", d, l.s.Rollout(id).Undoing)
 	}
 }
@@ -192,8 +192,8 @@ func TestSourceNameWithACommaIsUndoneWithItsSet(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.turn()
-	if order, err := packages.ParseOrder(l.s.Desired("h1").Payload); err != nil || !order.Undo || order.Only != "" {
-		t.Errorf("h1 is ordered %+v, %v", order, err)
+	if order := l.s.Desired("h1").Packages; !order.Undo || order.Only != "" {
+		t.Errorf("h1 is ordered %#v", order)
 	}
 }
 

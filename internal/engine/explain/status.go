@@ -156,7 +156,7 @@ func Final(s *state.State, id string) Status {
 
 // ofRecords is what the records alone say of a rollout.
 func ofRecords(r *rollout.Rollout) Status {
-	st := Status{ID: r.ID, Name: r.Policy.Name, Target: r.Policy.Target.String(), ActionLabel: r.Label(rollout.Rebooting), By: r.By, Started: r.Started, Finished: r.Finished(), Phase: r.Phase,
+	st := Status{ID: r.ID, Name: r.Policy.Name, Target: r.Policy.Target.String(), ActionLabel: r.Label(rollout.Performing), By: r.By, Started: r.Started, Finished: r.Finished(), Phase: r.Phase,
 		Reason: r.Reason, Code: r.Code(), Exposed: r.Exposure.Exposed, Reboot: r.Reboot, StoppedBy: r.StoppedBy, HoldRule: r.Hold.Rule, Sets: r.Sets}
 	if r.Feed != nil {
 		st.AddedCVEs = r.Feed.Added

@@ -112,7 +112,7 @@ func whileActing(t *index.Moment, r *rollout.Rollout, seen *inventory.HostStatus
 	case h.MayBeDown(phase) && t.Now.Sub(seen.Heard) > limits.Silent:
 		b.Reason, b.Frees = h.Act.String()+": the host has been down since "+humanize.Time(seen.Heard.UTC()), "the host is back, or counts as lost"
 		b.Until = state.Later(seen.Heard, h.Since).Add(limits.Boot)
-	case phase == rollout.Rebooting:
+	case phase == rollout.Performing:
 		b.Reason, b.Frees, b.Until = h.Act.String()+": in progress"+said, "the host is back, or counts as lost", state.Later(seen.Heard, h.Since).Add(limits.Boot)
 	case phase == rollout.Verifying:
 		b.Reason, b.Frees, b.Until, b.Limit = "the agent is verifying the change"+said, "the health checks pass", h.Since.Add(limits.Stuck), true
@@ -131,12 +131,13 @@ func whileActing(t *index.Moment, r *rollout.Rollout, seen *inventory.HostStatus
 // waitsToGoBack says what keeps a host from starting on its way back.
 func waitsToGoBack(t *index.Moment, r *rollout.Rollout, h *state.Host, seen *inventory.HostStatus) *eligible.Blocker {
 	i, _ := t.Inventory.Place(seen.ID)
+	was := cmp.Or(h.Act.Was, "its previous packages")
 	if b := t.WayBack(r).Blocked(i, t.Now); b != nil {
 		out := heldByBudget(t, r, b)
-		out.Reason = fmt.Sprintf("the host is waiting to revert to %s: %s", h.Act.Was, out.Reason)
+		out.Reason = fmt.Sprintf("the host is waiting to revert to %s: %s", was, out.Reason)
 		return out
 	}
-	return eligible.Blocked(eligible.KindNone, shortly, "the host is about to revert to %s", h.Act.Was)
+	return eligible.Blocked(eligible.KindNone, shortly, "the host is about to revert to %s", was)
 }
 
 // heldByBudget puts a budget's word with the hosts that use it up, and when the first

@@ -89,7 +89,7 @@ func (r *rig) expect(t *testing.T, want ...string) {
 
 func TestDowntime(t *testing.T) {
 	r := newRig()
-	r.until(100).say(func(w *wire.Report) { w.Phase = wire.PhaseRebooting }) // an action without a drain
+	r.until(100).say(func(w *wire.Report) { w.Phase = wire.PhasePerforming }) // an action without a drain
 	r.until(200).say(func(w *wire.Report) { w.Phase, w.Out = wire.PhaseIdle, true })
 	r.until(300).say(func(w *wire.Report) { w.Out = false })
 	r.until(400).silent = true // a reboot that is too short to be missed

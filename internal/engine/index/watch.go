@@ -159,7 +159,7 @@ func patience(of *policy.Policy, h *state.Host, p rollout.HostPhase) time.Durati
 		}
 	case rollout.Draining:
 		return t.Drain
-	case rollout.Rebooting, rollout.Reverting:
+	case rollout.Performing, rollout.Reverting:
 		return max(t.Boot, t.Stuck)
 	}
 	return t.Stuck

@@ -85,8 +85,8 @@ func ActionPhase(p wire.Phase) (rollout.HostPhase, bool) {
 	switch p {
 	case wire.PhaseDraining:
 		return rollout.Draining, true
-	case wire.PhaseRebooting:
-		return rollout.Rebooting, true
+	case wire.PhasePerforming:
+		return rollout.Performing, true
 	case wire.PhaseVerifying:
 		return rollout.Verifying, true
 	case wire.PhaseWarming:

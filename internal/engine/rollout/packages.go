@@ -10,17 +10,16 @@ import (
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
-// NoteOrder records which of the frozen sets an admission installs.
-func (r *Rollout) NoteOrder(payload string) {
-	order, err := packages.ParseOrder(payload)
-	if _, known := r.UsedSets[order.Set]; known || err != nil {
+// NoteOrder records that an admission installs the frozen set with a digest.
+func (r *Rollout) NoteOrder(digest string) {
+	if _, known := r.UsedSets[digest]; known {
 		return
 	}
-	if i := slices.IndexFunc(r.Sets, func(s packages.Set) bool { return s.Digest() == order.Set }); i >= 0 {
+	if i := slices.IndexFunc(r.Sets, func(s packages.Set) bool { return s.Digest() == digest }); i >= 0 {
 		if r.UsedSets == nil {
 			r.UsedSets = map[string]int{}
 		}
-		r.UsedSets[order.Set] = i
+		r.UsedSets[digest] = i
 	}
 }
 
@@ -35,7 +34,7 @@ func (r *Rollout) AllSets() []packages.Set {
 // NoteUsed records that hosts were ordered to install a part of the set at an index of AllSets.
 func (r *Rollout) NoteUsed(index int) {
 	if index < len(r.Sets) && !slices.Contains(slices.Collect(maps.Values(r.UsedSets)), index) {
-		r.NoteOrder(packages.Order{Set: r.Sets[index].Digest(), Then: packages.ThenNothing}.String())
+		r.NoteOrder(r.Sets[index].Digest())
 	}
 }
 

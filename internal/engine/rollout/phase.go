@@ -11,23 +11,23 @@ import (
 type HostPhase string
 
 const (
-	Waiting   HostPhase = "waiting"   // not admitted: the planner says why
-	Admitted  HostPhase = "admitted"  // told to start
-	Applying  HostPhase = "applying"  // live: fetching, loading, in transition
-	Soaking   HostPhase = "soaking"   // has the target, its wave is not over
-	Draining  HostPhase = "draining"  // leaving rotation
-	Rebooting HostPhase = "rebooting" // down: booting, being replaced, its module or unit exchanged
-	Verifying HostPhase = "verifying" // back, being checked
-	Warming   HostPhase = "warming"   // in rotation, not at full strength yet
-	Done      HostPhase = "done"      // has the target, and its wave is over or the rollout aborted
-	Failed    HostPhase = "failed"    // could not get or keep the target, and was told to be what it was
-	Reverting HostPhase = "reverting" // told to be what it was before
-	Reverted  HostPhase = "reverted"  // is what it was before
+	Waiting    HostPhase = "waiting"   // not admitted: the planner says why
+	Admitted   HostPhase = "admitted"  // told to start
+	Applying   HostPhase = "applying"  // live: fetching, loading, in transition
+	Soaking    HostPhase = "soaking"   // has the target, its wave is not over
+	Draining   HostPhase = "draining"  // leaving rotation
+	Performing HostPhase = "rebooting" // carrying out the action, whichever it is; the value is the released spelling
+	Verifying  HostPhase = "verifying" // back, being checked
+	Warming    HostPhase = "warming"   // in rotation, not at full strength yet
+	Done       HostPhase = "done"      // has the target, and its wave is over or the rollout aborted
+	Failed     HostPhase = "failed"    // could not get or keep the target, and was told to be what it was
+	Reverting  HostPhase = "reverting" // told to be what it was before
+	Reverted   HostPhase = "reverted"  // is what it was before
 )
 
 // HostPhases lists every phase in the order of the way through a rollout.
 func HostPhases() []HostPhase {
-	return []HostPhase{Waiting, Admitted, Draining, Applying, Rebooting, Verifying, Warming, Soaking, Done, Failed, Reverting, Reverted}
+	return []HostPhase{Waiting, Admitted, Draining, Applying, Performing, Verifying, Warming, Soaking, Done, Failed, Reverting, Reverted}
 }
 
 // Transition is one allowed move of a host and what causes it.
@@ -42,18 +42,18 @@ var transitions = slices.Concat(
 	enter(Admitted, "The wave is open, and the budgets allow the host to start.", Waiting),
 	enter(Applying, "The agent reports that it is loading the live patch.", Admitted),
 	enter(Draining, "The agent reports that it is draining the host.", Admitted),
-	enter(Rebooting, "The agent reports that it is performing the action.", Admitted, Draining),
-	enter(Verifying, "The action is done, and the agent runs the health checks.", Admitted, Draining, Rebooting),
-	enter(Warming, "The host is back in rotation.", Admitted, Draining, Rebooting, Verifying),
-	enter(Soaking, "The host has the target and is in service.", Admitted, Applying, Draining, Rebooting, Verifying, Warming),
+	enter(Performing, "The agent reports that it is performing the action.", Admitted, Draining),
+	enter(Verifying, "The action is done, and the agent runs the health checks.", Admitted, Draining, Performing),
+	enter(Warming, "The host is back in rotation.", Admitted, Draining, Performing, Verifying),
+	enter(Soaking, "The host has the target and is in service.", Admitted, Applying, Draining, Performing, Verifying, Warming),
 	enter(Done, "The wave ends, or the rollout is aborted.", Soaking),
-	enter(Failed, "The agent reports a failure or refuses the change, or the host does not come back.", Admitted, Applying, Draining, Rebooting, Verifying, Warming),
+	enter(Failed, "The agent reports a failure or refuses the change, or the host does not come back.", Admitted, Applying, Draining, Performing, Verifying, Warming),
 	enter(Failed, "The host no longer has the target.", Soaking, Done),
 	enter(Failed, "The revert fails.", Reverting),
 	enter(Waiting, "The host is retried, because it went down without evidence of a crash.", Failed),
-	enter(Waiting, "A package update has left the host as it was: the host is set aside, or needs nothing.", Admitted, Draining, Rebooting, Verifying, Warming, Reverting),
+	enter(Waiting, "A package update has left the host as it was: the host is set aside, or needs nothing.", Admitted, Draining, Performing, Verifying, Warming, Reverting),
 	enter(Reverting, "The rollout is aborted or reverted, or its bundle is withdrawn.", Admitted, Applying, Draining),
-	enter(Reverting, "The rollout is reverted, or its bundle is withdrawn.", Rebooting, Verifying, Warming, Soaking, Done, Failed),
+	enter(Reverting, "The rollout is reverted, or its bundle is withdrawn.", Performing, Verifying, Warming, Soaking, Done, Failed),
 	enter(Reverted, "The agent reports the previous state.", Reverting),
 	enter(Soaking, "The host made the change before it was canceled.", Reverting),
 )
@@ -73,7 +73,7 @@ func CanMove(from, to HostPhase) bool {
 // Acting says that a host in the phase is on its way: it is in an action.
 func (p HostPhase) Acting() bool {
 	switch p {
-	case Admitted, Applying, Draining, Rebooting, Verifying, Warming, Reverting:
+	case Admitted, Applying, Draining, Performing, Verifying, Warming, Reverting:
 		return true
 	}
 	return false
@@ -83,7 +83,7 @@ func (p HostPhase) Acting() bool {
 // action that disrupts: an abort lets it finish.
 func (p HostPhase) Acted() bool {
 	switch p {
-	case Rebooting, Verifying, Warming, Soaking, Done:
+	case Performing, Verifying, Warming, Soaking, Done:
 		return true
 	}
 	return false
@@ -132,7 +132,7 @@ func (p Phase) Over() bool { return p == PhaseAborted || p == PhaseReverted }
 
 // Label returns a phase of the rollout's hosts as people read it.
 func (r *Rollout) Label(p HostPhase) string {
-	if p != Rebooting || !r.Policy.Target.CVE {
+	if p != Performing || !r.Policy.Target.CVE {
 		return r.Policy.Target.Kind().PhaseLabel(string(p))
 	}
 	if r.Policy.Fallback == policy.FallbackReboot {

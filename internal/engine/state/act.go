@@ -1,6 +1,9 @@
 package state
 
 import (
+	"bytes"
+	"encoding/json"
+
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -15,6 +18,8 @@ type Act struct {
 	// Was is what the host goes back to: the kernel it ran, or the earlier
 	// module or image. "" when there is nothing to go back to.
 	Was string `json:"was,omitempty"`
+	// Packages is the order of the packages action, which has no Name and Was. In JSON it takes their place.
+	Packages packages.Order `json:"-"`
 	// Pick is what a package order installs. It is "" for a whole set, which earlier releases ordered.
 	Pick packages.Pick `json:"pick,omitempty"`
 	// Nonce is set when the order is applied: a host acts once on each.
@@ -28,8 +33,38 @@ type Act struct {
 	WayBack bool `json:"back,omitempty"`
 }
 
+// plainAct is Act without its JSON methods.
+type plainAct Act
+
+func (d Act) MarshalJSON() ([]byte, error) {
+	if d.Action == wire.ActionPackages {
+		d.Name, d.Was = d.Packages.Encode(), d.Packages.Reversed().Encode()
+	}
+	return json.Marshal(plainAct(d))
+}
+
+// UnmarshalJSON refuses unknown fields, because the log's decoder does and cannot pass that on.
+func (d *Act) UnmarshalJSON(data []byte) error {
+	dec := json.NewDecoder(bytes.NewReader(data))
+	dec.DisallowUnknownFields()
+	err := dec.Decode((*plainAct)(d))
+	if err == nil && d.Action == wire.ActionPackages {
+		d.Packages, err = packages.ParseOrder(d.Name)
+		d.Name, d.Was = "", ""
+	}
+	return err
+}
+
 // String says what is ordered, for people.
-func (d *Act) String() string { return d.Action.Kind().Noun(d.Name) }
+func (d *Act) String() string {
+	if d.Action == wire.ActionPackages {
+		return d.Packages.String()
+	}
+	return d.Action.Kind().Noun(d.Name)
+}
+
+// Reversible reports whether a second order can undo this one.
+func (d *Act) Reversible() bool { return d.Was != "" || d.Action == wire.ActionPackages }
 
 // BootsSame reports whether the order is a boot that keeps the kernel.
 func (d *Act) BootsSame() bool { return d.Name == "" && d.Action.Boots() }
@@ -43,6 +78,7 @@ func (d *Act) Fill(out *wire.Desired) {
 		return
 	}
 	out.Order(d.Action, d.Name, d.Nonce)
+	out.Packages = d.Packages
 }
 
 // Done says that a host which has settled has acted on the order, and is what it

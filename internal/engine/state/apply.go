@@ -120,7 +120,7 @@ func (s *State) applyMove(m Move, rec Record) error {
 		if m.To == rollout.Admitted && m.Act != nil && m.Act.Pick != "" {
 			s.noteAdmission(r, m)
 		} else if m.To == rollout.Admitted && m.Act != nil {
-			r.NoteOrder(m.Act.Name)
+			r.NoteOrder(m.Act.Packages.Set)
 		}
 		updates := updateMove{s: s, r: r, Move: m, at: rec.At}
 		for n, h := range hosts {

@@ -181,7 +181,7 @@ func (h *Host) MayBeDown(phase rollout.HostPhase) bool {
 		return false
 	}
 	switch phase {
-	case rollout.Admitted, rollout.Draining, rollout.Rebooting, rollout.Reverting:
+	case rollout.Admitted, rollout.Draining, rollout.Performing, rollout.Reverting:
 		return true
 	}
 	return false
@@ -218,6 +218,9 @@ func (a Admission) Member(id fleet.HostID) rollout.Member {
 func (h *Host) Label(phase rollout.HostPhase) string {
 	if h.Act == nil {
 		return string(phase)
+	}
+	if phase == rollout.Performing && h.Act.Packages.Undo {
+		return string(rollout.Reverting)
 	}
 	return h.Act.Action.Kind().PhaseLabel(string(phase))
 }

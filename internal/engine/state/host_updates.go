@@ -73,8 +73,7 @@ type Install struct {
 
 // Act returns the order that made the Install.
 func (x *Install) Act(then packages.Then) Act {
-	install, undo := packages.Order{Set: x.Set, Then: then}, packages.Order{Undo: true, Set: x.Set, Then: then}
-	return Act{Action: wire.ActionPackages, Name: install.String(), Was: undo.String(), Pick: x.Pick}
+	return Act{Action: wire.ActionPackages, Packages: packages.Order{Set: x.Set, Then: then}, Pick: x.Pick}
 }
 
 // InstallOf returns what the host has of a rollout, or nil. The host may be nil.

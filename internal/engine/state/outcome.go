@@ -204,7 +204,7 @@ func (m *updateMove) noteFailedRevert(h *Host, act *Act) {
 		pick = x.Pick
 	}
 	releases := m.releasesOf(pick)
-	if order, _ := packages.ParseOrder(act.Name); order.Only != "" { // the payload of another action limits nothing
+	if act.Packages.Only != "" {
 		releases = WithdrawnOf(m.r, pick)
 	}
 	h.failRevert(FailedRevert{Rollout: m.r.ID, Reason: m.Reason, At: m.at, Action: act.Action}, releases)
@@ -236,8 +236,7 @@ func (m *updateMove) undone(id fleet.HostID, h *Host) {
 
 // installed follows a host whose install order has ended.
 func (m *updateMove) installed(id fleet.HostID, h *Host, act *Act) {
-	order, _ := packages.ParseOrder(act.Name) // the server wrote it
-	x := Install{Rollout: m.r.ID, Wave: m.Wave, Set: one(order.Set), Pick: one(act.Pick)}
+	x := Install{Rollout: m.r.ID, Wave: m.Wave, Set: one(act.Packages.Set), Pick: one(act.Pick)}
 	if o := m.Outcome; o != nil {
 		if x.Pick = one(o.Kept); len(o.Findings) > 0 {
 			x.Lacks = o.Findings[0].Code

@@ -61,8 +61,7 @@ func (s *State) PackageSet(id fleet.HostID) *packages.Set {
 	if h.Act.Pick != "" {
 		return h.Act.Pick.In(r.AllSets()).Set()
 	}
-	order, _ := packages.ParseOrder(h.Act.Name) // the payload of another action names no set
-	return r.UsedSet(order.Set)
+	return r.UsedSet(h.Act.Packages.Set)
 }
 
 // Reclaim returns a host to a reverting package rollout from a later one, so that it can be ordered

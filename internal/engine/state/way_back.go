@@ -24,13 +24,13 @@ func nonce(rollout string, generation uint64) string {
 // restart, or a module of which the policy does not say what came before it. A
 // boot of the same kernel is different: its live patch can be taken off.
 func (h *Host) NoWayBack(phase rollout.HostPhase, r wire.Report) bool {
-	return h.Acted(phase, r) && !h.Act.WayBack && h.Act.Was == "" && !h.Act.BootsSame()
+	return h.Acted(phase, r) && !h.Act.WayBack && !h.Act.Reversible() && !h.Act.BootsSame()
 }
 
 // NeedsWayBack says that the host goes back by an action that disrupts it again.
 func (h *Host) NeedsWayBack(phase rollout.HostPhase, r wire.Report) bool {
 	act := h.Act
-	if act == nil || act.WayBack || act.Was == "" {
+	if act == nil || act.WayBack || !act.Reversible() {
 		return false
 	}
 	if phase == rollout.Failed || phase == rollout.Admitted || phase == rollout.Draining {

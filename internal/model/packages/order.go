@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -18,7 +19,7 @@ const (
 	ThenReboot          Then = "reboot"            // always reboot
 )
 
-// Order is the payload of the packages action.
+// Order is what the packages action does. Messages and stored data have it in the form of Encode.
 type Order struct {
 	// Undo restores the versions that the host itself recorded when it installed the set.
 	// The server cannot name a version to downgrade to.
@@ -33,7 +34,7 @@ type Order struct {
 
 var orderPattern = regexp.MustCompile(`^(install|undo):([0-9a-f]{32}):(nothing|restart|restart-or-reboot|reboot)(?::([A-Za-z0-9_][A-Za-z0-9_.+,-]*))?$`)
 
-// ParseOrder reads the result of Order.String.
+// ParseOrder reads the result of Order.Encode.
 func ParseOrder(payload string) (Order, error) {
 	m := orderPattern.FindStringSubmatch(payload)
 	if m == nil || m[1] == "install" && m[4] != "" {
@@ -42,13 +43,30 @@ func ParseOrder(payload string) (Order, error) {
 	return Order{Undo: m[1] == "undo", Set: m[2], Then: Then(m[3]), Only: m[4]}, nil
 }
 
-func (o Order) String() string {
+// Encode returns the released spelling, such as install:DIGEST:restart. Only codecs use it.
+func (o Order) Encode() string {
 	verb := "install"
 	if o.Undo {
 		verb = "undo"
 	}
 	return strings.TrimSuffix(fmt.Sprintf("%s:%s:%s:%s", verb, o.Set, o.Then, o.Only), ":")
 }
+
+// Describe names the order and its set for people, with the words for its direction.
+func (o Order) Describe(install, undo string) string {
+	if o.Undo {
+		install = undo
+	}
+	return fmt.Sprintf("%s (set %s)", install, Short(o.Set))
+}
+
+func (o Order) String() string { return o.Describe("package update", "revert of the package update") }
+
+// Reversed returns the order for the whole set in the other direction.
+func (o Order) Reversed() Order { return Order{Undo: !o.Undo, Set: o.Set, Then: o.Then} }
+
+// Names reports whether Only lists a source package.
+func (o Order) Names(source string) bool { return slices.Contains(strings.Split(o.Only, ","), source) }
 
 // CheckWanted rejects text that is neither NAME nor NAME=VERSION.
 func CheckWanted(text string) error {

@@ -21,10 +21,10 @@ func TestVersionOrder(t *testing.T) {
 
 func TestOrderRoundTrip(t *testing.T) {
 	want := Order{Undo: true, Set: new(Set).Digest(), Then: ThenRestartOrReboot}
-	if got, err := ParseOrder(want.String()); got != want || err != nil {
+	if got, err := ParseOrder(want.Encode()); got != want || err != nil {
 		t.Errorf("got %v, %v, want %v", got, err, want)
 	}
-	for _, payload := range []string{"", "install:../x:restart", want.String() + "\n", "remove:" + want.Set + ":restart"} {
+	for _, payload := range []string{"", "install:../x:restart", want.Encode() + "\n", "remove:" + want.Set + ":restart"} {
 		if _, err := ParseOrder(payload); err == nil {
 			t.Errorf("%q was accepted", payload)
 		}

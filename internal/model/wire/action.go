@@ -18,7 +18,7 @@ const (
 	ActionRestart  Action = "restart"  // restart systemd unit Desired.Restart
 	ActionServices Action = "services" // restart the units in Desired.Payload, or those that need it
 	ActionShield   Action = "shield"   // block kernel modules, or lift that, by Desired.Shield
-	ActionPackages Action = "packages" // install or undo package updates; Desired.Payload is a packages.Order
+	ActionPackages Action = "packages" // install or undo package updates, by Desired.Packages
 	ActionVendor   Action = "vendor"   // apply or undo a vendor's live patch; Desired.Payload is a vendors.Order
 )
 
@@ -56,7 +56,7 @@ func (d *Desired) payload() *string {
 }
 
 // Object is what the ordered action is about: the kernel, the image, the
-// module or the unit. "" for a reboot into the same kernel.
+// module or the unit. "" for a reboot into the same kernel, and for packages.
 func (d Desired) Object() string { return *d.payload() }
 
 // Order sets the action with its payload and nonce.
@@ -67,6 +67,7 @@ func (d *Desired) Order(a Action, payload, nonce string) {
 
 // Validate refuses a Desired that contradicts itself. OpenDesired calls it.
 func (d Desired) Validate() error {
+	d = d.encoded()
 	if d.Live != "" {
 		if err := d.Live.Validate(); err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 	"io"
 
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
 // Contexts of Signed.
@@ -56,6 +57,32 @@ func decode(data []byte, v any, strict bool) error {
 		return errors.New("decode message: unexpected data after the JSON value")
 	}
 	return nil
+}
+
+// plainDesired is Desired without its JSON methods.
+type plainDesired Desired
+
+// encoded returns d with its package order in Payload.
+func (d Desired) encoded() Desired {
+	if d.Packages != (packages.Order{}) {
+		d.Payload = d.Packages.Encode()
+	}
+	return d
+}
+
+// EncodedObject is Object with the released spelling of a package order, for the journal and the API.
+func (d Desired) EncodedObject() string { return d.encoded().Object() }
+
+func (d Desired) MarshalJSON() ([]byte, error) { return json.Marshal(plainDesired(d.encoded())) }
+
+func (d *Desired) UnmarshalJSON(data []byte) error {
+	*d = Desired{}
+	err := json.Unmarshal(data, (*plainDesired)(d))
+	if err == nil && d.Action == ActionPackages {
+		d.Packages, err = packages.ParseOrder(d.Payload)
+		d.Payload = ""
+	}
+	return err
 }
 
 // DecodeReport reads a Report, checks the parts that everything else relies on,

@@ -98,7 +98,7 @@ const enableReboots = `run "afloat-agent install --reboots" on each host to enab
 var actionKinds = []ActionKind{{
 	Action: ActionLive, Key: "live", Doc: "apply this live patch, given by the name of its patch set", Protocol: 1,
 	Drain: DrainNever, Revert: RevertLive, Result: Exclusive, Takes: 1500 * time.Millisecond,
-	Label: string(PhaseRebooting), // only a fallback reaches that phase
+	Label: "rebooting", // only a fallback reaches that phase
 	Verb:  phrase("live", " "), Noun: phrase("live patch", " "),
 }, {
 	Action: ActionReboot, Key: "kernel", Protocol: 1,
@@ -149,7 +149,7 @@ var actionKinds = []ActionKind{{
 	List: true, CheckName: packages.CheckWanted,
 	CheckPayload: func(p string) error { _, err := packages.ParseOrder(p); return err },
 	Revert:       RevertLive, Result: Additive, MayBoot: true, Takes: 2 * time.Minute,
-	Label: "updating", Verb: describePackages("update packages", "revert the package update"), Noun: describePackages("package update", "revert of the package update"),
+	Label: "installing", Verb: phrase("update packages", ""), Noun: phrase("package update", ""),
 	Ability: "update packages", Disabled: "does not allow package updates", Enable: "run \"afloat-agent install --packages\" on each host to enable package updates",
 }, {
 	Action: ActionVendor, Key: "vendor", Doc: "apply the live patches of this vendor: 'kpatch' (Red Hat, Amazon), 'suse', 'canonical', 'ksplice' or 'kernelcare'",
@@ -162,7 +162,7 @@ var actionKinds = []ActionKind{{
 }}
 
 // unknownKind stands in for a kind in data that a later version wrote.
-var unknownKind = ActionKind{Label: string(PhaseRebooting), Verb: phrase("act", " on "), Noun: phrase("action", " on ")}
+var unknownKind = ActionKind{Label: "rebooting", Verb: phrase("act", " on "), Noun: phrase("action", " on ")}
 
 // ActionKinds returns all declarations. Callers must not change them.
 func ActionKinds() []ActionKind { return actionKinds }
@@ -213,7 +213,7 @@ func (k *ActionKind) Drains(payload string, hot []string) bool {
 
 // PhaseLabel returns a phase as people read it. Messages and records call the main step of every action "rebooting".
 func (k *ActionKind) PhaseLabel(phase string) string {
-	if phase == string(PhaseRebooting) {
+	if phase == string(PhasePerforming) {
 		return k.Label
 	}
 	return phase

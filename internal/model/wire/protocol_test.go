@@ -74,7 +74,7 @@ func eachField(t reflect.Type, visit func(owner reflect.Type, f reflect.StructFi
 		eachField(t.Elem(), visit)
 	case reflect.Struct:
 		for f := range t.Fields() {
-			if f.IsExported() {
+			if f.IsExported() && f.Tag.Get("json") != "-" {
 				visit(t, f)
 				// For drops a late field whole, so the shared types inside one need no tags.
 				if shared := (f.Type.Kind() == reflect.Pointer || f.Type.Kind() == reflect.Slice) && f.Type.Elem().PkgPath() != t.PkgPath(); !shared || f.Tag.Get("since") == "" {

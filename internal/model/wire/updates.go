@@ -74,17 +74,3 @@ func (u *Updates) bound() error {
 	}
 	return nil
 }
-
-// describePackages returns a function that describes a packages.Order with the words for its direction.
-func describePackages(install, undo string) func(string) string {
-	return func(payload string) string {
-		o, err := packages.ParseOrder(payload)
-		switch {
-		case err != nil:
-			return install
-		case o.Undo:
-			return fmt.Sprintf("%s (set %.8s)", undo, o.Set)
-		}
-		return fmt.Sprintf("%s (set %.8s)", install, o.Set)
-	}
-}

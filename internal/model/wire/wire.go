@@ -44,6 +44,8 @@ type Desired struct {
 	Shield string `json:"shield,omitempty" since:"2"`
 	// Payload is what an action of any later kind is about.
 	Payload string `json:"payload,omitempty" since:"2"`
+	// Packages is the order of ActionPackages, and zero otherwise. In JSON it takes the place of Payload.
+	Packages packages.Order `json:"-" since:"2"`
 	// Soak is how long the host repeats its health checks after a package update, if that is
 	// longer than its own setting.
 	Soak time.Duration `json:"soak_ns,omitempty" since:"2"`
@@ -147,18 +149,18 @@ const MaxLists = 8
 type Phase string
 
 const (
-	PhaseIdle      Phase = "idle"      // nothing asked, nothing loaded by afloat
-	PhaseWaiting   Phase = "waiting"   // may not start yet: see Reason (no permit, observe mode, stop file)
-	PhaseApplying  Phase = "applying"  // fetching, loading or in transition
-	PhaseApplied   Phase = "applied"   // transition over, enabled, generation reached
-	PhaseReverting Phase = "reverting" // taking a live patch off
-	PhaseReverted  Phase = "reverted"  // taken off, generation reached
-	PhaseFailed    Phase = "failed"    // tried, undone, see Reason
-	PhaseRefused   Phase = "refused"   // not tried: signature, kernel, foreign patch ..., see Reason
-	PhaseDraining  Phase = "draining"  // leaving rotation
-	PhaseRebooting Phase = "rebooting" // the ordered action is under way, whichever it is
-	PhaseVerifying Phase = "verifying" // acted; looking whether the host is what was ordered
-	PhaseWarming   Phase = "warming"   // back in rotation, not yet at full strength
+	PhaseIdle       Phase = "idle"      // nothing asked, nothing loaded by afloat
+	PhaseWaiting    Phase = "waiting"   // may not start yet: see Reason (no permit, observe mode, stop file)
+	PhaseApplying   Phase = "applying"  // fetching, loading or in transition
+	PhaseApplied    Phase = "applied"   // transition over, enabled, generation reached
+	PhaseReverting  Phase = "reverting" // taking a live patch off
+	PhaseReverted   Phase = "reverted"  // taken off, generation reached
+	PhaseFailed     Phase = "failed"    // tried, undone, see Reason
+	PhaseRefused    Phase = "refused"   // not tried: signature, kernel, foreign patch ..., see Reason
+	PhaseDraining   Phase = "draining"  // leaving rotation
+	PhasePerforming Phase = "rebooting" // the ordered action is under way, whichever it is; the value is the released spelling
+	PhaseVerifying  Phase = "verifying" // acted; looking whether the host is what was ordered
+	PhaseWarming    Phase = "warming"   // back in rotation, not yet at full strength
 )
 
 // LivePatch is one entry of /sys/kernel/livepatch.

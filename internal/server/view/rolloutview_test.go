@@ -152,7 +152,7 @@ func TestEvents(t *testing.T) {
 
 func TestPreviews(t *testing.T) {
 	status := explain.Status{Selected: 20, Tally: explain.Tally{Have: 6}, Waves: []explain.WaveStatus{
-		{Name: "canary", Goal: 8, SoakUntil: minute(10), Hosts: map[rollout.HostPhase]int{rollout.Soaking: 5, rollout.Draining: 1, rollout.Rebooting: 2}},
+		{Name: "canary", Goal: 8, SoakUntil: minute(10), Hosts: map[rollout.HostPhase]int{rollout.Soaking: 5, rollout.Draining: 1, rollout.Performing: 2}},
 		{Name: "empty"}, {Name: "rest", Goal: 11}}}
 	for _, tc := range []struct {
 		verb   api.RolloutVerb

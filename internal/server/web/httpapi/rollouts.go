@@ -281,7 +281,7 @@ func (o *API) Explained(r *http.Request, host string) (api.Explanation, error) {
 		e.Desired = fmt.Sprintf("live patch %s (bundle %s)", v.Target, d.Short())
 	}
 	if d := v.Desired; d.Action != wire.ActionLive && (v.Host.Report == nil || v.Host.Report.Nonce != d.Nonce) { // else it is done
-		e.Desired += fmt.Sprintf(", %s %s (order %s)", d.Action, d.Object(), d.Nonce)
+		e.Desired += fmt.Sprintf(", %s %s (order %s)", d.Action, d.EncodedObject(), d.Nonce)
 	}
 	for i, text := range v.Reasons {
 		e.Causes = append(e.Causes, api.Cause{Code: string(v.Codes[i]), Text: text})
