@@ -48,7 +48,7 @@ A live patch goes through ~waiting~, ~admitted~, ~applying~, ~soaking~ and ~done
 An action such as a reboot has ~draining~, ~rebooting~, ~verifying~ and ~warming~ in place of ~applying~.
 Reports can be lost or late, so a host can skip phases.
 
-JSON uses ~rebooting~ for every action. Text output names the action, for example ~installing~ or ~restarting~.
+JSON uses ~rebooting~ for every action. Text output names the action, for example ~updating~ or ~restarting~.
 
 | To | From | When |
 |---|---|---|

@@ -149,7 +149,7 @@ var actionKinds = []ActionKind{{
 	List: true, CheckName: packages.CheckWanted,
 	CheckPayload: func(p string) error { _, err := packages.ParseOrder(p); return err },
 	Revert:       RevertLive, Result: Additive, MayBoot: true, Takes: 2 * time.Minute,
-	Label: "installing", Verb: phrase("update packages", ""), Noun: phrase("package update", ""),
+	Label: "updating", Verb: phrase("update packages", ""), Noun: phrase("package update", ""),
 	Ability: "update packages", Disabled: "does not allow package updates", Enable: "run \"afloat-agent install --packages\" on each host to enable package updates",
 }, {
 	Action: ActionVendor, Key: "vendor", Doc: "apply the live patches of this vendor: 'kpatch' (Red Hat, Amazon), 'suse', 'canonical', 'ksplice' or 'kernelcare'",

@@ -38,7 +38,7 @@ func TestOrderKeepsTheReleasedFields(t *testing.T) {
 
 func TestPhaseLabel(t *testing.T) {
 	for a, want := range map[Action]string{
-		ActionReboot: "rebooting", ActionReplace: "replacing", ActionModule: "swapping", ActionRestart: "restarting", ActionShield: "shielding", ActionPackages: "installing", "later": "rebooting",
+		ActionReboot: "rebooting", ActionReplace: "replacing", ActionModule: "swapping", ActionRestart: "restarting", ActionShield: "shielding", ActionPackages: "updating", "later": "rebooting",
 	} {
 		if got := a.Kind().PhaseLabel("rebooting") + " " + a.Kind().PhaseLabel("draining"); got != want+" draining" {
 			t.Errorf("%s: got %q, want %s and draining", a, got, want)
