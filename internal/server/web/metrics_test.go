@@ -24,7 +24,7 @@ func TestContrib(t *testing.T) {
 	}
 	var source []byte
 	for _, file := range []string{"metrics.go", "metrics_report.go", "feeds.go"} {
-		data, err := os.ReadFile("operatorapi/" + file)
+		data, err := os.ReadFile("httpapi/" + file)
 		if err != nil {
 			t.Fatal(err)
 		}

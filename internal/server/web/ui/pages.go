@@ -64,7 +64,7 @@ func (p *Pages) Run(ctx context.Context) {
 	p.warm(ctx)
 }
 
-// Invalidate implements operatorapi.UI.
+// Invalidate implements httpapi.UI.
 func (p *Pages) Invalidate() { p.memo.forget() }
 
 // page is what a template gets.
