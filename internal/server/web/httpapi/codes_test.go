@@ -70,9 +70,9 @@ func TestUncodedRefusalsAreFound(t *testing.T) {
 		`problem.Refuse("no")`:                                     1,
 		`problem.RefuseAs("", "", "no")`:                           1,
 		`refuse("", "", "no")`:                                     1,
-		`httpjson.Fail(w, 400, "", "no", "")`:                      1,
+		`httpapi.Fail(w, 400, "", "no", "")`:                       1,
 		`&server.RefusedError{Code: reason.NotFound}`:              0,
-		`httpjson.Fail(w, 400, reason.InvalidRequest, "no", "")`:   0,
+		`httpapi.Fail(w, 400, reason.InvalidRequest, "no", "")`:    0,
 		`problem.RefuseAs(reason.InvalidRequest, "", "no: %v", e)`: 0,
 	} {
 		if got := uncoded(t, "x.go", "package x; var _ = "+expr); len(got) != want {
@@ -100,7 +100,7 @@ func uncoded(t *testing.T, name string, src any) (found []token.Position) {
 		case *ast.CallExpr:
 			pkg, fn := names(n.Fun)
 			i, coded := codeArgument[fn]
-			coded = coded && slices.Contains([]string{"", "problem", "httpjson"}, pkg) && i < len(n.Args)
+			coded = coded && slices.Contains([]string{"", "problem", "httpapi"}, pkg) && i < len(n.Args)
 			missing = pkg == "problem" && fn == "Refuse" || coded && isLiteral(n.Args[i])
 		}
 		if missing {
