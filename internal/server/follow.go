@@ -1,13 +1,18 @@
 package server
 
 import (
+	"cmp"
+	"context"
 	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/afloat-project/afloat/api"
-	"github.com/afloat-project/afloat/internal/engine/explain"
-	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // followed is a rollout that somebody watches: its hosts, and when each changed.
@@ -32,20 +37,32 @@ const (
 	relook = 5 * time.Second
 	// unwatched is for how long a rollout is followed that nobody asks for.
 	unwatched = time.Minute
+	// explained is how many waiting hosts get their reason in a listing. `afloat explain host` gives it for any.
+	explained = 100
 )
 
-// follow lists the hosts of a rollout that changed since the cursor, 0 for all,
-// and the cursor for the next time.
-func (o *owner) follow(r *rollout.Rollout, cursor uint64, now time.Time) (since []api.RolloutHost, next uint64) {
-	maps.DeleteFunc(o.follows, func(_ string, f *followed) bool { return now.Sub(f.asked) > unwatched })
-	f := o.follows[r.ID]
+// follow lists the hosts of a rollout that changed since the cursor, 0 for all, and returns the next
+// cursor. moves is that of the event loop. Sorting and comparing happen in the caller's goroutine.
+func (s *Server) follow(ctx context.Context, id string, cursor, moves uint64) (since []api.RolloutHost, next uint64, err error) {
+	done, err := s.Queries.Copy(ctx, "follow") // guards s.follows
+	if err != nil {
+		return nil, 0, err
+	}
+	defer done()
+	now := s.clock.Now()
+	maps.DeleteFunc(s.follows, func(_ string, f *followed) bool { return now.Sub(f.asked) > unwatched })
+	f := s.follows[id]
 	if f == nil { // versions of an earlier server were lower
 		f = &followed{version: uint64(now.UnixNano()), changed: map[fleet.HostID]change{}}
-		o.follows[r.ID] = f
+		s.follows[id] = f
 	}
-	if f.asked = now; f.hosts == nil || f.moves != o.moves || now.Sub(f.looked) > relook {
-		f.look(o.withTimes(r, o.members(r, now)))
-		f.moves, f.looked = o.moves, now
+	if f.asked = now; f.looked.IsZero() || f.moves < moves || now.Sub(f.looked) > relook {
+		hosts, err := s.members(ctx, id)
+		if err != nil {
+			return nil, 0, err
+		}
+		f.look(hosts)
+		f.moves, f.looked = moves, now
 	}
 	if cursor > f.version {
 		cursor = 0
@@ -56,24 +73,41 @@ func (o *owner) follow(r *rollout.Rollout, cursor uint64, now time.Time) (since 
 			since = append(since, m)
 		}
 	}
-	return since, f.version
-}
-
-// withTimes adds when each host started and finished. A host that finished stays done after a later
-// rollout takes it.
-func (o *owner) withTimes(r *rollout.Rollout, rows []api.RolloutHost) []api.RolloutHost {
-	position := explain.Positions(o.state, r)
-	for i := range rows {
-		row := &rows[i]
-		m, admitted := position(fleet.HostID(row.ID))
-		if admitted && row.Phase == api.HostWaiting && r.Phase == rollout.PhaseComplete && m.Phase == rollout.Done {
-			row.Phase, row.Wave, row.Code, row.Reason = api.HostDone, r.Waves[m.Wave].Name, "", ""
-		}
-		if admitted && row.Phase != api.HostWaiting {
-			row.Started, row.Finished = m.Started.UTC(), m.Finished.UTC()
+	for part := range slices.Chunk(since, hostsPerStep) { // added last, so that a heartbeat does not count as a change
+		err := s.Inspect(ctx, func(_ *state.State, v *inventory.Inventory, _ time.Time) {
+			for i := range part {
+				if h := v.Host(fleet.HostID(part[i].ID)); h != nil {
+					part[i].Seen = h.Heard.UTC()
+				}
+			}
+		})
+		if err != nil {
+			return nil, 0, err
 		}
 	}
-	return rows
+	return since, f.version, nil
+}
+
+// members lists the hosts that a rollout has taken or selects, by name and ID.
+func (s *Server) members(ctx context.Context, id string) ([]api.RolloutHost, error) {
+	var parts [][]api.RolloutHost
+	asked := 0
+	err := s.walkRollout(ctx, id, func(x view.Roster) {
+		rows := make([]api.RolloutHost, 0, x.Part.Len())
+		for m := range x.All() {
+			if asked < explained && x.ExplainWait(&m) {
+				asked++
+			}
+			rows = append(rows, m)
+		}
+		x.AddTimes(rows)
+		parts = append(parts, rows)
+	})
+	all := slices.Concat(parts...)
+	slices.SortFunc(all, func(a, b api.RolloutHost) int {
+		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
+	})
+	return all, err
 }
 
 func (f *followed) look(hosts []api.RolloutHost) {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -18,7 +19,13 @@ func TestStatusShowsAdmittedHostAsOffline(t *testing.T) {
 	check(t, err)
 	memberAfter := func(d time.Duration) api.RolloutHost {
 		m, err := look(t.Context(), s.Server, func(o *owner) (api.RolloutHost, error) {
-			return o.members(o.state.Rollout(id), s.clock.Now().Add(d))[0], nil
+			x := o.roster(id, s.clock.Now().Add(d))
+			x.Part = x.Parts(hostsPerStep)[0]
+			for m := range x.All() {
+				x.ExplainWait(&m)
+				return m, nil
+			}
+			return api.RolloutHost{}, errors.New("the rollout has no hosts")
 		})
 		check(t, err)
 		return m

@@ -72,7 +72,6 @@ type owner struct {
 	answers chan func() error
 	// moves counts what was heard or decided, for those who follow rollouts.
 	moves   uint64
-	follows map[string]*followed
 	wishes  []*wish // not decided yet, oldest first
 	granted *wish   // the one that is being stored
 	copies  []copying
@@ -121,7 +120,7 @@ func newOwner(ctx context.Context, s *Server) (*owner, error) {
 		hosts: map[fleet.HostID]*host{}, agentless: map[fleet.HostID]*host{}, catalog: map[bundle.Digest]store.CatalogEntry{},
 		lists: catalog.Set{Pinned: s.cfg.Publishers}, saves: quota.New(quota.Rate{Burst: 1000, PerSecond: 100}),
 		view: index.NewView(), permits: permits{issued: map[string]issued{}}, leaves: map[string]bool{}, every: snapshotEvery,
-		unsaved: map[fleet.HostID]bool{}, modules: NewModules(), follows: map[string]*followed{}, answers: make(chan func() error, 1),
+		unsaved: map[fleet.HostID]bool{}, modules: NewModules(), answers: make(chan func() error, 1),
 	}
 	o.view.Limit(s.cfg.Rate)
 	o.view.Metrics = map[string][]gate.Metric{} // not known yet, also for rollouts that run already

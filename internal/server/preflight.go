@@ -1,15 +1,133 @@
 package server
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"slices"
+	"time"
 
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/problem"
+	"github.com/afloat-project/afloat/internal/base/task"
+	"github.com/afloat-project/afloat/internal/engine/command"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/server/view"
 )
 
-// Preflight returns the service that examines policies before they start.
-func (s *Server) Preflight() view.Service {
-	return view.Service{Shard: s.cfg.Shard, Log: s.log, Queries: &s.Queries, Meter: s.budgetMeter(),
-		Read: s.read, Stopped: s.refuseIfStopped, AsRefusal: asRefusal, Copy: s.copyFleet}
+// Purposes have separate queues, so that no start waits for a plan.
+const (
+	forStart = "start"
+	forPlan  = "plan"
+	forQuery = "query"
+)
+
+// StartWarnings returns the warnings to show when a rollout of a policy starts: those of CheckPolicy,
+// and the hosts that cannot take its target.
+func (s *Server) StartWarnings(ctx context.Context, text string) ([]string, error) {
+	var unable []string
+	out, err := s.examine(ctx, forStart, text, func(c *policyCheck) error {
+		unable = explain.Unable(c.State, c.Inventory, c.start.Parsed, c.Now)
+		return nil
+	})
+	return append(out.Hot, unable...), err
+}
+
+// StoreWarnings is StartWarnings for a policy that is being stored.
+func (s *Server) StoreWarnings(ctx context.Context, text string) ([]string, error) {
+	var more []string
+	out, err := s.examine(ctx, forStart, text, func(c *policyCheck) error {
+		more = append(explain.Unable(c.State, c.Inventory, c.start.Parsed, c.Now), command.StoredWarnings(c.State, c.Inventory, c.start.Parsed, c.Now)...)
+		return nil
+	})
+	return append(out.Hot, more...), err
+}
+
+// CheckPolicy returns what the server knows against a policy: warnings, the hosts that would not get the
+// target, and why the start would be refused now. supersede are the rollouts that it would replace.
+func (s *Server) CheckPolicy(ctx context.Context, text string, supersede []string) (api.PolicyCheck, error) {
+	return s.examine(ctx, forPlan, text, func(c *policyCheck) error { return s.judge(c, supersede) })
+}
+
+// Forecast is CheckPolicy with the course that the rollout would take. took is how long actions have taken.
+func (s *Server) Forecast(ctx context.Context, text string, took []api.ActionDurations, from time.Time) (*view.Plan, error) {
+	var plan view.Plan
+	out, err := s.examine(ctx, forPlan, text, func(c *policyCheck) (err error) {
+		if err = cmp.Or(s.judge(c, nil), context.Cause(ctx)); err == nil {
+			plan, err = c.forecast(took, from)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	plan.Hot, plan.Packages, plan.Refused, plan.ErrorBudget = out.Hot, out.Packages, out.Refused, out.ErrorBudget
+	return &plan, nil
+}
+
+// judge adds what a start would do to each host, and why it would be refused now.
+func (s *Server) judge(c *policyCheck, supersede []string) error {
+	c.out.Remedies = c.remedies()
+	err := cmp.Or(s.refuseIfStopped(), asRefusal(c.refusal(supersede)))
+	if refused, ok := errors.AsType[*problem.RefusedError](err); ok {
+		c.out.Refused = &api.ErrorResponse{Code: string(refused.Code), Error: refused.Reason, Hint: refused.Hint}
+		return nil
+	}
+	return err
+}
+
+// examine checks a policy against a copy of the fleet, and calls more unless that fails.
+func (s *Server) examine(ctx context.Context, purpose, text string, more func(*policyCheck) error) (out api.PolicyCheck, err error) {
+	start := state.Command{Verb: state.Start, Policy: text}
+	if err := s.read(&start); err != nil {
+		return out, err
+	}
+	err = s.withCopy(ctx, purpose, func(f view.Fleet) error {
+		c := &policyCheck{Fleet: f, start: start, out: &out}
+		if err := c.examine(ctx, s.cfg.Shard); err != nil {
+			return err
+		}
+		return more(c)
+	})
+	if err != nil {
+		return out, asRefusal(err)
+	}
+	if out.ErrorBudget = view.ErrorBudget(s.budgetMeter().Preview(ctx, start.Parsed)); out.ErrorBudget != nil && out.ErrorBudget.Waiting {
+		out.Hot = append(out.Hot, "warning: "+out.ErrorBudget.Reason)
+	}
+	if out.Refused != nil && !slices.Contains(out.Hot, command.AsThingsAre+out.Refused.Error) {
+		out.Hot = append(out.Hot, command.AsThingsAre+out.Refused.Error)
+	}
+	return out, nil
+}
+
+// InspectCopy is Inspect for a query that is costly in a large fleet. It runs on a copy, in the caller's goroutine.
+func (s *Server) InspectCopy(ctx context.Context, query func(*state.State, *inventory.Inventory, time.Time)) error {
+	return s.withCopy(ctx, forQuery, func(f view.Fleet) error { query(f.State, f.Inventory, f.Now); return nil })
+}
+
+// withCopy runs do on a copy of the fleet, in the caller's goroutine.
+func (s *Server) withCopy(ctx context.Context, purpose string, do func(view.Fleet) error) error {
+	done, err := s.Queries.Copy(ctx, purpose)
+	if err != nil {
+		return err
+	}
+	defer done()
+	var c *view.Copier
+	for consistent := false; !consistent; {
+		c = &view.Copier{}
+		if consistent, err = s.copyFleet(ctx, c); err != nil {
+			return err
+		}
+	}
+	f, err := c.Fleet()
+	if err != nil {
+		return err
+	}
+	panicked := task.Recover(s.log, func() { err = do(f) })
+	return cmp.Or(panicked, err)
 }
 
 func (s *Server) copyFleet(ctx context.Context, c *view.Copier) (consistent bool, err error) {

@@ -14,30 +14,51 @@ import (
 
 // RolloutPage returns what the web UI shows of a rollout, without the forecasts of Follow.
 func (s *Server) RolloutPage(ctx context.Context, id string, q view.RolloutQuery) (view.Page, error) {
+	whole := false
 	page, err := look(ctx, s, func(o *owner) (p view.Page, _ error) {
-		now, whole := s.clock.Now(), false
-		if p.Status, _, whole = o.statusOf(id, now); !whole {
-			return p, nil
-		}
-		err := o.safely(func() { // the page must still offer abort and revert
-			r := o.state.Rollout(id)
+		p.Status, _, whole = o.statusOf(id, s.clock.Now())
+		return p, nil
+	})
+	switch {
+	case err != nil:
+	case page.Status.ID == "": // archived or unknown
+		page.Status, _, _, err = s.Follow(ctx, id, Nobody)
+	case whole:
+		failed := s.addDetails(ctx, &page, q)
+		err = noteFault(ctx, &page.Status, failed)
+	}
+	return page, err
+}
+
+// addDetails copies a rollout's hosts in steps, and builds the map and the table outside the event loop.
+func (s *Server) addDetails(ctx context.Context, page *view.Page, q view.RolloutQuery) error {
+	id := page.Status.ID
+	p, err := look(ctx, s, func(o *owner) (p view.Page, _ error) {
+		if r, now := o.state.Rollout(id), s.clock.Now(); r != nil {
 			p.Record = view.RecordOf(r, now)
 			p.Evidence, _ = explain.EvidenceOf(o.state, o.view, id, now)
-			roster := o.roster(r, now)
-			p.Hosts = view.RolloutSurvey(roster.Shown(p.Evidence.Events), r.Policy.Waves, q)
-			for i := range o.withTimes(r, p.Hosts.Rows) {
-				roster.ExplainWait(&p.Hosts.Rows[i])
-			}
-		})
-		if err != nil {
-			p.Status.Fault = err.Error()
 		}
 		return p, nil
 	})
-	if err == nil && page.Status.ID == "" { // archived or unknown
-		page.Status, _, _, err = s.Follow(ctx, id, Nobody)
+	if page.Record, page.Evidence = p.Record, p.Evidence; err != nil || p.Record.Policy == nil {
+		return err
 	}
-	return page, err
+	var members view.MemberCopy
+	if err := s.walkRollout(ctx, id, func(x view.Roster) { members.Add(x, p.Evidence.Events) }); err != nil {
+		return err
+	}
+	page.Hosts = view.RolloutSurvey(members.All, p.Record.Policy.Waves, q)
+	rows := page.Hosts.Rows
+	page.Hosts.Rows, err = look(ctx, s, func(o *owner) ([]api.RolloutHost, error) {
+		if x := o.roster(id, s.clock.Now()); x.Rollout != nil {
+			x.AddTimes(rows)
+			for i := range rows {
+				x.ExplainWait(&rows[i])
+			}
+		}
+		return rows, nil
+	})
+	return err
 }
 
 // PreviewCommand returns what a command would do to a rollout. It changes nothing.

@@ -15,7 +15,6 @@ import (
 	"github.com/afloat-project/afloat/internal/base/nearest"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/explain"
-	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -75,33 +74,24 @@ const Nobody = math.MaxUint64
 // an earlier call returned; 0 is for all of them, and Nobody for none.
 func (s *Server) Follow(ctx context.Context, id string, cursor uint64) (explain.Status, []api.RolloutHost, uint64, error) {
 	v, err := look(ctx, s, func(o *owner) (followedView, error) {
-		v, now := followedView{cursor: cursor}, s.clock.Now()
-		var ok, whole bool
-		if v.st, ok, whole = o.statusOf(id, now); !ok {
+		v, now := followedView{moves: o.moves}, s.clock.Now()
+		var ok bool
+		if v.st, ok, v.whole = o.statusOf(id, now); !ok {
 			var known []string
 			for _, r := range o.state.Rollouts() {
 				known = append(known, r.ID, r.Policy.Name)
 			}
 			return v, notFound(cmp.Or(nearest.DidYouMean(id, known), "run \"afloat rollout list\""), "rollout", id)
 		}
-		if !whole {
-			v.members = []api.RolloutHost{}
+		if !v.whole {
 			return v, nil
 		}
 		err := o.safely(func() {
-			if cursor != Nobody {
-				v.members, v.cursor = o.follow(o.state.Rollout(id), cursor, now)
-			}
-			for i, m := range v.members { // added here, so that a heartbeat does not count as a change
-				if seen := o.view.Host(fleet.HostID(m.ID)); seen != nil {
-					v.members[i].Seen = seen.Heard.UTC()
-				}
-			}
 			v.owing, v.owes = explain.Deadlines(o.state, o.view.Inventory, id, now)
 			v.rest, v.going = explain.RestOf(o.state, o.view, id, now)
 		})
 		if err != nil { // the answer to an abort or revert comes from here too, and must not fail
-			v = followedView{st: v.st, members: []api.RolloutHost{}, cursor: cursor}
+			v = followedView{st: v.st}
 			v.st.Fault = err.Error()
 		}
 		return v, nil
@@ -114,6 +104,15 @@ func (s *Server) Follow(ctx context.Context, id string, cursor uint64) (explain.
 	if err != nil {
 		return v.st, nil, 0, err
 	}
+	members := []api.RolloutHost{}
+	if v.whole && cursor != Nobody {
+		changed, next, err := s.follow(ctx, id, cursor, v.moves)
+		if err != nil {
+			err = noteFault(ctx, &v.st, err)
+			return v.st, members, cursor, err
+		}
+		members, cursor = changed, next
+	}
 	if v.owes {
 		if o := s.outlooks.of(v.owing, s.clock.Now()); o.Late > 0 {
 			v.st.Debt, v.st.Times.DebtDue, v.st.Times.DebtEnds = o.Text(), o.Due, o.Ends
@@ -125,17 +124,26 @@ func (s *Server) Follow(ctx context.Context, id string, cursor uint64) (explain.
 			v.st.Times.Done, v.st.Times.Over, v.st.Times.Earliest = eta.Done, eta.Over, eta.Least
 		}
 	}
-	return v.st, v.members, v.cursor, nil
+	return v.st, members, cursor, nil
+}
+
+// noteFault turns a panic in a rollout's details into the Fault of its status, so that an abort or revert
+// is still offered and answered. It returns the errors that end the whole request.
+func noteFault(ctx context.Context, st *explain.Status, err error) error {
+	if err == nil || ctx.Err() != nil || errors.Is(err, errEnded) {
+		return err
+	}
+	st.Fault = err.Error()
+	return nil
 }
 
 // followedView is what the owner knows of a rollout, with what is played from there.
 type followedView struct {
-	st          explain.Status
-	members     []api.RolloutHost
-	cursor      uint64
-	owing       explain.Owing
-	rest        explain.Rest
-	owes, going bool
+	st                 explain.Status
+	moves              uint64
+	owing              explain.Owing
+	rest               explain.Rest
+	whole, owes, going bool
 }
 
 // Evidence is what the gate's verdict on a rollout rests on.
@@ -149,19 +157,14 @@ func (s *Server) Evidence(ctx context.Context, id string) (explain.Evidence, err
 	})
 }
 
-// roster returns the hosts of a rollout. It is valid only in the event loop.
-func (o *owner) roster(r *rollout.Rollout, now time.Time) view.Roster {
-	return view.Roster{State: o.state, View: o.view, Rollout: r, Now: now, Enrolled: func(id fleet.HostID) (string, fleet.Labels) {
+// roster returns the hosts of a rollout. Its Rollout is nil for an unknown ID.
+func (o *owner) roster(id string, now time.Time) view.Roster {
+	return view.Roster{State: o.state, View: o.view, Rollout: o.state.Rollout(id), Now: now, Enrolled: func(id fleet.HostID) (string, fleet.Labels) {
 		if h := o.hosts[id]; h != nil {
 			return h.reg.Name, h.labels
 		}
 		return string(id), nil
 	}}
-}
-
-// members lists the hosts that the rollout has taken or selects, by name and id.
-func (o *owner) members(r *rollout.Rollout, now time.Time) []api.RolloutHost {
-	return o.roster(r, now).List()
 }
 
 // ExplainView is everything that says why a host is as it is.

@@ -126,6 +126,7 @@ type Server struct {
 	clock    *clock.Clock
 	deaf     atomic.Bool // hosts sent more than the server could take, since the last turn
 	outlooks outlooks
+	follows  map[string]*followed // by rollout: see follow
 	brake    *cluster.EmergencyStop
 	cves     atomic.Pointer[cve.Data]
 	exposure *reports.Journal
@@ -155,8 +156,8 @@ func Open(ctx context.Context, cfg Config) (*Server, error) {
 func newServer(cfg Config, t cluster.Topology) *Server {
 	base := t.Resources()
 	s := &Server{Edge: base.Edge, topology: t, cfg: cfg, log: cfg.Log, dir: base.Dir, identity: base.Dir.Identity, fleet: base.Fleet, store: base.Store,
-		clock: cmp.Or(cfg.clock, clock.New()),
-		work:  make(chan func(*owner)), ready: make(chan struct{}), ending: make(chan error, 1), ended: make(chan struct{})}
+		clock: cmp.Or(cfg.clock, clock.New()), follows: map[string]*followed{},
+		work: make(chan func(*owner)), ready: make(chan struct{}), ending: make(chan error, 1), ended: make(chan struct{})}
 	s.shard = cluster.New(cluster.SyncerConfig{Shard: s.cfg.Shard, Board: s.cfg.Board, Identity: s.identity.Name(), Now: s.clock.Now, Log: s.log})
 	return s
 }

@@ -2,9 +2,14 @@ package server
 
 import (
 	"context"
+	"slices"
 	"sync"
+	"time"
 
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // hostsPerStep is how many hosts one query of the event loop visits, which takes a few milliseconds.
@@ -46,4 +51,32 @@ func inSteps[T any](ctx context.Context, s *Server, list func(*owner) (items []T
 		}
 	}
 	return nil
+}
+
+// InspectHosts is Inspect for each part of the hosts, in the order of their IDs. Between the parts the event
+// loop serves others, so a listed host may have been revoked. An empty fleet has one empty part.
+func (s *Server) InspectHosts(ctx context.Context, query func(*state.State, *inventory.Inventory, []fleet.HostID, time.Time)) error {
+	parts := func(o *owner) ([][]fleet.HostID, int) {
+		if ids := o.view.Hosts(); len(ids) > 0 {
+			return slices.Collect(slices.Chunk(ids, hostsPerStep)), 1
+		}
+		return [][]fleet.HostID{nil}, 1
+	}
+	return inSteps(ctx, s, parts, func(o *owner, ids []fleet.HostID) { query(o.state, o.view.Inventory, ids, s.clock.Now()) })
+}
+
+// walkRollout visits the hosts of a rollout in parts. It visits no more once the rollout has retired.
+func (s *Server) walkRollout(ctx context.Context, id string, visit func(view.Roster)) error {
+	parts := func(o *owner) (parts []view.Part, perStep int) {
+		if x := o.roster(id, s.clock.Now()); x.Rollout != nil {
+			parts = x.Parts(hostsPerStep)
+		}
+		return parts, 1
+	}
+	return inSteps(ctx, s, parts, func(o *owner, part view.Part) {
+		if x := o.roster(id, s.clock.Now()); x.Rollout != nil {
+			x.Part = part
+			visit(x)
+		}
+	})
 }

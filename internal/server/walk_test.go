@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/command"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -85,8 +87,8 @@ func TestQueriesTakeSteps(t *testing.T) {
 		"Fleet":         func(ctx context.Context) error { _, err := s.Fleet(ctx); return err },
 		"Running":       func(ctx context.Context) error { _, err := s.Running(ctx, all); return err },
 		"Debts":         func(ctx context.Context) error { _, err := s.Debts(ctx); return err },
-		"Check":         func(ctx context.Context) error { _, err := s.Preflight().Check(ctx, text, nil); return err },
-		"StartWarnings": func(ctx context.Context) error { _, err := s.Preflight().StartWarnings(ctx, text); return err },
+		"Check":         func(ctx context.Context) error { _, err := s.CheckPolicy(ctx, text, nil); return err },
+		"StartWarnings": func(ctx context.Context) error { _, err := s.StartWarnings(ctx, text); return err },
 	} {
 		if steps := countSteps(t, s, query); steps < parts || steps > parts+2 {
 			t.Errorf("%s took %d steps, want one for each of %d parts", name, steps, parts)
@@ -105,6 +107,39 @@ func TestQueriesTakeSteps(t *testing.T) {
 	if steps := countSteps(t, s, func(ctx context.Context) error { _, err := s.Rollouts(ctx); return err }); steps != 3 {
 		t.Errorf("Rollouts took %d steps, want one for each of 3 rollouts", steps)
 	}
+	id, members := s.owner.state.RolloutIDs[0], (hosts+2)/3
+	for name, query := range map[string]func(context.Context) (int, error){
+		"RolloutPage": func(ctx context.Context) (int, error) {
+			page, err := s.RolloutPage(ctx, id, view.RolloutQuery{})
+			return page.Hosts.Counts.Total(), err
+		},
+		"Rollout": func(ctx context.Context) (int, error) { _, all, err := s.Rollout(ctx, id); return len(all), err },
+	} {
+		var got int
+		steps := countSteps(t, s, func(ctx context.Context) (err error) { got, err = query(ctx); return err })
+		if steps < parts || got != members {
+			t.Errorf("%s listed %d hosts in %d steps, want %d in at least %d", name, got, steps, members, parts)
+		}
+	}
+	const flaw = "CVE-2026-1000"
+	s.owner.state.Tracked = []*state.Tracked{{CVE: flaw}}
+	var e explain.Exposure
+	steps := countSteps(t, s, func(ctx context.Context) (err error) { e, err = s.Exposure(ctx, flaw, all); return err })
+	if steps < parts || len(e.Hosts) != hosts {
+		t.Errorf("Exposure listed %d hosts in %d steps, want %d in at least %d", len(e.Hosts), steps, hosts, parts)
+	}
+}
+
+// The query waits for another request, which it could never get answered from inside the event loop.
+func TestLoopGoesOnDuringQueryOnCopy(t *testing.T) {
+	s := idleServer(t, 3)
+	countSteps(t, s, func(ctx context.Context) error {
+		return s.InspectCopy(ctx, func(_ *state.State, v *inventory.Inventory, _ time.Time) {
+			if err := tell(ctx, s, func(o *owner) { o.view.Forget(hostN(0)) }); err != nil || len(v.Hosts()) != 3 {
+				t.Errorf("the copy has %d hosts (%v), want 3", len(v.Hosts()), err)
+			}
+		})
+	})
 }
 
 func TestCanceledWalkStops(t *testing.T) {
@@ -130,11 +165,11 @@ func TestForecastMatchesPlan(t *testing.T) {
 	var got *view.Plan
 	var want view.Plan
 	countSteps(t, s, func(ctx context.Context) (err error) {
-		checked, checkErr := s.Preflight().Check(ctx, text, nil)
+		checked, checkErr := s.CheckPolicy(ctx, text, nil)
 		hosts, hostsErr := s.Hosts(ctx, fleet.Selector{})
 		want = view.PlanOf(p, hosts, checked.Remedies, 0, nil, from)
 		want.Hot, want.Refused = checked.Hot, checked.Refused
-		got, err = s.Preflight().Forecast(ctx, text, nil, from)
+		got, err = s.Forecast(ctx, text, nil, from)
 		return errors.Join(checkErr, hostsErr, err)
 	})
 	gotJSON, _ := json.Marshal(got)
@@ -142,4 +177,43 @@ func TestForecastMatchesPlan(t *testing.T) {
 	if string(gotJSON) != string(wantJSON) || got.Hosts == 0 || len(got.Rest) == 0 {
 		t.Errorf("got  %s\nwant %s", gotJSON, wantJSON)
 	}
+}
+
+// Plans wait for each other. A start waits for none of them.
+func TestStartPassesPlans(t *testing.T) {
+	s, text := idleServer(t, 1), fmt.Sprintf(rebootPolicy, 900, "rack")
+	countSteps(t, s, func(ctx context.Context) error {
+		_, err := s.examine(ctx, forPlan, text, func(*policyCheck) error {
+			impatient, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
+			defer cancel()
+			if _, err := s.Forecast(impatient, text, nil, time.Now()); !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("a second plan did not wait for the first: %v", err)
+			}
+			_, err := s.StartWarnings(ctx, text)
+			return err
+		})
+		return err
+	})
+}
+
+func TestCopyIsRepeatedAfterRetirement(t *testing.T) {
+	s := idleServer(t, 1)
+	query := func(ctx context.Context) error {
+		_, err := s.CheckPolicy(ctx, fmt.Sprintf(rebootPolicy, 900, "rack"), nil)
+		return err
+	}
+	perCopy, done := countSteps(t, s, query), make(chan error)
+	go func() { done <- query(t.Context()) }()
+	for step := 1; step <= 2*perCopy; step++ {
+		if step == perCopy { // the host was copied
+			s.owner.state.Begun++ // as if a rollout had begun and retired
+		}
+		select {
+		case do := <-s.work:
+			do(s.owner)
+		case err := <-done:
+			t.Fatalf("the check ended after %d steps, without a second copy: %v", step-1, err)
+		}
+	}
+	check(t, <-done)
 }

@@ -40,9 +40,11 @@ func checkFixes(t *testing.T, s *server.Server) {
 		check(t, err)
 		var fix view.Fix
 		check(t, s.Inspect(t.Context(), func(st *state.State, v *inventory.Inventory, now time.Time) {
-			fix = view.NewSurvey(st, v, v.Hosts(), fleet.Selector{}, now).Fix(p)
+			var survey view.Survey
+			survey.Add(st, v, v.Hosts(), fleet.Selector{}, now)
+			fix = survey.Fix(p)
 		}))
-		plan, err := s.Preflight().Check(t.Context(), "name: a\ntarget: {cve: "+string(id)+"}", nil)
+		plan, err := s.CheckPolicy(t.Context(), "name: a\ntarget: {cve: "+string(id)+"}", nil)
 		check(t, err)
 		changed, exposed := 0, 0
 		for _, r := range plan.Remedies {

@@ -53,7 +53,7 @@ func (g *guest) block(text string) {
 
 func (l *lab) wantCovers(want ...state.Cover) []explain.HostExposure {
 	l.t.Helper()
-	hosts := explain.ExposureOf(l.s.Tracking(inRDS), l.v.Inventory, fleet.Selector{}, l.now).Hosts
+	hosts := explain.ExposureOf(l.s.Tracking(inRDS), l.v.Inventory, l.v.Hosts(), fleet.Selector{}, l.now).Hosts
 	for i, h := range hosts {
 		if h.Cover != want[i] || h.Until.IsZero() != (h.Cover == state.Exposed) {
 			l.t.Errorf("want %s: %+v", want[i], h)

@@ -41,12 +41,12 @@ type HostExposure struct {
 	Periods []state.Period `json:"periods,omitempty"`
 }
 
-// ExposureOf is that of the selected hosts, by what was recorded.
-func ExposureOf(t *state.Tracked, v *inventory.Inventory, sel fleet.Selector, now time.Time) Exposure {
+// ExposureOf is that of the selected ones among some hosts, by what was recorded.
+func ExposureOf(t *state.Tracked, v *inventory.Inventory, hosts []fleet.HostID, sel fleet.Selector, now time.Time) Exposure {
 	e := Exposure{CVE: t.CVE, Since: t.Since, Deadline: t.Deadline, Hosts: []HostExposure{}}
-	for _, id := range v.Hosts() {
+	for _, id := range hosts {
 		seen := v.Host(id)
-		if !sel.Matches(seen.Labels) {
+		if seen == nil || !sel.Matches(seen.Labels) {
 			continue
 		}
 		h, end := HostExposure{ID: id, Name: seen.Name, Cover: t.Cover(id), Heard: seen.Heard, Periods: slices.Clone(t.Hosts[id])}, now

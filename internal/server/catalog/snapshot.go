@@ -14,10 +14,11 @@ import (
 )
 
 // Snapshot is what a report needs of the state and the inventory. It refers only to values that
-// never change, so that the report is built outside of the event loop.
+// never change, so that the report is built outside of the event loop. The zero value is ready for Add.
 type Snapshot struct {
 	hosts      []host // in the order of their IDs
 	lists      []inventory.DatedList
+	indexes    map[string]int // in lists, by digest
 	advisories *advisory.Data
 	policies   needs.Policies
 	blocks     state.Blocks
@@ -38,42 +39,36 @@ type host struct {
 	unknown needs.Unknown
 }
 
-// Take copies the selected hosts. now is the server's time.
-func Take(st *state.State, v *inventory.Inventory, sel fleet.Selector, now time.Time) *Snapshot {
-	return take(st, v, v.Hosts(), sel, now)
-}
-
-// TakeHost copies one host, or none if it is not enrolled.
-func TakeHost(st *state.State, v *inventory.Inventory, id fleet.HostID, now time.Time) *Snapshot {
-	return take(st, v, []fleet.HostID{id}, fleet.Selector{}, now)
-}
-
-func take(st *state.State, v *inventory.Inventory, ids []fleet.HostID, sel fleet.Selector, now time.Time) *Snapshot {
-	ahead := v.Basis(now).Calendar.Ahead
-	s := &Snapshot{advisories: v.Updates.Advisories, policies: needs.PoliciesOf(st), blocks: st.Blocks(), rollouts: map[string]bool{},
-		ahead: ahead, now: now.Add(ahead), hosts: make([]host, 0, len(ids))}
-	for _, id := range st.RolloutIDs {
-		s.rollouts[id] = true
+// Add copies the selected ones among some hosts, which must follow those added before. now is the server's time.
+func (s *Snapshot) Add(st *state.State, v *inventory.Inventory, ids []fleet.HostID, sel fleet.Selector, now time.Time) {
+	if s.indexes == nil {
+		ahead := v.Basis(now).Calendar.Ahead
+		*s = Snapshot{advisories: v.Updates.Advisories, policies: needs.PoliciesOf(st), blocks: st.Blocks(), rollouts: map[string]bool{},
+			ahead: ahead, now: now.Add(ahead), indexes: map[string]int{}}
+		for _, id := range st.RolloutIDs {
+			s.rollouts[id] = true
+		}
 	}
-	indexes := map[string]int{}
+	if s.hosts == nil && len(ids) > 1 { // growing would copy the hosts again
+		s.hosts = make([]host, 0, len(v.ByID))
+	}
 	for _, id := range ids {
 		h := v.ByID[id]
 		if h == nil || !sel.Matches(h.Labels) {
 			continue
 		}
 		digest := h.Report.Updates.Digest
-		i, known := indexes[digest]
+		i, known := s.indexes[digest]
 		if !known {
 			i = -1
 			if l := v.Updates.Dated(digest); l.List != nil {
 				i, s.lists = len(s.lists), append(s.lists, l)
 			}
-			indexes[digest] = i
+			s.indexes[digest] = i
 		}
 		s.inUse = s.inUse || h.Report.Can(wire.ActionPackages)
 		s.hosts = append(s.hosts, host{needs.HostOf(st, v, h, now), id, cmp.Or(h.Name, string(id)), h.Labels, i, h.Report.Pending, needs.UnknownOf(v, h, now)})
 	}
-	return s
 }
 
 // shown returns a time of the server's clock as the API has it.

@@ -31,9 +31,13 @@ func (j *Journal) Of(ctx context.Context, id cve.ID, sel fleet.Selector) (explai
 		return explain.Exposure{}, problem.RefuseAs(reason.NotFound, `check the ID, or send newer data with "afloat cve update --send" or "afloat updates import"`,
 			"no exposure history for %s: no live patch, package update or CVE data on the server mentions it", id)
 	}
-	var e explain.Exposure
-	if err := j.InLoop(ctx, func(v *inventory.Inventory) { e = explain.ExposureOf(&q.Tracked, v, sel, j.Now()) }); err != nil {
-		return explain.Exposure{}, err
+	e := explain.Exposure{CVE: id, Since: q.Since, Hosts: []explain.HostExposure{}}
+	for hosts := range slices.Chunk(q.enrolled, scanHosts) {
+		var part explain.Exposure
+		if err := j.InLoop(ctx, func(v *inventory.Inventory) { part = explain.ExposureOf(&q.Tracked, v, hosts, sel, j.Now()) }); err != nil {
+			return explain.Exposure{}, err
+		}
+		e.Hosts = append(e.Hosts, part.Hosts...)
 	}
 	e.Hosts = slices.DeleteFunc(e.Hosts, func(h explain.HostExposure) bool { _, needed := q.needs[h.ID]; return !q.inKernel && !needed })
 	return e, nil
@@ -42,8 +46,9 @@ func (j *Journal) Of(ctx context.Context, id cve.ID, sel fleet.Selector) (explai
 // exposureQuery derives the history of one CVE from the changes.
 type exposureQuery struct {
 	state.Tracked
-	data  *cve.Lookup
-	cases map[kernel.ID]cve.Case
+	enrolled []fleet.HostID
+	data     *cve.Lookup
+	cases    map[kernel.ID]cve.Case
 	// inKernel is set if the CVE data or a live patch has the CVE, so that it concerns every host.
 	inKernel bool
 	needs    map[fleet.HostID]need
@@ -57,7 +62,7 @@ type need struct {
 }
 
 func (q *exposureQuery) begin(v *inventory.Inventory) {
-	q.data, q.inKernel = v.CVEs, v.CVEs.Knows(q.CVE)
+	q.enrolled, q.data, q.inKernel = v.Hosts(), v.CVEs, v.CVEs.Knows(q.CVE)
 	for _, e := range v.Catalog {
 		q.inKernel = q.inKernel || slices.Contains(e.Manifest.CVEs, string(q.CVE))
 	}

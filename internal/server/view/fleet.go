@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -94,4 +95,21 @@ func clone[T any](v *T) *T {
 		return nil
 	}
 	return new(*v)
+}
+
+// Hosts returns what a forecast needs of the selected hosts.
+func (f Fleet) Hosts(sel fleet.Selector) []api.Host {
+	out := make([]api.Host, 0, len(f.offline))
+	for i, id := range f.Inventory.Hosts() {
+		h := f.Inventory.Host(id)
+		if !sel.Matches(h.Labels) {
+			continue
+		}
+		host := api.Host{ID: string(id), Name: h.Name, Labels: h.Labels, Mode: api.Mode(h.Mode), Silent: f.offline[i]}
+		if h.Report.Boot != "" {
+			host.Report = Report(h.Report)
+		}
+		out = append(out, host)
+	}
+	return out
 }

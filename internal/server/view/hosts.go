@@ -167,8 +167,7 @@ type Group struct {
 // locations are the labels that commonly say where a host is, in order of preference.
 var locations = []string{"rack", "zone", "topology.kubernetes.io/zone", "row", "room", "datacenter", "dc", "region", "cluster", "service", "tier", "hardware", "role", "env"}
 
-// RolloutSurvey builds the map and the table in one pass. It sorts only what it returns, because it runs
-// in the event loop.
+// RolloutSurvey builds the map and the table in one pass. It sorts only what it returns.
 func RolloutSurvey(members Members, waves []policy.Wave, q RolloutQuery) Hosts {
 	out := Hosts{Labels: groupings(members)}
 	out.By = cmp.Or(q.By, append(slices.Clone(out.Labels), ByWave)[0])

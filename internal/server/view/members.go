@@ -14,6 +14,34 @@ import (
 // Members yields the hosts of a rollout with their labels.
 type Members = iter.Seq2[api.RolloutHost, fleet.Labels]
 
+// MemberCopy is a rollout's hosts as its page shows them, copied out of the event loop in parts.
+type MemberCopy [][]member
+
+type member struct {
+	api.RolloutHost
+	labels fleet.Labels
+}
+
+// Add copies the roster's part.
+func (c *MemberCopy) Add(x Roster, faults []explain.Event) {
+	part := make([]member, 0, x.Part.Len())
+	for m, labels := range x.Shown(faults) {
+		part = append(part, member{m, labels})
+	}
+	*c = append(*c, part)
+}
+
+// All is the copy as Members.
+func (c MemberCopy) All(yield func(api.RolloutHost, fleet.Labels) bool) {
+	for _, part := range c {
+		for i := range part {
+			if !yield(part[i].RolloutHost, part[i].labels) {
+				return
+			}
+		}
+	}
+}
+
 type amendment func(api.RolloutHost) api.RolloutHost
 
 func (f amendment) to(members Members) Members {

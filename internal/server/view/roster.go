@@ -2,7 +2,6 @@ package view
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/afloat-project/afloat/api"
@@ -16,7 +15,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
-// Roster lists the hosts of a rollout from the engine's state.
+// Roster lists the hosts of a rollout from the engine's state. It is valid only in the event loop.
 type Roster struct {
 	State   *state.State
 	View    *index.View
@@ -24,33 +23,46 @@ type Roster struct {
 	Now     time.Time
 	// Enrolled returns the name and labels of any host that was ever enrolled, even a revoked one.
 	Enrolled func(fleet.HostID) (string, fleet.Labels)
+	// Part is the hosts to list.
+	Part Part
 }
 
-// explained is how many waiting hosts of a rollout get their reason in a
-// listing; `afloat explain host` gives it for any.
-const explained = 100
+// Part is a share of the hosts that may belong to a rollout. It stays valid while the event loop goes on.
+type Part struct {
+	ids    []fleet.HostID
+	former []rollout.Member // of an aborted or reverted rollout
+}
 
-// List returns the hosts that the rollout has taken or selects, by name and id.
-func (x Roster) List() []api.RolloutHost {
-	out, asked := []api.RolloutHost{}, 0
-	for m := range x.All() {
-		if asked < explained && x.ExplainWait(&m) {
-			asked++
+// Len returns the most hosts that the part can yield.
+func (p Part) Len() int { return len(p.ids) + len(p.former) }
+
+// Parts divides the hosts into parts of at most size.
+func (x Roster) Parts(size int) (parts []Part) {
+	if x.Rollout.Phase.Ending() {
+		for former := range slices.Chunk(explain.Members(x.State, x.View.Inventory, x.Rollout, x.Now), size) {
+			parts = append(parts, Part{former: former})
 		}
-		out = append(out, m)
+		return parts
 	}
-	return memberByName(out)
+	for ids := range slices.Chunk(x.View.Hosts(), size) {
+		parts = append(parts, Part{ids: ids})
+	}
+	return parts
 }
 
-// All yields the hosts of a rollout with their labels, without the reasons why they wait.
+// All yields the rollout's hosts in the part with their labels, without the reasons why they wait.
 func (x Roster) All() Members {
 	r, now := x.Rollout, x.Now
-	if r.Phase.Ending() {
+	if x.Part.former != nil {
 		return x.former()
 	}
 	return func(yield func(api.RolloutHost, fleet.Labels) bool) {
-		hosts := x.View.At(x.State, now).Index.Hosts // saves two map lookups per host
-		for i := range hosts {
+		hosts := x.View.At(x.State, now).Index.Hosts
+		for _, id := range x.Part.ids {
+			i, enrolled := x.View.Place(id)
+			if !enrolled {
+				continue
+			}
 			seen, h := hosts[i].Status, hosts[i].Decided
 			m := api.RolloutHost{ID: string(seen.ID), Name: seen.Name, Phase: api.HostWaiting}
 			switch {
@@ -102,10 +114,9 @@ func currentMember(r *rollout.Rollout, h *state.Host, seen *inventory.HostStatus
 
 // former yields the hosts that an aborted or reverted rollout covered when it ended.
 func (x Roster) former() Members {
-	r, now := x.Rollout, x.Now
-	all := explain.Members(x.State, x.View.Inventory, r, now)
+	r := x.Rollout
 	return func(yield func(api.RolloutHost, fleet.Labels) bool) {
-		for _, m := range all {
+		for _, m := range x.Part.former {
 			name, labels := x.Enrolled(m.Host)
 			row := api.RolloutHost{ID: string(m.Host), Name: name, Phase: api.HostPhase(m.Phase), Reason: m.Reason}
 			switch h, seen := x.State.Decided(m.Host), x.View.Host(m.Host); {
@@ -123,12 +134,18 @@ func (x Roster) former() Members {
 	}
 }
 
-func memberByName(out []api.RolloutHost) []api.RolloutHost {
-	slices.SortFunc(out, func(a, b api.RolloutHost) int {
-		if c := strings.Compare(a.Name, b.Name); c != 0 {
-			return c
+// AddTimes adds when each host started and finished. A host that finished stays done after a later
+// rollout takes it.
+func (x Roster) AddTimes(rows []api.RolloutHost) {
+	r, position := x.Rollout, explain.Positions(x.State, x.Rollout)
+	for i := range rows {
+		row := &rows[i]
+		m, admitted := position(fleet.HostID(row.ID))
+		if admitted && row.Phase == api.HostWaiting && r.Phase == rollout.PhaseComplete && m.Phase == rollout.Done {
+			row.Phase, row.Wave, row.Code, row.Reason = api.HostDone, r.Waves[m.Wave].Name, "", ""
 		}
-		return strings.Compare(a.ID, b.ID)
-	})
-	return out
+		if admitted && row.Phase != api.HostWaiting {
+			row.Started, row.Finished = m.Started.UTC(), m.Finished.UTC()
+		}
+	}
 }

@@ -19,13 +19,14 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
-// Survey is a selection of hosts. It is valid only while the event loop waits.
+// Survey is a selection of hosts. Call its methods in the event loop, beginning with Add.
 type Survey struct {
-	s       *state.State
-	v       *inventory.Inventory
-	now     time.Time
-	running []*rollout.Rollout
-	groups  []*group
+	s        *state.State
+	v        *inventory.Inventory
+	now      time.Time
+	running  []*rollout.Rollout
+	groups   []*group // the largest first
+	byTraits map[traits]*group
 	// busy has a running rollout that would refuse another one of its action.
 	busy map[scope]string
 }
@@ -56,12 +57,15 @@ type group struct {
 // maxModuleGroups bounds the work: beyond it, hosts that differ only in their modules share a group.
 const maxModuleGroups = 256
 
-// NewSurvey groups those of the hosts that match a selector.
-func NewSurvey(s *state.State, v *inventory.Inventory, hosts []fleet.HostID, sel fleet.Selector, now time.Time) *Survey {
-	y := &Survey{s: s, v: v, now: now, busy: map[scope]string{}, running: slices.DeleteFunc(s.Rollouts(), func(r *rollout.Rollout) bool {
+// Add groups those of the hosts that match a selector.
+func (y *Survey) Add(s *state.State, v *inventory.Inventory, hosts []fleet.HostID, sel fleet.Selector, now time.Time) {
+	if y.byTraits == nil {
+		y.byTraits, y.busy = map[traits]*group{}, map[scope]string{}
+	}
+	y.s, y.v, y.now, y.running = s, v, now, slices.DeleteFunc(s.Rollouts(), func(r *rollout.Rollout) bool {
 		return r.Phase != rollout.PhaseRunning && r.Phase != rollout.PhasePaused
-	})}
-	groups := map[traits]*group{}
+	})
+	groups := y.byTraits
 	for _, id := range hosts {
 		h := v.Host(id)
 		if h == nil || !sel.Matches(h.Labels) {
@@ -80,7 +84,6 @@ func NewSurvey(s *state.State, v *inventory.Inventory, hosts []fleet.HostID, sel
 		y.noteConflicts(h, t.upgrade)
 	}
 	slices.SortStableFunc(y.groups, func(a, b *group) int { return b.hosts - a.hosts })
-	return y
 }
 
 func (y *Survey) traitsOf(h *inventory.HostStatus) traits {
@@ -178,7 +181,7 @@ func (y *Survey) addConflict(f *Fix, p *policy.Policy) {
 			return
 		}
 	}
-	f.unrelated = f.Rollout != "" && !y.patches(y.s.Rollout(f.Rollout), f.CVE)
+	f.unrelated = y.s.Rollout(f.Rollout) != nil && !y.patches(y.s.Rollout(f.Rollout), f.CVE)
 }
 
 // patches reports whether one of a rollout's bundles fixes a CVE.

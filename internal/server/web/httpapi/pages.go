@@ -22,7 +22,9 @@ func (o *API) StoredPolicy(r *http.Request, name string) (api.StoredPolicy, erro
 	if err != nil {
 		return p, err
 	}
-	return o.withOutlook(r, p)
+	one := []api.StoredPolicy{p}
+	err = o.addOutlooks(r, one)
+	return one[0], err
 }
 
 // ControlPolicy runs, suspends, resumes or deletes a stored policy. It returns the policy as it was before.

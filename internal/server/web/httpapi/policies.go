@@ -25,8 +25,8 @@ func (o *API) policies(r *http.Request, _ audit.Actor) ([]api.StoredPolicy, erro
 // listPolicies is policies with the outlook of each.
 func (o *API) listPolicies(r *http.Request, who audit.Actor) ([]api.StoredPolicy, error) {
 	all, err := o.policies(r, who)
-	for i := 0; i < len(all) && err == nil; i++ {
-		all[i], err = o.withOutlook(r, all[i])
+	if err == nil {
+		err = o.addOutlooks(r, all)
 	}
 	return all, err
 }
@@ -117,7 +117,7 @@ func (o *API) storePolicy(r *http.Request, who audit.Actor, req api.ApplyPolicyR
 			return out, err
 		}
 		// What a scheduled policy lacks today, such as hosts or a bundle, may be there when it runs.
-		out.Warnings, err = o.server.Preflight().StoreWarnings(r.Context(), req.Policy)
+		out.Warnings, err = o.server.StoreWarnings(r.Context(), req.Policy)
 		if refused, ok := errors.AsType[*server.RefusedError](err); ok && !p.Schedule.Once() && refused.Code != reason.NotConfigured {
 			out.Warnings = []string{"warning: " + command.AsThingsAre + refused.Reason}
 		} else if err != nil {
@@ -153,14 +153,26 @@ func (o *API) policyAction(kind state.Kind) handler {
 
 // stuckPolicies returns an alert for each stored policy that is stuck, after those of feedNeeds.
 func (o *API) stuckPolicies(r *http.Request) (needs []api.Alert, err error) {
-	err = o.server.Inspect(r.Context(), func(s *state.State, v *inventory.Inventory, now time.Time) {
-		needs = feedNeeds(s, v, now)
+	find := func(s *state.State, v *inventory.Inventory, now time.Time) {
 		for _, name := range slices.Sorted(maps.Keys(s.Standing)) {
 			if last := s.Standing[name].Outcome; last.Kind == state.Stuck {
 				needs = append(needs, api.Alert{Code: string(reason.PolicyStuck), Text: fmt.Sprintf("policy %s is stuck: %s", name, last.Reason), Do: "afloat policy show " + name})
 			}
 		}
+	}
+	var costly bool // causeGone takes a pass over the fleet
+	err = o.server.Inspect(r.Context(), func(s *state.State, v *inventory.Inventory, now time.Time) {
+		needs = feedNeeds(s, v, now)
+		for _, p := range s.Standing {
+			costly = costly || p.Outcome.Kind == state.Stuck && p.Outcome.Code == reason.HostsNotReady
+		}
+		if !costly {
+			find(s, v, now)
+		}
 	})
+	if err == nil && costly {
+		err = o.server.InspectCopy(r.Context(), find)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/server"
@@ -34,27 +35,34 @@ func (o *API) unfinishedOf(r *http.Request, name string) ([]api.PolicyRollout, e
 	return out, nil
 }
 
-// withOutlook adds what a policy finds on the hosts now. That takes a pass over the fleet.
-func (o *API) withOutlook(r *http.Request, p api.StoredPolicy) (api.StoredPolicy, error) {
-	parsed, err := command.ParseStored(p.Policy)
-	if err != nil { // the policy's reason has the error
-		return p, nil
+// addOutlooks adds what each policy finds on the hosts now. That takes a pass over the fleet, so it
+// works on a copy, which it makes only if some policy can find anything.
+func (o *API) addOutlooks(r *http.Request, all []api.StoredPolicy) error {
+	var blocks bool
+	if err := o.server.Inspect(r.Context(), func(s *state.State, _ *inventory.Inventory, _ time.Time) { blocks = len(s.BadTargets) > 0 }); err != nil {
+		return err
 	}
-	var blocked []string
-	var waiting int
-	idle := p.State == api.PolicyIdle
-	err = o.server.Inspect(r.Context(), func(s *state.State, v *inventory.Inventory, now time.Time) {
-		if blocked = command.BlockedUpdates(s, v, parsed, now); idle {
-			waiting = command.Waiting(s, v, parsed, now)
+	parsed := map[*api.StoredPolicy]*policy.Policy{}
+	for i := range all {
+		p, err := command.ParseStored(all[i].Policy) // the policy's reason has the error
+		if err == nil && (blocks && p.Target.Action == policy.Packages || all[i].State == api.PolicyIdle && p.Schedule.Continuous() && p.Target.Feed == "") {
+			parsed[&all[i]] = p
+		}
+	}
+	if len(parsed) == 0 {
+		return nil
+	}
+	return o.server.InspectCopy(r.Context(), func(s *state.State, v *inventory.Inventory, now time.Time) {
+		for out, p := range parsed {
+			blocked := command.BlockedUpdates(s, v, p, now)
+			if out.BlockedUpdates = blocked[:min(len(blocked), maxBlockedUpdates)]; out.State == api.PolicyIdle {
+				out.WaitingHosts = command.Waiting(s, v, p, now)
+			}
+			if out.WaitingHosts > 0 {
+				out.State, out.Reason, out.Code = api.PolicyDue, "", ""
+			}
 		}
 	})
-	if err != nil {
-		return p, err
-	}
-	if p.BlockedUpdates, p.WaitingHosts = blocked[:min(len(blocked), maxBlockedUpdates)], waiting; waiting > 0 {
-		p.State, p.Reason, p.Code = api.PolicyDue, "", ""
-	}
-	return p, nil
 }
 
 // stopPolicy aborts the rollouts of a policy that may still change hosts, also after it was deleted.

@@ -31,7 +31,7 @@ func (o *API) start(r *http.Request, who audit.Actor, req api.StartRolloutReques
 	if err != nil {
 		return api.Rollout{}, err
 	}
-	hot, err := o.server.Preflight().StartWarnings(r.Context(), req.Policy)
+	hot, err := o.server.StartWarnings(r.Context(), req.Policy)
 	if err != nil {
 		hot = nil // the start itself is refused, and audited
 	}
@@ -42,7 +42,7 @@ func (o *API) start(r *http.Request, who audit.Actor, req api.StartRolloutReques
 
 // check says whether there is what a policy names, and changes nothing.
 func (o *API) check(r *http.Request, _ audit.Actor, req api.StartRolloutRequest) (api.PolicyCheck, error) {
-	return o.server.Preflight().Check(r.Context(), req.Policy, req.Supersede)
+	return o.server.CheckPolicy(r.Context(), req.Policy, req.Supersede)
 }
 
 // Do pauses, resumes, reverts or aborts a rollout.

@@ -60,18 +60,17 @@ func parseBool(name, text string) (bool, error) {
 }
 
 func pendingUpdates(ctx context.Context, s *server.Server, sel fleet.Selector) (*catalog.Snapshot, error) {
-	var snapshot *catalog.Snapshot
-	if err := s.Inspect(ctx, func(st *state.State, v *inventory.Inventory, now time.Time) { snapshot = catalog.Take(st, v, sel, now) }); err != nil {
-		return nil, err
-	}
-	return snapshot, nil
+	snapshot := &catalog.Snapshot{}
+	return snapshot, s.InspectHosts(ctx, func(st *state.State, v *inventory.Inventory, hosts []fleet.HostID, now time.Time) {
+		snapshot.Add(st, v, hosts, sel, now)
+	})
 }
 
 // updateCauses returns why a host does not get its package updates.
 func updateCauses(ctx context.Context, s *server.Server, id fleet.HostID) ([]api.Cause, error) {
-	var snapshot *catalog.Snapshot
+	var snapshot catalog.Snapshot
 	if err := s.Inspect(ctx, func(st *state.State, v *inventory.Inventory, now time.Time) {
-		snapshot = catalog.TakeHost(st, v, id, now)
+		snapshot.Add(st, v, []fleet.HostID{id}, fleet.Selector{}, now)
 	}); err != nil {
 		return nil, err
 	}

@@ -60,12 +60,17 @@ func (p *Pages) addFixes(ctx context.Context, rows []cveRow, sel fleet.Selector,
 		policies[i], _ = view.Policy(row.ID) // an ID that no policy can name gets no button
 	}
 	var patched map[cve.ID]bool
-	err := p.server.Inspect(ctx, func(s *state.State, v *inventory.Inventory, now time.Time) {
-		hosts := []fleet.HostID{only}
-		if only == "" {
-			hosts = v.Hosts()
+	var survey view.Survey
+	if only == "" {
+		add := func(s *state.State, v *inventory.Inventory, hosts []fleet.HostID, now time.Time) {
+			survey.Add(s, v, hosts, sel, now)
 		}
-		survey := view.NewSurvey(s, v, hosts, sel, now)
+		if err := p.server.InspectHosts(ctx, add); err != nil {
+			return nil, err
+		}
+	}
+	err := p.server.Inspect(ctx, func(s *state.State, v *inventory.Inventory, now time.Time) {
+		survey.Add(s, v, []fleet.HostID{only}, sel, now)
 		patched = survey.LivePatched()
 		for i, against := range policies {
 			if against != nil {

@@ -120,5 +120,5 @@ func (p *Pages) plan(r *http.Request, source string) (*view.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return p.server.Preflight().Forecast(r.Context(), source, took, time.Now())
+	return p.server.Forecast(r.Context(), source, took, time.Now())
 }

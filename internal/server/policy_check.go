@@ -1,4 +1,4 @@
-package view
+package server
 
 import (
 	"cmp"
@@ -13,18 +13,19 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
-// check is a start that was read, and is being examined.
-type check struct {
-	Fleet
+// policyCheck is a start that was read, and is being examined.
+type policyCheck struct {
+	view.Fleet
 	start  state.Command
 	target error // why no host could get the target now
 	out    *api.PolicyCheck
 }
 
 // examine collects the warnings. It fails if the policy's target or hosts do not exist, and once ctx ends.
-func (c *check) examine(ctx context.Context, shard plan.Name) error {
+func (c *policyCheck) examine(ctx context.Context, shard plan.Name) error {
 	s, v, p, out := c.State, c.Inventory, c.start.Parsed, c.out
 	for _, pass := range []func() []string{
 		func() []string { return explain.Unfixes(s, v, p) },
@@ -33,7 +34,7 @@ func (c *check) examine(ctx context.Context, shard plan.Name) error {
 		func() []string { return explain.AlreadyApplied(s, v, p) },
 		func() []string { return explain.VendorNotes(s, v, p, c.Now) },
 		func() []string { return explain.FeedNotes(s, v, p, c.Now) },
-		func() (warnings []string) { out.Packages, warnings = Packages(s, v, p, c.Now); return warnings },
+		func() (warnings []string) { out.Packages, warnings = view.Packages(s, v, p, c.Now); return warnings },
 	} {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -50,47 +51,30 @@ func (c *check) examine(ctx context.Context, shard plan.Name) error {
 }
 
 // remedies returns what the policy would do to each host. If its target is no CVE, hosts that simply get it are left out.
-func (c *check) remedies() map[string]api.Remedy {
+func (c *policyCheck) remedies() map[string]api.Remedy {
 	remedies := explain.Exceptions
 	if c.start.Parsed.Target.CVE {
 		remedies = explain.Remedies
 	}
-	return Remedies(remedies(c.State, c.Inventory, c.start.Parsed, c.Now))
+	return view.Remedies(remedies(c.State, c.Inventory, c.start.Parsed, c.Now))
 }
 
 // refusal returns why the start would be refused now, or nil.
-func (c *check) refusal(supersede []string) error {
+func (c *policyCheck) refusal(supersede []string) error {
 	start := c.start
 	start.Supersede = slices.Clone(supersede)
 	return cmp.Or(command.CheckNow(c.State, c.Inventory, &start, c.target), command.Freeze(c.State, c.Inventory, &start, c.Now))
 }
 
 // forecast plays the policy ahead, with the remedies that were found.
-func (c *check) forecast(took []api.ActionDurations, from time.Time) (Plan, error) {
-	sel, err := fleet.ParseSelector(Concerned(c.start.Parsed))
+func (c *policyCheck) forecast(took []api.ActionDurations, from time.Time) (view.Plan, error) {
+	sel, err := fleet.ParseSelector(view.Concerned(c.start.Parsed))
 	if err != nil {
-		return Plan{}, err
+		return view.Plan{}, err
 	}
 	p, err := policy.Parse(policy.WithWaves([]byte(c.start.Policy), c.Inventory.Selecting))
 	if err != nil {
-		return Plan{}, err
+		return view.Plan{}, err
 	}
-	return PlanOf(p, c.hosts(sel), c.out.Remedies, 0, took, from), nil
-}
-
-// hosts returns what a forecast needs of the selected hosts.
-func (f Fleet) hosts(sel fleet.Selector) []api.Host {
-	out := make([]api.Host, 0, len(f.offline))
-	for i, id := range f.Inventory.Hosts() {
-		h := f.Inventory.Host(id)
-		if !sel.Matches(h.Labels) {
-			continue
-		}
-		host := api.Host{ID: string(id), Name: h.Name, Labels: h.Labels, Mode: api.Mode(h.Mode), Silent: f.offline[i]}
-		if h.Report.Boot != "" {
-			host.Report = Report(h.Report)
-		}
-		out = append(out, host)
-	}
-	return out
+	return view.PlanOf(p, c.Hosts(sel), c.out.Remedies, 0, took, from), nil
 }
