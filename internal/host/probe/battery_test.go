@@ -27,7 +27,8 @@ func TestBattery(t *testing.T) {
 	before := Battery(t.Context(), config, false)
 	for _, r := range before {
 		t.Logf("%s: %q in %d ms", r.Name, r.Failed, r.MS)
-		if r.Failed != "" && !strings.Contains(r.Name, "32-bit") && !strings.Contains(r.Name, "namespaces") {
+		needsRoot := os.Getuid() != 0 && strings.HasPrefix(r.Name, "write to ") && strings.Contains(r.Failed, unix.EACCES.Error())
+		if r.Failed != "" && !needsRoot && !strings.Contains(r.Name, "32-bit") && !strings.Contains(r.Name, "namespaces") {
 			t.Errorf("%s fails: %s", r.Name, r.Failed)
 		}
 	}
