@@ -1,7 +1,11 @@
 package main
 
 import (
+	"crypto/tls"
+	"errors"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"testing"
@@ -10,14 +14,32 @@ import (
 )
 
 // TestMain puts the test binary on PATH as afloat, which saves building the real one.
+// It also stands in for curl, so that the tests need only Go.
 func TestMain(m *testing.M) {
-	if filepath.Base(os.Args[0]) == "afloat" {
+	var err error
+	switch filepath.Base(os.Args[0]) {
+	case "afloat":
 		os.Exit(cli.Main())
+	case "curl":
+		err = printURL(os.Args[len(os.Args)-1])
+	default:
+		err = runWithCLI(m)
 	}
-	if err := runWithCLI(m); err != nil {
+	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
+}
+
+// printURL does what "curl -sk URL" does.
+func printURL(url string) error {
+	client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
+	resp, err := client.Get(url)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(os.Stdout, resp.Body)
+	return errors.Join(err, resp.Body.Close())
 }
 
 func runWithCLI(m *testing.M) error {
@@ -29,7 +51,7 @@ func runWithCLI(m *testing.M) error {
 	if err != nil {
 		return err
 	}
-	if err := os.Symlink(self, filepath.Join(dir, "afloat")); err != nil {
+	if err := errors.Join(os.Symlink(self, filepath.Join(dir, "afloat")), os.Symlink(self, filepath.Join(dir, "curl"))); err != nil {
 		return err
 	}
 	if err := os.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH")); err != nil {
