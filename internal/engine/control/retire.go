@@ -27,7 +27,9 @@ func (t *turn) retires() {
 	var old []*rollout.Rollout
 	for r := range t.faults.Each(t.State.Rollouts()) {
 		if at := state.ExpiresAt(r); !at.IsZero() && !t.Now.Before(at) && t.State.Settled(r, t.Now) && !t.State.ServesLateHosts(r) && len(t.rec.Retires) < maxRetired {
-			t.rec.Retires = append(t.rec.Retires, r.ID)
+			if !t.strandAbsent(r) {
+				t.rec.Retires = append(t.rec.Retires, r.ID)
+			}
 		} else if len(r.Sets) == 0 && t.State.Settled(r, t.Now) && (r.Phase.Over() || t.outdated(r)) && (r.Of == "" || t.State.Rollout(r.Of) == nil) {
 			old = append(old, r)
 		}

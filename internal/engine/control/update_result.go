@@ -199,16 +199,45 @@ func (t *turn) ingestAside(seen *inventory.HostStatus, h *state.Host) bool {
 	return true
 }
 
-// ingestReturn queues the undo of a host that was given up during its order, and has finished it after the rollout's revert ended.
+// ingestReturn follows a host that was given up during its order, and has finished it since. After the
+// rollout's revert the host undoes the order. Before, it is noted for a revert that does not reach it.
 func (t *turn) ingestReturn(seen *inventory.HostStatus, h *state.Host) bool {
 	if h == nil || h.Phase != rollout.Failed || h.Act == nil || h.Act.Pick == "" {
 		return false
 	}
 	r, report := t.State.Rollout(h.Rollout), &seen.Report
-	if r.Phase != rollout.PhaseReverted || r.Undoing[seen.ID] || !settled(report.Phase) || !h.NeedsWayBack(h.Phase, *report) ||
-		report.UpdateResult != nil && !report.UpdateResult.Changed {
+	switch {
+	case r.Undoing[seen.ID] || !settled(report.Phase) || !h.NeedsWayBack(h.Phase, *report) || report.UpdateResult != nil && !report.UpdateResult.Changed:
+		return false
+	case r.Phase == rollout.PhaseReverted:
+		t.event(state.UpdateEvent{Kind: state.UndoDue, Rollout: r.ID, Host: seen.ID})
+	case r.Phase != rollout.PhaseReverting && givenUp(r, seen, h):
+		t.event(state.UpdateEvent{Kind: state.Stranded, Rollout: r.ID, Host: seen.ID})
+	default:
 		return false
 	}
-	t.event(state.UpdateEvent{Kind: state.UndoDue, Rollout: r.ID, Host: seen.ID})
 	return true
+}
+
+// givenUp reports whether a rollout has lost a host during its install order, and has no record of what it installed.
+// A released agent also fails without such a record when it has undone the order itself.
+func givenUp(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host) bool {
+	return h != nil && h.Rollout == r.ID && h.Phase == rollout.Failed && h.Act != nil && h.Act.Pick != "" && h.InstallOf(r.ID) == nil &&
+		(seen.Report.Protocol >= wire.UpdatesProtocol || r.CrashedHost(seen.ID))
+}
+
+// strandAbsent notes the hosts that were given up and have not ended their order, before a rollout
+// with a revert expires. It reports whether there are any.
+func (t *turn) strandAbsent(r *rollout.Rollout) (found bool) {
+	if r.Phase != rollout.PhaseReverted && len(r.Withdrawn) == 0 {
+		return false
+	}
+	for _, x := range t.Index.Hosts {
+		if phase := x.Status.Report.Phase; givenUp(r, x.Status, x.Decided) && !settled(phase) && !gaveUp(phase) {
+			if found = true; !t.full() {
+				t.event(state.UpdateEvent{Kind: state.Stranded, Rollout: r.ID, Host: x.Status.ID})
+			}
+		}
+	}
+	return found
 }

@@ -116,6 +116,17 @@ func (h *Host) expireUndo(r *rollout.Rollout, whole bool, at time.Time) {
 	h.failRevert(FailedRevert{Rollout: r.ID, Reason: "the host could not start its revert before the rollout expired", At: at, Action: wire.ActionPackages}, releases)
 }
 
+// strand records that a failed host may have its whole order, and flags it if any of that is reverted.
+func (h *Host) strand(r *rollout.Rollout, at time.Time) {
+	order, _ := packages.ParseOrder(h.Act.Name) // the server wrote it
+	h.setInstall(Install{Rollout: r.ID, Set: order.Set, Lacks: reason.HostFailed, Stranded: h.Act.Pick})
+	releases := WithdrawnOf(r, h.Act.Pick)
+	if r.Phase == rollout.PhaseReverted {
+		releases = h.Act.Pick.In(r.AllSets()).Releases()
+	}
+	h.flagStranded(r, releases, at)
+}
+
 // flagStranded flags a failed host that keeps reverted updates, if there are any.
 func (h *Host) flagStranded(r *rollout.Rollout, releases []packages.Release, at time.Time) {
 	if len(releases) > 0 {
@@ -211,16 +222,22 @@ func (h *Host) reject(id string, f rollout.Finding) {
 
 // repair forgets the failures of the sources that a host has now updated.
 func (h *Host) repair(installed []packages.Release) {
-	updated := func(source string) bool {
-		return slices.ContainsFunc(installed, func(r packages.Release) bool { return r.Source() == source })
-	}
 	if len(h.Rejected) > 0 {
-		h.Rejected = without(h.Rejected, func(x Rejection) bool { return updated(x.Release.Source()) })
+		h.Rejected = without(h.Rejected, func(x Rejection) bool { return hasSource(installed, x.Release.Source()) })
 	}
+	h.repairRevert(installed)
+}
+
+// repairRevert forgets the failed revert of the sources that a host has now updated or taken back.
+func (h *Host) repairRevert(changed []packages.Release) {
 	if h.FailedRevert != nil && len(h.FailedRevert.Sources) > 0 {
 		f := *h.FailedRevert
-		if f.Sources, h.FailedRevert = without(f.Sources, updated), &f; f.Sources == nil {
+		if f.Sources, h.FailedRevert = without(f.Sources, func(source string) bool { return hasSource(changed, source) }), &f; f.Sources == nil {
 			h.FailedRevert = nil
 		}
 	}
+}
+
+func hasSource(releases []packages.Release, source string) bool {
+	return slices.ContainsFunc(releases, func(r packages.Release) bool { return r.Source() == source })
 }

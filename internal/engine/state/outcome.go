@@ -49,6 +49,7 @@ const (
 	CanaryLost    UpdateEventKind = "canary-lost"    // Host cannot finish its soak, so another takes its place
 	SoakFailed    UpdateEventKind = "soak-failed"    // Host failed its checks in rotation, and has to undo its set
 	UndoDue       UpdateEventKind = "undo-due"       // Host was given up, and has come back with the set of a reverted rollout
+	Stranded      UpdateEventKind = "stranded"       // Host was given up, and may have all of its order
 	UpdateBlocked UpdateEventKind = "update-blocked" // Release is blocked in the whole fleet
 	RetryDue      UpdateEventKind = "retry-due"      // Host was set aside, and may be tried again
 	AsideCleared  UpdateEventKind = "aside-cleared"  // Host was set aside, but has other updates pending now
@@ -78,6 +79,8 @@ func (s *State) applyUpdateEvent(e UpdateEvent, rec Record) error {
 		case e.Kind == CanaryLost:
 		case e.Kind == UndoDue:
 			s.orderUndo(r, e.Host, true)
+		case e.Kind == Stranded && s.host(e.Host).Act != nil:
+			s.host(e.Host).strand(r, rec.At)
 		case e.Kind == SoakFailed && e.Outcome != nil:
 			for _, release := range e.Outcome.Claims {
 				t := s.Updates.edit(release, rec.At)
@@ -230,6 +233,9 @@ func (m *updateMove) undone(id fleet.HostID, h *Host) {
 			m.s.orderUndo(m.r, id, false)
 		}
 	default:
+		if x.Stranded != "" && h.FailedRevert != nil && h.FailedRevert.Rollout == m.r.ID {
+			h.repairRevert(m.releasesOf(x.Stranded))
+		}
 		h.dropInstall(m.r.ID)
 	}
 }
