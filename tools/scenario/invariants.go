@@ -86,11 +86,16 @@ type hostTruth struct {
 	needs    map[string]*need // by package
 	// orders has the order under which each version was installed.
 	orders map[packages.Release]string
-	// undos has the order under which each version was last undone.
-	undos map[packages.Release]string
+	// undos has the last undo of each bad version.
+	undos map[packages.Release]undo
 	// broke is when the host last failed its health checks, and since when it has each package's version.
 	broke time.Time
 	since map[string]time.Time
+}
+
+type undo struct {
+	order string
+	fails time.Time // when the version began to fail the health checks, or would have
 }
 
 // need is a package that a host has to update.
@@ -158,7 +163,7 @@ func (a *auditor) readPolicies(ctx context.Context) error {
 // look is called every hour, and after each line of the script.
 func (a *auditor) look(ctx context.Context) error {
 	for len(a.truth) < len(a.hosts) {
-		a.truth = append(a.truth, &hostTruth{faults: map[fault]time.Time{}, needs: map[string]*need{}, orders: map[packages.Release]string{}, undos: map[packages.Release]string{}, since: map[string]time.Time{}})
+		a.truth = append(a.truth, &hostTruth{faults: map[fault]time.Time{}, needs: map[string]*need{}, orders: map[packages.Release]string{}, undos: map[packages.Release]undo{}, since: map[string]time.Time{}})
 	}
 	for _, text := range a.agents.TakeViolations() {
 		a.violated(safety, "%s", text)
@@ -195,7 +200,9 @@ func (a *auditor) changed(c sim.PackageChange) {
 		t.broke = c.At
 	}
 	if c.Undo {
-		t.undos[packages.ReleaseOf(c.Name, c.From)] = c.Order
+		if after, bad := a.repository.FailsAfter(name, c.Name, c.From); bad {
+			t.undos[packages.ReleaseOf(c.Name, c.From)] = undo{c.Order, t.since[c.Name].Add(after)}
+		}
 		a.checkLoss(c)
 		return
 	}
@@ -209,8 +216,7 @@ func (a *auditor) changed(c sim.PackageChange) {
 	}
 	switch {
 	case !a.repository.Defective(name, c.Name, c.To) || order == c.Order:
-	case order != "" && a.interrupted(c.Host, release):
-		delete(t.undos, release)
+	case order != "" && t.interrupted(release):
 	case order != "":
 		a.violated(contained, "the bad %s returned to %s", release, name)
 	default:
@@ -222,11 +228,10 @@ func (a *auditor) changed(c sim.PackageChange) {
 
 // interrupted reports whether a host undid a bad version because another one failed first.
 // The version has not failed any check then, so its canary still has to test it.
-func (a *auditor) interrupted(i int, release packages.Release) bool {
-	name, undos := a.hosts[i].name, a.truth[i].undos
-	own, _ := a.repository.FailsAfter(name, release.Source(), release.Version())
-	for other, order := range undos {
-		if after, bad := a.repository.FailsAfter(name, other.Source(), other.Version()); bad && after < own && order == undos[release] {
+func (t *hostTruth) interrupted(release packages.Release) bool {
+	own := t.undos[release]
+	for _, other := range t.undos {
+		if other.order == own.order && other.fails.Before(own.fails) {
 			return true
 		}
 	}

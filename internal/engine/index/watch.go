@@ -153,6 +153,10 @@ func patience(of *policy.Policy, h *state.Host, p rollout.HostPhase) time.Durati
 		if h.Act != nil && h.Act.Action.Replaces() { // its successor is made, and takes its work over
 			return t.Boot + of.Shift.Takes()
 		}
+		// Its installations and undos in this rollout may have used up the agent's limit on actions per hour.
+		if n := len(h.Earlier); n > 0 && h.Earlier[n-1].Rollout == h.Rollout && h.Act != nil && h.Act.Pick != "" {
+			return t.Stuck + time.Hour
+		}
 	case rollout.Verifying:
 		if h.Act != nil && h.Act.Action.Kind().MayBoot { // the agent may be undoing it
 			return max(t.Boot, t.Stuck)
