@@ -7,7 +7,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/afloat-project/afloat/api"
@@ -114,12 +113,12 @@ func (s *Server) Follow(ctx context.Context, id string, cursor uint64) (explain.
 		members, cursor = changed, next
 	}
 	if v.owes {
-		if o := s.outlooks.of(v.owing, s.clock.Now()); o.Late > 0 {
+		if o := s.outlook(v.owing); o.Late > 0 {
 			v.st.Debt, v.st.Times.DebtDue, v.st.Times.DebtEnds = o.Text(), o.Due, o.Ends
 		}
 	}
 	if v.going {
-		eta := s.outlooks.eta(id, v.rest, s.clock.Now())
+		eta := s.eta(id, v.rest)
 		if v.st.ETA = eta.Text(); eta.Stuck == "" {
 			v.st.Times.Done, v.st.Times.Over, v.st.Times.Earliest = eta.Done, eta.Over, eta.Least
 		}
@@ -213,7 +212,7 @@ func (s *Server) Explain(ctx context.Context, name string) (ExplainView, error) 
 		why += ", due " + humanize.Time(debt.Due.UTC())
 	}
 	if all.planned { // else it is due for its CVEs, and nobody reboots it
-		if o := s.outlooks.of(all.owing, s.clock.Now()); o.IsLate(id) {
+		if o := s.outlook(all.owing); o.IsLate(id) {
 			why, v.DebtEnds = why+"; "+o.Text(), o.Ends
 		}
 	}
@@ -221,55 +220,25 @@ func (s *Server) Explain(ctx context.Context, name string) (ExplainView, error) 
 	return v, nil
 }
 
-// outlooks keeps what was played ahead for a while: a listing that is asked
-// for four times a second need not play a fleet each time.
-type outlooks struct {
-	mu   sync.Mutex
-	all  map[string]outlook
-	etas map[string]eta
+// forecastLife is how long a forecast is reused while its input stays alike.
+const forecastLife = 15 * time.Second
+
+// forecast is a result with the input that it was played ahead from.
+type forecast[In, Out any] struct {
+	from   In
+	result Out
 }
 
-type eta struct {
-	explain.ETA
-	at   time.Time
-	rest explain.Rest
+func (s *Server) eta(id string, rest explain.Rest) explain.ETA {
+	type eta = forecast[explain.Rest, explain.ETA]
+	f, _ := s.etas.Get(id, func(f eta) bool { return rest.Like(f.from) }, func() (eta, error) { return eta{rest, rest.ETA(s.clock.Now())}, nil })
+	return f.result
 }
 
-func (x *outlooks) eta(id string, rest explain.Rest, now time.Time) explain.ETA {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	last, ok := x.etas[id]
-	if !ok || now.Sub(last.at) > fresh || !rest.Like(last.rest) {
-		last = eta{rest.ETA(now), now, rest}
-		if x.etas == nil {
-			x.etas = map[string]eta{}
-		}
-		x.etas[id] = last
-	}
-	return last.ETA
-}
-
-type outlook struct {
-	explain.Outlook
-	at    time.Time
-	owing explain.Owing
-}
-
-// fresh is how long an outlook is good for while nothing else has changed.
-const fresh = 15 * time.Second
-
-func (x *outlooks) of(o explain.Owing, now time.Time) explain.Outlook {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	last, ok := x.all[o.Of]
-	if !ok || now.Sub(last.at) > fresh || !o.Like(last.owing) {
-		last = outlook{o.Outlook(now), now, o}
-		if x.all == nil {
-			x.all = map[string]outlook{}
-		}
-		x.all[o.Of] = last
-	}
-	return last.Outlook
+func (s *Server) outlook(o explain.Owing) explain.Outlook {
+	type outlook = forecast[explain.Owing, explain.Outlook]
+	f, _ := s.outlooks.Get(o.Of, func(f outlook) bool { return o.Like(f.from) }, func() (outlook, error) { return outlook{o, o.Outlook(s.clock.Now())}, nil })
+	return f.result
 }
 
 func (o *owner) explain(h *host, now time.Time) ExplainView {

@@ -18,6 +18,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/clock"
 	"github.com/afloat-project/afloat/internal/base/quota"
 	"github.com/afloat-project/afloat/internal/base/task"
+	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/engine/policy"
@@ -35,6 +36,7 @@ import (
 	"github.com/afloat-project/afloat/internal/server/reports"
 	"github.com/afloat-project/afloat/internal/server/statedir"
 	"github.com/afloat-project/afloat/internal/server/store"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // Config of a server.
@@ -125,7 +127,8 @@ type Server struct {
 	owner    *owner
 	clock    *clock.Clock
 	deaf     atomic.Bool // hosts sent more than the server could take, since the last turn
-	outlooks outlooks
+	etas     view.Cache[forecast[explain.Rest, explain.ETA]]
+	outlooks view.Cache[forecast[explain.Owing, explain.Outlook]]
 	follows  map[string]*followed // by rollout: see follow
 	brake    *cluster.EmergencyStop
 	cves     atomic.Pointer[cve.Data]
@@ -158,6 +161,7 @@ func newServer(cfg Config, t cluster.Topology) *Server {
 	s := &Server{Edge: base.Edge, topology: t, cfg: cfg, log: cfg.Log, dir: base.Dir, identity: base.Dir.Identity, fleet: base.Fleet, store: base.Store,
 		clock: cmp.Or(cfg.clock, clock.New()), follows: map[string]*followed{},
 		work: make(chan func(*owner)), ready: make(chan struct{}), ending: make(chan error, 1), ended: make(chan struct{})}
+	s.etas.Life, s.etas.Clock, s.outlooks.Life, s.outlooks.Clock = forecastLife, s.clock.Now, forecastLife, s.clock.Now
 	s.shard = cluster.New(cluster.SyncerConfig{Shard: s.cfg.Shard, Board: s.cfg.Board, Identity: s.identity.Name(), Now: s.clock.Now, Log: s.log})
 	return s
 }

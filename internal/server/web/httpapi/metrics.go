@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -20,6 +19,7 @@ import (
 	"github.com/afloat-project/afloat/internal/server"
 	"github.com/afloat-project/afloat/internal/server/catalog"
 	"github.com/afloat-project/afloat/internal/server/reports"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // metricsLimit bounds one scrape's question to the server.
@@ -53,7 +53,7 @@ func (o *API) health(w http.ResponseWriter, r *http.Request) {
 
 func registry(s *server.Server) *prometheus.Registry {
 	r := prometheus.NewRegistry()
-	c := &collector{server: s, gauges: map[string]*prometheus.Desc{}}
+	c := &collector{server: s, gauges: map[string]*prometheus.Desc{}, counts: view.Cache[count]{Life: countFor, Clock: s.Now}}
 	c.desc("epoch", "Epoch of this leader.")
 	c.desc("hosts", "Enrolled hosts, excluding revoked ones.")
 	c.desc("hosts_connected", "Hosts connected now.")
@@ -98,10 +98,7 @@ func (c *collector) desc(name, help string, labels ...string) {
 type collector struct {
 	server *server.Server
 	gauges map[string]*prometheus.Desc // by name, without the prefix
-
-	mu      sync.Mutex // guards what follows
-	counted time.Time
-	last    count
+	counts view.Cache[count]
 }
 
 // count is what takes a look at every host.
@@ -118,25 +115,20 @@ type count struct {
 // costs the server no more than one in that time.
 const countFor = 5 * time.Second
 
-// count is the last one if the server does not answer.
-func (c *collector) count(ctx context.Context) count {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.server.Now().Sub(c.counted) <= countFor {
-		return c.last
-	}
+func (c *collector) count(ctx context.Context) (count, error) {
 	short, err1 := c.server.Shortfalls(ctx)
 	all, err2 := c.server.Rollouts(ctx)
 	hosts, err3 := c.server.Fleet(ctx)
 	debts, err4 := c.server.Debts(ctx)
 	pending, err5 := pendingUpdates(ctx, c.server, fleet.Selector{})
-	if errors.Join(err1, err2, err3, err4, err5) == nil {
-		c.last, c.counted = count{short, all, hosts, overdue(debts, c.server.WallTime()), pending.Totals(), nil}, c.server.Now()
-		if report, err := c.server.Reports.Totals(ctx); err == nil {
-			c.last.report = &report
-		}
+	if err := errors.Join(err1, err2, err3, err4, err5); err != nil {
+		return count{}, err
 	}
-	return c.last
+	n := count{short, all, hosts, overdue(debts, c.server.WallTime()), pending.Totals(), nil}
+	if report, err := c.server.Reports.Totals(ctx); err == nil {
+		n.report = &report
+	}
+	return n, nil
 }
 
 // Describe implements prometheus.Collector.
@@ -177,7 +169,10 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 			gauge("policy_suspended", oneIf[p.Suspended != ""], name)
 		}
 	}
-	n := c.count(ctx)
+	n, err := c.counts.Get("", nil, func() (count, error) { return c.count(ctx) })
+	if err != nil {
+		n = c.counts.Last("")
+	}
 	for _, x := range n.short {
 		gauge("hosts_lacking", x.Of-x.Have, x.Rollout, x.Target.String())
 	}

@@ -19,7 +19,7 @@ type mutation func(*http.Request, audit.Actor) error
 func (p *Pages) action(back string, do mutation) func(http.ResponseWriter, *http.Request, session) {
 	return func(w http.ResponseWriter, r *http.Request, s session) {
 		err := do(r, s.who)
-		p.memo.forget()
+		p.memo.Forget()
 		if err != nil {
 			p.fail(w, r, s, err)
 			return

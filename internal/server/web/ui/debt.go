@@ -38,7 +38,7 @@ const dueSoon = 7 * 24 * time.Hour
 
 // debts returns the hosts that owe a reboot. The caller must not change the result.
 func (p *Pages) debts(ctx context.Context) ([]api.RebootDebt, error) {
-	debts, err := p.memo.get(keyDebts, func() (any, error) { return p.server.Debts(ctx) })
+	debts, err := p.memo.Get(keyDebts, nil, func() (any, error) { return p.server.Debts(ctx) })
 	if err != nil {
 		return nil, err
 	}

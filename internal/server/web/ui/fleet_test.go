@@ -55,7 +55,7 @@ func (v visitor) send(target string, form url.Values, status int) *httptest.Resp
 	r.Header.Set("Accept", "text/html")
 	r.AddCookie(&http.Cookie{Name: cookieName, Value: v.cookie})
 	w := httptest.NewRecorder()
-	v.pages.memo.forget() // on a busy machine, any answer is slow enough to be cached
+	v.pages.memo.Forget() // on a busy machine, any answer is slow enough to be cached
 	if v.pages.Handler().ServeHTTP(w, r); w.Code != status {
 		v.t.Fatalf("%s %s: status %d, want %d:\n%s", method, target, w.Code, status, mainOf(w))
 	}

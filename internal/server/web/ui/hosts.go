@@ -35,7 +35,7 @@ func (p *Pages) hostsArea() area {
 
 // hostList returns the snapshot from which pages list hosts. That of a large fleet is a few seconds old.
 func (p *Pages) hostList(ctx context.Context) (*view.Snapshot, error) {
-	list, err := p.memo.get(keyHosts, func() (any, error) { return p.copyHosts(ctx) })
+	list, err := p.memo.Get(keyHosts, nil, func() (any, error) { return p.copyHosts(ctx) })
 	if err != nil {
 		return nil, err
 	}

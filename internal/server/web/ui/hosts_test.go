@@ -173,7 +173,7 @@ func firstUpdate(user visitor, path string) string {
 	r := httptest.NewRequestWithContext(ctx, http.MethodGet, "/live"+path, nil)
 	r.AddCookie(&http.Cookie{Name: cookieName, Value: user.cookie})
 	w := cancelOnFlush{httptest.NewRecorder(), cancel}
-	user.pages.memo.forget()
+	user.pages.memo.Forget()
 	user.pages.Handler().ServeHTTP(w, r)
 	return w.Body.String()
 }

@@ -34,7 +34,7 @@ type Pages struct {
 	server    *server.Server
 	log       *slog.Logger
 	sessions  *sessions
-	memo      memo // of what pages show
+	memo      view.Cache[any] // of what pages show
 	lastHosts atomic.Pointer[view.Snapshot]
 	watcher   *Watcher
 	openID    *OpenID // nil for none
@@ -65,7 +65,7 @@ func (p *Pages) Run(ctx context.Context) {
 }
 
 // Invalidate implements httpapi.UI.
-func (p *Pages) Invalidate() { p.memo.forget() }
+func (p *Pages) Invalidate() { p.memo.Forget() }
 
 // page is what a template gets.
 type page struct {
@@ -124,7 +124,7 @@ func (p *Pages) oneByOne(do func(http.ResponseWriter, *http.Request, session)) f
 // changes has the next page show what this one has changed.
 func (p *Pages) changes(do func(http.ResponseWriter, *http.Request, session)) func(http.ResponseWriter, *http.Request, session) {
 	return func(w http.ResponseWriter, r *http.Request, s session) {
-		defer p.memo.forget()
+		defer p.memo.Forget()
 		do(w, r, s)
 	}
 }
@@ -189,7 +189,7 @@ func (p *Pages) ask(r *http.Request, s session, v viewRoute) (any, error) {
 		return nil, err
 	}
 	defer done()
-	return p.memo.get(strings.TrimPrefix(r.URL.RequestURI(), "/live"), func() (any, error) { return v.data(r, s.who) })
+	return p.memo.Get(strings.TrimPrefix(r.URL.RequestURI(), "/live"), nil, func() (any, error) { return v.data(r, s.who) })
 }
 
 // show draws a page with what there is to say now. told is what came of an act, "" for nothing.

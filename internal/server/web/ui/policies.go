@@ -67,7 +67,7 @@ func (v policyView) Last() api.Rollout {
 
 // policyRuns returns the recent rollouts by name. It shares the cached data of the list of rollouts.
 func (p *Pages) policyRuns(r *http.Request) (map[string][]api.Rollout, error) {
-	data, err := p.memo.get(keyRollouts, func() (any, error) { return p.listRollouts(r, 0) })
+	data, err := p.memo.Get(keyRollouts, nil, func() (any, error) { return p.listRollouts(r, 0) })
 	list, _ := data.(rolloutsView)
 	runs := map[string][]api.Rollout{}
 	for _, one := range slices.Concat(list.Active, list.Finished) {

@@ -30,24 +30,19 @@ const (
 
 // Watcher follows the rollouts of a server. It is safe for concurrent use.
 type Watcher struct {
-	mu        sync.Mutex
-	samples   map[string][]view.Sample
-	events    map[string][]view.Event
-	forecasts map[string]*cachedForecast
+	mu      sync.Mutex
+	samples map[string][]view.Sample
+	events  map[string][]view.Event
+
+	forecasts view.Cache[explain.Status]
 
 	reading sync.Mutex
 	read    uint64 // the last audit record that was read
 }
 
-type cachedForecast struct {
-	status explain.Status
-	stale  time.Time
-	done   chan struct{} // nil unless a forecast is running
-}
-
 // newWatcher returns a Watcher that has seen nothing yet.
 func newWatcher() *Watcher {
-	return &Watcher{samples: map[string][]view.Sample{}, events: map[string][]view.Event{}, forecasts: map[string]*cachedForecast{}}
+	return &Watcher{samples: map[string][]view.Sample{}, events: map[string][]view.Event{}}
 }
 
 // Run samples the rollouts until ctx ends.
@@ -80,7 +75,6 @@ func (w *Watcher) record(current map[string]view.Sample) {
 	}
 	gone := func(id string) bool { _, ok := current[id]; return !ok && w.samples[id] != nil }
 	maps.DeleteFunc(w.events, func(id string, _ []view.Event) bool { return gone(id) })
-	maps.DeleteFunc(w.forecasts, func(id string, _ *cachedForecast) bool { return gone(id) })
 	maps.DeleteFunc(w.samples, func(id string, _ []view.Sample) bool { return gone(id) })
 }
 
@@ -129,45 +123,19 @@ func (w *Watcher) AddForecasts(ctx context.Context, s *server.Server, st *explai
 	if !st.Current || st.Phase.Ending() || st.Phase == rollout.PhaseComplete && st.Then == "" { // nothing is left to forecast
 		return
 	}
-	f, done := w.startForecast(edge.Background(context.WithoutCancel(ctx)), s, st)
-	if done != nil {
-		select {
-		case <-done:
-		case <-time.After(forecastWait):
-		}
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if f.describes(st) {
-		st.ETA, st.Debt, st.Times = f.status.ETA, f.status.Debt, f.status.Times
-	}
-}
-
-func (f *cachedForecast) describes(st *explain.Status) bool {
-	return f.status.Phase == st.Phase && f.status.HoldRule == st.HoldRule
-}
-
-// startForecast starts a forecast unless a recent one applies. done is nil if none is running.
-func (w *Watcher) startForecast(ctx context.Context, s *server.Server, st *explain.Status) (f *cachedForecast, done chan struct{}) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if f = w.forecasts[st.ID]; f == nil {
-		f = &cachedForecast{}
-		w.forecasts[st.ID] = f
-	}
-	if f.done != nil || f.describes(st) && time.Now().Before(f.stale) {
-		return f, f.done
-	}
-	f.done = make(chan struct{})
-	go func(id string) {
-		ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	id, phase, rule, done := st.ID, st.Phase, st.HoldRule, make(chan struct{})
+	applies := func(f explain.Status) bool { return f.Phase == phase && f.HoldRule == rule }
+	go func() {
+		defer close(done)
+		ctx, cancel := context.WithTimeout(edge.Background(context.WithoutCancel(ctx)), time.Minute)
 		defer cancel()
-		start := time.Now()
-		status, _, _, _ := s.Follow(ctx, id, server.Nobody) // after an error, the page has no ETA
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		close(f.done)
-		*f = cachedForecast{status: status, stale: time.Now().Add(min(20*time.Since(start), time.Minute))}
-	}(st.ID)
-	return f, f.done
+		_, _ = w.forecasts.Get(id, applies, func() (explain.Status, error) { // after an error, the page keeps the last ETA
+			f, _, _, err := s.Follow(ctx, id, server.Nobody)
+			return f, err
+		})
+	}()
+	wait.For(ctx, done, forecastWait)
+	if f := w.forecasts.Last(id); applies(f) {
+		st.ETA, st.Debt, st.Times = f.ETA, f.Debt, f.Times
+	}
 }
