@@ -10,22 +10,21 @@ import (
 	"github.com/afloat-project/afloat/internal/server/notify"
 )
 
-// notifySource is the notifiers' view of the fleet.
-type notifySource struct{ *Server }
-
 func (s *Server) notifierConfig(to notify.Channel) notify.Config {
-	return notify.Config{To: to, Fleet: notifySource{s}, Trail: s.recorder, Progress: s.topology, Log: s.log}
+	return notify.Config{To: to, Fleet: s, Trail: s.recorder, Progress: s.topology, Log: s.log}
 }
 
-func (s notifySource) RolloutName(ctx context.Context, id string) (string, error) {
+// RolloutName implements notify.Fleet.
+func (s *Server) RolloutName(ctx context.Context, id string) (string, error) {
 	st, _, err := s.Rollout(ctx, id)
 	return st.Name, err
 }
 
-func (s notifySource) CodeOf(ctx context.Context, r audit.Record) reason.Code {
+// CodeOf implements notify.Fleet.
+func (s *Server) CodeOf(ctx context.Context, r audit.Record) reason.Code {
 	code := auditlog.CodeOf(ctx, s.store.Events, r)
 	if code == "" && (r.What == notify.EventReverting || r.What == notify.EventReverted) { // the cause of a revert never changes
-		code, _ = ask(ctx, s.Server, func(o *owner) (reason.Code, error) { // without a code, the message is still worth sending
+		code, _ = ask(ctx, s, func(o *owner) (reason.Code, error) { // without a code, the message is still worth sending
 			if of := o.state.Rollout(r.Target); of != nil {
 				return of.StopCode(), nil
 			}
@@ -35,7 +34,8 @@ func (s notifySource) CodeOf(ctx context.Context, r audit.Record) reason.Code {
 	return code
 }
 
-func (s notifySource) OverdueHosts(ctx context.Context) (map[string]int, error) {
+// OverdueHosts implements notify.Fleet.
+func (s *Server) OverdueHosts(ctx context.Context) (map[string]int, error) {
 	debts, err := s.Debts(ctx)
 	now, hosts := s.clock.Now(), map[string]int{}
 	for _, d := range debts {
@@ -46,9 +46,10 @@ func (s notifySource) OverdueHosts(ctx context.Context) (map[string]int, error) 
 	return hosts, err
 }
 
-func (s notifySource) RolloutAlerts(ctx context.Context, now time.Time) (notify.RolloutAlerts, error) {
+// RolloutAlerts implements notify.Fleet.
+func (s *Server) RolloutAlerts(ctx context.Context, now time.Time) (notify.RolloutAlerts, error) {
 	feeds := s.Feeds.Alerts(now)
-	return ask(ctx, s.Server, func(o *owner) (notify.RolloutAlerts, error) {
+	return ask(ctx, s, func(o *owner) (notify.RolloutAlerts, error) {
 		alerts := notify.AlertsOf(o.state, now, time.Since(s.clock.Now().Round(0)))
 		alerts.Firing = append(alerts.Firing, feeds...)
 		return alerts, nil

@@ -22,7 +22,7 @@ import (
 // loadCVEs reads the data that were sent last. A server runs without them too: it takes no
 // kernel for a fixed one then.
 func (o *owner) loadCVEs(ctx context.Context) error {
-	file, err := o.store.CVEs(ctx)
+	file, err := o.store.LoadUpdateFile(ctx, store.KernelCVEs)
 	if err == nil {
 		var d *cve.Data
 		if d, err = cve.Read(bytes.NewReader(file)); err == nil {
@@ -41,7 +41,7 @@ func (s *Server) CVEs() *cve.Data { return s.cves.Load() }
 
 // CVEFile returns the file of CVEs.
 func (s *Server) CVEFile(ctx context.Context) ([]byte, error) {
-	file, err := s.store.CVEs(ctx)
+	file, err := s.store.LoadUpdateFile(ctx, store.KernelCVEs)
 	if errors.Is(err, store.ErrNotFound) {
 		return nil, &RefusedError{Code: reason.NotFound, NotFound: true, Reason: "no CVE data found", Hint: `run "afloat cve update"`}
 	}
@@ -50,7 +50,9 @@ func (s *Server) CVEFile(ctx context.Context) ([]byte, error) {
 
 // LearnCVEs has rollouts and shields go by the data of a file from now on, whichever server leads.
 func (s *Server) LearnCVEs(ctx context.Context, who audit.Actor, d *cve.Data, file []byte) error {
-	err := s.act(ctx, who, "cve.update", "", func() (string, error) { return d.Dated(s.clock.Wall()), s.store.KeepCVEs(ctx, file) })
+	err := s.act(ctx, who, "cve.update", "", func() (string, error) {
+		return d.Dated(s.clock.Wall()), s.store.SaveUpdateFile(ctx, store.KernelCVEs, file)
+	})
 	if err != nil {
 		return err
 	}

@@ -2,15 +2,125 @@ package server
 
 import (
 	"context"
+	"errors"
+	"sync"
+	"time"
 
+	"github.com/afloat-project/afloat/internal/base/task"
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
-	"github.com/afloat-project/afloat/internal/server/metrics"
 )
 
-func (s *Server) budgetMeter() metrics.BudgetMeter {
-	inLoop := func(ctx context.Context, do func(*state.State, *inventory.Inventory)) error {
-		return tell(ctx, s, func(o *owner) { do(o.state, o.view.Inventory) })
+const (
+	// budgetPoll is how soon a new rollout is noticed, and budgetEvery how often each is measured.
+	budgetPoll       = time.Second
+	budgetEvery      = 10 * time.Second
+	maxBudgetQueries = 8
+)
+
+// budgetSource identifies a measurement that rollouts share.
+type budgetSource struct {
+	budget   policy.ErrorBudget
+	selector string
+}
+
+// budgetJob is a policy to measure, with the rollouts that get the reading.
+type budgetJob struct {
+	policy   *policy.Policy
+	rollouts []string
+}
+
+// measureErrorBudgets keeps the inventory's readings current until ctx ends.
+func (s *Server) measureErrorBudgets(ctx context.Context) {
+	for s.MeasureErrorBudgets(ctx) == nil && task.Sleep(ctx, budgetPoll) {
 	}
-	return metrics.BudgetMeter{Metrics: s.cfg.Metrics, Availability: s.Reports.Availability, Clock: s.clock, Log: s.log, InLoop: inLoop}
+}
+
+// MeasureErrorBudgets renews the readings that are due. It fails only if ctx or the server ends.
+func (s *Server) MeasureErrorBudgets(ctx context.Context) error {
+	var jobs map[budgetSource]*budgetJob
+	if err := tell(ctx, s, func(o *owner) { jobs = dueBudgets(o.state, o.view.Inventory, s.clock.Now()) }); err != nil {
+		return err
+	}
+	var wg sync.WaitGroup
+	slots := make(chan struct{}, maxBudgetQueries)
+	for _, j := range jobs {
+		slots <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-slots }()
+			reading := s.readBudget(ctx, j.policy)
+			_ = tell(ctx, s, func(o *owner) { // without it the last reading expires, which blocks
+				for _, id := range j.rollouts {
+					o.view.ErrorBudgets[id] = reading
+				}
+			})
+		})
+	}
+	wg.Wait()
+	return nil
+}
+
+// dueBudgets returns the measurements that are due, and drops the readings of rollouts that are over.
+func dueBudgets(s *state.State, v *inventory.Inventory, now time.Time) map[budgetSource]*budgetJob {
+	jobs, kept := map[budgetSource]*budgetJob{}, map[string]gate.Reading{}
+	for _, r := range s.Active() {
+		if !r.Policy.HasErrorBudget() {
+			continue
+		}
+		if kept[r.ID] = v.ErrorBudgets[r.ID]; now.Sub(kept[r.ID].At) < budgetEvery {
+			continue
+		}
+		key := budgetSource{r.Policy.ErrorBudget, r.Policy.Select.String()}
+		if jobs[key] == nil {
+			jobs[key] = &budgetJob{policy: r.Policy}
+		}
+		jobs[key].rollouts = append(jobs[key].rollouts, r.ID)
+	}
+	v.ErrorBudgets = kept
+	return jobs
+}
+
+// previewBudget measures the budget of a policy that has not started. It returns nil if none applies.
+func (s *Server) previewBudget(ctx context.Context, p *policy.Policy) *gate.Status {
+	if !p.HasErrorBudget() {
+		return nil
+	}
+	status := gate.JudgeBudget(p.ErrorBudget, s.readBudget(ctx, p), s.clock.Now())
+	status.Waiting = status.Code != ""
+	return &status
+}
+
+// readBudget turns every failure, also a panic over an outside service's response, into an unknown reading.
+func (s *Server) readBudget(ctx context.Context, p *policy.Policy) gate.Reading {
+	r := gate.Reading{At: s.clock.Now()}
+	var err error
+	panicked := task.Recover(s.log, func() { r.Remaining, err = s.remainingBudget(ctx, p) })
+	if err = errors.Join(panicked, err); err != nil {
+		r.Unknown = state.Clip(err.Error(), state.MaxSaid)
+	}
+	return r
+}
+
+func (s *Server) remainingBudget(ctx context.Context, p *policy.Policy) (float64, error) {
+	b := p.ErrorBudget
+	if b.Query != "" && s.cfg.Metrics == nil {
+		return 0, errors.New("the server has no Prometheus URL; restart it with --prometheus URL")
+	}
+	if b.Query != "" {
+		return s.cfg.Metrics.Lowest(ctx, b.Query, s.clock.Wall())
+	}
+	a, _, err := s.Reports.Availability(ctx, p.Select, b.Window)
+	if err != nil {
+		return 0, err
+	}
+	if a.ObservedSeconds == 0 {
+		return 0, errors.New("no availability has been recorded for the selected hosts yet")
+	}
+	var hosts int
+	if err := tell(ctx, s, func(o *owner) { hosts = o.view.Selecting(p.Select) }); err != nil {
+		return 0, err
+	}
+	return gate.Remaining(b, hosts, float64(a.ObservedSeconds), float64(a.AfloatSeconds+a.OtherSeconds)), nil
 }

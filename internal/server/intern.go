@@ -3,6 +3,7 @@ package server
 import (
 	"crypto/sha256"
 	"encoding/json"
+	"unique"
 
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -53,5 +54,22 @@ func (s *Parts) Share(r, last *wire.Report) {
 		r.SelfCheck = last.SelfCheck
 	} else {
 		r.SelfCheck = s.checks.intern(r.SelfCheck)
+	}
+}
+
+// Strings makes a report share the strings that most hosts have in common and that queries compare.
+// With a copy for each host, a pass over a large fleet mostly waits for memory.
+func Strings(r *wire.Report) {
+	share(&r.Kernel.Release, &r.Kernel.Version, &r.Kernel.BuildID, &r.Updates.Digest, &r.Modules.Digest)
+	share(&r.Mode)
+	share(&r.Phase)
+	for i := range r.Live {
+		share(&r.Live[i].Bundle)
+	}
+}
+
+func share[T ~string](all ...*T) {
+	for _, s := range all {
+		*s = unique.Make(*s).Value()
 	}
 }

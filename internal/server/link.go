@@ -70,9 +70,6 @@ func (s *Server) RecordExposure(ctx context.Context) error {
 	return err
 }
 
-// MeasureErrorBudgets does at once what the server does every few seconds of real time.
-func (s *Server) MeasureErrorBudgets(ctx context.Context) error { return s.budgetMeter().Measure(ctx) }
-
 // SaveSimulated stores the reports and the ages of versions, as a real server does in the background.
 // Call it before a simulated server restarts.
 func (s *Server) SaveSimulated(ctx context.Context) error {

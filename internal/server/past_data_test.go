@@ -8,6 +8,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // addUpdates gives the hosts facts, and one of 50 lists of up to 100 pending updates.
@@ -44,5 +45,5 @@ func (p *past) addCVEs() {
 	}
 	var file bytes.Buffer
 	p.check(d.Write(&file))
-	p.check(p.s.store.KeepCVEs(p.b.Context(), file.Bytes()))
+	p.check(p.s.store.SaveUpdateFile(p.b.Context(), store.KernelCVEs, file.Bytes()))
 }

@@ -94,7 +94,7 @@ func (s *Server) examine(ctx context.Context, purpose, text string, more func(*p
 	if err != nil {
 		return out, asRefusal(err)
 	}
-	if out.ErrorBudget = view.ErrorBudget(s.budgetMeter().Preview(ctx, start.Parsed)); out.ErrorBudget != nil && out.ErrorBudget.Waiting {
+	if out.ErrorBudget = view.ErrorBudget(s.previewBudget(ctx, start.Parsed)); out.ErrorBudget != nil && out.ErrorBudget.Waiting {
 		out.Hot = append(out.Hot, "warning: "+out.ErrorBudget.Reason)
 	}
 	if out.Refused != nil && !slices.Contains(out.Hot, command.AsThingsAre+out.Refused.Error) {

@@ -225,7 +225,7 @@ func (s *Server) Run(ctx context.Context) error {
 		wg.Go(func() { s.recorder.Testify(ctx, s.identity.OrdersKey(), w) })
 	}
 	wg.Go(func() { task.Supervise(ctx, s.log, s.measure) })
-	wg.Go(func() { task.Supervise(ctx, s.log, s.budgetMeter().Run) })
+	wg.Go(func() { task.Supervise(ctx, s.log, s.measureErrorBudgets) })
 	wg.Go(func() { task.Supervise(ctx, s.log, s.exposure.Run) })
 	wg.Go(func() { task.Supervise(ctx, s.log, s.Updates.Run) })
 	wg.Go(func() { task.Supervise(ctx, s.log, s.sweepHosts) })

@@ -20,7 +20,7 @@ import (
 
 // historyFixture is a read-only store.
 type historyFixture struct {
-	reports.Files
+	store.Files
 	dir string
 }
 

@@ -18,6 +18,7 @@ import (
 
 // memory is a store whose next reads can fail.
 type memory struct {
+	store.Files
 	files    map[store.UpdateFile][]byte
 	failures int
 }
@@ -41,7 +42,7 @@ var oneUpdate = &packages.List{Platform: packages.Platform{OS: "debian", Release
 	Updates: []packages.Update{{Package: packages.Package{Name: "curl", Arch: "amd64", Version: "2"}, Installed: "1"}}}
 
 // lead runs a leader for some time, with a host that reports oneUpdate. It returns that update's final age.
-func lead(t *testing.T, files Files, boot string, wallError, d time.Duration) time.Duration {
+func lead(t *testing.T, files store.Files, boot string, wallError, d time.Duration) time.Duration {
 	dir, err := os.OpenRoot(t.TempDir())
 	if err != nil {
 		t.Fatal(err)

@@ -38,7 +38,7 @@ func (r *refresh) prune(x feed.Signed) error {
 	if len(old) == 0 {
 		return nil
 	}
-	unused, err := r.Server.Release(r.leading, old)
+	unused, err := r.Server.ReleaseBundles(r.leading, old)
 	if err != nil {
 		return err
 	}

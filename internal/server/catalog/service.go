@@ -33,9 +33,9 @@ type Server interface {
 	LearnCVEs(ctx context.Context, who audit.Actor, d *cve.Data, file []byte) error
 	Inspect(context.Context, func(*state.State, *inventory.Inventory, time.Time)) error
 	SetFeeds(context.Context, map[string]inventory.Feed) error
-	// Release returns the bundles that are Unused. In the same turn of the event loop, it takes
+	// ReleaseBundles returns the bundles that are Unused. In the same turn of the event loop, it takes
 	// those that a feed added out of the engine's catalog.
-	Release(context.Context, []bundle.Digest) ([]bundle.Digest, error)
+	ReleaseBundles(context.Context, []bundle.Digest) ([]bundle.Digest, error)
 }
 
 // Store is the part of the store that a Service uses.

@@ -20,15 +20,9 @@ import (
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 
-// Files is the part of the store that a Service uses.
-type Files interface {
-	SaveUpdateFile(context.Context, store.UpdateFile, []byte) error
-	LoadUpdateFile(context.Context, store.UpdateFile) ([]byte, error)
-}
-
 // UpdatesConfig connects a Service to its server.
 type UpdatesConfig struct {
-	Files Files
+	Files store.Files
 	Clock *clock.Clock
 	Log   *slog.Logger
 	// InLoop runs a function in the event loop. After an error, the function may still be running.

@@ -35,7 +35,7 @@ type Access struct {
 
 const (
 	defaultAccessTTL = 90 * 24 * time.Hour
-	maxAccessTTL     = 2 * 365 * 24 * time.Hour
+	MaxAccessTTL     = 2 * 365 * 24 * time.Hour
 	maxAccessName    = 64
 )
 
@@ -45,8 +45,8 @@ const HintNewKey = `ask an administrator to run "afloat access create"`
 // NewAccess makes a key. a has its name, role and hosts; ttl is 0 for the usual.
 func NewAccess(caHash string, a Access, ttl time.Duration, now time.Time) (wire.Token, Access, error) {
 	ttl = cmp.Or(ttl, defaultAccessTTL)
-	if ttl < 0 || ttl > maxAccessTTL {
-		return wire.Token{}, a, invalid("cannot create key: invalid lifetime %s (limit: %s)", humanize.Duration(ttl), humanize.Duration(maxAccessTTL))
+	if ttl < 0 || ttl > MaxAccessTTL {
+		return wire.Token{}, a, invalid("cannot create key: invalid lifetime %s (limit: %s)", humanize.Duration(ttl), humanize.Duration(MaxAccessTTL))
 	}
 	if a.Name == "" || wire.Line(a.Name, maxAccessName) != a.Name {
 		return wire.Token{}, a, invalid("cannot create key: expected a name of 1 to %d printable characters", maxAccessName)

@@ -81,8 +81,8 @@ type TokenOptions struct {
 
 const (
 	defaultTTL = time.Hour
-	maxTTL     = 90 * 24 * time.Hour
-	maxUses    = 10000
+	MaxTTL     = 90 * 24 * time.Hour
+	MaxUses    = 10000
 	// A host counts as offline only after minEphemeral.
 	minEphemeral = 2 * time.Minute
 	maxEphemeral = 30 * 24 * time.Hour
@@ -94,10 +94,10 @@ func NewToken(caHash string, o TokenOptions, now time.Time) (wire.Token, Token, 
 	o.Uses = cmp.Or(o.Uses, 1)
 	o.Mode = cmp.Or(o.Mode, fleet.ModeObserve)
 	switch {
-	case o.TTL < 0 || o.TTL > maxTTL:
-		return wire.Token{}, Token{}, invalid("cannot create token: invalid lifetime %s (limit: %s)", humanize.Duration(o.TTL), humanize.Duration(maxTTL))
-	case o.Uses < 0 || o.Uses > maxUses:
-		return wire.Token{}, Token{}, invalid("cannot create token: invalid number of uses %d: expected 1 to %d", o.Uses, maxUses)
+	case o.TTL < 0 || o.TTL > MaxTTL:
+		return wire.Token{}, Token{}, invalid("cannot create token: invalid lifetime %s (limit: %s)", humanize.Duration(o.TTL), humanize.Duration(MaxTTL))
+	case o.Uses < 0 || o.Uses > MaxUses:
+		return wire.Token{}, Token{}, invalid("cannot create token: invalid number of uses %d: expected 1 to %d", o.Uses, MaxUses)
 	case o.Mode != fleet.ModeObserve && o.Mode != fleet.ModeAct:
 		return wire.Token{}, Token{}, invalid("cannot create token: invalid mode %q: expected observe or act", o.Mode)
 	case o.Ephemeral != 0 && (o.Ephemeral < minEphemeral || o.Ephemeral > maxEphemeral):

@@ -19,17 +19,9 @@ import (
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 
-// JournalFiles is the part of the store that a Journal uses.
-type JournalFiles interface {
-	SaveUpdateFile(context.Context, store.UpdateFile, []byte) error
-	LoadUpdateFile(context.Context, store.UpdateFile) ([]byte, error)
-	ListUpdateFiles(ctx context.Context, prefix string) ([]store.UpdateFile, error)
-	DeleteUpdateFile(context.Context, store.UpdateFile) error
-}
-
 // Journal records the profiles of hosts. After a restart it records each host again.
 type Journal struct {
-	Files JournalFiles
+	Files store.Files
 	Now   func() time.Time
 	Log   *slog.Logger
 	// InLoop runs a function in the event loop. After an error, the function may still be running.

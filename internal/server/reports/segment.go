@@ -1,11 +1,9 @@
 package reports
 
 import (
-	"bytes"
 	"compress/gzip"
 	"encoding/json"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -41,21 +39,12 @@ func (c change) weight() int {
 }
 
 func encode(changes []change) ([]byte, error) {
-	var file bytes.Buffer
-	w := gzip.NewWriter(&file)
-	if err := json.NewEncoder(w).Encode(segment{segmentVersion, changes}); err != nil {
-		return nil, err
-	}
-	err := w.Close()
-	return file.Bytes(), err
+	data, err := json.Marshal(segment{segmentVersion, changes})
+	return compress(data, gzip.DefaultCompression), err
 }
 
 func decode(file []byte) ([]change, error) {
-	r, err := gzip.NewReader(bytes.NewReader(file))
-	if err != nil {
-		return nil, err
-	}
-	data, err := io.ReadAll(io.LimitReader(r, maxDecoded))
+	data, err := decompress(file, maxDecoded)
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/history"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 const (
@@ -31,7 +32,7 @@ type Service struct {
 	// Simulated marks every report as being of a simulated fleet. Set it before the first.
 	Simulated bool
 
-	files Files
+	files store.Files
 	log   *slog.Logger
 	// unavailable is why the stored history could not be read. Nothing is then recorded or overwritten.
 	unavailable error
@@ -48,7 +49,7 @@ type Service struct {
 
 // Open reads the stored history, before the event loop starts. Patching does not depend on the
 // history, so a failure is logged and returned by each report instead.
-func Open(ctx context.Context, files Files, log *slog.Logger, f history.Fleet) *Service {
+func Open(ctx context.Context, files store.Files, log *slog.Logger, f history.Fleet) *Service {
 	s := &Service{files: files, log: log, calculating: make(chan struct{}, maxCalculations)}
 	r, err := s.load(ctx, f.Now)
 	if err != nil {

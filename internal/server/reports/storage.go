@@ -16,18 +16,12 @@ import (
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 
-// Files is the part of the store that a Service uses. Each file is JSON, compressed with gzip.
-type Files interface {
-	SaveUpdateFile(context.Context, store.UpdateFile, []byte) error
-	LoadUpdateFile(context.Context, store.UpdateFile) ([]byte, error)
-}
-
 const (
 	lastSaveLimit = 5 * time.Second
 	maxFileBytes  = 1 << 30 // after decompression
 )
 
-// checkpoints are written in turn, so that one may be damaged.
+// checkpoints are written in turn, so that one may be damaged. Each file is JSON, compressed with gzip.
 var checkpoints = [2]store.UpdateFile{"history-1", "history-2"}
 
 // dayFile reuses the name of a day that neither checkpoint lists any more, so nothing has to be deleted.
@@ -36,28 +30,34 @@ func dayFile(d history.DayRef) store.UpdateFile {
 }
 
 func (s *Service) write(ctx context.Context, name store.UpdateFile, data []byte) error {
+	return s.files.SaveUpdateFile(ctx, name, compress(data, gzip.BestSpeed))
+}
+
+func compress(data []byte, level int) []byte {
 	var file bytes.Buffer
-	w, _ := gzip.NewWriterLevel(&file, gzip.BestSpeed) // the level is valid
-	_, err := w.Write(data)
-	if err := errors.Join(err, w.Close()); err != nil {
-		return err
+	w, _ := gzip.NewWriterLevel(&file, level) // the level is valid, and a buffer takes every write
+	_, _ = w.Write(data)
+	_ = w.Close()
+	return file.Bytes()
+}
+
+func decompress(file []byte, limit int64) ([]byte, error) {
+	r, err := gzip.NewReader(bytes.NewReader(file))
+	if err != nil {
+		return nil, err
 	}
-	return s.files.SaveUpdateFile(ctx, name, file.Bytes())
+	return io.ReadAll(io.LimitReader(r, limit))
 }
 
 // errDamaged marks a file that the store returned, but that cannot be used.
 var errDamaged = errors.New("the file is damaged")
 
-func read[T any](ctx context.Context, files Files, name store.UpdateFile, decode func([]byte) (*T, error)) (v *T, err error) {
+func read[T any](ctx context.Context, files store.Files, name store.UpdateFile, decode func([]byte) (*T, error)) (v *T, err error) {
 	data, err := files.LoadUpdateFile(ctx, name)
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", name, err)
 	}
-	r, err := gzip.NewReader(bytes.NewReader(data))
-	if err == nil {
-		data, err = io.ReadAll(io.LimitReader(r, maxFileBytes))
-	}
-	if err == nil {
+	if data, err = decompress(data, maxFileBytes); err == nil {
 		v, err = decode(data)
 	}
 	switch {

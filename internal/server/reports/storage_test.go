@@ -23,6 +23,11 @@ import (
 // memory is a store in which reading a nil file fails.
 type memory map[store.UpdateFile][]byte
 
+func (memory) ListUpdateFiles(context.Context, string) ([]store.UpdateFile, error) {
+	return nil, errors.ErrUnsupported
+}
+func (memory) DeleteUpdateFile(context.Context, store.UpdateFile) error { return errors.ErrUnsupported }
+
 func (m memory) SaveUpdateFile(_ context.Context, name store.UpdateFile, data []byte) error {
 	m[name] = data
 	return nil

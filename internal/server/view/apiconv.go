@@ -8,6 +8,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -145,4 +146,88 @@ func Remedies(remedies map[fleet.HostID]explain.Remedy) map[string]api.Remedy {
 func RebootDebt(d explain.RebootDebt) api.RebootDebt {
 	return api.RebootDebt{Host: string(d.Host), Name: d.Name, Kernel: d.Kernel, Hardware: d.Hardware, Since: d.Since,
 		Patches: d.Patches, Due: d.Due, Rollout: d.Rollout, CVEs: d.CVEs, Proven: d.Proven}
+}
+
+func hostVendor(v *wire.Vendor) *api.Vendor {
+	if v == nil {
+		return nil
+	}
+	return &api.Vendor{Name: string(v.Name), Active: v.Active, Level: v.Level, PackedCVEs: string(v.CVEs), Latest: v.Latest,
+		Revert: string(v.Revert), AutoUpdate: v.AutoUpdate, Error: v.Error}
+}
+
+func moduleTrust(t *wire.ModuleTrust) *api.ModuleTrust {
+	if t == nil {
+		return nil
+	}
+	return &api.ModuleTrust{Lockdown: t.Lockdown, SigEnforce: t.SigEnforce, KeysError: t.KeysError,
+		Keys: each(t.Keys, func(k wire.ModuleKey) api.ModuleKey { return api.ModuleKey(k) })}
+}
+
+func selfCheck(c *wire.SelfCheck) *api.SelfCheck {
+	if c == nil {
+		return nil
+	}
+	return &api.SelfCheck{Seq: c.Seq, Results: each(c.Results, func(r wire.CheckResult) api.CheckResult { return api.CheckResult(r) })}
+}
+
+// PackageSets converts frozen sets, and adds their digests.
+func PackageSets(sets []packages.Set) []api.PackageSet {
+	return each(sets, func(s packages.Set) api.PackageSet {
+		return api.PackageSet{Digest: s.Digest(), Platform: api.Platform(s.Platform), Packages: PackageVersions(s.Packages), Dependencies: PackageVersions(s.Dependencies)}
+	})
+}
+
+// PackageVersions converts a list of packages.
+func PackageVersions(list []packages.Package) []api.PackageVersion {
+	return each(list, func(p packages.Package) api.PackageVersion { return api.PackageVersion(p) })
+}
+
+// ErrorBudget converts the status of an error budget, or nil.
+func ErrorBudget(s *gate.Status) *api.ErrorBudget {
+	if s == nil {
+		return nil
+	}
+	out := &api.ErrorBudget{MinRemaining: s.Min, Waiting: s.Waiting, Code: string(s.Code), Reason: s.Reason()}
+	if s.Known {
+		out.Remaining = new(s.Remaining)
+	}
+	return out
+}
+
+func hostUpdates(u wire.Updates) api.HostUpdates {
+	out := api.HostUpdates{Digest: u.Digest, Updaters: u.Updaters, Error: u.Error, Code: string(u.Code), LeftOut: each(u.LeftOut, leftOut)}
+	if l := u.List; l != nil {
+		out.List = &api.HostUpdateList{Platform: api.Platform(l.Platform), Format: string(l.Format), Updates: each(l.Updates, hostUpdate), Kernel: l.Kernel}
+	}
+	return out
+}
+
+func hostUpdate(u packages.Update) api.HostUpdate {
+	return api.HostUpdate{
+		Name: u.Name, Arch: u.Arch, Version: u.Version, Installed: u.Installed, Source: u.Source, SourceInstalled: u.SourceInstalled,
+		SourceVersion: u.SourceVersion, Security: u.Security, Held: u.Held, Irreversible: u.Irreversible,
+		Advisories: each(u.Advisories, func(a packages.Advisory) api.HostAdvisory { return api.HostAdvisory(a) }),
+	}
+}
+
+func leftOut(l packages.LeftOut) api.LeftOutPackages {
+	return api.LeftOutPackages{Packages: PackageVersions(l.Packages), Code: string(l.Code), Detail: l.Detail}
+}
+
+func updateResult(r *wire.UpdateResult) *api.UpdateResult {
+	if r == nil {
+		return nil
+	}
+	return &api.UpdateResult{Nonce: r.Nonce, Changed: r.Changed, LeftOut: each(r.LeftOut, leftOut), Installations: r.Installations, UnitLog: r.UnitLog, Output: r.Output}
+}
+
+func updateFailure(f explain.UpdateFailure) api.UpdateFailure {
+	return api.UpdateFailure{Host: string(f.Host), Name: f.Name, Updates: Releases(f.Updates), Code: string(f.Code), Detail: f.Detail,
+		Installations: f.Installations, UnitLog: f.UnitLog, Output: f.Output}
+}
+
+// Releases converts a list of updates.
+func Releases(list []packages.Release) []string {
+	return each(list, func(r packages.Release) string { return string(r) })
 }

@@ -42,12 +42,14 @@ func (b *Builder) system(h *Host) *System {
 	return s
 }
 
-func (s *System) host() cve.Host {
+func (s *System) host() cve.Host { return cveHost(s.modules, s.fixed, nil) }
+
+func cveHost(m wire.Modules, fixed, shielded []string) cve.Host {
 	live := map[cve.ID]bool{}
-	for _, id := range s.fixed {
+	for _, id := range fixed {
 		live[cve.ID(id)] = true
 	}
-	return cve.Host{Modules: s.modules.Set(), NoNamespaces: s.modules.Namespaces == wire.NamespacesOff, Blocked: s.modules.Blocked, Live: live}
+	return cve.Host{Modules: m.Set(), NoNamespaces: m.Namespaces == wire.NamespacesOff, Blocked: m.Blocked, Shielded: shielded, Live: live}
 }
 
 func (s *Snapshot) countCVEs(previous *Snapshot) {

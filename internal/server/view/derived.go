@@ -58,13 +58,6 @@ func Harmed(r api.Report) bool {
 // CVEGroups returns host groups in the form that package cve evaluates.
 func CVEGroups(groups []api.HostGroup) []cve.Group {
 	return each(groups, func(g api.HostGroup) cve.Group {
-		live := map[cve.ID]bool{}
-		for _, id := range g.Live {
-			live[cve.ID(id)] = true
-		}
-		m := wire.Modules(g.Modules)
-		return cve.Group{Kernel: kernel.ID(g.Kernel), Names: g.Hosts, Host: cve.Host{
-			Modules: m.Set(), NoNamespaces: m.Namespaces == wire.NamespacesOff, Blocked: m.Blocked, Shielded: g.Shielded, Live: live,
-		}}
+		return cve.Group{Kernel: kernel.ID(g.Kernel), Names: g.Hosts, Host: cveHost(wire.Modules(g.Modules), g.Live, g.Shielded)}
 	})
 }

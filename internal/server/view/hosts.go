@@ -200,7 +200,7 @@ func RolloutSurvey(members Members, waves []policy.Wave, q RolloutQuery) Hosts {
 		if total > MaxCells {
 			g.Cells = nil
 		}
-		slices.SortFunc(g.Cells, func(a, b api.Cell) int { return compareNames(a.Name, b.Name) })
+		slices.SortFunc(g.Cells, func(a, b api.Cell) int { return CompareNatural(a.Name, b.Name) })
 		out.Groups = append(out.Groups, *g)
 	}
 	return out
@@ -214,7 +214,7 @@ func groupOrder(waves []policy.Wave) func(a, b string) int {
 		}
 		return slices.IndexFunc(waves, func(w policy.Wave) bool { return w.Name == value })
 	}
-	return func(a, b string) int { return cmp.Or(rank(a)-rank(b), compareNames(a, b)) }
+	return func(a, b string) int { return cmp.Or(rank(a)-rank(b), CompareNatural(a, b)) }
 }
 
 func groupings(members Members) []string {
@@ -230,14 +230,6 @@ func groupings(members Members) []string {
 	return slices.DeleteFunc(slices.Clone(locations), func(key string) bool { return !used[key] })
 }
 
-// compareNames orders names as text, but their final numbers by value: web-2 is before web-10.
-func compareNames(a, b string) int {
-	stem := func(s string) string {
-		return strings.TrimRightFunc(s, func(r rune) bool { return '0' <= r && r <= '9' })
-	}
-	return cmp.Or(strings.Compare(stem(a), stem(b)), len(a)-len(b), strings.Compare(a, b))
-}
-
 // position is a host's place in the table. The ID tells hosts of the same name apart.
 type position struct {
 	stage    Stage
@@ -250,7 +242,7 @@ func (p position) compare(q position) int {
 	if p.stage != q.stage {
 		return int(p.stage - q.stage)
 	}
-	return cmp.Or(compareNames(p.name, q.name), strings.Compare(p.id, q.id))
+	return cmp.Or(CompareNatural(p.name, q.name), strings.Compare(p.id, q.id))
 }
 
 // pager keeps the first rows after a position, and one more to tell whether another page follows.

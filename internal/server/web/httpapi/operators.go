@@ -169,7 +169,7 @@ func (o *API) hosts(r *http.Request, _ audit.Actor) ([]api.Host, error) {
 	return o.server.Hosts(r.Context(), sel)
 }
 
-func (o *API) hostMode(r *http.Request, who audit.Actor, req api.SetModeRequest) (api.ChangedHosts, error) {
+func (o *API) SetHostMode(r *http.Request, who audit.Actor, req api.SetModeRequest) (api.ChangedHosts, error) {
 	sel, err := fleet.ParseSelector(req.Select)
 	if err != nil {
 		return api.ChangedHosts{}, BadRequest(err)

@@ -9,7 +9,8 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
-// The web UI calls these methods, so that it has the same checks as the API.
+// The web UI calls these methods, so that it has the same checks as the API. They check the caller's
+// scope; the caller checks the role.
 
 // StoredPolicies returns the stored policies, by name.
 func (o *API) StoredPolicies(r *http.Request) ([]api.StoredPolicy, error) {
@@ -41,9 +42,6 @@ func (o *API) ControlPolicy(r *http.Request, who audit.Actor, kind state.Kind, r
 	return p, err
 }
 
-// WithinRollout refuses a rollout that could affect hosts outside the caller's scope.
-func (o *API) WithinRollout(r *http.Request, id string) error { return o.withinRollout(r, id) }
-
 // PendingUpdates lists the pending updates of the selected hosts.
 func (o *API) PendingUpdates(r *http.Request, sel fleet.Selector, q api.UpdateQuery) (api.UpdateReport, error) {
 	snapshot, err := pendingUpdates(r.Context(), o.server, sel)
@@ -51,4 +49,28 @@ func (o *API) PendingUpdates(r *http.Request, sel fleet.Selector, q api.UpdateQu
 		return api.UpdateReport{}, err
 	}
 	return snapshot.Report(q), nil
+}
+
+// CreateToken creates a join token.
+func (o *API) CreateToken(r *http.Request, who audit.Actor, req api.CreateTokenRequest) (api.CreatedToken, error) {
+	if err := Unlimited(r); err != nil {
+		return api.CreatedToken{}, err
+	}
+	return o.newToken(r, who, req)
+}
+
+// CreateKey creates an API key, for a user who signed in with a link from the server's socket.
+func (o *API) CreateKey(r *http.Request, who audit.Actor, req api.CreateKeyRequest) (api.CreatedKey, error) {
+	if who.UID == nil {
+		return api.CreatedKey{}, outside("permission denied: a key would outlive your sign-in, so it must be created from the server", `run "afloat access create" on the server`)
+	}
+	return o.newAccess(r, who, req)
+}
+
+// LabelHosts changes the labels of the selected hosts.
+func (o *API) LabelHosts(r *http.Request, who audit.Actor, req api.LabelRequest) (api.ChangedHosts, error) {
+	if err := Unlimited(r); err != nil {
+		return api.ChangedHosts{}, err
+	}
+	return o.hostLabel(r, who, req)
 }

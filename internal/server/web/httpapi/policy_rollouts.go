@@ -73,7 +73,7 @@ func (o *API) stopPolicy(r *http.Request, who audit.Actor, req api.IDRequest) (a
 		_, err = o.policyNamed(r, req.ID) // the name may be mistyped
 	}
 	for i := 0; i < len(all) && err == nil; i++ {
-		err = o.withinRollout(r, all[i].ID)
+		err = o.WithinRollout(r, all[i].ID)
 	}
 	for i := 0; i < len(all) && err == nil; i++ { // the oldest first, or it would take over the late hosts
 		_, err = o.server.Command(r.Context(), who, state.Command{Verb: state.Abort, Rollout: all[i].ID, Few: limit(r) != "",

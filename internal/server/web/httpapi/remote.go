@@ -112,7 +112,7 @@ func (o *API) WithinPolicy(r *http.Request, text string) error {
 	return o.within(r, p.Select)
 }
 
-func (o *API) withinRollout(r *http.Request, id string) error {
+func (o *API) WithinRollout(r *http.Request, id string) error {
 	if limit(r) == "" {
 		return nil
 	}
@@ -123,7 +123,7 @@ func (o *API) withinRollout(r *http.Request, id string) error {
 	return o.within(r, sel)
 }
 
-func (o *API) access(r *http.Request, _ audit.Actor) ([]api.Key, error) {
+func (o *API) Keys(r *http.Request, _ audit.Actor) ([]api.Key, error) {
 	all, err := o.server.AllAccess(r.Context())
 	if err != nil {
 		return nil, err

@@ -37,7 +37,7 @@ func (o *API) setMode(r *http.Request, who audit.Actor, req api.ModeRequest) (ap
 		}
 		selector += "," + mine.String()
 	}
-	if _, err := o.hostMode(r, who, api.SetModeRequest{Select: selector, Mode: mode}); err != nil {
+	if _, err := o.SetHostMode(r, who, api.SetModeRequest{Select: selector, Mode: mode}); err != nil {
 		return h, err
 	}
 	return o.server.Host(r.Context(), h.ID)
@@ -102,7 +102,7 @@ func (o *API) token(r *http.Request, who audit.Actor) (api.Token, error) {
 // accessKey returns the API key with that ID, or the only one with that name that is not revoked.
 func (o *API) accessKey(r *http.Request, who audit.Actor) (api.Key, error) {
 	id := r.PathValue("id")
-	all, err := o.access(r, who)
+	all, err := o.Keys(r, who)
 	return find(all, err, "key", id, func(a api.Key) bool { return a.ID == id || a.Name == id && a.State != api.KeyRevoked })
 }
 

@@ -26,7 +26,7 @@ import (
 func (o *API) start(r *http.Request, who audit.Actor, req api.StartRolloutRequest) (api.Rollout, error) {
 	err := o.WithinPolicy(r, req.Policy)
 	for _, id := range req.Supersede {
-		err = errors.Join(err, o.withinRollout(r, id))
+		err = errors.Join(err, o.WithinRollout(r, id))
 	}
 	if err != nil {
 		return api.Rollout{}, err
@@ -59,7 +59,7 @@ func (o *API) Do(r *http.Request, who audit.Actor, req api.ControlRolloutRequest
 	if err != nil {
 		return api.Rollout{}, err
 	}
-	if err := o.withinRollout(r, id); err != nil {
+	if err := o.WithinRollout(r, id); err != nil {
 		return api.Rollout{}, err
 	}
 	return o.Command(r, who, state.Command{Verb: state.Verb(req.Verb), Rollout: id, Reason: req.Reason, Packages: req.Packages, Few: limit(r) != ""})

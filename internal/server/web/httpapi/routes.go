@@ -36,7 +36,7 @@ func (o *API) routes() []route {
 		{"GET " + api.PathNow, Viewer, plain(o.Now)},
 		{"GET " + api.PathVitals, Viewer, plain(o.vitals)},
 		{"GET " + api.PathHosts, Viewer, pagedBy(o.hosts, hostOrder.list, o.hostPage)},
-		{"POST " + api.PathHostMode, Admin, with(o.hostMode)},
+		{"POST " + api.PathHostMode, Admin, with(o.SetHostMode)},
 		{"POST " + api.PathHostCheck, Operator, with(o.hostCheck)},
 		{"POST " + api.PathHostRevoke, Admin, fleetWide(with(o.hostRevoke))},
 		{"POST " + api.PathHostLabel, Admin, fleetWide(with(o.hostLabel))}, // labels say whose a host is
@@ -73,7 +73,7 @@ func (o *API) routes() []route {
 		{"POST " + api.PathRolloutDo, Operator, with(o.Do)},
 		{"POST " + api.PathSignIn, Viewer, plain(o.signInLink)},
 		{"POST " + api.PathBackup, Admin, with(o.backup)},
-		{"GET " + api.PathAccess, Admin, paged(o.access, keyOrder)},
+		{"GET " + api.PathAccess, Admin, paged(o.Keys, keyOrder)},
 		{"POST " + api.PathAccess, Admin, with(o.newAccess)},
 		{"POST " + api.PathSignOut, Admin, fleetWide(with(o.signOutPerson))},
 		{"POST " + api.PathAccessEnd, Admin, fleetWide(with(o.revokeAccess))},

@@ -1,0 +1,33 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/history"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/server/catalog"
+	"github.com/afloat-project/afloat/internal/server/reports"
+)
+
+// openServices opens what runs beside the event loop. It comes after all other loads, so that the
+// history's first observation sees the catalog and the advisories.
+func (o *owner) openServices(ctx context.Context) (err error) {
+	s := o.server
+	inLoop := func(ctx context.Context, do func(*inventory.Inventory)) error {
+		return tell(ctx, s, func(o *owner) { do(o.view.Inventory) })
+	}
+	s.Updates = catalog.OpenUpdates(ctx, catalog.UpdatesConfig{Files: s.store, Clock: s.clock, Log: s.log, InLoop: inLoop, Audited: s.act}, o.view.Inventory)
+	s.exposure = &reports.Journal{Files: s.store, Now: s.clock.Now, Log: s.log, InLoop: inLoop}
+	s.Feeds, err = catalog.OpenFeeds(ctx, catalog.FeedsConfig{Server: s, Store: s.store, HTTP: s.cfg.FeedHTTP, Now: s.clock.Wall, Log: s.log, Audited: s.act}, o.view.Inventory)
+	if err != nil {
+		return err
+	}
+	s.Reports = reports.Open(ctx, s.store, s.log, o.fleetAt(s.clock.Now()))
+	s.Reports.Simulated = s.cfg.clock != nil
+	return nil
+}
+
+func (o *owner) fleetAt(now time.Time) history.Fleet {
+	return history.Fleet{State: o.state, Inventory: o.view.Inventory, Now: now}
+}
