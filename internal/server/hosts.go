@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/afloat-project/afloat/api"
@@ -74,14 +72,12 @@ func (o *owner) matches(sel fleet.Selector, h *host) bool {
 }
 
 // selected returns the live hosts that match, by id.
-func (o *owner) selected(sel fleet.Selector) []*host {
-	var out []*host
-	for _, h := range o.hosts {
-		if h.reg.Revoked.IsZero() && o.matches(sel, h) {
+func (o *owner) selected(sel fleet.Selector) (out []*host) {
+	for _, id := range o.view.Hosts() {
+		if h := o.hosts[id]; o.matches(sel, h) {
 			out = append(out, h)
 		}
 	}
-	slices.SortFunc(out, func(a, b *host) int { return strings.Compare(string(a.reg.Host), string(b.reg.Host)) })
 	return out
 }
 

@@ -22,10 +22,12 @@ func (s *Server) Host(ctx context.Context, name string) (api.Host, error) {
 // HostsAfter returns up to limit selected hosts whose ID is greater than after, ordered by ID.
 func (s *Server) HostsAfter(ctx context.Context, sel fleet.Selector, after fleet.HostID, limit int) ([]api.Host, error) {
 	return look(ctx, s, func(o *owner) ([]api.Host, error) {
-		rest := slices.DeleteFunc(o.selected(sel), func(h *host) bool { return h.reg.Host <= after })
-		out := make([]api.Host, min(limit, len(rest)))
-		for i := range out {
-			out[i] = o.show(rest[i], s.clock.Read())
+		out, ids := []api.Host{}, o.view.Hosts()
+		i, _ := slices.BinarySearch(ids, after)
+		for ; i < len(ids) && len(out) < limit; i++ {
+			if h := o.hosts[ids[i]]; ids[i] > after && o.matches(sel, h) {
+				out = append(out, o.show(h, s.clock.Read()))
+			}
 		}
 		return out, nil
 	})

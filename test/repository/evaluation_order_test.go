@@ -81,7 +81,7 @@ func unorderedReads(file *ast.File) (found []ast.Expr) {
 	pointerMethods := map[string]bool{}
 	for _, decl := range file.Decls {
 		if f, ok := decl.(*ast.FuncDecl); ok && f.Recv != nil {
-			if receiver, ok := f.Recv.List[0].Type.(*ast.StarExpr); ok {
+			if receiver, ok := f.Recv.List[0].Type.(*ast.StarExpr); ok && variable(receiver.X) != "" {
 				pointerMethods[variable(receiver.X)+"."+f.Name.Name] = true
 			}
 		}
