@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -76,5 +78,19 @@ func TestInvalidPackageOrdersAreRefused(t *testing.T) {
 	}
 	if json.Unmarshal([]byte(`{"action":"reboot","later":1}`), new(Act)) == nil {
 		t.Error("a field of a later release was dropped")
+	}
+}
+
+// An order without a set would be stored in a form that cannot be read back.
+func TestStrandedHostKeepsItsSet(t *testing.T) {
+	order := packages.Order{Set: setDigest, Then: packages.ThenRestart}
+	h := Host{Act: &Act{Action: wire.ActionPackages, Packages: order}}
+	h.strand(&rollout.Rollout{ID: "r1"}, time.Time{})
+	stored, err := json.Marshal(h.InstallOf("r1").Act(order.Then))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := roundTrip[Act](t, stored).Packages; got != order {
+		t.Errorf("got %#v, want %#v", got, order)
 	}
 }

@@ -118,8 +118,7 @@ func (h *Host) expireUndo(r *rollout.Rollout, whole bool, at time.Time) {
 
 // strand records that a failed host may have its whole order, and flags it if any of that is reverted.
 func (h *Host) strand(r *rollout.Rollout, at time.Time) {
-	order, _ := packages.ParseOrder(h.Act.Name) // the server wrote it
-	h.setInstall(Install{Rollout: r.ID, Set: order.Set, Lacks: reason.HostFailed, Stranded: h.Act.Pick})
+	h.setInstall(Install{Rollout: r.ID, Set: h.Act.Packages.Set, Lacks: reason.HostFailed, Stranded: h.Act.Pick})
 	releases := WithdrawnOf(r, h.Act.Pick)
 	if r.Phase == rollout.PhaseReverted {
 		releases = h.Act.Pick.In(r.AllSets()).Releases()
