@@ -94,3 +94,11 @@ func TestStrandedHostKeepsItsSet(t *testing.T) {
 		t.Errorf("got %#v, want %#v", got, order)
 	}
 }
+
+// The label is the value of phase_label in JSON.
+func TestUndoKeepsItsReleasedLabel(t *testing.T) {
+	h := Host{Act: &Act{Action: wire.ActionPackages, Packages: packages.Order{Undo: true}}}
+	if got := h.Label(rollout.Performing); got != "updating" {
+		t.Errorf("got %q, want updating", got)
+	}
+}

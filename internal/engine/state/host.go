@@ -219,9 +219,6 @@ func (h *Host) Label(phase rollout.HostPhase) string {
 	if h.Act == nil {
 		return string(phase)
 	}
-	if phase == rollout.Performing && h.Act.Packages.Undo {
-		return string(rollout.Reverting)
-	}
 	return h.Act.Action.Kind().PhaseLabel(string(phase))
 }
 
