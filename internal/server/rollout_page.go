@@ -5,6 +5,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/base/task"
 	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -47,7 +48,9 @@ func (s *Server) addDetails(ctx context.Context, page *view.Page, q view.Rollout
 	if err := s.walkRollout(ctx, id, func(x view.Roster) { members.Add(x, p.Evidence.Events) }); err != nil {
 		return err
 	}
-	page.Hosts = view.RolloutSurvey(members.All, p.Record.Policy.Waves, q)
+	if err := task.Recover(s.log, func() { page.Hosts = view.RolloutSurvey(members.All, p.Record.Policy.Waves, q) }); err != nil {
+		return err
+	}
 	rows := page.Hosts.Rows
 	page.Hosts.Rows, err = look(ctx, s, func(o *owner) ([]api.RolloutHost, error) {
 		if x := o.roster(id, s.clock.Now()); x.Rollout != nil {

@@ -153,26 +153,14 @@ func (o *API) policyAction(kind state.Kind) handler {
 
 // stuckPolicies returns an alert for each stored policy that is stuck, after those of feedNeeds.
 func (o *API) stuckPolicies(r *http.Request) (needs []api.Alert, err error) {
-	find := func(s *state.State, v *inventory.Inventory, now time.Time) {
+	err = o.server.Inspect(r.Context(), func(s *state.State, v *inventory.Inventory, now time.Time) {
+		needs = feedNeeds(s, v, now)
 		for _, name := range slices.Sorted(maps.Keys(s.Standing)) {
 			if last := s.Standing[name].Outcome; last.Kind == state.Stuck {
 				needs = append(needs, api.Alert{Code: string(reason.PolicyStuck), Text: fmt.Sprintf("policy %s is stuck: %s", name, last.Reason), Do: "afloat policy show " + name})
 			}
 		}
-	}
-	var costly bool // causeGone takes a pass over the fleet
-	err = o.server.Inspect(r.Context(), func(s *state.State, v *inventory.Inventory, now time.Time) {
-		needs = feedNeeds(s, v, now)
-		for _, p := range s.Standing {
-			costly = costly || p.Outcome.Kind == state.Stuck && p.Outcome.Code == reason.HostsNotReady
-		}
-		if !costly {
-			find(s, v, now)
-		}
 	})
-	if err == nil && costly {
-		err = o.server.InspectCopy(r.Context(), find)
-	}
 	if err != nil {
 		return nil, err
 	}
