@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"path/filepath"
 	"strings"
 
 	"filippo.io/age"
@@ -193,4 +194,25 @@ func unpackFile(in io.Reader, dir *os.Root, head *tar.Header) error {
 	}
 	_, err = io.Copy(f, in)
 	return errors.Join(err, f.Sync(), f.Close())
+}
+
+// Seal writes a backup of dir into an unnamed file beside it, and returns that file at its start.
+func Seal(dir string, to Recipients) (*os.File, error) {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = root.Close() }()
+	f, err := os.CreateTemp(filepath.Dir(dir), "backup-")
+	if err != nil {
+		return nil, err
+	}
+	err = errors.Join(os.Remove(f.Name()), Write(f, to, root))
+	if err == nil {
+		_, err = f.Seek(0, io.SeekStart)
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
 }

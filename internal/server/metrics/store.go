@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -174,4 +175,77 @@ func number(data json.RawMessage) (float64, error) {
 		return 0, fmt.Errorf("the value %.40q in the result is not a number", text)
 	}
 	return x, nil
+}
+
+// Lowest returns the lowest value of a query's series. It is NaN if any series is, which the min
+// of PromQL would hide. An empty result is an error.
+func (s *Store) Lowest(ctx context.Context, query string, at time.Time) (lowest float64, err error) {
+	err = s.query(ctx, query, at, func(body []byte) error {
+		a, err := decode(body)
+		if err != nil {
+			return err
+		}
+		switch a.Data.ResultType {
+		case "scalar":
+			lowest, err = number(a.Data.Result)
+		case "vector":
+			lowest, err = lowestOf(a.Data.Result)
+		default:
+			err = fmt.Errorf("the query returns a result of type %q, expected a number", a.Data.ResultType)
+		}
+		return err
+	})
+	return lowest, err
+}
+
+func lowestOf(vector json.RawMessage) (float64, error) {
+	lowest, n := math.Inf(1), 0
+	err := eachElement(vector, "series", maxSeries, func(s series) error {
+		value, err := number(s.Value)
+		lowest, n = min(lowest, value), n+1
+		return err
+	})
+	if err == nil && n == 0 {
+		err = errors.New("the query returns no series")
+	}
+	return lowest, err
+}
+
+// Limits of a response from Prometheus or Alertmanager. Exceeding one holds the rollout.
+const (
+	answersWithin = 10 * time.Second
+	maxAnswer     = 64 << 20 // some hundred thousand hosts
+	maxElement    = 1 << 20  // one series, alert or warning
+	maxSeries     = 500_000
+	maxAlerts     = 100_000
+	maxWarnings   = 1000
+)
+
+// eachElement decodes a JSON array one element at a time, so memory use does not depend on how many
+// small elements it has. data must be valid JSON; what names the elements in errors.
+func eachElement[T any](data []byte, what string, limit int, visit func(T) error) error {
+	dec := json.NewDecoder(bytes.NewReader(data))
+	if first, err := dec.Token(); err != nil || first != json.Delim('[') {
+		return fmt.Errorf("the response has no list of %s", what)
+	}
+	for n := 0; dec.More(); n++ {
+		if n == limit {
+			return fmt.Errorf("the response has more than %d %s", limit, what)
+		}
+		var raw json.RawMessage
+		if err := dec.Decode(&raw); err != nil {
+			return fmt.Errorf("cannot read the %s in the response: %w", what, err)
+		}
+		if len(raw) > maxElement {
+			return fmt.Errorf("one of the %s in the response is larger than %d MiB", what, maxElement>>20)
+		}
+		var element T
+		if err := json.Unmarshal(raw, &element); err != nil {
+			return fmt.Errorf("cannot read the %s in the response: %w", what, err)
+		}
+		if err := visit(element); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/nats-io/nats.go/jetstream"
+
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/enrol"
@@ -119,4 +121,73 @@ func (s *Store) RoomForReport() bool { return s.js.PublishAsyncPending() < repor
 // Reports lists the last report of every host.
 func (s *Store) Reports(ctx context.Context) ([]LastReport, error) {
 	return list[LastReport](ctx, s.reports)
+}
+
+// AddAccess records a new key for operators elsewhere.
+func (s *Store) AddAccess(ctx context.Context, a enrol.Access) error {
+	return create(ctx, s.access, a.ID, a)
+}
+
+// Access is one of them.
+func (s *Store) Access(ctx context.Context, id string) (enrol.Access, error) {
+	a, _, err := get[enrol.Access](ctx, s.access, id)
+	return a, err
+}
+
+// ChangeAccess replaces one by compare and swap.
+func (s *Store) ChangeAccess(ctx context.Context, id string, fn func(enrol.Access) enrol.Access) error {
+	return update(ctx, s.access, id, func(old enrol.Access) (enrol.Access, error) { return fn(old), nil })
+}
+
+// AllAccess lists them, ended ones included.
+func (s *Store) AllAccess(ctx context.Context) ([]enrol.Access, error) {
+	return list[enrol.Access](ctx, s.access)
+}
+
+// DeleteHosts removes the registrations and reports of hosts, and leaves no markers behind. Each
+// step leaves a store that opens without complaint, so it may be interrupted and repeated.
+func (s *Store) DeleteHosts(ctx context.Context, ids []fleet.HostID) error {
+	if err := (fenced{store: s}).check(ctx); err != nil {
+		return fmt.Errorf("delete hosts: %w", err)
+	}
+	if s.copy != nil { // the next start would restore them from it
+		if err := s.copy.remove(s.hosts.Bucket(), ids); err != nil {
+			return fmt.Errorf("delete hosts: %w", err)
+		}
+	}
+	for _, bucket := range []string{s.reports.Bucket(), s.hosts.Bucket()} {
+		stream, err := s.js.Stream(ctx, "KV_"+bucket)
+		for i := 0; i < len(ids) && err == nil; i++ {
+			err = stream.Purge(ctx, jetstream.WithPurgeSubject("$KV."+bucket+"."+string(ids[i])))
+		}
+		if err != nil {
+			return fmt.Errorf("delete hosts: %w", err)
+		}
+	}
+	return nil
+}
+
+// remove writes the copy anew without the hosts, and without the older values of all other keys.
+func (c *registryCopy) remove(bucket string, ids []fleet.HostID) error {
+	c.disk.Lock()
+	defer c.disk.Unlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.file == nil {
+		return nil
+	}
+	all, err := c.newest()
+	if err != nil {
+		return fmt.Errorf("read %s: %w", copyName, err)
+	}
+	for _, id := range ids {
+		delete(all, place{bucket, string(id)})
+	}
+	old := c.file
+	if err := c.replace(all); err != nil {
+		c.file = old
+		c.drop()
+		return err
+	}
+	return old.Close()
 }

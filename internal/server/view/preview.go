@@ -2,7 +2,9 @@ package view
 
 import (
 	"cmp"
+	"fmt"
 	"iter"
+	"strings"
 	"time"
 
 	"github.com/afloat-project/afloat/api"
@@ -192,4 +194,22 @@ func usual(target policy.Target, h api.Host, took []api.ActionDurations) time.Du
 		return max(state.UsualBoot, h.Report.BootTook())
 	}
 	return state.UsualBoot
+}
+
+// Shortfall describes the hosts that are known not to get the target, or returns "" if there are
+// none. Offline hosts may return, so they count only if there is no other host.
+func (p Plan) Shortfall() string {
+	var parts []string
+	switch {
+	case p.Against != nil && p.Against.Exposed > p.Left:
+		parts = append(parts, fleet.Count(p.Against.Exposed-p.Left)+" would stay exposed")
+	case p.Blocked > 0:
+		parts = append(parts, fleet.Count(p.Blocked)+" cannot be changed")
+	case p.Hosts == 0:
+		parts = append(parts, "no selected host is available")
+	}
+	if p.Stuck != "" {
+		parts = append(parts, fmt.Sprintf("%s can never start: %s", fleet.Count(p.Left), p.Stuck))
+	}
+	return strings.Join(parts, "; ")
 }

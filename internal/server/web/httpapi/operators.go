@@ -318,3 +318,14 @@ func (o *API) auditHead(*http.Request, audit.Actor) (api.AuditHead, error) {
 func (o *API) forgetShard(r *http.Request, who audit.Actor, req api.IDRequest) (struct{}, error) {
 	return struct{}{}, o.server.ForgetShard(r.Context(), who, req.ID, req.Reason)
 }
+
+func (o *API) hostCheck(r *http.Request, who audit.Actor, req api.CheckHostsRequest) (api.HostChecks, error) {
+	sel, err := fleet.ParseSelector(req.Select)
+	if err != nil {
+		return api.HostChecks{}, BadRequest(err)
+	}
+	if err := o.within(r, sel); err != nil {
+		return api.HostChecks{}, err
+	}
+	return o.server.CheckHosts(r.Context(), who, sel)
+}

@@ -1,10 +1,14 @@
 package httpapi
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
+
+	"github.com/goccy/go-yaml"
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/reason"
@@ -173,4 +177,12 @@ func (r route) refusalStatus(err error) int {
 func isNotFound(err error) bool {
 	refused, ok := errors.AsType[*server.RefusedError](err)
 	return ok && refused.NotFound
+}
+
+// openAPIJSON converts the document when it is first requested.
+var openAPIJSON = sync.OnceValues(func() ([]byte, error) { return yaml.YAMLToJSON([]byte(api.OpenAPI)) })
+
+func (o *API) openAPI(w http.ResponseWriter, _ *http.Request) {
+	document, err := openAPIJSON()
+	Respond(patient{w, o.Patience}, o.log, json.RawMessage(document), err)
 }
