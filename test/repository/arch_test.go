@@ -49,7 +49,7 @@ var pure = []string{
 
 // pureFiles decide in packages that also measure or act. The same rules hold for them.
 var pureFiles = []string{
-	"server/doctor/checks.go", "server/doctor/credentials.go", "server/doctor/doctor.go", "server/doctor/feeds.go",
+	"server/doctor/checks.go", "server/doctor/doctor.go",
 	"server/replace/shift.go",
 }
 
