@@ -39,6 +39,9 @@ type plainAct Act
 func (d Act) MarshalJSON() ([]byte, error) {
 	if d.Action == wire.ActionPackages {
 		d.Name, d.Was = d.Packages.Encode(), d.Packages.Reversed().Encode()
+		if _, err := packages.ParseOrder(d.Name); err != nil {
+			return nil, err // a log with this order could not be replayed
+		}
 	}
 	return json.Marshal(plainAct(d))
 }

@@ -102,3 +102,10 @@ func TestUndoKeepsItsReleasedLabel(t *testing.T) {
 		t.Errorf("got %q, want updating", got)
 	}
 }
+
+func TestUnreadableOrderIsNotStored(t *testing.T) {
+	act := Act{Action: wire.ActionPackages, Packages: packages.Order{Then: packages.ThenRestart}}
+	if data, err := json.Marshal(act); err == nil {
+		t.Errorf("an order without a set was written as %s", data)
+	}
+}
