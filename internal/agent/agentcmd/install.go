@@ -69,18 +69,22 @@ To prevent them, set "ceiling: observe" or create the stop file.`,
   afloat-agent install --print`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			packages, folder := c.settings.Packages.Enabled, c.folder // as on the command line, before the files are read
+			if err := c.settings.Load(); err != nil && !show {
+				return err // the service would not start
+			}
 			program, err := os.Executable()
 			if err != nil {
 				return fmt.Errorf("find the agent's executable: %w", err)
 			}
-			unit, err := unitFor(program, c.folder)
+			unit, err := unitFor(program, folder)
 			if err != nil {
 				return err
 			}
 			if show {
 				return output.Printf(cmd, installedUnit{unitName, false, unit}, "%s", unit)
 			}
-			if c.settings.Packages.Enabled {
+			if packages {
 				if err := c.enablePackages(cmd); err != nil {
 					return err
 				}
@@ -122,9 +126,6 @@ func setUp(ctx context.Context, w io.Writer, loader boot.Loader, unit, dir, pack
 
 // enablePackages saves --packages, which the service's command line does not have.
 func (c *commands) enablePackages(cmd *cobra.Command) error {
-	if err := c.settings.Load(); err != nil {
-		return err
-	}
 	if err := os.MkdirAll(c.folder.Config, 0o755); err != nil {
 		return err
 	}

@@ -106,3 +106,16 @@ func TestAgentIsEnabledWithoutABootLoader(t *testing.T) {
 		t.Errorf("got %v after the calls %q; want an error after the service is enabled", err, calls)
 	}
 }
+
+func TestInstallRefusesSettingsThatStopTheAgent(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("PATH", dir) // without systemctl, nothing can be installed
+	if err := os.WriteFile(filepath.Join(dir, "agent.yaml"), []byte("settle-for: 2m\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	root := New(nil)
+	root.SetArgs([]string{"install", "--config", dir, "--state", dir})
+	if err := root.Execute(); err == nil || !strings.Contains(err.Error(), "settle-for") {
+		t.Errorf("got %v", err)
+	}
+}
