@@ -59,7 +59,11 @@ keep, with the failed unit's last log lines and the package manager's output.`,
 }
 
 func findings(e api.Evidence) (f fields) {
-	f.add("Verdict", gate.Level(e.Gate.Level).Words())
+	verdict := gate.Level(e.Gate.Level).Words()
+	if len(e.Updates) > 0 && e.Gate.Level != api.VerdictHold && e.Gate.Level != api.VerdictRevert {
+		verdict = "updates failed on some hosts; no stop rule holds the others"
+	}
+	f.add("Verdict", verdict)
 	for _, x := range e.Gate.Findings {
 		if x.Level == api.VerdictHold || x.Level == api.VerdictRevert {
 			x.Text = fmt.Sprintf("%s (%s): %s", x.Level, cmp.Or(x.Code, x.Rule), x.Text)
