@@ -33,8 +33,10 @@ type Desired struct {
 	// Kernel is the kernel the host should run, by release or package version,
 	// "" to leave it as it is. A host that runs it already does not boot for it.
 	Kernel string `json:"kernel,omitempty"`
-	// Kexec: the running kernel starts Kernel, without the firmware.
+	// Kexec allows BootKexec for ActionReboot and ActionPackages.
 	Kexec bool `json:"kexec,omitempty" since:"2"`
+	// Soft allows BootSoft for ActionPackages, and for an ActionReboot that names no kernel.
+	Soft bool `json:"soft,omitempty" since:"2"`
 	// Module, Replace and Restart name what ActionModule, ActionReplace and
 	// ActionRestart are about: the module, the image, the unit.
 	Module  string `json:"module,omitempty"`
@@ -279,6 +281,10 @@ type Report struct {
 	Pending Pending `json:"pending,omitzero" since:"2"`
 	// BootS is how many seconds the last boot took, until all services had started; 0 for not known.
 	BootS float64 `json:"boot_s,omitempty" since:"2"`
+	// BootWays says whether the host can use kexec and soft reboots.
+	BootWays BootWays `json:"boot_ways,omitzero" since:"2"`
+	// Rebooted is nil until the host starts to reboot for its current order.
+	Rebooted *Rebooted `json:"rebooted,omitempty" since:"2"`
 	// Busy are the functions that keep its kernel busy, if it was told to find out. No rule goes by it.
 	Busy []Busy `json:"busy,omitempty" since:"2"`
 	// Modules are the kernel's that it has loaded: which CVEs are near it goes by them, and no rule.

@@ -1,0 +1,23 @@
+package reason
+
+// Why a host takes a longer way to reboot than its policy allows. None of these fails the host.
+var (
+	KexecUnavailable = Wait.define("kexec-unavailable", "The host reboots through the firmware, because its kernel or its agent does not allow kexec.",
+		"Check `kernel.kexec_load_disabled`, and update the agent.")
+	KexecNotInstalled = Wait.define("kexec-not-installed", "The host reboots through the firmware, because the program `kexec` is missing.",
+		"Install `kexec-tools`.")
+	KexecLoadFailed = Wait.define("kexec-load-failed", "The host rebooted through the firmware, because the kernel could not be loaded or started by kexec.",
+		"Read the detail. Under Secure Boot, the running kernel must trust the new kernel's signature.")
+	KexecEntryUnknown = Wait.define("kexec-entry-unknown", "The host reboots through the firmware, because the initrds or the command line of the boot entry cannot be determined.",
+		"None, or simplify the boot entry that the detail names.")
+	KexecInUse = Wait.define("kexec-in-use", "The host reboots through the firmware, because another program loads kexec images.",
+		"Run `kexec --unload`, or set `LOAD_KEXEC=false` in `/etc/default/kexec`.")
+	FirmwareBootNeeded = Wait.define("firmware-boot-needed", "The host reboots through the firmware, because the update changes the boot loader or is being reverted.",
+		"None.")
+	SoftRebootUnsupported = Wait.define("soft-reboot-unsupported", "The host reboots fully, because it has systemd before 254, an older agent, or another root file system in `/run/nextroot`.",
+		"None, or upgrade the host.")
+	SoftRebootInsufficient = Wait.define("soft-reboot-insufficient", "The host reboots fully, because a kernel, microcode or another pending update needs that.",
+		"None.")
+	SoftRebootFailed = Wait.define("soft-reboot-failed", "The host rebooted fully, because the soft reboot did not happen or left processes that run replaced code.",
+		"Read the detail. Look for units with `SurviveFinalKillSignal=yes`.")
+)
