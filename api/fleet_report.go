@@ -130,6 +130,8 @@ type ReportFigures struct {
 	InRotation Availability `json:"in_rotation"`
 	// Avoided is what live patches saved.
 	Avoided Avoided `json:"avoided"`
+	// ShortReboots is absent if there were none.
+	ShortReboots ShortReboots `json:"short_reboots,omitzero"`
 }
 
 // ReportGroup has the figures of the selected hosts with one value of a label.

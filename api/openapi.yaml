@@ -3531,6 +3531,34 @@ components:
       enum:
         - passed
         - not_run
+    BootWay:
+      description: |-
+        BootWay is how a host reboots.
+
+        - `"firmware"`: through the firmware and the boot loader
+        - `"kexec"`: the running kernel starts the next one
+        - `"soft"`: systemd restarts user space, and the kernel keeps running
+      type: string
+      enum:
+        - firmware
+        - kexec
+        - soft
+    BootWays:
+      description: BootWays says which short ways to reboot a host supports. Older agents do not report it.
+      type: object
+      properties:
+        kexec:
+          description: "`kexec` is set if the host can use kexec."
+          type: boolean
+        soft:
+          description: "`soft` is set if the host can use a soft reboot."
+          type: boolean
+        hang_reset:
+          description: "`hang_reset` is set if a watchdog would reset the host when a kernel hangs after kexec."
+          type: boolean
+        no_kexec:
+          description: "`no_kexec` is the code of the reason why `kexec` is not set."
+          type: string
     BudgetAvailability:
       description: BudgetAvailability is the availability of one group of a policy's budget. It covers all hosts of the group, including those that the query does not select.
       type: object
@@ -6326,6 +6354,28 @@ components:
           description: "`until` is its end."
           type: string
           format: date-time
+    PlannedReboot:
+      description: PlannedReboot is a group of hosts that would reboot in the same way.
+      type: object
+      required:
+        - way
+        - text
+        - hosts
+      properties:
+        way:
+          $ref: "#/components/schemas/BootWay"
+        code:
+          description: "`code` identifies the reason against a shorter way that the policy allows. With \"firmware-sample\" and the way \"kexec\", the hosts use the firmware until the first of them is back."
+          type: string
+        text:
+          description: "`text` describes the way and that reason."
+          type: string
+        hosts:
+          description: "`hosts` are the hosts' names."
+          type: array
+          items:
+            type: string
+          nullable: true
     Platform:
       description: Platform is a release of a distribution on one architecture.
       type: object
@@ -6365,6 +6415,11 @@ components:
           description: "`error_budget` is set if the policy has one and is no emergency."
           allOf:
             - $ref: "#/components/schemas/ErrorBudget"
+        reboots:
+          description: "`reboots` says how the hosts would reboot, if the policy allows kexec or soft reboots."
+          type: array
+          items:
+            $ref: "#/components/schemas/PlannedReboot"
         refused:
           description: "`refused` is the reason why the rollout could not start now, if there is one."
           allOf:
@@ -6495,6 +6550,21 @@ components:
       enum:
         - promptly
         - required
+    Rebooted:
+      description: Rebooted is how a host rebooted for its latest order.
+      type: object
+      properties:
+        nonce:
+          description: "`nonce` identifies the order."
+          type: string
+        way:
+          $ref: "#/components/schemas/BootWay"
+        code:
+          description: "`code` identifies the reason why the host did not take a shorter way that its policy allows."
+          type: string
+        detail:
+          description: "`detail` is text that explains `code`."
+          type: string
     RefreshHostsRequest:
       description: RefreshHostsRequest asks hosts to refresh their package lists.
       type: object
@@ -6685,6 +6755,10 @@ components:
           description: "`boot_s` is how long the last boot took until all services had started, in seconds."
           type: number
           format: double
+        boot_ways:
+          $ref: "#/components/schemas/BootWays"
+        rebooted:
+          $ref: "#/components/schemas/Rebooted"
         busy:
           description: "`busy` lists the busiest kernel functions, if the host was asked to profile its kernel."
           type: array
@@ -6819,6 +6893,10 @@ components:
           description: "`avoided` is what live patches saved."
           allOf:
             - $ref: "#/components/schemas/Avoided"
+        short_reboots:
+          description: "`short_reboots` is absent if there were none."
+          allOf:
+            - $ref: "#/components/schemas/ShortReboots"
     ReportGroup:
       description: ReportGroup has the figures of the selected hosts with one value of a label.
       type: object
@@ -7635,6 +7713,10 @@ components:
         code:
           description: "`code` is the stable identifier of `reason`, such as \"host-offline\"."
           type: string
+        rebooted:
+          description: "`rebooted` is set from the host's reboot until its next order."
+          allOf:
+            - $ref: "#/components/schemas/Rebooted"
         started:
           description: "`started` is when the rollout admitted the host."
           type: string
@@ -7851,6 +7933,25 @@ components:
           type: array
           items:
             type: string
+    ShortReboots:
+      description: ShortReboots is what kexec and soft reboots saved.
+      type: object
+      required:
+        - reboots
+        - measured
+      properties:
+        reboots:
+          description: "`reboots` counts the reboots by kexec and the soft reboots."
+          type: integer
+          format: int64
+        measured:
+          description: "`measured` is the number of those that could be compared with a measured firmware reboot."
+          type: integer
+          format: int64
+        saved_seconds:
+          description: "`saved_seconds` is the sum of those differences, and may be negative. It is absent if `measured` is 0."
+          type: integer
+          format: int64
     Shortfall:
       description: Shortfall is a gap in the coverage of a rollout whose waves are over. The rollout stays open for those hosts.
       type: object

@@ -68,7 +68,9 @@ type Report struct {
 	RetiredBytes int64          `json:"retired_bytes,omitempty"`
 	Pending      PendingUpdates `json:"pending,omitzero"`
 	// BootS is how long the last boot took until all services had started, in seconds.
-	BootS float64 `json:"boot_s,omitempty"`
+	BootS    float64   `json:"boot_s,omitempty"`
+	BootWays BootWays  `json:"boot_ways,omitzero"`
+	Rebooted *Rebooted `json:"rebooted,omitempty"`
 	// Busy lists the busiest kernel functions, if the host was asked to profile its kernel.
 	Busy    []BusyFunction `json:"busy,omitempty"`
 	Modules Modules        `json:"modules,omitzero"`

@@ -55,6 +55,8 @@ type PolicyCheck struct {
 	Packages *PackagePlan `json:"packages,omitempty"`
 	// ErrorBudget is set if the policy has one and is no emergency.
 	ErrorBudget *ErrorBudget `json:"error_budget,omitempty"`
+	// Reboots says how the hosts would reboot, if the policy allows kexec or soft reboots.
+	Reboots []PlannedReboot `json:"reboots,omitempty"`
 	// Refused is the reason why the rollout could not start now, if there is one.
 	Refused *ErrorResponse `json:"refused,omitempty"`
 }
@@ -302,6 +304,8 @@ type RolloutHost struct {
 	Reason string `json:"reason,omitempty"`
 	// Code is the stable identifier of Reason, such as "host-offline".
 	Code string `json:"code,omitempty"`
+	// Rebooted is set from the host's reboot until its next order.
+	Rebooted *Rebooted `json:"rebooted,omitempty"`
 	// Started is when the rollout admitted the host.
 	Started time.Time `json:"started,omitzero"`
 	// Finished is when the host got the target, failed or was reverted.

@@ -41,6 +41,11 @@ func (c *policyCheck) examine(ctx context.Context, shard plan.Name) error {
 		func() []string { return explain.VendorNotes(s, v, p, c.Now) },
 		func() []string { return explain.FeedNotes(s, v, p, c.Now) },
 		func() (warnings []string) { out.Packages, warnings = view.Packages(s, v, p, c.Now); return warnings },
+		func() []string {
+			groups, warnings := explain.BootGroups(s, v, p, c.Now)
+			out.Reboots = view.PlannedReboots(groups)
+			return warnings
+		},
 	} {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)

@@ -63,10 +63,13 @@ func TestRebootByOrder(t *testing.T) {
 	if f.reboot(h, "reboot"); f.script(h, "uname -r") != other {
 		t.Errorf("%s did not become the default", other)
 	}
-	id = f.rollInto("by-kexec", h.Kernel.Release, "unavailable: 100%\nboot: kexec")
+	// Only the other kernel has booted through the firmware by order, so only that one is started by kexec.
+	id = f.rollInto("sample", h.Kernel.Release, "unavailable: 100%\nboot: kexec")
+	f.untilRollout(25*time.Minute, id, complete)
+	id = f.rollInto("by-kexec", other, "unavailable: 100%\nboot: kexec")
 	f.untilRollout(25*time.Minute, id, complete)
 	log, err := h.ConsoleLog()
-	if grub := log[max(0, strings.LastIndex(log, "Booting ")):]; err != nil || !strings.Contains(grub, other) || f.script(h, "uname -r") != h.Kernel.Release {
-		t.Errorf("the host was to be brought into %s without GRUB, which said last: %s (%v)", h.Kernel.Release, grub, err)
+	if grub := log[max(0, strings.LastIndex(log, "Booting ")):]; err != nil || !strings.Contains(grub, h.Kernel.Release) || f.script(h, "uname -r") != other {
+		t.Errorf("the host was to be brought into %s without GRUB, which said last: %s (%v)", other, grub, err)
 	}
 }

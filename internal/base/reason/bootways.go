@@ -14,6 +14,8 @@ var (
 		"Run `kexec --unload`, or set `LOAD_KEXEC=false` in `/etc/default/kexec`.")
 	FirmwareBootNeeded = Wait.define("firmware-boot-needed", "The host reboots through the firmware, because the update changes the boot loader or is being reverted.",
 		"None.")
+	FirmwareSample = Wait.define("firmware-sample", "The host reboots through the firmware, because no comparable host has yet booted the new kernel that way.",
+		"None. Hosts that start after the first has passed its health checks use kexec.")
 	SoftRebootUnsupported = Wait.define("soft-reboot-unsupported", "The host reboots fully, because it has systemd before 254, an older agent, or another root file system in `/run/nextroot`.",
 		"None, or upgrade the host.")
 	SoftRebootInsufficient = Wait.define("soft-reboot-insufficient", "The host reboots fully, because a kernel, microcode or another pending update needs that.",

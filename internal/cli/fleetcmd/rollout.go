@@ -237,7 +237,7 @@ The exit code is 3 if the rollout has ended in any state but complete.`,
 		}
 		t := cmdutil.Table{Head: []string{"HOST", "WAVE", "PHASE", "REASON", "ID"}, Rare: []string{"ID"}}
 		for _, h := range d.Members {
-			t.Add(h.Name, h.Wave, hostPhase(d.Rollout, h), hostReason(d.Rollout, h), h.ID)
+			t.Add(h.Name, h.Wave, hostPhase(d.Rollout, h), cmp.Or(hostReason(d.Rollout, h), view.RebootText(h)), h.ID)
 		}
 		if err := cmdutil.Write(cmd, d, t); err != nil {
 			return err

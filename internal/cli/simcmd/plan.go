@@ -71,6 +71,7 @@ Exit codes:
 		}
 		f := view.PlanOf(p, hosts, checked.Remedies, *takes, took, cmdutil.Now())
 		f.Hot, f.Refused, f.Packages, f.ErrorBudget = checked.Hot, checked.Refused, checked.Packages, checked.ErrorBudget
+		f.Reboots = checked.Reboots
 		if view.UsesBundles(p) {
 			catalog, err := cmdutil.Dial(*socket).Bundles(cmd.Context())
 			if err != nil {
@@ -102,6 +103,9 @@ func printPlan(w io.Writer, p *policy.Policy, f view.Plan) error {
 	}
 	if then := p.Debt.String(); then != "" {
 		fmt.Fprintln(w, then)
+	}
+	for _, g := range f.Reboots {
+		fmt.Fprintf(w, "if rebooted: %s: %s\n", humanize.List(g.Hosts, 3, len(g.Hosts)), g.Text)
 	}
 	if f.LateReboots != "" {
 		fmt.Fprintln(w, "warning:", f.LateReboots)

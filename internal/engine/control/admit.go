@@ -58,6 +58,10 @@ func (t *turn) admitWave(r *rollout.Rollout, w int) {
 	for _, i := range p.Next(w, t.Now, min(maxHosts-t.hosts, t.BatchRoom(r, p, w))) {
 		t.Index.Given = t.rec.Seq
 		if m := p.Tasks[i].Admission(r, w, t.Index.Hosts[i].Decided); !t.hasCanary(r, m) && !t.sharesTrial(m) {
+			if p.Tasks[i].IsSample(t.State, r.Policy, t.Index.Hosts[i].Status) {
+				m.Act = new(*m.Act) // hosts share the task's order
+				m.Act.Sample = true
+			}
 			t.move(t.Index.Hosts[i].Status, m)
 		}
 	}

@@ -136,6 +136,7 @@ func (t *turn) ingestPhase(seen *inventory.HostStatus, h *state.Host) bool {
 	}
 	if to == rollout.Soaking && phase != rollout.Reverting || to == rollout.Failed && phase.Acting() {
 		m.Booted = proves(h.Act, seen)
+		noteBootWay(&m, r, h.Act, seen)
 	}
 	if t.ingestUpdate(r, seen, h, phase, m) {
 		return true
@@ -226,4 +227,23 @@ func proves(a *state.Act, seen *inventory.HostStatus) *state.Booted {
 		b.Kernel = seen.Report.Kernel.Release
 	}
 	return b
+}
+
+// noteBootWay adjusts the move that ends an order to the way in which the host rebooted.
+func noteBootWay(m *state.Move, r *rollout.Rollout, a *state.Act, seen *inventory.HostStatus) {
+	if a == nil {
+		return
+	}
+	report := &seen.Report
+	kexec, soft := a.Shortcuts(r.Policy)
+	way := a.Rebooted(report).Way
+	if way == "" && a.BootsInto() && !kexec { // released agents do not report the way
+		way = wire.BootFirmware
+	}
+	switch {
+	case way == wire.BootFirmware && m.To == rollout.Soaking:
+		m.Firmware = state.FirmwareBoot{BootClass: state.BootClassOf(seen.Labels, report.Facts), Kernel: report.Kernel}
+	case soft && a.Action.Boots() && (way == wire.BootSoft || way == ""):
+		m.Booted = nil // it shows neither that the kernel boots nor how long that takes
+	}
 }

@@ -74,7 +74,7 @@ func (t *turn) ingestUpdate(r *rollout.Rollout, seen *inventory.HostStatus, h *s
 		m.Reason = cmp.Or(o.Findings[0].Detail, string(o.Findings[0].Code))
 		o.Aside = &state.Aside{Rollout: r.ID, Code: o.Findings[0].Code, Reason: m.Reason, List: report.Updates.Digest}
 	}
-	m.To, m.Live, m.Booted, m.Outcome = rollout.Waiting, live, nil, o
+	m.To, m.Live, m.Booted, m.Firmware, m.Outcome = rollout.Waiting, live, nil, state.FirmwareBoot{}, o
 	t.move(seen, m)
 	return true
 }

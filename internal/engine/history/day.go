@@ -103,7 +103,7 @@ func unpack(data []byte, fields *[8]int64) (rest []byte) {
 }
 
 func (iv *Interval) valid() bool {
-	return iv.Kind >= OutByAfloat && iv.Kind <= ListUnknown && iv.Severity <= Unrated && iv.From <= iv.Until
+	return iv.Kind >= OutByAfloat && iv.Kind <= UntimedReboot && iv.Severity <= Unrated && iv.From <= iv.Until
 }
 
 // merge adds a later interval of the same kind and severity. Downtime keeps its total length, and
@@ -113,7 +113,7 @@ func (iv Interval) merge(later Interval) Interval {
 	case iv.Kind.Down():
 		later.From -= iv.Until - iv.From
 		later.Since = later.From
-	case iv.Kind == LivePatched:
+	case iv.Kind == LivePatched || iv.Kind == ShortReboot:
 		later.Value += iv.Value
 	case iv.Until-iv.Since > later.Until-later.Since:
 		iv, later = later, iv

@@ -33,14 +33,16 @@ type Kind uint8
 
 // The kinds of interval.
 const (
-	OutByAfloat Kind = iota + 1 // drained, offline or failing its health checks because of a rollout
-	OutByOther                  // drained by somebody else
-	Offline                     // for another reason than a rollout
-	Patched                     // needed fixes until it received them
-	Needed                      // needs fixes, or did until they were withdrawn or rated anew
-	LivePatched                 // completed a live patch; has no length
-	RebootDebt                  // owed a reboot
-	ListUnknown                 // it was offline, or had no current list of updates
+	OutByAfloat   Kind = iota + 1 // drained, offline or failing its health checks because of a rollout
+	OutByOther                    // drained by somebody else
+	Offline                       // for another reason than a rollout
+	Patched                       // needed fixes until it received them
+	Needed                        // needs fixes, or did until they were withdrawn or rated anew
+	LivePatched                   // completed a live patch; has no length
+	RebootDebt                    // owed a reboot
+	ListUnknown                   // it was offline, or had no current list of updates
+	ShortReboot                   // rebooted by kexec or softly, and saved Value seconds; has no length
+	UntimedReboot                 // the same, but the saving is unknown
 )
 
 // Down reports whether a host is out of rotation during an interval of this kind.
@@ -95,6 +97,9 @@ type Member struct {
 	KernelSince int64  `json:"kernel_since,omitempty"`
 	// Boot is a checksum of the last boot in which it ran the last of patches, or 0 if it has left that patch behind.
 	Boot uint32 `json:"boot,omitempty"`
+	// Rebooted is a checksum of the nonce of its last recorded reboot. FirmwareS is how many seconds its last firmware reboot took, or 0.
+	Rebooted  uint32 `json:"rebooted,omitempty"`
+	FirmwareS int32  `json:"firmware_s,omitempty"`
 	// Unhealthy is the generation for which it reported failed health checks, or 0 once that is over.
 	Unhealthy uint64 `json:"unhealthy,omitempty"`
 	// Today is the number of its intervals in the current day. Overflow has those beyond the limit, merged.

@@ -38,11 +38,12 @@ type Fleet struct {
 // Observer feeds a recorder from the engine's state and inventory. The server and the simulator share it.
 type Observer struct {
 	*Recorder
-	last   map[fleet.HostID]*recorded
-	needs  needsCache
-	seed   maphash.Seed
-	swept  int64 // time of the last sweep
-	cursor int   // next slot to sweep
+	last    map[fleet.HostID]*recorded
+	reboots rebootTimes
+	needs   needsCache
+	seed    maphash.Seed
+	swept   int64 // time of the last sweep
+	cursor  int   // next slot to sweep
 }
 
 // recorded is what a member was last derived from, so that a sweep does little for an unchanged host.
@@ -55,6 +56,7 @@ type recorded struct {
 // NewObserver returns an observer that has looked at every host once.
 func NewObserver(r *Recorder, f Fleet) *Observer {
 	o := &Observer{Recorder: r, last: map[fleet.HostID]*recorded{}, seed: maphash.MakeSeed()}
+	o.reboots = rebootTimes{map[fleet.HostID]rebootStart{}, map[state.BootClass]int32{}}
 	o.Sweep(f)
 	for _, id := range slices.Sorted(maps.Keys(f.Inventory.ByID)) {
 		if _, known := r.slots[id]; !known {
@@ -123,6 +125,7 @@ func (o *Observer) Host(f Fleet, id fleet.HostID) {
 	if h == nil || d.Gone != "" || h.Ephemeral && !d.Phase.Acting() && (h.Ended() || h.QuietFor(policy.DefaultSilent, f.Now)) {
 		o.Leave(id)
 		delete(o.last, id)
+		delete(o.reboots.started, id)
 		return
 	}
 	if h.Report.Boot == "" {
@@ -139,8 +142,10 @@ func (o *Observer) Host(f Fleet, id fleet.HostID) {
 		if o.Join(id, labels) {
 			last.labels = h.Labels
 		}
+		o.reboots.noteFirmware(h, o.member(id).FirmwareS)
 	}
 	o.observeRotation(f, h, d)
+	o.observeReboot(h, d)
 	o.observeNeeds(f, h, d, last)
 	if !h.Unheard && !h.Restored || h.Offline(f.Now) { // a restart of the server proves nothing
 		o.SetUnknown(id, f.Inventory.ListTrouble(h, f.Now) != "")

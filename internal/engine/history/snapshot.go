@@ -14,7 +14,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
-// Version is that of the stored formats: the checkpoint and the day. Version 2 added ListUnknown.
+// Version is that of the stored formats: the checkpoint and the day. Version 2 added ListUnknown and the kinds after it.
 const Version = 2
 
 // ErrNewer means that a newer release wrote a file.

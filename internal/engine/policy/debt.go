@@ -73,13 +73,6 @@ func (p *Policy) readDebt(d *document) (err error) {
 	if p.Reboot == RebootPromptly && p.Debt.Reboot == 0 {
 		p.Debt.Reboot, p.Debt.BootSample, p.Debt.SampleBy = DefaultPromptly, Amount{Share: defaultSample}, DefaultSampleBy
 	}
-	boot, err := oneOf(d.Boot, "firmware", "firmware", "kexec")
-	if err != nil {
-		return err
-	}
-	if p.Kexec = boot == "kexec"; p.Kexec && p.Target.Kind().Effect != wire.NewBoot && p.Fallback != FallbackReboot && p.Debt.Reboot == 0 {
-		return d.Boot.errorf("boot: kexec applies only to rollouts that reboot hosts: add target.kernel, fallback: reboot or debt")
-	}
 	if p.Debt.sample, err = fleet.ParseSelector(SampleLabel + "=yes"); err != nil {
 		return err
 	}

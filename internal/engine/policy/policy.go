@@ -60,6 +60,8 @@ type Policy struct {
 	Reboot RebootUrgency
 	// Deadline is by when no host is to be exposed to the target's CVE, zero for none.
 	Deadline time.Time
+	// SoftReboot lets hosts restart only user space when that puts their updates into effect.
+	SoftReboot bool
 	// Kexec: ordered reboots leave the firmware out.
 	Kexec    bool
 	Timeouts Timeouts

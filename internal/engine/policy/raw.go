@@ -27,7 +27,8 @@ type document struct {
 	Shift          rawShift       `yaml:"shift" doc:"how traffic moves to a new machine, for 'target.replace'"`
 	Debt           rawDebt        `yaml:"debt" doc:"schedule for the reboots that a live patch postpones (reboot debt)"`
 	Reboot         text           `yaml:"reboot" doc:"'promptly' (live patches): reboot hosts within 72 hours, because memory may already be corrupted. 'required' ('target.kernel'): hosts get no more live patches until they boot the target"`
-	Boot           text           `yaml:"boot" doc:"how hosts reboot: 'firmware' (default), or 'kexec', where the running kernel starts the next one"`
+	Boot           text           `yaml:"boot" doc:"how hosts reboot: 'firmware' (default), or 'kexec', where the running kernel starts the next one. A new kernel first boots through the firmware on a [sample of hosts](../how-to/shorten-reboots.md)"`
+	SoftReboot     text           `yaml:"softReboot" doc:"'true' lets hosts [restart only user space](../how-to/shorten-reboots.md) if their updates need no new kernel. For package updates that reboot, and the target 'reboot: needed'. Default: 'false'"`
 	Silence        rawSilence     `yaml:"silence" doc:"[silences a host in Alertmanager](../how-to/silence-alerts.md) while it is drained. Default: no silence"`
 	Timeouts       rawTimeouts    `yaml:"timeouts" doc:"how long a host may take before it counts as offline, stuck or lost"`
 }

@@ -22,6 +22,8 @@ type Act struct {
 	Packages packages.Order `json:"-"`
 	// Pick is what a package order installs. It is "" for a whole set, which earlier releases ordered.
 	Pick packages.Pick `json:"pick,omitempty"`
+	// Sample withholds the policy's kexec, because the host tests a new kernel through the firmware.
+	Sample bool `json:"sample,omitempty"`
 	// Nonce is set when the order is applied: a host acts once on each.
 	Nonce string `json:"nonce,omitempty"`
 	// CalledOff: the host need not act. One that had acted before it heard so says that by

@@ -142,10 +142,11 @@ func (s *State) applyMove(m Move, rec Record) error {
 			if rec.Version >= updatesVersion {
 				updates.apply(m.Hosts[n], h, act)
 			}
-			if n < len(m.Boots) {
+			if n < len(m.Boots) && !h.keepsDebt(r.Policy, m.Boots[n]) {
 				h.settle(m.Boots[n], rec.At)
 			}
 		}
+		s.noteFirmwareBoot(m.Firmware)
 		s.prove(m.Booted, m.To == rollout.Soaking, len(m.Hosts))
 		return nil
 	})

@@ -129,6 +129,8 @@ type Move struct {
 	Outcome *Outcome `json:"outcome,omitempty"`
 	// Gone: the hosts are enrolled no more, which is not a failure of the target.
 	Gone bool `json:"gone,omitempty"`
+	// Firmware is set if the hosts came back healthy from a boot through the firmware.
+	Firmware FirmwareBoot `json:"firmware,omitzero"`
 	// Booted is what the end of an ordered boot proved.
 	Booted *Booted        `json:"booted,omitempty"`
 	Hosts  []fleet.HostID `json:"hosts"`
@@ -139,7 +141,7 @@ type Move struct {
 // Like says whether two moves differ in nothing but their hosts.
 func (m Move) Like(o Move) bool {
 	return o.Rollout == m.Rollout && o.Wave == m.Wave && o.To == m.To && o.Live == m.Live && o.Reason == m.Reason && o.Gone == m.Gone && same(o.Act, m.Act) && same(o.Booted, m.Booted) &&
-		o.Code == m.Code && o.Carry == m.Carry && len(o.Trial)+len(m.Trial) == 0 && (o.Outcome == m.Outcome || reflect.DeepEqual(o.Outcome, m.Outcome))
+		o.Code == m.Code && o.Firmware == m.Firmware && o.Carry == m.Carry && len(o.Trial)+len(m.Trial) == 0 && (o.Outcome == m.Outcome || reflect.DeepEqual(o.Outcome, m.Outcome))
 }
 
 // Orders says whether the move changes what the hosts are told.

@@ -37,6 +37,7 @@ type snapshot struct {
 	Accepted   acceptanceLog               `json:"accepted,omitzero"`
 	ProvenSets []ProvenSet                 `json:"proven_sets,omitempty"`
 	Refreshes  []StoredRefresh             `json:"refreshes,omitempty"`
+	Firmware   []FirmwareBoot              `json:"firmware,omitempty"`
 }
 
 // snapshotVersion 2 adds the data of record version 5, 3 that of version 6, and 4 that of version 7. Earlier snapshots are read as they are.
@@ -44,7 +45,7 @@ const snapshotVersion = 4
 
 // Snapshot encodes the state, so that only later records need to be replayed.
 func (s *State) Snapshot() ([]byte, error) {
-	data, err := json.Marshal(snapshot{snapshotVersion, s.seq, s.at, s.hosts, s.Rollouts(), s.Begun, s.BadBundles, s.BadTargets, s.proofs, s.times, s.normal, s.outages, s.Trials, s.Tracked, s.Standing, s.Updates, s.Confirmed, s.accepted, s.provenSets, s.refreshes})
+	data, err := json.Marshal(snapshot{snapshotVersion, s.seq, s.at, s.hosts, s.Rollouts(), s.Begun, s.BadBundles, s.BadTargets, s.proofs, s.times, s.normal, s.outages, s.Trials, s.Tracked, s.Standing, s.Updates, s.Confirmed, s.accepted, s.provenSets, s.refreshes, s.firmware})
 	if err != nil {
 		return nil, fmt.Errorf("encode snapshot: %w", err)
 	}
@@ -90,6 +91,7 @@ func RestoreSharing(data []byte, shelf policy.Shelf) (*State, error) {
 		}
 	}
 	s.Confirmed, s.accepted, s.provenSets = snap.Confirmed, snap.Accepted, snap.ProvenSets
+	s.firmware = snap.Firmware
 	maps.DeleteFunc(s.Standing, func(_ string, p *StoredPolicy) bool { return p == nil })
 	s.Tracked = slices.DeleteFunc(snap.Tracked, func(t *Tracked) bool { return t == nil || t.Hosts == nil })
 	for _, r := range snap.Refreshes {

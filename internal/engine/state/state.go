@@ -40,6 +40,7 @@ type State struct {
 	nextRetry  time.Time                  // the earliest of them, or zero if that is not known
 	allowed    int                        // how often something reverted was let back; not stored
 	proofs     map[string]Proof
+	firmware   []FirmwareBoot // oldest first; replaced, never changed
 	times      Table
 	normal     gate.Normal
 	outages    map[string]time.Time // see noteOutage
@@ -122,9 +123,11 @@ func (s *State) Desired(id fleet.HostID) wire.Desired {
 	h.Act.Fill(&d)
 	h.addChecks(&d, s.rollouts[h.Rollout])
 	d.Acted = d.Nonce != "" && (h.Phase == rollout.Soaking || h.Phase == rollout.Done)
-	if r := s.rollouts[h.Rollout]; r != nil && d.Action.Boots() {
-		d.Kexec = r.Policy.Kexec
-	} else if r != nil && d.Action == wire.ActionPackages && !h.Act.WayBack {
+	r := s.rollouts[h.Rollout]
+	if r != nil && d.Nonce != "" {
+		d.Kexec, d.Soft = h.Act.Shortcuts(r.Policy)
+	}
+	if r != nil && d.Action == wire.ActionPackages && !h.Act.WayBack {
 		d.Soak = max(r.Policy.Waves[h.Wave].Soak, r.CanarySoak(h.Wave))
 	}
 	return d

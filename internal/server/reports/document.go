@@ -115,7 +115,7 @@ func figures(r api.FleetReport) []Figure {
 	if t.UnknownHosts > 0 {
 		unpatched = count(t.UnknownHosts) + " unknown (offline, or no current package lists) and " + count(t.ExposedHosts) + " known to be unpatched at the end"
 	}
-	return []Figure{
+	all := []Figure{
 		{"Hosts", count(t.Hosts), unpatched},
 		{"Overdue hosts", count(t.OverdueHosts), "past a patch deadline"},
 		{"Reboot debt", count(t.RebootDebt.Hosts), debt},
@@ -125,6 +125,24 @@ func figures(r api.FleetReport) []Figure {
 		{"Out of rotation by afloat", downtime(t.InRotation, t.InRotation.AfloatSeconds), "other causes: " + downtime(t.InRotation, t.InRotation.OtherSeconds)},
 		{"Stopped by the gate", count(r.Rows.Stopped), "rollouts held or reverted"},
 	}
+	if t.ShortReboots.Reboots > 0 {
+		all = append(all, Figure{"Kexec and soft reboots", count(t.ShortReboots.Reboots), downtimeSaved(t.ShortReboots)})
+	}
+	return all
+}
+
+func downtimeSaved(s api.ShortReboots) string {
+	if s.SavedSeconds == nil {
+		return "downtime saved: unknown, without measured times to compare"
+	}
+	text := "downtime saved: " + spanText(*s.SavedSeconds)
+	if *s.SavedSeconds < 0 {
+		text = "downtime added: " + spanText(-*s.SavedSeconds)
+	}
+	if s.Measured < s.Reboots {
+		text += ", counting the " + count(s.Measured) + " with measured times"
+	}
+	return text
 }
 
 func worstService(r api.FleetReport) Figure {

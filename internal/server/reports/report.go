@@ -44,7 +44,7 @@ func (c *calculation) figures(slots []int) api.ReportFigures {
 	f := api.ReportFigures{InRotation: c.inRotation(slots).availability(), TimeToPatch: make([]api.PatchTimes, history.Severities)}
 	var waits [history.Severities][]int32
 	var oldestOpen [history.Severities]int64
-	var avoided int64
+	var avoided, saved int64
 	c.eachHost(slots, func(slots []int) {
 		var needed, late, exposed, overdue, unsure uint8
 		for _, slot := range slots {
@@ -59,6 +59,7 @@ func (c *calculation) figures(slots []int) api.ReportFigures {
 				}
 			}
 			f.Avoided.Reboots, f.Avoided.Estimated, avoided = f.Avoided.Reboots+m.livePatches, f.Avoided.Estimated+m.estimated, avoided+m.avoided
+			f.ShortReboots.Reboots, f.ShortReboots.Measured, saved = f.ShortReboots.Reboots+m.short, f.ShortReboots.Measured+m.measured, saved+m.saved
 			c.addDebt(&f.RebootDebt, m)
 			if m.unknown { // only one member of a host reaches the end of the period
 				f.UnknownHosts, unsure = f.UnknownHosts+1, 1<<history.Severities-1
@@ -81,6 +82,9 @@ func (c *calculation) figures(slots []int) api.ReportFigures {
 		if t.Hosts > 0 {
 			t.WithinDeadline = new(float64(t.HostsWithinDeadline) / float64(t.Hosts))
 		}
+	}
+	if f.ShortReboots.Measured > 0 {
+		f.ShortReboots.SavedSeconds = &saved
 	}
 	if f.Hosts > 0 && (f.Avoided.Estimated > 0 || f.Avoided.Reboots == 0) {
 		f.Avoided.DowntimeSeconds = &avoided

@@ -42,6 +42,9 @@ type member struct {
 	debtSince, debtDue     int64
 	livePatches, estimated int
 	avoided                int64
+	// short counts kexec and soft reboots, of which measured have saved so many seconds.
+	short, measured int
+	saved           int64
 }
 
 type wait struct {
@@ -175,6 +178,10 @@ func (c *calculation) scan() error {
 			for d, after := c.period.dayEnds(iv.From, iv.Until); d < after; d++ {
 				c.days[d].unknown++
 			}
+		case iv.Kind == history.UntimedReboot:
+			m.short += iv.Count
+		case iv.Kind == history.ShortReboot:
+			m.short, m.measured, m.saved = m.short+iv.Count, m.measured+iv.Count, m.saved+iv.Value
 		case iv.Kind == history.LivePatched:
 			m.livePatches, m.avoided = m.livePatches+iv.Count, m.avoided+iv.Value
 			if iv.Value > 0 {

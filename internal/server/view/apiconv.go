@@ -40,6 +40,7 @@ func Report(r wire.Report) *api.Report {
 		ModuleTrust: moduleTrust(r.ModuleTrust), SelfCheck: selfCheck(r.SelfCheck), PublisherKeys: (*api.PublisherKeys)(r.PublisherKeys),
 
 		Code: string(r.Code), UpdateResult: updateResult(r.UpdateResult), PolicyChecks: string(r.PolicyChecks),
+		BootWays: bootWays(r.BootWays), Rebooted: rebooted(r.Rebooted.Value()),
 
 		Vendor:    hostVendor(r.Vendor),
 		Abilities: each(r.Abilities, func(a wire.Action) api.Action { return api.Action(a) }),

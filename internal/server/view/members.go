@@ -105,6 +105,7 @@ func (x Roster) Shown(faults []explain.Event) Members {
 		case api.HostWaiting:
 			return resolve(m)
 		case api.HostSoaking, api.HostDone:
+			m.Reason = cmp.Or(m.Reason, RebootText(m))
 			if b := x.leftOut(fleet.HostID(m.ID)); b != nil && explain.Failure(b.Code) {
 				m.Phase, m.Reason = api.HostFailed, b.Reason
 			}

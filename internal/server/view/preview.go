@@ -102,6 +102,8 @@ type Plan struct {
 	MayReject []Left `json:"may_reject,omitempty"`
 	// Packages is what a rollout of package updates would install.
 	Packages *api.PackagePlan `json:"packages,omitempty"`
+	// Reboots says how hosts would reboot, if the policy allows kexec or soft reboots.
+	Reboots []api.PlannedReboot `json:"reboots,omitempty"`
 	// Untested are the bundles of the rollout that had no boot test.
 	Untested []UntestedBundle `json:"no_boot_test,omitempty"`
 	// ErrorBudget is the policy's error budget now. The forecast assumes that it suffices.

@@ -101,6 +101,7 @@ func (x Roster) ExplainWait(m *api.RolloutHost) bool {
 func currentMember(r *rollout.Rollout, h *state.Host, seen *inventory.HostStatus) api.RolloutHost {
 	phase := r.HostPhase(h.Phase, h.Wave)
 	m := api.RolloutHost{ID: string(seen.ID), Name: seen.Name, Wave: r.Waves[h.Wave].Name, Phase: api.HostPhase(phase), Reason: h.Reason}
+	m.Rebooted = rebooted(explain.Rebooted(h, &seen.Report))
 	if phase == rollout.Performing && h.Act != nil {
 		if m.PhaseLabel = h.Label(phase); h.Act.Action == wire.ActionShield {
 			m.Phase = api.HostApplying // the value that earlier releases gave

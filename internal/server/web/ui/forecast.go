@@ -72,6 +72,9 @@ func (f forecastView) Outcomes() (out []forecastOutcome) {
 	if f.Against != nil {
 		add("", f.Against.Remedies)
 	}
+	for _, g := range f.Reboots {
+		add("If rebooted: ", []view.Left{{Why: g.Text, Hosts: g.Hosts}})
+	}
 	add("Fallback: ", f.Fallback)
 	add("May fail: ", f.MayReject)
 	add("Skipped: ", f.Rest)
