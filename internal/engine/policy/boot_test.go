@@ -19,7 +19,7 @@ func TestShortRebootsNeedAPolicyThatCanUseThem(t *testing.T) {
 		"target: {live: x}\ndebt: {reboot: within 30d}\nsoftReboot: true":   "softReboot applies only",
 		"target: {reboot: needed}\nsoftReboot: maybe":                       "not one of true, false",
 	} {
-		_, err := Parse([]byte("name: p\nunavailable: 1\n" + text))
+		_, err := Parse([]byte("name: p\nwaves: [{size: 100%}]\nunavailable: 1\n" + text))
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", text, err, want)
 		}

@@ -164,6 +164,7 @@ func TestEnumerationsMatch(t *testing.T) {
 		"Action":        constants(t, "model/wire")["Action"],
 		"ActorKind":     constants(t, "model/audit")["ActorKind"],
 		"AgentPhase":    constants(t, "model/wire")["Phase"],
+		"BootWay":       constants(t, "model/wire")["BootWay"],
 		"BundleKind":    constants(t, "model/bundle")["Kind"],
 		"BundleState":   append(slices.DeleteFunc(constants(t, "server/store")["BundleState"], isPruned), "reverted"),
 		"Condition":     constants(t, "engine/needs")["Condition"],
