@@ -119,6 +119,7 @@ func runSim(cmd *cobra.Command, file string, o simOptions) error {
 		fmt.Fprintln(cmd.ErrOrStderr(), warning)
 	}
 	work := fleet.Work(p.Target, o.takes)
+	explain.KeepSample(p, work)
 	foretold := explain.Ahead(p, work, sim.Started())
 	if late := explain.FrozenDebt(p, work, foretold, sim.Started()); late != "" {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", late)

@@ -48,5 +48,5 @@ func drawSample(s *state.State, v *inventory.Inventory, p *policy.Policy, now ti
 		able = unable
 	}
 	slices.SortFunc(able, func(a, b fleet.HostID) int { return cmp.Compare(plan.Order(next, a), plan.Order(next, b)) })
-	return slices.Sorted(slices.Values(able[:min(len(able), p.Target.Sample.Up(len(able)), policy.MaxSample)]))
+	return slices.Sorted(slices.Values(able[:p.Target.SampleSize(len(able))]))
 }

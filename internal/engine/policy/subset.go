@@ -28,3 +28,8 @@ func (r rawTarget) readSubset(t *Target) (err error) {
 	}
 	return err
 }
+
+// SampleSize returns how many of the candidates target.sample takes.
+func (t Target) SampleSize(candidates int) int {
+	return min(candidates, t.Sample.Up(candidates), MaxSample)
+}
