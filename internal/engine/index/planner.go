@@ -60,6 +60,10 @@ type way struct {
 	back    bool
 }
 
+// revertLoadWait limits how long a revert waits for a load query, because the bad change may itself
+// have raised the load or broken its metric.
+const revertLoadWait = 30 * time.Minute
+
 // planner is the one that goes that way. A new one is told of all hosts.
 func (m *Index) planner(r *rollout.Rollout, back bool, now time.Time) *Planner {
 	p := m.planners[way{r.ID, back}]
@@ -70,6 +74,9 @@ func (m *Index) planner(r *rollout.Rollout, back bool, now time.Time) *Planner {
 	}
 	p.used = now
 	p.beside(m.view.Board, now)
+	if back {
+		p.WaitForLoadUntil(r.Since.Add(revertLoadWait))
+	}
 	p.Measure(m.view.Loads, now)
 	return p
 }

@@ -18,6 +18,8 @@ type LoadReading struct {
 	// Unknown is why the query failed, or "".
 	Unknown string
 	At      time.Time
+	// overdue lets one host of each group start whatever the load is: see WaitForLoadUntil.
+	overdue bool
 }
 
 // Loads are the latest readings. A missing one blocks.
@@ -61,6 +63,10 @@ func newReadings(budgets []policy.Budget) map[int32]*LoadReading {
 	return all
 }
 
+// WaitForLoadUntil sets the time from which a high or unknown load still lets one host of a group start.
+// It takes effect with the next Measure.
+func (p *Planner) WaitForLoadUntil(t time.Time) { p.loadDeadline = t }
+
 // Measure gives the planner the current loads. Forecasts and simulations have none, and pass nil.
 func (p *Planner) Measure(loads Loads, now time.Time) {
 	if loads == nil {
@@ -68,7 +74,9 @@ func (p *Planner) Measure(loads Loads, now time.Time) {
 	}
 	changed := false
 	for b, old := range p.readings {
-		if r := loads[p.policy.Budgets[b].LoadQuery].at(now); !r.At.Equal(old.At) || r.Unknown != old.Unknown {
+		r := loads[p.policy.Budgets[b].LoadQuery].at(now)
+		r.overdue = !p.loadDeadline.IsZero() && !now.Before(p.loadDeadline)
+		if !r.At.Equal(old.At) || r.Unknown != old.Unknown || r.overdue != old.overdue {
 			*old, changed = r, true
 		}
 	}
@@ -94,11 +102,15 @@ func (b *group) spare(spec *policy.Budget) int {
 	if !b.measured() {
 		return min(1, hosts-1)
 	}
+	least := 0
+	if b.reading.overdue {
+		least = min(1, hosts-1)
+	}
 	load, unknown := b.reading.of(b.value)
 	if unknown != "" {
-		return 0
+		return least
 	}
-	return int(max(0, float64(hosts)-max(1, math.Ceil(load/spec.Headroom-1e-6))))
+	return int(max(float64(least), float64(hosts)-max(1, math.Ceil(load/spec.Headroom-1e-6))))
 }
 
 // loadBlock returns why the queried load would let no host of the group start even if all were in service, or "".

@@ -92,6 +92,8 @@ type Planner struct {
 	starts    window
 	fleetRate *FleetRateLimit // of the fleet, nil for none
 	others    Others
+	// loadDeadline is zero if hosts wait for the load without a limit.
+	loadDeadline time.Time
 	// prefetched is never read. It keeps the compiler from removing the reads of prefetch.
 	prefetched int32
 	// calendar is that of windows and freezes.
