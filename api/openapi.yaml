@@ -4536,6 +4536,9 @@ components:
         secure_boot:
           description: "`secure_boot` is \"true\" or \"false\". It is absent if the state is unknown."
           type: string
+        role:
+          description: "`role` is \"active\" or \"passive\", by the host's hooks in active.d. It is absent if it is unknown."
+          type: string
     Feed:
       description: Feed is a publisher's feed that the server follows.
       type: object

@@ -193,6 +193,8 @@ type Facts struct {
 	Arch string `json:"arch,omitempty"`
 	// SecureBoot is "true" or "false". It is absent if the state is unknown.
 	SecureBoot string `json:"secure_boot,omitempty"`
+	// Role is "active" or "passive", by the host's hooks in active.d. It is absent if it is unknown.
+	Role string `json:"role,omitempty"`
 }
 
 // PendingUpdates are installed updates that are not yet in effect.

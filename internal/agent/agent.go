@@ -137,6 +137,7 @@ type Agent struct {
 	watch   chan struct{}           // size 1: see followBusy
 	busy    atomic.Pointer[[]wire.Busy]
 
+	role       atomic.Pointer[string] // nil until followRole has a result
 	trust      atomic.Pointer[wire.ModuleTrust]
 	checked    atomic.Pointer[wire.SelfCheck] // never nil, which tells the server that this agent can check itself
 	checkAsked chan uint64                    // size 1: see askForCheck
@@ -201,6 +202,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		children.Go(func() { v.Follow(ctx, a.o.Timing.Look, a.host.Stopped) })
 	}
 	children.Go(func() { a.sendLog(ctx) })
+	children.Go(func() { a.followRole(ctx) })
 	children.Go(func() { a.followBusy(ctx) })
 	children.Go(func() { a.followChecks(ctx) })
 	defer children.Wait()

@@ -26,6 +26,9 @@ func (a *Agent) publish() {
 			r.Modules.Loaded = nil
 		}
 	}
+	if role := a.role.Load(); role != nil {
+		r.Facts.Role = *role
+	}
 	if b := a.busy.Load(); b != nil {
 		r.Busy = *b
 	}

@@ -146,6 +146,15 @@ func (a *Agents) Outdate(i int) {
 	a.Resend(i)
 }
 
+// SetRole makes a host report that it is active or passive.
+func (a *Agents) SetRole(i int, role string) {
+	if a.w.roles == nil {
+		a.w.roles = map[int32]string{}
+	}
+	a.w.roles[int32(i)] = role
+	a.Resend(i)
+}
+
 // PowerOff cuts a host's power for a time.
 func (a *Agents) PowerOff(i int, lasts time.Duration) { a.w.hosts[i].die(a.s, a.w.now, lasts) }
 

@@ -83,7 +83,7 @@ func (c *checker) tally(t *tally, r *rollout.Rollout, b policy.Budget, id fleet.
 	if b.Order == "" {
 		return
 	}
-	active := seen.Labels[b.Order] == "active"
+	active := b.GoesLast(seen.Labels)
 	t.active = t.active || moved && active
 	if !active && c.idle(r, id) {
 		t.first = append(t.first, id)

@@ -59,6 +59,7 @@ func (h *host) describe(s *shard, r *wire.Report, now time.Duration) {
 	r.Updates = h.updates(s, now)
 	if s.w.facts {
 		r.Facts = simulatedFacts
+		r.Facts.Role = s.w.roles[h.i]
 		if h.rebootedFor == 0 { // all hosts start old enough for target.uptime
 			for i := range s.w.orders {
 				r.UptimeS += s.w.orders[i].read.Target.Uptime.Seconds()

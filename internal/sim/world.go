@@ -69,7 +69,8 @@ type world struct {
 	answers      []Orders // by host, only for Agents
 	blamed       bundle.Digest
 	archive      *archive
-	facts        bool // see needsFacts
+	facts        bool             // see needsFacts
+	roles        map[int32]string // by host; see Agents.SetRole
 	state        *state.State
 	scheduler    command.Scheduler
 	scheduleEnds time.Duration // until when the first policy's schedule starts runs

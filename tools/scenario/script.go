@@ -63,6 +63,7 @@ var statements = map[string]statement{
 	"cve":            {"ID [exploited]", 1, 2, (*runner).publishCVE},
 	"live-patch":     {"NAME [crashes]", 1, 2, (*runner).publishLivePatch},
 	"outdate":        {"HOSTS reboot|restart", 2, 2, (*runner).outdate},
+	"role":           {"HOSTS active|passive", 2, 2, (*runner).setRole},
 	"apply":          {"POLICY", 1, many, (*runner).apply},
 	"publish":        {"NAME VERSION [HOSTS]", 2, 3, func(r *runner, ctx context.Context, l line) error { return r.publish(ctx, l, true) }},
 	"publish-plain":  {"NAME VERSION [HOSTS]", 2, 3, func(r *runner, ctx context.Context, l line) error { return r.publish(ctx, l, false) }},

@@ -322,3 +322,11 @@ func (r *runner) command(ctx context.Context, text, stdin string) error {
 		return err
 	})
 }
+
+func (r *runner) setRole(_ context.Context, l line) error {
+	role := l.args[1]
+	if role != fleet.RoleActive && role != fleet.RolePassive {
+		return fmt.Errorf("unknown role %q; use active or passive", role)
+	}
+	return r.each(l.args[0], func(i int) { r.agents.SetRole(i, role) })
+}

@@ -189,10 +189,10 @@ func (h *Executor) testBootLoader(ctx context.Context) (status, detail string) {
 	return outcome(err, "the boot loader can try a kernel once, and fall back to the running one")
 }
 
-// testHooks runs no hook, because those of drain.d and return.d change the host.
+// testHooks runs only the hooks of active.d, because those of drain.d and return.d change the host.
 func (h *Executor) testHooks(ctx context.Context) (status, detail string) {
 	found := 0
-	for _, dir := range []string{drain.DrainHooks, drain.InstalledHooks, drain.ReturnHooks, vetoHooks, "checks.d"} {
+	for _, dir := range []string{drain.DrainHooks, drain.InstalledHooks, drain.ReturnHooks, vetoHooks, activeHooks, "checks.d"} {
 		names, err := hook.In(filepath.Join(h.config, dir))
 		if err != nil {
 			return wire.CheckFailed, err.Error()
@@ -201,6 +201,9 @@ func (h *Executor) testHooks(ctx context.Context) (status, detail string) {
 	}
 	if found == 0 {
 		return wire.CheckSkipped, "the host has no hooks"
+	}
+	if _, err := h.Role(ctx); err != nil {
+		return wire.CheckFailed, err.Error()
 	}
 	return outcome(h.leaveSandbox(ctx), humanize.Count(found, "executable hook"))
 }

@@ -2,18 +2,21 @@ package command
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
-// checkNoFacts refuses a budget that names a fact. A label of the same name is allowed.
+// checkNoFacts refuses a budget that names a fact. A label of the same name is allowed, and so is an order by role.
 func checkNoFacts(v *inventory.Inventory, b policy.Budget) error {
-	keys := map[string]bool{b.GroupBy: true, b.Order: true, b.Load: true}
+	keys := map[string]bool{b.Order: b.Order != fleet.RoleFact}
+	keys[b.GroupBy], keys[b.Load] = true, true
 	for _, t := range b.Select.Terms() {
 		keys[t.Key] = true
 	}
@@ -52,4 +55,28 @@ func withoutFacts(v *inventory.Inventory, p *policy.Policy) []string {
 	}
 	return []string{fmt.Sprintf("warning: left out %s with unknown facts (an older agent, or never seen): %s",
 		humanize.Count(len(names), "host"), humanize.List(names, 10, len(names)))}
+}
+
+// withoutRole warns of the hosts that a budget orders by a role which they do not report.
+func withoutRole(v *inventory.Inventory, p *policy.Policy) (warnings []string) {
+	for i := range p.Budgets {
+		b := &p.Budgets[i]
+		if b.Order != fleet.RoleFact {
+			continue
+		}
+		var names []string
+		for _, id := range v.Hosts() {
+			l := v.Host(id).Labels
+			_, member := plan.MemberOf(b, l, false)
+			if _, known := l.Fact(fleet.RoleFact); !known && member && b.Select.Matches(l) && p.Select.Matches(l) {
+				names = append(names, v.Name(id))
+			}
+		}
+		if names != nil {
+			slices.Sort(names)
+			warnings = append(warnings, fmt.Sprintf("warning: budget %s treats %s without a role as active: %s; add or fix a hook in /etc/afloat/active.d, or upgrade the agent",
+				b.Name, humanize.Count(len(names), "host"), humanize.List(names, 10, len(names))))
+		}
+	}
+	return warnings
 }

@@ -1,6 +1,8 @@
 package command
 
 import (
+	"slices"
+
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
@@ -10,5 +12,5 @@ import (
 
 // SelectorWarnings describes the selectors of a policy that probably do not fit the fleet.
 func SelectorWarnings(s *state.State, v *inventory.Inventory, p *policy.Policy) []string {
-	return append(fleet.Warnings(p.Selectors(), index.Labelled(s, v)), withoutFacts(v, p)...)
+	return slices.Concat(fleet.Warnings(p.Selectors(), index.Labelled(s, v)), withoutFacts(v, p), withoutRole(v, p))
 }

@@ -215,7 +215,7 @@ func usesUp(t *index.Moment, r *rollout.Rollout, b *plan.Block, x *index.Host) (
 // goesFirst says that a host that waits too goes before the others of its group.
 func goesFirst(t *index.Moment, r *rollout.Rollout, b *plan.Block, x *index.Host) string {
 	spec, counts := counted(r, b, x)
-	if !counts || x.Status.Labels[spec.Order] == "active" {
+	if !counts || spec.GoesLast(x.Status.Labels) {
 		return ""
 	}
 	return "goes first"

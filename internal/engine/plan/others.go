@@ -116,7 +116,7 @@ func MemberOf(b *policy.Budget, l fleet.Labels, observer bool) (Member, bool) {
 	if b.Load != "" {
 		m.Load = load(l[b.Load])
 	}
-	m.Later = b.Order != "" && l[b.Order] == "active"
+	m.Later = b.Order != "" && b.GoesLast(l)
 	return m, counts
 }
 

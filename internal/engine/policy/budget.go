@@ -52,3 +52,14 @@ func (b *Budget) parts() bool {
 func (b *Budget) Guards() bool {
 	return b.Unavailable.Quorum || b.Order != "" || b.Domains > 0 || b.GroupBy != "" && b.Unavailable == (Amount{N: 1})
 }
+
+// GoesLast reports whether Order puts a host behind the passive hosts of its group. A host that
+// should report its role and does not may be the active one.
+func (b *Budget) GoesLast(l fleet.Labels) bool {
+	role, labelled := l[b.Order]
+	if labelled || b.Order != fleet.RoleFact {
+		return role == fleet.RoleActive
+	}
+	role, _ = l.Fact(fleet.RoleFact)
+	return role != fleet.RolePassive
+}

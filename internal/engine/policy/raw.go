@@ -11,7 +11,7 @@ type document struct {
 	Deadline       text           `yaml:"deadline" doc:"time by which 'target.cve' should be fixed on every host: '2027-01-08' (end of that day) or '2027-01-08T17:00 Europe/Paris'. It never overrides a budget or the gate"`
 	Urgency        text           `yaml:"urgency" doc:"'normal' (default) or 'emergency', which cuts soaks to a quarter and doubles 'unavailable', 'rate' and 'starts'. Quorums and the 'unavailable' of a budget with 'groupBy' or 'order' stay unchanged. An emergency needs a 'reason'"`
 	Reason         text           `yaml:"reason" doc:"reason for the rollout, recorded in the audit log"`
-	Select         text           `yaml:"select" doc:"label selector for the hosts, such as 'env=prod,host.os=debian'. It can also match these facts, which hosts report: 'host.os', 'host.release', 'host.arch', 'host.kernel', 'host.agent', 'host.secure-boot' and 'host.reboot-needed'. A label of the same name wins, and an unknown fact matches no term, not even '!='. Default: all hosts"`
+	Select         text           `yaml:"select" doc:"label selector for the hosts, such as 'env=prod,host.os=debian'. It can also match these facts, which hosts report: 'host.os', 'host.release', 'host.arch', 'host.kernel', 'host.agent', 'host.secure-boot', 'host.reboot-needed' and 'host.role'. A label of the same name wins, and an unknown fact matches no term, not even '!='. Default: all hosts"`
 	Waves          rawWaves       `yaml:"waves" doc:"groups of hosts that are changed in order. Default: the first wave has 1 host (0.1% of a large fleet), and each later wave triples the total"`
 	Checks         []rawCheck     `yaml:"checks" doc:"[health checks](../how-to/check-your-service.md) that each host must pass before and after its change. Each entry has one of the keys below. Limit: 16"`
 	Gate           rawGate        `yaml:"gate" doc:"health checks that hold or revert the rollout: see [stop rules](stop-rules.md)"`
@@ -96,7 +96,7 @@ type rawBudget struct {
 	Headroom    text `yaml:"headroom" doc:"highest load allowed on the hosts that stay in service, as a share of their capacity, such as '80%'. Needs 'load' or 'loadQuery'"`
 	Load        text `yaml:"load" doc:"label that holds the load of each host, such as '0.6' or '60%'"`
 	LoadQuery   text `yaml:"loadQuery" doc:"instead of 'load': PromQL query for the [total load](../explanation/budgets.md#peak-load) of each group, where 1 is the capacity of one host"`
-	Order       text `yaml:"order" doc:"for pairs: label whose value is 'passive' or 'active'. Passive hosts go first, and only one host per group is out of service at a time"`
+	Order       text `yaml:"order" doc:"for pairs: 'host.role' for the [role that each host reports](../explanation/budgets.md#clusters-and-pairs), or a label whose value is 'passive' or 'active'. Passive hosts go first, and only one host per group is out of service at a time"`
 	Disruptions text `yaml:"disruptions" doc:"limit on disruptions per group over a long period, such as '1 per 7d'"`
 }
 

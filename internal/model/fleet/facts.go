@@ -8,7 +8,15 @@ import (
 )
 
 // FactKeys are the names under which selectors match what a host reports about itself.
-var FactKeys = [...]string{"host.os", "host.release", "host.arch", "host.kernel", "host.agent", "host.secure-boot", "host.reboot-needed"}
+var FactKeys = [...]string{"host.os", "host.release", "host.arch", "host.kernel", "host.agent", "host.secure-boot", "host.reboot-needed", RoleFact}
+
+// RoleFact and its values tell which host of a pair serves now. It is the only fact that a budget
+// reads: a false claim changes the order within the host's group, never how many hosts are out.
+const (
+	RoleFact    = "host.role"
+	RoleActive  = "active"
+	RolePassive = "passive"
+)
 
 // Facts are the values of FactKeys, in that order. "" is unknown. None contains a line break.
 type Facts [len(FactKeys)]string

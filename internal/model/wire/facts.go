@@ -19,6 +19,8 @@ type Facts struct {
 	Arch    string `json:"arch,omitempty" since:"2"`
 	// SecureBoot is "true" or "false", or "" if the firmware's state cannot be read.
 	SecureBoot string `json:"secure_boot,omitempty" since:"2"`
+	// Role is the result of the hooks in active.d, or "" without one.
+	Role string `json:"role,omitempty" since:"2"`
 }
 
 // Platform returns the distribution release and architecture.
@@ -28,7 +30,7 @@ func (f Facts) Platform() packages.Platform {
 
 // Validate rejects values that are too long or not printable.
 func (f Facts) Validate() error {
-	if err := cmp.Or(checkName(f.OS, maxID), checkName(f.Release, maxID), checkName(f.Arch, maxID), checkName(f.SecureBoot, maxID)); err != nil {
+	if err := cmp.Or(checkName(f.OS, maxID), checkName(f.Release, maxID), checkName(f.Arch, maxID), checkName(f.SecureBoot, maxID), checkName(f.Role, maxID)); err != nil {
 		return fmt.Errorf("facts: %w", err)
 	}
 	return nil
@@ -40,7 +42,7 @@ func (r *Report) Selectable() fleet.Facts {
 		return fleet.Facts{}
 	}
 	f := r.Facts
-	return fleet.Facts{f.OS, f.Release, f.Arch, r.Kernel.Release, r.Agent, f.SecureBoot, strconv.FormatBool(r.Pending.NeedsReboot())}
+	return fleet.Facts{f.OS, f.Release, f.Arch, r.Kernel.Release, r.Agent, f.SecureBoot, strconv.FormatBool(r.Pending.NeedsReboot()), f.Role}
 }
 
 // agentUnit is restarted by its package, and never by itself.

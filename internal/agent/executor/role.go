@@ -1,0 +1,45 @@
+package executor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/hook"
+	"github.com/afloat-project/afloat/internal/base/subprocess"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+const (
+	activeHooks = "active.d"
+	roleLimit   = 10 * time.Second
+	// cannotRun is the lowest status with which a shell reports a missing program or a signal.
+	cannotRun = 126
+)
+
+// Role runs the hooks of active.d. It returns active if one succeeds, passive if all fail, and "" if
+// there is none or they may not run. It may run beside Step. The hooks stay in the agent's sandbox,
+// because a transient unit every few seconds would flood the system's log.
+func (h *Executor) Role(ctx context.Context) (string, error) {
+	dir := filepath.Join(h.config, activeHooks)
+	names, err := hook.In(dir)
+	if err != nil || len(names) == 0 || h.restriction() != "" {
+		return "", err
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, roleLimit, fmt.Errorf("timed out after %s", roleLimit))
+	defer cancel()
+	for _, name := range names {
+		path := filepath.Join(dir, name)
+		_, err := subprocess.Command{Args: []string{path}, Limit: 64 << 10, Mode: subprocess.Contained, Grace: time.Second}.Run(ctx)
+		if err == nil {
+			return fleet.RoleActive, nil
+		}
+		if exit, ok := errors.AsType[*exec.ExitError](err); !ok || !exit.Exited() || exit.ExitCode() >= cannotRun {
+			return "", fmt.Errorf("hook %s: %w", path, err)
+		}
+	}
+	return fleet.RolePassive, nil
+}

@@ -1,0 +1,32 @@
+package agent
+
+import (
+	"context"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/wait"
+)
+
+// followRole keeps the fact host.role current until ctx ends.
+func (a *Agent) followRole(ctx context.Context) {
+	for failed := false; ; {
+		role, err := a.host.Role(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		if err != nil && !failed {
+			a.o.Log.Warn("cannot tell whether the host is active", "err", err)
+		}
+		failed = err != nil
+		if old := a.role.Swap(&role); old != nil && *old != role {
+			wait.Signal(a.checkDone) // sends a report
+		}
+		again := a.o.Timing.Look
+		if role == "" && !failed { // most hosts have no hook, and should stay idle
+			again = time.Minute
+		}
+		if wait.Sleep(ctx, again) != nil {
+			return
+		}
+	}
+}
