@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"os/signal"
 	"strings"
 	"syscall"
@@ -85,7 +86,19 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	if n.cluster, err = connect(*config); err != nil {
 		return err
 	}
+	n.started = userSpaceStart(ctx)
 	return do(n, ctx)
+}
+
+// userSpaceStart returns the time of the last boot or soft reboot. It is zero where systemd is
+// missing or too old to tell, and so cannot soft reboot either.
+func userSpaceStart(ctx context.Context) time.Time {
+	out, _ := exec.CommandContext(ctx, "systemctl", "show", "--timestamp=unix", "--value", "--property=ActiveEnterTimestamp", "sysinit.target").Output()
+	var seconds int64
+	if _, err := fmt.Sscanf(string(out), "@%d", &seconds); err != nil || seconds > time.Now().Unix() { // the clock may have been set back
+		return time.Time{}
+	}
+	return time.Unix(seconds, 0)
 }
 
 // connect makes a client that reports a refused eviction at once, instead of trying ten times in silence.

@@ -24,6 +24,7 @@ type node struct {
 	emptyDirs bool
 	out       io.Writer
 	again     time.Duration // between two looks
+	started   time.Time     // when user space started, zero if unknown
 
 	keepInBalancers bool
 	balancerDelay   time.Duration // that load balancers get to remove or add the node
@@ -145,7 +146,7 @@ func (n node) enter(ctx context.Context) error {
 		return err
 	}
 	for now := first; ; {
-		why, ready := readiness(now, first, strings.TrimSpace(string(boot)))
+		why, ready := readiness(now, first, strings.TrimSpace(string(boot)), n.started)
 		if ready {
 			if err := n.uncordon(ctx); err != nil {
 				return err
@@ -164,17 +165,20 @@ func (n node) enter(ctx context.Context) error {
 
 // readiness reports whether a running kubelet has declared the node Ready. The condition outlives
 // its kubelet by the node monitor's grace period, which is longer than a quick reboot. So it counts
-// only if it carries this host's boot ID, or was posted after the first reading.
-func readiness(now, first *corev1.Node, boot string) (why string, ready bool) {
+// only if it carries this host's boot ID, or was posted after the first reading. A soft reboot keeps
+// the boot ID, so that counts only in a report made since user space started.
+func readiness(now, first *corev1.Node, boot string, started time.Time) (why string, ready bool) {
 	c, reported := readyCondition(now), now.Status.NodeInfo.BootID
 	switch {
 	case c.Status == "":
 		return "its kubelet has not reported", false
 	case c.Status != corev1.ConditionTrue:
 		return c.Message, false
-	case reported == boot, reported != first.Status.NodeInfo.BootID,
+	case reported == boot && (c.LastHeartbeatTime.IsZero() || !c.LastHeartbeatTime.Time.Before(started)), reported != first.Status.NodeInfo.BootID,
 		!c.LastHeartbeatTime.Time.Equal(readyCondition(first).LastHeartbeatTime.Time):
 		return "", true
+	case reported == boot:
+		return "its kubelet has not reported since the soft reboot", false
 	}
 	return fmt.Sprintf("its kubelet has not reported in this boot (reported boot ID: %q, current: %q)", reported, boot), false
 }

@@ -16,6 +16,8 @@ type updates struct {
 	facts   wire.Facts
 	boot    time.Duration // that the last boot took, 0 for not known
 	modules wire.Modules
+	ways    wire.BootWays
+	at      time.Time // when the look began
 }
 
 const (
@@ -77,8 +79,10 @@ func (a *Agent) awaitUpdate(ctx context.Context, stamp string, limit time.Durati
 }
 
 func (a *Agent) lookAtUpdates(ctx context.Context) (u updates, booting bool) {
+	u.at = time.Now()
 	running, err := a.o.Machine.Kernel()
 	if err == nil {
+		u.ways, _ = a.host.BootWays(ctx, running.Release)
 		u.pending, err = a.o.Checks.Pending(ctx, running.Release)
 	}
 	if err != nil {

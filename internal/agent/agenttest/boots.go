@@ -2,7 +2,6 @@ package agenttest
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -19,11 +18,16 @@ type loader struct {
 	Next, Default string
 	Broken        []string // kernels that do not come up
 	Obstacle      string   // what Prepare says is in the way
+	Short         Short
 }
 
 // take is the kernel that a boot ends in, and what one that did not come up left behind.
 func (l *loader) take() (release, words string) {
 	release, l.Next = l.Next, ""
+	if l.Short.Requested == wire.BootKexec && l.Short.Image != "" {
+		release = l.Short.Image
+	}
+	l.Short = Short{}
 	if slices.Contains(l.Broken, release) {
 		return l.Default, "Kernel panic in " + release
 	}
@@ -81,14 +85,7 @@ func (b Boots) Keep(_ context.Context, release string) error {
 	return b.change(func(m *machine) error { m.Loader.Default = release; return nil })
 }
 
-// CanKexec is always nil.
-func (b Boots) CanKexec() error { return nil }
-
-// Kexec begins an ordered reboot that the boot loader has no part in.
-func (b Boots) Kexec(_ context.Context, release string) error {
-	err := b.change(func(m *machine) error { m.Loader.Next = release; return nil })
-	return errors.Join(err, b.GoDown(wire.GoingReboot))
-}
-
 // Reboot begins an ordered reboot.
-func (b Boots) Reboot(context.Context) error { return b.GoDown(wire.GoingReboot) }
+func (b Boots) Reboot(context.Context) error {
+	return b.unlessFails("reboot", func(m *machine) { m.Going, m.Loader.Short.Requested = wire.GoingReboot, wire.BootFirmware })
+}

@@ -101,9 +101,16 @@ func (c Checks) Changes(context.Context) []string { return nil }
 // Stale are none.
 func (c Checks) Stale() ([]probe.Stale, error) { return nil, nil }
 
-// Pending is one service, and a reboot for the C library.
-func (c Checks) Pending(context.Context, string) (wire.Pending, error) {
-	return wire.Pending{Reboot: []string{"libc6"}, Restart: []string{"web.service"}}, nil
+// Pending is one service, and a reboot for the C library, until a soft reboot has settled them.
+func (c Checks) Pending(context.Context, string) (p wire.Pending, err error) {
+	s, err := Boots(c).Short(nil)
+	if !s.Cleared {
+		p.Reboot = []string{"libc6"}
+	}
+	if s.SoftReboots == 0 || s.Survivor {
+		p.Restart = []string{"web.service"}
+	}
+	return p, err
 }
 
 // Modules are two.

@@ -77,8 +77,9 @@ type Action struct {
 	Does   wire.Action
 	Object string
 	Nonce  string
-	// Kexec: a Perform starts a kernel without the firmware.
-	Kexec bool
+	// Kexec and Soft are the short ways that the order allows for a reboot. A soft reboot does not end
+	// the boot: the next agent is asked for the same Perform, and journals its outcome.
+	Kexec, Soft bool
 	// Run is that of a unit which a Perform is to end: if it has ended, that was done before.
 	// For a reboot it is the release of the kernel that was found ready.
 	Run string

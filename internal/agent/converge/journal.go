@@ -94,6 +94,8 @@ type Record struct {
 	// From is the kernel that an ordered action began under, Run the run of the unit that a restart is to end.
 	From *kernel.ID `json:"from,omitempty"`
 	Run  string     `json:"run,omitempty"`
+	// Soft is set if a soft reboot has carried out a reboot order (acted).
+	Soft bool `json:"soft,omitempty"`
 	// Beyond: let through beyond the limit, because it is the way back.
 	Beyond bool          `json:"beyond,omitempty"`
 	Update *Update       `json:"update,omitempty"`

@@ -109,7 +109,7 @@ func (t *turn) unready(phase wire.Phase) bool {
 	}
 	switch {
 	case !asked || r.Out != t.o.Out || r.Until <= t.now:
-		return t.do(Action{Kind: Prepare, Phase: phase, Does: d.Action, Object: d.Object(), Nonce: d.Nonce, Kexec: d.Kexec, After: soon * 5, Reason: reason,
+		return t.do(Action{Kind: Prepare, Phase: phase, Does: d.Action, Object: d.Object(), Nonce: d.Nonce, Kexec: d.Kexec, Soft: d.Soft, After: soon * 5, Reason: reason,
 			Update: &UpdateTask{Order: d.Packages, Installed: t.j.Installed}})
 	case r.Not == "":
 		return false
@@ -144,7 +144,7 @@ func (t *turn) disrupts() bool {
 
 func (t *turn) perform(run string) bool {
 	d := t.j.Desired
-	return t.do(Action{Kind: Perform, Phase: wire.PhasePerforming, Does: d.Action, Object: d.Object(), Nonce: d.Nonce, Kexec: d.Kexec, Run: run, Reason: "about to " + t.what()})
+	return t.do(Action{Kind: Perform, Phase: wire.PhasePerforming, Does: d.Action, Object: d.Object(), Nonce: d.Nonce, Kexec: d.Kexec, Soft: d.Soft, Run: run, Reason: "about to " + t.what()})
 }
 
 // Acted is the record of what came of a Perform that does not end the boot.
@@ -156,6 +156,7 @@ func Acted(a Action, o Observed, err error) Record {
 	if err != nil {
 		r.Reason = err.Error()
 	}
+	r.Soft = err == nil && a.Soft && a.Does.Boots()
 	return r
 }
 

@@ -94,7 +94,7 @@ func foldBegun(j Journal, r Record) (Journal, error) {
 }
 
 func foldActed(j Journal, r Record) (Journal, error) {
-	if j.OrderedAction == nil || j.OrderedAction.Nonce != r.Nonce || !j.OrderedAction.open() || j.OrderedAction.Action.EndsBoot() && r.Reason == "" {
+	if j.OrderedAction == nil || j.OrderedAction.Nonce != r.Nonce || !j.OrderedAction.open() || j.OrderedAction.Action.EndsBoot() && r.Reason == "" && !r.Soft {
 		return j, fmt.Errorf("no action with nonce %s is in progress", r.Nonce)
 	}
 	if r.Reason != "" {

@@ -72,6 +72,9 @@ func Stepped(a Action, o Observed, x Outdated, err error) Record {
 		u = u.trialFailed(p, reason.PackageUnhealthy, err.Error(), o.Update.Fault)
 	case u.Step == StepChange:
 		u = u.changed(p, x, slices.Contains(o.Abilities, wire.ActionReboot))
+	case u.Step == StepBooting: // a soft reboot has restarted every service
+		u.Units = nil
+		u = u.to(StepVerify)
 	default:
 		u = u.to(StepVerify)
 	}
@@ -202,6 +205,9 @@ func (t *turn) performStep(u Update) bool {
 	switch {
 	case u.Step == StepBooting:
 		a.Does, a.Object, a.Run, a.Back, a.Reason = wire.ActionReboot, u.Release, u.Release, u.Back, "rebooting into kernel "+u.Release
+		if d := &t.j.Desired; d.Nonce == u.Nonce {
+			a.Kexec, a.Soft = d.Kexec, d.Soft
+		}
 	case u.Step == StepRestart:
 		a.Reason = "restarting services"
 	case u.Undo:

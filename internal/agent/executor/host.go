@@ -155,6 +155,7 @@ func (h *Executor) Step(ctx context.Context) (converge.Action, error) {
 
 // Finish carries out the part of an action that takes long.
 func (h *Executor) Finish(ctx context.Context, a converge.Action) {
+	h.releaseImage(ctx, a.Kind)
 	switch a.Kind {
 	case converge.Fetch:
 		h.fetchBundle(ctx, a.Digest)

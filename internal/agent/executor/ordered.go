@@ -8,7 +8,6 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/agent/update"
-	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/drain"
 	"github.com/afloat-project/afloat/internal/host/modprobe"
@@ -33,10 +32,7 @@ type Boots interface {
 	Keep(ctx context.Context, release string) error
 	// Reboot begins to end the boot, and returns.
 	Reboot(ctx context.Context) error
-	// CanKexec says why this kernel cannot start another one, nil if it can. Kexec begins
-	// to end the boot by that, and returns.
-	CanKexec() error
-	Kexec(ctx context.Context, release string) error
+	ShortBoots
 }
 
 // Rotation takes this host out of its services' rotation, and back.
@@ -86,6 +82,7 @@ type hands struct {
 	shields    shields
 	updating   *updating
 	prepared   *preparedReboot
+	rebooting  *rebooting
 	startup    *startup
 	drainBegan time.Time
 	preparing  chan converge.Ready // takes what comes of the Prepare that is under way, nil for none
@@ -138,7 +135,7 @@ func newHands(o Options) hands {
 		o.VerifyWithin = verifyWithin
 	}
 	h := hands{Drivers: o.Drivers, checks: o.Checks, within: o.VerifyWithin, shields: shields{host: o.Modprobe}, updating: &updating{},
-		prepared: &preparedReboot{}, startup: newStartup()}
+		prepared: &preparedReboot{}, rebooting: &rebooting{}, startup: newStartup()}
 	if o.Modules != nil {
 		h.modules = o.Modules(o.Folder)
 	}
@@ -334,6 +331,8 @@ func (h *Executor) getReady(ctx context.Context, a converge.Action, j *converge.
 		r.Not, r.Passing, r.Fault = err.Error(), true, true
 	} else if err := h.lastChecks(ctx, a, like, out); err != nil {
 		r.Not, r.Passing = err.Error(), true
+	} else if a.Kexec && a.Does.Boots() && !out {
+		h.preloadImage(ctx, a, r.Run)
 	}
 	if now, err := h.machine.Uptime(); err == nil { // else it is asked for again
 		r.Until = now + holds
@@ -354,8 +353,8 @@ func (h *Executor) perform(ctx context.Context, a converge.Action) error {
 	if perform := handlerOf(a.Does).perform; perform != nil {
 		err = perform(h, ctx, a)
 	}
-	if err == nil && a.Does.Boots() {
-		return wait.Sleep(ctx, goesDown)
+	if errors.Is(err, errStillUp) { // it is asked for again
+		return nil
 	}
 	if err == nil && a.Does.Replaces() || ctx.Err() != nil || a.Back {
 		return err

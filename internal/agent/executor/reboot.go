@@ -43,9 +43,6 @@ func (h *Executor) prepareKernel(ctx context.Context, a converge.Action, _ bool)
 	if err == nil {
 		release, err = h.checkKernel(ctx, a, running)
 	}
-	if err == nil && a.Kexec {
-		err = h.hands.Boots.CanKexec()
-	}
 	return release, err
 }
 
@@ -135,20 +132,11 @@ func (h *Executor) reboot(ctx context.Context, a converge.Action) error {
 	release, otherwise := a.Object, a.Object
 	if !a.Back {
 		release, otherwise = cmp.Or(a.Run, a.Object), running.Release // an agent before this one may have begun it
+	}
+	if !a.Back && h.lastAttempt().Step != a.Nonce { // after a soft reboot, the baseline from before it counts
 		if err := h.rememberBeforeReboot(ctx, a.Nonce); err != nil {
 			return err
 		}
 	}
-	next := release
-	if a.Kexec {
-		next = otherwise // the firmware boots only if the kernel does not come up
-	}
-	if err := h.hands.Boots.Once(ctx, next, otherwise); err != nil {
-		return err
-	}
-	h.log.Info("rebooting", "into", release, "afterwards", otherwise, "kexec", a.Kexec)
-	if a.Kexec {
-		return h.hands.Boots.Kexec(ctx, release)
-	}
-	return h.hands.Boots.Reboot(ctx)
+	return h.bootOnce(ctx, a, h.Journal.State.OrderedAction.Nonce, release, otherwise)
 }

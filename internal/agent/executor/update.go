@@ -177,7 +177,7 @@ func (h *Executor) stepUpdate(ctx context.Context, a converge.Action) error {
 		// Rest does not wait for the step: the agent's own package restarts the agent from inside dpkg.
 		go func() {
 			defer close(step.done)
-			if step.outdated, step.err = h.runStep(ctx, a.Update.Update, &j); step.err != nil {
+			if step.outdated, step.err = h.runStep(ctx, a, &j); step.err != nil {
 				step.fault, step.err = h.stepFault(ctx, a.Update.Update, step.err)
 			}
 		}()
@@ -210,8 +210,8 @@ func (h *Executor) stepUpdate(ctx context.Context, a converge.Action) error {
 	return err
 }
 
-func (h *Executor) runStep(ctx context.Context, u converge.Update, j *converge.Journal) (x converge.Outdated, err error) {
-	p := h.hands.Packages
+func (h *Executor) runStep(ctx context.Context, a converge.Action, j *converge.Journal) (x converge.Outdated, err error) {
+	p, u := h.hands.Packages, a.Update.Update
 	running, err := h.machine.Kernel()
 	if err != nil {
 		return x, err
@@ -226,7 +226,7 @@ func (h *Executor) runStep(ctx context.Context, u converge.Update, j *converge.J
 	case u.Step == converge.StepRestart:
 		return x, p.Services.Revive(ctx, u.Units)
 	case u.Step == converge.StepBooting:
-		return x, h.bootOnce(ctx, u.Release, fallback)
+		return x, h.bootOnce(ctx, a, u.Nonce, u.Release, fallback)
 	}
 	for _, w := range u.Work() {
 		if err := p.Change(ctx, w, fallback); err != nil {
@@ -257,20 +257,6 @@ func (h *Executor) stepFault(ctx context.Context, u converge.Update, err error) 
 	broken := p.ServiceFault(ctx, u.Of, down[0].Service)
 	broken.Code, broken.Output, broken.Owners = reason.PackageUnhealthy, f.Output, append(broken.Owners, f.Owners...)
 	return broken, fmt.Errorf("%s%w: %w", converge.Unhealthy, down[0], err)
-}
-
-// bootOnce returns only if the reboot fails or the agent stops.
-func (h *Executor) bootOnce(ctx context.Context, release, fallback string) error {
-	if err := h.hands.Boots.Once(ctx, release, fallback); err != nil {
-		return err
-	}
-	if err := h.hands.Boots.Reboot(ctx); err != nil {
-		return err
-	}
-	if err := wait.Sleep(ctx, goesDown); err != nil {
-		return err
-	}
-	return fmt.Errorf("%w: the host has not gone down", boot.ErrForNow)
 }
 
 // outdated finds what a change of packages has left to restart.

@@ -113,13 +113,17 @@ func readEntry(name, text string, vars map[string]string) entry {
 			file, _, _ := strings.Cut(value, " ") // GRUB's may have a variable after it
 			if key == "linux" {
 				e.files = slices.Insert(e.files, 0, file)
+				e.loads.kernel = value
 			} else {
 				e.files = append(e.files, file)
+				e.loads.initrds = append(e.loads.initrds, strings.Fields(os.Expand(value, func(name string) string { return vars[name] }))...)
 			}
+		case "devicetree", "devicetree-overlay", "efi", "uki":
+			e.loads.doubt = "it has the key " + key
 		case "options":
 			for word := range strings.FieldsSeq(value) {
 				if v, ok := strings.CutPrefix(word, "$"); ok {
-					e.args = append(e.args, strings.Fields(vars[v])...)
+					e.args = append(e.args, strings.Fields(vars[strings.Trim(v, "{}")])...)
 				} else {
 					e.args = append(e.args, word)
 				}
@@ -129,6 +133,9 @@ func readEntry(name, text string, vars map[string]string) entry {
 	// The version may be left out, and RHEL appends "-debug" to it for a debug kernel.
 	if len(e.files) > 0 && (e.release == "" || e.release == releaseOf(e.files[0])+"-debug") {
 		e.release = releaseOf(e.files[0])
+	}
+	if vars["early_initrd"] != "" || vars["devicetree"] != "" {
+		e.loads.doubt = "GRUB adds an early initrd or a device tree to it"
 	}
 	e.locked = e.locked && !free
 	return e

@@ -19,6 +19,7 @@ type entry struct {
 	via    string
 	locked bool // it, or the menu that it is in, is not for everybody where GRUB has users
 	saves  bool // booting it makes it the default, even if it was selected for one boot only
+	loads  payload
 
 	// Only of an entry in a file of its own:
 	files                              []string // the kernel and its initrds, on their partition
@@ -61,6 +62,7 @@ func newItem(args []string, boots entry) *item {
 
 // bootedBy returns what the body of a menu entry boots. Under a multiboot loader the kernel is the first module.
 func bootedBy(body []command, vars map[string]string) (e entry) {
+	e.loads = payloadOf(body)
 	for _, c := range flatten(body) {
 		args := slices.DeleteFunc(expand(c.words, vars), func(a string) bool { return a == "--nounzip" })
 		name := c.name()

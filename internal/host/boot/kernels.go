@@ -268,71 +268,10 @@ func (k *Kernels) outside(release string) (names []string, err error) {
 	return names, nil
 }
 
-// CanKexec says why the running kernel cannot start another one, nil if it can.
-func (k *Kernels) CanKexec() error {
-	if off, _ := os.ReadFile(filepath.Join(k.Root, "proc/sys/kernel/kexec_load_disabled")); strings.TrimSpace(string(off)) != "0" {
-		return errors.New("kexec is disabled on the host: kernel.kexec_load_disabled is not 0")
-	}
-	for _, dir := range []string{"usr/sbin", "sbin", "usr/bin"} {
-		if size(filepath.Join(k.Root, dir, "kexec")) > 0 {
-			return nil
-		}
-	}
-	return errors.New("kexec is not installed on the host; install the package kexec-tools")
-}
-
-// Kexec ends the boot in order, and has the running kernel start another one with its own parameters.
-func (k *Kernels) Kexec(ctx context.Context, release string) error {
-	files := k.Files(release)
-	if len(files) < 2 {
-		return noInitrd(release)
-	}
-	line, err := k.parametersNow()
-	if err != nil {
-		return err
-	}
-	initrd := files[len(files)-1] // one before it has the processor's microcode, which that has already
-	if _, err := k.Run(ctx, "kexec", "--load", "--kexec-syscall-auto", files[0], "--initrd="+initrd, "--command-line="+line); err != nil {
-		return fmt.Errorf("load kernel %s: %w", release, err)
-	}
-	if _, err := k.Run(ctx, "systemctl", "--no-block", "kexec"); err != nil {
-		return fmt.Errorf("reboot with kexec: %w", err)
-	}
-	return nil
-}
-
-// parametersNow are those of the running kernel. One that panics has to give way to the next boot,
-// also if this one was started before that was set up.
-func (k *Kernels) parametersNow() (string, error) {
-	words, err := runningParameters(k.Root)
-	if err != nil {
-		return "", fmt.Errorf("read the kernel command line: %w", err)
-	}
-	words = slices.DeleteFunc(words, func(w string) bool { return w == "panic=0" })
-	if !slices.ContainsFunc(words, func(w string) bool { return strings.HasPrefix(w, "panic=") }) {
-		words = append(words, "panic=30")
-	}
-	return strings.Join(words, " "), nil
-}
-
 // runningParameters are those of the running kernel, without what its boot loader added.
 func runningParameters(root string) ([]string, error) {
 	now, err := os.ReadFile(filepath.Join(root, "proc/cmdline"))
 	return slices.DeleteFunc(strings.Fields(string(now)), func(w string) bool {
 		return strings.HasPrefix(w, "BOOT_IMAGE=") || strings.HasPrefix(w, "initrd=")
 	}), err
-}
-
-// Reboot ends the boot in order. It returns once the service manager has begun to.
-// It starts a transient unit only if the request fails from the agent's sandbox.
-func (k *Kernels) Reboot(ctx context.Context) error {
-	if k.Ask != nil {
-		if _, err := k.Ask(ctx, "systemctl", "--no-block", "reboot"); err == nil {
-			return nil
-		}
-	}
-	if _, err := k.Run(ctx, "systemctl", "--no-block", "reboot"); err != nil {
-		return fmt.Errorf("reboot: %w", err)
-	}
-	return nil
 }

@@ -21,6 +21,8 @@ type Loader interface {
 	Writable(ctx context.Context, release, otherwise string) error
 	// Files are what the loader reads to start a kernel.
 	Files(release string) []string
+	// Image returns exactly what the loader would load for a kernel, or why that is not certain.
+	Image(release string) (Image, error)
 	// Once makes the next boot take one kernel, and all after it another, which is to be
 	// one that is known to work.
 	Once(ctx context.Context, release, otherwise string) error

@@ -31,8 +31,10 @@ type Runner func(ctx context.Context, name string, args ...string) (string, erro
 
 // programEnv is added for every program. The agent restarts services itself, so needrestart's
 // apt hook must not. Other hooks must not ask questions or use the network.
+// From systemd 255, "systemctl reboot" would use any loaded kexec image or /run/nextroot.
 var programEnv = []string{"LC_ALL=C", "DEBIAN_FRONTEND=noninteractive", "NEEDRESTART_SUSPEND=1",
-	"APT_LISTCHANGES_FRONTEND=none", "APT_LISTBUGS_FRONTEND=none", "UCF_FORCE_CONFFOLD=1"}
+	"APT_LISTCHANGES_FRONTEND=none", "APT_LISTBUGS_FRONTEND=none", "UCF_FORCE_CONFFOLD=1",
+	"SYSTEMCTL_SKIP_AUTO_KEXEC=1", "SYSTEMCTL_SKIP_AUTO_SOFT_REBOOT=1"}
 
 // unitOptions returns the options of systemd-run that give a unit that environment.
 func unitOptions() (options []string) {

@@ -111,7 +111,7 @@ func (h *Host) has(program string) bool {
 
 // BootTook is how long the last boot took, until everything had started; 0 while it goes on.
 func (h *Host) BootTook(ctx context.Context) (time.Duration, error) {
-	said, err := h.Ask(ctx, "systemctl", "show", "--property=FirmwareTimestampMonotonic", "--property=FinishTimestampMonotonic", "--property=UserspaceTimestampMonotonic")
+	said, err := h.Ask(ctx, "systemctl", "show", "--property=FirmwareTimestampMonotonic", "--property=FinishTimestampMonotonic", "--property=UserspaceTimestampMonotonic", "--property=SoftRebootsCount")
 	if err != nil {
 		return 0, fmt.Errorf("read the duration of the last boot: %w", err)
 	}
@@ -121,6 +121,9 @@ func (h *Host) BootTook(ctx context.Context) (time.Duration, error) {
 		us, err := strconv.ParseInt(value, 10, 64)
 		if err != nil {
 			continue
+		}
+		if name == "SoftRebootsCount" && us > 0 {
+			return 0, errors.New("a soft reboot has replaced the timestamps of the last boot")
 		}
 		if name == "UserspaceTimestampMonotonic" {
 			if boot.InContainer(h.Root) { // the clock started with the machine, long before the container
