@@ -211,6 +211,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		a.turn(ctx)
 	}
 	a.host.Rest()
+	a.host.Close(ctx)
 	a.end(beyond)
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/afloat-project/afloat/internal/agent"
@@ -137,6 +138,9 @@ func TestBootWaySoftIsTriedOnce(t *testing.T) {
 				h.took(wire.BootFirmware, reason.SoftRebootFailed)
 			} else if r := h.took(wire.BootSoft, ""); len(r.Live) != 1 || h.loads() != 1 || r.Pending.NeedsReboot() {
 				t.Errorf("after %d loads the report is %+v", h.loads(), r)
+			}
+			if text, err := os.ReadFile(filepath.Join(h.folder.State, "journal")); err != nil || strings.Contains(string(text), `"kind":"acted"`) {
+				t.Errorf("the journal has a record that older agents reject, or is unreadable: %v", err)
 			}
 		})
 	}

@@ -18,10 +18,13 @@ func (a *Agent) publish() {
 	a.refusals = slices.DeleteFunc(a.refusals, func(r wire.Refusal) bool { return a.link.Told(r.ID) })
 	o, now := a.host.Observe(a.host.Journal.State)
 	r := Describe(a.host.Journal.State, o, now, a.last)
-	r.Shield = a.host.Shield()
+	r.Shield, r.Rebooted = a.host.Shield(), a.host.Rebooted()
 	a.refreshModules(r.Shield)
 	if u := a.updates.Load(); u != nil {
 		r.Facts, r.Pending, r.BootS, r.Modules = u.facts, u.pending, u.boot.Round(time.Second).Seconds(), u.modules
+		if r.BootWays = u.ways; a.host.SettledSince(u.at) {
+			r.Pending = wire.Pending{}
+		}
 		if !a.listed {
 			r.Modules.Loaded = nil
 		}

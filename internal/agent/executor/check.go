@@ -186,7 +186,8 @@ func (h *Executor) testBootLoader(ctx context.Context) (status, detail string) {
 	if err == nil {
 		_, err = h.hands.Boots.Prepare(ctx, running.Release, running)
 	}
-	return outcome(err, "the boot loader can try a kernel once, and fall back to the running one")
+	_, ways := h.BootWays(ctx, running.Release)
+	return outcome(err, "the boot loader can try a kernel once, and fall back to the running one; "+ways)
 }
 
 // testHooks runs only the hooks of active.d, because those of drain.d and return.d change the host.
