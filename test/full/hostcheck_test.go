@@ -39,7 +39,8 @@ func TestHostCheck(t *testing.T) {
 		f.script(h, script+"\nsystemctl daemon-reload; systemctl restart afloat-agent")
 		f.until(5*time.Minute, `"self_check": {}`, "host", "list", "-o", "json")
 	}
-	restart(`mkdir -p /etc/afloat/drain.d /etc/systemd/system/afloat-agent.service.d
+	restart(`apt-get -q update # the image has no package lists, which fails the check
+mkdir -p /etc/afloat/drain.d /etc/systemd/system/afloat-agent.service.d
 printf '#!/bin/sh\ntouch /root/drained\n' >/etc/afloat/drain.d/mark; chmod 755 /etc/afloat/drain.d/mark
 printf 'packages: true\nupdates-refresh: 0s\n' >>/etc/afloat/agent.yaml`)
 

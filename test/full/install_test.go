@@ -2,6 +2,7 @@ package full
 
 import (
 	"crypto/tls"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/lab"
 )
 
@@ -24,6 +26,8 @@ const port, natsPort = 7443, 7422
 func TestInstall(t *testing.T) {
 	f := boot(t, 3, "--bare", "--install", "nftables", "--open", fmt.Sprintf("%d,%d", port, natsPort))
 	server, own := f.Hosts()[0], t.TempDir()
+	// With the image's newer kernel, the hosts would need a reboot from the start.
+	f.everywhere("DEBIAN_FRONTEND=noninteractive apt-get purge -qy linux-image-$(" + otherKernel + ")\napt-get -q update")
 	for _, h := range f.Hosts() { // a name for the server, and its ports behind that
 		f.script(h, fmt.Sprintf(`echo 10.0.2.2 afloat.example.org >>/etc/hosts
 nft add table ip lab && nft 'add chain ip lab out { type nat hook output priority -100; }'
@@ -54,6 +58,7 @@ nft add rule ip lab out ip daddr 10.0.2.2 tcp dport %d dnat to 10.0.2.2:%d`, por
 			for _, h := range f.Hosts() {
 				f.script(h, "set -e; cd /root\n"+text)
 			}
+			f.awaitLists(server)
 		default:
 			t.Errorf("nobody knows where to do this: %s", step.where)
 		}
@@ -137,4 +142,14 @@ func (f *fleet) here(dir, text string) {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		f.Fatalf("%v: %s", err, out)
 	}
+}
+
+// awaitLists waits until the server knows the pending updates of all hosts, which is slow on emulated guests.
+func (f *fleet) awaitLists(server *lab.Host) {
+	f.Helper()
+	f.await("all hosts have listed their updates", func() bool {
+		var report api.UpdateReport
+		f.must(json.Unmarshal([]byte(f.script(server, "afloat updates -o json")), &report))
+		return report.Summary.Hosts == len(f.Hosts()) && report.Summary.Unknown.Count == 0
+	})
 }

@@ -48,7 +48,7 @@ waves:
 END
 afloat bundle add second.afloat
 afloat rollout start second.yaml
-timeout 300 sh -c 'until afloat rollout list | grep "^r2 .*soaking 1"; do sleep 1; done'
+timeout 300 sh -c 'until afloat rollout status r2 -o json | grep "\"soaking\": 1"; do sleep 1; done'
 apt-get install -qy ./afloat.deb`)
 	for _, h := range f.Hosts() {
 		f.script(h, "cd /root; apt-get install -qy ./afloat-agent.deb")
