@@ -71,7 +71,7 @@ func TestRebootCutOff(t *testing.T) {
 	old, other := f.script(h, "uname -r"), f.script(h, otherKernel)
 	f.script(h, "DEBIAN_FRONTEND=noninteractive apt-get purge -qy linux-image-"+other+" >&2 && apt-get -q update >&2")
 	id := f.rollInto("cut-off", other, "unavailable: 100%")
-	f.script(h, "until pgrep mkinitramfs; do sleep 0.2; done")
+	f.script(h, "timeout 15m sh -c 'until pgrep mkinitramfs; do sleep 0.2; done'")
 	f.afloat("lab", "fault", h.Name, "power-off")
 	f.afloat("lab", "fault", h.Name, "power-on")
 	f.untilRollout(20*time.Minute, id, mentions("the host has half-installed packages"))

@@ -55,7 +55,7 @@ mkfs.ext4 -q /dev/mapper/files && mount /dev/mapper/files /mnt`)
 		}
 	})
 	f.fio(h, func() { f.killExchanges(h) })
-	f.script(h, "until umount /mnt; do sleep 1; done; fsck.ext4 -fn /dev/mapper/files")
+	f.script(h, "timeout 2m sh -c 'until umount /mnt; do sleep 1; done'; fsck.ext4 -fn /dev/mapper/files")
 	if said := f.script(h, "dmesg"); strings.Contains(said, "BUG:") || strings.Contains(said, "I/O error") || strings.Contains(said, "WARNING:") {
 		t.Errorf("the kernel complains: %s", said)
 	}

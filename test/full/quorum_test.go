@@ -161,7 +161,7 @@ EOF
 systemctl start --no-block etcd`, h.Name, h.Ports()[2380], h.Ports()[2379], strings.Join(cluster, ",")))
 		f.example(h, "drain.d/10-etcd", "return.d/10-etcd")
 	}
-	f.script(f.Hosts()[0], "until etcdctl endpoint health --cluster; do sleep 2; done")
+	f.script(f.Hosts()[0], "timeout 10m sh -c 'until etcdctl endpoint health --cluster; do sleep 2; done'")
 }
 
 // startPair makes the second host's server the standby of the first one's.

@@ -68,13 +68,21 @@ func (f *fleet) status(id string) (d api.RolloutDetail, err error) {
 }
 
 // untilRollout polls a rollout until it meets a condition, and returns its status at that time.
+// It gives up before the limit if the rollout has come to a standstill.
 func (f *fleet) untilRollout(limit time.Duration, id string, want condition) api.RolloutDetail {
 	f.Helper()
 	var d api.RolloutDetail
-	var err error
-	if !polltest.Within(limit, 2*time.Second, func() bool { d, err = f.status(id); return err == nil && want.met(d) }) {
+	var idle standstill
+	met, began := false, time.Now()
+	polltest.Within(limit, 2*time.Second, func() bool {
+		var err error
+		d, err = f.status(id)
+		met = err == nil && want.met(d)
+		return met || idle.lasts(d.Rollout, time.Now())
+	})
+	if !met {
 		status, _ := f.try("rollout", "status", id, "--verbose")
-		f.Fatalf("rollout %s: timed out after %s waiting until %s:\n%s", id, limit, want.name, status)
+		f.Fatalf("rollout %s: gave up after %s waiting until %s:\n%s", id, time.Since(began).Round(time.Second), want.name, status)
 	}
 	return d
 }
