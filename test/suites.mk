@@ -24,8 +24,8 @@ SUITE ?= reboot
 run = $(GO) -C $1 test -count=1 -run '^$2$$' -timeout $3
 # $(call benchmark,DIR,NAME) runs a Go benchmark once.
 benchmark = $(GO) -C $1 test -run '^$$' -bench $2 -benchtime 1x -timeout 60m
-# Filters of their output. log keeps it in out/NAME.log.
-figures = grep -E '^(bench |FAIL|---| )'
+# Filters of their output. figures fails if there are none, as after a skip. log keeps it in out/NAME.log.
+figures = awk '/^bench / {n++} /^(bench |FAIL|panic|---| )/ {print; fflush()} END {if (!n) print "$@: no figures"; exit !n}'
 log = (mkdir -p out && tee out/$@.log)
 unlogged = grep --line-buffered -v level=
 
@@ -72,16 +72,14 @@ pictures: setup ## Take the README's screenshots in docs/pictures
 
 # Live patches
 
-corpus: setup build ## Build and load a live patch for each of the 978 files that a Debian update changed (under 1 hour)
+corpus: setup build ## Build and load a live patch for each file that a Debian update changed (under 1 hour)
 	$(GO) run ./tools/corpus -sample $(CORPUS_SAMPLE) -seed 1 -j 2 -o $(if $(DOCS_OUT),$(DOCS_OUT)/corpus.md,tools/corpus/results.md)
 
 second-look: ## Check 50 live patches of the last corpus run by disassembly (minutes)
 	$(GO) run ./tools/secondlook -n 50
 
-# A kernel whose packages the archive has dropped is skipped. An rt kernel also needs its source package, which mirrors drop early.
-patches: TEST_KITS += debian:6.12.122+deb12-amd64 debian:6.1.0-47-rt-amd64 debian:6.12.107+deb12-rt-amd64
-patches: setup build kits ## Build and load the feature and refusal test patches on several kernels (5 minutes)
-	AFLOAT_PATCHES=1 $(GO) test -count=1 -p 1 -timeout 40m -v ./test/patches ./internal/builder/kit
+patches: setup build kits ## Build and load the feature and refusal test patches on several kernels (5 minutes, and 10 more to fetch them)
+	AFLOAT_PATCHES=1 $(GO) test -count=1 -p 1 -timeout 90m -v ./test/patches ./internal/builder/kit
 
 series: ## Run those patches on the oldest and newest kernel series, in Debian chroots (root, 10 minutes)
 	@set -e; for s in $(SERIES); do scripts/series $$s; done
@@ -135,7 +133,7 @@ night: setup build kits ## Simulate two weeks of faults, and run one night of th
 lab: setup packages $(if $(filter arm64,$(SUITE)),packages-arm64) ## Run one suite on fully booting guests or containers: make lab SUITE=reboot (root, up to 2 hours)
 	@[ $(SUITE) != balancers ] || test -x out/traefik/bin/traefik || micromamba create -y -q -p $(CURDIR)/out/traefik --override-channels -c conda-forge traefik
 	@AFLOAT_SUITE=$(SUITE) $(call run,test/full,(?i)Test$(subst -,,$(SUITE)).*,120m) -v -parallel 6 | $(log) || true
-	@awk '/^--- PASS/ {p++} /^--- FAIL/ {f++} /^FAIL/ {bad = 1} END {f += bad && !f; printf "lab: %d passed, %d failed\n", p, f; exit f || !p}' out/lab.log
+	@awk '/^--- PASS/ {p++} /^--- (FAIL|SKIP)/ {f++} /^FAIL/ {bad = 1} END {f += bad && !f; printf "lab: %d passed, %d failed\n", p, f; exit f || !p}' out/lab.log
 	@sed -En '/^($(SUITE)|$(firstword $(subst -, ,$(SUITE)))): /p' out/lab.log
 
 # Benchmarks
@@ -158,7 +156,7 @@ bench-gate: ## Measure how often the gate stops good patches, and how early it s
 
 bench-plan: ## Measure the planner and the simulator with a million hosts
 	@$(call benchmark,internal/engine/plan,Million) | $(figures)
-	@$(call run,internal/engine/explain,TestMakespan.*,10m) -v | grep '^bench '
+	@$(call run,internal/engine/explain,TestMakespan.*,10m) -v | $(figures)
 	@$(call benchmark,internal/sim,Million) | $(figures)
 
 bench-history: ## Measure the cost of 500 completed rollouts on a server with 10,000 hosts (minutes)

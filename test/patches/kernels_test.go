@@ -14,7 +14,6 @@ import (
 	"golang.org/x/tools/txtar"
 
 	"github.com/afloat-project/afloat/internal/builder/build"
-	"github.com/afloat-project/afloat/internal/builder/kit/kittest"
 	"github.com/afloat-project/afloat/internal/lab"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 )
@@ -30,9 +29,9 @@ func TestKernels(t *testing.T) {
 		t.Skip("boots kernels: ", err)
 	}
 	guest := guestHelper(t)
-	realTime := []string{"debian:6.1.0-47-rt-amd64", "debian:6.12.107+deb12-rt-amd64"}
+	realTime := []string{"debian:6.1.0-47-rt-amd64", newerRealTime}
 	for file, kernels := range map[string][]string{
-		"vmlinux-and-two-modules": append([]string{"debian:6.1.0-47-amd64", "debian:6.1.0-47-cloud-amd64", "debian:6.12.122+deb12-amd64"}, realTime...),
+		"vmlinux-and-two-modules": append([]string{"debian:6.1.0-47-amd64", "debian:6.1.0-47-cloud-amd64", newerKernel}, realTime...),
 		"real-time":               realTime,
 	} {
 		archive, err := txtar.ParseFile("testdata/kernels/" + file + ".txtar")
@@ -52,7 +51,7 @@ func TestKernels(t *testing.T) {
 }
 
 func (c *change) onKernel(t *testing.T, kernel, guest string) {
-	k := kittest.Open(t, kernel)
+	k := fetchKit(t, kernel)
 	_, key, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		t.Fatal(err)
@@ -102,7 +101,7 @@ func TestBootTestFails(t *testing.T) {
 	if os.Getenv("AFLOAT_PATCHES") == "" {
 		t.Skip("boots a kernel twice with AFLOAT_PATCHES=1, as `make patches` does")
 	}
-	k := kittest.Open(t, "debian:6.1.0-47-cloud-amd64")
+	k := fetchKit(t, "debian:6.1.0-47-cloud-amd64")
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("boots kernels: ", err)
 	}

@@ -18,7 +18,6 @@ import (
 
 	"github.com/afloat-project/afloat/internal/builder/build"
 	"github.com/afloat-project/afloat/internal/builder/kit"
-	"github.com/afloat-project/afloat/internal/builder/kit/kittest"
 	"github.com/afloat-project/afloat/internal/lab"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/kernel"
@@ -39,13 +38,12 @@ type succession struct {
 // one guest for each kernel: what the kernel does when one live patch follows
 // another, and when callbacks run. Docs state these facts; here they are checked.
 func TestSuccession(t *testing.T) {
-	for _, name := range []string{testKernel(), "debian:6.12.122+deb12-amd64"} {
+	for _, name := range []string{testKernel(), newerKernel} {
 		t.Run(strings.TrimPrefix(name, "debian:"), func(t *testing.T) {
-			k := kittest.Open(t, name)
 			if os.Getenv("AFLOAT_PATCHES") == "" {
 				t.Skip("loads live patches in a guest with AFLOAT_PATCHES=1, as `make patches` does")
 			}
-			series := readSuccessions(t)
+			k, series := fetchKit(t, name), readSuccessions(t)
 			for _, s := range series {
 				s.build(t, k)
 			}

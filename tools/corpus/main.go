@@ -37,10 +37,10 @@ func main() {
 
 func count(ctx context.Context) error {
 	o := Options{Progress: func(line string) { fmt.Fprintln(os.Stderr, line) }}
-	kernel := flag.String("kernel", "debian:6.1.0-53-amd64", "kernel to patch, debian:RELEASE")
+	kernel := flag.String("kernel", "debian:6.1.0-47-amd64", "kernel to patch, debian:RELEASE")
 	work := flag.String("work", filepath.Join("out", "corpus"), "directory for the results")
 	out := flag.String("o", "", "file to write the table to, as Markdown")
-	flag.StringVar(&o.After, "after", "6.1.190-1", "source package version to take the changes from")
+	flag.StringVar(&o.After, "after", "6.1.176-1", "source package version to take the changes from")
 	flag.IntVar(&o.Sample, "sample", 200, "number of files to sample; 0 for all")
 	flag.Uint64Var(&o.Seed, "seed", 1, "random seed of the sample")
 	flag.IntVar(&o.Jobs, "j", 1, "number of files to build in parallel")

@@ -48,8 +48,8 @@ type built struct {
 type tally struct{ patches, functions, waived, wrong, controls, uncaught int }
 
 func run(ctx context.Context) error {
-	name := flag.String("kernel", "debian:6.1.0-53-amd64", "kernel that was patched, debian:RELEASE")
-	version := flag.String("after", "6.1.190-1", "source package version that the changes were taken from")
+	name := flag.String("kernel", "debian:6.1.0-47-amd64", "kernel that was patched, debian:RELEASE")
+	version := flag.String("after", "6.1.176-1", "source package version that the changes were taken from")
 	results := flag.String("results", "", "directory of the corpus results (default: the newest in out/corpus)")
 	n := flag.Int("n", 50, "number of live patches to check")
 	seed := flag.Uint64("seed", 1, "random seed of the sample")
