@@ -5,10 +5,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/polltest"
 )
 
@@ -31,7 +33,7 @@ func freeze(t *testing.T, w *World) string {
 	w.check(os.CopyFS(kept, os.DirFS(state)))
 	run := func(args ...string) {
 		if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
-			t.Skipf("%v: %s", args, out)
+			t.Fatalf("%v: %s", args, out)
 		}
 	}
 	run("truncate", "-s", "300M", image)
@@ -43,8 +45,13 @@ func freeze(t *testing.T, w *World) string {
 		run("umount", "-l", state)
 	}()
 	w.check(os.CopyFS(state, os.DirFS(kept)))
+	restarted := time.Now()
 	w.Start()
-	polltest.Until(w.t, "three hosts", func() bool { return strings.Count(w.Afloat("hosts"), "0s ago") == 3 })
+	polltest.Until(w.t, "three hosts", func() bool {
+		var hosts []api.Host
+		w.check(w.Get(api.PathHosts, nil, &hosts))
+		return len(hosts) == 3 && !slices.ContainsFunc(hosts, func(h api.Host) bool { return h.Report == nil || h.Seen.Before(restarted) })
+	})
 	run("fsfreeze", "-f", state)
 	<-time.After(100 * time.Second)
 	if said := w.Afloat("stop", "--all", "--reason", "x"); !strings.Contains(said, "3 of 3") {

@@ -29,6 +29,8 @@ func longQuestions(t *testing.T, w *World) string {
 	}
 	w.Bundle("fix", agenttest.Module{})
 	many := strings.Repeat("!a,", 20_000) + "!a"
+	fitsURL := strings.Repeat("!a,", api.MaxQuery/len(url.QueryEscape("!a,"))-100) + "!a"
+	w.check(w.Get(api.PathHosts, url.Values{"select": {fitsURL}}, nil)) // a refused query would cost the server nothing
 	ctx, end := context.WithCancel(t.Context())
 	var askers sync.WaitGroup
 	defer askers.Wait()
@@ -40,7 +42,7 @@ func longQuestions(t *testing.T, w *World) string {
 				var err error
 				switch n % 3 {
 				case 0:
-					err = w.Get(api.PathHosts, url.Values{"select": {many}}, nil)
+					err = w.Get(api.PathHosts, url.Values{"select": {fitsURL}}, nil)
 				case 1:
 					err = w.Post(api.PathCheck, api.StartRolloutRequest{Policy: "name: x\ntarget: {live: fix}\nselect: '" + many + "'\nwaves: [{size: 100%}]\n"}, nil)
 				default:
