@@ -36,6 +36,7 @@ func TestKillServer(t *testing.T) {
 			t.Logf("rollout %s was over before its 10th point", id)
 		}
 		f.untilRollout(50*time.Minute, id, complete)
+		f.everywhere("uname -r | grep -Fx " + kernel)
 	}
 	if n := most(); n != 1 {
 		t.Errorf("%d hosts were out of rotation at once, want 1", n)

@@ -151,13 +151,17 @@ func (u *unattended) repair(bad string) time.Duration {
 func (u *unattended) payDebt() {
 	u.poll("all hosts to owe a reboot for "+realFixes[3], func() bool {
 		debts := decode[[]api.RebootDebt](u.fleet, "host", "debt")
-		return len(debts) == len(u.Hosts()) && !slices.ContainsFunc(debts, func(d api.RebootDebt) bool { return !slices.Contains(d.CVEs, realFixes[3]) })
+		return len(debts) == len(u.Hosts()) && !slices.ContainsFunc(debts, func(d api.RebootDebt) bool {
+			return !strings.Contains(d.Kernel, u.Hosts()[0].Kernel.Release) || !slices.Contains(d.CVEs, realFixes[3])
+		})
 	})
 	since := time.Now()
 	for _, h := range u.Hosts() {
 		u.script(h, fmt.Sprintf("mv /hidden/%[1]s /lib/modules && mv /hidden/vmlinuz-%[1]s /boot", u.newer))
 	}
-	u.until(40*time.Minute, "[]", "host", "debt", "-o", "json")
+	for left := len(u.Hosts()) - 1; left >= 0; left-- {
+		u.poll(fmt.Sprintf("at most %d hosts to owe a reboot", left), func() bool { return len(decode[[]api.RebootDebt](u.fleet, "host", "debt")) <= left })
+	}
 	u.poll("the reboots to end", func() bool {
 		all := decode[[]api.Rollout](u.fleet, "rollout", "list")
 		return !slices.ContainsFunc(all, func(r api.Rollout) bool {
@@ -255,7 +259,17 @@ func (u *unattended) enabledPatches(h *lab.Host) []string {
 func (u *unattended) poll(what string, met func() bool) {
 	u.Helper()
 	ok := false
-	polltest.Within(patience, 3*time.Second, func() bool { ok = met(); return ok || u.Failed() })
+	var idle standstill
+	held := func() bool {
+		var stopped api.Rollout
+		for _, r := range decode[[]api.Rollout](u.fleet, "rollout", "list") {
+			if r.State == api.RolloutHeld || r.State == api.RolloutPaused {
+				stopped = r
+			}
+		}
+		return idle.lasts(stopped, time.Now())
+	}
+	polltest.Within(patience, 3*time.Second, func() bool { ok = met(); return ok || u.Failed() || held() })
 	if !ok {
 		var told strings.Builder
 		for _, command := range []string{"status", "feed list", "policy list", "rollout list"} {

@@ -14,7 +14,7 @@ func TestLongTierResumes(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		"scripts/test-long":   string(read(t, "../scripts/test-long")),
-		"test/full/a_test.go": "func TestDrainRolling(\nfunc TestDrainTime(\nfunc TestSmokeReboot(\n",
+		"test/full/a_test.go": "func TestKillServer(\nfunc TestDrainTime(\nfunc TestSmokeReboot(\n",
 		".gitignore":          "out\n",
 		"Makefile":            "test: ## not a suite\n\tfalse\ninclude test/suites.mk\n",
 		"test/suites.mk": "flaky: ## fails at first\n\techo flaky >>out/ran; test -e out/fixed\n" +
@@ -30,7 +30,7 @@ func TestLongTierResumes(t *testing.T) {
 		command, ran string
 		ok           bool
 	}{
-		{"git init -q && git add . && git -c user.name=t -c user.email=t@example.org commit -qm t && scripts/test-long", "flaky,steady,lab drain-rolling,", false},
+		{"git init -q && git add . && git -c user.name=t -c user.email=t@example.org commit -qm t && scripts/test-long", "flaky,steady,lab kill,", false},
 		{"touch out/fixed && scripts/test-long", "flaky,", true},
 		{"scripts/test-long", "", true},
 		{"touch new.go && scripts/test-long steady", "steady,", true},
