@@ -69,8 +69,8 @@ type Interval struct {
 	Names string `json:"-"`
 }
 
-// Member is a host during a time in which its name and labels did not change. A recorder replaces
-// a member instead of changing it, so that snapshots can share it.
+// Member is a host during a time in which its name and labels did not change. A recorder never
+// changes a member that a snapshot shares.
 type Member struct {
 	Host    fleet.HostID `json:"host"`
 	Name    string       `json:"name"`
@@ -100,6 +100,8 @@ type Member struct {
 	// Rebooted is a checksum of the nonce of its last recorded reboot. FirmwareS is how many seconds its last firmware reboot took, or 0.
 	Rebooted  uint32 `json:"rebooted,omitempty"`
 	FirmwareS int32  `json:"firmware_s,omitempty"`
+	// made is the number of snapshots that were taken before this copy was made.
+	made uint32
 	// Unhealthy is the generation for which it reported failed health checks, or 0 once that is over.
 	Unhealthy uint64 `json:"unhealthy,omitempty"`
 	// Today is the number of its intervals in the current day. Overflow has those beyond the limit, merged.
@@ -118,8 +120,9 @@ type Member struct {
 // Profile is a host's labels and recorded facts, without its name and ID. Similar hosts share one.
 type Profile struct{ text unique.Handle[string] }
 
-func profileOf(labels fleet.Labels) Profile {
-	kept := make(fleet.Labels, len(labels))
+// profileOf uses kept as its scratch space. A new map for each host would leave a hole beside each member in the heap.
+func profileOf(labels, kept fleet.Labels) Profile {
+	clear(kept)
 	for key, value := range labels.All() {
 		if _, labelled := labels[key]; key != "name" && key != "host" && (labelled || fleet.StableFact(key)) {
 			kept[key] = value

@@ -263,3 +263,18 @@ func TestBundleIsNotNeededForACVEThatTheKernelFixes(t *testing.T) {
 	r.Inventory.Bundle("both", bundle.Manifest{Name: "both", Kernel: oldKernel, CVEs: []string{"CVE-2026-1001", "CVE-2026-1002"}}, false)
 	r.until(10).expect(t, "needed 10- critical CVE-2026-1002")
 }
+
+func TestMemberIsCopiedOncePerSnapshot(t *testing.T) {
+	r := newRig()
+	for range 2 {
+		snap := r.Snapshot()
+		before := snap.Members[0].Pending
+		r.SetPending("h", before == 0)
+		if got := snap.Members[0].Pending; got != before {
+			t.Errorf("the snapshot changed from %d to %d", before, got)
+		}
+		if n := testing.AllocsPerRun(10, func() { r.SetPending("h", false); r.SetPending("h", true) }); n != 0 {
+			t.Errorf("further changes take %v allocations", n)
+		}
+	}
+}

@@ -15,12 +15,14 @@ type Recorder struct {
 	revision   int64     // counts checkpoints
 	members    []*Member // by slot; nil for a free one
 	free       []int
+	snapshots  uint32               // counts them: see edit
 	slots      map[fleet.HostID]int // of the current members
 	days       []DayRef             // the last one is today
 	notes      map[string]int       // of today
 	gaps       []Gap
 	budgets    []UsedBudget
-	cves       []cve.ID // that rollouts have targeted
+	cves       []cve.ID     // that rollouts have targeted
+	scratch    fleet.Labels // for profileOf
 	changes    memo[[2]Needs, *change]
 	divisions  memo[division, [2]*part]
 	sets       memo[division, map[Fix]bool]
@@ -28,7 +30,7 @@ type Recorder struct {
 
 // NewRecorder returns an empty history that begins at a time.
 func NewRecorder(at time.Time) *Recorder {
-	r := &Recorder{start: at.Unix(), now: at.Unix(), slots: map[fleet.HostID]int{}}
+	r := &Recorder{start: at.Unix(), now: at.Unix(), slots: map[fleet.HostID]int{}, scratch: fleet.Labels{}}
 	r.beginDay(0)
 	return r
 }
@@ -92,9 +94,12 @@ func (r *Recorder) Gap(from, until time.Time) {
 	r.Advance(until)
 }
 
-// edit replaces a member by a copy that may be changed.
+// edit returns a member that may be changed. It first replaces one that a snapshot may share by a copy.
 func (r *Recorder) edit(slot int) *Member {
-	r.members[slot] = new(*r.members[slot])
+	if m := r.members[slot]; m.made != r.snapshots {
+		r.members[slot] = new(*m)
+		r.members[slot].made = r.snapshots
+	}
 	return r.members[slot]
 }
 
@@ -135,7 +140,7 @@ func (r *Recorder) note(text string) int {
 // It returns false if the host has reached its limit for the day.
 func (r *Recorder) Join(id fleet.HostID, labels fleet.Labels) bool {
 	next := &Member{Changed: r.now, Counted: r.now - 1}
-	name, profile := labels["name"], profileOf(labels)
+	name, profile := labels["name"], profileOf(labels, r.scratch)
 	if slot, known := r.slots[id]; known {
 		if m := r.members[slot]; m.Name == name && m.Profile == profile {
 			return true
@@ -146,6 +151,7 @@ func (r *Recorder) Join(id fleet.HostID, labels fleet.Labels) bool {
 		r.Leave(id)
 	}
 	next.Host, next.Name, next.Profile, next.From, next.Until = id, name, profile, r.now, Open
+	next.made = r.snapshots
 	if len(r.free) == 0 {
 		r.members, r.free = append(r.members, nil), append(r.free, len(r.members))
 	}

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"encoding/json"
@@ -36,6 +37,7 @@ type Snapshot struct {
 
 // Snapshot copies one pointer for each member.
 func (r *Recorder) Snapshot() *Snapshot {
+	r.snapshots++
 	s := &Snapshot{r.revision, r.start, r.now, slices.Clone(r.days), slices.Clone(r.gaps), slices.Clone(r.budgets), slices.Clone(r.cves), slices.Clone(r.members)}
 	s.Days[len(s.Days)-1].Day = new(*r.today().Day) // the recorder only appends to its slices
 	return s
@@ -132,7 +134,7 @@ type checkpoint struct {
 	Today *Day `json:"today"`
 	// Texts has each profile and each set of fixes once.
 	Texts []string        `json:"texts"`
-	Slots []*storedMember `json:"members"`
+	Slots []*storedMember `json:"members"` // must come last: see Encode
 }
 
 type storedMember struct {
@@ -150,7 +152,7 @@ type storedMember struct {
 
 // Encode returns a checkpoint. The finished days are stored separately, before it.
 func (s *Snapshot) Encode() ([]byte, error) {
-	c := checkpoint{Version: Version, Snapshot: *s, Today: s.Days[len(s.Days)-1].Day, Texts: []string{""}, Slots: make([]*storedMember, len(s.Members))}
+	c := checkpoint{Version: Version, Snapshot: *s, Today: s.Days[len(s.Days)-1].Day, Texts: []string{""}, Slots: []*storedMember{}}
 	indexes := map[unique.Handle[string]]int64{{}: 0}
 	index := func(text unique.Handle[string]) int64 {
 		if _, known := indexes[text]; !known {
@@ -158,11 +160,19 @@ func (s *Snapshot) Encode() ([]byte, error) {
 		}
 		return indexes[text]
 	}
+	// Members are encoded one by one, because encoding/json keeps a buffer as large as its largest value.
+	const typicalMember = 400 // bytes
+	members := bytes.NewBuffer(make([]byte, 0, len(s.Members)*typicalMember))
+	encoder, stored := json.NewEncoder(members), new(storedMember)
 	for slot, m := range s.Members {
+		if slot > 0 {
+			members.WriteByte(',')
+		}
 		if m == nil {
+			members.WriteString("null")
 			continue
 		}
-		stored := &storedMember{Member: *m, Labels: index(m.Profile.text), Needs: index(m.needs.text)}
+		*stored = storedMember{Member: *m, Labels: index(m.Profile.text), Needs: index(m.needs.text)}
 		for _, b := range m.batches {
 			stored.Batches = append(stored.Batches, [3]int64{index(b.fixes.text), b.since, b.from})
 		}
@@ -177,9 +187,18 @@ func (s *Snapshot) Encode() ([]byte, error) {
 		for _, p := range m.patches {
 			stored.LivePatches = append(stored.LivePatches, [6]int64{int64(p.name), int64(p.build), int64(p.kernel), int64(p.slot), p.at, p.counted})
 		}
-		c.Slots[slot] = stored
+		if err := encoder.Encode(stored); err != nil {
+			return nil, err
+		}
+		members.Truncate(members.Len() - len("\n"))
 	}
-	return json.Marshal(c)
+	head, err := json.Marshal(c)
+	if err != nil {
+		return nil, err
+	}
+	const end = "]}"
+	members.WriteString(end)
+	return slices.Insert(members.Bytes(), 0, head[:len(head)-len(end)]...), nil
 }
 
 // unmarshal fills v, whose field version points to. A newer version may have other types, so it is
@@ -217,7 +236,7 @@ func Decode(data []byte) (*Recorder, error) {
 		return nil, errors.New("it lacks the current day")
 	}
 	r := &Recorder{revision: c.Revision, start: c.Start, now: c.Now, days: c.Days, gaps: c.Gaps, budgets: c.Budgets, cves: c.CVEs, members: make([]*Member, len(c.Slots)),
-		slots: map[fleet.HostID]int{}, notes: map[string]int{}}
+		slots: map[fleet.HostID]int{}, notes: map[string]int{}, scratch: fleet.Labels{}}
 	for i := range r.days[:len(r.days)-1] {
 		r.days[i].Saved = true
 	}
@@ -269,7 +288,7 @@ func (t textTable) restore(slot int, stored *storedMember) *Member {
 		if json.Unmarshal([]byte(t.text(stored.Labels)), &labels) != nil {
 			return nil
 		}
-		t.profiles[stored.Labels] = profileOf(labels)
+		t.profiles[stored.Labels] = profileOf(labels, fleet.Labels{})
 	}
 	m.Profile = t.profiles[stored.Labels]
 	if p := t.part(stored.Needs); p != nil {
