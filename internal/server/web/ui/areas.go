@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"html/template"
+	"io"
 	"io/fs"
 	"net/http"
 	"path"
@@ -61,7 +62,19 @@ func (p *Pages) mount(mux *http.ServeMux, a area) {
 	}
 }
 
-// parseTemplates parses each file in pages/ together with all of pages/partials/.
+// lazyTemplate parses a page when it is first opened, because each page needs its own copy of all partials.
+type lazyTemplate func() (*template.Template, error)
+
+// ExecuteTemplate is that of the parsed template.
+func (parse lazyTemplate) ExecuteTemplate(w io.Writer, name string, data any) error {
+	t, err := parse()
+	if err != nil {
+		return err
+	}
+	return t.ExecuteTemplate(w, name, data)
+}
+
+// parseTemplates parses pages/partials/, and prepares a template for each file in pages/.
 func (p *Pages) parseTemplates() error {
 	shared := template.New("").Funcs(words()).Funcs(template.FuncMap{
 		// A sign-in must begin on the host that the provider redirects to, where its cookie is.
@@ -80,13 +93,13 @@ func (p *Pages) parseTemplates() error {
 		return err
 	}
 	for _, name := range names {
-		t, err := shared.Clone()
-		if err != nil {
-			return err
-		}
-		if p.drawn[strings.TrimSuffix(path.Base(name), ".html")], err = t.ParseFS(files, name); err != nil {
-			return err
-		}
+		p.drawn[strings.TrimSuffix(path.Base(name), ".html")] = sync.OnceValues(func() (*template.Template, error) {
+			t, err := shared.Clone()
+			if err != nil {
+				return nil, err
+			}
+			return t.ParseFS(files, name)
+		})
 	}
 	return nil
 }

@@ -7,7 +7,6 @@ import (
 	"embed"
 	"errors"
 	"fmt"
-	"html/template"
 	"log/slog"
 	"net/http"
 	"strings"
@@ -40,12 +39,12 @@ type Pages struct {
 	openID    *OpenID // nil for none
 	attempts  *attempts
 	areas     []area
-	drawn     map[string]*template.Template
+	drawn     map[string]lazyTemplate
 }
 
 // New returns the pages of a running server, and makes them the UI of its API.
 func New(s *server.Server, o *httpapi.API, id *OpenID, log *slog.Logger) (*Pages, error) {
-	p := &Pages{api: o, server: s, log: log, sessions: newSessions(), watcher: newWatcher(), openID: id, attempts: newAttempts(), drawn: map[string]*template.Template{}}
+	p := &Pages{api: o, server: s, log: log, sessions: newSessions(), watcher: newWatcher(), openID: id, attempts: newAttempts(), drawn: map[string]lazyTemplate{}}
 	for _, declare := range registered {
 		p.areas = append(p.areas, declare(p))
 	}

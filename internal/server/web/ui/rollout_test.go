@@ -111,6 +111,18 @@ func heldRollout(score float64) rolloutView {
 	return v
 }
 
+func TestEveryTemplateParses(t *testing.T) {
+	p, err := New(nil, &httpapi.API{}, nil, nil)
+	if err != nil || len(p.drawn) == 0 {
+		t.Fatalf("no templates: %v", err)
+	}
+	for name, parse := range p.drawn {
+		if _, err := parse(); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
 func renderFor(t *testing.T, name string, role httpapi.Role, data any) string {
 	t.Helper()
 	p, err := New(nil, &httpapi.API{}, nil, nil)
