@@ -18,7 +18,7 @@ func (s *Server) notifierConfig(to notify.Channel) notify.Config {
 
 // RolloutName implements notify.Fleet.
 func (s *Server) RolloutName(ctx context.Context, id string) (string, error) {
-	st, _, err := s.Rollout(ctx, id)
+	st, _, _, err := s.Follow(ctx, id, Nobody)
 	return st.Name, err
 }
 

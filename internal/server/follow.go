@@ -23,12 +23,7 @@ type followed struct {
 	asked   time.Time
 	version uint64
 	hosts   []api.RolloutHost
-	changed map[fleet.HostID]change
-}
-
-type change struct {
-	api.RolloutHost
-	version uint64
+	changed []uint64 // the version in which each of hosts changed
 }
 
 const (
@@ -53,7 +48,7 @@ func (s *Server) follow(ctx context.Context, id string, cursor, moves uint64) (s
 	maps.DeleteFunc(s.follows, func(_ string, f *followed) bool { return now.Sub(f.asked) > unwatched })
 	f := s.follows[id]
 	if f == nil { // versions of an earlier server were lower
-		f = &followed{version: uint64(now.UnixNano()), changed: map[fleet.HostID]change{}}
+		f = &followed{version: uint64(now.UnixNano())}
 		s.follows[id] = f
 	}
 	if f.asked = now; f.looked.IsZero() || f.moves < moves || now.Sub(f.looked) > relook {
@@ -68,8 +63,8 @@ func (s *Server) follow(ctx context.Context, id string, cursor, moves uint64) (s
 		cursor = 0
 	}
 	since = []api.RolloutHost{}
-	for _, m := range f.hosts {
-		if f.changed[fleet.HostID(m.ID)].version > cursor {
+	for i, m := range f.hosts {
+		if f.changed[i] > cursor {
 			since = append(since, m)
 		}
 	}
@@ -104,18 +99,25 @@ func (s *Server) members(ctx context.Context, id string) ([]api.RolloutHost, err
 		parts = append(parts, rows)
 	})
 	all := slices.Concat(parts...)
-	slices.SortFunc(all, func(a, b api.RolloutHost) int {
-		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
-	})
+	slices.SortFunc(all, compareMembers)
 	return all, err
 }
 
+func compareMembers(a, b api.RolloutHost) int {
+	return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
+}
+
+// look takes in a new result of members.
 func (f *followed) look(hosts []api.RolloutHost) {
-	f.hosts = hosts
 	f.version++
-	for _, m := range hosts {
-		if was, known := f.changed[fleet.HostID(m.ID)]; !known || was.RolloutHost != m {
-			f.changed[fleet.HostID(m.ID)] = change{m, f.version}
+	changed, old := make([]uint64, len(hosts)), 0
+	for i, m := range hosts {
+		for old < len(f.hosts) && compareMembers(f.hosts[old], m) < 0 {
+			old++
+		}
+		if changed[i] = f.version; old < len(f.hosts) && f.hosts[old] == m {
+			changed[i] = f.changed[old]
 		}
 	}
+	f.hosts, f.changed = hosts, changed
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server"
 	"github.com/afloat-project/afloat/internal/server/view"
 )
 
@@ -73,7 +74,7 @@ func (o *API) Command(r *http.Request, who audit.Actor, c state.Command) (api.Ro
 	if err != nil {
 		return api.Rollout{}, err
 	}
-	st, _, err := o.server.Rollout(r.Context(), id)
+	st, _, _, err := o.server.Follow(r.Context(), id, server.Nobody)
 	out := o.RolloutOf(st, o.server.Now())
 	out.Stopped, out.StoppedAt = o.server.StopNotice() // also for one that is over: hosts may be on their way back
 	return out, err
