@@ -258,11 +258,12 @@ func TestPastServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var size, resident int
-	if _, err := fmt.Sscan(string(statm), &size, &resident); err != nil {
+	var size, resident, fromFiles int
+	if _, err := fmt.Sscan(string(statm), &size, &resident, &fromFiles); err != nil {
 		t.Fatal(err)
 	}
-	fmt.Printf("figures %f %f %f\n", took.Seconds(), blocked[len(blocked)-1].Seconds()*1e3, float64(resident*os.Getpagesize())/1e6)
+	page := float64(os.Getpagesize()) / 1e6
+	fmt.Printf("figures %f %f %f %f\n", took.Seconds(), blocked[len(blocked)-1].Seconds()*1e3, float64(resident)*page, float64(resident-fromFiles)*page)
 }
 
 // joins lets a host join, report, and get what the others have. It returns how
@@ -293,7 +294,7 @@ func threadTime(t *testing.T) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-type figures struct{ start, join, memory float64 }
+type figures struct{ start, join, memory, anonymous float64 }
 
 func figuresOf(b *testing.B, dir string) (f figures) {
 	cmd := exec.Command(os.Args[0], "-test.run", "^TestPastServer$", "-test.v")
@@ -303,7 +304,7 @@ func figuresOf(b *testing.B, dir string) (f figures) {
 	if err != nil || !found {
 		b.Fatalf("%v: %s", err, out)
 	}
-	if _, err := fmt.Sscan(line, &f.start, &f.join, &f.memory); err != nil {
+	if _, err := fmt.Sscan(line, &f.start, &f.join, &f.memory, &f.anonymous); err != nil {
 		b.Fatal(err)
 	}
 	return f
@@ -326,5 +327,6 @@ func BenchmarkHistory(b *testing.B) {
 		fmt.Printf("bench history_start_fresh %.2f s\nbench history_start %.2f s\n", f.start, o.start)
 		fmt.Printf("bench history_join_fresh %.2f ms\nbench history_join %.2f ms\n", f.join, o.join)
 		fmt.Printf("bench history_memory_fresh %.0f MB\nbench history_memory %.0f MB\nbench history_memory_ratio %.2f x\n", f.memory, o.memory, o.memory/f.memory)
+		fmt.Printf("bench history_anonymous_fresh %.0f MB\nbench history_anonymous %.0f MB\n", f.anonymous, o.anonymous) // without the program's own file
 	}
 }

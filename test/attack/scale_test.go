@@ -35,8 +35,11 @@ func TestScale(t *testing.T) {
 		w := newWorld(t)
 		w.scale("", n, w)
 		return
+	case "leader":
+		scaleLeader(t, n/3)
+		return
 	default:
-		t.Fatalf("unknown PART %q: use storm, or leave it out to run everything", part)
+		t.Fatalf("unknown PART %q: use storm or leader, or leave it out to run everything", part)
 	}
 	t.Run("alone", func(t *testing.T) {
 		w := newWorld(t)
@@ -44,13 +47,16 @@ func TestScale(t *testing.T) {
 		end()
 		w.beatFast(agents, n)
 	})
-	t.Run("leader", func(t *testing.T) { // what deciding costs, while another process has the connections
-		c := newCluster(t)
-		gateway := c.add("--gateway-for", "host")
-		leads, _ := c.leader()
-		leads.says("gateway for", "status")
-		leads.scale("leader_", n/3, gateway)
-	})
+	t.Run("leader", func(t *testing.T) { scaleLeader(t, n/3) })
+}
+
+// scaleLeader measures what deciding costs, while another process has the connections.
+func scaleLeader(t *testing.T, n int) {
+	c := newCluster(t)
+	gateway := c.add("--gateway-for", "host")
+	leads, _ := c.leader()
+	leads.says("gateway for", "status")
+	leads.scale("leader_", n, gateway)
 }
 
 // The targets of a standalone server, and the peer's figure beside them.
@@ -87,7 +93,9 @@ func (w *World) scale(prefix string, n int, front *World) (third []*Agent, end f
 		fmt.Printf("bench agents_per_gb_peer %d count\nbench agents_per_gb_target %d count\n", agentsPerGBPeer, agentsPerGBTarget)
 	}
 	measure("rest", func() { time.Sleep(time.Minute) })
-	perGB("agents_per_gb_at_rest")
+	if perGB("agents_per_gb_at_rest"); os.Getenv("AFLOAT_SCALE_PART") == "leader" {
+		return agents[:n/3], end
+	}
 	measure("hosts_list", func() { w.check(w.Get(api.PathHosts, nil, nil)) })
 	before := w.told()
 	elapsed, limit := measure("storm", func() { front.Kill(); front.Start(); w.back(n, before) })
