@@ -145,7 +145,7 @@ func (s *Server) changeHost(ctx context.Context, id fleet.HostID, change func(*e
 	}
 	return tell(context.WithoutCancel(ctx), s, func(o *owner) { // it is done, whether or not the asker waits
 		h := cmp.Or(o.hosts[id], &host{})
-		h.reg, o.hosts[id], o.dirty = now, h, true
+		h.reg, o.hosts[id], o.dirty = o.shared.registration(now), h, true
 		o.enrol(h)
 	})
 }

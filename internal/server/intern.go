@@ -3,9 +3,14 @@ package server
 import (
 	"crypto/sha256"
 	"encoding/json"
+	"maps"
+	"slices"
 	"unique"
 
+	"github.com/afloat-project/afloat/internal/base/dedup"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 // pool keeps one copy of each distinct value. Its zero value is empty.
@@ -33,13 +38,31 @@ func (p *pool[T]) intern(v *T) *T {
 
 // Parts are the parts of reports that most hosts have in common. Each costs a host one pointer.
 type Parts struct {
-	trust  pool[wire.ModuleTrust]
-	checks pool[wire.SelfCheck]
-	keys   pool[wire.PublisherKeys]
+	trust            pool[wire.ModuleTrust]
+	checks           pool[wire.SelfCheck]
+	keys             pool[wire.PublisherKeys]
+	labels           pool[fleet.Labels]
+	abilities, kinds dedup.Recent[[]wire.Action]
 }
+
+// registration returns r with shared copies of what hosts get from their join token.
+func (s *Parts) registration(r enrol.Registration) enrol.Registration {
+	r.Labels = *s.labels.intern(new(r.Labels))
+	share(&r.Token)
+	share(&r.Mode)
+	return r
+}
+
+func sameActions(a, b *[]wire.Action) bool { return slices.Equal(*a, *b) }
 
 // Share replaces the parts of a report with shared copies. last is the host's previous report.
 func (s *Parts) Share(r, last *wire.Report) {
+	r.Abilities, r.Kinds = *s.abilities.Share(slices.Clip(r.Abilities), sameActions), *s.kinds.Share(slices.Clip(r.Kinds), sameActions)
+	if maps.Equal(r.Labels, last.Labels) {
+		r.Labels = last.Labels
+	} else {
+		r.Labels = *s.labels.intern(new(r.Labels))
+	}
 	if r.ModuleTrust.Equal(last.ModuleTrust) {
 		r.ModuleTrust = last.ModuleTrust
 	} else {
@@ -61,15 +84,19 @@ func (s *Parts) Share(r, last *wire.Report) {
 // With a copy for each host, a pass over a large fleet mostly waits for memory.
 func Strings(r *wire.Report) {
 	share(&r.Kernel.Release, &r.Kernel.Version, &r.Kernel.BuildID, &r.Updates.Digest, &r.Modules.Digest)
+	share(&r.Agent, &r.Unable, &r.Blind, &r.LastBoot, &r.Updates.Error, &r.Facts.OS, &r.Facts.Release, &r.Facts.Arch, &r.Facts.SecureBoot)
 	share(&r.Mode)
 	share(&r.Phase)
 	for i := range r.Live {
 		share(&r.Live[i].Bundle)
+		share(&r.Live[i].Name)
 	}
 }
 
 func share[T ~string](all ...*T) {
 	for _, s := range all {
-		*s = unique.Make(*s).Value()
+		if *s != "" {
+			*s = unique.Make(*s).Value()
+		}
 	}
 }

@@ -1,10 +1,13 @@
 package server
 
 import (
+	"reflect"
 	"strconv"
 	"testing"
 
+	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 func TestHostsShareEqualPartsOfReports(t *testing.T) {
@@ -22,5 +25,33 @@ func TestHostsShareEqualPartsOfReports(t *testing.T) {
 	}
 	if n := len(shared.trust.values); n > maxPooled {
 		t.Errorf("the pool has %d values (limit: %d)", n, maxPooled)
+	}
+}
+
+func TestHostsShareEqualLabels(t *testing.T) {
+	var shared Parts
+	in := func(zone string) fleet.Labels {
+		return shared.registration(enrol.Registration{Labels: fleet.Labels{"zone": zone}}).Labels
+	}
+	if first, other, same := in("a"), in("b"), in("a"); reflect.ValueOf(first).Pointer() != reflect.ValueOf(same).Pointer() || other["zone"] != "b" {
+		t.Errorf("got %p and %p for equal labels, and %v for others", first, same, other)
+	}
+}
+
+func TestStoppedHostsKeepTheirOwnOrders(t *testing.T) {
+	s := start(t, t.TempDir(), nil)
+	orders := []wire.Desired{
+		{Host: "h1", Generation: 1, Nonce: "a", Restart: "web"},
+		{Host: "h2", Generation: 2, Nonce: "b", Restart: "web"},
+		{Host: "h3", Generation: 2, Nonce: "c", Restart: "db"},
+	}
+	for _, d := range orders {
+		s.brake.Note("", d)
+	}
+	for _, want := range orders {
+		want.Mode = fleet.ModeObserve
+		if got, _ := s.brake.Halted(want.Host); !reflect.DeepEqual(got, want) {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
 	}
 }

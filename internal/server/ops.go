@@ -63,7 +63,7 @@ func (s *Server) admitted(ctx context.Context, reg enrol.Registration, token str
 	}
 	return tell(ctx, s, func(o *owner) {
 		if o.hosts[reg.Host] == nil {
-			o.hosts[reg.Host] = &host{reg: reg}
+			o.hosts[reg.Host] = &host{reg: o.shared.registration(reg)}
 			o.enrol(o.hosts[reg.Host])
 			o.dirty = true
 		}

@@ -146,7 +146,7 @@ func (o *owner) loadHosts(ctx context.Context) error {
 	}
 	for _, r := range regs {
 		r.Name = wire.Line(r.Name, len(r.Name)) // it once went in as it came
-		o.hosts[r.Host] = &host{reg: r}
+		o.hosts[r.Host] = &host{reg: o.shared.registration(r)}
 	}
 	o.server.uses = enrol.NewUses(regs)
 	reports, err := o.store.Reports(ctx)
@@ -157,6 +157,7 @@ func (o *owner) loadHosts(ctx context.Context) error {
 	for i := range reports {
 		r := &reports[i]
 		if h := o.hosts[r.Report.Host]; h != nil {
+			r.Report.Host = h.reg.Host // one copy of the ID
 			Strings(&r.Report)
 			o.shared.Share(&r.Report, &wire.Report{})
 			last[h.reg.Host], h.told, h.seen, h.loaded, h.offlineSince = &r.Report, r.At, r.At, o.looked, r.OfflineSince

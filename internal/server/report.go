@@ -73,6 +73,7 @@ func (o *owner) heard(id fleet.HostID, r wire.Report, now time.Time) {
 		o.log.Warn("ignored a report from an unknown or revoked host", "host", id)
 		return
 	}
+	id, r.Host = h.reg.Host, h.reg.Host // one copy of the ID, which keeps no message in memory
 	h.seen = now
 	o.view.Heard(id, now)
 	if h.status.Report.Boot == r.Boot && r.Seq < h.status.Report.Seq && !h.rewound(r, now) {

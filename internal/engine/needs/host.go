@@ -49,6 +49,18 @@ type Host struct {
 	FailedChecks state.CheckFailures
 }
 
+// Alike reports whether two hosts differ in nothing but Lacking and Joined.
+func (h *Host) Alike(o *Host) bool {
+	return h.Unknown == o.Unknown && h.Kernel == o.Kernel && h.Acting == o.Acting && h.Offline == o.Offline &&
+		h.Unwilling == o.Unwilling && h.Unable == o.Unable && h.Keyless == o.Keyless && h.NoReboots == o.NoReboots &&
+		h.Aside == o.Aside && h.SameList == o.SameList && h.PolicyChecks == o.PolicyChecks &&
+		slices.Equal(h.Rollouts, o.Rollouts) && slices.Equal(h.Offers, o.Offers) && slices.Equal(h.Rejected, o.Rejected) &&
+		slices.Equal(h.Dropped, o.Dropped) && slices.Equal(h.FailedChecks, o.FailedChecks) &&
+		slices.EqualFunc(h.LeftOut, o.LeftOut, func(a, b packages.LeftOut) bool {
+			return a.Code == b.Code && a.Detail == b.Detail && slices.Equal(a.Packages, b.Packages)
+		})
+}
+
 // HostOf copies the situation of a host. Call it in the event loop.
 func (f *Fleet) HostOf(s *state.State, v *inventory.Inventory, h *inventory.HostStatus, lacks history.Lacking) Host {
 	r := &h.Report

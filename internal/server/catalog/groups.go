@@ -48,8 +48,9 @@ func (r *report) groupHosts() {
 func updatesPackages(p *needs.Policy) bool { return p.Target.Action == policy.Packages }
 
 func (r *report) newGroup(h *host, policies []*needs.Policy, acceptances []*needs.Acceptance, awaits awaiting) *group {
-	g := &group{list: h.list, first: h.name, Situation: needs.Situation{Host: h.Host, Common: r.fleet.Common, Acceptances: slices.Clone(acceptances),
+	g := &group{list: h.list, first: h.name, Situation: needs.Situation{Host: *h.Host, Common: r.fleet.Common, Acceptances: slices.Clone(acceptances),
 		Patches: r.fleet.Patches[h.Kernel], NeedsReboot: awaits&awaitsReboot != 0, NeedsRestart: awaits&awaitsRestart != 0}}
+	g.Lacking, g.Joined = h.Lacking, h.Joined
 	g.Waits = slices.Clone(h.Waits)
 	for _, p := range policies {
 		if updatesPackages(p) {

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/dedup"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/history"
 	"github.com/afloat-project/afloat/internal/engine/index"
@@ -24,6 +25,7 @@ type Snapshot struct {
 	Lacking func(fleet.HostID) history.Lacking
 
 	hosts      []host // in the order of their IDs
+	alike      dedup.Recent[needs.Host]
 	lists      []inventory.DatedList
 	indexes    map[string]int // in lists, by digest
 	advisories *advisory.Data
@@ -36,7 +38,11 @@ type Snapshot struct {
 }
 
 type host struct {
-	needs.Host
+	// Host is shared by hosts that are alike. Lacking and Joined replace its fields, which are zero.
+	*needs.Host
+	history.Lacking
+	Joined time.Time
+
 	id      fleet.HostID
 	name    string
 	labels  fleet.Labels
@@ -91,7 +97,10 @@ func (s *Snapshot) AddHost(st *state.State, v *inventory.Inventory, h *inventory
 		s.indexes[digest] = i
 	}
 	s.inUse = s.inUse || h.Report.Can(wire.ActionPackages)
-	s.hosts = append(s.hosts, host{s.fleet.HostOf(st, v, h, s.Lacking(h.ID)), h.ID, cmp.Or(h.Name, string(h.ID)), h.Labels, i, h.Report.Pending})
+	own := s.fleet.HostOf(st, v, h, s.Lacking(h.ID))
+	common := own
+	common.Lacking, common.Joined = history.Lacking{}, time.Time{}
+	s.hosts = append(s.hosts, host{s.alike.Share(common, (*needs.Host).Alike), own.Lacking, own.Joined, h.ID, cmp.Or(h.Name, string(h.ID)), h.Labels, i, h.Report.Pending})
 }
 
 // shown returns a time of the server's clock as the API has it.

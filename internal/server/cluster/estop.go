@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +19,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/dedup"
 	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/task"
 	"github.com/afloat-project/afloat/internal/base/wait"
@@ -41,6 +43,7 @@ type EmergencyStop struct {
 	running context.Context // ends when everything is stopped
 	end     context.CancelFunc
 	told    map[fleet.HostID]toldHost
+	orders  dedup.Recent[wire.Desired]
 	asked   map[fleet.HostID]bool // since the last stop or resume
 	unsaved bool
 	untold  bool            // see news
@@ -51,8 +54,11 @@ type EmergencyStop struct {
 
 // toldHost is a host by name, and what it was told last.
 type toldHost struct {
-	name    string
-	desired *wire.Desired // nil until it asks
+	name string
+	// desired is nil until it asks. Hosts share it, so it has no Host, Generation and Nonce.
+	desired    *wire.Desired
+	generation uint64
+	nonce      string
 }
 
 // stopFile is what is kept of it beside the store.
@@ -222,7 +228,10 @@ func (b *EmergencyStop) spare() {
 func (b *EmergencyStop) Note(name string, d wire.Desired) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.told[d.Host], b.asked[d.Host] = toldHost{name, &d}, true
+	common := d
+	common.Host, common.Generation, common.Nonce = "", 0, ""
+	shared := b.orders.Share(common, func(x, y *wire.Desired) bool { return x.Rollout == y.Rollout && reflect.DeepEqual(x, y) })
+	b.told[d.Host], b.asked[d.Host] = toldHost{name, shared, d.Generation, d.Nonce}, true
 }
 
 // Expect notes a host that has yet to ask this server: a stop is not to pass it over in silence.
@@ -247,6 +256,7 @@ func (b *EmergencyStop) Halted(id fleet.HostID) (wire.Desired, bool) {
 	last, halted := b.told[id].desired, wire.Desired{}
 	if last != nil {
 		halted, b.asked[id] = *last, true
+		halted.Host, halted.Generation, halted.Nonce = id, b.told[id].generation, b.told[id].nonce
 	}
 	halted.Mode = fleet.ModeObserve
 	return halted, last != nil

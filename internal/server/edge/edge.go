@@ -8,11 +8,11 @@ import (
 	"net"
 	"runtime"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/quota"
 	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
@@ -35,15 +35,16 @@ type Edge struct {
 	identity *enrol.Identity
 	// strangers measures addresses, known those who belong here, room the connections.
 	strangers, known, proofs *quota.Meter
-	enrolled                 sync.Map // nkeys of the hosts that belong here
-	nkeys                    sync.Map // the same by host
 	keys                     sync.Map // enrol.Access of people elsewhere, by id
 	regulars                 *regulars
 	turns                    *turns // for the handshakes of these
 	room                     Room
 
-	hosts          atomic.Int64  // the size of enrolled
 	signatureCheck time.Duration // measured before hosts load the server
+
+	hostsMu  sync.RWMutex            // guards enrolled and nkeys
+	enrolled map[string]bool         // nkeys of the hosts that belong here
+	nkeys    map[fleet.HostID]string // the same by host
 
 	mu        sync.Mutex // guards natsAddr and httpsURLs
 	natsAddr  net.Addr
@@ -109,21 +110,31 @@ func (e *Edge) URL() string {
 
 // Belongs notes whether a host may come.
 func (e *Edge) Belongs(reg enrol.Registration) {
+	e.hostsMu.Lock()
+	defer e.hostsMu.Unlock()
+	if e.enrolled == nil {
+		e.enrolled, e.nkeys = map[string]bool{}, map[fleet.HostID]string{}
+	}
 	if reg.Revoked.IsZero() {
-		if _, known := e.enrolled.Swap(reg.NKey, true); !known {
-			e.hosts.Add(1)
-		}
-		e.nkeys.Store(reg.Host, reg.NKey)
+		e.enrolled[reg.NKey], e.nkeys[reg.Host] = true, reg.NKey
 		return
 	}
-	if _, known := e.enrolled.LoadAndDelete(reg.NKey); known {
-		e.hosts.Add(-1)
-	}
-	e.nkeys.Delete(reg.Host)
+	delete(e.enrolled, reg.NKey)
+	delete(e.nkeys, reg.Host)
 }
 
 // Enrolled returns the number of hosts that may connect.
-func (e *Edge) Enrolled() int { return int(e.hosts.Load()) }
+func (e *Edge) Enrolled() int {
+	e.hostsMu.RLock()
+	defer e.hostsMu.RUnlock()
+	return len(e.enrolled)
+}
+
+func (e *Edge) isEnrolled(nkey string) bool {
+	e.hostsMu.RLock()
+	defer e.hostsMu.RUnlock()
+	return e.enrolled[nkey]
+}
 
 func urls(scheme string, advertise []string, addr net.Addr) []string {
 	if addr == nil {
@@ -198,11 +209,13 @@ func (e *Edge) expel(ctx context.Context, refused func(audit.Entry)) {
 		case <-ctx.Done():
 			return
 		case id := <-e.Quotas.Excess:
-			nkey, known := e.nkeys.Load(id)
+			e.hostsMu.RLock()
+			nkey, known := e.nkeys[id]
+			e.hostsMu.RUnlock()
 			if !known {
 				continue
 			}
-			e.NATS.Expel(nkey.(string))
+			e.NATS.Expel(nkey)
 			refused(audit.Entry{Who: audit.HostActor(string(id)), What: "host.flood", Target: string(id),
 				Reason: "the host far exceeded its message rate limit, so its connections were closed"})
 		}

@@ -56,7 +56,7 @@ func (e *Edge) Returned(id fleet.HostID, remote net.Addr) {
 // has his own account, whatever strangers at his address do. A host waits for its
 // turn, which is to be ended once the handshake is computed. mark is for a browser's tickets.
 func (e *Edge) greet(hello *tls.ClientHelloInfo, conf *tls.Config) (end func(), mark string, err error) {
-	host := wire.Greeter(hello.SupportedProtos, func(nkey string) bool { _, ok := e.enrolled.Load(nkey); return ok })
+	host := wire.Greeter(hello.SupportedProtos, e.isEnrolled)
 	who := cmp.Or(host, e.keyIn(hello.SupportedProtos))
 	if who == "" && e.cfg.Public.Proxies.Trusts(hello.Conn.RemoteAddr().String()) {
 		return func() {}, "", nil // its requests are limited by client address instead

@@ -18,16 +18,23 @@ import (
 // truth, and a join writes one of them and nothing else. As one server writes
 // them all, it can count in memory.
 type Uses struct {
-	mu    sync.Mutex                         // guards all below
-	hosts map[string]map[string]Registration // by token, then by nkey
-	names map[string]fleet.HostID            // whose a name is
+	mu    sync.Mutex                 // guards all below
+	hosts map[string]map[string]*use // by token, then by nkey
+	names map[string]fleet.HostID    // whose a name is
 
 	refused map[string]RefusedJoin // by token
 }
 
+// use is the part of a registration that Uses needs.
+type use struct {
+	Host    fleet.HostID
+	Name    string
+	Revoked time.Time
+}
+
 // NewUses counts the uses behind the hosts that have joined, revoked ones included.
 func NewUses(hosts []Registration) *Uses {
-	u := &Uses{hosts: map[string]map[string]Registration{}, names: map[string]fleet.HostID{}, refused: map[string]RefusedJoin{}}
+	u := &Uses{hosts: map[string]map[string]*use{}, names: map[string]fleet.HostID{}, refused: map[string]RefusedJoin{}}
 	for _, r := range hosts {
 		u.add(r)
 	}
@@ -36,9 +43,9 @@ func NewUses(hosts []Registration) *Uses {
 
 func (u *Uses) add(r Registration) {
 	if u.hosts[r.Token] == nil {
-		u.hosts[r.Token] = map[string]Registration{}
+		u.hosts[r.Token] = map[string]*use{}
 	}
-	u.hosts[r.Token][r.NKey] = r
+	u.hosts[r.Token][r.NKey] = &use{r.Host, r.Name, r.Revoked}
 	if r.Revoked.IsZero() {
 		u.names[r.Name] = r.Host
 	}
@@ -50,7 +57,6 @@ func (u *Uses) Free(r Registration) {
 	defer u.mu.Unlock()
 	if old, ok := u.hosts[r.Token][r.NKey]; ok && old.Host == r.Host {
 		old.Revoked = r.Revoked
-		u.hosts[r.Token][r.NKey] = old
 	}
 	if u.names[r.Name] == r.Host {
 		delete(u.names, r.Name)
@@ -96,7 +102,9 @@ func (u *Uses) redeem(t Token, req wire.JoinRequest, host fleet.HostID, now time
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if r, ok := u.hosts[t.ID][req.NKey]; ok {
+	if first, ok := u.hosts[t.ID][req.NKey]; ok {
+		r := t.register(req, first.Host, now) // only stored if the first write failed
+		r.Name, r.Revoked = first.Name, first.Revoked
 		return r, nil
 	}
 	if used := len(u.hosts[t.ID]); used >= t.Uses {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -190,14 +191,15 @@ func (c *registryCopy) begin(all map[place]entry) error {
 
 // replace is begin for a caller that closes the old file itself.
 func (c *registryCopy) replace(all map[place]entry) error {
-	var data []byte
+	lines := make([][]byte, 0, len(all))
 	for _, e := range all {
 		line, err := e.line(c.owner)
 		if err != nil {
 			return fmt.Errorf("copy %s %s: %w", e.Bucket, e.Key, err)
 		}
-		data = append(data, line...)
+		lines = append(lines, line)
 	}
+	data := slices.Concat(lines...)
 	err := durable.WriteIn(c.dir, copyName, data, 0o600)
 	if err == nil {
 		c.file, err = c.dir.OpenFile(copyName, os.O_WRONLY|os.O_APPEND, 0)

@@ -95,6 +95,9 @@ func put(ctx context.Context, kv jetstream.KeyValue, key string, revision uint64
 // questions without a word, and whoever is about to lead keeps all others from it meanwhile.
 const firstPatience = 2 * time.Second
 
+// maxReserved bounds the room that a list makes for the values that a bucket announces.
+const maxReserved = 100_000
+
 // list reads every value of a bucket. It returns an error rather than a part.
 func list[T any](ctx context.Context, kv jetstream.KeyValue) ([]T, error) {
 	ctx, cancel := context.WithTimeout(ctx, startLimit)
@@ -111,7 +114,7 @@ func list[T any](ctx context.Context, kv jetstream.KeyValue) ([]T, error) {
 				return fmt.Errorf("key %s: %w", e.Key(), err)
 			}
 			index[e.Key()] = len(out)
-			out = append(out, v)
+			out = append(slices.Grow(out, 1+int(min(e.Delta(), maxReserved))), v)
 			return nil
 		})
 		if err == nil {
