@@ -19,6 +19,7 @@ type Meter struct {
 	mu    sync.Mutex // guards what follows
 	left  map[string]level
 	swept time.Time
+	kept  int // keys after the last sweep
 }
 
 type level struct {
@@ -33,6 +34,8 @@ const (
 	// maxKeys bounds how many are told apart. Those beyond share one quota.
 	maxKeys    = 1 << 16
 	sweepEvery = 10 * time.Second
+	// minSweep is the number of keys below which a sweep frees too little.
+	minSweep = 256
 )
 
 // Take says whether who has n left, and takes it if so.
@@ -74,16 +77,18 @@ func (m *Meter) level(who string, now time.Time) level {
 
 // account is the name that who is measured under.
 func (m *Meter) account(who string, now time.Time) string {
-	if _, known := m.left[who]; known || len(m.left) < maxKeys {
+	if _, known := m.left[who]; known {
 		return who
 	}
-	if now.Sub(m.swept) >= sweepEvery {
+	// A key whose quota is full needs no entry. Sweeping after each doubling costs a constant time per key.
+	if n := len(m.left); n >= max(minSweep, 2*m.kept) || n >= maxKeys && now.Sub(m.swept) >= sweepEvery {
 		m.swept = now
 		for k := range m.left {
 			if m.level(k, now).left >= m.rate.Burst {
 				delete(m.left, k)
 			}
 		}
+		m.kept = len(m.left)
 	}
 	if len(m.left) < maxKeys {
 		return who

@@ -2,6 +2,7 @@ package quota
 
 import (
 	"fmt"
+	"strconv"
 	"testing"
 	"time"
 )
@@ -56,5 +57,20 @@ func TestAddress(t *testing.T) {
 		if got := Address(in); got != want {
 			t.Errorf("%q: %q, want %q", in, got, want)
 		}
+	}
+}
+
+func TestOnlyFullQuotasAreForgotten(t *testing.T) {
+	m, now := New(Rate{Burst: 100_000, PerSecond: 1}), time.Unix(0, 0)
+	m.Take("busy", 100_000, now)
+	for i := range 10_000 {
+		now = now.Add(time.Second)
+		m.Take(strconv.Itoa(i), 1, now)
+	}
+	if len(m.left) > 1000 {
+		t.Errorf("the meter keeps %d keys", len(m.left))
+	}
+	if m.Take("busy", 10_001, now) {
+		t.Error("a sweep refilled a used quota")
 	}
 }
