@@ -10,6 +10,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/task"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/metrics"
 )
 
@@ -71,9 +72,10 @@ func (o *owner) silenceRules() (rules map[string]policy.Silence, acting bool) {
 
 func (s *Server) silencedDrains(ctx context.Context, rules map[string]policy.Silence) (all []metrics.Drain, err error) {
 	now, wall := s.clock.Now(), s.clock.Wall()
-	err = s.walk(ctx, func(o *owner, h *host) {
-		d := o.state.Decided(h.reg.Host)
-		if !d.Drained() || !rules[d.Rollout].Enabled() {
+	acting := func(o *owner) ([]fleet.HostID, int) { return o.view.MayBeActing(o.state), hostsPerStep }
+	err = inSteps(ctx, s, acting, func(o *owner, id fleet.HostID) {
+		h, d := o.hosts[id], o.state.Decided(id)
+		if h == nil || !h.reg.Revoked.IsZero() || !d.Drained() || !rules[d.Rollout].Enabled() {
 			return
 		}
 		drain := metrics.Drain{Host: h.enrolled(), Rollout: d.Rollout, Order: d.Act.Nonce}
