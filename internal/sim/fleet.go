@@ -67,11 +67,15 @@ type Times struct {
 	Verify  string `yaml:"verify"`  // for the probes, default 20s
 	Warm    string `yaml:"warm"`    // back in rotation until at full strength, default 0s
 	Spread  string `yaml:"spread"`
+
+	Kexec      string `yaml:"kexec"`      // in place of Boot, default 1m
+	SoftReboot string `yaml:"softReboot"` // in place of Boot, default 15s
 }
 
 // takes are the Times of a group, read.
 type takes struct {
 	drain, boot, replace, act, verify, warm time.Duration
+	kexec, soft                             time.Duration
 	spread                                  float64
 }
 
@@ -84,6 +88,7 @@ func (t Times) read() (out takes, err error) {
 		{"drain", t.Drain, 30 * time.Second, &out.drain}, {"boot", t.Boot, 3 * time.Minute, &out.boot},
 		{"replace", t.Replace, 10 * time.Minute, &out.replace}, {"act", t.Act, 10 * time.Second, &out.act},
 		{"verify", t.Verify, 20 * time.Second, &out.verify}, {"warm", t.Warm, 0, &out.warm},
+		{"kexec", t.Kexec, time.Minute, &out.kexec}, {"softReboot", t.SoftReboot, 15 * time.Second, &out.soft},
 	} {
 		if *x.into = x.usual; x.text == "" {
 			continue
@@ -97,6 +102,9 @@ func (t Times) read() (out takes, err error) {
 	}
 	if out.boot == 0 || out.replace == 0 {
 		return out, errors.New("boot and replace must be longer than 0s")
+	}
+	if out.kexec == 0 {
+		return out, errors.New("kexec must be longer than 0s")
 	}
 	if t.Spread != "" {
 		out.spread, err = parseShare(t.Spread)

@@ -24,7 +24,7 @@ type behavior struct {
 }
 
 var behaviors = []behavior{
-	{action: wire.ActionReboot, takes: func(t takes) time.Duration { return t.boot }, begin: (*host).pickKernel,
+	{action: wire.ActionReboot, takes: func(t takes) time.Duration { return t.boot }, begin: (*host).pickKernel, finish: (*host).softRebooted,
 		has: func(h *host, t policy.Target) bool {
 			return h.kernel.Named(t.Name) || t.Name == "" && h.j.LastExecuted != ""
 		}},

@@ -28,6 +28,8 @@ type machine struct {
 	rules   shield.Rules
 	owner   bool // its owner has taken it out of rotation
 	sent    bool // into the boot that it is in, by order
+
+	rebooted *wire.Rebooted // the last ordered reboot, or nil
 }
 
 // never is when what is stuck is over.
@@ -193,7 +195,11 @@ func (h *host) perform(s *shard, a converge.Action, now time.Duration) {
 	if begin := behaviorOf(a.Does).begin; begin != nil {
 		begin(h, s, a)
 	}
-	if takes := h.about(s, h.group.takes.of(a.Does)); m.sent {
+	takes := h.group.takes.of(a.Does)
+	if a.Does.Boots() {
+		takes = h.startReboot(s, a, now)
+	}
+	if takes = h.about(s, takes); m.sent {
 		h.goDown(s, now, takes)
 	} else {
 		m.acting = new(a)

@@ -24,7 +24,7 @@ var simulatedFacts = wire.Facts{OS: simulatedPlatform.OS, Release: simulatedPlat
 // needsFacts reports whether a run depends on facts. Otherwise hosts report none, which saves memory.
 func needsFacts(orders []ordered) bool {
 	return slices.ContainsFunc(orders, func(o ordered) bool {
-		return o.read.Target.PerHost() || slices.ContainsFunc(o.read.Selectors(), fleet.Selector.UsesFacts)
+		return o.read.Target.PerHost() || o.read.Kexec || o.read.SoftReboot || slices.ContainsFunc(o.read.Selectors(), fleet.Selector.UsesFacts)
 	})
 }
 
@@ -58,8 +58,11 @@ func (a *archive) newestKernel(g *Group) string {
 func (h *host) describe(s *shard, r *wire.Report, now time.Duration) {
 	r.Updates = h.updates(s, now)
 	if s.w.facts {
-		r.Facts = simulatedFacts
+		r.Facts, r.BootWays = simulatedFacts, h.bootWays()
 		r.Facts.Role = s.w.roles[h.i]
+		if h.m != nil && h.m.rebooted.Value().Nonce == h.j.Desired.Nonce {
+			r.Rebooted = h.m.rebooted
+		}
 		if h.rebootedFor == 0 { // all hosts start old enough for target.uptime
 			for i := range s.w.orders {
 				r.UptimeS += s.w.orders[i].read.Target.Uptime.Seconds()

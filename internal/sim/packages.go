@@ -22,6 +22,8 @@ type PackageFaults struct {
 	ListedAt time.Time
 	// NoRefresh is set if the agent takes no such request, and RefreshHangs if it never answers one.
 	NoRefresh, RefreshHangs bool
+	// FirmwareOnly is a host without kexec and soft reboots. With NoWatchdog, nothing resets a hang after kexec.
+	FirmwareOnly, NoWatchdog bool
 	// Lag is how far the host's mirror is behind the repository.
 	Lag time.Duration
 	// Held are the packages that the administrator holds.

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -52,6 +53,11 @@ func (h *host) prepareUpdate(s *shard, a converge.Action, now time.Duration) {
 	default:
 		t := p.resolve(s.at(now))
 		t.nonce, t.rollout = a.Nonce, h.j.Desired.Rollout
+		for i := range t.plan.Units {
+			if u := &t.plan.Units[i]; packages.LatestKernel(h.kernel.Release, u.Packages) != h.kernel.Release {
+				u.Kernel, ready.Update.Kernel = true, packages.LatestKernel(cmp.Or(ready.Update.Kernel, h.kernel.Release), u.Packages)
+			}
+		}
 		p.keep(t, h.j.Installed)
 		if ready.Update.Plan, ready.Update.Nothing = t.plan, len(t.changes) == 0; len(t.changes) > 0 && !ready.Out && h.broken(now) {
 			ready.Code, err = reason.UnhealthyBefore, errors.New("the host is unhealthy before the update: "+noAnswer)

@@ -170,6 +170,10 @@ func (r *runner) flag(_ context.Context, l line) error {
 		edit = func(f *sim.PackageFaults) { f.ListedAt = r.now().Add(-1) }
 	case flag == "lazy-lists":
 		edit = func(f *sim.PackageFaults) { f.ListedAt = time.Time{} }
+	case flag == "firmware-only":
+		edit = func(f *sim.PackageFaults) { f.FirmwareOnly = on }
+	case flag == "no-watchdog":
+		edit = func(f *sim.PackageFaults) { f.NoWatchdog = on }
 	case flag == "no-refresh":
 		edit = func(f *sim.PackageFaults) { f.NoRefresh = on }
 	case flag == "refresh-hangs":
@@ -181,7 +185,7 @@ func (r *runner) flag(_ context.Context, l line) error {
 			}
 		}
 	default:
-		return fmt.Errorf("unknown flag %q; use disk-full, stale, lazy-lists, no-refresh, refresh-hangs, install-fails, undo-fails, service-down, checks-off, checks-unknown or holds-NAME", flag)
+		return fmt.Errorf("unknown flag %q; use disk-full, stale, lazy-lists, no-refresh, refresh-hangs, install-fails, undo-fails, service-down, checks-off, checks-unknown, firmware-only, no-watchdog or holds-NAME", flag)
 	}
 	return r.changeFaults(l.args[0], edit)
 }

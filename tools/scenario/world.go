@@ -87,7 +87,7 @@ func newWorld(ctx context.Context) (*world, error) {
 		return nil, err
 	}
 	// The release is a plain upstream version, so that CVE data can tell which fixes the kernel has.
-	group := sim.Group{Kernel: "6.1.55", Times: sim.Times{Drain: "10s", Boot: "50s", Act: "10s", Verify: "8s"}}
+	group := sim.Group{Kernel: "6.1.55", Times: sim.Times{Drain: "10s", Boot: "50s", Kexec: "20s", SoftReboot: "5s", Act: "10s", Verify: "8s"}}
 	w := &world{dir: dir, agents: sim.NewAgents(sim.Fleet{Groups: []sim.Group{group}}, nil, start),
 		repository: sim.Repository{Platform: platform, Format: packages.Deb}, active: start, livePatches: map[bundle.Digest]int{}}
 	if err := w.startServer(ctx); err != nil {

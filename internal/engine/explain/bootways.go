@@ -63,7 +63,7 @@ func whyLonger(code reason.Code, because string) string {
 func Rebooted(h *state.Host, r *wire.Report) wire.Rebooted {
 	b := h.Act.Rebooted(r)
 	if b.Way == wire.BootFirmware && h.Act.Sample {
-		b.Code, b.Detail = reason.FirmwareSample, ""
+		b.Code, b.Detail = cmp.Or(r.BootWays.NoKexec, reason.FirmwareSample), ""
 	}
 	b.Detail = cmp.Or(b.Detail, whyLonger(b.Code, ""))
 	return b
@@ -111,7 +111,7 @@ func BootGroups(s *state.State, v *inventory.Inventory, p *policy.Policy, now ti
 	}
 	slices.SortStableFunc(groups, func(a, b BootGroup) int { return len(b.Hosts) - len(a.Hosts) })
 	if n := len(unguarded); n > 0 {
-		warnings = append(warnings, fmt.Sprintf(`warning: no watchdog is known to reset %s (%s) if the kernel hangs after kexec; run "afloat host check" for the missing settings`,
+		warnings = append(warnings, fmt.Sprintf(`warning: no watchdog is known to reset %s (%s) if the kernel hangs after kexec; run "afloat host check -o wide" for the missing settings`,
 			fleet.Count(n), humanize.List(unguarded, 3, n)))
 	}
 	return groups, warnings

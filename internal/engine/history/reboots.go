@@ -19,11 +19,9 @@ type rebootTimes struct {
 }
 
 type rebootStart struct {
-	nonce, boot string
-	seq         uint64
-	at          int64
-	// announced is set once the host has reported that the reboot begins.
-	announced bool
+	nonce string
+	seq   uint64
+	at    int64
 }
 
 func (t rebootTimes) noteFirmware(h *inventory.HostStatus, seconds int32) {
@@ -42,8 +40,9 @@ func (o *Observer) observeReboot(h *inventory.HostStatus, d *state.Host) {
 	b, start := d.Act.Rebooted(r), o.reboots.started[h.ID]
 	switch r.Phase {
 	case wire.PhaseDraining, wire.PhasePerforming:
-		if start.nonce != d.Act.Nonce || !start.announced && start.boot == r.Boot && start.seq != r.Seq {
-			o.reboots.started[h.ID] = rebootStart{d.Act.Nonce, r.Boot, r.Seq, o.now, b.Way != ""}
+		// This phase continues after a soft reboot. Those reports have a way, or are an agent's first and have no BootWays.
+		if b.Way == "" && r.BootWays.Known() && (start.nonce != d.Act.Nonce || start.seq != r.Seq) {
+			o.reboots.started[h.ID] = rebootStart{d.Act.Nonce, r.Seq, o.now}
 		}
 		return
 	case wire.PhaseWarming, wire.PhaseApplied, wire.PhaseIdle:
@@ -58,7 +57,7 @@ func (o *Observer) observeReboot(h *inventory.HostStatus, d *state.Host) {
 	m, took := o.edit(slot), int32(o.now-start.at)
 	m.Rebooted = checksum(b.Nonce)
 	once := b.Code != reason.SoftRebootFailed && (r.UpdateResult == nil || r.UpdateResult.Installations <= 1)
-	timed := once && start.nonce == b.Nonce && (b.Way == wire.BootSoft || start.boot != r.Boot)
+	timed := once && start.nonce == b.Nonce
 	switch {
 	case b.Way == wire.BootFirmware && timed:
 		m.FirmwareS = took
