@@ -145,6 +145,10 @@ bench-apply: setup build ## Compare the agent's apply with a bare module load, i
 	@CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o bin/bench-applier ./tools/bench/applier
 	$(GO) run ./tools/bench -part guest
 
+bench-call: setup build ## Count the instructions that a live patch adds to each call of a function, in a guest (1 minute)
+	@CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o bin/bench-applier ./tools/bench/applier
+	$(GO) run ./tools/bench -part calls
+
 bench-idle: setup build ## Compare the idle agent's processor time and memory with the node exporter's (3 minutes)
 	$(GO) run ./tools/bench/idle
 

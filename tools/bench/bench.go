@@ -49,7 +49,7 @@ func Run(ctx context.Context, o Options) error {
 	if _, err := b.afloat(ctx, nil, "keygen", "-o", b.file("publisher")); err != nil {
 		return err
 	}
-	do := map[string]func(context.Context) error{"sizes": b.sizes, "builds": b.builds, "guest": b.guest, "many": b.many}
+	do := map[string]func(context.Context) error{"sizes": b.sizes, "builds": b.builds, "guest": b.guest, "calls": b.calls, "many": b.many}
 	for _, part := range o.Parts {
 		if do[part] == nil {
 			return fmt.Errorf("unknown benchmark %q", part)
@@ -62,7 +62,7 @@ func Run(ctx context.Context, o Options) error {
 }
 
 // Parts are all that can be measured.
-func Parts() []string { return []string{"sizes", "builds", "guest", "many"} }
+func Parts() []string { return []string{"sizes", "builds", "guest", "calls", "many"} }
 
 type bench struct{ Options }
 

@@ -36,7 +36,7 @@ func (b *bench) guest(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return b.withGuest(ctx, func(l *lab.Lab, h *lab.Host) error {
+	return b.withGuest(ctx, nil, func(l *lab.Lab, h *lab.Host) error {
 		if err := b.daemon(ctx, l, h); err != nil {
 			return err
 		}
@@ -60,7 +60,7 @@ func (b *bench) guest(ctx context.Context) error {
 }
 
 // withGuest does something with a lab of one guest, and ends that.
-func (b *bench) withGuest(ctx context.Context, do func(*lab.Lab, *lab.Host) error) (err error) {
+func (b *bench) withGuest(ctx context.Context, env []string, do func(*lab.Lab, *lab.Host) error) (err error) {
 	dir := b.file("lab")
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
@@ -69,7 +69,7 @@ func (b *bench) withGuest(ctx context.Context, do func(*lab.Lab, *lab.Host) erro
 		err = errors.Join(err, e, os.RemoveAll(dir))
 	}()
 	b.say("booting a guest")
-	_, err = b.afloat(ctx, nil, "lab", "up", "--dir", dir, "--hosts", "1", "--kernel", b.Kit.Ref.String(), "--module", "netconsole",
+	_, err = b.afloat(ctx, env, "lab", "up", "--dir", dir, "--hosts", "1", "--kernel", b.Kit.Ref.String(), "--module", "netconsole",
 		"--publisher-key", b.file("publisher.pub"))
 	if err != nil {
 		return err

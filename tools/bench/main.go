@@ -34,7 +34,7 @@ func measure(ctx context.Context) error {
 	o := Options{Progress: os.Stderr, Emit: func(f Figure) { fmt.Println(f) }}
 	kernel := flag.String("kernel", "debian:6.1.0-47-amd64", "debian:RELEASE")
 	parts := flag.String("part", strings.Join(Parts(), ","), "benchmarks to run")
-	flag.IntVar(&o.Rounds, "rounds", 3, "number of measurements of each single-file build")
+	flag.IntVar(&o.Rounds, "rounds", 3, "number of measurements of each single-file build, and of a patched call")
 	flag.IntVar(&o.Applies, "applies", 20, "number of times to apply the live patch with each method")
 	flag.StringVar(&o.Bin, "bin", "bin", "directory of the programs to measure")
 	flag.Parse()

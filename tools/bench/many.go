@@ -53,7 +53,7 @@ func (b *bench) loadMany(ctx context.Context) error {
 		return fmt.Errorf("the live patch replaces %d functions, expected at least %d", n, 2*manyFiles)
 	}
 	b.say("the live patch replaces %d functions, including callers that inline the changed ones", n)
-	return b.withGuest(ctx, func(_ *lab.Lab, h *lab.Host) error {
+	return b.withGuest(ctx, nil, func(_ *lab.Lab, h *lab.Host) error {
 		if err := h.StopAgent(ctx); err != nil {
 			return err
 		}

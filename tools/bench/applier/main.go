@@ -1,7 +1,7 @@
 // Command bench-applier runs in a guest of the lab. It applies one live patch
 // again and again, by turns through the agent's own code and bare: the system
 // call, and reading sysfs until the transition is over. It prints the
-// milliseconds of each as JSON.
+// milliseconds of each as JSON. With the argument "calls" it times two system calls instead.
 package main
 
 import (
@@ -41,8 +41,11 @@ type applier struct {
 }
 
 func run(ctx context.Context, args []string) error {
+	if len(args) == 1 && args[0] == "calls" {
+		return printCallCost()
+	}
 	if len(args) != 4 {
-		return errors.New("want BUNDLE MODULE.ko NAME ROUNDS")
+		return errors.New("want BUNDLE MODULE.ko NAME ROUNDS, or calls")
 	}
 	rounds, err := strconv.Atoi(args[3])
 	if err != nil {
