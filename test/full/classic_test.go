@@ -2,6 +2,7 @@ package full
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
 	"testing"
 )
@@ -24,4 +25,14 @@ func (a *archive) offer(version string, build func(version string) string) {
 func (f *fleet) rollWithin(name, limits string) (id string) {
 	f.Helper()
 	return f.start(fmt.Sprintf("name: %s\ntarget: {packages: security}\nwaves: [{size: 100%%, soak: 0s}]\n%s\n", name, limits))
+}
+
+// debianFiles returns the files of Debian packages.
+func (f *fleet) debianFiles(names ...string) []string {
+	f.Helper()
+	dir := f.TempDir()
+	f.local(dir, "apt-get", append([]string{"download"}, names...)...)
+	debs, err := filepath.Glob(dir + "/*.deb")
+	f.must(err)
+	return debs
 }
