@@ -1,13 +1,13 @@
 # The rolling update that the packages benchmark compares afloat with.
 - hosts: all
   connection: lab
-  serial: 1
+  serial: 25%
   gather_facts: false
   vars:
     ansible_python_interpreter: /usr/bin/python3
   tasks:
     - name: Drain
-      ansible.builtin.command: python3 haproxy.py {{ haproxy }} {{ inventory_hostname }} drain
+      haproxy: {socket: "{{ haproxy }}", host: "{{ inventory_hostname }}", state: drain}
       delegate_to: localhost
       connection: local
     - name: Update
@@ -18,11 +18,9 @@
       ansible.builtin.systemd:
         name: nginx
         state: restarted
-    - name: Check for failed units
-      ansible.builtin.command: systemctl is-system-running
-    - name: Check the site
-      ansible.builtin.command: /etc/afloat/checks.d/site
+    - name: Check the units and the site
+      ansible.builtin.shell: systemctl is-system-running && /etc/afloat/checks.d/site
     - name: Return to rotation
-      ansible.builtin.command: python3 haproxy.py {{ haproxy }} {{ inventory_hostname }} ready
+      haproxy: {socket: "{{ haproxy }}", host: "{{ inventory_hostname }}", state: ready}
       delegate_to: localhost
       connection: local

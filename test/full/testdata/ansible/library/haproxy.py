@@ -1,13 +1,16 @@
-"""haproxy.py SOCKET HOST drain|ready: sets a server's state, and waits until it is idle or up.
+#!/usr/bin/python3
+"""An Ansible module that sets a server's state, and waits until it is idle or up.
 
 It stands in for community.general.haproxy, which is not part of ansible-core.
 """
 import csv
 import socket
-import sys
 import time
 
-path, host, state = sys.argv[1:]
+from ansible.module_utils.basic import AnsibleModule
+
+module = AnsibleModule({name: {"required": True} for name in ("socket", "host", "state")})
+path, host, state = module.params["socket"], module.params["host"], module.params["state"]
 
 
 def ask(command):
@@ -21,6 +24,6 @@ ask(f"set server hosts/{host} state {state}")
 for _ in range(600):
     row = next(r for r in csv.DictReader(ask("show stat hosts 4 -1")) if r["svname"] == host)
     if row["scur"] == "0" if state == "drain" else row["status"] == "UP":
-        sys.exit()
+        module.exit_json(changed=True)
     time.sleep(0.1)
-sys.exit(f"{host} is {row['status']} with {row['scur']} sessions")
+module.fail_json(f"{host} is {row['status']} with {row['scur']} sessions")

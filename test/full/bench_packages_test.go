@@ -1,0 +1,170 @@
+package full
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/wait"
+)
+
+// updateBench installs Debian's update of nginx again and again. The benchmarks print times, and assert none.
+type updateBench struct {
+	*archive
+	update   debianUpdate
+	rollouts int
+}
+
+func newUpdateBench(t *testing.T, hosts int) *updateBench {
+	t.Helper()
+	f := containers(t, hosts, append(packagesFlags, "--agent-flag=--settle-for=0s", "--install=python3-apt")...) // Python is for Ansible's modules
+	f.addSiteCheck()
+	u := f.downloadUpdate("nginx")
+	return &updateBench{archive: f.newArchive(u.newFiles...), update: u}
+}
+
+// reset installs the old versions and empties the download caches. It stops the agents, which would
+// slow the other side by listing the updates after each installation.
+func (b *updateBench) reset() {
+	b.everywhere("systemctl stop afloat-agent\nrm -rf /var/lib/afloat/packages")
+	b.install(b.update.oldFiles...)
+	b.must(b.Proxy().WaitAllUp(b.Context()))
+}
+
+// startAgents returns once the agents have reported the update and finished starting.
+func (b *updateBench) startAgents() {
+	b.everywhere("systemctl start afloat-agent")
+	b.awaitUpdate("nginx")
+	time.Sleep(time.Second)
+}
+
+// timed returns how long update takes, and checks that it has updated every host.
+func (b *updateBench) timed(update func()) time.Duration {
+	start := time.Now()
+	update()
+	took := time.Since(start)
+	b.hasVersions(b.update, b.update.newVersions, b.Hosts()...)
+	return took
+}
+
+func (b *updateBench) rollOut(unavailable string) {
+	b.rollouts++
+	b.afloat("rollout", "watch", b.rollWithin(fmt.Sprint("bench", b.rollouts), "unavailable: "+unavailable), "--timeout", "5m")
+}
+
+// printRatio prints the medians of both sides, and their ratio.
+func printRatio(name, peer string, ours, theirs []time.Duration) {
+	median := func(d []time.Duration) float64 {
+		slices.Sort(d)
+		return (d[len(d)/2] + d[(len(d)-1)/2]).Seconds() / 2
+	}
+	fmt.Printf("bench packages_%s_afloat %.2f s\n", name, median(ours))
+	fmt.Printf("bench packages_%s_%s %.2f s\n", name, peer, median(theirs))
+	fmt.Printf("bench packages_%s_vs_%s %.2f x\n", name, peer, median(ours)/median(theirs))
+}
+
+// TestBenchPackagesRollout updates AFLOAT_HOSTS hosts, a quarter at a time, with Ansible and with afloat.
+func TestBenchPackagesRollout(t *testing.T) {
+	hosts, err := strconv.Atoi(cmp.Or(os.Getenv("AFLOAT_HOSTS"), "20"))
+	if err != nil {
+		t.Fatalf("AFLOAT_HOSTS: %v", err)
+	}
+	b := newUpdateBench(t, hosts)
+	b.reset()
+	ansible := b.timed(func() { b.playbook(b.update.names) })
+	b.reset()
+	b.startAgents()
+	afloat := b.timed(func() { b.rollOut("25%") })
+	printRatio("rollout", "ansible", []time.Duration{afloat}, []time.Duration{ansible})
+}
+
+// TestBenchPackagesDrain compares one host's time out of rotation with a bare installation and restart.
+func TestBenchPackagesDrain(t *testing.T) {
+	b := newUpdateBench(t, 1)
+	b.compareDrain("drained_tiny_index")
+	b.addDebianIndex()
+	b.compareDrain("drained")
+}
+
+// addDebianIndex gives the hosts package lists of a realistic size, on which apt's speed depends:
+// all that this machine is offered, except what the hosts have installed.
+func (b *updateBench) addDebianIndex() {
+	installed := strings.Split(b.script(b.Hosts()[0], `dpkg-query --show --showformat 'Package: ${Package}\n'`), "\n")
+	stanzas := slices.DeleteFunc(strings.Split(b.local("", "apt-cache", "dumpavail"), "\n\n"), func(stanza string) bool {
+		first, _, _ := strings.Cut(stanza, "\n")
+		return slices.Contains(installed, first)
+	})
+	files := maps.Clone(*b.files.Load())
+	files["/debian/Packages"] = []byte(strings.Join(stanzas, "\n\n") + "\n")
+	files["/debian/Release"] = fmt.Appendf(nil, "Date: Wed, 01 Jan 2020 00:00:00 UTC\nSHA256:\n %x %d Packages\n", sha256.Sum256(files["/debian/Packages"]), len(files["/debian/Packages"]))
+	b.files.Store(&files)
+	b.everywhere("echo 'deb [trusted=yes lang=none] " + b.url + " debian/' >/etc/apt/sources.list.d/debian.list")
+	fmt.Printf("bench packages_index %d packages\n", len(stanzas))
+}
+
+func (b *updateBench) compareDrain(name string) {
+	var bare, afloat []time.Duration
+	for range 3 {
+		b.reset()
+		bare = append(bare, b.timed(func() {
+			b.everywhere("DEBIAN_FRONTEND=noninteractive apt-get install -qy " + strings.Join(b.update.names, " ") + "\nsystemctl restart nginx")
+		}))
+		b.reset()
+		b.startAgents()
+		afloat = append(afloat, b.timeOutOfRotation(func() { b.rollOut("100%") }))
+		b.hasVersions(b.update, b.update.newVersions, b.Hosts()...)
+	}
+	printRatio(name, "bare", afloat, bare)
+}
+
+// timeOutOfRotation returns for how long HAProxy sends hosts no requests while do runs, summed over the hosts.
+func (f *fleet) timeOutOfRotation(do func()) (out time.Duration) {
+	ctx, stop := context.WithCancel(f.Context())
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer stop()
+	watcher.Go(func() {
+		last := time.Now()
+		for range wait.Ticks(ctx, 10*time.Millisecond) {
+			backends, err := f.Proxy().Backends(f.Context())
+			if err != nil {
+				f.Error(err)
+				return
+			}
+			now := time.Now()
+			for _, b := range backends {
+				if !strings.HasPrefix(b.Status, "UP") {
+					out += now.Sub(last)
+				}
+			}
+			last = now
+		}
+	})
+	do()
+	return // the deferred calls wait for the last sample
+}
+
+// playbook updates packages with Ansible.
+func (f *fleet) playbook(names []string) {
+	f.Helper()
+	afloat, err := filepath.Abs("../../bin/afloat")
+	if err != nil {
+		f.Fatal(err)
+	}
+	var inventory string
+	for _, h := range f.Hosts() {
+		inventory += h.Name + ","
+	}
+	f.local("testdata/ansible", "env", "AFLOAT="+afloat, "ANSIBLE_HOME="+f.TempDir(), "ANSIBLE_PIPELINING=true", "LC_ALL=C.UTF-8", "PYTHONDONTWRITEBYTECODE=1",
+		"ansible-playbook", "--forks", strconv.Itoa(len(f.Hosts())), "--inventory", inventory, "--extra-vars", "haproxy="+f.Proxy().Socket()+" names="+strings.Join(names, ","), "update.yml")
+}
