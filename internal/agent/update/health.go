@@ -64,12 +64,21 @@ func troubleOf(s unit.Service) *Trouble {
 	return &Trouble{s.Name, "keeps exiting", false}
 }
 
-// daemons returns the named services, or all, without those that cannot tell whether an update is healthy.
+// daemons returns the named services, without those that cannot tell whether an update is healthy.
+// Without names, it returns those that are not stopped, and those that ran before the update.
 func (u *Updater) daemons(ctx context.Context, b baseline, names ...string) ([]unit.Service, error) {
 	if u.Services == nil {
 		return nil, nil
 	}
 	all, err := u.Services.Services(ctx, names...)
+	ended := slices.DeleteFunc(slices.Clone(b.Running), func(name string) bool {
+		return slices.ContainsFunc(all, func(s unit.Service) bool { return s.Name == name })
+	})
+	if err == nil && len(names) == 0 && len(ended) > 0 {
+		var stopped []unit.Service
+		stopped, err = u.Services.Services(ctx, ended...)
+		all = append(all, stopped...)
+	}
 	return slices.DeleteFunc(all, func(s unit.Service) bool {
 		return s.Task || s.Name == agentService || slices.Contains(b.Down, s.Name)
 	}), err

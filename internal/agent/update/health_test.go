@@ -14,7 +14,10 @@ import (
 // oneService is a service manager with one service.
 type oneService struct{ unit.Service }
 
-func (s *oneService) Services(context.Context, ...string) ([]unit.Service, error) {
+func (s *oneService) Services(_ context.Context, names ...string) ([]unit.Service, error) {
+	if len(names) == 0 && s.State == unit.Stopped {
+		return nil, nil
+	}
 	return []unit.Service{s.Service}, nil
 }
 func (*oneService) Revive(context.Context, []string) error      { return errors.ErrUnsupported }

@@ -20,7 +20,7 @@ const (
 	// lookAhead is how many hosts download for each one that is updating. It bounds the load on the archive.
 	lookAhead = 2
 	// Finding the hosts sorts the whole fleet, so a larger one is looked at less often.
-	upcomingEvery, upcomingPerHost = 5 * time.Second, 100 * time.Microsecond
+	upcomingEvery, upcomingPerHost = time.Second, 100 * time.Microsecond
 )
 
 // Refresh updates Sets if that is due, and returns the hosts that are new in it. m may be nil.

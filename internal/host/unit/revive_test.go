@@ -45,3 +45,27 @@ func TestDownAndRevive(t *testing.T) {
 		t.Errorf("got %+v (%v)", all, err)
 	}
 }
+
+func TestServicesLeavesOutOnlyStoppedOnes(t *testing.T) {
+	s := manager(t, map[string]string{
+		"basic.target":   "[Unit]\nWants=ended.service\n",
+		"ended.service":  "[Service]\nExecStart=true\n",
+		"slow.service":   "[Service]\nType=oneshot\nExecStart=sleep 1000\n",
+		"queued.service": "[Unit]\nWants=slow.service\nAfter=slow.service\n[Service]\nExecStart=sleep 1000\n",
+	})
+	if err := s.Restart(t.Context(), "queued.service"); err != nil {
+		t.Fatal(err)
+	}
+	states := func(names ...string) func() error {
+		return func() error {
+			all, err := s.Services(t.Context(), names...)
+			states := map[string]State{}
+			for _, service := range all {
+				states[service.Name] = service.State
+			}
+			return fmt.Errorf("%v (%w)", states, err)
+		}
+	}
+	until(t, states("ended.service"), "map[ended.service:stopped]")
+	until(t, states(), "map[queued.service:starting slow.service:starting]")
+}

@@ -45,10 +45,30 @@ type Service struct {
 const serviceProperties = "Id,LoadState,ActiveState,SubState,Result,Type,RemainAfterExit,Transient,TriggeredBy,UnitFileState,Job,NRestarts," +
 	"ActiveEnterTimestampMonotonic,InactiveExitTimestampMonotonic,ExecMainStartTimestampMonotonic"
 
-// Services returns the named services, or all that systemd has loaded.
+// notStopped returns the names of the services whose state is not Stopped. It is much cheaper than
+// "systemctl show", for which systemd sends several hundred properties of each unit.
+func (s *Systemd) notStopped(ctx context.Context) (names []string, err error) {
+	// Without --all, systemctl leaves out exactly the inactive units that have no job.
+	text, err := s.Ask(ctx, "systemctl", "list-units", "--plain", "--no-legend", "--full", "--type=service")
+	if err != nil {
+		return nil, fmt.Errorf("list services: %w", err)
+	}
+	for line := range strings.Lines(text) {
+		fields := strings.Fields(line) // some versions put a mark before a failed unit
+		if i := slices.IndexFunc(fields, func(f string) bool { return strings.HasSuffix(f, ".service") }); i >= 0 {
+			names = append(names, fields[i])
+		}
+	}
+	return names, nil
+}
+
+// Services returns the named services, or all that are not stopped.
 func (s *Systemd) Services(ctx context.Context, names ...string) ([]Service, error) {
 	if len(names) == 0 {
-		names = []string{"*.service"}
+		var err error
+		if names, err = s.notStopped(ctx); len(names) == 0 {
+			return nil, err
+		}
 	}
 	text, err := s.Ask(ctx, "systemctl", append([]string{"show", "--all", "--property=" + serviceProperties, "--"}, names...)...)
 	if err != nil {
