@@ -16,13 +16,13 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/wait"
+	"github.com/afloat-project/afloat/internal/lab"
 )
 
-// updateBench installs Debian's update of nginx again and again. The benchmarks print times, and assert none.
+// updateBench installs Debian's update of nginx in several ways. The benchmarks print times, and assert none.
 type updateBench struct {
 	*archive
-	update   debianUpdate
-	rollouts int
+	update debianUpdate
 }
 
 func newUpdateBench(t *testing.T, hosts int) *updateBench {
@@ -48,18 +48,17 @@ func (b *updateBench) startAgents() {
 	time.Sleep(time.Second)
 }
 
-// timed returns how long update takes, and checks that it has updated every host.
-func (b *updateBench) timed(update func()) time.Duration {
+// timed returns how long update takes, and checks that it has updated the hosts.
+func (b *updateBench) timed(update func(), hosts ...*lab.Host) time.Duration {
 	start := time.Now()
 	update()
 	took := time.Since(start)
-	b.hasVersions(b.update, b.update.newVersions, b.Hosts()...)
+	b.hasVersions(b.update, b.update.newVersions, hosts...)
 	return took
 }
 
-func (b *updateBench) rollOut(unavailable string) {
-	b.rollouts++
-	b.afloat("rollout", "watch", b.rollWithin(fmt.Sprint("bench", b.rollouts), "unavailable: "+unavailable), "--timeout", "5m")
+func (b *updateBench) rollOut(name, limits string) {
+	b.afloat("rollout", "watch", b.rollWithin(name, limits), "--timeout", "5m")
 }
 
 // printRatio prints the medians of both sides, and their ratio.
@@ -81,19 +80,22 @@ func TestBenchPackagesRollout(t *testing.T) {
 	}
 	b := newUpdateBench(t, hosts)
 	b.reset()
-	ansible := b.timed(func() { b.playbook(b.update.names) })
+	ansible := b.timed(func() { b.playbook(b.update.names) }, b.Hosts()...)
 	b.reset()
 	b.startAgents()
-	afloat := b.timed(func() { b.rollOut("25%") })
+	afloat := b.timed(func() { b.rollOut("bench", "unavailable: 25%") }, b.Hosts()...)
 	printRatio("rollout", "ansible", []time.Duration{afloat}, []time.Duration{ansible})
 }
 
 // TestBenchPackagesDrain compares one host's time out of rotation with a bare installation and restart.
 func TestBenchPackagesDrain(t *testing.T) {
-	b := newUpdateBench(t, 1)
-	b.compareDrain("drained_tiny_index")
-	b.addDebianIndex()
-	b.compareDrain("drained")
+	onlyInASuite(t)
+	t.Run("tiny index", func(t *testing.T) { newUpdateBench(t, 3).compareDrain("drained_tiny_index") })
+	t.Run("Debian's index", func(t *testing.T) {
+		b := newUpdateBench(t, 3)
+		b.addDebianIndex()
+		b.compareDrain("drained")
+	})
 }
 
 // addDebianIndex gives the hosts package lists of a realistic size, on which apt's speed depends:
@@ -114,15 +116,17 @@ func (b *updateBench) addDebianIndex() {
 
 func (b *updateBench) compareDrain(name string) {
 	var bare, afloat []time.Duration
-	for range 3 {
-		b.reset()
+	b.reset()
+	for _, h := range b.Hosts() {
 		bare = append(bare, b.timed(func() {
-			b.everywhere("DEBIAN_FRONTEND=noninteractive apt-get install -qy " + strings.Join(b.update.names, " ") + "\nsystemctl restart nginx")
-		}))
-		b.reset()
-		b.startAgents()
-		afloat = append(afloat, b.timeOutOfRotation(func() { b.rollOut("100%") }))
-		b.hasVersions(b.update, b.update.newVersions, b.Hosts()...)
+			b.script(h, "DEBIAN_FRONTEND=noninteractive apt-get install -qy "+strings.Join(b.update.names, " ")+"\nsystemctl restart nginx")
+		}, h))
+	}
+	b.reset()
+	b.startAgents()
+	for _, h := range b.Hosts() {
+		afloat = append(afloat, b.timeOutOfRotation(func() { b.rollOut(h.Name, "unavailable: 100%\nselect: name="+h.Name) }))
+		b.hasVersions(b.update, b.update.newVersions, h)
 	}
 	printRatio(name, "bare", afloat, bare)
 }
