@@ -84,7 +84,7 @@ type hands struct {
 	prepared   *preparedReboot
 	rebooting  *rebooting
 	startup    *startup
-	drainBegan time.Time
+	polling    polling
 	preparing  chan converge.Ready // takes what comes of the Prepare that is under way, nil for none
 	probing    time.Duration       // CLOCK_BOOTTIME at which the present probes began, 0 for not yet
 	probed     time.Duration       // and when the last of them ended
@@ -92,6 +92,12 @@ type hands struct {
 	loaderRead time.Duration       // CLOCK_BOOTTIME at which the boot loader was last found suitable, 0 to read it again
 
 	failingSince time.Duration // CLOCK_BOOTTIME of the first of the failed Checks in a row
+}
+
+// polling is the kind of the latest action, and since when it has been repeated.
+type polling struct {
+	kind  converge.Kind
+	since time.Time
 }
 
 // handsSeen is the part of converge.Observed that ordered actions are about.
@@ -208,15 +214,15 @@ func (h *Executor) handle(ctx context.Context, a converge.Action) {
 	if a.Kind == converge.Wait || h.Journal.State.Turning == converge.TurningNot {
 		h.hands.startup.returned()
 	}
+	if h.hands.polling.kind != a.Kind {
+		h.hands.polling = polling{a.Kind, time.Now()}
+	}
 	switch a.Kind {
 	case converge.Prepare:
 		h.prepare(ctx, a)
 	case converge.Leave:
 		ready := s.ready
 		s.probes, s.ready, h.hands.probing = converge.Probes{}, converge.Ready{}, 0
-		if a.Record.Kind == converge.RecordLeaving {
-			h.hands.drainBegan = time.Now()
-		}
 		s.outLacking = said(h.leave(ctx, ready))
 		if u := h.hands.updating; u.leaving.IsZero() {
 			u.leaving = time.Now()
@@ -263,13 +269,14 @@ func (h *Executor) Backoff(a converge.Action) time.Duration {
 	if a.Kind == converge.Perform && a.Update != nil && s.update.Waiting != "" {
 		return a.After
 	}
-	if s.update.Busy {
+	if s.update.Busy || a.Kind == converge.Prepare && h.hands.preparing != nil { // the action itself waits for the result
 		return time.Millisecond // so that an order that has arrived is taken first
 	}
-	if a.Kind == converge.Leave && !s.out { // most drains end within moments
-		return min(a.After, 50*time.Millisecond+time.Since(h.hands.drainBegan)/2)
+	// Most of these waits end within moments, and the host is out of rotation meanwhile.
+	if a.Kind == converge.Leave && !s.out || a.Kind == converge.Enter && s.out && s.outBy == "" || a.Kind == converge.Probe && !s.probes.Known {
+		return min(a.After, 50*time.Millisecond+time.Since(h.hands.polling.since)/4)
 	}
-	if a.Kind == converge.Trial && h.hands.trials.running != nil || a.Kind == converge.Prepare && h.hands.preparing != nil || a.Kind == converge.Leave && !s.out || a.Kind == converge.Enter && s.out && s.outBy == "" || a.Kind == converge.Probe && !s.probes.Known {
+	if a.Kind == converge.Trial && h.hands.trials.running != nil {
 		return a.After
 	}
 	return 0
