@@ -155,6 +155,9 @@ bench-idle: setup build ## Compare the idle agent's processor time and memory wi
 bench-reboot: setup packages ## Compare a host's time out of rotation for a reboot with a bare reboot, ROUNDS times (root, 10 minutes)
 	@AFLOAT_SUITE=drain-time AFLOAT_ROUNDS=$(ROUNDS) $(call run,test/full,TestDrainTime,60m) -v | $(figures)
 
+bench-packages: setup packages ## Compare a package rollout on 20 containers with Ansible, and the time out of rotation with bare apt-get (root, 4 minutes)
+	@AFLOAT_SUITE=bench $(call run,test/full,TestBenchPackages.*,30m) -v | $(figures)
+
 bench-gate: ## Measure how often the gate stops good patches, and how early it stops bad ones (minutes)
 	$(GO) run ./tools/gatebench
 
