@@ -1,8 +1,6 @@
 package httpapi
 
 import (
-	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -92,14 +90,14 @@ func failBadRequest(w http.ResponseWriter, err error) {
 
 // Write writes v as JSON. Errors go through Fail or Respond.
 func Write(w http.ResponseWriter, status int, v any) {
-	var b bytes.Buffer
-	if err := json.NewEncoder(&b).Encode(v); err != nil {
+	body, err := encode(v)
+	if err != nil {
 		http.Error(w, `{"error":"cannot encode the response","code":"server-error"}`, http.StatusInternalServerError)
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_, _ = w.Write(b.Bytes()) // the peer may be gone: nobody is left to tell
+	_, _ = body.WriteTo(w) // the peer may be gone: nobody is left to tell
 }
 
 // Address is the caller's, without its port.
