@@ -69,7 +69,7 @@ func (e *entry) image(locate func(string) string) (Image, error) {
 		}
 		files = append(files, locate(name))
 	}
-	return Image{files[0], files[1:], strings.Join(e.args, " ")}, nil
+	return Image{files[0], files[1:], strings.Join(slices.DeleteFunc(slices.Clone(e.args), addedByLoader), " ")}, nil
 }
 
 // Image implements Loader.

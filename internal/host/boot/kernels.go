@@ -271,7 +271,5 @@ func (k *Kernels) outside(release string) (names []string, err error) {
 // runningParameters are those of the running kernel, without what its boot loader added.
 func runningParameters(root string) ([]string, error) {
 	now, err := os.ReadFile(filepath.Join(root, "proc/cmdline"))
-	return slices.DeleteFunc(strings.Fields(string(now)), func(w string) bool {
-		return strings.HasPrefix(w, "BOOT_IMAGE=") || strings.HasPrefix(w, "initrd=")
-	}), err
+	return slices.DeleteFunc(strings.Fields(string(now)), addedByLoader), err
 }

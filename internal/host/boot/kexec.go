@@ -142,6 +142,16 @@ func (k *Kernels) UnloadKexec(ctx context.Context) error {
 // Kexec begins a shutdown that ends in the loaded image.
 func (k *Kernels) Kexec(ctx context.Context) error { return k.shutDown(ctx, "kexec") }
 
+// StartedByLoader reports whether a boot loader started the running kernel. After Kexec, that means a reset.
+func (k *Kernels) StartedByLoader() bool {
+	return slices.ContainsFunc(strings.Fields(k.value("proc/cmdline")), addedByLoader)
+}
+
+// addedByLoader reports whether a kernel parameter is the one that GRUB or systemd-boot adds to an entry's own.
+func addedByLoader(parameter string) bool {
+	return strings.HasPrefix(parameter, "BOOT_IMAGE=") || strings.HasPrefix(parameter, "initrd=")
+}
+
 // kexecScript exists where the init scripts of Debian's kexec-tools are active. At every reboot
 // they start whichever image is loaded, and may first load one themselves.
 const kexecScript = "run/systemd/generator.late/kexec.service"
@@ -151,8 +161,10 @@ func (k *Kernels) bypassKexecScripts(ctx context.Context) error {
 	if !k.hasAny(kexecScript) {
 		return nil
 	}
-	if k.value(kexecLoaded) == "1" {
-		return fmt.Errorf("%w: /etc/init.d/kexec would start the loaded kexec image instead of the boot loader; run \"kexec --unload\"", ErrForNow)
+	if k.value(kexecLoaded) == "1" { // whoever loaded the image, a reboot through the firmware discards it
+		if err := k.onSlot(ctx, lockSlot+"kexec --unload --kexec-syscall-auto 9>&-"); err != nil {
+			return fmt.Errorf("%w: cannot unload the kexec image, which /etc/init.d/kexec would start instead of the boot loader: %w", ErrForNow, err)
+		}
 	}
 	// The scripts remove the file when they obey it.
 	const script = `for f in "$1"/etc/default/kexec "$1"/etc/default/kexec.d/*; do [ ! -f "$f" ] || . "$f"; done; ` +

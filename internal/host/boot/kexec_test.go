@@ -108,8 +108,13 @@ func TestKexecScriptsAreBypassed(t *testing.T) {
 		}
 	}
 	put(t, k, kexecLoaded, "1")
+	if err := k.Reboot(t.Context()); err != nil || k.value(kexecLoaded) != "0" {
+		t.Errorf("another program's image would be started, or stops the reboot: %v", err)
+	}
+	put(t, k, kexecLoaded, "1")
+	put(t, k, "locked-down", "")
 	if err := k.Reboot(t.Context()); !errors.Is(err, ErrForNow) {
-		t.Errorf("with another program's image: %v", err)
+		t.Errorf("with an image that cannot be unloaded: %v", err)
 	}
 }
 
@@ -140,5 +145,16 @@ func TestSoftRebootStaysOnItsRoot(t *testing.T) {
 	must(t, k.CanSoftReboot())
 	if put(t, k, "run/nextroot/etc/os-release", "x"); k.CanSoftReboot() == nil {
 		t.Error("allowed with another root file system")
+	}
+}
+
+func TestKexecIsToldFromAReset(t *testing.T) {
+	k := kexecHost(t)
+	change(t, k, entryOf(newer), "new=1", "BOOT_IMAGE=/copied")
+	must(t, k.LoadKexec(t.Context(), newer))
+	for line, want := range map[string]bool{k.value("line"): false, "BOOT_IMAGE=/vmlinuz ro": true, `initrd=\debian\initrd ro`: true} {
+		if put(t, k, "proc/cmdline", line); k.StartedByLoader() != want {
+			t.Errorf("%q: want %v", line, want)
+		}
 	}
 }
