@@ -104,11 +104,13 @@ func TestBootWayBackIsTheFirmware(t *testing.T) {
 			}
 			p.start()
 			p.orderShort(newKernel, web2)
-			if p.rebootsBy(wire.BootKexec); fault == "unhealthy" {
+			p.rebootsBy(wire.BootKexec)
+			if p.rebootsBy(wire.BootFirmware); fault == "unhealthy" {
 				p.rebootsBy(wire.BootFirmware)
 			}
 			p.result(p.done(1), true, map[string]reason.Code{newKernel.Name: reason.PackageUnhealthy})
 			p.isDefault(p.loader, oldKernel)
+			p.trustsKexec()
 		})
 	}
 }

@@ -112,6 +112,7 @@ func TestKexec(t *testing.T) {
 			h.isDefault(loader, otherKernel)
 			continue
 		}
+		h.goesDown() // once more, through the firmware
 		h.wait(wire.PhaseFailed, 1, "failed to boot and the host fell back to "+old)
 		h.isDefault(loader, old)
 	}

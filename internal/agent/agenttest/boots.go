@@ -19,15 +19,17 @@ type loader struct {
 	Broken        []string // kernels that do not come up
 	Obstacle      string   // what Prepare says is in the way
 	Short         Short
+	ShortFault    string // see BreakShortWays
 }
 
 // take is the kernel that a boot ends in, and what one that did not come up left behind.
 func (l *loader) take() (release, words string) {
 	release, l.Next = l.Next, ""
-	if l.Short.Requested == wire.BootKexec && l.Short.Image != "" {
+	kexec := l.Short.Requested == wire.BootKexec && l.Short.Image != "" && l.ShortFault != "hangs"
+	if kexec {
 		release = l.Short.Image
 	}
-	l.Short = Short{}
+	l.Short = Short{ByKexec: kexec && !slices.Contains(l.Broken, release)}
 	if slices.Contains(l.Broken, release) {
 		return l.Default, "Kernel panic in " + release
 	}

@@ -58,7 +58,7 @@ func (c Checks) Starting(context.Context) (string, error) { return "", nil }
 // Checks fail where Sicken said so.
 func (c Checks) Checks(context.Context, string) (wrong []string) {
 	err := c.change(func(m *machine) error {
-		if m.ID.Release == m.Sick {
+		if l := m.Loader; m.ID.Release == m.Sick || l.ShortFault == "unhealthy" && (l.Short.ByKexec || l.Short.SoftReboots > 0) {
 			wrong = []string{"the service does not answer"}
 		}
 		return nil

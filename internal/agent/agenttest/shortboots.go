@@ -15,6 +15,7 @@ type Short struct {
 	// Fails is what does not work: load, kexec, soft-reboot, or systemd if that is too old.
 	Fails       string
 	SoftReboots int
+	ByKexec     bool // kexec started this boot
 	Survivor    bool // a service outlives soft reboots
 	Cleared     bool // the request for a reboot was removed
 }
@@ -46,6 +47,18 @@ func (b Boots) CanKexec(string) error { return nil }
 
 // ResetsHang is always nil.
 func (b Boots) ResetsHang(context.Context) error { return nil }
+
+// BreakShortWays gives the machine a lasting fault: it "hangs" after kexec until it is reset,
+// or is "unhealthy" after either short way.
+func (b Boots) BreakShortWays(fault string) error {
+	return b.change(func(m *machine) error { m.Loader.ShortFault = fault; return nil })
+}
+
+// StartedByLoader is the opposite of ByKexec.
+func (b Boots) StartedByLoader() bool {
+	s, err := b.Short(nil)
+	return err == nil && !s.ByKexec
+}
 
 // LoadKexec sets Image.
 func (b Boots) LoadKexec(_ context.Context, release string) error {

@@ -80,6 +80,8 @@ type Action struct {
 	// Kexec and Soft are the short ways that the order allows for a reboot. A soft reboot does not end
 	// the boot: the next agent is asked for the same Perform, and journals its outcome.
 	Kexec, Soft bool
+	// Again is set if the reboot repeats one that did not end well.
+	Again bool
 	// Run is that of a unit which a Perform is to end: if it has ended, that was done before.
 	// For a reboot it is the release of the kernel that was found ready.
 	Run string
@@ -205,6 +207,8 @@ type Observed struct {
 	OutLacking string
 	// Default is the release that a boot takes which nobody ordered, "" if not known.
 	Default string
+	// ShortBoot is the nonce of the order whose newest reboot was by kexec or soft, until its health checks pass.
+	ShortBoot string
 	// Image the machine was made from, "" if not known.
 	Image string
 	// Made is the order by which this machine was made, zero for none.

@@ -8,7 +8,7 @@ import (
 // what rules out a shorter one. Once anything has failed, only the firmware is trusted.
 func (a Action) ShortestWay(pending wire.Pending, release, running string) (way wire.BootWay, because string) {
 	u := a.Update
-	if a.Back || u != nil && (u.Retrying() || u.Reset || u.Cuts > 0) {
+	if a.Back || a.Again || u != nil && (u.Retrying() || u.Reset || u.Cuts > 0) {
 		return wire.BootFirmware, "a revert or an earlier failure"
 	}
 	if release != running || u == nil && a.Object != "" {
@@ -26,4 +26,34 @@ func (a Action) ShortestWay(pending wire.Pending, release, running string) (way 
 		}
 	}
 	return wire.ShortestWay(pending, updated)
+}
+
+// repeatsBoot reboots once more, through the firmware, if the host is unhealthy or has fallen back after
+// a short way. Only that tells a bad change from a host that cannot take the way. Like the way back,
+// it asks for no permit and no veto, because the host may have lost its network.
+func (t *turn) repeatsBoot() bool {
+	last, u := t.j.OrderedAction, t.j.Update
+	if last == nil || last.Nonce != t.o.ShortBoot {
+		return false
+	}
+	release := last.Run
+	if u.Active() {
+		release = u.Release
+	}
+	cause := t.o.Probes.Failed
+	if release != t.o.Kernel.Release {
+		cause = "kernel " + release + " did not come up"
+	}
+	if release == "" || cause == "" {
+		return false
+	}
+	why := "repeating the reboot through the firmware: " + cause
+	if u.Active() {
+		next := u.to(StepBooting)
+		next.Reset = true
+		return !u.Reset && !u.Retrying() && t.advance(next, why)
+	}
+	r := t.record(RecordUnmet)
+	r.Order, r.Nonce, r.Reason, r.Again = t.order, last.Nonce, cause, true
+	return last.Action.Boots() && !last.Again && t.note(r, why)
 }

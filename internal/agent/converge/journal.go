@@ -96,6 +96,8 @@ type Record struct {
 	Run  string     `json:"run,omitempty"`
 	// Soft is set if a soft reboot has carried out a reboot order (acted).
 	Soft bool `json:"soft,omitempty"`
+	// Again is set if the reboot is to be repeated through the firmware (unmet).
+	Again bool `json:"again,omitempty"`
 	// Beyond: let through beyond the limit, because it is the way back.
 	Beyond bool          `json:"beyond,omitempty"`
 	Update *Update       `json:"update,omitempty"`

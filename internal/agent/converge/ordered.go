@@ -123,7 +123,7 @@ func (t *turn) unready(phase wire.Phase) bool {
 // itself. It is done once, whatever the server has ordered since, or has not.
 func (t *turn) goBack() bool {
 	last := t.j.OrderedAction
-	if last == nil || last.Failed == "" || !last.Done || !last.Action.Boots() || last.From == nil || last.Returned ||
+	if last == nil || last.Failed == "" || !last.Done && !last.Again || !last.Action.Boots() || last.From == nil || last.Returned ||
 		t.o.Default == "" || t.o.Default == t.o.Kernel.Release || last.From.Release == t.o.Kernel.Release {
 		return false
 	}
@@ -143,8 +143,9 @@ func (t *turn) disrupts() bool {
 }
 
 func (t *turn) perform(run string) bool {
-	d := t.j.Desired
-	return t.do(Action{Kind: Perform, Phase: wire.PhasePerforming, Does: d.Action, Object: d.Object(), Nonce: d.Nonce, Kexec: d.Kexec, Soft: d.Soft, Run: run, Reason: "about to " + t.what()})
+	d, last := t.j.Desired, t.j.OrderedAction
+	return t.do(Action{Kind: Perform, Phase: wire.PhasePerforming, Does: d.Action, Object: d.Object(), Nonce: d.Nonce, Kexec: d.Kexec, Soft: d.Soft, Run: run,
+		Again: last != nil && last.Nonce == d.Nonce && last.Again, Reason: "about to " + t.what()})
 }
 
 // Acted is the record of what came of a Perform that does not end the boot.
@@ -172,9 +173,13 @@ func (t *turn) underWay() bool {
 		return t.wait(wire.PhaseFailed, 0, "cannot %s: %s; the host fell back to kernel %s", t.what(), last.Failed, t.o.Kernel.Release)
 	case last.Failed != "":
 		return t.wait(wire.PhaseFailed, 0, "cannot %s: %s", t.what(), last.Failed)
+	case !last.Done && last.Again && t.j.Turning == TurningOut: // without a network, the drain cannot be confirmed
+		return t.perform(last.Run)
 	case !last.Done: // neither the boot nor the unit's run has ended yet, or else nothing is done
 		// Its owner may have put the host back since.
 		return t.disrupts() && t.leave() || t.perform(last.Run)
+	case t.repeatsBoot():
+		return true
 	}
 	switch got := t.got(); {
 	case d.Object() == "", t.isOrdered(), got == "":

@@ -31,6 +31,8 @@ type OrderedAction struct {
 	Done bool `json:"done,omitempty"`
 	// Failed says why it did not come to what was ordered, "" if it did or is under way.
 	Failed string `json:"failed,omitempty"`
+	// Again is set once a short reboot is being repeated through the firmware.
+	Again bool `json:"again,omitempty"`
 	// Words are the last of a kernel that crashed on its way up.
 	Words string `json:"words,omitempty"`
 	// Returning: this boot is about to end, to go back to From. Returned: it has.
@@ -106,6 +108,12 @@ func foldActed(j Journal, r Record) (Journal, error) {
 func foldUnmet(j Journal, r Record) (Journal, error) {
 	if j.OrderedAction == nil || j.OrderedAction.Nonce != r.Nonce || !j.OrderedAction.Done || r.Reason == "" {
 		return j, fmt.Errorf("no completed action has nonce %s, or the reason is missing", r.Nonce)
+	}
+	if r.Again {
+		last := *j.OrderedAction
+		last.Again, last.Done, last.Words, last.Boot, last.Began = true, false, "", r.Boot, r.Uptime
+		j.OrderedAction = &last
+		return j, nil
 	}
 	return j.actionFailed(r.Reason), nil
 }

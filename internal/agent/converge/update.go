@@ -178,7 +178,7 @@ func (t *turn) updating() bool {
 	case t.o.ByHand: // the update is the daemon's, and the host stays out of rotation
 		return t.clean() || t.live()
 	case u.Step == StepVerify:
-		return t.verifyUpdate(u)
+		return t.repeatsBoot() || t.verifyUpdate(u)
 	case !status.Busy && !status.Undrainable && t.leave(): // a boot, a package or the health checks may have undone the drain
 		return true
 	case u.Step == StepReboot:
@@ -205,6 +205,7 @@ func (t *turn) performStep(u Update) bool {
 	switch {
 	case u.Step == StepBooting:
 		a.Does, a.Object, a.Run, a.Back, a.Reason = wire.ActionReboot, u.Release, u.Release, u.Back, "rebooting into kernel "+u.Release
+		a.Again = u.Reset && !u.Retrying()
 		if d := &t.j.Desired; d.Nonce == u.Nonce {
 			a.Kexec, a.Soft = d.Kexec, d.Soft
 		}

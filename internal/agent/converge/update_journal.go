@@ -70,7 +70,8 @@ type Update struct {
 	Back    bool   `json:"back,omitempty"`
 	// Cuts counts the boots that interrupted StepChange, or the way back to it.
 	Cuts int `json:"cuts,omitempty"`
-	// Reset is set once an unexplained boot has interrupted the health checks of this trial.
+	// Reset is set once an unexplained boot has interrupted the health checks of this trial,
+	// or they have failed after a short reboot.
 	Reset  bool    `json:"reset,omitempty"`
 	Search *Search `json:"search,omitempty"`
 	// HookFailed is set once a hook has failed with new packages.

@@ -249,7 +249,7 @@ func (t *Tx) write(r converge.Record, sync bool) error {
 	}
 	t.j.State, t.j.sum, t.j.inode, t.j.mtime = next, sum, inodeOf(info), info.ModTime()
 	t.j.size += int64(len(line))
-	if t.j.size > compactAt || r.Soft { // an older agent rejects that record, but reads the state after it
+	if t.j.size > compactAt || r.Soft || r.Again { // an older agent cannot apply these records, but reads the state after them
 		return t.compact()
 	}
 	return nil

@@ -30,6 +30,7 @@ type ShortBoots interface {
 	UnloadKexec(ctx context.Context) error
 	Kexec(ctx context.Context) error
 	ResetsHang(ctx context.Context) error
+	StartedByLoader() bool
 
 	CanSoftReboot() error
 	SoftReboot(ctx context.Context) error
@@ -48,6 +49,11 @@ type attempt struct {
 	// UserSpace is that from before a soft reboot. Done is set once the soft reboot has proved sufficient.
 	UserSpace string `json:"user_space,omitempty"`
 	Done      bool   `json:"done,omitempty"`
+	// Release is the kernel to boot. Healthy is set once it has passed the health checks.
+	Release string `json:"release,omitempty"`
+	Healthy bool   `json:"healthy,omitempty"`
+	// Suspect is the short way that failed before this boot through the firmware.
+	Suspect wire.BootWay `json:"suspect,omitempty"`
 }
 
 // rebooting is shared by the agent's loop, a Prepare and the step of an update.
@@ -107,14 +113,16 @@ func (h *Executor) BootWays(ctx context.Context, running string) (w wire.BootWay
 	if b == nil {
 		return w, ""
 	}
-	if err := b.CanKexec(running); err != nil {
+	if err := h.brokenWay(wire.BootKexec); err != nil {
+		w.NoKexec, text = reason.KexecUnreliable, err.Error()
+	} else if err := b.CanKexec(running); err != nil {
 		w.NoKexec, text = boot.KexecCode(err), "no kexec: "+err.Error()
 	} else if err := b.ResetsHang(ctx); err != nil {
 		w.Kexec, text = true, "a hang after kexec would not be reset: "+err.Error()
 	} else {
 		w.Kexec, w.HangReset, text = true, true, "a hang after kexec would be reset"
 	}
-	err := b.CanSoftReboot()
+	err := cmp.Or(h.brokenWay(wire.BootSoft), b.CanSoftReboot())
 	w.Soft = err == nil
 	return w, text + "; " + cmp.Or(said(err), "soft reboots are available")
 }
@@ -141,10 +149,12 @@ func (h *Executor) chooseWay(ctx context.Context, a converge.Action, release str
 		pending.Reboot = append(pending.Reboot, "unknown updates ("+err.Error()+")")
 	}
 	shortest, because := a.ShortestWay(pending, release, running)
-	noSoft := h.hands.Boots.CanSoftReboot()
+	noKexec, noSoft := h.brokenWay(wire.BootKexec), cmp.Or(h.brokenWay(wire.BootSoft), h.hands.Boots.CanSoftReboot())
 	// Loading the image shows whether kexec works.
-	switch r.Way, r.Code = (wire.BootWays{Kexec: true, Soft: noSoft == nil}).Choose(a.Kexec, a.Soft, shortest); r.Code {
+	switch r.Way, r.Code = (wire.BootWays{Kexec: noKexec == nil, NoKexec: reason.KexecUnreliable, Soft: noSoft == nil}).Choose(a.Kexec, a.Soft, shortest); r.Code {
 	case "":
+	case reason.KexecUnreliable:
+		r.Detail = said(noKexec)
 	case reason.SoftRebootUnsupported:
 		r.Detail = said(noSoft)
 	default:
@@ -165,8 +175,11 @@ func (h *Executor) bootOnce(ctx context.Context, a converge.Action, order, relea
 	}
 	try := h.lastAttempt()
 	switch {
+	case a.Again && h.shortBoot() == order:
+		try.Step, try.Boot = a.Nonce, id
+		try.suspect("the host hung or was unhealthy after a " + string(try.Way) + " reboot")
 	case try.Step != a.Nonce || try.Boot != id:
-		try = attempt{Rebooted: h.chooseWay(ctx, a, release), Step: a.Nonce, Boot: id}
+		try = attempt{Rebooted: h.chooseWay(ctx, a, release), Step: a.Nonce, Boot: id, Release: release}
 		try.Nonce = order
 	case h.machine.Going(ctx) != "":
 		return cmp.Or(wait.Sleep(ctx, goesDown), errStillUp)

@@ -186,7 +186,10 @@ func (h *Executor) testBootLoader(ctx context.Context) (status, detail string) {
 	if err == nil {
 		_, err = h.hands.Boots.Prepare(ctx, running.Release, running)
 	}
-	_, ways := h.BootWays(ctx, running.Release)
+	w, ways := h.BootWays(ctx, running.Release)
+	if err == nil && (w.Kexec && !w.HangReset || h.brokenWay(wire.BootKexec) != nil || h.brokenWay(wire.BootSoft) != nil) {
+		return wire.CheckWarning, "reboots through the firmware are available; " + ways
+	}
 	return outcome(err, "the boot loader can try a kernel once, and fall back to the running one; "+ways)
 }
 

@@ -133,7 +133,10 @@ func (h *Executor) reboot(ctx context.Context, a converge.Action) error {
 	if !a.Back {
 		release, otherwise = cmp.Or(a.Run, a.Object), running.Release // an agent before this one may have begun it
 	}
-	if !a.Back && h.lastAttempt().Step != a.Nonce { // after a soft reboot, the baseline from before it counts
+	if from := h.Journal.State.OrderedAction.From; a.Again && from != nil {
+		otherwise = from.Release
+	}
+	if !a.Back && !a.Again && h.lastAttempt().Step != a.Nonce { // after a soft reboot, the baseline from before it counts
 		if err := h.rememberBeforeReboot(ctx, a.Nonce); err != nil {
 			return err
 		}

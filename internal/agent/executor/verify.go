@@ -152,6 +152,9 @@ func (h *Executor) probe(ctx context.Context) {
 	}
 	switch {
 	case lacking == "":
+		if err := h.judgeWay(); err != nil {
+			h.log.Warn("cannot record the result of the reboot", "err", err)
+		}
 	case final:
 		p.Failed = lacking
 	case now-since < within, lacking == unreachable && now-h.hands.probing < min(h.hands.within, reconnects):

@@ -51,6 +51,8 @@ func whyLonger(code reason.Code, because string) string {
 		return "the kernel or the agent does not allow kexec"
 	case reason.KexecNotInstalled:
 		return "kexec-tools is not installed"
+	case reason.KexecUnreliable:
+		return "the host hung or was unhealthy after an earlier kexec"
 	case reason.KexecInUse:
 		return "another program loads kexec images"
 	case reason.KexecEntryUnknown:

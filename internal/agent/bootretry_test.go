@@ -1,0 +1,85 @@
+package agent_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+func (p *packageHost) orderReboot(generation uint64, nonce, release string, way wire.BootWay) {
+	p.allow("r1")
+	d := p.desired(generation, "")
+	d.Action, d.Nonce, d.Kernel, d.Kexec, d.Soft = wire.ActionReboot, nonce, release, way == wire.BootKexec, way == wire.BootSoft
+	p.server.order(d)
+}
+
+func (p *packageHost) trustsKexec() {
+	p.t.Helper()
+	if _, err := os.Stat(filepath.Join(p.folder.State, "no-kexec-reboot")); err == nil {
+		p.t.Error("kexec was blamed for a bad kernel")
+	}
+}
+
+func TestBootWayThatBreaksTheHostIsDropped(t *testing.T) {
+	for name, c := range map[string]struct {
+		way            wire.BootWay
+		fault, release string
+		update         bool
+	}{
+		"update hangs":                 {wire.BootKexec, "hangs", otherKernel, true},
+		"update is unhealthy":          {wire.BootKexec, "unhealthy", otherKernel, true},
+		"order hangs":                  {wire.BootKexec, "hangs", otherKernel, false},
+		"order is unhealthy":           {wire.BootKexec, "unhealthy", otherKernel, false},
+		"running kernel hangs":         {wire.BootKexec, "hangs", "", false},
+		"soft reboot breaks an update": {wire.BootSoft, "unhealthy", "", true},
+		"soft reboot breaks an order":  {wire.BootSoft, "unhealthy", "", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newPackageHost(t)
+			must(t, p.loader.BreakShortWays(c.fault))
+			code, update := reason.KexecUnreliable, newKernel
+			if c.way == wire.BootSoft {
+				code, update = reason.SoftRebootFailed, pkg("libc", "2")
+			}
+			if p.start(); c.update {
+				p.orderShort(update)
+			} else {
+				p.orderReboot(1, "n1", c.release, c.way)
+			}
+			if p.rebootsBy(c.way); c.fault != "hangs" || c.release != "" { // otherwise the reset has done the job
+				p.goesDownBy(wire.BootFirmware)
+				p.isDefault(p.loader, oldKernel)
+				p.start()
+			}
+			r := p.took(wire.BootFirmware, code)
+			if (r.Kernel.Release == otherKernel) != (c.release != "") {
+				t.Errorf("the host runs %s", r.Kernel.Release)
+			}
+			p.isDefault(p.loader, r.Kernel.Release)
+
+			p.orderReboot(2, "n2", "", c.way)
+			p.rebootsBy(wire.BootFirmware)
+			p.server.wait(p.id, "the remaining way", func(r wire.Report) bool {
+				return r.Nonce == "n2" && r.Phase == wire.PhaseApplied && r.BootWays.Kexec == (c.way != wire.BootKexec) && r.BootWays.Soft == (c.way != wire.BootSoft)
+			})
+			must(t, os.Remove(filepath.Join(p.folder.State, "no-"+string(c.way)+"-reboot")))
+			p.orderReboot(3, "n3", "", c.way)
+			p.goesDownBy(c.way)
+		})
+	}
+}
+
+func TestBootWayOfABadKernelIsRepeatedOnce(t *testing.T) {
+	p := newPackageHost(t)
+	must(t, p.Sicken(otherKernel))
+	p.start()
+	p.orderReboot(1, "n1", otherKernel, wire.BootKexec)
+	p.rebootsBy(wire.BootKexec)
+	p.rebootsBy(wire.BootFirmware)
+	p.rebootsBy(wire.BootFirmware)
+	p.wait(wire.PhaseFailed, 1, "fell back to kernel "+oldKernel)
+	p.trustsKexec()
+}

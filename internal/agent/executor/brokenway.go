@@ -1,0 +1,70 @@
+package executor
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// A short way is broken on a host if a change failed after it, and then worked through the firmware.
+// A file in the state directory turns that way off until the administrator removes it.
+
+func (h *Executor) brokenFile(way wire.BootWay) string {
+	return filepath.Join(h.Journal.Dir, "no-"+string(way)+"-reboot")
+}
+
+// brokenWay returns why a short way is turned off, or nil.
+func (h *Executor) brokenWay(way wire.BootWay) error {
+	if _, err := os.Stat(h.brokenFile(way)); err == nil {
+		return fmt.Errorf("%s reboots are off, because the host hung or was unhealthy after one; remove %s to try again", way, h.brokenFile(way))
+	}
+	return nil
+}
+
+// shortBoot returns the nonce of the order whose newest reboot took a short way and has not passed its health checks, or "".
+func (h *Executor) shortBoot() string {
+	if h.byHand || h.hands.Boots == nil {
+		return ""
+	}
+	if a := h.lastAttempt(); a.Way != wire.BootFirmware && !a.Healthy {
+		return a.Nonce
+	}
+	return ""
+}
+
+// suspect turns an attempt of a short way into the firmware boot that follows its failure.
+func (a *attempt) suspect(detail string) {
+	if a.Code = reason.KexecUnreliable; a.Way == wire.BootSoft {
+		a.Code = reason.SoftRebootFailed
+	}
+	a.Suspect, a.Way, a.Detail = a.Way, wire.BootFirmware, detail
+}
+
+// judgeWay turns a short way off if the host needed the firmware to pass the health checks that it has just passed.
+func (h *Executor) judgeWay() error {
+	a, j := h.lastAttempt(), &h.Journal.State
+	switch last := j.OrderedAction; {
+	case h.hands.Boots == nil, last == nil, last.Nonce != a.Nonce, a.Healthy, a.Way == wire.BootFirmware && a.Suspect == "":
+		return nil
+	case last.Failed != "", j.Update.Active() && j.Update.Retrying(): // the change was at fault
+		return nil
+	}
+	if running, err := h.machine.Kernel(); err != nil || running.Release != a.Release {
+		return err
+	}
+	if a.Boot != j.Boot && (a.Way == wire.BootSoft && !a.Done || a.Way == wire.BootKexec && h.hands.Boots.StartedByLoader()) {
+		a.suspect("the host was reset during the " + string(a.Way) + " reboot")
+	}
+	if a.Suspect != "" {
+		h.log.Warn("turning off a way to reboot", "way", a.Suspect, "why", a.Detail)
+		if err := durable.Write(h.brokenFile(a.Suspect), []byte(a.Detail+"\n"), 0o600); err != nil {
+			return err
+		}
+	}
+	a.Healthy = true
+	return h.storeAttempt(a)
+}
