@@ -58,6 +58,12 @@ func (c *policyCheck) examine(ctx context.Context, shard plan.Name) error {
 	if shard != "" {
 		out.Hot = append(out.Hot, "this plan covers only the hosts of shard "+string(shard)+"; the rollout's budgets will count the hosts of all shards")
 	}
+	if shard != "" && p.Target.Action == policy.Packages {
+		out.Hot = append(out.Hot, "apply this policy in each shard, with the same name and target, so that the shards share its versions and canaries")
+		if why := v.Board.Incompatible(c.Now); why != "" {
+			out.Hot = append(out.Hot, "warning: "+why)
+		}
+	}
 	return cmp.Or(command.Check(s, v, c.start), context.Cause(ctx))
 }
 

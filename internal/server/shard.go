@@ -48,7 +48,7 @@ func (o *owner) beside(b plan.Board, posted bool) {
 	if o.posting.underWay = o.posting.underWay && !posted; o.posting.underWay {
 		b.Posted = 0
 	}
-	o.dirty = o.dirty || b.Turn() && !o.view.Board.Turn()
+	o.dirty = o.dirty || b.PackagesTurn(o.looked) && !o.view.Board.PackagesTurn(o.looked)
 	o.view.Beside(b)
 }
 
@@ -64,7 +64,7 @@ func (o *owner) postIfDue(now time.Time, done bool) {
 	wait := postEvery
 	if !o.sure() {
 		wait = 2 * postEvery // the store will answer in a moment, and then there are counts
-	} else if done && o.view.Board.Turn() {
+	} else if done && o.view.Board.PackagesTurn(now) { // it includes the turn for budgets
 		wait = keepTurn
 	}
 	if now.Sub(o.posting.at) >= wait || !o.posting.stop.Same(o.server.Stopped()) {
@@ -78,7 +78,7 @@ func (o *owner) post(now time.Time) {
 	}
 	p := o.view.At(o.state, now).Post(len(o.agentless) > 0)
 	if !o.sure() {
-		p.Answers = nil
+		p.Answers, p.Packages.Incomplete = nil, "its store is not answering"
 	}
 	p.Identity, p.URL, p.Brake, p.Withdrawn = o.server.identity.Name(), o.server.URL(), o.server.brake.State(), o.withdrawals()
 	o.posting = posting{underWay: true, at: now, stop: p.Stop}

@@ -3,8 +3,10 @@ package server
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/state"
 )
 
@@ -36,9 +38,10 @@ func (s *Server) wish(ctx context.Context, c state.Command) (string, error) {
 // fulfil turns the oldest wish that is possible into a record, which is empty if
 // there is none.
 func (o *owner) fulfil(now time.Time) state.Record {
-	for len(o.wishes) > 0 {
-		w := o.wishes[0]
-		o.wishes = o.wishes[1:]
+	ready := func(w *wish) bool { return !command.AwaitsShards(o.view.Inventory, w.command.Parsed, now) }
+	for i := slices.IndexFunc(o.wishes, ready); i >= 0; i = slices.IndexFunc(o.wishes, ready) {
+		w := o.wishes[i]
+		o.wishes = slices.Delete(o.wishes, i, i+1)
 		if w.ctx.Err() != nil {
 			continue
 		}

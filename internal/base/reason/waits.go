@@ -20,7 +20,7 @@ var (
 	RateLimitReached   = Wait.define("rate-limit", "Starting the host would exceed a limit on how many hosts start per period.", noAction)
 	BundleOnTrial      = Wait.define("bundle-on-trial", "The host's bundle is new, and one other host is testing it first.", noAction)
 	MinInterval        = Wait.define("min-interval", "The host was disrupted less than `minInterval` ago.", noAction)
-	ShardsPending      = Wait.define("shards", "A budget spans shards, and another shard is busy or unreachable.", "Run `afloat status` to list the shards.")
+	ShardsPending      = Wait.define("shards", "A budget or a package rollout spans shards, and another shard is busy, held or unreachable.", "Run `afloat status` to list the shards.")
 	MetricsPending     = Wait.define("metrics-pending", "The rollout waits for the first result of its metrics queries.", noAction)
 	RolloutHeld        = Wait.define("rollout-held", "A stop rule holds the host's rollout.", "Run `afloat rollout status`.")
 	RolloutPaused      = Wait.define("rollout-paused", "The host's rollout is paused.", "Run `afloat rollout status`.")

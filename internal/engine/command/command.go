@@ -117,6 +117,7 @@ type RefusedError struct {
 	// Rival is the rollout that is in the way, "" for none.
 	Rival string
 	// Cause is why there is nothing to do, if that is not simply because the hosts are up to date.
+	// It is reason.ShardUnavailable if the start has to wait for other shards.
 	Cause reason.Code
 }
 

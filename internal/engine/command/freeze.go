@@ -25,8 +25,11 @@ const (
 // Freeze fills in the versions of a start that was read. It refuses one that has nothing to install.
 func Freeze(s *state.State, v *inventory.Inventory, c *state.Command, now time.Time) error {
 	p := c.Parsed.ForRun(c.Feed)
+	if err := checkShards(v, p, now); err != nil {
+		return err
+	}
 	frozen := eligible.Of(s, v, p, now)
-	c.Sets, c.Kernels, c.Sample = frozen.Sets, frozen.Kernels, frozen.Sample
+	c.Sets, c.Kernels, c.Sample, c.Substituted = frozen.Sets, frozen.Kernels, frozen.Sample, frozen.Substituted
 	refused := func(code reason.Code, hint, why string) error {
 		return &RefusedError{Code: code, Verb: state.Start, Reason: why, Hint: hint}
 	}
@@ -42,9 +45,6 @@ func Freeze(s *state.State, v *inventory.Inventory, c *state.Command, now time.T
 		return checkVendor(s, v, p, now)
 	case p.Target.Action != policy.Packages:
 		return nil
-	case v.Board != nil:
-		return refused(reason.TargetUnavailable, "update these hosts from a server without shards",
-			"package updates are not supported in a sharded fleet, because each shard would freeze its own versions")
 	case p.Packages.From != "" && !s.KnowsSource(p.Packages.From):
 		return refused(reason.NotFound, `run "afloat policy list" and "afloat rollout list"`, fmt.Sprintf("packages.from names %s, which is neither a stored policy nor a rollout that has proven anything", p.Packages.From))
 	case frozen.Listed == 0:

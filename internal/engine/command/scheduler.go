@@ -125,7 +125,7 @@ func (a *attempt) decide() state.Record {
 	p := &a.stored
 	a.noticeRevert()
 	switch {
-	case p.Suspended != "" || a.now.Sub(a.tried) < a.interval():
+	case p.Suspended != "" || a.now.Sub(a.tried) < a.interval() || AwaitsShards(a.v, a.parsed, a.now):
 		return state.Record{}
 	case a.err != nil:
 		return a.blocked(reason.InvalidPolicy, "this release cannot read the stored policy: "+a.err.Error())
@@ -289,6 +289,8 @@ func (a *attempt) start(supersede ...string) state.Record {
 	refused, _ := errors.AsType[*RefusedError](err)
 	conflict := refused != nil && refused.Code == reason.RolloutConflict
 	switch {
+	case refused != nil && refused.Cause == reason.ShardUnavailable: // the run stays due, however long that takes
+		return a.queue(refused.Cause, refused.Reason)
 	case conflict && work.Ready+work.Busy+work.Blocked == 0:
 		err = nil // there is nothing to wait for
 	case conflict && a.progresses(a.s.Rollout(refused.Rival)):

@@ -58,7 +58,7 @@ func Check(s *state.State, v *inventory.Inventory, c state.Command) error {
 			return err
 		}
 	}
-	return cmp.Or(checkHosts(v, c.Parsed), checkBudgets(s, v, c.Parsed), checkCVE(s, v, c.Parsed), checkKind(v, c.Parsed))
+	return cmp.Or(checkLocalSource(s, v, c.Parsed), checkHosts(v, c.Parsed), checkBudgets(s, v, c.Parsed), checkCVE(s, v, c.Parsed), checkKind(v, c.Parsed))
 }
 
 // AsThingsAre begins the note that a start would be refused now.
@@ -86,7 +86,7 @@ func checkStart(s *state.State, v *inventory.Inventory, c *state.Command) error 
 	if err := CheckNow(s, v, c, CheckTarget(s, v, p.ForRun(c.Feed).Target)); err != nil {
 		return err
 	}
-	if err := cmp.Or(checkHosts(v, p), checkBudgets(s, v, p), checkCVE(s, v, p), checkKind(v, p)); err != nil {
+	if err := cmp.Or(checkLocalSource(s, v, p), checkHosts(v, p), checkBudgets(s, v, p), checkCVE(s, v, p), checkKind(v, p)); err != nil {
 		return err
 	}
 	c.Rollout, c.Reboot, c.Second, c.Most = s.NextID(), "", alone(s, v, *c), c.Alone.Of(len(v.ByID))

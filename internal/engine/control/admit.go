@@ -33,6 +33,9 @@ func (t *turn) admit() {
 		if !r.Phase.Open() || r.Hold.Rule != "" || t.Index.Idle(r) || t.Unmeasured(r) {
 			continue
 		}
+		if len(r.Sets) > 0 && !t.Inventory.Board.PackagesTurn(t.Now) {
+			continue
+		}
 		last, opened := r.Current()
 		if last == len(r.Waves) {
 			last, opened = last-1, true

@@ -42,6 +42,7 @@ var stages = []struct {
 	{"failing lost hosts", (*turn).losses},
 	{"removing revoked hosts", (*turn).forgets},
 	{"blocking updates", (*turn).blockUpdates},
+	{"following other shards", (*turn).followShards},
 	{"evaluating the gate", (*turn).verdicts},
 	{"reverting hosts", (*turn).unwind},
 	{"testing updates", (*turn).canaries},

@@ -167,7 +167,7 @@ func TestPackageStartsThatAreRefused(t *testing.T) {
 	l.wantStartRefused(updateAll, reason.RolloutConflict, "already in rollout r1")
 	l = newPackageLab(t, 2)
 	l.v.Board = &plan.Board{}
-	l.wantStartRefused(updateAll, reason.TargetUnavailable, "sharded")
+	l.wantStartRefused(updateAll, reason.TargetUnavailable, "no other shard has reported yet")
 }
 
 func TestUpdateThatBootsAnotherKernel(t *testing.T) {

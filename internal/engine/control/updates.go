@@ -94,7 +94,7 @@ func (t *turn) allUpdatesFailed(r *rollout.Rollout) rollout.Change {
 	wave, _ := r.Current()
 	var verdicts []string
 	for _, release := range r.Releases() {
-		if !t.State.Updates.Of(release).Outweighed() || !t.State.UpdateBlocked(release) && (wave < len(r.Waves) || r.Phase != rollout.PhaseRunning) {
+		if !t.State.Updates.Of(release).Outweighed() || !t.State.UpdateBlocked(release) && (wave < len(r.Waves) || r.Phase != rollout.PhaseRunning || t.hasSecondOpinion(release)) {
 			return rollout.Change{}
 		}
 		verdicts = append(verdicts, t.verdictOn(release))

@@ -20,6 +20,7 @@ type ballot struct {
 	filter   *Filter
 	// promotion is nil without packages.from.
 	promotion *promotion
+	fleet     fleetVersions
 	sources   map[string]source
 }
 
@@ -72,7 +73,12 @@ func (b *ballot) add(updates *inventory.Updates, l *packages.List, n int) {
 		match := b.filter.Match(l.Platform, u, security)
 		count(u, match)
 		if older := b.promotion.substitute(l.Format, u); older != nil {
-			count(older, min(match, b.filter.Match(l.Platform, older, security))) // it may lack the wanted fix
+			u, match = older, min(match, b.filter.Match(l.Platform, older, security)) // it may lack the wanted fix
+			count(u, match)
+		}
+		if older := b.fleet.substitute(l.Format, u); older != nil && match.Selected() && b.filter.Match(l.Platform, older, security).Selected() && b.promotion.allows(older.Release(), false) {
+			b.fleet.replaced[u.Release()] = true
+			count(older, match)
 		}
 	}
 }

@@ -20,6 +20,8 @@ import (
 type Result struct {
 	// Sets has one set for each platform with something to install.
 	Sets []packages.Set
+	// Substituted is state.Command.Substituted.
+	Substituted bool
 	// Kernels is state.Command.Kernels.
 	Kernels map[string]string
 	// Sample is state.Command.Sample.
@@ -77,7 +79,7 @@ func Of(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time)
 	ballots, proofs := map[packages.Platform]*ballot{}, proofsFor(s, p, now)
 	for l, n := range hosts {
 		if ballots[l.Platform] == nil {
-			ballots[l.Platform] = &ballot{platform: l.Platform, filter: FilterOf(v, p), sources: map[string]source{}}
+			ballots[l.Platform] = &ballot{platform: l.Platform, filter: FilterOf(v, p), sources: map[string]source{}, fleet: fleetVersionsOf(s, v, p, l, now)}
 			if proofs != nil {
 				ballots[l.Platform].promotion = newPromotion(proofs, l.Platform, p.Packages, now)
 			}
@@ -87,6 +89,7 @@ func Of(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time)
 	for _, on := range slices.SortedFunc(maps.Keys(ballots), func(a, b packages.Platform) int { return cmp.Compare(a.String(), b.String()) }) {
 		r := resolver{ballot: ballots[on], policy: p, blocks: s.Blocks(), now: now}
 		set := r.resolve()
+		out.Substituted = out.Substituted || len(r.fleet.replaced) > 0
 		out.Ripening = append(out.Ripening, r.promotion.ripening(r.awaited)...)
 		out.Superseded = append(out.Superseded, r.promotion.superseded(&set)...)
 		if out.Omitted = append(out.Omitted, r.omitted...); len(set.Packages) > 0 {

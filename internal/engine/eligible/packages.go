@@ -148,7 +148,10 @@ func (e *Terms) chooseFor(key updateKey, id fleet.HostID, h *state.Host) *choice
 func (e *Terms) obstacle(on packages.Platform, x packages.Entry, h *state.Host) *Blocker {
 	if bad, blocked := e.updateTerms().blocks.Of(x.Release, x.Package); blocked {
 		return Blocked(KindBad, `a newer version appears, or you run "`+e.updateTerms().blocks.AllowCommand(bad.Rollout, x.Release)+`"`,
-			"%s is blocked since rollout %s", x.Release, bad.Rollout).WithCode(reason.PackageBlocked).since(bad.Rollout, bad.At)
+			"%s is blocked %s", x.Release, bad.Origin()).WithCode(reason.PackageBlocked).since(bad.Rollout, bad.At)
+	}
+	if b := e.suspectElsewhere(x.Release); b != nil {
+		return b
 	}
 	if slices.Contains(e.Rollout.Withdrawn, x.Release) {
 		return Blocked(KindBad, "you start a new rollout", "%s was reverted", x.Release).WithCode(reason.PackageBlocked)
@@ -157,10 +160,13 @@ func (e *Terms) obstacle(on packages.Platform, x packages.Entry, h *state.Host) 
 		return Blocked(KindBad, p.From+" proves a version", "%s is not proven by %s", x.Release, p.From).WithCode(reason.PackageUnproven)
 	}
 	if no := h.DroppedVersion(x.Release); no != nil && no.Rollout == e.Rollout.ID {
+		if e.Rollout.Policy.Packages.From == "" {
+			return Blocked(KindBad, "the next run installs the version that the host is offered", "the fleet's version %s is not in the host's archives", x.Release).WithCode(no.Code)
+		}
 		return Blocked(KindBad, "a later rollout finds a proven version in the host's archives", "the proven version %s is no longer in the host's archives", x.Release).WithCode(no.Code)
 	}
 	// A failed installation harms nothing, because the host is drained. So each run tries it again.
-	if no := h.Rejection(x.Release); no != nil && (no.Rollout == e.Rollout.ID || !e.s.Updates.Of(x.Release).Works() || no.Tries >= maxTries && no.Code != reason.PackageInstallFailed) {
+	if no := h.Rejection(x.Release); no != nil && (no.Rollout == e.Rollout.ID || !e.works(x.Release) || no.Tries >= maxTries && no.Code != reason.PackageInstallFailed) {
 		return Blocked(KindBad, `a newer version appears, or you run "afloat host release"`, "%s failed on the host in rollout %s", x.Release, no.Rollout).WithCode(no.Code)
 	}
 	return nil
@@ -216,7 +222,7 @@ func (e *Terms) chooseUpdates(key updateKey, id fleet.HostID, h *state.Host) *ch
 	}
 	c.set = picked.Set()
 	x := state.Install{Set: c.set.Digest(), Pick: picked.Pick(picked.Install, picked.Dependencies)}
-	c.act, c.keep, c.wait = new(x.Act(r.Policy.Packages.Then)), true, e.awaitCanary(l.Platform, waits)
+	c.act, c.keep, c.wait = new(x.Act(r.Policy.Packages.Then)), true, cmp.Or(e.awaitCanary(l.Platform, waits), e.awaitShards(l.Platform, picked.Releases()))
 	return c
 }
 

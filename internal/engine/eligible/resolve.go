@@ -44,7 +44,7 @@ func (r *resolver) resolve() packages.Set {
 			r.addOffer(o, excluded)
 		}
 	}
-	for _, e := range r.promotion.dependencies(r.entries) {
+	for _, e := range append(r.promotion.dependencies(r.entries), r.fleetDependencies()...) {
 		if _, named := r.named[e.Name]; (named || e.Name != serverPackage) && !excludedSources[e.Release.Source()] && !r.policy.Packages.Excludes(e.Name) {
 			r.entries = append(r.entries, e)
 		}
@@ -89,19 +89,21 @@ func (r *resolver) addOffer(o *offer, excluded bool) {
 		case !allowed:
 			r.omit(c.Package, reason.PackageExcluded, "afloat's server is updated only if the policy names it")
 		case blocked:
-			r.omit(c.Package, reason.PackageBlocked, fmt.Sprintf("blocked since rollout %s (to unblock: %s)", bad.Rollout, r.blocks.AllowCommand(bad.Rollout, release)))
+			r.omit(c.Package, reason.PackageBlocked, fmt.Sprintf("blocked %s (to unblock: %s)", bad.Origin(), r.blocks.AllowCommand(bad.Rollout, release)))
 		case !upgradable:
 			r.omit(c.Package, reason.PackageHeld, "held on every host")
 		case !r.promotion.allows(release, false):
 			r.omit(c.Package, reason.PackageUnproven, r.promotion.whyNot(release))
 			r.awaited = append(r.awaited, release.Source())
-		case !pinned && o.ripe.After(r.now):
+		case !pinned && r.fleet.replaced[release]:
+			r.omit(c.Package, reason.PackageTooNew, "another shard has frozen an older version for this run")
+		case !pinned && o.ripe.After(r.now) && !r.fleet.has(release):
 			r.omit(c.Package, reason.PackageTooNew, "first seen less than "+humanize.Duration(r.policy.Packages.MinAge)+" ago")
 		default:
 			r.entries = append(r.entries, packages.Entry{Package: c.Package, Release: release})
 			continue
 		}
-		if allowed && !blocked && (c.upgradable || !c.installed) && r.promotion.allows(release, true) {
+		if allowed && !blocked && !r.fleet.replaced[release] && (c.upgradable || !c.installed) && r.promotion.allows(release, true) {
 			r.entries = append(r.entries, packages.Entry{Package: c.Package, Release: release, Dependency: true})
 		}
 	}

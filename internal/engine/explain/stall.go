@@ -66,6 +66,8 @@ func stalled(t *index.Moment, r *rollout.Rollout) Stall {
 			return Stall{}
 		case inventory.Quiet(r, x.Status, t.Now) || own != nil && (own.Code == reason.HostOffline || own.Code == reason.HostSetAside):
 			absent = append(absent, x.Status.ID)
+		case own != nil && own.Code == reason.ShardsPending:
+			return Stall{own.Code, own.Reason}
 		case place == plan.Unfit:
 		case place == plan.LivenessUnknown || limit == nil || !needsOperator(limit, waited):
 			return Stall{}

@@ -52,6 +52,7 @@ type basis struct {
 	decided state.Basis
 	known   inventory.Basis
 	trials  [2]int // see state.TrialsOver
+	shards  shardBasis
 }
 
 // Host is one host: what it says, what was decided for it, and what follows for all
@@ -75,7 +76,7 @@ type Host struct {
 // follow brings the index up to date with state and inventory.
 func (v *View) follow(s *state.State, now time.Time) *Index {
 	v.Faults.Begin(StageTracking)
-	rests := basis{decided: s.Basis(), known: v.Basis(now)}
+	rests := basis{decided: s.Basis(), known: v.Basis(now), shards: shardBasisOf(s, v.Board, now)}
 	rests.trials[0], rests.trials[1] = s.TrialsOver(now)
 	m := v.index
 	if m == nil || m.state != s || m.seq > s.Seq() || m.Given > s.Seq() || m.basis != rests {

@@ -132,7 +132,7 @@ func (m *Index) place(p *Planner, i int32, now time.Time) (plan.State, bool) {
 	if b != nil {
 		if p.Blocks[i] = b; b.Kind == eligible.KindHas {
 			return plan.AlreadyDone, out
-		} else if b.Code == reason.UpdateListPending || b.Code == reason.UpdateOnTrial && b.Kind == eligible.KindWave { // it keeps its place, so that no wave ends without it
+		} else if b.Code == reason.UpdateListPending || b.Code == reason.ShardsPending || b.Code == reason.UpdateOnTrial && b.Kind == eligible.KindWave { // it keeps its place, so that no wave ends without it
 			return plan.LivenessUnknown, out
 		}
 		return plan.Unfit, out

@@ -34,7 +34,7 @@ func planned(r *rollout.Rollout, back bool) *policy.Policy {
 // Post is what this shard has to tell the others of its hosts. guests says that some of them
 // reboot themselves: those ask the budgets of complete rollouts too.
 func (t *Moment) Post(guests bool) plan.Post {
-	p := plan.Post{Hosts: len(t.Index.Hosts), Asks: t.asks(guests), Bad: t.bad()}
+	p := plan.Post{Hosts: len(t.Index.Hosts), Asks: t.asks(guests), Bad: t.bad(), Packages: t.sharedPackages()}
 	for _, a := range t.Inventory.Board.Asked() {
 		if b, err := a.Budget(); err == nil { // else whoever asks goes on waiting, and says for whom
 			p.Answers = append(p.Answers, plan.Answer{Ask: a, Groups: t.census(a, b)})
@@ -52,11 +52,11 @@ func (t *Moment) asks(guests bool) (out []plan.Ask) {
 			}
 		}
 	}
-	for _, r := range t.State.Active() {
-		if guests || !t.Index.Idle(r) {
+	for _, r := range t.State.Rollouts() {
+		if !r.Phase.Over() && (guests || !t.Index.Idle(r)) {
 			ask(r.Policy)
 		}
-		if r.Phase == rollout.PhaseReverting {
+		if r.Phase == rollout.PhaseReverting || len(r.Undoing) > 0 {
 			ask(backwards(r.Policy))
 		}
 	}

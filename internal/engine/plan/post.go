@@ -56,6 +56,8 @@ type Post struct {
 	// Bad are bundles that its hosts crashed with, Withdrawn those that it has withdrawn, each with the reason.
 	Bad       map[bundle.Digest]string `json:"bad,omitempty"`
 	Withdrawn map[bundle.Digest]string `json:"withdrawn,omitempty"`
+	// Packages is nil in the posts of releases that have no package rollouts across shards.
+	Packages *Packages `json:"packages,omitempty"`
 	Brake
 }
 

@@ -63,6 +63,8 @@ type Rollout struct {
 	// Sets and Kernels are the versions that were frozen at the start: see state.Command.
 	Sets    []packages.Set    `json:"sets,omitempty"`
 	Kernels map[string]string `json:"kernels,omitempty"`
+	// Substituted is set if Sets has versions of another shard in place of newer offers.
+	Substituted bool `json:"substituted,omitempty"`
 	// Feed is what a rollout of a feed policy does. Policy includes it already.
 	Feed *policy.Run `json:"feed,omitempty"`
 	// UsedSets maps the digests of the sets that hosts were ordered to install to their index in Sets.

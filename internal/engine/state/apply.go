@@ -311,7 +311,7 @@ func (s *State) applyCommand(c Command, rec Record) error {
 	case Accept, WithdrawAcceptance:
 		return s.applyAcceptance(c, rec.At)
 	case Allow:
-		s.applyAllow(c)
+		s.applyAllow(c, rec.At)
 		return nil
 	}
 	to, ok := c.Verb.Phase()
@@ -373,7 +373,7 @@ func (s *State) applyStart(c Command, rec Record) error {
 	}
 	r := rollout.New(c.Rollout, c.By, c.Policy, p.ForRun(c.Feed), rec.At)
 	r.Reboot, r.Person, r.Most = c.Reboot, c.Person, c.Most
-	r.Sets, r.Kernels = c.Sets, c.Kernels
+	r.Sets, r.Kernels, r.Substituted = c.Sets, c.Kernels, c.Substituted
 	if c.Sample != nil {
 		r.Sample = c.Sample
 	}

@@ -25,6 +25,8 @@ type Bad struct {
 	Crashed bool `json:"crashed,omitempty"`
 	// Presumed is set if an update is blocked only because its whole rollout was reverted.
 	Presumed bool `json:"presumed,omitempty"`
+	// Shard is set if the block was adopted from another shard. Rollout is then one of this shard that has the update, or "".
+	Shard string `json:"shard,omitempty"`
 	// Set is the package versions, if that is what was reverted.
 	Set *packages.Set `json:"set,omitempty"`
 }
@@ -88,14 +90,14 @@ func (s *State) blockKernels(r *rollout.Rollout, bad Bad) {
 }
 
 // applyAllow forgets why something is kept out.
-func (s *State) applyAllow(c Command) {
+func (s *State) applyAllow(c Command, at time.Time) {
 	for _, d := range c.Digests {
 		delete(s.BadBundles, d)
 	}
 	for _, t := range c.Targets {
 		if delete(s.BadTargets, t); strings.HasPrefix(t, updatePrefix) {
 			release, _ := BlockedRelease(t)
-			s.unblockUpdate(release)
+			s.unblockUpdate(release, at)
 		}
 	}
 	s.pardon(c.Targets)

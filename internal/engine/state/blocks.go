@@ -91,7 +91,8 @@ func (s *State) blockReverted(r *rollout.Rollout, bad Bad, judged bool, at time.
 }
 
 // unblockUpdate lets an update start again with a canary, on every host.
-func (s *State) unblockUpdate(release packages.Release) {
+func (s *State) unblockUpdate(release packages.Release, at time.Time) {
+	s.noteLift(release, at)
 	delete(s.BadTargets, updateKey(release))
 	s.Updates.forget(release)
 	s.disprove(func(_ *ProvenSet, e packages.Entry) bool { return e.Release == release })
@@ -115,7 +116,7 @@ func (s *State) applyWithdrawal(r *rollout.Rollout, c Command, bad Bad) {
 				continue
 			}
 			if release, is := BlockedRelease(key); is && old.Presumed {
-				s.unblockUpdate(release)
+				s.unblockUpdate(release, bad.At)
 			} else if old.Set != nil {
 				delete(s.BadTargets, key)
 			}

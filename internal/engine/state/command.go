@@ -44,6 +44,8 @@ type Command struct {
 	Reboot bundle.Reboot `json:"reboot,omitempty"`
 	// Sets are the package versions that a start freezes, one set per platform: Do fills them in.
 	Sets []packages.Set `json:"sets,omitempty"`
+	// Substituted is that of the rollout: Do fills it in.
+	Substituted bool `json:"substituted,omitempty"`
 	// Kernels are the releases that "kernel: latest" freezes, by platform and flavour, or a vendor's
 	// levels, by kernel release: Do fills them in.
 	Kernels map[string]string `json:"kernels,omitempty"`

@@ -42,6 +42,9 @@ type UpdateEvent struct {
 	Retest bool `json:"retest,omitempty"`
 	// Platform is that of the proven sets, for ProofStopped and ProofResumed.
 	Platform packages.Platform `json:"platform,omitzero"`
+	// Rank and Shard are set for BlockAdopted.
+	Rank  BlockRank `json:"rank,omitempty"`
+	Shard string    `json:"shard,omitempty"`
 }
 
 // UpdateEventKind says what an UpdateEvent does.
@@ -55,6 +58,7 @@ const (
 	UndoDue       UpdateEventKind = "undo-due"       // Host was given up, and has come back with the set of a reverted rollout
 	Stranded      UpdateEventKind = "stranded"       // Host was given up, and may have all of its order
 	UpdateBlocked UpdateEventKind = "update-blocked" // Release is blocked in the whole fleet
+	BlockAdopted  UpdateEventKind = "block-adopted"  // Shard has blocked or unblocked Release
 	RetryDue      UpdateEventKind = "retry-due"      // Host was set aside, and may be tried again
 	AsideCleared  UpdateEventKind = "aside-cleared"  // Host was set aside, but has other updates pending now
 	ProofStopped  UpdateEventKind = "proof-stopped"  // no host of Rollout is online to run its updates
@@ -66,6 +70,9 @@ func (s *State) applyUpdateEvent(e UpdateEvent, rec Record) error {
 	case UpdateBlocked:
 		s.Confirmed = without(s.Confirmed, func(c Confirmed) bool { return c.Release == e.Release })
 		s.blockUpdates([]packages.Release{e.Release}, Bad{Rollout: e.Rollout, Reason: e.Reason, At: rec.At})
+		return nil
+	case BlockAdopted:
+		s.adoptBlock(e, rec.At)
 		return nil
 	case ProofStopped, ProofResumed:
 		s.setProofClock(e, rec.At)

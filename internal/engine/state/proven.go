@@ -243,10 +243,10 @@ func (p *Proofs) Allows(on packages.Platform, release packages.Release, dependen
 // No new rollout takes it, but one that has frozen it goes on to test it again.
 func (p *Proofs) Disputed(release packages.Release) bool { return p.disputed[release] }
 
-// Dropped reports whether a finding says that a host's archives no longer have a proven version.
+// Dropped reports whether a finding says that a host's archives no longer have a proven version, or lack that of another shard.
 // A lagging mirror cannot be the cause, because no host is ordered more than it is offered.
 func Dropped(r *rollout.Rollout, f rollout.Finding) bool {
-	return r.Policy.Packages.From != "" && f.Code == reason.PackageNotOffered
+	return (r.Policy.Packages.From != "" || r.Substituted) && f.Code == reason.PackageNotOffered
 }
 
 func (h *Host) noteDropped(id string, f rollout.Finding) {

@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
 // snapshot is State as it is stored.
@@ -37,6 +38,7 @@ type snapshot struct {
 	Accepted   acceptanceLog               `json:"accepted,omitzero"`
 	ProvenSets []ProvenSet                 `json:"proven_sets,omitempty"`
 	Refreshes  []StoredRefresh             `json:"refreshes,omitempty"`
+	Lifts      map[packages.Release]lift   `json:"lifts,omitempty"`
 	Firmware   []FirmwareBoot              `json:"firmware,omitempty"`
 }
 
@@ -45,7 +47,7 @@ const snapshotVersion = 4
 
 // Snapshot encodes the state, so that only later records need to be replayed.
 func (s *State) Snapshot() ([]byte, error) {
-	data, err := json.Marshal(snapshot{snapshotVersion, s.seq, s.at, s.hosts, s.Rollouts(), s.Begun, s.BadBundles, s.BadTargets, s.proofs, s.times, s.normal, s.outages, s.Trials, s.Tracked, s.Standing, s.Updates, s.Confirmed, s.accepted, s.provenSets, s.refreshes, s.firmware})
+	data, err := json.Marshal(snapshot{snapshotVersion, s.seq, s.at, s.hosts, s.Rollouts(), s.Begun, s.BadBundles, s.BadTargets, s.proofs, s.times, s.normal, s.outages, s.Trials, s.Tracked, s.Standing, s.Updates, s.Confirmed, s.accepted, s.provenSets, s.refreshes, s.lifts, s.firmware})
 	if err != nil {
 		return nil, fmt.Errorf("encode snapshot: %w", err)
 	}
@@ -80,6 +82,7 @@ func RestoreSharing(data []byte, shelf policy.Shelf) (*State, error) {
 	}
 	maps.Copy(s.BadBundles, snap.Bad)
 	maps.Copy(s.BadTargets, snap.BadName)
+	maps.Copy(s.lifts, snap.Lifts)
 	maps.Copy(s.proofs, snap.Proofs)
 	maps.Copy(s.times, snap.Times)
 	maps.Copy(s.outages, snap.Outages)

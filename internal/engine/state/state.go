@@ -12,6 +12,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -35,6 +36,7 @@ type State struct {
 	Confirmed  []Confirmed
 	provenSets []ProvenSet     // oldest first; replaced, never changed
 	refreshes  []StoredRefresh // replaced, never changed
+	lifts      map[packages.Release]lift
 	accepted   acceptanceLog
 	retries    map[fleet.HostID]time.Time // when each host that was set aside is tried again; not stored
 	nextRetry  time.Time                  // the earliest of them, or zero if that is not known
@@ -65,7 +67,7 @@ func New() *State { return NewSharing(nil) }
 // NewSharing is New for one of several states of the same log: they take the
 // policies from the shelf. nil shares nothing.
 func NewSharing(shelf policy.Shelf) *State {
-	return &State{shelf: shelf, Updates: TrackRecords{}, retries: map[fleet.HostID]time.Time{}, Standing: Policies{}, hosts: map[fleet.HostID]*Host{}, rollouts: map[string]*rollout.Rollout{}, BadBundles: map[bundle.Digest]Bad{}, Trials: map[bundle.Digest]time.Time{}, BadTargets: map[string]Bad{}, proofs: map[string]Proof{}, times: Table{}, outages: map[string]time.Time{}}
+	return &State{shelf: shelf, lifts: map[packages.Release]lift{}, Updates: TrackRecords{}, retries: map[fleet.HostID]time.Time{}, Standing: Policies{}, hosts: map[fleet.HostID]*Host{}, rollouts: map[string]*rollout.Rollout{}, BadBundles: map[bundle.Digest]Bad{}, Trials: map[bundle.Digest]time.Time{}, BadTargets: map[string]Bad{}, proofs: map[string]Proof{}, times: Table{}, outages: map[string]time.Time{}}
 }
 
 // Seq is the number of records applied.

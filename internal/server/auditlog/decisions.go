@@ -134,6 +134,12 @@ func updateEntries(r state.Record) (out []audit.Entry) {
 		switch e.Kind {
 		case state.UpdateBlocked:
 			out = append(out, audit.Entry{What: "update.blocked", Target: string(e.Release), Reason: e.Reason})
+		case state.BlockAdopted: // the shard that made the block has sent the notification
+			why := "unblocked in another shard"
+			if e.Rank.Blocked() {
+				why = "blocked " + e.Reason
+			}
+			out = append(out, audit.Entry{What: "update.shared", Target: string(e.Release), Reason: why})
 		case state.SoakFailed:
 			out = append(out, audit.Entry{What: "host." + string(rollout.Failed), Target: fmt.Sprintf("%s: %s", e.Rollout, e.Host), Reason: e.Reason})
 		}

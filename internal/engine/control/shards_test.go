@@ -1,0 +1,49 @@
+package control
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/plan"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/packages"
+)
+
+// hear gives the lab the turn, after a post of another shard.
+func (l *lab) hear(p plan.Packages) {
+	p.Version = plan.PackagesVersion
+	l.v.Beside(plan.Board{Own: "region=eu", Posted: 1, Others: []plan.Entry{{Shard: "region=us", Seq: 2, Seen: l.now, Post: plan.Post{Packages: &p}}}})
+	l.turn()
+}
+
+func TestPostKeepsTheLatestBlocksWithinItsLimit(t *testing.T) {
+	l := newPackageLab(t, 1)
+	var old []plan.Verdict
+	for range 3000 {
+		old = append(old, plan.Verdict{Rank: 2, Reason: rand.Text(), Releases: []packages.Release{packages.ReleaseOf(rand.Text(), "1")}})
+	}
+	l.hear(plan.Packages{Verdicts: old})
+	l.tick(time.Second)
+	lifted := old[0].Releases[0]
+	l.hear(plan.Packages{Verdicts: append(old, plan.Verdict{Rank: 3, Releases: []packages.Release{lifted}})})
+	got := l.v.At(l.s, l.now).Post(false).Packages.Verdicts
+	if data, err := json.Marshal(got); err != nil || len(data) > plan.MaxVerdictBytes || got[0].Releases[0] != lifted || state.BlockRank(got[0].Rank).Blocked() || len(l.s.BadTargets) != len(old)-1 {
+		t.Errorf("%v: %d bytes for %d blocks, first %+v", err, len(data), len(l.s.BadTargets), got[0])
+	}
+	l.checkReplay()
+}
+
+func TestFleetVersionBringsItsDependenciesAndItsAge(t *testing.T) {
+	l := newPackageLab(t, 1)
+	l.pendingOn(l.ids, "linux=3")
+	frozen := packages.Set{Platform: l.hosts["h1"].report.Updates.List.Platform,
+		Packages: []packages.Package{{Name: "linux", Arch: "all", Version: "2"}}, Dependencies: []packages.Package{{Name: "image-2", Arch: "all", Version: "2"}}}
+	l.hear(plan.Packages{Runs: []plan.Run{{Policy: "p", Target: "all", Until: l.now.Add(time.Hour), Sets: []packages.Set{frozen}}}})
+	got := l.s.Rollout(l.begin(updateAll + "packages: {minAge: 2d}")).Sets[0]
+	if !slices.Equal(got.Entries(), frozen.Entries()) {
+		t.Errorf("got %+v, want %+v", got, frozen)
+	}
+}
