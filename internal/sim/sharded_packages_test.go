@@ -280,6 +280,23 @@ func TestShardsShareBlocksAndLifts(t *testing.T) {
 	s.want("nginx=1", allHosts, allHosts)
 }
 
+func TestShardRevertsOneUpdateWithinTheFleetBudget(t *testing.T) {
+	s := newPackageShards(t, weeklyJob+fleetBudget)
+	s.publish("curl=1", "*")
+	s.publish("nginx=1", "*")
+	s.week()
+	for shard := range s.worlds {
+		s.do(shard, state.Command{Verb: state.Revert, Rollout: "r1", Packages: []string{"nginx"}})
+		s.pass(time.Minute)
+		s.wantBlocked("nginx=1", true)
+	}
+	s.pass(time.Hour)
+	s.want("nginx=1", 0, allHosts)
+	if s.want("curl=1", allHosts, allHosts); s.mostOut > 3 {
+		t.Errorf("%d hosts were out at once", s.mostOut)
+	}
+}
+
 // The only host with the package in one shard fails. Other shards clear the claim, whichever goes first.
 func TestShardsClearOneClaim(t *testing.T) {
 	s := newPackageShards(t, weeklyJob+regionBudget)

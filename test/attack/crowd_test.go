@@ -66,7 +66,8 @@ func runIn(dir string, beat time.Duration, said slog.Handler) error {
 	if err != nil {
 		return err
 	}
-	daemon, err := agent.New(agent.Options{Folder: a.Folder, Kernel: a.Kernel, Machine: a.Kernel, Log: slog.New(said), Timing: agent.Timing{Look: time.Hour, Beat: beat}})
+	o := agent.Options{Folder: a.Folder, Kernel: a.Kernel, Machine: a.Kernel, Log: slog.New(said), Timing: agent.Timing{Look: time.Hour, Beat: beat}}
+	daemon, err := agent.New(agenttest.PackageHost(dir).Enable(o, a.Kernel))
 	if err := errors.Join(err, a.Kernel.Hold()); err != nil {
 		return err
 	}

@@ -56,13 +56,20 @@ func (w *World) says(want string, args ...string) {
 }
 
 // TestShards has real agents under two leaders keep one budget, one stop and one withdrawal.
-// AFLOAT_SHARDS says how many hosts each shard has.
+// AFLOAT_SHARDS says how many hosts each shard has, and adds a package rollout, which takes minutes.
 func TestShards(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs five servers")
 	}
 	each, _ := strconv.Atoi(os.Getenv("AFLOAT_SHARDS"))
-	each = max(each, 3)
+	t.Run("live", func(t *testing.T) { shardedLivePatches(t, max(each, 3)) })
+	if each > 0 {
+		t.Run("packages", func(t *testing.T) { shardedPackages(t, max(each, 3)) })
+		t.Run("control", unshardedPackages)
+	}
+}
+
+func shardedLivePatches(t *testing.T, each int) {
 	eu, us := newShards(t)
 	agents := append(eu.fleet(each), us.fleet(each)...)
 	limit := max(1, each/10)
@@ -114,7 +121,7 @@ func TestShards(t *testing.T) {
 const transition = 1500 * time.Millisecond
 
 // mostAtOnce is how many kernels were in the transition to a live patch at one time, by their own records.
-func mostAtOnce(t *testing.T, agents []*Agent, name string) (most int) {
+func mostAtOnce(t *testing.T, agents []*Agent, name string) int {
 	var begun []time.Time
 	for _, a := range agents {
 		loads, err := a.Kernel.Loads()
@@ -128,9 +135,14 @@ func mostAtOnce(t *testing.T, agents []*Agent, name string) (most int) {
 	if len(begun) != len(agents) {
 		t.Errorf("%d loads of %s on %d hosts", len(begun), name, len(agents))
 	}
+	return mostOverlapping(begun, transition)
+}
+
+// mostOverlapping returns how many periods of one length overlap at most.
+func mostOverlapping(begun []time.Time, length time.Duration) (most int) {
 	slices.SortFunc(begun, time.Time.Compare)
 	for i, at := range begun {
-		end, _ := slices.BinarySearchFunc(begun, at.Add(transition), time.Time.Compare)
+		end, _ := slices.BinarySearchFunc(begun, at.Add(length), time.Time.Compare)
 		most = max(most, end-i)
 	}
 	return most

@@ -47,3 +47,17 @@ func TestFleetVersionBringsItsDependenciesAndItsAge(t *testing.T) {
 		t.Errorf("got %+v, want %+v", got, frozen)
 	}
 }
+
+// Budgets within one shard need no turn, but two shards must not pick canaries at once.
+func TestCanaryStartsOnlyInTheShardsTurn(t *testing.T) {
+	l := newPackageLab(t, 2)
+	l.begin("name: p\ntarget: {packages: all}\nbudgets: [{name: b, groupBy: env, unavailable: 2}]\n")
+	other := plan.Entry{Shard: "env=test", Seen: l.now, Post: plan.Post{Packages: &plan.Packages{Version: plan.PackagesVersion}}}
+	for want, seq := range []uint64{1, 3} {
+		other.Seq = seq
+		l.v.Beside(plan.Board{Own: "env=prod", Posted: 2, Others: []plan.Entry{other}})
+		if l.turn(); len(l.installing()) != want {
+			t.Errorf("after post %d, %v are installing", seq, l.installing())
+		}
+	}
+}
