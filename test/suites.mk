@@ -118,7 +118,7 @@ cluster: setup ## Break each node of a cluster with CLUSTER hosts during a rollo
 	AFLOAT_CLUSTER=$(CLUSTER) $(call run,test/attack,TestCluster,15m) | $(log) | $(unlogged)
 	@grep '^cluster: rounds' out/cluster.log
 
-shards: ## Test one budget across two shards of SHARD real agents, and 25 simulated shards (10 minutes)
+shards: ## Test live patches and package updates across two shards of SHARD real agents, and 25 simulated shards (20 minutes)
 	@AFLOAT_SHARDS=$(SHARD) $(call run,test/attack,TestShards,30m) | $(unlogged)
 	$(call benchmark,internal/sim,Shards)
 
