@@ -3,9 +3,13 @@ package full
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"net"
-	"path/filepath"
+	"net/http"
+	"net/http/httptest"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -29,22 +33,38 @@ type cacheClient struct {
 	replies *bufio.Reader
 }
 
-// hit reports whether the cache has a key, and stores the key if not. A cache that is down has none.
-func (c *cacheClient) hit(key int) bool {
+// ask sends a command, and returns its reply of one line. It returns "" if the cache is down.
+func (c *cacheClient) ask(command string) string {
 	if c.conn == nil {
 		conn, err := c.dial()
 		if err != nil {
-			return false
+			return ""
 		}
 		c.conn, c.replies = conn, bufio.NewReader(conn)
 	}
 	_ = c.conn.SetDeadline(time.Now().Add(30 * time.Second)) // the read reports a broken connection
-	fmt.Fprintf(c.conn, "add k%d 0 0 1\r\nx\r\n", key)
+	fmt.Fprintf(c.conn, "%s\r\n", command)
 	reply, err := c.replies.ReadString('\n')
 	if err != nil {
 		c.close()
 	}
-	return reply == "NOT_STORED\r\n"
+	return strings.TrimSpace(reply)
+}
+
+// visit fetches a page from the origin unless the cache has it, and stores it if the origin allows that.
+func (c *cacheClient) visit(o *origin, path string) error {
+	if c.ask("mg "+path+" f") == "HD f0" {
+		return nil
+	}
+	resp, err := o.Client().Get(o.URL + path)
+	if err != nil {
+		return err
+	}
+	page, err := io.ReadAll(resp.Body)
+	if err == nil && resp.Header.Get("Cache-Control") != "no-store" {
+		c.ask(fmt.Sprintf("set %s 0 0 %d\r\n%s", path, len(page), page))
+	}
+	return errors.Join(err, resp.Body.Close())
 }
 
 func (c *cacheClient) close() {
@@ -54,31 +74,47 @@ func (c *cacheClient) close() {
 	}
 }
 
-// extraOriginLoad fills the caches, and reads from them while do runs. It returns the origin's highest
-// extra load in one round of reads, in percent. Half of all requests cannot be cached, so the origin
-// normally gets as many as the caches do.
+// origin is an HTTP server that counts its requests. All its pages but /cart may be cached.
+type origin struct {
+	*httptest.Server
+	requests atomic.Int64
+}
+
+func (o *origin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	o.requests.Add(1)
+	if r.URL.Path == "/cart" {
+		w.Header().Set("Cache-Control", "no-store")
+	}
+	fmt.Fprint(w, "page")
+}
+
+// extraOriginLoad fills the caches, and visits a product and the cart through each while do runs. It returns
+// by how many percent the origin's requests in one round of visits exceeded those with warm caches.
 func (b *balancer) extraOriginLoad(do func(highest *atomic.Int64)) int64 {
+	o := &origin{}
+	o.Server = httptest.NewServer(o)
+	defer o.Close()
 	clients := make([]cacheClient, cacheHosts)
 	for i := range clients {
 		clients[i].dial = func() (net.Conn, error) { return b.dial(b.host(i) + ":11211") }
 		b.Cleanup(clients[i].close)
 	}
 	var highest atomic.Int64
-	round := func(n int) (misses int64) {
+	round := func(n int) (requests int64) {
 		for i := range clients {
-			if !clients[i].hit(n % cacheKeys) {
-				misses++
+			if err := errors.Join(clients[i].visit(o, fmt.Sprint("/product/", n%cacheKeys)), clients[i].visit(o, "/cart")); err != nil {
+				b.Error(err)
 			}
 		}
-		return misses
+		return o.requests.Swap(0)
 	}
-	b.await("the caches are warm", func() bool {
-		var misses int64
-		for n := range cacheKeys {
-			misses += round(n)
-		}
-		return misses == 0
-	})
+	for n := range cacheKeys {
+		round(n)
+	}
+	usual := round(0)
+	if usual != cacheHosts {
+		b.Fatalf("with warm caches the origin got %d requests, want only the %d for the cart", usual, cacheHosts)
+	}
 	ctx, stop := context.WithCancel(b.Context())
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -86,22 +122,19 @@ func (b *balancer) extraOriginLoad(do func(highest *atomic.Int64)) int64 {
 	running.Go(func() {
 		for n, start := 0, time.Now(); ctx.Err() == nil; n++ {
 			time.Sleep(time.Until(start.Add(time.Duration(n) * cacheEvery)))
-			highest.Store(max(highest.Load(), 100*round(n)/cacheHosts))
+			highest.Store(max(highest.Load(), 100*(round(n)-usual)/usual))
 		}
 	})
 	do(&highest)
 	return highest.Load()
 }
 
-// cacheFleet returns memcached hosts with a pending update that restarts memcached.
-func cacheFleet(t *testing.T) *balancer {
-	t.Helper()
+// TestClassicCache counts the requests that reach the origin during a rolling restart of memcached.
+// It runs alone, because its hosts keep two cores busy.
+func TestClassicCache(t *testing.T) {
 	f := classicFleet(t, cacheHosts)
 	b := f.newBalancer(1)
-	dir := t.TempDir()
-	f.local(dir, "apt-get", "download", "memcached", "libevent-2.1-7")
-	debs, err := filepath.Glob(dir + "/*.deb")
-	f.must(err)
+	debs := f.debianFiles("memcached", "libevent-2.1-7")
 	for _, h := range f.Hosts() {
 		for i, deb := range debs {
 			f.put(h, fmt.Sprintf("memcached/%d.deb", i), deb)
@@ -118,14 +151,9 @@ sed -i /^rotation:/d /etc/afloat/agent.yaml`)
 	cache := func(version string) string {
 		return f.deb("cache", version, "", map[string]string{"DEBIAN/postinst": "#!/bin/sh\nsystemctl restart cache.service\n"})
 	}
-	f.newArchive(cache("1.0.2")).install(cache("1.0.1"))
+	a := f.newArchive(cache("1.0.2"))
+	a.install(cache("1.0.1"))
 	f.awaitUpdate("1.0.2")
-	return b
-}
-
-// TestClassicCacheWarm counts the misses that reach the origin during a rolling restart.
-func TestClassicCacheWarm(t *testing.T) {
-	b := cacheFleet(t)
 	extra := b.extraOriginLoad(func(*atomic.Int64) {
 		b.untilRollout(5*time.Minute, b.rollWithin("warm", "budgets: [{unavailable: 20%, warm: 8s}]"), complete)
 	})
@@ -133,12 +161,9 @@ func TestClassicCacheWarm(t *testing.T) {
 	if extra == 0 || extra > maxExtraLoad {
 		t.Errorf("the extra load is %d%%, want 1%% to %d%%", extra, maxExtraLoad)
 	}
-}
 
-// TestClassicCacheControl has the same budget without warm.
-func TestClassicCacheControl(t *testing.T) {
-	b := cacheFleet(t)
-	extra := b.extraOriginLoad(func(highest *atomic.Int64) {
+	a.offer("1.0.3", cache)
+	extra = b.extraOriginLoad(func(highest *atomic.Int64) {
 		b.untilRollout(5*time.Minute, b.rollWithin("control", "budgets: [{unavailable: 20%}]"),
 			condition{"it is complete, or the load is twice the limit", func(d api.RolloutDetail) bool { return complete.met(d) || highest.Load() >= 2*maxExtraLoad }})
 	})

@@ -28,7 +28,14 @@ vrrp_instance shop {
 }
 END
 sed -i 's|^rotation:.*|rotation: {units: [keepalived.service]}|' /etc/afloat/agent.yaml
-systemctl restart keepalived`
+mkdir -p /etc/afloat/active.d
+cat >/etc/afloat/active.d/address <<'END'
+#!/bin/sh
+addresses=$(ip -o address show to %[1]s) || exit 126
+[ -n "$addresses" ]
+END
+chmod 755 /etc/afloat/active.d/address
+systemctl restart keepalived afloat-agent`
 
 // answerOf returns the body of a successful response, or "".
 func answerOf(url string) string {
@@ -76,7 +83,8 @@ func (f *fleet) follow(url string, do func()) (answers []string, gap time.Durati
 
 // TestClassicPair updates a keepalived pair, and follows which host and version answer at its address.
 func TestClassicPair(t *testing.T) {
-	f := classicFleet(t, 2, "--label=pair=a", "--label=h1:role=active", "--label=h2:role=passive")
+	t.Parallel()
+	f := classicFleet(t, 2, "--label=pair=a", "--label=h1:role=passive", "--label=h2:role=active")
 	b := f.newBalancer(1)
 	address := b.subnet + "100"
 	url := b.relay(address + ":8000")
@@ -88,14 +96,15 @@ func TestClassicPair(t *testing.T) {
 		f.script(h, fmt.Sprintf(pairSetup, address))
 		polltest.Until(f, "h1 has the address", func() bool { return answerOf(url) == "h1 1.0.1" })
 	}
-	// Both rollouts have the same labels, so the second one takes the host with the address first.
-	for _, c := range []struct{ name, version, want string }{
-		{"passive-first", "1.0.2", "h1 1.0.1, h2 1.0.2"},
-		{"control-active-first", "1.0.3", "h2 1.0.2, h1 1.0.2, h2 1.0.3"},
+	// The control goes by labels, which describe the pair as it was before the last move.
+	for _, c := range []struct{ name, version, order, want string }{
+		{"first", "1.0.2", "host.role", "h1 1.0.1, h2 1.0.2"},
+		{"second", "1.0.3", "host.role", "h2 1.0.2, h1 1.0.3"},
+		{"control-by-label", "1.0.4", "role", "h1 1.0.3, h2 1.0.3, h1 1.0.4"},
 	} {
 		a.offer(c.version, shop)
 		answers, gap := f.follow(url, func() {
-			f.untilRollout(time.Minute, f.rollWithin(c.name, "budgets: [{groupBy: pair, order: role}]"), complete)
+			f.untilRollout(time.Minute, f.rollWithin(c.name, "budgets: [{groupBy: pair, order: "+c.order+"}]"), complete)
 		})
 		fmt.Printf("classic: pair, %s: moves of the address: %d; longest gap: %s\n", c.name, len(answers)-1, gap.Round(time.Millisecond))
 		if got := strings.Join(answers, ", "); got != c.want {

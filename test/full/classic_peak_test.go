@@ -53,6 +53,7 @@ func (f *fleet) demand(url string, hosts float64) (stop func() lab.Load) {
 // TestClassicPeak updates four hosts whose load rises from 25% to 90% and falls again. Prometheus
 // reads the load from an HAProxy in front of the lab's own.
 func TestClassicPeak(t *testing.T) {
+	t.Parallel()
 	f := classicFleet(t, 4, "--label=proxy=shop", "--agent-flag=--settle-for=3s")
 	edge, exporter, prometheus := f.freeAddress(), f.freeAddress(), f.freeAddress()
 	dir := f.writeFiles(map[string]string{
