@@ -3,6 +3,7 @@ package agent_test
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"testing"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
@@ -19,7 +20,7 @@ func (p *packageHost) orderReboot(generation uint64, nonce, release string, way 
 func (p *packageHost) trustsKexec() {
 	p.t.Helper()
 	if _, err := os.Stat(filepath.Join(p.folder.State, "no-kexec-reboot")); err == nil {
-		p.t.Error("kexec was blamed for a bad kernel")
+		p.t.Error("kexec was turned off")
 	}
 }
 
@@ -60,13 +61,19 @@ func TestBootWayThatBreaksTheHostIsDropped(t *testing.T) {
 			}
 			p.isDefault(p.loader, r.Kernel.Release)
 
-			p.orderReboot(2, "n2", "", c.way)
+			if c.fault == "unhealthy" { // once may be chance
+				p.orderReboot(2, "again", "", c.way)
+				p.rebootsBy(c.way)
+				p.rebootsBy(wire.BootFirmware)
+				p.server.wait(p.id, "the return", func(r wire.Report) bool { return r.Nonce == "again" && r.Phase == wire.PhaseApplied && !r.Out })
+			}
+			p.orderReboot(3, "n2", "", c.way)
 			p.rebootsBy(wire.BootFirmware)
 			p.server.wait(p.id, "the remaining way", func(r wire.Report) bool {
 				return r.Nonce == "n2" && r.Phase == wire.PhaseApplied && r.BootWays.Kexec == (c.way != wire.BootKexec) && r.BootWays.Soft == (c.way != wire.BootSoft)
 			})
 			must(t, os.Remove(filepath.Join(p.folder.State, "no-"+string(c.way)+"-reboot")))
-			p.orderReboot(3, "n3", "", c.way)
+			p.orderReboot(4, "n3", "", c.way)
 			p.goesDownBy(c.way)
 		})
 	}
@@ -82,4 +89,22 @@ func TestBootWayOfABadKernelIsRepeatedOnce(t *testing.T) {
 	p.rebootsBy(wire.BootFirmware)
 	p.wait(wire.PhaseFailed, 1, "fell back to kernel "+oldKernel)
 	p.trustsKexec()
+}
+
+func TestBootWaySurvivesServerOutages(t *testing.T) {
+	p := newPackageHost(t)
+	p.start()
+	for i, outage := range []bool{true, false, true} {
+		nonce := "n" + strconv.Itoa(i+1)
+		p.orderReboot(uint64(i+1), nonce, "", wire.BootKexec)
+		if p.goesDownBy(wire.BootKexec); outage {
+			p.server.deaf.Store(true)
+			p.start()
+			p.goesDownBy(wire.BootFirmware)
+			p.server.deaf.Store(false)
+		}
+		p.start()
+		p.server.wait(p.id, "the return", func(r wire.Report) bool { return r.Nonce == nonce && r.Phase == wire.PhaseApplied && !r.Out })
+		p.trustsKexec()
+	}
 }

@@ -54,6 +54,8 @@ type attempt struct {
 	Healthy bool   `json:"healthy,omitempty"`
 	// Suspect is the short way that failed before this boot through the firmware.
 	Suspect wire.BootWay `json:"suspect,omitempty"`
+	// CameUp is set if that way started the host, and only the health checks failed.
+	CameUp bool `json:"came_up,omitempty"`
 }
 
 // rebooting is shared by the agent's loop, a Prepare and the step of an update.
@@ -176,6 +178,8 @@ func (h *Executor) bootOnce(ctx context.Context, a converge.Action, order, relea
 	try := h.lastAttempt()
 	switch {
 	case a.Again && h.shortBoot() == order:
+		running, err := h.machine.Kernel()
+		try.CameUp = err == nil && running.Release == try.Release && !h.wasReset(try, id)
 		try.Step, try.Boot = a.Nonce, id
 		try.suspect("the host hung or was unhealthy after a " + string(try.Way) + " reboot")
 	case try.Step != a.Nonce || try.Boot != id:

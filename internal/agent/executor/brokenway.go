@@ -1,7 +1,10 @@
 package executor
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -11,6 +14,7 @@ import (
 )
 
 // A short way is broken on a host if a change failed after it, and then worked through the firmware.
+// Failed health checks count only twice in a row, because an outage elsewhere may have ended between the two boots.
 // A file in the state directory turns that way off until the administrator removes it.
 
 func (h *Executor) brokenFile(way wire.BootWay) string {
@@ -56,15 +60,35 @@ func (h *Executor) judgeWay() error {
 	if running, err := h.machine.Kernel(); err != nil || running.Release != a.Release {
 		return err
 	}
-	if a.Boot != j.Boot && (a.Way == wire.BootSoft && !a.Done || a.Way == wire.BootKexec && h.hands.Boots.StartedByLoader()) {
+	if h.wasReset(a, j.Boot) {
 		a.suspect("the host was reset during the " + string(a.Way) + " reboot")
 	}
+	if err := h.recordWay(a); err != nil {
+		return err
+	}
+	a.Healthy = true
+	return h.storeAttempt(a)
+}
+
+// wasReset reports whether the boot with an ID came through the firmware although the attempt took a short way.
+func (h *Executor) wasReset(a attempt, bootID string) bool {
+	return a.Boot != bootID && (a.Way == wire.BootSoft && !a.Done || a.Way == wire.BootKexec && h.hands.Boots.StartedByLoader())
+}
+
+// recordWay stores the success or failure of an attempt's short way. Repeating it counts no second failure.
+func (h *Executor) recordWay(a attempt) error {
+	first := filepath.Join(h.Journal.Dir, "unhealthy-"+string(cmp.Or(a.Suspect, a.Way))+"-reboot")
 	if a.Suspect != "" {
+		if order, err := os.ReadFile(first); a.CameUp && (err != nil || string(order) == a.Nonce) {
+			return durable.Write(first, []byte(a.Nonce), 0o600)
+		}
 		h.log.Warn("turning off a way to reboot", "way", a.Suspect, "why", a.Detail)
 		if err := durable.Write(h.brokenFile(a.Suspect), []byte(a.Detail+"\n"), 0o600); err != nil {
 			return err
 		}
 	}
-	a.Healthy = true
-	return h.storeAttempt(a)
+	if err := os.Remove(first); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
 }
