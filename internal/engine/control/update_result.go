@@ -73,6 +73,9 @@ func (t *turn) ingestUpdate(r *rollout.Rollout, seen *inventory.HostStatus, h *s
 		}
 		m.Reason = cmp.Or(o.Findings[0].Detail, string(o.Findings[0].Code))
 		o.Aside = &state.Aside{Rollout: r.ID, Code: o.Findings[0].Code, Reason: m.Reason, List: report.Updates.Digest}
+		if f := o.Findings[0]; f.Code == reason.PackageNotOffered && len(f.Releases) > 0 {
+			o.Aside.Missing = f.Releases[0]
+		}
 	}
 	m.To, m.Live, m.Booted, m.Firmware, m.Outcome = rollout.Waiting, live, nil, state.FirmwareBoot{}, o
 	t.move(seen, m)

@@ -86,18 +86,33 @@ func updateHost(e *Terms, h *inventory.HostStatus, _ *choice) *choice {
 	if r.Can(wire.ActionPackages) && !r.Can(wire.ActionReboot) && e.Rollout.Policy.Packages.Then == packages.ThenReboot {
 		return refusal(Blocked(KindAbility, enableOnHost, "the policy has \"then: reboot\", but %s", r.Cannot(wire.ActionReboot)))
 	}
-	if b := e.unready(h, decided); b != nil {
+	if b := e.unready(h, decided, l.Format, c.set); b != nil {
 		return refusal(b)
 	}
 	return c
 }
 
-// unready returns why a host takes no package order for now, or nil.
-func (e *Terms) unready(seen *inventory.HostStatus, h *state.Host) *Blocker {
+// replacesMissing reports whether a set has only newer versions of the update that a host's archives lacked.
+func replacesMissing(set *packages.Set, format packages.Format, missing packages.Release) (newer bool) {
+	if missing == "" {
+		return false
+	}
+	for _, x := range set.Entries() {
+		if !x.Dependency && x.Release.Source() == missing.Source() {
+			if newer = format.Compare(x.Release.Version(), missing.Version()) > 0; !newer {
+				break
+			}
+		}
+	}
+	return newer
+}
+
+// unready returns why a host takes no order for a set for now, or nil.
+func (e *Terms) unready(seen *inventory.HostStatus, h *state.Host, format packages.Format, set *packages.Set) *Blocker {
 	if h == nil {
 		return nil
 	}
-	if a := h.Aside; a != nil && !a.Retry.IsZero() {
+	if a := h.Aside; a != nil && !a.Retry.IsZero() && !replacesMissing(set, format, a.Missing) {
 		b := Blocked(KindFailed, "afloat tries again", "set aside: %s", a.Reason).WithCode(reason.HostSetAside)
 		b.Until = a.Retry
 		return b

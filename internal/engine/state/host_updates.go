@@ -16,6 +16,8 @@ type Aside struct {
 	Rollout string      `json:"rollout"`
 	Code    reason.Code `json:"code"`
 	Reason  string      `json:"reason,omitempty"`
+	// Missing is an update that the host's archives lack, if that is the cause. A newer version does not wait for Retry.
+	Missing packages.Release `json:"missing,omitempty"`
 	// List is the digest of the host's pending updates at that time.
 	List string `json:"list,omitempty"`
 	// Since is the first of the failures in a row, and Tries their number. Retry is zero once it has passed.
