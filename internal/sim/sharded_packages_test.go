@@ -224,7 +224,7 @@ func TestShardCatchesUpWithTheFrozenVersions(t *testing.T) {
 		s.cut = 1
 		s.week()
 		s.want("curl=1", meanwhile, meanwhile)
-		if o := s.worlds[1].state.Standing["job"].Outcome; !o.Queued || o.Code != reason.ShardUnavailable || !strings.Contains(o.Reason, "no route") {
+		if o := s.worlds[1].state.Standing["job"].Outcome; o.Kind != state.Stuck || o.Code != reason.ShardUnavailable || !strings.Contains(o.Reason, "no route") {
 			t.Errorf("the shard's run is %+v", o)
 		}
 		s.publish("curl=2", "*")

@@ -43,7 +43,7 @@ func (a *attempt) catchesUp() bool {
 		return false
 	}
 	return slices.ContainsFunc(a.setsFor(owed), func(p state.ProvenSet) bool {
-		underWay := a.stored.Refresh.ID != 0 || a.stored.Outcome.Kind == state.Blocked
+		underWay := a.stored.Refresh.ID != 0 || a.stored.Outcome.Kind == state.Blocked || a.stored.Outcome.Queued
 		ripe := a.ripeAt(p) // it keeps moving while the clock is stopped
 		return (p.Stopped.IsZero() || underWay) && ripe.After(a.stored.Handled) && !ripe.After(a.wall)
 	})

@@ -19,13 +19,18 @@ import (
 // before runs stop queuing behind it.
 const stalledAfter = 6 * time.Hour
 
-// queue records that a run waits for something that ends by itself. It stays due, and never gets stuck.
+// queue records that a run waits for something that ends by itself. It stays due.
+// Only another shard may need an operator, so that wait counts as stuck after Patience.
 func (a *attempt) queue(code reason.Code, why string) state.Record {
 	a.tried = a.now
-	if last := a.stored.Outcome; last.Queued && last.Code == code && last.Reason == state.Clip(why, state.MaxSaid) {
+	last, kind := a.stored.Outcome, state.Blocked
+	if code == reason.ShardUnavailable && last.Code == code && (last.Kind == state.Stuck || a.wall.Sub(last.At) >= Patience) {
+		kind = state.Stuck
+	}
+	if last.Queued && last.Kind == kind && last.Code == code && last.Reason == state.Clip(why, state.MaxSaid) {
 		return state.Record{}
 	}
-	return a.record(state.PolicyChange{Kind: state.Blocked, Code: code, Reason: why, Queued: true})
+	return a.record(state.PolicyChange{Kind: kind, Code: code, Reason: why, Queued: true, Due: kind == state.Stuck})
 }
 
 // waitBehind queues a run behind a rollout that makes progress, and blocks it otherwise.

@@ -136,13 +136,16 @@ func (a *attempt) decide() state.Record {
 	next := p.NextRun(schedule)
 	switch timed := !next.IsZero() && !next.After(a.wall); {
 	case !timed && !p.Requested && !schedule.Continuous() && !a.catchesUp():
-		if a.unsettled = (time.Time{}); !p.Owed.IsZero() && (p.Refresh.ID != 0 || p.Outcome.Kind == state.Blocked) {
+		if a.unsettled = (time.Time{}); !p.Owed.IsZero() && (p.Refresh.ID != 0 || p.Outcome.Kind == state.Blocked || p.Outcome.Queued) {
 			return a.idle(reason.PackageUnproven, "the versions for the catch-up run are no longer proven")
 		}
 		return a.recovered()
 	case frozen(a.parsed, a.wall) != "": // versions that were picked now would be old by its end
 		return a.queue(reason.OutsideWindow, frozen(a.parsed, a.wall))
 	case !p.Requested && !schedule.Open(a.wall) && p.Outcome.Queued: // it keeps its place
+		if p.Outcome.Code == reason.ShardUnavailable { // and the name of the shard
+			return a.queue(p.Outcome.Code, p.Outcome.Reason)
+		}
 		return a.queue(p.Outcome.Code, "the run could not start within its hours, and waits for the next ones")
 	case !p.Requested && !schedule.Open(a.wall):
 		return a.record(state.PolicyChange{Kind: state.Stuck, Code: reason.RunMissed, Reason: "the run of " + humanize.Time(next) + " could not start within its hours" + cause(p.Outcome)})
@@ -349,7 +352,7 @@ func (a *attempt) blocked(code reason.Code, why string) state.Record {
 	timed := a.err == nil && !a.parsed.Schedule.Next(a.wall).IsZero()
 	change := state.PolicyChange{Kind: state.Blocked, Code: code, Reason: why, Due: !timed}
 	switch {
-	case last.Kind == state.Stuck && !timed:
+	case last.Kind == state.Stuck && !timed && !last.Queued:
 		return state.Record{}
 	case last.Kind != state.Blocked || last.Queued:
 	case a.wall.Sub(last.At) >= Patience:
@@ -364,7 +367,7 @@ func (a *attempt) record(c state.PolicyChange) state.Record {
 	c.Name, c.At, c.Reason = a.name, a.wall, state.Clip(c.Reason, state.MaxSaid)
 	switch {
 	case a.err != nil:
-	case c.Kind == state.Blocked: // a catch-up run stays due
+	case c.Kind == state.Blocked || c.Queued: // a catch-up run stays due
 		c.Scheduled = cmp.Or(a.owed(), a.stored.Owed)
 	case c.Kind == state.Idle || c.Kind == state.Stuck:
 		c.Scheduled = a.owed()
@@ -379,7 +382,7 @@ func (a *attempt) record(c state.PolicyChange) state.Record {
 func (a *attempt) retryAfter(c state.PolicyChange) time.Time {
 	switch {
 	case a.err != nil:
-	case c.Kind == state.Stuck && !a.stored.NextRun(a.parsed.Schedule).After(a.wall):
+	case c.Kind == state.Stuck && !c.Queued && !a.stored.NextRun(a.parsed.Schedule).After(a.wall):
 		return a.parsed.Schedule.Retry(a.wall)
 	case c.Kind == state.Stuck, c.Kind == state.Blocked, c.Kind == state.Idle && c.Code == reason.RunMissed:
 		return a.stored.Retry
