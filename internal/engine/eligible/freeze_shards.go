@@ -24,7 +24,7 @@ func fleetVersionsOf(s *state.State, v *inventory.Inventory, p *policy.Policy, l
 	var sets []packages.Set
 	for e := range v.Board.Sharing() {
 		for _, run := range e.Packages.Runs {
-			if run.Policy == p.Name && run.Target == p.Target.Name && v.Wall(now).Before(run.Until) {
+			if run.Policy == p.Name && run.Target == p.Target.Name && run.MinAge >= p.Packages.MinAge && v.Wall(now).Before(run.Until) {
 				sets = append(sets, run.Sets...)
 			}
 		}

@@ -68,7 +68,7 @@ func (t *Moment) currentRuns() (out []plan.Run) {
 		}
 		seen[r.Policy.Name] = true
 		started := wall.Add(r.Started.Sub(t.Now))
-		run := plan.Run{Policy: r.Policy.Name, Target: r.Policy.Target.Name, Until: r.Policy.Schedule.Next(started), Sets: r.Sets}
+		run := plan.Run{Policy: r.Policy.Name, Target: r.Policy.Target.Name, MinAge: r.Policy.Packages.MinAge, Until: r.Policy.Schedule.Next(started), Sets: r.Sets}
 		if run.Until.IsZero() {
 			run.Until = started.Add(unscheduledRun)
 		}
@@ -82,7 +82,7 @@ func (t *Moment) currentRuns() (out []plan.Run) {
 // verdicts returns the latest blocks and lifts. They include those of other shards, which may be gone.
 func (t *Moment) verdicts() (out []plan.Verdict) {
 	left := plan.MaxVerdictBytes
-	for _, release := range t.State.EverBlocked() {
+	for n, release := range t.State.EverBlocked() {
 		rank, bad := t.State.BlockOf(release)
 		v := plan.Verdict{Rank: int(rank), Shard: bad.Shard, Reason: state.Clip(bad.Reason, plan.MaxReason)}
 		if v.Shard == "" && rank.Blocked() {
@@ -91,7 +91,7 @@ func (t *Moment) verdicts() (out []plan.Verdict) {
 		}
 		last := len(out) - 1
 		same := last >= 0 && out[last].Rank == v.Rank && out[last].Shard == v.Shard && out[last].Reason == v.Reason
-		if !fits(&left, release) || !same && !fits(&left, v) {
+		if n == plan.MaxVerdictUpdates || !fits(&left, release) || !same && !fits(&left, v) {
 			break
 		}
 		if !same {

@@ -29,6 +29,10 @@ const (
 	MaxVerdictBytes  = 150 << 10
 )
 
+// MaxVerdictUpdates limits the updates in the Verdicts of a post. It is well below the number of blocks
+// that a shard stores, so one post cannot evict the others.
+const MaxVerdictUpdates = 4000
+
 // Packages is what a shard tells the others about package updates. All of it follows from the
 // shard's stored state, so a new leader posts the same.
 type Packages struct {
@@ -44,6 +48,8 @@ type Packages struct {
 type Run struct {
 	Policy string `json:"policy"`
 	Target string `json:"target"`
+	// MinAge is packages.minAge in that shard. A shard that asks for more does not take the versions.
+	MinAge time.Duration `json:"min_age,omitempty"`
 	// Until is when the run stops being current, on the wall clock.
 	Until time.Time      `json:"until"`
 	Sets  []packages.Set `json:"sets"`
@@ -124,8 +130,12 @@ func (p *Packages) clean() error {
 		e.Symptom, e.Suspect = wire.Line(e.Symptom, MaxReason), wire.Line(e.Suspect, maxWord)
 		p.Updates[release] = e
 	}
+	updates := 0
 	for i := range p.Verdicts {
 		v := &p.Verdicts[i]
+		if updates += len(v.Releases); updates > MaxVerdictUpdates {
+			return fmt.Errorf("too many blocked updates (limit: %d)", MaxVerdictUpdates)
+		}
 		if v.Rank < 0 || v.Rank > maxCount {
 			return errors.New("invalid rank of a block")
 		}
