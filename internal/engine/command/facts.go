@@ -57,11 +57,16 @@ func withoutFacts(v *inventory.Inventory, p *policy.Policy) []string {
 		humanize.Count(len(names), "host"), humanize.List(names, 10, len(names)))}
 }
 
-// withoutRole warns of the hosts that a budget orders by a role which they do not report.
+// withoutRole warns of the hosts that a budget orders by a role which they do not report, and of a label that marks no host.
 func withoutRole(v *inventory.Inventory, p *policy.Policy) (warnings []string) {
 	for i := range p.Budgets {
 		b := &p.Budgets[i]
 		if b.Order != fleet.RoleFact {
+			active := func(id fleet.HostID) bool { l := v.Host(id).Labels; return b.Select.Matches(l) && b.GoesLast(l) }
+			if b.Order != "" && !slices.ContainsFunc(v.Hosts(), active) {
+				warnings = append(warnings, fmt.Sprintf(`warning: budget %s takes this server's hosts in any order, because none has the label %s=%s; set that label, or use "order: %s"`,
+					b.Name, b.Order, fleet.RoleActive, fleet.RoleFact))
+			}
 			continue
 		}
 		var names []string
