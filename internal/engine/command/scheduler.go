@@ -195,6 +195,8 @@ func (a *attempt) recovered() state.Record {
 		return rec
 	}
 	switch c := rec.Command.Standing; {
+	case c != nil && c.Queued && c.Code == reason.PreviousRunActive:
+		return a.idle(reason.RunMissed, "the last run was skipped, because rollout "+a.stored.Rollout+" had not finished")
 	case c == nil || c.Kind != state.Blocked || c.Queued:
 		return a.idle(reason.RunMissed, "the last run was skipped; nothing blocks the next one")
 	case c.Code != was.Code:
