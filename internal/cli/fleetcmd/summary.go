@@ -269,6 +269,9 @@ func troubled(r api.Rollout) []api.MissingHosts {
 }
 
 func hostGroups(d api.RolloutDetail) (lines []string) {
+	if len(d.Members) == 0 && d.State == api.RolloutIncomplete && d.Reason != "" { // archived: only the result has the hosts' names
+		return []string{d.Reason}
+	}
 	members, listed := make(map[string]*api.RolloutHost, len(d.Members)), map[string]bool{}
 	for i, h := range d.Members {
 		members[h.ID] = &d.Members[i]
