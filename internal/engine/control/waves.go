@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/index"
@@ -83,10 +84,30 @@ func (t *turn) settled(r *rollout.Rollout, i int) bool {
 	if p.Room(i) > 0 {
 		return false
 	}
-	if taken == 0 { // earlier waves may have taken all that are fit
-		return i > 0 && r.Policy.Waves[i].Select == nil && p.Fit() > 0
+	if taken == 0 { // earlier waves may have taken all that are fit, and other rollouts may have them by now
+		reached := p.Fit() > 0 || r.Policy.Target.Disrupts() && len(r.Sets) == 0 && r.TookHosts() && p.AlreadyDone() > 0
+		return i > 0 && r.Policy.Waves[i].Select == nil && reached && !t.awaitsRelease(r)
 	}
 	return r.ActingIn(i) <= r.Policy.Waves[i].Stragglers.Of0(taken)
+}
+
+// awaitsRelease reports whether the hosts that an action has left to take are busy in a running rollout.
+// Only an empty wave waits for them: it holds no host, so two rollouts cannot wait for each other.
+func (t *turn) awaitsRelease(r *rollout.Rollout) bool {
+	p := t.Planner(r)
+	if !r.Policy.Target.Disrupts() || len(r.Sets) > 0 || p.Room(len(r.Waves)-1) > 0 {
+		return false
+	}
+	for i, b := range p.Blocks {
+		h := t.Index.Hosts[i].Decided
+		if b.Kind != eligible.KindBusy || b.Frees == "" || h == nil {
+			continue
+		}
+		if by := t.State.Rollout(h.Rollout); by != nil && by != r && by.Phase == rollout.PhaseRunning && !by.Held() && !by.Over(h.Wave) {
+			return true
+		}
+	}
+	return false
 }
 
 // soaked says that the open wave's soak is over, and that its hosts have come through: each was heard
@@ -117,10 +138,8 @@ func (t *turn) complete(r *rollout.Rollout) string {
 	if c := explain.TallyOf(t.Moment, r); !c.All() || c.Of == 0 {
 		return "all waves finished: " + c.Text
 	}
-	for i := range r.Waves {
-		if r.Taken(i) > 0 {
-			return "all waves finished"
-		}
+	if r.TookHosts() {
+		return "all waves finished"
 	}
 	return "nothing to do: " + fleet.Count(t.Planner(r).AlreadyDone()) + " already up to date"
 }

@@ -20,10 +20,19 @@ func (e *Terms) outsideSubset(h *inventory.HostStatus) string {
 	if t.Uptime > 0 && e.Rollout.Started.Sub(time.Unix(h.BootTime, 0)) < t.Uptime {
 		return "has been up for less than " + humanize.Duration(t.Uptime)
 	}
-	if _, drawn := slices.BinarySearch(e.Rollout.Sample, h.ID); !drawn && !t.Sample.Zero() {
+	if OutsideSample(e.Rollout, h.ID) {
 		return "is not in this rollout's random sample"
 	}
 	return ""
+}
+
+// OutsideSample reports whether target.sample leaves a host out. The rollout then needs nothing from it, even if it is offline.
+func OutsideSample(r *rollout.Rollout, id fleet.HostID) bool {
+	if r.Policy.Target.Sample.Zero() {
+		return false
+	}
+	_, drawn := slices.BinarySearch(r.Sample, id)
+	return !drawn
 }
 
 // drawSample returns the sorted hosts of target.sample for the next rollout. If no host can reboot,

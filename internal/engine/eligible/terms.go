@@ -64,6 +64,9 @@ func NewTerms(s *state.State, v *inventory.Inventory, r *rollout.Rollout, now ti
 // Offer says what the host would get from the rollout, or what about the host
 // itself is in the way.
 func (e *Terms) Offer(h *inventory.HostStatus, now time.Time) (*Task, *Blocker) {
+	if OutsideSample(e.Rollout, h.ID) {
+		return nil, has(e.outsideSubset(h)).block
+	}
 	if h.Report.Boot == "" {
 		return nil, Blocked(KindSilent, "the agent sends its first report", "has not reported yet")
 	}
@@ -285,6 +288,9 @@ func (e *Terms) busy(seen *inventory.HostStatus, o *Task) *Blocker {
 		case target.LivePatches() && r.Policy.Target.Action != policy.Packages: // see onlyOvertaken
 			return Blocked(KindHas, "", "was done before rollout %s patched it", same.by.ID)
 		}
+	}
+	if b, decided := e.actionOvertaken(seen, h, same, o.act); decided {
+		return b
 	}
 	free := o.act == nil && (same.by == nil || e.s.WentBack(h) && e.s.Newer(same.by, r))
 	switch {

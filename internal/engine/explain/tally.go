@@ -162,7 +162,7 @@ func (c *counter) standing(i int32) standing {
 	case !quiet:
 	case at.why.text == "" && c.purpose == forCoverage:
 		at.offline = true
-	case at.why.text == "" && changedBy(r, x.Decided):
+	case at.why.text == "" && (changedBy(r, x.Decided) || eligible.OutsideSample(r, h.ID)):
 	case h.Ephemeral: // it is about to be removed
 		at = standing{}
 	case at.why.text == "":

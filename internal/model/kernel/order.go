@@ -15,6 +15,8 @@ var (
 	// debVersion is the part of a Debian release before its flavour: "6.1.0-55-", "6.12.117+deb12-",
 	// "6.1.0-0.deb11.17-" (a backport) or "6.13-rc7-".
 	debVersion = regexp.MustCompile(`^[0-9]+\.[^-]*(-([0-9][^-]*|rc[0-9]+|trunk))*-`)
+	// flavoured tells a Debian release from a package version.
+	flavoured = regexp.MustCompile(`-[a-z]`)
 	// snapshot matches the parts of an RPM release that identify a prerelease build.
 	snapshot = regexp.MustCompile(`rc[0-9]+|git[0-9a-f]+`)
 	letters  = regexp.MustCompile(`[A-Za-z]+`)
@@ -44,6 +46,21 @@ func Later(a, b string) bool {
 		return rpm.NewVersion(rpmSuffix.ReplaceAllString(a, "")).Compare(rpm.NewVersion(rpmSuffix.ReplaceAllString(b, ""))) > 0
 	}
 	return deb.Compare(debRelease(a), debRelease(b)) > 0
+}
+
+// NewerThan reports whether the kernel is newer than name, which is a release or a package version.
+func (id ID) NewerThan(name string) bool {
+	if suffix := rpmSuffix.FindString(id.Release); suffix != "" {
+		return Later(id.Release, rpmSuffix.ReplaceAllString(name, "")+suffix)
+	}
+	version := id.derivedPackageVersion()
+	if _, rest, found := strings.Cut(id.Version, " Debian "); found {
+		version, _, _ = strings.Cut(rest, " ")
+	}
+	if version == "" || flavoured.MatchString(name) {
+		return Later(id.Release, name)
+	}
+	return Later(version+"-", name+"-") // the dash keeps a revision from being read as a flavour
 }
 
 // debRelease converts a kernel release to a package version. Packages spell the kernel's -rc as ~rc.
