@@ -284,7 +284,12 @@ func Available(ctx context.Context) ([]Offer, error) {
 	if onlyDNF() {
 		return availableRPM(ctx)
 	}
-	refs, err := availableRefs(ctx)
+	return AvailableWith(ctx)
+}
+
+// AvailableWith is Available for apt with further options, which may select other package lists.
+func AvailableWith(ctx context.Context, options ...string) ([]Offer, error) {
+	refs, err := availableRefs(ctx, options)
 	if err != nil {
 		return nil, err
 	}
@@ -298,7 +303,7 @@ func Available(ctx context.Context) ([]Offer, error) {
 			}
 		}
 	}
-	out, err := run(ctx, "", "apt-cache", names...)
+	out, err := run(ctx, "", "apt-cache", append(names, options...)...)
 	if err != nil {
 		return nil, fmt.Errorf("query the package archive: %w", err)
 	}
@@ -321,9 +326,10 @@ func offers(refs []Ref, madison string) []Offer {
 	return list
 }
 
-func availableRefs(ctx context.Context) ([]Ref, error) {
+func availableRefs(ctx context.Context, options []string) ([]Ref, error) {
 	// pkgnames would be faster, but lists packages that only others mention.
-	out, err := run(ctx, "", "apt-cache", "search", "--names-only", "^linux-image-([0-9].*-amd64|unsigned-[0-9].*)$")
+	search := []string{"search", "--names-only", "^linux-image-([0-9].*-amd64|unsigned-[0-9].*)$"}
+	out, err := run(ctx, "", "apt-cache", append(search, options...)...)
 	if err != nil {
 		return nil, fmt.Errorf("query the package archive: %w", err)
 	}

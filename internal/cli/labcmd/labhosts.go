@@ -46,8 +46,8 @@ func perHost(given []string, hosts []lab.HostConfig) ([]string, error) {
 	return values, nil
 }
 
-// hostKind is what --tier and --kernel say of a host.
-type hostKind struct{ tier, kernel string }
+// hostKind is what --tier, --kernel and --debian say of a host.
+type hostKind struct{ tier, kernel, debian string }
 
 func (o labUpOptions) kinds(hosts []lab.HostConfig) ([]hostKind, error) {
 	tiers, err := perHost(o.tiers, hosts)
@@ -58,12 +58,21 @@ func (o labUpOptions) kinds(hosts []lab.HostConfig) ([]hostKind, error) {
 	if err != nil {
 		return nil, err
 	}
+	releases, err := perHost(o.debian, hosts)
+	if err != nil {
+		return nil, err
+	}
 	kinds := make([]hostKind, len(hosts))
 	for i, h := range hosts {
-		kinds[i] = hostKind{tiers[i], kernels[i]}
+		kinds[i] = hostKind{tiers[i], kernels[i], releases[i]}
+		_, known := image.Releases[releases[i]]
 		switch {
 		case tiers[i] != tierFast && tiers[i] != tierFull && tiers[i] != tierContainer:
 			return nil, cmdutil.WithHint(fmt.Errorf("invalid tier %q for %s", tiers[i], h.Name), "--tier takes fast, full or container")
+		case releases[i] != "" && !known:
+			return nil, cmdutil.WithHint(fmt.Errorf("invalid Debian release %q for %s", releases[i], h.Name), "--debian takes 12 or 13")
+		case known && tiers[i] != tierFull:
+			return nil, cmdutil.WithHint(fmt.Errorf("cannot choose the Debian release of %s: it is not a full host", h.Name), "add --tier full, or use --debian HOST=RELEASE for the full hosts")
 		case tiers[i] == tierContainer && kernels[i] != "":
 			return nil, cmdutil.WithHint(fmt.Errorf("cannot give %s a kernel: a container runs on this machine's", h.Name), "use --kernel HOST=KERNEL for the other hosts")
 		case tiers[i] == tierFast && kernels[i] == "":
@@ -82,7 +91,7 @@ func (o labUpOptions) setKernels(cmd *cobra.Command, hosts []lab.HostConfig, kin
 			var err error
 			switch kind.tier {
 			case tierFull:
-				h, err = o.fullHost(cmd, kind.kernel)
+				h, err = o.fullHost(cmd, kind)
 			case tierContainer:
 				h, err = o.containerHost(cmd)
 			default:
@@ -110,12 +119,13 @@ func fastHost(cmd *cobra.Command, ref string) (lab.HostConfig, error) {
 	return lab.HostConfig{Kernel: lab.KernelOf(k)}, nil
 }
 
-func (o labUpOptions) fullHost(cmd *cobra.Command, ref string) (lab.HostConfig, error) {
+func (o labUpOptions) fullHost(cmd *cobra.Command, kind hostKind) (lab.HostConfig, error) {
 	cache, err := buildcmd.KitCache(cmd.ErrOrStderr(), "")
 	if err != nil {
 		return lab.HostConfig{}, err
 	}
-	path, kernels, err := image.Spec{Kernel: ref, Packages: o.installed}.Get(cmd.Context(), cache, func(line string) { fmt.Fprintln(cmd.ErrOrStderr(), line) })
+	spec := image.Spec{Kernel: kind.kernel, Packages: o.installed, Release: image.Releases[kind.debian]}
+	path, kernels, err := spec.Get(cmd.Context(), cache, func(line string) { fmt.Fprintln(cmd.ErrOrStderr(), line) })
 	if err != nil {
 		return lab.HostConfig{}, buildcmd.ExplainKit(err)
 	}

@@ -30,6 +30,7 @@ type labUpOptions struct {
 	bare       bool
 	tiers      []string
 	kernels    []string
+	debian     []string
 	publishers []string
 	labels     []string
 	modules    []string
@@ -68,6 +69,7 @@ On an existing lab, the command restarts stopped parts and keeps the disks.`,
   afloat lab up --hosts 3 --kernel debian:6.1.0-47-amd64 --publisher-key publisher.pub
   afloat lab up --kernel debian:6.1.0-47-amd64 --kernel h3=debian:6.1.0-47-cloud-amd64 --label h1:tier=canary
   afloat lab up --tier full --hosts 1
+  afloat lab up --tier full --debian 13 --hosts 1
   afloat lab up --tier container --agent-flag=--packages`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return labHint(labUp(cmd, *dir, o)) },
@@ -77,6 +79,7 @@ On an existing lab, the command restarts stopped parts and keeps the disks.`,
 	f.IntVar(&o.spares, "spares", 0, "number of spare slots for machines that replace hosts")
 	f.StringArrayVar(&o.tiers, "tier", []string{tierFast}, "tier of all hosts (fast, full or container), or HOST=TIER for one (repeatable)")
 	f.StringArrayVar(&o.kernels, "kernel", nil, "kernel of all hosts, or HOST=KERNEL for one (repeatable)")
+	f.StringArrayVar(&o.debian, "debian", nil, "Debian release of all full hosts (12 or 13), or HOST=RELEASE for one (repeatable; default: this machine's)")
 	f.StringArrayVar(&o.publishers, "publisher-key", nil, "public key of a publisher that the hosts trust (repeatable; default: a new key)")
 	f.StringArrayVar(&o.labels, "label", nil, "label for all hosts or for one, as [HOST:]KEY=VALUE (repeatable)")
 	f.StringArrayVar(&o.loadable, "loadable", nil, `kernel module that hosts can load on demand, for trying "afloat cve shield" (repeatable)`)

@@ -34,7 +34,11 @@ var ErrNoNext = errors.New("the archive has no later kernel of this flavour and 
 // Choose finds a kernel and the one that follows it among what the archive offers, oldest first.
 // Without a kernel it takes the newest two of Debian's 6.1.0-N-amd64.
 func Choose(offers []kit.Offer, old string) (Pair, error) {
-	ref, err := kit.ParseRef(cmp.Or(old, "debian:6.1.0-0-amd64"))
+	return choose(offers, old, "6.1")
+}
+
+func choose(offers []kit.Offer, old, defaultSeries string) (Pair, error) {
+	ref, err := kit.ParseRef(cmp.Or(old, "debian:"+defaultSeries+".0-0-amd64"))
 	if err != nil {
 		return Pair{}, err
 	}
@@ -62,25 +66,47 @@ func Choose(offers []kit.Offer, old string) (Pair, error) {
 type Spec struct {
 	Kernel   string   // that its guests boot: debian:6.1.0-55-amd64, or "" for the newest but one
 	Packages []string // of Debian's, besides those that every image has
+	Release  Release  // the zero value means the release of this machine
 }
 
 // Get returns the path of such an image, and its kernels. It lies in the cache, and is made if it is not there.
 func (s Spec) Get(ctx context.Context, cache *kit.Cache, notify func(line string)) (path string, p Pair, err error) {
-	offers, err := kit.Available(ctx)
+	dir := filepath.Join(cache.Dir, "images")
+	r, err := s.recipe(ctx, cache, dir)
 	if err != nil {
 		return "", Pair{}, err
 	}
-	if p, err = Choose(offers, s.Kernel); err != nil {
-		return "", Pair{}, err
+	path, err = r.get(ctx, dir, notify)
+	return path, r.kernels, err
+}
+
+func (s Spec) recipe(ctx context.Context, cache *kit.Cache, dir string) (recipe, error) {
+	if s.Release != (Release{}) {
+		return s.ofRelease(ctx, cache, dir)
 	}
-	path, err = recipe{p, s.Packages}.get(ctx, filepath.Join(cache.Dir, "images"), notify)
-	return path, p, err
+	offers, err := kit.Available(ctx)
+	if err != nil {
+		return recipe{}, err
+	}
+	p, err := Choose(offers, s.Kernel)
+	return recipe{kernels: p, packages: s.Packages}, err
 }
 
 // recipe is all that an image is made from, besides the script.
 type recipe struct {
 	kernels  Pair
 	packages []string
+	// Both are empty for this machine's release and package lists.
+	codename, aptConfig string
+}
+
+// script returns the build script, with the recipe's release in place of this machine's.
+func (r recipe) script() string {
+	if r.codename == "" {
+		return buildScript
+	}
+	release := fmt.Sprintf("VERSION_CODENAME=%s\nexport APT_CONFIG='%s'", r.codename, strings.ReplaceAll(r.aptConfig, "'", `'\''`))
+	return strings.Replace(buildScript, ". /etc/os-release", release, 1)
 }
 
 // arguments of the script.
@@ -99,7 +125,7 @@ func afterCommas(packages []string) string {
 
 // path names the image after all that it is made from.
 func (r recipe) path(dir string) string {
-	sum := sha256.Sum256([]byte(strings.Join(r.arguments(), " ") + "\x00" + buildScript))
+	sum := sha256.Sum256([]byte(strings.Join(r.arguments(), " ") + "\x00" + r.script()))
 	return filepath.Join(dir, "debian-"+hex.EncodeToString(sum[:6])+".img")
 }
 
@@ -109,7 +135,7 @@ var ErrNotRoot = errors.New("building the disk image for full guests requires ro
 // get returns the path of the image in folder dir, once it is there.
 func (r recipe) get(ctx context.Context, dir string, notify func(line string)) (string, error) {
 	what := fmt.Sprintf("the disk image for full guests, with %s and %s", r.kernels.Old.Ref.Release, r.kernels.New.Ref.Release)
-	return cached(ctx, r.path(dir), what, buildScript, r.arguments(), notify)
+	return cached(ctx, r.path(dir), what, r.script(), r.arguments(), notify)
 }
 
 // cached returns path, after running a build script if nothing is there yet.
