@@ -54,7 +54,7 @@ func TestRebootByOrder(t *testing.T) {
 	h := f.Hosts()[0]
 	other := f.script(h, otherKernel)
 	version := f.script(h, "dpkg-query -W -f '${Version}' linux-image-"+other)
-	f.script(h, "DEBIAN_FRONTEND=noninteractive apt-get purge -qy linux-image-"+other+" >&2 && apt-get -q update >&2")
+	f.script(h, literalCommandLine+"DEBIAN_FRONTEND=noninteractive apt-get purge -qy linux-image-"+other+" >&2 && apt-get -q update >&2")
 	id := f.rollInto("by-version", version, "unavailable: 100%")
 	f.untilRollout(25*time.Minute, id, complete)
 	if got := f.script(h, "uname -r"); got != other {
