@@ -50,6 +50,14 @@ func (h *Host) Join(ctx context.Context, j Join) error {
 			return err
 		}
 	}
+	if err := h.Enroll(ctx, j); err != nil {
+		return err
+	}
+	return h.StartAgent(ctx, j.RunFlags...)
+}
+
+// Enroll is the step of Join between InstallAgent and StartAgent.
+func (h *Host) Enroll(ctx context.Context, j Join) error {
 	for _, p := range j.Publishers {
 		pinned := filepath.Join("/etc/afloat/publishers.d", filepath.Base(p.Name)+".pub")
 		if err := h.Put(ctx, pinned, 0o644, p.Key); err != nil {
@@ -60,7 +68,7 @@ func (h *Host) Join(ctx context.Context, j Join) error {
 	if err != nil {
 		return fmt.Errorf("join %s: %w", h.Name, err)
 	}
-	return h.StartAgent(ctx, j.RunFlags...)
+	return nil
 }
 
 // StartAgent starts the agent, now and at every boot, with further flags for

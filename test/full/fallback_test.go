@@ -8,8 +8,8 @@ import (
 )
 
 // hang makes an initrd that does nothing, for ever. The watchdog waits for a minute and a half in each of its two stages.
-const hang = `cd "$(mktemp -d)" && printf '#!/bin/sh\nwhile :; do sleep 1000; done\n' >init && chmod 755 init &&
-cp -r --parents /bin/sh /bin/sleep $(ldd /bin/sh /bin/sleep | grep -o '/lib[^ ]*' | sort -u) . &&
+const hang = `cd "$(mktemp -d)" && printf '#!/bin/sh\necho hanging\nwhile :; do /bin/sleep 1000; done\n' >init && chmod 755 init &&
+cp -L --parents /bin/sh /bin/sleep $(ldd /bin/sh /bin/sleep | grep -o '/lib[^ ]*' | sort -u) . &&
 find . | cpio --quiet -o -H newc >/boot/initrd.img-%[1]s
 echo 'watchdog 90000' >/boot/grub/custom.cfg`
 
@@ -55,6 +55,9 @@ func TestRebootThatFails(t *testing.T) {
 		}
 		if got := f.script(h, "uname -r; grub-editenv list"); !strings.HasPrefix(got, old+"\n") || !strings.Contains(got, old+"-advanced") {
 			t.Errorf("%s: the host runs and boots %s", tc.name, got)
+		}
+		if tc.breaks == hang && !strings.Contains(f.console(h), "hanging") {
+			t.Errorf("%s: the initrd did not start", tc.name)
 		}
 		t.Logf("%s: back on the old kernel after %.0f s", tc.name, time.Since(start).Seconds())
 		f.afloat("rollout", "abort", id, "--reason", "it has failed")

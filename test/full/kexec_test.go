@@ -25,6 +25,11 @@ const keepWatchdog = "watchdog.stop_on_reboot=0"
 const changeCommandLine = `echo 'GRUB_CMDLINE_LINUX_DEFAULT="quiet ` + keepWatchdog + `"' >>/etc/default/grub
 `
 
+// reuseInitrds makes a kernel package get the initrd that the image had. Building one takes minutes under emulation.
+const reuseInitrds = `cp /boot/initrd.img-* /root/
+printf '#!/bin/sh\ncp /root/initrd.img-$1 /boot/\n' >/etc/kernel/postinst.d/initramfs-tools
+`
+
 // kexecFleet brings up Debian 13 guests on its newest kernel but one.
 func kexecFleet(t *testing.T, hosts int, flags ...string) (*fleet, image.Pair) {
 	t.Helper()
@@ -66,7 +71,7 @@ func TestKexecUpdate(t *testing.T) {
 	}
 	release, dir := k.New.Ref.Release, f.TempDir()
 	f.local(dir, "sh", "-ec", `apt-get download "$0"; mv *.deb kernel.deb`, "linux-image-"+release)
-	f.everywhere(literalCommandLine + "DEBIAN_FRONTEND=noninteractive dpkg --purge linux-image-" + release + "\n" + changeCommandLine)
+	f.everywhere(literalCommandLine + reuseInitrds + "DEBIAN_FRONTEND=noninteractive dpkg --purge linux-image-" + release + "\n" + changeCommandLine)
 	f.newArchive(metapackage(k.New), dir+"/kernel.deb").install(metapackage(k.Old))
 	f.addSiteCheck()
 
@@ -104,7 +109,7 @@ func TestKexecFailures(t *testing.T) {
 // hangAfterKexec starts a kernel whose initrd never finishes. Only the watchdog can bring the host back.
 func (f *fleet) hangAfterKexec(h *lab.Host, old, next string) {
 	f.checkSays(h, "a hang after kexec would be reset")
-	f.script(h, "cp /boot/initrd.img-"+next+" /root/initrd\n"+fmt.Sprintf(strings.Replace(hang, "while :", "echo hanging; while :", 1), next)+"\nrm /boot/grub/custom.cfg")
+	f.script(h, "cp /boot/initrd.img-"+next+" /root/initrd\n"+fmt.Sprintf(hang, next)+"\nrm /boot/grub/custom.cfg")
 	seen, start := len(f.console(h)), time.Now()
 	id := f.kexecInto("hangs", next)
 	if why := reasons(f.untilRollout(10*time.Minute, id, hostFailed(""))); !strings.Contains(why, "failed to boot and the host fell back to "+old) {
@@ -112,7 +117,7 @@ func (f *fleet) hangAfterKexec(h *lab.Host, old, next string) {
 	}
 	before, after, hung := strings.Cut(f.console(h)[seen:], "hanging")
 	if !hung || strings.Contains(after, "Kernel panic") {
-		f.Errorf("the kernel did not hang:\n%s%s", before, after)
+		f.Fatalf("the kernel did not hang:\n%s%s", before, after)
 	}
 	f.ranGRUB(before, 0)
 	f.ranGRUB(after, 1)

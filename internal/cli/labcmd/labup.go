@@ -7,11 +7,13 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/humanize"
@@ -277,26 +279,46 @@ func (o labUpOptions) join(ctx context.Context, l *lab.Lab) error {
 	if err != nil {
 		return err
 	}
+	hosts, err := installAgents(ctx, l)
+	if err != nil {
+		return err
+	}
+	// Hosts enroll one by one, so that their IDs are in the order of their names.
+	var starting errgroup.Group
+	starting.SetLimit(runtime.NumCPU())
+	for _, h := range hosts {
+		if err = o.enroll(ctx, l, h, labels[h.Name], keys); err != nil {
+			break
+		}
+		starting.Go(func() error { return h.StartAgent(ctx, o.runFlags()...) })
+	}
+	return errors.Join(err, starting.Wait())
+}
+
+// installAgents returns the hosts that have not joined, after installing the agent's package where one is needed.
+func installAgents(ctx context.Context, l *lab.Lab) (hosts []*lab.Host, err error) {
+	var installing errgroup.Group
+	installing.SetLimit(runtime.NumCPU())
 	for _, h := range l.Hosts() {
 		if h.Vacant() {
 			continue
 		}
 		joined, err := h.Joined(ctx)
-		if err != nil || joined {
-			if err != nil {
-				return err
-			}
+		if err != nil {
+			return nil, errors.Join(err, installing.Wait())
+		}
+		if joined {
 			continue
 		}
-		if err := o.joinHost(ctx, l, h, labels[h.Name], keys); err != nil {
-			return err
+		if hosts = append(hosts, h); h.Full() {
+			installing.Go(func() error { return h.InstallAgent(ctx) })
 		}
 	}
-	return nil
+	return hosts, installing.Wait()
 }
 
-func (o labUpOptions) joinHost(ctx context.Context, l *lab.Lab, h *lab.Host, labels fleet.Labels, keys []lab.Publisher) error {
-	j := lab.Join{Server: o.server, Token: o.token, RunFlags: o.runFlags(), Publishers: keys}
+func (o labUpOptions) enroll(ctx context.Context, l *lab.Lab, h *lab.Host, labels fleet.Labels, keys []lab.Publisher) error {
+	j := lab.Join{Server: o.server, Token: o.token, Publishers: keys}
 	if o.server == "" {
 		req := api.CreateTokenRequest{Mode: api.Mode(o.mode), Labels: labels}
 		made, err := cmdutil.Dial(l.ServerSocket()).CreateToken(ctx, req)
@@ -305,7 +327,7 @@ func (o labUpOptions) joinHost(ctx context.Context, l *lab.Lab, h *lab.Host, lab
 		}
 		j.Server, j.Token = made.Server, made.Token
 	}
-	return h.Join(ctx, j)
+	return h.Enroll(ctx, j)
 }
 
 // labelsOf reads --label: without a HOST a label is every host's.
