@@ -98,7 +98,7 @@ func TestKexecUpdate(t *testing.T) {
 func TestKexecFailures(t *testing.T) {
 	f, k := kexecFleet(t, 1, "--agent-flag=--actions-per-hour=64", "--agent-flag=--updates-refresh=0")
 	h, old, next := f.Hosts()[0], k.Old.Ref.Release, k.New.Ref.Release
-	f.script(h, literalCommandLine+changeCommandLine+"update-grub\necho KExecWatchdogSec=60s >>/etc/systemd/system.conf.d/watchdog.conf")
+	f.script(h, literalCommandLine+changeCommandLine+"update-grub\necho KExecWatchdogSec=90s >>/etc/systemd/system.conf.d/watchdog.conf")
 	f.checkSays(h, "a hang after kexec would not be reset: boot with "+keepWatchdog)
 	f.finishes(f.kexecInto("sample", next), complete)
 	f.finishes(f.kexecInto("back", old), complete)
@@ -107,12 +107,13 @@ func TestKexecFailures(t *testing.T) {
 }
 
 // hangAfterKexec starts a kernel whose initrd never finishes. Only the watchdog can bring the host back.
+// The agent then tries the kernel through the firmware, where the watchdog that GRUB arms ends a second hang.
 func (f *fleet) hangAfterKexec(h *lab.Host, old, next string) {
 	f.checkSays(h, "a hang after kexec would be reset")
-	f.script(h, "cp /boot/initrd.img-"+next+" /root/initrd\n"+fmt.Sprintf(hang, next)+"\nrm /boot/grub/custom.cfg")
+	f.script(h, "cp /boot/initrd.img-"+next+" /root/initrd\n"+fmt.Sprintf(hang, next))
 	seen, start := len(f.console(h)), time.Now()
 	id := f.kexecInto("hangs", next)
-	if why := reasons(f.untilRollout(10*time.Minute, id, hostFailed(""))); !strings.Contains(why, "failed to boot and the host fell back to "+old) {
+	if why := reasons(f.untilRollout(20*time.Minute, id, hostFailed(""))); !strings.Contains(why, "failed to boot and the host fell back to "+old) {
 		f.Errorf("the rollout does not report the fallback:\n%s", why)
 	}
 	before, after, hung := strings.Cut(f.console(h)[seen:], "hanging")
@@ -120,11 +121,11 @@ func (f *fleet) hangAfterKexec(h *lab.Host, old, next string) {
 		f.Fatalf("the kernel did not hang:\n%s%s", before, after)
 	}
 	f.ranGRUB(before, 0)
-	f.ranGRUB(after, 1)
+	f.ranGRUB(after, 3) // the old kernel, the new one, and the old one
 	f.restsOn(h, old)
-	fmt.Printf("kexec: hang: back on %s after %.0f s, with a watchdog of 60 s\n", old, time.Since(start).Seconds())
+	fmt.Printf("kexec: hang: back on %s after %.0f s and two resets\n", old, time.Since(start).Seconds())
 	f.afloat("rollout", "abort", id, "--reason", "it has failed")
-	f.script(h, "cp /root/initrd /boot/initrd.img-"+next)
+	f.script(h, "rm /boot/grub/custom.cfg; cp /root/initrd /boot/initrd.img-"+next)
 }
 
 // refuseKexecLoad makes the system call fail with EPERM, as it does for an untrusted kernel under Secure Boot.
