@@ -107,6 +107,14 @@ func compareMembers(a, b api.RolloutHost) int {
 	return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
 }
 
+// sameMember compares by value, because each result of members has its own copy of Rebooted.
+func sameMember(a, b api.RolloutHost) bool {
+	if a.Rebooted != nil && b.Rebooted != nil && *a.Rebooted == *b.Rebooted {
+		a.Rebooted = b.Rebooted
+	}
+	return a == b
+}
+
 // look takes in a new result of members.
 func (f *followed) look(hosts []api.RolloutHost) {
 	f.version++
@@ -115,7 +123,7 @@ func (f *followed) look(hosts []api.RolloutHost) {
 		for old < len(f.hosts) && compareMembers(f.hosts[old], m) < 0 {
 			old++
 		}
-		if changed[i] = f.version; old < len(f.hosts) && f.hosts[old] == m {
+		if changed[i] = f.version; old < len(f.hosts) && sameMember(f.hosts[old], m) {
 			changed[i] = f.changed[old]
 		}
 	}

@@ -7,6 +7,16 @@ import (
 	"github.com/afloat-project/afloat/api"
 )
 
+func TestRebootedHostIsSentOnce(t *testing.T) {
+	var f followed
+	for _, way := range []api.BootWay{api.BootKexec, api.BootFirmware, api.BootFirmware} {
+		f.look([]api.RolloutHost{{ID: "a", Rebooted: &api.Rebooted{Way: way}}})
+	}
+	if f.changed[0] != 2 {
+		t.Errorf("the host last changed in version %d, want 2", f.changed[0])
+	}
+}
+
 func TestFollowedHostsKeepTheirVersions(t *testing.T) {
 	var f followed
 	f.look([]api.RolloutHost{{ID: "a"}, {ID: "c"}, {ID: "d"}, {ID: "e"}})
