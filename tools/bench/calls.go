@@ -77,7 +77,7 @@ func (b *bench) countCalls(ctx context.Context, h *lab.Host) error {
 			return fmt.Errorf("read the counts %q: %w", out, err)
 		}
 		if errno != s.errno {
-			return fmt.Errorf("the %s call returned error %d, expected %d", s.name, errno, s.errno)
+			return fmt.Errorf("the %s call returned error %d, expected %d", s.name, int(errno), int(s.errno))
 		}
 		b.say("%s: %.2f instructions per call; %.2f for a call that is never patched", s.name, count, control)
 		counts[s.name], controls = append(counts[s.name], count), append(controls, control)
