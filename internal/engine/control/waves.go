@@ -85,7 +85,7 @@ func (t *turn) settled(r *rollout.Rollout, i int) bool {
 		return false
 	}
 	if taken == 0 { // earlier waves may have taken all that are fit, and other rollouts may have them by now
-		reached := p.Fit() > 0 || r.Policy.Target.Disrupts() && len(r.Sets) == 0 && r.TookHosts() && p.AlreadyDone() > 0
+		reached := p.Fit() > 0 || r.Policy.Target.Disrupts() && len(r.Sets) == 0 && r.TakenAny() && p.AlreadyDone() > 0
 		return i > 0 && r.Policy.Waves[i].Select == nil && reached && !t.awaitsRelease(r)
 	}
 	return r.ActingIn(i) <= r.Policy.Waves[i].Stragglers.Of0(taken)
@@ -138,7 +138,7 @@ func (t *turn) complete(r *rollout.Rollout) string {
 	if c := explain.TallyOf(t.Moment, r); !c.All() || c.Of == 0 {
 		return "all waves finished: " + c.Text
 	}
-	if r.TookHosts() {
+	if r.TakenAny() {
 		return "all waves finished"
 	}
 	return "nothing to do: " + fleet.Count(t.Planner(r).AlreadyDone()) + " already up to date"

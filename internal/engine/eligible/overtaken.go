@@ -30,7 +30,7 @@ func (e *Terms) actionOvertaken(seen *inventory.HostStatus, h *state.Host, same 
 		return Blocked(KindHas, "", "has booted a newer kernel than %s since this rollout began", act.Name), !complete
 	case complete:
 		return nil, h.NeverAdmittedBy(r) && !e.rules.byLastOrder
-	case h.NeverAdmittedBy(r) || !r.TookHosts():
+	case h.NeverAdmittedBy(r) || !r.TakenAny():
 		return nil, true
 	// From here on the host's admission may have been forgotten, so only its report prevents a repeat.
 	case rebooted && r.Policy.Target.Name == wire.Always:

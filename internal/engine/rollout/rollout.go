@@ -240,16 +240,6 @@ func (r *Rollout) CountIn(i int, p HostPhase) int {
 	return w.Hosts[p]
 }
 
-// TookHosts reports whether any wave has admitted a host.
-func (r *Rollout) TookHosts() bool {
-	for i := range r.Waves {
-		if r.Taken(i) > 0 {
-			return true
-		}
-	}
-	return false
-}
-
 // Taken is how many hosts of wave i were ever admitted.
 func (r *Rollout) Taken(i int) int {
 	n := 0
