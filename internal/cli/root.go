@@ -25,9 +25,15 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
+// useUTC makes commands and the server read and show times in UTC. A timer that NATS starts during
+// package initialization may read the pointer meanwhile, for a file time that it discards.
+//
+//go:norace
+func useUTC() { time.Local = time.UTC }
+
 // Main runs afloat with the process's arguments and returns its exit code.
 func Main() int {
-	time.Local = time.UTC // commands and the server read and show times in UTC
+	useUTC()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	root := New()
