@@ -104,7 +104,7 @@ func updateBoth(t *testing.T, eu, us *World, each int) updateRun {
 	await("the stored policy to run", func() bool { return eu.phase("job") != "" })
 	publish("3")
 	us.Afloat("host", "refresh", "--select", "name=0")
-	us.says(`"3"`, "updates", "-o", "json")
+	us.says(`"version": "3"`, "updates", "-o", "json")
 	us.says("r1", "rollout", "start", policyFile(t, policy))
 	await("the first canary", updated(1))
 	eu.Kill()
