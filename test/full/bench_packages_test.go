@@ -61,6 +61,16 @@ func (b *updateBench) rollOut(name, limits string) {
 	b.afloat("rollout", "watch", b.rollWithin(name, limits), "--timeout", "5m")
 }
 
+// countFromEnv returns the positive number in an environment variable.
+func countFromEnv(t *testing.T, name, byDefault string) int {
+	t.Helper()
+	n, err := strconv.Atoi(cmp.Or(os.Getenv(name), byDefault))
+	if err != nil || n < 1 {
+		t.Fatalf("%s is %q: expected a positive number", name, os.Getenv(name))
+	}
+	return n
+}
+
 // printRatio prints the medians of both sides, and their ratio.
 func printRatio(name, peer string, ours, theirs []time.Duration) {
 	median := func(d []time.Duration) float64 {
@@ -74,11 +84,7 @@ func printRatio(name, peer string, ours, theirs []time.Duration) {
 
 // TestBenchPackagesRollout updates AFLOAT_HOSTS hosts, a quarter at a time, with Ansible and with afloat.
 func TestBenchPackagesRollout(t *testing.T) {
-	hosts, err := strconv.Atoi(cmp.Or(os.Getenv("AFLOAT_HOSTS"), "20"))
-	if err != nil {
-		t.Fatalf("AFLOAT_HOSTS: %v", err)
-	}
-	b := newUpdateBench(t, hosts)
+	b := newUpdateBench(t, countFromEnv(t, "AFLOAT_HOSTS", "20"))
 	b.reset()
 	ansible := b.timed(func() { b.playbook(b.update.names) }, b.Hosts()...)
 	b.reset()

@@ -1,12 +1,9 @@
 package full
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -30,10 +27,7 @@ type orderedReboot struct {
 // how long a bare reboot of the same host takes until systemd has finished. It asserts no time.
 // The bare time includes the delay of polling the guest, which lowers the ratio.
 func TestDrainTime(t *testing.T) {
-	rounds, err := strconv.Atoi(cmp.Or(os.Getenv("AFLOAT_ROUNDS"), "3"))
-	if err != nil || rounds < 1 {
-		t.Fatalf("AFLOAT_ROUNDS is %q: expected a positive number", os.Getenv("AFLOAT_ROUNDS"))
-	}
+	rounds := countFromEnv(t, "AFLOAT_ROUNDS", "3")
 	boot(t, 1).benchReboot(rounds)
 }
 

@@ -1,11 +1,8 @@
 package full
 
 import (
-	"cmp"
 	"fmt"
-	"os"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
@@ -16,10 +13,7 @@ import (
 // TestSoftreboot updates Debian 13's libc by turns with a soft and a full reboot, AFLOAT_ROUNDS times.
 // It asserts no time. The kernel is Debian 12's, because a live patch must be built with its kernel's compiler.
 func TestSoftreboot(t *testing.T) {
-	rounds, err := strconv.Atoi(cmp.Or(os.Getenv("AFLOAT_ROUNDS"), "1"))
-	if err != nil || rounds < 1 {
-		t.Fatalf("AFLOAT_ROUNDS is %q: expected a positive number", os.Getenv("AFLOAT_ROUNDS"))
-	}
+	rounds := countFromEnv(t, "AFLOAT_ROUNDS", "1")
 	f := bootWith(t, 1, map[string]string{"fix": "../../examples/proc-version.patch"},
 		slices.Concat(packagesFlags, []string{"--debian=13", "--agent-flag=--settle-for=1s", "--agent-flag=--proven-after=10s"})...)
 	f.env = append(f.env, "APT_CONFIG="+debian13Lists(t).Config())
