@@ -19,24 +19,19 @@ func (e *Terms) actionOvertaken(seen *inventory.HostStatus, h *state.Host, same 
 		e.s.Rollout(r.ID) == nil || !e.s.Newer(same.by, r) || e.replacedOn(h) {
 		return nil, false
 	}
-	boots, complete := act.Action == wire.ActionReboot, r.Phase == rollout.PhaseComplete
+	boots, complete := act.Action == wire.ActionReboot, r.PastItsWaves()
 	rebooted := boots && seen.BootTime > r.Started.Unix()
 	switch {
 	case h.ActedFor(r):
-		return Blocked(KindHas, "", "was done before rollout %s took it", same.by.ID), !complete
+		return Blocked(KindHas, "", "was done before rollout %s took it", same.by.ID), !complete || e.rules.byLastOrder
 	case slices.ContainsFunc(h.Earlier, func(a state.Admission) bool { return a.Rollout == r.ID && a.Left != "" && a.Left != rollout.Waiting }):
 		return nil, false // it failed
 	case rebooted && act.Name != "" && seen.Report.Kernel.NewerThan(act.Name):
 		return Blocked(KindHas, "", "has booted a newer kernel than %s since this rollout began", act.Name), !complete
 	case complete:
 		return nil, h.NeverAdmittedBy(r) && !e.rules.byLastOrder
-	case h.NeverAdmittedBy(r) || !r.TakenAny():
-		return nil, true
-	// From here on the host's admission may have been forgotten, so only its report prevents a repeat.
-	case rebooted && r.Policy.Target.Name == wire.Always:
-		return Blocked(KindHas, "", "has rebooted since this rollout began"), true
 	}
-	return nil, !e.rules.byLastOrder && act.Action.Kind().Result != wire.Transient || r.Policy.Target.PerHost()
+	return nil, true
 }
 
 // replacedOn reports whether a newer rollout has chosen something else for the same part of a host.

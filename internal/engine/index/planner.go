@@ -26,6 +26,8 @@ type Planner struct {
 	Tasks   []*eligible.Task
 	Blocks  map[int32]*eligible.Blocker
 	terms   *eligible.Terms
+	// stage is that of the rollout when Tasks and Blocks were filled.
+	stage stage
 	// deferral blocks the disruptive tasks, unless it is zero.
 	deferral eligible.Blocker
 	// unbound says which hosts the budgets do not bound, nil for not known.
@@ -35,6 +37,13 @@ type Planner struct {
 	// board is the one that it was told of, and unknown what spoke against that then.
 	board   *plan.Board
 	unknown string
+}
+
+// stage is the part of a rollout's progress on which the eligibility of all hosts depends.
+type stage struct{ complete, pastItsWaves bool }
+
+func stageOf(r *rollout.Rollout) stage {
+	return stage{r.Phase == rollout.PhaseComplete, r.PastItsWaves()}
 }
 
 // Has reports whether a host needs nothing from the rollout by its last report.
@@ -67,7 +76,7 @@ const revertLoadWait = 30 * time.Minute
 // planner is the one that goes that way. A new one is told of all hosts.
 func (m *Index) planner(r *rollout.Rollout, back bool, now time.Time) *Planner {
 	p := m.planners[way{r.ID, back}]
-	if p == nil || !back && p.deferral != m.deferral(r, now) {
+	if p == nil || !back && (p.stage != stageOf(r) || p.deferral != m.deferral(r, now)) {
 		p = m.newPlanner(r, back, now)
 		m.planners[way{r.ID, back}] = p
 		m.stale = m.stale || m.state.Rests(r, now) // no scan has found when its hosts go silent
@@ -82,7 +91,7 @@ func (m *Index) planner(r *rollout.Rollout, back bool, now time.Time) *Planner {
 }
 
 func (m *Index) newPlanner(r *rollout.Rollout, back bool, now time.Time) *Planner {
-	p := &Planner{Planner: plan.New(planned(r, back)), Rollout: r, back: back, sample: map[fleet.HostID]bool{}, Tasks: make([]*eligible.Task, len(m.Hosts)),
+	p := &Planner{Planner: plan.New(planned(r, back)), Rollout: r, back: back, stage: stageOf(r), sample: map[fleet.HostID]bool{}, Tasks: make([]*eligible.Task, len(m.Hosts)),
 		Blocks: map[int32]*eligible.Blocker{}, terms: eligible.NewTerms(m.state, m.view, r, now), deferral: m.deferral(r, now)}
 	p.ShareRate(m.fleetRate)
 	p.Dated(m.basis.known.Calendar)

@@ -56,6 +56,11 @@ type WaveResult struct {
 	Hosts map[HostPhase]int `json:"hosts,omitempty"`
 }
 
+// PastItsWaves reports whether the rollout has ended, also if it was paused or resumed afterwards.
+func (r *Rollout) PastItsWaves() bool {
+	return r.Phase == PhaseComplete || r.Phase.Ending() || r.Result != nil || r.Over(len(r.Policy.Waves)-1)
+}
+
 // AwaitsResult reports whether the rollout has reached an end that has no result yet.
 func (r *Rollout) AwaitsResult() bool {
 	if r.Result == nil {

@@ -137,6 +137,9 @@ func (s *State) applyMove(m Move, rec Record) error {
 			s.carry(h, r)
 			h.returns(r, m)
 			h.move(r, m, rec.At, trial)
+			if m.To == rollout.Admitted {
+				s.trimAdmissions(h)
+			}
 			s.dropCarriedPatch(h, h.Kept == nil || h.Kept.Rollout != r.ID, rec.Version)
 			s.took(h, m, rec.At)
 			if rec.Version >= updatesVersion {

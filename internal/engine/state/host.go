@@ -89,12 +89,6 @@ type Admission struct {
 // maxCrashIDs is more than a report can hold, so that none is counted twice.
 const maxCrashIDs = 64
 
-// maxEarlier and oldest bound what is kept of a host's earlier admissions.
-const (
-	maxEarlier = 8
-	oldest     = 31 * 24 * time.Hour
-)
-
 // move is what a move makes of one of its hosts. What it has only on trial is no way
 // back, if it had something before.
 func (h *Host) move(r *rollout.Rollout, m Move, at time.Time, trial bool) {
@@ -136,12 +130,6 @@ func (h *Host) begin(by string, at time.Time) {
 	if n := len(h.Earlier); n > 0 && h.Rollout != "" && h.Rollout != by {
 		h.Earlier[n-1] = h.left()
 	}
-	for len(h.Earlier) > 0 && (len(h.Earlier) > maxEarlier || at.Sub(h.Earlier[0].At) > oldest) {
-		h.Earlier = h.Earlier[1:]
-	}
-	if len(h.Earlier) == 0 {
-		h.Earlier = nil
-	}
 	h.Prev, h.Started, h.Applied, h.Excused = h.Live, at, time.Time{}, false
 }
 
@@ -152,13 +140,6 @@ func (h *Host) left() Admission {
 		a.Finished = end.Unix()
 	}
 	return a
-}
-
-// NeverAdmittedBy reports whether r is known not to have taken the host. It returns false if such an
-// admission may have been dropped from Earlier.
-func (h *Host) NeverAdmittedBy(r *rollout.Rollout) bool {
-	complete := len(h.Earlier) > 0 && h.Earlier[0].At.Before(r.Started) || len(h.Earlier) < maxEarlier && h.Started.Sub(r.Started) <= oldest
-	return complete && h.Rollout != r.ID && !slices.ContainsFunc(h.Earlier, func(a Admission) bool { return a.Rollout == r.ID })
 }
 
 // Admissions are all that are known of the host, oldest first.
