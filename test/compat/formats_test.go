@@ -206,6 +206,12 @@ func checkFiles(t *testing.T, dir string) {
 	})
 }
 
+func TestShardPackages(t *testing.T) {
+	post, err := plan.Decode(fixture(t, "shard-packages-1/post"))
+	check(t, err)
+	compattest.Whole(t, fixture(t, "shard-packages-1/post.json"), post)
+}
+
 func TestLab(t *testing.T) {
 	for _, name := range []string{"lab-1", "lab-1-dafb397", "lab-2"} {
 		t.Run(name, func(t *testing.T) {

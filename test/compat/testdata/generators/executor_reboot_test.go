@@ -1,0 +1,5 @@
+package executor
+
+import "testing"
+
+func TestGenerate(t *testing.T) { emitJSON(attemptFile, filled[attempt]()) }
