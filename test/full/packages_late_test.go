@@ -36,7 +36,9 @@ func TestPackagesLateHost(t *testing.T) {
 
 	f.losesNothing("catching up", func() {
 		f.join(late)
-		f.untilRollout(20*time.Minute, "r3", f.allDone())
+		f.untilRollout(20*time.Minute, "r3", condition{"it covers both hosts", func(d api.RolloutDetail) bool {
+			return d.Coverage != nil && d.Coverage.Have == len(f.Hosts())
+		}})
 	})
 	f.hasVersions(u, u.newVersions, f.Hosts()...)
 	f.runsShop("1.0.4", f.Hosts()...)
