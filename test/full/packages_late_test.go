@@ -37,7 +37,7 @@ func TestPackagesLateHost(t *testing.T) {
 	f.losesNothing("catching up", func() {
 		f.join(late)
 		f.untilRollout(20*time.Minute, "r3", condition{"it covers both hosts", func(d api.RolloutDetail) bool {
-			return d.Coverage != nil && d.Coverage.Have == len(f.Hosts())
+			return d.Coverage != nil && d.Coverage.Covered == len(f.Hosts())
 		}})
 	})
 	f.hasVersions(u, u.newVersions, f.Hosts()...)
