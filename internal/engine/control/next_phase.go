@@ -61,7 +61,7 @@ func runs(h *state.Host, r *wire.Report) bool {
 	return gate.Runs(r, h.Live)
 }
 
-func said(r *wire.Report) string { return state.Clip(r.Reason, state.MaxClaim) }
+func said(r *wire.Report) string { return state.Clip(r.Reason, maxFailure) }
 
 // nextPhaseLive is nextPhase for a host that gets a live patch, or has it.
 func nextPhaseLive(phase rollout.HostPhase, h *state.Host, r *wire.Report) (rollout.HostPhase, string) {
@@ -86,7 +86,7 @@ func nextPhaseOff(h *state.Host, r *wire.Report) (rollout.HostPhase, string) {
 	case runs(h, r), gaveUp(r.Phase) && inventory.Enabled(r.Live) == "":
 		return rollout.Reverted, said(r)
 	case r.Phase == wire.PhaseRefused && r.Generation >= h.Generation: // its publisher keeps it at a level, for instance
-		return rollout.Failed, state.Clip(state.RevertFailure+r.Reason, state.MaxClaim)
+		return rollout.Failed, state.Clip(state.RevertFailure+r.Reason, maxFailure)
 	}
 	return rollout.Reverting, ""
 }
@@ -128,7 +128,7 @@ func nextPhaseBack(h *state.Host, r *wire.Report) (rollout.HostPhase, string) {
 		case settled(r.Phase) && h.Act.Done(*r):
 			return rollout.Reverted, said(r)
 		case gaveUp(r.Phase), settled(r.Phase) && acted && h.Act.Astray(*r) != "":
-			return rollout.Failed, state.Clip(state.RevertFailure+cmp.Or(r.Reason, h.Act.Astray(*r)), state.MaxClaim)
+			return rollout.Failed, state.Clip(state.RevertFailure+cmp.Or(r.Reason, h.Act.Astray(*r)), maxFailure)
 		}
 		return rollout.Reverting, ""
 	}
@@ -144,3 +144,6 @@ func nextPhaseBack(h *state.Host, r *wire.Report) (rollout.HostPhase, string) {
 	}
 	return rollout.Reverting, ""
 }
+
+// maxFailure limits the stored reason of a host's failure. Its cause, such as a line of a unit's log, comes last.
+const maxFailure = 500
