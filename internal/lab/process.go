@@ -120,18 +120,20 @@ func startDetached(dir, log string, argv ...string) error {
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start %s: %w", filepath.Base(argv[0]), err)
 	}
-	waitArguments(cmd.Process.Pid)
+	waitArguments(cmd.Process.Pid, cmd.Path)
 	return cmd.Process.Release()
 }
 
 // waitArguments waits until a new process can be found by its arguments: the
-// kernel tells that exec worked a moment before it shows them.
-func waitArguments(pid int) {
+// kernel tells that exec worked a moment before it shows them. If program is a
+// wrapper script, it is an argument of its interpreter until it executes the real one.
+func waitArguments(pid int, program string) {
 	folder := filepath.Join("/proc", strconv.Itoa(pid))
 	for range 1000 {
 		cmdline, err := os.ReadFile(filepath.Join(folder, "cmdline"))
 		stat, statErr := os.ReadFile(filepath.Join(folder, "stat"))
-		if err != nil || statErr != nil || len(cmdline) > 0 || strings.Contains(string(stat), ") Z ") {
+		started := len(cmdline) > 0 && !strings.Contains(string(cmdline), "\x00"+program+"\x00")
+		if err != nil || statErr != nil || started || strings.Contains(string(stat), ") Z ") {
 			return
 		}
 		<-time.After(time.Millisecond)
