@@ -118,7 +118,7 @@ cluster: setup ## Break each node of a cluster with CLUSTER hosts during a rollo
 	AFLOAT_CLUSTER=$(CLUSTER) $(call run,test/attack,TestCluster,15m) | $(log) | $(unlogged)
 	@grep '^cluster: rounds' out/cluster.log
 
-shards: ## Test live patches and package updates across two shards of SHARD real agents, and 25 simulated shards (20 minutes)
+shards: ## Test live patches and package updates across two shards of SHARD real agents, and 25 simulated shards (10 minutes)
 	@AFLOAT_SHARDS=$(SHARD) $(call run,test/attack,TestShards,30m) | $(unlogged)
 	$(call benchmark,internal/sim,Shards)
 
@@ -138,15 +138,16 @@ lab: setup packages $(if $(filter arm64,$(SUITE)),packages-arm64) ## Run one sui
 
 # Benchmarks
 
-bench-build: setup build ## Measure the sizes of the programs, and the build of a live patch against the compiler alone (minutes)
+bench-applier:
+	@CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o bin/bench-applier ./tools/bench/applier
+
+bench-build: setup build bench-applier ## Measure the sizes of the programs, and the build of a live patch against the compiler alone (minutes)
 	$(GO) run ./tools/bench -part sizes,builds,many
 
-bench-apply: setup build ## Compare the agent's apply with a bare module load, in a guest (4 minutes)
-	@CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o bin/bench-applier ./tools/bench/applier
+bench-apply: setup build bench-applier ## Compare the agent's apply with a bare module load, in a guest (4 minutes)
 	$(GO) run ./tools/bench -part guest
 
-bench-call: setup build ## Count the instructions that a live patch adds to each call of a function, in a guest (1 minute)
-	@CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o bin/bench-applier ./tools/bench/applier
+bench-call: setup build bench-applier ## Count the instructions that a live patch adds to each call of a function, in a guest (1 minute)
 	$(GO) run ./tools/bench -part calls
 
 bench-idle: setup build ## Compare the idle agent's processor time and memory with the node exporter's (3 minutes)
