@@ -125,7 +125,7 @@ func staysAsItIs(seen *inventory.HostStatus) string {
 	if b := eligible.OwnerBlocks(seen); b != nil {
 		return state.RevertFailure + b.Reason
 	}
-	return state.Clip(state.RevertFailure+cmp.Or(seen.Report.Reason, string(seen.Report.Phase)), maxFailure)
+	return revertFailure(cmp.Or(seen.Report.Reason, string(seen.Report.Phase)))
 }
 
 // lose takes a host for failed.

@@ -86,7 +86,7 @@ func nextPhaseOff(h *state.Host, r *wire.Report) (rollout.HostPhase, string) {
 	case runs(h, r), gaveUp(r.Phase) && inventory.Enabled(r.Live) == "":
 		return rollout.Reverted, said(r)
 	case r.Phase == wire.PhaseRefused && r.Generation >= h.Generation: // its publisher keeps it at a level, for instance
-		return rollout.Failed, state.Clip(state.RevertFailure+r.Reason, maxFailure)
+		return rollout.Failed, revertFailure(r.Reason)
 	}
 	return rollout.Reverting, ""
 }
@@ -128,7 +128,7 @@ func nextPhaseBack(h *state.Host, r *wire.Report) (rollout.HostPhase, string) {
 		case settled(r.Phase) && h.Act.Done(*r):
 			return rollout.Reverted, said(r)
 		case gaveUp(r.Phase), settled(r.Phase) && acted && h.Act.Astray(*r) != "":
-			return rollout.Failed, state.Clip(state.RevertFailure+cmp.Or(r.Reason, h.Act.Astray(*r)), maxFailure)
+			return rollout.Failed, revertFailure(cmp.Or(r.Reason, h.Act.Astray(*r)))
 		}
 		return rollout.Reverting, ""
 	}
@@ -147,3 +147,6 @@ func nextPhaseBack(h *state.Host, r *wire.Report) (rollout.HostPhase, string) {
 
 // maxFailure limits the stored reason of a host's failure. Its cause, such as a line of a unit's log, comes last.
 const maxFailure = 500
+
+// revertFailure returns the stored reason of a host whose revert failed.
+func revertFailure(cause string) string { return state.Clip(state.RevertFailure+cause, maxFailure) }
