@@ -105,7 +105,7 @@ func (w *world) give(n int) error {
 		w.queue.push(event{at: w.now + repeat, kind: evOrder, verb: state.Start, fault: n})
 		return nil
 	}
-	c := state.Command{Verb: state.Start, Policy: w.orders[n].Policy}
+	c := state.Command{Verb: state.Start, Policy: w.orders[n].Policy, Parsed: w.orders[n].read}
 	rec, err := w.do(c)
 	for refused, ok := errors.AsType[*command.RefusedError](err); ok && refused.Rival != ""; refused, ok = errors.AsType[*command.RefusedError](err) {
 		c.Supersede = append(c.Supersede, refused.Rival) // this operator means it

@@ -25,7 +25,7 @@ func readDocument(data []byte) (*document, *syntax.Node, error) {
 	if root.Kind == syntax.Null {
 		return nil, nil, &Error{Msg: "is empty"}
 	}
-	if err := Tree(root, names(Keys())); err != nil {
+	if err := Tree(root, keyNames()); err != nil {
 		return nil, nil, err
 	}
 	var d document
@@ -44,7 +44,7 @@ func explainKey(err error) error {
 	if owners := below(Keys(), e.Field.Key); len(owners) > 0 {
 		return e.Field.Errorf("misplaced field %s: move it under %s", e.Field.Key, strings.Join(owners, " or "))
 	}
-	e.Hint = cmp.Or(e.Hint, nearest.DidYouMean(e.Field.Key, names(Keys())))
+	e.Hint = cmp.Or(e.Hint, nearest.DidYouMean(e.Field.Key, keyNames()))
 	return e
 }
 

@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // Key is one that a policy may have.
@@ -40,6 +41,9 @@ func keysOf(t reflect.Type, above string) (all []Key) {
 	}
 	return all
 }
+
+// keyNames returns the names of all keys, which callers must not change. Finding them costs as much as parsing a policy.
+var keyNames = sync.OnceValue(func() []string { return names(Keys()) })
 
 // names are the last parts of all keys.
 func names(keys []Key) (all []string) {
