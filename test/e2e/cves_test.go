@@ -91,13 +91,14 @@ func TestCVEs(t *testing.T) {
 	}
 	var on []string
 	if all { // half of them first: the next live patch goes on top of it
-		branch.Git("checkout", "-q", "half")
+		tip := branch.Git("rev-parse", "HEAD")
+		branch.Git("reset", "-q", "--hard", "half") // afloat reads the series' branch, whatever is checked out
 		on = []string{"--on", fix("first")}
 		w.served(func() {
 			w.start("first", "first", "name=h1")
 			w.until("h1 to run the first live patch", 5*time.Minute, func() bool { return len(ask("--host", "h1").in(cve.FixedLive)) > 0 })
 		})
-		branch.Git("checkout", "-q", "-")
+		branch.Git("reset", "-q", "--hard", tip)
 	}
 	early := len(ask("--host", "h1").in(cve.FixedLive))
 	newest := fix("cumulative", on...)
