@@ -14,10 +14,14 @@ type board struct {
 	firmware, variables string
 }
 
+// x86CPU omits features that are slow to emulate: copying memory byte by byte (erms), a fifth level of
+// page tables, bounds registers and protection keys. SMAP and SMEP stay, because they expose bad live patches.
+const x86CPU = "max,erms=off,la57=off,mpx=off,pku=off"
+
 var (
-	pcBoard = board{QEMU, "pc", "max", firmware + "CODE_4M.fd", efiVariables}
+	pcBoard = board{QEMU, "pc", x86CPU, firmware + "CODE_4M.fd", efiVariables}
 	// OVMF protects the variables of Secure Boot with system management mode, which needs the q35 chipset.
-	secureBoard = board{QEMU, "q35,smm=on", "max", firmware + "CODE_4M.secboot.fd", "efi-secure-variables"}
+	secureBoard = board{QEMU, "q35,smm=on", x86CPU, firmware + "CODE_4M.secboot.fd", "efi-secure-variables"}
 	// The CPU "max" has pointer authentication, which is slow to emulate.
 	arm64Board = board{"qemu-system-aarch64", "virt", "cortex-a57", "/usr/share/AAVMF/AAVMF_CODE.fd", efiVariables}
 )

@@ -30,7 +30,8 @@ func (h *Host) Full() bool { return h.vm.image != "" }
 
 func (m machine) fullArgs() []string {
 	args := []string{
-		"-accel", "tcg,tb-size=128", "-m", strconv.Itoa(max(m.memoryMB, fullMemoryMB)),
+		// QEMU discards all translated code when this cache is full. The size is in MB.
+		"-accel", "tcg,tb-size=512", "-m", strconv.Itoa(max(m.memoryMB, fullMemoryMB)),
 		// Writes reach the host's page cache, so they survive the end of QEMU.
 		"-drive", "if=none,id=d0,format=qcow2,cache=unsafe,file=" + layerFile,
 		"-device", "virtio-blk-pci,drive=d0,addr=0x6,bootindex=0",
@@ -161,6 +162,8 @@ func (m machine) prepareFull(ctx context.Context, c Config) error {
 // busy machine systemd must wait longer for units than it would.
 func (m machine) fullCmdline(modules []string) string {
 	line := fmt.Sprintf("systemd.hostname=%s no_timer_check systemd.default_timeout_start_sec=900 memmap=1M$%#x", m.host, ramoopsMB<<20)
+	// These save emulation time. With fixed addresses, QEMU translates a library once for all runs of a program.
+	line += " norandmaps init_on_alloc=0 cryptomgr.notests"
 	if khz := tscKHz(); khz != 0 {
 		line += fmt.Sprintf(" tsc_early_khz=%d", khz)
 	}
