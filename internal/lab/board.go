@@ -16,7 +16,8 @@ type board struct {
 
 // x86CPU omits features that are slow to emulate: copying memory byte by byte (erms), a fifth level of
 // page tables, bounds registers and protection keys. SMAP and SMEP stay, because they expose bad live patches.
-const x86CPU = "max,erms=off,la57=off,mpx=off,pku=off"
+// Linux 6.1 hangs at boot with fsrm but without erms, and QEMU 10 offers both.
+const x86CPU = "max,erms=off,fsrm=off,la57=off,mpx=off,pku=off"
 
 var (
 	pcBoard = board{QEMU, "pc", x86CPU, firmware + "CODE_4M.fd", efiVariables}
