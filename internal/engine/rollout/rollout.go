@@ -65,6 +65,8 @@ type Rollout struct {
 	Kernels map[string]string `json:"kernels,omitempty"`
 	// Substituted is set if Sets has versions of another shard in place of newer offers.
 	Substituted bool `json:"substituted,omitempty"`
+	// Remembered is set if hosts keep their admissions by this rollout until it is archived.
+	Remembered bool `json:"remembered,omitempty"`
 	// Feed is what a rollout of a feed policy does. Policy includes it already.
 	Feed *policy.Run `json:"feed,omitempty"`
 	// UsedSets maps the digests of the sets that hosts were ordered to install to their index in Sets.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 )
 
@@ -22,10 +23,16 @@ func (h *Host) recentAdmissions() []Admission {
 	return recent
 }
 
+// remembers decides Rollout.Remembered: a lasting change must reach late hosts at any age. Earlier
+// releases dropped admissions, so hosts may have forgotten the rollouts that those started.
+func remembers(t policy.Target, version int) bool {
+	return version >= updatesVersion && t.Lasts() && t.Action != policy.Packages
+}
+
 // needsAdmissions reports whether hosts keep their admissions by r at any age, so that it can tell
 // which hosts it has changed. Package rollouts tell that from the installed versions.
 func needsAdmissions(r *rollout.Rollout) bool {
-	return r != nil && r.Result == nil && !r.Phase.Ending() && !r.Policy.Target.Freezes()
+	return r != nil && !r.Phase.Ending() && (r.Remembered || r.Result == nil && !r.Policy.Target.Freezes())
 }
 
 // trimAdmissions drops the admissions that are neither recent nor needed.
@@ -47,7 +54,7 @@ func (s *State) trimAdmissions(h *Host) {
 // admission may have been dropped from Earlier.
 func (h *Host) NeverAdmittedBy(r *rollout.Rollout) bool {
 	recent := h.recentAdmissions()
-	known := needsAdmissions(r) && !r.PastItsWaves() ||
+	known := needsAdmissions(r) && (r.Remembered || !r.PastItsWaves()) ||
 		len(recent) > 0 && recent[0].At.Before(r.Started) || len(recent) < maxEarlier && h.Started.Sub(r.Started) <= oldest
 	return known && h.Rollout != r.ID && !slices.ContainsFunc(h.Earlier, func(a Admission) bool { return a.Rollout == r.ID })
 }

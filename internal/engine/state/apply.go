@@ -377,6 +377,7 @@ func (s *State) applyStart(c Command, rec Record) error {
 	r := rollout.New(c.Rollout, c.By, c.Policy, p.ForRun(c.Feed), rec.At)
 	r.Reboot, r.Person, r.Most = c.Reboot, c.Person, c.Most
 	r.Sets, r.Kernels, r.Substituted = c.Sets, c.Kernels, c.Substituted
+	r.Remembered = remembers(r.Policy.Target, rec.Version)
 	if c.Sample != nil {
 		r.Sample = c.Sample
 	}
