@@ -3,7 +3,8 @@
 failed() { echo "FAILED: $*"; sed 's/^/said: /' log; exit 1; }
 module() { sed -n "s/^$1 //p" names; }
 state() { echo /sys/kernel/livepatch/$(module $1); }
-hear() { dmesg -c >>log; }
+# log has what the kernel said in the current step, and all what it said in the whole script.
+hear() { dmesg -c | tee -a all >>log; }
 # A transition ends when every task has left the functions; that takes seconds at most.
 settle() {
 	for i in $(seq 300); do
