@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"html"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -273,7 +274,20 @@ var (
 	// klpCVEs matches a module's name, and the CVEs among the indented lines below it.
 	klpCVEs  = regexp.MustCompile(`(?m)^(\S+)\n(?:[ \t].*\n)*?[ \t]+CVE:(.*)`)
 	editions = regexp.MustCompile(`<solvable [^>]*edition="([^"]+)"[^>]*`)
+	xmlError = regexp.MustCompile(`<message type="error">([^<]+)`)
 )
+
+// zypper runs it, and waits up to three minutes for its lock. By default, even a search fails at once.
+func (s suse) zypper(ctx context.Context, args ...string) (string, error) {
+	out, err := s.Run(ctx, "env", append([]string{"ZYPP_LOCK_TIMEOUT=180", "zypper", "--non-interactive"}, args...)...)
+	if err == nil {
+		return out, nil
+	}
+	if m := xmlError.FindStringSubmatch(out); m != nil {
+		return out, fmt.Errorf("zypper: %.400s", strings.Join(strings.Fields(html.UnescapeString(m[1])), " "))
+	}
+	return out, fmt.Errorf("zypper: %w", cmp.Or(errors.Unwrap(err), err)) // Run has named env as the program
+}
 
 func (s suse) packageName() (string, error) {
 	release, err := s.Options.Running()
@@ -304,7 +318,7 @@ func (s suse) offered(ctx context.Context) (levels []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	out, err := s.Run(ctx, "zypper", "--non-interactive", "--xmlout", "search", "--details", "--match-exact", "--type", "package", name)
+	out, err := s.zypper(ctx, "--xmlout", "search", "--details", "--match-exact", "--type", "package", name)
 	if strings.Contains(out, "No matching items found") {
 		return nil, nil
 	}
@@ -322,7 +336,7 @@ func (s suse) save(ctx context.Context) error {
 		return err
 	}
 	return s.savePackage(ctx, name, func(level, dir string) (string, error) {
-		return s.Run(ctx, "zypper", "--non-interactive", "--pkg-cache-dir", dir, "download", name+"="+level)
+		return s.zypper(ctx, "--pkg-cache-dir", dir, "download", name+"="+level)
 	})
 }
 
@@ -332,7 +346,7 @@ func (s suse) set(ctx context.Context, level string) error {
 		return err
 	}
 	p, err := s.rpmInstall(ctx, name, level, func() (string, error) {
-		return s.Run(ctx, "zypper", "--non-interactive", "install", "--oldpackage", "--no-recommends", name+"="+level)
+		return s.zypper(ctx, "install", "--oldpackage", "--no-recommends", name+"="+level)
 	})
 	if level == "" {
 		return cmp.Or(s.disableOthers(ctx, vendors.SUSE, rpmPatch{}), err)

@@ -142,3 +142,32 @@ func TestSUSERevertsWithoutItsRepository(t *testing.T) {
 	m.server.Close()
 	m.switchTo("2-150600.2.1", "2-150600.2.1")
 }
+
+func TestSUSEWaitsForAnotherZypper(t *testing.T) {
+	m := newRPMMachine(t, vendors.SUSE, "6.4.0-150600.23.7-default", "zypper")
+	m.publish("kernel-livepatch-6_4_0-150600_23_7-default", "1", "150600.2.1", "livepatch-1-150600_2_1.ko")
+	lock := func() {
+		holder := exec.CommandContext(t.Context(), "sleep", "5")
+		m.must(holder.Start())
+		go func() { _ = holder.Wait() }() // a zombie would still hold the lock
+		m.put("run/zypp.pid", fmt.Sprintln(holder.Process.Pid))
+	}
+	lock()
+	m.offers("1-150600.2.1")
+	lock()
+	m.switchTo("1-150600.2.1", "1-150600.2.1")
+}
+
+func TestZypperErrorNamesItsCause(t *testing.T) {
+	m := newMachine(t, vendors.SUSE, "6.4.0-150600.23.7-default")
+	m.put("bin/zypper", `#!/bin/sh
+echo '<stream>
+<message type="error">locked by &apos;yast&apos;.
+Close it.</message>
+</stream>'
+exit 7`)
+	const want = "cannot list the suse levels: zypper: locked by 'yast'. Close it."
+	if _, err := m.Offered(t.Context(), vendors.SUSE); err == nil || err.Error() != want {
+		t.Errorf("got %v, want %s", err, want)
+	}
+}
