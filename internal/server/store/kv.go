@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/afloat-project/afloat/internal/base/wait"
 )
 
 // get reads one value, or ErrNotFound.
@@ -176,6 +178,10 @@ func drain(ctx context.Context, w jetstream.KeyWatcher, quiet time.Duration, eac
 // settled whenever there is no more for the moment.
 func follow[T any](ctx context.Context, kv jetstream.KeyValue, each func(T), settled func() error) error {
 	w, err := kv.WatchAll(ctx)
+	// A cluster drops the request during an election, or assigns the watch to a node that is down.
+	for end := time.Now().Add(startLimit); err != nil && time.Now().Before(end) && wait.Sleep(ctx, resendEvery) == nil; {
+		w, err = kv.WatchAll(ctx)
+	}
 	if err != nil {
 		return fmt.Errorf("watch %s: %w", kv.Bucket(), err)
 	}
