@@ -57,7 +57,7 @@ func (s *Store) LoadUpdateFile(ctx context.Context, name UpdateFile) ([]byte, er
 func (s *Store) ListUpdateFiles(ctx context.Context, prefix string) ([]UpdateFile, error) {
 	ctx, cancel := context.WithTimeout(ctx, startLimit)
 	defer cancel()
-	stream, err := resendRead(ctx, func(ctx context.Context) (jetstream.Stream, error) { return s.js.Stream(ctx, "OBJ_AFLOAT_CVES") })
+	stream, err := s.js.Stream(ctx, "OBJ_AFLOAT_CVES")
 	if err != nil {
 		return nil, fmt.Errorf("list stored files: %w", err)
 	}

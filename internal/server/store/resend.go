@@ -49,7 +49,8 @@ func resend[T any](ctx context.Context, final func(error) bool, request func(con
 // resendRead is resend for a request that changes nothing.
 func resendRead[T any](ctx context.Context, read func(context.Context) (T, error)) (T, error) {
 	value, _, err := resend(ctx, func(err error) bool {
-		return errors.Is(err, jetstream.ErrKeyNotFound) || errors.Is(err, jetstream.ErrMsgNotFound)
+		return errors.Is(err, jetstream.ErrKeyNotFound) || errors.Is(err, jetstream.ErrMsgNotFound) ||
+			errors.Is(err, jetstream.ErrStreamNotFound)
 	}, read)
 	return value, err
 }
@@ -67,6 +68,24 @@ func resendWrite(ctx context.Context, write func(context.Context) (uint64, error
 		return 0, fmt.Errorf("%w: %s", ErrUnknown, err.Error())
 	}
 	return seq, err
+}
+
+// resentLookups is a cluster whose unanswered lookups of streams and buckets are repeated.
+type resentLookups struct{ jetstream.JetStream }
+
+// Stream implements jetstream.JetStream.
+func (c resentLookups) Stream(ctx context.Context, name string) (jetstream.Stream, error) {
+	return resendRead(ctx, func(ctx context.Context) (jetstream.Stream, error) { return c.JetStream.Stream(ctx, name) })
+}
+
+// KeyValue implements jetstream.JetStream.
+func (c resentLookups) KeyValue(ctx context.Context, name string) (jetstream.KeyValue, error) {
+	return resendRead(ctx, func(ctx context.Context) (jetstream.KeyValue, error) { return c.JetStream.KeyValue(ctx, name) })
+}
+
+// ObjectStore implements jetstream.JetStream.
+func (c resentLookups) ObjectStore(ctx context.Context, name string) (jetstream.ObjectStore, error) {
+	return resendRead(ctx, func(ctx context.Context) (jetstream.ObjectStore, error) { return c.JetStream.ObjectStore(ctx, name) })
 }
 
 // resentBucket is a bucket on a cluster whose unanswered requests are repeated.

@@ -83,7 +83,10 @@ func Open(ctx context.Context, nc *nats.Conn, o Options) (*Store, error) {
 		return nil, fmt.Errorf("open store: %w", err)
 	}
 	s := &Store{js: js, bundles: o.Bundles}
-	if err := s.open(ctx, maker{js, o}); err != nil {
+	if o.Shared {
+		s.js = resentLookups{js}
+	}
+	if err := s.open(ctx, maker{s.js, o}); err != nil {
 		return nil, fmt.Errorf("open store: %w", err)
 	}
 	if o.Copy != nil {
