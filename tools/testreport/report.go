@@ -24,7 +24,7 @@ type report struct {
 	out     io.Writer
 	running map[string]map[string][]string // output by package and test; "" is the package's own
 	passed  int
-	failed  []string
+	failed  []string          // each with its last messages
 	skipped map[string]string // reason by "package.TestName"
 
 	short    bool // the events come from a run with -short
@@ -85,10 +85,10 @@ func (r *report) endTest(name, action string, output []string) {
 		if r.short {
 			r.deferred++
 		} else {
-			r.skipped[name] = lastMessage(output)
+			r.skipped[name] = strings.Join(lastMessages(output, 1), "")
 		}
 	case "fail":
-		r.failed = append(r.failed, name)
+		r.failed = append(r.failed, strings.Join(append([]string{name}, lastMessages(output, 8)...), "\n     "))
 		fmt.Fprint(r.out, strings.Join(output, ""))
 	}
 }
@@ -109,14 +109,15 @@ func (r *report) endPackage(pkg string, e event) {
 
 var logPrefix = regexp.MustCompile(`^\s+\w+\.go:\d+: `)
 
-// lastMessage returns the first line of the last message that a test logged.
-func lastMessage(output []string) string {
-	for _, line := range slices.Backward(output) {
+// lastMessages returns the first lines of the last n messages that a test logged.
+func lastMessages(output []string, n int) []string {
+	var messages []string
+	for _, line := range output {
 		if prefix := logPrefix.FindString(line); prefix != "" {
-			return strings.TrimSpace(line[len(prefix):])
+			messages = append(messages, strings.TrimSpace(line[len(prefix):]))
 		}
 	}
-	return ""
+	return messages[max(0, len(messages)-n):]
 }
 
 // listSkips prints every skipped test, and returns how many are not allowed.

@@ -34,7 +34,7 @@ func TestResults(t *testing.T) {
 		ok     bool
 	}{
 		"pass":          {good, "1 passed, 0 failed", true},
-		"failure":       {goTest(t, pass+`func TestB(t *testing.T) { t.Error("wrong sum") }`), "wrong sum", false},
+		"failure":       {goTest(t, pass+`func TestB(t *testing.T) { t.Error("wrong sum") }`), "FAIL p.TestB\n     wrong sum\n", false},
 		"panic":         {goTest(t, pass+`func TestB(t *testing.T) { go panic("boom"); select {} }`), "panic: boom", false},
 		"compile error": {goTest(t, `func TestB(t *testing.T) { absent() }`), "undefined: absent", false},
 		"cut off":       {good[:bytes.LastIndexByte(good[:len(good)-1], '\n')+1], "FAIL p", false},
