@@ -47,7 +47,7 @@ func TestRollingReboot(t *testing.T) {
 			})
 			ctx, stop := context.WithCancel(t.Context())
 			result := make(chan lab.Load, 1)
-			meter := lab.Meter{URL: balancer.URL, Rate: 100}
+			meter := lab.Meter{URL: balancer.URL, Rate: 100, Timeout: polltest.Limit}
 			go func() {
 				load, err := meter.Run(ctx, 0)
 				if err != nil {

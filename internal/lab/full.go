@@ -162,7 +162,7 @@ func (m machine) prepareFull(ctx context.Context, c Config) error {
 // busy machine systemd must wait longer for units than it would.
 func (m machine) fullCmdline(modules []string) string {
 	line := fmt.Sprintf("systemd.hostname=%s no_timer_check systemd.default_timeout_start_sec=900 memmap=1M$%#x", m.host, ramoopsMB<<20)
-	// These save emulation time. With fixed addresses, QEMU translates a library once for all runs of a program.
+	// These make emulation cheaper. With fixed addresses, QEMU translates a library once for all runs of a program.
 	line += " norandmaps init_on_alloc=0 cryptomgr.notests"
 	if khz := tscKHz(); khz != 0 {
 		line += fmt.Sprintf(" tsc_early_khz=%d", khz)

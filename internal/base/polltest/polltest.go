@@ -25,8 +25,17 @@ func Within(limit, interval time.Duration, done func() bool) bool {
 	return true
 }
 
-// Eventually is Within with Limit and Interval.
-func Eventually(done func() bool) bool { return Within(Limit, Interval, done) }
+// Eventually is Within with Limit and Interval. It pauses longer after a slow check, so that one
+// that runs a program does not take a whole core from the system under test.
+func Eventually(done func() bool) bool {
+	var took time.Duration
+	return Within(Limit, Interval, func() bool {
+		time.Sleep(min(2*took, time.Second))
+		start := time.Now()
+		defer func() { took = time.Since(start) }()
+		return done()
+	})
+}
 
 // Until ends the test unless done returns true within Limit.
 func Until(t testing.TB, what string, done func() bool) {

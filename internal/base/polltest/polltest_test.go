@@ -20,3 +20,15 @@ func TestWithin(t *testing.T) {
 		})
 	}
 }
+
+func TestEventuallyRestsAfterSlowChecks(t *testing.T) {
+	for check, rest := range map[time.Duration]time.Duration{0: 0, 100 * time.Millisecond: 200 * time.Millisecond, 5 * time.Second: time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			start, calls := time.Now(), 0
+			Eventually(func() bool { time.Sleep(check); calls++; return calls == 2 })
+			if got := time.Since(start) - 2*check - Interval; got != rest {
+				t.Errorf("rested for %s after a check of %s, want %s", got, check, rest)
+			}
+		})
+	}
+}

@@ -88,7 +88,7 @@ func TestNoRequestFails(t *testing.T) {
 
 			ctx, stop := context.WithCancel(t.Context())
 			result := make(chan lab.Load, 1)
-			meter := lab.Meter{URL: b.URL, Rate: 200}
+			meter := lab.Meter{URL: b.URL, Rate: 200, Timeout: polltest.Limit}
 			go func() {
 				load, err := meter.Run(ctx, 0)
 				if err != nil {

@@ -50,7 +50,7 @@ func (w *world) replaces(until, call string, during func()) lab.Load {
 	w.host("web-1")
 	ctx, stop := context.WithCancel(w.Context())
 	defer stop()
-	meter, ended := lab.Meter{URL: w.balancer.URL, Rate: 60}, make(chan error, 1)
+	meter, ended := lab.Meter{URL: w.balancer.URL, Rate: 60, Timeout: polltest.Limit}, make(chan error, 1)
 	go func() {
 		_, err := meter.Run(ctx, 0)
 		ended <- err
