@@ -103,6 +103,7 @@ include test/suites.mk
 .PHONY: suites
 suites: ## List the suites and benchmarks, such as make compat and make year
 	@$(describe) test/suites.mk
+	@echo 'Durations: docs/contributing/testing.md.'
 
 .PHONY: bench
 bench: bench-build bench-apply bench-idle bench-plan bench-history bench-reboot ## Run the main benchmarks; each figure is a line "bench NAME VALUE UNIT"

@@ -1,5 +1,6 @@
 # The table of suites and benchmarks. An entry is "NAME: PREREQUISITES ## DESCRIPTION" and its commands.
 # make NAME runs one, make suites lists them, and make test-long runs them all in this order.
+# docs/contributing/testing.md has their durations.
 .PHONY: $(shell sed -n 's/^\([a-z0-9-]*\):.*/\1/p' test/suites.mk)
 
 # Defaults of the suites' variables.
@@ -31,39 +32,39 @@ unlogged = grep --line-buffered -v level=
 
 # Installation and compatibility
 
-test-release: ## Check that make release gives the same files in two directories (5 minutes)
+test-release: ## Check that make release gives the same files in two directories
 	$(call run,test/install,TestRelease,60m) -v -tags install
 
-test-install: setup packages kubernetes ## Run the boot test and the demo from each kind of installation; INSTALL=deb, make, go or packages selects one (root, 30 minutes; AFLOAT_INSTALL_DIR keeps a cache)
+test-install: setup packages kubernetes ## Run the boot test and the demo from each kind of installation; INSTALL=deb, make, go or packages selects one (root; AFLOAT_INSTALL_DIR keeps a cache)
 	$(call run,test/install,TestInstall$$/^$(or $(INSTALL),.*),120m) -v -tags install
 
-test-action-kind: ## Check that a sample action kind needs at most 6 source files (1 minute)
+test-action-kind: ## Check that a sample action kind needs at most 6 source files
 	$(call run,test/actionkind,.*,20m) -v -tags actionkind
 
-compat: setup kits packages ## Check that the data, interfaces and agents of earlier releases still work (root, 10 minutes)
+compat: setup kits packages ## Check that the data, interfaces and agents of earlier releases still work (root)
 	$(GO) test -count=1 -run 'OfLastRelease$$' ./internal/agent/guard ./internal/host/drain ./internal/host/exchange ./internal/server/replace ./internal/server/catalog
 	AFLOAT_COMPAT=1 $(call run,test/compat,.*,30m)
 	AFLOAT_SUITE=released $(call run,test/full,TestReleased.*,30m)
 
 # Real programs
 
-test-dnf: setup ## Test package updates against the real dnf and rpm: locks, signatures, failures and kills (root, 2 minutes)
+test-dnf: setup ## Test package updates against the real dnf and rpm: locks, signatures, failures and kills (root)
 	AFLOAT_DNF=1 $(call run,internal/host/pkgmgr/dnf,.*,20m)
 
-test-dnf5: ## Run those tests and the kernel installations against the real dnf 5, in a Debian chroot (root, 2 minutes)
+test-dnf5: ## Run those tests and the kernel installations against the real dnf 5, in a Debian chroot (root)
 	scripts/test-dnf5
 
-test-kubernetes: setup kubernetes ## Test the drain hooks against a real Kubernetes API server (micromamba, 2 minutes)
+test-kubernetes: setup kubernetes ## Test the drain hooks against a real Kubernetes API server (micromamba)
 	AFLOAT_DRAIN_KUBERNETES=$(CURDIR)/bin/afloat-drain-kubernetes $(call run,cmd/afloat-drain-kubernetes/realcluster,.*,30m) -v -parallel 12
 
-test-prometheus: setup build ## Test the metrics gate against a real Prometheus that returns empty, NaN and partial results, and silences against a real Alertmanager (5 minutes)
+test-prometheus: setup build ## Test the metrics gate against a real Prometheus that returns empty, NaN and partial results, and silences against a real Alertmanager
 	AFLOAT_SERVER=$(CURDIR)/bin/afloat $(call run,internal/cli,TestServices,20m)
 
-test-trivy: ## Test VEX documents against a real trivy (micromamba, 1 minute)
+test-trivy: ## Test VEX documents against a real trivy (micromamba)
 	test -x out/trivy/bin/trivy || micromamba create -y -q -p $(CURDIR)/out/trivy --override-channels -c conda-forge trivy
 	AFLOAT_TRIVY=$(CURDIR)/out/trivy/bin/trivy $(call run,internal/model/cve,TestTrivy,10m) -tags trivy
 
-ansible: setup ## Join HOSTS hosts to a real server with the Ansible playbook (4 minutes)
+ansible: setup ## Join HOSTS hosts to a real server with the Ansible playbook
 	AFLOAT_ANSIBLE=$(HOSTS) $(call run,internal/cli,TestScripts$$/^ansible,60m)
 
 pictures: setup ## Take the README's screenshots in docs/pictures
@@ -72,33 +73,33 @@ pictures: setup ## Take the README's screenshots in docs/pictures
 
 # Live patches
 
-corpus: setup build ## Build and load a live patch for each file that a Debian update changed (under 1 hour)
+corpus: setup build ## Build and load a live patch for each file that a Debian update changed
 	$(GO) run ./tools/corpus -sample $(CORPUS_SAMPLE) -seed 1 -j 2 -o $(if $(DOCS_OUT),$(DOCS_OUT)/corpus.md,tools/corpus/results.md)
 
-second-look: ## Check 50 live patches of the last corpus run by disassembly (minutes)
+second-look: ## Check 50 live patches of the last corpus run by disassembly
 	$(GO) run ./tools/secondlook -n 50
 
-patches: setup build kits ## Build and load the feature and refusal test patches on several kernels (5 minutes, and 10 more to fetch them)
+patches: setup build kits ## Build and load the feature and refusal test patches on several kernels
 	AFLOAT_PATCHES=1 $(GO) test -count=1 -p 1 -timeout 90m -v ./test/patches ./internal/builder/kit
 
-series: ## Run those patches on the oldest and newest kernel series, in Debian chroots (root, 10 minutes)
+series: ## Run those patches on the oldest and newest kernel series, in Debian chroots (root)
 	@set -e; for s in $(SERIES); do scripts/series $$s; done
 
-cves: setup build ## Build one live patch from 49 real CVE fixes, load it, and test a shield (up to 20 minutes)
+cves: setup build ## Build one live patch from 49 real CVE fixes, load it, and test a shield
 	@scripts/kits debian:6.1.0-47-amd64
 	@AFLOAT_CVES=1 $(call run,test/e2e,Test(CVEs|Shield),60m) -v | $(log)
 	@grep -E '^(bench|cves)_' out/cves.log
 
 # Random tests
 
-soak: ## Check the invariants on a million random rollouts (under 1 hour)
+soak: ## Check the invariants on a million random rollouts
 	GOGC=off GOMEMLIMIT=100MiB AFLOAT_SOAK=1000000 $(call run,internal/sim,TestSoak,120m)
 
-year: build ## Check that 200 random fleets stay patched for a year without an operator (15 minutes)
+year: build ## Check that 200 random fleets stay patched for a year without an operator
 	CGO_ENABLED=0 $(GO) build -trimpath -o out/scenario ./tools/scenario
 	PATH="$(CURDIR)/bin:$$PATH" GOGC=400 out/scenario -fleets 200
 
-consistency: ## Check that the CLI, API, pages, metrics and report agree with the true state of 50 random fleets (4 minutes)
+consistency: ## Check that the CLI, API, pages, metrics and report agree with the true state of 50 random fleets
 	GOGC=400 AFLOAT_CONSISTENCY=50 $(call run,tools/scenario,TestConsistency,30m) -v | grep -E '^(ok|FAIL| +[a-z_]+\.go:| +(line|replay))'
 
 fuzz: ## Run each fuzz target for FUZZTIME (default 30s)
@@ -109,28 +110,28 @@ fuzz: ## Run each fuzz target for FUZZTIME (default 30s)
 
 # Faults
 
-attack: setup ## Test a real server and agents against forged reports, floods and a stolen server (5 minutes)
+attack: setup ## Test a real server and agents against forged reports, floods and a stolen server
 	AFLOAT_ATTACK=all $(call run,test/attack,TestAttacks,15m) | $(log)
 	@grep '^attack: ' out/attack.log
 
-cluster: setup ## Break each node of a cluster with CLUSTER hosts during a rollout, and test its log 100 times (15 minutes)
+cluster: setup ## Break each node of a cluster with CLUSTER hosts during a rollout, and test its log 100 times
 	AFLOAT_RUNS=100 $(call run,internal/server/store,Test(LogIsLinearizable|ClusterConforms|Ferry),15m)
 	AFLOAT_CLUSTER=$(CLUSTER) $(call run,test/attack,TestCluster,15m) | $(log) | $(unlogged)
 	@grep '^cluster: rounds' out/cluster.log
 
-shards: ## Test live patches and package updates across two shards of SHARD real agents, and 25 simulated shards (10 minutes)
+shards: ## Test live patches and package updates across two shards of SHARD real agents, and 25 simulated shards
 	@AFLOAT_SHARDS=$(SHARD) $(call run,test/attack,TestShards,30m) | $(unlogged)
 	$(call benchmark,internal/sim,Shards)
 
-power: setup ## Cut the power of a server at CUTS random points, and check for lost writes (root, 10 minutes)
+power: setup ## Cut the power of a server at CUTS random points, and check for lost writes (root)
 	AFLOAT_POWER=$(CUTS) $(call run,test/power,.*,20m) | $(log)
 	@grep '^power: ' out/power.log
 
-night: setup build kits ## Simulate two weeks of faults, and run one night of them on three guests (10 minutes)
+night: setup build kits ## Simulate two weeks of faults, and run one night of them on three guests
 	AFLOAT_NIGHT=1 $(call run,test/e2e,TestNight.*,15m) -v | $(log)
 	@grep '^night: ' out/night.log | tail -n 1
 
-lab: setup packages $(if $(filter arm64,$(SUITE)),packages-arm64) ## Run one suite on fully booting guests or containers: make lab SUITE=reboot (root, up to 2 hours)
+lab: setup packages $(if $(filter arm64,$(SUITE)),packages-arm64) ## Run one suite on fully booting guests or containers: make lab SUITE=reboot (root)
 	@[ $(SUITE) != balancers ] || test -x out/traefik/bin/traefik || micromamba create -y -q -p $(CURDIR)/out/traefik --override-channels -c conda-forge traefik
 	@AFLOAT_SUITE=$(SUITE) $(call run,test/full,(?i)Test$(subst -,,$(SUITE)).*,120m) -v -parallel 6 | $(log) || true
 	@awk '/^--- PASS/ {p++} /^--- (FAIL|SKIP)/ {f++} /^FAIL/ {bad = 1} END {f += bad && !f; printf "lab: %d passed, %d failed\n", p, f; exit f || !p}' out/lab.log
@@ -141,25 +142,25 @@ lab: setup packages $(if $(filter arm64,$(SUITE)),packages-arm64) ## Run one sui
 bench-applier:
 	@CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o bin/bench-applier ./tools/bench/applier
 
-bench-build: setup build bench-applier ## Measure the sizes of the programs, and the build of a live patch against the compiler alone (minutes)
+bench-build: setup build bench-applier ## Measure the sizes of the programs, and the build of a live patch against the compiler alone
 	$(GO) run ./tools/bench -part sizes,builds,many
 
-bench-apply: setup build bench-applier ## Compare the agent's apply with a bare module load, in a guest (4 minutes)
+bench-apply: setup build bench-applier ## Compare the agent's apply with a bare module load, in a guest
 	$(GO) run ./tools/bench -part guest
 
-bench-call: setup build bench-applier ## Count the instructions that a live patch adds to each call of a function, in a guest (1 minute)
+bench-call: setup build bench-applier ## Count the instructions that a live patch adds to each call of a function, in a guest
 	$(GO) run ./tools/bench -part calls
 
-bench-idle: setup build ## Compare the idle agent's processor time and memory with the node exporter's (3 minutes)
+bench-idle: setup build ## Compare the idle agent's processor time and memory with the node exporter's
 	$(GO) run ./tools/bench/idle
 
-bench-reboot: setup packages ## Compare a host's time out of rotation for a reboot with a bare reboot, ROUNDS times (root, 10 minutes)
+bench-reboot: setup packages ## Compare a host's time out of rotation for a reboot with a bare reboot, ROUNDS times (root)
 	@AFLOAT_SUITE=drain-time AFLOAT_ROUNDS=$(ROUNDS) $(call run,test/full,TestDrainTime,60m) -v | $(figures)
 
-bench-packages: setup packages ## Compare a package rollout on 20 containers with Ansible, and the time out of rotation with bare apt-get (root, 4 minutes)
+bench-packages: setup packages ## Compare a package rollout on 20 containers with Ansible, and the time out of rotation with bare apt-get (root)
 	@AFLOAT_SUITE=bench $(call run,test/full,TestBenchPackages.*,30m) -v | $(figures)
 
-bench-gate: ## Measure how often the gate stops good patches, and how early it stops bad ones (minutes)
+bench-gate: ## Measure how often the gate stops good patches, and how early it stops bad ones
 	$(GO) run ./tools/gatebench
 
 bench-plan: ## Measure the planner and the simulator with a million hosts
@@ -167,25 +168,25 @@ bench-plan: ## Measure the planner and the simulator with a million hosts
 	@$(call run,internal/engine/explain,TestMakespan.*,10m) -v | $(figures)
 	@$(call benchmark,internal/sim,Million) | $(figures)
 
-bench-history: ## Measure the cost of 500 completed rollouts on a server with 10,000 hosts (minutes)
+bench-history: ## Measure the cost of 500 completed rollouts on a server with 10,000 hosts
 	@$(call benchmark,internal/server,History) | grep '^bench '
 
-bench-stop: ## Check that an emergency stop reaches 10,000 hosts within 5 seconds (seconds)
+bench-stop: ## Check that an emergency stop reaches 10,000 hosts within 5 seconds
 	@$(call benchmark,internal/server,StopAll)
 
-bench-updates: ## Measure the memory and the query time of pending updates with 100,000 hosts (a minute)
+bench-updates: ## Measure the memory and the query time of pending updates with 100,000 hosts
 	@$(call benchmark,internal/server,Updates) | $(figures)
 
-bench-publish: setup build ## Measure afloat publish with 50 real fixes: cold, with one more, and with nothing new (5 minutes)
+bench-publish: setup build ## Measure afloat publish with 50 real fixes: cold, with one more, and with nothing new
 	@scripts/kits debian:6.1.0-47-amd64
 	@$(call benchmark,test/e2e,Publish) | $(figures)
 
-bench-kpatch: setup build ## Build five patches with afloat and with kpatch-build, COLD of them also cold (20 minutes, 6 GB of disk)
+bench-kpatch: setup build ## Build five patches with afloat and with kpatch-build, COLD of them also cold (6 GB of disk)
 	@tools/bench/kpatch/prepare '$(KPATCH_DIR)'
 	@$(GO) run ./tools/bench/kpatch -dir '$(KPATCH_DIR)' -cold '$(COLD)'
 
-bench-web: setup build ## Measure the first opening of each page with FLEET hosts in a real browser (minutes)
+bench-web: setup build ## Measure the first opening of each page with FLEET hosts in a real browser
 	@AFLOAT_HOSTS=$(FLEET) $(call run,test/browser,TestManyHosts,30m) -v | $(figures)
 
-bench-scale: ## Measure one server with AGENTS real agents (30 minutes, 12 GB); PART=storm omits heartbeats and the cluster, PART=leader measures a leader's memory (3 minutes)
+bench-scale: ## Measure one server with AGENTS real agents (12 GB); PART=storm omits heartbeats and the cluster, PART=leader measures a leader's memory
 	@AFLOAT_SCALE=$(AGENTS) AFLOAT_SCALE_PART=$(PART) $(call run,test/attack,TestScale,60m) -v | $(unlogged)
