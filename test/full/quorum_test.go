@@ -158,6 +158,8 @@ ETCD_INITIAL_CLUSTER=%s
 ETCD_HEARTBEAT_INTERVAL=500
 ETCD_ELECTION_TIMEOUT=5000
 EOF
+# Emulated guests can miss etcdctl's default timeouts of 2 and 5 seconds.
+printf 'ETCDCTL_DIAL_TIMEOUT=30s\nETCDCTL_COMMAND_TIMEOUT=30s\n' >/etc/default/afloat-etcd
 systemctl start --no-block etcd`, h.Name, h.Ports()[2380], h.Ports()[2379], strings.Join(cluster, ",")))
 		f.example(h, "drain.d/10-etcd", "return.d/10-etcd")
 	}
