@@ -218,7 +218,7 @@ func (p *play) goodFix(ctx context.Context) error {
 			return err
 		}
 	}
-	if _, err := p.exec(ctx, "rollout", "watch", id); err != nil {
+	if err := p.watch(ctx, p.client(), id); err != nil {
 		return err
 	}
 	p.say("Now read /proc/version on each host, to see that the new code is running.")
