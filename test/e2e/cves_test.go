@@ -146,7 +146,7 @@ func (w *world) owes(left int) {
 // served does something under load, and goes on for a while: no request may fail.
 func (w *world) served(do func()) {
 	w.Helper()
-	stop := w.load(10)
+	stop := w.load()
 	do()
 	time.Sleep(5 * time.Second)
 	load := stop()

@@ -25,7 +25,7 @@ func TestDebianExt4Fix(t *testing.T) {
 	fix := w.build(before, "2026-11-ext4", diff)
 	w.up(4, "--kernel", "h4="+cloud)
 	w.afloat("bundle", "add", fix.file)
-	stop := w.load(10)
+	stop := w.load()
 
 	id := w.start("ext4", "2026-11-ext4", "")
 	w.until("three hosts to run the fix", 2*time.Minute, func() bool {
@@ -127,8 +127,8 @@ func (w *world) applyByHand(host string, b built) string {
 }
 
 // load runs a meter on the lab's balancer until stop.
-func (w *world) load(rate float64) (stop func() lab.Load) {
-	meter := w.lab.Meter(rate)
+func (w *world) load() (stop func() lab.Load) {
+	meter := w.lab.Meter(2 * float64(len(w.lab.Hosts()))) // more can overload an emulated guest
 	end := make(chan struct{})
 	done := make(chan lab.Load, 1) // one result, taken by stop
 	ctx := w.Context()
