@@ -85,9 +85,12 @@ patches: setup build kits ## Build and load the feature and refusal test patches
 series: ## Run those patches on the oldest and newest kernel series, in Debian chroots (root)
 	@set -e; for s in $(SERIES); do scripts/series $$s; done
 
+e2e: setup kits ## Test the demo with its controls, real fixes, a shield, a module swap and power cuts, on guests
+	AFLOAT_E2E=1 $(call run,test/e2e,.*,60m) -v
+
 cves: setup build ## Build one live patch from 49 real CVE fixes, load it, and test a shield
 	@scripts/kits debian:6.1.0-47-amd64
-	@AFLOAT_CVES=1 $(call run,test/e2e,Test(CVEs|Shield),60m) -v | $(log)
+	@AFLOAT_E2E=1 AFLOAT_CVES=1 $(call run,test/e2e,Test(CVEs|Shield),60m) -v | $(log)
 	@grep -E '^(bench|cves)_' out/cves.log
 
 # Random tests
@@ -109,6 +112,9 @@ fuzz: ## Run each fuzz target for FUZZTIME (default 30s)
 	  done; done
 
 # Faults
+
+race: setup kits ## Run the race detector on the builder and the CLI; make test-system has the other packages (root)
+	@scripts/test race
 
 attack: setup ## Test a real server and agents against forged reports, floods and a stolen server
 	AFLOAT_ATTACK=all $(call run,test/attack,TestAttacks,15m) | $(log)

@@ -43,6 +43,7 @@ func (a answers) in(c cve.Class) (out []cve.ID) {
 // TestCVEs goes from the published CVEs to a host that has them fixed under load: the real stable
 // commits are found, checked, tried and made one live patch. `make cves` takes all of them.
 func TestCVEs(t *testing.T) {
+	skipUnlessLong(t)
 	all := os.Getenv("AFLOAT_CVES") != ""
 	w := newWorldOf(t, before)
 	k := kittest.Open(t, before)

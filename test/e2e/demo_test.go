@@ -23,12 +23,14 @@ func TestDemo(t *testing.T) {
 		}
 	})
 	t.Run("revert broken", func(t *testing.T) {
+		skipUnlessLong(t)
 		last, out, err := playDemo(t.Context(), "--break", "revert", "--patience", "30s")
 		if err == nil || !strings.HasPrefix(last.bad, "loaded-on-h") {
 			t.Errorf("the demo did not see that the patch stayed: %v: %+v\n%s", err, last, out)
 		}
 	})
 	t.Run("host cut off", func(t *testing.T) {
+		skipUnlessLong(t)
 		last, out, err := playDemo(t.Context(), "--break", "cut", "--limit", "2m")
 		if err == nil || last.failed == 0 {
 			t.Errorf("the demo did not see requests fail: %v: %+v\n%s", err, last, out)

@@ -15,6 +15,7 @@ import (
 // two of Debian's kernel packages, to three guests whose ext4 is under writes
 // and under load, while a fourth runs another flavour of the same version.
 func TestDebianExt4Fix(t *testing.T) {
+	skipUnlessLong(t)
 	w := newWorldOf(t, before)
 	w.kit(before)
 	w.kit(cloud)

@@ -22,6 +22,7 @@ import (
 // read all the time, and back: by order, by hand with builds that do not start, and with an
 // agent that is killed in the middle.
 func TestModuleExchange(t *testing.T) {
+	skipUnlessLong(t)
 	w := newWorld(t)
 	module, err := dmlab.Build(t.Context(), kittest.Open(t, amd64), w.file("dm-lab"))
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 // TestPowerAndKilledServers is what happens to hosts and server that lose their
 // power at the worst moment, on three guests that stay up throughout.
 func TestPowerAndKilledServers(t *testing.T) {
+	skipUnlessLong(t)
 	w := newWorld(t)
 	w.kit(amd64)
 	// Two patch sets with one effect: rollouts go from one to the other and back.

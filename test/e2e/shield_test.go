@@ -22,6 +22,7 @@ var sockets = map[string][]string{"sctp": {"2", "1", "132"}, "can_raw": {"29", "
 // TestShield: a user's socket() userLoads a module without a shield and not with one. The block goes
 // by root's word; `make cves` also has it go with a revert and with the fix.
 func TestShield(t *testing.T) {
+	skipUnlessLong(t)
 	w := newWorldOf(t, before)
 	w.up(1, "--loadable", "sctp", "--loadable", "can_raw", "--loadable", "can_bcm", "--agent-flag=--proven-after=2s")
 	data := w.file("kernel.afloat-cve")
