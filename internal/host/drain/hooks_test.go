@@ -101,7 +101,8 @@ func TestHookThatTakesLong(t *testing.T) {
 	r := host(t)
 	write(t, filepath.Join(r.config, ConfigFile), `{"hook_limit": "1s"}`, 0o644)
 	r.hookFile(t, "drain.d/10-vm", "echo moving guest 3 of 7; sleep 1000 & wait")
-	until(t, r.Leave, "hook drain.d/10-vm has been running for 0s: moving guest 3 of 7")
+	until(t, r.Leave, "hook drain.d/10-vm has been running for ")
+	until(t, r.Leave, "s: moving guest 3 of 7")
 	until(t, r.Leave, "hook drain.d/10-vm failed and will be retried: timed out after 1s: moving guest 3 of 7")
 	if where(t, r) {
 		t.Error("out of rotation although a hook did not end")

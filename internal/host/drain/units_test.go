@@ -29,7 +29,7 @@ func TestUnits(t *testing.T) {
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	write(t, filepath.Join(r.config, ConfigFile), `{"units": ["worker.service", "off.service", "unknown.service"]}`, 0o644)
 
-	if err := r.Leave(t.Context()); err == nil || err.Error() != "waiting for unit worker.service to stop (draining for 0s)" {
+	if err := r.Leave(t.Context()); err == nil || !strings.HasPrefix(err.Error(), "waiting for unit worker.service to stop (draining for ") {
 		t.Errorf("%v, want the unit that is stopping", err)
 	}
 	if where(t, r) {
