@@ -42,7 +42,7 @@ func TestScripts(t *testing.T) {
 		t.Fatal(err)
 	}
 	testscript.Run(t, testscript.Params{
-		Dir: cmp.Or(os.Getenv("AFLOAT_SCRIPTS"), "testdata/script"), // test/actionkind has its own
+		Files: scriptsIn(t, cmp.Or(os.Getenv("AFLOAT_SCRIPTS"), "testdata/script")), // test/actionkind has its own
 		Setup: func(e *testscript.Env) error {
 			e.Values[agentsKey{}] = map[string]*exec.Cmd{}
 			e.Setenv("CONTRIB", contrib)

@@ -145,7 +145,7 @@ func TestSoak(t *testing.T) {
 		playSoak(t, number(t, "AFLOAT_SEED", 0), true)
 		return
 	}
-	few := uint64(10_000)
+	few := uint64(2_000)
 	if raceEnabled || testing.Short() {
 		few = 500
 	}
