@@ -15,6 +15,9 @@ mount -t tmpfs tmp /tmp
 mount -t debugfs debug /sys/kernel/debug 2>/dev/null
 mount -t tracefs trace /sys/kernel/tracing 2>/dev/null
 dmesg -n 8
+# Go's runtime polls in sleeps of 20 microseconds. An emulated wake-up takes longer than that, so the
+# polling can starve the guest for seconds. All processes inherit this slack, which lets a sleep last 4 ms more.
+echo 4000000 >/proc/1/timerslack_ns
 
 for arg in $(cat /proc/cmdline); do
 	case $arg in lab.host=*) hostname "${arg#lab.host=}" ;; esac

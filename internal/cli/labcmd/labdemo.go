@@ -43,7 +43,7 @@ The last line has the measurements. The exit code is 0 only if every check passe
 	f := cmd.Flags()
 	f.StringVar(&o.Kernel, "kernel", "", "kernel of the hosts, as debian:RELEASE (default: the newest 6.1.0-N-amd64 in the Debian archive)")
 	f.IntVar(&o.Hosts, "hosts", 3, "number of hosts, 2 to 16")
-	// An emulated guest spends tens of milliseconds on a request, so a higher rate can overload a small machine.
+	// Requests are expensive for emulated guests, so a higher rate can overload a small machine.
 	f.Float64Var(&o.Rate, "rate", 6, "requests per second")
 	f.StringVar(&o.Dir, "work", "", "directory for the demo's files (default: a temporary directory, removed at the end)")
 	f.StringVar(&breaks, "break", "", "inject a failure to test the demo's checks: revert (block the revert) or cut (disconnect a host)")
