@@ -111,6 +111,7 @@ func TestGuest(t *testing.T) {
 	h := l.Hosts()[0]
 	t.Run("is the kernel asked for", func(t *testing.T) { guestIsKernel(t, h) })
 	t.Run("serves through the load balancer", func(t *testing.T) { guestServes(t, l) })
+	t.Run("has timer slack", func(t *testing.T) { guestHasTimerSlack(t, h) })
 	t.Run("exec tells streams and code apart", func(t *testing.T) { guestExec(t, h) })
 	t.Run("is found by another process", func(t *testing.T) { guestReopened(t, l.Dir()) })
 	t.Run("cut and restored", func(t *testing.T) { guestCut(t, l, h) })
@@ -142,6 +143,13 @@ func guestServes(t *testing.T, l *Lab) {
 		t.Errorf("load = %+v, want 40 requests and no failure", load)
 	}
 	t.Logf("load: p50 %v p99 %v max %v", load.P50, load.P99, load.Max)
+}
+
+func guestHasTimerSlack(t *testing.T, h *Host) {
+	out, err := h.Script(t.Context(), "for p in $(pidof lab-guest); do cat /proc/$p/timerslack_ns; done | sort -u")
+	if err != nil || strings.TrimSpace(out) != "4000000" {
+		t.Errorf("timer slack of the services = %q (%v), want 4 ms", out, err)
+	}
 }
 
 func guestExec(t *testing.T, h *Host) {
