@@ -2,6 +2,7 @@ package demo
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -112,12 +113,15 @@ func (p *play) waitRunning(ctx context.Context, digest bundle.Digest) (*lab.Host
 		if err := p.refreshHosts(ctx); err != nil {
 			return false, err
 		}
+		var reasons error // shown after a timeout
 		for _, h := range p.hosts {
 			if runs(h, digest) && h.Report.Phase == "applied" {
 				name = h.Name
+			} else if h.Report != nil && h.Report.Reason != "" {
+				reasons = errors.Join(reasons, fmt.Errorf("%s: %s", h.Name, h.Report.Reason))
 			}
 		}
-		return name != "", nil
+		return name != "", reasons
 	})
 	if err != nil {
 		return nil, err
