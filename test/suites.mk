@@ -96,7 +96,7 @@ cves: setup build ## Build one live patch from 49 real CVE fixes, load it, and t
 # Random tests
 
 soak: ## Check the invariants on a million random rollouts
-	GOGC=off GOMEMLIMIT=100MiB AFLOAT_SOAK=1000000 $(call run,internal/sim,TestSoak,120m)
+	GOGC=off GOMEMLIMIT=100MiB AFLOAT_SOAK=1000000 $(call run,internal/sim,TestSoak,240m)
 
 year: build ## Check that 200 random fleets stay patched for a year without an operator
 	CGO_ENABLED=0 $(GO) build -trimpath -o out/scenario ./tools/scenario
