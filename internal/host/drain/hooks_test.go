@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -34,7 +35,7 @@ func (r *Rotation) hookFile(t *testing.T, name, text string) {
 	write(t, filepath.Join(r.config, name), "#!/bin/sh\n"+text+"\n", 0o755)
 }
 
-// until steps until step's error has the words, or, with none, until it has no error.
+// until steps until step's error matches words, a regular expression, or, with none, until it has no error.
 func until(t *testing.T, step func(context.Context) error, words string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), polltest.Limit)
@@ -42,7 +43,7 @@ func until(t *testing.T, step func(context.Context) error, words string) {
 	var err error
 	if !polltest.Eventually(func() bool {
 		err = step(ctx)
-		return err == nil && words == "" || err != nil && words != "" && strings.Contains(err.Error(), words)
+		return err == nil && words == "" || err != nil && words != "" && regexp.MustCompile(words).MatchString(err.Error())
 	}) {
 		t.Fatalf("waited for %q, last: %v", words, err)
 	}
@@ -85,7 +86,7 @@ func TestFailedHookKeepsTheHost(t *testing.T) {
 	r := host(t)
 	agrees := filepath.Join(t.TempDir(), "agrees")
 	r.hookFile(t, "drain.d/10-etcd", "echo asking; [ -e "+agrees+" ] || { printf 'member \\033[1m3 is down' >&2; exit 4; }")
-	until(t, r.Leave, "hook drain.d/10-etcd failed and will be retried: exit status 4: member  [1m3 is down")
+	until(t, r.Leave, "hook drain.d/10-etcd failed and will be retried: exit status 4: member  \\[1m3 is down")
 	if where(t, r) {
 		t.Error("out of rotation although a hook failed")
 	}
@@ -101,8 +102,7 @@ func TestHookThatTakesLong(t *testing.T) {
 	r := host(t)
 	write(t, filepath.Join(r.config, ConfigFile), `{"hook_limit": "1s"}`, 0o644)
 	r.hookFile(t, "drain.d/10-vm", "echo moving guest 3 of 7; sleep 1000 & wait")
-	until(t, r.Leave, "hook drain.d/10-vm has been running for ")
-	until(t, r.Leave, "s: moving guest 3 of 7")
+	until(t, r.Leave, "hook drain.d/10-vm has been running for [0-9]+s: moving guest 3 of 7")
 	until(t, r.Leave, "hook drain.d/10-vm failed and will be retried: timed out after 1s: moving guest 3 of 7")
 	if where(t, r) {
 		t.Error("out of rotation although a hook did not end")
