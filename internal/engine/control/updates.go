@@ -60,6 +60,8 @@ func (t *turn) canary(r *rollout.Rollout, c rollout.Canary) state.UpdateEventKin
 	switch {
 	case h == nil || seen == nil || h.Rollout != r.ID:
 		return state.CanaryLost
+	case t.Inventory.AwaitsReport(r, seen, t.Now):
+		return ""
 	case !c.Interrupted.IsZero() && (!t.Now.Before(r.RetestBy(c)) || h.Phase == rollout.Waiting && inventory.Quiet(r, seen, t.Now)):
 		return state.CanaryLost
 	case c.Until.IsZero():

@@ -111,7 +111,11 @@ func (t *Moment) Unheard(r *rollout.Rollout) bool {
 		return false
 	}
 	for i := range t.Index.Hosts {
-		if x := &t.Index.Hosts[i]; x.Unheard && x.Decided != nil && x.Decided.Rollout == r.ID && !inventory.Quiet(r, x.Status, t.Now) {
+		x := &t.Index.Hosts[i]
+		if x.Decided == nil || x.Decided.Rollout != r.ID {
+			continue
+		}
+		if x.Unheard && !inventory.Quiet(r, x.Status, t.Now) || t.Inventory.AwaitsReport(r, x.Status, t.Now) {
 			if phase := r.HostPhase(x.Decided.Phase, x.Decided.Wave); phase.Acting() || phase.Exposed() {
 				return true
 			}

@@ -123,6 +123,8 @@ func (m *Index) attend(w *Watch, r *rollout.Rollout, i int32, silent bool, now t
 	}
 	phase := r.HostPhase(h.Phase, h.Wave)
 	switch back := state.Later(seen.Heard, h.Since).Add(r.Policy.Timeouts.Boot); {
+	case m.view.AwaitsReport(r, seen, now):
+		m.soon(m.view.ListensSince.Add(r.Policy.Timeouts.Silent))
 	case silent && phase != rollout.Reverting && departs(r, seen):
 		if phase.Acting() || phase == rollout.Soaking {
 			w.Departed = append(w.Departed, seen.ID)

@@ -58,6 +58,12 @@ func Quiet(r *rollout.Rollout, seen *HostStatus, now time.Time) bool {
 	return seen.QuietFor(r.Policy.Timeouts.Silent, now)
 }
 
+// AwaitsReport reports whether a host that r has changed is Quiet only because the server has just
+// started without a report of it. Reports are stored later than decisions, so a crash can lose the first ones.
+func (v *Inventory) AwaitsReport(r *rollout.Rollout, seen *HostStatus, now time.Time) bool {
+	return seen.Report.Boot == "" && now.Sub(v.ListensSince) <= r.Policy.Timeouts.Silent
+}
+
 // QuietFor says that nothing was heard of the host for so long.
 func (h *HostStatus) QuietFor(limit time.Duration, now time.Time) bool {
 	return h.Report.Boot == "" || now.Sub(h.Heard) > limit
