@@ -90,6 +90,8 @@ func (k *Kernels) kexecImage(release string) (Image, error) {
 		return Image{}, &KexecError{reason.KexecUnavailable, "a disk key is sealed in the TPM, which may not release it after kexec"}
 	case !k.hasAny("usr/sbin/kexec", "sbin/kexec", "usr/bin/kexec"):
 		return Image{}, &KexecError{reason.KexecNotInstalled, "the package kexec-tools is not installed"}
+	case k.hasAny(kexecScript):
+		return Image{}, &KexecError{reason.KexecInUse, "/etc/init.d/kexec would start the kernel before services have stopped; upgrade kexec-tools, or mask kexec.service"}
 	case k.foreignImage():
 		return Image{}, &KexecError{reason.KexecInUse, "another program has loaded a kexec image"}
 	}

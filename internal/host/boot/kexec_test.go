@@ -98,6 +98,15 @@ func TestKexecImageOfGRUB(t *testing.T) {
 	}
 }
 
+func TestKexecIsRefusedBesideTheInitScript(t *testing.T) {
+	k := kexecHost(t)
+	must(t, k.CanKexec(newer))
+	put(t, k, kexecScript, "x")
+	if err := k.CanKexec(newer); KexecCode(err) != reason.KexecInUse {
+		t.Errorf("got %v, want kexec-in-use", err)
+	}
+}
+
 func TestKexecScriptsAreBypassed(t *testing.T) {
 	k := kexecHost(t)
 	put(t, k, kexecScript, "x")
