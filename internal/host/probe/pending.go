@@ -47,9 +47,10 @@ func (h *Host) marked(context.Context) ([]string, error) {
 	if _, err := os.Stat(filepath.Join(h.Root, mark)); errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
+	unknown := []string{"an unknown package"}
 	f, err := os.Open(filepath.Join(h.Root, mark+".pkgs"))
 	if errors.Is(err, fs.ErrNotExist) {
-		return []string{"an unknown package"}, nil
+		return unknown, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("list the packages that require a reboot: %w", err)
@@ -59,6 +60,9 @@ func (h *Host) marked(context.Context) ([]string, error) {
 	lines := bufio.NewScanner(io.LimitReader(f, 64<<10)) // each update adds to it
 	for lines.Scan() {
 		packages = append(packages, lines.Text())
+	}
+	if len(packages) == 0 {
+		return unknown, nil
 	}
 	return packages, nil
 }

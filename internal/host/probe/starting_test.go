@@ -31,3 +31,20 @@ func TestStartingReturnsWhenTheBootFinishes(t *testing.T) {
 		})
 	}
 }
+
+func TestStartingAfterASoftReboot(t *testing.T) {
+	for jobs, want := range map[string]string{
+		"80 multi-user.target start waiting\n88 slow.service start running\n": "slow.service",
+		"99 backup.service start running\n":                                   "",
+	} {
+		h := &Host{Ask: func(_ context.Context, _ string, args ...string) (string, error) {
+			if args[0] == "list-jobs" {
+				return jobs, nil
+			}
+			return "running\n", nil
+		}}
+		if got, err := h.Starting(t.Context()); got != want || err != nil {
+			t.Errorf("jobs %q: got %q, %v, want %q", jobs, got, err, want)
+		}
+	}
+}

@@ -3,6 +3,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -190,19 +191,28 @@ func (h *Host) Starting(ctx context.Context) (string, error) {
 	if h.Bare || h.booted.Load() {
 		return "", nil
 	}
-	switch state, err := h.systemState(ctx); state {
-	case "initializing", "starting":
-		jobs, _ := h.Ask(ctx, "systemctl", "list-jobs", "--no-legend", "--no-pager", "--plain")
-		for line := range strings.Lines(jobs) { // job, unit, type, state; the others wait for those that run
-			if f := strings.Fields(line); len(f) == 4 && f[3] == "running" {
-				return f[1], nil
-			}
-		}
-		return "units", nil
-	case "":
+	state, err := h.systemState(ctx)
+	if state == "" {
 		return "", fmt.Errorf("check whether the boot has finished: %w", err)
-	case "running", "degraded":
-		h.booted.Store(true)
 	}
-	return "", nil
+	finished := state == "running" || state == "degraded"
+	if !finished && state != "initializing" && state != "starting" {
+		return "", nil
+	}
+	running := ""
+	jobs, _ := h.Ask(ctx, "systemctl", "list-jobs", "--no-legend", "--no-pager", "--plain")
+	for line := range strings.Lines(jobs) { // job, unit, type, state; the others wait for those that run
+		switch f := strings.Fields(line); {
+		case len(f) != 4:
+		case f[1] == "multi-user.target" && f[2] == "start": // before version 256, systemd is "running" throughout a soft reboot
+			finished = false
+		case f[3] == "running":
+			running = cmp.Or(running, f[1])
+		}
+	}
+	if finished {
+		h.booted.Store(true)
+		return "", nil
+	}
+	return cmp.Or(running, "units"), nil
 }
