@@ -106,7 +106,7 @@ func (b resentBucket) Update(ctx context.Context, key string, value []byte, revi
 	return resendWrite(ctx, func(ctx context.Context) (uint64, error) { return b.KeyValue.Update(ctx, key, value, revision) })
 }
 
-// resentStream is a log's stream on a cluster whose unanswered reads are repeated.
+// resentStream is a stream on a cluster whose unanswered reads are repeated.
 type resentStream struct{ jetstream.Stream }
 
 // Info implements jetstream.Stream. It ignores an answer from a replica without a leader, which may lag.
@@ -126,4 +126,11 @@ func (s resentStream) Info(ctx context.Context, opts ...jetstream.StreamInfoOpt)
 // GetMsg implements jetstream.Stream.
 func (s resentStream) GetMsg(ctx context.Context, seq uint64, opts ...jetstream.GetMsgOpt) (*jetstream.RawStreamMsg, error) {
 	return resendRead(ctx, func(ctx context.Context) (*jetstream.RawStreamMsg, error) { return s.Stream.GetMsg(ctx, seq, opts...) })
+}
+
+// GetLastMsgForSubject implements jetstream.Stream.
+func (s resentStream) GetLastMsgForSubject(ctx context.Context, subject string) (*jetstream.RawStreamMsg, error) {
+	return resendRead(ctx, func(ctx context.Context) (*jetstream.RawStreamMsg, error) {
+		return s.Stream.GetLastMsgForSubject(ctx, subject)
+	})
 }

@@ -131,6 +131,9 @@ func (s *Store) open(ctx context.Context, m maker) (err error) {
 	if s.lead, err = openLead(ctx, m); err != nil {
 		return err
 	}
+	if m.o.Shared {
+		s.lead = resentStream{s.lead}
+	}
 	if s.cves, err = m.objects(ctx, "AFLOAT_CVES"); err != nil {
 		return err
 	}
