@@ -188,7 +188,9 @@ func number(t *testing.T, name string, otherwise uint64) uint64 {
 
 func playSoak(t *testing.T, seed uint64, loud bool) bool {
 	t.Helper()
-	return playOptions(t, schedule(seed), loud)
+	o := schedule(seed)
+	o.stored = true
+	return playOptions(t, o, loud)
 }
 
 func playOptions(t *testing.T, o Options, loud bool) bool {

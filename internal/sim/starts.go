@@ -45,7 +45,9 @@ func digestOf(n int) bundle.Digest {
 func (o Options) orders() ([]ordered, error) {
 	var out []ordered
 	for n, s := range append([]Start{{Policy: o.Policy}}, o.Also...) {
-		s.Policy = string(o.Fleet.WithWaves([]byte(s.Policy)))
+		if !o.stored {
+			s.Policy = string(o.Fleet.WithWaves([]byte(s.Policy)))
+		}
 		p, err := policy.Parse([]byte(s.Policy))
 		if err == nil && p.Packages.From != "" { // a simulation has no past, so every version counts as proven
 			s.Policy = string(policy.WithoutFrom([]byte(s.Policy)))

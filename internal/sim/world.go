@@ -45,6 +45,7 @@ type Options struct {
 	// everyBootIsACrash is for tests: agents take each boot that nobody announced for a panic.
 	everyBootIsACrash bool
 	unwatched         bool // for tests: ends with the rollouts, although the cap would watch on
+	stored            bool // for tests: the policies have waves, and are in their stored form
 	bare              bool // for tests: leaves out curves and capacities
 	shardSize         int  // for tests, otherwise shardSize
 	doubt             bool // for tests: decides although nothing is due, and fails if something follows
