@@ -41,7 +41,8 @@ func Stalls(s *state.State, v *index.View, now time.Time) map[string]string {
 }
 
 // stalled returns why a running rollout has been unable to start any host for StalledAfter.
-// Waits that end by themselves do not count: soaks, windows, freezes and rate limits.
+// Waits that end by themselves do not count: soaks, windows, freezes and rate limits. A closed window
+// does not hide what kept all hosts from starting while it was open.
 func stalled(t *index.Moment, r *rollout.Rollout) Stall {
 	w, opened := r.Current()
 	if r.Phase != rollout.PhaseRunning || r.Hold.Rule != "" || r.AnyActing() || !opened || !r.Waves[w].Soaking.IsZero() {
@@ -54,6 +55,7 @@ func stalled(t *index.Moment, r *rollout.Rollout) Stall {
 	p := t.Planner(r)
 	var full *plan.Block
 	var absent []fleet.HostID
+	missed := missedWindow(r, w, t.Inventory.Wall(t.Now), waited)
 	for n := range t.Index.Hosts {
 		i, x := int32(n), &t.Index.Hosts[n]
 		place := p.State(i)
@@ -61,6 +63,9 @@ func stalled(t *index.Moment, r *rollout.Rollout) Stall {
 			continue
 		}
 		limit, own := p.BlockedIn(w, i, t.Now), p.Blocks[i]
+		if missed {
+			limit = p.Limited(i, t.Now)
+		}
 		switch {
 		case limit != nil && limit.Code == reason.OutsideWindow:
 			return Stall{}
@@ -69,6 +74,8 @@ func stalled(t *index.Moment, r *rollout.Rollout) Stall {
 		case own != nil && own.Code == reason.ShardsPending:
 			return Stall{own.Code, own.Reason}
 		case place == plan.Unfit:
+		case missed && place == plan.Fit && limit == nil && waited > longestPeak && slices.ContainsFunc(r.Policy.Budgets, measured):
+			return Stall{reason.LoadHigh, "its last window passed unused, probably because the load was too high or unknown then"}
 		case place == plan.LivenessUnknown || limit == nil || !needsOperator(limit, waited):
 			return Stall{}
 		case full == nil || full.First:
@@ -83,6 +90,28 @@ func stalled(t *index.Moment, r *rollout.Rollout) Stall {
 			humanize.Count(len(absent), "host")+humanize.Plural(len(absent), " that is", " that are"), t.Some(absent))}
 	}
 	return Stall{}
+}
+
+func measured(b policy.Budget) bool { return b.Measured() }
+
+// missedWindow reports whether the windows of wave w are closed, and were open for StalledAfter while
+// the rollout waited. The rest of a window in which hosts may have started does not count.
+func missedWindow(r *rollout.Rollout, w int, wall time.Time, waited time.Duration) bool {
+	if open, _, _ := r.Policy.OpenIn(w, wall); open || len(r.Policy.WindowsIn(w)) == 0 {
+		return false
+	}
+	var unused time.Duration
+	for at, used := wall.Add(-waited), r.TakenAny(); at.Before(wall) && unused < StalledAfter; used = false {
+		open, _, until := r.Policy.OpenIn(w, at)
+		if !until.After(at) {
+			break
+		}
+		if open && !used {
+			unused += until.Sub(at)
+		}
+		at = until
+	}
+	return unused >= StalledAfter
 }
 
 // stalledRevert returns why a full budget has kept a revert from every host for StalledAfter.

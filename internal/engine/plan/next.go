@@ -375,6 +375,12 @@ func (p *Planner) BlockedIn(w int, i int32, now time.Time) *Block {
 	if open, why, until := p.dated(w, now); !open {
 		return &Block{Code: reason.OutsideWindow, Budget: "window", Text: why, Until: until}
 	}
+	return p.Limited(i, now)
+}
+
+// Limited is Blocked without windows and freezes.
+func (p *Planner) Limited(i int32, now time.Time) *Block {
+	p.now = now
 	if b := p.bound(); b != nil {
 		return b
 	}

@@ -58,6 +58,8 @@ func stallAdvice(r api.Rollout) string {
 		return "check Prometheus and the budget's loadQuery"
 	case reason.LoadHigh:
 		return "add hosts, or raise the budget's headroom"
+	case reason.BudgetFull:
+		return `if hosts are down, repair them or run "afloat host revoke"; otherwise change the policy's budgets or waves`
 	}
 	return `repair those hosts, or remove them with "afloat host revoke"`
 }
