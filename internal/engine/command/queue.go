@@ -43,7 +43,7 @@ func (a *attempt) waitBehind(r *rollout.Rollout, code reason.Code, why string) s
 
 // progresses reports whether an active rollout can be expected to end without an operator.
 func (a *attempt) progresses(r *rollout.Rollout) bool {
-	if stopped(r) {
+	if r.Stopped() {
 		return false
 	}
 	wave, opened := r.Current()

@@ -69,7 +69,7 @@ func (a *attempt) payDebt() state.Record {
 	switch {
 	case a.parsed.Debt.Reboot == 0 || a.parsed.Reboot != "":
 		return state.Record{}
-	case patching != nil && Active(patching) && !stopped(patching):
+	case patching != nil && Active(patching) && !patching.Stopped():
 		return state.Record{}
 	case last != nil && (Active(last) || a.now.Sub(last.Since) < afterRun || last.Phase.Over() && a.now.Sub(last.Since) < afterEnd):
 		return state.Record{}
@@ -119,7 +119,7 @@ func (a *attempt) startRemedy(run *policy.Run, last *rollout.Rollout) state.Reco
 
 // overtakes reports whether the feed now has a fix that must not wait for a running rollout of less severe ones.
 func (a *attempt) overtakes(last *rollout.Rollout) bool {
-	if a.parsed.Target.Feed == "" || last.Feed == nil || last.Phase != rollout.PhaseRunning || stopped(last) || a.v.FeedTrouble(a.parsed.Target.Feed, a.now) != "" {
+	if a.parsed.Target.Feed == "" || last.Feed == nil || last.Phase != rollout.PhaseRunning || last.Stopped() || a.v.FeedTrouble(a.parsed.Target.Feed, a.now) != "" {
 		return false
 	}
 	severity := eligible.Of(a.s, a.v, a.parsed, a.now).Feed.Severity

@@ -239,13 +239,11 @@ func Active(r *rollout.Rollout) bool {
 	return !r.Phase.Over() && r.Phase != rollout.PhaseComplete || r.AnyActing()
 }
 
-func stopped(r *rollout.Rollout) bool { return r.Phase == rollout.PhasePaused || r.Hold.Rule != "" }
-
 // waitFor reports whether the previous run keeps the next one from starting.
 func (a *attempt) waitFor(last *rollout.Rollout) (rec state.Record, waits bool) {
 	unprompted := a.parsed.Schedule.Continuous() && !a.stored.Requested
 	switch {
-	case Active(last) && stopped(last):
+	case Active(last) && last.Stopped():
 		return a.blocked(reason.PreviousRunStopped, fmt.Sprintf("the previous run, rollout %s, is held or paused", last.ID)), true
 	case Active(last) && !unprompted:
 		return a.waitBehind(last, reason.PreviousRunActive, fmt.Sprintf("the previous run, rollout %s, has not finished", last.ID)), true

@@ -69,12 +69,29 @@ func (t *turn) idle(r *rollout.Rollout, i int) string {
 		return "no host matches the wave's selector"
 	case !idle && len(r.Sets) > 0 && p.Room(i) == 0 && !t.awaitsHosts(r, i):
 		return "no host can take the updates"
+	case !idle && kernelsGone(p):
+		return "no host runs a kernel that the live patch is built for"
 	case !idle:
 		return ""
 	case had > 0:
 		return "no hosts left: " + fleet.Count(had) + " already up to date"
 	}
 	return "no hosts left"
+}
+
+// kernelsGone reports whether all hosts that lack a rollout's live patch run a kernel without a bundle,
+// as they do after kernel updates. A finished rollout still tests and applies a bundle that is added later.
+func kernelsGone(p *index.Planner) (gone bool) {
+	if p.Fit() > 0 {
+		return false
+	}
+	for _, b := range p.Blocks {
+		if b.Kind != eligible.KindKernel && b.Kind != eligible.KindHas {
+			return false
+		}
+		gone = gone || b.Kind == eligible.KindKernel
+	}
+	return gone
 }
 
 // settled says that the wave has all its hosts and they are through.
@@ -86,14 +103,15 @@ func (t *turn) settled(r *rollout.Rollout, i int) bool {
 	}
 	if taken == 0 { // earlier waves may have taken all that are fit, and other rollouts may have them by now
 		reached := p.Fit() > 0 || r.Policy.Target.Disrupts() && len(r.Sets) == 0 && r.TakenAny() && p.AlreadyDone() > 0
-		return i > 0 && r.Policy.Waves[i].Select == nil && reached && !t.awaitsRelease(r)
+		return i > 0 && r.Policy.Waves[i].Select == nil && reached && !t.awaitsRelease(r, i)
 	}
-	return r.ActingIn(i) <= r.Policy.Waves[i].Stragglers.Of0(taken)
+	return r.ActingIn(i) <= r.Policy.Waves[i].Stragglers.Of0(taken) && (i < len(r.Waves)-1 || !t.awaitsRelease(r, i))
 }
 
 // awaitsRelease reports whether the hosts that an action has left to take are busy in a running rollout.
-// Only an empty wave waits for them: it holds no host, so two rollouts cannot wait for each other.
-func (t *turn) awaitsRelease(r *rollout.Rollout) bool {
+// A wave that has hosts waits only for package rollouts, with which it shares them in time. So two
+// rollouts cannot wait for each other.
+func (t *turn) awaitsRelease(r *rollout.Rollout, wave int) bool {
 	p := t.Planner(r)
 	if !r.Policy.Target.Disrupts() || len(r.Sets) > 0 || p.Room(len(r.Waves)-1) > 0 {
 		return false
@@ -103,7 +121,8 @@ func (t *turn) awaitsRelease(r *rollout.Rollout) bool {
 		if b.Kind != eligible.KindBusy || b.Frees == "" || h == nil {
 			continue
 		}
-		if by := t.State.Rollout(h.Rollout); by != nil && by != r && by.Phase == rollout.PhaseRunning && !by.Held() && !by.Over(h.Wave) {
+		if by := t.State.Rollout(h.Rollout); by != nil && by != r && by.Phase == rollout.PhaseRunning && !by.Held() && !by.Over(h.Wave) &&
+			(r.Taken(wave) == 0 || len(by.Sets) > 0) {
 			return true
 		}
 	}

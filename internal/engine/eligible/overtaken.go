@@ -15,23 +15,39 @@ import (
 // If decided is false, the general rules of takenBy apply.
 func (e *Terms) actionOvertaken(seen *inventory.HostStatus, h *state.Host, same sameBlock, act *state.Act) (b *Blocker, decided bool) {
 	r := e.Rollout
-	if act == nil || same.by == nil || same.phase.Acting() || same.phase == rollout.Soaking || r.Policy.Target.Action == policy.Packages ||
-		e.s.Rollout(r.ID) == nil || !e.s.Newer(same.by, r) || e.replacedOn(h) {
+	if act == nil || same.phase.Acting() || same.phase == rollout.Soaking || r.Policy.Target.Action == policy.Packages ||
+		e.s.Rollout(r.ID) == nil || !same.archived && (same.by == nil || !e.s.Newer(same.by, r)) || e.replacedOn(h) {
 		return nil, false
 	}
-	boots, complete := act.Action == wire.ActionReboot, r.PastItsWaves()
-	rebooted := boots && seen.BootTime > r.Started.Unix()
+	complete := r.PastItsWaves()
 	switch {
+	case downgrades(act, seen) && seen.BootTime > r.Started.Unix():
+		return Blocked(KindHas, "", "has booted a newer kernel than %s since this rollout began", act.Name), true
 	case h.ActedFor(r):
-		return Blocked(KindHas, "", "was done before rollout %s took it", same.by.ID), !complete || e.rules.byLastOrder
+		return Blocked(KindHas, "", "was done before a newer rollout took it"), !complete || e.rules.byLastOrder
 	case slices.ContainsFunc(h.Earlier, func(a state.Admission) bool { return a.Rollout == r.ID && a.Left != "" && a.Left != rollout.Waiting }):
 		return nil, false // it failed
-	case rebooted && act.Name != "" && seen.Report.Kernel.NewerThan(act.Name):
-		return Blocked(KindHas, "", "has booted a newer kernel than %s since this rollout began", act.Name), !complete
 	case complete:
 		return nil, h.NeverAdmittedBy(r) && !e.rules.byLastOrder
 	}
 	return nil, true
+}
+
+func downgrades(act *state.Act, seen *inventory.HostStatus) bool {
+	return act != nil && act.Action == wire.ActionReboot && act.Name != "" && seen.Report.Kernel.NewerThan(act.Name)
+}
+
+// outgrown reports whether a host runs a newer kernel than a finished rollout brings, and not one
+// that the rollout was meant to downgrade.
+func outgrown(r *rollout.Rollout, act *state.Act, seen *inventory.HostStatus) bool {
+	return act != nil && r.PastItsWaves() && downgrades(act, seen) && !slices.Contains(r.ReplacedKernels, seen.Report.Kernel.Release)
+}
+
+// sharedWith reports whether the rollout brings fixes that a host may get while its wave in another rollout lingers.
+func (e *Terms) sharedWith(h *state.Host, by *rollout.Rollout) bool {
+	target := e.Rollout.Policy.Target
+	fixes := target.Action == policy.Packages || target.LivePatches() && !by.Policy.Target.LivePatches()
+	return fixes && e.s.Shares(h, e.made)
 }
 
 // replacedOn reports whether a newer rollout has chosen something else for the same part of a host.
@@ -41,6 +57,9 @@ func (e *Terms) replacedOn(h *state.Host) bool {
 		by := e.s.Rollout(id)
 		if by == nil || !e.s.Newer(by, e.Rollout) {
 			return false
+		}
+		if by.Policy.Target.Action == policy.Reboot { // it chooses no kernel
+			return e.Rollout.Policy.Target.Action == policy.Reboot
 		}
 		other := by.Policy.Target.Kind()
 		return own.Result == other.Result && (own.Result == wire.Exclusive || own.Result == wire.Component && own.Action == other.Action)

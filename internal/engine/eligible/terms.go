@@ -90,6 +90,8 @@ func (e *Terms) Offer(h *inventory.HostStatus, now time.Time) (*Task, *Blocker) 
 	case c.block != nil:
 		return nil, c.block
 	case c.act == nil:
+	case outgrown(e.Rollout, c.act, h):
+		return nil, has("already runs a newer kernel than " + c.act.Name).block
 	case !h.Report.Can(c.act.Action):
 		return nil, Blocked(KindAbility, enableOnHost, "%s", h.Report.Cannot(c.act.Action))
 	default:
@@ -119,7 +121,7 @@ func (e *Terms) Has(h *inventory.HostStatus) bool {
 	if c.block != nil {
 		return c.block.Kind == KindHas
 	}
-	return c.act == nil && inventory.Enabled(h.Report.Live) == c.live
+	return c.act == nil && inventory.Enabled(h.Report.Live) == c.live || outgrown(e.Rollout, c.act, h)
 }
 
 // choiceFor is what hosts of its kernel get, unless the target goes by more than that.
@@ -195,7 +197,7 @@ func (e *Terms) bootsFirst(h *inventory.HostStatus) *Blocker {
 // live patches for its old one, nil for none.
 func (e *Terms) requires(h *inventory.HostStatus) *rollout.Rollout {
 	for _, r := range e.required {
-		if r.Policy.Select.Matches(h.Labels) && !h.Report.Kernel.Named(r.Policy.Target.Name) {
+		if k, name := h.Report.Kernel, r.Policy.Target.Name; r.Policy.Select.Matches(h.Labels) && !k.Named(name) && !k.NewerThan(name) {
 			return r
 		}
 	}
@@ -255,6 +257,8 @@ type sameBlock struct {
 	by    *rollout.Rollout
 	phase rollout.HostPhase
 	has   *Task
+	// archived is set if the rollout that took the host after this one began is no longer in the state.
+	archived bool
 }
 
 // busy says whether another rollout has the host. What the host has counts by what
@@ -265,9 +269,13 @@ func (e *Terms) busy(seen *inventory.HostStatus, o *Task) *Blocker {
 		return nil
 	}
 	same := sameBlock{by: e.s.Rollout(h.Rollout)}
+	same.archived = same.by == nil && o.act != nil && r.Policy.Target.Action != policy.Packages && e.s.Rollout(r.ID) != nil && h.Started.After(r.Started)
 	if same.by != nil {
 		if same.phase = same.by.HostPhase(h.Phase, h.Wave); same.phase == rollout.Soaking && same.by.Phase.Over() {
 			same.phase = rollout.Done // a restart has no revert, and its wave never closes
+		}
+		if same.phase == rollout.Soaking && e.sharedWith(h, same.by) {
+			same.phase = rollout.Done
 		}
 	}
 	if e.owesStill(h) || e.feedTakes(h, same, o) {
@@ -345,7 +353,7 @@ func (e *Terms) onlyOvertaken(h *state.Host, same sameBlock) bool {
 // next live patch, which has taken it since, does not pay for that.
 func (e *Terms) owesStill(h *state.Host) bool {
 	by := e.s.Rollout(h.Rollout)
-	return e.Rollout.PaysDebt() && by != nil && !by.PaysDebt() && h.Debt != nil && !h.Debt.Since.After(e.Rollout.Started) && !e.s.UnderWay(h)
+	return e.Rollout.PaysDebt() && (by == nil || !by.PaysDebt()) && h.Debt != nil && !h.Debt.Since.After(e.Rollout.Started) && !e.s.UnderWay(h)
 }
 
 // rebootedOnTheSide reports whether a host has rebooted during a rollout of reboot debt, and was
@@ -392,6 +400,8 @@ func regains(r *rollout.Rollout, seen *inventory.HostStatus, why string) *Blocke
 // takenBy says what keeps a rollout from hosts that another has, nil for nothing.
 func takenBy(s *state.State, r *rollout.Rollout, x sameBlock) *Blocker {
 	switch {
+	case x.archived:
+		return Blocked(KindBusy, "", "taken over by a newer rollout, which is archived")
 	case x.by == nil:
 	case x.phase.Acting() || x.phase == rollout.Soaking:
 		return Blocked(KindBusy, "the host is done in rollout "+x.by.ID, "%s in rollout %s", x.by.Label(x.phase), x.by.ID)

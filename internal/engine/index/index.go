@@ -53,6 +53,7 @@ type basis struct {
 	known   inventory.Basis
 	trials  [2]int // see state.TrialsOver
 	shards  shardBasis
+	lingers state.Lingering
 }
 
 // Host is one host: what it says, what was decided for it, and what follows for all
@@ -76,7 +77,7 @@ type Host struct {
 // follow brings the index up to date with state and inventory.
 func (v *View) follow(s *state.State, now time.Time) *Index {
 	v.Faults.Begin(StageTracking)
-	rests := basis{decided: s.Basis(), known: v.Basis(now), shards: shardBasisOf(s, v.Board, now)}
+	rests := basis{decided: s.Basis(), known: v.Basis(now), shards: shardBasisOf(s, v.Board, now), lingers: s.Lingering(now)}
 	rests.trials[0], rests.trials[1] = s.TrialsOver(now)
 	m := v.index
 	if m == nil || m.state != s || m.seq > s.Seq() || m.Given > s.Seq() || m.basis != rests {
@@ -254,6 +255,9 @@ func (x *Host) Without() string {
 // host counts as silent or stuck, a batch settles, a budget frees.
 func (m *Index) Due(now time.Time, at func(time.Time)) {
 	at(m.earliest)
+	if next := m.basis.lingers.Next; next != 0 {
+		at(time.Unix(next, 0))
+	}
 	if slices.ContainsFunc(m.state.Rollouts(), (*rollout.Rollout).AnyActing) {
 		at(m.rescan)
 	}

@@ -2,6 +2,7 @@ package index
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
@@ -169,7 +170,8 @@ func (m *Index) refit(i int32, now time.Time) {
 		if m.Hosts[i].Status.Relabelled {
 			p.unbound, p.alike = nil, nil
 		}
-		if seen := m.Hosts[i].Status; seen.Relabelled || p.State(i) == plan.Absent || p.Observer(i) != m.Hosts[i].Observer() || p.Order(i)&p.priorityBits() != m.priority(p, seen) {
+		if seen := m.Hosts[i].Status; seen.Relabelled || p.State(i) == plan.Absent || p.Observer(i) != m.Hosts[i].Observer() ||
+			p.Overtaken(i) != p.overtook(m.Hosts[i].Decided) || p.Order(i)&p.priorityBits() != m.priority(p, seen) {
 			h := m.entry(p, seen)
 			h.State, h.Out = state, out
 			p.Set(i, h)
@@ -191,7 +193,13 @@ func (m *Index) refit(i int32, now time.Time) {
 
 // entry is what a planner knows of a host for good.
 func (m *Index) entry(p *Planner, seen *inventory.HostStatus) plan.Host {
-	return plan.Host{Labels: p.Labels(seen), Order: m.position(p, seen), Takes: m.state.Takes(p.Rollout, seen.Labels), Observer: m.Hosts[seen.Place-1].Observer()}
+	x := &m.Hosts[seen.Place-1]
+	return plan.Host{Labels: p.Labels(seen), Order: m.position(p, seen), Takes: m.state.Takes(p.Rollout, seen.Labels), Observer: x.Observer(), Overtaken: p.overtook(x.Decided)}
+}
+
+// overtook decides plan.Host.Overtaken. A package rollout takes such hosts back for what they still lack.
+func (p *Planner) overtook(h *state.Host) bool {
+	return !p.back && !p.stage.pastItsWaves && len(p.Rollout.Sets) == 0 && h.ActedFor(p.Rollout)
 }
 
 // position returns a host's position in the rollout's queue. Only its priority can change.
@@ -210,17 +218,20 @@ func (p *Planner) priorityBits() uint64 {
 }
 
 // priority puts the hosts first that can test the most updates, so that few canaries cover them all.
-// A host that has failed before is a poor witness, and goes last.
+// A host that has failed before is a poor witness, and goes last. Only the active host of a pair is a worse canary.
 func (m *Index) priority(p *Planner, seen *inventory.HostStatus) uint64 {
 	if len(p.Rollout.Sets) == 0 {
 		return penalty(p.Rollout, seen)
 	}
 	i, untested := seen.Place-1, 0
-	if h := m.Hosts[i].Decided; h != nil && !p.back && (h.Aside != nil || len(h.Rejected) > 0) {
-		return goesLast
-	}
 	if task := p.Tasks[i]; task != nil {
 		untested = min(len(task.Untested()), maxUntested)
+	}
+	if untested > 0 && slices.ContainsFunc(p.Rollout.Policy.Budgets, func(b policy.Budget) bool { return b.Order != "" && b.GoesLast(seen.Labels) }) {
+		return p.priorityBits()
+	}
+	if h := m.Hosts[i].Decided; h != nil && !p.back && (h.Aside != nil || len(h.Rejected) > 0) {
+		return goesLast
 	}
 	return uint64(maxUntested-untested) << untestedShift
 }

@@ -43,14 +43,10 @@ func rolloutsOf(s *state.State, wall time.Time) (out []*Rollout) {
 	for _, r := range s.Rollouts() {
 		p := r.Policy
 		c := &Rollout{ID: r.ID, Policy: p.Name, Target: p.Target, Then: p.Packages.Then, active: command.Active(r), source: p, sets: slices.Clone(r.AllSets())}
-		switch {
-		case r.Phase.Ending(), !c.active && !p.Target.LivePatches():
+		if r.Phase.Ending() || !c.active && !p.Target.LivePatches() {
 			continue
-		case r.Hold.Rule != "":
-			c.Halt = Cause{Code: reason.RolloutHeld, Detail: "rollout " + r.ID + " is held: " + r.Hold.String(), Rollout: r.ID}
-		case r.Phase == rollout.PhasePaused:
-			c.Halt = Cause{Code: reason.RolloutPaused, Detail: "rollout " + r.ID + " is paused: " + r.Reason, Rollout: r.ID}
 		}
+		c.Halt = haltOf(r)
 		wave, _ := r.Current()
 		if open, why, until := p.OpenIn(min(wave, len(r.Waves)-1), wall); !open && !until.IsZero() {
 			c.closed = why + ", until " + humanize.Time(until.UTC())
@@ -58,6 +54,17 @@ func rolloutsOf(s *state.State, wall time.Time) (out []*Rollout) {
 		out = append(out, c)
 	}
 	return out
+}
+
+// haltOf returns the cause of a hold or a pause, or the zero value.
+func haltOf(r *rollout.Rollout) Cause {
+	switch {
+	case r.Hold.Rule != "":
+		return Cause{Code: reason.RolloutHeld, Detail: "rollout " + r.ID + " is held: " + r.Hold.String(), Rollout: r.ID}
+	case r.Phase == rollout.PhasePaused:
+		return Cause{Code: reason.RolloutPaused, Detail: "rollout " + r.ID + " is paused: " + r.Reason, Rollout: r.ID}
+	}
+	return Cause{}
 }
 
 // NoteStalls halts the rollouts that cannot start any host. stalls has the causes by rollout ID.

@@ -38,6 +38,9 @@ type Host struct {
 	Out bool
 	// Observer: the host is in observe mode. See CountsObservers.
 	Observer bool
+	// Overtaken is set if the rollout has changed the host, and another one has taken it since.
+	// It still fills its place in a wave.
+	Overtaken bool
 }
 
 // rest is the wave of the hosts that no wave selector takes.
@@ -47,19 +50,20 @@ const rest = -1
 const none = -1
 
 type host struct {
-	order    uint64
-	next     int64 // unix nanoseconds before which it may not start again
-	back     int64 // since when it is back in service, cold; 0 for a host that is not cold
-	groups   uint32
-	at       int32  // gate or queue that has it: see Planner.queue
-	rank     uint32 // in its queue
-	takes    int32  // seconds
-	n        uint8  // groups, from groups on in Planner.members
-	wave     int16  // index of a selector wave, or rest
-	state    State
-	out      bool
-	later    bool // an order budget puts it behind others of its group
-	observer bool
+	order     uint64
+	next      int64 // unix nanoseconds before which it may not start again
+	back      int64 // since when it is back in service, cold; 0 for a host that is not cold
+	groups    uint32
+	at        int32  // gate or queue that has it: see Planner.queue
+	rank      uint32 // in its queue
+	takes     int32  // seconds
+	n         uint8  // groups, from groups on in Planner.members
+	wave      int16  // index of a selector wave, or rest
+	state     State
+	out       bool
+	later     bool // an order budget puts it behind others of its group
+	observer  bool
+	overtaken bool
 }
 
 // Planner plans one rollout.
@@ -84,6 +88,7 @@ type Planner struct {
 	taken     []int
 	had       []int
 	matched   []int
+	overtaken int // hosts of waves without a selector that are neither in fit nor in taken: see Host
 	out       int
 	down      int // hosts that are out and have not been admitted
 	chosen    int
@@ -148,6 +153,7 @@ func (p *Planner) Set(i int32, h Host) {
 	}
 	x := &p.hosts[i]
 	x.order, x.takes, x.state, x.out, x.observer, x.wave = h.Order, takes(h.Takes), h.State, h.Out, h.Observer, p.selectorWave(h.Labels)
+	x.overtaken = h.Overtaken
 	p.join(i, h.Labels)
 	if h.State == Other && x.n == 0 {
 		x.state = Absent
@@ -244,6 +250,9 @@ func (p *Planner) countOwn(x *host, d int) {
 		}
 	case AlreadyDone:
 		p.had[slot] += d
+	}
+	if x.overtaken && x.wave == rest && (x.state == AlreadyDone || x.state == Unfit) {
+		p.overtaken += d
 	}
 	if !p.countsOwn(x) {
 		return
@@ -343,7 +352,7 @@ func (p *Planner) Goal(w int) int {
 // reach is how many hosts the waves without a selector have taken together when wave w
 // is over.
 func (p *Planner) reach(w int) int {
-	n, all := 0, p.fit[p.slot(rest)]
+	n, all := 0, p.fit[p.slot(rest)]+p.overtaken
 	for i := 0; i <= w; i++ {
 		wave := p.policy.Waves[i]
 		switch {
@@ -364,7 +373,7 @@ func (p *Planner) Room(w int) int {
 	if p.policy.Waves[w].Select != nil {
 		return waiting
 	}
-	return max(0, min(p.reach(w)-p.taken[slot], waiting))
+	return max(0, min(p.reach(w)-p.taken[slot]-p.overtaken, waiting))
 }
 
 // AlreadyDone is how many selected hosts had what the rollout brings before it began.
@@ -393,7 +402,7 @@ func (p *Planner) WaveOf(i int32) int {
 	if x.wave != rest {
 		return int(x.wave)
 	}
-	at := p.taken[p.slot(rest)]
+	at := p.taken[p.slot(rest)] + p.overtaken
 	for j := range p.hosts {
 		if y := &p.hosts[j]; y.wave == rest && (y.state == Fit || y.state == LivenessUnknown) && (y.order < x.order || y.order == x.order && int32(j) < i) {
 			at++
@@ -414,6 +423,9 @@ func (p *Planner) State(i int32) State {
 	}
 	return p.hosts[i].state
 }
+
+// Overtaken returns Host.Overtaken of host i.
+func (p *Planner) Overtaken(i int32) bool { return p.hosts[i].overtaken }
 
 // Order is the place of host i in the queue, as it was told.
 func (p *Planner) Order(i int32) uint64 { return p.hosts[i].order }

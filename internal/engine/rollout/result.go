@@ -56,6 +56,9 @@ type WaveResult struct {
 	Hosts map[HostPhase]int `json:"hosts,omitempty"`
 }
 
+// Stopped reports whether the rollout is paused or has a hold.
+func (r *Rollout) Stopped() bool { return r.Phase == PhasePaused || r.Hold.Rule != "" }
+
 // PastItsWaves reports whether the rollout has ended, also if it was paused or resumed afterwards.
 func (r *Rollout) PastItsWaves() bool {
 	return r.Phase == PhaseComplete || r.Phase.Ending() || r.Result != nil || r.Over(len(r.Policy.Waves)-1)

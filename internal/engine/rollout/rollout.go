@@ -67,6 +67,8 @@ type Rollout struct {
 	Substituted bool `json:"substituted,omitempty"`
 	// Remembered is set if hosts keep their admissions by this rollout until it is archived.
 	Remembered bool `json:"remembered,omitempty"`
+	// ReplacedKernels are the releases from which a remembered rollout has ordered hosts to boot another kernel.
+	ReplacedKernels []string `json:"replaced_kernels,omitempty"`
 	// Feed is what a rollout of a feed policy does. Policy includes it already.
 	Feed *policy.Run `json:"feed,omitempty"`
 	// UsedSets maps the digests of the sets that hosts were ordered to install to their index in Sets.

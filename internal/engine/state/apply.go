@@ -128,6 +128,7 @@ func (s *State) applyMove(m Move, rec Record) error {
 		} else if m.To == rollout.Admitted && m.Act != nil {
 			r.NoteOrder(m.Act.Packages.Set)
 		}
+		noteReplacedKernel(r, m)
 		updates := updateMove{s: s, r: r, Move: m, at: rec.At}
 		for n, h := range hosts {
 			trial, act := s.OnTrial(h), h.Act
