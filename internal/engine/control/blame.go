@@ -28,6 +28,9 @@ func (t *Judge) Event(seen *inventory.HostStatus, h state.Host, c gate.Crash, ot
 	if e.Patched, e.Also = Blame(t.State, &h, c); !testifies(t.State, &h, seen, e.Patched) {
 		e.Patched = ""
 	}
+	if e.Patched != "" && followsOops(&seen.Report, c) {
+		e.Also = ""
+	}
 	for _, r := range t.State.Guarded() {
 		held := r.ID == e.Patched || r.ID == e.Also
 		if !held && (t.State.Rests(r, t.Now) || state.KeepsPatch(r) && !t.Now.Before(state.WatchedUntil(r))) {
@@ -45,6 +48,13 @@ func (t *Judge) Event(seen *inventory.HostStatus, h state.Host, c gate.Crash, ot
 		e.Outage, e.Domains = t.outage(r, seen, c, fresh && c.Signed())
 	}
 	return e
+}
+
+// followsOops reports whether the kernel had an oops under a live patch earlier in the boot of a crash.
+// Such a crash says nothing about a restart or an update in between.
+func followsOops(r *wire.Report, c gate.Crash) bool {
+	i := slices.IndexFunc(r.Crashes, func(x wire.Crash) bool { return x.ID == c.ID })
+	return i >= 0 && gate.Faulted(r.Crashes[:i], r.Crashes[i].Boot, "") != ""
 }
 
 // fleet is how many hosts there are by whose boots one knows what is usual. Those
