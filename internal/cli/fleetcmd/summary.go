@@ -338,8 +338,10 @@ func waitOf(d api.RolloutDetail) string {
 		return decisionOf(d.Rollout)
 	case stalledByLoad(d.Rollout):
 		return "for " + d.Stalled
-	case d.Stalled != "":
+	case stalledByHosts(d.Rollout):
 		return "for hosts to be repaired or revoked; " + d.Stalled
+	case d.Stalled != "":
+		return "for an operator; " + d.Stalled
 	}
 	if text := queueOf(d); text != "" || len(d.Waves) == 0 {
 		return text
@@ -383,6 +385,12 @@ func decisionOf(r api.Rollout) string {
 		return decision
 	}
 	return until + ", or " + decision
+}
+
+// stalledByHosts reports whether hosts that are down may be the cause of a stall. Older servers send no code.
+func stalledByHosts(r api.Rollout) bool {
+	code := reason.Code(r.StalledCode)
+	return r.Stalled != "" && (code == "" || code == reason.RolloutStalled || code == reason.BudgetFull)
 }
 
 func stalledByLoad(r api.Rollout) bool {
@@ -481,7 +489,7 @@ func nextSteps(d api.RolloutDetail) []step {
 		return []step{inspection(d), do("revert", "if the change is the cause"), do("resume", "if it is not")}
 	case d.Fault != "":
 		return []step{serverLog}
-	case d.Stalled != "" && !stalledByLoad(d.Rollout):
+	case stalledByHosts(d.Rollout):
 		return []step{{"afloat host explain HOST", "see why a host is out"}, {"afloat host revoke HOST", "if it is gone for good"}}
 	case !d.Ended:
 		return []step{do("watch", "follow the progress")}

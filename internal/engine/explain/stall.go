@@ -7,6 +7,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/plan"
@@ -55,7 +56,10 @@ func stalled(t *index.Moment, r *rollout.Rollout) Stall {
 	p := t.Planner(r)
 	var full *plan.Block
 	var absent []fleet.HostID
+	var unfit Stall
+	frees := false // an unfit host becomes fit by itself
 	missed := missedWindow(r, w, t.Inventory.Wall(t.Now), waited)
+	overloaded := missed && loadWastedWindow(t, r, w, waited)
 	for n := range t.Index.Hosts {
 		i, x := int32(n), &t.Index.Hosts[n]
 		place := p.State(i)
@@ -74,7 +78,11 @@ func stalled(t *index.Moment, r *rollout.Rollout) Stall {
 		case own != nil && own.Code == reason.ShardsPending:
 			return Stall{own.Code, own.Reason}
 		case place == plan.Unfit:
-		case missed && place == plan.Fit && limit == nil && waited > longestPeak && slices.ContainsFunc(r.Policy.Budgets, measured):
+			frees = frees || own.Kind == eligible.KindBusy && own.Frees != "" || !own.Until.IsZero()
+			if unfit.Text == "" {
+				unfit = Stall{own.Code, fmt.Sprintf("no host of wave %s is eligible; %s: %s", r.Waves[w].Name, x.Status.Name, own.Reason)}
+			}
+		case overloaded && limit == nil && place == plan.Fit:
 			return Stall{reason.LoadHigh, "its last window passed unused, probably because the load was too high or unknown then"}
 		case place == plan.LivenessUnknown || limit == nil || !needsOperator(limit, waited):
 			return Stall{}
@@ -88,11 +96,21 @@ func stalled(t *index.Moment, r *rollout.Rollout) Stall {
 	case full == nil && len(absent) > 0:
 		return Stall{reason.RolloutStalled, fmt.Sprintf("wave %s waits for %s offline or set aside: %s", r.Waves[w].Name,
 			humanize.Count(len(absent), "host")+humanize.Plural(len(absent), " that is", " that are"), t.Some(absent))}
+	case full == nil && !frees && len(r.Sets) == 0: // the needs of hosts explain a package rollout
+		return unfit
 	}
 	return Stall{}
 }
 
-func measured(b policy.Budget) bool { return b.Measured() }
+// loadWastedWindow reports whether a rollout with a load query has missed a window that neither a
+// limit over time nor the server's downtime explains. Past loads are not kept.
+func loadWastedWindow(t *index.Moment, r *rollout.Rollout, w int, waited time.Duration) bool {
+	measured, limited := false, max(r.Policy.MinInterval, r.Policy.Rate.Per)
+	for _, b := range r.Policy.Budgets {
+		measured, limited = measured || b.Measured(), max(limited, b.Starts.Per, b.Disruptions.Per, b.Warm)
+	}
+	return measured && waited > longestPeak && missedWindow(r, w, t.Inventory.Wall(t.Now), min(waited-limited, t.Now.Sub(t.Inventory.ListensSince)))
+}
 
 // missedWindow reports whether the windows of wave w are closed, and were open for StalledAfter while
 // the rollout waited. The rest of a window in which hosts may have started does not count.

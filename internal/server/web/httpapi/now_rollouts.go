@@ -60,8 +60,10 @@ func stallAdvice(r api.Rollout) string {
 		return "add hosts, or raise the budget's headroom"
 	case reason.BudgetFull:
 		return `if hosts are down, repair them or run "afloat host revoke"; otherwise change the policy's budgets or waves`
+	case reason.RolloutStalled:
+		return `repair those hosts, or remove them with "afloat host revoke"`
 	}
-	return `repair those hosts, or remove them with "afloat host revoke"`
+	return "remove the cause, or abort the rollout"
 }
 
 // waits returns the alerts for a running rollout that cannot go on by itself.
