@@ -30,6 +30,7 @@ func Freeze(s *state.State, v *inventory.Inventory, c *state.Command, now time.T
 	}
 	frozen := eligible.Of(s, v, p, now)
 	c.Sets, c.Kernels, c.Sample, c.Substituted = frozen.Sets, frozen.Kernels, frozen.Sample, frozen.Substituted
+	c.Downgrades = eligible.Downgrades(v, p)
 	refused := func(code reason.Code, hint, why string) error {
 		return &RefusedError{Code: code, Verb: state.Start, Reason: why, Hint: hint}
 	}

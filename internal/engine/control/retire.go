@@ -134,7 +134,7 @@ func (t *turn) replaces(by, r *rollout.Rollout) bool {
 		return false
 	}
 	if target := r.Policy.Target; target.Disrupts() {
-		return target.Kind().Result == wire.Exclusive
+		return target.Kind().Result == wire.Exclusive && (r.PaysDebt() || !by.PaysDebt()) // that reboots only hosts with debt
 	}
 	for d, e := range t.Inventory.Catalog {
 		if e.Manifest.Name != r.Policy.Target.Name || eligible.Unusable(t.State, t.Inventory, d) != "" {

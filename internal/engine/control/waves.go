@@ -69,8 +69,10 @@ func (t *turn) idle(r *rollout.Rollout, i int) string {
 		return "no host matches the wave's selector"
 	case !idle && len(r.Sets) > 0 && p.Room(i) == 0 && !t.awaitsHosts(r, i):
 		return "no host can take the updates"
-	case !idle && kernelsGone(p):
+	case !idle && onlyBlocked(p, lacksBundle): // a finished rollout still tests and applies a bundle that is added later
 		return "no host runs a kernel that the live patch is built for"
+	case !idle && r.Policy.Target.PerHost() && onlyBlocked(p, takenOver):
+		return "newer rollouts have taken the remaining hosts"
 	case !idle:
 		return ""
 	case had > 0:
@@ -79,19 +81,22 @@ func (t *turn) idle(r *rollout.Rollout, i int) string {
 	return "no hosts left"
 }
 
-// kernelsGone reports whether all hosts that lack a rollout's live patch run a kernel without a bundle,
-// as they do after kernel updates. A finished rollout still tests and applies a bundle that is added later.
-func kernelsGone(p *index.Planner) (gone bool) {
+func lacksBundle(b *eligible.Blocker) bool { return b.Kind == eligible.KindKernel }
+
+func takenOver(b *eligible.Blocker) bool { return b.Kind == eligible.KindBusy && b.Frees == "" }
+
+// onlyBlocked reports whether some hosts lack a rollout's change, and all of them have such a blocker.
+func onlyBlocked(p *index.Planner, by func(*eligible.Blocker) bool) (some bool) {
 	if p.Fit() > 0 {
 		return false
 	}
 	for _, b := range p.Blocks {
-		if b.Kind != eligible.KindKernel && b.Kind != eligible.KindHas {
+		if !by(b) && b.Kind != eligible.KindHas {
 			return false
 		}
-		gone = gone || b.Kind == eligible.KindKernel
+		some = some || by(b)
 	}
-	return gone
+	return some
 }
 
 // settled says that the wave has all its hosts and they are through.

@@ -3,7 +3,6 @@ package eligible
 import (
 	"slices"
 
-	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -13,7 +12,7 @@ import (
 // actionOvertaken decides an action for a host that a newer rollout, such as the weekly updates, has
 // finished with. The host still gets the action, once, unless a newer target replaces it.
 // If decided is false, the general rules of takenBy apply.
-func (e *Terms) actionOvertaken(seen *inventory.HostStatus, h *state.Host, same sameBlock, act *state.Act) (b *Blocker, decided bool) {
+func (e *Terms) actionOvertaken(h *state.Host, same sameBlock, act *state.Act) (b *Blocker, decided bool) {
 	r := e.Rollout
 	if act == nil || same.phase.Acting() || same.phase == rollout.Soaking || r.Policy.Target.Action == policy.Packages ||
 		e.s.Rollout(r.ID) == nil || !same.archived && (same.by == nil || !e.s.Newer(same.by, r)) || e.replacedOn(h) {
@@ -21,8 +20,6 @@ func (e *Terms) actionOvertaken(seen *inventory.HostStatus, h *state.Host, same 
 	}
 	complete := r.PastItsWaves()
 	switch {
-	case downgrades(act, seen) && seen.BootTime > r.Started.Unix():
-		return Blocked(KindHas, "", "has booted a newer kernel than %s since this rollout began", act.Name), true
 	case h.ActedFor(r):
 		return Blocked(KindHas, "", "was done before a newer rollout took it"), !complete || e.rules.byLastOrder
 	case slices.ContainsFunc(h.Earlier, func(a state.Admission) bool { return a.Rollout == r.ID && a.Left != "" && a.Left != rollout.Waiting }):
@@ -31,16 +28,6 @@ func (e *Terms) actionOvertaken(seen *inventory.HostStatus, h *state.Host, same 
 		return nil, h.NeverAdmittedBy(r) && !e.rules.byLastOrder
 	}
 	return nil, true
-}
-
-func downgrades(act *state.Act, seen *inventory.HostStatus) bool {
-	return act != nil && act.Action == wire.ActionReboot && act.Name != "" && seen.Report.Kernel.NewerThan(act.Name)
-}
-
-// outgrown reports whether a host runs a newer kernel than a finished rollout brings, and not one
-// that the rollout was meant to downgrade.
-func outgrown(r *rollout.Rollout, act *state.Act, seen *inventory.HostStatus) bool {
-	return act != nil && r.PastItsWaves() && downgrades(act, seen) && !slices.Contains(r.ReplacedKernels, seen.Report.Kernel.Release)
 }
 
 // sharedWith reports whether the rollout brings fixes that a host may get while its wave in another rollout lingers.
@@ -58,7 +45,7 @@ func (e *Terms) replacedOn(h *state.Host) bool {
 		if by == nil || !e.s.Newer(by, e.Rollout) {
 			return false
 		}
-		if by.Policy.Target.Action == policy.Reboot { // it chooses no kernel
+		if t := by.Policy.Target; t.Action == policy.Reboot || t.Action == policy.Kernel && t.Name == "" { // it chooses no kernel
 			return e.Rollout.Policy.Target.Action == policy.Reboot
 		}
 		other := by.Policy.Target.Kind()

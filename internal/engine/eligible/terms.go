@@ -41,6 +41,7 @@ type Terms struct {
 	// braked: everything was stopped, so hosts may observe because of that.
 	braked  bool
 	choices map[kernel.ID]*choice
+	kernels comparisons
 	same    map[sameBlock]*Blocker
 	updates *updateTerms // nil until a package rollout needs it
 	made    time.Time
@@ -58,7 +59,7 @@ type choice struct {
 // NewTerms are those of a rollout as long as the catalog stays as it is, and no
 // target is reverted or let back.
 func NewTerms(s *state.State, v *inventory.Inventory, r *rollout.Rollout, now time.Time) *Terms {
-	return &Terms{s: s, v: v, Rollout: r, made: now, rules: rulesOf(r.Policy.Target.Action), required: s.RequireBoot(), braked: v.Braked(now), choices: map[kernel.ID]*choice{}, same: map[sameBlock]*Blocker{}}
+	return &Terms{s: s, v: v, Rollout: r, made: now, rules: rulesOf(r.Policy.Target.Action), required: s.RequireBoot(), braked: v.Braked(now), choices: map[kernel.ID]*choice{}, kernels: comparisons{}, same: map[sameBlock]*Blocker{}}
 }
 
 // Offer says what the host would get from the rollout, or what about the host
@@ -90,7 +91,7 @@ func (e *Terms) Offer(h *inventory.HostStatus, now time.Time) (*Task, *Blocker) 
 	case c.block != nil:
 		return nil, c.block
 	case c.act == nil:
-	case outgrown(e.Rollout, c.act, h):
+	case e.outgrown(c.act, h):
 		return nil, has("already runs a newer kernel than " + c.act.Name).block
 	case !h.Report.Can(c.act.Action):
 		return nil, Blocked(KindAbility, enableOnHost, "%s", h.Report.Cannot(c.act.Action))
@@ -121,7 +122,7 @@ func (e *Terms) Has(h *inventory.HostStatus) bool {
 	if c.block != nil {
 		return c.block.Kind == KindHas
 	}
-	return c.act == nil && inventory.Enabled(h.Report.Live) == c.live || outgrown(e.Rollout, c.act, h)
+	return c.act == nil && inventory.Enabled(h.Report.Live) == c.live || e.outgrown(c.act, h)
 }
 
 // choiceFor is what hosts of its kernel get, unless the target goes by more than that.
@@ -197,7 +198,7 @@ func (e *Terms) bootsFirst(h *inventory.HostStatus) *Blocker {
 // live patches for its old one, nil for none.
 func (e *Terms) requires(h *inventory.HostStatus) *rollout.Rollout {
 	for _, r := range e.required {
-		if k, name := h.Report.Kernel, r.Policy.Target.Name; r.Policy.Select.Matches(h.Labels) && !k.Named(name) && !k.NewerThan(name) {
+		if k, name := h.Report.Kernel, r.Policy.Target.Name; r.Policy.Select.Matches(h.Labels) && !k.Named(name) && !e.kernels.newer(k, name) {
 			return r
 		}
 	}
@@ -220,7 +221,7 @@ func choose(s *state.State, v *inventory.Inventory, r *rollout.Rollout, id kerne
 	if p.Target.CVE {
 		return &choice{Task: Task{live: digest}, block: b, fault: v.CVEs.Case(cve.ID(p.Target.Name), id)}
 	}
-	if b != nil && (b.Kind == KindKernel || b.Kind == KindDebt) && p.Fallback == policy.FallbackReboot {
+	if b != nil && (b.Kind == KindKernel || b.Kind == KindDebt) && p.Fallback == policy.FallbackReboot && (p.FallbackKernel == "" || !id.NewerThan(p.FallbackKernel)) {
 		return chooseAction(s, r, policy.Target{Action: policy.Kernel, Name: p.FallbackKernel}, id)
 	}
 	return &choice{Task: Task{live: digest}, block: b}
@@ -290,14 +291,14 @@ func (e *Terms) busy(seen *inventory.HostStatus, o *Task) *Blocker {
 		}
 	}
 	if o.act != nil && same.by != nil && h.ActedFor(r) && e.s.Newer(r, same.by) {
-		switch target := same.by.Policy.Target; {
-		case target.Freezes(): // see state.Reclaim
+		switch {
+		case same.by.Policy.Target.Freezes(): // see state.Reclaim
 			return Blocked(KindHas, "", "was done before rollout %s took it back to revert its change", same.by.ID)
-		case target.LivePatches() && r.Policy.Target.Action != policy.Packages: // see onlyOvertaken
-			return Blocked(KindHas, "", "was done before rollout %s patched it", same.by.ID)
+		case r.Policy.Target.Action != policy.Packages: // see onlyOvertaken and actionOvertaken
+			return Blocked(KindHas, "", "was done before the older rollout %s took it", same.by.ID)
 		}
 	}
-	if b, decided := e.actionOvertaken(seen, h, same, o.act); decided {
+	if b, decided := e.actionOvertaken(h, same, o.act); decided {
 		return b
 	}
 	free := o.act == nil && (same.by == nil || e.s.WentBack(h) && e.s.Newer(same.by, r))

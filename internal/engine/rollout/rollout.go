@@ -67,8 +67,9 @@ type Rollout struct {
 	Substituted bool `json:"substituted,omitempty"`
 	// Remembered is set if hosts keep their admissions by this rollout until it is archived.
 	Remembered bool `json:"remembered,omitempty"`
-	// ReplacedKernels are the releases from which a remembered rollout has ordered hosts to boot another kernel.
-	ReplacedKernels []string `json:"replaced_kernels,omitempty"`
+	// Downgrades are the newer kernels that selected hosts ran when a rollout of a named kernel started.
+	// It takes no host away from any other newer kernel.
+	Downgrades []string `json:"downgrades,omitempty"`
 	// Feed is what a rollout of a feed policy does. Policy includes it already.
 	Feed *policy.Run `json:"feed,omitempty"`
 	// UsedSets maps the digests of the sets that hosts were ordered to install to their index in Sets.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
-	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // maxEarlier and oldest bound a host's recent admissions.
@@ -28,16 +27,6 @@ func (h *Host) recentAdmissions() []Admission {
 // releases dropped admissions, so hosts may have forgotten the rollouts that those started.
 func remembers(t policy.Target, version int) bool {
 	return version >= updatesVersion && t.Lasts() && t.Action != policy.Packages
-}
-
-// maxReplacedKernels keeps hosts that invent releases from filling the state.
-const maxReplacedKernels = 100
-
-func noteReplacedKernel(r *rollout.Rollout, m Move) {
-	if r.Remembered && m.To == rollout.Admitted && m.Act != nil && m.Act.Action == wire.ActionReboot && m.Act.Was != "" &&
-		len(r.ReplacedKernels) < maxReplacedKernels && !slices.Contains(r.ReplacedKernels, m.Act.Was) {
-		r.ReplacedKernels = append(slices.Clip(r.ReplacedKernels), m.Act.Was)
-	}
 }
 
 // needsAdmissions reports whether hosts keep their admissions by r at any age, so that it can tell

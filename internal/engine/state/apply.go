@@ -128,7 +128,6 @@ func (s *State) applyMove(m Move, rec Record) error {
 		} else if m.To == rollout.Admitted && m.Act != nil {
 			r.NoteOrder(m.Act.Packages.Set)
 		}
-		noteReplacedKernel(r, m)
 		updates := updateMove{s: s, r: r, Move: m, at: rec.At}
 		for n, h := range hosts {
 			trial, act := s.OnTrial(h), h.Act
@@ -274,6 +273,7 @@ func (s *State) applyRebootRollout(p RebootRollout, rec Record) error {
 	}
 	return s.with(p.Of, func(r *rollout.Rollout) error {
 		s.rollouts[p.Rollout] = r.RebootRollout(p.Rollout, p.Sample, rec.At)
+		s.rollouts[p.Rollout].Remembered = rec.Version >= updatesVersion
 		s.RolloutIDs, s.Begun = append(s.RolloutIDs, p.Rollout), s.Begun+1
 		return nil
 	})
@@ -378,7 +378,7 @@ func (s *State) applyStart(c Command, rec Record) error {
 	r := rollout.New(c.Rollout, c.By, c.Policy, p.ForRun(c.Feed), rec.At)
 	r.Reboot, r.Person, r.Most = c.Reboot, c.Person, c.Most
 	r.Sets, r.Kernels, r.Substituted = c.Sets, c.Kernels, c.Substituted
-	r.Remembered = remembers(r.Policy.Target, rec.Version)
+	r.Remembered, r.Downgrades = remembers(r.Policy.Target, rec.Version), c.Downgrades
 	if c.Sample != nil {
 		r.Sample = c.Sample
 	}

@@ -49,6 +49,8 @@ type Command struct {
 	// Kernels are the releases that "kernel: latest" freezes, by platform and flavour, or a vendor's
 	// levels, by kernel release: Do fills them in.
 	Kernels map[string]string `json:"kernels,omitempty"`
+	// Downgrades are those of the rollout: Do fills them in.
+	Downgrades []string `json:"downgrades,omitempty"`
 	// Sample is the sorted hosts that target.sample has drawn: Do fills it in.
 	Sample []fleet.HostID `json:"sample,omitempty"`
 	// Feed is what the start of a feed policy does. Do fills in the bundles.
