@@ -88,7 +88,7 @@ func TestModuleSignatures(t *testing.T) {
 }
 
 func TestFallbackKernelMustFitTheArchitecture(t *testing.T) {
-	arm := wire.Report{Facts: wire.Facts{OS: "debian", Arch: "arm64"}, Kernel: kernel.ID{Release: "6.1.0-55-arm64", Version: "#1", BuildID: "01"}}
+	arm := wire.Report{Facts: wire.Facts{OS: "debian", Arch: "arm64"}, Kernel: kernel.ID{Release: "5.10.0-35-arm64", Version: "#1", BuildID: "01"}}
 	for name, want := range map[string]reason.Code{
 		"6.1.195-1": "", "6.1.0-56-arm64": "", "6.8.0-53-generic": "", "5.14.0-503.el9.aarch64+64k": "",
 		"6.1.0-56-cloud-amd64": reason.OtherArchitecture, "5.14.0-503.el9.x86_64": reason.OtherArchitecture,
@@ -97,6 +97,17 @@ func TestFallbackKernelMustFitTheArchitecture(t *testing.T) {
 		if code != want || code == "" && note != "live patches are not available on arm64" {
 			t.Errorf("%s: got code %q and note %q, want code %q", name, code, note, want)
 		}
+	}
+}
+
+func TestOlderFallbackKernelIsNamedAsTheCause(t *testing.T) {
+	p, err := policy.Parse([]byte("name: x\nwaves: [{size: 100%}]\nunavailable: 1\ntarget: {live: fix}\nfallback: reboot\nfallbackKernel: 6.1.0-56-amd64"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := choose(state.New(), inventory.NewInventory(), rollout.New("r1", "", "", p, time.Time{}), kernel.ID{Release: "6.1.0-57-amd64"}).block
+	if want := "; fallbackKernel 6.1.0-56-amd64 would be a downgrade"; b == nil || b.Kind != KindKernel || !strings.HasSuffix(b.Reason, want) {
+		t.Errorf("got %+v, want a reason that ends with %q", b, want)
 	}
 }
 

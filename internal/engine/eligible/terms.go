@@ -221,8 +221,11 @@ func choose(s *state.State, v *inventory.Inventory, r *rollout.Rollout, id kerne
 	if p.Target.CVE {
 		return &choice{Task: Task{live: digest}, block: b, fault: v.CVEs.Case(cve.ID(p.Target.Name), id)}
 	}
-	if b != nil && (b.Kind == KindKernel || b.Kind == KindDebt) && p.Fallback == policy.FallbackReboot && (p.FallbackKernel == "" || !id.NewerThan(p.FallbackKernel)) {
-		return chooseAction(s, r, policy.Target{Action: policy.Kernel, Name: p.FallbackKernel}, id)
+	if b != nil && (b.Kind == KindKernel || b.Kind == KindDebt) && p.Fallback == policy.FallbackReboot {
+		if p.FallbackKernel == "" || !id.NewerThan(p.FallbackKernel) {
+			return chooseAction(s, r, policy.Target{Action: policy.Kernel, Name: p.FallbackKernel}, id)
+		}
+		b.Reason += "; fallbackKernel " + p.FallbackKernel + " would be a downgrade"
 	}
 	return &choice{Task: Task{live: digest}, block: b}
 }
