@@ -7,7 +7,7 @@ type document struct {
 	Packages       rawPackages    `yaml:"packages" doc:"options for 'target.packages'"`
 	Feed           rawFeed        `yaml:"feed" doc:"options for 'target.feed': see [following a feed](../how-to/follow-a-feed.md)"`
 	Fallback       text           `yaml:"fallback" doc:"action for hosts that no bundle of a live patch fits: 'none' (default) or 'reboot'"`
-	FallbackKernel text           `yaml:"fallbackKernel" doc:"kernel that 'fallback: reboot' boots, by release or package version. Hosts that already run it are not rebooted"`
+	FallbackKernel text           `yaml:"fallbackKernel" doc:"kernel that 'fallback: reboot' boots, by release or package version. Hosts that run it or a newer kernel are not rebooted"`
 	Deadline       text           `yaml:"deadline" doc:"time by which 'target.cve' should be fixed on every host: '2027-01-08' (end of that day) or '2027-01-08T17:00 Europe/Paris'. It never overrides a budget or the gate"`
 	Urgency        text           `yaml:"urgency" doc:"'normal' (default) or 'emergency', which cuts soaks to a quarter and doubles 'unavailable', 'rate' and 'starts'. Quorums and the 'unavailable' of a budget with 'groupBy' or 'order' stay unchanged. An emergency needs a 'reason'"`
 	Reason         text           `yaml:"reason" doc:"reason for the rollout, recorded in the audit log"`
