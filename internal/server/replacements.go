@@ -26,7 +26,7 @@ const labelRequest = "replacement"
 
 // replaceHosts has the provider make the machines that rollouts want, until ctx ends.
 func (s *Server) replaceHosts(ctx context.Context) error {
-	if s.cfg.Provider == "" {
+	if s.cfg.Provider == "" || s.cfg.clock != nil { // a simulation makes its own machines
 		return nil
 	}
 	if err := replace.MigrateJobs(ctx, s.dir.Root, s.lease.KeepJob); err != nil {

@@ -50,6 +50,9 @@ func (a *Agents) Add(id fleet.HostID, labels fleet.Labels) int {
 	i, g := len(w.hosts), &w.o.Fleet.Groups[0]
 	w.hosts = append(w.hosts, host{id: id, i: int32(i), chance: splitmix.New(w.o.Seed, i), group: g, labels: labels, kernel: g.id, standard: g.id.Release,
 		boots: 1, since: w.now - time.Hour, rebootedFor: 1, restartedFor: 1})
+	if w.parts != nil {
+		w.hosts[i].parts = &hostParts{panicAt: map[int]time.Duration{}}
+	}
 	w.answers, w.index[id] = append(w.answers, Orders{}), int32(i)
 	return i
 }

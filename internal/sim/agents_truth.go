@@ -14,12 +14,24 @@ type HostState struct {
 	Transition bool
 	// NeedsReboot and NeedsRestart are set while the host or its services run replaced code.
 	NeedsReboot, NeedsRestart bool
+	// Disrupted is set while the host is out of service because of an order.
+	Disrupted bool
+
+	// The remaining fields need ModelParts.
+
+	// PendingKernel is an installed kernel that is newer than the running one, or "".
+	PendingKernel string
+	// Restarts counts the orders to restart services, and Drains how often the host left rotation.
+	Restarts, Drains int
 }
 
 // State returns the true state of a host.
 func (a *Agents) State(i int) HostState {
 	h, released := &a.w.hosts[i], a.w.archive.published()
-	s := HostState{Boots: h.boots, NeedsReboot: h.rebootedFor <= released, NeedsRestart: h.restartedFor <= released}
+	s := HostState{Boots: h.boots, NeedsReboot: h.rebootedFor <= released, NeedsRestart: h.restartedFor <= released, Disrupted: h.outByOrder()}
+	if h.parts != nil {
+		s.PendingKernel, s.Restarts, s.Drains = h.pendingKernel(), h.parts.restarts, h.parts.drains
+	}
 	for _, p := range h.patches {
 		if s.Transition = s.Transition || p.Transition; p.Enabled && !p.Transition {
 			s.Live = p.digest

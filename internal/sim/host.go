@@ -60,6 +60,7 @@ type host struct {
 	checked  *converge.Checked // nil until a policy's checks have run in this boot
 	pkgs     *hostPackages     // nil if the run has no packages
 	vendor   *hostVendor       // nil until it is told to change a vendor's level
+	parts    *hostParts        // nil without Agents.ModelParts
 	// rebootedFor and restartedFor count the releases of the archive, with release 0, whose code the host runs.
 	rebootedFor, restartedFor int32
 	j                         converge.Journal // last, so that the other fields share few cache lines
@@ -204,6 +205,7 @@ func (h *host) run(s *shard, now time.Duration) {
 			h.wake(s, now+a.After)
 		}
 		h.offered = nil // the journal has what was new in it
+		h.settleParts(s, now)
 		h.account(s)
 		h.tell(s, now)
 		return
@@ -328,6 +330,9 @@ func (h *host) report(s *shard, now time.Duration) *wire.Report {
 		r.UpdateResult, r.Code = h.j.Outcome(h.observe(s, now), converge.Action{Phase: h.last.Phase, Reason: h.last.Reason})
 	}
 	r.Vendor = h.vendorReport(s.w.archive)
+	if h.parts != nil {
+		r.Vendor = s.w.parts.offeredLevel(h)
+	}
 	for _, p := range h.patches {
 		r.Live = append(r.Live, wire.LivePatch{Name: p.Name, Enabled: p.Enabled, Transition: p.Transition, Bundle: p.digest})
 	}
@@ -422,9 +427,15 @@ func (h *host) back(s *shard, now time.Duration) {
 	h.rebootedFor, h.restartedFor = s.w.archive.published()+1, s.w.archive.published()+1
 	h.boots++
 	h.vendor.boot()
+	if h.parts != nil {
+		clear(h.parts.panicAt)
+	}
 	if release := h.bootKernel(); release != h.kernel.Release {
 		id := kernelOf(release)
 		h.kernel = &id
+		if h.parts != nil && h.vendor != nil { // a vendor's live patch fits one kernel
+			*h.vendor = hostVendor{}
+		}
 	}
 	if s.w.blame().read.Target.Action != policy.Packages { // an update begins to act when it is installed
 		s.reached(h, now)

@@ -144,6 +144,9 @@ func (h *host) ordered(s *shard, a converge.Action, now time.Duration) bool {
 func (h *host) leave(s *shard, now time.Duration) bool {
 	m := h.m
 	if m.drained == 0 {
+		if h.parts != nil {
+			h.parts.drains++
+		}
 		m.probes = 0
 		m.drained = now + h.about(s, h.group.takes.drain)
 		if s.hit("stuck-drain", h) {
@@ -228,6 +231,9 @@ func (h *host) acted(s *shard, now time.Duration) {
 	}
 	a := *h.m.acting
 	h.m.acting, h.m.last = nil, a.Object
+	if h.parts != nil {
+		h.parts.noteAction(a)
+	}
 	var err error
 	if finish := behaviorOf(a.Does).finish; finish != nil {
 		err = finish(h, s, a.Object)

@@ -79,6 +79,9 @@ func (h *host) describe(s *shard, r *wire.Report, now time.Duration) {
 	if h.restartedFor <= a.published() {
 		r.Pending.Restart = []string{"app.service"}
 	}
+	if h.parts != nil {
+		r.Pending.Kernel = h.pendingKernel()
+	}
 	if a != nil && kernel.Later(a.newestKernel(h.group), h.kernel.Release) {
 		r.Pending.Kernel = a.newestKernel(h.group)
 	}

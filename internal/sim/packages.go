@@ -144,6 +144,9 @@ func (h *host) install(s *shard, name, version string, now time.Duration) {
 		p.installed = map[string]installation{}
 	}
 	p.installed[name], p.expires = installation{version, now}, 0
+	if h.parts != nil {
+		h.noteInstalled(name, version)
+	}
 	if at := p.breaksAt(name); at != never {
 		s.schedule(at, h, evWake)
 	}

@@ -12,22 +12,23 @@ import (
 type kind uint8
 
 const (
-	evWake    kind = iota // the agent asked to be woken
-	evAsk                 // the host asks for its orders
-	evReport              // a report arrives
-	evDie                 // the host dies, if it still runs what killed it
-	evOops                // the host prints an oops, if it still runs what did it
-	evPanic               // the host panics, if it has not booted since it printed an oops
-	evReboot              // the host's owner boots it
-	evRetire              // its owner switches it off for good
-	evBack                // a boot ends
-	evActed               // an exchange or a restart ends
-	evChance              // a healthy host crashes
-	evHour                // the load of services changes
-	evRelease             // of a package version
-	evFault               // a timed fault begins
-	evEnd                 // a timed fault ends
-	evOrder               // an operator's command
+	evWake       kind = iota // the agent asked to be woken
+	evAsk                    // the host asks for its orders
+	evReport                 // a report arrives
+	evDie                    // the host dies, if it still runs what killed it
+	evOops                   // the host prints an oops, if it still runs what did it
+	evPanic                  // the host panics, if it has not booted since it printed an oops
+	evReboot                 // the host's owner boots it
+	evRetire                 // its owner switches it off for good
+	evBack                   // a boot ends
+	evActed                  // an exchange or a restart ends
+	evChance                 // a healthy host crashes
+	evHour                   // the load of services changes
+	evRelease                // of a package version
+	evFault                  // a timed fault begins
+	evEnd                    // a timed fault ends
+	evOrder                  // an operator's command
+	evPartPanics             // the host crashes, if it has run a Panic since the event was scheduled
 )
 
 type event struct {

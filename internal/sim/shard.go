@@ -376,6 +376,10 @@ func (s *shard) handle(e event) {
 			s.crashes++
 			h.crash(s, e.at)
 		}
+	case evPartPanics:
+		if h.parts.panicAt[e.fault] == e.at {
+			h.crash(s, e.at)
+		}
 	case evReboot:
 		h.reboot(s, e.at)
 	case evRetire:

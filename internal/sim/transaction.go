@@ -152,6 +152,9 @@ func (h *host) stepUpdate(s *shard, u converge.Update, now time.Duration) (x con
 	if !u.Undo && !had {
 		s.reached(h, now)
 	}
+	if h.parts != nil && u.Then == packages.ThenNothing {
+		h.restartedFor = 0
+	}
 	x.Restart = []string{"app.service"}
 	return x, nil
 }

@@ -69,6 +69,7 @@ type world struct {
 	orders       []ordered
 	answers      []Orders // by host, only for Agents
 	blamed       bundle.Digest
+	parts        *partModel // see Agents.ModelParts
 	archive      *archive
 	facts        bool             // see needsFacts
 	roles        map[int32]string // by host; see Agents.SetRole

@@ -14,6 +14,7 @@ import (
 
 var expectations = map[string]statement{
 	"versions":  {"NAME [PREFIX:VERSION:COUNT...]", 1, many, (*runner).expectVersions},
+	"hosts":     {"FACT [PREFIX:VALUE:COUNT...]", 1, many, (*runner).expectHosts},
 	"silenced":  {"[HOST...]", 0, many, (*runner).expectSilenced},
 	"paged":     {"[HOST...]", 0, many, (*runner).expectPaged},
 	"exit":      {"CODE", 1, 1, (*runner).expectExit},
@@ -41,11 +42,15 @@ func (r *runner) compare(what string, got, want []string) error {
 }
 
 func (r *runner) expectVersions(_ context.Context, l line) error {
+	return r.compareCounts("versions of "+l.args[0], r.countVersions(l.args[0]), l.args[1:])
+}
+
+func (r *runner) compareCounts(what string, count map[string]int, want []string) error {
 	var got []string
-	for key, n := range r.countVersions(l.args[0]) {
+	for key, n := range count {
 		got = append(got, fmt.Sprint(key, ":", n))
 	}
-	return r.compare("versions of "+l.args[0], got, l.args[1:])
+	return r.compare(what, got, want)
 }
 
 func (r *runner) expectExit(_ context.Context, l line) error {

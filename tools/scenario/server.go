@@ -51,7 +51,7 @@ func startServer(ctx context.Context, dir string, c *clock.Clock, am *alertmanag
 	}
 	log := output.Logger(os.Stderr, slog.LevelError)
 	s, err := server.OpenSimulated(ctx, server.Config{Dir: dir, NATSListen: "127.0.0.1:0", Advertise: []string{"127.0.0.1"},
-		Alerts: alerts, Metrics: store, RepeatableIDs: true, Version: version.String(), Log: log}, c)
+		Alerts: alerts, Metrics: store, Provider: "simulated", RepeatableIDs: true, Version: version.String(), Log: log}, c)
 	if err != nil {
 		return nil, err
 	}

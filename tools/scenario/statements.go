@@ -52,7 +52,7 @@ func checkGlob(glob string) error {
 func (r *runner) each(glob string, do func(i int)) error {
 	err := cmp.Or(checkGlob(glob), fmt.Errorf("no host matches %q", glob))
 	for i, h := range r.hosts {
-		if sim.Match(glob, h.name) {
+		if sim.Match(glob, h.name) && !h.destroyed {
 			do(i)
 			err = nil
 		}
@@ -253,13 +253,7 @@ func (r *runner) until(ctx context.Context, l line) error {
 
 // countVersions counts the online hosts by PREFIX:VERSION.
 func (r *runner) countVersions(name string) map[string]int {
-	count := map[string]int{}
-	for i, h := range r.hosts {
-		if prefix, _, _ := strings.Cut(h.name, "-"); r.agents.Online(i) {
-			count[prefix+":"+cmp.Or(r.agents.Updated(i, name), baseVersion)]++
-		}
-	}
-	return count
+	return r.countBy(func(i int) string { return cmp.Or(r.agents.Updated(i, name), baseVersion) })
 }
 
 func (r *runner) versions(_ context.Context, l line) error {

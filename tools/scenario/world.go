@@ -32,6 +32,8 @@ const (
 	forever = 3650 * day
 	// baseVersion is that of a package that was never updated.
 	baseVersion = "1.0"
+	// baseKernel is the release that a new host runs.
+	baseKernel = "6.1.55"
 )
 
 var (
@@ -51,6 +53,10 @@ type world struct {
 	auditor    *auditor  // nil unless the script checks invariants
 	comparer   *comparer // nil unless the script compares surfaces
 	cves       []kernelCVE
+	kernels    []string   // the releases so far, oldest first
+	feed       *publisher // nil unless the script has a feed
+	// replacing has the replacements under way, by request.
+	replacing map[string]replacement
 	// alertmanager is nil unless the script has one.
 	alertmanager *alertmanager
 	prometheus   prometheus // its Server is nil unless the script has one
@@ -75,6 +81,10 @@ type host struct {
 	removed   bool      // by the server or an operator
 	seen      time.Time // when it was last connected
 	orders    sim.Orders
+	// destroyed is set once the provider has taken the machine away.
+	destroyed bool
+	// measured is the state from which reboots, restarts and drains are counted.
+	measured sim.HostState
 	// connected is set from a host's first report until it or the server goes down.
 	connected bool
 	// ahead is set while the server takes the host's future heartbeats as given.
@@ -87,9 +97,11 @@ func newWorld(ctx context.Context) (*world, error) {
 		return nil, err
 	}
 	// The release is a plain upstream version, so that CVE data can tell which fixes the kernel has.
-	group := sim.Group{Kernel: "6.1.55", Times: sim.Times{Drain: "10s", Boot: "50s", Kexec: "20s", SoftReboot: "5s", Act: "10s", Verify: "8s"}}
+	group := sim.Group{Kernel: baseKernel, Image: "image-1", Times: sim.Times{Drain: "10s", Boot: "50s", Kexec: "20s", SoftReboot: "5s", Act: "10s", Verify: "8s"}}
 	w := &world{dir: dir, agents: sim.NewAgents(sim.Fleet{Groups: []sim.Group{group}}, nil, start),
-		repository: sim.Repository{Platform: platform, Format: packages.Deb}, active: start, livePatches: map[bundle.Digest]int{}}
+		repository: sim.Repository{Platform: platform, Format: packages.Deb}, active: start, livePatches: map[bundle.Digest]int{},
+		kernels: []string{baseKernel}, replacing: map[string]replacement{}}
+	w.agents.ModelParts()
 	if err := w.startServer(ctx); err != nil {
 		return nil, errors.Join(err, w.close())
 	}
@@ -137,10 +149,18 @@ func (w *world) join(ctx context.Context, names []string, o enrol.TokenOptions) 
 		}
 		labels := fleet.Labels{"name": name}
 		maps.Copy(labels, o.Labels)
-		w.agents.UseRepository(w.agents.Add(id, labels), name, &w.repository)
-		w.hosts = append(w.hosts, &host{id: id, name: name, labels: labels, ephemeral: o.Ephemeral, seen: w.now()})
+		w.addHost(&host{id: id, name: name, labels: labels, ephemeral: o.Ephemeral})
 	}
 	return w.step(ctx, w.now())
+}
+
+// addHost boots a host that has enrolled, and returns its index.
+func (w *world) addHost(h *host) int {
+	i := w.agents.Add(h.id, h.labels)
+	w.agents.UseRepository(i, h.name, &w.repository)
+	h.seen, h.measured = w.now(), w.agents.State(i)
+	w.hosts = append(w.hosts, h)
+	return i
 }
 
 func (w *world) redeem(ctx context.Context, token wire.Token, name string) (fleet.HostID, error) {
@@ -196,6 +216,9 @@ func (w *world) waitUntil(ctx context.Context, end time.Time) error {
 		if err := w.step(ctx, earlier(news.Add(time.Second-1).Truncate(time.Second), end)); err != nil {
 			return err
 		}
+		if err := w.renewFeed(ctx); err != nil {
+			return err
+		}
 		if w.auditor != nil && w.now().Truncate(time.Hour).Equal(w.now()) {
 			if err := w.auditor.look(ctx); err != nil {
 				return err
@@ -238,7 +261,7 @@ func (w *world) step(ctx context.Context, to time.Time) error {
 		w.comparer.observe()
 	}
 	w.plan(due, polls || w.metered)
-	return errors.Join(err, failed, w.page(ctx))
+	return errors.Join(err, failed, w.page(ctx), w.provide(ctx))
 }
 
 // background does the work that the server does every few seconds of real time, if any is due.
