@@ -15,7 +15,7 @@ import (
 // TestExposureOfReleases compares the periods that a release reported for a rollout's CVE with
 // today's. 5654a0f kept them in the rollout log, and 6429702a also in the exposure journal.
 func TestExposureOfReleases(t *testing.T) {
-	for _, release := range []string{"5654a0f", "6429702a"} {
+	for _, release := range since("5654a0f") {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			w := newWorld(t, today(t))

@@ -161,8 +161,12 @@ func TestAgentJournal(t *testing.T) {
 }
 
 func TestProtocols(t *testing.T) {
+	var dirs []string
 	for protocol := 1; protocol <= wire.Protocol; protocol++ {
-		dir := fmt.Sprint("protocol-", protocol)
+		dirs = append(dirs, compattest.Fixtures(t, fmt.Sprint("testdata/protocol-", protocol))...)
+	}
+	for _, path := range dirs {
+		dir := filepath.Base(path)
 		t.Run(dir, func(t *testing.T) {
 			compattest.Decodes[wire.Report](t, fixture(t, dir+"/report.json"))
 			compattest.Decodes[wire.Beat](t, fixture(t, dir+"/beat.json"))

@@ -10,7 +10,7 @@ import (
 )
 
 func TestAgentJournalWithUpdates(t *testing.T) {
-	for _, name := range []string{"journal-2", "journal-4"} {
+	for _, name := range []string{"journal-2", "journal-4", "journal-4-85ca80ef"} {
 		dir := "testdata/" + name
 		j, err := disk.ReadJournal(dir)
 		check(t, err)

@@ -39,6 +39,9 @@ if [ "$generator" = log ] && [ -d internal/state ]; then # control had been spli
     s/control\.Do\(s, v,/command.Do(s, v.Inventory,/
     s|"afloat/internal/control"|&; "afloat/internal/state"; "afloat/internal/index"; "afloat/internal/command"|' internal/generator/log.go
 fi
+if [ "$commit" = 12a0cdb ]; then # a package order was text
+  sed -i 's/order := d.Packages/order, _ := packages.ParseOrder(d.Payload)/' internal/generator/log_updates.go
+fi
 if [ "$generator" = interface ]; then
   sed 's/^package compat/package main/' "$here/../surface_test.go" >internal/generator/surface.go
 fi

@@ -88,8 +88,8 @@ func commit(r state.Record) {
 // follow carries out an order, and leaves out what fails on the host.
 func (h *host) follow(d wire.Desired) {
 	h.Generation, h.Phase = d.Generation, wire.PhaseApplied
-	order, err := packages.ParseOrder(d.Payload)
-	if err != nil || d.Nonce == h.Nonce {
+	order := d.Packages
+	if order.Set == "" || d.Nonce == h.Nonce {
 		return
 	}
 	h.Nonce, h.UpdateResult = d.Nonce, &wire.UpdateResult{Nonce: d.Nonce}
