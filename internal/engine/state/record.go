@@ -65,7 +65,10 @@ type Record struct {
 // and standing policies. Version 6 adds the rollouts of feeds. Version 7 tests, blocks and
 // reverts each package update separately, and classifies failures by code. How crashes are weighed changes for all
 // records: what was decided by that is a record of its own.
-const RecordVersion = 7
+const RecordVersion = 8
+
+// partsVersion is the first record version in which a rollout owns a part of a host, and not the whole host.
+const partsVersion = 8
 
 // CheckVersion refuses a record whose rules this release does not know.
 func (r Record) CheckVersion() error {

@@ -42,8 +42,9 @@ type snapshot struct {
 	Firmware   []FirmwareBoot              `json:"firmware,omitempty"`
 }
 
-// snapshotVersion 2 adds the data of record version 5, 3 that of version 6, and 4 that of version 7. Earlier snapshots are read as they are.
-const snapshotVersion = 4
+// snapshotVersion 2 adds the data of record version 5, 3 that of version 6, 4 that of version 7, and 5 that of version 8.
+// Earlier snapshots are read as they are.
+const snapshotVersion = 5
 
 // Snapshot encodes the state, so that only later records need to be replayed.
 func (s *State) Snapshot() ([]byte, error) {
