@@ -22,6 +22,8 @@ type Blocker struct {
 	About bool `json:"about,omitempty"`
 	// Limit: at Until it is given up.
 	Limit bool `json:"limit,omitempty"`
+	// NoFallback is the part of Reason that says why the policy's fallback does not apply.
+	NoFallback string `json:"-"`
 	// BlockedBy is the rollout that has blocked the host's version, if that is the cause, and BlockedAt when.
 	BlockedBy string    `json:"-"`
 	BlockedAt time.Time `json:"-"`

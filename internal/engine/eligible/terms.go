@@ -225,7 +225,8 @@ func choose(s *state.State, v *inventory.Inventory, r *rollout.Rollout, id kerne
 		if p.FallbackKernel == "" || !id.NewerThan(p.FallbackKernel) {
 			return chooseAction(s, r, policy.Target{Action: policy.Kernel, Name: p.FallbackKernel}, id)
 		}
-		b.Reason += "; fallbackKernel " + p.FallbackKernel + " would be a downgrade"
+		b.NoFallback = "fallbackKernel " + p.FallbackKernel + " would be a downgrade"
+		b.Reason += "; " + b.NoFallback
 	}
 	return &choice{Task: Task{live: digest}, block: b}
 }

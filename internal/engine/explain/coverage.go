@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -135,12 +136,16 @@ func (c *counter) runsNewer(h *inventory.HostStatus, takenOver bool) bool {
 }
 
 // hasFixes reports whether a kernel and its live patch have all fixes of a policy's live patch.
+// An older bundle has none of them, even if it names the same CVEs: the target may correct its fix.
 func hasFixes(v *inventory.Inventory, p *policy.Policy, s software) bool {
-	var own *bundle.Manifest
+	var own, oldest *bundle.Manifest
 	var cves []string
 	for d, e := range v.Catalog {
 		if !p.Provides(d, e.Manifest) {
 			continue
+		}
+		if oldest == nil || e.Manifest.Created.Before(oldest.Created) {
+			oldest = &e.Manifest
 		}
 		if cves = append(cves, e.Manifest.CVEs...); e.Manifest.Kernel == s.kernel && (own == nil || e.Manifest.Created.After(own.Created)) {
 			own = &e.Manifest
@@ -152,8 +157,15 @@ func hasFixes(v *inventory.Inventory, p *policy.Policy, s software) bool {
 		cves = own.CVEs
 	}
 	running, rebooted := v.Catalog[s.live].Manifest, s.takenOver && own == nil
+	newer := func(target *bundle.Manifest) bool {
+		sameAge := running.Created.Equal(target.Created)
+		return running.Created.After(target.Created) || sameAge && s.takenOver
+	}
 	if len(cves) == 0 { // live patches are cumulative
-		return rebooted || s.live != "" && own != nil && (running.Created.After(own.Created) || s.takenOver && running.Created.Equal(own.Created))
+		return rebooted || s.live != "" && own != nil && newer(own)
+	}
+	if !p.Target.CVE && !newer(cmp.Or(own, oldest)) {
+		running.CVEs = nil
 	}
 	return !slices.ContainsFunc(cves, func(id string) bool {
 		if !v.CVEs.Knows(cve.ID(id)) {

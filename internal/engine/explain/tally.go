@@ -335,6 +335,9 @@ const Cannot = "cannot "
 func brief(b *eligible.Blocker, h *inventory.HostStatus) string {
 	switch b.Kind {
 	case eligible.KindKernel:
+		if b.NoFallback != "" {
+			return "no bundle for " + h.Report.Kernel.Release + ", and " + b.NoFallback
+		}
 		return "no bundle for " + h.Report.Kernel.Release
 	case eligible.KindSilent:
 		return "offline"
