@@ -71,7 +71,7 @@ func (w *world) makeMachine(ctx context.Context, old int, o replace.Order) error
 	if err != nil {
 		return err
 	}
-	heir := w.addHost(&host{id: id, name: o.Host.Name, labels: w.hosts[old].labels})
+	heir := w.addHost(&host{id: id, name: w.hosts[old].name, labels: w.hosts[old].labels})
 	w.agents.SetImage(heir, o.Image)
 	w.replacing[o.ID] = replacement{old, heir}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net"
 	"os"
+	"reflect"
 	"sync/atomic"
 	"time"
 
@@ -355,7 +356,9 @@ func (w *world) deliverOrders(l server.Link) {
 		}
 		d, set, permit, _ := l.Orders(h.id)
 		refresh := l.Refresh(h.id)
-		if was := h.orders.Desired; d.Generation != was.Generation || d.Mode != was.Mode || d.Epoch != was.Epoch || permit != h.orders.Permit || refresh.ID != h.orders.Refresh.ID {
+		was := &h.orders.Desired
+		changed := d.Generation != was.Generation || d.Mode != was.Mode || d.Epoch != was.Epoch || !reflect.DeepEqual(d.Lift, was.Lift)
+		if changed || permit != h.orders.Permit || refresh.ID != h.orders.Refresh.ID {
 			h.orders = sim.Orders{Desired: d, Packages: set, Permit: permit, Refresh: refresh}
 			w.agents.Order(i, h.orders)
 		}
