@@ -52,7 +52,7 @@ func (c *policyCheck) examine(ctx context.Context, shard plan.Name) error {
 		}
 		out.Hot = append(out.Hot, pass()...)
 	}
-	if c.target = command.CheckTarget(s, v, p.Target); c.target != nil {
+	if c.target = command.CheckTarget(s.Within(p.Select), v, p.Target); c.target != nil {
 		out.Hot = append(out.Hot, command.AsThingsAre+c.target.Error())
 	}
 	if shard != "" {

@@ -51,7 +51,7 @@ func (p *hostPackages) servesErrors() bool {
 func (h *host) runCheck(s *shard, task *converge.CheckTask, now time.Duration) {
 	h.checked = &converge.Checked{CheckRun: task.CheckRun, Again: h.clock(now) + time.Minute}
 	if h.failsChecks(s, now) {
-		h.checked.Failed, h.checked.Final = checkFails, true
+		h.checked.Failed, h.checked.Final = task.Checks[0].Failure(checkFails), true
 	}
 }
 
@@ -65,9 +65,9 @@ func (h *host) observeChecks(s *shard, o *converge.Observed, now time.Duration) 
 	}
 	// A virtual agent sleeps through the end of its watch.
 	if h.j.Watching() && h.clock(now) < h.j.Update.Since+max(o.Limits.Proven, h.j.Desired.Soak) {
-		o.Update.Broken = checkFails
+		o.Update.Broken = h.j.ActionChecks.Checks[0].Failure(checkFails)
 	}
 	if o.Probes.Known {
-		o.Probes.Failed = checkFails
+		o.Probes.Failed = h.j.ActionChecks.Checks[0].Failure(checkFails)
 	}
 }

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,14 +28,13 @@ func checkAllow(s *state.State, v *inventory.Inventory, c *state.Command) error 
 	for d, b := range s.BadBundles {
 		name := v.Catalog[d].Manifest.Name
 		known = append(known, name)
-		if v.Catalog[d].Manifest.Provides(c.Target) && name != "" || string(d) == c.Target || b.Rollout == c.Target {
+		if namesBundle(v, c.Target, d) || b.Rollout == c.Target {
 			c.Digests, by = append(c.Digests, d), append(by, b.Rollout)
 		}
 	}
 	for target, b := range s.BadTargets {
 		known = append(known, target)
-		release, update := state.BlockedRelease(target)
-		if _, name, _ := strings.Cut(target, " "); target == c.Target || name == c.Target || update && release.Source() == c.Target || b.Rollout == c.Target {
+		if namesTarget(c.Target, target) || b.Rollout == c.Target {
 			c.Targets, by = append(c.Targets, target), append(by, b.Rollout)
 		}
 	}
@@ -47,6 +47,10 @@ func checkAllow(s *state.State, v *inventory.Inventory, c *state.Command) error 
 		if target.String() == c.Target || target.Name == c.Target || r.ID == c.Target {
 			c.Targets, by = append(c.Targets, target.String()), append(by, r.ID)
 		}
+	}
+	c.LocalBlocks = localBlocksNamed(s, v, c.Target)
+	for _, b := range c.LocalBlocks {
+		by = append(by, b.Rollout)
 	}
 	if r := s.Rollout(c.Target); r != nil && len(by) == 0 {
 		by = allowRevertOf(s, r, c)
@@ -62,6 +66,40 @@ func checkAllow(s *state.State, v *inventory.Inventory, c *state.Command) error 
 		}
 	}
 	return nil
+}
+
+func namesBundle(v *inventory.Inventory, name string, d bundle.Digest) bool {
+	m := v.Catalog[d].Manifest
+	provides := m.Name != "" && m.Provides(name)
+	return provides || string(d) == name
+}
+
+func namesTarget(name, key string) bool {
+	if release, update := state.BlockedRelease(key); update && release.Source() == name {
+		return true
+	}
+	_, version, _ := strings.Cut(key, " ")
+	return key == name || version == name
+}
+
+// localBlocksNamed returns the local blocks of a version or a rollout, sorted.
+func localBlocksNamed(s *state.State, v *inventory.Inventory, name string) (out []state.LocalBlock) {
+	for _, scope := range s.LocalBlocks() {
+		for d, b := range scope.Bundles {
+			if namesBundle(v, name, d) || b.Rollout == name {
+				out = append(out, state.LocalBlock{Rollout: b.Rollout, Key: string(d)})
+			}
+		}
+		for key, b := range scope.Targets {
+			if namesTarget(name, key) || b.Rollout == name {
+				out = append(out, state.LocalBlock{Rollout: b.Rollout, Key: key})
+			}
+		}
+	}
+	slices.SortFunc(out, func(a, b state.LocalBlock) int {
+		return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.Rollout, b.Rollout))
+	})
+	return out
 }
 
 // allowRevertOf finds the versions of a reverted rollout that an earlier one had blocked already, and returns those rollouts.

@@ -26,7 +26,7 @@ func Unfinished(s *state.State, name string) []*rollout.Rollout {
 
 // BlockedUpdates returns the pending updates that a policy asks for but that are blocked, as NAME=VERSION.
 func BlockedUpdates(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time) (names []string) {
-	if p.Target.Action != policy.Packages || len(s.BadTargets) == 0 {
+	if p.Target.Action != policy.Packages || len(s.BadTargets)+len(s.LocalBlocks()) == 0 {
 		return nil
 	}
 	for _, o := range eligible.Of(s, v, p, now).Omitted {

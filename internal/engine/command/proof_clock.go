@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/state"
 )
@@ -21,6 +22,10 @@ func (x *Scheduler) tendProofs(s *state.State, v *inventory.Inventory, now time.
 	x.proofsTended = now
 	rec := s.NextRecord(now)
 	for p := range s.ProofClocks() {
+		if p.Pending != "" {
+			rec.Updates = append(rec.Updates, recount(s, v, p, now)...)
+			continue
+		}
 		e := state.UpdateEvent{Kind: state.ProofStopped, Rollout: p.Rollout, Platform: p.Set.Platform}
 		runs := hasWitness(s, v, p, now)
 		if runs {
@@ -34,6 +39,20 @@ func (x *Scheduler) tendProofs(s *state.State, v *inventory.Inventory, now time.
 		return state.Record{}
 	}
 	return rec
+}
+
+// recount returns the event that proves updates which late hosts have given a majority, if there are
+// any. It waits while a later run of the policy is still testing them.
+func recount(s *state.State, v *inventory.Inventory, p *state.ProvenSet, now time.Time) []state.UpdateEvent {
+	for _, r := range s.Active() {
+		if r.Continues(s.Rollout(p.Rollout)) && (Active(r) || r.Stopped()) {
+			return nil
+		}
+	}
+	if e := eligible.CountProof(s, v, p, now); len(e.Count.Majority) > 0 {
+		return []state.UpdateEvent{e}
+	}
+	return nil
 }
 
 func hasWitness(s *state.State, v *inventory.Inventory, p *state.ProvenSet, now time.Time) bool {

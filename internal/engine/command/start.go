@@ -54,7 +54,7 @@ func withWaves(text string, selected func(fleet.Selector) int) string {
 // reboot may be planned before any agent can do it.
 func Check(s *state.State, v *inventory.Inventory, c state.Command) error {
 	if t := c.Parsed.Target; !t.Disrupts() && !t.CVE && t.Feed == "" {
-		if err := checkSet(s, v, t.Name); err != nil {
+		if err := checkSet(s.Within(c.Parsed.Select), v, t.Name); err != nil {
 			return err
 		}
 	}
@@ -83,7 +83,7 @@ func checkStart(s *state.State, v *inventory.Inventory, c *state.Command) error 
 		return checkStart(s, v, c)
 	}
 	p := c.Parsed
-	if err := CheckNow(s, v, c, CheckTarget(s, v, p.ForRun(c.Feed).Target)); err != nil {
+	if err := CheckNow(s, v, c, CheckTarget(s.Within(p.Select), v, p.ForRun(c.Feed).Target)); err != nil {
 		return err
 	}
 	if err := cmp.Or(checkLocalSource(s, v, p), checkHosts(v, p), checkBudgets(s, v, p), checkCVE(s, v, p), checkKind(v, p)); err != nil {

@@ -125,8 +125,9 @@ func (a *attempt) survey() survey {
 // findings returns the CVEs that a live patch leaves open in a kernel: the severe ones, and those that the feed names.
 func (a *attempt) findings(k kernel.ID, line []inventory.FeedBundle, live bundle.Manifest) (out []finding) {
 	var newest bundle.Manifest
+	s := a.s.Within(a.parsed.Select)
 	for _, b := range line {
-		if eligible.Barred(a.s, a.v, b.Digest) == "" {
+		if eligible.Barred(s, a.v, b.Digest) == "" {
 			newest = a.v.Catalog[b.Digest].Manifest
 		}
 	}
@@ -196,8 +197,10 @@ func exposed(c *cve.Case, r *wire.Report) bool {
 
 func (a *attempt) shieldable(c *cve.Case, h *inventory.HostStatus) bool {
 	reverted := func(module string) bool {
-		_, bad := a.s.TargetReverted(policy.Target{Action: policy.Shield, Name: module})
-		return bad
+		t, local := policy.Target{Action: policy.Shield, Name: module}, a.s.LocalBlocks()
+		_, bad := a.s.TargetReverted(t)
+		_, badHere := local.Target(local.ScopesOf(h.Labels), t.String())
+		return bad || badHere
 	}
 	return eligible.MayShield(h) && c.Blockable() && h.Report.Shield.Unused(a.parsed.Target.Unused, c.In...) == nil && !slices.ContainsFunc(c.In, reverted)
 }

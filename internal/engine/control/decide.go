@@ -47,6 +47,7 @@ var stages = []struct {
 	{"reverting hosts", (*turn).unwind},
 	{"testing updates", (*turn).canaries},
 	{"advancing waves", (*turn).waves},
+	{"proving updates", (*turn).countProofs},
 	{"storing results", (*turn).results},
 	{"scheduling reboots", (*turn).startReboots},
 	{"admitting hosts", (*turn).admit},
@@ -90,7 +91,7 @@ func (t *turn) move(seen *inventory.HostStatus, m state.Move) {
 
 func (t *turn) change(r *rollout.Rollout, c rollout.Change) {
 	c.Reason, c.Hold.Text = state.Clip(c.Reason, state.MaxSaid), state.Clip(c.Hold.Text, state.MaxSaid)
-	change := state.Change{Rollout: r.ID, Change: c}
+	change := state.Change{Rollout: r.ID, Change: c, Local: t.bindsOwnHosts(r, c)}
 	if c.Phase.Ending() {
 		change.Scope = explain.ScopeOf(t.State, t.Inventory, r, rollout.MaxListed, t.Now)
 	}

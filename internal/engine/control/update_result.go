@@ -115,6 +115,9 @@ func (t *turn) outcome(r *rollout.Rollout, h *state.Host, result *wire.UpdateRes
 		f.UnitLog, f.Output, f.Installations = result.UnitLog, result.Output, result.Installations
 	}
 	for _, f := range o.Findings {
+		if f.Accuses() && r.FailedOwnChecks(f.Detail) {
+			o.OwnChecks = append(o.OwnChecks, f.Releases...)
+		}
 		for _, release := range f.Releases {
 			// A host is a witness once, and only until the update is proven.
 			if f.Accuses() && h.Rejection(release) == nil && !t.State.Updates.Of(release).Final(r, picked.Platform, t.Now) {

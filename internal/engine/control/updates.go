@@ -26,12 +26,15 @@ func (t *turn) event(e state.UpdateEvent) {
 // blockUpdates blocks the updates whose failure a second host has confirmed.
 func (t *turn) blockUpdates() {
 	for _, c := range t.State.Confirmed {
-		t.event(state.UpdateEvent{Kind: state.UpdateBlocked, Rollout: c.Rollout, Release: c.Release, Reason: t.verdictOn(c.Release)})
+		record := t.State.Updates.Of(c.Release)
+		if r := t.State.Rollout(c.Rollout); c.Local && r != nil {
+			record = record.Own(r)
+		}
+		t.event(state.UpdateEvent{Kind: state.UpdateBlocked, Rollout: c.Rollout, Release: c.Release, Local: c.Local, Reason: t.verdictOn(c.Release, record)})
 	}
 }
 
-func (t *turn) verdictOn(release packages.Release) string {
-	record := t.State.Updates.Of(release)
+func (t *turn) verdictOn(release packages.Release, record *state.TrackRecord) string {
 	if record == nil {
 		return string(release) + " failed"
 	}
@@ -96,10 +99,11 @@ func (t *turn) allUpdatesFailed(r *rollout.Rollout) rollout.Change {
 	wave, _ := r.Current()
 	var verdicts []string
 	for _, release := range r.Releases() {
-		if !t.State.Updates.Of(release).Outweighed() || !t.State.UpdateBlocked(release) && (wave < len(r.Waves) || r.Phase != rollout.PhaseRunning || t.hasSecondOpinion(release)) {
+		record := t.State.Updates.Of(release).For(r)
+		if !record.Outweighed() || !t.State.UpdateBlockedFor(r, release) && (wave < len(r.Waves) || r.Phase != rollout.PhaseRunning || t.hasSecondOpinion(release)) {
 			return rollout.Change{}
 		}
-		verdicts = append(verdicts, t.verdictOn(release))
+		verdicts = append(verdicts, t.verdictOn(release, record))
 	}
 	return reverts(r, gate.Finding{Rule: gate.RuleUnhealthy, Level: gate.LevelRevert, Text: humanize.List(verdicts, 2, len(verdicts))})
 }

@@ -15,6 +15,7 @@ import (
 
 // BundleOf returns the live patch that a policy has for a kernel: the frozen one if it follows a feed.
 func BundleOf(s *state.State, v *inventory.Inventory, p *policy.Policy, id kernel.ID) (bundle.Digest, *Blocker) {
+	s = s.Within(p.Select)
 	if p.Target.Feed == "" {
 		return BundleFor(s, v, p.Target.Name, id)
 	}

@@ -49,6 +49,7 @@ type Omitted struct {
 
 // Of returns what a rollout of the policy would freeze now.
 func Of(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time) (out Result) {
+	s = s.Within(p.Select)
 	if p.Target.Action == policy.Kernel && p.Target.Name == wire.Latest {
 		out.Kernels = kernels(v, p, now)
 	}

@@ -35,6 +35,8 @@ type updateKey struct {
 	kernels bool
 	// probe: the host is asked for the whole set if its list shows no need, because it has to test the set for later waves.
 	probe bool
+	// scopes are those of the local blocks that bind the host.
+	scopes state.ScopeSet
 }
 
 // kernelPackage matches the packages that bring a new kernel image.
@@ -72,7 +74,7 @@ func updateHost(e *Terms, h *inventory.HostStatus, _ *choice) *choice {
 		}
 		return has("has the rollout's updates")
 	}
-	c := e.chooseFor(updateKey{l, r.Can(wire.ActionReboot) || !r.Can(wire.ActionPackages), e.probes(h)}, h.ID, decided)
+	c := e.chooseFor(updateKey{l, r.Can(wire.ActionReboot) || !r.Can(wire.ActionPackages), e.probes(h), e.updateTerms().blocks.Local.ScopesOf(h.Labels)}, h.ID, decided)
 	switch {
 	case c.block != nil && c.block.Kind == KindHas && r.Updates.Error != "": // an outdated list does not show that the host needs nothing
 		return refusal(Blocked(KindAbility, "the host reaches its archives", "%s", state.Clip(r.Updates.Error, state.MaxClaim)).WithCode(r.Updates.Trouble()))
@@ -198,7 +200,7 @@ func (e *Terms) chooseUpdates(key updateKey, id fleet.HostID, h *state.Host) *ch
 		return c != nil && (c.Host != id || c.Interrupted.IsZero())
 	}
 	allowed := func(x packages.Entry) bool {
-		b := e.obstacle(l.Platform, x, h)
+		b := cmp.Or(e.updateBlockedHere(key.scopes, x.Release), e.obstacle(l.Platform, x, h))
 		switch kernel := kernels[x.Release.Source()]; {
 		case b != nil:
 		case kernel != "":
@@ -314,7 +316,7 @@ func (e *Terms) Skipped(l *packages.List, pick packages.Pick) *Blocker {
 		if slices.Contains(kept, release) { // the list may be older than the installation
 			continue
 		}
-		if names = append(names, string(release)); e.s.UpdateBlocked(release) {
+		if names = append(names, string(release)); e.s.UpdateBlockedFor(e.Rollout, release) {
 			code = reason.PackageBlocked
 		}
 	}

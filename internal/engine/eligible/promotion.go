@@ -11,6 +11,9 @@ import (
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
+// NoMajority says why an update that has passed all waves of a policy is not proven.
+const NoMajority = "no more than half of its working hosts have the update"
+
 // proofsFor returns the proofs that a policy depends on, or nil if it has no packages.from.
 func proofsFor(s *state.State, p *policy.Policy, now time.Time) *state.Proofs {
 	if p.Packages.From == "" {
@@ -37,14 +40,14 @@ func newPromotion(proofs *state.Proofs, on packages.Platform, o policy.PackageOp
 }
 
 func (p *promotion) allows(release packages.Release, dependency bool) bool {
-	return p == nil || p.proofs.Allows(p.on, release, dependency, p.by) && !p.proofs.Disputed(release)
+	return p == nil || p.proofs.Allows(p.on, release, dependency, p.by)
 }
 
 // whyNot says why an update is not allowed.
 func (p *promotion) whyNot(release packages.Release) string {
 	switch since := p.proofs.Since(p.on, release, false); {
-	case p.proofs.Disputed(release):
-		return "hosts have failed with it, and no canary has cleared it"
+	case since.IsZero() && p.proofs.LacksMajority(release):
+		return "not proven by " + p.options.From + ": " + NoMajority
 	case since.IsZero() && len(p.young[release.Source()]) > 0:
 		return fmt.Sprintf("not proven by %s; an older version is, but for less than %s (packages.provenFor)", p.options.From, humanize.Duration(p.options.ProvenFor))
 	case since.IsZero():
@@ -77,12 +80,12 @@ func (p *promotion) substitute(format packages.Format, u *packages.Update) (olde
 	return older
 }
 
-// ProvenVersions returns the versions of a pending update's package that are proven and undisputed,
+// ProvenVersions returns the versions of a pending update's package that are proven,
 // above the installed one and up to the offered one. They are in ascending order, each with its first proof.
 func ProvenVersions(proofs *state.Proofs, on packages.Platform, format packages.Format, u *packages.Update) (out []state.ProvenPackage) {
 	all := proofs.Of(on, u.Release().Source())
 	for _, x := range all {
-		if x.Dependency || proofs.Disputed(x.Release) || slices.ContainsFunc(out, func(y state.ProvenPackage) bool { return y.Release == x.Release }) {
+		if x.Dependency || slices.ContainsFunc(out, func(y state.ProvenPackage) bool { return y.Release == x.Release }) {
 			continue
 		}
 		// The proving hosts may have other binaries of the source.

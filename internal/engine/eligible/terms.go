@@ -86,7 +86,7 @@ func (e *Terms) Offer(h *inventory.HostStatus, now time.Time) (*Task, *Blocker) 
 	if b := e.bootsFirst(h); b != nil {
 		return nil, b
 	}
-	c := e.choiceFor(h)
+	c := e.blockedHere(h, e.choiceFor(h))
 	switch {
 	case c.block != nil:
 		return nil, c.block

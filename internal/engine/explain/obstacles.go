@@ -27,7 +27,7 @@ func blockedBy(s *state.State, r *rollout.Rollout) (out []Obstacle) {
 		return nil
 	}
 	byReason := map[string][]packages.Release{}
-	for key, bad := range s.BadTargets {
+	for key, bad := range s.Within(r.Policy.Select).BadTargets {
 		if release, is := state.BlockedRelease(key); is && bad.Rollout == r.ID {
 			byReason[bad.Reason] = append(byReason[bad.Reason], release)
 		}
@@ -50,7 +50,7 @@ func obstaclesOf(s *state.State, v *inventory.Inventory, r *rollout.Rollout) []O
 			kept = x.Pick.In(r.AllSets()).Releases()
 		}
 		o := Obstacle{Code: f.Code, Detail: f.Detail, Updates: slices.DeleteFunc(slices.Clone(f.Releases), func(release packages.Release) bool {
-			return slices.Contains(kept, release) || s.UpdateBlocked(release)
+			return slices.Contains(kept, release) || s.UpdateBlockedFor(r, release)
 		})}
 		if len(f.Releases) == 0 && h != nil && h.Aside != nil && h.Aside.Rollout == r.ID {
 			o.Code = reason.HostSetAside

@@ -13,7 +13,7 @@ import (
 // of which hosts have crashed.
 func (t *Moment) elsewhere(r *rollout.Rollout, f gate.Facts) (e gate.Elsewhere) {
 	for _, o := range t.State.Guarded() {
-		if o == r || o.Phase == rollout.PhaseReverting || !slices.ContainsFunc(o.Bundles, func(d bundle.Digest) bool { return slices.Contains(r.Bundles, d) }) {
+		if o == r || o.Limited || o.Phase == rollout.PhaseReverting || !slices.ContainsFunc(o.Bundles, func(d bundle.Digest) bool { return slices.Contains(r.Bundles, d) }) {
 			continue
 		}
 		shown := o.Facts(t.Now)

@@ -63,7 +63,7 @@ func fits[T plan.Run | plan.Evidence | plan.Verdict | packages.Release](left *in
 func (t *Moment) currentRuns() (out []plan.Run) {
 	seen, left, wall := map[string]bool{}, plan.MaxRunBytes, t.Inventory.Wall(t.Now)
 	for _, r := range slices.Backward(t.State.Rollouts()) {
-		if len(r.Sets) == 0 || seen[r.Policy.Name] {
+		if len(r.Sets) == 0 || seen[r.Policy.Name] || r.Tester() != r.Policy.Name {
 			continue
 		}
 		seen[r.Policy.Name] = true
@@ -111,9 +111,9 @@ func (t *Moment) openQuestions() map[packages.Release]plan.Evidence {
 				out[release] = plan.Evidence{Suspect: r.ID, Trials: out[release].Trials}
 			}
 		}
-		trial := plan.Trial{Rollout: r.ID, Stopped: !t.State.Permits(r.ID), Harmed: harmed(r)}
+		trial := plan.Trial{Rollout: r.ID, Stopped: !t.State.Permits(r.ID), Harmed: harmed(r), Limited: r.Limited}
 		for _, c := range trialsOf(r) {
-			trial.Scope = plan.Scope{Policy: r.Policy.Name, Platform: c.Platform.String()}
+			trial.Scope = plan.Scope{Policy: r.Tester(), Platform: c.Platform.String()}
 			for _, release := range c.Releases {
 				// Host after host tries an elusive update, so the other shards would wait for the whole rollout.
 				if e := out[release]; !slices.Contains(e.Trials, trial) && (!r.Elusive(release) || !c.Until.IsZero()) {

@@ -29,7 +29,7 @@ type Kind string
 const (
 	Held      Kind = "held"      // by the host's administrator
 	Excluded  Kind = "excluded"  // by the host's policies
-	Blocked   Kind = "blocked"   // in the whole fleet
+	Blocked   Kind = "blocked"   // in the whole fleet, or on the hosts of one policy
 	Failed    Kind = "failed"    // on this host
 	LeftOut   Kind = "left out"  // this host cannot install it
 	SetAside  Kind = "set aside" // rollouts go on without this host
@@ -115,7 +115,7 @@ func (s *Situation) cause(i int, want intent, leftOut *packages.LeftOut) Cause {
 		return Cause{Code: reason.PackageExcluded, Detail: "excluded by policy " + want.excludedBy}
 	}
 	release := u.Release()
-	if bad, blocked := s.Blocks.Of(release, u.Package); blocked {
+	if bad, blocked := s.Blocks.On(s.Scopes, release, u.Package); blocked {
 		return Cause{Code: reason.PackageBlocked, Detail: bad.Reason, Rollout: bad.Rollout, Attention: security}
 	}
 	if at := slices.IndexFunc(s.Rejected, func(r state.Rejection) bool { return r.Release == release }); at >= 0 {

@@ -51,6 +51,12 @@ func (s *Situation) liveNeed(n Need, updates []Need) Need {
 	n.Fix, n.Subject, n.Exploited = LivePatch, history.PlainSubject(name), s.CVEs.Exploited(cve.ID(name))
 	n.Vendor = name == history.VendorSubject(n.Subject)
 	patches := slices.DeleteFunc(slices.Clone(s.Patches), func(p *Patch) bool { return !p.fixes(name) })
+	for i, p := range patches {
+		if bad, blocked := s.Blocks.Local.Bundle(s.Scopes, p.Digest); blocked {
+			patches[i] = new(*p)
+			patches[i].Unusable = Cause{Code: reason.BadTarget, Detail: "live patch " + p.Manifest.Name + " is blocked " + bad.Origin(), Rollout: bad.Rollout, Attention: true}
+		}
+	}
 	n.Course = s.unattended(name, patches)
 	for _, p := range s.Others {
 		if !p.Recurs || !brings(p.Target, name, patches) {

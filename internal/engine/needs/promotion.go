@@ -100,8 +100,10 @@ func (s *Situation) proof(i int, p *Policy) (time.Time, Cause) {
 		return now, Cause{}
 	}
 	switch by := p.prover; {
-	case p.proofs.Disputed(u.Release()):
-		return unproven("hosts have failed with it, and no canary has cleared it")
+	case by != nil && s.Blocks.Local.Covers(by.Select, u.Release()):
+		return unproven("it has failed on the hosts of that policy, and is blocked there")
+	case p.proofs.LacksMajority(u.Release()):
+		return unproven(eligible.NoMajority)
 	case by == nil && state.IsID(from):
 		return unproven("that rollout proves no further versions")
 	case by == nil:

@@ -77,6 +77,8 @@ type Scope struct {
 
 // Trial is a test of an update that has no result yet.
 type Trial struct {
+	// Limited is set for the rollout of a limited key, for which only the same policy waits.
+	Limited bool `json:"limited,omitempty"`
 	Scope
 	Rollout string `json:"rollout"`
 	// Stopped is set if the rollout is held or paused, and Harmed if that is after hosts crashed or became unhealthy.

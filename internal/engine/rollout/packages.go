@@ -66,7 +66,7 @@ func releasesOf(sets []packages.Set) (all []packages.Release) {
 
 // Continues reports whether a rollout is a run of the same package policy as another.
 func (r *Rollout) Continues(other *Rollout) bool {
-	return r.Policy.Name == other.Policy.Name && r.Policy.Target == other.Policy.Target
+	return r.Tester() == other.Tester() && r.Policy.Target == other.Policy.Target
 }
 
 // UsedSet returns the set with a digest if a host was ordered to install it, or else nil.

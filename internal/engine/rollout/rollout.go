@@ -28,6 +28,9 @@ type Rollout struct {
 	// on, 0 for any.
 	Person string `json:"person,omitempty"`
 	Most   int    `json:"most,omitempty"`
+	// Limited is set if a key that is limited to some hosts started it, or stored its policy.
+	Limited bool   `json:"limited,omitempty"`
+	Origin  Origin `json:"origin,omitempty"`
 	// Reboot is how soon a reboot must follow, as the publisher of the target asks.
 	// Policy includes it already.
 	Reboot bundle.Reboot `json:"reboot,omitempty"`
@@ -156,6 +159,7 @@ func New(id, by, source string, p *policy.Policy, at time.Time) *Rollout {
 func (r *Rollout) RebootRollout(id string, sample []fleet.HostID, at time.Time) *Rollout {
 	out := New(id, "the reboot debt of rollout "+r.ID, r.Source, r.Policy.RebootPolicy(), at)
 	out.Of, out.Sample, out.Reboot = r.ID, sample, r.Reboot
+	out.Origin, out.Limited = r.Origin, r.Limited
 	return out
 }
 

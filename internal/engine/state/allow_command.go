@@ -31,7 +31,8 @@ func AllowCommand(names ...string) string {
 func (b Blocks) AllowCommand(by string, releases ...packages.Release) string {
 	names := make([]string, len(releases))
 	for i, release := range releases {
-		if _, named := b.releases[release]; !named {
+		local := slices.ContainsFunc(b.Local, func(scope LocalScope) bool { return scope.Targets[updateKey(release)].Rollout == by })
+		if _, named := b.releases[release]; !named && !local {
 			return AllowCommand(by)
 		}
 		names[i] = string(release)

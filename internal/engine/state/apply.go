@@ -23,6 +23,7 @@ func (s *State) Apply(r Record) error {
 	if err := s.apply(r); err != nil {
 		return fmt.Errorf("apply record %d: %w", r.Seq, err)
 	}
+	s.blockAborted(r)
 	s.seq, s.at = r.Seq, r.At
 	return nil
 }
@@ -235,7 +236,7 @@ func (s *State) cohort(r *rollout.Rollout, h *Host) cohort {
 func (s *State) applyChange(c Change, rec Record) error {
 	return s.with(c.Rollout, func(r *rollout.Rollout) error {
 		if c.Phase == rollout.PhaseReverting && r.Phase != c.Phase && !c.Few {
-			s.keepOut(r, Bad{Rollout: r.ID, Reason: c.Reason, At: rec.At}, c.By != "", c.Cleared, rec.Version)
+			s.block(r, c.Local, Bad{Rollout: r.ID, Reason: c.Reason, At: rec.At}, func(s *State, bad Bad) { s.keepOut(r, bad, c.By != "", c.Cleared, rec.Version) })
 		}
 		if c.Phase == rollout.PhaseReverting && r.Phase != c.Phase && c.Few {
 			s.disproveFor(r, r.UsedReleases())
@@ -383,6 +384,7 @@ func (s *State) applyStart(c Command, rec Record) error {
 		r.Sample = c.Sample
 	}
 	s.rollouts[c.Rollout] = r
+	s.noteOrigin(r, c, rec.Version)
 	s.track(r)
 	s.RolloutIDs, s.Begun = append(s.RolloutIDs, c.Rollout), s.Begun+1
 	if c.Second != "" {

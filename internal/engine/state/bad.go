@@ -27,6 +27,9 @@ type Bad struct {
 	Presumed bool `json:"presumed,omitempty"`
 	// Shard is set if the block was adopted from another shard. Rollout is then one of this shard that has the update, or "".
 	Shard string `json:"shard,omitempty"`
+	// Hosts and Tester are the selector and the Tester of the rollout, for a local block.
+	Hosts  string `json:"hosts,omitempty"`
+	Tester string `json:"tester,omitempty"`
 	// Set is the package versions, if that is what was reverted.
 	Set *packages.Set `json:"set,omitempty"`
 }
@@ -101,12 +104,15 @@ func (s *State) applyAllow(c Command, at time.Time) {
 		}
 	}
 	s.pardon(c.Targets)
+	s.allowLocal(c.LocalBlocks)
 	s.allowed++
 }
 
 // Suspect says that hosts crashed with what an aborted rollout brought, and no
-// person has let that pass. A restart is no version.
-func Suspect(r *rollout.Rollout) bool {
+// person has let that pass. A restart is no version. For a limited key, see blockAborted.
+func Suspect(r *rollout.Rollout) bool { return !r.Limited && abortedWithCrashes(r) }
+
+func abortedWithCrashes(r *rollout.Rollout) bool {
 	return r.Phase == rollout.PhaseAborted && r.Policy.Target.Lasts() && len(r.Crashed) > r.Pardoned
 }
 

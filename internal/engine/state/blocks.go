@@ -30,11 +30,13 @@ type Blocks struct {
 	releases map[packages.Release]Bad
 	// binaries are those of the sets that earlier releases of afloat blocked, and of aborted rollouts with crashes.
 	binaries map[packages.Package]Bad
+	// Local has the blocks that bind only some hosts. Of ignores them.
+	Local LocalBlocks
 }
 
 // Blocks returns the updates that are blocked now.
 func (s *State) Blocks() Blocks {
-	b := Blocks{map[packages.Release]Bad{}, map[packages.Package]Bad{}}
+	b := Blocks{map[packages.Release]Bad{}, map[packages.Package]Bad{}, s.localBlocks}
 	for key, bad := range s.BadTargets {
 		if release, is := BlockedRelease(key); is {
 			b.releases[release] = bad
@@ -55,6 +57,14 @@ func (b Blocks) Of(release packages.Release, p packages.Package) (Bad, bool) {
 		bad, blocked = b.binaries[p]
 	}
 	return bad, blocked
+}
+
+// On is Of for a host in some scopes of local blocks.
+func (b Blocks) On(in ScopeSet, release packages.Release, p packages.Package) (Bad, bool) {
+	if bad, blocked := b.Of(release, p); blocked {
+		return bad, true
+	}
+	return b.Local.Update(in, release)
 }
 
 // UpdateBlocked reports whether an update is blocked by its name.
@@ -111,6 +121,12 @@ func (s *State) applyWithdrawal(r *rollout.Rollout, c Command, bad Bad) {
 		s.blockUpdates(c.Releases, bad)
 	}
 	if r.Phase == rollout.PhaseReverting || r.Phase == rollout.PhaseReverted {
+		if !c.Few {
+			s.liftLocal(func(key string, old Bad) bool {
+				release, _ := BlockedRelease(key)
+				return old.Rollout == r.ID && old.Presumed && !s.UpdateBlocked(release)
+			})
+		}
 		for key, old := range maps.Clone(s.BadTargets) {
 			if old.Rollout != r.ID || c.Few {
 				continue

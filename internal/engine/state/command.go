@@ -70,6 +70,8 @@ type Command struct {
 	Target  string          `json:"target,omitempty"`
 	Digests []bundle.Digest `json:"digests,omitempty"`
 	Targets []string        `json:"targets,omitempty"`
+	// LocalBlocks are those that allow lifts: Do fills them in.
+	LocalBlocks []LocalBlock `json:"local_blocks,omitempty"`
 	// Packages limit a revert to some updates, by the name of a source or a binary package. Do fills in Releases.
 	Packages []string           `json:"packages,omitempty"`
 	Releases []packages.Release `json:"releases,omitempty"`

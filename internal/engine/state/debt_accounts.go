@@ -188,7 +188,9 @@ func (s *State) markBoot(r *rollout.Rollout, c Change, rec Record) {
 	if c.By == "" && rec.Version > 3 { // a person wants no reboots, which says nothing of the patch
 		return
 	}
-	for _, d := range parent.Bundles {
-		s.BadBundles[d] = Bad{Rollout: r.ID, Reason: c.Reason, At: rec.At, NoBoot: true}
-	}
+	s.block(r, c.Local, Bad{Rollout: r.ID, Reason: c.Reason, At: rec.At, NoBoot: true}, func(s *State, bad Bad) {
+		for _, d := range parent.Bundles {
+			s.BadBundles[d] = bad
+		}
+	})
 }

@@ -33,6 +33,9 @@ type Rejection struct {
 	Code    reason.Code      `json:"code"`
 	Reason  string           `json:"reason,omitempty"`
 	Tries   int              `json:"tries,omitempty"`
+	// Tester is that of the rollout. Local is set if the failure counts for no other.
+	Tester string `json:"tester,omitempty"`
+	Local  bool   `json:"local,omitempty"`
 }
 
 // Rejection returns why an update failed on the host, or nil. The host may be nil.

@@ -22,8 +22,10 @@ type Outcome struct {
 	Kept packages.Pick `json:"kept,omitempty"`
 	// Findings say why it does not have the rest. Their Host is empty.
 	Findings []rollout.Finding `json:"findings,omitempty"`
-	// Claims are the updates that the findings count against in the whole fleet.
+	// Claims are the updates that the findings count against.
 	Claims []packages.Release `json:"claims,omitempty"`
+	// OwnChecks are the updates with which the host failed only the policy's checks.
+	OwnChecks []packages.Release `json:"own_checks,omitempty"`
 	// Aside is set if the host is not tried again at once.
 	Aside *Aside `json:"aside,omitempty"`
 	// ChecksFailed is set if the policy's checks failed before the change. An order of any kind can end so.
@@ -42,6 +44,10 @@ type UpdateEvent struct {
 	Retest bool `json:"retest,omitempty"`
 	// Platform is that of the proven sets, for ProofStopped and ProofResumed.
 	Platform packages.Platform `json:"platform,omitzero"`
+	// Local is set for UpdateBlocked if the block binds only the hosts of Rollout.
+	Local bool `json:"local,omitempty"`
+	// Count is set for ProofCounted.
+	Count *ProofCount `json:"count,omitempty"`
 	// Rank and Shard are set for BlockAdopted.
 	Rank  BlockRank `json:"rank,omitempty"`
 	Shard string    `json:"shard,omitempty"`
@@ -57,19 +63,22 @@ const (
 	SoakFailed    UpdateEventKind = "soak-failed"    // Host failed its checks in rotation, and has to undo its set
 	UndoDue       UpdateEventKind = "undo-due"       // Host was given up, and has come back with the set of a reverted rollout
 	Stranded      UpdateEventKind = "stranded"       // Host was given up, and may have all of its order
-	UpdateBlocked UpdateEventKind = "update-blocked" // Release is blocked in the whole fleet
+	UpdateBlocked UpdateEventKind = "update-blocked" // Release is blocked
 	BlockAdopted  UpdateEventKind = "block-adopted"  // Shard has blocked or unblocked Release
 	RetryDue      UpdateEventKind = "retry-due"      // Host was set aside, and may be tried again
 	AsideCleared  UpdateEventKind = "aside-cleared"  // Host was set aside, but has other updates pending now
 	ProofStopped  UpdateEventKind = "proof-stopped"  // no host of Rollout is online to run its updates
+	ProofCounted  UpdateEventKind = "proof-counted"  // the hosts of Rollout on Platform were counted
 	ProofResumed  UpdateEventKind = "proof-resumed"  // one is online again
 )
 
 func (s *State) applyUpdateEvent(e UpdateEvent, rec Record) error {
 	switch e.Kind {
 	case UpdateBlocked:
-		s.Confirmed = without(s.Confirmed, func(c Confirmed) bool { return c.Release == e.Release })
-		s.blockUpdates([]packages.Release{e.Release}, Bad{Rollout: e.Rollout, Reason: e.Reason, At: rec.At})
+		s.blockConfirmed(e, rec.At)
+		return nil
+	case ProofCounted:
+		s.applyCount(e, rec.At)
 		return nil
 	case BlockAdopted:
 		s.adoptBlock(e, rec.At)
@@ -97,12 +106,11 @@ func (s *State) applyUpdateEvent(e UpdateEvent, rec Record) error {
 			s.host(e.Host).strand(r, rec.At)
 		case e.Kind == SoakFailed && e.Outcome != nil:
 			for _, release := range e.Outcome.Claims {
-				t := s.Updates.edit(release, rec.At)
-				t.Healthy = max(0, t.Healthy-1)
+				s.noteHealthy(r, release, -1, rec.At)
 			}
 			s.noteFindings(r, e.Host, e.Outcome, rec.At)
 			if len(e.Outcome.Claims) == 0 {
-				s.disproveFor(r, s.undoneUpdates())
+				s.disproveFor(r, s.undoneUpdates(r))
 			}
 			s.orderUndo(r, e.Host, true)
 			if c.Releases = without(c.Releases, func(x packages.Release) bool { return s.host(e.Host).Rejection(x) != nil }); e.Retest && c.Releases != nil {
@@ -143,8 +151,12 @@ func (s *State) noteFindings(r *rollout.Rollout, id fleet.HostID, o *Outcome, at
 		}
 		h.reject(r.ID, f)
 		for _, release := range f.Releases {
+			local := r.Limited || slices.Contains(o.OwnChecks, release)
+			if x := h.Rejection(release); x != nil && r.Origin != "" {
+				x.Tester, x.Local = r.Tester(), local
+			}
 			if slices.Contains(o.Claims, release) {
-				s.noteClaim(r, release, id, f.Detail, at)
+				s.noteClaim(r, release, f, local, at)
 			}
 		}
 	}
@@ -294,7 +306,7 @@ func (m *updateMove) installed(id fleet.HostID, h *Host, act *Act) {
 	h.repair(kept)
 	m.s.clearAside(id, h)
 	for _, release := range kept {
-		m.s.Updates.edit(release, m.at).Healthy++
+		m.s.noteHealthy(m.r, release, 1, m.at)
 	}
 	if m.endTrial(id, kept); len(WithdrawnOf(m.r, x.Pick)) > 0 {
 		m.s.orderUndo(m.r, id, false)

@@ -14,8 +14,13 @@ import (
 // ProvenSet is what one rollout has taken through all its waves on one platform. It outlives the
 // rollout, its hosts and its policy, because packages.from reads it.
 type ProvenSet struct {
+	// Policy is Rollout.ProvesFor.
 	Policy  string `json:"policy"`
 	Rollout string `json:"rollout"`
+	// Direct is set if no stored policy started the rollout. It proves nothing for one that is stored later.
+	Direct bool `json:"direct,omitempty"`
+	// Pending is why the set is no proof yet, or "".
+	Pending ProofWait `json:"pending,omitempty"`
 	// Ended is when its waves ended.
 	Ended time.Time `json:"ended,omitzero"`
 	// Since is that time, plus the time in which none of its hosts was online.
@@ -35,7 +40,7 @@ const (
 
 // noteProven records the updates of a rollout that have passed on a platform.
 func (s *State) noteProven(r *rollout.Rollout, on packages.Platform, passed func(packages.Release) bool, at time.Time) {
-	undone := s.undoneUpdates()
+	undone := s.undoneUpdates(r)
 	entries := slices.DeleteFunc(packages.CatalogOf(r.AllSets(), on).Entries, func(e packages.Entry) bool {
 		return slices.Contains(r.Withdrawn, e.Release) || slices.Contains(undone, e.Release) || !e.Dependency && !passed(e.Release)
 	})
@@ -43,7 +48,12 @@ func (s *State) noteProven(r *rollout.Rollout, on packages.Platform, passed func
 	if len(set.Packages) == 0 {
 		return
 	}
-	s.provenSets = trimProven(append(slices.Clone(s.provenSets), ProvenSet{Policy: r.Policy.Name, Rollout: r.ID, Ended: at, Since: at, Set: set}))
+	p := ProvenSet{Policy: r.ProvesFor(), Rollout: r.ID, Direct: r.Origin == rollout.OriginDirect, Ended: at, Since: at, Set: set}
+	if r.Origin != "" {
+		p.Pending = Uncounted
+	}
+	kept := without(s.provenSets, func(p ProvenSet) bool { return p.Pending != "" && s.rollouts[p.Rollout] == nil })
+	s.provenSets = trimProven(append(kept, p))
 }
 
 // trimProven keeps the sets within their limit. The oldest lose their dependencies first, which
@@ -114,21 +124,32 @@ func (s *State) disprove(drop func(*ProvenSet, packages.Entry) bool) {
 // enough: the revert of an operator who is limited to some hosts makes none.
 func (s *State) disproveFor(r *rollout.Rollout, releases []packages.Release) {
 	s.disprove(func(p *ProvenSet, e packages.Entry) bool {
-		return p.Policy == r.Policy.Name && slices.Contains(releases, e.Release)
+		samePolicy := p.Policy != "" && p.Policy == r.ProvesFor()
+		return (samePolicy || p.Rollout == r.ID) && slices.Contains(releases, e.Release)
 	})
 }
 
 // undoneUpdates returns the updates that enough hosts have failed with to block them, in no order. It also
 // counts failures after the watch period: those block nothing, but such an update must not be promoted.
-func (s *State) undoneUpdates() (out []packages.Release) {
-	failed := map[packages.Release]int{}
+func (s *State) undoneUpdates(r *rollout.Rollout) (out []packages.Release) {
+	failed, own := map[packages.Release]int{}, map[packages.Release]int{}
 	for _, h := range s.hosts {
 		for _, x := range h.Rejected {
-			failed[x.Release]++
+			if !x.Local {
+				failed[x.Release]++
+			}
+			if x.Tester == r.Tester() {
+				own[x.Release]++
+			}
 		}
 	}
 	for release, n := range failed {
 		if t := s.Updates.Of(release); t != nil && n >= gate.RevertHosts && n*claimWeight >= t.Healthy {
+			out = append(out, release)
+		}
+	}
+	for release, n := range own {
+		if t := s.Updates.Of(release).Own(r); t != nil && n >= gate.RevertHosts && n*claimWeight >= t.Healthy {
 			out = append(out, release)
 		}
 	}
@@ -138,16 +159,15 @@ func (s *State) undoneUpdates() (out []packages.Release) {
 // KnowsSource reports whether the value of packages.from names anything, now or in the past.
 func (s *State) KnowsSource(from string) bool {
 	return s.Standing[from] != nil || s.rollouts[from] != nil ||
-		slices.ContainsFunc(s.Rollouts(), func(r *rollout.Rollout) bool { return r.Policy.Name == from }) ||
+		slices.ContainsFunc(s.Rollouts(), func(r *rollout.Rollout) bool { return r.ProvesFor() == from }) ||
 		slices.ContainsFunc(s.provenSets, func(p ProvenSet) bool { return p.Policy == from || p.Rollout == from })
 }
 
 // ProvenSets is a copy of all that was proven. It may be read outside of the event loop.
 type ProvenSets struct {
-	sets     []ProvenSet
-	blocks   Blocks
-	disputed map[packages.Release]bool
-	// names are the stored policies whose names look like the ID of a rollout.
+	sets   []ProvenSet
+	blocks Blocks
+	// names are those of the stored policies.
 	names map[string]bool
 }
 
@@ -156,35 +176,31 @@ func (s *State) ProvenSets(now time.Time) ProvenSets {
 	if len(s.provenSets) == 0 {
 		return ProvenSets{}
 	}
-	all := ProvenSets{slices.Clone(s.provenSets), s.Blocks(), map[packages.Release]bool{}, map[string]bool{}}
+	all := ProvenSets{slices.Clone(s.provenSets), s.Blocks(), map[string]bool{}}
 	for i := range all.sets {
 		all.sets[i].Since = all.sets[i].sinceAt(now)
 	}
 	slices.SortStableFunc(all.sets, func(a, b ProvenSet) int { return a.Since.Compare(b.Since) })
-	for source, records := range s.Updates {
-		for _, t := range records {
-			if t.Disputed() {
-				all.disputed[packages.ReleaseOf(source, t.Version)] = true
-			}
-		}
-	}
 	for name := range s.Standing {
-		if IsID(name) {
-			all.names[name] = true
-		}
+		all.names[name] = true
 	}
 	return all
 }
 
 // OfPolicy returns the sets of one policy, oldest first.
 func (all ProvenSets) OfPolicy(name string) []ProvenSet {
-	return without(all.sets, func(p ProvenSet) bool { return p.Policy != name })
+	return without(all.sets, func(p ProvenSet) bool { return !all.belongs(&p, name) || p.Pending != "" })
+}
+
+// belongs reports whether a set counts for a policy's name.
+func (all ProvenSets) belongs(p *ProvenSet, name string) bool {
+	return p.Policy == name && (!p.Direct || !all.names[name])
 }
 
 // Proofs are the versions that one policy or rollout has proven, and that are not blocked.
 type Proofs struct {
 	bySource map[provenSource][]ProvenPackage
-	disputed map[packages.Release]bool
+	minority map[packages.Release]bool
 }
 
 type provenSource struct {
@@ -200,15 +216,17 @@ type ProvenPackage struct {
 
 // By returns the proofs of the policy or rollout that packages.from names.
 func (all ProvenSets) By(from string) *Proofs {
-	out := &Proofs{map[provenSource][]ProvenPackage{}, all.disputed}
+	out := &Proofs{map[provenSource][]ProvenPackage{}, map[packages.Release]bool{}}
 	byID := IsID(from) && !all.names[from]
 	for i := range all.sets {
 		p := &all.sets[i]
-		if byID && p.Rollout != from || !byID && p.Policy != from {
+		if byID && p.Rollout != from || !byID && !all.belongs(p, from) {
 			continue
 		}
 		for _, e := range p.Set.Entries() {
-			if _, blocked := all.blocks.Of(e.Release, e.Package); !blocked {
+			if p.Pending != "" {
+				out.minority[e.Release] = out.minority[e.Release] || !e.Dependency
+			} else if _, blocked := all.blocks.Of(e.Release, e.Package); !blocked {
 				key := provenSource{p.Set.Platform, e.Release.Source()}
 				out.bySource[key] = append(out.bySource[key], ProvenPackage{e, p})
 			}
@@ -239,9 +257,8 @@ func (p *Proofs) Allows(on packages.Platform, release packages.Release, dependen
 	return !since.IsZero() && !since.After(by)
 }
 
-// Disputed reports whether hosts have failed with an update, and no canary has cleared it since.
-// No new rollout takes it, but one that has frozen it goes on to test it again.
-func (p *Proofs) Disputed(release packages.Release) bool { return p.disputed[release] }
+// LacksMajority reports whether an update has passed all waves, but on too few hosts.
+func (p *Proofs) LacksMajority(release packages.Release) bool { return p.minority[release] }
 
 // Dropped reports whether a finding says that a host's archives no longer have a proven version, or lack that of another shard.
 // A lagging mirror cannot be the cause, because no host is ordered more than it is offered.

@@ -190,6 +190,8 @@ type Change struct {
 	Few bool `json:"-"` // see Command
 	// Scope is set by the change that aborts or reverts the rollout.
 	Scope *rollout.Scope `json:"scope,omitempty"`
+	// Local is set if what the change blocks binds only the hosts of the rollout.
+	Local bool `json:"local,omitempty"`
 	// Cleared are the bundles that a revert does not block.
 	Cleared []bundle.Digest `json:"cleared,omitempty"`
 }

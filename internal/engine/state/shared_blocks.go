@@ -83,5 +83,8 @@ func (b Bad) Origin() string {
 	if b.Shard != "" {
 		return "by shard " + b.Shard
 	}
+	if b.Hosts != "" {
+		return "on hosts with " + b.Hosts + " since rollout " + b.Rollout
+	}
 	return "since rollout " + b.Rollout
 }

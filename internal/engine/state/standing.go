@@ -20,6 +20,8 @@ type StoredPolicy struct {
 	By      string    `json:"by"`
 	Person  string    `json:"person,omitempty"`
 	Applied time.Time `json:"applied"`
+	// Limited is set if a key that is limited to some hosts applied the text.
+	Limited bool `json:"limited,omitempty"`
 	// Suspended says who suspended the policy, and why. It is "" for an active one.
 	Suspended string `json:"suspended,omitempty"`
 	// Requested is set while a run is due regardless of the schedule.
@@ -97,6 +99,8 @@ type PolicyChange struct {
 	At   time.Time `json:"at"`
 	// Text is the policy, for Apply.
 	Text string `json:"text,omitempty"`
+	// Limited is that of StoredPolicy, for Apply.
+	Limited bool `json:"limited,omitempty"`
 	// Due is Policy.Requested after Apply. For Stuck it means that the run is still retried.
 	Due    bool        `json:"due,omitempty"`
 	Code   reason.Code `json:"code,omitempty"`
@@ -156,6 +160,7 @@ func (all Policies) Change(c PolicyChange, who Actor, rollout string) error {
 			all[c.Name] = p
 		}
 		p.Text, p.By, p.Person, p.Applied = c.Text, who.By, who.Person, c.At
+		p.Limited = c.Limited
 		p.Requested, p.Handled, p.Outcome = c.Due, c.At, PolicyOutcome{}
 	case PolicyRun:
 		p.Requested, p.Requester, p.Outcome = true, who, PolicyOutcome{}

@@ -50,6 +50,8 @@ type State struct {
 	touched    []HostChange         // see TakeChanges; not stored
 	shelf      policy.Shelf
 	ahead      Command // see Expect
+
+	localBlocks LocalBlocks
 }
 
 // HostChange is a host that a record was about, as it is now.

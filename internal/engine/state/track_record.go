@@ -23,6 +23,8 @@ type TrackRecord struct {
 	Claims    int            `json:"claims,omitempty"`
 	Claimants []fleet.HostID `json:"claimants,omitempty"`
 	Symptom   string         `json:"symptom,omitempty"`
+	// Testers has the counts of each policy alone, by Rollout.Tester. They include what does not count for the fleet.
+	Testers map[string]*TrackRecord `json:"testers,omitempty"`
 	// At is when it last changed.
 	At time.Time `json:"at"`
 }
@@ -104,7 +106,7 @@ func (t *TrackRecord) pass(r *rollout.Rollout, on packages.Platform) *Pass {
 		return nil
 	}
 	for i := range t.Passes {
-		if p := &t.Passes[i]; p.Platform == on && p.Policy == r.Policy.Name && p.Target == r.Policy.Target.Name {
+		if p := &t.Passes[i]; p.Platform == on && p.Policy == r.Tester() && p.Target == r.Policy.Target.Name {
 			return p
 		}
 	}
@@ -134,17 +136,17 @@ func (t *TrackRecord) Final(r *rollout.Rollout, on packages.Platform, now time.T
 // NeedsCanary reports whether a rollout may give the update to only one host at a time.
 func (t *TrackRecord) NeedsCanary(r *rollout.Rollout, on packages.Platform) bool {
 	p := t.pass(r, on)
-	return p == nil || t.Disputed() && p.Complete.IsZero()
+	return p == nil || t.For(r).Disputed() && p.Complete.IsZero()
 }
 
 // CanaryFor returns the canary whose result a rollout has to wait for before it gives an update to
-// another host, or nil. It may be one of another rollout, unless that is held or paused.
+// another host, or nil. It may be one of another rollout, unless that is held, paused or limited.
 func (s *State) CanaryFor(r *rollout.Rollout, on packages.Platform, release packages.Release) *rollout.Canary {
 	if c := r.CanaryOf(on, release); c != nil || !s.Updates.Of(release).NeedsCanary(r, on) {
 		return c
 	}
 	for _, id := range s.RolloutIDs {
-		if c := s.rollouts[id].CanaryOf(on, release); c != nil && s.Permits(id) {
+		if c := s.rollouts[id].CanaryOf(on, release); c != nil && s.Permits(id) && !s.rollouts[id].Limited {
 			return c
 		}
 	}
@@ -165,9 +167,14 @@ func (s *State) activeCanaries() (n int) {
 func (s *State) notePass(r *rollout.Rollout, c rollout.Canary, at time.Time) {
 	for _, release := range c.Releases {
 		t := s.Updates.edit(release, at)
-		t.Claims, t.Claimants, t.Symptom = 0, nil, ""
+		if !r.Limited {
+			t.clearClaims()
+		}
+		if own := t.Own(r); own != nil {
+			own.clearClaims()
+		}
 		if t.pass(r, c.Platform) == nil {
-			t.Passes = append(t.Passes, Pass{Policy: r.Policy.Name, Target: r.Policy.Target.Name, Platform: c.Platform})
+			t.Passes = append(t.Passes, Pass{Policy: r.Tester(), Target: r.Policy.Target.Name, Platform: c.Platform})
 		}
 		if r.Phase == rollout.PhaseComplete {
 			t.pass(r, c.Platform).Complete = at
@@ -183,33 +190,65 @@ func (s *State) noteComplete(r *rollout.Rollout, at time.Time) {
 	for i := range r.Sets {
 		for _, e := range r.Sets[i].Entries() {
 			t := s.Updates.Of(e.Release)
-			if p := t.pass(r, r.Sets[i].Platform); p != nil && p.Complete.IsZero() && !t.Disputed() {
+			if p := t.pass(r, r.Sets[i].Platform); p != nil && p.Complete.IsZero() && !t.For(r).Disputed() {
 				p.Complete = at
 			}
 		}
 		s.noteProven(r, r.Sets[i].Platform, func(release packages.Release) bool {
 			t := s.Updates.Of(release)
-			return t.pass(r, r.Sets[i].Platform) != nil && !t.Disputed()
+			if r.Origin == "" {
+				return t.pass(r, r.Sets[i].Platform) != nil && !t.Disputed()
+			}
+			return t.pass(r, r.Sets[i].Platform) != nil && !s.UpdateBlockedFor(r, release)
 		}, at)
 	}
 	s.Updates.prune()
 	s.allowed++
 }
 
-// noteClaim counts a host that failed with an update.
-func (s *State) noteClaim(r *rollout.Rollout, release packages.Release, id fleet.HostID, symptom string, at time.Time) {
+// noteClaim counts a host that failed with an update. A local claim counts only for the rollout's policy.
+func (s *State) noteClaim(r *rollout.Rollout, release packages.Release, f rollout.Finding, local bool, at time.Time) {
 	t := s.Updates.edit(release, at)
-	if t.Claims, t.Symptom = t.Claims+1, cmp.Or(t.Symptom, symptom); len(t.Claimants) < maxClaimants {
-		t.Claimants = append(t.Claimants, id)
+	if !local {
+		t.addClaim(f)
 	}
-	if _, blocked := s.BadTargets[updateKey(release)]; t.Confirmed() && !blocked && !slices.ContainsFunc(s.Confirmed, func(c Confirmed) bool { return c.Release == release }) {
-		s.Confirmed = append(s.Confirmed, Confirmed{release, r.ID})
+	hasOwnChecks := r.Partial() && len(r.Policy.Checks) > 0
+	if local || hasOwnChecks {
+		t.editOwn(r).addClaim(f)
+	}
+	switch own := (Confirmed{release, r.ID, true}); {
+	case s.UpdateBlocked(release) || slices.ContainsFunc(s.Confirmed, func(c Confirmed) bool { return c.Release == release && !c.Local }):
+	case !local && t.Confirmed():
+		s.Confirmed = append(s.Confirmed, Confirmed{Release: release, Rollout: r.ID})
+	case t.Own(r).Confirmed() && !s.UpdateBlockedFor(r, release) && !slices.Contains(s.Confirmed, own):
+		s.Confirmed = append(s.Confirmed, own)
 	}
 	s.allowed++
+}
+
+func (t *TrackRecord) addClaim(f rollout.Finding) {
+	t.Claims, t.Symptom = t.Claims+1, cmp.Or(t.Symptom, f.Detail)
+	if len(t.Claimants) < maxClaimants {
+		t.Claimants = append(t.Claimants, f.Host)
+	}
+}
+
+func (t *TrackRecord) clearClaims() { t.Claims, t.Claimants, t.Symptom = 0, nil, "" }
+
+// blockConfirmed applies UpdateBlocked.
+func (s *State) blockConfirmed(e UpdateEvent, at time.Time) {
+	s.Confirmed = without(s.Confirmed, func(c Confirmed) bool {
+		return c.Release == e.Release && (!e.Local || c == Confirmed{e.Release, e.Rollout, true})
+	})
+	if r := s.rollouts[e.Rollout]; r != nil || !e.Local {
+		s.block(r, e.Local, Bad{Rollout: e.Rollout, Reason: e.Reason, At: at}, func(s *State, bad Bad) { s.blockUpdates([]packages.Release{e.Release}, bad) })
+	}
 }
 
 // Confirmed is a bad update that the next record blocks.
 type Confirmed struct {
 	Release packages.Release `json:"release"`
 	Rollout string           `json:"rollout"`
+	// Local is set if the block binds only the hosts of the rollout.
+	Local bool `json:"local,omitempty"`
 }

@@ -33,7 +33,7 @@ func (h *Host) PolicyChecks(ctx context.Context, all wire.HealthChecks) []string
 	for i, c := range all {
 		running.Go(func() {
 			if err := h.policyCheck(ctx, c); err != nil {
-				failures[i] = fmt.Sprintf("check %s: %v", c, err)
+				failures[i] = c.Failure(err.Error())
 			}
 		})
 	}

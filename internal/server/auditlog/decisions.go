@@ -133,6 +133,9 @@ func updateEntries(r state.Record) (out []audit.Entry) {
 	for _, e := range r.Updates {
 		switch e.Kind {
 		case state.UpdateBlocked:
+			if e.Local {
+				e.Reason += " (blocked only on the hosts of rollout " + e.Rollout + ")"
+			}
 			out = append(out, audit.Entry{What: "update.blocked", Target: string(e.Release), Reason: e.Reason})
 		case state.BlockAdopted: // the shard that made the block has sent the notification
 			why := "unblocked in another shard"

@@ -145,7 +145,7 @@ func (h *host) appendKey(key []byte, now time.Time, sets map[history.Needs]int) 
 	if a := h.Aside; a != nil {
 		add("aside", string(a.Code), a.Rollout)
 	}
-	add(string(h.PolicyChecks))
+	add(string(h.PolicyChecks), strconv.Itoa(len(h.Scopes)), string(h.Scopes))
 	for _, f := range h.FailedChecks {
 		add("checks", f.Key, f.Rollout, f.Reason, strconv.FormatBool(f.Retry.IsZero()))
 	}

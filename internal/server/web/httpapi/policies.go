@@ -107,6 +107,21 @@ func (o *API) policyNamed(r *http.Request, name string) (api.StoredPolicy, error
 	return api.StoredPolicy{}, &server.RefusedError{Code: reason.NotFound, NotFound: true, Reason: fmt.Sprintf("no stored policy is named %.100q", name), Hint: `run "afloat policy list"`}
 }
 
+// withinFollowers refuses a new policy that would prove versions for hosts outside the caller's scope.
+func (o *API) withinFollowers(r *http.Request, name string) error {
+	if limit(r) == "" {
+		return nil
+	}
+	all, err := o.policies(r, audit.Actor{})
+	for _, other := range all {
+		if p, err := command.ParseStored(other.Policy); err == nil && p.Packages.From == name && o.within(r, p.Select) != nil {
+			return outside(fmt.Sprintf("permission denied: the key is limited to hosts with %s, and policy %s installs what %s proves", limit(r), p.Name, name),
+				"choose another name, or ask an administrator to store the policy first")
+		}
+	}
+	return err
+}
+
 // storePolicy needs o.editing to be locked.
 func (o *API) storePolicy(r *http.Request, who audit.Actor, req api.ApplyPolicyRequest) (api.AppliedPolicy, error) {
 	req.Policy = policy.Respell(req.Policy)
@@ -119,6 +134,9 @@ func (o *API) storePolicy(r *http.Request, who audit.Actor, req api.ApplyPolicyR
 	switch {
 	case isNotFound(err):
 		out.Result = "created"
+		if err := o.withinFollowers(r, p.Name); err != nil {
+			return out, err
+		}
 	case err != nil:
 		return out, err
 	case command.SamePolicy(old.Policy, req.Policy):
@@ -143,7 +161,7 @@ func (o *API) storePolicy(r *http.Request, who audit.Actor, req api.ApplyPolicyR
 		return out, nil
 	}
 	if out.Result != "unchanged" {
-		change := state.PolicyChange{Name: p.Name, Kind: state.PolicyApply, Text: req.Policy, Due: p.Schedule.Once() || p.Schedule.Continuous()}
+		change := state.PolicyChange{Name: p.Name, Kind: state.PolicyApply, Text: req.Policy, Limited: limit(r) != "", Due: p.Schedule.Once() || p.Schedule.Continuous()}
 		_, err = o.server.Command(r.Context(), who, state.Command{Verb: state.Policy, Standing: &change})
 		if refused, ok := errors.AsType[*server.RefusedError](err); ok && refused.Code == reason.NothingToDo { // another request was first
 			out.Result = "unchanged"

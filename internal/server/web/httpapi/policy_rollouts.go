@@ -39,7 +39,9 @@ func (o *API) unfinishedOf(r *http.Request, name string) ([]api.PolicyRollout, e
 // works on a copy, which it makes only if some policy can find anything.
 func (o *API) addOutlooks(r *http.Request, all []api.StoredPolicy) error {
 	var blocks bool
-	if err := o.server.Inspect(r.Context(), func(s *state.State, _ *inventory.Inventory, _ time.Time) { blocks = len(s.BadTargets) > 0 }); err != nil {
+	if err := o.server.Inspect(r.Context(), func(s *state.State, _ *inventory.Inventory, _ time.Time) {
+		blocks = len(s.BadTargets)+len(s.LocalBlocks()) > 0
+	}); err != nil {
 		return err
 	}
 	parsed := map[*api.StoredPolicy]*policy.Policy{}

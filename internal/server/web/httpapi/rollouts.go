@@ -38,7 +38,7 @@ func (o *API) start(r *http.Request, who audit.Actor, req api.StartRolloutReques
 	if err != nil {
 		hot = nil // the start itself is refused, and audited
 	}
-	started, err := o.Command(r, who, state.Command{Verb: state.Start, Policy: req.Policy, Supersede: req.Supersede})
+	started, err := o.Command(r, who, state.Command{Verb: state.Start, Policy: req.Policy, Supersede: req.Supersede, Few: limit(r) != ""})
 	started.Hot = hot
 	return started, err
 }

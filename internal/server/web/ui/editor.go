@@ -244,7 +244,7 @@ func (p *Pages) carryOut(r *http.Request, s session, v editorView) (string, erro
 		if err := p.api.WithinPolicy(r, v.YAML); err != nil {
 			return "", err
 		}
-		id, err := p.server.Command(r.Context(), s.who, state.Command{Verb: state.Start, Policy: v.YAML})
+		id, err := p.server.Command(r.Context(), s.who, state.Command{Verb: state.Start, Policy: v.YAML, Few: httpapi.Unlimited(r) != nil})
 		return "/rollouts/" + id, err
 	}
 	applied, err := p.api.ApplyPolicy(r, s.who, v.Policy.Name, v.YAML, v.Revision)
