@@ -127,6 +127,8 @@ type Work struct {
 	// Blocked counts the hosts that may need the target but cannot take it now, and Blocker is the first one's reason.
 	Blocked int
 	Blocker *eligible.Blocker
+	// Listed counts those of them that status lists for a cause of their own, and Selected all hosts with an agent.
+	Listed, Selected int
 	// Reverted is the reason of a host that needs only a vendor's level which was reverted, or nil.
 	Reverted *eligible.Blocker
 }
@@ -137,7 +139,11 @@ func Pending(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.
 	terms := eligible.NewTerms(s, v, eligible.Draft(s, v, p, now), now)
 	for _, id := range v.Hosts() {
 		h := v.Host(id)
-		if !p.Select.Matches(h.Labels) || eligible.Agentless(h) != nil || s.Host(id).Gone != "" || terms.OutsideFeed(h) {
+		if !p.Select.Matches(h.Labels) || eligible.Agentless(h) != nil || s.Host(id).Gone != "" {
+			continue
+		}
+		w.Selected++
+		if terms.OutsideFeed(h) {
 			continue
 		}
 		switch task, b := terms.Offer(h, now); {
@@ -153,6 +159,9 @@ func Pending(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.
 		case !terms.Has(h):
 			if w.Blocked++; w.Blocker == nil {
 				w.Blocker = b
+			}
+			if hasOwnStatusItem(b) {
+				w.Listed++
 			}
 		}
 	}

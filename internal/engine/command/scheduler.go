@@ -315,7 +315,7 @@ func (a *attempt) start(supersede ...string) state.Record {
 	case code == reason.AwaitingBundle || code != "" && work.Blocked == 0:
 		return a.idle(code, why)
 	case work.Blocked > 0:
-		return a.blocked(reason.HostsNotReady, fmt.Sprintf("%s may need the change but cannot take it; first reason: %s", humanize.Count(work.Blocked, "host"), work.Blocker.Reason))
+		return a.hostsNotReady(work)
 	case err != nil:
 		return a.idle(cmp.Or(refused.Cause, refused.Code), refused.Reason)
 	}
@@ -382,7 +382,7 @@ func (a *attempt) record(c state.PolicyChange) state.Record {
 func (a *attempt) retryAfter(c state.PolicyChange) time.Time {
 	switch {
 	case a.err != nil:
-	case c.Kind == state.Stuck && !c.Queued && !a.stored.NextRun(a.parsed.Schedule).After(a.wall):
+	case givesUp(c) && !a.stored.NextRun(a.parsed.Schedule).After(a.wall):
 		return a.parsed.Schedule.Retry(a.wall)
 	case c.Kind == state.Stuck, c.Kind == state.Blocked, c.Kind == state.Idle && c.Code == reason.RunMissed:
 		return a.stored.Retry
