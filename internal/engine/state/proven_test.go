@@ -33,6 +33,7 @@ func TestRevertEndsProof(t *testing.T) {
 				apply(&Command{Verb: Start, Rollout: id, Policy: "name: staging\ntarget: {packages: security}\nwaves: [{size: 100%}]\n", Sets: []packages.Set{set}})
 				s.Rollout(id).NoteUsed(0)
 				s.noteProven(s.Rollout(id), on, func(packages.Release) bool { return true }, now)
+				s.applyCount(UpdateEvent{Rollout: id, Platform: on, Count: &ProofCount{Majority: s.Rollout(id).Releases()}}, now)
 			}
 			if c.revert != nil {
 				apply(c.revert)
