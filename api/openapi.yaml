@@ -6423,6 +6423,11 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/PlannedReboot"
+        limited_by:
+          description: "`limited_by` has the text of each stored policy whose budgets, quorum or freezes protect selected hosts, by name."
+          type: object
+          additionalProperties:
+            type: string
         refused:
           description: "`refused` is the reason why the rollout could not start now, if there is one."
           allOf:

@@ -57,6 +57,8 @@ type PolicyCheck struct {
 	ErrorBudget *ErrorBudget `json:"error_budget,omitempty"`
 	// Reboots says how the hosts would reboot, if the policy allows kexec or soft reboots.
 	Reboots []PlannedReboot `json:"reboots,omitempty"`
+	// LimitedBy has the text of each stored policy whose budgets, quorum or freezes protect selected hosts, by name.
+	LimitedBy map[string]string `json:"limited_by,omitempty"`
 	// Refused is the reason why the rollout could not start now, if there is one.
 	Refused *ErrorResponse `json:"refused,omitempty"`
 }

@@ -15,16 +15,26 @@ import (
 
 var errNoPrometheus = errors.New("the server has no Prometheus URL; restart it with --prometheus URL")
 
-// dueLoads returns the load queries that are due, and drops the readings that no rollout uses.
+// dueLoads returns the load queries that are due, and drops the readings that no rollout or stored policy uses.
 func dueLoads(s *state.State, v *inventory.Inventory, now time.Time) (due []policy.LoadQuery) {
 	kept := plan.Loads{}
-	for _, r := range s.Active() {
-		for _, q := range r.Policy.LoadQueries() {
-			if _, seen := kept[q]; !seen && now.Sub(v.Loads[q].At) >= budgetEvery {
+	keep := func(budgets []policy.Budget) {
+		for i := range budgets {
+			q := budgets[i].LoadQuery
+			if _, seen := kept[q]; seen || !budgets[i].Measured() {
+				continue
+			}
+			if now.Sub(v.Loads[q].At) >= budgetEvery {
 				due = append(due, q)
 			}
 			kept[q] = v.Loads[q]
 		}
+	}
+	for _, r := range s.Active() {
+		keep(r.Policy.Budgets)
+	}
+	for _, l := range s.Limits() {
+		keep(l.Budgets)
 	}
 	v.Loads = kept
 	return due

@@ -22,6 +22,7 @@ type policyCheck struct {
 	start  state.Command
 	target error // why no host could get the target now
 	out    *api.PolicyCheck
+	limits []*policy.Limits // set by findLimits
 }
 
 // examine collects the warnings. It fails if the policy's target or hosts do not exist, and once ctx ends.
@@ -67,6 +68,19 @@ func (c *policyCheck) examine(ctx context.Context, shard plan.Name) error {
 	return cmp.Or(command.Check(s, v, c.start), context.Cause(ctx))
 }
 
+// findLimits adds the stored limits that protect the policy's hosts. replaces is set if the policy
+// takes the place of a stored one of its name.
+func (c *policyCheck) findLimits(replaces bool) {
+	neighbours := explain.Neighbours(c.State, c.Inventory, c.start.Parsed, replaces)
+	c.out.Hot = append(c.out.Hot, explain.LimitNotes(c.start.Parsed, neighbours, c.Inventory.Wall(c.Now))...)
+	c.out.LimitedBy = map[string]string{}
+	for _, n := range neighbours {
+		if l := n.Limits(); l != nil {
+			c.limits, c.out.LimitedBy[n.Name] = append(c.limits, l), c.State.Standing[n.Name].Text
+		}
+	}
+}
+
 // remedies returns what the policy would do to each host. If its target is no CVE, hosts that simply get it are left out.
 func (c *policyCheck) remedies() map[string]api.Remedy {
 	remedies := explain.Exceptions
@@ -85,7 +99,7 @@ func (c *policyCheck) refusal(supersede []string) error {
 
 // forecast plays the policy ahead, with the remedies that were found.
 func (c *policyCheck) forecast(took []api.ActionDurations, from time.Time) (view.Plan, error) {
-	sel, err := fleet.ParseSelector(view.Concerned(c.start.Parsed))
+	sel, err := fleet.ParseSelector(view.Concerned(c.start.Parsed, c.limits))
 	if err != nil {
 		return view.Plan{}, err
 	}
@@ -93,5 +107,5 @@ func (c *policyCheck) forecast(took []api.ActionDurations, from time.Time) (view
 	if err != nil {
 		return view.Plan{}, err
 	}
-	return view.PlanOf(p, c.Hosts(sel), c.out.Remedies, 0, took, from), nil
+	return view.PlanOf(p, c.Hosts(sel), c.out.Remedies, 0, took, from, c.limits...), nil
 }

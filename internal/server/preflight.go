@@ -29,6 +29,7 @@ const (
 func (s *Server) StartWarnings(ctx context.Context, text string) ([]string, error) {
 	var unable []string
 	out, err := s.examine(ctx, forStart, text, func(c *policyCheck) error {
+		c.findLimits(false)
 		unable = explain.Unable(c.State, c.Inventory, c.start.Parsed, c.Now)
 		return nil
 	})
@@ -39,6 +40,7 @@ func (s *Server) StartWarnings(ctx context.Context, text string) ([]string, erro
 func (s *Server) StoreWarnings(ctx context.Context, text string) ([]string, error) {
 	var more []string
 	out, err := s.examine(ctx, forStart, text, func(c *policyCheck) error {
+		c.findLimits(true)
 		more = append(explain.Unable(c.State, c.Inventory, c.start.Parsed, c.Now), command.StoredWarnings(c.State, c.Inventory, c.start.Parsed, c.Now)...)
 		return nil
 	})
@@ -70,6 +72,7 @@ func (s *Server) Forecast(ctx context.Context, text string, took []api.ActionDur
 
 // judge adds what a start would do to each host, and why it would be refused now.
 func (s *Server) judge(c *policyCheck, supersede []string) error {
+	c.findLimits(!c.start.Parsed.Schedule.Once()) // a policy with a schedule is meant to be stored
 	c.out.Remedies = c.remedies()
 	err := cmp.Or(s.refuseIfStopped(), asRefusal(c.refusal(supersede)))
 	if refused, ok := errors.AsType[*problem.RefusedError](err); ok {

@@ -55,7 +55,11 @@ Exit codes:
 		if checked.Packages != nil {
 			source = policy.ForPackageCVE(source)
 		}
-		hosts, err := cmdutil.Dial(*socket).Hosts(cmd.Context(), view.Concerned(p))
+		stored, err := view.SharedLimits(checked.LimitedBy)
+		if err != nil {
+			return err
+		}
+		hosts, err := cmdutil.Dial(*socket).Hosts(cmd.Context(), view.Concerned(p, stored))
 		if err != nil {
 			return err
 		}
@@ -69,7 +73,7 @@ Exit codes:
 		if *assumeReady && !p.Target.CVE {
 			checked.Remedies = nil
 		}
-		f := view.PlanOf(p, hosts, checked.Remedies, *takes, took, cmdutil.Now())
+		f := view.PlanOf(p, hosts, checked.Remedies, *takes, took, cmdutil.Now(), stored...)
 		f.Hot, f.Refused, f.Packages, f.ErrorBudget = checked.Hot, checked.Refused, checked.Packages, checked.ErrorBudget
 		f.Reboots = checked.Reboots
 		if view.UsesBundles(p) {

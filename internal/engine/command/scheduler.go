@@ -140,7 +140,7 @@ func (a *attempt) decide() state.Record {
 			return a.idle(reason.PackageUnproven, "the versions for the catch-up run are no longer proven")
 		}
 		return a.recovered()
-	case frozen(a.parsed, a.wall) != "": // versions that were picked now would be old by its end
+	case frozen(a.parsed, a.wall) != "" && !a.hasEmergency(): // versions that were picked now would be old by its end
 		return a.queue(reason.OutsideWindow, frozen(a.parsed, a.wall))
 	case !p.Requested && !schedule.Open(a.wall) && p.Outcome.Queued: // it keeps its place
 		if p.Outcome.Code == reason.ShardUnavailable { // and the name of the shard

@@ -10,12 +10,15 @@ import (
 )
 
 // Spare says why the fleet cannot spare a host now that no rollout takes out, "" if it
-// can: a budget of an open rollout that counts the host has no room.
+// can: a stored limit protects it, or a budget of an open rollout that counts it has no room.
 func Spare(s *state.State, v *index.View, id fleet.HostID, now time.Time) string {
 	t := v.At(s, now)
 	i, ok := v.Place(id)
 	if !ok {
 		return "the host is not enrolled"
+	}
+	if b := t.StoredLimitOn(i); b != nil {
+		return b.Text
 	}
 	for _, r := range s.Active() {
 		if b := t.Planner(r).Full(i, t.Now); b != nil {

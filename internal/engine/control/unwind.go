@@ -37,7 +37,7 @@ func (t *turn) unwind() {
 		if r.Phase == rollout.PhaseReverting && !left && !t.full() {
 			t.change(r, rollout.Change{Phase: rollout.PhaseReverted, Reason: t.revertedReason(r)})
 		}
-		if len(t.rec.Reclaims)+len(t.rec.Fallbacks) > 0 {
+		if len(t.rec.Reclaims)+len(t.rec.Fallbacks) > 0 || t.Index.Given == t.rec.Seq {
 			return // the next rollout decides on the hosts' new places
 		}
 	}

@@ -65,6 +65,8 @@ func (t *turn) idle(r *rollout.Rollout, i int) string {
 	switch {
 	case r.Taken(i) > 0:
 		return ""
+	case p.Yields(i):
+		return "its hosts wait for the limits of a stored policy, and follow later"
 	case r.Policy.Waves[i].Select != nil && p.Matching(i) == 0:
 		return "no host matches the wave's selector"
 	case !idle && len(r.Sets) > 0 && p.Room(i) == 0 && !t.awaitsHosts(r, i):

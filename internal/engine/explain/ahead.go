@@ -92,7 +92,7 @@ func aheadBeside(pol *policy.Policy, hosts []plan.Work, others plan.Others, from
 		case h.Done:
 			state = plan.AlreadyDone
 		}
-		run.p.Set(int32(i), plan.Host{Labels: h.Labels, Order: cmp.Or(h.Order, draw(i)), Takes: h.Takes, State: state, Out: h.Out, Observer: h.Observer})
+		run.p.Set(int32(i), plan.Host{Labels: h.Labels, Order: cmp.Or(h.Order, draw(i)), Takes: h.Takes, State: state, Out: h.Out, Observer: h.Observer, Condition: h.Condition})
 	}
 	run.f.Hosts = run.p.Selected()
 	run.play()

@@ -70,8 +70,10 @@ func RestOf(s *state.State, v *index.View, id string, now time.Time) (Rest, bool
 		if p.Deferred(int32(i)) {
 			state, rest.waits = plan.Fit, cmp.Or(rest.waits, p.Blocks[int32(i)].Reason)
 		}
+		task := p.Tasks[i]
 		rest.work = append(rest.work, plan.Work{Labels: p.Labels(x.Status), Order: plan.Order(r.ID, x.Status.ID), Takes: s.OutFor(r, x.Status.Labels, x.Status.Report.BootTook()),
-			Out: p.Out(int32(i)) && !x.Acting, Done: state != plan.Fit, Observer: x.Observer()})
+			Out: p.Out(int32(i)) && !x.Acting, Done: state != plan.Fit, Observer: x.Observer(),
+			Condition: plan.Condition{Harmless: task != nil && !task.Disrupts(), Failing: !x.Acting && x.Status.Failing(t.Now)}})
 	}
 	return rest, true
 }
@@ -83,7 +85,7 @@ func (x Rest) Like(y Rest) bool { return x.waits == y.waits && len(x.pol.Waves) 
 // policyLeft is the rollout's policy with the waves that have hosts to take, by what
 // they still lack. The gate is left out: it is not known what it will see.
 func policyLeft(t *index.Moment, r *rollout.Rollout, p *index.Planner) *policy.Policy {
-	out := *r.Policy
+	out := *p.Policy()
 	out.Gate.OnInconclusive, out.Waves = policy.InconclusiveContinue, nil
 	current, _ := r.Current()
 	for i := current; i < len(r.Waves); i++ {

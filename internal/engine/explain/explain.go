@@ -154,6 +154,9 @@ func whileWaiting(t *index.Moment, r *rollout.Rollout, p *index.Planner, i int32
 		b.Reason = t.Index.ErrorBudget(r, t.Now).Reason()
 		return &b
 	}
+	if b := p.Barred(i); b != nil {
+		return heldByBudget(t, r, b)
+	}
 	w := p.WaveOf(i)
 	if w < 0 {
 		return coded(reason.NotSelected, eligible.KindWave, "", "no wave of rollout %s includes the host", r.ID)

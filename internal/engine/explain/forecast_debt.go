@@ -115,7 +115,7 @@ func (o Owing) Like(p Owing) bool {
 }
 
 func owedBy(s *state.State, v *inventory.Inventory, r *rollout.Rollout, now time.Time) Owing {
-	o := Owing{Of: r.ID, pol: r.Policy.RebootPolicy(), cannot: map[string]int{}}
+	o := Owing{Of: r.ID, pol: r.Policy.RebootPolicy().Under(s.Limits()), cannot: map[string]int{}}
 	o.pol.Waves = o.pol.Waves[1:] // the sample is added to the time
 	pays := s.RebootsOf(r.ID)
 	o.sample = sampleLeft(s, r, pays, now)
@@ -129,6 +129,7 @@ func owedBy(s *state.State, v *inventory.Inventory, r *rollout.Rollout, now time
 			continue
 		}
 		w := plan.Work{Labels: seen.Labels, Order: plan.Order(r.ID, id), Takes: s.RebootTakes(seen.Labels, seen.Report.BootTook()), Out: inventory.Quiet(r, seen, now), Done: true, Observer: seen.Mode != fleet.ModeAct && (h == nil || !h.Phase.Acting())}
+		w.Failing = seen.Failing(now) && (h == nil || !h.Phase.Acting())
 		var due time.Time
 		if h != nil && s.OwedBy(h) == r && r.Policy.Select.Matches(seen.Labels) {
 			due = s.RebootDue(h)

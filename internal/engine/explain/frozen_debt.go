@@ -14,16 +14,19 @@ import (
 
 // FrozenDebt returns a warning if a freeze would push reboots that a live patch puts off past their
 // deadline, or "". patching is the forecast of the live patch for the same hosts and start.
-func FrozenDebt(p *policy.Policy, hosts []plan.Work, patching Forecast, from time.Time) string {
-	if p.Debt.Reboot == 0 || len(p.Freezes) == 0 || len(patching.Times) == 0 {
+func FrozenDebt(p *policy.Policy, hosts []plan.Work, patching Forecast, from time.Time, stored ...*policy.Limits) string {
+	if p.Debt.Reboot == 0 || len(patching.Times) == 0 {
 		return ""
 	}
-	reboots := p.RebootPolicy()
+	reboots := p.RebootPolicy().Under(stored)
+	if len(reboots.Freezes)+len(reboots.FrozenBy) == 0 {
+		return ""
+	}
 	sample := state.UsualBoot + reboots.Waves[0].Soak
 	reboots.Waves = reboots.Waves[1:] // the sample is added to the time
 	work, due := slices.Clone(hosts), make([]time.Duration, len(hosts))
 	for i := range work {
-		work[i].Done, work[i].Takes = true, state.UsualBoot
+		work[i].Done, work[i].Takes, work[i].Harmless = true, state.UsualBoot, false
 	}
 	for _, s := range patching.Times {
 		work[s.Host].Done, due[s.Host] = false, s.Back+p.Debt.Reboot
@@ -38,7 +41,7 @@ func FrozenDebt(p *policy.Policy, hosts []plan.Work, patching Forecast, from tim
 		return n, end
 	}
 	unfrozen := *reboots
-	unfrozen.Freezes = nil
+	unfrozen.Freezes, unfrozen.FrozenBy = nil, nil
 	n, end := late(reboots)
 	if anyway, sooner := late(&unfrozen); n == 0 || n == anyway && end == sooner {
 		return ""

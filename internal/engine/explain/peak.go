@@ -66,7 +66,7 @@ func gather[K comparable](hosts []plan.Work, f Forecast, keys func(i int) []K, w
 	}
 	for i, h := range hosts {
 		for _, k := range keys(i) {
-			if s := of(k); h.Out {
+			if s := of(k); h.Out || h.Failing {
 				s.hosts, s.down = s.hosts+1, s.down+1
 			} else {
 				s.hosts++
@@ -74,7 +74,7 @@ func gather[K comparable](hosts []plan.Work, f Forecast, keys func(i int) []K, w
 		}
 	}
 	for _, t := range f.Times {
-		if hosts[t.Host].Out { // it costs nothing more
+		if hosts[t.Host].Out || hosts[t.Host].Failing { // it costs nothing more
 			continue
 		}
 		for _, k := range keys(int(t.Host)) {

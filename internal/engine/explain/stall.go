@@ -60,17 +60,21 @@ func stalled(t *index.Moment, r *rollout.Rollout) Stall {
 	frees := false // an unfit host becomes fit by itself
 	missed := missedWindow(r, w, t.Inventory.Wall(t.Now), waited)
 	overloaded := missed && loadWastedWindow(t, r, w, waited)
+	borrowed, frozen := p.Borrowed(w), false
 	for n := range t.Index.Hosts {
 		i, x := int32(n), &t.Index.Hosts[n]
 		place := p.State(i)
-		if place != plan.Fit && place != plan.Unfit && place != plan.LivenessUnknown || !mayBeIn(r, w, x.Status.Labels) {
+		wave, lent := borrowed(i)
+		if place != plan.Fit && place != plan.Unfit && place != plan.LivenessUnknown || !lent && !mayBeIn(r, w, x.Status.Labels) {
 			continue
 		}
-		limit, own := p.BlockedIn(w, i, t.Now), p.Blocks[i]
+		limit, own := p.BlockedIn(wave, i, t.Now), p.Blocks[i]
 		if missed {
 			limit = p.Limited(i, t.Now)
 		}
 		switch {
+		case limit != nil && limit.Code == reason.OutsideWindow && limit.Policy != "": // it says nothing about other hosts
+			frozen = frozen || place == plan.Fit
 		case limit != nil && limit.Code == reason.OutsideWindow:
 			return Stall{}
 		case inventory.Quiet(r, x.Status, t.Now) || own != nil && (own.Code == reason.HostOffline || own.Code == reason.HostSetAside):
@@ -93,6 +97,7 @@ func stalled(t *index.Moment, r *rollout.Rollout) Stall {
 	switch {
 	case full != nil && !freesByItself(t, r, full):
 		return Stall{full.Code, heldByBudget(t, r, full).Reason}
+	case frozen:
 	case full == nil && len(absent) > 0:
 		return Stall{reason.RolloutStalled, fmt.Sprintf("wave %s waits for %s offline or set aside: %s", r.Waves[w].Name,
 			humanize.Count(len(absent), "host")+humanize.Plural(len(absent), " that is", " that are"), t.Some(absent))}
@@ -172,7 +177,7 @@ func mayBeIn(r *rollout.Rollout, w int, labels fleet.Labels) bool {
 func freesByItself(t *index.Moment, r *rollout.Rollout, b *plan.Block) bool {
 	for i := range t.Index.Hosts {
 		x := &t.Index.Hosts[i]
-		if why, _ := usesUp(t, r, b, x); why != "" && !inventory.Quiet(r, x.Status, t.Now) && (x.Acting || !x.Out) {
+		if why, _ := usesUp(t, r, b, x); why != "" && !inventory.Quiet(r, x.Status, t.Now) && (x.Acting || !x.Out && !x.Status.Failing(t.Now)) {
 			return true
 		}
 	}

@@ -246,6 +246,8 @@ func (c *counter) byReport(i int32) standing {
 		why := cause{reason.NotStarted, "not started yet"}
 		if p.Deferred(i) {
 			why = cause{p.Blocks[i].Code, p.Blocks[i].Reason}
+		} else if b := p.Barred(i); b != nil {
+			why = cause{b.Code, b.Text}
 		}
 		return lacks(why, r.Phase.Open() && r.Hold.Rule == "")
 	}

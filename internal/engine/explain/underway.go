@@ -206,6 +206,8 @@ func usesUp(t *index.Moment, r *rollout.Rollout, b *plan.Block, x *index.Host) (
 		return "out of rotation", time.Time{}
 	case x.Away(inventory.Quiet(r, x.Status, t.Now)):
 		return "offline", time.Time{}
+	case spec.Unavailable.Quorum && x.Status.Failing(t.Now):
+		return x.Status.Failure(t.Now), time.Time{}
 	case t.Now.Sub(x.InServiceSince()) < spec.Warm:
 		return "warming up", x.InServiceSince().Add(spec.Warm)
 	}
@@ -233,7 +235,11 @@ func counted(r *rollout.Rollout, b *plan.Block, x *index.Host) (policy.Budget, b
 	case "unavailable":
 		return policy.Budget{}, p.Select.Matches(labels) && (!x.Observer() || plan.CountsObservers(p.Select, ""))
 	}
-	for _, budget := range p.Budgets {
+	budgets := p.Budgets
+	if b.Shared != nil {
+		budgets = []policy.Budget{*b.Shared}
+	}
+	for _, budget := range budgets {
 		if budget.Name == b.Budget {
 			return budget, !x.Gone && budget.Select.Matches(labels) && (!x.Observer() || plan.CountsObservers(budget.Select, budget.GroupBy)) &&
 				(budget.GroupBy == "" || budget.Domains > 0 || labels[budget.GroupBy] == b.Group)

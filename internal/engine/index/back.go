@@ -18,7 +18,10 @@ func backwards(p *policy.Policy) *policy.Policy {
 	out.Windows, out.Freezes, out.MinInterval = nil, nil, 0
 	out.Budgets = nil
 	if p.Urgency == policy.Emergency {
-		out.Down, out.Rate = policy.Amount{}, policy.Rate{}
+		out.Rate = policy.Rate{}
+		if !p.Down.Quorum {
+			out.Down = policy.Amount{}
+		}
 	}
 	for _, b := range p.Budgets {
 		if p.Urgency == policy.Emergency && !b.Guards() {

@@ -38,6 +38,9 @@ type Planner struct {
 	// board is the one that it was told of, and unknown what spoke against that then.
 	board   *plan.Board
 	unknown string
+	// limits are the stored ones that it was made with.
+	limits []*policy.Limits
+	quorum quorumWatch
 }
 
 // stage is the part of a rollout's progress on which the eligibility of all hosts depends.
@@ -77,12 +80,14 @@ const revertLoadWait = 30 * time.Minute
 // planner is the one that goes that way. A new one is told of all hosts.
 func (m *Index) planner(r *rollout.Rollout, back bool, now time.Time) *Planner {
 	p := m.planners[way{r.ID, back}]
-	if p == nil || !back && (p.stage != stageOf(r) || p.deferral != m.deferral(r, now)) {
+	if p == nil || !slices.Equal(p.limits, m.state.Limits()) || !back && (p.stage != stageOf(r) || p.deferral != m.deferral(r, now)) {
 		p = m.newPlanner(r, back, now)
 		m.planners[way{r.ID, back}] = p
 		m.stale = m.stale || m.state.Rests(r, now) // no scan has found when its hosts go silent
 	}
 	p.used = now
+	p.SetTime(now)
+	m.watchQuorums(p, now)
 	p.beside(m.view.Board, now)
 	if back {
 		p.WaitForLoadUntil(r.Since.Add(revertLoadWait))
@@ -92,8 +97,12 @@ func (m *Index) planner(r *rollout.Rollout, back bool, now time.Time) *Planner {
 }
 
 func (m *Index) newPlanner(r *rollout.Rollout, back bool, now time.Time) *Planner {
-	p := &Planner{Planner: plan.New(planned(r, back)), Rollout: r, back: back, stage: stageOf(r), sample: map[fleet.HostID]bool{}, Tasks: make([]*eligible.Task, len(m.Hosts)),
+	p := &Planner{Planner: plan.New(m.planned(r, back)), Rollout: r, back: back, stage: stageOf(r), sample: map[fleet.HostID]bool{}, Tasks: make([]*eligible.Task, len(m.Hosts)),
 		Blocks: map[int32]*eligible.Blocker{}, terms: eligible.NewTerms(m.state, m.view, r, now), deferral: m.deferral(r, now)}
+	p.limits, p.quorum = m.state.Limits(), newQuorumWatch(p.Policy())
+	if back {
+		p.Repairs()
+	}
 	p.ShareRate(m.fleetRate)
 	p.Dated(m.basis.known.Calendar)
 	p.Grow(len(m.Hosts))
@@ -110,7 +119,7 @@ func (m *Index) newPlanner(r *rollout.Rollout, back bool, now time.Time) *Planne
 func (m *Index) tell(p *Planner, i int32, now time.Time) {
 	state, out := m.place(p, i, now)
 	h := m.entry(p, m.Hosts[i].Status)
-	h.State, h.Out = state, out
+	h.State, h.Out, h.Condition = state, out, m.condition(p, i, now)
 	p.Set(i, h)
 	m.recall(p, i)
 }
@@ -178,6 +187,7 @@ func (m *Index) refit(i int32, now time.Time) {
 		} else {
 			p.Update(i, state, out)
 		}
+		p.SetCondition(i, m.condition(p, i, now))
 		m.warms(p, i)
 	}
 	if len(m.offers) > 0 { // a fleet in its first rollout pays nothing for them

@@ -19,16 +19,8 @@ func (p *Planner) beside(b *plan.Board, now time.Time) {
 	}
 	if unknown := b.Unknown(now); b != p.board || unknown != p.unknown {
 		p.board, p.unknown = b, unknown
-		p.Beside(b.Beside(planned(p.Rollout, p.back), now))
+		p.Beside(b.Beside(p.Policy(), now))
 	}
-}
-
-// planned is the policy of a rollout, or of its way back.
-func planned(r *rollout.Rollout, back bool) *policy.Policy {
-	if back {
-		return backwards(r.Policy)
-	}
-	return r.Policy
 }
 
 // Post is what this shard has to tell the others of its hosts. guests says that some of them
@@ -54,11 +46,14 @@ func (t *Moment) asks(guests bool) (out []plan.Ask) {
 	}
 	for _, r := range t.State.Rollouts() {
 		if !r.Phase.Over() && (guests || !t.Index.Idle(r)) {
-			ask(r.Policy)
+			ask(t.Index.planned(r, false))
 		}
 		if r.Phase == rollout.PhaseReverting || len(r.Undoing) > 0 {
-			ask(backwards(r.Policy))
+			ask(t.Index.planned(r, true))
 		}
+	}
+	if guests {
+		ask(selfReboot(t.State.Limits()))
 	}
 	return out
 }
@@ -107,6 +102,7 @@ func (x *Host) uses(a plan.Ask, now time.Time) plan.Count {
 	within := func(at time.Time, span time.Duration) bool { return span > 0 && at.After(now.Add(-span)) }
 	out := x.Away(x.Status.QuietFor(a.Silent, now))
 	c := plan.Count{Hosts: 1, Out: one(out), Cold: one(!out && a.Warm > 0 && within(x.InServiceSince(), a.Warm))}
+	c.Failing = one(c.Out+c.Cold == 0 && x.Status.Failing(now))
 	if a.Starts > 0 || a.Disruptions > 0 {
 		for _, start := range x.Decided.Admissions() {
 			c.Starts += one(within(start.At, a.Starts))

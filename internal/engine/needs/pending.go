@@ -48,6 +48,9 @@ func (s *Situation) pendingCourse(fix Fix, updates []Need) Course {
 	course := uncovered("installed updates take effect after a " + string(fix) + ", and no scheduled policy performs it")
 	for _, r := range s.Rollouts {
 		if takes(r.Target, fix) || r.Action == policy.Packages && r.ID == s.Acting && follows(r.Then, fix) {
+			if r.Limit != "" && r.Halt.Code != "" && s.Acting == "" { // the limit stops later runs too
+				return stuck(r.Halt)
+			}
 			course = course.better(s.underRollout(r))
 		}
 	}

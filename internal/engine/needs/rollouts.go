@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
@@ -26,9 +27,14 @@ type Rollout struct {
 	Then packages.Then
 	// Halt is why it starts no host, if it is held, paused or stalled.
 	Halt Cause
+	// Limit is the stored limit that the host waits for, if any.
+	Limit string
 
 	// closed says which window or freeze it waits for, if any.
 	closed string
+	// barred and byLimit are for seenBy.
+	barred  map[fleet.HostID]string
+	byLimit map[string]*Rollout
 	// active is unset once its waves are over. A live patch then still reaches late hosts.
 	active bool
 	sets   []packages.Set
@@ -108,6 +114,7 @@ func (f *Fleet) addRollouts(out *Host, s *state.State, v *inventory.Inventory, h
 		out.Acting = d.Rollout
 	}
 	for _, c := range f.underway {
+		c = c.seenBy(h.ID)
 		r := s.Rollout(c.ID)
 		switch {
 		case r == nil || !r.Policy.Select.Matches(h.Labels):

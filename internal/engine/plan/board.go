@@ -95,14 +95,19 @@ func (b *Board) Unknown(now time.Time) string {
 
 // Beside is what the other shards have in the budgets of a policy.
 func (b *Board) Beside(p *policy.Policy, now time.Time) Others {
-	o := Others{Groups: map[GroupKey]Count{}}
+	o := Others{Groups: map[GroupKey]Count{}, Pending: map[int32]Pending{}}
 	others, unknown := b.Present(), b.Unknown(now)
 	for budget, ask := range b.Own.Asks(p) {
-		o.Unknown, o.TheirTurn = cmp.Or(o.Unknown, unknown), !b.Turn()
+		why := unknown
 		for _, e := range others {
-			if !e.addTo(o.Groups, budget, ask) {
-				o.Unknown = cmp.Or(o.Unknown, fmt.Sprintf("shard %s has not counted its hosts yet", e.Shard))
+			if !e.addTo(o.Groups, budget, ask, budget != whole && p.Budgets[budget].Unavailable.Quorum) {
+				why = cmp.Or(why, fmt.Sprintf("shard %s has not counted its hosts yet", e.Shard))
 			}
+		}
+		if budget == whole || !p.Budgets[budget].Shared() {
+			o.Unknown, o.TheirTurn = cmp.Or(o.Unknown, why), !b.Turn()
+		} else if why != "" || !b.Turn() {
+			o.Pending[budget] = Pending{Why: cmp.Or(why, "another shard is taking hosts out of service right now"), Lasts: unknown != "", Counted: why == ""}
 		}
 	}
 	o.All = o.Groups[GroupKey{Budget: whole}]
@@ -111,13 +116,16 @@ func (b *Board) Beside(p *policy.Policy, now time.Time) Others {
 }
 
 // addTo adds the shard's answer to the groups of a budget, and is false if it has given none.
-func (p Post) addTo(groups map[GroupKey]Count, budget int32, ask Ask) bool {
+func (p Post) addTo(groups map[GroupKey]Count, budget int32, ask Ask, quorum bool) bool {
 	i := slices.IndexFunc(p.Answers, func(a Answer) bool { return a.Ask == ask })
 	if i < 0 {
 		return false
 	}
 	for value, c := range p.Answers[i].Groups {
 		k := GroupKey{Budget: budget, Value: value}
+		if quorum {
+			c.Out += c.Failing
+		}
 		groups[k] = groups[k].Plus(c)
 	}
 	return true

@@ -13,22 +13,24 @@ import (
 
 // group is the hosts of one budget that share the value of its label.
 type group struct {
-	budget  int32
-	total   int32 // hosts, selected or not
-	own     int32 // selected
-	out     int32
-	first   int32  // hosts waiting that go before the later ones
-	work    int64  // seconds that its selected hosts take together
-	level   uint16 // of the time that it needs at least: see Planner.rank
-	touched bool   // the level may be another
-	load    float64
-	reading *LoadReading // nil unless the budget has a load query
-	value   string
-	starts  window // sliding starts
-	slow    window // disruptions over a long time
-	warm    window // back, but cold
-	due     int64  // when its timer goes off, 0 for none
-	far     Count  // what it has in other shards
+	budget    int32
+	total     int32 // hosts, selected or not
+	own       int32 // selected
+	out       int32
+	returning int32  // of those that are out: see Condition
+	failing   int32  // of those that are out, the ones that are only failing
+	first     int32  // hosts waiting that go before the later ones
+	work      int64  // seconds that its selected hosts take together
+	level     uint16 // of the time that it needs at least: see Planner.rank
+	touched   bool   // the level may be another
+	load      float64
+	reading   *LoadReading // nil unless the budget has a load query
+	value     string
+	starts    window // sliding starts
+	slow      window // disruptions over a long time
+	warm      window // back, but cold
+	due       int64  // when its timer goes off, 0 for none
+	far       Count  // what it has in other shards
 }
 
 func (b *group) key() GroupKey { return GroupKey{b.budget, b.value} }
@@ -40,11 +42,13 @@ func (b *group) anyOut() bool { return b.out > 0 || b.far.Out > 0 }
 type kind int32
 
 const (
-	gateCap    kind = iota // unavailable, warm-up, headroom
-	gateDomain             // distinct domains
-	gateStarts             // sliding starts
-	gateSlow               // disruptions over a long time
-	gateOrder              // passive before active
+	gateCap     kind = iota // unavailable, warm-up, headroom
+	gateDomain              // distinct domains
+	gateStarts              // sliding starts
+	gateSlow                // disruptions over a long time
+	gateOrder               // passive before active
+	gateFailing             // gateCap for a host that counts as down itself
+	gateShards              // a shared budget lacks the counts of other shards
 	gates
 )
 
@@ -72,7 +76,7 @@ func newBudgetIndex(budgets []policy.Budget) budgetIndex {
 
 func (x *budgetIndex) byTerm(i int32, s fleet.Selector) bool {
 	for _, t := range s.Terms() {
-		if t.Op != fleet.OpIn {
+		if t.Op != fleet.OpIn || s.UsesFacts() && fleet.IsFact(t.Key) {
 			continue
 		}
 		values := x.byLabel[t.Key]
@@ -168,6 +172,9 @@ type Block struct {
 	Over time.Duration `json:"over_ns,omitempty"`
 	// First: hosts of the group go before it that have not started either.
 	First bool `json:"first,omitempty"`
+	// Policy is the stored policy that a shared limit comes from. Shared is set if that limit is a budget.
+	Policy string         `json:"policy,omitempty"`
+	Shared *policy.Budget `json:"-"`
 }
 
 // limit is how many of the shard's own hosts of a group may be out.
@@ -193,6 +200,20 @@ func (b *group) limit(spec *policy.Budget) int {
 func (p *Planner) shut(g int32, x *host) (kind, int64) {
 	gr := &p.groups[g]
 	spec := &p.policy.Budgets[gr.budget]
+	if !spec.Shared() {
+		return p.shutByCounts(gr, spec, x)
+	}
+	if p.ownerIn(g, x) == nil {
+		return none, 0
+	}
+	pending, waits := p.others.Pending[gr.budget]
+	if k, until := p.shutByCounts(gr, spec, x); !waits || pending.Counted && k != none {
+		return k, until
+	}
+	return gateShards, 0
+}
+
+func (p *Planner) shutByCounts(gr *group, spec *policy.Budget, x *host) (kind, int64) {
 	if spec.Order != "" && x.later && gr.first+gr.far.First > 0 {
 		return gateOrder, 0
 	}
@@ -219,6 +240,13 @@ func (p *Planner) shut(g int32, x *host) (kind, int64) {
 	if spec.Warm > 0 {
 		cold, until = gr.warm.expire(p.now, spec.Warm)
 	}
+	if x.Failing && spec.Unavailable.Quorum { // it may still vote, so the other members must suffice
+		repairable := p.repairs && gr.returning == 0 && gr.far.Out == 0 && int(gr.out-gr.failing)+cold < gr.limit(spec)
+		if int(gr.out)-1+cold >= gr.limit(spec) && !repairable {
+			return gateFailing, until
+		}
+		return none, 0
+	}
 	if int(gr.out)+cold >= gr.limit(spec) {
 		return gateCap, until
 	}
@@ -226,10 +254,9 @@ func (p *Planner) shut(g int32, x *host) (kind, int64) {
 }
 
 // block says for people which budget a host waits for.
-func (p *Planner) block(g int32, k kind, until int64) *Block {
+func (p *Planner) block(name string, g int32, k kind, until int64) *Block {
 	gr := &p.groups[g]
 	spec := &p.policy.Budgets[gr.budget]
-	name := spec.Name
 	if gr.value != "" {
 		name += " (" + spec.GroupBy + " " + gr.value + ")"
 	}
@@ -245,6 +272,8 @@ func (p *Planner) block(g int32, k kind, until int64) *Block {
 		b.Code, b.Over = reason.RateLimitReached, spec.Disruptions.Per
 	case gateOrder:
 		b.First = true
+	case gateShards:
+		b.Code, b.Budget, b.Text = reason.ShardsPending, BlockShards, "budget "+name+": "+p.others.Pending[gr.budget].Why
 	}
 	return b
 }

@@ -135,7 +135,7 @@ func (p *Planner) LoadBlocks() (all []*Block) {
 	for g := range p.groups {
 		gr := &p.groups[g]
 		if code, _ := gr.loadBlock(&p.policy.Budgets[gr.budget]); code != "" && gr.own > 0 {
-			all = append(all, p.block(int32(g), gateCap, 0))
+			all = append(all, p.block(p.policy.Budgets[gr.budget].Name, int32(g), gateCap, 0))
 		}
 	}
 	return all

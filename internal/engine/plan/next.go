@@ -11,17 +11,14 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 )
 
-// Next admits hosts of wave w at now, at most limit, and returns them in the
-// order of admission. Admitted hosts are Taken and out from then on, until
-// Update or Set says otherwise.
-func (p *Planner) Next(w int, now time.Time, limit int) []int32 {
-	p.tick(now)
+// admit is Next for the wave's own hosts.
+func (p *Planner) admit(w int, now time.Time, limit int) []int32 {
 	if open, _, _ := p.dated(w, now); !open || p.others.TheirTurn {
 		return nil
 	}
 	p.arrange(w)
 	slot := p.waveSlot(w)
-	room := min(limit, p.Room(w))
+	room := min(limit, p.ownRoom(w))
 	var out []int32
 	heads := p.heads(slot)
 	for blocked := p.global(); len(out) < room && blocked == nil; {
@@ -33,6 +30,9 @@ func (p *Planner) Next(w int, now time.Time, limit int) []int32 {
 		case k == none:
 			p.take(e.host)
 			out, blocked = append(out, e.host), p.global()
+		case g == resting:
+			p.hosts[e.host].at = resting
+			p.timers.Push(timer{until, e.host, true})
 		default:
 			p.park(e, gateOf(g, k), until)
 		}
@@ -83,7 +83,7 @@ func (p *Planner) tick(now time.Time) {
 	}
 }
 
-// resting marks a host that waits for its own minimum interval.
+// resting marks a host that waits for its own minimum interval, or for the end of a shared freeze.
 const resting = -2
 
 // global says what keeps every host from starting.
@@ -132,6 +132,9 @@ func (p *Planner) try(x *host) (g int32, k kind, until int64) {
 	if x.next > p.now.UnixNano() {
 		return resting, gates, x.next
 	}
+	if owner, until := p.frozen(x); owner != nil {
+		return resting, gates, until.UnixNano()
+	}
 	for _, g := range p.groupsOf(x) {
 		if k, until := p.shut(g, x); k != none {
 			return g, k, until
@@ -142,6 +145,11 @@ func (p *Planner) try(x *host) (g int32, k kind, until int64) {
 
 // take admits a host.
 func (p *Planner) take(i int32) {
+	if x := &p.hosts[i]; x.out {
+		p.SetCondition(i, Condition{Harmless: x.Harmless, Returning: true, Failing: x.Failing})
+	} else {
+		x.Returning = true // it is counted only while the host is out
+	}
 	p.Update(i, Taken, true)
 	p.hosts[i].at = none
 	p.Started(p.now, i)
@@ -153,11 +161,6 @@ func (p *Planner) take(i int32) {
 // park lets a host wait at a gate: it is tried again when that has room.
 func (p *Planner) park(e entry, id int32, until int64) {
 	x := &p.hosts[e.host]
-	if x.next > p.now.UnixNano() {
-		x.at = resting
-		p.timers.Push(timer{x.next, e.host, true})
-		return
-	}
 	x.at, p.flags[id].used = id, true
 	p.parked[id].push(e)
 	p.remind(id/int32(gates), until)
@@ -173,6 +176,7 @@ func (p *Planner) remind(g int32, until int64) {
 
 // Started notes that the host started at the given time, for the bounds over time.
 func (p *Planner) Started(at time.Time, i int32) {
+	p.began = true
 	if !p.policy.Rate.Zero() {
 		p.starts.add(at)
 	}
@@ -378,10 +382,10 @@ func (p *Planner) BlockedIn(w int, i int32, now time.Time) *Block {
 	return p.Limited(i, now)
 }
 
-// Limited is Blocked without windows and freezes.
+// Limited is Blocked without the rollout's own windows and freezes.
 func (p *Planner) Limited(i int32, now time.Time) *Block {
 	p.now = now
-	if b := p.bound(); b != nil {
+	if b := cmp.Or(p.freezeBlock(&p.hosts[i]), p.bound()); b != nil {
 		return b
 	}
 	if b := p.tooManyOut(); b != nil && !p.hosts[i].out {
@@ -394,7 +398,7 @@ func (p *Planner) Limited(i int32, now time.Time) *Block {
 	case g == resting:
 		return &Block{Code: reason.MinInterval, Budget: "minInterval", Text: fmt.Sprintf("last disrupted less than %s ago (minInterval)", humanize.Duration(p.policy.MinInterval)), Until: time.Unix(0, until).UTC()}
 	}
-	return p.block(g, k, until)
+	return p.blockFor(&p.hosts[i], g, k, until)
 }
 
 // Full says which budget has no room for host i to be out now, nil when all have. It asks for a
@@ -413,7 +417,7 @@ func (p *Planner) Full(i int32, now time.Time) *Block {
 	}
 	for _, g := range p.groupsOf(&p.hosts[i]) {
 		if k, until := p.shut(g, &p.hosts[i]); k != none {
-			return p.block(g, k, until)
+			return p.blockFor(&p.hosts[i], g, k, until)
 		}
 	}
 	if x := &p.hosts[i]; x.state.Selected() && p.countsOwn(x) {
@@ -424,9 +428,11 @@ func (p *Planner) Full(i int32, now time.Time) *Block {
 
 // Stuck says why a host that is fit for wave w may not start now.
 func (p *Planner) Stuck(w int, now time.Time) Block {
+	borrowed := p.Borrowed(w)
 	for i := range p.hosts {
-		if x := &p.hosts[i]; x.state == Fit && p.slot(x.wave) == p.waveSlot(w) {
-			if b := p.BlockedIn(w, int32(i), now); b != nil {
+		wave, _ := borrowed(int32(i))
+		if x := &p.hosts[i]; x.state == Fit && p.slot(x.wave) == p.waveSlot(wave) {
+			if b := p.BlockedIn(wave, int32(i), now); b != nil {
 				return *b
 			}
 		}
@@ -441,18 +447,18 @@ func (p *Planner) Later(now time.Time) (at time.Time, found bool) {
 		return p.LaterIn(noWave, now)
 	}
 	for w := range p.policy.Waves {
-		if p.Room(w) == 0 {
+		if p.ownRoom(w) == 0 {
 			continue
 		}
-		if t, ok := p.LaterIn(w, now); ok && (!found || t.Before(at)) {
+		if t, ok := p.laterIn(w, now); ok && (!found || t.Before(at)) {
 			at, found = t, true
 		}
 	}
 	return at, found
 }
 
-// LaterIn is Later for the hosts of wave w.
-func (p *Planner) LaterIn(w int, now time.Time) (time.Time, bool) {
+// laterIn is Later for the hosts of wave w.
+func (p *Planner) laterIn(w int, now time.Time) (time.Time, bool) {
 	var at time.Time
 	sooner := func(t time.Time) {
 		if !t.Before(now) && (at.IsZero() || t.Before(at)) {

@@ -14,6 +14,8 @@ type Count struct {
 	Out   int32 `json:"out,omitempty"`
 	Cold  int32 `json:"cold,omitempty"`  // back, and warming up
 	First int32 `json:"first,omitempty"` // waiting, and to go before the active ones
+	// Failing hosts are neither Out nor Cold. Only quorums count them: see Condition.
+	Failing int32 `json:"failing,omitempty"`
 	// Starts and Disruptions are those within the budget's times.
 	Starts      int32   `json:"starts,omitempty"`
 	Disruptions int32   `json:"disruptions,omitempty"`
@@ -22,7 +24,7 @@ type Count struct {
 
 // Plus is the sum of two.
 func (c Count) Plus(d Count) Count {
-	return Count{c.Hosts + d.Hosts, c.Out + d.Out, c.Cold + d.Cold, c.First + d.First, c.Starts + d.Starts, c.Disruptions + d.Disruptions, c.Load + d.Load}
+	return Count{c.Hosts + d.Hosts, c.Out + d.Out, c.Cold + d.Cold, c.First + d.First, c.Failing + d.Failing, c.Starts + d.Starts, c.Disruptions + d.Disruptions, c.Load + d.Load}
 }
 
 // Others is what the other shards have in the budgets of one policy. The zero value is
@@ -34,6 +36,15 @@ type Others struct {
 	Unknown string
 	// TheirTurn: another shard may be admitting hosts at this moment.
 	TheirTurn bool
+	// Pending takes the place of Unknown and TheirTurn for shared budgets, which stop only the hosts that they protect.
+	Pending map[int32]Pending
+}
+
+// Pending is why a shared budget waits for other shards.
+type Pending struct {
+	Why string
+	// Lasts is set if a shard is unreachable, and Counted if only the turn is missing.
+	Lasts, Counted bool
 }
 
 // AtRest is the same hosts, all in service: what a forecast can count on.
@@ -61,12 +72,13 @@ func (p *Planner) Others() Others { return p.others }
 
 // Beside tells what the other shards have now.
 func (p *Planner) Beside(o Others) {
+	pending := p.others.Pending
 	p.others = o
 	before := slices.Clone(p.domains)
 	p.countDomains()
 	for g := range p.groups {
 		gr := &p.groups[g]
-		if far := o.Groups[gr.key()]; far != gr.far || p.domains[gr.budget] < before[gr.budget] {
+		if far := o.Groups[gr.key()]; far != gr.far || p.domains[gr.budget] < before[gr.budget] || pending[gr.budget] != o.Pending[gr.budget] {
 			gr.far = far
 			p.wake(int32(g))
 		}

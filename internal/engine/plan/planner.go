@@ -41,6 +41,7 @@ type Host struct {
 	// Overtaken is set if the rollout has changed the host, and another one has taken it since.
 	// It still fills its place in a wave.
 	Overtaken bool
+	Condition
 }
 
 // rest is the wave of the hosts that no wave selector takes.
@@ -57,13 +58,16 @@ type host struct {
 	at        int32  // gate or queue that has it: see Planner.queue
 	rank      uint32 // in its queue
 	takes     int32  // seconds
-	n         uint8  // groups, from groups on in Planner.members
+	freezers  int32  // see sharing
+	n         uint32 // groups, from groups on in Planner.members
 	wave      int16  // index of a selector wave, or rest
 	state     State
 	out       bool
 	later     bool // an order budget puts it behind others of its group
 	observer  bool
 	overtaken bool
+	protected bool // a shared budget or freeze applies to it
+	Condition
 }
 
 // Planner plans one rollout.
@@ -104,6 +108,8 @@ type Planner struct {
 	// calendar is that of windows and freezes.
 	calendar Calendar
 	now      time.Time
+	repairs  bool // see Repairs
+	sharing
 }
 
 // GroupKey names a group of hosts that a budget bounds: those with the same value
@@ -118,13 +124,16 @@ func New(p *policy.Policy) *Planner {
 	n := len(p.Waves) + 1
 	return &Planner{policy: p, index: newBudgetIndex(p.Budgets), byKey: make([]map[string]int32, len(p.Budgets)), loads: newLoads(p.Budgets),
 		domains: make([]int, len(p.Budgets)), ready: make([]queue, n), readings: newReadings(p.Budgets),
-		fit: make([]int, n), taken: make([]int, n), had: make([]int, n), matched: make([]int, n)}
+		sharing: sharing{protected: make([]int, n), lastFree: make([]int, n), freezerIndex: map[string]int32{}},
+		fit:     make([]int, n), taken: make([]int, n), had: make([]int, n), matched: make([]int, n)}
 }
 
 // Grow makes room for n hosts.
 func (p *Planner) Grow(n int) {
 	p.hosts = slices.Grow(p.hosts, n)
-	p.members = slices.Grow(p.members, n*len(p.policy.Budgets))
+	const usualGroups = 8 // most shared budgets select few hosts
+	members := n * min(usualGroups, len(p.policy.Budgets))
+	p.members, p.owners = slices.Grow(p.members, members), slices.Grow(p.owners, members)
 	p.loads.grow(n)
 }
 
@@ -153,7 +162,8 @@ func (p *Planner) Set(i int32, h Host) {
 	}
 	x := &p.hosts[i]
 	x.order, x.takes, x.state, x.out, x.observer, x.wave = h.Order, takes(h.Takes), h.State, h.Out, h.Observer, p.selectorWave(h.Labels)
-	x.overtaken = h.Overtaken
+	x.overtaken, x.Condition, x.freezers = h.Overtaken, h.Condition, p.freezersOf(h.Labels)
+	x.protected = x.freezers != 0
 	p.join(i, h.Labels)
 	if h.State == Other && x.n == 0 {
 		x.state = Absent
@@ -239,6 +249,9 @@ func (p *Planner) countOwn(x *host, d int) {
 	p.chosen += d
 	slot := p.slot(x.wave)
 	p.matched[slot] += d
+	if x.protected && x.state == Fit {
+		p.protected[slot] += d
+	}
 	switch x.state {
 	case Taken:
 		p.taken[slot] += d
@@ -268,12 +281,19 @@ func (p *Planner) countsOwn(x *host) bool {
 	return !x.observer || CountsObservers(p.policy.Select, "")
 }
 
-func (p *Planner) groupsOf(x *host) []int32 { return p.members[x.groups : x.groups+uint32(x.n)] }
+func (p *Planner) groupsOf(x *host) []int32 { return p.members[x.groups : x.groups+x.n] }
 
 func (p *Planner) countIn(g, i int32, d int) {
 	gr, x := &p.groups[g], &p.hosts[i]
 	if x.out {
 		p.outIn(g, d)
+	} else if x.Failing && p.policy.Budgets[gr.budget].Unavailable.Quorum {
+		p.outIn(g, d)
+		gr.failing += int32(d)
+	}
+	if x.out && x.Returning {
+		gr.returning += int32(d)
+		p.returning += d
 	}
 	if (x.state == Fit || x.state == LivenessUnknown) && !x.later {
 		gr.first += int32(d)
@@ -306,7 +326,11 @@ func (p *Planner) join(i int32, l fleet.Labels) {
 		if budget.Load != "" {
 			p.loads.set(b, i, m.Load)
 		}
-		x.later = x.later || m.Later
+		owner := budget.OwnerOf(l)
+		if owner >= 0 || !budget.Shared() {
+			x.later = x.later || m.Later
+		}
+		x.protected, p.owners = x.protected || owner >= 0, append(p.owners, int16(owner))
 		p.members = append(p.members, p.group(GroupKey{b, m.Group}))
 		x.n++
 	})
@@ -366,8 +390,8 @@ func (p *Planner) reach(w int) int {
 	return n
 }
 
-// Room is how many more hosts wave w takes.
-func (p *Planner) Room(w int) int {
+// ownRoom is Room without the effects of shared limits.
+func (p *Planner) ownRoom(w int) int {
 	slot := p.waveSlot(w)
 	waiting := p.fit[slot] - p.taken[slot]
 	if p.policy.Waves[w].Select != nil {

@@ -93,7 +93,7 @@ func (p *Planner) prefetch(q *queue) {
 	var sum int32
 	for _, e := range q.sorted[q.head:min(q.head+readAhead, len(q.sorted))] {
 		if x := &p.hosts[e.host]; x.n > 0 {
-			sum += p.members[x.groups] + p.members[x.groups+uint32(x.n)-1]
+			sum += p.members[x.groups] + p.members[x.groups+x.n-1]
 		}
 	}
 	p.prefetched = sum

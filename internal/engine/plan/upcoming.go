@@ -8,7 +8,7 @@ func (p *Planner) Upcoming(w, n int) (hosts []int32) {
 	slot := p.waveSlot(w)
 	var waiting []entry
 	for i := range p.hosts {
-		if x := &p.hosts[i]; x.state == Fit && p.slot(x.wave) == slot {
+		if x := &p.hosts[i]; x.state == Fit && p.slot(x.wave) == slot && !p.barred(x) {
 			waiting = append(waiting, entry{x.order, int32(i), x.rank})
 		}
 	}

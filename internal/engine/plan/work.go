@@ -24,6 +24,7 @@ type Work struct {
 	Unfit bool
 	// Observer: the host is in observe mode. See CountsObservers.
 	Observer bool
+	Condition
 }
 
 // GroupWork adds up the work in one group of a budget, to say how long it takes
@@ -117,8 +118,12 @@ func AddUp(pol *policy.Policy, hosts []Work) Works {
 			if out.Groups[k] == nil {
 				out.Groups[k] = &GroupWork{}
 			}
-			out.Groups[k].add(h, m.Load)
-			out.Groups[k].Selected = out.Groups[k].Selected || own
+			bound, member := true, h
+			if spec := &pol.Budgets[b]; spec.Shared() && (h.Harmless || spec.OwnerOf(h.Labels) < 0) {
+				bound, member.Done = false, true
+			}
+			out.Groups[k].add(member, m.Load)
+			out.Groups[k].Selected = out.Groups[k].Selected || own && bound
 			out.Of[i] = append(out.Of[i], k)
 		})
 	}

@@ -35,6 +35,8 @@ type Budget struct {
 	Order string
 	// Disruptions bounds how many starts a group may see in a time (SLO over time).
 	Disruptions Rate
+	// Owners is empty for the policy's own budgets: see Shared.
+	Owners []Owner
 }
 
 // Caps says that the budget bounds how many hosts of a group may be out at once.

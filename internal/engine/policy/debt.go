@@ -153,6 +153,7 @@ type calm struct {
 	down    Amount
 	rate    Rate
 	budgets []Budget
+	freezes []Freeze
 }
 
 // rebootWindows returns the windows of the last wave that has any. Owed reboots have waves of their
@@ -177,6 +178,7 @@ func (p *Policy) RebootPolicy() *Policy {
 	out.Windows = p.rebootWindows()
 	if p.calm != nil { // the patch was urgent, its reboots are not
 		out.Urgency, out.Down, out.Rate, out.Budgets, out.calm = Normal, p.calm.down, p.calm.rate, p.calm.budgets, nil
+		out.Freezes = p.calm.freezes
 	}
 	if !out.bounded() { // the publisher wants reboots of which the policy says nothing
 		out.Down = Amount{Share: DefaultDown}

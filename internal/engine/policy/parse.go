@@ -264,8 +264,8 @@ func (p *Policy) hasten() {
 	for i := range p.Waves {
 		p.Waves[i].Soak = max(p.Waves[i].Soak/4, min(p.Waves[i].Soak, p.Gate.shows()))
 	}
-	p.calm = &calm{p.Down, p.Rate, slices.Clone(p.Budgets)}
-	p.Down = p.Down.Double()
+	p.calm = &calm{p.Down, p.Rate, slices.Clone(p.Budgets), p.Freezes}
+	p.Down, p.Freezes = p.Down.Double(), nil
 	for i := range p.Budgets {
 		b := &p.Budgets[i]
 		if b.Starts.N *= 2; !b.parts() {

@@ -41,7 +41,10 @@ type Policy struct {
 	// Announce is how long before a scheduled run it is announced, or 0.
 	Announce time.Duration
 	// Freezes are when no host may start, whatever the windows say.
+	// An emergency has none.
 	Freezes []Freeze
+	// FrozenBy are the stored policies whose freezes also apply, each to its own hosts: see Under.
+	FrozenBy []*Limits
 	// Down bounds how many of the selected hosts may be unavailable at once; zero means no bound.
 	Down Amount
 	// Rate bounds how many hosts may start in a time; zero means no bound.

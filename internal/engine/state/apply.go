@@ -302,6 +302,7 @@ func (s *State) applyCommand(c Command, rec Record) error {
 		}
 	}
 	if c.Standing != nil {
+		s.limits.valid = false
 		if err := s.Standing.Change(*c.Standing, Actor{By: c.By, Person: c.Person}, c.Rollout); err != nil || c.Verb == Policy {
 			return err
 		}

@@ -49,6 +49,7 @@ type State struct {
 	learned    int                  // how often what is expected of a class changed; not stored
 	touched    []HostChange         // see TakeChanges; not stored
 	shelf      policy.Shelf
+	limits     limitCache
 	ahead      Command // see Expect
 
 	localBlocks LocalBlocks

@@ -82,6 +82,7 @@ func (s *Snapshot) BeginView(st *state.State, v *index.View, expected int, now t
 	if s.indexes == nil {
 		s.Begin(st, v.Inventory, expected, now)
 		s.fleet.NoteStalls(explain.Stalls(st, v, now))
+		s.fleet.NoteLimits(explain.Barred(st, v, now))
 	}
 }
 
@@ -137,10 +138,10 @@ func (h *host) appendKey(key []byte, now time.Time, sets map[history.Needs]int) 
 		key = binary.AppendVarint(append(key, 'w'), set)
 	}
 	for _, r := range h.Rollouts {
-		add("rollout", r.ID)
+		add("rollout", r.ID, r.Limit)
 	}
 	for _, o := range h.Offers {
-		add("offer", o.Rollout.ID, string(o.Obstacle.Code))
+		add("offer", o.Rollout.ID, o.Rollout.Limit, string(o.Obstacle.Code))
 	}
 	if a := h.Aside; a != nil {
 		add("aside", string(a.Code), a.Rollout)

@@ -49,7 +49,7 @@ func (a Against) Verdict() string {
 }
 
 // ofCVE is Of for a policy against a CVE, whose hosts get different remedies.
-func ofCVE(p *policy.Policy, hosts []api.Host, remedies map[string]api.Remedy, takes time.Duration, took []api.ActionDurations, from time.Time) Plan {
+func ofCVE(p *policy.Policy, hosts []api.Host, remedies map[string]api.Remedy, takes time.Duration, took []api.ActionDurations, from time.Time, stored []*policy.Limits) Plan {
 	a, all := &Against{Deadline: p.Deadline}, work(p, hosts, takes, took)
 	for i, h := range hosts {
 		r, selected := remedies[h.ID]
@@ -57,6 +57,7 @@ func ofCVE(p *policy.Policy, hosts []api.Host, remedies map[string]api.Remedy, t
 			continue
 		}
 		words, action := describe(p, r)
+		all[i].Harmless = r.Does != api.ActionReboot
 		a.Remedies = grouped(a.Remedies, words, reason.Code(r.Code), h.Name)
 		if r.Not != "" && !r.Covered {
 			a.Exposed++
@@ -65,7 +66,7 @@ func ofCVE(p *policy.Policy, hosts []api.Host, remedies map[string]api.Remedy, t
 			all[i].Takes = usual(policy.Target{Action: action}, h, took)
 		}
 	}
-	f := Ahead(p, all, from)
+	f := Ahead(p.Under(stored), all, from)
 	a.Earliest, a.Exposed = from.Add(f.Done), a.Exposed+f.Left
 	return Plan{Foreseen: f, Against: a, Unbound: plan.UnboundBy(p, labels(hosts))}
 }

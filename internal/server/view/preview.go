@@ -10,18 +10,20 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 // PlanOf plays a policy ahead on the hosts. takes is how long a host is out, 0 for as long as others were.
-// remedies are what the server knows of the hosts: see api.PolicyCheck.
-func PlanOf(p *policy.Policy, hosts []api.Host, remedies map[string]api.Remedy, takes time.Duration, took []api.ActionDurations, from time.Time) Plan {
+// remedies are what the server knows of the hosts: see api.PolicyCheck. stored are the limits of stored policies.
+func PlanOf(p *policy.Policy, hosts []api.Host, remedies map[string]api.Remedy, takes time.Duration, took []api.ActionDurations, from time.Time, stored ...*policy.Limits) Plan {
 	if p.Target.CVE {
-		return ofCVE(p, hosts, remedies, takes, took, from)
+		return ofCVE(p, hosts, remedies, takes, took, from, stored)
 	}
 	out, all, unfit := Plan{Unbound: plan.UnboundBy(p, labels(hosts))}, work(p, hosts, takes, took), 0
 	for i, h := range hosts {
@@ -29,6 +31,7 @@ func PlanOf(p *policy.Policy, hosts []api.Host, remedies map[string]api.Remedy, 
 			continue
 		}
 		r := remedies[h.ID]
+		all[i].Harmless = !p.Target.Disrupts() && r.Does != api.ActionReboot
 		switch why, code, blocked := leftOutLines(p, h, r); {
 		case why != "": // it still counts in the budgets
 			out.Rest, all[i].Done, all[i].Unfit = grouped(out.Rest, why, code, h.Name), true, true
@@ -44,8 +47,8 @@ func PlanOf(p *policy.Policy, hosts []api.Host, remedies map[string]api.Remedy, 
 			out.MayReject = grouped(out.MayReject, r.Note, "", h.Name)
 		}
 	}
-	out.Foreseen = Ahead(p, all, from)
-	out.LateReboots = explain.FrozenDebt(p, all, out.Forecast, from)
+	out.Foreseen = Ahead(p.Under(stored), all, from)
+	out.LateReboots = explain.FrozenDebt(p, all, out.Forecast, from, stored...)
 	out.Hosts -= unfit
 	if !p.Deadline.IsZero() {
 		out.Against = &Against{Remedies: []Left{}, Earliest: from.Add(out.Done), Exposed: unfit + out.Left, Deadline: p.Deadline}
@@ -140,8 +143,8 @@ type Left struct {
 
 // Concerned selects the hosts that the forecast needs: budgets count hosts that
 // the policy does not select, too.
-func Concerned(p *policy.Policy) string {
-	if len(p.Budgets) > 0 {
+func Concerned(p *policy.Policy, stored []*policy.Limits) string {
+	if len(p.Budgets)+len(stored) > 0 {
 		return ""
 	}
 	return p.Select.String()
@@ -173,11 +176,20 @@ func work(p *policy.Policy, hosts []api.Host, takes time.Duration, took []api.Ac
 	out := make([]plan.Work, len(hosts))
 	for i, h := range hosts {
 		out[i] = plan.Work{Labels: selectable(h), Takes: takes, Out: h.Silent, Observer: h.Mode != api.ModeAct}
+		if r := h.Report; r != nil && !inAction(r) {
+			out[i].Out, out[i].Failing = h.Silent || r.Out, r.Going != ""
+		}
 		if takes == 0 {
 			out[i].Takes = usual(p.Target, h, took)
 		}
 	}
 	return out
+}
+
+// inAction reports whether a host is out of service only until an action ends.
+func inAction(r *api.Report) bool {
+	_, acting := inventory.ActionPhase(wire.Phase(r.Phase))
+	return acting
 }
 
 // enough is how many hosts a usual time rests on at least.
