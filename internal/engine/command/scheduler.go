@@ -57,6 +57,7 @@ type entry struct {
 	parsed *policy.Policy
 	err    error
 	tried  time.Time
+	cached runPolicy
 	// ending is the last run that was seen to be reverted or aborted.
 	ending string
 	// unsettled is when a due run began to wait for reports.
@@ -288,7 +289,7 @@ func (a *attempt) start(supersede ...string) state.Record {
 	if c.Supersede = supersede; len(supersede) > 0 {
 		work.Ready += work.Busy
 	}
-	rec, err := Do(a.s, a.v, c, a.now)
+	rec, err := Do(a.s, a.v, a.readCached(c), a.now)
 	refused, _ := errors.AsType[*RefusedError](err)
 	conflict := refused != nil && refused.Code == reason.RolloutConflict
 	switch {
