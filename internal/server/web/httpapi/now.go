@@ -28,6 +28,9 @@ func (o *API) Now(r *http.Request, who audit.Actor) (n api.Overview, err error) 
 	if f.Policies, err = o.policies(r, who); err != nil {
 		return n, err
 	}
+	if f.Repaired, err = o.repairedReverts(r, f.Rollouts); err != nil {
+		return n, err
+	}
 	n.Needs, n.Running = Needs(n, f)
 	n.Needs = append(n.Needs, o.server.SilenceAttention()...)
 	leftovers, err := o.leftoverNeeds(r)
@@ -45,6 +48,8 @@ type Findings struct {
 	Rollouts []api.Rollout
 	Debts    []api.RebootDebt
 	Policies []api.StoredPolicy
+	// Repaired has the reverted package rollouts whose versions no host lacks any more.
+	Repaired map[string]bool
 }
 
 // Needs returns what requires an operator, and the rollouts that go on by themselves.

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"cmp"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -10,7 +11,11 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 // revertShownFor is how long an automatic revert is listed if no later run can be expected.
@@ -99,6 +104,17 @@ func updatesPackages(r api.Rollout) bool {
 	return action == string(policy.Packages)
 }
 
+// repairedReverts examines the hosts only if the gate has reverted a package rollout.
+func (o *API) repairedReverts(r *http.Request, all []api.Rollout) (explain.RepairedReverts, error) {
+	repaired := explain.RepairedReverts{}
+	if !slices.ContainsFunc(all, func(x api.Rollout) bool { return revertedByGate(x) && updatesPackages(x) }) {
+		return repaired, nil
+	}
+	return repaired, o.server.InspectHosts(r.Context(), func(s *state.State, v *inventory.Inventory, hosts []fleet.HostID, _ time.Time) {
+		repaired.Add(s, v, hosts)
+	})
+}
+
 // revertStands reports whether the gate reverted a rollout, and no later run has succeeded. Of
 // several reverts in a row, only the last one stands.
 func (f Findings) revertStands(r api.Rollout, now time.Time) bool {
@@ -107,6 +123,9 @@ func (f Findings) revertStands(r api.Rollout, now time.Time) bool {
 	}
 	stored := slices.IndexFunc(f.Policies, func(p api.StoredPolicy) bool { return p.Name == r.Name })
 	for _, later := range f.Rollouts {
+		if f.Repaired[r.ID] && updatesPackages(later) && later.Finished.After(r.Finished) { // of any policy
+			return false
+		}
 		repeats := later.Started.After(r.Started) && (later.Name == r.Name || stored < 0 && later.Target == r.Target)
 		if repeats && (wavesOver(later) || revertedByGate(later) || stored < 0 && !updatesPackages(r)) {
 			return false
