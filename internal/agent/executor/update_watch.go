@@ -92,12 +92,13 @@ func (h *Executor) watchRound(ctx context.Context, u converge.Update, checks wir
 
 // brokenSince returns what worked before an update and fails now, or "".
 func (h *Executor) brokenSince(ctx context.Context, u converge.Update, checks wire.HealthChecks) string {
-	wrong := slices.Concat(h.worse(ctx, true, true), h.hands.checks.Checks(ctx, h.config), h.failingChecks(ctx, checks))
+	wrong := slices.Concat(h.worse(ctx, true, true), h.hands.checks.Checks(ctx, h.config))
+	failing := h.failingChecks(ctx, checks) // these come last: see wire.HealthChecks.FailedAlone
 	now, _ := h.machine.Uptime()
 	since := max(now-u.Since, time.Second)
 	dumps, err := h.hands.checks.Dumps(ctx, since)
 	if err != nil || len(dumps) == 0 {
-		return strings.Join(wrong, "; ")
+		return strings.Join(append(wrong, failing...), "; ")
 	}
 	all, _ := h.hands.checks.Dumps(ctx, since+dumpsNot) // if that fails, no count matches
 	for _, name := range slices.Sorted(maps.Keys(dumps)) {
@@ -105,5 +106,5 @@ func (h *Executor) brokenSince(ctx context.Context, u converge.Update, checks wi
 			wrong = append(wrong, fmt.Sprintf("%s dumped core %d times since the update, and never in the day before", name, n))
 		}
 	}
-	return strings.Join(wrong, "; ")
+	return strings.Join(append(wrong, failing...), "; ")
 }

@@ -39,7 +39,8 @@ func newAccessCreate(socket *string) *cobra.Command {
 		Long: `Create an API key, and print it once with the command that uses it.
 
 A key with --select can control only rollouts that are confined to its hosts, and
-nothing fleet-wide. A target that it reverts is not blocked for other hosts.
+nothing fleet-wide. A target that it reverts, or that fails in its rollouts, is not
+blocked for other hosts.
 
 A key belongs to one person. If a rollout needs a second operator's approval,
 the starter's own keys cannot give it.`,
