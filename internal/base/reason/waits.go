@@ -12,6 +12,7 @@ var (
 	ControlGroup       = Wait.define("control-group", "The host stays unpatched for now, for comparison with patched hosts.", noAction)
 	BatchUnsettled     = Wait.define("batch", "The previous batch of hosts has not yet reported that it is healthy.", noAction)
 	BudgetFull         = Wait.define("budget", "Starting the host would exceed a budget or the policy's `unavailable`.", "Run `afloat host explain` to see which hosts use the budget.")
+	RebootScheduled    = Wait.define("reboot-scheduled", "The host owes a reboot, and a stored policy is expected to reboot it before the deadline.", "Wait. If that policy does not reboot the host, this rollout does so in time.")
 	ErrorBudgetLow     = Wait.define("error-budget-low", "Too little of the policy's error budget is left for a disruptive action.", "Wait for the budget to recover, or supersede the rollout with an emergency.")
 	ErrorBudgetUnknown = Wait.define("error-budget-unknown", "The policy's error budget cannot be measured, so disruptive actions wait.", "Run `afloat rollout status` for the cause, and check Prometheus and the query.")
 	LoadHigh           = Wait.define("load-high", "Without the host, the rest of its group would exceed the budget's `headroom`.", "Wait for the load to fall, add hosts, or raise `headroom`.")

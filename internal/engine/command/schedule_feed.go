@@ -8,6 +8,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/eligible"
+	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
@@ -83,6 +84,10 @@ func (a *attempt) payDebt() state.Record {
 				able = append(able, h)
 			}
 		}
+	}
+	if len(able) > 0 {
+		scheduled := index.ScheduledRebootsFor(a.s, a.v, terms.Rollout, a.now)
+		able = slices.DeleteFunc(able, func(h *inventory.HostStatus) bool { return scheduled.Awaited(h, a.now) != nil })
 	}
 	if run.Sample = eligible.BootSample(able, a.s.NextID(), a.parsed.Debt.BootSample); len(able) == 0 {
 		return state.Record{}

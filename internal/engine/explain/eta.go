@@ -67,7 +67,7 @@ func RestOf(s *state.State, v *index.View, id string, now time.Time) (Rest, bool
 		if state == plan.Absent {
 			continue
 		}
-		if p.Deferred(int32(i)) {
+		if p.Deferred(int32(i)) || p.AwaitsSchedule(int32(i)) {
 			state, rest.waits = plan.Fit, cmp.Or(rest.waits, p.Blocks[int32(i)].Reason)
 		}
 		task := p.Tasks[i]

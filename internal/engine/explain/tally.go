@@ -244,7 +244,7 @@ func (c *counter) byReport(i int32) standing {
 			return has
 		}
 		why := cause{reason.NotStarted, "not started yet"}
-		if p.Deferred(i) {
+		if p.Deferred(i) || p.AwaitsSchedule(i) {
 			why = cause{p.Blocks[i].Code, p.Blocks[i].Reason}
 		} else if b := p.Barred(i); b != nil {
 			why = cause{b.Code, b.Text}

@@ -254,6 +254,7 @@ func (x *Host) Without() string {
 // Due tells of the times at which something follows from what is known here: a
 // host counts as silent or stuck, a batch settles, a budget frees.
 func (m *Index) Due(now time.Time, at func(time.Time)) {
+	m.dueSchedules(at)
 	at(m.earliest)
 	if next := m.basis.lingers.Next; next != 0 {
 		at(time.Unix(next, 0))

@@ -31,6 +31,8 @@ type Planner struct {
 	stage stage
 	// deferral blocks the disruptive tasks, unless it is zero.
 	deferral eligible.Blocker
+	// scheduled are the runs for which reboots for debt wait.
+	scheduled ScheduledReboots
 	// unbound says which hosts the budgets do not bound, nil for not known.
 	unbound []string
 	alike   map[Class][]int32 // see PeersOf
@@ -86,6 +88,7 @@ func (m *Index) planner(r *rollout.Rollout, back bool, now time.Time) *Planner {
 		m.stale = m.stale || m.state.Rests(r, now) // no scan has found when its hosts go silent
 	}
 	p.used = now
+	m.followSchedules(p, now)
 	p.SetTime(now)
 	m.watchQuorums(p, now)
 	p.beside(m.view.Board, now)
@@ -106,6 +109,9 @@ func (m *Index) newPlanner(r *rollout.Rollout, back bool, now time.Time) *Planne
 	p.ShareRate(m.fleetRate)
 	p.Dated(m.basis.known.Calendar)
 	p.Grow(len(m.Hosts))
+	if !back {
+		p.scheduled = ScheduledRebootsFor(m.state, m.view, r, now)
+	}
 	for _, id := range r.Sample {
 		p.sample[id] = true
 	}
@@ -167,6 +173,10 @@ func (m *Index) place(p *Planner, i int32, now time.Time) (plan.State, bool) {
 	}
 	if p.deferral.Code != "" && o.Disrupts() { // it keeps its place, so that no wave ends without it
 		p.Blocks[i] = &p.deferral
+		return plan.LivenessUnknown, out
+	}
+	if wait := p.scheduled.Awaited(seen, now); wait != nil && !p.sample[seen.ID] {
+		p.Blocks[i] = wait
 		return plan.LivenessUnknown, out
 	}
 	return plan.Fit, out

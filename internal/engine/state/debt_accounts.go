@@ -67,8 +67,10 @@ func (s *State) OwedBy(h *Host) *rollout.Rollout {
 // rollouts, such as package updates, do not change what the host owes.
 func (s *State) patchedBy(h *Host) *rollout.Rollout {
 	patches := func(r *rollout.Rollout) bool { return r != nil && (r.Of != "" || r.Policy.Target.LivePatches()) }
-	if r := s.rollouts[h.Rollout]; r == nil || patches(r) {
+	if r := s.rollouts[h.Rollout]; patches(r) {
 		return r
+	} else if r == nil && len(h.Earlier) == 0 {
+		return nil
 	}
 	for _, a := range slices.Backward(h.Earlier) {
 		if r := s.rollouts[a.Rollout]; patches(r) {

@@ -53,6 +53,7 @@ type State struct {
 	ahead      Command // see Expect
 
 	localBlocks LocalBlocks
+	parsed      map[string]*policy.Policy // see TimedPolicies; not stored
 }
 
 // HostChange is a host that a record was about, as it is now.
