@@ -124,9 +124,9 @@ func (o *owner) toMeasure() (out []measured) {
 
 // hasSince is when a host got what the rollout brings, zero if it does not have it.
 func (o *owner) hasSince(r *rollout.Rollout, id fleet.HostID) time.Time {
-	h := o.state.Decided(id)
-	if h == nil || h.Rollout != r.ID || !r.HostPhase(h.Phase, h.Wave).Exposed() {
+	since, has := o.state.Decided(id).RunsSince(r)
+	if !has {
 		return time.Time{}
 	}
-	return h.Applied
+	return since
 }

@@ -39,6 +39,7 @@ type checked struct {
 	wave    int
 	starts  []start
 	applied time.Time
+	left    map[string]place // by rollout: where it was when another got its lease
 	gen     uint64
 	wasOut  bool                     // when it was admitted last, or told to go back: taking it cost nothing
 	harmed  map[string]bundle.Digest // by what, for a crash that an earlier fault brought about
@@ -94,8 +95,7 @@ func (c *checker) before(rec state.Record) {
 		h.phase, h.rollout = rollout.Waiting, ""
 	}
 	for _, x := range rec.Reclaims {
-		h := c.host(x.Host)
-		h.phase, h.rollout = rollout.Soaking, x.Rollout
+		c.reclaimed(x)
 	}
 	for _, e := range rec.Crashes {
 		c.crashed(e)
@@ -127,6 +127,8 @@ func (c *checker) moved(id fleet.HostID, m state.Move, at time.Time) {
 	}
 	if m.To == rollout.Admitted {
 		c.admitted(id, h, m)
+		c.leaseIsFree(id, h, m, at)
+		h.passLease(m.Rollout)
 		s := start{m.Rollout, at}
 		h.starts, c.starts, h.applied = append(h.starts, s), append(c.starts, s), time.Time{}
 		if r := c.w.state.Rollout(m.Rollout); r != nil && r.Policy.Target.Action == policy.Live && m.Live != "" && m.Act == nil { // a fallback keeps what the host runs
@@ -240,8 +242,9 @@ func (c *checker) soaks(e state.WaveEvent, at time.Time) {
 	if r == nil || e.Wave >= len(r.Policy.Waves) {
 		return
 	}
-	for _, h := range c.hosts {
-		if h.rollout != e.Rollout || h.wave != e.Wave {
+	for _, host := range c.hosts {
+		h := host.in(e.Rollout)
+		if h.phase == "" || h.wave != e.Wave {
 			continue
 		}
 		taken++
@@ -372,6 +375,7 @@ func (c *checker) replay(s *state.State, log [][]byte) *state.State {
 // end compares the state with its replay, from the beginning and from a snapshot.
 func (c *checker) end() {
 	c.exposure()
+	c.places()
 	want := c.take(c.w.state)
 	if !bytes.Equal(want, c.take(c.replayed())) {
 		c.w.fail("the replay of %d records differs", len(c.w.log))

@@ -3,8 +3,11 @@ package command
 import (
 	"cmp"
 	"fmt"
+	"strconv"
+	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/nearest"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
@@ -159,4 +162,12 @@ func (e *RefusedError) Error() string {
 
 func refuse(code reason.Code, v state.Verb, s Subject, format string, args ...any) error {
 	return &RefusedError{Code: code, Verb: v, Subject: s, Reason: fmt.Sprintf(format, args...)}
+}
+
+// unknownRollout refuses a command about a rollout that is not there.
+func unknownRollout(s *state.State, v state.Verb, id string) error {
+	if n, err := strconv.Atoi(strings.TrimPrefix(id, "r")); err == nil && n > 0 && n <= s.Begun {
+		return refuse(reason.InvalidState, v, AboutPhase, "rollout %s is retired: no host has its changes any more", id)
+	}
+	return &RefusedError{Code: reason.NotFound, Verb: v, Subject: AboutID, Reason: fmt.Sprintf("rollout %q not found", id), Hint: nearest.DidYouMean(id, s.RolloutIDs)}
 }

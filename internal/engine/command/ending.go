@@ -16,7 +16,7 @@ import (
 // accepted: it must never wait for a second command. The caller reports what it leaves.
 func checkRevert(s *state.State, v *inventory.Inventory, r *rollout.Rollout) error {
 	o := explain.OverlapOf(s, v, r)
-	if o.Kept == 0 || o.Own > 0 || goesOn(r) && o.Rest > 0 {
+	if o.Kept == 0 || o.Own > 0 || unfinished(r) && o.Rest > 0 {
 		return nil
 	}
 	return &RefusedError{Code: reason.RevertIncomplete, Verb: state.Revert, Subject: AboutRival, Rival: o.By[0], Hint: o.Hint(),

@@ -24,7 +24,7 @@ func freezeFeed(s *state.State, v *inventory.Inventory, c *state.Command, frozen
 	for _, d := range c.Feed.Bundles {
 		c.Reboot = c.Reboot.Stricter(v.Catalog[d].Manifest.Reboot)
 	}
-	if w := Pending(s, v, c.Parsed, now); w.Ready+w.Busy+w.Blocked > 0 {
+	if w := Pending(s, v, c.Parsed, now); w.Ready+w.Blocked > 0 {
 		return nil
 	}
 	code, why := FeedWait(v, c.Parsed.Target.Feed, frozen.Picks)

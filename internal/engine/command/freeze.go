@@ -120,9 +120,7 @@ func whyNothing(frozen eligible.Result) (reason.Code, string) {
 type Work struct {
 	// Ready counts the hosts that it would change, at once or after another rollout is done with them.
 	Ready int
-	// Busy counts the hosts that another rollout is not done with, for a feed policy. They are not Ready.
-	Busy int
-	// From counts those hosts by the rollout that last took them.
+	// From counts those hosts by the rollouts that have admitted them.
 	From map[string]int
 	// Blocked counts the hosts that may need the target but cannot take it now, and Blocker is the first one's reason.
 	Blocked int
@@ -134,7 +132,7 @@ type Work struct {
 }
 
 // Pending answers whether a rollout of the policy would change any host now, for every kind of target.
-func Pending(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time) (w Work) {
+func Pending(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time, superseded ...string) (w Work) {
 	w.From = map[string]int{}
 	terms := eligible.NewTerms(s, v, eligible.Draft(s, v, p, now), now)
 	for _, id := range v.Hosts() {
@@ -150,11 +148,11 @@ func Pending(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.
 		case b != nil && b.Kind == eligible.KindHas:
 		case awaitsVendor(p, b):
 			w.Reverted = b
-		case b != nil && b.Kind == eligible.KindBusy && terms.Rollout.Feed != nil:
-			w.Busy++
-		case task != nil && (b == nil || terms.Rollout.Feed == nil):
+		case task != nil && (b == nil || b.AwaitsLease() || terms.Rollout.Feed == nil), b != nil && slices.Contains(superseded, b.StoppedBy):
 			w.Ready++
-			w.From[s.Host(id).Rollout]++
+			for p := range s.Decided(id).Places() {
+				w.From[p.Rollout]++
+			}
 		case h.Ephemeral && h.QuietFor(p.Timeouts.Silent, now): // it is about to be removed
 		case !terms.Has(h):
 			if w.Blocked++; w.Blocker == nil {

@@ -1,9 +1,7 @@
 package command
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -33,9 +31,13 @@ func (a *attempt) queue(code reason.Code, why string) state.Record {
 	return a.record(state.PolicyChange{Kind: kind, Code: code, Reason: why, Queued: true, Due: kind == state.Stuck})
 }
 
-// waitBehind queues a run behind a rollout that makes progress, and blocks it otherwise.
+// waitBehind queues a run behind a rollout that makes progress or may wait for a stored freeze, and blocks it otherwise.
 func (a *attempt) waitBehind(r *rollout.Rollout, code reason.Code, why string) state.Record {
-	if a.progresses(r) {
+	inFreeze := func(l *policy.Limits) bool {
+		_, frozen := l.FreezeAt(a.wall)
+		return frozen
+	}
+	if a.progresses(r) || slices.ContainsFunc(a.s.Limits(), inFreeze) {
 		return a.queue(code, why)
 	}
 	return a.blocked(code, why)
@@ -45,6 +47,9 @@ func (a *attempt) waitBehind(r *rollout.Rollout, code reason.Code, why string) s
 func (a *attempt) progresses(r *rollout.Rollout) bool {
 	if r.Stopped() {
 		return false
+	}
+	if r.Phase != rollout.PhaseRunning { // only its last hosts are left, or its revert
+		return a.now.Sub(r.LastMoved()) < stalledAfter
 	}
 	wave, opened := r.Current()
 	if open, _, _ := r.Policy.OpenIn(wave, a.wall); !open || r.AnyActing() {
@@ -61,7 +66,7 @@ func (a *attempt) progresses(r *rollout.Rollout) bool {
 	for _, b := range r.Policy.Budgets { // a limit over time frees by itself
 		last = state.Later(last, r.Stirred.Add(max(b.Starts.Per, b.Disruptions.Per, b.Warm)))
 	}
-	wasOpen, _, _ := r.Policy.OpenIn(wave, a.wall.Add(-Patience)) // it may not have had time since its window opened
+	wasOpen, _, _ := r.Policy.OpenIn(wave, a.wall.Add(-settle)) // it may not have had time since its window opened
 	return a.now.Sub(last) < stalledAfter || !wasOpen
 }
 
@@ -91,37 +96,6 @@ func (a *attempt) awaitsProof(scheduled time.Time) string {
 	return fmt.Sprintf("the run starts at %s, when the hosts of %s have run its versions for %s", humanize.Time(until), o.From, humanize.Duration(o.ProvenFor))
 }
 
-// yield returns what a run that could start must wait for instead, or "". A run that an operator
-// asked for does not take turns.
-func (a *attempt) yield() string {
-	if a.parsed.Schedule.Once() || a.stored.Requester != (state.Actor{}) {
-		return ""
-	}
-	if a.parsed.Target.Action == policy.Packages {
-		for _, r := range a.s.Active() {
-			if r.Phase == rollout.PhaseRunning && r.ID != a.stored.Rollout && a.progresses(r) && frozen(r.Policy, a.wall) == "" && Compete(a.v, a.parsed, r.Policy) {
-				return behind(r)
-			}
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(a.s.Standing)) {
-		p, other := a.s.Standing[name], a.known[name]
-		if name == a.name || !takesTurn(p) || other.err != nil || !p.Requested && !other.parsed.Schedule.Open(a.wall) {
-			continue
-		}
-		first := !takesTurn(&a.stored) || cmp.Or(p.Outcome.At.Compare(a.stored.Outcome.At), cmp.Compare(name, a.name)) < 0
-		if first && Compete(a.v, a.parsed, other.parsed) {
-			return "policy " + name + " has waited longer for some of the same hosts"
-		}
-	}
-	return ""
-}
-
-// takesTurn reports whether a policy has a place in the queue for hosts. Outcome.At gives the order.
-func takesTurn(p *state.StoredPolicy) bool {
-	return p.Outcome.Queued && p.Outcome.Code == reason.RolloutConflict
-}
-
 func behind(r *rollout.Rollout) string {
-	return fmt.Sprintf("the run starts after rollout %s (%s), which has some of the same hosts", r.ID, r.Policy.Name)
+	return fmt.Sprintf("the run starts after rollout %s (%s), which has the same target", r.ID, r.Policy.Name)
 }

@@ -134,7 +134,7 @@ func (a *attempt) restsOnLists(c *state.PolicyChange) bool {
 	}
 	last := a.stored.Outcome
 	newlyBlocked := c.Kind == state.Blocked && !c.Queued && (last.Kind != state.Blocked || last.Queued)
-	return c.Kind == state.Started || c.Kind == state.Idle || newlyBlocked && c.Code != reason.PreviousRunStopped
+	return c.Kind == state.Started || c.Kind == state.Idle || newlyBlocked
 }
 
 // hoursEndSoon reports whether a further wait could make the run miss its range of hours.

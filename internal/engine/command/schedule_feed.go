@@ -70,17 +70,25 @@ func (a *attempt) payDebt() state.Record {
 	switch {
 	case a.parsed.Debt.Reboot == 0 || a.parsed.Reboot != "":
 		return state.Record{}
-	case patching != nil && Active(patching) && !patching.Stopped():
+	case patching != nil && Active(patching) && a.progresses(patching):
 		return state.Record{}
-	case last != nil && (Active(last) || a.now.Sub(last.Since) < afterRun || last.Phase.Over() && a.now.Sub(last.Since) < afterEnd):
+	case last != nil && (a.now.Sub(last.Since) < afterRun || last.Phase.Over() && a.now.Sub(last.Since) < afterEnd):
 		return state.Record{}
 	}
 	run := &policy.Run{Policy: a.name, Reboots: true}
+	var supersede []string
+	if last != nil && Active(last) {
+		if ends, _ := a.ends(last, a.parsed.ForRun(run)); ends {
+			supersede = []string{last.ID}
+		} else if !a.goesOnBeside(last, last.Policy.Target) {
+			return state.Record{}
+		}
+	}
 	terms := eligible.NewTerms(a.s, a.v, eligible.Draft(a.s, a.v, a.parsed.ForRun(run), a.now), a.now)
 	var able []*inventory.HostStatus
 	for _, id := range a.v.Hosts() {
 		if h := a.v.Host(id); a.s.Host(id).Debt != nil && a.parsed.Select.Matches(h.Labels) {
-			if _, b := terms.Offer(h, a.now); b == nil {
+			if _, b := terms.Offer(h, a.now); b == nil || slices.Contains(supersede, b.StoppedBy) {
 				able = append(able, h)
 			}
 		}
@@ -92,12 +100,17 @@ func (a *attempt) payDebt() state.Record {
 	if run.Sample = eligible.BootSample(able, a.s.NextID(), a.parsed.Debt.BootSample); len(able) == 0 {
 		return state.Record{}
 	}
-	return a.startRemedy(run, last)
+	return a.startRemedy(run, last, supersede...)
 }
 
 // startShields starts a run that blocks the modules of CVEs without a live patch, the most severe first.
 func (a *attempt) startShields() state.Record {
 	modules := slices.SortedFunc(maps.Keys(a.shields), func(x, y string) int { return cmp.Or(cmp.Compare(a.shields[y], a.shields[x]), cmp.Compare(x, y)) })
+	for _, r := range a.s.Rollouts() {
+		if r.Feed != nil && r.Feed.Policy == a.name && unfinished(r) { // it may be held or paused
+			modules = slices.DeleteFunc(modules, func(m string) bool { return slices.Contains(r.Feed.Shields, m) })
+		}
+	}
 	if len(modules) == 0 {
 		return state.Record{}
 	}
@@ -110,12 +123,14 @@ func (a *attempt) startShields() state.Record {
 }
 
 // startRemedy returns the start of shields or reboots, or an empty record if they cannot start or would only repeat last.
-func (a *attempt) startRemedy(run *policy.Run, last *rollout.Rollout) state.Record {
-	work := Pending(a.s, a.v, a.parsed.ForRun(run), a.now)
+func (a *attempt) startRemedy(run *policy.Run, last *rollout.Rollout, supersede ...string) state.Record {
+	work := Pending(a.s, a.v, a.parsed.ForRun(run), a.now, supersede...)
 	if work.Ready == 0 || a.Configured != nil && a.Configured(a.parsed) != nil {
 		return state.Record{}
 	}
-	rec, err := Do(a.s, a.v, a.startCommand(run), a.now)
+	c := a.startCommand(run)
+	c.Supersede = supersede
+	rec, err := Do(a.s, a.v, c, a.now)
 	if err != nil || a.repeats(last, work, rec.Command) {
 		return state.Record{}
 	}

@@ -81,7 +81,7 @@ func (x *Scheduler) Next(s *state.State, v *inventory.Inventory, now time.Time) 
 		x.known = map[string]*entry{}
 	}
 	maps.DeleteFunc(x.known, func(name string, _ *entry) bool { return s.Standing[name] == nil })
-	for name, p := range s.Standing { // first, because a policy may have to let another go ahead
+	for name, p := range s.Standing { // first, because a policy may depend on another
 		x.refresh(name, p)
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Standing)) {
@@ -167,15 +167,23 @@ func (a *attempt) run() state.Record {
 		if a.overtakes(last) {
 			return a.start(last.ID)
 		}
-		if rec := a.replace(last); !rec.Empty() {
+		if rec := a.supersede(last); !rec.Empty() {
 			return rec
 		}
 		if rec, waits := a.waitFor(last); waits {
 			return rec
 		}
 	}
+	for _, old := range a.stoppedRuns() {
+		if old.ID == a.stored.Rollout {
+			continue
+		}
+		if rec := a.supersede(old); !rec.Empty() {
+			return rec
+		}
+	}
 	rec := a.start()
-	if rec.Empty() || rec.Command.Verb != state.Start { // live patches go first
+	if !starts(rec) { // live patches go first
 		if shields := a.startShields(); !shields.Empty() {
 			return shields
 		}
@@ -244,8 +252,10 @@ func Active(r *rollout.Rollout) bool {
 func (a *attempt) waitFor(last *rollout.Rollout) (rec state.Record, waits bool) {
 	unprompted := a.parsed.Schedule.Continuous() && !a.stored.Requested
 	switch {
+	case Active(last) && a.goesOnBeside(last, a.parsed.Target):
+		return rec, false
 	case Active(last) && last.Stopped():
-		return a.blocked(reason.PreviousRunStopped, fmt.Sprintf("the previous run, rollout %s, is held or paused", last.ID)), true
+		return a.waitsForStopped(last), true
 	case Active(last) && !unprompted:
 		return a.waitBehind(last, reason.PreviousRunActive, fmt.Sprintf("the previous run, rollout %s, has not finished", last.ID)), true
 	case Active(last):
@@ -271,7 +281,7 @@ func blocksItself(r *rollout.Rollout) bool {
 
 func (a *attempt) startCommand(run *policy.Run) state.Command {
 	who := a.stored.Starter()
-	return state.Command{Verb: state.Start, By: who.By + " (policy " + a.name + ")", Person: who.Person, Policy: a.stored.Text, Alone: a.Alone, Feed: run}
+	return state.Command{Verb: state.Start, By: who.By + " (policy " + a.name + ")", Person: who.Person, Policy: a.stored.Text, Alone: a.Alone, Feed: run, Scheduled: true}
 }
 
 func (a *attempt) start(supersede ...string) state.Record {
@@ -281,32 +291,34 @@ func (a *attempt) start(supersede ...string) state.Record {
 			return a.blocked(reason.NotConfigured, err.Error())
 		}
 	}
-	work := Pending(a.s, a.v, a.parsed, a.now)
+	stopped := slices.DeleteFunc(a.stoppedRuns(), func(r *rollout.Rollout) bool { return slices.Contains(supersede, r.ID) })
+	s := a.s.Withholding(stopped)
+	work := Pending(s, a.v, a.parsed, a.now, supersede...)
 	c := a.startCommand(nil)
 	if a.parsed.Target.Feed != "" {
 		c.Feed = &policy.Run{Policy: a.name}
 	}
-	if c.Supersede = supersede; len(supersede) > 0 {
-		work.Ready += work.Busy
-	}
-	rec, err := Do(a.s, a.v, a.readCached(c), a.now)
+	c.Supersede = supersede
+	rec, err := Do(s, a.v, a.readCached(c), a.now)
 	refused, _ := errors.AsType[*RefusedError](err)
 	conflict := refused != nil && refused.Code == reason.RolloutConflict
 	switch {
 	case refused != nil && refused.Cause == reason.ShardUnavailable: // the run stays due, however long that takes
 		return a.queue(refused.Cause, refused.Reason)
-	case conflict && work.Ready+work.Busy+work.Blocked == 0:
+	case conflict && work.Ready+work.Blocked == 0:
 		err = nil // there is nothing to wait for
 	case conflict && a.progresses(a.s.Rollout(refused.Rival)):
 		return a.queue(refused.Code, behind(a.s.Rollout(refused.Rival)))
 	case err == nil && work.Ready > 0 && a.repeats(a.s.Rollout(p.Rollout), work, rec.Command):
 		return a.blocked(reason.RunHadNoEffect, fmt.Sprintf("rollout %s left %s still needing the change", p.Rollout, humanize.Count(work.Ready, "host")))
 	case err == nil && work.Ready > 0:
-		if why := a.yield(); why != "" && c.Feed == nil { // an urgent live patch does not wait for its turn
-			return a.queue(reason.RolloutConflict, why)
+		for _, r := range stopped {
+			maps.DeleteFunc(rec.Command.Kernels, func(line, version string) bool { return r.Kernels[line] == version })
 		}
 		rec.Command.Standing = &state.PolicyChange{Name: a.name, Kind: state.Started, At: a.wall, Scheduled: a.owed()}
 		return rec
+	case len(stopped) > 0 && work.Ready == 0:
+		return a.waitsForStopped(stopped[len(stopped)-1])
 	case err != nil && refused == nil:
 		return a.blocked(reason.InvalidPolicy, err.Error())
 	case err != nil && refused.Code != reason.NothingToDo:

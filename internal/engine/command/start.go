@@ -68,7 +68,7 @@ const AsThingsAre = "if started now: "
 // target is the result of CheckTarget.
 func CheckNow(s *state.State, v *inventory.Inventory, c *state.Command, target error) error {
 	p := c.Parsed.ForRun(c.Feed)
-	return cmp.Or(checkRivals(s, v, p, c), target, checkSuspect(s, v, p.Target))
+	return cmp.Or(checkSupersede(s, c), checkDuplicate(s, v, p, c), target, checkSuspect(s, v, p.Target))
 }
 
 func checkStart(s *state.State, v *inventory.Inventory, c *state.Command) error {

@@ -2,8 +2,6 @@ package command
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
@@ -17,10 +15,6 @@ import (
 
 // StoredWarnings returns what an operator should know about a policy that is being stored.
 func StoredWarnings(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time) (warnings []string) {
-	if names := overlapping(s, v, p); len(names) > 0 {
-		warnings = append(warnings, fmt.Sprintf("warning: %s %s some of the same hosts, so their runs take turns and may start late",
-			humanize.Plural(len(names), "policy", "policies")+" "+humanize.List(names, 5, len(names)), humanize.Plural(len(names), "changes", "change")))
-	}
 	if from := p.Packages.From; from != "" && s.Standing[from] == nil && (!state.IsID(from) || !s.KnowsSource(from)) {
 		warnings = append(warnings, fmt.Sprintf("warning: packages.from names %s, which is not a stored policy; only updates that a rollout of that name has proven are installed", from))
 	}
@@ -51,19 +45,6 @@ func outrunsProof(s *state.State, p *policy.Policy, wall time.Time) bool {
 	}
 	latest := p.Schedule.Next(wall).Add(-p.Packages.ProvenFor)
 	return source.Schedule.Next(latest.Add(-12 * time.Hour)).Before(source.Schedule.Next(latest))
-}
-
-// overlapping returns the other policies with a schedule whose runs would wait for those of p, or the other way round.
-func overlapping(s *state.State, v *inventory.Inventory, p *policy.Policy) (names []string) {
-	for _, name := range slices.Sorted(maps.Keys(s.Standing)) {
-		if name == p.Name || p.Schedule.Once() || s.Standing[name].Suspended != "" {
-			continue
-		}
-		if other, err := ParseStored(s.Standing[name].Text); err == nil && !other.Schedule.Once() && Compete(v, p, other) {
-			names = append(names, name)
-		}
-	}
-	return names
 }
 
 // firstRipe returns when the first update reaches the minimum age, if only that keeps a run from

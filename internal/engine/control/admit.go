@@ -3,28 +3,39 @@ package control
 import (
 	"slices"
 
+	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 )
 
-// admitting are the rollouts that may admit hosts: those that run, and then the complete
-// ones, the newest first, so that a host that comes late gets what counts now and not all
-// that went before it. The reboots of a feed policy come last, or they would use up the
-// budgets for days while its live patches wait.
+// admitting returns the rollouts in the order in which they get hosts: emergencies, then the oldest.
+// A complete rollout waits for a newer one of the same part, so that a late host gets only the newest
+// version. The reboots of a feed policy come last, because their deadline is weeks away.
 func (t *turn) admitting() []*rollout.Rollout {
-	var running, complete, reboots []*rollout.Rollout
-	for _, r := range t.State.Active() {
+	var all []*rollout.Rollout
+	for _, r := range slices.Backward(t.State.Active()) {
+		at := 0
+		if r.Phase == rollout.PhaseComplete {
+			part := state.PartOf(r.Policy.Target)
+			for i, newer := range all {
+				if newer.Policy.Target.Action == r.Policy.Target.Action && part.Same(state.PartOf(newer.Policy.Target)) {
+					at = i + 1
+				}
+			}
+		}
+		all = slices.Insert(all, at, r)
+	}
+	rank := func(r *rollout.Rollout) int {
 		switch {
 		case r.Feed != nil && r.Feed.Reboots:
-			reboots = append(reboots, r)
-		case r.Phase == rollout.PhaseComplete:
-			complete = append(complete, r)
-		default:
-			running = append(running, r)
+			return 2
+		case r.Policy.Urgency == policy.Emergency:
+			return 0
 		}
+		return 1
 	}
-	slices.Reverse(complete)
-	return slices.Concat(running, complete, reboots)
+	slices.SortStableFunc(all, func(a, b *rollout.Rollout) int { return rank(a) - rank(b) })
+	return all
 }
 
 // admit lets hosts start.

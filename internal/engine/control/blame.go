@@ -25,14 +25,18 @@ type Judge struct {
 // the turn has found before it.
 func (t *Judge) Event(seen *inventory.HostStatus, h state.Host, c gate.Crash, others int) state.CrashEvent {
 	e := state.CrashEvent{Crash: c}
-	if e.Patched, e.Also = Blame(t.State, &h, c); !testifies(t.State, &h, seen, e.Patched) {
-		e.Patched = ""
+	blamed := slices.DeleteFunc(Blame(t.State, &h, &seen.Report, c), func(id string) bool { return !testifies(t.State, &h, seen, id) })
+	if len(blamed) > 0 {
+		e.Patched = blamed[0]
 	}
-	if e.Patched != "" && followsOops(&seen.Report, c) {
-		e.Also = ""
+	if len(blamed) > 1 {
+		e.Also, e.Suspects = blamed[1], blamed
 	}
 	for _, r := range t.State.Guarded() {
-		held := r.ID == e.Patched || r.ID == e.Also
+		held := slices.Contains(blamed, r.ID)
+		if _, has := h.RunsSince(r); has && !held && r.Policy.Target.Disrupts() { // it is no unchanged host to compare with
+			continue
+		}
 		if !held && (t.State.Rests(r, t.Now) || state.KeepsPatch(r) && !t.Now.Before(state.WatchedUntil(r))) {
 			continue
 		}
@@ -70,29 +74,6 @@ func (t *Judge) fleet() int {
 	return t.mayAct
 }
 
-// Blame names the rollouts that a crash is held against, "" for none. That is
-// the one whose live patch was loaded, whoever has had the host since, or had been
-// and was taken off (see culprit); and the one that has the host, if it has acted
-// there. Where both are so:
-//   - a host that never came back from an order is the order's alone: the patch
-//     had run until then, and whether a kernel boots with it is for its reboots
-//     to say;
-//   - an oops is the patch's alone, as a boot and a restart change no code of
-//     the kernel that runs, unless a module was exchanged: then it may be either;
-//   - a boot that nobody ordered, and silence, may be either.
-func Blame(s *state.State, h *state.Host, c gate.Crash) (patched, also string) {
-	by, acted := culprit(s, h, c.Live, c.Off), actor(s, h, c)
-	switch {
-	case by == nil && acted == nil:
-		return "", ""
-	case by == nil, acted != nil && c.Kind == wire.CrashLost:
-		return acted.ID, ""
-	case acted == nil || acted == by || c.Kind == wire.CrashOops && !acted.Policy.Target.Kind().PatchesKernel:
-		return by.ID, ""
-	}
-	return by.ID, acted.ID
-}
-
 // culprit is the rollout whose live patch a crash is held against. Where a newer one
 // was taken off in the same boot it is that: a kernel that it has harmed stays so
 // until it boots, and the live patch that is back says nothing by it.
@@ -108,19 +89,10 @@ func culprit(s *state.State, h *state.Host, live, off bundle.Digest) *rollout.Ro
 	return by
 }
 
-// actor is the rollout that has the host, if it has acted on its order.
-func actor(s *state.State, h *state.Host, c gate.Crash) *rollout.Rollout {
-	r := s.Rollout(h.Rollout)
-	if r == nil || h.Act == nil || h.Act.WayBack || c.Kind != wire.CrashLost && !r.HostPhase(h.Phase, h.Wave).Acted() {
-		return nil
-	}
-	return r
-}
-
 // testifies says whether a rollout hears what a host says of its patch. One that
 // it never took is heard only if it would take it: else whoever can enrol a
 // machine could take a good patch off a fleet by naming it.
 func testifies(s *state.State, h *state.Host, seen *inventory.HostStatus, id string) bool {
 	r := s.Rollout(id)
-	return r == nil || !h.Adopted() || seen.Mode == fleet.ModeAct && r.Policy.Select.Matches(seen.Labels)
+	return r == nil || !h.Adopted() || h.In(id).Admitted() || seen.Mode == fleet.ModeAct && r.Policy.Select.Matches(seen.Labels)
 }

@@ -86,7 +86,8 @@ func TestBlame(t *testing.T) {
 		if !tt.act {
 			h.Act = nil
 		}
-		if patched, also := Blame(l.s, &h, gate.Crash{Kind: tt.kind, Live: tt.live}); patched != tt.patched || also != tt.also {
+		blamed := append(Blame(l.s, &h, &wire.Report{}, gate.Crash{Kind: tt.kind, Live: tt.live}), "", "")
+		if patched, also := blamed[0], blamed[1]; patched != tt.patched || also != tt.also {
 			t.Errorf("%s: held against %q and %q, want %q and %q", tt.name, patched, also, tt.patched, tt.also)
 		}
 	}

@@ -55,6 +55,12 @@ func dueOf(t *index.Moment, r *rollout.Rollout, at func(time.Time)) {
 			at(r.RetestBy(c))
 		}
 	}
+	if awaitsRecall(r) {
+		at(r.StoppedAt.Add(recallAfter))
+	}
+	if since, alone := loneCasualty(t, r); alone {
+		at(since.Add(r.Policy.Gate.Crashes.Cap.Within))
+	}
 	if r.AwaitsResult() {
 		at(r.ResultDue())
 	}
@@ -63,7 +69,7 @@ func dueOf(t *index.Moment, r *rollout.Rollout, at func(time.Time)) {
 	}
 	if t.Inventory.Archives {
 		at(state.WatchedUntil(r))
-		at(state.ExpiresAt(r))
+		at(state.KeptUntil(r))
 	}
 	if !mayOwe(t, r) {
 		return

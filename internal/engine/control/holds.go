@@ -62,7 +62,8 @@ func causeChanged(old, now rollout.Hold) bool {
 // the gate's gravest finding.
 func (t *turn) holds(r *rollout.Rollout, verdict gate.Verdict) (rollout.Hold, reason.Code) {
 	worst := gate.Finding{Level: gate.LevelInconclusive}
-	if i := slices.IndexFunc(verdict.Findings, func(f gate.Finding) bool { return !r.Passes(f.Rule) }); i >= 0 {
+	passes := func(rule gate.Rule) bool { return r.Passes(rule) || t.outlived(r, rule) }
+	if i := slices.IndexFunc(verdict.Findings, func(f gate.Finding) bool { return !passes(f.Rule) }); i >= 0 {
 		worst = verdict.Findings[i]
 	}
 	for _, rule := range holdRules {
@@ -70,7 +71,7 @@ func (t *turn) holds(r *rollout.Rollout, verdict gate.Verdict) (rollout.Hold, re
 			if worst.Rule == rule.Rule && worst.Level == gate.LevelHold {
 				return rollout.Hold{Rule: worst.Rule, Text: worst.Text}, worst.Code
 			}
-		} else if why := rule.Check(t, r, worst); why != "" && !r.Passes(rule.Rule) {
+		} else if why := rule.Check(t, r, worst); why != "" && !passes(rule.Rule) {
 			return rollout.Hold{Rule: rule.Rule, Text: why}, rule.Code
 		}
 	}
@@ -98,7 +99,7 @@ func (t *turn) lastWords(r *rollout.Rollout, _ gate.Finding) string {
 	for _, id := range slices.Sorted(maps.Keys(t.Inventory.Words)) {
 		w, counts := t.Inventory.WordsOf(id, t.Now)
 		h := t.State.Decided(id)
-		if counts && h != nil && h.Rollout == r.ID && w.At.After(h.Started) && r.HostPhase(h.Phase, h.Wave) != rollout.Waiting {
+		if place := h.In(r.ID); counts && place.Admitted() && w.At.After(place.Started) && (place.Leased || t.mayHaveFaulted(r, id, w.At)) {
 			first, _, _ := strings.Cut(w.Text, "\n")
 			return fmt.Sprintf("the kernel of %s reported a fault over netconsole: %s", t.Some([]fleet.HostID{id}), first)
 		}
@@ -127,7 +128,7 @@ func (t *turn) hostsSilent(r *rollout.Rollout, _ gate.Finding) string {
 			silent = append(silent, id)
 		}
 	}
-	for _, id := range w.Lost {
+	for _, id := range slices.Concat(w.Lost, w.Unleased) {
 		if !r.CrashedHost(id) { // not counted yet, as nobody else is heard
 			silent = append(silent, id)
 		}
@@ -199,10 +200,10 @@ func (t *turn) attention(r *rollout.Rollout) index.Watch {
 func (t *turn) tooMany(r *rollout.Rollout, ids []fleet.HostID, what string) string {
 	in := map[int]int{}
 	for _, id := range ids {
-		in[t.State.Decided(id).Wave]++
+		in[t.State.Decided(id).In(r.ID).Wave]++
 	}
 	ids = slices.DeleteFunc(slices.Clone(ids), func(id fleet.HostID) bool {
-		w := t.State.Decided(id).Wave
+		w := t.State.Decided(id).In(r.ID).Wave
 		return in[w] <= r.Policy.Waves[w].Stragglers.Of0(r.Taken(w))
 	})
 	if len(ids) == 0 {

@@ -130,6 +130,10 @@ func (t *turn) ingestPhase(seen *inventory.HostStatus, h *state.Host) bool {
 		return false
 	}
 	m := state.Move{Rollout: r.ID, Wave: h.Wave, To: to, Reason: reason}
+	if to == rollout.Reverted && phase == rollout.Reverting && wasRecalled(r, h) {
+		t.requeue(seen, h)
+		return true
+	}
 	if to == rollout.Failed {
 		m.Code = failureCode(phase, h, report)
 		m.Live = t.restores(h, report.Kernel) // whether it is fit to serve is for its own probes to say
@@ -151,16 +155,20 @@ func (t *turn) ingestPhase(seen *inventory.HostStatus, h *state.Host) bool {
 // otherKernel says that a host booted, by itself, a kernel that its live patch is not for:
 // whatever it had, it may get what there is for the new one.
 func (t *turn) otherKernel(h *state.Host, report *wire.Report) bool {
-	if h == nil || h.Live == "" || h.Act != nil && h.Phase.Acting() {
+	if h == nil || h.Live == "" || h.Act != nil && !h.Adopted() {
 		return false
 	}
 	return t.forAnother(h.Live, report.Kernel)
 }
 
-// leftKernel reports whether an action has ended in a kernel that the host's live patch is not for.
-// Until then the order keeps the patch, because the host may fall back to the old kernel.
+// leftKernel reports whether a host whose last order was an action runs a kernel that its live patch
+// is not for. During the action it keeps the patch, because it may fall back to the old kernel.
 func (t *turn) leftKernel(h *state.Host, report *wire.Report) bool {
-	return h != nil && h.Act != nil && h.Phase.Acting() && h.Act.Action.Kind().MayBoot && report.Nonce == h.Act.Nonce && t.forAnother(h.Live, report.Kernel)
+	if h == nil || h.Act == nil {
+		return false
+	}
+	ended := h.Act.Action.Kind().MayBoot && report.Nonce == h.Act.Nonce
+	return (ended || !h.Phase.Acting()) && t.forAnother(h.Live, report.Kernel)
 }
 
 // forAnother says that a live patch is for another kernel, as far as the catalog knows it.

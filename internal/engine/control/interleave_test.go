@@ -41,7 +41,7 @@ func TestRebootDeadlineSurvivesPackageUpdates(t *testing.T) {
 		l.tick(time.Second)
 	}
 	l.mustDo(state.Pause, "r2")
-	l.minutes(20)
+	l.minutes(80)                               // the soak of its boot sample
 	for version := 2; version < 12; version++ { // more than a host remembers
 		l.update(strconv.Itoa(version))
 		h := l.s.Decided("h1")

@@ -84,7 +84,10 @@ func TestFinishedRolloutLeavesLaterNeedsAlone(t *testing.T) {
 	if l.tick(time.Hour); l.s.Host("h4").Rollout != "" {
 		t.Error("the finished rollout took a host whose need arose later")
 	}
-	if l.tick(48 * time.Hour); l.s.Rollout(id) != nil {
+	if l.tick(13 * 24 * time.Hour); l.s.Rollout(id) == nil {
+		t.Error("the kernel that it has booted cannot be reverted for two weeks")
+	}
+	if l.tick(3 * 24 * time.Hour); l.s.Rollout(id) != nil {
 		t.Error("the rollout never retires")
 	}
 	if _, err := l.startTarget(policy); err != nil || l.orders() != "h4 reboot" {

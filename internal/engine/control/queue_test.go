@@ -52,46 +52,47 @@ func (l *scheduled) wantQueued(name string, code reason.Code) {
 
 const slowReboot = "target: {reboot: always}\nwaves: [{size: 100%, soak: 5h}]\n"
 
-func TestPoliciesTakeTurns(t *testing.T) {
-	l := &scheduled{lab: newNeedyLab(t)}
+// Policies do not wait for each other's runs, and one reboot serves them all.
+func TestPoliciesRunSideBySide(t *testing.T) {
+	l := &scheduled{lab: newRebootLab(t, 4)}
 	for _, name := range []string{"a", "b", "c"} {
-		l.store(name, slowReboot+"schedule: 0 * * * *")
+		l.store(name, slowReboot+"schedule: Sat 10:00")
 	}
 	l.pass(4 * time.Hour)
-	l.wantQueued("a", reason.PreviousRunActive)
-	l.wantQueued("c", reason.RolloutConflict)
 	l.restart(0)
 	l.pass(25 * time.Hour)
-	l.wantRuns("a", "b", "c", "a", "b", "c")
+	l.wantRuns("a", "b", "c")
+	for _, r := range l.s.Rollouts() {
+		l.wantPhase(r.ID, rollout.PhaseComplete)
+	}
+	for id, g := range l.hosts {
+		if g.deed.boots != 1 {
+			t.Errorf("%s has booted %d times", id, g.deed.boots)
+		}
+	}
 	l.checkReplay()
 }
 
-func TestQueuedRunKeepsItsHoursAndItsPlace(t *testing.T) {
+func TestQueuedRunKeepsItsHours(t *testing.T) {
 	l := &scheduled{lab: newNeedyLab(t)}
-	l.store("a", slowReboot+"schedule: Mon-Sun 10:00-11:00")
-	l.store("b", slowReboot+"schedule: Mon-Sun 10:00-11:00")
-	l.pass(20 * time.Hour)
+	l.store("a", "target: {reboot: always}\nwaves: [{size: 100%, soak: 30h}]\nschedule: Mon-Sun 10:00-11:00")
+	l.pass(40 * time.Hour)
+	l.wantQueued("a", reason.PreviousRunActive)
 	l.wantRuns("a")
-	l.pass(30 * time.Hour)
-	l.wantRuns("a", "b", "a")
+	l.pass(10 * time.Hour)
+	l.wantRuns("a", "a")
 }
 
-func TestPackageRunsQueueWhateverTheirTargets(t *testing.T) {
+func TestPackageRunsShareTheirCanary(t *testing.T) {
 	l := &scheduled{lab: newPackageLab(t, 4)}
 	const rest = "waves: [{size: 1, soak: 5h}, {size: 100%, soak: 1h}]\nschedule: Sat 10:00\n"
 	l.store("a", "target: {packages: all}\n"+rest)
 	l.store("b", "target: {packages: [nginx]}\n"+rest)
-	p, err := command.ParseStored(l.s.Standing["b"].Text)
-	if warnings := command.StoredWarnings(l.s, l.v.Inventory, p, l.now); err != nil || len(warnings) != 1 {
-		t.Errorf("warnings %q, %v", warnings, err)
-	}
-	l.pass(4 * time.Hour)
-	l.wantQueued("b", reason.RolloutConflict)
-	if _, err := l.do(state.Command{Verb: state.Policy, By: "op", Standing: &state.PolicyChange{Name: "b", Kind: state.PolicyRun}}); err != nil {
-		t.Fatal(err)
-	}
-	l.pass(10 * time.Minute)
+	l.pass(90 * time.Minute)
 	l.wantRuns("a", "b")
+	if a, b := l.s.Rollout("r1").Taken(0), l.s.Rollout("r2").Taken(0); a != 1 || b != 0 {
+		t.Errorf("the runs have given an untested update to %d and %d hosts, want 1 and 0", a, b)
+	}
 }
 
 func TestRunPicksVersionsAfterAFreeze(t *testing.T) {

@@ -86,7 +86,7 @@ func soaksStill(r *rollout.Rollout, h *state.Host) bool {
 	return h.Phase == rollout.Soaking && !r.Over(h.Wave)
 }
 
-// inUse are the rollouts that enrolled hosts are in, and the live patches that
+// inUse are the rollouts whose order or change enrolled hosts have, and the live patches that
 // they have or go back to.
 func (t *turn) inUse() (rollouts map[string]bool, lives map[bundle.Digest]bool) {
 	rollouts, lives = map[string]bool{}, map[bundle.Digest]bool{}
@@ -96,6 +96,12 @@ func (t *turn) inUse() (rollouts map[string]bool, lives map[bundle.Digest]bool) 
 			continue
 		}
 		rollouts[h.Rollout], lives[h.Live], lives[h.Prev] = true, true, true
+		for p := range h.Places() {
+			if !rollouts[p.Rollout] && p.Act != nil && t.State.Stands(h, p, &t.Index.Hosts[i].Status.Report) {
+				revertible := p.Act.Reversible() && t.Now.Before(state.KeptUntil(t.State.Rollout(p.Rollout)))
+				rollouts[p.Rollout] = revertible || p.Act.Part() != state.Part{}
+			}
+		}
 		for _, d := range h.Older {
 			lives[d] = true
 		}

@@ -2,6 +2,7 @@ package control
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -107,12 +108,12 @@ func TestCulprit(t *testing.T) {
 		if tt.off != 0 {
 			c.Off = digest(tt.off)
 		}
-		if got, _ := Blame(l.s, &h, c); got != tt.want {
+		if got := strings.Join(Blame(l.s, &h, &wire.Report{}, c), ","); got != tt.want {
 			t.Errorf("%s: held against %q, want %q", tt.name, got, tt.want)
 		}
 	}
 	l.commit(state.Record{Seq: l.s.Seq() + 1, At: l.now, Retires: []string{bad}})
-	if got, _ := Blame(l.s, &h, gate.Crash{Live: digest('a'), Off: digest('b')}); got != "" {
+	if got := Blame(l.s, &h, &wire.Report{}, gate.Crash{Live: digest('a'), Off: digest('b')}); got != nil {
 		t.Errorf("the rollout of the bad one has retired, and it is held against %q", got)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
-	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/bundle"
@@ -37,7 +36,7 @@ func (t *turn) unwind() {
 		if r.Phase == rollout.PhaseReverting && !left && !t.full() {
 			t.change(r, rollout.Change{Phase: rollout.PhaseReverted, Reason: t.revertedReason(r)})
 		}
-		if len(t.rec.Reclaims)+len(t.rec.Fallbacks) > 0 || t.Index.Given == t.rec.Seq {
+		if !t.rec.Empty() {
 			return // the next rollout decides on the hosts' new places
 		}
 	}
@@ -52,11 +51,19 @@ func (t *turn) revertedReason(r *rollout.Rollout) string {
 	if o := explain.OverlapOf(t.State, t.Inventory, r); o.Kept > 0 {
 		why += fmt.Sprintf("; not reverted on %s (%s), where %s applied the same change", fleet.Count(o.Kept), o.Names, o.Rollouts())
 	}
-	var failed []fleet.HostID
+	var failed, replaced []fleet.HostID
 	for _, id := range t.Inventory.Hosts() {
-		if h := t.State.Decided(id); h != nil && h.Rollout == r.ID && h.Phase == rollout.Failed && h.Act != nil && h.Act.WayBack {
+		h := t.State.Decided(id)
+		switch p := h.In(r.ID); {
+		case p.Act == nil:
+		case p.Phase == rollout.Failed && p.Act.WayBack:
 			failed = append(failed, id)
+		case p.Phase.Exposed() && !t.State.Stands(h, p, &t.Inventory.Host(id).Report):
+			replaced = append(replaced, id)
 		}
+	}
+	if len(replaced) > 0 {
+		why += fmt.Sprintf("; nothing to revert on %s (%s), where a later change has replaced it", fleet.Count(len(replaced)), t.Some(replaced))
 	}
 	if len(failed) > 0 {
 		why += fmt.Sprintf("; the revert failed on %s (%s)", fleet.Count(len(failed)), gate.Some(failed, t.Inventory.Name))
@@ -101,7 +108,7 @@ func (t *turn) drop(r *rollout.Rollout, id fleet.HostID, h *state.Host) bool {
 	if h == nil || h.Live == "" || r.Phase != rollout.PhaseReverting || !slices.Contains(r.Bundles, h.Live) || !t.State.Brought(r, h) {
 		return false
 	}
-	if other := t.State.Rollout(h.Rollout); !h.Phase.Acting() && (other == nil || other.Phase != rollout.PhaseReverting) {
+	if !h.Phase.Acting() {
 		t.hosts++
 		if live := t.restores(h, t.Inventory.Host(id).Report.Kernel, r.Bundles...); live != "" {
 			t.rec.Fallbacks = append(t.rec.Fallbacks, state.Fallback{Host: id, Live: live})
@@ -122,65 +129,38 @@ func (t *turn) fallbackFailed(h *state.Host, report *wire.Report) bool {
 	return live != h.Live && (t.State.Reverted(live).Rollout != "" || t.barred(live))
 }
 
-// reclaim takes a host with the packages or the level of a reverting rollout back from a later rollout, once that
-// has finished with it. It reports whether there is such a host. The agent refuses the undo if a later
-// update has changed the same packages.
-func (t *turn) reclaim(r *rollout.Rollout, id fleet.HostID, h *state.Host) bool {
-	if !r.Policy.Target.Freezes() || r.Phase != rollout.PhaseReverting {
-		return false
-	}
-	report := &t.Inventory.Host(id).Report
-	var act *state.Act
-	if x := h.InstallOf(r.ID); x != nil && x.Pick != "" {
-		act = new(x.Act(r.Policy.Packages.Then))
-	} else if x == nil && h.ActedFor(r) {
-		act = t.applied(r, report)
-	}
-	if act == nil {
-		return false
-	}
-	// A later rollout that is reverting goes first.
-	later := t.State.Rollout(h.Rollout)
-	if !h.Phase.Acting() && (later == nil || later.Phase != rollout.PhaseReverting || h.Phase == rollout.Reverted || h.Phase == rollout.Waiting || h.Phase == rollout.Failed && !h.NeedsWayBack(h.Phase, *report)) {
-		t.hosts++
-		t.rec.Reclaims = append(t.rec.Reclaims, state.Reclaim{Host: id, Rollout: r.ID, Act: *act})
-	}
-	return true
-}
-
-// applied returns the order by which a rollout brought its frozen versions to a host, or nil if there is nothing to undo.
-func (t *turn) applied(r *rollout.Rollout, report *wire.Report) *state.Act {
-	if target := r.Policy.Target; target.Action == policy.Vendor {
-		level := r.Kernels[report.Kernel.Release]
-		if v := report.Vendor.Value(); level == "" || v.Level != level && v.Error == "" {
-			return nil
-		}
-		return eligible.VendorAct(target.VendorOrder(report.Kernel.Release, level), true)
-	}
-	on := report.Facts.Platform()
-	if l := t.Inventory.Updates.List(report.Updates.Digest); l != nil {
-		on = l.Platform
-	}
-	for digest := range r.UsedSets {
-		if set := r.UsedSet(digest); set != nil && set.Platform == on {
-			return new((&state.Install{Set: digest}).Act(r.Policy.Packages.Then))
-		}
-	}
-	return nil
-}
-
 // bringBack lets hosts start on their way back as the budgets allow.
 func (t *turn) bringBack(r *rollout.Rollout) {
 	p := t.WayBack(r)
 	for _, i := range p.Next(0, t.Now, maxHosts-t.hosts) {
 		t.Index.Given = t.rec.Seq
 		h := t.Index.Hosts[i].Decided
-		act := &state.Act{Action: h.Act.Action, Name: h.Act.Was, Was: h.Act.Name, WayBack: true}
+		act := &state.Act{Action: h.Act.Action, Name: t.wayBack(h), Was: h.Act.Name, WayBack: true}
+		var live bundle.Digest
+		if !act.Action.EndsBoot() { // otherwise its live patch is for the kernel that it leaves
+			live = t.restores(h, t.Index.Hosts[i].Status.Report.Kernel)
+		}
 		if act.Action == wire.ActionPackages {
 			act.Packages = undoOrder(r, t.Index.Hosts[i].Status, h)
 		}
-		t.move(t.Index.Hosts[i].Status, state.Move{Rollout: r.ID, Wave: h.Wave, To: rollout.Reverting, Live: t.restores(h, t.Index.Hosts[i].Status.Report.Kernel), Act: act})
+		t.move(t.Index.Hosts[i].Status, state.Move{Rollout: r.ID, Wave: h.Wave, To: rollout.Reverting, Live: live, Act: act})
 	}
+}
+
+// wayBack returns the version to which a host reverts. It skips those that were reverted after the host had left them.
+func (t *turn) wayBack(h *state.Host) string {
+	was := h.Act.Was
+	for p := range h.Places() {
+		by := t.State.Rollout(p.Rollout)
+		if p.Leased || by == nil || !p.Phase.Exposed() || !p.Act.Part().Same(h.Act.Part()) {
+			continue
+		}
+		reverted := by.Phase == rollout.PhaseReverting || by.Phase == rollout.PhaseReverted
+		if reverted && p.Act.Name == was && p.Act.Reversible() && p.Act.Was != h.Act.Name {
+			was = p.Act.Was
+		}
+	}
+	return was
 }
 
 // restores returns the live patch that a host goes back to: the newest of its earlier ones that may still

@@ -12,7 +12,6 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
-	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -60,8 +59,10 @@ func (t *turn) canaries() {
 // canary returns what has become of a canary, or "" while it is still testing.
 func (t *turn) canary(r *rollout.Rollout, c rollout.Canary) state.UpdateEventKind {
 	h, seen := t.State.Decided(c.Host), t.Inventory.Host(c.Host)
+	place := h.In(r.ID)
+	soaked := place.Phase.Exposed() && !c.Until.IsZero() && !t.Now.Before(c.Until)
 	switch {
-	case h == nil || seen == nil || h.Rollout != r.ID:
+	case seen == nil, !place.Leased && !soaked: // the agent stops checking an update when it gets another order
 		return state.CanaryLost
 	case t.Inventory.AwaitsReport(r, seen, t.Now):
 		return ""
@@ -73,7 +74,7 @@ func (t *turn) canary(r *rollout.Rollout, c rollout.Canary) state.UpdateEventKin
 		return state.CanaryLost
 	case !r.Phase.Open() || r.Hold.Rule != "" || t.Unmeasured(r) || seen.Unheard:
 		return ""
-	case t.Now.Before(c.Until) || r.CanarySoak(h.Wave) >= signOfLife && seen.Heard.Before(c.Until):
+	case t.Now.Before(c.Until) || r.CanarySoak(place.Wave) >= signOfLife && seen.Heard.Before(c.Until):
 		return ""
 	}
 	return state.CanaryPassed
@@ -128,27 +129,13 @@ func (t *turn) awaitsHosts(r *rollout.Rollout, wave int) bool {
 // undoUpdates lets single hosts of a rollout undo updates, as the budgets allow.
 func (t *turn) undoUpdates(r *rollout.Rollout) {
 	for _, id := range slices.Sorted(maps.Keys(r.Undoing)) {
-		if h := t.State.Decided(id); h != nil && h.Rollout != r.ID && !h.Phase.Acting() && h.InstallOf(r.ID) != nil && !t.full() && !t.undoesLater(r, id, h) {
-			t.hosts++
-			t.rec.Reclaims = append(t.rec.Reclaims, state.Reclaim{Host: id, Rollout: r.ID, Act: h.InstallOf(r.ID).Act(r.Policy.Packages.Then)})
+		if h := t.State.Decided(id); h != nil && h.Rollout != r.ID && !t.full() {
+			t.reclaim(r, id, h)
 		}
 	}
 	if len(t.rec.Reclaims) == 0 {
 		t.bringBack(r)
 	}
-}
-
-// undoesLater reports whether a host has to undo something for the rollout that has it now, or for
-// one that is later than r. Two rollouts would otherwise take it from each other for ever.
-func (t *turn) undoesLater(r *rollout.Rollout, id fleet.HostID, h *state.Host) bool {
-	if by := t.State.Rollout(h.Rollout); by != nil && by.Phase == rollout.PhaseReverting && h.Phase != rollout.Reverted && h.Phase != rollout.Failed {
-		return true
-	}
-	return slices.ContainsFunc(h.Installs, func(x state.Install) bool {
-		by := t.State.Rollout(x.Rollout)
-		_, undoing := by.Undoing[id]
-		return undoing && by != r && (by.ID == h.Rollout || t.State.Newer(by, r))
-	})
 }
 
 // undoOrder returns the order by which a host goes back. An agent that can do so undoes only the withdrawn updates.

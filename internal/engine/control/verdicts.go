@@ -102,7 +102,7 @@ func (t *turn) judged(r *rollout.Rollout) rollout.Change {
 	}
 	facts := t.Facts(r)
 	facts.Terse = true
-	verdict := gate.Decide(r.Policy.Gate, facts)
+	verdict := t.doubted(r, gate.Decide(r.Policy.Gate, facts))
 	if c := reverts(r, verdict.Findings...); c.Phase != "" || !r.Phase.Open() {
 		return c
 	}

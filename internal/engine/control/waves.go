@@ -71,34 +71,45 @@ func (t *turn) idle(r *rollout.Rollout, i int) string {
 		return "no host matches the wave's selector"
 	case !idle && len(r.Sets) > 0 && p.Room(i) == 0 && !t.awaitsHosts(r, i):
 		return "no host can take the updates"
-	case !idle && onlyBlocked(p, lacksBundle): // a finished rollout still tests and applies a bundle that is added later
-		return "no host runs a kernel that the live patch is built for"
-	case !idle && r.Policy.Target.PerHost() && onlyBlocked(p, takenOver):
-		return "newer rollouts have taken the remaining hosts"
 	case !idle:
-		return ""
+		return t.nothingLeft(r)
 	case had > 0:
 		return "no hosts left: " + fleet.Count(had) + " already up to date"
 	}
 	return "no hosts left"
 }
 
-func lacksBundle(b *eligible.Blocker) bool { return b.Kind == eligible.KindKernel }
-
-func takenOver(b *eligible.Blocker) bool { return b.Kind == eligible.KindBusy && b.Frees == "" }
-
-// onlyBlocked reports whether some hosts lack a rollout's change, and all of them have such a blocker.
-func onlyBlocked(p *index.Planner, by func(*eligible.Blocker) bool) (some bool) {
+// nothingLeft returns why a rollout has no host to wait for although some lack its change, or "".
+// It does not wait for a few offline hosts if they are safe without waves: a finished rollout tests
+// a live patch on its first late host, and leaves a reboot or restart to the next run.
+func (t *turn) nothingLeft(r *rollout.Rollout) string {
+	p := t.Planner(r)
 	if p.Fit() > 0 {
-		return false
+		return ""
 	}
-	for _, b := range p.Blocks {
-		if !by(b) && b.Kind != eligible.KindHas {
-			return false
+	var offline, noBundle, replaced int
+	for i, b := range p.Blocks {
+		switch {
+		case inventory.Quiet(r, t.Index.Hosts[i].Status, t.Now):
+			offline++
+		case b.Kind == eligible.KindKernel:
+			noBundle++
+		case b.Replaced:
+			replaced++
+		case b.Kind != eligible.KindHas:
+			return ""
 		}
-		some = some || by(b)
 	}
-	return some
+	safeLater := !r.Policy.Disrupts() || r.Policy.Target.PerHost()
+	switch {
+	case offline > 0 && !safeLater, 2*offline >= len(p.Blocks):
+		return ""
+	case noBundle > 0:
+		return "no host runs a kernel that the live patch is built for"
+	case replaced > 0:
+		return "newer rollouts have taken the remaining hosts"
+	}
+	return ""
 }
 
 // settled says that the wave has all its hosts and they are through.
@@ -108,32 +119,10 @@ func (t *turn) settled(r *rollout.Rollout, i int) bool {
 	if p.Room(i) > 0 {
 		return false
 	}
-	if taken == 0 { // earlier waves may have taken all that are fit, and other rollouts may have them by now
-		reached := p.Fit() > 0 || r.Policy.Target.Disrupts() && len(r.Sets) == 0 && r.TakenAny() && p.AlreadyDone() > 0
-		return i > 0 && r.Policy.Waves[i].Select == nil && reached && !t.awaitsRelease(r, i)
+	if taken == 0 { // earlier waves may have taken all that are fit
+		return i > 0 && r.Policy.Waves[i].Select == nil && p.Fit() > 0
 	}
-	return r.ActingIn(i) <= r.Policy.Waves[i].Stragglers.Of0(taken) && (i < len(r.Waves)-1 || !t.awaitsRelease(r, i))
-}
-
-// awaitsRelease reports whether the hosts that an action has left to take are busy in a running rollout.
-// A wave that has hosts waits only for package rollouts, with which it shares them in time. So two
-// rollouts cannot wait for each other.
-func (t *turn) awaitsRelease(r *rollout.Rollout, wave int) bool {
-	p := t.Planner(r)
-	if !r.Policy.Target.Disrupts() || len(r.Sets) > 0 || p.Room(len(r.Waves)-1) > 0 {
-		return false
-	}
-	for i, b := range p.Blocks {
-		h := t.Index.Hosts[i].Decided
-		if b.Kind != eligible.KindBusy || b.Frees == "" || h == nil {
-			continue
-		}
-		if by := t.State.Rollout(h.Rollout); by != nil && by != r && by.Phase == rollout.PhaseRunning && !by.Held() && !by.Over(h.Wave) &&
-			(r.Taken(wave) == 0 || len(by.Sets) > 0) {
-			return true
-		}
-	}
-	return false
+	return r.ActingIn(i) <= r.Policy.Waves[i].Stragglers.Of0(taken)
 }
 
 // soaked says that the open wave's soak is over, and that its hosts have come through: each was heard

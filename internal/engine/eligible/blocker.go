@@ -27,6 +27,12 @@ type Blocker struct {
 	// BlockedBy is the rollout that has blocked the host's version, if that is the cause, and BlockedAt when.
 	BlockedBy string    `json:"-"`
 	BlockedAt time.Time `json:"-"`
+	// StoppedBy is the held or paused rollout of the same version, if that is the cause.
+	StoppedBy string `json:"-"`
+	// Replaced is set if a newer target owns the part, so the host will not get this change.
+	Replaced bool `json:"-"`
+	// LeasedUntil is set while another rollout has the lease and is on time. The host has to be asked again then.
+	LeasedUntil time.Time `json:"-"`
 }
 
 // Kind names what keeps a host from being admitted.
@@ -127,3 +133,6 @@ func (b Blocker) Ends() string {
 	}
 	return b.Frees + " (" + at + ")"
 }
+
+// AwaitsLease reports whether the host can start once another rollout's action, soak or revert is over. b may be nil.
+func (b *Blocker) AwaitsLease() bool { return b != nil && b.Kind == KindBusy && !b.Replaced }

@@ -76,18 +76,6 @@ func feedHost(e *Terms, h *inventory.HostStatus, c *choice) *choice {
 
 func (e *Terms) decided(h *inventory.HostStatus) *state.Host { return new(e.s.Host(h.ID)) }
 
-// feedTakes reports whether a rollout of a feed may take a host from another one, even a newer one:
-// feedHost has ruled out a downgrade. A host that has paid its debt does not wait for all others to reboot.
-func (e *Terms) feedTakes(h *state.Host, x sameBlock, o *Task) bool {
-	if e.Rollout.Policy.Target.Feed == "" || x.by == nil || x.by.Phase == rollout.PhaseReverting || h.Live == o.live {
-		return false
-	}
-	if x.phase == rollout.Soaking {
-		return x.by.PaysDebt() && h.Wave > 0
-	}
-	return (x.phase == rollout.Done || x.phase == rollout.Reverted) && (x.by.Policy.Run != nil || !x.by.Policy.Target.LivePatches())
-}
-
 // feedShields orders a host to block those of the rollout's modules that it has no use for.
 func feedShields(e *Terms, h *inventory.HostStatus) *choice {
 	t, r := e.Rollout.Policy.Target, &h.Report

@@ -1,10 +1,14 @@
 package eligible
 
 import (
+	"slices"
+	"time"
+
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -19,6 +23,8 @@ func byReport(e *Terms, h *inventory.HostStatus, c *choice) *choice {
 		return has(outside)
 	case r.Protocol == 1 && t.Name != wire.Always:
 		return &choice{block: Blocked(KindAbility, "the agent is upgraded", "the host's agent (version %s) does not report its updates", r.Agent)}
+	case t.Name == wire.Always && r.Pending.Kernel == "" && rebootedSince(e.s.Decided(h.ID), e.Rollout.Started):
+		return has("has rebooted since this rollout began")
 	case t.Action == policy.Reboot:
 		c = e.reboot(r)
 	case t.Name == wire.Installed:
@@ -27,6 +33,9 @@ func byReport(e *Terms, h *inventory.HostStatus, c *choice) *choice {
 		c = e.latest(r)
 	case !r.Pending.NeedsRestart():
 		c = has("no service needs a restart")
+	}
+	if b := e.stoppedKernel(h, c); b != nil {
+		return refusal(b)
 	}
 	// Otherwise the next update on any host would disrupt it at once, without waves or a schedule.
 	if c.block == nil && e.Rollout.Phase == rollout.PhaseComplete {
@@ -78,4 +87,29 @@ func (e *Terms) boot(r *wire.Report, release string) *choice {
 		return &choice{block: Blocked(KindBad, `you run "afloat bundle allow", or a newer kernel is installed`, "%s was reverted by rollout %s: %s", t, bad.Rollout, bad.Reason).since(bad.Rollout, bad.At)}
 	}
 	return bootKernel(e.Rollout, t, r.Kernel)
+}
+
+// stoppedKernel returns a blocker if a reboot would bring a host the kernel that a held or paused rollout keeps from it.
+func (e *Terms) stoppedKernel(h *inventory.HostStatus, c *choice) *Blocker {
+	if c.act == nil || e.Rollout.Policy.Urgency == policy.Emergency {
+		return nil
+	}
+	for _, r := range e.stopped {
+		if r.ID != e.Rollout.ID && slices.Contains(r.Booted, c.act.Name) && r.Policy.Select.Matches(h.Labels) {
+			b := Blocked(KindHold, "rollout "+r.ID+" continues, or a newer kernel is installed", "would boot kernel %s, whose rollout %s is held or paused", c.act.Name, r.ID)
+			b.StoppedBy = r.ID
+			return b
+		}
+	}
+	return nil
+}
+
+// rebootedSince reports whether any rollout has rebooted or replaced a host since a time. h may be nil.
+func rebootedSince(h *state.Host, at time.Time) bool {
+	for p := range h.Places() {
+		if p.Phase.Exposed() && p.Act != nil && p.Act.Action.EndsBoot() && !p.Started.Before(at) {
+			return true
+		}
+	}
+	return false
 }

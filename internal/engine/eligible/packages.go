@@ -9,7 +9,6 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
-	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -82,13 +81,13 @@ func updateHost(e *Terms, h *inventory.HostStatus, _ *choice) *choice {
 		return c
 	}
 	// The host waits for the next run: it is drained once, and the older versions may have left the archive.
-	if by := e.s.Successor(e.Rollout, h.Labels); by != nil {
+	if by := e.s.Successor(e.Rollout, h.Labels); by != nil && e.Rollout.PastItsWaves() {
 		return refusal(Blocked(KindOver, "", "gets its updates from the newer rollout %s", by.ID))
 	}
 	if r.Can(wire.ActionPackages) && !r.Can(wire.ActionReboot) && e.Rollout.Policy.Packages.Then == packages.ThenReboot {
 		return refusal(Blocked(KindAbility, enableOnHost, "the policy has \"then: reboot\", but %s", r.Cannot(wire.ActionReboot)))
 	}
-	if b := e.unready(h, decided, l.Format, c.set); b != nil {
+	if b := unready(decided, l.Format, c.set); b != nil {
 		return refusal(b)
 	}
 	return c
@@ -110,7 +109,7 @@ func replacesMissing(set *packages.Set, format packages.Format, missing packages
 }
 
 // unready returns why a host takes no order for a set for now, or nil.
-func (e *Terms) unready(seen *inventory.HostStatus, h *state.Host, format packages.Format, set *packages.Set) *Blocker {
+func unready(h *state.Host, format packages.Format, set *packages.Set) *Blocker {
 	if h == nil {
 		return nil
 	}
@@ -118,12 +117,6 @@ func (e *Terms) unready(seen *inventory.HostStatus, h *state.Host, format packag
 		b := Blocked(KindFailed, "afloat tries again", "set aside: %s", a.Reason).WithCode(reason.HostSetAside)
 		b.Until = a.Retry
 		return b
-	}
-	for _, x := range h.Installs { // a new update of the same packages would defeat the undo
-		by := e.s.Rollout(x.Rollout)
-		if _, undoing := by.Undoing[seen.ID]; undoing || by.Phase == rollout.PhaseReverting && x.Pick != "" {
-			return Blocked(KindBusy, "the host has undone them", "has updates that rollout %s is reverting", by.ID)
-		}
 	}
 	return nil
 }

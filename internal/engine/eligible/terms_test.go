@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -49,12 +50,19 @@ func TestRevertedLivePatchComesOffBeforeAnAction(t *testing.T) {
 		{"its rollout is through", "sha256:aa", rollout.PhaseReverted, false},
 		{"another live patch", "sha256:bb", rollout.PhaseReverting, false},
 	} {
-		b := comesOff(restored(t, tt.runs, "sha256:aa", tt.phase), "h1")
+		b := admitsRestart(restored(t, tt.runs, "sha256:aa", tt.phase), "h1")
 		if (b != nil) != tt.blocked || b != nil && (b.Kind != KindBad || !strings.Contains(b.Reason, "which rollout r1 is reverting")) {
 			t.Errorf("%s: %+v", tt.name, b)
 		}
 	}
-	if b := comesOff(state.New(), "unknown"); b != nil {
+	if b := admitsRestart(state.New(), "unknown"); b != nil {
 		t.Errorf("a host of which nothing is known: %+v", b)
 	}
+}
+
+func admitsRestart(s *state.State, id fleet.HostID) *Blocker {
+	p := &policy.Policy{Target: policy.Target{Action: policy.Restart, Name: "app.service"}}
+	terms := NewTerms(s, inventory.NewInventory(), rollout.New(s.NextID(), "", "", p, s.At()), s.At())
+	seen := &inventory.HostStatus{ID: id}
+	return terms.admits(seen, &order(p.Target, p.Target.Name, "").Task, s.At())
 }

@@ -121,7 +121,7 @@ type software struct {
 func (c *counter) runsNewer(h *inventory.HostStatus, takenOver bool) bool {
 	switch target := c.r.Policy.Target; {
 	case target.Action == policy.Kernel && target.Name != "" && !target.PerHost():
-		return takenOver && !kernel.Later(target.Name, h.Report.Kernel.Release)
+		return h.Report.Kernel.NewerThan(target.Name) || takenOver && !kernel.Later(target.Name, h.Report.Kernel.Release)
 	case target.Disrupts():
 		return takenOver
 	}

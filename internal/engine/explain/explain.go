@@ -101,7 +101,8 @@ func position(s *state.State, v *index.View, id fleet.HostID, now time.Time) Exp
 	}
 	e.Rollout, e.Phase = r.ID, rollout.Waiting
 	t := v.At(s, now)
-	if h := s.Host(id); h.Rollout == r.ID && h.Phase != rollout.Waiting {
+	if h := s.Host(id); s.Taken(&h, r) {
+		h = h.SeenBy(r.ID)
 		e.Phase, e.Since, e.Wave = r.HostPhase(h.Phase, h.Wave), h.Since, r.Waves[h.Wave].Name
 		e.Blocker = *whileTaken(t, r, seen, h, e.Phase)
 		return e

@@ -89,9 +89,9 @@ func Positions(s *state.State, r *rollout.Rollout) func(fleet.HostID) (rollout.M
 		}
 	}
 	return func(id fleet.HostID) (rollout.Member, bool) {
-		m, listed := left[id]
-		if !listed {
-			m, _ = membership(r, id, s.Decided(id))
+		m, admitted := membership(r, id, s.Decided(id))
+		if former, listed := left[id]; listed && !admitted {
+			m = former
 		}
 		m.Phase = r.HostPhase(m.Phase, m.Wave)
 		return m, m.Phase != "" && m.Phase != rollout.Waiting
@@ -125,7 +125,13 @@ func eachMember(s *state.State, v *inventory.Inventory, r *rollout.Rollout, scop
 		m.Phase = cmp.Or(r.HostPhase(m.Phase, m.Wave), rollout.Waiting)
 		visit(m)
 	}
-	for _, m := range scope.Others {
+	for _, m := range slices.Backward(scope.Others) {
+		if listed[m.Host] {
+			continue
+		}
+		if current, admitted := membership(r, m.Host, s.Decided(m.Host)); admitted { // a revert may have moved it since
+			m = current
+		}
 		listed[m.Host] = true
 		show(m)
 	}

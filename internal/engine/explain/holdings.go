@@ -97,8 +97,11 @@ func (x *holdings) of(s *state.State, v *inventory.Inventory, h *state.Host, see
 	}
 	if key := x.kernelKey(seen.Report.Kernel); key != "" {
 		found := holding{version: key, bad: x.set.Targets[key]}
-		if h.Act != nil && h.Act.BootsInto() && !h.Act.WayBack && seen.Report.Kernel.Named(h.Act.Name) {
-			found.from = s.Rollout(h.Rollout)
+		for p := range h.Places() {
+			if act := p.Act; act != nil && act.BootsInto() && act.Reversible() && !act.WayBack && seen.Report.Kernel.Named(act.Name) {
+				found.from = s.Rollout(p.Rollout)
+				break
+			}
 		}
 		all = append(all, found)
 	}

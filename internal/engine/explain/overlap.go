@@ -11,7 +11,6 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
-	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Overlap divides the hosts of a rollout by what reverting it does to them.
@@ -60,46 +59,27 @@ func OverlapOf(s *state.State, v *inventory.Inventory, r *rollout.Rollout) (o Ov
 // appliedBy returns the rollout whose revert removes the target of r from a host. It returns nil
 // if the host does not have the target, or is losing it already.
 func appliedBy(s *state.State, v *inventory.Inventory, r *rollout.Rollout, h *state.Host, seen *inventory.HostStatus) *rollout.Rollout {
-	target := r.Policy.Target
 	var by *rollout.Rollout
 	switch {
 	case h == nil || h.Gone != "":
 		return nil
 	case h.Rollout == r.ID, slices.Contains(r.Bundles, h.Live) && s.Brought(r, h):
 		return r
-	case !target.Disrupts() && h.Live != "" && r.Policy.Provides(h.Live, v.Catalog[h.Live].Manifest):
+	case !r.Policy.Target.Disrupts() && h.Live != "" && r.Policy.Provides(h.Live, v.Catalog[h.Live].Manifest):
 		by = s.PatchedBy(h, h.Live)
-	case target.Kind().Effect == wire.NewBoot && !seen.Report.Kernel.Named(target.Name):
-		return nil
-	case r.Policy.Disrupts() && h.Act != nil && !h.Act.CalledOff && !h.Act.WayBack && h.Phase != rollout.Failed:
-		if last := s.Rollout(h.Rollout); last != nil && last.SameChange(r) {
-			by = last
+	default:
+		for p := range h.Places() {
+			other := s.Rollout(p.Rollout)
+			has := p.Phase.Acting() || s.Stands(h, p, &seen.Report)
+			if has && other.SameChange(r) && (by == nil || other == r) {
+				by = other
+			}
 		}
-	}
-	if by == nil && target.Disrupts() {
-		by = appliedEarlier(s, r, h)
 	}
 	if by == nil || by.Phase == rollout.PhaseReverting || by.Phase == rollout.PhaseReverted {
 		return nil
 	}
 	return by
-}
-
-// appliedEarlier returns the rollout that applied the target of r to a host before other
-// rollouts took the host, or nil. A later target of the same kind replaces an earlier one.
-func appliedEarlier(s *state.State, r *rollout.Rollout, h *state.Host) *rollout.Rollout {
-	target := r.Policy.Target
-	for _, a := range slices.Backward(h.Admissions()) {
-		other := s.Rollout(a.Rollout)
-		switch {
-		case other == nil || other.Policy.Target.Action != target.Action || other.Phase == rollout.PhaseReverted:
-		case other.SameChange(r) && a.Left.Exposed():
-			return other
-		case target.Kind().Result != wire.Additive: // shields add up
-			return nil
-		}
-	}
-	return nil
 }
 
 // Rollouts names the rollouts that applied the target: "rollout r1", "rollouts r1, r2".

@@ -7,7 +7,6 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/plan"
@@ -82,7 +81,7 @@ func stalled(t *index.Moment, r *rollout.Rollout) Stall {
 		case own != nil && own.Code == reason.ShardsPending:
 			return Stall{own.Code, own.Reason}
 		case place == plan.Unfit:
-			frees = frees || own.Kind == eligible.KindBusy && own.Frees != "" || !own.Until.IsZero()
+			frees = frees || own.AwaitsLease() || !own.Until.IsZero()
 			if unfit.Text == "" {
 				unfit = Stall{own.Code, fmt.Sprintf("no host of wave %s is eligible; %s: %s", r.Waves[w].Name, x.Status.Name, own.Reason)}
 			}

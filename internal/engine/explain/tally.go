@@ -16,7 +16,6 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
-	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Tally says which of the hosts that a rollout selects have what it brings, whoever brought it.
@@ -72,15 +71,15 @@ type counter struct {
 	r       *rollout.Rollout
 	p       *index.Planner
 	purpose purpose
-	newer   map[string]bool // see newerCode
-	fixed   map[software]bool
-	skips   map[installed]cause
+
+	fixed map[software]bool
+	skips map[installed]cause
 	// unnamed is how many more hosts the waves count as done: see resultTally.
 	unnamed int
 }
 
 func newCounter(t *index.Moment, r *rollout.Rollout, p purpose) *counter {
-	return &counter{t, r, t.Planner(r), p, newerCode(t.State, r), map[software]bool{}, map[installed]cause{}, 0}
+	return &counter{t, r, t.Planner(r), p, map[software]bool{}, map[installed]cause{}, 0}
 }
 
 // standing is where one host stands. The zero value is a host that the rollout does not select.
@@ -134,7 +133,7 @@ func Failure(code reason.Code) bool {
 
 // changedBy reports whether the rollout has brought a host its target.
 func changedBy(r *rollout.Rollout, h *state.Host) bool {
-	return h != nil && (h.Rollout == r.ID && h.Phase.Exposed() || h.Rollout != r.ID && h.ActedFor(r))
+	return h.In(r.ID).Phase.Exposed()
 }
 
 func (c *counter) standing(i int32) standing {
@@ -234,40 +233,46 @@ func (c *counter) byReport(i int32) standing {
 		return has
 	case plan.Taken:
 		at := lacks(lacksOnceTaken(t, r, x))
-		if at.why.code == reason.ChangeLost && c.runsNewer(x.Status, false) { // it has booted a fixed kernel
-			return standing{counts: true, newer: true}
+		if at.why.code == reason.ChangeLost || !x.Decided.In(r.ID).Leased && at.why.text != "" {
+			return c.unlessNewer(x, at)
 		}
 		return at
 	case plan.Fit, plan.LivenessUnknown:
-		// An agent has no list for a while after each start, which does not undo its update.
-		if place == plan.LivenessUnknown && r.Phase == rollout.PhaseComplete && len(r.Sets) > 0 && x.Decided.ActedFor(r) {
-			return has
-		}
 		why := cause{reason.NotStarted, "not started yet"}
-		if p.Deferred(i) || p.AwaitsSchedule(i) {
+		if p.Deferred(i) || p.AwaitsSchedule(i) || p.Blocks[i].AwaitsLease() {
 			why = cause{p.Blocks[i].Code, p.Blocks[i].Reason}
 		} else if b := p.Barred(i); b != nil {
 			why = cause{b.Code, b.Text}
 		}
 		return lacks(why, r.Phase.Open() && r.Hold.Rule == "")
 	}
-	switch {
-	case runsTarget(t, r, x.Status), !r.Policy.Target.Lasts() && x.Decided.ActedFor(r):
-		return has
-	case quiet && (p.Has(x.Status) || r.Policy.Target.Freezes() && x.Decided.ActedFor(r)):
+	if hadIt := quiet && p.Has(x.Status); hadIt || runsTarget(t, r, x.Status) {
 		return has
 	}
-	return c.unlessNewer(x, lacks(inTheWay(t, r, i), !quiet && p.Blocks[i].Kind == eligible.KindBusy && p.Blocks[i].Frees != ""))
+	return c.unlessNewer(x, lacks(inTheWay(t, r, i), !quiet && p.Blocks[i].AwaitsLease()))
 }
 
 // unlessNewer returns the position of a host that lacks the target itself, but may run a newer change.
 func (c *counter) unlessNewer(x *index.Host, lacks standing) standing {
-	takenOver := c.t.State.CountsElsewhere(c.r, x.Decided, c.newer) && !c.t.State.LastMeant(c.r, x.Decided)
+	s, part := c.t.State, state.PartOf(c.r.Policy.Target)
+	by := s.NewerOwner(x.Decided, part, c.r)
+	if by == nil && c.r.Policy.Target.LivePatches() { // another kernel ends a live patch
+		by = cmp.Or(s.NewerOwner(x.Decided, state.KernelPart, c.r), s.NewerOwner(x.Decided, state.MachinePart, c.r))
+	}
+	if by != nil && s.WentBack(x.Decided) && s.Rollout(x.Decided.Rollout).SameChange(c.r) {
+		by = nil // the target was to replace that change, so it is the newer of the two
+	}
 	switch {
-	case takenOver && x.Decided.Phase.Acting() && changedBy(c.r, x.Decided), c.runsNewer(x.Status, takenOver):
+	case runsTarget(c.t, c.r, x.Status):
+		return standing{counts: true}
+	case c.runsNewer(x.Status, by != nil):
 		return standing{counts: true, newer: true}
-	case takenOver && x.Decided.Act != nil && x.Decided.Act.BootsSame(): // a reboot replaces no change
-	case takenOver && x.Decided.Phase.Exposed() && !inventory.Quiet(c.r, x.Status, c.t.Now):
+	case by == nil:
+	case x.Decided.In(by.ID).Phase.Acting():
+		if changedBy(c.r, x.Decided) {
+			return standing{counts: true, newer: true}
+		}
+	case !inventory.Quiet(c.r, x.Status, c.t.Now):
 		return standing{counts: true, why: lost("runs a newer change that does not include this one")}
 	}
 	return lacks
@@ -294,19 +299,10 @@ func runsTarget(t *index.Moment, r *rollout.Rollout, h *inventory.HostStatus) bo
 	return b != nil || newest == d
 }
 
-// newerCode are the newer rollouts that decide what code a host runs, the reboots
-// into a fixed kernel among them.
-func newerCode(s *state.State, r *rollout.Rollout) map[string]bool {
-	out := map[string]bool{}
-	for _, id := range s.RolloutIDs[slices.Index(s.RolloutIDs, r.ID)+1:] {
-		out[id] = s.Rollout(id).Policy.Target.Kind().Result == wire.Exclusive
-	}
-	return out
-}
-
 // lacksOnceTaken is lacking for a host that the rollout has taken.
 func lacksOnceTaken(t *index.Moment, r *rollout.Rollout, x *index.Host) (why cause, way bool) {
-	phase := r.HostPhase(x.Decided.Phase, x.Decided.Wave)
+	place := x.Decided.In(r.ID)
+	phase := r.HostPhase(place.Phase, place.Wave)
 	if len(r.Sets) > 0 && phase.Exposed() {
 		if r.Undoing[x.Status.ID] {
 			return cause{reason.PackageUnhealthy, "waits to undo its updates"}, false
@@ -316,12 +312,16 @@ func lacksOnceTaken(t *index.Moment, r *rollout.Rollout, x *index.Host) (why cau
 		}
 	}
 	switch {
+	case !place.Leased && !phase.Exposed() && t.Planner(r).Has(x.Status): // it has got the target in another way
+		return cause{}, false
+	case phase.Exposed() && !place.Leased && !r.Policy.Target.CVE && !r.Policy.Target.PerHost() && !t.State.Stands(x.Decided, place, &x.Status.Report):
+		return lost("a later change has replaced it"), false
 	case phase.Exposed() && (r.Policy.Target.CVE || r.Policy.Target.Disrupts()):
 		return lost(t.Planner(r).Lost(x.Status)), false
 	case phase.Exposed():
 		return lost(x.Without()), true
-	case phase == rollout.Failed && x.Decided.Reason != "":
-		return cause{reason.HostFailed, "failed: " + state.FirstLine(x.Decided.Reason)}, false
+	case phase == rollout.Failed && place.Reason != "":
+		return cause{reason.HostFailed, "failed: " + state.FirstLine(place.Reason)}, false
 	case phase.Acting() && inventory.Quiet(r, x.Status, t.Now):
 		return cause{reason.HostOffline, "offline while " + x.Decided.Label(phase)}, false
 	case phase.Acting() && waitsForRepair(&x.Status.Report): // somebody objects, or something is in the way

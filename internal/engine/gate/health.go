@@ -30,6 +30,8 @@ type Crash struct {
 	Domains []string `json:"domains,omitempty"`
 	// After is how long after the host got it the crash came, once a rollout counts that.
 	After time.Duration `json:"after_ns,omitzero"`
+	// Suspects are the rollouts whose changes could each have caused the crash. It is nil unless there are several.
+	Suspects []string `json:"suspects,omitempty"`
 }
 
 // Counts says whether the crash counts by itself, as it left a sign of what it

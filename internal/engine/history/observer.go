@@ -265,6 +265,11 @@ func (o *Observer) observeNeeds(f Fleet, h *inventory.HostStatus, d *state.Host,
 
 // observeLivePatch counts a live patch when the host has passed its soak, unless it has counted that patch before.
 func (o *Observer) observeLivePatch(f Fleet, h *inventory.HostStatus, d *state.Host) {
+	if d.Kept != nil && d.Kept.Applied.Unix() > o.member(h.ID).Counted { // the lease has moved on before the wave ended
+		d = new(d.SeenBy(d.Kept.Rollout))
+	} else if level := f.State.Owner(d, state.VendorPart); level.Rollout != "" && level.Since.Unix() > o.member(h.ID).Counted {
+		d = new(d.SeenBy(level.Rollout))
+	}
 	if d.Applied.Unix() <= o.member(h.ID).Counted || d.Act == nil && d.Live == "" || d.Act != nil && (d.Act.Action != wire.ActionVendor || d.Act.WayBack) {
 		return
 	}

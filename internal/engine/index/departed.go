@@ -30,8 +30,8 @@ func GivenUpAt(r *rollout.Rollout, seen *inventory.HostStatus) time.Time {
 func (t *Moment) Deserted(r *rollout.Rollout) bool {
 	wave, opened := r.Current()
 	return opened && !slices.ContainsFunc(t.Index.Hosts, func(x Host) bool {
-		h := x.Decided
-		return h != nil && h.Rollout == r.ID && h.Wave == wave && (h.Phase.Acting() || h.Phase == rollout.Soaking) && !inventory.Quiet(r, x.Status, t.Now)
+		p := x.Decided.In(r.ID)
+		return p.Wave == wave && (p.Phase.Acting() || p.Phase == rollout.Soaking) && !inventory.Quiet(r, x.Status, t.Now)
 	})
 }
 

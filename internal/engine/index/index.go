@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/heap"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/plan"
@@ -32,15 +33,16 @@ type Index struct {
 	Hosts  []Host
 	Unread []int32 // hosts whose reports are to be taken in
 	// planners are those of rollouts that are not over.
-	planners map[way]*Planner
-	offers   map[string]*offer // by complete rollout
-	Watch    map[string]*Watch
-	earliest time.Time // when a host may next go silent or get stuck
-	rescan   time.Time // when a host that was admitted after the last scan may get stuck
-	stale    bool      // a host came back that was silent
-	checked  mark      // when watch was last gone through
-	batches  map[string]*batch
-	labelled map[string]map[string][]int32 // see Members
+	planners  map[way]*Planner
+	offers    map[string]*offer // by complete rollout
+	Watch     map[string]*Watch
+	earliest  time.Time // when a host may next go silent or get stuck
+	rescan    time.Time // when a host that was admitted after the last scan may get stuck
+	stale     bool      // a host came back that was silent
+	checked   mark      // when watch was last gone through
+	batches   map[string]*batch
+	leaseEnds heap.Heap[leaseEnd]
+	labelled  map[string]map[string][]int32 // see Members
 	// moved grows when something about a host changed.
 	moved     uint64
 	fleetRate *plan.FleetRateLimit
@@ -53,7 +55,6 @@ type basis struct {
 	known   inventory.Basis
 	trials  [2]int // see state.TrialsOver
 	shards  shardBasis
-	lingers state.Lingering
 }
 
 // Host is one host: what it says, what was decided for it, and what follows for all
@@ -65,6 +66,7 @@ type Host struct {
 	// since, and counts until then at the latest, in Unix nanoseconds.
 	batch        *batch
 	since, until int64
+	leaseEnd     int64 // its last entry in Index.leaseEnds
 	Unread       bool
 	Acting, Gone bool
 	Out, Blind   bool // as it says itself
@@ -77,7 +79,7 @@ type Host struct {
 // follow brings the index up to date with state and inventory.
 func (v *View) follow(s *state.State, now time.Time) *Index {
 	v.Faults.Begin(StageTracking)
-	rests := basis{decided: s.Basis(), known: v.Basis(now), shards: shardBasisOf(s, v.Board, now), lingers: s.Lingering(now)}
+	rests := basis{decided: s.Basis(), known: v.Basis(now), shards: shardBasisOf(s, v.Board, now)}
 	rests.trials[0], rests.trials[1] = s.TrialsOver(now)
 	m := v.index
 	if m == nil || m.state != s || m.seq > s.Seq() || m.Given > s.Seq() || m.basis != rests {
@@ -125,6 +127,7 @@ func (v *View) follow(s *state.State, now time.Time) *Index {
 			m.refit(i, now)
 		}
 	}
+	m.endLeases(now)
 	m.stale = m.stale || news.Lost
 	m.seq = s.Seq()
 	m.scan(now)
@@ -256,8 +259,8 @@ func (x *Host) Without() string {
 func (m *Index) Due(now time.Time, at func(time.Time)) {
 	m.dueSchedules(at)
 	at(m.earliest)
-	if next := m.basis.lingers.Next; next != 0 {
-		at(time.Unix(next, 0))
+	if len(m.leaseEnds) > 0 {
+		at(time.Unix(0, m.leaseEnds[0].at))
 	}
 	if slices.ContainsFunc(m.state.Rollouts(), (*rollout.Rollout).AnyActing) {
 		at(m.rescan)

@@ -47,11 +47,11 @@ func (m *Index) offered(o *offer, i int32, now time.Time) {
 func (m *Index) takes(o *offer, i int32, now time.Time) bool {
 	x, r := &m.Hosts[i], o.Rollout
 	switch h := x.Decided; {
-	case h != nil && (h.Gone != "" || h.Rollout == r.ID && h.Phase != rollout.Waiting),
+	case h != nil && h.Gone != "", m.state.Taken(h, r),
 		x.Status.Unheard, !r.Policy.Select.Matches(x.Status.Labels):
 		return false
 	}
-	_, b := o.Offer(x.Status, now)
+	_, b := m.offerTo(o.Terms, i, now)
 	return b == nil
 }
 

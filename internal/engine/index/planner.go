@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
-	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
@@ -146,18 +145,18 @@ func (m *Index) place(p *Planner, i int32, now time.Time) (plan.State, bool) {
 	switch {
 	case h != nil && h.Gone != "":
 		return plan.Absent, false
-	case h != nil && h.Rollout == r.ID && h.Phase != rollout.Waiting:
+	case m.state.Taken(h, r):
 		return plan.Taken, out
 	case seen.Ended():
 		return plan.Absent, false
 	case !r.Policy.Select.Matches(seen.Labels):
 		return plan.Other, out
 	}
-	o, b := p.terms.Offer(seen, now)
+	o, b := m.offerTo(p.terms, i, now)
 	if b != nil {
 		if p.Blocks[i] = b; b.Kind == eligible.KindHas {
 			return plan.AlreadyDone, out
-		} else if b.Code == reason.UpdateListPending || b.Code == reason.ShardsPending || b.Code == reason.UpdateOnTrial && b.Kind == eligible.KindWave { // it keeps its place, so that no wave ends without it
+		} else if b.KeepsPlace() {
 			return plan.LivenessUnknown, out
 		}
 		return plan.Unfit, out
@@ -217,9 +216,13 @@ func (m *Index) entry(p *Planner, seen *inventory.HostStatus) plan.Host {
 	return plan.Host{Labels: p.Labels(seen), Order: m.position(p, seen), Takes: m.state.Takes(p.Rollout, seen.Labels), Observer: x.Observer(), Overtaken: p.overtook(x.Decided)}
 }
 
-// overtook decides plan.Host.Overtaken. A package rollout takes such hosts back for what they still lack.
+// overtook decides plan.Host.Overtaken. It matters only for a live patch: see state.State.Taken.
 func (p *Planner) overtook(h *state.Host) bool {
-	return !p.back && !p.stage.pastItsWaves && len(p.Rollout.Sets) == 0 && h.ActedFor(p.Rollout)
+	if p.back || p.stage.pastItsWaves || p.Rollout.Policy.Target.Disrupts() {
+		return false
+	}
+	place := h.In(p.Rollout.ID)
+	return !place.Leased && place.Phase.Exposed()
 }
 
 // position returns a host's position in the rollout's queue. Only its priority can change.

@@ -18,7 +18,9 @@ type Watch struct {
 	Lost          []fleet.HostID // did not come back from what they were ordered to do
 	Blind         []fleet.HostID // cannot see their crash evidence
 	// Departed are offline on their way or in their soak, which is no crash: see departs.
-	Departed   []fleet.HostID
+	Departed []fleet.HostID
+	// Unleased are offline hosts of the open wave whose lease has passed to another rollout.
+	Unleased   []fleet.HostID
 	all, heard int
 }
 
@@ -118,7 +120,12 @@ func (m *Index) look(r *rollout.Rollout, now time.Time) *Watch {
 // attend notes a host of the rollout that is silent or stuck.
 func (m *Index) attend(w *Watch, r *rollout.Rollout, i int32, silent bool, now time.Time) {
 	seen, h := m.Hosts[i].Status, m.Hosts[i].Decided
-	if h == nil || h.Rollout != r.ID {
+	if place := h.In(r.ID); !place.Leased {
+		soaks := r.HostPhase(place.Phase, place.Wave) == rollout.Soaking
+		// A host that goes offline during another rollout's action is that rollout's concern.
+		if silent && soaks && !h.Phase.Acting() && h.Phase != rollout.Failed && !departs(r, seen) && !m.state.Replaced(h, place) {
+			w.Unleased = append(w.Unleased, seen.ID)
+		}
 		return
 	}
 	phase := r.HostPhase(h.Phase, h.Wave)
@@ -191,13 +198,13 @@ func (m *Index) recheck(now time.Time) {
 	for id, w := range m.Watch {
 		r := m.state.Rollout(id)
 		again := &Watch{}
-		for _, host := range slices.Concat(w.Silent, w.Stuck, w.Lost, w.Departed) {
+		for _, host := range slices.Concat(w.Silent, w.Stuck, w.Lost, w.Departed, w.Unleased) {
 			if i, ok := m.view.Place(host); ok {
 				m.attend(again, r, i, inventory.Quiet(r, m.Hosts[i].Status, now), now)
 			}
 		}
 		m.sighted(r, w)
-		w.Silent, w.Stuck, w.Lost, w.Departed = again.Silent, again.Stuck, again.Lost, again.Departed
+		w.Silent, w.Stuck, w.Lost, w.Departed, w.Unleased = again.Silent, again.Stuck, again.Lost, again.Departed, again.Unleased
 	}
 }
 

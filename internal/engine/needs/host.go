@@ -79,9 +79,6 @@ func (f *Fleet) HostOf(s *state.State, v *inventory.Inventory, h *inventory.Host
 		if d.Aside != nil {
 			out.Aside, out.SameList = new(*d.Aside), d.Aside.List == r.Updates.Digest
 		}
-		if by := s.KeptForRevert(d); by != nil {
-			out.Unwilling, out.Unable = cmp.Or(out.Unwilling, haltOf(by)), cmp.Or(out.Unable, haltOf(by))
-		}
 		if d.Quarantine != nil {
 			out.Unwilling = Cause{Code: reason.Quarantined, Detail: "the host is quarantined"}
 			out.Unable = out.Unwilling

@@ -115,14 +115,14 @@ func (f *Fleet) addRollouts(out *Host, s *state.State, v *inventory.Inventory, h
 	}
 	for _, c := range f.underway {
 		c = c.seenBy(h.ID)
-		r := s.Rollout(c.ID)
+		r, place := s.Rollout(c.ID), d.In(c.ID)
 		switch {
 		case r == nil || !r.Policy.Select.Matches(h.Labels):
 		case c.LivePatches():
 			if len(out.Waits) > 0 {
 				out.Offers = f.addOffer(out.Offers, c, r, s, v, h)
 			}
-		case d == nil || d.Rollout != c.ID || d.Phase == rollout.Waiting || d.Phase.Acting() || c.Action == policy.Packages && d.Phase == rollout.Soaking:
+		case !s.Taken(d, r), place.Phase.Acting(), c.Action == policy.Packages && place.Phase == rollout.Soaking:
 			out.Rollouts = append(out.Rollouts, c)
 		}
 	}
@@ -142,17 +142,17 @@ func (f *Fleet) addOffer(offers []Offer, c *Rollout, r *rollout.Rollout, s *stat
 		c.patches[h.Report.Kernel] = patch
 	}
 	o := Offer{Rollout: c, Patch: patch}
-	if d := s.Decided(h.ID); d != nil && d.Rollout == c.ID && d.Phase != rollout.Waiting {
-		if d.Phase == rollout.Failed || d.Phase == rollout.Reverted {
-			o.Obstacle = Cause{Code: reason.HostFailed, Detail: "the host failed in rollout " + c.ID + ": " + d.Reason, Rollout: c.ID, Attention: d.Quarantine == nil}
+	if d := s.Decided(h.ID); s.Taken(d, r) {
+		if place := d.In(r.ID); place.Phase == rollout.Failed || place.Phase == rollout.Reverted {
+			o.Obstacle = Cause{Code: reason.HostFailed, Detail: "the host failed in rollout " + c.ID + ": " + place.Reason, Rollout: c.ID, Attention: d.Quarantine == nil}
 		} else if why := d.LostPatch(h.Report); why != "" && !d.Phase.Acting() {
 			o.Obstacle = Cause{Code: reason.HostFailed, Detail: why, Rollout: c.ID, Attention: true}
 		}
 		return append(offers, o)
 	}
 	switch _, b := c.terms.Offer(h, f.Now); {
-	case b == nil || b.Kind == eligible.KindWave || b.Kind == eligible.KindBusy && (c.active || b.Frees != ""):
-	case b.Kind == eligible.KindHas || b.Kind == eligible.KindBusy: // it leaves the host to a newer rollout
+	case b == nil || b.Kind == eligible.KindWave || b.AwaitsLease():
+	case b.Kind == eligible.KindHas || b.Replaced:
 		return offers
 	default:
 		o.Obstacle = Cause{Code: b.Code, Detail: b.Reason, Rollout: c.ID, Attention: !listedElsewhere(b.Code)}

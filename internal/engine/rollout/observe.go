@@ -75,6 +75,10 @@ func (r *Rollout) crashesAgain(c gate.Crash, applied time.Time) bool {
 	if i < 0 {
 		return false
 	}
+	if len(now[i].Suspects) < len(c.Suspects) { // the crash with fewer suspects says more
+		c.Suspects = now[i].Suspects
+	}
+	now[i].Suspects = c.Suspects
 	if c.After = max(0, c.At.Sub(applied)); c.After < now[i].After {
 		r.stir(c.At)
 		now[i] = c

@@ -50,6 +50,8 @@ type Rollout struct {
 	// Freed is when a hold or pause last ended. No host had a permit before, so that the
 	// time after which it counts as stuck begins here.
 	Freed time.Time `json:"freed,omitzero"`
+	// StoppedAt is when a hold or pause last began.
+	StoppedAt time.Time `json:"stopped_at,omitzero"`
 	// OverriddenRules may speak until the next wave opens: a person let the rollout go
 	// on past them. Of the rules that count something, OverriddenAt has the count up to
 	// which that holds.
@@ -70,6 +72,8 @@ type Rollout struct {
 	Substituted bool `json:"substituted,omitempty"`
 	// Remembered is set if hosts keep their admissions by this rollout until it is archived.
 	Remembered bool `json:"remembered,omitempty"`
+	// Booted are the kernels that hosts were ordered to boot.
+	Booted []string `json:"booted,omitempty"`
 	// Downgrades are the newer kernels that selected hosts ran when a rollout of a named kernel started.
 	// It takes no host away from any other newer kernel.
 	Downgrades []string `json:"downgrades,omitempty"`
@@ -497,6 +501,9 @@ func (r *Rollout) StepPhase(c Change, at time.Time) error {
 	if r.Hold.Rule != "" && c.Hold.Rule == "" || r.Phase == PhasePaused && c.Phase != PhasePaused {
 		r.Freed = at
 	}
+	if stops := c.Phase == PhasePaused || c.Hold.Rule != ""; stops && !r.Stopped() {
+		r.StoppedAt = at
+	}
 	if c.Phase == r.Phase {
 		if r.Hold = c.Hold; r.Phase.Open() {
 			r.StoredCode = c.Code
@@ -519,4 +526,14 @@ func (r *Rollout) StepPhase(c Change, at time.Time) error {
 // CrashedHost says whether the host has a counted crash in this rollout.
 func (r *Rollout) CrashedHost(id fleet.HostID) bool {
 	return slices.ContainsFunc(r.Crashed, func(c gate.Crash) bool { return c.Host == id })
+}
+
+// maxBooted keeps hosts that invent releases from filling the state.
+const maxBooted = 256
+
+// NoteKernel records that a host was ordered to boot a kernel.
+func (r *Rollout) NoteKernel(name string) {
+	if !slices.Contains(r.Booted, name) && len(r.Booted) < maxBooted {
+		r.Booted = append(slices.Clip(r.Booted), name)
+	}
 }

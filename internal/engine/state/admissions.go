@@ -23,19 +23,15 @@ func (h *Host) recentAdmissions() []Admission {
 	return recent
 }
 
-// remembers decides Rollout.Remembered: a lasting change must reach late hosts at any age. Earlier
-// releases dropped admissions, so hosts may have forgotten the rollouts that those started.
+// remembers decides Rollout.Remembered. Earlier releases dropped the admissions of some kinds.
 func remembers(t policy.Target, version int) bool {
-	return version >= updatesVersion && t.Lasts() && t.Action != policy.Packages
+	if version == updatesVersion {
+		return t.Lasts() && t.Action != policy.Packages
+	}
+	return version >= partsVersion
 }
 
-// needsAdmissions reports whether hosts keep their admissions by r at any age, so that it can tell
-// which hosts it has changed. Package rollouts tell that from the installed versions.
-func needsAdmissions(r *rollout.Rollout) bool {
-	return r != nil && !r.Phase.Ending() && (r.Remembered || r.Result == nil && !r.Policy.Target.Freezes())
-}
-
-// trimAdmissions drops the admissions that are neither recent nor needed.
+// trimAdmissions drops the admissions that are neither recent nor a place in a rollout.
 func (s *State) trimAdmissions(h *Host) {
 	recent := h.recentAdmissions()
 	if len(recent) == len(h.Earlier) {
@@ -43,18 +39,20 @@ func (s *State) trimAdmissions(h *Host) {
 	}
 	var needed []Admission
 	for _, a := range h.Earlier[:len(h.Earlier)-len(recent)] {
-		if a.Left != "" && needsAdmissions(s.rollouts[a.Rollout]) {
+		if a.Left != "" && s.rollouts[a.Rollout] != nil {
 			needed = append(needed, a)
 		}
 	}
 	h.Earlier = slices.Concat(needed, recent)
 }
 
-// NeverAdmittedBy reports whether r is known not to have taken the host. It returns false if such an
-// admission may have been dropped from Earlier.
-func (h *Host) NeverAdmittedBy(r *rollout.Rollout) bool {
+// MayHaveForgotten reports whether an earlier release may have dropped the host's admission by r.
+func (h *Host) MayHaveForgotten(r *rollout.Rollout) bool {
+	if r.Remembered || !r.PastItsWaves() {
+		return false
+	}
 	recent := h.recentAdmissions()
-	known := needsAdmissions(r) && (r.Remembered || !r.PastItsWaves()) ||
-		len(recent) > 0 && recent[0].At.Before(r.Started) || len(recent) < maxEarlier && h.Started.Sub(r.Started) <= oldest
-	return known && h.Rollout != r.ID && !slices.ContainsFunc(h.Earlier, func(a Admission) bool { return a.Rollout == r.ID })
+	reachesBack := len(recent) > 0 && recent[0].At.Before(r.Started)
+	untrimmed := len(recent) < maxEarlier && h.Started.Sub(r.Started) <= oldest
+	return !reachesBack && !untrimmed
 }

@@ -87,6 +87,7 @@ func (s *State) applyOwes(o Owes, r Record) error {
 // applyDrop orders a host to run no live patch, and to go back to none.
 func (s *State) applyDrop(id fleet.HostID, r Record) error {
 	h := s.host(id)
+	s.noteUnloaded(h, r)
 	h.Generation++
 	h.Live, h.Prev, h.Older = "", "", nil
 	s.dropCarriedPatch(h, false, r.Version)
@@ -129,15 +130,20 @@ func (s *State) applyMove(m Move, rec Record) error {
 		} else if m.To == rollout.Admitted && m.Act != nil {
 			r.NoteOrder(m.Act.Packages.Set)
 		}
+		if m.To == rollout.Admitted && m.Act != nil && m.Act.BootsInto() {
+			r.NoteKernel(m.Act.Name)
+		}
 		updates := updateMove{s: s, r: r, Move: m, at: rec.At}
 		for n, h := range hosts {
-			trial, act := s.OnTrial(h), h.Act
+			trial, act := s.onTrial(h), h.Act
 			if h.Rollout != r.ID && s.rollouts[h.Rollout] != nil {
 				s.rollouts[h.Rollout].Remember(h.Member(m.Hosts[n]))
 			}
 			s.carry(h, r)
-			h.returns(r, m)
-			h.move(r, m, rec.At, trial)
+			if m.To == rollout.Admitted {
+				h.vacate(r)
+			}
+			h.move(r, m, rec, trial)
 			if m.To == rollout.Admitted {
 				s.trimAdmissions(h)
 			}
@@ -249,10 +255,8 @@ func (s *State) applyChange(c Change, rec Record) error {
 		}
 		r.Freeze(c.Scope)
 		s.markBoot(r, c, rec)
-		if c.Phase.Over() || r.Phase == rollout.PhaseAborted {
-			s.freed(func(h *Host) bool {
-				return h.Rollout == r.ID && (h.Phase == rollout.Soaking || h.Phase == rollout.Failed)
-			})
+		if c.Phase.Ending() {
+			s.freed(func(h *Host) bool { return h.In(r.ID).Admitted() })
 		}
 		return r.StepPhase(c.Change, rec.At)
 	})
@@ -291,6 +295,9 @@ func (s *State) applySuccession(c Succession, rec Record) error {
 	}
 	*now = Host{Generation: c.Generation, Rollout: was.Rollout, Phase: was.Phase, Wave: was.Wave,
 		Since: since, Started: was.Started, Earlier: was.Earlier, Act: &act}
+	if rec.Version >= partsVersion {
+		now.Earlier = s.inherited(was)
+	}
 	*was = Host{Generation: was.Generation, Gone: c.New}
 	return nil
 }

@@ -86,8 +86,8 @@ func (s *State) keepOut(r *rollout.Rollout, bad Bad, judged bool, cleared []bund
 // blockKernels blocks the kernels that a rollout has booted hosts into, if its target names none itself.
 func (s *State) blockKernels(r *rollout.Rollout, bad Bad) {
 	for _, h := range s.hosts {
-		if h.Rollout == r.ID && h.Act != nil && h.Act.BootsInto() && !h.Act.WayBack {
-			s.BadTargets[policy.Target{Action: policy.Kernel, Name: h.Act.Name}.String()] = bad
+		if act := h.In(r.ID).Act; act != nil && act.BootsInto() && !act.WayBack {
+			s.BadTargets[policy.Target{Action: policy.Kernel, Name: act.Name}.String()] = bad
 		}
 	}
 }

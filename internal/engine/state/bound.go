@@ -3,6 +3,7 @@ package state
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -103,3 +104,9 @@ func Clip(s string, most int) string {
 
 // MaxClaim bounds what a host's words may add to a record.
 const MaxClaim = 200
+
+// FirstLine is what a host says in a sentence: what its kernel said follows it.
+func FirstLine(reason string) string {
+	first, _, _ := strings.Cut(reason, "\n")
+	return strings.TrimSuffix(first, ":")
+}

@@ -89,9 +89,10 @@ type Command struct {
 	// Scopes are those of the rollouts that the command ends, by ID: Do fills them in.
 	Scopes map[string]*rollout.Scope `json:"scopes,omitempty"`
 
-	Alone    policy.Amount  `json:"-"` // start: how many hosts one person may change alone, zero for any
-	Parsed   *policy.Policy `json:"-"` // what Policy says, once Read has read it
-	Waveless bool           `json:"-"` // it names no waves
+	Alone     policy.Amount  `json:"-"` // start: how many hosts one person may change alone, zero for any
+	Parsed    *policy.Policy `json:"-"` // what Policy says, once Read has read it
+	Scheduled bool           `json:"-"` // start: it is the run of a stored policy
+	Waveless  bool           `json:"-"` // it names no waves
 }
 
 // SecondPerson has paused a rollout that its starter may not let go on.

@@ -59,7 +59,7 @@ func (h *Host) Compared(r *rollout.Rollout, c gate.Crash) bool {
 // is held against, with the time since when the host has had what they brought, and
 // those that compare it with other hosts, with the zero time.
 func (s *State) weigh(h *Host, c CrashEvent, count func(r *rollout.Rollout, applied time.Time, at gate.AtRisk)) error {
-	held := slices.DeleteFunc([]string{c.Patched, c.Also}, func(id string) bool { return id == "" })
+	held := c.Blamed()
 	for _, id := range held {
 		i := slices.IndexFunc(c.Control, func(g ControlGroup) bool { return g.Rollout == id })
 		var at gate.AtRisk
@@ -108,4 +108,12 @@ func (h *Host) countsBack(in string, at time.Time) bool {
 	}
 	h.BackIn, h.BackAt = in, at.Unix()
 	return true
+}
+
+// Blamed returns the rollouts that the crash counts against. The caller must not change the result.
+func (c CrashEvent) Blamed() []string {
+	if len(c.Suspects) > 0 {
+		return c.Suspects
+	}
+	return slices.DeleteFunc([]string{c.Patched, c.Also}, func(id string) bool { return id == "" })
 }

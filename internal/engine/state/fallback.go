@@ -22,6 +22,7 @@ type Fallback struct {
 
 func (s *State) applyFallback(f Fallback, r Record) error {
 	h := s.host(f.Host)
+	s.noteUnloaded(h, r)
 	h.Generation++
 	h.returnTo(f.Live)
 	h.Live, h.Prev = f.Live, f.Live

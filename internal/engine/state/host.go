@@ -21,7 +21,7 @@ type Host struct {
 	Older []bundle.Digest `json:"older,omitempty"`
 	// Act is what it is told to do beyond that, nil for nothing.
 	Act *Act `json:"act,omitempty"`
-	// Rollout that took it last, "" for none, with its place there.
+	// Rollout gave the last order, or is "". The host's places in other rollouts are in Earlier: see Place and Lease.
 	Rollout string            `json:"rollout,omitempty"`
 	Phase   rollout.HostPhase `json:"phase,omitempty"`
 	Wave    int               `json:"wave,omitempty"`
@@ -84,6 +84,9 @@ type Admission struct {
 	Wave int               `json:"wave,omitempty"`
 	// Finished is that of rollout.Member, as Unix seconds, or 0.
 	Finished int64 `json:"finished,omitempty"`
+	// Reason and Act are those of the Place. The order is never changed, so it may be shared.
+	Reason string `json:"reason,omitempty"`
+	Act    *Act   `json:"act,omitempty"`
 }
 
 // maxCrashIDs is more than a report can hold, so that none is counted twice.
@@ -91,14 +94,16 @@ const maxCrashIDs = 64
 
 // move is what a move makes of one of its hosts. What it has only on trial is no way
 // back, if it had something before.
-func (h *Host) move(r *rollout.Rollout, m Move, at time.Time, trial bool) {
+func (h *Host) move(r *rollout.Rollout, m Move, rec Record, trial bool) {
+	at := rec.At
 	if m.To == rollout.Admitted {
 		before := h.Prev
 		h.begin(r.ID, at)
 		if trial && before != "" && m.Live != h.Live {
 			h.Prev = before
 		}
-		if m.Act != nil && m.Act.BootsSame() {
+		testsPatch := r.Of != "" || rec.Version < partsVersion
+		if m.Act != nil && m.Act.BootsSame() && testsPatch {
 			h.Prev = before // the same kernel again: the way back is the one of its live patch
 		}
 		if m.Act == nil && h.Prev == m.Live {
@@ -135,7 +140,10 @@ func (h *Host) begin(by string, at time.Time) {
 
 // left returns the host's current admission as it is kept once another rollout takes the host.
 func (h *Host) left() Admission {
-	a := Admission{Rollout: h.Rollout, At: h.Started, Left: h.Phase, Wave: h.Wave}
+	a := Admission{Rollout: h.Rollout, At: h.Started, Left: h.Phase, Wave: h.Wave, Reason: h.Reason}
+	if act := h.Act; act != nil && act.Action != wire.ActionPackages && act.Action.Kind().Result != wire.Transient {
+		a.Act = &Act{Action: act.Action, Name: act.Name, Was: act.Was, WayBack: act.WayBack}
+	}
 	if end := h.finished(); !end.IsZero() {
 		a.Finished = end.Unix()
 	}
@@ -203,7 +211,7 @@ func (h *Host) finished() time.Time {
 
 // Member returns the position in which the host left the rollout of the admission.
 func (a Admission) Member(id fleet.HostID) rollout.Member {
-	m := rollout.Member{Host: id, Phase: a.Left, Wave: a.Wave, Started: a.At.Truncate(time.Second)}
+	m := rollout.Member{Host: id, Phase: a.Left, Wave: a.Wave, Reason: a.Reason, Started: a.At.Truncate(time.Second)}
 	if a.Finished != 0 {
 		m.Finished = time.Unix(a.Finished, 0).UTC()
 	}

@@ -96,7 +96,7 @@ func (h *Host) InstallOf(id string) *Install {
 
 // HasWholeSet reports whether a host has a rollout's set from an order that had no pick. The host may be nil.
 func (h *Host) HasWholeSet(r *rollout.Rollout) bool {
-	return h != nil && h.InstallOf(r.ID) == nil && (h.ActedFor(r) || h.Rollout == r.ID && h.Phase.Exposed())
+	return h != nil && h.InstallOf(r.ID) == nil && h.In(r.ID).Phase.Exposed()
 }
 
 func (h *Host) setInstall(x Install) {

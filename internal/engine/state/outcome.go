@@ -291,7 +291,7 @@ func (m *updateMove) installed(id fleet.HostID, h *Host, act *Act) {
 			h.flagStranded(m.r, WithdrawnOf(m.r, had.Pick), m.at)
 		case m.Code == reason.RevertFailed:
 			h.setInstall(Install{Rollout: x.Rollout, Set: x.Set, Lacks: reason.RevertFailed})
-		case m.Outcome != nil && m.Outcome.ChecksFailed:
+		case m.Outcome != nil && m.Outcome.ChecksFailed, m.Code == reason.NotStarted:
 		case m.To == rollout.Waiting && x.Lacks == "": // it needs nothing
 			h.setInstall(Install{Rollout: x.Rollout, Set: x.Set})
 			m.s.clearAside(id, h)

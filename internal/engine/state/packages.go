@@ -2,7 +2,6 @@ package state
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -62,35 +61,4 @@ func (s *State) PackageSet(id fleet.HostID) *packages.Set {
 		return h.Act.Pick.In(r.AllSets()).Set()
 	}
 	return r.UsedSet(h.Act.Packages.Set)
-}
-
-// Reclaim returns a host to a reverting package rollout from a later one, so that it can be ordered
-// to undo the update. Both rollouts go on counting the host.
-type Reclaim struct {
-	Host    fleet.HostID `json:"host"`
-	Rollout string       `json:"rollout"`
-	// Act is the install order that the host had carried out.
-	Act Act `json:"act"`
-}
-
-func (s *State) applyReclaim(c Reclaim, _ Record) error {
-	return s.with(c.Rollout, func(r *rollout.Rollout) error {
-		h := s.host(c.Host)
-		i := slices.IndexFunc(h.Earlier, func(a Admission) bool { return a.Rollout == r.ID && a.Left.Exposed() })
-		if x := h.InstallOf(r.ID); i < 0 && x != nil { // many rollouts have taken the host since
-			i, h.Earlier = 0, slices.Insert(slices.Clone(h.Earlier), 0, Admission{Rollout: r.ID, At: r.Started, Left: rollout.Soaking, Wave: x.Wave})
-		}
-		if i < 0 || h.Rollout == r.ID {
-			return fmt.Errorf("reclaim host %s for rollout %s: %w", c.Host, r.ID, rollout.ErrIllegal)
-		}
-		s.carry(h, r)
-		was := h.Earlier[i]
-		h.Earlier = append(slices.Delete(slices.Clone(h.Earlier), i, i+1), h.left())
-		c.Act.CalledOff = true
-		before := h.Prev
-		h.Generation, h.Act, h.Prev = h.Generation+1, &c.Act, h.Live
-		h.keepFallback(before, h.Live)
-		h.Rollout, h.Phase, h.Wave, h.Reason, h.Started, h.Applied = r.ID, was.Left, was.Wave, "", was.At, was.At
-		return nil
-	})
 }

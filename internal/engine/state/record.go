@@ -43,7 +43,7 @@ type Record struct {
 	Results []Finish `json:"results,omitempty"`
 	// Fallbacks take the place of Drops for hosts that have an earlier live patch to return to.
 	Fallbacks []Fallback `json:"fallbacks,omitempty"`
-	// Reclaims are hosts that a reverting package rollout takes back from later rollouts.
+	// Reclaims are the leases that go to reverts.
 	Reclaims []Reclaim `json:"reclaims,omitempty"`
 	// Updates are steps of package rollouts that change no host's phase.
 	Updates []UpdateEvent `json:"updates,omitempty"`
@@ -109,7 +109,7 @@ func (r Record) Hosts() []fleet.HostID {
 // names says that the record has something for the rollout.
 func (r Record) names(id string) bool {
 	return slices.ContainsFunc(r.Moves, func(m Move) bool { return m.Rollout == id }) ||
-		slices.ContainsFunc(r.Crashes, func(c CrashEvent) bool { return c.Patched == id || c.Also == id }) ||
+		slices.ContainsFunc(r.Crashes, func(c CrashEvent) bool { return slices.Contains(c.Blamed(), id) }) ||
 		slices.ContainsFunc(r.Changes, func(c Change) bool { return c.Rollout == id })
 }
 
@@ -124,6 +124,7 @@ type Move struct {
 	Act    *Act   `json:"act,omitempty"`
 	Reason string `json:"reason,omitempty"`
 	// Code classifies a failure where that decides something: reason.RuleUpdateUnhealthy or reason.RevertFailed.
+	// reason.NotStarted marks a host that waits again because its order was recalled.
 	Code reason.Code `json:"code,omitempty"`
 	// Trial are the updates of which the one admitted host is the canary. Carry adds to the rollout's sets.
 	Trial []packages.Release `json:"trial,omitempty"`

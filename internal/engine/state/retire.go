@@ -34,20 +34,23 @@ func WatchedUntil(r *rollout.Rollout) time.Time {
 	return Later(r.Stirred, r.Since).Add(r.Policy.Gate.Crashes.Cap.Within)
 }
 
-// packagesKept is how long a settled package rollout can be reverted, and serves hosts that come late.
+// packagesKept is how long a settled rollout can be reverted at least. For packages it is also the limit.
 const packagesKept = 14 * 24 * time.Hour
 
 // ExpiresAt returns when a settled rollout retires although hosts have its changes, because the
 // versions or needs that it acted on are out of date. It returns the zero time for other rollouts.
 func ExpiresAt(r *rollout.Rollout) time.Time {
-	if r.Policy.Target.PerHost() {
+	if r.Policy.Target.PerHost() && len(r.Booted) == 0 {
 		return WatchedUntil(r)
 	}
-	if len(r.Sets) == 0 {
+	if len(r.Sets) == 0 && !r.Policy.Target.PerHost() {
 		return time.Time{}
 	}
-	return WatchedUntil(r).Add(packagesKept)
+	return KeptUntil(r)
 }
+
+// KeptUntil returns until when a rollout stays at least, if hosts have a change of it that can be reverted.
+func KeptUntil(r *rollout.Rollout) time.Time { return WatchedUntil(r).Add(packagesKept) }
 
 // RevertibleUntil returns until when hosts keep what they need to undo a complete package rollout.
 func RevertibleUntil(r *rollout.Rollout) time.Time { return r.WatchedUntil().Add(packagesKept) }
@@ -118,10 +121,11 @@ func (s *State) applyRetire(id string, rec Record) error {
 	return nil
 }
 
-// KeepsPatch says that a rollout was aborted and hosts still have its live patch: the
-// gate goes on watching it, and may take the patch off.
+// KeepsPatch reports whether the gate still watches an aborted rollout, and may revert it: hosts have
+// its live patch, or any change of a rollout that was only superseded.
 func KeepsPatch(r *rollout.Rollout) bool {
-	return r.Phase == rollout.PhaseAborted && r.Policy.Target.Action == policy.Live && r.Exposure.Running() > 0
+	watched := r.Policy.Target.Action == policy.Live || r.StoredCode == rollout.CodeSuperseded
+	return r.Phase == rollout.PhaseAborted && watched && r.Exposure.Running() > 0
 }
 
 // Guarded are the rollouts that the gate looks after, oldest first.

@@ -118,6 +118,9 @@ func RestoreSharing(data []byte, shelf policy.Shelf) (*State, error) {
 			}
 		}
 	}
+	if snap.Version < 5 {
+		s.seedParts()
+	}
 	return s, nil
 }
 

@@ -33,6 +33,9 @@ func (h *Host) NeedsWayBack(phase rollout.HostPhase, r wire.Report) bool {
 	if act == nil || act.WayBack || !act.Reversible() {
 		return false
 	}
+	if phase == rollout.Failed && act.BootsInto() && r.Kernel.Named(act.Name) {
+		return true // the report may have the nonce of a later order
+	}
 	if phase == rollout.Failed || phase == rollout.Admitted || phase == rollout.Draining {
 		return r.Nonce == act.Nonce && (!act.Action.Boots() || !r.Kernel.Named(act.Was))
 	}

@@ -70,8 +70,9 @@ func (x Roster) All() Members {
 				m = currentMember(r, h, seen)
 				m.Code = string(explain.MemberCode(h, r.HostPhase(h.Phase, h.Wave), seen, now))
 				m.Reason = explain.NoteOffline(m.Reason, h, r.HostPhase(h.Phase, h.Wave), seen, now)
-			case h != nil && x.State.RunsAgain(r, *h, seen.Report):
-				m.Phase = api.HostDone
+			case x.State.Taken(h, r), x.State.Stands(h, h.In(r.ID), &seen.Report) && h.LostPatch(seen.Report) == "":
+				m = currentMember(r, new(h.SeenBy(r.ID)), seen)
+				m.Code = string(explain.PhaseCode(rollout.HostPhase(m.Phase)))
 			case !r.Policy.Select.Matches(seen.Labels):
 				continue
 			}

@@ -1,0 +1,99 @@
+package control
+
+import (
+	"slices"
+
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+)
+
+// A crash that several changes could have caused counts against each. Reverting them all would block
+// an innocent fix, so each is held until the evidence or an operator singles one out.
+
+// clearOdds is how much likelier the same crashed hosts must be under one change than under the other.
+const clearOdds = 4
+
+// doubted turns a revert for crashes into a hold if another change explains them as well.
+func (t *turn) doubted(r *rollout.Rollout, verdict gate.Verdict) gate.Verdict {
+	for i := range verdict.Findings {
+		f := &verdict.Findings[i]
+		onCrashes := f.Rule == gate.RuleCap || f.Rule == gate.RuleEvidence
+		if !onCrashes || f.Level != gate.LevelRevert {
+			continue
+		}
+		if other := t.otherSuspect(r); other != nil {
+			f.Level = gate.LevelHold
+			f.Text += "; rollout " + other.ID + " may be the cause instead, and reverting either clears the other"
+		}
+	}
+	return verdict
+}
+
+// otherSuspect returns a rollout that explains the crashes of r at least as well as r does, or nil.
+func (t *turn) otherSuspect(r *rollout.Rollout) *rollout.Rollout {
+	for _, other := range t.State.Rollouts() {
+		shared, own := splitCrashes(r, other)
+		if other == r || shared == 0 || own >= gate.RevertHosts {
+			continue
+		}
+		if condemned(other) {
+			return other
+		}
+		_, othersOwn := splitCrashes(other, r)
+		if undecided := own == othersOwn && odds(r, other) < clearOdds; undecided || own < othersOwn {
+			return other
+		}
+	}
+	return nil
+}
+
+// odds returns how much better r explains the shared crashes than the other rollout. If the other were at
+// fault, it would be chance that they hit the hosts of r, and chance that they came right after its change.
+func odds(r, other *rollout.Rollout) float64 {
+	prompt := func(c gate.Crash) float64 {
+		if c.After <= gate.ApplyWindow {
+			return clearOdds
+		}
+		return 1
+	}
+	all := 1.0
+	for _, c := range r.Crashed[r.Pardoned:] {
+		if !slices.Contains(c.Suspects, other.ID) {
+			continue
+		}
+		all *= prompt(c) * float64(max(other.Exposure.Exposed, 1)) / float64(max(r.Exposure.Exposed, 1))
+		if i := slices.IndexFunc(other.Crashed, func(o gate.Crash) bool { return o.Host == c.Host }); i >= 0 {
+			all /= prompt(other.Crashed[i])
+		}
+	}
+	return all
+}
+
+// splitCrashes counts the crashes of r that the other rollout could have caused too, and the rest.
+func splitCrashes(r, other *rollout.Rollout) (shared, own int) {
+	for _, c := range r.Crashed[r.Pardoned:] {
+		if slices.Contains(c.Suspects, other.ID) {
+			shared++
+		} else {
+			own++
+		}
+	}
+	return shared, own
+}
+
+func condemned(r *rollout.Rollout) bool {
+	return r != nil && (r.Phase == rollout.PhaseReverting || r.Phase == rollout.PhaseReverted)
+}
+
+// clearSuspects pardons a rollout once another suspect of each of its crashes has been reverted.
+// If that was the wrong one, later crashes count against this rollout alone.
+func (t *turn) clearSuspects() {
+	unexplained := func(c gate.Crash) bool {
+		return !slices.ContainsFunc(c.Suspects, func(id string) bool { return condemned(t.State.Rollout(id)) })
+	}
+	for r := range t.faults.Each(t.State.Rollouts()) {
+		if !condemned(r) && len(r.Crashed) > r.Pardoned && !slices.ContainsFunc(r.Crashed[r.Pardoned:], unexplained) {
+			t.change(r, rollout.Change{Phase: r.Phase, OverriddenRules: []gate.Rule{gate.RuleCap, gate.RuleSignature}})
+		}
+	}
+}

@@ -1,0 +1,138 @@
+package control
+
+import (
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/eligible"
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/index"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// reclaim gives the lease of a host to a rollout that has a change to revert there, and reports
+// whether it has one. A revert cuts a soak short, but waits for an action and for the reverts of newer changes.
+func (t *turn) reclaim(r *rollout.Rollout, id fleet.HostID, h *state.Host) bool {
+	seen := t.Inventory.Host(id)
+	if seen == nil {
+		return false
+	}
+	act := t.toRevert(r, seen, h)
+	if act != nil && !h.Phase.Acting() && !t.revertsOtherFirst(r, seen, h) {
+		t.hosts++
+		t.rec.Reclaims = append(t.rec.Reclaims, state.Reclaim{Host: id, Rollout: r.ID, Act: *act})
+	}
+	return act != nil
+}
+
+func (t *turn) revertsOtherFirst(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host) bool {
+	started := h.In(r.ID).Started
+	for p := range h.Places() {
+		switch by := t.State.Rollout(p.Rollout); {
+		case by == nil || !hasRevert(by, seen.ID):
+		case p.Leased && index.GoesBack(rollout.PhaseReverting, p.Phase, h, seen.Report):
+			return true
+		case !p.Leased && p.Started.After(started) && t.toRevert(by, seen, h) != nil:
+			return true
+		}
+	}
+	return false
+}
+
+// hasRevert reports whether a rollout is reverting as a whole, or on one host.
+func hasRevert(r *rollout.Rollout, id fleet.HostID) bool {
+	_, undoing := r.Undoing[id]
+	return undoing || r.Phase == rollout.PhaseReverting
+}
+
+// toRevert returns the order of a rollout that a host has to undo, or nil. A live patch has none: see drop.
+func (t *turn) toRevert(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host) *state.Act {
+	place, install := h.In(r.ID), h.InstallOf(r.ID)
+	switch {
+	case !hasRevert(r, seen.ID):
+	case install != nil && install.Pick != "":
+		return new(install.Act(r.Policy.Packages.Then))
+	case install != nil || !t.State.Stands(h, place, &seen.Report):
+	case place.Act == nil:
+		return t.unrecordedOrder(r, &seen.Report)
+	case place.Act.Reversible():
+		return place.Act
+	}
+	return nil
+}
+
+// unrecordedOrder returns the vendor's level or the package set that an earlier release gave to a host
+// without keeping the order. It returns nil for other kinds.
+func (t *turn) unrecordedOrder(r *rollout.Rollout, report *wire.Report) *state.Act {
+	if target, release := r.Policy.Target, report.Kernel.Release; target.Action == policy.Vendor {
+		return eligible.VendorAct(target.VendorOrder(release, r.Kernels[release]), true)
+	}
+	on := report.Facts.Platform()
+	if l := t.Inventory.Updates.List(report.Updates.Digest); l != nil {
+		on = l.Platform
+	}
+	for digest := range r.UsedSets {
+		if set := r.UsedSet(digest); set != nil && set.Platform == on {
+			return new((&state.Install{Set: digest}).Act(r.Policy.Packages.Then))
+		}
+	}
+	return nil
+}
+
+// recallAfter is how long the hosts of a held or paused rollout keep an order that they may not start.
+const recallAfter = 15 * time.Minute
+
+// recall cancels those orders, because they would keep the lease, and perhaps a drain, for as long as
+// the rollout is stopped. The hosts then wait again. A stuck host is the cause of its rollout's hold,
+// so it is recalled only for another rollout.
+func (t *turn) recall() {
+	for r := range t.faults.Each(t.State.Active()) {
+		if !awaitsRecall(r) || t.Now.Before(r.StoppedAt.Add(recallAfter)) {
+			continue
+		}
+		for i := range t.Index.Hosts {
+			x := &t.Index.Hosts[i]
+			if x.Rollout() != r.ID || !notBegun(x) || inventory.Quiet(r, x.Status, t.Now) || t.full() {
+				continue
+			}
+			if h := x.Decided; r.Hold.Rule != gate.RuleStuck || t.wanted(int32(i)) {
+				t.move(x.Status, state.Move{Rollout: r.ID, Wave: h.Wave, To: rollout.Reverting, Live: t.restores(h, x.Status.Report.Kernel), Reason: recalled})
+			}
+		}
+	}
+}
+
+const recalled = "the order was canceled, because the rollout is held or paused"
+
+func awaitsRecall(r *rollout.Rollout) bool {
+	return r.Stopped() && r.Count(rollout.Admitted)+r.Count(rollout.Draining) > 0
+}
+
+func notBegun(x *index.Host) bool {
+	h := x.Decided
+	early := h.Phase == rollout.Admitted || h.Phase == rollout.Draining
+	return early && !x.Unheard && !h.Acted(h.Phase, x.Status.Report)
+}
+
+// wanted reports whether a rollout could start host i if its lease were free.
+func (t *turn) wanted(i int32) bool {
+	return slices.ContainsFunc(t.State.Watched(t.Now), func(r *rollout.Rollout) bool {
+		return r.Phase.Open() && !r.Stopped() && t.Planner(r).Blocks[i].AwaitsLease()
+	})
+}
+
+// wasRecalled reports whether a host that is as it was before has only had its order canceled by recall.
+func wasRecalled(r *rollout.Rollout, h *state.Host) bool {
+	undid := h.Act != nil && h.Act.WayBack
+	return !undid && !r.Phase.Ending()
+}
+
+func (t *turn) requeue(seen *inventory.HostStatus, h *state.Host) {
+	t.move(seen, state.Move{Rollout: h.Rollout, Wave: h.Wave, To: rollout.Waiting, Code: reason.NotStarted, Reason: recalled})
+}

@@ -1,0 +1,62 @@
+package control
+
+import (
+	"testing"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// A new kernel reaches 4 of 12 hosts, and the next wave waits for its window. Then 3 of the 4 oops.
+func TestOwnershipKernelCrashes(t *testing.T) {
+	for _, between := range []string{"nothing", "restart", "packages"} {
+		t.Run(between, func(t *testing.T) {
+			l := newPackageLab(t, 12)
+			if between != "packages" {
+				l = newRebootLab(t, 12)
+			}
+			kernel := l.begin(toNewKernel + "unavailable: 6\nwaves: [{size: 4, soak: 10m}, {size: 100%, windows: [\"Sat 14:00-18:00\"]}]")
+			l.minutes(40)
+			first := l.onKernel("6.1.192-2")
+			other := ""
+			switch between {
+			case "restart":
+				other = l.begin("name: r\ntarget: {restart: app.service}\nunavailable: 6")
+			case "packages":
+				l.pendingOn(l.ids, "nginx=2")
+				other = l.begin(updateAll)
+			}
+			l.minutes(60)
+			for _, h := range first[:3] {
+				l.crash(h, wire.Crash{ID: "oops", Kind: wire.CrashOops, Signature: "sig"})
+			}
+			l.tick(time.Second)
+			l.minutes(6 * 60)
+			k := l.s.Rollout(kernel)
+			t.Logf("first wave %d; kernel rollout: %s, hold %q, %d crashes counted; %d of 12 hosts run the new kernel", len(first), k.Phase, k.Hold.Rule, len(k.Crashed), len(l.onKernel("6.1.192-2")))
+			if o := l.s.Rollout(other); o != nil {
+				t.Logf("%s rollout: %s, %d crashes counted; nginx blocked: %v; %s", between, o.Phase, len(o.Crashed), l.s.UpdateBlocked("nginx=2"), o.Reason)
+			}
+			if k.Phase != rollout.PhaseReverted || len(l.onKernel("6.1.192-2")) > 0 {
+				t.Error("the kernel was not reverted")
+			}
+			l.checkReplay()
+		})
+	}
+}
+
+func TestOwnershipKernelRevert(t *testing.T) {
+	l := newRebootLab(t, 4)
+	kernel := l.begin(toNewKernel + "unavailable: 2")
+	l.minutes(40)
+	l.begin("name: r\ntarget: {restart: app.service}\nunavailable: 2")
+	l.minutes(40)
+	l.mustDo(state.Revert, kernel)
+	l.minutes(60)
+	if left := l.onKernel("6.1.192-2"); len(left) > 0 {
+		t.Errorf("%v keep the reverted kernel", left)
+	}
+	l.checkReplay()
+}

@@ -1,0 +1,51 @@
+package state
+
+import (
+	"maps"
+
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+)
+
+// Withholding returns a view of the state in which the updates, bundles and levels of some held or
+// paused rollouts are blocked. The next run of their policy is frozen from it. The view must not be changed.
+func (s *State) Withholding(stopped []*rollout.Rollout) *State {
+	if len(stopped) == 0 {
+		return s
+	}
+	view := *s
+	view.BadBundles, view.BadTargets = maps.Clone(s.BadBundles), maps.Clone(s.BadTargets)
+	for _, r := range stopped {
+		bad := Bad{Rollout: r.ID, Reason: "the rollout is held or paused", At: r.Since}
+		view.blockUpdates(r.Releases(), bad)
+		for release, level := range r.Kernels {
+			view.BadTargets[r.Policy.Target.LevelKey(release, level)] = bad
+		}
+		if r.Feed == nil {
+			continue
+		}
+		for _, d := range r.Feed.Bundles {
+			if _, blocked := s.BadBundles[d]; !blocked {
+				view.BadBundles[d] = bad
+			}
+		}
+	}
+	return &view
+}
+
+// StoppedKernels returns the held and paused rollouts that have booted hosts into other kernels.
+func (s *State) StoppedKernels() (stopped []*rollout.Rollout) {
+	for _, id := range s.RolloutIDs {
+		if r := s.rollouts[id]; len(r.Booted) > 0 && r.Stopped() {
+			stopped = append(stopped, r)
+		}
+	}
+	return stopped
+}
+
+// stoppedKernelIDs changes whenever StoppedKernels does.
+func (s *State) stoppedKernelIDs() (ids string) {
+	for _, r := range s.StoppedKernels() {
+		ids += r.ID
+	}
+	return ids
+}
