@@ -48,7 +48,7 @@ func (c *checker) reclaimed(x state.Reclaim) {
 // leaseIsFree checks that only an emergency takes a host during its own soak.
 func (c *checker) leaseIsFree(id fleet.HostID, h *checked, m state.Move, at time.Time) {
 	holder, taker := c.w.state.Rollout(h.rollout), c.w.state.Rollout(m.Rollout)
-	if holder == nil || taker == nil || holder.Phase.Ending() || taker.Policy.Urgency == policy.Emergency {
+	if holder == nil || taker == nil || holder.Phase.Ending() || c.rollout(h.rollout).stopped == "its revert" || taker.Policy.Urgency == policy.Emergency {
 		return
 	}
 	soaks := h.phase == rollout.Soaking && !c.rollout(h.rollout).closed[h.wave]

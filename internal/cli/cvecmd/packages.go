@@ -13,7 +13,6 @@ import (
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
-	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
@@ -42,7 +41,7 @@ func (f *cvesFlags) findPackageCVE(cmd *cobra.Command, d *cve.Data) *packageCVE 
 	}
 	for _, sel := range selectors {
 		report, err := cmdutil.Dial(*f.socket).Updates(cmd.Context(), api.UpdateQuery{Select: sel, Match: string(id)})
-		if err == nil && len(report.Packages) > 0 && !slices.ContainsFunc(report.Packages, func(p api.PendingPackage) bool { return eligible.BringsKernel(p.Name) }) {
+		if err == nil && len(report.Packages) > 0 && !slices.ContainsFunc(report.Packages, func(p api.PendingPackage) bool { return packages.BringsKernel(p.Name) }) {
 			return &packageCVE{id, report.Packages}
 		}
 	}

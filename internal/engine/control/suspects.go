@@ -2,10 +2,8 @@ package control
 
 import (
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -108,10 +106,10 @@ func changesKernel(s *state.State, h *state.Host, p state.Place, report *wire.Re
 	picked := pick.In(r.AllSets())
 	return slices.ContainsFunc(picked.Install, func(i int) bool {
 		name := picked.Entries[i].Name
-		if eligible.BringsKernel(name) {
+		if packages.BringsKernel(name) {
 			return mayRun
 		}
-		return strings.HasSuffix(name, "-dkms") || strings.HasPrefix(name, "kmod-")
+		return packages.BringsModule(name)
 	})
 }
 

@@ -2,7 +2,6 @@ package eligible
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
@@ -37,12 +36,6 @@ type updateKey struct {
 	// scopes are those of the local blocks that bind the host.
 	scopes state.ScopeSet
 }
-
-// kernelPackage matches the packages that bring a new kernel image.
-var kernelPackage = regexp.MustCompile(`^linux-image-|^kernel(-[a-z0-9]+)?-core$`)
-
-// BringsKernel reports whether a binary package has a kernel image.
-func BringsKernel(name string) bool { return kernelPackage.MatchString(name) }
 
 const (
 	enableOnHost = "the host's administrator enables the action or upgrades the agent"
@@ -243,7 +236,7 @@ func (e *Terms) kernelSources(key updateKey) map[string]string {
 	}
 	sources := map[string]string{}
 	for i := range key.list.Updates {
-		if u := &key.list.Updates[i]; kernelPackage.MatchString(u.Name) && (u.Installed != "" || sources[u.Release().Source()] == "") {
+		if u := &key.list.Updates[i]; packages.BringsKernel(u.Name) && (u.Installed != "" || sources[u.Release().Source()] == "") {
 			sources[u.Release().Source()] = u.Name
 		}
 	}

@@ -162,7 +162,7 @@ func (all *ScheduledReboots) paidBy(task *eligible.Task, p *policy.Policy, pendi
 		return sameKernelPays || boots(task.Act().Name)
 	}
 	for _, e := range task.Set().Packages {
-		if eligible.BringsKernel(e.Name) && (boots(e.Version) || strings.HasSuffix(e.Name, "-"+all.kernel)) {
+		if packages.BringsKernel(e.Name) && (boots(e.Version) || strings.HasSuffix(e.Name, "-"+all.kernel)) {
 			return true
 		}
 	}

@@ -171,7 +171,7 @@ func (s *Situation) intents() map[string]intent {
 	for i := range s.List.Updates {
 		if u := &s.List.Updates[i]; u.Installed != "" {
 			src := sources[sourceOf(u)]
-			sources[sourceOf(u)] = source{append(src.installed, u.Name), append(src.updates, i), src.kernel || s.NoReboots && eligible.BringsKernel(u.Name)}
+			sources[sourceOf(u)] = source{append(src.installed, u.Name), append(src.updates, i), src.kernel || s.NoReboots && packages.BringsKernel(u.Name)}
 		}
 	}
 	out := make(map[string]intent, len(sources))

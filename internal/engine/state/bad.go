@@ -63,7 +63,7 @@ func (s *State) keepOut(r *rollout.Rollout, bad Bad, judged bool, cleared []bund
 		}
 	}
 	if t := r.Policy.Target; t.Action == policy.Packages && version >= updatesVersion {
-		s.blockReverted(r, bad, judged, bad.At)
+		s.blockReverted(r, bad, judged, version)
 	} else if t.Action == policy.Packages {
 		s.blockSets(r, bad)
 	} else if t.Action == policy.Vendor {

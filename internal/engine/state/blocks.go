@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
@@ -92,12 +93,30 @@ func (s *State) blockUpdates(releases []packages.Release, bad Bad) {
 }
 
 // blockReverted blocks the updates of a reverted rollout. The gate's verdict spares those that were
-// proven before: they were in the set only for hosts that came late.
-func (s *State) blockReverted(r *rollout.Rollout, bad Bad, judged bool, at time.Time) {
+// proven before: they were in the set only for hosts that came late. After kernel crashes it blocks only
+// kernel code, if the rollout has any. The next run tests the rest again.
+func (s *State) blockReverted(r *rollout.Rollout, bad Bad, judged bool, version int) {
 	bad.Presumed = true
-	s.blockUpdates(slices.DeleteFunc(r.UsedReleases(), func(release packages.Release) bool {
-		return judged && slices.ContainsFunc(r.Sets, func(set packages.Set) bool { return s.Updates.Of(release).Final(r, set.Platform, at) })
-	}), bad)
+	suspects := slices.DeleteFunc(r.UsedReleases(), func(release packages.Release) bool {
+		return judged && slices.ContainsFunc(r.Sets, func(set packages.Set) bool { return s.Updates.Of(release).Final(r, set.Platform, bad.At) })
+	})
+	kernelCrashed := judged && version >= partsVersion && slices.ContainsFunc(r.Crashed[r.Pardoned:], gate.Crash.Signed)
+	if code := kernelCode(r, suspects); kernelCrashed && len(code) > 0 {
+		suspects = code
+	}
+	s.blockUpdates(suspects, bad)
+}
+
+// kernelCode returns those of a rollout's updates that bring a kernel or a module.
+func kernelCode(r *rollout.Rollout, among []packages.Release) (code []packages.Release) {
+	for i := range r.Sets {
+		for _, e := range r.Sets[i].Entries() {
+			if slices.Contains(among, e.Release) && (packages.BringsKernel(e.Name) || packages.BringsModule(e.Name)) {
+				code = append(code, e.Release)
+			}
+		}
+	}
+	return code
 }
 
 // unblockUpdate lets an update start again with a canary, on every host.
