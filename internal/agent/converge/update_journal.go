@@ -113,9 +113,23 @@ func (u *Update) Active() bool {
 	return u != nil && slices.Contains([]Step{StepChange, StepRestart, StepReboot, StepBooting, StepVerify}, u.Step)
 }
 
-// Watching reports whether the host has an update on probation, under the order that brought it.
+// Watching reports whether the host has an update on probation, under the order that brought it or
+// under a live patch that has cut its soak short.
 func (j Journal) Watching() bool {
-	return j.Update != nil && j.Update.Step == StepWatch && j.Update.Nonce == j.Desired.Nonce
+	return j.Update != nil && j.Update.Step == StepWatch && (j.Update.Nonce == j.Desired.Nonce || j.soakWasCut())
+}
+
+// soakWasCut reports whether the order is a live patch that asks for the checks of the update before it.
+func (j *Journal) soakWasCut() bool {
+	return j.Desired.Action == wire.ActionLive && j.Desired.Soak > 0 && j.Update != nil && j.OrderedAction != nil && j.OrderedAction.Nonce == j.Update.Nonce
+}
+
+// WatchChecks returns the policy's checks that the probation of an update repeats.
+func (j *Journal) WatchChecks() wire.HealthChecks {
+	if j.soakWasCut() {
+		return j.ActionChecks.Checks
+	}
+	return j.Desired.Checks
 }
 
 func (u Update) to(step Step) Update {

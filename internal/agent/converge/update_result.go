@@ -34,7 +34,7 @@ func (j *Journal) Outcome(o *Observed, last Action) (*wire.UpdateResult, reason.
 		if last.Phase == wire.PhaseFailed && strings.Contains(firstLine(last.Reason), Unhealthy) {
 			code = reason.RuleUpdateUnhealthy
 		}
-		return nil, code
+		return j.failureAfterCut(), code
 	}
 	r := &wire.UpdateResult{Nonce: d.Nonce, Changed: slices.ContainsFunc(j.Installed, func(s InstalledSet) bool { return s.Nonce == d.Nonce })}
 	switch u, p := j.Update, j.Plan; {
@@ -62,6 +62,16 @@ func (j *Journal) Outcome(o *Observed, last Action) (*wire.UpdateResult, reason.
 		}
 	}
 	return r, code
+}
+
+// failureAfterCut returns the result of an update that has failed under a later live patch, or nil.
+func (j *Journal) failureAfterCut() *wire.UpdateResult {
+	u, p := j.Update, j.Plan
+	if !j.soakWasCut() || u.Step != StepFailed || u.Undo || u.Search == nil || p == nil || p.Nonce != u.Nonce {
+		return nil
+	}
+	s := u.Search
+	return &wire.UpdateResult{Nonce: u.Nonce, Changed: true, LeftOut: p.leftOut(s.verdicts(p, false)...), Installations: s.Installations, UnitLog: s.UnitLog, Output: s.Output}
 }
 
 // verdicts returns why each unit is left out. undone reports whether the host has, or should have, none of them.

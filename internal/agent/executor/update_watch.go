@@ -64,7 +64,7 @@ func (h *Executor) watchUpdate(ctx context.Context) {
 			w.restarts = maps.Clone(u.Restarts)
 		}
 		w.running, w.nonce = result, u.Nonce
-		checks, restarts, full := j.Desired.Checks, w.restarts, time.Now().After(w.nextFull)
+		checks, restarts, full := j.WatchChecks(), w.restarts, time.Now().After(w.nextFull)
 		go func() { result <- h.watchRound(ctx, u, checks, restarts, full) }() // Rest waits for it
 	}
 }

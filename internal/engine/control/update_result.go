@@ -150,9 +150,26 @@ func (t *turn) soakFailed(r *rollout.Rollout, seen *inventory.HostStatus, h *sta
 		return false
 	}
 	result := t.resultOf(r, h, report)
-	if result == nil {
+	return result != nil && t.accuse(r, seen, h, result, said(report))
+}
+
+// cutSoakFailed is soakFailed for a host whose lease has passed to a live patch.
+func (t *turn) cutSoakFailed(seen *inventory.HostStatus, h *state.Host) bool {
+	result := seen.Report.UpdateResult
+	if result == nil || len(result.LeftOut) == 0 {
 		return false
 	}
+	r := t.State.CutSoak(h)
+	if r == nil || seen.Report.Generation < h.Generation || hasRevert(r, seen.ID) {
+		return false
+	}
+	updated := h.SeenBy(r.ID)
+	updated.Act = new(h.InstallOf(r.ID).Act(r.Policy.Packages.Then))
+	return t.accuse(r, seen, &updated, result, result.LeftOut[0].Detail)
+}
+
+// accuse records the installed updates that a result names, and reports whether there are any.
+func (t *turn) accuse(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host, result *wire.UpdateResult, why string) bool {
 	o := t.outcome(r, h, result)
 	// The result also repeats the culprits that the host found before it returned to rotation.
 	kept := h.InstallOf(r.ID)
@@ -169,7 +186,7 @@ func (t *turn) soakFailed(r *rollout.Rollout, seen *inventory.HostStatus, h *sta
 		return false
 	}
 	o.Findings[0].UnitLog, o.Findings[0].Output = result.UnitLog, result.Output
-	t.event(state.UpdateEvent{Kind: state.SoakFailed, Rollout: r.ID, Host: seen.ID, Reason: said(report), Outcome: o, Retest: true})
+	t.event(state.UpdateEvent{Kind: state.SoakFailed, Rollout: r.ID, Host: seen.ID, Reason: why, Outcome: o, Retest: true})
 	return true
 }
 

@@ -62,7 +62,7 @@ func (t *turn) canary(r *rollout.Rollout, c rollout.Canary) state.UpdateEventKin
 	place := h.In(r.ID)
 	soaked := place.Phase.Exposed() && !c.Until.IsZero() && !t.Now.Before(c.Until)
 	switch {
-	case seen == nil, !place.Leased && !soaked: // the agent stops checking an update when it gets another order
+	case seen == nil, !place.Leased && !soaked: // most orders end the agent's checks of an update
 		return state.CanaryLost
 	case t.Inventory.AwaitsReport(r, seen, t.Now):
 		return ""

@@ -47,6 +47,25 @@ func (s *State) LeaseOf(h *Host, now time.Time) Lease {
 	return Lease{r, rollout.Soaking, until}
 }
 
+// updateSoak returns how long the agents of a wave repeat their health checks after an update.
+func updateSoak(r *rollout.Rollout, wave int) time.Duration {
+	return max(r.Policy.Waves[wave].Soak, r.CanarySoak(wave))
+}
+
+// CutSoak returns the package rollout whose soak the host's live patch has cut short, or nil.
+// The agent goes on checking that update.
+func (s *State) CutSoak(h *Host) *rollout.Rollout {
+	if h == nil || h.Act != nil || len(h.Installs) == 0 || len(h.Earlier) == 0 {
+		return nil
+	}
+	p := h.Earlier[len(h.Earlier)-1].place()
+	r := s.rollouts[p.Rollout]
+	if h.InstallOf(p.Rollout) == nil || !p.Phase.Exposed() || h.Started.Sub(p.Since) >= updateSoak(r, p.Wave) {
+		return nil
+	}
+	return r
+}
+
 // WentBack reports whether the host's last order was reverted, or failed in a rollout that has ended.
 func (s *State) WentBack(h *Host) bool {
 	by := s.rollouts[h.Rollout]

@@ -137,7 +137,9 @@ func (s *State) Desired(id fleet.HostID) wire.Desired {
 		d.Kexec, d.Soft = h.Act.Shortcuts(r.Policy)
 	}
 	if r != nil && d.Action == wire.ActionPackages && !h.Act.WayBack {
-		d.Soak = max(r.Policy.Waves[h.Wave].Soak, r.CanarySoak(h.Wave))
+		d.Soak = updateSoak(r, h.Wave)
+	} else if cut := s.CutSoak(h); cut != nil {
+		d.Soak = updateSoak(cut, h.In(cut.ID).Wave)
 	}
 	return d
 }

@@ -49,7 +49,7 @@ type Desired struct {
 	// Packages is the order of ActionPackages, and zero otherwise. In JSON it takes the place of Payload.
 	Packages packages.Order `json:"-" since:"2"`
 	// Soak is how long the host repeats its health checks after a package update, if that is
-	// longer than its own setting.
+	// longer than its own setting. With a live patch, it is the soak of the update before it, which continues.
 	Soak time.Duration `json:"soak_ns,omitempty" since:"2"`
 	// Checks are the policy's health checks. They must pass before and after the change.
 	Checks HealthChecks `json:"checks,omitempty" since:"6"`
