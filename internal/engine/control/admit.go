@@ -3,6 +3,7 @@ package control
 import (
 	"slices"
 
+	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -41,21 +42,14 @@ func (t *turn) admitting() []*rollout.Rollout {
 // admit lets hosts start.
 func (t *turn) admit() {
 	for r := range t.faults.Each(t.admitting()) {
-		if !r.Phase.Open() || r.Hold.Rule != "" || t.Index.Idle(r) || t.Unmeasured(r) {
+		if t.Closed(r) != "" || t.Index.Idle(r) {
 			continue
 		}
 		if len(r.Sets) > 0 && !t.Inventory.Board.PackagesTurn(t.Now) {
 			continue
 		}
-		last, opened := r.Current()
-		if last == len(r.Waves) {
-			last, opened = last-1, true
-		}
-		if !opened {
-			continue
-		}
-		for w := 0; w <= last; w++ {
-			if w == last && !r.AdmissionClosed(w) || r.Policy.Waves[w].Select != nil {
+		for w := range r.Waves {
+			if wave, open := index.AdmittingWave(r, w); open && wave == w {
 				t.admitWave(r, w)
 			}
 		}
@@ -65,8 +59,7 @@ func (t *turn) admit() {
 	}
 }
 
-// admitWave takes hosts that index found fit (eligible.Offer) and the planner lets
-// start. explain.whileWaiting says the same rules in words: change both.
+// admitWave starts the hosts that the terms find fit and the limits allow.
 func (t *turn) admitWave(r *rollout.Rollout, w int) {
 	p := t.Planner(r)
 	for _, i := range p.Next(w, t.Now, min(maxHosts-t.hosts, t.BatchRoom(r, p, w))) {

@@ -141,14 +141,15 @@ func whileWaiting(t *index.Moment, r *rollout.Rollout, p *index.Planner, i int32
 	if b := unfit(t, p, i); b != nil {
 		return b
 	}
+	closed := t.Closed(r)
 	switch {
-	case r.Phase == rollout.PhasePaused:
+	case closed == reason.RolloutPaused:
 		return eligible.Blocked(eligible.KindPaused, decision(r), "rollout %s is paused: %s", r.ID, r.Reason)
-	case !r.Phase.Open():
+	case closed == reason.RolloutEnded:
 		return eligible.Blocked(eligible.KindOver, newRollout, "rollout %s is %s: %s", r.ID, r.Phase, r.Reason)
-	case r.AwaitsApproval():
+	case closed == reason.RolloutHeld && r.AwaitsApproval():
 		return eligible.Blocked(eligible.KindHold, decision(r), "rollout %s is held: %s", r.ID, r.Hold)
-	case r.Hold.Rule != "":
+	case closed == reason.RolloutHeld:
 		return eligible.Blocked(eligible.KindHold, "the cause clears, or "+decision(r), "rollout %s is held: %s", r.ID, r.Hold)
 	case p.Deferred(i):
 		b := *p.Blocks[i]
@@ -167,22 +168,19 @@ func whileWaiting(t *index.Moment, r *rollout.Rollout, p *index.Planner, i int32
 		b.Until = until
 		return b
 	}
-	if current, opened := r.Current(); w > current || w == current && !opened {
-		return wavesBefore(t, r, w, min(current, len(r.Waves)-1))
+	w, open := index.AdmittingWave(r, w)
+	if current, _ := r.Current(); !open && !r.AdmissionClosed(w) {
+		return wavesBefore(t, r, max(w, current), current)
 	}
-	if r.AdmissionClosed(w) {
+	if !open {
 		b := eligible.Blocked(eligible.KindWave, "the soak is over", "wave %s is already soaking, so the host waits for a later wave", r.Waves[w].Name)
 		b.Until = r.SoakEnd(w)
 		return b
 	}
-	if t.Unmeasured(r) {
+	if closed == reason.MetricsPending {
 		return coded(reason.MetricsPending, eligible.KindHold, "the queries return, usually within seconds", "rollout %s is waiting for its first metrics", r.ID)
 	}
-	admitting := w
-	if current, _ := r.Current(); r.Policy.Waves[w].Select == nil { // a late host joins the open wave, or the last one
-		admitting = min(current, len(r.Waves)-1)
-	}
-	if b := p.BlockedIn(admitting, i, t.Now); b != nil {
+	if b := p.BlockedIn(w, i, t.Now); b != nil {
 		return heldByBudget(t, r, b)
 	}
 	if t.BatchRoom(r, p, w) == 0 {
