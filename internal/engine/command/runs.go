@@ -22,7 +22,7 @@ import (
 // stoppedRuns returns the policy's held and paused runs that have waves left, oldest first.
 func (a *attempt) stoppedRuns() []*rollout.Rollout {
 	return slices.DeleteFunc(a.s.Rollouts(), func(r *rollout.Rollout) bool {
-		own := r.ID == a.stored.Rollout || r.Policy.Name == a.name
+		own := r.ProvesFor() == a.name && r.Origin != rollout.OriginDirect
 		return !own || !unfinished(r) || !r.Stopped()
 	})
 }
@@ -59,10 +59,20 @@ func (a *attempt) ends(old *rollout.Rollout, p *policy.Policy) (ends, pardon boo
 	}
 	next := eligible.Draft(a.s, a.v, p, a.now)
 	if !held {
-		return !next.SameChange(old) || a.needsAgain(old, p), true
+		return !next.SameChange(old) || a.needsAgain(old, p) || a.withholdsProof(old), true
 	}
 	cleared := old.Hold.Rule != gate.RuleSilent && a.hostsCleared(old, next)
 	return cleared || succeeds(next, old), cleared
+}
+
+// withholdsProof reports whether another policy waits for the updates of a run, which it proves only when it ends.
+func (a *attempt) withholdsProof(old *rollout.Rollout) bool {
+	for _, other := range a.known {
+		if other.err == nil && other.parsed.Packages.From == a.name {
+			return !old.Tested.IsZero()
+		}
+	}
+	return false
 }
 
 // needsAgain reports whether hosts that a run has restarted or rebooted need that once more.

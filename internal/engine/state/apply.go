@@ -378,6 +378,9 @@ func (s *State) applyStart(c Command, rec Record) error {
 	for _, id := range c.Supersede {
 		if old := s.rollouts[id]; old != nil && c.Standing != nil && c.Standing.Pardon {
 			old.Pardoned = len(old.Crashed)
+			if old.Origin != "" && !old.Stopped() { // it has only stalled, and most hosts may run its updates
+				s.provePassed(old, rec.At)
+			}
 		}
 		change := rollout.Change{Phase: rollout.PhaseAborted, Reason: "superseded by rollout " + c.Rollout, Code: rollout.CodeSuperseded}
 		if err := s.applyChange(Change{Rollout: id, Change: change, Scope: c.Scopes[id]}, rec); err != nil {

@@ -194,6 +194,15 @@ func (s *State) noteComplete(r *rollout.Rollout, at time.Time) {
 				p.Complete = at
 			}
 		}
+	}
+	s.provePassed(r, at)
+	s.Updates.prune()
+	s.allowed++
+}
+
+// provePassed offers the updates that have passed their canary in a rollout as proofs.
+func (s *State) provePassed(r *rollout.Rollout, at time.Time) {
+	for i := range r.Sets {
 		s.noteProven(r, r.Sets[i].Platform, func(release packages.Release) bool {
 			t := s.Updates.Of(release)
 			if r.Origin == "" {
@@ -202,8 +211,6 @@ func (s *State) noteComplete(r *rollout.Rollout, at time.Time) {
 			return t.pass(r, r.Sets[i].Platform) != nil && !s.UpdateBlockedFor(r, release)
 		}, at)
 	}
-	s.Updates.prune()
-	s.allowed++
 }
 
 // noteClaim counts a host that failed with an update. A local claim counts only for the rollout's policy.
