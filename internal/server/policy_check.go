@@ -12,6 +12,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/view"
 )
@@ -36,7 +37,7 @@ func (c *policyCheck) examine(ctx context.Context, shard plan.Name) error {
 		func() []string { return explain.Hot(v, p) },
 		func() []string { return p.CommonWarnings(c.Now.Add(v.Basis(c.Now).Calendar.Ahead)) },
 		func() []string { return command.SelectorWarnings(s, v, p) },
-		func() []string { return explain.AlreadyApplied(s, v, p) },
+		func() []string { return tally.AlreadyApplied(s, v, p) },
 		func() []string { return explain.WaveNotes(s, v, p, c.Now) },
 		func() []string { return explain.PatchSetNotes(s, v, p, c.Now) },
 		func() []string { return explain.VendorNotes(s, v, p, c.Now) },

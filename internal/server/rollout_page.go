@@ -9,6 +9,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/server/view"
 )
@@ -90,7 +91,7 @@ func (s *Server) PreviewCommand(ctx context.Context, who audit.Actor, c state.Co
 			if f.Blocks = explain.VersionNames(o.view.Inventory, blocks); len(f.Only) > 0 {
 				f.HaveOnly = state.NewConflicts(o.state, r, f.Only).Able(o.view.Hosts())
 			} else {
-				f.Overlap = explain.OverlapOf(o.state, o.view.Inventory, r)
+				f.Overlap = tally.OverlapOf(o.state, o.view.Inventory, r)
 			}
 		})
 		p := view.PreviewOf(api.RolloutVerb(c.Verb), f)

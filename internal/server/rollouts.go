@@ -16,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/server/view"
 )
@@ -64,8 +65,8 @@ func (s *Server) checkReverted(ctx context.Context, id string) error {
 		if r == nil {
 			return struct{}{}, nil
 		}
-		var overlap explain.Overlap
-		_ = o.safely(func() { overlap = explain.OverlapOf(o.state, o.view.Inventory, r) }) // the revert has begun all the same
+		var overlap tally.Overlap
+		_ = o.safely(func() { overlap = tally.OverlapOf(o.state, o.view.Inventory, r) }) // the revert has begun all the same
 		if overlap.Kept == 0 {
 			return struct{}{}, nil
 		}

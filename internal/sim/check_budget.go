@@ -13,8 +13,8 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
-// tally is what is out in one group of hosts, counted by hand.
-type tally struct {
+// groupCount is what is out in one group of hosts, counted by hand.
+type groupCount struct {
 	total, out, cold, starts, slow int
 	load                           float64
 	first                          []fleet.HostID // passive hosts that could still go before the active ones
@@ -30,7 +30,7 @@ func (c *checker) budgets(r *rollout.Rollout, m state.Move) {
 		moved[id] = !c.host(id).wasOut
 	}
 	for _, b := range r.Policy.Budgets {
-		groups := map[string]*tally{}
+		groups := map[string]*groupCount{}
 		for _, id := range c.w.view.Hosts() {
 			seen := c.w.view.Host(id)
 			value, ok := seen.Labels[b.GroupBy]
@@ -38,9 +38,9 @@ func (c *checker) budgets(r *rollout.Rollout, m state.Move) {
 				continue
 			}
 			if groups[value] == nil {
-				groups[value] = &tally{}
+				groups[value] = &groupCount{}
 			}
-			c.tally(groups[value], r, b, id, moved[id])
+			c.groupCount(groups[value], r, b, id, moved[id])
 		}
 		c.compare(b, groups)
 	}
@@ -65,7 +65,7 @@ func (c *checker) isOut(r *rollout.Rollout, id fleet.HostID) bool {
 	return c.host(id).phase.Acting() || seen.Report.Boot == "" || seen.Report.Out || c.w.at(c.w.now).Sub(seen.Heard) > r.Policy.Timeouts.Silent
 }
 
-func (c *checker) tally(t *tally, r *rollout.Rollout, b policy.Budget, id fleet.HostID, moved bool) {
+func (c *checker) groupCount(t *groupCount, r *rollout.Rollout, b policy.Budget, id fleet.HostID, moved bool) {
 	h, seen, now := c.host(id), c.w.view.Host(id), c.w.at(c.w.now)
 	t.total++
 	switch { // one host is out or cold, not both
@@ -112,7 +112,7 @@ func (c *checker) idle(r *rollout.Rollout, id fleet.HostID) bool {
 		seen.Report.Mode == fleet.ModeAct && !seen.Report.Stopped && seen.Report.Blind == "" && len(seen.Report.Live) == 0 && seen.Report.Kernel == c.w.built()
 }
 
-func (c *checker) compare(b policy.Budget, groups map[string]*tally) {
+func (c *checker) compare(b policy.Budget, groups map[string]*groupCount) {
 	busy, touched := 0, false
 	for value, t := range groups {
 		if t.out > 0 {

@@ -7,6 +7,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 )
 
 // finish draws up what the run came to.
@@ -26,7 +27,7 @@ func (w *world) finish() {
 	if last := len(r.Waves) - 1; w.out.Verdict == gate.LevelRevert && r.Over(last) {
 		w.out.Late = r.Since.Sub(r.Waves[last].Closed)
 	}
-	if c := explain.TallyOf(w.view.At(w.state, w.at(w.now)), r); r.Phase == rollout.PhaseComplete && !c.All() {
+	if c := tally.Of(w.view.At(w.state, w.at(w.now)), r); r.Phase == rollout.PhaseComplete && !c.All() {
 		w.out.Short = c.Text
 	}
 	st, _ := explain.StatusOf(w.state, w.view, r.ID, w.at(w.now))

@@ -78,6 +78,8 @@ func violations(source string, file *ast.File) []string {
 		switch {
 		case ours && !within(name, append(allowed, group)):
 			found = append(found, fmt.Sprintf("imports %s, which group %s may not use", name, group))
+		case group == "engine" && name == "engine/explain":
+			found = append(found, "decides, but imports engine/explain")
 		case isPure && (ours && !within(name, pure) || slices.Contains(impureImports, imported)):
 			found = append(found, "is pure but imports "+name)
 		}
@@ -138,6 +140,7 @@ func TestRulesCatchViolations(t *testing.T) {
 		{"host/boot", `import "` + module + `internal/engine/plan"`, "imports engine/plan, which group host may not use"},
 		{"sim", `import "` + module + `internal/agent"`, "imports agent, which group sim may not use"},
 		{"engine/plan", `import "` + module + `internal/base/durable"`, "is pure but imports base/durable"},
+		{"engine/control", `import "` + module + `internal/engine/explain"`, "decides, but imports engine/explain"},
 		{"model/wire", `import "os"`, "is pure but imports os"},
 		{"agent/converge", `var now = time.Now`, "is pure but uses time.Now"},
 		{"server/replace/shift.go", `import "os"`, "is pure but imports os"},

@@ -5,17 +5,17 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 )
 
 // checkRevert refuses a revert that would change nothing while hosts keep the target from another
 // rollout. A revert that removes the target from some hosts, or stops it from reaching more, is
 // accepted: it must never wait for a second command. The caller reports what it leaves.
 func checkRevert(s *state.State, v *inventory.Inventory, r *rollout.Rollout) error {
-	o := explain.OverlapOf(s, v, r)
+	o := tally.OverlapOf(s, v, r)
 	if o.Kept == 0 || o.Own > 0 || unfinished(r) && o.Rest > 0 {
 		return nil
 	}
@@ -34,7 +34,7 @@ func scopes(s *state.State, v *inventory.Inventory, c *state.Command, now time.T
 	}
 	var out map[string]*rollout.Scope
 	for _, id := range ids {
-		if scope := explain.ScopeOf(s, v, s.Rollout(id), rollout.MaxListed/len(ids), now); scope != nil {
+		if scope := tally.ScopeOf(s, v, s.Rollout(id), rollout.MaxListed/len(ids), now); scope != nil {
 			if out == nil {
 				out = map[string]*rollout.Scope{}
 			}

@@ -4,11 +4,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 )
 
 // Decide is one turn: what follows from what is known at now. It changes
@@ -95,7 +95,7 @@ func (t *turn) change(r *rollout.Rollout, c rollout.Change) {
 	c.Reason, c.Hold.Text = state.Clip(c.Reason, state.MaxSaid), state.Clip(c.Hold.Text, state.MaxSaid)
 	change := state.Change{Rollout: r.ID, Change: c, Local: t.bindsOwnHosts(r, c)}
 	if c.Phase.Ending() {
-		change.Scope = explain.ScopeOf(t.State, t.Inventory, r, rollout.MaxListed, t.Now)
+		change.Scope = tally.ScopeOf(t.State, t.Inventory, r, rollout.MaxListed, t.Now)
 	}
 	if c.Phase == rollout.PhaseReverting {
 		change.Cleared = t.cleared(r)

@@ -42,10 +42,9 @@
 // Hosts settle in the order: admitted (told), applying, soaking (reports it
 // applied), done (its wave is over). A rollout with all waves over is complete
 // and stays open for hosts that come later, until it is aborted, reverted or a
-// newer one takes its hosts. Once its cap watches nobody any more it rests: it
+// newer one changes the same part. Once its cap watches nobody any more it rests: it
 // costs nothing until a host joins, or crashes with its target. Once nobody has
-// or would get anything of it, it retires. A crash counts against the rollout whose
-// bundle was loaded when it happened.
+// or would get anything of it, it retires.
 //
 // Blame attributes a crash: it returns the rollouts in which the crash counts. Absent and Dark decide what an
 // offline host means, and whether its rack or site went down with it.

@@ -3,7 +3,6 @@ package control
 import (
 	"time"
 
-	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
@@ -74,7 +73,7 @@ func dueOf(t *index.Moment, r *rollout.Rollout, at func(time.Time)) {
 	if !mayOwe(t, r) {
 		return
 	}
-	press := explain.RebootsPressAt(t, r)
+	press := index.RebootsPressAt(t, r)
 	if !press.IsZero() && (len(r.Policy.Windows) > 0 || r.Policy.HasWaveWindows()) {
 		press = t.Now // what windows leave of the time changes with the hour
 	}

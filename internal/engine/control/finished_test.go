@@ -6,6 +6,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 )
 
 func TestEndTimesOfACompleteRolloutStay(t *testing.T) {
@@ -21,18 +22,18 @@ func TestEndTimesOfACompleteRolloutStay(t *testing.T) {
 	l.wantPhase(id, rollout.PhaseComplete)
 	r := l.s.Rollout(id)
 	end := r.Waves[len(r.Waves)-1].Closed
-	first, admitted := explain.Positions(l.s, r)("h1")
+	first, admitted := tally.Positions(l.s, r)("h1")
 	if !admitted || first.Started.Before(r.Started) || !first.Finished.After(first.Started) || first.Finished.After(end) {
 		t.Fatalf("h1 in a rollout from %s to %s: %+v", r.Started, end, first)
 	}
 
 	l.join("late", nil)
 	l.tick(time.Hour)
-	if late, _ := explain.Positions(l.s, r)("late"); !late.Finished.After(end) {
+	if late, _ := tally.Positions(l.s, r)("late"); !late.Finished.After(end) {
 		t.Errorf("the late host: %+v", late)
 	}
 	l.finish(policyFor("bad", oneWave))
-	if again, _ := explain.Positions(l.s, r)("h1"); again.Phase != rollout.Done || !again.Started.Equal(first.Started) || !again.Finished.Equal(first.Finished) {
+	if again, _ := tally.Positions(l.s, r)("h1"); again.Phase != rollout.Done || !again.Started.Equal(first.Started) || !again.Finished.Equal(first.Finished) {
 		t.Errorf("after another rollout took h1: got %+v, want %+v", again, first)
 	}
 	if got := explain.Final(l.s, id).Finished; !got.Equal(end) {

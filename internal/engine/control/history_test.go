@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -20,14 +21,14 @@ import (
 // history is what is shown of an ended rollout, without the gate, which keeps counting time.
 type history struct {
 	Selected int
-	Tally    explain.Tally
+	Tally    tally.Tally
 	Waves    []explain.WaveStatus
 	Members  []rollout.Member
 }
 
 func (l *lab) history(id string) history {
 	st, _ := explain.StatusOf(l.s, l.v, id, l.now)
-	return history{st.Selected, st.Tally, st.Waves, explain.Members(l.s, l.v.Inventory, l.s.Rollout(id), l.now)}
+	return history{st.Selected, st.Tally, st.Waves, tally.Members(l.s, l.v.Inventory, l.s.Rollout(id), l.now)}
 }
 
 func (l *lab) remove(id fleet.HostID) {

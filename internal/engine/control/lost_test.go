@@ -8,6 +8,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -40,7 +41,7 @@ func (l *lab) lose(id fleet.HostID, phase wire.Phase, reason string) {
 }
 
 // tally returns who has the target now.
-func (l *lab) tally(id string) explain.Tally {
+func (l *lab) tally(id string) tally.Tally {
 	st, _ := explain.StatusOf(l.s, l.v, id, l.now)
 	if st.Coverage != nil {
 		return *st.Coverage

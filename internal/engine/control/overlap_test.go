@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/command"
-	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 )
 
 const oneWave = "waves: [{size: 100%}]"
@@ -51,7 +51,7 @@ func TestRevertOfRepeatedStartIsRefused(t *testing.T) {
 			l.wantPhase(again, rollout.PhaseComplete)
 
 			l.finish("name: p\ntarget: {restart: app.service}\nunavailable: 100%\nselect: rack=r0\n" + oneWave)
-			if o := explain.OverlapOf(l.s, l.v.Inventory, l.s.Rollout(again)); o.Kept != 4 {
+			if o := tally.OverlapOf(l.s, l.v.Inventory, l.s.Rollout(again)); o.Kept != 4 {
 				t.Errorf("after a restart on one host: %+v, want 4 hosts kept", o)
 			}
 			l.mustDo(state.Revert, first)

@@ -2,7 +2,6 @@ package control
 
 import (
 	"github.com/afloat-project/afloat/internal/engine/eligible"
-	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
@@ -20,7 +19,7 @@ func (t *turn) startReboots() {
 			continue
 		}
 		complete := r.Phase == rollout.PhaseComplete
-		if press := explain.RebootsPressAt(t.Moment, r); !complete && (press.IsZero() || t.Now.Before(press)) {
+		if press := index.RebootsPressAt(t.Moment, r); !complete && (press.IsZero() || t.Now.Before(press)) {
 			continue
 		}
 		id := t.State.NextID()

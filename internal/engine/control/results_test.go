@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -26,7 +27,7 @@ func (l *lab) status(id string) explain.Status {
 type settledFigures struct {
 	State    rollout.State
 	Finished time.Time
-	Tally    explain.Tally
+	Tally    tally.Tally
 	Waves    []explain.WaveStatus
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
@@ -19,7 +20,7 @@ func TestTallyNamesWhoWasLeftOut(t *testing.T) {
 	id := l.start("good", "waves: [{size: 100%}]")
 	l.tick(time.Minute)
 	l.wantPhase(id, rollout.PhaseComplete)
-	tally := func() explain.Tally { return l.tally(id) }
+	tally := func() tally.Tally { return l.tally(id) }
 	want := "2 of 4 patched; h4: in observe mode; h3: no bundle for 6.1.0-55-cloud-amd64"
 	if c := tally(); c.Text != want || c.All() || c.Underway != 0 {
 		t.Errorf("tally %+v, want %q", c, want)

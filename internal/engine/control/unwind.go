@@ -5,12 +5,12 @@ import (
 	"slices"
 
 	"github.com/afloat-project/afloat/internal/engine/eligible"
-	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/kernel"
@@ -48,7 +48,7 @@ func (t *turn) revertedReason(r *rollout.Rollout) string {
 	if n := r.CrashedHosts(); r.Scope != nil && r.Scope.Crashed > 0 && n > r.Scope.Crashed {
 		why += fmt.Sprintf("; %d more crashed before the revert had ended", n-r.Scope.Crashed)
 	}
-	if o := explain.OverlapOf(t.State, t.Inventory, r); o.Kept > 0 {
+	if o := tally.OverlapOf(t.State, t.Inventory, r); o.Kept > 0 {
 		why += fmt.Sprintf("; not reverted on %s (%s), where %s applied the same change", fleet.Count(o.Kept), o.Names, o.Rollouts())
 	}
 	var failed, replaced []fleet.HostID

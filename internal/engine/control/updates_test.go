@@ -9,6 +9,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -71,7 +72,7 @@ func TestHostsStopWaitingForAnUpdateThatNoCanaryInstalls(t *testing.T) {
 	if len(l.installing()) != 9 || withApp != 1 {
 		t.Errorf("admitted %v, %d of them with app; want the other 9, and 1", l.installing(), withApp)
 	}
-	if c := l.tally(id); c.Have != 0 || !slices.ContainsFunc(c.Lacks, func(x explain.Lack) bool { return x.Code == reason.PackageRemoves && x.N == 3 }) {
+	if c := l.tally(id); c.Have != 0 || !slices.ContainsFunc(c.Lacks, func(x tally.Lack) bool { return x.Code == reason.PackageRemoves && x.N == 3 }) {
 		t.Errorf("got %+v", c)
 	}
 	l.checkReplay()

@@ -5,12 +5,12 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/eligible"
-	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
@@ -150,7 +150,7 @@ func (t *turn) missing(r *rollout.Rollout, wave int, since time.Time) bool {
 
 // complete says what a rollout came to whose waves are over.
 func (t *turn) complete(r *rollout.Rollout) string {
-	if c := explain.TallyOf(t.Moment, r); !c.All() || c.Of == 0 {
+	if c := tally.Of(t.Moment, r); !c.All() || c.Of == 0 {
 		return "all waves finished: " + c.Text
 	}
 	if r.TakenAny() {

@@ -9,6 +9,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -23,24 +24,6 @@ func coded(code reason.Code, kind eligible.Kind, frees, format string, args ...a
 	return eligible.Blocked(kind, frees, format, args...).WithCode(code)
 }
 
-// PhaseCode returns the code of a host about which only its phase in a rollout is known.
-func PhaseCode(phase rollout.HostPhase) reason.Code {
-	switch phase {
-	case rollout.Waiting:
-		return reason.NotStarted
-	case rollout.Soaking:
-		return reason.Soaking
-	case rollout.Done:
-		return reason.HostDone
-	case rollout.Failed:
-		return reason.HostFailed
-	case rollout.Reverted:
-		return reason.HostReverted
-	default:
-		return reason.InProgress
-	}
-}
-
 // AgentCode returns the code of the reason in an agent's report. Released agents send none, so it is
 // derived from the fields that all releases send.
 func AgentCode(r wire.Report) reason.Code {
@@ -49,7 +32,7 @@ func AgentCode(r wire.Report) reason.Code {
 		return reason.AgentRefused
 	case r.Phase == wire.PhaseFailed:
 		return reason.HostFailed
-	case waitsForRepair(&r):
+	case tally.WaitsForRepair(&r):
 		return reason.AgentBlocked
 	case r.Phase == wire.PhaseWaiting && r.Stopped:
 		return reason.StopFile
@@ -65,15 +48,10 @@ func AgentCode(r wire.Report) reason.Code {
 	return reason.InProgress
 }
 
-// waitsForRepair reports whether an agent cannot continue until something on its host changes.
-func waitsForRepair(r *wire.Report) bool {
-	return r.Code == reason.AgentBlocked || r.Code == reason.OutOfRotation || r.Code == "" && strings.HasPrefix(r.Reason, Cannot)
-}
-
 // CannotReturn reports whether a host is drained and fails the checks for its return to rotation.
 // Released agents say so only in the text of their reason, as do reports whose code is that of a failed order.
 func CannotReturn(r *wire.Report) bool {
-	return r.Code == reason.OutOfRotation || strings.HasPrefix(r.Reason, Cannot+"return to rotation")
+	return r.Code == reason.OutOfRotation || strings.HasPrefix(r.Reason, tally.Cannot+"return to rotation")
 }
 
 // MemberCode returns the code of a host that a rollout has admitted.
@@ -84,5 +62,5 @@ func MemberCode(h *state.Host, phase rollout.HostPhase, seen *inventory.HostStat
 	case phase.Acting() && seen.Report.Generation == h.Generation && seen.Report.Reason != "":
 		return AgentCode(seen.Report)
 	}
-	return PhaseCode(phase)
+	return tally.PhaseCode(phase)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -46,7 +47,7 @@ func Remedies(s *state.State, v *inventory.Inventory, p *policy.Policy, now time
 			cover := eligible.CoverOf(v, v.CVEs.Case(cve.ID(p.Target.Name), h.Report.Kernel), h.Report)
 			out[id] = Remedy{Not: fmt.Sprintf("already protected from %s by its %s", p.Target.Name, cover), Code: reason.AlreadyApplied, Covered: true}
 		} else {
-			out[id] = Remedy{Not: brief(b, h), Code: b.Code, Covered: b.Kind == eligible.KindHas}
+			out[id] = Remedy{Not: tally.Brief(b, h), Code: b.Code, Covered: b.Kind == eligible.KindHas}
 		}
 	}
 	return out

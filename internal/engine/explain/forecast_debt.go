@@ -118,7 +118,7 @@ func owedBy(s *state.State, v *inventory.Inventory, r *rollout.Rollout, now time
 	o := Owing{Of: r.ID, pol: r.Policy.RebootPolicy().Under(s.Limits()), cannot: map[string]int{}}
 	o.pol.Waves = o.pol.Waves[1:] // the sample is added to the time
 	pays := s.RebootsOf(r.ID)
-	o.sample = sampleLeft(s, r, pays, now)
+	o.sample = index.SampleLeft(s, r, pays, now)
 	if pays != nil {
 		o.RebootRollout = pays.ID
 	}
@@ -145,20 +145,6 @@ func owedBy(s *state.State, v *inventory.Inventory, r *rollout.Rollout, now time
 		o.due = nil
 	}
 	return o
-}
-
-// sampleLeft is how long the boot sample still takes.
-func sampleLeft(s *state.State, r, pays *rollout.Rollout, now time.Time) time.Duration {
-	soak := r.Policy.RebootPolicy().Waves[0].Soak
-	switch {
-	case pays == nil:
-		return state.UsualBoot + soak
-	case pays.Over(0):
-		return 0
-	case !pays.Waves[0].Soaking.IsZero():
-		return max(0, pays.Waves[0].Soaking.Add(soak).Sub(now))
-	}
-	return state.UsualBoot + soak
 }
 
 // keepsDebt says why no host is let start on its reboot, "" if that is not so.
@@ -240,30 +226,4 @@ func (o Owing) binds(f Forecast) string {
 		return fmt.Sprintf("The reboots take at least %s (%s)", humanize.Rounded(f.Bounds[0].Least.Round(time.Minute)), f.Bounds[0].Why)
 	}
 	return "The deadline is too short"
-}
-
-// RebootsPressAt is from when on the reboots of a live rollout must begin although it
-// is not complete, as of now: from then on, what they take at least would no
-// longer fit before the first deadline, with half as much again for what cannot
-// be foreseen. It is the zero time if nothing is owed.
-func RebootsPressAt(t *index.Moment, r *rollout.Rollout) time.Time {
-	if r.Phase != rollout.PhaseRunning || r.Exposure.Exposed == 0 {
-		return time.Time{}
-	}
-	var first time.Time
-	for i := range t.Index.Hosts {
-		h := t.Index.Hosts[i].Decided
-		if h == nil || h.Debt == nil || h.Rollout != r.ID || r.HostPhase(h.Phase, h.Wave) != rollout.Done {
-			continue
-		}
-		if due := t.State.RebootDue(h); first.IsZero() || due.Before(first) {
-			first = due
-		}
-	}
-	if first.IsZero() {
-		return time.Time{}
-	}
-	left := sampleLeft(t.State, r, nil, t.Now)
-	need := t.Planner(r).Least(r.Policy.RebootPolicy(), t.Now.Add(left))
-	return first.Add(time.Nanosecond - left - need - need/2)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
@@ -92,7 +93,7 @@ func (all *Leftovers) Add(s *state.State, v *inventory.Inventory, hosts []fleet.
 		}
 		for _, terms := range running {
 			r := terms.Rollout
-			if _, started := membership(r, id, h); !started && r.Policy.Select.Matches(seen.Labels) {
+			if _, started := tally.Membership(r, id, h); !started && r.Policy.Select.Matches(seen.Labels) {
 				all.wait(v, terms, seen, has, now)
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
@@ -32,7 +33,7 @@ func Exceptions(s *state.State, v *inventory.Inventory, p *policy.Policy, now ti
 				out[id] = Remedy{Not: "stays exposed: the update of " + humanize.List(left, 3, len(left)) + " is left out", Code: reason.FixLeftOut}
 			}
 		case task == nil && b.Kind != eligible.KindSilent:
-			out[id] = Remedy{Not: brief(b, h), Code: b.Code}
+			out[id] = Remedy{Not: tally.Brief(b, h), Code: b.Code}
 		case task == nil || offline(h, now) != nil:
 			out[id] = Remedy{Not: "offline", Code: reason.HostOffline, Offline: true}
 		default:

@@ -10,6 +10,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -37,7 +38,7 @@ type Status struct {
 	Unfit    map[eligible.Kind]int `json:"unfit,omitempty"`
 	Exposed  int                   `json:"exposed"`
 	// Tally says who has what it brings.
-	Tally   Tally          `json:"tally"`
+	Tally   tally.Tally    `json:"tally"`
 	Crashed []fleet.HostID `json:"crashed,omitempty"`
 	// Result is nil until the rollout has finished, and Revert until a revert after that has.
 	// Tally, Waves and Finished are those of the later one.
@@ -48,7 +49,7 @@ type Status struct {
 	// HaltReason is the reason of the pause or abort while Halted is true. Reason is then that of the result.
 	HaltReason string `json:"halt_reason,omitempty"`
 	// Coverage is set while a finished rollout takes late hosts.
-	Coverage *Tally `json:"-"`
+	Coverage *tally.Tally `json:"-"`
 	// Held is that of rollout.Rollout.
 	Held bool `json:"-"`
 	// Reboot is how soon one must follow by the word of the target's publisher.
@@ -121,8 +122,8 @@ func StatusOf(s *state.State, v *index.View, id string, now time.Time) (Status, 
 	st := ofRecords(r)
 	st.Current, st.Obstacles = true, obstaclesOf(s, v.Inventory, r)
 	st.Passed, st.Gate, st.Crashed, st.Then = r.Passed, gate.Decide(r.Policy.Gate, facts), facts.Crashed, r.Policy.Debt.String()
-	if r.AwaitsResult() && Finished(t, r) { // a turn is about to store it
-		if x := ResultOf(t, r); r.Result == nil {
+	if r.AwaitsResult() && tally.Finished(t, r) { // a turn is about to store it
+		if x := tally.ResultOf(t, r); r.Result == nil {
 			st.Result = x
 		} else {
 			st.Revert = x
@@ -133,7 +134,8 @@ func StatusOf(s *state.State, v *index.View, id string, now time.Time) (Status, 
 	st.StalledCode, st.Stalled = stall.Code, stall.Text
 	if r.Phase.Ending() {
 		if !finished {
-			st.Tally, st.Waves = endedTally(t, r)
+			counts, waves := tally.Ended(t, r)
+			st.Tally, st.Waves = counts, wavesOf(r, func(i int) int { return waves[i].Goal })
 		}
 		st.Selected, st.Care = st.Tally.Of, gate.Care(r.Policy, st.Tally.Of)
 		return st, true
@@ -141,8 +143,8 @@ func StatusOf(s *state.State, v *index.View, id string, now time.Time) (Status, 
 	p := t.Planner(r)
 	st.Selected, st.Unbound, st.Care = p.Selected(), t.Index.Unbound(p), gate.Care(r.Policy, p.Selected())
 	if finished {
-		st.Coverage = new(CoverageOf(t, r))
-	} else if st.Tally, st.Waves = TallyOf(t, r), wavesOf(r, p.Goal); r.Phase == rollout.PhaseComplete {
+		st.Coverage = new(tally.CoverageOf(t, r))
+	} else if st.Tally, st.Waves = tally.Of(t, r), wavesOf(r, p.Goal); r.Phase == rollout.PhaseComplete {
 		st.Reason = "" // the record has how it was when the last wave ended
 	}
 	stall = cmp.Or(stall, stalled(t, r))
@@ -191,12 +193,8 @@ func wavesOf(r *rollout.Rollout, goal func(wave int) int) (out []WaveStatus) {
 }
 
 func waveStatus(r *rollout.Rollout, goal, i int) WaveStatus {
-	w := r.Waves[i]
-	st := WaveStatus{Name: w.Name, State: "waiting", Verdict: w.Verdict, Why: w.Why, Hosts: r.History(i)}
-	for _, n := range st.Hosts {
-		st.Goal += n
-	}
-	st.Goal = max(st.Goal, goal)
+	w, counts := r.Waves[i], tally.Wave(r, i, goal)
+	st := WaveStatus{Name: w.Name, State: "waiting", Verdict: w.Verdict, Why: w.Why, Hosts: counts.Hosts, Goal: counts.Goal}
 	switch {
 	case !w.Closed.IsZero():
 		st.State = "over"

@@ -16,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -51,7 +52,7 @@ func whileTaken(t *index.Moment, r *rollout.Rollout, seen *inventory.HostStatus,
 		}
 		return coded(reason.HostDone, eligible.KindNone, "", "rollout %s is done with the host", r.ID)
 	}
-	return coded(PhaseCode(phase), eligible.KindNone, "", "the host was %s to its state before rollout %s", phase, r.ID)
+	return coded(tally.PhaseCode(phase), eligible.KindNone, "", "the host was %s to its state before rollout %s", phase, r.ID)
 }
 
 // halted describes a rollout that starts no hosts.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/humanize"
-	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 )
 
 // Changed is a rollout's progress as the pages and the CLI display it.
@@ -80,7 +80,7 @@ func ResultOf(x *rollout.Result) *api.RolloutResult {
 }
 
 // CoverageOf converts a rollout's coverage, which may be nil.
-func CoverageOf(c *explain.Tally) *api.RolloutCoverage {
+func CoverageOf(c *tally.Tally) *api.RolloutCoverage {
 	if c == nil {
 		return nil
 	}
@@ -88,7 +88,7 @@ func CoverageOf(c *explain.Tally) *api.RolloutCoverage {
 }
 
 // Lacks converts the reasons why hosts lack a rollout's target.
-func Lacks(all []explain.Lack) (out []api.MissingHosts) {
+func Lacks(all []tally.Lack) (out []api.MissingHosts) {
 	for _, l := range all {
 		out = append(out, api.MissingHosts{Reason: l.Reason, Code: string(l.Code), N: l.N, Hosts: HostIDs(l.Hosts)})
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -44,7 +45,7 @@ type Facts struct {
 	// Overrides describes the hold that a resume would accept.
 	Overrides string
 	// Overlap is needed only for a revert.
-	Overlap explain.Overlap
+	Overlap tally.Overlap
 	// Blocks are the versions that a revert blocks.
 	Blocks []string
 	// Only are the updates that a revert is limited to, and HaveOnly counts the hosts that undo them.

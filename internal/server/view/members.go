@@ -9,6 +9,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
@@ -106,7 +107,7 @@ func (x Roster) Shown(faults []explain.Event) Members {
 			return resolve(m)
 		case api.HostSoaking, api.HostDone:
 			m.Reason = cmp.Or(m.Reason, RebootText(m))
-			if b := x.leftOut(fleet.HostID(m.ID)); b != nil && explain.Failure(b.Code) {
+			if b := x.leftOut(fleet.HostID(m.ID)); b != nil && tally.Failure(b.Code) {
 				m.Phase, m.Reason = api.HostFailed, b.Reason
 			}
 		case api.HostReverted:
@@ -127,7 +128,7 @@ func (x Roster) leftOut(id fleet.HostID) *eligible.Blocker {
 // resolveWaiting tells the hosts that wait for an open rollout from those that it no longer waits for.
 func (x Roster) resolveWaiting() amendment {
 	r, complete := x.Rollout, x.Rollout.Phase == rollout.PhaseComplete
-	planner, position := x.View.At(x.State, x.Now).Planner(r), explain.Positions(x.State, r)
+	planner, position := x.View.At(x.State, x.Now).Planner(r), tally.Positions(x.State, r)
 	return func(m api.RolloutHost) api.RolloutHost {
 		id := fleet.HostID(m.ID)
 		if complete { // a later rollout may have taken the host since

@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -151,7 +152,7 @@ func TestEvents(t *testing.T) {
 }
 
 func TestPreviews(t *testing.T) {
-	status := explain.Status{Selected: 20, Tally: explain.Tally{Counts: rollout.Counts{Have: 6, Of: 20}}, Waves: []explain.WaveStatus{
+	status := explain.Status{Selected: 20, Tally: tally.Tally{Counts: rollout.Counts{Have: 6, Of: 20}}, Waves: []explain.WaveStatus{
 		{Name: "canary", Goal: 8, SoakUntil: minute(10), Hosts: map[rollout.HostPhase]int{rollout.Soaking: 5, rollout.Draining: 1, rollout.Performing: 2}},
 		{Name: "empty"}, {Name: "rest", Goal: 11}}}
 	for _, tc := range []struct {

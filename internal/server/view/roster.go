@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -39,7 +40,7 @@ func (p Part) Len() int { return len(p.ids) + len(p.former) }
 // Parts divides the hosts into parts of at most size.
 func (x Roster) Parts(size int) (parts []Part) {
 	if x.Rollout.Phase.Ending() {
-		for former := range slices.Chunk(explain.Members(x.State, x.View.Inventory, x.Rollout, x.Now), size) {
+		for former := range slices.Chunk(tally.Members(x.State, x.View.Inventory, x.Rollout, x.Now), size) {
 			parts = append(parts, Part{former: former})
 		}
 		return parts
@@ -72,7 +73,7 @@ func (x Roster) All() Members {
 				m.Reason = explain.NoteOffline(m.Reason, h, r.HostPhase(h.Phase, h.Wave), seen, now)
 			case x.State.Taken(h, r), x.State.Stands(h, h.In(r.ID), &seen.Report) && h.LostPatch(seen.Report) == "":
 				m = currentMember(r, new(h.SeenBy(r.ID)), seen)
-				m.Code = string(explain.PhaseCode(rollout.HostPhase(m.Phase)))
+				m.Code = string(tally.PhaseCode(rollout.HostPhase(m.Phase)))
 			case !r.Policy.Select.Matches(seen.Labels):
 				continue
 			}
@@ -139,7 +140,7 @@ func (x Roster) former() Members {
 // AddTimes adds when each host started and finished. A host that finished stays done after a later
 // rollout takes it.
 func (x Roster) AddTimes(rows []api.RolloutHost) {
-	r, position := x.Rollout, explain.Positions(x.State, x.Rollout)
+	r, position := x.Rollout, tally.Positions(x.State, x.Rollout)
 	for i := range rows {
 		row := &rows[i]
 		m, admitted := position(fleet.HostID(row.ID))

@@ -3,8 +3,8 @@ package view
 import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
@@ -38,7 +38,7 @@ func (x Roster) in(s Subset) func(api.RolloutHost) bool {
 			return rollout.HostPhase(m.Phase).Exposed() || reason.Code(m.Code) == reason.AlreadyApplied
 		}
 	case (s == Having || s == Targeted) && !r.Phase.Ending():
-		progress := explain.Progress(x.View.At(x.State, x.Now), r)
+		progress := tally.Progress(x.View.At(x.State, x.Now), r)
 		return func(m api.RolloutHost) bool {
 			i, placed := x.View.Place(fleet.HostID(m.ID))
 			if !placed {

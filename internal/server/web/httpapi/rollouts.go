@@ -18,6 +18,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -127,7 +128,7 @@ func (o *API) follow(r *http.Request, cursor uint64) (api.RolloutDetail, error) 
 		return api.RolloutDetail{}, err
 	}
 	for i, m := range members {
-		members[i].Code = cmp.Or(m.Code, string(explain.PhaseCode(rollout.HostPhase(m.Phase))))
+		members[i].Code = cmp.Or(m.Code, string(tally.PhaseCode(rollout.HostPhase(m.Phase))))
 	}
 	d := api.RolloutDetail{Cursor: next, Rollout: o.RolloutOf(st, o.server.Now()), Members: members}
 	if cursor == 0 {

@@ -17,6 +17,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/server/view"
 	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
@@ -100,7 +101,7 @@ func heldRollout(score float64) rolloutView {
 	verdict := gate.Verdict{E: score, Findings: []gate.Finding{{Level: gate.LevelHold, Text: heldBecause}, {Level: gate.LevelHold, Text: "a second finding"}}}
 	page := view.Page{
 		Status: explain.Status{ID: "r1", Started: heldStart, Phase: rollout.PhaseRunning, Hold: heldBecause, Gate: verdict, Waves: []explain.WaveStatus{{State: "held", Why: heldBecause}},
-			Tally: explain.Tally{Lacks: []explain.Lack{{N: 2, Reason: "rollout r1 is held: " + heldBecause}}}},
+			Tally: tally.Tally{Lacks: []tally.Lack{{N: 2, Reason: "rollout r1 is held: " + heldBecause}}}},
 		Record:   view.Record{Policy: &policy.Policy{}, Crashes: []gate.Crash{{At: crash}}},
 		Evidence: explain.Evidence{Gate: verdict, Levels: gate.Levels{Hold: 20, Revert: 182}, Events: []explain.Event{{At: crash, Name: "web-2", Text: "BUG: <blink>"}}},
 		Hosts:    view.Hosts{Rows: []api.RolloutHost{{Name: "web-3", Reason: "rollout r1 is held: " + heldBecause}}},

@@ -1,4 +1,4 @@
-package explain
+package tally
 
 import (
 	"fmt"
@@ -36,7 +36,7 @@ func OverlapOf(s *state.State, v *inventory.Inventory, r *rollout.Rollout) (o Ov
 	by := map[string]bool{}
 	for _, id := range v.Hosts() {
 		seen, h := v.Host(id), s.Decided(id)
-		if _, admitted := membership(r, id, h); !admitted && !r.Policy.Select.Matches(seen.Labels) {
+		if _, admitted := Membership(r, id, h); !admitted && !r.Policy.Select.Matches(seen.Labels) {
 			continue
 		}
 		switch other := appliedBy(s, v, r, h, seen); other {

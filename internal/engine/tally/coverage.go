@@ -1,21 +1,17 @@
-package explain
+package tally
 
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
-	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/cve"
-	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/packages"
-	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // CoverageOf counts which of the hosts that a rollout selects now have its target, or a newer change that includes it.
@@ -44,69 +40,6 @@ func (c *counter) skipped(x *index.Host) cause {
 		c.skips[key] = why
 	}
 	return why
-}
-
-// Shortfall is the coverage of a rollout whose waves are over, if hosts lack its target.
-type Shortfall struct {
-	Rollout string
-	Target  policy.Target
-	Tally
-	// Attention is set if the rollout has left behind some of these hosts, and no need reports them.
-	Attention bool
-}
-
-// Shortfalls returns the shortfalls, oldest first. It reuses the coverage of the statuses that the caller has just counted.
-func Shortfalls(s *state.State, v *index.View, now time.Time, counted ...Status) (out []Shortfall) {
-	t := v.At(s, now)
-	active := s.Active()
-	for i, r := range active {
-		if r.Phase != rollout.PhaseComplete || v.Faults.Of(r.ID) != nil || succeededByFeedRun(r, active[i+1:]) {
-			continue
-		}
-		if c := coverageAmong(counted, t, r); len(c.Lacks) > 0 {
-			repeated := slices.ContainsFunc(active[i+1:], func(later *rollout.Rollout) bool { return later.SameChange(r) && sameHosts(later, r) })
-			out = append(out, Shortfall{r.ID, r.Policy.Target, c, !bringsFixes(r) && !repeated && leftBehind(r.Result, c)})
-		}
-	}
-	return out
-}
-
-func coverageAmong(counted []Status, t *index.Moment, r *rollout.Rollout) Tally {
-	for i := range counted {
-		if st := &counted[i]; st.ID == r.ID && st.Coverage != nil {
-			return *st.Coverage
-		}
-	}
-	return CoverageOf(t, r)
-}
-
-func sameHosts(later, r *rollout.Rollout) bool {
-	return later.Policy.Select.All() || later.Policy.Select.String() == r.Policy.Select.String()
-}
-
-// bringsFixes reports whether a host that lacks the rollout's target has a need for it.
-func bringsFixes(r *rollout.Rollout) bool {
-	t := r.Policy.Target
-	return t.Freezes() || t.LivePatches() || r.PaysDebt() || r.Feed != nil || t.PerHost() && t.Name != wire.Always
-}
-
-// leftBehind reports whether a host that lacked the target in the result still does.
-func leftBehind(result *rollout.Result, now Tally) bool {
-	if result == nil {
-		return false
-	}
-	then := map[fleet.HostID]bool{}
-	for _, l := range result.Lacks {
-		if l.N > len(l.Hosts) { // it may be one that the result does not name
-			return true
-		}
-		for _, id := range l.Hosts {
-			then[id] = true
-		}
-	}
-	return slices.ContainsFunc(now.Lacks, func(l Lack) bool {
-		return slices.ContainsFunc(l.Hosts, func(id fleet.HostID) bool { return then[id] })
-	})
 }
 
 // software is what decides whether a host has the fixes of a live patch.

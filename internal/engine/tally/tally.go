@@ -1,4 +1,4 @@
-package explain
+package tally
 
 import (
 	"cmp"
@@ -44,10 +44,10 @@ func (c Tally) Lacking() int { return c.Of - c.Have - c.Offline }
 // All says that no host lacks it.
 func (c Tally) All() bool { return c.Lacking() == 0 && c.Of+c.Outside > 0 }
 
-// TallyOf returns the progress of a rollout that may still admit hosts.
-func TallyOf(t *index.Moment, r *rollout.Rollout) Tally { return newCounter(t, r, forProgress).tally() }
+// Of returns the progress of a rollout that may still admit hosts.
+func Of(t *index.Moment, r *rollout.Rollout) Tally { return newCounter(t, r, forProgress).tally() }
 
-// Progress returns a function that reports whether host i is among the Of and the Have of TallyOf.
+// Progress returns a function that reports whether host i is among the Of and the Have of Of.
 func Progress(t *index.Moment, r *rollout.Rollout) func(i int32) (counts, has bool) {
 	c := newCounter(t, r, forProgress)
 	return func(i int32) (bool, bool) {
@@ -285,7 +285,7 @@ func inTheWay(t *index.Moment, r *rollout.Rollout, i int32) cause {
 		return cause{reason.HostOffline, "offline"}
 	}
 	b := t.Planner(r).Blocks[i]
-	return cause{b.Code, brief(b, h)}
+	return cause{b.Code, Brief(b, h)}
 }
 
 // runsTarget says that a host runs the live patch of a rollout, whoever brought it,
@@ -324,7 +324,7 @@ func lacksOnceTaken(t *index.Moment, r *rollout.Rollout, x *index.Host) (why cau
 		return cause{reason.HostFailed, "failed: " + state.FirstLine(place.Reason)}, false
 	case phase.Acting() && inventory.Quiet(r, x.Status, t.Now):
 		return cause{reason.HostOffline, "offline while " + x.Decided.Label(phase)}, false
-	case phase.Acting() && waitsForRepair(&x.Status.Report): // somebody objects, or something is in the way
+	case phase.Acting() && WaitsForRepair(&x.Status.Report): // somebody objects, or something is in the way
 		return cause{reason.AgentBlocked, state.FirstLine(x.Status.Report.Reason)}, false
 	}
 	return cause{PhaseCode(phase), x.Decided.Label(phase)}, phase.Acting()
@@ -333,8 +333,8 @@ func lacksOnceTaken(t *index.Moment, r *rollout.Rollout, x *index.Host) (why cau
 // Cannot begins what an agent says that waits for somebody to do something at its host.
 const Cannot = "cannot "
 
-// brief is why the host cannot get it, in a few words that many hosts share.
-func brief(b *eligible.Blocker, h *inventory.HostStatus) string {
+// Brief is why the host cannot get it, in a few words that many hosts share.
+func Brief(b *eligible.Blocker, h *inventory.HostStatus) string {
 	switch b.Kind {
 	case eligible.KindKernel:
 		if b.NoFallback != "" {

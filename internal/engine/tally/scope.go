@@ -1,4 +1,4 @@
-package explain
+package tally
 
 import (
 	"cmp"
@@ -37,7 +37,7 @@ func survey(s *state.State, v *inventory.Inventory, r *rollout.Rollout, hosts []
 	}
 	for _, id := range hosts {
 		seen, h := v.Host(id), s.Decided(id)
-		m, admitted := membership(r, id, h)
+		m, admitted := Membership(r, id, h)
 		if h != nil && h.Gone != "" || !admitted && !r.Policy.Select.Matches(seen.Labels) {
 			continue
 		}
@@ -63,9 +63,9 @@ func survey(s *state.State, v *inventory.Inventory, r *rollout.Rollout, hosts []
 	return scope
 }
 
-// membership returns a host's position in a rollout according to the host's own state, and
+// Membership returns a host's position in a rollout according to the host's own state, and
 // reports whether the rollout admitted it.
-func membership(r *rollout.Rollout, id fleet.HostID, h *state.Host) (rollout.Member, bool) {
+func Membership(r *rollout.Rollout, id fleet.HostID, h *state.Host) (rollout.Member, bool) {
 	if h == nil {
 		return rollout.Member{Host: id}, false
 	}
@@ -89,7 +89,7 @@ func Positions(s *state.State, r *rollout.Rollout) func(fleet.HostID) (rollout.M
 		}
 	}
 	return func(id fleet.HostID) (rollout.Member, bool) {
-		m, admitted := membership(r, id, s.Decided(id))
+		m, admitted := Membership(r, id, s.Decided(id))
 		if former, listed := left[id]; listed && !admitted {
 			m = former
 		}
@@ -129,7 +129,7 @@ func eachMember(s *state.State, v *inventory.Inventory, r *rollout.Rollout, scop
 		if listed[m.Host] {
 			continue
 		}
-		if current, admitted := membership(r, m.Host, s.Decided(m.Host)); admitted { // a revert may have moved it since
+		if current, admitted := Membership(r, m.Host, s.Decided(m.Host)); admitted { // a revert may have moved it since
 			m = current
 		}
 		listed[m.Host] = true
@@ -137,15 +137,15 @@ func eachMember(s *state.State, v *inventory.Inventory, r *rollout.Rollout, scop
 	}
 	for _, hosts := range [][]fleet.HostID{v.Hosts(), slices.Sorted(maps.Keys(v.Revoked))} {
 		for _, id := range hosts {
-			if m, admitted := membership(r, id, s.Decided(id)); admitted && !listed[id] {
+			if m, admitted := Membership(r, id, s.Decided(id)); admitted && !listed[id] {
 				show(m)
 			}
 		}
 	}
 }
 
-// endedTally counts the hosts of a rollout that was aborted or has begun to revert.
-func endedTally(t *index.Moment, r *rollout.Rollout) (Tally, []WaveStatus) {
+// Ended counts the hosts of a rollout that was aborted or has begun to revert.
+func Ended(t *index.Moment, r *rollout.Rollout) (Tally, []rollout.WaveResult) {
 	scope := endedScope(t.State, t.Inventory, r, t.Now)
 	waves := wavesOf(r, func(i int) int {
 		if i < len(scope.Goals) {
