@@ -60,3 +60,31 @@ func TestOwnershipKernelRevert(t *testing.T) {
 	}
 	l.checkReplay()
 }
+
+// A host that a pause has caught between its admission and its action must not stay leased and drained.
+func TestPauseRecallsOrdersThatHaveNotBegun(t *testing.T) {
+	l := newRebootLab(t, 2)
+	g := l.hosts["h1"]
+	g.silent = true
+	id := l.begin(toNewKernel + "unavailable: 2\nwaves: [{size: 100%}]")
+	l.mustDo(state.Pause, id)
+	for range 16 {
+		g.report.Seq, g.report.Generation, g.report.Phase = g.report.Seq+1, l.s.Desired("h1").Generation, wire.PhaseDraining
+		l.v.Report(g.report, l.now)
+		l.beat(time.Minute)
+	}
+	if d := l.s.Desired("h1"); d.Nonce != "" {
+		t.Fatalf("the host still has its order: %+v", d)
+	}
+	g.silent = false
+	l.minutes(5)
+	if h := l.s.Decided("h1"); h.Phase != rollout.Waiting || l.s.LeaseOf(h, l.now).Holder != nil {
+		t.Fatalf("the host is %s", h.Phase)
+	}
+	l.mustDo(state.Resume, id)
+	l.minutes(60)
+	if on := l.onKernel("6.1.192-2"); len(on) != 2 {
+		t.Errorf("after the resume, only %v run the kernel", on)
+	}
+	l.checkReplay()
+}
