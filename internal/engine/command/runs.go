@@ -104,7 +104,7 @@ func (a *attempt) hostsCleared(old, next *rollout.Rollout) bool {
 	}
 	terms := eligible.NewTerms(a.s, a.v, next, a.now)
 	for id, h := range a.v.ByID {
-		wentDown := slices.Contains(old.Boots.Down, id) || old.CrashedHost(id)
+		wentDown := a.s.Decided(id).WentDownIn(old.ID) || old.CrashedHost(id)
 		switch {
 		case wentDown && recovered(h):
 		case wentDown && old.Hold.Rule == gate.RuleBoots:

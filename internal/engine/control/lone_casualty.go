@@ -7,7 +7,6 @@ import (
 
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/index"
-	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -54,10 +53,8 @@ func loneCasualty(t *index.Moment, r *rollout.Rollout) (since time.Time, alone b
 			}
 		}
 	}
-	if r.Count(rollout.Failed) > 0 && host == "" && len(t.State.Host(r.Failure.Host).Falls) > 0 {
-		if seen := t.Inventory.Host(r.Failure.Host); seen != nil && inventory.Quiet(r, seen, t.Now) {
-			note(seen.ID, r.Started)
-		}
+	if failed := t.State.Decided(r.Failure.Host); failed.WentDownIn(r.ID) && failed.Falls[0] <= failed.In(r.ID).Since.Unix() {
+		note(r.Failure.Host, r.Started) // it failed by going silent, not before
 	}
 	h := t.State.Decided(host)
 	if several || h == nil {

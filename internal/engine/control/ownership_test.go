@@ -67,6 +67,7 @@ func TestPauseRecallsOrdersThatHaveNotBegun(t *testing.T) {
 	g := l.hosts["h1"]
 	g.silent = true
 	id := l.begin(toNewKernel + "unavailable: 2\nwaves: [{size: 100%}]")
+	l.turn()
 	l.mustDo(state.Pause, id)
 	for range 16 {
 		g.report.Seq, g.report.Generation, g.report.Phase = g.report.Seq+1, l.s.Desired("h1").Generation, wire.PhaseDraining

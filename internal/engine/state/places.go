@@ -180,3 +180,9 @@ func (h *Host) SeenBy(id string) Host {
 	}
 	return out
 }
+
+// WentDownIn reports whether a host has gone down, for an unknown reason, since a rollout admitted it. The host may be nil.
+func (h *Host) WentDownIn(id string) bool {
+	p := h.In(id)
+	return p.Admitted() && len(h.Falls) > 0 && h.Falls[len(h.Falls)-1] >= p.Started.Unix()
+}
