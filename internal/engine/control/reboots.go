@@ -40,6 +40,9 @@ func (t *turn) sample(r *rollout.Rollout, id string) []fleet.HostID {
 	var able []*inventory.HostStatus
 	for i := range t.Index.Hosts {
 		x := &t.Index.Hosts[i]
+		if r.Phase != rollout.PhaseComplete && !x.Decided.ProvenBy(r) { // its boot would test nothing, and delay its patch
+			continue
+		}
 		if x.Decided != nil && x.Decided.Debt != nil && !t.State.UnderWay(x.Decided) && r.Policy.Select.Matches(x.Status.Labels) && !inventory.Quiet(r, x.Status, t.Now) &&
 			eligible.OwnerBlocks(x.Status) == nil && x.Status.Report.Can(wire.ActionReboot) {
 			able = append(able, x.Status)
