@@ -6750,6 +6750,9 @@ components:
         policy_checks:
           description: "`policy_checks` is \"on\" if the agent runs the checks of policies, and \"off\" if they are turned off on the host. Older agents omit it."
           type: string
+        health:
+          description: "`health` is \"passing\" or \"failing\" for a member of a stored quorum, and otherwise \"unchecked\". It is empty if the agent is too old, or may not run checks."
+          type: string
         unable:
           description: "`unable` is the reason why the agent cannot reboot the host, if known."
           type: string

@@ -62,6 +62,9 @@ type Report struct {
 	Kinds []Action `json:"kinds,omitempty"`
 	// PolicyChecks is "on" if the agent runs the checks of policies, and "off" if they are turned off on the host. Older agents omit it.
 	PolicyChecks string `json:"policy_checks,omitempty"`
+	// Health is "passing" or "failing" for a member of a stored quorum, and otherwise "unchecked". It is empty
+	// if the agent is too old, or may not run checks.
+	Health string `json:"health,omitempty"`
 	// Unable is the reason why the agent cannot reboot the host, if known.
 	Unable string `json:"unable,omitempty"`
 	// RetiredBytes is the memory used by disabled live patches that stay loaded until the next boot.

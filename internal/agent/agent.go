@@ -137,6 +137,7 @@ type Agent struct {
 	watch   chan struct{}           // size 1: see followBusy
 	busy    atomic.Pointer[[]wire.Busy]
 
+	health     healthMonitor
 	role       atomic.Pointer[string] // nil until followRole has a result
 	trust      atomic.Pointer[wire.ModuleTrust]
 	checked    atomic.Pointer[wire.SelfCheck] // never nil, which tells the server that this agent can check itself
@@ -165,6 +166,7 @@ func New(o Options) (*Agent, error) {
 	a := &Agent{o: o, id: id, faults: make(chan crash.Fault), acted: make(chan struct{}, 1), console: make(chan pointed, 1), watch: make(chan struct{}, 1)}
 	a.checkAsked, a.checkDone = make(chan uint64, 1), make(chan struct{}, 1)
 	a.checked.Store(&wire.SelfCheck{})
+	a.health.wake = make(chan struct{}, 1)
 	line := client.Options{State: o.State, BundleCache: o.BundleCache, Orders: o.Timing.Orders, Beat: o.Timing.Beat, Ack: o.Timing.Ack, Uptime: o.Machine.Uptime, Log: o.Log}
 	if a.link, err = client.New(line, id); err != nil {
 		return nil, fmt.Errorf("start agent: %w", err)
@@ -203,6 +205,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	}
 	children.Go(func() { a.sendLog(ctx) })
 	children.Go(func() { a.followRole(ctx) })
+	children.Go(func() { a.followHealth(ctx) })
 	children.Go(func() { a.followBusy(ctx) })
 	children.Go(func() { a.followChecks(ctx) })
 	defer children.Wait()
@@ -340,6 +343,7 @@ func (a *Agent) take(got client.Received) {
 	a.point(got, d.Epoch)
 	a.watches(got.Orders)
 	a.askForCheck(got.Orders.Check)
+	a.takeMonitor(got.Orders.Monitor)
 	if a.o.Packages != nil {
 		a.o.Packages.OrderRefresh(got.Orders.Refresh)
 	}

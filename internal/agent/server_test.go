@@ -49,6 +49,7 @@ type testServer struct {
 	bundles map[bundle.Digest][]byte
 	reports map[fleet.HostID][]wire.Report
 	beats   int
+	monitor *wire.Signed
 	set     *packages.Set
 	updates bool                                // ask for the list
 	shown   map[fleet.HostID]wire.OrdersRequest // with the last request for orders
@@ -150,7 +151,7 @@ func (s *testServer) onOrders(id fleet.HostID, m *nats.Msg) {
 	s.locked(func() {
 		s.shown[id] = q
 		o.Desired, have = s.desired[id]
-		o.Lists, o.Packages, o.Updates = s.lists, s.set, s.updates
+		o.Lists, o.Packages, o.Updates, o.Monitor = s.lists, s.set, s.updates, s.monitor
 		if p, ok := s.permits[id]; ok {
 			o.Permit = &p
 		}

@@ -87,6 +87,7 @@ func Strings(r *wire.Report) {
 	share(&r.Agent, &r.Unable, &r.Blind, &r.LastBoot, &r.Updates.Error, &r.Facts.OS, &r.Facts.Release, &r.Facts.Arch, &r.Facts.SecureBoot)
 	share(&r.Mode)
 	share(&r.Phase)
+	share(&r.Health)
 	for i := range r.Live {
 		share(&r.Live[i].Bundle)
 		share(&r.Live[i].Name)

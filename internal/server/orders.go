@@ -88,11 +88,15 @@ func (o *owner) orders(id fleet.HostID, protocol int, now time.Time) (wire.Order
 	if err != nil {
 		return wire.Orders{}, err
 	}
+	monitor, err := o.monitorOrder(h)
+	if err != nil {
+		return wire.Orders{}, err
+	}
 	var permit *wire.Signed
 	if o.mayLeave(d) && o.permitted(d.Rollout, id) {
 		permit, err = o.permit(d.Rollout, now)
 	}
-	return wire.Orders{Desired: signed, Permit: permit, Lists: o.lists.Offered(protocol), Console: o.server.kernels.For(id), Watch: o.watches(id), Check: h.check, Refresh: o.refreshOrder(id, now),
+	return wire.Orders{Desired: signed, Permit: permit, Monitor: monitor, Lists: o.lists.Offered(protocol), Console: o.server.kernels.For(id), Watch: o.watches(id), Check: h.check, Refresh: o.refreshOrder(id, now),
 		Packages: o.state.PackageSet(id), Upcoming: o.upcomingSet(id), Updates: o.view.Updates.Request(id, now), Spread: o.server.ReconnectSpread(len(o.view.ByID)), Servers: o.server.topology.Others(h.status.Labels), Modules: o.modules.Lacks(id, h.status.Report.Modules.Digest, now)}, err
 }
 

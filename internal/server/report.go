@@ -128,7 +128,7 @@ func differs(a, b wire.Report) bool {
 	return !a.ModuleTrust.Equal(b.ModuleTrust) || !a.SelfCheck.Equal(b.SelfCheck) || !a.PublisherKeys.Equal(b.PublisherKeys) ||
 		a.Boot != b.Boot || a.Phase != b.Phase || a.Generation != b.Generation ||
 		a.Mode != b.Mode || a.Stopped != b.Stopped || a.Reason != b.Reason || a.Kernel != b.Kernel || !a.Updates.Equal(b.Updates) ||
-		a.Code != b.Code || a.PolicyChecks != b.PolicyChecks || !a.UpdateResult.Equal(b.UpdateResult) ||
+		a.Code != b.Code || a.Health != b.Health || a.PolicyChecks != b.PolicyChecks || !a.UpdateResult.Equal(b.UpdateResult) ||
 		a.BootWays != b.BootWays || a.Rebooted.Value() != b.Rebooted.Value() ||
 		a.Facts != b.Facts || a.Vendor.Value() != b.Vendor.Value() || !a.Pending.Equal(b.Pending) ||
 		!slices.Equal(a.Live, b.Live) || !slices.Equal(a.Crashes, b.Crashes) || !slices.Equal(a.Shield.Blocks(), b.Shield.Blocks()) ||

@@ -139,14 +139,23 @@ func (f *fleet) example(h *lab.Host, names ...string) {
 	}
 }
 
-// startEtcd makes one cluster of all guests. They reach one another by way of this machine.
+// startEtcd makes one cluster of all guests, with the example hooks.
 func (f *fleet) startEtcd() {
 	f.Helper()
-	var cluster []string
+	f.formEtcd(f.Hosts())
 	for _, h := range f.Hosts() {
+		f.example(h, "drain.d/10-etcd", "return.d/10-etcd")
+	}
+}
+
+// formEtcd makes a cluster. Its members reach one another by way of this machine.
+func (f *fleet) formEtcd(members []*lab.Host) {
+	f.Helper()
+	var cluster []string
+	for _, h := range members {
 		cluster = append(cluster, fmt.Sprintf("%s=http://10.0.2.2:%d", h.Name, h.Ports()[2380]))
 	}
-	for _, h := range f.Hosts() {
+	for _, h := range members {
 		f.script(h, fmt.Sprintf(`systemctl stop etcd; rm -rf /var/lib/etcd/*
 cat >/etc/default/etcd <<EOF
 ETCD_NAME=%s
@@ -161,9 +170,8 @@ EOF
 # Emulated guests can miss etcdctl's default timeouts of 2 and 5 seconds.
 printf 'ETCDCTL_DIAL_TIMEOUT=30s\nETCDCTL_COMMAND_TIMEOUT=30s\n' >/etc/default/afloat-etcd
 systemctl start --no-block etcd`, h.Name, h.Ports()[2380], h.Ports()[2379], strings.Join(cluster, ",")))
-		f.example(h, "drain.d/10-etcd", "return.d/10-etcd")
 	}
-	f.script(f.Hosts()[0], "timeout 10m sh -c 'until etcdctl endpoint health --cluster; do sleep 2; done'")
+	f.script(members[0], "timeout 10m sh -c 'until etcdctl endpoint health --cluster; do sleep 2; done'")
 }
 
 // startPair makes the second host's server the standby of the first one's.

@@ -355,11 +355,11 @@ func (w *world) deliverOrders(l server.Link) {
 			continue
 		}
 		d, set, permit, _ := l.Orders(h.id)
-		refresh := l.Refresh(h.id)
+		refresh, monitored := l.Refresh(h.id), len(l.QuorumChecks(h.id)) > 0
 		was := &h.orders.Desired
 		changed := d.Generation != was.Generation || d.Mode != was.Mode || d.Epoch != was.Epoch || !reflect.DeepEqual(d.Lift, was.Lift)
-		if changed || permit != h.orders.Permit || refresh.ID != h.orders.Refresh.ID {
-			h.orders = sim.Orders{Desired: d, Packages: set, Permit: permit, Refresh: refresh}
+		if changed || permit != h.orders.Permit || refresh.ID != h.orders.Refresh.ID || monitored != h.orders.Monitored {
+			h.orders = sim.Orders{Desired: d, Packages: set, Permit: permit, Refresh: refresh, Monitored: monitored}
 			w.agents.Order(i, h.orders)
 		}
 	}

@@ -54,7 +54,7 @@ func rolloutLines(all []api.PolicyRollout) (lines []string) {
 		if r.Phase == "complete" {
 			complete = append(complete, r)
 		} else {
-			lines = append(lines, fmt.Sprintf("rollout %s is %s, with the settings that it started with", r.ID, r.Phase))
+			lines = append(lines, fmt.Sprintf("rollout %s is %s, with the settings that it started with and the limits of all stored policies", r.ID, r.Phase))
 		}
 	}
 	if n := len(complete); n > 0 {

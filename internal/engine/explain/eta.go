@@ -73,7 +73,7 @@ func RestOf(s *state.State, v *index.View, id string, now time.Time) (Rest, bool
 		task := p.Tasks[i]
 		rest.work = append(rest.work, plan.Work{Labels: p.Labels(x.Status), Order: plan.Order(r.ID, x.Status.ID), Takes: s.OutFor(r, x.Status.Labels, x.Status.Report.BootTook()),
 			Out: p.Out(int32(i)) && !x.Acting, Done: state != plan.Fit, Observer: x.Observer(),
-			Condition: plan.Condition{Harmless: task != nil && !task.Disrupts(), Failing: !x.Acting && x.Status.Failing(t.Now)}})
+			Condition: plan.Condition{Harmless: task != nil && !task.Disrupts(), Failing: !x.Acting && t.Failure(x).Lasts()}})
 	}
 	return rest, true
 }

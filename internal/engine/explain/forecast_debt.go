@@ -129,7 +129,7 @@ func owedBy(s *state.State, v *inventory.Inventory, r *rollout.Rollout, now time
 			continue
 		}
 		w := plan.Work{Labels: seen.Labels, Order: plan.Order(r.ID, id), Takes: s.RebootTakes(seen.Labels, seen.Report.BootTook()), Out: inventory.Quiet(r, seen, now), Done: true, Observer: seen.Mode != fleet.ModeAct && (h == nil || !h.Phase.Acting())}
-		w.Failing = seen.Failing(now) && (h == nil || !h.Phase.Acting())
+		w.Failing = seen.Failure(s.Limits(), now).Lasts() && (h == nil || !h.Phase.Acting())
 		var due time.Time
 		if h != nil && s.OwedBy(h) == r && r.Policy.Select.Matches(seen.Labels) {
 			due = s.RebootDue(h)

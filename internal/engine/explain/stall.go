@@ -176,7 +176,7 @@ func mayBeIn(r *rollout.Rollout, w int, labels fleet.Labels) bool {
 func freesByItself(t *index.Moment, r *rollout.Rollout, b *plan.Block) bool {
 	for i := range t.Index.Hosts {
 		x := &t.Index.Hosts[i]
-		if why, _ := usesUp(t, r, b, x); why != "" && !inventory.Quiet(r, x.Status, t.Now) && (x.Acting || !x.Out && !x.Status.Failing(t.Now)) {
+		if why, _ := usesUp(t, r, b, x); why != "" && !inventory.Quiet(r, x.Status, t.Now) && (x.Acting || !x.Out && t.Failure(x) == "") {
 			return true
 		}
 	}

@@ -207,8 +207,8 @@ func usesUp(t *index.Moment, r *rollout.Rollout, b *plan.Block, x *index.Host) (
 		return "out of rotation", time.Time{}
 	case x.Away(inventory.Quiet(r, x.Status, t.Now)):
 		return "offline", time.Time{}
-	case spec.Unavailable.Quorum && x.Status.Failing(t.Now):
-		return x.Status.Failure(t.Now), time.Time{}
+	case spec.Unavailable.Quorum && t.Failure(x) != "":
+		return string(t.Failure(x)), time.Time{}
 	case t.Now.Sub(x.InServiceSince()) < spec.Warm:
 		return "warming up", x.InServiceSince().Add(spec.Warm)
 	}

@@ -22,7 +22,7 @@ func (m *Index) planned(r *rollout.Rollout, back bool) *policy.Policy {
 	return backwards(&p)
 }
 
-// condition returns the plan.Condition of host i.
+// condition returns the plan.Condition of host i, which the planner must know.
 func (m *Index) condition(p *Planner, i int32, now time.Time) plan.Condition {
 	if len(p.limits) == 0 && !p.quorum.exists {
 		return plan.Condition{}
@@ -32,8 +32,15 @@ func (m *Index) condition(p *Planner, i int32, now time.Time) plan.Condition {
 	if h := x.Decided; p.back && h != nil && h.Act != nil {
 		harmless = !h.Act.Action.Kind().Drains(h.Act.Was, nil)
 	}
-	return plan.Condition{Harmless: harmless, Returning: x.Acting, Failing: p.quorum.exists && x.Status.Failing(now)}
+	var failure inventory.Failure
+	if p.InQuorum(i) {
+		failure = x.Status.Failure(p.limits, now)
+	}
+	return plan.Condition{Harmless: harmless, Returning: x.Acting || failure == inventory.Unchecked, Failing: failure != ""}
 }
+
+// Failure returns why quorums count a host as down, if they do.
+func (t *Moment) Failure(x *Host) inventory.Failure { return x.Status.Failure(t.State.Limits(), t.Now) }
 
 // quorumWatch follows which hosts are offline. A quorum must not wait for a rollout's timeouts.silent.
 type quorumWatch struct {
@@ -93,11 +100,11 @@ func (t *Moment) StoredLimitOn(host int32) *plan.Block {
 		if x == asking || x.Gone || x.Status.Ended() {
 			continue
 		}
-		p.Set(next, plan.Host{Labels: x.Status.Labels, State: plan.Other, Out: x.Away(x.Status.QuietFor(pol.Timeouts.Silent, t.Now)),
-			Observer: x.Observer(), Condition: plan.Condition{Failing: x.Status.Failing(t.Now)}})
+		p.Set(next, plan.Host{Labels: x.Status.Labels, State: plan.Other, Out: x.Away(x.Status.QuietFor(pol.Timeouts.Silent, t.Now)), Observer: x.Observer()})
 		if p.State(next) == plan.Absent {
 			continue
 		}
+		p.SetCondition(next, plan.Condition{Failing: t.Failure(x) != ""})
 		for _, a := range x.Decided.Admissions() {
 			p.Disrupted(a.At, next)
 		}

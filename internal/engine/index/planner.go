@@ -124,8 +124,9 @@ func (m *Index) newPlanner(r *rollout.Rollout, back bool, now time.Time) *Planne
 func (m *Index) tell(p *Planner, i int32, now time.Time) {
 	state, out := m.place(p, i, now)
 	h := m.entry(p, m.Hosts[i].Status)
-	h.State, h.Out, h.Condition = state, out, m.condition(p, i, now)
+	h.State, h.Out = state, out
 	p.Set(i, h)
+	p.SetCondition(i, m.condition(p, i, now))
 	m.recall(p, i)
 }
 

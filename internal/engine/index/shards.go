@@ -79,7 +79,7 @@ func (t *Moment) census(a plan.Ask, b *policy.Budget) map[string]plan.Count {
 		}
 		if m, counts := plan.MemberOf(b, x.Status.Labels, x.Observer()); counts {
 			c := x.uses(a, t.Now)
-			c.Load = m.Load
+			c.Load, c.Failing = m.Load, one(c.Out+c.Cold == 0 && t.Failure(x) != "")
 			c.First = one(!m.Later && slices.ContainsFunc(planners, func(p *Planner) bool { return p.fits(int32(i)) }))
 			groups[m.Group] = groups[m.Group].Plus(c)
 		}
@@ -102,7 +102,6 @@ func (x *Host) uses(a plan.Ask, now time.Time) plan.Count {
 	within := func(at time.Time, span time.Duration) bool { return span > 0 && at.After(now.Add(-span)) }
 	out := x.Away(x.Status.QuietFor(a.Silent, now))
 	c := plan.Count{Hosts: 1, Out: one(out), Cold: one(!out && a.Warm > 0 && within(x.InServiceSince(), a.Warm))}
-	c.Failing = one(c.Out+c.Cold == 0 && x.Status.Failing(now))
 	if a.Starts > 0 || a.Disruptions > 0 {
 		for _, start := range x.Decided.Admissions() {
 			c.Starts += one(within(start.At, a.Starts))

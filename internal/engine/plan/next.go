@@ -145,10 +145,10 @@ func (p *Planner) try(x *host) (g int32, k kind, until int64) {
 
 // take admits a host.
 func (p *Planner) take(i int32) {
-	if x := &p.hosts[i]; x.out {
+	if x := &p.hosts[i]; x.out || x.Failing {
 		p.SetCondition(i, Condition{Harmless: x.Harmless, Returning: true, Failing: x.Failing})
 	} else {
-		x.Returning = true // it is counted only while the host is out
+		x.Returning = true // it is counted only while the host is out or failing
 	}
 	p.Update(i, Taken, true)
 	p.hosts[i].at = none

@@ -285,13 +285,15 @@ func (p *Planner) groupsOf(x *host) []int32 { return p.members[x.groups : x.grou
 
 func (p *Planner) countIn(g, i int32, d int) {
 	gr, x := &p.groups[g], &p.hosts[i]
-	if x.out {
+	failing := !x.out && x.Failing && p.policy.Budgets[gr.budget].Unavailable.Quorum
+	down := x.out || failing
+	if down {
 		p.outIn(g, d)
-	} else if x.Failing && p.policy.Budgets[gr.budget].Unavailable.Quorum {
-		p.outIn(g, d)
+	}
+	if failing {
 		gr.failing += int32(d)
 	}
-	if x.out && x.Returning {
+	if down && x.Returning {
 		gr.returning += int32(d)
 		p.returning += d
 	}

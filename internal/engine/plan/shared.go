@@ -2,6 +2,7 @@ package plan
 
 import (
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
@@ -13,7 +14,7 @@ import (
 type Condition struct {
 	// Harmless is set if its change takes it out of no service, so that other policies' limits do not apply.
 	Harmless bool
-	// Returning is set if it is out for an action, and expected back.
+	// Returning is set if it is out or failing for a cause that ends by itself, such as an action.
 	Returning bool
 	// Failing is set if it is probably not serving. It then counts as down in quorums.
 	Failing bool
@@ -51,6 +52,11 @@ func (p *Planner) SetCondition(i int32, c Condition) {
 		p.countState(i, 1)
 		p.enqueue(i)
 	}
+}
+
+// InQuorum reports whether a quorum counts host i. Condition.Failing means nothing for other hosts.
+func (p *Planner) InQuorum(i int32) bool {
+	return slices.ContainsFunc(p.groupsOf(&p.hosts[i]), func(g int32) bool { return p.policy.Budgets[p.groups[g].budget].Unavailable.Quorum })
 }
 
 // freezersOf returns host.freezers for a host's labels.

@@ -15,6 +15,9 @@ type Limits struct {
 	// Budgets include a top-level "unavailable: quorum".
 	Budgets []Budget
 	Freezes []Freeze
+	// Checks tell whether a member of one of its quorums is serving.
+	Checks  wire.HealthChecks
+	quorums []*Budget
 }
 
 // ReadStored reads a stored policy, which may lack waves. It skips the checks for new policies, so
@@ -32,7 +35,7 @@ func ReadStored(source string) (*Policy, error) {
 
 // Limits returns the limits as they were written, whatever the urgency, or nil if there are none.
 func (p *Policy) Limits() *Limits {
-	l := &Limits{Policy: p.Name, Select: p.Select, Budgets: p.Budgets, Freezes: p.Freezes}
+	l := &Limits{Policy: p.Name, Select: p.Select, Budgets: p.Budgets, Freezes: p.Freezes, Checks: p.Checks}
 	if p.calm != nil {
 		l.Budgets, l.Freezes = p.calm.budgets, p.calm.freezes
 	}
@@ -41,6 +44,11 @@ func (p *Policy) Limits() *Limits {
 	}
 	if len(l.Budgets)+len(l.Freezes) == 0 {
 		return nil
+	}
+	for i := range l.Budgets {
+		if b := &l.Budgets[i]; b.Unavailable.Quorum {
+			l.quorums = append(l.quorums, b)
+		}
 	}
 	return l
 }

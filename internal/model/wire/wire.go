@@ -125,6 +125,8 @@ type Orders struct {
 	Refresh RefreshOrder `json:"refresh,omitzero" since:"2"`
 	// Check asks for a SelfCheck with this Seq, 0 for none. It needs no signature, because the check changes nothing.
 	Check uint64 `json:"check,omitempty" since:"2"`
+	// Monitor is a signed Monitor, or nil if the host is in no stored quorum.
+	Monitor *Signed `json:"monitor,omitempty" since:"2"`
 	// Packages is the set that Desired orders the host to install. It needs no signature, because
 	// the order has its digest.
 	Packages *packages.Set `json:"packages,omitempty" since:"2"`
@@ -272,6 +274,8 @@ type Report struct {
 	Kinds []Action `json:"kinds,omitempty" since:"2"`
 	// PolicyChecks says whether the agent runs Desired.Checks.
 	PolicyChecks CheckSupport `json:"policy_checks,omitempty" since:"2"`
+	// Health is the result of Orders.Monitor.
+	Health Health `json:"health,omitempty" since:"2"`
 	// Unable says why ActionReboot is none of them, "" if it is, or if the agent knows no way at all.
 	Unable string `json:"unable,omitempty" since:"2"`
 	// RetiredBytes is the memory of afloat's modules whose live patches are off: they stay

@@ -39,7 +39,7 @@ func Report(r wire.Report) *api.Report {
 		Facts: api.Facts(r.Facts), Modules: api.Modules(r.Modules), Updates: hostUpdates(r.Updates), Shield: (*api.Shield)(r.Shield), Blind: r.Blind,
 		ModuleTrust: moduleTrust(r.ModuleTrust), SelfCheck: selfCheck(r.SelfCheck), PublisherKeys: (*api.PublisherKeys)(r.PublisherKeys),
 
-		Code: string(r.Code), UpdateResult: updateResult(r.UpdateResult), PolicyChecks: string(r.PolicyChecks),
+		Code: string(r.Code), UpdateResult: updateResult(r.UpdateResult), PolicyChecks: string(r.PolicyChecks), Health: string(r.Health),
 		BootWays: bootWays(r.BootWays), Rebooted: rebooted(r.Rebooted.Value()),
 
 		Vendor:    hostVendor(r.Vendor),

@@ -177,7 +177,7 @@ func work(p *policy.Policy, hosts []api.Host, takes time.Duration, took []api.Ac
 	for i, h := range hosts {
 		out[i] = plan.Work{Labels: selectable(h), Takes: takes, Out: h.Silent, Observer: h.Mode != api.ModeAct}
 		if r := h.Report; r != nil && !inAction(r) {
-			out[i].Out, out[i].Failing = h.Silent || r.Out, r.Going != ""
+			out[i].Out, out[i].Failing = h.Silent || r.Out, r.Going != "" || r.Health == string(wire.HealthFailing)
 		}
 		if takes == 0 {
 			out[i].Takes = usual(p.Target, h, took)
