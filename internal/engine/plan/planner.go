@@ -58,7 +58,7 @@ type host struct {
 	at        int32  // gate or queue that has it: see Planner.queue
 	rank      uint32 // in its queue
 	takes     int32  // seconds
-	freezers  int32  // see sharing
+	class     int32  // see protections
 	n         uint32 // groups, from groups on in Planner.members
 	wave      int16  // index of a selector wave, or rest
 	state     State
@@ -124,7 +124,7 @@ func New(p *policy.Policy) *Planner {
 	n := len(p.Waves) + 1
 	return &Planner{policy: p, index: newBudgetIndex(p.Budgets), byKey: make([]map[string]int32, len(p.Budgets)), loads: newLoads(p.Budgets),
 		domains: make([]int, len(p.Budgets)), ready: make([]queue, n), readings: newReadings(p.Budgets),
-		sharing: sharing{protected: make([]int, n), lastFree: make([]int, n), freezerIndex: map[string]int32{}},
+		sharing: sharing{protected: make([]int, n), lastFree: make([]int, n), protections: newProtections(p)},
 		fit:     make([]int, n), taken: make([]int, n), had: make([]int, n), matched: make([]int, n)}
 }
 
@@ -132,8 +132,7 @@ func New(p *policy.Policy) *Planner {
 func (p *Planner) Grow(n int) {
 	p.hosts = slices.Grow(p.hosts, n)
 	const usualGroups = 8 // most shared budgets select few hosts
-	members := n * min(usualGroups, len(p.policy.Budgets))
-	p.members, p.owners = slices.Grow(p.members, members), slices.Grow(p.owners, members)
+	p.members = slices.Grow(p.members, n*min(usualGroups, len(p.policy.Budgets)))
 	p.loads.grow(n)
 }
 
@@ -162,8 +161,8 @@ func (p *Planner) Set(i int32, h Host) {
 	}
 	x := &p.hosts[i]
 	x.order, x.takes, x.state, x.out, x.observer, x.wave = h.Order, takes(h.Takes), h.State, h.Out, h.Observer, p.selectorWave(h.Labels)
-	x.overtaken, x.Condition, x.freezers = h.Overtaken, h.Condition, p.freezersOf(h.Labels)
-	x.protected = x.freezers != 0
+	x.overtaken, x.Condition, x.class = h.Overtaken, h.Condition, p.classOf(p.policy, h.Labels)
+	x.protected = len(p.classes[x.class].frozenBy) > 0
 	p.join(i, h.Labels)
 	if h.State == Other && x.n == 0 {
 		x.state = Absent
@@ -328,11 +327,11 @@ func (p *Planner) join(i int32, l fleet.Labels) {
 		if budget.Load != "" {
 			p.loads.set(b, i, m.Load)
 		}
-		owner := budget.OwnerOf(l)
-		if owner >= 0 || !budget.Shared() {
+		protects := budget.Shared() && p.classes[x.class].ownerOf(budget, l) != nil
+		if protects || !budget.Shared() {
 			x.later = x.later || m.Later
 		}
-		x.protected, p.owners = x.protected || owner >= 0, append(p.owners, int16(owner))
+		x.protected = x.protected || protects
 		p.members = append(p.members, p.group(GroupKey{b, m.Group}))
 		x.n++
 	})

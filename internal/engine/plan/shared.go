@@ -1,13 +1,11 @@
 package plan
 
 import (
-	"encoding/binary"
 	"slices"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/policy"
-	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 // Condition is what quorums and shared limits need to know about a host, beside Host.Out.
@@ -22,11 +20,7 @@ type Condition struct {
 
 // sharing is a planner's bookkeeping for the limits that policy.Under has added.
 type sharing struct {
-	// owners is parallel to Planner.members. It has Budget.OwnerOf for the host.
-	owners []int16
-	// freezers has each distinct list of policies whose freezes protect a host. host.freezers is an index plus 1.
-	freezers     [][]*policy.Limits
-	freezerIndex map[string]int32
+	protections
 	// protected counts the fit hosts of each slot that a shared limit applies to.
 	protected []int
 	// lastFree is where the last search for a free host of each slot has ended.
@@ -59,30 +53,9 @@ func (p *Planner) InQuorum(i int32) bool {
 	return slices.ContainsFunc(p.groupsOf(&p.hosts[i]), func(g int32) bool { return p.policy.Budgets[p.groups[g].budget].Unavailable.Quorum })
 }
 
-// freezersOf returns host.freezers for a host's labels.
-func (p *Planner) freezersOf(l fleet.Labels) int32 {
-	key := make([]byte, 0, 32)
-	for n, owner := range p.policy.FrozenBy {
-		if owner.Select.Matches(l) {
-			key = binary.AppendUvarint(key, uint64(n))
-		}
-	}
-	if len(key) == 0 {
-		return 0
-	}
-	if p.freezerIndex[string(key)] == 0 {
-		p.freezers = append(p.freezers, policy.Selecting(p.policy.FrozenBy, l))
-		p.freezerIndex[string(key)] = int32(len(p.freezers))
-	}
-	return p.freezerIndex[string(key)]
-}
-
 // frozen returns the stored policy whose freeze stops a host now, or nil, and until when.
 func (p *Planner) frozen(x *host) (*policy.Limits, time.Time) {
-	if x.freezers == 0 {
-		return nil, time.Time{}
-	}
-	for _, owner := range p.freezers[x.freezers-1] {
+	for _, owner := range p.classes[x.class].frozenBy {
 		if x.Harmless && !p.policy.Owns(owner) {
 			continue
 		}
@@ -113,12 +86,7 @@ func (p *Planner) ownerIn(g int32, x *host) *policy.Owner {
 	if !x.protected || x.Harmless {
 		return nil
 	}
-	for n, member := range p.groupsOf(x) {
-		if owner := p.owners[int(x.groups)+n]; member == g && owner >= 0 {
-			return &p.policy.Budgets[p.groups[g].budget].Owners[owner]
-		}
-	}
-	return nil
+	return p.classes[x.class].owners[&p.policy.Budgets[p.groups[g].budget]]
 }
 
 // shortWait is how long a wave waits for a shared limit that frees with time.

@@ -101,7 +101,7 @@ type Works struct {
 // AddUp sorts the work of hosts by the groups of a policy's budgets.
 func AddUp(pol *policy.Policy, hosts []Work) Works {
 	out := Works{Groups: map[GroupKey]*GroupWork{}, Of: make([][]GroupKey, len(hosts))}
-	index := newBudgetIndex(pol.Budgets)
+	index, protected := newBudgetIndex(pol.Budgets), newProtections(pol)
 	for i, h := range hosts {
 		own := pol.Select.Matches(h.Labels)
 		if !own {
@@ -109,6 +109,7 @@ func AddUp(pol *policy.Policy, hosts []Work) Works {
 		} else if !h.Observer || CountsObservers(pol.Select, "") {
 			out.All.add(h, 0)
 		}
+		class := protected.classOf(pol, h.Labels)
 		index.each(h.Labels, func(b int32) {
 			m, counts := MemberOf(&pol.Budgets[b], h.Labels, h.Observer)
 			if !counts {
@@ -119,7 +120,7 @@ func AddUp(pol *policy.Policy, hosts []Work) Works {
 				out.Groups[k] = &GroupWork{}
 			}
 			bound, member := true, h
-			if spec := &pol.Budgets[b]; spec.Shared() && (h.Harmless || spec.OwnerOf(h.Labels) < 0) {
+			if spec := &pol.Budgets[b]; spec.Shared() && (h.Harmless || protected.classes[class].ownerOf(spec, h.Labels) == nil) {
 				bound, member.Done = false, true
 			}
 			out.Groups[k].add(member, m.Load)

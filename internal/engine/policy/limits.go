@@ -140,9 +140,14 @@ func (o Owner) String() string { return o.Budget + " of policy " + o.Policy }
 // stops only those that an owner selects.
 func (b *Budget) Shared() bool { return len(b.Owners) > 0 }
 
-// OwnerOf returns the index of the first owner that selects a host, or -1.
-func (b *Budget) OwnerOf(l fleet.Labels) int {
-	return slices.IndexFunc(b.Owners, func(o Owner) bool { return o.Select.Matches(l) })
+// OwnerOf returns the first owner that selects a host, or nil.
+func (b *Budget) OwnerOf(l fleet.Labels) *Owner {
+	for i := range b.Owners {
+		if b.Owners[i].Select.Matches(l) {
+			return &b.Owners[i]
+		}
+	}
+	return nil
 }
 
 // FreezeAt returns the freeze that is in effect at a time of the wall clock.
