@@ -16,7 +16,7 @@ import (
 // files, a GRUB menu that nothing boots, and an empty kernel log. With ProtectControlGroups, systemd
 // mounts a new /proc, which has the machine's boot ID instead of the container's.
 const rebootableSetup = `release=$(uname -r)
-mkdir -p /boot/grub /lib/modules/$release /etc/systemd/system/afloat-agent.service.d
+mkdir -p /boot/grub /lib/modules/$release
 echo unused | tee /boot/vmlinuz-$release /boot/initrd.img-$release /lib/modules/$release/modules.dep
 dpkg-deb --fsys-tarfile /root/grub.deb | tar -x -C / ./usr/bin/grub-editenv
 grub-editenv /boot/grub/grubenv create
@@ -34,6 +34,10 @@ menuentry Linux --id linux {
   initrd /boot/initrd.img-$release
 }
 END
+` + emptyKernelLog
+
+// emptyKernelLog lets a container take restarts, for which the agent must be able to read a kernel log.
+const emptyKernelLog = `mkdir -p /etc/systemd/system/afloat-agent.service.d
 cat >/etc/systemd/system/afloat-agent.service.d/container.conf <<END
 [Service]
 ProtectControlGroups=no

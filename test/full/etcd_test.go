@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/lab"
 )
 
@@ -40,6 +41,7 @@ func TestEtcd(t *testing.T) {
 	members, stopped := f.Hosts()[:3], f.Hosts()[2]
 	f.formEtcd(members)
 	f.everywhere(slowStart)
+	f.everywhere(emptyKernelLog)
 	f.script(f.Hosts()[3], "systemctl start etcd")
 	f.script(stopped, "systemctl stop etcd; mkdir -p /etc/afloat/checks.d")
 	f.afloat("host", "mode", "observe", "--select=stopped") // it would refuse the restart, which holds the rollout
@@ -107,7 +109,9 @@ func (f *fleet) etcdRuns(hosts []*lab.Host) (ids []string) {
 
 func (f *fleet) awaitRestart(hosts []*lab.Host, before []string) {
 	for i, h := range hosts {
-		f.await(h.Name+" restarts etcd", func() bool { return f.etcdRuns(hosts)[i] != before[i] })
+		if !polltest.Within(3*time.Minute, time.Second, func() bool { return f.etcdRuns(hosts[i : i+1])[0] != before[i] }) {
+			f.Fatalf("%s has not restarted etcd:\n%s", h.Name, f.afloat("host", "explain", h.Name))
+		}
 		f.until(3*time.Minute, "phase idle", "host", "explain", h.Name)
 	}
 }
