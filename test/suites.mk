@@ -98,9 +98,11 @@ cves: setup build ## Build one live patch from 49 real CVE fixes, load it, and t
 soak: ## Check the invariants on a million random rollouts
 	GOGC=off GOMEMLIMIT=100MiB AFLOAT_SOAK=1000000 $(call run,internal/sim,TestSoak,240m)
 
-year: build ## Check that 200 random fleets stay patched for a year without an operator
+year: build ## Check that random fleets with several policies stay patched for a year, and all pairs of changes
 	CGO_ENABLED=0 $(GO) build -trimpath -o out/scenario ./tools/scenario
-	PATH="$(CURDIR)/bin:$$PATH" GOGC=400 out/scenario -fleets 200
+	PATH="$(CURDIR)/bin:$$PATH" GOGC=400 out/scenario -fleets 60 -fresh
+	PATH="$(CURDIR)/bin:$$PATH" GOGC=400 out/scenario -fleets 40 -fresh -mixed
+	AFLOAT_PAIRS=all CGO_ENABLED=0 GOGC=400 $(GO) test -trimpath -count=1 -run TestPairs ./tools/scenario
 
 consistency: ## Check that the CLI, API, pages, metrics and report agree with the true state of 50 random fleets
 	GOGC=400 AFLOAT_CONSISTENCY=50 $(call run,tools/scenario,TestConsistency,30m) -v | grep -E '^(ok|FAIL| +[a-z_]+\.go:| +(line|replay))'

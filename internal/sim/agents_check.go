@@ -61,6 +61,8 @@ type PackageChange struct {
 	// Unhealthy is set if the host failed its health checks before the step.
 	Unhealthy bool
 	At        time.Time
+	// Rollout is that of the order.
+	Rollout string
 }
 
 // TakeChanges returns the changes since the last call, or since StartChecks.

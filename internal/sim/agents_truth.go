@@ -23,6 +23,11 @@ type HostState struct {
 	PendingKernel string
 	// Restarts counts the orders to restart services, and Drains how often the host left rotation.
 	Restarts, Drains int
+	// Panics counts the crashes that a Panic has caused.
+	Panics    int
+	LastPanic Panic
+	// OfferedLevel is the newest level of the host's vendor, or "".
+	OfferedLevel string
 }
 
 // State returns the true state of a host.
@@ -30,7 +35,8 @@ func (a *Agents) State(i int) HostState {
 	h, released := &a.w.hosts[i], a.w.archive.published()
 	s := HostState{Boots: h.boots, NeedsReboot: h.rebootedFor <= released, NeedsRestart: h.restartedFor <= released, Disrupted: h.outByOrder()}
 	if h.parts != nil {
-		s.PendingKernel, s.Restarts, s.Drains = h.pendingKernel(), h.parts.restarts, h.parts.drains
+		s.PendingKernel, s.Restarts, s.Drains = h.parts.pendingKernel, h.parts.restarts, h.parts.drains
+		s.Panics, s.LastPanic, s.OfferedLevel = h.parts.panics, h.parts.lastPanic, a.w.parts.offeredLevel(h).Value().Latest
 	}
 	for _, p := range h.patches {
 		if s.Transition = s.Transition || p.Transition; p.Enabled && !p.Transition {

@@ -34,16 +34,17 @@ type checker struct {
 
 // checked is a host as the records have it.
 type checked struct {
-	phase   rollout.HostPhase
-	rollout string
-	wave    int
-	starts  []start
-	applied time.Time
-	left    map[string]place // by rollout: where it was when another got its lease
-	gen     uint64
-	wasOut  bool                     // when it was admitted last, or told to go back: taking it cost nothing
-	harmed  map[string]bundle.Digest // by what, for a crash that an earlier fault brought about
-	heard   time.Duration            // its last sign of life, but for heartbeats while they are given
+	phase    rollout.HostPhase
+	rollout  string
+	wave     int
+	starts   []start
+	applied  time.Time
+	left     map[string]place // by rollout: where it was when another got its lease
+	gen      uint64
+	liveFrom string                   // the last rollout that gave it a live patch
+	wasOut   bool                     // when it was admitted last, or told to go back: taking it cost nothing
+	harmed   map[string]bundle.Digest // by what, for a crash that an earlier fault brought about
+	heard    time.Duration            // its last sign of life, but for heartbeats while they are given
 }
 
 type start struct {
@@ -53,10 +54,11 @@ type start struct {
 
 // watched is a rollout as the records have it.
 type watched struct {
-	stopped string // since which command or verdict nobody may be admitted
-	live    map[bundle.Digest]bool
-	open    map[int]bool // waves
-	closed  map[int]bool
+	stopped  string // since which command or verdict nobody may be admitted
+	live     map[bundle.Digest]bool
+	open     map[int]bool // waves
+	closed   map[int]bool
+	reverted bool
 }
 
 func newChecker(w *world) *checker {
@@ -93,6 +95,11 @@ func (c *checker) before(rec state.Record) {
 	for _, a := range rec.Adopts {
 		h := c.host(a.Host)
 		h.phase, h.rollout = rollout.Waiting, ""
+	}
+	for _, x := range rec.Successions {
+		old, heir := c.host(x.Old), c.host(x.New)
+		heir.phase, heir.rollout, heir.wave, heir.wasOut = old.phase, old.rollout, old.wave, old.wasOut
+		old.phase, old.rollout = rollout.Waiting, ""
 	}
 	for _, x := range rec.Reclaims {
 		c.reclaimed(x)
@@ -133,6 +140,7 @@ func (c *checker) moved(id fleet.HostID, m state.Move, at time.Time) {
 		h.starts, c.starts, h.applied = append(h.starts, s), append(c.starts, s), time.Time{}
 		if r := c.w.state.Rollout(m.Rollout); r != nil && r.Policy.Target.Action == policy.Live && m.Live != "" && m.Act == nil { // a fallback keeps what the host runs
 			c.rollout(m.Rollout).live[m.Live] = true
+			h.liveFrom = m.Rollout
 		}
 	} else if h.rollout != m.Rollout {
 		c.w.fail("host %s is moved to %s by rollout %s, it belongs to %q", id, m.To, m.Rollout, h.rollout)
@@ -298,7 +306,7 @@ func (c *checker) changed(x state.Change) {
 
 func (c *checker) reverts(id string) {
 	x := c.rollout(id)
-	x.stopped = "its revert"
+	x.stopped, x.reverted = "its revert", true
 	for d := range x.live {
 		c.bad[d] = id
 	}
@@ -329,10 +337,17 @@ func (c *checker) after(rec state.Record) {
 func (c *checker) gone(id string) {
 	for _, host := range c.w.view.Hosts() {
 		h := c.w.state.Host(host)
-		if c.rollout(id).live[h.Live] && !c.isOut(c.w.state.Rollout(id), host) {
+		if c.rollout(id).live[h.Live] && !c.keepsFromOther(host, h.Live) && !c.isOut(c.w.state.Rollout(id), host) {
 			c.w.fail("rollout %s is reverted, and host %s is told to run its %s", id, host, h.Live.Short())
 		}
 	}
+}
+
+// keepsFromOther reports whether a host has a bundle from a rollout that was not reverted. A revert
+// of the same bundle on other hosts leaves it there.
+func (c *checker) keepsFromOther(id fleet.HostID, d bundle.Digest) bool {
+	from := c.rollout(c.host(id).liveFrom)
+	return from.live[d] && !from.reverted
 }
 
 // within is how many starts lie in the last span, of one rollout or ("") of all.

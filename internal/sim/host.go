@@ -428,15 +428,16 @@ func (h *host) back(s *shard, now time.Duration) {
 	h.rebootedFor, h.restartedFor = s.w.archive.published()+1, s.w.archive.published()+1
 	h.boots++
 	h.vendor.boot()
-	if h.parts != nil {
-		clear(h.parts.panicAt)
-	}
 	if release := h.bootKernel(); release != h.kernel.Release {
 		id := kernelOf(release)
 		h.kernel = &id
 		if h.parts != nil && h.vendor != nil { // a vendor's live patch fits one kernel
 			*h.vendor = hostVendor{}
 		}
+	}
+	if h.parts != nil {
+		clear(h.parts.panicAt)
+		h.parts.pendingKernel = h.findPendingKernel()
 	}
 	if s.w.blame().read.Target.Action != policy.Packages { // an update begins to act when it is installed
 		s.reached(h, now)

@@ -80,7 +80,7 @@ func (h *host) describe(s *shard, r *wire.Report, now time.Duration) {
 		r.Pending.Restart = []string{"app.service"}
 	}
 	if h.parts != nil {
-		r.Pending.Kernel = h.pendingKernel()
+		r.Pending.Kernel = h.parts.pendingKernel
 	}
 	if a != nil && kernel.Later(a.newestKernel(h.group), h.kernel.Release) {
 		r.Pending.Kernel = a.newestKernel(h.group)

@@ -55,7 +55,10 @@ type partModel struct {
 type hostParts struct {
 	builds           []string // of the modules that were swapped, sorted
 	kernels          []string // the releases that updates have installed
+	pendingKernel    string   // see findPendingKernel
 	restarts, drains int
+	panics           int
+	lastPanic        Panic
 	// panicAt has the time of the crash for each entry of partModel.panics that the host runs.
 	panicAt map[int]time.Duration
 }
@@ -170,10 +173,11 @@ func (h *host) noteInstalled(name, version string) {
 	if version != (mirror{Repository: h.pkgs.repository, host: h.pkgs.name}).base(name) {
 		h.parts.kernels = append(h.parts.kernels, release)
 	}
+	h.parts.pendingKernel = h.findPendingKernel()
 }
 
-// pendingKernel returns the newest installed kernel if it is newer than the running one, or else "".
-func (h *host) pendingKernel() (newest string) {
+// findPendingKernel returns the newest installed kernel if it is newer than the running one, or else "".
+func (h *host) findPendingKernel() (newest string) {
 	for _, k := range h.parts.kernels {
 		if kernel.Later(k, cmp.Or(newest, h.kernel.Release)) {
 			newest = k

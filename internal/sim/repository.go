@@ -73,6 +73,16 @@ func (r *Repository) Drop(name, version string, dropped bool) bool {
 	return true
 }
 
+// PublishedAt returns when a version was first published, or the zero time.
+func (r *Repository) PublishedAt(p packages.Package) time.Time {
+	for _, release := range r.releases[p.Name] {
+		if release.Version == p.Version {
+			return release.At
+		}
+	}
+	return time.Time{}
+}
+
 // AddDefect declares versions to be bad, also where they are installed already.
 func (r *Repository) AddDefect(d Defect) { r.defects = append(r.defects, d) }
 

@@ -377,7 +377,8 @@ func (s *shard) handle(e event) {
 			h.crash(s, e.at)
 		}
 	case evPartPanics:
-		if h.parts.panicAt[e.fault] == e.at {
+		if h.parts.panicAt[e.fault] == e.at && !h.down {
+			h.parts.panics, h.parts.lastPanic = h.parts.panics+1, s.w.parts.panics[e.fault]
 			h.crash(s, e.at)
 		}
 	case evReboot:

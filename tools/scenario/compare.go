@@ -77,7 +77,7 @@ func (r *runner) look(ctx context.Context, read func(*comparison)) error {
 			return err
 		}
 		c := &comparison{surfaces: openSurfaces(ctx, r.world), sheet: sheet{}, ledger: &k.ledger}
-		policies, err := packagePolicies(ctx, r.world)
+		policies, err := storedPolicies(ctx, r.world)
 		c.fail(err)
 		taken := func(h *host, u packages.Update) bool {
 			return slices.ContainsFunc(policies, func(p *standingPolicy) bool { return p.covers(h, u) })

@@ -62,6 +62,9 @@ func (r *runner) addFeed(ctx context.Context, _ line) error {
 	})
 }
 
+// feedPatch names the live patch for so many of the first CVEs.
+func feedPatch(cves int) string { return fmt.Sprint("fixes-", cves) }
+
 // publishFeedCVE publishes a CVE, and a live patch for it in the feed.
 func (r *runner) publishFeedCVE(ctx context.Context, l line) error {
 	if r.feed == nil {
@@ -70,11 +73,14 @@ func (r *runner) publishFeedCVE(ctx context.Context, l line) error {
 	if err := r.publishCVE(ctx, l); err != nil {
 		return err
 	}
-	files, err := r.buildLivePatch(r.feed.key, fmt.Sprint("fixes-", len(r.cves)))
+	files, err := r.buildLivePatch(r.feed.key, feedPatch(len(r.cves)))
 	if err != nil {
 		return err
 	}
 	r.feed.bundles = append(r.feed.bundles, files...)
+	if r.auditor != nil && r.cves[len(r.cves)-1].exploited {
+		r.auditor.expectFromFeed()
+	}
 	return r.upload(ctx, func() error { return r.refreshFeed(ctx) })
 }
 

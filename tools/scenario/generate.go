@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// life is the script of one random fleet. No operator acts in it after the policies are stored.
+// life is the script of one random fleet.
 type life struct {
 	rng    *rand.Rand
 	length time.Duration
@@ -27,7 +27,7 @@ type event struct {
 	lines []string
 }
 
-// generate returns the life of a fleet. The same seed gives the same one.
+// generate returns the life of a fleet with package policies and no operator. The same seed gives the same one.
 func generate(seed uint64, weeks int) *life {
 	l := &life{rng: rand.New(rand.NewPCG(seed, 0)), length: time.Duration(weeks) * week, pace: 1, setup: []string{fmt.Sprintf("# seed %d", seed), "check"}}
 	l.fleet()
@@ -177,9 +177,9 @@ func (l *life) script() string {
 	}
 	for _, text := range lines[len(l.setup):] {
 		switch verb, _, _ := strings.Cut(text, " "); verb {
-		case "publish", "publish-plain":
+		case "publish", "publish-plain", "new-kernel":
 			l.releases++
-		case "bad", "flag", "off", "shutdown", "restart":
+		case "bad", "crashes", "flag", "off", "shutdown", "restart":
 			if !strings.HasSuffix(text, " off") {
 				l.faults++
 			}

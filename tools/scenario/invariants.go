@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -18,12 +19,16 @@ import (
 type invariant string
 
 const (
-	safety    invariant = "safety"    // those of the simulator: budgets, waves, soaks
-	arrives   invariant = "arrives"   // a good update reaches every working host within two runs
-	shown     invariant = "shown"     // status lists every other missing fix within a day
-	quiet     invariant = "quiet"     // status lists nothing while the fleet is healthy
-	contained invariant = "contained" // a bad version reaches only its canaries, and never returns
-	kept      invariant = "kept"      // no healthy host loses a proven fix
+	safety     invariant = "safety"     // those of the simulator: budgets, waves, soaks
+	arrives    invariant = "arrives"    // a good change reaches every working host within two runs
+	shown      invariant = "shown"      // status lists every other missing fix within a day
+	quiet      invariant = "quiet"      // status lists nothing while the fleet is healthy
+	contained  invariant = "contained"  // a bad version reaches only its canaries, and never returns
+	kept       invariant = "kept"       // no healthy host loses a proven fix
+	quorum     invariant = "quorum"     // afloat never breaks a stored quorum
+	urgent     invariant = "urgent"     // an emergency takes only the time that its waves and the limits need
+	reversible invariant = "reversible" // a change can be reverted for two weeks
+	stopped    invariant = "stopped"    // a crashing change is stopped, and no other stays blocked for it
 )
 
 type violation struct {
@@ -48,7 +53,7 @@ const (
 )
 
 // auditor judges the invariants from the true state of the simulated hosts. Of the server it reads
-// only what an operator sees: the stored policies, the enrolled hosts and the status.
+// only what an operator sees: the stored policies, the enrolled hosts, the rollouts and the status.
 type auditor struct {
 	*world
 	policies   []*standingPolicy
@@ -60,6 +65,22 @@ type auditor struct {
 	nextStatus time.Time
 	violations []violation
 	counts     counts
+
+	started     []*standingPolicy // of the rollouts that the operator has started
+	rollouts    []api.Rollout     // as last read
+	deliveries  []delivery        // oldest first
+	undoing     []undoing
+	emergencies []*emergency
+	outbreaks   map[partVersion]*outbreak
+	lastPanic   time.Time
+	// By rollout: the versions that it gave to hosts, whether one of them crashes, and what the operator did.
+	brought        map[string][]partVersion
+	guilty, paused map[string]bool
+	revertedAt     map[string]time.Time
+	reverted       map[partVersion]bool // by the operator
+	// When a rollout of a policy, or of a version, last stood still with an excuse.
+	stops           map[string]delay
+	stoppedVersions map[partVersion]delay
 }
 
 // counts show that the invariants had something to judge.
@@ -67,14 +88,18 @@ type counts struct {
 	installed int // updates on hosts
 	shown     int // faults that status had to list
 	quiet     int // looks at the status of a healthy fleet
-	excused   int // days on which a budget or a crash kept a policy from running
+	guarded   int // drains of hosts with a stored quorum
+
+	emergencies, reverts, outbreaks, pauses int
+
+	excused map[excuse]int
 }
 
 type standingPolicy struct {
 	*policy.Policy
 	applied time.Time
-	// forbidden is when a budget or an unexplained crash last kept it from changing hosts.
-	forbidden time.Time
+	// forbidden is when its own budget last kept it from changing hosts, and frozen its own freeze.
+	forbidden, frozen delay
 }
 
 type hostTruth struct {
@@ -89,8 +114,18 @@ type hostTruth struct {
 	// undos has the last undo of each bad version.
 	undos map[packages.Release]undo
 	// broke is when the host last failed its health checks, and since when it has each package's version.
-	broke time.Time
-	since map[string]time.Time
+	broke       time.Time
+	since       map[string]time.Time
+	kernel      string
+	kernelSince time.Time
+	lastDown    time.Time
+	// guarded and frozen are when a stored quorum or freeze last forbade to disrupt it.
+	guarded, frozen delay
+	state           sim.HostState   // at its last report
+	rollouts        map[string]bool // that have given it an order
+	had             map[partVersion]bool
+	newest          map[sim.Part]string
+	gaps            map[string]*gap // by policy
 }
 
 type undo struct {
@@ -105,6 +140,12 @@ type need struct {
 	versions []offer
 	// bad is when the host was last offered a bad version.
 	bad time.Time
+	// stopped is when the offered version was last paused, held, reverted or known to crash.
+	stopped delay
+}
+
+func (n *need) version() partVersion {
+	return partVersion{partPackages, n.offered.Name, n.offered.Version}
 }
 
 type offer struct {
@@ -123,7 +164,9 @@ func (r *runner) check(ctx context.Context, _ line) error {
 		return errors.New(`"check" must come once, before the first "join"`)
 	}
 	r.agents.StartChecks()
-	r.auditor = &auditor{world: r.world, releases: map[packages.Release]*releaseTruth{}, lostIn: map[string]bool{}, nextStatus: r.now()}
+	r.auditor = &auditor{world: r.world, releases: map[packages.Release]*releaseTruth{}, lostIn: map[string]bool{}, nextStatus: r.now(),
+		counts: counts{excused: map[excuse]int{}}, outbreaks: map[partVersion]*outbreak{}, brought: map[string][]partVersion{}, guilty: map[string]bool{},
+		paused: map[string]bool{}, revertedAt: map[string]time.Time{}, reverted: map[partVersion]bool{}, stops: map[string]delay{}, stoppedVersions: map[partVersion]delay{}}
 	return r.step(ctx, r.now())
 }
 
@@ -144,55 +187,80 @@ func (a *auditor) violated(i invariant, format string, args ...any) {
 	}
 }
 
-// readPolicies learns the stored package policies, after an "apply".
-func (a *auditor) readPolicies(ctx context.Context) (err error) {
-	a.policies, err = packagePolicies(ctx, a.world)
+// readPolicies learns the stored policies, after an "apply".
+func (a *auditor) readPolicies(ctx context.Context) error {
+	all, err := storedPolicies(ctx, a.world)
+	for i, p := range all {
+		if known := a.policy(p.Name); known != nil {
+			known.Policy, all[i] = p.Policy, known
+		}
+	}
+	a.policies = all
 	return err
 }
 
-// packagePolicies returns the stored package policies that have a schedule.
-func packagePolicies(ctx context.Context, w *world) (all []*standingPolicy, err error) {
+// policy returns the policy behind a rollout's name, or nil.
+func (a *auditor) policy(name string) *standingPolicy {
+	for _, p := range slices.Concat(a.policies, a.started) {
+		if p.Name == name || p.Name+"-debt" == name {
+			return p
+		}
+	}
+	return nil
+}
+
+func storedPolicies(ctx context.Context, w *world) (all []*standingPolicy, err error) {
 	stored, err := w.server.client.Policies(ctx)
 	for _, s := range stored {
 		p, err := command.ParseStored(s.Policy)
 		if err != nil {
 			return nil, err
 		}
-		if p.Target.Action == policy.Packages && !p.Schedule.Once() {
-			all = append(all, &standingPolicy{Policy: p, applied: w.now()})
-		}
+		all = append(all, &standingPolicy{Policy: p, applied: w.now()})
 	}
 	return all, err
 }
 
+func (a *auditor) addHosts() {
+	for len(a.truth) < len(a.hosts) {
+		a.truth = append(a.truth, &hostTruth{faults: map[fault]time.Time{}, needs: map[string]*need{}, orders: map[packages.Release]string{}, undos: map[packages.Release]undo{},
+			since: map[string]time.Time{}, rollouts: map[string]bool{}, had: map[partVersion]bool{}, newest: map[sim.Part]string{}, gaps: map[string]*gap{}})
+	}
+}
+
 // look is called every hour, and after each line of the script.
 func (a *auditor) look(ctx context.Context) error {
-	for len(a.truth) < len(a.hosts) {
-		a.truth = append(a.truth, &hostTruth{faults: map[fault]time.Time{}, needs: map[string]*need{}, orders: map[packages.Release]string{}, undos: map[packages.Release]undo{}, since: map[string]time.Time{}})
-	}
+	a.addHosts()
 	for _, text := range a.agents.TakeViolations() {
 		a.violated(safety, "%s", text)
 	}
 	for _, c := range a.agents.TakeChanges() {
 		a.changed(c)
 	}
-	a.noteBudgets()
+	a.noteLimits()
 	for i, h := range a.hosts {
 		if !h.removed {
 			a.noteFaults(i)
 			a.noteNeeds(i)
+			a.noteGaps(i)
 		}
 	}
-	if a.now().Before(a.nextStatus) {
-		return nil
+	if err := a.checkEmergencies(ctx); err != nil || a.now().Before(a.nextStatus) {
+		return err
 	}
 	a.nextStatus = a.now().Add(statusEvery)
+	if err := a.readRollouts(ctx); err != nil {
+		return err
+	}
+	a.checkCrashes()
+	a.checkReverts()
 	if err := a.checkStatus(ctx); err != nil {
 		return err
 	}
 	for i, h := range a.hosts {
 		if !h.removed {
 			a.checkArrival(i)
+			a.checkGaps(i)
 		}
 	}
 	return nil
@@ -211,6 +279,7 @@ func (a *auditor) changed(c sim.PackageChange) {
 		a.checkLoss(c)
 		return
 	}
+	a.delivered(delivery{partVersion{partPackages, c.Name, c.To}, c.Host, c.Rollout, c.At})
 	release := packages.ReleaseOf(c.Name, c.To)
 	if a.releases[release] == nil {
 		a.releases[release] = &releaseTruth{first: c.At}
@@ -222,6 +291,7 @@ func (a *auditor) changed(c sim.PackageChange) {
 	switch {
 	case !a.repository.Defective(name, c.Name, c.To) || order == c.Order:
 	case order != "" && t.interrupted(release):
+		a.grant(trialCutShort)
 	case order != "":
 		a.violated(contained, "the bad %s returned to %s", release, name)
 	default:
@@ -249,8 +319,12 @@ func (a *auditor) checkLoss(c sim.PackageChange) {
 	first := a.releases[release].first
 	switch {
 	case t.orders[release] == c.Order, a.repository.Defective(name, c.Name, c.From):
-	case !t.broke.Before(t.since[c.Name]) && t.broke.Sub(t.since[c.Name]) < provenAfter:
+	case !a.revertedAt[c.Rollout].IsZero() || a.reverted[partVersion{partPackages, c.Name, c.From}]:
+		a.grant(changeReverted)
+	case a.guilty[c.Rollout], !t.broke.Before(t.since[c.Name]) && t.broke.Sub(t.since[c.Name]) < provenAfter:
+		a.grant(failedTogether)
 	case a.lastCrash.After(first) && a.lastCrash.Sub(first) < provenAfter:
+		a.grant(lostPower)
 	default:
 		a.violated(kept, "%s lost the good %s", name, release)
 	}
@@ -277,23 +351,8 @@ func (a *auditor) noteNeeds(i int) {
 		if n.offered = u; a.repository.Defective(a.hosts[i].name, u.Name, u.Version) {
 			n.bad = now
 		}
-	}
-}
-
-// noteBudgets finds the policies that may take no host, because too many are offline.
-func (a *auditor) noteBudgets() {
-	for _, p := range a.policies {
-		total, out := 0, 0
-		for i, h := range a.hosts {
-			if h.removed || !p.Select.Matches(h.labels) {
-				continue
-			}
-			if total++; !a.agents.Online(i) && h.ephemeral == 0 {
-				out++
-			}
-		}
-		if out > 0 && !p.Down.Zero() && out >= p.Down.Of(total) {
-			p.forbidden = a.now()
+		if why := a.versionExcuse(n.version()); why != "" {
+			n.stopped, a.unhealthy = delay{now, why}, now
 		}
 	}
 }
@@ -305,8 +364,15 @@ func (a *auditor) wentDown(i int, orderly bool) {
 	}
 }
 
+func (p *standingPolicy) updatesPackages() bool { return p.Target.Action == policy.Packages }
+
+// covers reports whether the policy's schedule has to bring a host an update.
 func (p *standingPolicy) covers(h *host, u packages.Update) bool {
-	if u.Held || !p.Select.Matches(h.labels) || p.Packages.Excludes(u.Name) {
+	return p.updatesPackages() && !p.Schedule.Once() && p.Select.Matches(h.labels) && p.takes(u)
+}
+
+func (p *standingPolicy) takes(u packages.Update) bool {
+	if u.Held || p.Packages.Excludes(u.Name) {
 		return false
 	}
 	names := p.Target.Names()
@@ -316,7 +382,7 @@ func (p *standingPolicy) covers(h *host, u packages.Update) bool {
 // afterRuns returns when so many of the policy's runs since a time have ended.
 func (p *standingPolicy) afterRuns(runs int, since time.Time) time.Time {
 	for range runs {
-		if p.Schedule.Continuous() {
+		if p.Schedule.Continuous() || p.Schedule.Once() {
 			since = since.Add(runTakes / 2)
 		} else {
 			since = p.Schedule.Next(since)
@@ -324,6 +390,8 @@ func (p *standingPolicy) afterRuns(runs int, since time.Time) time.Time {
 	}
 	return since.Add(runTakes)
 }
+
+func (p *standingPolicy) afterTwoRuns(since time.Time) time.Time { return p.afterRuns(2, since) }
 
 // ripe returns when a need has reached the policy's minimum age. Newer versions can double that.
 func (p *standingPolicy) ripe(n *need) time.Time {
@@ -339,8 +407,8 @@ func (a *auditor) checkArrival(i int) {
 	h, t, now := a.hosts[i], a.truth[i], a.now()
 	for name, n := range t.needs {
 		for _, p := range a.policies {
-			since := later(p.ripe(n), t.faulty, p.forbidden)
-			if now.Sub(since) > runTakes && p.covers(h, n.offered) && now.After(p.afterRuns(2, since)) {
+			since := p.ripe(n)
+			if now.Sub(since) > runTakes && p.covers(h, n.offered) && a.overdue(since, p.afterTwoRuns, append(a.delays(p, i, false), n.stopped)...) {
 				a.violated(arrives, "%s lacks %s %s after two runs of policy %s since %s", h.name, name, n.versions[0].version, p.Name, since.Format("Jan 2 15:04"))
 			}
 		}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -20,6 +21,7 @@ const (
 	installFails fault = "failing installation"
 	undoFails    fault = "failing undo"
 	unhealthy    fault = "failing health check"
+	crashing     fault = "crashing code"
 	badVersion   fault = "bad version"
 )
 
@@ -48,10 +50,16 @@ func (a *auditor) noteFaults(i int) {
 			t.faulty, a.unhealthy = now, now
 		}
 	}
-	note(offline, !a.agents.Online(i))
-	if t.vanished && !a.agents.Online(i) { // it may be admitted before the server misses it
-		a.lostIn[a.hosts[i].orders.Desired.Rollout] = true
+	if note(offline, a.isDown(i)); a.isDown(i) {
+		t.lastDown = now
 	}
+	if t.vanished && a.isDown(i) {
+		maps.Copy(a.lostIn, t.rollouts)
+		a.lostIn[a.hosts[i].orders.Desired.Rollout] = true // it may be admitted before the server misses it
+	}
+	t.vanished = t.vanished && a.isDown(i)
+	_, crashes := a.crashingOn(i)
+	note(crashing, crashes)
 	note(stale, !f.StaleSince.IsZero())
 	note(diskFull, f.DiskFull)
 	note(installFails, f.InstallFails)
@@ -62,9 +70,6 @@ func (a *auditor) noteFaults(i int) {
 // checkStatus compares the attention items of "afloat status" with the truth.
 func (a *auditor) checkStatus(ctx context.Context) error {
 	items, err := a.status(ctx)
-	if err == nil {
-		err = a.noteHolds(ctx, items)
-	}
 	if err != nil {
 		return err
 	}
@@ -75,10 +80,15 @@ func (a *auditor) checkStatus(ctx context.Context) error {
 		}
 		for _, f := range a.mustShow(i) {
 			a.counts.shown++
-			if !slices.ContainsFunc(items, func(item api.Alert) bool { return slices.Contains(showing[f], reason.Code(item.Code)) }) {
+			switch {
+			case slices.ContainsFunc(items, func(item api.Alert) bool { return slices.Contains(showing[f], reason.Code(item.Code)) }):
+			case f == diskFull && a.retries(i):
+				a.grant(retrying)
+			default:
 				a.violated(shown, "status does not list the %s of %s", f, h.name)
 			}
 		}
+		healthy = healthy && a.runsCurrentCode(i)
 		for _, n := range a.truth[i].needs { // one that a fault has delayed stays a fault until it is met
 			healthy = healthy && n.versions[0].at.After(a.unhealthy) && n.bad.IsZero() &&
 				(!n.offered.Security || slices.ContainsFunc(a.policies, func(p *standingPolicy) bool { return p.covers(h, n.offered) }))
@@ -89,61 +99,23 @@ func (a *auditor) checkStatus(ctx context.Context) error {
 	}
 	a.counts.quiet++
 	for _, item := range items {
-		if due, err := a.awaitsLaterRun(ctx, item); err != nil {
-			return err
-		} else if !due {
-			a.violated(quiet, "the fleet is healthy, but status lists %s: %s", item.Code, item.Text)
-		}
+		a.violated(quiet, "the fleet is healthy, but status lists %s: %s", item.Code, item.Text)
 	}
 	return nil
 }
 
-// awaitsLaterRun reports whether an item is a revert that no finished run of its policy has followed.
-// Status has to list it until then, although all hosts may already have a good version.
-func (a *auditor) awaitsLaterRun(ctx context.Context, item api.Alert) (bool, error) {
-	if reason.Code(item.Code) != reason.RuleUpdateUnhealthy || item.Rollout == "" {
-		return false, nil
-	}
-	all, err := a.server.client.Rollouts(ctx)
-	at := slices.IndexFunc(all, func(r api.Rollout) bool { return r.ID == item.Rollout && r.State == api.RolloutReverted })
-	if err != nil || at < 0 {
-		return false, err
-	}
-	reverted := all[at]
-	if slices.ContainsFunc(all, func(r api.Rollout) bool {
-		return r.Name == reverted.Name && r.Started.After(reverted.Started) && r.Ended
-	}) {
-		return false, nil
-	}
-	p, err := a.server.client.Policy(ctx, reverted.Name)
-	return p.State == api.PolicyRunning || p.Queued || !p.Since.After(reverted.Finished), err
+// retries reports whether a recent package run has yet to try a host again.
+func (a *auditor) retries(i int) bool {
+	return slices.ContainsFunc(a.rollouts, func(r api.Rollout) bool {
+		p, pending := a.policy(r.Name), r.State == api.RolloutRunning && !a.truth[i].rollouts[r.ID]
+		return pending && p != nil && p.updatesPackages() && p.Select.Matches(a.hosts[i].labels) && a.now().Sub(r.Started) < 2*runTakes
+	})
 }
 
-// crashHolds are the codes of the holds that a host's unexplained end may cause.
-var crashHolds = []reason.Code{reason.RuleCrashCap, reason.RuleCrashEvidence, reason.RuleEarlyBoots, reason.RuleUnexplainedBoots,
-	reason.RuleRebootLost, reason.RuleHostsOffline}
-
-// noteHolds excuses each policy whose rollout is held because a host has really gone down in it.
-func (a *auditor) noteHolds(ctx context.Context, items []api.Alert) error {
-	for _, item := range items {
-		if !a.lostIn[item.Rollout] || !slices.Contains(crashHolds, reason.Code(item.Code)) {
-			continue
-		}
-		r, err := a.server.client.RolloutStatus(ctx, item.Rollout)
-		if err != nil {
-			return err
-		}
-		for _, p := range a.policies {
-			// Hosts that soak in the held rollout take nothing from other policies either.
-			if p.Name == r.Name || slices.ContainsFunc(a.hosts, func(h *host) bool { return h.orders.Desired.Rollout == r.ID && p.Select.Matches(h.labels) }) {
-				p.forbidden, a.unhealthy = a.now(), a.now()
-			}
-		}
-	}
-	if slices.ContainsFunc(a.policies, func(p *standingPolicy) bool { return p.forbidden.Equal(a.now()) }) {
-		a.counts.excused++
-	}
-	return nil
+// runsCurrentCode reports whether a host needs nothing but package updates.
+func (a *auditor) runsCurrentCode(i int) bool {
+	exposed := len(a.cves) > 0 && a.exposed(i, len(a.cves)-1)
+	return !exposed && len(a.truth[i].gaps) == 0 && len(pendingWork(a.agents.State(i))) == 0
 }
 
 // mustShow returns the faults of a host that afloat has been able to know for a day.
@@ -169,7 +141,7 @@ func (a *auditor) mustShow(i int) (all []fault) {
 			continue
 		}
 		for f, since := range t.faults {
-			if showing[f] != nil && a.tried(h, n, since) {
+			if showing[f] != nil && a.tried(i, n, since) {
 				all = append(all, f)
 			}
 		}
@@ -179,8 +151,9 @@ func (a *auditor) mustShow(i int) (all []fault) {
 }
 
 // tried reports whether a run should have offered a host an update after a time, and has ended.
-func (a *auditor) tried(h *host, n *need, after time.Time) bool {
+func (a *auditor) tried(i int, n *need, after time.Time) bool {
 	return slices.ContainsFunc(a.policies, func(p *standingPolicy) bool {
-		return p.covers(h, n.offered) && a.now().After(p.afterRuns(1, later(p.ripe(n), after, p.forbidden)).Add(day))
+		deadline := func(since time.Time) time.Time { return p.afterRuns(1, since).Add(day) }
+		return p.covers(a.hosts[i], n.offered) && a.overdue(later(p.ripe(n), after), deadline, p.forbidden, a.truth[i].guarded, a.truth[i].frozen, n.stopped)
 	})
 }

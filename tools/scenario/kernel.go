@@ -20,6 +20,8 @@ import (
 )
 
 const (
+	// kernelPackage, followed by a release, is the package of a kernel.
+	kernelPackage, kernelPackageVersion = "linux-image-", "2.0"
 	// Every CVE is in this file, which is built into the kernel and which every host runs.
 	vulnerableFile = "mm/mremap.c"
 	// highVector is a CVSS vector that scores as high.
@@ -161,7 +163,7 @@ func (r *runner) publishKernel(ctx context.Context, l line) error {
 			return err
 		}
 	}
-	return r.publish(ctx, line{args: []string{"linux-image-" + release, "2.0"}}, true)
+	return r.publish(ctx, line{args: []string{kernelPackage + release, kernelPackageVersion}}, true)
 }
 
 // publishLevel releases a vendor's live patch.

@@ -19,10 +19,12 @@ func run() int {
 	flag.IntVar(&o.fleets, "fleets", 0, "play so many random fleets instead of a script, and check the invariants")
 	flag.Uint64Var(&o.seed, "seed", 1, "the seed of the first random fleet")
 	flag.IntVar(&o.weeks, "weeks", 52, "how long each random fleet lives")
+	flag.BoolVar(&o.mixed, "mixed", false, "random fleets have policies of all kinds, and an operator")
+	flag.BoolVar(&o.fresh, "fresh", false, "half of the random fleets get new seeds")
 	printScript := flag.Bool("print", false, "print the script of the random fleet with that seed")
 	operated := flag.Bool("operated", false, "with -print: a fleet of the consistency test, which has an operator")
 	flag.Usage = func() {
-		fmt.Fprintln(os.Stderr, "Usage: scenario < SCRIPT\n       scenario -fleets N\n       scenario -print [-operated] -seed N\n\nPlay a script against a simulated fleet. afloat must be on PATH.")
+		fmt.Fprintln(os.Stderr, "Usage: scenario < SCRIPT\n       scenario -fleets N [-mixed] [-fresh]\n       scenario -print [-mixed|-operated] -seed N\n\nPlay a script against a simulated fleet. afloat must be on PATH.")
 		flag.PrintDefaults()
 	}
 	if flag.Parse(); flag.NArg() > 0 || o.fleets < 0 || o.weeks < 1 || o.weeks >= int(forever/week) {
@@ -37,7 +39,7 @@ func run() int {
 	case *printScript && *operated:
 		_, err = fmt.Print(generateOperated(o.seed, o.weeks).script())
 	case *printScript:
-		_, err = fmt.Print(generate(o.seed, o.weeks).script())
+		_, err = fmt.Print(o.generate(o.seed).script())
 	case o.fleets > 0:
 		_, err = playYears(ctx, o, os.Stdout)
 	default:

@@ -65,16 +65,20 @@ func playPair(ctx context.Context, p pair) pairResult {
 		r.breakChange(1)
 	}
 	r.start(1, "{size: 100%, soak: 30m}")
+	if p.trial == secondFails {
+		r.breakTie(1)
+	}
 	r.observeAt("12:00")
 	switch p.trial {
 	case firstReverted:
 		r.revert(0)
 	case firstFails:
 		r.breakChange(0)
+		r.breakTie(0)
 	}
 	r.observeAt("13:50")
 	r.lines("until 2025-11-03T14:30")
-	if r.state(0) == api.RolloutPaused {
+	if r.status(0).State == api.RolloutPaused {
 		r.control(0, api.VerbResume)
 	}
 	r.lines("until 2025-11-03T17:00\njoin new 1")
@@ -109,7 +113,7 @@ func (r *pairRun) reachStage() {
 		r.control(0, api.VerbPause)
 	}
 	r.lines("until 2025-11-03T10:00")
-	if got := r.state(0); got != "" && got != want {
+	if got := r.status(0).State; got != "" && got != want {
 		r.err = fmt.Errorf("the first rollout is %s, want %s", got, want)
 	}
 }
@@ -173,14 +177,25 @@ func (r *pairRun) breakChange(place int) {
 	}
 }
 
-// state returns that of a rollout, or "" if the run lacks it.
-func (r *pairRun) state(place int) api.RolloutState {
-	if r.err != nil || r.ids[place] == "" {
-		return ""
+// breakTie reverts the change that crashes, if the evidence fits both changes and so holds both.
+func (r *pairRun) breakTie(guilty int) {
+	r.lines("wait 45m")
+	for place, c := range r.changes {
+		status := r.status(place)
+		if held := status.State == api.RolloutHeld || status.Late != "" || status.Paused(); !held || !c.canCrash() || goesBack(status) {
+			return
+		}
 	}
-	var status api.Rollout
+	r.revert(guilty)
+}
+
+// status returns that of a rollout, or the zero value if the run lacks it.
+func (r *pairRun) status(place int) (status api.Rollout) {
+	if r.err != nil || r.ids[place] == "" {
+		return status
+	}
 	status, r.err = r.runner.server.client.RolloutStatus(r.ctx, r.ids[place])
-	return status.State
+	return status
 }
 
 func (r *pairRun) observeAt(clock string) {
@@ -200,8 +215,7 @@ func (r *pairRun) observeAt(clock string) {
 	slices.Sort(seen.online)
 	for place := range r.changes {
 		slices.Sort(seen.hosts[place])
-		state := r.state(place)
-		seen.reverted[place] = state == api.RolloutReverting || state == api.RolloutReverted
+		seen.reverted[place] = goesBack(r.status(place))
 	}
 	r.seen = append(r.seen, seen)
 }

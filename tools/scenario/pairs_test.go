@@ -105,7 +105,6 @@ func (p pair) possible() bool {
 // independent reports whether the change in a place must fare exactly as it does alone.
 func (p pair) independent(place int, at checkpoint) bool {
 	own, other := p.changes[place], p.changes[1-place]
-	otherFails := p.trial == []trial{secondFails, firstFails}[place]
 	switch {
 	case exclusive(own, other):
 		return place == 0 && at <= afterTrial
@@ -113,8 +112,6 @@ func (p pair) independent(place int, at checkpoint) bool {
 		return true
 	case samePart(own, other):
 		return place == 1
-	case otherFails && own.canCrash() && other.canCrash(): // the evidence fits both
-		return false
 	}
 	return !ends(other, own)
 }

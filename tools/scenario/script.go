@@ -68,6 +68,7 @@ var statements = map[string]statement{
 	"vendor":         {"NAME LEVEL [HOSTS]", 2, 3, (*runner).publishLevel},
 	"crashes":        {"PART VERSION [HOSTS [DELAY]]", 2, 4, (*runner).addPanic},
 	"crash":          {"HOSTS", 1, 1, func(r *runner, _ context.Context, l line) error { return r.each(l.text, r.agents.Crash) }},
+	"operator":       {"VERB ...", 1, many, (*runner).operator},
 	"measure":        {"", 0, 0, (*runner).measure},
 	"hosts":          {"FACT", 1, 1, (*runner).printHosts},
 	"outdate":        {"HOSTS reboot|restart", 2, 2, (*runner).outdate},

@@ -68,9 +68,10 @@ type world struct {
 	// tamper changes each report on its way. Only tests set it.
 	tamper func(*host, *wire.Report)
 
-	elapsed atomic.Int64 // since start; the server's goroutines read it
-	active  time.Time    // when something was last reported or decided
-	due     time.Time    // when the server next needs a step
+	elapsed       atomic.Int64 // since start; the server's goroutines read it
+	serverStarted time.Time
+	active        time.Time // when something was last reported or decided
+	due           time.Time // when the server next needs a step
 }
 
 type host struct {
@@ -100,7 +101,7 @@ func newWorld(ctx context.Context) (*world, error) {
 	// The release is a plain upstream version, so that CVE data can tell which fixes the kernel has.
 	group := sim.Group{Kernel: baseKernel, Image: "image-1", Times: sim.Times{Drain: "10s", Boot: "50s", Kexec: "20s", SoftReboot: "5s", Act: "10s", Verify: "8s"}}
 	w := &world{dir: dir, agents: sim.NewAgents(sim.Fleet{Groups: []sim.Group{group}}, nil, start),
-		repository: sim.Repository{Platform: platform, Format: packages.Deb}, active: start, livePatches: map[bundle.Digest]int{},
+		repository: sim.Repository{Platform: platform, Format: packages.Deb, Kernel: baseKernel}, active: start, livePatches: map[bundle.Digest]int{},
 		kernels: []string{baseKernel}, replacing: map[string]replacement{}}
 	w.agents.ModelParts()
 	if err := w.startServer(ctx); err != nil {
@@ -110,6 +111,7 @@ func newWorld(ctx context.Context) (*world, error) {
 }
 
 func (w *world) startServer(ctx context.Context) (err error) {
+	w.serverStarted = w.now()
 	up := func() time.Duration { return time.Duration(w.elapsed.Load()) }
 	if w.server, err = startServer(ctx, w.dir, &clock.Clock{Boot: "scenario", Wall: w.now, Up: up}, w.alertmanager, &w.prometheus); err != nil {
 		return err
@@ -332,6 +334,9 @@ func (w *world) report(l server.Link) error {
 			r.Modules = wire.Modules{Digest: wire.DigestModules(nil), Namespaces: wire.NamespacesOn}
 			if h.connected, h.seen, w.active = true, w.now(), w.now(); w.tamper != nil {
 				w.tamper(h, &r)
+			}
+			if w.auditor != nil {
+				w.auditor.observeHost(i)
 			}
 			l.Report(r)
 		}

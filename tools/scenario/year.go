@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"runtime"
 	"strings"
 	"sync"
@@ -16,6 +17,28 @@ import (
 type yearOptions struct {
 	seed          uint64 // of the first fleet
 	fleets, weeks int
+	// mixed selects fleets with policies of all kinds. With fresh, half of the fleets get new seeds.
+	mixed, fresh bool
+}
+
+func (o yearOptions) generate(seed uint64) *life {
+	if o.mixed {
+		return generateMixed(seed, o.weeks)
+	}
+	return generate(seed, o.weeks)
+}
+
+// seeds returns the seed of each fleet.
+func (o yearOptions) seeds() (all []uint64) {
+	next := o.seed
+	for n := range o.fleets {
+		if o.fresh && n == o.fleets/2 {
+			next += uint64(rand.Uint32())
+		}
+		all = append(all, next)
+		next++
+	}
+	return all
 }
 
 // yearTotals sum up the fleets that were played.
@@ -24,14 +47,22 @@ type yearTotals struct {
 	releases, faults, violations int
 }
 
-// playYears plays random fleets on all cores, and prints each failure and a closing line.
+// playYears plays random fleets on all cores, and prints the seeds, each failure and the totals.
 func playYears(ctx context.Context, o yearOptions, out io.Writer) (total yearTotals, err error) {
+	seeds := o.seeds()
+	if _, err := fmt.Fprintln(out, "seeds:", seeds); err != nil {
+		return total, err
+	}
+	total.excused = map[excuse]int{}
 	var mu sync.Mutex // guards total and out
 	var group errgroup.Group
 	group.SetLimit(runtime.GOMAXPROCS(0))
-	for seed := o.seed; seed-o.seed < uint64(o.fleets) && ctx.Err() == nil; seed++ {
+	for _, seed := range seeds {
+		if ctx.Err() != nil {
+			break
+		}
 		group.Go(func() error {
-			l := generate(seed, o.weeks)
+			l := o.generate(seed)
 			r, failure := play(ctx, strings.NewReader(l.script()), io.Discard)
 			if r == nil || r.auditor == nil || ctx.Err() != nil {
 				return failure
@@ -43,20 +74,28 @@ func playYears(ctx context.Context, o yearOptions, out io.Writer) (total yearTot
 				return nil
 			}
 			total.violations += max(1, len(r.auditor.violations))
-			_, err := fmt.Fprintf(out, "seed %d:\n%v\nreplay: scenario -print -seed %[1]d -weeks %[3]d | scenario\n\n", seed, failure, o.weeks)
+			_, err := fmt.Fprintf(out, "seed %d:\n%v\nreplay: scenario -print -seed %[1]d -weeks %[3]d -mixed=%[4]t | scenario\n\n", seed, failure, o.weeks, o.mixed)
 			return err
 		})
 	}
 	if err := cmp.Or(group.Wait(), ctx.Err()); err != nil {
 		return total, err
 	}
-	_, err = fmt.Fprintf(out, "year: %d fleets, %d weeks each, %d updates published, %d installed, %d faults, %d violations "+
-		"(status checked for %d faults and on %d healthy days; a budget or a crash forbade updates on %d days)\n",
-		o.fleets, o.weeks, total.releases, total.installed, total.faults, total.violations, total.shown, total.quiet, total.excused)
+	_, err = fmt.Fprintf(out, "year: %d fleets, %d weeks each, %s\n", o.fleets, o.weeks, total)
 	if err == nil && total.violations > 0 {
 		err = fmt.Errorf("the invariants were violated %d times", total.violations)
 	}
 	return total, err
+}
+
+func (t yearTotals) String() string {
+	var granted []string
+	for _, e := range excuses {
+		granted = append(granted, fmt.Sprint(e, " ", t.excused[e]))
+	}
+	return fmt.Sprintf("%d updates published, %d installed, %d faults, %d violations\n"+
+		"checked: status for %d faults and on %d healthy days, %d drains under a quorum, %d emergencies, %d reverts, %d crashing changes, %d pauses\nexcused: %s",
+		t.releases, t.installed, t.faults, t.violations, t.shown, t.quiet, t.guarded, t.emergencies, t.reverts, t.outbreaks, t.pauses, strings.Join(granted, ", "))
 }
 
 func (t *yearTotals) add(l *life, c counts) {
@@ -65,5 +104,12 @@ func (t *yearTotals) add(l *life, c counts) {
 	t.installed += c.installed
 	t.shown += c.shown
 	t.quiet += c.quiet
-	t.excused += c.excused
+	t.guarded += c.guarded
+	t.emergencies += c.emergencies
+	t.reverts += c.reverts
+	t.outbreaks += c.outbreaks
+	t.pauses += c.pauses
+	for e, n := range c.excused {
+		t.excused[e] += n
+	}
 }

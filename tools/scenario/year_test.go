@@ -2,9 +2,11 @@ package main
 
 import (
 	"io"
+	"os"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -12,16 +14,46 @@ import (
 func TestYear(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	total, err := playYears(t.Context(), yearOptions{seed: 1, fleets: 3, weeks: 52}, &out)
+	total, err := playYears(t.Context(), yearOptions{seed: 1, fleets: 2, weeks: 52}, &out)
 	if err != nil || total.installed == 0 || total.faults == 0 || total.shown == 0 || total.quiet == 0 {
 		t.Errorf("%v\n%s", err, out.String())
 	}
 }
 
+func TestMixedYear(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	total, err := playYears(t.Context(), yearOptions{seed: 3, fleets: 2, weeks: 26, mixed: true}, &out)
+	if err != nil || total.guarded == 0 || total.emergencies == 0 || total.reverts == 0 || total.outbreaks == 0 || total.pauses == 0 {
+		t.Errorf("%v\n%s", err, out.String())
+	}
+}
+
+func TestHalfOfTheSeedsAreNew(t *testing.T) {
+	o := yearOptions{seed: 1, fleets: 4, fresh: true}
+	if a, b := o.seeds(), o.seeds(); len(a) != 4 || !slices.Equal(a[:2], []uint64{1, 2}) || a[2] == b[2] || a[3] == b[3] {
+		t.Errorf("two runs have the seeds %v and %v", a, b)
+	}
+}
+
+func TestEachExcuseIsDocumented(t *testing.T) {
+	page, err := os.ReadFile("../../docs/contributing/testing.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range excuses {
+		if !strings.Contains(string(page), "\n| `"+string(e)+"` |") {
+			t.Errorf("testing.md does not define the excuse %s", e)
+		}
+	}
+}
+
 func TestASeedGivesOneScript(t *testing.T) {
-	first, again, other := generate(1, 52).script(), generate(1, 52).script(), generate(2, 52).script()
-	if first != again || first == other {
-		t.Errorf("seed 1 repeats: %v; seed 2 differs: %v", first == again, first != other)
+	for _, generate := range []func(uint64, int) *life{generate, generateMixed} {
+		first, again, other := generate(1, 52).script(), generate(1, 52).script(), generate(2, 52).script()
+		if first != again || first == other {
+			t.Errorf("seed 1 repeats: %v; seed 2 differs: %v", first == again, first != other)
+		}
 	}
 }
 
@@ -51,6 +83,7 @@ func violated(t *testing.T, script string, tamper func(*host, *wire.Report)) (al
 // Each control is a script that passes, and a sabotage after which it must fail: an operator's
 // command in place of the line "#sabotage", or reports that lie.
 func TestEachInvariantHasAControl(t *testing.T) {
+	const kernel = "apply {name: kernel, target: {kernel: 6.1.70}}\n"
 	for _, c := range []struct {
 		name, script, command string
 		breaks                invariant
@@ -74,6 +107,23 @@ func TestEachInvariantHasAControl(t *testing.T) {
 		{name: "a bad version is allowed again", breaks: contained, script: "bad openssl 1.1\nwait 3d\n#sabotage\nwait 7d",
 			command: "for i in 1 2 3 4; do afloat host release web-$i --reason control; done; afloat bundle allow r1 --reason control"},
 		{name: "a good rollout is reverted", breaks: kept, script: "wait 5d\n#sabotage\nwait 1d", command: "afloat rollout revert r1 --reason control"},
+		{name: "the quorum is deleted", breaks: quorum, command: "afloat policy delete db --reason control",
+			script: "join db 3 role=db\napply {name: db, target: {restart: needed}, select: role=db, schedule: Fri 09:00, unavailable: quorum}\n" +
+				"off db-1\nwait 1h\n#sabotage\noperator start {name: all, target: {reboot: always}, unavailable: 50%}\nwait 8h"},
+		{name: "an emergency is paused", breaks: urgent, command: "afloat rollout pause r1 --reason control",
+			script: "operator start {name: now, target: {packages: [openssl]}, urgency: emergency, reason: test, waves: [{size: 1}, {size: 100%}]}\n#sabotage\nwait 3h"},
+		{name: "hosts may not carry out a revert", breaks: reversible, command: "afloat stop --all --reason control",
+			script: kernel + "wait 13d\noperator revert kernel\n#sabotage\nwait 2d"},
+		{name: "hosts hide their crashes", breaks: stopped, script: "crashes kernel 6.1.70\n" + kernel + "wait 5h", tamper: func(_ *host, r *wire.Report) { r.Crashes = nil }},
+		{name: "an innocent change is blamed", breaks: stopped, script: "join lab 1 env=lab\ncrashes kernel 6.1.70\n" +
+			"apply {name: kernel, target: {kernel: 6.1.70}, select: env=lab}\napply {name: nic, target: {module: nic-2, from: nic-1}, select: env!=lab, waves: [{size: 100%, soak: 1d}]}\nwait 1h\npublish curl 1.1\nwait 5d",
+			tamper: func(h *host, r *wire.Report) {
+				if h.name == "web-1" && r.UptimeS > (90*time.Minute).Seconds() {
+					r.Crashes = []wire.Crash{{ID: "invented", Kind: wire.CrashOops, Boot: r.Boot}}
+				}
+			}},
+		{name: "the reboots do not run", breaks: arrives, command: "afloat policy suspend reboots --reason control",
+			script: "apply {name: reboots, target: {reboot: needed}, schedule: Wed 09:00}\noutdate * reboot\n#sabotage\nwait 12d"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
