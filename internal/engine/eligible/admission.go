@@ -85,7 +85,7 @@ func (e *Terms) hasPatch(h *state.Host, seen *inventory.HostStatus, task *Task, 
 		return nil
 	case seen.Report.Phase != wire.PhaseFailed: // its administrator has unloaded it
 		return Blocked(KindFailed, "you start a new rollout", "%s", lost)
-	case r.CrashedHost(seen.ID):
+	case r.CrashedHost(seen.ID) && !h.Acquits(r):
 		return Blocked(KindFailed, "you start a new rollout", "lost the patch after a crash: %s", lost)
 	}
 	return nil

@@ -53,7 +53,7 @@ func (t *Moment) WayBack(r *rollout.Rollout) *Planner { return t.Index.planner(r
 // Facts are what the gate judges, with hosts by their names.
 func (t *Moment) Facts(r *rollout.Rollout) gate.Facts {
 	f := r.Facts(t.Now)
-	f.Name, f.Anew, f.Wider = t.Inventory.Name, t.Inventory.Anew, r.PaysDebt()
+	f.Name, f.Anew, f.Wider = t.Inventory.Name, t.Inventory.Anew, r.PaysDebt() && r.Policy.Target.Name == "" // a failed boot of the same kernel condemns the live patch
 	if len(f.Crashed) > 0 || f.Boots != nil && len(f.Boots.Early) > 1 {
 		f.Elsewhere = t.elsewhere(r, f)
 	}

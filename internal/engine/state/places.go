@@ -95,10 +95,23 @@ func (a *Admission) place() Place {
 // is given twice: a host that has lost it to another kernel or another patch lacks it again.
 func (s *State) Taken(h *Host, r *rollout.Rollout) bool {
 	p := h.In(r.ID)
+	if p.Phase == rollout.Failed && !p.Leased && h.Acquits(r) {
+		return false
+	}
 	if p.Leased || !p.Phase.Exposed() || r.Policy.Target.Disrupts() || p.Act != nil || h.Phase.Acting() {
 		return p.Admitted()
 	}
 	return !s.Replaced(h, p) && !s.WentBack(h)
+}
+
+// Acquits reports whether a host has crashed since it got a live patch, and the patch has been cleared
+// of crashes that another change could have caused. The agent may have given the patch up meanwhile.
+func (h *Host) Acquits(r *rollout.Rollout) bool {
+	p := h.In(r.ID)
+	if r.Policy.Target.Disrupts() || p.Act != nil || h.Struck < p.Started.Unix() {
+		return false
+	}
+	return slices.ContainsFunc(r.Crashed[:r.Pardoned], func(c gate.Crash) bool { return len(c.Suspects) > 1 && c.At.After(p.Started) })
 }
 
 // RunsSince returns since when a host has had the change of a rollout, and whether it has it. The host may be nil.
