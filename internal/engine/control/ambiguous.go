@@ -5,6 +5,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
 // A crash that several changes could have caused counts against each. Reverting them all would block
@@ -40,7 +41,7 @@ func (t *turn) otherSuspect(r *rollout.Rollout) *rollout.Rollout {
 			return other
 		}
 		_, othersOwn := splitCrashes(other, r)
-		if undecided := own == othersOwn && odds(r, other) < clearOdds; undecided || own < othersOwn {
+		if undecided := own == othersOwn && t.odds(r, other) < clearOdds; undecided || own < othersOwn {
 			return other
 		}
 	}
@@ -49,24 +50,43 @@ func (t *turn) otherSuspect(r *rollout.Rollout) *rollout.Rollout {
 
 // odds returns how much better r explains the shared crashes than the other rollout. If the other were at
 // fault, it would be chance that they hit the hosts of r, and chance that they came right after its change.
-func odds(r, other *rollout.Rollout) float64 {
+func (t *turn) odds(r, other *rollout.Rollout) float64 {
 	prompt := func(c gate.Crash) float64 {
 		if c.After <= gate.ApplyWindow {
 			return clearOdds
 		}
 		return 1
 	}
-	all := 1.0
+	all, ratio := 1.0, float64(t.reach(other))/float64(t.reach(r))
 	for _, c := range r.Crashed[r.Pardoned:] {
 		if !slices.Contains(c.Suspects, other.ID) {
 			continue
 		}
-		all *= prompt(c) * float64(max(other.Exposure.Exposed, 1)) / float64(max(r.Exposure.Exposed, 1))
+		all *= prompt(c) * ratio
 		if i := slices.IndexFunc(other.Crashed, func(o gate.Crash) bool { return o.Host == c.Host }); i >= 0 {
 			all /= prompt(other.Crashed[i])
 		}
 	}
 	return all
+}
+
+// reach returns how many hosts have had the change of a rollout, and at least 1. A live patch that
+// has loaded well also counts the hosts that got the same patch set, for any kernel, without a crash.
+func (t *turn) reach(r *rollout.Rollout) int {
+	hosts := max(r.Exposure.Exposed, 1)
+	if slices.ContainsFunc(r.Crashed[r.Pardoned:], func(c gate.Crash) bool { return c.After <= gate.ApplyWindow }) {
+		return hosts
+	}
+	sameSet := func(d bundle.Digest) bool {
+		name := t.Inventory.Catalog[d].Manifest.Name
+		return name != "" && slices.ContainsFunc(r.Bundles, func(own bundle.Digest) bool { return t.Inventory.Catalog[own].Manifest.Name == name })
+	}
+	for _, other := range t.State.Rollouts() {
+		if other != r && !condemned(other) && len(other.Crashed) == other.Pardoned && slices.ContainsFunc(other.Bundles, sameSet) {
+			hosts += other.Exposure.Exposed
+		}
+	}
+	return hosts
 }
 
 // splitCrashes counts the crashes of r that the other rollout could have caused too, and the rest.

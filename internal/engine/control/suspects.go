@@ -17,7 +17,8 @@ type suspect struct {
 	*rollout.Rollout
 	// inKernel is set if the change is code that runs in the kernel.
 	inKernel bool
-	// watched is set during the rollout's waves and the host's watch period.
+	// watched is set during the rollout's waves and the host's watch period, and for kernel code that
+	// is held for an earlier crash of the host.
 	watched bool
 }
 
@@ -65,7 +66,8 @@ func Blame(s *state.State, h *state.Host, report *wire.Report, c gate.Crash) (id
 func suspects(s *state.State, h *state.Host, report *wire.Report, c gate.Crash) (all []suspect) {
 	add := func(r *rollout.Rollout, inKernel bool) {
 		recent := c.At.Sub(h.HadSince(r.ID, c)) <= r.Policy.Gate.Crashes.Cap.Within
-		all = append(all, suspect{r, inKernel, recent || !r.PastItsWaves()})
+		repeats := inKernel && r.Held() && slices.ContainsFunc(r.Crashed[r.Pardoned:], func(o gate.Crash) bool { return o.Host == c.Host })
+		all = append(all, suspect{r, inKernel, recent || repeats || !r.PastItsWaves()})
 	}
 	patch := culprit(s, h, c.Live, c.Off)
 	if patch != nil {

@@ -30,6 +30,8 @@ type Bad struct {
 	// Hosts and Tester are the selector and the Tester of the rollout, for a local block.
 	Hosts  string `json:"hosts,omitempty"`
 	Tester string `json:"tester,omitempty"`
+	// Update is set for a kernel that is blocked as part of that update.
+	Update packages.Release `json:"update,omitempty"`
 	// Set is the package versions, if that is what was reverted.
 	Set *packages.Set `json:"set,omitempty"`
 }

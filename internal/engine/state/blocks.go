@@ -13,6 +13,7 @@ import (
 
 const (
 	updatePrefix = "update "
+	kernelPrefix = "kernel "
 	// maxBlockedUpdates bounds the state. Newer versions have long replaced the oldest.
 	maxBlockedUpdates = 10_000
 )
@@ -31,16 +32,20 @@ type Blocks struct {
 	releases map[packages.Release]Bad
 	// binaries are those of the sets that earlier releases of afloat blocked, and of aborted rollouts with crashes.
 	binaries map[packages.Package]Bad
+	// kernels are the blocked kernels, by release or package version. No update may bring them.
+	kernels map[string]Bad
 	// Local has the blocks that bind only some hosts. Of ignores them.
 	Local LocalBlocks
 }
 
 // Blocks returns the updates that are blocked now.
 func (s *State) Blocks() Blocks {
-	b := Blocks{map[packages.Release]Bad{}, map[packages.Package]Bad{}, s.localBlocks}
+	b := Blocks{map[packages.Release]Bad{}, map[packages.Package]Bad{}, map[string]Bad{}, s.localBlocks}
 	for key, bad := range s.BadTargets {
 		if release, is := BlockedRelease(key); is {
 			b.releases[release] = bad
+		} else if name, is := strings.CutPrefix(key, kernelPrefix); is && name != "" {
+			b.kernels[name] = bad
 		}
 	}
 	for _, bad := range s.BlockedSets() {
@@ -56,6 +61,11 @@ func (b Blocks) Of(release packages.Release, p packages.Package) (Bad, bool) {
 	bad, blocked := b.releases[release]
 	if !blocked {
 		bad, blocked = b.binaries[p]
+	}
+	if !blocked && len(b.kernels) > 0 && packages.BringsKernel(p.Name) {
+		if bad, blocked = b.kernels[p.Version]; !blocked {
+			bad, blocked = b.kernels[packages.KernelIn(p)]
+		}
 	}
 	return bad, blocked
 }
@@ -103,8 +113,22 @@ func (s *State) blockReverted(r *rollout.Rollout, bad Bad, judged bool, version 
 	kernelCrashed := judged && version >= partsVersion && slices.ContainsFunc(r.Crashed[r.Pardoned:], gate.Crash.Signed)
 	if code := kernelCode(r, suspects); kernelCrashed && len(code) > 0 {
 		suspects = code
+		s.blockImages(r, code, bad)
 	}
 	s.blockUpdates(suspects, bad)
+}
+
+// blockImages keeps kernel and reboot rollouts from booting the kernels in some updates of a rollout.
+func (s *State) blockImages(r *rollout.Rollout, among []packages.Release, bad Bad) {
+	for i := range r.Sets {
+		for _, e := range r.Sets[i].Entries() {
+			name := packages.KernelIn(e.Package)
+			if _, blocked := s.BadTargets[kernelPrefix+name]; name != "" && !blocked && slices.Contains(among, e.Release) {
+				bad.Update = e.Release
+				s.BadTargets[kernelPrefix+name] = bad
+			}
+		}
+	}
 }
 
 // kernelCode returns those of a rollout's updates that bring a kernel or a module.
@@ -123,6 +147,7 @@ func kernelCode(r *rollout.Rollout, among []packages.Release) (code []packages.R
 func (s *State) unblockUpdate(release packages.Release, at time.Time) {
 	s.noteLift(release, at)
 	delete(s.BadTargets, updateKey(release))
+	maps.DeleteFunc(s.BadTargets, func(_ string, bad Bad) bool { return bad.Update == release })
 	s.Updates.forget(release)
 	s.disprove(func(_ *ProvenSet, e packages.Entry) bool { return e.Release == release })
 	for _, h := range s.hosts {
