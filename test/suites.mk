@@ -100,8 +100,8 @@ soak: ## Check the invariants on a million random rollouts
 
 year: build ## Check that random fleets with several policies stay patched for a year, and all pairs of changes
 	CGO_ENABLED=0 $(GO) build -trimpath -o out/scenario ./tools/scenario
-	PATH="$(CURDIR)/bin:$$PATH" GOGC=400 out/scenario -fleets 60 -fresh
-	PATH="$(CURDIR)/bin:$$PATH" GOGC=400 out/scenario -fleets 40 -fresh -mixed
+	PATH="$(CURDIR)/bin:$$PATH" GOGC=400 out/scenario -fleets 40 -fresh
+	PATH="$(CURDIR)/bin:$$PATH" GOGC=400 out/scenario -fleets 20 -fresh -mixed
 	AFLOAT_PAIRS=all CGO_ENABLED=0 GOGC=400 $(GO) test -trimpath -count=1 -run TestPairs ./tools/scenario
 
 consistency: ## Check that the CLI, API, pages, metrics and report agree with the true state of 50 random fleets

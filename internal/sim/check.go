@@ -337,7 +337,7 @@ func (c *checker) after(rec state.Record) {
 func (c *checker) gone(id string) {
 	for _, host := range c.w.view.Hosts() {
 		h := c.w.state.Host(host)
-		if c.rollout(id).live[h.Live] && !c.keepsFromOther(host, h.Live) && !c.isOut(c.w.state.Rollout(id), host) {
+		if c.rollout(id).live[h.Live] && !c.keepsFromOther(host, id, h.Live) && !c.isOut(c.w.state.Rollout(id), host) {
 			c.w.fail("rollout %s is reverted, and host %s is told to run its %s", id, host, h.Live.Short())
 		}
 	}
@@ -345,9 +345,9 @@ func (c *checker) gone(id string) {
 
 // keepsFromOther reports whether a host has a bundle from a rollout that was not reverted. A revert
 // of the same bundle on other hosts leaves it there.
-func (c *checker) keepsFromOther(id fleet.HostID, d bundle.Digest) bool {
+func (c *checker) keepsFromOther(id fleet.HostID, reverted string, d bundle.Digest) bool {
 	from := c.rollout(c.host(id).liveFrom)
-	return from.live[d] && !from.reverted
+	return from != c.rollout(reverted) && from.live[d] && !from.reverted
 }
 
 // within is how many starts lie in the last span, of one rollout or ("") of all.

@@ -29,11 +29,13 @@ const (
 	singleWitness  excuse = "single-witness"
 	ambiguous      excuse = "ambiguous"
 	retrying       excuse = "retrying"
+	lateHost       excuse = "late-host"
+	rebootDebt     excuse = "reboot-debt"
 )
 
 // excuses lists them all. testing.md defines each, and the runner prints how often it was needed.
 var excuses = []excuse{hostFault, budgetUsed, quorumUsed, inFreeze, serverDown, changePaused, changeHeld, changeBad, changeReverted,
-	failedTogether, lostPower, trialCutShort, notYetMissed, singleWitness, ambiguous, retrying}
+	failedTogether, lostPower, trialCutShort, notYetMissed, singleWitness, ambiguous, retrying, lateHost, rebootDebt}
 
 func (a *auditor) grant(e excuse) { a.counts.excused[e]++ }
 

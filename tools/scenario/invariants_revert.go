@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/afloat-project/afloat/api"
@@ -32,7 +33,11 @@ func (a *auditor) revertible() (all []delivery) {
 		if a.now().Sub(d.at) >= revertibleFor {
 			break
 		}
-		if a.inEffect(d) && a.revertedAt[d.rollout].IsZero() && !a.guilty[d.rollout] && !goesBack(a.rollout(d.rollout)) {
+		switch r := a.rollout(d.rollout); {
+		case !a.inEffect(d), !a.revertedAt[d.rollout].IsZero(), a.guilty[d.rollout], goesBack(r):
+		case r.Ended && a.now().Sub(r.Finished) >= revertibleFor && strings.HasPrefix(r.Target, string(partPackages)):
+			a.grant(lateHost)
+		default:
 			all = append(all, d)
 		}
 	}

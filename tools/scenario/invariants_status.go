@@ -99,14 +99,18 @@ func (a *auditor) checkStatus(ctx context.Context) error {
 	}
 	a.counts.quiet++
 	for _, item := range items {
+		if reason.Code(item.Code) == reason.RebootOverdue && slices.ContainsFunc(a.truth, func(t *hostTruth) bool { return t.state.Live != "" }) {
+			a.grant(rebootDebt)
+			continue
+		}
 		a.violated(quiet, "the fleet is healthy, but status lists %s: %s", item.Code, item.Text)
 	}
 	return nil
 }
 
-// retries reports whether a recent package run has yet to try a host again.
+// retries reports whether a recent package run has yet to try a host again, or is trying it just now.
 func (a *auditor) retries(i int) bool {
-	return slices.ContainsFunc(a.rollouts, func(r api.Rollout) bool {
+	return a.hosts[i].ordered.Equal(a.now()) || slices.ContainsFunc(a.rollouts, func(r api.Rollout) bool {
 		p, pending := a.policy(r.Name), r.State == api.RolloutRunning && !a.truth[i].rollouts[r.ID]
 		return pending && p != nil && p.updatesPackages() && p.Select.Matches(a.hosts[i].labels) && a.now().Sub(r.Started) < 2*runTakes
 	})

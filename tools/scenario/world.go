@@ -83,6 +83,7 @@ type host struct {
 	removed   bool      // by the server or an operator
 	seen      time.Time // when it was last connected
 	orders    sim.Orders
+	ordered   time.Time // when they last changed
 	// destroyed is set once the provider has taken the machine away.
 	destroyed bool
 	// measured is the state from which reboots, restarts and drains are counted.
@@ -364,6 +365,7 @@ func (w *world) deliverOrders(l server.Link) {
 		was := &h.orders.Desired
 		changed := d.Generation != was.Generation || d.Mode != was.Mode || d.Epoch != was.Epoch || !reflect.DeepEqual(d.Lift, was.Lift)
 		if changed || permit != h.orders.Permit || refresh.ID != h.orders.Refresh.ID || monitored != h.orders.Monitored {
+			h.ordered = w.now()
 			h.orders = sim.Orders{Desired: d, Packages: set, Permit: permit, Refresh: refresh, Monitored: monitored}
 			w.agents.Order(i, h.orders)
 		}
