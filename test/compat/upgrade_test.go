@@ -142,7 +142,11 @@ func free(t *testing.T) string {
 // run starts a program that ends with the test, or when it is killed.
 func (w *world) run(p programs, name string, args ...string) (kill func()) {
 	w.t.Helper()
-	cmd := w.command(p, name, args...)
+	return w.background(w.command(p, name, args...))
+}
+
+func (w *world) background(cmd *exec.Cmd) (kill func()) {
+	w.t.Helper()
 	cmd.Stderr = w.t.Output()
 	check(w.t, cmd.Start())
 	kill = func() {

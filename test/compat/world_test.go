@@ -13,8 +13,8 @@ var releases = []string{"dafb397", "5654a0f", "6429702a", "85ca80ef"}
 // since returns a release and those after it.
 func since(release string) []string { return releases[slices.Index(releases, release):] }
 
-// The first releases that have lists of their interfaces, package updates, and key rotations.
-const firstListed, firstWithPackages, firstWithRotation = "5654a0f", "6429702a", "6429702a"
+// The first releases that have lists of their interfaces, reboots, package updates, and key rotations.
+const firstListed, firstWithReboots, firstWithPackages, firstWithRotation = "5654a0f", "5654a0f", "6429702a", "6429702a"
 
 // full reports whether the slow tests run too, as in `make compat`.
 func full() bool { return os.Getenv("AFLOAT_COMPAT") != "" }

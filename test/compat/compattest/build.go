@@ -22,7 +22,7 @@ func Agent(release string) (string, error) {
 // TestPrograms returns the path of the test binary of a release's CLI. Under the name afloat it is
 // the CLI and the server, and under the names of its agents it runs on a fake host.
 func TestPrograms(release string) (string, error) {
-	return build(release, "cli.test", "test", "-c", "./internal/cli")
+	return build(release, "programs.test", "test", "-c", "./internal/cli")
 }
 
 // build runs a go command in a release's tree, once for each machine, and returns the path of its output.
@@ -48,7 +48,10 @@ func build(release, name, verb string, args ...string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	const script = `git -C "$1" archive "$2" | tar x; CGO_ENABLED=0 go "$4" -buildvcs=false -o built "${@:5}"; mv built "$3"`
+	// The fake host of 5654a0f has a boot loader, but does not hand it to the agent. Only test code is changed.
+	const script = `git -C "$1" archive "$2" | tar x
+[ "$2" != 5654a0f ] || sed -i 's/o.Checks = Checks{k}/o.Checks, o.Boots = Checks{k}, Boots{k}/' internal/agent/agenttest/process.go
+CGO_ENABLED=0 go "$4" -buildvcs=false -o built "${@:5}"; mv built "$3"`
 	cmd := exec.Command("bash", append([]string{"-euo", "pipefail", "-c", script, "bash", root, release, program, verb}, args...)...)
 	cmd.Dir = src
 	if out, err := cmd.CombinedOutput(); err != nil {
