@@ -3373,6 +3373,9 @@ components:
         result:
           description: "`result` is created, changed or unchanged."
           type: string
+        resumed:
+          description: "`resumed` is set if the restore of a backup had suspended the policy, and applying it resumes it."
+          type: boolean
         warnings:
           description: "`warnings` are what the server knows against a run of the policy now."
           type: array
@@ -7211,7 +7214,7 @@ components:
         - operator
         - admin
     Rollout:
-      description: Rollout summarizes a rollout. Once it has a Result, its state, counts, waves and end time are those of the result, and only a revert changes them.
+      description: "Rollout summarizes a rollout. Once it has a Result, its state, counts, waves and end time are those of the result. Only these change them: a revert, late hosts that complete an incomplete rollout, and a pause or an abort, which changes only the state."
       type: object
       required:
         - id
@@ -7241,7 +7244,7 @@ components:
           description: "`ended` is set once the rollout has finished, or was aborted or reverted. It is not set during a pause or a revert."
           type: boolean
         good:
-          description: "`good` is set if `state` is \"complete\", and the rollout is not `halted`."
+          description: "`good` is set if `state` is \"complete\", and there is no `fault`."
           type: boolean
         acts:
           description: "`acts` lists the verbs that the rollout accepts now."
@@ -7287,7 +7290,7 @@ components:
           description: "`action_label` is the display name of the phase \"rebooting\" in this rollout, such as \"restarting\"."
           type: string
         have:
-          description: "`have` is the number of hosts that have the target."
+          description: "`have` is the number of hosts that have the target, or had it when the rollout finished. Coverage has the hosts that have it now."
           type: integer
           format: int64
         unchanged:
@@ -7491,7 +7494,7 @@ components:
           description: "`ended` is set once the rollout has finished, or was aborted or reverted. It is not set during a pause or a revert."
           type: boolean
         good:
-          description: "`good` is set if `state` is \"complete\", and the rollout is not `halted`."
+          description: "`good` is set if `state` is \"complete\", and there is no `fault`."
           type: boolean
         acts:
           description: "`acts` lists the verbs that the rollout accepts now."
@@ -7537,7 +7540,7 @@ components:
           description: "`action_label` is the display name of the phase \"rebooting\" in this rollout, such as \"restarting\"."
           type: string
         have:
-          description: "`have` is the number of hosts that have the target."
+          description: "`have` is the number of hosts that have the target, or had it when the rollout finished. Coverage has the hosts that have it now."
           type: integer
           format: int64
         unchanged:
@@ -7791,7 +7794,7 @@ components:
         - `"running"`: admitting hosts, wave by wave
         - `"held"`: a stop rule keeps it from admitting hosts
         - `"paused"`: by an operator, or by a stop rule under onRevert: pause
-        - `"complete"`: it has finished, and all hosts had the target
+        - `"complete"`: it has finished, and all hosts have had the target
         - `"incomplete"`: it has finished, but some hosts lacked the target
         - `"aborted"`: ended early; hosts keep what they have
         - `"reverting"`: hosts are returning to their previous state

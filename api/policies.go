@@ -90,6 +90,8 @@ type AppliedPolicy struct {
 	Name string `json:"name"`
 	// Result is created, changed or unchanged.
 	Result string `json:"result"`
+	// Resumed is set if the restore of a backup had suspended the policy, and applying it resumes it.
+	Resumed bool `json:"resumed,omitempty"`
 	// Warnings are what the server knows against a run of the policy now.
 	Warnings []string `json:"warnings,omitempty"`
 	// Rollouts are those that go on with the settings from before the change.

@@ -88,7 +88,7 @@ const (
 	RolloutRunning    RolloutState = "running"    // admitting hosts, wave by wave
 	RolloutHeld       RolloutState = "held"       // a stop rule keeps it from admitting hosts
 	RolloutPaused     RolloutState = "paused"     // by an operator, or by a stop rule under onRevert: pause
-	RolloutComplete   RolloutState = "complete"   // it has finished, and all hosts had the target
+	RolloutComplete   RolloutState = "complete"   // it has finished, and all hosts have had the target
 	RolloutIncomplete RolloutState = "incomplete" // it has finished, but some hosts lacked the target
 	RolloutAborted    RolloutState = "aborted"    // ended early; hosts keep what they have
 	RolloutReverting  RolloutState = "reverting"  // hosts are returning to their previous state
@@ -115,7 +115,8 @@ const (
 )
 
 // Rollout summarizes a rollout. Once it has a Result, its state, counts, waves and end time are
-// those of the result, and only a revert changes them.
+// those of the result. Only these change them: a revert, late hosts that complete an incomplete
+// rollout, and a pause or an abort, which changes only the state.
 type Rollout struct {
 	// ID is "r" followed by a number that increases with each rollout.
 	ID string `json:"id"`
@@ -126,7 +127,7 @@ type Rollout struct {
 	State  RolloutState `json:"state"`
 	// Ended is set once the rollout has finished, or was aborted or reverted. It is not set during a pause or a revert.
 	Ended bool `json:"ended"`
-	// Good is set if State is "complete", and the rollout is not Halted.
+	// Good is set if State is "complete", and there is no Fault.
 	Good bool `json:"good"`
 	// Acts lists the verbs that the rollout accepts now.
 	Acts []RolloutVerb `json:"acts,omitempty"`
@@ -151,7 +152,7 @@ type Rollout struct {
 	Phases map[string]int `json:"phases"`
 	// ActionLabel is the display name of the phase "rebooting" in this rollout, such as "restarting".
 	ActionLabel string `json:"action_label,omitempty"`
-	// Have is the number of hosts that have the target.
+	// Have is the number of hosts that have the target, or had it when the rollout finished. Coverage has the hosts that have it now.
 	Have int `json:"have"`
 	// Unchanged is the number of those that got it in another way.
 	Unchanged int `json:"unchanged,omitempty"`

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
@@ -23,6 +24,10 @@ func (o *owner) archives(r state.Record) func(context.Context) error {
 	old := make([]explain.Status, len(r.Retires))
 	for i, id := range r.Retires {
 		old[i] = explain.Final(o.state, id)
+		if old[i].State() == rollout.StateIncomplete {
+			last, _, _ := o.statusOf(id, r.At)
+			old[i].KeepCaughtUp(last)
+		}
 	}
 	return func(ctx context.Context) error {
 		for _, st := range old {

@@ -8,10 +8,22 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
 )
+
+// SuspendedByRestore is stored with each policy that a restore suspends, and identifies it. It must not change.
+const SuspendedByRestore = "by the restore of a backup: check the policy, then resume it"
+
+// AwaitRestore waits until the first start after a restore has suspended all policies.
+func (s *Server) AwaitRestore(ctx context.Context) (err error) {
+	for err == nil && s.restoring.Load() {
+		err = wait.Sleep(ctx, 20*time.Millisecond)
+	}
+	return err
+}
 
 // loadRestored notices that the state directory comes from a backup.
 func (o *owner) loadRestored(ctx context.Context) error {
@@ -19,12 +31,19 @@ func (o *owner) loadRestored(ctx context.Context) error {
 	if o.restored = mark.At; err != nil || o.restored.IsZero() {
 		return err
 	}
-	err = o.server.recorder.Record(ctx, audit.Entry{Who: audit.ServerActor(), What: "server.restore", Outcome: audit.Done, Key: "restore/" + o.restored.Format(time.RFC3339Nano),
-		Reason: "the state was restored from a backup at " + humanize.Time(o.restored.UTC()) + "; its stored policies are suspended, and its running rollouts are paused"})
-	if err != nil || !mark.RevokeCredentials {
-		return err
+	why := "the state was restored from a backup at " + humanize.Time(o.restored.UTC())
+	if !mark.NoSuspend {
+		why += "; its stored policies are suspended, and its running rollouts are paused"
 	}
-	return o.server.revokeCredentials(ctx, mark.At)
+	err = o.server.recorder.Record(ctx, audit.Entry{Who: audit.ServerActor(), What: "server.restore", Outcome: audit.Done, Key: "restore/" + o.restored.Format(time.RFC3339Nano), Reason: why})
+	if err == nil && mark.RevokeCredentials {
+		err = o.server.revokeCredentials(ctx, mark.At)
+	}
+	o.server.restoring.Store(err == nil)
+	if err == nil && mark.NoSuspend {
+		o.endRestore()
+	}
+	return err
 }
 
 // revokeCredentials revokes the API keys and join tokens that were created before a time.
@@ -63,13 +82,18 @@ func (o *owner) suspendRestored(now time.Time) state.Record {
 		if p := o.state.Standing[name]; p.Suspended == "" && p.Handled.Before(o.restored) {
 			rec := o.state.NextRecord(now)
 			rec.Command = &state.Command{Verb: state.Policy, Standing: &state.PolicyChange{Name: name, Kind: state.PolicySuspend, At: o.server.clock.Wall().UTC(),
-				Reason: "by the restore of a backup: check the policy, then resume it"}}
+				Reason: SuspendedByRestore}}
 			return rec
 		}
 	}
+	o.endRestore()
+	return state.Record{}
+}
+
+func (o *owner) endRestore() {
 	o.restored = time.Time{}
+	o.server.restoring.Store(false)
 	if err := o.server.dir.ClearRestored(); err != nil {
 		o.log.Warn("cannot remove the mark of the restore from the state directory", "err", err)
 	}
-	return state.Record{}
 }

@@ -140,6 +140,8 @@ type Server struct {
 	ready  chan struct{}     // closed once hosts are answered
 	ending chan error        // see Ending
 	ended  chan struct{}     // closed when Run begins to end
+
+	restoring atomic.Bool // see AwaitRestore
 }
 
 // Open opens a standalone server: it makes the state directory ready, starts the embedded

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,6 +28,27 @@ func (c *comparison) noteResult(from source, r api.Rollout) {
 	c.note(factResult, "end of "+r.ID, from, moment(r.Finished, 0, 0))
 }
 
+func (c *comparison) noteFrozen(from source, r api.Rollout) {
+	if r.Result != nil {
+		c.note(factResult, "frozen result of "+r.ID, from, text(fmt.Sprint(*r.Result)))
+	}
+}
+
+// expectedAfter returns what a rollout must show now, given how it was first seen finished. It may differ
+// from its result only by a pause or an abort, or by being complete once no host lacks the change.
+func expectedAfter(first, now api.Rollout) api.Rollout {
+	x := first.Result
+	if x == nil || undone(first) {
+		return first
+	}
+	first.State, first.Have, first.Hosts = cmp.Or(now.Halted, x.State), x.Have, x.Hosts
+	covered := now.Coverage == nil || len(now.Coverage.Lacks) == 0
+	if first.State == api.RolloutIncomplete && now.State == api.RolloutComplete && covered {
+		first.State, first.Have, first.Hosts = now.State, now.Hosts, now.Hosts
+	}
+	return first
+}
+
 func undone(r api.Rollout) bool {
 	return r.State == api.RolloutReverting || r.State == api.RolloutReverted
 }
@@ -40,11 +62,14 @@ func (c *comparison) compareResults(results map[string]api.Rollout) {
 			delete(results, r.ID)
 			known = false
 		}
-		if known {
-			c.noteResult(fromEarlier, first)
-		} else if r.Ended {
+		switch {
+		case known:
+			c.noteFrozen(fromEarlier, first)
+			c.noteFrozen(fromAPI, r)
+			c.noteResult(fromEarlier, expectedAfter(first, r))
+		case r.Ended:
 			results[r.ID] = r
-		} else {
+		default:
 			continue
 		}
 		c.noteResult(fromAPI, r)

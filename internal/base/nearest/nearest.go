@@ -21,6 +21,9 @@ func DidYouMean(word string, known []string) string {
 	return fmt.Sprintf("did you mean %s?", best)
 }
 
+// OneSlip reports whether two words differ by at most one added, missing, changed or swapped letter.
+func OneSlip(a, b string) bool { return slips(a, b, 1) <= 1 }
+
 // maxWord bounds the words that are compared.
 const maxWord = 128
 

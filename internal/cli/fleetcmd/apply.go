@@ -29,6 +29,7 @@ stored, and running the command again stores the rest.
 A policy with "schedule" runs on that schedule. One without runs once for each
 change of its content. Applying the same content again does nothing, so the
 command is safe to repeat from CI. Comments and layout do not count as a change.
+A policy that "afloat backup restore" suspended is resumed, changed or not.
 
 A change does not affect rollouts that have started. Add --stop-rollouts to abort
 those of each policy that changes.
@@ -139,6 +140,9 @@ func appliedText(results []api.AppliedPolicy) string {
 		note := " (dry run)"
 		if r.Stored != nil {
 			note = "; " + nextRun(*r.Stored)
+		}
+		if r.Resumed {
+			note = ", and resumed after the restore" + note
 		}
 		fmt.Fprintf(&b, "policy %s %s%s\n", r.Name, r.Result, note)
 		for _, w := range r.Warnings {

@@ -210,9 +210,10 @@ stop rule that held or ended the rollout.
 --verbose shortens nothing, and adds the gate's findings, the frozen package
 versions and a table of hosts.
 
-A finished rollout keeps the counts that it ended with. Coverage says which hosts
-have its change now. An aborted or reverted rollout lists up to 1,000 of the hosts
-that it never started.
+A finished rollout keeps the counts that it ended with, except that an incomplete
+one becomes complete once all its hosts have the change. Coverage says which hosts
+have it now. An aborted or reverted rollout lists up to 1,000 of the hosts that it
+never started.
 
 The exit code is 3 if the rollout has ended in any state but complete.`,
 		Example: `  afloat rollout status r1

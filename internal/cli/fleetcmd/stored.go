@@ -149,6 +149,8 @@ func nextRun(p api.StoredPolicy) string {
 	switch {
 	case p.State == api.PolicySuspended:
 		return "it is suspended"
+	case p.Code == string(reason.InvalidPolicy):
+		return "it runs once it is corrected"
 	case p.Queued:
 		return "a run is queued"
 	case !p.Next.IsZero():

@@ -212,8 +212,9 @@ that started after the backup, and hosts keep their changes.
 
 API keys, join tokens and hosts that were revoked after the backup are valid
 again. The command lists what is valid. Stored policies start suspended, and
-running rollouts start paused. Complete rollouts still serve hosts that lack
-their change, unless you add --stopped.`,
+running rollouts start paused, unless you add --no-suspend. "afloat apply" resumes
+the policies that it names. Complete rollouts still serve hosts that lack their
+change, unless you add --stopped.`,
 		Example: `  afloat backup restore --key operator --dry-run afloat.backup
   afloat backup restore --key operator --state /var/lib/afloat-server --stopped afloat.backup`,
 		RunE: func(cmd *cobra.Command, args []string) error {

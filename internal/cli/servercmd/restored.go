@@ -18,17 +18,18 @@ import (
 )
 
 // restoreOptions are the flags of "afloat backup restore" that help to review a backup.
-type restoreOptions struct{ dryRun, stopped, revoke bool }
+type restoreOptions struct{ dryRun, stopped, revoke, noSuspend bool }
 
 func (o *restoreOptions) addFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "list what the backup makes valid again, and restore nothing")
 	cmd.Flags().BoolVar(&o.stopped, "stopped", false, `start the server with an emergency stop, until "afloat resume --all"`)
+	cmd.Flags().BoolVar(&o.noSuspend, "no-suspend", false, "suspend no policy and pause no rollout")
 	cmd.Flags().BoolVar(&o.revoke, "revoke-credentials", false, "revoke all API keys and join tokens before the server answers requests")
 }
 
 // mark leaves the instructions for the server's first start in a restored state directory.
 func (o restoreOptions) mark(dir *os.Root) error {
-	if err := statedir.MarkRestored(dir, statedir.Restore{At: time.Now(), RevokeCredentials: o.revoke}); err != nil || !o.stopped {
+	if err := statedir.MarkRestored(dir, statedir.Restore{At: time.Now(), RevokeCredentials: o.revoke, NoSuspend: o.noSuspend}); err != nil || !o.stopped {
 		return err
 	}
 	stop := cluster.Open(dir)
@@ -70,6 +71,10 @@ func (o restoreOptions) run(cmd *cobra.Command, state, key, file string) (err er
 	if o.revoke {
 		contents.RevokedKeys, contents.RevokedTokens, contents.Keys, contents.Tokens = contents.Keys, contents.Tokens, nil, nil
 	}
+	if o.noSuspend {
+		contents.ActivePolicies, contents.Policies = contents.Policies, nil
+		contents.Active, contents.Paused = append(contents.Active, contents.Paused...), nil
+	}
 	doc.Contents = &contents
 	return output.Printf(cmd, doc, "%s%s", text, o.describe(contents))
 }
@@ -101,13 +106,14 @@ func (o restoreOptions) describe(c backup.Contents) string {
 		b.WriteString("\nThese are revoked when the server starts:\n")
 		credentials(c.RevokedKeys, c.RevokedTokens)
 	}
-	list(c.Policies, "These policies start suspended", `Check each with "afloat policy show NAME", then run "afloat policy resume NAME".`)
+	list(c.Policies, "These policies start suspended", `Check each with "afloat policy show NAME", then run "afloat policy resume NAME" or apply its file.`)
+	list(c.ActivePolicies, "These policies run again, even if they were deleted after the backup", `Check them with "afloat policy list".`)
 	list(c.Paused, "These rollouts were running, and start paused", `Check each with "afloat rollout status ID", then run "afloat rollout resume ID".`)
 	next := "To review them first, restore with --stopped."
 	if o.stopped {
 		next = "Abort or revert those that should not."
 	}
-	list(c.Active, "These rollouts are complete or reverting, and may still change hosts", next)
+	list(c.Active, "These rollouts may still change hosts", next)
 	list(c.Acceptances, "These accepted needs are in force", `Check them with "afloat need accepted".`)
 	if o.stopped {
 		b.WriteString("\nThe server starts with an emergency stop. After your review, run \"afloat resume --all\".\n")

@@ -28,7 +28,7 @@ func (st *Status) showResult(r *rollout.Rollout) bool {
 		wave.Goal, wave.Hosts = w.Goal, w.Hosts
 		st.Waves = append(st.Waves, wave)
 	}
-	if st.State() == x.State && x.State != rollout.State(rollout.PhaseAborted) && x.State != rollout.State(rollout.PhaseReverted) {
+	if x.State != rollout.State(rollout.PhaseAborted) && x.State != rollout.State(rollout.PhaseReverted) {
 		if st.Halted() {
 			st.HaltReason = st.Reason
 		}
@@ -39,10 +39,13 @@ func (st *Status) showResult(r *rollout.Rollout) bool {
 	return true
 }
 
-// State returns the state to display. A finished rollout keeps that of its result, also when it is
-// paused, aborted or superseded. Only a revert, which has a result of its own, shows in its place.
+// State returns the state to display. A finished rollout has that of its result, also when it is
+// superseded, unless late hosts have completed it, or it was paused, aborted or reverted afterwards.
 func (st Status) State() rollout.State {
 	switch {
+	case st.Halted():
+	case st.CaughtUp:
+		return rollout.State(rollout.PhaseComplete)
 	case st.Result != nil && st.Phase != rollout.PhaseReverting && st.Phase != rollout.PhaseReverted:
 		return st.Result.State
 	case st.Phase.Open() && st.Hold != "":
@@ -55,7 +58,8 @@ func (st Status) State() rollout.State {
 
 // Halted reports whether a pause or an abort keeps a finished rollout from taking late hosts.
 func (st Status) Halted() bool {
-	return (st.Phase == rollout.PhasePaused || st.Phase == rollout.PhaseAborted) && !st.Superseded && st.State() != rollout.State(st.Phase)
+	stopped := st.Phase == rollout.PhasePaused || st.Phase == rollout.PhaseAborted
+	return stopped && !st.Superseded && st.Result != nil && st.Result.State != rollout.State(st.Phase)
 }
 
 // Ended reports whether there is nothing left to wait for. A finished rollout still takes late hosts.

@@ -44,6 +44,8 @@ type Status struct {
 	// Tally, Waves and Finished are those of the later one.
 	Result *rollout.Result `json:"result,omitempty"`
 	Revert *rollout.Result `json:"revert,omitempty"`
+	// CaughtUp is set if Result is incomplete, but all hosts have the change by now. Tally and Waves then count them.
+	CaughtUp bool `json:"caught_up,omitempty"`
 	// Superseded is set if a newer rollout has ended this one.
 	Superseded bool `json:"superseded,omitempty"`
 	// HaltReason is the reason of the pause or abort while Halted is true. Reason is then that of the result.
@@ -144,6 +146,7 @@ func StatusOf(s *state.State, v *index.View, id string, now time.Time) (Status, 
 	st.Selected, st.Unbound, st.Care = p.Selected(), t.Index.Unbound(p), gate.Care(r.Policy, p.Selected())
 	if finished {
 		st.Coverage = new(tally.CoverageOf(t, r))
+		st.catchUp(t, r)
 	} else if st.Tally, st.Waves = tally.Of(t, r), wavesOf(r, p.Goal); r.Phase == rollout.PhaseComplete {
 		st.Reason = "" // the record has how it was when the last wave ended
 	}

@@ -29,6 +29,8 @@ type Contents struct {
 	RevokedTokens []Credential `json:"revoked_tokens,omitempty"`
 	Hosts         int          `json:"hosts,omitempty"`
 	Policies      []string     `json:"suspended_policies,omitempty"`
+	// ActivePolicies take the place of Policies if the restore suspends nothing.
+	ActivePolicies []string `json:"active_policies,omitempty"`
 	// Paused are the rollouts that the restore pauses. Active are the others that may change hosts.
 	Paused      []string `json:"paused_rollouts,omitempty"`
 	Active      []string `json:"active_rollouts,omitempty"`

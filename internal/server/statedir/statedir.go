@@ -202,6 +202,8 @@ type Restore struct {
 	At time.Time `json:"at"`
 	// RevokeCredentials makes the server revoke the API keys and join tokens of the backup.
 	RevokeCredentials bool `json:"revoke_credentials,omitempty"`
+	// NoSuspend lets its policies and rollouts continue.
+	NoSuspend bool `json:"no_suspend,omitempty"`
 }
 
 // MarkRestored records that a state directory was restored from a backup.

@@ -42,7 +42,7 @@ func CoverageNote(c api.RolloutCoverage) string {
 	return notes(note{c.Newer, "by a newer change"}, note{c.Offline, "offline"}, note{c.Hosts - c.Covered - c.Offline, "without the change"})
 }
 
-// EarlierResult describes the result of a rollout that was reverted after it had
+// EarlierResult describes the result of a rollout whose state has changed since it
 // finished. It returns "" for other rollouts.
 func EarlierResult(r api.Rollout) string {
 	x := r.Result

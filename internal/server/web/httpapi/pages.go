@@ -36,6 +36,9 @@ func (o *API) ControlPolicy(r *http.Request, who audit.Actor, kind state.Kind, r
 	if err == nil {
 		err = o.WithinPolicy(r, p.Policy)
 	}
+	if err == nil && kind == state.PolicyRun {
+		err = checkRunnable(p)
+	}
 	if err == nil {
 		_, err = o.server.Command(r.Context(), who, state.Command{Verb: state.Policy, Reason: req.Reason, Standing: &state.PolicyChange{Name: req.ID, Kind: kind}})
 	}

@@ -7,9 +7,12 @@ import (
 	"maps"
 	"net/url"
 	"path"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/afloat-project/afloat/internal/base/nearest"
 )
 
 // queryParameters returns the query parameters of each route pattern, from the OpenAPI document.
@@ -46,8 +49,8 @@ var queryParameters = sync.OnceValues(func() (map[string][]string, error) {
 	return known, nil
 })
 
-// checkQuery refuses a query that is malformed or has a parameter that the route does not know.
-// Ignoring either would answer another question: a dropped selector selects every host.
+// checkQuery refuses a malformed query, and a parameter that was probably meant to have an effect:
+// a dropped selector selects every host. Other unknown parameters are ignored.
 func (r route) checkQuery(raw string) error {
 	query, err := url.ParseQuery(raw)
 	if err != nil {
@@ -55,16 +58,49 @@ func (r route) checkQuery(raw string) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		all, err := queryParameters()
-		switch known := all[r.pattern]; {
-		case err != nil:
+		if err != nil {
 			return err
-		case len(known) == 0:
-			return BadRequest(fmt.Errorf("unknown query parameter %.40q: this route takes none", name))
-		case !slices.Contains(known, name):
-			return BadRequest(fmt.Errorf("unknown query parameter %.40q: this route takes %s", name, strings.Join(known, ", ")))
-		case name == "select" && len(query[name]) > 1:
-			return BadRequest(errors.New(`query parameter "select" is repeated: give one selector, with commas between its terms`))
+		}
+		known := all[r.pattern]
+		if slices.Contains(known, name) {
+			if name == "select" && len(slices.Compact(query[name])) > 1 {
+				return BadRequest(errors.New(`query parameter "select" is repeated: give one selector, with commas between its terms`))
+			}
+			continue
+		}
+		if hint := nearMiss(name, known); hint != "" {
+			return BadRequest(fmt.Errorf("unknown query parameter %.40q: %s", name, hint))
+		}
+		if hint := nearMiss(name, r.bodyFields()); hint != "" {
+			return BadRequest(fmt.Errorf("unknown query parameter %.40q: %s That is a field of the JSON body", name, hint))
 		}
 	}
 	return nil
+}
+
+// nearMiss returns a hint if name is a known one with a typing error, in another case or with a short ending.
+func nearMiss(name string, known []string) string {
+	const shortestMistyped, longestEnding = 4, 3
+	name = strings.ToLower(name)
+	for _, k := range known {
+		mistyped := len(k) >= shortestMistyped && nearest.OneSlip(name, k)
+		extended := strings.HasPrefix(name, k) && len(name)-len(k) <= min(longestEnding, len(k)/2)
+		if mistyped || extended {
+			return "did you mean " + k + "?"
+		}
+	}
+	return ""
+}
+
+// bodyFields returns the names of the fields of the route's JSON body.
+func (r route) bodyFields() (names []string) {
+	if r.request == nil || r.request.Kind() != reflect.Struct {
+		return nil
+	}
+	for _, field := range reflect.VisibleFields(r.request) {
+		if name, _, _ := strings.Cut(field.Tag.Get("json"), ","); name != "" && name != "-" {
+			names = append(names, name)
+		}
+	}
+	return names
 }

@@ -1,6 +1,9 @@
 package httpapi
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 func TestUnknownQueryParameters(t *testing.T) {
 	for _, c := range []struct {
@@ -15,8 +18,19 @@ func TestUnknownQueryParameters(t *testing.T) {
 		{"GET /v1/report", "deadline=high%3D7d&deadline=low%3D9d", true},
 		{"GET /v1/report", "mnth=last", false},
 		{"POST /v1/policies", "dry_run=true", false},
+		{"POST /v1/policies", "dryRun=true", false},
+		{"POST /v1/policies", "pretty", true},
+		{"GET /v1/hosts", "_=1700000000&t=1&client=ci", true},
+		{"GET /v1/hosts", "select=a%3Db&select=a%3Db", true},
+		{"GET /v1/hosts", "Select=a%3Db", false},
+		{"GET /v1/hosts", "select[]=a%3Db", false},
+		{"GET /v1/status", "pretty", true},
+		{"GET /v1/updates", "format=json", true},
+		{"GET /v1/report", "nonce=1&cb=2", true},
 	} {
-		if err := (route{pattern: c.pattern}).checkQuery(c.query); (err == nil) != c.known {
+		routes := new(API).routes()
+		at := slices.IndexFunc(routes, func(r route) bool { return r.pattern == c.pattern })
+		if err := routes[at].checkQuery(c.query); (err == nil) != c.known {
 			t.Errorf("%s?%s: %v", c.pattern, c.query, err)
 		}
 	}

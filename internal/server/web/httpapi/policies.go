@@ -74,6 +74,8 @@ func describePolicy(name string, p state.StoredPolicy, active bool) api.StoredPo
 		if !p.Owed.IsZero() && !p.Owed.After(p.Handled) {
 			out.AwaitsProof = parsed.Packages.From
 		}
+	} else if outline, err := policy.Outline([]byte(p.Text)); err == nil {
+		out.Target, out.Schedule = outline.Target.String(), outline.Schedule.String()
 	}
 	switch {
 	case p.Suspended != "":
@@ -125,11 +127,11 @@ func (o *API) withinFollowers(r *http.Request, name string) error {
 // storePolicy needs o.editing to be locked.
 func (o *API) storePolicy(r *http.Request, who audit.Actor, req api.ApplyPolicyRequest) (api.AppliedPolicy, error) {
 	req.Policy = policy.Respell(req.Policy)
-	p, err := command.ParseStored(req.Policy)
+	p, warnings, err := o.readApplied(r, req.Policy)
 	if err != nil {
-		return api.AppliedPolicy{}, &server.RefusedError{Code: reason.InvalidPolicy, Reason: err.Error()}
+		return api.AppliedPolicy{}, err
 	}
-	out := api.AppliedPolicy{Name: p.Name, Result: "changed", Warnings: p.Warnings(o.server.WallTime())}
+	out := api.AppliedPolicy{Name: p.Name, Result: "changed", Warnings: warnings}
 	old, err := o.policyNamed(r, p.Name)
 	switch {
 	case isNotFound(err):
@@ -157,10 +159,7 @@ func (o *API) storePolicy(r *http.Request, who audit.Actor, req api.ApplyPolicyR
 			return out, err
 		}
 	}
-	if req.DryRun {
-		return out, nil
-	}
-	if out.Result != "unchanged" {
+	if out.Result != "unchanged" && !req.DryRun {
 		change := state.PolicyChange{Name: p.Name, Kind: state.PolicyApply, Text: req.Policy, Limited: limit(r) != "", Due: p.Schedule.Once() || p.Schedule.Continuous()}
 		_, err = o.server.Command(r.Context(), who, state.Command{Verb: state.Policy, Standing: &change})
 		if refused, ok := errors.AsType[*server.RefusedError](err); ok && refused.Code == reason.NothingToDo { // another request was first
@@ -168,6 +167,9 @@ func (o *API) storePolicy(r *http.Request, who audit.Actor, req api.ApplyPolicyR
 		} else if err != nil {
 			return out, err
 		}
+	}
+	if err := o.resumeRestored(r, who, &out, req.DryRun); err != nil || req.DryRun {
+		return out, err
 	}
 	stored, err := o.policyNamed(r, p.Name)
 	out.Stored = &stored

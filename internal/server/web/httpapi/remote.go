@@ -106,6 +106,9 @@ func outside(why, hint string) error {
 // WithinPolicy refuses a policy that selects hosts outside the caller's scope.
 func (o *API) WithinPolicy(r *http.Request, text string) error {
 	p, err := policy.Parse(policy.WithWaves([]byte(text), func(fleet.Selector) int { return 1 }))
+	if err != nil { // an earlier release may have stored it
+		p, err = policy.Outline([]byte(text))
+	}
 	if err != nil {
 		return nil // starting it says what is wrong
 	}
