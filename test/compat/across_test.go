@@ -53,7 +53,10 @@ func (w *world) beginLivePatch(id string) (finish func()) {
 	w.until("the second wave of the live patch to soak", soaks)
 	return func() {
 		hosts[1].restart(w.server)
-		w.afloat("rollout", "promote", id, "--reason", "test")
+		w.until("the promotion to end the soak", func() bool {
+			_, _ = w.try("rollout", "promote", id, "--reason", "test") // repeated, because a soak from dafb397 restarts after the upgrade
+			return w.rollout(id).Ended
+		})
 		w.untilRollout(id, api.RolloutComplete)
 		for _, h := range hosts {
 			h.hasPatches(1)
