@@ -21,7 +21,7 @@ schedule: Tue 09:00
 unavailable: quorum
 `
 
-// fleetRestart knows nothing about the cluster. Its own limit lets one host start beside the stopped one.
+// fleetRestart knows nothing about the cluster.
 const fleetRestart = `name: %s
 target: {restart: etcd.service}
 waves: [{size: 100%%, soak: 1s}]
@@ -112,7 +112,7 @@ func (f *fleet) awaitRestart(hosts []*lab.Host, before []string) {
 		if !polltest.Within(3*time.Minute, time.Second, func() bool { return f.etcdRuns(hosts[i : i+1])[0] != before[i] }) {
 			f.Fatalf("%s has not restarted etcd:\n%s", h.Name, f.afloat("host", "explain", h.Name))
 		}
-		f.until(3*time.Minute, "phase idle", "host", "explain", h.Name)
+		f.until(3*time.Minute, "phase applied", "host", "explain", h.Name)
 	}
 }
 
