@@ -23,7 +23,6 @@ const (
 	changeBad      excuse = "bad-version"
 	changeReverted excuse = "operator-revert"
 	failedTogether excuse = "failed-together"
-	lostPower      excuse = "power-loss"
 	trialCutShort  excuse = "interrupted"
 	notYetMissed   excuse = "not-yet-missed"
 	singleWitness  excuse = "single-witness"
@@ -35,7 +34,7 @@ const (
 
 // excuses lists them all. testing.md defines each, and the runner prints how often it was needed.
 var excuses = []excuse{hostFault, budgetUsed, quorumUsed, inFreeze, serverDown, changePaused, changeHeld, changeBad, changeReverted,
-	failedTogether, lostPower, trialCutShort, notYetMissed, singleWitness, ambiguous, retrying, lateHost, rebootDebt}
+	failedTogether, trialCutShort, notYetMissed, singleWitness, ambiguous, retrying, lateHost, rebootDebt}
 
 func (a *auditor) grant(e excuse) { a.counts.excused[e]++ }
 

@@ -48,7 +48,7 @@ const (
 	runTakes = day
 	// canaries are the host that finds a bad version, and the one that confirms it.
 	canaries = 2
-	// provenAfter is how long a version must have run on some host until a crash says nothing against it.
+	// provenAfter is how long a version must have run on a host until a failed check says nothing against it.
 	provenAfter = 2 * day
 )
 
@@ -59,7 +59,6 @@ type auditor struct {
 	policies   []*standingPolicy
 	truth      []*hostTruth // in the order of hosts
 	releases   map[packages.Release]*releaseTruth
-	lastCrash  time.Time       // when a host last lost power
 	lostIn     map[string]bool // the rollouts that a host belonged to while it had vanished
 	unhealthy  time.Time       // when the fleet was last seen with a fault
 	nextStatus time.Time
@@ -316,15 +315,12 @@ func (t *hostTruth) interrupted(release packages.Release) bool {
 // checkLoss judges an undo. A host may give up what it has never run in good health.
 func (a *auditor) checkLoss(c sim.PackageChange) {
 	name, t, release := a.hosts[c.Host].name, a.truth[c.Host], packages.ReleaseOf(c.Name, c.From)
-	first := a.releases[release].first
 	switch {
 	case t.orders[release] == c.Order, a.repository.Defective(name, c.Name, c.From):
 	case !a.revertedAt[c.Rollout].IsZero() || a.reverted[partVersion{partPackages, c.Name, c.From}]:
 		a.grant(changeReverted)
 	case a.guilty[c.Rollout], !t.broke.Before(t.since[c.Name]) && t.broke.Sub(t.since[c.Name]) < provenAfter:
 		a.grant(failedTogether)
-	case a.lastCrash.After(first) && a.lastCrash.Sub(first) < provenAfter:
-		a.grant(lostPower)
 	default:
 		a.violated(kept, "%s lost the good %s", name, release)
 	}
@@ -359,9 +355,7 @@ func (a *auditor) noteNeeds(i int) {
 
 // wentDown notes the end of a host's boot. An orderly shutdown excuses nothing.
 func (a *auditor) wentDown(i int, orderly bool) {
-	if a.truth[i].vanished = !orderly; !orderly {
-		a.lastCrash = a.now()
-	}
+	a.truth[i].vanished = !orderly
 }
 
 func (p *standingPolicy) updatesPackages() bool { return p.Target.Action == policy.Packages }

@@ -41,6 +41,11 @@ func (a *auditor) clusters() (all []cluster) {
 // isDown reports whether a host is offline without an order.
 func (a *auditor) isDown(i int) bool { return !a.agents.Online(i) && !a.agents.State(i).Disrupted }
 
+// isMissed reports whether a host has been down for longer than a crash takes, so that the server must know.
+func (a *auditor) isMissed(i int) bool {
+	return a.isDown(i) && a.now().Sub(a.hosts[i].seen) >= missedAfter
+}
+
 // checkQuorum judges a host that has just left service because of an order.
 func (a *auditor) checkQuorum(host int) {
 	for _, c := range a.clusters() {
@@ -50,7 +55,7 @@ func (a *auditor) checkQuorum(host int) {
 		out, unnoticed := 0, 0
 		for _, i := range c.members {
 			switch {
-			case a.isDown(i) && a.now().Sub(a.hosts[i].seen) < missedAfter:
+			case a.isDown(i) && !a.isMissed(i):
 				unnoticed++
 			case a.isDown(i) || a.agents.State(i).Disrupted:
 				out++
@@ -87,7 +92,7 @@ func (a *auditor) noteLimits() {
 		}
 	}
 	for _, c := range a.clusters() {
-		if up := slices.DeleteFunc(slices.Clone(c.members), a.isDown); len(c.members)-len(up) >= c.spare {
+		if up := slices.DeleteFunc(slices.Clone(c.members), a.isMissed); len(c.members)-len(up) >= c.spare {
 			for _, i := range up {
 				a.truth[i].guarded = delay{now, quorumUsed}
 			}
@@ -102,7 +107,7 @@ func (a *auditor) room(p *standingPolicy) int {
 		if h.removed || !p.Select.Matches(h.labels) {
 			continue
 		}
-		if total++; h.ephemeral == 0 && a.isDown(i) {
+		if total++; h.ephemeral == 0 && a.isMissed(i) {
 			out++
 		}
 	}

@@ -143,13 +143,17 @@ func (a *auditor) delivered(d delivery) {
 		return
 	}
 	a.guilty[d.rollout] = true
-	o := a.outbreak(d.partVersion)
+	o := a.outbreak(d.partVersion, d.host)
 	if o.reached++; len(o.hosts) > 0 && o.reached > canaries && a.now().Sub(later(o.first, a.serverStarted)) > stopsWithin {
 		a.violated(stopped, "rollout %s gave %s to %s, although it has crashed hosts since %s", d.rollout, d.partVersion, a.hosts[d.host].name, o.first.Format(time.Stamp))
 	}
 }
 
-func (a *auditor) outbreak(v partVersion) *outbreak {
+// outbreak returns that of a version on a host. A vendor's level is another patch for each kernel.
+func (a *auditor) outbreak(v partVersion, host int) *outbreak {
+	if v.part == sim.PartVendor {
+		v.name = a.truth[host].kernel
+	}
 	if a.outbreaks[v] == nil {
 		a.outbreaks[v] = &outbreak{}
 	}
@@ -157,7 +161,7 @@ func (a *auditor) outbreak(v partVersion) *outbreak {
 }
 
 func (a *auditor) noteCrash(i int, v partVersion) {
-	o := a.outbreak(v)
+	o := a.outbreak(v, i)
 	if len(o.hosts) == 0 {
 		o.first = a.now()
 		a.counts.outbreaks++
@@ -185,6 +189,7 @@ func (a *auditor) otherSuspects(i int) (ids []string) {
 // tied reports whether a rollout is a suspect for the crashes of another one that has not been reverted.
 func (a *auditor) tied(id string) bool {
 	for v, o := range a.outbreaks {
+		v.name = "" // see outbreak
 		undecided := func(r api.Rollout) bool { return slices.Contains(a.brought[r.ID], v) && !goesBack(r) }
 		if slices.Contains(o.suspects, id) && slices.ContainsFunc(a.rollouts, undecided) {
 			return true
@@ -197,14 +202,15 @@ func (a *auditor) tied(id string) bool {
 func (a *auditor) checkCrashes() {
 	for i, t := range a.truth {
 		v, crashing := a.crashingOn(i)
-		if !crashing || a.isDown(i) || len(a.outbreak(v).hosts) == 0 {
+		if !crashing || a.isDown(i) || len(a.outbreak(v, i).hosts) == 0 {
 			continue
 		}
-		o, delays := a.outbreak(v), []delay{t.guarded, {t.lastDown, hostFault}}
+		o, delays := a.outbreak(v, i), []delay{t.guarded, {t.lastDown, hostFault}}
 		for _, p := range a.policies {
 			delays = append(delays, p.forbidden)
 		}
-		if len(o.hosts) == 1 && o.reached > 1 {
+		reverts := slices.ContainsFunc(a.rollouts, func(r api.Rollout) bool { return t.rollouts[r.ID] && a.guilty[r.ID] && r.State == api.RolloutReverting })
+		if len(o.hosts) == 1 && o.reached > 1 && !reverts {
 			a.grant(singleWitness)
 		} else if slices.ContainsFunc(o.suspects, func(id string) bool { return a.stopExcuse(a.rollout(id)) != "" }) {
 			a.grant(ambiguous)

@@ -50,7 +50,7 @@ func (a *auditor) noteFaults(i int) {
 			t.faulty, a.unhealthy = now, now
 		}
 	}
-	if note(offline, a.isDown(i)); a.isDown(i) {
+	if note(offline, a.isDown(i)); a.isMissed(i) {
 		t.lastDown = now
 	}
 	if t.vanished && a.isDown(i) {
@@ -111,8 +111,11 @@ func (a *auditor) checkStatus(ctx context.Context) error {
 // retries reports whether a recent package run has yet to try a host again, or is trying it just now.
 func (a *auditor) retries(i int) bool {
 	return a.hosts[i].ordered.Equal(a.now()) || slices.ContainsFunc(a.rollouts, func(r api.Rollout) bool {
-		p, pending := a.policy(r.Name), r.State == api.RolloutRunning && !a.truth[i].rollouts[r.ID]
-		return pending && p != nil && p.updatesPackages() && p.Select.Matches(a.hosts[i].labels) && a.now().Sub(r.Started) < 2*runTakes
+		p := a.policy(r.Name)
+		goesOn := r.State == api.RolloutRunning && a.now().Sub(r.Started) < 2*runTakes
+		stands := a.stopExcuse(r) != "" && a.now().Sub(r.Started) < week
+		pending := (goesOn || stands) && !a.truth[i].rollouts[r.ID]
+		return pending && p != nil && p.updatesPackages() && p.Select.Matches(a.hosts[i].labels)
 	})
 }
 
