@@ -14,6 +14,10 @@ import (
 // clearOdds is how much likelier the same crashed hosts must be under one change than under the other.
 const clearOdds = 4
 
+// clearRatio is how many times as many hosts one change must have for that to count. Hosts crash in the
+// order of their waves, not at random, so a small difference must not add up over many crashes.
+const clearRatio = 1.5
+
 // doubted turns a revert for crashes into a hold if another change explains them as well.
 func (t *turn) doubted(r *rollout.Rollout, verdict gate.Verdict) gate.Verdict {
 	for i := range verdict.Findings {
@@ -58,6 +62,9 @@ func (t *turn) odds(r, other *rollout.Rollout) float64 {
 		return 1
 	}
 	all, ratio := 1.0, float64(t.reach(other))/float64(t.reach(r))
+	if max(ratio, 1/ratio) < clearRatio {
+		ratio = 1
+	}
 	for _, c := range r.Crashed[r.Pardoned:] {
 		if !slices.Contains(c.Suspects, other.ID) {
 			continue
@@ -105,6 +112,17 @@ func condemned(r *rollout.Rollout) bool {
 	return r != nil && (r.Phase == rollout.PhaseReverting || r.Phase == rollout.PhaseReverted)
 }
 
+// failedByCrashes reports whether hosts have given up a live patch, and all of them had crashed.
+func (t *turn) failedByCrashes(r *rollout.Rollout) bool {
+	failed := 0
+	for _, c := range r.Crashed[r.Pardoned:] {
+		if t.State.Decided(c.Host).In(r.ID).Phase == rollout.Failed {
+			failed++
+		}
+	}
+	return failed > 0 && failed == r.Count(rollout.Failed) && !r.Policy.Disrupts()
+}
+
 // clearSuspects pardons a rollout once another suspect of each of its crashes has been reverted.
 // If that was the wrong one, later crashes count against this rollout alone.
 func (t *turn) clearSuspects() {
@@ -113,7 +131,11 @@ func (t *turn) clearSuspects() {
 	}
 	for r := range t.faults.Each(t.State.Rollouts()) {
 		if !condemned(r) && len(r.Crashed) > r.Pardoned && !slices.ContainsFunc(r.Crashed[r.Pardoned:], unexplained) {
-			t.change(r, rollout.Change{Phase: r.Phase, OverriddenRules: []gate.Rule{gate.RuleCap, gate.RuleSignature}})
+			rules := []gate.Rule{gate.RuleCap, gate.RuleSignature}
+			if t.failedByCrashes(r) {
+				rules = append(rules, gate.RuleFailures)
+			}
+			t.change(r, rollout.Change{Phase: r.Phase, OverriddenRules: rules})
 		}
 	}
 }

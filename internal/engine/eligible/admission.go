@@ -151,6 +151,12 @@ func (e *Terms) dueRevert(h *state.Host, seen *inventory.HostStatus, task *Task)
 	if owner := e.s.Owner(h, task.part()); reverting(owner.Rollout) && e.s.Stands(h, owner, &seen.Report) {
 		return Blocked(KindBusy, "the host has reverted it", "has a change that rollout %s is reverting", owner.Rollout)
 	}
+	for p := range h.Places() { // what the gate has condemned may crash the host during any other action
+		condemned := p.Act.Part() != state.Part{} && reverting(p.Rollout) && e.s.Rollout(p.Rollout).StoppedBy != ""
+		if condemned && p.Act.Reversible() && e.Rollout.Policy.Urgency != policy.Emergency && e.s.Stands(h, p, &seen.Report) {
+			return Blocked(KindBusy, "the host has reverted it", "has a change that rollout %s is reverting", p.Rollout)
+		}
+	}
 	if task.set == nil {
 		return nil
 	}
@@ -166,6 +172,9 @@ func (e *Terms) dueRevert(h *state.Host, seen *inventory.HostStatus, task *Task)
 // leased returns a blocker if another rollout has the host's lease. An emergency cuts a soak short, but never an action.
 func (e *Terms) leased(h *state.Host, now time.Time) *Blocker {
 	lease := e.s.LeaseOf(h, now)
+	if lease.Holder == nil {
+		lease = e.s.InterruptedSoak(h, now)
+	}
 	cutsSoak := lease.Phase == rollout.Soaking && e.Rollout.Policy.Urgency == policy.Emergency
 	if lease.Holder == nil || cutsSoak {
 		return nil

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -64,6 +65,23 @@ func (s *State) CutSoak(h *Host) *rollout.Rollout {
 		return nil
 	}
 	return r
+}
+
+// InterruptedSoak returns the rest of a soak that an emergency has cut short, or a free lease.
+func (s *State) InterruptedSoak(h *Host, now time.Time) Lease {
+	if last := s.rollouts[h.Rollout]; last == nil || last.Policy.Urgency != policy.Emergency {
+		return Lease{}
+	}
+	for p := range h.Places() {
+		r := s.rollouts[p.Rollout]
+		if p.Leased || p.Phase != rollout.Soaking || r == nil || r.Phase.Ending() || r.Over(p.Wave) {
+			continue
+		}
+		if until := p.Since.Add(r.Policy.Waves[p.Wave].Soak); now.Before(until) {
+			return Lease{r, rollout.Soaking, until}
+		}
+	}
+	return Lease{}
 }
 
 // WentBack reports whether the host's last order was reverted, or failed in a rollout that has ended.

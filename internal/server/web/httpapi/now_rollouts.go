@@ -123,7 +123,8 @@ func (f Findings) revertStands(r api.Rollout, now time.Time) bool {
 	}
 	stored := slices.IndexFunc(f.Policies, func(p api.StoredPolicy) bool { return p.Name == r.Name })
 	for _, later := range f.Rollouts {
-		if f.Repaired[r.ID] && updatesPackages(later) && later.Finished.After(r.Finished) { // of any policy
+		follows := later.Started.After(r.Started) || later.Finished.After(r.Finished) // in any policy
+		if f.Repaired[r.ID] && updatesPackages(later) && follows {
 			return false
 		}
 		repeats := later.Started.After(r.Started) && (later.Name == r.Name || stored < 0 && later.Target == r.Target)
