@@ -93,7 +93,10 @@ func (h *Executor) lookAtPackages(ctx context.Context) bool {
 	if done := j.Update; done != nil && done.Nonce != u.tidied && done.Of.Kernel != "" && !done.Undo && p.Enabled &&
 		(done.Step == converge.StepDone || done.Step == converge.StepWatch && !j.Watching()) && converge.Mode(j.Desired, h.ceiling) == fleet.ModeAct {
 		u.tidied = done.Nonce
-		p.TidyKernels(j.Installed)
+		// Until the new kernel runs, the running one may still be reverted to the one before it.
+		if running, err := h.machine.Kernel(); err == nil && running.Release == done.Of.Kernel {
+			p.TidyKernels(j.Installed)
+		}
 	}
 	return p.Enabled
 }
