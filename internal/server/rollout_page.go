@@ -91,7 +91,7 @@ func (s *Server) PreviewCommand(ctx context.Context, who audit.Actor, c state.Co
 			if f.Blocks = explain.VersionNames(o.view.Inventory, blocks); len(f.Only) > 0 {
 				f.HaveOnly = state.NewConflicts(o.state, r, f.Only).Able(o.view.Hosts())
 			} else {
-				f.Overlap = tally.OverlapOf(o.state, o.view.Inventory, r)
+				f.Overlap, f.Replaced = tally.OverlapOf(o.state, o.view.Inventory, r), tally.Replaced(o.state, o.view.Inventory, r)
 			}
 		})
 		p := view.PreviewOf(api.RolloutVerb(c.Verb), f)

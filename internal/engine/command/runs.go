@@ -142,14 +142,38 @@ func (a *attempt) goesOnBeside(last *rollout.Rollout, t policy.Target) bool {
 	if !unfinished(last) {
 		return !a.progresses(last)
 	}
+	edited := last.Feed == nil && t != last.Policy.Target
 	// The next run would meet a hold again that is not about the change.
 	aboutChange := last.Phase == rollout.PhasePaused || last.TakenAny()
 	if rule := cmp.Or(last.Hold.Rule, last.StoppedBy); rule == gate.RuleApproval || rule == gate.RuleSecondPerson || rule == gate.RuleError {
 		aboutChange = false
 	}
-	newKernels := t.PerHost() && len(last.Booted) > 0 && t.Action == policy.Kernel
-	hasOtherVersions := t.Freezes() || t.Feed != "" || newKernels
-	return last.Stopped() && aboutChange && hasOtherVersions
+	switch {
+	case edited && a.parsed.Urgency == policy.Emergency:
+		return true
+	case !last.Stopped():
+		return false
+	case !aboutChange:
+		return t.Feed != "" && a.outranks(last)
+	}
+	return edited || t.Freezes() || t.Feed != "" || a.hasOtherKernels(last, t)
+}
+
+// hasOtherKernels reports whether the next run of a kernel or reboot policy may bring other kernels than a stopped one.
+// Reboots that are due for other reasons would go on too, so a reboot policy first waits for a day.
+func (a *attempt) hasOtherKernels(last *rollout.Rollout, t policy.Target) bool {
+	if t.Action != policy.Reboot {
+		return t.PerHost() && len(last.Booted) > 0
+	}
+	if t.Name != wire.Needed || !last.TakenAny() || a.now.Sub(last.StoppedAt) < afterNoEffect {
+		return false
+	}
+	for _, h := range a.v.ByID {
+		if k := h.Report.Pending.Kernel; k != "" && !slices.Contains(last.Booted, k) && a.parsed.Select.Matches(h.Labels) && !h.Offline(a.now) {
+			return true
+		}
+	}
+	return false
 }
 
 // waitsForStopped records that all the work there is belongs to a held or paused run.

@@ -139,7 +139,12 @@ func (a *attempt) startRemedy(run *policy.Run, last *rollout.Rollout, supersede 
 
 // overtakes reports whether the feed now has a fix that must not wait for a running rollout of less severe ones.
 func (a *attempt) overtakes(last *rollout.Rollout) bool {
-	if a.parsed.Target.Feed == "" || last.Feed == nil || last.Phase != rollout.PhaseRunning || last.Stopped() || a.v.FeedTrouble(a.parsed.Target.Feed, a.now) != "" {
+	return last.Phase == rollout.PhaseRunning && !last.Stopped() && a.outranks(last)
+}
+
+// outranks reports whether the feed has an urgent fix that is more severe than those of a run.
+func (a *attempt) outranks(last *rollout.Rollout) bool {
+	if a.parsed.Target.Feed == "" || last.Feed == nil || a.v.FeedTrouble(a.parsed.Target.Feed, a.now) != "" {
 		return false
 	}
 	severity := eligible.Of(a.s, a.v, a.parsed, a.now).Feed.Severity

@@ -28,7 +28,22 @@ func (t *turn) reclaim(r *rollout.Rollout, id fleet.HostID, h *state.Host) bool 
 		t.hosts++
 		t.rec.Reclaims = append(t.rec.Reclaims, state.Reclaim{Host: id, Rollout: r.ID, Act: *act})
 	}
-	return act != nil
+	return act != nil || t.returnsTo(r, h)
+}
+
+// returnsTo reports whether the revert of a later change may bring a host back to that of a reverting rollout.
+func (t *turn) returnsTo(r *rollout.Rollout, h *state.Host) bool {
+	own := h.In(r.ID)
+	if r.Phase != rollout.PhaseReverting || !own.Phase.Exposed() {
+		return false
+	}
+	for p := range h.Places() {
+		by, pending := t.State.Rollout(p.Rollout), p.Phase.Exposed() || p.Phase.Acting()
+		if pending && by != nil && by.Phase == rollout.PhaseReverting && t.State.Newer(by, r) && p.Act.Part().Same(own.Act.Part()) {
+			return true
+		}
+	}
+	return false
 }
 
 func (t *turn) revertsOtherFirst(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host) bool {

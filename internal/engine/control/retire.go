@@ -5,6 +5,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -97,9 +98,8 @@ func (t *turn) inUse() (rollouts map[string]bool, lives map[bundle.Digest]bool) 
 		}
 		rollouts[h.Rollout], lives[h.Live], lives[h.Prev] = true, true, true
 		for p := range h.Places() {
-			if !rollouts[p.Rollout] && p.Act != nil && t.State.Stands(h, p, &t.Index.Hosts[i].Status.Report) {
-				revertible := p.Act.Reversible() && t.Now.Before(state.KeptUntil(t.State.Rollout(p.Rollout)))
-				rollouts[p.Rollout] = revertible || p.Act.Part() != state.Part{}
+			if p.Act != nil && !rollouts[p.Rollout] && t.keepsRollout(&t.Index.Hosts[i], p) {
+				rollouts[p.Rollout] = true
 			}
 		}
 		for _, d := range h.Older {
@@ -110,6 +110,19 @@ func (t *turn) inUse() (rollouts map[string]bool, lives map[bundle.Digest]bool) 
 		}
 	}
 	return rollouts, lives
+}
+
+// keepsRollout reports whether the order of a place can still be reverted, owns a part, or is the way back of one.
+func (t *turn) keepsRollout(x *index.Host, p state.Place) bool {
+	r := t.State.Rollout(p.Rollout)
+	switch {
+	case r == nil || !p.Phase.Exposed():
+		return false
+	case p.Act.Reversible() && t.Now.Before(state.KeptUntil(r)):
+		return true
+	}
+	owner := t.State.Owner(x.Decided, p.Act.Part())
+	return owner.Act != nil && (owner.Act.Was == p.Act.Name || t.State.Stands(x.Decided, p, &x.Status.Report))
 }
 
 // outdated says that a newer rollout, which is settled itself, brings all hosts

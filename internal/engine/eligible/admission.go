@@ -16,12 +16,12 @@ import (
 func (e *Terms) admits(seen *inventory.HostStatus, task *Task, now time.Time) *Blocker {
 	h := e.s.Decided(seen.ID)
 	if h == nil {
-		return nil
+		return e.newerTarget(h, seen, task)
 	}
 	if b := e.hasChange(h, seen, task, now); b != nil {
 		return b
 	}
-	if b := e.newerTarget(h, task); b != nil {
+	if b := e.newerTarget(h, seen, task); b != nil {
 		return b
 	}
 	if b := e.dueRevert(h, seen, task); b != nil {
@@ -112,7 +112,16 @@ func (e *Terms) alreadyHas(task *Task, from string) *Blocker {
 }
 
 // newerTarget returns a blocker if a newer rollout has chosen the part of the target, or that of its fallback.
-func (e *Terms) newerTarget(h *state.Host, task *Task) *Blocker {
+func (e *Terms) newerTarget(h *state.Host, seen *inventory.HostStatus, task *Task) *Blocker {
+	for _, by := range e.newer {
+		sameVendor := by.Policy.Target.Action != policy.Vendor || by.Policy.Target.Name == e.Rollout.Policy.Target.Name
+		if sameVendor && by.Policy.Select.Matches(seen.Labels) {
+			return e.replacedBy(by.ID)
+		}
+	}
+	if h == nil {
+		return nil
+	}
 	r, part := e.Rollout, task.part()
 	if task.Does().Boots() && r.Policy.Target.Action == policy.Live {
 		part = state.KernelPart

@@ -1,7 +1,6 @@
 package eligible
 
 import (
-	"slices"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
@@ -34,7 +33,7 @@ func byReport(e *Terms, h *inventory.HostStatus, c *choice) *choice {
 	case !r.Pending.NeedsRestart():
 		c = has("no service needs a restart")
 	}
-	if b := e.stoppedKernel(h, c); b != nil {
+	if b := e.stoppedKernel(e.stoppedOn(h), c.Act().Name); b != nil {
 		return refusal(b)
 	}
 	// Otherwise the next update on any host would disrupt it at once, without waves or a schedule.
@@ -87,21 +86,6 @@ func (e *Terms) boot(r *wire.Report, release string) *choice {
 		return &choice{block: Blocked(KindBad, `you run "afloat bundle allow", or a newer kernel is installed`, "%s was reverted by rollout %s: %s", t, bad.Rollout, bad.Reason).since(bad.Rollout, bad.At)}
 	}
 	return bootKernel(e.Rollout, t, r.Kernel)
-}
-
-// stoppedKernel returns a blocker if a reboot would bring a host the kernel that a held or paused rollout keeps from it.
-func (e *Terms) stoppedKernel(h *inventory.HostStatus, c *choice) *Blocker {
-	if c.act == nil || e.Rollout.Policy.Urgency == policy.Emergency {
-		return nil
-	}
-	for _, r := range e.stopped {
-		if r.ID != e.Rollout.ID && slices.Contains(r.Booted, c.act.Name) && r.Policy.Select.Matches(h.Labels) {
-			b := Blocked(KindHold, "rollout "+r.ID+" continues, or a newer kernel is installed", "would boot kernel %s, whose rollout %s is held or paused", c.act.Name, r.ID)
-			b.StoppedBy = r.ID
-			return b
-		}
-	}
-	return nil
 }
 
 // rebootedSince reports whether any rollout has rebooted or replaced a host since a time. h may be nil.

@@ -28,7 +28,9 @@ type updateTerms struct {
 
 // updateKey is all that decides what a host gets, unless it has rejected updates.
 type updateKey struct {
-	list *packages.List
+	// stopped is the result of stoppedOn.
+	stopped string
+	list    *packages.List
 	// kernels: the host can boot a new kernel once, with a fallback.
 	kernels bool
 	// probe: the host is asked for the whole set if its list shows no need, because it has to test the set for later waves.
@@ -66,7 +68,7 @@ func updateHost(e *Terms, h *inventory.HostStatus, _ *choice) *choice {
 		}
 		return has("has the rollout's updates")
 	}
-	c := e.chooseFor(updateKey{l, r.Can(wire.ActionReboot) || !r.Can(wire.ActionPackages), e.probes(h), e.updateTerms().blocks.Local.ScopesOf(h.Labels)}, h.ID, decided)
+	c := e.chooseFor(updateKey{e.stoppedOn(h), l, r.Can(wire.ActionReboot) || !r.Can(wire.ActionPackages), e.probes(h), e.updateTerms().blocks.Local.ScopesOf(h.Labels)}, h.ID, decided)
 	switch {
 	case c.block != nil && c.block.Kind == KindHas && r.Updates.Error != "": // an outdated list does not show that the host needs nothing
 		return refusal(Blocked(KindAbility, "the host reaches its archives", "%s", state.Clip(r.Updates.Error, state.MaxClaim)).WithCode(r.Updates.Trouble()))
@@ -180,13 +182,13 @@ func (e *Terms) chooseUpdates(key updateKey, id fleet.HostID, h *state.Host) *ch
 	r, l := e.Rollout, key.list
 	chooser := e.updateTerms().choosers.On(l.Platform)
 	var why *Blocker // the first obstacle to an update that the host needs
-	kernels := e.kernelSources(key)
+	kernels, stopped := e.kernelSources(key), e.stoppedUpdates(key)
 	testedElsewhere := func(release packages.Release) bool {
 		c := e.s.CanaryFor(r, l.Platform, release)
 		return c != nil && (c.Host != id || c.Interrupted.IsZero())
 	}
 	allowed := func(x packages.Entry) bool {
-		b := cmp.Or(e.updateBlockedHere(key.scopes, x.Release), e.obstacle(l.Platform, x, h))
+		b := cmp.Or(e.updateBlockedHere(key.scopes, x.Release), e.obstacle(l.Platform, x, h), stopped[x.Release])
 		switch kernel := kernels[x.Release.Source()]; {
 		case b != nil:
 		case kernel != "":

@@ -136,6 +136,9 @@ func (x *holdings) kernelKey(id kernel.ID) string {
 func levelAppliedBy(s *state.State, h *state.Host, release, level string) *rollout.Rollout {
 	for _, a := range slices.Backward(h.Admissions()) {
 		if r := s.Rollout(a.Rollout); r != nil && r.Policy.Target.Action == policy.Vendor && r.Kernels[release] == level {
+			if act := h.In(r.ID).Act; r.Phase == rollout.PhaseReverted && act != nil && act.Reversible() && !act.WayBack {
+				return nil // the revert of a later level has brought it back
+			}
 			return r
 		}
 	}

@@ -85,6 +85,8 @@ func stalled(t *index.Moment, r *rollout.Rollout) Stall {
 			if unfit.Text == "" {
 				unfit = Stall{own.Code, fmt.Sprintf("no host of wave %s is eligible; %s: %s", r.Waves[w].Name, x.Status.Name, own.Reason)}
 			}
+		case limit != nil && limit.Policy != "" && r.Policy.Urgency == policy.Emergency && limit.Until.Sub(t.Now) > StalledAfter:
+			return Stall{limit.Code, "the emergency waits until " + humanize.Time(limit.Until.UTC()) + ": " + limit.Text}
 		case overloaded && limit == nil && place == plan.Fit:
 			return Stall{reason.LoadHigh, "its last window passed unused, probably because the load was too high or unknown then"}
 		case place == plan.LivenessUnknown || limit == nil || !needsOperator(limit, waited):

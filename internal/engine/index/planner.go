@@ -219,7 +219,7 @@ func (m *Index) entry(p *Planner, seen *inventory.HostStatus) plan.Host {
 
 // overtook decides plan.Host.Overtaken. It matters only for a live patch: see state.State.Taken.
 func (p *Planner) overtook(h *state.Host) bool {
-	if p.back || p.stage.pastItsWaves || p.Rollout.Policy.Target.Disrupts() {
+	if p.back || p.stage.pastItsWaves || !p.Rollout.Policy.Target.LivePatches() {
 		return false
 	}
 	place := h.In(p.Rollout.ID)

@@ -253,6 +253,9 @@ func (s *State) applyChange(c Change, rec Record) error {
 		if c.Phase == rollout.PhaseComplete && r.Phase != c.Phase && r.Policy.Target.PerHost() {
 			s.allowed++ // it takes no late hosts, so its plan is made anew
 		}
+		if c.Phase != r.Phase && standsFor(r) {
+			s.allowed++ // see NewerTargets
+		}
 		r.Freeze(c.Scope)
 		s.markBoot(r, c, rec)
 		if c.Phase.Ending() {

@@ -113,7 +113,9 @@ func (s *State) blockReverted(r *rollout.Rollout, bad Bad, judged bool, version 
 	kernelCrashed := judged && version >= partsVersion && slices.ContainsFunc(r.Crashed[r.Pardoned:], gate.Crash.Signed)
 	if code := kernelCode(r, suspects); kernelCrashed && len(code) > 0 {
 		suspects = code
-		s.blockImages(r, code, bad)
+	}
+	if version >= partsVersion {
+		s.blockImages(r, suspects, bad)
 	}
 	s.blockUpdates(suspects, bad)
 }
@@ -163,6 +165,10 @@ func (s *State) unblockUpdate(release packages.Release, at time.Time) {
 func (s *State) applyWithdrawal(r *rollout.Rollout, c Command, bad Bad) {
 	if s.disproveFor(r, c.Releases); !c.Few {
 		s.blockUpdates(c.Releases, bad)
+		if r.Origin != "" { // it started with partsVersion or later
+			s.blockImages(r, c.Releases, bad)
+		}
+
 	}
 	if r.Phase == rollout.PhaseReverting || r.Phase == rollout.PhaseReverted {
 		if !c.Few {

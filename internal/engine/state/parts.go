@@ -51,11 +51,16 @@ func (d *Act) Part() Part {
 }
 
 // unversioned returns "dm-acme" for "dm-acme-2.1-3". Only hosts know the real name of a module.
+// Names such as "nvme-10g" and "nls_iso8859_1" have no version.
 func unversioned(build string) string {
 	for {
 		i := strings.LastIndexAny(build, "-_")
-		version := strings.TrimPrefix(build[i+1:], "v")
-		if i <= 0 || version == "" || version[0] < '0' || version[0] > '9' {
+		version, marked := strings.CutPrefix(build[i+1:], "v")
+		major, _, dotted := strings.Cut(version, ".")
+		if i <= 0 || major == "" || strings.Trim(major, "0123456789") != "" {
+			return build
+		}
+		if build[i] == '_' && !marked && !dotted {
 			return build
 		}
 		build = build[:i]
@@ -129,6 +134,27 @@ func (s *State) NewerOwner(h *Host, part Part, r *rollout.Rollout) *rollout.Roll
 	return by
 }
 
+// standsFor reports whether a rollout names the version of a part for all of its hosts, late ones included.
+// A live patch does not, because it may have no bundle for a host's kernel.
+func standsFor(r *rollout.Rollout) bool {
+	t := r.Policy.Target
+	return t.Disrupts() && t.Lasts() && !r.PaysDebt() && PartOf(t) != Part{}
+}
+
+// NewerTargets returns the later, complete rollouts that have chosen the part of r for all hosts that they select.
+func (s *State) NewerTargets(r *rollout.Rollout) (newer []*rollout.Rollout) {
+	part, at := PartOf(r.Policy.Target), slices.Index(s.RolloutIDs, r.ID)
+	if at < 0 || !r.Policy.Target.Lasts() {
+		return nil
+	}
+	for _, id := range s.RolloutIDs[at+1:] {
+		if by := s.rollouts[id]; by.Phase == rollout.PhaseComplete && standsFor(by) && part.Same(PartOf(by.Policy.Target)) {
+			newer = append(newer, by)
+		}
+	}
+	return newer
+}
+
 // Replaced reports whether a later change has taken the place of what the host got in a rollout.
 func (s *State) Replaced(h *Host, p Place) bool {
 	if r := s.rollouts[p.Rollout]; r != nil && p.Act == nil && len(r.Bundles) > 0 {
@@ -149,6 +175,9 @@ func (s *State) Stands(h *Host, p Place, report *wire.Report) bool {
 	case r.Policy.Target.Action == policy.Vendor:
 		level, vendor := r.Kernels[report.Kernel.Release], report.Vendor.Value()
 		return p.Phase.Exposed() && level != "" && (vendor.Level == level || vendor.Error != "")
+	}
+	if last := h.LastOrder(p.Act.Part()); last != nil && last.Name != p.Act.Name { // a later change was reverted to another version
+		return false
 	}
 	return p.Phase.Exposed()
 }

@@ -21,6 +21,7 @@ func TestWhichTargetsShareAPart(t *testing.T) {
 		{module("dm_acme_v2", ""), module("dm_acme", ""), true},
 		{module("dm-acme-1", ""), module("dm-acme-fixed", "dm-acme-1"), true},
 		{module("dm-acme-2", "dm-acme-1"), module("dm-other-2", "dm-other-1"), false},
+		{module("nls_iso8859_1", ""), module("nls_iso8859_2", ""), false},
 		{module("8021q", ""), module("8139cp", ""), false},
 		{of(policy.Live, "a"), of(policy.Live, "b"), true},
 		{of(policy.Kernel, "6.1.70"), of(policy.Kernel, "installed"), true},

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -97,6 +98,10 @@ func (s *State) Taken(h *Host, r *rollout.Rollout) bool {
 	p := h.In(r.ID)
 	if p.Phase == rollout.Failed && !p.Leased && h.Acquits(r) {
 		return false
+	}
+	if r.Policy.Target.Action == policy.Vendor && !p.Leased && p.Phase.Exposed() && !h.Phase.Acting() {
+		reverted := h.latest(KernelPart, func(k Place) bool { return k.Phase == rollout.Reverted })
+		return !reverted.Since.After(p.Since) // it is back on the kernel that the level is for
 	}
 	if p.Leased || !p.Phase.Exposed() || r.Policy.Target.Disrupts() || p.Act != nil || h.Phase.Acting() {
 		return p.Admitted()

@@ -56,7 +56,7 @@ func KeptUntil(r *rollout.Rollout) time.Time { return WatchedUntil(r).Add(packag
 func RevertibleUntil(r *rollout.Rollout) time.Time { return r.WatchedUntil().Add(packagesKept) }
 
 // Successor returns the next run of a package rollout's policy that selects a host with these labels, or nil.
-// A run that was reverted does not count: hosts need what the one before it has proven.
+// A run that is held, paused or reverted does not count: hosts need what the one before it has proven.
 func (s *State) Successor(r *rollout.Rollout, labels fleet.Labels) *rollout.Rollout {
 	return s.successor(r, func(later *rollout.Rollout) bool { return later.Policy.Select.Matches(labels) })
 }
@@ -67,7 +67,7 @@ func (s *State) successor(r *rollout.Rollout, fits func(*rollout.Rollout) bool) 
 		return nil
 	}
 	for _, id := range s.RolloutIDs[at+1:] {
-		if later := s.rollouts[id]; later.Continues(r) && later.Phase != rollout.PhaseReverting && later.Phase != rollout.PhaseReverted && fits(later) {
+		if later := s.rollouts[id]; later.Continues(r) && !later.Stopped() && later.Phase != rollout.PhaseReverting && later.Phase != rollout.PhaseReverted && fits(later) {
 			return later
 		}
 	}

@@ -65,7 +65,7 @@ type HostChange struct {
 // Basis is what plans rest on besides hosts: once it changes, they are made anew.
 type Basis struct {
 	badBundles, badTargets, rollouts, allowed, requiring, canaries, abortedCrashes int
-	stoppedKernels                                                                 string
+	stopped                                                                        string
 }
 
 // New is the state before the first record.
@@ -110,7 +110,7 @@ func (s *State) Decided(id fleet.HostID) *Host { return s.hosts[id] }
 // Basis is that of now. What was reverted only grows but for Allow, and the rollouts
 // that require a boot only become fewer unless there is a new one: counts are enough.
 func (s *State) Basis() Basis {
-	return Basis{len(s.BadBundles), len(s.BadTargets), s.Begun, s.allowed, len(s.RequireBoot()), s.activeCanaries(), s.abortedCrashes(), s.stoppedKernelIDs()}
+	return Basis{len(s.BadBundles), len(s.BadTargets), s.Begun, s.allowed, len(s.RequireBoot()), s.activeCanaries(), s.abortedCrashes(), s.stoppedIDs()}
 }
 
 // TakeChanges are the hosts that records were about since it was called last.

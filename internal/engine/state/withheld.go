@@ -32,7 +32,7 @@ func (s *State) Withholding(stopped []*rollout.Rollout) *State {
 	return &view
 }
 
-// StoppedKernels returns the held and paused rollouts that have booted hosts into other kernels.
+// StoppedKernels returns the held and paused rollouts that have given hosts other kernels.
 func (s *State) StoppedKernels() (stopped []*rollout.Rollout) {
 	for _, id := range s.RolloutIDs {
 		if r := s.rollouts[id]; len(r.Booted) > 0 && r.Stopped() {
@@ -42,10 +42,12 @@ func (s *State) StoppedKernels() (stopped []*rollout.Rollout) {
 	return stopped
 }
 
-// stoppedKernelIDs changes whenever StoppedKernels does.
-func (s *State) stoppedKernelIDs() (ids string) {
-	for _, r := range s.StoppedKernels() {
-		ids += r.ID
+// stoppedIDs changes whenever a hold or pause changes StoppedKernels or a Successor.
+func (s *State) stoppedIDs() (ids string) {
+	for _, id := range s.RolloutIDs {
+		if r := s.rollouts[id]; len(r.Booted)+len(r.Sets) > 0 && r.Stopped() {
+			ids += id
+		}
 	}
 	return ids
 }

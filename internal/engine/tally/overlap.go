@@ -109,3 +109,14 @@ func AlreadyApplied(s *state.State, v *inventory.Inventory, p *policy.Policy) []
 	return []string{fmt.Sprintf("%s already applied target %q to %s (%s); reverting the new rollout does not undo that",
 		o.Rollouts(), p.Target, fleet.Count(o.Kept), o.Names)}
 }
+
+// Replaced counts the hosts on which a later change has replaced that of a rollout, so that its revert leaves them alone.
+func Replaced(s *state.State, v *inventory.Inventory, r *rollout.Rollout) (hosts int) {
+	for id, seen := range v.ByID {
+		h := s.Decided(id)
+		if p := h.In(r.ID); !p.Leased && p.Phase.Exposed() && !s.Stands(h, p, &seen.Report) {
+			hosts++
+		}
+	}
+	return hosts
+}

@@ -44,8 +44,9 @@ type Facts struct {
 	Target policy.Target
 	// Overrides describes the hold that a resume would accept.
 	Overrides string
-	// Overlap is needed only for a revert.
-	Overlap tally.Overlap
+	// Overlap and Replaced are needed only for a revert.
+	Overlap  tally.Overlap
+	Replaced int
 	// Blocks are the versions that a revert blocks.
 	Blocks []string
 	// Only are the updates that a revert is limited to, and HaveOnly counts the hosts that undo them.
@@ -131,8 +132,8 @@ func (p *Preview) promote(f Facts) {
 }
 
 func (p *Preview) revert(f Facts, n progress) {
-	changed := effect(n.changed+n.late, haveIt, undo(f.Target))
-	p.Effects = []Effect{changed, effect(n.early, "Starting", "Cancel their action"), effect(n.failed, "Failed", "Return to their previous state"), effect(n.waiting, notStarted, "Never start")}
+	changed := effect(n.changed+n.late-f.Replaced, haveIt, undo(f.Target))
+	p.Effects = []Effect{changed, effect(f.Replaced, "Have a later change instead", "Keep that"), effect(n.early, "Starting", "Cancel their action"), effect(n.failed, "Failed", "Return to their previous state"), effect(n.waiting, notStarted, "Never start")}
 	if p.Blocks = f.Blocks; len(f.Only) > 0 {
 		p.Effects = []Effect{effect(f.HaveOnly, "Have the named updates", undo(f.Target))}
 	}

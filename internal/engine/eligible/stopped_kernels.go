@@ -1,0 +1,53 @@
+package eligible
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/model/packages"
+)
+
+// A kernel reaches hosts by kernel rollouts, reboots and package updates. While the rollout of one is
+// held or paused, the other ways must not bring it to that rollout's hosts.
+
+// stoppedOn returns a byte for each of Terms.stopped, which is 1 if that rollout binds the host.
+func (e *Terms) stoppedOn(h *inventory.HostStatus) string {
+	if len(e.stopped) == 0 || e.Rollout.Policy.Urgency == policy.Emergency {
+		return ""
+	}
+	binds := make([]byte, len(e.stopped))
+	for i, r := range e.stopped {
+		if r.ID != e.Rollout.ID && r.Policy.Select.Matches(h.Labels) {
+			binds[i] = 1
+		}
+	}
+	return string(binds)
+}
+
+// stoppedKernel returns a blocker if one of the rollouts of stoppedOn has a kernel of this name.
+func (e *Terms) stoppedKernel(binds, name string) *Blocker {
+	for i := range len(binds) {
+		if r := e.stopped[i]; binds[i] == 1 && slices.Contains(r.Booted, name) {
+			b := Blocked(KindHold, "rollout "+r.ID+" continues, or there is a newer kernel", "would get kernel %s, whose rollout %s is held or paused", name, r.ID)
+			b.StoppedBy = r.ID
+			return b
+		}
+	}
+	return nil
+}
+
+// stoppedUpdates returns the blockers of the pending updates that bring such a kernel.
+func (e *Terms) stoppedUpdates(key updateKey) map[packages.Release]*Blocker {
+	if key.stopped == "" {
+		return nil
+	}
+	all := map[packages.Release]*Blocker{}
+	for i := range key.list.Updates {
+		if u := &key.list.Updates[i]; packages.BringsKernel(u.Name) {
+			all[u.Release()] = cmp.Or(all[u.Release()], e.stoppedKernel(key.stopped, u.Version), e.stoppedKernel(key.stopped, packages.KernelIn(u.Package)))
+		}
+	}
+	return all
+}
