@@ -44,6 +44,13 @@ func filled[T any]() T {
 var validValues = map[string]string{"Digest": "sha256:" + strings.Repeat("a", 64), "Phase": "applied", "Mode": "act", "CrashKind": "oops", "HostID": "h1", "Reboot": "promptly", "Action": "reboot"}
 
 func fillValue(v reflect.Value, name string) {
+	if v.Kind() == reflect.Struct { // a type that contains itself is filled twice
+		if filling[v.Type()] == 2 {
+			return
+		}
+		filling[v.Type()]++
+		defer func() { filling[v.Type()]-- }()
+	}
 	switch {
 	case v.Type() == reflect.TypeFor[time.Time]():
 		v.Set(reflect.ValueOf(fixtureTime))
@@ -80,3 +87,5 @@ func fillValue(v reflect.Value, name string) {
 		}
 	}
 }
+
+var filling = map[reflect.Type]int{}
