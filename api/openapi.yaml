@@ -7214,7 +7214,7 @@ components:
         - operator
         - admin
     Rollout:
-      description: "Rollout summarizes a rollout. Once it has a Result, its state, counts, waves and end time are those of the result. Only these change them: a revert, late hosts that complete an incomplete rollout, and a pause or an abort, which changes only the state."
+      description: "Rollout summarizes a rollout. Once it has a Result, its state, counts, waves and end time are those of the result. Only a revert changes them, or late hosts that complete an incomplete rollout."
       type: object
       required:
         - id
@@ -7244,7 +7244,7 @@ components:
           description: "`ended` is set once the rollout has finished, or was aborted or reverted. It is not set during a pause or a revert."
           type: boolean
         good:
-          description: "`good` is set if `state` is \"complete\", and there is no `fault`."
+          description: "`good` is set if `state` is \"complete\", and the rollout is not `halted`."
           type: boolean
         acts:
           description: "`acts` lists the verbs that the rollout accepts now."
@@ -7494,7 +7494,7 @@ components:
           description: "`ended` is set once the rollout has finished, or was aborted or reverted. It is not set during a pause or a revert."
           type: boolean
         good:
-          description: "`good` is set if `state` is \"complete\", and there is no `fault`."
+          description: "`good` is set if `state` is \"complete\", and the rollout is not `halted`."
           type: boolean
         acts:
           description: "`acts` lists the verbs that the rollout accepts now."

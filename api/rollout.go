@@ -115,8 +115,7 @@ const (
 )
 
 // Rollout summarizes a rollout. Once it has a Result, its state, counts, waves and end time are
-// those of the result. Only these change them: a revert, late hosts that complete an incomplete
-// rollout, and a pause or an abort, which changes only the state.
+// those of the result. Only a revert changes them, or late hosts that complete an incomplete rollout.
 type Rollout struct {
 	// ID is "r" followed by a number that increases with each rollout.
 	ID string `json:"id"`
@@ -127,7 +126,7 @@ type Rollout struct {
 	State  RolloutState `json:"state"`
 	// Ended is set once the rollout has finished, or was aborted or reverted. It is not set during a pause or a revert.
 	Ended bool `json:"ended"`
-	// Good is set if State is "complete", and there is no Fault.
+	// Good is set if State is "complete", and the rollout is not Halted.
 	Good bool `json:"good"`
 	// Acts lists the verbs that the rollout accepts now.
 	Acts []RolloutVerb `json:"acts,omitempty"`

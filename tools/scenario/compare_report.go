@@ -69,7 +69,7 @@ func (c *comparison) avoided(since time.Time) value {
 	for _, h := range c.truth {
 		for _, p := range h.patches {
 			at := slices.IndexFunc(c.rollouts, func(r api.Rollout) bool { return r.ID == p.rollout })
-			finished := at >= 0 && (c.rollouts[at].State == api.RolloutComplete || c.rollouts[at].State == api.RolloutIncomplete || c.rollouts[at].Halted != "")
+			finished := at >= 0 && (c.rollouts[at].State == api.RolloutComplete || c.rollouts[at].State == api.RolloutIncomplete)
 			if finished && p.at.After(since) && !p.at.After(c.rollouts[at].Finished) {
 				least++
 			}

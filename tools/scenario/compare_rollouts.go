@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -35,13 +34,13 @@ func (c *comparison) noteFrozen(from source, r api.Rollout) {
 }
 
 // expectedAfter returns what a rollout must show now, given how it was first seen finished. It may differ
-// from its result only by a pause or an abort, or by being complete once no host lacks the change.
+// from its result only by being complete once no host lacks the change.
 func expectedAfter(first, now api.Rollout) api.Rollout {
 	x := first.Result
 	if x == nil || undone(first) {
 		return first
 	}
-	first.State, first.Have, first.Hosts = cmp.Or(now.Halted, x.State), x.Have, x.Hosts
+	first.State, first.Have, first.Hosts = x.State, x.Have, x.Hosts
 	covered := now.Coverage == nil || len(now.Coverage.Lacks) == 0
 	if first.State == api.RolloutIncomplete && now.State == api.RolloutComplete && covered {
 		first.State, first.Have, first.Hosts = now.State, now.Hosts, now.Hosts

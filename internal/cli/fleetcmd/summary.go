@@ -128,15 +128,15 @@ func stateOf(r api.Rollout) string {
 
 // stateAndHalt returns the state, and a pause or an abort that came after the result.
 func stateAndHalt(r api.Rollout) string {
-	if r.Halted == "" || r.Result == nil {
+	if r.Halted == "" {
 		return string(r.State)
 	}
-	return fmt.Sprintf("%s: it takes no late hosts, and its result stays %s", r.Halted, r.Result.State)
+	return fmt.Sprintf("%s: it takes no late hosts, and its result stays %s", r.Halted, r.State)
 }
 
 // wavesOver reports whether the rollout's Reason starts with its progress.
 func wavesOver(r api.Rollout) bool {
-	return r.State == api.RolloutComplete || r.State == api.RolloutIncomplete || r.Halted != ""
+	return r.State == api.RolloutComplete || r.State == api.RolloutIncomplete
 }
 
 func reasonOf(r api.Rollout) string {

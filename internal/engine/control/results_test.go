@@ -32,7 +32,7 @@ type settledFigures struct {
 }
 
 func figuresOf(st explain.Status) settledFigures {
-	return settledFigures{st.Result.State, st.Finished, st.Tally, st.Waves}
+	return settledFigures{st.State(), st.Finished, st.Tally, st.Waves}
 }
 
 func TestResultNeverChanges(t *testing.T) {
@@ -97,7 +97,7 @@ func TestLaterAbortKeepsTheResult(t *testing.T) {
 	l.mustDo(state.Abort, id)
 	l.tick(time.Hour)
 	for _, st := range []explain.Status{l.status(id), explain.Final(l.s, id).Archived()} {
-		if diff := cmp.Diff(first, figuresOf(st)); diff != "" || !st.Halted() || st.State() != rollout.State(rollout.PhaseAborted) || st.Code != reason.Operator {
+		if diff := cmp.Diff(first, figuresOf(st)); diff != "" || !st.Halted() || st.Code != reason.Operator {
 			t.Errorf("halted %v, code %q (-want +got):\n%s", st.Halted(), st.Code, diff)
 		}
 	}

@@ -40,10 +40,9 @@ func (st *Status) showResult(r *rollout.Rollout) bool {
 }
 
 // State returns the state to display. A finished rollout has that of its result, also when it is
-// superseded, unless late hosts have completed it, or it was paused, aborted or reverted afterwards.
+// paused, aborted or superseded, unless late hosts have completed it or it was reverted.
 func (st Status) State() rollout.State {
 	switch {
-	case st.Halted():
 	case st.CaughtUp:
 		return rollout.State(rollout.PhaseComplete)
 	case st.Result != nil && st.Phase != rollout.PhaseReverting && st.Phase != rollout.PhaseReverted:

@@ -96,7 +96,7 @@ func revertedByGate(r api.Rollout) bool {
 }
 
 func wavesOver(r api.Rollout) bool {
-	return r.State == api.RolloutComplete || r.State == api.RolloutIncomplete || r.Halted != ""
+	return r.State == api.RolloutComplete || r.State == api.RolloutIncomplete
 }
 
 func updatesPackages(r api.Rollout) bool {
