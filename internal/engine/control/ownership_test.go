@@ -4,8 +4,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -88,4 +90,40 @@ func TestPauseRecallsOrdersThatHaveNotBegun(t *testing.T) {
 		t.Errorf("after the resume, only %v run the kernel", on)
 	}
 	l.checkReplay()
+}
+
+// An update that cannot be resolved says nothing about the host, so other policies still take it.
+func TestUnresolvedUpdateStopsNoOtherPolicy(t *testing.T) {
+	l := newPackageLab(t, 1)
+	l.pendingOn(l.ids, "app=2", "tool=2")
+	l.hosts["h1"].silent = true
+	for _, name := range []string{"app", "tool"} {
+		id := l.begin("name: " + name + "\ntarget: {packages: [" + name + "]}\nunavailable: 1\n" + oneWave)
+		l.turn()
+		if got := l.s.Decided("h1").In(id).Phase; got != rollout.Admitted {
+			t.Fatalf("the host is %q in the rollout of %s", got, name)
+		}
+		left := packages.LeftOut{Packages: []packages.Package{{Name: name, Arch: "all", Version: "2"}}, Code: reason.PackageUnresolved}
+		l.endOrder("h1", wire.PhaseRefused, "needs lib 2", &wire.UpdateResult{LeftOut: []packages.LeftOut{left}})
+	}
+	if h := l.s.Decided("h1"); h.Phase != rollout.Waiting {
+		t.Errorf("the rollouts take turns to fail: the host is %s in %s", h.Phase, h.Rollout)
+	}
+}
+
+func TestPausedUpdateIsNoDependencyOfAnotherPolicy(t *testing.T) {
+	for _, paused := range []bool{false, true} {
+		l := newPackageLab(t, 1)
+		l.pendingOn(l.ids, "app=2", "tool=2")
+		l.hosts["h1"].silent = true
+		app := l.begin("name: app\ntarget: {packages: [app]}\nunavailable: 1\nwindows: [Mon 01:00-05:00]")
+		if paused {
+			l.mustDo(state.Pause, app)
+		}
+		l.begin("name: tool\ntarget: {packages: [tool]}\nunavailable: 1")
+		l.turn()
+		if got := l.s.PackageSet("h1").Dependencies; (len(got) == 0) != paused {
+			t.Errorf("paused: %v, and the order may install %v", paused, got)
+		}
+	}
 }

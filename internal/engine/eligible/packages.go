@@ -82,7 +82,7 @@ func updateHost(e *Terms, h *inventory.HostStatus, _ *choice) *choice {
 	if r.Can(wire.ActionPackages) && !r.Can(wire.ActionReboot) && e.Rollout.Policy.Packages.Then == packages.ThenReboot {
 		return refusal(Blocked(KindAbility, enableOnHost, "the policy has \"then: reboot\", but %s", r.Cannot(wire.ActionReboot)))
 	}
-	if b := unready(decided, l.Format, c.set); b != nil {
+	if b := e.unready(decided, l.Format, c.set); b != nil {
 		return refusal(b)
 	}
 	return c
@@ -104,16 +104,23 @@ func replacesMissing(set *packages.Set, format packages.Format, missing packages
 }
 
 // unready returns why a host takes no order for a set for now, or nil.
-func unready(h *state.Host, format packages.Format, set *packages.Set) *Blocker {
+func (e *Terms) unready(h *state.Host, format packages.Format, set *packages.Set) *Blocker {
 	if h == nil {
 		return nil
 	}
-	if a := h.Aside; a != nil && !a.Retry.IsZero() && !replacesMissing(set, format, a.Missing) {
+	if a := h.Aside; a != nil && !a.Retry.IsZero() && !replacesMissing(set, format, a.Missing) && !e.othersUnresolved(h) {
 		b := Blocked(KindFailed, "afloat tries again", "set aside: %s", a.Reason).WithCode(reason.HostSetAside)
 		b.Until = a.Retry
 		return b
 	}
 	return nil
+}
+
+// othersUnresolved reports whether a host was set aside only for the dependencies of another policy's
+// updates, and this rollout has yet to try it.
+func (e *Terms) othersUnresolved(h *state.Host) bool {
+	by := e.s.Rollout(h.Aside.Rollout)
+	return h.Aside.Code == reason.PackageUnresolved && by != nil && !by.Continues(e.Rollout) && h.In(e.Rollout.ID).Phase == ""
 }
 
 // probes reports whether a host belongs to a wave with a selector that later waves still depend on.

@@ -37,7 +37,7 @@ type Terms struct {
 	rules   *kindRules
 	// required are the rollouts of kernels that hosts must boot.
 	required []*rollout.Rollout
-	// stopped is State.StoppedKernels, and newer State.NewerTargets.
+	// stopped is State.StoppedChanges, and newer State.NewerTargets.
 	stopped, newer []*rollout.Rollout
 	// braked: everything was stopped, so hosts may observe because of that.
 	braked  bool
@@ -61,7 +61,7 @@ type choice struct {
 // NewTerms are those of a rollout as long as the catalog stays as it is, and no
 // target is reverted or let back.
 func NewTerms(s *state.State, v *inventory.Inventory, r *rollout.Rollout, now time.Time) *Terms {
-	return &Terms{s: s, v: v, Rollout: r, made: now, rules: rulesOf(r.Policy.Target.Action), required: s.RequireBoot(), stopped: s.StoppedKernels(), newer: s.NewerTargets(r), braked: v.Braked(now), choices: map[kernel.ID]*choice{}, kernels: comparisons{}, blockers: map[sharedCause]*Blocker{}}
+	return &Terms{s: s, v: v, Rollout: r, made: now, rules: rulesOf(r.Policy.Target.Action), required: s.RequireBoot(), stopped: s.StoppedChanges(), newer: s.NewerTargets(r), braked: v.Braked(now), choices: map[kernel.ID]*choice{}, kernels: comparisons{}, blockers: map[sharedCause]*Blocker{}}
 }
 
 // Offer says what the host would get from the rollout, or what about the host

@@ -32,22 +32,20 @@ func (s *State) Withholding(stopped []*rollout.Rollout) *State {
 	return &view
 }
 
-// StoppedKernels returns the held and paused rollouts that have given hosts other kernels.
-func (s *State) StoppedKernels() (stopped []*rollout.Rollout) {
+// StoppedChanges returns the held and paused rollouts of package updates, and those that have given hosts other kernels.
+func (s *State) StoppedChanges() (stopped []*rollout.Rollout) {
 	for _, id := range s.RolloutIDs {
-		if r := s.rollouts[id]; len(r.Booted) > 0 && r.Stopped() {
+		if r := s.rollouts[id]; len(r.Booted)+len(r.Sets) > 0 && r.Stopped() {
 			stopped = append(stopped, r)
 		}
 	}
 	return stopped
 }
 
-// stoppedIDs changes whenever a hold or pause changes StoppedKernels or a Successor.
+// stoppedIDs changes whenever a hold or pause changes StoppedChanges or a Successor.
 func (s *State) stoppedIDs() (ids string) {
-	for _, id := range s.RolloutIDs {
-		if r := s.rollouts[id]; len(r.Booted)+len(r.Sets) > 0 && r.Stopped() {
-			ids += id
-		}
+	for _, r := range s.StoppedChanges() {
+		ids += r.ID
 	}
 	return ids
 }

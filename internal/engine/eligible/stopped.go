@@ -10,7 +10,8 @@ import (
 )
 
 // A kernel reaches hosts by kernel rollouts, reboots and package updates. While the rollout of one is
-// held or paused, the other ways must not bring it to that rollout's hosts.
+// held or paused, the other ways must not bring it to that rollout's hosts. Nor may the updates of
+// such a rollout come as the dependencies of others.
 
 // stoppedOn returns a byte for each of Terms.stopped, which is 1 if that rollout binds the host.
 func (e *Terms) stoppedOn(h *inventory.HostStatus) string {
@@ -38,12 +39,24 @@ func (e *Terms) stoppedKernel(binds, name string) *Blocker {
 	return nil
 }
 
-// stoppedUpdates returns the blockers of the pending updates that bring such a kernel.
+// stoppedUpdates returns the blockers of the pending updates that bring such a kernel, and of the
+// stopped updates that this rollout has only as dependencies.
 func (e *Terms) stoppedUpdates(key updateKey) map[packages.Release]*Blocker {
 	if key.stopped == "" {
 		return nil
 	}
-	all := map[packages.Release]*Blocker{}
+	all, own := map[packages.Release]*Blocker{}, e.Rollout.Releases()
+	for i, r := range e.stopped {
+		if key.stopped[i] == 0 || r.PastItsWaves() {
+			continue
+		}
+		b := Blocked(KindHold, "rollout "+r.ID+" continues", "needs updates of rollout %s, which is held or paused", r.ID)
+		for _, release := range r.Releases() {
+			if _, wanted := slices.BinarySearch(own, release); !wanted && !e.s.Updates.Of(release).Final(e.Rollout, key.list.Platform, e.made) {
+				all[release] = b
+			}
+		}
+	}
 	for i := range key.list.Updates {
 		if u := &key.list.Updates[i]; packages.BringsKernel(u.Name) {
 			all[u.Release()] = cmp.Or(all[u.Release()], e.stoppedKernel(key.stopped, u.Version), e.stoppedKernel(key.stopped, packages.KernelIn(u.Package)))
