@@ -349,6 +349,8 @@ func (a *auditor) noteNeeds(i int) {
 		}
 		if why := a.versionExcuse(n.version()); why != "" {
 			n.stopped, a.unhealthy = delay{now, why}, now
+		} else if k := n.version().twin(); k.part == sim.PartKernel && a.stoppedVersions[k].at.After(n.stopped.at) {
+			n.stopped = a.stoppedVersions[k]
 		}
 	}
 }

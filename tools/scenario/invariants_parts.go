@@ -257,12 +257,23 @@ func (w *world) exposed(i, cve int) bool {
 	return w.livePatches[w.agents.State(i).Live] <= cve && w.cves[cve].affects(w.agents.Runs(i, sim.PartKernel)[0])
 }
 
+// twin returns the package of a kernel, the kernel of a package, and any other version itself.
+func (v partVersion) twin() partVersion {
+	if release, isKernel := strings.CutPrefix(v.name, kernelPackage); isKernel {
+		return partVersion{part: sim.PartKernel, version: release}
+	}
+	if v.part == sim.PartKernel {
+		return partVersion{partPackages, kernelPackage + v.version, kernelPackageVersion}
+	}
+	return v
+}
+
 // versionExcuse returns why no host has to get a version, or "".
 func (a *auditor) versionExcuse(v partVersion) excuse {
 	switch {
 	case a.crashes(v):
 		return changeBad
-	case a.reverted[v]:
+	case a.reverted[v], a.reverted[v.twin()]:
 		return changeReverted
 	}
 	return ""

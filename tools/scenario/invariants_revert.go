@@ -102,9 +102,7 @@ func (a *auditor) revert(ctx context.Context, r api.Rollout, recent []delivery) 
 	a.counts.reverts++
 	a.revertedAt[r.ID], a.unhealthy = a.now(), a.now()
 	for _, v := range a.brought[r.ID] {
-		if a.reverted[v] = true; v.part == sim.PartKernel {
-			a.reverted[partVersion{partPackages, kernelPackage + v.version, kernelPackageVersion}] = true
-		}
+		a.reverted[v], a.reverted[v.twin()] = true, true
 	}
 	for _, n := range a.needsOf(r) {
 		a.reverted[n.version()] = true

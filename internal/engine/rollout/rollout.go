@@ -72,7 +72,7 @@ type Rollout struct {
 	Substituted bool `json:"substituted,omitempty"`
 	// Remembered is set if hosts keep their admissions by this rollout until it is archived.
 	Remembered bool `json:"remembered,omitempty"`
-	// Booted are the kernels that hosts were ordered to boot or install.
+	// Booted are the kernels that hosts were ordered to boot.
 	Booted []string `json:"booted,omitempty"`
 	// Downgrades are the newer kernels that selected hosts ran when a rollout of a named kernel started.
 	// It takes no host away from any other newer kernel.
@@ -531,7 +531,7 @@ func (r *Rollout) CrashedHost(id fleet.HostID) bool {
 // maxBooted keeps hosts that invent releases from filling the state.
 const maxBooted = 256
 
-// NoteKernel records that a host was ordered to boot or install a kernel.
+// NoteKernel records that a host was ordered to boot a kernel.
 func (r *Rollout) NoteKernel(name string) {
 	if !slices.Contains(r.Booted, name) && len(r.Booted) < maxBooted {
 		r.Booted = append(slices.Clip(r.Booted), name)

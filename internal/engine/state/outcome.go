@@ -178,16 +178,23 @@ func (s *State) noteAdmission(r *rollout.Rollout, m Move) {
 		s.allowed++
 	}
 	picked := m.Act.Pick.In(r.AllSets())
-	updates := picked.Releases()
-	for _, e := range picked.Entries {
-		if packages.BringsKernel(e.Name) && packages.KernelIn(e.Package) != "" && slices.Contains(updates, e.Release) {
-			r.NoteKernel(packages.KernelIn(e.Package))
-		}
+	if then := r.Policy.Packages.Then; then == packages.ThenReboot || then == packages.ThenRestartOrReboot {
+		noteKernels(r, picked)
 	}
 	if r.NoteUsed(picked.Index); len(m.Trial) > 0 {
 		r.TakeCanary(m.Hosts[0]) // its interrupted trial
 		r.Canaries = append(slices.Clip(r.Canaries), rollout.Canary{Host: m.Hosts[0], Platform: picked.Platform, Releases: m.Trial})
 		s.allowed++
+	}
+}
+
+// noteKernels records the kernels that a package order boots.
+func noteKernels(r *rollout.Rollout, picked packages.Picked) {
+	updates := picked.Releases()
+	for _, e := range picked.Entries {
+		if packages.BringsKernel(e.Name) && packages.KernelIn(e.Package) != "" && slices.Contains(updates, e.Release) {
+			r.NoteKernel(packages.KernelIn(e.Package))
+		}
 	}
 }
 
