@@ -111,7 +111,7 @@ func (c *checker) checkLevels(rec state.Record) {
 		for _, id := range m.Hosts {
 			h := &c.w.hosts[c.w.index[id]]
 			level := r.Kernels[h.kernel.Release]
-			if v := h.vendor; m.To == rollout.Reverted && v != nil && (v.level == level || v.onDisk == level && !v.guarded) {
+			if v := h.vendor; m.To == rollout.Reverted && v != nil && level != "" && (v.level == level || v.onDisk == level && !v.guarded) {
 				c.w.fail("host %s counts as reverted in rollout %s, but has its level", id, r.ID)
 			}
 			if m.To == rollout.Admitted && slices.ContainsFunc(c.w.state.Rollouts(), func(old *rollout.Rollout) bool {
