@@ -7214,7 +7214,7 @@ components:
         - operator
         - admin
     Rollout:
-      description: "Rollout summarizes a rollout. Once it has a Result, its state, counts, waves and end time are those of the result. Only a revert changes them, or late hosts that complete an incomplete rollout."
+      description: Rollout summarizes a rollout. Once it has a Result, its state, counts, waves and end time are those of the result. Only a revert changes them, or late hosts that complete an incomplete rollout.
       type: object
       required:
         - id
