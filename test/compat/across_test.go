@@ -7,6 +7,7 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
@@ -54,7 +55,11 @@ func (w *world) beginLivePatch(id string) (finish func()) {
 	return func() {
 		hosts[1].restart(w.server)
 		w.until("the promotion to end the soak", func() bool {
-			_, _ = w.try("rollout", "promote", id, "--reason", "test") // repeated, because a soak from dafb397 restarts after the upgrade
+			// A soak from dafb397 restarts after the upgrade, and needs a second promotion. A needless one
+			// would make the wave wait for yet another heartbeat.
+			if time.Until(w.rollout(id).Waves[1].SoakUntil) > time.Minute {
+				_, _ = w.try("rollout", "promote", id, "--reason", "test")
+			}
 			return w.rollout(id).Ended
 		})
 		w.untilRollout(id, api.RolloutComplete)
