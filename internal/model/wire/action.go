@@ -84,7 +84,7 @@ func (d Desired) Validate() error {
 			return fmt.Errorf("%s: %w", f.field, err)
 		}
 	}
-	if err := d.Checks.Validate(); err != nil {
+	if err := cmp.Or(d.Checks.Validate(), d.Restarts.Validate()); err != nil {
 		return err
 	}
 	kind := d.Action.Kind()

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/restart"
 )
 
 // Facts describe a host's system. They are the host's own claim.
@@ -45,29 +45,15 @@ func (r *Report) Selectable() fleet.Facts {
 	return fleet.Facts{f.OS, f.Release, f.Arch, r.Kernel.Release, r.Agent, f.SecureBoot, strconv.FormatBool(r.Pending.NeedsReboot()), f.Role}
 }
 
-// agentUnit is restarted by its package, and never by itself.
-const agentUnit = "afloat-agent.service"
-
-// unsafeUnits are services whose restart would end sessions, drop the network or stop other workloads.
-var unsafeUnits = lazy.Regexp(`^(` +
-	`dbus(-broker|-daemon)?|(systemd-|e)logind|user@.*|(serial-|console-|container-)?getty(@.*)?|autovt@.*|rescue|emergency|` +
-	`gdm3?|lightdm|sddm|[klx]dm|display-manager|` +
-	`network(ing)?|ifup@.*|NetworkManager|systemd-networkd|wpa_supplicant(@.*)?|ModemManager|ovs-vswitchd|ovsdb-server|openvswitch.*|` +
-	`bird6?|frr|quagga|zebra|bgpd|ospfd|keepalived|openvpn.*|tinc(@.*)?|wg-quick@.*|strongswan.*|ipsec|iscsid|` +
-	`docker|containerd|crio|podman|kubelet|k3s.*|rke2-.*|lxc.*|lxd|incus|snap\.(docker|lxd|microk8s)\..*|` +
-	`libvirtd|virtlogd|virtlockd|virtqemud|xendomains|systemd-nspawn@.*|` +
-	`apt-daily.*|unattended-upgrades|dnf-(automatic|makecache).*|cloud-(init.*|config|final)|rc-local|afloat-(run-.*|hook)` +
-	`)\.service$`)
-
-// SafeToRestart reports whether afloat may restart a service by itself after an update.
-func SafeToRestart(unit string) bool { return unit != agentUnit && !unsafeUnits().MatchString(unit) }
+// SafeToRestart reports whether afloat restarts a service by default after an update.
+func SafeToRestart(unit string) bool { return restart.Default(unit) == "" }
 
 // NeedsRestart reports whether a service that is safe to restart runs replaced code.
 func (p Pending) NeedsRestart() bool { return slices.ContainsFunc(p.Restart, SafeToRestart) }
 
 // NeedsReboot reports whether only a reboot puts the installed updates into effect.
 func (p Pending) NeedsReboot() bool {
-	return p.Kernel != "" || len(p.Reboot) > 0 || slices.ContainsFunc(p.Restart, unsafeUnits().MatchString)
+	return p.Kernel != "" || len(p.Reboot) > 0 || slices.ContainsFunc(p.Restart, needsReboot)
 }
 
 // Equal reports whether both name the same updates.

@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/restart"
 )
 
 // Version of the wire format. A decoder refuses any other.
@@ -55,6 +56,8 @@ type Desired struct {
 	Checks HealthChecks `json:"checks,omitempty" since:"6"`
 	// Reverting is set if Checks come with a revert. They then only delay the return to rotation.
 	Reverting bool `json:"reverting,omitempty" since:"6"`
+	// Restarts are the policy's rules for package updates and "restart: needed". See Report.Services.
+	Restarts restart.Rules `json:"restarts,omitzero" since:"2"`
 	// Lift says which blocks of modules the host needs no longer, nil for none.
 	Lift *Lift `json:"lift,omitempty" since:"2"`
 	// Action is what Nonce orders, ActionLive when it orders nothing.
@@ -298,6 +301,10 @@ type Report struct {
 	Updates Updates `json:"updates,omitzero" since:"2"`
 	// UpdateResult is nil until the current packages order has a result.
 	UpdateResult *UpdateResult `json:"update_result,omitempty" since:"2"`
+	// Services is nil for older agents, and until the agent has looked.
+	Services *Services `json:"services,omitempty" since:"2"`
+	// Restarts is nil unless the current order has restarted services, or left some with old code.
+	Restarts *Restarts `json:"restarts,omitempty" since:"2"`
 	// Shield is which modules it has used and blocks, nil where that is not known.
 	Shield *Shield `json:"shield,omitempty" since:"2"`
 	// ModuleTrust is nil for older agents.
