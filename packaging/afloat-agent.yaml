@@ -45,6 +45,9 @@ contents:
   - dst: /etc/afloat/publishers.d
     type: dir
     file_info: {mode: 0755}
+  - dst: /etc/afloat/config-tests.d
+    type: dir
+    file_info: {mode: 0755}
   - dst: /var/lib/afloat
     type: dir
     file_info: {mode: 0700}

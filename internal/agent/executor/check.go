@@ -14,6 +14,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/hook"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/host/boot"
+	"github.com/afloat-project/afloat/internal/host/configtest"
 	"github.com/afloat-project/afloat/internal/host/drain"
 	"github.com/afloat-project/afloat/internal/host/livepatch"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -196,7 +197,7 @@ func (h *Executor) testBootLoader(ctx context.Context) (status, detail string) {
 // testHooks runs only the hooks of active.d, because those of drain.d and return.d change the host.
 func (h *Executor) testHooks(ctx context.Context) (status, detail string) {
 	found := 0
-	for _, dir := range []string{drain.DrainHooks, drain.InstalledHooks, drain.ReturnHooks, vetoHooks, activeHooks, "checks.d"} {
+	for _, dir := range []string{drain.DrainHooks, drain.InstalledHooks, drain.ReturnHooks, vetoHooks, activeHooks, "checks.d", configtest.Hooks} {
 		names, err := hook.In(filepath.Join(h.config, dir))
 		if err != nil {
 			return wire.CheckFailed, err.Error()

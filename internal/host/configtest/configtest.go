@@ -1,0 +1,113 @@
+// Package configtest tests the configuration that a running service would load if it were restarted,
+// with the service's own program.
+//
+// A false failure stops patching on the host. So a service whose start cannot be reproduced, such as
+// one in a container or with an unknown option, has no built-in test.
+package configtest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/afloat-project/afloat/internal/base/hook"
+	"github.com/afloat-project/afloat/internal/host/boot"
+)
+
+// Hooks is the directory of the administrator's tests, below the agent's configuration directory.
+const Hooks = "config-tests.d"
+
+// maxRunning limits the programs that run at the same time.
+const maxRunning = 16
+
+// Tester tests the configuration of a host's services.
+type Tester struct {
+	// Root is where the host's files are: "/".
+	Root string
+	// Dir is the agent's configuration directory.
+	Dir string
+	// Ask runs systemctl inside the agent's sandbox. Run runs the tests outside it, as root.
+	Ask, Run boot.Runner
+}
+
+// Failure is a unit whose configuration fails its test.
+type Failure struct {
+	Unit string
+	// Detail is one line with the command and the program's own complaint.
+	Detail string
+}
+
+// Test returns the units whose configuration fails its test, sorted. Units without a test pass.
+// An administrator's test that is not a valid hook is a failure. The error wraps boot.ErrForNow, and
+// is for a test that could not be run or did not end in time. The other units' failures come with it.
+func (t *Tester) Test(ctx context.Context, units []string) (failed []Failure, err error) {
+	var checks []check
+	var others []string
+	for _, unit := range slices.Compact(slices.Sorted(slices.Values(units))) {
+		path := t.hookOf(unit)
+		if path == "" {
+			others = append(others, unit)
+		} else if err := hook.Check(path); err != nil {
+			failed = append(failed, Failure{unit, err.Error()})
+		} else {
+			checks = append(checks, check{unit: unit, argv: []string{path}, env: []string{"AFLOAT_UNIT=" + unit}, complaint: hookComplaint})
+		}
+	}
+	services, err := t.show(ctx, others)
+	for _, s := range services {
+		checks = append(checks, s.checks()...)
+	}
+	details, errs := t.runAll(ctx, checks)
+	for i, detail := range details {
+		if detail != "" {
+			failed = append(failed, Failure{checks[i].unit, detail})
+		}
+	}
+	slices.SortStableFunc(failed, func(a, b Failure) int { return cmp.Compare(a.Unit, b.Unit) })
+	failed = slices.CompactFunc(failed, func(a, b Failure) bool { return a.Unit == b.Unit })
+	return failed, boot.ForNow(cmp.Or(err, cmp.Or(errs...)))
+}
+
+// hookOf returns the path of the administrator's test for a unit or for its template, or "".
+func (t *Tester) hookOf(unit string) string {
+	if t.Dir == "" || unit == "" || strings.Contains(unit, "/") {
+		return ""
+	}
+	names := []string{unit}
+	if template, _, ok := strings.Cut(unit, "@"); ok {
+		names = append(names, template+"@"+filepath.Ext(unit))
+	}
+	for _, name := range names {
+		path := filepath.Join(t.Dir, Hooks, name)
+		if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
+			return path
+		}
+	}
+	return ""
+}
+
+// runAll returns the detail of each check's failure, or "", and its error.
+func (t *Tester) runAll(ctx context.Context, checks []check) ([]string, []error) {
+	details, errs := make([]string, len(checks)), make([]error, len(checks))
+	slots := make(chan struct{}, maxRunning)
+	var running sync.WaitGroup
+	for i, c := range checks {
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			details[i], errs[i] = c.run(ctx, t.Run)
+			if errs[i] != nil {
+				errs[i] = fmt.Errorf("test the configuration of %s: %w", c.unit, errs[i])
+			}
+		})
+	}
+	running.Wait()
+	return details, errs
+}
