@@ -41,6 +41,10 @@ func explainKey(err error) error {
 	if !ok || e.Field.CommaHint() != "" {
 		return err
 	}
+	if meansRestarts(e.Field) {
+		e.Hint = restartsHint
+		return e
+	}
 	if owners := below(Keys(), e.Field.Key); len(owners) > 0 {
 		return e.Field.Errorf("misplaced field %s: move it under %s", e.Field.Key, strings.Join(owners, " or "))
 	}

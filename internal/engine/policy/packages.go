@@ -71,7 +71,7 @@ func WithoutFrom(source []byte) []byte {
 }
 
 type rawPackages struct {
-	Exclude     []text `yaml:"exclude" doc:"list of packages to leave out, with the wildcards '*' and '?'. Packages built from the same source are left out with them"`
+	Exclude     []text `yaml:"exclude" doc:"list of packages to leave out, with the wildcards '*' and '?'. Packages built from the same source are left out with them, and their services are not restarted"`
 	MinAge      text   `yaml:"minAge" doc:"leave out versions younger than this, such as '2d'. The age counts from when afloat first saw the version, or from its DSA or USN in imported OSV data. A package that keeps getting new versions waits at most twice this long. Default: '0s'"`
 	MinSeverity text   `yaml:"minSeverity" doc:"with 'security': leave out updates whose fixes are all [rated](../how-to/select-updates.md) below 'critical', 'high', 'medium' or 'low'. Unrated updates are installed"`
 	From        text   `yaml:"from" doc:"another policy, such as 'staging', or a rollout, such as 'r7'. Install only the versions that it has [proven](../how-to/promote-from-staging.md), never a newer one in their place"`

@@ -83,7 +83,7 @@ func (d document) newPolicy() (*Policy, error) {
 func (d *document) policy() (*Policy, error) {
 	p := &Policy{}
 	for _, step := range []func(*document) error{
-		p.readHead, p.readWaves, p.readGate, p.readChecks, p.readControl, p.readBudgets, p.readErrorBudget, p.readSilence, p.readTimes, p.readRest, p.readShift, p.readDebt, p.readDeadline, p.readPackages, p.readBoot, p.readFeed, p.readSchedule, p.hurry,
+		p.readHead, p.readWaves, p.readGate, p.readChecks, p.readControl, p.readBudgets, p.readErrorBudget, p.readSilence, p.readTimes, p.readRest, p.readShift, p.readDebt, p.readDeadline, p.readPackages, p.readRestarts, p.readBoot, p.readFeed, p.readSchedule, p.hurry,
 	} {
 		if err := step(d); err != nil {
 			return nil, err

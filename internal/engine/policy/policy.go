@@ -9,6 +9,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/restart"
 	"github.com/afloat-project/afloat/internal/model/vendors"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -55,6 +56,8 @@ type Policy struct {
 	Shift Shift
 	// Packages are the options of target.packages.
 	Packages PackageOptions
+	// Restarts are the rules of the key restarts, with the exclusions of Packages.
+	Restarts restart.Rules
 	// Feed are the rules of target.feed. Run is set in the policy of one of its rollouts: see ForRun.
 	Feed Rules
 	Run  *Run

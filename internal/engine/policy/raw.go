@@ -5,6 +5,7 @@ type document struct {
 	Name           text           `yaml:"name" doc:"name of the rollout: letters, digits, dots, dashes and underscores. Required"`
 	Target         rawTarget      `yaml:"target" doc:"the change to roll out: exactly one action from the keys below. Required"`
 	Packages       rawPackages    `yaml:"packages" doc:"options for 'target.packages'"`
+	Restarts       rawRestarts    `yaml:"restarts" doc:"which services are restarted after a package update, or by 'restart: needed'"`
 	Feed           rawFeed        `yaml:"feed" doc:"options for 'target.feed': see [following a feed](../how-to/follow-a-feed.md)"`
 	Fallback       text           `yaml:"fallback" doc:"action for hosts that no bundle of a live patch fits: 'none' (default) or 'reboot'"`
 	FallbackKernel text           `yaml:"fallbackKernel" doc:"kernel that 'fallback: reboot' boots, by release or package version. Hosts that run it or a newer kernel are not rebooted"`

@@ -136,6 +136,9 @@ func (s *State) Desired(id fleet.HostID) wire.Desired {
 	if r != nil && d.Nonce != "" {
 		d.Kexec, d.Soft = h.Act.Shortcuts(r.Policy)
 	}
+	if r != nil && (d.Action == wire.ActionPackages || d.Action == wire.ActionServices) {
+		d.Restarts = r.Policy.Restarts
+	}
 	if r != nil && d.Action == wire.ActionPackages && !h.Act.WayBack {
 		d.Soak = updateSoak(r, h.Wave)
 	} else if cut := s.CutSoak(h); cut != nil {
