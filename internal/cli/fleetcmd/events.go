@@ -9,6 +9,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 )
@@ -127,6 +128,9 @@ func (l *eventLog) wave(r api.Rollout, w api.Wave, hosts []api.RolloutHost) {
 // routine are the codes of waits that the events of the waves and the rollout already explain.
 var routine = []reason.Code{"", reason.NotStarted, reason.WaveNotOpen, reason.BatchUnsettled, reason.RolloutHeld, reason.RolloutPaused, reason.RolloutEnded}
 
+// timer matches a duration, such as 4m59s.
+var timer = lazy.Regexp(`\b(\d+(\.\d+)?(ms|[smhd]))+\b`)
+
 func (l *eventLog) showHosts(r api.Rollout, hosts []api.RolloutHost) {
 	for _, h := range hosts {
 		event, why := hostPhase(r, h), hostReason(r, h)
@@ -149,6 +153,7 @@ func (l *eventLog) showHosts(r api.Rollout, hosts []api.RolloutHost) {
 		default:
 		}
 		last := l.hosts[h.ID]
+		key = timer().ReplaceAllString(key, "") // a reason is no news because its timer has moved
 		l.hosts[h.ID] = key
 		// Within one phase, only a reason that has not been printed is news.
 		if last != key && (!strings.HasPrefix(last, event+": ") || why != "" && l.told[why] == "") {

@@ -123,3 +123,16 @@ func TestPipedWatchDoesNotRepeatAPhase(t *testing.T) {
 		t.Errorf("printed:\n%s", &out)
 	}
 }
+
+func TestPipedWatchDoesNotRepeatACountdown(t *testing.T) {
+	var out bytes.Buffer
+	v := newView(&out)
+	for _, wait := range []string{"5m", "4m55s", "9.5s", "420ms"} {
+		d := detail("running", "draining")
+		d.Members[0].Reason = "1 still open, from 192.0.2.7 (waiting up to " + wait + " more)"
+		v.show(d)
+	}
+	if strings.Count(out.String(), "web1: ") != 1 || !strings.Contains(out.String(), "192.0.2.7 (waiting up to 5m more)") {
+		t.Errorf("printed:\n%s", &out)
+	}
+}

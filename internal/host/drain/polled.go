@@ -106,18 +106,32 @@ func (r *Rotation) awaitPollers(ctx context.Context, c Config, j *journal) error
 	if wait <= 0 {
 		return nil
 	}
-	n, err := h.connections()
-	if err != nil || n == 0 {
+	clients, err := h.connections()
+	if err != nil || len(clients) == 0 {
 		return err
 	}
-	return fmt.Errorf("%w: %d still open on ports %v (waiting up to %s more)", errBusy, n, h.Ports, humanize.Rounded(wait))
+	return fmt.Errorf("%w: %d still open on ports %v, from %s (waiting up to %s more)", errBusy, len(clients), h.Ports, listAddresses(clients), humanize.Rounded(wait))
 }
 
-// connections counts the connections to the service on which a client may still get data.
-func (h *HealthURL) connections() (int, error) {
-	return countTCP(func(state string, local, _ netip.AddrPort) bool {
-		return (state == established || state == finWait1 || state == closeWait || state == lastAck) && slices.Contains(h.Ports, local.Port())
+// connections returns the client of each connection to the service on which it may still get data.
+func (h *HealthURL) connections() (clients []netip.Addr, err error) {
+	err = eachTCP(func(s tcpSocket) {
+		if slices.Contains([]string{established, finWait1, closeWait, lastAck}, s.state) && slices.Contains(h.Ports, s.local.Port()) {
+			clients = append(clients, s.remote.Addr())
+		}
 	})
+	return clients, err
+}
+
+// listAddresses names the first few distinct addresses.
+func listAddresses(all []netip.Addr) string {
+	const shown = 3
+	distinct := slices.Compact(slices.SortedFunc(slices.Values(all), netip.Addr.Compare))
+	var names []string
+	for _, a := range distinct[:min(shown, len(distinct))] {
+		names = append(names, a.String())
+	}
+	return humanize.List(names, shown, len(distinct))
 }
 
 // unmark removes afloat's marker, and waits until the load balancers have seen the host healthy.
@@ -164,7 +178,7 @@ func (r *Rotation) whereByURL(ctx context.Context, h *HealthURL, j *journal) (ou
 	if j.Phase == left {
 		return true, by
 	}
-	if n, err := h.connections(); err != nil || n > 0 || h.seen(s, healthurl.Drained, h.Unhealthy) != nil {
+	if clients, err := h.connections(); err != nil || len(clients) > 0 || h.seen(s, healthurl.Drained, h.Unhealthy) != nil {
 		return false, ""
 	}
 	return true, by

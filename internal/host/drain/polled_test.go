@@ -2,6 +2,7 @@ package drain
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -146,6 +148,9 @@ func TestDrainByHealthURL(t *testing.T) {
 	h.is(h.leave(), errNotSeen)
 	h.poll(503)
 	h.is(h.leave(), errBusy)
+	if err := h.leave(); !strings.Contains(fmt.Sprint(err), "from 127.0.0.1 ") {
+		t.Errorf("the reason does not name the client: %v", err)
+	}
 	h.isOut(false, false)
 	h.is(request.Close(), nil)
 	h.leaves()

@@ -114,37 +114,45 @@ func readProcess(pid int) (process, bool) {
 }
 
 // connections counts the established TCP connections from an address to a service of this host.
-func connections(from netip.Addr, to netip.AddrPort) (int, error) {
-	return countTCP(func(state string, local, remote netip.AddrPort) bool {
-		return state == established && local == to && remote.Addr() == from
+func connections(from netip.Addr, to netip.AddrPort) (n int, err error) {
+	err = eachTCP(func(s tcpSocket) {
+		if s.state == established && s.local == to && s.remote.Addr() == from {
+			n++
+		}
 	})
+	return n, err
 }
 
 // TCP states, as /proc/net/tcp writes them.
-const established, finWait1, closeWait, lastAck = "01", "04", "08", "09"
+const established, finWait1, closeWait, lastAck, listening = "01", "04", "08", "09", "0A"
 
-// countTCP counts this host's TCP sockets that match.
-func countTCP(match func(state string, local, remote netip.AddrPort) bool) (int, error) {
-	n := 0
+// tcpSocket is a row of /proc/net/tcp.
+type tcpSocket struct {
+	state, inode  string
+	local, remote netip.AddrPort
+}
+
+// eachTCP visits this host's TCP sockets.
+func eachTCP(visit func(tcpSocket)) error {
 	for _, table := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
 		f, err := os.Open(table)
 		if errors.Is(err, fs.ErrNotExist) { // a kernel without IPv6
 			continue
 		}
 		if err != nil {
-			return 0, fmt.Errorf("list this host's connections: %w", err)
+			return fmt.Errorf("list this host's connections: %w", err)
 		}
 		lines := bufio.NewScanner(f)
 		for lines.Scan() {
-			if c := strings.Fields(lines.Text()); len(c) > 3 && match(c[3], endpoint(c[1]), endpoint(c[2])) {
-				n++
+			if c := strings.Fields(lines.Text()); len(c) > 9 {
+				visit(tcpSocket{state: c[3], inode: c[9], local: endpoint(c[1]), remote: endpoint(c[2])})
 			}
 		}
 		if err := errors.Join(lines.Err(), f.Close()); err != nil {
-			return 0, fmt.Errorf("list this host's connections: %w", err)
+			return fmt.Errorf("list this host's connections: %w", err)
 		}
 	}
-	return n, nil
+	return nil
 }
 
 // endpoint reads "0100007F:1F90": the address in 32-bit words of the CPU's byte order, and the port.
