@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/hook"
+	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/subprocess"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -18,6 +20,8 @@ const (
 	roleLimit   = 10 * time.Second
 	// cannotRun is the lowest status with which a shell reports a missing program or a signal.
 	cannotRun = 126
+	// httpError is the status of "curl --fail" for an answer such as 503, with which a standby says what it is.
+	httpError = 22
 )
 
 // Role runs the hooks of active.d. It returns active if one succeeds, passive if all fail, and "" if
@@ -33,11 +37,17 @@ func (h *Executor) Role(ctx context.Context) (string, error) {
 	defer cancel()
 	for _, name := range names {
 		path := filepath.Join(dir, name)
-		_, err := subprocess.Command{Args: []string{path}, Limit: 64 << 10, Mode: subprocess.Contained, Grace: time.Second}.Run(ctx)
+		out, err := subprocess.Command{Args: []string{path}, Limit: 64 << 10, Mode: subprocess.Contained, Grace: time.Second}.Run(ctx)
 		if err == nil {
 			return fleet.RoleActive, nil
 		}
-		if exit, ok := errors.AsType[*exec.ExitError](err); !ok || !exit.Exited() || exit.ExitCode() >= cannotRun {
+		exit, ok := errors.AsType[*exec.ExitError](err)
+		answered := ok && exit.Exited() && exit.ExitCode() < cannotRun
+		// A test such as [ "$(runuser ...)" = f ] fails alike for "no" and for an error. Only the error prints a message.
+		if complaint := strings.TrimSpace(out.Stderr); complaint != "" && (!answered || exit.ExitCode() != httpError) {
+			return "", fmt.Errorf("hook %s: %w: %.200s", path, err, humanize.FirstLine(complaint))
+		}
+		if !answered {
 			return "", fmt.Errorf("hook %s: %w", path, err)
 		}
 	}
