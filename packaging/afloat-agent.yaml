@@ -63,6 +63,9 @@ contents:
     dst: /usr/share/zsh/vendor-completions/_afloat-agent
     expand: true
     file_info: {mode: 0644}
+  - src: examples/active.d/*
+    dst: /usr/share/doc/afloat-agent/examples/active.d/
+    file_info: {mode: 0755}
   - src: examples/drain.d/*
     dst: /usr/share/doc/afloat-agent/examples/drain.d/
     file_info: {mode: 0755}

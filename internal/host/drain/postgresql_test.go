@@ -1,6 +1,7 @@
 package drain_test
 
 import (
+	"errors"
 	"fmt"
 	"net/url"
 	"os"
@@ -37,6 +38,21 @@ func (h half) control(action ...string) {
 func (h half) leads() bool { return h.ask("select pg_is_in_recovery()") == "f" }
 
 func (h half) hook(name string) (string, error) { return example(h.t, name, "SETTINGS="+h.settings) }
+
+// hasRole checks the exit status of the role hook.
+func (h half) hasRole(want int) {
+	h.t.Helper()
+	out, err := h.hook("active.d/10-postgresql")
+	got := 0
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		got = exit.ExitCode()
+	}
+	if got != want || (out != "") != (want == unknownRole) {
+		h.t.Errorf("the role hook exits with %d (%v), want %d: %s", got, err, want, out)
+	}
+}
+
+const activeRole, passiveRole, unknownRole = 0, 1, 126
 
 func run(t *testing.T, argv0 string, argv ...string) {
 	t.Helper()
@@ -112,6 +128,12 @@ func TestPostgreSQLExample(t *testing.T) {
 		if !other.leads() {
 			t.Error("the other half does not lead")
 		}
+		other.hasRole(activeRole)
+		h.hasRole(passiveRole)
+		if h.ask("select pg_is_in_recovery()") != "t" {
+			t.Error("the old primary does not run as a standby, so a policy's checks would fail")
+		}
+		h.control("stop") // as for a reboot
 		if out, err := other.hook("drain.d/10-postgresql"); err == nil || !strings.Contains(out, "the PostgreSQL peer is unreachable") {
 			t.Errorf("both halves may leave (%v): %s", err, out)
 		}
@@ -158,5 +180,23 @@ func TestInterruptedHandover(t *testing.T) {
 	run(t, "runuser", "-u", "postgres", "--", "touch", filepath.Join(filepath.Dir(first.settings), first.port, "standby.signal"))
 	if out, err := first.hook("return.d/10-postgresql"); err != nil || !first.leads() || second.leads() {
 		t.Errorf("after an interrupted handover the first half leads: %v, the second: %v (%v: %s)", first.leads(), second.leads(), err, out)
+	}
+}
+
+// TestPostgreSQLFailedPrimary covers a primary that has stopped, and whose standby an administrator has promoted.
+func TestPostgreSQLFailedPrimary(t *testing.T) {
+	if _, err := exec.LookPath("pg_createcluster"); testing.Short() || err != nil || os.Geteuid() != 0 {
+		t.Skip("needs Debian's PostgreSQL (make setup installs it), and root")
+	}
+	first, second := startPair(t)
+	first.control("stop", "-m", "fast")
+	first.hasRole(unknownRole)
+	half{t: t, settings: "/no/such/file"}.hasRole(unknownRole)
+	second.control("promote")
+	polltest.Until(t, "the standby is promoted", second.leads)
+	for _, name := range []string{"drain.d/10-postgresql", "return.d/10-postgresql"} {
+		if out, err := first.hook(name); err == nil || first.leads() {
+			t.Errorf("%s accepts or starts a second primary (%v): %s", name, err, out)
+		}
 	}
 }
