@@ -4321,6 +4321,25 @@ components:
         failure:
           description: "`failure` is the reason why the disk could not be measured, if it could not."
           type: string
+    DrainStop:
+      description: DrainStop is what one of a host's drain hooks stops and leaves stopped.
+      type: object
+      required:
+        - hook
+      properties:
+        hook:
+          description: "`hook` is the name of the file in drain.d."
+          type: string
+        units:
+          description: "`units` are unit names, or patterns with the wildcard *."
+          type: array
+          items:
+            type: string
+        ports:
+          description: "`ports` are the TCP ports that close, in decimal."
+          type: array
+          items:
+            type: string
     Effect:
       description: Effect is what a command does to a number of hosts.
       type: object
@@ -6790,6 +6809,11 @@ components:
             - $ref: "#/components/schemas/UpdateResult"
         shield:
           $ref: "#/components/schemas/Shield"
+        drain_stops:
+          description: "`drain_stops` is what the host's drain hooks stop."
+          type: array
+          items:
+            $ref: "#/components/schemas/DrainStop"
         module_trust:
           description: "`module_trust` is absent for older agents."
           allOf:

@@ -82,6 +82,8 @@ type Report struct {
 	// UpdateResult is absent until the host's current package update has a result.
 	UpdateResult *UpdateResult `json:"update_result,omitempty"`
 	Shield       *Shield       `json:"shield,omitempty"`
+	// DrainStops is what the host's drain hooks stop.
+	DrainStops []DrainStop `json:"drain_stops,omitempty"`
 	// ModuleTrust is absent for older agents.
 	ModuleTrust *ModuleTrust `json:"module_trust,omitempty"`
 	// PublisherKeys is absent for older agents.

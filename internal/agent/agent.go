@@ -150,6 +150,8 @@ type Agent struct {
 	listed   bool            // the server has asked for the names of the loaded modules
 	measured []byte          // what Options.Metrics has
 
+	stops drain.StopFinder
+
 	sendUpdates bool // the server has asked for the list of pending updates
 }
 

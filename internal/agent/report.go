@@ -38,6 +38,7 @@ func (a *Agent) publish() {
 	r.ModuleTrust, r.SelfCheck = a.trust.Load(), a.checked.Load()
 	r.PublisherKeys = a.host.PublisherKeys()
 	r.PolicyChecks = a.host.PolicyChecks()
+	r.DrainStops = a.stops.Find(a.o.Config)
 	r.Health = a.health.report(&r)
 	if a.o.Vendor != nil {
 		r.Vendor = a.o.Vendor.Status()

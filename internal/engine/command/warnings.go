@@ -12,5 +12,5 @@ import (
 
 // SelectorWarnings describes the selectors of a policy that probably do not fit the fleet.
 func SelectorWarnings(s *state.State, v *inventory.Inventory, p *policy.Policy) []string {
-	return slices.Concat(fleet.Warnings(p.Selectors(), index.Labelled(s, v)), withoutFacts(v, p), withoutRole(v, p))
+	return slices.Concat(fleet.Warnings(p.Selectors(), index.Labelled(s, v)), withoutFacts(v, p), withoutRole(v, p), withoutActive(v, p), checksAfterDrain(v, p))
 }

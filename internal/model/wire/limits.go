@@ -59,7 +59,7 @@ func (r *Report) bound() error {
 	r.Name, r.Kernel.Version = Line(r.Name, maxHostName), Line(r.Kernel.Version, maxKernel)
 	r.Reason, r.Blind, r.LastBoot = Plain(r.Reason, maxReason), Plain(r.Blind, maxReason), Plain(r.LastBoot, maxReason)
 	r.Unable, r.Health = Plain(r.Unable, maxReason), Health(Line(string(r.Health), maxID))
-	if err := cmp.Or(r.ModuleTrust.Bound(), r.PublisherKeys.bound(), r.SelfCheck.Bound(), r.Vendor.bound(), r.boundBootWays()); err != nil {
+	if err := cmp.Or(r.ModuleTrust.Bound(), r.PublisherKeys.bound(), r.SelfCheck.Bound(), r.Vendor.bound(), r.boundBootWays(), boundDrainStops(r.DrainStops)); err != nil {
 		return err
 	}
 	r.BootS = min(max(r.BootS, 0), maxBootS)

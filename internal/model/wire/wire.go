@@ -307,6 +307,8 @@ type Report struct {
 	Restarts *Restarts `json:"restarts,omitempty" since:"2"`
 	// Shield is which modules it has used and blocks, nil where that is not known.
 	Shield *Shield `json:"shield,omitempty" since:"2"`
+	// DrainStops is what the host's drain hooks stop.
+	DrainStops []DrainStop `json:"drain_stops,omitempty" since:"2"`
 	// ModuleTrust is nil for older agents.
 	ModuleTrust *ModuleTrust `json:"module_trust,omitempty" since:"2"`
 	// PublisherKeys is nil for older agents.

@@ -42,6 +42,8 @@ func Report(r wire.Report) *api.Report {
 		Code: string(r.Code), UpdateResult: updateResult(r.UpdateResult), PolicyChecks: string(r.PolicyChecks), Health: string(r.Health),
 		BootWays: bootWays(r.BootWays), Rebooted: rebooted(r.Rebooted.Value()),
 
+		DrainStops: each(r.DrainStops, func(s wire.DrainStop) api.DrainStop { return api.DrainStop(s) }),
+
 		Vendor:    hostVendor(r.Vendor),
 		Abilities: each(r.Abilities, func(a wire.Action) api.Action { return api.Action(a) }),
 		Kinds:     each(r.Kinds, func(a wire.Action) api.Action { return api.Action(a) }),
