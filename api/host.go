@@ -89,6 +89,8 @@ type Explanation struct {
 	Host Host `json:"host"`
 	// Needs are the fixes that the host lacks, the greatest risk first. Those of an unknown host are the last known ones.
 	Needs []Need `json:"needs,omitempty"`
+	// StaleServices are the services that run old code now.
+	StaleServices []StaleService `json:"stale_services,omitempty"`
 	// Unknown is text that says why the host's condition is unknown, if it is.
 	Unknown string `json:"unknown,omitempty"`
 	// Desired is text that describes the desired state.

@@ -65,7 +65,7 @@ func NeedStates() []NeedState {
 // Need is a fix that hosts lack, in one state and for one reason.
 type Need struct {
 	Kind NeedKind `json:"kind"`
-	// Subject is a source package, a CVE, the name of a live patch, "reboot" or "restart".
+	// Subject is a source package, a CVE, the name of a live patch, "reboot", "restart", or a unit that is exempt from restarts.
 	Subject string `json:"subject"`
 	// Version is the version of an update.
 	Version string `json:"version,omitempty"`

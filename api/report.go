@@ -81,7 +81,11 @@ type Report struct {
 	Updates HostUpdates    `json:"updates,omitzero"`
 	// UpdateResult is absent until the host's current package update has a result.
 	UpdateResult *UpdateResult `json:"update_result,omitempty"`
-	Shield       *Shield       `json:"shield,omitempty"`
+	// Services is nil for older agents, and in lists of hosts.
+	Services *HostServices `json:"services,omitempty"`
+	// Restarts is nil unless the current order has restarted services, or left some with old code.
+	Restarts *OrderRestarts `json:"restarts,omitempty"`
+	Shield   *Shield        `json:"shield,omitempty"`
 	// DrainStops is what the host's drain hooks stop.
 	DrainStops []DrainStop `json:"drain_stops,omitempty"`
 	// ModuleTrust is absent for older agents.

@@ -57,6 +57,8 @@ type PolicyCheck struct {
 	ErrorBudget *ErrorBudget `json:"error_budget,omitempty"`
 	// Reboots says how the hosts would reboot, if the policy allows kexec or soft reboots.
 	Reboots []PlannedReboot `json:"reboots,omitempty"`
+	// Restarts says which units would restart, and which would keep old code.
+	Restarts *RolloutRestarts `json:"restarts,omitempty"`
 	// LimitedBy has the text of each stored policy whose budgets, quorum or freezes protect selected hosts, by name.
 	LimitedBy map[string]string `json:"limited_by,omitempty"`
 	// Refused is the reason why the rollout could not start now, if there is one.
@@ -173,6 +175,8 @@ type Rollout struct {
 	Progress string `json:"progress,omitempty"`
 	// Obstacles lists the package updates that are blocked or that hosts left out.
 	Obstacles []UpdateObstacle `json:"obstacles,omitempty"`
+	// Restarts says which units it has restarted, and which it has left with old code.
+	Restarts *RolloutRestarts `json:"restarts,omitempty"`
 	// Stalled is text that says why the rollout has been unable to start a host for close to an hour.
 	Stalled string `json:"stalled,omitempty"`
 	// StalledCode is the reason code of Stalled, such as "budget" or "load-unknown".

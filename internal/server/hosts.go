@@ -54,7 +54,7 @@ func (o *owner) show(h *host, at clock.Reading) api.Host {
 		out.QuarantinedSince = d.Quarantine.Since
 	}
 	if !h.told.IsZero() {
-		out.Report, out.Facts = view.Report(h.status.Report), h.status.Report.Selectable().Map()
+		out.Report, out.Facts = view.ListedReport(h.status.Report), h.status.Report.Selectable().Map()
 	}
 	if d := o.state.Decided(h.reg.Host); d != nil && d.Act != nil && (d.Phase == rollout.Performing || h.status.Report.Phase == wire.PhasePerforming) {
 		out.Action, out.PhaseLabel = api.Action(d.Act.Action), d.Label(rollout.Performing)

@@ -41,6 +41,8 @@ type Parts struct {
 	trust            pool[wire.ModuleTrust]
 	checks           pool[wire.SelfCheck]
 	keys             pool[wire.PublisherKeys]
+	services         pool[wire.Services]
+	restarts         pool[wire.Restarts]
 	labels           pool[fleet.Labels]
 	abilities, kinds dedup.Recent[[]wire.Action]
 }
@@ -72,6 +74,16 @@ func (s *Parts) Share(r, last *wire.Report) {
 		r.PublisherKeys = last.PublisherKeys
 	} else {
 		r.PublisherKeys = s.keys.intern(r.PublisherKeys)
+	}
+	if r.Services.Equal(last.Services) {
+		r.Services = last.Services
+	} else {
+		r.Services = s.services.intern(r.Services)
+	}
+	if r.Restarts.Equal(last.Restarts) {
+		r.Restarts = last.Restarts
+	} else {
+		r.Restarts = s.restarts.intern(r.Restarts)
 	}
 	if r.SelfCheck.Equal(last.SelfCheck) {
 		r.SelfCheck = last.SelfCheck

@@ -44,6 +44,11 @@ func (c *policyCheck) examine(ctx context.Context, shard plan.Name) error {
 		func() []string { return explain.FeedNotes(s, v, p, c.Now) },
 		func() (warnings []string) { out.Packages, warnings = view.Packages(s, v, p, c.Now); return warnings },
 		func() []string {
+			services, warnings := explain.Services(s, v, p, c.Now)
+			out.Restarts = view.Services(services)
+			return warnings
+		},
+		func() []string {
 			groups, warnings := explain.BootGroups(s, v, p, c.Now)
 			out.Reboots = view.PlannedReboots(groups)
 			return warnings

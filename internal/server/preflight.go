@@ -66,7 +66,7 @@ func (s *Server) Forecast(ctx context.Context, text string, took []api.ActionDur
 		return nil, err
 	}
 	plan.Hot, plan.Packages, plan.Refused, plan.ErrorBudget = out.Hot, out.Packages, out.Refused, out.ErrorBudget
-	plan.Reboots = out.Reboots
+	plan.Reboots, plan.Restarts = out.Reboots, out.Restarts
 	return &plan, nil
 }
 

@@ -247,6 +247,9 @@ func (o *owner) explain(h *host, now time.Time) ExplainView {
 		Host:    o.show(h, o.server.clock.Read()),
 		Desired: o.desired(h), Why: explain.Explain(o.state, o.view, id, now),
 	}
+	if v.Host.Report != nil {
+		v.Host.Report.Services = view.HostServices(h.status.Report.Services)
+	}
 	if e, ok := o.catalog[v.Desired.Live]; ok {
 		v.Target = e.Manifest.Name
 	}

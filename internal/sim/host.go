@@ -323,6 +323,7 @@ func (h *host) report(s *shard, now time.Duration) *wire.Report {
 	r.Epoch, r.Generation, r.Nonce, r.Mode = h.j.Epoch, h.j.Desired.Generation, h.j.LastExecuted, converge.Mode(h.j.Desired, h.group.ceiling())
 	r.Phase, r.Reason, r.Crashes = cmp.Or(h.last.Phase, wire.PhaseIdle), h.last.Reason, h.j.Recent(h.wall(s, now).Add(-7*24*time.Hour))
 	h.describe(s, r, now)
+	h.describeServices(s, r)
 	r.Health = h.health(s.w)
 	if r.PolicyChecks = h.checkSupport(); h.pkgs != nil || h.checked != nil {
 		if r.Protocol = wire.Protocol; r.PolicyChecks == "" {

@@ -43,7 +43,8 @@ type hostPackages struct {
 	transactions []transaction      // oldest first
 	leftOut      []packages.LeftOut // by the last Prepare
 
-	refresh listRefresh
+	refresh  listRefresh
+	services hostServices
 
 	// listed is the last result of host.updates. It holds for one revision of the repository, until expires.
 	listed   wire.Updates

@@ -35,9 +35,10 @@ type shard struct {
 	idle             int // hosts out of service now
 	broken           []string
 
-	unshielded *wire.Shield            // what its hosts without blocks report
-	lists      map[string]wire.Updates // see host.updates
-	changes    []PackageChange         // only for Agents that check
+	unshielded *wire.Shield                   // what its hosts without blocks report
+	lists      map[string]wire.Updates        // see host.updates
+	services   map[servicesKey]*wire.Services // see describeServices
+	changes    []PackageChange                // only for Agents that check
 }
 
 // said is a sign of life, or that there are no more.

@@ -52,7 +52,7 @@ func updates(r api.Report) (lines []string) {
 	if len(r.Pending.Reboot) > 0 {
 		lines = append(lines, "these updates need a reboot: "+strings.Join(r.Pending.Reboot, ", "))
 	}
-	if len(r.Pending.Restart) > 0 {
+	if len(r.Pending.Restart) > 0 && r.Services == nil { // otherwise staleLines has them
 		lines = append(lines, "these services need a restart after an update: "+strings.Join(r.Pending.Restart, ", "))
 	}
 	if view.Harmed(r) {
@@ -96,6 +96,10 @@ func explanation(e api.Explanation, now time.Time) string {
 	if r := e.Host.Report; r != nil {
 		f.add("Vendor", vendorLines(r.Vendor)...)
 		f.add("Reported", updates(*r)...)
+		f.add("Restarted", view.LastRestarts(r))
+		if r.Services != nil {
+			f.add("Old code", staleLines(e.StaleServices)...)
+		}
 	}
 	f.add("Desired", e.Desired)
 	if e.Rollout != "" {
@@ -104,6 +108,13 @@ func explanation(e api.Explanation, now time.Time) string {
 	addCauses(&f, e)
 	addNeeds(&f, e)
 	return strings.Join(f.lines(), "\n") + "\n"
+}
+
+func staleLines(all []api.StaleService) (lines []string) {
+	for _, s := range all {
+		lines = append(lines, s.Unit+": "+view.StaleText(s))
+	}
+	return lines
 }
 
 // addNeeds says whether the host is patched, and what happens next to each fix that it lacks.

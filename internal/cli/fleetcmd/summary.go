@@ -53,6 +53,7 @@ func summary(d api.RolloutDetail, now time.Time, verbose bool) []string {
 	f.add("Hosts", groups...)
 	f.add("Coverage", coverage...)
 	f.add("Updates", obstacles...)
+	f.add("Services", serviceLines(r, verbose)...)
 	f.add("Waiting", waitOf(d))
 	if b := r.ErrorBudget; b != nil && b.Reason != r.Reason {
 		f.add("Budget", b.Reason)
@@ -322,6 +323,21 @@ func obstacleLines(r api.Rollout, verbose bool) (lines []string) {
 	return lines
 }
 
+// serviceLines lists the units that the rollout has restarted, and those that it has left with old code.
+func serviceLines(r api.Rollout, verbose bool) (lines []string) {
+	const most = 8
+	for _, row := range view.ServiceRows(r.Restarts, false) {
+		if !verbose && len(row.Units) > most {
+			row.Units = []string{humanize.List(row.Units, most, len(row.Units))}
+		}
+		lines = append(lines, row.String())
+	}
+	if verbose {
+		return lines
+	}
+	return firstOf(lines, most, "line")
+}
+
 // manyOffline reports whether l counts offline hosts that it does not name.
 func manyOffline(l api.MissingHosts) bool {
 	return reason.Code(l.Code) == reason.HostOffline && l.N > len(l.Hosts)
@@ -402,7 +418,7 @@ func stalledByLoad(r api.Rollout) bool {
 func queued(h api.RolloutHost) bool {
 	return slices.Contains([]reason.Code{reason.BudgetFull, reason.RateLimitReached, reason.OutsideWindow, reason.MinInterval, reason.ShardsPending,
 		reason.BatchUnsettled, reason.ControlGroup, reason.MetricsPending, reason.BundleOnTrial, reason.ErrorBudgetLow, reason.ErrorBudgetUnknown,
-		reason.LoadHigh, reason.LoadUnknown, reason.RebootScheduled}, reason.Code(h.Code))
+		reason.LoadHigh, reason.LoadUnknown, reason.RebootScheduled, reason.UpdateOnTrial, reason.UpdateListPending}, reason.Code(h.Code))
 }
 
 // queueOf describes the hosts in progress, or else the first host that a limit keeps from starting.

@@ -25,7 +25,8 @@ func NewPlan() *cobra.Command {
 		Use: "plan POLICY.yaml", Short: "Preview a rollout on your fleet without changing anything", GroupID: "fleet", Args: cobra.ExactArgs(1),
 		Long: `Forecast the rollout of a policy on your hosts: its waves, its duration, and the hosts it would skip.
 Nothing is changed. The forecast assumes that no host fails. Offline hosts count as out of service.
-For package updates, it lists the versions that would be frozen, and the hosts that could not revert.
+For package updates, it lists the versions that would be frozen, the services that would restart
+or keep old code, and the hosts that could not revert.
 
 Exit codes:
   1  the rollout could not start now
@@ -75,7 +76,7 @@ Exit codes:
 		}
 		f := view.PlanOf(p, hosts, checked.Remedies, *takes, took, cmdutil.Now(), stored...)
 		f.Hot, f.Refused, f.Packages, f.ErrorBudget = checked.Hot, checked.Refused, checked.Packages, checked.ErrorBudget
-		f.Reboots = checked.Reboots
+		f.Reboots, f.Restarts = checked.Reboots, checked.Restarts
 		if view.UsesBundles(p) {
 			catalog, err := cmdutil.Dial(*socket).Bundles(cmd.Context())
 			if err != nil {
@@ -101,6 +102,9 @@ func printPlan(w io.Writer, p *policy.Policy, f view.Plan) error {
 	}
 	for _, line := range f.PackageLines() {
 		fmt.Fprintln(w, line)
+	}
+	for _, row := range f.ServiceRows() {
+		fmt.Fprintln(w, row)
 	}
 	if f.Already > 0 {
 		fmt.Fprintf(w, "nothing to do on %s\n", humanize.Count(f.Already, "host"))

@@ -30,7 +30,7 @@ func byReport(e *Terms, h *inventory.HostStatus, c *choice) *choice {
 		c = e.boot(r, r.Pending.Kernel)
 	case t.Name == wire.Latest:
 		c = e.latest(r)
-	case !r.Pending.NeedsRestart():
+	case !e.needsRestart(r):
 		c = has("no service needs a restart")
 	}
 	if b := e.stoppedKernel(e.stoppedOn(h), c.Act().Name); b != nil {

@@ -46,6 +46,8 @@ type Terms struct {
 	// blockers are shared by all hosts with the same cause, which may be the whole fleet.
 	blockers map[sharedCause]*Blocker
 	updates  *updateTerms // nil until a package rollout needs it
+	// restarts caches the results of needsRestart.
+	restarts map[*wire.Services]bool
 	made     time.Time
 }
 
@@ -106,7 +108,7 @@ func (e *Terms) Offer(h *inventory.HostStatus, now time.Time) (*Task, *Blocker) 
 	if old := agentTooOld(e.v, h, c.live); old != nil && (b == nil || b.Kind != KindHas) {
 		return nil, old
 	}
-	if no := e.uncheckable(h); no != nil && (b == nil || b.AwaitsLease()) {
+	if no := cmp.Or(e.uncheckable(h), e.unruly(&h.Report, &c.Task)); no != nil && (b == nil || b.AwaitsLease()) {
 		return nil, no
 	}
 	if b == nil {

@@ -81,6 +81,8 @@ type Status struct {
 	Sets []packages.Set `json:"sets,omitempty"`
 	// Obstacles are the updates that are blocked or that hosts left out. An archive has only the blocked ones.
 	Obstacles []Obstacle `json:"obstacles,omitempty"`
+	// Services is what it has restarted, and left with old code.
+	Services rollout.Services `json:"services,omitzero"`
 	// Fault is the internal error that keeps the server from deciding or describing it, "" for none.
 	Fault string `json:"fault,omitempty"`
 	// ErrorBudget is nil unless one applies to the rollout.
@@ -177,7 +179,7 @@ func Final(s *state.State, id string) Status {
 // ofRecords is what the records alone say of a rollout.
 func ofRecords(r *rollout.Rollout) Status {
 	st := Status{ID: r.ID, Name: r.Policy.Name, Target: r.Policy.Target.String(), ActionLabel: r.Label(rollout.Performing), By: r.By, Started: r.Started, Phase: r.Phase,
-		Reason: r.Reason, Code: r.Code(), Exposed: r.Exposure.Exposed, Reboot: r.Reboot, StoppedBy: r.StoppedBy, HoldRule: r.Hold.Rule, Sets: r.Sets,
+		Reason: r.Reason, Code: r.Code(), Exposed: r.Exposure.Exposed, Reboot: r.Reboot, StoppedBy: r.StoppedBy, HoldRule: r.Hold.Rule, Sets: r.Sets, Services: r.Services,
 		Hold: r.Hold.String(), Held: r.Held(), Result: r.Result, Revert: r.Revert, Superseded: r.Code() == rollout.CodeSuperseded}
 	if r.Phase.Over() {
 		st.Finished = r.Since

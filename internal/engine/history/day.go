@@ -103,7 +103,7 @@ func unpack(data []byte, fields *[8]int64) (rest []byte) {
 }
 
 func (iv *Interval) valid() bool {
-	return iv.Kind >= OutByAfloat && iv.Kind <= UntimedReboot && iv.Severity <= Unrated && iv.From <= iv.Until
+	return iv.Kind >= OutByAfloat && iv.Kind <= Restarted && iv.Severity <= Unrated && iv.From <= iv.Until
 }
 
 // merge adds a later interval of the same kind and severity. Downtime keeps its total length, and

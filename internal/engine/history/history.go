@@ -43,6 +43,7 @@ const (
 	ListUnknown                   // it was offline, or had no current list of updates
 	ShortReboot                   // rebooted by kexec or softly, and saved Value seconds; has no length
 	UntimedReboot                 // the same, but the saving is unknown
+	Restarted                     // completed an order, and Note says what became of its services; has no length
 )
 
 // Down reports whether a host is out of rotation during an interval of this kind.

@@ -15,6 +15,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/restart"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -92,6 +93,9 @@ func (o *Observer) Sweep(f Fleet) {
 func (o *Observer) Decided(f Fleet, rec state.Record) {
 	o.Advance(f.Now)
 	for _, m := range rec.Moves {
+		if m.Restarts != nil {
+			o.addRestarts(m)
+		}
 		if r := f.State.Rollout(m.Rollout); r != nil && m.To == rollout.Admitted {
 			o.usePolicy(r.Policy)
 			o.needs.refresh(f, o.cves)
@@ -104,6 +108,15 @@ func (o *Observer) Decided(f Fleet, rec state.Record) {
 		rule, r := cmp.Or(c.By, c.Hold.Rule), f.State.Rollout(c.Rollout)
 		if r != nil && rule != "" && rule != gate.RuleSecondPerson && rule != gate.RuleApproval && rule != gate.RuleError {
 			o.AddStop(Stop{Rollout: r.ID, Reverted: c.Phase == rollout.PhaseReverting, Reason: cmp.Or(c.Reason, c.Hold.Text), Select: r.Policy.Select.String()})
+		}
+	}
+}
+
+func (o *Observer) addRestarts(m state.Move) {
+	note := m.Rollout + " " + m.Restarts.String()
+	for _, id := range m.Hosts {
+		if slot, known := o.slots[id]; known {
+			o.add(o.edit(slot), Interval{Member: slot, Kind: Restarted, From: o.now, Until: o.now, Since: o.now, Count: 1, Note: note})
 		}
 	}
 }
@@ -151,7 +164,7 @@ func (o *Observer) Host(f Fleet, id fleet.HostID) {
 		o.SetUnknown(id, f.Inventory.ListTrouble(h, f.Now) != "")
 	}
 	if p := &h.Report.Pending; !h.Restored && h.Report.Updates.Digest != "" { // an agent that is starting reports neither
-		o.SetPending(id, p.Kernel != "" || len(p.Reboot)+len(p.Restart) > 0)
+		o.SetPending(id, p.Kernel != "" || len(p.Reboot) > 0 || restart.AnyDue(h.Report.RunningServices()))
 	}
 	if d.Debt == nil {
 		o.SetDebt(id, 0, 0)

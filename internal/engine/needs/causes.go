@@ -8,6 +8,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/restart"
 )
 
 // Cause is why a host does not get a fix. The zero value means that nothing is known to
@@ -80,6 +81,10 @@ type Situation struct {
 	Patches []*Patch
 	// NeedsReboot and NeedsRestart say what installed updates wait for.
 	NeedsReboot, NeedsRestart bool
+	// Services are those that run on the host. They may be missing if it needs neither a reboot nor a restart.
+	Services []restart.Service
+	// Described is unset for an older agent, which names only the stale ones. Drained is that of wire.Services.
+	Described, Drained bool
 }
 
 // causes returns the cause for each update of the list. New dependencies have none.

@@ -47,6 +47,8 @@ type Host struct {
 
 	PolicyChecks wire.CheckSupport
 	FailedChecks state.CheckFailures
+	// IgnoresRestarts is set if its agent is too old for the restart rules of policies.
+	IgnoresRestarts bool
 	// Scopes are those of the local blocks that bind it.
 	Scopes state.ScopeSet
 }
@@ -55,7 +57,7 @@ type Host struct {
 func (h *Host) Alike(o *Host) bool {
 	return h.Unknown == o.Unknown && h.Kernel == o.Kernel && h.Acting == o.Acting && h.Offline == o.Offline &&
 		h.Unwilling == o.Unwilling && h.Unable == o.Unable && h.Keyless == o.Keyless && h.NoReboots == o.NoReboots &&
-		h.Aside == o.Aside && h.SameList == o.SameList && h.PolicyChecks == o.PolicyChecks && h.Scopes == o.Scopes &&
+		h.Aside == o.Aside && h.SameList == o.SameList && h.PolicyChecks == o.PolicyChecks && h.Scopes == o.Scopes && h.IgnoresRestarts == o.IgnoresRestarts &&
 		slices.Equal(h.Rollouts, o.Rollouts) && slices.Equal(h.Offers, o.Offers) && slices.Equal(h.Rejected, o.Rejected) &&
 		slices.Equal(h.Dropped, o.Dropped) && slices.Equal(h.FailedChecks, o.FailedChecks) &&
 		slices.EqualFunc(h.LeftOut, o.LeftOut, func(a, b packages.LeftOut) bool {
@@ -68,6 +70,7 @@ func (f *Fleet) HostOf(s *state.State, v *inventory.Inventory, h *inventory.Host
 	r := &h.Report
 	out := Host{Lacking: lacks, Unknown: UnknownOf(v, h, f.Now), Kernel: r.Kernel, Joined: joined(v, h, f.Now), Offline: h.Offline(f.Now),
 		NoReboots: !slices.Contains(r.Abilities, wire.ActionReboot), LeftOut: r.Updates.LeftOut, PolicyChecks: r.PolicyChecks, Scopes: f.Blocks.Local.ScopesOf(h.Labels)}
+	out.IgnoresRestarts = eligible.IgnoresRestartRules(r)
 	if f.addRollouts(&out, s, v, h); len(s.Standing)+len(out.Rollouts) > 0 { // otherwise it does not matter
 		out.Keyless = r.PublisherKeys.None()
 		out.Unwilling = unwilling(v, h, f.Now)

@@ -96,6 +96,9 @@ type Rollout struct {
 	Findings []Finding             `json:"findings,omitempty"`
 	// Unhealthy are the hosts that failed their health checks and cannot name a culprit, oldest first.
 	Unhealthy []gate.Failure `json:"unhealthy,omitempty"`
+	// Services is what its orders have restarted and left. Retried has the units that are counted for each host that may try again.
+	Services Services                  `json:"services,omitzero"`
+	Retried  map[fleet.HostID][]string `json:"retried,omitempty"`
 
 	Exposure gate.Exposure `json:"exposure"`
 	Evidence gate.Evidence `json:"evidence"`

@@ -133,6 +133,9 @@ func (s *State) applyMove(m Move, rec Record) error {
 		if m.To == rollout.Admitted && m.Act != nil && m.Act.BootsInto() {
 			r.NoteKernel(m.Act.Name)
 		}
+		if m.Restarts != nil {
+			noteRestarts(r, m, hosts)
+		}
 		updates := updateMove{s: s, r: r, Move: m, at: rec.At}
 		for n, h := range hosts {
 			trial, act := s.onTrial(h), h.Act

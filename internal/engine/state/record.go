@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/restart"
 )
 
 // Record is what one turn decided: the unit that the store appends. Applying
@@ -131,6 +132,8 @@ type Move struct {
 	Carry *packages.Set      `json:"carry,omitempty"`
 	// Outcome is nil for a host that has simply done what it was ordered to.
 	Outcome *Outcome `json:"outcome,omitempty"`
+	// Restarts is what the order that ends with this move did to the services. It is nil if that is unknown.
+	Restarts *restart.Outcome `json:"restarts,omitempty"`
 	// Gone: the hosts are enrolled no more, which is not a failure of the target.
 	Gone bool `json:"gone,omitempty"`
 	// Firmware is set if the hosts came back healthy from a boot through the firmware.
@@ -145,8 +148,10 @@ type Move struct {
 // Like says whether two moves differ in nothing but their hosts.
 func (m Move) Like(o Move) bool {
 	return o.Rollout == m.Rollout && o.Wave == m.Wave && o.To == m.To && o.Live == m.Live && o.Reason == m.Reason && o.Gone == m.Gone && same(o.Act, m.Act) && same(o.Booted, m.Booted) &&
-		o.Code == m.Code && o.Firmware == m.Firmware && o.Carry == m.Carry && len(o.Trial)+len(m.Trial) == 0 && (o.Outcome == m.Outcome || reflect.DeepEqual(o.Outcome, m.Outcome))
+		sameRestarts(o.Restarts, m.Restarts) && o.Code == m.Code && o.Firmware == m.Firmware && o.Carry == m.Carry && len(o.Trial)+len(m.Trial) == 0 && (o.Outcome == m.Outcome || reflect.DeepEqual(o.Outcome, m.Outcome))
 }
+
+func sameRestarts(a, b *restart.Outcome) bool { return a == b || a != nil && b != nil && a.Equal(*b) }
 
 // Orders says whether the move changes what the hosts are told.
 func (m Move) Orders() bool {

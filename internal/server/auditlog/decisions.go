@@ -67,6 +67,9 @@ func decisions(r state.Record) []audit.Entry {
 		} else if m.Orders() || m.To == rollout.Reverted {
 			out = append(out, audit.Entry{What: "host." + string(m.To), Target: targets(m), Reason: m.Reason})
 		}
+		if m.Restarts != nil && len(m.Restarts.Restart) > 0 {
+			out = append(out, audit.Entry{What: "host.restarted", Target: targets(m), Reason: humanize.Truncate(m.Restarts.String(), state.MaxSaid)})
+		}
 	}
 	out = append(out, updateEntries(r)...)
 	for _, c := range r.Crashes {

@@ -218,6 +218,9 @@ func (s *Snapshot) Explain(e *api.Explanation) (causes []api.Cause) {
 	}
 	r := s.evaluate(api.UpdateQuery{})
 	e.Host.Condition, e.Unknown, e.Needs = r.groups[0].condition(), s.hosts[0].Unknown.Detail, r.listNeeds(api.NeedQuery{})
+	for _, stale := range r.groups[0].StaleServices() {
+		e.StaleServices = append(e.StaleServices, api.StaleService{Unit: stale.Unit, Cause: string(stale.Stale), By: stale.StaleBy, Code: string(stale.Code)})
+	}
 	for _, o := range r.obstacles() {
 		text := o.Detail
 		if n := len(o.releases); n > 0 {

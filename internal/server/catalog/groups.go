@@ -1,13 +1,16 @@
 package catalog
 
 import (
+	"encoding/binary"
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/history"
 	"github.com/afloat-project/afloat/internal/engine/needs"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/restart"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -24,8 +27,8 @@ func (r *report) groupHosts() {
 	var accepting []*needs.Acceptance
 	for i := range r.hosts {
 		h := &r.hosts[i]
-		awaits := awaited.of(h.pending)
-		key, selecting, accepting = append(key[:0], byte(awaits)), selecting[:0], acceptances.appendOf(accepting[:0], h)
+		awaits := awaited.of(h)
+		key, selecting, accepting = awaits.appendKey(key[:0]), selecting[:0], acceptances.appendOf(accepting[:0], h)
 		for _, p := range policies {
 			if key = append(key, 0); p.Select.Matches(h.labels) {
 				key[len(key)-1], selecting = 1, append(selecting, p)
@@ -49,7 +52,10 @@ func updatesPackages(p *needs.Policy) bool { return p.Target.Action == policy.Pa
 
 func (r *report) newGroup(h *host, policies []*needs.Policy, acceptances []*needs.Acceptance, awaits awaiting) *group {
 	g := &group{list: h.list, first: h.name, Situation: needs.Situation{Host: *h.Host, Common: r.fleet.Common, Acceptances: slices.Clone(acceptances),
-		Patches: r.fleet.Patches[h.Kernel], NeedsReboot: awaits&awaitsReboot != 0, NeedsRestart: awaits&awaitsRestart != 0}}
+		Patches: r.fleet.Patches[h.Kernel], NeedsReboot: awaits.reboot, NeedsRestart: awaits.restart, Services: awaits.services}}
+	if h.services != nil {
+		g.Described, g.Drained = true, h.services.Drained
+	}
 	g.Lacking, g.Joined = h.Lacking, h.Joined
 	g.Waits = slices.Clone(h.Waits)
 	for _, p := range policies {
@@ -76,32 +82,47 @@ func (g *group) add(h *host) {
 }
 
 // awaiting is what installed updates wait for.
-type awaiting byte
+type awaiting struct {
+	reboot, restart bool
+	services        []restart.Service
+	// id numbers the distinct lists of services.
+	id int
+}
 
-const (
-	awaitsReboot awaiting = 1 << iota
-	awaitsRestart
-)
+// appendKey tells hosts apart by their services only if a need can depend on those.
+func (a awaiting) appendKey(key []byte) []byte {
+	switch {
+	case a.reboot:
+		return binary.AppendVarint(key, int64(-a.id))
+	case a.restart:
+		return binary.AppendVarint(key, int64(a.id))
+	}
+	return append(key, 0)
+}
 
 // awaitedCache classifies each list of services once, because that is slow.
-type awaitedCache map[string]awaiting
+type awaitedCache map[awaitedKey]awaiting
 
-func (c awaitedCache) of(p wire.Pending) awaiting {
-	key := strings.Join(p.Restart, "\n")
-	awaits, known := c[key]
-	if services := (wire.Pending{Restart: p.Restart}); !known {
-		if services.NeedsReboot() {
-			awaits |= awaitsReboot
-		}
-		if services.NeedsRestart() {
-			awaits |= awaitsRestart
-		}
-		c[key] = awaits
+type awaitedKey struct {
+	services *wire.Services
+	stale    string
+}
+
+func (c awaitedCache) of(h *host) awaiting {
+	p := h.pending
+	key := awaitedKey{h.services, strings.Join(p.Restart, "\n")}
+	a, known := c[key]
+	if !known {
+		r := wire.Report{Services: h.services, Pending: wire.Pending{Restart: p.Restart}}
+		a = awaiting{reboot: r.Pending.NeedsReboot(), services: r.RunningServices(), id: len(c) + 1}
+		a.restart = slices.ContainsFunc(a.services, func(s restart.Service) bool {
+			return s.Due() && (!a.reboot || restart.Default(s.Unit) != reason.RestartByReboot)
+		})
+		c[key] = a
 	}
-	if p.Restart = nil; p.NeedsReboot() {
-		awaits |= awaitsReboot
-	}
-	return awaits
+	p.Restart = nil
+	a.reboot = a.reboot || p.NeedsReboot()
+	return a
 }
 
 // acceptanceIndex finds the acceptances of a host without trying those of single other hosts.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/afloat-project/afloat/api"
@@ -14,6 +15,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/needs"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/restart"
 )
 
 // maxNeeds limits the entries of a list of needs.
@@ -185,10 +187,30 @@ func (r *report) nextStep(n *needs.Need, host string) string {
 		return r.evidence(n.Rollout)
 	case n.State == needs.InProgress || n.Code == reason.RolloutHeld || n.Code == reason.RolloutPaused || n.Code == reason.RolloutStalled:
 		return "afloat rollout status " + n.Rollout
+	case n.State == needs.Uncovered && n.Fix == needs.Restart && n.Code != reason.NoPolicy:
+		return renewCommand(n, host)
 	case n.State == needs.Uncovered:
 		return planCommand(n)
 	}
 	return Command("afloat host explain", host, "")
+}
+
+// renewCommand returns the next step for one host's service that is exempt from restarts.
+func renewCommand(n *needs.Need, host string) string {
+	target := "restart: " + strconv.Quote(n.Subject)
+	switch {
+	case n.Code == reason.RestartNeverHost, n.Code == reason.RestartUserUnit: // only a command on the host can restart it
+		return Command("afloat host explain", host, "")
+	case n.Code == reason.RestartByReboot, n.Code == reason.RestartRefused:
+		target = "reboot: always"
+	case n.Subject == restart.Manager:
+		target = "restart: needed"
+	}
+	return forecastCommand("target: {" + target + "}, select: " + strconv.Quote("name="+host))
+}
+
+func forecastCommand(fields string) string {
+	return "echo " + Quote("{name: fix, "+fields+"}") + " | afloat rollout plan /dev/stdin"
 }
 
 // planCommand returns the command that forecasts a rollout against a need.
@@ -204,5 +226,5 @@ func planCommand(n *needs.Need) string {
 	case n.Vendor:
 		target = "vendor: " + n.Subject
 	}
-	return "echo " + Quote("{name: fix, target: {"+target+"}}") + " | afloat rollout plan /dev/stdin"
+	return forecastCommand("target: {" + target + "}")
 }

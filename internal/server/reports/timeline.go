@@ -56,6 +56,8 @@ func (e Event) Text() string {
 		return fmt.Sprintf("Offline%s.", lasted)
 	case history.ShortReboot, history.UntimedReboot:
 		return fmt.Sprintf("Completed a %s.", e.Detail)
+	case history.Restarted:
+		return fmt.Sprintf("Rollout %s.", e.Detail)
 	case history.LivePatched:
 		return fmt.Sprintf("Completed the live patch of rollout %s without a reboot.", e.Detail)
 	}

@@ -109,7 +109,7 @@ func (f Fleet) Hosts(sel fleet.Selector) []api.Host {
 		}
 		host := api.Host{ID: string(id), Name: h.Name, Labels: h.Labels, Mode: api.Mode(h.Mode), Silent: f.offline[i]}
 		if h.Report.Boot != "" {
-			host.Report = Report(h.Report)
+			host.Report = ListedReport(h.Report)
 		}
 		out = append(out, host)
 	}

@@ -2,6 +2,7 @@ package view
 
 import (
 	"cmp"
+	"path"
 	"strings"
 
 	"github.com/afloat-project/afloat/api"
@@ -18,7 +19,7 @@ func NeedAdvice(n api.Need) string {
 	}
 	for _, e := range reason.All() {
 		if string(e.Code) == n.Code && e.Action != "None." && !strings.Contains(e.Action, explain) {
-			return strings.NewReplacer("`", `"`, "HOST", host, "ROLLOUT", cmp.Or(n.Rollout, "ROLLOUT")).Replace(e.Action)
+			return strings.NewReplacer("`", `"`, "HOST", host, "UNIT", path.Base(n.Subject), "ROLLOUT", cmp.Or(n.Rollout, "ROLLOUT")).Replace(e.Action)
 		}
 	}
 	return ""

@@ -105,6 +105,8 @@ type Plan struct {
 	MayReject []Left `json:"may_reject,omitempty"`
 	// Packages is what a rollout of package updates would install.
 	Packages *api.PackagePlan `json:"packages,omitempty"`
+	// Restarts says which units would restart, and which would keep old code.
+	Restarts *api.RolloutRestarts `json:"restarts,omitempty"`
 	// Reboots says how hosts would reboot, if the policy allows kexec or soft reboots.
 	Reboots []api.PlannedReboot `json:"reboots,omitempty"`
 	// Untested are the bundles of the rollout that had no boot test.

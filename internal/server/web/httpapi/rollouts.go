@@ -164,7 +164,7 @@ func RolloutOf(st explain.Status, now time.Time) api.Rollout {
 	r.ETADone, r.ETAOver, r.ETAEarliest = st.Times.Done.UTC(), st.Times.Over.UTC(), st.Times.Earliest.UTC()
 	r.ErrorBudget, r.AddedCVEs = view.ErrorBudget(st.ErrorBudget), st.AddedCVEs
 	r.Progress, r.Stalled, r.Obstacles = st.Tally.Text, st.Stalled, view.RolloutObstacles(st.Obstacles)
-	r.StalledCode = string(st.StalledCode)
+	r.StalledCode, r.Restarts = string(st.StalledCode), view.Services(st.Services)
 	r.DebtDue, r.DebtEnds = st.Times.DebtDue.UTC(), st.Times.DebtEnds.UTC()
 	r.Unchanged, r.Failed, r.Reverted, r.Crashed = st.Tally.Unchanged, st.Tally.Failed, st.Tally.Reverted, st.Tally.Crashed
 	r.Lacks, r.Result, r.Revert, r.Coverage = view.Lacks(st.Tally.Lacks), view.ResultOf(st.Result), view.ResultOf(st.Revert), view.CoverageOf(st.Coverage)
@@ -269,13 +269,15 @@ func (o *API) explain(r *http.Request, _ audit.Actor) (api.Explanation, error) {
 	return o.Explained(r, param(r, "name", "id"))
 }
 
+const noLivePatch = "no live patch"
+
 // Explained is a host, by id or name, and what it waits for.
 func (o *API) Explained(r *http.Request, host string) (api.Explanation, error) {
 	v, err := o.server.Explain(r.Context(), host)
 	if err != nil {
 		return api.Explanation{}, err
 	}
-	e := api.Explanation{Host: v.Host, Desired: "no live patch", Generation: v.Desired.Generation,
+	e := api.Explanation{Host: v.Host, Desired: noLivePatch, Generation: v.Desired.Generation,
 		Rollout: v.Why.Rollout, Phase: api.HostPhase(v.Why.Phase), Reasons: v.Reasons,
 		DebtSince: v.DebtSince, DebtDue: v.DebtDue, DebtEnds: v.DebtEnds}
 	_, e.StoppedAt = o.server.StopNotice()
@@ -287,6 +289,9 @@ func (o *API) Explained(r *http.Request, host string) (api.Explanation, error) {
 	}
 	if d := v.Desired; d.Action != wire.ActionLive && (v.Host.Report == nil || v.Host.Report.Nonce != d.Nonce) { // else it is done
 		e.Desired += fmt.Sprintf(", %s %s (order %s)", d.Action, d.EncodedObject(), d.Nonce)
+	}
+	if v.Desired.Live == "" && v.Desired.Action != wire.ActionLive { // the last order was not about live patches
+		e.Desired = cmp.Or(strings.TrimPrefix(strings.TrimPrefix(e.Desired, noLivePatch), ", "), "no pending change")
 	}
 	for i, text := range v.Reasons {
 		e.Causes = append(e.Causes, api.Cause{Code: string(v.Codes[i]), Text: text})

@@ -135,6 +135,12 @@ func (v hostView) Quarantined() bool {
 // FirstNeeds returns the needs that the page lists.
 func (v hostView) FirstNeeds() []api.Need { return v.Needs[:min(len(v.Needs), fixRows)] }
 
+// LastRestarts returns the units that the host's last order has restarted, or "".
+func (v hostView) LastRestarts() string { return view.LastRestarts(v.Host.Report) }
+
+// StaleText says why a service runs old code.
+func (v hostView) StaleText(s api.StaleService) string { return view.StaleText(s) }
+
 // Selector returns a selector of this host alone.
 func (v hostView) Selector() string { return "host=" + v.Host.ID }
 
@@ -159,7 +165,7 @@ func (p *Pages) timeline(r *http.Request, h api.Host) ([]timelineEvent, error) {
 		events = append(events, historyEvent(e))
 	}
 	for _, x := range entries {
-		if x.What != "host.join" && x.What != "host.admitted" || x.Outcome != audit.Done { // other events show those
+		if x.What != "host.join" && x.What != "host.admitted" && x.What != "host.restarted" || x.Outcome != audit.Done { // other events show those
 			events = append(events, auditEvent(x))
 		}
 	}
@@ -174,7 +180,7 @@ var historyTones = map[history.Kind]tone{
 
 func historyEvent(e reports.Event) timelineEvent {
 	title, detail, found := strings.Cut(strings.TrimSuffix(e.Text(), "."), " (")
-	if !found {
+	if !found && e.Kind != history.Restarted {
 		title, detail, _ = strings.Cut(title, ": ")
 	}
 	return timelineEvent{At: e.At(), Tone: cmp.Or(historyTones[e.Kind], toneNeutral), Title: title, Detail: strings.TrimSuffix(detail, ")")}

@@ -163,6 +163,9 @@ func (v rolloutView) OtherRule() string {
 	return rule + " stopped this rollout, not the risk score."
 }
 
+// ServiceRows returns what the rollout has done to services.
+func (v rolloutView) ServiceRows() []view.ServiceRow { return view.ServiceRows(v.Restarts, false) }
+
 // Obstacles returns the groups of hosts that lack the target for another reason than their turn.
 func (v rolloutView) Obstacles() []api.MissingHosts {
 	return slices.DeleteFunc(slices.Clone(v.Lacks), func(l api.MissingHosts) bool {

@@ -1,0 +1,87 @@
+package api
+
+// RolloutRestarts says what a rollout has done to services, or what a plan expects it to do.
+type RolloutRestarts struct {
+	// Restarted are the units that restart, sorted by name. "init.scope" stands for systemd itself.
+	Restarted []UnitHosts `json:"restarted,omitempty"`
+	// Stale are the units that keep their old code, sorted by name.
+	Stale []UnitHosts `json:"stale,omitempty"`
+	// NoRestart is the number of hosts on which the update restarts no service.
+	NoRestart int `json:"no_restart,omitempty"`
+	// Unknown is the number of hosts whose agent does not name its services.
+	Unknown int `json:"unknown,omitempty"`
+	// Truncated is set if a list has reached its limit of 400 entries.
+	Truncated bool `json:"truncated,omitempty"`
+}
+
+// UnitHosts is a unit with a number of hosts.
+type UnitHosts struct {
+	Unit  string `json:"unit"`
+	Hosts int    `json:"hosts"`
+	// Code is why a stale unit is not restarted.
+	Code string `json:"code,omitempty"`
+}
+
+// StaleService is a service that runs old code on a host.
+type StaleService struct {
+	// Unit is its name. That of a user's unit has the form user@1000.service/app.service.
+	Unit string `json:"unit"`
+	// Cause is "file", "package", "module" or "rule": see Service.
+	Cause string `json:"cause"`
+	// By is the replaced file or the updated package, if it is known.
+	By string `json:"by,omitempty"`
+	// Code is why afloat does not restart it by itself. It is empty if nothing exempts the service.
+	Code string `json:"code,omitempty"`
+}
+
+// HostServices describes the running services of a host.
+type HostServices struct {
+	Units []Service `json:"units,omitempty"`
+	// Drained is set if the host has a way to leave rotation.
+	Drained bool `json:"drained,omitempty"`
+}
+
+// Service is a unit that has processes.
+type Service struct {
+	Unit string `json:"unit,omitempty"`
+	// Aliases are its other names, and the services that it is PartOf.
+	Aliases []string `json:"aliases,omitempty"`
+	// Owners are the packages that have its unit file, its script or its program.
+	Owners []string `json:"owners,omitempty"`
+	// Uses are the packages that have a pending update and a file that its processes map.
+	Uses []string `json:"uses,omitempty"`
+	// Language is set if it runs an interpreter, such as "python".
+	Language string `json:"language,omitempty"`
+	// Dependents are the services that systemd restarts together with it.
+	Dependents []string `json:"dependents,omitempty"`
+	// Exempt is the code of why the host does not let afloat restart it.
+	Exempt string `json:"exempt,omitempty"`
+	// Always is set if the host's restarts.always lists it without packages.
+	Always bool `json:"always,omitempty"`
+	// After are the packages that the host's restarts.always lists for it.
+	After []string `json:"after,omitempty"`
+	// Stale is why it runs old code: a replaced "file", its own "package", a "module" of its language, or the host's "rule".
+	Stale string `json:"stale,omitempty"`
+	// StaleBy is the file or the package.
+	StaleBy string `json:"stale_by,omitempty"`
+}
+
+// OrderRestarts is what one order has done to the services of a host.
+type OrderRestarts struct {
+	// Nonce identifies the order.
+	Nonce   string         `json:"nonce,omitempty"`
+	Outcome RestartOutcome `json:"outcome,omitzero"`
+}
+
+// RestartOutcome lists the units that were restarted, and those that were left with old code.
+type RestartOutcome struct {
+	Restart []string   `json:"restart,omitempty"`
+	Left    []LeftUnit `json:"left,omitempty"`
+}
+
+// LeftUnit is a unit that was not restarted.
+type LeftUnit struct {
+	Unit string `json:"unit,omitempty"`
+	// Code is the reason.
+	Code string `json:"code,omitempty"`
+}

@@ -1,0 +1,123 @@
+package sim
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// appUnit is the service that uses every package.
+const appUnit = "app.service"
+
+// hostServices is what the orders of a host have done to its services.
+type hostServices struct {
+	// nonce is the last order that was taken into account, and restarts its result or nil.
+	nonce    string
+	restarts *wire.Restarts
+	// exempt are the units that a policy has left with old code during boot.
+	exempt []string
+	boot   string
+}
+
+// servicesKey is all that a description of services depends on.
+type servicesKey struct{ list, stale string }
+
+// runningServices returns the services of a host on which some packages are about to change.
+func runningServices(changing []string) []restart.Service {
+	libraries := slices.DeleteFunc(slices.Clone(changing), func(name string) bool { return name != "libc6" && name != "glibc" && !strings.Contains(name, "ssl") })
+	return []restart.Service{
+		{Unit: appUnit, Uses: changing[:min(len(changing), wire.MaxServiceNames)]},
+		{Unit: "ssh.service", Aliases: []string{"sshd.service"}, Owners: []string{"openssh-server"}, Uses: libraries},
+	}
+}
+
+// describeServices completes the report of a host that has packages. Alike hosts share one description.
+func (h *host) describeServices(s *shard, r *wire.Report) {
+	if h.pkgs == nil || h.pkgs.faults.ChecksUnknown {
+		return
+	}
+	own := &h.pkgs.services
+	if own.boot != r.Boot {
+		own.boot, own.exempt = r.Boot, nil
+	}
+	h.noteRestarts(r)
+	if own.nonce == h.j.Desired.Nonce {
+		r.Restarts = own.restarts
+	}
+	stale := slices.Concat(r.Pending.Restart, own.exempt)
+	key := servicesKey{r.Updates.Digest, strings.Join(stale, " ")}
+	if s.services[key] == nil {
+		if s.services == nil || len(s.services) > maxSharedLists {
+			s.services = map[servicesKey]*wire.Services{}
+		}
+		s.services[key] = describeServices(r.Updates.List, stale)
+	}
+	r.Services = s.services[key]
+}
+
+func describeServices(l *packages.List, stale []string) *wire.Services {
+	var pending []string
+	for i := range l.Updates {
+		pending = append(pending, l.Updates[i].Name)
+	}
+	units := runningServices(pending)
+	for i := range units {
+		if slices.Contains(stale, units[i].Unit) {
+			units[i].Stale = restart.ByFile
+		}
+	}
+	return &wire.Services{Units: units, Drained: true}
+}
+
+// noteRestarts works out what the current order has restarted, once the host has carried it out.
+func (h *host) noteRestarts(r *wire.Report) {
+	d, own := &h.j.Desired, &h.pkgs.services
+	done := r.Phase == wire.PhaseWarming || r.Phase == wire.PhaseApplied || r.Phase == wire.PhaseIdle
+	if !done || d.Nonce == "" || d.Nonce != r.Nonce || d.Nonce == own.nonce {
+		return
+	}
+	var o restart.Outcome
+	switch d.Action {
+	case wire.ActionPackages:
+		o = h.updateRestarts(d)
+	case wire.ActionRestart, wire.ActionServices:
+		o.Restart = strings.Split(d.Object(), ",")
+		if d.Object() == wire.Needed {
+			o = d.Restarts.Needed(describeServices(r.Updates.List, append([]string{appUnit}, own.exempt...)).Units)
+		}
+	default:
+	}
+	own.nonce, own.restarts = d.Nonce, nil
+	if len(o.Restart)+len(o.Left) > 0 {
+		own.restarts = &wire.Restarts{Nonce: d.Nonce, Outcome: o}
+	}
+	own.exempt = slices.DeleteFunc(own.exempt, func(unit string) bool { return slices.Contains(o.Restart, unit) })
+	for _, l := range o.Left {
+		if l.Code != reason.RestartNotOrdered && !slices.Contains(own.exempt, l.Unit) {
+			own.exempt = append(own.exempt, l.Unit)
+		}
+	}
+}
+
+func (h *host) updateRestarts(d *wire.Desired) restart.Outcome {
+	if d.Packages.Then == packages.ThenReboot {
+		return restart.Outcome{}
+	}
+	var changed []string
+	for _, t := range h.pkgs.transactions {
+		for _, c := range t.changes {
+			if t.nonce == d.Nonce && c.applied {
+				changed = append(changed, c.Name)
+			}
+		}
+	}
+	o := d.Restarts.Forecast(runningServices(changed), changed)
+	if d.Packages.Then == packages.ThenNothing {
+		return o.Withheld()
+	}
+	return o
+}
