@@ -31,7 +31,7 @@ func OfThisHost(c Config) *Updater {
 	o := pkgmgr.Options{Root: "/", Run: boot.Here, Ask: boot.Here, LockWait: 10 * time.Second, Log: c.Log,
 		Cache: pkgmgr.Cache{Dir: filepath.Join(c.State, "packages"), Limit: c.CacheMB << 20}}
 	if systemd := unit.OfThisHost(); systemd != nil {
-		h.Services, h.Origins, o.Run = systemd, origins{systemd, format}, boot.BySystemd
+		h.Services, h.Origins, o.Run = systemd, origins{systemd, format}, boot.PackageManager
 	}
 	h.Manager, h.Ready, h.Cache = newManager(o), o.Ready, &o.Cache
 	o.Run = (&boot.Detached{Systemd: h.Services != nil}).Run
@@ -41,7 +41,7 @@ func OfThisHost(c Config) *Updater {
 
 // KernelPackages returns the source of this machine's kernels, or nil if it has no supported package manager.
 func KernelPackages() boot.Packages {
-	o := pkgmgr.Options{Root: "/", Run: boot.BySystemd, Ask: boot.Here, LockWait: time.Minute}
+	o := pkgmgr.Options{Root: "/", Run: boot.PackageManager, Ask: boot.Here, LockWait: time.Minute}
 	switch _, format := managerOf("/"); format {
 	case packages.Deb:
 		return apt.Kernels(o)

@@ -30,18 +30,25 @@ func (c Command) runDetached(ctx context.Context) (Output, error) {
 	case <-ctx.Done():
 		return Output{}, context.Cause(ctx)
 	case err := <-done:
+		seal(stdout)
+		seal(stderr)
 		return Output{tail(stdout, int64(c.Limit)), tail(stderr, int64(c.Limit))}, err
 	}
 }
 
 func memoryFile() (*os.File, error) {
-	fd, err := unix.MemfdCreate("afloat-output", unix.MFD_CLOEXEC)
+	fd, err := unix.MemfdCreate("afloat-output", unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING)
 	if err != nil {
 		return nil, fmt.Errorf("create a file for the output: %w", err)
 	}
 	f := os.NewFile(uintptr(fd), "output")
 	_, err = unix.FcntlInt(uintptr(fd), unix.F_SETFL, unix.O_APPEND) // scripts reopen and truncate /dev/stderr
 	return f, err
+}
+
+// seal keeps a daemon that has inherited the file from filling the memory. Its writes fail without a signal.
+func seal(f *os.File) {
+	_, _ = unix.FcntlInt(f.Fd(), unix.F_ADD_SEALS, unix.F_SEAL_GROW) // the output is complete in any case
 }
 
 // tail returns the last bytes of a file.

@@ -17,7 +17,8 @@ const detachedPrefix = "afloat-packages-"
 // Detached runs programs that must not be interrupted, such as dpkg. They keep running when the
 // context or this process ends. It runs one program at a time.
 type Detached struct {
-	// Systemd runs each program as a transient unit, outside the agent's sandbox and control group.
+	// Systemd runs each program as a transient unit, outside the agent's sandbox and control group,
+	// with the same proxies and the same treatment of daemons as PackageManager.
 	Systemd bool
 	idle    bool // no earlier program is still running
 }
@@ -29,7 +30,12 @@ func (d *Detached) Run(ctx context.Context, name string, args ...string) (string
 		if err := d.awaitIdle(ctx); err != nil {
 			return "", err
 		}
-		argv = transient.Command(detachedPrefix+strings.ToLower(rand.Text())+".service", unitOptions(), name, args...)
+		proxied, release, err := withProxies(argv)
+		if err != nil {
+			return "", err
+		}
+		defer release()
+		argv = transient.Command(detachedPrefix+strings.ToLower(rand.Text())+".service", packageUnitOptions(name), proxied[0], proxied[1:]...)
 	}
 	out, err := run(ctx, subprocess.Detached, argv)
 	d.idle = err == nil

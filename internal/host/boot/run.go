@@ -52,6 +52,7 @@ func Here(ctx context.Context, name string, args ...string) (string, error) {
 
 func run(ctx context.Context, mode subprocess.Mode, argv []string) (string, error) {
 	out, err := subprocess.Command{Args: argv, Env: append(os.Environ(), programEnv...), Mode: mode, Grace: 2 * time.Second}.Run(ctx)
+	out.Stdout, out.Stderr = withoutProxyCredentials(out.Stdout), withoutProxyCredentials(out.Stderr)
 	if _, exited := errors.AsType[*exec.ExitError](err); exited {
 		err = &failed{words(err, out.Stderr+out.Stdout), out.Stderr}
 	}
@@ -98,17 +99,24 @@ func words(err error, said string) error {
 // BySystemd has the service manager run the program, outside of the sandbox that this
 // process is in: an agent may neither write to /boot nor install a package itself.
 func BySystemd(ctx context.Context, name string, args ...string) (string, error) {
-	unit := "afloat-run-" + strings.ToLower(rand.Text()) + ".service"
 	how := unitOptions()
 	if end, ok := ctx.Deadline(); ok { // it holds also if this process is gone by then
-		how = append(how, fmt.Sprintf("--property=RuntimeMaxSec=%d", max(1, int(time.Until(end).Seconds()))))
+		how = append(how, fmt.Sprintf("--property=RuntimeMaxSec=%d", secondsUntil(end)))
 	}
-	argv := transient.Command(unit, how, name, args...)
-	out, err := run(ctx, subprocess.Group, argv)
+	out, err := runUnit(ctx, how, append([]string{name}, args...))
+	return out, called(err, name, args)
+}
+
+func secondsUntil(end time.Time) int { return max(1, int(time.Until(end).Seconds())) }
+
+// runUnit runs a command as a transient unit, and kills all its processes when the context ends.
+func runUnit(ctx context.Context, options, argv []string) (string, error) {
+	unit := "afloat-run-" + strings.ToLower(rand.Text()) + ".service"
+	out, err := run(ctx, subprocess.Group, transient.Command(unit, options, argv[0], argv[1:]...))
 	if ctx.Err() != nil || errors.Is(err, subprocess.ErrOutputLimit) { // the program is the service manager's child, and goes on
 		late, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 		defer cancel()
 		_, _ = Here(late, "systemctl", "kill", "--signal=KILL", unit) // it may be over
 	}
-	return out, called(err, name, args)
+	return out, err
 }

@@ -37,7 +37,8 @@ const (
 	maxCommand, maxComplaint = 150, 350
 	// harness ends the output with the command's exit status, and succeeds. An error of the Runner then
 	// always means that the test did not run. nginx may need as many open files as the service has.
-	harness = `exec 2>&1; ulimit -n "$2" 2>/dev/null; cd "$1" 2>/dev/null || cd /; shift 2; "$@"; printf '\n%d' $?`
+	harness = `exec 2>&1; { [ -z "$2" ] || ulimit -S -n "$2" || ulimit -n "$2"; } 2>/dev/null; ` +
+		`cd "$1" 2>/dev/null || cd /; shift 2; "$@"; printf '\n%d' $?`
 )
 
 // run returns the detail of the check's failure, or "" if it passes.
@@ -88,6 +89,8 @@ func hookComplaint(status int, output string) string {
 var (
 	// inconclusive matches the errors that concern the way the test was started, and not the configuration.
 	inconclusive = regexp.MustCompile(`(?im)^(usage ?:|setpriv: |Missing privilege separation directory)`)
+	// stamp matches the time and the process ID at the start of a log line, which differ in each run.
+	stamp = regexp.MustCompile(`(?m)^\[?\d[\w/-]+ \d\d:\d\d:[\d.]+\]? (\w+ \[\d+\] )?| \d+#\d+:| \(\d+\) :`)
 	// harmless matches the warnings and notices that would hide the error.
 	harmless = regexp.MustCompile(`(?i)\[(\w+:)?warn(ing)?\]|\[notice\]| (warning|notice):|^AH00558|deprecated|^Action '|^The Apache error log|: loaded serial `)
 )
@@ -99,7 +102,7 @@ func programComplaint(status int, output string) string {
 	if status == 0 || noVerdict || inconclusive.MatchString(output) {
 		return ""
 	}
-	lines := slices.DeleteFunc(linesOf(output), harmless.MatchString)
+	lines := slices.DeleteFunc(linesOf(stamp.ReplaceAllString(output, "")), harmless.MatchString)
 	if len(lines) == 0 {
 		return hookComplaint(status, output)
 	}

@@ -79,9 +79,8 @@ type start struct {
 
 // checks returns the service's built-in tests.
 func (s service) checks() []check {
-	isolated := slices.ContainsFunc(isolation, func(p string) bool { return s.get(p) != "" && s.get(p) != "no" })
 	running := s.get("ActiveState") == "active" || s.get("ActiveState") == "reloading"
-	if isolated || !running { // a stopped service has lost its runtime directories
+	if s.isolated() || !running { // a stopped service has lost its runtime directories
 		return nil
 	}
 	c, ok := s.configured()
@@ -108,6 +107,21 @@ func (s service) checks() []check {
 		}
 	}
 	return checks
+}
+
+// socketMount matches the bind mounts that give a service's own chroot a device or one of systemd's
+// sockets. Debian's HAProxy has one for /dev/log.
+var socketMount = regexp.MustCompile(`^-?/(dev|run/systemd)/`)
+
+func (s service) isolated() bool {
+	for _, property := range isolation {
+		for value := range strings.FieldsSeq(s.get(property)) {
+			if value != "no" && !socketMount.MatchString(value) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // nameOf returns a program's name behind any symbolic links, so that BusyBox's httpd is not taken for Apache.

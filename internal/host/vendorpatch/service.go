@@ -59,7 +59,7 @@ const (
 func OfThisHost(k Kernel) *Service {
 	s := &Service{Host: Host{Kernel: k, Options: pkgmgr.Options{Root: "/", Run: boot.Here, Ask: boot.Here}}}
 	if unit.OfThisHost() != nil {
-		s.Run, s.Detached = boot.BySystemd, (&boot.Detached{Systemd: true}).Run
+		s.Run, s.Detached = boot.PackageManager, (&boot.Detached{Systemd: true}).Run
 	}
 	return s
 }
