@@ -12,6 +12,7 @@ import (
 // Manager lists, installs and reverts package updates. Every method is safe to repeat after a crash.
 // An error that may pass by itself, such as a held lock, wraps boot.ErrForNow.
 // In an error of Install or Undo, the lines after the first are the end of the package manager's output.
+// FailedPackages returns the packages whose scripts caused it.
 type Manager interface {
 	// Refresh downloads the archives' package lists.
 	Refresh(ctx context.Context) error
@@ -33,6 +34,7 @@ type Manager interface {
 	Install(ctx context.Context, t Transaction) error
 	// Undo restores the old versions of a transaction, also of a partly installed one, without the network.
 	// It succeeds only if their files are back. t may be a Part, if no installed unit needs it.
+	// If only the scripts of old versions fail, it restores all the rest, and the error is Unconfigured.
 	Undo(ctx context.Context, t Transaction) error
 	// RemoveOldKernels removes the kernels that the distribution would remove, and returns their
 	// releases. It keeps the given releases, and those that the administrator holds.

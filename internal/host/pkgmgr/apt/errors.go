@@ -1,6 +1,7 @@
 package apt
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -17,6 +18,8 @@ var (
 	dpkgError  = regexp.MustCompile(`(?m)^dpkg: error processing (?:package |archive )?(?:\S*/(?:\d+-)?)?([^\s_]+)\S* \(.*\n\s*(.*)`)
 	unmetError = regexp.MustCompile(`unmet dependencies:\n\s*(.*)`)
 	aptError   = regexp.MustCompile(`(?m)^E: (.*)`)
+	// scriptError matches the causes in a dpkgError that are a package's script. Its group is the package.
+	scriptError = regexp.MustCompile(`(?:(\S+) package .*)?(?:script subprocess|subprocess .*script)`)
 	// progress matches the lines that would push a script's messages out of the last lines.
 	progress = regexp.MustCompile(`^(\s*$|\(?Reading |Building |Get:|Selecting previously |Preparing to unpack |Unpacking |Setting up |Processing triggers )`)
 )
@@ -27,7 +30,41 @@ func explain(out string, err error) error {
 		return nil
 	}
 	text := pkgmgr.Clean(out + "\n" + boot.Complaint(err))
-	return pkgmgr.Failed(cause(text, err), text)
+	return blame(pkgmgr.Failed(cause(text, err), text), nil)
+}
+
+// blame marks an error with the packages whose scripts have failed in its output, except some.
+// A full disk is not the fault of a script.
+func blame(err error, except []string) error {
+	if _, refused := errors.AsType[*pkgmgr.Refusal](err); refused {
+		return err
+	}
+	var failed []string
+	for _, m := range dpkgError.FindAllStringSubmatch(pkgmgr.OutputOf(err), -1) {
+		script := scriptError.FindStringSubmatch(m[2])
+		if script == nil {
+			continue
+		}
+		name := withoutArch(cmp.Or(script[1], m[1]))
+		if !slices.ContainsFunc(except, func(id string) bool { return withoutArch(id) == name }) {
+			failed = append(failed, name)
+		}
+	}
+	return pkgmgr.ScriptsFailed(err, failed)
+}
+
+// ignoring takes the blame for an error off the packages that could not be configured before.
+func ignoring(err error, stuck []string) error {
+	if len(stuck) == 0 || len(pkgmgr.FailedPackages(err)) == 0 {
+		return err
+	}
+	text := pkgmgr.OutputOf(err)
+	return blame(pkgmgr.Failed(cause(text, err), text), stuck)
+}
+
+func withoutArch(id string) string {
+	name, _, _ := strings.Cut(id, ":")
+	return name
 }
 
 func cause(text string, err error) error {

@@ -145,6 +145,7 @@ func (m manager) apply(ctx context.Context, host database, o operation) (databas
 		return host, nil
 	}
 	out, failed := m.change(ctx, slices.Concat(offline, files, args)...)
+	failed = ignoring(failed, stuck)
 	if failed != nil && !slices.ContainsFunc(o.targets, func(t target) bool { return t.unconfigured }) {
 		return nil, failed
 	}
@@ -227,7 +228,7 @@ func (m manager) finish(ctx context.Context, o operation, stuck []string) (datab
 	}
 	failed := m.configure(ctx, ids)
 	if host, err = m.installed(ctx); err == nil && slices.ContainsFunc(host.unfinished(), isNew) {
-		err = failed
+		err = ignoring(failed, stuck)
 	}
 	return host, err
 }
@@ -238,10 +239,6 @@ func (m manager) configure(ctx context.Context, ids []string) error {
 		return nil
 	}
 	return m.dpkg(ctx, append([]string{"--abort-after=1000000", "--configure"}, ids...)...)
-}
-
-func (m manager) dpkg(ctx context.Context, args ...string) error {
-	return explain(m.Run(ctx, "dpkg", append([]string{"--force-confold"}, args...)...))
 }
 
 // journaled reports whether dpkg ended without merging its journal into the database.

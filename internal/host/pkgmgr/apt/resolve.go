@@ -32,6 +32,11 @@ func (p *preparation) resolve(ctx context.Context) ([]packages.Package, []packag
 			blocked[id] = &pkgmgr.Refusal{Code: reason.PackageHeld, Detail: heldDetail(p.host, id)}
 		}
 	}
+	if _, ok := p.offered[grubPC]; ok && blocked[grubPC] == nil {
+		if fault := p.grubFault(); fault != "" {
+			blocked[grubPC] = &pkgmgr.Refusal{Code: reason.PackageUnresolved, Detail: fault}
+		}
+	}
 	var left []packages.LeftOut
 	var groups [][]packages.Package
 	for _, group := range pkgmgr.BySource(p.wanted, p.source) {

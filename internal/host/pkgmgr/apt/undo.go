@@ -22,13 +22,69 @@ func (m manager) Undo(ctx context.Context, t pkgmgr.Transaction) error {
 	if err != nil || len(o.ids()) == 0 {
 		return err
 	}
-	if host, err = m.apply(ctx, host, o); err == nil {
-		err = m.restoreFiles(ctx, host, o, t)
+	host, broken, err := m.applyUndo(ctx, host, o)
+	if err != nil {
+		return withOutput(err)
 	}
-	if err == nil {
-		m.Cache.Used(t, true)
+	for i, old := range o.targets {
+		o.targets[i].unconfigured = old.unconfigured || broken[idOf(old.Package)] != nil
 	}
-	return withOutput(err)
+	if err := m.restoreFiles(ctx, host, o, t); err != nil {
+		return withOutput(err)
+	}
+	m.Cache.Used(t, true)
+	return m.stillBroken(ctx, broken)
+}
+
+// applyUndo is apply, but continues without the old versions that are unpacked and whose own script
+// fails. It returns their errors by id.
+func (m manager) applyUndo(ctx context.Context, host database, o operation) (database, map[string]error, error) {
+	broken := map[string]error{}
+	for {
+		after, failed := m.apply(ctx, host, o)
+		scripts := pkgmgr.FailedPackages(failed)
+		if len(scripts) == 0 {
+			return after, broken, failed
+		}
+		var err error
+		if host, err = m.installed(ctx); err != nil {
+			return nil, nil, failed
+		}
+		var rest []target
+		for _, old := range o.targets {
+			s := host[idOf(old.Package)]
+			if slices.Contains(scripts, old.Name) && s.Version == old.Version && s.state == "half-configured" && !s.reinstall {
+				broken[idOf(old.Package)] = failed
+			} else {
+				rest = append(rest, old)
+			}
+		}
+		if len(rest) == len(o.targets) {
+			return nil, nil, failed
+		}
+		o.targets = rest
+	}
+}
+
+// stillBroken returns the error of Undo for those of applyUndo's packages that no later attempt has configured.
+func (m manager) stillBroken(ctx context.Context, broken map[string]error) error {
+	if len(broken) == 0 {
+		return nil
+	}
+	host, err := m.installed(ctx)
+	if err != nil {
+		return err
+	}
+	ids := host.where(func(id string, s status) bool { return broken[id] != nil && !s.configured() })
+	if len(ids) == 0 {
+		return nil
+	}
+	var scripts []string
+	for _, id := range ids {
+		scripts = append(scripts, host[id].Name)
+	}
+	err = fmt.Errorf("the old version of %s is back, but cannot be configured either: %w", names(ids), broken[ids[0]])
+	return pkgmgr.LeftUnconfigured(pkgmgr.ScriptsFailed(withOutput(err), scripts))
 }
 
 // reverse returns the operation that undoes a transaction.
@@ -115,7 +171,7 @@ func (m manager) restoreFiles(ctx context.Context, host database, o operation, t
 		}
 		unpack = append(unpack, m.Cache.Path(old.file))
 	}
-	out, err := m.Run(ctx, "dpkg", append([]string{"--force-confold"}, unpack...)...)
+	out, err := m.runDpkg(ctx, unpack)
 	if err != nil {
 		return explain(out, err)
 	}

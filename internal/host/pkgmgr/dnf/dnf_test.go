@@ -454,6 +454,7 @@ func TestOldVersionLeftTheRepository(t *testing.T) {
 		err := h.Install(t.Context(), next)
 		h.fails(err, "scriptlet of app failed", false)
 		h.fails(err, "broken", false) // the scriptlet's own output
+		h.equal(fmt.Sprint(pkgmgr.FailedPackages(err)), "[app]")
 		h.must(h.Undo(t.Context(), next))
 		h.expect("app=2")
 	}
@@ -554,4 +555,21 @@ func TestTableThatDisagreesWithItsSummary(t *testing.T) {
 			t.Errorf("%q: got error %v", out, err)
 		}
 	}
+}
+
+func TestScriptletFailsInBothVersions(t *testing.T) {
+	h := newHost(t, true)
+	script := fmt.Sprintf("app\n%%post if posix.access('/gone') or posix.access(%q) then error('broken') end", h.Path("gone"))
+	h.publishEach("1", script, "curl", "zlib")
+	h.run("rpm -i " + h.rpm("app=1") + " " + h.rpm("curl=1") + " " + h.rpm("zlib=1"))
+	h.publishEach("2", script, "curl", "zlib")
+	h.refresh("")
+	h.must(os.WriteFile(h.Path("gone"), nil, 0o644))
+	tx := h.prepare("app=2 curl=2", "")
+	h.equal(fmt.Sprint(pkgmgr.FailedPackages(h.Install(t.Context(), tx))), "[app]")
+	err := h.Undo(t.Context(), tx)
+	h.equal(fmt.Sprint(pkgmgr.FailedPackages(err), pkgmgr.Unconfigured(err)), "[app] true")
+	h.expect("app=1 curl=1 zlib=1")
+	h.must(h.Install(t.Context(), h.prepare("curl=2 zlib=2", "")))
+	h.expect("app=1 curl=2 zlib=2")
 }

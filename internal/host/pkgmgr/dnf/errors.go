@@ -61,13 +61,18 @@ func cause(text string) error {
 }
 
 // failedScript returns the first failed scriptlet of an arriving version in dnf's output, or nil.
+// The error's FailedPackages are those of all such scriptlets.
 func (m manager) failedScript(text string) error {
+	var first error
+	var failed []string
 	for _, f := range scriptError.FindAllStringSubmatch(text, -1) {
 		if script := f[1] + f[3] + f[5]; !onRemoval.MatchString(script) {
-			return fmt.Errorf("the %s scriptlet of %s failed; see %s", script, f[2]+f[4]+f[6], m.dialect().log)
+			name := f[2] + f[4] + f[6]
+			first = cmp.Or(first, fmt.Errorf("the %s scriptlet of %s failed; see %s", script, name, m.dialect().log))
+			failed = append(failed, name)
 		}
 	}
-	return nil
+	return pkgmgr.ScriptsFailed(first, failed)
 }
 
 // passOverRemovalScripts reports whether scriptlets have failed, but only those of departing versions,

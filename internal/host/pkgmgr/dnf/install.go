@@ -114,8 +114,9 @@ func (m manager) undo(ctx context.Context, t pkgmgr.Transaction) error {
 			targets = append(targets, target{oldOf(c), c.OldFile, false})
 		}
 	}
-	if err := m.apply(ctx, host, targets, added); err != nil {
-		return err
+	failed := m.apply(ctx, host, targets, added)
+	if failed != nil && !m.onlyScriptsFailed(ctx, failed, targets) {
+		return failed
 	}
 	if err := m.erase(ctx, added); err != nil {
 		return err
@@ -125,7 +126,19 @@ func (m manager) undo(ctx context.Context, t pkgmgr.Transaction) error {
 		return err
 	}
 	m.Cache.Used(t, true)
+	if failed != nil {
+		return pkgmgr.LeftUnconfigured(fmt.Errorf("the old versions are back, but %w", failed))
+	}
 	return nil
+}
+
+// onlyScriptsFailed reports whether all targets were reached despite an error, as after a failed %post.
+func (m manager) onlyScriptsFailed(ctx context.Context, failed error, targets []target) bool {
+	if len(pkgmgr.FailedPackages(failed)) == 0 {
+		return false
+	}
+	left, err := m.unreached(ctx, targets)
+	return err == nil && len(left) == 0
 }
 
 // erase removes the packages that an update added. They stay if another package needs one of them by now.
