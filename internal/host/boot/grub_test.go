@@ -229,6 +229,19 @@ func TestWhatIsInTheWay(t *testing.T) {
 		{"no modules", newer, func(t *testing.T, k *Kernels) { put(t, k, "lib/modules/"+newer+"/modules.dep", "") }, "has no modules"},
 		{"not in the menu", newer, func(t *testing.T, k *Kernels) { change(t, k, "boot/grub/grub.cfg", "vmlinuz-"+newer, "vmlinuz-1") }, "menu has no entry for kernel"},
 		{"a driver in extra", newer, func(t *testing.T, k *Kernels) { put(t, k, "lib/modules/"+running+"/extra/zfs/zfs.ko.xz", "x") }, "has for " + running + ": zfs;"},
+		{"a driver that moved into the kernel", newer, func(t *testing.T, k *Kernels) {
+			put(t, k, "lib/modules/"+running+"/updates/dkms/net-drv.ko", "x")
+			put(t, k, "lib/modules/"+newer+"/kernel/drivers/net/net_drv.ko.xz", "x")
+		}, ""},
+		{"a driver that is built in now", newer, func(t *testing.T, k *Kernels) {
+			put(t, k, "lib/modules/"+running+"/extra/netdrv.ko", "x")
+			put(t, k, "lib/modules/"+newer+"/modules.builtin", "kernel/drivers/net/netdrv.ko\n")
+		}, ""},
+		{"a driver that replaces the kernel's own", newer, func(t *testing.T, k *Kernels) {
+			put(t, k, "lib/modules/"+running+"/updates/dkms/netdrv.ko", "x")
+			put(t, k, "lib/modules/"+running+"/modules.order", "kernel/drivers/net/netdrv.ko\n")
+			put(t, k, "lib/modules/"+newer+"/kernel/drivers/net/netdrv.ko", "x")
+		}, "has for " + running + ": netdrv;"},
 		{"a driver by DKMS", newer, func(t *testing.T, k *Kernels) { put(t, k, "lib/modules/"+running+"/updates/dkms/zfs.ko", "x") }, "has for " + running + ": zfs;"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

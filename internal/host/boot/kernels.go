@@ -244,6 +244,7 @@ func (k *Kernels) unbuilt(release, running string) error {
 		return err
 	}
 	missing := slices.DeleteFunc(have, func(m string) bool { return slices.Contains(new, m) })
+	missing = k.withoutMainlined(missing, release, running)
 	if len(missing) == 0 {
 		return nil
 	}
