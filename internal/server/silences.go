@@ -121,15 +121,17 @@ func (s *Server) silenceWarnings(ctx context.Context, p *policy.Policy) (warning
 	}); err != nil {
 		return nil, err
 	}
-	var names []string
-	scope := metrics.NewScope(p.Silence, all, s.cfg.Unmanaged)
-	for _, h := range selected {
-		if !scope.Unique(h) {
-			names = append(names, h.Name)
+	for _, rule := range p.Silence.PerLabel() {
+		var names []string
+		scope := metrics.NewScope(rule, all, s.cfg.Unmanaged)
+		for _, h := range selected {
+			if !scope.Unique(h) {
+				names = append(names, h.Name)
+			}
 		}
-	}
-	if len(names) > 0 {
-		warnings = append(warnings, "warning: "+metrics.NotUnique(names, p.Silence.By))
+		if len(names) > 0 {
+			warnings = append(warnings, "warning: "+metrics.NotUnique(names, rule.By))
+		}
 	}
 	return warnings, nil
 }

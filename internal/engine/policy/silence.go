@@ -13,14 +13,25 @@ import (
 type Silence struct {
 	// Limit is the longest that one drain is silenced, and Grace how long a silence outlasts its drain.
 	Limit, Grace time.Duration
-	// By is the alert label that names the host, and Domain what that label may add to the host's name.
+	// By has the alert labels that name the host, separated by commas. Domain is what they may add to its name.
 	By, Domain string
 }
 
 // Enabled reports whether the policy silences alerts.
 func (s Silence) Enabled() bool { return s.Limit > 0 }
 
+// PerLabel returns one rule for each label of By. Each needs a silence of its own, because a silence
+// matches only the alerts that have all its labels.
+func (s Silence) PerLabel() (rules []Silence) {
+	for label := range strings.SplitSeq(s.By, ",") {
+		s.By = label
+		rules = append(rules, s)
+	}
+	return rules
+}
+
 const (
+	maxSilenceLabels    = 8
 	maxSilence          = 24 * time.Hour
 	defaultSilenceGrace = 2 * time.Minute
 )
@@ -31,10 +42,10 @@ var (
 )
 
 type rawSilence struct {
-	Limit  text `yaml:"limit" doc:"time after which the silence expires, so that a host that has not returned pages: '1m' to '24h'. Required"`
-	Grace  text `yaml:"grace" doc:"time that alerts get to resolve after the host's return, within the limit. Default: '2m'"`
-	By     text `yaml:"by" doc:"alert label that names the host. Its value is the host's label of the same name, or else the host's name. Default: 'instance'"`
-	Domain text `yaml:"domain" doc:"domain that alerts add to a host's name, such as 'example.org'"`
+	Limit  text     `yaml:"limit" doc:"time after which the silence expires, so that a host that has not returned pages: '1m' to '24h'. Required"`
+	Grace  text     `yaml:"grace" doc:"time that alerts get to resolve after the host's return, within the limit. Default: '2m'"`
+	By     rawValue `yaml:"by" doc:"alert label that names the host, or a list of up to 8. A label's value is the host's label of the same name, or else the host's name. Default: 'instance'"`
+	Domain text     `yaml:"domain" doc:"domain that alerts add to a host's name, such as 'example.org'"`
 	start  text
 }
 
@@ -50,7 +61,7 @@ func (r *rawSilence) UnmarshalNode(n *syntax.Node) error {
 
 func (p *Policy) readSilence(d *document) (err error) {
 	r, s := d.Silence, &p.Silence
-	if r == (rawSilence{}) {
+	if r.start.at == nil {
 		return nil
 	}
 	if s.Limit, err = r.Limit.duration(0); err != nil {
@@ -67,10 +78,16 @@ func (p *Policy) readSilence(d *document) (err error) {
 		return r.Limit.errorf("silence.limit %q: expected 1m to 24h", r.Limit.s)
 	case s.Grace > s.Limit:
 		return r.Grace.errorf("silence.grace %q is longer than silence.limit", r.Grace.s)
-	case !alertLabelPattern.MatchString(s.By):
-		return r.By.errorf("silence.by %q: expected the name of one alert label, such as instance", r.By.s)
+	case len(r.By.items) > maxSilenceLabels:
+		return r.By.errorf("silence.by has %d labels (limit: %d)", len(r.By.items), maxSilenceLabels)
 	case s.Domain != "" && !domainPattern.MatchString(s.Domain):
 		return r.Domain.errorf("silence.domain %q: expected one domain, such as example.org", r.Domain.s)
+	}
+	for _, label := range r.By.values() {
+		isDefault := r.By.items == nil && label.s == ""
+		if !isDefault && !alertLabelPattern.MatchString(label.s) {
+			return label.errorf("silence.by %q: expected the name of one alert label, such as instance, or a list, such as [instance, node]", label.s)
+		}
 	}
 	return nil
 }

@@ -43,7 +43,7 @@ type Scope struct {
 	hosts     map[string]int // how many have each address
 }
 
-// NewScope indexes the addresses of all enrolled hosts.
+// NewScope indexes the addresses of all enrolled hosts. The rule has one label.
 func NewScope(rule policy.Silence, all []Enrolled, unmanaged Unmanaged) *Scope {
 	s := &Scope{rule, unmanaged, make(map[string]int, len(all))}
 	for _, h := range all {

@@ -21,7 +21,7 @@ type Drain struct {
 	Until time.Time
 }
 
-// Silencer keeps one silence in Alertmanager for each drain. It never extends a silence, and never
+// Silencer keeps one silence in Alertmanager for each drain and label. It never extends a silence, and never
 // replaces one that has expired, so each ends without the server. It is not safe for concurrent use.
 type Silencer struct {
 	Alerts *Alerts
@@ -54,9 +54,10 @@ func (s *Silencer) Sync(ctx context.Context, rules map[string]policy.Silence, dr
 	if s.Alerts == nil {
 		return errors.New("cannot silence the alerts of drained hosts: the server has no Alertmanager URL; restart it with --alertmanager URL")
 	}
+	wanted := s.wanted(rules, drains)
 	err := s.refresh(ctx, len(drains) > 0, now())
 	if err == nil { // an Alertmanager that refuses new silences must still end the old ones
-		err = cmp.Or(s.create(ctx, rules, drains, now()), s.release(ctx, rules, drains, now))
+		err = cmp.Or(s.create(ctx, wanted, now()), s.release(ctx, rules, wanted, now))
 	}
 	if err != nil {
 		s.active = nil // a request that failed may still have taken effect
@@ -64,19 +65,37 @@ func (s *Silencer) Sync(ctx context.Context, rules map[string]policy.Silence, dr
 	}
 	var names []string
 	var label string
-	for _, d := range drains {
-		if s.refused[s.creator(d)] {
-			names, label = append(names, cmp.Or(d.Host.Name, string(d.Host.ID))), rules[d.Rollout].By
+	for _, d := range wanted {
+		if s.refused[d.creator] {
+			names, label = append(names, cmp.Or(d.Host.Name, string(d.Host.ID))), d.rule.By
 		}
 	}
 	if len(names) > 0 {
-		return errors.New(NotUnique(names, label))
+		return errors.New(NotUnique(slices.Compact(names), label))
 	}
 	return nil
 }
 
-func (s *Silencer) creator(d Drain) string {
-	return fmt.Sprintf("afloat/%s/%s/%s/%s", s.Fleet, d.Rollout, d.Host.ID, d.Order)
+// wantedSilence is the silence of one drain for one label.
+type wantedSilence struct {
+	Drain
+	rule    policy.Silence
+	creator string
+}
+
+// wanted returns the silences of the drains. The creator ends with the label if a rule has several.
+func (s *Silencer) wanted(rules map[string]policy.Silence, drains []Drain) (all []wantedSilence) {
+	for _, d := range drains {
+		perLabel := rules[d.Rollout].PerLabel()
+		for _, rule := range perLabel {
+			creator := fmt.Sprintf("afloat/%s/%s/%s/%s", s.Fleet, d.Rollout, d.Host.ID, d.Order)
+			if len(perLabel) > 1 {
+				creator += "/" + rule.By
+			}
+			all = append(all, wantedSilence{d, rule, creator})
+		}
+	}
+	return all
 }
 
 // refresh reads this fleet's silences. During drains it does so regularly, because Alertmanager
@@ -95,10 +114,10 @@ func (s *Silencer) refresh(ctx context.Context, draining bool, now time.Time) er
 	})
 }
 
-func (s *Silencer) create(ctx context.Context, rules map[string]policy.Silence, drains []Drain, now time.Time) (err error) {
+func (s *Silencer) create(ctx context.Context, wanted []wantedSilence, now time.Time) (err error) {
 	scopes := map[policy.Silence]*Scope{}
-	for _, d := range drains {
-		creator, rule := s.creator(d), rules[d.Rollout]
+	for _, d := range wanted {
+		creator, rule := d.creator, d.rule
 		if s.created[creator] || s.refused[creator] || d.Until.Sub(now) < silenceSlack {
 			continue
 		}
@@ -123,10 +142,10 @@ func (s *Silencer) create(ctx context.Context, rules map[string]policy.Silence, 
 	return nil
 }
 
-func (s *Silencer) release(ctx context.Context, rules map[string]policy.Silence, drains []Drain, now func() time.Time) error {
+func (s *Silencer) release(ctx context.Context, rules map[string]policy.Silence, wanted []wantedSilence, now func() time.Time) error {
 	drained := map[string]bool{}
-	for _, d := range drains {
-		drained[s.creator(d)] = true
+	for _, d := range wanted {
+		drained[d.creator] = true
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.active)) {
 		if one := s.active[id]; !drained[one.CreatedBy] {

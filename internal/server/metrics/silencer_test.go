@@ -119,6 +119,27 @@ func TestSilenceLifecycle(t *testing.T) {
 	b.want("taken over", first+" 0h", otherFleet, "operator 5h")
 }
 
+func TestSilenceForEachLabel(t *testing.T) {
+	b := newSilenceBench(t, metricstest.Alertmanager(t, "").URL)
+	host := Enrolled{ID: "h1", Name: "web1", Labels: fleet.Labels{"instance": "192.0.2.7"}}
+	sync := func(drains ...Drain) {
+		s := Silencer{Alerts: b.alerts, Fleet: "a", Hosts: func(context.Context) ([]Enrolled, error) { return []Enrolled{host}, nil }}
+		b.check(s.Sync(t.Context(), map[string]policy.Silence{"r1": {By: "instance,node"}}, drains, func() time.Time { return b.now }))
+	}
+	const creator = "afloat/a/r1/h1/1/"
+	sync(Drain{host, "r1", "1", b.now.Add(5 * time.Hour)})
+	sync(Drain{host, "r1", "1", b.now.Add(7 * time.Hour)})
+	silences := b.want("one for each label", creator+"instance 5h", creator+"node 5h")
+	for label, value := range map[string]string{"instance": "192.0.2.7:9100", "node": "web1"} {
+		m := silences[creator+label].Matchers
+		if len(m) != 1 || m[0].Name != label || !regexp.MustCompile("^(?:"+m[0].Value+")$").MatchString(value) {
+			t.Errorf("%+v does not match %s=%s", m, label, value)
+		}
+	}
+	sync()
+	b.want("after the drain", creator+"instance 0h", creator+"node 0h")
+}
+
 func TestOwnSilenceHidesNothingFromTheGate(t *testing.T) {
 	am := metricstest.Alertmanager(t, "")
 	b := newSilenceBench(t, am.URL)

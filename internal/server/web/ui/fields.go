@@ -182,7 +182,7 @@ func silenceSection() *Section {
 	return &Section{ID: "silence", Title: "Silence alerts", Optional: true, Hint: "Silence each host in Alertmanager while it is drained. The gate still sees its alerts.", Fields: []*Field{
 		{ID: "silence.limit", Label: "Silence for up to", Placeholder: "No silence", Hint: "A host that has not returned by then pages.", Suggestions: []string{"15m", "30m", "1h"}},
 		{ID: "silence.grace", Label: "Grace period after the return", Placeholder: "2m"},
-		{ID: "silence.by", Label: "Alert label that names the host", Placeholder: "instance"},
+		{ID: "silence.by", Label: "Alert labels that name the host", Placeholder: "instance", Hint: "Such as instance, node", shape: scalarOrList},
 		{ID: "silence.domain", Label: "Domain in that label", Placeholder: "None", Hint: "Such as example.org"},
 	}}
 }
