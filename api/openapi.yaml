@@ -4459,6 +4459,11 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/Need"
+        stale_services:
+          description: "`stale_services` are the services that run old code now."
+          type: array
+          items:
+            $ref: "#/components/schemas/StaleService"
         unknown:
           description: "`unknown` is text that says why the host's condition is unknown, if it is."
           type: string
@@ -5176,6 +5181,18 @@ components:
           type: array
           items:
             type: string
+    HostServices:
+      description: HostServices describes the running services of a host.
+      type: object
+      properties:
+        units:
+          description: "`units` are sorted by name. Limit: 200."
+          type: array
+          items:
+            $ref: "#/components/schemas/Service"
+        drained:
+          description: "`drained` is set if the host has a way to leave rotation."
+          type: boolean
     HostUpdate:
       description: HostUpdate is an update of one package on a host.
       type: object
@@ -5401,6 +5418,16 @@ components:
           type: string
         detail:
           description: "`detail` is text that describes the reason."
+          type: string
+    LeftUnit:
+      description: LeftUnit is a unit that was not restarted.
+      type: object
+      properties:
+        unit:
+          description: "`unit` is its name."
+          type: string
+        code:
+          description: "`code` is the reason."
           type: string
     LivePatch:
       description: LivePatch is an entry of /sys/kernel/livepatch.
@@ -5663,7 +5690,7 @@ components:
         kind:
           $ref: "#/components/schemas/NeedKind"
         subject:
-          description: "`subject` is a source package, a CVE, the name of a live patch, \"reboot\" or \"restart\"."
+          description: "`subject` is a source package, a CVE, the name of a live patch, \"reboot\", \"restart\", or a unit that is exempt from restarts."
           type: string
         version:
           description: "`version` is the version of an update."
@@ -5804,6 +5831,15 @@ components:
           items:
             $ref: "#/components/schemas/PackageVersion"
           nullable: true
+    OrderRestarts:
+      description: OrderRestarts is what one order has done to the services of a host.
+      type: object
+      properties:
+        nonce:
+          description: "`nonce` identifies the order."
+          type: string
+        outcome:
+          $ref: "#/components/schemas/RestartOutcome"
     Outcome:
       description: |-
         Outcome is how an audited operation ended.
@@ -6445,6 +6481,10 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/PlannedReboot"
+        restarts:
+          description: "`restarts` says which units would restart, and which would keep old code."
+          allOf:
+            - $ref: "#/components/schemas/RolloutRestarts"
         limited_by:
           description: "`limited_by` has the text of each stored policy whose budgets, quorum or freezes protect selected hosts, by name."
           type: object
@@ -6807,6 +6847,14 @@ components:
           description: "`update_result` is absent until the host's current package update has a result."
           allOf:
             - $ref: "#/components/schemas/UpdateResult"
+        services:
+          description: "`services` is absent for older agents, and in lists of hosts."
+          allOf:
+            - $ref: "#/components/schemas/HostServices"
+        restarts:
+          description: "`restarts` is absent unless the current order has restarted services, or left some with old code."
+          allOf:
+            - $ref: "#/components/schemas/OrderRestarts"
         shield:
           $ref: "#/components/schemas/Shield"
         drain_stops:
@@ -6988,6 +7036,20 @@ components:
           description: "`accepted` is the number of acceptances."
           type: integer
           format: int64
+    RestartOutcome:
+      description: RestartOutcome lists the units that were restarted, and those that were left with old code.
+      type: object
+      properties:
+        restart:
+          description: "`restart` are the units that were restarted, by the agent or by a package's script."
+          type: array
+          items:
+            type: string
+        left:
+          description: "`left` are the units that keep their old code."
+          type: array
+          items:
+            $ref: "#/components/schemas/LeftUnit"
     RetiredPage:
       description: RetiredPage is one page of archived rollouts, the newest first.
       type: object
@@ -7358,6 +7420,10 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/UpdateObstacle"
+        restarts:
+          description: "`restarts` says which units it has restarted, and which it has left with old code."
+          allOf:
+            - $ref: "#/components/schemas/RolloutRestarts"
         stalled:
           description: "`stalled` is text that says why the rollout has been unable to start a host for close to an hour."
           type: string
@@ -7608,6 +7674,10 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/UpdateObstacle"
+        restarts:
+          description: "`restarts` says which units it has restarted, and which it has left with old code."
+          allOf:
+            - $ref: "#/components/schemas/RolloutRestarts"
         stalled:
           description: "`stalled` is text that says why the rollout has been unable to start a host for close to an hour."
           type: string
@@ -7767,6 +7837,31 @@ components:
           description: "`seen` is the time of the host's last message, or when the server began to wait for one."
           type: string
           format: date-time
+    RolloutRestarts:
+      description: RolloutRestarts says what a rollout has done to services, or what a plan expects it to do.
+      type: object
+      properties:
+        restarted:
+          description: "`restarted` are the units that restart, sorted by name. \"init.scope\" stands for systemd itself."
+          type: array
+          items:
+            $ref: "#/components/schemas/UnitHosts"
+        stale:
+          description: "`stale` are the units that keep their old code, sorted by name."
+          type: array
+          items:
+            $ref: "#/components/schemas/UnitHosts"
+        no_restart:
+          description: "`no_restart` is the number of hosts on which the update restarts no service."
+          type: integer
+          format: int64
+        unknown:
+          description: "`unknown` is the number of hosts whose agent does not name its services."
+          type: integer
+          format: int64
+        truncated:
+          description: "`truncated` is set if a list has reached its limit of 400 entries."
+          type: boolean
     RolloutResult:
       description: RolloutResult is how a rollout or its revert finished.
       type: object
@@ -7879,6 +7974,53 @@ components:
           description: "`ratio` is the steady crash rate divided by the upper bound of the baseline rate."
           type: number
           format: double
+    Service:
+      description: Service is a unit that has processes.
+      type: object
+      properties:
+        unit:
+          description: "`unit` is its name."
+          type: string
+        aliases:
+          description: "`aliases` are its other names, and the services that it is PartOf."
+          type: array
+          items:
+            type: string
+        owners:
+          description: "`owners` are the packages that have its unit file, its script or its program."
+          type: array
+          items:
+            type: string
+        uses:
+          description: "`uses` are the packages that have a pending update and a file that its processes map."
+          type: array
+          items:
+            type: string
+        language:
+          description: "`language` is set if it runs an interpreter, such as \"python\"."
+          type: string
+        dependents:
+          description: "`dependents` are the services that systemd restarts together with it."
+          type: array
+          items:
+            type: string
+        exempt:
+          description: "`exempt` is the code of why the host does not let afloat restart it."
+          type: string
+        always:
+          description: "`always` is set if the host's restarts.always lists it without packages."
+          type: boolean
+        after:
+          description: "`after` are the packages that the host's restarts.always lists for it."
+          type: array
+          items:
+            type: string
+        stale:
+          description: "`stale` is why it runs old code: a replaced \"file\", its own \"package\", a \"module\" of its language, or the host's \"rule\"."
+          type: string
+        stale_by:
+          description: "`stale_by` is the file or the package."
+          type: string
     SetModeRequest:
       description: SetModeRequest sets the mode of hosts.
       type: object
@@ -8055,6 +8197,25 @@ components:
           type: string
         diff:
           description: "`diff` is the content of the diff."
+          type: string
+    StaleService:
+      description: StaleService is a service that runs old code on a host.
+      type: object
+      required:
+        - unit
+        - cause
+      properties:
+        unit:
+          description: "`unit` is its name. That of a user's unit has the form user@1000.service/app.service."
+          type: string
+        cause:
+          description: "`cause` is \"file\", \"package\", \"module\" or \"rule\": see Service."
+          type: string
+        by:
+          description: "`by` is the replaced file or the updated package, if it is known."
+          type: string
+        code:
+          description: "`code` is why afloat does not restart it by itself. It is empty if nothing exempts the service."
           type: string
     StartRolloutRequest:
       description: StartRolloutRequest starts a rollout, or checks whether one could start.
@@ -8411,6 +8572,23 @@ components:
         - used up
         - expired
         - revoked
+    UnitHosts:
+      description: UnitHosts is a unit with a number of hosts.
+      type: object
+      required:
+        - unit
+        - hosts
+      properties:
+        unit:
+          description: "`unit` is its name."
+          type: string
+        hosts:
+          description: "`hosts` is the number of hosts."
+          type: integer
+          format: int64
+        code:
+          description: "`code` is why a stale unit is not restarted."
+          type: string
     UpdateFailure:
       description: UpdateFailure is a group of package updates that one host could not install or keep.
       type: object

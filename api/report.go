@@ -81,9 +81,9 @@ type Report struct {
 	Updates HostUpdates    `json:"updates,omitzero"`
 	// UpdateResult is absent until the host's current package update has a result.
 	UpdateResult *UpdateResult `json:"update_result,omitempty"`
-	// Services is nil for older agents, and in lists of hosts.
+	// Services is absent for older agents, and in lists of hosts.
 	Services *HostServices `json:"services,omitempty"`
-	// Restarts is nil unless the current order has restarted services, or left some with old code.
+	// Restarts is absent unless the current order has restarted services, or left some with old code.
 	Restarts *OrderRestarts `json:"restarts,omitempty"`
 	Shield   *Shield        `json:"shield,omitempty"`
 	// DrainStops is what the host's drain hooks stop.

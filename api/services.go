@@ -16,8 +16,10 @@ type RolloutRestarts struct {
 
 // UnitHosts is a unit with a number of hosts.
 type UnitHosts struct {
-	Unit  string `json:"unit"`
-	Hosts int    `json:"hosts"`
+	// Unit is its name.
+	Unit string `json:"unit"`
+	// Hosts is the number of hosts.
+	Hosts int `json:"hosts"`
 	// Code is why a stale unit is not restarted.
 	Code string `json:"code,omitempty"`
 }
@@ -36,6 +38,7 @@ type StaleService struct {
 
 // HostServices describes the running services of a host.
 type HostServices struct {
+	// Units are sorted by name. Limit: 200.
 	Units []Service `json:"units,omitempty"`
 	// Drained is set if the host has a way to leave rotation.
 	Drained bool `json:"drained,omitempty"`
@@ -43,6 +46,7 @@ type HostServices struct {
 
 // Service is a unit that has processes.
 type Service struct {
+	// Unit is its name.
 	Unit string `json:"unit,omitempty"`
 	// Aliases are its other names, and the services that it is PartOf.
 	Aliases []string `json:"aliases,omitempty"`
@@ -75,12 +79,15 @@ type OrderRestarts struct {
 
 // RestartOutcome lists the units that were restarted, and those that were left with old code.
 type RestartOutcome struct {
-	Restart []string   `json:"restart,omitempty"`
-	Left    []LeftUnit `json:"left,omitempty"`
+	// Restart are the units that were restarted, by the agent or by a package's script.
+	Restart []string `json:"restart,omitempty"`
+	// Left are the units that keep their old code.
+	Left []LeftUnit `json:"left,omitempty"`
 }
 
 // LeftUnit is a unit that was not restarted.
 type LeftUnit struct {
+	// Unit is its name.
 	Unit string `json:"unit,omitempty"`
 	// Code is the reason.
 	Code string `json:"code,omitempty"`
