@@ -54,6 +54,9 @@ test-dnf: setup ## Test package updates against the real dnf and rpm: locks, sig
 test-dnf5: ## Run those tests and the kernel installations against the real dnf 5, in a Debian chroot (root)
 	scripts/test-dnf5
 
+test-services: setup ## Run the configuration tests of nginx, PostgreSQL and the others, and the package manager's units, under a real systemd (root)
+	scripts/test-services
+
 test-kubernetes: setup kubernetes ## Test the drain hooks against a real Kubernetes API server (micromamba)
 	AFLOAT_DRAIN_KUBERNETES=$(CURDIR)/bin/afloat-drain-kubernetes $(call run,cmd/afloat-drain-kubernetes/realcluster,.*,30m) -v -parallel 12
 

@@ -1,6 +1,7 @@
 package configtest
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"strings"
@@ -50,6 +51,14 @@ systemctl daemon-reload
 `
 
 func TestRealPrograms(t *testing.T) {
+	if units := os.Getenv("AFLOAT_TEST_UNITS"); units != "" { // this is the child in the sandbox
+		failed, err := (&Tester{Root: "/", Ask: boot.Here, Run: boot.BySystemd}).Test(t.Context(), strings.Fields(units))
+		for _, f := range failed {
+			fmt.Print(f.Unit, " ")
+		}
+		fmt.Println(err)
+		return
+	}
 	if os.Getenv("AFLOAT_SERVICES") == "" {
 		t.Skip("make test-services runs it")
 	}
@@ -119,6 +128,13 @@ func TestRealPrograms(t *testing.T) {
 	write(t, tester.Dir+"/"+Hooks+"/apache2@.service", "#!/bin/sh\necho $AFLOAT_UNIT; exit 1", 0o755)
 	if failed, err := tester.Test(t.Context(), units); len(failed) != 1 || !strings.HasSuffix(failed[0].Detail, ": apache2@two.service") || err != nil {
 		t.Errorf("a hook: %q, %v", failed, err)
+	}
+	// These two tests need the main process, which the agent reads from its sandbox.
+	out := shell(t, `echo bogus | tee -a /srv/wrapped/nginx.conf >>/etc/postgresql/15/main/pg_hba.conf
+		systemd-run --quiet --wait --pipe -E AFLOAT_TEST_UNITS="`+list+`" -p ProtectSystem=strict -p ProtectHome=yes -p PrivateTmp=yes -p MemoryDenyWriteExecute=yes \
+		-p 'CapabilityBoundingSet=CAP_SYS_PTRACE CAP_DAC_OVERRIDE CAP_DAC_READ_SEARCH' `+os.Args[0]+` -test.run=TestRealPrograms`)
+	if !strings.HasPrefix(out, "postgresql@15-main.service wrapped.service <nil>\n") {
+		t.Errorf("from the sandbox: %s", out)
 	}
 	if after := shell(t, state); after != before {
 		t.Errorf("the tests changed the services from\n%s\nto\n%s", before, after)
