@@ -27,7 +27,7 @@ func TestSilence(t *testing.T) {
 		"{limit: 5m, grace: -1m}":     "-1m",
 		"{limit: 5m, grace: 6m}":      "longer than",
 		"{limit: 5m, by: []}":         "expected a list",
-		"{limit: 5m, by: [a, '']}":    "one alert label",
+		"{limit: 5m, by: [a, '']}":    "is empty",
 		"{limit: 5m, by: [a, 'b,c']}": "one alert label",
 		"{limit: 5m, by: [a, b, c, d, e, f, g, h, i]}": "limit: 8",
 		"{limit: 5m, by: 'a,b'}":                       "one alert label",
