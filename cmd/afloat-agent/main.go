@@ -4,6 +4,7 @@ package main
 import (
 	"errors"
 	"os"
+	"time"
 
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/agentcmd"
@@ -18,6 +19,7 @@ import (
 	"github.com/afloat-project/afloat/internal/host/netconsole"
 	"github.com/afloat-project/afloat/internal/host/probe"
 	"github.com/afloat-project/afloat/internal/host/unit"
+	"github.com/afloat-project/afloat/internal/host/usage"
 	"github.com/afloat-project/afloat/internal/host/vendorpatch"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -32,6 +34,7 @@ func thisHost() (agent.Options, error) {
 	}
 	o.Facts = func() (wire.Facts, error) { return probe.Facts("/") }
 	o.ModuleTrust, o.Outside = keyring.Trust, probe.OfThisHost(program).Run
+	o.Usage = func(uptime time.Duration) *wire.Usage { return usage.Read(os.DirFS("/"), uptime) }
 	o.UpdateStamp = func() string { return probe.UpdateStamp("/") }
 	o.Boots, o.Container = boot.OfThisHost(update.KernelPackages()), boot.InContainer("/")
 	if units := unit.OfThisHost(); units != nil {

@@ -59,6 +59,8 @@ type Options struct {
 	Facts func() (wire.Facts, error)
 	// ModuleTrust reads which module signatures the kernel accepts. It may be nil.
 	ModuleTrust func() *wire.ModuleTrust
+	// Usage reads the resource counters of the host and its services. It may be nil.
+	Usage func(uptime time.Duration) *wire.Usage
 	// UpdateStamp changes when packages are installed or a reboot is requested. It may be nil.
 	UpdateStamp func() string
 	// NewUpdater makes Drivers.Packages once the command line has the settings. It may be nil.
@@ -169,7 +171,7 @@ func New(o Options) (*Agent, error) {
 	a.checkAsked, a.checkDone = make(chan uint64, 1), make(chan struct{}, 1)
 	a.checked.Store(&wire.SelfCheck{})
 	a.health.wake = make(chan struct{}, 1)
-	line := client.Options{State: o.State, BundleCache: o.BundleCache, Orders: o.Timing.Orders, Beat: o.Timing.Beat, Ack: o.Timing.Ack, Uptime: o.Machine.Uptime, Log: o.Log}
+	line := client.Options{State: o.State, BundleCache: o.BundleCache, Orders: o.Timing.Orders, Beat: o.Timing.Beat, Ack: o.Timing.Ack, Uptime: o.Machine.Uptime, Usage: o.Usage, Log: o.Log}
 	if a.link, err = client.New(line, id); err != nil {
 		return nil, fmt.Errorf("start agent: %w", err)
 	}

@@ -20,8 +20,12 @@ import (
 // onOrders answers a host that asks what it should be.
 func (s *Server) onOrders(ctx context.Context, id fleet.HostID, m *nats.Msg) {
 	now, protocol := s.clock.Now(), wire.Speaks(m.Header.Get(wire.HeaderProtocol))
-	proven := s.provenEpoch(ctx, id, m.Data)
-	orders, err := s.ordersOf(ctx, id, protocol, func(o *owner) (wire.Orders, error) { o.prove(proven); return o.orders(id, protocol, now) })
+	proven, usage := s.provenEpoch(ctx, id, m.Data), s.usageIn(id, m.Data)
+	orders, err := s.ordersOf(ctx, id, protocol, func(o *owner) (wire.Orders, error) {
+		o.prove(proven)
+		o.noteUsage(id, usage, now)
+		return o.orders(id, protocol, now)
+	})
 	if err != nil {
 		s.log.Warn("cannot prepare the host's desired state", "host", id, "err", err)
 		return
@@ -96,7 +100,7 @@ func (o *owner) orders(id fleet.HostID, protocol int, now time.Time) (wire.Order
 	if o.mayLeave(d) && o.permitted(d.Rollout, id) {
 		permit, err = o.permit(d.Rollout, now)
 	}
-	return wire.Orders{Desired: signed, Permit: permit, Monitor: monitor, Lists: o.lists.Offered(protocol), Console: o.server.kernels.For(id), Watch: o.watches(id), Check: h.check, Refresh: o.refreshOrder(id, now),
+	return wire.Orders{Desired: signed, Permit: permit, Monitor: monitor, Lists: o.lists.Offered(protocol), Console: o.server.kernels.For(id), Watch: o.watches(id), Measure: o.meter.Order(id), Check: h.check, Refresh: o.refreshOrder(id, now),
 		Packages: o.state.PackageSet(id), Upcoming: o.upcomingSet(id), Updates: o.view.Updates.Request(id, now), Spread: o.server.ReconnectSpread(len(o.view.ByID)), Servers: o.server.topology.Others(h.status.Labels), Modules: o.modules.Lacks(id, h.status.Report.Modules.Digest, now)}, err
 }
 

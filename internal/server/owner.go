@@ -15,6 +15,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/measure"
 	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/bundle"
@@ -52,6 +53,7 @@ type owner struct {
 	unsaved   map[fleet.HostID]bool // hosts whose last report is not in the store
 	saves     *quota.Meter          // of those: each is a synced write that decisions would wait behind
 	modules   Modules
+	meter     measure.Meter
 	posting   posting
 	scheduler command.Scheduler
 	beats     uint64

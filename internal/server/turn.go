@@ -145,6 +145,7 @@ func (o *owner) turn(ctx context.Context, now time.Time) error {
 	o.date(now)
 	o.view.Brake(o.server.Stopped() != nil, o.server.clock.At(o.server.brake.Freed()))
 	o.saveReports(now)
+	o.compareUsage(now)
 	_ = o.safely(func() { o.postIfDue(now, false) }) // other shards hold while this one posts nothing
 	switch {
 	case o.busy:
@@ -217,6 +218,7 @@ func (o *owner) decide(ctx context.Context, now time.Time) error {
 	}
 	o.append(ctx, store.Event{At: r.At, Record: &r, Before: o.archives(r)}, func() {
 		o.logRecord(r)
+		o.meter.Admitted(o.state, r)
 		o.nudge(r.Hosts()...)
 		o.nudgeForRefresh(r)
 		o.grant(r)

@@ -25,12 +25,14 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
-// Options configure a Link. All but BundleCache are required.
+// Options configure a Link. All but BundleCache and Usage are required.
 type Options struct {
 	State, BundleCache string        // the identity's folder; the address of an HTTP cache
 	Orders, Beat, Ack  time.Duration // see agent.Timing
 	Uptime             func() (time.Duration, error)
 	Log                *slog.Logger
+	// Usage reads the host's resource counters.
+	Usage func(uptime time.Duration) *wire.Usage
 }
 
 // Link is the agent's line to the server: it asks for orders, delivers
@@ -51,6 +53,7 @@ type Link struct {
 	// keysChanged is set when the host trusts other publishers, whose lists it may have turned down.
 	keysChanged atomic.Bool
 
+	meter   meter
 	pace    pace
 	storing sync.Mutex // held while the identity is changed
 
@@ -86,7 +89,7 @@ func New(o Options, id Identity) (*Link, error) {
 	return &Link{
 		o: o, log: o.Log, id: id, web: newWeb(conf, id.Server, id.Servers...), cache: cache,
 		Orders: make(chan Received, 1), Lists: make(chan []byte), nudged: make(chan struct{}, 1), changed: make(chan struct{}, 1), refused: make(chan struct{}, 1), left: make(chan struct{}, 1),
-		acked: map[string]bool{}, listed: map[bundle.Digest]bool{}, pace: pace{orders: time.Now()},
+		acked: map[string]bool{}, listed: map[bundle.Digest]bool{}, pace: pace{orders: time.Now()}, meter: meter{read: o.Usage},
 	}, nil
 }
 
@@ -190,7 +193,8 @@ func (l *Link) ask(ctx context.Context, nc *nats.Conn) time.Duration {
 	sent, err := l.o.Uptime() // before the request leaves: a permit's time counts from here
 	if err == nil {
 		var o wire.Orders
-		if err = l.request(ctx, nc, wire.OrdersSubject(l.identity().Host), l.showing(), &o); err == nil {
+		if err = l.request(ctx, nc, wire.OrdersSubject(l.identity().Host), l.showing(l.meter.reading(sent)), &o); err == nil {
+			l.meter.answered(o.Measure, l.uptimeOr(sent))
 			l.release(o)
 			l.hand(Received{o, sent, nc.ConnectedAddr()})
 			l.pace.told(o.Spread)
@@ -199,7 +203,7 @@ func (l *Link) ask(ctx context.Context, nc *nats.Conn) time.Duration {
 				_ = nc.ForceReconnect() // else it stays
 			}
 			l.fetchLists(ctx, o.Lists)
-			return l.nextAsk(o)
+			return l.meter.wait(l.nextAsk(o), l.uptimeOr(sent))
 		}
 	}
 	if later, ok := errors.AsType[laterError](err); ok {
@@ -209,6 +213,15 @@ func (l *Link) ask(ctx context.Context, nc *nats.Conn) time.Duration {
 		l.log.Warn("cannot fetch orders from the server; retrying", "err", err)
 	}
 	return min(l.o.Orders, l.o.Ack)
+}
+
+// uptimeOr returns the uptime, or an earlier one if the clock cannot be read.
+func (l *Link) uptimeOr(earlier time.Duration) time.Duration {
+	now, err := l.o.Uptime()
+	if err != nil {
+		return earlier
+	}
+	return now
 }
 
 // laterError is the answer of a server that has no time now: when to ask again.
@@ -236,13 +249,13 @@ func (l *Link) Show(proof *wire.Signed) {
 	l.proof = proof
 }
 
-func (l *Link) showing() []byte {
+func (l *Link) showing(usage *wire.Usage) []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.proof == nil {
+	if l.proof == nil && usage == nil {
 		return nil
 	}
-	body, err := json.Marshal(wire.For(l.speaks, wire.OrdersRequest{Accepted: l.proof}))
+	body, err := json.Marshal(wire.For(l.speaks, wire.OrdersRequest{Accepted: l.proof, Usage: usage}))
 	if err != nil {
 		l.log.Error("cannot encode the last accepted order for the server", "err", err)
 	}

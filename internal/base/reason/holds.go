@@ -25,6 +25,7 @@ var (
 	RuleUpdateUnhealthy  = Hold.define("update-unhealthy", "Hosts failed their health checks after a package update.", seeHosts)
 	RuleWaveFailures     = Hold.define("wave-failures", "More hosts failed in a wave than the policy allows.", seeHosts)
 	RuleMetrics          = Hold.define("metrics", "A metric in `gate.metrics` is over its limit or cannot be checked.", "Check the metric. The hold ends when its cause does.")
+	RuleResourceUse      = Hold.define("resource-use", "Changed hosts use far more resources than before and than unchanged hosts.", "Revert the rollout, or resume it if the rise is expected.")
 	RuleParentRebootLost = Hold.define("parent-reboot-lost", "The rollout reboots the hosts of a live patch rollout that `reboot-lost` holds.", "Clear the hold of the live patch rollout.")
 	RuleHostsOffline     = Hold.define("hosts-offline", "Too many hosts of a wave are offline.", "Check the hosts. The hold ends when they report again.")
 	RuleHostsRevoked     = Hold.define("hosts-revoked", "Hosts went offline during their soak and were then revoked.", "If the patch is not the cause, run `afloat rollout resume`.")

@@ -53,6 +53,8 @@ type Facts struct {
 	Reboots Reboots
 	// Metrics are those of the policy, in its order; none where nobody asks for them.
 	Metrics []Metric
+	// Resources is the comparison of resource use with unchanged hosts.
+	Resources Resources
 	// Anew are those of some hosts under whose names others have joined since, nil if
 	// nobody knows. A name is the new host's own word: it makes a revert a hold, no less.
 	Anew func([]fleet.HostID) []fleet.HostID

@@ -22,6 +22,7 @@ const (
 	RuleBoots        Rule = "boots"
 	RuleReboots      Rule = "reboots"
 	RuleMetrics      Rule = "metrics"
+	RuleResources    Rule = "resources"
 	RuleSilent       Rule = "silence"
 	RuleGone         Rule = "gone"
 	RuleStuck        Rule = "stuck"
@@ -166,6 +167,10 @@ var StopRules = []StopRule{
 		Hold:    fmt.Sprintf("Immediately for a fixed limit, an alert or missing data. For a comparison with unpatched hosts, when the risk score reaches %d.", HoldAt),
 		Revert:  fmt.Sprintf("Only for a comparison, when the risk score reaches the threshold for its [share of `falseRevert`](../explanation/gate.md#false-reverts), on at least %d patched hosts.", RevertHosts),
 		Clear:   "The hold ends when the metric recovers or can be read again. " + clearResume},
+	{Name: "resource-use", Rule: RuleResources, judge: plain(resourceUse),
+		Trigger: "Changed hosts [use far more resources](../explanation/gate.md#resource-use) than before and than unchanged hosts: processor time, memory, pressure or TCP retransmissions.",
+		Hold:    "The rise lasts, and shows on most of the changed hosts that were compared. Missing figures never hold.",
+		Clear:   "The hold ends when the figure recovers. If the rise is expected, run `afloat rollout resume`, which turns this rule off for the rest of the rollout."},
 	{Name: "parent-reboot-lost", Rule: RuleReboots,
 		Trigger: "This rollout reboots the hosts of a live patch rollout (its reboot debt), and `reboot-lost` holds that rollout.",
 		Hold:    "Immediately.",

@@ -57,7 +57,7 @@ func (t *Moment) Facts(r *rollout.Rollout) gate.Facts {
 	if len(f.Crashed) > 0 || f.Boots != nil && len(f.Boots.Early) > 1 {
 		f.Elsewhere = t.elsewhere(r, f)
 	}
-	f.Metrics = t.metrics(r)
+	f.Metrics, f.Resources = t.metrics(r), t.resources(r)
 	f.Reboots = f.Reboots.Without(func(c gate.Crash) bool { // its owner knows where one is that was revoked
 		h := t.Inventory.Host(c.Host)
 		return h == nil || h.Report.Going == "" || h.Heard.After(c.At) // it was there again: its reboot was called off

@@ -40,6 +40,9 @@ type Inventory struct {
 	// nil where nobody would ask one, as in a simulation.
 	Metrics map[string][]gate.Metric
 
+	// Resources are the latest comparisons of resource use, by rollout. A missing one holds nothing.
+	Resources map[string]gate.Resources
+
 	// ErrorBudgets are the latest readings by rollout. A missing one blocks. The map is nil in a
 	// simulation, which ignores error budgets.
 	ErrorBudgets map[string]gate.Reading

@@ -105,6 +105,8 @@ type OrdersRequest struct {
 	// Accepted is the signed Desired that carried the highest epoch this host has
 	// accepted. A host shows it to a server that has fallen behind.
 	Accepted *Signed `json:"accepted,omitempty"`
+	// Usage is nil unless Orders.Measure has asked for it.
+	Usage *Usage `json:"usage,omitempty" since:"2"`
 }
 
 // Orders answers a host's request: its signed Desired, and the permit of the
@@ -120,6 +122,8 @@ type Orders struct {
 	Console *Console `json:"console,omitempty" since:"2"`
 	// Watch: the host is one of those that find out what keeps their kernels busy.
 	Watch bool `json:"watch,omitempty" since:"2"`
+	// Measure is zero unless a rollout compares the host's resource use.
+	Measure Measure `json:"measure,omitzero" since:"2"`
 	// Modules: the server lacks the list of modules whose digest the host reported.
 	Modules bool `json:"modules,omitempty" since:"2"`
 	// Updates asks for the list of updates whose digest the host reported.
