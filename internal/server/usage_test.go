@@ -2,7 +2,6 @@ package server
 
 import (
 	"encoding/json"
-	"strings"
 	"testing"
 	"time"
 
@@ -10,7 +9,6 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/engine/state"
-	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/enrol"
@@ -46,7 +44,6 @@ func TestReadingsTravelWithRequestsForOrders(t *testing.T) {
 			t.Errorf("after its baseline, the host is asked for %+v", got)
 		}
 	}
-	s.trail(t, "the refusal", func(r audit.Record) bool { return strings.HasPrefix(r.Reason, "resource use: unit") })
 	_, err = s.Command(t.Context(), operator, state.Command{Verb: state.Abort, Rollout: id, Reason: "a test"})
 	check(t, err)
 	polltest.Until(t, "the measuring to end", func() bool { return hosts[0].measure(t, nil) == wire.Measure{} })

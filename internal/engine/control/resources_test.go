@@ -64,8 +64,11 @@ func (l *measuredLab) serve(id fleet.HostID) {
 	if l.cost > 0 && l.meter.Order(id).Every > 0 {
 		l.meter.Add(l.v.Host(id), &wire.Usage{Uptime: uptime, Units: map[string]wire.Counters{"nginx.service": c}}, l.now)
 	}
-	l.obey(id, l.hosts[id])
-	l.v.Report(l.hosts[id].report, l.now)
+	report := &l.hosts[id].report
+	if d := l.s.Desired(id); d.Nonce != "" {
+		report.Generation, report.Nonce, report.Phase = d.Generation, d.Nonce, wire.PhaseApplied
+	}
+	l.v.Report(*report, l.now)
 }
 
 func (l *measuredLab) measured() (n int) {

@@ -39,8 +39,8 @@ const (
 	minPeers, maxPeers = 2, 5
 	// overHighest is by how much it must exceed even the highest of them.
 	overHighest = 1.15
-	// fading is the share of the first period under which the last one shows a service that is still warming up.
-	fading = 0.8
+	// fading is the factor from each period to the next that shows a service which is still warming up.
+	fading = 0.9
 	// quietTraffic is a rate of TCP segments that needs no explanation.
 	quietTraffic = 50
 )
@@ -145,7 +145,7 @@ func (r result) excessive() bool {
 	large := now >= r.ratio*expected && now >= expected+r.floor && now >= overHighest*r.highest.mean()
 	lasting := r.raisedPeriods() == periods && r.raised(r.low, expected)
 	overExpected := func(i int) float64 { return r.now[i] / (r.expected[i] + r.floor) }
-	warmingUp := overExpected(periods-1) < fading*overExpected(0)
+	warmingUp := overExpected(1) < fading*overExpected(0) && overExpected(2) < fading*overExpected(1)
 	return large && lasting && !warmingUp
 }
 
