@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/restart"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 )
@@ -53,5 +54,17 @@ func TestStoppedHostsKeepTheirOwnOrders(t *testing.T) {
 		if got, _ := s.brake.Halted(want.Host); !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
+	}
+}
+
+func TestHostsShareEqualServices(t *testing.T) {
+	var shared Parts
+	report := func(unit string) *wire.Services {
+		r := wire.Report{Services: &wire.Services{Units: []restart.Service{{Unit: unit}}}}
+		shared.Share(&r, &wire.Report{})
+		return r.Services
+	}
+	if first, other, same := report("a"), report("b"), report("a"); first != same || other.Units[0].Unit != "b" {
+		t.Errorf("got %p and %p for equal services, and %+v for others", first, same, other)
 	}
 }
