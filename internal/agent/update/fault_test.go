@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/afloat-project/afloat/internal/host/boot"
+	"github.com/afloat-project/afloat/internal/host/pkgdb"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/host/unit"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -30,7 +31,7 @@ func TestOwnersByTheRealDpkg(t *testing.T) {
 	if _, err := os.Stat("/var/lib/dpkg/status"); err != nil || testing.Short() {
 		t.Skip("needs dpkg")
 	}
-	o := origins{&unit.Systemd{Ask: boot.Here}, packages.Deb}
+	o := origins{&unit.Systemd{Ask: boot.Here}, pkgdb.Database{Root: "/", Format: packages.Deb, Ask: boot.Here}}
 	if got := o.owners(t.Context(), []string{"/usr/bin/sleep", "/etc", "/missing", "word"}); !slices.Equal(got, []string{"coreutils"}) {
 		t.Errorf("the owners are %v", got)
 	}

@@ -1,11 +1,11 @@
 package update
 
 import (
-	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/host/boot"
+	"github.com/afloat-project/afloat/internal/host/pkgdb"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr/apt"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr/dnf"
@@ -31,7 +31,7 @@ func OfThisHost(c Config) *Updater {
 	o := pkgmgr.Options{Root: "/", Run: boot.Here, Ask: boot.Here, LockWait: 10 * time.Second, Log: c.Log,
 		Cache: pkgmgr.Cache{Dir: filepath.Join(c.State, "packages"), Limit: c.CacheMB << 20}}
 	if systemd := unit.OfThisHost(); systemd != nil {
-		h.Services, h.Origins, o.Run = systemd, origins{systemd, format}, boot.PackageManager
+		h.Services, h.Origins, o.Run = systemd, origins{systemd, pkgdb.Database{Root: "/", Format: format, Ask: boot.Here}}, boot.PackageManager
 	}
 	h.Manager, h.Ready, h.Cache = newManager(o), o.Ready, &o.Cache
 	o.Run = (&boot.Detached{Systemd: h.Services != nil}).Run
@@ -52,14 +52,10 @@ func KernelPackages() boot.Packages {
 }
 
 func managerOf(root string) (func(pkgmgr.Options) pkgmgr.Manager, packages.Format) {
-	has := func(name string) bool {
-		info, err := os.Stat(filepath.Join(root, name))
-		return err == nil && info.Size() > 0
-	}
-	switch {
-	case has("var/lib/dpkg/status") && has("usr/bin/apt-get"):
+	switch pkgdb.FormatOf(root) {
+	case packages.Deb:
 		return apt.New, packages.Deb
-	case has("usr/bin/dnf"):
+	case packages.RPM:
 		return dnf.New, packages.RPM
 	}
 	return nil, ""

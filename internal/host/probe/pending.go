@@ -67,17 +67,25 @@ func (h *Host) marked(context.Context) ([]string, error) {
 	return packages, nil
 }
 
+// kernelCheck is needrestart's output, which holds until packages or kernels change.
+type kernelCheck struct{ stamp, output string }
+
 // needrestart says what that program finds out about the kernel.
 func (h *Host) needrestart(ctx context.Context) ([]string, error) {
 	if !h.has("usr/sbin/needrestart") {
 		return nil, nil
 	}
-	said, err := h.Run(ctx, "/usr/sbin/needrestart", "-b", "-k") // in batch mode it restarts nothing
-	if err != nil {
-		return nil, err
+	stamp, last := UpdateStamp(h.Root), h.kernelCheck.Load()
+	if last == nil || last.stamp != stamp {
+		said, err := h.Run(ctx, "/usr/sbin/needrestart", "-b", "-k") // in batch mode it restarts nothing
+		if err != nil {
+			return nil, err
+		}
+		last = &kernelCheck{stamp, said}
+		h.kernelCheck.Store(last)
 	}
 	is := map[string]string{}
-	for line := range strings.Lines(said) {
+	for line := range strings.Lines(last.output) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), ": ")
 		is[key] = value
 	}

@@ -43,6 +43,10 @@ func TestPending(t *testing.T) {
 		t.Errorf("reboot for %q, %v", p.Reboot, err)
 	}
 	h.Run = func(context.Context, string, ...string) (string, error) { return "", errors.New("broken") }
+	if p, _ := h.Pending(t.Context(), running); !slices.Contains(p.Reboot, "kernel 6.1.0-56-amd64") {
+		t.Errorf("needrestart was asked again, although nothing has changed: %+v", p)
+	}
+	write(t, filepath.Join(h.Root, "var/lib/dpkg/status"), "changed", 0o644)
 	if p, err := h.Pending(t.Context(), running); err == nil || len(p.Reboot) != 3 {
 		t.Errorf("with tools that fail: %+v, %v", p, err)
 	}

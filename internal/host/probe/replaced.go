@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"syscall"
 )
 
@@ -25,6 +26,9 @@ var (
 // replaced returns the first file that a process runs code from and that an update has replaced, or "".
 // dir is the process's directory in /proc.
 func (h *Host) replaced(dir, maps string) string {
+	if !strings.Contains(maps, " (deleted)") { // much cheaper than the pattern
+		return ""
+	}
 	root := filepath.Join(dir, "root") // the process may have its own mounts, and the agent's sandbox hides some
 	if _, err := os.Stat(root); err != nil {
 		root = h.Root

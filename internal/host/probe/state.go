@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/host/boot"
 )
 
@@ -25,8 +26,10 @@ type Host struct {
 	Run  boot.Runner // for its owner's programs, which may need every right
 	Bare bool        // there is no systemd, so it has no units
 	// Program runs Battery as a process of its own, outside of the agent's sandbox: `PROGRAM probe`.
-	Program string
-	booted  atomic.Bool // systemd has finished starting, which lasts until the next boot
+	Program     string
+	survey      surveyCache
+	kernelCheck atomic.Pointer[kernelCheck]
+	booted      atomic.Bool // systemd has finished starting, which lasts until the next boot
 }
 
 // OfThisHost asks systemd, if there is one.
@@ -45,6 +48,9 @@ type State struct {
 	Probes []Result `json:"probes,omitempty"`
 }
 
+// onDemandMount matches the mounts that have a unit file, and still come and go: snaps and container images.
+var onDemandMount = lazy.Regexp(`^(/var/lib/snapd)?/snap/|^/var/snap/|^/run/(snapd|user|credentials)/`)
+
 // State says how the host is now.
 func (h *Host) State(ctx context.Context) (State, error) {
 	mounts, err := h.units(ctx, "--state=active", "*mount") // also automounts
@@ -53,7 +59,7 @@ func (h *Host) State(ctx context.Context) (State, error) {
 	}
 	s := State{}
 	for _, u := range mounts {
-		if u["ActiveState"] == "active" && u["Where"] != "" && u["FragmentPath"] != "" && u["Transient"] != "yes" {
+		if u["ActiveState"] == "active" && u["Where"] != "" && u["FragmentPath"] != "" && u["Transient"] != "yes" && !onDemandMount().MatchString(u["Where"]) {
 			s.Mounts = append(s.Mounts, u["Where"])
 		}
 	}
@@ -99,6 +105,18 @@ func (s State) Since(before State) []string {
 		worse = append(worse, "the "+route+" is missing")
 	}
 	return append(worse, Broken(before.Probes, s.Probes)...)
+}
+
+// Lost reports whether a mount or a default route is gone.
+func (s State) Lost(before State) bool {
+	return len(missing(s.Mounts, before.Mounts))+len(missing(s.Routes, before.Routes)) > 0
+}
+
+// Stable returns the state without what it had no longer at a later look, and with the units that had failed by then.
+func (s State) Stable(later State) State {
+	s.Mounts, s.Routes = missing(missing(later.Mounts, s.Mounts), s.Mounts), missing(missing(later.Routes, s.Routes), s.Routes)
+	s.Failed = append(missing(later.Failed, s.Failed), later.Failed...)
+	return s
 }
 
 // missing are those of want that have lacks.

@@ -3,15 +3,42 @@ package unit
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/wait"
+	"github.com/afloat-project/afloat/internal/model/restart"
 )
 
 // Revive restarts services, also those that have reached their start limit, and does not wait for that.
 func (s *Systemd) Revive(ctx context.Context, names []string) error {
+	if i := slices.Index(names, restart.Manager); i >= 0 {
+		names = slices.Delete(slices.Clone(names), i, i+1)
+		if err := s.Restart(ctx, restart.Manager); err != nil || len(names) == 0 {
+			return err
+		}
+	}
 	_, _ = s.Ask(ctx, "systemctl", append([]string{"reset-failed", "--"}, names...)...) // fails for a unit that is not loaded
 	_, err := s.Ask(ctx, "systemctl", append([]string{"restart", "--no-block", "--"}, names...)...)
 	if Refuses(err) {
 		return nil // the others are restarted, and the host goes on reporting that one as stale
+	}
+	return err
+}
+
+// reexecute has systemd load its new code, and waits until it answers again. The request itself gets no reply.
+func (s *Systemd) reexecute(ctx context.Context) error {
+	if _, err := s.Ask(ctx, "systemctl", "daemon-reexec"); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	var err error
+	for range wait.Poll(ctx, 50*time.Millisecond) {
+		if _, err = s.Ask(ctx, "systemctl", "show", "--property=Version"); err == nil {
+			break
+		}
 	}
 	return err
 }

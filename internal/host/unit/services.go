@@ -42,6 +42,9 @@ type Service struct {
 	Resident bool
 }
 
+// Runs reports whether the service is up.
+func (s Service) Runs() bool { return s.State == Running }
+
 const serviceProperties = "Id,LoadState,ActiveState,SubState,Result,Type,RemainAfterExit,Transient,TriggeredBy,UnitFileState,Job,NRestarts," +
 	"ActiveEnterTimestampMonotonic,InactiveExitTimestampMonotonic,ExecMainStartTimestampMonotonic"
 

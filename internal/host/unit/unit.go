@@ -15,6 +15,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/host/boot"
+	"github.com/afloat-project/afloat/internal/model/restart"
 )
 
 // Systemd restarts units of systemd.
@@ -56,6 +57,9 @@ func (s *Systemd) Find(ctx context.Context, name string, halted bool) (run strin
 
 // Restart has the unit restarted, and does not wait for that.
 func (s *Systemd) Restart(ctx context.Context, name string) error {
+	if name == restart.Manager {
+		return s.reexecute(ctx)
+	}
 	_, err := s.Ask(ctx, "systemctl", "restart", "--no-block", "--", name)
 	return err
 }

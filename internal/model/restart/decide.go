@@ -73,7 +73,7 @@ func (r Rules) Protected(all []Service) (units []string) {
 func (r Rules) exemption(s *Service, byHost, byPolicy bool) reason.Code {
 	builtin := Default(s.Unit)
 	switch {
-	case s.Exempt != "" && s.Exempt != reason.RestartNeedrestart:
+	case s.Exempt != "" && s.Exempt != reason.RestartNeedrestart && s.Exempt != reason.RestartUnsafe:
 		return s.Exempt
 	case slices.ContainsFunc(r.Never, s.Named):
 		return reason.RestartNever
@@ -81,12 +81,14 @@ func (r Rules) exemption(s *Service, byHost, byPolicy bool) reason.Code {
 		return builtin
 	case byHost:
 		return ""
-	case byPolicy:
+	case s.Exempt == reason.RestartNeedrestart:
 		return s.Exempt
+	case byPolicy:
+		return ""
 	case matchesAny(r.Excluded, s.Owners):
 		return reason.RestartExcluded
 	}
-	return cmp.Or(builtin, s.Exempt) // needrestart's own defaults are nobody's decision
+	return cmp.Or(builtin, s.Exempt)
 }
 
 // verdict is the decision about one service, before its dependents are considered.
@@ -146,4 +148,23 @@ func along(verdicts map[string]verdict, unit string, list []string) []string {
 		list = along(verdicts, dependent, list)
 	}
 	return list
+}
+
+// ExemptByHost returns a service in the host's restarts.never that a restart of a unit would restart, or "".
+func ExemptByHost(all []Service, unit string) string {
+	verdicts := map[string]verdict{}
+	for _, s := range all {
+		verdicts[s.Unit] = verdict{exempt: s.Exempt, dependents: s.Dependents}
+	}
+	for _, s := range all {
+		if s.Unit != unit && !slices.Contains(s.Aliases, unit) {
+			continue
+		}
+		for _, name := range along(verdicts, s.Unit, nil) {
+			if verdicts[name].exempt == reason.RestartNeverHost {
+				return name
+			}
+		}
+	}
+	return ""
 }

@@ -1,0 +1,189 @@
+package compare
+
+import (
+	"bufio"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
+	"github.com/afloat-project/afloat/internal/host/unit"
+)
+
+// socket is a listening socket. Its name is tcp:80, udp:53, tcp:localhost:5432 or unix:/run/app.sock.
+type socket struct {
+	name string
+	// address is set if it is bound to one address that is not a loopback address.
+	address string
+}
+
+// sockets are the listening sockets of the host's own network namespace.
+type sockets struct {
+	byInode map[string]socket
+	// low and high are the range of ports that the kernel assigns.
+	low, high uint16
+}
+
+// serves reports whether a client that could reach the named listener still finds one.
+func (s sockets) serves(name string) bool {
+	public := strings.Replace(name, ":localhost:", ":", 1)
+	for _, open := range s.byInode {
+		if open.name == name || open.name == public {
+			return true
+		}
+	}
+	return false
+}
+
+// dynamic reports whether a listener has a port that the kernel may have chosen.
+func (s sockets) dynamic(name string) bool {
+	port, err := strconv.ParseUint(name[strings.LastIndexByte(name, ':')+1:], 10, 16)
+	return err == nil && uint16(port) >= s.low && uint16(port) <= s.high
+}
+
+const (
+	tcpListen, udpUnconnected = "0A", "07"
+	unixListening             = "00010000"
+	dhcpClient, dhcp6Client   = 68, 546
+)
+
+var (
+	// fixedPath matches the paths of sockets that a configuration names, and not those that a program makes up at each start.
+	fixedPath = lazy.Regexp(`^/(var/)?run/([a-z_-]+[0-9.]*[a-z_-]*/)?[a-z_-]+[0-9.]*[a-z_.-]*\.sock(et)?$`)
+	numbers   = lazy.Regexp(`[0-9]+`)
+)
+
+func (h *Host) sockets() (sockets, error) {
+	s := sockets{byInode: map[string]socket{}, low: 32768, high: 60999}
+	if text, err := os.ReadFile(filepath.Join(h.Root, "proc/sys/net/ipv4/ip_local_port_range")); err == nil {
+		_, _ = fmt.Sscan(string(text), &s.low, &s.high) // the defaults stay
+	}
+	var errs []error
+	for _, table := range []string{"tcp", "tcp6", "udp", "udp6"} {
+		errs = append(errs, h.eachRow(table, func(row []string) bool { return s.addInternet(table[:3], row) }))
+	}
+	errs = append(errs, h.eachRow("unix", func(row []string) bool {
+		if len(row) == 8 && row[3] == unixListening && fixedPath().MatchString(row[7]) && !strings.Contains(row[7], "tmp") {
+			s.byInode[row[6]] = socket{name: "unix:" + numbers().ReplaceAllString(row[7], "N")} // it may have a process ID
+		}
+		return true
+	}))
+	return s, errors.Join(errs...)
+}
+
+// addInternet takes a row of /proc/net/tcp or udp, and reports whether more listeners can follow.
+func (s sockets) addInternet(protocol string, row []string) (more bool) {
+	if len(row) < 10 {
+		return true
+	}
+	at, ok := parseEndpoint(row[1])
+	switch {
+	case protocol == "tcp" && row[3] != tcpListen: // the kernel lists the listeners first, and a busy host has a million connections
+		return false
+	case !ok:
+		return true
+	case protocol == "udp":
+		client := at.Port() == dhcpClient || at.Port() == dhcp6Client || at.Port() >= s.low && at.Port() <= s.high
+		if client || row[3] != udpUnconnected {
+			return true
+		}
+	}
+	open := socket{name: fmt.Sprintf("%s:%d", protocol, at.Port())}
+	if at.Addr().IsLoopback() {
+		open.name = fmt.Sprintf("%s:localhost:%d", protocol, at.Port())
+	} else if !at.Addr().IsUnspecified() {
+		open.address = at.Addr().String()
+	}
+	s.byInode[row[9]] = open
+	return true
+}
+
+// parseEndpoint reads an address as 32-bit words in the machine's byte order, a colon and a port.
+func parseEndpoint(text string) (netip.AddrPort, bool) {
+	words, number, _ := strings.Cut(text, ":")
+	raw, err := hex.DecodeString(words)
+	port, portErr := strconv.ParseUint(number, 16, 16)
+	for i := 0; i+4 <= len(raw); i += 4 {
+		binary.NativeEndian.PutUint32(raw[i:], binary.BigEndian.Uint32(raw[i:]))
+	}
+	addr, ok := netip.AddrFromSlice(raw)
+	return netip.AddrPortFrom(addr.Unmap(), uint16(port)), ok && err == nil && portErr == nil
+}
+
+// eachRow visits the rows of a table in /proc/net until visit returns false.
+func (h *Host) eachRow(table string, visit func(row []string) bool) error {
+	f, err := os.Open(filepath.Join(h.Root, "proc/net", table))
+	if errors.Is(err, fs.ErrNotExist) { // no IPv6
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("list listening sockets: %w", err)
+	}
+	defer func() { _ = f.Close() }()
+	lines := bufio.NewScanner(f)
+	lines.Scan() // the heading
+	for more := true; more && lines.Scan(); {
+		more = visit(strings.Fields(lines.Text()))
+	}
+	return lines.Err()
+}
+
+const (
+	// startup is how soon after its service a process must start for its sockets to be the service's.
+	// Later ones serve one session or one job.
+	startup = 10 * time.Second
+	// maxDescriptors bounds the search in a process. Listeners are opened early, so they have low numbers.
+	maxDescriptors = 4096
+)
+
+// listeners returns what some services listen on.
+func (h *Host) listeners(units []unit.Details) (all []Entry, err error) {
+	if len(units) == 0 {
+		return nil, nil
+	}
+	open, err := h.sockets()
+	if err != nil {
+		return nil, err
+	}
+	processes, err := unit.Processes(h.Root)
+	for _, u := range units {
+		held := map[string]socket{}
+		own := processes[u.Name]
+		for _, p := range own {
+			if p.PID == u.MainPID || p.Started-own[0].Started < startup {
+				open.heldBy(p.Dir, held)
+			}
+		}
+		for _, name := range slices.Sorted(maps.Keys(held)) {
+			all = append(all, Entry{Kind: Listener, Name: name, Unit: u.Name, Touched: true, Address: held[name].address})
+		}
+	}
+	return all, err
+}
+
+// heldBy adds the listening sockets of the process with a directory in /proc.
+func (s sockets) heldBy(dir string, held map[string]socket) {
+	f, err := os.Open(filepath.Join(dir, "fd"))
+	if err != nil { // it has ended
+		return
+	}
+	defer func() { _ = f.Close() }()
+	names, _ := f.Readdirnames(maxDescriptors)
+	for _, name := range names {
+		target, _ := os.Readlink(filepath.Join(dir, "fd", name))
+		inode, isSocket := strings.CutPrefix(target, "socket:[")
+		found, listens := s.byInode[strings.TrimSuffix(inode, "]")]
+		if earlier, known := held[found.name]; isSocket && listens && (!known || earlier.address != "") {
+			held[found.name] = found
+		}
+	}
+}

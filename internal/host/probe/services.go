@@ -1,0 +1,225 @@
+package probe
+
+import (
+	"context"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/host/pkgdb"
+	systemd "github.com/afloat-project/afloat/internal/host/unit"
+	"github.com/afloat-project/afloat/internal/model/restart"
+)
+
+// surveyCache keeps the answers that take longest, so that a drained host does not wait for them.
+type surveyCache struct {
+	mu       sync.Mutex // held for a whole survey
+	database string     // the stamp of the packages when owners was begun
+	owners   map[string][]string
+	units    map[string]knownUnit
+	exempted needrestartCache
+}
+
+type knownUnit struct {
+	systemd.Details
+	started time.Time
+}
+
+// Services describes the running services under the host's own restart rules, sorted by name.
+//
+// If since is not zero, only what has changed from then on makes a service stale. That call is
+// quick, because it relies on an earlier one, and it leaves Uses empty.
+func (h *Host) Services(ctx context.Context, rules restart.Rules, since time.Time) ([]restart.Service, error) {
+	if h.Bare {
+		return nil, nil
+	}
+	c := &h.survey
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	all, err := h.runningServices(ctx, since.IsZero())
+	if err != nil {
+		return nil, err
+	}
+	database := pkgdb.Database{Root: h.Root, Format: pkgdb.FormatOf(h.Root), Ask: h.Ask}
+	if err := h.findOwners(ctx, database, all, since.IsZero()); err != nil {
+		return nil, err
+	}
+	oldest := time.Now()
+	for _, r := range all {
+		if !r.started.IsZero() && r.started.Before(oldest) {
+			oldest = r.started
+		}
+	}
+	installed, err := database.InstalledSince(ctx, oldest)
+	if err != nil {
+		return nil, err
+	}
+	maps.DeleteFunc(installed, func(_ string, at time.Time) bool { return at.Before(since.Truncate(time.Second)) }) // rpm has whole seconds
+	exempted, err := c.exempted.of(ctx, h, slices.Sorted(maps.Keys(c.units)))
+	if err != nil {
+		return nil, err
+	}
+	var services []restart.Service
+	for _, r := range all {
+		s := r.describe(c.owners, exempted[r.Name], since.IsZero())
+		rules.OfHost(&s)
+		if s.Stale, s.StaleBy = r.staleness(&s, c.owners, installed, since); s.Stale != "" || !systemd.OfUser(s.Unit) {
+			services = append(services, s)
+		}
+	}
+	return services, nil
+}
+
+// runningServices reads the processes of each service. fresh discards what is known of their units.
+func (h *Host) runningServices(ctx context.Context, fresh bool) (all []*running, err error) {
+	processes, err := systemd.Processes(h.Root)
+	if err != nil {
+		return nil, err
+	}
+	maps.DeleteFunc(processes, func(name string, _ []systemd.Process) bool { return strings.HasPrefix(name, "afloat-") })
+	known, unknown := map[string]knownUnit{}, []string{}
+	for name := range processes {
+		invocation, _ := os.Readlink(filepath.Join(h.Root, invocations, "invocation:"+name)) // old versions of systemd have none
+		switch u := h.survey.units[name]; {
+		case systemd.OfUser(name), name == restart.Manager:
+		case fresh || invocation == "" || invocation != u.Invocation:
+			unknown = append(unknown, name)
+		default:
+			known[name] = u
+		}
+	}
+	details, err := systemd.Describe(ctx, h.Ask, unknown)
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range details {
+		known[d.Name] = knownUnit{d, time.Now().Add(-d.Age)}
+	}
+	h.survey.units = known
+	files := fileCache{h, map[mapping]mappedFile{}}
+	for _, name := range slices.Sorted(maps.Keys(processes)) {
+		r := &running{knownUnit: known[name]}
+		if r.Name = name; !r.Active && r.Invocation != "" && !r.Job && r.MainPID == 0 {
+			continue // a stopped unit has left processes behind, and a restart would start it
+		}
+		if err := r.read(processes[name], &files); err != nil {
+			return nil, err
+		}
+		all = append(all, r)
+	}
+	return all, nil
+}
+
+// findOwners completes the cache of packages by file. full also covers the mapped files, and starts anew after a change of packages.
+func (h *Host) findOwners(ctx context.Context, database pkgdb.Database, all []*running, full bool) error {
+	c, old := &h.survey, h.survey.owners
+	if stamp := h.PackageStamp(); full && stamp != c.database {
+		c.database, old = stamp, nil
+	}
+	owners, unknown := map[string][]string{}, []string{}
+	if !full {
+		maps.Copy(owners, old)
+	}
+	for _, r := range all {
+		files := slices.Concat(r.programs, r.ownFiles())
+		if full {
+			files = slices.AppendSeq(files, maps.Keys(r.mapped))
+		}
+		for _, file := range files {
+			names, known := old[file]
+			if _, seen := owners[file]; !seen && !known {
+				unknown = append(unknown, file)
+			}
+			owners[file] = names
+		}
+	}
+	found, err := database.Owners(ctx, unknown)
+	if err != nil {
+		c.database = ""
+		return err
+	}
+	maps.Copy(owners, found)
+	c.owners = owners
+	return nil
+}
+
+// describe returns the service without its staleness and the host's rules. exempt is needrestart's verdict.
+func (r *running) describe(owners map[string][]string, exempt reason.Code, uses bool) restart.Service {
+	s := restart.Service{Unit: r.Name, Aliases: slices.Concat(r.Names, r.PartOf), Dependents: r.Dependents, Language: r.language, Exempt: exempt}
+	switch {
+	case systemd.OfUser(r.Name):
+		s.Exempt = reason.RestartUserUnit
+	case r.Job:
+		s.Exempt = reason.RestartJob
+	case r.Refuses && restart.Default(r.Name) == "":
+		s.Exempt = reason.RestartRefused
+	}
+	s.Owners = packagesOf(owners, slices.Concat(r.programs, r.ownFiles()))
+	if uses {
+		s.Uses = packagesOf(owners, slices.Collect(maps.Keys(r.mapped)))
+	}
+	return s
+}
+
+func packagesOf(owners map[string][]string, files []string) (names []string) {
+	for _, file := range files {
+		names = append(names, owners[file]...)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// staleness returns the strongest reason why the service runs old code, or "".
+func (r *running) staleness(s *restart.Service, owners map[string][]string, installed map[string]time.Time, since time.Time) (restart.Cause, string) {
+	changedBy := func(cause restart.Cause, of restart.Service) string {
+		for _, name := range slices.Sorted(maps.Keys(installed)) {
+			if !r.started.IsZero() && installed[name].After(r.started) && of.CauseOf([]string{name}) == cause {
+				return name
+			}
+		}
+		return ""
+	}
+	if name := changedBy(restart.ByRule, restart.Service{After: s.After}); name != "" {
+		return restart.ByRule, name
+	}
+	for _, file := range slices.Sorted(maps.Keys(r.mapped)) {
+		if replaced := r.mapped[file]; !replaced.IsZero() && !replaced.Before(since) {
+			return restart.ByFile, file
+		}
+	}
+	// For the package of its program, the mapped file is the proof: a service can replace its code without a restart.
+	programs := packagesOf(owners, r.programs)
+	own := slices.DeleteFunc(slices.Clone(s.Owners), func(name string) bool { return slices.Contains(programs, name) })
+	if name := changedBy(restart.ByPackage, restart.Service{Owners: own}); name != "" {
+		return restart.ByPackage, name
+	}
+	if name := changedBy(restart.ByModule, restart.Service{Language: s.Language}); name != "" {
+		return restart.ByModule, name
+	}
+	return "", ""
+}
+
+// invocations has a link for each running unit, which systemd makes anew at each start.
+const invocations = "run/systemd/units"
+
+// ServiceStamp returns a text that changes whenever the result of Services may have, apart from the host's rules.
+func (h *Host) ServiceStamp() string {
+	var b strings.Builder
+	entries, err := os.ReadDir(filepath.Join(h.Root, invocations))
+	if err != nil && !h.Bare {
+		return time.Now().String()
+	}
+	for _, entry := range entries {
+		name := entry.Name()
+		if strings.HasPrefix(name, "invocation:") && strings.HasSuffix(name, ".service") && !strings.HasPrefix(name, "invocation:afloat-") {
+			run, _ := os.Readlink(filepath.Join(h.Root, invocations, name)) // it may have just stopped
+			b.WriteString(run)
+		}
+	}
+	return b.String() + h.PackageStamp() + Stamp(h.Root, needrestartFiles)
+}

@@ -1,0 +1,95 @@
+package unit
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/afloat-project/afloat/internal/host/boot"
+)
+
+// Details is what systemd knows of how a unit is meant to run.
+type Details struct {
+	Name string
+	// Names are its aliases, and PartOf the services whose restart includes it.
+	Names, PartOf []string
+	// Dependents are the services that systemd restarts together with it.
+	Dependents []string
+	// File is its unit file, and Program what ExecStart runs. Where is the mount point of a mount.
+	File, Program, Where string
+	MainPID              int
+	// Invocation identifies the current run, and Age is the time since it or its main process began.
+	Invocation string
+	Age        time.Duration
+	// Active is set while it runs, and Gone if it has no unit file any more.
+	Active, Gone bool
+	// Enabled is set if a boot starts it, and OnDemand if a socket, a path or the bus does.
+	Enabled, OnDemand bool
+	// Job is set if it is meant to end: a one-shot, a transient unit, or the handler of a timer or of one connection.
+	Job bool
+	// Refuses is set if systemd would refuse to restart it.
+	Refuses bool
+}
+
+const detailProperties = "Id,Names,LoadState,ActiveState,Type,Transient,TriggeredBy,UnitFileState,WantedBy,StopWhenUnneeded,RefuseManualStart,RefuseManualStop," +
+	"PartOf,RequiredBy,BoundBy,ConsistsOf,FragmentPath,ExecStart,Where,MainPID,InvocationID,InactiveExitTimestampMonotonic,ExecMainStartTimestampMonotonic"
+
+// Describe returns the details of some units, with one call of systemctl.
+func Describe(ctx context.Context, ask boot.Runner, names []string) (all []Details, err error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
+	text, err := ask(ctx, "systemctl", append([]string{"show", "--property=" + detailProperties, "--"}, names...)...)
+	if err != nil {
+		return nil, fmt.Errorf("describe units: %w", err)
+	}
+	var now unix.Timespec
+	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &now); err != nil {
+		return nil, fmt.Errorf("read clock: %w", err)
+	}
+	for part := range strings.SplitSeq(text, "\n\n") {
+		if u := parse(part); u["Id"] != "" {
+			all = append(all, detailsOf(u, time.Duration(now.Nano())))
+		}
+	}
+	return all, nil
+}
+
+func detailsOf(u map[string]string, now time.Duration) Details {
+	services := func(properties ...string) (names []string) {
+		for _, property := range properties {
+			for name := range strings.FieldsSeq(u[property]) {
+				// systemctl quotes a name that has a backslash.
+				if name = strings.ReplaceAll(strings.Trim(name, `"`), `\\`, `\`); strings.HasSuffix(name, ".service") && name != u["Id"] {
+					names = append(names, name)
+				}
+			}
+		}
+		return slices.Compact(slices.Sorted(slices.Values(names)))
+	}
+	d := Details{Name: u["Id"], Names: services("Names"), PartOf: services("PartOf"), Dependents: services("RequiredBy", "BoundBy", "ConsistsOf"),
+		File: u["FragmentPath"], Where: u["Where"], Invocation: u["InvocationID"], Active: u["ActiveState"] == "active", Gone: u["LoadState"] == "not-found"}
+	d.MainPID, _ = strconv.Atoi(u["MainPID"]) // only services have one
+	if _, command, found := strings.Cut(u["ExecStart"], "path="); found {
+		d.Program, _, _ = strings.Cut(command, " ;")
+	}
+	var began int64
+	for _, event := range []string{"InactiveExit", "ExecMainStart"} {
+		at, _ := strconv.ParseInt(u[event+"TimestampMonotonic"], 10, 64)
+		began = max(began, at)
+	}
+	d.Age = now - time.Duration(began)*time.Microsecond
+	triggers, state := u["TriggeredBy"], u["UnitFileState"]
+	wanted := state == "generated" && u["WantedBy"] != ""
+	d.Enabled = strings.HasPrefix(state, "enabled") || wanted
+	d.OnDemand = triggers != "" || u["Type"] == "dbus" || u["StopWhenUnneeded"] == "yes"
+	handler := strings.Contains(triggers, ".timer") || strings.Contains(triggers, ".path") || triggers != "" && strings.Contains(d.Name, "@")
+	d.Job = u["Type"] == "oneshot" || u["Transient"] == "yes" || handler && !d.Enabled
+	d.Refuses = u["RefuseManualStart"] == "yes" || u["RefuseManualStop"] == "yes" || u["LoadState"] != "loaded"
+	return d
+}
