@@ -1,5 +1,5 @@
 # Settings of the afloat agent. To change one, uncomment it and edit its value.
-# Changes to rotation apply immediately. For the others, run: systemctl restart afloat-agent
+# Changes to rotation and restarts apply immediately. For the others, run: systemctl restart afloat-agent
 
 # maximum number of reboots, restarts and other actions per hour, up to 64
 #actions-per-hour: 6
@@ -80,3 +80,9 @@
 #  provider: /etc/afloat/provider
 #  hook_limit: 10m
 #  session_limit: 5m
+
+# services that updates never restart, and those that they always do: if one of the packages changes, or without packages if the service runs old code
+#restarts:
+#  never: ["postgresql*", worker.service]
+#  always:
+#    - {unit: shop.service, packages: [python3-django]}

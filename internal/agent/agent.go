@@ -98,6 +98,9 @@ func (o Options) executor(ceiling fleet.Mode) executor.Options {
 	if o.Vendor != nil {
 		o.Vendors = o.Vendor
 	}
+	if o.Settings != nil {
+		o.RestartRules = o.Settings.Restarts
+	}
 	o.NoPolicyChecks = o.Settings != nil && !o.Settings.PolicyChecks
 	return executor.Options{Folder: o.Folder, Drivers: o.Drivers, Kernel: o.Kernel, Machine: o.Machine, Crash: o.Crash,
 		Checks: o.Checks, VerifyWithin: o.VerifyWithin, Limits: o.Limits.OrDefaults(), Ceiling: ceiling, Log: o.Log,
@@ -140,6 +143,7 @@ type Agent struct {
 	busy    atomic.Pointer[[]wire.Busy]
 
 	health     healthMonitor
+	services   serviceSurvey
 	role       atomic.Pointer[string] // nil until followRole has a result
 	trust      atomic.Pointer[wire.ModuleTrust]
 	checked    atomic.Pointer[wire.SelfCheck] // never nil, which tells the server that this agent can check itself
@@ -170,8 +174,8 @@ func New(o Options) (*Agent, error) {
 	a := &Agent{o: o, id: id, faults: make(chan crash.Fault), acted: make(chan struct{}, 1), console: make(chan pointed, 1), watch: make(chan struct{}, 1)}
 	a.checkAsked, a.checkDone = make(chan uint64, 1), make(chan struct{}, 1)
 	a.checked.Store(&wire.SelfCheck{})
-	a.health.wake = make(chan struct{}, 1)
 	line := client.Options{State: o.State, BundleCache: o.BundleCache, Orders: o.Timing.Orders, Beat: o.Timing.Beat, Ack: o.Timing.Ack, Uptime: o.Machine.Uptime, Usage: o.Usage, Log: o.Log}
+	a.health.wake, a.services.wake = make(chan struct{}, 1), make(chan struct{}, 1)
 	if a.link, err = client.New(line, id); err != nil {
 		return nil, fmt.Errorf("start agent: %w", err)
 	}
@@ -204,6 +208,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	children.Go(func() { a.followLog(ctx) })
 	children.Go(func() { a.followUpdates(ctx) })
 	children.Go(func() { a.followPackages(ctx) })
+	children.Go(func() { a.followServices(ctx) })
 	if v := a.o.Vendor; v != nil {
 		children.Go(func() { v.Follow(ctx, a.o.Timing.Look, a.host.Stopped) })
 	}

@@ -18,9 +18,9 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/update"
 	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
-	"github.com/afloat-project/afloat/internal/host/probe"
 	"github.com/afloat-project/afloat/internal/host/unit"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/restart"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -250,15 +250,18 @@ type packageChecks struct {
 
 type inner = agenttest.Checks
 
-func (c packageChecks) Stale() (stale []probe.Stale, err error) {
+func (c packageChecks) Services(_ context.Context, rules restart.Rules, _ time.Time) (all []restart.Service, err error) {
 	c.p.with(func() {
-		for name, service := range map[string]string{"web": "web.service", "libc": "dbus.service"} {
+		for _, name := range []string{"libc", "web"} {
+			s := restart.Service{Unit: map[string]string{"web": "web.service", "libc": "dbus.service"}[name], Owners: []string{name}}
 			if v := c.p.running[name]; v != c.p.installed[name] && v != failsToStart {
-				stale = append(stale, probe.Stale{Unit: service})
+				s.Stale = restart.ByFile
 			}
+			rules.OfHost(&s)
+			all = append(all, s)
 		}
 	})
-	return stale, nil
+	return all, nil
 }
 
 func (c packageChecks) Pending(context.Context, string) (wire.Pending, error) {

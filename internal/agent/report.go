@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -43,6 +44,8 @@ func (a *Agent) publish() {
 	if a.o.Vendor != nil {
 		r.Vendor = a.o.Vendor.Status()
 	}
+	r.Down = cmp.Or(r.Down, a.host.DownAfterRevert())
+	a.addServices(&r)
 	a.addUpdates(&r)
 	a.tellMetrics(r)
 	a.link.Report(r, a.head())
@@ -72,6 +75,7 @@ func Describe(j converge.Journal, o converge.Observed, now time.Duration, last c
 		r.Phase = wire.PhaseWaiting
 	}
 	r.UpdateResult, r.Code = j.Outcome(&o, last)
+	r.Restarts, r.Down = j.Restarts(), j.Down(&o, last)
 	if order.Local != 0 {
 		r.Reason = strings.TrimSuffix("local override by the host's administrator: "+r.Reason, ": ")
 	}

@@ -153,8 +153,9 @@ These keys exist only in that file:
   name       Name under which the host joins (default: its host name)
   labels     Labels that the host claims
   rotation   How the host is drained: haproxy, health_url, units, provider, hook_limit, session_limit
+  restarts   Services that are never restarted, or always: never, always
 
-A change to rotation applies at the next step of a drain, and a change to name at
+A change to rotation or restarts applies at once, and a change to name at
 the next join. Restart the agent after any other change.
 
 A setting comes from the first of these places that has it. The agent warns about

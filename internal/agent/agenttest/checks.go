@@ -4,7 +4,10 @@ import (
 	"context"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/host/compare"
+	"github.com/afloat-project/afloat/internal/host/configtest"
 	"github.com/afloat-project/afloat/internal/host/probe"
+	"github.com/afloat-project/afloat/internal/model/restart"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -129,3 +132,27 @@ func (c Checks) BootTook(context.Context) (time.Duration, error) { return 41 * t
 
 // Losses are none.
 func (c Checks) Losses(context.Context, string) (probe.Losses, error) { return probe.Losses{}, nil }
+
+// Services are none.
+func (c Checks) Services(context.Context, restart.Rules, time.Time) ([]restart.Service, error) {
+	return nil, nil
+}
+
+// ServiceStamp never changes.
+func (c Checks) ServiceStamp() string { return "" }
+
+// TestConfigurations passes.
+func (c Checks) TestConfigurations(context.Context, string, []string) ([]configtest.Failure, error) {
+	return nil, nil
+}
+
+// Snapshot is empty.
+func (c Checks) Snapshot(context.Context) (compare.Snapshot, error) { return nil, nil }
+
+// Missing is nothing.
+func (c Checks) Missing(context.Context, string, compare.Snapshot) ([]compare.Entry, error) {
+	return nil, nil
+}
+
+// Crashes are none.
+func (c Checks) Crashes(context.Context, probe.CrashQuery) (probe.Crashes, error) { return nil, nil }

@@ -253,6 +253,8 @@ type Probes struct {
 	Failed string // and what did not pass, "" if all did
 	// Lacking is what has not passed yet, while they go on.
 	Lacking string
+	// Excused is set if the failure says nothing against the action: it was there before, or only the server is unreachable.
+	Excused bool
 }
 
 // Trials are the host's probes around the load of a live patch, in this boot.

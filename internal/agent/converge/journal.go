@@ -98,6 +98,8 @@ type Record struct {
 	Soft bool `json:"soft,omitempty"`
 	// Again is set if the reboot is to be repeated through the firmware (unmet).
 	Again bool `json:"again,omitempty"`
+	// Broke is OrderedAction.Broke, for RecordUnmet.
+	Broke string `json:"broke,omitempty"`
 	// Beyond: let through beyond the limit, because it is the way back.
 	Beyond bool          `json:"beyond,omitempty"`
 	Update *Update       `json:"update,omitempty"`

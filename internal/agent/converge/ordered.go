@@ -110,7 +110,7 @@ func (t *turn) unready(phase wire.Phase) bool {
 	switch {
 	case !asked || r.Out != t.o.Out || r.Until <= t.now:
 		return t.do(Action{Kind: Prepare, Phase: phase, Does: d.Action, Object: d.Object(), Nonce: d.Nonce, Kexec: d.Kexec, Soft: d.Soft, After: soon * 5, Reason: reason,
-			Update: &UpdateTask{Order: d.Packages, Installed: t.j.Installed}})
+			Update: &UpdateTask{Update: Update{Rules: d.Restarts}, Order: d.Packages, Installed: t.j.Installed}})
 	case r.Not == "":
 		return false
 	case r.Passing:
@@ -167,7 +167,7 @@ func (t *turn) underWay() bool {
 	switch {
 	case last == nil || last.Nonce != d.Nonce:
 		return t.wait(wire.PhaseFailed, 0, "cannot %s: the order was already carried out (nonce %s)", t.what(), d.Nonce)
-	case t.returnsAfterRevert():
+	case t.returnsAfterRevert(), t.checksWayBack():
 		return true
 	case last.Failed != "" && last.Returned:
 		return t.wait(wire.PhaseFailed, 0, "cannot %s: %s; the host fell back to kernel %s", t.what(), last.Failed, t.o.Kernel.Release)
@@ -308,7 +308,11 @@ func (t *turn) verify(open bool) bool {
 	case t.o.Probes.Failed == "":
 		return false
 	case after:
-		return t.unmet("health check failed: %s", t.o.Probes.Failed)
+		t.unmet("health check failed: %s", t.o.Probes.Failed)
+		if t.j.blamesAction(t.o.Probes) {
+			t.out.Record.Broke = wire.Line(t.o.Probes.Failed, wire.MaxSymptom)
+		}
+		return true
 	}
 	phase := wire.PhaseVerifying
 	if open {

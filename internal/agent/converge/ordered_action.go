@@ -31,6 +31,9 @@ type OrderedAction struct {
 	Done bool `json:"done,omitempty"`
 	// Failed says why it did not come to what was ordered, "" if it did or is under way.
 	Failed string `json:"failed,omitempty"`
+	// Broke is what it has left broken on a host that was healthy. WasDown is set if an earlier action had done that.
+	Broke   string `json:"broke,omitempty"`
+	WasDown bool   `json:"was_down,omitempty"`
 	// Again is set once a short reboot is being repeated through the firmware.
 	Again bool `json:"again,omitempty"`
 	// Words are the last of a kernel that crashed on its way up.
@@ -91,7 +94,7 @@ func foldBegun(j Journal, r Record) (Journal, error) {
 	j.ActionChecks = ActionChecks{j.Desired.Checks, j.Desired.Reverting}
 	j.Nonces = tail(append(slices.Clone(j.Nonces), r.Nonce), maxNonces)
 	j.OrderedAction = &OrderedAction{Nonce: r.Nonce, Action: r.Action, Object: r.Object, Order: r.Order, Boot: r.Boot, Began: r.Uptime,
-		From: r.From, Run: r.Run, Beyond: r.Beyond}
+		From: r.From, Run: r.Run, Beyond: r.Beyond, WasDown: j.StillDown()}
 	return j, nil
 }
 
@@ -115,7 +118,9 @@ func foldUnmet(j Journal, r Record) (Journal, error) {
 		j.OrderedAction = &last
 		return j, nil
 	}
-	return j.actionFailed(r.Reason), nil
+	j = j.actionFailed(r.Reason)
+	j.OrderedAction.Broke = r.Broke
+	return j, nil
 }
 
 func foldReturning(j Journal, r Record) (Journal, error) {

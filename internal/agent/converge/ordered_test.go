@@ -105,7 +105,8 @@ func TestNextOfOrders(t *testing.T) {
 			failed(s)
 			s.j.Desired.Action, s.j.Desired.Nonce, s.j.Desired.Kernel = wire.ActionLive, "", ""
 		}, Perform, wire.PhasePerforming, "into the previous kernel"},
-		{"once", booted, func(s *situation) { failed(s); s.j.OrderedAction.Returned = true }, Wait, wire.PhaseFailed, "no answer; the host fell back"},
+		{"and is checked", booted, func(s *situation) { failed(s); s.j.OrderedAction.Returned = true }, Probe, wire.PhaseVerifying, "running health checks"},
+		{"once", booted, func(s *situation) { failed(s); s.j.OrderedAction.Returned, s.o.Probes.Known = true, true }, Wait, wire.PhaseFailed, "no answer; the host fell back"},
 		{"not from a default", booted, func(s *situation) { failed(s); s.o.Default = goodKernel }, Wait, wire.PhaseFailed, "no answer"},
 		{"not while stopped", booted, func(s *situation) { failed(s); s.o.Stopped = true }, Wait, wire.PhaseWaiting, "stop file"},
 		{"probes pass", booted, func(s *situation) { s.o.Probes.Known = true }, Commit, wire.PhaseVerifying, "making kernel " + goodKernel + " the default"},

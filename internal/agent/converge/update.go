@@ -10,10 +10,11 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/restart"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
-// UpdateTask is what the executor needs for a step of a package update. A Prepare has only Order and Installed.
+// UpdateTask is what the executor needs for a step of a package update. A Prepare has only Rules, Order and Installed.
 type UpdateTask struct {
 	Update
 	Order     packages.Order // zero for a step
@@ -49,13 +50,20 @@ type UpdateStatus struct {
 	// Restarts are the services that the update restarted, with their counts of automatic restarts
 	// when the health checks passed.
 	Restarts map[string]int
+	// Renewed are those of them that ran before the update.
+	Renewed []string
 }
 
 // Outdated is what still runs replaced code after packages have changed.
 type Outdated struct {
-	Restart []string // services that are safe to restart
-	Reboot  bool     // something else, which only a reboot replaces
-	Down    []string // when Retrying or after a power cut: services that went down since the update
+	Restart []string       // the services to restart
+	Left    []restart.Left // those that keep their old code
+	Reboot  bool           // something that only a reboot replaces
+	// NoReboot is set if a reboot would stop an exempt service on a host without a drain.
+	NoReboot bool
+	Down     []string // when Retrying or after a power cut: services that went down since the update
+	// Misconfigured is for the StepRestart of an undo: the services that it has left running, because their configuration test fails.
+	Misconfigured []string
 }
 
 // Stepped returns the record of the result of a Perform that is a step of an update.
@@ -76,14 +84,15 @@ func Stepped(a Action, o Observed, x Outdated, err error) Record {
 		u.Units = nil
 		u = u.to(StepVerify)
 	default:
-		u = u.to(StepVerify)
+		u = u.restarted(x)
 	}
 	return Record{Kind: RecordUpdate, Boot: o.Boot, Update: &u}
 }
 
 // changed goes on to the rest of a trial's work, or chooses between restarts and a reboot.
 func (u Update) changed(p *Plan, x Outdated, canReboot bool) Update {
-	u.Restored, u.Back, u.Release, u.Units = u.Undo, false, "", x.Down
+	u.Restored, u.Back, u.Release, u.Units = u.Undo, false, "", slices.Concat(x.Down, u.Stopped)
+	u.Services.Left, u.NoReboot = x.Left, x.NoReboot && u.Then == packages.ThenRestartOrReboot
 	if u.Search != nil {
 		if u.Search = new(u.Search.worked(true)); len(u.Work()) > 0 {
 			u.Units = nil
@@ -98,7 +107,7 @@ func (u Update) changed(p *Plan, x Outdated, canReboot bool) Update {
 	if u.bringsKernel(p) {
 		u.Release = u.Of.Kernel
 	}
-	if canReboot && MayReboot(u.Then) && (x.Reboot || u.Release != "" || u.Then == packages.ThenReboot && !u.Undo) {
+	if canReboot && u.mayReboot() && (x.Reboot || u.Release != "" || u.Then == packages.ThenReboot && !u.Undo) {
 		return u.to(StepReboot)
 	}
 	return u.withoutReboot()
@@ -115,6 +124,8 @@ func (u Update) withoutReboot() Update {
 func (u *Update) InPlace() bool {
 	return u.Active() && u.Release == "" && u.Cuts == 0 && (u.Step == StepChange || u.Step == StepRestart || u.Step == StepVerify)
 }
+
+func (u Update) mayReboot() bool { return MayReboot(u.Then) && !u.NoReboot }
 
 // MayReboot reports whether an order lets the agent reboot the host.
 func MayReboot(then packages.Then) bool {
@@ -149,11 +160,14 @@ func (t *turn) preparationStalled() bool {
 // beginUpdate journals the record that begins an action, as the start of an update.
 func (t *turn) beginUpdate(r Record, order packages.Order) bool {
 	ready := t.o.Ready.Update
-	r.Kind, r.Update = RecordUpdateBegun, &Update{Nonce: r.Nonce, Then: order.Then, Undo: order.Undo, Step: StepChange,
+	r.Kind, r.Update = RecordUpdateBegun, &Update{Nonce: r.Nonce, Then: order.Then, Undo: order.Undo, Step: StepChange, Rules: t.j.Desired.Restarts,
 		Of: InstalledSet{Nonce: r.Nonce, Set: order.Set, Tx: ready.Tx, From: t.o.Kernel.Release, Kernel: ready.Kernel}}
 	switch u := r.Update; {
 	case order.Undo:
 		u.Of, u.Undoes = t.j.Installed[Undoable(t.j.Installed, order)], ready.Undoes
+		if last := t.j.Update; last != nil && last.Step == StepFailed && last.Of.Set == order.Set && last.Search != nil {
+			u.Stopped = last.Search.Services
+		}
 		if len(u.Undoes) > 0 {
 			u.Of.Kernel = ""
 		}
@@ -250,6 +264,9 @@ func (t *turn) rebootForUpdate(u Update) bool {
 			u.Of.Kernel = u.Release
 		}
 		return t.advance(u.to(StepBooting), "about to reboot")
+	case r.Code == reason.ConfigTestFailed && u.Release != "": // all tests passed before the drain
+		u.Release = ""
+		return t.advance(u.trialFailed(t.j.Plan, reason.PackageUnhealthy, Unhealthy+r.Not, Fault{}), r.Not)
 	case !r.Passing && u.Release != "":
 		return t.advance(u.bootFailed(t.j.Plan, reason.PackageKernelUnsafe, "cannot boot kernel "+u.Release+": "+r.Not), "cannot reboot")
 	}
@@ -264,8 +281,18 @@ func (t *turn) verifyUpdate(u Update) bool {
 			cmp.Or(t.j.OrderedAction.Words, "no crash log was found"))), "the kernel failed to boot")
 	case !p.Known:
 		return t.do(Action{Kind: Probe, Phase: wire.PhaseVerifying, After: soon * 2, Reason: with("running health checks", p.Lacking)})
+	case p.Failed != "" && u.needsRepair(t.o.Update.Fault) && slices.Contains(t.o.Abilities, wire.ActionReboot):
+		u.Repaired, u.Units = true, nil
+		return t.advance(u.to(StepReboot), "the old packages have not brought back what was lost: "+p.Failed)
 	case p.Failed != "":
+		if u.Undo && t.j.blamesAction(p) {
+			u.Broke = wire.Line(p.Failed, wire.MaxSymptom)
+		}
 		return t.advance(u.trialFailed(t.j.Plan, reason.PackageUnhealthy, Unhealthy+p.Failed, t.o.Update.Fault), Unhealthy+p.Failed)
+	}
+	u.Services.Restart = unionOfUnits(u.Services.Restart, t.o.Update.Renewed)
+	if u.Release != "" { // the reboot has renewed every service
+		u.Services.Left = nil
 	}
 	u, more := u.trialPassed(t.j.Plan, t.now-u.Since > trialTime(t.o.Update.Patience))
 	switch {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/restart"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -64,6 +65,16 @@ type Update struct {
 	Cause string `json:"cause,omitempty"`
 	// Units are the services to restart and verify.
 	Units []string `json:"units,omitempty"`
+	// Rules are the policy's restart rules, which outlast its order. Services is what has come of them so far.
+	Rules    restart.Rules   `json:"rules,omitzero"`
+	Services restart.Outcome `json:"services,omitzero"`
+	// Stopped are the services that an ordered undo starts again, because the update had stopped them.
+	Stopped []string `json:"stopped,omitempty"`
+	// NoReboot is Outdated.NoReboot, and Repaired is set once this trial has tried a reboot against a lasting loss.
+	NoReboot bool `json:"no_reboot,omitempty"`
+	Repaired bool `json:"repaired,omitempty"`
+	// Broke is what is still broken with the old packages, on a host that was healthy.
+	Broke string `json:"broke,omitempty"`
 	// Release is the kernel to boot, "" for the default. Back marks the boot that leaves
 	// the update's kernel before its package is removed.
 	Release string `json:"release,omitempty"`
@@ -204,6 +215,7 @@ func foldUpdate(j Journal, r Record) (Journal, error) {
 		j = j.actionFailed("the agent reverted the update: " + u.Cause) // first, because long reasons are cut
 	case StepFailed:
 		j = j.actionFailed(u.Cause)
+		j.OrderedAction.Broke = u.Broke
 	default:
 		return j, fmt.Errorf("unknown step %q", u.Step)
 	}

@@ -31,6 +31,9 @@ func (j *Journal) Outcome(o *Observed, last Action) (*wire.UpdateResult, reason.
 	}
 	d := &j.Desired
 	if d.Action != wire.ActionPackages {
+		if last.Phase == wire.PhaseRefused && o.Ready.Nonce == d.Nonce {
+			code = o.Ready.Code
+		}
 		if last.Phase == wire.PhaseFailed && strings.Contains(firstLine(last.Reason), Unhealthy) {
 			code = reason.RuleUpdateUnhealthy
 		}

@@ -38,6 +38,8 @@ type Search struct {
 	Services []string `json:"services,omitempty"`
 	UnitLog  string   `json:"unit_log,omitempty"`
 	Output   string   `json:"output,omitempty"`
+	// Failing are the units whose scripts have failed in an installation.
+	Failing Units `json:"failing,omitempty"`
 }
 
 // Verdict is why some units are left out.
@@ -58,6 +60,14 @@ type Fault struct {
 	// manager names. Libraries are those that have its shared libraries.
 	Owners, Libraries []string
 	UnitLog, Output   string
+	// Stopped are further services that are down.
+	Stopped []string
+	// Lasting is set if the host has lost something that an undo may not bring back, such as a route.
+	Lasting bool
+	// Scripts are the binary packages whose own scripts have failed. Restored is set if an undo has
+	// put all old files back nevertheless.
+	Scripts  []string
+	Restored bool
 }
 
 const (
@@ -105,8 +115,10 @@ func (s Search) worked(ok bool) Search {
 func (s Search) noting(f Fault) Search {
 	s.UnitLog = cmp.Or(wire.Plain(f.UnitLog, wire.MaxUpdateLog), s.UnitLog)
 	s.Output = cmp.Or(wire.Plain(f.Output, wire.MaxUpdateLog), s.Output)
-	if f.Service != "" && !slices.Contains(s.Services, f.Service) {
-		s.Services = append(slices.Clone(s.Services), f.Service)
+	for _, name := range append([]string{f.Service}, f.Stopped...) {
+		if name != "" && !slices.Contains(s.Services, name) {
+			s.Services = append(slices.Clone(s.Services), name)
+		}
 	}
 	return s
 }
@@ -119,6 +131,45 @@ func (s Search) failed(p *Plan, v Verdict, guesses ...Units) Search {
 	}
 	s.Bad, s.Verdict, s.Guesses = s.Want, v, guesses
 	return s.next(p)
+}
+
+// damaged returns the trial that follows one with a lasting loss. Every other combination would fail
+// too, so the host first goes back to the last good one. The trials from there on only install.
+func (s Search) damaged(p *Plan, v Verdict, guesses ...Units) Search {
+	if len(s.Want.minus(s.Good)) == 0 || s.Installations >= MaxInstallations-2 {
+		return s.failed(p, v, guesses...)
+	}
+	s.Bad, s.Verdict, s.Guesses = s.Want, v, guesses
+	return s.try(s.Good)
+}
+
+// withoutUndo leaves out units whose undo has failed, so that the search can go on with the others.
+// It accuses only those that have failed before.
+func (s Search) withoutUndo(p *Plan, stuck Units, cause string, restored bool) Search {
+	s = s.worked(restored)
+	s.Dirty = s.Dirty.minus(stuck)
+	detail := "the undo failed, so the package needs a repair: "
+	if restored {
+		detail = "its script fails in the old version too, so the package is left unconfigured: "
+	}
+	v := Verdict{Units: stuck, Code: reason.RevertFailed, Detail: wire.Line(detail+cause, wire.MaxLeftOutDetail)}
+	if len(stuck.among(s.Failing)) > 0 {
+		v.Code = reason.PackageInstallFailed
+	}
+	var others []Verdict
+	for _, old := range s.Rejected {
+		if len(old.Units.among(stuck)) > 0 {
+			v.Code = old.Code
+		}
+		if old.Units = old.Units.minus(stuck); len(old.Units) > 0 {
+			others = append(others, old)
+		}
+	}
+	if s.Rejected = others; s.Last {
+		s.Rejected, s.Want = append(others, v), s.Want.minus(p.WithDependents(stuck))
+		return s
+	}
+	return s.reject(p, v)
 }
 
 // passed returns the trial that follows a successful one, or false if the search is over.

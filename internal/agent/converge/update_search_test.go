@@ -263,9 +263,9 @@ func TestNothingIsKept(t *testing.T) {
 	w = newSearchWorld(t, 3)
 	w.always = true
 	e = w.order(packages.Order{})
-	want := map[string]reason.Code{"p0": reason.UnhealthyBefore, "p1": reason.UnhealthyBefore, "p2": reason.UnhealthyBefore}
-	if e.phase != wire.PhaseFailed || e.code != reason.UnhealthyBefore || e.Changed || !maps.Equal(e.left, want) || len(w.have) > 0 || !w.o.Out {
-		t.Errorf("a host that is unhealthy anyway: %+v", e)
+	want := map[string]reason.Code{"p0": reason.RuleHostDown, "p1": reason.RuleHostDown, "p2": reason.RuleHostDown}
+	if e.phase != wire.PhaseFailed || e.code != reason.RuleHostDown || e.Changed || !maps.Equal(e.left, want) || len(w.have) > 0 || !w.o.Out {
+		t.Errorf("a host that stays unhealthy: %+v", e)
 	}
 }
 

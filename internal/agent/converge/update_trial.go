@@ -35,7 +35,7 @@ func (u Update) VerifyWithin(usual time.Duration) time.Duration {
 // trying begins the next trial of a search.
 func (u Update) trying(s Search, cause string) Update {
 	u.Search, u.Cause = &s, cmp.Or(u.Cause, wire.Line(cause, maxCause))
-	u.Undo, u.Restored, u.Cuts, u.Reset = len(s.Want) == 0, false, 0, false
+	u.Undo, u.Restored, u.Cuts, u.Reset, u.Repaired = len(s.Want) == 0, false, 0, false, false
 	return u.to(StepChange)
 }
 
@@ -59,9 +59,14 @@ func (u Update) abandon(code reason.Code, cause string) Update {
 		if u.Restored {
 			s.Rejected, s.Verdict.Code = nil, reason.UnhealthyBefore
 		}
+		if u.Broke != "" {
+			s.Verdict = Verdict{Code: reason.RuleHostDown, Detail: wire.Down{Symptom: u.Broke, Undo: wire.UndoDidNotHelp}.String()}
+		}
 		u.Search = &s
 	}
-	if u.Cause != "" {
+	if u.Cause != "" && u.Restored {
+		cause = u.Cause + "; undoing the update did not help: " + cause
+	} else if u.Cause != "" {
 		cause = u.Cause + "; the revert failed too: " + cause
 	}
 	u.Cause = cause
@@ -75,28 +80,50 @@ func (u Update) trialFailed(p *Plan, code reason.Code, cause string, f Fault) Up
 	}
 	s := u.Search.noting(f)
 	u.Search, code = &s, cmp.Or(f.Code, code)
-	switch {
+	switch undoing := u.Step == StepChange && len(s.unwanted()) > 0; {
+	case undoing:
+		return u.undoFailed(p, cause, f)
 	case u.Undo:
 		return u.fail(cause)
-	case u.Step == StepChange && len(s.unwanted()) > 0:
-		if len(s.Have.minus(s.unwanted())) == 0 {
-			return u.fail(cause)
-		}
-		// A script may have failed because the culprit is still there. The trial begins again from the old packages.
-		s.Have, s.Dirty = nil, s.Have.plus(s.Dirty)
-		return u.trying(s, cause)
 	case code == reason.PackageNoSpace:
 		return u.abandon(code, cause)
 	case u.Release != "" && u.Release == u.Of.Kernel && u.Step != StepChange && len(p.kernel()) == 0: // the host also booted a kernel from before the update
 		return u.fail(cause)
 	case u.Step == StepChange:
 		s = s.worked(false)
+		s.Failing = s.Failing.plus(p.containing(f.Scripts))
 	}
 	guesses := []Units{p.containing(f.Owners), p.containing(f.Libraries)}
 	if u.Release != "" {
 		guesses = append(guesses, p.kernel())
 	}
-	return u.trying(s.failed(p, Verdict{Code: code, Detail: wire.Line(cause, wire.MaxLeftOutDetail)}, guesses...), cause)
+	v := Verdict{Code: code, Detail: wire.Line(cause, wire.MaxLeftOutDetail)}
+	if f.Lasting {
+		return u.trying(s.damaged(p, v, guesses...), cause)
+	}
+	return u.trying(s.failed(p, v, guesses...), cause)
+}
+
+// undoFailed goes on with the search after the package manager has failed to undo some units.
+func (u Update) undoFailed(p *Plan, cause string, f Fault) Update {
+	s := *u.Search
+	stuck := p.containing(f.Scripts).among(s.unwanted())
+	others := p.all().minus(p.WithDependents(stuck))
+	switch alone := len(s.Have.minus(s.unwanted())) == 0; {
+	case !alone: // a script may have failed because the culprit is still there, so the trial begins again from the old packages
+		s.Have, s.Dirty = nil, s.Have.plus(s.Dirty)
+		return u.trying(s, cause)
+	case len(stuck) > 0 && (f.Restored || len(others) > 0):
+		return u.trying(s.withoutUndo(p, stuck, cause, f.Restored), cause)
+	}
+	return u.fail(cause)
+}
+
+// needsRepair reports whether a reboot is the next try against a lasting loss. That is so once the
+// host is back at a combination that has worked.
+func (u Update) needsRepair(f Fault) bool {
+	back := u.Undo || u.Search != nil && len(u.Search.Want.minus(u.Search.Good)) == 0
+	return f.Lasting && back && u.mayReboot() && !u.Repaired && u.Release == ""
 }
 
 // bootFailed leaves out the kernel that the host could not boot, if the update brought it.

@@ -12,6 +12,7 @@ import (
 	"github.com/afloat-project/afloat/internal/host/drain"
 	"github.com/afloat-project/afloat/internal/host/modprobe"
 	"github.com/afloat-project/afloat/internal/model/kernel"
+	"github.com/afloat-project/afloat/internal/model/restart"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -64,6 +65,8 @@ type Drivers struct {
 	// Replaceable: the server may have another machine take this one's place. It then leaves
 	// rotation, and waits to be taken away.
 	Replaceable bool
+	// RestartRules returns the host's own rules. It may be nil.
+	RestartRules func() (restart.Rules, error)
 	// NoPolicyChecks is set if the administrator has turned off the checks of policies.
 	NoPolicyChecks bool
 	// Container is set if the host runs in a container, where the kernel's facilities may be missing.
@@ -91,6 +94,8 @@ type hands struct {
 	until      time.Duration       // CLOCK_BOOTTIME at which to look again
 	loaderRead time.Duration       // CLOCK_BOOTTIME at which the boot loader was last found suitable, 0 to read it again
 
+	afterRevert  *afterRevert
+	damage       damage        // what the last health checks found
 	failingSince time.Duration // CLOCK_BOOTTIME of the first of the failed Checks in a row
 }
 
@@ -141,7 +146,7 @@ func newHands(o Options) hands {
 		o.VerifyWithin = verifyWithin
 	}
 	h := hands{Drivers: o.Drivers, checks: o.Checks, within: o.VerifyWithin, shields: shields{host: o.Modprobe}, updating: &updating{},
-		prepared: &preparedReboot{}, rebooting: &rebooting{}, startup: newStartup()}
+		prepared: &preparedReboot{}, rebooting: &rebooting{}, startup: newStartup(), afterRevert: &afterRevert{}}
 	if o.Modules != nil {
 		h.modules = o.Modules(o.Folder)
 	}
@@ -217,6 +222,7 @@ func (h *Executor) handle(ctx context.Context, a converge.Action) {
 	if h.hands.polling.kind != a.Kind {
 		h.hands.polling = polling{a.Kind, time.Now()}
 	}
+	h.checkAfterRevert(ctx, a)
 	switch a.Kind {
 	case converge.Prepare:
 		h.prepare(ctx, a)
@@ -303,6 +309,7 @@ func (h *Executor) prepare(ctx context.Context, a converge.Action) {
 
 // Rest waits for what goes on beside the agent's steps.
 func (h *Executor) Rest() {
+	h.hands.afterRevert.running.Wait()
 	if running := h.hands.updating.watch.running; running != nil {
 		<-running
 	}
@@ -324,11 +331,15 @@ func (h *Executor) getReady(ctx context.Context, a converge.Action, j *converge.
 		h.hands.prepared.kernel = checkedKernel{}
 	}
 	if a.Does == wire.ActionPackages {
-		r.Update, like, err = h.prepareUpdate(ctx, a, out)
-		r.Fault, r.Code = err != nil, faultCode(err)
+		r.Update, like, err = h.prepareUpdate(ctx, a, j, out)
+		r.Fault = err != nil
 	} else if prepare := handlerOf(a.Does).prepare; prepare != nil {
 		r.Run, err = prepare(h, ctx, a, halted)
 	}
+	if restarts := a.Does == wire.ActionRestart || a.Does == wire.ActionServices; err == nil && (restarts || a.Does.Boots()) {
+		err = h.guardRestarts(ctx, a, j, out, r.Run)
+	}
+	r.Code = faultCode(err)
 	if a.Does == wire.ActionVendor && a.Does.Kind().Drains(a.Object, nil) {
 		like = wire.ActionReboot
 	}

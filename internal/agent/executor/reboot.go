@@ -20,6 +20,8 @@ type preparedReboot struct {
 	kernel checkedKernel // used only by the one running Prepare, like probes
 	probes baselineFor   // taken in rotation
 	state  atomic.Pointer[baselineFor]
+	// comparison is that of the order which is being prepared, of any kind. Only the one running Prepare uses it.
+	comparison *comparison
 }
 
 // checkedKernel is the result of Boots.Prepare for an order, and the packages that were installed then.

@@ -26,6 +26,9 @@ type Units interface {
 func (h *Executor) hasUnits(context.Context) bool { return h.hands.Units != nil }
 
 func (h *Executor) findUnit(ctx context.Context, a converge.Action, halted bool) (string, error) {
+	if err := h.refuseExempt(ctx, []string{a.Object}); err != nil {
+		return "", err
+	}
 	return h.hands.Units.Find(ctx, a.Object, halted)
 }
 

@@ -5,9 +5,12 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/unit"
+	"github.com/afloat-project/afloat/internal/model/restart"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -16,17 +19,14 @@ import (
 
 // findServices returns the units that the order means, with their current runs.
 func (h *Executor) findServices(ctx context.Context, a converge.Action, _ bool) (string, error) {
-	names := strings.Split(a.Object, ",")
-	if a.Object == wire.Needed {
-		var err error
-		if names, err = h.staleServices(); err != nil {
-			return "", err
-		}
+	names, err := h.orderedUnits(ctx, a)
+	if err != nil {
+		return "", err
 	}
 	halted, _ := h.hands.Rotation.Halted() // if unknown, Find refuses a stopped unit
 	var runs []string
 	for _, name := range names {
-		run, err := h.hands.Units.Find(ctx, name, slices.Contains(halted, name))
+		run, err := h.findService(ctx, name, slices.Contains(halted, name))
 		if err != nil {
 			return "", err
 		}
@@ -35,17 +35,24 @@ func (h *Executor) findServices(ctx context.Context, a converge.Action, _ bool) 
 	return strings.Join(runs, " "), nil
 }
 
-func (h *Executor) staleServices() (names []string, err error) {
+func (h *Executor) orderedUnits(ctx context.Context, a converge.Action) ([]string, error) {
+	if a.Object != wire.Needed {
+		names := strings.Split(a.Object, ",")
+		return names, h.refuseExempt(ctx, names)
+	}
 	if h.hands.checks == nil {
 		return nil, errUnable
 	}
-	stale, err := h.hands.checks.Stale()
-	for _, s := range stale {
-		if wire.SafeToRestart(s.Unit) {
-			names = append(names, s.Unit)
-		}
+	services, err := h.Services(ctx, time.Time{})
+	return a.Update.Rules.Needed(services).Restart, boot.ForNow(err)
+}
+
+// findService is Units.Find, also for systemd itself, which has no runs and may be renewed twice.
+func (h *Executor) findService(ctx context.Context, name string, halted bool) (run string, err error) {
+	if name == restart.Manager {
+		return "", nil
 	}
-	return names, err
+	return h.hands.Units.Find(ctx, name, halted)
 }
 
 func (h *Executor) restartServices(ctx context.Context, a converge.Action) error {
@@ -56,7 +63,7 @@ func (h *Executor) restartServices(ctx context.Context, a converge.Action) error
 	entries := strings.Fields(a.Run)
 	for _, entry := range entries {
 		name, before, _ := strings.Cut(entry, "=")
-		run, err := h.hands.Units.Find(ctx, name, true)
+		run, err := h.findService(ctx, name, true)
 		if err != nil {
 			return err
 		}
@@ -85,6 +92,9 @@ func (h *Executor) servicesBack(ctx context.Context, last converge.OrderedAction
 	}
 	for entry := range strings.FieldsSeq(last.Run) {
 		name, before, _ := strings.Cut(entry, "=")
+		if name == restart.Manager {
+			continue
+		}
 		if last.Object == wire.Needed {
 			err = h.hands.Units.Up(ctx, name)
 		} else {

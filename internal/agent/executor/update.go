@@ -1,11 +1,13 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,6 +20,7 @@ import (
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/restart"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -30,6 +33,7 @@ type updating struct {
 	watch      updateWatch
 	round      update.Settling // of the health checks after the last step
 	failing    string          // the service that they last found unhealthy, if any
+	foreseen   forecast        // only the one running Prepare uses it
 	tidied     string          // the nonce of the last update after which old kernels were removed
 }
 
@@ -102,7 +106,7 @@ func (h *Executor) lookAtPackages(ctx context.Context) bool {
 }
 
 // prepareUpdate does in rotation all that can be done there. It also returns the action whose objections apply.
-func (h *Executor) prepareUpdate(ctx context.Context, a converge.Action, out bool) (p converge.PreparedUpdate, like wire.Action, err error) {
+func (h *Executor) prepareUpdate(ctx context.Context, a converge.Action, j *converge.Journal, out bool) (p converge.PreparedUpdate, like wire.Action, err error) {
 	running, err := h.machine.Kernel()
 	if err != nil {
 		return p, like, err
@@ -121,7 +125,11 @@ func (h *Executor) prepareUpdate(ctx context.Context, a converge.Action, out boo
 	if like = wire.ActionPackages; err != nil || p.Nothing {
 		return p, like, err
 	}
-	if reboots {
+	tested, touched, withheld, err := h.foresee(ctx, a, p, out)
+	if err != nil && !order.Undo {
+		return p, like, boot.ForNow(err)
+	}
+	if reboots = reboots && (order.Undo || !withheld); reboots {
 		if like, err = wire.ActionReboot, errUnable; h.hands.Boots != nil {
 			err = h.hands.Boots.Able()
 		}
@@ -129,16 +137,31 @@ func (h *Executor) prepareUpdate(ctx context.Context, a converge.Action, out boo
 			return p, like, fmt.Errorf("it needs a reboot: %w", err)
 		}
 	}
-	if err := h.takeBaseline(ctx, !order.Undo && !out); err != nil {
-		return p, like, fmt.Errorf("%w: %w", boot.ErrForNow, err)
+	if !reboots {
+		tested = touched
 	}
-	return p, like, nil
+	if !order.Undo && !out {
+		if err := h.testConfigurations(ctx, append(slices.Clip(tested), h.stoppedByDrain()...)); err != nil {
+			return p, like, err
+		}
+	}
+	var compared error
+	var comparing sync.WaitGroup
+	comparing.Go(func() { compared = h.prepareComparison(ctx, a.Nonce, j, out, touched) })
+	err = h.takeBaseline(ctx, !order.Undo && !out, out)
+	if comparing.Wait(); !order.Undo { // an undo does without
+		err = cmp.Or(err, compared)
+	}
+	return p, like, boot.ForNow(err)
 }
 
-// faultCode returns the code of an error of prepareUpdate, or "".
+// faultCode returns the code of an error of a preparation, or "".
 func faultCode(err error) reason.Code {
 	if refusal, ok := errors.AsType[*pkgmgr.Refusal](err); ok {
 		return refusal.Code
+	}
+	if _, ok := errors.AsType[configError](err); ok {
+		return reason.ConfigTestFailed
 	}
 	if errors.Is(err, errUnhealthyBefore) {
 		return reason.UnhealthyBefore
@@ -148,10 +171,13 @@ func faultCode(err error) reason.Code {
 
 // takeBaseline stores the state that the health checks compare with. The administrator's checks have no
 // baseline: one that fails already would be blamed on the update, and keep the host out of rotation.
-func (h *Executor) takeBaseline(ctx context.Context, mustBeHealthy bool) error {
+func (h *Executor) takeBaseline(ctx context.Context, mustBeHealthy, out bool) error {
 	last := &h.hands.updating.remembered
-	if h.hands.checks == nil || last.Load() != nil && time.Since(*last.Load()) < baselineHolds {
+	switch recent := last.Load() != nil && time.Since(*last.Load()) < baselineHolds; {
+	case h.hands.checks == nil, recent && !out:
 		return nil
+	case recent:
+		return h.keepStable(ctx)
 	}
 	if mustBeHealthy {
 		if err := joined(h.hands.checks.Checks(ctx, h.config)); err != nil {
@@ -227,7 +253,7 @@ func (h *Executor) runStep(ctx context.Context, a converge.Action, j *converge.J
 	case p == nil, u.Step == converge.StepRestart && p.Services == nil, u.Step == converge.StepBooting && h.hands.Boots == nil:
 		return x, errUnable
 	case u.Step == converge.StepRestart:
-		return x, p.Services.Revive(ctx, u.Units)
+		return h.restartAfterUpdate(ctx, u)
 	case u.Step == converge.StepBooting:
 		return x, h.bootOnce(ctx, a, u.Nonce, u.Release, fallback)
 	}
@@ -237,7 +263,7 @@ func (h *Executor) runStep(ctx context.Context, a converge.Action, j *converge.J
 		}
 	}
 	hookErr := h.runInstalledHooks(ctx, j)
-	if x, err = h.outdated(ctx, u, running.Release); err != nil {
+	if x, err = h.outdated(ctx, j, running.Release); err != nil {
 		return x, err
 	}
 	return x, hookErr
@@ -246,6 +272,11 @@ func (h *Executor) runStep(ctx context.Context, a converge.Action, j *converge.J
 // stepFault returns the evidence about a step that failed, and the error to report.
 func (h *Executor) stepFault(ctx context.Context, u converge.Update, err error) (converge.Fault, error) {
 	p := h.hands.Packages
+	if failed, ok := errors.AsType[configError](err); ok {
+		f := p.ServiceFault(ctx, u.Of, failed[0].Unit)
+		f.Service, f.UnitLog = "", failed[0].Detail // it still runs
+		return f, err
+	}
 	if _, ofHook := errors.AsType[*converge.HookError](err); ofHook || p == nil || u.Step != converge.StepChange || errors.Is(err, boot.ErrForNow) {
 		return converge.Fault{}, err
 	}
@@ -259,11 +290,13 @@ func (h *Executor) stepFault(ctx context.Context, u converge.Update, err error) 
 	}
 	broken := p.ServiceFault(ctx, u.Of, down[0].Service)
 	broken.Code, broken.Output, broken.Owners = reason.PackageUnhealthy, f.Output, append(broken.Owners, f.Owners...)
+	broken.Scripts, broken.Restored = f.Scripts, f.Restored
 	return broken, fmt.Errorf("%s%w: %w", converge.Unhealthy, down[0], err)
 }
 
 // outdated finds what a change of packages has left to restart.
-func (h *Executor) outdated(ctx context.Context, u converge.Update, running string) (x converge.Outdated, err error) {
+func (h *Executor) outdated(ctx context.Context, j *converge.Journal, running string) (x converge.Outdated, err error) {
+	u := j.Update
 	if u.Retrying() || u.Cuts > 0 { // a half-installed service cannot have started at boot
 		down, err := h.hands.Packages.WentDown(ctx, u.Of)
 		if err != nil {
@@ -273,24 +306,49 @@ func (h *Executor) outdated(ctx context.Context, u converge.Update, running stri
 			x.Down = append(x.Down, t.Service)
 		}
 	}
-	if h.hands.checks == nil || u.Then == packages.ThenNothing {
+	if h.hands.checks == nil || !u.LastWork() {
 		return x, nil
 	}
-	stale, err := h.hands.checks.Stale()
-	for _, s := range stale {
-		x.Restart = append(x.Restart, s.Unit)
+	work := u.Undoes
+	if len(work) == 0 {
+		work = []converge.Work{{Of: u.Of}} // an earlier trial may have had any of it
 	}
-	x.Reboot = wire.Pending{Restart: x.Restart}.NeedsReboot()
-	x.Restart = slices.DeleteFunc(x.Restart, func(name string) bool { return !wire.SafeToRestart(name) })
-	if err != nil { // no reason to undo the update, but only a reboot is then known to be enough
-		h.log.Warn("cannot find all services that need a restart", "err", err)
-		x.Reboot = true
+	changed, err := h.hands.Packages.Names(work)
+	services, surveyErr := h.Services(ctx, h.beganAt(j))
+	if err = cmp.Or(err, surveyErr); err != nil { // no reason to undo the update, but only a reboot is then known to be enough
+		h.log.Warn("cannot find the services that need a restart", "err", err)
+		x.Reboot, x.NoReboot = true, !h.Drains()
+		return x, nil
 	}
-	if !x.Reboot && converge.MayReboot(u.Then) {
+	outcome := u.Rules.AfterUpdate(services, changed)
+	if u.Then == packages.ThenNothing {
+		outcome = outcome.Withheld()
+	}
+	x.Restart, x.Left, x.NoReboot = outcome.Restart, outcome.Left, h.withholdsReboot(u.Rules, services)
+	x.Reboot = slices.ContainsFunc(x.Left, func(l restart.Left) bool { return l.Code == reason.RestartByReboot })
+	if !x.Reboot && !x.NoReboot && converge.MayReboot(u.Then) {
 		pending, _ := h.hands.checks.Pending(ctx, running) // one failing tool must not undo the update
-		x.Reboot = len(pending.Reboot) > 0
+		pending.Kernel = ""
+		x.Reboot = pending.NeedsReboot()
 	}
 	return x, nil
+}
+
+// beganAt returns when the last action began, or the time of the boot if it began in an earlier one.
+func (h *Executor) beganAt(j *converge.Journal) time.Time {
+	if j.OrderedAction.Boot != j.Boot {
+		return h.wallTime(0)
+	}
+	return h.wallTime(j.OrderedAction.Began)
+}
+
+// wallTime converts a CLOCK_BOOTTIME of this boot.
+func (h *Executor) wallTime(at time.Duration) time.Time {
+	now, err := h.machine.Uptime()
+	if err != nil {
+		now = at
+	}
+	return time.Now().Add(at - now)
 }
 
 // verifyUpdate passes once the restarted services stay up, and the update has taken no other down.
@@ -309,7 +367,7 @@ func (h *Executor) verifyUpdate(ctx context.Context, action converge.OrderedActi
 		updating = math.MaxInt64 // the boot has started every service
 	}
 	err = p.Settled(ctx, j.Update.Of, &u.round, updating, checking)
-	h.hands.seen.update.Restarts, u.failing = u.round.Restarts, ""
+	h.hands.seen.update.Restarts, h.hands.seen.update.Renewed, u.failing = u.round.Restarts, u.round.Renewed, ""
 	if t, ok := errors.AsType[*update.Trouble](err); ok {
 		u.failing, final = t.Service, t.Final && checking > min(failedFor, h.hands.within/10)
 	}
@@ -319,10 +377,12 @@ func (h *Executor) verifyUpdate(ctx context.Context, action converge.OrderedActi
 // probeFault returns the evidence about health checks that an update has failed.
 func (h *Executor) probeFault(ctx context.Context) (f converge.Fault) {
 	p, u, of := h.hands.Packages, h.hands.updating, h.Journal.State.Update.Of
-	switch {
+	switch d := h.hands.damage; {
 	case p == nil:
 	case u.failing != "":
 		f = p.ServiceFault(ctx, of, u.failing)
+	case d.lasting || len(d.lost)+len(d.crashed) > 0:
+		f = h.faultOf(ctx, of, d)
 	case len(u.round.Restarts) == 1: // the administrator's checks probably test that service
 		for name := range u.round.Restarts {
 			f = p.ServiceFault(ctx, of, name)

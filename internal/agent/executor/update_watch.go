@@ -2,7 +2,6 @@ package executor
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -65,12 +64,12 @@ func (h *Executor) watchUpdate(ctx context.Context) {
 		}
 		w.running, w.nonce = result, u.Nonce
 		checks, restarts, full := j.WatchChecks(), w.restarts, time.Now().After(w.nextFull)
-		go func() { result <- h.watchRound(ctx, u, checks, restarts, full) }() // Rest waits for it
+		go func() { result <- h.watchRound(ctx, &j, checks, restarts, full) }() // Rest waits for it
 	}
 }
 
-func (h *Executor) watchRound(ctx context.Context, u converge.Update, checks wire.HealthChecks, restarts map[string]int, full bool) watchRound {
-	r, p := watchRound{full: full}, h.hands.Packages
+func (h *Executor) watchRound(ctx context.Context, j *converge.Journal, checks wire.HealthChecks, restarts map[string]int, full bool) watchRound {
+	r, p, u := watchRound{full: full}, h.hands.Packages, j.Update
 	if starting, _ := h.hands.checks.Starting(ctx); starting != "" {
 		return r // somebody rebooted the host
 	}
@@ -85,26 +84,21 @@ func (h *Executor) watchRound(ctx context.Context, u converge.Update, checks wir
 	case trouble != nil:
 		r.broken, r.fault = trouble.Error(), p.ServiceFault(ctx, u.Of, trouble.Service)
 	default:
-		r.broken = h.brokenSince(ctx, u, checks)
+		r.broken, r.fault = h.brokenSince(ctx, j, checks)
 	}
 	return r
 }
 
-// brokenSince returns what worked before an update and fails now, or "".
-func (h *Executor) brokenSince(ctx context.Context, u converge.Update, checks wire.HealthChecks) string {
-	wrong := slices.Concat(h.worse(ctx, true, true), h.hands.checks.Checks(ctx, h.config))
-	failing := h.failingChecks(ctx, checks) // these come last: see wire.HealthChecks.FailedAlone
-	now, _ := h.machine.Uptime()
-	since := max(now-u.Since, time.Second)
-	dumps, err := h.hands.checks.Dumps(ctx, since)
-	if err != nil || len(dumps) == 0 {
-		return strings.Join(append(wrong, failing...), "; ")
+// brokenSince returns what worked before an update and fails now, or "". Once the update is stable,
+// a service that stops or closes a port has more likely been told to.
+func (h *Executor) brokenSince(ctx context.Context, j *converge.Journal, checks wire.HealthChecks) (broken string, f converge.Fault) {
+	u := j.Update
+	since := h.wallTime(u.Since)
+	s := scope{restarted: u.Services.Restart, inRotation: true, withoutLosses: time.Since(since) > h.limits.Proven, crashesSince: since}
+	d := h.worse(ctx, j, s, true, true)
+	if len(d.wrong) > 0 {
+		f = h.faultOf(ctx, u.Of, d)
 	}
-	all, _ := h.hands.checks.Dumps(ctx, since+dumpsNot) // if that fails, no count matches
-	for _, name := range slices.Sorted(maps.Keys(dumps)) {
-		if n := dumps[name]; n >= dumpsOf && all[name] == n {
-			wrong = append(wrong, fmt.Sprintf("%s dumped core %d times since the update, and never in the day before", name, n))
-		}
-	}
-	return strings.Join(append(wrong, failing...), "; ")
+	// The policy's checks come last: see wire.HealthChecks.FailedAlone.
+	return strings.Join(slices.Concat(d.wrong, h.hands.checks.Checks(ctx, h.config), h.failingChecks(ctx, checks)), "; "), f
 }

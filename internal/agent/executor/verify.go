@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -16,7 +17,10 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/host/compare"
+	"github.com/afloat-project/afloat/internal/host/configtest"
 	"github.com/afloat-project/afloat/internal/host/probe"
+	"github.com/afloat-project/afloat/internal/model/restart"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -42,6 +46,16 @@ type Checks interface {
 	Changes(ctx context.Context) []string
 	// Stale are services that run code from before an update.
 	Stale() ([]probe.Stale, error)
+	// Services describes the running services, and ServiceStamp changes when that description may have.
+	Services(ctx context.Context, rules restart.Rules, since time.Time) ([]restart.Service, error)
+	ServiceStamp() string
+	// TestConfigurations returns the units whose configuration on disk fails its test.
+	TestConfigurations(ctx context.Context, config string, units []string) ([]configtest.Failure, error)
+	// Snapshot returns what the host has, and Missing what it has lost of that.
+	Snapshot(ctx context.Context) (compare.Snapshot, error)
+	Missing(ctx context.Context, config string, before compare.Snapshot) ([]compare.Entry, error)
+	// Crashes returns when the processes of services have died of a fault.
+	Crashes(ctx context.Context, q probe.CrashQuery) (probe.Crashes, error)
 	// Pending is what updates wait for on a host that runs a kernel.
 	Pending(ctx context.Context, running string) (wire.Pending, error)
 	// Modules are those of the kernel that are loaded, and who can get others loaded.
@@ -80,6 +94,19 @@ func (h *Executor) remember(ctx context.Context) error {
 		return err
 	}
 	return h.storeBaseline(s)
+}
+
+// keepStable removes from the stored state what the drain has changed.
+func (h *Executor) keepStable(ctx context.Context) error {
+	before, err := h.remembered()
+	if err != nil || before == nil {
+		return h.remember(ctx)
+	}
+	now, err := h.state(ctx, false)
+	if stable := before.Stable(now); err == nil && len(now.Since(*before)) > 0 {
+		return h.storeBaseline(stable)
+	}
+	return err
 }
 
 func (h *Executor) storeBaseline(s probe.State) error {
@@ -131,6 +158,7 @@ func (h *Executor) probe(ctx context.Context) {
 	if acted { // also an agent that is started again and again comes to an end
 		since = began
 	}
+	h.hands.damage = damage{}
 	final, unmet := h.verify(ctx)
 	wrong := []string{said(unmet)}
 	if unmet == nil {
@@ -155,17 +183,29 @@ func (h *Executor) probe(ctx context.Context) {
 		if err := h.judgeWay(); err != nil {
 			h.log.Warn("cannot record the result of the reboot", "err", err)
 		}
-	case final:
+	case final, h.hands.damage.settled(now-h.hands.probing, h.hands.within):
 		p.Failed = lacking
 	case now-since < within, lacking == unreachable && now-h.hands.probing < min(h.hands.within, reconnects):
 		p = converge.Probes{Lacking: lacking}
 	default:
 		p.Failed = fmt.Sprintf("%s (still failing after %s)", lacking, humanize.Rounded(now-since))
 	}
+	p.Excused = p.Failed != "" && (lacking == unreachable || h.unhealthyBefore())
 	if p.Failed != "" && update.Active() {
 		h.hands.seen.update.Fault = h.probeFault(ctx)
 	}
 	h.hands.seen.probes, h.hands.probed = p, now
+}
+
+// unhealthyBefore reports whether the last action found the host failing its checks, or the unit that it was to restart failed.
+func (h *Executor) unhealthyBefore() bool {
+	last := h.Journal.State.OrderedAction
+	if c, _ := h.comparisonFor(last); last == nil || c != nil && c.Unhealthy && len(h.hands.damage.wrong) == 0 {
+		return true
+	}
+	before, _ := h.remembered() // without it, nothing excuses the failure
+	ordered := strings.Split(last.Object, ",")
+	return before != nil && slices.ContainsFunc(before.Failed, func(name string) bool { return slices.Contains(ordered, name) })
 }
 
 // verify runs the kind's own check of the last ordered action. Until that passes
@@ -208,39 +248,49 @@ func (h *Executor) unfit(ctx context.Context, acted bool) []string {
 	if h.hands.checks == nil {
 		return nil
 	}
-	if acted {
+	// A host that an action has broken stays out of rotation also after the order is called off.
+	if j := &h.Journal.State; acted || j.StillDown() {
+		since, _ := h.disrupted()
+		s := scope{restarted: h.hands.updating.round.Renewed, crashesSince: h.wallTime(since)}
+		if !acted {
+			s.crashesSince = time.Now().Add(-2 * probeAgain)
+		}
 		// The built-in probes test the kernel. If an update kept it running, they can wait until the host is back in rotation.
-		j := &h.Journal.State
-		if wrong := h.worse(ctx, !j.Update.InPlace() || probe.HasProbes(h.config), j.Update.Active() || j.Desired.Action == wire.ActionPackages); len(wrong) > 0 {
-			return wrong
+		probes, update := !j.Update.InPlace() || probe.HasProbes(h.config), j.Update.Active() || j.Desired.Action == wire.ActionPackages || !acted
+		if h.hands.damage = h.worse(ctx, j, s, probes, update); len(h.hands.damage.wrong) > 0 {
+			return h.hands.damage.wrong
 		}
 	}
 	return h.hands.checks.Checks(ctx, h.config)
 }
 
 // worse is what the ordered action has done to the host. After an update, failed jobs do not count.
-func (h *Executor) worse(ctx context.Context, probes, update bool) []string {
+func (h *Executor) worse(ctx context.Context, j *converge.Journal, s scope, probes, update bool) (d damage) {
 	starting, err := h.hands.checks.Starting(ctx)
 	switch {
 	case err != nil:
-		return []string{err.Error()}
+		return damage{wrong: failure(err)}
 	case starting != "":
-		return []string{stillStarting + starting}
+		return damage{wrong: []string{stillStarting + starting}}
 	}
 	before, err := h.remembered()
 	if err != nil {
-		return []string{err.Error()}
+		return damage{wrong: failure(err)}
 	}
+	var comparing sync.WaitGroup
+	comparing.Go(func() { d = h.compareWith(ctx, j, s) })
 	now, err := h.state(ctx, probes)
+	comparing.Wait()
 	switch {
 	case err != nil:
-		return []string{err.Error()}
+		return damage{wrong: failure(err)}
 	case before == nil:
-		return nil
+		return d
 	case update && h.hands.Packages != nil:
 		now.Failed = h.hands.Packages.WithoutTasks(ctx, now.Failed)
 	}
-	return now.Since(*before)
+	d.wrong, d.lasting = append(now.Since(*before), d.wrong...), d.lasting || now.Lost(*before)
+	return d
 }
 
 // objections are what speaks against an ordered action right now, nil for nothing.

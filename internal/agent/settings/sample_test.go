@@ -12,7 +12,7 @@ import (
 var update = flag.Bool("update", false, "write the generated file anew")
 
 const sampleHead = `Settings of the afloat agent. To change one, uncomment it and edit its value.
-Changes to rotation apply immediately. For the others, run: systemctl restart afloat-agent
+Changes to rotation and restarts apply immediately. For the others, run: systemctl restart afloat-agent
 `
 
 const sampleTail = `
@@ -38,6 +38,12 @@ const sampleTail = `
 #  provider: /etc/afloat/provider
 #  hook_limit: 10m
 #  session_limit: 5m
+
+# services that updates never restart, and those that they always do: if one of the packages changes, or without packages if the service runs old code
+#restarts:
+#  never: ["postgresql*", worker.service]
+#  always:
+#    - {unit: shop.service, packages: [python3-django]}
 `
 
 // TestSettings: the file of settings that the package brings names every setting.

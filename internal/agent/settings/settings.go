@@ -27,6 +27,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/syntax"
 	"github.com/afloat-project/afloat/internal/host/drain"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/restart"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -88,7 +89,8 @@ type Settings struct {
 	fields    []syntax.Field
 	own       Host          // as agent.yaml has it
 	rotation  *drain.Config // nil if agent.yaml has no such section
-	legacy    Host          // as agent.json has it
+	restarts  restart.Rules
+	legacy    Host // as agent.json has it
 	hasLegacy bool
 	latest    atomic.Pointer[Settings] // the last result of reread
 }
@@ -185,6 +187,7 @@ func (s *Settings) readers() map[string]func(*syntax.Node) error {
 		"name":     func(n *syntax.Node) error { return syntax.Decode(n, &s.own.Name) },
 		"labels":   func(n *syntax.Node) error { return decode(n, &s.own.Labels, wire.CheckLabels) },
 		"ceiling":  func(n *syntax.Node) error { return decode(n, &s.own.Ceiling, CheckCeiling) },
+		"restarts": s.readRestarts,
 		"rotation": func(n *syntax.Node) error { return syntax.Decode(n, &s.rotation) },
 	}
 	s.Flags.VisitAll(func(f *pflag.Flag) {

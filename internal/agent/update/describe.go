@@ -50,3 +50,12 @@ func (u *Updater) DescribeOrder(order packages.Order, p converge.PreparedUpdate,
 	}
 	return list, nil
 }
+
+// Names returns the binary packages that some work changes.
+func (u *Updater) Names(work []converge.Work) (names []string, err error) {
+	list, err := u.Describe(work)
+	for _, p := range list {
+		names = append(names, p.Name)
+	}
+	return names, err
+}

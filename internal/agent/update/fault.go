@@ -54,13 +54,13 @@ func (u *Updater) ChangeFault(of converge.InstalledSet, err error) (converge.Fau
 		return converge.Fault{Code: reason.PackageUnhealthy, Owners: []string{reverted.Change.Name}, UnitLog: lastLines(reverted.Log)}, fmt.Errorf("%s%w", converge.Unhealthy, err)
 	}
 	message, _, _ := strings.Cut(err.Error(), "\n")
-	f := converge.Fault{Output: lastLines(err.Error())}
+	f := converge.Fault{Output: lastLines(err.Error()), Scripts: pkgmgr.FailedPackages(err), Restored: pkgmgr.Unconfigured(err)}
 	if refusal, ok := errors.AsType[*pkgmgr.Refusal](err); ok {
 		f.Code = refusal.Code
 	}
 	t, _ := u.store.get(of.Tx) // without it there is no guess
 	for _, c := range t.Changes {
-		if names(message, c) {
+		if slices.Contains(f.Scripts, c.Name) || len(f.Scripts) == 0 && names(message, c) {
 			f.Owners = append(f.Owners, c.Name)
 		}
 	}

@@ -30,6 +30,8 @@ type baseline struct {
 	Restless []string `json:"restless,omitempty"`
 	// Running were resident, so they must not end.
 	Running []string `json:"running,omitempty"`
+	// Active are all that ran.
+	Active []string `json:"active,omitempty"`
 }
 
 func baselineOf(services []unit.Service) (b baseline) {
@@ -40,6 +42,9 @@ func baselineOf(services []unit.Service) (b baseline) {
 			b.Down = append(b.Down, s.Name)
 		case s.Restarts >= 1 && s.Age < time.Hour, s.Restarts >= 3 && s.Age < 24*time.Hour:
 			b.Restless = append(b.Restless, s.Name)
+		}
+		if s.State == unit.Running {
+			b.Active = append(b.Active, s.Name)
 		}
 		if s.State == unit.Running && s.Resident {
 			b.Running = append(b.Running, s.Name)
@@ -117,8 +122,10 @@ type Settling struct {
 	// Restarts has the services that the update restarted, with their counts of automatic restarts.
 	// It is set once they have all settled.
 	Restarts map[string]int
-	first    map[string]int // the counts when the round first saw each service
-	waiting  []string       // listing only these is much cheaper
+	// Renewed are the restarted services that ran before the update.
+	Renewed []string
+	first   map[string]int // the counts when the round first saw each service
+	waiting []string       // listing only these is much cheaper
 }
 
 // Settled returns nil once each service that has started since the update began has stayed up for
@@ -146,7 +153,7 @@ func (r *Settling) judge(b baseline, services []unit.Service, settle, updating, 
 	if r.first == nil {
 		r.first = map[string]int{}
 	}
-	restarts := map[string]int{}
+	restarts, renewed := map[string]int{}, []string(nil)
 	r.waiting = nil
 	for _, s := range services {
 		if first, seen := r.first[s.Name]; !seen || s.Restarts < first {
@@ -164,6 +171,9 @@ func (r *Settling) judge(b baseline, services []unit.Service, settle, updating, 
 			if !slices.Contains(b.Restless, s.Name) {
 				restarts[s.Name] = s.Restarts
 			}
+			if slices.Contains(b.Active, s.Name) {
+				renewed = append(renewed, s.Name)
+			}
 		case exits > 0 || s.State == unit.Looping:
 			t = &Trouble{s.Name, "keeps exiting", exits >= maxExits}
 		case s.State == unit.Changing:
@@ -178,7 +188,7 @@ func (r *Settling) judge(b baseline, services []unit.Service, settle, updating, 
 		}
 	}
 	if worst == nil {
-		r.Restarts = restarts
+		r.Restarts, r.Renewed = restarts, renewed
 	}
 	return worst
 }

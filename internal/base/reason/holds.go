@@ -14,6 +14,7 @@ var (
 	RuleOriginalReverted = Hold.define("original-reverted", "The rollout changed no host, and the rollout that applied the same target was reverted.", "Check why the other rollout was reverted.")
 	RuleBadElsewhere     = Hold.define("bad-elsewhere", "Another rollout or shard reverted the same bundle.", "Fix the patch and start a new rollout.")
 	RuleBootSampleFailed = Hold.define("boot-sample-failed", "Hosts that were rebooted to test the live patch did not come back correctly.", "Fix the patch and start a new rollout.")
+	RuleHostDown         = Hold.define("host-down", "A host was healthy before the change, and is still broken after all that its agent can do.", "Repair the host, and check the others for the same fault. Then run `afloat rollout resume`.")
 	RuleSecondPerson     = Hold.define("second-person", "The rollout covers more hosts than one operator may change alone.", "Ask another operator to run `afloat rollout resume`.")
 	RuleCrashCap         = Hold.define("crash-cap", "More patched hosts crashed than the policy allows.", seeEvidence)
 	RuleCrashEvidence    = Hold.define("crash-evidence", "Patched hosts crash more often than expected.", seeEvidence)

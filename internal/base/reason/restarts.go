@@ -17,3 +17,6 @@ var (
 	RestartInterpreted = Wait.define("restart-interpreted", "A module of the service's language was updated, and afloat cannot tell whether the service has loaded it.", "List the service in `restarts.always`, or start a rollout with `target: {restart: needed}`.")
 	RestartNotOrdered  = Wait.define("restart-not-ordered", "The policy has `packages.then: nothing`.", "Start a rollout with `target: {restart: needed}`.")
 )
+
+// ConfigTestFailed is the code of a host on which a restart would fail.
+var ConfigTestFailed = Wait.define("config-test-failed", "A service's configuration on disk fails its test, so afloat has not restarted it.", "Repair the configuration. afloat tries again by itself.")

@@ -28,6 +28,8 @@ type Restarts struct {
 const (
 	MaxServices     = 200
 	MaxServiceNames = 64
+	// MaxServiceName limits each name, in bytes.
+	MaxServiceName = maxName
 )
 
 // List returns the units. s may be nil.

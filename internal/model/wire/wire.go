@@ -309,6 +309,8 @@ type Report struct {
 	Services *Services `json:"services,omitempty" since:"2"`
 	// Restarts is nil unless the current order has restarted services, or left some with old code.
 	Restarts *Restarts `json:"restarts,omitempty" since:"2"`
+	// Down is zero unless the last order has left the host broken.
+	Down Down `json:"down,omitzero" since:"2"`
 	// Shield is which modules it has used and blocks, nil where that is not known.
 	Shield *Shield `json:"shield,omitempty" since:"2"`
 	// DrainStops is what the host's drain hooks stop.

@@ -1,0 +1,62 @@
+package converge
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+func unionOfUnits(lists ...[]string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(lists...))))
+}
+
+// restarted ends a StepRestart. An undo leaves out the services whose configuration fails its test.
+// That fault does not depend on the updates, so it clears them.
+func (u Update) restarted(x Outdated) Update {
+	done := slices.DeleteFunc(slices.Clone(u.Units), func(name string) bool { return slices.Contains(x.Misconfigured, name) })
+	u.Services.Restart = unionOfUnits(u.Services.Restart, done)
+	for _, name := range x.Misconfigured {
+		u.Services.Left = append(slices.Clip(u.Services.Left), restart.Left{Unit: name, Code: reason.ConfigTestFailed})
+	}
+	if len(x.Misconfigured) > 0 && u.Search != nil {
+		detail := "the configuration of " + strings.Join(x.Misconfigured, ", ") + " fails its test without the updates too"
+		u.Search = new(u.Search.abandon(Verdict{Code: reason.ConfigTestFailed, Detail: detail}))
+		u.Search.Rejected = nil
+	}
+	return u.to(StepVerify)
+}
+
+// Restarts returns Report.Restarts.
+func (j *Journal) Restarts() *wire.Restarts {
+	a, u := j.OrderedAction, j.Update
+	if a == nil || a.Nonce != j.Desired.Nonce || u.Active() {
+		return nil
+	}
+	var o restart.Outcome
+	switch {
+	case u != nil && u.Nonce == a.Nonce:
+		o = u.Services
+	case !a.Done:
+	case a.Action == wire.ActionRestart:
+		o.Restart = []string{a.Object}
+	case a.Action == wire.ActionServices:
+		o.Restart = UnitsOf(a.Run)
+	}
+	if len(o.Restart)+len(o.Left) == 0 {
+		return nil
+	}
+	o.Restart, o.Left = o.Restart[:min(len(o.Restart), wire.MaxServices)], o.Left[:min(len(o.Left), wire.MaxServices)]
+	return &wire.Restarts{Nonce: a.Nonce, Outcome: o}
+}
+
+// UnitsOf returns the units in the Run of a services action, which has the form "UNIT=RUN UNIT=RUN".
+func UnitsOf(run string) (units []string) {
+	for entry := range strings.FieldsSeq(run) {
+		name, _, _ := strings.Cut(entry, "=")
+		units = append(units, name)
+	}
+	return units
+}

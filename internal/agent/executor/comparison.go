@@ -1,0 +1,249 @@
+package executor
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/host/boot"
+	"github.com/afloat-project/afloat/internal/host/compare"
+	"github.com/afloat-project/afloat/internal/host/probe"
+)
+
+// comparisonFile holds what the host had before the last update, restart or reboot.
+const comparisonFile = "before-change.json"
+
+// comparison is what an action must leave as it found it.
+type comparison struct {
+	// Orders are the nonces for which it counts. A host that stays broken keeps the comparison of its last healthy state.
+	Orders   []string         `json:"orders"`
+	Boot     string           `json:"boot"`
+	Snapshot compare.Snapshot `json:"snapshot,omitempty"`
+	// Touched are the services that the action is expected to restart.
+	Touched []string `json:"touched,omitempty"`
+	// Crashes is nil if the earlier crashes are unknown.
+	Crashes map[string]crashRate `json:"crashes"`
+	// Unhealthy is set if the administrator's checks failed already.
+	Unhealthy bool `json:"unhealthy,omitempty"`
+
+	taken time.Time
+}
+
+// crashRate counts a service's crashes before the action, in the last day and in the last recentCrashes.
+type crashRate struct {
+	Day    int `json:"day"`
+	Recent int `json:"recent,omitempty"`
+}
+
+const (
+	recentCrashes = 10 * time.Minute
+	// crashFactor is by how much a service must exceed its earlier rate of crashes.
+	crashFactor = 10
+	maxOrders   = 16
+)
+
+// exceeded reports whether n crashes within some time are more than the service had before.
+func (r crashRate) exceeded(n int, within time.Duration) bool {
+	expected := float64(r.Day) * within.Hours() / dumpsNot.Hours()
+	return r.Recent == 0 && float64(n) >= dumpsOf+crashFactor*expected
+}
+
+// prepareComparison takes the snapshot in rotation. After the drain, it keeps what is still there and stores that.
+func (h *Executor) prepareComparison(ctx context.Context, nonce string, j *converge.Journal, out bool, touched []string) error {
+	if h.hands.checks == nil {
+		return nil
+	}
+	if kept, _ := h.comparisonFor(j.OrderedAction); kept != nil && keepsComparison(j) { // a damaged file is replaced below
+		if slices.Contains(kept.Orders, nonce) {
+			return nil
+		}
+		kept.Orders, kept.Touched = append(kept.Orders[max(0, len(kept.Orders)-maxOrders):], nonce), slices.Concat(kept.Touched, touched)
+		return h.storeComparison(kept)
+	}
+	c := h.hands.prepared.comparison
+	if c == nil || c.Orders[0] != nonce || !out && time.Since(c.taken) > baselineHolds {
+		c = h.takeComparison(ctx, nonce, j, touched)
+		h.hands.prepared.comparison = c
+	}
+	if !out {
+		return nil
+	}
+	halted, _ := h.hands.Rotation.Halted() // if they are unknown, they are not compared
+	gone, err := h.hands.checks.Missing(ctx, h.config, c.Snapshot)
+	if err != nil {
+		return boot.ForNow(err)
+	}
+	c.Snapshot = c.Snapshot.Without(slices.DeleteFunc(gone, func(e compare.Entry) bool { return slices.Contains(halted, e.Unit) }))
+	c.Touched = slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.Touched, touched, halted))))
+	return h.storeComparison(c)
+}
+
+// keepsComparison reports whether the host is not as it should be, so that its present state must not become the baseline.
+func keepsComparison(j *converge.Journal) bool {
+	u := j.Update
+	undoesFailure := u != nil && u.Step == converge.StepFailed && j.Desired.Packages.Undo && j.Desired.Packages.Set == u.Of.Set
+	return undoesFailure || j.StillDown()
+}
+
+func (h *Executor) takeComparison(ctx context.Context, nonce string, j *converge.Journal, touched []string) *comparison {
+	c := &comparison{Orders: []string{nonce}, Boot: j.Boot, Touched: touched, taken: time.Now()}
+	var err error
+	var running sync.WaitGroup
+	running.Go(func() { c.Crashes = h.crashRates(ctx, touched) })
+	if j.Desired.Packages.Set == "" || j.Desired.Packages.Undo { // an installation has waited for these checks to pass
+		running.Go(func() { c.Unhealthy = len(h.hands.checks.Checks(ctx, h.config)) > 0 })
+	}
+	if c.Snapshot, err = h.hands.checks.Snapshot(ctx); err != nil {
+		h.log.Warn("a part of the host's state cannot be read, and will not be compared", "err", err)
+	}
+	running.Wait()
+	return c
+}
+
+func (h *Executor) crashRates(ctx context.Context, logsOf []string) map[string]crashRate {
+	crashes, err := h.hands.checks.Crashes(ctx, probe.CrashQuery{Since: time.Now().Add(-dumpsNot), LogsOf: logsOf})
+	if err != nil {
+		h.log.Warn("crashes will not be compared", "err", err)
+		return nil
+	}
+	rates := map[string]crashRate{}
+	for name, times := range crashes {
+		recent := slices.DeleteFunc(slices.Clone(times), func(at time.Time) bool { return time.Since(at) > recentCrashes })
+		rates[name] = crashRate{len(times), len(recent)}
+	}
+	return rates
+}
+
+func (h *Executor) storeComparison(c *comparison) error {
+	return boot.ForNow(durable.WriteJSON(filepath.Join(h.Journal.Dir, comparisonFile), c, "", 0o600))
+}
+
+// comparisonFor returns nil if there is none for an action, which may be nil. It may run beside Step.
+func (h *Executor) comparisonFor(a *converge.OrderedAction) (*comparison, error) {
+	data, err := os.ReadFile(filepath.Join(h.Journal.Dir, comparisonFile))
+	if a == nil || errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	var c comparison
+	if err == nil {
+		err = json.Unmarshal(data, &c)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the host's state from before the change: %w", err)
+	}
+	if !slices.Contains(c.Orders, a.Nonce) {
+		return nil, nil
+	}
+	return &c, nil
+}
+
+// damage is what is worse than before an action.
+type damage struct {
+	// wrong describes all of it. The other fields are the parts that tell the search where to look.
+	wrong   []string
+	lost    []compare.Entry
+	crashed []string
+	// lasting is set if something is gone that the old packages may not bring back.
+	lasting  bool
+	rebooted bool
+}
+
+// settled reports whether waiting would not help, given how long the checks have failed and their limit.
+// A service may take long to open its port, and after a boot anything may be late.
+func (d damage) settled(failing, within time.Duration) bool {
+	awaited := d.rebooted || !slices.ContainsFunc(d.lost, func(e compare.Entry) bool { return e.Kind != compare.Listener })
+	return len(d.crashed) > 0 || !awaited && failing > within/10
+}
+
+// scope is what a look compares.
+type scope struct {
+	// restarted are the services that are known to have restarted.
+	restarted []string
+	// inRotation limits it to those services: anybody may change the rest of a working host.
+	inRotation, withoutLosses bool
+	crashesSince              time.Time
+}
+
+// compareWith returns what the host has lost since the last action began. It may run beside Step, given a copy of the journal.
+func (h *Executor) compareWith(ctx context.Context, j *converge.Journal, s scope) (d damage) {
+	c, err := h.comparisonFor(j.OrderedAction)
+	if c == nil {
+		return damage{wrong: failure(err)}
+	}
+	updateBooted := j.Update != nil && j.Update.Nonce == j.OrderedAction.Nonce && j.Update.Release != ""
+	d.rebooted = c.Boot != j.Boot || j.OrderedAction.Action.Boots() || updateBooted
+	touched := slices.Concat(c.Touched, s.restarted)
+	expected := slices.DeleteFunc(c.Snapshot.Expected(touched, d.rebooted), func(e compare.Entry) bool {
+		return s.withoutLosses || s.inRotation && (e.ThisBoot || !slices.Contains(touched, e.Unit))
+	})
+	var crashing []string
+	var running sync.WaitGroup
+	running.Go(func() { d.crashed, crashing = h.newCrashes(ctx, c, s) })
+	d.lost, err = h.hands.checks.Missing(ctx, h.config, expected)
+	running.Wait()
+	for _, e := range d.lost[:min(len(d.lost), maxLosses)] {
+		d.wrong = append(d.wrong, e.String())
+	}
+	if more := len(d.lost) - maxLosses; more > 0 {
+		d.wrong = append(d.wrong, fmt.Sprintf("%d more are missing", more))
+	}
+	d.wrong, d.lasting = slices.Concat(d.wrong, crashing, failure(err)), slices.ContainsFunc(d.lost, compare.Entry.Lasting)
+	return d
+}
+
+// maxLosses is how many losses a reason names.
+const maxLosses = 5
+
+func failure(err error) []string {
+	if err == nil {
+		return nil
+	}
+	return []string{err.Error()}
+}
+
+// newCrashes returns the services that crash more than before, and a description of each.
+func (h *Executor) newCrashes(ctx context.Context, c *comparison, s scope) (units, wrong []string) {
+	if c.Crashes == nil {
+		return nil, nil
+	}
+	// While the host is drained, the old processes may still crash as they stop.
+	crashes, err := h.hands.checks.Crashes(ctx, probe.CrashQuery{Since: s.crashesSince, LogsOf: c.Touched, ThisRun: !s.inRotation})
+	if err != nil {
+		h.log.Warn("cannot look for crashed processes", "err", err)
+	}
+	for _, name := range slices.Sorted(maps.Keys(crashes)) {
+		if n := len(crashes[name]); c.Crashes[name].exceeded(n, time.Since(s.crashesSince)) {
+			units, wrong = append(units, name), append(wrong, fmt.Sprintf("processes of unit %s crashed %d times since the change", name, n))
+		}
+	}
+	return units, wrong
+}
+
+// faultOf returns the evidence about damage by an update.
+func (h *Executor) faultOf(ctx context.Context, of converge.InstalledSet, d damage) (f converge.Fault) {
+	suspects := slices.Clone(d.crashed)
+	var stopped []string
+	for _, e := range d.lost {
+		if e.Unit != "" {
+			suspects = append(suspects, e.Unit)
+		}
+		if e.Kind == compare.Service {
+			stopped = append(stopped, e.Unit)
+		}
+	}
+	if len(suspects) > 0 {
+		f = h.hands.Packages.ServiceFault(ctx, of, suspects[0])
+	}
+	f.Service, f.Stopped, f.Lasting = "", stopped, d.lasting // one that still runs may be exempt from restarts
+	return f
+}

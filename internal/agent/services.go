@@ -1,0 +1,121 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/agent/settings"
+	"github.com/afloat-project/afloat/internal/base/wait"
+	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// serviceSurvey keeps Report.Services current.
+type serviceSurvey struct {
+	wake chan struct{} // size 1
+	// found has every package in Uses. It is nil before the first look.
+	found atomic.Pointer[wire.Services]
+	// busy is set while an action changes the host.
+	busy atomic.Bool
+
+	// Only Run's goroutine uses the rest: what last caused a look, and the report's part with its inputs.
+	cause    surveyCause
+	from     *wire.Services
+	list     string
+	reported *wire.Services
+}
+
+// surveyCause has what the agent learns anyway, and what suggests that services have changed.
+type surveyCause struct {
+	updates     *updates
+	settings    *settings.Settings
+	list, nonce string
+	refreshed   int64
+	busy        bool
+}
+
+// followServices describes the services whenever they may have changed, until ctx ends. A look
+// takes far longer than the stamp that tells whether it is needed.
+func (a *Agent) followServices(ctx context.Context) {
+	if a.o.Checks == nil {
+		return
+	}
+	a.host.AwaitStartup(ctx)
+	s, looked := &a.services, ""
+	for {
+		rules, _ := a.o.Settings.Restarts() // the look reports the error
+		drained := a.host.Drains()
+		stamp := fmt.Sprint(a.o.Checks.ServiceStamp(), rules, drained)
+		if stamp != looked && (!s.busy.Load() || looked == "") {
+			units, err := a.host.Services(ctx, time.Time{})
+			if err == nil {
+				looked = stamp
+				s.found.Store(&wire.Services{Units: units, Drained: drained})
+				wait.Signal(a.checkDone) // sends a report
+			} else if ctx.Err() == nil {
+				a.o.Log.Warn("cannot describe the running services", "err", err)
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.wake:
+		}
+	}
+}
+
+// addServices completes a report, and starts a look if something suggests one.
+func (a *Agent) addServices(r *wire.Report) {
+	s := &a.services
+	var pending wire.Updates
+	if a.o.Packages != nil {
+		pending = a.o.Packages.Pending()
+	}
+	busy := r.Phase == wire.PhasePerforming || r.Phase == wire.PhaseVerifying && a.host.Journal.State.Update.Active()
+	cause := surveyCause{a.updates.Load(), a.o.Settings.Revision(), pending.Digest, r.Nonce + string(r.Phase), pending.Refreshed, busy}
+	if s.busy.Store(busy); cause != s.cause && r.Phase != wire.PhaseDraining {
+		s.cause = cause
+		wait.Signal(s.wake)
+	}
+	if found := s.found.Load(); found != nil && (found != s.from || pending.Digest != s.list) {
+		s.from, s.list, s.reported = found, pending.Digest, forReport(found, pending.List)
+	}
+	r.Services = s.reported
+}
+
+// maxServiceBytes is roughly the room for Report.Services, beside the largest list of updates.
+const maxServiceBytes = 24 << 10
+
+// forReport keeps of each service's packages those with a pending update, and as many services as fit. list may be nil.
+func forReport(found *wire.Services, list *packages.List) *wire.Services {
+	pending := map[string]bool{}
+	if list != nil {
+		for _, u := range list.Updates {
+			pending[u.Name] = true
+		}
+	}
+	units := slices.Clone(found.Units)
+	rank := func(s restart.Service) string { // stale ones first, and any user can start more of their own
+		return fmt.Sprint(strings.HasPrefix(s.Unit, "user@"), s.Stale == "")
+	}
+	slices.SortStableFunc(units, func(a, b restart.Service) int { return cmp.Compare(rank(a), rank(b)) })
+	out, size := &wire.Services{Drained: found.Drained}, 0
+	for _, s := range units[:min(len(units), wire.MaxServices)] {
+		s.Uses = slices.DeleteFunc(slices.Clone(s.Uses), func(name string) bool { return !pending[name] })
+		for _, names := range []*[]string{&s.Aliases, &s.Owners, &s.Uses, &s.Dependents, &s.After} {
+			*names = (*names)[:min(len(*names), wire.MaxServiceNames)]
+		}
+		const keys = 60
+		if size += keys + len(fmt.Sprint(s)); size <= maxServiceBytes && len(s.Unit) <= wire.MaxServiceName {
+			out.Units = append(out.Units, s)
+		}
+	}
+	slices.SortFunc(out.Units, func(a, b restart.Service) int { return cmp.Compare(a.Unit, b.Unit) })
+	return out
+}
