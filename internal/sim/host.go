@@ -331,6 +331,9 @@ func (h *host) report(s *shard, now time.Duration) *wire.Report {
 		}
 		r.UpdateResult, r.Code = h.j.Outcome(h.observe(s, now), converge.Action{Phase: h.last.Phase, Reason: h.last.Reason})
 	}
+	if r.Down = (wire.Down{}); h.j.OrderedAction != nil && h.j.OrderedAction.Failed != "" {
+		r.Down = h.j.Down(h.observe(s, now), converge.Action{Phase: h.last.Phase})
+	}
 	r.Vendor = h.vendorReport(s.w.archive)
 	if h.parts != nil {
 		r.Vendor = s.w.parts.offeredLevel(h)

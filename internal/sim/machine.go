@@ -14,20 +14,21 @@ import (
 // machine is what ordered actions change of a virtual host. A host that is
 // never ordered to act has none.
 type machine struct {
-	image   string
-	made    converge.Made
-	drained time.Duration // when it is out of rotation, 0 if nobody asked, never if the drain is stuck
-	probes  time.Duration // when they have ended, 0 if not begun
-	sick    bool          // and they fail
-	ready   converge.Ready
-	warm    time.Duration // that it takes to be at full strength
-	acting  *converge.Action
-	acts    map[string]bool // nonces acted on
-	next    string          // kernel that this boot ends in, "" for the default
-	last    string          // module exchanged or unit restarted last
-	rules   shield.Rules
-	owner   bool // its owner has taken it out of rotation
-	sent    bool // into the boot that it is in, by order
+	image      string
+	made       converge.Made
+	drained    time.Duration // when it is out of rotation, 0 if nobody asked, never if the drain is stuck
+	probes     time.Duration // when they have ended, 0 if not begun
+	sick       bool          // and they fail
+	sickBefore bool          // it failed its checks when the drain began
+	ready      converge.Ready
+	warm       time.Duration // that it takes to be at full strength
+	acting     *converge.Action
+	acts       map[string]bool // nonces acted on
+	next       string          // kernel that this boot ends in, "" for the default
+	last       string          // module exchanged or unit restarted last
+	rules      shield.Rules
+	owner      bool // its owner has taken it out of rotation
+	sent       bool // into the boot that it is in, by order
 
 	rebooted *wire.Rebooted // the last ordered reboot, or nil
 }
@@ -96,7 +97,7 @@ func (h *host) observeMachine(o *converge.Observed, now time.Duration) {
 	if m.probes != 0 && now >= m.probes {
 		o.Probes.Known = true
 		if m.sick {
-			o.Probes.Failed = noAnswer
+			o.Probes.Failed, o.Probes.Excused = noAnswer, m.sickBefore
 		}
 	}
 	h.observeUpdate(&o.Update, now)
@@ -147,7 +148,7 @@ func (h *host) leave(s *shard, now time.Duration) bool {
 		if h.parts != nil {
 			h.parts.drains++
 		}
-		m.probes = 0
+		m.probes, m.sickBefore = 0, h.broken(now)
 		m.drained = now + h.about(s, h.group.takes.drain)
 		if s.hit("stuck-drain", h) {
 			m.drained = never

@@ -8,11 +8,14 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
-// failedChecksBefore sets a host aside whose checks failed before the change, and reports whether it
+// failedChecksBefore sets a host aside whose checks or configuration tests failed before the change, and reports whether it
 // did. The host counts as no failure, and another takes its place in the wave.
 func (t *turn) failedChecksBefore(seen *inventory.HostStatus, h *state.Host, phase rollout.HostPhase) bool {
 	report := &seen.Report
-	if report.Code != reason.PolicyCheckFailing || report.Generation < h.Generation || !phase.Acting() || !t.needsChecks(seen) {
+	failsChecks := report.Code == reason.PolicyCheckFailing && t.needsChecks(seen)
+	// A package order has a result for that, and a revert that is refused has failed.
+	failsTest := report.Code == reason.ConfigTestFailed && report.Phase == wire.PhaseRefused && report.UpdateResult == nil && phase != rollout.Reverting
+	if !failsChecks && !failsTest || report.Generation < h.Generation || !phase.Acting() {
 		return false
 	}
 	m := state.Move{Rollout: h.Rollout, Wave: h.Wave, To: rollout.Waiting, Reason: said(report), Live: h.Live, Outcome: &state.Outcome{ChecksFailed: true}}

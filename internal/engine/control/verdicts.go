@@ -97,7 +97,7 @@ func (t *turn) judged(r *rollout.Rollout) rollout.Change {
 		if r.Policy.Gate.OnRevert != policy.RevertRevert || !t.Now.Before(state.WatchedUntil(r)) {
 			return rollout.Change{}
 		}
-	} else if t.State.Rests(r, t.Now) || r.Proven(t.Now) && r.Hold.Rule == "" {
+	} else if t.State.Rests(r, t.Now) || r.Proven(t.Now) && r.Hold.Rule == "" && len(r.Down) == r.OverriddenAt[gate.RuleDown] {
 		return rollout.Change{}
 	}
 	facts := t.Facts(r)

@@ -19,12 +19,12 @@ func CannotCheck(support wire.CheckSupport) *Blocker {
 		"the policy has checks, and they are turned off on the host (policy-checks: false)").WithCode(reason.PolicyChecksOff)
 }
 
-// uncheckable returns why the policy's checks keep a host from starting, or nil.
+// uncheckable returns why the policy's checks, or a failed configuration test, keep a host from starting, or nil.
 func (e *Terms) uncheckable(h *inventory.HostStatus) *Blocker {
-	if len(e.Rollout.Policy.Checks) == 0 {
-		return nil
+	var b *Blocker
+	if len(e.Rollout.Policy.Checks) > 0 {
+		b = CannotCheck(h.Report.PolicyChecks)
 	}
-	b := CannotCheck(h.Report.PolicyChecks)
 	if f := e.failedChecks(e.s.Decided(h.ID)); b == nil && f != nil && !f.Retry.IsZero() {
 		b = Blocked(KindFailed, "afloat tries again", "set aside: %s", f.Reason).WithCode(reason.HostSetAside)
 		b.Until = f.Retry

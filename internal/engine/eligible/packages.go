@@ -110,7 +110,9 @@ func (e *Terms) unready(h *state.Host, format packages.Format, set *packages.Set
 	}
 	if a := h.Aside; a != nil && !a.Retry.IsZero() && !replacesMissing(set, format, a.Missing) && !e.othersUnresolved(h) {
 		b := Blocked(KindFailed, "afloat tries again", "set aside: %s", a.Reason).WithCode(reason.HostSetAside)
-		b.Until = a.Retry
+		if b.Until = a.Retry; a.Code == reason.RuleHostDown {
+			b.Reason = "down: " + a.Reason
+		}
 		return b
 	}
 	return nil

@@ -18,6 +18,7 @@ const (
 	RuleSignature    Rule = "signature"
 	RuleFailures     Rule = "failures"
 	RuleUnhealthy    Rule = "unhealthy"
+	RuleDown         Rule = "down"
 	RuleNoData       Rule = "no data"
 	RuleBoots        Rule = "boots"
 	RuleReboots      Rule = "reboots"
@@ -152,6 +153,10 @@ var StopRules = []StopRule{
 		Trigger: "The kernel of a patched host sent a fault over netconsole. These messages are not signed.",
 		Hold:    "The first message.",
 		Clear:   fmt.Sprintf("The hold ends after %s. %s", policy.Span(KernelFaultHold), clearConsole)},
+	{Name: "host-down", Rule: RuleDown, judge: plain(hostDown),
+		Trigger: "A host was healthy before the change and [is broken afterwards](services.md#a-host-that-stays-broken), and undoing the change is impossible or did not help. It applies to every kind of change, whoever's mistake that exposed.",
+		Hold:    "The first host, whatever `waves.failures` allows.",
+		Clear:   "Repair the host, which then returns to rotation by itself. Check the other hosts for the same fault, and run `afloat rollout resume`."},
 	{Name: "update-unhealthy", Rule: RuleUnhealthy, judge: plain(unhealthy),
 		Trigger: "A host failed a health check during or after a package update, or with a live patch from a feed: a probe, a failed unit, a core dump, or a kernel that did not boot. " +
 			"An agent that can [find the update at fault](../explanation/updates.md) holds nothing: only that update is blocked.",

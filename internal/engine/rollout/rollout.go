@@ -96,6 +96,8 @@ type Rollout struct {
 	Findings []Finding             `json:"findings,omitempty"`
 	// Unhealthy are the hosts that failed their health checks and cannot name a culprit, oldest first.
 	Unhealthy []gate.Failure `json:"unhealthy,omitempty"`
+	// Down are the hosts that the change has left broken, oldest first.
+	Down []gate.Failure `json:"down,omitempty"`
 	// Services is what its orders have restarted and left. Retried has the units that are counted for each host that may try again.
 	Services Services                  `json:"services,omitzero"`
 	Retried  map[fleet.HostID][]string `json:"retried,omitempty"`
@@ -419,6 +421,7 @@ func (r *Rollout) Facts(now time.Time) gate.Facts {
 	if accepted := r.OverriddenAt[gate.RuleUnhealthy]; accepted < len(r.Unhealthy) {
 		f.Unhealthy, f.Updated = r.Unhealthy[accepted:], r.updated()
 	}
+	f.Down = r.Down[min(r.OverriddenAt[gate.RuleDown], len(r.Down)):]
 	// A host may crash while it loads the patch, before it counts as exposed.
 	f.Exposed = max(f.Exposed, len(f.Crashed))
 	if f.Exposed > 0 {

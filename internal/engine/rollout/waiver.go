@@ -49,6 +49,8 @@ func (r *Rollout) waive(rule gate.Rule, at time.Time) {
 		r.Pardon()
 	case rule == gate.RuleUnhealthy: // the same hosts count as failed
 		r.waive(gate.RuleFailures, at)
+	case rule == gate.RuleDown: // and may count as unhealthy
+		r.waive(gate.RuleUnhealthy, at)
 	case rule == gate.RuleBoots:
 		r.Boots = r.Boots.Pardoned(at.Unix())
 	case rule == gate.RuleReboots:
@@ -87,6 +89,8 @@ func (r *Rollout) toll(rule gate.Rule) (n int, counts bool) {
 		return len(r.Crashed), true
 	case rule == gate.RuleUnhealthy:
 		return len(r.Unhealthy), true
+	case rule == gate.RuleDown:
+		return len(r.Down), true
 	case rule == gate.RuleBoots:
 		return r.Boots.Count, true
 	case rule == gate.RuleReboots:

@@ -39,6 +39,8 @@ type Host struct {
 	Gone fleet.HostID `json:"gone,omitempty"`
 	// Debt is the reboot it owes, nil for none.
 	Debt *Debt `json:"debt,omitempty"`
+	// DownAt is its generation when an order last left it broken.
+	DownAt uint64 `json:"down_at,omitempty"`
 	// Strikes are its failures in a row, Quarantine what came of them.
 	Strikes    int         `json:"strikes,omitempty"`
 	Quarantine *Quarantine `json:"quarantine,omitempty"`

@@ -65,6 +65,7 @@ const (
 	Stranded      UpdateEventKind = "stranded"       // Host was given up, and may have all of its order
 	UpdateBlocked UpdateEventKind = "update-blocked" // Release is blocked
 	BlockAdopted  UpdateEventKind = "block-adopted"  // Shard has blocked or unblocked Release
+	HostDown      UpdateEventKind = "host-down"      // an order of any kind has left Host broken
 	RetryDue      UpdateEventKind = "retry-due"      // Host was set aside, and may be tried again
 	AsideCleared  UpdateEventKind = "aside-cleared"  // Host was set aside, but has other updates pending now
 	ProofStopped  UpdateEventKind = "proof-stopped"  // no host of Rollout is online to run its updates
@@ -86,6 +87,8 @@ func (s *State) applyUpdateEvent(e UpdateEvent, rec Record) error {
 	case ProofStopped, ProofResumed:
 		s.setProofClock(e, rec.At)
 		return nil
+	case HostDown:
+		return s.noteDown(e, rec.At)
 	case RetryDue:
 		s.endWaits(e.Host, s.host(e.Host))
 		return nil

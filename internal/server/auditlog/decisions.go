@@ -109,7 +109,7 @@ func (r *Recorder) NoteDecision(event uint64, record state.Record) {
 // outcomeEntries returns the entry of hosts that a package order has left as they were, if that is a failure.
 func outcomeEntries(m state.Move) []audit.Entry {
 	switch o := m.Outcome; {
-	case o.Aside != nil, o.ChecksFailed:
+	case o.Aside != nil && o.Aside.Code != reason.RuleHostDown, o.ChecksFailed:
 		return []audit.Entry{{What: "host.set-aside", Target: targets(m), Reason: m.Reason}}
 	case len(o.Findings) > 0 || m.Code == reason.RevertFailed:
 		return []audit.Entry{{What: "host." + string(rollout.Failed), Target: targets(m), Reason: m.Reason}}
@@ -146,6 +146,8 @@ func updateEntries(r state.Record) (out []audit.Entry) {
 				why = "blocked " + e.Reason
 			}
 			out = append(out, audit.Entry{What: "update.shared", Target: string(e.Release), Reason: why})
+		case state.HostDown:
+			out = append(out, audit.Entry{What: "host.down", Target: fmt.Sprintf("%s: %s", e.Rollout, e.Host), Reason: e.Reason})
 		case state.SoakFailed:
 			out = append(out, audit.Entry{What: "host." + string(rollout.Failed), Target: fmt.Sprintf("%s: %s", e.Rollout, e.Host), Reason: e.Reason})
 		}

@@ -90,6 +90,7 @@ func (r *report) obstacles() (all []*obstacle) {
 		o := merged[key]
 		if o == nil {
 			o = newObstacle(from.Cause)
+			o.down = key.Detail == string(reason.RuleHostDown)
 			o.key = keyOf("updates", string(key.Code), key.Rollout, key.Policy, key.Detail)
 			merged[key], all = o, append(all, o)
 		}
@@ -141,7 +142,11 @@ func (r *report) alertOf(o *obstacle) api.Alert {
 	case needs.LeftOut:
 		a.Text = fmt.Sprintf("%s cannot be installed on %s: %s; %s", humanize.Count(n, "update"), hosts, updates, detail)
 	case needs.SetAside:
-		a.Text = strings.TrimSuffix(fmt.Sprintf("rollouts have set aside %s: %s; missing: %s", hosts, detail, updates), "; missing: ")
+		what := "rollouts have set aside "
+		if o.down {
+			what = "an update has broken "
+		}
+		a.Text = strings.TrimSuffix(fmt.Sprintf("%s%s: %s; missing: %s", what, hosts, detail, updates), "; missing: ")
 	case needs.Skipped:
 		a.Text = strings.TrimSuffix(fmt.Sprintf("a package policy cannot update %s: %s; missing: %s", hosts, detail, updates), "; missing: ")
 	case needs.Suspended:

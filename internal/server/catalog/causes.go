@@ -36,6 +36,7 @@ type group struct {
 // obstacle is the updates and hosts that share a cause. The detail is that of the first.
 type obstacle struct {
 	needs.Cause
+	down     bool // an update has left its hosts broken
 	hosts    api.HostSample
 	ids      api.HostIDs
 	key      string // set if it is merged over all groups

@@ -1,0 +1,22 @@
+package control
+
+import (
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/state"
+)
+
+// ingestDown records that the host's last order has left it broken, and reports whether that is news.
+// It comes before the end of the order, which frees the host's place for the next one.
+func (t *turn) ingestDown(seen *inventory.HostStatus, h *state.Host) bool {
+	d := seen.Report.Down
+	if d.Symptom == "" || h == nil || t.State.Rollout(h.Rollout) == nil || d.Generation <= h.DownAt || d.Generation > h.Generation {
+		return false
+	}
+	// The order may have been called off since, which takes one generation.
+	ofLivePatch := h.Act == nil && d.Nonce == "" && d.Generation+1 >= h.Generation
+	if !ofLivePatch && (h.Act == nil || h.Act.Nonce != d.Nonce) {
+		return false
+	}
+	t.event(state.UpdateEvent{Kind: state.HostDown, Rollout: h.Rollout, Host: seen.ID, Reason: d.String()})
+	return true
+}

@@ -1,0 +1,22 @@
+package gate
+
+import (
+	"fmt"
+
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+// hostDown holds at the first host that the change has left broken. It never reverts: the cause may be
+// the host's own, and a revert would restart the same services on the others.
+func hostDown(_ policy.Gate, f Facts) *Finding {
+	if len(f.Down) == 0 {
+		return nil
+	}
+	var ids []fleet.HostID
+	for _, failure := range f.Down {
+		ids = append(ids, failure.Host)
+	}
+	return &Finding{Level: LevelHold, Text: fmt.Sprintf("%s went down with the change: %s", Some(ids, f.Name), f.Down[0].Reason),
+		Detail: "other hosts may have the same fault; check them before you resume"}
+}
