@@ -4324,8 +4324,6 @@ components:
     DrainStop:
       description: DrainStop is what one of a host's drain hooks stops and leaves stopped.
       type: object
-      required:
-        - hook
       properties:
         hook:
           description: "`hook` is the name of the file in drain.d."
@@ -6847,6 +6845,9 @@ components:
           description: "`update_result` is absent until the host's current package update has a result."
           allOf:
             - $ref: "#/components/schemas/UpdateResult"
+        restart_rules:
+          description: "`restart_rules` is set if the agent follows the restart rules of policies."
+          type: boolean
         services:
           description: "`services` is absent for older agents, and in lists of hosts."
           allOf:

@@ -81,6 +81,8 @@ type Report struct {
 	Updates HostUpdates    `json:"updates,omitzero"`
 	// UpdateResult is absent until the host's current package update has a result.
 	UpdateResult *UpdateResult `json:"update_result,omitempty"`
+	// RestartRules is set if the agent follows the restart rules of policies.
+	RestartRules bool `json:"restart_rules,omitempty"`
 	// Services is absent for older agents, and in lists of hosts.
 	Services *HostServices `json:"services,omitempty"`
 	// Restarts is absent unless the current order has restarted services, or left some with old code.

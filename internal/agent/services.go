@@ -86,7 +86,7 @@ func (a *Agent) addServices(r *wire.Report) {
 	if found := s.found.Load(); found != nil && (found != s.from || pending.Digest != s.list) {
 		s.from, s.list, s.reported = found, pending.Digest, forReport(found, pending.List)
 	}
-	r.Services = s.reported
+	r.RestartRules, r.Services = true, s.reported
 }
 
 // maxServiceBytes is roughly the room for Report.Services, beside the largest list of updates.

@@ -5,10 +5,10 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
-// IgnoresRestartRules reports whether a host's agent is known to be too old for restart rules. A newer one
-// describes its services no later than it lists its updates.
+// IgnoresRestartRules reports whether a host's agent is known to be too old for restart rules. The first
+// report after a start of any agent has too few fields to tell.
 func IgnoresRestartRules(r *wire.Report) bool {
-	if r.Services != nil {
+	if r.RestartRules || r.Services != nil {
 		return false
 	}
 	listed := r.Updates.Digest != "" || r.Updates.Error != ""

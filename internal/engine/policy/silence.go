@@ -61,7 +61,7 @@ func (r *rawSilence) UnmarshalNode(n *syntax.Node) error {
 
 func (p *Policy) readSilence(d *document) (err error) {
 	r, s := d.Silence, &p.Silence
-	if r.start.at == nil {
+	if r.start.at == nil && r.Limit.s == "" { // the decoder of stored policies does not set start
 		return nil
 	}
 	if s.Limit, err = r.Limit.duration(0); err != nil {

@@ -305,6 +305,8 @@ type Report struct {
 	Updates Updates `json:"updates,omitzero" since:"2"`
 	// UpdateResult is nil until the current packages order has a result.
 	UpdateResult *UpdateResult `json:"update_result,omitempty" since:"2"`
+	// RestartRules is set by agents that follow Desired.Restarts, also before they have looked at their services.
+	RestartRules bool `json:"restart_rules,omitempty" since:"2"`
 	// Services is nil for older agents, and until the agent has looked.
 	Services *Services `json:"services,omitempty" since:"2"`
 	// Restarts is nil unless the current order has restarted services, or left some with old code.

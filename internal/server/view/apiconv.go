@@ -40,7 +40,7 @@ func Report(r wire.Report) *api.Report {
 		ModuleTrust: moduleTrust(r.ModuleTrust), SelfCheck: selfCheck(r.SelfCheck), PublisherKeys: (*api.PublisherKeys)(r.PublisherKeys),
 
 		Code: string(r.Code), UpdateResult: updateResult(r.UpdateResult), PolicyChecks: string(r.PolicyChecks), Health: string(r.Health),
-		Services: HostServices(r.Services), Restarts: orderRestarts(r.Restarts),
+		RestartRules: r.RestartRules, Services: HostServices(r.Services), Restarts: orderRestarts(r.Restarts),
 		BootWays: bootWays(r.BootWays), Rebooted: rebooted(r.Rebooted.Value()),
 
 		DrainStops: each(r.DrainStops, func(s wire.DrainStop) api.DrainStop { return api.DrainStop(s) }),
