@@ -230,7 +230,9 @@ func TestStackLatentNginx(t *testing.T) {
 	f.everywhere("echo 'include /etc/nginx/snippets/removed-last-month.conf;' >/etc/nginx/conf.d/latent.conf")
 	f.newArchive().release("libssl3", u.files()...)
 	allSetAside := condition{"all hosts are set aside", func(d api.RolloutDetail) bool {
-		return len(d.Members) == len(f.Hosts()) && !slices.ContainsFunc(d.Members, func(h api.RolloutHost) bool { return h.Code != "config-test-failed" })
+		return slices.ContainsFunc(d.Obstacles, func(o api.UpdateObstacle) bool {
+			return o.Code == string(reason.ConfigTestFailed) && o.Hosts.Count == len(f.Hosts())
+		})
 	}}
 	f.failsNoRequest("the rollout", frontPageOnly, func() {
 		restarted := f.restartsDuring(func() {
