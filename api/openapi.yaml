@@ -5022,6 +5022,24 @@ components:
           description: "`hosts` is the number of hosts that have it."
           type: integer
           format: int64
+    HostDown:
+      description: HostDown says that a host was healthy before an order, and still fails its health checks.
+      type: object
+      properties:
+        nonce:
+          description: "`nonce` identifies the order. That of a live patch has none."
+          type: string
+        generation:
+          description: "`generation` is that of the order."
+          type: integer
+          format: int64
+          minimum: 0
+        symptom:
+          description: "`symptom` is what fails, such as a unit."
+          type: string
+        undo:
+          description: "`undo` is what came of undoing the order. It is absent if the agent has no way to do so."
+          type: string
     HostExposure:
       description: HostExposure is one host's exposure to a CVE.
       type: object
@@ -6856,6 +6874,10 @@ components:
           description: "`restarts` is absent unless the current order has restarted services, or left some with old code."
           allOf:
             - $ref: "#/components/schemas/OrderRestarts"
+        down:
+          description: "`down` is absent unless the last order has left the host broken."
+          allOf:
+            - $ref: "#/components/schemas/HostDown"
         shield:
           $ref: "#/components/schemas/Shield"
         drain_stops:

@@ -87,7 +87,9 @@ type Report struct {
 	Services *HostServices `json:"services,omitempty"`
 	// Restarts is absent unless the current order has restarted services, or left some with old code.
 	Restarts *OrderRestarts `json:"restarts,omitempty"`
-	Shield   *Shield        `json:"shield,omitempty"`
+	// Down is absent unless the last order has left the host broken.
+	Down   HostDown `json:"down,omitzero"`
+	Shield *Shield  `json:"shield,omitempty"`
 	// DrainStops is what the host's drain hooks stop.
 	DrainStops []DrainStop `json:"drain_stops,omitempty"`
 	// ModuleTrust is absent for older agents.

@@ -92,3 +92,15 @@ type LeftUnit struct {
 	// Code is the reason.
 	Code string `json:"code,omitempty"`
 }
+
+// HostDown says that a host was healthy before an order, and still fails its health checks.
+type HostDown struct {
+	// Nonce identifies the order. That of a live patch has none.
+	Nonce string `json:"nonce,omitempty"`
+	// Generation is that of the order.
+	Generation uint64 `json:"generation,omitempty"`
+	// Symptom is what fails, such as a unit.
+	Symptom string `json:"symptom,omitempty"`
+	// Undo is what came of undoing the order. It is absent if the agent has no way to do so.
+	Undo string `json:"undo,omitempty"`
+}

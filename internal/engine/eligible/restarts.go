@@ -35,16 +35,16 @@ func (e *Terms) unruly(r *wire.Report, t *Task) *Blocker {
 
 // needsRestart reports whether "restart: needed" has something to restart on a host.
 func (e *Terms) needsRestart(r *wire.Report) bool {
-	rules := e.Rollout.Policy.Restarts
-	if r.Services == nil {
-		return len(r.Pending.Restart) > 0 && len(rules.Needed(r.RunningServices()).Restart) > 0
+	rules, running := e.Rollout.Policy.Restarts, r.RunningServices()
+	if len(running) > len(r.Services.List()) { // the description is incomplete, so it is no key
+		return len(rules.Needed(running).Restart) > 0
 	}
 	needed, known := e.restarts[r.Services]
 	if !known {
 		if e.restarts == nil || len(e.restarts) >= maxChoices {
 			e.restarts = map[*wire.Services]bool{}
 		}
-		needed = len(rules.Needed(r.Services.Units).Restart) > 0
+		needed = len(rules.Needed(running).Restart) > 0
 		e.restarts[r.Services] = needed
 	}
 	return needed

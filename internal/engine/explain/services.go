@@ -27,7 +27,7 @@ type serviceCase struct {
 	services *wire.Services
 	list     *packages.List
 	set      *packages.Set
-	// stale is the list of an agent that does not describe its services.
+	// stale is the report's Pending.Restart, which may name more units than services does.
 	stale string
 }
 
@@ -97,7 +97,7 @@ func serviceGroups(s *state.State, v *inventory.Inventory, p *policy.Policy, now
 		c := serviceCase{services: h.Report.Services, set: task.Set()}
 		if c.set != nil {
 			c.list = v.Updates.List(h.Report.Updates.Digest)
-		} else if c.services == nil {
+		} else {
 			c.stale = strings.Join(h.Report.Pending.Restart, "\n")
 		}
 		g := byCase[c]

@@ -56,13 +56,15 @@ func (r *Restarts) Equal(o *Restarts) bool {
 	return r.Nonce == o.Nonce && r.Outcome.Equal(o.Outcome)
 }
 
-// RunningServices returns the services that a report describes. Older agents name only those that map a replaced file.
-func (r *Report) RunningServices() (all []restart.Service) {
-	if r.Services != nil {
-		return r.Services.Units
-	}
+// RunningServices returns the services that a report describes. It adds those that only Pending names,
+// as with an older agent or a list that was cut. Callers must not change the result.
+func (r *Report) RunningServices() []restart.Service {
+	described := r.Services.List()
+	all := slices.Clip(described)
 	for _, unit := range r.Pending.Restart {
-		all = append(all, restart.Service{Unit: unit, Stale: restart.ByFile})
+		if !slices.ContainsFunc(described, func(s restart.Service) bool { return s.Unit == unit }) {
+			all = append(all, restart.Service{Unit: unit, Stale: restart.ByFile})
+		}
 	}
 	return all
 }

@@ -40,6 +40,8 @@ func Report(r wire.Report) *api.Report {
 		ModuleTrust: moduleTrust(r.ModuleTrust), SelfCheck: selfCheck(r.SelfCheck), PublisherKeys: (*api.PublisherKeys)(r.PublisherKeys),
 
 		Code: string(r.Code), UpdateResult: updateResult(r.UpdateResult), PolicyChecks: string(r.PolicyChecks), Health: string(r.Health),
+		Down: api.HostDown{Nonce: r.Down.Nonce, Generation: r.Down.Generation, Symptom: r.Down.Symptom, Undo: string(r.Down.Undo)},
+
 		RestartRules: r.RestartRules, Services: HostServices(r.Services), Restarts: orderRestarts(r.Restarts),
 		BootWays: bootWays(r.BootWays), Rebooted: rebooted(r.Rebooted.Value()),
 
