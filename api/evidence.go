@@ -8,6 +8,14 @@ type Evidence struct {
 	Events []CrashEvent `json:"events"`
 	Gate   Verdict      `json:"gate"`
 	Levels Thresholds   `json:"levels"`
+	// Summary is that of Rollout.
+	Summary string `json:"summary,omitempty"`
+	// Compared is that of Rollout.
+	Compared *Compared `json:"compared,omitempty"`
+	// Hold is text that says why the rollout is held, if it is.
+	Hold string `json:"hold,omitempty"`
+	// Userspace is set for a package update or a restart. Its crash statistics matter only once a host has crashed.
+	Userspace bool `json:"userspace,omitempty"`
 	// Exposed is the number of hosts that have had the target.
 	Exposed int `json:"exposed"`
 	// Hours is the total time for which they have had it.
@@ -18,6 +26,25 @@ type Evidence struct {
 	Crashed int `json:"crashed"`
 	// CrashedSince is the number of further hosts that crashed after the rollout had finished.
 	CrashedSince int `json:"crashed_since,omitempty"`
+}
+
+// Compared says what the gate looked at in the waves that have passed.
+type Compared struct {
+	// Hosts is the number of hosts that got the change in those waves. All were watched for kernel crashes.
+	Hosts int `json:"hosts"`
+	// Services is the number of those that compared services, listening sockets, routes, rules,
+	// forwarding, firewall chains, mounts and crashes before and after the change.
+	Services int `json:"services"`
+	// Basic is the number with an older agent, which compares only failed units, mounts and default routes.
+	Basic int `json:"basic"`
+	// Checks is the number that ran the policy's health checks.
+	Checks int `json:"checks"`
+	// Metrics is set if the policy's metrics were checked.
+	Metrics bool `json:"metrics"`
+	// Resources is the number of hosts whose resource use was compared with that of unchanged hosts.
+	Resources int `json:"resources"`
+	// Unchanged is the most unchanged hosts that one of them was compared with.
+	Unchanged int `json:"unchanged"`
 }
 
 // UpdateFailure is a group of package updates that one host could not install or keep.

@@ -207,6 +207,11 @@ type Rollout struct {
 	Hot []string `json:"hot,omitempty"`
 	// Verdict is the gate's latest verdict.
 	Verdict VerdictLevel `json:"verdict,omitempty"`
+	// Summary is text that says what the waves that have passed found, and what was compared.
+	// It is empty before the first, and while the rollout is held or reverted.
+	Summary string `json:"summary,omitempty"`
+	// Compared is set once a wave has passed.
+	Compared *Compared `json:"compared,omitempty"`
 	// Reasons are the findings behind the verdict, as text.
 	Reasons []string `json:"reasons,omitempty"`
 	// ETA is text that gives the expected finish and what limits it. Lists of rollouts omit it.

@@ -98,6 +98,9 @@ func (t *turn) change(r *rollout.Rollout, c rollout.Change) {
 	if c.Phase.Ending() {
 		change.Scope = tally.ScopeOf(t.State, t.Inventory, r, rollout.MaxListed, t.Now)
 	}
+	if c.Phase == rollout.PhaseComplete && r.Phase != c.Phase {
+		change.Summary = r.Summary()
+	}
 	if c.Phase == rollout.PhaseReverting {
 		change.Cleared = t.cleared(r)
 	}

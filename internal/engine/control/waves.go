@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/eligible"
-	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
@@ -35,8 +34,7 @@ func (t *turn) waves() {
 		case r.Waves[i].Soaking.Before(t.Inventory.VagueUntil):
 			t.wave(r, rollout.WaveEvent{Wave: i, What: rollout.WaveSoaks, Why: "the soak restarts, because the server's machine rebooted and its downtime is unknown"})
 		case t.soaked(r):
-			verdict := gate.Decide(r.Policy.Gate, t.Facts(r))
-			t.wave(r, rollout.WaveEvent{Wave: i, What: rollout.WaveCloses, Verdict: verdict.Level, Why: verdict.Why()})
+			t.wave(r, t.closing(r, i))
 		}
 	}
 }

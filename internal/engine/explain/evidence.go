@@ -19,6 +19,13 @@ type Evidence struct {
 	// Gate is the verdict now, with all that its rules say, and Levels those of E that it turns at.
 	Gate   gate.Verdict `json:"gate"`
 	Levels gate.Levels  `json:"levels"`
+	// Summary and Compared are those of rollout.Rollout.
+	Summary  string        `json:"summary,omitempty"`
+	Compared gate.Compared `json:"compared,omitzero"`
+	// Hold is the text of the rollout's hold, or "". Not every stop rule is among the findings.
+	Hold string `json:"hold,omitempty"`
+	// Userspace is that of the target.
+	Userspace bool `json:"userspace,omitempty"`
 	// Exposed is how many hosts ever had the target, and Hours for how long, all together.
 	Exposed int     `json:"exposed"`
 	Hours   float64 `json:"hours"`
@@ -64,6 +71,7 @@ func EvidenceOf(s *state.State, v *index.View, id string, now time.Time) (Eviden
 	t := v.At(s, now)
 	facts := t.Facts(r)
 	e := Evidence{Events: []Event{}, Gate: gate.Decide(r.Policy.Gate, facts), Levels: gate.LevelsOf(r.Policy.Gate), Exposed: facts.Exposed, Hours: facts.Hours}
+	e.Summary, e.Compared, e.Hold, e.Userspace = r.Summary(), r.Compared(), r.Hold.String(), r.Policy.Target.Userspace()
 	e.Updates, e.Crashed = updateFailures(t.Inventory, r), r.CrashedHosts()
 	if x := ofRecords(r).shown(); x != nil {
 		e.Crashed, e.CrashedSince = x.Crashed, e.Crashed-x.Crashed

@@ -33,6 +33,9 @@ type Status struct {
 	Code reason.Code `json:"code,omitempty"`
 	// Gate is the verdict at this moment.
 	Gate gate.Verdict `json:"gate"`
+	// Summary and Compared are those of rollout.Rollout.
+	Summary  string        `json:"summary,omitempty"`
+	Compared gate.Compared `json:"compared,omitzero"`
 	// Selected hosts, those of them that cannot be admitted, and those that ever had the patch.
 	Selected int                   `json:"selected"`
 	Unfit    map[eligible.Kind]int `json:"unfit,omitempty"`
@@ -181,6 +184,7 @@ func ofRecords(r *rollout.Rollout) Status {
 	st := Status{ID: r.ID, Name: r.Policy.Name, Target: r.Policy.Target.String(), ActionLabel: r.Label(rollout.Performing), By: r.By, Started: r.Started, Phase: r.Phase,
 		Reason: r.Reason, Code: r.Code(), Exposed: r.Exposure.Exposed, Reboot: r.Reboot, StoppedBy: r.StoppedBy, HoldRule: r.Hold.Rule, Sets: r.Sets, Services: r.Services,
 		Hold: r.Hold.String(), Held: r.Held(), Result: r.Result, Revert: r.Revert, Superseded: r.Code() == rollout.CodeSuperseded}
+	st.Summary, st.Compared = r.Summary(), r.Compared()
 	if r.Phase.Over() {
 		st.Finished = r.Since
 	}

@@ -3,9 +3,9 @@ package gate
 import "github.com/afloat-project/afloat/internal/engine/policy"
 
 // Care describes how the gate reacts to crashes in a rollout that is so small that one
-// crash exceeds the cap. It returns "" for larger rollouts. For package updates, it describes the health checks instead.
+// crash exceeds the cap. It returns "" for larger rollouts, and for package updates and restarts. For package updates, it describes the health checks instead.
 func Care(p *policy.Policy, n int) string {
-	if n == 0 || float64(n)*p.Gate.Crashes.Cap.Excess > 1 {
+	if n == 0 || p.Target.Userspace() || float64(n)*p.Gate.Crashes.Cap.Excess > 1 {
 		return ""
 	}
 	reverts := "Reverts"

@@ -30,4 +30,8 @@ func TestCareForOneHostSpeaksOfNoSecond(t *testing.T) {
 	if got := Care(p, 1); got != "Pauses if the host crashes." {
 		t.Errorf("of a kernel: %q", got)
 	}
+	p.Target = policy.Target{Action: policy.Packages}
+	if got := Care(p, 1); got != "" {
+		t.Errorf("of a package update: %q", got)
+	}
 }

@@ -20,7 +20,7 @@ type Level string
 const (
 	// LevelGo: the harm that Aim names would have shown by now, and did not.
 	LevelGo Level = "go"
-	// LevelInconclusive: no harm was seen, but too little was seen to tell. Never shown as good.
+	// LevelInconclusive: no harm was seen, but too little was seen to tell. Its finding says so.
 	LevelInconclusive Level = "inconclusive"
 	// LevelHold: admit nobody until the evidence falls or a person decides; also without data.
 	LevelHold Level = "hold"
@@ -42,7 +42,7 @@ func (l Level) Words() string {
 	case LevelGo:
 		return "no problems found, with enough data to confirm that the change is safe"
 	case LevelInconclusive:
-		return "no problems found, but too little data to confirm that the change is safe"
+		return "no problems found"
 	}
 	return string(l)
 }

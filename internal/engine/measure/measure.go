@@ -10,7 +10,6 @@ import (
 
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
-	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -178,7 +177,7 @@ func (st *study) dropDeparted(v *inventory.Inventory) {
 // judge returns the result that follows last.
 func (st *study) judge(s *state.State, r *rollout.Rollout, last gate.Resources) gate.Resources {
 	c := gate.UseComparison{Every: st.every}
-	kernel := r.Policy.Target.Action != policy.Packages && r.Policy.Target.Action != policy.Restart
+	kernel := !r.Policy.Target.Userspace()
 	for _, h := range st.changed {
 		decided := s.Decided(h.Host)
 		since, has := decided.RunsSince(r)

@@ -182,6 +182,9 @@ func (t Target) PerHost() bool {
 // Replaces reports whether new machines take the place of the hosts.
 func (t Target) Replaces() bool { return t.Kind().Effect == wire.NewMachine }
 
+// Userspace reports whether the target is a package update or a restart, which seldom crash a kernel.
+func (t Target) Userspace() bool { return t.Action == Packages || t.Action == Restart }
+
 // LivePatches reports whether the target may give hosts a live patch, afloat's or a vendor's.
 func (t Target) LivePatches() bool { return t.Action == Live || t.Action == Vendor || t.CVE }
 

@@ -141,6 +141,8 @@ type Wave struct {
 	// Verdict and Why are what the gate said at its end.
 	Verdict gate.Level `json:"verdict,omitempty"`
 	Why     string     `json:"why,omitempty"`
+	// Compared is zero until it has passed, and if an older server ended it.
+	Compared gate.Compared `json:"compared,omitzero"`
 	// Hosts counts its hosts by phase. Done is never in it: a host that soaks is done
 	// when its wave is over, which Count knows.
 	Hosts map[HostPhase]int `json:"hosts,omitempty"`
@@ -454,6 +456,8 @@ type WaveEvent struct {
 	What    WaveWhat   `json:"what"`
 	Verdict gate.Level `json:"verdict,omitempty"`
 	Why     string     `json:"why,omitempty"`
+	// Compared is set when a wave closes after its soak.
+	Compared gate.Compared `json:"compared,omitzero"`
 }
 
 // WaveWhat is what happens to a wave.
@@ -478,7 +482,7 @@ func (r *Rollout) StepWave(e WaveEvent, at time.Time) error {
 	case WaveSoaks:
 		w.Soaking = at
 	case WaveCloses:
-		w.Closed, w.Verdict, w.Why = at, e.Verdict, e.Why
+		w.Closed, w.Verdict, w.Why, w.Compared = at, e.Verdict, e.Why, e.Compared
 	default:
 		return fmt.Errorf("wave %d of rollout %s %q: %w", e.Wave, r.ID, e.What, ErrIllegal)
 	}

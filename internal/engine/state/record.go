@@ -198,6 +198,8 @@ type Change struct {
 	Scope *rollout.Scope `json:"scope,omitempty"`
 	// Local is set if what the change blocks binds only the hosts of the rollout.
 	Local bool `json:"local,omitempty"`
+	// Summary is set by the change that completes the rollout. Only the audit log reads it.
+	Summary string `json:"summary,omitempty"`
 	// Cleared are the bundles that a revert does not block.
 	Cleared []bundle.Digest `json:"cleared,omitempty"`
 }

@@ -53,6 +53,9 @@ func decisions(r state.Record) []audit.Entry {
 	var out []audit.Entry
 	for _, c := range r.Changes {
 		what, why := "rollout."+string(c.Phase), c.Reason
+		if c.Summary != "" {
+			why += "; " + c.Summary
+		}
 		if c.Holds() {
 			what, why = "rollout.held", cmp.Or(c.Hold.String(), why)
 		}

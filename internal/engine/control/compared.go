@@ -1,0 +1,50 @@
+package control
+
+import (
+	"slices"
+
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// closing returns the event that ends a wave after its soak. It records what was compared, because
+// the reports and measurements behind that are not stored.
+func (t *turn) closing(r *rollout.Rollout, wave int) rollout.WaveEvent {
+	facts := t.Facts(r)
+	verdict := gate.Decide(r.Policy.Gate, facts)
+	e := rollout.WaveEvent{Wave: wave, What: rollout.WaveCloses, Verdict: verdict.Level, Why: verdict.Why(), Compared: t.compared(r, wave, facts)}
+	passed := verdict.Level == gate.LevelGo || verdict.Level == gate.LevelInconclusive
+	if passed && !r.Troubled() && e.Compared.Hosts > 0 {
+		e.Why = e.Compared.Summary(false)
+	}
+	return e
+}
+
+// comparesServices are the actions around which the agent compares the host's state.
+var comparesServices = []policy.Action{policy.Packages, policy.Restart, policy.Reboot, policy.Kernel}
+
+func (t *turn) compared(r *rollout.Rollout, wave int, facts gate.Facts) gate.Compared {
+	use := facts.Resources.Compared[wave]
+	c := gate.Compared{Resources: use.Changed, Unchanged: use.Unchanged, Metrics: len(facts.Metrics) > 0 && !r.Passes(gate.RuleMetrics)}
+	services := slices.Contains(comparesServices, r.Policy.Target.Action)
+	for i := range t.Index.Hosts {
+		x := &t.Index.Hosts[i]
+		if place := x.Decided.In(r.ID); place.Wave != wave || !place.Phase.Exposed() {
+			continue
+		}
+		c.Hosts++
+		if len(r.Policy.Checks) > 0 && x.Status.Report.PolicyChecks == wire.ChecksOn {
+			c.Checks++
+		}
+		switch {
+		case !services:
+		case x.Status.Report.Services != nil:
+			c.Services++
+		default:
+			c.Basic++
+		}
+	}
+	return c
+}

@@ -1,0 +1,31 @@
+package rollout
+
+import (
+	"slices"
+
+	"github.com/afloat-project/afloat/internal/engine/gate"
+)
+
+// Compared returns what the gate looked at in the waves that are over.
+func (r *Rollout) Compared() (all gate.Compared) {
+	for _, w := range r.Waves {
+		all = all.Add(w.Compared)
+	}
+	return all
+}
+
+// Troubled reports whether a host has failed, crashed or gone down with the change, or an operator has overridden a stop rule.
+func (r *Rollout) Troubled() bool {
+	failed := r.Count(Failed) > 0 || len(r.Unhealthy) > 0 || slices.ContainsFunc(r.Findings, Finding.Accuses)
+	crashed := len(r.Crashed) > 0 || len(r.Boots.Down) > 0 || len(r.Boots.Early) > 0
+	return failed || crashed || r.Passed != "" || len(r.OverriddenAt) > 0
+}
+
+// Summary says what the waves that are over have found and compared. It is "" before the first, and
+// while the rollout is held or reverted.
+func (r *Rollout) Summary() string {
+	if r.Held() || r.Phase == PhaseReverting || r.Phase == PhaseReverted {
+		return ""
+	}
+	return r.Compared().Summary(r.Troubled())
+}
