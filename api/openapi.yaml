@@ -3824,6 +3824,45 @@ components:
         detail:
           description: "`detail` is text that explains the status."
           type: string
+    Compared:
+      description: Compared says what the gate looked at in the waves that have passed.
+      type: object
+      required:
+        - hosts
+        - services
+        - basic
+        - checks
+        - metrics
+        - resources
+        - unchanged
+      properties:
+        hosts:
+          description: "`hosts` is the number of hosts that got the change in those waves. All were watched for kernel crashes."
+          type: integer
+          format: int64
+        services:
+          description: "`services` is the number of those that compared services, listening sockets, routes, rules, forwarding, firewall chains, mounts and crashes before and after the change."
+          type: integer
+          format: int64
+        basic:
+          description: "`basic` is the number with an older agent, which compares only failed units, mounts and default routes."
+          type: integer
+          format: int64
+        checks:
+          description: "`checks` is the number that ran the policy's health checks."
+          type: integer
+          format: int64
+        metrics:
+          description: "`metrics` is set if the policy's metrics were checked."
+          type: boolean
+        resources:
+          description: "`resources` is the number of hosts whose resource use was compared with that of unchanged hosts."
+          type: integer
+          format: int64
+        unchanged:
+          description: "`unchanged` is the most unchanged hosts that one of them was compared with."
+          type: integer
+          format: int64
     Condition:
       description: Condition says whether a host is patched.
       type: string
@@ -4420,6 +4459,19 @@ components:
           $ref: "#/components/schemas/Verdict"
         levels:
           $ref: "#/components/schemas/Thresholds"
+        summary:
+          description: "`summary` is that of Rollout."
+          type: string
+        compared:
+          description: "`compared` is that of Rollout."
+          allOf:
+            - $ref: "#/components/schemas/Compared"
+        hold:
+          description: "`hold` is text that says why the rollout is held, if it is."
+          type: string
+        userspace:
+          description: "`userspace` is set for a package update or a restart. Its crash statistics matter only once a host has crashed."
+          type: boolean
         exposed:
           description: "`exposed` is the number of hosts that have had the target."
           type: integer
@@ -7497,6 +7549,13 @@ components:
           description: "`verdict` is the gate's latest verdict."
           allOf:
             - $ref: "#/components/schemas/VerdictLevel"
+        summary:
+          description: "`summary` is text that says what the waves that have passed found, and what was compared. It is empty before the first, and while the rollout is held or reverted."
+          type: string
+        compared:
+          description: "`compared` is set once a wave has passed."
+          allOf:
+            - $ref: "#/components/schemas/Compared"
         reasons:
           description: "`reasons` are the findings behind the verdict, as text."
           type: array
@@ -7751,6 +7810,13 @@ components:
           description: "`verdict` is the gate's latest verdict."
           allOf:
             - $ref: "#/components/schemas/VerdictLevel"
+        summary:
+          description: "`summary` is text that says what the waves that have passed found, and what was compared. It is empty before the first, and while the rollout is held or reverted."
+          type: string
+        compared:
+          description: "`compared` is set once a wave has passed."
+          allOf:
+            - $ref: "#/components/schemas/Compared"
         reasons:
           description: "`reasons` are the findings behind the verdict, as text."
           type: array
