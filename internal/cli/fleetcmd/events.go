@@ -63,6 +63,9 @@ func (l *eventLog) show(d api.RolloutDetail) {
 	} else if r.Stopped != l.last.Stopped && !r.Over() {
 		l.say("the emergency stop is lifted")
 	}
+	if text := verdictOf(r); text != "" && text != verdictOf(l.last) {
+		l.say("%s", text)
+	}
 	if r.Ended {
 		l.state(r)
 	}

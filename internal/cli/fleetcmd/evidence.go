@@ -18,11 +18,13 @@ import (
 
 func newRolloutEvidence(socket *string) *cobra.Command {
 	cmd := &cobra.Command{Use: "evidence ROLLOUT", Short: "Show the crashes, failed updates and statistics behind the gate's verdict",
-		Long: `Show the crashes on a rollout's hosts, and the findings of each stop rule.
+		Long: `Show the crashes on a rollout's hosts, the findings of each stop rule, and what
+was compared.
 
 The risk score is an e-value. It stays near 1 or below for a harmless change, and
 grows as changed hosts crash more often than expected. Other stop rules, such as
-crash-cap, can hold or revert a rollout at any score.
+crash-cap, can hold or revert a rollout at any score. Package updates and
+restarts show the score only once a host has crashed.
 
 In the table, AFTER is the time from the change to the crash. COUNTS is "no" for
 a crash that an operator accepted by resuming the rollout.
@@ -58,17 +60,32 @@ keep, with the failed unit's last log lines and the package manager's output.`,
 	return cmd
 }
 
-func findings(e api.Evidence) (f fields) {
-	verdict := gate.Level(e.Gate.Level).Words()
-	if len(e.Updates) > 0 && e.Gate.Level != api.VerdictHold && e.Gate.Level != api.VerdictRevert {
-		verdict = "updates failed on some hosts; no stop rule holds the others"
+func stops(level api.VerdictLevel) bool {
+	return level == api.VerdictHold || level == api.VerdictRevert
+}
+
+func headline(e api.Evidence) string {
+	switch {
+	case stops(e.Gate.Level):
+		return string(e.Gate.Level)
+	case e.Hold != "":
+		return gate.LevelHold.With(e.Hold)
+	case len(e.Updates) > 0:
+		return "updates failed on some hosts; no stop rule holds the others"
 	}
-	f.add("Verdict", verdict)
+	return cmp.Or(e.Summary, gate.Level(e.Gate.Level).Words())
+}
+
+func findings(e api.Evidence) (f fields) {
+	crashStatistics := !e.Userspace || len(e.Events) > 0
+	f.add("Verdict", headline(e))
 	for _, x := range e.Gate.Findings {
-		if x.Level == api.VerdictHold || x.Level == api.VerdictRevert {
-			x.Text = fmt.Sprintf("%s (%s): %s", x.Level, cmp.Or(x.Code, x.Rule), x.Text)
+		switch {
+		case stops(x.Level):
+			f.add("Finding", fmt.Sprintf("%s (%s): %s", x.Level, cmp.Or(x.Code, x.Rule), x.Text), x.Detail)
+		case crashStatistics:
+			f.add("Finding", x.Text, x.Detail)
 		}
-		f.add("Finding", x.Text, x.Detail)
 	}
 	f.add("Observed", fmt.Sprintf("%s with the change, for %s in total", humanize.Count(e.Exposed, "host"), hostTime(e.Hours)))
 	crashes := "none"
@@ -79,9 +96,14 @@ func findings(e api.Evidence) (f fields) {
 		}
 		crashes += "; " + humanize.Count(len(e.Events), "event") + " listed below"
 	}
-	f.add("Crashes", crashes)
+	if crashStatistics {
+		f.add("Crashes", crashes)
+	}
 	if len(e.Updates) > 0 {
 		f.add("Updates", humanize.Count(len(e.Updates), "failure")+", listed below")
+	}
+	if !crashStatistics {
+		return f
 	}
 	f.add("Risk", fmt.Sprintf("score %s from the crash rate alone (holds at %s, reverts at %s)", score(e.Gate.E), score(e.Levels.Hold), score(e.Levels.Revert)))
 	return f

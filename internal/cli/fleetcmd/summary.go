@@ -47,6 +47,7 @@ func summary(d api.RolloutDetail, now time.Time, verbose bool) []string {
 	f.add("Added", addedCVEs(r, verbose))
 	f.add("Stopped", r.Stopped)
 	f.add("Progress", progressOf(r))
+	f.add("Verdict", verdictOf(r))
 	f.add("Finished", finishedAt(r))
 	f.add("Result", view.EarlierResult(r))
 	f.add("Waves", waves...)
@@ -163,6 +164,14 @@ func progressOf(r api.Rollout) string {
 		text += " (" + note + ")"
 	}
 	return text
+}
+
+// verdictOf says what a finished rollout has found and compared.
+func verdictOf(r api.Rollout) string {
+	if !wavesOver(r) {
+		return ""
+	}
+	return r.Summary
 }
 
 func finishedAt(r api.Rollout) string {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/measure"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -100,6 +101,9 @@ func TestResourceHoldOutlastsItsMeasurementsUntilResumed(t *testing.T) {
 	}
 	l.run(3 * time.Minute)
 	l.wantPhase(l.id, rollout.PhaseComplete)
+	if got := l.s.Rollout(l.id).Summary(); !strings.HasPrefix(got, "4 hosts passed, despite") {
+		t.Errorf("the summary hides the accepted hold: %q", got)
+	}
 	l.checkReplay()
 }
 
@@ -110,6 +114,32 @@ func TestResourceHoldEndsWithItsCause(t *testing.T) {
 	l.cost = 1
 	l.run(4 * time.Minute)
 	l.wantPhase(l.id, rollout.PhaseComplete)
+}
+
+func TestVerdictClaimsOnlyWhatWasCompared(t *testing.T) {
+	const (
+		services = "no problems found on 4 hosts; compared services, listening sockets, routes, rules, forwarding, firewall chains, mounts and crashes before and after"
+		older    = " on 3; compared failed units, mounts and default routes before and after on 1"
+	)
+	for cost, want := range []string{services + older, services + "; compared the resource use of 1 host with 3 unchanged hosts"} {
+		l := newMeasuredLab(t, 4, time.Duration(cost))
+		if cost == 0 {
+			l.hosts["h3"].report.Services = nil
+		}
+		l.run(2*time.Minute + 10*time.Second) // the two soaks
+		l.wantPhase(l.id, rollout.PhaseComplete)
+		snapshot, err := l.s.Snapshot()
+		if err != nil {
+			t.Fatal(err)
+		}
+		restored, err := state.Restore(snapshot)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := explain.Final(restored, l.id).Summary; got != want {
+			t.Errorf("got  %q\nwant %q", got, want)
+		}
+	}
 }
 
 func TestFewHostsAreMeasuredAndOnlyDuringTheRollout(t *testing.T) {
