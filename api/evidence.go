@@ -11,7 +11,7 @@ type Evidence struct {
 	// Summary is that of Rollout.
 	Summary string `json:"summary,omitempty"`
 	// Compared is that of Rollout.
-	Compared *Compared `json:"compared,omitempty"`
+	Compared Compared `json:"compared,omitzero"`
 	// Hold is text that says why the rollout is held, if it is.
 	Hold string `json:"hold,omitempty"`
 	// Userspace is set for a package update or a restart. Its crash statistics matter only once a host has crashed.

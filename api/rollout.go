@@ -211,7 +211,7 @@ type Rollout struct {
 	// It is empty before the first, and while the rollout is held or reverted.
 	Summary string `json:"summary,omitempty"`
 	// Compared is set once a wave has passed.
-	Compared *Compared `json:"compared,omitempty"`
+	Compared Compared `json:"compared,omitzero"`
 	// Reasons are the findings behind the verdict, as text.
 	Reasons []string `json:"reasons,omitempty"`
 	// ETA is text that gives the expected finish and what limits it. Lists of rollouts omit it.

@@ -11,15 +11,15 @@ type Compared struct {
 	Hosts int `json:"hosts"`
 	// Services compared their services, network and mounts before and after the change. Basic have an
 	// older agent, which compares less. The other hosts were watched for kernel crashes only.
-	Services int `json:"services,omitempty"`
-	Basic    int `json:"basic,omitempty"`
+	Services int `json:"services"`
+	Basic    int `json:"basic"`
 	// Checks ran the policy's health checks.
-	Checks int `json:"checks,omitempty"`
+	Checks int `json:"checks"`
 	// Metrics is set if the policy's metrics were checked.
-	Metrics bool `json:"metrics,omitempty"`
+	Metrics bool `json:"metrics"`
 	// Resources had their resource use compared, each with up to Unchanged hosts that lacked the change.
-	Resources int `json:"resources,omitempty"`
-	Unchanged int `json:"unchanged,omitempty"`
+	Resources int `json:"resources"`
+	Unchanged int `json:"unchanged"`
 }
 
 // Add returns the sum of two waves.

@@ -252,7 +252,8 @@ func TestSamplesNeedAServingHostWithTheSameRole(t *testing.T) {
 		samples int
 	}{{"passive", true, 0}, {"passive", true, 1}, {"passive", false, 1}, {"passive", true, 1}, {"passive", true, 2}, {"active", true, 0}, {"active", true, 0}} {
 		m.run(rates{cpu: 1}, time.Minute)
-		m.add(m.read(), step.role, step.serving, time.Minute, time.Time{}.Add(m.now.Uptime))
+		u := m.read()
+		m.add(u, step.role, step.serving, time.Minute, time.Time{}.Add(u.Uptime))
 		if len(m.Samples) != step.samples {
 			t.Errorf("after reading %d there are %d samples, want %d", i, len(m.Samples), step.samples)
 		}

@@ -116,21 +116,13 @@ func Evidence(e explain.Evidence) api.Evidence {
 	return api.Evidence{
 		Gate:    api.Verdict{Level: api.VerdictLevel(e.Gate.Level), Findings: findings, E: e.Gate.E},
 		Levels:  api.Thresholds{Hold: e.Levels.Hold, Revert: e.Levels.Revert, Hosts: e.Levels.Hosts, Aim: api.Sensitivity(e.Levels.Aim)},
-		Summary: e.Summary, Compared: Compared(e.Compared), Hold: e.Hold, Userspace: e.Userspace,
+		Summary: e.Summary, Compared: api.Compared(e.Compared), Hold: e.Hold, Userspace: e.Userspace,
 		Exposed: e.Exposed, Hours: e.Hours, Updates: each(e.Updates, updateFailure), Crashed: e.Crashed, CrashedSince: e.CrashedSince,
 		Events: each(e.Events, func(x explain.Event) api.CrashEvent {
 			return api.CrashEvent{At: x.At, Host: string(x.Host), Name: x.Name, Kind: api.CrashKind(x.Kind), After: x.After,
 				Passed: x.Passed, Signature: x.Signature, Text: x.Text}
 		}),
 	}
-}
-
-// Compared converts what the gate looked at. It returns nil if no wave has passed.
-func Compared(c gate.Compared) *api.Compared {
-	if c.Hosts == 0 {
-		return nil
-	}
-	return new(api.Compared(c))
 }
 
 // Remedies converts what a rollout would do to each host.

@@ -165,7 +165,7 @@ func RolloutOf(st explain.Status, now time.Time) api.Rollout {
 	r.ErrorBudget, r.AddedCVEs = view.ErrorBudget(st.ErrorBudget), st.AddedCVEs
 	r.Progress, r.Stalled, r.Obstacles = st.Tally.Text, st.Stalled, view.RolloutObstacles(st.Obstacles)
 	r.StalledCode, r.Restarts = string(st.StalledCode), view.Services(st.Services)
-	r.Summary, r.Compared = st.Summary, view.Compared(st.Compared)
+	r.Summary, r.Compared = st.Summary, api.Compared(st.Compared)
 	r.DebtDue, r.DebtEnds = st.Times.DebtDue.UTC(), st.Times.DebtEnds.UTC()
 	r.Unchanged, r.Failed, r.Reverted, r.Crashed = st.Tally.Unchanged, st.Tally.Failed, st.Tally.Reverted, st.Tally.Crashed
 	r.Lacks, r.Result, r.Revert, r.Coverage = view.Lacks(st.Tally.Lacks), view.ResultOf(st.Result), view.ResultOf(st.Revert), view.CoverageOf(st.Coverage)
