@@ -13,6 +13,7 @@ func (v *Inventory) CopyWithoutHosts() *Inventory {
 	c.ByID, c.Booting, c.ids, c.Pulses, c.news, c.fixes = nil, nil, nil, nil, News{}, nil
 	c.Revoked, c.Catalog, c.StandIns = maps.Clone(v.Revoked), maps.Clone(v.Catalog), maps.Clone(v.StandIns)
 	c.Metrics, c.ErrorBudgets, c.Words = maps.Clone(v.Metrics), maps.Clone(v.ErrorBudgets), maps.Clone(v.Words)
+	c.Resources = maps.Clone(v.Resources)
 	c.Replacements, c.BadElsewhere, c.Feeds = maps.Clone(v.Replacements), maps.Clone(v.BadElsewhere), maps.Clone(v.Feeds)
 	c.Departed, c.Loads = maps.Clone(v.Departed), maps.Clone(v.Loads)
 	u := &c.Updates
