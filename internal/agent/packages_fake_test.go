@@ -17,7 +17,10 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
 	"github.com/afloat-project/afloat/internal/agent/update"
 	"github.com/afloat-project/afloat/internal/base/polltest"
+	"github.com/afloat-project/afloat/internal/host/compare"
+	"github.com/afloat-project/afloat/internal/host/configtest"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
+	"github.com/afloat-project/afloat/internal/host/probe"
 	"github.com/afloat-project/afloat/internal/host/unit"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/restart"
@@ -53,11 +56,16 @@ type packageHost struct {
 	restarted bool // web.service was
 	exits     int  // its automatic restarts
 	listTakes time.Duration
-	errs      map[string]error // by effect
-	effects   []string
-	crashAt   int // the effect in the middle of which the agent hangs, from 1
-	hung      chan struct{}
-	release   chan struct{} // lets a hung effect finish
+	// misconfigured is the version of web whose configuration fails its test, and lost what the host lacks once web is updated.
+	misconfigured string
+	lost          []compare.Entry
+	crashes       probe.Crashes    // since web was restarted with a new version
+	rules         restart.Rules    // of the next order
+	errs          map[string]error // by effect
+	effects       []string
+	crashAt       int // the effect in the middle of which the agent hangs, from 1
+	hung          chan struct{}
+	release       chan struct{} // lets a hung effect finish
 }
 
 func newPackageHost(t *testing.T) *packageHost {
@@ -264,6 +272,41 @@ func (c packageChecks) Services(_ context.Context, rules restart.Rules, _ time.T
 	return all, nil
 }
 
+func (c packageChecks) TestConfigurations(_ context.Context, _ string, units []string) (failed []configtest.Failure, err error) {
+	c.p.with(func() {
+		if c.p.installed["web"] == c.p.misconfigured && slices.Contains(units, "web.service") {
+			failed = []configtest.Failure{{Unit: "web.service", Detail: "unknown directive"}}
+		}
+	})
+	return failed, nil
+}
+
+func (c packageChecks) Snapshot(context.Context) (all compare.Snapshot, err error) {
+	c.p.with(func() { all = slices.Clone(c.p.lost) })
+	return all, nil
+}
+
+// Missing keeps a lasting entry lost after an undo.
+func (c packageChecks) Missing(_ context.Context, _ string, before compare.Snapshot) (gone []compare.Entry, err error) {
+	c.p.with(func() {
+		for _, e := range c.p.lost {
+			if slices.Contains(before, e) && (c.p.running["web"] != "1" || e.Lasting() && c.p.restarted) {
+				gone = append(gone, e)
+			}
+		}
+	})
+	return gone, nil
+}
+
+func (c packageChecks) Crashes(context.Context, probe.CrashQuery) (all probe.Crashes, err error) {
+	c.p.with(func() {
+		if c.p.running["web"] != "1" {
+			all = c.p.crashes
+		}
+	})
+	return all, nil
+}
+
 func (c packageChecks) Pending(context.Context, string) (wire.Pending, error) {
 	return wire.Pending{}, nil
 }
@@ -291,6 +334,7 @@ func (p *packageHost) order(generation uint64, undo bool, then packages.Then, pk
 	p.allow("r1")
 	d := p.desired(generation, "")
 	d.Action, d.Packages, d.Nonce = wire.ActionPackages, packages.Order{Undo: undo, Set: set.Digest(), Then: then, Only: p.only}, fmt.Sprint("n", generation)
+	d.Restarts = p.rules
 	p.server.order(d)
 }
 

@@ -20,7 +20,10 @@ func (a *Agents) PackageFaults(i int) PackageFaults { return a.w.hosts[i].pkgs.f
 // SetPackageFaults replaces what is wrong with a host's package manager.
 func (a *Agents) SetPackageFaults(i int, f PackageFaults) {
 	p := a.w.hosts[i].pkgs
-	p.faults, p.expires = f, 0
+	if p.faults, p.expires = f, 0; p.exposed && !f.Latent {
+		p.exposed, a.w.hosts[i].m.sick = false, false
+		a.Wake(i)
+	}
 	a.Resend(i)
 }
 

@@ -195,6 +195,9 @@ func (h *host) perform(s *shard, a converge.Action, now time.Duration) {
 		m.acts = map[string]bool{}
 	}
 	m.acts[a.Nonce], m.probes, m.sent = true, 0, a.Does.EndsBoot()
+	if h.pkgs != nil && h.pkgs.faults.Latent {
+		h.pkgs.exposed = true
+	}
 	h.tell(s, now)
 	if begin := behaviorOf(a.Does).begin; begin != nil {
 		begin(h, s, a)

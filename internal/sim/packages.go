@@ -14,6 +14,8 @@ import (
 // PackageFaults is what is wrong with a host's package manager. The zero value is a working host.
 type PackageFaults struct {
 	DiskFull, InstallFails, UndoFails bool
+	// Latent is a fault that shows once an action has restarted the host's services, and that no undo repairs.
+	Latent bool
 	// ServiceDown fails the checks of policies. ChecksOff and ChecksUnknown are an agent that has them turned off, or is too old.
 	ServiceDown, ChecksOff, ChecksUnknown bool
 	// StaleSince is when the package lists were last refreshed, or zero while refreshing works.
@@ -37,6 +39,7 @@ type hostPackages struct {
 	faults     PackageFaults
 	installed  map[string]installation // packages without an entry have their base version
 	defects    []Defect                // of this host alone
+	exposed    bool                    // see PackageFaults.Latent
 	drawn      []string                // see drawDefect
 
 	offered      *packages.Set
@@ -183,8 +186,10 @@ func (p *hostPackages) culprit(now time.Duration) string {
 	return first
 }
 
-// broken reports whether a bad package makes the host fail its health checks.
-func (h *host) broken(now time.Duration) bool { return h.pkgs.culprit(now) != "" }
+// broken reports whether a bad package or a latent fault makes the host fail its health checks.
+func (h *host) broken(now time.Duration) bool {
+	return h.pkgs.culprit(now) != "" || h.pkgs != nil && h.pkgs.exposed
+}
 
 // observeUpdate adds the health of the host's packages. A defect that shows only later is a service
 // that dies, so its package is known. One that shows at once fails a check that names no package.

@@ -152,6 +152,8 @@ func (r *runner) flag(_ context.Context, l line) error {
 	switch flag := l.args[1]; {
 	case flag == "disk-full":
 		edit = func(f *sim.PackageFaults) { f.DiskFull = on }
+	case flag == "latent-fault":
+		edit = func(f *sim.PackageFaults) { f.Latent = on }
 	case flag == "install-fails":
 		edit = func(f *sim.PackageFaults) { f.InstallFails = on }
 	case flag == "undo-fails":
@@ -185,7 +187,7 @@ func (r *runner) flag(_ context.Context, l line) error {
 			}
 		}
 	default:
-		return fmt.Errorf("unknown flag %q; use disk-full, stale, lazy-lists, no-refresh, refresh-hangs, install-fails, undo-fails, service-down, checks-off, checks-unknown, firmware-only, no-watchdog or holds-NAME", flag)
+		return fmt.Errorf("unknown flag %q; use disk-full, stale, lazy-lists, no-refresh, refresh-hangs, install-fails, undo-fails, latent-fault, service-down, checks-off, checks-unknown, firmware-only, no-watchdog or holds-NAME", flag)
 	}
 	return r.changeFaults(l.args[0], edit)
 }

@@ -27,7 +27,8 @@ type searchWorld struct {
 	unbootable  bool  // the kernel new does not boot
 	needs       time.Duration
 	fault       Fault
-	ready       Ready // what a Prepare adds
+	ready       Ready             // what a Prepare adds
+	intercept   func(Action) bool // reports whether it has carried the action out
 	drains      int
 	generation  uint64
 }
@@ -102,6 +103,7 @@ func (w *searchWorld) broken() bool {
 
 func (w *searchWorld) apply(a Action) {
 	switch {
+	case w.intercept != nil && w.intercept(a):
 	case a.Kind == Prepare:
 		w.prepare(a)
 	case a.Kind == Leave:

@@ -289,7 +289,8 @@ func (h *Executor) worse(ctx context.Context, j *converge.Journal, s scope, prob
 	case update && h.hands.Packages != nil:
 		now.Failed = h.hands.Packages.WithoutTasks(ctx, now.Failed)
 	}
-	d.wrong, d.lasting = append(now.Since(*before), d.wrong...), d.lasting || now.Lost(*before)
+	expected := before.WithoutRetiredMounts()
+	d.wrong, d.lasting = append(now.Since(expected), d.wrong...), d.lasting || now.Lost(expected)
 	return d
 }
 

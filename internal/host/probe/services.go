@@ -81,7 +81,10 @@ func (h *Host) runningServices(ctx context.Context, fresh bool) (all []*running,
 	if err != nil {
 		return nil, err
 	}
-	maps.DeleteFunc(processes, func(name string, _ []systemd.Process) bool { return strings.HasPrefix(name, "afloat-") })
+	// A daemon that a package's script has started stays in the unit of that installation.
+	maps.DeleteFunc(processes, func(name string, _ []systemd.Process) bool {
+		return strings.HasPrefix(name, "afloat-") && !strings.HasPrefix(name, "afloat-packages-")
+	})
 	known, unknown := map[string]knownUnit{}, []string{}
 	for name := range processes {
 		invocation, _ := os.Readlink(filepath.Join(h.Root, invocations, "invocation:"+name)) // old versions of systemd have none

@@ -44,8 +44,10 @@ func OfThisHost(program string) *Host {
 type State struct {
 	Failed []string `json:"failed,omitempty"` // units
 	Mounts []string `json:"mounts,omitempty"` // those that the host's configuration names
-	Routes []string `json:"routes,omitempty"` // by default
-	Probes []Result `json:"probes,omitempty"`
+	// MountUnits are the unit files of those mounts that an administrator or a program has defined by one.
+	MountUnits map[string]string `json:"mount_units,omitempty"`
+	Routes     []string          `json:"routes,omitempty"` // by default
+	Probes     []Result          `json:"probes,omitempty"`
 }
 
 // onDemandMount matches the mounts that have a unit file, and still come and go: snaps and container images.
@@ -57,10 +59,13 @@ func (h *Host) State(ctx context.Context) (State, error) {
 	if err != nil {
 		return State{}, err
 	}
-	s := State{}
+	s := State{MountUnits: map[string]string{}}
 	for _, u := range mounts {
 		if u["ActiveState"] == "active" && u["Where"] != "" && u["FragmentPath"] != "" && u["Transient"] != "yes" && !onDemandMount().MatchString(u["Where"]) {
 			s.Mounts = append(s.Mounts, u["Where"])
+			if strings.HasPrefix(u["FragmentPath"], "/etc/systemd/system/") {
+				s.MountUnits[u["Where"]] = filepath.Join(h.Root, u["FragmentPath"])
+			}
 		}
 	}
 	if s.Failed, err = h.failed(ctx); err != nil {
@@ -105,6 +110,17 @@ func (s State) Since(before State) []string {
 		worse = append(worse, "the "+route+" is missing")
 	}
 	return append(worse, Broken(before.Probes, s.Probes)...)
+}
+
+// WithoutRetiredMounts returns the state without the mounts whose unit files have been deleted since,
+// as a program does when it replaces one revision of an image by the next.
+func (s State) WithoutRetiredMounts() State {
+	s.Mounts = slices.DeleteFunc(slices.Clone(s.Mounts), func(where string) bool {
+		file, known := s.MountUnits[where]
+		_, err := os.Stat(file)
+		return known && errors.Is(err, fs.ErrNotExist)
+	})
+	return s
 }
 
 // Lost reports whether a mount or a default route is gone.

@@ -1,0 +1,98 @@
+package compare
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// fakeUnits is a host on which this process is the one of shop.service. Its sockets are real.
+type fakeUnits struct {
+	Host
+	running, shown string
+}
+
+func newFakeUnits(t *testing.T) *fakeUnits {
+	t.Helper()
+	f := &fakeUnits{Host: Host{Root: t.TempDir()}, running: "shop.service", shown: "ActiveState=active\nUnitFileState=enabled"}
+	process := filepath.Join(f.Root, "proc/7")
+	for _, err := range []error{
+		os.MkdirAll(process, 0o755), os.WriteFile(filepath.Join(process, "cgroup"), []byte("0::/system.slice/shop.service\n"), 0o644),
+		os.Symlink("/proc/self/fd", filepath.Join(process, "fd")), os.Symlink("/proc/self/net", filepath.Join(f.Root, "proc/net")),
+	} {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	f.Ask = func(_ context.Context, _ string, args ...string) (string, error) {
+		if args[0] == "list-units" {
+			return f.running, nil
+		}
+		return "Id=shop.service\nLoadState=loaded\nMainPID=7\n" + f.shown, nil
+	}
+	return f
+}
+
+func (f *fakeUnits) lostAfter(t *testing.T, change func()) string {
+	t.Helper()
+	before, err := f.services(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	change()
+	lost, err := f.missingServices(t.Context(), before)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return strings.Trim(fmt.Sprint(lost), "[]")
+}
+
+func TestStoppedServices(t *testing.T) {
+	for shown, want := range map[string]string{
+		"ActiveState=inactive":                          "unit shop.service is no longer running",
+		"ActiveState=inactive\nTriggeredBy=shop.socket": "",
+		"ActiveState=inactive\nLoadState=not-found":     "",
+	} {
+		f := newFakeUnits(t)
+		if got := f.lostAfter(t, func() { f.running, f.shown = "", shown }); got != want {
+			t.Errorf("%q: got %q", shown, got)
+		}
+	}
+}
+
+func TestRealListeners(t *testing.T) {
+	if !inNamespace(t) {
+		return
+	}
+	shell(t, "ip link set lo up")
+	for _, c := range []struct{ before, after, want string }{
+		{":9000", "", "unit shop.service no longer listens on tcp:9000"},
+		{":9000", ":9001", "unit shop.service no longer listens on tcp:9000"},
+		{"0.0.0.0:9000", "127.0.0.1:9000", "unit shop.service no longer listens on tcp:9000"},
+		{":50051", "", "unit shop.service no longer listens on tcp:50051"},
+		{"127.0.0.1:9000", ":9000", ""},
+		{"127.0.0.1:9000", "[::1]:9000", ""},
+		{":0", ":0", ""},
+	} {
+		listen := func(address string) net.Listener {
+			l, err := net.Listen("tcp", address)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return l
+		}
+		l := listen(c.before)
+		got := newFakeUnits(t).lostAfter(t, func() {
+			if _ = l.Close(); c.after != "" {
+				l = listen(c.after)
+			}
+		})
+		if _ = l.Close(); got != c.want {
+			t.Errorf("from %s to %q: got %q", c.before, c.after, got)
+		}
+	}
+}
