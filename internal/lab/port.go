@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"syscall"
 )
 
 // Lab ports lie below the kernel's ephemeral range (32768 up), so no outgoing
@@ -34,7 +35,22 @@ func freePorts(n int) ([]int, error) {
 		if err != nil {
 			continue
 		}
-		held, ports = append(held, l), append(ports, port)
+		if held = append(held, l); reserve(port) {
+			ports = append(ports, port)
+		}
 	}
 	return ports, nil
+}
+
+// reserve keeps other labs from choosing a port until this process exits. Minutes
+// can pass before the port is bound, because an image may have to be built.
+func reserve(port int) bool {
+	fd, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_DGRAM|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return true // the port is probably still free
+	}
+	if err = syscall.Bind(fd, &syscall.SockaddrUnix{Name: fmt.Sprintf("@afloat-lab-port-%d", port)}); err != nil {
+		_ = syscall.Close(fd) // it was never used
+	}
+	return !errors.Is(err, syscall.EADDRINUSE)
 }

@@ -187,7 +187,7 @@ func (c *checker) admitted(id fleet.HostID, h *checked, m state.Move) {
 		return
 	case now.Sub(seen.Heard) > r.Policy.Timeouts.Silent:
 		c.w.fail("host %s is admitted though offline since %s", id, seen.Heard)
-	case seen.Report.Blind != "":
+	case seen.Report.Blind != "" && r.Policy.Target.Action != policy.Restart:
 		c.w.fail("host %s is admitted though it cannot detect crashes", id)
 	case seen.Report.Mode != fleet.ModeAct || seen.Report.Stopped:
 		c.w.fail("host %s is admitted although its administrator disabled actions", id)

@@ -73,7 +73,7 @@ const serviceAge = 15 * time.Second
 func (c damage) stoppedAtCanaries(f *fleet, d api.RolloutDetail) {
 	f.Helper()
 	reached := f.reached("app", newApp)
-	f.stackFigure("reached %d of %d hosts; the rollout is %s", len(reached), len(f.Hosts()), strings.TrimSpace(string(d.State)+" "+d.Code))
+	f.stackFigure("reached %d of %d hosts; the rollout is %s", len(reached), len(f.Hosts()), d.State)
 	if len(reached) == 0 || len(reached) > 2 {
 		f.Fatalf("the update reached %v, want one or two canaries:\n%s", reached, reasons(d))
 	}
@@ -284,7 +284,7 @@ while ($client = $server->accept) {
 // TestStackProcessorTime doubles the processor time of each request. The control is an update that does not.
 func TestStackProcessorTime(t *testing.T) {
 	const control, ratePerHost, warmUp, soak = "1.1", 5, 30 * time.Second, time.Minute
-	f := stackFleet(t, 3, smallImage)
+	f := stackFleetAlone(t, 3, smallImage)
 	a := f.newArchive()
 	a.install(f.app(oldApp, busyApp(2)))
 	f.everywhere("sed -i 's|location / .*|location / { proxy_pass http://127.0.0.1:9000; }|' /etc/nginx/sites-available/default\nsystemctl reload nginx")

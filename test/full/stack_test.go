@@ -31,6 +31,13 @@ func stackFleet(t *testing.T, hosts int, flags ...string) *fleet {
 	t.Helper()
 	onlyInASuite(t)
 	t.Parallel()
+	return stackFleetAlone(t, hosts, flags...)
+}
+
+// stackFleetAlone is stackFleet for a case that needs the processors for itself.
+func stackFleetAlone(t *testing.T, hosts int, flags ...string) *fleet {
+	t.Helper()
+	onlyInASuite(t)
 	timers := []string{"--agent-flag=--settle-for=2s", "--agent-flag=--verify-within=40s", "--agent-flag=--proven-after=30s"}
 	f := containers(t, hosts, slices.Concat(packagesFlags, timers, flags)...)
 	t.Cleanup(f.logAgentsOnFailure)

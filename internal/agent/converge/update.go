@@ -62,6 +62,8 @@ type Outdated struct {
 	// NoReboot is set if a reboot would stop an exempt service on a host without a drain.
 	NoReboot bool
 	Down     []string // when Retrying or after a power cut: services that went down since the update
+	// Spared are the exempt services that run. One that failed in an earlier trial is not restarted again.
+	Spared []string
 	// Misconfigured is for the StepRestart of an undo: the services that it has left running, because their configuration test fails.
 	Misconfigured []string
 }
@@ -100,6 +102,7 @@ func (u Update) changed(p *Plan, x Outdated, canReboot bool) Update {
 		}
 		u.Units = slices.Concat(u.Units, u.Search.Services)
 	}
+	u.Units = slices.DeleteFunc(u.Units, func(name string) bool { return slices.Contains(x.Spared, name) && !slices.Contains(x.Down, name) })
 	if u.Then != packages.ThenNothing {
 		u.Units = slices.Concat(u.Units, x.Restart)
 	}

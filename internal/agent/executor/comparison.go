@@ -177,8 +177,11 @@ type scope struct {
 // compareWith returns what the host has lost since the last action began. It may run beside Step, given a copy of the journal.
 func (h *Executor) compareWith(ctx context.Context, j *converge.Journal, s scope) (d damage) {
 	c, err := h.comparisonFor(j.OrderedAction)
+	if err != nil { // no undo would repair the file
+		h.log.Warn("the host is not compared", "err", err)
+	}
 	if c == nil {
-		return damage{wrong: failure(err)}
+		return damage{}
 	}
 	updateBooted := j.Update != nil && j.Update.Nonce == j.OrderedAction.Nonce && j.Update.Release != ""
 	d.rebooted = c.Boot != j.Boot || j.OrderedAction.Action.Boots() || updateBooted

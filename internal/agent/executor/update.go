@@ -325,6 +325,7 @@ func (h *Executor) outdated(ctx context.Context, j *converge.Journal, running st
 		outcome = outcome.Withheld()
 	}
 	x.Restart, x.Left, x.NoReboot = outcome.Restart, outcome.Left, h.withholdsReboot(u.Rules, services)
+	x.Spared = u.Rules.Protected(services)
 	x.Reboot = slices.ContainsFunc(x.Left, func(l restart.Left) bool { return l.Code == reason.RestartByReboot })
 	if !x.Reboot && !x.NoReboot && converge.MayReboot(u.Then) {
 		pending, _ := h.hands.checks.Pending(ctx, running) // one failing tool must not undo the update

@@ -11,7 +11,7 @@ var (
 	RestartUnsafe      = Wait.define("restart-unsafe", "A restart of the service can end sessions or stop other workloads, so afloat exempts it by default.", restartByName+" To change the default, list it in `restarts.always`.")
 	RestartByReboot    = Wait.define("restart-by-reboot", "Only a reboot renews the service safely, as with D-Bus.", "Reboot the host, for example with `target: {reboot: needed}`.")
 	RestartJob         = Wait.define("restart-job", "The unit is a running job, such as a backup, which afloat lets finish.", noAction)
-	RestartUserUnit    = Wait.define("restart-user-unit", "The service belongs to a user's own service manager.", "Run `systemctl --user restart UNIT` as that user, or reboot the host.")
+	RestartUserUnit    = Wait.define("restart-user-unit", "The service is a user's own service manager, or belongs to one.", "Run `systemctl --user restart` with the service's name as that user, or `systemctl --user daemon-reexec` for the manager itself. A reboot renews both.")
 	RestartRefused     = Wait.define("restart-refused", "The unit refuses manual restarts, or its unit file is gone.", "Reboot the host.")
 	RestartPropagates  = Wait.define("restart-propagates", "systemd would restart an exempt service together with this one.", restartByName)
 	RestartInterpreted = Wait.define("restart-interpreted", "A module of the service's language was updated, and afloat cannot tell whether the service has loaded it.", "List the service in `restarts.always`, or start a rollout with `target: {restart: needed}`.")

@@ -57,8 +57,9 @@ func obstaclesOf(s *state.State, v *inventory.Inventory, r *rollout.Rollout) []O
 		} else if len(o.Updates) == 0 || f.Code == reason.PackageNotNeeded {
 			continue
 		}
+		ofHost := len(o.Updates) == 0 || o.Code == reason.ConfigTestFailed // then the same code can have another cause on each host
 		at := slices.IndexFunc(out, func(other Obstacle) bool {
-			return other.Code == o.Code && slices.Equal(other.Updates, o.Updates) && (len(o.Updates) > 0 || other.Detail == o.Detail)
+			return other.Code == o.Code && slices.Equal(other.Updates, o.Updates) && (!ofHost || other.Detail == o.Detail)
 		})
 		if at < 0 {
 			at, out = len(out), append(out, o)

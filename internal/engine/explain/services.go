@@ -79,7 +79,8 @@ func Services(s *state.State, v *inventory.Inventory, p *policy.Policy, now time
 	for _, g := range serviceGroups(s, v, p, now) {
 		f.add(g)
 	}
-	return f.counts, append(f.warnings(), idlePatterns(v, p)...)
+	warnings := append(f.warnings(), idlePatterns(v, p)...)
+	return f.counts, warnings
 }
 
 // serviceGroups returns the hosts that would get an order. An offline host is judged by its last report.

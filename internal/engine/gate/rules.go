@@ -189,7 +189,7 @@ var StopRules = []StopRule{
 		Hold:    overStragglers,
 		Clear:   clearResume + " Other hosts then take their places."},
 	{Name: "no-crash-detection", Rule: RuleNoData,
-		Trigger: "Patched hosts report that they cannot detect crashes, for example because the agent cannot read the kernel log. This does not apply to package updates.",
+		Trigger: "Patched hosts report that they cannot detect crashes, for example because the agent cannot read the kernel log. This does not apply to package updates and restarts.",
 		Hold:    overStragglers,
 		Clear:   "The hold ends when crash detection works again. `afloat rollout resume` continues without it."},
 	{Name: "hosts-stuck", Rule: RuleStuck,

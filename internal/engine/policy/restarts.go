@@ -53,6 +53,10 @@ func meansRestarts(f syntax.Field) bool {
 // RestartsNeeded reports whether the target is "restart: needed".
 func (t Target) RestartsNeeded() bool { return t.Action == Restart && t.Name == wire.Needed }
 
+// WatchesKernel reports whether a host must be able to detect kernel crashes to take the target.
+// Health checks judge package updates and restarts.
+func (t Target) WatchesKernel() bool { return t.Action != Packages && t.Action != Restart }
+
 // readRestarts runs after readPackages, whose exclusions are part of the rules.
 func (p *Policy) readRestarts(d *document) error {
 	p.Restarts.Excluded = p.Packages.Exclude
@@ -77,7 +81,11 @@ func (p *Policy) readRestarts(d *document) error {
 	}
 	for _, t := range units {
 		if err := restart.CheckUnit(t.s); err != nil {
-			return t.malformed("unit %.80q: %v%s", t.s, err, cmp.Or(globHint(t.s), listHint(t.s)))
+			hint := listHint(t.s)
+			if strings.ContainsAny(t.s, `^$+\`) {
+				hint = cmp.Or(globHint(t.s), hint)
+			}
+			return t.malformed("unit %.80q: %v%s", t.s, err, hint)
 		}
 	}
 	for _, t := range r.Never {

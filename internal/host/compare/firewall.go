@@ -18,6 +18,8 @@ const firewallLimit = time.Minute
 var (
 	// passingName matches what fail2ban, container runtimes and the like add and remove as they go.
 	passingName = lazy.Regexp(`(?i)f2b|fail2ban|sshguard|crowdsec|\bcni|kube|\bcali|cilium|netavark|libvirt|\bveth|\bvnet|\btap[0-9]|io\.systemd|[0-9a-f]{12}`)
+	// dockerRule matches what Docker puts into the table raw for each container.
+	dockerRule = lazy.Regexp(`docker|\b127\.[0-9.]+`)
 	// family matches the digits that name an address family. Any other digit in a name is taken for an ID.
 	family = lazy.Regexp(`(?i)(ipv?|ufw|fw|v)[46]|nat64`)
 )
@@ -95,7 +97,10 @@ type chain struct {
 	drops, hasRules     bool
 }
 
-func (c *chain) add(rule string) { c.hasRules = c.hasRules || !passingName().MatchString(rule) }
+func (c *chain) add(rule string) {
+	ofContainer := c.table == "raw" && dockerRule().MatchString(rule)
+	c.hasRules = c.hasRules || !ofContainer && !passingName().MatchString(rule)
+}
 
 func (c *chain) entries() (all []Entry) {
 	if isPassing(c.table) || isPassing(c.name) {

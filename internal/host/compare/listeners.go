@@ -45,10 +45,16 @@ func (s sockets) serves(name string) bool {
 	return false
 }
 
-// dynamic reports whether a listener has a port that the kernel may have chosen.
-func (s sockets) dynamic(name string) bool {
-	port, err := strconv.ParseUint(name[strings.LastIndexByte(name, ':')+1:], 10, 16)
-	return err == nil && uint16(port) >= s.low && uint16(port) <= s.high
+// replaces reports whether a service may have opened one listener in place of another, because it
+// leaves the choice of the port to the kernel or to bindresvport(3), as RPC services do.
+func (s sockets) replaces(now, before string, isNew bool) bool {
+	within := func(low, high uint16) bool {
+		return !slices.ContainsFunc([]string{now, before}, func(name string) bool {
+			port, err := strconv.ParseUint(name[strings.LastIndexByte(name, ':')+1:], 10, 16)
+			return err != nil || uint16(port) < low || uint16(port) > high
+		})
+	}
+	return within(s.low, s.high) || isNew && within(512, 1023)
 }
 
 const (

@@ -1,6 +1,7 @@
 package compare
 
 import (
+	"encoding/binary"
 	"fmt"
 	"os"
 	"os/exec"
@@ -8,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/afloat-project/afloat/internal/host/boot"
 )
@@ -109,8 +112,21 @@ func TestRealNetwork(t *testing.T) {
 	}
 }
 
+func TestCachedPathMTUIsNoRoute(t *testing.T) {
+	for flags, want := range map[uint32]bool{0: true, unix.RTM_F_CLONED: false} {
+		head := binary.NativeEndian.AppendUint32([]byte{unix.AF_INET, 32, 0, 0, unix.RT_TABLE_MAIN, unix.RTPROT_UNSPEC, 0, unix.RTN_UNICAST}, flags)
+		if _, compared := routeOf(message{head: head}, links{}); compared != want {
+			t.Errorf("flags %#x: compared: %v", flags, compared)
+		}
+	}
+}
+
 func TestIptablesChains(t *testing.T) {
-	const saved = `*nat
+	const saved = `*raw
+:PREROUTING ACCEPT [0:0]
+-A PREROUTING -d 172.17.0.2/32 ! -i docker0 -j DROP
+COMMIT
+*nat
 :POSTROUTING ACCEPT [0:0]
 -A POSTROUTING -m comment --comment "CNI portfwd" -j CNI-HOSTPORT-MASQ
 COMMIT

@@ -3,6 +3,7 @@ package compare
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -17,7 +18,7 @@ import (
 // The positions of fields in struct rtmsg. struct fib_rule_hdr has its action in place of the type.
 const (
 	atFamily, atDestinationBits, atSourceBits = 0, 1, 2
-	atTable, atProtocol, atType               = 4, 5, 7
+	atTable, atProtocol, atType, atFlags      = 4, 5, 7, 8
 )
 
 // routing returns the routes and rules that somebody has configured. Those of the kernel, of DHCP
@@ -71,7 +72,8 @@ func (m message) table() string {
 // routeOf names a route by its destination and table. Its gateway and metric may change with a lease.
 func routeOf(m message, l links) (Entry, bool) {
 	to := m.prefix(unix.RTA_DST, m.head[atDestinationBits])
-	if !configured(m.head[atProtocol]) || to.Addr().IsMulticast() || to.Addr().Is6() && to.Addr().IsLinkLocalUnicast() {
+	cached := binary.NativeEndian.Uint32(m.head[atFlags:])&unix.RTM_F_CLONED != 0 // a path MTU or a redirect, which expires
+	if cached || !configured(m.head[atProtocol]) || to.Addr().IsMulticast() || to.Addr().Is6() && to.Addr().IsLinkLocalUnicast() {
 		return Entry{}, false
 	}
 	index := int(m.number(unix.RTA_OIF))

@@ -79,8 +79,10 @@ func (h *Host) missingServices(ctx context.Context, wanted []Entry) (lost []Entr
 	}
 	listeners, err := h.listeners(units)
 	return slices.DeleteFunc(lost, func(e Entry) bool {
-		if e.Kind == Listener { // a port that the kernel chose is another one after each start
-			return slices.ContainsFunc(listeners, func(l Entry) bool { return l.Unit == e.Unit && open.dynamic(l.Name) && open.dynamic(e.Name) })
+		if e.Kind == Listener {
+			return slices.ContainsFunc(listeners, func(l Entry) bool {
+				return l.Unit == e.Unit && open.replaces(l.Name, e.Name, !slices.Contains(wanted, l))
+			})
 		}
 		// An update may rename or remove a unit, or have it start on demand.
 		i := slices.IndexFunc(units, func(u unit.Details) bool { return u.Name == e.Name || slices.Contains(u.Names, e.Name) })

@@ -77,6 +77,7 @@ func TestRealListeners(t *testing.T) {
 		{"127.0.0.1:9000", ":9000", ""},
 		{"127.0.0.1:9000", "[::1]:9000", ""},
 		{":0", ":0", ""},
+		{"127.0.0.1:839", "127.0.0.1:972", ""},
 	} {
 		listen := func(address string) net.Listener {
 			l, err := net.Listen("tcp", address)

@@ -26,12 +26,13 @@ const (
 	// supervisorFault is what shells and servers log when a child dies of a fault. Each form starts at
 	// the beginning of the line, so that a client cannot have one logged with its request.
 	supervisorFault = `^(?:` +
-		`(?:[^ :]+: line [0-9]+: +[0-9]+ )?(?:Segmentation fault|Bus error|Illegal instruction|Aborted|Floating point exception)(?: \(core dumped\)| {2,}.*)?$|` +
+		signalNames + `(?: \(core dumped\))?$|[^ :]+: line [0-9]+: +[0-9]+ ` + signalNames + `|` +
 		`(?:[0-9/]+ [0-9:]+ )?\[alert\] [0-9#]+: [a-z ]+ process [0-9]+ exited on signal (?:4|6|7|8|11)\b|` +
-		`(?:\[[^]]*\] ){2,4}Worker (?:\(pid:[0-9]+\) was sent SIG(?:SEGV|ABRT|BUS|ILL|FPE)|with pid [0-9]+ was terminated due to signal (?:4|7|8|11)\b)|` +
+		`(?:\[[^]]*\] ){2,4}Worker (?:\(pid:[0-9]+\) was sent (?:SIG(?:SEGV|ABRT|BUS|ILL|FPE)|code 13[24569]\b)|with pid [0-9]+ was terminated due to signal (?:4|7|8|11)\b)|` +
 		`(?:\[[^]]*\] )?WARNING: \[pool [^]]*\] child [0-9]+ exited on signal (?:4|6|7|8|11) |` +
 		`(?:\[[^]]*\] ){2,3}AH0005[12]: child pid [0-9]+ exit signal |` +
 		`warning: process [^ ]+ pid [0-9]+ killed by signal (?:4|6|7|8|11)$)`
+	signalNames     = `(?:Segmentation fault|Bus error|Illegal instruction|Aborted|Floating point exception)`
 	crashQueryLimit = 20 * time.Second
 )
 

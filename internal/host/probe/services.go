@@ -85,37 +85,77 @@ func (h *Host) runningServices(ctx context.Context, fresh bool) (all []*running,
 	maps.DeleteFunc(processes, func(name string, _ []systemd.Process) bool {
 		return strings.HasPrefix(name, "afloat-") && !strings.HasPrefix(name, "afloat-packages-")
 	})
-	known, unknown := map[string]knownUnit{}, []string{}
-	for name := range processes {
-		invocation, _ := os.Readlink(filepath.Join(h.Root, invocations, "invocation:"+name)) // old versions of systemd have none
-		switch u := h.survey.units[name]; {
-		case systemd.OfUser(name), name == restart.Manager:
-		case fresh || invocation == "" || invocation != u.Invocation:
-			unknown = append(unknown, name)
-		default:
-			known[name] = u
-		}
-	}
-	details, err := systemd.Describe(ctx, h.Ask, unknown)
+	known, err := h.describeUnits(ctx, slices.Collect(maps.Keys(processes)), fresh)
 	if err != nil {
 		return nil, err
 	}
-	for _, d := range details {
-		known[d.Name] = knownUnit{d, time.Now().Add(-d.Age)}
+	for name, u := range known {
+		if processes[name] == nil && u.Active && !systemd.IsTarget(name) { // such as a one-shot that has set something up
+			all = append(all, &running{knownUnit: knownUnit{Details: systemd.Details{Name: name, Names: u.Names, PartOf: u.PartOf, Dependents: dependentsOf(known, name, nil)}}})
+		}
 	}
-	h.survey.units = known
 	files := fileCache{h, map[mapping]mappedFile{}}
 	for _, name := range slices.Sorted(maps.Keys(processes)) {
 		r := &running{knownUnit: known[name]}
 		if r.Name = name; !r.Active && r.Invocation != "" && !r.Job && r.MainPID == 0 {
 			continue // a stopped unit has left processes behind, and a restart would start it
 		}
+		r.Dependents = dependentsOf(known, name, nil)
 		if err := r.read(processes[name], &files); err != nil {
 			return nil, err
 		}
 		all = append(all, r)
 	}
+	slices.SortFunc(all, func(a, b *running) int { return strings.Compare(a.Name, b.Name) })
 	return all, nil
+}
+
+// describeUnits returns some units, and all that systemd would restart together with them.
+func (h *Host) describeUnits(ctx context.Context, names []string, fresh bool) (map[string]knownUnit, error) {
+	known, asked := map[string]knownUnit{}, map[string]bool{}
+	for len(names) > 0 {
+		var unknown []string
+		for _, name := range names {
+			invocation, _ := os.Readlink(filepath.Join(h.Root, invocations, "invocation:"+name)) // old versions of systemd have none
+			switch u := h.survey.units[name]; {
+			case asked[name], systemd.OfUser(name), name == restart.Manager:
+			case fresh || invocation == "" || invocation != u.Invocation:
+				unknown = append(unknown, name)
+			default:
+				known[name] = u
+			}
+			asked[name] = true
+		}
+		details, err := systemd.Describe(ctx, h.Ask, unknown)
+		if err != nil {
+			return nil, err
+		}
+		for _, d := range details {
+			known[d.Name] = knownUnit{d, time.Now().Add(-d.Age)}
+		}
+		names = nil
+		for _, u := range known {
+			if u.Active {
+				names = append(names, slices.DeleteFunc(slices.Clone(u.Dependents), func(name string) bool { return asked[name] })...)
+			}
+		}
+	}
+	h.survey.units = known
+	return known, nil
+}
+
+// dependentsOf returns the services that depend on a unit, directly or through targets. seen are the targets so far.
+func dependentsOf(known map[string]knownUnit, name string, seen []string) (services []string) {
+	for _, dependent := range known[name].Dependents {
+		switch {
+		case !systemd.IsTarget(dependent):
+			services = append(services, dependent)
+		case known[dependent].Active && !slices.Contains(seen, dependent):
+			services = append(services, dependentsOf(known, dependent, append(seen, dependent))...)
+		}
+	}
+	slices.Sort(services)
+	return slices.Compact(services)
 }
 
 // findOwners completes the cache of packages by file. full also covers the mapped files, and starts anew after a change of packages.

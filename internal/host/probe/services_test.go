@@ -8,10 +8,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/model/restart"
 )
@@ -39,6 +41,7 @@ func serviceHost(t *testing.T) *Host {
 		"14": {"/user.slice/user-1000.slice/user@1000.service/app.slice/bot.service", oldSSL},
 		"15": {"/user.slice/user-1000.slice/user@1000.service/app.slice/fresh.service", ""},
 		"16": {"/user.slice/user-0.slice/session-1.scope", oldSSL},
+		"18": {"/lxc.payload.web/system.slice/mail.service", oldSSL},
 		"17": {"/system.slice/docker-12.scope/system.slice/inner.service", oldSSL},
 	} {
 		write(t, filepath.Join(h.Root, "proc", pid, "cgroup"), "0::"+p.group+"\n", 0o644)
@@ -94,6 +97,26 @@ func TestWhyServicesAreStale(t *testing.T) {
 	}
 }
 
+func TestDependentsWithoutProcessesAreDescribed(t *testing.T) {
+	h := serviceHost(t)
+	others := h.Ask
+	shown := map[string]string{"nginx.service": "RequiredBy=web.target", "web.target": "ConsistsOf=exports.service", "exports.service": "Type=oneshot"}
+	h.Ask = func(ctx context.Context, name string, args ...string) (text string, err error) {
+		if name != "systemctl" {
+			return others(ctx, name, args...)
+		}
+		for _, unit := range args[3:] {
+			text += "Id=" + unit + "\nLoadState=loaded\nActiveState=active\n" + shown[unit] + "\n\n"
+		}
+		return text, nil
+	}
+	all, err := h.Services(t.Context(), restart.Rules{}, time.Time{})
+	left := restart.Rules{Never: []string{"exports"}}.Needed(all).Left
+	if !slices.Contains(left, restart.Left{Unit: "nginx.service", Code: reason.RestartPropagates}) || err != nil {
+		t.Errorf("got %v, %v", left, err)
+	}
+}
+
 func TestNeedrestartOverrides(t *testing.T) {
 	if _, err := os.Stat("/usr/bin/perl"); err != nil || testing.Short() {
 		t.Skip("needs perl")
@@ -127,6 +150,8 @@ func TestLinesThatTellOfACrash(t *testing.T) {
 		"[2026-12-30 11:45:28 +0000] [7] [WARNING] Worker with pid 9 was terminated due to signal 11":                 true,
 		"[30-Dec-2026 11:45:28] WARNING: [pool www] child 9 exited on signal 11 (SIGSEGV) after 2 seconds from start": true,
 		"2026/12/30 11:45:28 [alert] 7#7: worker process 9 exited on signal 9":                                        false,
+		"[2026-12-30 11:45:28 +0000] [7] [ERROR] Worker (pid:9) was sent code 139!":                                   true,
+		"run: line 3:   812 Floating point exceptionworker":                                                           true,
 		"Aborted connection 12 to db: 'shop'":                                                                         false,
 		`192.0.2.9 - - "GET / HTTP/1.1" 200 "Segmentation fault"`:                                                     false,
 	} {

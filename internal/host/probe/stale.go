@@ -4,11 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
+
+	systemd "github.com/afloat-project/afloat/internal/host/unit"
+	"github.com/afloat-project/afloat/internal/model/restart"
 )
 
 // Stale is a service that runs code which is no longer on the disk: an update has
@@ -24,33 +27,26 @@ func (s Stale) String() string {
 
 // Stale looks at the processes of all services.
 func (h *Host) Stale() ([]Stale, error) {
-	all, err := os.ReadDir(filepath.Join(h.Root, "proc"))
+	all, err := systemd.Processes(h.Root)
 	if err != nil {
 		return nil, fmt.Errorf("find services that need a restart: %w", err)
 	}
 	var found []Stale
-	for _, process := range all {
-		if _, err := strconv.Atoi(process.Name()); err != nil {
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if systemd.OfUser(name) || name == restart.Manager {
 			continue
 		}
-		dir := filepath.Join(h.Root, "proc", process.Name())
-		groups, err := os.ReadFile(filepath.Join(dir, "cgroup"))
-		if err != nil { // it has ended
-			continue
-		}
-		unit := service(string(groups))
-		if unit == "" || slices.ContainsFunc(found, func(s Stale) bool { return s.Unit == unit }) {
-			continue
-		}
-		maps, err := os.ReadFile(filepath.Join(dir, "maps"))
-		if errors.Is(err, fs.ErrPermission) {
-			return found, fmt.Errorf("find services that need a restart: %w", err)
-		}
-		if file := h.replaced(dir, string(maps)); file != "" {
-			found = append(found, Stale{unit, file})
+		for _, p := range all[name] {
+			mapped, err := os.ReadFile(filepath.Join(p.Dir, "maps"))
+			if errors.Is(err, fs.ErrPermission) {
+				return found, fmt.Errorf("find services that need a restart: %w", err)
+			}
+			if file := h.replaced(p.Dir, string(mapped)); file != "" {
+				found = append(found, Stale{name, file})
+				break
+			}
 		}
 	}
-	slices.SortFunc(found, func(a, b Stale) int { return strings.Compare(a.Unit, b.Unit) })
 	return found, nil
 }
 

@@ -18,7 +18,7 @@ type Details struct {
 	Name string
 	// Names are its aliases, and PartOf the services whose restart includes it.
 	Names, PartOf []string
-	// Dependents are the services that systemd restarts together with it.
+	// Dependents are the services and targets that systemd restarts together with it.
 	Dependents []string
 	// File is its unit file, and Program what ExecStart runs. Where is the mount point of a mount.
 	File, Program, Where string
@@ -60,12 +60,15 @@ func Describe(ctx context.Context, ask boot.Runner, names []string) (all []Detai
 	return all, nil
 }
 
+// IsTarget reports whether a unit is a target, which only passes restarts on.
+func IsTarget(name string) bool { return strings.HasSuffix(name, ".target") }
+
 func detailsOf(u map[string]string, now time.Duration) Details {
 	services := func(properties ...string) (names []string) {
 		for _, property := range properties {
 			for name := range strings.FieldsSeq(u[property]) {
 				// systemctl quotes a name that has a backslash.
-				if name = strings.ReplaceAll(strings.Trim(name, `"`), `\\`, `\`); strings.HasSuffix(name, ".service") && name != u["Id"] {
+				if name = strings.ReplaceAll(strings.Trim(name, `"`), `\\`, `\`); name != u["Id"] && (strings.HasSuffix(name, ".service") || property != "PartOf" && IsTarget(name)) {
 					names = append(names, name)
 				}
 			}

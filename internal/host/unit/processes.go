@@ -27,13 +27,13 @@ type Process struct {
 // clockTick is the unit of times in /proc, on every architecture that afloat runs on.
 const clockTick = 10 * time.Millisecond
 
-// Processes returns the processes of each service, oldest first. See OfCgroup for the names.
+// Processes returns the processes of each service, oldest first. See ofCgroup for the names.
 func Processes(root string) (map[string][]Process, error) {
 	entries, err := os.ReadDir(filepath.Join(root, "proc"))
 	if err != nil {
 		return nil, fmt.Errorf("list processes: %w", err)
 	}
-	all := map[string][]Process{}
+	all, top := map[string][]Process{}, topCgroup(root)
 	for _, entry := range entries {
 		pid, err := strconv.Atoi(entry.Name())
 		if err != nil {
@@ -41,7 +41,7 @@ func Processes(root string) (map[string][]Process, error) {
 		}
 		p := Process{PID: pid, Dir: filepath.Join(root, "proc", entry.Name())}
 		groups, _ := os.ReadFile(filepath.Join(p.Dir, "cgroup")) // it may have ended
-		name := OfCgroup(string(groups))
+		name := ofCgroup(cgroupOf(string(groups)), top)
 		if name == "" {
 			continue
 		}
@@ -65,33 +65,49 @@ func Processes(root string) (map[string][]Process, error) {
 // serviceName matches a valid name. A user can give any name to a cgroup of their own.
 var serviceName = lazy.Regexp(`^[A-Za-z0-9:_.@\\-]{1,200}\.service$`)
 
-// OfCgroup returns the unit of a process, given its /proc/PID/cgroup: a service, a user's service
-// as user@1000.service/app.service, or restart.Manager. It returns "" for sessions and containers.
-func OfCgroup(groups string) (name string) {
+// cgroupOf returns the path in systemd's hierarchy, given /proc/PID/cgroup.
+func cgroupOf(groups string) (path string) {
 	for line := range strings.Lines(groups) {
-		f := strings.SplitN(strings.TrimSpace(line), ":", 3)
-		if len(f) < 3 || f[1] != "" && f[1] != "name=systemd" {
-			continue
-		}
-		for part := range strings.SplitSeq(f[2], "/") {
-			isService := strings.HasSuffix(part, ".service") && serviceName().MatchString(part)
-			switch {
-			case part == restart.Manager:
-				return cmp.Or(name, part)
-			case strings.HasSuffix(part, ".scope"):
-				return ""
-			case !isService:
-			case name != "":
-				return name + "/" + part
-			case !strings.HasPrefix(part, "user@"):
-				return part
-			default:
-				name = part
-			}
+		switch f := strings.SplitN(strings.TrimSpace(line), ":", 3); {
+		case len(f) < 3:
+		case f[1] == "name=systemd":
+			return f[2]
+		case f[1] == "":
+			path = f[2]
 		}
 	}
-	return name
+	return path
 }
 
-// OfUser reports whether a name that OfCgroup returned is that of a user's service or manager.
+// topCgroup returns the cgroup that systemd manages. It is "" unless the host is a container without a cgroup namespace.
+func topCgroup(root string) string {
+	groups, _ := os.ReadFile(filepath.Join(root, "proc/1/cgroup")) // without it, the top is the root
+	if top, found := strings.CutSuffix(cgroupOf(string(groups)), "/"+restart.Manager); found {
+		return top
+	}
+	return ""
+}
+
+// ofCgroup returns the unit that has a cgroup: a service, a user's service as user@1000.service/app.service,
+// or restart.Manager. It returns "" for sessions and containers.
+func ofCgroup(path, top string) (user string) {
+	for part := range strings.SplitSeq(strings.TrimPrefix(path, top), "/") {
+		switch {
+		case part == "", strings.HasSuffix(part, ".slice"):
+		case part == restart.Manager:
+			return cmp.Or(user, part)
+		case !serviceName().MatchString(part):
+			return ""
+		case user != "":
+			return user + "/" + part
+		case !OfUser(part):
+			return part
+		default:
+			user = part
+		}
+	}
+	return user
+}
+
+// OfUser reports whether a name that Processes returned is that of a user's service or manager.
 func OfUser(name string) bool { return strings.HasPrefix(name, "user@") }

@@ -39,6 +39,7 @@ func TestForecast(t *testing.T) {
 		{"never by pattern", "libssl3", never("postgresql*"), Rules{}, fmt.Sprintf(withoutDatabase, reason.RestartNever)},
 		{"never by the unit that it is part of", "libssl3", never("postgresql"), Rules{}, fmt.Sprintf(withoutDatabase, reason.RestartNever)},
 		{"never by template", "libssl3", never("postgresql@.service"), Rules{}, fmt.Sprintf(withoutDatabase, reason.RestartNever)},
+		{"never by a pattern of templates", "libssl3", never("postgres*@"), Rules{}, fmt.Sprintf(withoutDatabase, reason.RestartNever)},
 		{"the host's never beats the policy", "libssl3", always("postgresql*"), never("postgresql*"), fmt.Sprintf(withoutDatabase, reason.RestartNeverHost)},
 		{"the policy's never beats the host", "libssl3", never("postgresql*"), always("postgresql*"), fmt.Sprintf(withoutDatabase, reason.RestartNever)},
 		{"its own package", "nginx-common", Rules{}, Rules{}, "{[nginx.service] []}"},

@@ -103,7 +103,7 @@ func (s *Service) Named(pattern string) bool {
 	named := func(name string) bool {
 		template, _, instance := strings.Cut(name, "@")
 		short := strings.TrimSuffix(pattern, ".service")
-		return matches(pattern, name) || matches(short+".service", name) || instance && short == template+"@"
+		return matches(pattern, name) || matches(short+".service", name) || instance && matches(short, template+"@")
 	}
 	return named(s.Unit) || slices.ContainsFunc(s.Aliases, named)
 }
