@@ -40,10 +40,10 @@ func TestStackBusyHosts(t *testing.T) {
 			soak = 45 * time.Second
 		}
 		f.rests(rollOut(fmt.Sprint("1.", round), harmless, soak), unalarmed)
-	}
-	// An undo or a search would have started the service more often.
-	if exact := f.hostsWhere(fmt.Sprintf(`[ "$(wc -l </run/app-starts)" = %d ]`, 1+rounds)); len(exact) != len(f.Hosts()) {
-		t.Fatalf("only %v restarted the service once for each update", exact)
+		// An undo or a search would have started the service more often.
+		if exact := f.hostsWhere(fmt.Sprintf(`[ "$(wc -l </run/app-starts)" = %d ]`, 1+round)); len(exact) != len(f.Hosts()) {
+			t.Fatalf("after %d updates, only %v restarted the service once for each", round, exact)
+		}
 	}
 	f.stackFigure("0 false alarms in %d updates, each with a restart; meanwhile: %s", rounds*len(f.Hosts()), f.busyCounts())
 
