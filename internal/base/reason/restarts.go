@@ -4,7 +4,7 @@ const restartByName = "Restart it at a time of your choice, for example with `ta
 
 // The codes of a service that runs old code, and that afloat does not restart by itself.
 var (
-	RestartNever       = Wait.define("restart-never", "The policy lists the service in `restarts.never`.", restartByName)
+	RestartNever       = Wait.define("restart-never", "A policy lists the service in `restarts.never`.", restartByName)
 	RestartNeverHost   = Wait.define("restart-never-host", "The host's `agent.yaml` lists the service in `restarts.never`.", "Restart it on the host, or reboot the host.")
 	RestartNeedrestart = Wait.define("restart-needrestart", "The host's needrestart configuration exempts the service.", restartByName+" To overrule needrestart, list it in `restarts.always` of the host's `agent.yaml`.")
 	RestartExcluded    = Wait.define("restart-excluded", "The service belongs to a package that the policy excludes.", restartByName)
@@ -19,4 +19,4 @@ var (
 )
 
 // ConfigTestFailed is the code of a host on which a restart would fail.
-var ConfigTestFailed = Wait.define("config-test-failed", "A service's configuration on disk fails its test, so afloat has not restarted it.", "Repair the configuration. afloat tries again by itself.")
+var ConfigTestFailed = Wait.define("config-test-failed", "A service's configuration on disk fails its test, so afloat has not restarted it.", "Repair the configuration. afloat tries again by itself, or at once after `afloat host release`.")

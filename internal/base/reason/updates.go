@@ -18,7 +18,7 @@ var (
 var (
 	PackageUnproven = Wait.define("package-unproven", "The policy in `packages.from` has not proven this version.", "Check that the other policy runs, and that its hosts have the package.")
 	UpdateOnTrial   = Wait.define("update-on-trial", "An update that the host needs has not passed the soak on its canary yet.", noAction)
-	HostSetAside    = Wait.define("host-set-aside", "The host failed before it changed anything, so the rollout went on without it.", "Repair the host. afloat tries again by itself.")
+	HostSetAside    = Wait.define("host-set-aside", "The host failed before it changed anything, so the rollout went on without it.", "Repair the host. afloat tries again by itself, or at once after `afloat host release`.")
 	UnhealthyBefore = Wait.define("unhealthy-before", "The host failed its health checks before the update.", "Repair the host. afloat tries again by itself.")
 	EmptyUpdateList = Wait.define("empty-update-list", "The host has no package lists, so its pending updates are unknown.", "Enable package updates on the host, or refresh its lists.")
 )

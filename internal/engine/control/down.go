@@ -1,9 +1,17 @@
 package control
 
 import (
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/state"
 )
+
+// recovered reports whether a host that was set aside as down is back in rotation. Its
+// failure must have held a rollout, so that it is not tried again before an operator has looked.
+func recovered(seen *inventory.HostStatus, h *state.Host) bool {
+	r := &seen.Report
+	return h.Aside.Code == reason.RuleHostDown && h.DownAt > 0 && h.DownAt+1 >= h.Generation && r.Boot != "" && r.Down.Symptom == "" && !r.Out
+}
 
 // ingestDown records that the host's last order has left it broken, and reports whether that is news.
 // It comes before the end of the order, which frees the host's place for the next one.

@@ -211,10 +211,12 @@ func (t *turn) undoEnded(r *rollout.Rollout, seen *inventory.HostStatus, h *stat
 	return true
 }
 
-// ingestAside ends the wait of a host that was set aside once it has other updates pending.
+// ingestAside ends the wait of a host that was set aside once it has other updates pending, or is no longer down.
 func (t *turn) ingestAside(seen *inventory.HostStatus, h *state.Host) bool {
-	digest := seen.Report.Updates.Digest
-	if h == nil || h.Aside == nil || h.Phase.Acting() || digest == "" || digest == h.Aside.List || seen.Restored {
+	if h == nil || h.Aside == nil || h.Phase.Acting() || seen.Restored {
+		return false
+	}
+	if digest := seen.Report.Updates.Digest; (digest == "" || digest == h.Aside.List) && !recovered(seen, h) {
 		return false
 	}
 	t.event(state.UpdateEvent{Kind: state.AsideCleared, Host: seen.ID})

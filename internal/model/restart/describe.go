@@ -50,7 +50,7 @@ func (o Outcome) String() string {
 func Why(code reason.Code) string {
 	switch code {
 	case reason.RestartNever:
-		return "the policy lists it in restarts.never"
+		return "a policy lists it in restarts.never"
 	case reason.RestartNeverHost:
 		return "the host lists it in restarts.never"
 	case reason.RestartNeedrestart:

@@ -142,11 +142,11 @@ func (r *report) alertOf(o *obstacle) api.Alert {
 	case needs.LeftOut:
 		a.Text = fmt.Sprintf("%s cannot be installed on %s: %s; %s", humanize.Count(n, "update"), hosts, updates, detail)
 	case needs.SetAside:
-		what := "rollouts have set aside "
+		what := "rollouts have set aside " + hosts
 		if o.down {
-			what = "an update has broken "
+			what = hosts + " went down during a change"
 		}
-		a.Text = strings.TrimSuffix(fmt.Sprintf("%s%s: %s; missing: %s", what, hosts, detail, updates), "; missing: ")
+		a.Text = strings.TrimSuffix(fmt.Sprintf("%s: %s; missing: %s", what, detail, updates), "; missing: ")
 	case needs.Skipped:
 		a.Text = strings.TrimSuffix(fmt.Sprintf("a package policy cannot update %s: %s; missing: %s", hosts, detail, updates), "; missing: ")
 	case needs.Suspended:
