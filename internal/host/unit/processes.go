@@ -33,7 +33,7 @@ func Processes(root string) (map[string][]Process, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list processes: %w", err)
 	}
-	all, top := map[string][]Process{}, topCgroup(root)
+	all, tops := map[string][]Process{}, topCgroups(root)
 	for _, entry := range entries {
 		pid, err := strconv.Atoi(entry.Name())
 		if err != nil {
@@ -41,7 +41,8 @@ func Processes(root string) (map[string][]Process, error) {
 		}
 		p := Process{PID: pid, Dir: filepath.Join(root, "proc", entry.Name())}
 		groups, _ := os.ReadFile(filepath.Join(p.Dir, "cgroup")) // it may have ended
-		name := ofCgroup(cgroupOf(string(groups)), top)
+		paths := cgroupsOf(string(groups))
+		name := cmp.Or(ofCgroup(paths[0], tops[0]), ofCgroup(paths[1], tops[1]))
 		if name == "" {
 			continue
 		}
@@ -65,27 +66,30 @@ func Processes(root string) (map[string][]Process, error) {
 // serviceName matches a valid name. A user can give any name to a cgroup of their own.
 var serviceName = lazy.Regexp(`^[A-Za-z0-9:_.@\\-]{1,200}\.service$`)
 
-// cgroupOf returns the path in systemd's hierarchy, given /proc/PID/cgroup.
-func cgroupOf(groups string) (path string) {
+// cgroupsOf returns the paths in /proc/PID/cgroup that may be systemd's, by hierarchy. A container
+// can have both hierarchies, though its systemd uses only one.
+func cgroupsOf(groups string) (paths [2]string) {
 	for line := range strings.Lines(groups) {
 		switch f := strings.SplitN(strings.TrimSpace(line), ":", 3); {
 		case len(f) < 3:
 		case f[1] == "name=systemd":
-			return f[2]
+			paths[0] = f[2]
 		case f[1] == "":
-			path = f[2]
+			paths[1] = f[2]
 		}
 	}
-	return path
+	return paths
 }
 
-// topCgroup returns the cgroup that systemd manages. It is "" unless the host is a container without a cgroup namespace.
-func topCgroup(root string) string {
+// topCgroups returns the cgroup that systemd manages, by hierarchy. It is "" unless the host is a container without a cgroup namespace.
+func topCgroups(root string) (tops [2]string) {
 	groups, _ := os.ReadFile(filepath.Join(root, "proc/1/cgroup")) // without it, the top is the root
-	if top, found := strings.CutSuffix(cgroupOf(string(groups)), "/"+restart.Manager); found {
-		return top
+	for i, path := range cgroupsOf(string(groups)) {
+		if top, found := strings.CutSuffix(path, "/"+restart.Manager); found {
+			tops[i] = top
+		}
 	}
-	return ""
+	return tops
 }
 
 // ofCgroup returns the unit that has a cgroup: a service, a user's service as user@1000.service/app.service,
