@@ -51,9 +51,10 @@ func (d Database) Owners(ctx context.Context, files []string) (map[string][]stri
 	slices.Sort(paths)
 	for some := range slices.Chunk(slices.Compact(paths), batch) {
 		// Both programs fail if any file has no package, so only the context tells that an answer is incomplete.
-		if d.Format == packages.RPM {
+		switch d.Format {
+		case packages.RPM:
 			d.askRPM(ctx, some, owners)
-		} else if d.Format == packages.Deb {
+		case packages.Deb:
 			d.askDpkg(ctx, some, owners)
 		}
 	}
