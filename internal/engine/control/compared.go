@@ -1,10 +1,7 @@
 package control
 
 import (
-	"slices"
-
 	"github.com/afloat-project/afloat/internal/engine/gate"
-	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -22,13 +19,10 @@ func (t *turn) closing(r *rollout.Rollout, wave int) rollout.WaveEvent {
 	return e
 }
 
-// comparesServices are the actions around which the agent compares the host's state.
-var comparesServices = []policy.Action{policy.Packages, policy.Restart, policy.Reboot, policy.Kernel}
-
 func (t *turn) compared(r *rollout.Rollout, wave int, facts gate.Facts) gate.Compared {
 	use := facts.Resources.Compared[wave]
 	c := gate.Compared{Resources: use.Changed, Unchanged: use.Unchanged, Metrics: len(facts.Metrics) > 0 && !r.Passes(gate.RuleMetrics)}
-	services := slices.Contains(comparesServices, r.Policy.Target.Action)
+	services := r.Policy.Target.RestartsServices()
 	for i := range t.Index.Hosts {
 		x := &t.Index.Hosts[i]
 		if place := x.Decided.In(r.ID); place.Wave != wave || !place.Phase.Exposed() {

@@ -81,7 +81,7 @@ func (e *Terms) Offer(h *inventory.HostStatus, now time.Time) (*Task, *Blocker) 
 	if b := OwnerBlocks(h); b != nil && (b.Kind != KindObserve || !e.Halted(h)) {
 		return nil, b
 	}
-	if b := blind(h); b != nil && e.Rollout.Policy.Target.WatchesKernel() {
+	if b := blind(h); b != nil && !e.Rollout.Policy.Target.Userspace() { // health checks judge updates and restarts
 		return nil, b
 	}
 	if b := Quarantined(e.s, h.ID); b != nil {

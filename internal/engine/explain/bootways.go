@@ -82,15 +82,7 @@ func BootGroups(s *state.State, v *inventory.Inventory, p *policy.Policy, now ti
 	}
 	terms, places := eligible.NewTerms(s, v, eligible.Draft(s, v, p, now), now), map[key]int{}
 	var unguarded []string
-	for _, id := range v.Hosts() {
-		h := v.Host(id)
-		if !p.Select.Matches(h.Labels) {
-			continue
-		}
-		task, b := terms.Offer(h, h.Heard)
-		if task == nil || b != nil && b.Kind == eligible.KindHas {
-			continue
-		}
+	for h, task := range plannedTasks(v, p, terms) {
 		k := key{PlannedBoot: terms.PlanBoot(h, task)}
 		if k.Way == "" {
 			continue

@@ -72,7 +72,7 @@ type serviceForecast struct {
 
 // Services forecasts what a rollout of a policy does to the services of its hosts, and returns the warnings about that.
 func Services(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time) (rollout.Services, []string) {
-	if !slices.Contains([]policy.Action{policy.Packages, policy.Restart, policy.Reboot, policy.Kernel}, p.Target.Action) {
+	if !p.Target.RestartsServices() {
 		return rollout.Services{}, nil
 	}
 	f := serviceForecast{policy: p}
@@ -83,18 +83,10 @@ func Services(s *state.State, v *inventory.Inventory, p *policy.Policy, now time
 	return f.counts, warnings
 }
 
-// serviceGroups returns the hosts that would get an order. An offline host is judged by its last report.
+// serviceGroups returns the hosts that would get an order.
 func serviceGroups(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time) (groups []*serviceGroup) {
 	terms, byCase := eligible.NewTerms(s, v, eligible.Draft(s, v, p, now), now), map[serviceCase]*serviceGroup{}
-	for _, id := range v.Hosts() {
-		h := v.Host(id)
-		if !p.Select.Matches(h.Labels) {
-			continue
-		}
-		task, b := terms.Offer(h, h.Heard)
-		if task == nil || b != nil && b.Kind == eligible.KindHas {
-			continue
-		}
+	for h, task := range plannedTasks(v, p, terms) {
 		c := serviceCase{services: h.Report.Services, set: task.Set()}
 		if c.set != nil {
 			c.list = v.Updates.List(h.Report.Updates.Digest)
@@ -106,7 +98,7 @@ func serviceGroups(s *state.State, v *inventory.Inventory, p *policy.Policy, now
 			g = &serviceGroup{serviceCase: c, running: h.Report.RunningServices()}
 			byCase[c], groups = g, append(groups, g)
 		}
-		g.hosts.add(hostSample{1, []string{v.Name(id)}})
+		g.hosts.add(hostSample{1, []string{v.Name(h.ID)}})
 	}
 	return groups
 }

@@ -212,7 +212,7 @@ func (m *Index) recheck(now time.Time) {
 // its crash evidence.
 func (m *Index) unseen(r *rollout.Rollout, i int32) bool {
 	x := &m.Hosts[i]
-	if !x.Blind || x.Decided == nil || x.Decided.Rollout != r.ID || len(r.Sets) > 0 || !r.Policy.Target.WatchesKernel() {
+	if !x.Blind || x.Decided == nil || x.Decided.Rollout != r.ID || len(r.Sets) > 0 || r.Policy.Target.Userspace() { // health checks judge updates and restarts
 		return false
 	}
 	phase := r.HostPhase(x.Decided.Phase, x.Decided.Wave)

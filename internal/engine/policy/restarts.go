@@ -53,9 +53,10 @@ func meansRestarts(f syntax.Field) bool {
 // RestartsNeeded reports whether the target is "restart: needed".
 func (t Target) RestartsNeeded() bool { return t.Action == Restart && t.Name == wire.Needed }
 
-// WatchesKernel reports whether a host must be able to detect kernel crashes to take the target.
-// Health checks judge package updates and restarts.
-func (t Target) WatchesKernel() bool { return t.Action != Packages && t.Action != Restart }
+// RestartsServices reports whether the target can restart services, so that the agent compares the host before and after.
+func (t Target) RestartsServices() bool {
+	return t.Userspace() || t.Action == Reboot || t.Action == Kernel
+}
 
 // readRestarts runs after readPackages, whose exclusions are part of the rules.
 func (p *Policy) readRestarts(d *document) error {

@@ -168,7 +168,7 @@ func leftOutLines(p *policy.Policy, h api.Host, r api.Remedy) (why string, code 
 		return "kept in observe mode by the server", reason.ObserveMode, false
 	case h.Report.Mode != api.ModeAct:
 		return "in observe mode", reason.ObserveMode, true
-	case h.Report.Blind != "" && p.Target.WatchesKernel():
+	case h.Report.Blind != "" && !p.Target.Userspace(): // health checks judge updates and restarts
 		return "cannot detect crashes", reason.CannotDetect, true
 	}
 	return r.Not, reason.Code(r.Code), r.Not != "" && !r.Offline
