@@ -3,7 +3,7 @@ package gate
 import "github.com/afloat-project/afloat/internal/engine/policy"
 
 // Care describes how the gate reacts to crashes in a rollout that is so small that one
-// crash exceeds the cap. It returns "" for larger rollouts, and for package updates and restarts. For package updates, it describes the health checks instead.
+// crash exceeds the cap. It returns "" for larger rollouts, and for package updates and restarts.
 func Care(p *policy.Policy, n int) string {
 	if n == 0 || p.Target.Userspace() || float64(n)*p.Gate.Crashes.Cap.Excess > 1 {
 		return ""
@@ -13,8 +13,6 @@ func Care(p *policy.Policy, n int) string {
 		reverts = "Pauses"
 	}
 	switch {
-	case p.Target.Action == policy.Packages:
-		return "A host undoes an update that fails its health checks."
 	case n > 1 && len(p.Waves) > 1 && p.Waves[0].Size == policy.Amount{N: 1}:
 		return "Holds on the first crash. " + reverts + " on the second, or if the canary crashes."
 	case n > 1:

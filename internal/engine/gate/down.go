@@ -13,10 +13,13 @@ func hostDown(_ policy.Gate, f Facts) *Finding {
 	if len(f.Down) == 0 {
 		return nil
 	}
-	var ids []fleet.HostID
-	for _, failure := range f.Down {
+	return &Finding{Level: LevelHold, Text: fmt.Sprintf("%s went down with the change: %s", Some(hostsOfFailures(f.Down), f.Name), f.Down[0].Reason),
+		Detail: "other hosts may have the same fault; check them before you resume"}
+}
+
+func hostsOfFailures(failures []Failure) (ids []fleet.HostID) {
+	for _, failure := range failures {
 		ids = append(ids, failure.Host)
 	}
-	return &Finding{Level: LevelHold, Text: fmt.Sprintf("%s went down with the change: %s", Some(ids, f.Name), f.Down[0].Reason),
-		Detail: "other hosts may have the same fault; check them before you resume"}
+	return ids
 }

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/engine/policy"
-	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
@@ -14,10 +13,7 @@ func unhealthy(_ policy.Gate, f Facts) *Finding {
 	if len(f.Unhealthy) == 0 {
 		return nil
 	}
-	var ids []fleet.HostID
-	for _, failure := range f.Unhealthy {
-		ids = append(ids, failure.Host)
-	}
+	ids := hostsOfFailures(f.Unhealthy)
 	symptom := f.Unhealthy[0].Reason
 	if _, rest, found := strings.Cut(symptom, packages.Unhealthy); found {
 		symptom = rest
