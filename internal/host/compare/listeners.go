@@ -2,13 +2,10 @@ package compare
 
 import (
 	"bufio"
-	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,6 +14,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/lazy"
+	"github.com/afloat-project/afloat/internal/host/procnet"
 	"github.com/afloat-project/afloat/internal/host/unit"
 )
 
@@ -92,7 +90,7 @@ func (s sockets) addInternet(protocol string, row []string) (more bool) {
 	if len(row) < 10 {
 		return true
 	}
-	at, ok := parseEndpoint(row[1])
+	at, ok := procnet.Endpoint(row[1])
 	switch {
 	case protocol == "tcp" && row[3] != tcpListen: // the kernel lists the listeners first, and a busy host has a million connections
 		return false
@@ -112,18 +110,6 @@ func (s sockets) addInternet(protocol string, row []string) (more bool) {
 	}
 	s.byInode[row[9]] = open
 	return true
-}
-
-// parseEndpoint reads an address as 32-bit words in the machine's byte order, a colon and a port.
-func parseEndpoint(text string) (netip.AddrPort, bool) {
-	words, number, _ := strings.Cut(text, ":")
-	raw, err := hex.DecodeString(words)
-	port, portErr := strconv.ParseUint(number, 16, 16)
-	for i := 0; i+4 <= len(raw); i += 4 {
-		binary.NativeEndian.PutUint32(raw[i:], binary.BigEndian.Uint32(raw[i:]))
-	}
-	addr, ok := netip.AddrFromSlice(raw)
-	return netip.AddrPortFrom(addr.Unmap(), uint16(port)), ok && err == nil && portErr == nil
 }
 
 // eachRow visits the rows of a table in /proc/net until visit returns false.

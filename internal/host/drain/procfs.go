@@ -2,8 +2,6 @@ package drain
 
 import (
 	"bufio"
-	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/host/procnet"
 )
 
 // What this host's /proc shows of old workers when there is no master CLI to ask.
@@ -145,7 +145,9 @@ func eachTCP(visit func(tcpSocket)) error {
 		lines := bufio.NewScanner(f)
 		for lines.Scan() {
 			if c := strings.Fields(lines.Text()); len(c) > 9 {
-				visit(tcpSocket{state: c[3], inode: c[9], local: endpoint(c[1]), remote: endpoint(c[2])})
+				local, _ := procnet.Endpoint(c[1]) // what cannot be read gives the zero address, which matches nothing
+				remote, _ := procnet.Endpoint(c[2])
+				visit(tcpSocket{state: c[3], inode: c[9], local: local, remote: remote})
 			}
 		}
 		if err := errors.Join(lines.Err(), f.Close()); err != nil {
@@ -153,16 +155,4 @@ func eachTCP(visit func(tcpSocket)) error {
 		}
 	}
 	return nil
-}
-
-// endpoint reads "0100007F:1F90": the address in 32-bit words of the CPU's byte order, and the port.
-func endpoint(text string) netip.AddrPort {
-	words, digits, _ := strings.Cut(text, ":")
-	raw, _ := hex.DecodeString(words) // what cannot be read gives the zero address, which matches nothing
-	for i := 0; i+4 <= len(raw); i += 4 {
-		binary.NativeEndian.PutUint32(raw[i:], binary.BigEndian.Uint32(raw[i:]))
-	}
-	addr, _ := netip.AddrFromSlice(raw)
-	port, _ := strconv.ParseUint(digits, 16, 16)
-	return netip.AddrPortFrom(addr.Unmap(), uint16(port))
 }
