@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/transient"
 )
@@ -88,21 +88,21 @@ func hookComplaint(status int, output string) string {
 
 var (
 	// inconclusive matches the errors that concern the way the test was started, and not the configuration.
-	inconclusive = regexp.MustCompile(`(?im)^(usage ?:|setpriv: |Missing privilege separation directory)`)
+	inconclusive = lazy.Regexp(`(?im)^(usage ?:|setpriv: |Missing privilege separation directory)`)
 	// stamp matches the time and the process ID at the start of a log line, which differ in each run.
-	stamp = regexp.MustCompile(`(?m)^\[?\d[\w/-]+ \d\d:\d\d:[\d.]+\]? (\w+ \[\d+\] )?| \d+#\d+:| \(\d+\) :`)
+	stamp = lazy.Regexp(`(?m)^\[?\d[\w/-]+ \d\d:\d\d:[\d.]+\]? (\w+ \[\d+\] )?| \d+#\d+:| \(\d+\) :`)
 	// harmless matches the warnings and notices that would hide the error.
-	harmless = regexp.MustCompile(`(?i)\[(\w+:)?warn(ing)?\]|\[notice\]| (warning|notice):|^AH00558|deprecated|^Action '|^The Apache error log|: loaded serial `)
+	harmless = lazy.Regexp(`(?i)\[(\w+:)?warn(ing)?\]|\[notice\]| (warning|notice):|^AH00558|deprecated|^Action '|^The Apache error log|: loaded serial `)
 )
 
 // programComplaint returns the first errors of a failed built-in test. A program that is missing or was
 // killed has not judged the configuration, and the shell reports both with a status above 125. sshd uses 255.
 func programComplaint(status int, output string) string {
 	noVerdict := status > 125 && status != 255
-	if status == 0 || noVerdict || inconclusive.MatchString(output) {
+	if status == 0 || noVerdict || inconclusive().MatchString(output) {
 		return ""
 	}
-	lines := slices.DeleteFunc(linesOf(stamp.ReplaceAllString(output, "")), harmless.MatchString)
+	lines := slices.DeleteFunc(linesOf(stamp().ReplaceAllString(output, "")), harmless().MatchString)
 	if len(lines) == 0 {
 		return hookComplaint(status, output)
 	}

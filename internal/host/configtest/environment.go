@@ -4,11 +4,11 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // directories are the properties for which systemd sets a variable, and their parents.
@@ -21,7 +21,7 @@ var directories = []struct{ property, variable, parent string }{
 }
 
 // hidden matches the paths that the agent's sandbox hides.
-var hidden = regexp.MustCompile(`^/(home|root|tmp|var/tmp|run/user)/`)
+var hidden = lazy.Regexp(`^/(home|root|tmp|var/tmp|run/user)/`)
 
 // environment returns the variables that a restart would get. Later ones override earlier ones.
 // It reports false if a file with variables cannot be read.
@@ -40,7 +40,7 @@ func (s service) environment() ([]string, bool) {
 		pattern, flag, _ := strings.Cut(line, " (ignore_errors=")
 		paths, err := filepath.Glob(s.path(pattern))
 		missing := len(paths) == 0 && flag != "yes)"
-		if err != nil || missing || hidden.MatchString(pattern) {
+		if err != nil || missing || hidden().MatchString(pattern) {
 			return nil, false
 		}
 		for _, path := range paths {
@@ -67,14 +67,14 @@ func lookup(env []string, name string) string {
 const quotedText = `"(?:[^"\\]|\\(?s:.))*"|'[^']*'`
 
 var (
-	word       = regexp.MustCompile(`(?:` + quotedText + `|\\.|\S)+`)
-	wordPart   = regexp.MustCompile(quotedText + `|\\(?s:.)`)
-	escape     = regexp.MustCompile(`\\(?s:.)`)
+	word       = lazy.Regexp(`(?:` + quotedText + `|\\.|\S)+`)
+	wordPart   = lazy.Regexp(quotedText + `|\\(?s:.)`)
+	escape     = lazy.Regexp(`\\(?s:.)`)
 	inQuotes   = strings.NewReplacer("\\\n", "", `\"`, `"`, `\\`, `\`, `\$`, `$`, "\\`", "`")
-	reference  = regexp.MustCompile(`\$\$|\$\{\w+\}`)
-	wholeWord  = regexp.MustCompile(`^\$\w+$`)
-	fileEntry  = regexp.MustCompile(`(?m)^[ \t]*(\w+)[ \t]*=[ \t]*((?:(?:` + quotedText + `)[ \t]*)*)((?:\\(?s:.)|.)*)`)
-	quotedPart = regexp.MustCompile(quotedText)
+	reference  = lazy.Regexp(`\$\$|\$\{\w+\}`)
+	wholeWord  = lazy.Regexp(`^\$\w+$`)
+	fileEntry  = lazy.Regexp(`(?m)^[ \t]*(\w+)[ \t]*=[ \t]*((?:(?:` + quotedText + `)[ \t]*)*)((?:\\(?s:.)|.)*)`)
+	quotedPart = lazy.Regexp(quotedText)
 )
 
 // unquote returns the text of a quoted string or of an escaped character.
@@ -90,20 +90,20 @@ func unquote(part string) string {
 
 // splitQuoted splits text into words, and removes their quotes.
 func splitQuoted(text string) (words []string) {
-	for _, w := range word.FindAllString(text, -1) {
-		words = append(words, wordPart.ReplaceAllStringFunc(w, unquote))
+	for _, w := range word().FindAllString(text, -1) {
+		words = append(words, wordPart().ReplaceAllStringFunc(w, unquote))
 	}
 	return words
 }
 
 // parseEnvironmentFile follows systemd.exec(5): nothing is expanded, and quotes count only at the start of a value.
 func parseEnvironmentFile(text string) (env []string) {
-	for _, match := range fileEntry.FindAllStringSubmatch(text, -1) {
+	for _, match := range fileEntry().FindAllStringSubmatch(text, -1) {
 		variable := match[1] + "="
-		for _, part := range quotedPart.FindAllString(match[2], -1) {
+		for _, part := range quotedPart().FindAllString(match[2], -1) {
 			variable += unquote(part)
 		}
-		env = append(env, variable+escape.ReplaceAllStringFunc(strings.TrimRight(match[3], " \t\r"), unquote))
+		env = append(env, variable+escape().ReplaceAllStringFunc(strings.TrimRight(match[3], " \t\r"), unquote))
 	}
 	return env
 }
@@ -111,11 +111,11 @@ func parseEnvironmentFile(text string) (env []string) {
 // expand replaces variables in a command line as systemd does: $NAME becomes any number of words, and ${NAME} is part of one.
 func expand(words, env []string) (args []string) {
 	for _, w := range words {
-		if wholeWord.MatchString(w) {
+		if wholeWord().MatchString(w) {
 			args = append(args, splitQuoted(lookup(env, w[1:]))...)
 			continue
 		}
-		args = append(args, reference.ReplaceAllStringFunc(w, func(ref string) string {
+		args = append(args, reference().ReplaceAllStringFunc(w, func(ref string) string {
 			if ref == "$$" {
 				return "$"
 			}

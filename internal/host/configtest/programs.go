@@ -3,12 +3,13 @@ package configtest
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
-var phpFPMName = regexp.MustCompile(`^php-fpm[\d.]*$`)
+var phpFPMName = lazy.Regexp(`^php-fpm[\d.]*$`)
 
 // testOf returns the function that builds a program's checks, or nil if it has none.
 func testOf(name string) func(start) []check {
@@ -30,7 +31,7 @@ func testOf(name string) func(start) []check {
 	case "unbound":
 		return unbound
 	}
-	if phpFPMName.MatchString(name) {
+	if phpFPMName().MatchString(name) {
 		return phpFPM
 	}
 	return nil
@@ -147,7 +148,7 @@ func postfix(c start) []check {
 const hbaQuery = `select 'invalid: line ' || line_number || ': ' || coalesce(error, 'invalid entry') from pg_hba_file_rules where type is null ` +
 	`union all select 'invalid: the file has no entries' where not exists (select from pg_hba_file_rules)`
 
-var hbaError = regexp.MustCompile(`(?m)^(?:invalid:|ERROR:  (?:58P01|F0000):) (.*)`)
+var hbaError = lazy.Regexp(`(?m)^(?:invalid:|ERROR:  (?:58P01|F0000):) (.*)`)
 
 // postgres has the server's program read its settings, which -C does without touching the data.
 // Only a running server can parse pg_hba.conf. The file passes if that server refuses the connection.
@@ -172,7 +173,7 @@ func postgres(c start) []check {
 		argv: []string{"env", "PGCONNECT_TIMEOUT=5", psql, "-XAtw", "--set=VERBOSITY=verbose",
 			"--host=" + lock[socketLine], "--port=" + lock[portLine], "--dbname=postgres", "--command=" + hbaQuery},
 		complaint: func(_ int, output string) string {
-			if match := hbaError.FindStringSubmatch(output); match != nil {
+			if match := hbaError().FindStringSubmatch(output); match != nil {
 				return match[1]
 			}
 			return ""

@@ -7,11 +7,11 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // service is a unit as systemd describes it.
@@ -111,12 +111,12 @@ func (s service) checks() []check {
 
 // socketMount matches the bind mounts that give a service's own chroot a device or one of systemd's
 // sockets. Debian's HAProxy has one for /dev/log.
-var socketMount = regexp.MustCompile(`^-?/(dev|run/systemd)/`)
+var socketMount = lazy.Regexp(`^-?/(dev|run/systemd)/`)
 
 func (s service) isolated() bool {
 	for _, property := range isolation {
 		for value := range strings.FieldsSeq(s.get(property)) {
-			if value != "no" && !socketMount.MatchString(value) {
+			if value != "no" && !socketMount().MatchString(value) {
 				return true
 			}
 		}
@@ -130,11 +130,11 @@ func (s service) nameOf(program string) string {
 	return filepath.Base(cmp.Or(target, program))
 }
 
-var execLine = regexp.MustCompile(`^\{ path=(.+?) ; argv\[\]=(.*) ; ignore_errors=.*$`)
+var execLine = lazy.Regexp(`^\{ path=(.+?) ; argv\[\]=(.*) ; ignore_errors=.*$`)
 
 // configured returns the unit's own command, if its program has a test.
 func (s service) configured() (start, bool) {
-	match := execLine.FindStringSubmatch(s.get("ExecStart"))
+	match := execLine().FindStringSubmatch(s.get("ExecStart"))
 	if match == nil || testOf(s.nameOf(match[1])) == nil {
 		return start{}, false
 	}
@@ -144,7 +144,7 @@ func (s service) configured() (start, bool) {
 }
 
 // title matches the process titles of nginx and sshd, which contain their command lines.
-var title = regexp.MustCompile(`^(?:nginx: master process (.*)|sshd: (.*) \[listener\].*)$`)
+var title = lazy.Regexp(`^(?:nginx: master process (.*)|sshd: (.*) \[listener\].*)$`)
 
 // running returns the command of the main process, if its program has a test.
 func (s service) running() (start, bool) {
@@ -156,17 +156,17 @@ func (s service) running() (start, bool) {
 	}
 	c := start{service: s, program: program, wrapped: true}
 	argv := strings.Split(strings.TrimRight(read(s.process("cmdline")), "\x00"), "\x00")
-	if match := title.FindStringSubmatch(argv[0]); match != nil {
+	if match := title().FindStringSubmatch(argv[0]); match != nil {
 		argv = strings.Split(strings.TrimSpace(match[1]+match[2]), " ")
 	} else { // a title would have overwritten the environment
-		c.env = slices.DeleteFunc(strings.Split(read(s.process("environ")), "\x00"), inherited.MatchString)
+		c.env = slices.DeleteFunc(strings.Split(read(s.process("environ")), "\x00"), inherited().MatchString)
 	}
 	c.args = argv[1:]
 	return c, argv[0] != "" && !strings.Contains(argv[0], ": ")
 }
 
 // inherited matches the variables that belong to one run of a service.
-var inherited = regexp.MustCompile(`^(NOTIFY_SOCKET|LISTEN_\w+|WATCHDOG_\w+|JOURNAL_STREAM|HAPROXY_(MWORKER\w*|PROCESSES|STARTUPLOGS_FD))=`)
+var inherited = lazy.Regexp(`^(NOTIFY_SOCKET|LISTEN_\w+|WATCHDOG_\w+|JOURNAL_STREAM|HAPROXY_(MWORKER\w*|PROCESSES|STARTUPLOGS_FD))=`)
 
 // sharesRoot reports whether the main process has the host's root directory and network.
 func (s service) sharesRoot() bool {
@@ -181,8 +181,8 @@ func (s service) sharesRoot() bool {
 }
 
 var (
-	privileged  = regexp.MustCompile(` ; flags=[^;]*(privileged|no-setuid)`)
-	credentials = regexp.MustCompile(`(?m)^Uid:\t(\d+).*\nGid:\t(\d+)(?s:.*)\nGroups:(.*)`)
+	privileged  = lazy.Regexp(` ; flags=[^;]*(privileged|no-setuid)`)
+	credentials = lazy.Regexp(`(?m)^Uid:\t(\d+).*\nGid:\t(\d+)(?s:.*)\nGroups:(.*)`)
 )
 
 // switchUser returns the command that runs a test as the user who starts the program. Files that the
@@ -192,12 +192,12 @@ func (c start) switchUser() ([]string, bool) {
 	// These never change their user. A script may have done so before it started them.
 	keepsUser := strings.HasPrefix(name, "nginx") || name == "postgres"
 	fromProcess := c.wrapped && keepsUser
-	asRoot := c.get("User") == "" || privileged.MatchString(c.get("ExecStartEx"))
+	asRoot := c.get("User") == "" || privileged().MatchString(c.get("ExecStartEx"))
 	if asRoot && !fromProcess {
 		return nil, true
 	}
 	uid, gid, groups := c.account()
-	if match := credentials.FindStringSubmatch(read(c.process("status"))); match != nil && (fromProcess || uid == "") {
+	if match := credentials().FindStringSubmatch(read(c.process("status"))); match != nil && (fromProcess || uid == "") {
 		uid, gid, groups = match[1], match[2], strings.Fields(match[3])
 	}
 	if uid == "" || uid == "0" {
