@@ -154,8 +154,8 @@ var StopRules = []StopRule{
 		Hold:    "The first message.",
 		Clear:   fmt.Sprintf("The hold ends after %s. %s", policy.Span(KernelFaultHold), clearConsole)},
 	{Name: "host-down", Rule: RuleDown, judge: plain(hostDown),
-		Trigger: "A host was healthy before the change and [is broken afterwards](services.md#a-host-that-stays-broken), and undoing the change is impossible or did not help. It applies to every kind of change, whoever's mistake that exposed.",
-		Hold:    "The first host, whatever `waves.failures` allows.",
+		Trigger: "A host was healthy before the change and [is broken afterwards](services.md#a-host-that-stays-broken), and undoing the change is impossible or did not help. It applies to every kind of change, even if the fault is the host's own.",
+		Hold:    "The first host, regardless of `waves.failures`.",
 		Clear:   "Repair the host, which then returns to rotation by itself. Check the other hosts for the same fault, and run `afloat rollout resume`."},
 	{Name: "update-unhealthy", Rule: RuleUnhealthy, judge: plain(unhealthy),
 		Trigger: "A host failed a health check during or after a package update, or with a live patch from a feed: a probe, a failed unit, a core dump, or a kernel that did not boot. " +
