@@ -314,35 +314,25 @@ func (g *graph) unnamed(s *Section, pos, start, end uint64) *node {
 // absorbBranches gives a function of a shared section relocations for its
 // branches to other functions there, which the assembler has resolved.
 func (g *graph) absorbBranches(n *node) {
-	specialStatic := false
-	var added []ref
-	for at := uint64(0); at < n.size; {
-		insn, err := decode(n.data[at:])
-		if err != nil {
-			n.broken = fmt.Sprintf("unknown instruction at %#x", at)
-			return
-		}
-		field := at + uint64(insn.imm)
-		at += uint64(insn.size)
-		if !insn.branch() || g.relocated(n, field) {
-			continue
-		}
-		to := int64(n.off+at) + displacement(n.data[field:], insn.immSize)
-		if to >= int64(n.off) && to < int64(n.end()) {
-			continue
-		}
-		target := g.branchTarget(n.section, to)
-		if target == nil || insn.immSize != 4 {
-			n.broken = "it jumps into adjacent code in " + n.section.Name
-			return
-		}
-		if !specialStatic {
-			n.data, specialStatic = bytes.Clone(n.data), true
-		}
-		clear(n.data[field : field+4])
-		added = append(added, ref{off: field, kind: elf.R_X86_64_PLT32, addend: to - int64(target.off) - 4, node: target})
+	branches, err := n.section.ResolvedBranches(n.off, n.size)
+	if err != nil {
+		n.broken = err.Error()
 	}
-	n.refs = append(n.refs, added...)
+	if len(branches) == 0 {
+		return
+	}
+	n.data = bytes.Clone(n.data)
+	for _, r := range branches {
+		field, width := r.Offset-n.off, Width(r.Type)
+		target := g.branchTarget(n.section, r.Addend+int64(width))
+		if target == nil || width != 4 { // a short jump can be compared, but cannot reach its target from the live patch
+			n.broken = "it jumps into adjacent code in " + n.section.Name
+		}
+		if target != nil {
+			clear(n.data[field : field+width])
+			n.refs = append(n.refs, ref{off: field, kind: r.Type, addend: r.Addend - int64(target.off), node: target})
+		}
+	}
 	slices.SortStableFunc(n.refs, func(a, b ref) int { return cmp.Compare(a.off, b.off) })
 }
 
@@ -351,11 +341,6 @@ func (g *graph) branchTarget(s *Section, to int64) *node {
 		return nil
 	}
 	return g.at(s, uint64(to))
-}
-
-func (g *graph) relocated(n *node, field uint64) bool {
-	_, found := slices.BinarySearchFunc(n.section.Relocs, n.off+field, func(r Reloc, off uint64) int { return cmp.Compare(r.Offset, off) })
-	return found
 }
 
 func displacement(b []byte, size int) int64 {

@@ -157,6 +157,9 @@ func (k *inclusion) fixups(from *node, refs []ref, direct bool) []SymbolReloc {
 	out := make([]SymbolReloc, 0, len(refs))
 	known := from.runningRefs()
 	for _, r := range refs {
+		if from.broken != "" && r.kind == elf.R_X86_64_PC8 {
+			continue // include has refused the function for this short jump
+		}
 		target, err := k.target(from, r, direct)
 		if err != nil {
 			k.c.refuse(*err)
@@ -263,8 +266,13 @@ func isBranch(from *node, r ref) bool {
 	if !PCRelative(r.kind) || from.kind != kindCode && from.kind != kindSupport || r.off == 0 {
 		return false
 	}
-	before := from.data[r.off-1]
-	return before == 0xe8 || before == 0xe9 || before&0xf0 == 0x80 && r.off > 1 && from.data[r.off-2] == 0x0f
+	return r.kind == elf.R_X86_64_PC8 || branchOperand(from.data, r.off)
+}
+
+// branchOperand reports whether the opcode of a call or a near jump precedes an offset, which must not be 0.
+func branchOperand(code []byte, off uint64) bool {
+	before := code[off-1]
+	return before == 0xe8 || before == 0xe9 || before&0xf0 == 0x80 && off > 1 && code[off-2] == 0x0f
 }
 
 // datum resolves a reference to a variable or constant.

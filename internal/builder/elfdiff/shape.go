@@ -71,6 +71,7 @@ func (p part) holds(q part) bool {
 // change is how a type differs from what it was.
 type change struct {
 	why    string
+	hint   string // "" for the usual hint of the declaration's kind
 	member string // that it is about, as the new type has it
 	// harmless: only enumerators are new, or it is a function whose callers the
 	// build compares as well.
@@ -113,14 +114,16 @@ func (s *shape) firstMoved(o *shape) change {
 	for _, p := range s.parts {
 		q := o.part(p.name)
 		switch {
-		case q == nil:
+		case q == nil && s.enum:
 			return change{why: p.name + " is removed"}
+		case q == nil:
+			return change{why: p.name + " is removed", hint: removedHint}
 		case s.enum && p.at != q.at:
 			return change{why: fmt.Sprintf("the value of %s changes from %s to %s", p.name, p.at, q.at), member: p.name}
 		case p.at != q.at:
-			return change{why: fmt.Sprintf("member %s moves from offset %s to %s", p.name, p.at, q.at), member: p.name}
+			return change{why: fmt.Sprintf("member %s moves from offset %s to %s", p.name, p.at, q.at), member: p.name, hint: layoutHint}
 		case p.kind != q.kind:
-			return change{why: fmt.Sprintf("the type of member %s changes from %s to %s", p.name, p.kind, q.kind), member: p.name}
+			return change{why: fmt.Sprintf("the type of member %s changes from %s to %s", p.name, p.kind, q.kind), member: p.name, hint: layoutHint}
 		}
 	}
 	return change{}
@@ -169,7 +172,7 @@ func (s *shape) addMembers(t *dwarf.StructType, prefix string, base int64, depth
 		case inner == nil || depth > maxDepth:
 			p := part{name: name, at: fmt.Sprint(at), kind: spell(f.Type, depth), bytes: f.Type.Size()}
 			if f.BitSize != 0 {
-				p.at += fmt.Sprintf(".%d+%d", f.BitOffset+f.DataBitOffset, f.BitSize)
+				p.at = bitPosition(at, f)
 			}
 			s.parts = append(s.parts, p)
 			continue
@@ -182,6 +185,18 @@ func (s *shape) addMembers(t *dwarf.StructType, prefix string, base int64, depth
 		}
 		s.addMembers(inner, name, at, depth+1)
 	}
+}
+
+// bitPosition describes a bit field by its first byte and its bits from there: "84 (bit 0)".
+func bitPosition(offset int64, f *dwarf.StructField) string {
+	bit := 8*offset + f.DataBitOffset
+	if f.ByteSize != 0 && f.DataBitOffset == 0 { // older DWARF counts from the storage unit's most significant bit
+		bit += 8*f.ByteSize - f.BitOffset - f.BitSize
+	}
+	if f.BitSize == 1 {
+		return fmt.Sprintf("%d (bit %d)", bit/8, bit%8)
+	}
+	return fmt.Sprintf("%d (bits %d-%d)", bit/8, bit%8, bit%8+f.BitSize-1)
 }
 
 // unnamedInside returns the structure without a name that a member is, or is an array of.

@@ -14,6 +14,8 @@ const ClassType Class = "type"
 // What an author can do instead of changing a type.
 const (
 	typeHint     = "keep the struct layout unchanged, and put new members in a shadow variable (AFLOAT_SHADOW)"
+	removedHint  = "keep the member in the struct, and keep its value up to date: the old code reads it again after a revert"
+	layoutHint   = "keep the order, types and widths of the members; put a value that no longer fits in a shadow variable (AFLOAT_SHADOW)"
 	functionHint = "keep the signature unchanged, and call a new function with a different name"
 	valueHint    = "keep the existing values, and add new constants at the end"
 	variableHint = "keep the variable's type, and put the new data in a new variable with a different name"
@@ -70,7 +72,7 @@ func compareDeclarations(was, is *declarations) (refusals []Refusal, notes []str
 			notes = append(notes, name+": "+c.why)
 			continue
 		}
-		r := Refusal{Class: ClassType, Symbol: name, Source: b.source, Why: c.why, Hint: hintFor(name)}
+		r := Refusal{Class: ClassType, Symbol: name, Source: b.source, Why: c.why, Hint: cmp.Or(c.hint, hintFor(name))}
 		if renamed[name] != "" {
 			r.Why = "the type replaces " + renamed[name] + ", but " + c.why
 		}

@@ -63,8 +63,8 @@ func TestCompareTypes(t *testing.T) {
 		{"new field in front", "{ int a;", "{ int n; int a;", "struct shared", "member n is added at offset 0; member a moves from offset 0 to 4", ""},
 		{"new field in a hole", "char tail;", "char tail; short hole;", "struct shared", "member hole is added", ""},
 		{"new field in an unnamed union", "char c; };", "char c; long n; };", "struct shared", "member n is added at offset 16", ""},
-		{"field gone", "other:2", "unused:2", "struct shared", "member unused is added at offset 0.33+2; other is removed", ""},
-		{"wider bit field", "other:2", "other:3", "struct shared", "other moves from offset 0.33+2 to 0.33+3", ""},
+		{"field gone", "other:2", "unused:2", "struct shared", "member unused is added at offset 4 (bits 1-2); other is removed", ""},
+		{"wider bit field", "other:2", "other:3", "struct shared", "other moves from offset 4 (bits 1-2) to 4 (bits 1-3)", ""},
 		{"another type", "int a;", "unsigned a;", "struct shared", "the type of member a changes from int to unsigned int", ""},
 		{"in an unnamed union", "char c;", "short c;", "struct shared", "the type of member c changes from char to short int", ""},
 		{"behind a typedef", "int only;", "long only;", "typedef plain_t", "the type of member only changes from int to long int", ""},
@@ -151,5 +151,24 @@ func TestCompareTypesWithoutDebugInformation(t *testing.T) {
 	o := read(t, compileWith(t, "gcc", typesBefore, "-O2"))
 	if _, _, err := CompareTypes(o, o); !errors.Is(err, ErrNoDebug) {
 		t.Errorf("error %v, want %v", err, ErrNoDebug)
+	}
+}
+
+func TestMemberHints(t *testing.T) {
+	object := func(members, version string) *Object {
+		return read(t, compileWith(t, "gcc", "struct s { long a; "+members+" } v;", version))
+	}
+	for _, version := range []string{"-gdwarf-4", "-gdwarf-5"} {
+		before := object("_Bool b, c;", version)
+		for _, tt := range []struct{ members, why, hint string }{
+			{"_Bool c;", "b is removed", removedHint},
+			{"unsigned b:1, c:1;", "member b moves from offset 8 to 8 (bit 0)", layoutHint},
+			{"_Bool b, c, d;", "member d is added at offset 10", typeHint},
+		} {
+			got, _, err := CompareTypes(before, object(tt.members, version))
+			if err != nil || len(got) != 1 || got[0].Why != tt.why || got[0].Hint != tt.hint {
+				t.Errorf("%s %s: %#v, %v", version, tt.members, got, err)
+			}
+		}
 	}
 }

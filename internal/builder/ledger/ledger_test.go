@@ -101,3 +101,27 @@ func TestAccountNames(t *testing.T) {
 		t.Errorf("%v", got)
 	}
 }
+
+// The assembler resolves branches inside one section, so their bytes depend on the functions in between.
+func TestAccountSharedSection(t *testing.T) {
+	const shared = `#define sched __attribute__((noipa, no_reorder, section(".sched.text")))
+		static sched int one(int a) { return a + 1; }
+		static sched int two(int a) { return a + 2; }
+		sched void grows(void) { asm(".skip 1, 0x90"); }
+		sched int jumps(int a) { return two(a); }
+		sched int calls(int a) { return one(a) * 3; }
+		int both(int a) { return one(a) + two(a); }`
+	for _, tt := range []struct{ name, old, new, forget, want string }{
+		{"a neighbour grows", ".skip 1,", ".skip 30,", "", "replaced function grows"},
+		{"another target", "one(a) * 3", "two(a) * 3", "", "replaced function calls"},
+		{"the builder loses another target", "one(a) * 3", "two(a) * 3", "calls", "lost function calls"},
+		{"another target of a short jump", "return two(a)", "return one(a)", "", "refused function jumps"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			got := accounted(t, shared, strings.Replace(shared, tt.old, tt.new, 1), strings.Fields(tt.forget)...)
+			if d := cmp.Diff([]string{tt.want}, got); d != "" {
+				t.Error(d)
+			}
+		})
+	}
+}

@@ -91,14 +91,19 @@ func describe(o *elfdiff.Object, s *elfdiff.Section, sym *elfdiff.Symbol, specia
 func content(s *elfdiff.Section, from, size uint64) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d ", size)
+	relocs, _ := s.ResolvedBranches(from, size) // code that cannot be decoded is compared by its bytes
 	if s.Data != nil && s.Name != "__dyndbg" { // which holds line numbers
-		b.Write(bytes.TrimRight(s.Data[from:from+size], "\x00"))
+		b.Write(bytes.TrimRight(blank(s.Data[from:from+size], relocs, from), "\x00"))
 	}
 	first, _ := slices.BinarySearchFunc(s.Relocs, from, func(r elfdiff.Reloc, at uint64) int { return cmp.Compare(r.Offset, at) })
 	for _, r := range s.Relocs[first:] {
 		if r.Offset >= from+size {
 			break
 		}
+		relocs = append(relocs, r)
+	}
+	slices.SortStableFunc(relocs, func(x, y elfdiff.Reloc) int { return cmp.Compare(x.Offset, y.Offset) })
+	for _, r := range relocs {
 		fmt.Fprintf(&b, "\n%d %d %s", r.Offset-from, r.Type, target(r, s.Code()))
 	}
 	return b.String()
@@ -114,7 +119,7 @@ func target(r elfdiff.Reloc, fromCode bool) string {
 	at := int64(r.Symbol.Value) + r.Addend
 	exact := at
 	if fromCode && elfdiff.PCRelative(r.Type) {
-		exact += 4 // the processor counts from the end of the field
+		exact += int64(elfdiff.Width(r.Type)) // the processor counts from the end of the field
 	}
 	if literals(s) {
 		return literal(s, exact)
