@@ -1,0 +1,131 @@
+package cve
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/afloat-project/afloat/internal/model/kernel"
+	"github.com/afloat-project/afloat/internal/model/shield"
+)
+
+// Advice is what an operator can do about a bug that has no live patch.
+type Advice struct {
+	// CVE is "" unless the CVE data lists the bug as open in the kernel.
+	CVE ID `json:"cve,omitempty"`
+	// Shield are the modules that the fix changes and that a shield may block.
+	Shield []string `json:"shield,omitempty"`
+	// Unshielded is the other code that the fix changes: modules, or Vmlinux.
+	Unshielded []string `json:"unshielded,omitempty"`
+	// FixedIn is the first upstream or package version of the kernel's series with the fix, if known.
+	FixedIn string `json:"fixed_in,omitempty"`
+}
+
+// Advise returns the advice for a CVE on a kernel. It is empty unless the data lists the CVE as open there.
+func (d *Data) Advise(id ID, k kernel.ID) Advice {
+	r, known := d.Find(id)
+	if !known || !d.judge(k)(r).Standing.Open {
+		return Advice{}
+	}
+	a := d.KernelOf(k.BuildID).Advise(r.Files)
+	a.CVE, a.FixedIn = id, d.firstFixed(r, k)
+	return a
+}
+
+// firstFixed prefers the distribution's changelog, because urgent fixes ship ahead of upstream's release.
+func (d *Data) firstFixed(r Record, k kernel.ID) string {
+	v, pkg, _ := Upstream(k)
+	if s := d.seriesOf(v, pkg); s != nil && len(s.Changes[r.ID]) > 0 {
+		changes := s.Changes[r.ID]
+		if version, added := strings.CutPrefix(changes[len(changes)-1], "+"); added {
+			return version
+		}
+		return ""
+	}
+	if s := r.In(least(k)); s.Open && s.Fixed != (Version{}) {
+		return s.Fixed.String()
+	}
+	return ""
+}
+
+// Advise returns the advice for a fix that changes the files. k may be nil. Headers count only if
+// the fix changes nothing else, because much unrelated code includes them.
+func (k *Kernel) Advise(files []string) (a Advice) {
+	if k == nil {
+		return a
+	}
+	sources := slices.DeleteFunc(slices.Clone(files), func(f string) bool { return idle(f) || path.Ext(f) == ".h" })
+	if len(sources) == 0 {
+		sources = files
+	}
+	in := k.place(sources).in
+	for _, file := range sources { // place omits the modules once Vmlinux is among them
+		modules, _ := k.find(file)
+		in = append(in, modules...)
+	}
+	slices.Sort(in)
+	for _, module := range slices.Compact(in) {
+		if k.MayBlock(module) && len(a.Shield) < shield.MaxModules {
+			a.Shield = append(a.Shield, module)
+		} else {
+			a.Unshielded = append(a.Unshielded, module)
+		}
+	}
+	return a
+}
+
+// NamedCandidates returns the modules of an advised command as candidates, whoever can load them.
+// For a kernel without module data, only its hosts can tell whether they may block a module.
+func (d *Data) NamedCandidates(groups []Group, id ID, modules []string) (out []Candidate) {
+	for _, module := range modules {
+		c := Candidate{Module: module, CVEs: []ID{}}
+		if r, known := d.Find(id); known {
+			c.CVEs = []ID{id}
+			c.Score, _ = Score(r.Vector)
+		}
+		for _, same := range ByKernel(groups) {
+			if k := d.KernelOf(same[0].Kernel.BuildID); k != nil && k.Blockable != nil {
+				c.weigh(k, same)
+			}
+		}
+		slices.Sort(c.Breaks)
+		c.Breaks = slices.Compact(c.Breaks)
+		out = append(out, c)
+	}
+	return out
+}
+
+// Command returns the command that starts the shield, or "" if no module may be blocked.
+func (a Advice) Command() string {
+	if len(a.Shield) == 0 {
+		return ""
+	}
+	command := "afloat cve shield"
+	if a.CVE != "" {
+		command += " --cve " + string(a.CVE)
+	}
+	return command + " --module " + strings.Join(a.Shield, ",") + " --start"
+}
+
+// Steps returns the advice as one line per step: the shield if there is one, then the reboot.
+func (a Advice) Steps() []string {
+	reboot := "reboot into a kernel that has the fix"
+	if a.FixedIn != "" {
+		reboot = "reboot into kernel " + a.FixedIn + " or later, which has the fix"
+	} else if a.CVE != "" {
+		reboot += "; the CVE data lists none in this series yet"
+	}
+	others := strings.Join(a.Unshielded, ", ")
+	if len(a.Shield) == 0 {
+		if others != "" {
+			reboot += " (a shield cannot block " + others + ")"
+		}
+		return []string{reboot}
+	}
+	block := fmt.Sprintf("if your hosts do not use %s, run %q", strings.Join(a.Shield, " or "), a.Command())
+	if others != "" {
+		block += " (may be partial: the fix also changes " + others + ")"
+	}
+	return []string{block, reboot}
+}
