@@ -414,7 +414,11 @@ func (m *mender) try(ctx context.Context, f *Fix) error {
 			break
 		}
 	}
-	m.tell(fmt.Sprintf("%s: %s", f.ID, cmp.Or(Describe(f.Why), "can be live patched")))
+	result := "can be live patched"
+	if f.Why != "" {
+		result = "cannot be live patched" // the caller reports the reason
+	}
+	m.tell(fmt.Sprintf("%s: %s", f.ID, result))
 	return nil
 }
 

@@ -183,14 +183,16 @@ func runBuild(cmd *cobra.Command, f buildFlags, files []string) error {
 		return j.runMany(cmd, targets)
 	}
 	o := j.build(cmd, targets[0], "")
+	o.next = j.nextSteps(cmd.Context(), o)
 	if o.err != nil || output.Structured(cmd) {
-		return cmp.Or(output.Document(cmd, buildResults(o)), o.err)
+		return cmp.Or(output.Document(cmd, buildResults(o)), WithNextSteps(o.err, o.next))
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "wrote %s: %s for %s, %s, %s bytes, %s\n",
 		o.out, o.manifest.Name, o.manifest.Kernel, humanize.Count(len(o.manifest.Functions), "function"), humanize.Thousands(len(o.file)), bundle.DigestOf(o.file))
 	if without := leftOut(o.manifest); without != "" {
 		fmt.Fprintf(cmd.OutOrStdout(), "%s; run \"afloat bundle inspect %s\" to see why\n", without, o.out)
 	}
+	PrintNextSteps(cmd.OutOrStdout(), o.next)
 	return nil
 }
 
@@ -402,6 +404,7 @@ func explainBuild(err error, kernel string) error {
 		return cmdutil.WithExitCode(exitNothing, err)
 	}
 	if r, ok := errors.AsType[*elfdiff.RefusedError](err); ok {
+		r = &elfdiff.RefusedError{Refusals: distinct(r.Refusals)}
 		return cmdutil.WithExitCode(cmdutil.ExitRefused, cmdutil.WithHint(r, "%s", refusalHints(r.Refusals)))
 	}
 	if _, ok := errors.AsType[*lab.BootTestError](err); ok {
@@ -429,7 +432,7 @@ func refusalHints(refusals []elfdiff.Refusal) string {
 		}
 		if !seen[r.Hint] {
 			seen[r.Hint] = true
-			hints = append(hints, r.Hint)
+			hints = append(hints, "for patch authors: "+r.Hint)
 		}
 	}
 	if len(codes) > 0 {

@@ -33,7 +33,7 @@ func TestBuildExitCodes(t *testing.T) {
 		code int
 		says []string
 	}{
-		{"refused", fmt.Errorf("link: %w", refused), 2, []string{"cannot live patch a_init: it has run", "b_init", "hint: reboot",
+		{"refused", fmt.Errorf("link: %w", refused), 2, []string{"cannot live patch a_init: it has run", "b_init", "hint: for patch authors: reboot",
 			"hint: see reason code " + string(refused.Refusals[0].Code()) + " in docs/reference/codes.md"}},
 		{"unchanged", build.ErrUnchanged, 3, []string{"does not change any compiled code"}},
 		{"conflict", &patch.ConflictError{Patch: "p", File: "f.c", Hunk: 2, Why: "gone"}, 4, []string{"f.c: hunk 2", "hint: rebase the patch onto the source of debian:x"}},
@@ -57,7 +57,7 @@ func TestBuildExitCodes(t *testing.T) {
 					t.Errorf("%q does not say %q", stderr.String(), want)
 				}
 			}
-			if n := strings.Count(stderr.String(), "hint: reboot"); n > 1 {
+			if n := strings.Count(stderr.String(), "hint: for patch authors: reboot"); n > 1 {
 				t.Errorf("the same hint %d times", n)
 			}
 		})

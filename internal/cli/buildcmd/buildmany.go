@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/builder/kit"
 	"github.com/afloat-project/afloat/internal/builder/mend"
@@ -55,6 +56,7 @@ type outcome struct {
 	manifest bundle.Manifest
 	took     time.Duration
 	err      error
+	next     []string // what an operator can do about the fixes that were not built
 }
 
 // runMany builds for several kernels side by side. One that fails does not stop the others.
@@ -77,7 +79,12 @@ func (j buildJob) runMany(cmd *cobra.Command, targets []kernelTarget) error {
 		})
 	}
 	_ = group.Wait() // each error is in its outcome
-	for _, o := range outcomes {
+	var next []string
+	for i, o := range outcomes {
+		outcomes[i].next = j.nextSteps(cmd.Context(), o)
+		for _, step := range outcomes[i].next {
+			next = append(next, o.kernel+": "+step)
+		}
 		if o.err != nil {
 			cmdutil.Report(errOut, fmt.Errorf("%s: %w", o.kernel, o.err))
 		}
@@ -85,26 +92,31 @@ func (j buildJob) runMany(cmd *cobra.Command, targets []kernelTarget) error {
 	if err := cmdutil.Write(cmd, buildResults(outcomes...), outcomeTable(outcomes)); err != nil {
 		return err
 	}
-	return worst(outcomes)
+	if err := worst(outcomes); err != nil || output.Structured(cmd) {
+		return WithNextSteps(err, next)
+	}
+	PrintNextSteps(cmd.OutOrStdout(), next)
+	return nil
 }
 
 // buildResult is one entry in the document of build, which is a list for any number of kernels.
 type buildResult struct {
-	Kernel   string           `json:"kernel"`
-	Result   string           `json:"result"`
-	ExitCode int              `json:"exit_code"`
-	Seconds  float64          `json:"seconds"`
-	Error    string           `json:"error,omitempty"`
-	Code     reason.Code      `json:"code,omitempty"` // of the first refusal
-	File     string           `json:"file,omitempty"`
-	Digest   bundle.Digest    `json:"digest,omitempty"`
-	Bytes    int              `json:"bytes,omitempty"`
-	Manifest *bundle.Manifest `json:"manifest,omitempty"`
+	Kernel    string           `json:"kernel"`
+	Result    string           `json:"result"`
+	ExitCode  int              `json:"exit_code"`
+	Seconds   float64          `json:"seconds"`
+	Error     string           `json:"error,omitempty"`
+	Code      reason.Code      `json:"code,omitempty"` // of the first refusal
+	NextSteps []string         `json:"next_steps,omitempty"`
+	File      string           `json:"file,omitempty"`
+	Digest    bundle.Digest    `json:"digest,omitempty"`
+	Bytes     int              `json:"bytes,omitempty"`
+	Manifest  *bundle.Manifest `json:"manifest,omitempty"`
 }
 
 func buildResults(outcomes ...outcome) (results []buildResult) {
 	for _, o := range outcomes {
-		r := buildResult{Kernel: o.kernel, Seconds: o.took.Seconds()}
+		r := buildResult{Kernel: o.kernel, Seconds: o.took.Seconds(), NextSteps: o.next}
 		if o.err != nil {
 			r.ExitCode, r.Error = cmdutil.ExitCode(o.err), o.err.Error()
 			r.Code = mend.RefusalCode(o.err)

@@ -175,7 +175,7 @@ func (f *cvesFlags) read(cmd *cobra.Command) (*cve.Data, error) {
 	}
 	d, err := advisory.ReadFile(f.data)
 	if errors.Is(err, os.ErrNotExist) {
-		missing := errors.New("no CVE data found")
+		missing := errNoData
 		if askServer { // a server that follows a feed has data
 			var file bytes.Buffer
 			if err = cmdutil.Dial(*f.socket).CVEFile(cmd.Context(), &file); err == nil {
@@ -189,6 +189,8 @@ func (f *cvesFlags) read(cmd *cobra.Command) (*cve.Data, error) {
 	}
 	return d, err
 }
+
+var errNoData = errors.New("no CVE data found")
 
 // groups are the hosts that are meant.
 func (f *cvesFlags) groups(cmd *cobra.Command) ([]cve.Group, error) {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -16,14 +15,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
-	"github.com/afloat-project/afloat/internal/base/input"
-	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/builder/advisory"
-	"github.com/afloat-project/afloat/internal/builder/build"
 	"github.com/afloat-project/afloat/internal/builder/kit"
 	"github.com/afloat-project/afloat/internal/builder/mend"
-	"github.com/afloat-project/afloat/internal/builder/patch"
 	"github.com/afloat-project/afloat/internal/cli/buildcmd"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/bundle"
@@ -61,6 +56,7 @@ type fixed struct {
 	Commit string      `json:"commit,omitempty"`
 	Why    string      `json:"why,omitempty"`
 	Code   reason.Code `json:"code,omitempty"` // if the builder refused the fix on its own
+	Next   *cve.Advice `json:"next,omitempty"` // in the states reboot and no-commit
 }
 
 // runFix makes a live patch for each kernel that the groups run.
@@ -99,10 +95,7 @@ func (f *cvesFlags) runFix(cmd *cobra.Command, d *cve.Data, groups []cve.Group) 
 			without = append(without, k.Release())
 		}
 	}
-	if err := f.told(cmd, all); err != nil || len(without) == 0 {
-		return err
-	}
-	return cmdutil.WithExitCode(cmdutil.ExitRefused, cmdutil.WithHint(fmt.Errorf("no live patch was built for %s", strings.Join(without, ", ")), "fetch newer commits, pass your own backports with --adapted, or reboot into a fixed kernel"))
+	return reportFixes(cmd, all, without)
 }
 
 func anyIn(rows []fixed, states ...string) bool {
@@ -144,8 +137,11 @@ func (f *cvesFlags) fixOne(cmd *cobra.Command, cache *kit.Cache, k *kit.Kit, d *
 	if o.Signed, err = f.fix.source(cache, k); err != nil {
 		return nil, err
 	}
-	if o.Adapted, err = f.fix.adapted(); err != nil {
+	if o.Adapted, err = mend.ReadAdapted(f.fix.hands); err != nil {
 		return nil, err
+	}
+	if f.fix.hands != "" && len(o.Adapted) == 0 {
+		return nil, cmdutil.WithHint(fmt.Errorf("no backports found in %s", f.fix.hands), "name each file after its CVE, such as CVE-2026-46333.patch")
 	}
 	j.On, j.Out = strings.ReplaceAll(j.On, buildcmd.KernelMark, k.Release()), strings.ReplaceAll(j.Out, buildcmd.KernelMark, k.Release())
 	if o.On, err = j.Keys.Predecessor(j.On, nil); err != nil {
@@ -161,7 +157,7 @@ func (f *cvesFlags) fixOne(cmd *cobra.Command, cache *kit.Cache, k *kit.Kit, d *
 		err = keepsFixes(plan, groups)
 	}
 	if err != nil || len(plan.Inputs) == 0 {
-		return append(rows, outcomes(k, plan, nil)...), err
+		return append(rows, outcomes(d, k, plan, nil)...), err
 	}
 	j.SetPlan(plan)
 	if o.On != nil { // its diffs come along
@@ -169,11 +165,23 @@ func (f *cvesFlags) fixOne(cmd *cobra.Command, cache *kit.Cache, k *kit.Kit, d *
 	}
 	made, err := j.Run(cmd, k.Ref.String())
 	if err != nil {
-		return nil, err
+		return nil, unbuilt(err, d, k, plan)
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "wrote %s: %s for %s, fixes %s, replaces %s\n", j.Out, made.Name, made.Kernel,
 		humanize.Count(len(made.CVEs), "CVE"), humanize.Count(len(made.Functions), "function"))
-	return append(rows, outcomes(k, plan, &made)...), nil
+	return append(rows, outcomes(d, k, plan, &made)...), nil
+}
+
+// unbuilt adds the next steps for all CVEs of a plan to the refusal of its combined build.
+func unbuilt(err error, d *cve.Data, k *kit.Kit, plan *mend.Plan) error {
+	if cmdutil.ExitCode(err) == 1 {
+		return err
+	}
+	var advice []cve.Advice
+	for _, x := range plan.Fixes {
+		advice = append(advice, d.Advise(x.ID, k.ID))
+	}
+	return buildcmd.WithNextSteps(err, buildcmd.NextSteps(advice))
 }
 
 // history reads the commits, and refuses at once where none of them could be taken.
@@ -237,7 +245,7 @@ func keepsFixes(plan *mend.Plan, groups []cve.Group) error {
 }
 
 // outcomes says what became of each wanted CVE; made is nil where nothing was built.
-func outcomes(k *kit.Kit, plan *mend.Plan, made *bundle.Manifest) []fixed {
+func outcomes(d *cve.Data, k *kit.Kit, plan *mend.Plan, made *bundle.Manifest) []fixed {
 	if plan == nil {
 		return nil
 	}
@@ -258,32 +266,12 @@ func outcomes(k *kit.Kit, plan *mend.Plan, made *bundle.Manifest) []fixed {
 		case x.OnTrust:
 			row.Why = buildcmd.OnTrust
 		}
+		if row.State != "live" {
+			row.Next = new(d.Advise(x.ID, k.ID))
+		}
 		out = append(out, row)
 	}
 	return out
-}
-
-// told prints what became of each CVE.
-func (f *cvesFlags) told(cmd *cobra.Command, all []fixed) error {
-	t := cmdutil.Table{Head: []string{"CVE", "KERNEL", "RESULT", "COMMIT", "REASON"}}
-	count := map[string]int{}
-	for _, x := range all {
-		count[x.State]++
-		result, listed := map[string]string{"live": "live patched", "reboot": "needs reboot"}[x.State]
-		if !listed {
-			continue // the count below says it, and -o json which they are
-		}
-		t.Add(string(x.ID), x.Kernel, result, fmt.Sprintf("%.12s", x.Commit), buildcmd.Describe(x.Why))
-	}
-	if err := cmdutil.Write(cmd, all, t); err != nil || output.Structured(cmd) {
-		return err
-	}
-	_, err := fmt.Fprintf(cmd.OutOrStdout(), "\nlive patched: %d, needs reboot: %d, no commit found: %d, module not loaded: %d, not compiled: %d\n",
-		count["live"], count["reboot"], count["no-commit"], count[string(cve.NotLoaded)], count[string(cve.NotCompiled)])
-	if n := count["not-asked"]; n > 0 {
-		fmt.Fprintf(cmd.OutOrStdout(), "skipped %s with a score below 7.0; pass --all to include them\n", humanize.Count(n, "CVE"))
-	}
-	return err
 }
 
 // source is the distribution's own that has the fixes: that of --signed, else of the newest kernel
@@ -312,30 +300,6 @@ func (f fixFlags) newest(cache *kit.Cache, k *kit.Kit) (*kit.Kit, error) {
 			`run "afloat kernel fetch" for a newer kernel, or pass the distribution's source tree with --signed DIR`)
 	}
 	return best, err
-}
-
-// adapted reads the diffs that somebody made by hand, by their CVEs.
-func (f fixFlags) adapted() (map[cve.ID]build.Input, error) {
-	if f.hands == "" {
-		return nil, nil
-	}
-	files, err := filepath.Glob(filepath.Join(f.hands, "CVE-*.patch"))
-	if err != nil || len(files) == 0 {
-		return nil, cmdutil.WithHint(fmt.Errorf("no backports found in %s", f.hands), "name each file after its CVE, such as CVE-2026-46333.patch")
-	}
-	out := map[cve.ID]build.Input{}
-	for _, file := range files {
-		id, err := cve.ParseID(strings.TrimSuffix(filepath.Base(file), ".patch"))
-		if err != nil {
-			return nil, err
-		}
-		text, err := input.Bytes(file, patch.MaxSize)
-		if err != nil {
-			return nil, fmt.Errorf("read backport: %w", err)
-		}
-		out[id] = build.Input{Name: filepath.Base(file), Text: text}
-	}
-	return out, nil
 }
 
 // halfApplied refuses to go by differences of whole files, and says what they would do.

@@ -26,6 +26,7 @@ import (
 type shieldFlags struct {
 	cves       cvesFlags
 	only, file string
+	modules    string
 	days       int
 	all, start bool
 }
@@ -64,6 +65,7 @@ host, run "afloat-agent unshield" on that host.`,
 	flags.StringVar(&f.cves.sel, "select", "", "only hosts whose labels match, for example env=prod,service!=db")
 	flags.StringVar(&f.cves.data, "data", "", dataUsage)
 	flags.StringVar(&f.only, "cve", "", "block only the modules of this CVE, until it is fixed")
+	flags.StringVar(&f.modules, "module", "", "block these modules, separated by commas, until --cve is fixed or else until you revert the rollout")
 	flags.IntVar(&f.days, "days", shield.DefaultDays, "number of days that a module must have been unused; 0 requires only that it is not loaded now")
 	flags.BoolVar(&f.all, "all", false, "also list the modules that cannot be blocked, with the reason")
 	flags.BoolVar(&f.start, "start", false, "start the rollout with the default waves")
@@ -85,8 +87,14 @@ func (f *shieldFlags) run(cmd *cobra.Command) error {
 	if f.days < 0 || f.days > shield.MaxDays {
 		return cmdutil.WithHint(fmt.Errorf("invalid --days value %d", f.days), "--days takes 0 to %d", shield.MaxDays)
 	}
-	d, err := f.cves.read(cmd)
+	named, err := f.named(cmd)
 	if err != nil {
+		return err
+	}
+	d, err := f.cves.read(cmd)
+	if errors.Is(err, errNoData) && named != nil && f.only == "" {
+		d = &cve.Data{} // each host checks whether it may block the modules
+	} else if err != nil {
 		return err
 	}
 	f.only = strings.ToUpper(f.only)
@@ -104,7 +112,11 @@ func (f *shieldFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	p := planShield(d.Candidates(groups, cve.ID(f.only)), hosts, f.days)
+	candidates := d.Candidates(groups, cve.ID(f.only))
+	if named != nil {
+		candidates = d.NamedCandidates(groups, cve.ID(f.only), named)
+	}
+	p := planShield(candidates, hosts, f.days)
 	p.Date = d.Date
 	if f.start || f.file != "" {
 		err = f.order(cmd, &p)
@@ -119,6 +131,18 @@ func (f *shieldFlags) run(cmd *cobra.Command) error {
 		fmt.Fprintf(cmd.ErrOrStderr(), "wrote %s; to start the rollout, run \"afloat rollout start %s\"\n", f.file, f.file)
 	}
 	return nil
+}
+
+// named returns the modules of --module, or nil without that flag.
+func (f *shieldFlags) named(cmd *cobra.Command) ([]string, error) {
+	if !cmd.Flags().Changed("module") {
+		return nil, nil
+	}
+	names, err := shield.ParseModules(f.modules)
+	if err != nil {
+		return nil, fmt.Errorf("--module: %w", err)
+	}
+	return names, nil
 }
 
 func planShield(all []cve.Candidate, hosts []api.Host, days int) shieldPlan {
@@ -160,7 +184,7 @@ func userOf(module string, hosts []api.Host, days int) string {
 
 func (f *shieldFlags) show(cmd *cobra.Command, p shieldPlan, d *cve.Data) error {
 	t, rows := cmdutil.Table{Head: []string{"MODULE", "CVES", "MAX SCORE", "ALSO BLOCKS", "ACTION"}}, p.Block
-	if f.all || f.only != "" {
+	if f.all || f.only != "" || f.modules != "" {
 		rows = slices.Concat(rows, p.Kept)
 	} else if len(rows) == 0 { // the worst say why
 		rows = p.Kept[:min(10, len(p.Kept))]
@@ -179,7 +203,11 @@ func (f *shieldFlags) show(cmd *cobra.Command, p shieldPlan, d *cve.Data) error 
 	if len(p.Block) == shield.MaxModules {
 		fmt.Fprintf(w, "\na rollout can block up to %d modules; run this command again after it completes\n", shield.MaxModules)
 	}
-	fmt.Fprintf(w, "\n%s to block, %d skipped (--all shows why); %s\n", humanize.Count(len(p.Block), "module"), len(p.Kept), d.Dated(time.Now()))
+	dated := d.Dated(time.Now())
+	if d.Date.IsZero() {
+		dated = "no CVE data"
+	}
+	fmt.Fprintf(w, "\n%s to block, %d skipped (--all shows why); %s\n", humanize.Count(len(p.Block), "module"), len(p.Kept), dated)
 	if f.only != "" && len(rows) == 0 {
 		fmt.Fprintf(w, "blocking a module would not mitigate this CVE; run \"afloat cve explain %s\" for details\n", f.only)
 	}
@@ -201,7 +229,11 @@ func (f *shieldFlags) order(cmd *cobra.Command, p *shieldPlan) error {
 	for _, c := range p.Block {
 		names = append(names, c.Module)
 	}
-	text := fmt.Sprintf("name: shield\ntarget:\n  shield: %q\n  until: %s\n  unused: %dd\n", strings.Join(names, ","), cmp.Or(f.only, shield.UntilFixed), f.days)
+	text := fmt.Sprintf("name: shield\ntarget:\n  shield: %q\n", strings.Join(names, ","))
+	if f.only != "" || f.modules == "" { // the CVE data cannot tell when an unnamed bug is fixed
+		text += fmt.Sprintf("  until: %s\n", cmp.Or(f.only, shield.UntilFixed))
+	}
+	text += fmt.Sprintf("  unused: %dd\n", f.days)
 	if strings.TrimSpace(f.cves.sel) != "" {
 		text += fmt.Sprintf("select: %q\n", f.cves.sel)
 	}
