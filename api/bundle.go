@@ -226,9 +226,9 @@ type BuildEvidence struct {
 
 // Difference is a difference between the original and the patched object files.
 type Difference struct {
-	// Object is the path of an object file or a source file.
+	// Object is the path of an object file or a source file. For an export, it is "vmlinux" or a module's name.
 	Object string `json:"object"`
-	// Kind is "function", "variable", "section" or "file".
+	// Kind is "function", "variable", "section", "file" or "export".
 	Kind string `json:"kind"`
 	// Name is the name of the function, variable or section.
 	Name string `json:"name,omitempty"`

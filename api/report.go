@@ -165,6 +165,8 @@ type LivePatch struct {
 	Bundle Digest `json:"bundle,omitempty"`
 	// Proven is set once the patch has passed the health checks and run for 10 minutes.
 	Proven bool `json:"proven,omitempty"`
+	// Partial is set if the fix is partial on this host. It names the out-of-tree modules that still use unpatched functions.
+	Partial string `json:"partial,omitempty"`
 }
 
 // CrashKind is the kind of evidence for a crash.

@@ -94,7 +94,7 @@ func Describe(j converge.Journal, o converge.Observed, now time.Duration, last c
 }
 
 func livePatch(j converge.Journal, p converge.Patch) wire.LivePatch {
-	out := wire.LivePatch{Name: p.Name, Enabled: p.Enabled, Transition: p.Transition}
+	out := wire.LivePatch{Name: p.Name, Enabled: p.Enabled, Transition: p.Transition, Partial: p.Partial}
 	for _, patch := range j.Loaded {
 		if patch.Module == p.Name {
 			out.Bundle = patch.Digest

@@ -102,7 +102,7 @@ func Strings(r *wire.Report) {
 	share(&r.Health)
 	for i := range r.Live {
 		share(&r.Live[i].Bundle)
-		share(&r.Live[i].Name)
+		share(&r.Live[i].Name, &r.Live[i].Partial)
 	}
 }
 

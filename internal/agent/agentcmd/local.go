@@ -25,6 +25,8 @@ import (
 type localResult struct {
 	Phase  wire.Phase `json:"phase"`
 	Reason string     `json:"reason"`
+	// Partial is that of wire.LivePatch.
+	Partial string `json:"partial,omitempty"`
 }
 
 func (c *commands) apply() *cobra.Command {
@@ -58,7 +60,11 @@ The patch stays until the server sends this host a new order.`,
 			if err != nil {
 				return err
 			}
-			return output.Printf(cmd, localResult{a.Phase, a.Reason}, "%s: %s\n", a.Phase, a.Reason)
+			partial := l.Partial()
+			if partial != "" {
+				fmt.Fprintln(output.Messages(cmd), "warning: the fix is partial: "+partial)
+			}
+			return output.Printf(cmd, localResult{a.Phase, a.Reason, partial}, "%s: %s\n", a.Phase, a.Reason)
 		},
 	}
 	cmd.Flags().StringVar(&path, "bundle", "", "bundle file to apply")
@@ -92,7 +98,7 @@ A vendor's live patch stays. Revert its rollout, or use the vendor's own tool.`,
 			if err != nil {
 				return err
 			}
-			return output.Printf(cmd, localResult{a.Phase, a.Reason}, "No afloat live patch is applied on this host.\n")
+			return output.Printf(cmd, localResult{Phase: a.Phase, Reason: a.Reason}, "No afloat live patch is applied on this host.\n")
 		},
 	}
 	flags.DurationVar(cmd.Flags(), &limit, "timeout", 3*time.Minute, "how long to wait for the result")
@@ -222,6 +228,7 @@ func printStatus(w io.Writer, s agent.Status) error {
 	row("problem", s.Problem)
 	for _, p := range r.Live {
 		row("live patch", describe(p.Name, p.Enabled, p.Transition, p.Bundle.Short(), p.Proven))
+		row("partial fix", p.Partial)
 	}
 	if r.RetiredBytes > 0 {
 		row("inactive patches", fmt.Sprintf("%s (%.1f MB) kept in memory until the next boot", humanize.Count(len(s.Journal.Retired), "module"), float64(r.RetiredBytes)/(1<<20)))

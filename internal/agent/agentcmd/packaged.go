@@ -59,7 +59,7 @@ administrator reverted.`,
 				return err
 			}
 			a.Reason = cmp.Or(a.Reason, "no live patch package is installed for the running kernel")
-			return output.Printf(cmd, localResult{a.Phase, a.Reason}, "%s: %s\n", a.Phase, a.Reason)
+			return output.Printf(cmd, localResult{Phase: a.Phase, Reason: a.Reason}, "%s: %s\n", a.Phase, a.Reason)
 		},
 	}
 	flags.DurationVar(cmd.Flags(), &limit, "timeout", 3*time.Minute, "how long to wait for the result")

@@ -84,6 +84,22 @@ func (k *Kernel) FileBuildID(module string) (id string, known bool, err error) {
 	return id, known, err
 }
 
+// SetOutOfTree replaces the loaded out-of-tree modules, given with their imports.
+func (k *Kernel) SetOutOfTree(modules map[string][]string) error {
+	return k.change(func(m *machine) error { m.OutOfTree = modules; return nil })
+}
+
+// Imports returns those given to SetOutOfTree, and fails if they are nil.
+func (k *Kernel) Imports(module string) (symbols []string, err error) {
+	err = k.change(func(m *machine) error {
+		if symbols = m.OutOfTree[module]; symbols == nil {
+			return os.ErrNotExist
+		}
+		return nil
+	})
+	return symbols, err
+}
+
 // ModuleSize is the memory that each module takes up, in bytes.
 const ModuleSize = 16 << 10
 
@@ -116,6 +132,8 @@ type machine struct {
 	// Builds are the build ids of modules that are loaded, Files of those that could be.
 	Builds map[string]string `json:"builds,omitempty"`
 	Files  map[string]string `json:"files,omitempty"`
+	// OutOfTree maps loaded out-of-tree modules to their imports, which are nil if the file is missing.
+	OutOfTree map[string][]string `json:"out_of_tree,omitempty"`
 	// Going: Shutdown was called. Ordered and Words are how the last boot ended.
 	Going   wire.Going  `json:"going,omitempty"`
 	Ordered bool        `json:"ordered,omitempty"`
@@ -333,6 +351,9 @@ func (k *Kernel) Modules() (out []livepatch.Module, err error) {
 	err = k.change(func(m *machine) error {
 		for _, name := range m.Modules {
 			out = append(out, livepatch.Module{Name: name, Size: ModuleSize})
+		}
+		for name := range m.OutOfTree {
+			out = append(out, livepatch.Module{Name: name, Size: ModuleSize, OutOfTree: true})
 		}
 		return nil
 	})

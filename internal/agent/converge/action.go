@@ -129,6 +129,7 @@ type Patch struct {
 	Name       string
 	Enabled    bool // in a transition: the state it goes to
 	Transition bool
+	Partial    string // see wire.LivePatch
 }
 
 // Task holds up a transition.

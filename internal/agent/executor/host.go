@@ -28,6 +28,7 @@ type Kernel interface {
 	Modules() ([]livepatch.Module, error)
 	BuildID(module string) (id string, known bool, err error)
 	FileBuildID(module string) (id string, known bool, err error)
+	Imports(module string) ([]string, error)
 	Stalled(name string) ([]livepatch.Task, error)
 	Settle(ctx context.Context, name string) (livepatch.Patch, error)
 	Changer
@@ -122,6 +123,7 @@ type Executor struct {
 	looked  map[bundle.Digest]look
 	fresh   *disk.Verified // the bundle that was verified last, until it is loaded or the host has to wait
 	files   map[string]moduleFile
+	imports map[string]moduleImports
 	booted  booted
 	trouble string // of the last action that failed
 }

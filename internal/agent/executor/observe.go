@@ -82,6 +82,7 @@ func (h *Executor) Observe(j converge.Journal) (converge.Observed, time.Duration
 	if o.Boot != j.Boot && j.Boot != "" {
 		o.Before = h.before()
 	}
+	h.markPartial(j, o.Patches, modules, now)
 	h.listed(j, &o, now)
 	for _, b := range o.Bundles {
 		h.builds(b.Manifest, j, &o, now)

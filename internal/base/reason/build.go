@@ -9,7 +9,7 @@ var (
 		"The initial value, size, alignment or name of an existing variable changed. The running kernel keeps its own copy. Class `data`.",
 		"Set the value in a callback and add `AFLOAT_IGNORE_DATA`, or use a new variable.")
 	TypeChanged = Build.define("type-changed",
-		"A struct layout, an enum value, a variable's type or an exported function's signature changed. Running code still uses the old one. Class `type`.",
+		"A struct layout, an enum value or a variable's type changed, or the signature of an exported function whose callers cannot all be replaced. Running code still uses the old one. Class `type`.",
 		"Keep the type unchanged. Put a new member in a shadow variable (`AFLOAT_SHADOW`).")
 	ConstantChanged = Build.define("constant-changed",
 		"A macro's value changed, and the running kernel has the old value in memory. Class `type`.",

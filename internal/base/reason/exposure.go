@@ -9,6 +9,7 @@ var (
 	NoErrata         = Wait.define("no-errata", "The host's repositories do not say which of its pending updates are security updates.", "Mirror the repositories with their `updateinfo`, or use `packages: all`.")
 	FixNotOffered    = Wait.define("fix-not-offered", "The advisory data has a fixed version of an installed package, and none of the host's sources offers it.", "Run `afloat host refresh`. Then check the host's sources, pins and mirror, or remove the package.")
 	UnmergedConfig   = Wait.define("unmerged-configuration", "A security update has a new version of a configuration file that was edited on the host.", "Merge the new file into the edited one, and delete it.")
+	PartialFix       = Wait.define("partial-fix", "A live patch changes the signature of an exported function, and an out-of-tree module on the host can still call the unpatched version.", "Unload the module that `afloat-agent status` names, or reboot into a fixed kernel.")
 	NoExploitedList  = Wait.define("no-exploited-list", "A policy has `packages.exploited`, but the server has no list of exploited CVEs.", "Import CISA's list with `afloat updates import`, or start the server with `--advisories`.")
 	UnknownOrigin    = Wait.define("unknown-origin", "No selected host has packages from an origin in `packages.origins`.", "Compare it with the ORIGIN column of `afloat updates`.")
 	AdvisoriesFailed = Wait.define("advisory-refresh-failed", "The server cannot refresh its advisory data from a source in `--advisories`.", "Check the source, and the server's access to it.")

@@ -63,7 +63,7 @@ func (b *builder) account(linked *ledger.Linked, functions []klpmod.Function) ([
 		out[i] = bundle.Difference{Object: e.Object, Kind: string(e.Kind), Name: e.Name, Fate: string(e.Fate), Why: e.Why}
 	}
 	b.trace(out)
-	return out, nil
+	return append(out, b.oldExports()...), nil
 }
 
 // trace says of each difference by which diffs it came, and of a function that is replaced although no

@@ -161,6 +161,7 @@ type builder struct {
 	risks   risk.Notes       // of vmlinux
 	sources lifetime.Sources // that the patch touches
 	doubts  []lifetime.Doubt
+	private []privateCopy
 	parts   []*part
 	all     []*part // with those that came out the same, for the ledger
 	notes   []string
@@ -337,10 +338,13 @@ func (b *builder) compare(ctx context.Context) error {
 	if err := b.compareParts(nil); err != nil {
 		return err
 	}
+	if err := b.copyPrivate(); err != nil {
+		return err
+	}
 	if err := b.widen(ctx); err != nil {
 		return err
 	}
-	if err := errors.Join(b.refuseMissed(), b.refuseMisread(), b.refuseSuperseded()); err != nil {
+	if err := errors.Join(b.refuseUncovered(ctx), b.refuseMissed(), b.refuseMisread(), b.refuseSuperseded()); err != nil {
 		return err
 	}
 	b.noteIdleWaivers()
@@ -395,6 +399,7 @@ func (b *builder) compareParts(unhooked []string) error {
 	units := make([]*elfdiff.Unit, len(b.parts))
 	if err := b.eachPart(func(i int, p *part) (err error) {
 		o := elfdiff.Options{Sizes: b.tables.Sizes, Object: p.pair.Unit.Object, Target: p.pair.Unit.Target()}
+		o.Private = b.privateIn(o.Target)
 		if o.Target == "vmlinux" {
 			o.BuiltIn, o.Unhooked = true, unhooked
 		}

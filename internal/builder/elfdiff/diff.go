@@ -22,6 +22,9 @@ type Options struct {
 	// along, and what calls it in this object is replaced: the caller of Compare
 	// sees to it that this is done to every object that calls it.
 	Unhooked []string
+	// Private are global functions of which the live patch gets a private copy, see copyPrivate.
+	// The caller checks that no other object calls them or takes their address.
+	Private []string
 	// Object is the path of the object file, and Target what it is linked into:
 	// vmlinux or a module's name. They matter where a patch changes several objects.
 	Object, Target string
@@ -47,6 +50,14 @@ type Diff struct {
 	// Unhooked are the global functions among those refused for want of an entry
 	// hook: Options.Unhooked may help.
 	Unhooked []string `json:"-"`
+	// Signatures are the global functions whose signatures change. AddTypes sets them.
+	Signatures []Signature `json:"-"`
+	// Private are the functions of Options.Private that were copied from this object.
+	Private []string `json:"-"`
+	// SupersededCallers are the original callers of each of Options.Private that patched code no longer runs.
+	SupersededCallers map[string][]string `json:"-"`
+	// OldCalls are the global symbols used by original code that patched tasks may still run.
+	OldCalls []string `json:"-"`
 	// Removed are the global functions that the patched source no longer has.
 	Removed []string `json:"-"`
 	// Resized are the functions that allocate more or less than they did.

@@ -29,6 +29,7 @@ func (c *comparison) finish() {
 	}
 	d.Changed = append(d.Changed, k.joinedFuncs()...)
 	c.excuse()
+	d.SupersededCallers = c.supersededCallers()
 	d.Chunks = k.chunks
 	for _, key := range sortedKeys(k.externals) {
 		d.SymbolRefs = append(d.SymbolRefs, k.externals[key])

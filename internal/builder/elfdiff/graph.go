@@ -44,6 +44,7 @@ type node struct {
 	wanted bool  // another patched object refers to it, or this one by its global name
 	// namesake is the object that had a static variable of the name and has none now.
 	namesake string
+	retained bool // patched tasks may still run this original function
 	status   status
 	chunk    *Chunk
 	broken   string // why the function cannot be cut out of its section

@@ -92,7 +92,7 @@ func (d *Diff) AddTypes(patched *Object) error {
 	if err != nil {
 		return err
 	}
-	d.Refusals = append(d.Refusals, d.Force(refusals)...)
+	d.Refusals = append(d.Refusals, d.Force(d.addSignatures(patched, refusals))...)
 	d.Notes = append(d.Notes, notes...)
 	return nil
 }

@@ -20,10 +20,12 @@ type declarations struct {
 	given map[string]map[string]bool
 	// held are the types of variables and members, themselves or behind pointers.
 	held map[string]bool
+	// signatures are those of all functions by name, also of static and merely declared ones.
+	signatures map[string]string
 }
 
 func newDeclarations() *declarations {
-	return &declarations{map[string]*shape{}, map[string]*shape{}, map[string]map[string]bool{}, map[string]map[string]bool{}, map[string]bool{}}
+	return &declarations{map[string]*shape{}, map[string]*shape{}, map[string]map[string]bool{}, map[string]map[string]bool{}, map[string]bool{}, map[string]string{}}
 }
 
 // ErrNoDebug says that an object was compiled without debug information.
@@ -254,8 +256,12 @@ func (rd *typeReader) subprogram(r *dwarf.Reader, e *dwarf.Entry, name string) e
 			}
 		}
 	}
+	signature := "(" + strings.Join(params, ", ") + ") " + result
+	if prototyped, _ := e.Val(dwarf.AttrPrototyped).(bool); prototyped {
+		rd.out.signatures[name] = signature
+	}
 	if external && !declared && name != "" {
-		rd.out.named["function "+name] = &shape{kind: fmt.Sprintf("(%s) %s", strings.Join(params, ", "), result), function: true, source: rd.source(e)}
+		rd.out.named["function "+name] = &shape{kind: signature, function: true, source: rd.source(e)}
 	}
 	return nil
 }

@@ -209,6 +209,7 @@ func NewUnit(orig, patched *Object, opts Options) (*Unit, error) {
 func (u *Unit) Diff() *Diff {
 	c := u.c
 	c.classify()
+	c.copyPrivate()
 	c.copyUnhooked()
 	c.checkGroups()
 	c.checkFolded()

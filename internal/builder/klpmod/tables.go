@@ -92,9 +92,12 @@ func (l *linker) patchTable(this, exit *elfdiff.Chunk) *elfdiff.Chunk {
 	return l.add(patch)
 }
 
-// patches says that a target has replaced functions or callbacks.
+// patches reports whether a target needs a klp_object. So does a module that only contributes code
+// for other modules: the kernel applies a module's klp relocations only if the live patch lists it.
 func (t *Target) patches() bool {
-	return slices.ContainsFunc(t.Parts, func(p Part) bool { return len(p.Diff.Changed)+len(p.Diff.Callbacks) > 0 })
+	return slices.ContainsFunc(t.Parts, func(p Part) bool {
+		return len(p.Diff.Changed)+len(p.Diff.Callbacks) > 0 || t.Object != vmlinux && len(p.Diff.Chunks) > 0
+	})
 }
 
 // funcTable lists a target's replaced functions. The kernel wants a table even

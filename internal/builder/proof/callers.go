@@ -22,13 +22,28 @@ var ErrStored = errors.New("the function's address is taken")
 // ErrStored where code or data hold the address, that of boot too: it may have
 // registered the function. They wrap ErrImage where the name is not unique.
 func (img *Image) Callers(name string, k *kernel.Kallsyms) ([]string, error) {
+	callers, err := img.callers(name, k, false)
+	for i := range callers {
+		callers[i], _, _ = strings.Cut(callers[i], ".cold")
+	}
+	slices.Sort(callers)
+	return slices.Compact(callers), err
+}
+
+// InternalCallers is like Callers, but an export does not count as taking the address.
+// It lists .cold parts under their own names, and a name once for each caller that has it.
+func (img *Image) InternalCallers(name string, k *kernel.Kallsyms) ([]string, error) {
+	return img.callers(name, k, true)
+}
+
+func (img *Image) callers(name string, k *kernel.Kallsyms, skipExports bool) ([]string, error) {
 	at := k.Lookup(name)
 	if len(at) != 1 {
 		return nil, fmt.Errorf("find callers of %s: expected one symbol with this name, found %d: %w", name, len(at), ErrImage)
 	}
 	scan := callScan{target: at[0].Addr, callers: map[uint64]bool{}, hooks: hookList(k)}
 	for _, seg := range img.segments {
-		if seg.data == nil {
+		if seg.data == nil || skipExports && seg.exports {
 			continue
 		}
 		if seg.size > maxSegment {
@@ -110,12 +125,13 @@ func leaBefore(code []byte, off int) bool {
 	return off > 1 && code[off-2] == 0x8d && code[off-1]&0xc7 == 0x05
 }
 
-// names are the functions that hold the calls; a part split from a function is the function.
+// names are the functions that hold the calls.
 func (s *callScan) names(k *kernel.Kallsyms) []string {
 	all := slices.Clone(k.All())
 	all = slices.DeleteFunc(all, func(x kernel.Symbol) bool { return !strings.ContainsRune("tTwW", rune(x.Type)) })
 	slices.SortStableFunc(all, func(a, b kernel.Symbol) int { return cmp.Compare(a.Addr, b.Addr) })
 	var out []string
+	seen := map[int]bool{}
 	for addr := range s.callers {
 		i, _ := slices.BinarySearchFunc(all, addr, func(x kernel.Symbol, addr uint64) int {
 			if x.Addr <= addr {
@@ -127,12 +143,11 @@ func (s *callScan) names(k *kernel.Kallsyms) []string {
 			out = append(out, fmt.Sprintf("%#x", addr))
 			continue
 		}
-		name := all[i-1].Name
-		if at := strings.Index(name, ".cold"); at > 0 {
-			name = name[:at]
+		if !seen[i] {
+			seen[i] = true
+			out = append(out, all[i-1].Name)
 		}
-		out = append(out, name)
 	}
 	slices.Sort(out)
-	return slices.Compact(out)
+	return out
 }

@@ -29,6 +29,7 @@ type segment struct {
 	data       io.ReaderAt // nil for segments without content
 	code       bool        // instructions
 	boot       bool        // gone after boot
+	exports    bool        // a table of exported symbols
 	places     bool        // only says where code is: nothing gets a function's address from it
 }
 
@@ -53,7 +54,7 @@ func Vmlinux(r io.ReaderAt, k *kernel.Kallsyms) (img *Image, err error) {
 	for _, s := range f.Sections {
 		if s.Type == elf.SHT_PROGBITS && s.Flags&elf.SHF_ALLOC != 0 && s.Flags&elf.SHF_COMPRESSED == 0 {
 			img.segments = append(img.segments, segment{addr: s.Addr, size: s.FileSize, data: s, code: s.Flags&elf.SHF_EXECINSTR != 0,
-				boot: freed(s.Name), places: s.Name == ".orc_unwind_ip" || s.Name == ".ibt_endbr_seal"})
+				boot: freed(s.Name), exports: s.Name == "__ksymtab" || s.Name == "__ksymtab_gpl", places: s.Name == ".orc_unwind_ip" || s.Name == ".ibt_endbr_seal"})
 		}
 	}
 	img.symbols = func(name string) (out []imageSymbol) {

@@ -171,6 +171,8 @@ func livePatches(h api.Host) string {
 			s += " (in transition)"
 		case !p.Enabled:
 			s += " (disabled)"
+		case p.Partial != "":
+			s += " (partial)"
 		case p.Proven:
 			s += " (proven)"
 		}

@@ -55,6 +55,8 @@ type Host struct {
 	SupportEnd time.Time
 	// Updaters are the other services that install updates on it.
 	Updaters []string
+	// PartialFix is the name of its live patch if out-of-tree modules still use unpatched functions.
+	PartialFix string
 
 	PolicyChecks wire.CheckSupport
 	FailedChecks state.CheckFailures
@@ -66,7 +68,7 @@ type Host struct {
 
 // Alike reports whether two hosts differ in nothing but Lacking and Joined.
 func (h *Host) Alike(o *Host) bool {
-	return h.Unknown == o.Unknown && h.Kernel == o.Kernel && h.Acting == o.Acting && h.Offline == o.Offline &&
+	return h.Unknown == o.Unknown && h.Kernel == o.Kernel && h.Acting == o.Acting && h.Offline == o.Offline && h.PartialFix == o.PartialFix &&
 		h.Unwilling == o.Unwilling && h.Unable == o.Unable && h.Keyless == o.Keyless && h.NoReboots == o.NoReboots &&
 		h.Aside == o.Aside && h.SameList == o.SameList && h.PolicyChecks == o.PolicyChecks && h.Scopes == o.Scopes && h.IgnoresRestarts == o.IgnoresRestarts &&
 		h.Installed == o.Installed && h.AwaitsInstalled == o.AwaitsInstalled && h.ListsBehind == o.ListsBehind && h.Release == o.Release && h.SupportEnd.Equal(o.SupportEnd) && slices.Equal(h.Updaters, o.Updaters) &&
@@ -82,6 +84,11 @@ func (f *Fleet) HostOf(s *state.State, v *inventory.Inventory, h *inventory.Host
 	r := &h.Report
 	out := Host{Lacking: lacks, Unknown: UnknownOf(v, h, f.Now), Kernel: r.Kernel, Joined: joined(v, h, f.Now), Offline: h.Offline(f.Now),
 		NoReboots: !slices.Contains(r.Abilities, wire.ActionReboot), LeftOut: r.Updates.LeftOut, PolicyChecks: r.PolicyChecks, Scopes: f.Blocks.Local.ScopesOf(h.Labels)}
+	for _, l := range r.Live {
+		if l.Partial != "" {
+			out.PartialFix = cmp.Or(v.Catalog[l.Bundle].Manifest.Name, l.Name)
+		}
+	}
 	out.IgnoresRestarts = eligible.IgnoresRestartRules(r)
 	out.Installed, out.AwaitsInstalled = v.Updates.Installed(r.Updates.InstalledDigest), v.Updates.AwaitsInstalled(&r.Updates)
 	out.ListsBehind = out.Installed != nil && r.Updates.Refreshes && f.Advisories.NewerThan(out.Installed.Platform, time.Unix(r.Updates.ListsAt, 0))

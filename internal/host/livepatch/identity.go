@@ -46,7 +46,7 @@ func (k *Kernel) FileBuildID(module string) (id string, known bool, err error) {
 	if path == "" || err != nil {
 		return "", false, err
 	}
-	id, err = readBuildID(path)
+	_, id, err = readModule(path)
 	return id, err == nil, err
 }
 
@@ -78,21 +78,49 @@ func (k *Kernel) File(module string) (string, error) {
 	return "", nil
 }
 
-func readBuildID(path string) (string, error) {
+// Imports returns the symbols that a loaded module imports. The kernel does not keep them,
+// so it fails unless the file that modprobe would load is the loaded build.
+func (k *Kernel) Imports(module string) ([]string, error) {
+	loaded, _, err := k.BuildID(module)
+	if err != nil {
+		return nil, err
+	}
+	path, err := k.File(module)
+	if err != nil {
+		return nil, err
+	}
+	if path == "" {
+		return nil, fmt.Errorf("module %s is not in modules.dep", module)
+	}
+	file, id, err := readModule(path)
+	if err != nil {
+		return nil, err
+	}
+	if id != loaded {
+		return nil, fmt.Errorf("%s is not the loaded build of module %s", path, module)
+	}
+	m, err := kernel.ParseModule(bytes.NewReader(file))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return m.Imports(), nil
+}
+
+// readModule returns the decompressed file of a module, and its build ID if it has one.
+func readModule(path string) (file []byte, buildID string, err error) {
 	if st, err := os.Stat(path); err != nil || st.Size() > maxModuleFile {
-		return "", errors.Join(err, fmt.Errorf("read build ID: %s is unreadable or too large", path))
+		return nil, "", errors.Join(err, fmt.Errorf("read module: %s is unreadable or too large", path))
 	}
 	packed, err := os.ReadFile(path)
 	if err != nil {
-		return "", fmt.Errorf("read build ID: %w", err)
+		return nil, "", fmt.Errorf("read module: %w", err)
 	}
-	file, err := kernel.Decompress(packed)
-	if err != nil {
-		return "", fmt.Errorf("read build ID of %s: %w", path, err)
+	if file, err = kernel.Decompress(packed); err != nil {
+		return nil, "", fmt.Errorf("read module %s: %w", path, err)
 	}
 	id, _, err := kernel.ReadBuildIDNote(bytes.NewReader(file))
 	if errors.Is(err, kernel.ErrNoIdentity) {
-		return "", nil
+		return file, "", nil
 	}
-	return fmt.Sprintf("%x", id), err
+	return file, fmt.Sprintf("%x", id), err
 }

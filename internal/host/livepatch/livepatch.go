@@ -131,6 +131,10 @@ func parseFlag(data []byte) (bool, error) {
 type Module struct {
 	Name string
 	Size int64 // bytes of memory
+	// UsedBy lists the modules that depend on it, separated by commas.
+	UsedBy string
+	// OutOfTree is set for a module that was not built with the kernel and is not a live patch.
+	OutOfTree bool
 }
 
 // Modules lists the loaded modules, as /proc/modules has them.
@@ -162,7 +166,9 @@ func parseModules(data []byte) ([]Module, error) {
 		if err != nil || size < 0 {
 			return nil, fmt.Errorf("list modules: line %d: invalid size %q", len(modules)+1, fields[1])
 		}
-		modules = append(modules, Module{Name: fields[0], Size: size})
+		taints := strings.Join(fields[6:], "")
+		modules = append(modules, Module{Name: fields[0], Size: size, UsedBy: strings.Trim(fields[3], "-,"),
+			OutOfTree: strings.Contains(taints, "O") && !strings.Contains(taints, "K")})
 	}
 	return modules, nil
 }

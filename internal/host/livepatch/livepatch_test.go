@@ -85,7 +85,7 @@ func TestReadsFixtureTree(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff([]Module{{"afloat_a", 16384}, {"ext4", 983040}}, modules); diff != "" {
+	if diff := cmp.Diff([]Module{{Name: "afloat_a", Size: 16384}, {Name: "ext4", Size: 983040}}, modules); diff != "" {
 		t.Errorf("modules (-want +got):\n%s", diff)
 	}
 	tasks, err := k.Stalled("afloat_a")
@@ -264,4 +264,12 @@ func FuzzParseFlag(f *testing.F) {
 			t.Errorf("%q was taken for %v", data, on)
 		}
 	})
+}
+
+func TestOutOfTreeModules(t *testing.T) {
+	got, err := parseModules([]byte("zfs 1 0 - Live 0x0 (POE)\npatch 1 1 - Live 0x0 (OEK)\naf_alg 1 2 zfs,algif_aead, Live 0x0 (E)\n"))
+	want := []Module{{Name: "zfs", Size: 1, OutOfTree: true}, {Name: "patch", Size: 1}, {Name: "af_alg", Size: 1, UsedBy: "zfs,algif_aead"}}
+	if diff := cmp.Diff(want, got); diff != "" || err != nil {
+		t.Error(diff, err)
+	}
 }

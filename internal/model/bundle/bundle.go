@@ -212,7 +212,7 @@ type Evidence struct {
 // patched ones, and what became of it: replaced, carried, waived or left.
 type Difference struct {
 	Object string `json:"object"` // path of the object file, or of a source file
-	Kind   string `json:"kind"`   // function, variable, section or file
+	Kind   string `json:"kind"`   // function, variable, section, file or export
 	Name   string `json:"name,omitempty"`
 	Fate   string `json:"fate"`
 	Why    string `json:"why,omitempty"`

@@ -208,3 +208,14 @@ func (m *Module) Lookup(name string) []ModuleSymbol {
 	}
 	return out
 }
+
+// Imports returns the symbols that the module uses and does not define.
+func (m *Module) Imports() []string {
+	var out []string
+	for _, s := range m.Symbols {
+		if s.Section == "" {
+			out = append(out, s.Name)
+		}
+	}
+	return out
+}

@@ -83,7 +83,8 @@ func (p *Pending) bound() error {
 }
 
 func (r *Report) boundLive() error {
-	for _, l := range r.Live {
+	for i, l := range r.Live {
+		r.Live[i].Partial = Line(l.Partial, maxReason)
 		if err := cmp.Or(checkName(l.Name, maxID), checkDigest(l.Bundle)); err != nil {
 			return fmt.Errorf("live patch: %w", err)
 		}

@@ -201,6 +201,8 @@ type LivePatch struct {
 	Bundle bundle.Digest `json:"bundle,omitempty"`
 	// Proven: transition done, probes passed, up for 10 minutes.
 	Proven bool `json:"proven,omitempty"`
+	// Partial names the out-of-tree modules that still use unpatched functions. It is "" if there are none.
+	Partial string `json:"partial,omitempty" since:"2"`
 }
 
 // InPatch is what the first line of a fault has where the kernel ran through functions of a live patch.

@@ -52,7 +52,7 @@ func Report(r wire.Report) *api.Report {
 		Kinds:     each(r.Kinds, func(a wire.Action) api.Action { return api.Action(a) }),
 		Busy:      each(r.Busy, func(b wire.Busy) api.BusyFunction { return api.BusyFunction(b) }),
 		Live: each(r.Live, func(l wire.LivePatch) api.LivePatch {
-			return api.LivePatch{Name: l.Name, Enabled: l.Enabled, Transition: l.Transition, Bundle: api.Digest(l.Bundle), Proven: l.Proven}
+			return api.LivePatch{Name: l.Name, Enabled: l.Enabled, Transition: l.Transition, Bundle: api.Digest(l.Bundle), Proven: l.Proven, Partial: l.Partial}
 		}),
 		Crashes: each(r.Crashes, func(c wire.Crash) api.Crash {
 			return api.Crash{ID: c.ID, Kind: api.CrashKind(c.Kind), Boot: c.Boot, Live: api.Digest(c.Live), Off: api.Digest(c.Off),
