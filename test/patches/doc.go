@@ -7,6 +7,7 @@
 //	              "refused CLASS", "unchanged", "does not apply", or
 //	              "does not compile WORD"
 //	code          the reason code of every refusal, if given
+//	says          a part of the error message, if given
 //	risks         the risks that the bundle notes, by kind and function, if given
 //	check         a script that the guest runs, true while the patch is in
 //	              effect, and not before and after

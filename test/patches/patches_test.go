@@ -227,6 +227,9 @@ func (c *change) checkOutcome(t *testing.T) {
 			}
 		}
 	}
+	if want := strings.TrimSpace(c.files["says"]); !strings.Contains(fmt.Sprint(c.err), want) {
+		t.Errorf("the error lacks %q: %v", want, c.err)
+	}
 	if want, given := c.files["risks"]; given && c.out != nil {
 		var got strings.Builder
 		for _, r := range c.out.Manifest.Evidence.Risks {

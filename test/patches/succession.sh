@@ -46,6 +46,7 @@ refused() {
 	EINVAL) grep -q "Invalid\|invalid" refusal ;;
 	ENOEXEC) grep -qi "invalid module format\|exec format" refusal ;;
 	EBUSY) grep -q "busy" refusal ;;
+	ESTALE) grep -qi "stale" refusal ;;
 	EDOM) grep -qi "out of domain\|out of range" refusal ;;
 	*) false ;;
 	esac || failed "$1 is refused with: $(cat refusal)"

@@ -44,9 +44,6 @@ func TestSuccession(t *testing.T) {
 				t.Skip("loads live patches in a guest with AFLOAT_PATCHES=1, as `make patches` does")
 			}
 			k, series := fetchKit(t, name), readSuccessions(t)
-			for _, s := range series {
-				s.build(t, k)
-			}
 			h := boot(t, k)
 			if h == nil {
 				t.Skip("no guest")
@@ -59,7 +56,10 @@ func TestSuccession(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, s := range series {
-				t.Run(s.name, func(t *testing.T) { s.run(t, k, h) })
+				t.Run(s.name, func(t *testing.T) {
+					s.build(t, k)
+					s.run(t, k, h)
+				})
 			}
 		})
 	}

@@ -44,7 +44,7 @@ var allowedImports = map[string][]string{
 var pure = []string{
 	"api", "engine", "model", "agent/converge",
 	"base/heap", "base/humanize", "base/lazy", "base/reason", "base/nearest", "base/quota", "base/syntax",
-	"builder/elfdiff", "builder/ledger", "builder/lifetime", "builder/patch", "builder/proof", "builder/risk",
+	"builder/elfdiff", "builder/ledger", "builder/lifetime", "builder/opstable", "builder/patch", "builder/proof", "builder/risk",
 }
 
 // pureFiles decide in packages that also measure or act. The same rules hold for them.

@@ -6,7 +6,7 @@ var (
 		"The patch changes `__init` code or data, or a table that is read only at boot or module load: initcalls, parameters, PCI fixups. Class `init`.",
 		"Do the new work in a callback and waive the change ([write a patch](../how-to/write-a-patch.md)), or reboot into a fixed kernel.")
 	DataChanged = Build.define("data-changed",
-		"The initial value, size, alignment or name of an existing variable changed. The running kernel keeps its own copy. Class `data`.",
+		"The initial value, size, alignment or name of an existing variable changed, and the running kernel keeps its own copy. Or a function pointer in a table cannot be switched safely. Class `data`.",
 		"Set the value in a callback and add `AFLOAT_IGNORE_DATA`, or use a new variable.")
 	TypeChanged = Build.define("type-changed",
 		"A struct layout, an enum value or a variable's type changed, or the signature of an exported function whose callers cannot all be replaced. Running code still uses the old one. Class `type`.",

@@ -153,19 +153,20 @@ func (o Options) make(ctx context.Context) (*Draft, error) {
 
 type builder struct {
 	Options
-	work    string
-	applied *patch.Result
-	reach   *kbuild.Reach
-	units   []kbuild.Unit
-	tables  kit.Tables
-	risks   risk.Notes       // of vmlinux
-	sources lifetime.Sources // that the patch touches
-	doubts  []lifetime.Doubt
-	private []privateCopy
-	parts   []*part
-	all     []*part // with those that came out the same, for the ledger
-	notes   []string
-	leftOut []string // notes on touched files that the live patch does without
+	work     string
+	applied  *patch.Result
+	includes *kbuild.Includes
+	reach    *kbuild.Reach
+	units    []kbuild.Unit
+	tables   kit.Tables
+	risks    risk.Notes       // of vmlinux
+	sources  lifetime.Sources // that the patch touches
+	doubts   []lifetime.Doubt
+	private  []privateCopy
+	parts    []*part
+	all      []*part // with those that came out the same, for the ledger
+	notes    []string
+	leftOut  []string // notes on touched files that the live patch does without
 }
 
 func (b *builder) build(ctx context.Context) (*Draft, error) {
@@ -274,6 +275,7 @@ func (b *builder) addReached(ctx context.Context, index *kbuild.Index, sources p
 	if err != nil {
 		return err
 	}
+	b.includes = graph
 	touched := maps.Clone(b.applied.Files)
 	for _, path := range sources.Ignored {
 		delete(touched, path)
@@ -344,7 +346,7 @@ func (b *builder) compare(ctx context.Context) error {
 	if err := b.widen(ctx); err != nil {
 		return err
 	}
-	if err := errors.Join(b.refuseUncovered(ctx), b.refuseMissed(), b.refuseMisread(), b.refuseSuperseded()); err != nil {
+	if err := errors.Join(b.refuseUncovered(ctx), b.refuseUnsafeSlots(), b.refuseMissed(), b.refuseMisread(), b.refuseSuperseded()); err != nil {
 		return err
 	}
 	b.noteIdleWaivers()
@@ -398,7 +400,7 @@ func (b *builder) noteIdleDiffs() {
 func (b *builder) compareParts(unhooked []string) error {
 	units := make([]*elfdiff.Unit, len(b.parts))
 	if err := b.eachPart(func(i int, p *part) (err error) {
-		o := elfdiff.Options{Sizes: b.tables.Sizes, Object: p.pair.Unit.Object, Target: p.pair.Unit.Target()}
+		o := elfdiff.Options{Sizes: b.tables.Sizes, Object: p.pair.Unit.Object, Target: p.pair.Unit.Target(), Slots: true}
 		o.Private = b.privateIn(o.Target)
 		if o.Target == "vmlinux" {
 			o.BuiltIn, o.Unhooked = true, unhooked

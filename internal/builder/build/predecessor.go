@@ -127,6 +127,9 @@ func (e *Predecessor) takesOver(stats klpmod.Stats) (notes []string, err error) 
 		i := slices.IndexFunc(stats.States, func(now klpmod.State) bool { return now.ID == s.ID })
 		r := elfdiff.Refusal{Class: elfdiff.ClassAuthor, Symbol: fmt.Sprintf("state %#x", s.ID)}
 		switch {
+		case i < 0 && klpmod.IsSlotState(s.ID):
+			notes = append(notes, fmt.Sprintf("bundle %s sets a function pointer that this patch leaves alone: hosts revert that bundle before they apply this one", e.Manifest.Name))
+			continue
 		case i < 0:
 			r.Why = fmt.Sprintf("the earlier bundle %s declares this state (version %d), but the new patch does not", e.Manifest.Name, s.Version)
 			r.Hint = "keep the AFLOAT_STATE, and raise its version if its meaning changes"
@@ -145,7 +148,7 @@ func (e *Predecessor) takesOver(stats klpmod.Stats) (notes []string, err error) 
 		kept := slices.ContainsFunc(stats.Callbacks, func(now klpmod.Callback) bool {
 			return now.Object == c.Object && now.Kind.String() == c.Kind && now.Function == c.Function
 		})
-		if !kept && (c.Kind == elfdiff.PreUnpatch.String() || c.Kind == elfdiff.PostUnpatch.String()) {
+		if !kept && !klpmod.RestoresSlot(c.Function) && (c.Kind == elfdiff.PreUnpatch.String() || c.Kind == elfdiff.PostUnpatch.String()) {
 			notes = append(notes, fmt.Sprintf("the patch removes %s, which bundle %s has as a %s callback for %s: it does not run when this live patch replaces that bundle",
 				c.Function, e.Manifest.Name, c.Kind, c.Object))
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/afloat-project/afloat/internal/builder/elfdiff"
 	"github.com/afloat-project/afloat/internal/builder/kit"
@@ -47,7 +48,7 @@ func (b *builder) weigh(m *bundle.Manifest, modules map[string]*kernel.Module) e
 	for _, f := range m.Functions {
 		m.Evidence.Risks = append(m.Evidence.Risks, notes[f.Object].Of(f)...)
 	}
-	m.Evidence.Risks = append(m.Evidence.Risks, b.stored()...)
+	m.Evidence.Risks = slices.Concat(m.Evidence.Risks, b.stored(), b.slotRisks())
 	config, err := os.Open(b.Kit.Config())
 	if err != nil {
 		return fmt.Errorf("read config: %w", err)

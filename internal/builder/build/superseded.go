@@ -9,6 +9,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/builder/elfdiff"
 	"github.com/afloat-project/afloat/internal/builder/lifetime"
+	"github.com/afloat-project/afloat/internal/builder/opstable"
 	"github.com/afloat-project/afloat/internal/builder/patch"
 )
 
@@ -53,7 +54,9 @@ func (b *builder) refuseSupersededOf(on *Predecessor) error {
 		files = append(files, lifetime.Succession{Path: file, Kernel: string(own), Earlier: string(earlier.Files[file]), Next: string(b.applied.Files[file])})
 	}
 	for _, f := range lifetime.Superseded(files) {
-		b.refuseArmed(on, f)
+		if !on.onlyInSlots(f.Function, opstable.File{Path: f.File, Text: earlier.Files[f.File]}) {
+			b.refuseArmed(on, f)
+		}
 	}
 	return nil
 }

@@ -234,7 +234,7 @@ func (c *comparison) checkData() {
 		case o.section.Type != n.section.Type && !allZero(o) || o.section.Flags&elf.SHF_WRITE != n.section.Flags&elf.SHF_WRITE:
 			r.Why = "the variable moved out of section " + o.section.Name
 			r.Hint = "keep the variable's qualifiers and section attributes unchanged"
-		case !c.sameContent(o, n) && c.keeps(n, o):
+		case !c.sameContent(o, n) && c.keeps(n, o), slices.ContainsFunc(c.diff.Slots, func(s *Slot) bool { return s.table == n }):
 			continue
 		case !c.sameContent(o, n):
 			r.Why = "the variable's initial value changed, but the running kernel keeps the old value"

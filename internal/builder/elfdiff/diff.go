@@ -25,6 +25,8 @@ type Options struct {
 	// Private are global functions of which the live patch gets a private copy, see copyPrivate.
 	// The caller checks that no other object calls them or takes their address.
 	Private []string
+	// Slots accepts changed function pointers in writable tables. The caller checks how the kernel uses them.
+	Slots bool
 	// Object is the path of the object file, and Target what it is linked into:
 	// vmlinux or a module's name. They matter where a patch changes several objects.
 	Object, Target string
@@ -50,13 +52,15 @@ type Diff struct {
 	// Unhooked are the global functions among those refused for want of an entry
 	// hook: Options.Unhooked may help.
 	Unhooked []string `json:"-"`
+	// Slots are the function pointers that the live patch switches.
+	Slots []*Slot `json:"-"`
 	// Signatures are the global functions whose signatures change. AddTypes sets them.
 	Signatures []Signature `json:"-"`
 	// Private are the functions of Options.Private that were copied from this object.
 	Private []string `json:"-"`
 	// SupersededCallers are the original callers of each of Options.Private that patched code no longer runs.
 	SupersededCallers map[string][]string `json:"-"`
-	// OldCalls are the global symbols used by original code that patched tasks may still run.
+	// OldCalls are the global symbols used by code that both patched and unpatched tasks may run.
 	OldCalls []string `json:"-"`
 	// Removed are the global functions that the patched source no longer has.
 	Removed []string `json:"-"`
@@ -91,6 +95,9 @@ type Diff struct {
 func (d *Diff) Empty() bool {
 	return len(d.Changed) == 0 && len(d.Refusals) == 0 && len(d.Chunks) == 0 && !d.needed
 }
+
+// Acts reports whether the Diff changes the running kernel, and does not merely hold code for others.
+func (d *Diff) Acts() bool { return len(d.Changed)+len(d.Callbacks)+len(d.Slots) > 0 }
 
 // Renamed maps names of the running kernel to the patched object's, where those differ.
 func (d *Diff) Renamed() map[string]string { return d.renamed }

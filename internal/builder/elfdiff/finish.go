@@ -35,6 +35,11 @@ func (c *comparison) finish() {
 		d.SymbolRefs = append(d.SymbolRefs, k.externals[key])
 	}
 	slices.SortFunc(d.SymbolRefs, compareExternals)
+	if len(d.Slots) > 0 { // a task can return to the old code while it is inside a slot's new function
+		for _, e := range d.SymbolRefs {
+			d.OldCalls = append(d.OldCalls, e.Name)
+		}
+	}
 	d.Refusals = OneEach(c.refusals)
 	c.note()
 }
@@ -90,7 +95,7 @@ func (c *comparison) note() {
 func Uncalled(diffs []*Diff) []Refusal {
 	var out []Refusal
 	for _, d := range diffs {
-		if len(d.Changed)+len(d.Callbacks) > 0 {
+		if d.Acts() {
 			return nil
 		}
 		for _, f := range d.New {

@@ -45,6 +45,7 @@ func (c *comparison) include() {
 	k.carryShared()
 	k.includeJoined()
 	k.carryCallbacks()
+	k.carrySlots()
 	for len(k.todo) > 0 {
 		n := k.todo[0]
 		k.todo = k.todo[1:]
@@ -362,7 +363,15 @@ func (k *inclusion) undefined(s *Symbol) *SymbolRef {
 
 // existing refers to what the running kernel has.
 func (k *inclusion) existing(n *node) *SymbolRef {
-	s := n.pair.symbol
+	if n.home != nil && n.pair.symbol.Local() {
+		k.c.diff.refersTo = append(k.c.diff.refersTo, n.home)
+	}
+	return k.original(n.pair)
+}
+
+// original refers to a node of the original object.
+func (k *inclusion) original(n *node) *SymbolRef {
+	s := n.symbol
 	key := s.Name
 	if s.Local() {
 		key = fmt.Sprintf("%s@%p", s.Name, s)
@@ -372,9 +381,6 @@ func (k *inclusion) existing(n *node) *SymbolRef {
 	}
 	e := &SymbolRef{Name: s.Name, Defined: true, Local: s.Local(), Function: n.function(), Original: s}
 	k.externals[key] = e
-	if n.home != nil && s.Local() {
-		k.c.diff.refersTo = append(k.c.diff.refersTo, n.home)
-	}
 	return e
 }
 

@@ -210,6 +210,7 @@ func (u *Unit) Diff() *Diff {
 	c := u.c
 	c.classify()
 	c.copyPrivate()
+	c.findSlots()
 	c.copyUnhooked()
 	c.checkGroups()
 	c.checkFolded()

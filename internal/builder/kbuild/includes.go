@@ -365,3 +365,9 @@ func includeNames(text []byte) []string {
 	}
 	return names
 }
+
+// CompiledWith returns, sorted, every file that may be part of a translation unit that has the given file.
+func (g *Includes) CompiledWith(file string) []string {
+	includers := sortedKeys(g.reach(g.users(), []string{file}, nil))
+	return sortedKeys(users(g.Uses).closure(slices.Concat(includers, g.Forced), nil))
+}

@@ -47,6 +47,7 @@ func (l *linker) callbackSets(t *Target) []elfdiff.Callbacks {
 // at of table: the author's, and what older kernels need to forget a module.
 func (l *linker) addCallbacks(t *Target, table *elfdiff.Chunk, at int, exit *elfdiff.Chunk) {
 	sets := l.callbackSets(t)
+	sets = append(sets, l.slotCallbacks(t, exit)...) // last: a slot's function may need what the author's callbacks set up
 	if t.Object != vmlinux {
 		sets = slices.Insert(sets, 0, l.identity(t, exit))
 	}
@@ -231,6 +232,9 @@ func (l *linker) states() *elfdiff.Chunk {
 		entry := make([]byte, lay.Size)
 		binary.LittleEndian.PutUint64(entry[id:], s.ID)
 		binary.LittleEndian.PutUint32(entry[version:], s.Version)
+		if data := l.stateData[s.ID]; data != nil {
+			table.Relocs = append(table.Relocs, pointer(len(table.Data)+lay.Offsets["data"], data))
+		}
 		table.Data = append(table.Data, entry...)
 	}
 	table.Data = append(table.Data, make([]byte, lay.Size)...)

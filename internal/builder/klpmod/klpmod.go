@@ -85,7 +85,7 @@ type Function struct {
 // Stats describes a linked module.
 type Stats struct {
 	Functions []Function // in table order
-	Callbacks []Callback // of the patch's author, in the order of objects and files
+	Callbacks []Callback // of the patch's author and of slots, in the order of objects and files
 	States    []State
 	// KlpSymbols is the number of symbols that the kernel looks up at load: load time grows with it.
 	KlpSymbols int
@@ -147,7 +147,7 @@ func (s Spec) validate() error {
 			if len(p.Diff.Refusals) > 0 {
 				return &elfdiff.RefusedError{Refusals: p.Diff.Refusals}
 			}
-			functions += len(p.Diff.Changed) + len(p.Diff.Callbacks)
+			functions += len(p.Diff.Changed) + len(p.Diff.Callbacks) + len(p.Diff.Slots)
 		}
 	}
 	if functions == 0 {

@@ -23,11 +23,12 @@ type linker struct {
 	proven   proof.Places                      // of all parts
 	resolved map[reference]resolution
 
-	sections []*section // in file order
-	byName   map[string]*section
-	places   map[*elfdiff.Chunk]position
-	imports  map[string]bool
-	patch    *elfdiff.Chunk // the klp_patch; filled in when all that it lists is known
+	sections  []*section // in file order
+	byName    map[string]*section
+	places    map[*elfdiff.Chunk]position
+	imports   map[string]bool
+	stateData map[uint64]*elfdiff.Chunk // what klp_state.data points to, by ID
+	patch     *elfdiff.Chunk            // the klp_patch; filled in when all that it lists is known
 
 	// anchor is the link address of klp_enable_patch if distances may be counted
 	// from it, else 0; image is where symbols move with it.
@@ -62,7 +63,7 @@ func newLinker(spec Spec) *linker {
 	return &linker{
 		spec: spec, stats: Stats{Entries: map[string]int{}},
 		global: map[globalName]*elfdiff.Chunk{}, exposed: map[globalName]*elfdiff.SymbolRef{}, proven: proof.Places{}, resolved: map[reference]resolution{},
-		byName: map[string]*section{}, places: map[*elfdiff.Chunk]position{}, imports: map[string]bool{},
+		byName: map[string]*section{}, places: map[*elfdiff.Chunk]position{}, imports: map[string]bool{}, stateData: map[uint64]*elfdiff.Chunk{},
 		patch: &elfdiff.Chunk{Name: "klp_patch", Section: ".data", Type: elf.SHT_PROGBITS, Flags: writable, Align: 32},
 	}
 }

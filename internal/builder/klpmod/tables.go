@@ -96,7 +96,7 @@ func (l *linker) patchTable(this, exit *elfdiff.Chunk) *elfdiff.Chunk {
 // for other modules: the kernel applies a module's klp relocations only if the live patch lists it.
 func (t *Target) patches() bool {
 	return slices.ContainsFunc(t.Parts, func(p Part) bool {
-		return len(p.Diff.Changed)+len(p.Diff.Callbacks) > 0 || t.Object != vmlinux && len(p.Diff.Chunks) > 0
+		return p.Diff.Acts() || t.Object != vmlinux && len(p.Diff.Chunks) > 0
 	})
 }
 

@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"cmp"
+	"debug/elf"
 	"fmt"
 	"maps"
 	"slices"
@@ -189,6 +190,8 @@ func (a *account) fate(o Object, gone, fresh []thing) (Fate, string) {
 		return a.removed(o, any)
 	case any.kind == Function && a.replaced[Replacement{o.Target, plain(whole(any.name))}] && held:
 		return Replaced, ""
+	case a.switched(o, gone, fresh):
+		return Replaced, "generated callbacks switch its changed function pointers"
 	case held:
 		return Carried, ""
 	case slices.ContainsFunc(o.Diff.NextBoot, func(f elfdiff.Func) bool { return f.Name == whole(any.name) }):
@@ -201,6 +204,21 @@ func (a *account) fate(o Object, gone, fresh []thing) (Fate, string) {
 		return Left, "used only in log messages"
 	}
 	return Lost, fmt.Sprintf("differs from the running kernel, but the live patch has no matching %s", any.kind)
+}
+
+// switched reports whether a variable differs only in pointers for which the live patch has a record.
+func (a *account) switched(o Object, gone, fresh []thing) bool {
+	if len(o.Diff.Slots) == 0 || len(gone) != 1 || len(fresh) != 1 || gone[0].kind != Variable {
+		return false
+	}
+	rest := func(t thing) []string {
+		return slices.DeleteFunc(strings.Split(t.print, "\n"), func(line string) bool {
+			return slices.ContainsFunc(o.Diff.Slots, func(s *elfdiff.Slot) bool {
+				return s.Table == gone[0].name && a.linked.names[plain(s.Record.Name)] && strings.HasPrefix(line, fmt.Sprintf("%d %d ", s.Offset, elf.R_X86_64_64))
+			})
+		})
+	}
+	return slices.Equal(rest(gone[0]), rest(fresh[0]))
 }
 
 func (a *account) removed(o Object, t thing) (Fate, string) {

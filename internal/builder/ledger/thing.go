@@ -92,7 +92,7 @@ func content(s *elfdiff.Section, from, size uint64) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d ", size)
 	relocs, _ := s.ResolvedBranches(from, size) // code that cannot be decoded is compared by its bytes
-	if s.Data != nil && s.Name != "__dyndbg" { // which holds line numbers
+	if s.Data != nil && s.Name != "__dyndbg" {  // which holds line numbers
 		b.Write(bytes.TrimRight(blank(s.Data[from:from+size], relocs, from), "\x00"))
 	}
 	first, _ := slices.BinarySearchFunc(s.Relocs, from, func(r elfdiff.Reloc, at uint64) int { return cmp.Compare(r.Offset, at) })

@@ -88,3 +88,11 @@ func TestAcceptingAConcernLeavesTheNeed(t *testing.T) {
 		}
 	}
 }
+
+func TestPartialFixIsAConcern(t *testing.T) {
+	s := exposed(t, false)
+	s.PartialFix = "copy-fail"
+	if got := s.Concerns(); len(got) != 1 || got[0].Name() != "partial-fix:copy-fail" || !IsConcern(got[0].Code) {
+		t.Errorf("concerns %v", got)
+	}
+}

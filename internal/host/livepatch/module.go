@@ -97,6 +97,7 @@ var meanings = map[cause]string{
 	{"load", unix.ENOSYS}:       "this kernel cannot apply live patches because it has no reliable stack traces",
 	{"load", unix.EPERM}:        "the agent is not root, module loading is disabled, or kernel lockdown (Secure Boot) requires a module built with --sign-key",
 	{"load", unix.EACCES}:       "blocked by a security module such as SELinux or AppArmor",
+	{"load", unix.ESTALE}:       "other code has changed a function pointer that the patch sets; see dmesg on the host",
 	{"load", unix.ENOMEM}:       "not enough memory",
 	{"unload", unix.EAGAIN}:     "still in use",
 	{"unload", unix.EBUSY}:      "still in use",
