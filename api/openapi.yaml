@@ -4736,10 +4736,10 @@ components:
         - fate
       properties:
         object:
-          description: "`object` is the path of an object file or a source file."
+          description: "`object` is the path of an object file or a source file. For an export, it is \"vmlinux\" or a module's name."
           type: string
         kind:
-          description: "`kind` is \"function\", \"variable\", \"section\" or \"file\"."
+          description: "`kind` is \"function\", \"variable\", \"section\", \"file\" or \"export\"."
           type: string
         name:
           description: "`name` is the name of the function, variable or section."
@@ -6093,6 +6093,9 @@ components:
         proven:
           description: "`proven` is set once the patch has passed the health checks and run for 10 minutes."
           type: boolean
+        partial:
+          description: "`partial` is set if the fix is partial on this host. It names the out-of-tree modules that still use unpatched functions."
+          type: string
     Manifest:
       description: Manifest is the signed description of a bundle.
       type: object

@@ -85,7 +85,7 @@ func TestReadsFixtureTree(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff([]Module{{Name: "afloat_a", Size: 16384}, {Name: "ext4", Size: 983040}}, modules); diff != "" {
+	if diff := cmp.Diff([]Module{{Name: "afloat_a", Size: 16384, OutOfTree: true}, {Name: "ext4", Size: 983040, UsedBy: "afloat_a"}}, modules); diff != "" {
 		t.Errorf("modules (-want +got):\n%s", diff)
 	}
 	tasks, err := k.Stalled("afloat_a")
