@@ -314,3 +314,19 @@ func TestForgettingWhereNeeded(t *testing.T) {
 		}
 	}
 }
+
+// The kernel applies a module's relocations only if the live patch has a klp_object for it.
+func TestModuleThatOnlyContributesCode(t *testing.T) {
+	k := identified(testKernel())
+	spec := forgettingSpec(k)
+	spec.Targets[1].Parts[0].Diff.Changed = nil
+	ko, _, err := Link(spec)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := load(t, ko, k)
+	second := m.word(t, m.symbols["klp_patch"]+8) + uint64(k.Sizes.KlpObject.Size)
+	if m.word(t, second+uint64(k.Sizes.KlpObject.Offsets["name"])) == 0 {
+		t.Error("the live patch does not list ext9")
+	}
+}
