@@ -31,6 +31,8 @@ type Options struct {
 	Batch int
 	// Again builds what was refused or failed once more.
 	Again bool
+	// NoLoad builds the live patches without loading them.
+	NoLoad bool
 	// Guest is the path of the static lab-guest binary.
 	Guest string
 	// Dir keeps the results; a run with the same Dir goes on.
@@ -46,6 +48,8 @@ type Report struct {
 	// Differing is the number of files of the configuration that differ.
 	Differing int
 	Results   []Result
+	// NoLoad reports that the run started no guest.
+	NoLoad bool
 }
 
 type run struct {
@@ -71,7 +75,7 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	report := &Report{Kernel: o.Kit.Ref.String(), Before: o.Kit.Package, After: o.After, Seed: o.Seed, Differing: len(files)}
+	report := &Report{Kernel: o.Kit.Ref.String(), Before: o.Kit.Package, After: o.After, Seed: o.Seed, Differing: len(files), NoLoad: o.NoLoad}
 	files = sample(files, o.Sample, o.Seed)
 	o.Progress(fmt.Sprintf("changed files: %d, in this run: %d", report.Differing, len(files)))
 	for len(files) > 0 {
@@ -134,7 +138,7 @@ func (r *run) chunk(ctx context.Context, files []string) error {
 			return r.store.put(result, module)
 		})
 	}
-	if err := group.Wait(); err != nil {
+	if err := group.Wait(); err != nil || r.NoLoad {
 		return err
 	}
 	var todo []Result
@@ -162,6 +166,10 @@ func (r *run) tell(x Result) {
 		line += fmt.Sprint(" ", x.classes(), " code=", x.Code)
 		for _, f := range x.Refusals {
 			line += "\n          " + f.String()
+		}
+	case len(x.Warnings) > 0:
+		for _, w := range x.Warnings {
+			line += "\n          warning: " + w.Function + ": " + w.Why
 		}
 	case x.Detail != "":
 		line += "\n          " + x.Detail

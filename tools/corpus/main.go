@@ -46,6 +46,7 @@ func count(ctx context.Context) error {
 	flag.IntVar(&o.Jobs, "j", 1, "number of files to build in parallel")
 	flag.IntVar(&o.Batch, "batch", 40, "number of files to build and then load in one guest")
 	flag.BoolVar(&o.Again, "again", false, "retry the files that were refused or failed")
+	flag.BoolVar(&o.NoLoad, "no-load", false, "only build, and start no guest")
 	flag.StringVar(&o.Guest, "guest", filepath.Join("bin", "lab-guest"), "static lab-guest binary")
 	flag.Parse()
 	if err := o.open(ctx, *kernel, *work); err != nil {

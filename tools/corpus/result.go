@@ -54,6 +54,8 @@ type Result struct {
 	Module  string   `json:"module,omitempty"`  // name of the built module
 	SHA256  string   `json:"sha256,omitempty"`  // of the built module
 	BuildMS int64    `json:"build_ms"`
+	// Warnings are the risks of a built patch that need a review.
+	Warnings []bundle.Risk `json:"warnings,omitempty"`
 	// Load of a built module in QEMU; nil before.
 	Load *Load `json:"load,omitempty"`
 }

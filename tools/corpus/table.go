@@ -17,6 +17,8 @@ type Figures struct {
 	Built, Loaded, Patching int
 	// NextBoot: built, and part of the change is boot code, which has run.
 	NextBoot int
+	// Warned counts the built patches that need a review.
+	Warned int
 	// Refused changes, those of them that are only data initialisers or code of
 	// boot, load and unload, and those that have such a part, or another layout
 	// of a type, beside code.
@@ -37,6 +39,9 @@ func (r *Report) Figures() Figures {
 			f.Hookless++
 		case Built:
 			f.Built++
+			if len(x.Warnings) > 0 {
+				f.Warned++
+			}
 			if len(x.NextBoot) > 0 {
 				f.NextBoot++
 			}
@@ -98,8 +103,12 @@ func (r *Report) Markdown() string {
 	fmt.Fprintf(&b, "# Corpus results\n\nThe corpus is Debian's changes from linux-source %s to %s, built file by file as live patches for `%s`.\n\n", r.Before, r.After, r.Kernel)
 	fmt.Fprintf(&b, "%d C files of this kernel configuration differ between the two versions. The run covers %d of them (seed %d).\n",
 		r.Differing, f.Files, r.Seed)
-	b.WriteString("Each file's diff is one patch. Each built module was loaded in QEMU, completed its transition, and was disabled and unloaded.\n" +
-		"Any kernel warning counts as an error. Run `make corpus` to repeat the measurement.\n\n")
+	if r.NoLoad {
+		b.WriteString("Each file's diff is one patch. This run loaded none of them (`-no-load`).\n\n")
+	} else {
+		b.WriteString("Each file's diff is one patch. Each built module was loaded in QEMU, completed its transition, and was disabled and unloaded.\n" +
+			"Any kernel warning counts as an error. Run `make corpus` to repeat the measurement.\n\n")
+	}
 	fmt.Fprintf(&b, "| outcome | files |\n|---|---:|\n")
 	fmt.Fprintf(&b, "| needs other changed files: does not compile alone, or is never called | %d |\n", f.Alone)
 	fmt.Fprintf(&b, "| refused before compiling: the file has no ftrace hooks (lib/, kernel/trace) | %d |\n", f.Hookless)
@@ -108,6 +117,7 @@ func (r *Report) Markdown() string {
 	fmt.Fprintf(&b, "| refused: changes run-time code, with a refusal of class `init`, `data` or `type` | %d |\n", f.Mixed)
 	fmt.Fprintf(&b, "| refused for another reason | %d |\n", f.Refused-f.BootOnly-f.Mixed)
 	fmt.Fprintf(&b, "| built | %d |\n", f.Built)
+	fmt.Fprintf(&b, "| built, with a warning to review | %d |\n", f.Warned)
 	fmt.Fprintf(&b, "| built, leaving out changed boot code | %d |\n", f.NextBoot)
 	fmt.Fprintf(&b, "| built, then loaded and unloaded in QEMU | %d |\n", f.Loaded)
 	fmt.Fprintf(&b, "| built, and every function was redirected in the guest | %d |\n", f.Patching)
@@ -194,9 +204,21 @@ func (r *Report) writeFiles(b *strings.Builder) {
 		}
 		fmt.Fprintf(b, "| %s | %s | %s |\n", x.File, what, strings.ReplaceAll(why, "|", "\\|"))
 	}
+	writeWarned(b, results)
 	writeNextBoot(b, results)
 	writeThreads(b, results)
 	writeIdle(b, results)
+}
+
+// writeWarned lists the functions that the builder asks to review.
+func writeWarned(b *strings.Builder, results []Result) {
+	writeFunctions(b, results, func(x Result) (functions []string) {
+		for _, w := range x.Warnings {
+			functions = append(functions, w.Function)
+		}
+		slices.Sort(functions)
+		return slices.Compact(functions)
+	}, "\n## Built with a warning\n\nThese functions have the risk `stored`, so `afloat publish` would hold the fix for review.\n\n")
 }
 
 // writeNextBoot lists what was built without a part that only boot could bring.

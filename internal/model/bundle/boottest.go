@@ -17,3 +17,20 @@ func BootTestNotRun(reason string) []string { return []string{notRunMark + reaso
 func BootTestPassed(evidence []string) bool {
 	return len(evidence) > 0 && !slices.ContainsFunc(evidence, func(line string) bool { return strings.HasPrefix(line, notRunMark) })
 }
+
+// Targets returns the objects that a live patch touches, sorted: "vmlinux" and the names of modules.
+// It includes those that have callbacks but no replaced function.
+func (m Manifest) Targets() []string {
+	var names []string
+	for _, f := range m.Functions {
+		names = append(names, f.Object)
+	}
+	for _, c := range m.Callbacks {
+		names = append(names, c.Object)
+	}
+	for _, module := range m.Modules {
+		names = append(names, module.Name)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
