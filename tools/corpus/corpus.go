@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -25,6 +26,8 @@ type Options struct {
 	// Sample of the files to take, by Seed; 0 takes all.
 	Sample int
 	Seed   uint64
+	// Files, if set, are built instead of the sample.
+	Files []string
 	// Jobs is how many files are built at once, at least 1.
 	Jobs int
 	// Batch is how many modules are loaded in one guest.
@@ -76,7 +79,15 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 		return nil, err
 	}
 	report := &Report{Kernel: o.Kit.Ref.String(), Before: o.Kit.Package, After: o.After, Seed: o.Seed, Differing: len(files), NoLoad: o.NoLoad}
+	for _, f := range o.Files {
+		if !slices.Contains(files, f) {
+			return nil, fmt.Errorf("-file %s: not a source of this kernel that changed in %s", f, o.After)
+		}
+	}
 	files = sample(files, o.Sample, o.Seed)
+	if len(o.Files) > 0 {
+		files = o.Files
+	}
 	o.Progress(fmt.Sprintf("changed files: %d, in this run: %d", report.Differing, len(files)))
 	for len(files) > 0 {
 		n := min(max(1, o.Batch), len(files))

@@ -244,3 +244,15 @@ func TestTableLeavesWhatPeopleWrote(t *testing.T) {
 		}
 	}
 }
+
+func TestWarningsAreListed(t *testing.T) {
+	r := &Report{NoLoad: true, Results: []Result{
+		{File: "a.c", Outcome: Built, Warnings: []bundle.Risk{{Function: "vmlinux:f"}, {Function: "vmlinux:f"}}},
+		{File: "b.c", Outcome: Built},
+	}}
+	for _, want := range []string{"| built, with a warning to review | 1 |", "| a.c | `vmlinux:f` |", "loaded none"} {
+		if page := r.Markdown(); !strings.Contains(page, want) {
+			t.Errorf("%q is not in\n%s", want, page)
+		}
+	}
+}

@@ -48,6 +48,10 @@ func count(ctx context.Context) error {
 	flag.BoolVar(&o.Again, "again", false, "retry the files that were refused or failed")
 	flag.BoolVar(&o.NoLoad, "no-load", false, "only build, and start no guest")
 	flag.StringVar(&o.Guest, "guest", filepath.Join("bin", "lab-guest"), "static lab-guest binary")
+	flag.Func("file", "build this changed source file instead of a sample; may be repeated", func(file string) error {
+		o.Files = append(o.Files, file)
+		return nil
+	})
 	flag.Parse()
 	if err := o.open(ctx, *kernel, *work); err != nil {
 		return err
