@@ -55,6 +55,8 @@ func BootTestable() error {
 // BootReport is what a boot test saw.
 type BootReport struct {
 	Lives []Lived // one, or two where Late is not empty
+	// Loaded are the targets that were loaded before the live patch.
+	Loaded []string
 	// Unusable targets did not load in the guest, so that their functions were not redirected.
 	Unusable []*InsertError
 	// Late are the targets that were loaded after the live patch the second time.
@@ -116,6 +118,7 @@ func (b BootTest) lives(ctx context.Context, h *Host, report *BootReport) error 
 	if err != nil {
 		return err
 	}
+	report.Loaded = loaded
 	if err := b.live(ctx, h, report, nil); err != nil {
 		return err
 	}
@@ -136,7 +139,7 @@ func (b BootTest) insertTargets(ctx context.Context, h *Host, report *BootReport
 	for _, name := range order {
 		err := h.Insert(ctx, name)
 		if unusable, ok := errors.AsType[*InsertError](err); ok {
-			report.Unusable = append(report.Unusable, unusable)
+			report.Unusable = append(report.Unusable, unusable.forTarget(name))
 			continue
 		}
 		if err != nil {
@@ -181,9 +184,20 @@ func (b BootTest) live(ctx context.Context, h *Host, report *BootReport, late []
 	if err != nil {
 		return err
 	}
-	if len(report.Unusable) == 0 && lived.Redirected != b.Functions {
-		return &LifeError{Why: fmt.Sprintf("the kernel redirected %d of %d functions", lived.Redirected, b.Functions), Output: tail(lived.Log)}
+	if want := b.redirectable(report.Unusable); lived.Redirected != want {
+		return &LifeError{Why: fmt.Sprintf("the kernel redirected %d of %d functions", lived.Redirected, want), Output: tail(lived.Log)}
 	}
 	report.Lives = append(report.Lives, lived)
 	return nil
+}
+
+// redirectable returns the number of replaced functions outside the modules that did not load.
+func (b BootTest) redirectable(unusable []*InsertError) int {
+	n := b.Functions
+	for _, f := range b.Patch.Manifest.Functions {
+		if slices.ContainsFunc(unusable, func(u *InsertError) bool { return u.Module == kernel.ModuleName(f.Object) }) {
+			n--
+		}
+	}
+	return n
 }

@@ -16,6 +16,14 @@ type InsertError struct {
 
 func (e *InsertError) Error() string { return e.Module + " does not load in the guest: " + e.Said }
 
+// forTarget returns the error under the name of the requested module, if a dependency of it failed.
+func (e *InsertError) forTarget(name string) *InsertError {
+	if e.Module == name {
+		return e
+	}
+	return &InsertError{Module: name, Said: "it needs " + e.Module + ": " + e.Said}
+}
+
 // Insert loads a module of the guest's kernel, after those that it needs; one
 // that is there already stays. Errors are an *InsertError where the guest lives on.
 func (h *Host) Insert(ctx context.Context, name string) error {

@@ -31,8 +31,9 @@ func TestKernels(t *testing.T) {
 	guest := guestHelper(t)
 	realTime := []string{"debian:6.1.0-47-rt-amd64", newerRealTime}
 	for file, kernels := range map[string][]string{
-		"vmlinux-and-two-modules": append([]string{"debian:6.1.0-47-amd64", "debian:6.1.0-47-cloud-amd64", newerKernel}, realTime...),
-		"real-time":               realTime,
+		"vmlinux-and-two-modules":    append([]string{"debian:6.1.0-47-amd64", "debian:6.1.0-47-cloud-amd64", newerKernel}, realTime...),
+		"real-time":                  realTime,
+		"module-with-only-callbacks": {usualKernel},
 	} {
 		archive, err := txtar.ParseFile("testdata/kernels/" + file + ".txtar")
 		if err != nil {
@@ -85,14 +86,7 @@ func (c *change) onKernel(t *testing.T, kernel, guest string) {
 
 // modules are those that the live patch changes, sorted.
 func (c *change) modules() []string {
-	var names []string
-	for _, f := range c.out.Manifest.Functions {
-		if f.Object != "vmlinux" && !slices.Contains(names, f.Object) {
-			names = append(names, f.Object)
-		}
-	}
-	slices.Sort(names)
-	return names
+	return slices.DeleteFunc(c.out.Manifest.Targets(), func(name string) bool { return name == "vmlinux" })
 }
 
 // TestBootTestFails tries a live patch whose check is not true, and one that

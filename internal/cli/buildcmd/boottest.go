@@ -67,15 +67,20 @@ func (j buildJob) tryOut(ctx context.Context, k *kit.Kit, d *build.Draft, out st
 		step += " (skip with --no-boot-test)"
 	}
 	tell(step)
-	if err := bootTest(ctx, k, d, guest, j.check, j.replaces); err != nil {
+	untested, err := bootTest(ctx, k, d, guest, j.check, j.replaces)
+	if err != nil {
 		return err
+	}
+	for _, u := range untested {
+		fmt.Fprintf(stderr, "warning: the boot test of %s is incomplete: module %v\n", out, u)
 	}
 	return os.Remove(draft)
 }
 
 // bootTest takes a draft through its life on its own kernel in QEMU, and adds
 // what was seen to its evidence. A live patch that fails is a *lab.BootTestError.
-func bootTest(ctx context.Context, k *kit.Kit, d *build.Draft, guest string, check []byte, replaces []*bundle.Bundle) error {
+// It returns the patched modules that the guest could not load.
+func bootTest(ctx context.Context, k *kit.Kit, d *build.Draft, guest string, check []byte, replaces []*bundle.Bundle) ([]*lab.InsertError, error) {
 	earlier := replaces[:min(len(replaces), lab.MaxEarlier)]
 	report, err := lab.BootTest{
 		Kernel: lab.KernelOf(k), Guest: guest,
@@ -83,28 +88,22 @@ func bootTest(ctx context.Context, k *kit.Kit, d *build.Draft, guest string, che
 		Targets: patchedModules(d), Functions: len(d.Manifest.Functions), Earlier: earlier,
 	}.Run(ctx)
 	if _, failed := errors.AsType[*lab.BootTestError](err); failed {
-		return fmt.Errorf("the bundle was not signed: %w", err)
+		return nil, fmt.Errorf("the bundle was not signed: %w", err)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	e := &d.Manifest.Evidence
 	e.BootTest, e.LoadMS = bootSentences(k.Release(), report, check != nil), report.Lives[0].Load.Milliseconds()
 	for _, b := range earlier {
 		e.BootTest = append(e.BootTest, "the patch replaced "+b.Manifest.Name+", and was reverted to it")
 	}
-	return nil
+	return report.Unusable, nil
 }
 
 // patchedModules lists the modules of the kernel that the live patch changes.
 func patchedModules(d *build.Draft) []string {
-	var names []string
-	for _, f := range d.Manifest.Functions {
-		if f.Object != "vmlinux" && !slices.Contains(names, f.Object) {
-			names = append(names, f.Object)
-		}
-	}
-	return names
+	return slices.DeleteFunc(d.Manifest.Targets(), func(name string) bool { return name == "vmlinux" })
 }
 
 // bootSentences says what a boot test that went well saw.
@@ -119,11 +118,14 @@ func bootSentences(release string, r lab.BootReport, checked bool) []string {
 	if checked {
 		said = append(said, "the author's check script passed while the live patch was in effect")
 	}
+	if len(r.Loaded) > 0 {
+		said = append(said, "patched modules in the test: "+strings.Join(r.Loaded, ", "))
+	}
 	for _, name := range r.Late {
 		said = append(said, "module "+name+" was also loaded after the live patch, and patched then")
 	}
 	for _, u := range r.Unusable {
-		said = append(said, "the guest has no use for module "+u.Module+", so that its functions were not redirected")
+		said = append(said, "the guest has no use for module "+u.Module+", so that its functions were not redirected; any callbacks for it did not run")
 	}
 	return said
 }

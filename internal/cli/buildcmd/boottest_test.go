@@ -5,8 +5,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/afloat-project/afloat/internal/builder/build"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/lab"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
 func TestBootTestIsSkippedOnlyByFlagOrWithoutQEMU(t *testing.T) {
@@ -33,5 +35,16 @@ func TestBootTestIsSkippedOnlyByFlagOrWithoutQEMU(t *testing.T) {
 				t.Errorf("skip %q, error %v; want skip %q, hint %q", skip, err, tc.skip, tc.hint)
 			}
 		})
+	}
+}
+
+func TestBootTestLoadsEveryTouchedModule(t *testing.T) {
+	got := patchedModules(&build.Draft{Manifest: bundle.Manifest{
+		Functions: []bundle.Function{{Object: "vmlinux"}, {Object: "xfs"}},
+		Callbacks: []bundle.Callback{{Object: "cifs"}, {Object: "xfs"}, {Object: "vmlinux"}},
+		Modules:   []bundle.PatchedModule{{Name: "rds"}, {Name: "xfs"}},
+	}})
+	if want := "cifs rds xfs"; strings.Join(got, " ") != want {
+		t.Errorf("modules %v, want %s", got, want)
 	}
 }
