@@ -83,6 +83,11 @@ func (b *builder) lasting() (found []lifetime.Finding, passing map[string]bool) 
 			b.doubts = append(b.doubts, lifetime.Doubt{File: f.File, Function: f.Function, Why: f.Why + " (caused by another diff in this build)"})
 		}
 	}
+	for _, d := range lifetime.Protocols(b.sources) { // one diff may change a writer, and another its reader
+		if !slices.ContainsFunc(b.doubts, d.SamePlace) {
+			b.doubts = append(b.doubts, d)
+		}
+	}
 	return found, passing
 }
 

@@ -38,14 +38,18 @@ type walker struct {
 	cases             []route // what enters the innermost switch
 	hasDefault        bool
 	nesting           int
+	visit             func(from, to int, in []route) // if set, is called with the routes that reach each expression
 }
 
 // balance returns the span of balances over every exit of a function: returns of any value, and its end.
-func (f *function) balance(steps []step) span {
+func (f *function) balance(steps []step) span { return f.walk(steps, nil) }
+
+// walk is balance with a visitor, which may be nil.
+func (f *function) walk(steps []step, visit func(from, to int, in []route)) span {
 	if len(steps) == 0 {
 		return span{}
 	}
-	w := &walker{function: f, steps: steps, labels: map[string][]route{}}
+	w := &walker{function: f, steps: steps, labels: map[string][]route{}, visit: visit}
 	w.track()
 	for range 2 { // the second pass follows backward gotos
 		w.leave(w.block(0, len(f.body), []route{{}}))
@@ -259,6 +263,9 @@ func (w *walker) loop(at, head int, in []route) (end int, out []route) {
 
 // expressionRoutes applies the steps and assignments between two places.
 func (w *walker) expressionRoutes(from, to int, in []route) []route {
+	if w.visit != nil {
+		w.visit(from, to, in)
+	}
 	for _, s := range w.stepsIn(from, to) {
 		var out []route
 		pointer := w.bit([]string{w.released(s)})

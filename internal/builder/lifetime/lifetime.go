@@ -2,6 +2,7 @@
 // a switch between both: memory of which one version wants more than the other has asked for, or
 // which it gives back to somebody else, references that only one takes or gives back, and members
 // that only one fills. When a live patch goes on or comes off, the one meets the other's.
+// It also compares locking, because old and new tasks run together during a transition.
 package lifetime
 
 import (

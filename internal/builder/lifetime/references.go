@@ -14,6 +14,15 @@ type program struct {
 	spans map[spanKey]span
 }
 
+// programsOf returns the two versions of some files.
+func programsOf(files []*pair) (before, after *program) {
+	before, after = &program{spans: map[spanKey]span{}}, &program{spans: map[spanKey]span{}}
+	for _, p := range files {
+		before.files, after.files = append(before.files, p.before), append(after.files, p.after)
+	}
+	return before, after
+}
+
 type spanKey struct {
 	f  *function
 	of resource
@@ -87,8 +96,8 @@ type user struct {
 	entries []*function // the outermost callers that return out of balance because of it
 }
 
-// usersOf groups the functions that differ by the resources that they use, of those that one of them releases or retains.
-func usersOf(files []*pair) map[resource][]user {
+// allUsers groups the functions that differ by the resources that they use.
+func allUsers(files []*pair) map[resource][]user {
 	out := map[resource][]user{}
 	for _, p := range files {
 		names := slices.Concat(slices.Collect(maps.Keys(p.before.source.functions)), p.functions)
@@ -106,6 +115,12 @@ func usersOf(files []*pair) map[resource][]user {
 			}
 		}
 	}
+	return out
+}
+
+// usersOf is allUsers for the resources that one of the functions releases or retains.
+func usersOf(files []*pair) map[resource][]user {
+	out := allUsers(files)
 	maps.DeleteFunc(out, func(of resource, users []user) bool {
 		return !slices.ContainsFunc(users, func(u user) bool { return u.released || u.counts(of, keeps) })
 	})
@@ -251,10 +266,7 @@ func (t transition) moved() (from, to user, found bool) {
 // references finds resources that one function takes and another releases in only one of the versions.
 // An object that is between the two functions when the code is switched gets one release too many.
 func references(files []*pair) (sure []Finding, unsure []Doubt) {
-	before, after := &program{spans: map[spanKey]span{}}, &program{spans: map[spanKey]span{}}
-	for _, p := range files {
-		before.files, after.files = append(before.files, p.before), append(after.files, p.after)
-	}
+	before, after := programsOf(files)
 	users, seen := usersOf(files), map[[2]string]bool{}
 	var unpaired []transition
 	report := func(of resource, by, other user, certain bool, why, hint string) {

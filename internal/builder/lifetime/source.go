@@ -22,6 +22,7 @@ type function struct {
 	conditional []int
 	numbers     map[string]bool
 	held        map[resource][]step
+	accessed    []access
 }
 
 // source is a C file: its functions and macros, by name.

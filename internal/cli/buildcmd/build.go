@@ -271,7 +271,7 @@ func (j buildJob) try(cmd *cobra.Command, t kernelTarget, prefix string) (*build
 	}
 	for _, r := range out.Manifest.Evidence.Risks {
 		if r.Kind == bundle.RiskStored {
-			tell("warning: review " + r.Function + ": " + r.Why)
+			Progress(cmd.ErrOrStderr(), j.start, prefix+"warning: review "+r.Function+": "+r.Why) // also with --quiet
 		}
 	}
 	if n := len(out.Manifest.Evidence.Risks); n > 0 {

@@ -54,7 +54,7 @@ The module's checksum is always checked. The signature is verified only with --p
 Risks are problems that can occur even if the patch is correct. In JSON, each has a kind:
   stall             tasks sleep in the function or below it, which delays the transition
   untraced-caller   a caller cannot be redirected, so any inlined copy stays unpatched
-  stored            the new code may misread state that the old code left behind
+  stored            old and new code may disagree about stored state, or about its locks
   hot               the function has at least 1% of the samples in --profile, or 5% with its callees
   unreliable-stack  the kernel lacks live patching support or reliable stack traces
   support           the vendor no longer maintains this kernel (known for Debian only)
