@@ -93,7 +93,7 @@ func (f *function) accessAt(start, at int) access {
 		c := f.within(at)
 		a.write = c != nil && hasWord(c.name, mutators...)
 		reads := c != nil && hasWord(c.name, "read", "test", "empty", "each", "first", "last")
-		a.escapes = !a.write && !reads
+		a.escapes = !a.write && !reads && word(at+1) != "["
 	}
 	return a
 }

@@ -102,7 +102,7 @@ func (l locking) reguarded() (out []Doubt) {
 			if reported[g.is] || len(g.from.without(g.to))+len(g.to.without(g.from)) == 0 {
 				continue
 			}
-			if why := cmp.Or(replacedLock(g, changes[name]), l.lockless(g, changes[name])); why != "" {
+			if why := cmp.Or(replacedLock(g), l.lockless(g, changes[name])); why != "" {
 				reported[g.is] = true
 				out = append(out, Doubt{g.in.path, g.name, why})
 			}
@@ -111,16 +111,11 @@ func (l locking) reguarded() (out []Doubt) {
 	return out
 }
 
-// replacedLock describes a use that moves from one lock to another, unless a third keeps old and new tasks apart.
-func replacedLock(g guardChange, uses []guardChange) string {
+// replacedLock describes a use that moves from one lock to another. A third lock that both versions hold
+// is no excuse: it may be another object's, and users in other files may not take it.
+func replacedLock(g guardChange) string {
 	lost, gained := g.from.without(g.to), g.to.without(g.from).without(lockset{rcu})
 	if len(lost.without(lockset{rcu})) == 0 || len(gained) == 0 {
-		return ""
-	}
-	races := slices.ContainsFunc(uses, func(o guardChange) bool {
-		return g.of.matches(o.of) && g.from.excludes(o.from) && g.to.excludes(o.to) && !g.to.excludes(o.from)
-	})
-	if !races {
 		return ""
 	}
 	return fmt.Sprintf("the function now guards %s with %s instead of %s: old and new tasks do not exclude each other while the patch is applied or reverted",

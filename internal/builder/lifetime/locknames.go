@@ -147,6 +147,9 @@ func (n *lockNamer) name(v *version, f *function, words []string) string {
 	if len(words) > 0 && words[0] == "&" {
 		words = bare(words[1:])
 	}
+	if i := operator(words, "+"); i > 0 { // an element of an array
+		words = words[:i]
+	}
 	last := nameBefore(words, len(words)-1)
 	switch {
 	case last < 0:

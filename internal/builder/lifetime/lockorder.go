@@ -1,7 +1,9 @@
 package lifetime
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -11,9 +13,14 @@ type nesting struct {
 	within       string // for two locks of one class, the function whose variables name them
 }
 
-// nestings returns the lock orders of a function, with those of its callees and the locks of its callers.
-func (m *lockModel) nestings(f *function) (out []nesting) {
-	m.descend(f, m.entry(f).some, func(g *function, entry lockset) {
+func compareNestings(a, b nesting) int {
+	return cmp.Or(cmp.Compare(a.outer, b.outer), cmp.Compare(a.inner, b.inner), cmp.Compare(a.within, b.within))
+}
+
+// nestings counts the places with each lock order in a function and its callees: on its own, and under its callers' locks.
+func (m *lockModel) nestings(f *function) map[nesting]int {
+	out := map[nesting]int{}
+	count := func(g *function, entry lockset) {
 		l, previous := m.of(g), map[string]string{}
 		for _, c := range g.calls() {
 			for _, op := range l.calls[c.at] {
@@ -25,36 +32,44 @@ func (m *lockModel) nestings(f *function) (out []nesting) {
 					if held.name == op.name {
 						n = nesting{previous[op.name], op.instance, g.name}
 					}
-					if !op.try && n.outer != n.inner && !slices.Contains(out, n) {
-						out = append(out, n)
+					if !op.try && n.outer != n.inner {
+						out[n]++
 					}
 				}
 				previous[op.name] = op.instance
 			}
 		}
-	})
+	}
+	m.descend(f, nil, count)
+	if entry := m.entry(f).some; len(entry) > 0 {
+		m.descend(f, entry, count)
+	}
 	return out
 }
 
 // reordered finds functions that newly take two locks in the opposite order to the old code.
 func (l locking) reordered() (out []Doubt) {
-	old := make([][]nesting, len(l.functions))
+	old := make([]map[nesting]int, len(l.functions))
 	for i, c := range l.functions {
 		old[i] = l.before.nestings(c.was)
 	}
 	for i, c := range l.functions {
-		for _, n := range l.after.nestings(c.is) {
-			opposes := func(orders []nesting) bool { return slices.Contains(orders, nesting{n.inner, n.outer, n.within}) }
-			other := i
-			if !opposes(old[i]) {
-				other = slices.IndexFunc(old, opposes)
-			}
-			if other < 0 || slices.Contains(old[i], n) {
+		was, is := old[i], l.after.nestings(c.is)
+		for _, n := range slices.SortedFunc(maps.Keys(is), compareNestings) {
+			opposite := nesting{n.inner, n.outer, n.within}
+			flipped := is[n] > was[n] && is[opposite] < was[opposite]
+			if was[n] > 0 && !flipped {
 				continue
 			}
-			out = append(out, Doubt{c.in.path, c.name, fmt.Sprintf("the function now takes %s before %s, and the old %s takes them in the opposite order: "+
-				"an old and a new task can deadlock while the patch is applied or reverted", n.outer, n.inner, l.functions[other].name)})
-			break
+			other := i
+			if was[opposite] == 0 {
+				other = slices.IndexFunc(old, func(orders map[nesting]int) bool { return orders[opposite] > 0 })
+			}
+			if other >= 0 {
+				out = append(out, Doubt{c.in.path, c.name, fmt.Sprintf("the function now takes %s before %s, and the old %s takes them in the opposite order: "+
+					"an old and a new task can deadlock while the patch is applied or reverted", n.outer, n.inner, l.functions[other].name)})
+				break
+			}
 		}
 	}
 	return out

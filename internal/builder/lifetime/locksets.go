@@ -157,6 +157,13 @@ func (l *functionLocks) follow(f *function, k lock, steps []step) {
 			}
 		}
 	})
+	if steps[0].outcomes[0] < 0 && slices.Contains(levels, -1) { // it unlocks first, so its caller holds the lock
+		for i, level := range levels {
+			if level == 0 {
+				levels[i] = 1
+			}
+		}
+	}
 	l.levels[k] = levels
 	// Conditions that the walker cannot match make a balanced function look unbalanced on some paths.
 	oneWay := !slices.ContainsFunc(steps, func(s step) bool { return s.outcomes[0] != steps[0].outcomes[0] })
