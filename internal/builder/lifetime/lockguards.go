@@ -51,6 +51,8 @@ type guardChange struct {
 	write    bool
 }
 
+func (g guardChange) differs() bool { return !slices.Equal(g.from, g.to) }
+
 // guardChanges pairs the old and new uses of one datum. Uses with the same locks pair first,
 // then those that only gain locks, so that what remains has lost a lock.
 func guardChanges(c changedFunction, was, is []guardedUse) (out []guardChange) {
@@ -98,11 +100,15 @@ func (l locking) reguarded() (out []Doubt) {
 	}
 	reported := map[*function]bool{}
 	for _, name := range slices.SortedFunc(maps.Keys(changes), func(a, b string) int { return cmp.Or(rank[a]-rank[b], cmp.Compare(a, b)) }) {
+		if !slices.ContainsFunc(changes[name], guardChange.differs) {
+			continue
+		}
+		converted := convertedWrites(changes[name])
 		for _, g := range changes[name] {
-			if reported[g.is] || len(g.from.without(g.to))+len(g.to.without(g.from)) == 0 {
+			if reported[g.is] || !g.differs() {
 				continue
 			}
-			if why := cmp.Or(replacedLock(g), l.lockless(g, changes[name])); why != "" {
+			if why := cmp.Or(replacedLock(g), l.lockless(g, converted)); why != "" {
 				reported[g.is] = true
 				out = append(out, Doubt{g.in.path, g.name, why})
 			}
@@ -174,9 +180,33 @@ func (f *function) objectPath(expression string) []string {
 	return path
 }
 
+// convertedWrite is a write that only one version makes with RCU or an atomic operation.
+type convertedWrite struct {
+	guardChange
+	oldCall, newCall string // one is empty
+}
+
+// convertedWrites selects them from the uses of one datum, which are grouped by function.
+func convertedWrites(uses []guardChange) (out []convertedWrite) {
+	var last *function
+	var was, is string
+	for _, g := range uses {
+		if !g.write {
+			continue
+		}
+		if g.is != last {
+			last, was, is = g.is, g.was.locklessWrite(g.of.name), g.is.locklessWrite(g.of.name)
+		}
+		if (was == "") != (is == "") {
+			out = append(out, convertedWrite{g, was, is})
+		}
+	}
+	return out
+}
+
 // lockless describes a use that needs no lock in one version, because only that version's writers use RCU or atomic operations.
 // Adding or removing a lock is safe by itself: no task is then worse off than in one of the versions.
-func (l locking) lockless(g guardChange, uses []guardChange) string {
+func (l locking) lockless(g guardChange, converted []convertedWrite) string {
 	const risk = "old and new tasks are not synchronized while the patch is applied or reverted"
 	lost, gained := g.from.without(g.to), g.to.without(g.from)
 	if wait := l.newWait; wait.call != "" && slices.Contains(g.to, rcu) && len(lost) > 0 {
@@ -185,16 +215,13 @@ func (l locking) lockless(g guardChange, uses []guardChange) string {
 	if wait := l.oldWait; wait.call != "" && slices.Contains(g.from, rcu) && len(gained) > 0 {
 		return fmt.Sprintf("the function now guards %s with %s instead of RCU, and only the old %s calls %s: %s", g.of.name, gained, wait.function, wait.call, risk)
 	}
-	for _, o := range uses {
-		if !o.write || !g.of.matches(o.of) {
-			continue
-		}
-		was, is := o.was.locklessWrite(g.of.name), o.is.locklessWrite(g.of.name)
+	for _, o := range converted {
 		switch {
-		case was == "" && is != "" && g.from.excludes(o.from) && !g.to.excludes(o.from):
-			return fmt.Sprintf("the function now uses %s without %s, and only the new %s writes it with %s: %s", g.of.name, lost, o.name, is, risk)
-		case was != "" && is == "" && g.to.excludes(o.to) && !g.from.excludes(o.to):
-			return fmt.Sprintf("the function now guards %s with %s, and %s no longer writes it with %s: %s", g.of.name, gained, o.name, was, risk)
+		case !g.of.matches(o.of):
+		case o.newCall != "" && g.from.excludes(o.from) && !g.to.excludes(o.from):
+			return fmt.Sprintf("the function now uses %s without %s, and only the new %s writes it with %s: %s", g.of.name, lost, o.name, o.newCall, risk)
+		case o.oldCall != "" && g.to.excludes(o.to) && !g.from.excludes(o.to):
+			return fmt.Sprintf("the function now guards %s with %s, and %s no longer writes it with %s: %s", g.of.name, gained, o.name, o.oldCall, risk)
 		}
 	}
 	return ""

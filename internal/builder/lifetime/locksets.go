@@ -7,8 +7,11 @@ import (
 	"strings"
 )
 
-// maxCallDepth limits how many levels of callers and callees the lock analysis follows.
-const maxCallDepth = 4
+// Limits of the search below one changed function.
+const (
+	maxCallDepth = 4  // levels of callees
+	maxContexts  = 16 // different sets of locks with which one callee is visited
+)
 
 // lockset is the locks that a task holds, sorted.
 type lockset []lock
@@ -223,7 +226,7 @@ func (m *lockModel) descend(f *function, entry lockset, visit func(g *function, 
 	seen := map[*function][]string{}
 	for queue := []frame{{f, entry, 0}}; len(queue) > 0; queue = queue[1:] {
 		next, key := queue[0], queue[0].entry.String()
-		if slices.Contains(seen[next.f], key) {
+		if slices.Contains(seen[next.f], key) || len(seen[next.f]) == maxContexts {
 			continue
 		}
 		seen[next.f] = append(seen[next.f], key)
