@@ -112,7 +112,7 @@ func (b *builder) slotRisks() []bundle.Risk {
 func (e *Predecessor) onlyInSlots(function string, file opstable.File) bool {
 	slots := 0
 	for _, c := range e.Manifest.Callbacks {
-		if klpmod.SetsSlotTo(c.Function, function) && strings.Contains(c.Source, file.Path+":") {
+		if klpmod.SetsSlotTo(c.Function, function) && path.Clean(c.Source) == file.Path {
 			slots++
 		}
 	}

@@ -68,7 +68,7 @@ func (l *linker) slotCallbacks(t *Target, exit *elfdiff.Chunk) []elfdiff.Callbac
 			for kind, c := range []*elfdiff.Chunk{elfdiff.PrePatch: l.checkSlot(s, id), elfdiff.PostPatch: setSlot(s), elfdiff.PreUnpatch: restoreSlot(s)} {
 				emit(c, []byte{0xe9, 0, 0, 0, 0, 0xcc}, to(1, exit, len(endbr64)))
 				set.Functions[kind] = elfdiff.Callback{Name: c.Name, Code: l.add(c)}
-				l.stats.Callbacks = append(l.stats.Callbacks, Callback{t.Object, elfdiff.CallbackKind(kind), c.Name, s.Source})
+				l.stats.Callbacks = append(l.stats.Callbacks, Callback{t.Object, elfdiff.CallbackKind(kind), c.Name, p.Source})
 			}
 			sets = append(sets, set)
 		}

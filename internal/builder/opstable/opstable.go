@@ -77,7 +77,7 @@ func (c Change) Hazard(files []File) string {
 				return s.place(u.at) + " " + why
 			}
 			if u.kind == call || u.kind == load {
-				called = called || owner.matches(s, u.at-2) == yes
+				called = called || owner.matches(s, u.at-2) >= likely
 			}
 		}
 	}
@@ -89,16 +89,20 @@ func (c Change) Hazard(files []File) string {
 
 // copyIn returns a token at which a whole table is copied, or -1.
 func (c Change) copyIn(s *source, tables *resolver) int {
+	least := yes
+	if slices.ContainsFunc(s.tokens, func(t token) bool { return t.text == c.Table || slices.Contains(c.Structs, t.text) }) {
+		least = likely
+	}
 	for i := range s.tokens {
 		if !s.is(i+1, ";", ",", ")") {
 			continue
 		}
 		named := s.is(i-1, "struct") && s.is(i, c.Structs...)
-		if !named && tables.matches(s, i) != yes {
+		if !named && tables.matches(s, i) < least {
 			continue
 		}
 		first := s.start(i)
-		dereferenced := s.is(first-1, "*") && s.is(first-2, "=")
+		dereferenced := s.is(first-1, "*") && s.is(first-2, "=") && s.declarationOf(i).stars < 2 && !s.pointerVariable(first-3)
 		assigned := s.is(first, c.Table) && s.is(first-1, "=")
 		callee := s.callee(first)
 		if callee == "sizeof" {
@@ -109,6 +113,12 @@ func (c Change) copyIn(s *source, tables *resolver) int {
 		}
 	}
 	return -1
+}
+
+// pointerVariable reports whether the target of an assignment is a pointer, and not the struct behind it.
+func (s *source) pointerVariable(i int) bool {
+	d := s.declarationOf(i)
+	return d.stars > 0 && (d.at == i || !s.is(i-1, "*"))
 }
 
 func (c Change) usesIn(s *source, owner *resolver) []use {

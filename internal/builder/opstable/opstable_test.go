@@ -18,6 +18,8 @@ struct key {
 struct other {
 	struct unrelated *type;
 };
+struct unrelated *unrelated_of(struct key *k);
+struct ops **find(void);
 static struct ops table = {
 	.vet = one,
 #ifdef A
@@ -40,6 +42,9 @@ func TestHazard(t *testing.T) {
 		{"int (*fn)(int); fn = READ_ONCE(o->vet); if (fn) { lock(); fn(1); }", "", ""},
 		{`/* saved = o->vet; */ pr_info("o->vet %p", o->vet);`, "", ""},
 		{"saved = x->type->vet; x->vet = 0; y = *x;", "", ""},
+		{"keep(unrelated_of(k)->vet);", "", ""},
+		{"struct ops **link; k->type = *link; o = *(find());", "", ""},
+		{"*o = *k->type;", copied, ""},
 		{"o->vet(1);", "", "without a test"},
 		{"vet_t fn = o->vet; fn(1);", "", "without a test"},
 		{"if (o->vet) { lock(); o->vet(1); }", "", apart},

@@ -29,6 +29,7 @@ type source struct {
 type declaration struct {
 	at     int
 	tag    string
+	stars  int // levels of indirection
 	global bool
 	owners []string // the structs around a member; "" for an unnamed one
 }
@@ -89,8 +90,10 @@ func (s *source) findDeclarations() {
 // declare records the declarators that start at a token.
 func (s *source) declare(i int, d declaration) {
 	for {
-		for s.is(i, "*", "const", "volatile") || s.attribute(i) {
-			i++
+		for d.stars = 0; s.is(i, "*", "const", "volatile") || s.attribute(i); i++ {
+			if s.is(i, "*") {
+				d.stars++
+			}
 		}
 		if !s.word(i) {
 			return
@@ -110,14 +113,19 @@ func (s *source) attribute(i int) bool {
 }
 
 // tagOf returns the struct with which the file declares the identifier at a token, or "".
-func (s *source) tagOf(i int) string {
+func (s *source) tagOf(i int) string { return s.declarationOf(i).tag }
+
+func (s *source) declarationOf(i int) declaration {
+	if s.member(i) {
+		return declaration{}
+	}
 	for _, d := range slices.Backward(s.declarations[s.text(i)]) {
 		visible := d.global || s.sameScope(d.at, i)
 		if d.at <= i && visible {
-			return d.tag
+			return d
 		}
 	}
-	return ""
+	return declaration{}
 }
 
 func (s *source) text(i int) string {

@@ -9,15 +9,16 @@ import (
 type match int
 
 const (
-	no match = iota
-	maybe
+	no     match = iota
+	maybe        // its type is unknown
+	likely       // it has the name of a global or a member of that type
 	yes
 )
 
 // resolver recognizes the expressions that are one of some structs, or point to one.
 type resolver struct {
 	tags    []string
-	globals map[string]bool
+	globals map[string]bool     // by name, whether a variable or function has such a type
 	members map[string][]string // the members of such a type, with the structs that have them
 	aliases map[string]bool     // macros for those members, such as sk_prot
 }
@@ -27,8 +28,11 @@ func newResolver(sources []*source, tags ...string) *resolver {
 	for _, s := range sources {
 		for name, declarations := range s.declarations {
 			for _, d := range declarations {
-				if slices.Contains(tags, d.tag) {
-					r.globals[name] = r.globals[name] || d.global
+				wanted := slices.Contains(tags, d.tag)
+				if d.global {
+					r.globals[name] = r.globals[name] || wanted
+				}
+				if wanted {
 					r.members[name] = append(r.members[name], d.owners...)
 				}
 			}
@@ -58,7 +62,7 @@ func (r *resolver) matches(s *source, i int) match {
 	case s.tagOf(i) != "":
 		return r.matchesTag(s.tagOf(i))
 	case r.globals[s.text(i)]:
-		return yes
+		return likely
 	}
 	return maybe
 }
@@ -74,24 +78,36 @@ func (r *resolver) matchesTag(tag string) match {
 func (r *resolver) matchesGroup(s *source, open, end int) match {
 	switch {
 	case s.word(open-1) && !transparent(s.text(open-1)):
-		return max(maybe, r.matches(s, open-1))
+		return r.matchesResult(s, open-1)
+	case s.start(end-1) == open+1:
+		return r.matches(s, end-1)
 	case s.is(open+1, "(") && s.is(open+2, "struct"):
 		return r.matchesTag(s.text(open + 3))
 	}
 	return max(maybe, r.matches(s, end-1))
 }
 
-func (r *resolver) matchesMember(s *source, i int) match {
-	owners, owner := r.members[s.text(i)], ""
-	if !s.member(i - 2) {
-		owner = s.tagOf(i - 2)
+// matchesResult judges the result of the function or macro at a token.
+func (r *resolver) matchesResult(s *source, i int) match {
+	switch wanted, declared := r.globals[s.text(i)]; {
+	case !declared || s.member(i):
+		return maybe
+	case wanted:
+		return yes
 	}
+	return no
+}
+
+func (r *resolver) matchesMember(s *source, i int) match {
+	owners, owner := r.members[s.text(i)], s.tagOf(i-2)
 	switch {
 	case r.aliases[s.text(i)]:
 		return yes
 	case len(owners) == 0:
 		return no
-	case owner == "" || slices.Contains(owners, owner):
+	case owner == "":
+		return likely
+	case slices.Contains(owners, owner):
 		return yes
 	}
 	return no
