@@ -34,6 +34,9 @@ exploited: https://www.cisa.gov/sites/default/files/feeds/known_exploited_vulner
 # "snapshot: off".
 # packages: /srv/kernel-packages
 
+# A directory of your own backports, named CVE-YEAR-NUMBER.patch. They take precedence over commits.
+# adapted: backports
+
 # The list from "afloat publisher withdrawals" or "afloat publisher rotate".
 # withdrawals: publisher.withdrawals
 

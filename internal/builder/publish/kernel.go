@@ -41,7 +41,7 @@ func (r *run) inputs(t Target, k Kernel, published []string) string {
 	}
 	t.Host.Live = live
 	return fingerprint([]string{k.ID().BuildID, k.Revision(), r.state.CVERevision, fmt.Sprint(r.Settings.MinSeverity, r.Settings.SkipUnscored), r.ModuleKey,
-		fingerprint(t.Host), fingerprint(r.summary.Decisions), fingerprint(r.withdrawn.Bundles), fmt.Sprint(k.Source() != nil)})
+		fingerprint(t.Host), fingerprint(r.summary.Decisions), fingerprint(r.withdrawn.Bundles), fmt.Sprint(k.Source() != nil), fingerprint(r.adapted)})
 }
 
 // watch returns a source that records the hash of each file that is read.
@@ -71,6 +71,9 @@ func (m memo) sourceChanged(source mend.Source) bool {
 // updateKernel publishes the fixes that a kernel's stable branch has, and then fails if that branch has ended.
 func (r *run) updateKernel(ctx context.Context, t Target) error {
 	k, err := r.Backend.Open(ctx, t)
+	if err == nil {
+		r.adapted, err = readAdapted(r.Settings.Adapted, k.ID().Release)
+	}
 	if err == nil {
 		err = r.updatePatch(ctx, t, k)
 	}
@@ -109,11 +112,11 @@ func (r *run) updatePatch(ctx context.Context, t Target, k Kernel) error {
 	if r.withdrawn.Names(digest) {
 		note = strings.TrimSpace(current.Name + " is withdrawn. " + note)
 	}
+	note = strings.TrimSpace(note + " " + r.unknownBackports())
 	report := reportOf(t.Name, plan, current, digest, note, r.summary.Decisions)
 	report.Skipped = skipped
 	for i, e := range report.CVEs {
-		record, _ := r.data.Find(e.CVE)
-		report.CVEs[i].Severity = record.Severity()
+		report.CVEs[i] = r.annotate(e, k.ID())
 	}
 	if faulty, ok := errors.AsType[*faultyBundlesError](err); ok {
 		report.Withdraw = faulty.digests
@@ -138,12 +141,14 @@ func (r *run) plan(ctx context.Context, t Target, k Kernel, current bundle.Manif
 	published, decisions := append(current.Left(), current.CVEs...), r.summary.Decisions
 	skipped := map[State][]cve.ID{}
 	plan, err := k.Plan(ctx, PlanRequest{
-		Data: r.data, Host: t.Host, Source: watch(k.Source(), read),
+		Data: r.data, Host: t.Host, Source: watch(k.Source(), read), Adapted: r.adapted,
 		Hold: func(f mend.Fix) string { return decisions.hold(held.addTo(f)) },
 		Wants: func(row cve.Row) bool {
 			_, excluded := decisions.Excluded[row.ID]
+			_, adapted := r.adapted[row.ID]
 			state := r.Settings.skips(row)
-			if state == "" || excluded || slices.Contains(published, string(row.ID)) {
+			backported := adapted && state != NotCompiled
+			if state == "" || excluded || backported || slices.Contains(published, string(row.ID)) {
 				return true
 			}
 			skipped[state] = append(skipped[state], row.ID)

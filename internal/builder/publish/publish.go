@@ -15,6 +15,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/problem"
+	"github.com/afloat-project/afloat/internal/builder/build"
 	"github.com/afloat-project/afloat/internal/builder/mend"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/cve"
@@ -65,6 +66,8 @@ type PlanRequest struct {
 	Data   *cve.Data
 	Host   cve.Host
 	Source mend.Source
+	// Adapted are the operator's backports, which take precedence over commits.
+	Adapted map[cve.ID]build.Input
 	// Wants is called once for each open CVE that no live patch fixes yet.
 	Wants func(cve.Row) bool
 	Hold  func(mend.Fix) string
@@ -106,6 +109,7 @@ type run struct {
 	data      *cve.Data // nil until it is needed
 	dirty     bool      // data differs from the feed's file
 	withdrawn bundle.Withdrawals
+	adapted   map[cve.ID]build.Input // for the kernel that is being updated
 	errs      []error
 	stalled   bool // an input or every kernel has failed
 }
@@ -128,6 +132,7 @@ func (p *Publisher) Run(ctx context.Context) (*Status, error) {
 	if err := errors.Join(r.checkDates(), r.addWithdrawals()); err != nil {
 		return nil, err
 	}
+	before := slices.Clone(r.summary.Kernels)
 	r.record(cveInput, r.updateCVEs(ctx))
 	targets, err := p.Backend.Targets(ctx)
 	if err == nil && len(targets) == 0 && (p.Settings.Select != "" || len(r.contents.Bundles) > 0) {
@@ -143,7 +148,9 @@ func (p *Publisher) Run(ctx context.Context) (*Status, error) {
 	if err := errors.Join(context.Cause(ctx), r.commit(ctx)); err != nil {
 		return nil, err
 	}
-	return statusOf(r.index, r.summary), errors.Join(r.errs...)
+	status := statusOf(r.index, r.summary)
+	status.refused = newRefusals(before, r.summary.Kernels)
+	return status, errors.Join(r.errs...)
 }
 
 // updateKernels returns only the errors that end the run.

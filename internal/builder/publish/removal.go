@@ -29,6 +29,10 @@ func (r *run) severity(id cve.ID) int {
 // awaits a repair cannot be built again, so it gives way to a new fix that is at least as severe.
 func (r *run) regression(plan *mend.Plan, current bundle.Manifest, fixed []string) *mend.Fix {
 	for _, f := range plan.Fixes {
+		if r.losesBackport(f, current, fixed) {
+			f.Why = cmp.Or(f.Why, "its backport cannot be built together with the other fixes")
+			return &f
+		}
 		state := r.summary.Decisions.stateOf(f)
 		if !slices.Contains(current.CVEs, string(f.ID)) || state != Waiting && state != Review {
 			continue

@@ -41,6 +41,7 @@ type Settings struct {
 	Exploited string `yaml:"exploited"`
 	Stable    string `yaml:"stable"`
 	Source    string `yaml:"source"`
+	Adapted   string `yaml:"adapted"`
 
 	MinSeverity  cve.Threshold `yaml:"minSeverity"`
 	SkipUnscored bool          `yaml:"skipUnscored"`
@@ -111,7 +112,7 @@ func ReadSettings(path string) (Settings, error) {
 
 func (s *Settings) resolve(dir string) error {
 	dir, err := filepath.Abs(dir)
-	paths := []*string{&s.Key, &s.SignCert, &s.Withdrawals, &s.Feed, &s.State, &s.Server, &s.APIKeyFile, &s.CVEData, &s.Exploited, &s.Stable, &s.Source, &s.Packages, &s.SnapshotKeyring}
+	paths := []*string{&s.Key, &s.SignCert, &s.Withdrawals, &s.Feed, &s.State, &s.Server, &s.APIKeyFile, &s.CVEData, &s.Exploited, &s.Stable, &s.Source, &s.Adapted, &s.Packages, &s.SnapshotKeyring}
 	if !strings.HasPrefix(s.SignKey, "pkcs11:") {
 		paths = append(paths, &s.SignKey)
 	}
@@ -157,6 +158,7 @@ func (s Settings) check(root *syntax.Node) error {
 		{!filepath.IsAbs(s.Feed), "feed", "must be a directory"},
 		{!filepath.IsAbs(s.State), "state", "must be a directory"},
 		{advisory.IsURL(s.Source), "source", "must be a directory"},
+		{advisory.IsURL(s.Adapted), "adapted", "must be a directory"},
 		{advisory.IsURL(s.Packages), "packages", "must be a directory"},
 		{snapshot != nil, "snapshot", fmt.Sprint("is invalid: ", snapshot)},
 		{s.CVEData == "", "cveData", "must be a URL or a path"},

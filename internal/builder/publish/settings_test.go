@@ -50,7 +50,7 @@ func TestExampleShowsTheDefaults(t *testing.T) {
 		t.Errorf("got %+v and %+v", plain, full)
 	}
 	full.Select, full.Kernels, full.Modules, full.Withdrawals, full.SignKey, full.SignCert = "", nil, nil, "", "", ""
-	full.Packages = ""
+	full.Packages, full.Adapted = "", ""
 	if fingerprint(plain) != fingerprint(full) {
 		t.Errorf("the defaults are %+v, and the example has %+v", plain, full)
 	}

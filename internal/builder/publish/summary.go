@@ -43,11 +43,16 @@ type Entry struct {
 	Why   string      `json:"why,omitempty"`
 	Code  reason.Code `json:"code,omitempty"`
 	// Severity is the result of cve.Record.Severity.
-	Severity string `json:"severity,omitempty"`
+	Severity  string `json:"severity,omitempty"`
+	Exploited bool   `json:"exploited,omitempty"`
+	// Adapted is the backport that is used in place of commits, relative to Settings.Adapted.
+	Adapted string `json:"adapted,omitempty"`
 	// Commits include the fix's prerequisites and repairs. Digest identifies their diff.
 	Commits  []string `json:"commits,omitempty"`
 	Digest   string   `json:"digest,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
+	// NextSteps are what an operator can do while the CVE is not fixed.
+	NextSteps []string `json:"next_steps,omitempty"`
 	// Decision is an approval or exclusion that no run has applied yet. Only ReadStatus sets it.
 	Decision string `json:"decision,omitempty"`
 }
@@ -82,9 +87,12 @@ type Status struct {
 	Signed  time.Time `json:"signed"`
 	Expires time.Time `json:"expires"`
 	Summary
+	refused []refusal // only Run sets it
 }
 
-func statusOf(x feed.Index, s Summary) *Status { return &Status{x.Counter, x.Created, x.Expires, s} }
+func statusOf(x feed.Index, s Summary) *Status {
+	return &Status{Counter: x.Counter, Signed: x.Created, Expires: x.Expires, Summary: s}
+}
 
 // ReadStatus returns the status of the feed, with the decisions made since the last run. It needs no key.
 func ReadStatus(settings Settings) (*Status, error) {
@@ -173,9 +181,7 @@ const maxWaiting = 50
 // Text returns the summary for people.
 func (s Summary) Text() string {
 	var out strings.Builder
-	line := func(indent int, text string) {
-		out.WriteString(strings.Repeat("  ", indent) + wire.Line(text, 2000) + "\n")
-	}
+	line := lineWriter(&out)
 	for _, f := range s.Failing {
 		line(0, fmt.Sprintf("%s: failing since %s: %s", f.What, humanize.Time(f.Since), f.Error))
 	}
@@ -213,18 +219,41 @@ func (s Summary) Text() string {
 	return out.String()
 }
 
+func lineWriter(out *strings.Builder) func(indent int, text string) {
+	return func(indent int, text string) {
+		out.WriteString(strings.Repeat("  ", indent) + wire.Line(text, 2000) + "\n")
+	}
+}
+
+// Origin names the backport or the commits of a fix.
+func (e Entry) Origin() string {
+	if e.Adapted != "" {
+		return "backport " + e.Adapted
+	}
+	return humanize.Plural(len(e.Commits), "commit", "commits") + " " + strings.Join(e.Commits, ", ")
+}
+
 func (e Entry) describe(line func(indent int, text string)) {
 	next := e.Decision
 	if e.State == Review {
-		line(2, fmt.Sprintf("%s: %s %s", e.CVE, humanize.Plural(len(e.Commits), "commit", "commits"), strings.Join(e.Commits, ", ")))
+		line(2, fmt.Sprintf("%s: %s", e.CVE, e.Origin()))
 		for _, w := range e.Warnings {
 			line(3, w)
 		}
 		next = cmp.Or(next, fmt.Sprintf("To approve: afloat publish approve %s --digest %.16s", e.CVE, e.Digest))
 	} else {
-		line(2, strings.TrimSuffix(string(e.CVE)+": "+e.Why, ": "))
+		name := string(e.CVE)
+		if e.Adapted != "" {
+			name += " (" + e.Origin() + ")"
+		}
+		line(2, strings.TrimSuffix(name+": "+e.Why, ": "))
 	}
 	if next != "" {
 		line(3, next)
+	}
+	if e.refused() {
+		for _, step := range e.NextSteps {
+			line(3, "Next step: "+step)
+		}
 	}
 }

@@ -118,7 +118,7 @@ func (k fakeKernel) Source() mend.Source {
 }
 
 func (k fakeKernel) Survey(context.Context, []string) (*cve.Kernel, error) {
-	return &cve.Kernel{ID: k.ID()}, nil
+	return &cve.Kernel{ID: k.ID(), Files: map[string][]string{"net/rds/a.c": {"rds"}}, Blockable: map[string][]string{"rds": nil}}, nil
 }
 
 // Plan verifies every fix, unless the source names its CVE.
@@ -133,6 +133,12 @@ func (k fakeKernel) Plan(_ context.Context, r PlanRequest) (*mend.Plan, error) {
 		}
 		if strings.Contains(string(source), string(id)) {
 			f.Pending, f.Why = true, "unverified"
+		}
+		if in, adapted := r.Adapted[id]; adapted {
+			f = mend.Fix{ID: id, Commit: string(in.Text), Digest: bundle.HexSum(in.Text)}
+			if f.Commit == "broken" {
+				f.Why = "does not compile"
+			}
 		}
 		if why := r.Hold(f); why != "" {
 			f.Held, f.Pending, f.Why = true, false, why

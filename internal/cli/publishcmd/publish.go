@@ -8,7 +8,6 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
@@ -22,6 +21,7 @@ import (
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // config is the path of the settings file.
@@ -43,6 +43,9 @@ build machine, by hand or from afloat-publish.timer. Each run:
 Only commits that the CVE data and the distribution's source verify are used. A fix with a
 builder warning waits for "afloat publish approve". A run with nothing new changes nothing,
 except that it signs the feed's index again once a day.
+
+A fix that cannot be live patched is reported once, with the next step; "afloat publish status"
+lists them all. To supply your own backport, put it into the directory of the adapted setting.
 
 If a kernel fails, the others are still published, and the command exits with 1.`,
 		Example: "  afloat publish\n  afloat publish --config publish.yaml -o json",
@@ -101,8 +104,15 @@ func (c *config) run(cmd *cobra.Command) error {
 	printErr := output.Print(cmd, status, func(w io.Writer) error {
 		for _, k := range status.Kernels {
 			fmt.Fprintln(w, k.Headline())
+			if k.Note != "" {
+				fmt.Fprintln(w, "  "+wire.Line(k.Note, 2000))
+			}
 		}
-		return printIndex(w, status)
+		if err := printIndex(w, status); err != nil {
+			return err
+		}
+		_, err := io.WriteString(w, status.RefusalText())
+		return err
 	})
 	if each, ok := err.(interface{ Unwrap() []error }); ok {
 		for _, e := range each.Unwrap() { // one by one, because each has its own hint
@@ -182,7 +192,7 @@ lists its commits and warnings. If the fix changes later, it needs a new approva
 			return err
 		}
 		for _, e := range approved {
-			fmt.Fprintf(output.Messages(cmd), "approved the fix for %s (commits: %s); the next run includes it\n", id, strings.Join(e.Commits, ", "))
+			fmt.Fprintf(output.Messages(cmd), "approved the fix for %s (%s); the next run includes it\n", id, e.Origin())
 		}
 		return output.Document(cmd, approved)
 	})

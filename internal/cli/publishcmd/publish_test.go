@@ -44,8 +44,9 @@ func TestPublishBuildsVerifiedCommits(t *testing.T) {
 	check(t, err)
 	check(t, os.WriteFile("key", key, 0o600))
 	check(t, os.WriteFile("publish.yaml", []byte("{key: key, feed: feed, state: state, kernels: ['"+kernel+"'], cveData: cves, stable: stable, source: stable,"+
-		" snapshot: off, keepPackages: false, bootTest: false}"), 0o644))
+		" snapshot: off, keepPackages: false, bootTest: false, adapted: adapted}"), 0o644))
 
+	check(t, os.Mkdir("adapted", 0o755))
 	git("init")
 	commit(source, "Linux 6.1.170")
 	git("tag", "v6.1.170")
@@ -56,6 +57,11 @@ func TestPublishBuildsVerifiedCommits(t *testing.T) {
 	record(git("rev-parse", "HEAD"))
 	run(t, "(fixed: 1,")
 	run(t, "Fixed:\n    CVE-2026-0001\n", "status")
+
+	backport := strings.Replace(git("show", "--format="), "' '", "'.'", 1) + "\n \n"
+	check(t, os.WriteFile("adapted/CVE-2026-0001.patch", []byte(backport), 0o644))
+	run(t, "building cves-")
+	run(t, "Fixed:\n    CVE-2026-0001 (backport CVE-2026-0001.patch)\n", "status")
 
 	t.Setenv("GIT_COMMITTER_DATE", "2024-05-30T08:00:00Z")
 	git("commit", "--allow-empty", "-m", "Linux 6.1.171")

@@ -1,0 +1,79 @@
+package publish
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/afloat-project/afloat/internal/builder/build"
+	"github.com/afloat-project/afloat/internal/builder/mend"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/cve"
+)
+
+var seriesPattern = regexp.MustCompile(`^\d+\.\d+`)
+
+// readAdapted returns the backports for a kernel: those in dir, overridden by those in the
+// subdirectories for its series and its release. It returns none if dir is "".
+func readAdapted(dir, release string) (map[cve.ID]build.Input, error) {
+	all := map[cve.ID]build.Input{}
+	if dir == "" {
+		return all, nil
+	}
+	for _, sub := range []string{"", seriesPattern.FindString(release), release} {
+		found, err := readBackports(filepath.Join(dir, sub))
+		if sub != "" && os.IsNotExist(err) { // it does not unwrap, so a dangling link to a patch stays an error
+			continue
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read the adapted directory: %w", err)
+		}
+		for id, in := range found {
+			in.Name = filepath.Join(sub, in.Name)
+			all[id] = in
+		}
+	}
+	return all, nil
+}
+
+// readBackports reads one directory, which may be empty. It refuses a patch that would be ignored for its name.
+func readBackports(dir string) (map[cve.ID]build.Input, error) {
+	entries, err := os.ReadDir(dir)
+	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool {
+		return strings.HasPrefix(e.Name(), ".") || !slices.Contains([]string{".patch", ".diff"}, filepath.Ext(e.Name()))
+	})
+	if err != nil || len(entries) == 0 {
+		return nil, err
+	}
+	for _, e := range entries {
+		if id, err := cve.ParseID(strings.TrimSuffix(e.Name(), ".patch")); err != nil || string(id)+".patch" != e.Name() {
+			return nil, fmt.Errorf("%s must be named after its CVE, such as CVE-2026-46333.patch", filepath.Join(dir, e.Name()))
+		}
+	}
+	return mend.ReadAdapted(dir)
+}
+
+// unknownBackports returns a note that names the backports whose CVE is not in the data, or "".
+func (r *run) unknownBackports() string {
+	var names []string
+	for id, in := range r.adapted {
+		if _, known := r.data.Find(id); !known {
+			names = append(names, in.Name)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	slices.Sort(names)
+	return "Not used, because the CVE data has no such CVE: " + strings.Join(names, ", ") + "."
+}
+
+// losesBackport reports whether a patch for the CVEs in fixed would drop a published fix that has a
+// backport. A mistake in that file must not take the fix from the hosts.
+func (r *run) losesBackport(f mend.Fix, current bundle.Manifest, fixed []string) bool {
+	_, adapted := r.adapted[f.ID]
+	return adapted && slices.Contains(current.CVEs, string(f.ID)) && !slices.Contains(fixed, string(f.ID)) && !r.summary.Decisions.excludes(f)
+}
