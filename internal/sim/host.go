@@ -339,7 +339,7 @@ func (h *host) report(s *shard, now time.Duration) *wire.Report {
 		r.Vendor = s.w.parts.offeredLevel(h)
 	}
 	for _, p := range h.patches {
-		r.Live = append(r.Live, wire.LivePatch{Name: p.Name, Enabled: p.Enabled, Transition: p.Transition, Bundle: p.digest})
+		r.Live = append(r.Live, wire.LivePatch{Name: p.Name, Enabled: p.Enabled, Transition: p.Transition, Bundle: p.digest, Proven: h.parts != nil && p.digest == h.parts.proven})
 	}
 	if h.group.Foreign != "" {
 		r.Live = append(r.Live, wire.LivePatch{Name: h.group.Foreign, Enabled: true})

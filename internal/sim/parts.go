@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/vendors"
@@ -53,9 +54,12 @@ type partModel struct {
 
 // hostParts is one host's share of that model.
 type hostParts struct {
-	builds           []string // of the modules that were swapped, sorted
-	kernels          []string // the releases that updates have installed
-	pendingKernel    string   // see findPendingKernel
+	builds           []string            // of the modules that were swapped, sorted
+	kernels          []string            // the releases that updates have installed
+	pendingKernel    string              // see findPendingKernel
+	loaded           []string            // see LoadModule
+	fixedModules     map[string][]string // see shield.Host.Fixed
+	proven           bundle.Digest       // the live patch that may lift shields; only hosts with shields report it
 	restarts, drains int
 	panics           int
 	lastPanic        Panic
@@ -122,18 +126,13 @@ func (h *host) versionsOf(w *world, part Part) []string {
 	return []string{version}
 }
 
-// settleParts runs whenever the agent comes to rest. It lifts the shields of reverted rollouts, as
-// the executor does, and schedules the crashes of what the host runs.
+// settleParts runs whenever the agent comes to rest. It updates the shields, and schedules
+// the crashes of what the host runs.
 func (h *host) settleParts(s *shard, now time.Duration) {
 	if h.parts == nil || h.down {
 		return
 	}
-	if h.m != nil && len(h.m.rules.Orders) > 0 {
-		_, gone := converge.Lifted(h.j, *h.observe(s, now))
-		if rules := h.m.rules.Without(gone...); len(rules.Orders) < len(h.m.rules.Orders) {
-			h.m.rules, h.told = rules, told{}
-		}
-	}
+	h.settleShields(s, now)
 	for n, p := range s.w.parts.panics {
 		if !slices.Contains(h.versionsOf(s.w, p.Part), p.Version) || !Match(p.Hosts, h.pkgs.name) {
 			delete(h.parts.panicAt, n)

@@ -22,7 +22,7 @@ import (
 const (
 	// kernelPackage, followed by a release, is the package of a kernel.
 	kernelPackage, kernelPackageVersion = "linux-image-", "2.0"
-	// Every CVE is in this file, which is built into the kernel and which every host runs.
+	// A CVE without a module is in this file, which is built into the kernel and which every host runs.
 	vulnerableFile = "mm/mremap.c"
 	// highVector is a CVSS vector that scores as high.
 	highVector = "CVSS:3.1/AV:L/AC:L/PR:L/UI:N/S:U/C:H/I:H/A:H"
@@ -36,6 +36,9 @@ type kernelCVE struct {
 	published, fixed time.Time
 	patches          []string // the names of the live patches that fix it
 	fixedIn          string   // the first kernel release with the fix, or ""
+	// module is "" for a CVE in the kernel itself. Live patches leave out a CVE while it is unpatchable.
+	module      string
+	unpatchable bool
 }
 
 // option reports whether a line ends in the only word that may follow its first argument.
@@ -47,7 +50,9 @@ func (l line) option(word string) (bool, error) {
 }
 
 // publishCVE gives the server CVE data with one more vulnerability.
-func (r *runner) publishCVE(ctx context.Context, l line) error {
+func (r *runner) publishCVE(ctx context.Context, l line) error { return r.publishCVEIn(ctx, "", l) }
+
+func (r *runner) publishCVEIn(ctx context.Context, module string, l line) error {
 	id, invalid := cve.ParseID(l.args[0])
 	exploited, err := l.option("exploited")
 	if err := errors.Join(invalid, err); err != nil {
@@ -56,21 +61,29 @@ func (r *runner) publishCVE(ctx context.Context, l line) error {
 	if n := len(r.cves); n > 0 && id <= r.cves[n-1].id {
 		return fmt.Errorf("%s must sort after %s", id, r.cves[n-1].id)
 	}
-	r.cves = append(r.cves, kernelCVE{id: id, exploited: exploited, published: r.now()})
+	r.cves = append(r.cves, kernelCVE{id: id, exploited: exploited, published: r.now(), module: module, unpatchable: module != ""})
 	return r.uploadCVEs(ctx)
 }
 
 func (r *runner) uploadCVEs(ctx context.Context) error {
 	data := &cve.Data{Date: r.now(), Exploits: r.now(), Source: "scenario"}
+	files, blockable := map[string][]string{vulnerableFile: {cve.Vmlinux}}, map[string][]string{}
 	for _, c := range r.cves {
 		record := cve.Record{ID: c.id, Title: "a simulated fault", Files: []string{vulnerableFile}, Vector: highVector, Spans: []cve.Span{cve.Span("5.10:" + cmp.Or(c.fixedIn, "6.1.999") + ":")}}
 		if c.exploited {
 			record.Exploited = c.published.Format(time.DateOnly)
 		}
+		if c.module != "" {
+			file := "net/" + c.module + "/main.c"
+			record.Files, files[file], blockable[c.module] = []string{file}, []string{c.module}, nil
+		}
 		data.Records = append(data.Records, record)
 	}
+	if len(blockable) == 0 {
+		blockable = nil // unknown, so that any module may be blocked
+	}
 	for _, release := range r.kernels {
-		data.AddKernel(&cve.Kernel{ID: sim.KernelID(release), Files: map[string][]string{vulnerableFile: {cve.Vmlinux}}})
+		data.AddKernel(&cve.Kernel{ID: sim.KernelID(release), Files: files, Blockable: blockable})
 	}
 	var file bytes.Buffer
 	if err := data.Write(&file); err != nil {
@@ -122,15 +135,16 @@ func (c kernelCVE) affects(release string) bool {
 // buildLivePatch returns a bundle without code for each kernel that has a CVE.
 func (w *world) buildLivePatch(key ed25519.PrivateKey, name string) (files [][]byte, err error) {
 	for i := range w.cves {
-		c := &w.cves[i]
-		c.patches, c.fixed = append(c.patches, name), cmp.Or(c.fixed, w.now())
+		if c := &w.cves[i]; !c.unpatchable {
+			c.patches, c.fixed = append(c.patches, name), cmp.Or(c.fixed, w.now())
+		}
 	}
 	for _, release := range w.kernels {
 		m := bundle.Manifest{Kind: bundle.KindLive, Name: name, Kernel: sim.KernelID(release), Module: "afloat_" + strings.ReplaceAll(name, "-", "_"),
 			Replace: true, Created: w.now(), Functions: []bundle.Function{{Object: cve.Vmlinux, Name: "move_vma"}},
 			Evidence: bundle.Evidence{Kit: "scenario", BootTest: []string{"simulated"}}}
 		for _, c := range w.cves {
-			if c.affects(release) {
+			if c.affects(release) && !c.unpatchable {
 				m.CVEs = append(m.CVEs, string(c.id))
 			}
 		}

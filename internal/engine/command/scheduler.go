@@ -62,7 +62,7 @@ type entry struct {
 	ending string
 	// unsettled is when a due run began to wait for reports.
 	unsettled time.Time
-	// soughtExploited is when startExploited last looked for work.
+	// soughtExploited is when startExploited or startCVEShield last looked for work.
 	soughtExploited time.Time
 	// tended is when the hosts of a feed policy were last surveyed, and shields and owes what they needed then.
 	tended  time.Time
@@ -88,6 +88,9 @@ func (x *Scheduler) Next(s *state.State, v *inventory.Inventory, now time.Time) 
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Standing)) {
 		a := attempt{Scheduler: x, s: s, v: v, now: now, wall: now.Add(calendar.Ahead).UTC().Round(0), name: name, entry: x.known[name]}
+		if rec := a.startCVEShield(); !rec.Empty() { // before reboots and live patches take the hosts
+			return rec
+		}
 		if rec := a.tend(); !rec.Empty() {
 			return rec
 		}

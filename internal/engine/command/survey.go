@@ -40,6 +40,8 @@ type finding struct {
 	severity policy.Severity
 	// patchable is set if the kernel's newest usable bundle fixes it.
 	patchable bool
+	// urgent is set if startCVEShield is responsible for its modules.
+	urgent bool
 }
 
 // group is the hosts that run the same kernel code. Those with the same usage need the same remedies.
@@ -62,7 +64,7 @@ func newGroup(findings []finding) *group {
 }
 
 // usage appends everything that remedy reads of a host's modules: a byte for each module, and one for the host.
-func (g *group) usage(out []byte, h *inventory.HostStatus, days int) []byte {
+func (g *group) usage(out []byte, v *inventory.Inventory, h *inventory.HostStatus, days int) []byte {
 	const loaded, recent, blocked = 1, 2, 4
 	s := h.Report.Shield
 	if s == nil {
@@ -81,7 +83,7 @@ func (g *group) usage(out []byte, h *inventory.HostStatus, days int) []byte {
 			out[i] |= blocked
 		}
 	}
-	if eligible.MayShield(h) && s.Watched >= days {
+	if eligible.MayShield(v, h) && s.Watched >= days {
 		out[len(g.modules)] = 1
 	}
 	return out
@@ -108,7 +110,7 @@ func (a *attempt) survey() survey {
 			g = newGroup(a.findings(key.kernel, lines[key.kernel], live))
 			groups[key] = g
 		}
-		usage = g.usage(usage[:0], h, a.parsed.Target.Unused)
+		usage = g.usage(usage[:0], a.v, h, a.parsed.Target.Unused)
 		reboot, known := g.reboot[string(usage)]
 		if !known {
 			reboot = a.remedy(&out, h, g.findings)
@@ -124,12 +126,10 @@ func (a *attempt) survey() survey {
 
 // findings returns the CVEs that a live patch leaves open in a kernel: the severe ones, and those that the feed names.
 func (a *attempt) findings(k kernel.ID, line []inventory.FeedBundle, live bundle.Manifest) (out []finding) {
-	var newest bundle.Manifest
-	s := a.s.Within(a.parsed.Select)
-	for _, b := range line {
-		if eligible.Barred(s, a.v, b.Digest) == "" {
-			newest = a.v.Catalog[b.Digest].Manifest
-		}
+	newest := eligible.NewestUsable(a.s.Within(a.parsed.Select), a.v, line)
+	var urgent []cve.Case
+	if a.shieldsNow() {
+		urgent = eligible.ShieldableExploits(a.v, k, newest)
 	}
 	cases := maps.Clone(a.severe(k))
 	for _, id := range slices.Concat(newest.Left(), newest.CVEs) {
@@ -139,7 +139,8 @@ func (a *attempt) findings(k kernel.ID, line []inventory.FeedBundle, live bundle
 	}
 	for id, c := range cases {
 		if !c.Absent() && !slices.Contains(live.CVEs, string(id)) {
-			out = append(out, finding{c, policy.SeverityOf(c.Record), slices.Contains(newest.CVEs, string(id))})
+			isUrgent := slices.ContainsFunc(urgent, func(u cve.Case) bool { return u.Record.ID == id })
+			out = append(out, finding{c, policy.SeverityOf(c.Record), slices.Contains(newest.CVEs, string(id)), isUrgent})
 		}
 	}
 	return out
@@ -165,6 +166,7 @@ func (a *attempt) severe(k kernel.ID) map[cve.ID]cve.Case {
 func (a *attempt) remedy(out *survey, h *inventory.HostStatus, findings []finding) (reboot bool) {
 	for i := range findings {
 		f := &findings[i]
+		reboot = reboot || a.rebootsDespiteShield(f, h)
 		if !exposed(&f.Case, &h.Report) {
 			continue
 		}
@@ -173,15 +175,21 @@ func (a *attempt) remedy(out *survey, h *inventory.HostStatus, findings []findin
 		}
 		switch {
 		case f.patchable:
-		case a.shieldable(&f.Case, h):
+		case a.parsed.Feed[f.severity].Shield == policy.ShieldNever || !a.shieldable(&f.Case, h):
+			reboot = true
+		case !f.urgent:
 			for _, m := range f.In {
 				out.shields[m] = max(out.shields[m], f.severity)
 			}
-		default:
-			reboot = true
 		}
 	}
 	return reboot
+}
+
+// rebootsDespiteShield reports whether a host owes the reboot that ends an urgent shield: the
+// policy pays debt, and a fixed kernel exists.
+func (a *attempt) rebootsDespiteShield(f *finding, h *inventory.HostStatus) bool {
+	return f.urgent && a.parsed.Debt.Reboot > 0 && f.Standing.Fixed != (cve.Version{}) && !h.Report.Vendor.Value().CVEs.Has(string(f.Record.ID))
 }
 
 // exposed reports whether the code of a CVE runs on a host, or an unprivileged user could load it.
@@ -196,11 +204,5 @@ func exposed(c *cve.Case, r *wire.Report) bool {
 }
 
 func (a *attempt) shieldable(c *cve.Case, h *inventory.HostStatus) bool {
-	reverted := func(module string) bool {
-		t, local := policy.Target{Action: policy.Shield, Name: module}, a.s.LocalBlocks()
-		_, bad := a.s.TargetReverted(t)
-		_, badHere := local.Target(local.ScopesOf(h.Labels), t.String())
-		return bad || badHere
-	}
-	return eligible.MayShield(h) && c.Blockable() && h.Report.Shield.Unused(a.parsed.Target.Unused, c.In...) == nil && !slices.ContainsFunc(c.In, reverted)
+	return eligible.NoAutomaticShield(a.s, a.v, h, *c, a.parsed.Target.Unused) == nil
 }

@@ -118,6 +118,8 @@ func (t *turn) keepsRollout(x *index.Host, p state.Place) bool {
 	switch {
 	case r == nil || !p.Phase.Exposed():
 		return false
+	case r.Feed.ShieldedCVE() != "" && !t.Inventory.CVEs.Case(r.Feed.CVE, x.Status.Report.Kernel).Absent():
+		return true // its blocks are in force, or return with the revert of a live patch
 	case p.Act.Reversible() && t.Now.Before(state.KeptUntil(r)):
 		return true
 	}
@@ -129,7 +131,7 @@ func (t *turn) keepsRollout(x *index.Host, p state.Place) bool {
 // that this one selects the same kind of thing; or that its CVE has given way to later ones.
 func (t *turn) outdated(r *rollout.Rollout) bool {
 	target := r.Policy.Target
-	if target.CVE && t.State.Tracking(cve.ID(target.Name)) == nil || r.Feed != nil && target.Feed == "" { // shields and reboots of a feed serve no late host
+	if target.CVE && t.State.Tracking(cve.ID(target.Name)) == nil || r.Feed != nil && target.Feed == "" { // the policy starts new shields and reboots for late hosts
 		return true
 	}
 	for _, id := range slices.Backward(t.State.RolloutIDs) {

@@ -53,8 +53,8 @@ func (e *Terms) remedy(h *inventory.HostStatus, live *choice) *choice {
 	if cover == state.ByShield {
 		return has
 	}
-	noShield := e.noShield(h, live.fault)
-	if noShield == nil {
+	unshieldable := noShield(h, live.fault, p.Target.Unused)
+	if unshieldable == nil {
 		return blocks(shield.Order{Rollout: e.Rollout.ID, Modules: live.fault.In, Days: p.Target.Unused, Until: p.Target.Name})
 	}
 	if p.Fallback == policy.FallbackReboot && e.v.CVEs.Knows(live.fault.Record.ID) && !h.Report.Kernel.Named(p.FallbackKernel) {
@@ -65,11 +65,11 @@ func (e *Terms) remedy(h *inventory.HostStatus, live *choice) *choice {
 			return &choice{block: Blocked(KindRemedy, "you start a rollout with a newer fallbackKernel", "a reboot could lose the live fix for %s: kernel %s is not known to fix it", id, p.FallbackKernel)}
 		}
 		if !h.Report.Can(wire.ActionReboot) {
-			return &choice{block: Blocked(KindRemedy, `you build a live patch ("afloat cve fix")`, "no live patch (%v), no shield (%v), and %s", noLive, noShield, h.Report.Cannot(wire.ActionReboot))}
+			return &choice{block: Blocked(KindRemedy, `you build a live patch ("afloat cve fix")`, "no live patch (%v), no shield (%v), and %s", noLive, unshieldable, h.Report.Cannot(wire.ActionReboot))}
 		}
 		return chooseAction(e.s, e.Rollout, policy.Target{Action: policy.Kernel, Name: p.FallbackKernel}, h.Report.Kernel)
 	}
-	b := Blocked(KindRemedy, `you build a live patch ("afloat cve fix"), or start a rollout with "fallback: reboot"`, "no live patch (%v), no shield (%v)", noLive, noShield)
+	b := Blocked(KindRemedy, `you build a live patch ("afloat cve fix"), or start a rollout with "fallback: reboot"`, "no live patch (%v), no shield (%v)", noLive, unshieldable)
 	if live.block != nil {
 		b.since(live.block.BlockedBy, live.block.BlockedAt)
 	}
@@ -125,7 +125,7 @@ func lacks(next, now bundle.Manifest) error {
 	return nil
 }
 
-func (e *Terms) noShield(h *inventory.HostStatus, c cve.Case) error {
+func noShield(h *inventory.HostStatus, c cve.Case, days int) error {
 	switch {
 	case !c.Blockable() && c.Assumed != "":
 		return errors.New(cve.DescribeAssumed(c.Assumed))
@@ -134,7 +134,7 @@ func (e *Terms) noShield(h *inventory.HostStatus, c cve.Case) error {
 	case !h.Report.Can(wire.ActionShield):
 		return errors.New(h.Report.Cannot(wire.ActionShield))
 	}
-	return h.Report.Shield.Unused(e.Rollout.Policy.Target.Unused, c.In...)
+	return h.Report.Shield.Unused(days, c.In...)
 }
 
 // Bundle returns the live patch that the task loads, or "".

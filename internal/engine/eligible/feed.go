@@ -83,14 +83,29 @@ func feedShields(e *Terms, h *inventory.HostStatus) *choice {
 	modules := slices.DeleteFunc(t.Modules(), func(m string) bool {
 		return slices.Contains(r.Shield.Blocks(), m) || r.Shield.Unused(t.Unused, m) != nil || e.v.CVEs.Forbids(m, r.Kernel) || e.v.CVEs.Clean(m, r.Kernel, live.CVEs)
 	})
-	if len(modules) == 0 || !MayShield(h) || e.Rollout.Phase == rollout.PhaseComplete { // the next run decides anew
+	if len(modules) == 0 || !MayShield(e.v, h) || e.Rollout.Phase == rollout.PhaseComplete { // the next run decides anew
 		return has("has no module to block")
 	}
 	return blocks(shield.Order{Rollout: e.Rollout.ID, Modules: modules, Days: t.Unused, Until: t.Until})
 }
 
-// MayShield reports whether a host's agent would take another order to block modules.
-func MayShield(h *inventory.HostStatus) bool {
+// MayShield reports whether a host's agent would take another order to block modules. At its
+// limit, the agent drops the orders whose fixes it runs.
+func MayShield(v *inventory.Inventory, h *inventory.HostStatus) bool {
 	r := &h.Report
-	return r.Can(wire.ActionShield) && r.Shield != nil && len(r.Shield.Orders) < shield.MaxOrders
+	if !r.Can(wire.ActionShield) || r.Shield == nil {
+		return false
+	}
+	spent := func(o shield.Order) bool { return slices.Equal(fixed(v, o, *r, nil), o.Modules) }
+	return len(r.Shield.Orders) < shield.MaxOrders || slices.ContainsFunc(orders(*r), spent)
+}
+
+// NewestUsable returns the newest of a kernel's bundles in a feed that is not barred, or the zero value.
+func NewestUsable(s *state.State, v *inventory.Inventory, line []inventory.FeedBundle) bundle.Manifest {
+	for _, b := range slices.Backward(line) {
+		if Barred(s, v, b.Digest) == "" {
+			return v.Catalog[b.Digest].Manifest
+		}
+	}
+	return bundle.Manifest{}
 }

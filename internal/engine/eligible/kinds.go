@@ -58,7 +58,8 @@ func Refusal(v *inventory.Inventory, p *policy.Policy) (reason, hint string) {
 // Lost returns why a host that a rollout is done with no longer has its target, or "".
 func (e *Terms) Lost(h *inventory.HostStatus) string {
 	r := e.Rollout
-	if r.Policy.Target.CVE && CoverOf(e.v, e.choice(h.Report.Kernel).fault, h.Report) == state.Exposed {
+	forCVE := r.Policy.Target.CVE || r.Feed.ShieldedCVE() != ""
+	if forCVE && CoverOf(e.v, e.choice(h.Report.Kernel).fault, h.Report) == state.Exposed {
 		return "exposed again: the live patch or shield was removed"
 	}
 	if lost := rulesOf(r.Policy.Target.Action).lost; lost != nil && !r.Policy.Target.CVE {

@@ -24,6 +24,9 @@ func orderShield(r *rollout.Rollout, t policy.Target, _ kernel.ID) *choice {
 }
 
 func shieldHost(e *Terms, h *inventory.HostStatus, c *choice) *choice {
+	if e.Rollout.Feed.ShieldedCVE() != "" {
+		return cveShieldHost(e, h, c)
+	}
 	if Shielded(e.Rollout, h) {
 		return &choice{block: Blocked(KindHas, "", "the modules are already blocked")}
 	}

@@ -57,7 +57,7 @@ type choice struct {
 	block *Blocker
 	// wait is a blocker that counts only if no other does.
 	wait  *Blocker
-	fault cve.Case // of a target that is a CVE
+	fault cve.Case // of a target that is a CVE, or a shield for one
 }
 
 // NewTerms are those of a rollout as long as the catalog stays as it is, and no
@@ -230,7 +230,11 @@ func (e *Terms) requires(h *inventory.HostStatus) *rollout.Rollout {
 func choose(s *state.State, v *inventory.Inventory, r *rollout.Rollout, id kernel.ID) *choice {
 	p := r.Policy
 	if p.Target.Disrupts() {
-		return chooseAction(s, r, p.Target, id)
+		c := chooseAction(s, r, p.Target, id)
+		if shielded := r.Feed.ShieldedCVE(); shielded != "" {
+			c.fault = v.CVEs.Case(shielded, id).BlockablePart()
+		}
+		return c
 	}
 	digest, b := BundleOf(s, v, p, id)
 	if b == nil {

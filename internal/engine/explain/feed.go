@@ -43,11 +43,34 @@ func FeedNotes(s *state.State, v *inventory.Inventory, p *policy.Policy, now tim
 			notes = append(notes, x.Wait)
 		}
 	}
+	notes = append(notes, shieldNotes(s, v, p)...)
 	run := p.ForRun(frozen.Feed)
 	if run.Urgency != p.Urgency {
 		notes = append(notes, "the rollout would be an emergency, with shorter soaks and wider budgets than this plan shows: it "+run.Reason)
 	}
 	return append(notes, Hot(v, run)...)
+}
+
+// shieldNotes says what the policy does about each exploited CVE that only a shield or a reboot can stop.
+func shieldNotes(s *state.State, v *inventory.Inventory, p *policy.Policy) (notes []string) {
+	for _, x := range eligible.CVEShields(s, v, p, nil) {
+		lead := fmt.Sprintf("%s is exploited and has no live patch", x.CVE)
+		what := strings.Join(x.Modules, ", ") + " on " + fleet.Count(x.Hosts)
+		if x.Partial {
+			lead += ", and a shield covers only a part of its code"
+		}
+		switch when := p.Feed[policy.Exploited].Shield; {
+		case x.Hosts == 0 || when == policy.ShieldNever:
+		case when == policy.ShieldNow:
+			notes = append(notes, fmt.Sprintf("%s: the stored policy blocks %s at once, until the fix runs there", lead, what))
+		default:
+			notes = append(notes, fmt.Sprintf(`%s: "feed: {exploited: {shield: now}}" would block %s at once`, lead, what))
+		}
+		if x.Unable > 0 {
+			notes = append(notes, fmt.Sprintf("%s cannot be shielded from %s (%s)", fleet.Count(x.Unable), x.CVE, x.Why))
+		}
+	}
+	return notes
 }
 
 // lateByAge warns of each severity whose bundles wait past its deadline.

@@ -24,7 +24,7 @@ type Host struct {
 	history.Lacking
 	Unknown Unknown
 	Kernel  kernel.ID
-	// Rollouts and Offers are the rollouts that may still change it: Offers those of live patches.
+	// Rollouts and Offers are the rollouts that may still change it: Offers those of live patches and automatic shields.
 	Rollouts []*Rollout
 	Offers   []Offer
 	// Acting is the rollout that is changing it now.

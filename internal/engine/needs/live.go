@@ -84,7 +84,24 @@ func (s *Situation) liveNeed(n Need, updates []Need) Need {
 			n.Course = u.Course
 		}
 	}
+	n.Course = s.withShield(n.Course, name)
 	return n
+}
+
+// withShield adds the automatic shield for a CVE to a course that is not moving. An obstacle to the
+// shield is only mentioned, because the cause of the need is still the missing fix.
+func (s *Situation) withShield(c Course, name string) Course {
+	for _, o := range slices.Backward(s.Offers) {
+		switch r := o.Rollout; {
+		case c.State.Moving() || r.Action != policy.Shield || r.Until != name:
+		case o.Obstacle.Code != "":
+			c.Detail += "; no shield: " + o.Obstacle.Detail
+			return c
+		case s.CVEs.Case(cve.ID(name), s.Kernel).Blockable(): // a partial shield leaves the need open
+			return s.underRollout(r)
+		}
+	}
+	return c
 }
 
 // unattended returns the course of a need that no policy or rollout takes.

@@ -49,7 +49,7 @@ func rolloutsOf(s *state.State, wall time.Time) (out []*Rollout) {
 	for _, r := range s.Rollouts() {
 		p := r.Policy
 		c := &Rollout{ID: r.ID, Policy: p.Name, Target: p.Target, Then: p.Packages.Then, active: command.Active(r), source: p, sets: slices.Clone(r.AllSets())}
-		if r.Phase.Ending() || !c.active && !p.Target.LivePatches() {
+		if r.Phase.Ending() || !c.active && !p.Target.LivePatches() && r.Feed.ShieldedCVE() == "" {
 			continue
 		}
 		c.Halt = haltOf(r)
@@ -118,7 +118,7 @@ func (f *Fleet) addRollouts(out *Host, s *state.State, v *inventory.Inventory, h
 		r, place := s.Rollout(c.ID), d.In(c.ID)
 		switch {
 		case r == nil || !r.Policy.Select.Matches(h.Labels):
-		case c.LivePatches():
+		case c.LivePatches() || r.Feed.ShieldedCVE() != "":
 			if len(out.Waits) > 0 {
 				out.Offers = f.addOffer(out.Offers, c, r, s, v, h)
 			}
@@ -145,6 +145,10 @@ func (f *Fleet) addOffer(offers []Offer, c *Rollout, r *rollout.Rollout, s *stat
 	if d := s.Decided(h.ID); s.Taken(d, r) {
 		if place := d.In(r.ID); place.Phase == rollout.Failed || place.Phase == rollout.Reverted {
 			o.Obstacle = Cause{Code: reason.HostFailed, Detail: "the host failed in rollout " + c.ID + ": " + place.Reason, Rollout: c.ID, Attention: d.Quarantine == nil}
+		} else if c.Action == policy.Shield {
+			if !place.Phase.Acting() {
+				o.Obstacle = Cause{Code: reason.HostFailed, Detail: "the block of rollout " + c.ID + " is no longer in effect"}
+			}
 		} else if why := d.LostPatch(h.Report); why != "" && !d.Phase.Acting() {
 			o.Obstacle = Cause{Code: reason.HostFailed, Detail: why, Rollout: c.ID, Attention: true}
 		}

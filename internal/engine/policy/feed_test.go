@@ -35,6 +35,11 @@ func TestFeedMistakes(t *testing.T) {
 		target + "feed: {minAge: soon}":                         "not a duration",
 		target + "feed: {exploited: {urgency: now}}":            "not one of",
 		target + "feed: {severe: {minAge: 1d}}":                 "severe",
+		target + "feed: {exploited: {shield: true}}":            "not one of scheduled, never, now",
+		target + "feed: {critical: {shield: now}}":              "only to feed.exploited",
+		target + "feed: {shield: now}":                          "only to feed.exploited",
+		"target: {live: fix}\nfeed: {shield: never}":            "feed applies only to",
+		"target: {live: fix}\nfeed: {exploited: {shield: now}}": "feed applies only to",
 		target + "fallback: reboot":                             "use debt",
 	} {
 		if _, err := Parse([]byte(feedHead + text)); err == nil || !strings.Contains(err.Error(), want) {

@@ -36,12 +36,23 @@ func SeverityOf(r cve.Record) Severity {
 	return Other
 }
 
+// Shielding says when a policy blocks the unused modules of a CVE that has no live patch.
+type Shielding int
+
+// The values of feed.shield.
+const (
+	ShieldScheduled Shielding = iota // in a run of the policy, until the module has no known CVE
+	ShieldNever
+	ShieldNow // outside the schedule and beside other runs, until that CVE is fixed
+)
+
 // Rule is how a policy treats one severity.
 type Rule struct {
 	MinAge    time.Duration
 	Emergency bool
 	// Deadline is how long a CVE may stay open, or 0 for no limit.
 	Deadline time.Duration
+	Shield   Shielding
 }
 
 // Rules are indexed by severity.
@@ -66,7 +77,7 @@ type Run struct {
 	Bundles []bundle.Digest `json:"bundles,omitempty"`
 	// Added are the CVEs that they add to what most hosts of their kernels run.
 	Added []string `json:"added,omitempty"`
-	// CVE is the most severe one that they add.
+	// CVE is the most severe one that they add. With Shields, it is the one whose fix lifts them.
 	CVE      cve.ID   `json:"cve,omitempty"`
 	Severity Severity `json:"severity,omitempty"`
 	// Shields are the modules to block.
@@ -74,4 +85,12 @@ type Run struct {
 	// Sample are the hosts that reboot first.
 	Reboots bool           `json:"reboots,omitempty"`
 	Sample  []fleet.HostID `json:"sample,omitempty"`
+}
+
+// ShieldedCVE returns the CVE for which ShieldNow started the run, or "". r may be nil.
+func (r *Run) ShieldedCVE() cve.ID {
+	if r == nil || len(r.Shields) == 0 {
+		return ""
+	}
+	return r.CVE
 }

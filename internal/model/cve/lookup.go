@@ -13,11 +13,13 @@ type Lookup struct {
 	data      *Data
 	open      map[kernel.ID]map[string][]ID // by the module they are in
 	exploited []Record
+	// exploitedCases caches Case for the known kernels. Shields ask for it with every report.
+	exploitedCases map[kernel.ID]map[ID]Case
 }
 
 // NewLookup goes through the data once for each kernel that they know.
 func NewLookup(d *Data) *Lookup {
-	l := &Lookup{data: d, open: map[kernel.ID]map[string][]ID{}}
+	l := &Lookup{data: d, open: map[kernel.ID]map[string][]ID{}, exploitedCases: map[kernel.ID]map[ID]Case{}}
 	for _, r := range d.Records {
 		if r.Exploited != "" {
 			l.exploited = append(l.exploited, r)
@@ -25,7 +27,12 @@ func NewLookup(d *Data) *Lookup {
 	}
 	for _, k := range d.Kernels {
 		in, folders := map[string][]ID{}, k.folders()
+		l.exploitedCases[k.ID] = map[ID]Case{}
 		for _, c := range d.Cases(k.ID) {
+			if c.Record.Exploited != "" {
+				c.In = slices.Clip(c.In)
+				l.exploitedCases[k.ID][c.Record.ID] = c
+			}
 			for _, module := range c.touches(folders) {
 				in[module] = append(in[module], c.Record.ID)
 			}
@@ -103,6 +110,11 @@ func (l *Lookup) KnowsRelease(release string) bool {
 
 // Case is a CVE as a kernel has it. One that is not known counts as part of the kernel itself.
 func (l *Lookup) Case(id ID, k kernel.ID) Case {
+	if l != nil {
+		if c, cached := l.exploitedCases[k][id]; cached {
+			return c
+		}
+	}
 	if !l.Knows(id) {
 		return Case{Record: Record{ID: id}, Standing: Standing{Had: true, Open: true}, In: []string{Vmlinux}, Assumed: "the CVE is not in the server's CVE data"}
 	}
@@ -116,6 +128,19 @@ func (c Case) Absent() bool { return len(c.In) == 0 }
 // Blockable says that blocks of modules could keep all code with the fault from being loaded.
 func (c Case) Blockable() bool {
 	return !c.Absent() && c.kernel != nil && !slices.ContainsFunc(c.In, func(m string) bool { return !c.kernel.MayBlock(m) })
+}
+
+// BlockablePart returns the case limited to the blockable modules whose C files the fix changes.
+// It returns c if there are none, or if all of c is blockable.
+func (c Case) BlockablePart() Case {
+	if c.Absent() || c.Blockable() {
+		return c
+	}
+	sources := slices.DeleteFunc(slices.Clone(c.Record.Files), func(file string) bool { return path.Ext(file) != ".c" })
+	if modules := c.kernel.Advise(sources).Shield; len(modules) > 0 {
+		c.In = modules
+	}
+	return c
 }
 
 // MayBlock says that a module is among the Blockable.

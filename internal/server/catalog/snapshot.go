@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/dedup"
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/history"
 	"github.com/afloat-project/afloat/internal/engine/index"
@@ -148,6 +149,9 @@ func (h *host) appendKey(key []byte, now time.Time, sets map[history.Needs]int) 
 	}
 	for _, o := range h.Offers {
 		add("offer", o.Rollout.ID, o.Rollout.Limit, string(o.Obstacle.Code))
+		if o.Obstacle.Code == reason.NoRemedy { // a loaded module and a short history share this code
+			add(o.Obstacle.Detail)
+		}
 	}
 	if a := h.Aside; a != nil {
 		add("aside", string(a.Code), a.Rollout)
