@@ -82,15 +82,19 @@ func setUpUnattended(t *testing.T) *unattended {
 	(&fleet{T: t, env: os.Environ()}).afloat("publisher", "keygen", "-o", key)
 	u := &unattended{branch: stabletest.NewBranch(t, stabletest.Commits(t, realFixes...), "arch/x86/kernel/sys_ia32.c")}
 	u.fleet = boot(t, 3, "--publisher-key", key+".pub")
-	u.newer = u.script(u.Hosts()[0], otherKernel)
-	for _, h := range u.Hosts() {
-		u.script(h, fmt.Sprintf("mkdir /hidden && mv /boot/vmlinuz-%[1]s /lib/modules/%[1]s /hidden && systemctl restart afloat-agent", u.newer))
-	}
+	u.hideNewerKernel()
 	u.builder = u.newBuildMachine(dir, u.newer, u.branch)
 	u.afloat("feed", "add", u.builder.url, "--name", "kernel", "--key", key+".pub", "--interval", "10s")
 	u.builder.write("policy.yaml", fmt.Appendf(nil, followFeed, canarySoak))
 	u.afloat("apply", u.builder.file("policy.yaml"))
 	return u
+}
+
+func (u *unattended) hideNewerKernel() {
+	u.newer = u.script(u.Hosts()[0], otherKernel)
+	for _, h := range u.Hosts() {
+		u.script(h, fmt.Sprintf("mkdir /hidden && mv /boot/vmlinuz-%[1]s /lib/modules/%[1]s /hidden && systemctl restart afloat-agent", u.newer))
+	}
 }
 
 // firstBatch returns the time from the commits to the patched fleet, without the soak.

@@ -36,7 +36,10 @@ func NewBranch(t testing.TB, commits []Commit, files ...string) *Branch {
 	}
 	slices.Sort(cut)
 	cut = slices.Compact(cut)
-	b := &Branch{Dir: t.TempDir(), Fixed: FixedSources(t, cut...), t: t, old: kittest.Open(t, Before).Source()}
+	b := &Branch{Dir: t.TempDir(), t: t, old: kittest.Open(t, Before).Source()}
+	if len(cut) > 0 {
+		b.Fixed = FixedSources(t, cut...)
+	}
 	for _, path := range slices.Concat(cut, files) {
 		text, err := os.ReadFile(filepath.Join(b.old, path))
 		to := filepath.Join(b.Dir, path)
