@@ -47,14 +47,11 @@ type Neighbour struct {
 // Neighbours returns the neighbours of p by name. If p replaces the stored policy of its name, that is left out.
 // It is too slow for the event loop.
 func Neighbours(s *state.State, v *inventory.Inventory, p *policy.Policy, replaces bool) (out []Neighbour) {
-	for _, name := range slices.Sorted(maps.Keys(s.Standing)) {
-		if replaces && name == p.Name {
-			continue
-		}
-		if other, err := policy.ReadStored(s.Standing[name].Text); err == nil { // the scheduler reports the error
-			out = append(out, Neighbour{Policy: other, Runs: !other.Schedule.Once() && s.Standing[name].Suspended == ""})
-		}
+	except := ""
+	if replaces {
+		except = p.Name
 	}
+	out = storedPolicies(s, except)
 	if len(out) == 0 {
 		return nil
 	}
@@ -69,6 +66,19 @@ func Neighbours(s *state.State, v *inventory.Inventory, p *policy.Policy, replac
 		}
 	}
 	return slices.DeleteFunc(out, func(n Neighbour) bool { return n.Hosts == 0 })
+}
+
+// storedPolicies returns all stored policies but one, by name and without their host counts.
+func storedPolicies(s *state.State, except string) (out []Neighbour) {
+	for _, name := range slices.Sorted(maps.Keys(s.Standing)) {
+		if name == except {
+			continue
+		}
+		if other, err := policy.ReadStored(s.Standing[name].Text); err == nil { // the scheduler reports the error
+			out = append(out, Neighbour{Policy: other, Runs: !other.Schedule.Once() && s.Standing[name].Suspended == ""})
+		}
+	}
+	return out
 }
 
 // LimitNotes names the stored limits that would bind a rollout of p, the freezes that it would pass,

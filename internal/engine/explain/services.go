@@ -29,6 +29,8 @@ type serviceCase struct {
 	set      *packages.Set
 	// stale is the report's Pending.Restart, which may name more units than services does.
 	stale string
+	// guards has the names of the other stored policies that select the host and exempt services, one per line.
+	guards string
 }
 
 // hostSample is a number of hosts, with the names of the first.
@@ -57,6 +59,7 @@ const (
 	riskRebootWithheld
 	riskRebootStops
 	riskScriptRestarts
+	riskExemptElsewhere
 	riskInterpreted
 	riskOldAgent
 	serviceRisks
@@ -65,6 +68,7 @@ const (
 // serviceForecast adds up the groups.
 type serviceForecast struct {
 	policy *policy.Policy
+	guards []Neighbour
 	counts rollout.Services
 	hosts  [serviceRisks]hostSample
 	units  [serviceRisks]map[string]bool
@@ -75,8 +79,8 @@ func Services(s *state.State, v *inventory.Inventory, p *policy.Policy, now time
 	if !p.Target.RestartsServices() {
 		return rollout.Services{}, nil
 	}
-	f := serviceForecast{policy: p}
-	for _, g := range serviceGroups(s, v, p, now) {
+	f := serviceForecast{policy: p, guards: slices.DeleteFunc(storedPolicies(s, p.Name), func(n Neighbour) bool { return n.Restarts.IsZero() })}
+	for _, g := range serviceGroups(s, v, p, f.guards, now) {
 		f.add(g)
 	}
 	warnings := append(f.warnings(), idlePatterns(v, p)...)
@@ -84,7 +88,7 @@ func Services(s *state.State, v *inventory.Inventory, p *policy.Policy, now time
 }
 
 // serviceGroups returns the hosts that would get an order.
-func serviceGroups(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time) (groups []*serviceGroup) {
+func serviceGroups(s *state.State, v *inventory.Inventory, p *policy.Policy, guards []Neighbour, now time.Time) (groups []*serviceGroup) {
 	terms, byCase := eligible.NewTerms(s, v, eligible.Draft(s, v, p, now), now), map[serviceCase]*serviceGroup{}
 	for h, task := range plannedTasks(v, p, terms) {
 		c := serviceCase{services: h.Report.Services, set: task.Set()}
@@ -92,6 +96,11 @@ func serviceGroups(s *state.State, v *inventory.Inventory, p *policy.Policy, now
 			c.list = v.Updates.List(h.Report.Updates.Digest)
 		} else {
 			c.stale = strings.Join(h.Report.Pending.Restart, "\n")
+		}
+		for _, n := range guards {
+			if n.Select.Matches(h.Labels) {
+				c.guards += n.Name + "\n"
+			}
 		}
 		g := byCase[c]
 		if g == nil {
@@ -123,13 +132,32 @@ func (f *serviceForecast) add(g *serviceGroup) {
 	case t.Action == policy.Packages:
 		disrupts = f.addUpdate(g)
 	case t.RestartsNeeded():
-		f.counts.Add(f.policy.Restarts.Needed(g.running), g.hosts.n)
+		f.addOutcome(g, f.policy.Restarts.Needed(g.running))
 	case t.Action == policy.Restart:
 		f.counts.Add(restart.Outcome{Restart: t.Names()}, g.hosts.n)
 	}
 	if disrupts && g.services != nil && !g.services.Drained {
 		f.note(riskNoDrain, g)
 	}
+}
+
+// addOutcome counts the group's restarts, and notes those that another policy avoids and this one does not ask for by name.
+func (f *serviceForecast) addOutcome(g *serviceGroup, o restart.Outcome) {
+	f.counts.Add(o, g.hosts.n)
+	unasked := slices.DeleteFunc(slices.Clone(g.running), func(s restart.Service) bool {
+		named := slices.ContainsFunc(f.policy.Restarts.Always, func(t restart.Trigger) bool { return s.Named(t.Unit) })
+		return named || s.Exempt != "" || !slices.Contains(o.Restart, s.Unit)
+	})
+	var exempt []string
+	for _, n := range f.guards {
+		if !slices.Contains(strings.Split(g.guards, "\n"), n.Name) {
+			continue
+		}
+		for _, unit := range n.Restarts.Protected(unasked) {
+			exempt = append(exempt, fmt.Sprintf("%s (exempt in policy %s)", unit, n.Name))
+		}
+	}
+	f.noteUnits(riskExemptElsewhere, g, exempt)
 }
 
 // addUpdate reports whether the update restarts a service, or may reboot the hosts.
@@ -153,7 +181,7 @@ func (f *serviceForecast) addUpdate(g *serviceGroup) (disrupts bool) {
 	if then == packages.ThenNothing {
 		o = o.Withheld()
 	}
-	f.counts.Add(o, g.hosts.n)
+	f.addOutcome(g, o)
 	var scripted, interpreted []string
 	for i := range g.running {
 		s := &g.running[i]
@@ -213,6 +241,8 @@ func (f *serviceForecast) describe(risk serviceRisk, units string) string {
 		return `"then: reboot" also stops the exempt ` + units
 	case riskScriptRestarts:
 		return "the exempt " + units + " may be restarted by the update of its own package; to prevent that, add the package to packages.exclude"
+	case riskExemptElsewhere:
+		return "this policy restarts " + units + "; to spare it, add it to restarts.never, or to confirm the restart, to restarts.always"
 	case riskInterpreted:
 		return units + " may keep running old modules, so the health checks would not test them; to restart it, add it to restarts.always"
 	default:
