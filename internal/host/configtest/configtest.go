@@ -50,19 +50,31 @@ type Failure struct {
 func (t *Tester) Test(ctx context.Context, units []string) (failed []Failure, err error) {
 	var checks []check
 	var others []string
-	for _, unit := range slices.Compact(slices.Sorted(slices.Values(units))) {
-		path := t.hookOf(unit)
-		if path == "" {
-			others = append(others, unit)
-		} else if err := hook.Check(path); err != nil {
+	useHook := func(unit, path string) {
+		if err := hook.Check(path); err != nil {
 			failed = append(failed, Failure{unit, err.Error()})
+			return
+		}
+		checks = append(checks, check{unit: unit, argv: []string{path}, env: []string{"AFLOAT_UNIT=" + unit}, complaint: hookComplaint})
+	}
+	for _, unit := range slices.Compact(slices.Sorted(slices.Values(units))) {
+		if path := t.hookOf(unit); path != "" {
+			useHook(unit, path)
 		} else {
-			checks = append(checks, check{unit: unit, argv: []string{path}, env: []string{"AFLOAT_UNIT=" + unit}, complaint: hookComplaint})
+			others = append(others, unit)
 		}
 	}
 	services, err := t.show(ctx, others)
 	for _, s := range services {
-		checks = append(checks, s.checks()...)
+		path := ""
+		for alias := range strings.FieldsSeq(s.get("Names")) {
+			path = cmp.Or(path, t.hookOf(alias))
+		}
+		if path != "" {
+			useHook(s.unit, path)
+		} else {
+			checks = append(checks, s.checks()...)
+		}
 	}
 	details, errs := t.runAll(ctx, checks)
 	for i, detail := range details {
@@ -80,9 +92,9 @@ func (t *Tester) hookOf(unit string) string {
 	if t.Dir == "" || unit == "" || strings.Contains(unit, "/") {
 		return ""
 	}
-	names := []string{unit}
+	names := []string{unit, strings.TrimSuffix(unit, ".service")}
 	if template, _, ok := strings.Cut(unit, "@"); ok {
-		names = append(names, template+"@"+filepath.Ext(unit))
+		names = append(names, template+"@"+filepath.Ext(unit), template+"@")
 	}
 	for _, name := range names {
 		path := filepath.Join(t.Dir, Hooks, name)
