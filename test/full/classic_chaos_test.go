@@ -36,6 +36,21 @@ menuentry Linux --id linux {
 END
 ` + emptyKernelLog
 
+// makeRebootable runs rebootableSetup, and waits until all hosts report that they can reboot.
+func (f *fleet) makeRebootable() {
+	f.Helper()
+	grub := f.debianFiles("grub-common")[0]
+	for _, h := range f.Hosts() {
+		f.put(h, "grub.deb", grub)
+	}
+	f.everywhere(rebootableSetup)
+	polltest.Until(f, "all hosts can reboot", func() bool {
+		return !slices.ContainsFunc(decode[[]api.Host](f, "host", "list"), func(h api.Host) bool {
+			return h.Report == nil || h.Report.Blind != "" || !slices.Contains(h.Report.Abilities, api.ActionReboot)
+		})
+	})
+}
+
 // emptyKernelLog lets a container take restarts, for which the agent must be able to read a kernel log.
 const emptyKernelLog = `mkdir -p /etc/systemd/system/afloat-agent.service.d
 cat >/etc/systemd/system/afloat-agent.service.d/container.conf <<END
@@ -90,18 +105,9 @@ func TestClassicChaos(t *testing.T) {
 	t.Parallel()
 	f := classicFleet(t, 5)
 	booted, young := time.Now(), f.Hosts()[:2]
-	grub := f.debianFiles("grub-common")[0]
-	for _, h := range f.Hosts() {
-		f.put(h, "grub.deb", grub)
-	}
-	f.everywhere(rebootableSetup)
+	f.makeRebootable()
 	const limits = "waves: [{size: 100%, soak: 0s}]\nunavailable: 1\n"
 	offHours := fmt.Sprintf("name: off-hours\ntarget: {reboot: always}\nwindows: [%q]\n%s", hoursAround(booted.Add(12*time.Hour)), limits)
-	polltest.Until(f, "all hosts can reboot", func() bool {
-		return !slices.ContainsFunc(decode[[]api.Host](f, "host", "list"), func(h api.Host) bool {
-			return h.Report == nil || h.Report.Blind != "" || !slices.Contains(h.Report.Abilities, api.ActionReboot)
-		})
-	})
 	before := f.bootIDs()
 	id := f.start(offHours)
 	f.until(time.Minute, "window", "host", "explain", "h1")
