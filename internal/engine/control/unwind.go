@@ -131,6 +131,9 @@ func (t *turn) fallbackFailed(h *state.Host, report *wire.Report) bool {
 
 // bringBack lets hosts start on their way back as the budgets allow.
 func (t *turn) bringBack(r *rollout.Rollout) {
+	if len(t.Inventory.StopsRevert(r)) > 0 {
+		return
+	}
 	p := t.WayBack(r)
 	for _, i := range p.Next(0, t.Now, maxHosts-t.hosts) {
 		t.Index.Given = t.rec.Seq

@@ -138,10 +138,25 @@ func missedWindow(r *rollout.Rollout, w int, wall time.Time, waited time.Duratio
 	return unused >= StalledAfter
 }
 
-// stalledRevert returns why a full budget has kept a revert from every host for StalledAfter.
+// brokenByRevert describes the hosts for whose repair a revert waits, or returns "".
+func brokenByRevert(t *index.Moment, r *rollout.Rollout) string {
+	down := t.Inventory.StopsRevert(r)
+	if len(down) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the revert is waiting, because %s went down with it", t.Some(down))
+}
+
+// stalledRevert returns why a revert starts no host: it has broken one, or a budget has been full for StalledAfter.
 func stalledRevert(t *index.Moment, r *rollout.Rollout) Stall {
 	all := r.Phase == rollout.PhaseReverting
-	if !all && len(r.Undoing) == 0 || t.Now.Sub(r.LastMoved()) < StalledAfter {
+	if !all && len(r.Undoing) == 0 {
+		return Stall{}
+	}
+	if why := brokenByRevert(t, r); why != "" {
+		return Stall{reason.RuleHostDown, why}
+	}
+	if t.Now.Sub(r.LastMoved()) < StalledAfter {
 		return Stall{}
 	}
 	back := t.WayBack(r)

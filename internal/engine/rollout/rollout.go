@@ -100,6 +100,8 @@ type Rollout struct {
 	Unhealthy []gate.Failure `json:"unhealthy,omitempty"`
 	// Down are the hosts that the change has left broken, oldest first.
 	Down []gate.Failure `json:"down,omitempty"`
+	// DownByRevert are those of them that ran the change well, and broke when it was reverted.
+	DownByRevert []fleet.HostID `json:"down_by_revert,omitempty"`
 	// Services is what its orders have restarted and left. Retried has the units that are counted for each host that may try again.
 	Services Services                  `json:"services,omitzero"`
 	Retried  map[fleet.HostID][]string `json:"retried,omitempty"`
@@ -425,7 +427,7 @@ func (r *Rollout) Facts(now time.Time) gate.Facts {
 	if accepted := r.OverriddenAt[gate.RuleUnhealthy]; accepted < len(r.Unhealthy) {
 		f.Unhealthy, f.Updated = r.Unhealthy[accepted:], r.updated()
 	}
-	f.Down = r.Down[min(r.OverriddenAt[gate.RuleDown], len(r.Down)):]
+	f.Down = r.UnacceptedDown()
 	// A host may crash while it loads the patch, before it counts as exposed.
 	f.Exposed = max(f.Exposed, len(f.Crashed))
 	if f.Exposed > 0 {

@@ -58,6 +58,11 @@ func (r *Rollout) waive(rule gate.Rule, at time.Time) {
 	}
 }
 
+// UnacceptedDown returns the hosts that went down since an operator last resumed the rollout.
+func (r *Rollout) UnacceptedDown() []gate.Failure {
+	return r.Down[min(r.OverriddenAt[gate.RuleDown], len(r.Down)):]
+}
+
 // Pardon lets the crashes so far pass: later ones count from one again.
 func (r *Rollout) Pardon() {
 	r.Pardoned, r.Evidence = len(r.Crashed), r.Evidence.Pardoned()

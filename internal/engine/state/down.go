@@ -6,6 +6,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 // noteDown applies a HostDown event.
@@ -13,8 +14,18 @@ func (s *State) noteDown(e UpdateEvent, at time.Time) error {
 	return s.with(e.Rollout, func(r *rollout.Rollout) error {
 		h := s.host(e.Host)
 		h.DownAt = h.Generation
+		if h.Act != nil && h.Act.WayBack && !failedWith(r, e.Host) && !slices.Contains(r.DownByRevert, e.Host) {
+			r.DownByRevert = append(slices.Clip(r.DownByRevert), e.Host)
+		}
 		r.Down = append(slices.Clip(r.Down), gate.Failure{Host: e.Host, Reason: e.Reason})
 		r.Stirred = at // the gate does not look at a rollout that rests
 		return nil
 	})
+}
+
+// failedWith reports whether a host has already failed in a rollout. If a revert does not repair it,
+// that is no reason to leave the change on other hosts.
+func failedWith(r *rollout.Rollout, id fleet.HostID) bool {
+	own := func(f gate.Failure) bool { return f.Host == id }
+	return r.Undoing[id] || r.CrashedHost(id) || slices.ContainsFunc(r.Unhealthy, own) || slices.ContainsFunc(r.Down, own)
 }

@@ -102,7 +102,7 @@ func (c *counter) tally() Tally {
 			out.Of++
 			lacks.add(c.t.Index.Hosts[i].Status.ID, at.why)
 			out.Underway += oneIf(at.underway)
-			out.Failed += oneIf(Failure(at.why.code))
+			out.Failed += oneIf(Failure(at.why.code) || downIn(c.r, c.t.Index.Hosts[i].Decided))
 			out.Reverted += oneIf(at.why.code == reason.HostReverted)
 		case at.offline:
 			out.Of++
@@ -129,6 +129,11 @@ func oneIf(condition bool) int {
 // Failure reports whether a host that lacks a target for this reason counts as failed.
 func Failure(code reason.Code) bool {
 	return code == reason.HostFailed || rollout.Finding{Code: code}.Accuses()
+}
+
+// downIn reports whether the rollout has undone its updates on a host, which is still broken.
+func downIn(r *rollout.Rollout, h *state.Host) bool {
+	return h != nil && h.Aside != nil && h.Aside.Rollout == r.ID && h.Aside.Code == reason.RuleHostDown
 }
 
 // changedBy reports whether the rollout has brought a host its target.

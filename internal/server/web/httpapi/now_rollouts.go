@@ -65,6 +65,8 @@ func stallAdvice(r api.Rollout) string {
 		return "add hosts, or raise the budget's headroom"
 	case reason.BudgetFull:
 		return `if hosts are down, repair them or run "afloat host revoke"; otherwise change the policy's budgets or waves`
+	case reason.RuleHostDown:
+		return "check the other hosts for the same fault first, because the revert continues once the broken ones are repaired or revoked"
 	case reason.RolloutStalled:
 		return `repair those hosts, or remove them with "afloat host revoke"`
 	}
