@@ -9,7 +9,7 @@ import (
 
 // followRole keeps the fact host.role current until ctx ends.
 func (a *Agent) followRole(ctx context.Context) {
-	for failed := false; ; {
+	for failed, reported := false, ""; ; {
 		role, err := a.host.Role(ctx)
 		if ctx.Err() != nil {
 			return
@@ -18,7 +18,9 @@ func (a *Agent) followRole(ctx context.Context) {
 			a.o.Log.Warn("cannot tell whether the host is active", "err", err)
 		}
 		failed = err != nil
-		if old := a.role.Swap(&role); old != nil && *old != role {
+		a.role.Store(&role)
+		if role != reported {
+			reported = role
 			wait.Signal(a.checkDone) // sends a report
 		}
 		again := a.o.Timing.Look

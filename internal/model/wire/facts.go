@@ -39,7 +39,8 @@ func (f Facts) Validate() error {
 // Selectable returns what selectors can match of a report.
 func (r *Report) Selectable() fleet.Facts {
 	if r.Facts.OS == "" {
-		return fleet.Facts{}
+		// The role is known before the other facts, and the order of a pair must not wait for them.
+		return fleet.Facts{len(fleet.FactKeys) - 1: r.Facts.Role}
 	}
 	f := r.Facts
 	return fleet.Facts{f.OS, f.Release, f.Arch, r.Kernel.Release, r.Agent, f.SecureBoot, strconv.FormatBool(r.Pending.NeedsReboot()), f.Role}
