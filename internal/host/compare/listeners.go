@@ -52,7 +52,12 @@ func (s sockets) replaces(now, before string, isNew bool) bool {
 			return err != nil || uint16(port) < low || uint16(port) > high
 		})
 	}
-	return within(s.low, s.high) || isNew && within(512, 1023)
+	if isNew {
+		return within(s.low, s.high) || within(512, 1023)
+	}
+	// A tuned host's range also covers configured ports, such as 8080.
+	const defaultLow = 32768
+	return within(max(s.low, defaultLow), s.high)
 }
 
 const (

@@ -97,3 +97,13 @@ func TestRealListeners(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOldPortReplacesNoneOnATunedHost(t *testing.T) {
+	tuned := sockets{low: 1024, high: 65535}
+	if tuned.replaces("tcp:9090", "tcp:8080", false) {
+		t.Error("a port that was open before hides the loss of another")
+	}
+	if !tuned.replaces("udp:5311", "udp:20417", true) {
+		t.Error("a port that the kernel has chosen anew counts as lost")
+	}
+}
