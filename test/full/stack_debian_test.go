@@ -100,7 +100,11 @@ func (s *realStack) weeklyRun() {
 	var restarted map[string][]string
 	w, refused := s.pair.writeDuring(func() {
 		s.failsNoRequest("the README's policy", sitePaths, func() {
-			restarted = s.restartsDuring(func() { d = s.rests(s.runNow(policy), s.allDone()) })
+			restarted = s.restartsDuring(func() {
+				id := s.runNow(policy)
+				s.untilRollout(stackLimit*time.Duration(len(s.Hosts())), id, atRest) // each installs some 60 packages, one host at a time
+				d = s.rests(id, s.allDone())
+			})
 		})
 	})
 	s.pair.keepsAll(w, refused, s.pair.primary, s.pair.standby)
