@@ -173,7 +173,24 @@ func TestStackPair(t *testing.T) {
 	if f.stackFigure("both servers patched with %d switchover", n); n != 1 {
 		t.Errorf("the pair switched over %d times, want once", n)
 	}
+	p.survivesLatentError(p.primary)
 	p.losesByCarelessFailover(p.standby, p.primary)
+}
+
+// survivesLatentError orders the restart of the unit that the server is part of, while its configuration has an error.
+func (p *databasePair) survivesLatentError(h *lab.Host) {
+	p.Helper()
+	const file = "/etc/postgresql/15/main/conf.d/latent.conf"
+	p.script(h, "echo 'no_such_setting = 1' >"+file)
+	restarted := p.restartsDuring(func() {
+		id := p.start("name: latent\ntarget: {restart: postgresql.service}\nselect: name=" + h.Name + "\n" + shortWaves(0))
+		p.until(2*time.Minute, "no_such_setting", "host", "explain", h.Name)
+		_, _ = p.try("rollout", "abort", id, "--reason=test") // it may have ended by itself
+	})
+	if restarted[postgresUnit] != nil {
+		p.Errorf("PostgreSQL was restarted on %v, with a configuration that fails its test", restarted[postgresUnit])
+	}
+	p.script(h, "rm "+file)
 }
 
 // runsNewServers checks that both servers run the version that is installed.

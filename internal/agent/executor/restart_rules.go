@@ -45,13 +45,17 @@ func (h *Executor) Drains() bool {
 }
 
 // stoppedByDrain returns the units that a drain stops, and the return starts again.
-func (h *Executor) stoppedByDrain() []string {
+func (h *Executor) stoppedByDrain(ctx context.Context) []string {
 	rotation, configurable := h.hands.Rotation.(*drain.Rotation)
 	if !configurable {
 		return nil
 	}
 	c, _ := rotation.Config() // the drain reports a broken file
-	return c.Units
+	if len(c.Units) == 0 {
+		return nil
+	}
+	services, _ := h.Services(ctx, time.Now()) // without them, the named units are still tested
+	return restart.WithDependents(services, c.Units...)
 }
 
 // withholdsReboot reports whether a reboot would stop an exempt service while clients use it.
@@ -107,23 +111,29 @@ func (h *Executor) testConfigurations(ctx context.Context, units []string) error
 // guardRestarts tests the configurations before a restart or a reboot that is ordered by itself, and takes
 // the baseline. run is the result of the kind's own preparation.
 func (h *Executor) guardRestarts(ctx context.Context, a converge.Action, j *converge.Journal, out bool, run string) error {
-	tested, touched := converge.UnitsOf(run), converge.UnitsOf(run)
-	switch u := j.Update; {
-	case u.Active() && (u.Undo || u.Back): // nothing may block the way back
+	u := j.Update
+	if u.Active() && (u.Undo || u.Back) { // nothing may block the way back
 		return nil
-	case a.Does.Boots() && (!out || u.Active()): // the result from before the drain holds, unless packages have changed
-		services, err := h.Services(ctx, time.Now())
-		if err != nil {
-			return boot.ForNow(err)
-		}
-		tested, touched = unitsOf(services), nil
-	case a.Does.Boots():
-		tested, touched = nil, nil
-	case a.Does == wire.ActionRestart:
-		tested, touched = []string{a.Object}, []string{a.Object}
 	}
+	if a.Does.Boots() && out && !u.Active() { // the result from before the drain holds, unless packages have changed
+		return h.prepareComparison(ctx, a.Nonce, j, out, nil)
+	}
+	services, err := h.Services(ctx, time.Now())
+	if err != nil {
+		return boot.ForNow(err)
+	}
+	var tested, touched []string
+	switch {
+	case a.Does.Boots():
+		tested = unitsOf(services)
+	case a.Does == wire.ActionRestart:
+		touched = restart.WithDependents(services, a.Object)
+	default:
+		touched = restart.WithDependents(services, converge.UnitsOf(run)...)
+	}
+	tested = append(tested, touched...)
 	if !out {
-		tested = append(tested, h.stoppedByDrain()...)
+		tested = append(tested, h.stoppedByDrain(ctx)...)
 	}
 	if err := h.testConfigurations(ctx, tested); err != nil || j.Update.Active() {
 		return err

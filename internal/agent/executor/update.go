@@ -141,7 +141,7 @@ func (h *Executor) prepareUpdate(ctx context.Context, a converge.Action, j *conv
 		tested = touched
 	}
 	if !order.Undo && !out {
-		if err := h.testConfigurations(ctx, append(slices.Clip(tested), h.stoppedByDrain()...)); err != nil {
+		if err := h.testConfigurations(ctx, append(slices.Clip(tested), h.stoppedByDrain(ctx)...)); err != nil {
 			return p, like, err
 		}
 	}

@@ -75,6 +75,12 @@ func (t *Tester) Test(ctx context.Context, units []string) (failed []Failure, er
 		} else {
 			checks = append(checks, s.checks()...)
 		}
+		// The test of a whole, such as postgresql.service, adds to those of its parts.
+		for whole := range strings.FieldsSeq(s.get("PartOf")) {
+			if path := t.hookOf(whole); path != "" && !slices.Contains(units, whole) {
+				useHook(s.unit, path)
+			}
+		}
 	}
 	details, errs := t.runAll(ctx, checks)
 	for i, detail := range details {

@@ -95,10 +95,10 @@ func TestHooks(t *testing.T) {
 }
 
 func TestHookHasAnyNameOfItsUnit(t *testing.T) {
-	for name, failures := range map[string]int{"redis-server": 1, "redis.service": 1, "redis": 1, "redis-sentinel": 0} {
+	for name, failures := range map[string]int{"redis-server": 1, "redis.service": 1, "redis": 1, "caches": 1, "redis-sentinel": 0} {
 		dir := t.TempDir()
 		write(t, filepath.Join(dir, Hooks, name), "#!/bin/sh\nexit 1", 0o755)
-		tester := Tester{Root: "/", Dir: dir, Run: boot.Here, Ask: answer(describe("/bin/true", "Names=redis-server.service redis.service"))}
+		tester := Tester{Root: "/", Dir: dir, Run: boot.Here, Ask: answer(describe("/bin/true", "Names=redis-server.service redis.service", "PartOf=caches.service"))}
 		if failed, err := tester.Test(t.Context(), []string{"redis-server.service"}); len(failed) != failures || err != nil {
 			t.Errorf("%s: got %v, %v", name, failed, err)
 		}

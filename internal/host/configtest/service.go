@@ -24,7 +24,7 @@ type service struct {
 var isolation = []string{"RootDirectory", "RootImage", "BindPaths", "BindReadOnlyPaths", "TemporaryFileSystem", "MountImages",
 	"ExtensionImages", "DynamicUser", "PrivateNetwork", "NetworkNamespacePath"}
 
-var properties = append([]string{"Names", "ActiveState", "MainPID", "ExecStart", "ExecStartEx", "ExecStartPre", "Environment", "EnvironmentFiles",
+var properties = append([]string{"Names", "PartOf", "ActiveState", "MainPID", "ExecStart", "ExecStartEx", "ExecStartPre", "Environment", "EnvironmentFiles",
 	"User", "Group", "SupplementaryGroups", "AmbientCapabilities", "WorkingDirectory", "LimitNOFILESoft",
 	"RuntimeDirectory", "StateDirectory", "CacheDirectory", "LogsDirectory", "ConfigurationDirectory"}, isolation...)
 

@@ -150,20 +150,29 @@ func along(verdicts map[string]verdict, unit string, list []string) []string {
 	return list
 }
 
-// ExemptByHost returns a service in the host's restarts.never that a restart of a unit would restart, or "".
-func ExemptByHost(all []Service, unit string) string {
+// WithDependents returns some units, and the running services that systemd restarts together with them.
+// A unit may be an alias, or one that services are PartOf.
+func WithDependents(all []Service, units ...string) []string {
 	verdicts := map[string]verdict{}
 	for _, s := range all {
-		verdicts[s.Unit] = verdict{exempt: s.Exempt, dependents: s.Dependents}
+		verdicts[s.Unit] = verdict{dependents: s.Dependents}
 	}
+	named := func(name string) bool { return slices.Contains(units, name) }
+	var list []string
 	for _, s := range all {
-		if s.Unit != unit && !slices.Contains(s.Aliases, unit) {
-			continue
+		if named(s.Unit) || slices.ContainsFunc(s.Aliases, named) {
+			list = along(verdicts, s.Unit, list)
 		}
-		for _, name := range along(verdicts, s.Unit, nil) {
-			if verdicts[name].exempt == reason.RestartNeverHost {
-				return name
-			}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(append(list, units...))))
+}
+
+// ExemptByHost returns a service in the host's restarts.never that a restart of a unit would restart, or "".
+func ExemptByHost(all []Service, unit string) string {
+	restarted := WithDependents(all, unit)
+	for _, s := range all {
+		if s.Exempt == reason.RestartNeverHost && slices.Contains(restarted, s.Unit) {
+			return s.Unit
 		}
 	}
 	return ""

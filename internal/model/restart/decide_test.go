@@ -99,3 +99,15 @@ func TestNamedRestartMeetsTheHostsRules(t *testing.T) {
 		}
 	}
 }
+
+func TestWithDependents(t *testing.T) {
+	for unit, want := range map[string]string{
+		"postgresql.service":   "[postgresql.service postgresql@15-main.service]",
+		"redis-server.service": "[redis-server.service worker.service]",
+		"stopped.service":      "[stopped.service]",
+	} {
+		if got := fmt.Sprint(WithDependents(stack(), unit)); got != want {
+			t.Errorf("%s: got %s, want %s", unit, got, want)
+		}
+	}
+}
