@@ -166,7 +166,7 @@ func allowed(t policy.Target) string {
 }
 
 func checkRelease(s *state.State, c *state.Command) error {
-	if h := s.Decided(c.Host); h == nil || h.Quarantine == nil && !h.RevertFailed() && h.Aside == nil && len(h.Rejected)+len(h.FailedChecks) == 0 {
+	if h := s.Decided(c.Host); h == nil || h.Quarantine == nil && !h.RevertFailed() && h.Aside == nil && h.ReleasedAt == h.DownAt && len(h.Rejected)+len(h.FailedChecks) == 0 {
 		return refuse(reason.InvalidState, state.Release, AboutHost, "host %s is not quarantined", c.Host)
 	}
 	return nil

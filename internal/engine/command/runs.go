@@ -148,7 +148,7 @@ func (a *attempt) goesOnBeside(last *rollout.Rollout, t policy.Target) bool {
 	if rule := cmp.Or(last.Hold.Rule, last.StoppedBy); rule == gate.RuleApproval || rule == gate.RuleSecondPerson || rule == gate.RuleError {
 		aboutChange = false
 	}
-	if a.leftHostDown(last) {
+	if len(eligible.Unrepaired(a.s, a.v, last)) > 0 { // other versions may break the next host in the same way
 		aboutChange = false
 	}
 	switch {
@@ -160,12 +160,6 @@ func (a *attempt) goesOnBeside(last *rollout.Rollout, t policy.Target) bool {
 		return t.Feed != "" && a.outranks(last)
 	}
 	return edited || t.Freezes() || t.Feed != "" || a.hasOtherKernels(last, t)
-}
-
-// leftHostDown reports whether a run has broken a host that nobody has repaired or accepted. Undoing
-// the change did not help, so other versions may break the next host in the same way.
-func (a *attempt) leftHostDown(r *rollout.Rollout) bool {
-	return slices.ContainsFunc(r.UnacceptedDown(), func(f gate.Failure) bool { return a.v.StillDown(f.Host) })
 }
 
 // hasOtherKernels reports whether the next run of a kernel or reboot policy may bring other kernels than a stopped one.

@@ -12,6 +12,8 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/eligible"
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
@@ -259,7 +261,9 @@ func Active(r *rollout.Rollout) bool {
 // waitFor reports whether the previous run keeps the next one from starting.
 func (a *attempt) waitFor(last *rollout.Rollout) (rec state.Record, waits bool) {
 	unprompted := a.parsed.Schedule.Continuous() && !a.stored.Requested
-	switch {
+	switch down := eligible.Unrepaired(a.s, a.v, last); {
+	case last.Phase.Over() && len(down) > 0:
+		return a.blocked(reason.PreviousRunStopped, fmt.Sprintf(`the previous run, rollout %s, has left %s down; repair that, or run "afloat host release"`, last.ID, gate.Some(down, a.v.Name))), true
 	case Active(last) && a.goesOnBeside(last, a.parsed.Target):
 		return rec, false
 	case Active(last) && last.Stopped():

@@ -131,7 +131,7 @@ func (t *turn) fallbackFailed(h *state.Host, report *wire.Report) bool {
 
 // bringBack lets hosts start on their way back as the budgets allow.
 func (t *turn) bringBack(r *rollout.Rollout) {
-	if len(t.Inventory.StopsRevert(r)) > 0 {
+	if len(eligible.StopsRevert(t.State, t.Inventory, r)) > 0 {
 		return
 	}
 	p := t.WayBack(r)

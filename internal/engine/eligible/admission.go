@@ -170,7 +170,11 @@ func (e *Terms) dueRevert(h *state.Host, seen *inventory.HostStatus, task *Task)
 		return nil
 	}
 	for _, x := range h.Installs {
-		_, undoing := e.s.Rollout(x.Rollout).Undoing[seen.ID]
+		by := e.s.Rollout(x.Rollout)
+		if e.Rollout.Policy.Urgency == policy.Emergency && len(StopsRevert(e.s, e.v, by)) > 0 {
+			continue // that revert waits for an operator
+		}
+		_, undoing := by.Undoing[seen.ID]
 		if whole := x.Pick != "" && reverting(x.Rollout); whole || undoing {
 			return Blocked(KindBusy, "the host has undone them", "has updates that rollout %s is reverting", x.Rollout)
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -40,7 +41,7 @@ func (e *Terms) stoppedKernel(binds, name string) *Blocker {
 }
 
 // stoppedUpdates returns the blockers of the pending updates that bring such a kernel, and of the
-// stopped updates that this rollout has only as dependencies.
+// stopped updates that this rollout has only as dependencies, or that have left a host down.
 func (e *Terms) stoppedUpdates(key updateKey) map[packages.Release]*Blocker {
 	if key.stopped == "" {
 		return nil
@@ -52,7 +53,9 @@ func (e *Terms) stoppedUpdates(key updateKey) map[packages.Release]*Blocker {
 		}
 		b := Blocked(KindHold, "rollout "+r.ID+" continues", "needs updates of rollout %s, which is held or paused", r.ID)
 		for _, release := range r.Releases() {
-			if _, wanted := slices.BinarySearch(own, release); !wanted && !e.s.Updates.Of(release).Final(e.Rollout, key.list.Platform, e.made) {
+			_, wanted := slices.BinarySearch(own, release)
+			ownCanary := wanted && r.Hold.Rule != gate.RuleDown // it would be the second host to go down
+			if !ownCanary && !e.s.Updates.Of(release).Final(e.Rollout, key.list.Platform, e.made) {
 				all[release] = b
 			}
 		}

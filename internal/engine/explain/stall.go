@@ -7,6 +7,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/plan"
@@ -140,7 +141,7 @@ func missedWindow(r *rollout.Rollout, w int, wall time.Time, waited time.Duratio
 
 // brokenByRevert describes the hosts for whose repair a revert waits, or returns "".
 func brokenByRevert(t *index.Moment, r *rollout.Rollout) string {
-	down := t.Inventory.StopsRevert(r)
+	down := eligible.StopsRevert(t.State, t.Inventory, r)
 	if len(down) == 0 {
 		return ""
 	}

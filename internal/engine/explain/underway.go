@@ -133,7 +133,7 @@ func whileActing(t *index.Moment, r *rollout.Rollout, seen *inventory.HostStatus
 // waitsToGoBack says what keeps a host from starting on its way back.
 func waitsToGoBack(t *index.Moment, r *rollout.Rollout, h *state.Host, seen *inventory.HostStatus) *eligible.Blocker {
 	if why := brokenByRevert(t, r); why != "" {
-		return coded(reason.RolloutStalled, eligible.KindNone, "the broken hosts are repaired or revoked", "%s", why)
+		return coded(reason.RolloutStalled, eligible.KindNone, "the broken hosts are repaired, released or revoked", "%s", why)
 	}
 	i, _ := t.Inventory.Place(seen.ID)
 	was := cmp.Or(h.Act.Was, "its previous packages")

@@ -41,6 +41,8 @@ type Host struct {
 	Debt *Debt `json:"debt,omitempty"`
 	// DownAt is its generation when an order last left it broken.
 	DownAt uint64 `json:"down_at,omitempty"`
+	// ReleasedAt is the DownAt that an operator has accepted by releasing the host.
+	ReleasedAt uint64 `json:"released_at,omitempty"`
 	// Strikes are its failures in a row, Quarantine what came of them.
 	Strikes    int         `json:"strikes,omitempty"`
 	Quarantine *Quarantine `json:"quarantine,omitempty"`

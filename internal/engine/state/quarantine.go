@@ -41,6 +41,7 @@ func (h *Host) RevertFailed() bool {
 func (s *State) applyRelease(c Command) error {
 	h := s.host(c.Host)
 	h.Quarantine, h.Strikes, h.FailedRevert, h.Rejected = nil, 0, nil, nil
+	h.ReleasedAt = h.DownAt
 	h.retryChecks(func(time.Time) bool { return true })
 	s.clearAside(c.Host, h)
 	return nil

@@ -102,7 +102,7 @@ func (c *counter) tally() Tally {
 			out.Of++
 			lacks.add(c.t.Index.Hosts[i].Status.ID, at.why)
 			out.Underway += oneIf(at.underway)
-			out.Failed += oneIf(Failure(at.why.code) || downIn(c.r, c.t.Index.Hosts[i].Decided))
+			out.Failed += oneIf(Failure(at.why.code) || downIn(c.r, &c.t.Index.Hosts[i]))
 			out.Reverted += oneIf(at.why.code == reason.HostReverted)
 		case at.offline:
 			out.Of++
@@ -131,9 +131,10 @@ func Failure(code reason.Code) bool {
 	return code == reason.HostFailed || rollout.Finding{Code: code}.Accuses()
 }
 
-// downIn reports whether the rollout has undone its updates on a host, which is still broken.
-func downIn(r *rollout.Rollout, h *state.Host) bool {
-	return h != nil && h.Aside != nil && h.Aside.Rollout == r.ID && h.Aside.Code == reason.RuleHostDown
+// downIn reports whether the rollout has broken a host, which is still down.
+func downIn(r *rollout.Rollout, x *index.Host) bool {
+	own := func(f gate.Failure) bool { return f.Host == x.Status.ID }
+	return eligible.StillDown(x.Status, x.Decided) && slices.ContainsFunc(r.Down, own)
 }
 
 // changedBy reports whether the rollout has brought a host its target.

@@ -66,7 +66,7 @@ func stallAdvice(r api.Rollout) string {
 	case reason.BudgetFull:
 		return `if hosts are down, repair them or run "afloat host revoke"; otherwise change the policy's budgets or waves`
 	case reason.RuleHostDown:
-		return "check the other hosts for the same fault first, because the revert continues once the broken ones are repaired or revoked"
+		return `check the other hosts for the same fault, then repair the broken ones or run "afloat host release"`
 	case reason.RolloutStalled:
 		return `repair those hosts, or remove them with "afloat host revoke"`
 	}
