@@ -108,7 +108,7 @@ func (l locking) reguarded() (out []Doubt) {
 			if reported[g.is] || !g.differs() {
 				continue
 			}
-			if why := cmp.Or(replacedLock(g), l.lockless(g, converted)); why != "" {
+			if why := cmp.Or(replacedLock(g), disjointLocks(g, changes[name]), l.lockless(g, converted)); why != "" {
 				reported[g.is] = true
 				out = append(out, Doubt{g.in.path, g.name, why})
 			}
@@ -126,6 +126,21 @@ func replacedLock(g guardChange) string {
 	}
 	return fmt.Sprintf("the function now guards %s with %s instead of %s: old and new tasks do not exclude each other while the patch is applied or reverted",
 		g.of.name, gained, lost)
+}
+
+// disjointLocks describes a use that drops a lock, because another use now takes one that it keeps.
+func disjointLocks(g guardChange, uses []guardChange) string {
+	if len(g.from.without(g.to)) == 0 {
+		return ""
+	}
+	for _, o := range uses {
+		conflict := (g.write || o.write) && g.of.matches(o.of)
+		if conflict && g.to.excludes(o.to) && g.from.excludes(o.from) && !g.to.excludes(o.from) {
+			return fmt.Sprintf("the function now guards %s only with %s, and the old %s holds only %s: "+
+				"old and new tasks do not exclude each other while the patch is applied or reverted", g.of.name, g.to, o.was.name, o.from)
+		}
+	}
+	return ""
 }
 
 // relocked finds functions that take another object's lock of the same class.

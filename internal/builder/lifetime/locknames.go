@@ -107,7 +107,7 @@ func (n *lockNamer) call(v *version, f *function, c call) lockCall {
 	if direction == 0 || isMember(f.body, c.at) {
 		return lockCall{}
 	}
-	out := lockCall{lock: lock{shared: hasWord(c.name, "read", "shared")}, n: direction, try: strings.Contains(c.name, "try")}
+	out := lockCall{lock: lock{shared: hasWord(c.name, "read", "shared")}, n: direction, try: hasWord(c.name, "try", "trylock")}
 	if len(c.args) > 0 {
 		out.instance = spelled(c.args[0])
 	}

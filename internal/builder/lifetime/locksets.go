@@ -52,6 +52,7 @@ func (s lockset) without(other lockset) lockset {
 // functionLocks is what one function does with locks.
 type functionLocks struct {
 	calls   map[int][]lockCall // by index in the body
+	wrapped map[int][]lockCall // acquisitions by wrappers, with the wrapper's first argument as the instance
 	levels  map[lock][]int8    // the highest balance with which a path reaches each word
 	returns map[lock]int       // 1 or -1 for each lock that it acquires or releases for its caller
 }
@@ -117,13 +118,16 @@ func (m *lockModel) of(f *function) *functionLocks {
 	if l := m.locks[f]; l != nil {
 		return l
 	}
-	l := &functionLocks{calls: map[int][]lockCall{}, levels: map[lock][]int8{}, returns: map[lock]int{}}
+	l := &functionLocks{calls: map[int][]lockCall{}, wrapped: map[int][]lockCall{}, levels: map[lock][]int8{}, returns: map[lock]int{}}
 	m.locks[f] = l // ends recursion
 	v, steps := m.versions[f.file], map[lock][]step{}
 	for _, c := range f.calls() {
 		if g := m.called(f, c); g != nil && !isLockPrimitive(c.name) {
 			for k, n := range m.of(g).returns {
 				steps[k] = append(steps[k], step{c.at, []int{n}})
+				if n > 0 && len(c.args) > 0 {
+					l.wrapped[c.at] = append(l.wrapped[c.at], lockCall{k, n, spelled(c.args[0]), hasWord(c.name, "try", "trylock")})
+				}
 			}
 			continue
 		}

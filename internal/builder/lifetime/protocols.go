@@ -41,7 +41,7 @@ func Protocols(files Sources) (out []Doubt) {
 // locking is the locking of some files before and after a patch.
 type locking struct {
 	before, after *lockModel
-	// functions are those that changed, and those that get their lock from a changed helper.
+	// functions are those that changed or were renamed, and those that get their lock from a changed helper.
 	functions []changedFunction
 	// newWait is a grace period that the patch adds, and oldWait one that it removes.
 	newWait, oldWait gracePeriod
@@ -52,6 +52,9 @@ func compareLocking(files []*pair) locking {
 	namer := newLockNamer(slices.Concat(before.files, after.files))
 	l := locking{before: newLockModel(before, namer), after: newLockModel(after, namer), functions: changedFunctions(files),
 		newWait: addedGracePeriod(before, after), oldWait: addedGracePeriod(after, before)}
+	for _, p := range files {
+		l.functions = append(l.functions, p.successors()...)
+	}
 	sameLocks := func(was, is *function) bool {
 		return maps.EqualFunc(l.before.of(was).levels, l.after.of(is).levels, slices.Equal)
 	}
@@ -65,6 +68,28 @@ func compareLocking(files []*pair) locking {
 		}
 	}
 	return l
+}
+
+// successors pairs each callback with the one that it replaces under another name: in the same
+// member of a table, or as a new function with the parameters of a deleted one.
+func (p *pair) successors() (out []changedFunction) {
+	before, after := p.before.source, p.after.source
+	for _, old := range slices.Sorted(maps.Keys(before.functions)) {
+		was, role := before.functions[old], before.roles[old]
+		deleted, leftTable := after.functions[old] == nil, role != "" && after.roles[old] != role
+		if !deleted && !leftTable {
+			continue
+		}
+		for _, name := range slices.Sorted(maps.Keys(after.functions)) {
+			is := after.functions[name]
+			sameSlot := leftTable && after.roles[name] == role && before.roles[name] != role
+			renamed := deleted && before.functions[name] == nil && slices.Equal(was.head, is.head) && before.handsOut(old) && after.handsOut(name)
+			if sameSlot || renamed {
+				out = append(out, changedFunction{p, name, was, is})
+			}
+		}
+	}
+	return out
 }
 
 func (r resource) isRefcount() bool {

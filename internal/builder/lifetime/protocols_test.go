@@ -53,6 +53,8 @@ func TestLockOrder(t *testing.T) {
 		{"guards", nested, "guard(spinlock)(&d->B_lock); scoped_guard(spinlock, &d->A_lock) { d->n++; }", swapped},
 		{"interruptible", nested, "if (mutex_lock_interruptible(&d->B_lock)) return -EINTR; +A d->n++; -A -B", swapped},
 		{"one of two places", "+A +B -B -A +B +A -A -B", "+B +A -A -B +B +A -A -B", swapped},
+		{"two of one class by a wrapper", "helper(d); helper(e); || || +A", "helper(e); helper(d); || || +A", "takes e before d"},
+		{"entry is no try", "entry_lock(d); +A -A entry_unlock(d);", "+A entry_lock(d); entry_unlock(d); -A", "A_lock before entry.lock"},
 		{"trylock", nested, "+B if (spin_trylock(&d->A_lock)) { d->n++; -A } -B", ""},
 		{"not nested", "+A d->n++; -A +B d->m++; -B", "+B d->m++; -B +A d->n++; -A", ""},
 		{"unlocks swapped", nested, "+A +B d->n++; -A -B", ""},
@@ -84,6 +86,7 @@ func TestReplacedLock(t *testing.T) {
 		{"each keeps one of two", "+A +B d->n = 1; -B -A || +A use(d->n); -A", "+B d->n = 1; -B || +B use(d->n); -B", replaced},
 		{"writer takes the reader's other lock", "+A d->n = 1; -A || +A +B use(d->n); -B -A", "+B d->n = 1; -B || +B use(d->n); -B", replaced},
 		{"moves between sections", "+A d->n++; d->a++; -A +B d->b++; -B", "+A d->a++; -A +B d->n++; d->b++; -B", replaced},
+		{"one drops a lock and one adds another", "+A +B d->n = 1; -B -A || +A use(d->n); -A", "+B d->n = 1; -B || +A +B use(d->n); -B -A", "the old second holds only A_lock"},
 		{"added", "d->n = 1; || use(d->n);", locked, ""},
 		{"second lock added", locked, "+B +A d->n = 1; -A -B || +A +X use(d->n); -X -A", ""},
 		{"moves to the caller", "helper(d); || || +A d->n++; -A", "+A helper(d); -A || || d->n++;", ""},
@@ -150,6 +153,16 @@ func TestUnmaintained(t *testing.T) {
 		{"scratch", "d->hint = size(p); use(d->hint);", "use(size(p));", ""},
 		{"on the stack", "struct dev s; s.hint = 1;" + reads, reads, ""},
 	})
+}
+
+func TestRenamedOperation(t *testing.T) {
+	before := driver("+A +B d->n++; -B -A")
+	renamed := strings.ReplaceAll(driver("+B +A d->n++; -A -B"), "first", "fixed")
+	for name, after := range map[string]string{"deleted": renamed, "kept": renamed + before[strings.Index(before, "static int first"):]} {
+		if got := verdict(before, after); got != "warns fixed" {
+			t.Errorf("old function %s: %q, want a warning", name, got)
+		}
+	}
 }
 
 func TestProtocolsAcrossFiles(t *testing.T) {
