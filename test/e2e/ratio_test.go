@@ -27,7 +27,7 @@ func (w *world) ratios(host, file string) {
 		w.Fatal(err)
 	}
 	name := live.Manifest.Module
-	if err := w.host(host).Put(w.Context(), "/tmp/ratio.ko", 0o644, live.Payload); err != nil {
+	if err := w.host(host).Put(w.Context(), "/tmp/patch.ko", 0o644, live.Payload); err != nil {
 		w.Fatal(err)
 	}
 	w.guest(host, "sh", "-c", "rmmod "+name+" 2>/dev/null; true") // the agent leaves it to the next boot
@@ -52,11 +52,11 @@ func (w *world) ratios(host, file string) {
 	}
 }
 
-// turn puts the module of ratios on, or takes it off.
+// turn loads or reverts the live patch in /tmp/patch.ko.
 func (w *world) turn(host, module string, on bool) {
 	w.Helper()
 	if on {
-		w.guest(host, "insmod", "/tmp/ratio.ko")
+		w.guest(host, "insmod", "/tmp/patch.ko")
 		w.settled(host, 1)
 		return
 	}

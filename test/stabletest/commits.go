@@ -28,17 +28,23 @@ var listed []byte
 // none in between for long.
 func FixedSources(t testing.TB, files ...string) string {
 	t.Helper()
+	return kittest.SourceFiles(t, "linux-source-6.1", newest(t).Package, files)
+}
+
+// newest returns the newest cloud kernel of the series. That flavour has the smallest kit.
+func newest(t testing.TB) (best kit.Offer) {
+	t.Helper()
 	offers, err := kit.Available(t.Context())
 	if err != nil {
 		t.Skipf("no archive to take fixed sources from: %v", err)
 	}
-	newest := ""
 	for _, o := range offers {
-		if o.Source && o.Ref.Series() == "6.1" {
-			newest = max(newest, o.Package) // all have three digits
+		cloud := strings.HasSuffix(o.Ref.Release, "-cloud-amd64")
+		if o.Source && cloud && o.Ref.Series() == "6.1" && o.Package > best.Package { // all have three digits
+			best = o
 		}
 	}
-	return kittest.SourceFiles(t, "linux-source-6.1", newest, files)
+	return best
 }
 
 // Commit is one stable commit, each the fix of a CVE. Kernel code stays out of this repository:
@@ -88,8 +94,13 @@ func (c Cutting) Diff(old, fixed, path string) ([]byte, error) {
 	if add != c.Add || remove != c.Remove {
 		return nil, fmt.Errorf("%d lines added and %d removed, the list says %d and %d", add, remove, c.Add, c.Remove)
 	}
+	return diffTo(old, path, strings.Join(lines, "\n"))
+}
+
+// diffTo returns the patch that gives a file of the tree old the text.
+func diffTo(old, path, text string) ([]byte, error) {
 	cmd := exec.Command("diff", "-up", "--label", "a/"+path, "--label", "b/"+path, filepath.Join(old, path), "-")
-	cmd.Stdin = strings.NewReader(strings.Join(lines, "\n"))
+	cmd.Stdin = strings.NewReader(text)
 	out, err := cmd.Output()
 	if e, ok := errors.AsType[*exec.ExitError](err); !ok || e.ExitCode() != 1 {
 		return nil, fmt.Errorf("diff: %w", err)
