@@ -25,15 +25,18 @@ func NextSteps(advice []cve.Advice) []string {
 	var steps []string
 	cves := map[string][]string{}
 	for _, a := range advice {
+		if len(advice) > 1 && len(a.Shield) == 0 {
+			a.Unshielded = nil // so that CVEs with the same fixed kernel share a line
+		}
 		for _, step := range a.Steps() {
-			if !slices.Contains(steps, step) {
-				steps = append(steps, step)
-			}
+			steps = append(steps, step)
 			if a.CVE != "" && !slices.Contains(cves[step], string(a.CVE)) {
 				cves[step] = append(cves[step], string(a.CVE))
 			}
 		}
 	}
+	slices.Sort(steps) // shields by module, then reboots
+	steps = slices.Compact(steps)
 	for i, step := range steps {
 		if len(cves[step]) > 0 {
 			steps[i] = strings.Join(cves[step], ", ") + ": " + step

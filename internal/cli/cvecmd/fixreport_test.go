@@ -14,7 +14,7 @@ import (
 func TestReportNamesEachUnfixedCVE(t *testing.T) {
 	all := []fixed{
 		{ID: "CVE-2026-0001", State: "reboot", Why: "n is removed", Next: &cve.Advice{CVE: "CVE-2026-0001", Shield: []string{"x"}, FixedIn: "6.1.177"}},
-		{ID: "CVE-2026-0002", State: "no-commit", Next: &cve.Advice{CVE: "CVE-2026-0002", FixedIn: "6.1.177"}},
+		{ID: "CVE-2026-0002", State: "no-commit", Next: &cve.Advice{CVE: "CVE-2026-0002", Unshielded: []string{"y"}, FixedIn: "6.1.177"}},
 		{ID: "CVE-2026-0003", State: "not-asked"},
 		{ID: "CVE-2026-0004", State: string(cve.NotLoaded)},
 	}
