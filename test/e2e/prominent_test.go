@@ -148,7 +148,8 @@ func (w *world) loadAndRevert(b *bundle.Bundle, use workload) {
 		w.guest("h1", "grep", "-qx", "1", "/sys/kernel/livepatch/"+m.Module+"/"+object+"/patched")
 	}
 	w.traceWorkload(use, m.Module, true)
-	w.turn("h1", m.Module, false)
+	w.guest("h1", "sh", "-c", "echo 0 >/sys/kernel/livepatch/"+m.Module+"/enabled")
+	w.settled("h1", 0) // the module stays loaded, so the trace would show a call that still reaches it
 	w.traceWorkload(use, m.Module, false)
 	w.clean("h1")
 }
