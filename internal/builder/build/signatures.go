@@ -38,6 +38,8 @@ func (b *builder) copyPrivate() error {
 }
 
 func (b *builder) neededCopies() []privateCopy {
+	// A task in a slot's function, also in that of the live patch being replaced, may be patched or not.
+	slots := slices.ContainsFunc(b.parts, func(p *part) bool { return len(p.diff.Slots) > 0 })
 	var out []privateCopy
 	for _, p := range b.parts {
 		target := p.pair.Unit.Target()
@@ -47,7 +49,8 @@ func (b *builder) neededCopies() []privateCopy {
 			called := slices.ContainsFunc(b.parts, func(user *part) bool {
 				return c.visibleIn(user.pair.Unit.Target()) && slices.Contains(user.diff.OldCalls, s.Function)
 			})
-			if (refused || called) && !slices.Contains(b.privateIn(target), s.Function) {
+			needed := refused || called || slots
+			if needed && !slices.Contains(b.privateIn(target), s.Function) {
 				out = append(out, c)
 			}
 		}

@@ -98,6 +98,10 @@ func (b *builder) slotRisks() []bundle.Risk {
 				r.Why = "the operation seems to set up or tear down objects, and existing objects were set up with the old table"
 			case len(others) > 0:
 				r.Why = others[0].Member + " changes too, and a task can call the old version of one and the new version of the other"
+			case b.inSameDiff(p, func(d *elfdiff.Diff) bool { return len(d.Changed) > 0 }):
+				r.Why = "the diff also replaces functions, and during a transition they run with the old operation: no check or lock may move between them"
+			case b.inSameDiff(p, hasUnpatchCallback):
+				r.Why = "a revert does not wait for tasks inside the new operation, so the unpatch callbacks must not free what it uses"
 			default:
 				continue
 			}
@@ -105,6 +109,21 @@ func (b *builder) slotRisks() []bundle.Risk {
 		}
 	}
 	return out
+}
+
+// inSameDiff reports whether a condition holds for an object that one of the part's diffs changes.
+func (b *builder) inSameDiff(p *part, holds func(*elfdiff.Diff) bool) bool {
+	diffs := b.diffsOf(p.pair.Unit.Source)
+	return slices.ContainsFunc(b.parts, func(other *part) bool {
+		shared := len(b.Patches) == 1 || slices.ContainsFunc(b.diffsOf(other.pair.Unit.Source), func(name string) bool { return slices.Contains(diffs, name) })
+		return shared && holds(other.diff)
+	})
+}
+
+func hasUnpatchCallback(d *elfdiff.Diff) bool {
+	return slices.ContainsFunc(d.Callbacks, func(set elfdiff.Callbacks) bool {
+		return set.Functions[elfdiff.PreUnpatch].Code != nil || set.Functions[elfdiff.PostUnpatch].Code != nil
+	})
 }
 
 // onlyInSlots reports whether the bundle stores the address of a file's function only through generated

@@ -35,11 +35,6 @@ func (c *comparison) finish() {
 		d.SymbolRefs = append(d.SymbolRefs, k.externals[key])
 	}
 	slices.SortFunc(d.SymbolRefs, compareExternals)
-	if len(d.Slots) > 0 { // a task can return to the old code while it is inside a slot's new function
-		for _, e := range d.SymbolRefs {
-			d.OldCalls = append(d.OldCalls, e.Name)
-		}
-	}
 	d.Refusals = OneEach(c.refusals)
 	c.note()
 }

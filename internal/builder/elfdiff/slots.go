@@ -63,6 +63,19 @@ func (c *comparison) findSlots() {
 			}
 		}
 	}
+	if len(c.diff.Slots) > 0 {
+		c.keepStaticSignatures(c.diff.Slots[0].table)
+	}
+}
+
+// keepStaticSignatures redirects no static function to code with another signature. Until the transition
+// ends, the table may point into the live patch being replaced, which calls them with the old arguments.
+func (c *comparison) keepStaticSignatures(table *node) {
+	for _, o := range c.orig.nodes {
+		if o.subject() && o.traceable && o.symbol.Local() && o.pair != nil && o.pair.home == nil {
+			c.retainCallee(table, o)
+		}
+	}
 }
 
 // staysWritable reports whether a node is a single variable that can be written after boot.

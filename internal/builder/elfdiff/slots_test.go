@@ -42,3 +42,16 @@ func TestSlots(t *testing.T) {
 		}
 	}
 }
+
+// The operation of an earlier live patch may call helper with the old arguments.
+func TestSlotsKeepStaticSignatures(t *testing.T) {
+	const source = prelude + `int one(int), two(int); struct ops { int (*run)(int); } t = { OP };
+		static __attribute__((noipa)) int helper(T a) { return printk("h", a + 1); }
+		int user(void) { return helper(1) + 1; }`
+	d, err := Compare(read(t, compile(t, "#define OP one\n#define T int"+source)), read(t, compile(t, "#define OP two\n#define T long"+source)), Options{Slots: true})
+	if err != nil || len(d.Refusals) > 0 {
+		t.Fatal(d, err)
+	}
+	sameNames(t, "changed", names(d.Changed), []string{"user"})
+	sameNames(t, "new", names(d.New), []string{"helper"})
+}
