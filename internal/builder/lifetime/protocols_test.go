@@ -149,6 +149,7 @@ func TestUnmaintained(t *testing.T) {
 		{"flag helpers", "d->flags |= D_BUSY; || return d->flags & D_BUSY;", "dev_set_flag(d, D_BUSY); || return dev_test_flag(d, D_BUSY);", ""},
 		{"struct renamed", "struct master *m = f(); m->hint = 1; || struct master *m = f(); return m->hint;", "struct host *m = f(); m->hint = 1; || struct host *m = f(); return m->hint;", ""},
 		{"only copied", "if (p) d->hint = e->hint;", "", ""},
+		{"one peek less at a queue", "peek(&d->queue); || return queue_empty(&d->queue); || push(&d->queue);", "|| || push(&d->queue);", ""},
 		{"never read", "d->hint = 1;", "", ""},
 		{"scratch", "d->hint = size(p); use(d->hint);", "use(size(p));", ""},
 		{"on the stack", "struct dev s; s.hint = 1;" + reads, reads, ""},

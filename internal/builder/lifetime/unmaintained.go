@@ -164,7 +164,9 @@ func (w droppedWrite) staleReader(was, is usage) string {
 	if w.inCallee {
 		fewer = is.writes() <= was.writes()
 	}
-	if !fewer || len(was.readers) == 0 {
+	// A call that got the address may only have read it, so it counts only if no other is left.
+	maybeRead := was.stores+was.clears == 0 && is.escapes > 0
+	if !fewer || maybeRead || len(was.readers) == 0 {
 		return ""
 	}
 	if len(is.readers) < len(was.readers) {
