@@ -5,12 +5,13 @@ import (
 	"testing"
 )
 
-// networkAtBoot sets up a route and a firewall, now and at each boot.
+// networkAtBoot sets up a route and a firewall, now and at each boot. It removes them at
+// shutdown, because a container's network namespace outlasts its reboot.
 const networkAtBoot = `cat >/etc/network.sh <<'END'
 ip route add blackhole 10.244.1.0/24
 nft 'add table inet filter; add chain inet filter input { type filter hook input priority 0; }; add rule inet filter input tcp dport 9001 drop'
 END
-printf '[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=sh -e /etc/network.sh\n[Install]\nWantedBy=multi-user.target\n' >/etc/systemd/system/site-network.service
+printf '[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=sh -e /etc/network.sh\nExecStop=-ip route flush 10.244.1.0/24\nExecStop=nft flush ruleset\n[Install]\nWantedBy=multi-user.target\n' >/etc/systemd/system/site-network.service
 systemctl enable --quiet --now site-network`
 
 // TestStackReboot compares hosts across a reboot. The control is a reboot after which everything is back.
