@@ -147,6 +147,7 @@ func TestWhatLiftsABlock(t *testing.T) {
 		"an unknown kernel": {wire.Report{Kernel: kernelNew}, false},
 		"a proven fix":      {wire.Report{Kernel: kernelA, Live: []wire.LivePatch{{Enabled: true, Proven: true, Bundle: digest('c')}}}, true},
 		"a fresh fix":       {wire.Report{Kernel: kernelA, Live: []wire.LivePatch{{Enabled: true, Bundle: digest('c')}}}, false},
+		"a partial fix":     {wire.Report{Kernel: kernelA, Live: []wire.LivePatch{{Enabled: true, Proven: true, Partial: "acme", Bundle: digest('c')}}}, false},
 		"another fix":       {wire.Report{Kernel: kernelA, Live: []wire.LivePatch{{Enabled: true, Proven: true, Bundle: digest('a')}}}, false},
 	} {
 		for _, until := range []string{inRDS, shield.UntilFixed, ""} {

@@ -8,6 +8,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/shield"
@@ -120,12 +121,13 @@ func Lift(s *state.State, v *inventory.Inventory, r wire.Report) *wire.Lift {
 	}
 	l := wire.Lift{Kernel: r.Kernel.BuildID, Fixed: map[string][]string{}}
 	patch, m := v.InEffect(r)
+	complete := patch.Partial == "" && m.Reboot != bundle.RebootRequired
 	for _, o := range all {
 		if by := s.Rollout(o.Rollout); by != nil && (by.Phase == rollout.PhaseReverting || by.Phase == rollout.PhaseReverted) {
 			l.Reverted = append(l.Reverted, o.Rollout)
 		}
 		modules := fixed(v, o, r, nil)
-		if more := fixed(v, o, r, m.CVEs); patch.Proven && len(more) > len(modules) {
+		if more := fixed(v, o, r, m.CVEs); patch.Proven && complete && len(more) > len(modules) {
 			modules, l.Live = more, patch.Bundle
 		}
 		if len(modules) > 0 {
