@@ -8,9 +8,10 @@ import (
 
 // recovered reports whether a host that was set aside as down is back in rotation. Its
 // failure must have held a rollout, so that it is not tried again before an operator has looked.
-func recovered(seen *inventory.HostStatus, h *state.Host) bool {
-	r := &seen.Report
-	return h.Aside.Code == reason.RuleHostDown && h.DownAt > 0 && h.DownAt+1 >= h.Generation && r.Boot != "" && r.Down.Symptom == "" && !r.Out
+func (t *turn) recovered(seen *inventory.HostStatus, h *state.Host) bool {
+	r, by := &seen.Report, t.State.Rollout(h.Aside.Rollout)
+	heldRollout := by == nil || by.Broke(seen.ID)
+	return h.Aside.Code == reason.RuleHostDown && heldRollout && r.Boot != "" && r.Down.Symptom == "" && !r.Out
 }
 
 // ingestDown records that the host's last order has left it broken, and reports whether that is news.

@@ -223,7 +223,7 @@ func (t *turn) ingestAside(seen *inventory.HostStatus, h *state.Host) bool {
 	if h == nil || h.Aside == nil || h.Phase.Acting() || seen.Restored {
 		return false
 	}
-	if digest := seen.Report.Updates.Digest; (digest == "" || digest == h.Aside.List) && !recovered(seen, h) {
+	if digest := seen.Report.Updates.Digest; (digest == "" || digest == h.Aside.List) && !t.recovered(seen, h) {
 		return false
 	}
 	kind := state.AsideCleared

@@ -15,8 +15,9 @@ func StillDown(seen *inventory.HostStatus, h *state.Host) bool {
 	if seen == nil || h == nil || h.DownAt == 0 {
 		return false
 	}
-	// An agent reports no symptom while it repeats its checks. Calling its order off takes one generation.
-	stillDrained := seen.Report.Out && h.DownAt+1 >= h.Generation
+	// An agent reports no symptom while it repeats its checks, or after a later order.
+	laterOrder := h.Phase.Acting() && h.Generation > h.DownAt+1 // calling the first off takes one generation
+	stillDrained := seen.Report.Out && !laterOrder
 	return seen.Report.Down.Symptom != "" || stillDrained
 }
 

@@ -58,6 +58,11 @@ func (r *Rollout) waive(rule gate.Rule, at time.Time) {
 	}
 }
 
+// Broke reports whether a host has ever gone down with the rollout's change.
+func (r *Rollout) Broke(id fleet.HostID) bool {
+	return slices.ContainsFunc(r.Down, func(f gate.Failure) bool { return f.Host == id })
+}
+
 // UnacceptedDown returns the hosts that went down since an operator last resumed the rollout.
 func (r *Rollout) UnacceptedDown() []gate.Failure {
 	return r.Down[min(r.OverriddenAt[gate.RuleDown], len(r.Down)):]

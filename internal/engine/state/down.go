@@ -27,5 +27,5 @@ func (s *State) noteDown(e UpdateEvent, at time.Time) error {
 // that is no reason to leave the change on other hosts.
 func failedWith(r *rollout.Rollout, id fleet.HostID) bool {
 	own := func(f gate.Failure) bool { return f.Host == id }
-	return r.Undoing[id] || r.CrashedHost(id) || slices.ContainsFunc(r.Unhealthy, own) || slices.ContainsFunc(r.Down, own)
+	return r.Undoing[id] || r.CrashedHost(id) || slices.ContainsFunc(r.Unhealthy, own) || r.Broke(id)
 }

@@ -133,8 +133,7 @@ func Failure(code reason.Code) bool {
 
 // downIn reports whether the rollout has broken a host, which is still down.
 func downIn(r *rollout.Rollout, x *index.Host) bool {
-	own := func(f gate.Failure) bool { return f.Host == x.Status.ID }
-	return eligible.StillDown(x.Status, x.Decided) && slices.ContainsFunc(r.Down, own)
+	return eligible.StillDown(x.Status, x.Decided) && r.Broke(x.Status.ID)
 }
 
 // changedBy reports whether the rollout has brought a host its target.
