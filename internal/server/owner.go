@@ -108,6 +108,8 @@ type host struct {
 	// session is the one whose reports count, zero before the first.
 	session      inventory.Session
 	falseCrashes []string // see inventory.Machines.FalseCrashes
+	// copies are the boots of other machines that have used its identity.
+	copies []string
 	// reserved: it gets leave to reboot, which may not be in the store yet.
 	reserved bool
 }

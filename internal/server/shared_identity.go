@@ -79,6 +79,9 @@ func (o *owner) noteMachines(h *host, m *inventory.Machines) {
 	if crashes := m.FalseCrashes(h.falseCrashes); !slices.Equal(crashes, h.falseCrashes) {
 		h.falseCrashes, o.unsaved[id] = crashes, true
 	}
+	if copies := m.Copies(h.copies); !slices.Equal(copies, h.copies) {
+		h.copies, o.unsaved[id] = copies, true
+	}
 	if shared == h.status.Shared {
 		return
 	}
@@ -106,7 +109,7 @@ func (o *owner) probeMachines(now time.Time) {
 		h := o.hosts[id]
 		probe := m.Probe(now)
 		o.noteMachines(h, m)
-		if probe.Rebooted {
+		if probe.Rebooted && !slices.Contains(h.copies, probe.Successor.Boot) {
 			h.falseCrashes = slices.DeleteFunc(slices.Clone(h.falseCrashes), func(id string) bool {
 				return slices.ContainsFunc(probe.Successor.Crashes, func(c wire.Crash) bool { return c.ID == id && c.Boot == h.status.Report.Boot })
 			})
@@ -141,7 +144,7 @@ func (o *owner) sharedSince(id fleet.HostID) time.Time {
 
 // lastReport returns what is stored of a host beside its registration.
 func (o *owner) lastReport(h *host) store.LastReport {
-	return store.LastReport{At: h.told, Report: h.status.Report, OfflineSince: h.offlineSince, SharedSince: o.sharedSince(h.reg.Host), FalseCrashes: h.falseCrashes}
+	return store.LastReport{At: h.told, Report: h.status.Report, OfflineSince: h.offlineSince, SharedSince: o.sharedSince(h.reg.Host), FalseCrashes: h.falseCrashes, Copies: h.copies}
 }
 
 // resumeShared keeps the identities that were shared before the server's start from getting orders.
@@ -152,7 +155,7 @@ func (o *owner) resumeShared(reports []store.LastReport) {
 		if h == nil {
 			continue
 		}
-		h.falseCrashes = r.FalseCrashes
+		h.falseCrashes, h.copies = r.FalseCrashes, r.Copies
 		if !r.SharedSince.IsZero() && h.reg.Revoked.IsZero() {
 			o.machines[h.reg.Host] = inventory.ResumeShared(h.status.Report, r.SharedSince, o.looked)
 			o.view.SetShared(h.reg.Host, true)

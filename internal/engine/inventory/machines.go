@@ -210,6 +210,20 @@ func (m *Machines) FalseCrashes(known []string) []string {
 	return known[max(0, len(known)-maxFalseCrashes):]
 }
 
+// Copies adds to known the boots that have run beside the current machine of a shared identity.
+// Such a boot is never the original's next one, even if it is heard again only after the conflict.
+func (m *Machines) Copies(known []string) []string {
+	if m.sharedSince.IsZero() {
+		return known
+	}
+	for _, x := range m.all {
+		if x.beside && x.report.Boot != m.current.report.Boot && !slices.Contains(known, x.report.Boot) {
+			known = append(slices.Clip(known), x.report.Boot)
+		}
+	}
+	return known[max(0, len(known)-maxFalseCrashes):]
+}
+
 // SetShared notes whether several machines use a host's identity.
 func (v *Inventory) SetShared(id fleet.HostID, shared bool) {
 	if h := v.ByID[id]; h != nil && h.Shared != shared {

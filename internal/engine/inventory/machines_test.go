@@ -123,3 +123,12 @@ func TestAContainerGoesDownWhenItWasLastHeard(t *testing.T) {
 		t.Errorf("it went down at %s, want %s", h.Down, last)
 	}
 }
+
+func TestOnlyABootBesideTheOriginalIsACopy(t *testing.T) {
+	for events, want := range map[string]string{"B": "[]", "B a b a b a b a b": "[b]", "B a b a b a b a b a . C c": "[b]"} {
+		m, _, _ := playMachines(events)
+		if got := fmt.Sprint(m.Copies(nil)); got != want {
+			t.Errorf("%s: got %s, want %s", events, got, want)
+		}
+	}
+}

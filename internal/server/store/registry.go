@@ -101,6 +101,8 @@ type LastReport struct {
 	SharedSince time.Time `json:"shared_since,omitzero"`
 	// FalseCrashes are the IDs of the crashes that only copies of the host have reported.
 	FalseCrashes []string `json:"false_crashes,omitempty"`
+	// Copies are the boots of the other machines that have used the identity.
+	Copies []string `json:"copies,omitempty"`
 }
 
 const reportSubject = "$KV.AFLOAT_REPORTS."
