@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/builder/elfdiff"
 	"github.com/afloat-project/afloat/internal/builder/kbuild"
 	"github.com/afloat-project/afloat/internal/builder/patch"
@@ -222,13 +223,12 @@ func (o Options) makeWithout(try func(Options) (*Draft, error)) (*Draft, error) 
 		if sure := slices.DeleteFunc(slices.Clone(bad), func(l LeftOut) bool { return l.unsure }); len(sure) > 0 {
 			bad = sure
 		}
-		left = append(left, bad...)
-		if o.Patches = without(all, left); len(bad) == 0 || len(o.Patches) == 0 {
+		if o.Patches = without(all, slices.Concat(left, bad)); len(bad) == 0 || len(o.Patches) == 0 {
+			o.reportSkips(left)
 			return nil, err
 		}
-		for _, l := range bad {
-			o.Progress("skipping " + l.Diff + ": " + l.Why)
-		}
+		left = append(left, bad...)
+		o.Progress("building again without " + humanize.Count(len(all)-len(o.Patches), "diff"))
 		draft, err = try(o)
 	}
 	if draft, left, err = o.retry(try, all, left, draft); err != nil {
@@ -237,7 +237,16 @@ func (o Options) makeWithout(try func(Options) (*Draft, error)) (*Draft, error) 
 	if o.Patches = without(all, left); len(left) > 0 {
 		draft.leave(o, left, all)
 	}
+	if !o.ReportsSkips {
+		o.reportSkips(left)
+	}
 	return draft, nil
+}
+
+func (o Options) reportSkips(left []LeftOut) {
+	for _, l := range left {
+		o.Progress("skipping " + l.Diff + ": " + l.Why)
+	}
 }
 
 // retry builds once more with each diff that may have been left out for another's fault. It

@@ -72,6 +72,27 @@ func TestMakeWithout(t *testing.T) {
 	}
 }
 
+func TestSkipsAreReportedOnce(t *testing.T) {
+	try := func(o Options) (*Draft, error) {
+		if name := o.Patches[0].Name; name != "good" {
+			return nil, &elfdiff.RefusedError{Refusals: []elfdiff.Refusal{{Why: "fault of " + name, Diffs: []string{name}}}}
+		}
+		return &Draft{}, nil
+	}
+	for _, c := range []struct {
+		second  string
+		reports bool
+		want    int
+	}{{"good", false, 1}, {"good", true, 0}, {"worse", true, 1}} {
+		var printed string
+		o := Options{KeepGoing: true, ReportsSkips: c.reports, Patches: []Input{{Name: "bad"}, {Name: c.second}}, Progress: func(line string) { printed += line }}
+		_, err := o.makeWithout(try)
+		if (err == nil) != (c.second == "good") || strings.Count(printed, "fault of") != c.want {
+			t.Errorf("%+v: %v, printed %q", c, err, printed)
+		}
+	}
+}
+
 // Of several diffs that one refusal may be about, only those that it is about stay left out.
 func TestMakeWithoutTheInnocent(t *testing.T) {
 	o := Options{KeepGoing: true, Progress: func(string) {}, Patches: []Input{{Name: "a"}, {Name: "bad"}, {Name: "b"}, {Name: "worse"}, {Name: "c"}}}

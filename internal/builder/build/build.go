@@ -60,6 +60,8 @@ type Options struct {
 	MaxAffected int
 	// KeepGoing leaves out diffs that cannot be live patched, each as a whole.
 	KeepGoing bool
+	// ReportsSkips is set if the caller prints the reasons in the draft's waivers, so that Progress need not.
+	ReportsSkips bool
 	// Progress, if set, is told what begins, in words.
 	Progress func(string)
 	// Now is when the build began.
@@ -153,20 +155,21 @@ func (o Options) make(ctx context.Context) (*Draft, error) {
 
 type builder struct {
 	Options
-	work     string
-	applied  *patch.Result
-	includes *kbuild.Includes
-	reach    *kbuild.Reach
-	units    []kbuild.Unit
-	tables   kit.Tables
-	risks    risk.Notes       // of vmlinux
-	sources  lifetime.Sources // that the patch touches
-	doubts   []lifetime.Doubt
-	private  []privateCopy
-	parts    []*part
-	all      []*part // with those that came out the same, for the ledger
-	notes    []string
-	leftOut  []string // notes on touched files that the live patch does without
+	work      string
+	applied   *patch.Result
+	includes  *kbuild.Includes
+	reach     *kbuild.Reach
+	units     []kbuild.Unit
+	tables    kit.Tables
+	risks     risk.Notes       // of vmlinux
+	sources   lifetime.Sources // that the patch touches
+	doubts    []lifetime.Doubt
+	private   []privateCopy
+	slotTable string // see elfdiff.Options
+	parts     []*part
+	all       []*part // with those that came out the same, for the ledger
+	notes     []string
+	leftOut   []string // notes on touched files that the live patch does without
 }
 
 func (b *builder) build(ctx context.Context) (*Draft, error) {
@@ -340,6 +343,9 @@ func (b *builder) compare(ctx context.Context) error {
 	if err := b.compareParts(nil); err != nil {
 		return err
 	}
+	if err := b.compareWithSlots(); err != nil {
+		return err
+	}
 	if err := b.copyPrivate(); err != nil {
 		return err
 	}
@@ -400,7 +406,7 @@ func (b *builder) noteIdleDiffs() {
 func (b *builder) compareParts(unhooked []string) error {
 	units := make([]*elfdiff.Unit, len(b.parts))
 	if err := b.eachPart(func(i int, p *part) (err error) {
-		o := elfdiff.Options{Sizes: b.tables.Sizes, Object: p.pair.Unit.Object, Target: p.pair.Unit.Target(), Slots: true}
+		o := elfdiff.Options{Sizes: b.tables.Sizes, Object: p.pair.Unit.Object, Target: p.pair.Unit.Target(), Slots: true, SlotTable: b.slotTable}
 		o.Private = b.privateIn(o.Target)
 		if o.Target == "vmlinux" {
 			o.BuiltIn, o.Unhooked = true, unhooked

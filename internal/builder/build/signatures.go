@@ -39,7 +39,7 @@ func (b *builder) copyPrivate() error {
 
 func (b *builder) neededCopies() []privateCopy {
 	// A task in a slot's function, also in that of the live patch being replaced, may be patched or not.
-	slots := slices.ContainsFunc(b.parts, func(p *part) bool { return len(p.diff.Slots) > 0 })
+	slots := b.slotTable != ""
 	var out []privateCopy
 	for _, p := range b.parts {
 		target := p.pair.Unit.Target()

@@ -19,6 +19,17 @@ import (
 	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
+// compareWithSlots compares the parts again if one has a slot. Its function can reach the static
+// functions of every other part, through code that the live patch adds there.
+func (b *builder) compareWithSlots() error {
+	at := slices.IndexFunc(b.parts, func(p *part) bool { return len(p.diff.Slots) > 0 })
+	if at < 0 {
+		return nil
+	}
+	b.slotTable = b.parts[at].diff.Slots[0].Table
+	return b.compareParts(nil)
+}
+
 // refuseUnsafeSlots refuses the changed function pointers that cannot be switched while the kernel runs.
 func (b *builder) refuseUnsafeSlots() error {
 	for _, p := range b.parts {

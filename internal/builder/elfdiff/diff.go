@@ -27,6 +27,8 @@ type Options struct {
 	Private []string
 	// Slots accepts changed function pointers in writable tables. The caller checks how the kernel uses them.
 	Slots bool
+	// SlotTable names a table, of any object of the live patch, that has a slot. It is "" if there is none.
+	SlotTable string
 	// Object is the path of the object file, and Target what it is linked into:
 	// vmlinux or a module's name. They matter where a patch changes several objects.
 	Object, Target string

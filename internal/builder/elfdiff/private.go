@@ -65,13 +65,13 @@ func (c *comparison) retain(o *node) {
 			case callee == nil:
 				c.diff.OldCalls = append(c.diff.OldCalls, r.ref.symbol.Name)
 			case callee.function() && callee.head() != o:
-				c.retainCallee(o, callee.head())
+				c.retainCallee(o.name, callee.head())
 			}
 		}
 	}
 }
 
-func (c *comparison) retainCallee(caller, o *node) {
+func (c *comparison) retainCallee(caller string, o *node) {
 	n := o.pair
 	switch {
 	case n == nil || !o.traceable:
@@ -84,7 +84,7 @@ func (c *comparison) retainCallee(caller, o *node) {
 		c.retain(o)
 	default:
 		c.refuse(Refusal{Class: ClassType, Symbol: "function " + o.name, Source: c.orig.object.declared(o.symbol), Hint: functionHint,
-			Why: fmt.Sprintf("the signature may change, but the old %s stays in use and calls the function", caller.name)})
+			Why: fmt.Sprintf("the signature may change, but the old %s stays in use and calls the function", caller)})
 	}
 }
 

@@ -64,13 +64,15 @@ func (c *comparison) findSlots() {
 		}
 	}
 	if len(c.diff.Slots) > 0 {
-		c.keepStaticSignatures(c.diff.Slots[0].table)
+		c.keepStaticSignatures(c.diff.Slots[0].Table)
+	} else if c.opts.SlotTable != "" {
+		c.keepStaticSignatures(c.opts.SlotTable)
 	}
 }
 
 // keepStaticSignatures redirects no static function to code with another signature. Until the transition
 // ends, the table may point into the live patch being replaced, which calls them with the old arguments.
-func (c *comparison) keepStaticSignatures(table *node) {
+func (c *comparison) keepStaticSignatures(table string) {
 	for _, o := range c.orig.nodes {
 		if o.subject() && o.traceable && o.symbol.Local() && o.pair != nil && o.pair.home == nil {
 			c.retainCallee(table, o)

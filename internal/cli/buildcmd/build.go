@@ -234,6 +234,8 @@ type buildJob struct {
 	notes  []string // to go with what the build finds out
 	// replaces are earlier bundles that hosts may run, the most likely first.
 	replaces []*bundle.Bundle
+	// reportsSkips is that of build.Options.
+	reportsSkips bool
 }
 
 // build builds for one kernel and writes the bundle; prefix begins each line of progress.
@@ -310,7 +312,7 @@ func (j buildJob) draft(cmd *cobra.Command, t kernelTarget, progress io.Writer, 
 	}
 	draft, err := build.Make(cmd.Context(), build.Options{
 		Kit: k, Name: f.name, CVEs: f.cves, Reboot: j.reboot, On: earlier, Patches: inputs, Parallel: f.jobs, NoCache: f.noCache, LeaveOutStuck: f.leaveOutStuck,
-		KeepGoing: f.keepGoing, Replaces: j.predecessors(),
+		KeepGoing: f.keepGoing, ReportsSkips: j.reportsSkips, Replaces: j.predecessors(),
 		Now: time.Now(), Progress: tell, Signer: j.keys.Module,
 	})
 	if err == nil {

@@ -48,7 +48,7 @@ func (b *FixBuild) SetPlan(plan *mend.Plan) {
 // Run builds the bundle for a kernel, writes it to b.Out and returns its manifest.
 func (b FixBuild) Run(cmd *cobra.Command, kernel string) (bundle.Manifest, error) {
 	f := buildFlags{name: b.Name, cves: b.CVEs, jobs: b.Jobs, noBootTest: b.NoBootTest, bootTest: b.BootTest, keepGoing: true, leaveOutStuck: true}
-	j := buildJob{flags: f, keys: b.Keys, inputs: b.Inputs, notes: b.Notes, start: b.Start, replaces: b.Replaces}
+	j := buildJob{flags: f, keys: b.Keys, inputs: b.Inputs, notes: b.Notes, start: b.Start, replaces: b.Replaces, reportsSkips: true}
 	o := j.build(cmd, kernelTarget{kernel: kernel, out: b.Out, on: b.On}, "")
 	return o.manifest, o.err
 }

@@ -18,7 +18,7 @@ import (
 // reportFixes prints the result for each CVE, and ends with the next steps for those that could
 // not be fixed. It returns a refusal if some kernels, listed in without, got no live patch.
 func reportFixes(cmd *cobra.Command, all []fixed, without []string) error {
-	results := map[string]string{"live": "live patched", "reboot": "needs reboot", "no-commit": "no commit found"}
+	results := map[string]string{"live": "live patched", "reboot": "needs reboot"}
 	t := cmdutil.Table{Head: []string{"CVE", "KERNEL", "RESULT", "COMMIT", "REASON"}}
 	count := map[string]int{}
 	var advice []cve.Advice
@@ -26,9 +26,6 @@ func reportFixes(cmd *cobra.Command, all []fixed, without []string) error {
 		count[x.State]++
 		if x.Next != nil {
 			advice = append(advice, *x.Next)
-		}
-		if x.State == "no-commit" {
-			x.Commit, x.Why = "-", ""
 		}
 		if result, listed := results[x.State]; listed {
 			t.Add(string(x.ID), x.Kernel, result, fmt.Sprintf("%.12s", x.Commit), buildcmd.Describe(x.Why))
@@ -40,6 +37,7 @@ func reportFixes(cmd *cobra.Command, all []fixed, without []string) error {
 	}
 	listSkipped(text, all, string(cve.NotLoaded), "in unloaded modules that only root can load")
 	listSkipped(text, all, "not-asked", "with a score below 7.0 (pass --all to include them)")
+	listSkipped(text, all, "no-commit", "with no commit found")
 	if err := cmdutil.Write(cmd, all, t); err != nil {
 		return err
 	}

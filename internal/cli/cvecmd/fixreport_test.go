@@ -29,7 +29,7 @@ func TestReportNamesEachUnfixedCVE(t *testing.T) {
 		if err != nil {
 			cmdutil.Report(&out, err)
 		}
-		for _, once := range []string{"n is removed", "CVE-2026-0003", "CVE-2026-0004", "afloat cve shield --cve CVE-2026-0001 --module x --start"} {
+		for _, once := range []string{"n is removed", "no commit found: CVE-2026-0002", "CVE-2026-0003", "CVE-2026-0004", "afloat cve shield --cve CVE-2026-0001 --module x --start"} {
 			if strings.Count(out.String(), once) != 1 {
 				t.Errorf("want %q once in:\n%s", once, &out)
 			}
