@@ -53,6 +53,8 @@ type Host struct {
 	TimedOut bool `json:"timed_out,omitempty"`
 	// Condition says whether the host is patched. It is absent for a revoked host.
 	Condition Condition `json:"condition,omitempty"`
+	// Standing also says whether the host requires an operator. It is absent for a revoked host.
+	Standing Standing `json:"standing,omitempty"`
 	// Report is the host's latest report. It is absent until the host has sent one.
 	Report *Report `json:"report,omitempty"`
 	// Patches are the patch set names of the report's live patches, in the same order.

@@ -124,6 +124,14 @@ type NeedSummary struct {
 	InNeed int `json:"in_need"`
 	// Unknown is the number of the other hosts, which afloat cannot see into.
 	Unknown int `json:"unknown"`
+	// Fine is the number of hosts with the standing "fine". The four standings add up to all hosts.
+	Fine int `json:"fine"`
+	// Scheduled is the number of hosts with the standing "scheduled".
+	Scheduled int `json:"scheduled"`
+	// NeedsYou is the number of hosts with the standing "needs-you".
+	NeedsYou int `json:"needs_you"`
+	// BlockedFixes is the number of distinct fixes that are blocked on at least one host, for any reason.
+	BlockedFixes int `json:"blocked_fixes,omitempty"`
 	// Overdue is the hosts that have an overdue need.
 	Overdue HostSample `json:"overdue"`
 	// States has the number of needs in each state, those last known of unknown hosts included.

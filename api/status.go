@@ -94,6 +94,12 @@ type Overview struct {
 	Patching NeedSummary `json:"patching,omitzero"`
 	// Needs lists what requires an operator, the greatest risk first.
 	Needs []Alert `json:"needs"`
+	// Items has each alert of Needs once, grouped by cause and by host.
+	Items []Item `json:"items,omitempty"`
+	// Uncovered lists the fixes that nothing will apply, the most severe first. They are alerts only if exploited or overdue.
+	Uncovered []UncoveredFix `json:"uncovered,omitempty"`
+	// UncoveredOmitted is the number of uncovered fixes beyond the limit of 1,000.
+	UncoveredOmitted int `json:"uncovered_omitted,omitempty"`
 	// Running lists the rollouts that proceed without an operator.
 	Running []Rollout `json:"running"`
 	// At is the server's current time.
@@ -108,6 +114,12 @@ type Alert struct {
 	Code string `json:"code,omitempty"`
 	// Do is a command that shows details or resolves the condition.
 	Do string `json:"do"`
+	// Step is the action that resolves the condition, if afloat has one.
+	Step Step `json:"step,omitempty"`
+	// Or lists the commands to choose from after Do has shown the details, or instead of it.
+	Or []string `json:"or,omitempty"`
+	// Subjects lists up to 100 of the CVEs, packages and other subjects of needs concerned.
+	Subjects []string `json:"subjects,omitempty"`
 	// Rollout is the ID of the rollout concerned, if any.
 	Rollout string `json:"rollout,omitempty"`
 	// Host is the name of the host concerned, if any.
@@ -142,6 +154,18 @@ type AlertLists struct {
 	Omitted []Alert
 	// Crashed is the number of hosts whose crashes stopped the rollout.
 	Crashed int
+	// Late is the subjects of the needs concerned that are past their deadline.
+	Late []string
+	// Cause is what the condition follows from, as far as that is known.
+	Cause AlertCause
+}
+
+// AlertCause identifies the alerts from which another one may follow. Only the server uses it.
+type AlertCause struct {
+	// Code, Rollout and Policy are those of such an alert.
+	Code, Rollout, Policy string
+	// Hosts are those without which the condition would end, unless they are the hosts concerned.
+	Hosts HostIDs
 }
 
 // HostIDs is the IDs of distinct hosts, in parts that several alerts share.
@@ -180,6 +204,8 @@ type FleetSummary struct {
 
 // QuarantinedHost is a host that rollouts skip because it has failed repeatedly.
 type QuarantinedHost struct {
+	// ID identifies the host.
+	ID string `json:"id,omitempty"`
 	// Name is the host's name.
 	Name string `json:"name"`
 	// Why is text that explains the quarantine.

@@ -33,7 +33,7 @@ func (s *Server) NeedsOf(ctx context.Context, ids []fleet.HostID) (*catalog.Snap
 
 func (s *Server) newNeeds() *catalog.Snapshot { return &catalog.Snapshot{Lacking: s.Reports.Lacking} }
 
-// AddConditions sets the condition of each host that is enrolled.
+// AddConditions sets the condition and the standing of each host that is enrolled.
 func (s *Server) AddConditions(ctx context.Context, hosts []api.Host) error {
 	ids := make([]fleet.HostID, len(hosts))
 	for i := range hosts {
@@ -46,7 +46,7 @@ func (s *Server) AddConditions(ctx context.Context, hosts []api.Host) error {
 	verdicts := snapshot.Verdicts()
 	for i := range hosts {
 		if len(verdicts) > 0 && verdicts[0].ID == ids[i] {
-			hosts[i].Condition, verdicts = verdicts[0].Condition, verdicts[1:]
+			hosts[i].Condition, hosts[i].Standing, verdicts = verdicts[0].Condition, verdicts[0].Standing, verdicts[1:]
 		}
 	}
 	return nil

@@ -57,6 +57,9 @@ type Host struct {
 	Updaters []string
 	// PartialFix is the name of its live patch if out-of-tree modules still use unpatched functions.
 	PartialFix string
+	Orphans    []OrphanedShield
+	// Faulty is the result of explain.Faulty. The caller of HostOf sets it.
+	Faulty bool
 
 	PolicyChecks wire.CheckSupport
 	FailedChecks state.CheckFailures
@@ -73,7 +76,7 @@ func (h *Host) Alike(o *Host) bool {
 		h.Aside == o.Aside && h.SameList == o.SameList && h.PolicyChecks == o.PolicyChecks && h.Scopes == o.Scopes && h.IgnoresRestarts == o.IgnoresRestarts &&
 		h.Installed == o.Installed && h.AwaitsInstalled == o.AwaitsInstalled && h.ListsBehind == o.ListsBehind && h.Release == o.Release && h.SupportEnd.Equal(o.SupportEnd) && slices.Equal(h.Updaters, o.Updaters) &&
 		slices.Equal(h.Rollouts, o.Rollouts) && slices.Equal(h.Offers, o.Offers) && slices.Equal(h.Rejected, o.Rejected) &&
-		slices.Equal(h.Dropped, o.Dropped) && slices.Equal(h.FailedChecks, o.FailedChecks) &&
+		h.Faulty == o.Faulty && slices.Equal(h.Orphans, o.Orphans) && slices.Equal(h.Dropped, o.Dropped) && slices.Equal(h.FailedChecks, o.FailedChecks) &&
 		slices.EqualFunc(h.LeftOut, o.LeftOut, func(a, b packages.LeftOut) bool {
 			return a.Code == b.Code && a.Detail == b.Detail && slices.Equal(a.Packages, b.Packages)
 		})
@@ -89,6 +92,7 @@ func (f *Fleet) HostOf(s *state.State, v *inventory.Inventory, h *inventory.Host
 			out.PartialFix = cmp.Or(v.Catalog[l.Bundle].Manifest.Name, l.Name)
 		}
 	}
+	out.Orphans = orphanedShields(s, f.CVEs, r)
 	out.IgnoresRestarts = eligible.IgnoresRestartRules(r)
 	out.Installed, out.AwaitsInstalled = v.Updates.Installed(r.Updates.InstalledDigest), v.Updates.AwaitsInstalled(&r.Updates)
 	out.ListsBehind = out.Installed != nil && r.Updates.Refreshes && f.Advisories.NewerThan(out.Installed.Platform, time.Unix(r.Updates.ListsAt, 0))

@@ -33,6 +33,8 @@ func (s *Snapshot) Attention(n *api.Overview) {
 	alerts = r.addOverdue(append(alerts, r.stuckFixes(alerts)...))
 	slices.SortStableFunc(alerts, func(a, b api.Alert) int { return riskOf(a) - riskOf(b) })
 	n.Updates, n.Patching, n.Needs = r.summary(nil), r.needSummary(), alerts
+	n.Uncovered, n.UncoveredOmitted = r.uncovered()
+	n.Items = Items(alerts)
 }
 
 // limited returns at most limit alerts, and one more that stands for the rest. about completes "3 more items about".
@@ -223,6 +225,7 @@ func (s *Snapshot) Explain(e *api.Explanation) (causes []api.Cause) {
 	}
 	r := s.evaluate(api.UpdateQuery{})
 	e.Host.Condition, e.Unknown, e.Needs = r.groups[0].condition(), s.hosts[0].Unknown.Detail, r.listNeeds(api.NeedQuery{})
+	e.Host.Standing = r.groups[0].standing
 	for _, stale := range r.groups[0].StaleServices() {
 		e.StaleServices = append(e.StaleServices, api.StaleService{Unit: stale.Unit, Cause: string(stale.Stale), By: stale.StaleBy, Code: string(stale.Code)})
 	}

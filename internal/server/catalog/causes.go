@@ -24,8 +24,9 @@ type group struct {
 	hosts api.HostSample
 	ids   []string
 	// first is the name of the host whose situation it is.
-	first string
-	needs []needs.Need
+	first    string
+	needs    []needs.Need
+	standing api.Standing
 	// securityWait is the index of the oldest wait with a security update that the query keeps, or -1.
 	securityWait int
 	// obstacles are the causes of the updates that the query keeps.
@@ -120,6 +121,7 @@ func (r *report) assess(g *group) {
 
 // finish adds the cause that concerns the hosts themselves, and prepares their rows.
 func (g *group) finish() {
+	g.standing = api.Standing(g.Standing(g.needs))
 	explained := slices.ContainsFunc(g.obstacles, func(o *obstacle) bool { return needs.KindOf(o.Code) != needs.Held })
 	if c := g.HostCause(explained); c.Code != "" {
 		obstacleFor(&g.obstacles, c)

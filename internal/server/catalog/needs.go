@@ -27,13 +27,14 @@ type Verdict struct {
 	Condition                 api.Condition
 	Needs                     []needs.Need
 	NeedsReboot, NeedsRestart bool
+	Standing                  api.Standing
 }
 
 // Verdicts returns the answer for each host, in the order in which they were added.
 func (s *Snapshot) Verdicts() []Verdict {
 	r, out := s.evaluate(api.UpdateQuery{}), make([]Verdict, len(s.hosts))
 	for i, g := range r.groupOf {
-		out[i] = Verdict{s.hosts[i].id, g.condition(), g.needs, g.NeedsReboot, g.NeedsRestart}
+		out[i] = Verdict{s.hosts[i].id, g.condition(), g.needs, g.NeedsReboot, g.NeedsRestart, g.standing}
 	}
 	return out
 }
@@ -64,6 +65,7 @@ func (r *report) needSummary() api.NeedSummary {
 		}
 	}
 	sum.UpToDate, sum.InNeed, sum.Unknown = conditions[api.ConditionUpToDate], conditions[api.ConditionInNeed], conditions[api.ConditionUnknown]
+	r.countStandings(&sum)
 	return sum
 }
 

@@ -103,6 +103,7 @@ func (s *Snapshot) AddHost(st *state.State, v *inventory.Inventory, h *inventory
 	}
 	s.inUse = s.inUse || h.Report.Can(wire.ActionPackages)
 	own := s.fleet.HostOf(st, v, h, s.Lacking(h.ID))
+	own.Faulty = explain.Faulty(st, v, h, s.fleet.Now)
 	common := own
 	common.Lacking, common.Joined = history.Lacking{}, time.Time{}
 	s.hosts = append(s.hosts, host{s.alike.Share(common, (*needs.Host).Alike), own.Lacking, own.Joined, h.ID, cmp.Or(h.Name, string(h.ID)), h.Labels, i, h.Report.Pending, h.Report.Services, h.Report.Updates.InstalledDigest})
@@ -120,7 +121,7 @@ func (s *Snapshot) shown(t time.Time) time.Time {
 // keys share one evaluation, and the texts of the first of them. sets numbers the sets of fixes.
 func (h *host) appendKey(key []byte, now time.Time, sets map[history.Needs]int) []byte {
 	key = binary.AppendVarint(key, int64(h.list))
-	for _, flag := range [...]bool{h.Offline, h.Keyless, h.NoReboots, h.IgnoresRestarts, h.SameList, h.ListsBehind, h.AwaitsInstalled, h.Aside != nil && h.Aside.Retry.IsZero(), h.Pending.IsZero(), now.After(h.PendingDue())} {
+	for _, flag := range [...]bool{h.Offline, h.Faulty, h.Keyless, h.NoReboots, h.IgnoresRestarts, h.SameList, h.ListsBehind, h.AwaitsInstalled, h.Aside != nil && h.Aside.Retry.IsZero(), h.Pending.IsZero(), now.After(h.PendingDue())} {
 		if key = append(key, 0); flag {
 			key[len(key)-1] = 1
 		}
@@ -134,6 +135,9 @@ func (h *host) appendKey(key []byte, now time.Time, sets map[history.Needs]int) 
 	add(h.installed, h.Release)
 	add(h.PartialFix)
 	add(h.Updaters...)
+	for _, o := range h.Orphans {
+		add("orphan", o.Rollout, o.CVE)
+	}
 	for _, w := range h.Waits {
 		if sets[w.Fixes] == 0 {
 			sets[w.Fixes] = len(sets) + 1

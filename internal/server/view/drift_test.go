@@ -170,6 +170,7 @@ func TestEnumerationsMatch(t *testing.T) {
 		"BundleKind":    constants(t, "model/bundle")["Kind"],
 		"BundleState":   append(slices.DeleteFunc(constants(t, "server/store")["BundleState"], isPruned), "reverted"),
 		"Condition":     constants(t, "engine/needs")["Condition"],
+		"Standing":      constants(t, "engine/needs")["Standing"],
 		"NeedKind":      constants(t, "engine/needs")["Fix"],
 		"NeedState":     constants(t, "engine/needs")["State"],
 		"Cover":         append(constants(t, "engine/state")["Cover"], string(api.CoverUnknown)), // which is never stored
@@ -188,7 +189,7 @@ func TestEnumerationsMatch(t *testing.T) {
 	}
 	public := constants(t, "../api")
 	// These have no internal counterpart: the server uses api's constants.
-	for _, name := range []string{"BootTestResult", "HostCheckState", "KeyState", "RolloutVerb"} {
+	for _, name := range []string{"BootTestResult", "HostCheckState", "KeyState", "RolloutVerb", "Step"} {
 		delete(public, name)
 	}
 	if diff := cmp.Diff(sources, public, cmpopts.SortSlices(strings.Compare)); diff != "" {

@@ -49,6 +49,7 @@ type Row struct {
 	Updates *Updates
 
 	Condition api.Condition
+	Standing  api.Standing
 	Needs     []needs.Need // shared with other hosts
 
 	Offline, Observing, Quarantined, Ephemeral bool
@@ -119,7 +120,7 @@ func (b *Builder) Add(hosts []Host) {
 		}
 		rows[i] = Row{
 			ID: h.ID, Name: h.Name, Labels: h.Labels, Seen: h.Seen, Live: h.Live, System: b.system(h), Updates: pending,
-			Offline: h.Offline, Observing: h.Observing, Quarantined: h.Quarantined, Ephemeral: h.Ephemeral, Condition: api.ConditionUnknown,
+			Offline: h.Offline, Observing: h.Observing, Quarantined: h.Quarantined, Ephemeral: h.Ephemeral, Condition: api.ConditionUnknown, Standing: api.StandingUnknown,
 		}
 		rows[i].text = b.searchText(h)
 		b.rows = append(b.rows, &rows[i])
@@ -153,7 +154,7 @@ func (b *Builder) Judge(verdicts []catalog.Verdict) *Builder {
 		}
 		v := verdicts[0]
 		r.Condition, r.NeedsReboot, r.NeedsRestart, verdicts = v.Condition, v.NeedsReboot, v.NeedsRestart, verdicts[1:]
-		r.Needs = v.Needs
+		r.Needs, r.Standing = v.Needs, v.Standing
 		for i := range v.Needs {
 			r.Overdue = r.Overdue || v.Needs[i].Overdue
 		}

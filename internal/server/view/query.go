@@ -28,6 +28,9 @@ const (
 	NeedsReboot
 	Quarantined
 	Observing
+	Fine
+	Scheduled
+	NeedsYou
 	statuses
 )
 
@@ -46,6 +49,12 @@ func (r *Row) Has(s Status) bool {
 		return r.Condition == api.ConditionInNeed
 	case Unknown:
 		return r.Condition == api.ConditionUnknown
+	case Fine:
+		return r.Standing == api.StandingFine
+	case Scheduled:
+		return r.Standing == api.StandingScheduled
+	case NeedsYou:
+		return r.Standing == api.StandingNeedsYou
 	case Overdue:
 		return r.Overdue
 	case NeedsSecurity:
@@ -212,10 +221,12 @@ func ordering(key string) func(a, b *Row) int {
 func (r *Row) trouble() int {
 	switch {
 	case r.Offline:
-		return 6
+		return 7
 	case r.Quarantined:
-		return 5
+		return 6
 	case r.Overdue:
+		return 5
+	case r.Standing == api.StandingNeedsYou:
 		return 4
 	case r.Condition == api.ConditionUnknown:
 		return 3

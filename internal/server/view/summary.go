@@ -32,11 +32,7 @@ type SummaryHost struct {
 // Summary returns the overview of the hosts that each passes to add.
 func Summary(each func(add func(SummaryHost))) (f api.FleetSummary) {
 	kernels, live := map[string]int{}, map[string]int{}
-	type quarantined struct {
-		api.QuarantinedHost
-		id string
-	}
-	var blocked []quarantined
+	var blocked []api.QuarantinedHost
 	f.IDs = map[string][]string{}
 	list := func(code reason.Code, id string) { f.IDs[string(code)] = append(f.IDs[string(code)], id) }
 	each(func(h SummaryHost) {
@@ -68,15 +64,15 @@ func Summary(each func(add func(SummaryHost))) (f api.FleetSummary) {
 			f.RevertFailed, f.RevertFailedNames = f.RevertFailed+1, firstNames(f.RevertFailedNames, h.Name)
 		}
 		if q := h.Decided.Quarantine; q != nil {
-			blocked = append(blocked, quarantined{api.QuarantinedHost{Name: h.Name, Why: q.Reason, Since: q.Since}, h.ID})
+			blocked = append(blocked, api.QuarantinedHost{ID: h.ID, Name: h.Name, Why: q.Reason, Since: q.Since})
 		}
 	})
-	slices.SortFunc(blocked, func(a, b quarantined) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(blocked, func(a, b api.QuarantinedHost) int { return strings.Compare(a.Name, b.Name) })
 	for i, q := range blocked {
 		if i < maxNames {
-			f.Quarantined = append(f.Quarantined, q.QuarantinedHost)
+			f.Quarantined = append(f.Quarantined, q)
 		} else {
-			list(reason.Quarantined, q.id)
+			list(reason.Quarantined, q.ID)
 		}
 	}
 	f.Kernels, f.Live = Groups(kernels), Groups(live)
