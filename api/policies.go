@@ -40,6 +40,8 @@ type StoredPolicy struct {
 	Since time.Time `json:"since,omitzero"`
 	// Rollout is the ID of the latest run.
 	Rollout string `json:"rollout,omitempty"`
+	// RunState is the state of that rollout while State is running: running, held, paused or reverting.
+	RunState RolloutState `json:"run_state,omitempty"`
 	// Next is the next scheduled time.
 	Next time.Time `json:"next,omitzero"`
 	// NextRuns are the next five scheduled times, starting with Next. They have the UTC offsets of the schedule's time zone.
@@ -64,6 +66,8 @@ type PolicyRollout struct {
 	ID string `json:"id"`
 	// Phase is running, paused or complete. A complete rollout serves hosts that join or return later.
 	Phase string `json:"phase"`
+	// State is that of Rollout.
+	State RolloutState `json:"state,omitempty"`
 }
 
 // StoppedRollouts is the result of stopping the rollouts of a policy.

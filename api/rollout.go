@@ -63,6 +63,10 @@ type PolicyCheck struct {
 	Restarts *RolloutRestarts `json:"restarts,omitempty"`
 	// LimitedBy has the text of each stored policy whose budgets, quorum or freezes protect selected hosts, by name.
 	LimitedBy map[string]string `json:"limited_by,omitempty"`
+	// Forecast has each host's updates and canaries, and its waits for other rollouts.
+	Forecast *ForecastInput `json:"forecast,omitempty"`
+	// Run is set if the check is that of a stored policy's next run.
+	Run *PlannedRun `json:"run,omitempty"`
 	// Refused is the reason why the rollout could not start now, if there is one.
 	Refused *ErrorResponse `json:"refused,omitempty"`
 }
@@ -77,6 +81,8 @@ type Remedy struct {
 	Code string `json:"code,omitempty"`
 	// Covered is set if the host needs no change.
 	Covered bool `json:"covered,omitempty"`
+	// LeftOut is set with Covered if the host lacks updates, but the rollout leaves all of them out. Not says why.
+	LeftOut bool `json:"left_out,omitempty"`
 	// Offline is set if being offline is the only known obstacle.
 	Offline bool `json:"offline,omitempty"`
 	// Note is the reason why the host gets Does in place of a live patch. Without Does, it is a
@@ -165,6 +171,10 @@ type Rollout struct {
 	Reverted int `json:"reverted,omitempty"`
 	// Crashed is the number of hosts that crashed with the change. They are also in one of the other counts.
 	Crashed int `json:"crashed,omitempty"`
+	// Change is the progress over the hosts that need the change. Older servers omit it.
+	Change *RolloutChange `json:"change,omitempty"`
+	// Undo is set once the rollout, or one of its package updates, is being reverted.
+	Undo *RolloutUndo `json:"undo,omitempty"`
 	// Result is set once the rollout has finished and no host is in progress. It never changes.
 	Result *RolloutResult `json:"result,omitempty"`
 	// Revert is the result of a revert that began after the rollout had finished. It never changes.

@@ -110,8 +110,8 @@ year: build ## Check that random fleets with several policies stay patched for a
 	PATH="$(CURDIR)/bin:$$PATH" GOGC=400 out/scenario -fleets 10 -fresh -contact
 	AFLOAT_PAIRS=all CGO_ENABLED=0 GOGC=400 $(GO) test -trimpath -count=1 -run TestPairs ./tools/scenario
 
-consistency: ## Check that the CLI, API, pages, metrics and report agree with the true state of 50 random fleets
-	GOGC=400 AFLOAT_CONSISTENCY=50 $(call run,tools/scenario,TestConsistency,30m) -v | grep -E '^(ok|FAIL| +[a-z_]+\.go:| +(line|replay))'
+consistency: ## Check that the CLI, API, pages, metrics, report and forecasts agree with the true state of 50 random fleets
+	GOGC=400 AFLOAT_CONSISTENCY=50 $(call run,tools/scenario,TestConsistency.*,30m) -v | grep -E '^(ok|FAIL| +[a-z_]+\.go:| +(line|replay))'
 
 fuzz: ## Run each fuzz target for FUZZTIME (default 30s)
 	@set -e; for f in $$(grep -rl --include='*_test.go' '^func Fuzz' internal api test); do \

@@ -26,9 +26,13 @@ func (o *owner) archives(r state.Record) func(context.Context) error {
 	old := make([]explain.Status, len(r.Retires))
 	for i, id := range r.Retires {
 		old[i] = explain.Final(o.state, id)
-		if old[i].State() == rollout.StateIncomplete {
+		if old[i].State() == rollout.StateIncomplete || old[i].Phase == rollout.PhaseReverted || o.state.Rollout(id).Undo.Releases != nil {
 			last, _, _ := o.statusOf(id, r.At)
 			old[i].KeepCaughtUp(last)
+			old[i].Undo = last.Undo
+			if last.Undo != nil {
+				old[i].Undo.Active = false
+			}
 		}
 	}
 	return func(ctx context.Context) error {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/plan"
@@ -96,6 +98,11 @@ func (c *policyCheck) remedies() map[string]api.Remedy {
 	return view.Remedies(remedies(c.State, c.Inventory, c.start.Parsed, c.Now))
 }
 
+// findWork adds what a forecast needs to know about each host. It follows findLimits.
+func (c *policyCheck) findWork() {
+	c.out.Remedies, c.out.Forecast = c.remedies(), c.ForecastInput(c.start.Parsed, c.limits)
+}
+
 // refusal returns why the start would be refused now, or nil.
 func (c *policyCheck) refusal(supersede []string) error {
 	start := c.start
@@ -105,13 +112,48 @@ func (c *policyCheck) refusal(supersede []string) error {
 
 // forecast plays the policy ahead, with the remedies that were found.
 func (c *policyCheck) forecast(took []api.ActionDurations, from time.Time) (view.Plan, error) {
-	sel, err := fleet.ParseSelector(view.Concerned(c.start.Parsed, c.limits))
+	in, err := c.planInput(took, from)
 	if err != nil {
 		return view.Plan{}, err
+	}
+	return in.Plan(), nil
+}
+
+func (c *policyCheck) planInput(took []api.ActionDurations, from time.Time) (view.PlanInput, error) {
+	sel, err := fleet.ParseSelector(view.Concerned(c.start.Parsed, c.limits))
+	if err != nil {
+		return view.PlanInput{}, err
 	}
 	p, err := policy.Parse(policy.WithWaves([]byte(c.start.Policy), c.Inventory.Selecting))
 	if err != nil {
-		return view.Plan{}, err
+		return view.PlanInput{}, err
 	}
-	return view.PlanOf(p, c.Hosts(sel), c.out.Remedies, 0, took, from, c.limits...), nil
+	return view.PlanInput{Policy: p, Hosts: c.Hosts(sel), Check: *c.out, Took: took, From: from, Limits: c.limits}, nil
+}
+
+// maxForecastAtStart is the largest fleet in which a start waits for a forecast of more than its first host.
+const maxForecastAtStart = 10_000
+
+// standstill warns if hosts could never start. If startsNow is set, it also says if the first one has to wait.
+func (c *policyCheck) standstill(startsNow bool) ([]string, error) {
+	c.findWork()
+	wall := c.Inventory.Wall(c.Now)
+	in, err := c.planInput(view.ActionDurations(c.State.ActionDurations()), wall)
+	if err != nil {
+		return nil, err
+	}
+	if len(in.Hosts) > maxForecastAtStart {
+		first := in.Policy.Waves[0]
+		first.Size = policy.Amount{N: 1}
+		in.Policy.Waves = []policy.Wave{first}
+	}
+	switch f := in.Plan(); {
+	case f.StuckCode == reason.BudgetFull:
+		return []string{"warning: " + f.Standstill() + "; repair or revoke the hosts that are out of service, or raise the limit"}, nil
+	case f.Stuck != "":
+		return []string{"warning: " + f.Standstill()}, nil
+	case startsNow && f.Starts.Sub(wall) > time.Minute:
+		return []string{"warning: no host can start before " + humanize.Time(f.Starts) + ", because of a window, a freeze, a limit or another rollout"}, nil
+	}
+	return nil, nil
 }

@@ -26,13 +26,14 @@ const (
 )
 
 // StartWarnings returns the warnings to show when a rollout of a policy starts: those of CheckPolicy,
-// and the hosts that cannot take its target.
+// the hosts that cannot take its target, and what keeps it from moving.
 func (s *Server) StartWarnings(ctx context.Context, text string) ([]string, error) {
 	var unable []string
 	out, err := s.examine(ctx, forStart, text, func(c *policyCheck) error {
 		c.findLimits(false)
-		unable = explain.Unable(c.State, c.Inventory, c.start.Parsed, c.Now)
-		return nil
+		stuck, err := c.standstill(true)
+		unable = append(explain.Unable(c.State, c.Inventory, c.start.Parsed, c.Now), stuck...)
+		return err
 	})
 	return append(out.Hot, unable...), err
 }
@@ -43,7 +44,9 @@ func (s *Server) StoreWarnings(ctx context.Context, text string) ([]string, erro
 	out, err := s.examine(ctx, forStart, text, func(c *policyCheck) error {
 		c.findLimits(true)
 		more = append(explain.Unable(c.State, c.Inventory, c.start.Parsed, c.Now), command.StoredWarnings(c.State, c.Inventory, c.start.Parsed, c.Now)...)
-		return nil
+		stuck, err := c.standstill(c.start.Parsed.Schedule.Once())
+		more = append(more, stuck...)
+		return err
 	})
 	return append(out.Hot, more...), err
 }
@@ -66,15 +69,15 @@ func (s *Server) Forecast(ctx context.Context, text string, took []api.ActionDur
 	if err != nil {
 		return nil, err
 	}
-	plan.Hot, plan.Packages, plan.Refused, plan.ErrorBudget = out.Hot, out.Packages, out.Refused, out.ErrorBudget
-	plan.Reboots, plan.Restarts = out.Reboots, out.Restarts
+	plan.AddCheck(out)
 	return &plan, nil
 }
 
 // judge adds what a start would do to each host, and why it would be refused now.
 func (s *Server) judge(c *policyCheck, supersede []string) error {
 	c.findLimits(!c.start.Parsed.Schedule.Once()) // a policy with a schedule is meant to be stored
-	c.out.Remedies = c.remedies()
+	c.findWork()
+	c.out.Hot = append(c.out.Hot, command.ProofGaps(c.State, c.Inventory, c.start.Parsed, c.Now)...)
 	err := cmp.Or(s.refuseIfStopped(), asRefusal(c.refusal(supersede)))
 	if refused, ok := errors.AsType[*problem.RefusedError](err); ok {
 		c.out.Refused = &api.ErrorResponse{Code: string(refused.Code), Error: refused.Reason, Hint: refused.Hint}
@@ -84,7 +87,12 @@ func (s *Server) judge(c *policyCheck, supersede []string) error {
 }
 
 // examine checks a policy against a copy of the fleet, and calls more unless that fails.
-func (s *Server) examine(ctx context.Context, purpose, text string, more func(*policyCheck) error) (out api.PolicyCheck, err error) {
+func (s *Server) examine(ctx context.Context, purpose, text string, more func(*policyCheck) error) (api.PolicyCheck, error) {
+	return s.examineAfter(ctx, purpose, text, func(*policyCheck) error { return nil }, more)
+}
+
+// examineAfter is examine, on a copy that prepare has changed.
+func (s *Server) examineAfter(ctx context.Context, purpose, text string, prepare, more func(*policyCheck) error) (out api.PolicyCheck, err error) {
 	start := state.Command{Verb: state.Start, Policy: text}
 	if err := s.read(&start); err != nil {
 		return out, err
@@ -92,6 +100,9 @@ func (s *Server) examine(ctx context.Context, purpose, text string, more func(*p
 	loads := s.previewLoads(ctx, start.Parsed)
 	err = s.withCopy(ctx, purpose, func(f view.Fleet) error {
 		c := &policyCheck{Fleet: f, start: start, out: &out}
+		if err := prepare(c); err != nil {
+			return err
+		}
 		if err := c.examine(ctx, s.cfg.Shard); err != nil {
 			return err
 		}

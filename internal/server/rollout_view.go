@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/nearest"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -52,6 +53,11 @@ func (s *Server) Rollout(ctx context.Context, id string) (explain.Status, []api.
 
 // FindRollout takes the name of a rollout for its id. Whatever is no name stays as it is.
 func (s *Server) FindRollout(ctx context.Context, name string) (string, error) {
+	return s.FindRolloutFor(ctx, name, "")
+}
+
+// FindRolloutFor is FindRollout for a command.
+func (s *Server) FindRolloutFor(ctx context.Context, name string, verb state.Verb) (string, error) {
 	if state.IsID(name) {
 		return name, nil
 	}
@@ -62,11 +68,32 @@ func (s *Server) FindRollout(ctx context.Context, name string) (string, error) {
 				ids = append(ids, r.ID)
 			}
 		}
+		if len(ids) > 1 && o.state.Standing[name] != nil {
+			ids = meantRuns(o.state, ids, verb)
+		}
 		if len(ids) > 1 {
 			return "", refuse(reason.AmbiguousName, "use one of these IDs: "+strings.Join(ids, ", "), "rollout name %q is ambiguous: %d rollouts have it", name, len(ids))
 		}
 		return append(ids, name)[0], nil
 	})
+}
+
+// meantRuns narrows the runs of a stored policy to those that are under way, or else to the latest.
+// A revert must name its run, because the culprit is often an earlier one.
+func meantRuns(s *state.State, ids []string, verb state.Verb) []string {
+	meant := slices.DeleteFunc(slices.Clone(ids), func(id string) bool {
+		if verb == state.Resume {
+			return !s.Rollout(id).Stopped()
+		}
+		return !command.Active(s.Rollout(id))
+	})
+	switch {
+	case verb == state.Revert:
+		return ids
+	case len(meant) == 0:
+		return ids[len(ids)-1:]
+	}
+	return meant
 }
 
 // Nobody is a cursor for who does not want to know of the hosts: in a large fleet they take long.
@@ -180,6 +207,8 @@ type ExplainView struct {
 	Why     explain.Explanation
 	Reasons []string      // beside Why
 	Codes   []reason.Code // one for each of Reasons
+	// AboutLivePatch is set if the host runs a live patch, or the rollout in Why is one of live patches.
+	AboutLivePatch bool
 	// DebtSince, DebtDue and DebtEnds are the times that Reasons mention for a reboot debt.
 	DebtSince, DebtDue, DebtEnds time.Time
 }
@@ -252,6 +281,8 @@ func (o *owner) explain(h *host, now time.Time) ExplainView {
 		Host:    o.show(h, o.server.clock.Read()),
 		Desired: o.desired(h), Why: explain.Explain(o.state, o.view, id, now),
 	}
+	r := o.state.Rollout(v.Why.Rollout)
+	v.AboutLivePatch = len(h.status.Report.Live) > 0 || r != nil && r.Policy.Target.LivePatches()
 	if v.Host.Report != nil {
 		v.Host.Report.Services = view.HostServices(h.status.Report.Services)
 	}

@@ -167,8 +167,7 @@ func TestForecastMatchesPlan(t *testing.T) {
 	countSteps(t, s, func(ctx context.Context) (err error) {
 		checked, checkErr := s.CheckPolicy(ctx, text, nil)
 		hosts, hostsErr := s.Hosts(ctx, fleet.Selector{})
-		want = view.PlanOf(p, hosts, checked.Remedies, 0, nil, from)
-		want.Hot, want.Refused = checked.Hot, checked.Refused
+		want = view.PlanInput{Policy: p, Hosts: hosts, Check: checked, From: from}.Plan()
 		got, err = s.Forecast(ctx, text, nil, from)
 		return errors.Join(checkErr, hostsErr, err)
 	})

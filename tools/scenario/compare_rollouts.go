@@ -48,6 +48,14 @@ func expectedAfter(first, now api.Rollout) api.Rollout {
 	return first
 }
 
+// progressOf returns the figure that people see: that of a whole or an unfinished revert, or else that of the change.
+func progressOf(r api.Rollout) value {
+	if u := r.Undo; u != nil && u.Total > 0 && (u.Active || undone(r)) {
+		return text(fmt.Sprint(u.Done, " of ", u.Total))
+	}
+	return text(fmt.Sprint(r.Change.Done, " of ", r.Change.Total))
+}
+
 func undone(r api.Rollout) bool {
 	return r.State == api.RolloutReverting || r.State == api.RolloutReverted
 }
@@ -72,9 +80,10 @@ func (c *comparison) compareResults(results map[string]api.Rollout) {
 			continue
 		}
 		c.noteResult(fromAPI, r)
+		c.note(factResult, "progress of "+r.ID, fromAPI, progressOf(r))
 		if row := element(list, "tr", "rollout-"+r.ID); row != "" {
 			c.note(factResult, "state of "+r.ID, fromPage, text(stateIn(row)))
-			c.note(factResult, "counts of "+r.ID, fromPage, text(find(row, `(\d+ of \d+)`)))
+			c.note(factResult, "progress of "+r.ID, fromPage, text(find(row, `(\d+ of \d+)`)))
 		}
 		if name := fmt.Sprintf("{name=%q,rollout=%q}", r.Name, r.ID); c.scrape.get("afloat_rollout_hosts%s", name) != absent {
 			c.note(factResult, "counts of "+r.ID, fromMetrics, text(fmt.Sprint(c.scrape["afloat_rollout_hosts_done"+name], " of ", c.scrape["afloat_rollout_hosts"+name])))
@@ -100,9 +109,9 @@ func stateIn(text string) string {
 func (c *comparison) compareDetails(r api.Rollout) {
 	status, page := c.cli("rollout", "status", r.ID), c.page("/rollouts/"+r.ID)
 	c.note(factResult, "state of "+r.ID, fromCLI, text(stateIn(find(status, `State:? +(.*)`))))
-	c.note(factResult, "counts of "+r.ID, fromCLI, text(find(status, `Progress:? +[^\n]*?(\d+ of \d+)`)))
+	c.note(factResult, "progress of "+r.ID, fromCLI, text(find(status, `Progress:? +[^\n]*?(\d+ of \d+)`)))
 	c.note(factResult, "state of "+r.ID, fromPage, text(stateIn(visible(find(page, `<h1>(.*?)</h1>`)))))
-	c.note(factResult, "counts of "+r.ID, fromPage, text(find(visible(find(page, `id="figures"(.*)`)), `(\d+ of \d+)`)))
+	c.note(factResult, "progress of "+r.ID, fromPage, text(find(visible(find(page, `id="figures"(.*)`)), `(\d+ of \d+)`)))
 	end := absent
 	if t, err := time.Parse("2006-01-02 15:04", find(visible(page), `ended (\S+ \S+) UTC`)); err == nil {
 		end = moment(t, 0, time.Minute-time.Second)

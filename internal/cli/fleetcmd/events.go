@@ -12,6 +12,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // eventLog prints a line for each event, for pipes and logs.
@@ -35,7 +36,7 @@ func (l *eventLog) show(d api.RolloutDetail) {
 	l.noted = ""
 	r := d.Rollout
 	if l.last.ID == "" {
-		l.say("rollout %s: target %q on %s in %s", r.ID, humanize.Target(r.Target), humanize.Count(r.Hosts, "host"), humanize.Count(len(r.Waves), "wave"))
+		l.say("rollout %s: target %q on %s in %s", r.ID, humanize.Target(r.Target), hostsToChange(r), humanize.Count(len(r.Waves), "wave"))
 	} else if r.State == api.RolloutRunning {
 		l.state(r)
 	}
@@ -149,7 +150,7 @@ func (l *eventLog) showHosts(r api.Rollout, hosts []api.RolloutHost) {
 		case api.HostAdmitted:
 			event = "starting"
 		case api.HostSoaking, api.HostDone:
-			event = changed(r)
+			event = view.ChangedVerb(r)
 			key = event + ": " + why
 		case api.HostReverted:
 			why, key = "", event // the reason is that of the phase before

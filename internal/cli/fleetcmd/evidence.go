@@ -14,6 +14,7 @@ import (
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 func newRolloutEvidence(socket *string) *cobra.Command {
@@ -70,6 +71,10 @@ func headline(e api.Evidence) string {
 		return string(e.Gate.Level)
 	case e.Hold != "":
 		return gate.LevelHold.With(e.Hold)
+	case e.Undo != nil && len(e.Undo.Packages) > 0:
+		return "an operator has reverted updates; no stop rule holds the others"
+	case e.Undo != nil && len(e.Updates) == 0:
+		return "the rollout was reverted; no stop rule applies now"
 	case len(e.Updates) > 0:
 		return "updates failed on some hosts; no stop rule holds the others"
 	}
@@ -79,6 +84,7 @@ func headline(e api.Evidence) string {
 func findings(e api.Evidence) (f fields) {
 	crashStatistics := !e.Userspace || len(e.Events) > 0
 	f.add("Verdict", headline(e))
+	f.add("Revert", view.UndoText(api.Rollout{Undo: e.Undo}))
 	for _, x := range e.Gate.Findings {
 		switch {
 		case stops(x.Level):

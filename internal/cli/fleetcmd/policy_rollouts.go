@@ -54,13 +54,20 @@ func rolloutLines(all []api.PolicyRollout) (lines []string) {
 		if r.Phase == "complete" {
 			complete = append(complete, r)
 		} else {
-			lines = append(lines, fmt.Sprintf("rollout %s is %s, with the settings that it started with and the limits of all stored policies", r.ID, r.Phase))
+			lines = append(lines, fmt.Sprintf("rollout %s is %s, with the settings that it started with and the limits of all stored policies", r.ID, unfinishedState(r)))
 		}
 	}
 	if n := len(complete); n > 0 {
 		lines = append(lines, fmt.Sprintf("%s %s finished, but still %s hosts that join or return", rolloutIDs(complete), humanize.Plural(n, "has", "have"), humanize.Plural(n, "changes", "change")))
 	}
 	return lines
+}
+
+func unfinishedState(r api.PolicyRollout) string {
+	if r.State == api.RolloutHeld {
+		return string(r.State)
+	}
+	return r.Phase
 }
 
 // unaffectedText follows a change of a policy that leaves its rollouts as they are.

@@ -27,7 +27,8 @@ func NewRollout() *cobra.Command {
 
 A rollout applies one change, its target, to the selected hosts in waves. The
 gate watches each wave, and holds or reverts the rollout if hosts are harmed.
-Name a rollout by its ID, such as r1, or by the name in its policy.`,
+Name a rollout by its ID, such as r1, or by the name in its policy. The name of a
+stored policy means its current or latest run, except for a revert.`,
 		Example: `  afloat rollout plan ext4.yaml
   afloat rollout start ext4.yaml
   afloat rollout status r1`,
@@ -96,9 +97,12 @@ that failed and leaves the others unchanged.`,
 		return cmdutil.Offers()["ROLLOUT"](cmd), cobra.ShellCompDirectiveNoFileComp
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		text, err := cmdutil.ReadPolicy(args[0])
+		text, stored, err := cmdutil.ReadPolicyOrStored(cmd.Context(), *socket, args[0])
 		if err != nil {
 			return err
+		}
+		if stored {
+			return cmdutil.WithHint(fmt.Errorf("%s is a stored policy, not a file", args[0]), `to run it now, run "afloat policy run %s"`, args[0])
 		}
 		req := api.StartRolloutRequest{Policy: string(text), File: filepath.Base(args[0]), Supersede: *supersede}
 		r, err := cmdutil.Dial(*socket).StartRollout(cmd.Context(), req)
@@ -125,16 +129,24 @@ func TellStarted(w io.Writer, r api.Rollout) error {
 		}
 	}
 	_, err := fmt.Fprintf(w, "rollout %s started: target %q on %s in %s\n%sto follow it, run \"afloat rollout watch %s\"\n",
-		r.ID, r.Target, humanize.Count(r.Hosts, "host"), humanize.Count(len(r.Waves), "wave"), notes, r.ID)
+		r.ID, r.Target, hostsToChange(r), humanize.Count(len(r.Waves), "wave"), notes, r.ID)
 	return err
+}
+
+// hostsToChange counts the hosts that need a rollout's change, and the others if there are any.
+func hostsToChange(r api.Rollout) string {
+	if r.Change == nil || r.Change.Total == r.Hosts {
+		return humanize.Count(r.Hosts, "host")
+	}
+	return fmt.Sprintf("%d of %s", r.Change.Total, humanize.Count(r.Hosts, "host"))
 }
 
 func newRolloutList(socket *string) *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List rollouts",
 		Long: `List active rollouts, then ended ones, newest first.
 
-PROGRESS counts the hosts that have the change, or had it when the rollout
-finished. COVERAGE counts those that have it now, or a newer one that includes it.
+PROGRESS counts the changed hosts among those that needed the change, or its revert.
+COVERAGE counts all hosts that have the change now, or a newer one that includes it.
 
 Archived rollouts are omitted; --retired lists them. A rollout is archived once it
 can no longer affect any host, for example when newer ones have replaced it.`,
@@ -171,6 +183,9 @@ func rolloutTable(all []api.Rollout) cmdutil.Table {
 	t := cmdutil.Table{Head: []string{"ID", "NAME", "TARGET", "STATE", "PROGRESS", "HOSTS", "COVERAGE", "STARTED", "REASON"}}
 	for _, r := range all {
 		progress, coverage := view.ChangedBy(r), "-"
+		if progress.Undo {
+			progress.Figure += " " + progress.Verb
+		}
 		if c := r.Coverage; c != nil {
 			coverage = view.Figure(c.Covered, c.Hosts)
 		}

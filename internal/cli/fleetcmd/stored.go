@@ -12,6 +12,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // storedPolicyCommands returns the subcommands of "afloat policy" that manage stored policies.
@@ -39,7 +40,7 @@ func newPolicyList() *cobra.Command {
 			if !p.Next.IsZero() {
 				next = cmdutil.When(p.Next)
 			}
-			t.Add(p.Name, p.Target, scheduleOf(p), policyState(p), p.Rollout, next, strings.Join(reasonsOf(p), "; "))
+			t.Add(p.Name, p.Target, scheduleOf(p), view.PolicyState(p), p.Rollout, next, strings.Join(reasonsOf(p), "; "))
 		}
 		return cmdutil.Write(cmd, all, t)
 	}
@@ -56,7 +57,7 @@ func newPolicyShow() *cobra.Command {
 		}
 		var f fields
 		f.add("Policy", p.Name+", target: "+p.Target)
-		f.add("State", policyState(p))
+		f.add("State", view.PolicyState(p))
 		f.add("Reason", reasonsOf(p)...)
 		f.add("Schedule", scheduleOf(p)+"; "+nextRun(p))
 		f.add("Next runs", runTimes(p.NextRuns)...)
@@ -117,16 +118,12 @@ func newPolicyDo(verb, short, more string) *cobra.Command {
 	return output.AddFlags(cmd)
 }
 
-func policyState(p api.StoredPolicy) string {
-	if p.Queued {
-		return "queued"
-	}
-	return p.State
-}
-
 func reasonsOf(p api.StoredPolicy) (reasons []string) {
 	if p.NeedsApproval {
 		reasons = append(reasons, "its runs wait for a second operator")
+	}
+	if p.RunState == api.RolloutHeld || p.RunState == api.RolloutPaused {
+		reasons = append(reasons, `see "afloat rollout status `+p.Rollout+`"`)
 	}
 	if n := p.WaitingHosts; n > 0 {
 		reasons = append(reasons, humanize.Count(n, "host")+humanize.Plural(n, " needs", " need")+" the change")

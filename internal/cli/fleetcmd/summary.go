@@ -47,6 +47,7 @@ func summary(d api.RolloutDetail, now time.Time, verbose bool) []string {
 	f.add("Added", addedCVEs(r, verbose))
 	f.add("Stopped", r.Stopped)
 	f.add("Progress", progressOf(r))
+	f.add("Revert", view.UndoText(r))
 	f.add("Verdict", verdictOf(r))
 	f.add("Finished", finishedAt(r))
 	f.add("Result", view.EarlierResult(r))
@@ -159,9 +160,10 @@ func progressOf(r api.Rollout) string {
 	if wavesOver(r) && (r.Result == nil || r.Hosts == 0) { // older servers have no result
 		return cmp.Or(r.Progress, r.Reason)
 	}
-	text := fmt.Sprintf("%d of %d %s", r.Have, r.Hosts, changed(r))
-	if note := view.ChangedBy(r).Note; note != "" {
-		text += " (" + note + ")"
+	c := view.ChangedBy(r)
+	text := fmt.Sprintf("%d of %d %s", c.Done, c.Total, c.Verb)
+	if c.Note != "" {
+		text += " (" + c.Note + ")"
 	}
 	return text
 }
@@ -209,16 +211,8 @@ func coverageLines(d api.RolloutDetail) []string {
 	return lines
 }
 
-// changed is the word for a host that has the rollout's target.
-func changed(r api.Rollout) string {
-	switch kind, _, _ := strings.Cut(r.Target, " "); kind {
-	case "live":
-		return "patched"
-	case "cve":
-		return "covered"
-	}
-	return "done"
-}
+// undoing reports whether hosts are reverting the rollout, or some of its updates.
+func undoing(r api.Rollout) bool { return r.Undo != nil && r.Undo.Active }
 
 // currentWave returns the index of the first wave that is not over, or of the last one.
 func currentWave(r api.Rollout) int {
@@ -355,7 +349,7 @@ func manyOffline(l api.MissingHosts) bool {
 // waitOf says what must happen for the rollout to continue, or returns "" if it has ended.
 func waitOf(d api.RolloutDetail) string {
 	switch {
-	case d.Ended:
+	case d.Ended && !undoing(d.Rollout):
 		return ""
 	case d.Stopped != "":
 		return "for the emergency stop to be lifted"
@@ -372,7 +366,7 @@ func waitOf(d api.RolloutDetail) string {
 		return text
 	}
 	switch w := d.Waves[currentWave(d.Rollout)]; {
-	case d.State == api.RolloutReverting:
+	case d.State == api.RolloutReverting || undoing(d.Rollout):
 		return "for the remaining hosts to revert"
 	case w.State == api.WaveSoaking && w.SoakLeftS > 0:
 		return fmt.Sprintf("for wave %s to finish its soak, in which it is watched for problems (%s left)", w.Name, soakLeft(w))
@@ -517,6 +511,12 @@ func nextSteps(d api.RolloutDetail) []step {
 		return []step{serverLog}
 	case stalledByHosts(d.Rollout):
 		return []step{{"afloat host explain HOST", "see why a host is out"}, {"afloat host revoke HOST", "if it is gone for good"}}
+	case reason.Code(d.StalledCode) == reason.RuleHostDown:
+		return []step{{"afloat host explain HOST", "see what the revert broke, and repair it"}, {"afloat host release HOST --reason ...", "or let the revert continue anyway"}}
+	case d.Stalled != "" && !stalledByLoad(d.Rollout):
+		return []step{{"afloat host explain HOST", "see what a host waits for"}}
+	case d.Ended && undoing(d.Rollout):
+		return []step{do("status", "check the revert again")}
 	case !d.Ended:
 		return []step{do("watch", "follow the progress")}
 	case len(d.Obstacles) > 0 && len(d.Acts) > 0 && wavesOver(d.Rollout):

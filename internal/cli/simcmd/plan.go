@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -24,6 +25,7 @@ func NewPlan() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "plan POLICY.yaml", Short: "Preview a rollout on your fleet without changing anything", GroupID: "fleet", Args: cobra.ExactArgs(1),
 		Long: `Forecast the rollout of a policy on your hosts: its waves, its duration, and the hosts it would skip.
+A file is planned as if it started now. The name of a stored policy plans its next run.
 Nothing is changed. The forecast assumes that no host fails. Offline hosts count as out of service.
 For package updates, it lists the versions that would be frozen, the services that would restart
 or keep old code, and the hosts that could not revert.
@@ -33,6 +35,7 @@ Exit codes:
   2  the policy's deadline would be missed
   3  a selected host cannot get the target`,
 		Example: `  afloat rollout plan ext4.yaml
+  afloat rollout plan weekly-security
   afloat rollout plan reboot.yaml --takes 15m -o json`,
 	}
 	socket := cmdutil.ServerFlag(cmd)
@@ -41,7 +44,7 @@ Exit codes:
 	supersede := cmd.Flags().StringSlice("supersede", nil, "plan as if the new rollout replaced this one; can be repeated")
 	assumeReady := cmd.Flags().Bool("assume-ready", false, "also forecast for hosts that are offline, lack a bundle, do not support the action, or already have the target")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		source, err := cmdutil.ReadPolicy(args[0])
+		source, isStored, err := cmdutil.ReadPolicyOrStored(cmd.Context(), *socket, args[0])
 		if err != nil {
 			return err
 		}
@@ -49,7 +52,15 @@ Exit codes:
 		if err != nil {
 			return fmt.Errorf("%s: %w", args[0], err)
 		}
-		checked, err := cmdutil.Dial(*socket).CheckPolicy(cmd.Context(), api.StartRolloutRequest{Policy: string(source), Supersede: *supersede})
+		var checked api.PolicyCheck
+		switch {
+		case !isStored:
+			checked, err = cmdutil.Dial(*socket).CheckPolicy(cmd.Context(), api.StartRolloutRequest{Policy: string(source), Supersede: *supersede})
+		case len(*supersede) > 0:
+			err = errors.New("--supersede applies to a policy file, not to a stored policy")
+		default:
+			checked, err = cmdutil.Dial(*socket).CheckNextRun(cmd.Context(), args[0])
+		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", args[0], err)
 		}
@@ -74,9 +85,7 @@ Exit codes:
 		if *assumeReady && !p.Target.CVE {
 			checked.Remedies = nil
 		}
-		f := view.PlanOf(p, hosts, checked.Remedies, *takes, took, cmdutil.Now(), stored...)
-		f.Hot, f.Refused, f.Packages, f.ErrorBudget = checked.Hot, checked.Refused, checked.Packages, checked.ErrorBudget
-		f.Reboots, f.Restarts = checked.Reboots, checked.Restarts
+		f := view.PlanInput{Policy: p, Hosts: hosts, Check: checked, Takes: *takes, Took: took, From: cmdutil.Now(), Limits: stored}.Plan()
 		if view.UsesBundles(p) {
 			catalog, err := cmdutil.Dial(*socket).Bundles(cmd.Context())
 			if err != nil {
@@ -90,6 +99,7 @@ Exit codes:
 }
 
 func printPlan(w io.Writer, p *policy.Policy, f view.Plan) error {
+	printRun(w, p, f)
 	waits := f.ErrorBudget != nil && f.ErrorBudget.Waiting
 	if waits {
 		fmt.Fprintf(w, "warning: %s\nThey start by themselves when the budget allows it; the times below count from then.\n", f.ErrorBudget.Reason)
@@ -100,9 +110,13 @@ func printPlan(w io.Writer, p *policy.Policy, f view.Plan) error {
 	} else if err := printForecast(w, p, f.Foreseen); err != nil {
 		return err
 	}
+	if f.Assumed > 0 {
+		fmt.Fprintf(w, "the times assume %s per host, because none has been measured yet (--takes)\n", humanize.Duration(f.Assumed))
+	}
 	for _, line := range f.PackageLines() {
 		fmt.Fprintln(w, line)
 	}
+	printChanges(w, f)
 	for _, row := range f.ServiceRows() {
 		fmt.Fprintln(w, row)
 	}
@@ -140,6 +154,44 @@ func printPlan(w io.Writer, p *policy.Policy, f view.Plan) error {
 	printGroups(w, "skipped", f.Rest)
 	printAgainst(w, f.Against)
 	return nil
+}
+
+// printRun says when a stored policy runs next, and what the forecast assumes.
+func printRun(w io.Writer, p *policy.Policy, f view.Plan) {
+	if f.Run == nil {
+		if !p.Schedule.Once() {
+			fmt.Fprintf(w, "planned as if it started now; once the policy is applied, \"afloat rollout plan %s\" shows its next run\n", p.Name)
+		}
+		return
+	}
+	when := func(t time.Time) string { return t.Local().Format("Mon ") + humanize.Time(t.Local()) }
+	line := "next run of " + p.Name + ": " + when(f.Run.At)
+	if f.Starts.After(f.Run.At) {
+		line += ", first host " + when(f.Starts)
+	}
+	if !f.Ends.IsZero() {
+		line += ", ends " + when(f.Ends)
+	}
+	fmt.Fprintln(w, line)
+	for _, note := range f.Run.Notes {
+		fmt.Fprintln(w, "note:", note)
+	}
+}
+
+// printChanges says which hosts get what.
+func printChanges(w io.Writer, f view.Plan) {
+	const maxGroups = 10
+	if f.Packages == nil && f.Run == nil {
+		return
+	}
+	for i, g := range f.Changes {
+		if i == maxGroups {
+			fmt.Fprintf(w, "changes: %s of hosts; -o json lists all\n", humanize.Count(len(f.Changes)-i, "more group"))
+			break
+		}
+		updates := strings.Split(g.Why, ", ")
+		fmt.Fprintf(w, "changes: %s: %s\n", humanize.List(g.Hosts, 3, len(g.Hosts)), humanize.List(updates, 5, len(updates)))
+	}
 }
 
 // printStandstill explains a forecast in which no host starts.
@@ -203,7 +255,9 @@ func planVerdict(f view.Plan) error {
 		return errors.New(f.Refused.Error)
 	case f.Stuck != "" && len(f.Times) == 0:
 		hint := "change that limit in the policy"
-		if offlineInTheWay(f) > 0 {
+		if f.StuckCode == reason.RolloutStalled {
+			hint = "repair the hosts of that wave, or change its selector"
+		} else if offlineInTheWay(f) > 0 {
 			hint = `raise that limit in the policy, bring the offline hosts back, or remove them with "afloat host revoke"`
 		}
 		return cmdutil.WithExitCode(cmdutil.ExitShort, cmdutil.WithHint(errors.New("the rollout would wait, because no host can start"), "%s", hint))

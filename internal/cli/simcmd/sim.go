@@ -256,9 +256,10 @@ func printRuns(w io.Writer, runs []sim.ScheduledRun) {
 func printForecast(w io.Writer, p *policy.Policy, f view.Foreseen) error {
 	fmt.Fprintf(w, "target %q on %s\n", p.Target, humanize.Count(f.Hosts, "host"))
 	care := gate.Care(p, f.Hosts)
+	statistics := care == "" && (!p.Target.Userspace() || p.Gate.OnInconclusive == policy.InconclusiveHold)
 	for _, wave := range f.Waves {
 		fmt.Fprintf(w, "  wave %-12s %7d %-5s  starts %7s  ends %7s", wave.Name, wave.Hosts, humanize.Plural(wave.Hosts, "host", "hosts"), span(wave.Opens), span(wave.Ends))
-		if care == "" {
+		if statistics {
 			fmt.Fprintf(w, "  gate: %s", said(wave))
 		}
 		fmt.Fprintln(w)
@@ -266,8 +267,11 @@ func printForecast(w io.Writer, p *policy.Policy, f view.Foreseen) error {
 	switch {
 	case care != "":
 		fmt.Fprintln(w, care)
-	case slices.ContainsFunc(f.Waves, func(w explain.WavePlan) bool { return w.Lacks != "" }):
+	case statistics && slices.ContainsFunc(f.Waves, func(w explain.WavePlan) bool { return w.Lacks != "" }):
 		fmt.Fprintln(w, unsure(p.Gate))
+	}
+	if f.Canaries > 0 && len(f.Times) > f.Canaries {
+		fmt.Fprintf(w, "canaries: each update runs on one host first, and the others wait for its soak (%s in all)\n", humanize.Count(f.Canaries, "host"))
 	}
 	capacity(w, f.Budgets, f.Services)
 	return forecastLines(w, f.Forecast)
@@ -295,7 +299,7 @@ func forecastLines(w io.Writer, f explain.Forecast) error {
 	}
 	fmt.Fprintf(w, "forecast: last host starts after %s and is done after %s, last soak ends after %s; up to %s in progress at once\n",
 		span(f.Started), span(f.Done), span(f.Over), humanize.Count(f.Peak, "host"))
-	if len(f.Bounds) > 0 {
+	if len(f.Bounds) > 0 && f.Canaries == 0 { // the bounds leave the canaries out
 		b := f.Bounds[0]
 		_, err := fmt.Fprintf(w, "fastest possible: last host done after %s (%s)\n", span(b.Least), b.Why)
 		return err

@@ -97,6 +97,8 @@ func check(s *state.State, v *inventory.Inventory, c *state.Command) error {
 		return cmp.Or(checkRevert(s, v, r), checkUndo(s, v, r, nil))
 	case Possible(c.Verb, r.Phase, r.Hold.Rule != ""):
 		return nil
+	case r.Phase == rollout.PhaseComplete: // its state may be incomplete
+		return refuse(reason.InvalidState, c.Verb, AboutPhase, "rollout %s has finished, and is not paused or held", r.ID)
 	case r.Phase == to:
 		return refuse(reason.InvalidState, c.Verb, AboutPhase, "rollout %s is already %s", r.ID, r.Phase)
 	case c.Verb == state.Resume:

@@ -49,7 +49,7 @@ func Freeze(s *state.State, v *inventory.Inventory, c *state.Command, now time.T
 	case p.Packages.From != "" && !s.KnowsSource(p.Packages.From):
 		return refused(reason.NotFound, `run "afloat policy list" and "afloat rollout list"`, fmt.Sprintf("packages.from names %s, which is neither a stored policy nor a rollout that has proven anything", p.Packages.From))
 	case frozen.Listed == 0:
-		return refused(reason.TargetUnavailable, `run "afloat rollout plan" to see the reason for each host`, "no selected host is online with a known list of updates")
+		return refused(reason.TargetUnavailable, `run "afloat host list", and "afloat host explain HOST" for the reason`, "no selected host is online with a known list of updates")
 	case !needed(v, p, frozen.Sets):
 		if why := unknownAdvisory(v, p, now); why != "" {
 			return refused(reason.UnknownAdvisory, "", why)

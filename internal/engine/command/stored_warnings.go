@@ -21,6 +21,7 @@ func StoredWarnings(s *state.State, v *inventory.Inventory, p *policy.Policy, no
 	if outrunsProof(s, p, now.Add(v.Basis(now).Calendar.Ahead)) {
 		warnings = append(warnings, fmt.Sprintf(`warning: versions that %s proves after the schedule's range of hours wait for the next scheduled run; to get them sooner, give the schedule one time and move the hours to "windows"`, p.Packages.From))
 	}
+	warnings = append(warnings, proofWarnings(s, v, p, now)...)
 	ripe := firstRipe(s, v, p, now)
 	if ripe.IsZero() {
 		return warnings
@@ -89,12 +90,5 @@ func firstRun(p *policy.Policy, from time.Time) time.Time {
 	if next := p.Schedule.Next(from.Add(-time.Nanosecond)); !next.IsZero() {
 		from = next
 	}
-	for range 2*len(p.Freezes) + 1 { // a window may open inside a freeze
-		open, _, until := p.OpenIn(0, from)
-		if open {
-			break
-		}
-		from = until
-	}
-	return from
+	return OpenFrom(p.WindowsIn(0), p.Freezes, from)
 }

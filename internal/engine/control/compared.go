@@ -1,6 +1,8 @@
 package control
 
 import (
+	"cmp"
+
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -13,7 +15,11 @@ func (t *turn) closing(r *rollout.Rollout, wave int) rollout.WaveEvent {
 	verdict := gate.Decide(r.Policy.Gate, facts)
 	e := rollout.WaveEvent{Wave: wave, What: rollout.WaveCloses, Verdict: verdict.Level, Why: verdict.Why(), Compared: t.compared(r, wave, facts)}
 	passed := verdict.Level == gate.LevelGo || verdict.Level == gate.LevelInconclusive
-	if passed && !r.Troubled() && e.Compared.Hosts > 0 {
+	switch {
+	case !passed:
+	case r.Policy.Target.Userspace() && len(r.Crashed) == 0: // crash statistics say nothing about it
+		e.Why = cmp.Or(e.Compared.Summary(r.Troubled()), "no host was changed")
+	case !r.Troubled() && e.Compared.Hosts > 0:
 		e.Why = e.Compared.Summary(false)
 	}
 	return e

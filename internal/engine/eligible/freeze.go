@@ -77,18 +77,18 @@ func Of(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time)
 			out.Listed++
 		}
 	}
-	ballots, proofs := map[packages.Platform]*ballot{}, proofsFor(s, p, now)
+	ballots, proofs := map[packages.Platform]*ballot{}, proofsFor(s, p, now.Add(v.Lead))
 	for l, n := range hosts {
 		if ballots[l.Platform] == nil {
 			ballots[l.Platform] = &ballot{platform: l.Platform, filter: FilterOf(v, p), sources: map[string]source{}, fleet: fleetVersionsOf(s, v, p, l, now)}
 			if proofs != nil {
-				ballots[l.Platform].promotion = newPromotion(proofs, l.Platform, p.Packages, now)
+				ballots[l.Platform].promotion = newPromotion(proofs, l.Platform, p.Packages, now.Add(v.Lead))
 			}
 		}
 		ballots[l.Platform].add(&v.Updates, l, n)
 	}
 	for _, on := range slices.SortedFunc(maps.Keys(ballots), func(a, b packages.Platform) int { return cmp.Compare(a.String(), b.String()) }) {
-		r := resolver{ballot: ballots[on], policy: p, blocks: s.Blocks(), now: now}
+		r := resolver{ballot: ballots[on], policy: p, blocks: s.Blocks(), now: now.Add(v.Lead)}
 		set := r.resolve()
 		out.Substituted = out.Substituted || len(r.fleet.replaced) > 0
 		out.Ripening = append(out.Ripening, r.promotion.ripening(r.awaited)...)
@@ -103,7 +103,7 @@ func Of(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time)
 // Draft returns the rollout that would start now, for questions about hosts. It is not part of the state.
 func Draft(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time) *rollout.Rollout {
 	frozen := Of(s, v, p, now)
-	r := rollout.New(s.NextID(), "", "", p.ForRun(frozen.Feed), now)
+	r := rollout.New(s.NextID(), "", "", p.ForRun(frozen.Feed), now.Add(v.Lead))
 	r.Sets, r.Kernels = frozen.Sets, frozen.Kernels
 	if frozen.Sample != nil {
 		r.Sample = frozen.Sample

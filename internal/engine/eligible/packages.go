@@ -170,7 +170,7 @@ func (e *Terms) obstacle(on packages.Platform, x packages.Entry, h *state.Host) 
 	if slices.Contains(e.Rollout.Withdrawn, x.Release) {
 		return Blocked(KindBad, "you start a new rollout", "%s was reverted", x.Release).WithCode(reason.PackageBlocked)
 	}
-	if p := e.Rollout.Policy.Packages; p.From != "" && !e.updateTerms().proofs.Allows(on, x.Release, x.Dependency, e.made.Add(-p.ProvenFor)) {
+	if p := e.Rollout.Policy.Packages; p.From != "" && !e.updateTerms().proofs.Allows(on, x.Release, x.Dependency, e.made.Add(e.v.Lead-p.ProvenFor)) {
 		return Blocked(KindBad, p.From+" proves a version", "%s is not proven by %s", x.Release, p.From).WithCode(reason.PackageUnproven)
 	}
 	if no := h.DroppedVersion(x.Release); no != nil && no.Rollout == e.Rollout.ID {

@@ -40,7 +40,7 @@ func OutsideSample(r *rollout.Rollout, id fleet.HostID) bool {
 func drawSample(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time) []fleet.HostID {
 	all, next := *p, s.NextID()
 	all.Target.Sample = policy.Amount{}
-	terms := NewTerms(s, v, rollout.New(next, "", "", &all, now), now)
+	terms := NewTerms(s, v, rollout.New(next, "", "", &all, now.Add(v.Lead)), now)
 	var able, unable []fleet.HostID
 	for _, id := range v.Hosts() {
 		h := v.Host(id)

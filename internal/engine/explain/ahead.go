@@ -1,7 +1,6 @@
 package explain
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/heap"
@@ -21,6 +20,8 @@ type Forecast struct {
 	// Over is when the last wave has soaked.
 	Over time.Duration `json:"over_ns"`
 	Peak int           `json:"peak"` // most hosts out at once
+	// Canaries is how many hosts test package updates while the others that need them wait.
+	Canaries int `json:"canaries,omitempty"`
 	// Bounds are what no schedule can beat, the greatest first. Above is how
 	// far Done lies above it, as a share.
 	Bounds []Bound `json:"bounds"`
@@ -73,26 +74,18 @@ func (a Start) Before(b Start) bool { return a.Back < b.Back }
 // Ahead plays a policy on hosts from a time on. Its cost is that of the
 // planner: a turn per moment at which something changes.
 func Ahead(pol *policy.Policy, hosts []plan.Work, from time.Time) Forecast {
-	return aheadBeside(pol, hosts, plan.Others{}, from)
+	return aheadBeside(pol, hosts, plan.Others{}, 0, from)
 }
 
-// aheadBeside is Ahead for one shard of a fleet.
-func aheadBeside(pol *policy.Policy, hosts []plan.Work, others plan.Others, from time.Time) Forecast {
+// aheadBeside is Ahead for one shard of a fleet. soaked is the longest soak of the waves that are over.
+func aheadBeside(pol *policy.Policy, hosts []plan.Work, others plan.Others, soaked time.Duration, from time.Time) Forecast {
 	run := &ahead{p: plan.New(pol), pol: pol, hosts: hosts, from: from}
 	run.p.Beside(others)
 	run.need = gate.Needed(pol.Gate)
 	run.p.Grow(len(hosts))
-	for i, h := range hosts {
-		state := plan.Fit
-		switch {
-		case !pol.Select.Matches(h.Labels):
-			state = plan.Other
-		case h.Unfit:
-			state = plan.Unfit
-		case h.Done:
-			state = plan.AlreadyDone
-		}
-		run.p.Set(int32(i), plan.Host{Labels: h.Labels, Order: cmp.Or(h.Order, draw(i)), Takes: h.Takes, State: state, Out: h.Out, Observer: h.Observer, Condition: h.Condition})
+	run.waits = waits{groups: map[*plan.Untested]*canaryGroup{}, untested: map[platformUpdate][]*canaryGroup{}, soak: soaked}
+	for i := range hosts {
+		run.add(int32(i))
 	}
 	run.f.Hosts = run.p.Selected()
 	run.play()
@@ -112,6 +105,7 @@ type ahead struct {
 	need  gate.Need
 	batch batch
 	f     Forecast
+	waits
 }
 
 func (a *ahead) at(d time.Duration) time.Time { return a.from.Add(d) }
@@ -123,7 +117,12 @@ func (a *ahead) play() {
 			a.await(w)
 		}
 		plan := WavePlan{Name: spec.Name, Opens: a.now}
+		a.soak = max(a.soak, spec.Soak)
 		n, ok := a.wave(w)
+		if ok && n == 0 && a.lacksTesters(w) {
+			ok, a.f.Left = false, a.p.Fit()-len(a.f.Times)
+			a.f.Stuck, a.f.StuckCode = "wave "+spec.Name+" waits for its hosts, which are offline or cannot take the change", reason.RolloutStalled
+		}
 		plan.Hosts = n
 		if n > 0 { // otherwise it is over at once
 			a.now += spec.Soak
@@ -154,7 +153,7 @@ func (a *ahead) ends(w int) string {
 func (a *ahead) wave(w int) (n int, ok bool) {
 	a.batch = a.batches(w)
 	for {
-		started := a.p.Next(w, a.at(a.now), a.batch.room(a.now))
+		started := a.admit(w)
 		for _, i := range started {
 			s := Start{Host: i, At: a.now, Back: a.now + a.hosts[i].Takes}
 			a.f.Times = append(a.f.Times, s)
@@ -181,6 +180,9 @@ func (a *ahead) advance(w int) bool {
 	}
 	if len(a.out) > 0 && (!has || !a.at(a.out[0].Back).After(next)) {
 		next, has = a.at(a.out[0].Back), true
+	}
+	if len(a.wakes) > 0 && (!has || a.at(a.wakes[0].at).Before(next)) {
+		next, has = a.at(a.wakes[0].at), true
 	}
 	const horizon = 10 * 365 * 24 * time.Hour
 	if !has || next.Sub(a.from) > horizon {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/engine/policy"
@@ -20,6 +22,7 @@ type Rest struct {
 	work   []plan.Work
 	others plan.Others
 	delay  time.Duration // until the first host of them may start
+	soaked time.Duration // the longest soak of the waves so far
 	waits  string        // why nobody is let start now, "" for no such thing
 }
 
@@ -61,6 +64,10 @@ func RestOf(s *state.State, v *index.View, id string, now time.Time) (Rest, bool
 	case r.Hold.Rule != "":
 		rest.waits = "the rollout is held"
 	}
+	current, _ := r.Current()
+	rest.soaked = r.CanarySoak(min(current, len(r.Waves)-1))
+	finder, terms := newWaitFinder(s, t.Inventory, r, p.Policy(), now), eligible.NewTerms(s, t.Inventory, r, now)
+	onTrial := map[*eligible.Blocker]*eligible.Task{} // hosts share such a blocker only if they share the task
 	for i := range t.Index.Hosts {
 		x := &t.Index.Hosts[i]
 		state := p.State(int32(i))
@@ -71,9 +78,25 @@ func RestOf(s *state.State, v *index.View, id string, now time.Time) (Rest, bool
 			state, rest.waits = plan.Fit, cmp.Or(rest.waits, p.Blocks[int32(i)].Reason)
 		}
 		task := p.Tasks[i]
-		rest.work = append(rest.work, plan.Work{Labels: p.Labels(x.Status), Order: plan.Order(r.ID, x.Status.ID), Takes: s.OutFor(r, x.Status.Labels, x.Status.Report.BootTook()),
-			Out: p.Out(int32(i)) && !x.Acting, Done: state != plan.Fit, Observer: x.Observer(),
-			Condition: plan.Condition{Harmless: task != nil && !task.Disrupts(), Failing: !x.Acting && t.Failure(x).Lasts()}})
+		if b := p.Blocks[int32(i)]; state == plan.LivenessUnknown && task == nil {
+			task = onTrial[b]
+			if task == nil {
+				task, _ = terms.Offer(x.Status, now)
+			}
+			if b.Code == reason.UpdateOnTrial {
+				onTrial[b] = task
+			}
+		}
+		work := plan.Work{Labels: p.Labels(x.Status), Order: plan.Order(r.ID, x.Status.ID), Takes: s.OutFor(r, x.Status.Labels, x.Status.Report.BootTook()),
+			Out: p.Out(int32(i)) && !x.Acting, Done: state != plan.Fit && state != plan.LivenessUnknown, Observer: x.Observer(),
+			Condition: plan.Condition{Harmless: task != nil && !task.Disrupts(), Failing: !x.Acting && t.Failure(x).Lasts()}}
+		work.Unfit = state == plan.Unfit && p.Blocks[int32(i)].Kind != eligible.KindBad
+		g := finder.group(task)
+		if g != nil {
+			work.Untested = &g.Untested
+		}
+		work.Busy = finder.busy(x.Status, x.Decided, g)
+		rest.work = append(rest.work, work)
 	}
 	return rest, true
 }
@@ -94,7 +117,9 @@ func policyLeft(t *index.Moment, r *rollout.Rollout, p *index.Planner) *policy.P
 		if i == current {
 			lacks = room(r, p, i)
 		}
-		if lacks == 0 {
+		_, idle := p.Idle(i)
+		awaitsHosts := w.Select != nil && r.Taken(i) == 0 && !idle
+		if lacks == 0 && !awaitsHosts {
 			continue
 		}
 		if w.Select == nil && w.Size.Share < 1 {
@@ -147,7 +172,7 @@ func (x Rest) ETA(now time.Time) ETA {
 	if len(x.pol.Waves) == 0 {
 		return out
 	}
-	f := aheadBeside(x.pol, x.work, x.others, from)
+	f := aheadBeside(x.pol, x.work, x.others, x.soaked, from)
 	out.Done, out.Over, out.Stuck, out.Left = from.Add(f.Done), from.Add(f.Over), f.Stuck, f.Left
 	if len(f.Bounds) > 0 {
 		out.Least, out.Binds = from.Add(f.Bounds[0].Least), f.Bounds[0].Why

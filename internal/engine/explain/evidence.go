@@ -9,6 +9,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
@@ -24,6 +25,8 @@ type Evidence struct {
 	Compared gate.Compared `json:"compared,omitzero"`
 	// Hold is the text of the rollout's hold, or "". Not every stop rule is among the findings.
 	Hold string `json:"hold,omitempty"`
+	// Undo is that of Status.
+	Undo *tally.Undo `json:"undo,omitempty"`
 	// Userspace is that of the target.
 	Userspace bool `json:"userspace,omitempty"`
 	// Exposed is how many hosts ever had the target, and Hours for how long, all together.
@@ -72,6 +75,7 @@ func EvidenceOf(s *state.State, v *index.View, id string, now time.Time) (Eviden
 	facts := t.Facts(r)
 	e := Evidence{Events: []Event{}, Gate: gate.Decide(r.Policy.Gate, facts), Levels: gate.LevelsOf(r.Policy.Gate), Exposed: facts.Exposed, Hours: facts.Hours}
 	e.Summary, e.Compared, e.Hold, e.Userspace = r.Summary(), r.Compared(), r.Hold.String(), r.Policy.Target.Userspace()
+	e.Undo = tally.UndoOf(t, r)
 	e.Updates, e.Crashed = updateFailures(t.Inventory, r), r.CrashedHosts()
 	if x := ofRecords(r).shown(); x != nil {
 		e.Crashed, e.CrashedSince = x.Crashed, e.Crashed-x.Crashed

@@ -28,6 +28,8 @@ type Remedy struct {
 	Not     string      `json:"not,omitempty"`
 	Code    reason.Code `json:"code,omitempty"`
 	Covered bool        `json:"covered,omitempty"`
+	// LeftOut is set with Covered if the host lacks updates that the rollout leaves out.
+	LeftOut bool `json:"left_out,omitempty"`
 	// Offline is set if nothing else is known to be in the way.
 	Offline bool `json:"offline,omitempty"`
 	// Note is the result of eligible.Terms.Note.

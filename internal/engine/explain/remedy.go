@@ -20,6 +20,7 @@ import (
 // running rollout does. For a target that is a CVE, use Remedies.
 func Exceptions(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time) map[fleet.HostID]Remedy {
 	terms, out := eligible.NewTerms(s, v, eligible.Draft(s, v, p, now), now), map[fleet.HostID]Remedy{}
+	untouched := untouchedHosts(s, v, p, now)
 	for id, h := range v.ByID {
 		if !p.Select.Matches(h.Labels) {
 			continue
@@ -28,7 +29,7 @@ func Exceptions(s *state.State, v *inventory.Inventory, p *policy.Policy, now ti
 		task, b := terms.Offer(h, h.Heard)
 		switch {
 		case b != nil && b.Kind == eligible.KindHas, task == nil && terms.Has(h):
-			out[id] = Remedy{Not: "already done", Code: reason.AlreadyApplied, Covered: true}
+			out[id] = untouched(h)
 			if left := terms.Unfixed(h); len(left) > 0 {
 				out[id] = Remedy{Not: "stays exposed: the update of " + humanize.List(left, 3, len(left)) + " is left out", Code: reason.FixLeftOut}
 			}

@@ -87,10 +87,13 @@ func Services(s *state.State, v *inventory.Inventory, p *policy.Policy, now time
 	return f.counts, warnings
 }
 
-// serviceGroups returns the hosts that would get an order.
+// serviceGroups returns the online hosts that would get an order.
 func serviceGroups(s *state.State, v *inventory.Inventory, p *policy.Policy, guards []Neighbour, now time.Time) (groups []*serviceGroup) {
 	terms, byCase := eligible.NewTerms(s, v, eligible.Draft(s, v, p, now), now), map[serviceCase]*serviceGroup{}
 	for h, task := range plannedTasks(v, p, terms) {
+		if offline(h, now) != nil {
+			continue
+		}
 		c := serviceCase{services: h.Report.Services, set: task.Set()}
 		if c.set != nil {
 			c.list = v.Updates.List(h.Report.Updates.Digest)

@@ -2,6 +2,7 @@ package explain
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
@@ -45,6 +46,8 @@ type Status struct {
 	// Tally says who has what it brings.
 	Tally   tally.Tally    `json:"tally"`
 	Crashed []fleet.HostID `json:"crashed,omitempty"`
+	// Undo is nil unless something is reverted. The archives of earlier releases lack it.
+	Undo *tally.Undo `json:"undo,omitempty"`
 	// Result is nil until the rollout has finished, and Revert until a revert after that has.
 	// Tally, Waves and Finished are those of the later one.
 	Result *rollout.Result `json:"result,omitempty"`
@@ -131,6 +134,10 @@ func StatusOf(s *state.State, v *index.View, id string, now time.Time) (Status, 
 	st := ofRecords(r)
 	st.Current, st.Obstacles = true, obstaclesOf(s, v.Inventory, r)
 	st.Passed, st.Gate, st.Crashed, st.Then = r.Passed, gate.Decide(r.Policy.Gate, facts), facts.Crashed, r.Policy.Debt.String()
+	if r.Policy.Target.Userspace() && len(r.Crashed) == 0 {
+		st.Gate.Findings = slices.DeleteFunc(st.Gate.Findings, onlyCrashStatistics)
+	}
+	st.Undo = tally.UndoOf(t, r)
 	if r.AwaitsResult() && tally.Finished(t, r) { // a turn is about to store it
 		if x := tally.ResultOf(t, r); r.Result == nil {
 			st.Result = x
@@ -171,6 +178,15 @@ func StatusOf(s *state.State, v *index.View, id string, now time.Time) (Status, 
 	}
 	return st, true
 }
+
+// onlyCrashStatistics reports whether a finding is about the crash rate, and stops nothing.
+func onlyCrashStatistics(f gate.Finding) bool {
+	passes := f.Level == gate.LevelGo || f.Level == gate.LevelInconclusive
+	return passes && slices.Contains([]gate.Rule{gate.RuleEvidence, gate.RuleInconclusive, gate.RuleCap}, f.Rule)
+}
+
+// RecordedState returns a rollout's state without a pass over its hosts. Late hosts may have completed an incomplete one.
+func RecordedState(r *rollout.Rollout) rollout.State { return ofRecords(r).State() }
 
 // Final describes a finished rollout for the archive.
 func Final(s *state.State, id string) Status {

@@ -238,7 +238,21 @@ func (p *Planner) priorityBits() uint64 {
 	if len(p.Rollout.Sets) == 0 {
 		return goesLast
 	}
-	return goesLast | maxUntested<<untestedShift
+	return updatePriorityBits
+}
+
+const updatePriorityBits = goesLast | maxUntested<<untestedShift
+
+// UpdatePosition returns the position in a package rollout of a host that has never failed. order is its plan.Order.
+func UpdatePosition(p *policy.Policy, labels fleet.Labels, order uint64, untested int) uint64 {
+	return order>>1&^updatePriorityBits | canaryPriority(p, labels, untested)
+}
+
+func canaryPriority(p *policy.Policy, labels fleet.Labels, untested int) uint64 {
+	if untested > 0 && slices.ContainsFunc(p.Budgets, func(b policy.Budget) bool { return b.Order != "" && b.GoesLast(labels) }) {
+		return updatePriorityBits
+	}
+	return uint64(maxUntested-min(untested, maxUntested)) << untestedShift
 }
 
 // priority puts the hosts first that can test the most updates, so that few canaries cover them all.
@@ -249,15 +263,13 @@ func (m *Index) priority(p *Planner, seen *inventory.HostStatus) uint64 {
 	}
 	i, untested := seen.Place-1, 0
 	if task := p.Tasks[i]; task != nil {
-		untested = min(len(task.Untested()), maxUntested)
+		untested = len(task.Untested())
 	}
-	if untested > 0 && slices.ContainsFunc(p.Rollout.Policy.Budgets, func(b policy.Budget) bool { return b.Order != "" && b.GoesLast(seen.Labels) }) {
-		return p.priorityBits()
-	}
+	priority := canaryPriority(p.Rollout.Policy, seen.Labels, untested)
 	if h := m.Hosts[i].Decided; h != nil && !p.back && (h.Aside != nil || len(h.Rejected) > 0) {
-		return goesLast
+		return max(priority, goesLast)
 	}
-	return uint64(maxUntested-untested) << untestedShift
+	return priority
 }
 
 // goesLast is the bit of a position that puts a host behind all hosts without it.

@@ -68,6 +68,10 @@ type Inventory struct {
 	Board        *plan.Board
 	BadElsewhere map[bundle.Digest]string
 
+	// Lead is how long from now a forecast run starts. Updates, proofs and uptimes count as that much older.
+	// It is set only in a copy.
+	Lead time.Duration
+
 	ListensSince time.Time // see Listen
 	Latest       time.Time // sign of life of any host
 	VagueUntil   time.Time // see Vague

@@ -186,6 +186,7 @@ func Assess(s Situation) (all []Need, causes []Cause) {
 			n.Listener = s.listenerOf(n)
 		}
 		s.applyChecks(n, causes)
+		s.postpone(n)
 		s.settle(n)
 		s.markCauses(n, causes)
 	}

@@ -37,6 +37,9 @@ type Policy struct {
 	// proofs is nil without packages.from, and prover unless that names a stored policy.
 	proofs *state.Proofs
 	prover *Policy
+	// provers is nil unless another policy names this one in packages.from.
+	provers *eligible.Provers
+	stored  bool
 }
 
 // Policies is a copy of the stored policies, and of those that rollouts were started from directly.
@@ -47,7 +50,8 @@ type Policies struct {
 	// inPackage has the CVEs of stored policies that package updates fix.
 	inPackage map[cve.ID]bool
 	// frozen has the updates of the stored policies that may have packages.exploited.
-	frozen map[string]eligible.Frozen
+	frozen    map[string]eligible.Frozen
+	prospects map[string]prospect
 }
 
 // targetCVE finds target.cve in a policy's text, which is too slow to parse in the event loop.
@@ -67,6 +71,7 @@ func PoliciesOf(s *state.State, v *inventory.Inventory, now time.Time) (out Poli
 			out.inPackage[id] = eligible.IsPackageCVE(s, v, id)
 		}
 	}
+	out.prospects = prospectsOf(s, v, now)
 	if slices.ContainsFunc(out.stored, mayPromote) {
 		out.proven = s.ProvenSets(now)
 	}
@@ -93,7 +98,8 @@ func (all Policies) Parse() (out []*Policy) {
 		if err != nil { // the scheduler reports that
 			continue
 		}
-		p := &Policy{Policy: parsed, Recurs: !parsed.Schedule.Once(), Suspended: stored.Suspended != "", owed: stored.Owed}
+		p := &Policy{Policy: parsed, Recurs: !parsed.Schedule.Once(), Suspended: stored.Suspended != "", owed: stored.Owed, stored: true}
+		p.Halt, p.provers = all.prospects[p.Name].halt, all.prospects[p.Name].provers
 		if parsed.Packages.Exploited == policy.ExploitedNow {
 			p.frozen = all.frozen[p.Name]
 		}

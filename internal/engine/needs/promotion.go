@@ -121,6 +121,9 @@ func (s *Situation) proof(i int, p *Policy) (time.Time, Cause) {
 	case by.Schedule.Continuous() && now.Sub(s.offered(i, by)) > provingPatience, by.ran.After(s.offered(i, by)):
 		return unproven("that policy has run without proving it; its hosts may lack the package, have undone the version, or have got it in another way")
 	default:
+		if why := s.proofGap(i, by); why != "" {
+			return unproven(why)
+		}
 		return state.Later(now, by.course(s.offered(i, by), now).Next), Cause{}
 	}
 }
@@ -137,9 +140,12 @@ func (s *Situation) proving(from string, p packages.Package) *Rollout {
 
 // offered returns from when on a policy could have taken an update, on the wall clock.
 func (s *Situation) offered(i int, by *Policy) time.Time {
-	seen := s.List.NeededSince[i]
+	return state.Later(s.firstSeen(i).Add(s.Ahead), s.ripe(i, by))
+}
+
+func (s *Situation) firstSeen(i int) time.Time {
 	if s.List.FirstSeen != nil {
-		seen = s.List.FirstSeen[i]
+		return s.List.FirstSeen[i]
 	}
-	return state.Later(seen.Add(s.Ahead), s.ripe(i, by))
+	return s.List.NeededSince[i]
 }

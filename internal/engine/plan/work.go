@@ -5,6 +5,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
 // Work is one host of a forecast and what its action takes.
@@ -24,7 +25,25 @@ type Work struct {
 	Unfit bool
 	// Observer: the host is in observe mode. See CountsObservers.
 	Observer bool
+	// Untested is nil unless the host gets package updates.
+	Untested *Untested
+	// Busy is nil if no earlier order affects the forecast.
+	Busy *Busy
 	Condition
+}
+
+// Untested are the updates that need a canary. Hosts that get the same ones share the value.
+type Untested struct {
+	Platform packages.Platform
+	Releases []string
+}
+
+// Busy is how earlier orders affect a host in a forecast.
+type Busy struct {
+	// Back is when its current action ends, and Free when it may start. Both may be zero.
+	Back, Free time.Time
+	// Disrupted are its starts in other rollouts, and Started those in this one.
+	Disrupted, Started []time.Time
 }
 
 // GroupWork adds up the work in one group of a budget, to say how long it takes

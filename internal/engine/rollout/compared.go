@@ -22,9 +22,9 @@ func (r *Rollout) Troubled() bool {
 }
 
 // Summary says what the waves that are over have found and compared. It is "" before the first, and
-// while the rollout is held or reverted.
+// while the rollout is held or reverted, even in part.
 func (r *Rollout) Summary() string {
-	if r.Held() || r.Phase == PhaseReverting || r.Phase == PhaseReverted {
+	if r.Held() || r.Phase == PhaseReverting || r.Phase == PhaseReverted || len(r.Undo.Releases)+len(r.Withdrawn) > 0 {
 		return ""
 	}
 	return r.Compared().Summary(r.Troubled())

@@ -30,6 +30,9 @@ type Counts struct {
 	Crashed int `json:"crashed,omitempty"`
 }
 
+// Change returns the progress over the hosts that need the change.
+func (c Counts) Change() (done, total int) { return c.Have - c.Unchanged, c.Of - c.Unchanged }
+
 // Lack is one reason for which N hosts lack a rollout's target.
 type Lack struct {
 	Reason string         `json:"reason"`

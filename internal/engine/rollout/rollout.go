@@ -92,6 +92,7 @@ type Rollout struct {
 	Missed map[packages.Release]int `json:"missed,omitempty"`
 	// Withdrawn are the updates that an operator has reverted by name.
 	Withdrawn []packages.Release `json:"withdrawn,omitempty"`
+	Undo      NamedUndo          `json:"undo,omitzero"`
 	// Undoing are the hosts that wait to undo updates although the rollout is not reverting: their
 	// whole set if the value is true, or else the withdrawn updates.
 	Undoing  map[fleet.HostID]bool `json:"undoing,omitempty"`
@@ -392,6 +393,9 @@ func (r *Rollout) expose(m Move) {
 	switch {
 	case m.To.Exposed() && !m.From.Exposed():
 		r.Exposure.Add(m.N, m.At)
+		if m.From == Reverting { // they have undone some of their updates, and were counted before
+			r.Exposure.Exposed -= m.N
+		}
 		r.Stirred = m.At
 	case m.From.Exposed() && !m.To.Exposed():
 		r.Exposure.Remove(m.N, m.Applied)

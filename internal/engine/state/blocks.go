@@ -189,6 +189,7 @@ func (s *State) applyWithdrawal(r *rollout.Rollout, c Command, bad Bad) {
 		}
 		return
 	}
+	r.BeginUndo(c.Releases)
 	r.Withdrawn = slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Withdrawn, c.Releases))))
 	conflicts := NewConflicts(s, r, c.Releases)
 	for id, h := range s.hosts {

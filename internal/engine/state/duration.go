@@ -38,14 +38,14 @@ const UsualBoot = 10 * time.Minute
 // OutFor is how long a host is out for the rollout's target. Its last boot took so long by
 // its own word, which counts while nothing is known of its class.
 func (s *State) OutFor(r *rollout.Rollout, l fleet.Labels, boot time.Duration) time.Duration {
-	const live = 1500 * time.Millisecond
+	kind := r.Policy.Target.Kind()
 	if !r.Policy.Target.Disrupts() {
-		return live
+		return wire.ActionLive.Kind().Takes
 	}
 	if d := s.Takes(r, l); d > 0 {
 		return d
 	}
-	return max(UsualBoot, boot)
+	return cmp.Or(s.times[key(kind.Action, l["hardware"])].P90(), kind.Takes, max(UsualBoot, boot))
 }
 
 // RebootTakes is how long a reboot keeps a host out. For boot see OutFor.

@@ -251,7 +251,7 @@ func (m *updateMove) apply(id fleet.HostID, h *Host, act *Act) {
 		}
 	case m.To.Acting():
 	case act.WayBack:
-		m.undone(id, h)
+		m.endUndo(id, h)
 		m.noteStays(h)
 	default:
 		m.installed(id, h, act)

@@ -7,9 +7,14 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/policy"
 )
 
-// TimedPolicies returns the active stored policies that have scheduled times, in the order of their
+// TimedPolicies returns the RecurringPolicies that have scheduled times.
+func (s *State) TimedPolicies() []*policy.Policy {
+	return slices.DeleteFunc(s.RecurringPolicies(), func(p *policy.Policy) bool { return p.Schedule.Continuous() })
+}
+
+// RecurringPolicies returns the active stored policies that have a schedule, in the order of their
 // names. Each text is parsed once. The caller must not change the policies.
-func (s *State) TimedPolicies() (out []*policy.Policy) {
+func (s *State) RecurringPolicies() (out []*policy.Policy) {
 	parsed := make(map[string]*policy.Policy, len(s.Standing))
 	for _, name := range slices.Sorted(maps.Keys(s.Standing)) {
 		stored := s.Standing[name]
@@ -18,7 +23,7 @@ func (s *State) TimedPolicies() (out []*policy.Policy) {
 			p, _ = policy.ReadStored(stored.Text) // the scheduler reports an unreadable policy
 		}
 		parsed[stored.Text] = p
-		if p != nil && p.Name == name && stored.Suspended == "" && !p.Schedule.Once() && !p.Schedule.Continuous() {
+		if p != nil && p.Name == name && stored.Suspended == "" && !p.Schedule.Once() {
 			out = append(out, p)
 		}
 	}

@@ -115,7 +115,7 @@ func (c *counter) tally() Tally {
 		}
 	}
 	out.Crashed, out.Lacks = c.r.CrashedHosts(), lacks.sorted()
-	out.Text = sentence(c.t, c.r, out)
+	out.Text = sentence(c.t, c.r, out, c.purpose)
 	return out
 }
 
@@ -365,7 +365,7 @@ func Brief(b *eligible.Blocker, h *inventory.HostStatus) string {
 // maxLacks is how many reasons a sentence names.
 const maxLacks = 3
 
-func sentence(t *index.Moment, r *rollout.Rollout, c Tally) string {
+func sentence(t *index.Moment, r *rollout.Rollout, c Tally, p purpose) string {
 	switch {
 	case c.Of == 0 && r.Policy.Target.Feed != "":
 		return "no selected host runs a kernel of its bundles"
@@ -379,6 +379,9 @@ func sentence(t *index.Moment, r *rollout.Rollout, c Tally) string {
 		done = "covered"
 	}
 	parts := []string{fmt.Sprintf("%d of %d %s", c.Have, c.Of, done)}
+	if changed, total := c.Change(); c.Unchanged > 0 && p != forCoverage {
+		parts[0] = fmt.Sprintf("%d of %d %s (%d unchanged)", changed, total, done, c.Unchanged)
+	}
 	for i, l := range c.Lacks {
 		if i == maxLacks {
 			parts = append(parts, humanize.Count(len(c.Lacks)-maxLacks, "more reason"))

@@ -116,7 +116,7 @@ func Evidence(e explain.Evidence) api.Evidence {
 	return api.Evidence{
 		Gate:    api.Verdict{Level: api.VerdictLevel(e.Gate.Level), Findings: findings, E: e.Gate.E},
 		Levels:  api.Thresholds{Hold: e.Levels.Hold, Revert: e.Levels.Revert, Hosts: e.Levels.Hosts, Aim: api.Sensitivity(e.Levels.Aim)},
-		Summary: e.Summary, Compared: api.Compared(e.Compared), Hold: e.Hold, Userspace: e.Userspace,
+		Summary: e.Summary, Compared: api.Compared(e.Compared), Hold: e.Hold, Userspace: e.Userspace, Undo: (*api.RolloutUndo)(e.Undo),
 		Exposed: e.Exposed, Hours: e.Hours, Updates: each(e.Updates, updateFailure), Crashed: e.Crashed, CrashedSince: e.CrashedSince,
 		Events: each(e.Events, func(x explain.Event) api.CrashEvent {
 			return api.CrashEvent{At: x.At, Host: string(x.Host), Name: x.Name, Kind: api.CrashKind(x.Kind), After: x.After,
@@ -132,7 +132,7 @@ func Remedies(remedies map[fleet.HostID]explain.Remedy) map[string]api.Remedy {
 	}
 	out := make(map[string]api.Remedy, len(remedies))
 	for id, r := range remedies {
-		out[string(id)] = api.Remedy{Does: api.Action(r.Does), Not: r.Not, Code: string(r.Code), Covered: r.Covered, Offline: r.Offline, Note: r.Note}
+		out[string(id)] = api.Remedy{Does: api.Action(r.Does), Not: r.Not, Code: string(r.Code), Covered: r.Covered, LeftOut: r.LeftOut, Offline: r.Offline, Note: r.Note}
 	}
 	return out
 }

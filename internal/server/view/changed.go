@@ -1,6 +1,8 @@
 package view
 
 import (
+	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,26 +14,78 @@ import (
 
 // Changed is a rollout's progress as the pages and the CLI display it.
 type Changed struct {
-	// Figure is "3 of 5". Note has the other counts that are not zero.
-	Figure, Note string
+	// Figure is Done and Total, as "3 of 5". Verb follows it, and Note has the other counts that are not zero.
+	Figure, Verb, Note string
+	Done, Total        int
+	// Undo is set if the figures are those of a revert.
+	Undo bool
 	// Stages are the parts of the progress bar.
 	Stages Counts
 }
 
-// ChangedBy returns a rollout's progress.
+// ChangedBy returns a rollout's progress over the hosts that need the change. Once it is reverted,
+// and while one of its updates is, that is the progress of the revert.
 func ChangedBy(r api.Rollout) Changed {
 	phases := CountsOf(r.Phases, 0)
-	c := Counts{Soaking: min(phases[Soaking], r.Have), Active: phases[Active], Failed: r.Failed, Reverted: r.Reverted}
-	c[Done] = r.Have - c[Soaking]
-	c[Waiting] = max(0, r.Hosts-c.Total())
-	all := []note{{r.Unchanged, "unchanged"}}
+	var acting []note
 	for _, phase := range rollout.HostPhases() {
 		if phase.Acting() {
-			all = append(all, note{r.Phases[string(phase)], PhaseLabel(r, api.HostPhase(phase))})
+			acting = append(acting, note{r.Phases[string(phase)], PhaseLabel(r, api.HostPhase(phase))})
 		}
 	}
-	all = append(all, note{r.Failed, "failed"}, note{r.Reverted, "reverted"}, note{r.Crashed, "crashed"})
-	return Changed{Figure(r.Have, r.Hosts), notes(all...), c}
+	var c Changed
+	if u := r.Undo; showsUndo(u) {
+		c = Changed{Verb: "reverted", Done: u.Done, Total: u.Total, Undo: true}
+		c.Stages = Counts{Reverted: u.Done, Failed: u.Failed, Active: min(phases[Active], u.Total-u.Done-u.Failed)}
+		c.Note = notes(append(acting, note{u.Offline, "offline"}, note{max(u.Failed, r.Failed), "failed"}, note{r.Crashed, "crashed"})...)
+	} else {
+		c.Verb = ChangedVerb(r)
+		c.Done, c.Total = rollout.Counts{Have: r.Have, Of: r.Hosts, Unchanged: r.Unchanged}.Change() // older servers send no Change
+		c.Stages = Counts{Soaking: min(phases[Soaking], c.Done), Active: phases[Active], Failed: r.Failed, Reverted: r.Reverted}
+		c.Stages[Done] = c.Done - c.Stages[Soaking]
+		c.Note = notes(slices.Concat([]note{{r.Unchanged, "unchanged"}}, acting, []note{{r.Failed, "failed"}, {r.Reverted, "reverted"}, {r.Crashed, "crashed"}})...)
+	}
+	c.Figure, c.Stages[Waiting] = Figure(c.Done, c.Total), max(0, c.Total-c.Stages.Total())
+	return c
+}
+
+func showsUndo(u *api.RolloutUndo) bool {
+	if u == nil || u.Total == 0 {
+		return false
+	}
+	return u.Active || len(u.Packages) == 0
+}
+
+// ChangedVerb returns the word for a host that has the rollout's target.
+func ChangedVerb(r api.Rollout) string {
+	switch kind, _, _ := strings.Cut(r.Target, " "); kind {
+	case "live":
+		return "patched"
+	case "cve":
+		return "covered"
+	}
+	return "done"
+}
+
+// UndoText describes the revert of single updates, or returns "" if there was none.
+func UndoText(r api.Rollout) string {
+	u := r.Undo
+	if u == nil || len(u.Packages) == 0 {
+		return ""
+	}
+	text := humanize.List(u.Packages, 3, len(u.Packages)) + ": " + Figure(u.Done, u.Total) + " reverted"
+	if more := notes(note{u.Offline, "offline"}, note{u.Failed, "failed"}); more != "" {
+		text += " (" + more + ")"
+	}
+	return text
+}
+
+// PolicyState returns the word for the state of a stored policy.
+func PolicyState(p api.StoredPolicy) string {
+	if p.Queued {
+		return "queued"
+	}
+	return cmp.Or(string(p.RunState), p.State)
 }
 
 // Figure returns "3 of 5".
@@ -49,7 +103,7 @@ func EarlierResult(r api.Rollout) string {
 	if x == nil || x.State == r.State {
 		return ""
 	}
-	text := string(x.State) + " at " + x.Finished.UTC().Format(time.RFC3339) + " with " + Figure(x.Have, x.Hosts)
+	text := string(x.State) + " at " + x.Finished.UTC().Format(time.RFC3339) + " with " + Figure(rollout.Counts{Have: x.Have, Of: x.Hosts, Unchanged: x.Unchanged}.Change())
 	if more := notes(note{x.Failed, "failed"}, note{x.Crashed, "crashed"}); more != "" {
 		text += " (" + more + ")"
 	}

@@ -48,15 +48,19 @@ func (a Against) Verdict() string {
 	return fmt.Sprintf("%s%s is met, with %s to spare", text, deadline, humanize.Duration(spare.Truncate(time.Minute)))
 }
 
-// ofCVE is Of for a policy against a CVE, whose hosts get different remedies.
-func ofCVE(p *policy.Policy, hosts []api.Host, remedies map[string]api.Remedy, takes time.Duration, took []api.ActionDurations, from time.Time, stored []*policy.Limits) Plan {
-	a, all := &Against{Deadline: p.Deadline}, work(p, hosts, takes, took)
+// ofCVE plans a policy against a CVE, whose hosts get different remedies.
+func (in PlanInput) ofCVE() Plan {
+	p, hosts, remedies, takes, took, from, stored := in.Policy, in.Hosts, in.Check.Remedies, in.Takes, in.Took, in.From, in.Limits
+	a, all := &Against{Deadline: p.Deadline}, in.work()
 	for i, h := range hosts {
 		r, selected := remedies[h.ID]
 		if all[i].Done = !selected || r.Not != ""; !selected {
 			continue
 		}
 		words, action := describe(p, r)
+		if r.Covered && h.Silent {
+			words = "offline; when last seen: " + r.Not
+		}
 		all[i].Harmless = r.Does != api.ActionReboot
 		a.Remedies = grouped(a.Remedies, words, reason.Code(r.Code), h.Name)
 		if r.Not != "" && !r.Covered {

@@ -57,7 +57,7 @@ func SetLines(sets []api.PackageSet) (lines []string) {
 			lines = append(lines, "  "+name+" "+p.Version)
 		}
 		if len(s.Dependencies) > 0 {
-			lines = append(lines, "  dependencies, installed only if needed: "+versions(s.Dependencies))
+			lines = append(lines, "  installed only if those require it: "+versions(s.Dependencies))
 		}
 	}
 	return lines
@@ -68,11 +68,20 @@ func (p Plan) PackageLines() []string {
 	if p.Packages == nil {
 		return nil
 	}
-	lines := SetLines(p.Packages.Sets)
+	sets := slices.Clone(p.Packages.Sets)
+	var omitted []string
 	for _, o := range p.Packages.Omitted {
-		lines = append(lines, fmt.Sprintf("left out on %s: %s: %s", packages.Platform(o.Platform), versions(o.Packages), o.Reason))
+		line := fmt.Sprintf("left out on %s: %s: %s", packages.Platform(o.Platform), versions(o.Packages), o.Reason)
+		if at := slices.IndexFunc(sets, func(s api.PackageSet) bool { return s.Platform == o.Platform }); at >= 0 {
+			others := slices.DeleteFunc(slices.Clone(sets[at].Dependencies), func(v api.PackageVersion) bool { return slices.Contains(o.Packages, v) })
+			if len(others) < len(sets[at].Dependencies) {
+				line += "; installed only if another update requires it"
+			}
+			sets[at].Dependencies = others
+		}
+		omitted = append(omitted, line)
 	}
-	return lines
+	return append(SetLines(sets), omitted...)
 }
 
 func versions(list []api.PackageVersion) string {

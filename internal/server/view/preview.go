@@ -22,10 +22,12 @@ import (
 // PlanOf plays a policy ahead on the hosts. takes is how long a host is out, 0 for as long as others were.
 // remedies are what the server knows of the hosts: see api.PolicyCheck. stored are the limits of stored policies.
 func PlanOf(p *policy.Policy, hosts []api.Host, remedies map[string]api.Remedy, takes time.Duration, took []api.ActionDurations, from time.Time, stored ...*policy.Limits) Plan {
-	if p.Target.CVE {
-		return ofCVE(p, hosts, remedies, takes, took, from, stored)
-	}
-	out, all, unfit := Plan{Unbound: plan.UnboundBy(p, labels(hosts))}, work(p, hosts, takes, took), 0
+	return PlanInput{p, hosts, api.PolicyCheck{Remedies: remedies}, takes, took, from, stored}.Plan()
+}
+
+func (in PlanInput) ofTarget() Plan {
+	p, hosts, remedies, takes, took, from, stored := in.Policy, in.Hosts, in.Check.Remedies, in.Takes, in.Took, in.From, in.Limits
+	out, all, unfit := Plan{Unbound: plan.UnboundBy(p, labels(hosts))}, in.work(), 0
 	for i, h := range hosts {
 		if !p.Select.Matches(selectable(h)) {
 			continue
@@ -34,10 +36,12 @@ func PlanOf(p *policy.Policy, hosts []api.Host, remedies map[string]api.Remedy, 
 		all[i].Harmless = !p.Target.Disrupts() && r.Does != api.ActionReboot
 		switch why, code, blocked := leftOutLines(p, h, r); {
 		case why != "": // it still counts in the budgets
-			out.Rest, all[i].Done, all[i].Unfit = grouped(out.Rest, why, code, h.Name), true, true
+			out.Rest, all[i].Done, all[i].Unfit = grouped(out.Rest, why, code, h.Name), true, code != reason.PackageBlocked && code != reason.PackageUnproven
 			if unfit++; blocked {
 				out.Blocked++
 			}
+		case r.LeftOut:
+			out.Rest, all[i].Done = grouped(out.Rest, r.Not, reason.Code(r.Code), h.Name), true
 		case r.Covered:
 			out.Already, all[i].Done = out.Already+1, true
 		case r.Does == api.ActionReboot:
@@ -91,6 +95,15 @@ func Ahead(p *policy.Policy, hosts []plan.Work, from time.Time) Foreseen {
 // Plan is the forecast and who has no part in it.
 type Plan struct {
 	Foreseen
+	// Run is set if the plan is that of a stored policy's next run.
+	Run *api.PlannedRun `json:"run,omitempty"`
+	// Starts is when the first host starts, and Ends when the last soak is over. Each is zero if that never happens.
+	Starts time.Time `json:"starts,omitzero"`
+	Ends   time.Time `json:"ends,omitzero"`
+	// Assumed is the time per host, if no host has performed the action yet.
+	Assumed time.Duration `json:"assumed_ns,omitempty"`
+	// Changes are the hosts that start, by their package updates or else the target.
+	Changes []Left         `json:"changes,omitempty"`
 	Against *Against       `json:"cve,omitempty"`
 	Rest    []Left         `json:"not_counted,omitempty"`
 	Unbound []plan.Unbound `json:"unbound,omitempty"`
@@ -160,6 +173,8 @@ func leftOutLines(p *policy.Policy, h api.Host, r api.Remedy) (why string, code 
 		return "no agent: reboots are coordinated through FleetLock", reason.NoAgent, false
 	case h.Report == nil:
 		return "never seen", reason.HostOffline, false
+	case r.Covered && h.Silent: // its last report does not show what it needs now
+		return "offline", reason.HostOffline, false
 	case r.Covered:
 		return "", "", false
 	case h.Report.Stopped:
@@ -194,15 +209,12 @@ func inAction(r *api.Report) bool {
 	return acting
 }
 
-// enough is how many hosts a usual time rests on at least.
-const enough = 5
-
 // usual is how long a host is out for the policy's target, as others of its class of
 // hardware were. Where none was, its own last boot counts if that took longer than most.
 func usual(target policy.Target, h api.Host, took []api.ActionDurations) time.Duration {
 	kind := target.Kind()
 	for _, t := range took {
-		if target.Disrupts() && t.Action == api.Action(kind.Action) && t.Hardware == h.Labels["hardware"] && t.Hosts >= enough {
+		if target.Disrupts() && t.Action == api.Action(kind.Action) && t.Hardware == h.Labels["hardware"] && t.Hosts > 0 {
 			return time.Duration(t.P90S * float64(time.Second))
 		}
 	}

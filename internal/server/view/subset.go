@@ -12,21 +12,32 @@ import (
 // leave out the hosts that the target does not apply to, and count those that had it already.
 type Subset string
 
-// The subsets, for Hosts, Have and Crashed of api.Rollout.
+// The subsets, for Hosts, Have, Crashed, Change.Total and Change.Done of api.Rollout.
 const (
 	Targeted Subset = "targeted"
 	Having   Subset = "have"
 	Crashed  Subset = "crashed"
+	Needing  Subset = "needing"
+	Brought  Subset = "changed"
 )
 
 // Label describes the hosts. It returns "" for an unknown subset.
 func (s Subset) Label() string {
-	return map[Subset]string{Targeted: "hosts that the change applies to", Having: "hosts that have the change", Crashed: "hosts that crashed"}[s]
+	return map[Subset]string{Targeted: "hosts that the change applies to", Having: "hosts that have the change", Crashed: "hosts that crashed",
+		Needing: "hosts that needed the change", Brought: "hosts that the rollout has changed"}[s]
 }
 
 // in returns a function that reports whether a host is in a subset. An unknown subset has all hosts.
 func (x Roster) in(s Subset) func(api.RolloutHost) bool {
 	switch r := x.Rollout; {
+	case s == Needing || s == Brought:
+		counts, has := x.in(Targeted), x.in(Having)
+		return func(m api.RolloutHost) bool {
+			if !has(m) {
+				return s == Needing && counts(m)
+			}
+			return rollout.HostPhase(m.Phase).Exposed() || x.State.Decided(fleet.HostID(m.ID)).In(r.ID).Phase.Exposed()
+		}
 	case s == Crashed:
 		crashed := map[string]bool{}
 		for _, c := range r.Crashed {

@@ -184,7 +184,7 @@ func exerciseRollouts(f fleetSite, ok func(string, any)) {
 		ok("GET /v1/"+path, nil)
 	}
 	ok("POST /v1/policies", `{"policy": "name: weekly\ntarget: {reboot: needed}\nschedule: Tue 09:00"}`)
-	for _, call := range []string{"GET /v1/policies", "GET /v1/policies/weekly", "POST /v1/policies/weekly/suspend", "POST /v1/policies/weekly/resume", "POST /v1/policies/weekly/stop",
+	for _, call := range []string{"GET /v1/policies", "GET /v1/policies/weekly", "GET /v1/policies/weekly/next-run", "POST /v1/policies/weekly/suspend", "POST /v1/policies/weekly/resume", "POST /v1/policies/weekly/stop",
 		"POST /v1/policies/weekly/run", "POST /v1/policies/weekly/delete"} {
 		ok(call, nil)
 	}

@@ -35,14 +35,14 @@ func (o *API) listPolicies(r *http.Request, _ audit.Actor) ([]api.StoredPolicy, 
 func (o *API) storedPolicies(r *http.Request, wanted func(name string) bool) ([]api.StoredPolicy, error) {
 	type found struct {
 		state.StoredPolicy
-		active   bool
+		run      api.RolloutState
 		rollouts []api.PolicyRollout
 	}
 	all := map[string]found{}
 	err := o.server.Inspect(r.Context(), func(s *state.State, _ *inventory.Inventory, _ time.Time) {
 		for name, p := range s.Standing {
 			if last := s.Rollout(p.Rollout); wanted(name) {
-				all[name] = found{*p, last != nil && command.Active(last), unfinished(s, name)}
+				all[name] = found{*p, runState(last), unfinished(s, name)}
 			}
 		}
 	})
@@ -51,7 +51,10 @@ func (o *API) storedPolicies(r *http.Request, wanted func(name string) bool) ([]
 	}
 	out := []api.StoredPolicy{}
 	for _, name := range slices.Sorted(maps.Keys(all)) { // parsed here, because hosts wait for the event loop
-		p := describePolicy(name, all[name].StoredPolicy, all[name].active)
+		p := describePolicy(name, all[name].StoredPolicy, all[name].run != "")
+		if p.State == api.PolicyRunning {
+			p.RunState = all[name].run
+		}
 		p.Rollouts = all[name].rollouts
 		out = append(out, p)
 	}

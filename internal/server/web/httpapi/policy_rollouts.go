@@ -9,8 +9,10 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/command"
+	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/server"
@@ -21,7 +23,7 @@ const maxBlockedUpdates = 100
 
 func unfinished(s *state.State, name string) (out []api.PolicyRollout) {
 	for _, r := range command.Unfinished(s, name) {
-		out = append(out, api.PolicyRollout{ID: r.ID, Phase: string(r.Phase)})
+		out = append(out, api.PolicyRollout{ID: r.ID, Phase: string(r.Phase), State: api.RolloutState(explain.RecordedState(r))})
 	}
 	return out
 }
@@ -35,11 +37,40 @@ func (o *API) unfinishedOf(r *http.Request, name string) ([]api.PolicyRollout, e
 	return out, nil
 }
 
+// markCaughtUp corrects the state of the incomplete rollouts that late hosts have completed.
+func (o *API) markCaughtUp(r *http.Request, all []api.PolicyRollout) error {
+	for i := range all {
+		if all[i].State != api.RolloutIncomplete {
+			continue
+		}
+		st, _, _, err := o.server.Follow(r.Context(), all[i].ID, server.Nobody)
+		if err == nil {
+			all[i].State = api.RolloutState(st.State())
+		} else if !isNotFound(err) { // an earlier run may be outside the caller's scope
+			return err
+		}
+	}
+	return nil
+}
+
+// runState returns StoredPolicy.RunState for a policy's latest run, which may be nil.
+func runState(last *rollout.Rollout) api.RolloutState {
+	switch {
+	case last == nil || !command.Active(last):
+		return ""
+	case last.Phase == rollout.PhasePaused || last.Phase == rollout.PhaseReverting:
+		return api.RolloutState(last.Phase)
+	case last.Held():
+		return api.RolloutHeld
+	}
+	return api.RolloutRunning
+}
+
 // addOutlooks adds what each policy finds on the hosts now. That takes a pass over the fleet, so it
 // works on a copy, which it makes only if some policy can find anything.
 func (o *API) addOutlooks(r *http.Request, all []api.StoredPolicy) error {
 	for i := range all {
-		if err := o.markUnapproved(r, &all[i]); err != nil {
+		if err := cmp.Or(o.markUnapproved(r, &all[i]), o.markCaughtUp(r, all[i].Rollouts)); err != nil {
 			return err
 		}
 	}

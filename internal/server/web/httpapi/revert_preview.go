@@ -10,7 +10,7 @@ import (
 )
 
 func (o *API) previewRevert(r *http.Request, who audit.Actor, req api.RevertPreviewRequest) (api.RevertPreview, error) {
-	id, err := o.server.FindRollout(r.Context(), r.PathValue("id"))
+	id, err := o.server.FindRolloutFor(r.Context(), r.PathValue("id"), state.Revert)
 	if err != nil {
 		return api.RevertPreview{}, err
 	}

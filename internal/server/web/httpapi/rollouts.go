@@ -63,7 +63,7 @@ func (o *API) Do(r *http.Request, who audit.Actor, req api.ControlRolloutRequest
 	if !slices.Contains(api.RolloutVerbs(), req.Verb) && req.Verb != api.VerbPromote {
 		return api.Rollout{}, BadRequest(fmt.Errorf("unknown verb %q: expected abort, revert, revert-packages, pause, resume or promote", req.Verb))
 	}
-	id, err := o.server.FindRollout(r.Context(), req.ID)
+	id, err := o.server.FindRolloutFor(r.Context(), req.ID, state.Verb(req.Verb))
 	if err != nil {
 		return api.Rollout{}, err
 	}
@@ -172,6 +172,8 @@ func RolloutOf(st explain.Status, now time.Time) api.Rollout {
 	r.Summary, r.Compared = st.Summary, api.Compared(st.Compared)
 	r.DebtDue, r.DebtEnds = st.Times.DebtDue.UTC(), st.Times.DebtEnds.UTC()
 	r.Unchanged, r.Failed, r.Reverted, r.Crashed = st.Tally.Unchanged, st.Tally.Failed, st.Tally.Reverted, st.Tally.Crashed
+	r.Change, r.Undo = &api.RolloutChange{}, (*api.RolloutUndo)(st.Undo)
+	r.Change.Done, r.Change.Total = st.Tally.Change()
 	r.Lacks, r.Result, r.Revert, r.Coverage = view.Lacks(st.Tally.Lacks), view.ResultOf(st.Result), view.ResultOf(st.Revert), view.CoverageOf(st.Coverage)
 	switch r.Good = r.State == api.RolloutComplete; {
 	case r.State == api.RolloutHeld:
@@ -295,7 +297,8 @@ func (o *API) Explained(r *http.Request, host string) (api.Explanation, error) {
 	if d := v.Desired; d.Action != wire.ActionLive && (v.Host.Report == nil || v.Host.Report.Nonce != d.Nonce) { // else it is done
 		e.Desired += fmt.Sprintf(", %s %s (order %s)", d.Action, d.EncodedObject(), d.Nonce)
 	}
-	if v.Desired.Live == "" && v.Desired.Action != wire.ActionLive { // the last order was not about live patches
+	aboutLivePatch := v.AboutLivePatch && v.Desired.Action == wire.ActionLive
+	if v.Desired.Live == "" && !aboutLivePatch {
 		e.Desired = cmp.Or(strings.TrimPrefix(strings.TrimPrefix(e.Desired, noLivePatch), ", "), "no pending change")
 	}
 	for i, text := range v.Reasons {
@@ -331,11 +334,7 @@ func (o *API) Took(r *http.Request, _ audit.Actor) ([]api.ActionDurations, error
 	if err != nil {
 		return nil, err
 	}
-	out := make([]api.ActionDurations, len(all))
-	for i, t := range all {
-		out[i] = api.ActionDurations{Action: api.Action(t.Action), Hardware: t.Hardware, P90S: t.P90().Seconds(), Hosts: len(t.Times)}
-	}
-	return out, nil
+	return view.ActionDurations(all), nil
 }
 
 // retired is one page of the rollouts that are over for good.

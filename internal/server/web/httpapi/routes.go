@@ -108,6 +108,7 @@ func (o *API) routes() []route {
 		{"GET " + api.PathPolicies, Viewer, scoped(plain(o.listPolicies))},
 		{"POST " + api.PathPolicies, Operator, scoped(with(o.applyPolicy))},
 		{"GET " + stored, Viewer, scoped(plain(o.policy))},
+		{"GET " + stored + "/next-run", Viewer, scoped(plain(o.checkNextRun))},
 		{"POST " + stored + "/run", Operator, scoped(o.policyAction(state.PolicyRun))},
 		{"POST " + stored + "/suspend", Operator, scoped(o.policyAction(state.PolicySuspend))},
 		{"POST " + stored + "/resume", Operator, scoped(o.policyAction(state.PolicyResume))},

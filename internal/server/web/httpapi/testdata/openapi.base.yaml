@@ -486,6 +486,11 @@ operations:
     tag: Rollouts
     summary: Get a stored policy
     parameters: [PolicyName]
+  GET /v1/policies/{name}/next-run:
+    id: checkNextRun
+    tag: Rollouts
+    summary: Get the time, hosts, versions and restarts of a stored policy's next run
+    parameters: [PolicyName]
   POST /v1/policies/{name}/run:
     id: runPolicy
     tag: Rollouts

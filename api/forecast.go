@@ -1,0 +1,50 @@
+package api
+
+import (
+	"context"
+	"time"
+)
+
+// PlannedRun is the next run of a stored policy.
+type PlannedRun struct {
+	// At is when it starts. Windows and limits may keep its hosts waiting beyond that.
+	At time.Time `json:"at"`
+	// Notes say what the forecast assumes, as text.
+	Notes []string `json:"notes,omitempty"`
+}
+
+// ForecastInput is what a forecast needs to know besides the policy and the hosts.
+type ForecastInput struct {
+	// Rollout is the ID that the next rollout gets. It determines the order of the hosts.
+	Rollout string `json:"rollout"`
+	// Updates groups the online hosts by the package updates that they would get.
+	Updates []PlannedUpdates `json:"updates,omitempty"`
+	// Busy has the hosts that other rollouts are using or have disrupted, by ID.
+	Busy map[string]BusyHost `json:"busy,omitempty"`
+}
+
+// PlannedUpdates is a group of hosts that would get the same package updates.
+type PlannedUpdates struct {
+	Platform Platform `json:"platform"`
+	// Updates have the form SOURCE=VERSION.
+	Updates []string `json:"updates"`
+	// Untested are those that one host of the platform has to run first, as their canary.
+	Untested []string `json:"untested,omitempty"`
+	// Hosts are the IDs of the hosts.
+	Hosts []string `json:"hosts"`
+}
+
+// BusyHost is how other rollouts delay a host, or use up its budgets.
+type BusyHost struct {
+	// Back is when the host is expected to finish its current action.
+	Back time.Time `json:"back,omitzero"`
+	// Free is the earliest time at which it can start.
+	Free time.Time `json:"free,omitzero"`
+	// Disrupted are its earlier starts that a limit over time still counts.
+	Disrupted []time.Time `json:"disrupted,omitempty"`
+}
+
+// CheckNextRun is CheckPolicy for the next run of a stored policy.
+func (c *Client) CheckNextRun(ctx context.Context, name string) (PolicyCheck, error) {
+	return get[PolicyCheck](ctx, c, resourcePath(PathPolicies, name)+"/next-run", nil)
+}

@@ -1,0 +1,156 @@
+package explain
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/eligible"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/plan"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/packages"
+)
+
+// UpdateGroup is the hosts that get the same package updates.
+type UpdateGroup struct {
+	Untested plan.Untested
+	Releases []string
+	Hosts    []fleet.HostID
+	// free is when the canaries that test its updates now have soaked.
+	free time.Time
+}
+
+// Course is what a forecast needs from the state. Its times are those of the server's clock.
+type Course struct {
+	Groups []*UpdateGroup
+	Busy   map[fleet.HostID]*plan.Busy
+}
+
+// CourseOf returns the course of a new rollout of a policy, under the limits of stored policies.
+func CourseOf(s *state.State, v *inventory.Inventory, p *policy.Policy, stored []*policy.Limits, now time.Time) Course {
+	r := eligible.Draft(s, v, p, now)
+	finder, terms := newWaitFinder(s, v, r, p.Under(stored), now), eligible.NewTerms(s, v, r, now)
+	out := Course{Busy: map[fleet.HostID]*plan.Busy{}}
+	for _, id := range v.Hosts() {
+		h := v.Host(id)
+		var g *UpdateGroup
+		if len(r.Sets) > 0 && p.Select.Matches(h.Labels) && offline(h, now) == nil {
+			task, _ := terms.Offer(h, now)
+			g = finder.group(task)
+		}
+		if g != nil {
+			if g.Hosts == nil {
+				out.Groups = append(out.Groups, g)
+			}
+			g.Hosts = append(g.Hosts, id)
+		}
+		if busy := finder.busy(h, s.Decided(id), g); busy != nil {
+			out.Busy[id] = busy
+		}
+	}
+	return out
+}
+
+// waitFinder finds the canaries and leases that the hosts of one rollout wait for.
+type waitFinder struct {
+	s   *state.State
+	v   *inventory.Inventory
+	r   *rollout.Rollout
+	now time.Time
+	// memory is how long the rollout's limits count a start.
+	memory  time.Duration
+	byTask  map[*eligible.Task]*UpdateGroup
+	byNames map[string]*UpdateGroup
+}
+
+func newWaitFinder(s *state.State, v *inventory.Inventory, r *rollout.Rollout, limited *policy.Policy, now time.Time) *waitFinder {
+	memory := max(limited.MinInterval, limited.Rate.Per)
+	for _, b := range limited.Budgets {
+		memory = max(memory, b.Starts.Per, b.Disruptions.Per)
+	}
+	return &waitFinder{s, v, r, now, memory, map[*eligible.Task]*UpdateGroup{}, map[string]*UpdateGroup{}}
+}
+
+// group returns the group of a task, or nil if the task is nil or installs no packages.
+func (f *waitFinder) group(task *eligible.Task) *UpdateGroup {
+	if g := f.byTask[task]; g != nil || task == nil || task.Set() == nil {
+		return g
+	}
+	set := task.Set()
+	g := &UpdateGroup{Untested: plan.Untested{Platform: set.Platform}}
+	for _, e := range set.Entries()[:len(set.Packages)] {
+		g.Releases = append(g.Releases, string(e.Release))
+	}
+	slices.Sort(g.Releases)
+	g.Releases = slices.Compact(g.Releases)
+	key := set.Platform.String() + " " + strings.Join(g.Releases, " ")
+	if f.byNames[key] == nil {
+		f.addCanaries(g)
+		f.byNames[key] = g
+	}
+	f.byTask[task] = f.byNames[key]
+	return f.byNames[key]
+}
+
+func (f *waitFinder) addCanaries(g *UpdateGroup) {
+	on := g.Untested.Platform
+	for _, name := range g.Releases {
+		release := packages.Release(name)
+		if c := f.s.CanaryFor(f.r, on, release); c != nil {
+			g.free = state.Later(g.free, f.passes(c))
+		}
+		if f.r.CanaryOf(on, release) == nil && f.s.Updates.Of(release).NeedsCanary(f.r, on) {
+			g.Untested.Releases = append(g.Untested.Releases, name)
+		}
+	}
+}
+
+// passes returns when a canary will have soaked.
+func (f *waitFinder) passes(c *rollout.Canary) time.Time {
+	seen, h := f.v.Host(c.Host), f.s.Decided(c.Host)
+	if !c.Until.IsZero() || seen == nil || h == nil || f.s.Rollout(h.Rollout) == nil {
+		return c.Until
+	}
+	return f.back(seen, h).Add(f.s.Rollout(h.Rollout).CanarySoak(h.Wave))
+}
+
+// back returns when a host will have finished its current action.
+func (f *waitFinder) back(seen *inventory.HostStatus, h *state.Host) time.Time {
+	return state.Later(f.now, h.Started.Add(f.s.OutFor(f.s.Rollout(h.Rollout), seen.Labels, seen.Report.BootTook())))
+}
+
+// busy returns how earlier orders affect a host, or nil. h and g may be nil.
+func (f *waitFinder) busy(seen *inventory.HostStatus, h *state.Host, g *UpdateGroup) *plan.Busy {
+	var b plan.Busy
+	lease := f.s.LeaseOf(h, f.now)
+	if lease.Phase.Acting() {
+		b.Back = f.back(seen, h)
+		lease.Until = b.Back.Add(lease.Holder.Policy.Waves[h.Wave].Soak)
+	}
+	b.Free = b.Back
+	if lease.Holder != f.r && f.r.Policy.Urgency != policy.Emergency {
+		b.Free = lease.Until
+	}
+	if g != nil {
+		b.Free = state.Later(b.Free, g.free)
+	}
+	if f.memory > 0 {
+		for _, a := range h.Admissions() {
+			switch {
+			case f.now.Sub(a.At) > f.memory:
+			case a.Rollout == f.r.ID:
+				b.Started = append(b.Started, a.At)
+			default:
+				b.Disrupted = append(b.Disrupted, a.At)
+			}
+		}
+	}
+	if !b.Free.After(f.now) && len(b.Started)+len(b.Disrupted) == 0 {
+		return nil
+	}
+	return new(b)
+}

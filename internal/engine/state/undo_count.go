@@ -1,0 +1,23 @@
+package state
+
+import (
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+// endUndo applies the end of a host's undo, and counts it if an operator had named its updates.
+func (m *updateMove) endUndo(id fleet.HostID, h *Host) {
+	x, count := h.InstallOf(m.r.ID), &m.r.Undo
+	named := x != nil && count.Concerns(m.releasesOf(x.Pick))
+	m.undone(id, h)
+	_, again := m.r.Undoing[id]
+	stays := m.Outcome != nil && count.Concerns(m.Outcome.Stays)
+	switch {
+	case !named || again || m.Gone:
+	case stays || m.To == rollout.Failed || m.Code == reason.RevertFailed:
+		count.Failed++
+	default:
+		count.Done++
+	}
+}

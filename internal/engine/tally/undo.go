@@ -1,0 +1,92 @@
+package tally
+
+import (
+	"slices"
+
+	"github.com/afloat-project/afloat/internal/engine/index"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/packages"
+)
+
+// Undo is the progress of a revert over the hosts that had the change. Its fields are those of api.RolloutUndo.
+type Undo struct {
+	Done     int      `json:"done"`
+	Total    int      `json:"total"`
+	Failed   int      `json:"failed,omitempty"`
+	Offline  int      `json:"offline,omitempty"`
+	Packages []string `json:"packages,omitempty"`
+	Active   bool     `json:"active,omitempty"`
+}
+
+// UndoOf returns the progress of a rollout's revert, or else that of the latest revert of single updates, or nil.
+func UndoOf(t *index.Moment, r *rollout.Rollout) *Undo {
+	switch {
+	case r.Phase == rollout.PhaseReverting || r.Phase == rollout.PhaseReverted:
+		return wholeUndo(t, r)
+	case len(r.Undo.Releases) > 0:
+		return namedUndo(t, r)
+	}
+	return nil
+}
+
+func wholeUndo(t *index.Moment, r *rollout.Rollout) *Undo {
+	u := &Undo{Active: r.Phase == rollout.PhaseReverting}
+	for i := range r.Waves {
+		u.Done += r.History(i)[rollout.Reverted]
+	}
+	left := 0
+	for i := range t.Index.Hosts {
+		x := &t.Index.Hosts[i]
+		h := x.Decided
+		if h == nil || h.Gone != "" {
+			continue
+		}
+		place := h.In(r.ID)
+		switch {
+		case place.Phase == rollout.Reverted:
+		case h.FailedRevert != nil && h.FailedRevert.Rollout == r.ID, place.Phase == rollout.Failed && place.Act != nil && place.Act.WayBack:
+			u.Failed++
+		case place.Phase.Acting(), u.Active && place.Leased && index.GoesBack(r.Phase, place.Phase, h, x.Status.Report):
+			left++
+		case !place.Phase.Exposed():
+		case h.InstallOf(r.ID) != nil:
+			left++
+			u.Offline += oneIf(inventory.Quiet(r, x.Status, t.Now))
+		case len(r.Bundles) > 0 && place.Act == nil && !slices.Contains(r.Bundles, h.Live): // it has lost the live patch under a later order
+			u.Done++
+		case t.State.Stands(h, place, &x.Status.Report):
+			left++
+		}
+	}
+	u.Total = u.Done + u.Failed + left
+	return u
+}
+
+func namedUndo(t *index.Moment, r *rollout.Rollout) *Undo {
+	u := &Undo{Done: r.Undo.Done, Failed: r.Undo.Failed, Total: r.Undo.Done + r.Undo.Failed}
+	for _, release := range r.Undo.Releases {
+		u.Packages = append(u.Packages, string(release))
+	}
+	if len(r.Undoing)+r.Count(rollout.Reverting) == 0 {
+		return u
+	}
+	concerned := map[packages.Pick]bool{}
+	for i := range t.Index.Hosts {
+		x := &t.Index.Hosts[i]
+		_, queued := r.Undoing[x.Status.ID]
+		install, pending := x.Decided.InstallOf(r.ID), queued || x.Decided.In(r.ID).Phase == rollout.Reverting
+		if install == nil || !pending || x.Decided.Gone != "" {
+			continue
+		}
+		if _, known := concerned[install.Pick]; !known {
+			concerned[install.Pick] = r.Undo.Concerns(install.Pick.In(r.AllSets()).Releases())
+		}
+		if concerned[install.Pick] {
+			u.Total++
+			u.Offline += oneIf(queued && inventory.Quiet(r, x.Status, t.Now))
+		}
+	}
+	u.Active = u.Done+u.Failed+u.Offline < u.Total
+	return u
+}
