@@ -139,7 +139,7 @@ func (c *commands) options(cmd *cobra.Command) (agent.Options, error) {
 		v.Configure(c.folder.State, vendors.Name(s.Vendor.Name), s.Vendor.Refresh, s.Limits.Stall)
 	}
 	if p := s.Packages; o.NewUpdater != nil {
-		o.Packages = o.NewUpdater(update.Config{State: c.folder.State, Enabled: p.Enabled, Refresh: p.Refresh, CacheMB: p.CacheMB, Settle: p.Settle, Log: o.Log})
+		o.Packages = o.NewUpdater(update.Config{State: c.folder.State, Enabled: p.Enabled, Refresh: p.Refresh, CacheMB: p.CacheMB, Settle: p.Settle, Exclusions: s.Standalone.Exclusions, Log: o.Log})
 	}
 	return o, err
 }
@@ -160,6 +160,9 @@ These keys exist only in that file:
   labels     Labels that the host claims
   rotation   How the host is drained: haproxy, health_url, units, provider, hook_limit, session_limit
   restarts   Services that are never restarted, or always: never, always
+  standalone How the host updates itself without a server: updates, reboot, checks, schedule and more
+  exclude-packages, only-packages
+             Packages that are never updated, or the only ones that are
 
 A change to rotation or restarts applies at once, and a change to name at
 the next join. Restart the agent after any other change.

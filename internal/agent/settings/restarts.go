@@ -11,7 +11,9 @@ func (s *Settings) Restarts() (restart.Rules, error) {
 	if err != nil {
 		return restart.Rules{}, err
 	}
-	return now.restarts, nil
+	rules := now.restarts
+	rules.Excluded = now.Standalone.Exclude.Strings()
+	return rules, nil
 }
 
 // Revision returns a value that is another one once a change of agent.yaml has been read. It reads nothing itself.

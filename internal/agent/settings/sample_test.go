@@ -44,6 +44,27 @@ const sampleTail = `
 #  never: ["postgresql*", worker.service]
 #  always:
 #    - {unit: shop.service, packages: [python3-django]}
+
+# packages that are never updated or installed, also by rollouts; their services are not restarted
+#exclude-packages: ["mysql-*", "/^(lib)?xen/"]
+
+# if set, all other packages are excluded
+#only-packages: ["*"]
+
+# how this host updates itself without a server; after a change to schedule, delay or reboot, run: afloat-agent install --standalone
+#standalone:
+#  updates: security          # or all, or origins
+#  origins: []                # archives whose updates are all installed, such as "site=download.docker.com"
+#  restart: true
+#  reboot: never              # or always, 02:00, or Sun 02:00-04:00
+#  reboot-with-users: true
+#  checks: []                 # such as {http: "http://localhost:8080/healthz"}
+#  schedule: "06:00"
+#  delay: 1h
+#  mail: root
+#  mail-on: failure           # or change, always or never
+#  fallback-after: 0          # on a host that has joined: update alone after this long without the server, such as 14d
+#  fallback-window: always
 `
 
 // TestSettings: the file of settings that the package brings names every setting.

@@ -28,6 +28,7 @@ import (
 	"github.com/afloat-project/afloat/internal/host/drain"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/standalone"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -77,6 +78,7 @@ type Settings struct {
 	ServiceLogs          bool
 	Packages             Packages
 	Vendor               Vendor
+	Standalone           standalone.Settings
 	// Flags are the settings that can also be given on the command line.
 	Flags *pflag.FlagSet
 	// Warnings name the values that Load found overridden.
@@ -99,7 +101,7 @@ type Settings struct {
 // New returns the default settings. The flags --state and --config write to the arguments.
 func New(state, config *string) *Settings {
 	f := pflag.NewFlagSet("", pflag.ContinueOnError)
-	s := &Settings{Host: defaults, Flags: f, config: config, given: map[string]bool{}}
+	s := &Settings{Host: defaults, Standalone: standalone.Defaults(), Flags: f, config: config, given: map[string]bool{}}
 	s.Limits.Loads.Within, s.Limits.Actions.Within = time.Hour, time.Hour
 	f.StringVar(state, "state", *state, "directory for the agent's journal, identity and bundles")
 	f.StringVar(config, "config", *config, "directory with agent.yaml, publishers.d and the stop file")
@@ -191,6 +193,10 @@ func (s *Settings) readers() map[string]func(*syntax.Node) error {
 		"ceiling":  func(n *syntax.Node) error { return decode(n, &s.own.Ceiling, CheckCeiling) },
 		"restarts": s.readRestarts,
 		"rotation": func(n *syntax.Node) error { return syntax.Decode(n, &s.rotation) },
+
+		"standalone":       s.readStandalone,
+		"exclude-packages": packagePatterns(&s.Standalone.Exclude),
+		"only-packages":    packagePatterns(&s.Standalone.Only),
 	}
 	s.Flags.VisitAll(func(f *pflag.Flag) {
 		readers[f.Name] = func(n *syntax.Node) error {

@@ -55,7 +55,7 @@ func (u *Updater) downloadExpected(ctx context.Context) {
 		u.downloading.Store(&download{set.Digest(), cancel})
 		defer u.downloading.Store(nil)
 		stamp := u.inputs()
-		t, err := u.Manager.Prepare(ctx, set)
+		t, err := u.prepareAllowed(ctx, set)
 		if errors.Is(ctx.Err(), context.Canceled) {
 			return
 		}
@@ -71,5 +71,5 @@ func (u *Updater) resolve(ctx context.Context, set *packages.Set) (pkgmgr.Transa
 	if d.ok && d.set == set.Digest() && d.stamp == u.inputs() && (u.Ready == nil || u.Ready(d.Transaction)) {
 		return d.Transaction, nil
 	}
-	return u.Manager.Prepare(ctx, set)
+	return u.prepareAllowed(ctx, set)
 }

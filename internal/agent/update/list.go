@@ -214,6 +214,7 @@ func (u *Updater) list(ctx context.Context, running string) (p wire.Updates) {
 	p.Updaters = p.Updaters[:min(len(p.Updaters), wire.MaxUpdaters)]
 	list, err := u.Manager.Pending(ctx)
 	if err == nil {
+		u.markExcluded(&list)
 		list.Platform, err = u.Platform()
 	}
 	if err == nil {

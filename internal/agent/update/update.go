@@ -20,6 +20,7 @@ import (
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/host/unit"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/standalone"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -32,6 +33,8 @@ type Config struct {
 	Log     *slog.Logger
 	// Settle is how long a restarted service must stay up before the host returns to rotation.
 	Settle time.Duration
+	// Exclusions bind every update, also those that a server orders.
+	Exclusions standalone.Exclusions
 	// Wrap, if set, changes how OfThisHost runs the package manager's programs. The self-test sets it.
 	Wrap func(boot.Runner) boot.Runner
 }
@@ -204,7 +207,7 @@ func (u *Updater) prepare(ctx context.Context, set *packages.Set, running string
 		leavesOut(s.Transaction, reason.PackageNotOffered, reason.PackageNotFetched) {
 		// The host's lists may be older than the set. Some may be refreshed although others fail.
 		stale := u.refresh(ctx)
-		if s.Transaction, err = u.Manager.Prepare(ctx, set); err != nil && stale != nil {
+		if s.Transaction, err = u.prepareAllowed(ctx, set); err != nil && stale != nil {
 			err = fmt.Errorf("%w (the package lists could not be refreshed: %s)", err, stale.Error())
 		}
 	}

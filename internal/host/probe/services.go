@@ -15,6 +15,7 @@ import (
 	"github.com/afloat-project/afloat/internal/host/pkgdb"
 	systemd "github.com/afloat-project/afloat/internal/host/unit"
 	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/standalone"
 )
 
 // surveyCache keeps the answers that take longest, so that a drained host does not wait for them.
@@ -69,6 +70,9 @@ func (h *Host) Services(ctx context.Context, rules restart.Rules, since time.Tim
 	for _, r := range all {
 		s := r.describe(c.owners, exempted[r.Name], since.IsZero())
 		rules.OfHost(&s)
+		if standalone.Spares(rules, &s) {
+			s.Exempt = reason.RestartNeverHost
+		}
 		if s.Stale, s.StaleBy = r.staleness(&s, c.owners, installed, since); s.Stale != "" || !systemd.OfUser(s.Unit) {
 			services = append(services, s)
 		}

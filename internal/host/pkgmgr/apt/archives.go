@@ -12,7 +12,7 @@ import (
 
 // archive is one package list that apt has downloaded.
 type archive struct {
-	uri, origin, label, suite, codename, version string
+	uri, origin, label, suite, codename, version, component, file string
 	// release is the suite as the host's sources spell it.
 	release string
 	// base is set if this or another list of the same suite has basePackage.
@@ -27,7 +27,8 @@ func (m manager) archives(ctx context.Context) (archives, error) {
 	all := archives{}
 	for stanza := range strings.SplitSeq(out, "\n\n") {
 		if f := fieldsOf(stanza); f["Filename"] != "" {
-			all[words(f["Description"])] = &archive{uri: f["Repo-URI"], origin: f["Origin"], label: f["Label"], suite: f["Suite"], codename: f["Codename"], version: f["Version"], release: f["Release"]}
+			all[words(f["Description"])] = &archive{uri: f["Repo-URI"], origin: f["Origin"], label: f["Label"], suite: f["Suite"], codename: f["Codename"], version: f["Version"], release: f["Release"],
+				component: f["Component"], file: f["Filename"]}
 		}
 	}
 	return all, err

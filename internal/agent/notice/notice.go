@@ -1,0 +1,162 @@
+// Package notice makes the result of an update visible on a host that has no server to report to:
+// in the node exporter's metrics, in the login message and by mail.
+package notice
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"mime"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/model/standalone"
+)
+
+// Run is the result of one run of "afloat-agent update".
+type Run struct {
+	Failed, Changed bool
+	// Summary is one line, and Details is the rest of the mail.
+	Summary, Details string
+	// Blocked counts the updates that the host leaves out because they have failed.
+	Blocked   int
+	RebootDue bool
+}
+
+// LoginMessage is the file that pam_motd shows. It is in /etc, so that it outlasts a reboot.
+const LoginMessage = "/etc/motd.d/afloat"
+
+// Host says where results go.
+type Host struct {
+	Root, Name string
+	// Metrics is the daemon's metrics file, or "". The results of runs go to a second file beside it.
+	Metrics string
+	Mail    []string
+	MailOn  standalone.MailOn
+}
+
+// Announce publishes a result. A channel that fails does not stop the others.
+func (h Host) Announce(ctx context.Context, r Run, now time.Time) error {
+	r.Summary = strings.Join(strings.Fields(r.Summary), " ")
+	return errors.Join(h.writeMetrics(r, now), h.writeLoginMessage(r, now), h.mail(ctx, r))
+}
+
+// Clear removes the last result from a host that no longer updates itself.
+func (h Host) Clear() error {
+	return errors.Join(remove(filepath.Join(h.Root, LoginMessage)), remove(h.metricsFile()))
+}
+
+func remove(path string) error {
+	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// metricsFile returns "" if the host has no node exporter.
+func (h Host) metricsFile() string {
+	if _, err := os.Stat(filepath.Dir(h.Metrics)); err != nil || h.Metrics == "" {
+		return ""
+	}
+	return strings.TrimSuffix(h.Metrics, ".prom") + "-update.prom"
+}
+
+func (h Host) writeMetrics(r Run, now time.Time) error {
+	path := h.metricsFile()
+	if path == "" {
+		return nil
+	}
+	var text []byte
+	gauge := func(name, help string, value int64) {
+		text = fmt.Appendf(text, "# HELP %[1]s %[2]s\n# TYPE %[1]s gauge\n%[1]s %[3]d\n", "afloat_agent_"+name, help, value)
+	}
+	gauge("update_failed", "1 if the last update without a server failed or was partly undone.", number(r.Failed))
+	gauge("update_blocked", "Number of updates that are blocked on this host.", int64(r.Blocked))
+	gauge("update_reboot_due", "1 if the host needed a reboot after that update.", number(r.RebootDue))
+	gauge("update_timestamp_seconds", "Unix time at which that update ended.", now.Unix())
+	return durable.Write(path, text, 0o644)
+}
+
+func number(b bool) int64 {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+// writeLoginMessage names no package and quotes no log, because every user can read it.
+func (h Host) writeLoginMessage(r Run, now time.Time) error {
+	var problems []string
+	if r.Failed {
+		problems = append(problems, "the last update failed")
+	}
+	if r.Blocked > 0 {
+		problems = append(problems, fmt.Sprintf("blocked updates: %d", r.Blocked))
+	}
+	if r.RebootDue {
+		problems = append(problems, "a reboot is needed")
+	}
+	path := filepath.Join(h.Root, LoginMessage)
+	if len(problems) == 0 {
+		return remove(path)
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	text := fmt.Appendf(nil, "\nafloat (%s): %s.\nFor details, run: sudo afloat-agent status\n", now.Format("2006-01-02 15:04"), strings.Join(problems, "; "))
+	return durable.Write(path, text, 0o644)
+}
+
+func (h Host) wantsMail(r Run) bool {
+	switch h.MailOn {
+	case standalone.MailOnFailure:
+		return r.Failed
+	case standalone.MailOnChange:
+		return r.Failed || r.Changed
+	}
+	return h.MailOn == standalone.MailAlways
+}
+
+// Mailer returns the program that sends the host's mail, or "" if it has none.
+func Mailer(root string) string {
+	for _, name := range []string{"/usr/sbin/sendmail", "/usr/bin/mail"} {
+		if path, err := exec.LookPath(filepath.Join(root, name)); err == nil {
+			return path
+		}
+	}
+	return ""
+}
+
+func (h Host) mail(ctx context.Context, r Run) error {
+	program := Mailer(h.Root)
+	if program == "" || len(h.Mail) == 0 || !h.wantsMail(r) {
+		return nil
+	}
+	verdict := "succeeded"
+	if r.Failed {
+		verdict = "FAILED"
+	}
+	subject := fmt.Sprintf("afloat: update %s on %s", verdict, h.Name)
+	// Some versions of mail take a line that starts with a tilde as a command, and logs may contain one.
+	text := strings.ReplaceAll("\n"+r.Summary+"\n\n"+r.Details+"\n", "\n~", "\n ~")
+	args := []string{"-s", subject}
+	if filepath.Base(program) == "sendmail" {
+		args = []string{"-i"}
+		text = fmt.Sprintf("To: %s\nSubject: %s\nAuto-Submitted: auto-generated\nMIME-Version: 1.0\nContent-Type: text/plain; charset=utf-8\nContent-Transfer-Encoding: 8bit\n%s",
+			strings.Join(h.Mail, ", "), mime.QEncoding.Encode("utf-8", subject), text)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute) // an interrupted run is reported too
+	defer cancel()
+	// Its output is no pipe, because Exim delivers in a child that would keep the pipe open.
+	cmd := exec.CommandContext(ctx, program, append(args, h.Mail...)...)
+	cmd.Stdin, cmd.Stderr, cmd.WaitDelay = strings.NewReader(text), os.Stderr, time.Second
+	if err := cmd.Run(); err != nil {
+		return fmt.Errorf("send mail with %s: %w", program, err)
+	}
+	return nil
+}

@@ -1,0 +1,38 @@
+package settings
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestStandalone(t *testing.T) {
+	s, err := load(configDir(t, files{fileName: "exclude-packages: linux-*\nstandalone:\n  reboot: 02:00\n  mail: ops@example.com\n  checks: [{unit: shop.service}]\n  fallback-after: 2d\n"}))
+	must(t, err)
+	rules, err := s.Restarts()
+	must(t, err)
+	a := s.Standalone
+	got := fmt.Sprintln(a.Updates, a.Excludes("linux-base"), a.Reboot, a.Mail, a.Checks, a.FallbackAfter, rules.Excluded)
+	if got != "security true 02:00 [ops@example.com] [unit shop.service] 48h0m0s [linux-*]\n" {
+		t.Error(got)
+	}
+	for text, want := range map[string]string{
+		"exclude-packages: [libc6$]":           "regular expression such as",
+		"only-packages: ['/(a/']":              "missing closing )",
+		"standalone: {updates: some}":          "security, all, origins",
+		"standalone: {updates: origins}":       "origins is empty",
+		"standalone: {origins: [Debian]}":      "KEY=VALUE",
+		"standalone: {reboot: true}":           "never, always",
+		"standalone: {mail: [-oi]}":            "invalid mail address",
+		`standalone: {schedule: "6:00\n7:00"}`: "invalid schedule",
+		"standalone: {schedule: []}":           "schedule is empty",
+		"standalone: {delay: -1h}":             "invalid duration",
+		"standalone: {checks: [shop]}":         "{unit: NAME}",
+		"standalone: {checks: [{http: shop}]}": "expected a URL",
+		"standalone: {reboots: always}":        "reboot",
+	} {
+		if _, err := load(configDir(t, files{fileName: text})); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), fileName) {
+			t.Errorf("%s: got %v", text, err)
+		}
+	}
+}
