@@ -22,7 +22,7 @@ type Day struct {
 	// day's start, Until - From, From - Since, Count, Value and the index in Notes.
 	Packed []byte `json:"intervals,omitempty"`
 	// Retracted has the same form. Each entry cancels the earliest Patched or LivePatched interval of
-	// this or an earlier day that has its member, kind, severity and end.
+	// this or an earlier day that has its member, kind, severity and end, for periods that end at its Value or later.
 	Retracted []byte `json:"retracted,omitempty"`
 }
 

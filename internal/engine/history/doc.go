@@ -6,7 +6,8 @@
 //
 // A fix counts as received only while the host keeps it. A member has a receipt for each recent one.
 // A revert reopens the need with the receipt's age, and appends a retraction to the current day.
-// Snapshot.Each applies the retractions, so its callers never see a reverted patch.
+// Snapshot.Each shows a period as it was known at its end: it applies only the retractions and other
+// corrections that were made by then. Downtime is noticed late, but never dated into a closed period.
 //
 // Times are Unix seconds of the server's clock.
 package history

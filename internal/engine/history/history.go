@@ -16,6 +16,10 @@ const (
 	// Open is the end of something that is still in progress.
 	Open = math.MaxInt64
 
+	// ClosesAfter is how many seconds after its end a period is closed. By then, a silent host has been
+	// missed and the history has been saved.
+	ClosesAfter = 10 * 60
+
 	// MaxNames is the number of fixes that an interval names.
 	MaxNames = 50
 
@@ -62,6 +66,7 @@ type Interval struct {
 	// Count is the number of fixes, or of live patches.
 	Count int `json:"count,omitempty"`
 	// Value is the deadline of a reboot debt, or the seconds that a reboot would have taken. 0 means none.
+	// For a retraction, and for fixes that a revert has corrected, it is the time of the revert.
 	Value int64 `json:"value,omitempty"`
 	// Note names the oldest fix, the action or the rollout.
 	Note string `json:"note,omitempty"`

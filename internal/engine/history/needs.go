@@ -327,10 +327,9 @@ func (r *Recorder) endNeeds(m *Member, ended []Interval) {
 	slices.SortFunc(ended, func(a, b Interval) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Severity, b.Severity), cmp.Compare(a.Since, b.Since), cmp.Compare(a.Note, b.Note))
 	})
-	named := 0
 	for i, iv := range ended {
-		if ended[i].Names = ""; iv.Until-iv.Since > int64(Deadline(iv.Severity).Seconds()) && named < MaxNames {
-			iv.Kind, named = Needed, named+iv.Count
+		if ended[i].Names = ""; iv.Until-iv.Since > int64(Deadline(iv.Severity).Seconds()) {
+			iv.Kind = Needed
 			r.add(m, iv)
 		}
 	}

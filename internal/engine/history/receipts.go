@@ -144,7 +144,7 @@ func (r *Recorder) revert(m *Member, matches func(receipt) bool) {
 			if rest.Count == 0 || int64(kept.since) < rest.Since {
 				rest = batch{kept.part, int64(kept.since), int64(kept.from)}.interval(int(c.slot), Patched, until)
 			}
-			rest.Count, rest.Names = count, ""
+			rest.Count, rest.Names, rest.Value = count, "", r.now
 		}
 		if rest.Count > 0 {
 			r.write(rest)
@@ -159,6 +159,7 @@ func (r *Recorder) retract(m *Member, iv Interval) bool {
 		return false
 	}
 	m.Today++
+	iv.Value = r.now
 	today := r.today()
 	today.Day.Retracted, today.Earliest = today.Day.pack(today.Day.Retracted, iv, r.note("")), min(today.Earliest, iv.Until)
 	return true
@@ -219,10 +220,19 @@ func (r *Recorder) backdate(m *Member, c receipt) {
 		if rest != nil {
 			batches = append(batches, batch{rest, b.since, b.from})
 		}
-		if c.slot == reverted { // the need never ended
-			b.from = min(b.from, max(int64(c.until), m.From))
+		slot, from := r.slots[m.Host], b.from
+		if from < r.now { // earlier periods keep the age that they showed
+			r.endNeeds(m, []Interval{batch{back, b.since, from}.interval(slot, Needed, r.now)})
 		}
-		batches = append(batches, batch{back, int64(c.since), b.from})
+		if c.slot == reverted { // the need never ended
+			from = min(from, max(int64(c.until), m.From))
+		}
+		if from < r.now && m.Today < maxPerDay {
+			correction := batch{back, int64(c.since), from}.interval(slot, Needed, r.now)
+			correction.Names, correction.Value = "", r.now
+			r.add(m, correction)
+		}
+		batches = append(batches, batch{back, int64(c.since), r.now})
 	}
 	slices.SortStableFunc(batches, func(a, b batch) int { return cmp.Compare(a.since, b.since) })
 	m.batches = batches

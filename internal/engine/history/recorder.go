@@ -12,6 +12,7 @@ import (
 // Recorder turns observations into intervals. It is not safe for concurrent use, but its snapshots are.
 type Recorder struct {
 	start, now int64
+	closed     int64     // a snapshot may have shown the time up to it as closed
 	revision   int64     // counts checkpoints
 	members    []*Member // by slot; nil for a free one
 	free       []int
@@ -103,9 +104,12 @@ func (r *Recorder) edit(slot int) *Member {
 	return r.members[slot]
 }
 
-// add records an interval that has ended. m comes from edit.
+// add records an interval that has ended. m comes from edit. One that began on an earlier day is
+// never merged, because that would change that day.
 func (r *Recorder) add(m *Member, iv Interval) {
-	if m.Today < maxPerDay {
+	midnight := r.today().Number * DaySeconds
+	overnight := iv.From <= midnight && midnight < iv.Until
+	if m.Today < maxPerDay || overnight {
 		m.Today++
 		r.write(iv)
 		return
@@ -199,7 +203,7 @@ func (r *Recorder) SetDown(id fleet.HostID, kind Kind, detail string, at int64) 
 		return
 	}
 	m := r.edit(slot)
-	if at = max(m.Changed, min(at, r.now)); m.Down != 0 && at > m.Changed {
+	if at = max(m.Changed, r.closed, min(at, r.now)); m.Down != 0 && at > m.Changed {
 		r.add(m, m.downtime(slot, at))
 	}
 	m.Down, m.Detail, m.Changed = kind, detail, at

@@ -38,6 +38,7 @@ type Snapshot struct {
 // Snapshot copies one pointer for each member.
 func (r *Recorder) Snapshot() *Snapshot {
 	r.snapshots++
+	r.closed = r.now - ClosesAfter
 	s := &Snapshot{r.revision, r.start, r.now, slices.Clone(r.days), slices.Clone(r.gaps), slices.Clone(r.budgets), slices.Clone(r.cves), slices.Clone(r.members)}
 	s.Days[len(s.Days)-1].Day = new(*r.today().Day) // the recorder only appends to its slices
 	return s
@@ -49,8 +50,8 @@ func (r *Recorder) Checkpoint() *Snapshot {
 	return r.Snapshot()
 }
 
-// Each calls visit for all intervals that touch a period, including those in progress. It skips
-// days that are not in memory. visit must not keep the pointer.
+// Each calls visit for all intervals that touch a period, including those in progress, as they
+// were known at its end. It skips days that are not in memory. visit must not keep the pointer.
 func (s *Snapshot) Each(since, until int64, visit func(*Interval)) error {
 	touching := func(iv *Interval) {
 		if iv.From <= until && iv.Until >= since {
@@ -69,9 +70,14 @@ func (s *Snapshot) Each(since, until int64, visit func(*Interval)) error {
 		return nil
 	}
 	retracted := retractions{}
-	err := read(func(d *Day) []byte { return d.Retracted }, func(iv *Interval) { retracted[retractionOf(iv)]++ })
+	err := read(func(d *Day) []byte { return d.Retracted }, func(iv *Interval) {
+		if iv.Value <= until {
+			retracted[retractionOf(iv)]++
+		}
+	})
 	err = cmp.Or(err, read(func(d *Day) []byte { return d.Packed }, func(iv *Interval) {
-		if retracted.apply(iv) {
+		laterCorrection := iv.Value > until && (iv.Kind == Patched || iv.Kind == Needed)
+		if !laterCorrection && retracted.apply(iv) {
 			touching(iv)
 		}
 	}))
@@ -235,7 +241,7 @@ func Decode(data []byte) (*Recorder, error) {
 	if len(c.Days) == 0 || c.Today == nil || c.Today.Number != c.Days[len(c.Days)-1].Number {
 		return nil, errors.New("it lacks the current day")
 	}
-	r := &Recorder{revision: c.Revision, start: c.Start, now: c.Now, days: c.Days, gaps: c.Gaps, budgets: c.Budgets, cves: c.CVEs, members: make([]*Member, len(c.Slots)),
+	r := &Recorder{revision: c.Revision, start: c.Start, now: c.Now, closed: c.Now - ClosesAfter, days: c.Days, gaps: c.Gaps, budgets: c.Budgets, cves: c.CVEs, members: make([]*Member, len(c.Slots)),
 		slots: map[fleet.HostID]int{}, notes: map[string]int{}, scratch: fleet.Labels{}}
 	for i := range r.days[:len(r.days)-1] {
 		r.days[i].Saved = true

@@ -62,29 +62,35 @@ func (c *calculation) overdueNeeds(listed []*history.Interval) (map[int][]*histo
 }
 
 // overdueFixes returns the first fixes of one host's overdue needs, and the number of the others.
-// An interval without names gives only its oldest fix, which another interval may name too.
+// The result does not depend on how later patches have divided the needs into intervals.
 func (c *calculation) overdueFixes(needs []*history.Interval, limit int) (fixes []api.OverdueFix, omitted int) {
 	slices.SortFunc(needs, c.compareDue)
-	named := func(name string) bool {
-		return slices.ContainsFunc(needs, func(iv *history.Interval) bool { return iv.Names != "" && iv.Note == name })
+	closed := c.until <= c.snapshot.Now-history.ClosesAfter
+	var each []*history.Interval
+	add := func(iv history.Interval, name string) {
+		iv.Note, each = name, append(each, &iv)
 	}
-	for _, iv := range needs {
-		names, count := iv.Names, iv.Count
-		if names == "" {
-			if named(iv.Note) {
-				continue
+	for i, iv := range needs {
+		// A patch keeps only the names of fixes that are past their default deadline.
+		mayLoseNames := closed && c.until-iv.Since <= int64(history.Deadline(iv.Severity).Seconds())
+		switch {
+		case mayLoseNames && i > 0:
+		case mayLoseNames || iv.Names == "":
+			add(*iv, iv.Note)
+		default:
+			omitted += iv.Count
+			for name := range strings.SplitSeq(iv.Names, "\n") {
+				add(*iv, name)
+				omitted--
 			}
-			names, count = iv.Note, 1
-		}
-		omitted += count
-		for name := range strings.SplitSeq(names, "\n") {
-			if len(fixes) == limit {
-				break
-			}
-			fixes, omitted = append(fixes, c.overdueFix(iv, name)), omitted-1
 		}
 	}
-	return fixes, omitted
+	slices.SortFunc(each, c.compareDue)
+	each = slices.CompactFunc(each, func(a, b *history.Interval) bool { return c.compareDue(a, b) == 0 })
+	for _, iv := range each[:min(len(each), limit)] {
+		fixes = append(fixes, c.overdueFix(iv, iv.Note))
+	}
+	return fixes, omitted + len(each) - len(fixes)
 }
 
 func (c *calculation) overdueFix(iv *history.Interval, name string) api.OverdueFix {
