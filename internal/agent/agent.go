@@ -163,7 +163,8 @@ type Agent struct {
 
 	stops drain.StopFinder
 
-	asked askedOfPackages
+	asked   askedOfPackages
+	history historyKeeper
 }
 
 // New opens an agent of a host that has joined. It wraps ErrNotJoined otherwise.
@@ -207,6 +208,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		return fmt.Errorf("run agent: %w", err)
 	}
 	a.checkFingerprint()
+	a.loadHistory()
 	a.readTrust() // before the first report, which may get the host a live patch
 	beyond := context.WithoutCancel(ctx)
 	line, hangUp := context.WithCancel(beyond)
@@ -282,7 +284,7 @@ func (a *Agent) turn(ctx context.Context) {
 	a.note(action)
 	a.link.Show(a.host.Proof())
 	if action.Phase != "" { // a mere note does not say where the host stands
-		a.publish()
+		a.publish(ctx)
 	}
 	a.host.Finish(ctx, action)
 	if action.Kind == converge.Perform {
@@ -365,6 +367,7 @@ func (a *Agent) take(got client.Received) {
 		a.o.Packages.OrderRefresh(got.Orders.Refresh)
 	}
 	a.listed = got.Orders.Modules
+	a.history.acknowledge(got.Orders.History)
 	a.asked.updates, a.asked.installed, a.asked.origins = got.Orders.Updates, got.Orders.Installed, got.Orders.Origins
 	a.host.ExpectPackages(d, got.Orders.Upcoming)
 	if err := a.host.OfferPackages(d, got.Orders.Packages); err != nil {

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strings"
 	"time"
@@ -16,7 +17,7 @@ import (
 const crashAge = 7 * 24 * time.Hour
 
 // publish hands the link what the host is now; it sends it if it has changed.
-func (a *Agent) publish() {
+func (a *Agent) publish(ctx context.Context) {
 	a.refusals = slices.DeleteFunc(a.refusals, func(r wire.Refusal) bool { return a.link.Told(r.ID) })
 	o, now := a.host.Observe(a.host.Journal.State)
 	r := Describe(a.host.Journal.State, o, now, a.last)
@@ -50,8 +51,10 @@ func (a *Agent) publish() {
 	if a.withholdsLogs() {
 		r.UpdateResult = withoutLogs(r.UpdateResult)
 	}
+	r.History = &wire.History{} // addUpdates leaves room for it
 	a.addServices(&r)
 	a.addUpdates(&r)
+	a.addHistory(ctx, &r, o.Update.Busy)
 	a.tellMetrics(r)
 	a.link.Report(r, a.head())
 }

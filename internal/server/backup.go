@@ -35,7 +35,9 @@ func (s *Server) Backup(ctx context.Context, who audit.Actor, to backup.Recipien
 		done := make(chan result[struct{}], 1)
 		c := copying{func(ctx context.Context) error {
 			return s.Reports.WithSaved(ctx, func() error {
-				return s.exposure.Paused(func() error { return s.copyTo(ctx, dir) })
+				return s.History.WithSaved(ctx, func() error {
+					return s.exposure.Paused(func() error { return s.copyTo(ctx, dir) })
+				})
 			})
 		}, done}
 		if err := tell(ctx, s, func(o *owner) { o.copies, o.dirty = append(o.copies, c), true }); err != nil {

@@ -116,7 +116,7 @@ func (o *owner) orders(id fleet.HostID, protocol int, now time.Time) (wire.Order
 		permit, err = o.permit(d.Rollout, now)
 	}
 	return wire.Orders{Desired: signed, Permit: permit, Monitor: monitor, Lists: o.lists.Offered(protocol), Console: o.server.kernels.For(id), Watch: o.watches(id), Measure: o.meter.Order(id), Check: h.check, Refresh: o.refreshOrder(id, now),
-		Enrollment: o.recordDigest(h), Shared: h.status.Shared,
+		Enrollment: o.recordDigest(h), Shared: h.status.Shared, History: o.server.History.Stored(id),
 		Packages: o.state.PackageSet(id), Upcoming: o.upcomingSet(id), Updates: o.view.Updates.Request(id, now), Installed: o.view.Updates.RequestInstalled(id, now), Origins: true, Spread: o.server.ReconnectSpread(len(o.view.ByID)), Servers: o.server.topology.Others(h.status.Labels), Modules: o.modules.Lacks(id, h.status.Report.Modules.Digest, now)}, err
 }
 

@@ -91,7 +91,8 @@ func (o *owner) heard(id fleet.HostID, r wire.Report, now time.Time) {
 	o.modules.Learn(&r, len(o.hosts), o.moduleDigests)
 	o.shared.Share(&r, &h.status.Report)
 	changed := differs(h.status.Report, r)
-	r.Refusals = nil
+	o.server.History.Heard(o.fleetAt(now), h.status, &r)
+	r.Refusals, r.History = nil, nil
 	o.view.Report(r, now)
 	o.server.Reports.Heard(o.fleetAt(now), id)
 	o.dirty = o.dirty || r.Updates.List != nil || r.Updates.Installed != nil // hosts may have waited for it

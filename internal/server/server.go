@@ -30,6 +30,7 @@ import (
 	"github.com/afloat-project/afloat/internal/server/cluster"
 	"github.com/afloat-project/afloat/internal/server/edge"
 	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/hosthistory"
 	"github.com/afloat-project/afloat/internal/server/metrics"
 	"github.com/afloat-project/afloat/internal/server/notify"
 	"github.com/afloat-project/afloat/internal/server/outbound"
@@ -78,6 +79,8 @@ type Config struct {
 	// Advisories are the files and URLs from which advisory data is imported, every AdvisoriesEvery.
 	Advisories      []string
 	AdvisoriesEvery time.Duration
+	// HistoryRetention is how long the changes of hosts are kept, or 0 for the default.
+	HistoryRetention time.Duration
 	// Notify are told what rollouts come to.
 	Notify []notify.Channel
 	// Cluster keeps everything durable, for several servers; nil for this one alone.
@@ -112,6 +115,8 @@ type Server struct {
 	Feeds *catalog.FeedService
 	// Reports records the fleet's history, and calculates reports from it.
 	Reports *reports.Service
+	// History records what changed on each host.
+	History *hosthistory.Service
 
 	topology cluster.Topology
 	cfg      Config
@@ -212,6 +217,7 @@ func (s *Server) restore(ctx context.Context, lease *store.Lease) (err error) {
 	if err := s.tellRegistry(ctx); err != nil {
 		return err
 	}
+	s.History = hosthistory.New(hosthistory.Config{Files: s.store, Hosts: s, Clock: s.clock, Log: s.log, Retention: s.cfg.HistoryRetention, Epoch: lease.Epoch()})
 	s.owner, err = newOwner(ctx, s)
 	return err
 }
@@ -256,6 +262,7 @@ func (s *Server) Run(ctx context.Context) error {
 	wg.Go(func() { task.Supervise(ctx, s.log, s.sweepHosts) })
 	wg.Go(func() { s.Feeds.Run(ctx) })
 	wg.Go(func() { task.Supervise(ctx, s.log, s.Reports.Run) })
+	wg.Go(func() { task.Supervise(ctx, s.log, s.History.Run) })
 	faulted := func(id fleet.HostID, text string) {
 		_ = tell(ctx, s, func(o *owner) { o.view.Said(id, inventory.Words{Text: text, At: s.clock.Now()}) }) // else the server ends
 	}

@@ -34,6 +34,9 @@ func (o *owner) openServices(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := s.History.Load(ctx); err != nil { // patching does not depend on it
+		s.log.Error("the history of hosts is unavailable; retrying", "err", err)
+	}
 	s.Reports = reports.Open(ctx, s.store, s.log, o.fleetAt(s.clock.Now()))
 	s.Reports.Simulated = s.cfg.clock != nil
 	return nil

@@ -103,6 +103,7 @@ func (o *owner) apply(e store.Event) error {
 	for _, m := range e.Record.Moves {
 		o.changes += len(m.Hosts)
 	}
+	o.server.History.Decided(o.fleetAt(e.Record.At), *e.Record)
 	o.server.Reports.Decided(o.fleetAt(e.Record.At), *e.Record)
 	if c := e.Record.Command; c != nil && c.Acceptance != nil {
 		defer func() { o.server.Reports.SetAcceptances(o.state.AcceptanceHistory()) }()

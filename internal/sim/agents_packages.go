@@ -11,6 +11,7 @@ func (a *Agents) Updated(i int, name string) string { return a.w.hosts[i].pkgs.i
 // Put installs a version without afloat.
 func (a *Agents) Put(i int, name, version string) {
 	a.w.hosts[i].install(a.s, name, version, a.w.now)
+	a.w.hosts[i].listPackages(a.s)
 	a.Wake(i)
 }
 

@@ -45,6 +45,9 @@ func (h *host) startReboot(s *shard, a converge.Action, now time.Duration) time.
 
 // softRebooted notes that all of user space runs current code.
 func (h *host) softRebooted(s *shard, _ string) error {
+	if k := h.historyIn(s.w); k != nil {
+		k.truth.Reboots++
+	}
 	h.rebootedFor = s.w.archive.published() + 1
 	return h.restarted(s, "")
 }

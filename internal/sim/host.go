@@ -61,6 +61,7 @@ type host struct {
 	pkgs     *hostPackages     // nil if the run has no packages
 	vendor   *hostVendor       // nil until it is told to change a vendor's level
 	parts    *hostParts        // nil without Agents.ModelParts
+	history  *hostHistory      // see historyIn
 	// rebootedFor and restartedFor count the releases of the archive, with release 0, whose code the host runs.
 	rebootedFor, restartedFor int32
 	j                         converge.Journal // last, so that the other fields share few cache lines
@@ -344,6 +345,7 @@ func (h *host) report(s *shard, now time.Duration) *wire.Report {
 	if h.group.Foreign != "" {
 		r.Live = append(r.Live, wire.LivePatch{Name: h.group.Foreign, Enabled: true})
 	}
+	h.addHistory(s, r, now)
 	return r
 }
 

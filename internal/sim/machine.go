@@ -247,6 +247,7 @@ func (h *host) acted(s *shard, now time.Duration) {
 		r = h.stepVendor(s, a, now)
 	} else if a.Update != nil {
 		outdated, err := h.stepUpdate(s, a.Update.Update, now)
+		h.listPackages(s)
 		r = converge.Stepped(a, *h.observe(s, now), outdated, err)
 	} else {
 		r = converge.Acted(a, *h.observe(s, now), err)

@@ -158,6 +158,7 @@ func (h *host) install(s *shard, name, version string, now time.Duration) {
 	if p.installed == nil {
 		p.installed = map[string]installation{}
 	}
+	h.noteInstall(s, name, version, now)
 	p.installed[name], p.expires = installation{version, now}, 0
 	if h.parts != nil {
 		h.noteInstalled(name, version)

@@ -133,6 +133,7 @@ func (h *host) settleParts(s *shard, now time.Duration) {
 		return
 	}
 	h.settleShields(s, now)
+	h.noteParts(s.w)
 	for n, p := range s.w.parts.panics {
 		if !slices.Contains(h.versionsOf(s.w, p.Part), p.Version) || !Match(p.Hosts, h.pkgs.name) {
 			delete(h.parts.panicAt, n)

@@ -8,9 +8,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/afloat-project/afloat/internal/base/flags"
+	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/server"
 	"github.com/afloat-project/afloat/internal/server/advisories"
+	"github.com/afloat-project/afloat/internal/server/hosthistory"
 	"github.com/afloat-project/afloat/internal/server/metrics"
 	"github.com/afloat-project/afloat/internal/server/notify"
 	"github.com/afloat-project/afloat/internal/server/outbound"
@@ -20,7 +22,7 @@ import (
 type serviceOptions struct {
 	prometheus, alertmanager, webhook, feed outbound.Settings
 	advisories                              []string
-	advisoriesEvery                         time.Duration
+	advisoriesEvery, historyRetention       time.Duration
 	smtp                                    notify.SMTP
 	unmanaged                               []string
 	heartbeatURL                            string
@@ -33,6 +35,7 @@ func (o *serviceOptions) flags(f *pflag.FlagSet) {
 	httpFlags(f, "feed", "feeds", &o.feed)
 	f.StringArrayVar(&o.advisories, "advisories", nil, `URL or absolute path from which to refresh advisories or the list of exploited CVEs, as "afloat updates import" reads them; repeatable`)
 	flags.DurationVar(f, &o.advisoriesEvery, "advisories-every", 6*time.Hour, "how often to refresh the sources of --advisories")
+	flags.DurationVar(f, &o.historyRetention, "history-retention", hosthistory.DefaultRetention, `how long to keep the entries of "afloat host history"; at least 1d`)
 	f.StringVar(&o.smtp.URL, "smtp", "", "mail server for --notify mail:ADDRESS: "+notify.SMTPForms+" (default: the local mail server)")
 	f.StringVar(&o.smtp.User, "smtp-user", "", "user name for the mail server, which must offer PLAIN or LOGIN authentication over TLS")
 	f.StringVar(&o.smtp.PasswordFile, "smtp-password-file", "", "file with the password of --smtp-user")
@@ -60,6 +63,9 @@ func (o *serviceOptions) apply(c *server.Config, prometheus, alertmanager string
 	}
 	if c.Advisories, c.AdvisoriesEvery, err = o.advisories, o.advisoriesEvery, o.checkAdvisories(); err != nil {
 		return err
+	}
+	if c.HistoryRetention = o.historyRetention; c.HistoryRetention < 24*time.Hour {
+		return fmt.Errorf("cannot use --history-retention %s: expected at least 1d, such as 400d", humanize.Duration(o.historyRetention))
 	}
 	if prometheus != "" {
 		if c.Metrics, err = metrics.OpenWith(prometheus, o.prometheus); err != nil {

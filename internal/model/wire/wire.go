@@ -136,6 +136,8 @@ type Orders struct {
 	Installed bool `json:"installed,omitempty" since:"2"`
 	// Origins is set by a server that reads the origins in a list of updates.
 	Origins bool `json:"origins,omitempty" since:"2"`
+	// History is nil if the server keeps no history of hosts, or cannot tell now.
+	History *HistoryAck `json:"history,omitempty" since:"2"`
 	// Refresh is zero unless the host owes a refresh of its package lists.
 	Refresh RefreshOrder `json:"refresh,omitzero" since:"2"`
 	// Check asks for a SelfCheck with this Seq, 0 for none. It needs no signature, because the check changes nothing.
@@ -345,6 +347,8 @@ type Report struct {
 	Blind string `json:"blind,omitempty"`
 	// Refusals are orders and bundles this host turned down since its last acknowledged report.
 	Refusals []Refusal `json:"refusals,omitempty"`
+	// History is nil for older agents. The server takes it out of the report.
+	History *History `json:"history,omitempty" since:"2"`
 }
 
 // Busy is how much of the processors' time is spent in a function of the kernel.

@@ -3,6 +3,7 @@ package export
 import (
 	"io"
 	"strconv"
+	"strings"
 
 	"github.com/afloat-project/afloat/internal/model/audit"
 )
@@ -34,5 +35,17 @@ func Audit(w io.Writer, f Format, records Rows[audit.Record], hostNames map[stri
 		{"outcome", func(r audit.Record) string { return string(r.Outcome) }},
 		{"reason", func(r audit.Record) string { return r.Reason }},
 		{"hash", func(r audit.Record) string { return r.Hash }},
+		{"hosts", func(r audit.Record) string { return namesIn(r.Target, hostNames) }},
 	}, records)
+}
+
+// namesIn returns the names of the hosts that a target lists, as in "r1: ID ID".
+func namesIn(target string, hostNames map[string]string) string {
+	var names []string
+	for word := range strings.FieldsSeq(target) {
+		if name := hostNames[strings.Trim(word, ":,")]; name != "" {
+			names = append(names, name)
+		}
+	}
+	return strings.Join(names, " ")
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/wire"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -95,6 +96,9 @@ func encode[T any](t *testing.T, v T) []byte {
 	return data
 }
 
+// inTransit is the part of a report that the server takes out on arrival. It has a route of its own.
+var inTransit = reflect.TypeFor[*wire.History]()
+
 // jsonFields lists the tags and kinds of all values inside a type, in encoding order.
 func jsonFields(path string, typ reflect.Type) (fields []string) {
 	switch kind := typ.Kind(); {
@@ -109,7 +113,7 @@ func jsonFields(path string, typ reflect.Type) (fields []string) {
 		switch tag := f.Tag.Get("json"); {
 		case f.Anonymous && tag == "":
 			fields = append(fields, jsonFields(path, f.Type)...)
-		case f.IsExported() && tag != "-":
+		case f.IsExported() && tag != "-" && f.Type != inTransit:
 			fields = append(fields, jsonFields(path+"."+tag, f.Type)...)
 		}
 	}
@@ -121,7 +125,7 @@ type filler struct{ n, trueAt int }
 
 func (f *filler) fill(t *testing.T, v reflect.Value) {
 	switch {
-	case !v.CanSet():
+	case !v.CanSet(), v.Type() == inTransit:
 	case v.Kind() == reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
 		f.fill(t, v.Elem())
@@ -162,30 +166,32 @@ func (f *filler) fillScalar(t *testing.T, v reflect.Value) {
 func TestEnumerationsMatch(t *testing.T) {
 	isPruned := func(s string) bool { return s == "" } // such a bundle is not in the catalog
 	sources := map[string][]string{
-		"Action":        constants(t, "model/wire")["Action"],
-		"ActorKind":     constants(t, "model/audit")["ActorKind"],
-		"ApprovalKind":  {string(state.Revert), string(state.Accept), string(state.Withdraw)},
-		"AgentPhase":    constants(t, "model/wire")["Phase"],
-		"BootWay":       constants(t, "model/wire")["BootWay"],
-		"BundleKind":    constants(t, "model/bundle")["Kind"],
-		"BundleState":   append(slices.DeleteFunc(constants(t, "server/store")["BundleState"], isPruned), "reverted"),
-		"Condition":     constants(t, "engine/needs")["Condition"],
-		"Standing":      constants(t, "engine/needs")["Standing"],
-		"NeedKind":      constants(t, "engine/needs")["Fix"],
-		"NeedState":     constants(t, "engine/needs")["State"],
-		"Cover":         append(constants(t, "engine/state")["Cover"], string(api.CoverUnknown)), // which is never stored
-		"CrashKind":     constants(t, "model/wire")["CrashKind"],
-		"HostPhase":     constants(t, "engine/rollout")["HostPhase"],
-		"Mode":          constants(t, "model/fleet")["Mode"],
-		"Outcome":       constants(t, "model/audit")["Outcome"],
-		"RebootUrgency": constants(t, "model/bundle")["Reboot"],
-		"RiskKind":      constants(t, "model/bundle")["RiskKind"],
-		"Role":          literals(t, "server/web/httpapi", "func (r Role) String"),
-		"RolloutState":  append(constants(t, "engine/rollout")["Phase"], constants(t, "engine/rollout")["State"]...),
-		"Shutdown":      constants(t, "model/wire")["Going"],
-		"TokenState":    append(literals(t, "server/enrol", "func (t Token) State"), enrol.Valid),
-		"VerdictLevel":  constants(t, "engine/gate")["Level"],
-		"WaveState":     slices.DeleteFunc(literals(t, "engine/explain", "func waveStatus"), func(s string) bool { return s == "" }),
+		"Action":         constants(t, "model/wire")["Action"],
+		"ActorKind":      constants(t, "model/audit")["ActorKind"],
+		"ApprovalKind":   {string(state.Revert), string(state.Accept), string(state.Withdraw)},
+		"AgentPhase":     constants(t, "model/wire")["Phase"],
+		"BootWay":        constants(t, "model/wire")["BootWay"],
+		"BundleKind":     constants(t, "model/bundle")["Kind"],
+		"BundleState":    append(slices.DeleteFunc(constants(t, "server/store")["BundleState"], isPruned), "reverted"),
+		"Condition":      constants(t, "engine/needs")["Condition"],
+		"Standing":       constants(t, "engine/needs")["Standing"],
+		"NeedKind":       constants(t, "engine/needs")["Fix"],
+		"NeedState":      constants(t, "engine/needs")["State"],
+		"Cover":          append(constants(t, "engine/state")["Cover"], string(api.CoverUnknown)), // which is never stored
+		"CrashKind":      constants(t, "model/wire")["CrashKind"],
+		"HistoryKind":    constants(t, "model/wire")["ItemKind"],
+		"HistoryOutcome": constants(t, "model/wire")["ChangeOutcome"],
+		"HostPhase":      constants(t, "engine/rollout")["HostPhase"],
+		"Mode":           constants(t, "model/fleet")["Mode"],
+		"Outcome":        constants(t, "model/audit")["Outcome"],
+		"RebootUrgency":  constants(t, "model/bundle")["Reboot"],
+		"RiskKind":       constants(t, "model/bundle")["RiskKind"],
+		"Role":           literals(t, "server/web/httpapi", "func (r Role) String"),
+		"RolloutState":   append(constants(t, "engine/rollout")["Phase"], constants(t, "engine/rollout")["State"]...),
+		"Shutdown":       constants(t, "model/wire")["Going"],
+		"TokenState":     append(literals(t, "server/enrol", "func (t Token) State"), enrol.Valid),
+		"VerdictLevel":   constants(t, "engine/gate")["Level"],
+		"WaveState":      slices.DeleteFunc(literals(t, "engine/explain", "func waveStatus"), func(s string) bool { return s == "" }),
 	}
 	public := constants(t, "../api")
 	// These have no internal counterpart: the server uses api's constants.

@@ -180,7 +180,7 @@ func exerciseRollouts(f fleetSite, ok func(string, any)) {
 	polltest.Until(f.t, "the canary", func() bool { return call[api.Rollout](f.caller, "GET /v1/rollouts/r1", nil).Have == 1 })
 	for _, path := range strings.Fields(`status now vitals hosts hosts/web1/explanation hosts/explain?id=web2 debts took running
 		rollouts rollouts/r1/status rollouts/r1/hosts rollouts/r1/evidence rollouts/one?id=r1&cursor=0 rollouts/evidence?id=r1
-		rollouts/retired?before=0 bundles bundles/fix/info tokens audit?after=0 audit/head`) {
+		rollouts/retired?before=0 bundles bundles/fix/info tokens history hosts/web1/history audit?after=0 audit/head`) {
 		ok("GET /v1/"+path, nil)
 	}
 	ok("POST /v1/policies", `{"policy": "name: weekly\ntarget: {reboot: needed}\nschedule: Tue 09:00"}`)

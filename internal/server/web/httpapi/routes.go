@@ -91,6 +91,8 @@ func (o *API) routes() []route {
 
 		{"GET " + host, Viewer, scoped(plain(o.host))},
 		{"GET " + host + "/explanation", Viewer, scoped(plain(o.explain))},
+		{"GET " + host + "/history", Viewer, scoped(o.history())},
+		{"GET " + api.PathHistory, Viewer, scoped(o.history())},
 		{"PUT " + host + "/mode", Admin, scoped(with(o.setMode))},
 		{"PATCH " + host + "/labels", Admin, fleetWide(with(o.patchLabels))},
 		{"POST " + host + "/revoke", Admin, fleetWide(withOptional(o.revokeHost))},

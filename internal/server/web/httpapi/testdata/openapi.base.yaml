@@ -224,6 +224,16 @@ components:
       in: query
       description: "Return the records whose `seq` is greater. Required unless the request has `since`, `limit` or `cursor`."
       schema: {type: integer, format: int64, minimum: 0}
+    HistoryPackage:
+      name: package
+      in: query
+      description: "Keep only the items of this binary or source package, live patch, kernel or module."
+      schema: {type: string}
+    HistoryRollout:
+      name: rollout
+      in: query
+      description: "Keep only the entries of the rollout with this ID."
+      schema: {type: string}
     AuditSince:
       name: since
       in: query
@@ -346,6 +356,18 @@ operations:
     tag: Hosts
     summary: Explain what a host is waiting for
     parameters: [HostName]
+  GET /v1/hosts/{name}/history:
+    id: listHostHistory
+    tag: Hosts
+    summary: List what changed on a host
+    description: "Like `GET /v1/history`. A name also finds the revoked hosts that had it."
+    parameters: [HostName, AuditSince, AuditUntil, HistoryPackage, HistoryRollout, Select]
+  GET /v1/history:
+    id: listHistory
+    tag: Hosts
+    summary: List what changed on all hosts
+    description: "Entries come in the order in which they were recorded. This list is always paged: without `limit` or `cursor`, a page has up to 1,000 entries."
+    parameters: [AuditSince, AuditUntil, HistoryPackage, HistoryRollout, Select]
   PUT /v1/hosts/{name}/mode:
     id: setHostMode
     tag: Hosts
