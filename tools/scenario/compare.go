@@ -125,6 +125,7 @@ func (r *runner) compareSurfaces(ctx context.Context, _ line) error {
 		c.readRollouts()
 		c.compareHosts()
 		c.compareNeeds()
+		c.compareStandings()
 		c.compareExposure()
 		c.compareReport()
 		c.compareResults(r.comparer.results)

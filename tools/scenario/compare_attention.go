@@ -17,10 +17,14 @@ func (c *comparison) compareAttention() {
 			codes = append(codes, item.Code)
 		}
 	}
-	status, page := c.cli("status"), element(c.page("/"), "section", "attention")
-	printed := slices.DeleteFunc(strings.Split(status, "\n"), func(line string) bool { return !strings.HasPrefix(line, "! ") })
-	c.note(factHealthy, "number of items", fromAPI, number(len(items)))
-	c.note(factHealthy, "number of items", fromCLI, number(len(printed)))
+	status, page := c.cli("status", "-o", "wide"), element(c.page("/"), "section", "attention")
+	printed := slices.DeleteFunc(strings.Split(status, "\n"), func(line string) bool {
+		return !strings.HasPrefix(line, "! ") && !strings.HasPrefix(line, "  also: ")
+	})
+	c.note(factHealthy, "number of alerts", fromAPI, number(len(items)))
+	c.note(factHealthy, "number of alerts", fromCLI, number(len(printed)))
+	c.note(factHealthy, "number of items", fromAPI, number(len(c.overview.Items)))
+	c.note(factHealthy, "number of items", fromCLI, number(strings.Count("\n"+status, "\n! ")))
 	c.note(factHealthy, "number of items", fromPage, figure(page, `^(\d+) items? needs? attention`, number(0)))
 	for i, v := range c.cves {
 		exposed := c.hostsWith(func(h hostFacts) bool {

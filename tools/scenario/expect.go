@@ -21,6 +21,7 @@ var expectations = map[string]statement{
 	"output":    {"REGEXP", 1, many, func(r *runner, _ context.Context, l line) error { return r.expectOutput(l, true) }},
 	"no-output": {"REGEXP", 1, many, func(r *runner, _ context.Context, l line) error { return r.expectOutput(l, false) }},
 	"status":    {"ok|CODE...", 1, many, (*runner).expectStatus},
+	"items":     {"CODE...", 1, many, (*runner).expectItems},
 	"rollout":   {"ID STATE [CODE]", 2, 3, (*runner).expectRollout},
 	"policy":    {"NAME STATE [CODE]", 2, 3, (*runner).expectPolicy},
 }
@@ -94,6 +95,21 @@ func (r *runner) expectStatus(ctx context.Context, l line) error {
 		codes = []string{"ok"}
 	}
 	return r.compare("status", codes, l.args)
+}
+
+// expectItems checks the number of the status's items, and the codes of the alerts that lead them.
+func (r *runner) expectItems(ctx context.Context, l line) error {
+	return r.operate(ctx, func() error {
+		overview, err := r.server.client.Overview(ctx)
+		if err != nil {
+			return err
+		}
+		codes := []string{strconv.Itoa(len(overview.Items))}
+		for _, item := range overview.Items {
+			codes = append(codes, item.Code)
+		}
+		return r.compare("items", codes, append(l.args, strconv.Itoa(len(l.args))))
+	})
 }
 
 // compareState checks the state, and the code if the line has one.

@@ -13,6 +13,7 @@ type fact string
 
 const (
 	factCondition fact = "condition"       // hosts that are up to date, in need or unknown
+	factStanding  fact = "standing"        // hosts that are fine, scheduled, need an operator or are unknown
 	factOffline   fact = "offline"         // hosts
 	factNeeds     fact = "needs"           // the open needs, and the hosts that have any
 	factSince     fact = "since"           // the start of a need

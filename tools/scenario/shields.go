@@ -33,6 +33,16 @@ func (r *runner) publishFeedFix(ctx context.Context, l line) error {
 	return r.upload(ctx, func() error { return r.refreshFeed(ctx) })
 }
 
+// rejectCVE removes the last CVE from the data. Live patches refer to the others by their position.
+func (r *runner) rejectCVE(ctx context.Context, l line) error {
+	last := len(r.cves) - 1
+	if last < 1 || string(r.cves[last].id) != l.args[0] || !r.cves[last].unpatchable {
+		return fmt.Errorf(`%s must be the last of several CVEs, come from a "module-cve" line, and have no live patch`, l.args[0])
+	}
+	r.cves = r.cves[:last]
+	return r.uploadCVEs(ctx)
+}
+
 func (r *runner) loadModule(_ context.Context, l line) error {
 	_, invalid := shield.ParseModules(l.args[1])
 	off, err := line{args: l.args[1:]}.option("off")

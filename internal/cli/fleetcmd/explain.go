@@ -1,6 +1,7 @@
 package fleetcmd
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -123,7 +124,7 @@ func staleLines(all []api.StaleService) (lines []string) {
 
 // addNeeds says whether the host is patched, and what happens next to each fix that it lacks.
 func addNeeds(f *fields, e api.Explanation) {
-	f.add("Condition", strings.TrimSuffix(string(e.Host.Condition)+": "+e.Unknown, ": "))
+	f.add("Standing", strings.TrimSuffix(cmp.Or(string(e.Host.Standing), string(e.Host.Condition))+": "+e.Unknown, ": "))
 	var lines []string
 	next := func(n api.Need) string {
 		if strings.HasPrefix(n.Do, "afloat host explain") {

@@ -51,7 +51,7 @@ checks. It is "foreign" if afloat did not load it.
 it), GEN (the generation of the desired state that it has reached) and ID.`,
 		Example: `  afloat host list
   afloat host list --select env=prod,service!=db -o wide
-  afloat host list --condition in-need,unknown
+  afloat host list --standing needs-you,unknown
   afloat host list --offline -o csv > offline.csv`,
 		Args: cobra.NoArgs,
 	}, socket)
@@ -76,12 +76,15 @@ func listHosts(cmd *cobra.Command, socket string, filter hostFilter) error {
 	if len(filter.conditions) > 0 && len(hosts) > 0 && !slices.ContainsFunc(hosts, func(h api.Host) bool { return h.Condition != "" }) {
 		return cmdutil.WithHint(errors.New("the server does not report conditions"), "upgrade the server, or leave out --condition")
 	}
+	if len(filter.standings) > 0 && len(hosts) > 0 && !slices.ContainsFunc(hosts, func(h api.Host) bool { return h.Standing != "" }) {
+		return cmdutil.WithHint(errors.New("the server does not report standings"), "upgrade the server, or use --condition")
+	}
 	selected := len(hosts)
 	hosts = filter.apply(cmd, hosts)
 	if format, ok := cmdutil.ExportFormat(cmd); ok {
 		return export.Hosts(cmd.OutOrStdout(), format, hosts)
 	}
-	t := cmdutil.Table{Head: []string{"NAME", "KERNEL", "LIVE PATCHES", "MODE", "PHASE", "SEEN", "CONDITION", "LABELS", "REASON", "CLAIMS", "GEN", "ID"}, Rare: []string{"CLAIMS", "GEN", "ID"}}
+	t := cmdutil.Table{Head: []string{"NAME", "KERNEL", "LIVE PATCHES", "MODE", "PHASE", "SEEN", "STANDING", "LABELS", "REASON", "CLAIMS", "GEN", "ID"}, Rare: []string{"CLAIMS", "GEN", "ID"}}
 	for _, h := range hosts {
 		t.Add(hostRow(h, cmdutil.Now())...)
 	}
@@ -136,7 +139,7 @@ func hostRow(h api.Host, now time.Time) []string {
 			labels[k] = v
 		}
 	}
-	return []string{h.Name, kernel, live, mode, phase, seen, cmp.Or(string(h.Condition), "-"), labels.String(), reason, claims(h).String(), gen, string(h.ID)}
+	return []string{h.Name, kernel, live, mode, phase, seen, cmp.Or(string(h.Standing), string(h.Condition), "-"), labels.String(), reason, claims(h).String(), gen, string(h.ID)}
 }
 
 // lastSeen rounds to seconds, so that a table does not show milliseconds.

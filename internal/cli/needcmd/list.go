@@ -110,12 +110,15 @@ func state(n api.Need) string {
 	return text
 }
 
-// PrintSummary prints the hosts by condition, and the needs by state.
+// PrintSummary prints the hosts by standing, and the needs by state.
 func PrintSummary(out io.Writer, sum api.NeedSummary) {
 	if sum.UpToDate+sum.InNeed+sum.Unknown == 0 { // also the answer of an older server
 		return
 	}
-	line := fmt.Sprintf("hosts: %d up to date, %d in need, %d unknown", sum.UpToDate, sum.InNeed, sum.Unknown)
+	line := fmt.Sprintf("hosts: %d fine, %d scheduled, %d %s you, %d unknown", sum.Fine, sum.Scheduled, sum.NeedsYou, humanize.Plural(sum.NeedsYou, "needs", "need"), sum.Unknown)
+	if sum.Fine+sum.Scheduled+sum.NeedsYou < sum.UpToDate+sum.InNeed { // the server is too old for standings
+		line = fmt.Sprintf("hosts: %d up to date, %d in need, %d unknown", sum.UpToDate, sum.InNeed, sum.Unknown)
+	}
 	if sum.Overdue.Count > 0 {
 		line += fmt.Sprintf("; %d overdue", sum.Overdue.Count)
 	}
@@ -126,9 +129,12 @@ func PrintSummary(out io.Writer, sum api.NeedSummary) {
 		}
 	}
 	for _, s := range api.NeedStates() {
-		if s == api.NeedAccepted {
+		switch {
+		case s == api.NeedAccepted:
 			count(sum.States[s]-sum.Excluded-sum.Held, string(s))
-		} else {
+		case s == api.NeedBlocked && sum.BlockedFixes > 0:
+			count(sum.States[s], fmt.Sprintf("%s (%d %s)", s, sum.BlockedFixes, humanize.Plural(sum.BlockedFixes, "fix", "fixes")))
+		default:
 			count(sum.States[s], string(s))
 		}
 	}

@@ -158,7 +158,7 @@ func Pending(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.
 			if w.Blocked++; w.Blocker == nil {
 				w.Blocker = b
 			}
-			if hasOwnStatusItem(b) {
+			if hasOwnStatusItem(p.Target, b) {
 				w.Listed++
 			}
 		}

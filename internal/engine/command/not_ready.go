@@ -6,12 +6,26 @@ import (
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/eligible"
+	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // hasOwnStatusItem reports whether status lists a host with this blocker, whatever its policies do.
-func hasOwnStatusItem(b *eligible.Blocker) bool {
-	return b != nil && (b.Code == reason.HostOffline || b.Code == reason.Quarantined || b.Code == reason.PackageBlocked)
+func hasOwnStatusItem(t policy.Target, b *eligible.Blocker) bool {
+	if b == nil {
+		return false
+	}
+	switch b.Code {
+	case reason.HostOffline, reason.Quarantined, reason.PackageBlocked, reason.IdentityShared, reason.KernelOops:
+		return true
+	case reason.ObserveMode, reason.StopFile, reason.ForeignPatch: // these are listed with the host's needs
+		return t.Action == policy.Packages || t.Feed != "" || t.Name == wire.Needed
+	case reason.StaleUpdateList, reason.EmptyUpdateList, reason.NoUpdateList, reason.UnsupportedAction, reason.CheckFailed,
+		reason.HostSetAside, reason.PackageUnhealthy, reason.PackageInstallFailed, reason.PackageSuspected:
+		return t.Action == policy.Packages
+	}
+	return false
 }
 
 // hostsNotReady ends an attempt in which no host that needs the change can take it. A policy that

@@ -34,7 +34,7 @@ func Stalls(s *state.State, v *index.View, now time.Time) map[string]string {
 		if r.Phase != rollout.PhaseRunning || v.Faults.Of(r.ID) != nil || now.Sub(r.LastMoved()) < StalledAfter { // saves updating the index
 			continue
 		}
-		if why := stalled(v.At(s, now), r).Text; why != "" {
+		if why := stalled(v.At(s, now), r, new([]fleet.HostID)).Text; why != "" {
 			all[r.ID] = why
 		}
 	}
@@ -44,7 +44,8 @@ func Stalls(s *state.State, v *index.View, now time.Time) map[string]string {
 // stalled returns why a running rollout has been unable to start any host for StalledAfter.
 // Waits that end by themselves do not count: soaks, windows, freezes and rate limits. A closed window
 // does not hide what kept all hosts from starting while it was open.
-func stalled(t *index.Moment, r *rollout.Rollout) Stall {
+// It appends the hosts that are in the way to by.
+func stalled(t *index.Moment, r *rollout.Rollout, by *[]fleet.HostID) Stall {
 	w, opened := r.Current()
 	if r.Phase != rollout.PhaseRunning || r.Hold.Rule != "" || r.AnyActing() || !opened || !r.Waves[w].Soaking.IsZero() {
 		return Stall{}
@@ -98,9 +99,15 @@ func stalled(t *index.Moment, r *rollout.Rollout) Stall {
 	}
 	switch {
 	case full != nil && !freesByItself(t, r, full):
+		for i := range t.Index.Hosts {
+			if why, _ := usesUp(t, r, full, &t.Index.Hosts[i]); why != "" {
+				*by = append(*by, t.Index.Hosts[i].Status.ID)
+			}
+		}
 		return Stall{full.Code, heldByBudget(t, r, full).Reason}
 	case frozen:
 	case full == nil && len(absent) > 0:
+		*by = append(*by, absent...)
 		return Stall{reason.RolloutStalled, fmt.Sprintf("wave %s waits for %s offline or set aside: %s", r.Waves[w].Name,
 			humanize.Count(len(absent), "host")+humanize.Plural(len(absent), " that is", " that are"), t.Some(absent))}
 	case full == nil && !frees && len(r.Sets) == 0: // the needs of hosts explain a package rollout

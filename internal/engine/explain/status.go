@@ -98,6 +98,8 @@ type Status struct {
 	// Stalled says why it has been unable to start any host for StalledAfter, "" if that is not so.
 	Stalled     string      `json:"-"`
 	StalledCode reason.Code `json:"-"`
+	// StalledBy are the hosts that use up the budget of a stalled rollout, or that its wave waits for.
+	StalledBy []fleet.HostID `json:"-"`
 	// Current: it has not retired, so that commands reach it.
 	Current bool `json:"-"`
 	// Times are the times that ETA and Debt mention.
@@ -164,7 +166,7 @@ func StatusOf(s *state.State, v *index.View, id string, now time.Time) (Status, 
 	} else if st.Tally, st.Waves = tally.Of(t, r), wavesOf(r, p.Goal); r.Phase == rollout.PhaseComplete {
 		st.Reason = "" // the record has how it was when the last wave ended
 	}
-	stall = cmp.Or(stall, stalled(t, r))
+	stall = cmp.Or(stall, stalled(t, r, &st.StalledBy))
 	st.ErrorBudget, st.StalledCode, st.Stalled = t.Index.ErrorBudget(r, t.Now), stall.Code, stall.Text
 	for i, b := range p.Blocks {
 		if p.Deferred(i) {

@@ -134,10 +134,15 @@ func (r *report) alertOf(o *obstacle) api.Alert {
 	switch needs.KindOf(o.Code) {
 	case needs.Blocked:
 		a.Host, a.Rollout, a.Do = "", o.Rollout, r.evidence(o.Rollout)
-		a.Text = fmt.Sprintf(`%s %s blocked since rollout %s: %s, needed on %s; %s; wait for a newer version, exclude it, or run "%s"`,
-			security, humanize.Plural(n, "is", "are"), o.Rollout, updates, hosts, detail, r.fleet.Blocks.AllowCommand(o.Rollout, slices.Collect(maps.Keys(o.releases))...))
+		a.Text = fmt.Sprintf("%s %s blocked since rollout %s: %s, needed on %s; %s; wait for a newer version, exclude it, or unblock it",
+			security, humanize.Plural(n, "is", "are"), o.Rollout, updates, hosts, detail)
+		a.Step, a.Or = api.StepUnblock, []string{r.fleet.Blocks.AllowCommand(o.Rollout, slices.Collect(maps.Keys(o.releases))...)}
+		if a.Or[0] != state.AllowCommand(o.Rollout) { // a set that is blocked as a whole has no other name than its rollout
+			a.Subjects = a.Updates
+		}
 	case needs.Failed:
-		a.Text = fmt.Sprintf(`%s failed on %s: %s; %s; to try again, run %q`, security, hosts, updates, detail, Command("afloat host release", o.first, " --reason ..."))
+		a.Text = fmt.Sprintf("%s failed on %s: %s; %s; to try again, release the host", security, hosts, updates, detail)
+		a.Step, a.Or = api.StepRelease, []string{Command("afloat host release", o.first, " --reason repaired")}
 		if r.rollouts[o.Rollout] {
 			a.Rollout, a.Do = o.Rollout, r.evidence(o.Rollout)
 		}
@@ -152,7 +157,7 @@ func (r *report) alertOf(o *obstacle) api.Alert {
 	case needs.Skipped:
 		a.Text = strings.TrimSuffix(fmt.Sprintf("a package policy cannot update %s: %s; missing: %s", hosts, detail, updates), "; missing: ")
 	case needs.Suspended:
-		a.Host, a.Policy, a.Do = "", o.Policy, "afloat policy resume "+o.Policy
+		a.Host, a.Policy, a.Step, a.Do = "", o.Policy, api.StepResumePolicy, "afloat policy resume "+o.Policy
 		a.Text = fmt.Sprintf("policy %s is suspended: %s pending on %s: %s", o.Policy, security, hosts, updates)
 	}
 	return a

@@ -36,7 +36,10 @@ func (r *report) concerns() (alerts []api.Alert) {
 		a.Host, a.Text = a.Hosts.Names[0], someHosts(a.Hosts)+": "+c.Detail
 		a.Do = Command("afloat host explain", a.Host, "")
 		if c.Code == reason.EndOfLife || c.Code == reason.EndOfLifeSoon || c.Code == reason.PackageEndOfLife {
-			a.Text += fmt.Sprintf(`, or run "afloat need accept %s --select HOSTS --until DATE --reason WHY"`, c.Name())
+			a.Text, a.Or = a.Text+", or accept that", []string{Command("afloat need accept", c.Name(), " --select HOSTS --until DATE --reason WHY")}
+		}
+		if c.Code == reason.ShieldOrphaned {
+			r.offerUnshield(a, c.Subject)
 		}
 		byCode[c.Code] = append(byCode[c.Code], *a)
 	}
@@ -44,6 +47,16 @@ func (r *report) concerns() (alerts []api.Alert) {
 		alerts = append(alerts, limited(byCode[c.Code], maxItems, string(c.Code), "afloat status --json")...)
 	}
 	return alerts
+}
+
+// offerUnshield adds the step that removes the shield of a rollout.
+func (r *report) offerUnshield(a *api.Alert, rollout string) {
+	a.Or = []string{"afloat cve update --send"}
+	if !r.rollouts[rollout] {
+		a.Text += `; the rollout has retired, so only "afloat-agent unshield" on each host removes it`
+		return
+	}
+	a.Rollout, a.Step, a.Do = rollout, api.StepRevert, "afloat rollout revert "+rollout+" --reason 'the CVE was rejected'"
 }
 
 // unofferedFixes returns an alert for the known fixes that no source offers.

@@ -27,7 +27,9 @@ type item struct {
 	ids      api.HostIDs
 	subjects map[string]bool
 	due      time.Time // the earliest
-	last     *group    // whose hosts were counted last
+	// causes are those of its needs on online hosts. A need that is not blocked has the zero value.
+	causes map[needs.Cause]bool
+	last   *group // whose hosts were counted last
 }
 
 // collect groups the needs for which key returns true, the most severe first.
@@ -49,11 +51,14 @@ func (r *report) collectUnder(keys func(*needs.Need) []string) (all []*item) {
 			for _, k := range keys(n) {
 				it := items[k]
 				if it == nil {
-					it = &item{key: k, gravest: n, first: g.first, subjects: map[string]bool{}}
+					it = &item{key: k, gravest: n, first: g.first, subjects: map[string]bool{}, causes: map[needs.Cause]bool{}}
 					items[k], all = it, append(all, it)
 				}
 				if cmp.Or(cmp.Compare(n.Severity, it.gravest.Severity), cmp.Compare(g.first, it.first)) < 0 {
 					it.gravest, it.first = n, g.first
+				}
+				if !g.Offline {
+					it.causes[blockedBy(n)] = true
 				}
 				if it.subjects[n.Subject], it.due = true, earlier(it.due, n.Due); it.last != g {
 					it.last, it.ids = g, append(it.ids, g.ids)
@@ -68,6 +73,24 @@ func (r *report) collectUnder(keys func(*needs.Need) []string) (all []*item) {
 	return all
 }
 
+// blockedBy returns what identifies the alert about the cause of a blocked need.
+func blockedBy(n *needs.Need) needs.Cause {
+	switch {
+	case n.State != needs.Stuck:
+		return needs.Cause{}
+	case n.Code == reason.RolloutHeld, n.Code == reason.RolloutPaused, n.Code == reason.BadTarget && n.Rollout != "":
+		return needs.Cause{Rollout: n.Rollout} // its alert has the code of the stop rule
+	}
+	return needs.Cause{Code: n.Code, Rollout: n.Rollout, Policy: n.Policy}
+}
+
+// fixable reports whether an online host could take one of the item's fixes now.
+func (it *item) fixable() bool { return it.causes[needs.Cause{}] }
+
+func (it *item) sortedSubjects() []string {
+	return slices.Sorted(maps.Keys(it.subjects))[:min(len(it.subjects), maxUpdates)]
+}
+
 // keyOf joins the parts of a key.
 func keyOf(parts ...string) string { return strings.TrimRight(strings.Join(parts, "/"), "/") }
 
@@ -75,8 +98,24 @@ func (it *item) names() string {
 	return humanize.List(slices.Sorted(maps.Keys(it.subjects)), maxNames, len(it.subjects))
 }
 
+// remedies is names for a sentence about what hosts get: not a CVE, but its fix.
+func (it *item) remedies() string {
+	names := it.sortedSubjects()
+	for i, name := range names {
+		switch {
+		case name == string(needs.Reboot), name == string(needs.Restart):
+			names[i] = "a " + name
+		case strings.HasPrefix(name, "CVE-"):
+			names[i] = "the fix of " + name
+		case strings.HasSuffix(name, ".service"):
+			names[i] = "a restart of " + name
+		}
+	}
+	return humanize.List(names, maxNames, len(it.subjects))
+}
+
 func (it *item) alert(code reason.Code, text, do string) api.Alert {
-	return api.Alert{Code: string(code), Text: text, Do: do, Hosts: it.hosts, Severity: it.gravest.Severity.String(),
+	return api.Alert{Code: string(code), Text: text, Do: do, Hosts: it.hosts, Subjects: it.sortedSubjects(), Severity: it.gravest.Severity.String(),
 		Lists: api.AlertLists{Key: keyOf(string(code), it.key), Hosts: it.ids}}
 }
 
@@ -92,6 +131,13 @@ func (r *report) exploited() (alerts []api.Alert) {
 		id := it.key
 		a := it.alert(reason.CVEExploited, fmt.Sprintf("%s is known to be exploited: nothing is fixing it on %s", id, someHosts(it.hosts)), Command("afloat need list", id, ""))
 		a.Subject, a.Lists.Needs.Subject = id, id
+		a.Subjects, a.Lists.Late = []string{id}, a.Subjects // its packages are named as if they were overdue
+		if it.fixable() {
+			a.Step, a.Do = api.StepFix, Command("afloat fix", id, "")
+		} else if len(it.causes) == 1 {
+			c := slices.Collect(maps.Keys(it.causes))[0]
+			a.Lists.Cause = api.AlertCause{Code: string(c.Code), Rollout: c.Rollout, Policy: c.Policy}
+		}
 		alerts = append(alerts, a)
 	}
 	return limited(alerts, 2*maxItems, "known-exploited CVEs", "afloat need list")
@@ -107,7 +153,7 @@ func (r *report) stuckFixes(others []api.Alert) (alerts []api.Alert) {
 		if alertFor(others, n) >= 0 {
 			continue
 		}
-		a := it.alert(n.Code, fmt.Sprintf("%s cannot get %s: %s", someHosts(it.hosts), it.names(), state.FirstLine(n.Detail)), r.nextStep(n, it.first))
+		a := it.alert(n.Code, fmt.Sprintf("%s cannot get %s: %s", someHosts(it.hosts), it.remedies(), state.FirstLine(n.Detail)), r.nextStep(n, it.first))
 		if a.Rollout = n.Rollout; n.Code != reason.BadTarget && n.Policy == "" {
 			a.Host = it.first
 		}
@@ -159,6 +205,7 @@ func (r *report) addOverdue(alerts []api.Alert) []api.Alert {
 		if i := alertFor(alerts, n); i >= 0 {
 			a := &alerts[i]
 			a.Text, a.Overdue, a.Severity, a.Lists.Overdue = a.Text+"; "+late, it.hosts, n.Severity.String(), it.ids
+			a.Lists.Late = it.sortedSubjects()
 			continue
 		}
 		code := reason.FixOverdue
@@ -167,6 +214,9 @@ func (r *report) addOverdue(alerts []api.Alert) []api.Alert {
 		}
 		a := it.alert(code, late+": "+state.FirstLine(n.Detail), fmt.Sprintf("afloat need list --overdue --kind %s --state %s", n.Fix, n.State))
 		a.Overdue, a.Lists.Needs = it.hosts, api.NeedQuery{Overdue: true, Kind: api.NeedKind(n.Fix), State: api.NeedState(n.State)}
+		if it.fixable() && n.State != needs.InProgress {
+			a.Step, a.Or = api.StepFix, []string{Command("afloat fix", n.Subject, "")}
+		}
 		own = append(own, a)
 	}
 	return append(alerts, limited(own, 2*maxItems, "missed deadlines", "afloat need list --overdue")...)

@@ -41,6 +41,7 @@ func Hosts(w io.Writer, f Format, hosts []api.Host) error {
 		{"quarantined_since", func(h api.Host) string { return stamp(h.QuarantinedSince) }},
 		{"labels", assignedLabels},
 		{"condition", func(h api.Host) string { return string(h.Condition) }},
+		{"standing", func(h api.Host) string { return string(h.Standing) }},
 	}, All(hosts))
 }
 

@@ -69,7 +69,7 @@ func feedNeeds(s *state.State, v *inventory.Inventory, now time.Time) (needs []a
 			overdue = append(overdue, string(id))
 		}
 		if n := len(overdue); n > 0 {
-			needs = append(needs, api.Alert{Code: string(reason.CVEOverdue), Do: "afloat cve explain " + overdue[0], Policy: name,
+			needs = append(needs, api.Alert{Code: string(reason.CVEOverdue), Do: "afloat cve explain " + overdue[0], Policy: name, Subjects: overdue[:min(n, maxAlertUpdates)],
 				Text: fmt.Sprintf("policy %s has %s open past the deadline: %s", name, humanize.Count(n, "severe CVE"), humanize.List(overdue, named, n))})
 		}
 		if p.Outcome.Code == reason.AwaitingBundle {

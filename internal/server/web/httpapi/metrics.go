@@ -73,6 +73,8 @@ func registryOf(s *server.Server, counter func(context.Context, *server.Server) 
 	c.desc("reboots_overdue", "Hosts that have missed the deadline for booting a fixed kernel.")
 	c.desc("cves_overdue", "Severe CVEs that are open past the deadline of a policy that follows a feed.")
 	c.desc("hosts_condition", "Hosts that are up-to-date, in-need or unknown. They add up to all hosts.", "condition")
+	c.desc("hosts_standing", "Hosts that are fine, scheduled, needs-you or unknown. They add up to all hosts.", "standing")
+	c.desc("fixes_blocked", "Distinct fixes that are blocked on at least one host, for any reason, as in afloat need list.")
 	c.desc("needs", "Fixes that hosts lack, by state. Each fix counts once for each host.", "state")
 	c.desc("hosts_overdue", "Hosts that lack a fix past its deadline. Accepted needs do not count.")
 	c.desc("hosts_exploitable", "Hosts on which nothing is fixing a CVE that is known to be exploited. Accepted needs do not count.")
@@ -83,7 +85,7 @@ func registryOf(s *server.Server, counter func(context.Context, *server.Server) 
 	c.desc("hosts_needing_restart", "Hosts with a service that runs replaced code and is safe to restart.")
 	c.desc("hosts_updates_unknown", "Hosts that are offline, or whose list of pending updates is missing, empty or out of date.")
 	c.desc("hosts_update_lists_failing", "Online hosts whose unknown list of pending updates needs attention.")
-	c.desc("security_updates_blocked", "Pending security updates that are blocked, or that an online host has rejected or left out.")
+	c.desc("security_updates_blocked", "Pending security updates whose version is blocked, or that an online host has rejected or left out. afloat_fixes_blocked counts all causes.")
 	c.desc("hosts_set_aside", "Hosts that package rollouts skip for now, because of a fault on the host.")
 	c.desc("policy_stuck", "1 while a stored policy has been unable to run for an hour, or has missed a run, 0 otherwise.", "policy")
 	c.desc("policy_suspended", "1 while a stored policy is suspended, 0 otherwise.", "policy")
@@ -260,6 +262,10 @@ func needMetrics(t catalog.Totals, gauge func(name string, value int, labels ...
 	for _, s := range api.NeedStates() {
 		gauge("needs", t.Needs.States[s], string(s))
 	}
+	for _, s := range api.Standings() {
+		gauge("hosts_standing", t.Needs.HostsIn(s), string(s))
+	}
+	gauge("fixes_blocked", t.Needs.BlockedFixes)
 	gauge("hosts_overdue", t.Needs.Overdue.Count)
 	gauge("hosts_exploitable", t.Exploited)
 }

@@ -47,10 +47,14 @@ func (o *API) Now(r *http.Request, who audit.Actor) (n api.Overview, err error) 
 		return n, err
 	}
 	stuck, err := o.stuckPolicies(r)
+	if err != nil {
+		return n, err
+	}
 	n.Needs = append(n.Needs, slices.Concat(approvals, leftovers, alertsInScope(r, stuck, f.Policies))...)
 	if !scope.Of(r.Context()).Limited() { // these are for the server's administrators
 		n.Needs = append(n.Needs, slices.Concat(o.server.SilenceAttention(), o.server.RefusedJoins(), o.server.CredentialAlerts(r.Context()), o.server.AdvisoryTimer.Alerts())...)
 	}
+	err = o.traceCauses(r.Context(), &n, census.Rollouts, f.Policies)
 	census.Needs.Attention(&n)
 	return n, err
 }
@@ -68,7 +72,7 @@ type Findings struct {
 func Needs(n api.Overview, f Findings) (needs []api.Alert, running []api.Rollout) {
 	needs = []api.Alert{}
 	if n.Stopped != "" {
-		needs = append(needs, api.Alert{Code: string(reason.Stopped), Text: n.Stopped, Do: "afloat resume --all"})
+		needs = append(needs, api.Alert{Code: string(reason.Stopped), Text: n.Stopped, Do: "afloat resume --all", Step: api.StepResumeAll})
 	}
 	if n.Held != "" {
 		needs = append(needs, api.Alert{Code: string(reason.ServerHeld), Text: "the server is making no decisions: " + n.Held, Do: "journalctl -u afloat"})
@@ -92,7 +96,8 @@ func Needs(n api.Overview, f Findings) (needs []api.Alert, running []api.Rollout
 func hostNeeds(f api.FleetSummary) (needs []api.Alert) {
 	for _, q := range f.Quarantined {
 		needs = append(needs, api.Alert{Code: string(reason.Quarantined), Text: fmt.Sprintf("%s is quarantined, so rollouts skip it: %s", q.Name, q.Why),
-			Do: catalog.Command("afloat host release", q.Name, " --reason repaired"), Host: q.Name})
+			Do: catalog.Command("afloat host release", q.Name, " --reason repaired"), Host: q.Name, Step: api.StepRelease,
+			Lists: api.AlertLists{Cause: api.AlertCause{Hosts: api.HostIDs{{q.ID}}}}})
 	}
 	named := len(needs)
 	if more := f.IDs[string(reason.Quarantined)]; len(more) > 0 {
@@ -102,7 +107,8 @@ func hostNeeds(f api.FleetSummary) (needs []api.Alert) {
 	if f.RevertFailed > 0 {
 		first := f.RevertFailedNames[0]
 		needs = append(needs, api.Alert{Code: string(reason.RevertFailed), Do: catalog.Command("afloat host explain", first, ""), Host: first,
-			Text: fmt.Sprintf(`a revert failed on %s; repair each host, then run "afloat host release"`, humanize.List(f.RevertFailedNames, len(f.RevertFailedNames), f.RevertFailed))})
+			Step: api.StepRelease, Or: []string{catalog.Command("afloat host release", first, " --reason repaired")},
+			Text: fmt.Sprintf("a revert failed on %s; repair each host, then release it", humanize.List(f.RevertFailedNames, len(f.RevertFailedNames), f.RevertFailed))})
 	}
 	if out := f.OutOfRotation; out.Count > 0 {
 		needs = append(needs, api.Alert{Code: string(reason.OutOfRotation), Do: catalog.Command("afloat host explain", out.Names[0], ""), Host: out.Names[0],

@@ -39,17 +39,23 @@ func leftoverAlert(x explain.Leftover) api.Alert {
 	shared, advice := view.SharedVersion(x), ""
 	a := api.Alert{Code: string(reason.BadTarget), Rollout: x.From, Hosts: shared.Hosts, Do: shared.Do}
 	a.Lists = api.AlertLists{Key: "leftover/" + x.BlockedBy + "/" + x.From, Hosts: api.HostIDs{x.KeepIDs}, Waiting: api.HostIDs{x.WaitingIDs}}
+	a.Lists.Cause.Rollout = x.BlockedBy
 	switch {
 	case x.Keep == 0:
-		a.Do, advice = "afloat rollout status "+x.From, fmt.Sprintf(`; to end the rollout, run "afloat rollout abort %s --reason WHY"`, x.From)
+		a.Do, a.Or, advice = "afloat rollout status "+x.From, []string{"afloat rollout abort " + x.From + " --reason WHY"}, "; abort that rollout"
 	case a.Do == "":
 		a.Host, a.Do, advice = x.Names[0], catalog.Command("afloat host explain", x.Names[0], ""), "; roll out another version"
+	default:
+		a.Step = api.StepRevert
 	}
 	for _, update := range x.Updates[:min(len(x.Updates), maxAlertUpdates)] {
 		a.Updates = append(a.Updates, string(update))
 	}
+	if a.Step == api.StepRevert && len(a.Updates) > 0 {
+		a.Step, a.Subjects = api.StepUndo, a.Updates
+	}
 	if len(x.Blocks) > 0 {
-		advice += `; if the version was not at fault, run "` + state.AllowCommand(x.Blocks...) + `"`
+		a.Or, advice = append(a.Or, state.AllowCommand(x.Blocks...)), advice+"; if the version was not at fault, unblock it"
 	}
 	a.Text = fmt.Sprintf("blocked since rollout %s: %s%s", x.BlockedBy, shared.Text, advice)
 	return a

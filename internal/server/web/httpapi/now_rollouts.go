@@ -38,7 +38,7 @@ func (f Findings) rolloutNeeds(now time.Time) (alerts []api.Alert, running []api
 		case r.State == api.RolloutHeld || r.Paused() || r.Fault != "":
 			alert.Do, alert.Held = "afloat rollout status "+r.ID, &r
 			if reason.Code(r.Code) == reason.RuleWaveApproval {
-				alert.Do = "afloat rollout promote " + r.ID
+				alert.Do, alert.Step = "afloat rollout promote "+r.ID, api.StepPromote
 			}
 			alerts = append(alerts, alert)
 		case wentBack(r) && f.revertStands(r, now):
