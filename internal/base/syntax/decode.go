@@ -1,6 +1,7 @@
 package syntax
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -9,8 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/afloat-project/afloat/internal/base/nearest"
 )
 
 // Unmarshaler is a type that decodes itself.
@@ -91,6 +90,7 @@ func decode(n *Node, v reflect.Value) error {
 // EachItem calls read for each item of a list. One value in place of the list becomes its only
 // item, also in what Format writes.
 func (n *Node) EachItem(read func(*Node) error) error {
+	single := n.Text
 	if n.Kind == Scalar && n.Text != "" || n.Kind == Mapping && len(n.Fields) > 0 {
 		item := *n
 		*n = Node{Position: n.Position, Kind: List, Items: []*Node{&item}}
@@ -100,7 +100,7 @@ func (n *Node) EachItem(read func(*Node) error) error {
 	}
 	for _, item := range n.Items {
 		if err := read(item); err != nil {
-			return err
+			return withHint(err, itemHint(single))
 		}
 	}
 	return nil
@@ -124,16 +124,17 @@ func decodeMap(n *Node, v reflect.Value) error {
 // EachField calls the reader of each field of a mapping. A field without a reader is an error.
 func (n *Node) EachField(readers map[string]func(*Node) error) error {
 	if err := n.Want(Mapping); err != nil {
-		return err
+		return withHint(err, cmp.Or(leadingCause(n.Text), keysHint(slices.Sorted(maps.Keys(readers)))))
+	}
+	for _, f := range n.Fields {
+		if cause := leadingCause(f.Key); cause != "" { // such a bullet also leaves the key before it empty
+			return &UnknownFieldError{Field: f, Hint: cause}
+		}
 	}
 	for _, f := range n.Fields {
 		read, known := readers[f.Key]
 		if !known {
-			hint := f.CommaHint()
-			if hint == "" {
-				hint = nearest.DidYouMean(f.Key, slices.Sorted(maps.Keys(readers)))
-			}
-			return &UnknownFieldError{Field: f, Hint: hint}
+			return f.Unknown(slices.Sorted(maps.Keys(readers)))
 		}
 		if err := read(f.Value); err != nil {
 			return err

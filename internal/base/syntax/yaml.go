@@ -117,8 +117,18 @@ func likelyCause(text string, number int, message string) string {
 		return "the line is indented with a tab: use spaces"
 	case reservedStart.MatchString(content):
 		return "a value that starts with *, @ or % must be in quotes"
+	case hasBareBrackets(content):
+		return "a value that has [ ], such as an IPv6 address, must be in quotes"
+	default:
+		return leadingCause(content)
 	}
-	return ""
+}
+
+// hasBareBrackets reports whether text follows a closing bracket directly, outside of quotes.
+func hasBareBrackets(line string) bool {
+	before, after, _ := strings.Cut(line, "]")
+	quoted := strings.Count(before, `"`)%2 == 1 || strings.Count(before, "'")%2 == 1
+	return !quoted && after != "" && !strings.ContainsAny(after[:1], " \t,]}#")
 }
 
 // builder turns the parser's tree into Nodes. An alias becomes a copy, which counts against

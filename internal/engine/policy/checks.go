@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -55,9 +56,20 @@ func (r rawCheck) check() wire.HealthCheck {
 // ChecksKey identifies the policy's checks across its runs. It changes when they are edited.
 func (p *Policy) ChecksKey() string { return p.Name + "/" + p.Checks.Key() }
 
-// checkWarnings names the checks whose address may belong to another machine. Only each host can tell.
+var (
+	ownHealthURL = regexp.MustCompile(`^(?i:http)://[^/]*:7480/ready/?(\?.*)?$`)
+	secondURL    = regexp.MustCompile(`(?i)[,; |]https?://`)
+)
+
+// checkWarnings names the checks that probably fail on a healthy host. Only each host can tell.
 func (p *Policy) checkWarnings() (all []string) {
 	for _, c := range p.Checks {
+		switch {
+		case secondURL.MatchString(c.Target):
+			all = append(all, fmt.Sprintf("warning: the check %q is read as one URL; give each URL its own entry in checks", c))
+		case ownHealthURL.MatchString(c.Target):
+			all = append(all, fmt.Sprintf("warning: the check %q is afloat's own health URL, which fails while the host is drained; check your service's URL instead", c))
+		}
 		host, _ := c.Host() // readChecks has validated it
 		if addr, _ := netip.ParseAddr(host); host != "" && !strings.EqualFold(host, "localhost") && !addr.IsLoopback() {
 			all = append(all, fmt.Sprintf("warning: the check %q fails on each host that does not have the address of %s itself; localhost works on all hosts", c, host))

@@ -50,7 +50,7 @@ func ParseSchedule(text string) (Schedule, error) {
 		return s, nil
 	}
 	if err := s.parse(); err != nil {
-		return Schedule{}, fmt.Errorf("schedule %.100q: %w", text, err)
+		return Schedule{}, fmt.Errorf("schedule %.100q: %w", text, explainSchedule(text, err))
 	}
 	return s, nil
 }

@@ -40,7 +40,7 @@ func parseCron(fields []string) (times cron.Schedule, eitherDay bool, err error)
 		alone := strings.Fields("* * * * *")
 		alone[i] = field
 		if _, err := cron.ParseStandard(strings.Join(alone, " ")); err != nil {
-			return nil, false, fmt.Errorf("invalid %s %q: %w", cronFieldNames[i], field, err)
+			return nil, false, fmt.Errorf("invalid %s %q: %w", cronFieldNames[i], field, explainCronField(field, err))
 		}
 	}
 	if times, err = cron.ParseStandard(strings.Join(fields, " ")); err != nil {

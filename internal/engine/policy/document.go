@@ -1,9 +1,9 @@
 package policy
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/nearest"
@@ -45,11 +45,25 @@ func explainKey(err error) error {
 		e.Hint = restartsHint
 		return e
 	}
-	if owners := below(Keys(), e.Field.Key); len(owners) > 0 {
-		return e.Field.Errorf("misplaced field %s: move it under %s", e.Field.Key, strings.Join(owners, " or "))
+	if place := placeOf(e.Field.Key); place != "" {
+		return e.Field.Errorf("misplaced field %s: move it %s", e.Field.Key, place)
 	}
-	e.Hint = cmp.Or(e.Hint, nearest.DidYouMean(e.Field.Key, keyNames()))
+	if at := slices.IndexFunc(keyNames(), func(name string) bool { return nearest.OneSlip(name, e.Field.Key) }); at >= 0 && e.Hint == "" {
+		e.Hint = fmt.Sprintf("did you mean %s? Then move it %s", keyNames()[at], placeOf(keyNames()[at]))
+	}
 	return e
+}
+
+// placeOf completes "move it" for the name of a key, or returns "" for an unknown one.
+func placeOf(name string) string {
+	var places []string
+	if owners := below(Keys(), name); len(owners) > 0 {
+		places = append(places, "under "+strings.Join(owners, " or "))
+	}
+	if slices.ContainsFunc(Keys(), func(k Key) bool { return k.Path == name }) {
+		places = append(places, "to the top level")
+	}
+	return strings.Join(places, ", or ")
 }
 
 // UnmarshalNode implements syntax.Unmarshaler.

@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
-	"unicode"
+
+	"github.com/afloat-project/afloat/internal/base/syntax"
 )
 
 var onlyDays = regexp.MustCompile(`(?i)^(mon|tue|wed|thu|fri|sat|sun)[a-z]*(-[a-z]+)?$`)
@@ -19,20 +20,8 @@ func (t text) malformed(format string, args ...any) error {
 }
 
 func hiddenCause(s string) string {
-	for _, r := range s {
-		switch {
-		case r <= unicode.MaxASCII:
-		case unicode.Is(unicode.Pd, r) || r == '\u2212':
-			return fmt.Sprintf("%c is a typographic dash (%[1]U): type a plain -", r)
-		case unicode.IsSpace(r):
-			return fmt.Sprintf("it has a special space (%U): type a plain one", r)
-		case unicode.In(r, unicode.Pi, unicode.Pf):
-			return fmt.Sprintf("%c is a typographic quote (%[1]U): type a plain \"", r)
-		case r == '\u2026':
-			return "\u2026 is an ellipsis (U+2026): type two dots"
-		case unicode.Is(unicode.Cf, r):
-			return fmt.Sprintf("it has an invisible character (%U): remove it", r)
-		}
+	if cause := syntax.HiddenCause(s); cause != "" {
+		return cause
 	}
 	if onlyDays.MatchString(strings.TrimSpace(s)) {
 		return "a comma ends a value inside [ ], so put a value that has commas in quotes"

@@ -29,6 +29,11 @@ func dropShieldSelect(root *syntax.Node) {
 // template leaves for a missing variable, and reading it as the default would remove a limit.
 func clean(n *syntax.Node, key string, at syntax.Position, keys []string) error {
 	for _, f := range n.Fields {
+		if syntax.HiddenCause(f.Key) != "" { // first, because a typographic bullet leaves the key before it empty
+			return f.Unknown(nil)
+		}
+	}
+	for _, f := range n.Fields {
 		if f.CommaHint() != "" && !slices.Contains(keys, f.Key) {
 			continue // reported as an unknown field
 		}

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/afloat-project/afloat/internal/base/nearest"
 	"github.com/afloat-project/afloat/internal/base/syntax"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/vendors"
@@ -89,7 +88,7 @@ func (r *rawTarget) UnmarshalNode(n *syntax.Node) error {
 	known := names(targetKeys())
 	for _, f := range n.Fields {
 		if !slices.Contains(known, f.Key) {
-			return &syntax.UnknownFieldError{Field: f, Hint: cmp.Or(f.CommaHint(), nearest.DidYouMean(f.Key, slices.Sorted(slices.Values(known))))}
+			return f.Unknown(slices.Sorted(slices.Values(known)))
 		}
 	}
 	return syntax.Decode(n, (*map[string]rawValue)(r))

@@ -37,7 +37,7 @@ func (p *Policy) CommonWarnings(now time.Time) (all []string) {
 	if p.Schedule.skipsMonths() {
 		all = append(all, fmt.Sprintf(`warning: schedule %q runs in only four or five months of a year; for every month, write a form such as "last Fri 09:00"`, p.Schedule))
 	}
-	all = slices.Concat(all, p.checkWarnings(), p.advisoryWarnings(), p.rebootWindowWarnings())
+	all = slices.Concat(all, p.Schedule.quartzWarnings(), p.checkWarnings(), p.advisoryWarnings(), p.rebootWindowWarnings())
 	for _, f := range p.Freezes {
 		if !f.Until.After(now) {
 			all = append(all, fmt.Sprintf("warning: freeze %q has ended and does not repeat; update its dates or remove it", f))
