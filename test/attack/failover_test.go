@@ -102,7 +102,7 @@ func TestFailoverKeepsInvitationsAndStops(t *testing.T) {
 	follows.once("wrote backup", "backup", "--to", key+".pub", "-o", key+".backup")
 	leads.member(made, filepath.Join(t.TempDir(), "late"))
 	restored := newWorldOn(t, func(dir string) { follows.once("restored ", "restore", "--key", key, "--state", dir, key+".backup") })
-	restored.once("do not touch", "status")
+	restored.once("do not touch", "status", "-o", "wide")
 }
 
 // TestLastWordIsStop: a second stop outlasts a resume that a leader took when it was cut off.
@@ -116,7 +116,7 @@ func TestLastWordIsStop(t *testing.T) {
 	follows.once("emergency stop is on", "stop", "--all", "--reason", "bad after all")
 	c.cut(leads, false)
 	follows.says("fleet.resume", "audit")
-	follows.once("bad after all", "status")
+	follows.once("bad after all", "status", "-o", "wide")
 }
 
 // TestStopWithoutLeader holds when there is one again, though the last one is there to turn it down.
@@ -135,7 +135,7 @@ func TestStopWithoutLeader(t *testing.T) {
 	leads.Kill()
 	c.nodes.Start(0)
 	follows.takesOver()
-	follows.once("during the outage", "status")
+	follows.once("during the outage", "status", "-o", "wide")
 	follows.says("during the outage", "audit")
 }
 

@@ -46,7 +46,7 @@ func TestMove(t *testing.T) {
 	w.once("was already moved", move...)
 
 	other := c.add()
-	other.once("before the move", "status")
+	other.once("before the move", "status", "-o", "wide")
 	other.once("emergency stop is lifted", "resume", "--all")
 	other.once("emergency stop is on", "stop", "--all", "--reason", "on the cluster")
 	w.once("still running as leader", back...)
@@ -59,7 +59,7 @@ func TestMove(t *testing.T) {
 	})
 	other.once("to a standalone server", other.args...)
 	w.Start()
-	w.once("on the cluster", "status")
+	w.once("on the cluster", "status", "-o", "wide")
 	w.once("emergency stop is lifted", "resume", "--all")
 
 	w.Kill()
@@ -83,7 +83,7 @@ func TestStopOnDeposedLeader(t *testing.T) {
 	leads.once("other servers", "stop", "--all", "--reason", "while cut off")
 	polltest.Until(c.a.t, "the other server to lead", func() bool { var s api.Status; return follows.Get(api.PathStatus, nil, &s) == nil && s.Stopped == "" })
 	c.cut(leads, false)
-	follows.says("while cut off", "status")
+	follows.says("while cut off", "status", "-o", "wide")
 	c.nodes.Kill(0)
 	follows.says("node0", "doctor")
 }

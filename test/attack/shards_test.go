@@ -100,7 +100,7 @@ func shardedLivePatches(t *testing.T, each int) {
 	}
 
 	eu.says("emergency stop is on", "stop", "--all", "--reason", "a drill")
-	us.says("a drill", "status")
+	us.says("a drill", "status", "-o", "wide")
 	us.says("emergency stop is lifted", "resume", "--all")
 	polltest.Until(eu.t, "the resume", func() bool { var s api.Status; return eu.Get(api.PathStatus, nil, &s) == nil && s.Stopped == "" })
 

@@ -51,7 +51,7 @@ func TestGateway(t *testing.T) {
 	})
 
 	gateway.Kill()
-	c.a.says("are cut off", "status")
+	c.a.says("are cut off", "status", "-o", "wide")
 	polltest.Until(c.a.t, "the host to find another server", func() bool {
 		var s api.Status
 		return c.a.Get(api.PathStatus, nil, &s) == nil && s.Connected == 2 // with the host of no site

@@ -104,7 +104,7 @@ func (w *world) checkLaterState() {
 	check(w.t, err)
 	_, err = audit.ParseHead(strings.TrimSpace(string(w.read("said/audit.head"))))
 	check(w.t, err)
-	if out, _ := w.try("status"); !strings.Contains(out, "odd latency") {
+	if out, _ := w.try("status"); !strings.Contains(strings.Join(strings.Fields(out), " "), "odd latency") {
 		w.t.Errorf("the emergency stop is lost:\n%s", out)
 	}
 	if out, err := w.try("bundle", "add", "withdrawn.afloat"); err == nil || !strings.Contains(out, "withdr") {

@@ -177,8 +177,8 @@ func (f *fleet) checkFailedBoots(hangs, disabled *lab.Host) {
 		const policy = "name: chaos-%s\ntarget: {reboot: always, sample: 1}\nselect: name=%[1]s\nunavailable: 1\n"
 		f.afloat("apply", f.policyFile(fmt.Sprintf(policy, hangs.Name)+"timeouts: {boot: 1m, silent: 1m}\n"))
 		f.afloat("apply", f.policyFile(fmt.Sprintf(policy, disabled.Name)+"timeouts: {stuck: 1m, drain: 1m}\n"))
-		f.until(2*time.Minute, "1 host ("+hangs.Name, "status")
-		f.until(time.Minute, "1 host ("+disabled.Name, "status")
+		f.until(2*time.Minute, "1 host ("+hangs.Name, "status", "-o", "wide")
+		f.until(time.Minute, "1 host ("+disabled.Name, "status", "-o", "wide")
 		f.until(20*time.Second, "nginx.service is running but not enabled", "host", "explain", disabled.Name)
 	})
 	f.script(disabled, "systemctl is-active nginx")

@@ -34,7 +34,7 @@ func (f *fleet) statusIs(want ...reason.Code) string {
 		slices.Sort(got)
 		return slices.Equal(got, want)
 	})
-	text, err := f.try("status")
+	text, err := f.try("status", "-o", "wide")
 	if !met || (err == nil) != (len(want) == 0) {
 		f.Fatalf("status has %v, want %v (%v):\n%s", got, want, err, text)
 	}

@@ -84,7 +84,7 @@ touch /run/hang-installed.d`)
 	f.script(h, "touch /run/fail-installed.d; apt-get -q update")
 	f.startOnce("1.0.3", fmt.Sprintf(atOncePolicy, "second"))
 	f.await("status names the hook", func() bool {
-		out, _ := f.try("status")
+		out, _ := f.try("status", "-o", "wide")
 		return strings.Contains(out, "no licence")
 	})
 	f.runsShop("1.0.2", h)

@@ -90,7 +90,7 @@ func (r *runner) uploadCVEs(ctx context.Context) error {
 		return err
 	}
 	return r.upload(ctx, func() error {
-		_, err := r.server.client.UploadCVEData(ctx, file.Bytes(), false)
+		_, err := r.server.client.UploadCVEData(ctx, file.Bytes(), true) // a rejected CVE leaves fewer
 		return err
 	})
 }

@@ -119,6 +119,10 @@ func TestContinuousPolicy(t *testing.T) {
 	}
 	h3 := &l.hosts["h3"].report
 	h3.Pending.Restart, h3.Stopped = []string{"a.service"}, true
+	l.run(2*time.Hour, 2, state.Idle, reason.HostsNotReady) // it would serve the others
+	for _, h := range l.hosts {
+		h.report.Pending.Restart, h.report.Stopped = []string{"a.service"}, true
+	}
 	l.run(30*time.Minute, 2, state.Blocked, reason.HostsNotReady)
 	l.run(time.Hour, 2, state.Stuck, reason.HostsNotReady)
 	h3.Stopped = false

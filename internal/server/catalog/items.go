@@ -6,6 +6,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/needs"
 )
 
 // hostFaults are the codes that keep a host from every fix. The first that a host has explains the others.
@@ -15,7 +16,7 @@ var hostFaults = []reason.Code{reason.HostOffline, reason.IdentityShared, reason
 // is in exactly one item, and an item has the position of its first alert.
 func Items(alerts []api.Alert) (items []api.Item) {
 	g := newGrouping(alerts)
-	for _, causeOf := range []func(int) int{g.byCause, g.byRollout, g.byFaultyHosts, g.bySubject, g.byOnlyHost} {
+	for _, causeOf := range []func(int) int{g.byCause, g.byRollout, g.byFaultyHosts, g.byAwaitedHosts, g.bySubject, g.byOnlyHost} {
 		for i := range alerts {
 			if g.parent[i] != i || alerts[i].Lists.Omitted != nil {
 				continue
@@ -129,6 +130,27 @@ func (g *grouping) byFaultyHosts(i int) int {
 		}
 	}
 	return fault
+}
+
+// byAwaitedHosts finds the alert that says why all hosts that a rollout or a policy waits for take no change.
+func (g *grouping) byAwaitedHosts(i int) int {
+	awaited := slices.Concat(g.alerts[i].Lists.Cause.Hosts...)
+	if len(awaited) == 0 || g.alerts[i].Host != "" {
+		return -1
+	}
+	slices.Sort(awaited)
+	return g.find(i, func(a *api.Alert) bool {
+		if a.Host == "" || needs.IsConcern(reason.Code(a.Code)) {
+			return false
+		}
+		missing := len(awaited)
+		for _, id := range slices.Concat(a.Lists.Hosts...) {
+			if _, found := slices.BinarySearch(awaited, id); found {
+				missing--
+			}
+		}
+		return missing == 0
+	})
 }
 
 // bySubject puts a missed deadline under another alert if others already name each of its fixes.

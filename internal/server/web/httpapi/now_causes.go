@@ -28,10 +28,12 @@ func (o *API) traceCauses(ctx context.Context, n *api.Overview, rollouts []expla
 			continue
 		}
 		switch p, outcome := &policies[at], reason.Code(policies[at].Code); {
-		case code == reason.CVEOverdue, outcome == reason.HostsNotReady:
+		case code == reason.CVEOverdue:
 			if anyFault {
-				cause.Hosts, err = o.hostsOfPolicy(ctx, p, code == reason.CVEOverdue)
+				cause.Hosts, err = o.hostsOfPolicy(ctx, p, true)
 			}
+		case outcome == reason.HostsNotReady, outcome == reason.TargetUnavailable:
+			cause.Hosts, err = o.hostsOfPolicy(ctx, p, false)
 		case code == reason.AwaitingBundle, outcome == reason.PreviousRunStopped, outcome == reason.PreviousRunActive:
 			cause.Rollout = p.Rollout
 		default:
