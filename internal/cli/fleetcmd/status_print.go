@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/cli/needcmd"
 	"github.com/afloat-project/afloat/internal/cli/updatecmd"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // The uncovered fixes, and the CVEs of each, that the status names unless it is wide.
@@ -107,6 +108,10 @@ func (w wrapper) totals(n api.Overview) {
 }
 
 func (w wrapper) running(r api.Rollout) {
+	if r.Undo != nil && r.Undo.Active && r.State != api.RolloutReverting {
+		w.printf("rollout %s (%s) is undoing %s", r.ID, r.Name, view.UndoText(r))
+		return
+	}
 	w.printf("rollout %s (%s) is %s: %s, target: %s", r.ID, r.Name, r.State, progressOf(r), humanize.Target(r.Target))
 }
 

@@ -17,8 +17,12 @@ import (
 // Do turns a command into a record; it changes nothing. The record's Command
 // names the rollout. Errors are *RefusedError, or *policy.Error with the place.
 func Do(s *state.State, v *inventory.Inventory, c state.Command, now time.Time) (state.Record, error) {
-	if len(c.Reason) > state.MaxSaid {
-		return state.Record{}, refuse(reason.InvalidRequest, c.Verb, "", "the reason is too long: %d bytes (limit: %d)", len(c.Reason), state.MaxSaid)
+	limit := state.MaxSaid
+	if c.Acceptance != nil {
+		limit = state.MaxAcceptanceText
+	}
+	if len(c.Reason) > limit {
+		return state.Record{}, refuse(reason.InvalidRequest, c.Verb, "", "the reason is too long: %d bytes (limit: %d)", len(c.Reason), limit)
 	}
 	c.By = state.Clip(c.By, state.MaxClaim)
 	refused := check(s, v, &c)

@@ -18,6 +18,9 @@ func StoredWarnings(s *state.State, v *inventory.Inventory, p *policy.Policy, no
 	if from := p.Packages.From; from != "" && s.Standing[from] == nil && (!state.IsID(from) || !s.KnowsSource(from)) {
 		warnings = append(warnings, fmt.Sprintf("warning: packages.from names %s, which is not a stored policy; only updates that a rollout of that name has proven are installed", from))
 	}
+	if source := sourcePolicy(s, p.Packages.From); source != nil && source.Target.Action != policy.Packages {
+		warnings = append(warnings, fmt.Sprintf("warning: packages.from names %s, which updates no packages (its target is %s), so this policy will install nothing", p.Packages.From, source.Target))
+	}
 	if outrunsProof(s, p, now.Add(v.Basis(now).Calendar.Ahead)) {
 		warnings = append(warnings, fmt.Sprintf(`warning: versions that %s proves after the schedule's range of hours wait for the next scheduled run; to get them sooner, give the schedule one time and move the hours to "windows"`, p.Packages.From))
 	}
@@ -32,6 +35,18 @@ func StoredWarnings(s *state.State, v *inventory.Inventory, p *policy.Policy, no
 		return append(warnings, text+`, so this run installs nothing; run "afloat policy run `+p.Name+`" then`)
 	}
 	return append(warnings, text+", so the first host will be patched at "+humanize.Time(firstRun(p, ripe).UTC()))
+}
+
+// sourcePolicy returns the policy that packages.from names, or that of the rollout which it names, or nil.
+func sourcePolicy(s *state.State, from string) *policy.Policy {
+	if stored := s.Standing[from]; stored != nil {
+		p, _ := ParseStored(stored.Text) // an unreadable policy is reported as blocked
+		return p
+	}
+	if r := s.Rollout(from); r != nil {
+		return r.Policy
+	}
+	return nil
 }
 
 // outrunsProof reports whether a policy with a range of hours leaves that of packages.from less than half a day for its run.

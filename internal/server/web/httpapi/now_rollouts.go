@@ -43,14 +43,17 @@ func (f Findings) rolloutNeeds(now time.Time) (alerts []api.Alert, running []api
 			alerts = append(alerts, alert)
 		case wentBack(r) && f.revertStands(r, now):
 			alerts = append(alerts, alert)
-		case r.State == api.RolloutReverted:
-		case r.State == api.RolloutReverting:
-			running = append(running, r)
+		case wentBack(r):
 		case r.Late != "":
 			alert.Text, alert.Held = fmt.Sprintf("rollout %s (%s) found a problem after its last wave: %s", r.ID, r.Name, r.Late), &r
 			alerts = append(alerts, alert)
 		case !r.Ended:
 			alerts, running = append(alerts, waits(r)...), append(running, r)
+			continue
+		}
+		undoing := r.Undo != nil && r.Undo.Active
+		if undoing || r.State == api.RolloutReverting && r.Fault == "" {
+			running = append(running, r)
 		}
 	}
 	return alerts, running
