@@ -195,7 +195,7 @@ func TestPackagesCrashAtEveryStep(t *testing.T) {
 		for step := 1; step <= steps; step++ {
 			for _, cut := range []bool{false, true} {
 				t.Run(fmt.Sprintf("%s/step %d/power cut %v", version, step, cut), func(t *testing.T) {
-					p := newPackageHost(t)
+					p := newPackageHost(t).withDpkg()
 					p.crashAt = step
 					p.start()
 					p.order(1, false, packages.ThenRestart, pkg("web", version))
@@ -215,6 +215,7 @@ func TestPackagesCrashAtEveryStep(t *testing.T) {
 						r = p.wait(wire.PhaseFailed, 1, "the agent reverted the update")
 					}
 					p.has(want, "")
+					p.recordedOnce(version, want)
 					if r.Out || len(r.Crashes) > 0 && (during == "install" || during == "undo") {
 						t.Errorf("after a crash during %s, the report is %+v", during, r)
 					}

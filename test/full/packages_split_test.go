@@ -24,6 +24,7 @@ dpkg-query --show --showformat '${db:Status-Status} ${Package}=${Version}\n' 'en
 		}
 	}
 
+	f.markDpkgLog()
 	var id string
 	f.losesNothing("rollout", func() { id = f.rollsOut(5 * time.Second) })
 	hasEngine("tool 2\nruntime 2\nengine=2\nengine-cli=2\nengine-runtime=2")
@@ -41,5 +42,6 @@ dpkg-query --show --showformat '${db:Status-Status} ${Package}=${Version}\n' 'en
 	// The other updates can still be reverted.
 	f.losesNothing("revert of the rest", func() { f.reverts(id) })
 	f.hasVersions(u, u.oldVersions, f.Hosts()...)
+	f.historyMatchesDpkg(f.Hosts()[0])
 	hasEngine("tool 1\nruntime 1\nengine=1")
 }

@@ -58,6 +58,7 @@ func TestSmokePackages(t *testing.T) {
 	f := containers(t, 1, packagesFlags...)
 	a := f.newArchive(f.shop("1.0.2", shopWorks), f.shop("1.0.3", shopCrashes))
 	a.installShop("1.0.1")
+	f.markDpkgLog()
 	const policy = "name: shop\ntarget: {packages: %s}\nselect: host.os=debian\nwaves: [{size: 100%%, soak: 0s}]\nunavailable: 100%%\n"
 	f.finishes(f.startOnce("1.0.3", fmt.Sprintf(policy, "[shop=1.0.2]")), complete)
 	f.runsShop("1.0.2", f.Hosts()...)
@@ -70,6 +71,9 @@ func TestSmokePackages(t *testing.T) {
 		f.Error("the broken version was never installed")
 	}
 	f.runsShop("1.0.2", f.Hosts()...)
+	if e := f.historyMatchesDpkg(f.Hosts()[0]); len(e) != 2 || e[0].Outcome != "applied" || e[1].Outcome != "failed" || e[1].Rollout != d.ID || e[1].RequestedBy == "" {
+		f.Errorf("want the update and the failed attempt in the history, got %+v", e)
+	}
 }
 
 // availableKernels returns the kernels of the other suites, whose image may be cached, or the

@@ -19,6 +19,7 @@ type comparer struct {
 	ledger
 	// results are those of the finished rollouts, when each was first seen finished.
 	results map[string]api.Rollout
+	past    past
 	// followed has the next steps that were run.
 	followed map[string]bool
 	found    []disagreement
@@ -128,6 +129,8 @@ func (r *runner) compareSurfaces(ctx context.Context, _ line) error {
 		c.compareStandings()
 		c.compareExposure()
 		c.compareReport()
+		c.compareHistory(&r.comparer.past)
+		c.compareClosedReports(&r.comparer.past)
 		c.compareResults(r.comparer.results)
 		c.compareAttention()
 	})

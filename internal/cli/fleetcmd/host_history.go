@@ -14,6 +14,7 @@ import (
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/server/export"
+	"github.com/afloat-project/afloat/internal/server/hosthistory"
 )
 
 // maxHistoryTable is the number of entries in the formats that are not streamed.
@@ -29,7 +30,8 @@ versions, restarted services, reboots, the rollout and who asked for it.
 Without HOST, show all hosts. Revoked hosts keep their history.
 
 An entry never changes: a revert is a new entry. The outcome "observed" marks a
-change that no rollout ordered.
+change that no rollout ordered. -o wide, CSV and JSON also have each step of a
+host's search for a bad update.
 
 Dates are UTC days, and the period includes both of them.`,
 		Example: `  afloat host history web1 --since 24h
@@ -77,6 +79,9 @@ func printHistory(cmd *cobra.Command, q api.HistoryQuery, entries export.Rows[ap
 			return cmdutil.WithHint(fmt.Errorf("too many entries for this format (limit: %s)", humanize.Thousands(maxHistoryTable)), "name a host, add --since, or use -o csv or -o json")
 		}
 		cells := []string{cmdutil.When(e.Time), e.HostName, e.Host, string(e.Outcome), cmp.Or(e.Rollout, "-"), cmp.Or(e.Policy, "-"), cmp.Or(e.RequestedBy, "-")}
+		if output.Of(cmd).String() != output.Wide {
+			e.Items = hosthistory.WithoutRetries(e.Items)
+		}
 		for _, line := range historyLines(e) {
 			t.Add(append(cells, line)...)
 			cells = make([]string, len(cells))

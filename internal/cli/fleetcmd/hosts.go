@@ -32,7 +32,7 @@ func NewHosts() *cobra.Command {
 		GroupID: "fleet", Args: cobra.NoArgs}
 	socket := cmdutil.ServerFlag(cmd)
 	cmd.AddCommand(newHostsList(socket), newHostsCheck(socket), newHostsRefresh(socket), newHostsMode(socket), newHostsLabel(socket), newHostsRevoke(socket), newHostsRelease(socket))
-	cmd.AddCommand(newHostsUnknown(socket), newHostsAdmit(socket))
+	cmd.AddCommand(newHostsUnknown(socket), newHostsAdmit(socket), newHostsHistory(socket))
 	return listsHosts(cmd, socket) // "afloat hosts" alone lists.
 }
 

@@ -53,6 +53,7 @@ type progress struct {
 	Nonce      string `json:"nonce,omitempty"`
 	Rollout    string `json:"rollout,omitempty"`
 	Generation uint64 `json:"generation,omitempty"`
+	Revert     bool   `json:"revert,omitempty"`
 	Ended      bool   `json:"ended,omitempty"`
 	Failed     bool   `json:"failed,omitempty"`
 	// Earlier are the items that were recorded before a reboot, until the action ends.
@@ -81,7 +82,7 @@ func (t *Tracker) Observe(o Observation) (ended []wire.Change) {
 			o.Packages = nil
 		}
 		ended = t.close(ended, o)
-		t.Action = progress{Nonce: a.Nonce, Rollout: o.Order.Rollout, Generation: o.Order.Generation}
+		t.Action = progress{Nonce: a.Nonce, Rollout: o.Order.Rollout, Generation: o.Order.Generation, Revert: a.Revert}
 	}
 	newFailure := a.Failure != "" && !t.Action.Failed
 	unrecorded := a.Active || !t.Action.Ended || newFailure
@@ -156,7 +157,8 @@ func (t *Tracker) add(x wire.ChangeItem) {
 		t.Open.Items = slices.Concat(t.Open.Items[:i], t.Open.Items[i+1:])
 		return
 	}
-	x.Undo = i >= 0 || slices.ContainsFunc(t.Action.Earlier, reverses)
+	reverting := t.Acting() && t.Action.Revert // it may yet fail
+	x.Undo = reverting || i >= 0 || slices.ContainsFunc(t.Action.Earlier, reverses)
 	t.Open.Items = append(t.Open.Items, x)
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/klauspost/compress/zstd"
+	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/store"
@@ -72,6 +73,9 @@ func (s *Service) read(ctx context.Context, name store.UpdateFile, decode func([
 		return err
 	}
 	data, err := s.cfg.Files.LoadUpdateFile(ctx, name)
+	if errors.Is(err, jetstream.ErrDigestMismatch) {
+		err = errDamaged
+	}
 	if err != nil {
 		return fmt.Errorf("read %s: %w", name, err)
 	}

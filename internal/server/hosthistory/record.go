@@ -110,7 +110,7 @@ func (s *Service) describe(f history.Fleet, h *inventory.HostStatus, c *wire.Cha
 	}
 	for i, x := range c.Items {
 		e.Items[i] = describeItem(f.Inventory, d, x)
-		e.Items[i].Undo = x.Undo || e.Outcome == api.HistoryReverted
+		e.Items[i].Undo = x.Undo || reverted != ""
 	}
 	o := s.origins.of(f.State, e.Rollout)
 	if e.Policy, e.RequestedBy, e.selector = o.Policy, o.By, o.Selector; reverted != "" {

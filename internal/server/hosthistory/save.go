@@ -144,6 +144,9 @@ func (s *Service) prune(ctx context.Context) error {
 	s.mu.Unlock()
 	for _, f := range files {
 		if f.summary == nil || f.summary.Newest >= cutoff {
+			if f.summary != nil && f.summary.Filter == nil { // it is damaged, so its age is only a bound
+				continue
+			}
 			break
 		}
 		if f.end > s.checked {
@@ -155,7 +158,7 @@ func (s *Service) prune(ctx context.Context) error {
 			return err
 		}
 		s.mu.Lock()
-		s.files = slices.Delete(s.files, 0, 1)
+		s.files = slices.DeleteFunc(s.files, func(g *file) bool { return g.summary == f.summary })
 		s.mu.Unlock()
 	}
 	kept := s.summaries()
