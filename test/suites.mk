@@ -110,6 +110,9 @@ year: build ## Check that random fleets with several policies stay patched for a
 	PATH="$(CURDIR)/bin:$$PATH" GOGC=400 out/scenario -fleets 10 -fresh -contact
 	AFLOAT_PAIRS=all CGO_ENABLED=0 GOGC=400 $(GO) test -trimpath -count=1 -run TestPairs ./tools/scenario
 
+fix-within: ## Measure afloat fix --within 15m on 5,000 simulated hosts, and the harm of a bad patch at that speed and at the default
+	GOGC=400 AFLOAT_FIX_HOSTS=5000 $(call run,tools/scenario,TestFixWithin,60m) | $(figures)
+
 consistency: ## Check that the CLI, API, pages, metrics, report and forecasts agree with the true state of 50 random fleets
 	GOGC=400 AFLOAT_CONSISTENCY=50 $(call run,tools/scenario,TestConsistency.*,30m) -v | grep -E '^(ok|FAIL| +[a-z_]+\.go:| +(line|replay))'
 

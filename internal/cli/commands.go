@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/cli/cvecmd"
 	"github.com/afloat-project/afloat/internal/cli/democmd"
 	"github.com/afloat-project/afloat/internal/cli/feedcmd"
+	"github.com/afloat-project/afloat/internal/cli/fixcmd"
 	"github.com/afloat-project/afloat/internal/cli/fleetcmd"
 	"github.com/afloat-project/afloat/internal/cli/labcmd"
 	"github.com/afloat-project/afloat/internal/cli/needcmd"
@@ -49,6 +50,9 @@ func mounts() []mount {
 		{path: "status", group: fleetGroup, build: fleetcmd.NewStatus},
 		{path: "updates", group: fleetGroup, build: updatecmd.NewUpdates},
 		{path: "need", group: fleetGroup, build: needcmd.NewNeed},
+		{path: "fix", group: fleetGroup, build: fixcmd.NewFix},
+		{path: "undo", group: fleetGroup, build: fixcmd.NewUndo},
+		{path: "unblock", group: fleetGroup, build: fixcmd.NewUnblock},
 		{path: "approval", group: fleetGroup, build: fleetcmd.NewApproval},
 		{path: "stop", group: fleetGroup, build: fleetcmd.NewStop},
 		{path: "resume", group: fleetGroup, build: fleetcmd.NewResume},

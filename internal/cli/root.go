@@ -37,6 +37,7 @@ func Main() int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	root := New()
+	shortenHelp(root)
 	root.SetArgs(expandPlural(root, os.Args[1:]))
 	root.SetOut(wire.Masked{Raw: os.Stdout})
 	root.SetErr(wire.Masked{Raw: os.Stderr})
@@ -56,10 +57,10 @@ patches, in waves. It holds or reverts a rollout that harms hosts.`,
   afloat server --advertise afloat.example.org
   afloat token create
 
-  # Preview a rollout, start it, and check the fleet
-  afloat rollout plan policy.yaml
-  afloat rollout start policy.yaml
-  afloat status`,
+  # Schedule updates, check the fleet, and fix one CVE now
+  afloat apply policy.yaml
+  afloat status
+  afloat fix CVE-2024-6387`,
 		Version:       version.String(),
 		SilenceUsage:  true,
 		SilenceErrors: true,

@@ -50,6 +50,8 @@ func (s *Server) ShowApproval(a state.Approval) api.Approval {
 		out.Change = fmt.Sprintf("accept %s until %s", a.Need.Subject, s.clock.Shown(a.Need.Until).UTC().Format(time.DateOnly))
 	case a.Verb == state.Withdraw:
 		out.Change = "withdraw bundle " + a.Bundle
+	case a.Local:
+		out.Change = fmt.Sprintf("undo %s on hosts with %s", strings.Join(a.Packages, ", "), a.Select)
 	case len(a.Packages) > 0:
 		out.Change = fmt.Sprintf("revert %s in rollout %s", strings.Join(a.Packages, ", "), a.Rollout)
 	default:
@@ -71,7 +73,11 @@ func (s *Server) ConfirmApproval(ctx context.Context, who audit.Actor, a state.A
 		case a.Verb == state.Accept:
 			_, err = s.accept(ctx, who, a.Need)
 		default:
-			_, err = s.Command(ctx, who, state.Command{Verb: state.Revert, Rollout: a.Rollout, Packages: a.Packages, Reason: a.Reason, Few: a.Few || few})
+			c := state.Command{Verb: state.Revert, Rollout: a.Rollout, Packages: a.Packages, Reason: a.Reason, Few: a.Few || few}
+			if a.Local {
+				c.Select = a.Select
+			}
+			_, err = s.Command(ctx, who, c)
 		}
 		return err
 	})

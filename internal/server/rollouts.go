@@ -44,6 +44,9 @@ func (s *Server) Command(ctx context.Context, who audit.Actor, c state.Command) 
 		}
 		var err error
 		id, err = s.wish(ctx, c)
+		if c.Select != "" {
+			c.Reason = strings.TrimSpace(c.Reason + " (on hosts with " + c.Select + ")")
+		}
 		if len(c.Packages) > 0 {
 			return fmt.Sprintf("only %s: %s", humanize.List(c.Packages, 20, len(c.Packages)), c.Reason), err
 		}

@@ -50,7 +50,7 @@ var queries = map[string][]string{
 // withoutSecrets are the scoped reads in which not even the control finds a secret: they show only
 // counts, or lists that are empty in this fleet. The scenario team-reads has updates and archived rollouts.
 var withoutSecrets = []string{
-	"/v1/status", "/v1/debts", "/v1/rollouts/retired", "/v1/updates", "/attention", "/debt", "/updates", "/cves", "/export/cves/{format}", "/new", "/settings/server",
+	"/v1/status", "/v1/blocks", "/v1/debts", "/v1/rollouts/retired", "/v1/updates", "/attention", "/debt", "/updates", "/cves", "/export/cves/{format}", "/new", "/settings/server",
 }
 
 // writes has requests against the treasury for each scoped route that is not a GET.
@@ -81,6 +81,10 @@ func writes() map[string][]attempt {
 	add("POST /v1/rollouts/do", "", `{"id": "r1", "verb": "abort"}`)
 	for _, verb := range []string{"pause", "resume", "revert", "revert-preview", "abort", "promote"} {
 		add("POST /v1/rollouts/{id}/"+verb, "r1", "")
+	}
+	for _, suffix := range []string{"", "/plan"} {
+		add("POST /v1/fix"+suffix, "", selected+`, "subject": "reboot"}`)
+		add("POST /v1/undo"+suffix, "", selected+`, "package": "openssl"}`)
 	}
 	add("POST /v1/policies", "", policy, takeover)
 	for _, verb := range []string{"run", "suspend", "resume", "approve", "stop", "delete"} {

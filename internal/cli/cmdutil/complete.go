@@ -25,6 +25,7 @@ func Offers() map[string]offer {
 		"ACCEPTANCE": known((*api.Client).Acceptances, func(a api.Acceptance) string { return cobra.CompletionWithDesc(a.ID, a.Subject) }),
 		"APPROVAL":   known((*api.Client).Approvals, func(a api.Approval) string { return cobra.CompletionWithDesc(a.ID, a.Change) }),
 		"SUBJECT":    known(allNeeds, func(n api.Need) string { return n.Subject }),
+		"BLOCK":      known((*api.Client).Blocks, func(b api.Block) string { return b.Name }),
 		"SHARD":      shardNames,
 		"HOST":       known(allHosts, func(h api.Host) string { return h.Name }),
 		"ROLLOUT":    known((*api.Client).Rollouts, func(r api.Rollout) string { return cobra.CompletionWithDesc(r.ID, r.Name+", "+string(r.State)) }),

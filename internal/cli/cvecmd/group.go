@@ -1,9 +1,12 @@
 package cvecmd
 
 import (
+	"errors"
+
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/internal/base/output"
+	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/server/export"
 )
@@ -76,7 +79,8 @@ func newExplain() *cobra.Command {
 		Use: "explain CVE", Short: "Show which hosts a CVE affects, and why", Args: cobra.ExactArgs(1),
 		Long: `Show which hosts a CVE affects, and why. For each group of similar hosts, the output names the
 modules that contain the vulnerable code and the first kernel version that has the fix.
-For a CVE outside the kernel, it lists the pending package updates that fix it.`,
+For a CVE outside the kernel, it lists the pending package updates that fix it, or says that
+hosts have the fix.`,
 		Example: "  afloat cve explain CVE-2026-46333\n  afloat cve explain CVE-2026-46333 --host web-1",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if _, err := cve.ParseID(args[0]); err != nil { // run would treat an empty argument as "list"
@@ -93,7 +97,7 @@ For a CVE outside the kernel, it lists the pending package updates that fix it.`
 func newFix() *cobra.Command {
 	f := cvesFlags{fix: fixFlags{do: true}}
 	cmd := &cobra.Command{
-		Use: "fix --key KEY -o FILE", Short: "Build a live patch that fixes the CVEs of your hosts", Args: cobra.NoArgs,
+		Use: "fix --key KEY -o FILE", Short: "Build a live patch that fixes the CVEs of your hosts", Args: noCVEArgument,
 		Long: `Build one signed live patch for each kernel that the selected hosts run, from the stable
 commits that fix their CVEs. Run "afloat cve update --git" first to fetch the commits.
 
@@ -125,4 +129,12 @@ The command exits with 2 if a kernel has CVEs to fix and none of them could be l
 func withCVEFormats(cmd *cobra.Command, formats ...string) *cobra.Command {
 	output.KeepYAML(output.AddFlags(cmd, formats...), output.Released{})
 	return cmd
+}
+
+// noCVEArgument points from the command that builds a live patch to the one that fixes hosts.
+func noCVEArgument(_ *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	return cmdutil.WithHint(errors.New(`"afloat cve fix" builds a live patch for all open CVEs, and takes no argument`), `to fix your hosts, run "afloat fix %s"`, args[0])
 }

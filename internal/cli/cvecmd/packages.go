@@ -21,6 +21,8 @@ import (
 type packageCVE struct {
 	ID       cve.ID               `json:"id"`
 	Packages []api.PendingPackage `json:"packages"`
+	// Fix is set if no update for the CVE is pending.
+	Fix *api.FixPlan `json:"fix,omitempty"`
 }
 
 // findPackageCVE returns the pending updates for the CVE to explain, unless it is in the kernel. d may be nil.
@@ -42,20 +44,41 @@ func (f *cvesFlags) findPackageCVE(cmd *cobra.Command, d *cve.Data) *packageCVE 
 	for _, sel := range selectors {
 		report, err := cmdutil.Dial(*f.socket).Updates(cmd.Context(), api.UpdateQuery{Select: sel, Match: string(id)})
 		if err == nil && len(report.Packages) > 0 && !slices.ContainsFunc(report.Packages, func(p api.PendingPackage) bool { return packages.BringsKernel(p.Name) }) {
-			return &packageCVE{id, report.Packages}
+			return &packageCVE{ID: id, Packages: report.Packages}
+		}
+		plan, err := cmdutil.Dial(*f.socket).PlanFix(cmd.Context(), api.FixRequest{Subject: string(id), Select: sel})
+		if err == nil && !plan.InKernel {
+			return &packageCVE{ID: id, Packages: []api.PendingPackage{}, Fix: &plan}
 		}
 	}
 	return nil
 }
 
 func (c *packageCVE) print(cmd *cobra.Command) error {
+	if c.Fix != nil {
+		return output.Printf(cmd, c, "%s", installedText(c.Fix))
+	}
 	return output.Print(cmd, c, func(w io.Writer) error {
 		fmt.Fprintf(w, "%s is fixed by these pending package updates:\n", c.ID)
 		for _, p := range c.Packages {
 			fmt.Fprintf(w, "  %s %s -> %s (%s, %s) on %s: %s\n", p.Name, strings.Join(p.Installed, ", "), p.Version, packages.Platform(p.Platform),
 				cmp.Or(p.Severity, "unrated"), humanize.Count(p.Hosts.Count, "host"), humanize.List(p.Hosts.Names, 3, p.Hosts.Count))
 		}
-		_, err := fmt.Fprintf(w, "To install them, start a policy with \"target: {cve: %s}\". \"afloat cve exposure %[1]s\" also lists hosts whose updates are unknown.\n", c.ID)
+		_, err := fmt.Fprintf(w, "To install them, run \"afloat fix %s\". \"afloat cve exposure %[1]s\" also lists hosts whose updates are unknown.\n", c.ID)
 		return err
 	})
+}
+
+// installedText explains a CVE for which no host has a pending update.
+func installedText(p *api.FixPlan) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s (in %s) is fixed or absent on %s, and no update for it is pending.\n", p.Subject, humanize.List(p.Packages, 5, len(p.Packages)), humanize.Count(p.Fine, "host"))
+	for _, s := range p.Steps {
+		fmt.Fprintf(&b, "  %s: a step remains (%s); run \"afloat fix %s\"\n", humanize.List(s.Hosts.Names, 3, s.Hosts.Count), s.Change, p.Subject)
+	}
+	for _, left := range p.Left {
+		fmt.Fprintf(&b, "  %s: %s\n", humanize.List(left.Hosts.Names, 3, left.Hosts.Count), left.Why)
+	}
+	fmt.Fprintf(&b, "\"afloat cve exposure %s\" shows when each host got the fix.\n", p.Subject)
+	return b.String()
 }

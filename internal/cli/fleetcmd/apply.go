@@ -175,7 +175,7 @@ func followPolicy(cmd *cobra.Command, c *api.Client, name string, requested bool
 			_ = wait.Sleep(cmd.Context(), 250*time.Millisecond) // the next request reports a cancellation
 		case p.State == api.PolicyIdle && p.Code == string(reason.PackageBlocked) && (requested || p.Schedule == ""):
 			err := cmdutil.WithExitCode(cmdutil.ExitAttention, fmt.Errorf("policy %s did not run: %s", name, p.Reason))
-			return cmdutil.WithHint(err, `wait for a fixed version, or run "afloat bundle allow SOURCE=VERSION --reason WHY"`)
+			return cmdutil.WithHint(err, `wait for a fixed version, or run "afloat unblock SOURCE=VERSION --reason WHY"`)
 		case p.State != api.PolicyIdle && p.State != api.PolicyRunning && !p.Queued:
 			err := cmdutil.WithExitCode(cmdutil.ExitAttention, fmt.Errorf("policy %s is %s: %s", name, p.State, p.Reason))
 			return cmdutil.WithHint(err, `run "afloat policy show %s"`, name)

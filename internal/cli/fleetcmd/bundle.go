@@ -128,7 +128,7 @@ and every host refuses it from then on. This cannot be undone.`,
 func newBundleAllow(socket *string) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
-		Use: "allow BUNDLE... --reason WHY", Short: "Unblock a reverted bundle or other target",
+		Use: "allow BUNDLE... --reason WHY", Short: "Unblock a reverted bundle or other target (older form of afloat unblock)",
 		Long: `Unblock a reverted bundle, kernel, module or package update, so that a new rollout can use it.
 
 A revert blocks its target, whether the gate or an operator started it. Give the

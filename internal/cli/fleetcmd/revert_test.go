@@ -24,7 +24,7 @@ func TestRevertAdvisesToAllowByTheRollout(t *testing.T) {
 		var out strings.Builder
 		cmd := output.AddFlags(&cobra.Command{})
 		cmd.SetOut(&out)
-		if err := tellReverted(cmd, r, tc.preview); err != nil || strings.Contains(out.String(), "afloat bundle allow r7 ") != tc.advises {
+		if err := tellReverted(cmd, r, tc.preview); err != nil || strings.Contains(out.String(), "afloat unblock r7 ") != tc.advises {
 			t.Errorf("%s: error %v, output %q", name, err, out.String())
 		}
 	}

@@ -48,7 +48,7 @@ const (
 start. To undo the change later, run "afloat rollout revert". A rollout that has
 finished keeps its state and counts, and stops taking late hosts.`
 	revertHelp = `End a rollout, and return its hosts to their previous state. The target is then
-blocked for new and running rollouts until you run "afloat bundle allow ROLLOUT".
+blocked for new and running rollouts until you run "afloat unblock ROLLOUT".
 The command names the other rollouts and hosts that have the same version. To see
 them first, use --dry-run.
 

@@ -41,7 +41,7 @@ resolves an advisory. dnf hosts report their own advisories. For apt hosts, run
 
 A host whose package lists are stale or empty counts as unknown.
 
-To install updates, start a rollout with target: {packages: security}.`,
+To install one now, run "afloat fix PACKAGE". To install all on a schedule, see "afloat apply".`,
 		Example: `  afloat updates --security
   afloat updates --by advisory --select env=prod
   afloat updates --by host --match CVE-2024-6387`,

@@ -23,6 +23,9 @@ func checkAllow(s *state.State, v *inventory.Inventory, c *state.Command) error 
 	if err := checkNotWithdrawn(v, c.Target); err != nil {
 		return err
 	}
+	if c.Select != "" {
+		return checkAllowOn(s, v, c)
+	}
 	var known []string
 	var by []string
 	for d, b := range s.BadBundles {
@@ -48,7 +51,7 @@ func checkAllow(s *state.State, v *inventory.Inventory, c *state.Command) error 
 			c.Targets, by = append(c.Targets, target.String()), append(by, r.ID)
 		}
 	}
-	c.LocalBlocks = localBlocksNamed(s, v, c.Target)
+	c.LocalBlocks = localBlocksNamed(s.LocalBlocks(), v, c.Target)
 	for _, b := range c.LocalBlocks {
 		by = append(by, b.Rollout)
 	}
@@ -83,15 +86,16 @@ func namesTarget(name, key string) bool {
 }
 
 // localBlocksNamed returns the local blocks of a version or a rollout, sorted.
-func localBlocksNamed(s *state.State, v *inventory.Inventory, name string) (out []state.LocalBlock) {
-	for _, scope := range s.LocalBlocks() {
+func localBlocksNamed(all state.LocalBlocks, v *inventory.Inventory, name string) (out []state.LocalBlock) {
+	for _, scope := range all {
 		for d, b := range scope.Bundles {
 			if namesBundle(v, name, d) || b.Rollout == name {
 				out = append(out, state.LocalBlock{Rollout: b.Rollout, Key: string(d)})
 			}
 		}
 		for key, b := range scope.Targets {
-			if namesTarget(name, key) || b.Rollout == name {
+			ofUpdate := b.Update != "" && (string(b.Update) == name || b.Update.Source() == name)
+			if namesTarget(name, key) || b.Rollout == name || ofUpdate {
 				out = append(out, state.LocalBlock{Rollout: b.Rollout, Key: key})
 			}
 		}
@@ -135,7 +139,7 @@ func checkNotWithdrawn(v *inventory.Inventory, name string) error {
 
 // letBack is what to do about something that was reverted.
 func letBack(name string) string {
-	return fmt.Sprintf("if it was not at fault, unblock it with: afloat bundle allow %q --reason WHY; otherwise build a corrected fix under another --name", name)
+	return fmt.Sprintf("if it was not at fault, unblock it with: afloat unblock %q --reason WHY; otherwise build a corrected fix under another --name", name)
 }
 
 // revertedOnly says that a name is kept out for nothing but a revert.

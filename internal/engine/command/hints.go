@@ -18,7 +18,7 @@ func (s Subject) NextStep() string {
 	case AboutMissing:
 		return "run \"afloat bundle list\" to see the catalog, or \"afloat bundle add FILE\" to add the bundle"
 	case AboutBundles:
-		return "to unblock a reverted bundle, run \"afloat bundle allow NAME --reason WHY\"; a withdrawn one must be rebuilt under another --name"
+		return "to unblock a reverted bundle, run \"afloat unblock NAME --reason WHY\"; a withdrawn one must be rebuilt under another --name"
 	}
 	return ""
 }

@@ -50,6 +50,9 @@ func namePackages(s *state.State, v *inventory.Inventory, r *rollout.Rollout, c 
 		named = append(named, byName[name]...)
 	}
 	named = slices.Compact(slices.Sorted(slices.Values(named)))
+	if c.Select != "" {
+		return nameHosts(s, v, r, c, named)
+	}
 	if !r.Phase.CanGo(rollout.PhaseReverting) {
 		c.Releases = named
 		return nil

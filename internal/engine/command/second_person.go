@@ -33,8 +33,8 @@ func checkSecondPerson(s *state.State, v *inventory.Inventory, c *state.Command,
 		if !removesFix(r) {
 			return nil
 		}
-		a := state.Approval{Select: r.Policy.Select.String(), Rollout: r.ID, Packages: c.Packages, Few: c.Few, Done: c.Urgent || stoppedByGate(r)}
-		return awaitSecond(s, v, c, a, revertedWith(s, r, now), now)
+		a := state.Approval{Select: cmp.Or(c.Select, r.Policy.Select.String()), Local: c.Select != "", Rollout: r.ID, Packages: c.Packages, Few: c.Few, Done: c.Urgent || stoppedByGate(r)}
+		return awaitSecond(s, v, c, a, undoneWith(s, r, c, now), now)
 	case state.Accept:
 		a := state.Approval{Select: c.Acceptance.Select, Need: *c.Acceptance}
 		return awaitSecond(s, v, c, a, acceptedWith(s, *c.Acceptance, now), now)
@@ -142,7 +142,7 @@ func sameChange(a, b state.Approval) bool {
 	if a.Verb == state.Accept {
 		return a.Need.Replaces(b.Need)
 	}
-	return a.Rollout == b.Rollout && slices.Equal(a.Packages, b.Packages)
+	return a.Rollout == b.Rollout && slices.Equal(a.Packages, b.Packages) && a.Select == b.Select && a.Local == b.Local
 }
 
 // awaitSecond decides whether a command runs, runs and awaits confirmation, or becomes the request a.

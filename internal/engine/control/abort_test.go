@@ -132,7 +132,7 @@ func TestAbortedIsWatched(t *testing.T) {
 	l.wantPhase(id, rollout.PhaseAborted)
 	again := state.Command{Verb: state.Start, By: "op", Policy: policyFor("good", "waves: [{size: 100%}]")}
 	_, err := l.do(again)
-	if e, ok := err.(*command.RefusedError); !ok || !strings.Contains(e.Reason, "1 host crashed with it (h1) in rollout r1, which was aborted") || !strings.Contains(e.Hint, `afloat bundle allow "good"`) {
+	if e, ok := err.(*command.RefusedError); !ok || !strings.Contains(e.Reason, "1 host crashed with it (h1) in rollout r1, which was aborted") || !strings.Contains(e.Hint, `afloat unblock "good"`) {
 		t.Errorf("started again after a crash: %+v", err)
 	}
 	if _, err := l.do(state.Command{Verb: state.Allow, By: "op", Target: "good", Reason: "a bad disk"}); err != nil {

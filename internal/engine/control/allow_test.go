@@ -29,7 +29,7 @@ func TestAllowLetsARevertedBundleBack(t *testing.T) {
 	l.tick(time.Minute)
 	again := state.Command{Verb: state.Start, By: "op", Policy: policyFor("good", "waves: [{size: 100%}]")}
 	_, err := l.do(again)
-	if e, ok := err.(*command.RefusedError); !ok || !strings.Contains(e.Hint, `afloat bundle allow "good" --reason`) {
+	if e, ok := err.(*command.RefusedError); !ok || !strings.Contains(e.Hint, `afloat unblock "good" --reason`) {
 		t.Errorf("the refusal does not say what to do: %+v", err)
 	}
 	if _, err := l.do(state.Command{Verb: state.Allow, By: "op", Target: "good", Reason: "the right day"}); err != nil {

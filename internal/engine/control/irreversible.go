@@ -21,7 +21,7 @@ func staying(r *rollout.Rollout, h *state.Host, result *wire.UpdateResult) (stay
 		kept := slices.ContainsFunc(result.LeftOut, func(l packages.LeftOut) bool {
 			return l.Code == reason.NoWayBack && slices.Contains(l.Packages, e.Package)
 		})
-		reverted := r.Phase.Ending() || slices.Contains(r.Withdrawn, e.Release) || h.Rejection(e.Release) != nil
+		reverted := r.Phase.Ending() || h.Withdraws(r, e.Release) || h.Rejection(e.Release) != nil
 		if kept && reverted {
 			stays = append(stays, e.Release)
 		}

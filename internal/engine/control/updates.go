@@ -146,7 +146,7 @@ func undoOrder(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host) pa
 		return h.Act.Packages.Reversed()
 	}
 	var sources []string
-	for _, release := range state.WithdrawnOf(r, x.Pick) {
+	for _, release := range h.WithdrawnOf(r, x.Pick) {
 		if packages.CheckName(release.Source()) != nil { // a host has made it up, and a comma would split it
 			return h.Act.Packages.Reversed()
 		}

@@ -83,7 +83,7 @@ func (e *Terms) boot(r *wire.Report, release string) *choice {
 	}
 	t := policy.Target{Action: policy.Kernel, Name: release}
 	if bad, blocked := e.s.TargetReverted(t); blocked {
-		return &choice{block: Blocked(KindBad, `you run "afloat bundle allow", or a newer kernel is installed`, "%s was reverted by rollout %s: %s", t, bad.Rollout, bad.Reason).since(bad.Rollout, bad.At)}
+		return &choice{block: Blocked(KindBad, `you run "afloat unblock", or a newer kernel is installed`, "%s was reverted by rollout %s: %s", t, bad.Rollout, bad.Reason).since(bad.Rollout, bad.At)}
 	}
 	return bootKernel(e.Rollout, t, r.Kernel)
 }

@@ -145,7 +145,7 @@ func (e *Terms) updateTerms() *updateTerms {
 }
 
 func (e *Terms) chooseFor(key updateKey, id fleet.HostID, h *state.Host) *choice {
-	if h != nil && len(h.Rejected)+len(h.Dropped) > 0 {
+	if h != nil && len(h.Rejected)+len(h.Dropped)+len(h.Withdrawn) > 0 {
 		return e.chooseUpdates(key, id, h)
 	}
 	known := e.updateTerms().choices
@@ -167,7 +167,7 @@ func (e *Terms) obstacle(on packages.Platform, x packages.Entry, h *state.Host) 
 	if b := e.suspectElsewhere(x.Release); b != nil {
 		return b
 	}
-	if slices.Contains(e.Rollout.Withdrawn, x.Release) {
+	if h.Withdraws(e.Rollout, x.Release) {
 		return Blocked(KindBad, "you start a new rollout", "%s was reverted", x.Release).WithCode(reason.PackageBlocked)
 	}
 	if p := e.Rollout.Policy.Packages; p.From != "" && !e.updateTerms().proofs.Allows(on, x.Release, x.Dependency, e.made.Add(e.v.Lead-p.ProvenFor)) {

@@ -172,7 +172,7 @@ func (x *holdings) updatesOf(s *state.State, h *state.Host, list *packages.List)
 				_, found := slices.BinarySearch(x.pick(s.Rollout(later.Rollout), later.Pick).sources, e.Release.Source())
 				return found
 			}
-			if slices.Contains(r.Withdrawn, e.Release) || slices.ContainsFunc(h.Installs[i+1:], replaces) || !x.mayBeInstalled(list, e.Package) {
+			if h.Withdraws(r, e.Release) || slices.ContainsFunc(h.Installs[i+1:], replaces) || !x.mayBeInstalled(list, e.Package) {
 				continue
 			}
 			bad, _ := x.set.Update(e.Release)

@@ -78,7 +78,7 @@ func CodeOf(stored Rule) reason.Code {
 
 const (
 	clearResume  = "If the patch is not the cause, run `afloat rollout resume`."
-	clearAllow   = "Fix the patch and start a new rollout. To use the same bundle again, run `afloat bundle allow` first."
+	clearAllow   = "Fix the patch and start a new rollout. To use the same bundle again, run `afloat unblock` first."
 	clearConsole = "Check the hosts' consoles. " + clearResume
 )
 
@@ -162,7 +162,7 @@ var StopRules = []StopRule{
 			"An agent that can [find the update at fault](../explanation/updates.md) holds nothing: only that update is blocked.",
 		Hold:   "One host that cannot name the update, while other hosts have the change.",
 		Revert: fmt.Sprintf("Every update of the rollout has failed. Or %d hosts cannot name the update, or one if no other host has the change.", RevertHosts),
-		Clear:  "Find the cause with `afloat host explain`. If it is not the update, run `afloat rollout resume`. A reverted version stays blocked until it has a successor, or you run `afloat bundle allow ROLLOUT`."},
+		Clear:  "Find the cause with `afloat host explain`. If it is not the update, run `afloat rollout resume`. A reverted version stays blocked until it has a successor, or you run `afloat unblock ROLLOUT`."},
 	{Name: "wave-failures", Rule: RuleFailures, judge: plain(failures),
 		Trigger: "Hosts could not apply the change. A host that fails a package update and is left as it was does not count: it is set aside.",
 		Hold:    fmt.Sprintf("More hosts failed in the wave than `waves.failures` (default: %s).", percent(policy.DefaultFailures)),

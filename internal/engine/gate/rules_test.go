@@ -20,9 +20,9 @@ These rules hold or revert a rollout. To see which one stopped a rollout, run ~a
 This page is generated from the table that the server evaluates, in ~internal/engine/gate/rules.go~.
 
 - **A hold** stops the rollout from starting more hosts. Patched hosts keep the patch. A complete rollout can be held too, and then skips hosts that join.
-- **A revert** undoes the change on all hosts of the rollout, and blocks the bundle until you run ~afloat bundle allow~. With ~gate.onRevert: pause~, the rollout is paused instead.
+- **A revert** undoes the change on all hosts of the rollout, and blocks the bundle until you run ~afloat unblock~. With ~gate.onRevert: pause~, the rollout is paused instead.
 - **~afloat rollout resume~** overrides the rule. Earlier crashes and reboots no longer count, so the next one counts as the first.
-  Other overrides last until the wave ends. For an aborted rollout, ~afloat bundle allow~ clears the crashes.
+  Other overrides last until the wave ends. For an aborted rollout, ~afloat unblock~ clears the crashes.
 - **The risk score** measures the evidence against the patch. A harmless rollout reaches a score of x with a chance of at most 1/x.
   The thresholds below assume the default ~gate.crashes.falseRevert~. [The gate](../explanation/gate.md) explains the statistics.
 

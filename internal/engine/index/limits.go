@@ -15,9 +15,14 @@ func (m *Index) planned(r *rollout.Rollout, back bool) *policy.Policy {
 	if !back {
 		return r.Policy.Under(m.state.Limits())
 	}
-	p := *r.Policy
+	return RevertPolicy(r.Policy, m.state.Limits())
+}
+
+// RevertPolicy returns the policy by which a rollout is reverted, with the stored limits that bind that.
+func RevertPolicy(forward *policy.Policy, stored []*policy.Limits) *policy.Policy {
+	p := *forward
 	if p.Disrupts() { // the revert of a vendor's live patch may reboot
-		p.Budgets = p.BudgetsUnder(m.state.Limits())
+		p.Budgets = p.BudgetsUnder(stored)
 	}
 	return backwards(&p)
 }

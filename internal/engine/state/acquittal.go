@@ -38,12 +38,12 @@ func (s *State) blocksOfRevert(id string) (c Command) {
 	for _, scope := range s.localBlocks {
 		for d, bad := range scope.Bundles {
 			if byRevert(string(d), bad) {
-				c.LocalBlocks = append(c.LocalBlocks, LocalBlock{id, string(d)})
+				c.LocalBlocks = append(c.LocalBlocks, LocalBlock{Rollout: id, Key: string(d)})
 			}
 		}
 		for key, bad := range scope.Targets {
 			if byRevert(key, bad) {
-				c.LocalBlocks = append(c.LocalBlocks, LocalBlock{id, key})
+				c.LocalBlocks = append(c.LocalBlocks, LocalBlock{Rollout: id, Key: key})
 			}
 		}
 	}

@@ -23,7 +23,7 @@ func AllowCommand(names ...string) string {
 			words[i] = "'" + strings.ReplaceAll(words[i], "'", `'\''`) + "'"
 		}
 	}
-	return "afloat bundle allow " + strings.Join(words, " ") + " --reason WHY"
+	return "afloat unblock " + strings.Join(words, " ") + " --reason WHY"
 }
 
 // AllowCommand returns the command that unblocks updates which the rollout by has blocked. A set that

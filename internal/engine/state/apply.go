@@ -346,6 +346,9 @@ func (s *State) applyCommand(c Command, rec Record) error {
 	if c.Reason != "" {
 		reason += ": " + c.Reason
 	}
+	if len(c.Releases) > 0 && c.Select != "" {
+		return s.applyLocalWithdrawal(r, c, Bad{Rollout: r.ID, Reason: reason, At: rec.At})
+	}
 	if len(c.Releases) > 0 {
 		s.applyWithdrawal(r, c, Bad{Rollout: r.ID, Reason: reason, At: rec.At})
 		return nil

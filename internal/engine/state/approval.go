@@ -42,6 +42,8 @@ type Approval struct {
 	Rollout  string   `json:"rollout,omitempty"`
 	Packages []string `json:"packages,omitempty"`
 	Few      bool     `json:"few,omitempty"`
+	// Local is set if the revert is only for the hosts of Select.
+	Local bool `json:"local,omitempty"`
 	// Need is the acceptance to store.
 	Need Acceptance `json:"need,omitzero"`
 	// Bundle names the bundle that was withdrawn.

@@ -196,16 +196,8 @@ func (s *State) applyWithdrawal(r *rollout.Rollout, c Command, bad Bad) {
 		if c := conflicts.Of(h); len(c.Releases) > 0 && c.Later == "" {
 			s.orderUndo(r, id, false)
 		} else if x := h.InstallOf(r.ID); x != nil {
-			h.flagStranded(r, WithdrawnOf(r, x.Stranded), bad.At)
+			h.flagStranded(r, h.WithdrawnOf(r, x.Stranded), bad.At)
 		}
 	}
 	s.allowed++
-}
-
-// WithdrawnOf returns the updates of a pick that an operator has reverted by name.
-func WithdrawnOf(r *rollout.Rollout, pick packages.Pick) []packages.Release {
-	if len(r.Withdrawn) == 0 {
-		return nil
-	}
-	return slices.DeleteFunc(pick.In(r.AllSets()).Releases(), func(release packages.Release) bool { return !slices.Contains(r.Withdrawn, release) })
 }

@@ -75,6 +75,9 @@ type Command struct {
 	// Packages limit a revert to some updates, by the name of a source or a binary package. Do fills in Releases.
 	Packages []string           `json:"packages,omitempty"`
 	Releases []packages.Release `json:"releases,omitempty"`
+	// Select limits a revert of Packages, or an allow, to some hosts. For a revert, Do fills in the Hosts that have the updates.
+	Select string         `json:"select,omitempty"`
+	Hosts  []fleet.HostID `json:"hosts,omitempty"`
 	// Host that is meant by release.
 	Host   fleet.HostID `json:"host,omitempty"`
 	Reason string       `json:"reason,omitempty"`

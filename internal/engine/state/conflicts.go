@@ -70,7 +70,7 @@ func (c *Conflicts) Of(h *Host) (out Conflict) {
 		by := c.s.rollouts[x.Rollout]
 		for _, release := range c.releases(x) {
 			same := func(r packages.Release) bool { return r.Source() == release.Source() }
-			if by.Phase != rollout.PhaseReverting && !slices.Contains(by.Withdrawn, release) && slices.ContainsFunc(out.Releases, same) {
+			if by.Phase != rollout.PhaseReverting && !h.Withdraws(by, release) && slices.ContainsFunc(out.Releases, same) {
 				out.Later, out.Source = x.Rollout, release.Source()
 				return out
 			}

@@ -53,6 +53,8 @@ type Host struct {
 	FailedChecks CheckFailures `json:"failed_checks,omitempty"`
 	// Dropped are proven versions that the host's archives no longer have. The list is replaced, never changed.
 	Dropped []Rejection `json:"dropped,omitempty"`
+	// Withdrawn is replaced, never changed.
+	Withdrawn []Withdrawal `json:"withdrawn,omitempty"`
 	// Installs are oldest first.
 	Installs []Install `json:"installs,omitempty"`
 	// Crashes are the ids of its crashes that were taken in, newest last.

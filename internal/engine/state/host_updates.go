@@ -114,7 +114,7 @@ func (h *Host) expireUndo(r *rollout.Rollout, whole bool, at time.Time) {
 	if x == nil {
 		return
 	}
-	releases := WithdrawnOf(r, x.Pick)
+	releases := h.WithdrawnOf(r, x.Pick)
 	if whole {
 		releases = x.Pick.In(r.AllSets()).Releases()
 	}
@@ -124,7 +124,7 @@ func (h *Host) expireUndo(r *rollout.Rollout, whole bool, at time.Time) {
 // strand records that a failed host may have its whole order, and flags it if any of that is reverted.
 func (h *Host) strand(r *rollout.Rollout, at time.Time) {
 	h.setInstall(Install{Rollout: r.ID, Set: h.Act.Packages.Set, Lacks: reason.HostFailed, Stranded: h.Act.Pick})
-	releases := WithdrawnOf(r, h.Act.Pick)
+	releases := h.WithdrawnOf(r, h.Act.Pick)
 	if r.Phase == rollout.PhaseReverted {
 		releases = h.Act.Pick.In(r.AllSets()).Releases()
 	}

@@ -12,7 +12,8 @@ import (
 )
 
 // A local block binds only the hosts that its rollout selects. It comes from a key that is limited to
-// some hosts, from one policy's own checks, or from one host's failed update. Shards do not share it.
+// some hosts, from one policy's own checks, or from one host's failed update. An operator's undo with a
+// selector binds the hosts of that. Shards do not share local blocks.
 
 // LocalScope has the local blocks of one selector.
 type LocalScope struct {
@@ -122,21 +123,28 @@ func (s *State) block(r *rollout.Rollout, local bool, bad Bad, rule func(*State,
 		rule(s, bad)
 		return
 	}
-	same := func(scope LocalScope) bool { return scope.Hosts.String() == r.Policy.Select.String() }
-	scope := LocalScope{Hosts: storedSelector{r.Policy.Select}}
+	bad.Tester = r.Tester()
+	within := s.blockOn(r.Policy.Select, bad, rule)
+	s.disproveFor(r, without(r.Releases(), func(release packages.Release) bool { return !within.UpdateBlocked(release) }))
+}
+
+// blockOn runs a rule whose blocks bind only some hosts. It returns a state that has only the blocks of that selector.
+func (s *State) blockOn(hosts fleet.Selector, bad Bad, rule func(*State, Bad)) *State {
+	same := func(scope LocalScope) bool { return scope.Hosts.String() == hosts.String() }
+	scope := LocalScope{Hosts: storedSelector{hosts}}
 	if i := slices.IndexFunc(s.localBlocks, same); i >= 0 {
 		scope = s.localBlocks[i]
 	}
 	scope.Bundles, scope.Targets = merged(scope.Bundles, nil), merged(scope.Targets, nil)
 	scratch := *s
 	scratch.BadBundles, scratch.BadTargets = scope.Bundles, scope.Targets
-	bad.Hosts, bad.Tester = Clip(scope.Hosts.String(), MaxClaim), r.Tester()
+	bad.Hosts = Clip(scope.Hosts.String(), MaxClaim)
 	bad.Reason = FirstLine(bad.Reason) + " (blocked only on hosts with " + bad.Hosts + ")"
 	rule(&scratch, bad)
 	keepNewest(scope.Bundles)
 	keepNewest(scope.Targets)
 	s.setLocalBlocks(append(without(s.localBlocks, same), scope))
-	s.disproveFor(r, without(r.Releases(), func(release packages.Release) bool { return !scratch.UpdateBlocked(release) }))
+	return &scratch
 }
 
 func keepNewest[K cmp.Ordered](blocks map[K]Bad) {
@@ -171,6 +179,8 @@ func (s *State) blockAborted(rec Record) {
 type LocalBlock struct {
 	Rollout string `json:"rollout"`
 	Key     string `json:"key"`
+	// Hosts is Bad.Hosts, or "" for any.
+	Hosts string `json:"hosts,omitempty"`
 }
 
 // liftLocal ends some local blocks. Their updates start again with a canary, and keep the proofs of other policies.
@@ -194,7 +204,9 @@ func (s *State) liftLocal(lifts func(key string, bad Bad) bool) {
 
 // allowLocal ends the local blocks that an operator has named.
 func (s *State) allowLocal(blocks []LocalBlock) {
-	s.liftLocal(func(key string, bad Bad) bool { return slices.Contains(blocks, LocalBlock{bad.Rollout, key}) })
+	s.liftLocal(func(key string, bad Bad) bool {
+		return slices.Contains(blocks, LocalBlock{bad.Rollout, key, ""}) || slices.Contains(blocks, LocalBlock{bad.Rollout, key, bad.Hosts})
+	})
 	for _, b := range blocks {
 		if r := s.rollouts[b.Rollout]; r != nil && r.Limited && abortedWithCrashes(r) {
 			r.Pardon()

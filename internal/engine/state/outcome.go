@@ -265,7 +265,7 @@ func (m *updateMove) noteFailedRevert(h *Host, act *Act) {
 	}
 	releases := m.releasesOf(pick)
 	if act.Packages.Only != "" {
-		releases = WithdrawnOf(m.r, pick)
+		releases = h.WithdrawnOf(m.r, pick)
 	}
 	h.failRevert(FailedRevert{Rollout: m.r.ID, Reason: m.Reason, At: m.at, Action: act.Action}, releases)
 }
@@ -299,7 +299,7 @@ func (m *updateMove) undone(id fleet.HostID, h *Host) {
 		act := rest.Act(m.r.Policy.Packages.Then)
 		act.CalledOff = true
 		h.Generation++ // the undo leaves its order, which an agent accepts only as a new one
-		if h.Act = &act; len(WithdrawnOf(m.r, rest.Pick)) > 0 {
+		if h.Act = &act; len(h.WithdrawnOf(m.r, rest.Pick)) > 0 {
 			m.s.orderUndo(m.r, id, false)
 		}
 	default:
@@ -325,7 +325,7 @@ func (m *updateMove) installed(id fleet.HostID, h *Host, act *Act) {
 		switch dropUndo(m.r, id); {
 		case had != nil && m.To == rollout.Failed && !m.Gone:
 			h.setInstall(Install{Rollout: x.Rollout, Set: x.Set, Lacks: reason.HostFailed, Stranded: cmp.Or(had.Pick, had.Stranded)})
-			h.flagStranded(m.r, WithdrawnOf(m.r, had.Pick), m.at)
+			h.flagStranded(m.r, h.WithdrawnOf(m.r, had.Pick), m.at)
 		case m.Code == reason.RevertFailed:
 			h.setInstall(Install{Rollout: x.Rollout, Set: x.Set, Lacks: reason.RevertFailed})
 		case m.Outcome != nil && m.Outcome.ChecksFailed, m.Code == reason.NotStarted:
@@ -345,7 +345,7 @@ func (m *updateMove) installed(id fleet.HostID, h *Host, act *Act) {
 	for _, release := range kept {
 		m.s.noteHealthy(m.r, release, 1, m.at)
 	}
-	if m.endTrial(id, kept); len(WithdrawnOf(m.r, x.Pick)) > 0 {
+	if m.endTrial(id, kept); len(h.WithdrawnOf(m.r, x.Pick)) > 0 {
 		m.s.orderUndo(m.r, id, false)
 	}
 }

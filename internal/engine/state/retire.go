@@ -111,6 +111,7 @@ func (s *State) applyRetire(id string, rec Record) error {
 			}
 		}
 		h.dropInstall(id)
+		h.Withdrawn = without(h.Withdrawn, func(w Withdrawal) bool { return w.Rollout == id })
 		if h.Kept != nil && h.Kept.Rollout == id {
 			h.Kept = nil
 		}

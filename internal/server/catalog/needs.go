@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"hash/fnv"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/humanize"
@@ -15,7 +13,6 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/needs"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
-	"github.com/afloat-project/afloat/internal/model/restart"
 )
 
 // maxNeeds limits the entries of a list of needs.
@@ -212,43 +209,15 @@ func (r *report) nextStep(n *needs.Need, host string) string {
 	case n.State == needs.Uncovered && n.Fix == needs.Restart && n.Code != reason.NoPolicy:
 		return renewCommand(n, host)
 	case n.State == needs.Uncovered:
-		return planCommand(n)
+		return Command("afloat fix", n.Subject, "")
 	}
 	return Command("afloat host explain", host, "")
 }
 
 // renewCommand returns the next step for one host's service that is exempt from restarts.
 func renewCommand(n *needs.Need, host string) string {
-	target := "restart: " + strconv.Quote(n.Subject)
-	switch {
-	case n.Code == reason.RestartNeverHost, n.Code == reason.RestartUserUnit: // only a command on the host can restart it
+	if n.Code == reason.RestartNeverHost || n.Code == reason.RestartUserUnit { // only a command on the host can restart it
 		return Command("afloat host explain", host, "")
-	case n.Code == reason.RestartByReboot, n.Code == reason.RestartRefused:
-		target = "reboot: always"
-	case n.Subject == restart.Manager:
-		target = "restart: needed"
 	}
-	return forecastCommand("target: {" + target + "}, select: " + strconv.Quote("name="+host))
-}
-
-func forecastCommand(fields string) string {
-	return "echo " + Quote("{name: fix, "+fields+"}") + " | afloat rollout plan /dev/stdin"
-}
-
-// planCommand returns the command that forecasts a rollout against a need.
-func planCommand(n *needs.Need) string {
-	target := "live: " + n.Subject
-	switch {
-	case n.Fix == needs.Update && n.Origin.Name != "" && !n.Security:
-		return forecastCommand("target: {packages: security}, packages: {origins: [" + strconv.Quote(n.Origin.Name) + "]}")
-	case n.Fix == needs.Update:
-		target = "packages: security"
-	case n.Fix != needs.LivePatch:
-		target = string(n.Fix) + ": needed"
-	case strings.HasPrefix(n.Subject, "CVE-"):
-		target = "cve: " + n.Subject
-	case n.Vendor:
-		target = "vendor: " + n.Subject
-	}
-	return forecastCommand("target: {" + target + "}")
+	return Command("afloat fix", n.Subject, " --select "+Quote("name="+host))
 }

@@ -151,11 +151,12 @@ func TestEveryOperationMatchesOpenAPI(t *testing.T) {
 	ok("GET /v1/server-keys", nil)
 	ok("POST /v1/server-keys/rotate", nil)
 
-	// These succeed only with a quarantined host, a second shard, a browser session, a soak to spare or no old token.
+	// These succeed only with a quarantined host, a second shard, a browser session, a soak to spare, a package update or no old token.
 	refusalOnly := map[string]string{
 		"POST /v1/hosts/release": `{"id": "web1"}`, "POST /v1/hosts/{name}/release": `{}`,
 		"POST /v1/shards/forget": `{"id": "zone=b", "reason": "gone"}`, "POST /v1/sign-out": `{"id": "ann"}`,
 		"POST /v1/rollouts/{id}/promote": `{}`, "POST /v1/server-keys/retire": `{}`,
+		"POST /v1/undo/plan": `{"package": "curl"}`, "POST /v1/undo": `{"package": "curl"}`,
 	}
 	for pattern, body := range refusalOnly {
 		f.send(strings.NewReplacer("{name}", "web1", "{id}", "r1").Replace(pattern), body)
@@ -204,6 +205,13 @@ func exerciseRollouts(f fleetSite, ok func(string, any)) {
 	polltest.Until(f.t, "the canary", func() bool { return call[api.Rollout](f.caller, "GET /v1/rollouts/"+id, nil).Have == 1 })
 	revert(id)
 	ok("POST /v1/bundles/allow", `{"id": "fix", "reason": "it was fine"}`)
+	fix := api.FixRequest{Subject: "CVE-2026-1000", Within: "1h"}
+	ok("POST /v1/fix/plan", fix)
+	id = call[api.FixPlan](f.caller, "POST /v1/fix", fix).Steps[0].Rollout
+	polltest.Until(f.t, "the canary", func() bool { return call[api.Rollout](f.caller, "GET /v1/rollouts/"+id, nil).Have == 1 })
+	revert(id)
+	ok("GET /v1/blocks", nil)
+	ok("POST /v1/blocks/lift", api.UnblockRequest{Name: "fix"})
 
 	var tracker advisory.Builder
 	must(f.t, tracker.AddJSON(strings.NewReader(`{"curl": {"CVE-2026-1001": {"releases": {"trixie": {"status": "resolved", "fixed_version": "2"}}}}}`), time.Now()))

@@ -544,6 +544,32 @@ operations:
     tag: Rollouts
     summary: Delete a stored policy
     parameters: [PolicyName]
+  POST /v1/fix/plan:
+    id: planFix
+    tag: Rollouts
+    summary: Show how each host would get a fix, or how far the fix is
+  POST /v1/fix:
+    id: startFix
+    tag: Rollouts
+    summary: Fix a CVE, an advisory or a package
+    description: "A step that cannot start has the field `blocked`, and the status is still 200. Repeating the request starts nothing twice."
+  POST /v1/undo/plan:
+    id: planUndo
+    tag: Rollouts
+    summary: Show which hosts would undo the last update of a package, or how far they are
+  POST /v1/undo:
+    id: undo
+    tag: Rollouts
+    summary: Undo and block the last update of a package
+    description: "A step that was not carried out has the field `refused`, and the status is still 200."
+  GET /v1/blocks:
+    id: listBlocks
+    tag: Rollouts
+    summary: List the blocked versions
+  POST /v1/blocks/lift:
+    id: unblock
+    tag: Rollouts
+    summary: Let rollouts use a blocked version again
   GET /v1/acceptances:
     id: listAcceptances
     tag: Hosts

@@ -1,0 +1,273 @@
+package remedy
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/eligible"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// Request is a valid api.FixRequest.
+type Request struct {
+	Subject   string
+	Select    fleet.Selector
+	Within    time.Duration
+	Emergency bool
+	Reason    string
+}
+
+// Preview is what the server expects of the start of a policy.
+type Preview struct {
+	explain.Forecast
+	Refused  *api.ErrorResponse
+	Restarts *api.RolloutRestarts
+	Warnings []string
+}
+
+// Previewer checks a policy against the fleet of the plan, as "afloat rollout plan" does.
+type Previewer func(policy string, supersede []string) (Preview, error)
+
+// group is the hosts that get the same remedy under the same stored policies.
+type group struct {
+	choice
+	guards guards
+	hosts  []*host
+}
+
+// underway is a rollout of a fix that may still change hosts.
+type underway struct {
+	*eligible.Terms
+	step  api.FixStep
+	hosts []*host
+}
+
+type planner struct {
+	Fleet
+	Request
+	preview Previewer
+	subject *subject
+	hosts   []*host
+	stored  guards
+	blocks  state.Blocks
+	// live is nil unless the subject can have a live patch.
+	live     *eligible.Terms
+	underway []*underway
+	// stuck are the rollouts of the fix that new steps take over from.
+	stuck    []*rollout.Rollout
+	choices  map[*host]choice
+	picks    picks
+	compared map[software]choice
+	// doubtful are the hosts that have the fix, and services with old code from an unknown package.
+	doubtful api.HostSample
+	// shielded are those that only a shield protects.
+	shielded api.HostSample
+	// busy is how long the steps so far use each budget, by its name and selector.
+	busy map[string]time.Duration
+	out  api.FixPlan
+}
+
+// Fix plans the rollouts that bring a fix to the hosts that lack it. Hosts that an earlier plan's rollout
+// is still to fix stay in that, so a repeated request starts nothing and shows the progress.
+func Fix(f Fleet, req Request, preview Previewer) (none api.FixPlan, err error) {
+	p := &planner{Fleet: f, Request: req, preview: preview, blocks: f.State.Blocks(), choices: map[*host]choice{}, picks: picks{},
+		compared: map[software]choice{}, busy: map[string]time.Duration{}}
+	if err := p.survey(); err != nil {
+		return none, err
+	}
+	p.out = api.FixPlan{Subject: p.subject.name, Packages: p.subject.sources, InKernel: p.live != nil || p.subject.inKernel(), Steps: []api.FixStep{}, Left: []api.LeftHosts{}}
+	for _, g := range p.groupHosts() {
+		for _, s := range p.split(g) {
+			if err := p.addStep(s); err != nil {
+				return none, err
+			}
+		}
+	}
+	p.addUnderway()
+	if p.doubtful.Count > 0 {
+		p.warn(`services on %s run old code from an update that afloat cannot identify; "afloat fix restart" restarts them`, describe(p.doubtful))
+	}
+	if p.shielded.Count > 0 {
+		until := "a live patch or a kernel update arrives"
+		if len(p.subject.binaries) > 0 {
+			until = `a live patch arrives, or "afloat fix ` + p.subject.binaries[0] + `" updates the kernel`
+		}
+		p.warn("only a shield protects %s, so the need stays open until %s", describe(p.shielded), until)
+	}
+	return p.out, nil
+}
+
+func (p *planner) survey() (err error) {
+	if p.hosts, err = p.selected(p.Select); err != nil {
+		return err
+	}
+	if p.subject, err = p.identify(p.Subject, p.hosts); err != nil {
+		return err
+	}
+	if p.stored, err = p.guards(); err != nil {
+		return err
+	}
+	for _, r := range p.State.Rollouts() {
+		switch {
+		case !strings.HasPrefix(r.Policy.Name, namePrefix) || r.Origin == rollout.OriginPolicy || r.Phase.Ending():
+		case r.Policy.Name == p.subject.rolloutName() && r.Policy.Select.Narrows(p.Select) && p.wedged(r):
+			p.stuck = append(p.stuck, r)
+		default:
+			p.underway = append(p.underway, &underway{Terms: eligible.NewTerms(p.State, p.Inventory, r, p.Now)})
+		}
+	}
+	if p.subject.kind == aKernelCVE || p.subject.kind == aLivePatch {
+		p.live, err = p.draft(&step{group: group{choice: choice{method: byLivePatch}}, terms: p.Select.Terms()})
+	}
+	return err
+}
+
+func (p *planner) warn(format string, args ...any) {
+	p.out.Warnings = appendNew(p.out.Warnings, fmt.Sprintf(format, args...))
+}
+
+// groupHosts sorts out the hosts that need no new rollout, and returns the others in the order in which their rollouts start.
+func (p *planner) groupHosts() (groups []*group) {
+	for _, h := range p.hosts {
+		own := p.stored.of(h)
+		c := p.choose(h, own)
+		p.choices[h] = c
+		switch {
+		case p.joinUnderway(h):
+		case c == choice{}:
+			p.out.Fine++
+		case h.Offline(p.Now) && p.actingIn(h) == "":
+			leave(&p.out.Left, h, offline.code, offline.why)
+		case c.method == 0:
+			leave(&p.out.Left, h, c.code, c.why)
+		default:
+			if c.method == byLivePatch { // a live patch has one rollout at a time
+				own = nil
+			}
+			i := slices.IndexFunc(groups, func(g *group) bool { return g.choice == c && slices.Equal(g.guards, own) })
+			if i < 0 {
+				i, groups = len(groups), append(groups, &group{choice: c, guards: own})
+			}
+			groups[i].hosts = append(groups[i].hosts, h)
+		}
+	}
+	// The first rollout provides the canary of an update, so production comes after staging.
+	promoted := func(g *group) int { return len(g.guards.where(func(x *guard) bool { return x.Packages.From != "" })) }
+	slices.SortStableFunc(groups, func(a, b *group) int { return cmp.Or(cmp.Compare(a.method, b.method), promoted(a)-promoted(b)) })
+	return groups
+}
+
+// joinUnderway adds a host to the rollout that is bringing it the fix, and reports whether there is one.
+func (p *planner) joinUnderway(h *host) bool {
+	for _, u := range p.underway {
+		if does, brings := p.brings(u, h); brings {
+			u.hosts = append(u.hosts, h)
+			count(&u.step, h, remedyOf(does, u.Rollout.Policy))
+			return true
+		}
+	}
+	return false
+}
+
+func (p *planner) brings(u *underway, h *host) (wire.Action, bool) {
+	r, c := u.Rollout, p.choices[h]
+	same, place := r.Policy.Name == p.subject.rolloutName(), p.State.Decided(h.ID).In(r.ID)
+	awaitsList := place.Leased && c.code == reason.UpdateListPending
+	if busy := p.actingIn(h) == r.ID || awaitsList; busy && same {
+		return cmp.Or(place.Act, &state.Act{Action: wire.ActionLive}).Action, true
+	}
+	hadItsTurn := place.Admitted() && place.Phase != rollout.Waiting && !place.Phase.Acting()
+	if c.method == 0 || hadItsTurn || h.Offline(p.Now) || !r.Policy.Select.Matches(h.Labels) {
+		return "", false
+	}
+	task, b := u.Offer(h, p.Now)
+	if task == nil || b != nil && b.Replaced {
+		return "", false
+	}
+	if c.method.updates() {
+		gets := p.picks.of(r, task.Act().Pick)
+		return task.Does(), slices.ContainsFunc(p.pendingOn(h), func(x *packages.Update) bool { return slices.Contains(gets, x.Release()) })
+	}
+	return task.Does(), same || c.method == byLivePatch && p.Inventory.Catalog[task.Bundle()].Manifest.Provides(p.subject.name)
+}
+
+func (p *planner) addUnderway() {
+	for _, u := range p.underway {
+		r := u.Rollout
+		if len(u.hosts) == 0 {
+			continue
+		}
+		u.step.Rollout, u.step.Change = r.ID, p.change(u.step)
+		if r.Stopped() {
+			u.step.Blocked = stopped(r)
+		}
+		p.out.Steps = append(p.out.Steps, u.step)
+		if p.Within > 0 || p.Emergency {
+			p.warn(`rollout %s keeps the pace that it started with; to change that, run "afloat rollout abort %[1]s" first`, r.ID)
+		}
+	}
+}
+
+func stopped(r *rollout.Rollout) *api.ErrorResponse {
+	code, text := reason.RolloutHeld, "held: "+r.Hold.Text
+	if r.Phase == rollout.PhasePaused {
+		code, text = reason.RolloutPaused, "paused: "+r.Reason
+	}
+	return &api.ErrorResponse{Code: string(code), Error: "rollout " + r.ID + " is " + state.FirstLine(text), Hint: `run "afloat rollout status ` + r.ID + `"`}
+}
+
+func count(s *api.FixStep, h *host, remedy api.FixRemedy) {
+	if s.Remedies == nil {
+		s.Remedies = map[api.FixRemedy]int{}
+	}
+	s.Remedies[remedy]++
+	addHost(&s.Hosts, h)
+}
+
+func remedyOf(does wire.Action, p *policy.Policy) api.FixRemedy {
+	switch {
+	case does == wire.ActionShield:
+		return api.RemedyShield
+	case does == wire.ActionPackages && p.Packages.Then == packages.ThenReboot:
+		return api.RemedyUpdateReboot
+	case does == wire.ActionPackages:
+		return api.RemedyUpdate
+	case does.EndsBoot():
+		return api.RemedyReboot
+	case p.Target.Action == policy.Restart:
+		return api.RemedyRestart
+	}
+	return api.RemedyLivePatch
+}
+
+// change describes the remedies of a step.
+func (p *planner) change(s api.FixStep) string {
+	var sources, parts []string
+	for _, updates := range p.subject.pending {
+		for _, u := range updates {
+			sources = appendNew(sources, u.Release().Source())
+		}
+	}
+	slices.Sort(sources)
+	texts := map[api.FixRemedy]string{api.RemedyLivePatch: "live patch", api.RemedyShield: "shield (block the unused module)", api.RemedyRestart: "restart services",
+		api.RemedyUpdate: "update " + cmp.Or(some(sources), "packages"), api.RemedyReboot: "reboot", api.RemedyUpdateReboot: "update the kernel and reboot"}
+	for _, remedy := range slices.Sorted(maps.Keys(s.Remedies)) {
+		if len(s.Remedies) == 1 {
+			return texts[remedy]
+		}
+		parts = append(parts, fmt.Sprintf("%s on %d", texts[remedy], s.Remedies[remedy]))
+	}
+	return strings.Join(parts, ", ")
+}

@@ -1,0 +1,147 @@
+package remedy
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+)
+
+// The labels that every host has.
+const nameLabel, idLabel = "name", "host"
+
+// maxListBytes keeps a list of hosts well below the size limit of a policy.
+const maxListBytes = policy.MaxNew / 2
+
+type terms []fleet.Term
+
+func (all terms) String() string {
+	var texts []string
+	for _, t := range all {
+		texts = appendNew(texts, t.String())
+	}
+	return strings.Join(texts, ",")
+}
+
+func (all terms) with(more ...fleet.Term) terms { return slices.Concat(all, more) }
+
+// labels returns the terms that a budget may use.
+func (all terms) labels() terms {
+	return slices.DeleteFunc(slices.Clone(all), func(t fleet.Term) bool { return fleet.IsFact(t.Key) })
+}
+
+// stable returns the terms that a change of the host cannot make false.
+func (all terms) stable() terms {
+	return slices.DeleteFunc(slices.Clone(all), func(t fleet.Term) bool { return fleet.IsFact(t.Key) && !fleet.StableFact(t.Key) })
+}
+
+func (all terms) selector() fleet.Selector {
+	sel, _ := fleet.ParseSelector(all.String()) // each term comes from a valid selector
+	return sel
+}
+
+func (all terms) filter(hosts []*host) []*host {
+	sel := all.selector()
+	return slices.DeleteFunc(slices.Clone(hosts), func(h *host) bool { return !sel.Matches(h.Labels) })
+}
+
+func negate(t fleet.Term) fleet.Term {
+	t.Op = map[fleet.Op]fleet.Op{fleet.OpIn: fleet.OpNotIn, fleet.OpNotIn: fleet.OpIn, fleet.OpExists: fleet.OpNotExists, fleet.OpNotExists: fleet.OpExists}[t.Op]
+	return t
+}
+
+// split returns the steps of a group, with selectors that match no host which must not get its rollout.
+// They use labels as far as possible, so that hosts which return or join get the fix too, and list the rest.
+func (p *planner) split(g *group) (steps []*step) {
+	s := step{group: *g, terms: p.Select.Terms()}
+	if g.method == byLivePatch {
+		return []*step{&s}
+	}
+	for _, x := range g.guards {
+		s.terms = s.terms.with(terms(x.Select.Terms()).stable()...)
+	}
+	others := p.outsiders(g, s.terms.filter(p.hosts))
+	for _, t := range p.separators() {
+		not := terms{negate(t)}
+		if rest := not.filter(others); len(rest) < len(others) && len(not.filter(g.hosts)) == len(g.hosts) {
+			s.terms, others = s.terms.with(not...), rest
+		}
+	}
+	s.cell = s.terms
+	// A named unit or a forced reboot would also hit each host that joins later.
+	open := g.method != byUnitRestart && g.method != byForcedReboot
+	key := p.listKey()
+	perList := maxListBytes / (1 + len(slices.MaxFunc(p.hosts, func(a, b *host) int { return len(a.Labels[key]) - len(b.Labels[key]) }).Labels[key]))
+	if open && len(others) <= perList && (len(others) < len(g.hosts) || len(others) <= maxNames) {
+		if len(others) > 0 {
+			s.terms = s.terms.with(negate(listOf(key, others)))
+		}
+		return []*step{&s}
+	}
+	for hosts := range slices.Chunk(g.hosts, perList) {
+		part := s
+		part.hosts, part.terms = hosts, s.terms.with(listOf(key, hosts))
+		steps = append(steps, &part)
+	}
+	return steps
+}
+
+// outsiders returns those of some hosts that the rollout of a group must not select.
+func (p *planner) outsiders(g *group, hosts []*host) []*host {
+	members := map[*host]bool{}
+	for _, h := range g.hosts {
+		members[h] = true
+	}
+	return slices.DeleteFunc(hosts, func(h *host) bool {
+		c := p.choices[h]
+		// An update changes only the hosts on which it is pending. A restart or a reboot also serves other needs.
+		untouched := g.method.updates() && len(p.pendingOn(h)) == 0 || c == choice{} && p.subject.kind >= allReboots
+		taken := slices.ContainsFunc(p.underway, func(u *underway) bool { return p.repeats(u) && u.Rollout.Policy.Select.Matches(h.Labels) })
+		harmless := (c == g.choice || untouched) && !taken && slices.Equal(p.stored.of(h), g.guards)
+		return members[h] || harmless
+	})
+}
+
+// repeats reports whether a rollout is an unfinished one of the same fix.
+func (p *planner) repeats(u *underway) bool {
+	return u.Rollout.Policy.Name == p.subject.rolloutName() && u.Rollout.Phase != rollout.PhaseComplete
+}
+
+// separators returns the terms whose negation may tell the hosts of one step from the others.
+func (p *planner) separators() (all terms) {
+	for _, g := range p.stored {
+		all = append(all, g.Select.Terms()...)
+	}
+	for _, u := range p.underway {
+		if p.repeats(u) {
+			all = append(all, u.Rollout.Policy.Select.Terms()...)
+		}
+	}
+	return all.stable()
+}
+
+// listKey returns the label by which hosts are listed: their names, unless one is ambiguous or cannot be written.
+func (p *planner) listKey() string {
+	seen := map[string]bool{}
+	for _, h := range p.hosts {
+		name := h.Labels[nameLabel]
+		if seen[name] || !plainName.MatchString(name) {
+			return idLabel
+		}
+		seen[name] = true
+	}
+	return nameLabel
+}
+
+var plainName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?$`)
+
+func listOf(key string, hosts []*host) fleet.Term {
+	t := fleet.Term{Key: key, Op: fleet.OpIn}
+	for _, h := range hosts {
+		t.Values = append(t.Values, h.Labels[key])
+	}
+	return t
+}

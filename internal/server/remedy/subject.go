@@ -1,0 +1,252 @@
+package remedy
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/nearest"
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/eligible"
+	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+type subjectKind int
+
+const (
+	aPackage subjectKind = iota
+	anAdvisory
+	aKernelCVE
+	aLivePatch
+	aVendor
+	aUnit
+	allReboots
+	allRestarts
+)
+
+// subject is what an operator wants fixed.
+type subject struct {
+	name string
+	kind subjectKind
+	// filter selects the updates of an advisory or a CVE. It is nil for other kinds.
+	filter *eligible.Filter
+	// sources and binaries are the packages that are known to have the fix, and users the units that load them.
+	sources, binaries, users []string
+	// pending has the updates with the fix in each list.
+	pending map[*packages.List][]*packages.Update
+	// targets is the value of target.packages that selects those updates.
+	targets []string
+	// hasSource tells for each list of installed packages whether it has one of sources.
+	hasSource map[*packages.Installed]bool
+}
+
+var (
+	subjectPattern = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.+:@\\-]{0,199}$`)
+	notInName      = regexp.MustCompile(`[^A-Za-z0-9._-]`)
+)
+
+// namePrefix starts the name of each rollout of a fix.
+const namePrefix = "fix-"
+
+func (s *subject) rolloutName() string {
+	const maxName = 64
+	name := namePrefix + notInName.ReplaceAllString(s.name, "_")
+	return name[:min(len(name), maxName)]
+}
+
+// identify finds out what a name stands for on some hosts.
+func (f Fleet) identify(name string, hosts []*host) (*subject, error) {
+	s := &subject{name: strings.TrimSpace(name), pending: map[*packages.List][]*packages.Update{}, hasSource: map[*packages.Installed]bool{}}
+	switch {
+	case !subjectPattern.MatchString(s.name):
+		return nil, &Error{reason.InvalidRequest, fmt.Sprintf("cannot fix %.80q: expected one CVE, advisory or package, without a version", name), listHint}
+	case packages.IsMalformedAdvisoryID(s.name):
+		return nil, &Error{reason.InvalidRequest, fmt.Sprintf("cannot fix %q: %v", name, packages.ErrAdvisoryID), ""}
+	case packages.IsAdvisoryID(s.name):
+		return s, f.identifyAdvisory(s, hosts)
+	case s.name == string(api.NeedReboot):
+		s.kind = allReboots
+	case s.name == string(api.NeedRestart):
+		s.kind = allRestarts
+	case slices.ContainsFunc(hosts, func(h *host) bool { return string(h.Report.Vendor.Value().Name) == s.name }):
+		s.kind = aVendor
+	case len(f.Inventory.BundlesNamed(s.name)) > 0:
+		s.kind = aLivePatch
+	case slices.ContainsFunc(hosts, func(h *host) bool { return serviceOf(h, s.name) != nil }):
+		s.kind = aUnit
+	default:
+		return s, f.identifyPackage(s, hosts)
+	}
+	return s, nil
+}
+
+const listHint = `run "afloat need list" to see what hosts lack`
+
+func (f Fleet) identifyAdvisory(s *subject, hosts []*host) error {
+	v := f.Inventory
+	s.name, s.kind = strings.ToUpper(s.name), anAdvisory
+	s.filter = eligible.FilterOf(v, &policy.Policy{Target: policy.Target{Action: policy.Packages, Name: s.name}})
+	inKernel := v.CVEs.Knows(cve.ID(s.name))
+	for _, e := range v.Catalog {
+		inKernel = inKernel || e.Manifest.Provides(s.name)
+	}
+	if inKernel {
+		s.kind = aKernelCVE
+	}
+	s.sources = v.Updates.Advisories.SourcesOf(s.name)
+	f.findPackages(s, hosts)
+	if inKernel || len(s.sources) > 0 {
+		return nil
+	}
+	return &Error{reason.UnknownAdvisory, "no fix for " + s.name + " is known: neither the server's data nor a pending update names it",
+		`check the ID; "afloat updates import" loads advisories, and "afloat cve update --send" the kernel's CVEs`}
+}
+
+func (f Fleet) identifyPackage(s *subject, hosts []*host) error {
+	s.sources = []string{s.name}
+	f.findPackages(s, hosts)
+	if len(s.binaries) > 0 || slices.ContainsFunc(hosts, func(h *host) bool { return s.hasSource[f.installed(h)] }) {
+		return nil
+	}
+	known := map[string]bool{}
+	for l := range s.pending {
+		for i := range l.Updates {
+			known[l.Updates[i].Name] = true
+		}
+	}
+	return &Error{reason.NotFound, fmt.Sprintf("no selected host has an update or a source package named %q", s.name),
+		cmp.Or(nearest.DidYouMean(s.name, slices.Sorted(maps.Keys(known))), listHint)}
+}
+
+// findPackages collects what hosts and earlier rollouts tell about the packages of a subject.
+func (f Fleet) findPackages(s *subject, hosts []*host) {
+	for _, h := range hosts {
+		if _, seen := s.pending[f.list(h)]; !seen && f.list(h) != nil {
+			f.findPending(s, f.list(h))
+		}
+	}
+	for _, r := range f.State.Rollouts() {
+		fixedIt := slices.Equal(r.Policy.Target.Advisories(), []string{s.name}) && len(r.Policy.Target.Names()) == 1
+		for _, e := range entriesOf(r) {
+			if fixedIt || e.Name == s.name || slices.Contains(s.sources, e.Release.Source()) {
+				s.addPackage(e.Name, e.Release)
+			}
+		}
+	}
+	described := map[*wire.Services]bool{}
+	for _, h := range hosts {
+		if !described[h.Report.Services] {
+			described[h.Report.Services] = true
+			s.addUsers(h.Report.Services.List())
+		}
+		s.noteInstalled(f.installed(h))
+	}
+}
+
+// entriesOf returns the packages of a rollout, without their dependencies.
+func entriesOf(r *rollout.Rollout) (all []packages.Entry) {
+	for _, set := range r.AllSets() {
+		all = append(all, set.Entries()...)
+	}
+	return slices.DeleteFunc(all, func(e packages.Entry) bool { return e.Dependency })
+}
+
+func (f Fleet) findPending(s *subject, l *packages.List) {
+	s.pending[l] = nil
+	for i := range l.Updates {
+		u := &l.Updates[i]
+		if target := f.targetFor(s, l, u); target != "" {
+			s.pending[l], s.targets = append(s.pending[l], u), appendNew(s.targets, target)
+			s.addPackage(u.Name, u.Release())
+		}
+	}
+}
+
+// targetFor returns the entry of target.packages that selects an update, or "" if the update lacks the fix.
+func (f Fleet) targetFor(s *subject, l *packages.List, u *packages.Update) string {
+	v, id := f.Inventory, cve.ID(s.name)
+	switch {
+	case u.Installed == "":
+	case s.kind == aPackage && (u.Name == s.name || u.Release().Source() == s.name):
+		return u.Name
+	case s.filter != nil && s.filter.Match(l.Platform, u, v.Updates.IsSecurity(l, u)).Selected():
+		return s.name
+	case s.kind == aKernelCVE && packages.BringsKernel(u.Name):
+		byVersion := l.Platform.OS == "debian" && v.CVEs.FixedIn(id, u.Version) // other versions do not follow upstream's
+		if byVersion || f.kernelFixes(id, l.Kernel) {
+			return u.Name
+		}
+	}
+	return ""
+}
+
+// kernelFixes reports whether a kernel release is known to have the fix of a CVE.
+func (f Fleet) kernelFixes(id cve.ID, release string) bool {
+	return f.Inventory.CVEs.KnowsRelease(release) && f.Inventory.CVEs.FixedIn(id, release)
+}
+
+func (s *subject) addPackage(binary string, release packages.Release) {
+	s.binaries, s.sources = appendNew(s.binaries, binary), appendNew(s.sources, release.Source())
+}
+
+func (s *subject) addUsers(services []restart.Service) {
+	for i := range services {
+		if slices.ContainsFunc(services[i].Uses, s.isPackage) {
+			s.users = appendNew(s.users, services[i].Unit)
+		}
+	}
+}
+
+func (s *subject) noteInstalled(in *packages.Installed) {
+	if _, seen := s.hasSource[in]; seen || in == nil {
+		return
+	}
+	s.hasSource[in] = false
+	for release := range in.Releases() {
+		if s.isSourceOf(release) {
+			s.hasSource[in] = true
+		}
+	}
+}
+
+func (s *subject) isSourceOf(r packages.Release) bool { return slices.Contains(s.sources, r.Source()) }
+
+func (s *subject) isPackage(name string) bool {
+	return slices.Contains(s.binaries, name) || slices.Contains(s.sources, name)
+}
+
+func (s *subject) inKernel() bool {
+	return slices.ContainsFunc(s.sources, func(source string) bool { return !eligible.OutsideKernel(source) })
+}
+
+// outdated reports whether the subject's packages have left a service with old code. A host names only
+// one replaced file, and not its package, so a library is recognized by its name or by the same unit on other hosts.
+func (s *subject) outdated(service *restart.Service) bool {
+	if service.Stale != restart.ByFile {
+		return s.isPackage(service.StaleBy)
+	}
+	library, _, _ := strings.Cut(path.Base(service.StaleBy), ".so")
+	hasLibrary := func(binary string) bool {
+		version, found := strings.CutPrefix(binary, library)
+		return found && strings.Trim(version, "0123456789.-t") == "" // as in libssl3t64
+	}
+	return service.StaleBy == "" || slices.Contains(s.users, service.Unit) || slices.ContainsFunc(service.Owners, s.isPackage) || slices.ContainsFunc(s.binaries, hasLibrary)
+}
+
+func serviceOf(h *host, unit string) *restart.Service {
+	all := h.Report.RunningServices()
+	if i := slices.IndexFunc(all, func(s restart.Service) bool { return s.Unit == unit }); i >= 0 {
+		return &all[i]
+	}
+	return nil
+}

@@ -1,0 +1,339 @@
+package remedy
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/nearest"
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/eligible"
+	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/index"
+	"github.com/afloat-project/afloat/internal/engine/plan"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/engine/tally"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// UndoRequest is a valid api.UndoRequest.
+type UndoRequest struct {
+	Package string
+	Select  fleet.Selector
+	// Limit is the caller's. Rollouts that reach beyond it are not reverted.
+	Limit fleet.Selector
+	// Replaced returns the versions that the packages of a rollout have replaced on the selected hosts, as far as
+	// they are recorded. Its keys have no architecture.
+	Replaced func(r *rollout.Rollout, source string) map[packages.Package][]string
+}
+
+// change is an update of the package that a rollout has given to a host.
+type change struct {
+	*rollout.Rollout
+	release packages.Release
+	// has is set while the host has it, and ordered once an operator has reverted it.
+	has, ordered bool
+}
+
+// line is the versions that replace each other.
+type line struct {
+	platform packages.Platform
+	source   string
+}
+
+func lineOf(h *host, release packages.Release) line {
+	return line{h.Report.Facts.Platform().Major(), release.Source()}
+}
+
+type undoer struct {
+	Fleet
+	UndoRequest
+	// rollouts have updates of the package, which releases lists.
+	rollouts []*rollout.Rollout
+	releases map[*rollout.Rollout][]packages.Release
+	// last is the version to undo in each line.
+	last      map[line]packages.Release
+	picks     picks
+	offered   map[offered]bool
+	conflicts map[offered]*state.Conflicts
+	// going has the online hosts that have yet to undo an update of each rollout.
+	going     map[*rollout.Rollout]map[*host]bool
+	older     map[packages.Release]*api.HostSample
+	oldAgents api.HostSample
+	out       api.UndoPlan
+}
+
+// Undo plans the reverts that take the last update of a package from the selected hosts. An update that
+// was undone already stays the last one, so a repeated request goes no further back and shows the progress.
+func Undo(f Fleet, req UndoRequest) (none api.UndoPlan, _ error) {
+	hosts, err := f.selected(req.Select)
+	if err != nil {
+		return none, err
+	}
+	u := &undoer{Fleet: f, UndoRequest: req, releases: map[*rollout.Rollout][]packages.Release{}, last: map[line]packages.Release{}, picks: picks{},
+		offered: map[offered]bool{}, conflicts: map[offered]*state.Conflicts{},
+		going: map[*rollout.Rollout]map[*host]bool{}, older: map[packages.Release]*api.HostSample{},
+		out: api.UndoPlan{Package: req.Package, Select: req.Select.String(), Steps: []api.UndoStep{}, Left: []api.LeftHosts{}}}
+	u.findRollouts()
+	for _, h := range hosts {
+		u.findLast(h)
+	}
+	if len(u.last) == 0 {
+		return none, u.notFound(hosts)
+	}
+	for _, h := range hosts {
+		if u.place(h) {
+			u.out.Total++
+		}
+	}
+	u.addWarnings()
+	u.out.Reopens = u.reopened()
+	return u.out, nil
+}
+
+func (u *undoer) findRollouts() {
+	var named []packages.Release
+	for _, r := range u.State.Rollouts() {
+		for _, e := range entriesOf(r) {
+			if slices.Contains([]string{e.Name, e.String(), e.Release.Source(), string(e.Release)}, u.Package) {
+				named = appendNew(named, e.Release)
+			}
+		}
+	}
+	for _, r := range u.State.Rollouts() {
+		for _, e := range entriesOf(r) {
+			if slices.Contains(named, e.Release) {
+				u.rollouts, u.releases[r] = appendNew(u.rollouts, r), appendNew(u.releases[r], e.Release)
+			}
+		}
+	}
+}
+
+func (u *undoer) notFound(hosts []*host) error {
+	known := map[string]bool{}
+	for _, h := range hosts {
+		for _, x := range u.State.Host(h.ID).Installs {
+			for _, release := range u.picks.of(u.State.Rollout(x.Rollout), x.Pick) {
+				known[release.Source()], known[string(release)] = true, true
+			}
+		}
+	}
+	return &Error{reason.NotFound, fmt.Sprintf("no selected host has an update of %.80q that afloat can undo", u.Package),
+		cmp.Or(nearest.DidYouMean(u.Package, slices.Sorted(maps.Keys(known))), `afloat undoes its own package updates for two weeks; for other changes, use "afloat rollout revert"`)}
+}
+
+// changes returns the updates of the package that a host has, is installing, or has had undone.
+func (u *undoer) changes(h *host) (all []change) {
+	d := u.State.Decided(h.ID)
+	for _, r := range u.rollouts {
+		var pick packages.Pick
+		if x := d.InstallOf(r.ID); x != nil {
+			pick = cmp.Or(x.Pick, x.Stranded)
+		} else if u.actingIn(h) == r.ID && d.Act != nil {
+			pick = d.Act.Pick
+		}
+		for _, release := range u.releases[r] {
+			c := change{r, release, slices.Contains(u.picks.of(r, pick), release), d.Withdraws(r, release) || state.Undone(r)}
+			byGate := state.Undone(r) && r.StoppedBy != ""
+			undone := c.ordered && !byGate && r.Policy.Select.Matches(h.Labels) && u.isFor(r, h, release)
+			if c.has || undone {
+				all = append(all, c)
+			}
+		}
+	}
+	return all
+}
+
+type offered struct {
+	rollout  string
+	platform packages.Platform
+	release  packages.Release
+}
+
+// isFor reports whether a rollout has an update for the platform of a host.
+func (u *undoer) isFor(r *rollout.Rollout, h *host, release packages.Release) bool {
+	key := offered{r.ID, h.Report.Facts.Platform().Major(), release}
+	if _, known := u.offered[key]; !known {
+		u.offered[key] = slices.ContainsFunc(packages.CatalogOf(r.AllSets(), key.platform).Entries, func(e packages.Entry) bool { return e.Release == release })
+	}
+	return u.offered[key]
+}
+
+func (u *undoer) findLast(h *host) {
+	format := cmp.Or(u.list(h), &packages.List{Format: packages.Deb}).Format
+	for _, c := range u.changes(h) {
+		l := lineOf(h, c.release)
+		if u.last[l] == "" || format.Compare(c.release.Version(), u.last[l].Version()) > 0 {
+			u.last[l] = c.release
+		}
+	}
+}
+
+// place adds a host to the plan, and reports whether it has the update.
+func (u *undoer) place(h *host) bool {
+	var older packages.Release
+	all := u.changes(h)
+	for _, c := range slices.Backward(all) {
+		if c.has && c.release == u.last[lineOf(h, c.release)] {
+			u.placeChange(h, c)
+			return true
+		} else if c.has {
+			older = cmp.Or(older, c.release)
+		}
+	}
+	d := u.State.Host(h.ID)
+	settled := u.Now.Sub(d.Since) > listLag || !slices.ContainsFunc(all, func(c change) bool { return c.ordered && c.ID == d.Rollout })
+	for _, release := range slices.Sorted(maps.Values(u.last)) {
+		switch {
+		case d.FailedRevert != nil && slices.Contains(d.FailedRevert.Sources, release.Source()):
+			leave(&u.out.Left, h, reason.RevertFailed, "the undo failed: "+state.FirstLine(d.FailedRevert.Reason))
+			return true
+		case settled && u.installed(h).Has(release) && eligible.OutsideKernel(release.Source()):
+			leave(&u.out.Left, h, reason.NoWayBack, "afloat did not install "+string(release)+" there, or did so more than two weeks ago")
+			return true
+		}
+	}
+	if older != "" {
+		u.older[older] = cmp.Or(u.older[older], &api.HostSample{})
+		addHost(u.older[older], h)
+	}
+	return false
+}
+
+func (u *undoer) placeChange(h *host, c change) {
+	if no := u.obstacle(h, c); no.code != "" {
+		leave(&u.out.Left, h, no.code, no.why)
+		return
+	}
+	if !c.ordered {
+		i := slices.IndexFunc(u.out.Steps, func(s api.UndoStep) bool { return s.Rollout == c.ID })
+		if i < 0 {
+			i, u.out.Steps = len(u.out.Steps), append(u.out.Steps, api.UndoStep{Rollout: c.ID})
+		}
+		s := &u.out.Steps[i]
+		s.Versions = appendNew(s.Versions, string(c.release))
+		addHost(&s.Hosts, h)
+	}
+	switch b := eligible.OwnerBlocks(h); {
+	case h.Offline(u.Now) && u.actingIn(h) == "":
+		leave(&u.out.Left, h, reason.HostOffline, "offline; it undoes the update when it returns")
+		return
+	case b != nil && !u.Inventory.Braked(u.Now):
+		leave(&u.out.Left, h, b.Code, tally.Brief(b, h))
+		return
+	case c.ordered:
+		addHost(&u.out.Pending, h)
+	case h.Report.Protocol < wire.UpdatesProtocol:
+		addHost(&u.oldAgents, h)
+	}
+	if u.going[c.Rollout] == nil {
+		u.going[c.Rollout] = map[*host]bool{}
+	}
+	u.going[c.Rollout][h] = true
+}
+
+// obstacle returns why a host cannot undo an update, if that is so.
+func (u *undoer) obstacle(h *host, c change) choice {
+	d, key := u.State.Decided(h.ID), offered{rollout: c.ID, release: c.release}
+	if u.conflicts[key] == nil {
+		u.conflicts[key] = state.NewConflicts(u.State, c.Rollout, []packages.Release{c.release})
+	}
+	switch later := u.conflicts[key].Of(d).Later; {
+	case later != "":
+		return unable(reason.RevertIncomplete, "rollout %s has updated %s again; undo that version first", later, c.release.Source())
+	case d.InstallOf(c.ID) != nil && d.InstallOf(c.ID).Pick == "":
+		return unable(reason.HostFailed, "it failed in rollout %s, so a revert does not reach it", c.ID)
+	case c.ordered:
+	case state.RevertExpired(c.Rollout, u.Now):
+		return unable(reason.NoWayBack, "rollout %s ended more than two weeks ago, so the old packages may be deleted", c.ID)
+	case !c.Policy.Select.Narrows(u.Limit):
+		return unable(reason.PermissionDenied, "the update came with a rollout that also selects hosts outside your key's limit; ask an administrator")
+	}
+	return choice{}
+}
+
+func (u *undoer) addWarnings() {
+	warn := func(format string, args ...any) {
+		u.out.Warnings = append(u.out.Warnings, fmt.Sprintf(format, args...))
+	}
+	for _, release := range slices.Sorted(maps.Keys(u.older)) {
+		warn(`the earlier update %s stays on %s; "afloat undo %[1]s" undoes that one`, release, describe(*u.older[release]))
+	}
+	if u.oldAgents.Count > 0 {
+		warn("the older agents of %s undo all updates of their rollout, and then install the others again", describe(u.oldAgents))
+	}
+	for _, r := range u.rollouts {
+		if len(u.going[r]) == 0 {
+			continue
+		}
+		if then := r.Policy.Packages.Then; then == packages.ThenReboot || then == packages.ThenRestartOrReboot {
+			warn(`hosts may reboot, because rollout %s has "then: %s"`, r.ID, then)
+		}
+		if hosts, why := u.standstill(r); hosts > 0 {
+			u.out.Waiting += hosts
+			warn("%s of rollout %s cannot start for now: %s", fleet.Count(hosts), r.ID, why)
+		}
+	}
+	if u.Inventory.Board != nil {
+		warn("the undo covers only the hosts of this shard")
+	}
+}
+
+// standstill returns how many hosts of a rollout cannot start their revert as things are, and why.
+func (u *undoer) standstill(r *rollout.Rollout) (hosts int, why string) {
+	if u.Inventory.Stopped() {
+		return len(u.going[r]), "the emergency stop is on"
+	}
+	if down := eligible.StopsRevert(u.State, u.Inventory, r); len(down) > 0 {
+		return len(u.going[r]), "the revert has left " + gate.Some(down, u.Inventory.Name) + " broken"
+	}
+	var work []plan.Work
+	for _, id := range u.Inventory.Hosts() {
+		h := u.Inventory.Host(id)
+		work = append(work, plan.Work{Labels: h.Labels, Takes: time.Minute, Out: u.down(h), Done: !u.going[r][h], Observer: h.Observes()})
+	}
+	f := explain.Ahead(index.RevertPolicy(r.Policy, u.State.Limits()), work, u.Inventory.Wall(u.Now))
+	return f.Left, f.Stuck
+}
+
+// reopened returns the CVEs that the updates of the steps are known to fix.
+func (u *undoer) reopened() (ids []string) {
+	for _, s := range u.out.Steps {
+		for _, version := range s.Versions {
+			for _, a := range u.advisories(u.State.Rollout(s.Rollout), packages.Release(version)) {
+				ids = append(append(ids, a.ID), a.CVEs...)
+			}
+		}
+	}
+	slices.Sort(ids)
+	return slices.DeleteFunc(slices.Compact(ids), func(id string) bool { return !strings.HasPrefix(id, "CVE-") })
+}
+
+func (u *undoer) advisories(r *rollout.Rollout, release packages.Release) (all []packages.Advisory) {
+	updates, replaced := &u.Inventory.Updates, u.Replaced(r, release.Source())
+	for _, set := range r.AllSets() {
+		for _, e := range slices.DeleteFunc(set.Entries(), func(e packages.Entry) bool { return e.Release != release }) {
+			// Without the old version, only the fixes of the new one itself are certain. A tilde sorts just below it.
+			olds := []string{release.Version() + "~"}
+			if strings.HasPrefix(e.Version, release.Version()) { // otherwise the binary has versions of its own
+				olds = append(olds, replaced[packages.Package{Name: e.Name, Version: e.Version}]...)
+			}
+			old := slices.MinFunc(olds, packages.Deb.Compare)
+			all = append(all, updates.Advisories.Resolved(set.Platform, &packages.Update{Package: e.Package, Installed: old, Source: release.Source(), SourceVersion: release.Version()})...)
+			for _, s := range updates.Sightings(set.Platform, e.Name) { // dnf hosts report their own advisories
+				if s.Version == e.Version {
+					all = append(all, s.Advisories...)
+				}
+			}
+		}
+	}
+	return all
+}
