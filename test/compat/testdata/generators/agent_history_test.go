@@ -1,0 +1,5 @@
+package agent
+
+import "testing"
+
+func TestGenerate(*testing.T) { emitJSON(historyFile, filled[History]()) }
