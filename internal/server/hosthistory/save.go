@@ -120,13 +120,14 @@ func (s *Service) saveIndex(ctx context.Context) error {
 	return s.saveCheckpoint(ctx)
 }
 
-// saveCheckpoint forgets the hosts whose entries have all expired. It reads the cursors without mu,
+// saveCheckpoint forgets the hosts that have long been without a change. A host without a cursor sends
+// its whole log, so a short retention does not apply. It reads the cursors without mu,
 // because only the holder of saving changes them.
 func (s *Service) saveCheckpoint(ctx context.Context) error {
 	if s.checked == s.saved {
 		return nil
 	}
-	kept, cutoff := maps.Clone(s.cursors), s.cutoff()
+	kept, cutoff := maps.Clone(s.cursors), min(s.cutoff(), s.cfg.Clock.Now().Add(-DefaultRetention).Unix())
 	maps.DeleteFunc(kept, func(_ fleet.HostID, c cursor) bool { return c.At < cutoff })
 	if err := writeJSON(ctx, s, checkpointFile, checkpoint{s.term, s.saved, kept}); err != nil {
 		return err

@@ -280,3 +280,15 @@ func TestHolders(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestShortRetentionAsksForNothingAgain(t *testing.T) {
+	x := newSite(t)
+	s := x.lead()
+	s.cfg.Retention = day
+	x.must(x.weeks(s, 1, 1))
+	x.now = x.now.Add(segmentAge)
+	x.must(s.Save(t.Context()))
+	if x.exchange(s); len(s.files) > 0 {
+		t.Error("the host has sent its expired entry again")
+	}
+}
