@@ -62,16 +62,27 @@ func feedHost(e *Terms, h *inventory.HostStatus, c *choice) *choice {
 	case slices.ContainsFunc(e.v.Feeds[e.Rollout.Policy.Target.Feed].Bundles, func(b inventory.FeedBundle) bool { return b.Digest == runs }):
 		return c
 	}
-	if by := e.s.PatchedBy(e.decided(h), runs); by != nil && by.Policy.Target.Feed != "" { // the feed lists it no longer
+	if FromFeed(e.s, e.decided(h), runs) { // the feed lists it no longer
 		return c
 	}
-	if len(now.Manifest.CVEs) > 0 { // two builds of the same fixes may have different diffs
-		now.Manifest.Sources = nil
-	}
-	if err := lacks(e.v.Catalog[c.live].Manifest, now.Manifest); err != nil {
+	if err := FeedLoses(e.v.Catalog[c.live].Manifest, now.Manifest); err != nil {
 		return &choice{block: Blocked(KindRemedy, frees, "%v", err)}
 	}
 	return c
+}
+
+// FromFeed reports whether a host got a live patch from a policy that follows a feed.
+func FromFeed(s *state.State, h *state.Host, runs bundle.Digest) bool {
+	by := s.PatchedBy(h, runs)
+	return by != nil && by.Policy.Target.Feed != ""
+}
+
+// FeedLoses returns an error if a feed's live patch lacks a fix of one from elsewhere.
+func FeedLoses(next, running bundle.Manifest) error {
+	if len(running.CVEs) > 0 { // two builds of the same fixes may have different diffs
+		running.Sources = nil
+	}
+	return lacks(next, running)
 }
 
 func (e *Terms) decided(h *inventory.HostStatus) *state.Host { return new(e.s.Host(h.ID)) }

@@ -49,6 +49,11 @@ func TestEachNeedHasOneStateAndAReasonUnlessItMoves(t *testing.T) {
 	}
 	others := func(text string) change { return func(s *Situation) { s.Others = policies(false, text) } }
 	feed := others("target: {live: latest, feed: f}")
+	own := func(m bundle.Manifest) change {
+		return func(s *Situation) {
+			s.OwnPatch, s.Patches = "own", append(s.Patches, &Patch{Digest: "own", Manifest: m})
+		}
+	}
 	reboot := func(s *Situation) { current(s); s.NeedsReboot, s.Pending = true, now.Add(-day) }
 	kernel := func(s *Situation) { s.Waits = []history.Wait{waitFor("linux", true, history.Critical, 8*day)} }
 	for name, tc := range map[string]struct {
@@ -59,6 +64,8 @@ func TestEachNeedHasOneStateAndAReasonUnlessItMoves(t *testing.T) {
 	}{
 		"weekly policy":          {nil, Scheduled, "", false, false},
 		"late under a policy":    {[]change{late}, Scheduled, "", true, false},
+		"feed would lose a fix":  {[]change{exploited, patch(""), feed, own(bundle.Manifest{CVEs: []string{"CVE-2099-2"}})}, Stuck, reason.NoRemedy, false, true},
+		"newer than the feed":    {[]change{exploited, patch(""), feed, own(bundle.Manifest{Created: now})}, Stuck, reason.NoRemedy, false, true},
 		"no policy":              {[]change{noPolicy}, Uncovered, reason.NoPolicy, false, false},
 		"rollout":                {[]change{rolling("")}, InProgress, "", false, false},
 		"held rollout":           {[]change{rolling(reason.RolloutHeld)}, Stuck, reason.RolloutHeld, false, false},

@@ -10,6 +10,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/history"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -57,7 +58,9 @@ type Host struct {
 	Updaters []string
 	// PartialFix is the name of its live patch if out-of-tree modules still use unpatched functions.
 	PartialFix string
-	Orphans    []OrphanedShield
+	// OwnPatch is its live patch, unless a feed's policy applied that.
+	OwnPatch bundle.Digest
+	Orphans  []OrphanedShield
 	// Faulty is the result of explain.Faulty. The caller of HostOf sets it.
 	Faulty bool
 
@@ -71,7 +74,7 @@ type Host struct {
 
 // Alike reports whether two hosts differ in nothing but Lacking and Joined.
 func (h *Host) Alike(o *Host) bool {
-	return h.Unknown == o.Unknown && h.Kernel == o.Kernel && h.Acting == o.Acting && h.Offline == o.Offline && h.PartialFix == o.PartialFix &&
+	return h.Unknown == o.Unknown && h.Kernel == o.Kernel && h.Acting == o.Acting && h.Offline == o.Offline && h.PartialFix == o.PartialFix && h.OwnPatch == o.OwnPatch &&
 		h.Unwilling == o.Unwilling && h.Unable == o.Unable && h.Keyless == o.Keyless && h.NoReboots == o.NoReboots &&
 		h.Aside == o.Aside && h.SameList == o.SameList && h.PolicyChecks == o.PolicyChecks && h.Scopes == o.Scopes && h.IgnoresRestarts == o.IgnoresRestarts &&
 		h.Installed == o.Installed && h.AwaitsInstalled == o.AwaitsInstalled && h.ListsBehind == o.ListsBehind && h.Release == o.Release && h.SupportEnd.Equal(o.SupportEnd) && slices.Equal(h.Updaters, o.Updaters) &&
@@ -93,6 +96,11 @@ func (f *Fleet) HostOf(s *state.State, v *inventory.Inventory, h *inventory.Host
 		}
 	}
 	out.Orphans = orphanedShields(s, f.CVEs, r)
+	if runs := inventory.Enabled(r.Live); runs != "" && len(v.Feeds) > 0 && len(lacks.Waits) > 0 {
+		if d := s.Decided(h.ID); d == nil || !eligible.FromFeed(s, d, runs) {
+			out.OwnPatch = runs
+		}
+	}
 	out.IgnoresRestarts = eligible.IgnoresRestartRules(r)
 	out.Installed, out.AwaitsInstalled = v.Updates.Installed(r.Updates.InstalledDigest), v.Updates.AwaitsInstalled(&r.Updates)
 	out.ListsBehind = out.Installed != nil && r.Updates.Refreshes && f.Advisories.NewerThan(out.Installed.Platform, time.Unix(r.Updates.ListsAt, 0))

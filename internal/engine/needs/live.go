@@ -68,6 +68,9 @@ func (s *Situation) liveNeed(n Need, updates []Need) Need {
 		} else if c.State.Moving() && s.Keyless && p.Target.Action == policy.Live && !p.Target.CVE {
 			c = stuck(Cause{Code: reason.PublisherKeyUntrusted, Detail: eligible.NoPublisherKey, Attention: true})
 		}
+		if why := s.keptFromFeed(p.Target.Feed, patches); c.State.Moving() && why != "" {
+			c = stuck(Cause{Code: reason.NoRemedy, Detail: "policy " + p.Name + " skips the host: " + why, Policy: p.Name, Attention: true})
+		}
 		n.Course = n.better(c)
 	}
 	for _, o := range s.Offers {
@@ -86,6 +89,32 @@ func (s *Situation) liveNeed(n Need, updates []Need) Need {
 	}
 	n.Course = s.withShield(n.Course, name)
 	return n
+}
+
+// keptFromFeed returns why none of a feed's patches may replace the host's own live patch, or "".
+func (s *Situation) keptFromFeed(feed string, patches []*Patch) (why string) {
+	if feed == "" || s.OwnPatch == "" {
+		return ""
+	}
+	at := slices.IndexFunc(s.Patches, func(p *Patch) bool { return p.Digest == s.OwnPatch })
+	if at < 0 || s.Patches[at].Unusable.Code != "" || slices.Contains(s.Patches[at].Feeds, feed) {
+		return ""
+	}
+	own := s.Patches[at].Manifest
+	for _, p := range patches {
+		if !slices.Contains(p.Feeds, feed) {
+			continue
+		}
+		switch err := eligible.FeedLoses(p.Manifest, own); {
+		case err != nil:
+			why = err.Error()
+		case own.Created.After(p.Manifest.Created):
+			why = "it runs the newer live patch " + own.Name
+		default:
+			return ""
+		}
+	}
+	return why
 }
 
 // withShield adds the automatic shield for a CVE to a course that is not moving. An obstacle to the

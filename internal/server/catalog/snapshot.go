@@ -133,7 +133,7 @@ func (h *host) appendKey(key []byte, now time.Time, sets map[history.Needs]int) 
 	}
 	add(string(h.Unable.Code), string(h.Unwilling.Code), string(h.Unknown.Code), h.Acting, h.Kernel.Release, h.Kernel.Version, h.Kernel.BuildID)
 	add(h.installed, h.Release)
-	add(h.PartialFix)
+	add(h.PartialFix, string(h.OwnPatch))
 	add(h.Updaters...)
 	for _, o := range h.Orphans {
 		add("orphan", o.Rollout, o.CVE)
