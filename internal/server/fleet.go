@@ -69,10 +69,9 @@ func (o *owner) copyHosts(out []view.Host, verdicts *catalog.Snapshot, ids []fle
 		}
 		verdicts.AddHost(o.state, o.view.Inventory, seen)
 		r := &h.status.Report
-		_, patch := o.view.InEffect(*r)
 		c := view.Host{ID: id, Name: h.reg.Name, Labels: seen.Labels, Seen: at.Shown(h.seen), Offline: o.offline(h, at.Now),
 			Observing: h.observing(), Quarantined: decided != nil && decided.Quarantine != nil,
-			Live: o.liveOn(h), Kernel: r.Kernel, Modules: r.Modules, Fixed: patch.CVEs, Vendor: r.Vendor, List: o.view.Updates.Dated(r.Updates.Digest)}
+			Live: o.liveOn(h), Kernel: r.Kernel, Modules: r.Modules, Fixed: o.view.FixedLive(*r), Vendor: r.Vendor, List: o.view.Updates.Dated(r.Updates.Digest)}
 		c.Stale, c.Ephemeral = needs.UnknownOf(o.view.Inventory, seen, at.Now).Code != "", seen.Ephemeral
 		c.Shielded = r.Shield.Effective()
 		c.Modules.Loaded = o.modules.List(r.Modules.Digest)

@@ -27,12 +27,11 @@ func (s *Server) Running(ctx context.Context, sel fleet.Selector) ([]api.HostGro
 			return
 		}
 		r := &h.status.Report
-		_, patch := o.view.InEffect(*r)
 		vendor, shielded := r.Vendor.Value().CVEs, r.Shield.Effective()
-		key := [...]string{r.Kernel.BuildID, r.Kernel.Version, r.Kernel.Release, r.Modules.Digest, r.Modules.Namespaces, strings.Join(r.Modules.Blocked, " "), strings.Join(patch.CVEs, " "), string(vendor), strings.Join(shielded, " ")}
+		key := [...]string{r.Kernel.BuildID, r.Kernel.Version, r.Kernel.Release, r.Modules.Digest, r.Modules.Namespaces, strings.Join(r.Modules.Blocked, " "), strings.Join(o.view.FixedLive(*r), " "), string(vendor), strings.Join(shielded, " ")}
 		g := groups[key]
 		if g == nil {
-			live := slices.Compact(slices.Sorted(slices.Values(slices.Concat(patch.CVEs, vendor.List()))))
+			live := slices.Compact(slices.Sorted(slices.Values(slices.Concat(o.view.FixedLive(*r), vendor.List()))))
 			g = &api.HostGroup{Kernel: api.Kernel(r.Kernel), Modules: api.Modules(r.Modules), Live: live, Shielded: shielded}
 			g.Modules.Loaded = o.modules.List(r.Modules.Digest)
 			groups[key] = g

@@ -23,6 +23,20 @@ func (v *Inventory) InEffect(r wire.Report) (wire.LivePatch, bundle.Manifest) {
 	return wire.LivePatch{}, bundle.Manifest{}
 }
 
+// Fixes returns the CVEs that the bundle fixes on a host, given whether that reports a partial fix.
+func (e Entry) Fixes(partial bool) []string {
+	if partial {
+		return e.CompleteFixes
+	}
+	return e.Manifest.CVEs
+}
+
+// FixedLive returns the CVEs that the live patch in effect fixes completely.
+func (v *Inventory) FixedLive(r wire.Report) []string {
+	patch, _ := v.InEffect(r)
+	return v.Catalog[patch.Bundle].Fixes(patch.Partial != "")
+}
+
 // maxSharedCVEs is more distinct levels than a fleet runs. Hosts may invent any number.
 const maxSharedCVEs = 1024
 

@@ -21,6 +21,8 @@ type Entry struct {
 	Manifest  bundle.Manifest
 	Withdrawn bool
 	Signer    bundle.Signer
+	// CompleteFixes is that of Manifest.
+	CompleteFixes []string
 }
 
 // Inventory is everything soft: who is enrolled, what each host said last, and
@@ -299,7 +301,7 @@ func (v *Inventory) Vague(until time.Time) { v.VagueUntil = until }
 // Bundle notes an entry of the catalog.
 func (v *Inventory) Bundle(d bundle.Digest, m bundle.Manifest, withdrawn bool) {
 	v.basis.catalog++
-	v.Catalog[d] = Entry{Manifest: m, Withdrawn: withdrawn}
+	v.Catalog[d] = Entry{Manifest: m, Withdrawn: withdrawn, CompleteFixes: m.CompleteFixes()}
 }
 
 // Archive says that the caller keeps rollouts that have retired: without one they

@@ -126,7 +126,7 @@ func (j *Journal) scan(v *inventory.Inventory, s *scan) {
 		}
 		key := step{o, known && was.origin.Value().list == o.list}
 		if s.changed[key] == nil {
-			s.changed[key] = &input{step: key, fixes: v.Catalog[o.bundle].Manifest.CVEs, updates: v.Updates.List(o.list), advisories: j.advisories}
+			s.changed[key] = &input{step: key, fixes: v.Catalog[o.bundle].Fixes(o.partial), updates: v.Updates.List(o.list), advisories: j.advisories}
 		}
 		s.changed[key].hosts = append(s.changed[key].hosts, id)
 	}

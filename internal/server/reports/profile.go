@@ -30,6 +30,7 @@ type exposureProfile struct {
 type origin struct {
 	kernel   kernel.ID
 	bundle   bundle.Digest
+	partial  bool
 	vendor   vendors.CVEs
 	shielded string
 	list     string // digest; "" while the list is unknown
@@ -40,7 +41,7 @@ func originOf(v *inventory.Inventory, h *inventory.HostStatus, feeds int) origin
 	r := &h.Report
 	o := origin{kernel: r.Kernel, vendor: r.Vendor.Value().CVEs, shielded: strings.Join(r.Shield.Effective(), " ")}
 	if live, manifest := v.InEffect(*r); len(manifest.CVEs) > 0 {
-		o.bundle = live.Bundle
+		o.bundle, o.partial = live.Bundle, live.Partial != ""
 	}
 	if v.Updates.List(r.Updates.Digest) != nil && r.Updates.Code != reason.EmptyUpdateList {
 		o.list, o.feeds = r.Updates.Digest, feeds

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"slices"
 	"strings"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -59,11 +58,7 @@ func (e CatalogEntry) storable() CatalogEntry {
 }
 
 func (e CatalogEntry) withoutDetails() CatalogEntry {
-	m := e.Manifest
-	m.Sources, m.Evidence.Ledger = slices.Clone(m.Sources), nil
-	for i := range m.Sources {
-		m.Sources[i].Diff = ""
-	}
+	m := e.Manifest.WithoutDetails()
 	if m.MinProtocol() != e.Manifest.MinProtocol() { // the ledger is what older agents cannot read
 		m.Evidence.Ledger = e.Manifest.Evidence.Ledger
 	}
