@@ -120,6 +120,8 @@ func (s *shape) firstMoved(o *shape) change {
 			return change{why: p.name + " is removed", hint: removedHint}
 		case s.enum && p.at != q.at:
 			return change{why: fmt.Sprintf("the value of %s changes from %s to %s", p.name, p.at, q.at), member: p.name}
+		case strings.HasPrefix(p.at, q.at+" ("):
+			return change{why: fmt.Sprintf("member %s at offset %s is no longer a bit field", p.name, p.at), member: p.name, hint: layoutHint}
 		case p.at != q.at:
 			return change{why: fmt.Sprintf("member %s moves from offset %s to %s", p.name, p.at, q.at), member: p.name, hint: layoutHint}
 		case p.kind != q.kind:

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/input"
@@ -38,4 +39,29 @@ func ReadAdapted(dir string) (map[cve.ID]build.Input, error) {
 		out[id] = build.Input{Name: filepath.Base(file), Text: text}
 	}
 	return out, nil
+}
+
+var seriesPattern = regexp.MustCompile(`^\d+\.\d+`)
+
+// AdaptedFor returns the backports for a kernel: those in dir, overridden by those in the
+// subdirectories for its series and its release. It returns none if dir is "".
+func AdaptedFor(dir, release string, read func(dir string) (map[cve.ID]build.Input, error)) (map[cve.ID]build.Input, error) {
+	all := map[cve.ID]build.Input{}
+	if dir == "" {
+		return all, nil
+	}
+	for _, sub := range []string{"", seriesPattern.FindString(release), release} {
+		if _, err := os.Stat(filepath.Join(dir, sub)); sub != "" && os.IsNotExist(err) {
+			continue
+		}
+		found, err := read(filepath.Join(dir, sub))
+		if err != nil {
+			return nil, fmt.Errorf("read the adapted directory: %w", err)
+		}
+		for id, in := range found {
+			in.Name = filepath.Join(sub, in.Name)
+			all[id] = in
+		}
+	}
+	return all, nil
 }

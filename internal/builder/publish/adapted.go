@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -14,29 +13,9 @@ import (
 	"github.com/afloat-project/afloat/internal/model/cve"
 )
 
-var seriesPattern = regexp.MustCompile(`^\d+\.\d+`)
-
-// readAdapted returns the backports for a kernel: those in dir, overridden by those in the
-// subdirectories for its series and its release. It returns none if dir is "".
+// readAdapted returns the backports for a kernel.
 func readAdapted(dir, release string) (map[cve.ID]build.Input, error) {
-	all := map[cve.ID]build.Input{}
-	if dir == "" {
-		return all, nil
-	}
-	for _, sub := range []string{"", seriesPattern.FindString(release), release} {
-		found, err := readBackports(filepath.Join(dir, sub))
-		if sub != "" && os.IsNotExist(err) { // it does not unwrap, so a dangling link to a patch stays an error
-			continue
-		}
-		if err != nil {
-			return nil, fmt.Errorf("read the adapted directory: %w", err)
-		}
-		for id, in := range found {
-			in.Name = filepath.Join(sub, in.Name)
-			all[id] = in
-		}
-	}
-	return all, nil
+	return mend.AdaptedFor(dir, release, readBackports)
 }
 
 // readBackports reads one directory, which may be empty. It refuses a patch that would be ignored for its name.

@@ -57,6 +57,8 @@ type fixed struct {
 	Why    string      `json:"why,omitempty"`
 	Code   reason.Code `json:"code,omitempty"` // if the builder refused the fix on its own
 	Next   *cve.Advice `json:"next,omitempty"` // in the states reboot and no-commit
+	// Warnings are what the builder asks a person to review.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // runFix makes a live patch for each kernel that the groups run.
@@ -137,7 +139,7 @@ func (f *cvesFlags) fixOne(cmd *cobra.Command, cache *kit.Cache, k *kit.Kit, d *
 	if o.Signed, err = f.fix.source(cache, k); err != nil {
 		return nil, err
 	}
-	if o.Adapted, err = mend.ReadAdapted(f.fix.hands); err != nil {
+	if o.Adapted, err = mend.AdaptedFor(f.fix.hands, k.Release(), mend.ReadAdapted); err != nil {
 		return nil, err
 	}
 	if f.fix.hands != "" && len(o.Adapted) == 0 {
@@ -255,7 +257,7 @@ func outcomes(d *cve.Data, k *kit.Kit, plan *mend.Plan, made *bundle.Manifest) [
 	}
 	var out []fixed
 	for _, x := range plan.Fixes {
-		row := fixed{ID: x.ID, Kernel: k.Release(), Commit: x.Commit, State: "live", Code: x.Code, Why: cmp.Or(x.Why, left[string(x.ID)])}
+		row := fixed{ID: x.ID, Kernel: k.Release(), Commit: x.Commit, State: "live", Code: x.Code, Warnings: x.Warnings, Why: cmp.Or(x.Why, left[string(x.ID)])}
 		switch {
 		case x.Commit == "":
 			row.State = "no-commit"

@@ -28,7 +28,7 @@ func reportFixes(cmd *cobra.Command, all []fixed, without []string) error {
 			advice = append(advice, *x.Next)
 		}
 		if result, listed := results[x.State]; listed {
-			t.Add(string(x.ID), x.Kernel, result, fmt.Sprintf("%.12s", x.Commit), buildcmd.Describe(x.Why))
+			t.Add(string(x.ID), x.Kernel, result, x.origin(), x.remark())
 		}
 	}
 	text := cmd.OutOrStdout()
@@ -65,4 +65,20 @@ func listSkipped(w io.Writer, all []fixed, state, why string) {
 	if len(ids) > 0 {
 		fmt.Fprintf(w, "skipped %s %s: %s\n\n", humanize.Count(len(ids), "CVE"), why, strings.Join(ids, " "))
 	}
+}
+
+// origin returns the abbreviated hash of the fix, or the name of its file.
+func (x fixed) origin() string {
+	if strings.Trim(x.Commit, "0123456789abcdef") != "" {
+		return x.Commit
+	}
+	return fmt.Sprintf("%.12s", x.Commit)
+}
+
+func (x fixed) remark() string {
+	why := buildcmd.Describe(x.Why)
+	if x.State != "live" || len(x.Warnings) == 0 {
+		return why
+	}
+	return strings.TrimSuffix("review before the rollout: "+strings.Join(x.Warnings, "; ")+"; "+why, "; ")
 }

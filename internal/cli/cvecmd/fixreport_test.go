@@ -15,6 +15,7 @@ func TestReportNamesEachUnfixedCVE(t *testing.T) {
 	all := []fixed{
 		{ID: "CVE-2026-0001", State: "reboot", Why: "n is removed", Next: &cve.Advice{CVE: "CVE-2026-0001", Shield: []string{"x"}, FixedIn: "6.1.177"}},
 		{ID: "CVE-2026-0002", State: "no-commit", Next: &cve.Advice{CVE: "CVE-2026-0002", Unshielded: []string{"y"}, FixedIn: "6.1.177"}},
+		{ID: "CVE-2026-0005", State: "live", Commit: "CVE-2026-0005.patch", Warnings: []string{"lock order"}},
 		{ID: "CVE-2026-0003", State: "not-asked"},
 		{ID: "CVE-2026-0004", State: string(cve.NotLoaded)},
 	}
@@ -29,7 +30,7 @@ func TestReportNamesEachUnfixedCVE(t *testing.T) {
 		if err != nil {
 			cmdutil.Report(&out, err)
 		}
-		for _, once := range []string{"n is removed", "no commit found: CVE-2026-0002", "CVE-2026-0003", "CVE-2026-0004", "afloat cve shield --cve CVE-2026-0001 --module x --start"} {
+		for _, once := range []string{"n is removed", "CVE-2026-0005.patch", "review before the rollout: lock order\n", "no commit found: CVE-2026-0002", "CVE-2026-0003", "CVE-2026-0004", "afloat cve shield --cve CVE-2026-0001 --module x --start"} {
 			if strings.Count(out.String(), once) != 1 {
 				t.Errorf("want %q once in:\n%s", once, &out)
 			}

@@ -223,7 +223,7 @@ func (f *shieldFlags) show(cmd *cobra.Command, p shieldPlan, d *cve.Data) error 
 // order starts the rollout, or writes its policy.
 func (f *shieldFlags) order(cmd *cobra.Command, p *shieldPlan) error {
 	if len(p.Block) == 0 {
-		return cmdutil.WithHint(errors.New("no modules can be blocked"), `lower --days, or exclude hosts with --select; "afloat cve shield --all" shows why each module is skipped`)
+		return cmdutil.WithHint(errors.New("no modules can be blocked"), `lower --days (0 needs no history, only that the module is not loaded now), or exclude hosts with --select; "afloat cve shield --all" shows why each module is skipped`)
 	}
 	var names []string
 	for _, c := range p.Block {
