@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/view"
 )
@@ -127,8 +128,15 @@ func (c *forecastCheck) checkWeek(end time.Time) {
 	if f.Ends.IsZero() {
 		c.t.Fatalf("no forecast at %s: %+v", c.now(), f)
 	}
+	// The real server retries a queued run this often. The world alone would leave it idle for up to an hour.
+	for at := f.Run.At.Add(-time.Hour); at.Before(f.Run.At.Add(2 * time.Minute)); at = at.Add(command.Retry) {
+		c.must(c.waitUntil(c.t.Context(), at))
+	}
 	asked := f.Starts.Add(f.Ends.Sub(f.Starts) / 4)
 	running := askAt[api.RolloutDetail](c, asked, "rollout", "status", "main")
+	if running.ETAOver.IsZero() {
+		c.t.Fatalf("no ETA at %s: rollout %s is %s", asked, running.ID, running.State)
+	}
 	left := running.ETAOver.Sub(asked)
 	finished := askAt[api.RolloutDetail](c, end, "rollout", "status", running.ID).Finished
 	if c.falsify != nil {
