@@ -15,9 +15,11 @@ import (
 // The history advances in steps that grow while nothing happens.
 const (
 	busyStep = 20 * time.Second // while hosts act
-	soakStep = 5 * time.Minute  // within idleStep of the last activity
-	idleStep = time.Hour
-	liveStep = 500 * time.Millisecond
+	// exactStep applies to the last package updates, because forecasts use the times that the server has measured.
+	exactStep = 2 * time.Second
+	soakStep  = 5 * time.Minute // within idleStep of the last activity
+	idleStep  = time.Hour
+	liveStep  = 500 * time.Millisecond
 )
 
 // driver carries the messages between the server and the simulated hosts, and moves the clock.
@@ -29,6 +31,8 @@ type driver struct {
 	hosts   []host
 	agents  *sim.Agents
 	active  time.Time // when something last happened
+	// updated is when a host last got a package order after exactFrom.
+	updated, exactFrom time.Time
 }
 
 // playHistory runs the story's events at their virtual times, up to the present.
@@ -36,6 +40,7 @@ func (d *driver) playHistory(ctx context.Context, present time.Time) error {
 	if err := d.enroll(ctx); err != nil {
 		return err
 	}
+	d.exactFrom = present.AddDate(0, 0, -8)
 	for _, e := range story(present) {
 		if err := d.playUntil(ctx, e.at); err != nil {
 			return err
@@ -57,7 +62,11 @@ func (d *driver) playUntil(ctx context.Context, end time.Time) error {
 		if now.Sub(d.active) < idleStep {
 			size = soakStep
 		}
-		hosts := slices.MaxFunc([]time.Time{d.agents.Next(), now.Add(busyStep)}, time.Time.Compare)
+		least := busyStep
+		if now.Sub(d.updated) < time.Minute {
+			least = exactStep
+		}
+		hosts := slices.MaxFunc([]time.Time{d.agents.Next(), now.Add(least)}, time.Time.Compare)
 		next := slices.MinFunc([]time.Time{now.Truncate(size).Add(size), hosts, end}, time.Time.Compare)
 		if err := d.step(ctx, func() { d.clock.set(next) }); err != nil {
 			return err
@@ -126,6 +135,9 @@ func (d *driver) deliverOrders(l server.Link) {
 		}
 		if desired.Live != "" {
 			d.agents.Stock(desired.Live, l.Manifest(desired.Live))
+		}
+		if now := d.clock.now(); set != nil && now.After(d.exactFrom) {
+			d.updated = now
 		}
 		h.orders = sim.Orders{Desired: desired, Packages: set, Permit: permit, Refresh: refresh}
 		d.agents.Order(i, h.orders)

@@ -522,13 +522,21 @@ func nextSteps(d api.RolloutDetail) []step {
 	case len(d.Obstacles) > 0 && len(d.Acts) > 0 && wavesOver(d.Rollout):
 		return []step{do("evidence", "see why updates did not go in"), {"afloat updates --by host", "see what each host lacks"}}
 	case d.Coverage != nil && len(d.Coverage.Lacks) > 0, d.State == api.RolloutIncomplete && d.Result == nil:
-		return []step{{"afloat host explain HOST", "see why a host lacks the change"}, {"afloat rollout start POLICY", "retry failed hosts; skipped hosts follow by themselves"}}
+		return []step{{"afloat host explain HOST", "see why a host lacks the change"}, {retryCommand(d.Rollout), "retry failed hosts; skipped hosts follow by themselves"}}
 	case cmp.Or(d.Halted, d.State) == api.RolloutAborted && d.Have > 0 && d.Can(api.VerbRevert) && code != reason.Superseded:
 		return []step{do("revert", "to undo the change")}
 	case d.State == api.RolloutReverted && d.Rule != "" && len(d.Reasons) > 0:
 		return []step{do("evidence", "see the evidence")}
 	}
 	return nil
+}
+
+// retryCommand returns the command that starts a rollout's policy again.
+func retryCommand(r api.Rollout) string {
+	if strings.HasSuffix(r.By, " (policy "+r.Name+")") {
+		return "afloat policy run " + r.Name
+	}
+	return "afloat rollout start POLICY.yaml"
 }
 
 // exclusion returns the step that drops a fix from a feed, if the rollout of that feed was reverted.

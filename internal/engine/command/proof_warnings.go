@@ -39,11 +39,8 @@ func ProofGaps(s *state.State, v *inventory.Inventory, p *policy.Policy, now tim
 }
 
 func gapsBetween(s *state.State, v *inventory.Inventory, p, from *policy.Policy, now time.Time) (warnings []string) {
-	switch {
-	case p.Target.CVE || from.Target.CVE: // the updates are not known before a run
+	if p.Target.Action != policy.Packages || from.Target.Action != policy.Packages { // StoredWarnings covers that
 		return nil
-	case from.Target.Action != policy.Packages:
-		return []string{fmt.Sprintf("warning: %s cannot prove updates for %s: it installs no packages", from.Name, p.Name)}
 	}
 	gaps := eligible.Unprovable(s, v, p, from, now)
 	for _, why := range slices.Sorted(maps.Keys(gaps)) {

@@ -16,7 +16,7 @@ type Undo struct {
 	Failed   int      `json:"failed,omitempty"`
 	Offline  int      `json:"offline,omitempty"`
 	Packages []string `json:"packages,omitempty"`
-	Active   bool     `json:"active,omitempty"`
+	Active   bool     `json:"active"`
 }
 
 // UndoOf returns the progress of a rollout's revert, or else that of the latest revert of single updates, or nil.
