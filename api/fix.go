@@ -55,6 +55,8 @@ type FixPlan struct {
 	Steps []FixStep `json:"steps"`
 	// Left groups the hosts that have no remedy now.
 	Left []LeftHosts `json:"left"`
+	// Unknown is the number of those that are not known to lack the fix, because their updates are unknown.
+	Unknown int `json:"unknown,omitempty"`
 	// TakesS is the expected time until the new steps have changed their last host, in seconds.
 	TakesS float64 `json:"takes_s,omitempty"`
 	// Late says why the requested time cannot be met.

@@ -22,21 +22,24 @@ func TestFixWithin(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Run("within", func(t *testing.T) { measureFix(t, hosts, "--within 15m") })
+	t.Run("default", func(t *testing.T) { measureFix(t, hosts, "") })
+}
+
+func measureFix(t *testing.T, hosts int, flag string) {
 	const within = 15 * time.Minute
-	for _, flag := range []string{"--within 15m", ""} {
-		speed := fmt.Sprintf("bench %d hosts, fix %s", hosts, cmp.Or(flag, "at the default pace"))
-		good := playFix(t, hosts, flag, "")
-		fmt.Printf("%s: 95%% protected after %s, all after %s (plan: %s; %s)\n", speed, good.most, good.all, good.plan.Takes().Round(time.Second), good.plan.Steps[0].Pace)
-		if inTime := good.most <= within; good.all == 0 || inTime != (flag != "") { // the default pace is the control
-			t.Errorf("%s: %d hosts were patched, 95%% after %s", speed, good.reached, good.most)
-		}
-		for _, cost := range good.plan.Costs {
-			after := max(time.Second, time.Duration(cost.AfterS)*time.Second)
-			bad := playFix(t, hosts, flag, fmt.Sprintf("crashes live patch * %s", after))
-			fmt.Printf("%s: a patch that crashes after %s reached %d hosts, and crashed %d (plan: up to %d)\n", speed, after, bad.reached, bad.crashed, cost.Hosts)
-			if bad.crashed == 0 || bad.reached > cost.Hosts || 2*bad.reached < cost.Hosts {
-				t.Errorf("%s: the plan's cost does not agree with that", speed)
-			}
+	speed := fmt.Sprintf("bench %d hosts, fix %s", hosts, cmp.Or(flag, "at the default pace"))
+	good := playFix(t, hosts, flag, "")
+	fmt.Printf("%s: 95%% protected after %s, all after %s (plan: %s; %s)\n", speed, good.most, good.all, good.plan.Takes().Round(time.Second), good.plan.Steps[0].Pace)
+	if inTime := good.most <= within; good.all == 0 || inTime != (flag != "") { // the default pace is the control
+		t.Errorf("%s: %d hosts were patched, 95%% after %s", speed, good.reached, good.most)
+	}
+	for _, cost := range good.plan.Costs {
+		after := max(time.Second, time.Duration(cost.AfterS)*time.Second)
+		bad := playFix(t, hosts, flag, fmt.Sprintf("crashes live patch * %s", after))
+		fmt.Printf("%s: a patch that crashes after %s reached %d hosts, and crashed %d (plan: up to %d)\n", speed, after, bad.reached, bad.crashed, cost.Hosts)
+		if bad.crashed == 0 || bad.reached > cost.Hosts || 2*bad.reached < cost.Hosts {
+			t.Errorf("%s: the plan's cost does not agree with that", speed)
 		}
 	}
 }
@@ -66,8 +69,11 @@ func playFix(t *testing.T, hosts int, flag, fault string) (out fixOutcome) {
 	printed, err := os.ReadFile(file)
 	must(cmp.Or(err, json.Unmarshal(printed, &out.plan)))
 	start, reached, crashed := r.now(), map[int]bool{}, map[int]bool{}
-	for r.now().Sub(start) < out.plan.Takes()+time.Hour && (fault != "" || out.all == 0) {
-		must(r.waitUntil(t.Context(), r.now().Add(15*time.Second)))
+	for step := 15 * time.Second; r.now().Sub(start) < out.plan.Takes()+time.Hour && (fault != "" || out.all == 0); {
+		must(r.waitUntil(t.Context(), r.now().Add(step)))
+		if r.now().Sub(start) >= 30*time.Minute {
+			step = time.Minute
+		}
 		for i, h := range r.hosts {
 			if r.agents.State(i).Boots > h.measured.Boots {
 				crashed[i] = true

@@ -89,9 +89,9 @@ func moving(s api.FixStep) bool {
 	return s.Rollout != "" && s.Blocked == nil && s.Hosts.Count > s.Waiting
 }
 
-// lacking counts the hosts that lack the fix, or may lack it.
+// lacking counts the hosts that are known to lack the fix.
 func (f *fixer) lacking() int {
-	n := countLeft(f.plan.Left)
+	n := countLeft(f.plan.Left) - f.plan.Unknown
 	for _, s := range f.plan.Steps {
 		n += s.Hosts.Count
 	}
@@ -103,14 +103,18 @@ func (f *fixer) sayPlan() {
 	if n := f.lacking(); n == 0 {
 		f.say("%s: nothing to fix on %s.", p.Subject, fleet.Count(p.Fine))
 	} else {
-		f.say("%s: %d of %s %s the fix.", p.Subject, n, fleet.Count(n+p.Fine), humanize.Plural(n, "lacks", "lack"))
+		f.say("%s: %d of %s %s the fix.", p.Subject, n, fleet.Count(n+p.Fine+p.Unknown), humanize.Plural(n, "lacks", "lack"))
 	}
 	for _, s := range p.Steps {
 		f.sayStep(s)
 	}
 	f.sayLeft("No remedy now:", p.Left)
 	if p.TakesS > 0 {
-		f.say("Expected time: %s", humanize.Duration(max(time.Minute, p.Takes().Round(time.Minute))))
+		text := humanize.Duration(max(time.Minute, p.Takes().Round(time.Minute)))
+		if f.req.Within == "" {
+			text += " (--within sets another pace)"
+		}
+		f.say("Expected time: %s", text)
 	}
 	for _, c := range p.Costs {
 		when := "at once"
@@ -201,7 +205,7 @@ func (f *fixer) followRollouts() error {
 		f.sayWarnings(f.plan.Warnings)
 		return exit(cmdutil.ExitShort, "repeat the command to start that", "another step remains for %s: %s", describe(next.Hosts), next.Change)
 	}
-	if f.lacking() == 0 {
+	if f.lacking()+f.plan.Unknown == 0 {
 		f.say("%s is fixed. The gate keeps watching the hosts.", f.plan.Subject)
 	}
 	return f.verdict()
@@ -234,8 +238,11 @@ func (f *fixer) verdict() error {
 			return exit(cmdutil.ExitAttention, "they follow once the limit allows it", "a stored limit keeps the fix from %s", fleet.Count(s.Waiting))
 		}
 	}
-	if n := countLeft(f.plan.Left); n > 0 {
+	if n := countLeft(f.plan.Left) - f.plan.Unknown; n > 0 {
 		return exit(cmdutil.ExitShort, "", "%s %s without the fix", fleet.Count(n), humanize.Plural(n, "remains", "remain"))
+	}
+	if n := f.plan.Unknown; n > 0 {
+		return exit(cmdutil.ExitShort, "", "%s may lack the fix", fleet.Count(n))
 	}
 	return nil
 }

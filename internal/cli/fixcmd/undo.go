@@ -32,8 +32,8 @@ two weeks. Other packages stay. For an earlier update, write NAME=VERSION.
 The version is then blocked on those hosts until you run "afloat unblock". A newer
 version is installed as usual. With --select, other hosts keep it and keep getting it.
 
-The command shows the plan, asks, and follows the progress. Repeating it goes no
-further back, and interrupting it does not stop the undo.
+The command shows the plan, asks, and follows the progress. Repeating it shows
+the progress again, and interrupting it does not stop the undo.
 
 Exit codes:
   0  no selected host has the update, or with --dry-run or --no-wait will keep it
@@ -119,10 +119,12 @@ func (u *undoer) start() error {
 		return refused
 	}
 	u.plan = started
-	var versions []string
+	var sources []string
 	for _, s := range started.Steps {
 		if s.Refused == nil {
-			versions = append(versions, s.Versions...)
+			for _, version := range s.Versions {
+				sources = append(sources, packages.Release(version).Source())
+			}
 			continue
 		}
 		if refused != nil {
@@ -134,9 +136,9 @@ func (u *undoer) start() error {
 	if started.Select != "" {
 		where = "hosts with " + started.Select
 	}
-	slices.Sort(versions)
-	for _, version := range slices.Compact(versions) {
-		u.say(`%s is blocked on %s until you run "afloat unblock %s".`, version, where, packages.Release(version).Source())
+	slices.Sort(sources)
+	for _, source := range slices.Compact(sources) {
+		u.say(`The update is blocked on %s until you run "afloat unblock %s".`, where, source)
 	}
 	return refused
 }

@@ -47,10 +47,17 @@ type choice struct {
 
 	code reason.Code
 	why  string
+	// unknown is set if the host may not lack the fix.
+	unknown bool
 }
 
 func unable(code reason.Code, format string, args ...any) choice {
 	return choice{code: code, why: fmt.Sprintf(format, args...)}
+}
+
+func (c choice) uncertain() choice {
+	c.unknown = true
+	return c
 }
 
 func blocked(b *eligible.Blocker, h *host) choice {
@@ -62,7 +69,7 @@ var offline = choice{code: reason.HostOffline, why: "offline"}
 // choose returns the least disruptive remedy for a host, by its last report.
 func (p *planner) choose(h *host, own guards) choice {
 	if h.Report.Boot == "" {
-		return offline
+		return offline.uncertain()
 	}
 	switch p.subject.kind {
 	case aKernelCVE, aLivePatch:
@@ -152,11 +159,11 @@ func (p *planner) forPackages(h *host, own guards) choice {
 		return choice{}
 	}
 	if u := needs.UnknownOf(p.Inventory, h, p.Now); u.Code != "" && !p.provenByData(h) {
-		return unable(u.Code, "its updates are unknown: %s", state.FirstLine(u.Detail))
+		return unable(u.Code, "its updates are unknown: %s", state.FirstLine(u.Detail)).uncertain()
 	}
 	switch pending := h.Report.Pending; {
 	case s.filter != nil && p.list(h) != nil && len(s.filter.Undecided(p.list(h))) > 0:
-		return unable(reason.UnknownAdvisory, "the server has no advisory data that tells whether it needs the fix")
+		return unable(reason.UnknownAdvisory, "the server has no advisory data that tells whether it needs the fix").uncertain()
 	case pending.Kernel != "" && s.inKernel(), slices.ContainsFunc(pending.Reboot, s.isPackage):
 		return p.reboot(h, own, choice{method: byReboot})
 	case s.inKernel(), !s.hasSource[in] && !updated:

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/afloat-project/afloat/internal/base/syntax"
 	"github.com/afloat-project/afloat/internal/engine/policy"
@@ -198,11 +199,12 @@ func (p *planner) writeBudgets(s *step, pace pace) *syntax.Node {
 
 func (p *planner) writeWaves(s *step, pace pace) *syntax.Node {
 	n, soak := sequence(), pace.soak
+	factor := time.Duration(1)
 	if p.emergency(s) {
-		soak *= 4 // an emergency cuts it to a quarter
+		factor = 4 // an emergency cuts soaks to a quarter
 	}
 	add := func(name, key, value string) {
-		n.Items = append(n.Items, mapping("name", name, key, value, "soak", policy.Span(soak)))
+		n.Items = append(n.Items, mapping("name", name, key, value, "soak", policy.Span(factor*soak)))
 	}
 	for _, w := range s.before {
 		add("", "select", w.selector)
@@ -215,6 +217,9 @@ func (p *planner) writeWaves(s *step, pace pace) *syntax.Node {
 			name = "canary"
 		}
 		add(name, "size", strconv.Itoa(size))
+	}
+	if pace.hurried {
+		soak = heartbeat
 	}
 	add("all", "size", "100%")
 	for _, w := range s.after {

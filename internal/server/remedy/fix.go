@@ -148,6 +148,9 @@ func (p *planner) groupHosts() (groups []*group) {
 		case p.joinUnderway(h):
 		case c == choice{}:
 			p.out.Fine++
+		case c.unknown:
+			p.out.Unknown++
+			leave(&p.out.Left, h, c.code, c.why)
 		case h.Offline(p.Now) && p.actingIn(h) == "":
 			leave(&p.out.Left, h, offline.code, offline.why)
 		case c.method == 0:

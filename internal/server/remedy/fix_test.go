@@ -118,6 +118,9 @@ func TestPaceFitsItsTimeAndKeepsACanary(t *testing.T) {
 				sum += size
 			}
 			late := within > time.Second && s.duration(p) > within
+			if hosts == 5000 && len(s.paceWithin(15*time.Minute).sizes) < 3 {
+				t.Error("15 minutes leave no wave between the canary and all hosts")
+			}
 			if late || sum != hosts || p.sizes[0] != 1 || p.soak < minSoak || p.soak > time.Hour {
 				t.Errorf("%d hosts within %s: %+v takes %s", hosts, within, p, s.duration(p))
 			}

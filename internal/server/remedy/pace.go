@@ -31,6 +31,8 @@ type pace struct {
 	sizes []int
 	soak  time.Duration
 	share float64
+	// hurried is set if the last wave of a live patch soaks for only one heartbeat, which halves the pauses between its batches.
+	hurried bool
 }
 
 // defaultPace has the waves of a policy that names none.
@@ -72,7 +74,9 @@ func geometric(hosts, waves int) (sizes []int) {
 func (s *step) paceWithin(within time.Duration) (p pace) {
 	for _, share := range []float64{defaultShare, 2 * defaultShare, maxShare} {
 		for waves := max(2, len(s.defaultPace().sizes)); waves >= 2; waves-- {
-			p = pace{geometric(s.unordered, waves), s.shortestSoak(), share}
+			p = pace{sizes: geometric(s.unordered, waves), soak: s.shortestSoak(), share: share}
+			// A revert needs a second crash. Without a middle wave, that would come from a fifth of all hosts.
+			p.hurried = waves == 3 && s.method == byLivePatch && p.soak == minSoak && len(s.after) == 0 && s.duration(p) > within
 			if spare := within - s.duration(p); spare >= 0 {
 				more := spare / time.Duration(max(1, len(s.waves(p))-1))
 				p.soak = max(p.soak, min(policy.DefaultSoak, p.soak+more).Truncate(heartbeat))
@@ -117,6 +121,9 @@ func (s *step) duration(p pace) (d time.Duration) {
 		} else {
 			d += time.Duration((hosts+s.parallel(p)-1)/s.parallel(p)) * s.takes
 		}
+	}
+	if p.hurried && len(p.sizes) > 0 {
+		d -= time.Duration(min(p.sizes[len(p.sizes)-1], plan.Batches)-1) * (plan.BatchSettle - heartbeat)
 	}
 	return d
 }

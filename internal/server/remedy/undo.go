@@ -49,8 +49,16 @@ type line struct {
 	source   string
 }
 
-func lineOf(h *host, release packages.Release) line {
-	return line{h.Report.Facts.Platform().Major(), release.Source()}
+// platformOf returns the platform by which rollouts choose the updates of a host.
+func (f Fleet) platformOf(h *host) packages.Platform {
+	if l := f.list(h); l != nil {
+		return l.Platform.Major()
+	}
+	return h.Report.Facts.Platform().Major()
+}
+
+func (f Fleet) lineOf(h *host, release packages.Release) line {
+	return line{f.platformOf(h), release.Source()}
 }
 
 type undoer struct {
@@ -72,7 +80,7 @@ type undoer struct {
 }
 
 // Undo plans the reverts that take the last update of a package from the selected hosts. An update that
-// was undone already stays the last one, so a repeated request goes no further back and shows the progress.
+// was undone already stays the last one until its rollout is archived, so a repeated request shows the progress.
 func Undo(f Fleet, req UndoRequest) (none api.UndoPlan, _ error) {
 	hosts, err := f.selected(req.Select)
 	if err != nil {
@@ -160,7 +168,10 @@ type offered struct {
 
 // isFor reports whether a rollout has an update for the platform of a host.
 func (u *undoer) isFor(r *rollout.Rollout, h *host, release packages.Release) bool {
-	key := offered{r.ID, h.Report.Facts.Platform().Major(), release}
+	if u.list(h) == nil && len(u.releases[r]) == 1 { // a host lists its updates anew after an undo
+		return true
+	}
+	key := offered{r.ID, u.platformOf(h), release}
 	if _, known := u.offered[key]; !known {
 		u.offered[key] = slices.ContainsFunc(packages.CatalogOf(r.AllSets(), key.platform).Entries, func(e packages.Entry) bool { return e.Release == release })
 	}
@@ -170,7 +181,7 @@ func (u *undoer) isFor(r *rollout.Rollout, h *host, release packages.Release) bo
 func (u *undoer) findLast(h *host) {
 	format := cmp.Or(u.list(h), &packages.List{Format: packages.Deb}).Format
 	for _, c := range u.changes(h) {
-		l := lineOf(h, c.release)
+		l := u.lineOf(h, c.release)
 		if u.last[l] == "" || format.Compare(c.release.Version(), u.last[l].Version()) > 0 {
 			u.last[l] = c.release
 		}
@@ -182,7 +193,7 @@ func (u *undoer) place(h *host) bool {
 	var older packages.Release
 	all := u.changes(h)
 	for _, c := range slices.Backward(all) {
-		if c.has && c.release == u.last[lineOf(h, c.release)] {
+		if c.has && c.release == u.last[u.lineOf(h, c.release)] {
 			u.placeChange(h, c)
 			return true
 		} else if c.has {
