@@ -14,7 +14,9 @@ var everyday = []string{"status", "need", "fix", "undo", "unblock", "host", "app
 // shortenHelp makes the root help describe only the everyday commands. "afloat help --all" describes all.
 func shortenHelp(root *cobra.Command) {
 	root.InitDefaultHelpCmd()
-	all := lookup(root, "help").Flags().Bool("all", false, "describe all commands")
+	help := lookup(root, "help")
+	all := help.Flags().Bool("all", false, "describe all commands")
+	root.RemoveCommand(help) // cobra adds it again when it runs; the reference pages leave it out
 	full := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
 		if cmd != root || *all {

@@ -37,7 +37,6 @@ func Main() int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	root := New()
-	shortenHelp(root)
 	root.SetArgs(expandPlural(root, os.Args[1:]))
 	root.SetOut(wire.Masked{Raw: os.Stdout})
 	root.SetErr(wire.Masked{Raw: os.Stderr})
@@ -72,6 +71,7 @@ patches, in waves. It holds or reverts a rollout that harms hosts.`,
 	keepReleasedYAML(root)
 	cmdutil.CompleteArguments(root, labcmd.CompleteHosts)
 	cmdutil.CompleteFlags(root)
+	shortenHelp(root)
 	return root
 }
 

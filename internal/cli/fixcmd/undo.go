@@ -25,8 +25,8 @@ type undoer struct {
 
 // NewUndo returns "afloat undo".
 func NewUndo() *cobra.Command {
-	cmd := &cobra.Command{Use: "undo NAME", Short: "Take back the last update of a package", Args: cobra.ExactArgs(1),
-		Long: `Take back the last update of a package, whichever rollouts installed it in the last
+	cmd := &cobra.Command{Use: "undo NAME", Short: "Undo the last update of a package", Args: cobra.ExactArgs(1),
+		Long: `Undo the last update of a package, whichever rollouts installed it in the last
 two weeks. Other packages stay. For an earlier update, write NAME=VERSION.
 
 The version is then blocked on those hosts until you run "afloat unblock". A newer
