@@ -65,7 +65,7 @@ var (
 		"Follow the hint: enable the action on the hosts, or correct the target.")
 	TargetBlocked = Refusal.define("target-blocked",
 		"The target was reverted, crashed hosts in an aborted rollout, or has no usable bundle.",
-		"Build a corrected patch under a new name. If the target was not at fault, run `afloat bundle allow`.")
+		"Build a corrected patch under a new name. If the target was not at fault, run `afloat unblock`.")
 	RolloutConflict = Refusal.define("rollout-conflict",
 		"Another active rollout has the same target, or an incompatible target on the same hosts.",
 		"Wait for that rollout, or start with `--supersede`.")
