@@ -7,12 +7,14 @@ import (
 	"iter"
 	"math"
 	"slices"
+	"sync"
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/problem"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/scope"
+	"github.com/afloat-project/afloat/internal/server/store"
 )
 
 // query is a valid api.HistoryQuery. An empty list selects everything.
@@ -117,6 +119,23 @@ func (s *Service) search(ctx context.Context, f *file, q *query) (found []match,
 	return found, nil
 }
 
+// searched is the result of search.
+type searched struct {
+	found []match
+	err   error
+}
+
+// searchAll searches some files in parallel.
+func (s *Service) searchAll(ctx context.Context, files []file, q *query) []searched {
+	results := make([]searched, len(files))
+	var running sync.WaitGroup
+	for i := range files {
+		running.Go(func() { results[i].found, results[i].err = s.search(ctx, &files[i], q) })
+	}
+	running.Wait()
+	return results
+}
+
 // readable keeps the matches of the selected hosts in the context's scope. Of a rollout beyond the scope, it leaves only the ID.
 func (s *Service) readable(ctx context.Context, found []match, sel fleet.Selector) ([]match, error) {
 	sc := scope.Of(ctx)
@@ -140,7 +159,7 @@ func (s *Service) readable(ctx context.Context, found []match, sel fleet.Selecto
 	}), err
 }
 
-// scan passes matches to visit until that returns false. It holds one segment at a time.
+// scan passes matches to visit until that returns false. It holds only a few segments at a time.
 func (s *Service) scan(ctx context.Context, q query, visit func(*match) bool) error {
 	s.mu.Lock()
 	files, err := s.snapshot(), s.unavailable
@@ -151,11 +170,21 @@ func (s *Service) scan(ctx context.Context, q query, visit func(*match) bool) er
 	if q.newestFirst {
 		slices.Reverse(files)
 	}
+	q.since = max(q.since, s.cutoff())
+	files = slices.DeleteFunc(files, func(f file) bool { return !q.concerns(&f) })
+	var ahead []searched
 	for i := range files {
-		if q.since = max(q.since, s.cutoff()); !q.concerns(&files[i]) {
-			continue
+		if len(ahead) == 0 {
+			n := 1
+			if q.hosts != nil { // one host has few entries in each of many segments
+				n = min(i+1, maxReaders, len(files)-i)
+			}
+			ahead = s.searchAll(ctx, files[i:i+n], &q)
 		}
-		found, err := s.search(ctx, &files[i], &q)
+		found, err := ahead[0].found, ahead[0].err
+		if ahead = ahead[1:]; errors.Is(err, store.ErrNotFound) && files[i].summary.Newest < s.cutoff() {
+			continue // it has expired meanwhile
+		}
 		if err == nil {
 			found, err = s.readable(ctx, found, q.selector)
 		}

@@ -200,7 +200,9 @@ func decodeSegment(data []byte) (*segment, error) {
 		s.texts[i] = string(r.bytes())
 	}
 	text := func() string { return lookup(r, s.texts) }
-	for n := r.count(); n > 0 && r.err == nil; n-- {
+	n := r.count()
+	s.items = make([]api.HistoryItem, 0, min(n, segmentEntries))
+	for ; n > 0 && r.err == nil; n-- {
 		s.items = append(s.items, api.HistoryItem{Kind: api.HistoryKind(text()), Name: text(), Arch: text(), Source: text(), From: text(), To: text(), Undo: r.number() != 0})
 	}
 	s.rows = make([][]byte, r.count())

@@ -28,7 +28,7 @@ const (
 	// A host may add quotaBurst bytes, and then quotaRate per second, so that it cannot fill the disk.
 	quotaBurst, quotaRate = 2 << 20, 4
 	// maxReaders bounds the segments that queries decode at once.
-	maxReaders = 2
+	maxReaders = 4
 )
 
 // Clock is the server's clock, which never jumps.
