@@ -188,6 +188,9 @@ bench-plan: ## Measure the planner and the simulator with a million hosts
 bench-history: ## Measure the cost of 500 completed rollouts on a server with 10,000 hosts
 	@$(call benchmark,internal/server,History) | grep '^bench '
 
+bench-changes: ## Measure the size of a year's history of 100,000 hosts, and the time to read one host's
+	@$(call benchmark,internal/server,YearOfChanges) | $(figures)
+
 bench-stop: ## Check that an emergency stop reaches 10,000 hosts within 5 seconds
 	@$(call benchmark,internal/server,StopAll)
 

@@ -40,7 +40,9 @@ func (p *parts) follow(r *wire.Report) (items []wire.ChangeItem) {
 		p.Live = live
 	}
 	if v := r.Vendor; levelKnown(v) {
-		step(wire.ItemVendor, string(v.Name), *cmp.Or(p.Level, &v.Level), v.Level)
+		if p.Level != nil {
+			step(wire.ItemVendor, string(v.Name), *p.Level, v.Level)
+		}
 		p.Level = new(v.Level)
 	} else if v != nil && !v.Active && p.Level == nil {
 		p.Level = new("")

@@ -26,9 +26,10 @@ func summarize(s *segment) (*summary, error) {
 			sum.Filter[bit/8] |= 1 << (bit % 8)
 		}
 	}
-	return sum, s.heads(func(e *record) {
+	err := s.heads(func(e *record) {
 		sum.Oldest, sum.Newest = min(sum.Oldest, e.Time.Unix()), max(sum.Newest, e.Time.Unix())
 	})
+	return sum, err
 }
 
 // probes returns the bits of a text. Filters are stored, so the result must never change.
