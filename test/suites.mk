@@ -106,6 +106,7 @@ year: build ## Check that random fleets with several policies stay patched for a
 	CGO_ENABLED=0 $(GO) build -trimpath -o out/scenario ./tools/scenario
 	PATH="$(CURDIR)/bin:$$PATH" GOGC=400 out/scenario -fleets 40 -fresh
 	PATH="$(CURDIR)/bin:$$PATH" GOGC=400 out/scenario -fleets 20 -fresh -mixed
+	AFLOAT_WEEKS=26 $(GO) test -count=1 -timeout 30m -v -run TestFewNotifications ./tools/scenario
 	PATH="$(CURDIR)/bin:$$PATH" GOGC=400 out/scenario -fleets 10 -fresh -rhel
 	PATH="$(CURDIR)/bin:$$PATH" GOGC=400 out/scenario -fleets 10 -fresh -contact
 	AFLOAT_PAIRS=all CGO_ENABLED=0 GOGC=400 $(GO) test -trimpath -count=1 -run TestPairs ./tools/scenario

@@ -13,7 +13,21 @@ import (
 )
 
 func (s *Server) notifierConfig(to notify.Channel) notify.Config {
-	return notify.Config{To: to, Fleet: s, Trail: s.recorder, Progress: watchedProgress{s}, Log: s.log}
+	briefing := func() notify.Briefing {
+		if b := s.briefing.Load(); b != nil {
+			return *b
+		}
+		return nil
+	}
+	return notify.Config{To: to, Fleet: s, Trail: s.recorder, Briefing: briefing, Progress: watchedProgress{s}, Log: s.log}
+}
+
+// SetBriefing gives the notifiers the source of attention items and summaries.
+func (s *Server) SetBriefing(b notify.Briefing) { s.briefing.Store(&b) }
+
+// OpenNotifier returns a notifier that the caller updates, as on a virtual clock.
+func (s *Server) OpenNotifier(to notify.Channel) (*notify.Notifier, error) {
+	return notify.Open(s.notifierConfig(to))
 }
 
 // RolloutName implements notify.Fleet.

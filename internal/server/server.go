@@ -145,6 +145,7 @@ type Server struct {
 	follows     map[string]*followed // by rollout: see follow
 	brake       *cluster.EmergencyStop
 	cves        atomic.Pointer[cve.Data]
+	briefing    atomic.Pointer[notify.Briefing]
 	exposure    *reports.Journal
 	shard       *cluster.Syncer
 	silences    silences

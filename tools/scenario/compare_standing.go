@@ -19,7 +19,7 @@ func (c *comparison) compareStandings() {
 		c.note(factStanding, of, fromAPI, number(len(listed)))
 		c.note(factStanding, of, fromAPI, number(c.overview.Patching.HostsIn(standing)))
 		c.note(factStanding, of, fromMetrics, c.scrape.get("afloat_hosts_standing{standing=%q}", of))
-		c.note(factStanding, of, fromCLI, figure(status, `(?m)^hosts:.* (\d+) `+printed[standing], absent))
+		c.note(factStanding, of, fromCLI, figure(status, `(?m)^hosts:[^\n]* (\d+) `+printed[standing], absent))
 	}
 	c.note(factStanding, string(api.StandingNeedsYou), fromCLI, number(len(cliJSON[[]api.Host](c.surfaces, "host", "list", "--standing", "needs-you"))))
 	for _, h := range hosts {

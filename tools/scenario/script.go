@@ -70,6 +70,8 @@ var statements = map[string]statement{
 	"cve":            {"ID [exploited]", 1, 2, (*runner).publishCVE},
 	"module-cve":     {"MODULE ID [exploited]", 2, 3, (*runner).publishModuleCVE},
 	"reject-cve":     {"ID", 1, 1, (*runner).rejectCVE},
+	"channel":        {"LEVEL", 1, 1, (*runner).addInbox},
+	"notifications":  {"LEVEL", 1, 1, (*runner).readInbox},
 	"feed-fix":       {"ID", 1, 1, (*runner).publishFeedFix},
 	"loads":          {"HOSTS MODULE [off]", 2, 3, (*runner).loadModule},
 	"unshield":       {"HOSTS", 1, 1, func(r *runner, _ context.Context, l line) error { return r.each(l.text, r.agents.Unshield) }},

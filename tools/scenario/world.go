@@ -64,6 +64,7 @@ type world struct {
 	// alertmanager is nil unless the script has one.
 	alertmanager *alertmanager
 	prometheus   prometheus // its Server is nil unless the script has one
+	inboxes      []*inbox
 	// livePatches has for each bundle how many of the first CVEs it fixes.
 	livePatches map[bundle.Digest]int
 	credentials map[fleet.HostID]*credentials
@@ -239,7 +240,7 @@ func (w *world) waitUntil(ctx context.Context, end time.Time) error {
 		if err := w.step(ctx, earlier(news.Add(time.Second-1).Truncate(time.Second), end)); err != nil {
 			return err
 		}
-		if err := w.renewFeed(ctx); err != nil {
+		if err := errors.Join(w.renewFeed(ctx), w.deliverNotifications(ctx)); err != nil {
 			return err
 		}
 		if w.contacts != nil && w.now().Truncate(time.Hour).Equal(w.now()) {

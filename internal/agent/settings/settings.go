@@ -180,7 +180,10 @@ func (s *Settings) read(path string) (err error) {
 		err = cmp.Or(err, (&syntax.Node{Kind: syntax.Mapping, Fields: []syntax.Field{f}}).EachField(readers))
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
+		return fmt.Errorf("%s: %w", path, explainMisplaced(err))
+	}
+	for _, text := range root.QuoteWarnings() {
+		s.warn("%s: %s", path, text)
 	}
 	return nil
 }

@@ -75,6 +75,7 @@ The server needs no root privileges, and is safe to kill at any time.`,
 				return err
 			}
 		}
+		warnOfQuotes(cmd)
 		return runServer(cmd.Context(), cmd.OutOrStdout(), o)
 	}
 	f := cmd.Flags()
@@ -95,7 +96,8 @@ The server needs no root privileges, and is safe to kill at any time.`,
 	f.StringVar(&o.console, "listen-netconsole", "", "UDP HOST:PORT that receives the hosts' kernel logs, such as 0.0.0.0:7466; a kernel fault then holds the rollout within seconds, even if the host never comes back (default: off)")
 	f.StringVar(&o.alerts, "alertmanager", "", "URL of the Alertmanager to check for the alerts in a policy's gate.metrics, such as http://alertmanager:9093")
 	f.StringVar(&o.metrics, "prometheus", "", "URL of the Prometheus-compatible API that runs the queries in a policy's gate.metrics, such as http://prometheus:9090")
-	f.StringArrayVar(&o.notify, "notify", nil, "where to send notifications about holds, reverts, finished waves and rollouts, and hosts that stay unpatched: "+notify.Forms+"; repeatable")
+	f.StringArrayVar(&o.services.notifications, "notifications", nil, "where to send what needs attention, and summaries of runs: "+notify.Forms+"; the prefix attention+ asks for less, and runs+ or all+ for more; repeatable")
+	f.StringArrayVar(&o.notify, "notify", nil, "like --notifications, but sends every event of a rollout and no summaries; repeatable")
 	o.access.flags(f)
 	clusterFlags(f, &o.cluster)
 	f.StringVar(&o.gateway, "gateway-for", "", "run as a gateway for the hosts that match this selector, such as site=oslo: only they connect here, and this server never becomes the leader; requires --nats")

@@ -23,6 +23,7 @@ type serviceOptions struct {
 	prometheus, alertmanager, webhook, feed outbound.Settings
 	advisories                              []string
 	advisoriesEvery, historyRetention       time.Duration
+	notifications                           []string
 	smtp                                    notify.SMTP
 	unmanaged                               []string
 	heartbeatURL                            string
@@ -31,12 +32,12 @@ type serviceOptions struct {
 func (o *serviceOptions) flags(f *pflag.FlagSet) {
 	httpFlags(f, "prometheus", "Prometheus", &o.prometheus)
 	httpFlags(f, "alertmanager", "Alertmanager", &o.alertmanager)
-	httpFlags(f, "webhook", "the webhooks of --notify", &o.webhook)
+	httpFlags(f, "webhook", "the webhooks of --notifications and --notify", &o.webhook)
 	httpFlags(f, "feed", "feeds", &o.feed)
 	f.StringArrayVar(&o.advisories, "advisories", nil, `URL or absolute path from which to refresh advisories or the list of exploited CVEs, as "afloat updates import" reads them; repeatable`)
 	flags.DurationVar(f, &o.advisoriesEvery, "advisories-every", 6*time.Hour, "how often to refresh the sources of --advisories")
 	flags.DurationVar(f, &o.historyRetention, "history-retention", hosthistory.DefaultRetention, `how long to keep the entries of "afloat host history"; at least 1d`)
-	f.StringVar(&o.smtp.URL, "smtp", "", "mail server for --notify mail:ADDRESS: "+notify.SMTPForms+" (default: the local mail server)")
+	f.StringVar(&o.smtp.URL, "smtp", "", "mail server for --notifications mail:ADDRESS: "+notify.SMTPForms+" (default: the local mail server)")
 	f.StringVar(&o.smtp.User, "smtp-user", "", "user name for the mail server, which must offer PLAIN or LOGIN authentication over TLS")
 	f.StringVar(&o.smtp.PasswordFile, "smtp-password-file", "", "file with the password of --smtp-user")
 	f.StringVar(&o.smtp.From, "smtp-from", "", "sender address (default: afloat@HOSTNAME)")
@@ -81,12 +82,9 @@ func (o *serviceOptions) apply(c *server.Config, prometheus, alertmanager string
 	if err != nil {
 		return fmt.Errorf("cannot use the --smtp settings: %w", err)
 	}
-	for _, to := range destinations {
-		channel, err := notify.Options{Webhook: o.webhook, Alertmanager: o.alertmanager, Mail: mailer}.Parse(to)
-		if err != nil {
-			return err
-		}
-		c.Notify = append(c.Notify, channel)
+	c.Notify, destinations, err = notify.Options{Webhook: o.webhook, Alertmanager: o.alertmanager, Mail: mailer}.Channels(destinations, o.notifications)
+	if err != nil {
+		return err
 	}
 	webhooks, alertmanagers := notify.URLs(destinations)
 	if err := o.prometheus.Check([]string{prometheus}); err != nil {

@@ -42,7 +42,9 @@ Clients without ALPN, such as 'openssl s_client', get the server’s own certifi
 - 'openid-user-claim: email' trusts a provider that sends no 'email_verified'. It still refuses 'email_verified=false'.
 - By default, the 'groups' scope is requested if the provider lists it in 'scopes_supported', or has no such list.
   Otherwise it is tried once, when a user has no role and no groups claim.`},
-	{"Notifications", "notify smtp smtp-", `| 'notify' value | what it sends |
+	{"Notifications", "notifications notify smtp smtp-", `[Notifications](notifications.md) lists the levels and the events.
+
+| destination | what it sends |
 |---|---|
 | 'https://URL' | a JSON POST with 'summary', 'event', 'rollout', 'name', 'code', 'text', 'do', 'link', 'at' and 'key' |
 | 'exec:/PROGRAM' | the same JSON, on the program’s standard input |
@@ -59,7 +61,7 @@ Without 'smtp', the server tries sendmail and then localhost:25. The packaged se
 It trusts the system’s CAs, follows no redirect, and logs only the URL’s host. A file is read at startup.`},
 	{"Monitoring", "prometheus alertmanager unmanaged", `A pattern or network in 'unmanaged' never hides an enrolled host. List a full name, such as 'web1.staging.example.org', to keep it from matching the host 'web1'.`},
 	{"Advisories", "advisories advisories-every", `[Update packages](../how-to/update-packages.md#import-advisories) lists the sources.`},
-	{"Credentials for monitoring, webhooks and feeds", "prometheus- alertmanager- webhook- feed-", `- The 'alertmanager-*' settings also apply to 'alertmanager:' in 'notify'. The 'webhook-*' settings apply to 'https:', 'slack:', 'teams:' and 'template:'.
+	{"Credentials for monitoring, webhooks and feeds", "prometheus- alertmanager- webhook- feed-", `- The 'alertmanager-*' settings also apply to 'alertmanager:' in 'notifications' and 'notify'. The 'webhook-*' settings apply to 'https:', 'slack:', 'teams:' and 'template:'.
 - For basic authentication, put 'USER:PASSWORD@' in the URL, or use the header 'Authorization: @/file'.
 - 'HTTPS_PROXY', 'HTTP_PROXY' and 'NO_PROXY' apply.
 - Files are reread on each use. A changed CA needs a restart.

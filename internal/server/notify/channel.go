@@ -25,7 +25,9 @@ import (
 type Channel struct {
 	Name string // for logs, without secrets
 	ID   string // tells it from others, and from one of another address
-	Send func(ctx context.Context, m Message) error
+	// Level chooses its messages. It does not apply to a channel with Resolve.
+	Level Level
+	Send  func(ctx context.Context, m Message) error
 	// Resolve is set for a destination that keeps alerts instead of a history. There, Send fires an
 	// alert and must be repeated while its cause lasts; Resolve ends it.
 	Resolve func(ctx context.Context, m Message) error

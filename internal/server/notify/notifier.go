@@ -33,6 +33,7 @@ type heardRecord struct {
 	Alerts []Message `json:"alerts,omitempty"`
 	// Needs has the time of the last message about each cause of unpatched hosts.
 	Needs map[string]time.Time `json:"needs,omitempty"`
+	Runs  runLog               `json:"runs,omitzero"`
 }
 
 // Fleet is what a Notifier asks the server.
@@ -54,6 +55,8 @@ type Config struct {
 	To    Channel
 	Fleet Fleet
 	Trail *auditlog.Recorder
+	// Briefing returns nil until the server answers operators.
+	Briefing func() Briefing
 	// Progress keeps what the channel was told, across restarts and leaders.
 	Progress interface {
 		Save(name string, data []byte) error
@@ -66,8 +69,9 @@ type Config struct {
 type Notifier struct {
 	Config
 	heard heardRecord
-	owing time.Time // when debts and needs were looked at last
-	began time.Time // of the first update
+	owing time.Time       // when debts and needs were looked at last
+	began time.Time       // of the first update
+	seen  map[string]bool // the topics of the items at the last look
 	alertSync
 }
 
@@ -107,8 +111,11 @@ func (a *Notifier) Update(ctx context.Context, now time.Time) error {
 	if a.To.Resolve != nil {
 		return a.syncAlerts(ctx, now)
 	}
-	if err := a.news(ctx); err != nil {
+	if err := a.news(ctx, now); err != nil {
 		return err
+	}
+	if a.To.Level != Released {
+		return a.brief(ctx, now)
 	}
 	if now.Sub(a.owing) < debtsEvery {
 		return nil
@@ -147,7 +154,7 @@ func (a *Notifier) save() error {
 }
 
 // news tells what the trail has since, one after the other.
-func (a *Notifier) news(ctx context.Context) error {
+func (a *Notifier) news(ctx context.Context, now time.Time) error {
 	if a.Trail.Head().Seq == a.heard.Seq {
 		return nil
 	}
@@ -161,7 +168,8 @@ func (a *Notifier) news(ctx context.Context) error {
 	}
 	for _, r := range records {
 		m, ok := Of(r)
-		if ok && time.Since(m.At) < notifyOld {
+		ok = ok && now.Sub(m.At) < notifyOld
+		if ok && a.wants(r) {
 			if m.Code == "" {
 				m.Code = a.Fleet.CodeOf(ctx, r)
 			}
@@ -171,6 +179,7 @@ func (a *Notifier) news(ctx context.Context) error {
 		}
 		a.heard.Seq = r.Seq
 		if ok {
+			a.noteEvent(m, now)
 			if err := a.save(); err != nil {
 				return err
 			}

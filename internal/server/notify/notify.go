@@ -33,6 +33,8 @@ type Message struct {
 	At   time.Time `json:"at"`
 	// Key is the same for the same thing, should it come twice.
 	Key string `json:"key"`
+	// Summaries has one element for EventSummary, and one for each policy for EventDigest.
+	Summaries []Summary `json:"runs,omitempty"`
 }
 
 // heard is what an entry of the trail means, "" for one that makes no message.
@@ -114,7 +116,7 @@ func Stuck(policy, why string, at time.Time) Message {
 
 // String is the message in one sentence.
 func (m Message) String() string {
-	if m.Event == EventNeeds {
+	if m.Event == EventNeeds || m.Event == EventDigest {
 		return m.Text
 	}
 	if m.Event == EventStuck || m.Event == EventAnnounced {

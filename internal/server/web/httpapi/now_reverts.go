@@ -53,6 +53,9 @@ func leftoverAlert(x explain.Leftover) api.Alert {
 	}
 	if a.Step == api.StepRevert && len(a.Updates) > 0 {
 		a.Step, a.Subjects = api.StepUndo, a.Updates
+		if len(a.Updates) == 1 { // undo takes one package
+			a.Do = catalog.Command("afloat undo", a.Updates[0], "")
+		}
 	}
 	if len(x.Blocks) > 0 {
 		a.Or, advice = append(a.Or, state.AllowCommand(x.Blocks...)), advice+"; if the version was not at fault, unblock it"
