@@ -36,7 +36,7 @@ type PlannedUpdates struct {
 
 // BusyHost is how other rollouts delay a host, or use up its budgets.
 type BusyHost struct {
-	// Back is when the host is expected to finish its current action.
+	// Back is when the host is expected to finish its current action, or since when it warms up.
 	Back time.Time `json:"back,omitzero"`
 	// Free is the earliest time at which it can start.
 	Free time.Time `json:"free,omitzero"`

@@ -149,12 +149,14 @@ func (c *policyCheck) assumeRun(source *policyCheck, at time.Time) error {
 			})
 		}))
 	}
-	c.assumeProven(sets, f.Ends)
+	if c.assumeProven(sets, f.Ends) {
+		c.State.Begun = max(c.State.Begun, source.State.Begun) + 1 // a rollout's ID decides the order of its hosts
+	}
 	return nil
 }
 
-// assumeProven adds sets that the policy in packages.from proves at a time of the wall clock, unless they are nothing new.
-func (c *policyCheck) assumeProven(sets []packages.Set, wall time.Time) {
+// assumeProven adds sets that the policy in packages.from proves at a time of the wall clock, and reports whether they are new.
+func (c *policyCheck) assumeProven(sets []packages.Set, wall time.Time) bool {
 	from := c.start.Parsed.Packages.From
 	proofs := c.State.ProvenSets(c.Now).By(from)
 	isNew := func(set packages.Set) bool {
@@ -162,10 +164,12 @@ func (c *policyCheck) assumeProven(sets []packages.Set, wall time.Time) {
 			return !e.Dependency && proofs.Since(set.Platform, e.Release, false).IsZero()
 		})
 	}
-	if slices.ContainsFunc(sets, isNew) {
-		c.State = c.State.AssumeProven(from, sets, c.Now.Add(wall.Sub(c.Inventory.Wall(c.Now))))
-		c.noteRun("assumes that %s proves its versions at %s", from, humanize.Time(wall.UTC()))
+	if !slices.ContainsFunc(sets, isNew) {
+		return false
 	}
+	c.State = c.State.AssumeProven(from, sets, c.Now.Add(wall.Sub(c.Inventory.Wall(c.Now))))
+	c.noteRun("assumes that %s proves its versions at %s", from, humanize.Time(wall.UTC()))
+	return true
 }
 
 func (c *policyCheck) noteRun(format string, args ...any) {

@@ -78,16 +78,23 @@ type forecastCheck struct {
 	t *testing.T
 	// falsify changes a plan and the time left by an ETA. Only the control sets it.
 	falsify func(*view.Plan, *time.Duration)
-	wrong   []string
-	counts  map[string]int
-	worst   float64
+	// restarted has the units that each host has restarted for its last order of the week.
+	restarted map[*host][]string
+	wrong     []string
+	counts    map[string]int
+	worst     float64
 }
 
 func checkForecasts(t *testing.T, f forecastFleet, falsify func(*view.Plan, *time.Duration)) *forecastCheck {
 	w, err := newWorld(t.Context())
-	c := &forecastCheck{runner: newRunner(w, io.Discard), t: t, falsify: falsify, counts: map[string]int{}}
+	c := &forecastCheck{runner: newRunner(w, io.Discard), t: t, falsify: falsify, counts: map[string]int{}, restarted: map[*host][]string{}}
 	c.must(err)
 	defer func() { c.must(w.close()) }()
+	w.tamper = func(h *host, r *wire.Report) {
+		if r.Restarts != nil {
+			c.restarted[h] = r.Restarts.Outcome.Restart
+		}
+	}
 	c.run(f.setup)
 	for n, lines := range f.weeks {
 		end := start.Add(time.Duration(n+1) * week)
@@ -124,12 +131,13 @@ func askAt[T any](c *forecastCheck, at time.Time, args ...string) (answer T) {
 
 func (c *forecastCheck) checkWeek(end time.Time) {
 	before := c.hostStates()
+	clear(c.restarted)
 	f := askAt[view.Plan](c, c.now(), "rollout", "plan", "main")
 	if f.Ends.IsZero() {
 		c.t.Fatalf("no forecast at %s: %+v", c.now(), f)
 	}
 	// The real server retries a queued run this often. The world alone would leave it idle for up to an hour.
-	for at := f.Run.At.Add(-time.Hour); at.Before(f.Run.At.Add(2 * time.Minute)); at = at.Add(command.Retry) {
+	for at := f.Run.At.Add(-10 * time.Minute); at.Before(f.Run.At.Add(2 * time.Minute)); at = at.Add(command.Retry) {
 		c.must(c.waitUntil(c.t.Context(), at))
 	}
 	asked := f.Starts.Add(f.Ends.Sub(f.Starts) / 4)
@@ -200,7 +208,7 @@ func (c *forecastCheck) compareChanges(f view.Plan, before []forecastHost) {
 		}
 		slices.Sort(installed)
 		got[h.name] = strings.Join(installed, ", ")
-		for _, unit := range cmp.Or(h.last.Restarts, &wire.Restarts{}).Outcome.Restart {
+		for _, unit := range c.restarted[h] {
 			units[unit]++
 			c.counts["restarted units"]++
 		}

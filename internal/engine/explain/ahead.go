@@ -124,7 +124,7 @@ func (a *ahead) play() {
 			a.f.Stuck, a.f.StuckCode = "wave "+spec.Name+" waits for its hosts, which are offline or cannot take the change", reason.RolloutStalled
 		}
 		plan.Hosts = n
-		if n > 0 { // otherwise it is over at once
+		if n > 0 || ok && soaksEmpty(a.p, w) { // otherwise it is over at once
 			a.now += spec.Soak
 			if why := a.ends(w); ok && why != "" {
 				ok, a.f.Left = false, a.p.Fit()-len(a.f.Times)

@@ -103,6 +103,9 @@ func (a *ahead) tell(hosts ...int32) {
 			x.State = plan.LivenessUnknown
 		}
 		a.p.Set(i, x)
+		if h.Busy != nil && !h.Busy.Back.IsZero() && !x.Returning {
+			a.p.Returned(h.Busy.Back, i)
+		}
 	}
 }
 
@@ -150,4 +153,11 @@ func (a *ahead) lacksTesters(w int) bool {
 	had, idle := a.p.Idle(w)
 	tested := had > 0 && a.pol.Target.Action == policy.Packages
 	return a.pol.Waves[w].Select != nil && !idle && !tested && a.p.Goal(w) == 0 && a.p.Fit() > len(a.f.Times)
+}
+
+// soaksEmpty reports whether wave w soaks although earlier waves leave it no host. That happens while
+// a host is unfit, except in package rollouts.
+func soaksEmpty(p *plan.Planner, w int) bool {
+	pol := p.Policy()
+	return w > 0 && pol.Waves[w].Select == nil && pol.Target.Action != policy.Packages && p.Fit() > 0 && p.HasUnfit(w) && !p.Yields(w)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/eligible"
+	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/engine/policy"
@@ -61,18 +62,18 @@ type waitFinder struct {
 	v   *inventory.Inventory
 	r   *rollout.Rollout
 	now time.Time
-	// memory is how long the rollout's limits count a start.
-	memory  time.Duration
-	byTask  map[*eligible.Task]*UpdateGroup
-	byNames map[string]*UpdateGroup
+	// memory is how long the rollout's limits count a start, and warm how long a return.
+	memory, warm time.Duration
+	byTask       map[*eligible.Task]*UpdateGroup
+	byNames      map[string]*UpdateGroup
 }
 
 func newWaitFinder(s *state.State, v *inventory.Inventory, r *rollout.Rollout, limited *policy.Policy, now time.Time) *waitFinder {
-	memory := max(limited.MinInterval, limited.Rate.Per)
+	memory, warm := max(limited.MinInterval, limited.Rate.Per), time.Duration(0)
 	for _, b := range limited.Budgets {
-		memory = max(memory, b.Starts.Per, b.Disruptions.Per)
+		memory, warm = max(memory, b.Starts.Per, b.Disruptions.Per), max(warm, b.Warm)
 	}
-	return &waitFinder{s, v, r, now, memory, map[*eligible.Task]*UpdateGroup{}, map[string]*UpdateGroup{}}
+	return &waitFinder{s, v, r, now, memory, warm, map[*eligible.Task]*UpdateGroup{}, map[string]*UpdateGroup{}}
 }
 
 // group returns the group of a task, or nil if the task is nil or installs no packages.
@@ -138,6 +139,10 @@ func (f *waitFinder) busy(seen *inventory.HostStatus, h *state.Host, g *UpdateGr
 	if g != nil {
 		b.Free = state.Later(b.Free, g.free)
 	}
+	returned := (&index.Host{Status: seen, Decided: h}).InServiceSince()
+	if b.Back.IsZero() && f.now.Sub(returned) < f.warm {
+		b.Back = returned
+	}
 	if f.memory > 0 {
 		for _, a := range h.Admissions() {
 			switch {
@@ -149,7 +154,7 @@ func (f *waitFinder) busy(seen *inventory.HostStatus, h *state.Host, g *UpdateGr
 			}
 		}
 	}
-	if !b.Free.After(f.now) && len(b.Started)+len(b.Disrupted) == 0 {
+	if b.Back.IsZero() && !b.Free.After(f.now) && len(b.Started)+len(b.Disrupted) == 0 {
 		return nil
 	}
 	return new(b)

@@ -54,8 +54,9 @@ func RestOf(s *state.State, v *index.View, id string, now time.Time) (Rest, bool
 			return Rest{}, false
 		}
 	}
-	rest := Rest{pol: policyLeft(t, r, p), others: p.Others().AtRest(), waits: p.Others().Unknown}
-	if rest.delay = soakLeft(t, r); len(rest.pol.Waves) == 0 && rest.delay == 0 && !r.AnyActing() {
+	left, emptySoaks := policyLeft(t, r, p)
+	rest := Rest{pol: left, others: p.Others().AtRest(), waits: p.Others().Unknown}
+	if rest.delay = soakLeft(t, r) + emptySoaks; len(rest.pol.Waves) == 0 && rest.delay == 0 && !r.AnyActing() {
 		return Rest{}, false
 	}
 	switch {
@@ -107,7 +108,8 @@ func (x Rest) Like(y Rest) bool { return x.waits == y.waits && len(x.pol.Waves) 
 
 // policyLeft is the rollout's policy with the waves that have hosts to take, by what
 // they still lack. The gate is left out: it is not known what it will see.
-func policyLeft(t *index.Moment, r *rollout.Rollout, p *index.Planner) *policy.Policy {
+// emptySoaks is how long waves without hosts soak before the first of them.
+func policyLeft(t *index.Moment, r *rollout.Rollout, p *index.Planner) (_ *policy.Policy, emptySoaks time.Duration) {
 	out := *p.Policy()
 	out.Gate.OnInconclusive, out.Waves = policy.InconclusiveContinue, nil
 	current, _ := r.Current()
@@ -120,6 +122,15 @@ func policyLeft(t *index.Moment, r *rollout.Rollout, p *index.Planner) *policy.P
 		_, idle := p.Idle(i)
 		awaitsHosts := w.Select != nil && r.Taken(i) == 0 && !idle
 		if lacks == 0 && !awaitsHosts {
+			switch {
+			case r.Taken(i) > 0 || !soaksEmpty(p.Planner, i):
+			case len(out.Waves) > 0:
+				out.Waves[len(out.Waves)-1].Soak += w.Soak
+			case r.Waves[i].Soaking.IsZero():
+				emptySoaks += w.Soak
+			default:
+				emptySoaks += max(0, r.SoakEnd(i).Sub(t.Now))
+			}
 			continue
 		}
 		if w.Select == nil && w.Size.Share < 1 {
@@ -130,7 +141,7 @@ func policyLeft(t *index.Moment, r *rollout.Rollout, p *index.Planner) *policy.P
 		}
 		out.Waves = append(out.Waves, w)
 	}
-	return &out
+	return &out, emptySoaks
 }
 
 // soakLeft is how long the open wave still takes, if it has all its hosts.

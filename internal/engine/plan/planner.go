@@ -413,6 +413,12 @@ func (p *Planner) Idle(w int) (had int, idle bool) {
 	return p.had[slot], p.Room(w) == 0 && known == p.matched[slot] && p.chosen > 0
 }
 
+// HasUnfit reports whether a host that wave w could take is unfit.
+func (p *Planner) HasUnfit(w int) bool {
+	slot := p.waveSlot(w)
+	return p.had[slot]+p.fit[slot] < p.matched[slot]
+}
+
 func (p *Planner) waveSlot(w int) int {
 	if p.policy.Waves[w].Select != nil {
 		return w

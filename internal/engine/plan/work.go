@@ -40,7 +40,7 @@ type Untested struct {
 
 // Busy is how earlier orders affect a host in a forecast.
 type Busy struct {
-	// Back is when its current action ends, and Free when it may start. Both may be zero.
+	// Back is when its current action ends, or since when it warms up, and Free when it may start. Both may be zero.
 	Back, Free time.Time
 	// Disrupted are its starts in other rollouts, and Started those in this one.
 	Disrupted, Started []time.Time

@@ -59,12 +59,13 @@ func (in PlanInput) ofCVE() Plan {
 		}
 		words, action := describe(p, r)
 		if r.Covered && h.Silent {
-			words = "offline; when last seen: " + r.Not
+			words, all[i].Unfit = "offline; when last seen: "+r.Not, true
 		}
 		all[i].Harmless = r.Does != api.ActionReboot
 		a.Remedies = grouped(a.Remedies, words, reason.Code(r.Code), h.Name)
 		if r.Not != "" && !r.Covered {
 			a.Exposed++
+			all[i].Unfit = true
 		}
 		if takes == 0 {
 			all[i].Takes = usual(policy.Target{Action: action}, h, took)
