@@ -195,7 +195,7 @@ func TestEnumerationsMatch(t *testing.T) {
 	}
 	public := constants(t, "../api")
 	// These have no internal counterpart: the server uses api's constants.
-	for _, name := range []string{"BootTestResult", "HostCheckState", "KeyState", "RolloutVerb", "Step"} {
+	for _, name := range []string{"BootTestResult", "FixRemedy", "HostCheckState", "KeyState", "RolloutVerb", "Step"} {
 		delete(public, name)
 	}
 	if diff := cmp.Diff(sources, public, cmpopts.SortSlices(strings.Compare)); diff != "" {

@@ -88,7 +88,7 @@ func cloneDecided(h state.Host) state.Host {
 	h.Earlier, h.Crashes, h.Falls = slices.Clone(h.Earlier), slices.Clone(h.Crashes), slices.Clone(h.Falls)
 	h.FailedChecks = slices.Clone(h.FailedChecks)
 	h.Aside, h.FailedRevert, h.Rejected, h.Installs = clone(h.Aside), clone(h.FailedRevert), slices.Clone(h.Rejected), slices.Clone(h.Installs)
-	h.Dropped, h.Older = slices.Clone(h.Dropped), slices.Clone(h.Older)
+	h.Dropped, h.Older, h.Withdrawn = slices.Clone(h.Dropped), slices.Clone(h.Older), slices.Clone(h.Withdrawn)
 	return h
 }
 
