@@ -14,7 +14,7 @@ func (c *checker) truth() {
 		if !r.Policy.Disrupts() || !r.AnyActing() { // nobody goes out without an order
 			continue
 		}
-		hurries := r.Policy.Urgency == policy.Emergency && r.Phase == rollout.PhaseReverting // what only bounds the work does not count then
+		hurries := r.Policy.RevertsUrgently() && r.Phase == rollout.PhaseReverting // what only bounds the work does not count then
 		for _, b := range r.Policy.Budgets {
 			if (!b.Unavailable.Zero() || b.Order != "") && (!hurries || b.Guards()) {
 				c.trueBudget(r, b)

@@ -57,7 +57,7 @@ Exit codes:
 		if cmd.Flags().Changed("within") {
 			f.req.Within = within.String()
 		}
-		if err := checkSelect(cmd, f.req.Select); err != nil {
+		if err := f.check(f.req.Select); err != nil {
 			return err
 		}
 		if f.plan, err = f.client.PlanFix(cmd.Context(), f.req); err != nil {

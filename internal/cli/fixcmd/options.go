@@ -83,6 +83,14 @@ func exit(code int, hint, format string, args ...any) error {
 	return cmdutil.WithExitCode(code, err)
 }
 
+// check refuses invalid flags before anything starts.
+func (o *options) check(selector string) error {
+	if o.timeout < 0 {
+		return fmt.Errorf("invalid --timeout %s: expected a time such as 30m, or 0 for no limit", o.timeout)
+	}
+	return checkSelect(o.cmd, selector)
+}
+
 // checkSelect refuses an empty --select, which an unset shell variable would turn into the whole fleet.
 func checkSelect(cmd *cobra.Command, selector string) error {
 	if cmd.Flags().Changed("select") && strings.TrimSpace(selector) == "" {

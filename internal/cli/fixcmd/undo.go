@@ -49,7 +49,7 @@ Exit codes:
 	cmd.Flags().BoolVar(&u.req.Urgent, "urgent", false, "undo at once where a second operator is required; they confirm it afterwards")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		u.client, u.req.Package = cmdutil.Dial(*u.socket), args[0]
-		if err := checkSelect(cmd, u.req.Select); err != nil {
+		if err := u.check(u.req.Select); err != nil {
 			return err
 		}
 		if u.plan, err = u.client.PlanUndo(cmd.Context(), u.req); err != nil {

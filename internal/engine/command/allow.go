@@ -61,7 +61,8 @@ func checkAllow(s *state.State, v *inventory.Inventory, c *state.Command) error 
 	slices.Sort(c.Digests)
 	slices.Sort(c.Targets)
 	if len(by) == 0 {
-		return &RefusedError{Code: reason.NotFound, Verb: state.Allow, Subject: AboutBundles, Reason: fmt.Sprintf("nothing named %s was reverted", c.Target), Hint: nearest.DidYouMean(c.Target, known)}
+		return &RefusedError{Code: reason.NotFound, Verb: state.Allow, Subject: AboutBundles, Reason: fmt.Sprintf("nothing named %s was reverted", c.Target),
+			Hint: cmp.Or(nearest.DidYouMean(c.Target, known), `run "afloat unblock" to list the blocks`)}
 	}
 	for _, r := range s.Rollouts() {
 		if r.Phase == rollout.PhaseReverting && (slices.Contains(by, r.ID) || slices.ContainsFunc(c.Digests, func(d bundle.Digest) bool { return slices.Contains(r.Bundles, d) })) {

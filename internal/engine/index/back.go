@@ -17,14 +17,14 @@ func backwards(p *policy.Policy) *policy.Policy {
 	out.Waves = []policy.Wave{{Name: "back", Size: policy.Amount{Share: 1}}}
 	out.Windows, out.Freezes, out.MinInterval = nil, nil, 0
 	out.Budgets = nil
-	if p.Urgency == policy.Emergency {
+	if p.RevertsUrgently() {
 		out.Rate = policy.Rate{}
 		if !p.Down.Quorum {
 			out.Down = policy.Amount{}
 		}
 	}
 	for _, b := range p.Budgets {
-		if p.Urgency == policy.Emergency && !b.Guards() {
+		if p.RevertsUrgently() && !b.Guards() {
 			continue
 		}
 		b.Disruptions = policy.Rate{}

@@ -59,6 +59,9 @@ func (p *Policy) MayDrain() bool {
 	return p.Target.Kind().Drain != wire.DrainNever || p.Fallback == FallbackReboot
 }
 
+// RevertsUrgently reports whether a revert keeps only the budgets that protect data.
+func (p *Policy) RevertsUrgently() bool { return p.Urgency == Emergency && !p.pacedRevert }
+
 // Owns reports whether the limits are those of the stored policy that p is a run of.
 func (p *Policy) Owns(l *Limits) bool {
 	return l.Policy == p.Name || p.Run != nil && l.Policy == p.Run.Policy

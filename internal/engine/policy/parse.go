@@ -249,7 +249,11 @@ func (p *Policy) readControl(d *document) (err error) {
 // hurry makes an emergency faster: soaks a quarter as long, budgets twice as
 // wide, but for how many hosts of a group may be out: twice one is a whole pair.
 func (p *Policy) hurry(d *document) error {
-	p.Reason = d.Reason.s
+	urgent, err := oneOf(d.UrgentRevert, "true", "true", "false")
+	if err != nil {
+		return err
+	}
+	p.Reason, p.pacedRevert = d.Reason.s, urgent == "false"
 	if p.Urgency != Emergency {
 		return nil
 	}

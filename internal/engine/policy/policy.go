@@ -69,9 +69,10 @@ type Policy struct {
 	// SoftReboot lets hosts restart only user space when that puts their updates into effect.
 	SoftReboot bool
 	// Kexec: ordered reboots leave the firmware out.
-	Kexec    bool
-	Timeouts Timeouts
-	calm     *calm // what an emergency made wider, nil if it is none
+	Kexec       bool
+	Timeouts    Timeouts
+	pacedRevert bool  // urgentRevert is false
+	calm        *calm // what an emergency made wider, nil if it is none
 }
 
 // Open reports whether hosts may start at t. If not, it returns what is in the way and when that ends.

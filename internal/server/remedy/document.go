@@ -79,6 +79,9 @@ func (p *planner) write(s *step, pace pace) string {
 	if p.emergency(s) {
 		put(doc, "urgency", scalar(string(policy.Emergency)))
 	}
+	if p.emergency(s) && s.method != byLivePatch { // the revert of a vendor's live patch may reboot
+		put(doc, "urgentRevert", scalar("false"))
+	}
 	writeRules(doc, s)
 	put(doc, "checks", s.guards.union("checks"))
 	gate := put(mapping(), "metrics", pacing.union("gate", "metrics"))
@@ -185,6 +188,7 @@ func (p *planner) writeBudgets(s *step, pace pace) *syntax.Node {
 		switch { // an emergency doubles unavailable and starts, which must not change these limits
 		case !l.rate.Zero() && p.Emergency:
 			put(budget, "disruptions", scalar(l.rate.String()))
+			put(budget, "starts", scalar(l.rate.String())) // for a revert, which ignores disruptions
 		case !l.rate.Zero():
 			put(budget, "starts", scalar(l.rate.String()))
 		case p.Emergency:

@@ -166,9 +166,12 @@ func (p *planner) groupHosts() (groups []*group) {
 			groups[i].hosts = append(groups[i].hosts, h)
 		}
 	}
-	// The first rollout provides the canary of an update, so production comes after staging.
+	// The first rollout provides the canary of an update, so production comes after staging, and a primary after its replicas.
 	promoted := func(g *group) int { return len(g.guards.where(func(x *guard) bool { return x.Packages.From != "" })) }
-	slices.SortStableFunc(groups, func(a, b *group) int { return cmp.Or(cmp.Compare(a.method, b.method), promoted(a)-promoted(b)) })
+	turns := p.turnsOf(groups)
+	slices.SortStableFunc(groups, func(a, b *group) int {
+		return cmp.Or(cmp.Compare(a.method, b.method), promoted(a)-promoted(b), turns[a]-turns[b])
+	})
 	return groups
 }
 

@@ -56,6 +56,11 @@ func (g *guard) key(path ...string) *syntax.Node {
 	return n
 }
 
+// restricts reports whether the policy has checks, exclusions or exemptions from restarts.
+func (g *guard) restricts() bool {
+	return len(g.Checks)+len(g.Packages.Exclude)+len(g.Restarts.Never) > 0 || g.Packages.Then == packages.ThenNothing
+}
+
 func (all guards) where(keep func(*guard) bool) (out guards) {
 	for _, g := range all {
 		if keep(g) {

@@ -131,3 +131,35 @@ func (s *step) orderHosts() {
 	}
 	s.unordered = len(rest)
 }
+
+// waveOf returns the index of the first wave of a policy that can take a host.
+func (g *guard) waveOf(h *host) int {
+	if i := slices.IndexFunc(g.Waves, func(w policy.Wave) bool { return w.Select != nil && w.Select.Matches(h.Labels) }); i >= 0 {
+		return i
+	}
+	if i := slices.IndexFunc(g.Waves, func(w policy.Wave) bool { return w.Select == nil }); i >= 0 {
+		return i
+	}
+	return len(g.Waves)
+}
+
+// turnsOf returns the wave in which the stored policies would begin with each group. It warns of a
+// policy whose order spans several groups, because their rollouts do not wait for each other.
+func (p *planner) turnsOf(groups []*group) map[*group]int {
+	turns, waves, spans := map[*group]int{}, map[*guard][]int{}, map[*guard]int{}
+	for _, g := range groups {
+		for _, x := range g.guards.pacing(g.method) {
+			var own []int
+			for _, h := range g.hosts {
+				own = appendNew(own, x.waveOf(h))
+			}
+			turns[g] = max(turns[g], slices.Min(own))
+			waves[x] = appendNew(waves[x], own...)
+			spans[x]++
+			if spans[x] > 1 && len(waves[x]) > 1 {
+				p.warn("the hosts of policy %s need several rollouts, which do not keep the order of its waves; to keep it, fix one wave at a time with --select", x.Name)
+			}
+		}
+	}
+	return turns
+}

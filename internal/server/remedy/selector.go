@@ -79,6 +79,7 @@ func (p *planner) split(g *group) (steps []*step) {
 		if len(others) > 0 {
 			s.terms = s.terms.with(negate(listOf(key, others)))
 		}
+		s.terms = p.shutOutJoiners(g, s.terms, key, perList)
 		return []*step{&s}
 	}
 	for hosts := range slices.Chunk(g.hosts, perList) {
@@ -87,6 +88,27 @@ func (p *planner) split(g *group) (steps []*step) {
 		steps = append(steps, &part)
 	}
 	return steps
+}
+
+// shutOutJoiners narrows the selector of a group, so that a host which joins another stored policy later
+// does not get the fix without that policy's rules. If no label does that, it lists the hosts by a key.
+func (p *planner) shutOutJoiners(g *group, open terms, key string, maxListed int) terms {
+	hosts, narrowed := open.filter(p.hosts), open
+	for _, x := range p.stored {
+		own, sel := terms(x.Select.Terms()).stable(), narrowed.selector()
+		disjoint := slices.ContainsFunc(own, func(t fleet.Term) bool { return sel.Narrows(terms{negate(t)}.selector()) })
+		if disjoint || !x.restricts() || slices.Contains(g.guards, x) {
+			continue
+		}
+		if i := slices.IndexFunc(own, func(t fleet.Term) bool { return len(terms{t}.filter(hosts)) == 0 }); i >= 0 {
+			narrowed = narrowed.with(negate(own[i]))
+		} else if len(hosts) <= maxListed/2 { // the selector may list as many others
+			return open.with(listOf(key, hosts))
+		} else {
+			p.warn("a host that joins policy %s later may get the fix without that policy's checks and exclusions", x.Name)
+		}
+	}
+	return narrowed
 }
 
 // outsiders returns those of some hosts that the rollout of a group must not select.

@@ -15,6 +15,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/restart"
 )
 
@@ -263,10 +264,31 @@ func (p *planner) noteConsequences(s *step, expected Preview) {
 	if s.method == byVendor && p.subject.kind == aKernelCVE {
 		p.warn("%s tells only afterwards whether its newest live patch fixes %s", s.vendor, p.subject.name)
 	}
-	if p.Emergency && s.method.updates() {
-		p.warn("the revert of an emergency keeps only quorums, orders and limits of one host per group")
+	if s.method.updates() {
+		p.noteStoppedUpdates(s)
 	}
 	p.out.Warnings = appendNew(p.out.Warnings, expected.Warnings...)
+}
+
+// noteStoppedUpdates warns if a step installs an update of a held or paused rollout. That does not
+// block the step, because the rollout may have stopped for another of its updates.
+func (p *planner) noteStoppedUpdates(s *step) {
+	wanted := map[packages.Release]bool{}
+	for _, h := range s.hosts {
+		for _, u := range p.pendingOn(h) {
+			wanted[u.Release()] = true
+		}
+	}
+	for _, r := range p.State.Rollouts() {
+		if !r.Stopped() || r.AwaitsApproval() || r.Phase.Ending() {
+			continue
+		}
+		for _, release := range r.Releases() {
+			if wanted[release] {
+				p.warn("the fix installs %s although its %s", release, stopped(r).Error)
+			}
+		}
+	}
 }
 
 // skippedWaits returns the keys by which a policy would delay the change, and which a fix does not take over.

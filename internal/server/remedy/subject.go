@@ -71,7 +71,7 @@ func (f Fleet) identify(name string, hosts []*host) (*subject, error) {
 	case !subjectPattern.MatchString(s.name):
 		return nil, &Error{reason.InvalidRequest, fmt.Sprintf("cannot fix %.80q: expected one CVE, advisory or package, without a version", name), listHint}
 	case packages.IsMalformedAdvisoryID(s.name):
-		return nil, &Error{reason.InvalidRequest, fmt.Sprintf("cannot fix %q: %v", name, packages.ErrAdvisoryID), ""}
+		return nil, &Error{reason.InvalidRequest, fmt.Sprintf("cannot fix %q: expected a security advisory such as DSA-5724-1, USN-6859-1, RHSA-2024:4312 or CVE-2024-6387", name), listHint}
 	case packages.IsAdvisoryID(s.name):
 		return s, f.identifyAdvisory(s, hosts)
 	case s.name == string(api.NeedReboot):

@@ -102,6 +102,9 @@ func Undo(f Fleet, req UndoRequest) (none api.UndoPlan, _ error) {
 			u.out.Total++
 		}
 	}
+	if err := u.checkOvertaken(hosts); err != nil {
+		return none, err
+	}
 	u.addWarnings()
 	u.out.Reopens = u.reopened()
 	return u.out, nil
@@ -179,13 +182,48 @@ func (u *undoer) isFor(r *rollout.Rollout, h *host, release packages.Release) bo
 }
 
 func (u *undoer) findLast(h *host) {
-	format := cmp.Or(u.list(h), &packages.List{Format: packages.Deb}).Format
 	for _, c := range u.changes(h) {
 		l := u.lineOf(h, c.release)
-		if u.last[l] == "" || format.Compare(c.release.Version(), u.last[l].Version()) > 0 {
+		if u.last[l] == "" || u.newer(h, c.release, u.last[l]) {
 			u.last[l] = c.release
 		}
 	}
+}
+
+// ambiguousFor is how long an undo without a version may still mean an update that hosts have taken back by themselves.
+const ambiguousFor = 24 * time.Hour
+
+// checkOvertaken refuses to undo the update before one that has just failed. An operator who reacts
+// to the failure would otherwise remove a good fix.
+func (u *undoer) checkOvertaken(hosts []*host) error {
+	if len(u.out.Steps) == 0 {
+		return nil
+	}
+	blocks := u.State.Blocks()
+	for _, r := range u.rollouts {
+		for _, h := range hosts {
+			if !r.Policy.Select.Matches(h.Labels) {
+				continue
+			}
+			for _, release := range u.releases[r] {
+				last := u.last[u.lineOf(h, release)]
+				if last == "" || !u.newer(h, release, last) || !u.isFor(r, h, release) {
+					continue
+				}
+				bad, isBlocked := blocks.On(blocks.Local.ScopesOf(h.Labels), release, packages.Package{})
+				if isBlocked && u.Now.Sub(bad.At) < ambiguousFor {
+					return &Error{reason.InvalidState, fmt.Sprintf("the last update, %s, is already undone and blocked %s", release, bad.Origin()),
+						fmt.Sprintf(`to undo the update before it too, run "afloat undo %s"`, last)}
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// newer reports whether a is a later version than b in the package format of a host.
+func (f Fleet) newer(h *host, a, b packages.Release) bool {
+	return cmp.Or(f.list(h), &packages.List{Format: packages.Deb}).Format.Compare(a.Version(), b.Version()) > 0
 }
 
 // place adds a host to the plan, and reports whether it has the update.
@@ -287,6 +325,9 @@ func (u *undoer) addWarnings() {
 		}
 		if then := r.Policy.Packages.Then; then == packages.ThenReboot || then == packages.ThenRestartOrReboot {
 			warn(`hosts may reboot, because rollout %s has "then: %s"`, r.ID, then)
+		}
+		if r.Policy.RevertsUrgently() && len(u.going[r]) > 1 {
+			warn("up to %s leave service at once, because rollout %s was an emergency; to avoid that, undo it in parts with --select", fleet.Count(len(u.going[r])), r.ID)
 		}
 		if hosts, why := u.standstill(r); hosts > 0 {
 			u.out.Waiting += hosts
