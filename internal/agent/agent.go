@@ -70,6 +70,8 @@ type Options struct {
 	NewUpdater func(update.Config) *update.Updater
 	// Vendor sees and drives the live patches of other vendors. It may be nil.
 	Vendor *vendorpatch.Service
+	// Ticks replace the clock of the fallback, so that a test can play weeks. It may be nil.
+	Ticks <-chan time.Time
 }
 
 // Folder names the host's state and configuration directories.
@@ -165,6 +167,9 @@ type Agent struct {
 
 	asked   askedOfPackages
 	history historyKeeper
+
+	fallback *wire.Fallback // as stored, or nil
+	standsBy atomic.Bool    // the journal has a local order
 }
 
 // New opens an agent of a host that has joined. It wraps ErrNotJoined otherwise.
@@ -181,6 +186,7 @@ func New(o Options) (*Agent, error) {
 	a.checkAsked, a.checkDone = make(chan uint64, 1), make(chan struct{}, 1)
 	a.checked.Store(&wire.SelfCheck{})
 	line := client.Options{State: o.State, BundleCache: o.BundleCache, Orders: o.Timing.Orders, Beat: o.Timing.Beat, Ack: o.Timing.Ack, Silence: o.Timing.Silence, Uptime: o.Machine.Uptime, Usage: o.Usage, Log: o.Log}
+	line.Fallback = o.Settings.Standalone.FallbackAfter > 0
 	a.health.wake, a.services.wake = make(chan struct{}, 1), make(chan struct{}, 1)
 	if a.link, err = client.New(line, id); err != nil {
 		return nil, fmt.Errorf("start agent: %w", err)
@@ -226,6 +232,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	children.Go(func() { a.followHealth(ctx) })
 	children.Go(func() { a.followBusy(ctx) })
 	children.Go(func() { a.followChecks(ctx) })
+	children.Go(func() { a.followLocalRuns(ctx) })
 	defer children.Wait()
 	defer hangUp()
 	for ctx.Err() == nil {
@@ -282,6 +289,7 @@ func (a *Agent) turn(ctx context.Context) {
 		action = converge.Action{Kind: converge.Wait, Phase: wire.PhaseWaiting, Reason: err.Error()}
 	}
 	a.note(action)
+	a.standsBy.Store(a.host.Journal.State.LocalOrder != nil)
 	a.link.Show(a.host.Proof())
 	if action.Phase != "" { // a mere note does not say where the host stands
 		a.publish(ctx)
@@ -360,6 +368,7 @@ func (a *Agent) take(got client.Received) {
 	a.host.Offer(d, got.Orders.Desired, got.Sent)
 	a.point(got, d.Epoch)
 	a.watches(got.Orders)
+	a.keepFallback(got.Orders.Fallback)
 	a.link.NoteEnrollment(got.Orders)
 	a.askForCheck(got.Orders.Check)
 	a.takeMonitor(got.Orders.Monitor)

@@ -11,7 +11,7 @@ import (
 
 func TestRevertWorksWithBrokenSettings(t *testing.T) {
 	for _, settings := range []string{"proven-after: [", "proven-aftr: 1m", "proven-after: 0s"} {
-		h := alone(t)
+		h := unjoined(t)
 		patch := h.file(agenttest.Module{Name: "one"})
 		if out, err := h.run("apply", "--bundle", patch); err != nil {
 			t.Fatalf("apply: %v\n%s", err, out)

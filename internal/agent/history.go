@@ -38,6 +38,8 @@ type History struct {
 	Tracker changes.Tracker `json:"tracker"`
 	// Packages is the last listing of the package database, or nil.
 	Packages []changes.Package `json:"packages,omitempty"`
+	// LastRun is the Seq of the last run without the server that the log has.
+	LastRun int64 `json:"last_run,omitempty"`
 }
 
 // ReadHistory returns the history in a state directory. It is empty if there is none.
@@ -73,6 +75,8 @@ type historyKeeper struct {
 	listed    string // the stamp of Packages
 	listAfter time.Time
 	failed    bool // the last listing of seen
+
+	runsStamp string // see importRuns
 }
 
 type packageListing struct {
@@ -97,6 +101,22 @@ func (a *Agent) loadHistory() {
 // addHistory records what has changed, and completes a report that has everything else.
 // installing is set while a step of an update runs. No failure here stops the host from being patched.
 func (a *Agent) addHistory(ctx context.Context, r *wire.Report, installing bool) {
+	k := &a.history
+	if settled := a.importRuns(); settled {
+		a.observeChanges(ctx, r, installing)
+	}
+	a.saveHistory()
+	if r.History = k.Log.Unsent(wire.MaxMessage); len(r.History.Changes) == 0 {
+		k.attempted = time.Now()
+		return
+	}
+	r.History = nil
+	rest, _ := json.Marshal([]wire.Report{*r, a.head()}) // a report always encodes
+	r.History = k.Log.Unsent((wire.MaxMessage - len(rest)) / 2)
+	r.History.Attempt = k.attempt
+}
+
+func (a *Agent) observeChanges(ctx context.Context, r *wire.Report, installing bool) {
 	k, j := &a.history, &a.host.Journal.State
 	o := changes.Observation{Report: r, Order: &j.Desired, Action: j.LastAction()}
 	if !installing {
@@ -112,15 +132,6 @@ func (a *Agent) addHistory(ctx context.Context, r *wire.Report, installing bool)
 		k.unsaved = true
 	}
 	k.unsaved = k.unsaved || !reflect.DeepEqual(before, k.Tracker)
-	a.saveHistory()
-	if r.History = k.Log.Unsent(wire.MaxMessage); len(r.History.Changes) == 0 {
-		k.attempted = time.Now()
-		return
-	}
-	r.History = nil
-	rest, _ := json.Marshal([]wire.Report{*r, a.head()}) // a report always encodes
-	r.History = k.Log.Unsent((wire.MaxMessage - len(rest)) / 2)
-	r.History.Attempt = k.attempt
 }
 
 func (a *Agent) saveHistory() {

@@ -20,8 +20,8 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
-// alone is a host without a server: it has not even joined.
-func alone(t *testing.T) *testHost {
+// unjoined is a host without a server: it has not even joined.
+func unjoined(t *testing.T) *testHost {
 	t.Helper()
 	dir := t.TempDir()
 	h := &testHost{
@@ -53,7 +53,7 @@ func (h *testHost) file(m agenttest.Module, change ...func(*bundle.Manifest)) st
 }
 
 func TestByHandWithoutAServer(t *testing.T) {
-	h := alone(t)
+	h := unjoined(t)
 	if out, err := h.run("apply", "--bundle", h.file(agenttest.Module{Name: "one", Transition: 50 * time.Millisecond})); err != nil || !strings.Contains(out, "applied") {
 		t.Fatalf("apply: %v\n%s", err, out)
 	}
@@ -110,7 +110,7 @@ func TestApplyByHandIsRefused(t *testing.T) {
 		}, "stop file"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			h := alone(t)
+			h := unjoined(t)
 			out, err := h.run("apply", "--bundle", tc.offer(h))
 			if err == nil || !strings.Contains(out, tc.want) {
 				t.Errorf("got %v\n%s", err, out)
@@ -123,7 +123,7 @@ func TestApplyByHandIsRefused(t *testing.T) {
 }
 
 func TestForeignLivePatchSurvivesARevert(t *testing.T) {
-	h := alone(t)
+	h := unjoined(t)
 	must(t, h.kernel.AddForeign("kpatch_site"))
 	if out, err := h.run("revert"); err != nil {
 		t.Fatalf("revert: %v\n%s", err, out)

@@ -46,7 +46,7 @@ func (h *testHost) isSynced(d *syncedDisk) bool {
 }
 
 func TestApplySyncsTwice(t *testing.T) {
-	h := alone(t)
+	h := unjoined(t)
 	l, d := h.command()
 	_, err := l.Apply(t.Context(), h.bundle(agenttest.Module{Name: "one"}), nil)
 	must(t, err)
@@ -56,7 +56,7 @@ func TestApplySyncsTwice(t *testing.T) {
 }
 
 func TestPowerLossAfterTheLoadBlamesThePatch(t *testing.T) {
-	h := alone(t)
+	h := unjoined(t)
 	l, d := h.command()
 	file := h.bundle(agenttest.Module{Name: "one"})
 	var survived []byte
@@ -85,7 +85,7 @@ func TestStagedRecordIsSyncedBeforeItCounts(t *testing.T) {
 		"step":        func(l *agent.Local) error { _, err := l.Step(t.Context()); return err },
 		"transaction": func(l *agent.Local) error { return l.Journal.Do(t.Context(), func(*disk.Tx) error { return nil }) },
 	} {
-		h := alone(t)
+		h := unjoined(t)
 		l, d := h.command()
 		other := disk.Journal{Dir: h.folder.State}
 		must(t, other.Do(t.Context(), func(tx *disk.Tx) error {
@@ -100,7 +100,7 @@ func TestStagedRecordIsSyncedBeforeItCounts(t *testing.T) {
 }
 
 func TestPackagedChoiceIsSynced(t *testing.T) {
-	h := alone(t)
+	h := unjoined(t)
 	l, d := h.command()
 	l.Journal.Fsync = func(f *os.File) error {
 		if _, err := os.Stat(filepath.Join(h.folder.State, "packaged")); err == nil {
@@ -116,7 +116,7 @@ func TestPackagedChoiceIsSynced(t *testing.T) {
 
 // The first sync is that of the intent, which comes between the verification and the load.
 func TestKeyRemovedJustBeforeTheLoad(t *testing.T) {
-	h := alone(t)
+	h := unjoined(t)
 	l, _ := h.command()
 	l.Journal.Fsync = func(*os.File) error { return os.RemoveAll(h.folder.Publishers()) }
 	_, err := l.Apply(t.Context(), h.bundle(agenttest.Module{Name: "one"}), nil)

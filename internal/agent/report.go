@@ -71,6 +71,7 @@ func (a *Agent) head() wire.Report {
 // Describe says in a Report what a host is, as far as journal, kernel and the
 // last action tell.
 func Describe(j converge.Journal, o converge.Observed, now time.Duration, last converge.Action) wire.Report {
+	j = j.WithoutLocalOrder()
 	order, _ := j.Target()
 	r := wire.Report{
 		Kernel: o.Kernel, Boot: o.Boot, UptimeS: now.Seconds(),

@@ -15,7 +15,7 @@ import (
 // The daemon may accept a retirement while a local apply waits for the journal. Here the
 // sync of the boot record comes between the bundle's verification and its storage.
 func TestKeyRetiredBeforeTheBundleIsStored(t *testing.T) {
-	h := alone(t)
+	h := unjoined(t)
 	file := h.bundle(agenttest.Module{Name: "one"})
 	o := h.options()
 	o.Checks = nil

@@ -27,7 +27,7 @@ type packagedHost struct {
 }
 
 func packaged(t *testing.T) packagedHost {
-	h := packagedHost{alone(t), filepath.Join(t.TempDir(), bundle.PackagedName(agenttest.DefaultID().Release))}
+	h := packagedHost{unjoined(t), filepath.Join(t.TempDir(), bundle.PackagedName(agenttest.DefaultID().Release))}
 	h.stop = func() {}
 	t.Cleanup(func() { h.stop() })
 	return h

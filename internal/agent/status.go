@@ -43,6 +43,8 @@ type Status struct {
 	Shared bool `json:"shared,omitempty"`
 	// Contact is the state of the connection to the server, nil unless the host has joined.
 	Contact *ContactStatus `json:"contact,omitempty"`
+	// Packages is nil on a host without apt or dnf.
+	Packages *PackageStatus `json:"packages,omitempty"`
 }
 
 // ContactStatus is the last contact with the server, and whether that is too long ago.

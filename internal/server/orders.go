@@ -22,7 +22,7 @@ import (
 func (s *Server) onOrders(ctx context.Context, id fleet.HostID, m *nats.Msg) {
 	now, protocol := s.clock.Now(), wire.Speaks(m.Header.Get(wire.HeaderProtocol))
 	proven, usage := s.provenEpoch(ctx, id, m.Data), s.usageIn(id, m.Data)
-	keys := s.identity.Keys()
+	keys, fallback := s.identity.Keys(), wantsFallback(m.Data)
 	orders, err := s.ordersOf(ctx, id, protocol, func(o *owner) (wire.Orders, error) {
 		o.prove(proven)
 		o.noteUsage(id, usage, now)
@@ -31,6 +31,9 @@ func (s *Server) onOrders(ctx context.Context, id fleet.HostID, m *nats.Msg) {
 		}
 		current := o.asked(id, sessionOf(id, m.Reply), now)
 		orders, err := o.orders(id, protocol, now)
+		if fallback && err == nil {
+			orders.Fallback = o.fallbackOf(id)
+		}
 		if !current { // it may be a copy of the host
 			orders.Permit = nil
 		}

@@ -166,26 +166,29 @@ carries the publisher's key rotations.`,
 func (c *commands) status() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show this host's live patches and the agent's state",
-		Long: `Show this host's live patches, the agent's current phase, how the last boot ended and
-recent crashes. It also shows the last contact with the server. It warns if that was
-more than 10 minutes ago, if the server has revoked the host, and about errors in
-agent.yaml.
+		Short: "Show this host's updates, live patches and the agent's state",
+		Long: `Show this host's pending updates, blocked versions and last local update, its live
+patches, the agent's current phase, how the last boot ended and recent crashes.
 
-The command reads only the local journal and the kernel, so it works without the
+It also shows the last contact with the server. It warns if that was more than 10
+minutes ago, if the server has revoked the host, and about errors in agent.yaml.
+
+The command reads only local files and the kernel, so it works without the
 server or a running agent. Use -o json for the full report and journal.`,
 		Example: `  afloat-agent status
   afloat-agent status -o json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			l, err := c.rescue(cmd)
+			c.loadOrWarn(cmd)
+			o, err := c.options(cmd)
 			if err != nil {
 				return err
 			}
-			s, err := l.Status(cmd.Context(), c.folder)
+			s, err := agent.NewLocal(o).Status(cmd.Context(), c.folder)
 			if err != nil {
 				return err
 			}
+			s.Packages = o.PackageStatus(cmd.Context(), !output.Structured(cmd))
 			return output.Print(cmd, s, func(w io.Writer) error { return printStatus(w, s) })
 		},
 	}
@@ -226,6 +229,7 @@ func printStatus(w io.Writer, s agent.Status) error {
 	row("previous boot", r.LastBoot)
 	row("cannot reboot", r.Unable)
 	row("problem", s.Problem)
+	printPackages(row, s.Packages, time.Now())
 	for _, p := range r.Live {
 		row("live patch", describe(p.Name, p.Enabled, p.Transition, p.Bundle.Short(), p.Proven))
 		row("partial fix", p.Partial)

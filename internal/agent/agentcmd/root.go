@@ -50,6 +50,9 @@ func Main(host Host, args []string) int {
 	if err == nil {
 		return 0
 	}
+	if code, ok := errors.AsType[exitCode](err); ok {
+		return int(code)
+	}
 	fmt.Fprintf(stderr, "afloat-agent: %v\n", flags.Explain(err))
 	if hint := cmp.Or(hintFor(err), output.Hint(err), flags.Meant(err, cmd.Flags())); hint != "" {
 		fmt.Fprintf(stderr, "hint: %s\n", hint)
@@ -81,19 +84,22 @@ func New(host Host) *cobra.Command {
 	c.settings = settings.New(&c.folder.State, &c.folder.Config)
 	root := &cobra.Command{
 		Use:   "afloat-agent",
-		Short: "Patch this host as its afloat server orders",
+		Short: "Patch this host, by itself or as its afloat server orders",
 		Long: `Patch this host as its afloat server orders. The agent loads signed live patches,
 reverts them if they harm the host, and reports the host's state. It can also
 update packages, restart services, reboot, and swap or block kernel modules.
 
-Start with "afloat-agent join". Most commands need root.
+Start with "afloat-agent update" on a single host, or with "afloat-agent join" in a
+fleet. Most commands need root.
 
 The host's administrator can always override the server:
 
   touch /etc/afloat/stop   Stop all actions, including reverts, until the file is removed
   afloat-agent revert      Revert afloat's live patches
+  afloat-agent undo NAME   Restore the previous version of a package
   afloat-agent unshield    Unblock the kernel modules that afloat blocked`,
-		Example: `  afloat-agent join --server https://afloat.example.com:7443 --token "$TOKEN" --publisher-key publisher.pub
+		Example: `  afloat-agent update --dry-run
+  afloat-agent join --server https://afloat.example.com:7443 --token "$TOKEN" --publisher-key publisher.pub
   afloat-agent status`,
 		Version:       version.String(),
 		SilenceUsage:  true,
@@ -101,6 +107,7 @@ The host's administrator can always override the server:
 	}
 	root.PersistentFlags().AddFlagSet(c.settings.Flags)
 	root.AddCommand(c.join(), c.setServer(), c.run(), c.status(), c.apply(), c.sync(), c.revert(), c.unshield(), c.unpin(), c.busy(), c.anew(), c.withdrawals(), c.install(), c.preflight(), c.probe(), c.healthURL(), c.exchange(), c.mark(), c.watchdog())
+	root.AddCommand(c.update(), c.undo(), c.unblock(), c.history())
 	root.AddCommand(version.Command("", version.Protocols{Current: wire.Protocol, Oldest: wire.OldestProtocol, Wire: wire.Version}))
 	return root
 }
@@ -110,6 +117,7 @@ type commands struct {
 	host     Host
 	folder   agent.Folder
 	settings *settings.Settings
+	acts     bool // the command journals actions, as the daemon does
 }
 
 // load reads the settings files and prints their warnings.
@@ -134,7 +142,7 @@ func (c *commands) options(cmd *cobra.Command) (agent.Options, error) {
 		o.Metrics = s.Metrics // a second agent on the host would overwrite it
 	}
 	o.Log, o.Fingerprint = output.Logger(cmd.ErrOrStderr(), s.Log), boot.FingerprintOf("/")
-	seeContainerReboots(&o, cmd.Name() == "run")
+	seeContainerReboots(&o, cmd.Name() == "run" || c.acts)
 	if v := o.Vendor; v != nil {
 		v.Configure(c.folder.State, vendors.Name(s.Vendor.Name), s.Vendor.Refresh, s.Limits.Stall)
 	}

@@ -24,16 +24,21 @@ import (
 func PackageAgent() {
 	dir := os.Args[1]
 	os.Exit(agentcmd.Main(func() (agent.Options, error) {
-		k, err := NewKernel(filepath.Join(dir, "kernel"))
-		m := fakeManager(dir)
-		o := agent.Options{Kernel: k, Machine: k, Crash: k, Checks: fakeChecks{Checks{Kernel: k}, m}, Timing: agent.Timing{Look: 100 * time.Millisecond}}
-		o.NewUpdater = func(c update.Config) *update.Updater {
-			return update.New(c, update.Host{Root: dir, Manager: m, Installer: m, Platform: func() (packages.Platform, error) {
-				return packages.Platform{OS: "debian", Release: "12", Arch: "amd64"}, nil
-			}})
-		}
-		return o, err
+		return PackageAgentHost(dir)
 	}, append([]string{"--state", filepath.Join(dir, "state"), "--config", filepath.Join(dir, "etc")}, os.Args[2:]...)))
+}
+
+// PackageAgentHost returns the host of PackageAgent.
+func PackageAgentHost(dir string) (agent.Options, error) {
+	k, err := NewKernel(filepath.Join(dir, "kernel"))
+	m := fakeManager(dir)
+	o := agent.Options{Kernel: k, Machine: k, Crash: k, Checks: fakeChecks{Checks{Kernel: k}, m}, Timing: agent.Timing{Look: 100 * time.Millisecond}}
+	o.NewUpdater = func(c update.Config) *update.Updater {
+		return update.New(c, update.Host{Root: dir, Manager: m, Installer: m, Platform: func() (packages.Platform, error) {
+			return packages.Platform{OS: "debian", Release: "12", Arch: "amd64"}, nil
+		}})
+	}
+	return o, err
 }
 
 // fakeManager keeps a host's packages in files with lines of "NAME VERSION [held|irreversible]".

@@ -34,6 +34,8 @@ type Options struct {
 	Log                *slog.Logger
 	// Usage reads the host's resource counters.
 	Usage func(uptime time.Duration) *wire.Usage
+	// Fallback is that of wire.OrdersRequest.
+	Fallback bool
 }
 
 // Link is the agent's line to the server: it asks for orders, delivers
@@ -206,10 +208,10 @@ func (l *Link) Show(proof *wire.Signed) {
 func (l *Link) showing(usage *wire.Usage) []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.proof == nil && usage == nil {
+	if l.proof == nil && usage == nil && !l.o.Fallback {
 		return nil
 	}
-	body, err := json.Marshal(wire.For(l.speaks, wire.OrdersRequest{Accepted: l.proof, Usage: usage}))
+	body, err := json.Marshal(wire.For(l.speaks, wire.OrdersRequest{Accepted: l.proof, Usage: usage, Fallback: l.o.Fallback}))
 	if err != nil {
 		l.log.Error("cannot encode the last accepted order for the server", "err", err)
 	}

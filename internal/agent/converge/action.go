@@ -187,7 +187,9 @@ type Observed struct {
 	Ceiling fleet.Mode // what the host's owner allows at most
 	// ByHand: the host's owner is asking, at the machine itself. Observe mode
 	// does not bind them, and the stop file binds only what they load.
-	ByHand  bool
+	ByHand bool
+	// Runner is set for the one process that carries out local orders.
+	Runner  bool
 	Bundles map[bundle.Digest]Bundle
 	// Least is the oldest date of a live patch to which a server may take the host back:
 	// its publishers say so for this kernel. Zero for no such bound.

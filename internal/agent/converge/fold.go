@@ -65,6 +65,8 @@ var folds = map[RecordKind]func(*Journal, Record) error{
 	RecordUpdate:      onCopy(foldUpdate),
 	RecordVendorBegun: onCopy(foldVendorBegun),
 	RecordVendor:      onCopy(foldVendor),
+	RecordLocalOrder:  onCopy(foldLocalOrder),
+	RecordLocalEnd:    onCopy(foldLocalEnd),
 }
 
 // foldAnew with Clean set is for a copied journal. The boot in it did not crash; it went on elsewhere.

@@ -10,7 +10,7 @@ import (
 // LastAction describes the newest ordered action for the host's history.
 func (j *Journal) LastAction() changes.Action {
 	last := j.OrderedAction
-	if last == nil {
+	if last == nil || IsLocal(last.Nonce) { // a local run keeps its own record
 		return changes.Action{}
 	}
 	a := changes.Action{Nonce: last.Nonce, Kind: last.Action, Object: last.Object, Active: last.open() || last.Returning, Done: last.Done, Failure: last.Failed}

@@ -216,6 +216,8 @@ type Journal struct {
 	Permit     *Permit    `json:"permit,omitempty"` // the highest that a load has used
 	Crashes    []Evidence `json:"crashes,omitempty"`
 	StartTimes StartTimes `json:"pace,omitzero"`
+	// LocalOrder is nil unless Desired is an order that the host has given itself.
+	LocalOrder *LocalOrder `json:"local_order,omitempty"`
 	Rotation
 	OrderedActions
 	Updates
@@ -415,7 +417,9 @@ func foldReached(j *Journal, r Record) error {
 		j.LastSatisfied, j.LastExecuted = r.Nonce, r.Nonce
 		j.Updates = j.withPlan(r)
 	}
-	j.Ending = &Ending{Order: r.Order, Phase: r.Phase, Digest: r.Digest, MS: r.MS}
+	if !IsLocal(r.Nonce) {
+		j.Ending = &Ending{Order: r.Order, Phase: r.Phase, Digest: r.Digest, MS: r.MS}
+	}
 	return nil
 }
 

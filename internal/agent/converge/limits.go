@@ -172,7 +172,7 @@ func (t *turn) beyond() bool {
 // it boots the kernel that the last one booted away from.
 func (t *turn) tooManyActions() bool {
 	next := t.until(t.j.StartTimes.Acts, t.o.Limits.Actions)
-	if next == 0 || t.bootsBack() || t.j.Desired.Packages.Undo || t.undoesVendor() { // each undo needs an install, which is limited
+	if next == 0 || t.o.Runner || t.bootsBack() || t.j.Desired.Packages.Undo || t.undoesVendor() { // each undo needs an install, which is limited
 		return false
 	}
 	return t.hold(next, t.o.Limits.Actions, "action")

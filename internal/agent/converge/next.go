@@ -26,6 +26,12 @@ func Next(desired *wire.Desired, j Journal, o Observed, now time.Duration) Actio
 func (j *Journal) Next(desired *wire.Desired, o *Observed, now time.Duration) Action {
 	t := turn{desired: desired, j: j, o: o, now: now}
 	t.order, t.target = j.target()
+	switch {
+	case o.Runner:
+		return t.runLocalOrder()
+	case j.LocalOrder != nil:
+		return t.besideLocalOrder()
+	}
 	for _, step := range []func() bool{
 		t.unknown, t.boot, t.incoming, t.unfinishedLoad, t.unfinishedOrder, t.vanished, t.transitionOver, t.proven, t.watched, t.entered,
 	} {

@@ -249,7 +249,8 @@ func (t *Tx) write(r converge.Record, sync bool) error {
 	}
 	t.j.State, t.j.sum, t.j.inode, t.j.mtime = next, sum, inodeOf(info), info.ModTime()
 	t.j.size += int64(len(line))
-	if t.j.size > compactAt || r.Soft || r.Again { // an older agent cannot apply these records, but reads the state after them
+	local := r.Kind == converge.RecordLocalOrder || r.Kind == converge.RecordLocalEnd
+	if t.j.size > compactAt || r.Soft || r.Again || local { // an older agent cannot apply these records, but reads the state after them
 		return t.compact()
 	}
 	return nil
@@ -258,7 +259,7 @@ func (t *Tx) write(r converge.Record, sync bool) error {
 // compact writes the journal anew as one checkpoint.
 func (t *Tx) compact() error {
 	e := entry{Checkpoint: &t.j.State}
-	if t.j.State.Update != nil {
+	if t.j.State.Update != nil || len(t.j.State.Installed) > 0 {
 		e = entry{Checkpoint2: &t.j.State}
 	}
 	line, sum, err := encodeEntry(0, e)

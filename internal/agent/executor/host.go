@@ -111,6 +111,7 @@ type Executor struct {
 	ceiling fleet.Mode
 	limits  converge.Limits
 	byHand  bool
+	runner  bool    // see NewRunner
 	daemon  *Daemon // nil for a command
 	log     *slog.Logger
 	hands   hands
@@ -145,6 +146,9 @@ func (h *Executor) Step(ctx context.Context) (converge.Action, error) {
 	h.lookAround(ctx)
 	var a converge.Action
 	err := h.Journal.Batch(ctx, func(t *disk.Tx) error {
+		if h.standsBy() {
+			h.forgetChecks()
+		}
 		o, now := h.Observe(t.State())
 		a = converge.Next(h.offered, t.State(), o, now)
 		return h.act(t, a)

@@ -36,7 +36,7 @@ func (h *Executor) running(boot string) (kernel.ID, error) {
 
 // Observe reads the host. What cannot be read becomes a Problem, which holds everything.
 func (h *Executor) Observe(j converge.Journal) (converge.Observed, time.Duration) {
-	o := converge.Observed{Ceiling: h.ceiling, ByHand: h.byHand, Limits: h.limits, Permit: h.Permit, Heard: h.heard}
+	o := converge.Observed{Ceiling: h.ceiling, ByHand: h.byHand, Runner: h.runner, Limits: h.limits, Permit: h.Permit, Heard: h.heard}
 	if h.daemon != nil {
 		o.Blind = h.daemon.Blind()
 	}

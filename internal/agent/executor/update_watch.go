@@ -35,7 +35,7 @@ const watchEvery, countEvery = 30 * time.Second, 4 * time.Second
 // once. Otherwise only two failures in a row count, because an administrator's check may fail once for any reason.
 func (h *Executor) watchUpdate(ctx context.Context) {
 	w, j, status := &h.hands.updating.watch, h.Journal.State, &h.hands.seen.update
-	watching := j.Watching() && j.Turning == converge.TurningNot && h.daemon != nil && h.hands.checks != nil
+	watching := j.Watching() && j.Turning == converge.TurningNot && h.daemon != nil && h.hands.checks != nil && !h.standsBy()
 	if !j.Watching() {
 		status.Broken, w.failed = "", false
 	}

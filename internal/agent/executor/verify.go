@@ -155,7 +155,8 @@ func (h *Executor) probe(ctx context.Context) {
 	}
 	since := h.hands.probing
 	began, acted := h.disrupted()
-	if acted { // also an agent that is started again and again comes to an end
+	// Also an agent that is started again and again comes to an end. A local run may be resumed days later.
+	if acted && !h.runner {
 		since = began
 	}
 	h.hands.damage = damage{}

@@ -125,7 +125,7 @@ func (u *Updater) Follow(ctx context.Context, interval time.Duration, running st
 			}
 		}
 		// Files that are still changing belong to a package manager that is still running.
-		stamp := u.inputs() + u.stamp(surroundings) + u.unmergedStamp()
+		stamp := u.inputs() + u.stamp(surroundings) + u.unmergedStamp() + probe.Stamp(u.State, []string{blocksFile})
 		changed := stamp != listed && stamp == seen || u.ListOutdated()
 		if seen = stamp; !changed && time.Now().Before(listAt) {
 			continue
@@ -216,6 +216,9 @@ func (u *Updater) list(ctx context.Context, running string) (p wire.Updates) {
 	if err == nil {
 		u.markExcluded(&list)
 		list.Platform, err = u.Platform()
+	}
+	if err == nil {
+		err = u.holdBlocked(&list)
 	}
 	if err == nil {
 		list.Kernel, err = u.latestKernel(list, running)

@@ -212,6 +212,9 @@ func (u *Updater) prepare(ctx context.Context, set *packages.Set, running string
 		}
 	}
 	if err == nil {
+		s.Transaction, err = u.withoutBlocked(s.Transaction, set)
+	}
+	if err == nil {
 		s.Transaction, err = u.withoutUnsafeKernels(s.Transaction, set, running)
 	}
 	if err != nil {

@@ -102,6 +102,9 @@ func (h *Host) seated(ctx context.Context) ([]string, error) {
 			found = append(found, fmt.Sprintf("%s holds a shutdown inhibitor lock: %s", i[1], i[2]))
 		}
 	}
+	if ignoresSessions(ctx) {
+		return found, nil
+	}
 	sessions, err := h.logindSays(ctx, "ListSessions")
 	if err != nil {
 		return nil, err

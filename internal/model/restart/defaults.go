@@ -27,7 +27,7 @@ var unsafe = lazy.Regexp(`^(` +
 // idle are the services that serve nobody between two uses, and that must not be interrupted in one.
 var idle = lazy.Regexp(`^(` +
 	`(serial-|console-|container-)?getty(@.*)?|autovt@.*|rescue|emergency|` +
-	`apt-daily.*|unattended-upgrades|dnf-(automatic|makecache).*|cloud-(init.*|config|final)|rc-local|afloat-(run-.*|packages-.*|hook)` +
+	`apt-daily.*|unattended-upgrades|dnf-(automatic|makecache).*|cloud-(init.*|config|final)|rc-local|afloat-(run-.*|packages-.*|update.*|reboot|hook)` +
 	`)\.service$`)
 
 // Default returns why afloat leaves a unit running unless restarts.always lists it, or "".

@@ -107,6 +107,8 @@ type OrdersRequest struct {
 	Accepted *Signed `json:"accepted,omitempty"`
 	// Usage is nil unless Orders.Measure has asked for it.
 	Usage *Usage `json:"usage,omitempty" since:"2"`
+	// Fallback is set by a host that updates itself if the server stays away.
+	Fallback bool `json:"fallback,omitempty" since:"2"`
 }
 
 // Orders answers a host's request: its signed Desired, and the permit of the
@@ -149,6 +151,8 @@ type Orders struct {
 	Packages *packages.Set `json:"packages,omitempty" since:"2"`
 	// Upcoming is a set that the host will probably be ordered to install soon, and may download now.
 	Upcoming *packages.Set `json:"upcoming,omitempty" since:"2"`
+	// Fallback is nil unless the request has asked for it.
+	Fallback *Fallback `json:"fallback,omitempty" since:"2"`
 	// Servers are all that the host may turn to, nil for no change.
 	Servers *Servers `json:"servers,omitempty" since:"3"`
 	// Successions lead from the order key that the host trusts to the one that has signed these orders.

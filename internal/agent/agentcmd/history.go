@@ -1,0 +1,87 @@
+package agentcmd
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/agent/alone"
+	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/output"
+)
+
+func (c *commands) history() *cobra.Command {
+	return output.AddFlags(&cobra.Command{
+		Use:   "history [PACKAGE]",
+		Short: "List the updates and undos that this host has run by itself",
+		Long: `List the runs without a server that changed this host or failed, oldest first. With a
+binary or source package, list only those that changed or blocked it.
+
+Once the host has joined a server, "afloat host history" lists these changes together
+with those of rollouts.`,
+		Example: `  afloat-agent history
+  afloat-agent history openssl -o json`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c.loadOrWarn(cmd)
+			state, err := alone.Load(c.folder.State)
+			if err != nil {
+				return err
+			}
+			runs := slices.DeleteFunc(state.Runs, func(r alone.Run) bool { return len(args) > 0 && !r.Concerns(args[0]) })
+			var text strings.Builder
+			for _, r := range runs {
+				fmt.Fprintf(&text, "%s  %s  %s (%s)\n", humanize.Time(r.Started.Local()), r.Kind, r.Outcome, r.Summary())
+				r.Log = "" // the JSON has it
+				for line := range strings.Lines(r.Details()) {
+					text.WriteString("  " + line)
+				}
+			}
+			return output.Printf(cmd, output.List(runs), "%s", cmp.Or(text.String(), "No runs found.\n"))
+		},
+	})
+}
+
+// printPackages prints the rows of status about packages. s may be nil.
+func printPackages(row func(name, value string), s *agent.PackageStatus, now time.Time) {
+	if s == nil {
+		return
+	}
+	if s.Error != "" {
+		row("updates", "unknown: "+s.Error)
+	}
+	if p := s.Pending; p != nil {
+		security := len(p.Install) + len(p.Skipped)
+		for _, l := range p.LeftOut {
+			security += len(l.Packages)
+		}
+		row("updates", fmt.Sprintf("%d security and %d other pending", security, len(p.Unselected)))
+		if !p.Refreshed.IsZero() {
+			row("package lists", "refreshed "+humanize.Ago(p.Refreshed, now))
+		}
+		row("running old code", strings.Join(p.Stale, ", "))
+		row("needs a reboot", strings.Join(p.RebootDue, ", "))
+	}
+	if s.NoFallback != "" {
+		row("fallback", "off: "+s.NoFallback)
+	} else if !s.Fallback.IsZero() {
+		row("fallback", "the host updates itself at "+humanize.Time(s.Fallback)+", unless it reaches its server before")
+	}
+	if s.NextKernel != "" {
+		row("kernel on trial", s.NextKernel+", which becomes the default after one healthy boot")
+	}
+	if r := s.Last; r != nil {
+		row("last "+string(r.Kind), fmt.Sprintf("%s, %s (%s)", humanize.Ago(r.Ended, now), r.Outcome, r.Summary()))
+	}
+	if r := s.Open; r != nil {
+		row("unfinished "+string(r.Kind), "started "+humanize.Ago(r.Started, now)+`; if it is not running, run "afloat-agent update --resume"`)
+	}
+	for _, b := range s.Blocks {
+		row("blocked", fmt.Sprintf("%s since %s: %s", b, humanize.Date(b.Since.Local()), b.Detail))
+	}
+}

@@ -1,0 +1,190 @@
+package alone
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/agent/executor"
+	"github.com/afloat-project/afloat/internal/agent/update"
+	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/problem"
+	"github.com/afloat-project/afloat/internal/host/pkgmgr"
+	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/standalone"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// Request describes an update.
+type Request struct {
+	Rules
+	Kind      Kind
+	Selection standalone.Selection
+	// Avoid are the versions that the host's server has blocked.
+	Avoid []packages.Release
+	// Refresh downloads the package lists first.
+	Refresh bool
+	// RebootOnly installs nothing.
+	RebootOnly bool
+}
+
+// Resume finishes a run that a reboot or a crash has interrupted. It returns nil if there is none.
+func (h Host) Resume(ctx context.Context, rules Rules) (*Run, error) {
+	return h.do(ctx, KindUpdate, rules.withoutReboot(), nil)
+}
+
+// Update installs the selected updates, and reboots if that is needed and allowed. With RebootOnly,
+// it returns nil if no reboot is due.
+func (h Host) Update(ctx context.Context, req Request) (*Run, error) {
+	return h.do(ctx, req.Kind, req.Rules, func(r *runner) error {
+		if req.RebootOnly && (!req.Reboot || !r.pending(ctx, r.blocks).NeedsReboot()) {
+			return declined{}
+		}
+		if r.exec.Stopped() {
+			return errStopped
+		}
+		if r.drained() {
+			back := returnOrder()
+			back.Unchecked = req.Accept
+			if err := r.give(ctx, back); err != nil || r.drained() {
+				return err
+			}
+		}
+		r.run.Rules, r.run.NoReboot = h.feasible(ctx, req.Rules)
+		if !req.RebootOnly {
+			if err := r.install(ctx, req); err != nil {
+				return err
+			}
+		}
+		return r.rebootIfDue(ctx)
+	})
+}
+
+func (r *runner) drained() bool { return r.journal().Turning != converge.TurningNot }
+
+func (r Rules) withoutReboot() Rules {
+	r.Reboot = false
+	return r
+}
+
+// feasible returns the rules without their reboot if something is in its way, so that it does not hold up the updates.
+func (h Host) feasible(ctx context.Context, rules Rules) (_ Rules, obstacle string) {
+	if !rules.Reboot {
+		return rules, ""
+	}
+	err := executor.NewRunner(h.Options).RebootObstacle(rules.context(ctx))
+	if err == nil {
+		err = h.Resumes(ctx)
+	}
+	if err != nil {
+		return rules.withoutReboot(), err.Error()
+	}
+	return rules, ""
+}
+
+func (r *runner) install(ctx context.Context, req Request) error {
+	c, err := r.choose(ctx, req, r.blocks)
+	if err != nil {
+		return err
+	}
+	if c.outdated != nil {
+		r.fail(Incomplete, c.outdated.Error())
+	}
+	if len(c.blocks) < len(r.blocks) {
+		if err := update.WriteBlocks(r.State, c.blocks); err != nil {
+			return err
+		}
+		r.blocks = c.blocks
+	}
+	r.run.Skipped, r.run.LeftOut, r.run.Unselected = nil, nil, len(c.Unselected)
+	for _, u := range c.Blocked {
+		if !slices.ContainsFunc(r.run.Blocked, func(b update.Block) bool { return slices.Contains(b.Packages, u.Package) }) {
+			r.run.Skipped = append(r.run.Skipped, u.Package)
+		}
+	}
+	if r.leaveOut(c.held()...); c.Set == nil {
+		return nil
+	}
+	r.say("updating " + humanize.Count(len(c.Set.Packages), "package"))
+	o := r.newOrder(wire.Desired{Action: wire.ActionPackages, Packages: packages.Order{Set: c.Set.Digest(), Then: r.run.Rules.then()}})
+	o.set = c.Set
+	return r.give(ctx, o)
+}
+
+// rebootIfDue does the reboot that earlier updates still need. A run that has rebooted does not do so again.
+func (r *runner) rebootIfDue(ctx context.Context) error {
+	if !r.run.Rules.Reboot || r.run.Rebooted || r.drained() || r.run.Outcome == Failed || r.run.Outcome == Broken {
+		return nil
+	}
+	pending := r.pending(ctx, r.blocks)
+	if !pending.NeedsReboot() {
+		return nil
+	}
+	return r.give(ctx, r.newOrder(wire.Desired{Action: wire.ActionReboot, Kernel: pending.Kernel}))
+}
+
+// Undo restores the version that a source or binary package had before afloat last updated it, and blocks the newer one.
+func (h Host) Undo(ctx context.Context, name string, rules Rules) (*Run, error) {
+	return h.do(ctx, KindUndo, rules, func(r *runner) error {
+		set, unit := r.findInstalled(func(c pkgmgr.Change) bool { return c.Name == name || c.Source == name })
+		if len(unit) == 0 {
+			return declined{problem.WithHint(fmt.Errorf("cannot undo %s: the host keeps no update of it by afloat", name),
+				`"afloat-agent history" lists the updates; each can be undone for three weeks`)}
+		}
+		r.run.Rules, r.run.NoReboot = h.feasible(ctx, rules)
+		running, err := r.Machine.Kernel()
+		if err != nil {
+			return err
+		}
+		runs := update.BlockOf(unit).Kernel == running.Release
+		if runs && !r.run.Rules.Reboot {
+			return declined{fmt.Errorf("cannot undo the running kernel without a reboot: %s", cmp.Or(r.run.NoReboot, "add --reboot"))}
+		}
+		r.run.Rules.Restart = rules.Restart || runs
+		o := r.undoOrder(set, unit)
+		o.Asked = true
+		return r.give(ctx, o)
+	})
+}
+
+// findInstalled returns the newest set that has a matching change, and the unit of that change.
+func (r *runner) findInstalled(match func(pkgmgr.Change) bool) (converge.InstalledSet, []pkgmgr.Change) {
+	for _, set := range slices.Backward(r.journal().Installed) {
+		t, err := r.Packages.Transaction(set)
+		if err != nil { // it has expired, and so have the earlier ones
+			break
+		}
+		changes := changesIn(t, set)
+		if i := slices.IndexFunc(changes, match); i >= 0 {
+			return set, t.Part([]int{changes[i].Unit}).Changes
+		}
+	}
+	return converge.InstalledSet{}, nil
+}
+
+// Unblock removes the blocks of a source or binary package, and returns them.
+func Unblock(ctx context.Context, state, name string, progress func(string)) (removed []update.Block, err error) {
+	held, err := lock(ctx, state, progress)
+	if err != nil {
+		return nil, err
+	}
+	defer held.Close()
+	blocks, err := update.ReadBlocks(state)
+	if err != nil {
+		return nil, err
+	}
+	kept := []update.Block{}
+	for _, b := range blocks {
+		if b.Names(name) {
+			removed = append(removed, b)
+		} else {
+			kept = append(kept, b)
+		}
+	}
+	if len(removed) == 0 {
+		return nil, problem.WithHint(fmt.Errorf("no version of %s is blocked on this host", name), `"afloat-agent status" lists the blocked versions`)
+	}
+	return removed, update.WriteBlocks(state, kept)
+}

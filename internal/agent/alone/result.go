@@ -1,0 +1,213 @@
+package alone
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/agent/update"
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/host/pkgmgr"
+	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// takeResult adds the result of an order to the run, and returns the orders that follow from it.
+func (r *runner) takeResult(o order, last converge.Action) (next []order, err error) {
+	j := r.journal()
+	seen, _ := r.exec.Observe(*j)
+	result, _ := j.Outcome(&seen, last)
+	succeeded := last.Phase == wire.PhaseApplied
+	switch d := &o.Desired; {
+	case !r.begun(o) && !succeeded:
+		r.refused(o, last.Reason)
+	case !r.begun(o):
+		if result != nil {
+			r.leaveOut(result.LeftOut...)
+		}
+	case d.Action == wire.ActionReboot:
+		next, err = r.takeReboot(d.Kernel, last)
+	case d.Packages.Undo:
+		err = r.takeUndo(o, last)
+	default:
+		next, err = r.takeInstall(result, last, seen.Kernel.Release)
+	}
+	if r.begun(o) && j.OrderedAction.Boot != j.Boot {
+		r.run.Rebooted, r.run.Stale = true, nil
+	}
+	unchecked := o.Desired.Action != wire.ActionLive && j.Down(&seen, last) == wire.Down{}
+	if j.Turning != converge.TurningNot && unchecked && len(next) == 0 {
+		next = []order{returnOrder()}
+	}
+	return next, err
+}
+
+func (r *runner) refused(o order, cause string) {
+	switch d := &o.Desired; {
+	case d.Action == wire.ActionReboot:
+		r.fail(Incomplete, cause)
+	case d.Packages.Undo && !o.Asked:
+		r.fail(Broken, cause)
+	default:
+		r.fail(Failed, cause)
+	}
+}
+
+func (r *runner) leaveOut(groups ...packages.LeftOut) {
+	for _, l := range groups {
+		if l.Code != reason.PackageNotNeeded {
+			r.run.LeftOut = pkgmgr.Leave(r.run.LeftOut, l.Code, l.Detail, l.Packages...)
+		}
+	}
+}
+
+func (r *runner) takeServices(o restart.Outcome) {
+	r.run.Restarted = union(r.run.Restarted, o.Restart)
+	for _, l := range o.Left {
+		if !restart.Negligible(l.Unit, l.Code) && !slices.Contains(r.run.Stale, l) {
+			r.run.Stale = append(r.run.Stale, l)
+		}
+	}
+}
+
+// condemns reports whether a code is evidence against an update, so that it is not tried again.
+func condemns(code reason.Code) bool {
+	return packages.Culprit(code) || code == reason.RevertFailed || code == reason.RuleHostDown
+}
+
+func (r *runner) takeInstall(result *wire.UpdateResult, last converge.Action, running string) ([]order, error) {
+	u := r.journal().Update
+	t, err := r.Packages.Transaction(u.Of)
+	if err != nil {
+		r.fail(Broken, err.Error())
+		return nil, nil
+	}
+	r.takeServices(u.Services)
+	r.run.Log = cmp.Or(result.UnitLog, result.Output, r.run.Log)
+	kept := changesIn(t, u.Of)
+	if u.Undo {
+		kept = t.Part(u.Search.Fixed).Changes
+	}
+	r.run.Installed = appendChanges(r.run.Installed, kept)
+	if !u.Undo && u.Of.Kernel == running {
+		r.run.Kernel = running
+	}
+	var suspects []pkgmgr.Change // of a failure in rotation, where the host cannot search
+	for _, l := range result.LeftOut {
+		unnamed := func(c pkgmgr.Change) bool { return !slices.Contains(l.Packages, c.Package) }
+		installed := slices.DeleteFunc(slices.Clone(kept), unnamed)
+		suspects = append(suspects, installed...)
+		if !condemns(l.Code) && len(installed) == 0 {
+			r.leaveOut(l)
+			continue
+		}
+		failed := slices.DeleteFunc(slices.Clone(t.Changes), unnamed)
+		if undone := len(installed) == 0 && u.Undo == u.Restored; undone {
+			r.run.Tried = appendChanges(r.run.Tried, failed)
+		}
+		if err := r.block(failed, l.Code, l.Detail); err != nil {
+			return nil, err
+		}
+	}
+	switch {
+	case last.Phase == wire.PhaseApplied, u.Step == converge.StepReverted:
+		return nil, nil
+	case u.Undo:
+		r.fail(Broken, u.Cause)
+		return nil, nil
+	case len(suspects) == 0:
+		r.fail(Incomplete, last.Reason)
+	}
+	r.say(last.Reason)
+	return []order{r.undoOrder(u.Of, suspects)}, nil
+}
+
+func appendChanges(list []Change, changes []pkgmgr.Change) []Change {
+	for _, c := range changes {
+		list = append(list, Change{c.Name, c.Arch, c.Source, c.Old, c.Version})
+	}
+	return list
+}
+
+// changesIn returns the changes of a set's transaction that the host still has.
+func changesIn(t pkgmgr.Transaction, set converge.InstalledSet) []pkgmgr.Change {
+	return slices.DeleteFunc(slices.Clone(t.Changes), func(c pkgmgr.Change) bool { return slices.Contains(set.Without, c.Unit) })
+}
+
+// undoOrder undoes some changes of a set and those that need them, or all if none is named.
+func (r *runner) undoOrder(set converge.InstalledSet, changes []pkgmgr.Change) order {
+	var sources []string
+	for _, c := range changes {
+		sources = append(sources, cmp.Or(c.Source, c.Name))
+	}
+	undo := packages.Order{Undo: true, Set: set.Set, Then: r.run.Rules.then(), Only: strings.Join(union(sources, nil), ",")}
+	return r.newOrder(wire.Desired{Action: wire.ActionPackages, Packages: undo})
+}
+
+func (r *runner) takeUndo(o order, last converge.Action) error {
+	u := r.journal().Update
+	r.takeServices(u.Services)
+	if last.Phase != wire.PhaseApplied {
+		r.fail(Broken, last.Reason)
+	}
+	if len(u.Stays) > 0 {
+		r.fail(Incomplete, converge.NoCopy(u.Stays))
+	}
+	if !u.Restored {
+		return nil
+	}
+	for _, w := range u.Undoes {
+		t, err := r.Packages.Transaction(w.Of)
+		if err != nil {
+			r.fail(Incomplete, err.Error())
+		}
+		if w.Kernel && w.Of.Kernel == r.run.Kernel {
+			r.run.Kernel = ""
+		}
+		var asked []int
+		for _, c := range t.Part(w.Units).Changes {
+			r.run.Undone = append(r.run.Undone, Change{c.Name, c.Arch, c.Source, c.Version, c.Old})
+			if o.Asked && o.Desired.Packages.Names(cmp.Or(c.Source, c.Name)) {
+				asked = append(asked, c.Unit)
+			}
+		}
+		if err := r.block(t.Part(asked).Changes, reason.PackageBlocked, "undone by the administrator"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *runner) takeReboot(kernel string, last converge.Action) ([]order, error) {
+	switch {
+	case last.Phase == wire.PhaseApplied:
+		r.run.Kernel = kernel
+	case kernel == "" || !r.journal().OrderedAction.Done:
+		r.fail(Incomplete, last.Reason)
+	default:
+		undo, err := r.rejectKernel(kernel, r.journal().OrderedAction.Failed)
+		return append([]order{returnOrder()}, undo...), err
+	}
+	return nil, nil
+}
+
+// block blocks some changes, each unit by itself.
+func (r *runner) block(changes []pkgmgr.Change, code reason.Code, detail string) error {
+	var blocks []update.Block
+	seen := map[int]bool{}
+	for _, c := range changes {
+		if !seen[c.Unit] {
+			seen[c.Unit] = true
+			blocks = append(blocks, update.BlockOf(pkgmgr.Transaction{Changes: changes}.Part([]int{c.Unit}).Changes))
+		}
+	}
+	for _, b := range blocks {
+		b.Since, b.Code, b.Detail = r.Now().UTC(), code, wire.Line(detail, wire.MaxLeftOutDetail)
+		same := func(old update.Block) bool { return slices.Equal(old.Packages, b.Packages) }
+		r.blocks = append(slices.DeleteFunc(r.blocks, same), b)
+		r.run.Blocked = append(slices.DeleteFunc(r.run.Blocked, same), b)
+	}
+	return update.WriteBlocks(r.State, r.blocks)
+}

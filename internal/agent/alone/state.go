@@ -1,0 +1,122 @@
+package alone
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/agent/update"
+	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/host/probe"
+)
+
+// The files in the state directory. A unit runs "update --resume" at boot if any pending-*.json exists.
+const (
+	runsFile   = "runs.json"
+	openFile   = "pending-run.json"
+	kernelFile = "pending-kernel.json"
+	lockFile   = "run.lock"
+)
+
+const (
+	maxFile = 16 << 20 // bytes
+	// maxHistory is the room for past runs, in bytes: several years of a server's updates.
+	maxHistory = 1 << 20
+)
+
+// History is what a host has done by itself.
+type History struct {
+	// Last is the newest run, or nil.
+	Last *Run `json:"last,omitempty"`
+	// Updated is when the newest run began that looked for updates.
+	Updated time.Time `json:"updated,omitzero"`
+	// Runs are those that changed the host or failed, oldest first.
+	Runs []Run `json:"runs,omitempty"`
+}
+
+// State is what the state directory says about a host's own updates.
+type State struct {
+	History
+	Blocks []update.Block `json:"blocked,omitempty"`
+	// Open is the run that is in progress or was interrupted, or nil.
+	Open *Run `json:"open,omitempty"`
+	// NextKernel is the kernel that the next boot tries once, or "".
+	NextKernel string `json:"next_kernel,omitempty"`
+}
+
+// Load reads a state directory without changing it. After an error it still returns all that is readable.
+func Load(dir string) (s State, err error) {
+	var open openRun
+	var trial kernelTrial
+	s.Blocks, err = update.ReadBlocks(dir)
+	err = errors.Join(err, read(dir, runsFile, &s.History), read(dir, openFile, &open), read(dir, kernelFile, &trial))
+	if s.NextKernel = trial.Kernel; open.ID != "" {
+		s.Open = &open.Run
+	}
+	return s, err
+}
+
+// read leaves into as it is if the file does not exist.
+func read[T any](dir, name string, into *T) error {
+	path := filepath.Join(dir, name)
+	data, err := input.Bytes(path, maxFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(data, into); err != nil {
+		return fmt.Errorf("%s is damaged, so move it aside: %w", path, err)
+	}
+	return nil
+}
+
+func write[T any](dir, name string, value *T) error {
+	return durable.WriteJSON(filepath.Join(dir, name), value, "", 0o600)
+}
+
+func remove(dir, name string) error {
+	return errors.Join(os.RemoveAll(filepath.Join(dir, name)), durable.SyncDir(dir))
+}
+
+// add records a run. A run that changed nothing and ended like the one before replaces it, so that a
+// lasting failure does not displace the changes.
+func (h *History) add(r Run) {
+	if h.Last = &r; r.Kind != KindUndo {
+		h.Updated = r.Started
+	}
+	if r.Outcome == Unchanged {
+		return
+	}
+	if n := len(h.Runs) - 1; n >= 0 {
+		repeats := !r.Changed() && r.Summary() == h.Runs[n].Summary()
+		if repeats || h.Runs[n].ID == r.ID {
+			h.Runs = h.Runs[:n]
+		}
+	}
+	size := 0
+	for i, old := range slices.Backward(h.Runs) {
+		data, _ := json.Marshal(old) // it was read from JSON
+		if size += len(data); size > maxHistory {
+			h.Runs = h.Runs[i+1:]
+			break
+		}
+	}
+	h.Runs = append(h.Runs, r)
+}
+
+// Stamp returns a text that changes when a run ends.
+func Stamp(dir string) string { return probe.Stamp(dir, []string{runsFile}) }
+
+// Unfinished reports whether a run is in progress, or was interrupted.
+func Unfinished(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, openFile))
+	return err == nil
+}

@@ -1,0 +1,154 @@
+package update
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/host/pkgmgr"
+	"github.com/afloat-project/afloat/internal/model/packages"
+)
+
+const (
+	blocksFile = "blocked-packages.json"
+	maxBlocks  = packages.MaxPackages
+)
+
+// Block is an update that the host does not install again, whoever orders it: it failed in a run
+// without the server, or the administrator has undone it.
+type Block struct {
+	Sources  []string           `json:"sources"`
+	Packages []packages.Package `json:"packages"`
+	// Kernel is the release that the update brings, if any.
+	Kernel string      `json:"kernel,omitempty"`
+	Since  time.Time   `json:"since"`
+	Code   reason.Code `json:"code"`
+	Detail string      `json:"detail,omitempty"`
+}
+
+func (b Block) String() string { return b.Packages[0].String() }
+
+// Names reports whether the block has a source or binary package, which may be given as NAME=VERSION.
+func (b Block) Names(name string) bool {
+	return slices.Contains(b.Sources, name) || slices.ContainsFunc(b.Packages, func(p packages.Package) bool { return p.Name == name || p.String() == name })
+}
+
+// among returns the offered packages that are blocked. None is once any of them is offered in another version.
+func (b Block) among(offered []packages.Package) (blocked []packages.Package) {
+	for _, p := range offered {
+		switch {
+		case slices.Contains(b.Packages, p):
+			blocked = append(blocked, p)
+		case slices.ContainsFunc(b.Packages, func(q packages.Package) bool { return p.Compare(q) == 0 }):
+			return nil
+		}
+	}
+	return blocked
+}
+
+// SupersededBy reports whether some updates have a newer version than the blocked one.
+func (b Block) SupersededBy(updates []packages.Update, format packages.Format) bool {
+	for _, p := range b.Packages {
+		if slices.ContainsFunc(updates, func(u packages.Update) bool {
+			return p.Compare(u.Package) == 0 && format.Compare(u.Version, p.Version) > 0
+		}) {
+			return true
+		}
+	}
+	return false
+}
+
+// refusal is what the server is told. It lacks the cause, which may quote a service's log.
+func (b Block) refusal() string {
+	return fmt.Sprintf(`%s is blocked on the host; to allow it, run "afloat-agent unblock %s" there`, b, b.Packages[0].Name)
+}
+
+// ReadBlocks returns the blocks in a state directory, oldest first.
+func ReadBlocks(state string) (blocks []Block, err error) {
+	path := filepath.Join(state, blocksFile)
+	data, err := input.Bytes(path, maxStored)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(data, &blocks)
+	}
+	if err == nil && slices.ContainsFunc(blocks, func(b Block) bool { return len(b.Packages) == 0 }) {
+		err = errors.New("a block names no package")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the blocked versions in %s: %w", path, err)
+	}
+	return blocks, nil
+}
+
+// WriteBlocks replaces the blocks in a state directory.
+func WriteBlocks(state string, blocks []Block) error {
+	return durable.WriteJSON(filepath.Join(state, blocksFile), blocks[max(0, len(blocks)-maxBlocks):], "", 0o600)
+}
+
+func offeredIn(list *packages.List) (offered []packages.Package) {
+	for _, u := range list.Updates {
+		offered = append(offered, u.Package)
+	}
+	return offered
+}
+
+// holdBlocked marks the blocked updates of a list as held, so that no server orders them.
+func (u *Updater) holdBlocked(list *packages.List) error {
+	blocks, err := ReadBlocks(u.State)
+	for _, b := range blocks {
+		blocked := b.among(offeredIn(list))
+		list.LeftOut = pkgmgr.Leave(list.LeftOut, reason.PackageHeld, b.refusal(), blocked...)
+		for i := range list.Updates {
+			list.Updates[i].Held = list.Updates[i].Held || slices.Contains(blocked, list.Updates[i].Package)
+		}
+	}
+	return err
+}
+
+// withoutBlocked leaves out the blocked updates of a transaction, and those that need them.
+func (u *Updater) withoutBlocked(t pkgmgr.Transaction, set *packages.Set) (pkgmgr.Transaction, error) {
+	blocks, err := ReadBlocks(u.State)
+	if len(blocks) == 0 {
+		return t, err
+	}
+	return divided(t).Reduce(set.Packages, func(part pkgmgr.Transaction) error {
+		var offered []packages.Package
+		for _, c := range part.Changes {
+			offered = append(offered, c.Package)
+		}
+		for _, b := range blocks {
+			if len(b.among(offered)) > 0 {
+				return pkgmgr.Refuse(reason.PackageHeld, "%s", b.refusal())
+			}
+		}
+		return nil
+	})
+}
+
+// BlockOf returns the block of one unit of a transaction. It lacks the new dependencies, which other updates may need too.
+func BlockOf(unit []pkgmgr.Change) (b Block) {
+	upgrades := slices.ContainsFunc(unit, func(c pkgmgr.Change) bool { return c.Old != "" })
+	for _, c := range unit {
+		if release := packages.KernelIn(c.Package); release != "" {
+			b.Kernel = release
+		}
+		if upgrades && c.Old == "" {
+			continue
+		}
+		b.Packages = append(b.Packages, c.Package)
+		if c.Source != "" && !slices.Contains(b.Sources, c.Source) {
+			b.Sources = append(b.Sources, c.Source)
+		}
+	}
+	slices.Sort(b.Sources)
+	return b
+}

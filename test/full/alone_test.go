@@ -1,0 +1,172 @@
+package full
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/afloat-project/afloat/internal/agent/alone"
+	"github.com/afloat-project/afloat/internal/lab"
+)
+
+// leave makes the lab's only host one on which the agent's package has just been installed.
+func (f *fleet) leave(settings string) *lab.Host {
+	f.Helper()
+	h := f.Hosts()[0]
+	f.script(h, "systemctl disable --now afloat-agent\nrm -rf /var/lib/afloat\nprintf '\\n"+settings+"\\n' >>/etc/afloat/agent.yaml")
+	return h
+}
+
+// runsAlone runs a command of the agent, and compares the outcome of its run.
+func (f *fleet) runsAlone(h *lab.Host, want alone.Outcome, args ...string) (run alone.Run) {
+	f.Helper()
+	out, err := h.Exec(f.Context(), slices.Concat([]string{"afloat-agent"}, args, []string{"-o=json"})...)
+	f.must(err)
+	if err := json.Unmarshal([]byte(out.Stdout), &run); err != nil || run.Outcome != want || out.Code != want.ExitCode() {
+		f.Fatalf("afloat-agent %v exited with %d, want the outcome %s\n%s%s", args, out.Code, want, out.Stderr, out.Stdout)
+	}
+	f.Logf("afloat-agent %v\n%s%s%s", args, out.Stderr, run.Details(), run.Summary())
+	return run
+}
+
+func (f *fleet) printsAll(h *lab.Host, script string, parts ...string) {
+	f.Helper()
+	out := f.script(h, script)
+	f.Logf("%s\n%s", script, out)
+	for _, part := range parts {
+		if !strings.Contains(out, part) {
+			f.Errorf("%s does not print %q", script, part)
+		}
+	}
+}
+
+func (f *fleet) notes(version string) string {
+	return f.deb("notes", version, "", map[string]string{"usr/share/notes/version": version})
+}
+
+// TestAloneThenJoined takes a host from its first update to a server.
+func TestAloneThenJoined(t *testing.T) {
+	f := containers(t, 1, packagesFlags...)
+	server := f.script(f.Hosts()[0], `afloat-agent status | awk '$1 == "server" {print $2}'`)
+	h := f.leave(`settle-for: 1s\nverify-within: 10s`)
+	a := f.newArchive(f.shop("2", shopCrashes), f.notes("2"))
+	a.install(f.shop("1", shopWorks), f.notes("1"))
+	f.addSiteCheck()
+	f.script(h, `cd /etc/afloat; for d in drain return; do mkdir -p $d.d; printf '#!/bin/sh\necho %s >>/run/hooks\n' $d >$d.d/log; chmod 755 $d.d/log; done`)
+
+	f.printsAll(h, "afloat-agent update --dry-run; test ! -e /var/lib/afloat", "notes 1 -> 2", "shop 1 -> 2")
+	f.runsAlone(h, alone.Incomplete, "update")
+	f.runsShop("1", h)
+	f.printsAll(h, "cat /run/hooks", "drain\nreturn")
+	f.runsAlone(h, alone.Unchanged, "update")
+	f.printsAll(h, "afloat-agent status", "1 security and 0 other pending", "shop=2 since")
+	a.publish(f.shop("3", shopWorks), f.notes("2"))
+	f.runsAlone(h, alone.Done, "update", "--watch=2s")
+	f.runsShop("3", h)
+	f.runsAlone(h, alone.Done, "undo", "notes")
+
+	f.script(h, "afloat-agent join --name lone --server "+server+" --token "+f.joinToken("act"))
+	f.await("the server knows the block", func() bool {
+		return strings.Contains(f.afloat("host", "list", "-o=json"), "afloat-agent unblock notes")
+	})
+	f.printsAll(h, "! afloat-agent update 2>&1", "has joined a server")
+	f.runsAlone(h, alone.Done, "undo", "shop")
+	f.runsShop("1", h)
+	f.hasHistory(f.ServerSocket(), "lone", "applied shop 1>2 shop 2>1 notes 1>2", "applied shop 1>3", "reverted notes 2>1", "reverted shop 3>1")
+	f.printsAll(h, "afloat-agent unblock notes; afloat-agent history notes", "Unblocked notes=2", "notes 2 -> 1")
+}
+
+// killAtNextRecord starts an update, kills it once its journal has grown, and prints the exit code and the last record's step.
+const killAtNextRecord = `journal=/var/lib/afloat/journal
+last() { tail -n 1 $journal 2>/dev/null || true; }
+before=$(last)
+afloat-agent update >>/root/log 2>&1 &
+while kill -0 $! 2>/dev/null && [ "$(last)" = "$before" ]; do sleep 0.02; done
+%s
+kill -9 $! 2>/dev/null || true
+wait $! || echo $?
+last | grep -o '"\(kind\|step\)":"[a-z-]*"' | tr '\n' ' '`
+
+// TestAloneKilled kills each run after one step of a real search for a bad update, and one in the middle of dpkg.
+func TestAloneKilled(t *testing.T) {
+	f := containers(t, 1)
+	h := f.leave(`settle-for: 1s\nverify-within: 10s`)
+	a := f.newArchive(f.shop("2", shopErrs), f.notes("2"))
+	a.install(f.shop("1", shopWorks), f.notes("1"))
+	f.addSiteCheck()
+
+	// An update that has not begun starts afresh, so the first kill waits for that.
+	const untilBegun = `while kill -0 $! && ! grep -q update-begun $journal; do sleep 0.02; done`
+	kills, broken := 0, 0
+	for wait := untilBegun; ; wait = "" {
+		out := f.script(h, fmt.Sprintf(killAtNextRecord, wait))
+		if f.Log(out); !strings.HasPrefix(out, "137") || kills > 50 {
+			break
+		}
+		if kills++; f.frontPage(h) != "1" {
+			broken++
+		}
+	}
+	f.runsShop("1", h)
+	f.printsAll(h, "cat /root/log; afloat-agent history", "incomplete (updated 1 package; blocked shop=2")
+	if fmt.Printf("alone: %d kills in one update; %d left the site broken until a later run\n", kills, broken); broken == 0 {
+		t.Error("no kill left anything to repair")
+	}
+
+	a.publish(f.shop("3", shopWorks))
+	f.printsAll(h, `touch /run/hang; systemd-run afloat-agent update; timeout 300 sh -c 'until [ -e /run/hanging ]; do sleep 0.2; done'; dpkg -s shop`, "half-installed")
+	f.afloat("lab", "fault", h.Name, "reset")
+	f.awaitLastRun(h, alone.Done)
+	f.runsShop("3", h)
+}
+
+// awaitLastRun waits until the boot has finished the open run.
+func (f *fleet) awaitLastRun(h *lab.Host, want alone.Outcome) {
+	f.Helper()
+	f.await("the run has ended", func() bool {
+		_, err := h.Script(f.Context(), "test -e /var/lib/afloat/runs.json; ! ls /var/lib/afloat/pending-*.json")
+		return err == nil
+	})
+	f.printsAll(h, "journalctl --no-pager -b -o cat -u afloat-update-resume; afloat-agent history")
+	f.printsAll(h, "afloat-agent history | grep '^[0-9]' | tail -n 1", "update  "+string(want))
+}
+
+// TestAloneKernel updates a guest to a kernel that panics, and as a control to the same kernel with a sound initrd.
+func TestAloneKernel(t *testing.T) {
+	for _, broken := range []bool{true, false} {
+		t.Run(fmt.Sprint("broken=", broken), func(t *testing.T) {
+			f := boot(t, 1)
+			h := f.leave("settle-for: 1s")
+			old, other := f.script(h, "uname -r"), f.script(h, otherKernel)
+			// Unpacking a kernel takes many minutes under emulation, so the package only puts the image's own in place.
+			f.script(h, fmt.Sprintf(`mkdir /root/kernel; mv /boot/*-%[1]s /root/kernel; rm /var/lib/dpkg/info/linux-image-%[1]s.*
+: >/var/lib/dpkg/info/linux-image-%[1]s.list; dpkg --purge linux-image-%[1]s`, other))
+			want, outcome := other, alone.Done
+			if broken {
+				want, outcome = old, alone.Incomplete
+				f.script(h, "echo nothing >/root/kernel/initrd.img-"+other)
+			}
+			const source = "Source: linux-signed-amd64\n"
+			image := f.deb("linux-image-"+other, "2", source, map[string]string{
+				"DEBIAN/postinst": "#!/bin/sh -e\ncp /root/kernel/* /boot\nupdate-grub\n",
+				"DEBIAN/prerm":    "#!/bin/sh -e\nrm /boot/*-" + other + "\nupdate-grub\n",
+			})
+			meta := f.deb("linux-image-amd64", "2", source+"Depends: linux-image-"+other+"\n", map[string]string{})
+			f.newArchive(image, meta, f.notes("2")).install(f.deb("linux-image-amd64", "1", source, map[string]string{}), f.notes("1"))
+
+			f.script(h, "systemd-run --unit=afloat-update-test afloat-agent update --reboot")
+			f.awaitLastRun(h, outcome)
+			f.printsAll(h, "uname -r; cat /usr/share/notes/version", want+"\n2")
+			if panicked := strings.Contains(f.console(h), "Kernel panic"); panicked != broken {
+				t.Errorf("the kernel panicked: %v", panicked)
+			}
+			if pinned := strings.Contains(f.script(h, "grub-editenv list"), old); pinned && !broken {
+				t.Error("the old kernel is still the default")
+			}
+			f.must(f.Proxy().WaitAllUp(f.Context()))
+			f.runsAlone(h, alone.Unchanged, "update", "--reboot")
+		})
+	}
+}
