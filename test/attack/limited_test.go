@@ -1,8 +1,10 @@
 package attack
 
 import (
+	"archive/zip"
 	"encoding/json"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -44,6 +46,8 @@ var queries = map[string][]string{
 	"/v1/audit": {"after=0", "limit=1000", "since=1h"}, "/v1/exposure": {"cve=" + sharedCVE, "cve=" + sharedCVE + "&select=team!%3Dlab"},
 	"/v1/updates": {"by=host"}, "/v1/needs": {"select=team!%3Dlab"}, "/v1/report": {"by=team", "select=team!%3Dlab"},
 	"/hosts": {"by=team", "q=vault", "select=team!%3Dlab"}, "/edit-hosts": {"select=team!%3Dlab"}, "/audit": {"q=vault"},
+	"/fixes": {"select=team!%3Dlab"}, "/fixes/{subject}": {"hosts=exposed", "rollouts=r1"}, "/find": {"q=vault-1"}, "/fix": {"subject=" + sharedCVE},
+	"/export/history/csv": {"host=vault-1"}, "/undo": {"package=openssl"},
 	"/needs": {"select=team!%3Dlab"}, "/reports": {"by=team"}, "/reports/download/{format}": {"by=team"},
 }
 
@@ -51,6 +55,7 @@ var queries = map[string][]string{
 // counts, or lists that are empty in this fleet. The scenario team-reads has updates and archived rollouts.
 var withoutSecrets = []string{
 	"/v1/status", "/v1/blocks", "/v1/debts", "/v1/rollouts/retired", "/v1/updates", "/attention", "/debt", "/updates", "/cves", "/export/cves/{format}", "/new", "/settings/server",
+	"/undo", "/staging",
 }
 
 // writes has requests against the treasury for each scoped route that is not a GET.
@@ -98,6 +103,10 @@ func writes() map[string][]attempt {
 	}
 
 	add("POST /do/rollout", "", form("id", "r1", "verb", "abort", "reason", "r"))
+	add("POST /fix", "", form("subject", "reboot", "select", "team!=lab", "planned", form("select", "team!=lab", "within", "", "emergency", "")))
+	add("POST /undo", "", form("package", "openssl", "select", "team!=lab", "planned", form("select", "team!=lab")))
+	add("POST /do/refresh", "", form("select", "team!=lab"))
+	add("POST /staging", "", form("staging-select", "team=lab", "production-select", "team!=lab"))
 	add("POST /do/select-hosts", "", form("host", "{their ID}"))
 	add("POST /edit-hosts", "", form("select", "team!=lab", "mode", "observe"), form("select", "team!=lab", "set", "a=b"))
 	add("POST /new", "", form("policy", once), form("policy", strings.Replace(ourPolicy, "bench", "payroll", 1), "stored", "payroll"))
@@ -127,13 +136,28 @@ func (f *twoTeams) expand(pattern string) (requests []string) {
 
 // secretIn returns a secret that an answer has and its request had not, or "".
 func (f *twoTeams) secretIn(got answer, a attempt) string {
-	text := got.location + got.body
+	text := got.location + f.unpacked(got.body)
 	for _, secret := range f.secrets {
 		if at := strings.Index(text, secret); at >= 0 && !strings.Contains(a.request+a.body, secret) {
 			return text[max(0, at-80):min(len(text), at+80)]
 		}
 	}
 	return ""
+}
+
+// unpacked returns the files of a ZIP archive as one text, and any other body as it is.
+func (f *twoTeams) unpacked(body string) string {
+	archive, err := zip.NewReader(strings.NewReader(body), int64(len(body)))
+	if err != nil {
+		return body
+	}
+	var all []byte
+	for _, file := range archive.File {
+		text, err := fs.ReadFile(archive, file.Name)
+		f.check(err)
+		all = append(all, text...)
+	}
+	return string(all)
 }
 
 func denied(got answer) bool {

@@ -106,7 +106,7 @@ func newTwoTeams(t *testing.T) *twoTeams {
 	f.wildcards = map[string][]string{
 		"{name}": {"vault-1", string(vaults[1].ID), "vault", "lab-1", "payroll", "payrol", "bench"},
 		"{id}":   {"r1", "payroll-fix", "payroll-fi", "r2", "a1", "c1", token.ID, "second"},
-		"{verb}": {"revert", "abort"}, "{format}": {"csv", "json", "html"}, "{digest}": {"fix"}, "{cve}": {sharedCVE}, "{$}": {""},
+		"{verb}": {"revert", "abort"}, "{format}": {"csv", "json", "html"}, "{digest}": {"fix"}, "{cve}": {sharedCVE}, "{subject}": {sharedCVE, "fix"}, "{$}": {""},
 	}
 	return f
 }

@@ -183,7 +183,7 @@ func (o operator) releaseHost() {
 }
 
 func (o operator) manageBundles() {
-	for _, c := range []struct{ bundle, verb string }{{"kernel-fixes-4", "Allow"}, {"kernel-fixes-1", "Withdraw"}} {
+	for _, c := range []struct{ bundle, verb string }{{"kernel-fixes-4", "Unblock"}, {"kernel-fixes-1", "Withdraw"}} {
 		o.open("/bundles?q=" + c.bundle)
 		o.click("#bundles", c.verb)
 		o.fill("dialog[open] [name=reason]", "testing "+c.verb)

@@ -48,13 +48,14 @@ func TestChecksCanFail(t *testing.T) {
 		add("p", "faint", "color: #eee; background: #fff");
 		add("p", "wide <no value>", "width: 3000px");
 		add("p", "Hosts", "width: 2ch; overflow-wrap: anywhere");
+		add("p", "afloat unblock curl", "");
 		add("script", "window.ran = true", "");
 	}`))
 	found := append(b.accessibilityProblems("structure"), b.accessibilityProblems("colors")...)
 	found = append(found, must(b, helper[[]string]("layoutProblems"))...)
 	b.base += "/elsewhere" // the server now counts as another host
 	b.do(chromedp.Evaluate[chromedp.Void](`fetch("/static/missing.css").then(() => {})`, chromedp.EvalAwaitPromise))
-	for _, want := range []string{"button-name", "color-contrast", "scrolls sideways", "<no value>", `"Hosts" breaks`, "Content Security Policy", "another host", "status 404"} {
+	for _, want := range []string{"button-name", "color-contrast", "scrolls sideways", "<no value>", "in place of a button", `"Hosts" breaks`, "Content Security Policy", "another host", "status 404"} {
 		if !eventually(func() bool {
 			found = append(found, b.takeProblems()...)
 			return strings.Contains(strings.Join(found, "\n"), want)

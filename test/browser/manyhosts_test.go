@@ -30,7 +30,7 @@ const warmUp = 30 * time.Second
 var largePages = []string{
 	"/hosts", "/hosts?q=host-77", "/hosts?select=service%3Ds7", "/hosts?status=offline", "/hosts?sort=-updates", "/hosts?sort=-status&page=20", "/hosts?by=rack", "/hosts/host-7",
 	"/hosts?live=none", "/hosts?item=host-offline", "/rollouts/r1?only=have",
-	"/rollouts", "/rollouts/r1", "/rollouts/r1/revert", "/new", "/new?packages=security", "/policies", "/needs", "/needs?state=blocked", "/updates", "/cves", "/debt",
+	"/rollouts", "/rollouts/r1", "/rollouts/r1/revert", "/new", "/new?packages=security", "/policies", "/fixes", "/fixes?state=blocked", "/fixes/reboot", "/updates", "/cves", "/debt",
 	"/reports", "/reports?by=service", "/bundles", "/audit", "/audit?q=host-7", "/settings", "/settings/keys",
 }
 

@@ -40,7 +40,7 @@ func TestNumbersLinkToTheirRows(t *testing.T) {
 		}
 	}
 	t.Run("fresh", checkOverview)
-	for _, kind := range []string{"status=", "kernel=", "live=", "item=", "only=have", "only=targeted", "only=crashed", "#items"} {
+	for _, kind := range []string{"status=", "kernel=", "live=", "item=", "only=changed", "only=needing", "state=uncovered", "only=crashed", "#items"} {
 		if !hasLink(confirmed, kind) {
 			t.Errorf("no number links to %s", kind)
 		}
@@ -48,9 +48,9 @@ func TestNumbersLinkToTheirRows(t *testing.T) {
 
 	t.Run("needs", func(t *testing.T) {
 		b := b.in(t)
-		b.open("/needs?state=blocked&select=service%3Dapi")
+		b.open("/fixes?state=blocked&select=service%3Dapi")
 		linked := slices.DeleteFunc(must(b, helper[[]figure]("counts")), func(f figure) bool { return f.Link == "" })
-		rows := len(b.texts("#needs tbody tr"))
+		rows := len(b.texts("#needs .courses li"))
 		if problems := b.mismatches(linked, confirmed); len(problems) > 0 || len(linked) != rows || rows == 0 {
 			t.Errorf("%d rows have %d linked counts, of which these are wrong: %q", rows, len(linked), problems)
 		}

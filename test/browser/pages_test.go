@@ -16,6 +16,7 @@ import (
 type page struct {
 	name, path, shows string
 	status            int // 0 for 200
+	lacks             []string
 }
 
 var pages = []page{
@@ -29,13 +30,18 @@ var pages = []page{
 	{name: "rollout", path: "/rollouts/{debian-kernel}", shows: "staging"},
 	{name: "rollout-held", path: "/rollouts/{db-kernel}", shows: "db-7 crashed"},
 	{name: "rollout-reverted", path: "/rollouts/{kernel-fixes-4}", shows: "crashed"},
+	{name: "rollout-packages", path: "/rollouts/{weekly-security}", shows: "Gate", lacks: []string{"live patch", "risk score", "bundle"}},
 	{name: "revert", path: "/rollouts/{db-kernel}/revert", shows: "previous kernel"},
 	{name: "new", path: "/new?packages=security&schedule=weekly", shows: "Forecast"},
 	{name: "policies", path: "/policies", shows: "weekly-security"},
-	{name: "policy", path: "/policies/weekly-security", shows: "next run"},
-	{name: "needs", path: "/needs", shows: "CVE-2099-1004"},
+	{name: "policy", path: "/policies/weekly-security", shows: "Soaked after", lacks: []string{"(complete)"}},
+	{name: "fixes", path: "/fixes", shows: "CVE-2099-1004"},
 	{name: "needs-overdue", path: "/needs?overdue=true&kind=live-patch", shows: "CVE-2099-1003"},
 	{name: "needs-of-cve", path: "/needs?subject=CVE-2099-2010", shows: "postgresql"},
+	{name: "fix-cve", path: "/fixes/CVE-2099-1004", shows: "Fixed by a live patch"},
+	{name: "fix-done", path: "/fixes/CVE-2099-2003", shows: "Fixed by a package update"},
+	{name: "fix-advisory", path: "/fixes/DEMO-2099-03", shows: "No host is known to lack it"},
+	{name: "fix-package", path: "/fixes/redis", shows: "Hosts that have it"},
 	{name: "hosts-of-item", path: "/hosts?item=cve-exploited/CVE-2099-1004", shows: "known to be exploited"},
 	{name: "rollout-subset", path: "/rollouts/{kernel-fixes-4}?only=crashed", shows: "hosts that crashed"},
 	{name: "updates", path: "/updates", shows: "redis"},
@@ -81,6 +87,11 @@ func TestPages(t *testing.T) {
 				t.Errorf("status %d, want %d", status, want)
 			}
 			b.sees("main", p.shows)
+			for _, text := range p.lacks {
+				if must(b, helper[bool]("shows", "main", text)) {
+					t.Errorf("the page shows %q", text)
+				}
+			}
 			b.inspect(p.name)
 			if dir := os.Getenv("AFLOAT_PICTURES"); dir != "" {
 				b.resize(screen{width: desktop.width, height: 960})

@@ -37,7 +37,8 @@ func TestTasksTakeThreeClicks(t *testing.T) {
 			}
 		}},
 		{"export the CVEs", func(t *testing.T) {
-			b.follow("nav[aria-label=Pages]", "CVEs")
+			b.follow(menu, "Fixes")
+			b.follow("main", "Kernel CVEs")
 			if file := b.download("JSON"); !json.Valid([]byte(file)) || !strings.Contains(file, "CVE-2099-1004") {
 				t.Errorf("the file is not the CVEs:\n%.2000s", file)
 			}
@@ -73,10 +74,10 @@ func TestTasksTakeThreeClicks(t *testing.T) {
 			demo.shows(t, "reverting", "rollout", "status", "db-kernel")
 		}},
 		{"patch one CVE", func(t *testing.T) {
-			b.follow("nav[aria-label=Pages]", "CVEs")
-			b.follow("tr:has([href*='CVE-2099-1004'])", "Patch")
-			b.follow("main", "Start rollout")
-			demo.shows(t, "cve CVE-2099-1004", "rollout", "list")
+			b.follow(menu, "Fixes")
+			b.follow("#needs", "Fix now: CVE-2099-1004")
+			b.follow("main form", "Fix now")
+			demo.shows(t, "CVE-2099-1004", "rollout", "list")
 		}},
 		{"schedule weekly updates", func(t *testing.T) {
 			before := strings.Count(demo.afloat("policy", "list"), "packages security")

@@ -25,7 +25,7 @@ func (c *comparison) compareAttention() {
 	c.note(factHealthy, "number of alerts", fromCLI, number(len(printed)))
 	c.note(factHealthy, "number of items", fromAPI, number(len(c.overview.Items)))
 	c.note(factHealthy, "number of items", fromCLI, number(strings.Count("\n"+status, "\n! ")))
-	c.note(factHealthy, "number of alerts", fromPage, figure(page, `^(\d+) items? needs? attention`, number(0)))
+	c.note(factHealthy, "number of items", fromPage, figure(page, `^(\d+) items? needs? attention`, number(0)))
 	for i, v := range c.cves {
 		exposed := c.hostsWith(func(h hostFacts) bool {
 			return h.online && slices.ContainsFunc(h.lacks, func(n lack) bool { return n.subject == string(v.id) })

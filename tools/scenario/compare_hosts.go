@@ -45,12 +45,11 @@ func (c *comparison) compareHosts() {
 	count := func(condition string) value {
 		return number(len(c.hostsWith(func(h hostFacts) bool { return h.condition() == condition })))
 	}
-	for condition, label := range map[string]string{upToDate: "Up to date", inNeed: "In need", unknown: "Unknown"} {
+	for condition, filter := range map[string]string{upToDate: "current", inNeed: "outdated", unknown: "unknown"} {
 		c.note(factCondition, condition, fromTruth, count(condition))
-		c.note(factCondition, condition, fromPage, figure(overview, label+` (\d+)`, absent))
-		c.note(factCondition, condition, fromPage, figure(tabs, label+` (\d+)`, number(0)))
+		c.note(factCondition, condition, fromPage, figure(c.page("/hosts?status="+filter), `aria-current="true">[^<]*<span class="count">(\d+)`, absent))
 	}
-	c.note(factOverdue, "hosts", fromPage, figure(overview, `Overdue (\d+)`, absent))
+	c.note(factOverdue, "hosts", fromPage, figure(overview, `(\d+) overdue`, absent))
 	c.note(factCondition, unknown, fromAPI, number(c.overview.Updates.Unknown.Count))
 	c.note(factCondition, unknown, fromMetrics, c.scrape.get("afloat_hosts_updates_unknown"))
 	if at := slices.IndexFunc(c.truth, func(h hostFacts) bool { return h.condition() == unknown }); at >= 0 {

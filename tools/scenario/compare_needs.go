@@ -135,6 +135,7 @@ func (c *comparison) compareExplanation(h hostFacts) {
 			step = remedy(n.Code)
 		}
 		c.note(factExplained, of, fromTruth, text("complete"))
+		steps := map[source]string{fromCLI: step, fromPage: buttonFor(step)}
 		for from, output := range shown {
 			verdict, has := "complete", func(part string) bool { return part != "" && strings.Contains(plain(output), plain(part)) }
 			switch {
@@ -144,12 +145,23 @@ func (c *comparison) compareExplanation(h hostFacts) {
 				verdict = "no state"
 			case !moving && !has(n.Code):
 				verdict = "no reason code"
-			case !has(wording(n.Detail)) || !moving && n.State != api.NeedAccepted && !has(step):
+			case !has(wording(n.Detail)) || !moving && n.State != api.NeedAccepted && !has(steps[from]):
 				verdict = "no next step"
 			}
 			c.note(factExplained, of, from, text(verdict))
 		}
 	}
+}
+
+// buttonFor returns the text that a page has in place of a next step.
+func buttonFor(step string) string {
+	for command, button := range map[string]string{"fix ": "Fix now", "host refresh": "Refresh package lists", "resume --all": "Resume all", "policy resume": "Resume", "unblock": "Unblock"} {
+		if strings.HasPrefix(step, "afloat "+command) {
+			return button
+		}
+	}
+	return strings.NewReplacer("afloat policy show", "View policy", "afloat rollout status", "View rollout", "afloat rollout evidence", "View rollout",
+		"run ", "use ", "Run ", "Use ").Replace(step)
 }
 
 // remedy returns the last sentence of a code's documented action, up to its first command.

@@ -68,6 +68,13 @@ waves:
 debt: {reboot: within 35d}
 unavailable: 50%
 `
+	apiPatch = `name: api-kernel-fixes
+target: {live: kernel-fixes-3}
+select: service=api,name!=api-1
+waves:
+  - {name: canary, size: 2, soak: 10m, stragglers: 1}
+  - {name: rest, size: 100%, soak: 30m, stragglers: 2}
+`
 	debianKernel = `name: debian-kernel
 target: {kernel: latest}
 select: host.os=debian,service!=db
@@ -90,10 +97,10 @@ func story(now time.Time) []event {
 		{day(historyDays, 1), apiKey(ci)},
 		{day(historyDays, 1), store("weekly-security", weeklyUpdates+fmt.Sprintf("schedule: %.3s 09:00 UTC\n", day(3, 0).Weekday()))},
 		{day(20, 1), store("monthly-reboot", monthlyReboot+fmt.Sprintf("schedule: 0 9 %d * * UTC\n", day(16, 0).Day()))},
-		{day(28, 1), publishPatch("kernel-fixes-1", 2)},
+		{day(28, 1), publishPatch("kernel-fixes-1", 2, distros...)},
 		{day(28, 2), start(ci, livePolicy("kernel-fixes-1"))},
 		{day(22, 7), powerOff("api-17", 40*time.Minute)},
-		{day(13, 1), publishPatch("kernel-fixes-2", 3)},
+		{day(13, 1), publishPatch("kernel-fixes-2", 3, distros...)},
 		{day(13, 1), inject("apply-fails?name=api-40", "")},
 		{day(13, 2), start(ci, livePolicy("kernel-fixes-2"))},
 		{day(12, 2), start(oncall, livePolicy("kernel-fixes-2"))}, // the third failure quarantines api-40
@@ -101,10 +108,11 @@ func story(now time.Time) []event {
 		{day(9, 3), powerOff("api-23", forGood)},
 		{day(7, 5), powerOff("cache-5", 3*time.Hour)},
 		{day(5, 2), refuse("viewer", "rollout.start")},
-		{day(2, 1), publishPatch("kernel-fixes-3", 5)},
+		{day(2, 1), publishPatch("kernel-fixes-3", 5, distros...)},
 		{day(2, 2), start(oncall, batchPatch+fmt.Sprintf("windows: [%.3s 10:00-10:40 UTC]\n", day(2, 0).Weekday()))},
+		{day(1, 1), start(oncall, apiPatch)},
 		{day(1, 2), outdate("api-1", "api-2", "api-3", "api-4")},
-		{ago(7 * time.Hour), publishPatch("kernel-fixes-4", 6)},
+		{ago(7 * time.Hour), publishPatch("kernel-fixes-4", 6, debian)},
 		{ago(7 * time.Hour), inject("crash-on-apply?service=cache", "kernel-fixes-4")},
 		{ago(6 * time.Hour), start(ci, badPatch)},
 		{ago(5 * time.Hour), powerOff("api-31", forGood)},
@@ -194,10 +202,10 @@ func publishCVEs(n int) action {
 	}
 }
 
-// publishPatch adds a live patch for the first n CVEs, for every kernel that has been released.
-func publishPatch(name string, n int) action {
+// publishPatch adds a live patch for the first n CVEs, for every released kernel of some distributions.
+func publishPatch(name string, n int, of ...*distro) action {
 	return func(ctx context.Context, d *driver) error {
-		for _, o := range distros {
+		for _, o := range of {
 			for i, k := range o.kernels {
 				if i > 0 && !d.archive.newKernel {
 					break

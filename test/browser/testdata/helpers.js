@@ -22,7 +22,7 @@
 
   /** @param {string} within @param {string} label @returns {HTMLElement | undefined} */
   control(within, label) {
-    const controls = ":is(a, button, summary, input[type=checkbox])";
+    const controls = ":is(a, button, summary, input[type=checkbox], #find input)";
     return this.visible(`:is(${within}) ${controls}, :is(${within})${controls}`).find((e) =>
       [e.innerText.trim(), e.ariaLabel ?? ""].some((name) => name.startsWith(label)),
     );
@@ -134,13 +134,15 @@
     return { rows: rows.map((row) => (row.querySelector("a.name") ?? row).innerText), next: next ? next.pathname + next.search : "" };
   },
 
-  /** Lists sideways scrolling, words that break for lack of room, and template accidents. @returns {string[]} */
+  /** Lists sideways scrolling, words that break for lack of room, template accidents, and commands that have a button. @returns {string[]} */
   layoutProblems() {
     const found = [];
     const page = document.documentElement;
     if (page.scrollWidth > page.clientWidth) found.push(`the page scrolls sideways by ${page.scrollWidth - page.clientWidth} pixels`);
     const accident = document.body.innerText.match(/<no value>|<nil>|%!|\bNaN\b|\bundefined\b|ZgotmplZ|0001-01-01/);
     if (accident) found.push(`the page shows "${accident[0]}"`);
+    const command = document.body.innerText.match(/\bafloat (fix|undo|unblock|status|resume|need|rollout|policy|bundle allow|host (explain|release|refresh))\b.*/);
+    if (command) found.push(`the page shows the command "${command[0]}" in place of a button`);
     const texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
     const range = document.createRange();
     while (texts.nextNode()) {

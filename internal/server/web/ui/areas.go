@@ -34,6 +34,7 @@ type viewRoute struct {
 	reach    httpapi.Reach // without one, the page is refused to a user who is limited to some hosts
 	live     bool
 	warm     bool   // the page without a query is computed ahead, if that is slow
+	slow     bool   // with a large fleet, the page opens before its own data is ready
 	shared   string // the memo key of slow data that the page shares with others, if any
 	// data may be cached by URL and shared between the users of one scope.
 	data func(*http.Request, audit.Actor) (any, error)
@@ -73,13 +74,13 @@ func (p *Pages) mount(mux *http.ServeMux, a area) {
 // lazyTemplate parses a page when it is first opened, because each page needs its own copy of all partials.
 type lazyTemplate func() (*template.Template, error)
 
-// ExecuteTemplate is that of the parsed template.
+// ExecuteTemplate is that of the parsed template, with control characters escaped.
 func (parse lazyTemplate) ExecuteTemplate(w io.Writer, name string, data any) error {
 	t, err := parse()
 	if err != nil {
 		return err
 	}
-	return t.ExecuteTemplate(w, name, data)
+	return t.ExecuteTemplate(masked{w}, name, data)
 }
 
 // parseTemplates parses pages/partials/, and prepares a template for each file in pages/.
@@ -132,10 +133,13 @@ func assetURL(name string) (string, error) {
 type navItem struct{ Path, Name, Icon string }
 
 // Nav returns the navigation, in groups.
-func (page) Nav() [][]navItem {
+func (p page) Nav() [][]navItem {
+	records := []navItem{{"/reports", "Reports", "chart"}, {"/audit", "Audit", "list"}}
+	if p.hasBundles || p.At == "/bundles" {
+		records = append(records, navItem{"/bundles", "Bundles", "bundle"})
+	}
 	return [][]navItem{
-		{{"/", "Overview", "overview"}, {"/hosts", "Hosts", "host"}, {"/rollouts", "Rollouts", "rollout"}, {"/policies", "Policies", "calendar"}},
-		{{"/needs", "Needs", "warn"}, {"/updates", "Updates", "download"}, {"/cves", "CVEs", "shield"}, {"/debt", "Reboot debt", "reboot"}, {"/reports", "Reports", "chart"}},
-		{{"/bundles", "Bundles", "bundle"}, {"/audit", "Audit", "list"}, {"/settings", "Settings", "settings"}},
+		{{"/", "Overview", "overview"}, {"/fixes", "Fixes", "shield"}, {"/hosts", "Hosts", "host"}, {"/policies", "Policies", "calendar"}, {"/rollouts", "Rollouts", "rollout"}},
+		append(records, navItem{"/settings", "Settings", "settings"}),
 	}
 }

@@ -22,9 +22,11 @@ type attentionItem struct {
 	Title, Detail phrases
 	Tone          tone
 	Links         []link
-	Command       string       // shown if no page resolves the alert
-	Held          *api.Rollout // awaits a decision
-	Stopped       bool         // it is the emergency stop
+	Buttons       []button
+	Related       []attentionItem // consequences, or further troubles of the same host
+	Command       string          // shown if no page resolves the alert
+	Held          *api.Rollout    // awaits a decision
+	Stopped       bool            // it is the emergency stop
 }
 
 type link struct{ Text, URL string }
@@ -125,8 +127,9 @@ func rolloutHosts(id string, only view.Subset) string {
 
 func attentionOf(a api.Alert) attentionItem {
 	title, detail := alertText(a)
-	item := attentionItem{Title: phrases{{Text: title}}, Detail: phrases{{Text: detail}}, Tone: toneWarn, Held: a.Held}
-	viewNeeds := link{"View needs", address{"/needs", a.Lists.Needs.Values()}.With()}
+	item := attentionItem{Title: phrases{{Text: title}}, Detail: phrases{{Text: detail}}, Tone: toneWarn, Held: a.Held, Buttons: alertButtons(a)}
+	viewNeeds := link{viewFixes.Text, address{viewFixes.URL, a.Lists.Needs.Values()}.With()}
+	instead, hasPage := equivalentOf(a.Do)
 	switch code := reason.Code(a.Code); {
 	case a.Lists.Omitted != nil:
 		item.Tone = attentionOf(a.Lists.Omitted[0]).Tone
@@ -144,17 +147,45 @@ func attentionOf(a api.Alert) attentionItem {
 	case code == reason.RebootOverdue:
 		item.Links = []link{{"View reboot debt", "/debt"}}
 	case code == reason.CVEExploited:
-		item.Tone, item.Links = toneBad, []link{viewNeeds, {"View CVE", "/cves?" + url.Values{"q": {a.Subject}}.Encode()}}
+		item.Tone, item.Links = toneBad, []link{viewNeeds}
+		if a.Subject != "" {
+			item.Links = []link{{"View CVE", fixPath(a.Subject)}}
+		}
 	case a.Lists.Needs != api.NeedQuery{}:
 		item.Links = []link{viewNeeds}
-	case code == reason.PolicyStuck || code == reason.PolicySuspended:
-		item.Links = []link{{"View policies", "/policies"}}
+	case a.Policy != "":
+		item.Links = []link{{"View policy", "/policies/" + url.PathEscape(a.Policy)}}
 	case a.Host != "":
 		item.Links = []link{{"View host", "/hosts/" + url.PathEscape(a.Host)}}
+	case hasPage && instead.page == viewHosts && a.Lists.Hosts != nil: // linkCounts links to them
+	case hasPage:
+		item.Links = []link{instead.page}
 	default:
 		item.Tone, item.Command = toneBad, a.Do
 	}
 	item.linkCounts(a)
+	return item
+}
+
+// itemOf returns one cause with its related alerts, and the actions of all of them.
+func itemOf(i api.Item) attentionItem {
+	item := attentionOf(i.Alert)
+	for _, a := range i.Related {
+		related := attentionOf(a)
+		related.Links = slices.DeleteFunc(related.Links, func(l link) bool { return slices.Contains(item.Links, l) })
+		for _, b := range related.Buttons {
+			if !slices.ContainsFunc(item.Buttons, func(other button) bool { return other.Text == b.Text }) {
+				item.Buttons = append(item.Buttons, b)
+			}
+		}
+		if item.Held == nil && related.Held != nil {
+			item.ID, item.Held = cmp.Or(item.ID, related.ID), related.Held
+		}
+		if related.Tone == toneBad {
+			item.Tone = toneBad
+		}
+		item.Related = append(item.Related, related)
+	}
 	return item
 }
 

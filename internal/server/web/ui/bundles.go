@@ -2,6 +2,7 @@ package ui
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"slices"
 	"strings"
@@ -85,6 +86,14 @@ func (p *Pages) bundlesPage(r *http.Request, _ audit.Actor) (any, error) {
 	})
 	v.Rows, v.Pager = paginate(r, rows, rowsPerPage)
 	return v, nil
+}
+
+// noteBundles adds the page to the menu once the server has a bundle or a feed.
+func (p *Pages) noteBundles(ctx context.Context) {
+	if !p.hasBundles.Load() {
+		all, _ := p.server.Bundles(ctx) // after an error, the next call tries again
+		p.hasBundles.Store(len(all)+len(p.server.Feeds.List()) > 0)
+	}
 }
 
 func (p *Pages) withdrawBundle(r *http.Request, who audit.Actor) error {

@@ -85,6 +85,10 @@ func (p *Pages) addFixes(ctx context.Context, rows []cveRow, sel fleet.Selector,
 	}
 	for i, fix := range fixes {
 		rows[i].Fix, rows[i].Action = fix, fix.Action(sel.String())
+		if direct := fix.Live || fix.Shield; direct && fix.Rollout == "" {
+			b := fixButton(string(fix.CVE), sel.String())
+			rows[i].Action = &view.Action{Label: b.Text, URL: b.URL, Prepares: true}
+		}
 	}
 	return patched, nil
 }

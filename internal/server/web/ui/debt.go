@@ -17,7 +17,7 @@ import (
 func init() { register((*Pages).debtArea) }
 
 func (p *Pages) debtArea() area {
-	return area{views: []viewRoute{{path: "/debt", reach: httpapi.Scoped, template: "debt", title: "Reboot debt", live: true, shared: keyDebts, data: p.debtPage}}}
+	return area{views: []viewRoute{{path: "/debt", reach: httpapi.Scoped, template: "debt", title: "Reboot debt", section: "/fixes", live: true, shared: keyDebts, data: p.debtPage}}}
 }
 
 type debtView struct {

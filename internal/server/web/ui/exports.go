@@ -57,15 +57,23 @@ func (p *Pages) exportRoute(list string, prepare func(*http.Request, audit.Actor
 			http.Redirect(w, r, address{"/" + list, r.URL.Query()}.With(), http.StatusSeeOther)
 			return
 		}
-		name := "afloat-" + list + "-" + humanize.Date(p.server.WallTime().UTC()) + "." + string(format)
-		w.Header().Set("Content-Type", format.MediaType())
-		w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Time{})
-		if err := write(download{w, p.api.Patience}, format); err != nil {
-			p.log.Warn("cannot send the export", "list", list, "err", err)
-			panic(http.ErrAbortHandler) // the browser must not take a part of the file for all of it
-		}
+		p.sendFile(w, p.fileName(list, format), format.MediaType(), func(w io.Writer) error { return write(w, format) })
 	})}
+}
+
+func (p *Pages) fileName(list string, format export.Format) string {
+	return "afloat-" + list + "-" + humanize.Date(p.server.WallTime().UTC()) + "." + string(format)
+}
+
+// sendFile streams a download.
+func (p *Pages) sendFile(w http.ResponseWriter, name, mediaType string, write func(io.Writer) error) {
+	w.Header().Set("Content-Type", mediaType)
+	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Time{})
+	if err := write(download{w, p.api.Patience}); err != nil {
+		p.log.Warn("cannot send the export", "file", name, "err", err)
+		panic(http.ErrAbortHandler) // the browser must not take a part of the file for all of it
+	}
 }
 
 // download limits the time of each write instead of the whole response, which may be long.
@@ -86,7 +94,11 @@ func (p *Pages) auditFile(r *http.Request, who audit.Actor) (exportFile, error) 
 	if v.invalid() {
 		return nil, nil
 	}
-	hosts, err := p.hostList(r.Context())
+	return p.auditExport(r.Context(), q)
+}
+
+func (p *Pages) auditExport(ctx context.Context, q auditQuery) (exportFile, error) {
+	hosts, err := p.hostList(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +107,7 @@ func (p *Pages) auditFile(r *http.Request, who audit.Actor) (exportFile, error) 
 		names[string(h.ID)] = h.Name
 	}
 	return func(w io.Writer, f export.Format) error {
-		return export.Audit(w, f, p.auditRecords(r.Context(), q), names)
+		return export.Audit(w, f, p.auditRecords(ctx, q), names)
 	}, nil
 }
 

@@ -24,6 +24,10 @@ func TestBundlesPageListsFeeds(t *testing.T) {
 	if strings.Contains(viewer.get("/bundles"), `aria-label="Feeds"`) {
 		t.Error("the page has a table of no feeds")
 	}
+	g.pages.noteBundles(t.Context())
+	if strings.Contains(viewer.get("/hosts"), `href="/bundles"`) {
+		t.Error("the menu has an empty page")
+	}
 	_, public, err := bundle.EncodeKeys(key)
 	g.check(err)
 	dir, failing := t.TempDir(), feed.Contents{Failing: []feed.Failure{{What: "6.1.0", Since: time.Now().AddDate(0, 0, -2), Error: "<blink>"}}}
@@ -32,6 +36,8 @@ func TestBundlesPageListsFeeds(t *testing.T) {
 		_, err := g.pages.server.Feeds.Add(t.Context(), audit.ServerActor(), api.AddFeedRequest{Name: name, Source: source, Key: string(public)})
 		g.check(err)
 	}
+	g.pages.noteBundles(t.Context())
+	viewer.get("/hosts", `href="/bundles"`)
 	viewer.get("/bundles", `aria-label="Feeds"`, "debian", "Failing", "has failed on 6.1.0", "<blink>", "empty", "Waiting", "does not exist")
 }
 

@@ -86,7 +86,7 @@ func listedHosts(page string) string {
 }
 
 func invalidFields(page string) string {
-	return captured(`name="(\w+)"[^>]* aria-invalid="true"`, page)
+	return captured(`name="([\w-]+)"[^>]* aria-invalid="true"`, page)
 }
 
 func wantAll(t *testing.T, page string, parts ...string) {
@@ -141,7 +141,7 @@ func TestEveryPageRendersForEachRole(t *testing.T) {
 	p := newPages(t, nil)
 	p.Simulated = true
 	adminOnly := map[string]bool{"/edit-hosts": true, "/settings/keys": true, "/settings/keys/new": true, "/settings/tokens/new": true}
-	paths := []string{"/", "/hosts", "/needs", "/attention", "/debt", "/bundles", "/audit", "/settings", "/settings/server", "/edit-hosts", "/settings/keys", "/settings/keys/new", "/settings/tokens/new"}
+	paths := []string{"/", "/hosts", "/needs", "/fixes", "/attention", "/debt", "/bundles", "/audit", "/settings", "/settings/server", "/edit-hosts", "/settings/keys", "/settings/keys/new", "/settings/tokens/new"}
 	for _, populated := range []bool{false, true} {
 		if populated {
 			enrollHost(t, p, "web-1", "prod", "6.1.0")
@@ -182,6 +182,8 @@ func TestActionsCheckRoleAndScope(t *testing.T) {
 		form  url.Values
 	}{
 		{"/do/resume-all", httpapi.Operator, url.Values{}},
+		{"/unblock", httpapi.Operator, url.Values{"name": {"curl"}}},
+		{"/staging", httpapi.Operator, url.Values{"production-select": {"env=prod"}}},
 		{"/do/release", httpapi.Operator, url.Values{"host": {"web-1"}}},
 		{"/bundles/withdraw", httpapi.Operator, url.Values{"digest": {"abcdef"}}},
 		{"/bundles/allow", httpapi.Operator, url.Values{"name": {"fix"}}},

@@ -72,6 +72,8 @@ func (f forecastView) Outcomes() (out []forecastOutcome) {
 	}
 	if f.Against != nil {
 		add("", f.Against.Remedies)
+	} else {
+		add("Gets ", f.Changes)
 	}
 	for _, g := range f.Reboots {
 		add("If rebooted: ", []view.Left{{Why: g.Text, Hosts: g.Hosts}})
@@ -80,7 +82,7 @@ func (f forecastView) Outcomes() (out []forecastOutcome) {
 	add("May fail: ", f.MayReject)
 	add("Skipped: ", f.Rest)
 	if f.Already > 0 {
-		out = append(out, forecastOutcome{Text: "Already at the target", Hosts: f.Already})
+		out = append(out, forecastOutcome{Text: "Need nothing from it", Hosts: f.Already})
 	}
 	return out
 }
@@ -118,15 +120,22 @@ func (p *Pages) forecast(r *http.Request, source string, stored bool) *forecastV
 	case read.Schedule.Once() && stored:
 		f.Note = "The policy has no schedule, so applying a change starts a rollout now."
 	}
-	if f.Plan, err = p.plan(r, source); err != nil && r.Context().Err() == nil {
+	if f.Plan, err = p.plan(r, source, !f.Next.IsZero()); err != nil && r.Context().Err() == nil {
 		_, f.Problem = p.words(r, err)
 	}
 	return f
 }
 
-func (p *Pages) plan(r *http.Request, source string) (*view.Plan, error) {
+func (p *Pages) plan(r *http.Request, source string, scheduled bool) (*view.Plan, error) {
 	if err := p.api.WithinScope(r, source); err != nil {
 		return nil, err
+	}
+	if scheduled {
+		plan, err := p.api.ForecastNext(r, source)
+		if err != nil {
+			return nil, err
+		}
+		return server.Redact(r.Context(), p.server, plan)
 	}
 	took, err := p.api.Took(r, audit.Actor{})
 	if err != nil {

@@ -1,7 +1,6 @@
 package ui
 
 import (
-	"cmp"
 	"net/http"
 	"slices"
 	"strings"
@@ -9,10 +8,8 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/history"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
-	"github.com/afloat-project/afloat/internal/server/reports"
 	"github.com/afloat-project/afloat/internal/server/view"
 )
 
@@ -33,16 +30,7 @@ type hostNotice struct {
 	Text, EndsWhen string
 }
 
-type timelineEvent struct {
-	At            time.Time
-	Tone          tone
-	Title, Detail string
-}
-
-const (
-	hostListRows   = 8
-	timelineEvents = 20
-)
+const hostListRows = 8
 
 func (v hostView) pageTitle() string { return v.Host.Name }
 
@@ -132,6 +120,13 @@ func (v hostView) Quarantined() bool {
 	})
 }
 
+// Retryable reports whether a release would make the host try a failed update again.
+func (v hostView) Retryable() bool {
+	return slices.ContainsFunc(v.Needs, func(n api.Need) bool {
+		return slices.Contains([]reason.Code{reason.HostSetAside, reason.ConfigTestFailed, reason.PackageUnhealthy, reason.PackageInstallFailed, reason.Quarantined, reason.RevertFailed}, reason.Code(n.Code))
+	})
+}
+
 // FirstNeeds returns the needs that the page lists.
 func (v hostView) FirstNeeds() []api.Need { return v.Needs[:min(len(v.Needs), fixRows)] }
 
@@ -149,64 +144,3 @@ func (v hostView) Labels() []string { return labelPairs(v.Host.Labels) }
 
 // AgentState returns the agent's state, in the words of the CLI.
 func (v hostView) AgentState() string { return view.ReportedPhase(v.Host) }
-
-// timeline merges a host's recorded history with its entries in the audit log, the newest first.
-func (p *Pages) timeline(r *http.Request, who audit.Actor, h api.Host) ([]timelineEvent, error) {
-	entries, _, err := p.auditEntries(r.Context(), auditQuery{reader: who, host: h.ID})
-	if err != nil {
-		return nil, err
-	}
-	var events []timelineEvent
-	recorded, err := p.server.Reports.Timeline(r.Context(), fleet.HostID(h.ID), timelineEvents)
-	if err != nil { // the rest of the page is needed most when something is broken
-		events = append(events, timelineEvent{At: time.Now(), Tone: toneWarn, Title: "The host's history is unavailable", Detail: err.Error()})
-	}
-	for _, e := range recorded {
-		events = append(events, historyEvent(e))
-	}
-	for _, x := range entries {
-		if x.What != "host.join" && x.What != "host.admitted" && x.What != "host.restarted" || x.Outcome != audit.Done { // other events show those
-			events = append(events, auditEvent(x))
-		}
-	}
-	events = append(events, timelineEvent{At: h.Joined, Tone: toneNeutral, Title: "Joined the fleet"})
-	slices.SortStableFunc(events, func(a, b timelineEvent) int { return b.At.Compare(a.At) })
-	return events[:min(len(events), timelineEvents)], nil
-}
-
-var historyTones = map[history.Kind]tone{
-	history.Patched: toneGood, history.LivePatched: toneGood, history.Needed: toneWarn, history.OutByAfloat: toneBusy, history.Offline: toneBad,
-}
-
-func historyEvent(e reports.Event) timelineEvent {
-	title, detail, found := strings.Cut(strings.TrimSuffix(e.Text(), "."), " (")
-	if !found && e.Kind != history.Restarted {
-		title, detail, _ = strings.Cut(title, ": ")
-	}
-	return timelineEvent{At: e.At(), Tone: cmp.Or(historyTones[e.Kind], toneNeutral), Title: title, Detail: strings.TrimSuffix(detail, ")")}
-}
-
-var auditTitles = map[string]string{
-	"host.mode": "Mode changed", "host.label": "Labels changed", "host.revoke": "Revoked", "host.crash": "Crash reported", "host.check": "Self-check requested",
-	"host.refresh": "Refresh of package lists requested",
-	"host.renew":   "Credentials renewed", "host.lock": "Reboot slot taken", "host.unlock": "Reboot slot returned", "host.release": "Released from quarantine",
-	"host.failed": "Change failed", "host.reverting": "Revert started", "host.reverted": "Change reverted", "host.adopted": "Live patch adopted", "host.remove": "Removed while offline", "host.departed": "Replaced in its wave",
-	"host.replace": "Replacement requested",
-}
-
-func auditEvent(x auditEntry) timelineEvent {
-	e := timelineEvent{At: x.When, Tone: toneNeutral, Title: x.What, Detail: x.Detail}
-	if title, known := auditTitles[x.What]; known && x.Outcome == audit.Done {
-		e.Title = title
-	}
-	if x.Who.Kind == audit.ActorOperator {
-		e.Title += " by " + x.Who.Name
-	}
-	if x.Outcome != audit.Done {
-		e.Title += " (" + string(x.Outcome) + ")"
-	}
-	if x.Outcome != audit.Done || x.What == "host.crash" || x.What == "host.failed" {
-		e.Tone = toneBad
-	}
-	return e
-}

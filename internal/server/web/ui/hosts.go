@@ -69,6 +69,9 @@ var hostFilters = []struct {
 	{"online", "Online", view.Online, true},
 	{"offline", "Offline", view.Offline, true},
 	{"leaving", "Leaving", view.Leaving, false},
+	{"fine", "Fine", view.Fine, false},
+	{"scheduled", "Scheduled", view.Scheduled, false},
+	{"needs-you", "Needs you", view.NeedsYou, false},
 	{"current", "Up to date", view.UpToDate, false},
 	{"outdated", "In need", view.InNeed, false},
 	{"unknown", "Unknown", view.Unknown, false},
@@ -135,7 +138,9 @@ func (p *Pages) hostsPage(r *http.Request, _ audit.Actor) (any, error) {
 	found := list.Query(q)
 	v.Rows, v.Pager = found.Rows, v.Pager.withTotal(found.Counts[q.Status])
 	for _, f := range hostFilters {
-		if n := found.Counts[f.status]; n > 0 || f.always || f.status == q.Status {
+		n := found.Counts[f.status]
+		offered := n > 0 && f.status != view.UpToDate && f.status != view.InNeed // the standings replace these two, but their addresses work
+		if offered || f.always || f.status == q.Status {
 			v.Tabs = append(v.Tabs, tab{f.label, addressOf(r).With("status", f.value), n, f.status == q.Status})
 		}
 	}

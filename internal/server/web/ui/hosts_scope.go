@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/needs"
 	needlist "github.com/afloat-project/afloat/internal/server/catalog"
 	"github.com/afloat-project/afloat/internal/server/view"
 )
@@ -37,7 +38,7 @@ func newScope(r *http.Request, names ...string) scope {
 var traitFilters = [...]struct{ name, noun string }{view.ByKernel: {"kernel", "kernel"}, view.ByLivePatch: {"live", "live patch"}}
 
 // hostScope is the parameters by which the numbers on other pages select their hosts.
-var hostScope = []string{"kernel", "live", "others", "item", "part", "need", "entry"}
+var hostScope = []string{"kernel", "live", "others", "item", "part", "need", "entry", "state"}
 
 // hostTest is one filter of a scope.
 type hostTest struct {
@@ -53,7 +54,13 @@ func (p *Pages) narrow(r *http.Request, v *hostsView, list *view.Snapshot, q *vi
 		in := needlist.InEntry(subject, fields["entry"])
 		label := fmt.Sprintf("hosts that need %.80s", subject)
 		if fields["entry"] != "" {
-			label += ", from one entry of the Needs page"
+			label += ", from one entry of the Fixes page"
+		}
+		if state := fields["state"]; state != "" {
+			label += fmt.Sprintf(", where that is %.20s", state)
+			in = func(all []needs.Need) bool {
+				return slices.ContainsFunc(all, func(n needs.Need) bool { return n.Subject == subject && string(n.State) == state })
+			}
 		}
 		tests = append(tests, hostTest{label, func(h *view.Row) bool { return in(h.Needs) }})
 	}

@@ -149,7 +149,7 @@ func TestLargeFleetOpensBeforeItsDataIsReady(t *testing.T) {
 	large := view.NewBuilder()
 	large.Add(make([]view.Host, largeFleet+1))
 	snapshot := large.Snapshot(nil, nil, nil)
-	for path, want := range map[string]string{"/": "Up to date", "/hosts?q=web": "web-1", "/debt": "No reboot debt", "/hosts/web-1": "Joined the fleet"} {
+	for path, want := range map[string]string{"/": "Needs you", "/fixes": "open fixes", "/fixes/curl": "Not found", "/hosts?q=web": "web-1", "/debt": "No reboot debt", "/hosts/web-1": "Joined the fleet"} {
 		p.lastHosts.Store(snapshot)
 		opened := user.get(path)
 		if wantAll(t, opened, "Loading…", `data-live="/live`+path+`"`, "Emergency stop"); strings.Contains(opened, want) {

@@ -31,6 +31,9 @@ func (p *Pages) deferred(r *http.Request, v viewRoute) bool {
 	if v.warm && r.URL.RawQuery == "" {
 		key = r.URL.Path
 	}
+	if v.slow {
+		key = r.URL.RequestURI()
+	}
 	if !v.live || key == "" || p.memo.Ready(memoKey(r.Context(), key)) {
 		return false
 	}
@@ -50,6 +53,7 @@ func (p *Pages) warm(ctx context.Context) {
 }
 
 func (p *Pages) warmOnce(ctx context.Context) {
+	p.noteBundles(ctx)
 	var hosts sync.WaitGroup // most of its work is outside the event loop, and most of the overview's inside
 	defer hosts.Wait()
 	hosts.Go(func() {

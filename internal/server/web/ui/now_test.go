@@ -17,16 +17,6 @@ func TestReadable(t *testing.T) {
 	}
 }
 
-func TestBarOf(t *testing.T) {
-	b := barOf(map[string]int{"done": 1, "soaking": 1, "waiting": 2}, 4)
-	if b.Text != "1 done, 1 soaking of 4 hosts" || len(b.Parts) != 2 || b.Parts[1] != (barPart{"soaking", 25, 25}) {
-		t.Errorf("got %+v", b)
-	}
-	if b := barOf(nil, 0); b.Text != "0 of 0 hosts" {
-		t.Errorf("of nothing: %+v", b)
-	}
-}
-
 // The overview offers the commands of a rollout that needs attention.
 func TestHeldHasButtons(t *testing.T) {
 	held := httpapi.RolloutOf(explain.Status{ID: "r1", Phase: rollout.PhaseRunning, Hold: "a crash", Current: true}, time.Now())

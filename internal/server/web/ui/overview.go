@@ -2,6 +2,7 @@ package ui
 
 import (
 	"context"
+	"html/template"
 	"net/http"
 	"slices"
 
@@ -16,13 +17,14 @@ func init() { register((*Pages).overviewArea) }
 func (p *Pages) overviewArea() area {
 	return area{
 		views: []viewRoute{
-			{path: "/{$}", reach: httpapi.Scoped, template: "now", title: "Overview", live: true, warm: true, assets: withCharts("fleet.css"), data: p.overviewPage},
+			{path: "/{$}", reach: httpapi.Scoped, template: "now", title: "Overview", live: true, warm: true, assets: withCharts(rolloutStyles, "fleet.css"), data: p.overviewPage},
 			{path: "/attention", reach: httpapi.Scoped, template: "attention", title: "Attention", section: "/", live: true, shared: keyOverview, assets: []string{"fleet.css"}, data: p.attentionPage},
 		},
 		routes: []route{
 			{"POST /do/stop", httpapi.Operator, httpapi.FleetWide, p.action("/", p.stopAll)},
 			{"POST /do/resume-all", httpapi.Operator, httpapi.FleetWide, p.action("/", p.resumeAll)},
 		},
+		funcs: template.FuncMap{"alertItem": attentionOf},
 	}
 }
 
@@ -67,8 +69,8 @@ func (p *Pages) overviewPage(r *http.Request, who audit.Actor) (any, error) {
 	all := hosts.Query(view.Query{})
 	v := overviewView{Overview: now, Tiles: overviewTiles(all), Scheduled: upcoming(policies), Trends: p.trends(r.Context()),
 		Kernels: sharesOf(hosts, view.ByKernel), Live: sharesOf(hosts, view.ByLivePatch), Observing: all.Counts[view.Observing]}
-	for _, alert := range now.Needs {
-		v.Items = append(v.Items, attentionOf(alert))
+	for _, item := range now.Items {
+		v.Items = append(v.Items, itemOf(item))
 	}
 	return v, nil
 }
@@ -105,9 +107,9 @@ func overviewTiles(hosts view.Result) []tile {
 	}
 	return []tile{
 		withNote(of("Hosts", view.All, "", ""), view.Online, "online"),
-		of("Up to date", view.UpToDate, "Lack no fix", ""),
-		withNote(of("In need", view.InNeed, "", toneWarn), view.NeedsReboot, "need a reboot"),
-		of("Overdue", view.Overdue, "Past a deadline", toneBad),
+		of("Fine", view.Fine, "Nothing to do", toneGood),
+		of("Scheduled", view.Scheduled, "Fixes are on their way", toneBusy),
+		withNote(of("Needs you", view.NeedsYou, "", toneWarn), view.Overdue, "overdue"),
 		withNote(of("Unknown", view.Unknown, "", toneBad), view.Offline, "offline"),
 	}
 }
@@ -148,6 +150,11 @@ func sharesOf(hosts *view.Snapshot, t view.Trait) (out []share) {
 		add("others", rest, "others", traitFilters[t].name)
 	}
 	return out
+}
+
+// UsesLivePatches reports whether any host has one.
+func (v overviewView) UsesLivePatches() bool {
+	return slices.ContainsFunc(v.Live, func(s share) bool { return s.Label != "none" && s.Label != "unknown" })
 }
 
 // openRollouts returns the IDs of the rollouts that are running or await a decision.

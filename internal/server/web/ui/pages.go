@@ -33,13 +33,17 @@ type Pages struct {
 	server    *server.Server
 	log       *slog.Logger
 	sessions  *sessions
-	memo      view.Cache[any] // of what pages show
+	memo      view.Cache[any]           // of what pages show
+	forecasts view.Cache[*forecastView] // of stored policies
 	lastHosts atomic.Pointer[view.Snapshot]
 	watcher   *Watcher
 	openID    *OpenID // nil for none
 	attempts  *attempts
 	areas     []area
 	drawn     map[string]lazyTemplate
+
+	// hasBundles is kept current in the background, because the menu must not wait for the event loop.
+	hasBundles atomic.Bool
 }
 
 // New returns the pages of a running server, and makes them the UI of its API.
@@ -75,6 +79,7 @@ type page struct {
 	role            httpapi.Role
 	Data            any
 	Simulated       bool
+	hasBundles      bool
 	Local           bool     // the user signed in with a link from the server's socket
 	Posted          bool     // it answers a form
 	Assets          []string // files in static/ that this page needs besides the shared ones
@@ -218,6 +223,8 @@ func (p *Pages) render(w http.ResponseWriter, r *http.Request, s session, v view
 	}
 	if f, ok := data.(interface{ invalid() bool }); ok && f.invalid() {
 		status = http.StatusBadRequest
+	} else if m, ok := data.(interface{ missing() bool }); ok && m.missing() {
+		status = http.StatusNotFound
 	} else if v.live && r.Method == http.MethodGet {
 		out.Live = "/live" + r.URL.RequestURI()
 	}
@@ -258,9 +265,9 @@ func (p *Pages) words(r *http.Request, err error) (status int, text string) {
 			status = http.StatusNotFound
 		}
 		if refused.Hint != "" {
-			return status, refused.Reason + " (" + refused.Hint + ")"
+			return status, withoutCommands(refused.Reason + " (" + refused.Hint + ")")
 		}
-		return status, refused.Reason
+		return status, withoutCommands(refused.Reason)
 	}
 	if errors.Is(err, httpapi.ErrBadRequest) {
 		return http.StatusBadRequest, err.Error()
@@ -270,7 +277,7 @@ func (p *Pages) words(r *http.Request, err error) (status int, text string) {
 }
 
 func (p *Pages) draw(w http.ResponseWriter, status int, data page, name string) {
-	data.Simulated = p.Simulated
+	data.Simulated, data.hasBundles = p.Simulated, p.hasBundles.Load()
 	var b bytes.Buffer
 	if err := p.drawn[name].ExecuteTemplate(&b, "frame", data); err != nil {
 		p.log.Error("cannot render page", "page", name, "err", err)

@@ -1,14 +1,18 @@
 package ui
 
 import (
+	"context"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/server/view"
 	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
@@ -19,7 +23,7 @@ func (p *Pages) policyArea() area {
 	return area{
 		views: []viewRoute{
 			{path: "/policies", reach: httpapi.Scoped, template: "policies", title: "Policies", assets: styles, live: true, shared: keyRollouts, data: p.policiesPage},
-			{path: "/policies/{name}", reach: httpapi.Scoped, template: "policy", assets: styles, live: true, data: p.policyPage},
+			{path: "/policies/{name}", reach: httpapi.Scoped, template: "policy", assets: []string{rolloutStyles, "editor.css"}, live: true, data: p.policyWithForecast},
 			{path: "/policies/{name}/delete", reach: httpapi.Scoped, template: "policy-delete", assets: styles, needs: httpapi.Operator, data: p.policyPage},
 		},
 		routes: []route{{"POST /policies/{name}/{verb}", httpapi.Operator, httpapi.Scoped, p.changes(p.commandPolicy)}},
@@ -33,6 +37,8 @@ const keyRollouts = "/rollouts"
 type policyView struct {
 	api.StoredPolicy
 	Runs []api.Rollout
+	// Forecast is that of the next run. It is nil until it has been calculated.
+	Forecast *forecastView
 }
 
 func (v policyView) pageTitle() string { return v.Name }
@@ -54,7 +60,7 @@ func (v policyView) Badge() badge {
 	case api.PolicyStuck:
 		return badge{toneBad, "Stuck"}
 	}
-	return stateBadge(v.State)
+	return stateBadge(view.PolicyState(v.StoredPolicy))
 }
 
 // Last returns the latest run. It has only an ID if it is not among the recent rollouts.
@@ -65,12 +71,18 @@ func (v policyView) Last() api.Rollout {
 	return api.Rollout{ID: v.Rollout}
 }
 
-// policyRuns returns the recent rollouts by name. It shares the cached data of the list of rollouts.
-func (p *Pages) policyRuns(r *http.Request) (map[string][]api.Rollout, error) {
+// recentRollouts shares the cached data of the list of rollouts.
+func (p *Pages) recentRollouts(r *http.Request) ([]api.Rollout, error) {
 	data, err := p.memo.Get(memoKey(r.Context(), keyRollouts), nil, func() (any, error) { return p.listRollouts(r, 0) })
 	list, _ := data.(rolloutsView)
+	return slices.Concat(list.Active, list.Finished), err
+}
+
+// policyRuns returns the recent rollouts by name.
+func (p *Pages) policyRuns(r *http.Request) (map[string][]api.Rollout, error) {
+	all, err := p.recentRollouts(r)
 	runs := map[string][]api.Rollout{}
-	for _, one := range slices.Concat(list.Active, list.Finished) {
+	for _, one := range all {
 		runs[one.Name] = append(runs[one.Name], one)
 	}
 	return runs, err
@@ -84,7 +96,7 @@ func (p *Pages) policiesPage(r *http.Request, _ audit.Actor) (any, error) {
 	runs, err := p.policyRuns(r)
 	all := make([]policyView, len(stored))
 	for i, one := range stored {
-		all[i] = policyView{one, runs[one.Name]}
+		all[i] = policyView{StoredPolicy: one, Runs: runs[one.Name]}
 	}
 	return all, err
 }
@@ -95,7 +107,34 @@ func (p *Pages) policyPage(r *http.Request, _ audit.Actor) (any, error) {
 		return nil, err
 	}
 	runs, err := p.policyRuns(r)
-	return policyView{stored, runs[stored.Name]}, err
+	return policyView{StoredPolicy: stored, Runs: runs[stored.Name]}, err
+}
+
+// policyWithForecast adds the forecast of the next run. A slow one is calculated in the background, and arrives with a live update.
+func (p *Pages) policyWithForecast(r *http.Request, who audit.Actor) (any, error) {
+	data, err := p.policyPage(r, who)
+	if err != nil {
+		return nil, err
+	}
+	v, done := data.(policyView), make(chan struct{})
+	key := memoKey(r.Context(), strings.Join([]string{"forecast", v.Name, v.Revision, v.State, v.Rollout}, " "))
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), time.Minute)
+	detached, name := r.Clone(ctx), v.Name
+	go func() {
+		defer close(done)
+		defer cancel()
+		_, _ = p.forecasts.Get(key, nil, func() (*forecastView, error) { // the page shows an error as the forecast
+			plan, err := p.api.ForecastPolicy(detached, name)
+			if err != nil {
+				_, problem := p.words(detached, err)
+				return &forecastView{Problem: problem}, nil
+			}
+			return &forecastView{Plan: plan}, nil
+		})
+	}()
+	wait.For(r.Context(), done, forecastWait)
+	v.Forecast = p.forecasts.Last(key)
+	return v, nil
 }
 
 // commandPolicy runs, suspends, resumes or deletes a stored policy.

@@ -56,6 +56,11 @@ func (v reportsView) Download(format string) string {
 	return address{"/reports/download/" + format, v.values}.With()
 }
 
+// Evidence returns the link to the archive for an auditor.
+func (v reportsView) Evidence() string {
+	return address{"/export/evidence", v.values}.With("select", "")
+}
+
 // readReportForm returns the page without its report, and the query if the form is valid.
 func (p *Pages) readReportForm(r *http.Request) (reportsView, api.ReportQuery) {
 	values, now := r.URL.Query(), p.server.Now()
@@ -127,7 +132,7 @@ func (p *Pages) downloadReport(w http.ResponseWriter, r *http.Request, s session
 	}
 	w.Header().Set("Content-Type", format.MediaType)
 	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": reports.FileName(report, format.Extension)}))
-	if err := format.Write(w, report); err != nil {
+	if err := format.Write(masked{w}, report); err != nil {
 		p.log.Warn("cannot send the report", "err", err)
 	}
 }

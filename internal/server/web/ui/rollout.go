@@ -156,7 +156,7 @@ func (v rolloutView) Scope() scope {
 
 // OtherRule explains a stop that the chart of the risk score does not show, or returns "".
 func (v rolloutView) OtherRule() string {
-	if v.HoldRule == "" && v.Rule == "" || v.Code == "" || v.Code == "crash-evidence" || v.Gate.Gate.E >= v.Gate.Levels.Hold {
+	if v.Gate.Userspace || v.HoldRule == "" && v.Rule == "" || v.Code == "" || v.Code == "crash-evidence" || v.Gate.Gate.E >= v.Gate.Levels.Hold {
 		return ""
 	}
 	rule := cmp.Or(map[string]string{"crash-cap": "The limit on the share of crashed hosts"}[v.Code], "The rule "+v.Code)
@@ -177,7 +177,9 @@ func (v rolloutView) Obstacles() []api.MissingHosts {
 func (v rolloutView) Figures() []tile {
 	changed := view.ChangedBy(v.Rollout)
 	all := []tile{{Label: "Progress", Value: changed.Figure, Note: changed.Note}}
-	if v.Result != nil && v.Result.State == v.State {
+	if changed.Undo {
+		all[0].Label = "Reverted"
+	} else if v.Result != nil && v.Result.State == v.State {
 		all[0].Label = "Result"
 	}
 	if c := v.Coverage; c != nil {
@@ -185,7 +187,11 @@ func (v rolloutView) Figures() []tile {
 	} else {
 		all = append(all, tile{Label: "Wave", Value: v.waveProgress()})
 	}
-	all = append(all, tile{Label: "Failed", Value: number(v.Failed), Note: number(v.Crashed) + " crashed", Tone: toneIf(v.Failed+v.Crashed > 0, toneBad)})
+	failed := tile{Label: "Failed", Value: number(v.Failed), Tone: toneIf(v.Failed+v.Crashed > 0, toneBad)}
+	if v.Crashed > 0 || !v.Gate.Userspace {
+		failed.Note = number(v.Crashed) + " crashed"
+	}
+	all = append(all, failed)
 	switch {
 	case !v.Finished.IsZero():
 		all = append(all, tile{Label: "Duration", Value: roughly(v.Finished.Sub(v.Started)), Note: "ended " + minute(v.Finished)})
@@ -274,6 +280,8 @@ func (g gateView) Badge() badge {
 		return badge{toneBad, count(len(g.Events), "host fault")}
 	case g.Exposed == 0:
 		return badge{toneNeutral, "No data yet"}
+	case g.Userspace:
+		return badge{toneGood, "No host faults"}
 	}
 	return badge{toneGood, "No crashes"}
 }
@@ -312,8 +320,11 @@ func scoreText(score float64) string {
 	return number(int(score + 0.5))
 }
 
-// draw makes the chart, unless no host has had a fault and the score has never risen.
+// draw makes the chart, unless no host has had a fault and the score has never risen. Package updates have none.
 func (g *gateView) draw(risk view.Risk, events []view.Event) {
+	if g.Userspace {
+		return
+	}
 	if len(g.Events) == 0 && !slices.ContainsFunc(risk.Steps, func(s view.Sample) bool { return s.Score > 1 }) {
 		return
 	}

@@ -40,7 +40,7 @@ func TestCommandsArePreviewedAndCarriedOut(t *testing.T) {
 	}
 	operator.post("/new", url.Values{"policy": {"name: app\ntarget: {restart: app.service}\nreason: <blink>\nwaves: [{name: <blink>, size: 1}, {name: rest, size: 100%}]\n"}}, http.StatusSeeOther)
 	g.settle()
-	page := operator.get("/rollouts/r1", "by operator", "1 of 3", "data-countdown", `aria-label="Legend"`, ">web-3</a>", "Wave <blink> started", "restart: app.service", "No crashes")
+	page := operator.get("/rollouts/r1", "by operator", "1 of 3", "data-countdown", `aria-label="Legend"`, ">web-3</a>", "Wave <blink> started", "restart: app.service", "No host faults")
 	if got := commandsOn(page); got != "promote pause revert abort" || strings.Contains(page, "data-chart") {
 		t.Errorf("commands %q, chart: %v", got, strings.Contains(page, "data-chart"))
 	}

@@ -40,7 +40,7 @@ func (p *Pages) rolloutArea() area {
 			"figure":          view.Figure,
 			"rolloutHosts":    rolloutHosts,
 			"sentence":        sentence,
-			"needAdvice":      view.NeedAdvice,
+			"undoText":        view.UndoText,
 			"changedBy":       view.ChangedBy,
 			"target":          humanize.Target,
 			"secondsUntil":    func(t time.Time) float64 { return max(0, t.Sub(p.server.Now()).Seconds()) },

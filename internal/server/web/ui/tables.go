@@ -109,6 +109,9 @@ func (p pager) withTotal(total int) pager {
 	return p
 }
 
+// first returns up to n rows.
+func first[T any](rows []T, n int) []T { return rows[:min(len(rows), n)] }
+
 // paginate returns the page of rows that the URL selects.
 func paginate[T any](r *http.Request, rows []T, size int) ([]T, pager) {
 	p := pagerOf(r, size).withTotal(len(rows))

@@ -23,8 +23,8 @@ func init() { register((*Pages).updateArea) }
 func (p *Pages) updateArea() area {
 	styles := []string{rolloutStyles}
 	return area{views: []viewRoute{
-		{path: "/updates", reach: httpapi.Scoped, template: "updates", title: "Updates", assets: styles, live: true, warm: true, data: p.updatesPage},
-		{path: "/cves", reach: httpapi.Scoped, template: "cves", title: "CVEs", assets: styles, live: true, warm: true, data: p.cvesPage},
+		{path: "/updates", reach: httpapi.Scoped, template: "updates", title: "Pending updates", section: "/fixes", assets: styles, live: true, warm: true, data: p.updatesPage},
+		{path: "/cves", reach: httpapi.Scoped, template: "cves", title: "Kernel CVEs", section: "/fixes", assets: styles, live: true, warm: true, data: p.cvesPage},
 	}}
 }
 
@@ -68,10 +68,12 @@ var updateOrders = []string{"-severity", "-hosts", "name", "seen"}
 
 type updatesView struct {
 	fixFilter
-	By       string
-	Summary  api.UpdateSummary
-	Warnings []api.Alert
-	Rows     []updateRow
+	By string
+	// Refreshed is set after the user has asked the hosts to refresh their lists.
+	Refreshed bool
+	Summary   api.UpdateSummary
+	Warnings  []api.Alert
+	Rows      []updateRow
 }
 
 // updateRow is a package version or an advisory.
@@ -82,20 +84,12 @@ type updateRow struct {
 	// Severity is "security" for a security update that nobody has rated, and "" for other updates.
 	Severity         string
 	CVEs, Advisories []string
-	Packages         string // as target.packages takes them
+	Packages         string
 	Hosts            api.HostSample
 	Held             int
 	FirstSeen        time.Time
 	// Causes are the reasons why hosts do not get the update.
 	Causes []string
-}
-
-// Target returns the value of target.packages that installs the row's update.
-func (u updateRow) Target() string {
-	if packages.IsAdvisoryID(u.Name) {
-		return u.Name
-	}
-	return u.Packages
 }
 
 func (u updateRow) rank() int {
@@ -127,7 +121,7 @@ func updateRows(report api.UpdateReport) (rows []updateRow) {
 
 func (p *Pages) updatesPage(r *http.Request, _ audit.Actor) (any, error) {
 	filter, sel := newFixFilter(r, updateOrders...)
-	v := updatesView{fixFilter: filter, By: api.ByPackage}
+	v := updatesView{fixFilter: filter, By: api.ByPackage, Refreshed: r.URL.Query().Has("refreshed")}
 	if r.URL.Query().Get("by") == api.ByAdvisory {
 		v.By = api.ByAdvisory
 	}

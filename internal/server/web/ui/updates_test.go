@@ -12,9 +12,9 @@ import (
 	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
-var patchLink = regexp.MustCompile(`patch" href="/new\?([^"]*)"`)
+var patchLink = regexp.MustCompile(`button small(?: patch)?" href="/(?:new|fix)\?([^"]*)"`)
 
-// patchLinks returns the queries of a page's Patch buttons, in order.
+// patchLinks returns the queries of a page's buttons for one fix, in order.
 func patchLinks(page string) string {
 	var queries []string
 	for _, m := range patchLink.FindAllStringSubmatch(page, -1) {
@@ -31,10 +31,10 @@ func TestUpdatesAreSortedAndPrepareRollouts(t *testing.T) {
 		{Name: "xz", Security: true, Severity: "low", Hosts: api.HostSample{Count: 7}},
 	}}
 	for query, want := range map[string]string{
-		"":                            "packages=ssl packages=xz packages=curl packages=vim",
-		"sort=severity":               "packages=vim packages=curl packages=xz packages=ssl",
-		"sort=-hosts":                 "packages=vim packages=xz packages=curl packages=ssl",
-		"q=cve-2026&select=env%3Dweb": "packages=ssl&select=env%3Dweb",
+		"":                            "subject=ssl subject=xz subject=curl subject=vim",
+		"sort=severity":               "subject=vim subject=curl subject=xz subject=ssl",
+		"sort=-hosts":                 "subject=vim subject=xz subject=curl subject=ssl",
+		"q=cve-2026&select=env%3Dweb": "select=env%3Dweb&subject=ssl",
 	} {
 		r := httptest.NewRequest(http.MethodGet, "/updates?"+query, nil)
 		v := updatesView{By: api.ByPackage}

@@ -12,8 +12,8 @@ import (
 
 func TestProgressTile(t *testing.T) {
 	for want, r := range map[[2]string]api.Rollout{
-		{"30 of 200", "30 unchanged"}:                    {State: api.RolloutRunning, Hosts: 200, Have: 30, Unchanged: 30},
-		{"200 of 200", "170 unchanged"}:                  {State: api.RolloutComplete, Hosts: 200, Have: 200, Unchanged: 170, Phases: map[string]int{"done": 30}},
+		{"0 of 170", "30 unchanged"}:                     {State: api.RolloutRunning, Hosts: 200, Have: 30, Unchanged: 30},
+		{"30 of 30", "170 unchanged"}:                    {State: api.RolloutComplete, Hosts: 200, Have: 200, Unchanged: 170, Phases: map[string]int{"done": 30}},
 		{"0 of 1", "1 failed"}:                           {State: api.RolloutIncomplete, Hosts: 1, Failed: 1, Phases: map[string]int{"done": 1}},
 		{"0 of 200", "3 failed, 14 reverted, 5 crashed"}: {State: api.RolloutReverted, Hosts: 200, Failed: 3, Reverted: 14, Crashed: 5},
 	} {
@@ -29,10 +29,10 @@ func TestAuditShowsAStartedRolloutAsItsTarget(t *testing.T) {
 	operator.get("/audit?q=rollout.start", `<a href="/rollouts/r1">r1</a></td>`)
 }
 
-func TestUpToDateTileLinksToWhatItSays(t *testing.T) {
+func TestStandingTileLinksToWhatItSays(t *testing.T) {
 	var hosts view.Result
-	hosts.Counts[view.All], hosts.Counts[view.UpToDate], hosts.Counts[view.InNeed] = 4, 3, 1
-	if got := overviewTiles(hosts); got[1].Value != "3" || got[1].Link != "/hosts?status=current" || got[2].Value != "1" || got[2].Link != "/hosts?status=outdated" {
+	hosts.Counts[view.All], hosts.Counts[view.Fine], hosts.Counts[view.Scheduled] = 4, 3, 1
+	if got := overviewTiles(hosts); got[1].Value != "3" || got[1].Link != "/hosts?status=fine" || got[2].Value != "1" || got[2].Link != "/hosts?status=scheduled" {
 		t.Errorf("got %+v", got)
 	}
 }

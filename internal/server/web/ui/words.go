@@ -1,7 +1,6 @@
 package ui
 
 import (
-	"cmp"
 	"fmt"
 	"html/template"
 	"net/url"
@@ -23,11 +22,13 @@ func words() template.FuncMap {
 		"span":       func(d time.Duration) string { return humanize.Rounded(d.Round(time.Second)) },
 		"seconds":    func(s float64) string { return humanize.Rounded(time.Duration(s) * time.Second) },
 		"clock":      func(t time.Time) string { return humanize.Time(t.UTC()) },
+		"percent":    func(n, of int) string { return number(100*n/max(1, of)) + "%" },
+		"join":       strings.Join,
+		"trimPrefix": strings.TrimPrefix,
 		"firstLine":  humanize.FirstLine,
 		"times":      readable,
 		"segment":    url.PathEscape,
 		"hostPhase":  view.ExplainedPhase,
-		"bar":        barOf,
 		"number":     number,
 		"badge":      func(t tone, text string) badge { return badge{t, text} },
 		"stateBadge": stateBadge,
@@ -48,9 +49,9 @@ func words() template.FuncMap {
 // stamp is a time as sentences for all zones and programs have it.
 var stamp = regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`)
 
-// readable replaces the RFC 3339 times in a sentence by the form for people.
+// readable replaces the RFC 3339 times in a sentence by the form for people, and commands by their buttons.
 func readable(text string) string {
-	return stamp.ReplaceAllStringFunc(text, func(s string) string {
+	return stamp.ReplaceAllStringFunc(withoutCommands(text), func(s string) string {
 		t, err := time.Parse(time.RFC3339, s)
 		if err != nil {
 			return s
@@ -68,42 +69,6 @@ type bar struct {
 type barPart struct {
 	Class    string
 	X, Width float64
-}
-
-// barOf draws those first that are furthest.
-func barOf(phases map[string]int, all int) bar {
-	if all == 0 {
-		for _, n := range phases {
-			all += n
-		}
-	}
-	var b bar
-	var text []string
-	x := 0.0
-	for _, part := range []struct {
-		class  string
-		phases []string
-	}{
-		{"done", []string{"done"}},
-		{"soaking", []string{"soaking", "applied"}},
-		{"busy", []string{"admitted", "applying", "draining", "rebooting", "verifying", "warming"}},
-		{"failed", []string{"failed", "reverting", "reverted"}},
-	} {
-		n := 0
-		for _, phase := range part.phases {
-			n += phases[phase]
-		}
-		if n == 0 || all == 0 {
-			continue
-		}
-		width := 100 * float64(n) / float64(all)
-		b.Parts, x = append(b.Parts, barPart{part.class, x, width}), x+width
-		text = append(text, fmt.Sprintf("%d %s", n, part.class))
-	}
-	b.Text = strings.Join(text, ", ")
-	b.Text = cmp.Or(b.Text, "0")
-	b.Text += " of " + humanize.Count(all, "host")
-	return b
 }
 
 // roughly returns a duration in its largest unit. It changes rarely, so live pages stay still.

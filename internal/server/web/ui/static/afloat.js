@@ -156,7 +156,7 @@ document.addEventListener("change", (e) => {
   if (e.target.matches("form[data-auto] select")) e.target.form.requestSubmit();
 });
 
-document.querySelector("dialog[data-open]")?.showModal();
+document.querySelector(`dialog[data-open], dialog[id="${CSS.escape(location.hash.slice(1))}"]`)?.showModal();
 
 {
   const { live } = document.querySelector("main").dataset;
