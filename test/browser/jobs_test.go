@@ -47,9 +47,10 @@ func TestNineJobs(t *testing.T) {
 			}
 		})
 	}
-	t.Run("unblock", func(t *testing.T) { o.in(t); o.unblockPackage() })
 	t.Run("undo on one host", func(t *testing.T) { o.in(t); o.undoOnHost() })
 	t.Run("fix within a time limit", func(t *testing.T) { o.in(t); o.fixWithin() })
+	t.Run("hosts have undone the package", func(t *testing.T) { o.in(t); o.checkUndone() })
+	t.Run("unblock", func(t *testing.T) { o.in(t); o.unblockPackage() })
 }
 
 func (o operator) find(name string) {
@@ -140,8 +141,12 @@ func (o operator) undoPackage() {
 	o.follow("main form", "Undo")
 	o.sees("#progress", "reverted")
 	o.sees("#blocks", "sudo=")
-	o.shows("reverted", "host", "history", "--package", "sudo", "--since", "1h")
 	o.look("undo-progress")
+}
+
+// checkUndone runs after the other jobs, because a simulated host needs half a minute.
+func (o operator) checkUndone() {
+	o.shows("reverted", "host", "history", "--package", "sudo", "--since", "1h")
 	if other := o.demo.afloat("host", "history", "--package", "openssh-server", "--since", "1h"); strings.Contains(other, "reverted") {
 		o.Errorf("the other package of that rollout was reverted too:\n%s", other)
 	}

@@ -29,6 +29,11 @@ type attentionItem struct {
 	Stopped       bool            // it is the emergency stop
 }
 
+// HasDetail reports whether the text goes on after the title.
+func (item attentionItem) HasDetail() bool {
+	return slices.ContainsFunc(item.Detail, func(l link) bool { return l.Text != "" })
+}
+
 type link struct{ Text, URL string }
 
 // phrases is a text in parts. A part without a URL is plain.

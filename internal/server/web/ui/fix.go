@@ -85,12 +85,12 @@ func (p *Pages) fixPage(r *http.Request, who audit.Actor) (any, error) {
 			return nil, err
 		}
 	}
-	if !v.Known { // a package may be installed without ever having had an update
-		_, err := p.api.PlanFix(r, who, api.FixRequest{Subject: v.Subject})
+	if !v.Lacked() { // the plan knows the packages of a finished fix, and those that never had an update
+		plan, err := p.api.PlanFix(r, who, api.FixRequest{Subject: v.Subject})
 		if err != nil && !inputError(err) {
 			return nil, err
 		}
-		v.Known = err == nil
+		v.Known, v.Related = v.Known || err == nil, append(v.Related, plan.Packages...)
 	}
 	slices.Sort(v.Related)
 	v.Related = slices.DeleteFunc(slices.Compact(v.Related), func(s string) bool { return strings.EqualFold(s, v.Subject) })

@@ -12,6 +12,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/history"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server/hosthistory"
 	"github.com/afloat-project/afloat/internal/server/reports"
 )
 
@@ -90,6 +91,7 @@ var outcomeBadges = map[api.HistoryOutcome]badge{
 func changeEvents(changes []api.HistoryEntry, h api.Host) (events []timelineEvent) {
 	changedSince := map[string]bool{}
 	for _, c := range changes {
+		c.Items = hosthistory.WithoutRetries(c.Items)
 		e := timelineEvent{At: c.Time, Tone: outcomeBadges[c.Outcome].Tone, Title: outcomeBadges[c.Outcome].Text, Detail: c.Detail, Rollout: c.Rollout, By: c.RequestedBy,
 			Reboot: c.Reboot, MoreItems: max(0, len(c.Items)-timelineItems), Items: make([]timelineItem, len(c.Items))}
 		if n := len(c.Restarted); n > 0 {
@@ -118,7 +120,7 @@ func itemName(i api.HistoryItem) string {
 	if i.Kind == api.HistoryPackage || string(i.Kind) == i.Name {
 		return i.Name
 	}
-	return strings.ReplaceAll(string(i.Kind), "-", " ") + " " + i.Name
+	return strings.TrimSpace(strings.ReplaceAll(string(i.Kind), "-", " ") + " " + i.Name)
 }
 
 func itemVersions(i api.HistoryItem) string {

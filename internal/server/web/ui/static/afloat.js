@@ -105,7 +105,7 @@ function followUpdates(address) {
     events = new EventSource(address);
     events.onmessage = (e) => {
       lost.hidden = true;
-      renew(document.getElementById("page"), read(e.data));
+      renew(document.getElementById("page"), read("<body>" + e.data)); // the tag keeps leading space, so that positions match
       document.dispatchEvent(new Event("afloat:update"));
     };
     events.onerror = () => {
