@@ -49,6 +49,10 @@ func (c *comparison) compareHosts() {
 		c.note(factCondition, condition, fromTruth, count(condition))
 		c.note(factCondition, condition, fromPage, figure(c.page("/hosts?status="+filter), `aria-current="true">[^<]*<span class="count">(\d+)`, absent))
 	}
+	for standing, label := range map[api.Standing]string{api.StandingFine: "Fine", api.StandingScheduled: "Scheduled", api.StandingNeedsYou: "Needs you", api.StandingUnknown: "Unknown"} {
+		c.note(factStanding, string(standing), fromPage, figure(overview, label+` (\d+)`, absent))
+		c.note(factStanding, string(standing), fromPage, figure(tabs, label+` (\d+)`, number(0)))
+	}
 	c.note(factOverdue, "hosts", fromPage, figure(overview, `(\d+) overdue`, absent))
 	c.note(factCondition, unknown, fromAPI, number(c.overview.Updates.Unknown.Count))
 	c.note(factCondition, unknown, fromMetrics, c.scrape.get("afloat_hosts_updates_unknown"))

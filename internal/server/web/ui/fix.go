@@ -15,6 +15,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/view"
 	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
@@ -63,8 +64,16 @@ func (v fixView) Lacked() bool { return len(v.Needs)+len(v.Pending)+v.Exposed > 
 // Actions returns the buttons at the top of the page.
 func (v fixView) Actions() (all []button) {
 	noNeed := len(v.Needs) == 0 && v.Lacked()
-	if noNeed || slices.ContainsFunc(v.Needs, fixable) {
-		all = append(all, fixButton(v.Subject, ""))
+	mayHaveRemedy := func(n api.Need) bool { // a shield or a reboot may replace a blocked live patch
+		otherRemedy := n.Kind == api.NeedLivePatch && n.Unblockable()
+		return fixable(n) || otherRemedy
+	}
+	subject := v.Subject
+	if v.Noun == "Advisory" && !packages.IsAdvisoryID(subject) && len(v.Pending) > 0 { // no policy can name it
+		subject = v.Pending[0].Name
+	}
+	if noNeed || slices.ContainsFunc(v.Needs, mayHaveRemedy) {
+		all = append(all, fixButton(subject, ""))
 	}
 	if v.Undoable {
 		all = append(all, undoButton(v.Subject, ""))
@@ -162,18 +171,22 @@ func (p *Pages) addHosts(r *http.Request, v *fixView) error {
 	for i, g := range groups {
 		v.Tabs = append(v.Tabs, tab{g.label, addressOf(r).With("hosts", g.key) + "#hosts", len(g.hosts), i == shown})
 	}
-	slices.SortStableFunc(groups[shown].hosts, func(a, b fixHost) int { return b.Since.Compare(a.Since) })
+	slices.SortStableFunc(groups[shown].hosts, func(a, b fixHost) int { return cmp.Or(b.Since.Compare(a.Since), view.CompareNatural(a.Name, b.Name)) })
 	v.Hosts, v.Pager = paginate(r, groups[shown].hosts, rowsPerPage)
 	v.Known, v.Hosts = true, slices.Clone(v.Hosts) // the cache must not keep the whole list
 	return nil
 }
 
 func (p *Pages) holders(r *http.Request, v *fixView) ([]hostGroup, error) {
+	undoable, err := p.undoableRollouts(r.Context())
+	if err != nil {
+		return nil, err
+	}
 	all, err := p.server.History.Holders(r.Context(), v.Subject)
 	g := hostGroup{key: "have", label: "Changed by afloat"}
 	for _, h := range all {
 		if h.Item.Kind == api.HistoryPackage {
-			v.Noun, v.Undoable = "Package", true
+			v.Noun, v.Undoable = "Package", v.Undoable || undoable[h.Rollout]
 		}
 		g.hosts = append(g.hosts, fixHost{string(h.Host), h.HostName, changeText(h.Item), h.Rollout, h.Since})
 	}

@@ -198,3 +198,17 @@ func needsLabel(q api.NeedQuery) string {
 	}
 	return ""
 }
+
+// undoableRollouts returns the IDs of the rollouts that are not archived. The updates of others cannot be undone.
+func (p *Pages) undoableRollouts(ctx context.Context) (map[string]bool, error) {
+	ids := map[string]bool{}
+	err := p.server.Inspect(ctx, func(s *state.State, _ *inventory.Inventory, _ time.Time) {
+		for _, r := range s.Rollouts() {
+			ids[r.ID] = true
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	return ids, nil
+}

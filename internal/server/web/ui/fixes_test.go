@@ -139,7 +139,8 @@ func TestOnlyTheLastUpdateOfAPackageOffersUndo(t *testing.T) {
 	for _, e := range changeEvents([]api.HistoryEntry{
 		{Rollout: "r2", Items: []api.HistoryItem{update("curl", "3", false), update("vim", "2", false), update("vim", "0", true), update("sudo", "0", true)}},
 		{Rollout: "r1", Items: []api.HistoryItem{update("curl", "2", false), update("sudo", "2", false), update("xz", "2", false)}},
-	}, api.Host{ID: "h1"}) {
+		{Rollout: "r0", Items: []api.HistoryItem{update("archived", "2", false)}},
+	}, api.Host{ID: "h1"}, map[string]bool{"r1": true, "r2": true}) {
 		for _, item := range e.Items {
 			for _, b := range item.Buttons {
 				offered = append(offered, e.Rollout+" "+b.URL)

@@ -24,13 +24,13 @@ func TestSelectionAndPromotionReachThePolicy(t *testing.T) {
 }
 
 func TestFixButtonNamesTheAdvisory(t *testing.T) {
-	for _, id := range []string{"RHSA-2024:4312", "CVE-2024-6387", "TEMP-0000000-ABCDEF"} {
+	for id, want := range map[string]string{"RHSA-2024:4312": "RHSA-2024:4312", "CVE-2024-6387": "CVE-2024-6387", "TEMP-0000000-ABCDEF": "ssh"} {
 		r, v := httptest.NewRequest(http.MethodGet, "/updates", nil), updatesView{By: api.ByAdvisory}
 		v.fixFilter, _ = newFixFilter(r, updateOrders...)
 		v.fill(r, api.UpdateReport{Advisories: []api.PendingAdvisory{{ID: id, Packages: []string{"ssh"}}}})
 		query, err := url.ParseQuery(patchLinks(renderFor(t, "updates", httpapi.Operator, v)))
-		if got := query.Get("subject"); err != nil || got != id {
-			t.Errorf("the subject is %s, want %s (%v)", got, id, err)
+		if got := query.Get("subject"); err != nil || got != want {
+			t.Errorf("the subject is %s, want %s (%v)", got, want, err)
 		}
 	}
 }

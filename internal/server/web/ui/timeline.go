@@ -52,6 +52,10 @@ func (p *Pages) timeline(r *http.Request, who audit.Actor, h api.Host) ([]timeli
 	if err != nil {
 		return nil, err
 	}
+	undoable, err := p.undoableRollouts(r.Context())
+	if err != nil {
+		return nil, err
+	}
 	events := []timelineEvent{{At: h.Joined, Tone: toneNeutral, Title: "Joined the fleet"}}
 	changes, changesErr := p.server.History.Latest(r.Context(), fleet.HostID(h.ID), timelineEvents)
 	periods, periodsErr := p.server.Reports.Timeline(r.Context(), fleet.HostID(h.ID), 4*timelineEvents)
@@ -77,7 +81,7 @@ func (p *Pages) timeline(r *http.Request, who audit.Actor, h api.Host) ([]timeli
 	}
 	newestFirst := func(a, b timelineEvent) int { return b.At.Compare(a.At) }
 	slices.SortStableFunc(events, newestFirst)
-	events = append(changeEvents(changes, h), first(events, timelineEvents)...)
+	events = append(changeEvents(changes, h, undoable), first(events, timelineEvents)...)
 	slices.SortStableFunc(events, newestFirst)
 	return events, nil
 }
@@ -88,7 +92,7 @@ var outcomeBadges = map[api.HistoryOutcome]badge{
 }
 
 // changeEvents converts a host's changes, which are the newest first. The last update of each package gets the button Undo.
-func changeEvents(changes []api.HistoryEntry, h api.Host) (events []timelineEvent) {
+func changeEvents(changes []api.HistoryEntry, h api.Host, undoable map[string]bool) (events []timelineEvent) {
 	changedSince := map[string]bool{}
 	for _, c := range changes {
 		c.Items = hosthistory.WithoutRetries(c.Items)
@@ -103,7 +107,7 @@ func changeEvents(changes []api.HistoryEntry, h api.Host) (events []timelineEven
 				source := cmp.Or(item.Source, item.Name)
 				shown.Link = fixPath(source)
 				isUpdate := !item.Undo && item.From != "" && item.To != "" && c.Rollout != ""
-				if isUpdate && !changedSince[source] && h.Revoked.IsZero() {
+				if isUpdate && !changedSince[source] && undoable[c.Rollout] && h.Revoked.IsZero() {
 					shown.Buttons = []button{undoButton(source, "host="+h.ID)}
 				}
 				changedSince[source] = changedSince[source] || isUpdate || item.Undo
@@ -117,10 +121,14 @@ func changeEvents(changes []api.HistoryEntry, h api.Host) (events []timelineEven
 }
 
 func itemName(i api.HistoryItem) string {
-	if i.Kind == api.HistoryPackage || string(i.Kind) == i.Name {
+	kind := strings.ReplaceAll(string(i.Kind), "-", " ")
+	switch {
+	case i.Kind == api.HistoryPackage:
 		return i.Name
+	case string(i.Kind) == i.Name:
+		return kind
 	}
-	return strings.TrimSpace(strings.ReplaceAll(string(i.Kind), "-", " ") + " " + i.Name)
+	return kind + " " + i.Name
 }
 
 func itemVersions(i api.HistoryItem) string {

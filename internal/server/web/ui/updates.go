@@ -92,6 +92,15 @@ type updateRow struct {
 	Causes []string
 }
 
+// Subject returns what Fix now installs. A package stands for an advisory that no policy can name.
+func (u updateRow) Subject() string {
+	if packages.IsAdvisoryID(u.Name) {
+		return u.Name
+	}
+	name, _, _ := strings.Cut(u.Packages, ",")
+	return name
+}
+
 func (u updateRow) rank() int {
 	if u.Severity == "" {
 		return -1
