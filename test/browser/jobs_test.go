@@ -135,6 +135,7 @@ func (o operator) exportEvidence() {
 
 func (o operator) undoPackage() {
 	o.follow(menu, "Fixes")
+	o.sees("#recent tr:has([href='/fixes/sudo'])", "deb12u8") // not only the version that a later run has repeated
 	o.follow("#recent", "Undo: sudo")
 	o.sees("#effects", "Undo sudo=")
 	o.look("undo")

@@ -41,7 +41,7 @@ var pages = []page{
 	{name: "fix-cve", path: "/fixes/CVE-2099-1004", shows: "Fixed by a live patch"},
 	{name: "fix-done", path: "/fixes/CVE-2099-2003", shows: "Fixed by a package update"},
 	{name: "fix-advisory", path: "/fixes/DEMO-2099-03", shows: "No host is known to lack it"},
-	{name: "fix-package", path: "/fixes/redis", shows: "Hosts that have it"},
+	{name: "fix-package", path: "/fixes/redis", shows: "Last change on 24 hosts"},
 	{name: "hosts-of-item", path: "/hosts?item=cve-exploited/CVE-2099-1004", shows: "known to be exploited"},
 	{name: "rollout-subset", path: "/rollouts/{kernel-fixes-4}?only=crashed", shows: "hosts that crashed"},
 	{name: "updates", path: "/updates", shows: "redis"},

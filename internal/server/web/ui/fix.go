@@ -64,15 +64,11 @@ func (v fixView) Lacked() bool { return len(v.Needs)+len(v.Pending)+v.Exposed > 
 // Actions returns the buttons at the top of the page.
 func (v fixView) Actions() (all []button) {
 	noNeed := len(v.Needs) == 0 && v.Lacked()
-	mayHaveRemedy := func(n api.Need) bool { // a shield or a reboot may replace a blocked live patch
-		otherRemedy := n.Kind == api.NeedLivePatch && n.Unblockable()
-		return fixable(n) || otherRemedy
-	}
 	subject := v.Subject
 	if v.Noun == "Advisory" && !packages.IsAdvisoryID(subject) && len(v.Pending) > 0 { // no policy can name it
 		subject = v.Pending[0].Name
 	}
-	if noNeed || slices.ContainsFunc(v.Needs, mayHaveRemedy) {
+	if noNeed || slices.ContainsFunc(v.Needs, fixable) {
 		all = append(all, fixButton(subject, ""))
 	}
 	if v.Undoable {
@@ -183,7 +179,7 @@ func (p *Pages) holders(r *http.Request, v *fixView) ([]hostGroup, error) {
 		return nil, err
 	}
 	all, err := p.server.History.Holders(r.Context(), v.Subject)
-	g := hostGroup{key: "have", label: "Changed by afloat"}
+	g := hostGroup{key: "have"}
 	for _, h := range all {
 		if h.Item.Kind == api.HistoryPackage {
 			v.Noun, v.Undoable = "Package", v.Undoable || undoable[h.Rollout]

@@ -1,8 +1,10 @@
 package ui
 
 import (
+	"cmp"
 	"context"
 	"html/template"
+	"maps"
 	"net/http"
 	"slices"
 	"time"
@@ -14,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/advisory"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/packages"
 	needlist "github.com/afloat-project/afloat/internal/server/catalog"
 	readscope "github.com/afloat-project/afloat/internal/server/scope"
 	"github.com/afloat-project/afloat/internal/server/web/httpapi"
@@ -121,10 +124,13 @@ func (p *Pages) fixesPage(r *http.Request, who audit.Actor) (any, error) {
 	}
 	v.Blocks = first(blocks, fixRows)
 	v.Recent, err = p.recentUpdates(r.Context())
+	v.Recent = slices.DeleteFunc(v.Recent, func(u recentUpdate) bool { // the list of blocks has those
+		return slices.ContainsFunc(blocks, func(b api.Block) bool { return b.Select == "" && b.Name == u.Package+"="+u.Versions[0] })
+	})
 	return v, err
 }
 
-// recentUpdate is a source package of the last rollout that had it.
+// recentUpdate is a source package with the last rollout that brought a new version.
 type recentUpdate struct {
 	Package, Rollout string
 	Versions         []string
@@ -134,31 +140,34 @@ type recentUpdate struct {
 // Buttons returns the row's action.
 func (u recentUpdate) Buttons() []button { return []button{undoButton(u.Package, "")} }
 
-// recentUpdates returns the packages of the newest rollouts, without those that were reverted.
+// recentUpdates returns the packages of the rollouts that are not archived, without those that were reverted.
 func (p *Pages) recentUpdates(ctx context.Context) ([]recentUpdate, error) {
-	var rows []recentUpdate
+	rows, seen := map[string]recentUpdate{}, map[packages.Release]bool{}
 	err := p.server.Inspect(ctx, func(s *state.State, _ *inventory.Inventory, _ time.Time) {
-		for _, r := range slices.Backward(s.Rollouts()) {
-			reverted := r.Phase == rollout.PhaseReverting || r.Phase == rollout.PhaseReverted
-			if len(r.Sets) == 0 || len(rows) == fixRows || reverted || !readscope.Of(ctx).Covers(r.Policy.Select) {
+		for _, r := range s.Rollouts() {
+			if len(r.Sets) == 0 || !readscope.Of(ctx).Covers(r.Policy.Select) {
 				continue
 			}
+			reverted := r.Phase == rollout.PhaseReverting || r.Phase == rollout.PhaseReverted
 			for _, release := range r.UsedReleases() {
-				at := slices.IndexFunc(rows, func(u recentUpdate) bool { return u.Package == release.Source() })
-				switch {
-				case slices.Contains(r.Withdrawn, release):
-				case at < 0 && len(rows) < fixRows:
-					rows = append(rows, recentUpdate{release.Source(), r.ID, []string{release.Version()}, r.Started})
-				case at >= 0 && rows[at].Rollout == r.ID:
-					rows[at].Versions = append(rows[at].Versions, release.Version())
+				if reverted || seen[release] || slices.Contains(r.Withdrawn, release) { // later runs repeat a version for the hosts that missed it
+					continue
 				}
+				row := rows[release.Source()]
+				if row.Rollout != r.ID {
+					row = recentUpdate{Package: release.Source(), Rollout: r.ID, Started: r.Started}
+				}
+				row.Versions = append(row.Versions, release.Version())
+				rows[row.Package], seen[release] = row, true
 			}
 		}
 	})
 	if err != nil {
 		return nil, err
 	}
-	return rows, nil
+	return first(slices.SortedFunc(maps.Values(rows), func(a, b recentUpdate) int {
+		return cmp.Or(b.Started.Compare(a.Started), cmp.Compare(a.Package, b.Package))
+	}), fixRows), nil
 }
 
 // listNeeds filters the list that all users share, unless the request selects hosts, or that list is cut short.

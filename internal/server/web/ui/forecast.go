@@ -63,11 +63,21 @@ type forecastOutcome struct {
 	Hosts       int
 }
 
+// maxOutcomes limits the groups of each kind. In a large fleet, hosts need many different sets of updates.
+const maxOutcomes = 20
+
 // Outcomes returns the remedies for a CVE, and the hosts that are skipped or get a fallback.
 func (f forecastView) Outcomes() (out []forecastOutcome) {
 	add := func(prefix string, groups []view.Left) {
-		for _, g := range groups {
+		for _, g := range first(groups, maxOutcomes) {
 			out = append(out, forecastOutcome{prefix + g.Why, humanize.List(g.Hosts, 3, len(g.Hosts)), len(g.Hosts)})
+		}
+		if len(groups) > maxOutcomes {
+			rest := forecastOutcome{Text: prefix + "something else, in " + count(len(groups)-maxOutcomes, "further group")}
+			for _, g := range groups[maxOutcomes:] {
+				rest.Hosts += len(g.Hosts)
+			}
+			out = append(out, rest)
 		}
 	}
 	if f.Against != nil {

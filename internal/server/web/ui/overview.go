@@ -152,6 +152,13 @@ func sharesOf(hosts *view.Snapshot, t view.Trait) (out []share) {
 	return out
 }
 
+// OtherUncovered returns the uncovered fixes that no item offers to fix.
+func (v overviewView) OtherUncovered() []api.UncoveredFix {
+	return slices.DeleteFunc(slices.Clone(v.Uncovered), func(u api.UncoveredFix) bool {
+		return slices.ContainsFunc(v.Items, func(i attentionItem) bool { return slices.Contains(i.Buttons, fixButton(u.Subject, "")) })
+	})
+}
+
 // UsesLivePatches reports whether any host has one.
 func (v overviewView) UsesLivePatches() bool {
 	return slices.ContainsFunc(v.Live, func(s share) bool { return s.Label != "none" && s.Label != "unknown" })

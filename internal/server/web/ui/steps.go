@@ -1,7 +1,6 @@
 package ui
 
 import (
-	"cmp"
 	"net/url"
 	"regexp"
 	"strings"
@@ -60,8 +59,6 @@ func obstacleButtons(n api.Need, selector string) []button {
 	switch code := reason.Code(n.Code); {
 	case n.Unblockable() && n.Kind == api.NeedUpdate:
 		return []button{unblockButton(n.Subject)}
-	case n.Unblockable():
-		return []button{unblockButton(cmp.Or(n.Rollout, n.Subject))}
 	case code == reason.PolicySuspended:
 		return []button{resumeButton(n.Policy)}
 	case code == reason.FixNotOffered:
@@ -72,8 +69,11 @@ func obstacleButtons(n api.Need, selector string) []button {
 	return nil
 }
 
-// fixable leaves out the services that only a command on their host can restart.
+// fixable reports whether a need gets the button Fix now. Some services can be restarted only on their host.
 func fixable(n api.Need) bool {
+	if n.Kind == api.NeedLivePatch && n.Unblockable() { // a shield or a reboot may replace the patch
+		return true
+	}
 	code := reason.Code(n.Code)
 	return n.Fixable() && code != reason.RestartNeverHost && code != reason.RestartUserUnit
 }

@@ -29,7 +29,7 @@ type timelineEvent struct {
 
 // timelineItem is the step of one package or patch.
 type timelineItem struct {
-	Name, Link, Versions string
+	Name, Link, From, To string
 	Buttons              []button
 }
 
@@ -102,7 +102,7 @@ func changeEvents(changes []api.HistoryEntry, h api.Host, undoable map[string]bo
 			e.Restarted = humanize.List(c.Restarted, timelineUnits, n)
 		}
 		for i, item := range slices.Backward(c.Items) {
-			shown := timelineItem{Name: itemName(item), Versions: itemVersions(item)}
+			shown := timelineItem{Name: itemName(item), From: item.From, To: item.To}
 			if item.Kind == api.HistoryPackage {
 				source := cmp.Or(item.Source, item.Name)
 				shown.Link = fixPath(source)
@@ -131,11 +131,9 @@ func itemName(i api.HistoryItem) string {
 	return kind + " " + i.Name
 }
 
-func itemVersions(i api.HistoryItem) string {
-	return cmp.Or(i.From, "none") + " → " + cmp.Or(i.To, "none")
+func changeText(i api.HistoryItem) string {
+	return itemName(i) + " " + cmp.Or(i.From, "none") + " → " + cmp.Or(i.To, "none")
 }
-
-func changeText(i api.HistoryItem) string { return itemName(i) + " " + itemVersions(i) }
 
 var historyTones = map[history.Kind]tone{
 	history.Patched: toneGood, history.LivePatched: toneGood, history.Needed: toneWarn, history.OutByAfloat: toneBusy, history.Offline: toneBad,
