@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	"golang.org/x/tools/txtar"
 
 	"github.com/afloat-project/afloat/internal/builder/build"
@@ -75,7 +76,7 @@ func (c *change) onKernel(t *testing.T, kernel, guest string) {
 	if lives := 1 + min(1, len(targets)); len(report.Lives) != lives || len(report.Unusable) != 0 {
 		t.Fatalf("%d lives, want %d: one with the modules there and one with them late; %v unusable", len(report.Lives), lives, report.Unusable)
 	}
-	if d := cmp.Diff(targets, slices.Sorted(slices.Values(report.Late))); d != "" {
+	if d := cmp.Diff(targets, slices.Sorted(slices.Values(report.Late)), cmpopts.EquateEmpty()); d != "" {
 		t.Errorf("modules loaded late: %s", d)
 	}
 	t.Logf("%s: built in %d ms, booted and tried in %.1f s", kernel, c.out.Manifest.Evidence.BuildMS, report.Took.Seconds())
