@@ -148,10 +148,14 @@ var crashDelays = []time.Duration{0, 10 * time.Minute}
 
 // harm returns the most hosts that get a patch which crashes each of them after a delay. A wave does not
 // end while one of its hosts is silent. Later, the crash cap stops the rollout once enough hosts are back from their crash.
-func harm(f explain.Forecast, soak, delay time.Duration) int {
+func (s *step) harm(f explain.Forecast, soak, delay time.Duration) int {
 	most := len(f.Times)
 	if i := slices.IndexFunc(f.Waves, func(w explain.WavePlan) bool { return w.Hosts > 0 }); i >= 0 && delay < soak {
 		most = f.Waves[i].Hosts
+		// The next batch of a live patch also waits for a silent host, but only as long as the soak.
+		if s.method == byLivePatch && delay < plan.BatchSettle && soak >= state.UsualBoot {
+			most = (most + plan.Batches - 1) / plan.Batches
+		}
 	}
 	for started, next := range f.Times[:most] {
 		overCap := f.Times[int(policy.DefaultExcess*float64(started))]

@@ -186,8 +186,8 @@ func (p *planner) schedule(s *step) error {
 		if len(p.out.Costs) == i {
 			p.out.Costs = append(p.out.Costs, api.FixCost{AfterS: delay.Seconds()})
 		}
-		p.out.Costs[i].Hosts += harm(expected.Forecast, pace.soak, delay)
-		p.out.Costs[i].AtDefault += harm(atDefault.Forecast, usual.soak, delay)
+		p.out.Costs[i].Hosts += s.harm(expected.Forecast, pace.soak, delay)
+		p.out.Costs[i].AtDefault += s.harm(atDefault.Forecast, usual.soak, delay)
 	}
 	p.noteDuration(s, pace, expected)
 	p.noteConsequences(s, expected)
