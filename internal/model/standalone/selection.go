@@ -55,7 +55,8 @@ func (s Selection) Choose(list *packages.List, fromOrigins []packages.Update, bl
 		}
 		seen[id] = true
 		selected := i < len(preferred)+len(fromOrigins)
-		held, failed := u.Held || s.Excludes(u.Name), blocked != nil && blocked(&u)
+		held := u.Held || s.Excludes(u.Name)
+		failed := blocked != nil && blocked(&u)
 		switch {
 		case u.Installed == "":
 		case !selected:
