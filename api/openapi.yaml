@@ -641,6 +641,58 @@ paths:
           $ref: "#/components/responses/Refused"
         default:
           $ref: "#/components/responses/Error"
+  /v1/blocks:
+    get:
+      operationId: listBlocks
+      tags:
+        - Rollouts
+      summary: List the blocked versions
+      description: Needs the role viewer.
+      x-afloat-role: viewer
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  $ref: "#/components/schemas/Block"
+        "400":
+          $ref: "#/components/responses/BadRequest"
+        "403":
+          $ref: "#/components/responses/Refused"
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/blocks/lift:
+    post:
+      operationId: unblock
+      tags:
+        - Rollouts
+      summary: Let rollouts use a blocked version again
+      description: Needs the role operator. A key that is limited to some hosts cannot call it.
+      x-afloat-role: operator
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/UnblockRequest"
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  $ref: "#/components/schemas/Block"
+        "400":
+          $ref: "#/components/responses/BadRequest"
+        "403":
+          $ref: "#/components/responses/Refused"
+        default:
+          $ref: "#/components/responses/Error"
   /v1/bundles:
     get:
       operationId: listBundles
@@ -1149,6 +1201,96 @@ paths:
           $ref: "#/components/responses/Conflict"
         default:
           $ref: "#/components/responses/Error"
+  /v1/fix:
+    post:
+      operationId: startFix
+      tags:
+        - Rollouts
+      summary: Fix a CVE, an advisory or a package
+      description: A step that cannot start has the field `blocked`, and the status is still 200. Repeating the request starts nothing twice. Needs the role operator.
+      x-afloat-role: operator
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/FixRequest"
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/FixPlan"
+        "400":
+          $ref: "#/components/responses/BadRequest"
+        "403":
+          $ref: "#/components/responses/Refused"
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/fix/plan:
+    post:
+      operationId: planFix
+      tags:
+        - Rollouts
+      summary: Show how each host would get a fix, or how far the fix is
+      description: Needs the role viewer.
+      x-afloat-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/FixRequest"
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/FixPlan"
+        "400":
+          $ref: "#/components/responses/BadRequest"
+        "403":
+          $ref: "#/components/responses/Refused"
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/history:
+    get:
+      operationId: listHistory
+      tags:
+        - Hosts
+      summary: List what changed on all hosts
+      description: "Entries come in the order in which they were recorded. This list is always paged: without `limit` or `cursor`, a page has up to 1,000 entries. Needs the role viewer."
+      x-afloat-role: viewer
+      parameters:
+        - $ref: "#/components/parameters/AuditSince"
+        - $ref: "#/components/parameters/AuditUntil"
+        - $ref: "#/components/parameters/HistoryPackage"
+        - $ref: "#/components/parameters/HistoryRollout"
+        - $ref: "#/components/parameters/Select"
+        - $ref: "#/components/parameters/Limit"
+        - $ref: "#/components/parameters/Cursor"
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  $ref: "#/components/schemas/HistoryEntry"
+          headers:
+            Afloat-Next-Cursor:
+              $ref: "#/components/headers/Afloat-Next-Cursor"
+            Link:
+              $ref: "#/components/headers/Link"
+        "400":
+          $ref: "#/components/responses/BadRequest"
+        "403":
+          $ref: "#/components/responses/Refused"
+        default:
+          $ref: "#/components/responses/Error"
   /v1/hosts:
     get:
       operationId: listHosts
@@ -1437,6 +1579,47 @@ paths:
             application/json:
               schema:
                 $ref: "#/components/schemas/Explanation"
+        "400":
+          $ref: "#/components/responses/BadRequest"
+        "403":
+          $ref: "#/components/responses/Forbidden"
+        "404":
+          $ref: "#/components/responses/NotFound"
+        "409":
+          $ref: "#/components/responses/Conflict"
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/hosts/{name}/history:
+    get:
+      operationId: listHostHistory
+      tags:
+        - Hosts
+      summary: List what changed on a host
+      description: Like `GET /v1/history`. A name also finds the revoked hosts that had it. Needs the role viewer.
+      x-afloat-role: viewer
+      parameters:
+        - $ref: "#/components/parameters/HostName"
+        - $ref: "#/components/parameters/AuditSince"
+        - $ref: "#/components/parameters/AuditUntil"
+        - $ref: "#/components/parameters/HistoryPackage"
+        - $ref: "#/components/parameters/HistoryRollout"
+        - $ref: "#/components/parameters/Select"
+        - $ref: "#/components/parameters/Limit"
+        - $ref: "#/components/parameters/Cursor"
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  $ref: "#/components/schemas/HistoryEntry"
+          headers:
+            Afloat-Next-Cursor:
+              $ref: "#/components/headers/Afloat-Next-Cursor"
+            Link:
+              $ref: "#/components/headers/Link"
         "400":
           $ref: "#/components/responses/BadRequest"
         "403":
@@ -1809,6 +1992,33 @@ paths:
             application/json:
               schema:
                 $ref: "#/components/schemas/StoredPolicy"
+        "400":
+          $ref: "#/components/responses/BadRequest"
+        "403":
+          $ref: "#/components/responses/Forbidden"
+        "404":
+          $ref: "#/components/responses/NotFound"
+        "409":
+          $ref: "#/components/responses/Conflict"
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/policies/{name}/next-run:
+    get:
+      operationId: checkNextRun
+      tags:
+        - Rollouts
+      summary: Get the time, hosts, versions and restarts of a stored policy's next run
+      description: Needs the role viewer.
+      x-afloat-role: viewer
+      parameters:
+        - $ref: "#/components/parameters/PolicyName"
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/PolicyCheck"
         "400":
           $ref: "#/components/responses/BadRequest"
         "403":
@@ -2915,6 +3125,60 @@ paths:
           $ref: "#/components/responses/Refused"
         default:
           $ref: "#/components/responses/Error"
+  /v1/undo:
+    post:
+      operationId: undo
+      tags:
+        - Rollouts
+      summary: Undo and block the last update of a package
+      description: A step that was not carried out has the field `refused`, and the status is still 200. Needs the role operator.
+      x-afloat-role: operator
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/UndoRequest"
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/UndoPlan"
+        "400":
+          $ref: "#/components/responses/BadRequest"
+        "403":
+          $ref: "#/components/responses/Refused"
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/undo/plan:
+    post:
+      operationId: planUndo
+      tags:
+        - Rollouts
+      summary: Show which hosts would undo the last update of a package, or how far they are
+      description: Needs the role viewer.
+      x-afloat-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/UndoRequest"
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/UndoPlan"
+        "400":
+          $ref: "#/components/responses/BadRequest"
+        "403":
+          $ref: "#/components/responses/Refused"
+        default:
+          $ref: "#/components/responses/Error"
   /v1/unknown-hosts:
     get:
       operationId: listUnknownHosts
@@ -3270,6 +3534,18 @@ components:
         type: integer
         format: int64
         minimum: 0
+    HistoryPackage:
+      name: package
+      in: query
+      description: Keep only the items of this binary or source package, live patch, kernel or module.
+      schema:
+        type: string
+    HistoryRollout:
+      name: rollout
+      in: query
+      description: Keep only the entries of the rollout with this ID.
+      schema:
+        type: string
     AuditSince:
       name: since
       in: query
@@ -3674,6 +3950,20 @@ components:
         do:
           description: "`do` is a command that shows details or resolves the condition."
           type: string
+        step:
+          description: "`step` is the action that resolves the condition, if afloat has one."
+          allOf:
+            - $ref: "#/components/schemas/Step"
+        or:
+          description: "`or` lists the commands to choose from after `do` has shown the details, or instead of it."
+          type: array
+          items:
+            type: string
+        subjects:
+          description: "`subjects` lists up to 100 of the CVEs, packages and other subjects of needs concerned."
+          type: array
+          items:
+            type: string
         rollout:
           description: "`rollout` is the ID of the rollout concerned, if any."
           type: string
@@ -3939,6 +4229,33 @@ components:
           type: string
           format: byte
           nullable: true
+    Block:
+      description: Block is a version that rollouts do not install, because it was reverted or has failed.
+      type: object
+      required:
+        - name
+        - since
+        - reason
+      properties:
+        name:
+          description: "`name` identifies the version in an UnblockRequest."
+          type: string
+        package:
+          description: "`package` is the source package, if the version is an update."
+          type: string
+        select:
+          description: "`select` is the selector of the hosts that the block binds. It is absent for all hosts."
+          type: string
+        rollout:
+          description: "`rollout` is the ID of the rollout in which it was blocked."
+          type: string
+        since:
+          description: "`since` is when it was blocked."
+          type: string
+          format: date-time
+        reason:
+          description: "`reason` is text that says who blocked it, and why."
+          type: string
     BootTestResult:
       description: BootTestResult tells whether a live patch was tested on its kernel in QEMU before it was signed.
       type: string
@@ -4147,6 +4464,24 @@ components:
           description: "`share` is in thousandths."
           type: integer
           format: int64
+    BusyHost:
+      description: BusyHost is how other rollouts delay a host, or use up its budgets.
+      type: object
+      properties:
+        back:
+          description: "`back` is when the host is expected to finish its current action, or since when it warms up."
+          type: string
+          format: date-time
+        free:
+          description: "`free` is the earliest time at which it can start."
+          type: string
+          format: date-time
+        disrupted:
+          description: "`disrupted` are its earlier starts that a limit over time still counts."
+          type: array
+          items:
+            type: string
+            format: date-time
     CVEData:
       description: CVEData summarizes an uploaded CVE data file.
       type: object
@@ -4923,6 +5258,10 @@ components:
         hold:
           description: "`hold` is text that says why the rollout is held, if it is."
           type: string
+        undo:
+          description: "`undo` is that of Rollout."
+          allOf:
+            - $ref: "#/components/schemas/RolloutUndo"
         userspace:
           description: "`userspace` is set for a package update or a restart. Its crash statistics matter only once a host has crashed."
           type: boolean
@@ -5193,6 +5532,173 @@ components:
         detail:
           description: "`detail` is text with the statistics behind the finding, if there are any."
           type: string
+    FixCost:
+      description: FixCost is how many hosts a patch reaches before the gate stops it, if it crashes each of them.
+      type: object
+      required:
+        - after_s
+        - hosts
+        - at_default
+      properties:
+        after_s:
+          description: "`after_s` is the time from a host's change to its crash, in seconds."
+          type: number
+          format: double
+        hosts:
+          description: "`hosts` is the most hosts that get the patch at the planned speed."
+          type: integer
+          format: int64
+        at_default:
+          description: "`at_default` is the same without a requested time."
+          type: integer
+          format: int64
+    FixPlan:
+      description: FixPlan says how each host gets a fix. All hosts have it if there are no Steps and nothing is Left.
+      type: object
+      required:
+        - subject
+        - fine
+        - steps
+        - left
+      properties:
+        subject:
+          description: "`subject` is that of the request, in its usual spelling."
+          type: string
+        packages:
+          description: "`packages` lists the source packages that are known to have the fix."
+          type: array
+          items:
+            type: string
+        in_kernel:
+          description: "`in_kernel` is set if the fix is one of the kernel."
+          type: boolean
+        fine:
+          description: "`fine` is the number of selected hosts that have the fix, or do not need it."
+          type: integer
+          format: int64
+        steps:
+          description: "`steps` has one entry for each rollout. They run side by side."
+          type: array
+          items:
+            $ref: "#/components/schemas/FixStep"
+          nullable: true
+        left:
+          description: "`left` groups the hosts that have no remedy now."
+          type: array
+          items:
+            $ref: "#/components/schemas/LeftHosts"
+          nullable: true
+        unknown:
+          description: "`unknown` is the number of those that are not known to lack the fix, because their updates are unknown."
+          type: integer
+          format: int64
+        takes_s:
+          description: "`takes_s` is the expected time until the new steps have changed their last host, in seconds."
+          type: number
+          format: double
+        late:
+          description: "`late` says why the requested time cannot be met."
+          type: string
+        costs:
+          description: "`costs` say what a bad patch would cost in the new steps."
+          type: array
+          items:
+            $ref: "#/components/schemas/FixCost"
+        warnings:
+          description: "`warnings` are the consequences that an operator may not expect, as text."
+          type: array
+          items:
+            type: string
+    FixRemedy:
+      description: FixRemedy is how a host gets a fix.
+      type: string
+      enum:
+        - live-patch
+        - shield
+        - restart
+        - update
+        - reboot
+        - update-and-reboot
+    FixRequest:
+      description: FixRequest asks for one fix on all hosts that lack it.
+      type: object
+      required:
+        - subject
+      properties:
+        subject:
+          description: "`subject` is a CVE, an advisory, a source or binary package, or the subject of any other need."
+          type: string
+        select:
+          description: "`select` is a host selector. The default is all hosts of the caller."
+          type: string
+        within:
+          description: "`within` is the time in which the hosts should have the fix, such as \"30m\". It sets the waves and soaks."
+          type: string
+        emergency:
+          description: "`emergency` passes freezes and the soaks of other rollouts. It needs a `reason`."
+          type: boolean
+        reason:
+          description: "`reason` is recorded in the audit log."
+          type: string
+        remedies:
+          description: "`remedies` are those of the plan that the operator has confirmed. If there are any, the start is refused when the plan has another one by now."
+          type: array
+          items:
+            $ref: "#/components/schemas/FixRemedy"
+    FixStep:
+      description: FixStep is one rollout of a fix.
+      type: object
+      required:
+        - remedies
+        - change
+        - hosts
+      properties:
+        remedies:
+          description: "`remedies` counts the hosts by what they get."
+          type: object
+          additionalProperties:
+            type: integer
+            format: int64
+          nullable: true
+        change:
+          description: "`change` describes that, such as \"update openssl\"."
+          type: string
+        hosts:
+          description: "`hosts` is the hosts that the step has yet to fix."
+          allOf:
+            - $ref: "#/components/schemas/HostSample"
+        waiting:
+          description: "`waiting` is the number of those that a stored limit keeps from starting as things are. It is absent if the step was running already."
+          type: integer
+          format: int64
+        restarts:
+          description: "`restarts` lists the units that will restart."
+          type: array
+          items:
+            type: string
+        follows:
+          description: "`follows` lists the stored policies whose safeguards the step takes over."
+          type: array
+          items:
+            type: string
+        pace:
+          description: "`pace` describes the waves and soaks."
+          type: string
+        policy:
+          description: "`policy` is the text of the rollout's policy. It is absent if the step was running already."
+          type: string
+        supersedes:
+          description: "`supersedes` lists the earlier rollouts of this fix that the step continues."
+          type: array
+          items:
+            type: string
+        rollout:
+          description: "`rollout` is the rollout's ID, once it has started."
+          type: string
+        blocked:
+          description: "`blocked` is why the step can change no host now. Such a step is not started."
+          allOf:
+            - $ref: "#/components/schemas/ErrorResponse"
     FleetReport:
       description: FleetReport describes how long hosts were exposed in a period, and what patching cost in availability. A figure that is absent is unknown, never zero.
       type: object
@@ -5352,6 +5858,125 @@ components:
           items:
             $ref: "#/components/schemas/HostCount"
           nullable: true
+    ForecastInput:
+      description: ForecastInput is what a forecast needs to know besides the policy and the hosts.
+      type: object
+      required:
+        - rollout
+      properties:
+        rollout:
+          description: "`rollout` is the ID that the next rollout gets. It determines the order of the hosts."
+          type: string
+        updates:
+          description: "`updates` groups the online hosts by the package updates that they would get."
+          type: array
+          items:
+            $ref: "#/components/schemas/PlannedUpdates"
+        busy:
+          description: "`busy` has the hosts that other rollouts are using or have disrupted, by ID."
+          type: object
+          additionalProperties:
+            $ref: "#/components/schemas/BusyHost"
+    HistoryEntry:
+      description: "HistoryEntry is one change of one host. An entry never changes: a revert is a new entry."
+      type: object
+      required:
+        - time
+        - host
+        - host_name
+        - outcome
+      properties:
+        time:
+          description: "`time` is when the change ended, by the server's clock."
+          type: string
+          format: date-time
+        host:
+          description: "`host` is the host's ID."
+          type: string
+        host_name:
+          description: "`host_name` is its name at that time."
+          type: string
+        outcome:
+          description: "`outcome` says how the change ended."
+          allOf:
+            - $ref: "#/components/schemas/HistoryOutcome"
+        items:
+          description: "`items` are in the order in which they happened. A failed attempt that the host undid has one for each direction."
+          type: array
+          items:
+            $ref: "#/components/schemas/HistoryItem"
+        restarted:
+          description: "`restarted` are the systemd units that were restarted."
+          type: array
+          items:
+            type: string
+        reboot:
+          description: "`reboot` is firmware, kexec or soft if the host rebooted, or yes if the way is unknown."
+          type: string
+        reboots:
+          description: "`reboots` is the number of reboots."
+          type: integer
+          format: int64
+        rollout:
+          description: "`rollout` is empty for a change that no rollout ordered."
+          type: string
+        policy:
+          description: "`policy` is the name of the rollout's policy."
+          type: string
+        requested_by:
+          description: "`requested_by` is who started the rollout or asked for the revert."
+          type: string
+        detail:
+          description: "`detail` is the cause of a failure, or says what the entry lacks."
+          type: string
+    HistoryItem:
+      description: HistoryItem is the step of one package or patch from one version to another.
+      type: object
+      required:
+        - kind
+        - name
+      properties:
+        kind:
+          description: "`kind` says what has changed."
+          allOf:
+            - $ref: "#/components/schemas/HistoryKind"
+        name:
+          description: "`name` is that of the binary package, the vendor or the shielded module. For other kinds it is the kind, and `from` and `to` are names."
+          type: string
+        arch:
+          description: "`arch` is a package's architecture."
+          type: string
+        source:
+          description: "`source` is the source package if that has another name, or the digest of the new live patch."
+          type: string
+        from:
+          description: "`from` is empty for something new, and \"unknown\" if it was not recorded."
+          type: string
+        to:
+          description: "`to` is empty for something that was removed."
+          type: string
+        undo:
+          description: "`undo` is set if the step takes an earlier one back."
+          type: boolean
+    HistoryKind:
+      description: HistoryKind says what a HistoryItem is about.
+      type: string
+      enum:
+        - package
+        - live-patch
+        - vendor-patch
+        - kernel
+        - module
+        - shield
+        - image
+    HistoryOutcome:
+      description: HistoryOutcome says how a change ended.
+      type: string
+      enum:
+        - applied
+        - reverted
+        - failed
+        - observed
     Host:
       description: Host is an enrolled host.
       type: object
@@ -5406,6 +6031,10 @@ components:
           description: "`condition` says whether the host is patched. It is absent for a revoked host."
           allOf:
             - $ref: "#/components/schemas/Condition"
+        standing:
+          description: "`standing` also says whether the host requires an operator. It is absent for a revoked host."
+          allOf:
+            - $ref: "#/components/schemas/Standing"
         report:
           description: "`report` is the host's latest report. It is absent until the host has sent one."
           allOf:
@@ -5904,6 +6533,69 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/UnmergedFile"
+    Item:
+      description: "Item is one thing for an operator to deal with: a cause with its consequences, or the troubles of one host."
+      type: object
+      required:
+        - text
+        - do
+      properties:
+        text:
+          description: "`text` describes the condition."
+          type: string
+        code:
+          description: "`code` is the stable identifier of the condition, such as \"host-offline\"."
+          type: string
+        do:
+          description: "`do` is a command that shows details or resolves the condition."
+          type: string
+        step:
+          description: "`step` is the action that resolves the condition, if afloat has one."
+          allOf:
+            - $ref: "#/components/schemas/Step"
+        or:
+          description: "`or` lists the commands to choose from after `do` has shown the details, or instead of it."
+          type: array
+          items:
+            type: string
+        subjects:
+          description: "`subjects` lists up to 100 of the CVEs, packages and other subjects of needs concerned."
+          type: array
+          items:
+            type: string
+        rollout:
+          description: "`rollout` is the ID of the rollout concerned, if any."
+          type: string
+        host:
+          description: "`host` is the name of the host concerned, if any."
+          type: string
+        policy:
+          description: "`policy` is the name of the stored policy concerned, if any."
+          type: string
+        subject:
+          description: "`subject` is the CVE concerned, if there is just one."
+          type: string
+        severity:
+          description: "`severity` is that of the most severe fix that hosts lack because of the condition, if known."
+          type: string
+        overdue:
+          description: "`overdue` is the hosts that are past a deadline because of the condition."
+          allOf:
+            - $ref: "#/components/schemas/HostSample"
+        hosts:
+          description: "`hosts` is all hosts concerned, if the condition is about needs or a blocked version."
+          allOf:
+            - $ref: "#/components/schemas/HostSample"
+        updates:
+          description: "`updates` lists up to 100 of the package updates concerned, as SOURCE=VERSION."
+          type: array
+          items:
+            type: string
+        related:
+          description: "`related` are the alerts that follow from this one, or that concern the same host."
+          type: array
+          items:
+            $ref: "#/components/schemas/Alert"
     Kernel:
       description: Kernel identifies one build of the Linux kernel.
       type: object
@@ -6040,6 +6732,24 @@ components:
           type: array
           items:
             type: string
+    LeftHosts:
+      description: LeftHosts is a group of hosts that a fix or an undo leaves unchanged for one reason.
+      type: object
+      required:
+        - code
+        - why
+        - hosts
+      properties:
+        code:
+          description: "`code` is the stable identifier of `why`."
+          type: string
+        why:
+          description: "`why` is the reason, as text."
+          type: string
+        hosts:
+          description: "`hosts` is the hosts of the group."
+          allOf:
+            - $ref: "#/components/schemas/HostSample"
     LeftOutPackages:
       description: LeftOutPackages is a group of packages that a host cannot install or keep, for one reason.
       type: object
@@ -6441,6 +7151,9 @@ components:
         - up_to_date
         - in_need
         - unknown
+        - fine
+        - scheduled
+        - needs_you
         - overdue
         - states
       properties:
@@ -6454,6 +7167,22 @@ components:
           format: int64
         unknown:
           description: "`unknown` is the number of the other hosts, which afloat cannot see into."
+          type: integer
+          format: int64
+        fine:
+          description: "`fine` is the number of hosts with the standing \"fine\". The four standings add up to all hosts."
+          type: integer
+          format: int64
+        scheduled:
+          description: "`scheduled` is the number of hosts with the standing \"scheduled\"."
+          type: integer
+          format: int64
+        needs_you:
+          description: "`needs_you` is the number of hosts with the standing \"needs-you\"."
+          type: integer
+          format: int64
+        blocked_fixes:
+          description: "`blocked_fixes` is the number of distinct fixes that are blocked on at least one host, for any reason."
           type: integer
           format: int64
         overdue:
@@ -6691,6 +7420,20 @@ components:
           items:
             $ref: "#/components/schemas/Alert"
           nullable: true
+        items:
+          description: "`items` has each alert of `needs` once, grouped by cause and by host."
+          type: array
+          items:
+            $ref: "#/components/schemas/Item"
+        uncovered:
+          description: "`uncovered` lists the fixes that nothing will apply, the most severe first. They are alerts only if exploited or overdue."
+          type: array
+          items:
+            $ref: "#/components/schemas/UncoveredFix"
+        uncovered_omitted:
+          description: "`uncovered_omitted` is the number of uncovered fixes beyond the limit of 1,000."
+          type: integer
+          format: int64
         running:
           description: "`running` lists the rollouts that proceed without an operator."
           type: array
@@ -7132,6 +7875,48 @@ components:
           items:
             type: string
           nullable: true
+    PlannedRun:
+      description: PlannedRun is the next run of a stored policy.
+      type: object
+      required:
+        - at
+      properties:
+        at:
+          description: "`at` is when it starts. Windows and limits may keep its hosts waiting beyond that."
+          type: string
+          format: date-time
+        notes:
+          description: "`notes` say what the forecast assumes, as text."
+          type: array
+          items:
+            type: string
+    PlannedUpdates:
+      description: PlannedUpdates is a group of hosts that would get the same package updates.
+      type: object
+      required:
+        - platform
+        - updates
+        - hosts
+      properties:
+        platform:
+          $ref: "#/components/schemas/Platform"
+        updates:
+          description: "`updates` have the form SOURCE=VERSION."
+          type: array
+          items:
+            type: string
+          nullable: true
+        untested:
+          description: "`untested` are those that one host of the platform has to run first, as their canary."
+          type: array
+          items:
+            type: string
+        hosts:
+          description: "`hosts` are the IDs of the hosts."
+          type: array
+          items:
+            type: string
+          nullable: true
     Platform:
       description: Platform is a release of a distribution on one architecture.
       type: object
@@ -7185,6 +7970,14 @@ components:
           type: object
           additionalProperties:
             type: string
+        forecast:
+          description: "`forecast` has each host's updates and canaries, and its waits for other rollouts."
+          allOf:
+            - $ref: "#/components/schemas/ForecastInput"
+        run:
+          description: "`run` is set if the check is that of a stored policy's next run."
+          allOf:
+            - $ref: "#/components/schemas/PlannedRun"
         refused:
           description: "`refused` is the reason why the rollout could not start now, if there is one."
           allOf:
@@ -7202,6 +7995,10 @@ components:
         phase:
           description: "`phase` is running, paused or complete. A complete rollout serves hosts that join or return later."
           type: string
+        state:
+          description: "`state` is that of Rollout."
+          allOf:
+            - $ref: "#/components/schemas/RolloutState"
     PublisherKeys:
       description: PublisherKeys are the publisher keys that a host trusts, by their IDs.
       type: object
@@ -7236,6 +8033,9 @@ components:
         - name
         - why
       properties:
+        id:
+          description: "`id` identifies the host."
+          type: string
         name:
           description: "`name` is the host's name."
           type: string
@@ -7378,6 +8178,9 @@ components:
           type: string
         covered:
           description: "`covered` is set if the host needs no change."
+          type: boolean
+        left_out:
+          description: "`left_out` is set with `covered` if the host lacks updates, but the rollout leaves all of them out. Not says why."
           type: boolean
         offline:
           description: "`offline` is set if being offline is the only known obstacle."
@@ -8120,6 +8923,14 @@ components:
           description: "`crashed` is the number of hosts that crashed with the change. They are also in one of the other counts."
           type: integer
           format: int64
+        change:
+          description: "`change` is the progress over the hosts that need the change. Older servers omit it."
+          allOf:
+            - $ref: "#/components/schemas/RolloutChange"
+        undo:
+          description: "`undo` is set once the rollout, or one of its package updates, is being reverted."
+          allOf:
+            - $ref: "#/components/schemas/RolloutUndo"
         result:
           description: "`result` is set once the rollout has finished and no host is in progress. It never changes."
           allOf:
@@ -8254,6 +9065,21 @@ components:
           description: "`debt_ends` is when the last reboot is expected to finish. It is set with `debt`, if any host can reboot."
           type: string
           format: date-time
+    RolloutChange:
+      description: RolloutChange is a rollout's progress over the hosts that need its change.
+      type: object
+      required:
+        - done
+        - total
+      properties:
+        done:
+          description: "`done` is the number of hosts to which the rollout has brought its target."
+          type: integer
+          format: int64
+        total:
+          description: "`total` adds the hosts that lack the target, and the offline ones, which may lack it."
+          type: integer
+          format: int64
     RolloutCoverage:
       description: RolloutCoverage says which of the hosts that a finished rollout selects now have its change.
       type: object
@@ -8381,6 +9207,14 @@ components:
           description: "`crashed` is the number of hosts that crashed with the change. They are also in one of the other counts."
           type: integer
           format: int64
+        change:
+          description: "`change` is the progress over the hosts that need the change. Older servers omit it."
+          allOf:
+            - $ref: "#/components/schemas/RolloutChange"
+        undo:
+          description: "`undo` is set once the rollout, or one of its package updates, is being reverted."
+          allOf:
+            - $ref: "#/components/schemas/RolloutUndo"
         result:
           description: "`result` is set once the rollout has finished and no host is in progress. It never changes."
           allOf:
@@ -8667,6 +9501,38 @@ components:
         - aborted
         - reverting
         - reverted
+    RolloutUndo:
+      description: RolloutUndo is the progress of a revert, over the hosts that had the change.
+      type: object
+      required:
+        - done
+        - total
+        - active
+      properties:
+        done:
+          description: "`done` is the number of hosts that have reverted."
+          type: integer
+          format: int64
+        total:
+          description: "`total` is the number of hosts that have to."
+          type: integer
+          format: int64
+        failed:
+          description: "`failed` is the number of hosts on which the revert has failed."
+          type: integer
+          format: int64
+        offline:
+          description: "`offline` is the number of hosts that revert their updates when they return."
+          type: integer
+          format: int64
+        packages:
+          description: "`packages` are the updates of the latest revert, as SOURCE=VERSION. It is empty if the whole rollout is reverted."
+          type: array
+          items:
+            type: string
+        active:
+          description: "`active` is set while the revert has hosts to wait for. The revert of a package does not change the rollout's state."
+          type: boolean
     RolloutVerb:
       description: |-
         RolloutVerb is a command that an operator can give to a rollout.
@@ -9000,6 +9866,14 @@ components:
         code:
           description: "`code` is why afloat does not restart it by itself. It is empty if nothing exempts the service."
           type: string
+    Standing:
+      description: Standing says whether a host is patched, and if not, whether it will be without an operator.
+      type: string
+      enum:
+        - fine
+        - scheduled
+        - needs-you
+        - unknown
     StartRolloutRequest:
       description: StartRolloutRequest starts a rollout, or checks whether one could start.
       type: object
@@ -9106,6 +9980,18 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/Shard"
+    Step:
+      description: Step is an action that an operator can take to resolve an alert.
+      type: string
+      enum:
+        - fix
+        - undo
+        - unblock
+        - revert
+        - promote
+        - release
+        - resume-policy
+        - resume-all
     StopRequest:
       description: StopRequest sets or lifts the emergency stop, during which no host starts a new action.
       type: object
@@ -9238,6 +10124,10 @@ components:
         rollout:
           description: "`rollout` is the ID of the latest run."
           type: string
+        run_state:
+          description: "`run_state` is the state of that rollout while `state` is running: running, held, paused or reverting."
+          allOf:
+            - $ref: "#/components/schemas/RolloutState"
         next:
           description: "`next` is the next scheduled time."
           type: string
@@ -9374,6 +10264,148 @@ components:
         - used up
         - expired
         - revoked
+    UnblockRequest:
+      description: UnblockRequest lifts blocks.
+      type: object
+      required:
+        - name
+      properties:
+        name:
+          description: "`name` is that of a Block, a package, or the ID of a rollout for all of its blocks."
+          type: string
+        select:
+          description: "`select` keeps the blocks that also bind other hosts than those of this selector."
+          type: string
+        reason:
+          description: "`reason` is recorded in the audit log."
+          type: string
+    UncoveredFix:
+      description: UncoveredFix is a fix that hosts lack, and that no policy or rollout will apply.
+      type: object
+      required:
+        - kind
+        - subject
+        - severity
+        - hosts
+        - do
+      properties:
+        kind:
+          $ref: "#/components/schemas/NeedKind"
+        subject:
+          description: "`subject` is that of its needs."
+          type: string
+        severity:
+          description: "`severity` is critical, high, medium, low or unrated."
+          type: string
+        cves:
+          description: "`cves` are those that a package update is known to fix."
+          type: array
+          items:
+            type: string
+        hosts:
+          description: "`hosts` is the hosts on which it is uncovered."
+          allOf:
+            - $ref: "#/components/schemas/HostSample"
+        due:
+          description: "`due` is the earliest deadline among the hosts."
+          type: string
+          format: date-time
+        do:
+          description: "`do` is the command to run next."
+          type: string
+    UndoPlan:
+      description: UndoPlan says which hosts take back an update.
+      type: object
+      required:
+        - package
+        - total
+        - steps
+        - pending
+        - left
+      properties:
+        package:
+          description: "`package` is that of the request."
+          type: string
+        select:
+          description: "`select` is that of the request, within the limit of the caller."
+          type: string
+        total:
+          description: "`total` is the number of selected hosts that still have the update."
+          type: integer
+          format: int64
+        steps:
+          description: "`steps` has one entry for each rollout in which the update has yet to be undone."
+          type: array
+          items:
+            $ref: "#/components/schemas/UndoStep"
+          nullable: true
+        pending:
+          description: "`pending` is the online hosts that have been told to undo it, and have not finished."
+          allOf:
+            - $ref: "#/components/schemas/HostSample"
+        waiting:
+          description: "`waiting` is the number of online hosts that cannot start their undo as things are. A warning says why."
+          type: integer
+          format: int64
+        left:
+          description: "`left` groups the hosts that keep the update, for now or for good."
+          type: array
+          items:
+            $ref: "#/components/schemas/LeftHosts"
+          nullable: true
+        reopens:
+          description: "`reopens` lists the CVEs that the update is known to fix."
+          type: array
+          items:
+            type: string
+        warnings:
+          description: "`warnings` are the consequences that an operator may not expect, as text."
+          type: array
+          items:
+            type: string
+    UndoRequest:
+      description: UndoRequest takes back the last update of one package, and blocks that version.
+      type: object
+      required:
+        - package
+      properties:
+        package:
+          description: "`package` is a source or binary package, as NAME or NAME=VERSION."
+          type: string
+        select:
+          description: "`select` is a host selector. Other hosts keep the update, and keep getting it. The default is all hosts of the caller."
+          type: string
+        reason:
+          description: "`reason` is recorded in the audit log."
+          type: string
+        urgent:
+          description: "`urgent` undoes at once where a second operator is required. The undo then awaits their confirmation."
+          type: boolean
+    UndoStep:
+      description: UndoStep is the part of an undo that concerns one rollout.
+      type: object
+      required:
+        - rollout
+        - versions
+        - hosts
+      properties:
+        rollout:
+          description: "`rollout` is the ID of the rollout that installed the update."
+          type: string
+        versions:
+          description: "`versions` lists the updates, as SOURCE=VERSION."
+          type: array
+          items:
+            type: string
+          nullable: true
+        hosts:
+          description: "`hosts` is the hosts that undo them, offline ones included."
+          allOf:
+            - $ref: "#/components/schemas/HostSample"
+        refused:
+          description: "`refused` is why the step was not carried out. With the code approval-required, it awaits a second operator."
+          allOf:
+            - $ref: "#/components/schemas/ErrorResponse"
     UnitHosts:
       description: UnitHosts is a unit with a number of hosts.
       type: object

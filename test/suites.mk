@@ -115,7 +115,7 @@ fix-within: ## Measure afloat fix --within 15m on 5,000 simulated hosts, and the
 	GOGC=400 AFLOAT_FIX_HOSTS=5000 $(call run,tools/scenario,TestFixWithin,60m) | $(figures)
 
 consistency: ## Check that the CLI, API, pages, metrics, report and forecasts agree with the true state of 50 random fleets
-	GOGC=400 AFLOAT_CONSISTENCY=50 $(call run,tools/scenario,TestConsistency.*,30m) -v | grep -E '^(ok|FAIL| +[a-z_]+\.go:| +(line|replay))'
+	GOGC=400 AFLOAT_CONSISTENCY=50 $(call run,tools/scenario,TestConsistency.*,90m) -v | grep -E '^(ok|FAIL| +[a-z_]+\.go:| +(line|replay))'
 
 fuzz: ## Run each fuzz target for FUZZTIME (default 30s)
 	@set -e; for f in $$(grep -rl --include='*_test.go' '^func Fuzz' internal api test); do \

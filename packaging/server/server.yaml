@@ -58,6 +58,9 @@
 # URL to ping every minute while the server is healthy, for a service that pages when the pings stop; or @/file with the URL
 #heartbeat:
 
+# how long to keep the entries of "afloat host history"; at least 1d
+#history-retention: 400d
+
 # HOST:PORT for HTTPS: joins, bundles, the API and the web UI; repeatable; the first port goes into join commands; port 0 picks a free one
 #listen: [0.0.0.0:7443]
 
@@ -85,7 +88,10 @@
 # number of NATS nodes that store a copy of the data; applies only when the streams are first created
 #nats-replicas: 3
 
-# where to send notifications about holds, reverts, finished waves and rollouts, and hosts that stay unpatched: https://URL, slack:URL, teams:URL, alertmanager:URL, template:FILE:URL, mail:ADDRESS or exec:/PROGRAM; repeatable
+# where to send what needs attention, and summaries of runs: https://URL, slack:URL, teams:URL, alertmanager:URL, template:FILE:URL, mail:ADDRESS or exec:/PROGRAM; the prefix attention+ asks for less, and runs+ or all+ for more; repeatable
+#notifications:
+
+# like --notifications, but sends every event of a rollout and no summaries; repeatable
 #notify:
 
 # issuer URL of the OpenID Connect provider for signing in to the web UI
@@ -157,7 +163,7 @@
 # URLs of the NATS cluster that the shards share (default: those of --nats)
 #shard-nats:
 
-# mail server for --notify mail:ADDRESS: smtp://HOST[:587] (STARTTLS), smtps://HOST[:465] (TLS) or smtp+plain://HOST[:25] (unencrypted) (default: the local mail server)
+# mail server for --notifications mail:ADDRESS: smtp://HOST[:587] (STARTTLS), smtps://HOST[:465] (TLS) or smtp+plain://HOST[:25] (unencrypted) (default: the local mail server)
 #smtp:
 
 # PEM file with a CA to trust for the mail server
@@ -187,17 +193,17 @@
 # include debug messages in the log
 #verbose: false
 
-# PEM file with a CA to trust for the webhooks of --notify
+# PEM file with a CA to trust for the webhooks of --notifications and --notify
 #webhook-ca:
 
-# PEM file with a client certificate for the webhooks of --notify
+# PEM file with a client certificate for the webhooks of --notifications and --notify
 #webhook-cert:
 
-# HTTP header for the webhooks of --notify, as "Name: value" or "Name: @/file"; repeatable
+# HTTP header for the webhooks of --notifications and --notify, as "Name: value" or "Name: @/file"; repeatable
 #webhook-header:
 
 # PEM file with the key of --webhook-cert (default: the same file)
 #webhook-key:
 
-# file with a bearer token for the webhooks of --notify
+# file with a bearer token for the webhooks of --notifications and --notify
 #webhook-token-file:
