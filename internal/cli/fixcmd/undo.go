@@ -114,6 +114,13 @@ func (u *undoer) start() error {
 	if err := u.confirm("Undo?"); err != nil {
 		return err
 	}
+	now, err := u.client.PlanUndo(u.cmd.Context(), u.req)
+	if err != nil {
+		return err
+	}
+	if other := unconfirmed(u.plan, now); other != "" {
+		return exit(cmdutil.ExitAttention, "run the command again, or name the version as NAME=VERSION", "nothing was undone: hosts got %s after the plan was shown", other)
+	}
 	started, refused := u.client.Undo(u.cmd.Context(), u.req)
 	if refused != nil {
 		return refused
@@ -141,6 +148,18 @@ func (u *undoer) start() error {
 		u.say(`The update is blocked on %s until you run "afloat unblock %s".`, where, source)
 	}
 	return refused
+}
+
+// unconfirmed returns a version that would be undone now, and is not in the plan that was shown, or "".
+func unconfirmed(shown, now api.UndoPlan) string {
+	for _, step := range now.Steps {
+		for _, version := range step.Versions {
+			if !slices.ContainsFunc(shown.Steps, func(s api.UndoStep) bool { return slices.Contains(s.Versions, version) }) {
+				return version
+			}
+		}
+	}
+	return ""
 }
 
 func (u *undoer) verdict() error {

@@ -31,7 +31,7 @@ fleetlock: {workers: 2}
 // settingsSections lists every setting once. A name that ends in "-" stands for all settings with
 // that prefix. In notes, an apostrophe stands for a backtick, and ’ for an apostrophe.
 var settingsSections = []struct{ title, names, notes string }{
-	{"General", "config state socket verbose", ""},
+	{"General", "config state socket verbose history-retention", ""},
 	{"Network", "listen listen-nats advertise listen-netconsole", `With 'listen-netconsole', each agent adds a netconsole target named 'afloat' and leaves other targets alone.
 It also raises the console log level to 5. The server drops datagrams from unknown senders.`},
 	{"Access and safety limits", "roles publishers rate alone private-metrics audit-to", `A rollout that grows past 'alone' after it started is held too.`},
