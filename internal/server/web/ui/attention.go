@@ -177,6 +177,10 @@ func itemOf(i api.Item) attentionItem {
 	item := attentionOf(i.Alert)
 	for _, a := range i.Related {
 		related := attentionOf(a)
+		sameCrashes := i.Lists.Crashed > 1 && a.Rollout == i.Rollout && reason.Code(a.Code) == reason.BadTarget
+		if sameCrashes && a.Overdue.Count == 0 { // its detail repeats the cause, with the counts at the time of the decision
+			related.Detail = nil
+		}
 		related.Links = slices.DeleteFunc(related.Links, func(l link) bool { return slices.Contains(item.Links, l) })
 		for _, b := range related.Buttons {
 			if !slices.ContainsFunc(item.Buttons, func(other button) bool { return other.Text == b.Text }) {
