@@ -125,7 +125,7 @@ func (h Host) Preview(ctx context.Context, req Request) (*Preview, error) {
 	}
 	p := &Preview{Refreshed: c.refreshed, Install: []Change{}, LeftOut: c.held(), RebootDue: rebootReasons(h.pending(ctx, state.Blocks))}
 	p.RebootFor = p.RebootDue
-	p.addPackages(&c, h.Packages.Loader.Able)
+	p.addPackages(&c, h.Packages.Loader)
 	p.addServices(services, req.then())
 	warn := func(applies bool, text string) {
 		if applies {
@@ -143,8 +143,8 @@ func (h Host) Preview(ctx context.Context, req Request) (*Preview, error) {
 	return p, nil
 }
 
-// addPackages sorts the pending updates. canFallBack returns why a new kernel would be unsafe.
-func (p *Preview) addPackages(c *choice, canFallBack func() error) {
+// addPackages sorts the pending updates. It asks the loader only if one has a kernel.
+func (p *Preview) addPackages(c *choice, loader update.Loader) {
 	kernels := map[packages.Release]string{}
 	for _, u := range c.list.Updates {
 		if release := packages.KernelIn(u.Package); release != "" {
@@ -153,7 +153,7 @@ func (p *Preview) addPackages(c *choice, canFallBack func() error) {
 	}
 	var unsafe error
 	if len(kernels) > 0 {
-		unsafe = canFallBack()
+		unsafe = loader.Able()
 	}
 	for _, u := range c.Updates {
 		kernel := kernels[u.Release()]
