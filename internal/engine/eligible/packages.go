@@ -235,7 +235,7 @@ func (e *Terms) chooseUpdates(key updateKey, id fleet.HostID, h *state.Host) *ch
 		}
 	}
 	picked.Catalog = picked.For(l.Reported())
-	c.set = picked.Set()
+	c.set, c.releases = picked.Set(), picked.Releases()
 	x := state.Install{Set: c.set.Digest(), Pick: picked.Pick(picked.Install, picked.Dependencies)}
 	c.act, c.keep, c.wait = new(x.Act(r.Policy.Packages.Then)), true, cmp.Or(e.awaitCanary(l.Platform, waits), e.awaitShards(l.Platform, picked.Releases()))
 	return c
@@ -326,6 +326,9 @@ func (e *Terms) Skipped(l *packages.List, pick packages.Pick) *Blocker {
 
 // Set returns the packages that the task installs, or nil.
 func (o *Task) Set() *packages.Set { return o.set }
+
+// Releases returns the updates that the task installs, sorted.
+func (o *Task) Releases() []packages.Release { return o.releases }
 
 // Untested returns the updates for which the task would make its host the canary.
 func (o *Task) Untested() []packages.Release { return o.trial }

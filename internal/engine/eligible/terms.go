@@ -27,6 +27,8 @@ type Task struct {
 	// set is what a package order installs. For trial and carry, see state.Move.
 	set, carry *packages.Set
 	trial      []packages.Release
+	// releases are the updates of set, which names only binary packages.
+	releases []packages.Release
 }
 
 // Terms say which hosts may get what from one rollout.

@@ -1,7 +1,6 @@
 package explain
 
 import (
-	"slices"
 	"strings"
 	"time"
 
@@ -83,11 +82,9 @@ func (f *waitFinder) group(task *eligible.Task) *UpdateGroup {
 	}
 	set := task.Set()
 	g := &UpdateGroup{Untested: plan.Untested{Platform: set.Platform}}
-	for _, e := range set.Entries()[:len(set.Packages)] {
-		g.Releases = append(g.Releases, string(e.Release))
+	for _, release := range task.Releases() {
+		g.Releases = append(g.Releases, string(release))
 	}
-	slices.Sort(g.Releases)
-	g.Releases = slices.Compact(g.Releases)
 	key := set.Platform.String() + " " + strings.Join(g.Releases, " ")
 	if f.byNames[key] == nil {
 		f.addCanaries(g)

@@ -114,10 +114,24 @@ func (all *Leftovers) keepReinstalled(s *state.State, v *inventory.Inventory, h 
 	for _, x := range all.holdings.reported(v.Updates.Installed(seen.Report.Updates.InstalledDigest)) {
 		by := s.Rollout(x.bad.Rollout)
 		counted := slices.ContainsFunc(has, func(y holding) bool { return y.update == x.update && stays(h, y) })
-		if !counted && stays(h, x) && (by == nil || by.Phase != rollout.PhaseReverting) {
+		reverting := by != nil && by.Phase == rollout.PhaseReverting
+		if !counted && !reverting && stays(h, x) && !all.awaitsUndo(s, seen.ID, h, x.update) {
 			all.keep(seen, x, now)
 		}
 	}
+}
+
+// awaitsUndo reports whether the rollout that gave a host an update is still to take it back. h may be nil.
+func (all *Leftovers) awaitsUndo(s *state.State, id fleet.HostID, h *state.Host, update packages.Release) bool {
+	return h != nil && slices.ContainsFunc(h.Installs, func(x state.Install) bool {
+		r := s.Rollout(x.Rollout)
+		if !slices.ContainsFunc(all.holdings.pick(r, x.Pick).entries, func(e packages.Entry) bool { return e.Release == update }) {
+			return false
+		}
+		_, undoing := r.Undoing[id]
+		withdrawn := undoing && h.Withdraws(r, update)
+		return withdrawn || r.Phase == rollout.PhaseReverting
+	})
 }
 
 // stays reports false if a revert is taking a version from a host, or has failed to, which has its own alert.
