@@ -101,6 +101,9 @@ func TestOldCodeIsAttributedToItsPackage(t *testing.T) {
 	}{
 		{"nginx.service", "/usr/lib/libssl.so.3", true},
 		{"ssh.service", "/usr/lib/libcrypto.so.3", true},
+		{"ssh.service", "/usr/lib/ossl-modules/legacy.so", true},
+		{"systemd-logind.service", "/usr/lib/libcrypto.so.3", true},
+		{"login.service", "/usr/lib/libcrypt.so.1", true},
 		{"cron.service", "/usr/lib/libc.so.6", false},
 	} {
 		if got := s.outdated(&restart.Service{Unit: tt.unit, Stale: restart.ByFile, StaleBy: tt.file}); got != tt.want {

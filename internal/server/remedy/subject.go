@@ -236,6 +236,9 @@ func (s *subject) outdated(service *restart.Service) bool {
 		return s.isPackage(service.StaleBy)
 	}
 	library, _, _ := strings.Cut(path.Base(service.StaleBy), ".so")
+	if slices.Contains(s.sources, "openssl") && slices.Contains([]string{"libcrypto", "libssl"}, library) {
+		return true // their packages have other names, such as libssl3 and openssl-libs
+	}
 	hasLibrary := func(binary string) bool {
 		version, found := strings.CutPrefix(binary, library)
 		return found && strings.Trim(version, "0123456789.-t") == "" // as in libssl3t64
