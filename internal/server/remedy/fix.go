@@ -76,23 +76,40 @@ type planner struct {
 	shielded api.HostSample
 	// busy is how long the steps so far use each budget, by its name and selector.
 	busy map[string]time.Duration
-	out  api.FixPlan
+	// canaries has the updates that the steps so far test.
+	canaries canaries
+	out      api.FixPlan
 }
 
 // Fix plans the rollouts that bring a fix to the hosts that lack it. Hosts that an earlier plan's rollout
 // is still to fix stay in that, so a repeated request starts nothing and shows the progress.
-func Fix(f Fleet, req Request, preview Previewer) (none api.FixPlan, err error) {
-	p := &planner{Fleet: f, Request: req, preview: preview, blocks: f.State.Blocks(), choices: map[*host]choice{}, picks: picks{},
-		compared: map[software]choice{}, busy: map[string]time.Duration{}}
+func Fix(f Fleet, req Request, preview Previewer) (api.FixPlan, error) {
+	p := newPlanner(f, req, preview, req.Within/canaryShare)
+	out, err := p.plan()
+	if err == nil && out.Late != "" && p.canaries.awaited {
+		return newPlanner(f, req, preview, minSoak).plan()
+	}
+	return out, err
+}
+
+func newPlanner(f Fleet, req Request, preview Previewer, canarySoak time.Duration) *planner {
+	return &planner{Fleet: f, Request: req, preview: preview, blocks: f.State.Blocks(), choices: map[*host]choice{}, picks: picks{},
+		compared: map[software]choice{}, busy: map[string]time.Duration{}, canaries: canaries{maxSoak: canarySoak, passes: map[trial]time.Duration{}}}
+}
+
+func (p *planner) plan() (none api.FixPlan, err error) {
 	if err := p.survey(); err != nil {
 		return none, err
 	}
 	p.out = api.FixPlan{Subject: p.subject.name, Packages: p.subject.sources, InKernel: p.live != nil || p.subject.inKernel(), Steps: []api.FixStep{}, Left: []api.LeftHosts{}}
+	var steps []*step
 	for _, g := range p.groupHosts() {
-		for _, s := range p.split(g) {
-			if err := p.addStep(s); err != nil {
-				return none, err
-			}
+		steps = append(steps, p.split(g)...)
+	}
+	for i, s := range steps {
+		s.followed = slices.ContainsFunc(steps[i+1:], func(later *step) bool { return later.method.updates() })
+		if err := p.addStep(s); err != nil {
+			return none, err
 		}
 	}
 	p.addUnderway()

@@ -31,7 +31,12 @@ type step struct {
 	// takes is how long the change of a host takes, and leased how long other rollouts still soak on its hosts.
 	takes, leased time.Duration
 	bundles       []bundle.Digest
-	out           api.FixStep
+	// tests are the updates whose canary it provides, and awaits is how long it waits for those of earlier steps.
+	tests  []trial
+	awaits time.Duration
+	// followed is set if a later step installs updates.
+	followed bool
+	out      api.FixStep
 }
 
 // draft returns what the engine would offer the hosts of a step.
@@ -128,6 +133,7 @@ func (p *planner) admit(s *step, offers *eligible.Terms, h *host) bool {
 	if b != nil && (b.AwaitsLease() || b.Code == reason.UpdateOnTrial) && b.Until.After(p.Now) {
 		s.leased = max(s.leased, b.Until.Sub(p.Now))
 	}
+	p.canaries.note(s, p.platformOf(h), task.Untested())
 	if d := task.Bundle(); d != "" && !slices.Contains(s.bundles, d) {
 		s.bundles = append(s.bundles, d)
 		p.checkBundle(s, d)
@@ -168,19 +174,20 @@ func (p *planner) schedule(s *step) error {
 	}
 	// The forecast also knows the stored budgets and the canaries of updates. What it adds comes off the time for the next try.
 	const tries = 4
-	pace, expected, available := usual, atDefault, p.Within
+	within := p.Within - s.awaits
+	pace, expected, available := usual, atDefault, within
 	for try := 0; p.Within > 0 && try < tries; try++ {
 		if try == tries-1 {
 			available = 0
 		}
-		pace = s.paceWithin(available)
+		pace = p.canaries.limit(s, s.paceWithin(available))
 		if expected, err = p.try(s, pace); err != nil {
 			return err
 		}
-		if expected.Done <= p.Within {
+		if expected.Done <= within {
 			break
 		}
-		available = s.duration(pace) - (expected.Done - p.Within) - heartbeat
+		available = s.duration(pace) - (expected.Done - within) - heartbeat
 	}
 	for i, delay := range crashDelays {
 		if len(p.out.Costs) == i {
@@ -189,6 +196,7 @@ func (p *planner) schedule(s *step) error {
 		p.out.Costs[i].Hosts += s.harm(expected.Forecast, pace.soak, delay)
 		p.out.Costs[i].AtDefault += s.harm(atDefault.Forecast, usual.soak, delay)
 	}
+	p.canaries.add(s, pace)
 	p.noteDuration(s, pace, expected)
 	p.noteConsequences(s, expected)
 	return nil
@@ -223,6 +231,9 @@ func (p *planner) noteDuration(s *step, pace pace, expected Preview) {
 	}
 	if cautious := p.Within > 0 || s.method == byKernelUpdate; cautious && expected.Left == 0 {
 		takes = max(takes, s.duration(pace))
+	}
+	if s.awaits > 0 {
+		takes, cause = takes+s.awaits, cause+", after the canary of an earlier rollout of the fix"
 	}
 	for _, l := range s.limits {
 		if key := l.name + " " + l.hosts.String(); l.rate.Zero() {
