@@ -54,6 +54,7 @@ With --wait, the exit code is 2 if a run cannot start, and 3 if it ends badly.`,
 		if err != nil {
 			return err
 		}
+		files = sourcesFirst(files)
 		results, err := applyFiles(cmd.Context(), c, files, true)
 		if err == nil {
 			err = checkRoom(cmd.Context(), c, results)
