@@ -83,7 +83,7 @@ func hostNotices(e api.Explanation) (notices, remarks []hostNotice) {
 		notices = append(notices, hostNotice{toneBad, text, "the agent connects"})
 	}
 	for _, c := range e.Causes {
-		n := hostNotice{"", capitalize(readable(c.Text)), readable(c.EndsWhen)}
+		n := hostNotice{"", sentence(c.Text), readable(c.EndsWhen)}
 		switch reason.Code(c.Code) {
 		case reason.NotSelected:
 			if e.Rollout == "" { // the normal state of a host
