@@ -19,7 +19,8 @@ description: |
   Kernel patching agent for hosts managed by afloat.
   The agent applies and reverts signed live patches as its afloat server orders,
   and can drain and reboot the host. It does nothing until the host has joined a
-  server: see "afloat-agent join --help".
+  server ("afloat-agent join"), or is set up to install package updates by itself
+  ("afloat-agent install --standalone").
 contents:
   - src: ${BIN}/afloat-agent
     dst: /usr/bin/afloat-agent
@@ -33,6 +34,15 @@ contents:
     file_info: {mode: 0644}
   - src: ../internal/agent/agentcmd/afloat-health.socket
     dst: /usr/lib/systemd/system/afloat-health.socket
+    file_info: {mode: 0644}
+  - src: ../internal/agent/agentcmd/afloat-update.service
+    dst: /usr/lib/systemd/system/afloat-update.service
+    file_info: {mode: 0644}
+  - src: ../internal/agent/agentcmd/afloat-update-reboot.service
+    dst: /usr/lib/systemd/system/afloat-update-reboot.service
+    file_info: {mode: 0644}
+  - src: ../internal/agent/agentcmd/afloat-update-resume.service
+    dst: /usr/lib/systemd/system/afloat-update-resume.service
     file_info: {mode: 0644}
   - src: agent.yaml
     dst: /usr/share/afloat-agent/agent.yaml

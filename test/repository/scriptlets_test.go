@@ -69,6 +69,15 @@ func TestScriptletsSurviveAFailingService(t *testing.T) {
 	}
 }
 
+func TestOnlyRemovalHandsBack(t *testing.T) {
+	agent := map[string]string{"usr/bin/afloat-agent": "#!/bin/sh\necho \"$1\" >>\"$DPKG_ROOT/calls\"\n"}
+	for call, want := range map[string]bool{"prerm remove": true, "prerm 0": true, "prerm upgrade 2.0": false, "prerm 1": false} {
+		if calls, _ := scriptlet(t, "agent/"+call, "0", agent); strings.Contains(calls, "hand-back") != want {
+			t.Errorf("%s ran:\n%s", call, calls)
+		}
+	}
+}
+
 func TestScriptletsFollowPolicyRCD(t *testing.T) {
 	if _, err := os.Stat("/usr/bin/deb-systemd-invoke"); err != nil {
 		t.Skip("needs Debian's deb-systemd-invoke")

@@ -30,6 +30,8 @@ const (
 	packageDir = "/usr/lib/systemd/system" // where the agent's package has its unit
 )
 
+const takeoverUsage = "turn off unattended-upgrades or dnf-automatic, keep its exclusions, and allow package updates by the server"
+
 // installedUnit is the document of install.
 type installedUnit struct {
 	Unit    string `json:"unit"`
@@ -38,7 +40,7 @@ type installedUnit struct {
 }
 
 func (c *commands) install() *cobra.Command {
-	var show, reboots bool
+	var show, reboots, lone, takeOver, force bool
 	cmd := &cobra.Command{
 		Use:   "install",
 		Short: "Install and start the agent's systemd service",
@@ -48,6 +50,13 @@ agent. If the agent's package has installed the same unit, that unit is used.
 The service runs this executable from its current path, with the current --state and
 --config. It restarts the agent after any exit, and drops the privileges that the
 agent does not need. Without systemd, have your init system run "afloat-agent run".
+
+With --standalone, update this host on a timer instead, without a server. afloat
+translates the settings of unattended-upgrades or dnf-automatic into
+/etc/afloat/takeover.yaml, names those that it cannot translate, and turns that
+updater off. It also prepares the boot loader, but reboots only as standalone.reboot
+allows. --takeover replaces the updater of a host that has joined a server.
+"afloat-agent hand-back" undoes both.
 
 If agent.yaml has rotation.health_url, also install and start afloat-health.socket.
 
@@ -68,12 +77,19 @@ A host whose boot loader is already set up this way accepts reboots without --re
 To prevent them, set "ceiling: observe" or create the stop file.`,
 		Example: `  afloat-agent install
   afloat-agent install --packages --reboots
+  afloat-agent install --standalone
   afloat-agent install --print`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			packages, folder := c.settings.Packages.Enabled, c.folder // as on the command line, before the files are read
-			if err := c.settings.Load(); err != nil && !show {
+			translates := lone || takeOver
+			switch err := c.settings.Load(); {
+			case err != nil && !show, err != nil && translates:
 				return err // the service would not start
+			case show && translates:
+				return c.printTakeover(cmd, force)
+			case force && !translates:
+				return errors.New("--force applies only to --standalone and --takeover")
 			}
 			program, err := os.Executable()
 			if err != nil {
@@ -86,10 +102,19 @@ To prevent them, set "ceiling: observe" or create the stop file.`,
 			if show {
 				return output.Printf(cmd, installedUnit{unitName, false, unit}, "%s", unit)
 			}
-			if packages {
-				if err := c.enablePackages(cmd); err != nil {
-					return err
-				}
+			switch {
+			case lone:
+				return c.installStandalone(cmd, program, folder, force)
+			case takeOver:
+				err = c.takeOverForServer(cmd, force)
+			case packages:
+				err = c.enablePackages(cmd)
+			}
+			if err != nil {
+				return err
+			}
+			if takeOver && !reboots {
+				warnWithoutKernelUpdates(cmd)
 			}
 			var loader boot.Loader
 			if reboots {
@@ -102,7 +127,10 @@ To prevent them, set "ceiling: observe" or create the stop file.`,
 			return output.Document(cmd, installedUnit{unitName, true, unit})
 		},
 	}
-	cmd.Flags().BoolVar(&show, "print", false, "print the unit and change nothing")
+	cmd.Flags().BoolVar(&show, "print", false, "print the unit, or the translated settings of a takeover, and change nothing")
+	cmd.Flags().BoolVar(&lone, "standalone", false, "update this host on a timer without a server, in place of unattended-upgrades or dnf-automatic")
+	cmd.Flags().BoolVar(&takeOver, "takeover", false, takeoverUsage)
+	cmd.Flags().BoolVar(&force, "force", false, "take over even if afloat would install other updates than the previous updater")
 	cmd.Flags().BoolVar(&reboots, "reboots", false, "also set up the boot loader, so that afloat can reboot this host into another kernel")
 	return output.AddFlags(cmd)
 }
@@ -143,7 +171,10 @@ func (c *commands) enablePackages(cmd *cobra.Command) error {
 var plainPath = regexp.MustCompile(`^/[A-Za-z0-9/._+-]+$`)
 
 // unitFor is the unit that runs the program with these folders.
-func unitFor(program string, f agent.Folder) (string, error) {
+func unitFor(program string, f agent.Folder) (string, error) { return adaptUnit(service, program, f) }
+
+// adaptUnit returns one of the packaged units for another program or other folders.
+func adaptUnit(unit, program string, f agent.Folder) (string, error) {
 	for _, path := range []string{program, f.State, f.Config} {
 		if !plainPath.MatchString(path) {
 			return "", fmt.Errorf("cannot use %q in a systemd unit: expected an absolute path of letters, digits and ._+-", path)
@@ -161,7 +192,7 @@ func unitFor(program string, f agent.Folder) (string, error) {
 	if f.Config != agent.DefaultConfig {
 		command += " --config " + f.Config
 	}
-	return strings.NewReplacer("/usr/bin/afloat-agent", command, agent.DefaultState, f.State).Replace(service), nil
+	return strings.NewReplacer("/usr/bin/afloat-agent", command, agent.DefaultState, f.State).Replace(unit), nil
 }
 
 // place writes the unit to dir, unless the agent's package has brought the same: one

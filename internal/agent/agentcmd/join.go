@@ -30,6 +30,7 @@ func (c *commands) join() *cobra.Command {
 	var o agent.JoinOptions
 	var ceiling, ca string
 	var ifNeeded bool
+	var allow joinFlags
 	cmd := &cobra.Command{
 		Use:   "join --server https://HOST:PORT --token TOKEN [--publisher-key FILE]",
 		Short: "Enroll this host with a server",
@@ -45,6 +46,11 @@ proxy for the agent. Behind a reverse proxy with its own certificate, add --ca.
 The host starts in the token's mode: act if the token was created with --mode act,
 and otherwise observe (report only). With --ceiling observe, the host only reports,
 whatever mode the server sets.
+
+With --packages, the server may update this host's packages. If unattended-upgrades
+or dnf-automatic is on, join asks whether to turn it off and keep its exclusions.
+In a script, answer with --takeover or --takeover=false. With --reboots, the server may
+also install kernels and reboot. The timer of "afloat-agent install --standalone" stops.
 
 Package updates, reboots and restarts need no publisher key. For live patches, copy
 the public key to the host, now or later, by a route other than the afloat server.
@@ -65,9 +71,11 @@ an identity of its own. join recognizes a copy by its machine ID or product UUID
 because the server has seen several machines with the identity. On any other host
 that has joined, join fails, unless you pass --if-needed.`,
 		Example: `  afloat-agent join --server https://afloat.example.com:7443 --token "$TOKEN" --publisher-key publisher.pub
+  afloat-agent join --server https://afloat.example.com:7443 --token "$TOKEN" --packages --reboots
   afloat-agent join --server https://afloat.example.com:7443 --token "$TOKEN" --label zone=a --ceiling observe`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			allow.packages = c.settings.Packages.Enabled // as on the command line, before the files are read
 			if cmd.Flags().Changed("ceiling") {
 				o.Settings.Ceiling = fleet.Mode(ceiling)
 			}
@@ -98,11 +106,15 @@ that has joined, join fails, unless you pass --if-needed.`,
 					return err
 				}
 			}
+			incomplete := c.afterJoin(cmd, allow)
+			if incomplete != nil {
+				incomplete = fmt.Errorf(`the host has joined; finish its setup with "afloat-agent install" and --packages, --reboots or --takeover: %w`, incomplete)
+			}
 			if c.packaged() {
-				return enable(cmd.Context(), out, service, unitDir, packageDir)
+				return errors.Join(incomplete, enable(cmd.Context(), out, service, unitDir, packageDir))
 			}
 			_, err = fmt.Fprintln(out, `Next, run "afloat-agent install" to start the agent now and after each boot.`)
-			return err
+			return cmp.Or(incomplete, err)
 		},
 	}
 	f := cmd.Flags()
@@ -113,6 +125,8 @@ that has joined, join fails, unless you pass --if-needed.`,
 	f.StringToStringVarP((*map[string]string)(&o.Settings.Labels), "label", "l", nil, "label that this host claims, as key=value; can be repeated")
 	f.StringVar(&o.Settings.Name, "name", "", "display name of this host (default: its host name)")
 	f.StringVar(&ceiling, "ceiling", string(fleet.ModeAct), "highest mode that the server may set: observe (report only) or act")
+	f.BoolVar(&allow.reboots, "reboots", false, "set up the boot loader, so that the server can install kernels and reboot; ignored in a container")
+	f.BoolVar(&allow.takeover, "takeover", false, takeoverUsage+" (default: ask on a terminal, with --packages)")
 	f.BoolVar(&ifNeeded, "if-needed", false, "succeed without a change if this machine has joined already")
 	for _, name := range []string{"server", "token"} {
 		_ = cmd.MarkFlagRequired(name) // fails only for a flag that is not there

@@ -72,7 +72,7 @@ var programs = []program{
 
 	{name: "needrestart", optional: true, listed: "-b -k"},
 	{name: "needs-restarting", optional: true, listed: "-r"},
-	{name: "perl", optional: true}, {name: "modprobe", optional: true}, {name: "insmod", optional: true}, {name: "rmmod", optional: true},
+	{name: "lsb_release", optional: true}, {name: "perl", optional: true}, {name: "modprobe", optional: true}, {name: "insmod", optional: true}, {name: "rmmod", optional: true},
 	{name: "grub-editenv", optional: true, listed: "create list set unset"},
 	{name: "grub2-editenv", optional: true, listed: "create list set unset"},
 	{name: "update-grub", optional: true},

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -163,9 +164,9 @@ func (s *Settings) check() error {
 	return cmp.Or(s.Limits.Check(), s.Packages.check(), s.Vendor.check())
 }
 
-// read applies agent.yaml, if it exists, and returns the first error.
-func (s *Settings) read(path string) (err error) {
-	s.path = path
+// readOwn applies agent.yaml, if it exists, and returns the first error.
+func (s *Settings) readOwn() (err error) {
+	path := s.path
 	if s.text, err = input.Text(path, input.MaxSettings); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
@@ -196,11 +197,8 @@ func (s *Settings) readers() map[string]func(*syntax.Node) error {
 		"ceiling":  func(n *syntax.Node) error { return decode(n, &s.own.Ceiling, CheckCeiling) },
 		"restarts": s.readRestarts,
 		"rotation": func(n *syntax.Node) error { return syntax.Decode(n, &s.rotation) },
-
-		"standalone":       s.readStandalone,
-		"exclude-packages": packagePatterns(&s.Standalone.Exclude),
-		"only-packages":    packagePatterns(&s.Standalone.Only),
 	}
+	maps.Copy(readers, s.importable())
 	s.Flags.VisitAll(func(f *pflag.Flag) {
 		readers[f.Name] = func(n *syntax.Node) error {
 			if !s.given[f.Name] {

@@ -42,15 +42,12 @@ func (s *Settings) readStandalone(n *syntax.Node) error {
 	}
 	a := &s.Standalone
 	err := n.EachField(map[string]reader{
-		"updates": oneOf((*string)(&a.Updates), "security", "all", "origins"),
-		"origins": eachText(func(text string) error {
-			a.Origins = append(a.Origins, standalone.Origin(text))
-			return standalone.Origin(text).Validate()
-		}),
+		"updates":           oneOf((*string)(&a.Updates), "security", "all", "origins"),
+		"origins":           texts(&a.Origins, standalone.Origin.Validate),
 		"restart":           func(v *syntax.Node) error { return syntax.Decode(v, &a.Restart) },
 		"reboot":            window(&a.Reboot),
 		"reboot-with-users": func(v *syntax.Node) error { return syntax.Decode(v, &a.RebootWithUsers) },
-		"checks":            func(v *syntax.Node) error { return v.EachItem(s.readCheck) },
+		"checks":            s.readChecks,
 		"schedule":          texts(&a.Schedule, checkCalendar),
 		"delay":             duration(&a.Delay),
 		"mail":              texts(&a.Mail, CheckMailAddress),
@@ -69,6 +66,11 @@ func (s *Settings) readStandalone(n *syntax.Node) error {
 		return n.Errorf("fallback-window never opens: to disable the fallback, remove fallback-after")
 	}
 	return nil
+}
+
+func (s *Settings) readChecks(n *syntax.Node) error {
+	s.Standalone.Checks = nil
+	return n.EachItem(s.readCheck)
 }
 
 func (s *Settings) readCheck(n *syntax.Node) error {
@@ -96,12 +98,12 @@ func eachText(read func(string) error) reader {
 }
 
 // texts reads a list that replaces its default.
-func texts(into *[]string, check func(string) error) reader {
+func texts[T ~string](into *[]T, check func(T) error) reader {
 	return func(n *syntax.Node) error {
 		*into = nil
 		return n.EachItem(scalar(func(text string) error {
-			*into = append(*into, text)
-			return check(text)
+			*into = append(*into, T(text))
+			return check(T(text))
 		}))
 	}
 }

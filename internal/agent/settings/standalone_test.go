@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/afloat-project/afloat/internal/model/standalone"
 )
 
 func TestStandalone(t *testing.T) {
@@ -34,5 +36,27 @@ func TestStandalone(t *testing.T) {
 		if _, err := load(configDir(t, files{fileName: text})); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), fileName) {
 			t.Errorf("%s: got %v", text, err)
 		}
+	}
+}
+
+func TestImportedSettings(t *testing.T) {
+	dir := configDir(t, files{fileName: "exclude-packages: vim\nstandalone: {reboot: never, origins: o=b}\n", "takeover.yaml": "exclude-packages: old\n"})
+	s, err := load(dir)
+	must(t, err)
+	text := []byte("exclude-packages: db*\nstandalone: {reboot: always, updates: origins, origins: o=a}\n")
+	preview, err := s.WithImported(text)
+	must(t, err)
+	if backup, err := s.SaveImported(text); err != nil || backup == "" {
+		t.Errorf("the earlier file was not kept: %v", err)
+	}
+	s, err = load(dir)
+	must(t, err)
+	for _, a := range []standalone.Settings{preview, s.Standalone} {
+		if got := fmt.Sprintln(a.Exclude.Strings(), a.Reboot, a.Updates, a.Origins); got != "[db* vim] never origins [o=b]\n" {
+			t.Error(got)
+		}
+	}
+	if _, err := load(configDir(t, files{"takeover.yaml": "ceiling: act"})); err == nil || !strings.Contains(err.Error(), "takeover.yaml") {
+		t.Errorf("got %v", err)
 	}
 }
