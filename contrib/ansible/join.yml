@@ -1,17 +1,11 @@
 # Joins hosts with Ansible. On the server, create one token for all of them:
-#   afloat token create --uses 300 --ttl 4h --mode act --claim role
+#   afloat token create --uses 300 --ttl 4h
 # Put afloat-agent.deb (or .rpm) next to this file, and publisher.pub if you use live patches. Then run:
 #   ansible-playbook -i hosts join.yml -e server=https://afloat.example.org:7443 -e token=TOKEN
 # It is safe to run again: hosts that have already joined are skipped, and get a key that was added since.
-# These variables apply when a host joins:
-#   afloat_packages: true    # the server may update packages (default)
-#   afloat_reboots: true     # and install kernels and reboot (default: false)
-#   afloat_group_labels:     # role=web for the hosts of the group web; give the token --claim for each key
-#     role: [web, db]
-# This one also applies later. Without it, the playbook names the other updater and its exclusions:
-#   afloat_takeover: true    # turn off unattended-upgrades or dnf-automatic, and keep its exclusions
 # The variable afloat_agent_settings, per host or group, becomes a block of /etc/afloat/agent.yaml:
 #   afloat_agent_settings:
+#     packages: true
 #     rotation: {units: [worker.service]}
 - name: Join hosts to afloat
   hosts: all
@@ -20,22 +14,6 @@
   vars:
     config: /etc/afloat
     state: /var/lib/afloat
-    settings_have_packages: "{{ 'packages' in afloat_agent_settings | default({}, true) }}"
-    allow_packages: "{{ afloat_agent_settings.packages if settings_have_packages else afloat_packages | default(true) }}"
-    take_over: "{{ afloat_takeover | default(false) | bool and allow_packages | bool }}"
-    # The first listed group that has the host counts.
-    group_labels: >-
-      {%- set labels = {} -%}
-      {%- for key, names in (afloat_group_labels | default({})).items() -%}
-      {%- for name in [names] | flatten | reverse if name in group_names -%}
-      {%- set _ = labels.update({key: name}) -%}
-      {%- endfor -%}
-      {%- endfor -%}
-      {{ labels }}
-    # join would otherwise edit the labels in the block that this playbook manages.
-    settings: >-
-      {{ afloat_agent_settings | combine({'labels': group_labels}, recursive=true)
-      if 'labels' in afloat_agent_settings | default({}, true) else afloat_agent_settings }}
   tasks:
     - name: Install the agent
       tags: package
@@ -56,21 +34,16 @@
     - name: Pin the publisher's key
       ansible.builtin.copy: {src: publisher.pub, dest: "{{ config }}/publishers.d/", mode: '0644', directory_mode: '0755'}
       when: query('ansible.builtin.first_found', ['files/publisher.pub', 'publisher.pub'], skip=true) | length > 0
-    - name: Remove the agent's own entry for packages, because a key may appear only once
-      ansible.builtin.replace: {path: "{{ config }}/agent.yaml", regexp: '^# Set by afloat-agent install\.\npackages: true\n'}
-      register: removed
-      failed_when: removed.rc | default(0) not in [0, 257] # 257: the file does not exist
-      when: settings_have_packages
     - name: Write the settings
       ansible.builtin.blockinfile:
         path: "{{ config }}/agent.yaml"
-        block: "{{ settings | to_nice_yaml if afloat_agent_settings else '' }}"
+        block: "{{ afloat_agent_settings | to_nice_yaml if afloat_agent_settings else '' }}"
         create: true
       when: afloat_agent_settings is defined
       notify: Restart the agent
     - name: Join
-      vars:
-        arguments:
+      ansible.builtin.command:
+        argv:
           - afloat-agent
           - "--config={{ config }}"
           - "--state={{ state }}"
@@ -78,10 +51,6 @@
           - "--server={{ server }}"
           - "--token={{ token }}"
           - "--name={{ inventory_hostname }}"
-          - "--reboots={{ afloat_reboots | default(false) | bool }}"
-          - --takeover=false
-      ansible.builtin.command:
-        argv: "{{ arguments + (['--packages'] if allow_packages | bool and not take_over else []) + group_labels.items() | map('join', '=') | map('regex_replace', '^', '--label=') | list }}"
         creates: "{{ state }}/identity.json"
       register: joined
       failed_when: false
@@ -89,20 +58,6 @@
     - name: Report why the join failed
       ansible.builtin.fail: {msg: "{{ joined.stderr or joined.msg }}"}
       when: joined.rc != 0
-    - name: Show the warnings
-      ansible.builtin.debug: {msg: "{{ joined.stderr_lines }}"}
-      when: joined.stderr | default('') != ''
-    - name: Take over from the other updater
-      when: take_over
-      block:
-        - name: Turn it off, and keep its exclusions
-          ansible.builtin.command:
-            argv: [afloat-agent, "--config={{ config }}", "--state={{ state }}", install, --takeover]
-            creates: /var/lib/afloat-takeover
-          register: takeover
-        - name: Show what was translated
-          ansible.builtin.debug: {msg: "{{ takeover.stdout_lines + takeover.stderr_lines }}"}
-          when: takeover is changed
   handlers:
     - name: Restart the agent
       ansible.builtin.command: systemctl try-restart afloat-agent.service
