@@ -68,7 +68,7 @@ func TestHistoryHasAttemptsRevertsAndChangesByHand(t *testing.T) {
 	p.done(2)
 	p.order(3, true, packages.ThenRestart, web2)
 	p.done(3)
-	p.hasHistory("1 failed web:1>2-fails web:2-fails>1 (undo) web.service", "0 observed vim:>9", "2 applied web:1>2 web.service", "3 reverted web:2>1 web.service")
+	p.hasHistory("1 failed web:1>2-fails web:2-fails>1 (undo) web.service", "0 observed vim:>9", "2 applied web:1>2 web.service", "3 reverted web:2>1 (undo) web.service")
 }
 
 // recordedOnce checks that the first order has installed a version of web, and has left one.

@@ -66,6 +66,9 @@ func TestEveryCommandOffersFormats(t *testing.T) {
 		check(t, err)
 		for _, m := range documentLine.FindAllStringSubmatch(string(text), -1) {
 			words := strings.Fields(m[1])
+			if words[0] == "package-agent" { // the agent of the host that the next word names
+				words = append([]string{"afloat-agent"}, words[2:]...)
+			}
 			cmd, _, err := roots[words[0]].Find(words[1:])
 			check(t, err)
 			scripted[current(cmd)] = true
