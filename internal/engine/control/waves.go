@@ -140,8 +140,8 @@ const signOfLife = 30 * time.Second
 // missing says that a host of the wave was not heard since, and may yet be.
 func (t *turn) missing(r *rollout.Rollout, wave int, since time.Time) bool {
 	return slices.ContainsFunc(t.Index.Hosts, func(x index.Host) bool {
-		h := x.Decided
-		return h != nil && h.Rollout == r.ID && h.Wave == wave && r.HostPhase(h.Phase, h.Wave) == rollout.Soaking &&
+		p := x.Decided.In(r.ID) // a revert or an emergency may have taken its lease
+		return p.Wave == wave && r.HostPhase(p.Phase, p.Wave) == rollout.Soaking &&
 			x.Status.Heard.Before(since) && !inventory.Quiet(r, x.Status, t.Now)
 	})
 }

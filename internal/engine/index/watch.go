@@ -122,8 +122,7 @@ func (m *Index) attend(w *Watch, r *rollout.Rollout, i int32, silent bool, now t
 	seen, h := m.Hosts[i].Status, m.Hosts[i].Decided
 	if place := h.In(r.ID); !place.Leased {
 		soaks := r.HostPhase(place.Phase, place.Wave) == rollout.Soaking
-		// A host that goes offline during another rollout's action is that rollout's concern.
-		if silent && soaks && !h.Phase.Acting() && h.Phase != rollout.Failed && !departs(r, seen) && !m.state.Replaced(h, place) {
+		if silent && soaks && !explainsSilence(h, seen) && !departs(r, seen) && !m.state.Replaced(h, place) {
 			w.Unleased = append(w.Unleased, seen.ID)
 		}
 		return
@@ -152,6 +151,15 @@ func (m *Index) attend(w *Watch, r *rollout.Rollout, i int32, silent bool, now t
 			m.soon(stuck)
 		}
 	}
+}
+
+// explainsSilence reports whether an offline host is the concern of the rollout that has its lease.
+// An order that the host has never answered explains nothing.
+func explainsSilence(h *state.Host, seen *inventory.HostStatus) bool {
+	if h.Phase == rollout.Admitted || h.Phase == rollout.Reverting {
+		return !seen.Heard.Before(h.Since)
+	}
+	return h.Phase.Acting() || h.Phase == rollout.Failed
 }
 
 // patience is how long a host may be in one phase of an action.
