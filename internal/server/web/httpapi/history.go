@@ -42,20 +42,20 @@ func (o *API) historyPage(r *http.Request) (page, error) {
 }
 
 func (o *API) historyQuery(r *http.Request) (api.HistoryQuery, error) {
-	in, now := r.URL.Query(), o.server.WallTime()
-	q := api.HistoryQuery{Host: r.PathValue("name"), Select: in.Get("select"), Package: in.Get("package"), Rollout: in.Get("rollout")}
+	q, now := r.URL.Query(), o.server.WallTime()
+	query := api.HistoryQuery{Host: r.PathValue("name"), Select: q.Get("select"), Package: q.Get("package"), Rollout: q.Get("rollout")}
 	var p auditlog.Period
-	if in.Has("since") {
-		if err := p.SetSince(in.Get("since"), now); err != nil {
-			return q, fmt.Errorf("invalid since: %w", err)
+	if q.Has("since") {
+		if err := p.SetSince(q.Get("since"), now); err != nil {
+			return query, fmt.Errorf("invalid since: %w", err)
 		}
 	}
-	if in.Has("until") {
-		if err := p.SetUntil(in.Get("until"), now); err != nil {
-			return q, fmt.Errorf("invalid until: %w", err)
+	if q.Has("until") {
+		if err := p.SetUntil(q.Get("until"), now); err != nil {
+			return query, fmt.Errorf("invalid until: %w", err)
 		}
 	}
-	q.Since, q.Until = p.Since, p.Until
-	_, err := fleet.ParseSelector(q.Select)
-	return q, err
+	query.Since, query.Until = p.Since, p.Until
+	_, err := fleet.ParseSelector(query.Select)
+	return query, err
 }
