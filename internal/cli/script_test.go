@@ -37,12 +37,18 @@ func TestMain(m *testing.M) {
 
 // TestScripts runs the real command line against real servers.
 func TestScripts(t *testing.T) {
+	testscript.Run(t, scriptParams(t, cmp.Or(os.Getenv("AFLOAT_SCRIPTS"), "testdata/script"))) // test/actionkind has its own
+}
+
+// scriptParams returns the environment and the commands for the scripts in a directory.
+func scriptParams(t *testing.T, dir string) testscript.Params {
+	t.Helper()
 	contrib, err := filepath.Abs("../../contrib")
 	if err != nil {
 		t.Fatal(err)
 	}
-	testscript.Run(t, testscript.Params{
-		Files: scriptsIn(t, cmp.Or(os.Getenv("AFLOAT_SCRIPTS"), "testdata/script")), // test/actionkind has its own
+	return testscript.Params{
+		Files: scriptsIn(t, dir),
 		Setup: func(e *testscript.Env) error {
 			e.Values[agentsKey{}] = map[string]*exec.Cmd{}
 			e.Setenv("CONTRIB", contrib)
@@ -62,7 +68,7 @@ func TestScripts(t *testing.T) {
 			"json": jsonDocument, "formats": sameFormats, "jetstream": jetStream,
 			"writefeed": writeFeed, "webserver": webServer, "scrape": scrape,
 		},
-	})
+	}
 }
 
 // answers waits until a server answers on the socket, or no longer does.

@@ -112,7 +112,7 @@ func checkLine(line string, allowHidden bool, check func([]string, bool) error) 
 
 func TestCommands(t *testing.T) {
 	checkPages(t, func(p page) (problems []string) {
-		old := p.path == "docs/how-to/upgrade.md" // lists the old spellings
+		old := p.path == "docs/reference/upgrades.md" // lists the old spellings
 		for _, m := range spanPattern.FindAllStringSubmatch(p.prose, -1) {
 			problems = append(problems, checkLine(m[1], old, checkMention)...)
 		}

@@ -11,11 +11,11 @@ import (
 	"github.com/afloat-project/afloat/internal/base/flags"
 )
 
-// The providers' settings in the how-to are accepted, and their names arrive as written.
+// The providers' settings in the reference are accepted, and their names arrive as written.
 func TestDocumentedOpenIDSettings(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/how-to/sign-in.md")
+	page, err := os.ReadFile("../../../docs/reference/access.md")
 	must(t, err)
-	blocks, dir := strings.Split(string(page), "```yaml\n")[2:], t.TempDir()
+	blocks, dir := strings.Split(string(page), "```yaml\n")[1:], t.TempDir()
 	groups := []string{"Afloat.Operator", "example.org", "sre", "example/sre", "/sre"}
 	if len(blocks) != len(groups) {
 		t.Fatalf("%d providers, want %d", len(blocks), len(groups))
