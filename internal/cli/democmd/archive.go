@@ -51,22 +51,6 @@ type release struct {
 	services       []string // that have the package, nil for all
 }
 
-var releases = []release{
-	{31, "openssl", "3.0.17", "high", nil},
-	{27, "curl", "8.5.0", "medium", nil},
-	{25, "nginx", "1.24.0", "critical", []string{"web", "staging"}},
-	{20, "libc6", "2.36", "medium", nil},
-	{18, "redis", "7.0.15", "high", []string{"cache"}},
-	{15, "openssh-server", "9.2", "critical", nil},
-	{12, "sudo", "1.9.13", "low", nil},
-	{8, "libxml2", "2.9.14", "high", nil},
-	{6, "tzdata", "2099a", "", []string{"batch"}},
-	{2, "postgresql", "15.14", "high", []string{"db"}},
-	{2, "curl", "8.5.0", "low", []string{"batch"}},
-	{1, "redis", "7.0.15", "critical", []string{"cache"}},
-	{1, "python3", "3.11.2", "medium", []string{"batch"}},
-}
-
 // in returns the package that release n has in a distribution.
 func (r release) in(o *distro, n int) packages.Package {
 	if r.name == "libc6" {
@@ -81,6 +65,7 @@ func (r release) advisory(n int) packages.Advisory {
 
 // archive is the package archive of all distributions.
 type archive struct {
+	story        *story
 	published    int // releases so far
 	newKernel    bool
 	repositories map[*distro]*sim.Repository
@@ -100,8 +85,8 @@ func (a *archive) repository(o *distro) *sim.Repository {
 // publish makes the first n releases available.
 func (a *archive) publish(n int, now time.Time) {
 	for ; a.published < n; a.published++ {
-		r := releases[a.published]
-		for _, of := range roles {
+		r := a.story.releases[a.published]
+		for _, of := range a.story.roles {
 			if r.services != nil && !slices.Contains(r.services, of.name) {
 				continue
 			}
@@ -131,7 +116,7 @@ func (a *archive) advisories(now time.Time) (*advisory.Data, error) {
 	for _, o := range []*distro{debian, ubuntu} {
 		fmt.Fprintln(w, "feed", o.facts.OS, o.facts.Release, "demo", now.Format(time.RFC3339))
 		count := 0
-		for n, r := range releases[:a.published] {
+		for n, r := range a.story.releases[:a.published] {
 			if adv, p := r.advisory(n), r.in(o, n); r.severity != "" {
 				fmt.Fprintf(w, "advisory %s %s %s\nfix %s %s %d\n", adv.ID, adv.Severity, adv.CVEs[0], p.Name, p.Version, count)
 				count++

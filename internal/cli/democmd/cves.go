@@ -40,9 +40,11 @@ var kernelCVEs = []kernelCVE{
 	{1, "CVE-2099-1007", "xfs: do not leak padding to user space", "fs/xfs/xfs_ioctl.c", "xfs", "xfs_ioc_getbmap", low, "6.1.198", false},
 }
 
+const cveSource = "made up for the demo"
+
 // cveData returns the first n CVEs, as they are known at a time.
 func cveData(n int, now time.Time) *cve.Data {
-	d := &cve.Data{Date: now, Exploits: now, Source: "made up for the demo"}
+	d := &cve.Data{Date: now, Exploits: now, Source: cveSource}
 	files := map[string][]string{}
 	for _, c := range kernelCVEs[:n] {
 		r := cve.Record{ID: c.id, Title: c.title + " (made up)", Files: []string{c.file}, Vector: c.vector, Spans: []cve.Span{cve.Span("5.10:" + c.fixedIn + ":")}}

@@ -33,10 +33,12 @@ const loopback = "127.0.0.1"
 // NewDemo returns the command "afloat demo".
 func NewDemo() *cobra.Command {
 	var port uint16
+	var withTrouble bool
 	cmd := &cobra.Command{
 		Use: "demo", Short: "Start a local server with a simulated fleet", Args: cobra.NoArgs,
 		Long: `Start a local server with 200 simulated hosts and a month of history, and print a
-link that signs you in to its web UI.
+link that signs you in to its web UI. The fleet is healthy, apart from two problems
+for you to solve: an exploited CVE, and an update that failed on its canaries.
 
 The server and its decisions are real. The hosts, package versions, advisories and
 CVEs are made up. The hosts follow their orders, so you can start, pause and revert
@@ -44,11 +46,15 @@ rollouts. The demo listens only on 127.0.0.1, needs neither root nor a network, 
 deletes its data when you stop it.
 
 To patch real virtual machines instead, run "afloat lab demo".`,
-		Example: "  afloat demo\n  afloat demo --port 8443",
+		Example: "  afloat demo\n  afloat demo --port 8443\n  afloat demo --troubled",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGHUP) // a closed terminal also cleans up
 			defer stop()
-			err := run(ctx, cmd.OutOrStdout(), port)
+			chosen := healthy
+			if withTrouble {
+				chosen = troubled
+			}
+			err := run(ctx, cmd.OutOrStdout(), port, chosen)
 			if ctx.Err() != nil {
 				return nil
 			}
@@ -59,6 +65,7 @@ To patch real virtual machines instead, run "afloat lab demo".`,
 		},
 	}
 	cmd.Flags().Uint16Var(&port, "port", 0, "port of the web UI on 127.0.0.1 (default: a free one)")
+	cmd.Flags().BoolVar(&withTrouble, "troubled", false, "simulate a fleet with many problems: kernel crashes, a bad live patch and offline hosts")
 	return cmd
 }
 
@@ -76,7 +83,7 @@ func stateDir() (string, error) {
 	return dir, nil
 }
 
-func run(ctx context.Context, out io.Writer, port uint16) error {
+func run(ctx context.Context, out io.Writer, port uint16, chosen *story) error {
 	dir, err := stateDir()
 	if err != nil {
 		return err
@@ -106,7 +113,7 @@ func run(ctx context.Context, out io.Writer, port uint16) error {
 			return nil
 		case <-s.Ready():
 		}
-		d := &driver{server: s, clock: clock, cveFile: filepath.Join(dir, "demo"+cve.Ext)}
+		d := newDriver(s, clock, chosen, filepath.Join(dir, "demo"+cve.Ext))
 		if err := d.playHistory(ctx, today); err != nil {
 			return fmt.Errorf("simulate the history: %w", err)
 		}
@@ -114,15 +121,21 @@ func run(ctx context.Context, out io.Writer, port uint16) error {
 			return err
 		}
 		group.Go(func() error { return d.playLive(ctx) })
-		return doors.Lead(ctx, s, func() { group.Go(func() error { return greet(ctx, out, listen.Socket, d.cveFile) }) })
+		return doors.Lead(ctx, s, func() { group.Go(func() error { return greet(ctx, out, listen.Socket, d) }) })
 	})
 	return group.Wait()
 }
 
-func greet(ctx context.Context, out io.Writer, socket, cveFile string) error {
+func greet(ctx context.Context, out io.Writer, socket string, d *driver) error {
 	link, err := api.NewSocketClient(socket).CreateSignInLink(ctx)
 	if err != nil {
 		return err
+	}
+	var advice string
+	if d.story.advice != nil {
+		if advice, err = d.story.advice(ctx, d); err != nil {
+			return err
+		}
 	}
 	_, err = fmt.Fprintf(out, `
 Sign in to the web UI, and accept its self-signed certificate:
@@ -133,8 +146,8 @@ To use the CLI, run this in another terminal:
   afloat status
   afloat cve list --data %s
   afloat web      # prints another sign-in link
-
+%s
 The fleet is simulated. Press Ctrl-C to stop the demo and delete its data.
-`, link.URL, socket, cveFile)
+`, link.URL, socket, d.cveFile, advice)
 	return err
 }

@@ -2,11 +2,13 @@ package democmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/task"
+	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server"
 	"github.com/afloat-project/afloat/internal/sim"
@@ -27,12 +29,21 @@ type driver struct {
 	server  *server.Server
 	clock   *virtualClock
 	cveFile string // a copy of the CVE data, for the CLI
+	story   *story
 	archive archive
 	hosts   []host
 	agents  *sim.Agents
 	active  time.Time // when something last happened
 	// updated is when a host last got a package order after exactFrom.
 	updated, exactFrom time.Time
+
+	knownCVEs int               // how many of kernelCVEs are published
+	exploited map[cve.ID]string // the day on which each package CVE was listed as exploited
+	refreshAt time.Time         // of the next refreshData; zero during the history
+}
+
+func newDriver(s *server.Server, clock *virtualClock, of *story, cveFile string) *driver {
+	return &driver{server: s, clock: clock, story: of, archive: archive{story: of}, cveFile: cveFile}
 }
 
 // playHistory runs the story's events at their virtual times, up to the present.
@@ -41,7 +52,9 @@ func (d *driver) playHistory(ctx context.Context, present time.Time) error {
 		return err
 	}
 	d.exactFrom = present.AddDate(0, 0, -8)
-	for _, e := range story(present) {
+	events := d.story.events(present)
+	slices.SortStableFunc(events, func(a, b event) int { return a.at.Compare(b.at) })
+	for _, e := range events {
 		if err := d.playUntil(ctx, e.at); err != nil {
 			return err
 		}
@@ -53,7 +66,28 @@ func (d *driver) playHistory(ctx context.Context, present time.Time) error {
 			return err
 		}
 	}
+	d.refreshAt = present.Add(oneDay)
 	return d.playUntil(ctx, present)
+}
+
+// refreshData imports the advisories and CVEs again each day, so that they do not go stale in a demo that is left running.
+func (d *driver) refreshData(ctx context.Context) error {
+	now := d.clock.now()
+	if d.refreshAt.IsZero() || now.Before(d.refreshAt) {
+		return nil
+	}
+	d.refreshAt = now.Add(oneDay)
+	if d.server.CVEs().Source != cveSource { // keep what the user has imported
+		return nil
+	}
+	if err := publishCVEs(d.knownCVEs)(ctx, d); err != nil {
+		return err
+	}
+	err := d.importAdvisories(ctx)
+	if _, refused := errors.AsType[*server.RefusedError](err); refused { // the user has imported newer data
+		return nil
+	}
+	return err
 }
 
 func (d *driver) playUntil(ctx context.Context, end time.Time) error {
@@ -102,7 +136,7 @@ func (d *driver) step(ctx context.Context, moveClock func()) error {
 	if decided {
 		d.active = d.clock.now()
 	}
-	return failed
+	return errors.Join(failed, d.refreshData(ctx))
 }
 
 func (d *driver) report(l server.Link) error {

@@ -26,15 +26,6 @@ type role struct {
 	boot      string   // how long a boot takes
 }
 
-var roles = []role{
-	{"web", "prod", 66, debian, []string{"ext4", "nf_tables", "tls"}, "50s"},
-	{"api", "prod", 48, ubuntu, []string{"ext4", "nf_tables", "overlay"}, "60s"},
-	{"cache", "prod", 24, debian, []string{"ext4", "nf_tables"}, "50s"},
-	{"db", "prod", 18, debian, []string{"nf_tables", "xfs"}, "2m"},
-	{"batch", "prod", 32, rhel, []string{"nfs", "overlay", "xfs"}, "90s"},
-	{"staging", "staging", 12, debian, []string{"ext4", "nf_tables", "tls"}, "50s"},
-}
-
 var zones = []string{"eu-1a", "eu-1b", "eu-1c"}
 
 // host is what the demo knows about a simulated host.
@@ -50,8 +41,8 @@ type host struct {
 
 // enroll joins every host with a token of its role and zone, and boots it.
 func (d *driver) enroll(ctx context.Context) error {
-	for i := range roles {
-		r := &roles[i]
+	for i := range d.story.roles {
+		r := &d.story.roles[i]
 		for z, zone := range zones {
 			labels := fleet.Labels{"env": r.env, "service": r.name, "zone": zone}
 			token, _, err := d.server.NewToken(ctx, admin, enrol.TokenOptions{TTL: 24 * time.Hour, Uses: r.hosts, Mode: fleet.ModeAct, Labels: labels})

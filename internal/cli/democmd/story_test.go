@@ -18,7 +18,7 @@ func TestStoryEndsAlikeOnAnyDate(t *testing.T) {
 		t.Run(date, func(t *testing.T) {
 			today, err := time.Parse(time.RFC3339, date)
 			check(t, err)
-			d := playStory(t, today)
+			d := playStory(t, troubled, today)
 			s := d.server
 			for name, want := range map[string]rollout.Phase{
 				"batch-kernel-fixes": rollout.PhaseComplete, "kernel-fixes-4": rollout.PhaseReverted, "db-kernel": rollout.PhaseRunning, "debian-kernel": rollout.PhaseRunning,
@@ -44,7 +44,7 @@ func TestStoryEndsAlikeOnAnyDate(t *testing.T) {
 	}
 }
 
-func playStory(t *testing.T, today time.Time) *driver {
+func playStory(t *testing.T, of *story, today time.Time) *driver {
 	dir, err := stateDir()
 	check(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
@@ -61,7 +61,7 @@ func playStory(t *testing.T, today time.Time) *driver {
 		s.Close()
 	})
 	<-s.Ready()
-	d := &driver{server: s, clock: clock, cveFile: filepath.Join(dir, "cves")}
+	d := newDriver(s, clock, of, filepath.Join(dir, "cves"))
 	check(t, d.playHistory(ctx, today))
 	return d
 }
