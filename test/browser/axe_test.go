@@ -34,8 +34,7 @@ func (b *tab) accessibilityProblems(rules string) []string {
 
 // TestChecksCanFail is the control for TestPages: it damages a page, and expects each check to notice.
 func TestChecksCanFail(t *testing.T) {
-	t.Parallel()
-	b := startDemo(t).signIn(t)
+	b := shareDemo(t).signIn(t)
 	b.open("/missing") // a page without live updates, which would repair it
 	b.do(chromedp.Evaluate[chromedp.Void](`{
 		const add = (tag, text, style) => {

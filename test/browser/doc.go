@@ -1,4 +1,4 @@
-// Package browser tests the web UI in a real Chromium, against "afloat demo".
+// Package browser tests the web UI in a real Chromium, against "afloat demo", mostly with --troubled.
 //
 // These variables help while working on the pages:
 //

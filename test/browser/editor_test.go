@@ -9,8 +9,7 @@ import (
 
 // TestEditorKeepsFormAndYAMLInStep edits both sides in turn. Nothing that was typed may be lost.
 func TestEditorKeepsFormAndYAMLInStep(t *testing.T) {
-	t.Parallel()
-	demo := startDemo(t)
+	demo := shareDemo(t)
 	b := demo.signIn(t)
 	b.open("/new")
 	b.fill("#policy", "# keep me\rname: typed\rtarget: {reboot: always}\rtimeouts: {drain: 45m}\rwaves: [{size: 1}]")

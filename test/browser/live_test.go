@@ -13,10 +13,17 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// TestLiveUpdatesKeepInput checks that a page shows news without taking the text or the cursor from a user who types.
-func TestLiveUpdatesKeepInput(t *testing.T) {
-	t.Parallel()
+// TestLivePages runs alone, because its last part takes all cores.
+func TestLivePages(t *testing.T) {
 	demo := startDemo(t)
+	t.Run("updates keep controls", func(t *testing.T) { checkControlsAreKept(t, demo) })
+	t.Log(demo.afloat("rollout", "resume", "debian-kernel", "--reason", "the next test pauses it again"))
+	t.Run("updates keep input", func(t *testing.T) { checkInputIsKept(t, demo) })
+	t.Run("unauthenticated clients are limited", func(t *testing.T) { checkPagesUnderLimits(t, demo) })
+}
+
+// checkInputIsKept checks that a page shows news without taking the text or the cursor from a user who types.
+func checkInputIsKept(t *testing.T, demo *server) {
 	b := demo.signIn(t)
 	t.Log(demo.afloat("stop", "--all", "--reason", "a drill"))
 	b.sees("#attention", "a drill")
@@ -32,10 +39,8 @@ func TestLiveUpdatesKeepInput(t *testing.T) {
 	demo.shows(t, "it was the weather", "audit")
 }
 
-// TestLiveUpdatesKeepControls checks that a button never turns into another one under the user's focus or pointer.
-func TestLiveUpdatesKeepControls(t *testing.T) {
-	t.Parallel()
-	demo := startDemo(t)
+// checkControlsAreKept checks that a button never turns into another one under the user's focus or pointer.
+func checkControlsAreKept(t *testing.T, demo *server) {
 	b := demo.signIn(t)
 	const focused = `document.activeElement.matches("a, button") ? document.activeElement.innerText.trim() : ""`
 	for _, c := range []struct{ path, button, command, then, want string }{
@@ -57,11 +62,11 @@ func TestLiveUpdatesKeepControls(t *testing.T) {
 	b.sees("main h1", "Abort debian-kernel?")
 }
 
-// TestPagesWorkWhileUnauthenticatedClientsAreLimited has clients at the user's own address exceed the
+// checkPagesUnderLimits has clients at the user's own address exceed the
 // server's limits, as behind one NAT. The pages and the emergency stop must still work.
-func TestPagesWorkWhileUnauthenticatedClientsAreLimited(t *testing.T) {
-	demo := startDemo(t)
+func checkPagesUnderLimits(t *testing.T, demo *server) {
 	b := demo.signIn(t)
+	b.until("a fleet that is not stopped", chromedp.Evaluate[bool](`!/emergency stop/i.test(document.querySelector("#attention").innerText)`))
 	ctx, stop := context.WithCancel(t.Context())
 	var clients sync.WaitGroup
 	defer clients.Wait()

@@ -76,8 +76,7 @@ func chosenPages() []page {
 
 // TestPages inspects every page.
 func TestPages(t *testing.T) {
-	t.Parallel()
-	demo := startDemo(t)
+	demo := shareDemo(t)
 	b := demo.signIn(t)
 	for _, p := range chosenPages() {
 		t.Run(p.name, func(t *testing.T) {
@@ -93,10 +92,6 @@ func TestPages(t *testing.T) {
 				}
 			}
 			b.inspect(p.name)
-			if dir := os.Getenv("AFLOAT_PICTURES"); dir != "" {
-				b.resize(screen{width: desktop.width, height: 960})
-				check(t, os.WriteFile(filepath.Join(dir, p.name+".png"), must(b, chromedp.CaptureScreenshot()), 0o644))
-			}
 		})
 	}
 }

@@ -162,12 +162,15 @@
    * @param {"all" | "colors" | "structure"} rules @returns {Promise<string[]>}
    */
   async accessibilityProblems(rules) {
+    // A rule's impact is fixed, so these could only find what is dropped below.
+    const mild = axe._audit.rules.filter((r) => r.impact === "minor" || r.impact === "moderate");
+    const skipped = Object.fromEntries(mild.map((r) => [r.id, { enabled: false }]));
     const options = {
-      all: {},
+      all: { rules: skipped },
       colors: { runOnly: ["color-contrast", "link-in-text-block"] },
-      structure: { rules: { "color-contrast": { enabled: false } } },
+      structure: { rules: { ...skipped, "color-contrast": { enabled: false } } },
     }[rules];
-    const { violations } = await axe.run({ ...options, preload: false, resultTypes: ["violations"] });
+    const { violations } = await axe.run({ ...options, preload: false, selectors: false, resultTypes: ["violations"] });
     return violations
       .filter((v) => v.impact === "serious" || v.impact === "critical")
       .map((v) => `${v.id} (${v.nodes.length} elements): ${v.nodes[0].html.slice(0, 200)}: ${v.nodes[0].failureSummary}`);
