@@ -30,7 +30,7 @@ Two problems need you. Solve them in the web UI, or with these commands:
   afloat fix ` + exploitedCVE + ` --within 5m
 2. An update of rabbitmq-server failed on its canaries. A corrected version is out.
   afloat rollout revert ` + all[paused].ID + ` --reason broken
-  afloat fix rabbitmq-server --within 5m
+  afloat fix rabbitmq-server --within 10m
 `, nil
 }
 
