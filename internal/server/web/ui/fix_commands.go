@@ -152,6 +152,8 @@ type undoView struct {
 	Package     string
 	MayBeUrgent bool
 	Plan        api.UndoPlan
+	// Unconfirmed is a version that hosts got after the user had seen the plan, or "".
+	Unconfirmed string
 }
 
 // Subject returns the package without its version.
@@ -167,15 +169,31 @@ func (v undoView) AwaitsApproval() bool {
 	})
 }
 
+// unconfirmed returns a version that the plan would undo and that the user has not seen, or "".
+func unconfirmed(plan api.UndoPlan, shown []string) string {
+	for _, step := range plan.Steps {
+		for _, version := range step.Versions {
+			if !slices.Contains(shown, version) {
+				return version
+			}
+		}
+	}
+	return ""
+}
+
 // undo shows the plan for taking back one package, and carries it out once the user has confirmed that plan.
 func (p *Pages) undo(w http.ResponseWriter, r *http.Request, s session) {
 	c, confirmed := readConfirmation(r, s)
 	v := undoView{confirmation: c, Package: entered(r, "package"), MayBeUrgent: p.server.RequiresSecondPerson()}
 	req := api.UndoRequest{Package: v.Package, Select: v.Select, Reason: v.Reason}
 	var err error
-	switch {
-	case v.invalid():
-	case confirmed:
+	if !v.invalid() {
+		v.Plan, err = p.api.PlanUndo(r, s.who, req)
+	}
+	if confirmed {
+		v.Unconfirmed = unconfirmed(v.Plan, r.PostForm["version"])
+	}
+	if confirmed && !v.invalid() && err == nil && v.Unconfirmed == "" {
 		req.Urgent = r.PostForm.Has("urgent")
 		v.Plan, err = p.api.Undo(r, s.who, req)
 		var reverted []string
@@ -186,8 +204,6 @@ func (p *Pages) undo(w http.ResponseWriter, r *http.Request, s session) {
 			showProgress(w, r, v.Subject(), reverted)
 			return
 		}
-	default:
-		v.Plan, err = p.api.PlanUndo(r, s.who, req)
 	}
 	if !p.refuse(w, r, s, &v.form, err) {
 		p.render(w, r, s, confirmPage("undo", "Undo"), "", v)
