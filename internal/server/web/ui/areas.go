@@ -36,6 +36,8 @@ type viewRoute struct {
 	warm     bool   // the page without a query is computed ahead, if that is slow
 	slow     bool   // with a large fleet, the page opens before its own data is ready
 	shared   string // the memo key of slow data that the page shares with others, if any
+	// liveAfterPost keeps the updates on in the answer to a form that is posted to the same path.
+	liveAfterPost bool
 	// data may be cached by URL and shared between the users of one scope.
 	data func(*http.Request, audit.Actor) (any, error)
 }

@@ -49,6 +49,8 @@ type editorView struct {
 	// Policy is nil while the YAML is invalid.
 	Policy   *policy.Policy
 	Forecast *forecastView
+	// Brief folds away the YAML and all but the basic fields, for the setup guide.
+	Brief    bool
 	rejected bool
 }
 
@@ -85,6 +87,11 @@ func (editorView) Inputs(fields []*Field) []editorInput {
 type editorInput struct {
 	*Field
 	Element string
+}
+
+// Basic reports whether the brief editor shows the field.
+func (in editorInput) Basic() bool {
+	return slices.Contains([]string{ValueID, "packages.then", "packages.exclude", "select", "schedule", "unavailable"}, in.ID)
 }
 
 // catalog is what the server's bundles offer to the form, the newest first.
@@ -160,7 +167,9 @@ func (p *Pages) newPage(r *http.Request, _ audit.Actor) (any, error) {
 		query.Set("name", name)
 		form = Prefill(query, kind, c.defaults())
 	}
-	return newEditor(form, "", c), nil
+	v := newEditor(form, "", c)
+	v.Brief = query.Has("brief")
+	return v, nil
 }
 
 // unusedName returns a name that no stored policy has, by adding a number if necessary.
@@ -191,7 +200,7 @@ func (p *Pages) postedEditor(r *http.Request) (editorView, error) {
 	}
 	c, _ := p.catalog(r) // it only suggests values, and the user's input must not be lost for that
 	v := newEditor(Submit(r.PostForm, c.defaults()), r.PostForm.Get("stored"), c)
-	v.Revision = r.PostForm.Get("revision")
+	v.Revision, v.Brief = r.PostForm.Get("revision"), r.PostForm.Has("brief")
 	if v.Stored != "" && r.PostForm.Has("conflict") { // it stays in view while the user merges
 		if current, err := p.api.StoredPolicy(r, v.Stored); err == nil {
 			v.Conflict = &current

@@ -280,7 +280,8 @@ func pathAt(n *syntax.Node, at syntax.Position) []string {
 const suggestedUnavailable = "5%"
 
 // Prefill returns the form for a new policy. The query names the target by its key, as in
-// cve=CVE-2026-1234, and other fields by their IDs. Without a target, it uses the kind fallback.
+// cve=CVE-2026-1234, and other fields by their IDs, of a list only the first row.
+// Without a target, it uses the kind fallback.
 func Prefill(query url.Values, fallback string, defaults map[string]string) *Form {
 	kind, _ := kindOf(fallback)
 	for _, k := range Kinds() {
@@ -292,7 +293,8 @@ func Prefill(query url.Values, fallback string, defaults map[string]string) *For
 	d.file = d.root
 	d.set([]string{"name"}, scalarNode("")) // so that it comes first
 	for _, s := range layout(kind) {
-		for _, f := range s.Fields {
+		s.addRows(0)
+		for _, f := range s.all() {
 			switch text := query.Get(f.ID); {
 			case f.ID == ValueID:
 				d.write(f, kind.Key, cmp.Or(query.Get(kind.Key), defaults[kind.Key], kind.Default))

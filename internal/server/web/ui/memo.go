@@ -54,7 +54,8 @@ func (p *Pages) warm(ctx context.Context) {
 
 func (p *Pages) warmOnce(ctx context.Context) {
 	p.noteBundles(ctx)
-	var hosts sync.WaitGroup // most of its work is outside the event loop, and most of the overview's inside
+	_, _ = p.setupProgress(ctx) // it updates inSetup; after an error, the next call tries again
+	var hosts sync.WaitGroup    // most of its work is outside the event loop, and most of the overview's inside
 	defer hosts.Wait()
 	hosts.Go(func() {
 		p.memo.Renew(ctx, keyHosts, func(ctx context.Context) (any, error) { return p.copyHosts(ctx) })

@@ -17,7 +17,7 @@ func init() { register((*Pages).overviewArea) }
 func (p *Pages) overviewArea() area {
 	return area{
 		views: []viewRoute{
-			{path: "/{$}", reach: httpapi.Scoped, template: "now", title: "Overview", live: true, warm: true, assets: withCharts(rolloutStyles, "fleet.css"), data: p.overviewPage},
+			p.overviewRoute(),
 			{path: "/attention", reach: httpapi.Scoped, template: "attention", title: "Attention", section: "/", live: true, shared: keyOverview, assets: []string{"fleet.css"}, data: p.attentionPage},
 		},
 		routes: []route{
@@ -26,6 +26,11 @@ func (p *Pages) overviewArea() area {
 		},
 		funcs: template.FuncMap{"alertItem": attentionOf},
 	}
+}
+
+func (p *Pages) overviewRoute() viewRoute {
+	return viewRoute{path: "/{$}", reach: httpapi.Scoped, template: "now", title: "Overview", live: true, liveAfterPost: true, warm: true,
+		assets: withCharts(rolloutStyles, "fleet.css"), data: p.overviewPage}
 }
 
 func (p *Pages) stopAll(r *http.Request, who audit.Actor) error {
@@ -46,6 +51,8 @@ type overviewView struct {
 	Trends        []chart
 	Kernels, Live []share
 	Observing     int
+	Guide         *setupGuide // nil once the server is set up
+	Join          *joinLine   // only in the answer that has created its token, so it is never cached
 }
 
 const (
@@ -72,7 +79,8 @@ func (p *Pages) overviewPage(r *http.Request, who audit.Actor) (any, error) {
 	for _, item := range now.Items {
 		v.Items = append(v.Items, itemOf(item))
 	}
-	return v, nil
+	v.Guide, err = p.guide(r.Context(), hosts)
+	return v, err
 }
 
 // alerts returns the alerts that the overview shows now. Those of a large fleet are a few seconds old.
@@ -155,8 +163,12 @@ func sharesOf(hosts *view.Snapshot, t view.Trait) (out []share) {
 // OtherUncovered returns the uncovered fixes that no item offers to fix.
 func (v overviewView) OtherUncovered() []api.UncoveredFix {
 	return slices.DeleteFunc(slices.Clone(v.Uncovered), func(u api.UncoveredFix) bool {
-		return slices.ContainsFunc(v.Items, func(i attentionItem) bool { return slices.Contains(i.Buttons, fixButton(u.Subject, "")) })
+		return v.offersFix(u.Subject) || slices.ContainsFunc(u.CVEs, v.offersFix)
 	})
+}
+
+func (v overviewView) offersFix(subject string) bool {
+	return slices.ContainsFunc(v.Items, func(i attentionItem) bool { return slices.Contains(i.Buttons, fixButton(subject, "")) })
 }
 
 // UsesLivePatches reports whether any host has one.

@@ -44,6 +44,8 @@ type Pages struct {
 
 	// hasBundles is kept current in the background, because the menu must not wait for the event loop.
 	hasBundles atomic.Bool
+	// inSetup is kept current in the same way. It is set while the overview has the setup guide.
+	inSetup atomic.Bool
 }
 
 // New returns the pages of a running server, and makes them the UI of its API.
@@ -80,6 +82,8 @@ type page struct {
 	Data            any
 	Simulated       bool
 	hasBundles      bool
+	inSetup         bool
+	guideHidden     bool
 	Local           bool     // the user signed in with a link from the server's socket
 	Posted          bool     // it answers a form
 	Assets          []string // files in static/ that this page needs besides the shared ones
@@ -181,7 +185,8 @@ func (p *Pages) signedIn(needs httpapi.Role, next func(http.ResponseWriter, *htt
 }
 
 func (p *Pages) to(r *http.Request, s session, title, told string, data any) page {
-	return page{Title: title, At: "/" + strings.SplitN(strings.TrimPrefix(r.URL.Path, "/"), "/", 2)[0], Told: told, Name: s.who.Name, Role: s.role.String(), role: s.role, Hosts: s.hosts, Data: data, Local: s.who.UID != nil, Posted: r.Method == http.MethodPost}
+	return page{Title: title, At: "/" + strings.SplitN(strings.TrimPrefix(r.URL.Path, "/"), "/", 2)[0], Told: told, Name: s.who.Name, Role: s.role.String(), role: s.role, Hosts: s.hosts, Data: data, Local: s.who.UID != nil, Posted: r.Method == http.MethodPost,
+		inSetup: p.inSetup.Load(), guideHidden: hidesGuide(r)}
 }
 
 // ask gets what a page shows. One person's pages do not keep the server from others.
@@ -221,11 +226,12 @@ func (p *Pages) render(w http.ResponseWriter, r *http.Request, s session, v view
 	if titled, ok := data.(interface{ pageTitle() string }); ok {
 		out.Title = titled.pageTitle()
 	}
+	live := v.live && (r.Method == http.MethodGet || v.liveAfterPost)
 	if f, ok := data.(interface{ invalid() bool }); ok && f.invalid() {
 		status = http.StatusBadRequest
 	} else if m, ok := data.(interface{ missing() bool }); ok && m.missing() {
 		status = http.StatusNotFound
-	} else if v.live && r.Method == http.MethodGet {
+	} else if live {
 		out.Live = "/live" + r.URL.RequestURI()
 	}
 	p.draw(w, status, out, v.template)

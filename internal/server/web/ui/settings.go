@@ -81,13 +81,13 @@ func (p *Pages) keysPage(r *http.Request, who audit.Actor) (any, error) {
 type tokenForm struct {
 	form
 	Uses, TTL, Mode, Labels string
-	Created                 *api.CreatedToken
+	Created                 *joinLine
 }
 
 func newTokenView() viewRoute {
 	return viewRoute{path: "/settings/tokens/new", reach: httpapi.Shared, template: "new-token", title: "Add hosts", needs: httpapi.Admin, assets: []string{"fleet.css"},
 		data: func(*http.Request, audit.Actor) (any, error) {
-			return tokenForm{Uses: "1", TTL: "1h", Mode: string(api.ModeObserve)}, nil
+			return tokenForm{Uses: "1", TTL: "1h", Mode: string(api.ModeAct)}, nil
 		}}
 }
 
@@ -108,7 +108,7 @@ func (p *Pages) createToken(w http.ResponseWriter, r *http.Request, s session) {
 		created, err := p.api.CreateToken(r, s.who, req)
 		switch {
 		case err == nil:
-			v.Created = &created
+			v.Created = p.joinLineOf(r, created, req)
 		case inputError(err): // the other fields were checked above
 			v.reject("labels", err)
 		default:
