@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -21,8 +22,30 @@ import (
 // port is what hosts reach the server at, by the page.
 const port, natsPort = 7443, 7422
 
-// TestInstall does what docs/tutorial/getting-started.md says, word for word, on hosts that are fresh from Debian: the
-// server is on the first, and all three are its fleet. Then all of it is upgraded.
+// scriptedSetup is how scripts for the released packages set up a fleet: install, configure, restart.
+var scriptedSetup = []step{
+	{onTheServer, `apt-get install -y ./afloat.deb
+echo 'advertise: [afloat.example.org]' >> /etc/afloat/server.yaml
+systemctl restart afloat
+afloat status
+afloat token create --uses 3 --mode act`},
+	{onEachHost, `apt-get install -y ./afloat-agent.deb
+afloat-agent join --server https://afloat.example.org:7443 --token TOKEN
+afloat-agent install --packages --reboots`},
+	{onTheServer, `cat > weekly.yaml <<END
+name: weekly
+target: {packages: security}
+packages: {then: restart-or-reboot}
+schedule: Tue 09:00 Europe/Paris
+waves: [{name: canary, size: 1, soak: 1m}, {name: others, size: 100%, soak: 1m}]
+unavailable: 1
+END
+afloat apply weekly.yaml
+afloat policy run weekly --wait`},
+}
+
+// TestInstall follows docs/tutorial/live-patching.md on three fresh Debian hosts, the first of which runs the
+// server. Then it upgrades all of them.
 func TestInstall(t *testing.T) {
 	f := boot(t, 3, "--bare", "--install", "nftables", "--open", fmt.Sprintf("%d,%d", port, natsPort))
 	server, own := f.Hosts()[0], t.TempDir()
@@ -37,7 +60,7 @@ nft add rule ip lab out ip daddr 10.0.2.2 tcp dport %d dnat to 10.0.2.2:%d`, por
 	}
 	f.put(server, "afloat.deb", earlier(t, "afloat"))
 	token := "TOKEN"
-	for _, step := range f.steps("../../docs/tutorial/getting-started.md") {
+	for _, step := range slices.Concat(scriptedSetup, f.steps("../../docs/tutorial/live-patching.md")) {
 		t.Logf("%s:\n%s", step.where, step.text)
 		text := strings.ReplaceAll(step.text, "--token TOKEN", "--token "+token)
 		switch step.where {
