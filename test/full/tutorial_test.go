@@ -207,6 +207,9 @@ func (u *tutorial) seesForecastWithoutYAML() {
 func (u *tutorial) onlyTheFirstHostIsPatched() {
 	u.sees("#timeline", "1.0.3", "Undo", "notes") // notes is from before the host joined
 	u.sees("#needs", "lacks no fix")
+	if timeline := u.textOf("#timeline"); strings.Contains(timeline, "Crash") {
+		u.Errorf("the host never crashed, but its timeline says so:\n%s", timeline)
+	}
 	u.runsShop("1.0.3", u.first)
 	u.runsShop("1.0.1", u.server)
 }

@@ -3,9 +3,13 @@ package agentcmd
 import (
 	"errors"
 	"io/fs"
+	"path/filepath"
+	"strings"
 
 	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/agent/executor"
+	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/host/boot"
 )
 
@@ -36,8 +40,23 @@ func seeContainerReboots(o *agent.Options, daemon bool) {
 	}
 	switch {
 	case err == nil:
-		o.Machine = containerMachine{o.Machine, id}
+		o.Machine = containerMachine{o.Machine, sharedBootID("/proc/1/root", run.Kernel, id, func() string {
+			j, _ := disk.ReadJournal(o.State) // the agent reports a damaged journal when it opens it
+			return j.Boot
+		})}
 	case daemon && !errors.Is(err, fs.ErrNotExist): // a host that has not joined has no state directory
 		o.Log.Warn("cannot detect restarts of this container", "err", err)
 	}
+}
+
+// sharedBootID returns the boot ID that commands outside the unit see, or else derived. The unit's
+// sandbox mounts a new /proc, which hides the ID that LXC and systemd-nspawn give a container.
+// A journal that an earlier release has begun in this boot keeps its ID, because a change counts as a crash.
+func sharedBootID(initRoot, kernel, derived string, journaled func() string) string {
+	text, err := input.Bytes(filepath.Join(initRoot, "proc/sys/kernel/random/boot_id"), 64)
+	own := strings.TrimSpace(string(text))
+	if err != nil || own == "" || own == kernel || journaled() == derived {
+		return derived
+	}
+	return own
 }
