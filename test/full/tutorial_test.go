@@ -149,12 +149,18 @@ echo 'settle-for: 1s' >/etc/afloat/agent.yaml`)
 // onTerminal runs commands on a pseudo-terminal, answers a question with y once it has appeared, and returns the screen.
 func (f *fleet) onTerminal(h *lab.Host, commands string, exitCode int) string {
 	f.Helper()
+	return f.answering(h, commands, `y\n`, exitCode)
+}
+
+// answering is onTerminal with other keys, given as a format of printf(1).
+func (f *fleet) answering(h *lab.Host, commands, keys string, exitCode int) string {
+	f.Helper()
 	f.writeOn(h, "/run/typed", commands)
 	out, err := h.Exec(f.Context(), "sh", "-c", `cd /root; : >/run/screen
 until grep -q '^Script done' /run/screen; do
-  if [ -z "$answered" ] && grep -qF '[y/N]' /run/screen; then echo y; answered=1; fi
+  if [ -z "$answered" ] && grep -qF '[y/N]' /run/screen; then printf "$0"; answered=1; fi
   sleep 0.3
-done | script --flush --return --quiet --command 'sh -e /run/typed' /run/screen`)
+done | script --flush --return --quiet --command 'exec sh -e /run/typed' /run/screen`, keys)
 	f.must(err)
 	if out.Code != exitCode {
 		f.Fatalf("%s: exit code %d, want %d:\n%s%s", h.Name, out.Code, exitCode, out.Stdout, out.Stderr)
