@@ -62,3 +62,8 @@ func (p *Plan) translateSchedule(properties, days string, sleep time.Duration) {
 	p.set("schedule", events...)
 	p.set("delay", humanize.Duration(delay+sleep))
 }
+
+// firesDaily reports whether all calendar events in a timer's properties occur every day.
+func firesDaily(properties string) bool {
+	return strings.Count(properties, "OnCalendar=") == strings.Count(properties, "OnCalendar=*-*-* ")
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -68,10 +69,11 @@ func (h Host) recorded() ([]string, error) {
 
 // TurnOff keeps the other updater from starting again. A run that has begun may finish. It is safe to repeat.
 func (h Host) TurnOff(ctx context.Context, p *Plan) error {
-	if err := h.disable(ctx, p.timers...); err != nil || p.Updater != unattendedUpgrades {
+	if err := h.disable(ctx, p.timers...); err != nil || !h.has(filepath.Dir(aptSwitch)) {
 		return err
 	}
-	if err := durable.Write(h.path(aptSwitch), []byte(aptSwitchText), 0o644); err != nil {
+	// Also without unattended-upgrades, which other packages recommend, and which turns itself on.
+	if err := durable.Write(h.path(aptSwitch), []byte(aptSwitchText), 0o644); err != nil || p.Updater != unattendedUpgrades {
 		return err
 	}
 	interval, err := h.aptInterval(ctx)

@@ -90,6 +90,9 @@ func (p *Plan) YAML() []byte {
 func (p *Plan) setReboot(when string) {
 	if p.Active {
 		p.set("reboot", when)
+		if len(p.Exclude) > 0 {
+			p.note("automatic reboots: without a drain, afloat does not reboot while a service of an excluded package runs, unless restarts.always lists it")
+		}
 	} else {
 		p.note("automatic reboots: they stay off, because %s is not enabled", p.Updater)
 	}
@@ -113,7 +116,7 @@ func items(list string) []string { return strings.Fields(strings.ReplaceAll(list
 // Inspect translates the settings of the host's updater and of needrestart. It changes nothing.
 func (h Host) Inspect(ctx context.Context) (*Plan, error) {
 	p, read := &Plan{}, h.readAutomatic
-	if h.has("usr/bin/unattended-upgrade") {
+	if h.has(unattendedProgram) {
 		read = h.readUnattended
 	}
 	if err := read(ctx, p); err != nil {
@@ -124,6 +127,9 @@ func (h Host) Inspect(ctx context.Context) (*Plan, error) {
 	}
 	if len(p.recipients) > 0 && notice.Mailer(h.Root) == "" {
 		p.note("mail to %s: this host has neither sendmail nor mail", strings.Join(p.recipients, ", "))
+	}
+	if slices.Contains(p.Exclude, "*") {
+		p.note("%s excludes every package, so afloat will install nothing either", p.Updater)
 	}
 	h.findCronJobs(p)
 	return p, nil

@@ -1,6 +1,7 @@
 package takeover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -15,9 +16,9 @@ import (
 // fakeHost answers for apt-config and systemctl. The lab suite "takeover" has the real ones.
 type fakeHost struct {
 	Host
-	apt             string
-	enabled, active map[string]bool
-	failing         string // a verb of systemctl
+	apt, interval, event string
+	enabled, active      map[string]bool
+	failing              string // a verb of systemctl
 }
 
 func must(t *testing.T, err error) {
@@ -30,7 +31,7 @@ func must(t *testing.T, err error) {
 func newHost(t *testing.T, timer string, files map[string]string) *fakeHost {
 	f := &fakeHost{enabled: map[string]bool{timer: true}, active: map[string]bool{timer: true}}
 	f.Host = Host{t.TempDir(), f.run}
-	for _, name := range []string{"run/systemd/system/x", "var/lib/x", "etc/apt/apt.conf.d/x", "usr/sbin/sendmail"} {
+	for _, name := range []string{"run/systemd/system/x", "var/lib/x", unitDir + "x", "etc/apt/apt.conf.d/x", "usr/sbin/sendmail"} {
 		files[name] = ""
 	}
 	for name, text := range files {
@@ -45,13 +46,13 @@ func (f *fakeHost) run(_ context.Context, name string, args ...string) (string, 
 	case name == "lsb_release":
 		return "Ubuntu\n", nil
 	case name == "apt-config" && args[3] == "APT::Periodic":
-		return "APT::Periodic::Unattended-Upgrade=1\n", nil
+		return "APT::Periodic::Unattended-Upgrade=" + cmp.Or(f.interval, "1") + "\n", nil
 	case name == "apt-config":
 		return strings.ReplaceAll("\n"+f.apt, "\n", "\nUnattended-Upgrade::"), nil
 	case verb == f.failing:
 		return "", errors.New("failed")
 	case verb == "show":
-		return "TimersCalendar={ OnCalendar=*-*-* 04:00:00 ; next_elapse=n/a }\nRandomizedDelayUSec=1h 30min\n", nil
+		return "TimersCalendar={ OnCalendar=" + cmp.Or(f.event, "*-*-* 04:00:00") + " ; next_elapse=n/a }\nRandomizedDelayUSec=1h 30min\n", nil
 	case verb == "is-enabled" && f.enabled[args[1]]:
 		return "enabled\n", nil
 	case verb == "is-active" && f.active[args[1]]:
@@ -92,6 +93,8 @@ func TestUnattendedUpgrades(t *testing.T) {
 		`Package-Blacklist::=^php8.2.*`:                    `exclude-packages: "php8?2*"`,
 		"Package-Blacklist::=nginx*|vim":                   `exclude-packages: "/^(?:nginx*|vim)/"`,
 		"Package-Blacklist::=linux-(?!libc)":               "BLOCK Package-Blacklist",
+		"Package-Blacklist::=":                             "excludes every package",
+		"Package-Blacklist::=db\nAutomatic-Reboot=1":       "NOTE automatic reboots: without a drain",
 		"Package-Blacklist=vim":                            "NOTE Package-Blacklist",
 		"Package-Whitelist::=vim":                          "BLOCK Package-Whitelist",
 		"Automatic-Reboot=true":                            "reboot: always",
@@ -156,5 +159,22 @@ func TestRestoreUndoesExactlyTurnOff(t *testing.T) {
 				t.Errorf("%s %v: after the restore: %v, %v", timer, state, f.enabled, f.active)
 			}
 		}
+	}
+}
+
+func TestAWeeklyIntervalThinsOnlyADailyTimer(t *testing.T) {
+	f := newHost(t, aptTimer, map[string]string{"usr/bin/unattended-upgrade": ""})
+	f.interval = "7"
+	f.expect(t, ` *-*-* 04:00:00"`)
+	for _, f.event = range []string{"*-*-01 04:00:00", "*-*-01,15 04:00:00"} {
+		f.expect(t, `schedule: "`+f.event)
+	}
+}
+
+func TestUnattendedUpgradesStaysOffIfInstalledLater(t *testing.T) {
+	f := newHost(t, aptTimer, map[string]string{})
+	must(t, f.TurnOff(t.Context(), &Plan{}))
+	if !f.has(aptSwitch) || !f.active[aptTimer] {
+		t.Error("want apt's timer on, and unattended-upgrades off")
 	}
 }

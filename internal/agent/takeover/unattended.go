@@ -15,6 +15,8 @@ import (
 
 const unattendedUpgrades, aptTimer = "unattended-upgrades", "apt-daily-upgrade.timer"
 
+const unattendedProgram = "usr/bin/unattended-upgrade"
+
 // aptOptions returns the settings below a key of apt's configuration, without that prefix.
 func (h Host) aptOptions(ctx context.Context, key string) (all options, err error) {
 	out, err := h.Run(ctx, "apt-config", "dump", "--format", "%f=%v%n", key)
@@ -67,7 +69,8 @@ func (h Host) readUnattended(ctx context.Context, p *Plan) error {
 	p.translateOrigins(all, strings.TrimSpace(distribution))
 	p.translateLists(all)
 	p.translateReboot(all)
-	p.translateSchedule(h.timerProperties(ctx, aptTimer), p.updateDays(all, interval, lastRun.Weekday()), 0)
+	timer := h.timerProperties(ctx, aptTimer)
+	p.translateSchedule(timer, p.updateDays(all, interval, lastRun.Weekday(), firesDaily(timer)), 0)
 	p.translateMail(all)
 	p.noteDifferences(all)
 	return nil
@@ -171,7 +174,7 @@ func (p *Plan) translateReboot(all options) {
 }
 
 // updateDays returns the weekdays of the schedule, or "" for all.
-func (p *Plan) updateDays(all options, interval string, lastRun time.Weekday) string {
+func (p *Plan) updateDays(all options, interval string, lastRun time.Weekday, daily bool) string {
 	var days [7]bool
 	listed := all.list("Update-Days")
 	for _, entry := range listed {
@@ -186,7 +189,7 @@ func (p *Plan) updateDays(all options, interval string, lastRun time.Weekday) st
 		}
 	}
 	switch every := strings.TrimSuffix(interval, "d"); {
-	case every == "7" && len(listed) == 0:
+	case every == "7" && len(listed) == 0 && daily:
 		days[lastRun] = true
 	case every != "0" && every != "1" && every != "always":
 		p.note("APT::Periodic::Unattended-Upgrade %q: afloat updates at every time in standalone.schedule", interval)
