@@ -78,6 +78,15 @@ func printPackages(row func(name, value string), s *agent.PackageStatus, now tim
 	if r := s.Last; r != nil {
 		row("last "+string(r.Kind), fmt.Sprintf("%s, %s (%s)", humanize.Ago(r.Ended, now), r.Outcome, r.Summary()))
 	}
+	if r := s.LastFull; r != nil && s.Last != nil {
+		if r.ID != s.Last.ID && r.Outcome.ExitCode() != 0 {
+			row("earlier "+string(r.Kind), fmt.Sprintf("%s, %s (%s)", humanize.Ago(r.Ended, now), r.Outcome, r.Summary()))
+		}
+		row("not rebooted", s.Last.NoReboot)
+		for _, warning := range r.Warnings {
+			row("update warning", warning)
+		}
+	}
 	if r := s.Open; r != nil {
 		row("unfinished "+string(r.Kind), "started "+humanize.Ago(r.Started, now)+`; if it is not running, run "afloat-agent update --resume"`)
 	}

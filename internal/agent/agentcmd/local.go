@@ -188,6 +188,9 @@ server or a running agent. Use -o json for the full report and journal.`,
 			if err != nil {
 				return err
 			}
+			for _, warning := range c.drift(cmd.Context()) {
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
+			}
 			s.Packages = o.PackageStatus(cmd.Context(), !output.Structured(cmd))
 			return output.Print(cmd, s, func(w io.Writer) error { return printStatus(w, s) })
 		},

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"strings"
 
@@ -37,6 +38,9 @@ func (c *commands) installStandalone(cmd *cobra.Command, program string, folder 
 	if agent.Joined(c.folder) {
 		return problem.WithHint(errors.New("this host has joined a server, which schedules its updates"),
 			`run "afloat-agent install --takeover" to replace another updater, or set standalone.fallback-after in agent.yaml`)
+	}
+	if os.Geteuid() != 0 {
+		return fmt.Errorf("cannot set up the timer: %w", os.ErrPermission)
 	}
 	if pkgdb.FormatOf("/") == "" {
 		return errors.New("cannot update this host: it has neither apt nor dnf")

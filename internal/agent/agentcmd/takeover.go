@@ -155,6 +155,9 @@ Removing the agent's package runs this command.`,
 			if err != nil {
 				return fmt.Errorf("hand back the updates: %w", err)
 			}
+			if timers && host.Root == "/" && host.ActiveUpdater(ctx) == "" {
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning: neither unattended-upgrades nor dnf-automatic is on, so no timer updates this host now")
+			}
 			doc, message := output.Change{Kind: "takeover", Result: "removed"}, "afloat's timer is off, and any previous updater is as it was before the takeover."
 			if !takenOver && !timers {
 				doc.Result, message = "unchanged", "afloat has no timer on this host, and has replaced no updater."

@@ -49,7 +49,7 @@ selects other updates and allows reboots. An interrupted run is finished by the 
 Exit codes:
   0  The selected updates are installed, held or blocked earlier, or the host is rebooting
   1  The run could not do its work
-  2  An update was undone or left out, and the host is healthy
+  2  An update was undone or is missing, or an allowed reboot could not start; the host is healthy
   3  The host is unhealthy or still drained`,
 		Example: `  afloat-agent update --dry-run
   afloat-agent update
@@ -59,7 +59,9 @@ Exit codes:
 			if u.dryRun {
 				return c.preview(cmd, u)
 			}
+			stop := reportOverdue(overdueAfter+u.watch+u.wait, func(r notice.Run) { c.announce(cmd, r) })
 			run, err := c.runUpdate(cmd, u)
+			stop()
 			if err != nil && cmd.Context().Err() == nil && !errors.Is(err, errHasServer) {
 				c.announce(cmd, notice.Run{Failed: true, Summary: err.Error()})
 			}
@@ -143,7 +145,7 @@ func (c *commands) aloneHost(cmd *cobra.Command) (alone.Host, error) {
 		return alone.Host{}, err
 	}
 	host, err := o.Alone()
-	host.Progress = progressLines(cmd)
+	host.Progress, host.Drift = progressLines(cmd), c.drift
 	if !host.Joined {
 		host.Resumes = resumesAtBoot
 	}
@@ -182,8 +184,8 @@ func (c *commands) showRun(cmd *cobra.Command, run *alone.Run, err error) error 
 	}
 	code, details := run.Outcome.ExitCode(), run.Details()+run.NextSteps()
 	if run.Outcome != alone.Rebooting {
-		c.announce(cmd, notice.Run{Failed: code != 0, Changed: run.Changed(), Summary: run.Summary(), Details: details,
-			Blocked: len(run.Blocked) + len(run.Skipped), RebootDue: len(run.RebootFor) > 0})
+		state, _ := alone.Load(c.folder.State) // the run has reported a damaged file
+		c.announce(cmd, noticeOf(run, state.LastFull))
 	}
 	err = output.Printf(cmd, run, "%sResult: %s (%s)\n", details, run.Outcome, run.Summary())
 	if code != 0 {

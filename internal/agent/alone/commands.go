@@ -39,9 +39,10 @@ func (h Host) Resume(ctx context.Context, rules Rules) (*Run, error) {
 // it returns nil if no reboot is due.
 func (h Host) Update(ctx context.Context, req Request) (*Run, error) {
 	return h.do(ctx, req.Kind, req.Rules, func(r *runner) error {
-		if req.RebootOnly && (!req.Reboot || !r.pending(ctx, r.blocks).NeedsReboot()) {
+		if req.RebootOnly && (!req.Reboot || !r.rebootDue(ctx).NeedsReboot()) {
 			return declined{}
 		}
+		r.run.Full = r.run.Full || !req.RebootOnly
 		if r.exec.Stopped() {
 			return errStopped
 		}
@@ -92,6 +93,11 @@ func (r *runner) install(ctx context.Context, req Request) error {
 	if c.outdated != nil {
 		r.fail(Incomplete, c.outdated.Error())
 	}
+	warnings, gap := r.warnings(ctx, req, &c)
+	r.run.Warnings = warnings
+	if gap != "" && req.Selection.Updates != standalone.AllUpdates {
+		r.fail(Incomplete, "this host gets no security updates")
+	}
 	if len(c.blocks) < len(r.blocks) {
 		if err := update.WriteBlocks(r.State, c.blocks); err != nil {
 			return err
@@ -118,11 +124,13 @@ func (r *runner) rebootIfDue(ctx context.Context) error {
 	if !r.run.Rules.Reboot || r.run.Rebooted || r.drained() || r.run.Outcome == Failed || r.run.Outcome == Broken {
 		return nil
 	}
-	pending := r.pending(ctx, r.blocks)
-	if !pending.NeedsReboot() {
+	if !r.rebootDue(ctx).NeedsReboot() {
 		return nil
 	}
-	return r.give(ctx, r.newOrder(wire.Desired{Action: wire.ActionReboot, Kernel: pending.Kernel}))
+	pending := r.pending(ctx, r.blocks)
+	o := r.newOrder(wire.Desired{Action: wire.ActionReboot, Kernel: pending.Kernel})
+	o.RebootFor = pending.Reboot
+	return r.give(ctx, o)
 }
 
 // Undo restores the version that a source or binary package had before afloat last updated it, and blocks the newer one.

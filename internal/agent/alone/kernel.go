@@ -34,6 +34,8 @@ func (h Host) pending(ctx context.Context, blocks []update.Block) (p wire.Pendin
 	if err != nil && ctx.Err() == nil {
 		h.Log.Warn("cannot find all that needs a reboot", "err", err)
 	}
+	// needrestart names the newest kernel too.
+	p.Reboot = slices.DeleteFunc(slices.Clone(p.Reboot), func(why string) bool { return why == "kernel "+p.Kernel })
 	if slices.ContainsFunc(blocks, func(b update.Block) bool { return b.Kernel == p.Kernel }) {
 		p.Kernel = ""
 	}
@@ -52,11 +54,11 @@ func rebootReasons(p wire.Pending) (reasons []string) {
 	return append(reasons, p.Reboot...)
 }
 
-// armKernel has the next boot try a kernel that afloat has installed.
+// armKernel has the next boot try a kernel that afloat has installed, or that afloat's default would keep from booting.
 func (r *runner) armKernel(ctx context.Context, release string) error {
 	j := r.journal()
-	ours := slices.ContainsFunc(j.Installed, func(s converge.InstalledSet) bool { return s.Kernel == release })
-	if release == "" || !ours || r.Joined || r.Boots == nil {
+	setsDefault := slices.ContainsFunc(j.Installed, func(s converge.InstalledSet) bool { return s.Kernel != "" })
+	if release == "" || !setsDefault || r.Joined || r.Boots == nil {
 		return nil
 	}
 	running, err := r.Machine.Kernel()

@@ -23,6 +23,8 @@ type order struct {
 	Unchecked bool         `json:"unchecked,omitempty"`
 	// Asked is set for an undo that the administrator has asked for.
 	Asked bool `json:"asked,omitempty"`
+	// RebootFor are the reasons for a reboot order, apart from its kernel and the services.
+	RebootFor []string `json:"reboot_for,omitempty"`
 	// set is what an install order installs. It is not stored, because only an order that has begun is resumed.
 	set *packages.Set
 }
@@ -90,6 +92,7 @@ func (r *runner) workOff(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		r.noteLasting(ctx, o)
 		r.run.Queue = append(next, r.run.Queue[1:]...)
 	}
 }

@@ -123,7 +123,15 @@ func (h Host) Preview(ctx context.Context, req Request) (*Preview, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Preview{Refreshed: c.refreshed, Install: []Change{}, LeftOut: c.held(), RebootDue: rebootReasons(h.pending(ctx, state.Blocks))}
+	bootID, err := h.Machine.Boot()
+	if err != nil {
+		return nil, err
+	}
+	due := withoutLasting(h.pending(ctx, state.Blocks), state.Runs, bootID)
+	p := &Preview{Refreshed: c.refreshed, Install: []Change{}, LeftOut: c.held(), RebootDue: rebootReasons(due)}
+	if req.Kind == KindUpdate { // status only counts the updates
+		p.Warnings, _ = h.warnings(ctx, req, &c)
+	}
 	p.RebootFor = p.RebootDue
 	p.addPackages(&c, h.Packages.Loader)
 	p.addServices(services, req.then())

@@ -89,6 +89,10 @@ type Run struct {
 	RebootFor []string `json:"reboot_for,omitempty"`
 	// NoReboot is why the host did not reboot although it was allowed to.
 	NoReboot string `json:"no_reboot,omitempty"`
+	// Lasting are the reasons for the run's reboot that remained after it.
+	Lasting []string `json:"lasting,omitempty"`
+	// Warnings name what keeps the host unpatched although its runs succeed.
+	Warnings []string `json:"warnings,omitempty"`
 	// Log has the last lines of the service or the package manager that failed.
 	Log string `json:"log,omitempty"`
 }

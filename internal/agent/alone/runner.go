@@ -28,6 +28,8 @@ type Host struct {
 	Joined bool
 	// Resumes returns why nothing would finish a run after a reboot, or nil.
 	Resumes func(context.Context) error
+	// Drift returns warnings about the host's timers and other updaters. It may be nil.
+	Drift func(context.Context) []string
 	// Progress gets a line for people at each step.
 	Progress func(string)
 	Now      func() time.Time
@@ -63,6 +65,8 @@ func (r Rules) then() packages.Then {
 type openRun struct {
 	Run
 	Rules Rules `json:"rules"`
+	// Full is set for a run that looks for updates, and does not only reboot, undo or check a kernel.
+	Full bool `json:"full,omitempty"`
 	// Queue has the orders that have no result yet.
 	Queue []order `json:"queue,omitempty"`
 }
@@ -105,9 +109,13 @@ func (h Host) do(ctx context.Context, kind Kind, rules Rules, work func(*runner)
 	}
 	defer held.Close()
 	r := &runner{Host: h, exec: executor.NewRunner(h.Options), run: openRun{Run: Run{ID: newID(), Kind: kind, Started: h.Now().UTC()}, Rules: rules}}
+	damage := errors.Join(setAside[History](h.State, runsFile), setAside[openRun](h.State, openFile))
 	resumed, err := r.load(ctx)
 	if err != nil {
-		return nil, err
+		return nil, errors.Join(err, damage)
+	}
+	if damage != nil {
+		r.fail(Incomplete, damage.Error())
 	}
 	if resumed {
 		r.say("finishing the previous run")
@@ -250,6 +258,9 @@ func (r *runner) close(ctx context.Context) error {
 	}
 	run.Seq = max(cmp.Or(history.Last, &Run{}).Seq+1, run.Ended.UnixMilli())
 	history.add(*run)
+	if r.run.Full {
+		history.LastFull = run
+	}
 	if err := write(r.State, runsFile, &history); err != nil {
 		return err
 	}
@@ -263,9 +274,12 @@ func (r *runner) tidy(ctx context.Context) {
 			r.Log.Warn("cannot shrink the package cache", "err", err)
 		}
 	}
-	pending := r.pending(ctx, r.blocks)
+	pending := r.rebootDue(ctx)
 	if r.run.RebootFor = rebootReasons(pending); !pending.NeedsReboot() {
 		r.run.NoReboot = ""
+	}
+	if r.run.NoReboot != "" {
+		r.fail(Incomplete, "the needed reboot could not start")
 	}
 	if err := r.armKernel(ctx, pending.Kernel); err != nil {
 		r.fail(Incomplete, fmt.Sprintf("the next boot will not try kernel %s: %v", pending.Kernel, err))

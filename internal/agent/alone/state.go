@@ -34,6 +34,8 @@ const (
 type History struct {
 	// Last is the newest run, or nil.
 	Last *Run `json:"last,omitempty"`
+	// LastFull is the newest run that looked for updates, or nil. A later reboot or undo does not resolve its failure.
+	LastFull *Run `json:"last_full,omitempty"`
 	// Updated is when the newest run began that looked for updates.
 	Updated time.Time `json:"updated,omitzero"`
 	// Runs are those that changed the host or failed, oldest first.
@@ -73,9 +75,23 @@ func read[T any](dir, name string, into *T) error {
 		return err
 	}
 	if err := json.Unmarshal(data, into); err != nil {
-		return fmt.Errorf("%s is damaged, so move it aside: %w", path, err)
+		return fmt.Errorf("%s %w, so move it aside: %w", path, errDamaged, err)
 	}
 	return nil
+}
+
+var errDamaged = errors.New("is damaged")
+
+// setAside renames a damaged file that runs can do without, and returns an error that says so.
+func setAside[T any](dir, name string) error {
+	if !errors.Is(read(dir, name, new(T)), errDamaged) {
+		return nil
+	}
+	path := filepath.Join(dir, name)
+	if err := os.Rename(path, path+".damaged"); err != nil {
+		return err
+	}
+	return fmt.Errorf("moved an unreadable file to %s.damaged", path)
 }
 
 func write[T any](dir, name string, value *T) error {

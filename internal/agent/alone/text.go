@@ -80,6 +80,8 @@ func (r *Run) Details() string {
 	p.list("Restarted", r.Restarted)
 	p.list("Still running old code", staleLines(r.Stale))
 	p.list("Needs a reboot", r.RebootFor)
+	p.list("Not resolved by the reboot", r.Lasting)
+	p.list("Warnings", r.Warnings)
 	p.line(r.NoReboot != "", "The host did not reboot: "+r.NoReboot)
 	return p.String()
 }

@@ -26,10 +26,16 @@ type Run struct {
 	// Blocked counts the updates that the host leaves out because they have failed.
 	Blocked   int
 	RebootDue bool
+	// Unresolved is set if an earlier update has failed, and this run has not tried it again. It causes no mail.
+	Unresolved bool
+	Warnings   int
 }
 
 // LoginMessage is the file that pam_motd shows. It is in /etc, so that it outlasts a reboot.
 const LoginMessage = "/etc/motd.d/afloat"
+
+// bootMessage takes its place if only a reboot is needed, or if the disk is full or read-only.
+const bootMessage = "/run/motd.d/afloat-update"
 
 // Host says where results go.
 type Host struct {
@@ -48,7 +54,11 @@ func (h Host) Announce(ctx context.Context, r Run, now time.Time) error {
 
 // Clear removes the last result from a host that no longer updates itself.
 func (h Host) Clear() error {
-	return errors.Join(remove(filepath.Join(h.Root, LoginMessage)), remove(h.metricsFile()))
+	return errors.Join(h.removeLoginMessage(), remove(h.metricsFile()))
+}
+
+func (h Host) removeLoginMessage() error {
+	return errors.Join(remove(filepath.Join(h.Root, LoginMessage)), remove(filepath.Join(h.Root, bootMessage)))
 }
 
 func remove(path string) error {
@@ -75,11 +85,14 @@ func (h Host) writeMetrics(r Run, now time.Time) error {
 	gauge := func(name, help string, value int64) {
 		text = fmt.Appendf(text, "# HELP %[1]s %[2]s\n# TYPE %[1]s gauge\n%[1]s %[3]d\n", "afloat_agent_"+name, help, value)
 	}
-	gauge("update_failed", "1 if the last update without a server failed or was partly undone.", number(r.Failed))
+	gauge("update_failed", "1 if the last update without a server failed or was partly undone.", number(r.Failed || r.Unresolved))
 	gauge("update_blocked", "Number of updates that are blocked on this host.", int64(r.Blocked))
 	gauge("update_reboot_due", "1 if the host needed a reboot after that update.", number(r.RebootDue))
 	gauge("update_timestamp_seconds", "Unix time at which that update ended.", now.Unix())
-	return durable.Write(path, text, 0o644)
+	if durable.Write(path, text, 0o644) == nil {
+		return nil
+	}
+	return os.WriteFile(path, text, 0o644) // a full disk has no room for a second copy
 }
 
 func number(b bool) int64 {
@@ -92,23 +105,35 @@ func number(b bool) int64 {
 // writeLoginMessage names no package and quotes no log, because every user can read it.
 func (h Host) writeLoginMessage(r Run, now time.Time) error {
 	var problems []string
-	if r.Failed {
+	if r.Failed || r.Unresolved {
 		problems = append(problems, "the last update failed")
 	}
 	if r.Blocked > 0 {
 		problems = append(problems, fmt.Sprintf("blocked updates: %d", r.Blocked))
 	}
+	if r.Warnings > 0 {
+		problems = append(problems, fmt.Sprintf("warnings: %d", r.Warnings))
+	}
+	outlastsBoot := len(problems) > 0
 	if r.RebootDue {
 		problems = append(problems, "a reboot is needed")
 	}
-	path := filepath.Join(h.Root, LoginMessage)
+	err := h.removeLoginMessage()
 	if len(problems) == 0 {
-		return remove(path)
-	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
 	text := fmt.Appendf(nil, "\nafloat (%s): %s.\nFor details, run: sudo afloat-agent status\n", now.Format("2006-01-02 15:04"), strings.Join(problems, "; "))
+	if outlastsBoot && h.write(LoginMessage, text) == nil {
+		return err
+	}
+	return errors.Join(err, h.write(bootMessage, text))
+}
+
+func (h Host) write(name string, text []byte) error {
+	path := filepath.Join(h.Root, name)
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
 	return durable.Write(path, text, 0o644)
 }
 

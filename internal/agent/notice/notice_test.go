@@ -54,3 +54,21 @@ func TestAnnounce(t *testing.T) {
 	}
 	expect(LoginMessage, "failed")
 }
+
+func TestLoginMessageInRun(t *testing.T) {
+	for name, r := range map[string]Run{"it ends with the boot": {RebootDue: true}, "/etc cannot be written": {Failed: true}} {
+		h := Host{Root: t.TempDir()}
+		if r.Failed {
+			if err := os.Symlink("missing", filepath.Join(h.Root, "etc")); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for i, run := range []Run{{}, r, {}} {
+			err := h.Announce(t.Context(), run, time.Now())
+			files, _ := filepath.Glob(h.Root + "/run/motd.d/*")
+			if err != nil || len(files) != i%2 {
+				t.Errorf("%s: step %d left %v (%v)", name, i, files, err)
+			}
+		}
+	}
+}
