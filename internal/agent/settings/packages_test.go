@@ -35,3 +35,18 @@ func TestSettlingFitsInATrial(t *testing.T) {
 		}
 	}
 }
+
+func TestEnablePackagesBesideOtherSettings(t *testing.T) {
+	for _, text := range []string{
+		`standalone: {updates: security}`, `standalone: {origins: []}`, `standalone: {schedule: "06:00"}`, `standalone: {delay: 0}`,
+		`standalone: {updates: security, origins: [], schedule: "*-02-29", delay: 0}`, "standalone:\n  checks:\n  - {unit: a.service}",
+	} {
+		for _, head := range []string{"", "# comment\nsettle-for: 0\n", "# comment\r\n# comment\r\n"} {
+			s, err := load(configDir(t, files{fileName: head + text + "\n"}))
+			must(t, err)
+			if err := s.EnablePackages(); err != nil {
+				t.Errorf("%q: %v", head+text, err)
+			}
+		}
+	}
+}

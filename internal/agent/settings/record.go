@@ -86,10 +86,14 @@ func (s *Settings) edited(fields []syntax.Field, command string) (text []byte, o
 	format := func(fields []syntax.Field) []byte {
 		return (&syntax.Node{Kind: syntax.Mapping, Fields: fields}).Format()
 	}
+	before, err := syntax.YAML(s.text) // reading has turned the single values in s.fields into lists
+	if err != nil {
+		return nil, false
+	}
 	var kept []syntax.Field
 	replaced := false
 	for i, line := range slices.Collect(bytes.Lines(s.text)) {
-		for _, f := range s.fields {
+		for _, f := range before.Fields {
 			if f.Line != i+1 {
 				continue
 			}

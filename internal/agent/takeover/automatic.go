@@ -99,7 +99,7 @@ func (p *Plan) translateAutomatic(all options) {
 }
 
 // versionOrArch matches the patterns that dnf may compare with more than a package's name.
-var versionOrArch = lazy.Regexp(`:|-[0-9][0-9.]*(\*|$|-[0-9*])|\.(i.86|x86_64|aarch64|noarch|src|(el|fc)[0-9]+)\*?$`)
+var versionOrArch = lazy.Regexp(`:|[a-z]\.\*$|-[0-9][0-9.]*(\*|$|-[0-9*])|\.(i.86|x86_64|aarch64|noarch|src|(el|fc)[0-9]+)\*?$`)
 
 func (p *Plan) globsOf(list string) (patterns []string) {
 	for _, glob := range items(list) {

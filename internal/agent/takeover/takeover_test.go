@@ -121,6 +121,7 @@ func TestDNFAutomatic(t *testing.T) {
 		"[base]\nexclude = kernel*,\n  php[78]":                                     `exclude-packages: - "kernel*" - "/^php[78]$/"`,
 		"[base]\nexcludepkgs = *.i686":                                              `BLOCK the pattern "*.i686"`,
 		"[base]\nexclude = java-11-openjdk* kernel-5.14*":                           `BLOCK the pattern "kernel-5.14*"`,
+		"[base]\nexclude = kernel.*":                                                `BLOCK the pattern "kernel.*"`,
 		"[base]\nproxy_password = secret":                                           "NOTE base.proxy_password: afloat has no such setting BLOCK",
 		"[emitters]\nemit_via = email\n[email]\nemail_to = ops":                     "mail: ops mail-on: change",
 	} {

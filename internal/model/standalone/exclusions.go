@@ -20,6 +20,8 @@ func ParsePattern(text string) (Pattern, error) {
 	switch {
 	case len(text) > 2 && text[0] == '/' && text[len(text)-1] == '/':
 		expr = text[1 : len(text)-1]
+	case strings.Contains(text, "-.*"): // as a wildcard, it would match nothing
+		return Pattern{}, fmt.Errorf("invalid pattern %.80q: write * instead of .*, or put a regular expression between slashes", text)
 	case restart.CheckPackage(text) == nil:
 		expr = GlobExpr(text)
 	default:

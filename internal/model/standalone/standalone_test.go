@@ -114,3 +114,11 @@ func TestSpares(t *testing.T) {
 		t.Error("too many services are spared")
 	}
 }
+
+func TestAnExpressionNeedsItsSlashes(t *testing.T) {
+	for text, valid := range map[string]bool{"linux-.*": false, "php-.*-dev": false, "python3.*": true, "/linux-.*/": true} {
+		if _, err := ParsePattern(text); (err == nil) != valid {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
