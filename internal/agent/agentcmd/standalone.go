@@ -35,12 +35,12 @@ var (
 // installStandalone starts the timer before it turns the other updater off, so that no failure leaves the host with neither.
 func (c *commands) installStandalone(cmd *cobra.Command, program string, folder agent.Folder, force bool) error {
 	ctx, w := cmd.Context(), output.Messages(cmd)
+	if os.Geteuid() != 0 {
+		return fmt.Errorf("cannot set up the timer: %w", os.ErrPermission)
+	}
 	if agent.Joined(c.folder) {
 		return problem.WithHint(errors.New("this host has joined a server, which schedules its updates"),
 			`run "afloat-agent install --takeover" to replace another updater, or set standalone.fallback-after in agent.yaml`)
-	}
-	if os.Geteuid() != 0 {
-		return fmt.Errorf("cannot set up the timer: %w", os.ErrPermission)
 	}
 	if pkgdb.FormatOf("/") == "" {
 		return errors.New("cannot update this host: it has neither apt nor dnf")

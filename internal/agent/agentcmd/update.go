@@ -158,6 +158,9 @@ func (c *commands) actingHost(cmd *cobra.Command) (alone.Host, error) {
 	if err := os.MkdirAll(c.folder.State, 0o700); err != nil {
 		return alone.Host{}, err
 	}
+	if _, err := os.ReadDir(c.folder.State); err != nil { // an unreadable directory would count as that of a joined host
+		return alone.Host{}, err
+	}
 	c.acts = true
 	return c.aloneHost(cmd)
 }
