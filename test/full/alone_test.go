@@ -116,57 +116,80 @@ func TestAloneKilled(t *testing.T) {
 	}
 
 	a.publish(f.shop("3", shopWorks))
+	previous := f.awaitRun(h, "", alone.Incomplete)
 	f.printsAll(h, `touch /run/hang; systemd-run afloat-agent update; timeout 300 sh -c 'until [ -e /run/hanging ]; do sleep 0.2; done'; dpkg -s shop`, "half-installed")
 	f.afloat("lab", "fault", h.Name, "reset")
-	f.awaitLastRun(h, alone.Done)
+	f.awaitRun(h, previous.ID, alone.Done)
 	f.runsShop("3", h)
 }
 
-// awaitLastRun waits until the boot has finished the open run.
-func (f *fleet) awaitLastRun(h *lab.Host, want alone.Outcome) {
+// awaitRun waits for the end of the run that follows the one with an ID. The host may reboot meanwhile.
+func (f *fleet) awaitRun(h *lab.Host, after string, want alone.Outcome) alone.Run {
 	f.Helper()
+	var history alone.History
 	f.await("the run has ended", func() bool {
-		_, err := h.Script(f.Context(), "test -e /var/lib/afloat/runs.json; ! ls /var/lib/afloat/pending-*.json")
-		return err == nil
+		history = alone.History{}
+		out, err := h.Script(f.Context(), `cd /var/lib/afloat; test ! -e pending-run.json; exec cat runs.json`)
+		return err == nil && json.Unmarshal([]byte(out), &history) == nil && history.Last.ID != after
 	})
-	f.printsAll(h, "journalctl --no-pager -b -o cat -u afloat-update-resume; afloat-agent history")
-	f.printsAll(h, "afloat-agent history | grep '^[0-9]' | tail -n 1", "update  "+string(want))
+	f.printsAll(h, "journalctl --no-pager -o cat -n 60 -u 'afloat-update*' || true")
+	if run := history.Last; run.Outcome != want {
+		f.Fatalf("the outcome is %s, want %s\n%s%s", run.Outcome, want, run.Details(), run.Summary())
+	}
+	return *history.Last
 }
 
-// TestAloneKernel updates a guest to a kernel that panics, and as a control to the same kernel with a sound initrd.
-func TestAloneKernel(t *testing.T) {
-	for _, broken := range []bool{true, false} {
-		t.Run(fmt.Sprint("broken=", broken), func(t *testing.T) {
-			f := boot(t, 1)
-			h := f.leave("settle-for: 1s")
-			old, other := f.script(h, "uname -r"), f.script(h, otherKernel)
-			// Unpacking a kernel takes many minutes under emulation, so the package only puts the image's own in place.
-			f.script(h, fmt.Sprintf(`mkdir /root/kernel; mv /boot/*-%[1]s /root/kernel; rm /var/lib/dpkg/info/linux-image-%[1]s.*
-: >/var/lib/dpkg/info/linux-image-%[1]s.list; dpkg --purge linux-image-%[1]s`, other))
-			want, outcome := other, alone.Done
-			if broken {
-				want, outcome = old, alone.Incomplete
-				f.script(h, "echo nothing >/root/kernel/initrd.img-"+other)
-			}
-			const source = "Source: linux-signed-amd64\n"
-			image := f.deb("linux-image-"+other, "2", source, map[string]string{
-				"DEBIAN/postinst": "#!/bin/sh -e\ncp /root/kernel/* /boot\nupdate-grub\n",
-				"DEBIAN/prerm":    "#!/bin/sh -e\nrm /boot/*-" + other + "\nupdate-grub\n",
-			})
-			meta := f.deb("linux-image-amd64", "2", source+"Depends: linux-image-"+other+"\n", map[string]string{})
-			f.newArchive(image, meta, f.notes("2")).install(f.deb("linux-image-amd64", "1", source, map[string]string{}), f.notes("1"))
+// shelveKernel uninstalls a kernel of the image, and keeps its files and both boot menus in /root.
+// Unpacking a kernel and building its initrd take many minutes under emulation.
+const shelveKernel = `mkdir /root/kernel; mv /boot/*-%[1]s /root/kernel
+rm /var/lib/dpkg/info/linux-image-%[1]s.*; : >/var/lib/dpkg/info/linux-image-%[1]s.list
+dpkg --purge linux-image-%[1]s
+cp /boot/grub/grub.cfg /root/menu-with; update-grub; cp /boot/grub/grub.cfg /root/menu-without`
 
-			f.script(h, "systemd-run --unit=afloat-update-test afloat-agent update --reboot")
-			f.awaitLastRun(h, outcome)
-			f.printsAll(h, "uname -r; cat /usr/share/notes/version", want+"\n2")
-			if panicked := strings.Contains(f.console(h), "Kernel panic"); panicked != broken {
-				t.Errorf("the kernel panicked: %v", panicked)
-			}
-			if pinned := strings.Contains(f.script(h, "grub-editenv list"), old); pinned && !broken {
-				t.Error("the old kernel is still the default")
-			}
-			f.must(f.Proxy().WaitAllUp(f.Context()))
-			f.runsAlone(h, alone.Unchanged, "update", "--reboot")
-		})
+const kernelSource = "Source: linux-signed-amd64\n"
+
+// shelvedKernel builds a package that puts a shelved kernel in place and then runs a command, and its metapackage.
+func (f *fleet) shelvedKernel(release, version, command string) []string {
+	name := "linux-image-" + release
+	return []string{
+		f.deb(name, version, kernelSource, map[string]string{
+			"DEBIAN/postinst": "#!/bin/sh -e\ncp /root/kernel/* /boot\ncp /root/menu-with /boot/grub/grub.cfg\n" + command + "\n",
+			"DEBIAN/prerm":    "#!/bin/sh -e\nrm /boot/*-" + release + "\ncp /root/menu-without /boot/grub/grub.cfg\n",
+		}),
+		f.deb("linux-image-amd64", version, kernelSource+"Depends: "+name+" (= "+version+")\n", map[string]string{}),
 	}
+}
+
+// TestAloneKernel updates a guest to a kernel that panics, and then to its repaired version, which is the control.
+func TestAloneKernel(t *testing.T) {
+	const update = "systemd-run --unit=afloat-update-test afloat-agent update --reboot"
+	f := boot(t, 1, "--agent-flag=--updates-refresh=0")
+	h := f.leave("settle-for: 1s")
+	old, other := f.script(h, "uname -r"), f.script(h, otherKernel)
+	f.script(h, fmt.Sprintf(shelveKernel, other))
+	a := f.newArchive(append(f.shelvedKernel(other, "2", "echo nothing >/boot/initrd.img-"+other), f.notes("2"))...)
+	a.install(f.deb("linux-image-amd64", "1", kernelSource, map[string]string{}), f.notes("1"))
+
+	f.script(h, update)
+	run := f.awaitRun(h, "", alone.Incomplete)
+	if len(run.Blocked) != 1 || run.Blocked[0].Kernel != other || !strings.Contains(run.Blocked[0].Detail, "failed to boot") {
+		t.Errorf("the run has blocked %+v, want kernel %s", run.Blocked, other)
+	}
+	f.restsOn(h, old)
+	f.prints(h, "ls /boot/vmlinuz-*; cat /usr/share/notes/version", "/boot/vmlinuz-"+old+"\n2")
+	f.must(f.Proxy().WaitAllUp(f.Context()))
+	run = f.runsAlone(h, alone.Unchanged, "update", "--reboot", "--refresh=false")
+	failed := f.console(h)
+	if !strings.Contains(failed, "Kernel panic") {
+		t.Error("the broken kernel did not panic")
+	}
+	f.ranGRUB(failed, 3) // the old kernel, the new one, and the old one
+
+	a.publish(f.shelvedKernel(other, "3", "")...)
+	f.script(h, update)
+	f.awaitRun(h, run.ID, alone.Done)
+	f.restsOn(h, other)
+	f.must(f.Proxy().WaitAllUp(f.Context()))
+	f.ranGRUB(f.console(h), 4)
+	fmt.Printf("alone: kernel %s panicked once, was blocked, and became the default in its repaired version\n", other)
 }
