@@ -132,7 +132,7 @@ func (f *fleet) awaitRun(h *lab.Host, after string, want alone.Outcome) alone.Ru
 		out, err := h.Script(f.Context(), `cd /var/lib/afloat; test ! -e pending-run.json; exec cat runs.json`)
 		return err == nil && json.Unmarshal([]byte(out), &history) == nil && history.Last.ID != after
 	})
-	f.printsAll(h, "journalctl --no-pager -o cat -n 60 -u 'afloat-update*' || true")
+	f.printsAll(h, "journalctl --no-pager -o cat -n 60 -t afloat-agent")
 	if run := history.Last; run.Outcome != want {
 		f.Fatalf("the outcome is %s, want %s\n%s%s", run.Outcome, want, run.Details(), run.Summary())
 	}
@@ -162,7 +162,7 @@ func (f *fleet) shelvedKernel(release, version, command string) []string {
 
 // TestAloneKernel updates a guest to a kernel that panics, and then to its repaired version, which is the control.
 func TestAloneKernel(t *testing.T) {
-	const update = "systemd-run --unit=afloat-update-test afloat-agent update --reboot"
+	const update = "systemd-run afloat-agent update --reboot"
 	f := boot(t, 1, "--agent-flag=--updates-refresh=0")
 	h := f.leave("settle-for: 1s")
 	old, other := f.script(h, "uname -r"), f.script(h, otherKernel)

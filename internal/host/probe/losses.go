@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/input"
@@ -69,7 +70,8 @@ func lost(u unit) (what, why string) {
 			return id, "is running but not enabled"
 		}
 		// The agent runs its own commands again after a boot. A package installation must still finish first.
-		if u["Transient"] == "yes" && !strings.HasPrefix(id, "afloat-run-") && id != "afloat-hook.service" {
+		self := u["MainPID"] == strconv.Itoa(os.Getpid()) // as in "systemd-run afloat-agent update --reboot"
+		if u["Transient"] == "yes" && !self && !strings.HasPrefix(id, "afloat-run-") && id != "afloat-hook.service" {
 			return id, "was started manually"
 		}
 	case strings.HasSuffix(id, ".mount"):

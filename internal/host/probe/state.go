@@ -144,7 +144,7 @@ func missing(have, want []string) []string {
 // unit is what the service manager says of one, by property.
 type unit map[string]string
 
-const properties = "Id,ActiveState,SubState,Type,UnitFileState,FragmentPath,Transient,Where,What,TriggeredBy,WantedBy,RequiredBy,BoundBy,ConsistsOf"
+const properties = "Id,ActiveState,SubState,Type,UnitFileState,FragmentPath,Transient,Where,What,TriggeredBy,WantedBy,RequiredBy,BoundBy,ConsistsOf,MainPID"
 
 // units returns the units that patterns and options of "systemctl show" select. Select few: systemd
 // sends several hundred properties of each, whichever are asked for.
