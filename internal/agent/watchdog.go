@@ -18,6 +18,17 @@ func (o Options) newGuard(outside boot.Runner, reached func(context.Context) boo
 	return &guard.Guard{State: o.State, System: system, Reached: reached, Limits: guard.DefaultLimits()}
 }
 
+// guardWithoutDaemon protects the agent's package in a command's run. The daemon has its guard already.
+func (o Options) guardWithoutDaemon() {
+	if o.Packages.Guard != nil || o.Outside == nil {
+		return
+	}
+	if g := o.newGuard(boot.Here, nil); g != nil {
+		g.Alone = &guard.Alone{Restore: o.Packages.Installer.Undo, Log: o.Log}
+		o.Packages.Guard = g
+	}
+}
+
 // RunWatchdog watches an update of the agent's package to its end. See package guard.
 func RunWatchdog(ctx context.Context, o Options) error {
 	g := o.newGuard(boot.Here, func(ctx context.Context) bool { return client.Reaches(ctx, o.State) })

@@ -10,4 +10,7 @@
 //     repeats the step, and gets a *RevertedError.
 //
 // The step does not return while the trial is open, so the host stays drained.
+//
+// A command such as "afloat-agent update" is not restarted by the package, so it tests the new
+// program itself. The watchdog does that only if the command dies. See Alone.
 package guard

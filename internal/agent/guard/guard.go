@@ -19,6 +19,8 @@ type Guard struct {
 	// Reached reports whether the server has answered: this agent, or in the watchdog a new connection.
 	Reached func(context.Context) bool
 	Limits  Limits
+	// Alone is nil in the daemon and in the watchdog.
+	Alone *Alone
 }
 
 // Limits are the durations of a trial.
@@ -62,11 +64,14 @@ func (g *Guard) Install(ctx context.Context, nonce string, tx pkgmgr.Transaction
 	if g == nil || !ok {
 		return install(ctx, tx)
 	}
+	if g.Alone != nil {
+		return g.installAlone(ctx, nonce, tx, install)
+	}
 	t, err := g.load()
 	switch {
 	case err != nil:
 		return err
-	case t.Outcome == reverting:
+	case t.Outcome == reverting, t.Outcome == open && t.Alone:
 		return errReverting
 	case t.Nonce == nonce && t.Outcome == reverted:
 		return &RevertedError{change, t.Cause, t.Log}

@@ -53,6 +53,7 @@ type host struct {
 	upgraded                    bool // the new program is installed
 	restored                    []string
 	starts                      int
+	noDaemon, resumed           bool
 	running, enabled            bool
 	stopAgent, stopWatchdog     context.CancelFunc
 }
@@ -147,7 +148,7 @@ func (h *host) StartAgent(context.Context) error {
 	if h.upgraded {
 		p = h.next
 	}
-	if h.running || p.absent {
+	if h.running || p.absent || h.noDaemon {
 		return nil
 	}
 	service, cancel := context.WithCancel(h.t.Context())

@@ -31,6 +31,11 @@ type System interface {
 	StopAgent(ctx context.Context) error
 	// RestartAgent does not wait for the restart.
 	RestartAgent(ctx context.Context) error
+
+	// TryUpdate returns why a program could not run the host's next update, or nil. It changes nothing.
+	TryUpdate(ctx context.Context, program string) error
+	// ResumeUpdate has an unfinished update continue, and does not wait for it.
+	ResumeUpdate(ctx context.Context) error
 }
 
 // Service is the state of the agent's service.
@@ -165,5 +170,21 @@ func (s Systemd) StopAgent(ctx context.Context) error {
 // RestartAgent implements System.
 func (Systemd) RestartAgent(ctx context.Context) error {
 	_, err := systemctl(ctx, "restart", "--no-block", agentUnit)
+	return err
+}
+
+// TryUpdate implements System. The dry run reads the settings, the earlier runs and the package lists.
+func (s Systemd) TryUpdate(ctx context.Context, program string) error {
+	return s.script(ctx, `preview=$("$1" --state "$2" --config "$3" update --dry-run -o json)
+case $preview in "{"*"}") ;; *) echo "its dry run prints no result" >&2; exit 1 ;; esac
+for unit in afloat-update.service afloat-update-resume.service; do
+	state=$(systemctl show --value --property=LoadState $unit)
+	case $state in loaded | masked) ;; *) echo "$unit is $state" >&2; exit 1 ;; esac
+done`, program, s.State, s.Config)
+}
+
+// ResumeUpdate implements System. The unit may hang in a program that has been replaced since.
+func (Systemd) ResumeUpdate(ctx context.Context) error {
+	_, err := systemctl(ctx, "restart", "--no-block", "afloat-update-resume.service")
 	return err
 }

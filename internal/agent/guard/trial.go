@@ -34,6 +34,8 @@ type trial struct {
 	Version int     `json:"v"`
 	Nonce   string  `json:"nonce"` // of the order
 	Outcome outcome `json:"outcome"`
+	// Alone is set if a command installs the package, not the daemon.
+	Alone bool `json:"alone,omitempty"`
 	// Program is the path of the agent's executable.
 	Program string `json:"program"`
 	// Undo is the part of the transaction that the watchdog reverts.

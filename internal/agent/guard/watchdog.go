@@ -51,6 +51,8 @@ func (w Watchdog) Run(ctx context.Context) error {
 			seen = evidence{}
 		case t.Outcome == reverting:
 			err = w.revert(ctx, t.Cause)
+		case t.Alone:
+			err = w.finishAbandoned(ctx)
 		default:
 			if cause := w.judge(ctx, &seen); cause != "" {
 				err = w.revert(ctx, cause)
@@ -128,6 +130,14 @@ func (w Watchdog) revert(ctx context.Context, cause string) error {
 }
 
 func (w Watchdog) restore(ctx context.Context, t trial) error {
+	if err := w.restorePackage(ctx, t); err != nil {
+		return err
+	}
+	// A crash between the verdict and the start would leave the agent stopped.
+	return errors.Join(w.System.StartAgent(ctx), w.store(t, reverted))
+}
+
+func (w Watchdog) restorePackage(ctx context.Context, t trial) error {
 	if _, err := disk.ReadJournal(w.State); errors.Is(err, disk.ErrJournal) {
 		// The new agent has not got past the installation step, so the copy lacks no change to the host.
 		w.Log.Warn("restoring the journal from before the update", "err", err)
@@ -141,10 +151,7 @@ func (w Watchdog) restore(ctx context.Context, t trial) error {
 	}
 	if err != nil { // the old agent can at least report that, and try the undo itself
 		w.Log.Error("cannot restore the agent's package; restoring only its program", "err", err)
-		if err := w.System.RestoreProgram(ctx, t.Program); err != nil {
-			return err
-		}
+		return w.System.RestoreProgram(ctx, t.Program)
 	}
-	// A crash between the verdict and the start would leave the agent stopped.
-	return errors.Join(w.System.StartAgent(ctx), w.store(t, reverted))
+	return nil
 }
