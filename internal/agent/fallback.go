@@ -23,9 +23,12 @@ import (
 // fallbackFile has the last wire.Fallback.
 const fallbackFile = "fallback.json"
 
-// keepFallback stores the server's blocks. f is nil in orders that say nothing about them.
+// keepFallback stores the server's blocks and the host's turn. f is nil in orders that say nothing about them.
 func (a *Agent) keepFallback(f *wire.Fallback) {
-	if f == nil || a.fallback != nil && slices.Equal(f.Blocked, a.fallback.Blocked) {
+	if f == nil {
+		return
+	}
+	if old := a.fallback; old != nil && f.Turn == old.Turn && slices.Equal(f.Blocked, old.Blocked) {
 		return
 	}
 	if err := durable.WriteJSON(filepath.Join(a.o.State, fallbackFile), f, "", 0o600); err != nil {
@@ -33,6 +36,24 @@ func (a *Agent) keepFallback(f *wire.Fallback) {
 		return
 	}
 	a.fallback = f
+}
+
+// readFallback returns the zero value if no server has sent one.
+func readFallback(state string) (known wire.Fallback, err error) {
+	path := filepath.Join(state, fallbackFile)
+	data, err := input.Bytes(path, wire.MaxMessage)
+	if err == nil {
+		err = json.Unmarshal(data, &known)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return known, fmt.Errorf("read the server's blocked versions in %s: %w", path, err)
+	}
+	return known, nil
+}
+
+func (o Options) fallbackSlot(host fleet.HostID) alone.Slot {
+	known, _ := readFallback(o.State) // fallbackRequest reports a damaged file
+	return alone.Slot{Host: string(host), Turn: known.Turn}
 }
 
 // followLocalRuns starts the fallback until ctx ends. It also finishes each local run whose process
@@ -55,7 +76,7 @@ func (a *Agent) followLocalRuns(ctx context.Context) {
 			a.logRun(host.Resume(ctx, RequestOf(s, host.Now()).Rules))
 		}
 		now = host.Now()
-		at := alone.NextFallback(s, string(a.id.Host), a.link.Contact().Last, lastRun, now)
+		at := alone.NextFallback(s, a.o.fallbackSlot(a.id.Host), a.link.Contact().Last, lastRun, now)
 		hasTried := now.Sub(started) > client.StaleAfter // a host that was powered off has yet to connect
 		if hasTried && !at.IsZero() && !at.After(now) {
 			lastRun = now
@@ -89,14 +110,9 @@ func (o Options) fallbackRequest(now time.Time) (req alone.Request, err error) {
 	case converge.Mode(j.Desired, o.Settings.Ceiling) != fleet.ModeAct:
 		return req, errors.New("the host is in observe mode")
 	}
-	var known wire.Fallback
-	path := filepath.Join(o.State, fallbackFile)
-	data, err := input.Bytes(path, wire.MaxMessage)
-	if err == nil {
-		err = json.Unmarshal(data, &known)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return req, fmt.Errorf("read the server's blocked versions in %s: %w", path, err)
+	known, err := readFallback(o.State)
+	if err != nil {
+		return req, err
 	}
 	req = RequestOf(o.Settings.Standalone, now)
 	req.Kind, req.Avoid, req.Watch, req.Refresh = alone.KindFallback, known.Blocked, o.Limits.Proven, o.Packages.Refresh != 0

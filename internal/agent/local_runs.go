@@ -19,6 +19,7 @@ func (o Options) Alone() (alone.Host, error) {
 	if o.Packages == nil || o.Checks == nil {
 		return alone.Host{}, errors.New("this host has neither apt nor dnf")
 	}
+	o.guardWithoutDaemon()
 	return alone.Host{
 		Options: o.executor(fleet.ModeAct), Joined: Joined(o.Folder), Now: time.Now,
 		Resumes:  func(context.Context) error { return nil },
@@ -53,7 +54,7 @@ func (o Options) PackageStatus(ctx context.Context, pending bool) *PackageStatus
 	var s PackageStatus
 	s.State, err = alone.Load(o.State)
 	if id, err := client.LoadIdentity(o.State); err == nil {
-		s.Fallback = alone.NextFallback(o.Settings.Standalone, string(id.Host), client.LoadContact(o.State, id).Last, s.Updated, time.Now())
+		s.Fallback = alone.NextFallback(o.Settings.Standalone, o.fallbackSlot(id.Host), client.LoadContact(o.State, id).Last, s.Updated, time.Now())
 	}
 	if !s.Fallback.IsZero() {
 		if _, err := o.fallbackRequest(s.Fallback); err != nil {

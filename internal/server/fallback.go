@@ -1,7 +1,10 @@
 package server
 
 import (
+	"cmp"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -69,4 +72,29 @@ func (o *owner) fallbackOf(id fleet.HostID) *wire.Fallback {
 		add(release, blocked)
 	}
 	return f
+}
+
+// fallbackTurns numbers the hosts by name, because the replicas of a service usually have neighbouring names.
+type fallbackTurns struct {
+	byHost  map[fleet.HostID]uint32
+	expires time.Time
+}
+
+// turnsLastPerHost makes a larger fleet keep its numbers longer, so that sorting takes a negligible share of the event loop.
+const turnsLastPerHost = 10 * time.Millisecond
+
+// of returns a host's wire.Fallback.Turn. An ephemeral host gets none, or it would keep renumbering the others.
+func (t *fallbackTurns) of(id fleet.HostID, hosts map[fleet.HostID]*host, now time.Time) uint32 {
+	if now.Before(t.expires) {
+		return t.byHost[id]
+	}
+	lasting := slices.DeleteFunc(slices.Collect(maps.Values(hosts)), func(h *host) bool { return h.reg.Ephemeral > 0 })
+	slices.SortFunc(lasting, func(a, b *host) int {
+		return cmp.Or(cmp.Compare(a.reg.Name, b.reg.Name), cmp.Compare(a.reg.Host, b.reg.Host))
+	})
+	t.byHost, t.expires = make(map[fleet.HostID]uint32, len(lasting)), now.Add(time.Duration(len(hosts))*turnsLastPerHost)
+	for i, h := range lasting {
+		t.byHost[h.reg.Host] = uint32(i + 1)
+	}
+	return t.byHost[id]
 }

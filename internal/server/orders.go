@@ -33,6 +33,7 @@ func (s *Server) onOrders(ctx context.Context, id fleet.HostID, m *nats.Msg) {
 		orders, err := o.orders(id, protocol, now)
 		if fallback && err == nil {
 			orders.Fallback = o.fallbackOf(id)
+			orders.Fallback.Turn = o.turns.of(id, o.hosts, now)
 		}
 		if !current { // it may be a copy of the host
 			orders.Permit = nil

@@ -48,7 +48,8 @@ type owner struct {
 	pending   []decided       // applied and not audited yet
 	shared    Parts
 	upcoming  index.Upcoming
-	fallback  *fallbackBlocks       // nil until a host asks
+	fallback  *fallbackBlocks // nil until a host asks
+	turns     fallbackTurns
 	unsaved   map[fleet.HostID]bool // hosts whose last report is not in the store
 	saves     *quota.Meter          // of those: each is a synced write that decisions would wait behind
 	modules   Modules

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -20,29 +22,42 @@ import (
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
 	"github.com/afloat-project/afloat/internal/agent/alone"
+	"github.com/afloat-project/afloat/internal/agent/executor"
 	"github.com/afloat-project/afloat/internal/agent/update"
 	"github.com/afloat-project/afloat/internal/base/polltest"
 )
 
 // hasHistory waits for the server's history of a host. Each entry is its outcome, and "NAME FROM>TO" for each item.
-func (f *fleet) hasHistory(socket, host string, want ...string) {
+func (f *fleet) hasHistory(socket, host string, want ...string) (dates []time.Time) {
 	f.Helper()
 	var got []string
 	polltest.Within(3*time.Minute, time.Second, func() bool {
-		got = nil
+		got, dates = nil, nil
 		for e, err := range api.NewSocketClient(socket).History(f.Context(), api.HistoryQuery{Host: host}) {
 			f.must(err)
 			line := string(e.Outcome)
 			for _, x := range e.Items {
 				line += fmt.Sprintf(" %s %s>%s", x.Name, x.From, x.To)
 			}
-			got = append(got, line)
+			got, dates = append(got, line), append(dates, e.Time)
 		}
 		return len(got) >= len(want)
 	})
 	if !slices.Equal(got, want) {
 		f.Errorf("the server's history of %s is\n%s\nwant\n%s", host, strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
+	return dates
+}
+
+// agingMachine adds the simulated time to a machine's uptime, by which the server dates the host's changes.
+type agingMachine struct {
+	executor.Machine
+	elapsed *atomic.Int64
+}
+
+func (m agingMachine) Uptime() (time.Duration, error) {
+	uptime, err := m.Machine.Uptime()
+	return uptime + time.Duration(m.elapsed.Load()), err
 }
 
 // orphan is a real agent in this process, with a fake package manager and a simulated calendar.
@@ -56,10 +71,11 @@ func (o orphan) read(name string) string {
 	return string(data)
 }
 
-func (f *fleet) startOrphan(name, server, mode, settings, archive string) orphan {
+func (f *fleet) startOrphan(name, server, mode, settings, archive string, elapsed *atomic.Int64) orphan {
 	h := orphan{name, f.writeFiles(map[string]string{"etc/agent.yaml": settings, "var/lib/dpkg/status": "curl 1\nnginx 1\nsudo 1\n", "var/lib/apt/lock": ""}), make(chan time.Time)}
 	o, err := agenttest.PackageAgentHost(h.dir)
 	f.must(errors.Join(err, os.Symlink(archive, filepath.Join(h.dir, "var/lib/apt/lists"))))
+	o.Machine = agingMachine{o.Machine, elapsed}
 	o.Folder = agent.Folder{State: filepath.Join(h.dir, "state"), Config: filepath.Join(h.dir, "etc")}
 	o.Log = slog.New(slog.NewTextHandler(f.Output(), &slog.HandlerOptions{Level: slog.LevelError}))
 	o.Ticks, o.VerifyWithin, o.Timing = h.ticks, time.Second, agent.Timing{Look: time.Second, Orders: 2 * time.Second}
@@ -96,6 +112,22 @@ func (f *fleet) runServer(args ...string) (kill func()) {
 	return kill
 }
 
+func (f *fleet) runsOf(h orphan) []alone.Run {
+	state, err := alone.Load(filepath.Join(h.dir, "state"))
+	f.must(err)
+	return state.Runs
+}
+
+// shortestGap returns the least time between any two of some times.
+func shortestGap(times []time.Time) time.Duration {
+	slices.SortFunc(times, time.Time.Compare)
+	gap := time.Duration(math.MaxInt64)
+	for i := 1; i < len(times); i++ {
+		gap = min(gap, times[i].Sub(times[i-1]))
+	}
+	return gap
+}
+
 // TestAloneFallback kills the server for 30 simulated days. The controls are a host without the
 // setting, one in observe mode, and one that has lost the server's blocks.
 func TestAloneFallback(t *testing.T) {
@@ -112,8 +144,9 @@ func TestAloneFallback(t *testing.T) {
 	address := f.freeAddress()
 	args := []string{"--state", filepath.Join(dir, "state"), "--listen", address, "--listen-nats", f.freeAddress()}
 	kill := f.runServer(args...)
+	var simulated atomic.Int64
 	start := func(name, mode, settings string) orphan {
-		return f.startOrphan(name, "https://"+address, mode, settings, archive)
+		return f.startOrphan(name, "https://"+address, mode, settings, archive, &simulated)
 	}
 	var patched []orphan
 	for i := range hosts {
@@ -129,12 +162,16 @@ func TestAloneFallback(t *testing.T) {
 	for _, h := range append(patched, forgetful) {
 		f.await(h.name+" knows the block", func() bool { return strings.Contains(h.read("state/fallback.json"), "sudo=2") })
 	}
+	for i, h := range patched { // the three controls come first by name
+		f.await(h.name+" knows its turn", func() bool { return strings.Contains(h.read("state/fallback.json"), fmt.Sprintf(`"turn":%d}`, 4+i)) })
+	}
 	kill()
 	f.must(os.Remove(filepath.Join(forgetful.dir, "state/fallback.json")))
 
 	died, all := time.Now(), append(patched, plain, observer, forgetful)
 	releases := map[time.Duration][2]string{day: {"2", "1"}, 12 * day: {"2", "2bad"}, 18 * day: {"2", "3"}, 26 * day: {"3", "3"}}
 	for elapsed := time.Duration(0); elapsed <= 30*day; elapsed += step {
+		simulated.Store(int64(elapsed))
 		for _, h := range slices.Concat(all, all) { // a host takes the second tick once its run has ended
 			h.ticks <- died.Add(elapsed)
 		}
@@ -151,26 +188,32 @@ func TestAloneFallback(t *testing.T) {
 	has(plain, "curl 1 nginx 1 sudo 1")
 	has(observer, "curl 1 nginx 1 sudo 1")
 	has(forgetful, "curl 3 nginx 3 sudo 2")
-	together, peak := map[int64]int{}, 0
+	var starts []time.Time
 	for _, h := range patched {
 		has(h, "curl 3 nginx 3 sudo 1")
-		state, err := alone.Load(filepath.Join(h.dir, "state"))
-		f.must(err)
-		for _, run := range state.Runs {
+		for _, run := range f.runsOf(h) {
 			if hour := run.Started.Local().Hour(); hour < 1 || hour >= 5 || run.Started.Sub(died) < 7*day-step {
 				t.Errorf("%s updated itself at %s", h.name, run.Started)
 			}
-			together[run.Started.Unix()]++
-			peak = max(peak, together[run.Started.Unix()])
+			starts = append(starts, run.Started)
 		}
 	}
-	if fmt.Printf("alone: in 30 days without the server, at most %d of %d hosts began an update within the same 5 minutes\n", peak, hosts); peak > hosts/2 {
-		t.Error("too many hosts updated at once")
+	gap := shortestGap(starts)
+	fmt.Printf("alone: in 30 days without the server, %d hosts ran %d updates, at least %s apart\n", hosts, len(starts), gap)
+	if gap < 15*time.Minute { // time for an update and its watch
+		t.Error("two hosts updated at once")
 	}
 
 	f.runServer(args...)
 	for _, h := range patched {
-		f.hasHistory(socket, h.name, "applied curl 1>2", "failed nginx 1>2bad nginx 2bad>1", "applied nginx 1>3", "applied curl 2>3")
+		dates := f.hasHistory(socket, h.name, "applied curl 1>2", "failed nginx 1>2bad nginx 2bad>1", "applied nginx 1>3", "applied curl 2>3")
+		runs := f.runsOf(h)
+		for i := range min(len(runs), len(dates)) {
+			// For the server, the 30 days have ended now. The real time that the test took is the only uncertainty.
+			if want := runs[i].Ended.Add(-30 * day); dates[i].Sub(want).Abs() > time.Since(died)+time.Minute {
+				t.Errorf("the server dates run %d of %s at %s, want %s", i+1, h.name, dates[i], want)
+			}
+		}
 	}
 	f.hasHistory(socket, observer.name)
 }
