@@ -3,22 +3,23 @@ package full
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/lab"
 )
 
-// twins are two equal hosts that lack Debian's security updates and one of the package shop. afloat has taken one over.
+// twins are equal hosts that lack Debian's security updates and one of the package shop. afloat has taken the first over.
 type twins struct {
 	*fleet
 	ours, theirs *lab.Host
 	debian       debianUpdate
 }
 
-func newTwins(t *testing.T, shopBehavior string) twins {
+func newTwins(t *testing.T, hosts int, shopBehavior string) twins {
 	t.Helper()
-	f := unmanagedHosts(t, 2)
+	f := unmanagedHosts(t, hosts)
 	w := twins{f, f.Hosts()[0], f.Hosts()[1], f.downloadPending()}
 	// As in Debian's own packages, a service that does not start is no error of the installation.
 	shop := f.deb("shop", "1.0.2", "", map[string]string{
@@ -36,13 +37,11 @@ const unattendedRun = "apt-get -qq update && NEEDRESTART_SUSPEND=1 unattended-up
 
 // TestTakeoverBadPackage gives both updaters a package that breaks nginx. afloat runs as its timer would start it, without checks.
 func TestTakeoverBadPackage(t *testing.T) {
-	w := newTwins(t, shopCrashes)
+	w := newTwins(t, 2, shopCrashes)
 	w.script(w.ours, `mkdir -p /var/lib/prometheus/node-exporter
 printf '#!/bin/sh\ncat >>/var/mail/$2\n' >/usr/sbin/sendmail; chmod 755 /usr/sbin/sendmail
 sed -i 's/^settle-for: 0/settle-for: 2s\nverify-within: 40s/' /etc/afloat/agent.yaml
-sed 's/--watch 10m/--watch 1s/' /usr/lib/systemd/system/afloat-update.service >/etc/systemd/system/afloat-update.service
-systemctl daemon-reload
-systemctl start afloat-update.service`)
+`+watchBriefly+"systemctl start afloat-update.service")
 	w.expectOutput(w.theirs, unattendedRun+"; echo status $?; systemctl is-active nginx", "status 0", "failed")
 	w.await("afloat has finished", func() bool {
 		return !strings.HasPrefix(w.script(w.ours, "systemctl show -P ActiveState afloat-update.service"), "activ")
@@ -54,18 +53,29 @@ systemctl start afloat-update.service`)
 	fmt.Printf("takeover: real updates beside the bad package: %d\n", len(w.debian.names))
 }
 
-// TestTakeoverSpeed prints the time of both updaters, one after the other, without a bad package and without settling.
+// TestTakeoverSpeed prints the time of both updaters, without a bad package and without settling. They start
+// together, so that other load slows both alike. A third host has unattended-upgrades in its fastest setting.
 func TestTakeoverSpeed(t *testing.T) {
-	w := newTwins(t, shopWorks)
-	seconds := func(h *lab.Host, script string) float64 {
-		start := time.Now()
-		w.expectOutput(h, script, "exit 0")
-		return time.Since(start).Seconds()
+	scripts := []string{"afloat-agent update", unattendedRun, unattendedRun + " --no-minimal-upgrade-steps"}
+	w := newTwins(t, len(scripts), shopWorks)
+	seconds := make([]float64, len(scripts))
+	var running sync.WaitGroup
+	for i, h := range w.Hosts() {
+		running.Go(func() {
+			start := time.Now()
+			out, err := h.Script(t.Context(), "exec 2>&1\n"+scripts[i])
+			seconds[i] = time.Since(start).Seconds()
+			t.Log(out)
+			if err != nil {
+				t.Error(err)
+			}
+		})
 	}
-	ours, theirs := seconds(w.ours, "afloat-agent update"), seconds(w.theirs, unattendedRun)
+	running.Wait()
 	w.hasVersions(w.debian, w.debian.newVersions, w.Hosts()...)
 	for _, h := range w.Hosts() {
 		w.prints(h, "curl -s localhost:8000", "1.0.2")
 	}
-	fmt.Printf("takeover: %d real updates: afloat %.1f s, unattended-upgrades %.1f s, ratio %.2f (goal: at most 1.25)\n", len(w.debian.names), ours, theirs, ours/theirs)
+	fmt.Printf("takeover: %d real updates: afloat %.1f s, unattended-upgrades %.1f s, ratio %.2f (goal: at most 1.25)\n", len(w.debian.names), seconds[0], seconds[1], seconds[0]/seconds[1])
+	fmt.Printf("takeover: unattended-upgrades without MinimalSteps %.1f s, ratio %.2f\n", seconds[2], seconds[0]/seconds[2])
 }
