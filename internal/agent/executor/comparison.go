@@ -221,7 +221,7 @@ func (h *Executor) newCrashes(ctx context.Context, c *comparison, s scope) (unit
 	}
 	// While the host is drained, the old processes may still crash as they stop.
 	crashes, err := h.hands.checks.Crashes(ctx, probe.CrashQuery{Since: s.crashesSince, LogsOf: c.Touched, ThisRun: !s.inRotation})
-	if err != nil {
+	if err != nil && ctx.Err() == nil {
 		h.log.Warn("cannot look for crashed processes", "err", err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(crashes)) {
