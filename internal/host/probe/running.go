@@ -27,6 +27,8 @@ type running struct {
 	programs, scripts []string
 	language          restart.Language
 	listens           bool
+	// caller is set if this process runs in it, as when cron or a management agent has started an update.
+	caller bool
 	// mapped has the files that it runs code from, and when each was replaced, if it was.
 	mapped map[string]time.Time
 }

@@ -110,6 +110,7 @@ func (h *Host) runningServices(ctx context.Context, fresh bool) (all []*running,
 			continue // a stopped unit has left processes behind, and a restart would start it
 		}
 		r.Dependents, r.listens = dependentsOf(known, name, nil), name != restart.Manager && listens(processes[name])
+		r.caller = slices.ContainsFunc(processes[name], func(p systemd.Process) bool { return p.PID == os.Getpid() })
 		if err := r.read(processes[name], &files); err != nil {
 			return nil, err
 		}
@@ -212,6 +213,8 @@ func (r *running) describe(owners map[string][]string, exempt reason.Code, uses 
 		s.Exempt = reason.RestartByReboot
 	case r.Refuses && restart.Default(r.Name) == "":
 		s.Exempt = reason.RestartRefused
+	case r.caller && exempt == "": // a restart would kill the update before its health checks
+		s.Exempt = reason.RestartUnsafe
 	}
 	s.Owners = packagesOf(owners, slices.Concat(r.programs, r.ownFiles()))
 	if uses {
