@@ -74,6 +74,9 @@ func (h *Executor) checkKernel(ctx context.Context, a converge.Action, running k
 // lastChecks returns the objections to an action, which are those to the action like.
 // For a reboot it takes the baseline meanwhile.
 func (h *Executor) lastChecks(ctx context.Context, a converge.Action, like wire.Action, out bool) error {
+	if err := h.drainObstacle(ctx, a, out); err != nil {
+		return err
+	}
 	var baseline sync.WaitGroup
 	defer baseline.Wait()
 	switch {

@@ -10,6 +10,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/base/wait"
+	"github.com/afloat-project/afloat/internal/host/drain"
 	"github.com/afloat-project/afloat/internal/model/restart"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -51,6 +52,18 @@ func (h *Executor) standsBy() bool { return !h.runner && h.Journal.State.LocalOr
 func (h *Executor) forgetChecks() {
 	h.hands.seen.probes, h.hands.seen.ready, h.hands.probing = converge.Probes{}, converge.Ready{}, 0
 	h.hands.updating.remembered.Store(nil)
+}
+
+// drainObstacle returns why the drain for a local order would not end, or nil. No server would call such
+// a drain off. An undo goes ahead, because the fault that it repairs may be the cause.
+func (h *Executor) drainObstacle(ctx context.Context, a converge.Action, out bool) error {
+	rotation, checkable := h.hands.Rotation.(*drain.Rotation)
+	undoes := a.Update != nil && a.Update.Order.Undo
+	if !h.runner || !checkable || out || undoes || a.Phase != wire.PhaseWaiting {
+		return nil
+	}
+	_, err := rotation.Check(ctx)
+	return err
 }
 
 // RebootObstacle returns why the host should not reboot now, or nil.
