@@ -132,7 +132,7 @@ func (f *fleet) awaitRun(h *lab.Host, after string, want alone.Outcome) alone.Ru
 		out, err := h.Script(f.Context(), `cd /var/lib/afloat; test ! -e pending-run.json; exec cat runs.json`)
 		return err == nil && json.Unmarshal([]byte(out), &history) == nil && history.Last.ID != after
 	})
-	f.printsAll(h, "journalctl --no-pager -o cat -n 60 -t afloat-agent")
+	f.printsAll(h, "journalctl --no-pager -o cat --cursor-file=/root/cursor -t afloat-agent")
 	if run := history.Last; run.Outcome != want {
 		f.Fatalf("the outcome is %s, want %s\n%s%s", run.Outcome, want, run.Details(), run.Summary())
 	}

@@ -2,11 +2,11 @@ package full
 
 import (
 	"fmt"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/agent/alone"
 	"github.com/afloat-project/afloat/internal/lab"
 )
 
@@ -43,14 +43,15 @@ printf '#!/bin/sh\ncat >>/var/mail/$2\n' >/usr/sbin/sendmail; chmod 755 /usr/sbi
 sed -i 's/^settle-for: 0/settle-for: 2s\nverify-within: 40s/' /etc/afloat/agent.yaml
 `+watchBriefly+"systemctl start afloat-update.service")
 	w.expectOutput(w.theirs, unattendedRun+"; echo status $?; systemctl is-active nginx", "status 0", "failed")
-	w.await("afloat has finished", func() bool {
-		return !strings.HasPrefix(w.script(w.ours, "systemctl show -P ActiveState afloat-update.service"), "activ")
+	run := w.awaitRun(w.ours, "", alone.Incomplete)
+	w.await("afloat's service has ended", func() bool {
+		return w.script(w.ours, "systemctl show -P ActiveState afloat-update.service") == "failed"
 	})
-	w.expectOutput(w.ours, "journalctl -o cat -u afloat-update; systemctl is-active nginx afloat-update; curl -s localhost:8000", "active\nfailed\n1.0.1")
+	w.expectOutput(w.ours, "systemctl is-active nginx afloat-update; curl -s localhost:8000", "active\nfailed\n1.0.1")
 	w.hasVersions(w.debian, w.debian.newVersions, w.Hosts()...)
 	w.expectOutput(w.ours, "cat /var/lib/prometheus/node-exporter/*.prom /var/mail/root; echo exit | script -qc 'login -f root' /dev/null",
 		"afloat_agent_update_failed 1", "afloat_agent_update_blocked 1", "Subject: afloat: update FAILED on h1", ".*shop", "afloat .*the last update failed")
-	fmt.Printf("takeover: real updates beside the bad package: %d\n", len(w.debian.names))
+	fmt.Printf("takeover: %d real updates and a bad package: afloat %s, in %.0f s\n", len(w.debian.names), run.Summary(), run.Ended.Sub(run.Started).Seconds())
 }
 
 // TestTakeoverSpeed prints the time of both updaters, without a bad package and without settling. They start
