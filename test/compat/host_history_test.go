@@ -18,6 +18,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/hosthistory"
 	"github.com/afloat-project/afloat/internal/server/store"
+	"github.com/afloat-project/afloat/test/compat/compattest"
 )
 
 // changesFixture is a read-only store, and a clock that stands at the fixture's time.
@@ -58,12 +59,14 @@ func TestHostHistoryFiles(t *testing.T) {
 }
 
 func TestHostHistoryOfTheAgent(t *testing.T) {
-	h, err := agent.ReadHistory("testdata/agent-history-1")
-	check(t, err)
-	got, err := json.Marshal(h)
-	check(t, err)
-	want, err := os.ReadFile("testdata/agent-history-1/history.json")
-	if check(t, err); string(got)+"\n" != string(want) {
-		t.Errorf("got  %s\nwant %s", got, want)
+	for _, dir := range compattest.Fixtures(t, "testdata/agent-history-1") {
+		h, err := agent.ReadHistory(dir)
+		check(t, err)
+		got, err := json.Marshal(h)
+		check(t, err)
+		want, err := os.ReadFile(dir + "/history.json")
+		if check(t, err); string(got)+"\n" != string(want) {
+			t.Errorf("got  %s\nwant %s", got, want)
+		}
 	}
 }

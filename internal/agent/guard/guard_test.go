@@ -339,11 +339,13 @@ func TestUndoEndsTheTrial(t *testing.T) {
 
 // The watchdog of one release writes the trial that the agent of a later one reads.
 func TestTrialOfLastRelease(t *testing.T) {
-	g := &Guard{State: "../../../test/compat/testdata/trial-1"}
-	stored, err := os.ReadFile(filepath.Join(g.dir(), "trial.json"))
-	got, unread := g.load()
-	if err := errors.Join(err, unread); err != nil || got.Outcome != open {
-		t.Fatalf("got %+v, %v", got, err)
+	for _, dir := range compattest.Fixtures(t, "../../../test/compat/testdata/trial-1") {
+		g := &Guard{State: dir}
+		stored, err := os.ReadFile(filepath.Join(g.dir(), "trial.json"))
+		got, unread := g.load()
+		if err := errors.Join(err, unread); err != nil || got.Outcome != open {
+			t.Fatalf("got %+v, %v", got, err)
+		}
+		compattest.Whole(t, stored, got)
 	}
-	compattest.Whole(t, stored, got)
 }
