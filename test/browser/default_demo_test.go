@@ -20,13 +20,13 @@ func TestDefaultDemo(t *testing.T) {
 		if got, want := b.texts("#figures .value"), []string{"200", "165", "32", "3", "0"}; !slices.Equal(got, want) {
 			t.Errorf("the figures are %q, want %q", got, want)
 		}
-		b.picture("overview", 836)
+		b.picture("overview", 716)
 	})
 	t.Run("rollout", func(t *testing.T) {
 		b.in(t).follow("#work", "weekly-security")
 		b.sees("main h1", "running")
 		b.follow("main", "wave")
-		b.picture("rollout", 940)
+		b.picture("rollout", 912)
 	})
 	t.Run("solve", func(t *testing.T) {
 		b.in(t).open("/")
