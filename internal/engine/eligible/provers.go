@@ -18,6 +18,8 @@ import (
 type Provers struct {
 	// lists has the oldest known refresh of each list, in Unix seconds, or 0.
 	lists map[*packages.List]int64
+	// failed has the versions that a host has undone by itself.
+	failed map[packages.Release]bool
 	// unknown is set if a host has yet to send its list.
 	unknown bool
 	// byPlatform is filled on first use.
@@ -27,16 +29,23 @@ type Provers struct {
 // provable is what the provers of one platform would install.
 type provable struct {
 	// wanted has the sources with a pending update, and whether the policy takes it.
-	wanted    map[string]bool
+	wanted map[string]bool
+	// coming has the versions that the policy takes.
+	coming    map[packages.Release]bool
 	refreshed int64
 }
 
 // ProversOf returns the hosts on which a policy can prove updates.
-func ProversOf(v *inventory.Inventory, p *policy.Policy, now time.Time) *Provers {
-	out := &Provers{lists: map[*packages.List]int64{}}
+func ProversOf(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time) *Provers {
+	out := &Provers{lists: map[*packages.List]int64{}, failed: map[packages.Release]bool{}}
 	for _, h := range v.ByID {
 		if !p.Select.Matches(h.Labels) || now.Sub(h.Heard) > offlineVoter || h.Mode != fleet.ModeAct {
 			continue
+		}
+		if decided := s.Decided(h.ID); decided != nil {
+			for _, x := range decided.Rejected {
+				out.failed[x.Release] = true
+			}
 		}
 		switch l := v.Updates.List(h.Report.Updates.Digest); {
 		case h.Report.Boot != "" && !h.Report.Can(wire.ActionPackages):
@@ -69,6 +78,18 @@ func (x *Provers) Gap(filter *Filter, on packages.Platform, source string, fresh
 	return "none of its hosts has the update pending"
 }
 
+// Await reports whether a version is pending on one of the hosts, has failed on none, and their policy takes it. x may be nil.
+func (x *Provers) Await(filter *Filter, on packages.Platform, release packages.Release) bool {
+	if x == nil || x.failed[release] {
+		return false
+	}
+	if x.byPlatform == nil {
+		x.read(filter)
+	}
+	hosts := x.byPlatform[on.Major()]
+	return hosts != nil && hosts.coming[release]
+}
+
 // PlatformGap returns why the hosts can prove nothing for a platform, or "".
 func (x *Provers) PlatformGap(filter *Filter, on packages.Platform) string {
 	if x.byPlatform == nil {
@@ -85,14 +106,16 @@ func (x *Provers) read(filter *Filter) {
 	for l, refreshed := range x.lists {
 		on := l.Platform.Major()
 		if x.byPlatform[on] == nil {
-			x.byPlatform[on] = &provable{wanted: map[string]bool{}}
+			x.byPlatform[on] = &provable{wanted: map[string]bool{}, coming: map[packages.Release]bool{}}
 		}
 		hosts, excluded := x.byPlatform[on], filter.policy.Packages.ExcludedSources(l)
 		hosts.refreshed = oldestKnown(hosts.refreshed, refreshed)
 		for i := range l.Updates {
 			u := &l.Updates[i]
-			if source := u.Release().Source(); u.Installed != "" && !hosts.wanted[source] {
-				hosts.wanted[source] = !u.Held && !excluded[source] && filter.Match(l.Platform, u, filter.data.IsSecurity(l.Platform, u)).Selected()
+			if source := u.Release().Source(); u.Installed != "" && !hosts.coming[u.Release()] {
+				taken := !u.Held && !excluded[source] && filter.Match(l.Platform, u, filter.data.IsSecurity(l.Platform, u)).Selected()
+				hosts.coming[u.Release()] = taken
+				hosts.wanted[source] = hosts.wanted[source] || taken
 			}
 		}
 	}
@@ -101,7 +124,7 @@ func (x *Provers) read(filter *Filter) {
 // Unprovable returns the sources of the pending updates that a policy wants, but that the policy of its
 // packages.from cannot prove, by cause. A platform that the latter lacks is a cause even without updates.
 func Unprovable(s *state.State, v *inventory.Inventory, p, from *policy.Policy, now time.Time) map[string][]string {
-	provers, theirs, own, proofs := ProversOf(v, from, now), FilterOf(v, from), FilterOf(v, p), proofsFor(s, p, now)
+	provers, theirs, own, proofs := ProversOf(s, v, from, now), FilterOf(v, from), FilterOf(v, p), proofsFor(s, p, now)
 	var testing []packages.Release
 	for _, r := range s.Active() {
 		if r.ProvesFor() == from.Name && !r.PastItsWaves() {
@@ -109,7 +132,7 @@ func Unprovable(s *state.State, v *inventory.Inventory, p, from *policy.Policy, 
 		}
 	}
 	out := map[string][]string{}
-	for l := range ProversOf(v, p, now).lists {
+	for l := range ProversOf(s, v, p, now).lists {
 		if why := provers.PlatformGap(theirs, l.Platform); why != "" && out[why] == nil {
 			out[why] = []string{}
 		}

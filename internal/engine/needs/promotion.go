@@ -118,7 +118,8 @@ func (s *Situation) proof(i int, p *Policy) (time.Time, Cause) {
 		return unproven(by.Halt.Detail)
 	case !by.Recurs:
 		return unproven("that policy has no schedule")
-	case by.Schedule.Continuous() && now.Sub(s.offered(i, by)) > provingPatience, by.ran.After(s.offered(i, by)):
+	case by.Schedule.Continuous() && now.Sub(s.offered(i, by)) > provingPatience,
+		by.ran.After(s.offered(i, by)) && !by.provers.Await(s.filter(by), s.List.Platform, u.Release()):
 		return unproven("that policy has run without proving it; its hosts may lack the package, have undone the version, or have got it in another way")
 	default:
 		if why := s.proofGap(i, by); why != "" {

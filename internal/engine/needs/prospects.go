@@ -41,7 +41,7 @@ func prospectsOf(s *state.State, v *inventory.Inventory, now time.Time) map[stri
 	for _, p := range all {
 		x := prospect{halt: exhausted(v, p, down)}
 		if slices.ContainsFunc(all, func(other *policy.Policy) bool { return other.Packages.From == p.Name }) {
-			x.provers = eligible.ProversOf(v, p, now)
+			x.provers = eligible.ProversOf(s, v, p, now)
 		}
 		out[p.Name] = x
 	}
