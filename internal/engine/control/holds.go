@@ -128,12 +128,22 @@ func (t *turn) hostsSilent(r *rollout.Rollout, _ gate.Finding) string {
 			silent = append(silent, id)
 		}
 	}
-	for _, id := range slices.Concat(w.Lost, w.Unleased) {
+	for _, id := range slices.Concat(w.Lost, w.Unleased, t.missingWitnesses(r, w.Shared)) {
 		if !r.CrashedHost(id) { // not counted yet, as nobody else is heard
 			silent = append(silent, id)
 		}
 	}
 	return t.tooMany(r, silent, "went offline for more than "+humanize.Duration(r.Policy.Timeouts.Silent))
+}
+
+// missingWitnesses returns the hosts that went offline under another rollout's action, if the soak
+// is over and they are half of the open wave or more. The remaining hosts then prove too little.
+func (t *turn) missingWitnesses(r *rollout.Rollout, shared []fleet.HostID) []fleet.HostID {
+	wave, opened := r.Current()
+	if !opened || len(shared) == 0 || 2*len(shared) < r.Taken(wave) || !t.soaked(r) {
+		return nil
+	}
+	return shared
 }
 
 // hostsGone: hosts went silent in the wave's soak and were revoked, which is what becomes of

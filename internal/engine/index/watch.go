@@ -20,7 +20,9 @@ type Watch struct {
 	// Departed are offline on their way or in their soak, which is no crash: see departs.
 	Departed []fleet.HostID
 	// Unleased are offline hosts of the open wave whose lease has passed to another rollout.
-	Unleased   []fleet.HostID
+	Unleased []fleet.HostID
+	// Shared are such hosts whose silence the other rollout's action may have caused.
+	Shared     []fleet.HostID
 	all, heard int
 }
 
@@ -122,7 +124,11 @@ func (m *Index) attend(w *Watch, r *rollout.Rollout, i int32, silent bool, now t
 	seen, h := m.Hosts[i].Status, m.Hosts[i].Decided
 	if place := h.In(r.ID); !place.Leased {
 		soaks := r.HostPhase(place.Phase, place.Wave) == rollout.Soaking
-		if silent && soaks && !explainsSilence(h, seen) && !departs(r, seen) && !m.state.Replaced(h, place) {
+		switch {
+		case !silent || !soaks || departs(r, seen) || m.state.Replaced(h, place):
+		case explainsSilence(h, seen):
+			w.Shared = append(w.Shared, seen.ID)
+		default:
 			w.Unleased = append(w.Unleased, seen.ID)
 		}
 		return
@@ -210,13 +216,14 @@ func (m *Index) recheck(now time.Time) {
 	for id, w := range m.Watch {
 		r := m.state.Rollout(id)
 		again := &Watch{}
-		for _, host := range slices.Concat(w.Silent, w.Stuck, w.Lost, w.Departed, w.Unleased) {
+		for _, host := range slices.Concat(w.Silent, w.Stuck, w.Lost, w.Departed, w.Unleased, w.Shared) {
 			if i, ok := m.view.Place(host); ok {
 				m.attend(again, r, i, inventory.Quiet(r, m.Hosts[i].Status, now), now)
 			}
 		}
 		m.sighted(r, w)
 		w.Silent, w.Stuck, w.Lost, w.Departed, w.Unleased = again.Silent, again.Stuck, again.Lost, again.Departed, again.Unleased
+		w.Shared = again.Shared
 	}
 }
 
