@@ -2,15 +2,16 @@ package humanize
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // clockForm finds the extent of a time of day in a longer text. readClock checks it.
 const clockForm = `(?:[0-9]+(?:[:.,h][0-9]+)*h?(?: ?[ap]\.?m\b\.?)?|noon|midnight)`
 
-var clockParts = regexp.MustCompile(`^(?:([0-9]{1,2})(?:[:.h]([0-9]{2})(?::([0-9]{2})(?:[.,]([0-9]{1,9}))?)?)?(h)?|([0-9]{2})([0-9]{2})([0-9]{2})?) ?(?:([ap])\.?m\.?)?$`)
+var clockParts = lazy.Regexp(`^(?:([0-9]{1,2})(?:[:.h]([0-9]{2})(?::([0-9]{2})(?:[.,]([0-9]{1,9}))?)?)?(h)?|([0-9]{2})([0-9]{2})([0-9]{2})?) ?(?:([ap])\.?m\.?)?$`)
 
 // clock is a time of day as it was written.
 type clock struct {
@@ -30,7 +31,7 @@ func readClock(s string) (clock, error) {
 		return clock{}, ambiguous(s, "write 00:00 for the start of the day")
 	}
 	invalid := fmt.Errorf("%.40q is not a time of day such as 09:00 or 9am", s)
-	m := clockParts.FindStringSubmatch(text)
+	m := clockParts().FindStringSubmatch(text)
 	if m == nil {
 		return clock{}, invalid
 	}

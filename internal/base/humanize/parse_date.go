@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // DateTime is a date as it was written, with its time of day and zone if it had them.
@@ -37,7 +39,7 @@ var dateForms = []*regexp.Regexp{
 
 var (
 	leadingWord = regexp.MustCompile(`^([A-Za-z]{3,9}),? `)
-	afterDate   = regexp.MustCompile(`(?i)^(?:(?:T|,? |,? at )(` + clockForm + `) ?| |$)([a-z+-][ -~]*)?$`)
+	afterDate   = lazy.Regexp(`(?i)^(?:(?:T|,? |,? at )(` + clockForm + `) ?| |$)([a-z+-][ -~]*)?$`)
 	spaces      = regexp.MustCompile(`[ \t]+`)
 )
 
@@ -58,7 +60,7 @@ func ParseDateTime(s string) (d DateTime, err error) {
 	if d.Wall, text, err = cutDate(text); err != nil {
 		return d, err
 	}
-	m := afterDate.FindStringSubmatch(text)
+	m := afterDate().FindStringSubmatch(text)
 	switch {
 	case m == nil:
 		return d, notDate(s)

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 var (
@@ -45,7 +47,7 @@ var units = func() map[string]time.Duration {
 const decimal = `([0-9]+(?:[.,][0-9]+|\.)?|\.[0-9]+)`
 
 var (
-	durationTerm = regexp.MustCompile(`^` + decimal + ` *(\pL+)(?:,? +(?i:and +)?|,)?`)
+	durationTerm = lazy.Regexp(`^` + decimal + ` *(\pL+)(?:,? +(?i:and +)?|,)?`)
 	isoDuration  = regexp.MustCompile(strings.ReplaceAll(`(?i)^P(?:#Y)?(?:#M)?(?:#W)?(?:#D)?(?:T(?:#H)?(?:#M)?(?:#S)?)?$`, "#", decimal))
 	stopwatch    = regexp.MustCompile(`^([0-9]+):([0-5][0-9])(?::([0-5][0-9]))?$`)
 	commaGroup   = regexp.MustCompile(`[0-9],[0-9]{3}`)
@@ -95,7 +97,7 @@ func goTerms(typed, text string) (string, error) {
 	var terms strings.Builder
 	var previous time.Duration
 	for text != "" || previous == 0 {
-		m := durationTerm.FindStringSubmatch(text)
+		m := durationTerm().FindStringSubmatch(text)
 		if m == nil || units[strings.ToLower(m[2])] == 0 {
 			return "", fmt.Errorf("%.60q is not a duration such as 30s, 10m, 2h or 7d", typed)
 		}

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // Weekly is a time, or a range of hours, on some days of the week.
@@ -22,8 +24,8 @@ var ErrNotWeekly = errors.New("expected days and a time")
 const hoursSeparator = `(?:-|\.\.| *- +| +\.\. +| +to +)`
 
 var (
-	weeklyForm = regexp.MustCompile(`(?i)^([a-z][a-z,&/. -]*?),? +(?:at +|from +)?(` + clockForm + `)(?:` + hoursSeparator + `(` + clockForm + `))?(?: *([a-z+][ -~]*)| +(-[0-9:]+))?$`)
-	timeFirst  = regexp.MustCompile(`(?i)^(?:at +|from +)?(` + clockForm + `(?:` + hoursSeparator + clockForm + `)?),? +([a-z][ -~]*)$`)
+	weeklyForm = lazy.Regexp(`(?i)^([a-z][a-z,&/. -]*?),? +(?:at +|from +)?(` + clockForm + `)(?:` + hoursSeparator + `(` + clockForm + `))?(?: *([a-z+][ -~]*)| +(-[0-9:]+))?$`)
+	timeFirst  = lazy.Regexp(`(?i)^(?:at +|from +)?(` + clockForm + `(?:` + hoursSeparator + clockForm + `)?),? +([a-z][ -~]*)$`)
 	dayRange   = regexp.MustCompile(`(?i) *(?:-|\.\.) *| +(?:to|through|thru) +`)
 	dayGroups  = map[string]string{
 		"daily": "sun-sat", "everyday": "sun-sat", "day": "sun-sat",
@@ -36,12 +38,12 @@ var (
 // The zone defaults to UTC.
 func ParseWeekly(s string) (w Weekly, err error) {
 	s = strings.TrimSpace(s)
-	if m := timeFirst.FindStringSubmatch(s); m != nil {
+	if m := timeFirst().FindStringSubmatch(s); m != nil {
 		if days, zone, ok := CutDays(m[2]); ok {
 			s = strings.TrimSpace(days + " " + m[1] + " " + zone)
 		}
 	}
-	m := weeklyForm.FindStringSubmatch(s)
+	m := weeklyForm().FindStringSubmatch(s)
 	if m == nil {
 		return w, ErrNotWeekly
 	}

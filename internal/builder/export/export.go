@@ -22,6 +22,7 @@ import (
 	"github.com/goreleaser/nfpm/v2/files"
 	"github.com/goreleaser/nfpm/v2/rpm"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/cve"
 )
@@ -35,7 +36,7 @@ var (
 	packagers = map[string]nfpm.Packager{"deb": deb.Default, "rpm": rpm.DefaultRPM}
 
 	// safeRelease matches a kernel release that is safe in a path and in the scripts.
-	safeRelease = regexp.MustCompile(`^[0-9][A-Za-z0-9._+~-]{0,63}$`)
+	safeRelease = lazy.Regexp(`^[0-9][A-Za-z0-9._+~-]{0,63}$`)
 	notInName   = regexp.MustCompile(`[^a-z0-9.+-]`)
 )
 
@@ -91,7 +92,7 @@ func Build(file []byte, m bundle.Manifest, o Options) (Package, error) {
 }
 
 func exportable(m bundle.Manifest) error {
-	if !safeRelease.MatchString(m.Kernel.Release) {
+	if !safeRelease().MatchString(m.Kernel.Release) {
 		return fmt.Errorf("the kernel release %q cannot be part of a package name", m.Kernel.Release)
 	}
 	if m.Created.IsZero() {

@@ -24,8 +24,8 @@ package klpmod
 
 import (
 	"fmt"
-	"regexp"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/builder/elfdiff"
 	"github.com/afloat-project/afloat/internal/builder/proof"
 	"github.com/afloat-project/afloat/internal/model/kernel"
@@ -101,7 +101,7 @@ type Stats struct {
 
 const vmlinux = "vmlinux"
 
-var namePattern = regexp.MustCompile(`^[A-Za-z0-9_]{1,55}$`)
+var namePattern = lazy.Regexp(`^[A-Za-z0-9_]{1,55}$`)
 
 // Link returns the module's bytes, which depend on nothing but the Spec.
 func Link(spec Spec) ([]byte, Stats, error) {
@@ -125,7 +125,7 @@ func Link(spec Spec) ([]byte, Stats, error) {
 
 func (s Spec) validate() error {
 	switch {
-	case !namePattern.MatchString(s.Name):
+	case !namePattern().MatchString(s.Name):
 		return fmt.Errorf("invalid name %q: expected 1 to 55 characters from A-Z, a-z, 0-9 and _", s.Name)
 	case s.Kernel.Vermagic == "":
 		return fmt.Errorf("the kernel's vermagic is unknown")
@@ -137,7 +137,7 @@ func (s Spec) validate() error {
 		switch {
 		case seen[t.Object]:
 			return fmt.Errorf("object %s is listed twice", t.Object)
-		case t.Object != vmlinux && !namePattern.MatchString(t.Object):
+		case t.Object != vmlinux && !namePattern().MatchString(t.Object):
 			return fmt.Errorf("invalid object name %q: expected characters from A-Z, a-z, 0-9 and _", t.Object)
 		case t.Object != vmlinux && s.Kernel.Modules[t.Object] == nil:
 			return fmt.Errorf("module %s not found among the kernel's modules", t.Object)

@@ -8,10 +8,10 @@ package mend
 import (
 	"context"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/model/cve"
 )
 
@@ -50,8 +50,8 @@ type History struct {
 }
 
 var (
-	upstreamOf  = regexp.MustCompile(`(?mi)^\s*\[?\s*(?:upstream commit:? ([0-9a-f]{12,40})|commit ([0-9a-f]{12,40}) upstream)`)
-	stableDepOf = regexp.MustCompile(`(?m)^Stable-dep-of: ([0-9a-f]{12,40})\b`)
+	upstreamOf  = lazy.Regexp(`(?mi)^\s*\[?\s*(?:upstream commit:? ([0-9a-f]{12,40})|commit ([0-9a-f]{12,40}) upstream)`)
+	stableDepOf = lazy.Regexp(`(?m)^Stable-dep-of: ([0-9a-f]{12,40})\b`)
 )
 
 // digits is how many digits of a hash tell commits of the kernel apart, by its own custom.
@@ -63,7 +63,7 @@ func (c *Commit) origin() string {
 	if strings.Contains(message, "evert") {
 		message = revertedOrigin.ReplaceAllString(message, "")
 	}
-	if m := upstreamOf.FindStringSubmatch(message); m != nil {
+	if m := upstreamOf().FindStringSubmatch(message); m != nil {
 		return (m[1] + m[2])[:digits]
 	}
 	return ""
@@ -81,7 +81,7 @@ func newHistory(commits []*Commit, diff func(context.Context, *Commit) ([]byte, 
 		for _, id := range cve.Mentioned(c.Message) {
 			h.byCVE[id] = c
 		}
-		for _, m := range stableDepOf.FindAllStringSubmatch(c.Message, -1) {
+		for _, m := range stableDepOf().FindAllStringSubmatch(c.Message, -1) {
 			h.needed[m[1][:digits]] = append(h.needed[m[1][:digits]], c)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/builder/build"
 	"github.com/afloat-project/afloat/internal/builder/elfdiff"
@@ -432,7 +433,7 @@ func (m *mender) plain(f *Fix) bool {
 }
 
 // undeclared is what compilers say of a name that nothing has brought.
-var undeclared = regexp.MustCompile("(?:implicit declaration of function|has no member named|unknown type name) [‘'`]([A-Za-z_0-9]+)|[‘'`]([A-Za-z_0-9]+)['’] undeclared")
+var undeclared = lazy.Regexp("(?:implicit declaration of function|has no member named|unknown type name) [‘'`]([A-Za-z_0-9]+)|[‘'`]([A-Za-z_0-9]+)['’] undeclared")
 
 // declare adds the last commit before a fix that brought a name which the compiler does not know.
 func (m *mender) declare(ctx context.Context, f *Fix, name string) (more bool, failed error) {

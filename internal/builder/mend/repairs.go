@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/cve"
 )
@@ -19,12 +20,12 @@ const reference = `([0-9a-f]{7,40})\b(?:\s*\("(.*)"\))?`
 
 var (
 	// fixesTag also matches prose such as "partially reverts commit", which describes a repair.
-	fixesTag    = regexp.MustCompile(`(?mi)(?:^[ \t]*Fixes:?[ \t]*['"<]?(?:commit:? )?|\breverts?\s+(?:of\s+)?commit\s+)` + reference)
-	revertsLine = regexp.MustCompile(`(?i)\bThis\s+reverts\s+(?:upstream\s+)?commit\s+` + reference)
+	fixesTag    = lazy.Regexp(`(?mi)(?:^[ \t]*Fixes:?[ \t]*['"<]?(?:commit:? )?|\breverts?\s+(?:of\s+)?commit\s+)` + reference)
+	revertsLine = lazy.Regexp(`(?i)\bThis\s+reverts\s+(?:upstream\s+)?commit\s+` + reference)
 	revertTitle = regexp.MustCompile(`^Revert "(.*)"$`)
 	// revertedOrigin is how a stable revert names the upstream hash of the commit that it reverts.
 	revertedOrigin = regexp.MustCompile(`(?i)\bwhich\s+(?:is|was)\s+(?:upstream\s+)?commit\s+[0-9a-f]+`)
-	cherryPicked   = regexp.MustCompile(`(?m)^\(cherry picked from commit ([0-9a-f]{12,40})\)`)
+	cherryPicked   = lazy.Regexp(`(?m)^\(cherry picked from commit ([0-9a-f]{12,40})\)`)
 )
 
 // linesWith returns the lines of a message that contain one of the lower-case words, each with the
@@ -46,7 +47,7 @@ func linesWith(message string, words ...string) string {
 // hashes returns the hashes by which later commits may refer to c.
 func (c *Commit) hashes() []string {
 	all := []string{c.ID, c.origin()}
-	for _, m := range cherryPicked.FindAllStringSubmatch(linesWith(c.Message, "cherry picked"), -1) {
+	for _, m := range cherryPicked().FindAllStringSubmatch(linesWith(c.Message, "cherry picked"), -1) {
 		all = append(all, m[1])
 	}
 	return slices.DeleteFunc(all, func(hash string) bool { return len(hash) < digits })
@@ -75,7 +76,7 @@ func linkRepairs(commits []*Commit) {
 	earlier := commitIndex{map[string][]*Commit{}, map[string][]*Commit{}}
 	for _, c := range commits {
 		tags := linesWith(c.Message, "fixes", "revert", "this\n")
-		reverted := earlier.resolve(revertsLine, tags)
+		reverted := earlier.resolve(revertsLine(), tags)
 		if m := revertTitle.FindStringSubmatch(c.Title); m != nil && len(reverted) == 0 {
 			reverted = earlier.byTitle[cve.TitleKey(m[1])]
 		}
@@ -84,7 +85,7 @@ func linkRepairs(commits []*Commit) {
 				target.revert = c
 			}
 		}
-		for _, target := range earlier.resolve(fixesTag, tags) {
+		for _, target := range earlier.resolve(fixesTag(), tags) {
 			if !slices.Contains(reverted, target) && !slices.Contains(target.repairs, c) {
 				target.repairs = append(target.repairs, c)
 			}

@@ -43,7 +43,7 @@ func trialOf(draft *build.Draft, err error) (trial, error) {
 	t := trial{Why: why, Code: RefusalCode(err)}
 	if broken, ok := errors.AsType[*kbuild.CompileError](err); ok {
 		t.transient = !sourceError.MatchString(broken.Output)
-		if found := undeclared.FindStringSubmatch(broken.Output); found != nil {
+		if found := undeclared().FindStringSubmatch(broken.Output); found != nil {
 			t.Undeclared = found[1] + found[2]
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 const saveAsFile = "save the original diff as a file instead of copying its text"
@@ -15,7 +17,7 @@ var (
 	// coloredHeader is a file or hunk header as `git diff --color` and colordiff print it.
 	coloredHeader = regexp.MustCompile(`^(\x1b\[[0-9;]*[mK])+(diff |--- |\+\+\+ |@@ -)`)
 	// spacedHeader is a file or hunk header in which a space has become a non-breaking space.
-	spacedHeader = regexp.MustCompile(`^(---|\+\+\+|@@|diff)[\x{a0}\x{2007}\x{202f}]`)
+	spacedHeader = lazy.Regexp(`^(---|\+\+\+|@@|diff)[\x{a0}\x{2007}\x{202f}]`)
 	// wordChange marks a change in `git diff --word-diff`, in its plain or porcelain mode.
 	wordChange = regexp.MustCompile(`\[-.+-\]|\{\+.+\+\}|^~\r?\n`)
 	// seriesEntry is a line of a quilt series: a file name, then options for patch(1) or a comment.
@@ -29,7 +31,7 @@ func damagedHeader(line string) error {
 	switch {
 	case coloredHeader.MatchString(line):
 		return errColored
-	case spacedHeader.MatchString(line):
+	case spacedHeader().MatchString(line):
 		return errors.New("the diff contains non-breaking spaces; " + saveAsFile)
 	}
 	return nil

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // reader goes through the lines of a diff. Nothing that changes a file may be passed
@@ -40,7 +42,7 @@ func (r *reader) after(word string) (rest string, ok bool) {
 }
 
 // Lines that begin another message, as git format-patch and git log -p write them.
-var messageStart = regexp.MustCompile(`^(From|commit) [0-9a-f]{40}\b`)
+var messageStart = lazy.Regexp(`^(From|commit) [0-9a-f]{40}\b`)
 
 // Lines of a mail's header.
 var mailHeader = regexp.MustCompile(`^(From|Subject|Date|Message-I[dD]): `)
@@ -120,7 +122,7 @@ func (r *reader) next() (c change, found bool, err error) {
 		r.diff = false // what follows is the sender's or a mailing list's
 	case strings.HasPrefix(line, "Index: "): // what follows is for this file
 		r.diff, r.mail = true, false
-	case messageStart.MatchString(line):
+	case messageStart().MatchString(line):
 		r.diff, r.mail = false, true
 	case mailHeader.MatchString(line) && !r.diff:
 		r.mail = true

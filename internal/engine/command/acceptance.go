@@ -2,11 +2,11 @@ package command
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -15,7 +15,7 @@ import (
 // MaxAcceptedFor is the longest time for which a need is accepted: a leap year, and the rest of its last day.
 const MaxAcceptedFor = 367 * 24 * time.Hour
 
-var subjectPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._+~:@/-]{0,199}$`)
+var subjectPattern = lazy.Regexp(`^[A-Za-z0-9][A-Za-z0-9._+~:@/-]{0,199}$`)
 
 // checkAcceptance checks a command that accepts a need or withdraws an acceptance, and completes it.
 func checkAcceptance(s *state.State, c *state.Command, now time.Time) error {
@@ -51,7 +51,7 @@ func checkAcceptance(s *state.State, c *state.Command, now time.Time) error {
 		}
 	}
 	switch {
-	case !subjectPattern.MatchString(a.Subject):
+	case !subjectPattern().MatchString(a.Subject):
 		return refused(reason.InvalidRequest, `name a source package, a CVE, a live patch, "reboot" or "restart"`, "%.80q is not the subject of a need", a.Subject)
 	case a.Reason == "":
 		return refused(reason.InvalidRequest, "add --reason WHY; reports and the audit log show it", NoReason)

@@ -107,7 +107,7 @@ func (b *Debt) read(r *rawDebt) (err error) {
 	if b.Reboot, err = r.Reboot.part(within).duration(0); err != nil {
 		return err
 	}
-	if b.Kernel = r.Kernel.s; b.Kernel != "" && !objectPattern.MatchString(b.Kernel) {
+	if b.Kernel = r.Kernel.s; b.Kernel != "" && !objectPattern().MatchString(b.Kernel) {
 		return r.Kernel.errorf("debt.kernel %q: expected a kernel release or package version", b.Kernel)
 	}
 	b.BootSample, b.SampleBy = Amount{Share: defaultSample}, min(DefaultSampleBy, b.Reboot)

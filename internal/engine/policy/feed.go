@@ -38,7 +38,7 @@ func (p *Policy) readFeed(d *document) (err error) {
 		return nil
 	case p.Target.Action != Live || p.Target.Name != wire.Latest:
 		return name.errorf("target.feed applies only to live: latest")
-	case !namePattern.MatchString(name.s):
+	case !namePattern().MatchString(name.s):
 		return name.errorf("target.feed %q: expected 1 to 64 letters, digits, dots, dashes or underscores", name.s)
 	case p.Fallback == FallbackReboot:
 		return d.Fallback.errorf("fallback does not apply to target.feed: use debt to reboot hosts that have no live patch")

@@ -12,6 +12,7 @@ import (
 	"github.com/robfig/cron/v3"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 const (
@@ -30,7 +31,7 @@ var (
 		"first": 1, "second": 2, "third": 3, "fourth": 4, "fifth": 5, "last": lastWeek,
 	}
 	patchTuesday = regexp.MustCompile(`(?i)\b(?:every )?patch tue(?:sday)?\b`)
-	monthlyDay   = regexp.MustCompile(`(?i)(?:^| )(?:(?:monthly|every month),? )?(?:` + offsetForm + ` (after|before) )?(?:on )?(?:the |every |each )?` +
+	monthlyDay   = lazy.Regexp(`(?i)(?:^| )(?:(?:monthly|every month),? )?(?:` + offsetForm + ` (after|before) )?(?:on )?(?:the |every |each )?` +
 		`(` + ordinalForm + `(?:(?:, ?|,? and | ?& ?)` + ordinalForm + `)*)[ -]([a-z]+)\.?(?: (?:of|in) (?:the |each |every )?month| monthly)?` +
 		`(?: ?(\+|-|plus|minus) ?` + offsetForm + `)?`)
 )
@@ -57,8 +58,8 @@ func (s Schedule) Retry(t time.Time) time.Time {
 // the filter that the phrase stands for, still without times, or nil if text has no such phrase.
 func cutMonthly(text string) (weekly string, filter *monthly, err error) {
 	spaced := patchTuesday.ReplaceAllString(strings.Join(strings.Fields(text), " "), "2nd Tue")
-	phrase := monthlyDay.FindString(spaced)
-	m := monthlyDay.FindStringSubmatch(strings.ToLower(phrase))
+	phrase := monthlyDay().FindString(spaced)
+	m := monthlyDay().FindStringSubmatch(strings.ToLower(phrase))
 	if m == nil {
 		return text, nil, nil
 	}
@@ -75,7 +76,7 @@ func cutMonthly(text string) (weekly string, filter *monthly, err error) {
 		return "", nil, fmt.Errorf("%q is not a weekday: %s", m[5], monthlyForms)
 	case strings.Contains(m[0], "every") && !strings.Contains(m[0], "month") && len(filter.weeks) == 1 && filter.weeks[0] > 1:
 		return "", nil, fmt.Errorf(`%q could also mean every %d weeks: for once a month, write "%s %.3s"`, strings.TrimSpace(phrase), filter.weeks[0], m[4], day)
-	case len(monthlyDay.FindAllString(spaced, 2)) > 1:
+	case len(monthlyDay().FindAllString(spaced, 2)) > 1:
 		return "", nil, errors.New(`expected one weekday; for several weeks of the month, write a form such as "2nd and 4th Tue 09:00"`)
 	case m[1] != "" && m[7] != "":
 		return "", nil, errors.New("expected one offset, but found two")

@@ -2,14 +2,14 @@ package policy
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
-var originPattern = regexp.MustCompile(`^[^\[\]\\\x00-\x1f]{1,200}$`)
+var originPattern = lazy.Regexp(`^[^\[\]\\\x00-\x1f]{1,200}$`)
 
 func (p *Policy) readOrigins(items []text) error {
 	if len(items) > maxItems {
@@ -19,7 +19,7 @@ func (p *Policy) readOrigins(items []text) error {
 		switch {
 		case p.Target.Name != SecurityUpdates:
 			return t.errorf(`origins applies only to "target: {packages: security}"; "all" includes every origin`)
-		case !originPattern.MatchString(t.s) || strings.Contains(t.s, "://") || strings.Contains(t.s, "="):
+		case !originPattern().MatchString(t.s) || strings.Contains(t.s, "://") || strings.Contains(t.s, "="):
 			return t.errorf(`origins %q: expected a name from the ORIGIN column of "afloat updates", or an archive's host name, such as download.docker.com`, t.s)
 		}
 		p.Packages.Origins = append(p.Packages.Origins, t.s)

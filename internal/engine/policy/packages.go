@@ -3,11 +3,11 @@ package policy
 import (
 	"cmp"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/syntax"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
@@ -84,7 +84,7 @@ type rawPackages struct {
 	Then        text   `yaml:"then" doc:"what follows the installation: 'restart' (default) restarts the services that run replaced code, 'restart-or-reboot' reboots if that is not enough, 'reboot' always reboots, and 'nothing' does neither"`
 }
 
-var excludePattern = regexp.MustCompile(`^[A-Za-z0-9_.+*?-]{1,200}$`)
+var excludePattern = lazy.Regexp(`^[A-Za-z0-9_.+*?-]{1,200}$`)
 
 func (p *Policy) readPackages(d *document) (err error) {
 	r, o := &d.Packages, &p.Packages
@@ -100,12 +100,12 @@ func (p *Policy) readPackages(d *document) (err error) {
 		return r.Exclude[maxItems].errorf("packages.exclude has too many entries (limit: %d)", maxItems)
 	}
 	for _, t := range r.Exclude {
-		if !excludePattern.MatchString(t.s) {
+		if !excludePattern().MatchString(t.s) {
 			return t.malformed("exclude %q: expected a package name or a pattern such as postgresql*%s", t.s, cmp.Or(globHint(t.s), listHint(t.s)))
 		}
 		o.Exclude = append(o.Exclude, t.s)
 	}
-	if o.From = r.From.s; o.From != "" && (!namePattern.MatchString(o.From) || o.From == d.Name.s) {
+	if o.From = r.From.s; o.From != "" && (!namePattern().MatchString(o.From) || o.From == d.Name.s) {
 		return r.From.errorf("from %q: expected the name of another policy, or the ID of a rollout", o.From)
 	}
 	if r.ProvenFor.s != "" && o.From == "" {

@@ -93,7 +93,7 @@ func (d *document) policy() (*Policy, error) {
 }
 
 func (p *Policy) readHead(d *document) (err error) {
-	if !namePattern.MatchString(d.Name.s) {
+	if !namePattern().MatchString(d.Name.s) {
 		return d.Name.errorf("name %q: expected 1 to 64 letters, digits, dots, dashes or underscores", d.Name.s)
 	}
 	p.Name = d.Name.s
@@ -103,7 +103,7 @@ func (p *Policy) readHead(d *document) (err error) {
 	if p.Fallback, err = oneOf(d.Fallback, FallbackNone, FallbackNone, FallbackReboot); err != nil {
 		return err
 	}
-	if p.FallbackKernel = d.FallbackKernel.s; p.FallbackKernel != "" && !objectPattern.MatchString(p.FallbackKernel) {
+	if p.FallbackKernel = d.FallbackKernel.s; p.FallbackKernel != "" && !objectPattern().MatchString(p.FallbackKernel) {
 		return d.FallbackKernel.errorf("fallbackKernel %q: expected a kernel release or package version", p.FallbackKernel)
 	}
 	if p.Urgency, err = oneOf(d.Urgency, Normal, Normal, Emergency); err != nil {

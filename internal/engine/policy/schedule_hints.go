@@ -9,11 +9,12 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 var (
 	relativeDay = regexp.MustCompile(`([a-z]+) (after|following|before) (?:the |every |each )?(` + ordinalForm + `) ([a-z]+)`)
-	dayOfMonth  = regexp.MustCompile(`\b(?:day )?(\d{1,2}|first|last)(?:st|nd|rd|th)? (?:day )?of (?:the |each |every )?month|month(?:ly)?,? on (?:the |day )(\d{1,2})(?:st|nd|rd|th)?,? (?:at )?\d`)
+	dayOfMonth  = lazy.Regexp(`\b(?:day )?(\d{1,2}|first|last)(?:st|nd|rd|th)? (?:day )?of (?:the |each |every )?month|month(?:ly)?,? on (?:the |day )(\d{1,2})(?:st|nd|rd|th)?,? (?:at )?\d`)
 	quartzCron  = regexp.MustCompile(`^(?:cron\()?(?:[0-9*?,/-]+ ){3}(?:\S+ ){2}\S*[*?#]|^cron\(`)
 	// quartzDay matches cron fields with a ? for the day of the month, and a weekday by number.
 	quartzDay = regexp.MustCompile(`\s\?\s+\S+\s+(?:\S*[,-])??([1-7])`)
@@ -28,7 +29,7 @@ func explainSchedule(text string, err error) error {
 	if form := offsetFormOf(text); form != "" {
 		return fmt.Errorf(`write a day that depends on another as an offset, such as "%s 09:00"`, form)
 	}
-	switch m := dayOfMonth.FindStringSubmatch(text); {
+	switch m := dayOfMonth().FindStringSubmatch(text); {
 	case m != nil && m[1] == "last":
 		return errors.New(`the last day of the month has no form: write a weekday, such as "last Fri 09:00", or a fixed day, such as "0 9 28 * *"`)
 	case m != nil:

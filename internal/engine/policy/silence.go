@@ -2,10 +2,10 @@ package policy
 
 import (
 	"cmp"
-	"regexp"
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/syntax"
 )
 
@@ -37,8 +37,8 @@ const (
 )
 
 var (
-	alertLabelPattern = regexp.MustCompile(`^[a-zA-Z_][a-zA-Z0-9_]{0,127}$`)
-	domainPattern     = regexp.MustCompile(`^[a-z0-9-]{1,63}(\.[a-z0-9-]{1,63}){0,10}$`)
+	alertLabelPattern = lazy.Regexp(`^[a-zA-Z_][a-zA-Z0-9_]{0,127}$`)
+	domainPattern     = lazy.Regexp(`^[a-z0-9-]{1,63}(\.[a-z0-9-]{1,63}){0,10}$`)
 )
 
 type rawSilence struct {
@@ -80,12 +80,12 @@ func (p *Policy) readSilence(d *document) (err error) {
 		return r.Grace.errorf("silence.grace %q is longer than silence.limit", r.Grace.s)
 	case len(r.By.items) > maxSilenceLabels:
 		return r.By.errorf("silence.by has %d labels (limit: %d)", len(r.By.items), maxSilenceLabels)
-	case s.Domain != "" && !domainPattern.MatchString(s.Domain):
+	case s.Domain != "" && !domainPattern().MatchString(s.Domain):
 		return r.Domain.errorf("silence.domain %q: expected one domain, such as example.org", r.Domain.s)
 	}
 	for _, label := range r.By.values() {
 		isDefault := r.By.items == nil && label.s == ""
-		if !isDefault && !alertLabelPattern.MatchString(label.s) {
+		if !isDefault && !alertLabelPattern().MatchString(label.s) {
 			return label.errorf("silence.by %q: expected the name of one alert label, such as instance, or a list, such as [instance, node]", label.s)
 		}
 	}

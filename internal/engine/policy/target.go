@@ -133,7 +133,7 @@ func (r rawTarget) read() (t Target, err error) {
 // check keeps to names that can travel and stand on a host's command line.
 func (t Target) check(at rawValue, from text) error {
 	for _, item := range at.values() {
-		if t.Action != Live && t.Action != Shield && !objectPattern.MatchString(item.s) {
+		if t.Action != Live && t.Action != Shield && !objectPattern().MatchString(item.s) {
 			if id := strings.Join(strings.Fields(item.s), "-"); t.Action == Packages && packages.IsAdvisoryID(id) {
 				return item.errorf("target %q: write %s, without spaces", item.s, id)
 			}
@@ -141,7 +141,7 @@ func (t Target) check(at rawValue, from text) error {
 		}
 	}
 	switch {
-	case t.Action == Live && !namePattern.MatchString(t.Name):
+	case t.Action == Live && !namePattern().MatchString(t.Name):
 		return at.errorf("target %q: expected 1 to 64 letters, digits, dots, dashes or underscores", t.Name)
 	case t.From == "":
 		return nil
@@ -149,7 +149,7 @@ func (t Target) check(at rawValue, from text) error {
 		return from.errorf(`target.from applies only to %s; to install what another policy has proven, write "packages: {from: staging}" beside target`, strings.Join(takeFrom(), " and "))
 	case t.Kind().Revert != wire.RevertToFrom:
 		return from.errorf("target.from applies only to %s", strings.Join(takeFrom(), " and "))
-	case !objectPattern.MatchString(t.From):
+	case !objectPattern().MatchString(t.From):
 		return from.errorf("target.from %q: expected 1 to 256 printable ASCII characters without spaces", t.From)
 	}
 	return nil

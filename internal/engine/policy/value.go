@@ -9,12 +9,13 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 var (
-	objectPattern = regexp.MustCompile(`^[!-~]{1,256}$`)
-	namePattern   = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
+	objectPattern = lazy.Regexp(`^[!-~]{1,256}$`)
+	namePattern   = lazy.Regexp(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 )
 
 func (t text) duration(fallback time.Duration) (time.Duration, error) {

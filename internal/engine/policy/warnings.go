@@ -87,7 +87,7 @@ func meantGlob(entry string) (glob, why string) {
 func globHint(entry string) string {
 	glob, whole := strings.CutSuffix(strings.TrimPrefix(entry, "^"), "$")
 	glob = strings.NewReplacer(`\.`, ".", `\+`, "+", `\-`, "-", ".*", "*", ".+", "?*").Replace(glob)
-	if !excludePattern.MatchString(glob) {
+	if !excludePattern().MatchString(glob) {
 		return ""
 	}
 	if !whole && !strings.HasSuffix(glob, "*") {

@@ -42,7 +42,7 @@ func ParseWindow(s string) (Window, error) {
 		weekly, err = humanize.ParseWeekly(full)
 	}
 	switch {
-	case err != nil && monthlyDay.MatchString(s):
+	case err != nil && monthlyDay().MatchString(s):
 		return Window{}, fmt.Errorf("window %q: a window repeats every week; for a weekday of the month, use schedule", s)
 	case errors.Is(err, humanize.ErrNotWeekly), err == nil && !weekly.Range:
 		return Window{}, fmt.Errorf("window %q: expected a form such as Mon-Fri 09:00-17:00 Europe/Paris, or daily 22:00-06:00", s)

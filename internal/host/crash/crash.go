@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -141,16 +142,16 @@ func (p *Parser) belongs(kind wire.CrashKind) bool {
 }
 
 // precedesDie reports whether the open fault began with a line after which the kernel always dies.
-func (p *Parser) precedesDie() bool { return fatalPattern.MatchString(p.lines[0].Text) }
+func (p *Parser) precedesDie() bool { return fatalPattern().MatchString(p.lines[0].Text) }
 
 func (p *Parser) take(l Line) {
 	p.lines = append(p.lines, l)
-	p.died = p.died || diePattern.MatchString(l.Text)
+	p.died = p.died || diePattern().MatchString(l.Text)
 	if strings.HasPrefix(l.Text, "Call Trace:") || strings.HasPrefix(l.Text, "Call trace:") { // x86, arm64
 		p.inTrace = true
 	}
 	p.kernel = p.kernel || strings.HasPrefix(l.Text, kernelRIP) || p.dumped && strings.HasPrefix(l.Text, panicked) ||
-		p.died || stuckPattern.MatchString(l.Text) || hardLockupPattern.MatchString(l.Text)
+		p.died || stuckPattern.MatchString(l.Text) || hardLockupPattern().MatchString(l.Text)
 	frame, ok := frameOf(l.Text)
 	// On arm64 a trace begins with the functions that print it, which would fill the signature.
 	p.printing = len(p.frames) == 0 && (frame == "dump_backtrace" || frame == "show_stack" || p.printing && strings.HasPrefix(frame, "dump_stack"))
@@ -222,7 +223,7 @@ const panicked = "Kernel panic - not syncing"
 var died = headline{"", wire.CrashOops, levelWarning, taintDie}
 
 // diePattern is that whole line: a name that a program gave itself cannot fill it.
-var diePattern = regexp.MustCompile(`^(?:Oops|[a-z][a-z ]* (?:fault|error|opcode|segment|check|overrun|present|page)|int3|bounds|overflow|invalid TSS|unexpected #NM exception|segment-related|Bad pagetable|Internal error)\b[^\[\]]*` +
+var diePattern = lazy.Regexp(`^(?:Oops|[a-z][a-z ]* (?:fault|error|opcode|segment|check|overrun|present|page)|int3|bounds|overflow|invalid TSS|unexpected #NM exception|segment-related|Bad pagetable|Internal error)\b[^\[\]]*` +
 	`: [0-9a-f]{4,16} \[#\d+\](?: [A-Z_]+(?:\([a-z]+\))?)*$`)
 
 // warned is how a warning begins from 6.19 on: its place is first, and the program last.
@@ -247,7 +248,7 @@ func headlineOf(l Line) *headline {
 	if hardwarePattern.MatchString(text) && l.Level <= hardware.level {
 		return &hardware
 	}
-	if hardLockupPattern.MatchString(text) && l.Level <= hardLockup.level {
+	if hardLockupPattern().MatchString(text) && l.Level <= hardLockup.level {
 		return &hardLockup
 	}
 	for i, h := range headlines {
@@ -255,7 +256,7 @@ func headlineOf(l Line) *headline {
 			return &headlines[i]
 		}
 	}
-	if diePattern.MatchString(text) {
+	if diePattern().MatchString(text) {
 		return &died
 	}
 	if stuckPattern.MatchString(text) && l.Level <= stuck.level {

@@ -83,7 +83,7 @@ func lastFault(log string) (last *Fault) {
 	}
 	for line := range strings.Lines(log) {
 		l := Dumped(strings.TrimRight(line, "\r\n"))
-		if l.Text == strings.TrimRight(line, "\r\n") && programPattern.MatchString(stripContext(l.Text)) {
+		if l.Text == strings.TrimRight(line, "\r\n") && programPattern().MatchString(stripContext(l.Text)) {
 			continue // kdump saves no levels, which otherwise tell these lines from faults
 		}
 		now = cmp.Or(l.Since, now) // kdump stamps only the first line of a message

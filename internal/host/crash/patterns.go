@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -12,7 +13,7 @@ var hardLockup = headline{"", wire.CrashOops, levelError, 0}
 
 // hardLockupPattern is that whole line. It begins with "NMI watchdog: " in 5.10 and 6.1, with
 // "watchdog: " in 6.12, and with "watchdog: CPU3: " in 7.3. RHEL 8 prints no newline after it, so the module list can follow.
-var hardLockupPattern = regexp.MustCompile(`^(?:(?:NMI )?watchdog: )?(?:CPU\d+: )?Watchdog detected hard LOCKUP on cpu \d+(?:$|Modules linked in:)`)
+var hardLockupPattern = lazy.Regexp(`^(?:(?:NMI )?watchdog: )?(?:CPU\d+: )?Watchdog detected hard LOCKUP on cpu \d+(?:$|Modules linked in:)`)
 
 // hardware is a panic for a hardware error, which no patch is to blame for.
 var hardware = headline{"", wire.CrashWarning, levelError, 0}
@@ -41,14 +42,14 @@ var hardwarePattern = regexp.MustCompile(`^` + panicked + `: (?:` + strings.Join
 var followsPattern = regexp.MustCompile(`^` + panicked + `: (?:(?:[^:]+: )?Fatal exception|softlockup: hung tasks|Hard LOCKUP)`)
 
 // fatalPattern matches the headlines that the line of diePattern always follows.
-var fatalPattern = regexp.MustCompile(`^(?:BUG: kernel NULL pointer dereference|BUG: unable to handle page fault|BUG: .*stack guard page was hit|kernel BUG at |Unable to handle kernel )`)
+var fatalPattern = lazy.Regexp(`^(?:BUG: kernel NULL pointer dereference|BUG: unable to handle page fault|BUG: .*stack guard page was hit|kernel BUG at |Unable to handle kernel )`)
 
 // reportPattern matches the lines that reports consist of: frames, registers and their headings.
 var reportPattern = regexp.MustCompile(`\+0x[0-9a-f]+/0x[0-9a-f]+|^ ?</?[A-Z#]+>$|^---\[ end |` +
 	`^(?:[A-Z][A-Z0-9_]{1,7}|#PF|Code|Call [Tt]race|Tainted|Hardware name|Workqueue|Modules linked in):`)
 
 // programPattern matches the lines that begin with a name that an unprivileged program chose.
-var programPattern = regexp.MustCompile(`^.{0,15}(?:\[\d+\]:? (?:segfault at|vsyscall|bad frame|overflowed sigaltstack)| invoked oom-killer: |: page allocation failure: |: vmalloc error: )`)
+var programPattern = lazy.Regexp(`^.{0,15}(?:\[\d+\]:? (?:segfault at|vsyscall|bad frame|overflowed sigaltstack)| invoked oom-killer: |: page allocation failure: |: vmalloc error: )`)
 
 // rewrite replaces one kind of text that differs between two hosts with the same fault.
 type rewrite struct {

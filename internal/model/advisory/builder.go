@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
@@ -22,7 +22,7 @@ const (
 	maxCVEs       = 10_000 // of one advisory
 )
 
-var wordPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.:-]{0,99}$`)
+var wordPattern = lazy.Regexp(`^[A-Za-z0-9][A-Za-z0-9_.:-]{0,99}$`)
 
 // size counts the contents of a Data.
 type size struct{ feeds, advisories, versions, fixes int }
@@ -42,8 +42,8 @@ func (s size) check() error {
 }
 
 func validAdvisory(a packages.Advisory) bool {
-	return wordPattern.MatchString(a.ID) && (a.Severity == "" || Rank(a.Severity) > 0) && len(a.CVEs) <= maxCVEs &&
-		!slices.ContainsFunc(a.CVEs, func(id string) bool { return !wordPattern.MatchString(id) })
+	return wordPattern().MatchString(a.ID) && (a.Severity == "" || Rank(a.Severity) > 0) && len(a.CVEs) <= maxCVEs &&
+		!slices.ContainsFunc(a.CVEs, func(id string) bool { return !wordPattern().MatchString(id) })
 }
 
 // Builder collects advisories from any number of sources. The zero value is empty.
@@ -71,7 +71,7 @@ func (b *Builder) add(key Key, date time.Time, a packages.Advisory, source, vers
 	if version == "" || version == "0" { // not fixed, or never affected
 		return nil
 	}
-	if !wordPattern.MatchString(key.Release) || !validAdvisory(a) || cmp.Or(packages.CheckName(source), packages.CheckVersion(version)) != nil {
+	if !wordPattern().MatchString(key.Release) || !validAdvisory(a) || cmp.Or(packages.CheckName(source), packages.CheckVersion(version)) != nil {
 		b.Skipped++
 		return nil
 	}

@@ -154,7 +154,7 @@ func (p *parser) line(words []string) error {
 
 func (p *parser) addFeed(key Key, date string) error {
 	at, err := time.Parse(time.RFC3339, date)
-	if err != nil || !wordPattern.MatchString(key.OS) || !wordPattern.MatchString(key.Release) || !wordPattern.MatchString(key.Origin) {
+	if err != nil || !wordPattern().MatchString(key.OS) || !wordPattern().MatchString(key.Release) || !wordPattern().MatchString(key.Origin) {
 		return fmt.Errorf("invalid feed %.80q of %.40q", key, date)
 	}
 	if slices.ContainsFunc(p.data.Feeds, func(f *Feed) bool { return f.Key == key }) {

@@ -17,7 +17,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 	"time"
 
@@ -42,11 +41,11 @@ var (
 // Digest names a bundle by its content: "sha256:" and 64 lower-case hex digits of the whole file.
 type Digest string
 
-var digestPattern = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
+var digestPattern = lazy.Regexp(`^sha256:[0-9a-f]{64}$`)
 
 // Validate refuses anything that is not a whole digest, so that a digest is safe in a path or URL.
 func (d Digest) Validate() error {
-	if !digestPattern.MatchString(string(d)) {
+	if !digestPattern().MatchString(string(d)) {
 		return fmt.Errorf("invalid digest %q: expected sha256: followed by 64 hex digits", string(d))
 	}
 	return nil

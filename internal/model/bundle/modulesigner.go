@@ -2,9 +2,9 @@ package bundle
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
@@ -22,12 +22,12 @@ type ModuleSigner struct {
 
 // signerNote matches the note that names the signer, in the wording of any release. It is a note
 // because released agents refuse a manifest with a field that they do not know.
-var signerNote = regexp.MustCompile(`(?s)^the (?:kernel module|module itself) is signed by (.*?)(?: \(key ID ([0-9a-f]+)\))?, for kernels that trust (?:this|that) certificate$`)
+var signerNote = lazy.Regexp(`(?s)^the (?:kernel module|module itself) is signed by (.*?)(?: \(key ID ([0-9a-f]+)\))?, for kernels that trust (?:this|that) certificate$`)
 
 // ModuleSigner returns who signed the module for the kernel, and whether it is signed at all.
 func (m Manifest) ModuleSigner() (s ModuleSigner, signed bool) {
 	for _, note := range m.Evidence.Notes {
-		if match := signerNote.FindStringSubmatch(note); match != nil {
+		if match := signerNote().FindStringSubmatch(note); match != nil {
 			return ModuleSigner{Subject: match[1], KeyID: match[2]}, true
 		}
 	}
@@ -41,7 +41,7 @@ func (m *Manifest) SignModule(module []byte, s ModuleSigner, sign func([]byte) (
 		module = content
 	}
 	note := fmt.Sprintf("the kernel module is signed by %s (key ID %s), for kernels that trust this certificate", s.Subject, s.KeyID)
-	m.Evidence.Notes = append(slices.DeleteFunc(slices.Clone(m.Evidence.Notes), signerNote.MatchString), note)
+	m.Evidence.Notes = append(slices.DeleteFunc(slices.Clone(m.Evidence.Notes), signerNote().MatchString), note)
 	m.Signatures = nil
 	if err := m.SignCopies(module, signedCopies, sign); err != nil {
 		return nil, err

@@ -2,16 +2,17 @@ package cve
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
 // Span is "since:fixed:commit": a fault is in all versions that hold the one and not the
 // other, and this commit mends it there. "0" and no commit stand for a series that nobody mended.
 type Span string
 
-var commitPattern = regexp.MustCompile(`^[0-9a-f]{40}$`)
+var commitPattern = lazy.Regexp(`^[0-9a-f]{40}$`)
 
 // ParseDyad reads one line of the authority's dyad files:
 // sinceVersion:sinceCommit:fixedVersion:fixedCommit.
@@ -38,7 +39,7 @@ func (s Span) Validate() error {
 			return fmt.Errorf("invalid version range %.200q: %w", string(s), err)
 		}
 	}
-	if f[2] != "" && !commitPattern.MatchString(f[2]) {
+	if f[2] != "" && !commitPattern().MatchString(f[2]) {
 		return fmt.Errorf("invalid version range %.200q: %q is not a commit hash", string(s), f[2])
 	}
 	return nil

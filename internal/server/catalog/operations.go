@@ -7,11 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/problem"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/base/task"
@@ -33,7 +33,7 @@ const (
 	awaitLimit = 20 * time.Second
 )
 
-var namePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$`)
+var namePattern = lazy.Regexp(`^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$`)
 
 // List returns the feeds, sorted by name.
 func (s *FeedService) List() []api.Feed {
@@ -101,7 +101,7 @@ func (s *FeedService) recordFor(req api.AddFeedRequest) (record, error) {
 	_, errSource := openSource(req.Source, s.HTTP)
 	seconds := cmp.Or(req.IntervalS, DefaultInterval.Seconds())
 	switch {
-	case !namePattern.MatchString(req.Name):
+	case !namePattern().MatchString(req.Name):
 		err = fmt.Errorf("invalid name %.100q: expected 1 to 64 letters, digits, hyphens or underscores, starting with a letter or digit", req.Name)
 	case len(req.Source) > maxSource:
 		err = fmt.Errorf("the source is too long (limit: %d bytes)", maxSource)

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/server/outbound"
 )
 
@@ -41,7 +42,7 @@ var (
 	// creatorPattern is afloat/FLEET/ROLLOUT/HOST/ORDER. It is the only record of who owns a silence, so
 	// a new leader needs no state of its own.
 	creatorPattern = regexp.MustCompile(`^afloat/([^/]+)/([^/]+)/[^/]+/.+$`)
-	silenceID      = regexp.MustCompile(`^[0-9A-Za-z-]{1,64}$`)
+	silenceID      = lazy.Regexp(`^[0-9A-Za-z-]{1,64}$`)
 )
 
 // origin returns the fleet and rollout that created the silence, or "" for an operator's.
@@ -87,7 +88,7 @@ func (a *Alerts) CheckSilences(ctx context.Context) error {
 
 // getSilence returns the zero value for a silence that does not exist.
 func (a *Alerts) getSilence(ctx context.Context, id string) (s silence, err error) {
-	if !silenceID.MatchString(id) {
+	if !silenceID().MatchString(id) {
 		return s, fmt.Errorf("%s returned an invalid silence ID", a.client.Host())
 	}
 	code, err := a.call(ctx, outbound.Request{Method: http.MethodGet, Path: "api/v2/silence/" + id, Limit: maxElement}, func(body []byte) error {

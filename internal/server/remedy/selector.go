@@ -1,10 +1,10 @@
 package remedy
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -150,7 +150,7 @@ func (p *planner) listKey() string {
 	seen := map[string]bool{}
 	for _, h := range p.hosts {
 		name := h.Labels[nameLabel]
-		if seen[name] || !plainName.MatchString(name) {
+		if seen[name] || !plainName().MatchString(name) {
 			return idLabel
 		}
 		seen[name] = true
@@ -158,7 +158,7 @@ func (p *planner) listKey() string {
 	return nameLabel
 }
 
-var plainName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?$`)
+var plainName = lazy.Regexp(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?$`)
 
 func listOf(key string, hosts []*host) fleet.Term {
 	t := fleet.Term{Key: key, Op: fleet.OpIn}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/nearest"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/eligible"
@@ -51,7 +52,7 @@ type subject struct {
 }
 
 var (
-	subjectPattern = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.+:@\\-]{0,199}$`)
+	subjectPattern = lazy.Regexp(`^[A-Za-z0-9_][A-Za-z0-9_.+:@\\-]{0,199}$`)
 	notInName      = regexp.MustCompile(`[^A-Za-z0-9._-]`)
 )
 
@@ -68,7 +69,7 @@ func (s *subject) rolloutName() string {
 func (f Fleet) identify(name string, hosts []*host) (*subject, error) {
 	s := &subject{name: strings.TrimSpace(name), pending: map[*packages.List][]*packages.Update{}, hasSource: map[*packages.Installed]bool{}}
 	switch {
-	case !subjectPattern.MatchString(s.name):
+	case !subjectPattern().MatchString(s.name):
 		return nil, &Error{reason.InvalidRequest, fmt.Sprintf("cannot fix %.80q: expected one CVE, advisory or package, without a version", name), listHint}
 	case packages.IsMalformedAdvisoryID(s.name):
 		return nil, &Error{reason.InvalidRequest, fmt.Sprintf("cannot fix %q: expected a security advisory such as DSA-5724-1, USN-6859-1, RHSA-2024:4312 or CVE-2024-6387", name), listHint}

@@ -6,9 +6,9 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"regexp"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server"
 )
@@ -46,8 +46,8 @@ type lockProblem struct {
 const maxLockRequest = 4096
 
 var (
-	lockGroup = regexp.MustCompile(`^[a-zA-Z0-9.-]{1,63}$`)
-	lockID    = regexp.MustCompile(`^[!-~]{1,128}$`)
+	lockGroup = lazy.Regexp(`^[a-zA-Z0-9.-]{1,63}$`)
+	lockID    = lazy.Regexp(`^[!-~]{1,128}$`)
 )
 
 // client reads who asks, or answers what is wrong with the request and returns false.
@@ -77,9 +77,9 @@ func (f *fleetLock) client(w http.ResponseWriter, r *http.Request) (c server.Loc
 	switch {
 	case err != nil:
 		return refuse(http.StatusBadRequest, "invalid_request", "cannot read the request: "+err.Error())
-	case !lockID.MatchString(p.ID):
+	case !lockID().MatchString(p.ID):
 		return refuse(http.StatusBadRequest, server.LockStranger, "client_params.id: expected 1 to 128 printable ASCII characters, without spaces")
-	case !lockGroup.MatchString(p.Group):
+	case !lockGroup().MatchString(p.Group):
 		return refuse(http.StatusBadRequest, "unknown_group", "client_params.group: expected 1 to 63 letters, digits, dots and dashes")
 	}
 	return server.LockClient{Token: token, Group: p.Group, ID: p.ID, From: remote(r)}, true
