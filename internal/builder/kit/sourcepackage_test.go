@@ -13,6 +13,9 @@ import (
 // Ubuntu and RHEL make them, by the real programs. There is no kernel inside:
 // what they hold must be in its place when the check of the parts says so.
 func TestFetchFromPackages(t *testing.T) {
+	if testing.Short() {
+		t.Skip("needs dpkg-dev, dnf and rpmbuild")
+	}
 	for _, tc := range []struct {
 		kernel, older string
 		archive       func(t *testing.T, release string) (folder string)

@@ -40,7 +40,7 @@ func newHost(t *testing.T, long bool) *host {
 		t.Skip("make test-dnf runs it")
 	}
 	for _, tool := range []string{"dnf", "rpmbuild", "createrepo_c"} {
-		if _, err := exec.LookPath(tool); err != nil || os.Getuid() != 0 {
+		if _, err := exec.LookPath(tool); testing.Short() || err != nil || os.Getuid() != 0 {
 			t.Skip("needs dnf, rpmbuild and createrepo_c, and root for rpm")
 		}
 	}
