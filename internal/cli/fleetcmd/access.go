@@ -63,7 +63,7 @@ the starter's own keys cannot give it.`,
 		if output.Structured(cmd) {
 			return output.Document(cmd, made)
 		}
-		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s\n\nSave this key now: it is not shown again. It expires at %s.\nOn the other machine, run:\nafloat login %s\n", made.Key, cmdutil.When(made.Expires), made.Server)
+		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s\n\n"+afterKey+": it is not shown again. It expires at %s.\nOn the other machine, run:\nafloat login %s\n", made.Key, cmdutil.When(made.Expires), made.Server)
 		return err
 	}
 	return cmd
@@ -113,6 +113,9 @@ type loggedIn struct {
 
 const maxKey = 1000
 
+// afterKey begins the text that follows a new key. A saved file may still have it.
+const afterKey = "Save this key now"
+
 func NewLogin() *cobra.Command {
 	var ca string
 	cmd := &cobra.Command{Use: "login URL", Short: "Sign in to a remote server with an API key",
@@ -133,7 +136,7 @@ impersonate it.`,
 				if err != nil {
 					return fmt.Errorf("read key: %w", err)
 				}
-				key = string(data)
+				key, _, _ = strings.Cut(string(data), afterKey)
 			}
 			l := cmdutil.Login{Server: strings.TrimSuffix(args[0], "/"), Key: syntax.Pasted(key)}
 			var err error
