@@ -112,6 +112,8 @@ func newPolicyDo(verb, short, more string) *cobra.Command {
 			rollouts, p.Rollouts = "  "+stoppedText(p.Name, stopped.Rollouts)+"\n", nil
 		} else if stops {
 			rollouts = unaffectedText(p.Name, p.Rollouts)
+		} else if verb == "run" && !cmd.Flags().Changed("wait") { // the rollout does not exist yet, and may never
+			rollouts = fmt.Sprintf("  next: afloat policy show %s  # its rollout, or why none has started\n", p.Name)
 		}
 		return output.Printf(cmd, p, "policy %s %s\n%s", p.Name, result, rollouts)
 	}
