@@ -14,6 +14,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/client"
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/disk"
+	"github.com/afloat-project/afloat/internal/agent/notice"
 	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -71,16 +72,24 @@ func (a *Agent) followLocalRuns(ctx context.Context) {
 	}
 	s, started := a.o.Settings.Standalone, now
 	state, _ := alone.Load(a.o.State) // a run reports a damaged file
+	var mailed string                 // a run that cannot be finished is returned at every tick
+	report := func(run *alone.Run, err error) {
+		a.logRun(run, err)
+		if run != nil && run.ID != mailed && run.Outcome != alone.Rebooting {
+			mailed = run.ID
+			a.mailRun(ctx, run)
+		}
+	}
 	for lastRun := state.Updated; ; {
 		if alone.Unfinished(a.o.State) || a.standsBy.Load() {
-			a.logRun(host.Resume(ctx, RequestOf(s, host.Now()).Rules))
+			report(host.Resume(ctx, RequestOf(s, host.Now()).Rules))
 		}
 		now = host.Now()
 		at := alone.NextFallback(s, a.o.fallbackSlot(a.id.Host), a.link.Contact().Last, lastRun, now)
 		hasTried := now.Sub(started) > client.StaleAfter // a host that was powered off has yet to connect
 		if hasTried && !at.IsZero() && !at.After(now) {
 			lastRun = now
-			a.logRun(a.fallBack(ctx, host))
+			report(a.fallBack(ctx, host))
 		}
 		select {
 		case <-ctx.Done():
@@ -117,6 +126,20 @@ func (o Options) fallbackRequest(now time.Time) (req alone.Request, err error) {
 	req = RequestOf(o.Settings.Standalone, now)
 	req.Kind, req.Avoid, req.Watch, req.Refresh = alone.KindFallback, known.Blocked, o.Limits.Proven, o.Packages.Refresh != 0
 	return req, nil
+}
+
+// mailRun names no package and quotes no log: see notice.Host.Outside. A second agent on the machine sends no mail.
+func (a *Agent) mailRun(ctx context.Context, run *alone.Run) {
+	if a.o.State != DefaultState {
+		return
+	}
+	s := a.o.Settings
+	to := notice.Host{Root: "/", Name: s.Hostname(), Mail: s.Standalone.Mail, MailOn: s.Standalone.MailOn, Outside: a.o.Outside}
+	result := notice.Run{Failed: run.Outcome.ExitCode() != 0, Changed: run.Changed(),
+		Summary: fmt.Sprintf("Result of the %s without the server: %s.", run.Kind, run.Outcome), Details: "For details, run: sudo afloat-agent history"}
+	if err := to.SendMail(ctx, result); err != nil {
+		a.o.Log.Warn("cannot mail the result of the local update", "err", err)
+	}
 }
 
 func (a *Agent) logRun(run *alone.Run, err error) {

@@ -61,7 +61,13 @@ func (c *commands) announce(cmd *cobra.Command, r notice.Run) {
 	if !c.ownsHost() {
 		return
 	}
-	if err := c.notices().Announce(cmd.Context(), r, time.Now()); err != nil {
+	var err error
+	if agent.Joined(c.folder) { // no rollout would ever clear a login message or a gauge
+		err = c.notices().SendMail(cmd.Context(), r)
+	} else {
+		err = c.notices().Announce(cmd.Context(), r, time.Now())
+	}
+	if err != nil {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning: cannot report the result:", err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -44,12 +45,13 @@ type Host struct {
 	Metrics string
 	Mail    []string
 	MailOn  standalone.MailOn
+	// Outside, if set, starts the mailer outside the daemon's sandbox. The text is then on a command line, which every user can read.
+	Outside func(ctx context.Context, name string, args ...string) (string, error)
 }
 
 // Announce publishes a result. A channel that fails does not stop the others.
 func (h Host) Announce(ctx context.Context, r Run, now time.Time) error {
-	r.Summary = strings.Join(strings.Fields(r.Summary), " ")
-	return errors.Join(h.writeMetrics(r, now), h.writeLoginMessage(r, now), h.mail(ctx, r))
+	return errors.Join(h.writeMetrics(r, now), h.writeLoginMessage(r, now), h.SendMail(ctx, r))
 }
 
 // Clear removes the last result from a host that no longer updates itself.
@@ -157,11 +159,13 @@ func Mailer(root string) string {
 	return ""
 }
 
-func (h Host) mail(ctx context.Context, r Run) error {
+// SendMail mails a result, if the host has a mailer and its settings ask for that.
+func (h Host) SendMail(ctx context.Context, r Run) error {
 	program := Mailer(h.Root)
 	if program == "" || len(h.Mail) == 0 || !h.wantsMail(r) {
 		return nil
 	}
+	r.Summary = strings.Join(strings.Fields(r.Summary), " ")
 	verdict := "succeeded"
 	if r.Failed {
 		verdict = "FAILED"
@@ -177,6 +181,10 @@ func (h Host) mail(ctx context.Context, r Run) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute) // an interrupted run is reported too
 	defer cancel()
+	if h.Outside != nil {
+		_, err := h.Outside(ctx, "sh", slices.Concat([]string{"-ec", `text=$1; shift; printf %s "$text" | "$@"`, "afloat", text, program}, args, h.Mail)...)
+		return err
+	}
 	// Its output is no pipe, because Exim delivers in a child that would keep the pipe open.
 	cmd := exec.CommandContext(ctx, program, append(args, h.Mail...)...)
 	cmd.Stdin, cmd.Stderr, cmd.WaitDelay = strings.NewReader(text), os.Stderr, time.Second
