@@ -41,6 +41,8 @@ type PackageStatus struct {
 	// NoFallback is why it would not, although its settings ask for that.
 	NoFallback string `json:"no_fallback,omitempty"`
 	Error      string `json:"error,omitempty"`
+	// Schedule describes the timer of a host without a server. The command line sets it.
+	Schedule string `json:"-"`
 	// Pending is nil unless it was asked for. Scripts get it from "update --dry-run".
 	Pending *alone.Preview `json:"-"`
 }

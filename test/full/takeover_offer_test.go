@@ -26,5 +26,6 @@ func TestTakeoverOffer(t *testing.T) {
 			t.Errorf("%s: want %q", c.name, c.shows)
 		}
 		f.prints(h, aptPeriodic, "ON='"+c.periodic+"'")
+		f.prints(h, "systemctl is-active afloat-agent", "active")
 	}
 }

@@ -170,13 +170,19 @@ done | script --flush --return --quiet --command 'exec sh -e /run/typed' /run/sc
 }
 
 func (u *tutorial) updateAlone(commands string) {
-	if screen := u.onTerminal(u.first, commands, alone.Incomplete.ExitCode()); !strings.Contains(screen, "shop=1.0.2") {
+	screen := u.onTerminal(u.first, commands, alone.Incomplete.ExitCode())
+	if !strings.Contains(screen, "shop=1.0.2") {
 		u.Error("the summary does not name the bad update")
+	}
+	if !strings.Contains(screen, "unattended-upgrades is still on") || strings.Contains(screen, "level=WARN") {
+		u.Error("want a warning that the bad update may return, and no raw log line")
 	}
 	u.prints(u.first, "dpkg-query --show notes", "notes\t2")
 	u.runsShop("1.0.1", u.first)
 	u.archive.publish(u.shop("1.0.3", shopWorks), u.notes("2"))
 	u.everywhere("apt-get -q update")
+	u.printsAll(u.first, `file=/etc/apt/apt.conf.d/51shop; echo 'Unattended-Upgrade::Package-Blacklist {"shop";};' >$file
+afloat-agent update --dry-run; rm $file`, "shop=1.0.3: held or excluded")
 }
 
 func (u *tutorial) installServer(commands string) {

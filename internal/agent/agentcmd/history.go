@@ -67,6 +67,7 @@ func printPackages(row func(name, value string), s *agent.PackageStatus, now tim
 		row("running old code", strings.Join(p.Stale, ", "))
 		row("needs a reboot", strings.Join(p.RebootDue, ", "))
 	}
+	row("schedule", s.Schedule)
 	if s.NoFallback != "" {
 		row("fallback", "off: "+s.NoFallback)
 	} else if !s.Fallback.IsZero() {

@@ -2,10 +2,12 @@ package agentcmd
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -111,7 +113,10 @@ that has joined, join fails, unless you pass --if-needed.`,
 				incomplete = fmt.Errorf(`the host has joined; finish its setup with "afloat-agent install" and --packages, --reboots or --takeover: %w`, incomplete)
 			}
 			if c.packaged() {
-				return errors.Join(incomplete, enable(cmd.Context(), out, service, unitDir, packageDir))
+				// The host has joined, so its agent must start even after Ctrl-C at the question.
+				ctx, cancel := context.WithTimeout(context.WithoutCancel(cmd.Context()), 5*time.Minute)
+				defer cancel()
+				return errors.Join(incomplete, enable(ctx, out, service, unitDir, packageDir))
 			}
 			_, err = fmt.Fprintln(out, `Next, run "afloat-agent install" to start the agent now and after each boot.`)
 			return cmp.Or(incomplete, err)

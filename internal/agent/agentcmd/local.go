@@ -192,6 +192,9 @@ server or a running agent. Use -o json for the full report and journal.`,
 				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
 			}
 			s.Packages = o.PackageStatus(cmd.Context(), !output.Structured(cmd))
+			if s.Packages != nil {
+				s.Packages.Schedule = c.describeTimer()
+			}
 			return output.Print(cmd, s, func(w io.Writer) error { return printStatus(w, s) })
 		},
 	}
@@ -222,13 +225,18 @@ func printStatus(w io.Writer, s agent.Status) error {
 		row("publisher keys", cmp.Or(strings.Join(keys.Trusted, ", "), "none; this host loads no bundle"))
 		row("retired keys", strings.Join(keys.Retired, ", "))
 	}
-	row("mode", string(r.Mode))
+	joined := s.Server != ""
+	if joined {
+		row("mode", string(r.Mode))
+		row("generation", fmt.Sprintf("%d (epoch %d)", r.Generation, r.Epoch))
+	}
 	if r.Stopped {
 		row("stopped", "yes; remove the stop file (/etc/afloat/stop by default) to resume")
 	}
-	row("generation", fmt.Sprintf("%d (epoch %d)", r.Generation, r.Epoch))
-	row("phase", s.PhaseLabel)
-	row("reason", r.Reason)
+	if joined || r.Phase != wire.PhaseIdle {
+		row("phase", s.PhaseLabel)
+		row("reason", r.Reason)
+	}
 	row("previous boot", r.LastBoot)
 	row("cannot reboot", r.Unable)
 	row("problem", s.Problem)

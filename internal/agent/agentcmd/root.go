@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"math/rand/v2"
 	"os"
 	"os/signal"
@@ -72,6 +73,8 @@ func hintFor(err error) string {
 	case errors.Is(err, disk.ErrJournal):
 		return "move the journal (/var/lib/afloat/journal by default) aside and restart the agent; " +
 			"until the next boot it then neither reverts nor replaces live patches that are already loaded"
+	case errors.Is(err, converge.ErrServerAction):
+		return `try again when "afloat-agent status" shows that it has ended`
 	case errors.Is(err, os.ErrPermission):
 		return "run this command as root"
 	}
@@ -118,6 +121,8 @@ type commands struct {
 	folder   agent.Folder
 	settings *settings.Settings
 	acts     bool // the command journals actions, as the daemon does
+	// showsProgress is set if lines of progress take the place of the log.
+	showsProgress bool
 }
 
 // load reads the settings files and prints their warnings.
@@ -142,6 +147,9 @@ func (c *commands) options(cmd *cobra.Command) (agent.Options, error) {
 		o.Metrics = s.Metrics // a second agent on the host would overwrite it
 	}
 	o.Log, o.Fingerprint = output.Logger(cmd.ErrOrStderr(), s.Log), boot.FingerprintOf("/")
+	if c.showsProgress {
+		o.Log = slog.New(progressLog{show: progressLines(cmd)})
+	}
 	seeContainerReboots(&o, cmd.Name() == "run" || c.acts)
 	if v := o.Vendor; v != nil {
 		v.Configure(c.folder.State, vendors.Name(s.Vendor.Name), s.Vendor.Refresh, s.Limits.Stall)

@@ -93,8 +93,12 @@ func describeStandalone(s standalone.Settings) string {
 	if s.Updates == standalone.OriginUpdates {
 		updates = "all from " + humanize.Count(len(s.Origins), "origin")
 	}
-	return fmt.Sprintf("  Updates:  %s\n  Schedule: %s, plus up to %s\n  Restarts: %s\n  Reboots:  %s\n",
-		updates, strings.Join(s.Schedule, " and "), humanize.Duration(s.Delay), restarts, reboots)
+	return fmt.Sprintf("  Updates:  %s\n  Schedule: %s\n  Restarts: %s\n  Reboots:  %s\n",
+		updates, describeSchedule(s), restarts, reboots)
+}
+
+func describeSchedule(s standalone.Settings) string {
+	return strings.Join(s.Schedule, " and ") + ", plus up to " + humanize.Duration(s.Delay)
 }
 
 // bootsOwnKernel reports whether the host's kernel comes from its packages, unlike a container's.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/alone"
+	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/notice"
 	"github.com/afloat-project/afloat/internal/base/flags"
 	"github.com/afloat-project/afloat/internal/base/output"
@@ -62,7 +63,8 @@ Exit codes:
 			stop := reportOverdue(overdueAfter+u.watch+u.wait, func(r notice.Run) { c.announce(cmd, r) })
 			run, err := c.runUpdate(cmd, u)
 			stop()
-			if err != nil && cmd.Context().Err() == nil && !errors.Is(err, errHasServer) {
+			leftToServer := errors.Is(err, errHasServer) || errors.Is(err, converge.ErrServerAction)
+			if err != nil && cmd.Context().Err() == nil && !leftToServer {
 				c.announce(cmd, notice.Run{Failed: true, Summary: err.Error()})
 			}
 			return c.showRun(cmd, run, err)
@@ -104,7 +106,7 @@ func (c *commands) request(cmd *cobra.Command, u updateFlags) alone.Request {
 }
 
 func (c *commands) preview(cmd *cobra.Command, u updateFlags) error {
-	if err := c.load(cmd); err != nil {
+	if err := c.loadForUpdate(cmd); err != nil {
 		return err
 	}
 	host, err := c.aloneHost(cmd)
@@ -119,7 +121,7 @@ func (c *commands) preview(cmd *cobra.Command, u updateFlags) error {
 }
 
 func (c *commands) runUpdate(cmd *cobra.Command, u updateFlags) (*alone.Run, error) {
-	if err := c.load(cmd); err != nil {
+	if err := c.loadForUpdate(cmd); err != nil {
 		return nil, err
 	}
 	host, err := c.actingHost(cmd)
@@ -136,9 +138,7 @@ func (c *commands) runUpdate(cmd *cobra.Command, u updateFlags) (*alone.Run, err
 
 // aloneHost opens the host with the loaded settings. The administrator's command needs no "packages: true".
 func (c *commands) aloneHost(cmd *cobra.Command) (alone.Host, error) {
-	if c.settings.Log == slog.LevelInfo && !cmd.Flags().Changed("log") { // the progress lines say the same
-		c.settings.Log = slog.LevelWarn
-	}
+	c.showsProgress = c.settings.Log == slog.LevelInfo && !cmd.Flags().Changed("log")
 	c.settings.Packages.Enabled = true
 	o, err := c.options(cmd)
 	if err != nil {
@@ -191,6 +191,9 @@ func (c *commands) showRun(cmd *cobra.Command, run *alone.Run, err error) error 
 		c.announce(cmd, noticeOf(run, state.LastFull))
 	}
 	err = output.Printf(cmd, run, "%sResult: %s (%s)\n", details, run.Outcome, run.Summary())
+	if len(run.Blocked)+len(run.Skipped) > 0 {
+		c.warnOfIgnoredBlocks(cmd)
+	}
 	if code != 0 {
 		return exitCode(code)
 	}
