@@ -97,7 +97,6 @@ func (o *owner) orders(id fleet.HostID, protocol int, now time.Time) (wire.Order
 		return wire.Orders{}, fmt.Errorf("unknown host %s", id)
 	}
 	h.seen = now
-	o.view.Heard(id, now)
 	d := o.desired(h)
 	unverifiable := eligible.PredatesRotation(o.view.Inventory, &h.status.Report, protocol, d.Live) && o.state.UnderWay(o.state.Decided(id))
 	if unverifiable || protocol < o.catalog[d.Live].Manifest.MinProtocol() { // the agent was downgraded after its admission

@@ -164,7 +164,9 @@ func (o *owner) beat(id fleet.HostID, b wire.Beat, now time.Time) {
 		return
 	}
 	h.seen = now
-	o.view.Heard(id, now)
+	if known := h.status.Report.Boot; known == "" || known == b.Boot { // a new boot must first report how the last one ended
+		o.view.Heard(id, now)
+	}
 	o.beats++
 	if m := o.machines[id]; m != nil {
 		m.Beat(b.Boot, now)

@@ -60,6 +60,7 @@ func (o *owner) receive(id fleet.HostID, from inventory.Session, r wire.Report, 
 }
 
 // asked notes a request for orders, and reports whether its sender may have a permit.
+// The request of another session is no sign of life: it would end a soak before the report of a crash counts.
 func (o *owner) asked(id fleet.HostID, from inventory.Session, now time.Time) bool {
 	h := o.hosts[id]
 	if h == nil {
@@ -69,7 +70,11 @@ func (o *owner) asked(id fleet.HostID, from inventory.Session, now time.Time) bo
 		m.Asked(from, now)
 		o.noteMachines(h, m)
 	}
-	return from == 0 || h.session == 0 || from == h.session
+	current := from == 0 || h.session == 0 || from == h.session
+	if current {
+		o.view.Heard(id, now)
+	}
+	return current
 }
 
 // noteMachines applies what is known of a host's machines.
