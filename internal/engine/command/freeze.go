@@ -108,13 +108,16 @@ func whyNothing(frozen eligible.Result) (reason.Code, string) {
 	if len(frozen.Omitted) == 0 {
 		return "", "all pending security updates are rated below packages.minSeverity"
 	}
-	o := frozen.Omitted[max(0, slices.IndexFunc(frozen.Omitted, func(o eligible.Omitted) bool { return o.Code == reason.PackageBlocked }))]
+	o := slices.MaxFunc(frozen.Omitted, func(a, b eligible.Omitted) int { return relevance[a.Code] - relevance[b.Code] })
 	var names []string
 	for _, p := range o.Packages {
 		names = append(names, p.String())
 	}
 	return o.Code, humanize.List(names, 3, len(names)) + ": " + o.Reason
 }
+
+// relevance orders the causes of whyNothing. What an operator has left out on purpose comes last.
+var relevance = map[reason.Code]int{reason.PackageBlocked: 1, reason.PackageHeld: -1, reason.PackageExcluded: -1}
 
 // Work is what a rollout of a policy would find on the selected hosts.
 type Work struct {
