@@ -70,6 +70,18 @@ func (b Block) refusal() string {
 	return fmt.Sprintf(`%s is blocked on the host; to allow it, run "afloat-agent unblock %s" there`, b, b.Packages[0].Name)
 }
 
+// reportedCode tells a failure, which needs an operator, from the administrator's own undo.
+func (b Block) reportedCode() reason.Code {
+	switch b.Code {
+	case reason.PackageBlocked:
+		return reason.PackageHeld
+	case reason.PackageInstallFailed:
+		return b.Code
+	default:
+		return reason.PackageUnhealthy
+	}
+}
+
 // ReadBlocks returns the blocks in a state directory, oldest first.
 func ReadBlocks(state string) (blocks []Block, err error) {
 	path := filepath.Join(state, blocksFile)
@@ -106,7 +118,7 @@ func (u *Updater) holdBlocked(list *packages.List) error {
 	blocks, err := ReadBlocks(u.State)
 	for _, b := range blocks {
 		blocked := b.among(offeredIn(list))
-		list.LeftOut = pkgmgr.Leave(list.LeftOut, reason.PackageHeld, b.refusal(), blocked...)
+		list.LeftOut = pkgmgr.Leave(list.LeftOut, b.reportedCode(), b.refusal(), blocked...)
 		for i := range list.Updates {
 			list.Updates[i].Held = list.Updates[i].Held || slices.Contains(blocked, list.Updates[i].Package)
 		}

@@ -39,3 +39,19 @@ func TestExclusionsBindOrders(t *testing.T) {
 		t.Errorf("reported %#v", list)
 	}
 }
+
+func TestOnlyTheAdministratorsBlocksAreReportedAsHolds(t *testing.T) {
+	web := packages.Package{Name: "web", Version: "2"}
+	for cause, want := range map[reason.Code]reason.Code{
+		reason.PackageBlocked: reason.PackageHeld, reason.PackageUnhealthy: reason.PackageUnhealthy, reason.PackageInstallFailed: reason.PackageInstallFailed,
+	} {
+		u := New(Config{State: t.TempDir()}, Host{Manager: &setRecorder{}})
+		if err := WriteBlocks(u.State, []Block{{Packages: []packages.Package{web}, Code: cause}}); err != nil {
+			t.Fatal(err)
+		}
+		list := packages.List{Updates: []packages.Update{{Package: web}}}
+		if err := u.holdBlocked(&list); err != nil || !list.Updates[0].Held || list.LeftOut[0].Code != want {
+			t.Errorf("a block for %s is reported as %v (%v)", cause, list.LeftOut, err)
+		}
+	}
+}

@@ -116,6 +116,8 @@ func (s *Situation) causes(intents map[string]intent) []Cause {
 func (s *Situation) cause(i int, want intent, leftOut *packages.LeftOut) Cause {
 	u, security := &s.List.Updates[i], s.Security[i]
 	switch {
+	case u.Held && leftOut != nil && KindOf(leftOut.Code) == Failed: // the host has blocked it without a server
+		return Cause{Code: leftOut.Code, Detail: leftOut.Detail, Attention: security}
 	case u.Held:
 		return Cause{Code: reason.PackageHeld, Detail: "held by the host's administrator"}
 	case want.excludedBy != "" && !want.wanted:

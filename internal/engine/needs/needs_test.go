@@ -77,6 +77,7 @@ func TestCauses(t *testing.T) {
 		"newer than the blocked one":  {changes{blocked, func(s *Situation) { s.List.Updates[0].Version = "1.2" }}, "", false},
 		"excluded with its source":    {changes{old, blocked, under(false, excluding)}, reason.PackageExcluded, false},
 		"excluded by one of two":      {changes{under(false, excluding, "target: {packages: all}")}, "", false},
+		"failed before it joined":     {changes{leftOut(reason.PackageUnhealthy), func(s *Situation) { s.List.Updates[0].Held = true }}, reason.PackageUnhealthy, true},
 		"held":                        {changes{old, blocked, func(s *Situation) { s.List.Updates[0].Held = true }}, reason.PackageHeld, false},
 		"rejected": {changes{func(s *Situation) {
 			s.Rejected = []state.Rejection{{Release: "openssl=1.1", Code: reason.PackageUnhealthy}}
