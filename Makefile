@@ -95,11 +95,11 @@ test-quick:
 	@scripts/test quick
 
 .PHONY: test
-test: ## Run the unit tests, CLI scripts, simulator and scenarios (needs only Go, 8 minutes)
+test: ## Run the unit tests, CLI scripts, simulator and scenarios (needs only Go, 12 minutes)
 	@scripts/test test
 
 .PHONY: test-system
-test-system: setup packages kits ## Run the race detector, real programs, browser, containers and guests (root, 30 minutes)
+test-system: setup packages kits ## Run the race detector, real programs, browser, containers and guests (root, 40 minutes)
 	@scripts/test system
 
 .PHONY: test-long
