@@ -67,11 +67,12 @@ func (d *door) origin(c server.ClientInfo) (remote string, admitted bool) {
 	if c.ClientType != "websocket" {
 		return c.Host, true
 	}
-	list, err := d.ns.Connz(&server.ConnzOptions{CID: c.ID})
-	if err != nil || len(list.Conns) == 0 {
-		return "", false
+	if conn := d.ns.GetClient(c.ID); conn != nil {
+		if peer := conn.RemoteAddress(); peer != nil {
+			return d.tunnels.client(peer.String())
+		}
 	}
-	return d.tunnels.client(addressOf(list.Conns[0]))
+	return "", false
 }
 
 // revoke replaces the list of those who may not come.

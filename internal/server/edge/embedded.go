@@ -128,12 +128,16 @@ type Conn = server.ConnInfo
 // Unauthenticated returns the connections that have proven no identity, oldest first, if there
 // are more than most. NATS keeps them in its global account until they prove to belong to another.
 func (e *Embedded) Unauthenticated(most int) []*Conn {
-	if all := e.ns.GlobalAccount(); all.NumLocalConnections() > most {
-		if list, err := e.ns.Connz(&server.ConnzOptions{Account: all.Name, Limit: math.MaxInt32}); err == nil { // else the server is ending
-			return list.Conns
-		}
+	global := e.ns.GlobalAccount()
+	if global.NumLocalConnections() <= most {
+		return nil
 	}
-	return nil
+	// A connection enters the global account before it has an ID, so a listing of that account is a data race.
+	list, err := e.ns.Connz(&server.ConnzOptions{Limit: math.MaxInt32})
+	if err != nil { // the server is ending
+		return nil
+	}
+	return slices.DeleteFunc(list.Conns, func(c *Conn) bool { return e.ns.GetClient(c.Cid).Account() != global })
 }
 
 // Disconnect closes a connection by its Cid.
