@@ -106,6 +106,10 @@ test-system: setup packages kits ## Run the race detector, real programs, browse
 test-long: ## Run every suite and benchmark; resumable. SUITES="cluster lab-reboot" selects some (root, many hours)
 	@scripts/test-long $(SUITES)
 
+.PHONY: release-check
+release-check: ## Test one commit on all that the support matrix calls real; resumable. STEPS="compat power" selects some (root, hours)
+	@scripts/test-long --table test/release-check.yaml $(STEPS)
+
 include test/suites.mk
 
 .PHONY: suites

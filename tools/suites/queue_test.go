@@ -1,0 +1,21 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestQueueOrder(t *testing.T) {
+	q := newQueue([]step{
+		{Name: "short", Minutes: 1}, {Name: "middle", Minutes: 5}, {Name: "quiet", Minutes: 2, Alone: true},
+		{Name: "same-port", Minutes: 8, Lock: "443"}, {Name: "long", Minutes: 9, Lock: "443"},
+	})
+	for _, c := range []struct{ ended, start string }{
+		{"", "quiet"}, {"quiet", "long middle"}, {"middle", "short"}, {"short", ""}, {"long", "same-port"}, {"same-port", ""},
+	} {
+		q.finish(c.ended)
+		if got := strings.Join(names(q.take()), " "); got != c.start {
+			t.Errorf("after %q, started %q, want %q", c.ended, got, c.start)
+		}
+	}
+}
