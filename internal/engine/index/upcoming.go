@@ -3,6 +3,7 @@ package index
 import (
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -19,6 +20,9 @@ type Upcoming struct {
 const (
 	// lookAhead is how many hosts download for each one that is updating. It bounds the load on the archive.
 	lookAhead = 2
+	// behindCanary is how many hosts may download while a canary updates, because many start at once
+	// after it. Each refresh adds only lookAhead of them.
+	behindCanary = 10
 	// Finding the hosts sorts the whole fleet, so a larger one is looked at less often.
 	upcomingEvery, upcomingPerHost = time.Second, 100 * time.Microsecond
 )
@@ -37,12 +41,29 @@ func (u *Upcoming) Refresh(m *Moment) (added []fleet.HostID) {
 		}
 		u.next = m.Now.Add(max(upcomingEvery, time.Duration(len(m.Index.Hosts))*upcomingPerHost))
 		p := m.Planner(r)
-		for _, i := range p.Upcoming(w, lookAhead*r.ActingIn(w)) {
-			id, set := m.Index.Hosts[i].Status.ID, p.Tasks[i].Set()
+		n := lookAhead * r.ActingIn(w)
+		if len(r.Canaries) > 0 {
+			n = max(n, min(len(before)+lookAhead, behindCanary))
+		}
+		for _, i := range p.Upcoming(w, n, p.awaitsCanary) {
+			task := p.Tasks[i]
+			if task == nil { // the planner keeps no task for a blocked host
+				task, _ = p.terms.Offer(m.Index.Hosts[i].Status, m.Now)
+			}
+			if task == nil {
+				continue
+			}
+			id, set := m.Index.Hosts[i].Status.ID, task.Set()
 			if u.Sets[id] = set; before[id] != set {
 				added = append(added, id)
 			}
 		}
 	}
 	return added
+}
+
+// awaitsCanary reports whether host i waits for another host's test of an update.
+func (p *Planner) awaitsCanary(i int32) bool {
+	b := p.Blocks[i]
+	return b != nil && b.Code == reason.UpdateOnTrial
 }
