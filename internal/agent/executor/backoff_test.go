@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 func TestPreparationIsCollectedAtOnce(t *testing.T) {
@@ -34,5 +35,26 @@ func TestDrainedHostPollsQuicklyAtFirst(t *testing.T) {
 				t.Errorf("%v waits %s at first, and %s after a minute", kind, first, later)
 			}
 		})
+	}
+}
+
+func TestLastCheckComesWhenSettlingEnds(t *testing.T) {
+	h, a := New(Options{}, nil), converge.Action{Kind: converge.Probe, After: 400 * time.Millisecond}
+	h.Journal.State.Update = &converge.Update{Step: converge.StepVerify}
+	for left, want := range map[time.Duration]time.Duration{9 * time.Second: time.Second, 30 * time.Millisecond: 30 * time.Millisecond, 0: a.After} {
+		h.hands.updating.round.Left = left
+		if got := h.Backoff(a); got != want {
+			t.Errorf("with %s left to settle, the next check is in %s, want %s", left, got, want)
+		}
+	}
+}
+
+func TestHealthChecksOfALivePatchAreCollectedAtOnce(t *testing.T) {
+	h := New(Options{}, nil)
+	h.hands.trials.running = make(chan trial)
+	for phase, want := range map[wire.Phase]time.Duration{wire.PhaseApplying: time.Millisecond, "": time.Second} {
+		if got := h.Backoff(converge.Action{Kind: converge.Trial, Phase: phase, After: time.Second}); got != want {
+			t.Errorf("in phase %q the agent sleeps for %s, want %s", phase, got, want)
+		}
 	}
 }

@@ -134,6 +134,9 @@ const (
 	// readyHolds is how long it counts that nothing is in the way of an action, and
 	// objectionHolds that something is.
 	readyHolds, objectionHolds = 30 * time.Second, time.Minute
+	// settlingPoll is how often services are checked that only have to stay up. An exit in between is not
+	// missed, because it resets the service's age. The last check comes when the settling time ends.
+	settlingPoll = time.Second
 	// goesDown is how long a machine may take to go down before it is asked to again.
 	goesDown = 5 * time.Minute
 )
@@ -278,11 +281,17 @@ func (h *Executor) Backoff(a converge.Action) time.Duration {
 	if s.update.Busy || a.Kind == converge.Prepare && h.hands.preparing != nil { // the action itself waits for the result
 		return time.Millisecond // so that an order that has arrived is taken first
 	}
+	if left := h.hands.updating.round.Left; left > 0 && a.Kind == converge.Probe && !s.probes.Known && h.Journal.State.Update.Active() {
+		return min(left, settlingPoll, h.hands.within/10)
+	}
 	// Most of these waits end within moments, and the host is out of rotation meanwhile.
 	if a.Kind == converge.Leave && !s.out || a.Kind == converge.Enter && s.out && s.outBy == "" || a.Kind == converge.Probe && !s.probes.Known {
 		return min(a.After, 50*time.Millisecond+time.Since(h.hands.polling.since)/4)
 	}
 	if a.Kind == converge.Trial && h.hands.trials.running != nil {
+		if a.Phase != "" { // an order waits for these checks, and try waits for their result
+			return time.Millisecond
+		}
 		return a.After
 	}
 	return 0

@@ -124,6 +124,8 @@ type Settling struct {
 	Restarts map[string]int
 	// Renewed are the restarted services that ran before the update.
 	Renewed []string
+	// Left is the time until the youngest service has settled. It is 0 if any service needs more than time.
+	Left    time.Duration
 	first   map[string]int // the counts when the round first saw each service
 	waiting []string       // listing only these is much cheaper
 }
@@ -132,6 +134,7 @@ type Settling struct {
 // the settling time, and no other went down. The error is a *Trouble if it concerns a service.
 // updating is the time since the update began, and checking the time since the round did.
 func (u *Updater) Settled(ctx context.Context, of converge.InstalledSet, round *Settling, updating, checking time.Duration) error {
+	round.Left = 0
 	t, err := u.store.get(of.Tx)
 	for err == nil {
 		var services []unit.Service
@@ -154,7 +157,8 @@ func (r *Settling) judge(b baseline, services []unit.Service, settle, updating, 
 		r.first = map[string]int{}
 	}
 	restarts, renewed := map[string]int{}, []string(nil)
-	r.waiting = nil
+	young, left := 0, time.Duration(0)
+	r.waiting, r.Left = nil, 0
 	for _, s := range services {
 		if first, seen := r.first[s.Name]; !seen || s.Restarts < first {
 			r.first[s.Name] = s.Restarts
@@ -180,12 +184,17 @@ func (r *Settling) judge(b baseline, services []unit.Service, settle, updating, 
 			t = &Trouble{s.Name, "is starting", false}
 		default:
 			t = &Trouble{s.Name, "has not been up for " + humanize.Duration(settle) + " yet", false}
+			young++
+			left = max(left, settle-s.Age)
 		}
 		if t != nil {
 			if r.waiting = append(r.waiting, s.Name); worst == nil || t.Final && !worst.Final {
 				worst = t
 			}
 		}
+	}
+	if young == len(r.waiting) {
+		r.Left = left
 	}
 	if worst == nil {
 		r.Restarts, r.Renewed = restarts, renewed
