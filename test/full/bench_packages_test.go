@@ -25,9 +25,9 @@ type updateBench struct {
 	update debianUpdate
 }
 
-func newUpdateBench(t *testing.T, hosts int) *updateBench {
+func newUpdateBench(t *testing.T, hosts int, settle time.Duration) *updateBench {
 	t.Helper()
-	f := containers(t, hosts, append(packagesFlags, "--agent-flag=--settle-for=0s", "--install=python3-apt")...) // Python is for Ansible's modules
+	f := containers(t, hosts, append(packagesFlags, "--agent-flag=--settle-for="+settle.String(), "--install=python3-apt")...) // Python is for Ansible's modules
 	f.addSiteCheck()
 	u := f.downloadUpdate("nginx")
 	return &updateBench{archive: f.newArchive(u.newFiles...), update: u}
@@ -83,22 +83,68 @@ func printRatio(name, peer string, ours, theirs []time.Duration) {
 }
 
 // TestBenchPackagesRollout updates AFLOAT_HOSTS hosts, a quarter at a time, with Ansible and with afloat.
+// The limit is the time of the bare commands in afloat's order.
 func TestBenchPackagesRollout(t *testing.T) {
-	b := newUpdateBench(t, countFromEnv(t, "AFLOAT_HOSTS", "20"))
+	b := newUpdateBench(t, countFromEnv(t, "AFLOAT_HOSTS", "20"), 0)
+	ansible := b.compareRollout("rollout", 0)
 	b.reset()
-	ansible := b.timed(func() { b.playbook(b.update.names) }, b.Hosts()...)
+	printLimit("rollout", b.timed(b.rollOutBare, b.Hosts()...), ansible)
+}
+
+// TestBenchPackagesSettling is the same with the agent's default settling time, for which Ansible waits too.
+// The limit is that time alone, for the canary and for each batch. It has its own lab, so that the update is not proven yet.
+func TestBenchPackagesSettling(t *testing.T) {
+	const settle = 10 * time.Second
+	b := newUpdateBench(t, countFromEnv(t, "AFLOAT_HOSTS", "20"), settle)
+	ansible := b.compareRollout("settling", settle)
+	batches := slices.Collect(slices.Chunk(b.Hosts()[1:], b.batchSize()))
+	printLimit("settling", time.Duration(1+len(batches))*settle, ansible)
+}
+
+// compareRollout prints the times of both sides, and returns Ansible's.
+func (b *updateBench) compareRollout(name string, settle time.Duration) time.Duration {
+	b.reset()
+	ansible := b.timed(func() { b.playbook(b.update.names, settle) }, b.Hosts()...)
 	b.reset()
 	b.startAgents()
 	afloat := b.timed(func() { b.rollOut("bench", "unavailable: 25%") }, b.Hosts()...)
-	printRatio("rollout", "ansible", []time.Duration{afloat}, []time.Duration{ansible})
+	printRatio(name, "ansible", []time.Duration{afloat}, []time.Duration{ansible})
+	return ansible
+}
+
+func printLimit(name string, limit, ansible time.Duration) {
+	fmt.Printf("bench packages_%s_limit %.2f s\n", name, limit.Seconds())
+	fmt.Printf("bench packages_%s_limit_vs_ansible %.2f x\n", name, limit.Seconds()/ansible.Seconds())
+}
+
+func (b *updateBench) batchSize() int { return max(1, len(b.Hosts())/4) }
+
+// rollOutBare installs the update and runs the playbook's checks on one canary, and then on a quarter of the
+// hosts at a time. It does not drain, save the old versions or compare the hosts. nginx's package restarts it.
+func (b *updateBench) rollOutBare() {
+	script := "DEBIAN_FRONTEND=noninteractive apt-get install -qy " + strings.Join(b.update.names, " ") +
+		" && systemctl is-system-running && /etc/afloat/checks.d/site"
+	b.script(b.Hosts()[0], script)
+	slots := make(chan struct{}, b.batchSize())
+	var running sync.WaitGroup
+	for _, h := range b.Hosts()[1:] {
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			if _, err := h.Script(b.Context(), script); err != nil {
+				b.Error(err)
+			}
+		})
+	}
+	running.Wait()
 }
 
 // TestBenchPackagesDrain compares one host's time out of rotation with a bare installation and restart.
 func TestBenchPackagesDrain(t *testing.T) {
 	onlyInASuite(t)
-	t.Run("tiny index", func(t *testing.T) { newUpdateBench(t, 3).compareDrain("drained_tiny_index") })
+	t.Run("tiny index", func(t *testing.T) { newUpdateBench(t, 3, 0).compareDrain("drained_tiny_index") })
 	t.Run("Debian's index", func(t *testing.T) {
-		b := newUpdateBench(t, 3)
+		b := newUpdateBench(t, 3, 0)
 		b.addDebianIndex()
 		b.compareDrain("drained")
 	})
@@ -164,8 +210,8 @@ func (f *fleet) timeOutOfRotation(do func()) (out time.Duration) {
 	return // the deferred calls wait for the last sample
 }
 
-// playbook updates packages with Ansible.
-func (f *fleet) playbook(names []string) {
+// playbook updates packages with Ansible, which waits for settle after the restarts of each batch.
+func (f *fleet) playbook(names []string, settle time.Duration) {
 	f.Helper()
 	afloat, err := filepath.Abs("../../bin/afloat")
 	if err != nil {
@@ -175,6 +221,7 @@ func (f *fleet) playbook(names []string) {
 	for _, h := range f.Hosts() {
 		inventory += h.Name + ","
 	}
+	variables := fmt.Sprintf("haproxy=%s names=%s settle=%.0f", f.Proxy().Socket(), strings.Join(names, ","), settle.Seconds())
 	f.local("testdata/ansible", "env", "AFLOAT="+afloat, "ANSIBLE_HOME="+f.TempDir(), "ANSIBLE_PIPELINING=true", "LC_ALL=C.UTF-8", "PYTHONDONTWRITEBYTECODE=1",
-		"ansible-playbook", "--forks", strconv.Itoa(len(f.Hosts())), "--inventory", inventory, "--extra-vars", "haproxy="+f.Proxy().Socket()+" names="+strings.Join(names, ","), "update.yml")
+		"ansible-playbook", "--forks", strconv.Itoa(len(f.Hosts())), "--inventory", inventory, "--extra-vars", variables, "update.yml")
 }

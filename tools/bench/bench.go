@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/afloat-project/afloat/internal/builder/kit"
 )
@@ -39,6 +40,8 @@ type Options struct {
 	// Rounds of every single-file build; Applies of the live patch in a guest.
 	Rounds, Applies int
 	Progress        io.Writer // what goes on, in words
+	// Idle is how long the idle agent is watched in the guest. With 0, that figure is omitted.
+	Idle time.Duration
 	// Emit is called with each figure as soon as it is known.
 	Emit func(Figure)
 }

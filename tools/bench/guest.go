@@ -53,8 +53,8 @@ func (b *bench) guest(ctx context.Context) error {
 		b.emit("apply_ms", median(took.Agent), "ms")
 		b.emit("apply_bare_ms", median(took.Bare), "ms")
 		b.emit("apply_ratio", median(took.Agent)/median(took.Bare), "ratio")
-		b.emit("apply_ratio_limit", 1, "ratio")
-		b.emit("apply_ratio_target", 1.4, "ratio")
+		b.emit("apply_ratio_limit", median(took.Minimal)/median(took.Bare), "ratio")
+		b.emit("apply_ratio_target", 1.25, "ratio")
 		return nil
 	})
 }
@@ -129,18 +129,18 @@ func (b *bench) daemon(ctx context.Context, l *lab.Lab, h *lab.Host) error {
 // agentPID is the daemon's in a shell: its probes are processes of the same name, and younger.
 const agentPID = "$(pidof afloat-agent | tr ' ' '\\n' | sort -n | head -1)"
 
-// idleFor is how long the agent is watched where nothing happens but what it does by itself.
-const idleFor = 2 * time.Minute
-
 // idle is how much of a processor the agent takes on a host that does nothing, with the probes that it
 // starts while the live patch is not proven.
 func (b *bench) idle(ctx context.Context, h *lab.Host) error {
-	b.say("watching the agent for %s", idleFor)
+	if b.Idle <= 0 {
+		return nil
+	}
+	b.say("watching the agent for %s", b.Idle)
 	before, err := agentTicks(ctx, h)
 	if err != nil {
 		return err
 	}
-	over := time.NewTimer(idleFor)
+	over := time.NewTimer(b.Idle)
 	defer over.Stop()
 	select {
 	case <-over.C:
@@ -152,7 +152,7 @@ func (b *bench) idle(ctx context.Context, h *lab.Host) error {
 		return err
 	}
 	const ticksPerSecond = 100
-	b.emit("agent_idle_cpu_percent", float64(after-before)/ticksPerSecond/idleFor.Seconds()*100, "%")
+	b.emit("agent_idle_cpu_percent", float64(after-before)/ticksPerSecond/b.Idle.Seconds()*100, "%")
 	return nil
 }
 
@@ -204,6 +204,8 @@ func (b *bench) applied(ctx context.Context, env []string) (int64, error) {
 type times struct {
 	Agent []float64 `json:"agent_ms"`
 	Bare  []float64 `json:"bare_ms"`
+	// Minimal is a bare load with the signature check and two synced writes.
+	Minimal []float64 `json:"minimal_ms"`
 }
 
 // applies runs the rounds inside the guest, whose daemon has ended, with the live patch
@@ -233,10 +235,11 @@ func (b *bench) applies(ctx context.Context, h *lab.Host, s *bundle.Bundle, roun
 	if err := json.Unmarshal([]byte(out), &took); err != nil {
 		return took, fmt.Errorf("read rounds: %w", err)
 	}
-	if len(took.Agent) != rounds || len(took.Bare) != rounds {
-		return took, fmt.Errorf("got %d and %d rounds, expected %d", len(took.Agent), len(took.Bare), rounds)
+	if len(took.Agent) != rounds || len(took.Bare) != rounds || len(took.Minimal) != rounds {
+		return took, fmt.Errorf("got %d, %d and %d rounds, expected %d", len(took.Agent), len(took.Bare), len(took.Minimal), rounds)
 	}
 	b.say("agent %.0f ms", took.Agent)
 	b.say("bare  %.0f ms", took.Bare)
+	b.say("limit %.0f ms", took.Minimal)
 	return took, nil
 }

@@ -7,6 +7,7 @@
 // The apply ratio uses the same bundle each time, so it omits the bundle's first write to disk.
 // Unlike a bare load, the agent verifies the signature, inspects the kernel before each step, and
 // syncs its journal twice: before the load, to detect a crash, and before it reports the result.
+// apply_ratio_limit is a bare load with only that verification and those syncs.
 package main
 
 import (
@@ -17,6 +18,7 @@ import (
 	"os/signal"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/afloat-project/afloat/internal/builder/kit"
 )
@@ -36,6 +38,7 @@ func measure(ctx context.Context) error {
 	parts := flag.String("part", strings.Join(Parts(), ","), "benchmarks to run")
 	flag.IntVar(&o.Rounds, "rounds", 3, "number of measurements of each single-file build, and of a patched call")
 	flag.IntVar(&o.Applies, "applies", 20, "number of times to apply the live patch with each method")
+	flag.DurationVar(&o.Idle, "idle", 2*time.Minute, "how long to measure the idle agent in the guest; 0 omits that figure")
 	flag.StringVar(&o.Bin, "bin", "bin", "directory of the programs to measure")
 	flag.Parse()
 	if o.Rounds < 1 || o.Applies < 1 {

@@ -1,6 +1,6 @@
 // Command bench-applier runs in a guest of the lab. It applies one live patch
 // again and again, by turns through the agent's own code and bare: the system
-// call, and reading sysfs until the transition is over. It prints the
+// call, and reading sysfs until the transition is over. A third method is minimalLoader. It prints the
 // milliseconds of each as JSON. With the argument "calls" it times two system calls instead.
 package main
 
@@ -73,24 +73,31 @@ func run(ctx context.Context, args []string) error {
 }
 
 type times struct {
-	Agent []float64 `json:"agent_ms"`
-	Bare  []float64 `json:"bare_ms"`
+	Agent   []float64 `json:"agent_ms"`
+	Bare    []float64 `json:"bare_ms"`
+	Minimal []float64 `json:"minimal_ms"`
 }
 
-// rounds lets both begin each round at the same point of a second, another one
+// rounds lets all methods begin each round at the same point of a second, another one
 // in each round: the kernel looks at a transition once a second, so what comes
 // right after one ended would always wait equally long.
 func (a *applier) rounds(ctx context.Context, n int) (times, error) {
 	var t times
+	minimal, err := newMinimalLoader(a)
+	if err != nil {
+		return t, err
+	}
+	defer minimal.journal.Close()
 	turns := []func(context.Context) error{
 		func(ctx context.Context) error { return a.turn(ctx, &t.Agent, a.agent, a.agentOff) },
 		func(ctx context.Context) error { return a.turn(ctx, &t.Bare, a.bare, a.bareOff) },
+		func(ctx context.Context) error { return a.turn(ctx, &t.Minimal, minimal.load, a.bareOff) },
 	}
 	for i := range n {
 		for j := range turns {
 			_, phase := math.Modf(float64(i) * math.Phi)
 			time.Sleep(time.Duration(phase * float64(time.Second)))
-			if err := turns[(i+j)%2](ctx); err != nil {
+			if err := turns[(i+j)%len(turns)](ctx); err != nil {
 				return t, fmt.Errorf("round %d: %w", i+1, err)
 			}
 		}

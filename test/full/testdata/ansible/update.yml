@@ -18,6 +18,10 @@
       ansible.builtin.systemd:
         name: nginx
         state: restarted
+    - name: Let the service settle
+      ansible.builtin.pause:
+        seconds: "{{ settle }}"
+      when: settle | int > 0
     - name: Check the units and the site
       ansible.builtin.shell: systemctl is-system-running && /etc/afloat/checks.d/site
     - name: Return to rotation
