@@ -28,8 +28,12 @@ func (s *Server) ExceedsAlone(ctx context.Context, hosts fleet.Selector) (bool, 
 	if !s.RequiresSecondPerson() {
 		return false, nil
 	}
+	selected, err := s.walkSelected(ctx, hosts, func(*owner, *host) {})
+	if err != nil {
+		return false, err
+	}
 	return look(ctx, s, func(o *owner) (bool, error) {
-		return command.ExceedsAlone(o.view.Inventory, s.cfg.Alone, o.view.Selecting(hosts)), nil
+		return command.ExceedsAlone(o.view.Inventory, s.cfg.Alone, selected), nil
 	})
 }
 
@@ -113,7 +117,7 @@ func (o *owner) previewSecondPerson(ctx context.Context, c state.Command, p *vie
 		return nil
 	}
 	c.Alone, c.Legacy = o.server.cfg.Alone, hasLegacyRights(ctx)
-	rec, err := o.commandRecord(c, o.server.clock.Now())
+	rec, err := o.recordBy(command.Preview, c, o.server.clock.Now())
 	if err != nil || rec.Command.Opens == nil {
 		return err
 	}

@@ -27,7 +27,7 @@ func (o *owner) archives(r state.Record) func(context.Context) error {
 	for i, id := range r.Retires {
 		old[i] = explain.Final(o.state, id)
 		if old[i].State() == rollout.StateIncomplete || old[i].Phase == rollout.PhaseReverted || o.state.Rollout(id).Undo.Releases != nil {
-			last, _, _ := o.statusOf(id, r.At)
+			last, _ := o.statusOf(id, &explain.StatusCount{}, r.At)
 			old[i].KeepCaughtUp(last)
 			old[i].Undo = last.Undo
 			if last.Undo != nil {

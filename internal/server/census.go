@@ -26,20 +26,24 @@ func (s *Server) Census(ctx context.Context) (c Census, err error) {
 	c.Needs = s.newNeeds()
 	c.Fleet = view.Summary(func(add func(view.SummaryHost)) {
 		err = s.walkParts(ctx, func(o *owner, ids []fleet.HostID) {
-			c.Needs.BeginView(o.state, o.view, len(o.view.ByID), now)
+			c.Needs.BeginPart(o.state, o.view, ids, len(o.view.ByID), s.clock.Now())
 			for _, id := range ids {
 				h := o.hosts[id]
 				if h == nil || !h.reg.Revoked.IsZero() { // revoked meanwhile
 					continue
 				}
 				c.Needs.AddHost(o.state, o.view.Inventory, h.status)
-				add(o.summaryOf(h, now))
-				if d := explain.DebtOf(o.state, o.view.Inventory, id); d.Overdue(now) {
-					c.OverdueDebts = append(c.OverdueDebts, shownDebt(d, now))
+				summary := o.summaryOf(h, now)
+				add(summary)
+				if explain.DebtOverdue(o.state, o.view.Inventory, h.status, summary.Decided, now) {
+					c.OverdueDebts = append(c.OverdueDebts, shownDebt(explain.DebtOf(o.state, o.view.Inventory, id), now))
 				}
 			}
 		})
 	})
+	if err == nil {
+		err = s.addProspects(ctx, c.Needs)
+	}
 	if err != nil {
 		return c, err
 	}

@@ -129,7 +129,12 @@ func (s *Server) remainingBudget(ctx context.Context, p *policy.Policy) (float64
 		return 0, errors.New("no availability has been recorded for the selected hosts yet")
 	}
 	var hosts int
-	if err := tell(ctx, s, func(o *owner) { hosts = o.view.Selecting(p.Select) }); err != nil {
+	err = s.walkForGate(ctx, func(_ *owner, h *host) {
+		if h.reg.Revoked.IsZero() && p.Select.Matches(h.status.Labels) {
+			hosts++
+		}
+	})
+	if err != nil {
 		return 0, err
 	}
 	return gate.Remaining(b, hosts, float64(a.ObservedSeconds), float64(a.AfloatSeconds+a.OtherSeconds)), nil

@@ -2,7 +2,6 @@ package server
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -78,23 +77,51 @@ func (o *owner) fallbackOf(id fleet.HostID) *wire.Fallback {
 type fallbackTurns struct {
 	byHost  map[fleet.HostID]uint32
 	expires time.Time
+	// sorted delivers the next byHost. It is nil unless the hosts are being sorted.
+	sorted chan map[fleet.HostID]uint32
 }
 
-// turnsLastPerHost makes a larger fleet keep its numbers longer, so that sorting takes a negligible share of the event loop.
+// turnsLastPerHost makes a larger fleet keep its numbers longer, so that copying its names takes a negligible share of the event loop.
 const turnsLastPerHost = 10 * time.Millisecond
 
 // of returns a host's wire.Fallback.Turn. An ephemeral host gets none, or it would keep renumbering the others.
+// A large fleet is sorted beside the event loop, and keeps its old numbers meanwhile.
 func (t *fallbackTurns) of(id fleet.HostID, hosts map[fleet.HostID]*host, now time.Time) uint32 {
-	if now.Before(t.expires) {
+	select {
+	case t.byHost = <-t.sorted:
+		t.sorted = nil
+	default:
+	}
+	if now.Before(t.expires) || t.sorted != nil {
 		return t.byHost[id]
 	}
-	lasting := slices.DeleteFunc(slices.Collect(maps.Values(hosts)), func(h *host) bool { return h.reg.Ephemeral > 0 })
-	slices.SortFunc(lasting, func(a, b *host) int {
-		return cmp.Or(cmp.Compare(a.reg.Name, b.reg.Name), cmp.Compare(a.reg.Host, b.reg.Host))
-	})
-	t.byHost, t.expires = make(map[fleet.HostID]uint32, len(lasting)), now.Add(time.Duration(len(hosts))*turnsLastPerHost)
-	for i, h := range lasting {
-		t.byHost[h.reg.Host] = uint32(i + 1)
+	t.expires = now.Add(time.Duration(len(hosts)) * turnsLastPerHost)
+	lasting := make([]namedHost, 0, len(hosts))
+	for _, h := range hosts {
+		if h.reg.Ephemeral == 0 {
+			lasting = append(lasting, namedHost{h.reg.Name, h.reg.Host})
+		}
 	}
+	if len(lasting) <= hostsPerStep {
+		t.byHost = numberByName(lasting)
+		return t.byHost[id]
+	}
+	sorted := make(chan map[fleet.HostID]uint32, 1)
+	t.sorted = sorted
+	go func() { sorted <- numberByName(lasting) }()
 	return t.byHost[id]
+}
+
+type namedHost struct {
+	name string
+	id   fleet.HostID
+}
+
+func numberByName(hosts []namedHost) map[fleet.HostID]uint32 {
+	slices.SortFunc(hosts, func(a, b namedHost) int { return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.id, b.id)) })
+	numbers := make(map[fleet.HostID]uint32, len(hosts))
+	for i, h := range hosts {
+		numbers[h.id] = uint32(i + 1)
+	}
+	return numbers
 }

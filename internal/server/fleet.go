@@ -40,7 +40,7 @@ func (s *Server) HostList(ctx context.Context, previous *view.Snapshot) (*view.S
 	var advisories *advisory.Data
 	ids, err := look(ctx, s, func(o *owner) ([]fleet.HostID, error) {
 		advisories = o.view.Updates.Advisories
-		return o.hostsIn(scope.Of(ctx), o.view.Hosts()), nil
+		return o.view.Hosts(), nil
 	})
 	if err != nil {
 		return nil, err
@@ -49,19 +49,22 @@ func (s *Server) HostList(ctx context.Context, previous *view.Snapshot) (*view.S
 	list, buffer := view.NewBuilder(), make([]view.Host, 0, min(len(ids), hostsPerStep))
 	for part := range slices.Chunk(ids, hostsPerStep) {
 		hosts, err := look(ctx, s, func(o *owner) ([]view.Host, error) {
-			return o.copyHosts(buffer, verdicts, part), nil
+			return o.copyHosts(buffer, verdicts, o.hostsIn(scope.Of(ctx), part)), nil
 		})
 		if err != nil {
 			return nil, err
 		}
 		list.Add(hosts)
 	}
+	if err := s.addProspects(ctx, verdicts); err != nil {
+		return nil, err
+	}
 	return list.Judge(verdicts.Verdicts()).Snapshot(advisories, s.CVEs(), previous), nil
 }
 
 func (o *owner) copyHosts(out []view.Host, verdicts *catalog.Snapshot, ids []fleet.HostID) []view.Host {
 	at := o.server.clock.Read()
-	verdicts.BeginView(o.state, o.view, len(o.view.ByID), at.Now)
+	verdicts.BeginPart(o.state, o.view, ids, len(o.view.ByID), at.Now)
 	for _, id := range ids {
 		h, seen, decided := o.hosts[id], o.view.Host(id), o.state.Decided(id)
 		if h == nil || seen == nil { // revoked meanwhile

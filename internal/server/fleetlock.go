@@ -114,7 +114,9 @@ func (s *Server) lockClient(ctx context.Context, c LockClient) (fleet.HostID, er
 	if err != nil {
 		return "", err
 	}
-	return reg.Host, s.admitted(ctx, reg, c.Token.ID, c.From)
+	ticket := s.joining.begin(func() time.Time { return reg.Joined })
+	defer s.joining.end(ticket)
+	return reg.Host, s.admitted(ctx, ticket, reg, c.Token.ID, c.From)
 }
 
 // lockHost is the host without an agent that a group knows by a name, "" for none.

@@ -89,8 +89,9 @@ func (s *Server) members(ctx context.Context, id string) ([]api.RolloutHost, err
 	asked := 0
 	err := s.walkRollout(ctx, id, func(x view.Roster) {
 		rows := make([]api.RolloutHost, 0, x.Part.Len())
+		small := len(x.View.ByID) <= hostsPerStep // then a reason is of the same moment as its row
 		for m := range x.All() {
-			if asked < explained && x.ExplainWait(&m) {
+			if small && asked < explained && x.ExplainWait(&m) {
 				asked++
 			}
 			rows = append(rows, m)
@@ -99,8 +100,29 @@ func (s *Server) members(ctx context.Context, id string) ([]api.RolloutHost, err
 		parts = append(parts, rows)
 	})
 	all := slices.Concat(parts...)
+	if err == nil && len(parts) > 1 {
+		err = s.explainWaits(ctx, id, explained, all)
+	}
 	slices.SortFunc(all, compareMembers)
 	return all, err
+}
+
+// explainWaits adds the reason to the first few waiting hosts among the rows of a rollout.
+func (s *Server) explainWaits(ctx context.Context, id string, limit int, rows []api.RolloutHost) error {
+	var waiting []*api.RolloutHost
+	for i := 0; i < len(rows) && len(waiting) < limit; i++ {
+		if rows[i].Phase == api.HostWaiting && rows[i].Wave == "" {
+			waiting = append(waiting, &rows[i])
+		}
+	}
+	steps := func(o *owner) ([]*api.RolloutHost, int) { // finding a host's wave reads the whole queue
+		return waiting, 1 + explained*hostsPerStep/(1+len(o.view.ByID))
+	}
+	return inSteps(ctx, s, steps, func(o *owner, row *api.RolloutHost) {
+		if x := o.roster(id, s.clock.Now()); x.Rollout != nil {
+			x.ExplainWait(row)
+		}
+	})
 }
 
 func compareMembers(a, b api.RolloutHost) int {

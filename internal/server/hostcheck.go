@@ -12,20 +12,19 @@ import (
 // A request is not stored: after a change of leader, the caller times out and asks again.
 func (s *Server) CheckHosts(ctx context.Context, who audit.Actor, sel fleet.Selector) (out api.HostChecks, err error) {
 	err = s.act(ctx, who, "host.check", sel.String(), func() (_ string, err error) {
-		out, err = ask(ctx, s, func(o *owner) (api.HostChecks, error) { return o.askForChecks(sel) })
+		out, err = s.askForChecks(ctx, sel)
 		return fleet.Count(len(out.Hosts)), err
 	})
 	return out, err
 }
 
-func (o *owner) askForChecks(sel fleet.Selector) (api.HostChecks, error) {
-	hosts, err := o.anySelected(sel, "check hosts")
-	out, now := api.HostChecks{Hosts: []api.HostCheck{}}, o.server.clock.Now()
-	for _, h := range hosts {
+func (s *Server) askForChecks(ctx context.Context, sel fleet.Selector) (api.HostChecks, error) {
+	out, now := api.HostChecks{Hosts: []api.HostCheck{}}, s.clock.Now()
+	err := s.walkTargets(ctx, sel, "check hosts", func(o *owner, h *host) {
 		c := api.HostCheck{ID: string(h.reg.Host), Name: h.reg.Name, Agent: h.status.Report.Agent}
 		switch {
 		case h.reg.Agentless():
-			continue
+			return
 		case h.told.IsZero() || o.offline(h, now):
 			c.State = api.HostCheckOffline
 		case h.status.Report.SelfCheck == nil:
@@ -36,7 +35,7 @@ func (o *owner) askForChecks(sel fleet.Selector) (api.HostChecks, error) {
 			o.nudge(h.reg.Host)
 		}
 		out.Hosts = append(out.Hosts, c)
-	}
+	})
 	return out, err
 }
 

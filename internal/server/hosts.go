@@ -39,12 +39,17 @@ func (o *owner) offline(h *host, now time.Time) bool {
 
 // Hosts lists the hosts that match, by id. Revoked ones are left out.
 func (s *Server) Hosts(ctx context.Context, sel fleet.Selector) ([]api.Host, error) {
-	out, at := []api.Host{}, s.clock.Read()
+	var found []*api.Host // a growing slice of values would be copied in the event loop
+	at := s.clock.Read()
 	err := s.walk(ctx, func(o *owner, h *host) {
 		if sel.Matches(h.status.Labels) {
-			out = append(out, o.show(h, at))
+			found = append(found, new(o.show(h, at)))
 		}
 	})
+	out := make([]api.Host, len(found))
+	for i, h := range found {
+		out[i] = *h
+	}
 	return out, err
 }
 
@@ -76,32 +81,34 @@ func (o *owner) patchName(l wire.LivePatch) string {
 	return cmp.Or(o.catalog[l.Bundle].Manifest.Name, l.Name)
 }
 
-// selected returns the live hosts that match, by id.
-func (o *owner) selected(sel fleet.Selector) (out []*host) {
-	for _, id := range o.view.Hosts() {
-		if h := o.hosts[id]; sel.Matches(h.status.Labels) {
-			out = append(out, h)
+// walkSelected visits and counts the enrolled hosts that match, whatever the context's scope.
+func (s *Server) walkSelected(ctx context.Context, sel fleet.Selector, visit func(*owner, *host)) (selected int, err error) {
+	err = s.walk(scope.Lift(ctx), func(o *owner, h *host) {
+		if sel.Matches(h.status.Labels) {
+			selected++
+			visit(o, h)
 		}
-	}
-	return out
+	})
+	return selected, err
 }
 
-// labels are those of all live hosts.
-func (o *owner) labels() (out []fleet.Labels) {
-	for _, h := range o.selected(fleet.Selector{}) {
-		out = append(out, h.status.Labels)
+// walkTargets is walkSelected for a command, which is refused if no host matches.
+func (s *Server) walkTargets(ctx context.Context, sel fleet.Selector, to string, visit func(*owner, *host)) error {
+	selected, err := s.walkSelected(ctx, sel, visit)
+	if err != nil || selected > 0 {
+		return err
 	}
-	return out
+	return s.refuseEmpty(ctx, sel, to)
 }
 
-// anySelected is selected for what would do nothing without a host.
-func (o *owner) anySelected(sel fleet.Selector, to string) ([]*host, error) {
-	all := o.selected(sel)
-	if len(all) == 0 {
-		why, hint := command.Nobody(sel, o.labels())
-		return nil, refuse(reason.NoMatchingHosts, hint, "cannot %s: %s", to, why)
+// refuseEmpty returns why a selector matches no host.
+func (s *Server) refuseEmpty(ctx context.Context, sel fleet.Selector, to string) error {
+	var labels []fleet.Labels
+	if err := s.walk(scope.Lift(ctx), func(_ *owner, h *host) { labels = append(labels, h.status.Labels) }); err != nil {
+		return err
 	}
-	return all, nil
+	why, hint := command.Nobody(sel, labels)
+	return refuse(reason.NoMatchingHosts, hint, "cannot %s: %s", to, why)
 }
 
 // SetMode raises or lowers how far the selected hosts may go. It returns the
@@ -110,18 +117,11 @@ func (s *Server) SetMode(ctx context.Context, who audit.Actor, sel fleet.Selecto
 	if mode != fleet.ModeObserve && mode != fleet.ModeAct {
 		return nil, refuse(reason.InvalidRequest, "", "invalid mode %q: expected observe or act", mode)
 	}
-	ids, err := look(ctx, s, func(o *owner) ([]fleet.HostID, error) {
-		var ids []fleet.HostID
-		all, err := o.anySelected(sel, "set mode")
-		if err != nil {
-			return nil, err
+	var ids []fleet.HostID
+	err := s.walkTargets(ctx, sel, "set mode", func(_ *owner, h *host) {
+		if h.reg.Mode != mode {
+			ids = append(ids, h.reg.Host)
 		}
-		for _, h := range all {
-			if h.reg.Mode != mode {
-				ids = append(ids, h.reg.Host)
-			}
-		}
-		return ids, nil
 	})
 	if err != nil {
 		return nil, err
@@ -221,19 +221,18 @@ func (s *Server) RevokeHosts(ctx context.Context, who audit.Actor, name, reason 
 
 // sameToken lists the hosts that came in by the token of id, and are enrolled or may return.
 func (s *Server) sameToken(ctx context.Context, id fleet.HostID) ([]string, error) {
-	return look(ctx, s, func(o *owner) (ids []string, err error) {
-		first := o.hosts[id]
-		if first == nil || first.reg.Token == "" {
-			return nil, nil
+	token, err := look(ctx, s, func(o *owner) (string, error) { return cmp.Or(o.hosts[id], &host{}).reg.Token, nil })
+	if token == "" {
+		return nil, err
+	}
+	var ids []string
+	err = s.walkRegistered(ctx, func(h *host) {
+		if h.reg.Token == token && (h.reg.Revoked.IsZero() || h.reg.MayReturn()) {
+			ids = append(ids, string(h.reg.Host))
 		}
-		for _, h := range o.hosts {
-			if h.reg.Token == first.reg.Token && (h.reg.Revoked.IsZero() || h.reg.MayReturn()) {
-				ids = append(ids, string(h.reg.Host))
-			}
-		}
-		slices.Sort(ids)
-		return ids, nil
 	})
+	slices.Sort(ids)
+	return ids, err
 }
 
 // revokeTokenOf revokes the token that let a host in if it still lets others in.
@@ -250,35 +249,32 @@ func (s *Server) revokeTokenOf(ctx context.Context, who audit.Actor, reg enrol.R
 
 // FindHost resolves an id, or a name that only one host has.
 func (s *Server) FindHost(ctx context.Context, name string) (fleet.HostID, error) {
-	var known []string
-	sc := scope.Of(ctx)
-	id, err := look(ctx, s, func(o *owner) (fleet.HostID, error) {
-		if h := o.hosts[fleet.HostID(name)]; h.in(sc) {
-			return h.reg.Host, nil
-		}
-		var found []fleet.HostID
-		for id, h := range o.hosts {
-			if h.reg.Revoked.IsZero() && h.reg.Name == name && h.in(sc) {
-				found = append(found, id)
-			}
-		}
-		switch len(found) {
-		case 0:
-			for _, h := range o.hosts {
-				if h.reg.Revoked.IsZero() && h.in(sc) {
-					known = append(known, h.reg.Name)
-				}
-			}
-			return "", nil
-		case 1:
-			return found[0], nil
-		}
-		return "", refuse(reason.AmbiguousName, "use the host ID; run \"afloat host list -o wide\" to see it", "host name %q is ambiguous: %d hosts have it", name, len(found))
-	})
-	if err == nil && id == "" { // what is nearest is not for the owner to find
-		return "", notFound(cmp.Or(nearest.DidYouMean(name, known), "run \"afloat host list\""), "host", name)
+	isID, err := look(ctx, s, func(o *owner) (bool, error) { return o.hosts[fleet.HostID(name)].in(scope.Of(ctx)), nil })
+	if err != nil {
+		return "", err
 	}
-	return id, err
+	if isID {
+		return fleet.HostID(name), nil
+	}
+	var found []fleet.HostID
+	err = s.walk(ctx, func(_ *owner, h *host) {
+		if h.reg.Name == name {
+			found = append(found, h.reg.Host)
+		}
+	})
+	switch {
+	case err != nil:
+		return "", err
+	case len(found) == 1:
+		return found[0], nil
+	case len(found) > 1:
+		return "", refuse(reason.AmbiguousName, "use the host ID; run \"afloat host list -o wide\" to see it", "host name %q is ambiguous: %d hosts have it", name, len(found))
+	}
+	var known []string
+	if err := s.walk(ctx, func(_ *owner, h *host) { known = append(known, h.reg.Name) }); err != nil {
+		return "", err
+	}
+	return "", notFound(cmp.Or(nearest.DidYouMean(name, known), "run \"afloat host list\""), "host", name)
 }
 
 // nudgeAll wakes every host.

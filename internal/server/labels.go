@@ -21,18 +21,11 @@ func (s *Server) LabelHosts(ctx context.Context, who audit.Actor, sel fleet.Sele
 	if err := cmp.Or(CheckLabelling(l), s.checkShard(l.Set)); err != nil {
 		return nil, err
 	}
-	next, err := look(ctx, s, func(o *owner) (map[fleet.HostID]fleet.Labels, error) {
-		all, err := o.anySelected(sel, "label hosts")
-		if err != nil {
-			return nil, err
+	next := map[fleet.HostID]fleet.Labels{}
+	err := s.walkTargets(ctx, sel, "label hosts", func(_ *owner, h *host) {
+		if labels := h.relabelled(l); !maps.Equal(labels, h.reg.Labels) {
+			next[h.reg.Host] = labels
 		}
-		next := map[fleet.HostID]fleet.Labels{}
-		for _, h := range all {
-			if labels := h.relabelled(l); !maps.Equal(labels, h.reg.Labels) {
-				next[h.reg.Host] = labels
-			}
-		}
-		return next, nil
 	})
 	if err != nil {
 		return nil, err

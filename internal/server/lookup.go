@@ -22,16 +22,21 @@ func (s *Server) Host(ctx context.Context, name string) (api.Host, error) {
 
 // HostsAfter returns up to limit selected hosts whose ID is greater than after, ordered by ID.
 func (s *Server) HostsAfter(ctx context.Context, sel fleet.Selector, after fleet.HostID, limit int) ([]api.Host, error) {
-	return look(ctx, s, func(o *owner) ([]api.Host, error) {
-		out, ids, sc := []api.Host{}, o.view.Hosts(), scope.Of(ctx)
-		i, _ := slices.BinarySearch(ids, after)
-		for ; i < len(ids) && len(out) < limit; i++ {
-			if h := o.hosts[ids[i]]; ids[i] > after && sel.Matches(h.status.Labels) && h.in(sc) {
-				out = append(out, o.show(h, s.clock.Read()))
-			}
+	rest := func(o *owner) ([]fleet.HostID, int) {
+		i, _ := slices.BinarySearch(o.view.Hosts(), after)
+		return o.view.Hosts()[i:], hostsPerStep
+	}
+	out, sc := []api.Host{}, scope.Of(ctx)
+	err := stepWhile(ctx, s, rest, func(o *owner, id fleet.HostID) bool {
+		if len(out) >= limit {
+			return false
 		}
-		return out, nil
+		if h := o.hosts[id]; id > after && h.in(sc) && h.reg.Revoked.IsZero() && sel.Matches(h.status.Labels) {
+			out = append(out, o.show(h, s.clock.Read()))
+		}
+		return true
 	})
+	return out, err
 }
 
 // FindBundle returns the digest of the bundle with that digest, digest prefix or name.

@@ -68,12 +68,12 @@ func TestRelabelledHostWithThePatchIsStillMeasured(t *testing.T) {
 		st, _, err := s.Rollout(t.Context(), id)
 		return err == nil && st.Exposed == 1 && st.Tally.Have == 1
 	})
-	all, err := ask(t.Context(), s.Server, func(o *owner) ([]measured, error) {
+	check(t, tell(t.Context(), s.Server, func(o *owner) {
 		o.state.Rollout(id).Policy.Gate.Metrics = []policy.Metric{{Query: "up"}}
 		label(o, "broken")
-		return o.toMeasure(), nil
-	})
-	if err != nil || len(all) != 1 || len(all[0].hosts) != 1 {
+	}))
+	all, err := s.measurement(t.Context())
+	if err != nil || len(all.rollouts) != 1 || len(all.rollouts[0].hosts) != 1 {
 		t.Errorf("measured %+v, %v", all, err)
 	}
 }

@@ -33,7 +33,7 @@ func (s *Server) measure(ctx context.Context) {
 		_ = tell(ctx, s, func(o *owner) { o.view.Metrics = map[string][]gate.Metric{} })
 	}()
 	for {
-		work, err := ask(ctx, s, func(o *owner) (measurement, error) { return o.measurement(), nil })
+		work, err := s.measurement(ctx)
 		if err != nil {
 			return // the server ends
 		}
@@ -87,15 +87,30 @@ type measurement struct {
 	silencing bool
 }
 
-func (o *owner) measurement() measurement {
-	rules, _ := o.silenceRules()
-	out := measurement{rollouts: o.toMeasure(), silencing: len(rules) > 0}
-	if len(out.rollouts) > 0 {
-		for id, h := range o.hosts {
-			out.fleet = append(out.fleet, metrics.Host{ID: id, Name: h.reg.Name, Instance: h.reg.Labels[metrics.LabelInstance], Revoked: !h.reg.Revoked.IsZero()})
+func (s *Server) measurement(ctx context.Context) (*measurement, error) {
+	out, err := ask(ctx, s, func(o *owner) (*measurement, error) {
+		rules, _ := o.silenceRules()
+		return &measurement{rollouts: o.toMeasure(), silencing: len(rules) > 0}, nil
+	})
+	if err != nil || len(out.rollouts) == 0 {
+		return out, err
+	}
+	return out, s.walkForGate(ctx, out.add)
+}
+
+func (x *measurement) add(o *owner, h *host) {
+	id, labels, revoked := h.reg.Host, h.status.Labels, !h.reg.Revoked.IsZero()
+	x.fleet = append(x.fleet, metrics.Host{ID: id, Name: h.reg.Name, Instance: h.reg.Labels[metrics.LabelInstance], Revoked: revoked})
+	for i := range x.rollouts {
+		m := &x.rollouts[i]
+		r := o.state.Rollout(m.id)
+		if r == nil || revoked {
+			continue
+		}
+		if since := o.hasSince(r, id); !since.IsZero() || r.Policy.Select.Matches(labels) { // relabelling removes no patch
+			m.hosts = append(m.hosts, metrics.Host{ID: id, Name: h.reg.Name, Since: since, Instance: labels[metrics.LabelInstance]})
 		}
 	}
-	return out
 }
 
 func idsOf(all []measured) (ids []string) {
@@ -111,13 +126,7 @@ func (o *owner) toMeasure() (out []measured) {
 		if len(r.Policy.Gate.Metrics) == 0 || o.state.Rests(r, o.looked) {
 			continue
 		}
-		m := measured{id: r.ID, asked: r.Policy.Gate.Metrics, ahead: o.calendar.Ahead}
-		for id, h := range o.view.ByID {
-			if since := o.hasSince(r, id); !since.IsZero() || r.Policy.Select.Matches(h.Labels) { // relabelling removes no patch
-				m.hosts = append(m.hosts, metrics.Host{ID: id, Name: h.Name, Since: since, Instance: h.Labels[metrics.LabelInstance]})
-			}
-		}
-		out = append(out, m)
+		out = append(out, measured{id: r.ID, asked: r.Policy.Gate.Metrics, ahead: o.calendar.Ahead})
 	}
 	return out
 }

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"slices"
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -11,23 +12,43 @@ import (
 // Needs returns the snapshot from which all answers about the selected hosts' needs and pending updates come.
 func (s *Server) Needs(ctx context.Context, sel fleet.Selector) (*catalog.Snapshot, error) {
 	snapshot := s.newNeeds()
-	return snapshot, s.walkParts(ctx, func(o *owner, hosts []fleet.HostID) {
+	err := s.walkParts(ctx, func(o *owner, hosts []fleet.HostID) {
 		now, expected := s.clock.Now(), 0
 		if sel.All() {
 			expected = len(o.view.ByID)
 		}
-		snapshot.BeginView(o.state, o.view, expected, now)
+		snapshot.BeginPart(o.state, o.view, hosts, expected, now)
 		snapshot.Add(o.state, o.view.Inventory, hosts, sel, now)
 	})
+	if err != nil {
+		return nil, err
+	}
+	return snapshot, s.addProspects(ctx, snapshot)
 }
 
 // NeedsOf is Needs for some hosts.
 func (s *Server) NeedsOf(ctx context.Context, ids []fleet.HostID) (*catalog.Snapshot, error) {
 	snapshot := s.newNeeds()
-	steps := func(*owner) ([]fleet.HostID, int) { return ids, hostsPerStep }
-	return snapshot, inSteps(ctx, s, steps, func(o *owner, id fleet.HostID) {
-		snapshot.BeginView(o.state, o.view, len(ids), s.clock.Now())
-		snapshot.Add(o.state, o.view.Inventory, []fleet.HostID{id}, fleet.Selector{}, s.clock.Now())
+	parts := func(*owner) ([][]fleet.HostID, int) { return slices.Collect(slices.Chunk(ids, hostsPerStep)), 1 }
+	err := inSteps(ctx, s, parts, func(o *owner, part []fleet.HostID) {
+		snapshot.BeginPart(o.state, o.view, part, len(ids), s.clock.Now())
+		snapshot.Add(o.state, o.view.Inventory, part, fleet.Selector{}, s.clock.Now())
+	})
+	if err != nil {
+		return nil, err
+	}
+	return snapshot, s.addProspects(ctx, snapshot)
+}
+
+// addProspects completes a snapshot whose hosts have been added.
+func (s *Server) addProspects(ctx context.Context, snapshot *catalog.Snapshot) error {
+	prospects := snapshot.Prospects()
+	if prospects == nil {
+		return nil
+	}
+	return s.walkFleet(ctx, func(o *owner, part []fleet.HostID) bool {
+		prospects.Add(o.state, o.view.Inventory, part, s.clock.Now())
+		return true
 	})
 }
 

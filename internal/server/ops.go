@@ -44,7 +44,9 @@ func (s *Server) Join(ctx context.Context, req wire.JoinRequest, remote net.Addr
 	if s.storeHold() != "" { // no refusal, because the host should try again
 		return wire.JoinReply{}, errors.New("the server cannot record a join now, because it cannot write to its store")
 	}
-	reply, reg, err := s.desk.Join(ctx, req, s.clock.Wall())
+	ticket := s.joining.begin(s.clock.Wall)
+	defer s.joining.end(ticket)
+	reply, reg, err := s.desk.Join(ctx, req, ticket.at)
 	if r, ok := errors.AsType[*RefusedError](err); ok {
 		s.recorder.Refused(audit.Entry{Who: audit.StrangerActor(edge.HostOf(remote.String())), What: "host.join",
 			Target: "token " + req.TokenID, Reason: r.Reason})
@@ -53,7 +55,7 @@ func (s *Server) Join(ctx context.Context, req wire.JoinRequest, remote net.Addr
 		return reply, err
 	}
 	s.Returned(reg.Host, remote)
-	if err := s.admitted(ctx, reg, req.TokenID, remote); err != nil {
+	if err := s.admitted(ctx, ticket, reg, req.TokenID, remote); err != nil {
 		return reply, err
 	}
 	reply.Enrollment = s.enrollmentOf(ctx, reg.Host)
@@ -62,17 +64,20 @@ func (s *Server) Join(ctx context.Context, req wire.JoinRequest, remote net.Addr
 
 // admitted notes a host that has joined. It may join again with the same key, as its
 // answer was lost: that is one entry in the audit trail.
-func (s *Server) admitted(ctx context.Context, reg enrol.Registration, token string, remote net.Addr) error {
+func (s *Server) admitted(ctx context.Context, ticket *joinTicket, reg enrol.Registration, token string, remote net.Addr) error {
 	err := s.recorder.RecordOrKeep(ctx, audit.Entry{Who: audit.HostActor(string(reg.Host)), What: "host.join", Outcome: audit.Done, Key: "join/" + string(reg.Host),
 		Target: "token " + token, Reason: fmt.Sprintf("%s from %s, mode %s", reg.Name, edge.HostOf(remote.String()), reg.Mode)})
 	if err != nil {
 		return err
 	}
-	return tell(ctx, s, func(o *owner) {
-		if o.hosts[reg.Host] == nil {
-			o.hosts[reg.Host] = &host{reg: o.shared.registration(reg)}
-			o.enrol(o.hosts[reg.Host])
-			o.dirty = true
+	s.joining.await(ticket, reg)
+	return tell(context.WithoutCancel(ctx), s, func(o *owner) { // the host is stored, whether or not it waits
+		for _, reg := range s.joining.take(reg) {
+			if o.hosts[reg.Host] == nil {
+				o.hosts[reg.Host] = &host{reg: o.shared.registration(reg)}
+				o.enrol(o.hosts[reg.Host])
+				o.dirty = true
+			}
 		}
 	})
 }

@@ -59,6 +59,8 @@ type owner struct {
 	beats     uint64
 	// checkRecord is nil except in a simulated server.
 	checkRecord RecordCheck
+	// afterEvent is nil except in a benchmark.
+	afterEvent func()
 
 	// machines has the hosts that have recently reported from more than one session.
 	machines map[fleet.HostID]*inventory.Machines
@@ -290,6 +292,9 @@ func (o *owner) run(ctx context.Context) error {
 	waiting := true // soon is running
 	defer o.rest()
 	for {
+		if o.afterEvent != nil {
+			o.afterEvent()
+		}
 		select {
 		case <-ctx.Done():
 			return nil
@@ -332,6 +337,7 @@ func (o *owner) rest() {
 
 // ask runs fn in the owner's goroutine and returns what it returned.
 func ask[T any](ctx context.Context, s *Server, fn func(*owner) (T, error)) (T, error) {
+	s.Queries.NoteOtherWork()
 	reply := make(chan result[T], 1) // one answer, which must not block the owner
 	if err := s.hand(ctx, func(o *owner) { v, err := answerSafely(o, fn); reply <- result[T]{v, err} }); err != nil {
 		var zero T

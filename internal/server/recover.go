@@ -7,6 +7,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/control"
 	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/state"
 )
 
@@ -42,8 +43,15 @@ func (o *owner) nextRecord(now time.Time) state.Record {
 
 // commandRecord returns the record of an operator's command. An abort or revert succeeds even
 // if examining the rollout panics.
-func (o *owner) commandRecord(c state.Command, now time.Time) (r state.Record, err error) {
-	failed := o.safely(func() { r, err = command.Do(o.state, o.view.Inventory, c, now) })
+func (o *owner) commandRecord(c state.Command, now time.Time) (state.Record, error) {
+	return o.recordBy(command.Do, c, now)
+}
+
+// commandFunc is command.Do or command.Preview.
+type commandFunc func(*state.State, *inventory.Inventory, state.Command, time.Time) (state.Record, error)
+
+func (o *owner) recordBy(do commandFunc, c state.Command, now time.Time) (r state.Record, err error) {
+	failed := o.safely(func() { r, err = do(o.state, o.view.Inventory, c, now) })
 	if failed == nil {
 		return r, err
 	}
@@ -55,16 +63,16 @@ func (o *owner) commandRecord(c state.Command, now time.Time) (r state.Record, e
 
 // statusOf describes a rollout. If that fails, it returns what the records alone
 // say and whole is false, so that one broken rollout hides no other.
-func (o *owner) statusOf(id string, now time.Time) (st explain.Status, found, whole bool) {
+func (o *owner) statusOf(id string, count *explain.StatusCount, now time.Time) (st explain.Status, whole bool) {
 	r := o.state.Rollout(id)
 	if r == nil {
-		return st, false, false
+		return st, false
 	}
 	if f := o.view.Faults.Of(id); f != nil {
-		return explain.Degraded(r, f.String()), true, false
+		return explain.Degraded(r, f.String()), false
 	}
-	if err := o.safely(func() { st, _ = explain.StatusOf(o.state, o.view, id, now) }); err != nil {
-		return explain.Degraded(r, err.Error()), true, false
+	if err := o.safely(func() { st, _ = count.Status(o.state, o.view, id, now) }); err != nil {
+		return explain.Degraded(r, err.Error()), false
 	}
-	return st, true, true
+	return st, true
 }

@@ -22,7 +22,7 @@ const refreshNotice = 2 * time.Minute
 // RefreshHosts stores a request that the selected hosts refresh their package lists. A negative spread asks for the default.
 func (s *Server) RefreshHosts(ctx context.Context, who audit.Actor, sel fleet.Selector, spread time.Duration) (out api.HostRefreshes, err error) {
 	err = s.act(ctx, who, "host.refresh", sel.String(), func() (string, error) {
-		hosts, err := ask(ctx, s, func(o *owner) ([]api.HostRefresh, error) { return o.hostsToRefresh(sel) })
+		hosts, err := s.hostsToRefresh(ctx, sel)
 		if err != nil {
 			return "", err
 		}
@@ -44,14 +44,13 @@ func (s *Server) RefreshHosts(ctx context.Context, who audit.Actor, sel fleet.Se
 	return out, err
 }
 
-func (o *owner) hostsToRefresh(sel fleet.Selector) ([]api.HostRefresh, error) {
-	hosts, err := o.anySelected(sel, "refresh package lists")
-	out, now := []api.HostRefresh{}, o.server.clock.Now()
-	for _, h := range hosts {
+func (s *Server) hostsToRefresh(ctx context.Context, sel fleet.Selector) ([]api.HostRefresh, error) {
+	out, now := []api.HostRefresh{}, s.clock.Now()
+	err := s.walkTargets(ctx, sel, "refresh package lists", func(o *owner, h *host) {
 		r := api.HostRefresh{ID: string(h.reg.Host), Name: h.reg.Name, State: api.RefreshPending}
 		switch {
 		case h.reg.Agentless():
-			continue
+			return
 		case h.told.IsZero() || o.offline(h, now):
 			r.State = api.RefreshOffline
 		case h.status.Report.Protocol < wire.UpdatesProtocol:
@@ -60,7 +59,7 @@ func (o *owner) hostsToRefresh(sel fleet.Selector) ([]api.HostRefresh, error) {
 			r.State = api.RefreshDisabled
 		}
 		out = append(out, r)
-	}
+	})
 	return out, err
 }
 

@@ -28,19 +28,16 @@ func (s *Server) RevokeSelected(ctx context.Context, who audit.Actor, sel fleet.
 	case sel.All() && limit == 0:
 		return api.RevokeHostResult{}, refuse(reason.InvalidRequest, "add a selector or an offline time", "cannot revoke hosts: the request would select every host")
 	}
-	hosts, err := look(ctx, s, func(o *owner) (hosts []api.RevokedHost, err error) {
-		all, err := o.anySelected(sel, "revoke hosts")
-		if sel.All() { // an empty fleet is no mistake
-			err = nil
+	var hosts []api.RevokedHost
+	at := s.clock.Read()
+	selected, err := s.walkSelected(ctx, sel, func(o *owner, h *host) {
+		if limit == 0 || o.offlineFor(h, limit, at.Now) {
+			hosts = append(hosts, api.RevokedHost{ID: string(h.reg.Host), Name: h.reg.Name, Seen: at.Shown(o.lastKnownOnline(h)), Online: !o.offlineFor(h, inventory.OfflineAfter, at.Now)})
 		}
-		at := s.clock.Read()
-		for _, h := range all {
-			if limit == 0 || o.offlineFor(h, limit, at.Now) {
-				hosts = append(hosts, api.RevokedHost{ID: string(h.reg.Host), Name: h.reg.Name, Seen: at.Shown(o.lastKnownOnline(h)), Online: !o.offlineFor(h, inventory.OfflineAfter, at.Now)})
-			}
-		}
-		return hosts, err
 	})
+	if err == nil && selected == 0 && !sel.All() { // an empty fleet is no mistake
+		err = s.refuseEmpty(ctx, sel, "revoke hosts")
+	}
 	if err != nil || req.DryRun || len(hosts) == 0 {
 		return api.RevokeHostResult{Selected: hosts}, err
 	}

@@ -11,19 +11,15 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/audit"
-	"github.com/afloat-project/afloat/internal/server/scope"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // RolloutPage returns what the web UI shows of a rollout, without the forecasts of Follow.
 func (s *Server) RolloutPage(ctx context.Context, id string, q view.RolloutQuery) (view.Page, error) {
-	whole := false
-	page, err := look(ctx, s, func(o *owner) (p view.Page, _ error) {
-		if o.rolloutIn(scope.Of(ctx), id) != nil {
-			p.Status, _, whole = o.statusOf(id, s.clock.Now())
-		}
-		return p, nil
-	})
+	var page view.Page
+	var whole bool
+	err := s.withStatus(ctx, id, func(_ *owner, st explain.Status, ok bool) { page.Status, whole = st, ok })
 	switch {
 	case err != nil:
 	case page.Status.ID == "": // archived or unknown
@@ -59,55 +55,46 @@ func (s *Server) addDetails(ctx context.Context, page *view.Page, q view.Rollout
 	page.Hosts.Rows, err = look(ctx, s, func(o *owner) ([]api.RolloutHost, error) {
 		if x := o.roster(id, s.clock.Now()); x.Rollout != nil {
 			x.AddTimes(rows)
-			for i := range rows {
-				x.ExplainWait(&rows[i])
-			}
 		}
 		return rows, nil
 	})
-	return err
+	if err != nil {
+		return err
+	}
+	return s.explainWaits(ctx, id, len(rows), rows)
 }
 
 // PreviewCommand returns what a command would do to a rollout. It changes nothing.
 func (s *Server) PreviewCommand(ctx context.Context, who audit.Actor, c state.Command) (view.Preview, error) {
 	c.By, c.Person = who.Name, person(who)
-	var blocks state.Versions
-	p, err := look(ctx, s, func(o *owner) (view.Preview, error) {
-		r, f := o.rolloutIn(scope.Of(ctx), c.Rollout), view.Facts{Now: s.clock.Now()}
-		if r == nil {
-			return view.Preview{}, &RefusedError{Code: reason.NotFound, NotFound: true, Reason: "rollout " + c.Rollout + " is archived or does not exist"}
+	var f view.Facts
+	if err := s.withStatus(ctx, c.Rollout, func(_ *owner, st explain.Status, _ bool) { f.Status = st }); err != nil {
+		return view.Preview{}, err
+	}
+	checked, err := look(ctx, s, func(o *owner) (checkedCommand, error) {
+		if o.state.Rollout(f.Status.ID) == nil {
+			return checkedCommand{}, &RefusedError{Code: reason.NotFound, NotFound: true, Reason: "rollout " + c.Rollout + " is archived or does not exist"}
 		}
-		f.Status, _, _ = o.statusOf(r.ID, f.Now)
-		f.Target = r.Policy.Target
-		var refused error
-		_ = o.safely(func() { // an abort or revert works even if its checks panic
-			var rec state.Record
-			if rec, refused = command.Do(o.state, o.view.Inventory, c, f.Now); refused != nil {
-				return
-			}
-			if f.Overrides, f.Only = rec.Command.Passes, rec.Command.Releases; c.Verb != state.Revert {
-				return
-			}
-			if !c.Few { // a key for some hosts blocks nothing for the others
-				blocks = o.state.WouldBlock(r, f.Only)
-			}
-			if f.Blocks = explain.VersionNames(o.view.Inventory, blocks); len(f.Only) > 0 {
-				f.HaveOnly = state.NewConflicts(o.state, r, f.Only).Able(o.view.Hosts())
-			} else {
-				f.Overlap, f.Replaced = tally.OverlapOf(o.state, o.view.Inventory, r), tally.Replaced(o.state, o.view.Inventory, r)
-			}
-		})
-		p := view.PreviewOf(api.RolloutVerb(c.Verb), f)
+		return o.checkCommand(c, &f), nil
+	})
+	if err == nil && checked.refused == nil && c.Verb == state.Revert {
+		err = s.countReverted(ctx, &f)
+	}
+	if err != nil {
+		return view.Preview{}, err
+	}
+	p, err := look(ctx, s, func(o *owner) (view.Preview, error) {
+		p, refused := view.PreviewOf(api.RolloutVerb(c.Verb), f), checked.refused
 		if refused == nil {
 			refused = o.previewSecondPerson(ctx, c, &p)
 		}
 		p.Refused = asRefusal(refused)
 		return p, nil
 	})
-	if err != nil || blocks.Empty() {
+	if err != nil || checked.blocks.Empty() {
 		return p, err
 	}
-	others := explain.PreviewLeftovers(blocks)
+	others := explain.PreviewLeftovers(checked.blocks)
 	if err := s.InspectHosts(ctx, others.Add); err != nil {
 		err = noteFault(ctx, &p.Status, err)
 		return p, err
@@ -116,4 +103,51 @@ func (s *Server) PreviewCommand(ctx context.Context, who audit.Actor, c state.Co
 		p.Others = append(p.Others, view.SharedVersion(x))
 	}
 	return p, nil
+}
+
+// checkedCommand is why a command would be refused, or the versions that it would block.
+type checkedCommand struct {
+	refused error
+	blocks  state.Versions
+}
+
+// checkCommand tries a command on a rollout that exists, and adds the facts that need no count of hosts.
+func (o *owner) checkCommand(c state.Command, f *view.Facts) (out checkedCommand) {
+	r := o.state.Rollout(c.Rollout)
+	f.Now, f.Target = o.server.clock.Now(), r.Policy.Target
+	_ = o.safely(func() { // an abort or revert works even if its checks panic
+		rec, err := command.Preview(o.state, o.view.Inventory, c, f.Now)
+		if err != nil {
+			out.refused = err
+			return
+		}
+		f.Overrides, f.Only = rec.Command.Passes, rec.Command.Releases
+		if c.Verb != state.Revert {
+			return
+		}
+		if !c.Few { // a key for some hosts blocks nothing for the others
+			out.blocks = o.state.WouldBlock(r, f.Only)
+		}
+		f.Blocks = explain.VersionNames(o.view.Inventory, out.blocks)
+	})
+	return out
+}
+
+// countReverted adds the hosts that a revert would change or leave alone.
+func (s *Server) countReverted(ctx context.Context, f *view.Facts) error {
+	return s.walkFleet(ctx, func(o *owner, part []fleet.HostID) bool {
+		r := o.state.Rollout(f.Status.ID)
+		if r == nil {
+			return false
+		}
+		panicked := o.safely(func() {
+			if len(f.Only) > 0 {
+				f.HaveOnly += state.NewConflicts(o.state, r, f.Only).Able(part)
+				return
+			}
+			f.Overlap.Add(o.state, o.view.Inventory, r, part)
+			f.Replaced += tally.Replaced(o.state, o.view.Inventory, r, part)
+		})
+		return panicked == nil
+	})
 }

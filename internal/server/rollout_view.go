@@ -15,6 +15,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/explain"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -25,23 +26,24 @@ import (
 // Rollouts lists all rollouts, oldest first.
 func (s *Server) Rollouts(ctx context.Context) ([]explain.Status, error) {
 	out := []explain.Status{}
-	all := func(o *owner) ([]string, int) { // the status of each counts all hosts
-		return slices.Clone(o.state.RolloutIDs), 1 + hostsPerStep/(1+len(o.view.ByID))
-	}
-	err := inSteps(ctx, s, all, func(o *owner, id string) {
-		if o.rolloutIn(scope.Of(ctx), id) != nil {
-			st, _, _ := o.statusOf(id, s.clock.Now())
-			out = append(out, st)
-		}
-	})
+	all := func(o *owner) []string { return o.state.RolloutIDs }
+	err := s.walkStatuses(ctx, all, func(_ *owner, st explain.Status, _ bool) { out = append(out, st) })
 	return out, err
 }
 
 // Shortfalls are the complete rollouts that some of their hosts lack.
 func (s *Server) Shortfalls(ctx context.Context, counted ...explain.Status) ([]explain.Shortfall, error) {
+	if counted == nil {
+		complete := func(o *owner) []string {
+			return slices.DeleteFunc(slices.Clone(o.state.RolloutIDs), func(id string) bool { return o.state.Rollout(id).Phase != rollout.PhaseComplete })
+		}
+		if err := s.walkStatuses(ctx, complete, func(_ *owner, st explain.Status, _ bool) { counted = append(counted, st) }); err != nil {
+			return nil, err
+		}
+	}
 	return look(ctx, s, func(o *owner) ([]explain.Shortfall, error) {
-		all := explain.Shortfalls(o.state, o.view, s.clock.Now(), counted...)
-		return slices.DeleteFunc(all, func(x explain.Shortfall) bool { return o.rolloutIn(scope.Of(ctx), x.Rollout) == nil }), nil
+		inScope := func(r *rollout.Rollout) bool { return scope.Of(ctx).Covers(r.Policy.Select) }
+		return explain.ShortfallsAmong(o.state, o.view, inScope, s.clock.Now(), counted), nil
 	})
 }
 
@@ -102,60 +104,50 @@ const Nobody = math.MaxUint64
 // Follow is Rollout with those of its hosts that changed since the cursor, which
 // an earlier call returned; 0 is for all of them, and Nobody for none.
 func (s *Server) Follow(ctx context.Context, id string, cursor uint64) (explain.Status, []api.RolloutHost, uint64, error) {
-	v, err := look(ctx, s, func(o *owner) (followedView, error) {
-		v, now := followedView{moves: o.moves}, s.clock.Now()
-		if sc := scope.Of(ctx); o.rolloutIn(sc, id) == nil {
-			var known []string
-			for _, r := range o.state.Rollouts() {
-				if sc.Covers(r.Policy.Select) {
-					known = append(known, r.ID, r.Policy.Name)
-				}
-			}
-			return v, notFound(cmp.Or(nearest.DidYouMean(id, known), "run \"afloat rollout list\""), "rollout", id)
-		}
-		v.st, _, v.whole = o.statusOf(id, now)
-		if !v.whole {
-			return v, nil
-		}
-		err := o.safely(func() {
-			v.owing, v.owes = explain.Deadlines(o.state, o.view.Inventory, id, now)
-			v.rest, v.going = explain.RestOf(o.state, o.view, id, now)
-		})
-		if err != nil { // the answer to an abort or revert comes from here too, and must not fail
-			v = followedView{st: v.st}
-			v.st.Fault = err.Error()
-		}
-		return v, nil
-	})
-	if _, unknown := errors.AsType[*RefusedError](err); unknown {
-		if old, found := s.retired(ctx, id); found == nil {
-			return old, []api.RolloutHost{}, 0, nil
-		}
-	}
+	var st explain.Status
+	var moves uint64
+	var whole bool
+	err := s.withStatus(ctx, id, func(o *owner, status explain.Status, ok bool) { st, whole, moves = status, ok, o.moves })
 	if err != nil {
-		return v.st, nil, 0, err
+		return st, nil, 0, err
 	}
 	members := []api.RolloutHost{}
-	if v.whole && cursor != Nobody {
-		changed, next, err := s.follow(ctx, id, cursor, v.moves)
+	if st.ID == "" {
+		if old, err := s.retired(ctx, id); err == nil {
+			return old, members, 0, nil
+		}
+		return st, nil, 0, s.unknownRollout(ctx, id)
+	}
+	if !whole {
+		return st, members, cursor, nil
+	}
+	if cursor != Nobody {
+		changed, next, err := s.follow(ctx, id, cursor, moves)
 		if err != nil {
-			err = noteFault(ctx, &v.st, err)
-			return v.st, members, cursor, err
+			err = noteFault(ctx, &st, err)
+			return st, members, cursor, err
 		}
 		members, cursor = changed, next
 	}
-	if v.owes {
-		if o := s.outlook(v.owing); o.Late > 0 {
-			v.st.Debt, v.st.Times.DebtDue, v.st.Times.DebtEnds = o.Text(), o.Due, o.Ends
+	failed := s.addForecasts(ctx, &st)
+	err = noteFault(ctx, &st, failed)
+	return st, members, cursor, err
+}
+
+// unknownRollout returns the refusal of an ID, with the nearest one in the context's scope.
+func (s *Server) unknownRollout(ctx context.Context, id string) error {
+	known, err := look(ctx, s, func(o *owner) (known []string, _ error) {
+		for _, r := range o.state.Rollouts() {
+			if scope.Of(ctx).Covers(r.Policy.Select) {
+				known = append(known, r.ID, r.Policy.Name)
+			}
 		}
+		return known, nil
+	})
+	if err != nil {
+		return err
 	}
-	if v.going {
-		eta := s.eta(id, v.rest)
-		if v.st.ETA = eta.Text(); eta.Stuck == "" {
-			v.st.Times.Done, v.st.Times.Over, v.st.Times.Earliest = eta.Done, eta.Over, eta.Least
-		}
-	}
-	return v.st, members, cursor, nil
+	return notFound(cmp.Or(nearest.DidYouMean(id, known), "run \"afloat rollout list\""), "rollout", id)
 }
 
 // noteFault turns a panic in a rollout's details into the Fault of its status, so that an abort or revert
@@ -166,15 +158,6 @@ func noteFault(ctx context.Context, st *explain.Status, err error) error {
 	}
 	st.Fault = err.Error()
 	return nil
-}
-
-// followedView is what the owner knows of a rollout, with what is played from there.
-type followedView struct {
-	st                 explain.Status
-	moves              uint64
-	owing              explain.Owing
-	rest               explain.Rest
-	whole, owes, going bool
 }
 
 // Evidence is what the gate's verdict on a rollout rests on.
@@ -224,17 +207,11 @@ func (s *Server) Explain(ctx context.Context, name string) (ExplainView, error) 
 		return ExplainView{}, err
 	}
 	type known struct {
-		view    ExplainView
-		debt    explain.RebootDebt
-		owing   explain.Owing
-		planned bool
+		view ExplainView
+		debt explain.RebootDebt
 	}
 	all, err := look(ctx, s, func(o *owner) (known, error) {
-		k := known{view: o.explain(o.hosts[id], s.clock.Now()), debt: explain.DebtOf(o.state, o.view.Inventory, id)}
-		if k.debt.Rollout != "" {
-			k.owing, k.planned = explain.Deadlines(o.state, o.view.Inventory, k.debt.Rollout, s.clock.Now())
-		}
-		return k, nil
+		return known{view: o.explain(o.hosts[id], s.clock.Now()), debt: explain.DebtOf(o.state, o.view.Inventory, id)}, nil
 	})
 	v, debt := all.view, all.debt
 	if debt.Since.IsZero() || err != nil {
@@ -245,8 +222,12 @@ func (s *Server) Explain(ctx context.Context, name string) (ExplainView, error) 
 	if !debt.Due.IsZero() {
 		why += ", due " + humanize.Time(debt.Due.UTC())
 	}
-	if all.planned { // else it is due for its CVEs, and nobody reboots it
-		if o := s.outlook(all.owing); o.IsLate(id) {
+	owing, err := s.owing(ctx, debt.Rollout)
+	if err != nil {
+		return v, err
+	}
+	if owing.Any() { // else it is due for its CVEs, and nobody reboots it
+		if o := s.outlook(owing); o.IsLate(id) {
 			why, v.DebtEnds = why+"; "+o.Text(), o.Ends
 		}
 	}

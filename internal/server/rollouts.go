@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/view"
 )
 
@@ -63,20 +65,21 @@ func (s *Server) Command(ctx context.Context, who audit.Actor, c state.Command) 
 
 // checkReverted fails if a revert that has begun leaves the target on hosts of the rollout.
 func (s *Server) checkReverted(ctx context.Context, id string) error {
-	_, err := look(ctx, s, func(o *owner) (struct{}, error) {
+	var overlap tally.Overlap
+	var target policy.Target
+	err := s.walkFleet(ctx, func(o *owner, part []fleet.HostID) bool {
 		r := o.state.Rollout(id)
 		if r == nil {
-			return struct{}{}, nil
+			return false
 		}
-		var overlap tally.Overlap
-		_ = o.safely(func() { overlap = tally.OverlapOf(o.state, o.view.Inventory, r) }) // the revert has begun all the same
-		if overlap.Kept == 0 {
-			return struct{}{}, nil
-		}
-		return struct{}{}, &RefusedError{Code: reason.RevertIncomplete, Partial: true, Hint: overlap.Hint(),
-			Reason: fmt.Sprintf("rollout %s is reverting its own changes, but %s", id, overlap.Stays(r.Policy.Target))}
+		target = r.Policy.Target
+		return o.safely(func() { overlap.Add(o.state, o.view.Inventory, r, part) }) == nil // the revert has begun all the same
 	})
-	return err
+	if err != nil || len(overlap.By) == 0 {
+		return err
+	}
+	return &RefusedError{Code: reason.RevertIncomplete, Partial: true, Hint: overlap.Hint(),
+		Reason: fmt.Sprintf("rollout %s is reverting its own changes, but %s", id, overlap.Stays(target))}
 }
 
 // read reads a policy. That is not done in the owner's goroutine, as hosts wait for that.
@@ -155,9 +158,19 @@ func (s *Server) Debts(ctx context.Context) ([]api.RebootDebt, error) {
 	if err != nil {
 		return nil, err
 	}
-	owing, err := look(ctx, s, func(o *owner) ([]explain.Owing, error) {
-		return explain.Owed(o.state, o.view.Inventory, s.clock.Now()), nil
+	rollouts, err := look(ctx, s, func(o *owner) ([]string, error) {
+		return slices.DeleteFunc(slices.Clone(o.state.RolloutIDs), func(id string) bool { return o.state.Rollout(id).Policy.Debt.Reboot == 0 }), nil
 	})
+	var owing []explain.Owing
+	for _, id := range rollouts {
+		owed, err := s.owing(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		if owed.Any() {
+			owing = append(owing, owed)
+		}
+	}
 	return view.Debts(ledger, owing, s.clock.Now()), err
 }
 

@@ -37,17 +37,8 @@ func (o *owner) rolloutIn(sc scope.Scope, id string) *rollout.Rollout {
 }
 
 // limitStatus replaces the counts of the whole fleet with those of a scope.
-func (o *owner) limitStatus(sc scope.Scope, v *api.Status) {
-	if !sc.Limited() {
-		return
-	}
-	own, now := o.hostsIn(sc, o.view.Hosts()), o.server.clock.Now()
-	v.Hosts, v.Connected, v.Beats = len(own), 0, 0
-	for _, id := range own {
-		if h := o.hosts[id]; !h.reg.Agentless() && !h.told.IsZero() && !o.offline(h, now) {
-			v.Connected++
-		}
-	}
+func (s *Server) limitStatus(ctx context.Context, v *api.Status) error {
+	v.Hosts, v.Connected, v.Beats = 0, 0, 0
 	v.Servers, v.Shards = slices.Clone(v.Servers), slices.Clone(v.Shards)
 	for i := range v.Servers {
 		v.Servers[i].Connected = 0
@@ -55,6 +46,13 @@ func (o *owner) limitStatus(sc scope.Scope, v *api.Status) {
 	for i := range v.Shards {
 		v.Shards[i].Hosts = 0
 	}
+	now := s.clock.Now()
+	return s.walk(ctx, func(o *owner, h *host) {
+		v.Hosts++
+		if !h.reg.Agentless() && !h.told.IsZero() && !o.offline(h, now) {
+			v.Connected++
+		}
+	})
 }
 
 // Redact returns a response without the names and IDs of the hosts outside the context's scope.
@@ -64,7 +62,7 @@ func Redact[T any](ctx context.Context, s *Server, response T) (none T, _ error)
 		return response, nil
 	}
 	words := scope.WordsIn(response)
-	hidden, err := look(ctx, s, func(o *owner) (scope.Hidden, error) { return o.hiddenAmong(sc, words), nil })
+	hidden, err := s.hiddenAmong(ctx, sc, words)
 	if err != nil {
 		return none, err
 	}
@@ -72,11 +70,11 @@ func Redact[T any](ctx context.Context, s *Server, response T) (none T, _ error)
 }
 
 // hiddenAmong returns the words that identify a host outside the scope, and none inside it.
-func (o *owner) hiddenAmong(sc scope.Scope, words scope.Words) scope.Hidden {
+func (s *Server) hiddenAmong(ctx context.Context, sc scope.Scope, words scope.Words) (scope.Hidden, error) {
 	hidden, own := scope.Hidden{IDs: scope.Words{}, Names: scope.Words{}}, scope.Words{}
-	for id, h := range o.hosts {
-		if words[string(id)] && !h.in(sc) {
-			hidden.IDs[string(id)] = true
+	err := s.walkRegistered(ctx, func(h *host) {
+		if id := string(h.reg.Host); words[id] && !h.in(sc) {
+			hidden.IDs[id] = true
 		}
 		for _, word := range scope.WordsOfName(h.reg.Name) {
 			switch {
@@ -87,11 +85,11 @@ func (o *owner) hiddenAmong(sc scope.Scope, words scope.Words) scope.Hidden {
 				hidden.Names[word] = true
 			}
 		}
-	}
+	})
 	for word := range own {
 		delete(hidden.Names, word)
 	}
-	return hidden
+	return hidden, err
 }
 
 // RedactRefusal is Redact for the error of a request. Other errors than refusals name no hosts.

@@ -149,6 +149,7 @@ type Server struct {
 	exposure    *reports.Journal
 	shard       *cluster.Syncer
 	silences    silences
+	joining     joinOrder
 
 	work   chan func(*owner) // for the owner; unbuffered: whoever asks waits
 	ready  chan struct{}     // closed once hosts are answered

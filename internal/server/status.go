@@ -15,9 +15,12 @@ func (s *Server) Status(ctx context.Context) (api.Status, error) {
 	v.HTTPS, v.NATS = s.Addresses()
 	v.WriteFailures, v.FailedWrites = s.writeFailures()
 	s.topology.Describe(&v)
-	return ask(ctx, s, func(o *owner) (api.Status, error) {
+	status, err := ask(ctx, s, func(o *owner) (api.Status, error) {
 		v.Hosts, v.Held, v.Shards, v.Beats = len(o.view.ByID), o.held, o.shards(), o.beats
-		o.limitStatus(scope.Of(ctx), &v)
 		return v, nil
 	})
+	if err == nil && scope.Of(ctx).Limited() {
+		err = s.limitStatus(ctx, &status)
+	}
+	return status, err
 }

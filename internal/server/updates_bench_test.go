@@ -94,8 +94,10 @@ func benchTracker() []byte {
 	return []byte("{" + strings.Join(sources, ",") + "}")
 }
 
-func serve(b testing.TB) (s *server.Server, socket string) {
-	dir, log := b.TempDir(), slog.New(slog.DiscardHandler)
+func serve(b testing.TB) (s *server.Server, socket string) { return serveIn(b, b.TempDir()) }
+
+func serveIn(b testing.TB, dir string) (s *server.Server, socket string) {
+	log := slog.New(slog.DiscardHandler)
 	s, err := server.Open(b.Context(), server.Config{Dir: dir, NATSListen: "127.0.0.1:0", Advertise: []string{"127.0.0.1"}, Log: log})
 	check(b, err)
 	ctx, cancel := context.WithCancel(b.Context())

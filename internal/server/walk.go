@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -14,14 +15,14 @@ import (
 )
 
 // hostsPerStep is how many hosts one query of the event loop visits, which takes a few milliseconds.
-const hostsPerStep = 5000
+const hostsPerStep = 1000
 
 // walk visits the hosts in the context's scope, in the order of their IDs. Between its steps the event loop serves others, so
 // hosts that join or are revoked meanwhile may be left out.
 func (s *Server) walk(ctx context.Context, visit func(*owner, *host)) error {
 	sc := scope.Of(ctx)
 	return inSteps(ctx, s, func(o *owner) ([]fleet.HostID, int) { return o.view.Hosts(), hostsPerStep }, func(o *owner, id fleet.HostID) {
-		if h := o.hosts[id]; h.reg.Revoked.IsZero() && h.in(sc) {
+		if h := o.hosts[id]; h.in(sc) && h.reg.Revoked.IsZero() {
 			visit(o, h)
 		}
 	})
@@ -29,6 +30,14 @@ func (s *Server) walk(ctx context.Context, visit func(*owner, *host)) error {
 
 // inSteps visits the items that list returns, with one query for each perStep of them. The items must never change.
 func inSteps[T any](ctx context.Context, s *Server, list func(*owner) (items []T, perStep int), visit func(*owner, T)) error {
+	return stepWhile(ctx, s, list, func(o *owner, item T) bool {
+		visit(o, item)
+		return true
+	})
+}
+
+// stepWhile is inSteps until visit returns false.
+func stepWhile[T any](ctx context.Context, s *Server, list func(*owner) (items []T, perStep int), visit func(*owner, T) (more bool)) error {
 	var stepping sync.Mutex
 	defer stepping.Lock() // a canceled query may still be on the event loop, and must not visit after the return
 	var rest []T
@@ -42,10 +51,13 @@ func inSteps[T any](ctx context.Context, s *Server, list func(*owner) (items []T
 				rest, perStep = list(o)
 			}
 			step := rest[:min(perStep, len(rest))]
-			for _, item := range step {
-				visit(o, item)
-			}
 			rest = rest[len(step):]
+			for _, item := range step {
+				if !visit(o, item) {
+					rest = nil
+					break
+				}
+			}
 			return struct{}{}, nil
 		})
 		if err != nil {
@@ -62,14 +74,57 @@ func (s *Server) InspectHosts(ctx context.Context, query func(*state.State, *inv
 }
 
 func (s *Server) walkParts(ctx context.Context, visit func(*owner, []fleet.HostID)) error {
-	parts := func(o *owner) ([][]fleet.HostID, int) {
-		if ids := o.view.Hosts(); len(ids) > 0 {
-			return slices.Collect(slices.Chunk(ids, hostsPerStep)), 1
-		}
-		return [][]fleet.HostID{nil}, 1
-	}
 	sc := scope.Of(ctx)
-	return inSteps(ctx, s, parts, func(o *owner, ids []fleet.HostID) { visit(o, o.hostsIn(sc, ids)) })
+	return s.walkFleet(ctx, func(o *owner, part []fleet.HostID) bool {
+		visit(o, o.hostsIn(sc, part))
+		return true
+	})
+}
+
+// walkFleet visits the parts of the whole fleet, whatever the context's scope, until visit returns false.
+func (s *Server) walkFleet(ctx context.Context, visit func(*owner, []fleet.HostID) (more bool)) error {
+	return stepWhile(ctx, s, func(o *owner) ([][]fleet.HostID, int) { return o.parts(), 1 }, visit)
+}
+
+// parts divides the enrolled hosts. An empty fleet has one empty part.
+func (o *owner) parts() [][]fleet.HostID {
+	if ids := o.view.Hosts(); len(ids) > 0 {
+		return slices.Collect(slices.Chunk(ids, hostsPerStep))
+	}
+	return [][]fleet.HostID{nil}
+}
+
+// registered returns the keys of o.hosts, without a pass over that map.
+func (o *owner) registered() []fleet.HostID {
+	return slices.AppendSeq(slices.Clip(o.view.Hosts()), maps.Keys(o.view.Revoked))
+}
+
+// walkRegistered visits the enrolled and the revoked hosts, whatever the context's scope.
+func (s *Server) walkRegistered(ctx context.Context, visit func(*host)) error {
+	return inSteps(ctx, s, func(o *owner) ([]fleet.HostID, int) { return o.registered(), hostsPerStep }, func(o *owner, id fleet.HostID) {
+		if h := o.hosts[id]; h != nil {
+			visit(h)
+		}
+	})
+}
+
+// walkForGate is walkRegistered for the input of decisions, which must not wait behind the queries of
+// users. After an error, visit may still be running.
+func (s *Server) walkForGate(ctx context.Context, visit func(*owner, *host)) error {
+	ids, err := ask(ctx, s, func(o *owner) ([]fleet.HostID, error) { return o.registered(), nil })
+	for part := range slices.Chunk(ids, hostsPerStep) {
+		err = tell(ctx, s, func(o *owner) {
+			for _, id := range part {
+				if h := o.hosts[id]; h != nil {
+					visit(o, h)
+				}
+			}
+		})
+		if err != nil {
+			break
+		}
+	}
+	return err
 }
 
 // walkRollout visits the hosts of a rollout in parts. It visits no more once the rollout has retired.

@@ -84,6 +84,13 @@ func TestQueriesTakeSteps(t *testing.T) {
 			}
 			return err
 		},
+		"FindHost":       func(ctx context.Context) error { _, err := s.FindHost(ctx, "host-1"); return err },
+		"HostsAfter":     func(ctx context.Context) error { _, err := s.HostsAfter(ctx, all, "", hosts); return err },
+		"hostsToRefresh": func(ctx context.Context) error { _, err := s.hostsToRefresh(ctx, all); return err },
+		"RevokeSelected": func(ctx context.Context) error {
+			_, err := s.RevokeSelected(ctx, operator, all, api.RevokeHostRequest{OfflineSeconds: 600, DryRun: true})
+			return err
+		},
 		"Census":        func(ctx context.Context) error { _, err := s.Census(ctx); return err },
 		"Running":       func(ctx context.Context) error { _, err := s.Running(ctx, all); return err },
 		"Debts":         func(ctx context.Context) error { _, err := s.Debts(ctx); return err },
@@ -104,14 +111,18 @@ func TestQueriesTakeSteps(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if steps := countSteps(t, s, func(ctx context.Context) error { _, err := s.Rollouts(ctx); return err }); steps != 3 {
-		t.Errorf("Rollouts took %d steps, want one for each of 3 rollouts", steps)
+	if steps := countSteps(t, s, func(ctx context.Context) error { _, err := s.Rollouts(ctx); return err }); steps != 3*parts {
+		t.Errorf("Rollouts took %d steps, want %d for each of 3 rollouts", steps, parts)
 	}
 	id, members := s.owner.state.RolloutIDs[0], (hosts+2)/3
 	for name, query := range map[string]func(context.Context) (int, error){
 		"RolloutPage": func(ctx context.Context) (int, error) {
 			page, err := s.RolloutPage(ctx, id, view.RolloutQuery{})
 			return page.Hosts.Counts.Total(), err
+		},
+		"PreviewCommand": func(ctx context.Context) (int, error) {
+			p, err := s.PreviewCommand(ctx, operator, state.Command{Verb: state.Abort, Rollout: id})
+			return p.Status.Tally.Of, err
 		},
 		"Rollout": func(ctx context.Context) (int, error) { _, all, err := s.Rollout(ctx, id); return len(all), err },
 	} {

@@ -30,7 +30,7 @@ const warmUp = 30 * time.Second
 var largePages = []string{
 	"/hosts", "/hosts?q=host-77", "/hosts?select=service%3Ds7", "/hosts?status=offline", "/hosts?sort=-updates", "/hosts?sort=-status&page=20", "/hosts?by=rack", "/hosts/host-7",
 	"/hosts?live=none", "/hosts?item=host-offline", "/rollouts/r1?only=have",
-	"/rollouts", "/rollouts/r1", "/rollouts/r1/revert", "/new", "/new?packages=security", "/policies", "/fixes", "/fixes?state=blocked", "/fixes/reboot", "/updates", "/cves", "/debt",
+	"/rollouts", "/rollouts/r1", "/rollouts/r1/revert", "/new", "/new?packages=security", "/policies", "/fixes", "/fixes?state=blocked", "/fixes/reboot", "/fixes/package-003", "/updates", "/cves", "/debt",
 	"/reports", "/reports?by=service", "/bundles", "/audit", "/audit?q=host-7", "/settings", "/settings/keys",
 }
 
@@ -41,11 +41,9 @@ func TestManyHosts(t *testing.T) {
 	if hosts == "" {
 		t.Skip("make bench-web runs it")
 	}
-	dir := t.TempDir()
-	fleet := exec.Command("go", "test", "-count=1", "-vet=off", "-timeout=20m", "-run=^TestLeaveFleet$", "../../internal/server")
-	fleet.Env = append(os.Environ(), "AFLOAT_FLEET="+dir)
-	if out, err := fleet.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+	dir := os.Getenv("AFLOAT_FLEET") // from an earlier run of TestLeaveFleet
+	if dir == "" {
+		dir = leaveFleet(t)
 	}
 	fmt.Printf("bench web_hosts %s hosts\n", hosts)
 	for _, c := range []struct {
@@ -64,6 +62,17 @@ func TestManyHosts(t *testing.T) {
 			fmt.Printf("bench web_forecast%s %d ms\n", c.suffix, slowestForecast(b).Milliseconds())
 		})
 	}
+}
+
+// leaveFleet returns the state directory of a server with AFLOAT_HOSTS hosts.
+func leaveFleet(t *testing.T) string {
+	dir := t.TempDir()
+	fleet := exec.Command("go", "test", "-count=1", "-vet=off", "-timeout=20m", "-run=^TestLeaveFleet$", "../../internal/server")
+	fleet.Env = append(os.Environ(), "AFLOAT_FLEET="+dir)
+	if out, err := fleet.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	return dir
 }
 
 // slowestStatus returns the longest of five runs of afloat status, at the pace of watch(1).

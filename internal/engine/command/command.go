@@ -17,6 +17,15 @@ import (
 // Do turns a command into a record; it changes nothing. The record's Command
 // names the rollout. Errors are *RefusedError, or *policy.Error with the place.
 func Do(s *state.State, v *inventory.Inventory, c state.Command, now time.Time) (state.Record, error) {
+	rec, err := Preview(s, v, c, now)
+	if err == nil {
+		rec.Command.Scopes = scopes(s, v, rec.Command, rec.At)
+	}
+	return rec, err
+}
+
+// Preview is Do without the scopes of the rollouts that end, which take a pass over all hosts. Its record must not be stored.
+func Preview(s *state.State, v *inventory.Inventory, c state.Command, now time.Time) (state.Record, error) {
 	limit := state.MaxSaid
 	if c.Acceptance != nil {
 		limit = state.MaxAcceptanceText
@@ -56,7 +65,6 @@ func Do(s *state.State, v *inventory.Inventory, c state.Command, now time.Time) 
 	if err := checkSecondPerson(s, v, &c, rec.At); err != nil {
 		return state.Record{}, err
 	}
-	c.Scopes = scopes(s, v, &c, rec.At)
 	rec.Command = &c
 	return rec, nil
 }

@@ -2,6 +2,7 @@ package command
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
@@ -15,8 +16,15 @@ import (
 // rollout. A revert that removes the target from some hosts, or stops it from reaching more, is
 // accepted: it must never wait for a second command. The caller reports what it leaves.
 func checkRevert(s *state.State, v *inventory.Inventory, r *rollout.Rollout) error {
-	o := tally.OverlapOf(s, v, r)
-	if o.Kept == 0 || o.Own > 0 || unfinished(r) && o.Rest > 0 {
+	var o tally.Overlap
+	for part := range slices.Chunk(v.Hosts(), 1000) { // the first hosts usually settle it
+		o.Add(s, v, r, part)
+		reachesMore := unfinished(r) && o.Rest > 0
+		if o.Own > 0 || reachesMore {
+			return nil
+		}
+	}
+	if o.Kept == 0 {
 		return nil
 	}
 	return &RefusedError{Code: reason.RevertIncomplete, Verb: state.Revert, Subject: AboutRival, Rival: o.By[0], Hint: o.Hint(),

@@ -1,11 +1,9 @@
 package control
 
 import (
-	"slices"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/eligible"
-	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -139,11 +137,18 @@ const signOfLife = 30 * time.Second
 
 // missing says that a host of the wave was not heard since, and may yet be.
 func (t *turn) missing(r *rollout.Rollout, wave int, since time.Time) bool {
-	return slices.ContainsFunc(t.Index.Hosts, func(x index.Host) bool {
+	for i := range t.Index.Hosts {
+		if time.Unix(0, t.Inventory.Pulses[i].Heard).After(since) { // saves reading the host
+			continue
+		}
+		x := &t.Index.Hosts[i]
 		p := x.Decided.In(r.ID) // a revert or an emergency may have taken its lease
-		return p.Wave == wave && r.HostPhase(p.Phase, p.Wave) == rollout.Soaking &&
-			x.Status.Heard.Before(since) && !inventory.Quiet(r, x.Status, t.Now)
-	})
+		soaks := p.Wave == wave && r.HostPhase(p.Phase, p.Wave) == rollout.Soaking
+		if soaks && x.Status.Heard.Before(since) && !inventory.Quiet(r, x.Status, t.Now) {
+			return true
+		}
+	}
+	return false
 }
 
 // complete says what a rollout came to whose waves are over.

@@ -37,25 +37,35 @@ type provable struct {
 
 // ProversOf returns the hosts on which a policy can prove updates.
 func ProversOf(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time) *Provers {
-	out := &Provers{lists: map[*packages.List]int64{}, failed: map[packages.Release]bool{}}
+	out := NewProvers()
 	for _, h := range v.ByID {
-		if !p.Select.Matches(h.Labels) || now.Sub(h.Heard) > offlineVoter || h.Mode != fleet.ModeAct {
-			continue
-		}
-		if decided := s.Decided(h.ID); decided != nil {
-			for _, x := range decided.Rejected {
-				out.failed[x.Release] = true
-			}
-		}
-		switch l := v.Updates.List(h.Report.Updates.Digest); {
-		case h.Report.Boot != "" && !h.Report.Can(wire.ActionPackages):
-		case l != nil:
-			out.lists[l] = oldestKnown(out.lists[l], h.Report.Updates.ListsAt)
-		case h.Report.Updates.Error == "":
-			out.unknown = true
-		}
+		out.Add(s, v, p, h, now)
 	}
 	return out
+}
+
+// NewProvers returns provers without hosts.
+func NewProvers() *Provers {
+	return &Provers{lists: map[*packages.List]int64{}, failed: map[packages.Release]bool{}}
+}
+
+// Add adds a host if the policy can prove updates on it.
+func (x *Provers) Add(s *state.State, v *inventory.Inventory, p *policy.Policy, h *inventory.HostStatus, now time.Time) {
+	if !p.Select.Matches(h.Labels) || now.Sub(h.Heard) > offlineVoter || h.Mode != fleet.ModeAct {
+		return
+	}
+	if decided := s.Decided(h.ID); decided != nil {
+		for _, rejected := range decided.Rejected {
+			x.failed[rejected.Release] = true
+		}
+	}
+	switch l := v.Updates.List(h.Report.Updates.Digest); {
+	case h.Report.Boot != "" && !h.Report.Can(wire.ActionPackages):
+	case l != nil:
+		x.lists[l] = oldestKnown(x.lists[l], h.Report.Updates.ListsAt)
+	case h.Report.Updates.Error == "":
+		x.unknown = true
+	}
 }
 
 func oldestKnown(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }

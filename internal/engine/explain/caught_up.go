@@ -7,12 +7,12 @@ import (
 )
 
 // catchUp shows an incomplete rollout as complete if all its hosts have the change by now. The result stays as it is.
-func (st *Status) catchUp(t *index.Moment, r *rollout.Rollout) {
+func (st *Status) catchUp(t *index.Moment, r *rollout.Rollout, progress *tally.Count) {
 	if st.State() != rollout.StateIncomplete || !st.Coverage.All() {
 		return
 	}
 	// A coverage trusts the last report of an offline host, which may be older than the change.
-	if now := tally.Of(t, r); now.All() {
+	if now := progress.Tally(); now.All() {
 		st.CaughtUp, st.Tally, st.Reason, st.Waves = true, now, now.Text, wavesOf(r, t.Planner(r).Goal)
 	}
 }

@@ -62,3 +62,19 @@ func DebtOf(s *state.State, v *inventory.Inventory, id fleet.HostID) RebootDebt 
 	d.Proven = s.Proven(seen.Report.Kernel, d.Hardware)
 	return d
 }
+
+// DebtOverdue reports whether DebtOf is overdue, and is much faster. decided may be nil.
+func DebtOverdue(s *state.State, v *inventory.Inventory, seen *inventory.HostStatus, decided *state.Host, now time.Time) bool {
+	if decided == nil || decided.Debt == nil {
+		return false
+	}
+	if due := s.RebootDue(decided); !due.IsZero() {
+		return now.After(due)
+	}
+	for i := range seen.Report.Live {
+		if live := v.Catalog[seen.Report.Live[i].Bundle].Manifest; len(live.Left()) > 0 {
+			return DebtOf(s, v, seen.ID).Overdue(now)
+		}
+	}
+	return false
+}

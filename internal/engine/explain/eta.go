@@ -3,6 +3,7 @@ package explain
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
@@ -43,21 +44,55 @@ type ETA struct {
 
 // RestOf is what is left of a rollout, false if that is nothing or nobody's to do.
 func RestOf(s *state.State, v *index.View, id string, now time.Time) (Rest, bool) {
-	r := s.Rollout(id)
-	if r == nil || r.Phase != rollout.PhaseRunning && r.Phase != rollout.PhasePaused {
+	var c RestCopy
+	c.Add(s, v, id, v.Hosts(), now)
+	return c.Rest()
+}
+
+// RestCopy is RestOf for hosts that are added in parts, between which the fleet may change. The zero value is ready to use.
+type RestCopy struct {
+	rest    Rest
+	parts   [][]plan.Work
+	nothing bool // is left
+	finder  *waitFinder
+	terms   *eligible.Terms
+	onTrial map[*eligible.Blocker]*eligible.Task // hosts share such a blocker only if they share the task
+}
+
+// Rest returns the result of RestOf. It does not read the State.
+func (c *RestCopy) Rest() (Rest, bool) {
+	if c.nothing || c.finder == nil {
 		return Rest{}, false
+	}
+	c.rest.work = slices.Concat(c.parts...)
+	return c.rest, true
+}
+
+// Add copies the next part of the inventory's hosts. It reports whether it needs the others.
+func (c *RestCopy) Add(s *state.State, v *index.View, id string, part []fleet.HostID, now time.Time) bool {
+	r := s.Rollout(id)
+	going := r != nil && (r.Phase == rollout.PhaseRunning || r.Phase == rollout.PhasePaused)
+	if c.nothing || !going {
+		c.nothing = true
+		return false
 	}
 	t := v.At(s, now)
-	p := t.Planner(r)
-	for _, b := range p.Blocks {
-		if b.Overtakes(r) {
-			return Rest{}, false
-		}
+	if c.finder == nil {
+		c.begin(t, r, now)
 	}
+	if !c.nothing {
+		c.add(t, r, part, now)
+	}
+	return !c.nothing
+}
+
+func (c *RestCopy) begin(t *index.Moment, r *rollout.Rollout, now time.Time) {
+	s, p := t.State, t.Planner(r)
 	left, emptySoaks := policyLeft(t, r, p)
-	rest := Rest{pol: left, others: p.Others().AtRest(), waits: p.Others().Unknown}
-	if rest.delay = soakLeft(t, r) + emptySoaks; len(rest.pol.Waves) == 0 && rest.delay == 0 && !r.AnyActing() {
-		return Rest{}, false
+	rest := Rest{pol: left, others: p.Others().AtRest(), waits: p.Others().Unknown, delay: soakLeft(t, r) + emptySoaks}
+	if len(rest.pol.Waves) == 0 && rest.delay == 0 && !r.AnyActing() {
+		c.nothing = true
+		return
 	}
 	switch {
 	case r.Phase == rollout.PhasePaused:
@@ -67,39 +102,48 @@ func RestOf(s *state.State, v *index.View, id string, now time.Time) (Rest, bool
 	}
 	current, _ := r.Current()
 	rest.soaked = r.CanarySoak(min(current, len(r.Waves)-1))
-	finder, terms := newWaitFinder(s, t.Inventory, r, p.Policy(), now), eligible.NewTerms(s, t.Inventory, r, now)
-	onTrial := map[*eligible.Blocker]*eligible.Task{} // hosts share such a blocker only if they share the task
-	for i := range t.Index.Hosts {
+	c.finder, c.terms = newWaitFinder(s, t.Inventory, r, p.Policy(), now), eligible.NewTerms(s, t.Inventory, r, now)
+	c.rest, c.onTrial = rest, map[*eligible.Blocker]*eligible.Task{}
+}
+
+func (c *RestCopy) add(t *index.Moment, r *rollout.Rollout, part []fleet.HostID, now time.Time) {
+	s, p, hosts := t.State, t.Planner(r), make([]plan.Work, 0, len(part))
+	from, to := t.Span(part)
+	for i := from; i < to; i++ {
+		if b := p.Blocks[i]; b != nil && b.Overtakes(r) {
+			c.nothing = true
+			return
+		}
 		x := &t.Index.Hosts[i]
-		state := p.State(int32(i))
+		state := p.State(i)
 		if state == plan.Absent {
 			continue
 		}
-		if p.Deferred(int32(i)) || p.AwaitsSchedule(int32(i)) {
-			state, rest.waits = plan.Fit, cmp.Or(rest.waits, p.Blocks[int32(i)].Reason)
+		if p.Deferred(i) || p.AwaitsSchedule(i) {
+			state, c.rest.waits = plan.Fit, cmp.Or(c.rest.waits, p.Blocks[i].Reason)
 		}
 		task := p.Tasks[i]
-		if b := p.Blocks[int32(i)]; state == plan.LivenessUnknown && task == nil {
-			task = onTrial[b]
+		if b := p.Blocks[i]; state == plan.LivenessUnknown && task == nil {
+			task = c.onTrial[b]
 			if task == nil {
-				task, _ = terms.Offer(x.Status, now)
+				task, _ = c.terms.Offer(x.Status, now)
 			}
 			if b.Code == reason.UpdateOnTrial {
-				onTrial[b] = task
+				c.onTrial[b] = task
 			}
 		}
 		work := plan.Work{Labels: p.Labels(x.Status), Order: plan.Order(r.ID, x.Status.ID), Takes: s.OutFor(r, x.Status.Labels, x.Status.Report.BootTook()),
-			Out: p.Out(int32(i)) && !x.Acting, Done: state != plan.Fit && state != plan.LivenessUnknown, Observer: x.Observer(),
+			Out: p.Out(i) && !x.Acting, Done: state != plan.Fit && state != plan.LivenessUnknown, Observer: x.Observer(),
 			Condition: plan.Condition{Harmless: task != nil && !task.Disrupts(), Failing: !x.Acting && t.Failure(x).Lasts()}}
-		work.Unfit = state == plan.Unfit && p.Blocks[int32(i)].Kind != eligible.KindBad
-		g := finder.group(task)
+		work.Unfit = state == plan.Unfit && p.Blocks[i].Kind != eligible.KindBad
+		g := c.finder.group(task)
 		if g != nil {
 			work.Untested = &g.Untested
 		}
-		work.Busy = finder.busy(x.Status, x.Decided, g)
-		rest.work = append(rest.work, work)
+		work.Busy = c.finder.busy(x.Status, x.Decided, g)
+		hosts = append(hosts, work)
 	}
-	return rest, true
+	c.parts = append(c.parts, hosts)
 }
 
 // Like says that two are about the same moment of a rollout: the same is in the

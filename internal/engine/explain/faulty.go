@@ -14,7 +14,7 @@ func Faulty(s *state.State, v *inventory.Inventory, h *inventory.HostStatus, now
 	case h.Shared, gate.Harmed(h.Report):
 		return true
 	case d == nil:
-	case d.Quarantine != nil, d.RevertFailed(), d.Debt != nil && DebtOf(s, v, h.ID).Overdue(now):
+	case d.Quarantine != nil, d.RevertFailed(), DebtOverdue(s, v, h, d, now):
 		return true
 	case d.Phase.Acting():
 		return false

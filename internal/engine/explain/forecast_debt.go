@@ -85,7 +85,7 @@ func Owed(s *state.State, v *inventory.Inventory, now time.Time) (out []Owing) {
 		if r.Policy.Debt.Reboot == 0 {
 			continue
 		}
-		if o := owedBy(s, v, r, now); o.due != nil {
+		if o, owes := Deadlines(s, v, r.ID, now); owes {
 			out = append(out, o)
 		}
 	}
@@ -94,18 +94,31 @@ func Owed(s *state.State, v *inventory.Inventory, now time.Time) (out []Owing) {
 
 // Deadlines is Debts for one live rollout, or for the one that pays it off.
 func Deadlines(s *state.State, v *inventory.Inventory, id string, now time.Time) (Owing, bool) {
+	var o Owing
+	o.Add(s, v, id, v.Hosts(), now)
+	return o, o.Any()
+}
+
+// Add is Deadlines for the next part of the inventory's hosts. It reports whether it needs the others.
+func (o *Owing) Add(s *state.State, v *inventory.Inventory, id string, part []fleet.HostID, now time.Time) bool {
 	r := s.Rollout(id)
-	if r == nil {
-		return Owing{}, false
+	if r != nil {
+		r = cmp.Or(s.Rollout(r.Of), r)
 	}
-	if parent := s.Rollout(r.Of); parent != nil {
-		r = parent
+	if r == nil || r.Policy.Debt.Reboot == 0 {
+		*o = Owing{}
+		return false
 	}
-	if r.Policy.Debt.Reboot == 0 {
-		return Owing{}, false
+	if o.pol == nil {
+		*o = owedBy(s, r, now)
 	}
-	o := owedBy(s, v, r, now)
-	return o, o.due != nil
+	o.addHosts(s, v, r, part, now)
+	return true
+}
+
+// Any reports whether a host owes a reboot under a deadline.
+func (o Owing) Any() bool {
+	return slices.ContainsFunc(o.due, func(t time.Time) bool { return !t.IsZero() })
 }
 
 // Like says that two say the same of when how many must have booted, and of
@@ -114,7 +127,7 @@ func (o Owing) Like(p Owing) bool {
 	return o.Of == p.Of && o.RebootRollout == p.RebootRollout && o.waits == p.waits && slices.Equal(o.due, p.due) && maps.Equal(o.cannot, p.cannot)
 }
 
-func owedBy(s *state.State, v *inventory.Inventory, r *rollout.Rollout, now time.Time) Owing {
+func owedBy(s *state.State, r *rollout.Rollout, now time.Time) Owing {
 	o := Owing{Of: r.ID, pol: r.Policy.RebootPolicy().Under(s.Limits()), cannot: map[string]int{}}
 	o.pol.Waves = o.pol.Waves[1:] // the sample is added to the time
 	pays := s.RebootsOf(r.ID)
@@ -123,9 +136,13 @@ func owedBy(s *state.State, v *inventory.Inventory, r *rollout.Rollout, now time
 		o.RebootRollout = pays.ID
 	}
 	o.waits = keepsDebt(s, r, pays)
-	for _, id := range v.Hosts() {
+	return o
+}
+
+func (o *Owing) addHosts(s *state.State, v *inventory.Inventory, r *rollout.Rollout, part []fleet.HostID, now time.Time) {
+	for _, id := range part {
 		seen, h := v.Host(id), s.Decided(id)
-		if len(o.pol.Budgets) == 0 && !r.Policy.Select.Matches(seen.Labels) || seen.Report.Boot == "" { // it has just joined
+		if seen == nil || len(o.pol.Budgets) == 0 && !r.Policy.Select.Matches(seen.Labels) || seen.Report.Boot == "" { // it has just joined
 			continue
 		}
 		w := plan.Work{Labels: seen.Labels, Order: plan.Order(r.ID, id), Takes: s.RebootTakes(seen.Labels, seen.Report.BootTook()), Out: inventory.Quiet(r, seen, now), Done: true, Observer: seen.Mode != fleet.ModeAct && (h == nil || !h.Phase.Acting())}
@@ -141,10 +158,6 @@ func owedBy(s *state.State, v *inventory.Inventory, r *rollout.Rollout, now time
 		}
 		o.ids, o.work, o.due = append(o.ids, id), append(o.work, w), append(o.due, due)
 	}
-	if !slices.ContainsFunc(o.due, func(t time.Time) bool { return !t.IsZero() }) {
-		o.due = nil
-	}
-	return o
 }
 
 // keepsDebt says why no host is let start on its reboot, "" if that is not so.

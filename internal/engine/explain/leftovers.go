@@ -52,6 +52,14 @@ type Leftovers struct {
 	preview bool
 	newest  time.Time
 	groups  map[[2]string]*Leftover
+	// terms and due last from one part to the next, because choosing updates is slow.
+	terms map[*rollout.Rollout]*eligible.Terms
+	due   map[offered][]holding
+}
+
+type offered struct {
+	by   *rollout.Rollout
+	task *eligible.Task
 }
 
 // BlockedLeftovers is about the versions that are blocked now.
@@ -74,10 +82,16 @@ func (all *Leftovers) Add(s *state.State, v *inventory.Inventory, hosts []fleet.
 	if all.holdings.set.Empty() {
 		return
 	}
+	if all.terms == nil {
+		all.terms, all.due = map[*rollout.Rollout]*eligible.Terms{}, map[offered][]holding{}
+	}
 	var running []*eligible.Terms
 	for _, r := range s.Rollouts() {
 		if (r.Phase == rollout.PhaseRunning || r.Phase == rollout.PhasePaused) && (all.preview || !all.newest.Before(r.Started)) {
-			running = append(running, eligible.NewTerms(s, v, r, now))
+			if all.terms[r] == nil {
+				all.terms[r] = eligible.NewTerms(s, v, r, now)
+			}
+			running = append(running, all.terms[r])
 		}
 	}
 	for _, id := range hosts {
@@ -158,7 +172,11 @@ func (all *Leftovers) wait(v *inventory.Inventory, terms *eligible.Terms, seen *
 	var due []holding
 	switch {
 	case all.preview && task != nil && (b == nil || b.Kind != eligible.KindHas):
-		due = all.holdings.in(v, r, task)
+		key := offered{r, task}
+		if _, known := all.due[key]; !known {
+			all.due[key] = all.holdings.in(v, r, task)
+		}
+		due = all.due[key]
 	case !all.preview && b.Overtakes(r):
 		due = []holding{{bad: state.Bad{Rollout: b.BlockedBy}, from: r}}
 	}

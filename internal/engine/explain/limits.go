@@ -17,7 +17,7 @@ import (
 )
 
 // Barred returns the stored limit that each waiting host of a running rollout is stopped by, by rollout ID.
-func Barred(s *state.State, v *index.View, now time.Time) map[string]map[fleet.HostID]string {
+func Barred(s *state.State, v *index.View, among []fleet.HostID, now time.Time) map[string]map[fleet.HostID]string {
 	all := map[string]map[fleet.HostID]string{}
 	for _, r := range s.Active() {
 		if len(s.Limits()) == 0 || r.Phase != rollout.PhaseRunning || v.Faults.Of(r.ID) != nil {
@@ -25,9 +25,13 @@ func Barred(s *state.State, v *index.View, now time.Time) map[string]map[fleet.H
 		}
 		t := v.At(s, now)
 		p, hosts := t.Planner(r), map[fleet.HostID]string{}
-		for i := range t.Index.Hosts {
-			if b := p.Barred(int32(i)); b != nil {
-				hosts[t.Index.Hosts[i].Status.ID] = b.Text
+		for _, id := range among {
+			i, enrolled := v.Place(id)
+			if !enrolled {
+				continue
+			}
+			if b := p.Barred(i); b != nil {
+				hosts[id] = b.Text
 			}
 		}
 		all[r.ID] = hosts

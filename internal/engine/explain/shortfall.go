@@ -22,12 +22,17 @@ type Shortfall struct {
 	Attention bool
 }
 
-// Shortfalls returns the shortfalls, oldest first. It reuses the coverage of the statuses that the caller has just counted.
-func Shortfalls(s *state.State, v *index.View, now time.Time, counted ...Status) (out []Shortfall) {
+// Shortfalls returns the shortfalls, oldest first.
+func Shortfalls(s *state.State, v *index.View, now time.Time, counted ...Status) []Shortfall {
+	return ShortfallsAmong(s, v, func(*rollout.Rollout) bool { return true }, now, counted)
+}
+
+// ShortfallsAmong is Shortfalls for some rollouts. It reuses the coverage of the statuses that the caller has just counted.
+func ShortfallsAmong(s *state.State, v *index.View, wanted func(*rollout.Rollout) bool, now time.Time, counted []Status) (out []Shortfall) {
 	t := v.At(s, now)
 	active := s.Active()
 	for i, r := range active {
-		if r.Phase != rollout.PhaseComplete || v.Faults.Of(r.ID) != nil || succeededByFeedRun(r, active[i+1:]) {
+		if r.Phase != rollout.PhaseComplete || !wanted(r) || v.Faults.Of(r.ID) != nil || succeededByFeedRun(r, active[i+1:]) {
 			continue
 		}
 		if c := coverageAmong(counted, t, r); len(c.Lacks) > 0 {

@@ -127,6 +127,12 @@ type WaveStatus struct {
 
 // StatusOf describes one rollout, and false if there is none of that id.
 func StatusOf(s *state.State, v *index.View, id string, now time.Time) (Status, bool) {
+	return new(StatusCount).Status(s, v, id, now)
+}
+
+// Status is StatusOf with the hosts that were added. If there are none, or the rollout has entered
+// another phase since the first, it counts all hosts at once.
+func (c *StatusCount) Status(s *state.State, v *index.View, id string, now time.Time) (Status, bool) {
 	r := s.Rollout(id)
 	if r == nil {
 		return Status{}, false
@@ -158,25 +164,23 @@ func StatusOf(s *state.State, v *index.View, id string, now time.Time) (Status, 
 		st.Selected, st.Care = st.Tally.Of, gate.Care(r.Policy, st.Tally.Of)
 		return st, true
 	}
+	if !c.fits(r) {
+		c.begin(t, r, st.Result)
+		c.add(t, 0, int32(len(t.Index.Hosts)))
+	}
 	p := t.Planner(r)
-	st.Selected, st.Unbound, st.Care = p.Selected(), t.Index.Unbound(p), gate.Care(r.Policy, p.Selected())
+	st.Selected, st.Unbound, st.Care = p.Selected(), c.unboundNotes(), gate.Care(r.Policy, p.Selected())
 	if finished {
-		st.Coverage = new(tally.CoverageOf(t, r))
-		st.catchUp(t, r)
-	} else if st.Tally, st.Waves = tally.Of(t, r), wavesOf(r, p.Goal); r.Phase == rollout.PhaseComplete {
+		st.Coverage = new(c.coverage.Tally())
+		st.catchUp(t, r, c.progress)
+	} else if st.Tally, st.Waves = c.progress.Tally(), wavesOf(r, p.Goal); r.Phase == rollout.PhaseComplete {
 		st.Reason = "" // the record has how it was when the last wave ended
 	}
 	stall = cmp.Or(stall, stalled(t, r, &st.StalledBy))
 	st.ErrorBudget, st.StalledCode, st.Stalled = t.Index.ErrorBudget(r, t.Now), stall.Code, stall.Text
-	for i, b := range p.Blocks {
-		if p.Deferred(i) {
-			st.ErrorBudget.Waiting = true
-			continue
-		}
-		if st.Unfit == nil {
-			st.Unfit = map[eligible.Kind]int{}
-		}
-		st.Unfit[b.Kind]++
+	st.Unfit = c.unfit
+	if c.deferred && st.ErrorBudget != nil {
+		st.ErrorBudget.Waiting = true
 	}
 	return st, true
 }

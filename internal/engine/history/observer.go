@@ -23,6 +23,8 @@ const (
 	// A sweep visits sweepRate members per second, and more if it would take longer than sweepWithin seconds.
 	sweepRate   = 1000
 	sweepWithin = 30
+	// sweepCatchUp limits the members of a late sweep, so that one pause of the server does not cause another.
+	sweepCatchUp = 3000
 	// sweepWork ends a sweep after so many fixes were assessed, because new data concerns every distinct list at once.
 	sweepWork = 50_000
 	// reloadWithin is how many seconds after a boot a host may lack its live patch without needing it anew.
@@ -76,7 +78,7 @@ func (o *Observer) Sweep(f Fleet) {
 	}
 	o.needs.refresh(f, o.cves)
 	n, enough := len(o.members), o.needs.work+sweepWork
-	for range min(n, int(min(o.now-o.swept, sweepWithin))*max(sweepRate, n/sweepWithin+1)) {
+	for range sweepSize(n, o.now-o.swept) {
 		o.cursor = (o.cursor + 1) % n
 		if m := o.members[o.cursor]; m != nil && m.Until == Open {
 			o.Host(f, m.Host)
@@ -86,6 +88,15 @@ func (o *Observer) Sweep(f Fleet) {
 		}
 	}
 	o.swept = o.now
+}
+
+// sweepSize returns how many members to visit, some seconds after the last sweep.
+func sweepSize(members int, seconds int64) int {
+	if seconds >= sweepWithin { // the first sweep, or the clock has jumped
+		return members
+	}
+	rate := max(sweepRate, members/sweepWithin+1)
+	return min(members, int(seconds)*rate, max(rate, sweepCatchUp))
 }
 
 // Decided takes in a record. Call it before the record is applied, while admitted hosts still

@@ -177,7 +177,7 @@ func (m *Index) add(seen *inventory.HostStatus, now time.Time) {
 	m.meet(i, seen, now)
 	for _, p := range m.planners {
 		p.Tasks = append(p.Tasks, nil)
-		p.unbound, p.alike = nil, nil
+		p.alike = nil
 		m.tell(p, i, now)
 	}
 	for _, o := range m.offers {

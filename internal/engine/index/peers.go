@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/engine/inventory"
-	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -67,18 +66,6 @@ func (m *Index) Members(domain string) []int32 {
 		m.labelled[key] = by
 	}
 	return by[value]
-}
-
-// Unbound says which hosts the budgets of a planner's policy do not bound, until
-// a host gets other labels.
-func (m *Index) Unbound(p *Planner) []string {
-	if p.unbound == nil {
-		p.unbound = []string{}
-		for _, u := range plan.UnboundBy(p.Rollout.Policy, Labelled(m.state, m.view)) {
-			p.unbound = append(p.unbound, u.String())
-		}
-	}
-	return p.unbound
 }
 
 // Labelled are the labels of all hosts that have not been replaced.

@@ -32,10 +32,8 @@ type Planner struct {
 	deferral eligible.Blocker
 	// scheduled are the runs for which reboots for debt wait.
 	scheduled ScheduledReboots
-	// unbound says which hosts the budgets do not bound, nil for not known.
-	unbound []string
-	alike   map[Class][]int32 // see PeersOf
-	used    time.Time         // when somebody last asked for it
+	alike     map[Class][]int32 // see PeersOf
+	used      time.Time         // when somebody last asked for it
 	// board is the one that it was told of, and unknown what spoke against that then.
 	board   *plan.Board
 	unknown string
@@ -187,7 +185,7 @@ func (m *Index) refit(i int32, now time.Time) {
 	for _, p := range m.planners {
 		state, out := m.place(p, i, now)
 		if m.Hosts[i].Status.Relabelled {
-			p.unbound, p.alike = nil, nil
+			p.alike = nil
 		}
 		if seen := m.Hosts[i].Status; seen.Relabelled || p.State(i) == plan.Absent || p.Observer(i) != m.Hosts[i].Observer() ||
 			p.Overtaken(i) != p.overtook(m.Hosts[i].Decided) || p.Order(i)&p.priorityBits() != m.priority(p, seen) {

@@ -112,7 +112,8 @@ func (t *Moment) Unheard(r *rollout.Rollout) bool {
 	}
 	for i := range t.Index.Hosts {
 		x := &t.Index.Hosts[i]
-		if x.Decided == nil || x.Decided.Rollout != r.ID {
+		reported := !x.Unheard && t.Inventory.Pulses[i].Heard != 0 // saves reading the host
+		if reported || x.Decided == nil || x.Decided.Rollout != r.ID {
 			continue
 		}
 		if x.Unheard && !inventory.Quiet(r, x.Status, t.Now) || t.Inventory.AwaitsReport(r, x.Status, t.Now) {

@@ -102,7 +102,7 @@ func (m *Index) look(r *rollout.Rollout, now time.Time) *Watch {
 		if known && (p.Out(int32(i)) != x.Away(silent) || silent && (p.assumesOnline(int32(i)) || back.fits(int32(i)))) {
 			m.refit(int32(i), now)
 		}
-		if pulse.Heard != 0 && !x.Observer() && !x.excluded(silent) && (all || x.selectedBy(r)) {
+		if pulse.Heard != 0 && !x.Observer() && !x.excluded(silent) && (all || p.selects(int32(i)) || x.selectedBy(r)) {
 			w.all++
 			if !silent {
 				w.heard++
@@ -195,6 +195,10 @@ func patience(of *policy.Policy, h *state.Host, p rollout.HostPhase) time.Durati
 func actedRecently(h *state.Host) bool {
 	return slices.ContainsFunc(h.Earlier, func(a state.Admission) bool { return h.Started.Sub(a.At) < time.Hour })
 }
+
+// selects reports whether a planner, which may be nil, has found that host i matches its rollout's
+// selector. That is much faster than reading the host's labels.
+func (p *Planner) selects(i int32) bool { return p != nil && !p.back && p.assumesOnline(i) }
 
 // selectedBy says that a host is one of the rollout's: it matches now, or did when it was taken.
 func (x *Host) selectedBy(r *rollout.Rollout) bool {

@@ -3,10 +3,13 @@ package needs
 import "github.com/afloat-project/afloat/internal/model/fleet"
 
 // NoteLimits records which stored limit each host waits for. barred has the limits by rollout ID.
-// Call it after NoteStalls.
+// Call it after NoteStalls, and before HostOf for those hosts.
 func (f *Fleet) NoteLimits(barred map[string]map[fleet.HostID]string) {
 	for _, r := range f.underway {
-		r.barred, r.byLimit = barred[r.ID], map[string]*Rollout{}
+		r.barred = barred[r.ID]
+		if r.byLimit == nil {
+			r.byLimit = map[string]*Rollout{}
+		}
 		for _, limit := range r.barred {
 			if r.byLimit[limit] == nil {
 				waiting := *r

@@ -50,8 +50,9 @@ type Policies struct {
 	// inPackage has the CVEs of stored policies that package updates fix.
 	inPackage map[cve.ID]bool
 	// frozen has the updates of the stored policies that may have packages.exploited.
-	frozen    map[string]eligible.Frozen
-	prospects map[string]prospect
+	frozen map[string]eligible.Frozen
+	// Prospects is nil if no policy recurs. Otherwise add all hosts to it before Parse.
+	Prospects *Prospects
 }
 
 // targetCVE finds target.cve in a policy's text, which is too slow to parse in the event loop.
@@ -71,7 +72,7 @@ func PoliciesOf(s *state.State, v *inventory.Inventory, now time.Time) (out Poli
 			out.inPackage[id] = eligible.IsPackageCVE(s, v, id)
 		}
 	}
-	out.prospects = prospectsOf(s, v, now)
+	out.Prospects = prospectsOf(s)
 	if slices.ContainsFunc(out.stored, mayPromote) {
 		out.proven = s.ProvenSets(now)
 	}
@@ -99,7 +100,7 @@ func (all Policies) Parse() (out []*Policy) {
 			continue
 		}
 		p := &Policy{Policy: parsed, Recurs: !parsed.Schedule.Once(), Suspended: stored.Suspended != "", owed: stored.Owed, stored: true}
-		p.Halt, p.provers = all.prospects[p.Name].halt, all.prospects[p.Name].provers
+		p.Halt, p.provers = all.Prospects.of(parsed)
 		if parsed.Packages.Exploited == policy.ExploitedNow {
 			p.frozen = all.frozen[p.Name]
 		}

@@ -18,52 +18,87 @@ import (
 // mirrorSkew is how much later one archive may offer an update than another.
 const mirrorSkew = time.Hour
 
-// prospect is what the hosts of a stored policy say about its next run.
-type prospect struct {
-	// provers is nil unless another policy names it in packages.from.
-	provers *eligible.Provers
-	// halt is set if offline hosts use up its "unavailable".
-	halt Cause
+// Prospects is what the hosts of the whole fleet say about the next runs of the recurring policies.
+type Prospects struct {
+	policies []*policy.Policy
+	// provers has the policies that another one names in packages.from.
+	provers map[string]*eligible.Provers
+	sharded bool
+	// down are those of hosts that have been offline for long.
+	hosts, down []budgeted
 }
 
-func prospectsOf(s *state.State, v *inventory.Inventory, now time.Time) map[string]prospect {
-	all := s.RecurringPolicies()
-	if len(all) == 0 {
+// budgeted is what decides whether a host counts in a policy's "unavailable".
+type budgeted struct {
+	labels fleet.Labels
+	acts   bool
+}
+
+// prospectsOf returns prospects without hosts, or nil if no policy recurs.
+func prospectsOf(s *state.State) *Prospects {
+	x := &Prospects{policies: s.RecurringPolicies(), provers: map[string]*eligible.Provers{}}
+	if len(x.policies) == 0 {
 		return nil
 	}
-	var down []*inventory.HostStatus
-	for _, h := range v.ByID {
+	for _, p := range x.policies {
+		if slices.ContainsFunc(x.policies, func(other *policy.Policy) bool { return other.Packages.From == p.Name }) {
+			x.provers[p.Name] = eligible.NewProvers()
+		}
+	}
+	return x
+}
+
+// Add copies a part of the fleet. Call it in the event loop.
+func (x *Prospects) Add(s *state.State, v *inventory.Inventory, part []fleet.HostID, now time.Time) {
+	x.sharded = v.Board != nil
+	if x.hosts == nil {
+		x.hosts = make([]budgeted, 0, len(v.ByID))
+	}
+	proving := slices.DeleteFunc(slices.Clone(x.policies), func(p *policy.Policy) bool { return x.provers[p.Name] == nil })
+	for _, id := range part {
+		h := v.Host(id)
+		if h == nil {
+			continue
+		}
+		host := budgeted{h.Labels, h.Mode == fleet.ModeAct}
+		x.hosts = append(x.hosts, host)
 		if now.Sub(h.Heard) > provingPatience && !h.Ephemeral && eligible.Agentless(h) == nil {
-			down = append(down, h)
+			x.down = append(x.down, host)
+		}
+		for _, p := range proving {
+			x.provers[p.Name].Add(s, v, p, h, now)
 		}
 	}
-	out := map[string]prospect{}
-	for _, p := range all {
-		x := prospect{halt: exhausted(v, p, down)}
-		if slices.ContainsFunc(all, func(other *policy.Policy) bool { return other.Packages.From == p.Name }) {
-			x.provers = eligible.ProversOf(s, v, p, now)
+}
+
+// of returns Policy.Halt and Policy.provers. x may be nil.
+func (x *Prospects) of(p *policy.Policy) (Cause, *eligible.Provers) {
+	if x != nil {
+		for _, recurring := range x.policies {
+			if recurring.Name == p.Name {
+				return x.exhausted(recurring), x.provers[p.Name]
+			}
 		}
-		out[p.Name] = x
 	}
-	return out
+	return Cause{}, nil
 }
 
 // exhausted returns a cause if the hosts that are down leave a policy no room to start another.
-func exhausted(v *inventory.Inventory, p *policy.Policy, down []*inventory.HostStatus) Cause {
-	counts := func(h *inventory.HostStatus) bool {
-		acts := h.Mode == fleet.ModeAct || plan.CountsObservers(p.Select, "")
-		return acts && p.Select.Matches(h.Labels)
+func (x *Prospects) exhausted(p *policy.Policy) Cause {
+	counts := func(h budgeted) bool {
+		acts := h.acts || plan.CountsObservers(p.Select, "")
+		return acts && p.Select.Matches(h.labels)
 	}
 	out, selected := 0, 0
-	for _, h := range down {
+	for _, h := range x.down {
 		if counts(h) {
 			out++
 		}
 	}
-	if out == 0 || p.Down.Zero() || !p.Target.Disrupts() || v.Board != nil { // other shards add to the limit
+	if out == 0 || p.Down.Zero() || !p.Target.Disrupts() || x.sharded { // other shards add to the limit
 		return Cause{}
 	}
-	for _, h := range v.ByID {
+	for _, h := range x.hosts {
 		if counts(h) {
 			selected++
 		}

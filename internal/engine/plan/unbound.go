@@ -35,25 +35,50 @@ func UnboundBy(p *policy.Policy, hosts iter.Seq[fleet.Labels]) (out []Unbound) {
 	if len(p.Budgets) == 0 {
 		return nil
 	}
-	index := newBudgetIndex(p.Budgets)
-	counts := make([]Unbound, len(p.Budgets))
-	var free Unbound
+	c := CountUnbound(p)
 	for l := range hosts {
-		bound := false
-		index.each(l, func(b int32) {
-			counts[b].Of++
-			_, has := l[p.Budgets[b].GroupBy]
-			if !has {
-				counts[b].Hosts++
-			}
-			bound = bound || has || p.Budgets[b].GroupBy == ""
-		})
-		if p.Select.Matches(l) {
-			if free.Of++; !bound {
-				free.Hosts++
-			}
+		c.Add(l)
+	}
+	return c.List()
+}
+
+// UnboundCount is UnboundBy for hosts that are added one by one.
+type UnboundCount struct {
+	policy  *policy.Policy
+	budgets budgetIndex
+	counts  []Unbound
+	free    Unbound
+}
+
+// CountUnbound returns a count without hosts.
+func CountUnbound(p *policy.Policy) *UnboundCount {
+	return &UnboundCount{policy: p, budgets: newBudgetIndex(p.Budgets), counts: make([]Unbound, len(p.Budgets))}
+}
+
+// Add counts a host.
+func (c *UnboundCount) Add(l fleet.Labels) {
+	p, bound := c.policy, false
+	if len(p.Budgets) == 0 {
+		return
+	}
+	c.budgets.each(l, func(b int32) {
+		c.counts[b].Of++
+		_, has := l[p.Budgets[b].GroupBy]
+		if !has {
+			c.counts[b].Hosts++
+		}
+		bound = bound || has || p.Budgets[b].GroupBy == ""
+	})
+	if p.Select.Matches(l) {
+		if c.free.Of++; !bound {
+			c.free.Hosts++
 		}
 	}
+}
+
+// List returns the result of UnboundBy.
+func (c *UnboundCount) List() (out []Unbound) {
+	p, counts, free := c.policy, c.counts, c.free
 	for i, u := range counts {
 		if b := &p.Budgets[i]; b.GroupBy != "" && u.Hosts > 0 {
 			u.Budget, u.Label, u.at = b.Name, b.GroupBy, i

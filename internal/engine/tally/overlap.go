@@ -22,20 +22,32 @@ type Overlap struct {
 	// By are those rollouts, oldest first, and Names lists some of the hosts.
 	By    []string
 	Names string
+	first []fleet.HostID
 }
 
 // OverlapOf finds the hosts of a rollout that have its target from other rollouts.
 func OverlapOf(s *state.State, v *inventory.Inventory, r *rollout.Rollout) (o Overlap) {
+	o.Add(s, v, r, v.Hosts())
+	return o
+}
+
+// Add counts some hosts, which must follow those added before.
+func (o *Overlap) Add(s *state.State, v *inventory.Inventory, r *rollout.Rollout, hosts []fleet.HostID) {
 	rival := func(other *rollout.Rollout) bool {
 		return other != r && (other.SameChange(r) || len(other.Bundles) > 0)
 	}
 	if !r.Policy.Target.Lasts() || !slices.ContainsFunc(s.Rollouts(), rival) { // a restart leaves nothing behind
-		return o
+		return
 	}
-	var first []fleet.HostID
 	by := map[string]bool{}
-	for _, id := range v.Hosts() {
+	for _, id := range o.By {
+		by[id] = true
+	}
+	for _, id := range hosts {
 		seen, h := v.Host(id), s.Decided(id)
+		if seen == nil {
+			continue
+		}
 		if _, admitted := Membership(r, id, h); !admitted && !r.Policy.Select.Matches(seen.Labels) {
 			continue
 		}
@@ -47,13 +59,12 @@ func OverlapOf(s *state.State, v *inventory.Inventory, r *rollout.Rollout) (o Ov
 		default:
 			by[other.ID] = true
 			if o.Kept++; o.Kept <= maxLacking {
-				first = append(first, id)
+				o.first = append(o.first, id)
 			}
 		}
 	}
 	o.By = slices.DeleteFunc(slices.Clone(s.RolloutIDs), func(id string) bool { return !by[id] })
-	o.Names = gate.SomeOf(first, o.Kept, v.Name)
-	return o
+	o.Names = gate.SomeOf(o.first, o.Kept, v.Name)
 }
 
 // appliedBy returns the rollout whose revert removes the target of r from a host. It returns nil
@@ -111,10 +122,10 @@ func AlreadyApplied(s *state.State, v *inventory.Inventory, p *policy.Policy) []
 }
 
 // Replaced counts the hosts on which a later change has replaced that of a rollout, so that its revert leaves them alone.
-func Replaced(s *state.State, v *inventory.Inventory, r *rollout.Rollout) (hosts int) {
-	for id, seen := range v.ByID {
-		h := s.Decided(id)
-		if p := h.In(r.ID); !p.Leased && p.Phase.Exposed() && !s.Stands(h, p, &seen.Report) {
+func Replaced(s *state.State, v *inventory.Inventory, r *rollout.Rollout, among []fleet.HostID) (hosts int) {
+	for _, id := range among {
+		seen, h := v.Host(id), s.Decided(id)
+		if p := h.In(r.ID); seen != nil && !p.Leased && p.Phase.Exposed() && !s.Stands(h, p, &seen.Report) {
 			hosts++
 		}
 	}

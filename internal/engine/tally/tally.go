@@ -92,8 +92,13 @@ type standing struct {
 
 func (c *counter) tally() Tally {
 	out, lacks := Tally{}, lackGroups{}
-	for i := range c.t.Index.Hosts {
-		at := c.standing(int32(i))
+	c.add(&out, lacks, 0, int32(len(c.t.Index.Hosts)))
+	return c.total(out, lacks)
+}
+
+func (c *counter) add(out *Tally, lacks lackGroups, from, to int32) {
+	for i := from; i < to; i++ {
+		at := c.standing(i)
 		switch {
 		case at.outside:
 			out.Outside++
@@ -114,6 +119,9 @@ func (c *counter) tally() Tally {
 			out.Unchanged += oneIf(!changedBy(c.r, c.t.Index.Hosts[i].Decided))
 		}
 	}
+}
+
+func (c *counter) total(out Tally, lacks lackGroups) Tally {
 	out.Crashed, out.Lacks = c.r.CrashedHosts(), lacks.sorted()
 	out.Text = sentence(c.t, c.r, out, c.purpose)
 	return out

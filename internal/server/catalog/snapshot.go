@@ -60,7 +60,12 @@ func (s *Snapshot) Add(st *state.State, v *inventory.Inventory, ids []fleet.Host
 	if len(ids) > 1 && sel.All() {
 		expected = len(v.ByID)
 	}
-	s.Begin(st, v, expected, now)
+	if s.fleet == nil {
+		s.begin(st, v, expected, now)
+		if p := s.Prospects(); p != nil {
+			p.Add(st, v, v.Hosts(), now)
+		}
+	}
 	for _, id := range ids {
 		if h := v.ByID[id]; h != nil && sel.Matches(h.Labels) {
 			s.AddHost(st, v, h)
@@ -68,11 +73,8 @@ func (s *Snapshot) Add(st *state.State, v *inventory.Inventory, ids []fleet.Host
 	}
 }
 
-// Begin copies what all hosts have in common, and makes room for the expected number of them. Later calls do nothing.
-func (s *Snapshot) Begin(st *state.State, v *inventory.Inventory, expected int, now time.Time) {
-	if s.indexes != nil {
-		return
-	}
+// begin copies what all hosts have in common, and makes room for the expected number of them.
+func (s *Snapshot) begin(st *state.State, v *inventory.Inventory, expected int, now time.Time) {
 	f := needs.FleetOf(st, v, now)
 	*s = Snapshot{Lacking: s.Lacking, hosts: make([]host, 0, expected), advisories: f.Advisories, fleet: f, rollouts: map[string]bool{},
 		ahead: f.Ahead, now: now.Add(f.Ahead), indexes: map[string]int{}}
@@ -81,16 +83,25 @@ func (s *Snapshot) Begin(st *state.State, v *inventory.Inventory, expected int, 
 	}
 }
 
-// BeginView is Begin for a server's view, which also knows the rollouts that are stalled.
-func (s *Snapshot) BeginView(st *state.State, v *index.View, expected int, now time.Time) {
-	if s.indexes == nil {
-		s.Begin(st, v.Inventory, expected, now)
+// BeginPart prepares Add or AddHost for a part of a server's hosts. The server's view also knows the
+// rollouts that are stalled. After the last part, the caller must complete Prospects.
+func (s *Snapshot) BeginPart(st *state.State, v *index.View, part []fleet.HostID, expected int, now time.Time) {
+	if s.fleet == nil {
+		s.begin(st, v.Inventory, expected, now)
 		s.fleet.NoteStalls(explain.Stalls(st, v, now))
-		s.fleet.NoteLimits(explain.Barred(st, v, now))
 	}
+	s.fleet.NoteLimits(explain.Barred(st, v, part, now))
 }
 
-// AddHost copies one host, after Begin.
+// Prospects returns the part of the snapshot that depends on the whole fleet, or nil if there is none.
+func (s *Snapshot) Prospects() *needs.Prospects {
+	if s.fleet == nil {
+		return nil
+	}
+	return s.fleet.Policies.Prospects
+}
+
+// AddHost copies one host, after BeginPart.
 func (s *Snapshot) AddHost(st *state.State, v *inventory.Inventory, h *inventory.HostStatus) {
 	digest := h.Report.Updates.Digest
 	i, known := s.indexes[digest]

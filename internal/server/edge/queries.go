@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -11,7 +12,8 @@ const (
 	// PerUser is how many requests of one user are answered at once. Further ones wait, and
 	// not the hosts, whose messages need the same processors.
 	PerUser = 4
-	// A query that took d leaves a debt of spared*d, which time pays off. So queries use at most 25% of the event loop.
+	// A query that took d leaves a debt of spared*d, which time pays off. So queries use at most 25% of the event loop,
+	// unless it has no other work.
 	spared = 3
 	// burst is how long users' queries may run in a row before they wait for the debt. Without it,
 	// each page would wait for the debt of the one before.
@@ -25,7 +27,10 @@ type QueryThrottle struct {
 
 	mu sync.Mutex
 	// balanced is when all queries so far will have used no more than their share of the event loop.
-	balanced time.Time
+	// contended is the same without the queries that delayed no other work.
+	balanced, contended time.Time
+	// otherWork is set if the event loop has had any since the last query ended.
+	otherWork atomic.Bool
 }
 
 type backgroundKey struct{}
@@ -51,15 +56,15 @@ func IsBackground(ctx context.Context) bool { return ctx.Value(backgroundKey{}) 
 
 // Turn waits until a query may run on the event loop. Call answered once, with the time it took.
 func (q *QueryThrottle) Turn(ctx context.Context) (answered func(took time.Duration), err error) {
-	queue, maxDebt := "event loop", spared*burst
+	queue, balanced, maxDebt := "event loop", &q.contended, spared*burst
 	if IsBackground(ctx) {
-		queue, maxDebt = "background", 0
+		queue, balanced, maxDebt = "background", &q.balanced, 0
 	}
 	done, err := q.acquire(ctx, queue, 1)
 	if err != nil {
 		return nil, err
 	}
-	for debt := q.charge(0); debt > maxDebt; debt = q.charge(0) {
+	for debt := q.debt(balanced); debt > maxDebt; debt = q.debt(balanced) {
 		select {
 		case <-time.After(debt - maxDebt):
 		case <-ctx.Done():
@@ -73,16 +78,28 @@ func (q *QueryThrottle) Turn(ctx context.Context) (answered func(took time.Durat
 	}, nil
 }
 
-// charge accounts for a query that has just ended, and returns the debt.
-func (q *QueryThrottle) charge(took time.Duration) time.Duration {
+// NoteOtherWork reports that something other than a query needs the event loop, such as a host's message.
+func (q *QueryThrottle) NoteOtherWork() { q.otherWork.Store(true) }
+
+func (q *QueryThrottle) debt(balanced *time.Time) time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	now := time.Now()
-	if began := now.Add(-took); q.balanced.Before(began) {
-		q.balanced = began
+	return time.Until(*balanced)
+}
+
+// charge accounts for a query that has just ended.
+func (q *QueryThrottle) charge(took time.Duration) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	began := time.Now().Add(-took)
+	add := func(balanced time.Time) time.Time {
+		debt := min(max(balanced.Sub(began), 0), 2*spared*burst) // queries that never wait would pile it up
+		return began.Add(debt + (1+spared)*took)
 	}
-	q.balanced = q.balanced.Add((1 + spared) * took)
-	return q.balanced.Sub(now)
+	q.balanced = add(q.balanced)
+	if q.otherWork.Swap(false) {
+		q.contended = add(q.contended)
+	}
 }
 
 func (q *QueryThrottle) acquire(ctx context.Context, key string, most int) (release func(), err error) {

@@ -23,6 +23,7 @@ func TestQuestionsLeaveTime(t *testing.T) {
 					}
 					time.Sleep(10 * time.Millisecond)
 					answers <- 10 * time.Millisecond
+					q.NoteOtherWork()
 					answered(10 * time.Millisecond)
 				}
 			}()
@@ -49,6 +50,7 @@ func TestBackgroundQueriesYield(t *testing.T) {
 			}
 			began = time.Since(start)
 			time.Sleep(takes)
+			q.NoteOtherWork()
 			answered(takes)
 			return began
 		}
@@ -78,6 +80,7 @@ func TestBurst(t *testing.T) {
 			}
 			waits = append(waits, time.Since(asked))
 			time.Sleep(takes)
+			q.NoteOtherWork()
 			answered(takes)
 		}
 		if want := []time.Duration{0, 0, 0, 0, 0, 0, 3 * takes, 3 * takes}; !slices.Equal(waits, want) {
@@ -95,4 +98,28 @@ func TestAbandonedRequestGetsNoTurn(t *testing.T) {
 			t.Fatalf("got a turn: %v", err)
 		}
 	}
+}
+
+// Users' queries get all of an idle event loop, but background queries do not. The limit returns with other work.
+func TestIdleLoopIsNotRationed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var q QueryThrottle
+		minuteOfQueries := func(ctx context.Context, meanwhile func()) time.Duration {
+			start := time.Now()
+			for range 600 {
+				answered, err := q.Turn(ctx)
+				if err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(100 * time.Millisecond)
+				meanwhile()
+				answered(100 * time.Millisecond)
+			}
+			return time.Since(start).Round(time.Minute)
+		}
+		got := []time.Duration{minuteOfQueries(t.Context(), func() {}), minuteOfQueries(Background(t.Context()), func() {}), minuteOfQueries(t.Context(), q.NoteOtherWork)}
+		if want := []time.Duration{time.Minute, 4 * time.Minute, 4 * time.Minute}; !slices.Equal(got, want) {
+			t.Errorf("the queries took %v, want %v", got, want)
+		}
+	})
 }

@@ -64,7 +64,7 @@ const (
 	// A poll looks at every host, so a large fleet is polled less often.
 	pollEvery, pollPerHost = 5 * time.Second, 200 * time.Microsecond
 	// scanHosts is how many hosts a poll looks at before it lets the event loop do other work.
-	scanHosts = 4096
+	scanHosts = 1000
 	// A host gets changeBurst changes and then one per changeEvery seconds, so that it cannot fill the disk.
 	changeBurst, changeEvery = 30, 3600
 )
