@@ -64,7 +64,7 @@ func (h *Host) Enroll(ctx context.Context, j Join) error {
 			return err
 		}
 	}
-	_, err := h.Run(ctx, "afloat-agent", "join", "--server", j.Server, "--token", j.Token)
+	_, err := h.Run(ctx, h.withoutSystemd("afloat-agent", "join", "--server", j.Server, "--token", j.Token)...)
 	if err != nil {
 		return fmt.Errorf("join %s: %w", h.Name, err)
 	}

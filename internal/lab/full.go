@@ -71,10 +71,18 @@ func (h *Host) BootByUEFI() error {
 
 const agentUnit = "afloat-agent.service"
 
-// InstallAgent installs the agent's package in a full guest, or upgrades it to
-// the one that the lab was last brought up with.
+// withoutSystemd returns a command line in which systemctl only changes files, if the host is a full guest.
+// An emulated daemon-reload takes seconds, and installing and joining would make five before StartAgent makes its own.
+func (h *Host) withoutSystemd(argv ...string) []string {
+	if !h.Full() || h.Container() {
+		return argv
+	}
+	return append([]string{"env", "SYSTEMD_OFFLINE=1"}, argv...)
+}
+
+// InstallAgent installs the agent's package that the lab was last brought up with. StartAgent starts it.
 func (h *Host) InstallAgent(ctx context.Context) error {
-	_, err := h.Run(ctx, "env", "DEBIAN_FRONTEND=noninteractive", "apt-get", "install", "--quiet", "--yes", "/lab/"+packageFile)
+	_, err := h.Run(ctx, h.withoutSystemd("env", "DEBIAN_FRONTEND=noninteractive", "apt-get", "install", "--quiet", "--yes", "/lab/"+packageFile)...)
 	if err != nil {
 		return fmt.Errorf("install the agent: %w", err)
 	}
@@ -107,6 +115,10 @@ func (h *Host) rotation() string {
 // it is reset too. The time is long: on a busy machine a good boot takes
 // minutes. An entry of a test may set a shorter one. Each of two stages takes
 // half of it, counted in ms. A GRUB that cannot do that goes on without.
+//
+// Each entry calls load_video before it loads its kernel. Under a BIOS, GRUB loads the kernel at 1 MiB and then
+// moves its 64 MB to 16 MiB, byte by byte. At that distance, source and target evict each other from QEMU's TLB,
+// and the move takes 10 s instead of 1 s. A small multiboot image, which the kernel replaces, shifts the source.
 const grubConfig = `set lab='%s'
 export lab
 insmod setpci
@@ -125,6 +137,9 @@ function watchdog {
   fi
 }
 watchdog 500000
+function load_video {
+  if [ "$grub_platform" = pc ]; then multiboot $prefix/i386-pc/core.img; else insmod all_video; fi
+}
 `
 
 // prepareFull gives the guest its layer above the image, once, and a new disk
@@ -163,7 +178,7 @@ func (m machine) prepareFull(ctx context.Context, c Config) error {
 func (m machine) fullCmdline(modules []string) string {
 	line := fmt.Sprintf("systemd.hostname=%s no_timer_check systemd.default_timeout_start_sec=900 memmap=1M$%#x", m.host, ramoopsMB<<20)
 	// These make emulation cheaper. With fixed addresses, QEMU translates a library once for all runs of a program.
-	line += " norandmaps init_on_alloc=0 cryptomgr.notests"
+	line += " norandmaps init_on_alloc=0 cryptomgr.notests 8250.nr_uarts=1 i8042.nokbd i8042.noaux"
 	if khz := tscKHz(); khz != 0 {
 		line += fmt.Sprintf(" tsc_early_khz=%d", khz)
 	}

@@ -44,11 +44,10 @@ func TestArm64(t *testing.T) {
 func (f *fleet) arm64Image(old, other string) string {
 	f.Helper()
 	const script = "testdata/arm64-image.sh"
-	text, err := os.ReadFile(script)
-	f.must(err)
+	text := f.local("", "cat", script, "../../internal/lab/image/common.sh")
 	cache, err := kit.UserCache()
 	f.must(err)
-	sum := sha256.Sum256(append(text, old+other...))
+	sum := sha256.Sum256([]byte(text + old + other))
 	dir := filepath.Join(cache.Dir, "images", fmt.Sprintf("arm64-%x", sum[:6]))
 	f.must(os.MkdirAll(filepath.Dir(dir), 0o755))
 	unlock, err := kit.Lock(f.Context(), dir+".lock")

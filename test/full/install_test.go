@@ -44,19 +44,13 @@ afloat apply weekly.yaml
 afloat policy run weekly --wait`},
 }
 
-// addSecuritySuite adds a source of security updates that offers none. Without one, a host's needs are unknown.
-const addSecuritySuite = `mkdir -p /srv/security && cd /srv/security && printf 'Package: unused\nVersion: 1\nArchitecture: all\nFilename: ./unused.deb\nSize: 1\n' >Packages
-printf 'Suite: lab-security\nDate: %s\nSHA256:\n %s %s Packages\n' "$(date -Ru)" "$(sha256sum <Packages | cut -c-64)" "$(wc -c <Packages)" >Release
-echo 'deb [trusted=yes] file:/srv/security ./' >/etc/apt/sources.list.d/security.list
-`
-
 // TestInstall follows docs/tutorial/live-patching.md on three fresh Debian hosts, the first of which runs the
 // server. Then it upgrades all of them.
 func TestInstall(t *testing.T) {
 	f := boot(t, 3, "--bare", "--install", "nftables", "--open", fmt.Sprintf("%d,%d", port, natsPort))
 	server, own := f.Hosts()[0], t.TempDir()
 	// With the image's newer kernel, the hosts would need a reboot from the start.
-	f.everywhere("DEBIAN_FRONTEND=noninteractive apt-get purge -qy linux-image-$(" + otherKernel + ")\n" + addSecuritySuite + "apt-get -q update")
+	f.everywhere("DEBIAN_FRONTEND=noninteractive apt-get purge -qy linux-image-$(" + otherKernel + ")\napt-get -q update")
 	for _, h := range f.Hosts() { // a name for the server, and its ports behind that
 		f.script(h, fmt.Sprintf(`echo 10.0.2.2 afloat.example.org >>/etc/hosts
 nft add table ip lab && nft 'add chain ip lab out { type nat hook output priority -100; }'

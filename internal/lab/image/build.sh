@@ -2,6 +2,7 @@
 # build.sh IMAGE WORK PACKAGES KERNEL=VERSION...: writes the disk that full guests start from: Debian as it
 # is installed, with GRUB and these kernels, of which the first is the default, and with further packages,
 # separated by commas. WORK is a folder for what it makes on the way. Needs root, and no loop device.
+# The caller puts common.sh in front of this script.
 set -euo pipefail
 image=$1 work=$2 more=$3
 shift 3
@@ -17,9 +18,19 @@ kernels=("${@/#/linux-image-}")
 # Before the kernels come: an initrd with what this machine needs, quick to unpack.
 cat >"$work/early.sh" <<'EOF'
 set -e
-mkdir -p "$1"/etc/initramfs-tools/conf.d "$1"/usr/share/initramfs-tools/modules.d "$1"/etc/kernel
-printf 'MODULES=list\nCOMPRESS=lz4\n' >"$1/etc/initramfs-tools/conf.d/lab"
+mkdir -p "$1"/etc/initramfs-tools/conf.d "$1"/etc/initramfs-tools/hooks "$1"/usr/share/initramfs-tools/modules.d "$1"/etc/kernel
+printf 'MODULES=list\nCOMPRESS=lz4\nRESUME=none\n' >"$1/etc/initramfs-tools/conf.d/lab"
 printf '%s\n' virtio_pci virtio_blk ext4 crc32c_generic >"$1/usr/share/initramfs-tools/modules.d/lab"
+# The initrd loads those modules by name, and finds the root with blkid. udev would double its time.
+cat >"$1/etc/initramfs-tools/hooks/lab" <<'END'
+#!/bin/sh -e
+[ "$1" != prereqs ] || exit 0
+cd "${DESTDIR:?}"
+echo '#!/bin/sh' >scripts/init-top/udev
+rm -f bin/udevadm lib/systemd/systemd-udevd usr/lib/*/systemd/libsystemd-shared-*
+sed -i '/^udevadm /d' scripts/init-bottom/udev
+END
+chmod 755 "$1/etc/initramfs-tools/hooks/lab"
 EOF
 
 # The archive that the guest's apt installs from: the same kernels, so that one can be installed again without a network.
@@ -44,14 +55,15 @@ mmdebstrap --quiet --mode=root --variant=minbase --format=directory \
 
 put() { mkdir -p "$(dirname "$root$1")" && cat >"$root$1"; }
 
-echo 'deb [trusted=yes] file:/srv/archive ./' | put /etc/apt/sources.list
+security_suite "$root"
+printf 'deb [trusted=yes lang=none] file:/srv/%s ./\n' archive security | put /etc/apt/sources.list
 rm -f "$root"/etc/apt/sources.list.d/*
 echo lab | put /etc/hostname
 printf '127.0.0.1 localhost\n10.0.2.2 lab\n' | put /etc/hosts
 echo 'nameserver 10.0.2.3' | put /etc/resolv.conf
 : | put /etc/machine-id
 put /etc/fstab <<EOF
-UUID=$uuid / ext4 errors=remount-ro 0 1
+UUID=$uuid / ext4 errors=remount-ro 0 0
 LABEL=afloat-lab /lab ext4 ro,nofail,x-systemd.device-timeout=15min 0 0
 EOF
 mkdir -p "$root/lab" "$root/var/log/journal"
@@ -96,9 +108,7 @@ RestartSec=1s
 WantedBy=multi-user.target
 EOF
 chroot "$root" systemctl --quiet enable systemd-networkd nginx lab-guest
-# What begins by itself some time after the boot, and consoles that nobody looks at.
-chroot "$root" systemctl --quiet mask apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer \
-  e2scrub_all.timer e2scrub_reap.service fstrim.timer getty@tty1.service serial-getty@ttyS0.service systemd-networkd-wait-online.service modprobe@drm.service
+trim "$root"
 
 put /etc/default/grub <<'EOF'
 GRUB_DEFAULT=saved

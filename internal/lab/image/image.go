@@ -22,8 +22,14 @@ import (
 	"github.com/afloat-project/afloat/internal/lab"
 )
 
-//go:embed build.sh
-var buildScript string
+var (
+	//go:embed common.sh
+	commonFunctions string
+	//go:embed build.sh
+	buildSteps string
+
+	buildScript = commonFunctions + buildSteps
+)
 
 // Pair is the two kernels of a guest: it boots Old unless told otherwise, and New is Debian's next.
 type Pair struct{ Old, New kit.Offer }

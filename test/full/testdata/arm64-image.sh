@@ -9,6 +9,7 @@
 set -euo pipefail
 out=$(realpath "$1") uuid=$2 kernels=("$3" "$4")
 work=$out/work root=$out/work/root
+. "$(dirname "$0")/../../../internal/lab/image/common.sh"
 export LC_ALL=C PATH=$PATH:/usr/sbin:/sbin
 umask 022
 mkdir -p "$work"/{lists/partial,archives/partial,parts,debs,initrd} "$root"/{usr/{bin,sbin,lib},var/lib/dpkg,etc,srv/archive,lab}
@@ -70,7 +71,8 @@ for kernel in "${kernels[@]}"; do
   (cd initrd && find . | cpio --quiet -o -H newc) >"$root/boot/initrd.img-$kernel"
 done
 
-echo 'deb [trusted=yes] copy:/srv/archive ./' | put /etc/apt/sources.list
+security_suite "$root"
+printf 'deb [trusted=yes] copy:/srv/%s ./\n' archive security | put /etc/apt/sources.list
 echo force-unsafe-io | put /etc/dpkg/dpkg.cfg.d/lab
 echo h1 | put /etc/hostname
 echo '127.0.0.1 localhost h1' | put /etc/hosts
@@ -95,7 +97,7 @@ put /etc/default/grub <<'END'
 GRUB_DEFAULT=saved
 GRUB_TIMEOUT=0
 GRUB_DISTRIBUTOR=Debian
-GRUB_CMDLINE_LINUX='console=ttyAMA0 quiet net.ifnames=0 panic=5 systemd.default_timeout_start_sec=900'
+GRUB_CMDLINE_LINUX='console=ttyAMA0 quiet net.ifnames=0 panic=5 systemd.default_timeout_start_sec=900 norandmaps init_on_alloc=0 cryptomgr.notests'
 GRUB_TERMINAL=console
 GRUB_DISABLE_RECOVERY=true
 END
@@ -105,7 +107,8 @@ cp "$root/usr/lib/grub/arm64-efi/monolithic/grubaa64.efi" "$out"
 
 # If this script fails, the kernel panics and QEMU exits.
 put /configure <<END
-#!/bin/sh -e
+#!/bin/bash -e
+$(declare -f trim)
 export PATH=/usr/sbin:/usr/bin DEBIAN_FRONTEND=noninteractive
 mount -t proc proc /proc
 mount -t sysfs sys /sys
@@ -114,8 +117,7 @@ chmod 755 /usr/sbin/policy-rc.d
 dpkg --force-depends --configure base-passwd base-files mawk debianutils dpkg
 dpkg --configure --pending
 systemctl enable systemd-networkd lab-guest
-systemctl mask apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer fstrim.timer getty@tty1.service serial-getty@ttyAMA0.service \
-  getty-static.service systemd-networkd-wait-online.service modprobe@drm.service
+trim ''
 grub-set-default 'gnulinux-advanced-$uuid>gnulinux-${kernels[0]}-advanced-$uuid'
 update-grub
 apt-get update
