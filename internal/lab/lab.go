@@ -34,7 +34,7 @@ type Lab struct {
 // under TCG, three together in about 13 s, on a busy machine in much more. Full
 // guests take ten times that.
 const (
-	bootLimit     = 3 * time.Minute
+	bootLimit     = 10 * time.Minute
 	fullBootLimit = 20 * time.Minute
 )
 

@@ -60,7 +60,8 @@ func (l Load) Kinds() string {
 	return strings.Join(parts, ", ")
 }
 
-const defaultTimeout = 5 * time.Second
+// RequestTimeout is the default of Meter.Timeout.
+const RequestTimeout = 5 * time.Second
 
 // Meter returns a meter on the lab's load balancer.
 func (l *Lab) Meter(rate float64) *Meter { return &Meter{URL: l.Proxy().URL(), Rate: rate} }
@@ -100,7 +101,7 @@ func (m *Meter) timeout() time.Duration {
 	if m.Timeout > 0 {
 		return m.Timeout
 	}
-	return defaultTimeout
+	return RequestTimeout
 }
 
 func (m *Meter) begin() {

@@ -24,6 +24,8 @@ type Proxy struct {
 	port  int
 	admin int // takes commands from the hosts, as they leave and return
 	hosts []*Host
+	// slowdown multiplies the timeouts and the interval of the health checks. 0 means 1.
+	slowdown int
 }
 
 // Backend is one host as the load balancer sees it.
@@ -77,12 +79,25 @@ func (p *Proxy) Stop(ctx context.Context) error {
 	return p.process().stop(ctx, unix.SIGTERM, 3*time.Second)
 }
 
+// Stretch restarts HAProxy with timeouts and intervals for guests that run slowdown times slower than usual.
+func (p *Proxy) Stretch(ctx context.Context, slowdown int) error {
+	if err := p.Stop(ctx); err != nil {
+		return err
+	}
+	p.slowdown = slowdown
+	if err := p.Start(); err != nil {
+		return err
+	}
+	return p.WaitAllUp(ctx)
+}
+
 // config has no redispatch, which is HAProxy's default, and retries 0. It logs state changes, but no requests.
 func (p *Proxy) config() string {
 	admin := ""
 	if p.admin != 0 {
 		admin = fmt.Sprintf("    stats socket ipv4@127.0.0.1:%d level admin\n", p.admin)
 	}
+	n := max(1, p.slowdown)
 	var b strings.Builder
 	fmt.Fprintf(&b, `global
     maxconn 4000
@@ -94,18 +109,18 @@ func (p *Proxy) config() string {
     retries 0
     no option redispatch
     option http-server-close
-    timeout connect 4s
-    timeout client 10s
-    timeout server 6s
-    timeout check 2s
+    timeout connect %ds
+    timeout client %ds
+    timeout server %ds
+    timeout check %ds
 frontend service
     bind 127.0.0.1:%d
     default_backend hosts
 backend hosts
     balance roundrobin
     option httpchk GET /healthz
-    default-server check inter 500ms fall 2 rise 2 weight 100
-`, proxySocket, admin, p.port)
+    default-server check inter %dms fall 2 rise 2 weight 100
+`, proxySocket, admin, 4*n, 10*n, 6*n, 2*n, p.port, 500*n)
 	for _, h := range p.hosts {
 		fmt.Fprintf(&b, "    server %s 127.0.0.1:%d\n", h.Name, h.WorkloadPort())
 	}
@@ -167,10 +182,10 @@ func parseStat(text string) ([]Backend, error) {
 	return out, nil
 }
 
-// WaitAllUp waits until every host takes traffic, at most half a minute. A full guest answers
-// the lab before it has started its services, so it gets the time of a boot.
+// WaitAllUp waits until every host takes traffic. A guest answers the lab before it
+// has started its services, so it gets the time of a boot.
 func (p *Proxy) WaitAllUp(ctx context.Context) error {
-	limit := 30 * time.Second
+	limit := bootLimit
 	if slices.ContainsFunc(p.hosts, (*Host).Full) {
 		limit = fullBootLimit
 	}

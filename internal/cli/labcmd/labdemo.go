@@ -3,6 +3,7 @@ package labcmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -32,11 +33,23 @@ The demo builds two live patches and boots a small fleet in QEMU behind HAProxy.
 It rolls out the first patch under traffic, and counts failed requests. The second
 patch causes a kernel oops on the first host, and afloat reverts it automatically.
 
+On a slow or busy machine, the demo lowers the default --rate, and raises the default
+--patience and the timeout of requests.
+
 The last line has the measurements. The exit code is 0 only if every check passed.`,
 		Example: "  afloat lab demo\n  afloat lab demo --kernel debian:6.1.0-47-amd64 --keep",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o.Break = demo.Break(breaks)
+			if o.Rate <= 0 || o.Patience <= 0 {
+				return errors.New("--rate and --patience must be greater than 0")
+			}
+			if !cmd.Flags().Changed("rate") {
+				o.Rate = 0
+			}
+			if !cmd.Flags().Changed("patience") {
+				o.Patience = 0
+			}
 			return runDemo(cmd, o, limit)
 		},
 	}
@@ -44,12 +57,12 @@ The last line has the measurements. The exit code is 0 only if every check passe
 	f.StringVar(&o.Kernel, "kernel", "", "kernel of the hosts, as debian:RELEASE (default: the newest 6.1.0-N-amd64 in the Debian archive)")
 	f.IntVar(&o.Hosts, "hosts", 3, "number of hosts, 2 to 16")
 	// Requests are expensive for emulated guests, so a higher rate can overload a small machine.
-	f.Float64Var(&o.Rate, "rate", 6, "requests per second")
+	f.Float64Var(&o.Rate, "rate", demo.DefaultRate, "requests per second")
 	f.StringVar(&o.Dir, "work", "", "directory for the demo's files (default: a temporary directory, removed at the end)")
 	f.StringVar(&breaks, "break", "", "inject a failure to test the demo's checks: revert (block the revert) or cut (disconnect a host)")
-	flags.DurationVar(f, &o.Patience, "patience", 90*time.Second, "how long to wait for the revert of the faulty patch")
+	flags.DurationVar(f, &o.Patience, "patience", demo.DefaultPatience, "how long to wait for the revert of the faulty patch")
 	f.BoolVar(&o.Keep, "keep", false, "leave the lab running at the end")
-	flags.DurationVar(f, &limit, "limit", 20*time.Minute, "time limit for the whole demo")
+	flags.DurationVar(f, &limit, "limit", time.Hour, "time limit for the whole demo")
 	return output.AddFlags(cmd)
 }
 

@@ -109,7 +109,7 @@ func (p *play) inspect(ctx context.Context, file string) (bundle.Digest, string,
 // waitRunning waits until a host says that it runs the bundle.
 func (p *play) waitRunning(ctx context.Context, digest bundle.Digest) (*lab.Host, error) {
 	var name string
-	err := until(ctx, 2*time.Minute, "the canary to apply the patch", func() (bool, error) {
+	err := until(ctx, p.slow.stretch(2*time.Minute), "the canary to apply the patch", func() (bool, error) {
 		if err := p.refreshHosts(ctx); err != nil {
 			return false, err
 		}

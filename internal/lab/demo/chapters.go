@@ -110,6 +110,7 @@ func (p *play) pickKernel(ctx context.Context) error {
 func (p *play) fleet(ctx context.Context) error {
 	p.step("Start a small fleet", "Boot %d virtual machines behind a load balancer. Each runs a web service and the afloat agent,\n"+
 		"which connects to an afloat server.", p.Hosts)
+	start := time.Now()
 	if err := p.run(ctx, "lab", "up", "--dir", labDir, "--hosts", fmt.Sprint(p.Hosts), "--kernel", p.Kernel,
 		"--publisher-key", "publisher.pub", "--mode", "observe"); err != nil {
 		return err
@@ -119,8 +120,11 @@ func (p *play) fleet(ctx context.Context) error {
 		return err
 	}
 	p.lab = l
+	if err := p.fitToMachine(ctx, time.Since(start)); err != nil {
+		return err
+	}
 	p.shell.env = append(p.shell.env, "AFLOAT_SOCKET="+l.ServerSocket())
-	if err := until(ctx, time.Minute, "hosts to report", func() (bool, error) {
+	if err := until(ctx, p.slow.stretch(time.Minute), "hosts to report", func() (bool, error) {
 		err := p.refreshHosts(ctx)
 		return err == nil && reported(p.hosts) == p.Hosts, err
 	}); err != nil {
@@ -130,7 +134,7 @@ func (p *play) fleet(ctx context.Context) error {
 	if err := p.run(ctx, "host", "mode", "act", "--all"); err != nil {
 		return err
 	}
-	if err := until(ctx, time.Minute, "hosts to switch to act mode", func() (bool, error) {
+	if err := until(ctx, p.slow.stretch(time.Minute), "hosts to switch to act mode", func() (bool, error) {
 		err := p.refreshHosts(ctx)
 		return err == nil && acting(p.hosts) == p.Hosts, err
 	}); err != nil {
@@ -144,6 +148,18 @@ func (p *play) fleet(ctx context.Context) error {
 	}
 	p.shown("All %d hosts are connected, and none has a live patch yet.", p.Hosts)
 	return nil
+}
+
+// fitToMachine sets the load and the time limits by how long the fleet took to boot.
+func (p *play) fitToMachine(ctx context.Context, boot time.Duration) error {
+	p.slow = slowdownOf(boot)
+	p.Options = p.slow.fit(p.Options)
+	if p.slow == 1 {
+		return nil
+	}
+	p.say("The boot took %s, so this machine is slow or busy. The demo waits %d times as long: a request fails after %s.",
+		humanize.Rounded(boot), p.slow, humanize.Duration(p.slow.requestTimeout()))
+	return p.lab.Proxy().Stretch(ctx, int(p.slow))
 }
 
 // client returns a client of the lab's server, for the queries that the demo does not show.
@@ -175,6 +191,7 @@ func acting(hosts []api.Host) (n int) {
 // startLoad runs the meter until stop, which puts its counts into the result.
 func (p *play) startLoad(ctx context.Context) (stop func() error, err error) {
 	meter := p.lab.Meter(p.Rate)
+	meter.Timeout = p.slow.requestTimeout()
 	ctx, cancel := context.WithCancel(ctx)
 	type outcome struct {
 		load lab.Load

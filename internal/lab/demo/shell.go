@@ -117,7 +117,7 @@ func (s *shell) command(ctx context.Context, args []string) *exec.Cmd {
 
 // noise matches the lines of "rollout watch" that the story leaves out: a host's intermediate
 // phases, and the exit message that repeats the result. No check depends on it.
-var noise = regexp.MustCompile(`^\S+ h\d+: (starting|waiting|applying)|^afloat: rollout \S+ is reverted$|^hint: run "\S+ rollout status`)
+var noise = regexp.MustCompile(`^\S+ \S+ h\d+: (starting|waiting|applying)|^afloat: rollout \S+ is reverted$|^hint: run "\S+ rollout status`)
 
 func (s *shell) indent(r io.Reader) {
 	lines := bufio.NewScanner(r)

@@ -35,10 +35,10 @@ type Options struct {
 	Dir    string // folder for everything the demo makes
 	Kernel string // debian:6.1.0-55-amd64; "" for the newest 6.1 that the archive offers
 	Hosts  int
-	Rate   float64 // requests per second
+	Rate   float64 // requests per second; 0 fits DefaultRate to the machine
 	Break  Break
 	Out    io.Writer
-	// Patience is how long the bad patch may take to come off.
+	// Patience is how long the bad patch may take to come off. 0 fits DefaultPatience to the machine.
 	Patience time.Duration
 	// Keep leaves the lab running at the end.
 	Keep bool
@@ -95,6 +95,7 @@ type play struct {
 	lab    *lab.Lab
 	meter  *lab.Meter
 	hosts  []api.Host // as last asked
+	slow   slowdown
 	result Result
 }
 
@@ -127,7 +128,7 @@ func (p *play) tell(ctx context.Context) (err error) {
 	if err := p.fleet(ctx); err != nil {
 		return err
 	}
-	p.step("Start the traffic", "A client sends %g requests per second through the load balancer until the demo ends.", p.Rate)
+	p.step("Start the traffic", "A client sends requests through the load balancer until the demo ends, %g per second.", p.Rate)
 	stop, err := p.startLoad(ctx)
 	if err != nil {
 		return err
