@@ -36,21 +36,23 @@ func TestEars(t *testing.T) {
 	}
 	f := bootWith(t, 3, diffs, "--tier", "fast", "--module", "netconsole")
 	for _, harm := range harms {
-		id := f.start(fmt.Sprintf(canary, harm.name))
-		began := time.Now()
-		if harm.use != "" {
-			f.untilRollout(3*time.Minute, id, oneSoaking)
-			began = time.Now()
-			f.useOnCanary(id, harm.use)
-		}
-		f.untilRollout(5*time.Minute, id, harm.want)
-		heard := time.Since(began)
-		f.recovers(harm.name)
-		t.Logf("%s: heard after %.0f s, and off after %.0f s", harm.name, heard.Seconds(), time.Since(began).Seconds())
-		_, _ = f.try("rollout", "abort", id, "--reason", "it has done harm") // it may be reverted already
-		for _, h := range f.Hosts() {
-			_, _ = f.try("host", "release", h.Name, "--reason", "the test goes on")
-		}
+		f.part(harm.name, func(f *fleet) {
+			id := f.start(fmt.Sprintf(canary, harm.name))
+			began := time.Now()
+			if harm.use != "" {
+				f.untilRollout(3*time.Minute, id, oneSoaking)
+				began = time.Now()
+				f.useOnCanary(id, harm.use)
+			}
+			f.untilRollout(5*time.Minute, id, harm.want)
+			heard := time.Since(began)
+			f.recovers(harm.name)
+			f.Logf("%s: heard after %.0f s, and off after %.0f s", harm.name, heard.Seconds(), time.Since(began).Seconds())
+			_, _ = f.try("rollout", "abort", id, "--reason", "it has done harm") // it may be reverted already
+			for _, h := range f.Hosts() {
+				_, _ = f.try("host", "release", h.Name, "--reason", "the test goes on")
+			}
+		})
 	}
 }
 

@@ -35,6 +35,7 @@ grep -x 1 /sys/kernel/kexec_crash_loaded`
 
 // TestEvidence makes a live patch oops on a host that panics on an oops. kdump saves the first
 // panic, and EFI pstore saves the second. Both must give the same signature and name the patched function.
+// The guest then has systemd-boot, so the test of that boot loader follows.
 //
 // The files that the guest leaves are copied to out/evidence. internal/host/crash/testdata has such a copy.
 func TestEvidence(t *testing.T) {
@@ -64,6 +65,7 @@ func TestEvidence(t *testing.T) {
 	if parts := f.script(h, "find /var/lib/systemd/pstore -name 'dmesg-efi*' | xargs grep -l '^Panic#'"); len(strings.Fields(parts)) < 2 {
 		t.Errorf("the panic is not in several parts, so joining them was not tested: %q", parts)
 	}
+	f.part("systemd-boot", (*fleet).rebootsBySystemdBoot)
 }
 
 // oops rolls a live patch out and runs into its fault. It returns the rollout and the boot that ends.

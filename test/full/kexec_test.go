@@ -25,9 +25,13 @@ const keepWatchdog = "watchdog.stop_on_reboot=0"
 const changeCommandLine = `echo 'GRUB_CMDLINE_LINUX_DEFAULT="quiet ` + keepWatchdog + `"' >>/etc/default/grub
 `
 
-// reuseInitrds makes a kernel package get the initrd that the image had. Building one takes minutes under emulation.
+// reuseInitrds makes a kernel package get the initrd and the module index that the image had. Building them takes minutes under emulation.
 const reuseInitrds = `cp /boot/initrd.img-* /root/
 printf '#!/bin/sh\ncp /root/initrd.img-$1 /boot/\n' >/etc/kernel/postinst.d/initramfs-tools
+cp --parents /lib/modules/*/modules.* /root/
+rm /usr/sbin/depmod
+printf '#!/bin/sh\nfor release; do :; done\ncp /root/lib/modules/$release/* /lib/modules/$release/\n' >/usr/sbin/depmod
+chmod 755 /usr/sbin/depmod
 `
 
 // kexecFleet brings up Debian 13 guests on its newest kernel but one.

@@ -2,7 +2,6 @@ package full
 
 import (
 	"strings"
-	"testing"
 	"time"
 )
 
@@ -18,23 +17,10 @@ bootctl install --no-variables --make-entry-directory=yes >&2
 echo "default *$(uname -r).conf" >/boot/efi/loader/loader.conf
 for kernel in $(ls /lib/modules); do kernel-install add $kernel /boot/vmlinuz-$kernel >&2; done`
 
-// TestRebootByUEFI: systemd-boot boots another kernel once, and then the old one if that was a bad one.
-func TestRebootByUEFI(t *testing.T) {
-	f := boot(t, 1, "--install", "systemd-boot,dosfstools,fdisk")
+// rebootsBySystemdBoot checks that systemd-boot tries another kernel once, and falls back if it panics.
+func (f *fleet) rebootsBySystemdBoot() {
 	h := f.Hosts()[0]
 	old, other := f.script(h, "uname -r"), f.script(h, otherKernel)
-	again := func(change func() error) {
-		t.Helper()
-		f.script(h, "sync")
-		f.afloat("lab", "fault", h.Name, "power-off")
-		if err := change(); err != nil {
-			t.Fatal(err)
-		}
-		f.afloat("lab", "fault", h.Name, "power-on")
-	}
-	again(func() error { return h.AddDisk(512) })
-	f.script(h, byUEFI)
-	again(h.BootByUEFI)
 	f.script(h, "afloat-agent install --reboots")
 
 	f.script(h, "cp /boot/efi/*/"+other+"/initrd.img* /root/initrd && for f in /boot/efi/*/"+other+"/initrd.img*; do echo nothing >$f; done")
@@ -46,6 +32,6 @@ func TestRebootByUEFI(t *testing.T) {
 	f.untilRollout(20*time.Minute, f.rollInto("works", other, "unavailable: 100%"), complete)
 	f.reboot(h, "reboot")
 	if got := f.script(h, "uname -r; bootctl status"); !strings.HasPrefix(got, other+"\n") || !strings.Contains(got, "Product: systemd-boot") {
-		t.Errorf("in the end the host runs %s", got)
+		f.Errorf("in the end the host runs %s", got)
 	}
 }
