@@ -82,23 +82,22 @@ func (h *Host) withoutSystemd(argv ...string) []string {
 
 // InstallAgent installs the agent's package that the lab was last brought up with. StartAgent starts it.
 func (h *Host) InstallAgent(ctx context.Context) error {
-	_, err := h.Run(ctx, h.withoutSystemd("env", "DEBIAN_FRONTEND=noninteractive", "apt-get", "install", "--quiet", "--yes", "/lab/"+packageFile)...)
-	if err != nil {
+	install := h.withoutSystemd("dpkg", "--install", "/lab/"+packageFile) // apt would double the time under emulation
+	if h.Container() {
+		install = []string{"env", "DEBIAN_FRONTEND=noninteractive", "apt-get", "install", "--quiet", "--yes", "/lab/" + packageFile}
+	}
+	if _, err := h.Run(ctx, install...); err != nil {
 		return fmt.Errorf("install the agent: %w", err)
 	}
 	return nil
 }
 
-// startAgentUnit also lets the server reboot the host: that is what full guests are for.
+// startAgentUnit needs no --reboots, because a guest's GRUB is already set up for them.
 func (h *Host) startAgentUnit(ctx context.Context, flags []string) error {
 	if err := h.configureAgent(ctx, flags); err != nil {
 		return err
 	}
-	install := []string{"afloat-agent", "install"}
-	if !h.Container() { // it has no boot loader
-		install = append(install, "--reboots")
-	}
-	_, err := h.Run(ctx, install...)
+	_, err := h.Run(ctx, "afloat-agent", "install")
 	return err
 }
 

@@ -108,6 +108,7 @@ func (f *fleet) loadsSigned(bundle string) {
 func (f *fleet) rebootsSecurely() {
 	h := f.Hosts()[0]
 	old, other := h.Kernel.Release, f.script(h, otherKernel)
+	f.script(h, "afloat-agent install --reboots") // the other guests use the menu of their image
 	initrd := "/boot/initrd.img-" + other
 	f.script(h, "cp "+initrd+" /root/initrd; echo nothing >"+initrd)
 	id := f.rollInto("panics", other, "unavailable: 100%")

@@ -16,6 +16,7 @@ import (
 // enforce labels the guest's files and reboots it with SELinux enforcing. The agent stays off.
 // nginx runs unconfined, because the policy does not give it the lab's port.
 const enforce = `systemctl disable --now afloat-agent
+mkdir -p /etc/default/grub.d
 echo 'GRUB_CMDLINE_LINUX="$GRUB_CMDLINE_LINUX security=selinux audit=1 audit_backlog_limit=8192"' >/etc/default/grub.d/selinux.cfg
 update-grub
 sed -i 's/^SELINUX=.*/SELINUX=enforcing/' /etc/selinux/config

@@ -292,7 +292,37 @@ func (o labUpOptions) join(ctx context.Context, l *lab.Lab) error {
 		}
 		starting.Go(func() error { return h.StartAgent(ctx, o.runFlags()...) })
 	}
-	return errors.Join(err, starting.Wait())
+	if err = errors.Join(err, starting.Wait()); err != nil || o.server != "" {
+		return err
+	}
+	return awaitFullGuests(ctx, l, hosts)
+}
+
+// awaitFullGuests waits for the first report of each full guest among hosts.
+// An emulated agent takes seconds to start, and the server refuses reboots until then.
+func awaitFullGuests(ctx context.Context, l *lab.Lab, hosts []*lab.Host) error {
+	waiting := slices.DeleteFunc(slices.Clone(hosts), func(h *lab.Host) bool { return !h.Full() || h.Container() })
+	if len(waiting) == 0 {
+		return nil
+	}
+	const limit = 10 * time.Minute
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no report within %v", limit))
+	defer cancel()
+	server := cmdutil.Dial(l.ServerSocket())
+	for range wait.Poll(ctx, 500*time.Millisecond) {
+		known, err := server.Hosts(ctx, "")
+		if err != nil {
+			return fmt.Errorf("wait for the agent of %s: %w", waiting[0].Name, err)
+		}
+		waiting = slices.DeleteFunc(waiting, func(h *lab.Host) bool {
+			return slices.ContainsFunc(known, func(k api.Host) bool { return k.Name == h.Name && k.Report != nil })
+		})
+		if len(waiting) == 0 {
+			return nil
+		}
+	}
+	return cmdutil.WithHint(fmt.Errorf("wait for the agent of %s: %w", waiting[0].Name, context.Cause(ctx)),
+		`run "afloat lab exec %s -- journalctl -u afloat-agent"`, waiting[0].Name)
 }
 
 // installAgents returns the hosts that have not joined, after installing the agent's package where one is needed.
