@@ -31,7 +31,7 @@ func TestModuleByOrder(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	f.script(h, `modprobe dm_mod; modprobe brd rd_nr=1 rd_size=65536
+	f.script(h, `modprobe -a dm_mod loop; modprobe brd rd_nr=1 rd_size=65536
 insmod /etc/afloat/modules.d/lab-1.ko
 truncate -s 64M /root/files.img && losetup /dev/loop0 /root/files.img
 dmsetup create disk --table '0 131072 lab /dev/ram0'

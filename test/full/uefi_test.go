@@ -27,6 +27,7 @@ func (f *fleet) rebootsBySystemdBoot() {
 	id := f.rollInto("panics", other, "unavailable: 100%")
 	f.untilRollout(20*time.Minute, id, mentions("failed to boot and the host fell back to "+old))
 	f.afloat("rollout", "abort", id, "--reason", "it has failed")
+	_, _ = f.try("host", "release", h.Name, "--reason", "the test continues") // with the two crashes, this may have quarantined it
 	f.script(h, "for f in /boot/efi/*/"+other+"/initrd.img*; do cp /root/initrd $f; done")
 
 	f.untilRollout(20*time.Minute, f.rollInto("works", other, "unavailable: 100%"), complete)
