@@ -63,52 +63,48 @@ steps:
     tests: {test/patches: [TestBuilt/author-initial-state, TestBuilt/part]}
     covers: ["Debian 13, x86-64 / live patches"]
   - name: secure-boot
-    minutes: 15
+    minutes: 8
     needs: [system, packages, kit]
     tests: {test/full: [TestSecureboot]}
     covers: ["Secure Boot, Debian 12 / live patches", "Secure Boot, Debian 12 / package updates", boot]
   - name: selinux
-    minutes: 16
+    minutes: 13
     needs: [system, packages, kit]
     tests: {test/full: [TestSelinux]}
     covers: ["SELinux enforcing, Debian 12's policy / live patches", "SELinux enforcing, Debian 12's policy / package updates"]
   - name: arm64
-    minutes: 28
+    minutes: 22
     needs: [system, packages, packages-arm64, kit]
     tests: {test/full: [TestArm64]}
     covers: ["Debian 12, arm64 / package updates"]
   - name: update-and-reboot
-    minutes: 12
+    minutes: 8
     needs: [system, packages, kit]
     tests: {test/full: [TestPackagesDebianReboot]}
     covers: ["Debian 12, x86-64 / package updates", checks in the policy, hooks]
-  - name: systemd-boot
-    minutes: 12
-    needs: [system, packages, kit]
-    tests: {test/full: [TestRebootByUEFI]}
-    covers: [boot]
-  - name: kdump # also pstore
-    minutes: 25
+  - name: kdump # also pstore and systemd-boot
+    minutes: 16
     needs: [system, packages, kit]
     tests: {test/full: [TestEvidence]}
-    covers: [crash evidence]
+    covers: [crash evidence, boot]
   - name: netconsole # also the kernel log
-    minutes: 8
+    minutes: 4
     needs: [system, packages, kit]
-    tests: {test/full: [TestEars]}
+    tests: {test/full: [TestEars/oopses, TestEars/panics]}
     covers: [crash evidence]
   - name: kexec
-    minutes: 16
+    minutes: 22
     needs: [system, packages, kit]
     tests: {test/full: [TestKexecUpdate, TestKexecFailures]}
     covers: [kexec, "firmware sample before kexec, planned ways to reboot, downtime saved", "Debian 13, x86-64 / package updates"]
   - name: soft-reboot
-    minutes: 8
+    minutes: 10
     needs: [system, packages, kit]
     tests: {test/full: [TestSoftreboot]}
     covers: [soft reboots]
   - name: unattended
-    minutes: 25
+    minutes: 12
+    alone: true
     needs: [system, packages, kit]
     tests: {test/full: [TestUnattended]}
     covers: [unattended patching, "Debian 12, x86-64 / live patches"]
@@ -132,12 +128,13 @@ steps:
     tests: {test/full: [TestPackagesSelection, TestPackagesPromotion, TestPackagesRefresh]}
     covers: ["selecting updates by severity, advisory or CVE", promotion from staging, refreshing package lists on request]
   - name: hooks
-    minutes: 2
+    minutes: 3
     needs: [system, packages]
     tests: {test/full: [TestHooksAndSnapshots, TestCloudinit, TestPackagesPolicyCheckSkips]}
     covers: [hooks, joining, checks in the policy]
   - name: health-url
     minutes: 4
+    alone: true
     needs: [system, conda, packages]
     tests: {test/full: [TestBalancers]}
     covers: [draining by a health URL]
@@ -159,7 +156,7 @@ steps:
     tests: {test/full: [TestStackPair]}
     covers: [order for pairs, draining]
   - name: one-port # Squid and nginx
-    minutes: 2
+    minutes: 1
     lock: port-443
     needs: [system, packages]
     tests: {test/full: [TestOneportSquid, TestOneportNginx]}
@@ -199,7 +196,7 @@ steps:
     tests: {cmd/afloat-drain-kubernetes/realcluster: [TestRealCluster]}
     covers: [draining]
   - name: monitoring
-    minutes: 2
+    minutes: 1
     needs: [system, packages]
     env: AFLOAT_SERVER="$PWD/bin/afloat"
     tests:
@@ -223,7 +220,7 @@ steps:
     tests: {internal/model/cve: [TestTrivy]}
     covers: [scanners]
   - name: shards # on a NATS cluster
-    minutes: 5
+    minutes: 3
     env: AFLOAT_SHARDS=20
     tests: {test/attack: [TestShards/packages, TestShards/control]}
     covers: [package updates across shards, storage]
