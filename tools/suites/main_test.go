@@ -115,10 +115,10 @@ func TestStepsThatProveNothingFail(t *testing.T) {
 	c := newCheckout(t, map[string]string{
 		"go.mod": "module m\n",
 		"p/p_test.go": `package p
-import "testing"
+import ("strings"; "testing")
 func TestA(t *testing.T) { t.Run("good", func(*testing.T) {}); t.Run("skips", func(t *testing.T) { t.Skip() }) }
 func TestB(t *testing.T) {}
-func TestBad(t *testing.T) { t.Fail() }
+func TestBad(t *testing.T) { t.Error("the cause", strings.Repeat("\nconsole", 30)) }
 `,
 		"t.yaml": `
 steps:
@@ -130,7 +130,7 @@ steps:
 - {name: hangs, run: sleep infinity, prints: done, limit: 100ms}
 `})
 	c.expect("CGO_ENABLED=0 suites -grace 0s -table t.yaml", "", false, "ok +good", "FAIL skips .*skipped TestA/skips", "FAIL unmatched .*no pass of TestA/absent",
-		"FAIL bad .*exit status 1", `FAIL silent .*lacks "done"`, "FAIL hangs .*time limit of 100ms", "1 passed, 0 passed earlier, 5 failed")
+		"FAIL bad .*exit status 1", "p_test.go:5: the cause", `FAIL silent .*lacks "done"`, "FAIL hangs .*time limit of 100ms", "1 passed, 0 passed earlier, 5 failed")
 }
 
 func TestChangedSourceEndsTheRun(t *testing.T) {

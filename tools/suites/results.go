@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
@@ -44,12 +46,23 @@ func (r *runner) record(res result) error {
 	times := fmt.Sprintf("%-18s %5.0fs elapsed %5.0fs CPU", res.step.Name, res.elapsed.Seconds(), res.cpu.Seconds())
 	line, details := "ok   "+times, skipLine.FindAllString(res.output, -1)
 	if err != nil {
-		lines := strings.Split(strings.TrimSpace(res.output), "\n")
-		line, details = fmt.Sprintf("FAIL %s: %v", times, err), lines[max(0, len(lines)-20):]
+		line, details = fmt.Sprintf("FAIL %s: %v", times, err), excerpt(res.output)
 	}
 	fmt.Println(strings.Join(append([]string{line}, details...), "\n     "))
 	// The file keeps every attempt, so a step that passed only when it was repeated shows there.
 	return errors.Join(err, appendLine(filepath.Join(r.dir, "times.txt"), line))
+}
+
+var testMessage = regexp.MustCompile(`^\s*(\w+\.go:\d+: |--- FAIL|panic: )`)
+
+// excerpt returns the end of a failed step's output. After a failed test, it keeps only the first
+// line of each message, because labs end their output with the consoles of all hosts.
+func excerpt(output string) []string {
+	lines := strings.Split(strings.TrimSpace(output), "\n")
+	if strings.Contains(output, "--- FAIL") {
+		lines = slices.DeleteFunc(lines, func(line string) bool { return !testMessage.MatchString(line) })
+	}
+	return lines[max(0, len(lines)-20):]
 }
 
 func appendLine(path, line string) error {
