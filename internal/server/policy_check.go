@@ -81,6 +81,7 @@ func (c *policyCheck) examine(ctx context.Context, shard plan.Name) error {
 func (c *policyCheck) findLimits(replaces bool) {
 	neighbours := explain.Neighbours(c.State, c.Inventory, c.start.Parsed, replaces)
 	c.out.Hot = append(c.out.Hot, explain.LimitNotes(c.start.Parsed, neighbours, c.Inventory.Wall(c.Now))...)
+	c.out.Hot = append(c.out.Hot, explain.StagingBypasses(c.start.Parsed, neighbours)...)
 	c.out.LimitedBy = map[string]string{}
 	for _, n := range neighbours {
 		if l := n.Limits(); l != nil {
