@@ -367,7 +367,7 @@ func waitOf(d api.RolloutDetail) string {
 	}
 	switch w := d.Waves[currentWave(d.Rollout)]; {
 	case d.State == api.RolloutReverting || undoing(d.Rollout):
-		return "for the remaining hosts to revert"
+		return "for the remaining hosts to revert" + offlineNote(d)
 	case w.State == api.WaveSoaking && w.SoakLeftS > 0:
 		return fmt.Sprintf("for wave %s to finish its soak, in which it is watched for problems (%s left)", w.Name, soakLeft(w))
 	case w.State == api.WaveSoaking:
@@ -377,6 +377,23 @@ func waitOf(d api.RolloutDetail) string {
 	default:
 		return fmt.Sprintf("for a host of wave %s that can start", w.Name)
 	}
+}
+
+// offlineNote names the offline hosts of a revert in progress, or returns "".
+func offlineNote(d api.RolloutDetail) string {
+	if d.State != api.RolloutReverting && !undoing(d.Rollout) {
+		return ""
+	}
+	var names []string
+	for _, h := range d.Members {
+		if reason.Code(h.Code) == reason.HostOffline {
+			names = append(names, h.Name)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return "; offline: " + humanize.List(names, maxNames, len(names))
 }
 
 func soakLeft(w api.Wave) string {
@@ -439,9 +456,10 @@ func queueOf(d api.RolloutDetail) string {
 	}
 	switch i := slices.IndexFunc(d.Members, queued); {
 	case len(acting) == 1 && first.Reason != "" && reason.Code(first.Code) != reason.AgentBlocked: // Hosts has that reason
-		return fmt.Sprintf("for %s to finish (%s: %s)", first.Name, hostPhase(d.Rollout, first), first.Reason)
+		phase := hostPhase(d.Rollout, first)
+		return fmt.Sprintf("for %s to finish (%s: %s)", first.Name, phase, strings.TrimPrefix(first.Reason, phase+": "))
 	case len(acting) > 0:
-		return fmt.Sprintf("for %s to finish", humanize.List(acting, maxNames, len(acting)))
+		return fmt.Sprintf("for %s to finish", humanize.List(acting, maxNames, len(acting))) + offlineNote(d)
 	case i >= 0 && (len(d.Waves) == 0 || d.Waves[currentWave(d.Rollout)].State != api.WaveSoaking):
 		return fmt.Sprintf("to start %s: %s", d.Members[i].Name, d.Members[i].Reason)
 	}
@@ -509,7 +527,7 @@ func nextSteps(d api.RolloutDetail) []step {
 		return []step{inspection(d), do("revert", "if the change is the cause"), do("resume", "if it is not")}
 	case d.Fault != "":
 		return []step{serverLog}
-	case stalledByHosts(d.Rollout):
+	case stalledByHosts(d.Rollout), d.Stalled == "" && offlineNote(d) != "":
 		return []step{{"afloat host explain HOST", "see why a host is out"}, {"afloat host revoke HOST", "if it is gone for good"}}
 	case reason.Code(d.StalledCode) == reason.RuleHostDown:
 		return []step{{"afloat host explain HOST", "see what the revert broke, and repair it"}, {"afloat host release HOST --reason ...", "or let the revert continue anyway"}}

@@ -77,6 +77,7 @@ func (x Roster) All() Members {
 			case !r.Policy.Select.Matches(seen.Labels):
 				continue
 			}
+			x.noteOfflineInRevert(&m, seen)
 			if !yield(m, seen.Labels) {
 				return
 			}
@@ -130,11 +131,27 @@ func (x Roster) former() Members {
 			case m.Phase != rollout.Waiting:
 				row.Wave = r.Waves[m.Wave].Name
 			}
+			x.noteOfflineInRevert(&row, x.View.Host(m.Host))
 			if !yield(row, labels) {
 				return
 			}
 		}
 	}
+}
+
+// noteOfflineInRevert marks an offline host that a revert has not finished. seen is nil for a revoked host.
+func (x Roster) noteOfflineInRevert(m *api.RolloutHost, seen *inventory.HostStatus) {
+	if seen == nil || reason.Code(m.Code) == reason.HostOffline {
+		return
+	}
+	note := explain.OfflineInRevert(x.Rollout, rollout.HostPhase(m.Phase), seen, x.Now)
+	if note == "" {
+		return
+	}
+	if m.Reason != "" {
+		note += "; " + m.Reason
+	}
+	m.Reason, m.Code = note, string(reason.HostOffline)
 }
 
 // AddTimes adds when each host started and finished. A host that finished stays done after a later
