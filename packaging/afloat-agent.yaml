@@ -73,6 +73,16 @@ contents:
     dst: /usr/share/zsh/vendor-completions/_afloat-agent
     expand: true
     file_info: {mode: 0644}
+  # Minimal images do not install /usr/share/doc. The copies there are for scripts that use that path.
+  - src: examples/active.d/*
+    dst: /usr/share/afloat-agent/examples/active.d/
+    file_info: {mode: 0755}
+  - src: examples/drain.d/*
+    dst: /usr/share/afloat-agent/examples/drain.d/
+    file_info: {mode: 0755}
+  - src: examples/return.d/*
+    dst: /usr/share/afloat-agent/examples/return.d/
+    file_info: {mode: 0755}
   - src: examples/active.d/*
     dst: /usr/share/doc/afloat-agent/examples/active.d/
     file_info: {mode: 0755}

@@ -149,8 +149,6 @@ func TestStackPair(t *testing.T) {
 
 	// The script restarts the agents. An old one could report its role first, which the new one's first report then lacks.
 	f.everywhere("systemctl stop afloat-agent")
-	// The image has dpkg skip /usr/share/doc.
-	f.everywhere("dpkg-deb --fsys-tarfile /lab/afloat-agent.deb | tar -x -C / ./usr/share/doc/afloat-agent/")
 	for h, peer := range map[*lab.Host]*lab.Host{p.primary: p.standby, p.standby: p.primary} {
 		f.script(h, f.replaced(scripts[0], "host=db2", fmt.Sprintf("host=10.0.2.2 port=%d", peer.Ports()[5432])))
 	}
