@@ -95,11 +95,11 @@ test-quick:
 	@scripts/test quick
 
 .PHONY: test
-test: ## Run the unit tests, CLI scripts, simulator and scenarios (needs only Go, 12 minutes)
-	@scripts/test test
+test: $(if $(filter 1,$(SYSTEM)),setup packages kits) ## Run the unit tests, CLI scripts, simulator and scenarios (needs only Go); SYSTEM=1 adds make test-system
+	@scripts/test $(if $(filter 1,$(SYSTEM)),all,test)
 
 .PHONY: test-system
-test-system: setup packages kits ## Run the race detector, real programs, browser, containers and guests (root, 40 minutes)
+test-system: setup packages kits ## Run the race detector, real programs, browser, containers and guests (root)
 	@scripts/test system
 
 .PHONY: test-long

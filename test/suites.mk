@@ -125,7 +125,7 @@ fuzz: ## Run each fuzz target for FUZZTIME (default 30s)
 
 # Faults
 
-race: setup kits ## Run the race detector on the builder and the CLI; make test-system has the other packages (root)
+race: setup kits ## Run the race detector on all tests of the builder and the CLI, of which make test-system takes a sample (root)
 	@scripts/test race
 
 attack: setup ## Test a real server and agents against forged reports, floods and a stolen server

@@ -99,3 +99,24 @@ func TestSuitesNameExistingTests(t *testing.T) {
 		}
 	}
 }
+
+// TestCombinedTierRunsBoth checks that make test SYSTEM=1, which CI runs, leaves out only repeated work.
+func TestCombinedTierRunsBoth(t *testing.T) {
+	combined := fullRuns(outputOf(t, "scripts/test all --list"))
+	for dir := range fullRuns(outputOf(t, "scripts/test test --list; scripts/test system --list")) {
+		if !combined[dir] {
+			t.Errorf("scripts/test all has no full run of %s", dir)
+		}
+	}
+}
+
+func TestPackagesWithGoroutinesAreRaced(t *testing.T) {
+	raced := strings.Fields(outputOf(t, "scripts/test all --list | grep -e ' -race '"))
+	const starters = `grep -rlE --include='*.go' --exclude='*_test.go' '^\s*go [[:alnum:]_.]+\(|\.Go\(' api cmd internal tools`
+	for _, file := range strings.Fields(outputOf(t, starters)) {
+		dir := path.Dir(file)
+		if tests, _ := filepath.Glob("../" + dir + "/*_test.go"); len(tests) > 0 && !slices.Contains(raced, "./"+dir) {
+			t.Errorf("%s starts goroutines, but no test of its package runs with the race detector", file)
+		}
+	}
+}
