@@ -19,6 +19,7 @@ func TestMain(m *testing.M) {
 		"afloat":       func() { os.Exit(cli.Main()) },
 		"afloat-agent": func() { agenttest.Main() },
 		"afloat-crowd": crowdMain,
+		"bare-nats":    bareNATSMain,
 	})
 }
 

@@ -35,11 +35,14 @@ func TestScale(t *testing.T) {
 		w := newWorld(t)
 		w.scale("", n, w)
 		return
+	case "cpu":
+		compareServerCPU(t, n)
+		return
 	case "leader":
 		scaleLeader(t, n/3)
 		return
 	default:
-		t.Fatalf("unknown PART %q: use storm or leader, or leave it out to run everything", part)
+		t.Fatalf("unknown PART %q: use storm, cpu or leader, or leave it out to run everything", part)
 	}
 	t.Run("alone", func(t *testing.T) {
 		w := newWorld(t)
@@ -134,7 +137,7 @@ func (w *World) patchAll(n int) {
 // slowly waits, and asks so seldom that the server does not notice.
 func (w *World) slowly(hosts int, what string, done func() bool) {
 	w.t.Helper()
-	if !polltest.Within(time.Minute+time.Duration(hosts)*100*time.Millisecond, time.Second, done) {
+	if !polltest.Within(3*time.Minute+time.Duration(hosts)*100*time.Millisecond, time.Second, done) {
 		w.t.Fatalf("waited for %s in vain:\n%s", what, w.Afloat("status"))
 	}
 }

@@ -63,14 +63,13 @@ func policyFile(t *testing.T, text string) string {
 
 // packageFleet runs n agents with packages.
 func (w *World) packageFleet(n int, installed, archive string) (hosts []agenttest.PackageHost) {
-	for agents := range slices.Chunk(w.members(n), 50) { // each listing collects the garbage of its whole process
-		for _, a := range agents {
-			h := agenttest.PackageHost(filepath.Dir(a.Folder.State))
-			w.check(h.Create(installed, archive))
-			hosts = append(hosts, h)
-		}
-		w.crowd(agents, 0)
+	agents := w.members(n)
+	for _, a := range agents {
+		h := agenttest.PackageHost(filepath.Dir(a.Folder.State))
+		w.check(h.Create(installed, archive))
+		hosts = append(hosts, h)
 	}
+	w.crowd(agents, 0)
 	w.back(n, nil)
 	return hosts
 }

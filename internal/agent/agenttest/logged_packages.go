@@ -41,7 +41,7 @@ func (h PackageHost) Create(installed, archive string) error {
 func (h PackageHost) Enable(o agent.Options, k *Kernel) agent.Options {
 	if m := fakeManager(h); m.has(statusFile) {
 		o.Checks, o.Timing.Look = fakeChecks{Checks{Kernel: k}, m}, 5*time.Second
-		o.Packages = update.New(update.Config{State: o.State, Enabled: true, Refresh: 24 * time.Hour, Log: o.Log},
+		o.Packages = update.New(update.Config{State: o.State, Enabled: true, Refresh: 24 * time.Hour, Log: o.Log, SharedProcess: true},
 			update.Host{Root: string(h), Manager: loggingManager{m}, Installer: loggingManager{m}, Platform: func() (packages.Platform, error) {
 				return packages.Platform{OS: "debian", Release: "12", Arch: "amd64"}, nil
 			}})

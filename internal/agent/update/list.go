@@ -153,7 +153,9 @@ func (u *Updater) Follow(ctx context.Context, interval time.Duration, running st
 		p.Refreshes, p.Refreshed = u.refreshes(), answered.id
 		u.pending.Store(&p)
 		u.listed.Store(changes)
-		debug.FreeOSMemory() // a listing needs more memory than anything else that an idle agent does
+		if !u.SharedProcess {
+			debug.FreeOSMemory() // a listing needs more memory than anything else that an idle agent does
+		}
 	}
 }
 

@@ -37,6 +37,8 @@ type Config struct {
 	Exclusions standalone.Exclusions
 	// Wrap, if set, changes how OfThisHost runs the package manager's programs. The self-test sets it.
 	Wrap func(boot.Runner) boot.Runner
+	// SharedProcess is set if many agents run in one process. A listing then forces no garbage collection.
+	SharedProcess bool
 }
 
 // Loader is the part of boot.Loader that keeps an untried kernel from becoming the default.
