@@ -30,6 +30,7 @@ type answer[T any] struct {
 	mu           sync.Mutex // held while a caller computes the answer; guards the rest
 	renew, until time.Time
 	fast         bool
+	recheck      time.Time // when to renew an answer that the last renewal found to be fast
 }
 
 const (
@@ -76,7 +77,7 @@ func (c *Cache[T]) Ready(key string) bool {
 }
 
 // Renew recomputes an answer that is missing or past half its life, so that no request waits for it.
-// It returns the current answer, or the zero value after an error.
+// It returns the latest answer, or the zero value after an error.
 //
 // While there is an old answer, requests get that one, and the new one is computed in the background.
 // A missing answer, as after a start or a change, is computed at once and shared with requests,
@@ -93,6 +94,10 @@ func (c *Cache[T]) Renew(ctx context.Context, key string, compute func(context.C
 		a.until = start.Add(warmFor) // it was shorter if a request computed the answer
 		return *a.value.Load()
 	}
+	// Requests do not reuse a fast answer, so it is renewed only to find out whether it has become slow.
+	if a.fast && c.Life == 0 && start.Before(a.recheck) {
+		return *a.value.Load()
+	}
 	urgent := !a.fast && !start.Before(a.until) && !edge.IsBackground(ctx)
 	if !urgent {
 		ctx = edge.Background(ctx)
@@ -105,7 +110,10 @@ func (c *Cache[T]) Renew(ctx context.Context, key string, compute func(context.C
 	if err != nil {
 		return none
 	}
-	if c.keep(a, value, start); !a.fast {
+	c.keep(a, value, start)
+	if a.fast {
+		a.recheck = c.now().Add(warmFor)
+	} else {
 		a.until = c.now().Add(warmFor)
 	}
 	return value
