@@ -122,11 +122,15 @@ func (o *owner) saveReports(now time.Time) {
 			o.unsaved[id] = true
 		}
 	}
+	busy := len(o.unsaved) > manyUnsaved
 	for id := range o.unsaved {
+		h := o.hosts[id]
+		if busy && o.machines[id] == nil && onlyProgress(&h.status.Report, now.Sub(h.told)) {
+			continue
+		}
 		if !o.store.RoomForReport() || !o.saves.Take("", 1, now) {
 			return
 		}
-		h := o.hosts[id]
 		if err := o.store.SaveReport(o.lastReport(h)); err != nil {
 			o.log.Warn("cannot save the host's report", "host", id, "err", err)
 			return

@@ -78,8 +78,10 @@ func (s *Standalone) End() {
 
 // Routes returns the hosts' own subjects. Heartbeats that wait in the queue together go to the leader together.
 func (s *Standalone) Routes(_ uint64, h Handlers) []edge.Route {
-	direct := func(subject string, handle func(context.Context, fleet.HostID, *nats.Msg)) edge.Route {
-		return edge.Route{Subject: subject, Admit: s.Quotas.Admit, Handle: func(ctx context.Context, m *nats.Msg, _ bool) {
+	// An agent sends one report at a time, so it also merges the steps that it takes during a batch.
+	const reportBatch, ordersBatch = 250 * time.Millisecond, 100 * time.Millisecond
+	direct := func(subject string, batch time.Duration, handle func(context.Context, fleet.HostID, *nats.Msg)) edge.Route {
+		return edge.Route{Subject: subject, Batch: batch, Admit: s.Quotas.Admit, Handle: func(ctx context.Context, m *nats.Msg, _ bool) {
 			if id, ok := sender(m, h.Refused); ok {
 				handle(ctx, id, m)
 			}
@@ -100,7 +102,8 @@ func (s *Standalone) Routes(_ uint64, h Handlers) []edge.Route {
 			beats, taken = map[fleet.HostID]wire.Beat{}, 0
 		}
 	}
-	return []edge.Route{direct(wire.AllReports, h.Report), direct(wire.AllRequests, h.Orders), {Subject: wire.AllBeats, Admit: s.Quotas.Admit, Handle: onBeat}}
+	return []edge.Route{direct(wire.AllReports, reportBatch, h.Report), direct(wire.AllRequests, ordersBatch, h.Orders),
+		{Subject: wire.AllBeats, Batch: reportBatch, Admit: s.Quotas.Admit, Handle: onBeat}}
 }
 
 // sender is the host that a message came from. One that names somebody else's

@@ -89,6 +89,8 @@ type line struct {
 	deaf    *atomic.Bool // set when something did not fit: the silence of hosts may be the server's own
 	// pace is how long one takes, averaged over the last hundred or so.
 	pace atomic.Int64
+	// pause is Route.Batch.
+	pause time.Duration
 }
 
 // patience is how long something may wait here. A host gives up after twice that, and would
@@ -122,7 +124,14 @@ func (l *line) offer(m *nats.Msg) {
 }
 
 func (l *line) run(ctx context.Context) {
+	var batch batcher
 	for {
+		if l.pause > 0 && batch.active && len(l.waiting) == 0 {
+			if !task.Sleep(ctx, l.pause) {
+				return
+			}
+			batch.collected(len(l.waiting))
+		}
 		select {
 		case <-ctx.Done():
 			return
@@ -131,6 +140,7 @@ func (l *line) run(ctx context.Context) {
 			begun := time.Now()
 			_ = task.Recover(l.log, func() { l.handle(ctx, m, len(l.waiting) == 0) }) // the host sends it again
 			l.took(time.Since(begun))
+			batch.handled(begun)
 		}
 	}
 }
@@ -151,6 +161,8 @@ type Route struct {
 	Admit func(*nats.Msg) bool
 	// Handle runs on the queue's goroutine. idle is set if no other message waits.
 	Handle func(ctx context.Context, m *nats.Msg, idle bool)
+	// Batch is how long a busy queue collects messages once it has run empty, or 0.
+	Batch time.Duration
 }
 
 // Subscribe gives each route a queue and a goroutine, until unsubscribe is called. It sets
@@ -167,7 +179,7 @@ func Subscribe(ctx context.Context, nc *nats.Conn, routes []Route, deaf *atomic.
 		wg.Wait()
 	}
 	for _, r := range routes {
-		l := &line{waiting: make(chan *nats.Msg, waitingMessages), deaf: deaf, log: log, handle: r.Handle}
+		l := &line{waiting: make(chan *nats.Msg, waitingMessages), deaf: deaf, log: log, handle: r.Handle, pause: r.Batch}
 		wg.Go(func() { l.run(ctx) })
 		sub, err := nc.Subscribe(r.Subject, func(m *nats.Msg) {
 			if r.Admit(m) {
