@@ -209,5 +209,5 @@ bench-kpatch: setup build ## Build five patches with afloat and with kpatch-buil
 bench-web: setup build ## Measure the first opening of each page with FLEET hosts in a real browser
 	@AFLOAT_HOSTS=$(FLEET) $(call run,test/browser,TestManyHosts,30m) -v | $(figures)
 
-bench-scale: ## Measure one server with AGENTS real agents (12 GB); PART=storm omits heartbeats and the cluster, PART=leader measures a leader's memory
+bench-scale: ## Measure one server with AGENTS real agents (12 GB); PART=storm omits heartbeats and the cluster, PART=leader measures a leader's memory, PART=cpu compares CPU time with a release and with bare NATS
 	@AFLOAT_SCALE=$(AGENTS) AFLOAT_SCALE_PART=$(PART) $(call run,test/attack,TestScale,60m) -v | $(unlogged)
