@@ -90,7 +90,9 @@ func (p *Pages) fixPage(r *http.Request, who audit.Actor) (any, error) {
 			return nil, err
 		}
 	}
-	if !v.Lacked() { // the plan knows the packages of a finished fix, and those that never had an update
+	if kind := api.NeedKind(v.Subject); kind == api.NeedReboot || kind == api.NeedRestart {
+		v.Known = true // it has no packages, and a plan would copy the whole fleet
+	} else if !v.Lacked() { // the plan knows the packages of a finished fix, and those that never had an update
 		plan, err := p.api.PlanFix(r, who, api.FixRequest{Subject: v.Subject})
 		if err != nil && !inputError(err) {
 			return nil, err
