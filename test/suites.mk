@@ -195,6 +195,9 @@ bench-changes: ## Measure the size of a year's history of 100,000 hosts, and the
 bench-stop: ## Check that an emergency stop reaches 10,000 hosts within 5 seconds
 	@$(call benchmark,internal/server,StopAll)
 
+bench-loop: ## Measure the longest pause of the event loop with FLEET hosts
+	@AFLOAT_HOSTS=$(FLEET) $(call benchmark,internal/server,LoopPause) | $(figures)
+
 bench-updates: ## Measure the memory and the query time of pending updates with 100,000 hosts
 	@$(call benchmark,internal/server,Updates) | $(figures)
 
