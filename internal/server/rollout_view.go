@@ -74,7 +74,7 @@ func (s *Server) FindRolloutFor(ctx context.Context, name string, verb state.Ver
 			ids = meantRuns(o.state, ids, verb)
 		}
 		if len(ids) > 1 {
-			return "", refuse(reason.AmbiguousName, "use one of these IDs: "+strings.Join(ids, ", "), "rollout name %q is ambiguous: %d rollouts have it", name, len(ids))
+			return "", ambiguousRollout(o.state, name, ids, verb)
 		}
 		return append(ids, name)[0], nil
 	})
