@@ -85,31 +85,41 @@ type fallbackTurns struct {
 const turnsLastPerHost = 10 * time.Millisecond
 
 // of returns a host's wire.Fallback.Turn. An ephemeral host gets none, or it would keep renumbering the others.
-// A large fleet is sorted beside the event loop, and keeps its old numbers meanwhile.
+// A large fleet is sorted beside the event loop, and keeps its old numbers meanwhile. The first numbers
+// are awaited, because an agent would replace its stored turn with none.
 func (t *fallbackTurns) of(id fleet.HostID, hosts map[fleet.HostID]*host, now time.Time) uint32 {
-	select {
-	case t.byHost = <-t.sorted:
+	if t.sorted == nil && !now.Before(t.expires) {
+		t.renew(hosts, now)
+	}
+	if t.byHost == nil || len(t.sorted) > 0 {
+		t.byHost = <-t.sorted
 		t.sorted = nil
-	default:
 	}
-	if now.Before(t.expires) || t.sorted != nil {
-		return t.byHost[id]
+	return t.byHost[id]
+}
+
+// prepare starts to sort a large fleet while the server loads, so that the first request does not wait for it.
+func (t *fallbackTurns) prepare(hosts map[fleet.HostID]*host, now time.Time) {
+	if len(hosts) > hostsPerStep {
+		t.renew(hosts, now)
 	}
-	t.expires = now.Add(time.Duration(len(hosts)) * turnsLastPerHost)
+}
+
+// renew starts a numbering, which t.sorted delivers.
+func (t *fallbackTurns) renew(hosts map[fleet.HostID]*host, now time.Time) {
 	lasting := make([]namedHost, 0, len(hosts))
 	for _, h := range hosts {
 		if h.reg.Ephemeral == 0 {
 			lasting = append(lasting, namedHost{h.reg.Name, h.reg.Host})
 		}
 	}
-	if len(lasting) <= hostsPerStep {
-		t.byHost = numberByName(lasting)
-		return t.byHost[id]
-	}
 	sorted := make(chan map[fleet.HostID]uint32, 1)
-	t.sorted = sorted
+	t.sorted, t.expires = sorted, now.Add(time.Duration(len(hosts))*turnsLastPerHost)
+	if len(lasting) <= hostsPerStep {
+		sorted <- numberByName(lasting)
+		return
+	}
 	go func() { sorted <- numberByName(lasting) }()
-	return t.byHost[id]
 }
 
 type namedHost struct {

@@ -165,6 +165,7 @@ func (o *owner) loadHosts(ctx context.Context) error {
 		o.hosts[r.Host] = &host{reg: o.shared.registration(r)}
 	}
 	o.server.uses = enrol.NewUses(regs)
+	o.turns.prepare(o.hosts, o.looked)
 	reports, err := o.store.Reports(ctx)
 	if err != nil {
 		return err

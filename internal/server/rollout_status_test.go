@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -63,13 +64,17 @@ func TestLargeFleetIsNumberedBesideTheLoop(t *testing.T) {
 		h.reg.Host, h.reg.Name = hostN(i), fmt.Sprintf("%05d", hostsPerStep-i)
 		hosts[h.reg.Host] = h
 	}
-	var turns fallbackTurns
-	if turn := turns.of(hostN(0), hosts, now); turn != 0 {
-		t.Fatalf("turn %d was found in the event loop", turn)
+	var turns, prepared fallbackTurns
+	prepared.prepare(hosts, now)
+	for _, started := range []*fallbackTurns{&turns, &prepared} {
+		if turn := started.of(hostN(0), hosts, now); turn != hostsPerStep+1 {
+			t.Fatalf("after a start, the host with the last name has turn %d", turn)
+		}
 	}
-	numbers := <-turns.sorted // waits for them
-	turns.sorted <- numbers
-	if turn := turns.of(hostN(0), hosts, now); turn != hostsPerStep+1 {
-		t.Errorf("the host with the last name has turn %d", turn)
+	turns.sorted = make(chan map[fleet.HostID]uint32, 1) // a sort that has not finished
+	if turn := turns.of(hostN(0), hosts, now.Add(time.Hour)); turn != hostsPerStep+1 {
+		t.Errorf("during a sort, the host has turn %d instead of its old one", turn)
 	}
+	hosts[hostN(0)].reg.Name = "0"
+	polltest.Until(t, "the renamed host's turn", func() bool { return prepared.of(hostN(0), hosts, now.Add(time.Hour)) == 1 })
 }
