@@ -100,10 +100,16 @@ const firstPatience = 2 * time.Second
 // maxReserved bounds the room that a list makes for the values that a bucket announces.
 const maxReserved = 100_000
 
+var errNoProgress = errors.New("no progress")
+
 // list reads every value of a bucket. It returns an error rather than a part.
+// The time limit counts from the last progress, so that a large fleet also loads on a slow machine.
 func list[T any](ctx context.Context, kv jetstream.KeyValue) ([]T, error) {
-	ctx, cancel := context.WithTimeout(ctx, startLimit)
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	limit := time.AfterFunc(startLimit, func() { cancel(errNoProgress) })
+	defer limit.Stop()
+	furthest := 0 // of all attempts
 	for quiet := firstPatience; ; quiet *= 2 {
 		out, index := []T{}, map[string]int{} // a key that changes meanwhile arrives again
 		err := eachValue(ctx, kv, quiet, func(e jetstream.KeyValueEntry) error {
@@ -117,6 +123,10 @@ func list[T any](ctx context.Context, kv jetstream.KeyValue) ([]T, error) {
 			}
 			index[e.Key()] = len(out)
 			out = append(slices.Grow(out, 1+int(min(e.Delta(), maxReserved))), v)
+			if len(index) > furthest {
+				furthest = len(index)
+				limit.Reset(startLimit)
+			}
 			return nil
 		})
 		if err == nil {
@@ -124,6 +134,9 @@ func list[T any](ctx context.Context, kv jetstream.KeyValue) ([]T, error) {
 				out[to] = out[from]
 			}
 			return out[:len(index)], nil
+		}
+		if errors.Is(context.Cause(ctx), errNoProgress) {
+			return nil, fmt.Errorf("list %s: %w after %d values: %w", kv.Bucket(), errNoProgress, furthest, context.DeadlineExceeded)
 		}
 		if !errors.Is(err, errStalled) {
 			return nil, err

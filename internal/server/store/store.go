@@ -29,7 +29,7 @@ var (
 // opLimit bounds one store operation.
 const opLimit = 10 * time.Second
 
-// startLimit bounds the transfer of a whole bucket or object.
+// startLimit bounds the transfer of an object, and how long a listing may make no progress.
 const startLimit = time.Minute
 
 // Store is afloat's durable state over one NATS connection.
