@@ -23,7 +23,7 @@ const (
 	// behindCanary is how many hosts may download while a canary updates, because many start at once
 	// after it. Each refresh adds only lookAhead of them.
 	behindCanary = 10
-	// Finding the hosts sorts the whole fleet, so a larger one is looked at less often.
+	// Finding the hosts reads the whole fleet, so a larger one is looked at less often.
 	upcomingEvery, upcomingPerHost = time.Second, 100 * time.Microsecond
 )
 

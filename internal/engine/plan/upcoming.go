@@ -10,23 +10,49 @@ func (p *Planner) Upcoming(w, n int, soonFit func(host int32) bool) (hosts []int
 		return nil
 	}
 	slot := p.waveSlot(w)
-	var waiting []entry
+	next := firstEntries{n: n}
 	for i := range p.hosts {
 		x := &p.hosts[i]
-		early := x.state == LivenessUnknown && soonFit(int32(i))
-		candidate := x.state == Fit || early
+		waits := x.state == LivenessUnknown
+		candidate := x.state == Fit || waits
 		if !candidate || p.slot(x.wave) != slot || p.barred(x) {
 			continue
 		}
 		e := entry{x.order, int32(i), x.rank}
-		if early { // it is in no queue, so it has no current rank
+		if waits { // it is in no queue, so it has no current rank
 			e.rank = p.rank(x)
 		}
-		waiting = append(waiting, e)
+		if next.excludes(e) {
+			continue
+		}
+		if !waits || soonFit(e.host) {
+			next.add(e)
+		}
 	}
-	slices.SortFunc(waiting, entry.compare)
-	for _, e := range waiting[:min(len(waiting), n)] {
+	for _, e := range next.sorted() {
 		hosts = append(hosts, e.host)
 	}
 	return hosts
+}
+
+// firstEntries finds the first n of many entries, without sorting all of them. n must be positive.
+type firstEntries struct {
+	n    int
+	kept []entry
+	full bool // kept starts with n sorted entries
+}
+
+// excludes reports whether n entries are known to come before e.
+func (f *firstEntries) excludes(e entry) bool { return f.full && f.kept[f.n-1].Before(e) }
+
+func (f *firstEntries) add(e entry) {
+	f.kept = append(f.kept, e)
+	if len(f.kept) == 2*f.n {
+		f.kept, f.full = f.sorted(), true
+	}
+}
+
+func (f *firstEntries) sorted() []entry {
+	slices.SortFunc(f.kept, entry.compare)
+	return f.kept[:min(len(f.kept), f.n)]
 }
