@@ -145,7 +145,7 @@ func TestStackPair(t *testing.T) {
 	if len(scripts) != 2 {
 		t.Fatalf("%s has %d scripts, want one for the hosts and one for the operator", pairHowTo, len(scripts))
 	}
-	p.planWarnsOfMistakes(f.replaced(policy, "pair=db", "host.os=debian"))
+	p.planWarnsOfMistakes(f.replaced(policy, "pair=db", "pair=trial"))
 
 	// The script restarts the agents. An old one could report its role first, which the new one's first report then lacks.
 	f.everywhere("systemctl stop afloat-agent")
