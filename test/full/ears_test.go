@@ -2,6 +2,7 @@ package full
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -30,13 +31,16 @@ func TestEars(t *testing.T) {
 		{"panics", "cat /proc/version", mentions("Kernel panic - not syncing: somebody reads the version")},
 		{"hangs", "cat /proc/version", stoppedBy("hosts-offline")},
 	}
-	diffs := map[string]string{}
-	for _, h := range harms {
-		diffs[h.name] = "testdata/" + h.name + ".patch"
-	}
-	f := bootWith(t, 3, diffs, "--tier", "fast", "--module", "netconsole")
+	onlyInASuite(t)
+	key := filepath.Join(t.TempDir(), "publisher")
+	(&fleet{T: t, env: os.Environ()}).afloat("publisher", "keygen", "-o", key)
+	f := boot(t, 3, "--tier", "fast", "--module", "netconsole", "--publisher-key", key+".pub")
 	for _, harm := range harms {
 		f.part(harm.name, func(f *fleet) {
+			// Each subtest builds its own patch, so that -run also saves the other builds.
+			builder, file := &fleet{T: f.T, env: os.Environ()}, filepath.Join(f.TempDir(), harm.name+".afloat")
+			builder.afloat("bundle", "build", "--kernel", kernel, "--key", key, "--name", harm.name, "--no-boot-test", "-o", file, "testdata/"+harm.name+".patch")
+			f.afloat("bundle", "add", file)
 			id := f.start(fmt.Sprintf(canary, harm.name))
 			began := time.Now()
 			if harm.use != "" {
