@@ -3,13 +3,13 @@ package full
 import (
 	"context"
 	"fmt"
-	"net"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/porttest"
 	"github.com/afloat-project/afloat/internal/lab"
 )
 
@@ -28,12 +28,8 @@ server {
 `, hostCapacity)})
 }
 
-func (f *fleet) freeAddress() string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	f.must(err)
-	f.must(l.Close())
-	return l.Addr().String()
-}
+// freeAddress returns a loopback address that stays free until the test listens on it.
+func (f *fleet) freeAddress() string { return porttest.Addr(f) }
 
 // demand sends as many requests as a number of hosts can serve, until stop is called.
 func (f *fleet) demand(url string, hosts float64) (stop func() lab.Load) {
