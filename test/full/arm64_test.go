@@ -28,11 +28,13 @@ func TestArm64(t *testing.T) {
 	host := lab.HostConfig{Image: filepath.Join(images, "disk.img"), Kernel: lab.Kernel{Name: "debian:" + old, Release: old}}
 	f = f.bootByUEFI(host, "../../bin/arm64", uefi, append([]string{"--publisher-key", key + ".pub"}, packagesFlags...)...)
 	h := f.Hosts()[0]
+	// The image is cached, and the agent reports package lists as stale after eight days.
+	f.script(h, `[ -z "$(find /var/lib/apt/lists -maxdepth 0 -mtime +6)" ] || apt-get -q update`)
 
 	f.part("facts", func(f *fleet) {
 		f.hasFacts(map[string]string{"host.arch": "arm64", "host.os": "debian", "host.kernel": old, "host.secure-boot": "false"})
 		f.Log(f.script(h, "uname -m; afloat-agent probe --once"))
-		f.Log(f.afloat("host", "check"))
+		f.Log(f.afloat("host", "check", "--timeout", "10m"))
 	})
 	f.part("update", (*fleet).updatesNginx)
 	f.part("size", (*fleet).agentIsSmall)

@@ -112,6 +112,7 @@ $(declare -f trim)
 export PATH=/usr/sbin:/usr/bin DEBIAN_FRONTEND=noninteractive
 mount -t proc proc /proc
 mount -t sysfs sys /sys
+date --set=@$(date +%s) # this boot may have no clock driver, and apt rejects a Release file from the future
 printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d
 chmod 755 /usr/sbin/policy-rc.d
 dpkg --force-depends --configure base-passwd base-files mawk debianutils dpkg
