@@ -9,6 +9,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -142,6 +143,8 @@ func TestFactsDefineNoBudget(t *testing.T) {
 		}
 	}
 	l.hosts["h2"].report.Facts = wire.Facts{}
+	h2 := l.v.Host("h2")
+	h2.Labels = h2.Labels.WithFacts(fleet.Facts{}) // as if it had never reported any
 	l.tick(0)
 	id, err := l.startTarget("target: {reboot: always}\nselect: host.os!=rhel")
 	if err != nil || strings.Contains(l.orders(), "h2") {

@@ -142,7 +142,7 @@ func (v *Inventory) Enrol(id fleet.HostID, name string, labels fleet.Labels, mod
 			v.basis.roster++
 		}
 	}
-	labels = labels.WithFacts(h.Report.Selectable())
+	labels = labels.WithFacts(h.Labels.KeepStableFacts(h.Report.Selectable()))
 	h.Relabelled = h.Relabelled || !maps.Equal(h.Labels, labels)
 	if h.Relabelled || h.Mode != mode {
 		v.news.Changed = append(v.news.Changed, h)
@@ -201,7 +201,7 @@ func (v *Inventory) ReportOf(h *HostStatus, r *wire.Report, at time.Time) {
 	v.noteUpdates(h, r, at)
 	v.shareCVEs(r.Vendor)
 	if facts := r.Selectable(); facts != h.Report.Selectable() {
-		h.Labels, h.Relabelled = h.Labels.WithFacts(facts), true
+		h.Labels, h.Relabelled = h.Labels.WithFacts(h.Labels.KeepStableFacts(facts)), true
 	}
 	h.Report, h.Behind, h.Restored = *r, false, false
 	v.leaves(r)

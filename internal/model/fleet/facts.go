@@ -66,6 +66,20 @@ func (l Labels) WithFacts(f Facts) Labels {
 	return out
 }
 
+// KeepStableFacts returns f with its unknown stable facts taken from l. An agent that has just started
+// reports no facts for some seconds, and its host must not drop out of selections meanwhile.
+func (l Labels) KeepStableFacts(f Facts) Facts {
+	rest := l[factsKey]
+	for i, key := range FactKeys {
+		var known string
+		known, rest, _ = strings.Cut(rest, "\n")
+		if f[i] == "" && StableFact(key) {
+			f[i] = known
+		}
+	}
+	return f
+}
+
 // All yields the labels, then the known facts for which there is no label of the same name.
 func (l Labels) All() iter.Seq2[string, string] {
 	return func(yield func(key, value string) bool) {
