@@ -3,6 +3,7 @@ package eligible
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
@@ -58,7 +59,7 @@ func updateHost(e *Terms, h *inventory.HostStatus, _ *choice) *choice {
 	case !r.Can(wire.ActionPackages):
 		return refusal(Blocked(KindAbility, enableOnHost, "%s", r.Cannot(wire.ActionPackages)))
 	case r.Updates.Digest == "" && r.Updates.Error != "":
-		return refusal(Blocked(KindAbility, "the package manager works again", "cannot list its updates: %s", state.Clip(r.Updates.Error, state.MaxClaim)).WithCode(r.Updates.Trouble()))
+		return refusal(Blocked(KindAbility, "the package manager works again", "cannot list its updates: %s", state.Clip(strings.TrimPrefix(r.Updates.Error, "cannot list updates: "), state.MaxClaim)).WithCode(r.Updates.Trouble()))
 	default:
 		return refusal(Blocked(KindAbility, "the agent sends the list", "the agent has not sent its list of updates yet").WithCode(reason.UpdateListPending))
 	}
