@@ -26,6 +26,17 @@ func TestAddedExclusionsOnlyNarrow(t *testing.T) {
 	}
 }
 
+func TestUntranslatedExclusionStopsTheUpdate(t *testing.T) {
+	plan := takeover.Plan{Blockers: []string{"Update-Days"}}
+	if err := addExclusions(io.Discard, &standalone.Exclusions{}, &plan); err != nil {
+		t.Errorf("another setting stopped the update: %v", err)
+	}
+	plan.LostExclusions = []string{"linux-(?!libc)"}
+	if err := addExclusions(io.Discard, &standalone.Exclusions{}, &plan); err == nil || !strings.Contains(err.Error(), "linux-(?!libc)") {
+		t.Errorf("got %v, want an error that names the pattern", err)
+	}
+}
+
 func TestWarningsAreLinesOfProgress(t *testing.T) {
 	var lines []string
 	log := slog.New(progressLog{show: func(line string) { lines = append(lines, line) }})

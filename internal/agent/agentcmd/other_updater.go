@@ -8,6 +8,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/takeover"
+	"github.com/afloat-project/afloat/internal/base/problem"
 	"github.com/afloat-project/afloat/internal/model/standalone"
 )
 
@@ -30,13 +31,17 @@ func (c *commands) loadForUpdate(cmd *cobra.Command) error {
 		err = addExclusions(cmd.ErrOrStderr(), &c.settings.Standalone.Exclusions, plan)
 	}
 	if err != nil {
-		fmt.Fprintln(cmd.ErrOrStderr(), "warning: cannot apply the other updater's exclusions:", err)
+		return problem.WithHint(fmt.Errorf("cannot apply the other updater's exclusions: %w", err),
+			"correct that setting, or turn that updater off and set exclude-packages in agent.yaml")
 	}
 	return nil
 }
 
 // addExclusions never allows a package that was excluded before.
 func addExclusions(w io.Writer, to *standalone.Exclusions, plan *takeover.Plan) error {
+	if len(plan.LostExclusions) > 0 {
+		return fmt.Errorf("%s: %s", plan.Updater, plan.LostExclusions[0])
+	}
 	for _, setting := range plan.Blockers {
 		fmt.Fprintf(w, "warning: ignoring a setting of %s: %s\n", plan.Updater, setting)
 	}

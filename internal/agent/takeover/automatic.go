@@ -112,7 +112,7 @@ func (p *Plan) globsOf(list string) (patterns []string) {
 			patterns = append(patterns, pattern)
 		}
 		if err != nil || versionOrArch().MatchString(glob) {
-			p.block("the pattern %q in [base]: afloat matches only names; move it to /etc/dnf/dnf.conf, which afloat obeys", glob)
+			p.loseExclusion(fmt.Sprintf("the pattern %q in [base]: afloat matches only names; move it to /etc/dnf/dnf.conf, which afloat obeys", glob))
 		}
 	}
 	return patterns

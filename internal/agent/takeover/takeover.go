@@ -43,6 +43,8 @@ type Plan struct {
 	Notes []string `json:"notes,omitempty"`
 	// Blockers name those without which afloat would install other updates, or on other days.
 	Blockers []string `json:"blockers,omitempty"`
+	// LostExclusions are the blockers that keep packages back, and that Exclude and Only do not cover.
+	LostExclusions []string `json:"-"`
 
 	standalone []syntax.Field
 	recipients []string
@@ -55,6 +57,11 @@ func (p *Plan) note(format string, args ...any) {
 
 func (p *Plan) block(format string, args ...any) {
 	p.Blockers = append(p.Blockers, fmt.Sprintf(format, args...))
+}
+
+func (p *Plan) loseExclusion(why string) {
+	p.Blockers = append(p.Blockers, why)
+	p.LostExclusions = append(p.LostExclusions, why)
 }
 
 // set adds a key to the section "standalone", unless it has no value.

@@ -80,6 +80,20 @@ func (f *fakeHost) expect(t *testing.T, want string) {
 	}
 }
 
+func TestLostExclusions(t *testing.T) {
+	f := newHost(t, aptTimer, map[string]string{"usr/bin/unattended-upgrade": ""})
+	for config, want := range map[string]int{
+		"Package-Blacklist::=linux-(?!libc)": 1, "Package-Whitelist-Strict=true": 1, "Package-Blacklist::=linux-": 0, "Update-Days::=Dienstag": 0,
+	} {
+		f.apt = config
+		p, err := f.Inspect(t.Context())
+		must(t, err)
+		if len(p.LostExclusions) != want {
+			t.Errorf("%s: lost %q, want %d", config, p.LostExclusions, want)
+		}
+	}
+}
+
 func TestUnattendedUpgrades(t *testing.T) {
 	f := newHost(t, aptTimer, map[string]string{"usr/bin/unattended-upgrade": ""})
 	f.expect(t, "BLOCK unattended-upgrades allows no origin")

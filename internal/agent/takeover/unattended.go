@@ -3,6 +3,7 @@ package takeover
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"os"
 	"slices"
 	"strconv"
@@ -120,7 +121,7 @@ func (p *Plan) translateLists(all options) {
 	case all.flag("Package-Whitelist-Strict", false):
 		p.Only = p.patternsOf(all, "Package-Whitelist")
 		if len(p.Only) == 0 {
-			p.block("Package-Whitelist-Strict allows no package, but afloat would update all")
+			p.loseExclusion("Package-Whitelist-Strict allows no package, but afloat would update all")
 		}
 	case len(all.list("Package-Whitelist")) > 0:
 		p.block("Package-Whitelist without Package-Whitelist-Strict: afloat would also update other packages, as unattended-upgrades 2.9 does")
@@ -132,7 +133,7 @@ func (p *Plan) patternsOf(all options, key string) (patterns []string) {
 		pattern := patternOf(expr)
 		// Go would read Python's {,N} as literal text.
 		if _, err := standalone.ParsePattern(pattern); err != nil || strings.Contains(expr, "{,") {
-			p.block("%s %q: this is not a regular expression in RE2 syntax", key, expr)
+			p.loseExclusion(fmt.Sprintf("%s %q: this is not a regular expression in RE2 syntax", key, expr))
 		} else if !slices.Contains(patterns, pattern) {
 			patterns = append(patterns, pattern)
 		}
