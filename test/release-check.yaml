@@ -3,6 +3,7 @@
 # minutes  estimated duration beside another step on two cores; the longest step starts first
 # limit    time limit, such as 90m; the default is 15 minutes more than three times the estimate
 # alone    the step needs a quiet machine, or keeps both cores busy
+# background  the step never waits for a clock, so it takes no lane and runs on idle processor time
 # lock     steps with the same lock do not overlap
 # needs    set-up steps, which run first, once, and in the order of this file
 # outputs  files of a set-up step; a resumed run does not repeat the step while they are unchanged
@@ -248,6 +249,8 @@ steps:
 
   - name: year
     minutes: 3
+    background: true
+    limit: 3h
     needs: [packages]
     env: GOMAXPROCS=1 GOGC=400 PATH="$PWD/bin:$PATH"
     run: |
@@ -256,9 +259,13 @@ steps:
     prints: "year: 2 fleets"
   - name: soak
     minutes: 2
+    background: true
+    limit: 3h
     env: GOMAXPROCS=1 GOGC=400 AFLOAT_SOAK=5000 AFLOAT_SOAK_FROM=2001
     tests: {internal/sim: [TestSoak]}
   - name: consistency
     minutes: 3
+    background: true
+    limit: 3h
     env: GOMAXPROCS=1 GOGC=400 AFLOAT_CONSISTENCY=5
     tests: {tools/scenario: [TestConsistency, TestConsistencyOfForecasts]}

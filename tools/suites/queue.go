@@ -20,8 +20,11 @@ func newQueue(steps []step) *queue {
 
 // width returns the number of lanes that the step takes.
 func (s step) width() int {
-	if s.Alone {
+	switch {
+	case s.Alone:
 		return lanes
+	case s.Background:
+		return 0
 	}
 	return 1
 }

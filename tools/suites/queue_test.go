@@ -19,3 +19,10 @@ func TestQueueOrder(t *testing.T) {
 		}
 	}
 }
+
+func TestBackgroundStepTakesNoLane(t *testing.T) {
+	q := newQueue([]step{{Name: "filler", Background: true}, {Name: "ordinary"}, {Name: "quiet", Alone: true}})
+	if got := strings.Join(names(q.take()), " "); got != "quiet filler" {
+		t.Errorf("started %q, want quiet and filler", got)
+	}
+}
