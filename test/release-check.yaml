@@ -1,17 +1,17 @@
 # The steps of make release-check. tools/suites runs them, and its tests compare this table with the support matrix.
 #
-# minutes  estimated duration beside another step on two cores; the longest step starts first
-# limit    time limit, such as 90m; the default is 15 minutes more than three times the estimate
-# alone    the step needs a quiet machine, or keeps both cores busy
+# minutes     rough duration beside another step on two cores; the longest step starts first
+# limit       time limit, such as 90m; the default is 15 minutes more than three times the estimate
+# alone       the step needs a quiet machine, or keeps both cores busy
 # background  the step never waits for a clock, so it takes no lane and runs on idle processor time
-# lock     steps with the same lock do not overlap
-# needs    set-up steps, which run first, once, and in the order of this file
-# outputs  files of a set-up step; a resumed run does not repeat the step while they are unchanged
-# env      variables, in shell syntax; PARALLEL is the number of parallel tests (default: 3)
-# tests    Go tests or subtests by directory, or [all]; each must pass, and nothing may skip
-# run      a script that runs in place of the compiled tests; it must print their verbose output
-# prints   text that the output must contain
-# covers   real cells of docs/reference/support.md: "SYSTEM / COLUMN", or the area of an integration
+# lock        steps with the same lock do not overlap
+# needs       set-up steps, which run first, once, and in the order of this file
+# outputs     files of a set-up step; a resumed run does not repeat the step while they are unchanged
+# env         variables, in shell syntax; PARALLEL is the number of parallel tests (default: 3)
+# tests       Go tests or subtests by directory, or [all]; each must pass, and nothing may skip
+# run         a script that runs in place of the compiled tests; it must print their verbose output
+# prints      text that the output must contain
+# covers      real cells of docs/reference/support.md: "SYSTEM / COLUMN", or the area of an integration
 
 # Every step starts with this. Inherited variables could shrink a test, or point it at another program or server.
 prelude: |
@@ -240,7 +240,7 @@ steps:
     env: AFLOAT_ATTACK=all PARALLEL=2
     tests: {test/attack: [TestAttacks]}
   - name: power
-    minutes: 6
+    minutes: 9
     needs: [system]
     env: AFLOAT_POWER=100
     tests: {test/power: [all]}

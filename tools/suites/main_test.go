@@ -98,8 +98,8 @@ setup:
 - {name: build, run: 'ran build >out/program; test ! -e out/broken', outputs: [out/program]}
 - {name: unused, run: ran unused}
 steps:
-- {name: steady, run: ran steady, prints: steady, needs: [build]}
-- {name: flaky, run: 'ran flaky; test -e out/fixed', prints: flaky, needs: [build], alone: true}
+- {name: steady, run: ran steady, prints: steady, needs: [build], alone: true}
+- {name: flaky, run: 'ran flaky; test -e out/fixed', prints: flaky, needs: [build]}
 `})
 	const check = "suites -table t.yaml"
 	c.expect(check, "build flaky steady", false, "failed: flaky;")
@@ -136,8 +136,8 @@ steps:
 func TestChangedSourceEndsTheRun(t *testing.T) {
 	c := newCheckout(t, map[string]string{"t.yaml": `
 steps:
-- {name: edits, run: echo x | tee new.go, prints: x, alone: true}
-- {name: later, run: echo x | tee out/ran, prints: x}
+- {name: edits, run: echo x | tee new.go, prints: x}
+- {name: later, run: echo x | tee out/ran, prints: x, alone: true}
 `})
 	c.expect("suites -table t.yaml", "", false, "FAIL edits .*checkout changed", "1 not run")
 }

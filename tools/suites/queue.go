@@ -10,11 +10,11 @@ const lanes = 2
 // queue decides which step starts next.
 type queue struct{ waiting, running []step }
 
-// newQueue puts the steps that run alone first, so that no lane idles while one waits for its turn.
-// Within both groups the longest goes first, so that the lanes end together.
+// newQueue puts the steps that run alone last, when the others have built their images.
+// Within each group the longest goes first, so that the lanes end together.
 func newQueue(steps []step) *queue {
 	return &queue{waiting: slices.SortedStableFunc(slices.Values(steps), func(a, b step) int {
-		return cmp.Or(cmp.Compare(b.width(), a.width()), cmp.Compare(b.Minutes, a.Minutes))
+		return cmp.Or(cmp.Compare(a.width(), b.width()), cmp.Compare(b.Minutes, a.Minutes))
 	})}
 }
 

@@ -11,7 +11,7 @@ func TestQueueOrder(t *testing.T) {
 		{Name: "same-port", Minutes: 8, Lock: "443"}, {Name: "long", Minutes: 9, Lock: "443"},
 	})
 	for _, c := range []struct{ ended, start string }{
-		{"", "quiet"}, {"quiet", "long middle"}, {"middle", "short"}, {"short", ""}, {"long", "same-port"}, {"same-port", ""},
+		{"", "long middle"}, {"middle", "short"}, {"short", ""}, {"long", "same-port"}, {"same-port", "quiet"}, {"quiet", ""},
 	} {
 		q.finish(c.ended)
 		if got := strings.Join(names(q.take()), " "); got != c.start {
@@ -21,8 +21,8 @@ func TestQueueOrder(t *testing.T) {
 }
 
 func TestBackgroundStepTakesNoLane(t *testing.T) {
-	q := newQueue([]step{{Name: "filler", Background: true}, {Name: "ordinary"}, {Name: "quiet", Alone: true}})
-	if got := strings.Join(names(q.take()), " "); got != "quiet filler" {
-		t.Errorf("started %q, want quiet and filler", got)
+	q := newQueue([]step{{Name: "filler", Background: true}, {Name: "quiet", Alone: true}})
+	if got := strings.Join(names(q.take()), " "); got != "filler quiet" {
+		t.Errorf("started %q, want filler and quiet", got)
 	}
 }
