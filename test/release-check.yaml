@@ -1,17 +1,16 @@
 # The steps of make release-check. tools/suites runs them, and its tests compare this table with the support matrix.
 #
-# minutes     rough duration beside another step on two cores; the longest step starts first
-# limit       time limit, such as 90m; the default is 15 minutes more than three times the estimate
-# alone       the step needs a quiet machine, or keeps both cores busy
-# background  the step never waits for a clock, so it takes no lane and runs on idle processor time
-# lock        steps with the same lock do not overlap
-# needs       set-up steps, which run first, once, and in the order of this file
-# outputs     files of a set-up step; a resumed run does not repeat the step while they are unchanged
-# env         variables, in shell syntax; PARALLEL is the number of parallel tests (default: 3)
-# tests       Go tests or subtests by directory, or [all]; each must pass, and nothing may skip
-# run         a script that runs in place of the compiled tests; it must print their verbose output
-# prints      text that the output must contain
-# covers      real cells of docs/reference/support.md: "SYSTEM / COLUMN", or the area of an integration
+# minutes  estimated duration beside another step on two cores; the longest step starts first
+# limit    time limit, such as 90m; the default is 15 minutes more than three times the estimate
+# alone    the step needs a quiet machine, or keeps both cores busy
+# lock     steps with the same lock do not overlap
+# needs    set-up steps, which run first, once, and in the order of this file
+# outputs  files of a set-up step; a resumed run does not repeat the step while they are unchanged
+# env      variables, in shell syntax; PARALLEL is the number of parallel tests (default: 3)
+# tests    Go tests or subtests by directory, or [all]; each must pass, and nothing may skip
+# run      a script that runs in place of the compiled tests; it must print their verbose output
+# prints   text that the output must contain
+# covers   real cells of docs/reference/support.md: "SYSTEM / COLUMN", or the area of an integration
 
 # Every step starts with this. Inherited variables could shrink a test, or point it at another program or server.
 prelude: |
@@ -94,7 +93,7 @@ steps:
     tests: {test/full: [TestEars/oopses, TestEars/panics]}
     covers: [crash evidence]
   - name: kexec
-    minutes: 22
+    minutes: 30
     needs: [system, packages, kit]
     tests: {test/full: [TestKexecUpdate, TestKexecFailures]}
     covers: [kexec, "firmware sample before kexec, planned ways to reboot, downtime saved", "Debian 13, x86-64 / package updates"]
@@ -171,7 +170,7 @@ steps:
   # Real programs
 
   - name: dnf-4 # also kpatch's packages, and Debian's archive
-    minutes: 2
+    minutes: 4
     needs: [system]
     env: AFLOAT_DNF=1
     tests:
@@ -240,7 +239,7 @@ steps:
     env: AFLOAT_ATTACK=all PARALLEL=2
     tests: {test/attack: [TestAttacks]}
   - name: power
-    minutes: 9
+    minutes: 15
     needs: [system]
     env: AFLOAT_POWER=100
     tests: {test/power: [all]}
@@ -248,9 +247,7 @@ steps:
   # Samples of the random tests, on one core each. They include seeds that make test does not play.
 
   - name: year
-    minutes: 3
-    background: true
-    limit: 3h
+    minutes: 5
     needs: [packages]
     env: GOMAXPROCS=1 GOGC=400 PATH="$PWD/bin:$PATH"
     run: |
@@ -259,13 +256,9 @@ steps:
     prints: "year: 2 fleets"
   - name: soak
     minutes: 2
-    background: true
-    limit: 3h
     env: GOMAXPROCS=1 GOGC=400 AFLOAT_SOAK=5000 AFLOAT_SOAK_FROM=2001
     tests: {internal/sim: [TestSoak]}
   - name: consistency
-    minutes: 3
-    background: true
-    limit: 3h
+    minutes: 5
     env: GOMAXPROCS=1 GOGC=400 AFLOAT_CONSISTENCY=5
     tests: {tools/scenario: [TestConsistency, TestConsistencyOfForecasts]}

@@ -79,16 +79,10 @@ func compileScript(steps []step) (script string) {
 	return script
 }
 
-// lowestPriority also covers the step's session, because a kernel with autogroups shares the processors between sessions first.
-const lowestPriority = "renice -n 19 $$ >/dev/null\n[ ! -e /proc/self/autogroup ] || echo 19 >/proc/self/autogroup\n"
-
 // script returns the step's shell commands.
 func (s step) script() (script string) {
-	if s.Background {
-		script = lowestPriority
-	}
 	if s.Env != "" {
-		script += "export " + s.Env + "\n"
+		script = "export " + s.Env + "\n"
 	}
 	if s.Run != "" {
 		return script + s.Run

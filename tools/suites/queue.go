@@ -20,11 +20,8 @@ func newQueue(steps []step) *queue {
 
 // width returns the number of lanes that the step takes.
 func (s step) width() int {
-	switch {
-	case s.Alone:
+	if s.Alone {
 		return lanes
-	case s.Background:
-		return 0
 	}
 	return 1
 }

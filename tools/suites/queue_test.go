@@ -19,10 +19,3 @@ func TestQueueOrder(t *testing.T) {
 		}
 	}
 }
-
-func TestBackgroundStepTakesNoLane(t *testing.T) {
-	q := newQueue([]step{{Name: "filler", Background: true}, {Name: "quiet", Alone: true}})
-	if got := strings.Join(names(q.take()), " "); got != "filler quiet" {
-		t.Errorf("started %q, want filler and quiet", got)
-	}
-}

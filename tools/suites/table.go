@@ -21,19 +21,18 @@ type table struct {
 }
 
 type step struct {
-	Name       string
-	Minutes    int
-	Limit      time.Duration
-	Alone      bool
-	Background bool
-	Lock       string
-	Needs      []string
-	Env        string
-	Tests      testSet
-	Run        string
-	Prints     string
-	Covers     []string
-	Outputs    []string
+	Name    string
+	Minutes int
+	Limit   time.Duration
+	Alone   bool
+	Lock    string
+	Needs   []string
+	Env     string
+	Tests   testSet
+	Run     string
+	Prints  string
+	Covers  []string
+	Outputs []string
 
 	maySkip bool // suites have cases that do not apply everywhere
 }
