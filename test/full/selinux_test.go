@@ -23,6 +23,7 @@ sed -i 's/^SELINUX=.*/SELINUX=enforcing/' /etc/selinux/config
 setfiles -F $(printf -- '-e %s ' /usr/lib/modules/*/kernel) /etc/selinux/default/contexts/files/file_contexts /
 chcon -R system_u:object_r:modules_object_t:s0 /usr/lib/modules/*/kernel # much faster than setfiles
 chcon system_u:object_r:bin_t:s0 /usr/sbin/nginx
+rm -f /.autorelabel # a boot without SELinux leaves this request, which systemd's generator may not read
 reboot`
 
 // hookDirs are the directories of an administrator's programs.
@@ -50,6 +51,7 @@ func (f *fleet) underSelinux(h *lab.Host) {
 	// The policy denies Debian's own programs a few things. These show without the agent.
 	f.newArchive(f.shop("1.0.2", shopWorks)).installShop("1.0.1")
 	f.reboot(h, "reboot")
+	f.script(h, "systemctl daemon-reload") // runs the generators, whose denials during a boot can miss the journal
 	baseline := f.denials(h)
 	f.Logf("denials without the agent:\n%s", strings.Join(slices.Sorted(maps.Keys(baseline)), "\n"))
 
