@@ -60,7 +60,7 @@ func (o *owner) receive(id fleet.HostID, from inventory.Session, r wire.Report, 
 }
 
 // asked notes a request for orders, and reports whether its sender may have a permit.
-// The request of another session is no sign of life: it would end a soak before the report of a crash counts.
+// A changed host's request is a sign of life only if its session has reported. Otherwise it could end a soak before the report of a crash counts.
 func (o *owner) asked(id fleet.HostID, from inventory.Session, now time.Time) bool {
 	h := o.hosts[id]
 	if h == nil {
@@ -70,11 +70,12 @@ func (o *owner) asked(id fleet.HostID, from inventory.Session, now time.Time) bo
 		m.Asked(from, now)
 		o.noteMachines(h, m)
 	}
-	current := from == 0 || h.session == 0 || from == h.session
-	if current {
+	reported := from == 0 || from == h.session
+	neverChanged := h.session == 0 && o.state.Decided(id) == nil // it has no soak to end
+	if reported || neverChanged {
 		o.view.Heard(id, now)
 	}
-	return current
+	return reported || h.session == 0
 }
 
 // noteMachines applies what is known of a host's machines.

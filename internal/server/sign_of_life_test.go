@@ -4,7 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 )
@@ -49,5 +51,22 @@ func TestNewBootIsOnlineOnlyWithItsReport(t *testing.T) {
 			o.probeMachines(now)
 		}
 		expect("its accepted report", true)
+	}))
+}
+
+func TestChangedHostMustReportAfterAServerStart(t *testing.T) {
+	s := start(t, t.TempDir(), nil)
+	g, _ := s.readyForRollout(t)
+	_, err := s.Command(t.Context(), operator, state.Command{Verb: state.Start, Policy: onePolicy})
+	check(t, err)
+	polltest.Until(t, "a live patch order", func() bool { d, _ := g.orders(t); return d.Live != "" })
+	check(t, tell(t.Context(), s.Server, func(o *owner) {
+		h := o.hosts[g.id]
+		h.session = 0 // as after a start
+		now := h.status.Heard.Add(time.Second)
+		permitted := o.asked(g.id, FirstSession, now)
+		if online := h.status.Heard.Equal(now); online || !permitted {
+			t.Errorf("a request before any report: online is %t and permitted is %t, want only permitted", online, permitted)
+		}
 	}))
 }
