@@ -26,7 +26,7 @@ func (c *commands) loadForUpdate(cmd *cobra.Command) error {
 	if err := c.load(cmd); err != nil || c.otherUpdater(cmd) == "" {
 		return err
 	}
-	plan, err := thisMachine.Inspect(cmd.Context())
+	plan, err := thisMachine.InspectUpdater(cmd.Context())
 	if err == nil {
 		err = addExclusions(cmd.ErrOrStderr(), &c.settings.Standalone.Exclusions, plan)
 	}

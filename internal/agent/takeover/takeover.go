@@ -120,14 +120,23 @@ func (p *Plan) setMail(recipients, on string) {
 // items splits a list at commas and white space.
 func items(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
 
-// Inspect translates the settings of the host's updater and of needrestart. It changes nothing.
-func (h Host) Inspect(ctx context.Context) (*Plan, error) {
+// InspectUpdater translates the settings of the host's updater alone. It changes nothing.
+func (h Host) InspectUpdater(ctx context.Context) (*Plan, error) {
 	p, read := &Plan{}, h.readAutomatic
 	if h.has(unattendedProgram) {
 		read = h.readUnattended
 	}
 	if err := read(ctx, p); err != nil {
 		return nil, fmt.Errorf("read the settings of %s: %w", p.Updater, err)
+	}
+	return p, nil
+}
+
+// Inspect translates the settings of the host's updater and of needrestart. It changes nothing.
+func (h Host) Inspect(ctx context.Context) (*Plan, error) {
+	p, err := h.InspectUpdater(ctx)
+	if err != nil {
+		return nil, err
 	}
 	if err := h.readNeedrestart(ctx, p); err != nil {
 		return nil, fmt.Errorf("read the settings of needrestart: %w", err)

@@ -18,7 +18,7 @@ type fakeHost struct {
 	Host
 	apt, interval, event string
 	enabled, active      map[string]bool
-	failing              string // a verb of systemctl
+	failing              string // a command's first argument, such as a verb of systemctl
 }
 
 func must(t *testing.T, err error) {
@@ -91,6 +91,19 @@ func TestLostExclusions(t *testing.T) {
 		if len(p.LostExclusions) != want {
 			t.Errorf("%s: lost %q, want %d", config, p.LostExclusions, want)
 		}
+	}
+}
+
+func TestExclusionsDoNotDependOnNeedrestart(t *testing.T) {
+	f := newHost(t, aptTimer, map[string]string{"usr/bin/unattended-upgrade": "", "usr/sbin/needrestart": "", "etc/needrestart/needrestart.conf": "{"})
+	f.apt, f.failing = "Package-Blacklist::=linux-", "-e" // perl fails
+	if _, err := f.Inspect(t.Context()); err == nil {
+		t.Error("a takeover accepts a broken needrestart.conf")
+	}
+	p, err := f.InspectUpdater(t.Context())
+	must(t, err)
+	if got := strings.Join(p.Exclude, " "); got != "linux-*" {
+		t.Errorf("excluded %q, want linux-*", got)
 	}
 }
 
