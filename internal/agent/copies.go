@@ -8,8 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/afloat-project/afloat/internal/agent/client"
-	"github.com/afloat-project/afloat/internal/base/durable"
-	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/boot"
 )
 
@@ -17,12 +16,12 @@ import (
 const fingerprintFile = "machine.json"
 
 func storeFingerprint(state string, f boot.Fingerprint) error {
-	return durable.WriteJSON(filepath.Join(state, fingerprintFile), f, "", 0o600)
+	return safefile.ReplaceJSON(filepath.Join(state, fingerprintFile), f, "", 0o600)
 }
 
 // joinedOn returns the fingerprint of the machine that has joined. It is empty if that is not known.
 func joinedOn(state string) (joined boot.Fingerprint) {
-	data, err := input.Bytes(filepath.Join(state, fingerprintFile), 1<<10)
+	data, err := safefile.Bytes(filepath.Join(state, fingerprintFile), 1<<10)
 	if err != nil || json.Unmarshal(data, &joined) != nil {
 		return boot.Fingerprint{}
 	}

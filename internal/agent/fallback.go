@@ -15,8 +15,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/agent/notice"
-	"github.com/afloat-project/afloat/internal/base/durable"
-	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -32,7 +31,7 @@ func (a *Agent) keepFallback(f *wire.Fallback) {
 	if old := a.fallback; old != nil && f.Turn == old.Turn && slices.Equal(f.Blocked, old.Blocked) {
 		return
 	}
-	if err := durable.WriteJSON(filepath.Join(a.o.State, fallbackFile), f, "", 0o600); err != nil {
+	if err := safefile.ReplaceJSON(filepath.Join(a.o.State, fallbackFile), f, "", 0o600); err != nil {
 		a.o.Log.Warn("cannot store the server's blocked versions; retrying", "err", err)
 		return
 	}
@@ -42,7 +41,7 @@ func (a *Agent) keepFallback(f *wire.Fallback) {
 // readFallback returns the zero value if no server has sent one.
 func readFallback(state string) (known wire.Fallback, err error) {
 	path := filepath.Join(state, fallbackFile)
-	data, err := input.Bytes(path, wire.MaxMessage)
+	data, err := safefile.Bytes(path, wire.MaxMessage)
 	if err == nil {
 		err = json.Unmarshal(data, &known)
 	}

@@ -10,8 +10,7 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/base/durable"
-	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/model/changes"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -45,7 +44,7 @@ type History struct {
 // ReadHistory returns the history in a state directory. It is empty if there is none.
 func ReadHistory(state string) (h History, err error) {
 	path := filepath.Join(state, historyFile)
-	data, err := input.Bytes(path, maxHistoryFile)
+	data, err := safefile.Bytes(path, maxHistoryFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return h, nil
 	}
@@ -139,7 +138,7 @@ func (a *Agent) saveHistory() {
 	if !k.unsaved || time.Now().Before(k.saveAfter) {
 		return
 	}
-	err := durable.WriteJSON(filepath.Join(a.o.State, historyFile), &k.History, "", 0o600)
+	err := safefile.ReplaceJSON(filepath.Join(a.o.State, historyFile), &k.History, "", 0o600)
 	if k.unsaved = err != nil; k.unsaved {
 		k.saveAfter = time.Now().Add(historyRetry)
 		a.o.Log.Warn("cannot save the host's history; retrying", "err", err)

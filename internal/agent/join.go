@@ -10,8 +10,8 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/client"
 	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/agent/settings"
-	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 )
@@ -81,5 +81,5 @@ func prepare(o JoinOptions) error {
 	if err != nil {
 		return fmt.Errorf("publisher key %s: %w", o.PublisherKey, err)
 	}
-	return durable.Write(filepath.Join(o.Publishers(), bundle.KeyID(key)+".pub"), data, 0o644)
+	return safefile.Replace(filepath.Join(o.Publishers(), bundle.KeyID(key)+".pub"), data, 0o644)
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/client"
-	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -26,7 +26,7 @@ func (a *Agent) tellMetrics(r wire.Report) {
 	if _, err := os.Stat(filepath.Dir(a.o.Metrics)); err != nil {
 		return // there is no node exporter on this host
 	}
-	if err := durable.Write(a.o.Metrics, text, 0o644); err != nil {
+	if err := safefile.Replace(a.o.Metrics, text, 0o644); err != nil {
 		a.o.Log.Warn("cannot write the metrics file", "err", err)
 		return
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/agent/executor"
-	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/boot"
 )
 
@@ -53,7 +53,7 @@ func seeContainerReboots(o *agent.Options, daemon bool) {
 // sandbox mounts a new /proc, which hides the ID that LXC and systemd-nspawn give a container.
 // A journal that an earlier release has begun in this boot keeps its ID, because a change counts as a crash.
 func sharedBootID(initRoot, kernel, derived string, journaled func() string) string {
-	text, err := input.Bytes(filepath.Join(initRoot, "proc/sys/kernel/random/boot_id"), 64)
+	text, err := safefile.Bytes(filepath.Join(initRoot, "proc/sys/kernel/random/boot_id"), 64)
 	own := strings.TrimSpace(string(text))
 	if err != nil || own == "" || own == kernel || journaled() == derived {
 		return derived

@@ -16,6 +16,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/base/output"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/boot"
 )
 
@@ -204,13 +205,13 @@ func place(unit, dir, packageDir string) (path string, err error) {
 func placeAs(name, unit, dir, packageDir string) (path string, err error) {
 	path = filepath.Join(dir, name)
 	packaged := filepath.Join(packageDir, name)
-	if content, err := os.ReadFile(packaged); err == nil && string(content) == unit {
+	if content, err := safefile.ReadFile(packaged); err == nil && string(content) == unit {
 		if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return "", fmt.Errorf("remove the unit that overrides the packaged one: %w", err)
 		}
 		return packaged, nil
 	}
-	if err := os.WriteFile(path, []byte(unit), 0o644); err != nil {
+	if err := safefile.WriteFile(path, []byte(unit), 0o644); err != nil {
 		return "", fmt.Errorf("write unit: %w", err)
 	}
 	return path, nil

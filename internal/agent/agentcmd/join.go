@@ -16,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/agent/settings"
 	"github.com/afloat-project/afloat/internal/base/output"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -23,7 +24,7 @@ import (
 // packaged says that this program, its folders and its unit are those of the agent's package.
 func (c *commands) packaged() bool {
 	program, err := os.Executable()
-	unit, missing := os.ReadFile(filepath.Join(packageDir, unitName))
+	unit, missing := safefile.ReadFile(filepath.Join(packageDir, unitName))
 	return err == nil && missing == nil && program == "/usr/bin/afloat-agent" && string(unit) == service &&
 		c.folder == agent.Folder{State: agent.DefaultState, Config: agent.DefaultConfig}
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/executor"
 	"github.com/afloat-project/afloat/internal/agent/update"
-	"github.com/afloat-project/afloat/internal/base/filelock"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -93,11 +93,11 @@ func lock(ctx context.Context, state string, progress func(string)) (*os.File, e
 	path := filepath.Join(state, lockFile)
 	briefly, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	if f, err := filelock.Open(briefly, path, 0o600); !errors.Is(err, context.DeadlineExceeded) {
+	if f, err := safefile.Lock(briefly, path); !errors.Is(err, context.DeadlineExceeded) {
 		return f, err
 	}
 	progress("waiting for another run of afloat-agent to end")
-	return filelock.Open(ctx, path, 0o600)
+	return safefile.Lock(ctx, path)
 }
 
 // do finishes the open run if there is one, and then does some work as a part of the same run. work

@@ -12,7 +12,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent/update"
 	"github.com/afloat-project/afloat/internal/base/durable"
-	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/probe"
 )
 
@@ -67,7 +67,7 @@ func Load(dir string) (s State, err error) {
 // read leaves into as it is if the file does not exist.
 func read[T any](dir, name string, into *T) error {
 	path := filepath.Join(dir, name)
-	data, err := input.Bytes(path, maxFile)
+	data, err := safefile.Bytes(path, maxFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -95,7 +95,7 @@ func setAside[T any](dir, name string) error {
 }
 
 func write[T any](dir, name string, value *T) error {
-	return durable.WriteJSON(filepath.Join(dir, name), value, "", 0o600)
+	return safefile.ReplaceJSON(filepath.Join(dir, name), value, "", 0o600)
 }
 
 func remove(dir, name string) error {

@@ -12,8 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // Connection is how the administrator told a host to reach its server. Only join and set-server write it.
@@ -36,7 +36,7 @@ const connectionFile = "connection.json"
 // LoadConnection reads the connection settings in a state directory. They are zero for most hosts.
 func LoadConnection(state string) (Connection, error) {
 	path := filepath.Join(state, connectionFile)
-	data, err := input.Bytes(path, input.MaxSettings)
+	data, err := safefile.Bytes(path, input.MaxSettings)
 	if errors.Is(err, fs.ErrNotExist) {
 		return Connection{}, nil
 	}
@@ -53,7 +53,7 @@ func LoadConnection(state string) (Connection, error) {
 func (c Connection) store(state string) error {
 	path := filepath.Join(state, connectionFile)
 	if c != (Connection{}) {
-		return durable.WriteJSON(path, c, "  ", 0o600)
+		return safefile.ReplaceJSON(path, c, "  ", 0o600)
 	}
 	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 		return err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -39,7 +40,7 @@ func (c Contact) Stale(now time.Time) bool { return now.Sub(c.Last).Abs() > Stal
 // missing or damaged one is no error.
 func LoadContact(state string, id Identity) Contact {
 	var c Contact
-	data, err := input.Bytes(filepath.Join(state, contactFile), input.MaxSettings)
+	data, err := safefile.Bytes(filepath.Join(state, contactFile), input.MaxSettings)
 	if err != nil || json.Unmarshal(data, &c) != nil || c.Last.IsZero() {
 		return Contact{Last: id.Issued}
 	}
@@ -53,7 +54,7 @@ func (c Contact) store(state string) error {
 		return err
 	}
 	path := filepath.Join(state, contactFile)
-	if err := os.WriteFile(path+".new", data, 0o600); err != nil {
+	if err := safefile.WriteFile(path+".new", data, 0o600); err != nil {
 		return err
 	}
 	return os.Rename(path+".new", path)

@@ -10,8 +10,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/afloat-project/afloat/internal/base/durable"
-	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -21,7 +20,7 @@ const sharedFile = "shared"
 
 // Shared reports whether the server last said that several machines use this identity.
 func (id Identity) Shared(state string) bool {
-	host, err := input.Bytes(filepath.Join(state, sharedFile), 1<<10)
+	host, err := safefile.Bytes(filepath.Join(state, sharedFile), 1<<10)
 	return err == nil && string(host) == string(id.Host)
 }
 
@@ -51,7 +50,7 @@ func (l *Link) noteShared(shared bool) {
 	case shared == id.Shared(l.o.State):
 	case shared:
 		l.log.Warn(`another machine uses this host's identity, so neither gets orders; run "afloat-agent join" on the copy`, "host", id.Host)
-		err = durable.Write(path, []byte(id.Host), 0o600)
+		err = safefile.Replace(path, []byte(id.Host), 0o600)
 	default:
 		l.log.Info("no other machine uses this host's identity any more")
 		err = os.Remove(path)

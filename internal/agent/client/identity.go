@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -48,7 +48,7 @@ var ErrJoined = errors.New("this host has already joined a server")
 
 // LoadIdentity reads the identity from a state folder. It wraps ErrNotJoined if there is none.
 func LoadIdentity(dir string) (Identity, error) {
-	data, err := os.ReadFile(filepath.Join(dir, identityFile))
+	data, err := safefile.ReadFile(filepath.Join(dir, identityFile))
 	if errors.Is(err, os.ErrNotExist) {
 		return Identity{}, fmt.Errorf("read identity: %w", ErrNotJoined)
 	}
@@ -78,7 +78,7 @@ func (id Identity) Store(dir string) error {
 }
 
 func (id Identity) replace(dir string) error {
-	return durable.WriteJSON(filepath.Join(dir, identityFile), id, "  ", 0o600)
+	return safefile.ReplaceJSON(filepath.Join(dir, identityFile), id, "  ", 0o600)
 }
 
 // parseCA reads the server's CA certificate and its SHA-256 in hex.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/nats-io/nkeys"
 
-	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -132,7 +132,7 @@ const seedFile = "join.seed"
 // may have registered a host, and revoking that one would lock out every host with its key.
 func joinSeed(dir, token string) ([]byte, error) {
 	path := filepath.Join(dir, seedFile)
-	if text, err := os.ReadFile(path); err == nil {
+	if text, err := safefile.ReadFile(path); err == nil {
 		seed, usedFor, _ := strings.Cut(string(text), "\n")
 		if usedFor == "" || usedFor == token { // older agents did not record the token
 			return []byte(seed), nil
@@ -146,5 +146,5 @@ func joinSeed(dir, token string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("generate host key: %w", err)
 	}
-	return seed, durable.Write(path, fmt.Appendf(nil, "%s\n%s", seed, token), 0o600)
+	return seed, safefile.Replace(path, fmt.Appendf(nil, "%s\n%s", seed, token), 0o600)
 }

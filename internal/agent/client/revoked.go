@@ -6,9 +6,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/afloat-project/afloat/internal/base/durable"
-	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // revokedFile holds the ID of a host that the server has revoked. It is not part of the identity,
@@ -26,7 +25,7 @@ func (l *Link) noteStanding(proof error) {
 	id, path := l.identity(), filepath.Join(l.o.State, revokedFile)
 	var err error
 	if refusal, ok := errors.AsType[*serverError](proof); ok && refusal.code == reason.IdentityRevoked && !id.Revoked(l.o.State) {
-		err = durable.Write(path, []byte(id.Host), 0o600)
+		err = safefile.Replace(path, []byte(id.Host), 0o600)
 	} else if proof == nil {
 		err = os.Remove(path)
 	}
@@ -37,6 +36,6 @@ func (l *Link) noteStanding(proof error) {
 
 // Revoked reports whether the server has told the agent of a state directory that this identity is revoked.
 func (id Identity) Revoked(state string) bool {
-	host, err := input.Bytes(filepath.Join(state, revokedFile), 1<<10)
+	host, err := safefile.Bytes(filepath.Join(state, revokedFile), 1<<10)
 	return err == nil && string(host) == string(id.Host)
 }

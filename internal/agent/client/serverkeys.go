@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"sync"
 
-	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -64,7 +64,7 @@ func loadServerKeys(dir string, id Identity) (*serverKeys, error) {
 		return nil, err
 	}
 	k.path = filepath.Join(dir, serverKeysFile)
-	data, err := input.Bytes(k.path, input.MaxSettings)
+	data, err := safefile.Bytes(k.path, input.MaxSettings)
 	if errors.Is(err, fs.ErrNotExist) {
 		return k, nil
 	}
@@ -111,7 +111,7 @@ func (k *serverKeys) follow(certs []*x509.Certificate) (wire.ServerKeys, error) 
 	if !k.unsaved {
 		return k.current, nil
 	}
-	err := durable.WriteJSON(k.path, storedServerKeys{k.host, k.joined, k.current.CA.Raw}, "  ", 0o600)
+	err := safefile.ReplaceJSON(k.path, storedServerKeys{k.host, k.joined, k.current.CA.Raw}, "  ", 0o600)
 	k.unsaved = err != nil
 	return k.current, err
 }

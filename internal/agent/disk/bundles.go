@@ -14,6 +14,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
@@ -59,7 +60,7 @@ func (s Bundles) Get(d bundle.Digest) (*Verified, error) {
 	if err := d.Validate(); err != nil {
 		return nil, fmt.Errorf("read bundle: %w", err)
 	}
-	file, err := os.ReadFile(s.path(d))
+	file, err := safefile.ReadFile(s.path(d))
 	if err != nil {
 		return nil, fmt.Errorf("read bundle: %w", err)
 	}
@@ -104,7 +105,7 @@ func (s Bundles) verify(d bundle.Digest, file []byte) (*Verified, error) {
 
 // Put makes a verified bundle durable. One that is there already is not written again.
 func (s Bundles) Put(v *Verified) error {
-	if there, err := os.ReadFile(s.path(v.digest)); err == nil && bytes.Equal(there, v.file) {
+	if there, err := safefile.ReadFile(s.path(v.digest)); err == nil && bytes.Equal(there, v.file) {
 		return durable.SyncDir(s.Dir) // its writer may have been killed right after the rename
 	}
 	if !s.sameKeys(v) { // once it is stored, the retirement of its key no longer applies to it
@@ -115,7 +116,7 @@ func (s Bundles) Put(v *Verified) error {
 	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
 		return fmt.Errorf("store bundle: %w", err)
 	}
-	if err := durable.Write(s.path(v.digest), v.file, 0o600); err != nil {
+	if err := safefile.Replace(s.path(v.digest), v.file, 0o600); err != nil {
 		return fmt.Errorf("store bundle: %w", err)
 	}
 	return nil
@@ -147,7 +148,7 @@ func (s Bundles) Keys() ([]ed25519.PublicKey, error) {
 		if !strings.HasSuffix(e.Name(), ".pub") {
 			continue
 		}
-		data, err := input.Text(filepath.Join(s.Publishers, e.Name()), input.MaxSecret)
+		data, err := safefile.Text(filepath.Join(s.Publishers, e.Name()), input.MaxSecret)
 		if err != nil {
 			return nil, fmt.Errorf("read publisher keys: %w", err)
 		}

@@ -5,14 +5,14 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // CopyJournal replaces the journal in the directory to with the one in from.
 func CopyJournal(from, to string) error {
-	data, err := os.ReadFile(filepath.Join(from, journalFile))
+	data, err := safefile.ReadFile(filepath.Join(from, journalFile))
 	if err == nil {
-		err = durable.Write(filepath.Join(to, journalFile), data, 0o600)
+		err = safefile.Replace(filepath.Join(to, journalFile), data, 0o600)
 	}
 	if err != nil {
 		return fmt.Errorf("copy journal: %w", err)

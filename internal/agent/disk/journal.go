@@ -21,7 +21,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/base/durable"
-	"github.com/afloat-project/afloat/internal/base/filelock"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 const (
@@ -89,7 +89,7 @@ func (j *Journal) Batch(ctx context.Context, f func(*Tx) error) (err error) {
 		return fmt.Errorf("lock journal: %w", err)
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
-	file, err := os.OpenFile(filepath.Join(j.Dir, journalFile), os.O_RDWR|os.O_CREATE, 0o600)
+	file, err := safefile.OpenFile(filepath.Join(j.Dir, journalFile), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return fmt.Errorf("open journal: %w", err)
 	}
@@ -267,10 +267,10 @@ func (t *Tx) compact() error {
 		return fmt.Errorf("compact journal: %w", err)
 	}
 	path := filepath.Join(t.j.Dir, journalFile)
-	if err := durable.Write(path, line, 0o600); err != nil {
+	if err := safefile.Replace(path, line, 0o600); err != nil {
 		return fmt.Errorf("compact journal: %w", err)
 	}
-	file, err := os.OpenFile(path, os.O_RDWR, 0)
+	file, err := safefile.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return fmt.Errorf("compact journal: %w", err)
 	}
@@ -285,7 +285,7 @@ func (t *Tx) compact() error {
 
 // ReadJournal folds the journal in a state folder without changing it.
 func ReadJournal(dir string) (converge.Journal, error) {
-	data, err := os.ReadFile(filepath.Join(dir, journalFile))
+	data, err := safefile.ReadFile(filepath.Join(dir, journalFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return converge.Journal{}, nil
 	}
@@ -328,7 +328,7 @@ func LastWrite(dir string) (time.Time, error) {
 // lock takes a lock that dies with the process. It is held for one step, so
 // that waiting for it is short unless its holder hangs in the kernel.
 func lock(ctx context.Context, path string) (unlock func() error, err error) {
-	f, err := filelock.Open(ctx, path, 0o600)
+	f, err := safefile.Lock(ctx, path)
 	return f.Close, err
 }
 

@@ -5,10 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"reflect"
 
-	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
@@ -20,7 +19,7 @@ func (s Bundles) Keyring() (bundle.Keyring, error) {
 		return bundle.Keyring{}, err
 	}
 	ring := bundle.Keyring{Pinned: pinned, PinnedOnly: s.PinnedOnly}
-	data, err := os.ReadFile(s.Histories)
+	data, err := safefile.ReadFile(s.Histories)
 	if errors.Is(err, fs.ErrNotExist) {
 		return ring, nil
 	}
@@ -52,5 +51,5 @@ func (s Bundles) follow(h bundle.KeyHistory) (bundle.Keyring, error) {
 	if err != nil {
 		return before, err
 	}
-	return ring, durable.Write(s.Histories, data, 0o600)
+	return ring, safefile.Replace(s.Histories, data, 0o600)
 }

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
-	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
@@ -45,7 +45,7 @@ func (w *Withdrawals) Read(j converge.Journal, now time.Duration) ([]bundle.With
 	}
 	byKey := map[string]bundle.Withdrawals{}
 	for _, l := range j.Lists {
-		file, err := os.ReadFile(w.path(l.Publisher))
+		file, err := safefile.ReadFile(w.path(l.Publisher))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("read withdrawals: %w", err)
 		}
@@ -87,7 +87,7 @@ func (w *Withdrawals) Take(ctx context.Context, j *Journal, file []byte) (newer 
 		if err := os.MkdirAll(w.Dir, 0o700); err != nil {
 			return err
 		}
-		if err := durable.Write(w.path(l.Publisher), file, 0o600); err != nil {
+		if err := safefile.Replace(w.path(l.Publisher), file, 0o600); err != nil {
 			return err
 		}
 		if newer = l.Counter > old.Counter; !newer {

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,8 +14,8 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
-	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -77,7 +76,7 @@ func (h *Executor) lastAttempt() attempt {
 	last := &h.hands.rebooting.last
 	if last.Load() == nil {
 		var a attempt
-		if data, err := os.ReadFile(filepath.Join(h.Journal.Dir, attemptFile)); err != nil || json.Unmarshal(data, &a) != nil {
+		if data, err := safefile.ReadFile(filepath.Join(h.Journal.Dir, attemptFile)); err != nil || json.Unmarshal(data, &a) != nil {
 			a = attempt{}
 		}
 		last.CompareAndSwap(nil, &a)
@@ -88,7 +87,7 @@ func (h *Executor) lastAttempt() attempt {
 func (h *Executor) storeAttempt(a attempt) error {
 	a.Detail = wire.Line(a.Detail, wire.MaxRebootedDetail)
 	h.hands.rebooting.last.Store(&a)
-	return durable.WriteJSON(filepath.Join(h.Journal.Dir, attemptFile), a, "", 0o600)
+	return safefile.ReplaceJSON(filepath.Join(h.Journal.Dir, attemptFile), a, "", 0o600)
 }
 
 // Rebooted returns the way that the host took for its current order, or nil.

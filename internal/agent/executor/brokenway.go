@@ -8,8 +8,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -79,11 +79,11 @@ func (h *Executor) wasReset(a attempt, bootID string) bool {
 func (h *Executor) recordWay(a attempt) error {
 	first := filepath.Join(h.Journal.Dir, "unhealthy-"+string(cmp.Or(a.Suspect, a.Way))+"-reboot")
 	if a.Suspect != "" {
-		if order, err := os.ReadFile(first); a.CameUp && (err != nil || string(order) == a.Nonce) {
-			return durable.Write(first, []byte(a.Nonce), 0o600)
+		if order, err := safefile.ReadFile(first); a.CameUp && (err != nil || string(order) == a.Nonce) {
+			return safefile.Replace(first, []byte(a.Nonce), 0o600)
 		}
 		h.log.Warn("turning off a way to reboot", "way", a.Suspect, "why", a.Detail)
-		if err := durable.Write(h.brokenFile(a.Suspect), []byte(a.Detail+"\n"), 0o600); err != nil {
+		if err := safefile.Replace(h.brokenFile(a.Suspect), []byte(a.Detail+"\n"), 0o600); err != nil {
 			return err
 		}
 	}

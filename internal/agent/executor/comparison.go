@@ -7,14 +7,13 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
-	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/compare"
 	"github.com/afloat-project/afloat/internal/host/probe"
@@ -125,12 +124,12 @@ func (h *Executor) crashRates(ctx context.Context, logsOf []string) map[string]c
 }
 
 func (h *Executor) storeComparison(c *comparison) error {
-	return boot.ForNow(durable.WriteJSON(filepath.Join(h.Journal.Dir, comparisonFile), c, "", 0o600))
+	return boot.ForNow(safefile.ReplaceJSON(filepath.Join(h.Journal.Dir, comparisonFile), c, "", 0o600))
 }
 
 // comparisonFor returns nil if there is none for an action, which may be nil. It may run beside Step.
 func (h *Executor) comparisonFor(a *converge.OrderedAction) (*comparison, error) {
-	data, err := os.ReadFile(filepath.Join(h.Journal.Dir, comparisonFile))
+	data, err := safefile.ReadFile(filepath.Join(h.Journal.Dir, comparisonFile))
 	if a == nil || errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

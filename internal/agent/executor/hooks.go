@@ -9,8 +9,8 @@ import (
 	"slices"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
-	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/hook"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/drain"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -77,7 +77,7 @@ func (h *Executor) forHooks(ctx context.Context, folder string, j *converge.Jour
 
 // drainedFor returns the change of the last drain. A lost record must not keep the host out of rotation.
 func (h *Executor) drainedFor() (c hook.Change) {
-	data, err := os.ReadFile(filepath.Join(h.Journal.Dir, drainedForFile))
+	data, err := safefile.ReadFile(filepath.Join(h.Journal.Dir, drainedForFile))
 	if err != nil || json.Unmarshal(data, &c) != nil {
 		return hook.Change{Action: "drain"}
 	}
@@ -96,7 +96,7 @@ func (h *Executor) leave(ctx context.Context, ready converge.Ready) (err error) 
 		if c, err = h.describe(j, ready); err != nil {
 			return err
 		}
-		if err := durable.WriteJSON(path, c, "", 0o600); err != nil {
+		if err := safefile.ReplaceJSON(path, c, "", 0o600); err != nil {
 			return err
 		}
 	}

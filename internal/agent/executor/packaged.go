@@ -10,10 +10,9 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/disk"
-	"github.com/afloat-project/afloat/internal/base/durable"
-	"github.com/afloat-project/afloat/internal/base/filelock"
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/base/problem"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -46,16 +45,16 @@ func (h *Executor) ChoosePackaged(ctx context.Context, path string) (d bundle.Di
 		return "", false, err
 	}
 	record := filepath.Join(h.Journal.Dir, "packaged")
-	lock, err := filelock.Open(ctx, record+".lock", 0o600)
+	lock, err := safefile.Lock(ctx, record+".lock")
 	if err != nil {
 		return "", false, err
 	}
 	defer lock.Close()
-	last, err := input.Bytes(record, input.MaxSecret)
+	last, err := safefile.Bytes(record, input.MaxSecret)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", false, err
 	}
-	file, err := input.Bytes(path, bundle.MaxFile)
+	file, err := safefile.Bytes(path, bundle.MaxFile)
 	if err == nil {
 		d = bundle.DigestOf(file)
 	} else if !errors.Is(err, fs.ErrNotExist) {
@@ -76,7 +75,7 @@ func (h *Executor) ChoosePackaged(ctx context.Context, path string) (d bundle.Di
 		err = h.Journal.Sync(ctx)
 	}
 	if err == nil {
-		err = durable.Write(record, []byte(d), 0o600)
+		err = safefile.Replace(record, []byte(d), 0o600)
 	}
 	if err != nil || !changed {
 		return d, false, err

@@ -4,13 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
-	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/modprobe"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/shield"
@@ -57,7 +56,7 @@ func (s *shields) look(state string, o converge.Observed, now time.Duration) (sh
 // for a block.
 func (s *shields) note(file, boot string, now time.Duration, loaded []string) error {
 	if s.history.Boot == "" {
-		if data, err := os.ReadFile(file); err != nil || json.Unmarshal(data, &s.history) != nil {
+		if data, err := safefile.ReadFile(file); err != nil || json.Unmarshal(data, &s.history) != nil {
 			s.history = shield.History{}
 		}
 	}
@@ -69,7 +68,7 @@ func (s *shields) note(file, boot string, now time.Duration, loaded []string) er
 	if !news {
 		return nil
 	}
-	err := durable.WriteJSON(file, s.history, "", 0o600)
+	err := safefile.ReplaceJSON(file, s.history, "", 0o600)
 	if err == nil {
 		s.saved = s.history
 	}

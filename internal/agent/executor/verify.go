@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,8 +14,8 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
-	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/compare"
 	"github.com/afloat-project/afloat/internal/host/configtest"
 	"github.com/afloat-project/afloat/internal/host/probe"
@@ -110,7 +109,7 @@ func (h *Executor) keepStable(ctx context.Context) error {
 }
 
 func (h *Executor) storeBaseline(s probe.State) error {
-	return durable.WriteJSON(filepath.Join(h.Journal.Dir, beforeFile), s, "", 0o600)
+	return safefile.ReplaceJSON(filepath.Join(h.Journal.Dir, beforeFile), s, "", 0o600)
 }
 
 // state returns the host's state, and the results of its probes if probes is set.
@@ -129,7 +128,7 @@ func (h *Executor) state(ctx context.Context, probes bool) (probe.State, error) 
 
 // remembered is nil if no state was kept.
 func (h *Executor) remembered() (*probe.State, error) {
-	data, err := os.ReadFile(filepath.Join(h.Journal.Dir, beforeFile))
+	data, err := safefile.ReadFile(filepath.Join(h.Journal.Dir, beforeFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

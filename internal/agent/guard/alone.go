@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/afloat-project/afloat/internal/base/filelock"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 )
 
@@ -28,7 +28,7 @@ func (g *Guard) lock(ctx context.Context) (*os.File, error) {
 	if err := os.MkdirAll(g.dir(), 0o700); err != nil {
 		return nil, err
 	}
-	return filelock.Open(ctx, filepath.Join(g.dir(), "trial.lock"), 0o600)
+	return safefile.Lock(ctx, filepath.Join(g.dir(), "trial.lock"))
 }
 
 // installAlone is Install for a command. Each installation gets a trial of its own.

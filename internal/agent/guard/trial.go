@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"github.com/afloat-project/afloat/internal/base/durable"
-	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 )
 
@@ -56,7 +56,7 @@ func (g *Guard) dir() string { return filepath.Join(g.State, "guard") }
 // load returns the last trial, or the zero value if there was none.
 func (g *Guard) load() (t trial, err error) {
 	path := filepath.Join(g.dir(), "trial.json")
-	data, err := input.Bytes(path, maxTrial)
+	data, err := safefile.Bytes(path, maxTrial)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return t, nil
@@ -72,7 +72,7 @@ func (g *Guard) store(t trial, o outcome) error {
 	t.Version, t.Outcome = trialVersion, o
 	err := os.MkdirAll(g.dir(), 0o700)
 	if err == nil {
-		err = errors.Join(durable.WriteJSON(filepath.Join(g.dir(), "trial.json"), t, "", 0o600), durable.SyncDir(g.State))
+		err = errors.Join(safefile.ReplaceJSON(filepath.Join(g.dir(), "trial.json"), t, "", 0o600), durable.SyncDir(g.State))
 	}
 	if err != nil {
 		return fmt.Errorf("store the trial of the agent's package: %w", err)

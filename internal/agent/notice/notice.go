@@ -15,7 +15,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/safefile"
+	"github.com/afloat-project/afloat/internal/base/subprocess"
 	"github.com/afloat-project/afloat/internal/model/standalone"
 )
 
@@ -64,7 +65,7 @@ func (h Host) removeLoginMessage() error {
 }
 
 func remove(path string) error {
-	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+	if err := safefile.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
@@ -91,10 +92,10 @@ func (h Host) writeMetrics(r Run, now time.Time) error {
 	gauge("update_blocked", "Number of updates that are blocked on this host.", int64(r.Blocked))
 	gauge("update_reboot_due", "1 if the host needed a reboot after that update.", number(r.RebootDue))
 	gauge("update_timestamp_seconds", "Unix time at which that update ended.", now.Unix())
-	if durable.Write(path, text, 0o644) == nil {
+	if safefile.Replace(path, text, 0o644) == nil {
 		return nil
 	}
-	return os.WriteFile(path, text, 0o644) // a full disk has no room for a second copy
+	return safefile.WriteFile(path, text, 0o644) // a full disk has no room for a second copy
 }
 
 func number(b bool) int64 {
@@ -136,7 +137,7 @@ func (h Host) write(name string, text []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	return durable.Write(path, text, 0o644)
+	return safefile.Replace(path, text, 0o644)
 }
 
 func (h Host) wantsMail(r Run) bool {
@@ -186,9 +187,8 @@ func (h Host) SendMail(ctx context.Context, r Run) error {
 		return err
 	}
 	// Its output is no pipe, because Exim delivers in a child that would keep the pipe open.
-	cmd := exec.CommandContext(ctx, program, append(args, h.Mail...)...)
-	cmd.Stdin, cmd.Stderr, cmd.WaitDelay = strings.NewReader(text), os.Stderr, time.Second
-	if err := cmd.Run(); err != nil {
+	cmd := subprocess.Command{Args: slices.Concat([]string{program}, args, h.Mail), Stdin: strings.NewReader(text), Stdout: os.Stderr, Combined: true, Grace: time.Second}
+	if _, err := cmd.Run(ctx); err != nil {
 		return fmt.Errorf("send mail with %s: %w", program, err)
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
@@ -74,7 +75,7 @@ func (a archive) publish(version int) error {
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			return err
 		}
-		if err := os.WriteFile(path, data, 0o644); err != nil {
+		if err := safefile.WriteFile(path, data, 0o644); err != nil {
 			return err
 		}
 	}

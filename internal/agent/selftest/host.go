@@ -12,7 +12,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent/update"
 	"github.com/afloat-project/afloat/internal/base/humanize"
-	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -23,7 +23,7 @@ func (t *test) describeSystem(context.Context) (string, error) {
 	kernel, errKernel := t.host.Machine.Kernel()
 	parts := []string{"afloat-agent " + t.host.Version, facts.OS + " " + facts.Release + " " + facts.Arch, "kernel " + kernel.Release}
 	isOn := func(path string) bool {
-		value, _ := input.Bytes(path, 64) // absent without the feature
+		value, _ := safefile.Bytes(path, 64) // absent without the feature
 		return strings.TrimSpace(string(value)) == "1"
 	}
 	if t.host.Container {

@@ -18,7 +18,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/disk"
-	"github.com/afloat-project/afloat/internal/base/filelock"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/pkgdb"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -53,7 +53,7 @@ func Run(ctx context.Context, host agent.Options, progress func(Result)) (Report
 	}
 	attempt, cancel := context.WithTimeoutCause(ctx, time.Second, errors.New("another self-test is running"))
 	defer cancel()
-	lock, err := filelock.Open(attempt, lockFile, 0o600)
+	lock, err := safefile.Lock(attempt, lockFile)
 	if err != nil {
 		return Report{}, err
 	}

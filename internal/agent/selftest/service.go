@@ -6,12 +6,11 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/base/wait"
 )
 
@@ -50,7 +49,7 @@ func contents(version int, program string) []file {
 
 // Serve is the test's service. It tells each client the version that was installed when it started, until ctx ends.
 func Serve(ctx context.Context) error {
-	version, err := input.Bytes(versionFile, 64)
+	version, err := safefile.Bytes(versionFile, 64)
 	if err != nil {
 		return err
 	}
@@ -77,7 +76,7 @@ func Serve(ctx context.Context) error {
 
 // serves returns an error unless a version is both installed and running.
 func serves(ctx context.Context, version int) error {
-	installed, err := os.ReadFile(versionFile)
+	installed, err := safefile.ReadFile(versionFile)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/base/syntax"
 	"github.com/afloat-project/afloat/internal/model/standalone"
 )
@@ -34,7 +35,7 @@ func (s *Settings) importable() map[string]reader {
 // read applies the imported settings and then agent.yaml, and returns the first error.
 func (s *Settings) read(path string) error {
 	s.path, s.Standalone = path, standalone.Defaults()
-	text, err := input.Text(s.ImportedPath(), input.MaxSettings)
+	text, err := safefile.Text(s.ImportedPath(), input.MaxSettings)
 	if errors.Is(err, fs.ErrNotExist) {
 		return s.readOwn()
 	}
@@ -67,7 +68,7 @@ func (s *Settings) SaveImported(text []byte) (backup string, err error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return "", err
 	}
-	if old, err := input.Bytes(path, input.MaxSettings); err == nil && !bytes.Equal(old, text) {
+	if old, err := safefile.Bytes(path, input.MaxSettings); err == nil && !bytes.Equal(old, text) {
 		backup = path + ".old"
 		if err := replace(backup, old); err != nil {
 			return "", err

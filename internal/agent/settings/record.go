@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/base/syntax"
 )
 
@@ -120,5 +120,5 @@ func replace(path string, data []byte) error {
 			return err
 		}
 	}
-	return durable.Write(path, data, mode)
+	return safefile.Replace(path, data, mode)
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/base/flags"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/base/syntax"
 	"github.com/afloat-project/afloat/internal/host/drain"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -167,7 +168,7 @@ func (s *Settings) check() error {
 // readOwn applies agent.yaml, if it exists, and returns the first error.
 func (s *Settings) readOwn() (err error) {
 	path := s.path
-	if s.text, err = input.Text(path, input.MaxSettings); errors.Is(err, fs.ErrNotExist) {
+	if s.text, err = safefile.Text(path, input.MaxSettings); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
 		return fmt.Errorf("read settings: %w", err)
@@ -229,7 +230,7 @@ func errorAt(n *syntax.Node, err error) error {
 
 func (s *Settings) readLegacy() error {
 	path := filepath.Join(*s.config, legacyName)
-	data, err := input.Bytes(path, input.MaxSettings)
+	data, err := safefile.Bytes(path, input.MaxSettings)
 	if s.hasLegacy = !errors.Is(err, fs.ErrNotExist); !s.hasLegacy {
 		return nil
 	}
@@ -263,7 +264,7 @@ func (s *Settings) Rotation() (drain.Config, error) {
 // reread returns agent.yaml as it is now. The agent asks every few seconds, so the file is parsed
 // only if its content has changed.
 func (s *Settings) reread() (*Settings, error) {
-	text, err := input.Text(s.path, input.MaxSettings)
+	text, err := safefile.Text(s.path, input.MaxSettings)
 	if last := s.latest.Load(); last != nil && (err == nil || errors.Is(err, fs.ErrNotExist)) && bytes.Equal(text, last.text) {
 		return last, nil
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/base/lazy"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/standalone"
 )
 
@@ -26,7 +27,7 @@ var automaticTimers = []string{installTimer, "dnf5-automatic.timer", "dnf-automa
 func (h Host) readAutomatic(ctx context.Context, p *Plan) error {
 	var all options
 	for _, name := range automaticFiles {
-		text, err := input.Text(h.path(name), input.MaxSettings)
+		text, err := safefile.Text(h.path(name), input.MaxSettings)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 const (
@@ -60,7 +60,7 @@ func (h Host) timerState(ctx context.Context, timer string) (verbs []string) {
 func (h Host) TakenOver() bool { return h.has(record) }
 
 func (h Host) recorded() ([]string, error) {
-	text, err := input.Bytes(h.path(record), input.MaxSettings)
+	text, err := safefile.Bytes(h.path(record), input.MaxSettings)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -73,7 +73,7 @@ func (h Host) TurnOff(ctx context.Context, p *Plan) error {
 		return err
 	}
 	// Also without unattended-upgrades, which other packages recommend, and which turns itself on.
-	if err := durable.Write(h.path(aptSwitch), []byte(aptSwitchText), 0o644); err != nil || p.Updater != unattendedUpgrades {
+	if err := safefile.Replace(h.path(aptSwitch), []byte(aptSwitchText), 0o644); err != nil || p.Updater != unattendedUpgrades {
 		return err
 	}
 	interval, err := h.aptInterval(ctx)
@@ -104,7 +104,7 @@ func (h Host) disable(ctx context.Context, timers ...string) error {
 			}
 		}
 	}
-	if err := durable.Write(h.path(record), []byte(strings.Join(lines, "\n")+"\n"), 0o644); err != nil || len(on) == 0 {
+	if err := safefile.Replace(h.path(record), []byte(strings.Join(lines, "\n")+"\n"), 0o644); err != nil || len(on) == 0 {
 		return err
 	}
 	return errors.Join(h.Systemctl(ctx, "stop", on...), h.Systemctl(ctx, "disable", on...))

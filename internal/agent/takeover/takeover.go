@@ -14,6 +14,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/settings"
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/base/lazy"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/base/syntax"
 	"github.com/afloat-project/afloat/internal/host/boot"
 )
@@ -173,7 +174,7 @@ func (h Host) findCronJobs(p *Plan) {
 	for _, pattern := range []string{"etc/crontab", "etc/cron.*/*", "var/spool/cron/root", "var/spool/cron/crontabs/root"} {
 		files, _ := filepath.Glob(h.path(pattern)) // the patterns are valid
 		for _, file := range files {
-			text, _ := input.Bytes(file, input.MaxSettings) // cron cannot read it either
+			text, _ := safefile.Bytes(file, input.MaxSettings) // cron cannot read it either
 			if m := cronJob().FindSubmatch(text); m != nil {
 				p.note("%s also runs %s: remove that job yourself", file, m[1])
 			}

@@ -8,9 +8,9 @@ import (
 	"os"
 	"strings"
 
-	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/base/lazy"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/standalone"
 )
 
@@ -63,7 +63,7 @@ func timersOf(s standalone.Settings) []timerFile {
 }
 
 func (h Host) timerText(name string) string {
-	text, _ := input.Bytes(h.path(unitDir+name), input.MaxSettings) // an unreadable timer counts as absent
+	text, _ := safefile.Bytes(h.path(unitDir+name), input.MaxSettings) // an unreadable timer counts as absent
 	return string(text)
 }
 
@@ -89,7 +89,7 @@ func (h Host) setTimer(ctx context.Context, t timerFile) (err error) {
 			// systemd forgets that run when it unloads the timer.
 			err = errors.Join(h.retire(ctx, t.name), h.Systemctl(ctx, "daemon-reload"))
 		}
-		err = errors.Join(err, durable.Write(h.path(unitDir+t.name), []byte(t.text), 0o644))
+		err = errors.Join(err, safefile.Replace(h.path(unitDir+t.name), []byte(t.text), 0o644))
 	}
 	return cmp.Or(err, h.Systemctl(ctx, "enable", t.name), h.Systemctl(ctx, "daemon-reload"), h.Systemctl(ctx, "start", t.name))
 }

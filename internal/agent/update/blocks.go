@@ -9,9 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/base/durable"
-	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
@@ -85,7 +84,7 @@ func (b Block) reportedCode() reason.Code {
 // ReadBlocks returns the blocks in a state directory, oldest first.
 func ReadBlocks(state string) (blocks []Block, err error) {
 	path := filepath.Join(state, blocksFile)
-	data, err := input.Bytes(path, maxStored)
+	data, err := safefile.Bytes(path, maxStored)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -103,7 +102,7 @@ func ReadBlocks(state string) (blocks []Block, err error) {
 
 // WriteBlocks replaces the blocks in a state directory.
 func WriteBlocks(state string, blocks []Block) error {
-	return durable.WriteJSON(filepath.Join(state, blocksFile), blocks[max(0, len(blocks)-maxBlocks):], "", 0o600)
+	return safefile.ReplaceJSON(filepath.Join(state, blocksFile), blocks[max(0, len(blocks)-maxBlocks):], "", 0o600)
 }
 
 func offeredIn(list *packages.List) (offered []packages.Package) {

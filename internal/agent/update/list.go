@@ -16,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
@@ -199,7 +200,7 @@ func (u *Updater) refresh(ctx context.Context) error {
 	defer cancel()
 	err := u.Manager.Refresh(ctx)
 	if err == nil {
-		_ = os.WriteFile(u.refreshMark(), nil, 0o600) // without it, the next agent refreshes early
+		_ = safefile.WriteFile(u.refreshMark(), nil, 0o600) // without it, the next agent refreshes early
 	}
 	return err
 }

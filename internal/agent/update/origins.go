@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/pkgdb"
 	"github.com/afloat-project/afloat/internal/host/unit"
 )
@@ -30,7 +30,7 @@ func (o origins) Of(ctx context.Context, service string) (own, programs, librari
 		return nil, nil, nil
 	}
 	// A service that keeps exiting may have no process, so ldd names its libraries too.
-	maps, _ := input.Bytes(fmt.Sprintf("/proc/%d/maps", f.PID), maxMaps)
+	maps, _ := safefile.Bytes(fmt.Sprintf("/proc/%d/maps", f.PID), maxMaps)
 	text := string(maps)
 	for _, program := range f.Programs {
 		linked, _ := o.Ask(ctx, "ldd", program) // fails for a script or a static program

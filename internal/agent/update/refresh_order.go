@@ -1,11 +1,11 @@
 package update
 
 import (
-	"os"
 	"path/filepath"
 	"strconv"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -42,12 +42,12 @@ func (u *Updater) orderMark() string { return filepath.Join(u.State, "packages-r
 // lastOrder returns the order that an earlier agent process carried out last. A missing or
 // damaged file costs one more refresh, so errors are ignored here and in noteOrder.
 func (u *Updater) lastOrder() orderedRefresh {
-	text, _ := os.ReadFile(u.orderMark())
+	text, _ := safefile.ReadFile(u.orderMark())
 	id, _ := strconv.ParseInt(string(text), 10, 64)
 	return orderedRefresh{id: id}
 }
 
 func (u *Updater) noteOrder(id int64) orderedRefresh {
-	_ = os.WriteFile(u.orderMark(), strconv.AppendInt(nil, id, 10), 0o600)
+	_ = safefile.WriteFile(u.orderMark(), strconv.AppendInt(nil, id, 10), 0o600)
 	return orderedRefresh{id, time.Now()}
 }

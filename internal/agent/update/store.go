@@ -14,7 +14,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/base/durable"
-	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
@@ -56,7 +56,7 @@ func (s store) put(t stored, installed []converge.InstalledSet) (digest string, 
 	data, _ := json.Marshal(t) // strings always encode
 	digest = digestOf(data)
 	if err = os.MkdirAll(s.dir, 0o700); err == nil {
-		err = errors.Join(durable.Write(filepath.Join(s.dir, digest), data, 0o600), durable.SyncDir(filepath.Dir(s.dir)))
+		err = errors.Join(safefile.Replace(filepath.Join(s.dir, digest), data, 0o600), durable.SyncDir(filepath.Dir(s.dir)))
 	}
 	if err != nil {
 		return "", fmt.Errorf("store the transaction: %w", err)
@@ -94,7 +94,7 @@ func (s store) digests() (names []string) {
 
 func (s store) get(digest string) (t stored, err error) {
 	path := filepath.Join(s.dir, digest)
-	data, err := input.Bytes(path, maxStored)
+	data, err := safefile.Bytes(path, maxStored)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return t, errExpired

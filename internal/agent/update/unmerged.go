@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/pkgdb"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -41,7 +41,7 @@ func (u *Updater) unmergedRecord() string { return filepath.Join(u.State, "unmer
 // would hide which one did, so the first finding is kept for as long as the file is.
 func (u *Updater) unmerged(ctx context.Context, s pkgmgr.Surveyor, format packages.Format, present []pkgmgr.Present) (all []packages.Unmerged) {
 	var known []leftFile
-	text, _ := input.Bytes(u.unmergedRecord(), input.MaxSettings)
+	text, _ := safefile.Bytes(u.unmergedRecord(), input.MaxSettings)
 	_ = json.Unmarshal(text, &known) // without the record, the files are examined again
 	found := findLeftFiles(u.Root)
 	for i := range found {
@@ -62,7 +62,7 @@ func (u *Updater) unmerged(ctx context.Context, s pkgmgr.Surveyor, format packag
 	}
 	if !slices.Equal(found, known) {
 		text, _ = json.Marshal(found) // strings and numbers always encode
-		if err := durable.Write(u.unmergedRecord(), text, 0o600); err != nil {
+		if err := safefile.Replace(u.unmergedRecord(), text, 0o600); err != nil {
 			u.Log.Warn("cannot record the unmerged configuration files", "err", err)
 		}
 	}
@@ -119,7 +119,7 @@ func (u *Updater) attribute(ctx context.Context, f *leftFile, s pkgmgr.Surveyor,
 
 // ucfOwner returns the package that manages a file with ucf, or "". dpkg does not know such files.
 func (u *Updater) ucfOwner(path string) string {
-	registry, _ := input.Bytes(filepath.Join(u.Root, "var/lib/ucf/registry"), input.MaxSettings) // absent without ucf
+	registry, _ := safefile.Bytes(filepath.Join(u.Root, "var/lib/ucf/registry"), input.MaxSettings) // absent without ucf
 	for line := range strings.Lines(string(registry)) {
 		if f := strings.Fields(line); len(f) == 2 && f[1] == path {
 			return f[0]

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 )
 
 // Write replaces a file so that after a power cut it is either the old one or the new
@@ -61,7 +62,9 @@ func WriteIn(dir *os.Root, name string, data []byte, mode fs.FileMode) error {
 }
 
 // SyncDir makes durable which files a folder has.
-func SyncDir(path string) error { return syncDir(os.Open(path)) }
+func SyncDir(path string) error {
+	return syncDir(os.OpenFile(path, os.O_RDONLY|syscall.O_DIRECTORY, 0))
+}
 
 func syncDir(d *os.File, err error) error {
 	if err == nil {

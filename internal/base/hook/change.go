@@ -5,13 +5,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // maxValue limits each variable that a hook gets, in bytes.
@@ -46,8 +45,8 @@ func (c Change) Attach(ctx context.Context, file string) (context.Context, error
 		list = fmt.Appendln(list, column(p.Name), column(p.Arch), column(p.From), column(p.To))
 	}
 	file, err := filepath.Abs(file)
-	if old, missing := os.ReadFile(file); err == nil && (missing != nil || !bytes.Equal(old, list)) {
-		err = durable.Write(file, list, 0o600)
+	if old, missing := safefile.ReadFile(file); err == nil && (missing != nil || !bytes.Equal(old, list)) {
+		err = safefile.Replace(file, list, 0o600)
 	}
 	if err != nil {
 		return ctx, fmt.Errorf("write the list of packages for hooks: %w", err)

@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/subprocess"
 )
 
 // most is more than anybody has.
@@ -56,8 +58,19 @@ func (l list) Error() string {
 
 func (l list) Unwrap() []error { return l }
 
-// Check says why a program is not run, nil if it is.
+// Check returns why the agent does not run a hook, or nil.
 func Check(path string) error {
+	if err := Executable(path); err != nil {
+		return err
+	}
+	if err := subprocess.Check(path); err != nil {
+		return fmt.Errorf("%w; run chown root and chmod go-w on that path", err)
+	}
+	return nil
+}
+
+// Executable returns an error unless a program can run, and only its owner can write to it.
+func Executable(path string) error {
 	info, err := os.Stat(path) // of what a link leads to
 	switch {
 	case err != nil:

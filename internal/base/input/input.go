@@ -37,6 +37,11 @@ func Bytes(path string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
+	return BytesOf(f, limit)
+}
+
+// BytesOf is Bytes for an open file.
+func BytesOf(f *os.File, limit int64) ([]byte, error) {
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
@@ -45,7 +50,7 @@ func Bytes(path string, limit int64) ([]byte, error) {
 	if info.Mode().IsRegular() {
 		size = info.Size()
 	}
-	return read(f, path, size, limit)
+	return read(f, f.Name(), size, limit)
 }
 
 // Text returns the content of a text file of at most limit bytes, decoded by syntax.Text.
@@ -70,22 +75,6 @@ func TextFrom(r io.Reader, name string, limit int64) ([]byte, error) {
 func Secret(path string) (string, error) {
 	text, err := Text(path, MaxSecret)
 	return string(bytes.TrimSpace(text)), err
-}
-
-// Tail returns the last whole records of a file, at most limit of them. Each has size bytes.
-func Tail(path string, size, limit int64) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return nil, err
-	}
-	all := info.Size() / size
-	n := min(all, limit)
-	return io.ReadAll(io.NewSectionReader(f, (all-n)*size, n*size))
 }
 
 // read enforces the limit even if the expected size is within it, because a file can grow.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -20,7 +19,6 @@ func (c Command) runDetached(ctx context.Context) (Output, error) {
 		return Output{}, StartError{err}
 	}
 	cmd := c.command(context.WithoutCancel(ctx), stdout, stderr)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
 		return Output{}, StartError{err}
 	}

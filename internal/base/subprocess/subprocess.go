@@ -1,4 +1,5 @@
 // Package subprocess runs other programs, with bounded output and a defined end.
+// As root, it refuses a program that another user could replace.
 package subprocess
 
 import (
@@ -51,6 +52,12 @@ type Command struct {
 	Grace time.Duration
 	// Stop, if set, replaces the signal that is sent when the context ends.
 	Stop func() error
+	// User, if set, replaces this process's identity.
+	User *User
+	// Namespaces are the flags of clone(2) that give the program namespaces of its own.
+	Namespaces uintptr
+	// AnyOwner skips Check. It is for the builder and the server, which run what their operator names.
+	AnyOwner bool
 }
 
 // Output is what was captured of a program's streams.
@@ -67,6 +74,9 @@ func (e StartError) Unwrap() error { return e.error }
 // Run runs the program and returns its output, also if it fails. The error is a StartError, an
 // *exec.ExitError or the cause of the context's end, or it wraps ErrOutputLimit.
 func (c Command) Run(ctx context.Context) (Output, error) {
+	if err := c.check(); err != nil {
+		return Output{}, StartError{err}
+	}
 	if c.Limit = cmp.Or(c.Limit, DefaultLimit); c.Mode == Detached {
 		return c.runDetached(ctx)
 	}
@@ -77,12 +87,10 @@ func (c Command) Run(ctx context.Context) (Output, error) {
 	signalGroup := func(s syscall.Signal) error { return syscall.Kill(-cmd.Process.Pid, s) }
 	switch c.Mode {
 	case Group:
-		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 		cmd.Cancel = func() error { return signalGroup(syscall.SIGKILL) }
 	case Contained:
 		runtime.LockOSThread() // the kernel sends Pdeathsig when the starting thread ends
 		defer runtime.UnlockOSThread()
-		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 		cmd.Cancel = func() error { return signalGroup(syscall.SIGTERM) }
 	}
 	if c.Stop != nil {
@@ -109,7 +117,7 @@ func (c Command) command(ctx context.Context, stdout, stderr io.Writer) *exec.Cm
 		stderr = stdout
 	}
 	cmd := exec.CommandContext(ctx, c.Args[0], c.Args[1:]...)
-	cmd.Dir, cmd.Env, cmd.WaitDelay = c.Dir, c.Env, c.Grace
+	cmd.Dir, cmd.Env, cmd.WaitDelay, cmd.SysProcAttr = c.Dir, c.Env, c.Grace, c.attributes()
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Stdin, stdout, stderr
 	return cmd
 }

@@ -43,7 +43,7 @@ func run(ctx context.Context, dir, name string, args ...string) ([]byte, error) 
 
 // Command returns a command with the environment and the output limit for builds.
 func Command(dir, name string, args ...string) subprocess.Command {
-	return subprocess.Command{Args: append([]string{name}, args...), Dir: dir, Env: Environ(os.Environ()), Limit: 256 << 20}
+	return subprocess.Command{Args: append([]string{name}, args...), Dir: dir, Env: Environ(os.Environ()), Limit: 256 << 20, AnyOwner: true}
 }
 
 // Environ is the environment for make and gcc: the caller's without what

@@ -169,7 +169,7 @@ func (o *serverOptions) config() (c server.Config, roles httpapi.Roles, err erro
 		level = slog.LevelDebug
 	}
 	if o.provider != "" {
-		if err := hook.Check(o.provider); err != nil {
+		if err := hook.Executable(o.provider); err != nil {
 			return c, nil, fmt.Errorf("cannot use --provider: %w", err)
 		}
 	}

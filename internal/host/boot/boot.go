@@ -5,7 +5,6 @@ package boot
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -14,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
@@ -27,7 +27,7 @@ func ID() (string, error) {
 	if id := knownID.Load(); id != nil {
 		return *id, nil
 	}
-	data, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	data, err := safefile.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
 		return "", fmt.Errorf("read boot ID: %w", err)
 	}
@@ -57,7 +57,7 @@ func kernelAt(root string) (kernel.ID, error) {
 	if err := unix.Uname(&u); err != nil {
 		return kernel.ID{}, fmt.Errorf("read kernel identity: uname: %w", err)
 	}
-	notes, err := os.ReadFile(filepath.Join(root, "sys/kernel/notes"))
+	notes, err := safefile.ReadFile(filepath.Join(root, "sys/kernel/notes"))
 	build, ok := kernel.ParseBuildID(notes)
 	id := kernel.ID{Release: unix.ByteSliceToString(u.Release[:]), Version: unix.ByteSliceToString(u.Version[:]), BuildID: build}
 	switch {

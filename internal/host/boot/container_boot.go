@@ -11,8 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/afloat-project/afloat/internal/base/durable"
-	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // containerBootFile, in the agent's state directory, holds the first ContainerBoot since the kernel booted.
@@ -34,14 +33,14 @@ func ThisContainerBoot() (*ContainerBoot, error) {
 	if !InContainer("/") || unix.Statfs("/proc/sys/kernel/random/boot_id", &mount) != nil || mount.Type != unix.PROC_SUPER_MAGIC {
 		return nil, nil
 	}
-	if log, err := os.OpenFile("/dev/kmsg", os.O_RDONLY|unix.O_NONBLOCK, 0); err == nil {
+	if log, err := safefile.OpenFile("/dev/kmsg", os.O_RDONLY|unix.O_NONBLOCK, 0); err == nil {
 		return nil, log.Close()
 	}
 	kernel, err := ID()
 	if err != nil {
 		return nil, err
 	}
-	stat, err := input.Bytes("/proc/1/stat", 4<<10)
+	stat, err := safefile.Bytes("/proc/1/stat", 4<<10)
 	if err != nil {
 		return nil, fmt.Errorf("read the start time of the container: %w", err)
 	}
@@ -75,12 +74,12 @@ func (c ContainerBoot) Remember(state string) error {
 	if err == nil && first.Kernel == c.Kernel {
 		return nil
 	}
-	return durable.WriteJSON(filepath.Join(state, containerBootFile), c, "", 0o644)
+	return safefile.ReplaceJSON(filepath.Join(state, containerBootFile), c, "", 0o644)
 }
 
 func firstContainerBoot(state string) (first ContainerBoot, err error) {
 	path := filepath.Join(state, containerBootFile)
-	data, err := input.Bytes(path, 1<<10)
+	data, err := safefile.Bytes(path, 1<<10)
 	if errors.Is(err, fs.ErrNotExist) {
 		return first, nil
 	}

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -66,7 +66,7 @@ func (Machine) Ordered(up time.Time) (string, error) {
 }
 
 func (u utmp) orderedBy(path string, up time.Time) (string, error) {
-	tail, err := input.Tail(path, int64(u.size), 1000)
+	tail, err := safefile.Tail(path, int64(u.size), 1000)
 	if errors.Is(err, fs.ErrNotExist) { // newer distributions keep none
 		return "", nil
 	}

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // Fingerprint tells a machine from a copy of its disk. A reboot, a new host name and a snapshot
@@ -19,7 +19,7 @@ type Fingerprint struct {
 // FingerprintOf reads the fingerprint of the system at root.
 func FingerprintOf(root string) Fingerprint {
 	read := func(name string) string {
-		data, _ := input.Bytes(filepath.Join(root, name), 128) // many machines lack one of the files
+		data, _ := safefile.Bytes(filepath.Join(root, name), 128) // many machines lack one of the files
 		id := strings.ToLower(strings.TrimSpace(string(data)))
 		if strings.Trim(id, "0123456789abcdef-") != "" { // such as "uninitialized"
 			return ""

@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 var errNoGRUB = errors.New("the host does not boot with GRUB")
@@ -18,7 +20,7 @@ var errNoGRUB = errors.New("the host does not boot with GRUB")
 const maxFile = 4 << 20
 
 func readFile(path string) (string, error) {
-	f, err := os.Open(path)
+	f, err := safefile.Open(path)
 	if err != nil {
 		return "", err
 	}

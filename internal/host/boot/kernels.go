@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
@@ -271,6 +272,6 @@ func (k *Kernels) outside(release string) (names []string, err error) {
 
 // runningParameters are those of the running kernel, without what its boot loader added.
 func runningParameters(root string) ([]string, error) {
-	now, err := os.ReadFile(filepath.Join(root, "proc/cmdline"))
+	now, err := safefile.ReadFile(filepath.Join(root, "proc/cmdline"))
 	return slices.DeleteFunc(strings.Fields(string(now)), addedByLoader), err
 }

@@ -2,10 +2,11 @@ package boot
 
 import (
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // withoutMainlined drops the out-of-tree modules that have become part of a kernel. One that the running
@@ -24,7 +25,7 @@ func (k *Kernels) withoutMainlined(modules []string, release, running string) []
 func (k *Kernels) inTree(release string, lists ...string) map[string]bool {
 	names := map[string]bool{}
 	for _, list := range lists {
-		data, _ := os.ReadFile(filepath.Join(k.modules(release), list))
+		data, _ := safefile.ReadFile(filepath.Join(k.modules(release), list))
 		for path := range strings.FieldsSeq(string(data)) {
 			names[moduleName(path)] = true
 		}

@@ -99,6 +99,9 @@ func words(err error, said string) error {
 // BySystemd has the service manager run the program, outside of the sandbox that this
 // process is in: an agent may neither write to /boot nor install a package itself.
 func BySystemd(ctx context.Context, name string, args ...string) (string, error) {
+	if err := subprocess.Check(name); err != nil {
+		return "", err
+	}
 	how := unitOptions()
 	if end, ok := ctx.Deadline(); ok { // it holds also if this process is gone by then
 		how = append(how, fmt.Sprintf("--property=RuntimeMaxSec=%d", secondsUntil(end)))

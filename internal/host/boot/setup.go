@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // settings are for /etc/default/grub.d, which grub-mkconfig reads after /etc/default/grub.
@@ -40,7 +42,7 @@ func (g GRUB) SetUp(ctx context.Context) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return fmt.Errorf("set up GRUB: %w", err)
 	}
-	if err := os.WriteFile(path, []byte(settings), 0o644); err != nil {
+	if err := safefile.WriteFile(path, []byte(settings), 0o644); err != nil {
 		return fmt.Errorf("set up GRUB: %w", err)
 	}
 	if _, err := g.Run(ctx, "update-grub"); err != nil {

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf16"
+
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // SystemdBoot boots one kernel once, and others by default, by two variables in the
@@ -31,7 +33,7 @@ func (s SystemdBoot) variable(name string) string { return efiText(s.Root, name+
 const efivars = "sys/firmware/efi/efivars"
 
 func efiText(root, name string) string {
-	data, err := os.ReadFile(filepath.Join(root, efivars, name))
+	data, err := safefile.ReadFile(filepath.Join(root, efivars, name))
 	if err != nil || len(data) < 4 {
 		return ""
 	}
@@ -310,7 +312,7 @@ func (s SystemdBoot) ours() bool {
 		return false
 	}
 	is := s.variable("LoaderEntryDefault")
-	mark, _ := os.ReadFile(filepath.Join(dir, markFile))
+	mark, _ := safefile.ReadFile(filepath.Join(dir, markFile))
 	return is == "" || is == strings.TrimSpace(string(mark))
 }
 
@@ -372,12 +374,12 @@ func (s SystemdBoot) parameters() (string, error) {
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		return "", err
 	}
-	return file, os.WriteFile(file, []byte(strings.Join(words, " ")+"\n"), 0o644)
+	return file, safefile.WriteFile(file, []byte(strings.Join(words, " ")+"\n"), 0o644)
 }
 
 // givesWay adds to a kernel's parameters that it reboots after a panic, if they say nothing of that.
 func givesWay(file string) error {
-	text, err := os.ReadFile(file)
+	text, err := safefile.ReadFile(file)
 	if err != nil || strings.Contains(string(text), " panic=") {
 		return err
 	}
@@ -388,5 +390,5 @@ func givesWay(file string) error {
 	} else {
 		lines[last] += " panic=30"
 	}
-	return os.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o644)
+	return safefile.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o644)
 }

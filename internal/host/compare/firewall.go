@@ -3,13 +3,13 @@ package compare
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/lazy"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // firewallLimit is the time for listing the firewall. That takes seconds on a large Kubernetes node.
@@ -42,7 +42,7 @@ func (h *Host) program(names ...string) string {
 
 // wouldLoadTables reports whether a query would load nf_tables. Without that module there are no rules.
 func (h *Host) wouldLoadTables() bool {
-	release, _ := os.ReadFile(filepath.Join(h.Root, "proc/sys/kernel/osrelease"))
+	release, _ := safefile.ReadFile(filepath.Join(h.Root, "proc/sys/kernel/osrelease"))
 	modules, _ := filepath.Glob(filepath.Join(h.Root, "lib/modules", strings.TrimSpace(string(release)), "kernel/net/netfilter/nf_tables.ko*"))
 	return len(modules) > 0 && !h.has("sys/module/nf_tables")
 }
@@ -63,7 +63,7 @@ func (h *Host) listings() (all []listing) {
 		if save := h.program(family + "tables-nft-save"); save != "" && nft == "" && !h.wouldLoadTables() {
 			all = append(all, listing{family, []string{save}})
 		}
-		legacy, _ := os.ReadFile(filepath.Join(h.Root, "proc/net", family+"_tables_names")) // absent unless they are in use
+		legacy, _ := safefile.ReadFile(filepath.Join(h.Root, "proc/net", family+"_tables_names")) // absent unless they are in use
 		if save := h.program(family+"tables-legacy-save", family+"tables-save"); save != "" && len(legacy) > 0 {
 			all = append(all, listing{family, []string{save}})
 		}

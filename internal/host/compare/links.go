@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // Device is a virtual network interface. The index tells it from a later one of the same name.
@@ -50,7 +52,7 @@ func (l links) virtual(index int) Device {
 	if _, err := os.Stat(filepath.Join(dir, "device")); err == nil || l.names[index] == "" {
 		return Device{}
 	}
-	event, _ := os.ReadFile(filepath.Join(dir, "uevent")) // without it, the interface counts as virtual
+	event, _ := safefile.ReadFile(filepath.Join(dir, "uevent")) // without it, the interface counts as virtual
 	for _, kind := range []string{"bond", "vlan", "wireguard"} {
 		if strings.Contains(string(event), "DEVTYPE="+kind+"\n") {
 			return Device{}

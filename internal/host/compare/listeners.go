@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/lazy"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/procnet"
 	"github.com/afloat-project/afloat/internal/host/unit"
 )
@@ -74,7 +75,7 @@ var (
 
 func (h *Host) sockets() (sockets, error) {
 	s := sockets{byInode: map[string]socket{}, low: 32768, high: 60999}
-	if text, err := os.ReadFile(filepath.Join(h.Root, "proc/sys/net/ipv4/ip_local_port_range")); err == nil {
+	if text, err := safefile.ReadFile(filepath.Join(h.Root, "proc/sys/net/ipv4/ip_local_port_range")); err == nil {
 		_, _ = fmt.Sscan(string(text), &s.low, &s.high) // the defaults stay
 	}
 	var errs []error
@@ -119,7 +120,7 @@ func (s sockets) addInternet(protocol string, row []string) (more bool) {
 
 // eachRow visits the rows of a table in /proc/net until visit returns false.
 func (h *Host) eachRow(table string, visit func(row []string) bool) error {
-	f, err := os.Open(filepath.Join(h.Root, "proc/net", table))
+	f, err := safefile.Open(filepath.Join(h.Root, "proc/net", table))
 	if errors.Is(err, fs.ErrNotExist) { // no IPv6
 		return nil
 	} else if err != nil {
@@ -169,7 +170,7 @@ func (h *Host) listeners(units []unit.Details) (all []Entry, err error) {
 
 // heldBy adds the listening sockets of the process with a directory in /proc.
 func (s sockets) heldBy(dir string, held map[string]socket) {
-	f, err := os.Open(filepath.Join(dir, "fd"))
+	f, err := safefile.Open(filepath.Join(dir, "fd"))
 	if err != nil { // it has ended
 		return
 	}

@@ -3,13 +3,13 @@ package compare
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/lazy"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/unit"
 )
 
@@ -23,7 +23,7 @@ var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\13
 
 // mountPoints returns the type of the file system at each mount point, as systemd sees it.
 func (h *Host) mountPoints() (map[string]string, error) {
-	text, err := os.ReadFile(filepath.Join(h.Root, "proc/1/mountinfo"))
+	text, err := safefile.ReadFile(filepath.Join(h.Root, "proc/1/mountinfo"))
 	if err != nil {
 		return nil, fmt.Errorf("list mounts: %w", err)
 	}

@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // The positions of fields in struct rtmsg. struct fib_rule_hdr has its action in place of the type.
@@ -129,7 +131,7 @@ var onDemandForwarders = []string{"run/containers", "run/libvirt", "run/lxc", "r
 func (h *Host) forwarding(context.Context) (all []Entry, err error) {
 	onDemand := slices.ContainsFunc(onDemandForwarders, h.has)
 	for _, family := range []struct{ name, file string }{{"ipv4", "ipv4/ip_forward"}, {"ipv6", "ipv6/conf/all/forwarding"}} {
-		value, _ := os.ReadFile(filepath.Join(h.Root, "proc/sys/net", family.file)) // absent without IPv6
+		value, _ := safefile.ReadFile(filepath.Join(h.Root, "proc/sys/net", family.file)) // absent without IPv6
 		if text := strings.TrimSpace(string(value)); text != "" && text != "0" {
 			all = append(all, Entry{Kind: Forwarding, Name: "forwarding:" + family.name, ThisBoot: onDemand})
 		}

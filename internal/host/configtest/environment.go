@@ -9,6 +9,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/base/lazy"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // directories are the properties for which systemd sets a variable, and their parents.
@@ -44,7 +45,7 @@ func (s service) environment() ([]string, bool) {
 			return nil, false
 		}
 		for _, path := range paths {
-			data, err := input.Bytes(path, input.MaxSettings)
+			data, err := safefile.Bytes(path, input.MaxSettings)
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return nil, false
 			}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/base/lazy"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // service is a unit as systemd describes it.
@@ -63,7 +64,7 @@ func (s service) process(name string) string { return s.path("proc/" + s.get("Ma
 
 // read returns "" for a file that cannot be read.
 func read(path string) string {
-	data, _ := input.Bytes(path, input.MaxSettings) // the callers have no test without it
+	data, _ := safefile.Bytes(path, input.MaxSettings) // the callers have no test without it
 	return string(data)
 }
 

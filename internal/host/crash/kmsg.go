@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // Kmsg follows /dev/kmsg, from the oldest line that the kernel still has.
@@ -19,7 +21,7 @@ type Kmsg struct{ Path string }
 // Follow calls each with every line until ctx ends. Lines that the kernel
 // overwrote before they were read are lost.
 func (k Kmsg) Follow(ctx context.Context, each func(Line)) error {
-	f, err := os.OpenFile(k.Path, os.O_RDONLY|unix.O_NONBLOCK, 0)
+	f, err := safefile.OpenFile(k.Path, os.O_RDONLY|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return fmt.Errorf("read the kernel log: %w", err)
 	}
@@ -101,7 +103,7 @@ func stamped(text string) time.Duration {
 
 // Tainted reads what the kernel thinks of itself.
 func (k Kmsg) Tainted() (Taint, error) {
-	data, err := os.ReadFile("/proc/sys/kernel/tainted")
+	data, err := safefile.ReadFile("/proc/sys/kernel/tainted")
 	if err != nil {
 		return 0, fmt.Errorf("read the kernel's taint flags: %w", err)
 	}

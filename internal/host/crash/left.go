@@ -3,13 +3,12 @@ package crash
 import (
 	"cmp"
 	"errors"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -124,7 +123,7 @@ func (m Machine) dump(up time.Time) (*Fault, error) {
 		if filepath.Dir(f.path) != filepath.Dir(files[0].path) || !isDumpedLog(filepath.Base(f.path)) {
 			continue
 		}
-		if log, err := input.Tail(f.path, 1, maxDump); err == nil { // else the dump alone shows the panic
+		if log, err := safefile.Tail(f.path, 1, maxDump); err == nil { // else the dump alone shows the panic
 			return m.told("kdump saved", f.path, lastFault(string(log))), nil
 		}
 	}
@@ -145,7 +144,7 @@ const cardReset = 0x20
 func (m Machine) watchdog(time.Time) (*Fault, error) {
 	paths, err := filepath.Glob(m.path("/sys/class/watchdog/watchdog*/bootstatus"))
 	for _, path := range paths {
-		data, readErr := os.ReadFile(path)
+		data, readErr := safefile.ReadFile(path)
 		status, parseErr := strconv.ParseUint(strings.TrimSpace(string(data)), 0, 32)
 		if readErr == nil && parseErr == nil && status&cardReset != 0 {
 			return &Fault{Kind: wire.CrashPanic, Text: "the hardware watchdog reset the host"}, nil

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // part is one pstore record. The kernel cuts a dump of its log into parts of the backend's size,
@@ -65,7 +67,7 @@ func (m Machine) pstore(up time.Time) (*Fault, error) {
 
 // readParts returns the parts in a file, or none if it is not the dump of a crash.
 func readParts(f file) []part {
-	in, err := os.Open(f.path)
+	in, err := safefile.Open(f.path)
 	if err != nil {
 		return nil
 	}

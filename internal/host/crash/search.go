@@ -11,6 +11,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // Limits of a search for traces. Anybody may fill a folder that everybody may write
@@ -61,7 +63,7 @@ type search struct {
 }
 
 func (s *search) walk(dir string, flags, depth int) error {
-	f, err := os.OpenFile(dir, os.O_RDONLY|syscall.O_DIRECTORY|flags, 0)
+	f, err := safefile.OpenFile(dir, os.O_RDONLY|syscall.O_DIRECTORY|flags, 0)
 	if errors.Is(err, fs.ErrNotExist) { // no machine has them all
 		return nil
 	}

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // address is a socket in the form that package net dials.
@@ -83,7 +85,16 @@ func dial(ctx context.Context, socket string) (net.Conn, error) {
 		return nil, err
 	}
 	var dialer net.Dialer
-	conn, err := dialer.DialContext(ctx, a.network, a.name)
+	var conn net.Conn
+	connect := func(name string) (err error) {
+		conn, err = dialer.DialContext(ctx, a.network, name)
+		return err
+	}
+	if strings.HasPrefix(a.name, "/") { // HAProxy's user owns the directory, and could link to another of root's sockets
+		err = safefile.Pinned(a.name, connect)
+	} else {
+		err = connect(a.name)
+	}
 	if op, ok := errors.AsType[*net.OpError](err); ok && strings.HasPrefix(a.name, "@") {
 		op.Addr = &net.UnixAddr{Net: a.network, Name: socket} // without the padding
 	}

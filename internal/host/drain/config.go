@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
-	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/base/lazy"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/base/syntax"
 )
 
@@ -48,7 +48,7 @@ var (
 
 // ReadConfig reads a host's configuration. Without a file nothing is configured.
 func ReadConfig(path string) (Config, error) {
-	data, err := input.Text(path, maxConfig)
+	data, err := safefile.Text(path, maxConfig)
 	if errors.Is(err, fs.ErrNotExist) {
 		return Config{HookLimit: defaultHookLimit}, nil
 	}

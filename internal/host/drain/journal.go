@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 const journalFile = "rotation"
@@ -67,7 +66,7 @@ func (j *journal) begin(p phase) {
 // uptime is that of the boot with that id, zero where it cannot be read.
 func uptime() (time.Duration, string) {
 	var ts unix.Timespec
-	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	id, err := safefile.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil || unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts) != nil {
 		return 0, ""
 	}
@@ -100,7 +99,7 @@ func (j *journal) soFar() time.Duration {
 func readJournal(dir string) (*journal, error) {
 	j := &journal{}
 	path := filepath.Join(dir, journalFile)
-	data, err := os.ReadFile(path)
+	data, err := safefile.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return j, nil
 	}
@@ -114,7 +113,7 @@ func readJournal(dir string) (*journal, error) {
 }
 
 func (j *journal) write(dir string) error {
-	if err := durable.WriteJSON(filepath.Join(dir, journalFile), j, "", 0o600); err != nil {
+	if err := safefile.ReplaceJSON(filepath.Join(dir, journalFile), j, "", 0o600); err != nil {
 		return fmt.Errorf("save the drain state: %w", err)
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/procnet"
 )
 
@@ -94,14 +95,14 @@ func haproxyProcesses() ([]process, error) {
 // readProcess reports false for a process that is not HAProxy, or has just ended.
 func readProcess(pid int) (process, bool) {
 	dir := "/proc/" + strconv.Itoa(pid)
-	if name, _ := os.ReadFile(dir + "/comm"); !strings.HasPrefix(string(name), "haproxy") && !strings.HasPrefix(string(name), "hapee") {
+	if name, _ := safefile.ReadFile(dir + "/comm"); !strings.HasPrefix(string(name), "haproxy") && !strings.HasPrefix(string(name), "hapee") {
 		return process{}, false
 	}
-	args, _ := os.ReadFile(dir + "/cmdline")
+	args, _ := safefile.ReadFile(dir + "/cmdline")
 	p := process{pid: pid, inner: strconv.Itoa(pid), args: strings.Split(strings.TrimSuffix(string(args), "\x00"), "\x00")}
 	p.namespace, _ = os.Readlink(dir + "/ns/pid")
 	p.dir, _ = os.Readlink(dir + "/cwd")
-	status, _ := os.ReadFile(dir + "/status")
+	status, _ := safefile.ReadFile(dir + "/status")
 	for line := range strings.Lines(string(status)) {
 		switch ids := strings.Fields(line); {
 		case len(ids) > 1 && ids[0] == "NSpid:":
@@ -135,7 +136,7 @@ type tcpSocket struct {
 // eachTCP visits this host's TCP sockets.
 func eachTCP(visit func(tcpSocket)) error {
 	for _, table := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
-		f, err := os.Open(table)
+		f, err := safefile.Open(table)
 		if errors.Is(err, fs.ErrNotExist) { // a kernel without IPv6
 			continue
 		}

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/hook"
-	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/base/lazy"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -42,7 +42,7 @@ func (f *StopFinder) Find(config string) []wire.DrainStop {
 	*f = StopFinder{changed: info.ModTime(), taken: time.Now()}
 	names, _ := hook.In(dir) // the drain and the self-check report unusable hooks
 	for _, name := range names {
-		script, err := input.Text(filepath.Join(dir, name), maxScript)
+		script, err := safefile.Text(filepath.Join(dir, name), maxScript)
 		if err != nil {
 			continue
 		}
@@ -124,7 +124,7 @@ func listeningPorts(stop wire.DrainStop) (ports []string) {
 	// Processes may end at any time, so errors are expected below.
 	processes, _ := filepath.Glob("/proc/[0-9]*")
 	for _, dir := range processes {
-		cgroups, _ := os.ReadFile(dir + "/cgroup")
+		cgroups, _ := safefile.ReadFile(dir + "/cgroup")
 		if !slices.ContainsFunc(strings.Fields(strings.ReplaceAll(string(cgroups), "/", " ")), stop.StopsUnit) {
 			continue
 		}

@@ -17,8 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/afloat-project/afloat/internal/base/durable"
-	"github.com/afloat-project/afloat/internal/base/filelock"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // Kernel loads and unloads modules. *livepatch.Kernel is the real one.
@@ -122,7 +121,7 @@ func (h *Host) try(name string) (old, next build, devices []device, err error) {
 
 // keep writes down what is under way.
 func (h *Host) keep(j journal) error {
-	if err := durable.WriteJSON(filepath.Join(h.Run, journalFile), j, "", 0o600); err != nil {
+	if err := safefile.ReplaceJSON(filepath.Join(h.Run, journalFile), j, "", 0o600); err != nil {
 		return fmt.Errorf("save the state of the module swap: %w", err)
 	}
 	return nil
@@ -141,7 +140,7 @@ func (h *Host) Finish() error {
 
 func (h *Host) finish() (time.Duration, error) {
 	path := filepath.Join(h.Run, journalFile)
-	data, err := os.ReadFile(path)
+	data, err := safefile.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}
@@ -250,7 +249,7 @@ func (h *Host) lock() (unlock func(), err error) {
 	if err := os.MkdirAll(h.Run, 0o700); err != nil {
 		return nil, fmt.Errorf("save the state of the module swap: %w", err)
 	}
-	f, err := filelock.Open(context.Background(), filepath.Join(h.Run, lockFile), 0o600)
+	f, err := safefile.Lock(context.Background(), filepath.Join(h.Run, lockFile))
 	if err != nil {
 		return nil, fmt.Errorf("lock: %w", err)
 	}

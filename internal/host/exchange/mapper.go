@@ -10,6 +10,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // mapper speaks with device-mapper, by the ioctls of its control device.
@@ -36,7 +38,7 @@ type state struct {
 
 // openMapper fails with os.ErrNotExist on a host without device-mapper.
 func openMapper(dev string) (*mapper, error) {
-	f, err := os.OpenFile(filepath.Join(dev, unix.DM_DIR, unix.DM_CONTROL_NODE), os.O_RDWR, 0)
+	f, err := safefile.OpenFile(filepath.Join(dev, unix.DM_DIR, unix.DM_CONTROL_NODE), os.O_RDWR, 0)
 	if err != nil {
 		return nil, fmt.Errorf("open device-mapper: %w", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/lazy"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
@@ -114,7 +115,7 @@ func readBuild(path string) (build, error) {
 	if !info.Mode().IsRegular() || info.Size() > maxBuild {
 		return build{}, fmt.Errorf("read module: %s is not a regular file, or is too large", path)
 	}
-	packed, err := os.ReadFile(path)
+	packed, err := safefile.ReadFile(path)
 	if err != nil {
 		return build{}, fmt.Errorf("read module: %w", err)
 	}

@@ -5,11 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // spares refuses devices that this program itself needs: if it died while their I/O
@@ -37,7 +38,7 @@ func (h *Host) needed() (map[string]string, error) {
 		return nil, err
 	}
 	paths := append([]string{"/", "/usr"}, h.Needs...)
-	swaps, err := os.ReadFile(h.path("proc/swaps"))
+	swaps, err := safefile.ReadFile(h.path("proc/swaps"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("list swap devices: %w", err)
 	}
@@ -61,7 +62,7 @@ func (h *Host) needed() (map[string]string, error) {
 
 // mounts maps folders to the number of the device that is mounted there.
 func (h *Host) mounts() (map[string]string, error) {
-	f, err := os.Open(h.path("proc/self/mountinfo"))
+	f, err := safefile.Open(h.path("proc/self/mountinfo"))
 	if err != nil {
 		return nil, fmt.Errorf("list mounts: %w", err)
 	}
@@ -99,7 +100,7 @@ func (h *Host) add(found map[string]string, dev, what string) {
 	found[dev] = what
 	below, _ := filepath.Glob(h.path("sys/dev/block", dev, "slaves/*/dev"))
 	for _, path := range below {
-		if text, err := os.ReadFile(path); err == nil {
+		if text, err := safefile.ReadFile(path); err == nil {
 			h.add(found, strings.TrimSpace(string(text)), what)
 		}
 	}

@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // provides says whether a target of device-mapper is the module's: that is how the kernel
@@ -25,7 +27,7 @@ func (b build) provides(target string) bool {
 // devices are all that use a module. It is an error if anybody else does.
 func (h *Host) devices(b build) ([]device, error) {
 	folder := h.path("sys/module", b.Name)
-	text, err := os.ReadFile(filepath.Join(folder, "refcnt"))
+	text, err := safefile.ReadFile(filepath.Join(folder, "refcnt"))
 	if err != nil {
 		return nil, fmt.Errorf("read the use count of module %s: %w (a module that cannot be unloaded cannot be swapped)", b.Name, err)
 	}

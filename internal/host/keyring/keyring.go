@@ -8,7 +8,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -18,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/afloat-project/afloat/internal/base/lazy"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -52,8 +52,8 @@ func keyctl(command int, key int32) ([]byte, error) {
 
 func (r reader) trust() *wire.ModuleTrust {
 	// A kernel without these files is not known to enforce anything.
-	enforce, _ := os.ReadFile(filepath.Join(r.root, "sys/module/module/parameters/sig_enforce"))
-	lockdown, _ := os.ReadFile(filepath.Join(r.root, "sys/kernel/security/lockdown"))
+	enforce, _ := safefile.ReadFile(filepath.Join(r.root, "sys/module/module/parameters/sig_enforce"))
+	lockdown, _ := safefile.ReadFile(filepath.Join(r.root, "sys/kernel/security/lockdown"))
 	t := &wire.ModuleTrust{SigEnforce: strings.TrimSpace(string(enforce)) == "Y"}
 	if mode := selected.FindSubmatch(lockdown); mode != nil {
 		t.Lockdown = string(mode[1])
@@ -105,7 +105,7 @@ func moduleKey(description, ring string) wire.ModuleKey {
 // findRoots takes only serial numbers from /proc/keys, because any user can add lines to it through
 // a key's description. Only the kernel can create a keyring whose name starts with a dot.
 func (r reader) findRoots() (found []key, err error) {
-	file, err := os.Open(filepath.Join(r.root, "proc/keys"))
+	file, err := safefile.Open(filepath.Join(r.root, "proc/keys"))
 	if err != nil {
 		return nil, err
 	}

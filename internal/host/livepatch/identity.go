@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
@@ -58,7 +59,7 @@ func (k *Kernel) File(module string) (string, error) {
 		return "", fmt.Errorf("read kernel release: %w", err)
 	}
 	dir := filepath.Join(k.modules, strings.TrimSpace(string(release)))
-	index, err := os.ReadFile(filepath.Join(dir, "modules.dep"))
+	index, err := safefile.ReadFile(filepath.Join(dir, "modules.dep"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	}
@@ -111,7 +112,7 @@ func readModule(path string) (file []byte, buildID string, err error) {
 	if st, err := os.Stat(path); err != nil || st.Size() > maxModuleFile {
 		return nil, "", errors.Join(err, fmt.Errorf("read module: %s is unreadable or too large", path))
 	}
-	packed, err := os.ReadFile(path)
+	packed, err := safefile.ReadFile(path)
 	if err != nil {
 		return nil, "", fmt.Errorf("read module: %w", err)
 	}

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/shield"
 )
@@ -72,7 +73,7 @@ func namesOf(files []string) (out []string) {
 
 // eachLine gives the words of the lines that have so many at least, and are no comments.
 func eachLine(file string, least int, do func([]string)) error {
-	f, err := os.Open(file)
+	f, err := safefile.Open(file)
 	if err != nil {
 		return err
 	}
@@ -99,7 +100,7 @@ func (h Host) Loaded() (names []string, err error) {
 // Change replaces the rules by what a function makes of them, and returns that. Daemon and
 // root's command exclude each other by a lock on a file that no user can open.
 func (h Host) Change(state string, change func(shield.Rules) (shield.Rules, error)) (shield.Rules, error) {
-	lock, err := os.OpenFile(filepath.Join(state, "shield.lock"), os.O_CREATE|os.O_RDONLY, 0o600)
+	lock, err := safefile.OpenFile(filepath.Join(state, "shield.lock"), os.O_CREATE|os.O_RDONLY, 0o600)
 	if err == nil {
 		defer lock.Close()
 		err = unix.Flock(int(lock.Fd()), unix.LOCK_EX)
@@ -120,7 +121,7 @@ func (h Host) Change(state string, change func(shield.Rules) (shield.Rules, erro
 }
 
 func (h Host) read() (string, error) {
-	f, err := os.Open(filepath.Join(h.Root, File))
+	f, err := safefile.Open(filepath.Join(h.Root, File))
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	}
@@ -140,5 +141,5 @@ func (h Host) write(text string) error {
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		return err
 	}
-	return durable.Write(file, []byte(text), 0o644)
+	return safefile.Replace(file, []byte(text), 0o644)
 }

@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/boot"
 )
 
@@ -85,12 +86,12 @@ func (s Sender) has(path string) bool {
 func (s Sender) set(name, value string) error { return s.write(value+"\n", targets, ours, name) }
 
 func (s Sender) write(text string, path ...string) error {
-	return os.WriteFile(s.path(path...), []byte(text), 0o200)
+	return safefile.WriteFile(s.path(path...), []byte(text), 0o200)
 }
 
 // raise lets consoles have warnings: the call trace of an oops is one. It lowers nothing.
 func (s Sender) raise() error {
-	text, err := os.ReadFile(s.path("proc/sys/kernel/printk"))
+	text, err := safefile.ReadFile(s.path("proc/sys/kernel/printk"))
 	if err != nil {
 		return fmt.Errorf("read the console log level: %w", err)
 	}
@@ -134,7 +135,7 @@ func (s Sender) neighbour(device string, server netip.Addr) (string, error) {
 	if gateway := s.gateway(device); gateway != "" && !s.near(device, server) {
 		next = gateway
 	}
-	text, err := os.ReadFile(s.path("proc/net/arp"))
+	text, err := safefile.ReadFile(s.path("proc/net/arp"))
 	if err != nil {
 		return "", fmt.Errorf("find the route to the server: %w", err)
 	}
@@ -163,7 +164,7 @@ func (s Sender) near(device string, server netip.Addr) bool {
 
 // gateway is the default one of an interface, "" for none.
 func (s Sender) gateway(device string) string {
-	text, _ := os.ReadFile(s.path("proc/net/route"))
+	text, _ := safefile.ReadFile(s.path("proc/net/route"))
 	for line := range strings.Lines(string(text)) {
 		f := strings.Fields(line)
 		if len(f) < 8 || f[0] != device || f[1] != "00000000" {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
@@ -44,7 +45,7 @@ func (c Cache) Put(name string, write func(*os.File) error) error {
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(c.Dir, ".partial-")
+	f, err := safefile.CreateTemp(c.Dir, ".partial-")
 	if err != nil {
 		return err
 	}
@@ -64,7 +65,7 @@ func (c Cache) Put(name string, write func(*os.File) error) error {
 // Import copies a file into the cache. The copy must have the SHA-256 digest sum, unless that is "".
 func (c Cache) Import(name, path, sum string) error {
 	return c.Put(name, func(to *os.File) error {
-		from, err := os.Open(path)
+		from, err := safefile.Open(path)
 		if err != nil {
 			return err
 		}

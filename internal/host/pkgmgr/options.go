@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/host/boot"
 )
@@ -37,7 +37,7 @@ func (o Options) Path(name string) string { return filepath.Join(o.Root, name) }
 
 // Running returns the release of the running kernel.
 func (o Options) Running() (string, error) {
-	release, err := input.Bytes(o.Path("proc/sys/kernel/osrelease"), 4096)
+	release, err := safefile.Bytes(o.Path("proc/sys/kernel/osrelease"), 4096)
 	if err != nil {
 		return "", fmt.Errorf("read the kernel release: %w", err)
 	}
@@ -74,7 +74,7 @@ func (o Options) AwaitUnlocked(ctx context.Context, limit time.Duration, files .
 
 // lockHolder returns "" also if it cannot tell. The package manager takes the lock itself in any case.
 func lockHolder(path string) string {
-	f, err := os.Open(path)
+	f, err := safefile.Open(path)
 	if err != nil {
 		return ""
 	}
@@ -83,7 +83,7 @@ func lockHolder(path string) string {
 	if unix.FcntlFlock(f.Fd(), unix.F_GETLK, &lock) != nil || lock.Type == unix.F_UNLCK {
 		return ""
 	}
-	name, err := input.Bytes(fmt.Sprintf("/proc/%d/comm", lock.Pid), 4096)
+	name, err := safefile.Bytes(fmt.Sprintf("/proc/%d/comm", lock.Pid), 4096)
 	if err != nil {
 		return "another process"
 	}

@@ -10,19 +10,18 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/afloat-project/afloat/internal/base/hook"
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/base/subprocess"
 )
 
@@ -59,7 +58,7 @@ func Battery(ctx context.Context, config string, once bool) []Result {
 			defer small.Close()
 		}
 		all = append(all, single{"start a 32-bit program", func(ctx context.Context) error {
-			return errors.Join(err, exec.CommandContext(ctx, fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), small.Fd())).Run())
+			return errors.Join(err, runProgram(ctx, fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), small.Fd()), 0))
 		}})
 	}
 	for kind, dir := range writable() {
@@ -220,13 +219,16 @@ func owners(dir string) []single {
 }
 
 // startProgram starts one that needs the dynamic linker.
-func startProgram(ctx context.Context) error { return exec.CommandContext(ctx, "true").Run() }
+func startProgram(ctx context.Context) error { return runProgram(ctx, "true", 0) }
 
 // startApart needs no rights, as a user namespace comes first.
 func startApart(ctx context.Context) error {
-	cmd := exec.CommandContext(ctx, "true")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWUSER | unix.CLONE_NEWNS | unix.CLONE_NEWUTS | unix.CLONE_NEWIPC | unix.CLONE_NEWNET | unix.CLONE_NEWPID}
-	return cmd.Run()
+	return runProgram(ctx, "true", unix.CLONE_NEWUSER|unix.CLONE_NEWNS|unix.CLONE_NEWUTS|unix.CLONE_NEWIPC|unix.CLONE_NEWNET|unix.CLONE_NEWPID)
+}
+
+func runProgram(ctx context.Context, program string, namespaces uintptr) error {
+	_, err := subprocess.Command{Args: []string{program}, Namespaces: namespaces}.Run(ctx)
+	return err
 }
 
 // place32 keeps a small program of 32 bits in memory, as few hosts have one, and their folders for
@@ -237,7 +239,8 @@ func place32() (*os.File, error) {
 		return nil, err
 	}
 	file := os.NewFile(uintptr(fd), "afloat-probe")
-	if _, err := file.Write(program32()); err != nil {
+	_, err = file.Write(program32())
+	if err = errors.Join(err, file.Chmod(0o700)); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
 	return file, nil
@@ -328,11 +331,11 @@ func exchange(ctx context.Context, c net.Conn) error {
 
 // writeAndRead has what it wrote read from the disk, not from memory.
 func writeAndRead(dir string) error {
-	file, err := os.CreateTemp(dir, ".afloat-probe-")
+	file, err := safefile.CreateTemp(dir, ".afloat-probe-")
 	if err != nil {
 		return err
 	}
-	defer os.Remove(file.Name())
+	defer safefile.Remove(file.Name())
 	defer file.Close()
 	wrote := make([]byte, 64<<10)
 	_, _ = rand.Read(wrote) // it never fails

@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -78,7 +79,7 @@ func SampleKernel(ctx context.Context) ([]wire.Busy, error) {
 	for _, w := range watched {
 		at = append(at, w.addresses()...)
 	}
-	symbols, err := os.Open("/proc/kallsyms")
+	symbols, err := safefile.Open("/proc/kallsyms")
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -19,9 +20,9 @@ const secureBootVariable = "sys/firmware/efi/efivars/SecureBoot-8be4df61-93ca-11
 
 // Facts returns the distribution, architecture and Secure Boot state of the system at root.
 func Facts(root string) (wire.Facts, error) {
-	text, err := input.Bytes(filepath.Join(root, "etc/os-release"), input.MaxSettings)
+	text, err := safefile.Bytes(filepath.Join(root, "etc/os-release"), input.MaxSettings)
 	if errors.Is(err, fs.ErrNotExist) {
-		text, err = input.Bytes(filepath.Join(root, "usr/lib/os-release"), input.MaxSettings)
+		text, err = safefile.Bytes(filepath.Join(root, "usr/lib/os-release"), input.MaxSettings)
 	}
 	if err != nil {
 		return wire.Facts{}, fmt.Errorf("identify the distribution: %w", err)
@@ -41,7 +42,7 @@ func Facts(root string) (wire.Facts, error) {
 }
 
 func secureBoot(root string) string {
-	value, err := input.Bytes(filepath.Join(root, secureBootVariable), input.MaxSettings)
+	value, err := safefile.Bytes(filepath.Join(root, secureBootVariable), input.MaxSettings)
 	if err == nil && len(value) == 5 {
 		return strconv.FormatBool(value[4] == 1)
 	}

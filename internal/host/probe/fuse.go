@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // fuseServer is a process that has /dev/fuse open.
@@ -40,7 +42,7 @@ func (h *Host) fuseServers(running []unit) (servers []fuseServer) {
 	ours, _ := os.Readlink(filepath.Join(h.Root, "proc/1/ns/mnt"))
 	for _, dir := range processes {
 		read := func(name string) string {
-			text, _ := os.ReadFile(filepath.Join(dir, name))
+			text, _ := safefile.ReadFile(filepath.Join(dir, name))
 			return string(text)
 		}
 		var s fuseServer

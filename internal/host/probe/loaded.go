@@ -3,11 +3,11 @@ package probe
 import (
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/modprobe"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -16,7 +16,7 @@ import (
 // cannot be read is left out: nothing is taken for a hindrance that is not known to be one.
 func (h *Host) Modules() (wire.Modules, error) {
 	var m wire.Modules
-	loaded, err := os.ReadFile(filepath.Join(h.Root, "proc/modules"))
+	loaded, err := safefile.ReadFile(filepath.Join(h.Root, "proc/modules"))
 	if err == nil {
 		m.Loaded = []string{}
 		for line := range strings.Lines(string(loaded)) {
@@ -41,7 +41,7 @@ func (h *Host) namespaces() string {
 	for _, s := range []struct{ file, off string }{
 		{"user/max_user_namespaces", "0"}, {"kernel/unprivileged_userns_clone", "0"},
 	} {
-		value, err := os.ReadFile(filepath.Join(h.Root, "proc/sys", s.file))
+		value, err := safefile.ReadFile(filepath.Join(h.Root, "proc/sys", s.file))
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 		case err != nil:
@@ -55,7 +55,7 @@ func (h *Host) namespaces() string {
 
 // blocked are the modules that nothing can have loaded.
 func (h *Host) blocked() ([]string, error) {
-	if off, _ := os.ReadFile(filepath.Join(h.Root, "proc/sys/kernel/modules_disabled")); strings.TrimSpace(string(off)) == "1" {
+	if off, _ := safefile.ReadFile(filepath.Join(h.Root, "proc/sys/kernel/modules_disabled")); strings.TrimSpace(string(off)) == "1" {
 		return []string{"*"}, nil
 	}
 	c, err := modprobe.Host{Root: h.Root}.Config()

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // Losses are what of the host would not survive a reboot. Heavy ones keep it from one:
@@ -86,7 +87,7 @@ func lost(u unit) (what, why string) {
 const Excuses = "may-be-lost"
 
 func excused(config string) ([]string, error) {
-	text, err := input.Text(filepath.Join(config, Excuses), input.MaxSettings)
+	text, err := safefile.Text(filepath.Join(config, Excuses), input.MaxSettings)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read the may-be-lost file: %w", err)
 	}
@@ -122,7 +123,7 @@ func (h *Host) parameters(ctx context.Context) ([]string, error) {
 	}
 	var changed []string
 	for _, name := range names {
-		now, err := os.ReadFile(filepath.Join(h.Root, "proc/sys", parameterFile(name)))
+		now, err := safefile.ReadFile(filepath.Join(h.Root, "proc/sys", parameterFile(name)))
 		if is := strings.Join(strings.Fields(string(now)), " "); err == nil && is != set[name] {
 			changed = append(changed, fmt.Sprintf("sysctl %s is %s, but is configured as %s", name, is, set[name]))
 		}

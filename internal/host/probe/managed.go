@@ -2,12 +2,13 @@ package probe
 
 import (
 	"maps"
-	"os"
 	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // managedLayout matches the mount points that programs create on demand. The kernel does not record
@@ -42,7 +43,7 @@ type mount struct{ parent, device, root, where, kind, options string }
 // harmlessMounts returns the mount points that the mount table shows to be no loss: those that an automounter
 // or a running service brings back, and directories bound onto themselves, as container runtimes do to set propagation.
 func (h *Host) harmlessMounts(running []unit) map[string]bool {
-	text, _ := os.ReadFile(filepath.Join(h.Root, "proc/1/mountinfo")) // without it, no mount is excused
+	text, _ := safefile.ReadFile(filepath.Join(h.Root, "proc/1/mountinfo")) // without it, no mount is excused
 	byID := map[string]mount{}
 	for line := range strings.Lines(string(text)) {
 		left, right, _ := strings.Cut(line, " - ")

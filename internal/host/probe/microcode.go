@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/lazy"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/pkgdb"
 )
@@ -47,7 +47,7 @@ func (h *Host) processor() processor {
 
 // head returns the start of a file, or "" if it cannot be read. That is enough for the first processor.
 func (h *Host) head(name string) string {
-	f, err := os.Open(filepath.Join(h.Root, name))
+	f, err := safefile.Open(filepath.Join(h.Root, name))
 	if err != nil {
 		return ""
 	}

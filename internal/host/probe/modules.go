@@ -3,10 +3,11 @@ package probe
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // loads are the files and folders that say which modules are loaded, and by whom.
@@ -19,7 +20,7 @@ var requested = []string{"sch_", "cls_", "act_", "em_", "tcp_", "ip_vs_", "iptab
 // loadedByHand are modules that nothing would load again: no device, file system or the
 // like asks for them, no other module needs them, and no configuration names them.
 func (h *Host) loadedByHand(context.Context) ([]string, error) {
-	release, err := os.ReadFile(filepath.Join(h.Root, "proc/sys/kernel/osrelease"))
+	release, err := safefile.ReadFile(filepath.Join(h.Root, "proc/sys/kernel/osrelease"))
 	if err != nil {
 		return nil, fmt.Errorf("list manually loaded modules: %w", err)
 	}
@@ -47,7 +48,7 @@ func (h *Host) loadedByHand(context.Context) ([]string, error) {
 // unasked are the loaded modules that neither another module nor, by the table of aliases,
 // anything else asks for. Live patches are none: they have their own way back.
 func (h *Host) unasked(table string) ([]string, error) {
-	loaded, err := os.ReadFile(filepath.Join(h.Root, "proc/modules"))
+	loaded, err := safefile.ReadFile(filepath.Join(h.Root, "proc/modules"))
 	if err != nil {
 		return nil, fmt.Errorf("list manually loaded modules: %w", err)
 	}
@@ -59,7 +60,7 @@ func (h *Host) unasked(table string) ([]string, error) {
 			left = append(left, f[0])
 		}
 	}
-	aliases, err := os.ReadFile(filepath.Join(h.Root, table))
+	aliases, err := safefile.ReadFile(filepath.Join(h.Root, table))
 	if err != nil {
 		return nil, fmt.Errorf("list manually loaded modules: %w", err)
 	}

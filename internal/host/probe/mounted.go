@@ -3,6 +3,8 @@ package probe
 import (
 	"os"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // local are file systems of the host's own disks. Those of servers are left out: when one of them is
@@ -12,7 +14,7 @@ const local = " ext2 ext3 ext4 xfs btrfs f2fs bcachefs zfs tmpfs "
 // writable is one folder to write to for each kind of file system that is mounted, the one
 // with the shortest path.
 func writable() map[string]string {
-	text, err := os.ReadFile("/proc/self/mountinfo")
+	text, err := safefile.ReadFile("/proc/self/mountinfo")
 	if err != nil {
 		return nil
 	}

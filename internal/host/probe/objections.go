@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/afloat-project/afloat/internal/base/hook"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // Objections are the reasons not to reboot the host right now: whoever holds shutdowns
@@ -51,7 +51,7 @@ func (h *Host) packagers(context.Context) ([]string, error) {
 		if pid == 0 {
 			continue
 		}
-		name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid)) // it may be gone by now
+		name, _ := safefile.ReadFile(fmt.Sprintf("/proc/%d/comm", pid)) // it may be gone by now
 		words := fmt.Sprintf("packages are being installed by %s (pid %d)", strings.TrimSpace(string(name)), pid)
 		if !slices.Contains(found, words) {
 			found = append(found, words)
@@ -62,7 +62,7 @@ func (h *Host) packagers(context.Context) ([]string, error) {
 
 // lockedBy is the process that has locked a file, 0 for none.
 func lockedBy(path string) (int32, error) {
-	f, err := os.Open(path)
+	f, err := safefile.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}

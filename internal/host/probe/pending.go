@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	systemd "github.com/afloat-project/afloat/internal/host/unit"
 	"github.com/afloat-project/afloat/internal/model/restart"
@@ -73,7 +74,7 @@ func (h *Host) marked(context.Context) ([]string, error) {
 		return nil, nil
 	}
 	unknown := []string{"an unknown package"}
-	f, err := os.Open(filepath.Join(h.Root, mark+".pkgs"))
+	f, err := safefile.Open(filepath.Join(h.Root, mark+".pkgs"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return unknown, nil
 	}

@@ -1,16 +1,17 @@
 package probe
 
 import (
-	"os"
 	"strconv"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // pressure is the share of the last 10 seconds in which some program waited for a processor, a
 // disk or memory, whichever was the most, in percent. Kernels without it say 0.
 func pressure() (most float64) {
 	for _, of := range []string{"cpu", "io", "memory"} {
-		text, _ := os.ReadFile("/proc/pressure/" + of)
+		text, _ := safefile.ReadFile("/proc/pressure/" + of)
 		most = max(most, waited(string(text)))
 	}
 	return most

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/afloat-project/afloat/internal/base/lazy"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	systemd "github.com/afloat-project/afloat/internal/host/unit"
 	"github.com/afloat-project/afloat/internal/model/restart"
 )
@@ -73,7 +74,7 @@ func (r *running) read(processes []systemd.Process, files *fileCache) error {
 	}
 	wrapped := interprets(programOf(processes[main].Dir))
 	for i, p := range processes {
-		maps, err := os.ReadFile(filepath.Join(p.Dir, "maps"))
+		maps, err := safefile.ReadFile(filepath.Join(p.Dir, "maps"))
 		if errors.Is(err, fs.ErrPermission) {
 			return fmt.Errorf("find services that need a restart: %w", err)
 		}
@@ -112,7 +113,7 @@ func (r *running) addProgram(dir string) {
 		}
 		return
 	}
-	line, _ := os.ReadFile(filepath.Join(dir, "cmdline"))
+	line, _ := safefile.ReadFile(filepath.Join(dir, "cmdline"))
 	args := strings.Split(string(line), "\x00")[1:]
 	if i := slices.IndexFunc(args, filepath.IsAbs); i >= 0 && !slices.Contains(r.scripts, args[i]) && !interprets(args[i]) {
 		r.scripts = append(r.scripts, args[i])

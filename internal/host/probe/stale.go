@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	systemd "github.com/afloat-project/afloat/internal/host/unit"
 	"github.com/afloat-project/afloat/internal/model/restart"
 )
@@ -37,7 +37,7 @@ func (h *Host) Stale() ([]Stale, error) {
 			continue
 		}
 		for _, p := range all[name] {
-			mapped, err := os.ReadFile(filepath.Join(p.Dir, "maps"))
+			mapped, err := safefile.ReadFile(filepath.Join(p.Dir, "maps"))
 			if errors.Is(err, fs.ErrPermission) {
 				return found, fmt.Errorf("find services that need a restart: %w", err)
 			}

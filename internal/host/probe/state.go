@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/lazy"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/boot"
 )
 
@@ -186,7 +187,7 @@ func (h *Host) routes() ([]string, error) {
 		{"proc/net/route", "default route", 0, 8, func(f []string) bool { return f[1] == "00000000" && f[7] == "00000000" }},
 		{"proc/net/ipv6_route", "default IPv6 route", 9, 10, func(f []string) bool { return strings.Trim(f[0], "0") == "" && f[1] == "00" && f[9] != "lo" }},
 	} {
-		text, err := os.ReadFile(filepath.Join(h.Root, family.file))
+		text, err := safefile.ReadFile(filepath.Join(h.Root, family.file))
 		if errors.Is(err, fs.ErrNotExist) { // no IPv6
 			continue
 		}

@@ -2,9 +2,10 @@ package probe
 
 import (
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 // maxConfig is how large a file may be that configures something.
@@ -21,7 +22,7 @@ func (h *Host) eachWord(paths []string, part func(rune) bool, each func(word str
 			if info, err := d.Info(); err != nil || info.Size() > maxConfig {
 				return nil
 			}
-			text, err := os.ReadFile(path)
+			text, err := safefile.ReadFile(path)
 			if err != nil {
 				return nil
 			}

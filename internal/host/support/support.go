@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
@@ -21,7 +22,7 @@ type Release struct {
 
 // read returns "" for a file that cannot be read. The server has dates of its own.
 func read(root, name string) string {
-	text, _ := input.Bytes(filepath.Join(root, name), input.MaxSettings)
+	text, _ := safefile.Bytes(filepath.Join(root, name), input.MaxSettings)
 	return string(text)
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/lazy"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/restart"
 )
 
@@ -40,13 +41,13 @@ func Processes(root string) (map[string][]Process, error) {
 			continue
 		}
 		p := Process{PID: pid, Dir: filepath.Join(root, "proc", entry.Name())}
-		groups, _ := os.ReadFile(filepath.Join(p.Dir, "cgroup")) // it may have ended
+		groups, _ := safefile.ReadFile(filepath.Join(p.Dir, "cgroup")) // it may have ended
 		paths := cgroupsOf(string(groups))
 		name := cmp.Or(ofCgroup(paths[0], tops[0]), ofCgroup(paths[1], tops[1]))
 		if name == "" {
 			continue
 		}
-		stat, _ := os.ReadFile(filepath.Join(p.Dir, "stat"))
+		stat, _ := safefile.ReadFile(filepath.Join(p.Dir, "stat"))
 		if open, end := bytes.IndexByte(stat, '('), bytes.LastIndexByte(stat, ')'); open >= 0 && end > open {
 			const startField = 19 // of those after the name
 			p.Name = string(stat[open+1 : end])
@@ -83,7 +84,7 @@ func cgroupsOf(groups string) (paths [2]string) {
 
 // topCgroups returns the cgroup that systemd manages, by hierarchy. It is "" unless the host is a container without a cgroup namespace.
 func topCgroups(root string) (tops [2]string) {
-	groups, _ := os.ReadFile(filepath.Join(root, "proc/1/cgroup")) // without it, the top is the root
+	groups, _ := safefile.ReadFile(filepath.Join(root, "proc/1/cgroup")) // without it, the top is the root
 	for i, path := range cgroupsOf(string(groups)) {
 		if top, found := strings.CutSuffix(path, "/"+restart.Manager); found {
 			tops[i] = top

@@ -11,7 +11,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/vendors"
 )
 
@@ -76,7 +76,7 @@ func (k kernelcare) cached() map[string]string {
 	levels := map[string]string{}
 	for _, file := range files {
 		number := strings.TrimSuffix(strings.TrimPrefix(filepath.Base(filepath.Dir(file)), before), after)
-		description, _ := input.Bytes(file, maxDescription) // an unreadable set counts as not cached
+		description, _ := safefile.Bytes(file, maxDescription) // an unreadable set counts as not cached
 		if level := builtAt(string(description)); level != "" {
 			levels[number] = level
 		}

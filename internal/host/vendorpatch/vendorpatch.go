@@ -15,8 +15,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/host/livepatch"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
@@ -202,14 +202,14 @@ func unitGuard(unit string) (path, content string) {
 }
 
 func (h *Host) read(path string) (string, error) {
-	data, err := input.Bytes(h.Path(path), input.MaxSettings)
+	data, err := safefile.Bytes(h.Path(path), input.MaxSettings)
 	return string(data), err
 }
 
 // write puts a file on disk outside the agent's sandbox.
 func (h *Host) write(ctx context.Context, path, content string) error {
 	draft := h.draft(path)
-	if err := durable.Write(draft, []byte(content), 0o600); err != nil {
+	if err := safefile.Replace(draft, []byte(content), 0o600); err != nil {
 		return err
 	}
 	if _, err := h.Run(ctx, "install", "-D", "-m", "644", draft, h.Path(path)); err != nil {
@@ -242,13 +242,13 @@ func (h *Host) note(key, text string) error {
 	if h.recall(key) == text {
 		return nil
 	}
-	return durable.Write(h.memo(key), []byte(text), 0o600)
+	return safefile.Replace(h.memo(key), []byte(text), 0o600)
 }
 
 // remember ignores errors: without the memo, CVEs count as not fixed or a revert removes the empty package.
 func (h *Host) remember(key, text string) { _ = h.note(key, text) }
 
 func (h *Host) recall(key string) string {
-	data, _ := input.Bytes(h.memo(key), input.MaxSettings)
+	data, _ := safefile.Bytes(h.memo(key), input.MaxSettings)
 	return string(data)
 }

@@ -98,7 +98,7 @@ func (o Options) parse(s string) (Channel, error) {
 		}
 		return Channel{Name: "mail to " + to.Address, Send: func(ctx context.Context, m Message) error { return mailer.send(ctx, to.Address, m) }}, nil
 	case "exec":
-		if err := hook.Check(rest); err != nil || !filepath.IsAbs(rest) {
+		if err := hook.Executable(rest); err != nil || !filepath.IsAbs(rest) {
 			return Channel{}, errors.Join(fmt.Errorf("cannot notify %q: expected the absolute path of a program", s), err)
 		}
 		return Channel{Name: s, Send: func(ctx context.Context, m Message) error { return call(ctx, rest, m) }}, nil
@@ -246,5 +246,5 @@ func call(ctx context.Context, program string, m Message) error {
 }
 
 func run(ctx context.Context, input, program string, args ...string) error {
-	return hook.Exec(ctx, subprocess.Command{Args: append([]string{program}, args...), Stdin: strings.NewReader(input)}, new(hook.LastLine))
+	return hook.Exec(ctx, subprocess.Command{Args: append([]string{program}, args...), AnyOwner: true, Stdin: strings.NewReader(input)}, new(hook.LastLine))
 }

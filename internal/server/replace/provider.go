@@ -109,7 +109,7 @@ func (m Machine) check() error {
 
 // call runs the program. out is nil if it need not answer.
 func (p Program) call(ctx context.Context, what string, in, out any) error {
-	if err := hook.Check(string(p)); err != nil {
+	if err := hook.Executable(string(p)); err != nil {
 		return err
 	}
 	question, err := json.Marshal(in)
@@ -119,7 +119,7 @@ func (p Program) call(ctx context.Context, what string, in, out any) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %s", humanize.Duration(limit)))
 	defer cancel()
 	var answer hook.Answer
-	cmd := subprocess.Command{Args: []string{string(p), what}, Stdin: bytes.NewReader(question), Stdout: &answer}
+	cmd := subprocess.Command{Args: []string{string(p), what}, AnyOwner: true, Stdin: bytes.NewReader(question), Stdout: &answer}
 	if err := hook.Exec(ctx, cmd, new(hook.LastLine)); err != nil {
 		return fmt.Errorf("provider %s %s: %w", p, what, err)
 	}

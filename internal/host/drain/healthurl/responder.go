@@ -23,6 +23,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 const (
@@ -79,7 +80,7 @@ type poller struct {
 // settings must not take the host out of rotation.
 func NewResponder(dir string, read func() (Settings, error), log *slog.Logger) *Responder {
 	r := &Responder{dir: dir, read: read, log: log, pollers: map[netip.Addr]*poller{}}
-	data, err := input.Bytes(filepath.Join(dir, savedFile), input.MaxSettings)
+	data, err := safefile.Bytes(filepath.Join(dir, savedFile), input.MaxSettings)
 	if err == nil {
 		err = json.Unmarshal(data, &r.settings)
 	}
@@ -106,7 +107,7 @@ func (r *Responder) refresh() Settings {
 	if !reflect.DeepEqual(s, r.settings) {
 		r.settings, r.answer = s, ""
 		clear(r.pollers)
-		if err := durable.WriteJSON(filepath.Join(r.dir, savedFile), s, "", 0o644); err != nil {
+		if err := safefile.ReplaceJSON(filepath.Join(r.dir, savedFile), s, "", 0o644); err != nil {
 			r.log.Warn("cannot save the settings", "err", err)
 		}
 	}
@@ -200,7 +201,7 @@ func (r *Responder) control(req *http.Request) (status int, body string) {
 	var change func() error
 	switch req.Method {
 	case http.MethodPut:
-		change = func() error { return durable.Write(marker, nil, 0o644) }
+		change = func() error { return safefile.Replace(marker, nil, 0o644) }
 	case http.MethodDelete:
 		change = func() error { return errors.Join(os.RemoveAll(marker), durable.SyncDir(r.dir)) }
 	}

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
@@ -111,7 +111,7 @@ func (m manager) adopt(ctx context.Context, p packages.Package) {
 		return
 	}
 	files, errFiles := m.controlFiles(ctx, p)
-	want, errWant := input.Bytes(files["md5sums"], maxControlFile)
+	want, errWant := safefile.Bytes(files["md5sums"], maxControlFile)
 	got, errGot := m.Ask(ctx, "dpkg-deb", "--info", path, "md5sums")
 	_, errData := m.Ask(ctx, "dpkg-deb", "--contents", path)
 	if errors.Join(errFiles, errWant, errGot, errData) == nil && got == string(want) {

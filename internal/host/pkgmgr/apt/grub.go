@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/boot"
 )
 
@@ -24,7 +25,7 @@ func (m manager) grubFault() string {
 		return ""
 	}
 	// A script that asks whether it is being reconfigured may skip grub-install in an update.
-	script, _ := os.ReadFile(m.Path("var/lib/dpkg/info/grub-pc.postinst")) // without it, nothing is known
+	script, _ := safefile.ReadFile(m.Path("var/lib/dpkg/info/grub-pc.postinst")) // without it, nothing is known
 	if !strings.Contains(string(script), "You must correct your GRUB install devices") || strings.Contains(string(script), "DEBCONF_RECONFIGURE") {
 		return ""
 	}
@@ -47,7 +48,7 @@ func (m manager) grubFault() string {
 
 // debconf returns the answers to the questions with a prefix, from debconf's default database.
 func (m manager) debconf(prefix string) map[string]string {
-	data, _ := os.ReadFile(m.Path("var/cache/debconf/config.dat")) // a host may keep its answers elsewhere
+	data, _ := safefile.ReadFile(m.Path("var/cache/debconf/config.dat")) // a host may keep its answers elsewhere
 	answers := map[string]string{}
 	for stanza := range strings.SplitSeq(string(data), "\n\n") {
 		if strings.HasPrefix(stanza, "Name: "+prefix) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/standalone"
 )
@@ -82,9 +83,9 @@ func (m manager) pendingWithout(ctx context.Context, hidden []string) ([]package
 		case !slices.Contains(hidden, from):
 			err = os.Symlink(from, to)
 		case strings.HasSuffix(to, "Packages"):
-			err = os.WriteFile(to, nil, 0o600)
+			err = safefile.WriteFile(to, nil, 0o600)
 		default: // compressed
-			err = os.WriteFile(strings.TrimSuffix(to, filepath.Ext(to)), nil, 0o600)
+			err = safefile.WriteFile(strings.TrimSuffix(to, filepath.Ext(to)), nil, 0o600)
 		}
 		if err != nil {
 			return nil, err

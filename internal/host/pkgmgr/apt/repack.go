@@ -19,7 +19,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
@@ -145,7 +145,7 @@ func (m manager) addContents(ctx context.Context, w *tar.Writer, pkg string, c c
 }
 
 func md5sum(path string) (string, error) {
-	data, err := input.Bytes(path, maxControlFile)
+	data, err := safefile.Bytes(path, maxControlFile)
 	sum := md5.Sum(data)
 	return hex.EncodeToString(sum[:]), err
 }
@@ -212,7 +212,7 @@ func addFile(w *tar.Writer, name, path string, stat func(string) (fs.FileInfo, e
 	if err := w.WriteHeader(h); err != nil || h.Typeflag != tar.TypeReg {
 		return err
 	}
-	f, err := os.Open(path)
+	f, err := safefile.Open(path)
 	if err != nil {
 		return err
 	}

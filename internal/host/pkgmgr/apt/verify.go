@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
@@ -46,7 +46,7 @@ func (m manager) excluded() func(path string) bool {
 	var excludes []bool
 	parts, _ := filepath.Glob(m.Path("etc/dpkg/dpkg.cfg.d/*")) // the pattern is valid
 	for _, file := range append(parts, m.Path("etc/dpkg/dpkg.cfg")) {
-		text, _ := input.Bytes(file, maxControlFile) // without it, more files are compared
+		text, _ := safefile.Bytes(file, maxControlFile) // without it, more files are compared
 		for _, match := range filterLine.FindAllStringSubmatch(string(text), -1) {
 			glob := strings.NewReplacer(`\*`, ".*", `\?`, ".", `\[!`, "[^", `\[`, "[", `\]`, "]").Replace(regexp.QuoteMeta(match[2]))
 			if pattern, err := regexp.Compile("^" + glob + "$"); err == nil {

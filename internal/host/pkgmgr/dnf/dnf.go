@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 )
 
@@ -60,7 +61,7 @@ var appliesUpdates = regexp.MustCompile(`(?mi)^apply_updates\s*=\s*(yes|true|on|
 
 func (m manager) OtherUpdaters(ctx context.Context) []string {
 	applies := slices.ContainsFunc([]string{"etc/dnf/automatic.conf", "etc/dnf/dnf5-plugins/automatic.conf"}, func(name string) bool {
-		settings, _ := input.Bytes(m.Path(name), input.MaxSettings) // by default it only downloads
+		settings, _ := safefile.Bytes(m.Path(name), input.MaxSettings) // by default it only downloads
 		return appliesUpdates.Match(settings)
 	})
 	if m.Enabled(ctx, "dnf-automatic-install.timer") || applies && (m.Enabled(ctx, "dnf-automatic.timer") || m.Enabled(ctx, "dnf5-automatic.timer")) {

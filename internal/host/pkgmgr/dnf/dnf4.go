@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
@@ -25,7 +26,7 @@ func dnf4() dialect {
 		lockFile:   "etc/dnf/plugins/versionlock.list", lockEntry: `(?m)^(\d+:)?%s-\d[^-\s]*-[^-\s]+\.\*\s*$`,
 		lockedVersion: `(?m)^(\d+:)?%s-(\d+:)?%s\.`,
 		settings: func(_ context.Context, m manager) (string, error) {
-			text, err := input.Bytes(m.Path("etc/dnf/dnf.conf"), input.MaxSettings)
+			text, err := safefile.Bytes(m.Path("etc/dnf/dnf.conf"), input.MaxSettings)
 			if errors.Is(err, fs.ErrNotExist) {
 				return "", nil
 			}

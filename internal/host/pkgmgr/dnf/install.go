@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -168,7 +168,7 @@ func (m manager) erase(ctx context.Context, added []packages.Package, options ..
 // locked reports whether a package is locked to one version. Neither rpm nor dnf 4 applies that to local files.
 func (m manager) locked(name string) bool {
 	d := m.dialect()
-	list, _ := input.Bytes(m.Path(d.lockFile), input.MaxSettings) // absent without any lock
+	list, _ := safefile.Bytes(m.Path(d.lockFile), input.MaxSettings) // absent without any lock
 	return regexp.MustCompile(fmt.Sprintf(d.lockEntry, regexp.QuoteMeta(name))).Match(list)
 }
 
@@ -280,7 +280,7 @@ func repairCommands(replacing, beside []string, options ...string) (commands str
 // It returns their output. The caller must check the result, because a failed removal scriptlet is no error.
 func (m manager) transact(ctx context.Context, commands string) (string, error) {
 	script := "exec 2>&1\nstatus=0\n" + commands + `sync -f "$0" ` + quote([]string{m.Path("usr")}) + "\nrm \"$0\"\nexit $status\n"
-	if err := durable.Write(m.script(), []byte(script), 0o600); err != nil {
+	if err := safefile.Replace(m.script(), []byte(script), 0o600); err != nil {
 		return "", fmt.Errorf("record the transaction: %w", err)
 	}
 	out, err := m.Run(ctx, "sh", m.script())

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -115,6 +116,6 @@ func (d database) partsOf(image packages.Package) (parts []packages.Package) {
 // lockedAt reports whether a version lock names this version of a package.
 func (m manager) lockedAt(p packages.Package) bool {
 	d := m.dialect()
-	list, _ := input.Bytes(m.Path(d.lockFile), input.MaxSettings) // absent without any lock
+	list, _ := safefile.Bytes(m.Path(d.lockFile), input.MaxSettings) // absent without any lock
 	return regexp.MustCompile(fmt.Sprintf(d.lockedVersion, regexp.QuoteMeta(p.Name), regexp.QuoteMeta(withoutEpoch(p.Version)))).Match(list)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
 var (
@@ -36,7 +37,7 @@ func (m manager) withoutAdditions(ctx context.Context) (options []string) {
 	for _, dir := range dirs {
 		files, _ := filepath.Glob(filepath.Join(dir, "*.py")) // dnf finds none with an invalid pattern either
 		for _, file := range files {
-			if code, _ := input.Bytes(file, input.MaxSettings); solverHook.Match(code) && solverCall.Match(code) {
+			if code, _ := safefile.Bytes(file, input.MaxSettings); solverHook.Match(code) && solverCall.Match(code) {
 				options = append(options, "--disableplugin="+strings.TrimSuffix(filepath.Base(file), ".py"))
 			}
 		}

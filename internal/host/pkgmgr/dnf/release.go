@@ -12,6 +12,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
@@ -39,7 +40,7 @@ func CheckRelease(ctx context.Context, pm pkgmgr.Manager, root string, on packag
 // repositories of its own, and dnf uses those of the installed one.
 func checkAmazon(root string) error {
 	for _, dir := range []string{"etc/dnf/vars", "etc/yum/vars"} { // in dnf's order of precedence
-		if value, err := input.Bytes(filepath.Join(root, dir, "releasever"), input.MaxSettings); err == nil {
+		if value, err := safefile.Bytes(filepath.Join(root, dir, "releasever"), input.MaxSettings); err == nil {
 			if strings.TrimSpace(string(value)) == "latest" {
 				return nil
 			}
