@@ -17,6 +17,7 @@ import (
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/compare"
 	"github.com/afloat-project/afloat/internal/host/probe"
+	"github.com/afloat-project/afloat/internal/model/restart"
 )
 
 // comparisonFile holds what the host had before the last update, restart or reboot.
@@ -110,7 +111,7 @@ func (h *Executor) takeComparison(ctx context.Context, nonce string, j *converge
 }
 
 func (h *Executor) crashRates(ctx context.Context, logsOf []string) map[string]crashRate {
-	crashes, err := h.hands.checks.Crashes(ctx, probe.CrashQuery{Since: time.Now().Add(-dumpsNot), LogsOf: logsOf})
+	crashes, err := h.hands.checks.Crashes(ctx, probe.CrashQuery{Since: time.Now().Add(-dumpsNot), LogsOf: logsOf, Baseline: true})
 	if err != nil {
 		h.log.Warn("crashes will not be compared", "err", err)
 		return nil
@@ -188,9 +189,13 @@ func (h *Executor) compareWith(ctx context.Context, j *converge.Journal, s scope
 	expected := slices.DeleteFunc(c.Snapshot.Expected(touched, d.rebooted), func(e compare.Entry) bool {
 		return s.withoutLosses || s.inRotation && (e.ThisBoot || !slices.Contains(touched, e.Unit))
 	})
+	var unaffected func(string) bool
+	if !d.rebooted {
+		unaffected = unaffectedBy(j, touched)
+	}
 	var crashing []string
 	var running sync.WaitGroup
-	running.Go(func() { d.crashed, crashing = h.newCrashes(ctx, c, s) })
+	running.Go(func() { d.crashed, crashing = h.newCrashes(ctx, c, s, unaffected) })
 	d.lost, err = h.hands.checks.Missing(ctx, h.config, expected)
 	running.Wait()
 	for _, e := range d.lost[:min(len(d.lost), maxLosses)] {
@@ -201,6 +206,18 @@ func (h *Executor) compareWith(ctx context.Context, j *converge.Journal, s scope
 	}
 	d.wrong, d.lasting = slices.Concat(d.wrong, crashing, failure(err)), slices.ContainsFunc(d.lost, compare.Entry.Lasting)
 	return d
+}
+
+// unaffectedBy returns probe.CrashQuery.Unaffected for the last action. A service that an update
+// has left with old code is affected too, because its new workers may load the new code.
+func unaffectedBy(j *converge.Journal, touched []string) func(string) bool {
+	var left []restart.Left
+	if j.Update != nil && j.Update.Nonce == j.OrderedAction.Nonce {
+		left = j.Update.Services.Left
+	}
+	return func(unit string) bool {
+		return !slices.Contains(touched, unit) && !slices.ContainsFunc(left, func(l restart.Left) bool { return l.Unit == unit })
+	}
 }
 
 // maxLosses is how many losses a reason names.
@@ -214,12 +231,12 @@ func failure(err error) []string {
 }
 
 // newCrashes returns the services that crash more than before, and a description of each.
-func (h *Executor) newCrashes(ctx context.Context, c *comparison, s scope) (units, wrong []string) {
+func (h *Executor) newCrashes(ctx context.Context, c *comparison, s scope, unaffected func(string) bool) (units, wrong []string) {
 	if c.Crashes == nil {
 		return nil, nil
 	}
 	// While the host is drained, the old processes may still crash as they stop.
-	crashes, err := h.hands.checks.Crashes(ctx, probe.CrashQuery{Since: s.crashesSince, LogsOf: c.Touched, ThisRun: !s.inRotation})
+	crashes, err := h.hands.checks.Crashes(ctx, probe.CrashQuery{Since: s.crashesSince, LogsOf: c.Touched, ThisRun: !s.inRotation, Unaffected: unaffected})
 	if err != nil && ctx.Err() == nil {
 		h.log.Warn("cannot look for crashed processes", "err", err)
 	}

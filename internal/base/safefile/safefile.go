@@ -112,3 +112,17 @@ func Tail(path string, size, limit int64) ([]byte, error) {
 	n := min(all, limit)
 	return io.ReadAll(io.NewSectionReader(f, (all-n)*size, n*size))
 }
+
+// Names returns some of the names in a directory, at most limit, in no order.
+func Names(dir string, limit int) ([]string, error) {
+	f, err := OpenFile(dir, os.O_RDONLY|unix.O_DIRECTORY, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	names, err := f.Readdirnames(limit)
+	if errors.Is(err, io.EOF) {
+		return nil, nil
+	}
+	return names, err
+}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/model/restart"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -53,6 +54,9 @@ func (h *host) affected(kernel bool) []gate.Figure {
 	rebooted := h.first.Boot != h.last.Boot
 	var units []string
 	for _, name := range slices.Sorted(maps.Keys(h.last.Units)) {
+		if restart.RunsUsersJobs(name) {
+			continue
+		}
 		if before, ran := h.first.Units[name]; ran && (rebooted || before.Started != h.last.Units[name].Started) {
 			units = append(units, name)
 		}

@@ -11,9 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
-	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/procnet"
 	"github.com/afloat-project/afloat/internal/host/unit"
@@ -31,6 +29,8 @@ type sockets struct {
 	byInode map[string]socket
 	// low and high are the range of ports that the kernel assigns.
 	low, high uint16
+	// lacksUnix is set if the Unix sockets are unknown.
+	lacksUnix bool
 }
 
 // serves reports whether a client that could reach the named listener still finds one.
@@ -41,7 +41,7 @@ func (s sockets) serves(name string) bool {
 			return true
 		}
 	}
-	return false
+	return s.lacksUnix && strings.HasPrefix(name, "unix:")
 }
 
 // replaces reports whether a service may have opened one listener in place of another, because it
@@ -63,14 +63,7 @@ func (s sockets) replaces(now, before string, isNew bool) bool {
 
 const (
 	tcpListen, udpUnconnected = "0A", "07"
-	unixListening             = "00010000"
 	dhcpClient, dhcp6Client   = 68, 546
-)
-
-var (
-	// fixedPath matches the paths of sockets that a configuration names, and not those that a program makes up at each start.
-	fixedPath = lazy.Regexp(`^/(var/)?run/([a-z_-]+[0-9.]*[a-z_-]*/)?[a-z_-]+[0-9.]*[a-z_.-]*\.sock(et)?$`)
-	numbers   = lazy.Regexp(`[0-9]+`)
 )
 
 func (h *Host) sockets() (sockets, error) {
@@ -82,12 +75,7 @@ func (h *Host) sockets() (sockets, error) {
 	for _, table := range []string{"tcp", "tcp6", "udp", "udp6"} {
 		errs = append(errs, h.eachRow(table, func(row []string) bool { return s.addInternet(table[:3], row) }))
 	}
-	errs = append(errs, h.eachRow("unix", func(row []string) bool {
-		if len(row) == 8 && row[3] == unixListening && fixedPath().MatchString(row[7]) && !strings.Contains(row[7], "tmp") {
-			s.byInode[row[6]] = socket{name: "unix:" + numbers().ReplaceAllString(row[7], "N")} // it may have a process ID
-		}
-		return true
-	}))
+	s.lacksUnix = s.addUnix() != nil // the kernel may be unable to load unix_diag
 	return s, errors.Join(errs...)
 }
 
@@ -135,13 +123,8 @@ func (h *Host) eachRow(table string, visit func(row []string) bool) error {
 	return lines.Err()
 }
 
-const (
-	// startup is how soon after its service a process must start for its sockets to be the service's.
-	// Later ones serve one session or one job.
-	startup = 10 * time.Second
-	// maxDescriptors bounds the search in a process. Listeners are opened early, so they have low numbers.
-	maxDescriptors = 4096
-)
+// maxDescriptors bounds the search in a process. Listeners are opened early, so they have low numbers.
+const maxDescriptors = 4096
 
 // listeners returns what some services listen on.
 func (h *Host) listeners(units []unit.Details) (all []Entry, err error) {
@@ -155,9 +138,9 @@ func (h *Host) listeners(units []unit.Details) (all []Entry, err error) {
 	processes, err := unit.Processes(h.Root)
 	for _, u := range units {
 		held := map[string]socket{}
-		own := processes[u.Name]
+		own := unit.MembersOf(processes[u.Name], u.MainPID).All
 		for _, p := range own {
-			if p.PID == u.MainPID || p.Started-own[0].Started < startup {
+			if p.PID == u.MainPID || p.Started-own[0].Started < unit.Startup { // later ones serve one session
 				open.heldBy(p.Dir, held)
 			}
 		}
@@ -170,12 +153,7 @@ func (h *Host) listeners(units []unit.Details) (all []Entry, err error) {
 
 // heldBy adds the listening sockets of the process with a directory in /proc.
 func (s sockets) heldBy(dir string, held map[string]socket) {
-	f, err := safefile.Open(filepath.Join(dir, "fd"))
-	if err != nil { // it has ended
-		return
-	}
-	defer func() { _ = f.Close() }()
-	names, _ := f.Readdirnames(maxDescriptors)
+	names, _ := safefile.Names(filepath.Join(dir, "fd"), maxDescriptors) // it may have ended
 	for _, name := range names {
 		target, _ := os.Readlink(filepath.Join(dir, "fd", name))
 		inode, isSocket := strings.CutPrefix(target, "socket:[")
@@ -195,7 +173,7 @@ func (h *Host) Reachable() (func([]unit.Process) bool, error) {
 	return func(processes []unit.Process) bool {
 		held := map[string]socket{}
 		for i := 0; i < len(processes) && len(held) == 0 && len(open.byInode) > 0; i++ {
-			if processes[i].Started-processes[0].Started < startup {
+			if processes[i].Started-processes[0].Started < unit.Startup {
 				open.heldBy(processes[i].Dir, held)
 			}
 		}

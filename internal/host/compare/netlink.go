@@ -40,16 +40,25 @@ func (m message) number(kind uint16) uint32 {
 	return 0
 }
 
-// dump visits the kernel's answers to a request. Unlike syscall.NetlinkRIB, it does not keep them all in memory.
+// dump visits the routes or rules of IPv4 and IPv6.
 func dump(request uint16, visit func(message)) error {
-	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_ROUTE)
+	return askKernel(unix.NETLINK_ROUTE, request, make([]byte, unix.SizeofRtMsg), func(answer []byte) {
+		if len(answer) >= unix.SizeofRtMsg && (answer[0] == unix.AF_INET || answer[0] == unix.AF_INET6) {
+			visit(message{answer[:unix.SizeofRtMsg], answer[unix.SizeofRtMsg:]})
+		}
+	})
+}
+
+// askKernel visits the kernel's answers to a request. Unlike syscall.NetlinkRIB, it does not keep them all in memory.
+func askKernel(protocol int, request uint16, body []byte, visit func(answer []byte)) error {
+	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, protocol)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = unix.Close(fd) }()
 	buffer := make([]byte, 32<<10)
-	const length = unix.SizeofNlMsghdr + unix.SizeofRtMsg
-	binary.NativeEndian.PutUint32(buffer, length)
+	length := unix.SizeofNlMsghdr + copy(buffer[unix.SizeofNlMsghdr:], body)
+	binary.NativeEndian.PutUint32(buffer, uint32(length))
 	binary.NativeEndian.PutUint16(buffer[4:], request)
 	binary.NativeEndian.PutUint16(buffer[6:], unix.NLM_F_REQUEST|unix.NLM_F_DUMP)
 	if err := unix.Sendto(fd, buffer[:length], 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
@@ -72,8 +81,8 @@ func dump(request uint16, visit func(message)) error {
 				return nil
 			case a.Header.Type == unix.NLMSG_ERROR && len(a.Data) >= 4:
 				return unix.Errno(-int32(binary.NativeEndian.Uint32(a.Data)))
-			case len(a.Data) >= unix.SizeofRtMsg && (a.Data[0] == unix.AF_INET || a.Data[0] == unix.AF_INET6):
-				visit(message{a.Data[:unix.SizeofRtMsg], a.Data[unix.SizeofRtMsg:]})
+			default:
+				visit(a.Data)
 			}
 		}
 	}

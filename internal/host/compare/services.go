@@ -38,7 +38,7 @@ func (h *Host) services(ctx context.Context) (all []Entry, err error) {
 		return nil, err
 	}
 	units = slices.DeleteFunc(units, func(u unit.Details) bool {
-		return u.Job || restart.Idle(u.Name) || strings.HasPrefix(u.Name, "user@") || strings.HasPrefix(u.Name, "afloat-")
+		return u.Job || restart.Idle(u.Name) || restart.UserControlled(u.Name) || strings.HasPrefix(u.Name, "afloat-")
 	})
 	for _, u := range units {
 		switch {

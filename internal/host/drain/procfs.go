@@ -24,13 +24,16 @@ type process struct {
 	parent    int
 	inner     string // its id in its own PID namespace, which is the one that HAProxy reports
 	namespace string
+	uid       string // its real user
 	dir       string // its working directory
 	args      []string
 }
 
 // oldProcesses returns the processes that the HAProxy worker with this id has replaced, and that still run.
 func oldProcesses(worker int) ([]int, error) {
-	if p, ok := readProcess(worker); ok && p.inner == strconv.Itoa(worker) && len(p.values("-sf", "-st")) == 0 {
+	p, ok := readProcess(worker)
+	direct := ok && p.inner == strconv.Itoa(worker)
+	if direct && len(p.values("-sf", "-st")) == 0 {
 		return nil, nil // never reloaded, so there is no need to read all of /proc
 	}
 	all, err := haproxyProcesses()
@@ -39,6 +42,9 @@ func oldProcesses(worker int) ([]int, error) {
 	}
 	var old []int
 	for _, current := range all {
+		if direct && current.pid != worker { // any user can have that ID in a namespace of their own
+			continue
+		}
 		for _, p := range all {
 			if current.inner == strconv.Itoa(worker) && current.replaces(p) {
 				old = append(old, p.pid)
@@ -51,6 +57,9 @@ func oldProcesses(worker int) ([]int, error) {
 // replaces reports whether p was started by a reload, and old before it. A reload without a master
 // names only the previous process, so earlier ones are recognised by their configuration files.
 func (p process) replaces(old process) bool {
+	if old.uid != p.uid && old.uid != "0" { // any user can give a process HAProxy's name and arguments
+		return false
+	}
 	told := p.values("-sf", "-st")
 	if len(told) == 0 || p.namespace != old.namespace || old.pid == p.parent || slices.Equal(p.args, old.args) { // its master, itself, or a sibling by nbproc
 		return false
@@ -107,6 +116,8 @@ func readProcess(pid int) (process, bool) {
 		switch ids := strings.Fields(line); {
 		case len(ids) > 1 && ids[0] == "NSpid:":
 			p.inner = ids[len(ids)-1]
+		case len(ids) > 1 && ids[0] == "Uid:":
+			p.uid = ids[1]
 		case len(ids) > 1 && ids[0] == "PPid:":
 			p.parent, _ = strconv.Atoi(ids[1]) // digits
 		}

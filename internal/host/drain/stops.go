@@ -12,6 +12,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/hook"
 	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
+	"github.com/afloat-project/afloat/internal/host/unit"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -122,13 +123,15 @@ func listeningPorts(stop wire.DrainStop) (ports []string) {
 		return nil
 	}
 	// Processes may end at any time, so errors are expected below.
-	processes, _ := filepath.Glob("/proc/[0-9]*")
-	for _, dir := range processes {
-		cgroups, _ := safefile.ReadFile(dir + "/cgroup")
-		if !slices.ContainsFunc(strings.Fields(strings.ReplaceAll(string(cgroups), "/", " ")), stop.StopsUnit) {
-			continue
+	units, _ := unit.Processes("/")
+	var stopped []unit.Process
+	for name, processes := range units {
+		if stop.StopsUnit(name) {
+			stopped = append(stopped, unit.WithoutJobs(processes)...)
 		}
-		files, _ := filepath.Glob(dir + "/fd/*")
+	}
+	for _, p := range stopped {
+		files, _ := filepath.Glob(p.Dir + "/fd/*")
 		for _, file := range files {
 			target, _ := os.Readlink(file)
 			if port, ok := bySocket[target]; ok {

@@ -37,8 +37,9 @@ func FormatOf(root string) packages.Format {
 	return ""
 }
 
-// batch is the number of files in one query.
-const batch = 500
+// batch is the number of files in one query. Longer paths than maxPath, which a user can map, would
+// make its command line too long.
+const batch, maxPath = 500, 1024
 
 // Owners returns the binary packages of each regular file that has any.
 func (d Database) Owners(ctx context.Context, files []string) (map[string][]string, error) {
@@ -48,6 +49,7 @@ func (d Database) Owners(ctx context.Context, files []string) (map[string][]stri
 		asked[file] = d.spellings(file)
 		paths = append(paths, asked[file]...)
 	}
+	paths = slices.DeleteFunc(paths, func(path string) bool { return len(path) > maxPath })
 	slices.Sort(paths)
 	for some := range slices.Chunk(slices.Compact(paths), batch) {
 		// Both programs fail if any file has no package, so only the context tells that an answer is incomplete.

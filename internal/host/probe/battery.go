@@ -257,31 +257,44 @@ func sleepShortly(context.Context) error {
 	return nil
 }
 
-func overTCP(ctx context.Context) error  { return overStream(ctx, "tcp", "127.0.0.1:0") }
-func overUnix(ctx context.Context) error { return overStream(ctx, "unix", "") } // a name that only the kernel knows
+func overTCP(ctx context.Context) error { return overStream(ctx, "tcp", "127.0.0.1:0", nil) }
 
-func overStream(ctx context.Context, network, address string) error {
+// overUnix lets the kernel name the listener. The client has a name, by which it is recognized.
+func overUnix(ctx context.Context) error {
+	return overStream(ctx, "unix", "", &net.UnixAddr{Net: "unix", Name: "@" + rand.Text()})
+}
+
+func overStream(ctx context.Context, network, address string, client net.Addr) error {
 	var listen net.ListenConfig
 	l, err := listen.Listen(ctx, network, address)
 	if err != nil {
 		return err
 	}
 	defer l.Close()
-	there := make(chan error, 1)
-	go func() {
-		c, err := l.Accept()
-		if err == nil {
-			_, err = io.CopyN(c, c, message)
-			err = errors.Join(err, c.Close())
-		}
-		there <- err
-	}()
-	var dial net.Dialer
-	c, err := dial.DialContext(ctx, network, l.Addr().String())
+	return echoThrough(ctx, l, client)
+}
+
+// echoThrough exchanges a message through a listener, to which any user may have connected first.
+func echoThrough(ctx context.Context, l net.Listener, client net.Addr) error {
+	dial := net.Dialer{LocalAddr: client}
+	c, err := dial.DialContext(ctx, l.Addr().Network(), l.Addr().String())
 	if err != nil {
 		return err
 	}
 	defer c.Close()
+	peer, err := l.Accept()
+	for err == nil && peer.RemoteAddr().String() != c.LocalAddr().String() {
+		_ = peer.Close()
+		peer, err = l.Accept()
+	}
+	if err != nil {
+		return err
+	}
+	there := make(chan error, 1)
+	go func() {
+		_, err := io.CopyN(peer, peer, message)
+		there <- errors.Join(err, peer.Close())
+	}()
 	return errors.Join(exchange(ctx, c), <-there)
 }
 
@@ -292,9 +305,17 @@ func overUDP(ctx context.Context) error {
 		return err
 	}
 	defer server.Close()
+	return echoDatagram(ctx, server)
+}
+
+// echoDatagram is echoThrough for UDP.
+func echoDatagram(ctx context.Context, server net.PacketConn) error {
 	go func() {
-		buf := make([]byte, message)
-		if n, from, err := server.ReadFrom(buf); err == nil {
+		for buf := make([]byte, message); ; {
+			n, from, err := server.ReadFrom(buf)
+			if err != nil {
+				return
+			}
 			_, _ = server.WriteTo(buf[:n], from)
 		}
 	}()

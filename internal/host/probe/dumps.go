@@ -2,10 +2,16 @@ package probe
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/host/boot"
+	systemd "github.com/afloat-project/afloat/internal/host/unit"
+	"github.com/afloat-project/afloat/internal/model/restart"
 )
 
 // dumped marks systemd's records of core dumps, and byItself that it wrote them: any user may write
@@ -21,23 +27,47 @@ func (h *Host) Dumps(ctx context.Context, within time.Duration) (map[string]int,
 	if h.Bare {
 		return nil, nil
 	}
-	text, err := h.Run(ctx, "journalctl", "--quiet", "--no-pager", "--output=json", "--output-fields=COREDUMP_UNIT,COREDUMP_USER_UNIT",
-		fmt.Sprintf("--since=-%ds", int(within.Seconds())), "--lines=10000", dumped, byItself)
+	crashes, err := h.dumped(ctx, h.Run, time.Now().Add(-within))
 	if err != nil {
 		return nil, fmt.Errorf("list core dumps: %w", err)
 	}
 	units := map[string]int{}
-	for line := range strings.Lines(text) {
-		var r struct {
-			Unit string `json:"COREDUMP_UNIT"`
-			User string `json:"COREDUMP_USER_UNIT"`
-		}
-		if err := json.Unmarshal([]byte(line), &r); err != nil {
-			return nil, fmt.Errorf("list core dumps: %w", err)
-		}
-		if strings.HasSuffix(r.Unit, ".service") && !strings.HasPrefix(r.Unit, "user@") && r.User == "" { // what people run by hand may crash at any time
-			units[r.Unit]++
-		}
+	for _, c := range crashes {
+		units[c.unit]++
 	}
 	return units, nil
+}
+
+// dumped returns the core dumps of the services' own processes.
+func (h *Host) dumped(ctx context.Context, run boot.Runner, since time.Time) (crashes []crash, err error) {
+	records, err := readJournal(ctx, run, since, "COREDUMP_UNIT,COREDUMP_UID,COREDUMP_EXE", dumped, byItself)
+	byUnit := map[string][]journalRecord{}
+	for _, r := range records {
+		if name := string(r.DumpedUnit); strings.HasSuffix(name, ".service") && !restart.UserControlled(name) {
+			byUnit[name] = append(byUnit[name], r)
+		}
+	}
+	if len(byUnit) == 0 {
+		return nil, err
+	}
+	units, errUnits := systemd.Describe(ctx, h.Ask, slices.Sorted(maps.Keys(byUnit)))
+	processes, err := systemd.Processes(h.Root)
+	if err = errors.Join(errUnits, err); err != nil {
+		return nil, err
+	}
+	for _, u := range units {
+		members := systemd.MembersOf(processes[u.Name], u.MainPID)
+		for _, r := range byUnit[u.Name] {
+			uid := uint32(r.DumpedUID.number())
+			own := members.Included(uid, string(r.DumpedProgram))
+			if u.MainPID == 0 && !u.Active { // what is left in it tells nothing
+				onlyItsUser := !slices.Contains([]string{"", "root", "0"}, u.User)
+				own = !u.Job && !u.Gone && (uid == 0 || onlyItsUser)
+			}
+			if own {
+				crashes = append(crashes, crash{u.Name, r.time(), uid == 0})
+			}
+		}
+	}
+	return crashes, nil
 }

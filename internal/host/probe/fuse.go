@@ -25,6 +25,9 @@ type fuseServer struct {
 	foreign bool
 }
 
+// maxDescriptors bounds the search in one process. /dev/fuse is opened early.
+const maxDescriptors = 4096
+
 const noSession = "4294967295"
 
 var (
@@ -47,13 +50,13 @@ func (h *Host) fuseServers(running []unit) (servers []fuseServer) {
 		}
 		var s fuseServer
 		serves := false
-		fds, _ := os.ReadDir(filepath.Join(dir, "fd"))
+		fds, _ := safefile.Names(filepath.Join(dir, "fd"), maxDescriptors)
 		for _, fd := range fds {
-			if file, _ := os.Readlink(filepath.Join(dir, "fd", fd.Name())); file != "/dev/fuse" {
+			if file, _ := os.Readlink(filepath.Join(dir, "fd", fd)); file != "/dev/fuse" {
 				continue
 			}
 			serves = true
-			if m := fuseConnection.FindStringSubmatch(read("fdinfo/" + fd.Name())); m != nil {
+			if m := fuseConnection.FindStringSubmatch(read("fdinfo/" + fd)); m != nil {
 				device, _ := strconv.ParseUint(m[1], 10, 32)
 				s.devices = append(s.devices, fmt.Sprintf("%d:%d", device>>20, device&(1<<20-1))) // the kernel's own encoding
 			}

@@ -8,6 +8,9 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
+
+	systemd "github.com/afloat-project/afloat/internal/host/unit"
 )
 
 var (
@@ -15,8 +18,6 @@ var (
 	deletedCode = regexp.MustCompile(`(?m)^\S+ ..x. \S+ \S+ \S+ +(/.*) \(deleted\)$`)
 	// scratch matches memory that only has a file's name, O_TMPFILE files, and directories for temporary files.
 	scratch = regexp.MustCompile(`^/(memfd:|SYSV|anon_hugepage|\[|dev/|run/)|/#[0-9]+$|/\.?(tmp|temp|cache)/`)
-	// sidelined matches what dpkg and rpm append to a file's name while they replace it.
-	sidelined = regexp.MustCompile(`(\.dpkg-(new|tmp)|;[0-9a-f]{8})$`)
 	// systemCode matches the directories that only package managers and administrators write to.
 	systemCode = regexp.MustCompile(`^(/usr(/local)?)?/(s?bin|lib(32|64|x32|exec)?)/`)
 	// libraryVersion matches the version in libssl.so.3.0.7 and libc-2.31.so.
@@ -24,8 +25,8 @@ var (
 )
 
 // replaced returns the first file that a process runs code from and that an update has replaced, or "".
-// dir is the process's directory in /proc.
-func (h *Host) replaced(dir, maps string) string {
+// dir is the process's directory in /proc. The search stops at end.
+func (h *Host) replaced(dir, maps string, end time.Time) string {
 	if !strings.Contains(maps, " (deleted)") { // much cheaper than the pattern
 		return ""
 	}
@@ -35,7 +36,10 @@ func (h *Host) replaced(dir, maps string) string {
 	}
 	program, _ := os.Readlink(filepath.Join(dir, "exe")) // the process may have ended
 	for _, m := range deletedCode.FindAllStringSubmatch(maps, -1) {
-		file := sidelined.ReplaceAllString(m[1], "")
+		if time.Now().After(end) {
+			break
+		}
+		file := systemd.InstalledName(m[1])
 		if !scratch.MatchString(file) && (updated(root, file, program == m[1]+" (deleted)") || root != h.Root && updated(h.Root, file, false)) {
 			return file
 		}

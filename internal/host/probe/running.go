@@ -72,9 +72,12 @@ func (r *running) read(processes []systemd.Process, files *fileCache) error {
 	if r.started.IsZero() && r.Name != restart.Manager { // systemd does not describe the units of users
 		r.started = bootedAt().Add(processes[main].Started)
 	}
-	wrapped := interprets(programOf(processes[main].Dir))
+	wrapped := interprets(processes[main].Program)
 	for i, p := range processes {
-		maps, err := safefile.ReadFile(filepath.Join(p.Dir, "maps"))
+		if files.spent() {
+			break
+		}
+		maps, err := safefile.Bytes(filepath.Join(p.Dir, "maps"), maxMaps)
 		if errors.Is(err, fs.ErrPermission) {
 			return fmt.Errorf("find services that need a restart: %w", err)
 		}
@@ -88,7 +91,7 @@ func (r *running) read(processes []systemd.Process, files *fileCache) error {
 			}
 		}
 		if own && r.Name != restart.Manager {
-			r.addProgram(p.Dir)
+			r.addProgram(p)
 		}
 	}
 	return nil
@@ -100,21 +103,15 @@ func bootedAt() time.Time {
 	return time.Now().Add(-time.Duration(up.Nano()))
 }
 
-func programOf(dir string) string {
-	program, _ := os.Readlink(filepath.Join(dir, "exe")) // the process may have ended
-	return sidelined.ReplaceAllString(strings.TrimSuffix(program, " (deleted)"), "")
-}
-
-func (r *running) addProgram(dir string) {
-	program := programOf(dir)
+func (r *running) addProgram(p systemd.Process) {
+	program := p.Program
 	if !interprets(program) {
 		if program != "" && !slices.Contains(r.programs, program) {
 			r.programs = append(r.programs, program)
 		}
 		return
 	}
-	line, _ := safefile.ReadFile(filepath.Join(dir, "cmdline"))
-	args := strings.Split(string(line), "\x00")[1:]
+	args := p.Arguments()[1:]
 	if i := slices.IndexFunc(args, filepath.IsAbs); i >= 0 && !slices.Contains(r.scripts, args[i]) && !interprets(args[i]) {
 		r.scripts = append(r.scripts, args[i])
 	}
@@ -134,7 +131,21 @@ type mappedFile struct {
 type fileCache struct {
 	host  *Host
 	known map[mapping]mappedFile
+	// end and room are the time and the number of new files that are left for the current service.
+	end  time.Time
+	room int
 }
+
+// Limits of the look at one service, whose user can map any number of files. All users' own services share one.
+const (
+	readLimit = 20 * time.Second
+	maxMapped = 5000
+	maxMaps   = 32 << 20 // bytes, of one process
+)
+
+func (c *fileCache) renewLimits() { c.end, c.room = time.Now().Add(readLimit), maxMapped }
+
+func (c *fileCache) spent() bool { return c.room <= 0 || time.Now().After(c.end) }
 
 // of returns the files that a process runs code from.
 func (c *fileCache) of(dir string, maps []byte) (all []mappedFile) {
@@ -146,7 +157,8 @@ func (c *fileCache) of(dir string, maps []byte) (all []mappedFile) {
 		}
 		m := mapping{string(f[4]), "/" + string(path)}
 		file, known := c.known[m]
-		if !known {
+		if !known && !c.spent() {
+			c.room--
 			file = c.look(dir, m, string(line))
 			c.known[m] = file
 		}
@@ -166,7 +178,7 @@ func (c *fileCache) look(dir string, m mapping, line string) mappedFile {
 		}
 		return mappedFile{path: m.path, language: languageOf(m.path)}
 	}
-	path := c.host.replaced(dir, line)
+	path := c.host.replaced(dir, line, c.end)
 	if path == "" {
 		return mappedFile{}
 	}

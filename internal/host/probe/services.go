@@ -103,15 +103,26 @@ func (h *Host) runningServices(ctx context.Context, fresh bool) (all []*running,
 	if fresh { // it only ranks needs, so a drained host does not wait for it, and an error is ignored
 		listens, _ = (&compare.Host{Root: h.Root}).Reachable()
 	}
-	files := fileCache{h, map[mapping]mappedFile{}}
+	// A user's process can show any path and inode, so what it maps says nothing about the system's services.
+	system, users := fileCache{host: h, known: map[mapping]mappedFile{}}, fileCache{host: h, known: map[mapping]mappedFile{}}
 	for _, name := range slices.Sorted(maps.Keys(processes)) {
+		files, own := &system, systemd.WithoutJobs(processes[name])
+		if systemd.OfUser(name) {
+			files = &users
+		}
+		if files == &system || users.end.IsZero() {
+			files.renewLimits()
+		}
+		if len(own) == 0 {
+			continue
+		}
 		r := &running{knownUnit: known[name]}
 		if r.Name = name; !r.Active && r.Invocation != "" && !r.Job && r.MainPID == 0 {
 			continue // a stopped unit has left processes behind, and a restart would start it
 		}
-		r.Dependents, r.listens = dependentsOf(known, name, nil), name != restart.Manager && listens(processes[name])
+		r.Dependents, r.listens = dependentsOf(known, name, nil), name != restart.Manager && listens(own)
 		r.caller = slices.ContainsFunc(processes[name], func(p systemd.Process) bool { return p.PID == os.Getpid() })
-		if err := r.read(processes[name], &files); err != nil {
+		if err := r.read(own, files); err != nil {
 			return nil, err
 		}
 		all = append(all, r)

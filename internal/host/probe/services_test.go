@@ -140,7 +140,7 @@ func TestNeedrestartOverrides(t *testing.T) {
 }
 
 func TestLinesThatTellOfACrash(t *testing.T) {
-	pattern := regexp.MustCompile(supervisorFault)
+	pattern := regexp.MustCompile(crashLines(reporters...))
 	for line, want := range map[string]bool{
 		"Segmentation fault":    true,
 		"Aborted (core dumped)": true,
@@ -158,27 +158,6 @@ func TestLinesThatTellOfACrash(t *testing.T) {
 		if pattern.MatchString(line) != want {
 			t.Errorf("%q: want %v", line, want)
 		}
-	}
-}
-
-func TestKernelFaultCountsOnlyForAServiceThatReplacedTheProcess(t *testing.T) {
-	h := &Host{Root: t.TempDir()}
-	ticks := time.Since(bootedAt()) / (10 * time.Millisecond)
-	for pid, p := range map[string]struct {
-		unit, name string
-		started    time.Duration
-	}{"10": {"nginx", "nginx", ticks}, "11": {"ssh", "sshd", 0}} {
-		write(t, filepath.Join(h.Root, "proc", pid, "cgroup"), "0::/system.slice/"+p.unit+".service\n", 0o644)
-		write(t, filepath.Join(h.Root, "proc", pid, "stat"), fmt.Sprintf("%s (%s) S%s %d 0", pid, p.name, strings.Repeat(" 0", 18), p.started), 0o644)
-	}
-	var log strings.Builder
-	for _, message := range []string{"nginx[91]: segfault at 0 ip 00005 sp 00007 error 4 in libz.so.1[7f+1]", "traps: nginx[92] general protection fault ip:7f", "sshd[93]: segfault at 0 ip 00005"} {
-		fmt.Fprintf(&log, `{"__REALTIME_TIMESTAMP":"%d","MESSAGE":%q}`+"\n", time.Now().Add(-2*time.Second).UnixMicro(), message)
-	}
-	h.Ask = said(map[string]string{"_TRANSPORT=kernel": log.String(), dumped: ""})
-	got, err := h.Crashes(t.Context(), CrashQuery{Since: time.Now().Add(-time.Minute)})
-	if len(got) != 1 || len(got["nginx.service"]) != 2 || err != nil {
-		t.Errorf("got %v, %v", got, err)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	systemd "github.com/afloat-project/afloat/internal/host/unit"
@@ -36,12 +37,16 @@ func (h *Host) Stale() ([]Stale, error) {
 		if systemd.OfUser(name) || name == restart.Manager {
 			continue
 		}
-		for _, p := range all[name] {
-			mapped, err := safefile.ReadFile(filepath.Join(p.Dir, "maps"))
+		end := time.Now().Add(readLimit)
+		for _, p := range systemd.WithoutJobs(all[name]) {
+			if time.Now().After(end) {
+				break
+			}
+			mapped, err := safefile.Bytes(filepath.Join(p.Dir, "maps"), maxMaps)
 			if errors.Is(err, fs.ErrPermission) {
 				return found, fmt.Errorf("find services that need a restart: %w", err)
 			}
-			if file := h.replaced(p.Dir, string(mapped)); file != "" {
+			if file := h.replaced(p.Dir, string(mapped), end); file != "" {
 				found = append(found, Stale{name, file})
 				break
 			}

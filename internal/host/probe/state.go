@@ -18,6 +18,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/boot"
+	"github.com/afloat-project/afloat/internal/model/restart"
 )
 
 // Host is the machine that is looked at.
@@ -29,6 +30,7 @@ type Host struct {
 	// Program runs Battery as a process of its own, outside of the agent's sandbox: `PROGRAM probe`.
 	Program        string
 	survey         surveyCache
+	threads        threadLog
 	kernelCheck    atomic.Pointer[kernelCheck]
 	microcodeCheck atomic.Pointer[microcodeCheck]
 	booted         atomic.Bool // systemd has finished starting, which lasts until the next boot
@@ -55,6 +57,9 @@ type State struct {
 // onDemandMount matches the mounts that have a unit file, and still come and go: snaps and container images.
 var onDemandMount = lazy.Regexp(`^(/var/lib/snapd)?/snap/|^/var/snap/|^/run/(snapd|user|credentials)/`)
 
+// userMount matches the options of a mount that a user can remove.
+var userMount = lazy.Regexp(`(^|,)(users|user=[^,]+|user_id=[1-9][0-9]*)(,|$)`)
+
 // State says how the host is now.
 func (h *Host) State(ctx context.Context) (State, error) {
 	mounts, err := h.units(ctx, "--state=active", "*mount") // also automounts
@@ -63,6 +68,9 @@ func (h *Host) State(ctx context.Context) (State, error) {
 	}
 	s := State{MountUnits: map[string]string{}}
 	for _, u := range mounts {
+		if userMount().MatchString(u["Options"]) {
+			continue
+		}
 		if u["ActiveState"] == "active" && u["Where"] != "" && u["FragmentPath"] != "" && u["Transient"] != "yes" && !onDemandMount().MatchString(u["Where"]) {
 			s.Mounts = append(s.Mounts, u["Where"])
 			if strings.HasPrefix(u["FragmentPath"], "/etc/systemd/system/") {
@@ -82,7 +90,7 @@ func (h *Host) PackageStamp() string {
 	return Stamp(h.Root, append([]string{"var/lib/dpkg/updates"}, PackageDatabases...))
 }
 
-// failed returns the failed units, except the managers of users, which any user can make fail.
+// failed returns the failed units, except those that any user can make fail.
 func (h *Host) failed(ctx context.Context) (names []string, err error) {
 	if h.Bare {
 		return nil, nil
@@ -92,7 +100,7 @@ func (h *Host) failed(ctx context.Context) (names []string, err error) {
 		return nil, fmt.Errorf("list failed units: %w", err)
 	}
 	for line := range strings.Lines(text) {
-		if name, _, _ := strings.Cut(strings.TrimSpace(line), " "); name != "" && !strings.HasPrefix(name, "user@") {
+		if name, _, _ := strings.Cut(strings.TrimSpace(line), " "); name != "" && !restart.UserControlled(name) {
 			names = append(names, name)
 		}
 	}
@@ -145,7 +153,7 @@ func missing(have, want []string) []string {
 // unit is what the service manager says of one, by property.
 type unit map[string]string
 
-const properties = "Id,ActiveState,SubState,Type,UnitFileState,FragmentPath,Transient,Where,What,TriggeredBy,WantedBy,RequiredBy,BoundBy,ConsistsOf,MainPID"
+const properties = "Id,ActiveState,SubState,Type,UnitFileState,FragmentPath,Transient,Where,What,Options,TriggeredBy,WantedBy,RequiredBy,BoundBy,ConsistsOf,MainPID"
 
 // units returns the units that patterns and options of "systemctl show" select. Select few: systemd
 // sends several hundred properties of each, whichever are asked for.

@@ -23,6 +23,8 @@ type Details struct {
 	// File is its unit file, and Program what ExecStart runs. Where is the mount point of a mount.
 	File, Program, Where string
 	MainPID              int
+	// User is the account under which systemd starts it, or "" for root.
+	User string
 	// Invocation identifies the current run, and Age is the time since it or its main process began.
 	Invocation string
 	Age        time.Duration
@@ -37,7 +39,7 @@ type Details struct {
 }
 
 const detailProperties = "Id,Names,LoadState,ActiveState,Type,Transient,TriggeredBy,UnitFileState,WantedBy,StopWhenUnneeded,RefuseManualStart,RefuseManualStop," +
-	"PartOf,RequiredBy,BoundBy,ConsistsOf,FragmentPath,ExecStart,Where,MainPID,InvocationID,InactiveExitTimestampMonotonic,ExecMainStartTimestampMonotonic"
+	"PartOf,RequiredBy,BoundBy,ConsistsOf,FragmentPath,ExecStart,Where,User,MainPID,InvocationID,InactiveExitTimestampMonotonic,ExecMainStartTimestampMonotonic"
 
 // Describe returns the details of some units, with one call of systemctl.
 func Describe(ctx context.Context, ask boot.Runner, names []string) (all []Details, err error) {
@@ -76,7 +78,7 @@ func detailsOf(u map[string]string, now time.Duration) Details {
 		return slices.Compact(slices.Sorted(slices.Values(names)))
 	}
 	d := Details{Name: u["Id"], Names: services("Names"), PartOf: services("PartOf"), Dependents: services("RequiredBy", "BoundBy", "ConsistsOf"),
-		File: u["FragmentPath"], Where: u["Where"], Invocation: u["InvocationID"], Active: u["ActiveState"] == "active", Gone: u["LoadState"] == "not-found"}
+		File: u["FragmentPath"], Where: u["Where"], User: u["User"], Invocation: u["InvocationID"], Active: u["ActiveState"] == "active", Gone: u["LoadState"] == "not-found"}
 	d.MainPID, _ = strconv.Atoi(u["MainPID"]) // only services have one
 	if _, command, found := strings.Cut(u["ExecStart"], "path="); found {
 		d.Program, _, _ = strings.Cut(command, " ;")

@@ -1,9 +1,9 @@
 package unit
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,17 +18,23 @@ import (
 
 // Process is a process of a service.
 type Process struct {
-	PID int
+	PID, Parent int
+	// UID is its real user, and Program the path under which its executable was installed.
+	UID     uint32
+	Program string
+	// Login is set if it has a login ID, which PAM gives to sessions and jobs. Only root can remove that.
+	Login bool
 	// Dir is its directory in /proc, and Name its command as the kernel knows it.
 	Dir, Name string
 	// Started is the time from the boot to its start.
-	Started time.Duration
+	Started  time.Duration
+	threaded bool
 }
 
 // clockTick is the unit of times in /proc, on every architecture that afloat runs on.
 const clockTick = 10 * time.Millisecond
 
-// Processes returns the processes of each service, oldest first. See ofCgroup for the names.
+// Processes returns the processes of each service, with its users' jobs, oldest first. See ofCgroup for the names.
 func Processes(root string) (map[string][]Process, error) {
 	entries, err := os.ReadDir(filepath.Join(root, "proc"))
 	if err != nil {
@@ -47,21 +53,72 @@ func Processes(root string) (map[string][]Process, error) {
 		if name == "" {
 			continue
 		}
-		stat, _ := safefile.ReadFile(filepath.Join(p.Dir, "stat"))
-		if open, end := bytes.IndexByte(stat, '('), bytes.LastIndexByte(stat, ')'); open >= 0 && end > open {
-			const startField = 19 // of those after the name
-			p.Name = string(stat[open+1 : end])
-			if f := bytes.Fields(stat[end+1:]); len(f) > startField {
-				ticks, _ := strconv.ParseInt(string(f[startField]), 10, 64)
-				p.Started = time.Duration(ticks) * clockTick
-			}
-		}
+		p.read()
 		all[name] = append(all[name], p)
 	}
 	for _, list := range all {
 		slices.SortFunc(list, func(a, b Process) int { return cmp.Or(cmp.Compare(a.Started, b.Started), a.PID-b.PID) })
 	}
 	return all, nil
+}
+
+// unknownUser is the ID that no user has. The kernel shows it for a process without a login.
+const unknownUser = math.MaxUint32
+
+var realUser = lazy.Regexp(`(?m)^Uid:\t(\d+)`)
+
+// file returns one of the process's files in /proc, or "" if the process has ended.
+func (p Process) file(name string) string {
+	text, _ := safefile.Bytes(filepath.Join(p.Dir, name), 1<<20)
+	return string(text)
+}
+
+func (p *Process) read() {
+	const parentField, threadsField, startField = 1, 17, 19 // of those after the name
+	stat := p.file("stat")
+	if open, end := strings.IndexByte(stat, '('), strings.LastIndexByte(stat, ')'); open >= 0 && end > open {
+		p.Name = stat[open+1 : end]
+		if f := strings.Fields(stat[end+1:]); len(f) > startField {
+			ticks, _ := strconv.ParseInt(f[startField], 10, 64)
+			p.Parent, _ = strconv.Atoi(f[parentField])
+			p.Started, p.threaded = time.Duration(ticks)*clockTick, f[threadsField] != "1"
+		}
+	}
+	login := p.file("loginuid")
+	p.Login = login != "" && login != fmt.Sprint(unknownUser)
+	program, _ := os.Readlink(filepath.Join(p.Dir, "exe")) // a zombie has none
+	p.Program, p.UID = InstalledName(program), unknownUser
+	if match := realUser().FindStringSubmatch(p.file("status")); match != nil {
+		uid, _ := strconv.ParseUint(match[1], 10, 32)
+		p.UID = uint32(uid)
+	}
+}
+
+// Arguments returns the command line, which the process can change.
+func (p Process) Arguments() []string { return strings.Split(p.file("cmdline"), "\x00") }
+
+// Threads returns the IDs of the process's threads, at most limit of them.
+func (p Process) Threads(limit int) (ids []int) {
+	if limit <= 0 {
+		return nil
+	}
+	if !p.threaded {
+		return []int{p.PID}
+	}
+	names, _ := safefile.Names(filepath.Join(p.Dir, "task"), limit) // it may have ended
+	for _, name := range names {
+		id, _ := strconv.Atoi(name) // digits
+		ids = append(ids, id)
+	}
+	return ids
+}
+
+// sidelined matches what dpkg and rpm append to a file's name while they replace it.
+var sidelined = lazy.Regexp(`(\.dpkg-(new|tmp)|;[0-9a-f]{8})$`)
+
+// InstalledName returns the original path of a file in /proc that an update may have replaced.
+func InstalledName(path string) string {
+	return sidelined().ReplaceAllString(strings.TrimSuffix(path, " (deleted)"), "")
 }
 
 // serviceName matches a valid name. A user can give any name to a cgroup of their own.

@@ -1,0 +1,105 @@
+package unit
+
+import (
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/lazy"
+)
+
+// A service's cgroup also holds what the service starts for other users: cron jobs, logins, mail
+// filters and CGI programs. Any user can make those log, crash or listen, so they are not the service.
+
+var (
+	// jobRunner matches the programs whose work is to run users' commands.
+	jobRunner = lazy.Regexp(`/((ana|f|in)?crond?|atd|sshd(-session)?|dropbear|slurm(step)?d|login)$`)
+	// supervisor matches the names of the processes that start only what root has configured, under any account.
+	supervisor = lazy.Regexp(`^(supervisord|runsv(dir)?|(s6-)?svscan|monit|circusd|daemon|jsvc|sudo|su|runuser|nginx.*|php-fpm.*|uwsgi.*|gunicorn.*)$`)
+)
+
+// Startup is how soon after its service a process must start to count as started with it.
+const Startup = 10 * time.Second
+
+// systemAccount reports whether a user ID is in the range for services, or is that of nobody.
+func systemAccount(uid uint32) bool { return uid < 1000 || uid == 65534 }
+
+func isJobRunner(uid uint32, program string) bool {
+	return uid == 0 && jobRunner().MatchString(program)
+}
+
+// runsJobs reports whether a job runner is at the top of a unit's processes.
+func runsJobs(processes []Process) bool {
+	return slices.ContainsFunc(processes, func(p Process) bool {
+		isParent := func(q Process) bool { return q.PID == p.Parent }
+		return isJobRunner(p.UID, p.Program) && !slices.ContainsFunc(processes, isParent)
+	})
+}
+
+// WithoutJobs returns a unit's processes without those that are certainly jobs or logins. Many
+// containers have no login IDs, and a unit with PAMName has one for all its processes.
+func WithoutJobs(processes []Process) []Process {
+	runner := runsJobs(processes)
+	loginsDiffer := slices.ContainsFunc(processes, func(p Process) bool { return !p.Login })
+	return slices.DeleteFunc(slices.Clone(processes), func(p Process) bool {
+		login, job := p.Login && loginsDiffer, runner && !isJobRunner(p.UID, p.Program)
+		return login || job
+	})
+}
+
+// Members are the processes that are certainly a service's own. Only they give evidence about a change.
+type Members struct {
+	// Main is the main process.
+	Main Process
+	// All are sorted by age, oldest first.
+	All []Process
+
+	users    map[uint32]bool
+	runsJobs bool
+}
+
+// MembersOf selects among a unit's processes. mainPID may be 0.
+//
+// The service's users are root, that of the main process, and the system accounts of its workers.
+// Another person's account is one only below a supervisor.
+func MembersOf(processes []Process, mainPID int) Members {
+	own := WithoutJobs(processes)
+	if len(own) == 0 {
+		return Members{}
+	}
+	main := mainOf(own, mainPID)
+	m := Members{Main: main, users: map[uint32]bool{0: true, main.UID: true}, runsJobs: runsJobs(processes)}
+	supervised := main.UID == 0 && supervisor().MatchString(main.Name)
+	for _, p := range own {
+		child := p.Parent == main.PID
+		early := (p.Started - main.Started).Abs() < Startup
+		worker, allowed := child || early, supervised || systemAccount(p.UID)
+		if worker && allowed {
+			m.users[p.UID] = true
+		}
+	}
+	m.All = slices.DeleteFunc(own, func(p Process) bool { return !m.users[p.UID] })
+	return m
+}
+
+// mainOf guesses the main process if its ID is unknown: the oldest, but root's if that is at the top
+// of a tree too. A job of an earlier run may be older than the service.
+func mainOf(processes []Process, pid int) Process {
+	for _, is := range []func(Process) bool{
+		func(p Process) bool { return p.PID == pid },
+		func(p Process) bool { return p.UID == 0 && p.Parent == 1 },
+		func(p Process) bool { return p.UID != unknownUser },
+	} {
+		if i := slices.IndexFunc(processes, is); i >= 0 {
+			return processes[i]
+		}
+	}
+	return processes[0]
+}
+
+// Included reports whether a process that has ended was a member, by its real user and its program.
+func (m Members) Included(uid uint32, program string) bool {
+	if m.runsJobs {
+		return isJobRunner(uid, InstalledName(program))
+	}
+	return m.users[uid]
+}

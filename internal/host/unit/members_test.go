@@ -1,0 +1,42 @@
+package unit
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+func TestMembers(t *testing.T) {
+	const main = 10
+	process := func(pid, parent int, uid uint32, program string, started time.Duration) Process {
+		return Process{PID: pid, Parent: parent, UID: uid, Name: program, Program: "/usr/sbin/" + program, Started: time.Hour + started}
+	}
+	top := func(uid uint32, program string) Process { return process(main, 1, uid, program, 0) }
+	login := func(p Process) Process { p.Login = true; return p }
+	for name, c := range map[string]struct {
+		processes []Process
+		// kept decide whether the service is stale, and members give evidence.
+		kept, members string
+	}{
+		"cron without login IDs": {[]Process{process(5, 1, 1000, "cron", -time.Minute), top(0, "cron"), process(11, main, 0, "cron", 0),
+			process(12, 11, 0, "backup", 0), process(13, 11, 33, "php", 0)}, "[10 11]", "[10 11]"},
+		"a login":                 {[]Process{top(0, "shellinaboxd"), login(process(11, main, 0, "bash", 0))}, "[10]", "[10]"},
+		"PAMName":                 {[]Process{login(top(1000, "app")), login(process(11, main, 1000, "app", 0))}, "[10 11]", "[10 11]"},
+		"an unknown runner":       {[]Process{process(5, 1, 1000, "job", -time.Minute), top(0, "runner"), process(11, main, 1000, "job", 0)}, "[5 10 11]", "[10]"},
+		"a mail filter":           {[]Process{top(0, "master"), process(11, main, 105, "local", time.Hour), process(12, 11, 33, "filter", time.Hour)}, "[10 11 12]", "[10 11]"},
+		"a supervised deployment": {[]Process{top(0, "supervisord"), process(11, main, 0, "cron", 0), process(12, main, 1000, "app", time.Hour)}, "[10 11 12]", "[10 11 12]"},
+	} {
+		ids := func(processes []Process) string {
+			var all []int
+			for _, p := range processes {
+				all = append(all, p.PID)
+			}
+			return fmt.Sprint(all)
+		}
+		for _, known := range []int{main, 0} {
+			if kept, members := ids(WithoutJobs(c.processes)), ids(MembersOf(c.processes, known).All); kept != c.kept || members != c.members {
+				t.Errorf("%s, with main process %d: kept %s, members %s", name, known, kept, members)
+			}
+		}
+	}
+}
