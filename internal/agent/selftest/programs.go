@@ -46,7 +46,6 @@ var programs = []program{
 	{name: "timeout", parsed: []string{"--signal=KILL"}},
 	{name: "install", parsed: []string{"-d -D -m644 -oroot"}},
 	{name: "sync", parsed: []string{"-f --file-system"}},
-	{name: "setpriv", listed: "--ambient-caps --groups --inh-caps --regid --reuid"},
 	{name: "sh"}, {name: "cat"}, {name: "flock"}, {name: "head"}, {name: "ldd"}, {name: "ln"}, {name: "rm"}, {name: "test"}, {name: "true"}, {name: "wc"},
 	{name: "ip", optional: true, listed: "-j", help: []string{"-help"}, advisory: true},
 	{name: "nft", optional: true, listed: "--stateless --terse"},

@@ -27,11 +27,14 @@ func Check(program string) error {
 	if !errors.Is(err, safefile.ErrForeign) {
 		return nil
 	}
-	if own, _ := os.Executable(); program == own {
+	if own, _ := os.Executable(); program == own || program == Self() {
 		return nil
 	}
 	return fmt.Errorf("refusing to run %s as root: %w", program, err)
 }
+
+// Self returns a path of this process's program, which stays valid when an update replaces the file.
+func Self() string { return fmt.Sprintf("/proc/%d/exe", os.Getpid()) }
 
 // User is the identity with which a program runs.
 type User struct {

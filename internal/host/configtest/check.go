@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 	"unicode"
 
 	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/servicelog"
+	"github.com/afloat-project/afloat/internal/base/subprocess"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/transient"
 )
@@ -23,11 +23,13 @@ type check struct {
 	argv []string
 	// label stands for argv in a Failure, if it is set.
 	label string
-	// as is the command that switches to the service's user. It is empty for root.
-	as       []string
+	// user is nil for root.
+	user     *subprocess.User
 	env      []string
 	dir      string
-	maxFiles string // the service's limit of open files
+	maxFiles uint64 // nginx may need as many open files as the service has
+	// hook is set for an administrator's test.
+	hook bool
 	// complaint returns what is wrong according to the exit status and the output, or "".
 	complaint func(status int, output string) string
 }
@@ -36,32 +38,23 @@ const (
 	timeLimit = time.Minute
 	// Limits of a Failure's detail, in bytes.
 	maxCommand, maxComplaint = 150, 350
-	// harness ends the output with the command's exit status, and succeeds. An error of the Runner then
-	// always means that the test did not run. nginx may need as many open files as the service has.
-	harness = `exec 2>&1; { [ -z "$2" ] || ulimit -S -n "$2" || ulimit -n "$2"; } 2>/dev/null; ` +
-		`cd "$1" 2>/dev/null || cd /; shift 2; "$@"; printf '\n%d' $?`
 )
 
 // run returns the detail of the check's failure, or "" if it passes.
 func (c check) run(ctx context.Context, run boot.Runner) (string, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, timeLimit, errors.New("the test did not end within a minute"))
-	defer cancel()
-	env, err := transient.NewEnvironment(c.env)
-	if err != nil {
-		return "", err
+	job := transient.Job{Args: c.argv, Env: c.env, Dir: c.dir, User: c.user, MaxFiles: c.maxFiles, Limit: timeLimit}
+	if c.hook { // the shell also runs a script that has no #! line
+		job.Args = append([]string{"/bin/sh", "-c", `exec "$0"`}, c.argv...)
 	}
-	defer env.Close()
-	argv := env.Command(slices.Concat([]string{"/bin/sh", "-c", harness, "afloat", cmp.Or(c.dir, "/"), c.maxFiles}, c.as, c.argv)...)
-	out, err := run(ctx, argv[0], argv[1:]...)
+	result, err := job.Run(ctx, run)
 	if err != nil {
-		return "", servicelog.QuoteError(ctx, c.unit, err) // a test that was killed ends with its own output
+		return "", servicelog.QuoteError(ctx, c.unit, err)
 	}
-	end := strings.LastIndexByte(out, '\n') + 1
-	status, err := strconv.Atoi(out[end:])
-	if err != nil {
-		return "", fmt.Errorf("its output ends without an exit status: %.100q", servicelog.Quote(ctx, c.unit, out[end:]))
+	// A service's user can stall a built-in test. That must not stop the host's updates.
+	if result.TimedOut && c.hook {
+		return "", errors.New("the test did not end within a minute")
 	}
-	complaint := c.complaint(status, out[:end])
+	complaint := c.complaint(result.Status, result.Output)
 	if complaint == "" {
 		return "", nil
 	}
@@ -89,7 +82,7 @@ func hookComplaint(status int, output string) string {
 
 var (
 	// inconclusive matches the errors that concern the way the test was started, and not the configuration.
-	inconclusive = lazy.Regexp(`(?im)^(usage ?:|setpriv: |Missing privilege separation directory)`)
+	inconclusive = lazy.Regexp(`(?im)^(usage ?:|Missing privilege separation directory)`)
 	// stamp matches the time and the process ID at the start of a log line, which differ in each run.
 	stamp = lazy.Regexp(`(?m)^\[?\d[\w/-]+ \d\d:\d\d:[\d.]+\]? (\w+ \[\d+\] )?| \d+#\d+:| \(\d+\) :`)
 	// harmless matches the warnings and notices that would hide the error.
@@ -97,9 +90,9 @@ var (
 )
 
 // programComplaint returns the first errors of a failed built-in test. A program that is missing or was
-// killed has not judged the configuration, and the shell reports both with a status above 125. sshd uses 255.
+// killed has not judged the configuration, and a script reports both with a status above 125. sshd uses 255.
 func programComplaint(status int, output string) string {
-	noVerdict := status > 125 && status != 255
+	noVerdict := status == transient.NotFinished || status > 125 && status != 255
 	if status == 0 || noVerdict || inconclusive().MatchString(output) {
 		return ""
 	}
@@ -108,4 +101,15 @@ func programComplaint(status int, output string) string {
 		return hookComplaint(status, output)
 	}
 	return strings.Join(lines[:min(len(lines), 2)], "; ")
+}
+
+// denied matches the errors of a program that lacks the rights with which the service starts.
+var denied = lazy.Regexp(`(?i)permission denied|not permitted|cannot open|failed to open|unable to (load|stat|open)|couldn't open|not exist or (is )?not readable`)
+
+// unprivilegedComplaint is programComplaint for a test that has fewer rights than the service has at its start.
+func unprivilegedComplaint(status int, output string) string {
+	if denied().MatchString(output) {
+		return ""
+	}
+	return programComplaint(status, output)
 }

@@ -3,6 +3,8 @@
 //
 // A false failure stops patching on the host. So a service whose start cannot be reproduced, such as
 // one in a container or with an unknown option, has no built-in test.
+//
+// A test never has more rights than a user who controls its program, arguments or variables.
 package configtest
 
 import (
@@ -33,7 +35,7 @@ type Tester struct {
 	Root string
 	// Dir is the agent's configuration directory.
 	Dir string
-	// Ask runs systemctl inside the agent's sandbox. Run runs the tests outside it, as root.
+	// Ask runs systemctl inside the agent's sandbox. Run starts the tests outside it.
 	Ask, Run boot.Runner
 }
 
@@ -46,7 +48,7 @@ type Failure struct {
 
 // Test returns the units whose configuration fails its test, sorted. Units without a test pass.
 // An administrator's test that is not a valid hook is a failure. The error wraps boot.ErrForNow, and
-// is for a test that could not be run or did not end in time. The other units' failures come with it.
+// is for a test that could not be run or a hook that did not end in time. The other units' failures come with it.
 func (t *Tester) Test(ctx context.Context, units []string) (failed []Failure, err error) {
 	var checks []check
 	var others []string
@@ -55,7 +57,7 @@ func (t *Tester) Test(ctx context.Context, units []string) (failed []Failure, er
 			failed = append(failed, Failure{unit, err.Error()})
 			return
 		}
-		checks = append(checks, check{unit: unit, argv: []string{path}, env: []string{"AFLOAT_UNIT=" + unit}, complaint: hookComplaint})
+		checks = append(checks, check{unit: unit, argv: []string{path}, env: []string{"AFLOAT_UNIT=" + unit}, hook: true, complaint: hookComplaint})
 	}
 	for _, unit := range slices.Compact(slices.Sorted(slices.Values(units))) {
 		if path := t.hookOf(unit); path != "" {

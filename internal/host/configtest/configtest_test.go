@@ -40,6 +40,7 @@ func TestCommands(t *testing.T) {
 		t.Fatal(err)
 	}
 	write(t, filepath.Join(root, "etc/options"), "OPTIONS=\"-f /a -o 'Port 2'\"\n", 0o644)
+	write(t, filepath.Join(root, "proc/53/status"), status("25 25 25 25"), 0o644)
 	const zones = "ExecStartPre={ path=/bin/bash ; argv[]=/bin/bash -c /usr/bin/named-checkconf -z $NAMEDCONF }"
 	for unit, want := range map[string]string{
 		describe("/usr/sbin/httpd $OPTIONS -DFOREGROUND"):                                                                 "/usr/sbin/httpd|-t|-D|FOREGROUND",
@@ -58,6 +59,9 @@ func TestCommands(t *testing.T) {
 		describe("/bin/httpd -f /x"):                                                                                      "",
 		describe("/usr/bin/docker run nginx"):                                                                             "",
 	} {
+		if strings.Contains(unit, "named") { // its test needs the user of its process
+			unit = strings.Replace(unit, "MainPID=0", "MainPID=53", 1)
+		}
 		services, err := (&Tester{Root: root, Ask: answer(unit)}).show(t.Context(), []string{"a.service"})
 		if err != nil {
 			t.Fatal(err)
@@ -109,7 +113,7 @@ func TestOnlyTheProgramsVerdictIsAFailure(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "nginx")
 	tester := Tester{Root: "/", Ask: answer(describe(program, "Environment=SECRET=hunter2") + "\n\n" + describe("/bin/true"))}
 	tester.Run = func(ctx context.Context, name string, args ...string) (string, error) {
-		if line := fmt.Sprint(args); strings.Contains(line, "hunter2") || !strings.Contains(line, program) {
+		if line := fmt.Sprint(args); strings.Contains(line, "hunter2") || strings.Contains(line, program) {
 			t.Errorf("it ran %s", line)
 		}
 		return boot.Here(ctx, name, args...)

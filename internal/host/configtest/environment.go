@@ -1,8 +1,6 @@
 package configtest
 
 import (
-	"errors"
-	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -10,6 +8,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
+	"github.com/afloat-project/afloat/internal/base/subprocess"
 )
 
 // directories are the properties for which systemd sets a variable, and their parents.
@@ -25,8 +24,8 @@ var directories = []struct{ property, variable, parent string }{
 var hidden = lazy.Regexp(`^/(home|root|tmp|var/tmp|run/user)/`)
 
 // environment returns the variables that a restart would get. Later ones override earlier ones.
-// It reports false if a file with variables cannot be read.
-func (s service) environment() ([]string, bool) {
+// It reports false if a file with variables cannot be read, or is under the control of a user other than u.
+func (s service) environment(u subprocess.User) ([]string, bool) {
 	env := []string{"CREDENTIALS_DIRECTORY=/run/credentials/" + s.unit}
 	if name := s.get("User"); name != "" {
 		env = append(env, "USER="+name, "LOGNAME="+name)
@@ -45,8 +44,11 @@ func (s service) environment() ([]string, bool) {
 			return nil, false
 		}
 		for _, path := range paths {
+			if safefile.Trusted(path, u.UID) != nil {
+				return nil, false
+			}
 			data, err := safefile.Bytes(path, input.MaxSettings)
-			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			if err != nil {
 				return nil, false
 			}
 			env = append(env, parseEnvironmentFile(string(data))...)

@@ -37,6 +37,13 @@ func testOf(name string) func(start) []check {
 	return nil
 }
 
+// keepsUser reports whether a program's main process never changes its user.
+func keepsUser(name string) bool { return strings.HasPrefix(name, "nginx") || name == "postgres" }
+
+// readsOwnFiles reports whether a program starts as root, but its test reads files that the
+// service's user writes, such as zones and trust anchors.
+func readsOwnFiles(name string) bool { return strings.HasPrefix(name, "named") || name == "unbound" }
+
 // command returns one check, or none unless ok is set.
 func command(ok bool, program string, args ...[]string) []check {
 	if !ok {
@@ -49,7 +56,7 @@ func command(ok bool, program string, args ...[]string) []check {
 func (c start) tool(name string) string {
 	dir := filepath.Dir(c.program)
 	for _, path := range []string{filepath.Join(dir, name), filepath.Join(dir, "../bin", name), filepath.Join(dir, "../sbin", name)} {
-		if _, err := os.Stat(c.path(path)); err == nil {
+		if _, err := os.Stat(c.path(path)); err == nil && !foreign(c.path(path), c.user) {
 			return path
 		}
 	}
@@ -163,14 +170,16 @@ func postgres(c start) []check {
 	checks := command(ok, c.program, []string{"-C", "config_file"}, o.only("BcDhkNpSil"))
 	// The server works in its data directory. These lines have its port and its socket's directory.
 	const portLine, socketLine = 3, 4
-	lock := strings.Split(read(c.process("cwd/postmaster.pid")), "\n")
+	data, _ := os.Readlink(c.process("cwd"))
+	lock := strings.Split(read(c.path("proc/1/root"+data+"/postmaster.pid")), "\n") // the agent's sandbox hides home directories
 	psql := c.tool("psql")
-	if len(lock) <= socketLine || lock[socketLine] == "" || psql == "" {
+	if c.user.UID == 0 || len(lock) <= socketLine || lock[socketLine] == "" || psql == "" {
 		return checks
 	}
 	return append(checks, check{
 		label: "pg_hba.conf, read through pg_hba_file_rules",
-		argv: []string{"env", "PGCONNECT_TIMEOUT=5", psql, "-XAtw", "--set=VERBOSITY=verbose",
+		env:   []string{"PGCONNECT_TIMEOUT=5"},
+		argv: []string{psql, "-XAtw", "--set=VERBOSITY=verbose",
 			"--host=" + lock[socketLine], "--port=" + lock[portLine], "--dbname=postgres", "--command=" + hbaQuery},
 		complaint: func(_ int, output string) string {
 			if match := hbaError().FindStringSubmatch(output); match != nil {

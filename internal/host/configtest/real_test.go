@@ -36,6 +36,10 @@ unit private BindPaths=/srv/private:/opt 'ExecStart=/usr/sbin/nginx -c /opt/ngin
 printf 'listen l\n bind "127.0.0.1:$PORT"\n timeout client "${WAIT}"\n' | tee -a /etc/haproxy/haproxy.cfg >/srv/lb.cfg
 printf 'PORT=8082\nWAIT="5s"\n' >>/etc/default/haproxy
 unit lb 'ExecStart=/bin/sh -c "PORT=8083 WAIT=1s exec /usr/sbin/haproxy -W -f /srv/lb.cfg"'
+(umask 077; cat /etc/ssl/certs/ssl-cert-snakeoil.pem /etc/ssl/private/ssl-cert-snakeoil.key >/srv/site.pem)
+printf 'global\n user haproxy\nlisten l\n bind 127.0.0.1:8084\n' >/srv/dropped.cfg
+sed 's|8084|8085 ssl crt /srv/site.pem|' /srv/dropped.cfg >/srv/secret.cfg
+for name in dropped secret; do unit $name "ExecStart=/bin/sh -c 'exec /usr/sbin/haproxy -f /srv/$name.cfg'"; done
 cp /etc/ssh/sshd_config /srv/sshd_config
 unit sftp RuntimeDirectory=sshd 'ExecStart=/bin/sh -c "exec /usr/sbin/sshd -D -f /srv/sshd_config -p 23"'
 mkdir -p /srv/jail/etc; echo 'options { listen-on port 5300 { 127.0.0.1; }; listen-on-v6 { none; }; pid-file none; }; controls {};' >/srv/jail/etc/jail.conf; chown bind /srv/jail
@@ -72,6 +76,8 @@ func TestRealPrograms(t *testing.T) {
 		{"apache2@two", "/etc/apache2-two/ports.conf", "Bogus on", "Invalid command 'Bogus'"},
 		{"haproxy", "/etc/haproxy/haproxy.cfg", " bogus", "unknown keyword 'bogus'"},
 		{"lb", "/srv/lb.cfg", " bogus", "unknown keyword 'bogus'"},
+		{"dropped", "/srv/dropped.cfg", " bogus", "unknown keyword 'bogus'"},
+		{"secret", "/srv/secret.cfg", "# its user cannot read the key", ""},
 		{"ssh", "/etc/ssh/sshd_config", "Bogus yes", "Bad configuration option: Bogus"},
 		{"sftp", "/srv/sshd_config", "Bogus yes", "Bad configuration option: Bogus"},
 		{"php8.2-fpm", "/etc/php/8.2/fpm/pool.d/www.conf", "bogus = 1", "unknown entry 'bogus'"},

@@ -5,14 +5,18 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/user"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
+	"github.com/afloat-project/afloat/internal/base/subprocess"
+	"github.com/afloat-project/afloat/internal/host/unit"
 )
 
 // service is a unit as systemd describes it.
@@ -25,9 +29,13 @@ type service struct {
 var isolation = []string{"RootDirectory", "RootImage", "BindPaths", "BindReadOnlyPaths", "TemporaryFileSystem", "MountImages",
 	"ExtensionImages", "DynamicUser", "PrivateNetwork", "NetworkNamespacePath"}
 
-var properties = append([]string{"Names", "PartOf", "ActiveState", "MainPID", "ExecStart", "ExecStartEx", "ExecStartPre", "Environment", "EnvironmentFiles",
+// confinement are the properties that keep a service from using all the rights of its user.
+var confinement = []string{"NoNewPrivileges", "ProtectSystem", "ProtectHome", "ReadOnlyPaths", "InaccessiblePaths", "SystemCallFilter",
+	"RestrictAddressFamilies", "IPAddressDeny"}
+
+var properties = slices.Concat([]string{"Names", "PartOf", "ActiveState", "MainPID", "ExecStart", "ExecStartEx", "ExecStartPre", "Environment", "EnvironmentFiles",
 	"User", "Group", "SupplementaryGroups", "AmbientCapabilities", "WorkingDirectory", "LimitNOFILESoft",
-	"RuntimeDirectory", "StateDirectory", "CacheDirectory", "LogsDirectory", "ConfigurationDirectory"}, isolation...)
+	"RuntimeDirectory", "StateDirectory", "CacheDirectory", "LogsDirectory", "ConfigurationDirectory"}, isolation, confinement)
 
 // show describes the services among some units, with one call of systemctl.
 func (t *Tester) show(ctx context.Context, units []string) ([]service, error) {
@@ -74,6 +82,7 @@ type start struct {
 	program string
 	args    []string
 	env     []string
+	user    subprocess.User
 	// wrapped is set if a script starts the program, so that all this comes from the running process.
 	wrapped bool
 }
@@ -81,7 +90,7 @@ type start struct {
 // checks returns the service's built-in tests.
 func (s service) checks() []check {
 	running := s.get("ActiveState") == "active" || s.get("ActiveState") == "reloading"
-	if s.isolated() || !running { // a stopped service has lost its runtime directories
+	if s.setsAny(isolation) || !running { // a stopped service has lost its runtime directories
 		return nil
 	}
 	c, ok := s.configured()
@@ -91,20 +100,33 @@ func (s service) checks() []check {
 	if !ok {
 		return nil
 	}
-	checks := testOf(s.nameOf(c.program))(c)
-	if len(checks) == 0 {
+	name := s.nameOf(c.program)
+	test := testOf(name)
+	if test == nil || foreign(s.path(c.program), c.user) {
 		return nil
 	}
-	as, ok := c.switchUser()
-	if !ok {
-		return nil
+	complaint := programComplaint
+	if readsOwnFiles(name) && c.user.UID == 0 {
+		if c.user, ok = s.processUser(); !ok {
+			return nil
+		}
+		if slices.ContainsFunc(c.args, func(arg string) bool { return strings.HasPrefix(arg, "-t") }) { // the test enters named's chroot
+			c.user.Capabilities = []uintptr{unix.CAP_SYS_CHROOT}
+		}
 	}
+	if c.user.UID != 0 && s.startsAsRoot() && !keepsUser(name) {
+		complaint = unprivilegedComplaint
+	}
+	checks := test(c)
 	for i := range checks {
 		one := &checks[i]
-		one.unit, one.as, one.env = s.unit, as, c.env
-		one.dir, one.maxFiles = strings.TrimLeft(s.get("WorkingDirectory"), "!-"), s.get("LimitNOFILESoft")
+		one.unit, one.env, one.dir = s.unit, slices.Concat(c.env, one.env), strings.TrimLeft(s.get("WorkingDirectory"), "!-")
+		one.maxFiles, _ = strconv.ParseUint(s.get("LimitNOFILESoft"), 10, 64) // it may be "infinity"
+		if c.user.UID != 0 {
+			one.user = &c.user
+		}
 		if one.complaint == nil {
-			one.complaint = programComplaint
+			one.complaint = complaint
 		}
 	}
 	return checks
@@ -114,10 +136,11 @@ func (s service) checks() []check {
 // sockets. Debian's HAProxy has one for /dev/log.
 var socketMount = lazy.Regexp(`^-?/(dev|run/systemd)/`)
 
-func (s service) isolated() bool {
-	for _, property := range isolation {
+// setsAny reports whether the unit uses one of some properties. systemctl prints "~" for an empty deny list.
+func (s service) setsAny(properties []string) bool {
+	for _, property := range properties {
 		for value := range strings.FieldsSeq(s.get(property)) {
-			if value != "no" && !socketMount().MatchString(value) {
+			if value != "no" && value != "~" && !socketMount().MatchString(value) {
 				return true
 			}
 		}
@@ -139,23 +162,29 @@ func (s service) configured() (start, bool) {
 	if match == nil || testOf(s.nameOf(match[1])) == nil {
 		return start{}, false
 	}
-	env, ok := s.environment()
+	user, known := s.unitUser()
+	env, ok := s.environment(user)
 	_, args, _ := strings.Cut(match[2], " ")
-	return start{service: s, program: match[1], args: expand(strings.Fields(args), env), env: env}, ok
+	return start{service: s, program: match[1], args: expand(strings.Fields(args), env), env: env, user: user}, known && ok
 }
 
 // title matches the process titles of nginx and sshd, which contain their command lines.
 var title = lazy.Regexp(`^(?:nginx: master process (.*)|sshd: (.*) \[listener\].*)$`)
 
-// running returns the command of the main process, if its program has a test.
+// running returns the command of the main process, if its program has a test. The process's user can
+// forge all of it, so the test gets that user, and there is none if it would escape the unit's sandbox.
 func (s service) running() (start, bool) {
+	user, known := s.processUser()
+	escapes := user.UID != 0 && s.setsAny(confinement)
+	if !known || escapes {
+		return start{}, false
+	}
 	program, err := os.Readlink(s.process("exe"))
-	program = strings.TrimSuffix(strings.TrimSuffix(program, " (deleted)"), ".dpkg-new")
-	program, _, _ = strings.Cut(program, ";") // rpm's name for a replaced file
+	program = unit.InstalledName(program)
 	if err != nil || testOf(s.nameOf(program)) == nil || !s.sharesRoot() {
 		return start{}, false
 	}
-	c := start{service: s, program: program, wrapped: true}
+	c := start{service: s, program: program, user: user, wrapped: true}
 	argv := strings.Split(strings.TrimRight(read(s.process("cmdline")), "\x00"), "\x00")
 	if match := title().FindStringSubmatch(argv[0]); match != nil {
 		argv = strings.Split(strings.TrimSpace(match[1]+match[2]), " ")
@@ -163,11 +192,12 @@ func (s service) running() (start, bool) {
 		c.env = slices.DeleteFunc(strings.Split(read(s.process("environ")), "\x00"), inherited().MatchString)
 	}
 	c.args = argv[1:]
-	return c, argv[0] != "" && !strings.Contains(argv[0], ": ")
+	later, known := s.processUser() // the process may have changed its user, or its ID may have been reused
+	return c, known && later.UID == user.UID && argv[0] != "" && !strings.Contains(argv[0], ": ")
 }
 
 // inherited matches the variables that belong to one run of a service.
-var inherited = lazy.Regexp(`^(NOTIFY_SOCKET|LISTEN_\w+|WATCHDOG_\w+|JOURNAL_STREAM|HAPROXY_(MWORKER\w*|PROCESSES|STARTUPLOGS_FD))=`)
+var inherited = lazy.Regexp(`^$|^(NOTIFY_SOCKET|LISTEN_\w+|WATCHDOG_\w+|JOURNAL_STREAM|HAPROXY_(MWORKER\w*|PROCESSES|STARTUPLOGS_FD))=`)
 
 // sharesRoot reports whether the main process has the host's root directory and network.
 func (s service) sharesRoot() bool {
@@ -179,58 +209,4 @@ func (s service) sharesRoot() bool {
 		}
 	}
 	return true
-}
-
-var (
-	privileged  = lazy.Regexp(` ; flags=[^;]*(privileged|no-setuid)`)
-	credentials = lazy.Regexp(`(?m)^Uid:\t(\d+).*\nGid:\t(\d+)(?s:.*)\nGroups:(.*)`)
-)
-
-// switchUser returns the command that runs a test as the user who starts the program. Files that the
-// test creates then have the right owner. It reports false if the user is unknown.
-func (c start) switchUser() ([]string, bool) {
-	name := c.nameOf(c.program)
-	// These never change their user. A script may have done so before it started them.
-	keepsUser := strings.HasPrefix(name, "nginx") || name == "postgres"
-	fromProcess := c.wrapped && keepsUser
-	asRoot := c.get("User") == "" || privileged().MatchString(c.get("ExecStartEx"))
-	if asRoot && !fromProcess {
-		return nil, true
-	}
-	uid, gid, groups := c.account()
-	if match := credentials().FindStringSubmatch(read(c.process("status"))); match != nil && (fromProcess || uid == "") {
-		uid, gid, groups = match[1], match[2], strings.Fields(match[3])
-	}
-	if uid == "" || uid == "0" {
-		return nil, uid == "0"
-	}
-	as := []string{"setpriv", "--reuid=" + uid, "--regid=" + gid, "--groups=" + strings.Join(append(groups, gid), ",")}
-	if ambient := strings.Fields(strings.ReplaceAll(c.get("AmbientCapabilities"), "cap_", "+")); len(ambient) > 0 {
-		list := strings.Join(ambient, ",")
-		as = append(as, "--inh-caps="+list, "--ambient-caps="+list)
-	}
-	return append(as, "--"), true
-}
-
-// account returns the IDs of the unit's user and groups. uid is "" if the local files lack one of them.
-func (s service) account() (uid, gid string, groups []string) {
-	u, err := user.Lookup(s.get("User"))
-	if err != nil {
-		return "", "", nil
-	}
-	gid = u.Gid
-	if groups, err = u.GroupIds(); err != nil {
-		return "", "", nil
-	}
-	for _, name := range strings.Fields(s.get("Group") + " " + s.get("SupplementaryGroups")) {
-		g, err := user.LookupGroup(name)
-		if err != nil {
-			return "", "", nil
-		}
-		groups = append(groups, g.Gid)
-		if name == s.get("Group") {
-			gid = g.Gid
-		}
-	}
-	return u.Uid, gid, groups
 }

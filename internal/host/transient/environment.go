@@ -12,7 +12,7 @@ import (
 
 // Environment hands variables that may hold secrets to a program in another unit. Every user can
 // read a unit's command line and its Environment property, so the variables go through a file in
-// this process's memory, which only root can open.
+// this process's memory, which only root can open. Root's shell loads them, so those of another user need a Job.
 type Environment struct{ file *os.File }
 
 var assignment = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*=`)
@@ -26,21 +26,33 @@ func NewEnvironment(variables []string) (*Environment, error) {
 			script.WriteString("command export '" + strings.ReplaceAll(variable, "'", `'\''`) + "' 2>/dev/null\n")
 		}
 	}
-	fd, err := unix.MemfdCreate("afloat-environment", unix.MFD_CLOEXEC)
+	file, err := inMemory(script.String())
 	if err != nil {
 		return nil, fmt.Errorf("store a program's environment: %w", err)
-	}
-	file := os.NewFile(uintptr(fd), "environment")
-	if _, err := file.WriteString(script.String()); err != nil {
-		return nil, fmt.Errorf("store a program's environment: %w", errors.Join(err, file.Close()))
 	}
 	return &Environment{file}, nil
 }
 
+// inMemory returns a private file with some text.
+func inMemory(text string) (*os.File, error) {
+	fd, err := unix.MemfdCreate("afloat", unix.MFD_CLOEXEC)
+	if err != nil {
+		return nil, err
+	}
+	file := os.NewFile(uintptr(fd), "memory")
+	_, err = file.WriteString(text)
+	if err = errors.Join(err, file.Chmod(0o600)); err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return file, nil
+}
+
+// pathOf returns the name by which another process opens a file of this one.
+func pathOf(file *os.File) string { return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), file.Fd()) }
+
 // Command returns a command line that runs argv with the variables. It must be started before Close.
 func (e *Environment) Command(argv ...string) []string {
-	path := fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), e.file.Fd())
-	return append([]string{"/bin/sh", "-c", `. "$1"; shift; exec "$@"`, "afloat", path}, argv...)
+	return append([]string{"/bin/sh", "-c", `. "$1"; shift; exec "$@"`, "afloat", pathOf(e.file)}, argv...)
 }
 
 // Close discards the variables.
