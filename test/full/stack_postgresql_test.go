@@ -231,7 +231,7 @@ func (p *databasePair) planWarnsOfMistakes(policy string) {
 	p.everywhere("systemctl restart afloat-agent")
 	warns(`the hook drain.d/mistake stops what the check "tcp localhost:5432" needs, so h1, h2 would`)
 	warns("their group has no active host")
-	hook("active.d/mistake", `[ "$(runuser -u postgres -- psql -XAtc 'select pg_is_in_recovery()')" = f ]`)
+	hook("active.d/mistake", `[ "$(runuser -u postgresql -- psql -XAtc 'select pg_is_in_recovery()')" = f ]`)
 	warns("2 hosts without a role")
 	p.everywhere("rm /etc/afloat/*.d/mistake")
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/safefile"
+	"github.com/afloat-project/afloat/internal/base/subprocess"
 	"github.com/afloat-project/afloat/internal/host/pkgdb"
 	"github.com/afloat-project/afloat/internal/host/unit"
 )
@@ -33,6 +34,9 @@ func (o origins) Of(ctx context.Context, service string) (own, programs, librari
 	maps, _ := safefile.Bytes(fmt.Sprintf("/proc/%d/maps", f.PID), maxMaps)
 	text := string(maps)
 	for _, program := range f.Programs {
+		if subprocess.Check(program) != nil { // ldd may run parts of it
+			continue
+		}
 		linked, _ := o.Ask(ctx, "ldd", program) // fails for a script or a static program
 		text += "\n" + linked
 	}

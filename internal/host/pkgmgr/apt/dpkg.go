@@ -72,7 +72,7 @@ func (all settings) script(args []string) string {
 	if path := all.value("DPkg::Path"); path != "" {
 		b.WriteString("export PATH=" + quote(path) + "\n")
 	}
-	b.WriteString("cd /tmp\n")
+	b.WriteString("cd /\n")
 	for _, command := range all.list("DPkg::Pre-Invoke") {
 		hook("DPkg::Pre-Invoke", "", command)
 	}

@@ -101,7 +101,7 @@ func (m manager) contentsOf(listing, status string) (contents, error) {
 	for _, c := range conffileLine.FindAllStringSubmatch(strings.Join(statusFields.FindAllString(status, -1), ""), -1) {
 		sum, err := md5sum(source[c[1]])
 		switch {
-		case source[c[1]] == "" || c[3] != "" || err == nil && sum != c[2]:
+		case source[c[1]] == "" || c[3] != "" || err == nil && sum != c[2], errors.Is(err, safefile.ErrForeign):
 			delete(source, c[1])
 		case err != nil && !errors.Is(err, fs.ErrNotExist):
 			return contents{}, err
@@ -196,6 +196,20 @@ func addFile(w *tar.Writer, name, path string, stat func(string) (fs.FileInfo, e
 	} else if err != nil {
 		return err
 	}
+	var f *os.File
+	if info.Mode().IsRegular() {
+		f, err = safefile.Open(path)
+		if errors.Is(err, safefile.ErrForeign) { // it is not the package's file
+			return nil
+		} else if err != nil {
+			return err
+		}
+		defer f.Close()
+		// The owner must be that of the content, even if a user has just replaced the file.
+		if info, err = f.Stat(); err != nil {
+			return err
+		}
+	}
 	target, _ := os.Readlink(path) // it counts only for a symbolic link
 	h, err := tar.FileInfoHeader(info, target)
 	if err != nil {
@@ -212,11 +226,6 @@ func addFile(w *tar.Writer, name, path string, stat func(string) (fs.FileInfo, e
 	if err := w.WriteHeader(h); err != nil || h.Typeflag != tar.TypeReg {
 		return err
 	}
-	f, err := safefile.Open(path)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = f.Close() }()
 	_, err = io.Copy(w, f)
 	return err
 }

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
@@ -24,6 +25,7 @@ var verifyLine = regexp.MustCompile(`(?m)^(?:missing  |\S{9})   (/.*?)(?: \([A-Z
 // differing returns the files of installed packages that are missing or changed. It ignores
 // configuration files, and the paths that dpkg is told not to install.
 func (m manager) differing(ctx context.Context, pkgs []packages.Package) ([]string, error) {
+	pkgs = slices.DeleteFunc(slices.Clone(pkgs), m.replaceableByUsers)
 	if len(pkgs) == 0 {
 		return nil, nil
 	}
@@ -36,6 +38,27 @@ func (m manager) differing(ctx context.Context, pkgs []packages.Package) ([]stri
 		paths = append(paths, match[1])
 	}
 	return slices.DeleteFunc(paths, m.excluded()), nil
+}
+
+// checkedFile matches the path in a line of a package's md5sums or conffiles.
+var checkedFile = lazy.Regexp(`(?m)^(?:[0-9a-f]{32}  |/)(.+)$`)
+
+// replaceableByUsers reports whether a package has a file in another user's directory. dpkg --verify
+// would follow a link in its place, and wait for ever on a FIFO.
+func (m manager) replaceableByUsers(p packages.Package) bool {
+	dirs := map[string]bool{}
+	for _, name := range []string{p.Name + ".md5sums", p.Name + ".conffiles", qualified(p) + ".md5sums", qualified(p) + ".conffiles"} {
+		list, _ := safefile.Bytes(m.Path("var/lib/dpkg/info/"+name), maxControlFile) // a package has at most two of them
+		for _, match := range checkedFile().FindAllSubmatch(list, -1) {
+			dirs[filepath.Dir(m.Path(string(match[1])))] = true
+		}
+	}
+	for dir := range dirs {
+		if errors.Is(safefile.Trusted(dir), safefile.ErrForeign) {
+			return true
+		}
+	}
+	return false
 }
 
 var filterLine = regexp.MustCompile(`(?m)^\s*path-(include|exclude)[=\s]\s*["']?(.*?)["']?\s*$`)
