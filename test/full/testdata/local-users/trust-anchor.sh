@@ -1,0 +1,11 @@
+# unbound and bind link a file that their configuration includes to one of root's.
+offer unbound named
+trap_fifo '>'
+cp /etc/bind/named.conf.local $work
+later "cp $work/named.conf.local /etc/bind; rm /etc/unbound/unbound.conf.d/own.conf"
+echo "include \"$work/bind/zones\";" >>/etc/bind/named.conf.local
+printf 'server:\n trust-anchor-file: %s\n' $work/unbound/key >/etc/unbound/unbound.conf.d/own.conf
+as bind ln -s $work/fifo $work/bind/zones
+as unbound ln -s $work/fifo $work/unbound/key
+update --dry-run
+no_root_marker
