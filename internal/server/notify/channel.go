@@ -49,6 +49,7 @@ func Parse(s string) (Channel, error) { return Options{}.Parse(s) }
 // Parse reads where messages go. Its errors never quote a URL, which is often a secret.
 func (o Options) Parse(s string) (Channel, error) {
 	c, err := o.parse(s)
+	c.Send, c.Resolve = withPlainText(c.Send), withPlainText(c.Resolve)
 	c.ID = fmt.Sprintf("%x", sha256.Sum256([]byte(s)))[:12]
 	return c, err
 }
