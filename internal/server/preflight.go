@@ -112,6 +112,9 @@ func (s *Server) examineAfter(ctx context.Context, purpose, text string, prepare
 	if err != nil {
 		return out, asRefusal(err)
 	}
+	if err := s.redactLimits(ctx, out.LimitedBy); err != nil {
+		return api.PolicyCheck{}, err
+	}
 	warnings, err := s.silenceWarnings(ctx, start.Parsed)
 	if err != nil {
 		return out, err

@@ -12,6 +12,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/tally"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server/remedy"
 	"github.com/afloat-project/afloat/internal/server/view"
 )
 
@@ -37,10 +38,16 @@ func (s *Server) addDetails(ctx context.Context, page *view.Page, q view.Rollout
 	p, err := look(ctx, s, func(o *owner) (p view.Page, _ error) {
 		if r, now := o.state.Rollout(id), s.clock.Now(); r != nil {
 			p.Record = view.RecordOf(r, now)
+			p.Record.Fix = remedy.IsFix(r)
 			p.Evidence, _ = explain.EvidenceOf(o.state, o.view, id, now)
 		}
 		return p, nil
 	})
+	if err == nil && p.Record.Fix {
+		if err := s.redactFixRecord(ctx, &p.Record); err != nil {
+			return err
+		}
+	}
 	if page.Record, page.Evidence = p.Record, p.Evidence; err != nil || p.Record.Policy == nil {
 		return err
 	}

@@ -29,6 +29,7 @@ func limitedCallers() []Attack {
 			metrics := httpapi.Endpoint{Pattern: "GET /metrics", Reach: httpapi.FleetRead}
 			return f.wrongCounts(limited) + f.tryAll(append(httpapi.Endpoints(), metrics), limited, control)
 		}},
+		{Name: "read a wider policy through a fix or a plan", Try: readWiderPolicy},
 		{Name: "read or change another team's hosts with a limited sign-in", Try: func(t *testing.T, _ *World) string {
 			f := newTwoTeams(t)
 			return f.tryAll(ui.Endpoints(), f.signedIn("carol"), f.signedIn("boss"))

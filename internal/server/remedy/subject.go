@@ -59,6 +59,12 @@ var (
 // namePrefix starts the name of each rollout of a fix.
 const namePrefix = "fix-"
 
+// IsFix reports whether a rollout's policy has the form that a fix writes. That includes the rollout of its reboot debt.
+func IsFix(r *rollout.Rollout) bool {
+	name, named := strings.CutPrefix(r.Source, "name: ")
+	return named && r.Origin != rollout.OriginPolicy && strings.HasPrefix(strings.TrimLeft(name, `"'`), namePrefix) && strings.Contains(r.Source, "\nreason: ")
+}
+
 func (s *subject) rolloutName() string {
 	const maxName = 64
 	name := namePrefix + notInName.ReplaceAllString(s.name, "_")

@@ -104,7 +104,9 @@ func (r redactor) fields(v reflect.Value) (out reflect.Value, changed bool) {
 				visit(part.Field(i), append(slices.Clip(path), i))
 				continue
 			}
-			if !f.IsExported() || slices.Contains(verbatim, f.Name) {
+			inherited := f.Name == "Select" && slices.Contains(inheritsSelector, part.Type())
+			keep := slices.Contains(verbatim, f.Name) && !inherited
+			if !f.IsExported() || keep {
 				continue
 			}
 			redacted, differs := r.value(part.Field(i), f.Name)
@@ -175,6 +177,9 @@ func (r redactor) isHiddenID(v reflect.Value) bool {
 }
 
 func (r redactor) text(text, field string) string {
+	if field == "Select" {
+		return r.selector(text)
+	}
 	namesHosts := field == "Host" || field == "Hosts" || strings.HasSuffix(field, "Names")
 	hasNames := namesHosts || strings.ContainsAny(text, " \n")
 	if !hasNames && len(text) < idLength {

@@ -23,6 +23,8 @@ type Record struct {
 	// Policy is nil for an archived rollout. A policy never changes once it is parsed.
 	Policy *policy.Policy
 	Source string
+	// Fix is set if a fix has written the policy, with parts of stored ones.
+	Fix bool
 	// Of is the live patch rollout whose reboot debt this one pays.
 	Of string
 	// Since is when the rollout entered its phase, and Freed when a hold or pause last ended.

@@ -35,7 +35,19 @@ func (o *API) ownHosts(r *http.Request, selector string) (fleet.Selector, error)
 }
 
 // PlanFix returns how each host would get a fix, or is getting it.
-func (o *API) PlanFix(r *http.Request, who audit.Actor, req api.FixRequest) (none api.FixPlan, err error) {
+func (o *API) PlanFix(r *http.Request, who audit.Actor, req api.FixRequest) (none api.FixPlan, _ error) {
+	p, err := o.planFix(r, who, req)
+	if err == nil {
+		err = o.server.RedactFix(r.Context(), &p)
+	}
+	if err != nil {
+		return none, err
+	}
+	return p, nil
+}
+
+// planFix returns the whole policies, of which the caller may not read every part.
+func (o *API) planFix(r *http.Request, who audit.Actor, req api.FixRequest) (none api.FixPlan, err error) {
 	wanted := remedy.Request{Subject: req.Subject, Emergency: req.Emergency, Reason: strings.TrimSpace(req.Reason)}
 	if req.Within != "" {
 		if wanted.Within, err = humanize.ParseDuration(req.Within); err != nil || wanted.Within <= 0 {
@@ -61,7 +73,7 @@ func (o *API) PlanFix(r *http.Request, who audit.Actor, req api.FixRequest) (non
 
 // StartFix starts the rollouts of a fix. Of two simultaneous requests, the engine refuses the second one's as duplicates.
 func (o *API) StartFix(r *http.Request, who audit.Actor, req api.FixRequest) (none api.FixPlan, _ error) {
-	p, err := o.PlanFix(r, who, req)
+	p, err := o.planFix(r, who, req)
 	if err != nil {
 		return none, err
 	}
@@ -71,6 +83,9 @@ func (o *API) StartFix(r *http.Request, who audit.Actor, req api.FixRequest) (no
 		}
 	}
 	err = o.server.StartFix(r.Context(), who, &p, req.Reason, limit(r) != "")
+	if failed := o.server.RedactFix(r.Context(), &p); failed != nil {
+		return none, cmp.Or(err, failed)
+	}
 	return p, err
 }
 
