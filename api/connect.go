@@ -33,8 +33,10 @@ func NewSocketClient(path string) *Client {
 		var d net.Dialer
 		return d.DialContext(ctx, "unix", path)
 	}
+	// The socket's owner could redirect a request of root, and then link the socket to another service.
+	noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return &Client{address: path, servers: []url.URL{{Scheme: "http", Host: "afloat"}},
-		http: &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial}}}
+		http: &http.Client{CheckRedirect: noRedirect, Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial}}}
 }
 
 // HTTPSConfig describes a connection to a remote server.

@@ -38,7 +38,7 @@ the disk of the state directory.`,
 	output.AddFlags(cmd)
 	cmd.Flags().StringVar(&state, "state", stateOfServer(), "state directory to check if the server is down"+packagedState)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		checks := doctor.Examine(examined(cmd.Context(), cmdutil.Dial(*socket), state))
+		checks := doctor.Examine(examined(cmd.Context(), cmdutil.Dial(*socket), state, answerLimit))
 		if !output.Structured(cmd) {
 			printChecks(cmd.OutOrStdout(), checks)
 		} else if err := output.Document(cmd, checks); err != nil {
@@ -70,13 +70,18 @@ func stateOfServer() string {
 // lookLimit is how long the disk of a server that does not run may take.
 const lookLimit = 10 * time.Second
 
+// answerLimit is how long the server may take to answer before it counts as down.
+const answerLimit = time.Minute
+
 // examined asks the server, and looks at what this machine says itself if it is the server's.
-func examined(ctx context.Context, c *api.Client, state string) doctor.Facts {
+func examined(ctx context.Context, c *api.Client, state string, limit time.Duration) doctor.Facts {
 	f := doctor.Facts{}
 	if c.Socket() != "" {
 		f.Here = &doctor.Here{ClockKept: doctor.ClockKept(), Installed: version.String()}
 	}
-	v, err := c.Diagnostics(ctx)
+	asking, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	v, err := c.Diagnostics(asking)
 	f.Now = cmdutil.Now()
 	if err == nil {
 		f.Server = &v
