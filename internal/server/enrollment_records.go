@@ -53,6 +53,9 @@ func (o *owner) revocationsFor(id fleet.HostID) revocations {
 	var ids []byte
 	for _, r := range list {
 		ids = fmt.Appendln(ids, r.Host)
+		if r.NKey == "" { // a host whose record has the key must show it
+			ids = append(ids, '?')
+		}
 	}
 	o.revocations = &revocations{list: list}
 	if len(list) > 0 {
@@ -120,7 +123,8 @@ func (s *Server) restoreRevocations(ctx context.Context, record *wire.Enrollment
 	lost, err := ask(ctx, s, func(o *owner) ([]wire.Revocation, error) {
 		return slices.DeleteFunc(slices.Clone(record.Revocations), func(r wire.Revocation) bool {
 			if h := o.hosts[r.Host]; h != nil {
-				return !h.reg.Revoked.IsZero() && !h.reg.MayReturn()
+				lacksKey := h.reg.NKey == "" && r.NKey != "" // a restore has revoked it by its ID alone
+				return h.reg.RevokedForGood() && !lacksKey
 			}
 			return s.clock.Wall().Sub(r.At) > keepRemoved // it was purged
 		}), nil
@@ -133,6 +137,9 @@ func (s *Server) restoreRevocations(ctx context.Context, record *wire.Enrollment
 		err = s.act(ctx, audit.ServerActor(), "host.revoke", string(r.Host), func() (string, error) {
 			why := fmt.Sprintf("the server had lost this revocation, and learned it from the enrollment record of host %s", record.Host)
 			_, _, err := s.revokeForGood(ctx, enrol.Registration{Host: r.Host, NKey: r.NKey, Name: string(r.Host)}, enrol.ByOperator)
+			if err == nil {
+				err = s.changeHost(ctx, r.Host, func(reg *enrol.Registration) { reg.NKey = cmp.Or(reg.NKey, r.NKey) })
+			}
 			return why, err
 		})
 		if err != nil {

@@ -147,7 +147,7 @@ func newOwner(ctx context.Context, s *Server) (*owner, error) {
 	if s.cfg.Shard != "" {
 		o.view.Beside(*s.shard.Board())
 	}
-	for _, load := range []func(context.Context) error{o.loadState, o.loadHosts, o.loadCatalog, o.loadLists, o.loadCVEs, o.loadRestored, o.openServices} {
+	for _, load := range []func(context.Context) error{o.loadState, s.repeatRevocations, o.loadHosts, o.loadCatalog, o.loadLists, o.loadCVEs, o.loadRestored, o.openServices} {
 		if err := load(ctx); err != nil {
 			return nil, err
 		}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -12,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 // SuspendedByRestore is stored with each policy that a restore suspends, and identifies it. It must not change.
@@ -47,6 +49,44 @@ func (o *owner) loadRestored(ctx context.Context) error {
 		o.endRestore()
 	}
 	return err
+}
+
+// repeatRevocations revokes what the restore was told of. It runs before the hosts are loaded, and so
+// before any can connect. A start that is interrupted repeats the rest.
+func (s *Server) repeatRevocations(ctx context.Context) error {
+	mark, err := s.dir.Restored()
+	if err != nil {
+		return err
+	}
+	for _, h := range mark.Revoke.Hosts {
+		if err := s.revokeRestored(ctx, h); err != nil {
+			return err
+		}
+	}
+	for _, id := range mark.Revoke.Tokens {
+		if err := s.RevokeToken(ctx, audit.ServerActor(), id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// revokeRestored is revokeForGood before the event loop runs.
+func (s *Server) revokeRestored(ctx context.Context, h enrol.Registration) error {
+	if stored, err := s.store.Host(ctx, h.Host); err == nil && stored.RevokedForGood() {
+		return nil
+	}
+	// The time is now, because NATS refuses only the credentials that were issued before it.
+	h.Revoked, h.RevokedBy = s.clock.Wall().UTC(), cmp.Or(h.RevokedBy, enrol.ByOperator)
+	return s.act(ctx, audit.ServerActor(), "host.revoke", string(h.Host), func() (string, error) {
+		if _, err := s.store.AddHost(ctx, h); err != nil {
+			return "", err
+		}
+		return "the restore repeated a revocation that its backup lacks", s.store.ChangeHost(ctx, h.Host, func(r enrol.Registration) (enrol.Registration, error) {
+			r.Revoke(h.RevokedBy, h.Revoked)
+			return r, nil
+		})
+	})
 }
 
 // revokeCredentials revokes the API keys and join tokens that were created before a time.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -134,6 +135,7 @@ func backupStopped(state string, to backup.Recipients, save func(write func(io.W
 		return fmt.Errorf("open state directory: %w", err)
 	}
 	defer dir.Close()
+	createLock(state)
 	lock, err := statedir.Lock(dir)
 	if err != nil {
 		return err
@@ -143,6 +145,17 @@ func backupStopped(state string, to backup.Recipients, save func(write func(io.W
 		return cmdutil.WithHint(errors.New("cannot back up a stopped server whose data is in a NATS cluster"), "start this server, or run the backup on another server of the cluster")
 	}
 	return save(func(f io.Writer) error { return backup.Write(f, to, dir) })
+}
+
+// createLock creates a missing lock file as the directory's owner, whose server could not open root's.
+// It leaves errors to statedir.Lock.
+func createLock(state string) {
+	owner, err := statedir.OwnerOf(state)
+	if err != nil {
+		return
+	}
+	defer owner.Close()
+	_ = owner.Do(func(path string) error { return syscall.Mknod(filepath.Join(path, "lock"), syscall.S_IFREG|0o600, 0) })
 }
 
 // writeBackup leaves the whole file or none.
@@ -211,7 +224,8 @@ current state of hosts that changed after the backup. It does not know rollouts
 that started after the backup, and hosts keep their changes.
 
 API keys, join tokens and hosts that were revoked after the backup are valid
-again. The command lists what is valid. Stored policies start suspended, and
+again. To keep hosts and tokens revoked, add --revocations-from or --revoke-host.
+The command lists what is valid. Stored policies start suspended, and
 running rollouts start paused, unless you add --no-suspend. "afloat apply" resumes
 the policies that it names. Complete rollouts still serve hosts that lack their
 change, unless you add --stopped.`,
@@ -228,11 +242,9 @@ change, unless you add --stopped.`,
 	return output.AddFlags(cmd)
 }
 
-func restore(state, keyFile, file string, mark func(*os.Root) error) error {
-	keys, err := readKeys(keyFile, backup.ParseIdentities)
-	if err != nil {
-		return err
-	}
+// restore unpacks a backup and calls then, both with the rights of the directory's owner. If then
+// fails, it empties the directory again.
+func restore(state string, keys backup.Identities, file string, then func(*os.Root) error) error {
 	f, err := os.Open(file)
 	if err != nil {
 		return fmt.Errorf("read backup: %w", err)
@@ -241,16 +253,34 @@ func restore(state, keyFile, file string, mark func(*os.Root) error) error {
 	if err := os.MkdirAll(state, 0o750); err != nil {
 		return fmt.Errorf("create state directory: %w", err)
 	}
-	if entries, err := os.ReadDir(state); err != nil || len(entries) > 0 {
-		return cmdutil.WithHint(errors.Join(fmt.Errorf("cannot restore into %s: the directory is not empty", state), err), "use another --state, or move the directory away")
-	}
-	dir, err := os.OpenRoot(state)
+	owner, err := statedir.OwnerOf(state)
 	if err != nil {
-		return fmt.Errorf("open state directory: %w", err)
+		return err
 	}
-	defer dir.Close()
-	if err = backup.Restore(f, keys, dir); err == nil {
-		err = mark(dir)
+	defer owner.Close()
+	return owner.Do(func(path string) error {
+		if entries, err := os.ReadDir(path); err != nil || len(entries) > 0 {
+			return cmdutil.WithHint(errors.Join(fmt.Errorf("cannot restore into %s: the directory is not empty", state), err), "use another --state, or move the directory away")
+		}
+		dir, err := os.OpenRoot(path)
+		if err != nil {
+			return fmt.Errorf("open state directory: %w", err)
+		}
+		defer dir.Close()
+		if err := backup.Restore(f, keys, dir); err != nil {
+			return err
+		}
+		if err := then(dir); err != nil {
+			return errors.Join(err, empty(dir))
+		}
+		return nil
+	})
+}
+
+func empty(dir *os.Root) error {
+	entries, err := fs.ReadDir(dir.FS(), ".")
+	for _, e := range entries {
+		err = errors.Join(err, dir.RemoveAll(e.Name()))
 	}
-	return errors.Join(err, statedir.GiveBack(state))
+	return err
 }

@@ -1,6 +1,7 @@
 package servercmd
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -18,18 +19,24 @@ import (
 )
 
 // restoreOptions are the flags of "afloat backup restore" that help to review a backup.
-type restoreOptions struct{ dryRun, stopped, revoke, noSuspend bool }
+type restoreOptions struct {
+	dryRun, stopped, revoke, noSuspend bool
+	revocationsFrom                    string
+	revokeHosts                        []string
+}
 
 func (o *restoreOptions) addFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "list what the backup makes valid again, and restore nothing")
 	cmd.Flags().BoolVar(&o.stopped, "stopped", false, `start the server with an emergency stop, until "afloat resume --all"`)
 	cmd.Flags().BoolVar(&o.noSuspend, "no-suspend", false, "suspend no policy and pause no rollout")
 	cmd.Flags().BoolVar(&o.revoke, "revoke-credentials", false, "revoke all API keys and join tokens before the server answers requests")
+	cmd.Flags().StringVar(&o.revocationsFrom, "revocations-from", "", "keep hosts and join tokens revoked as they are at this `path`: the replaced state directory, or a later backup")
+	cmd.Flags().StringSliceVar(&o.revokeHosts, "revoke-host", nil, "name or ID of a `host` to revoke before the server answers requests; repeatable")
 }
 
 // mark leaves the instructions for the server's first start in a restored state directory.
-func (o restoreOptions) mark(dir *os.Root) error {
-	if err := statedir.MarkRestored(dir, statedir.Restore{At: time.Now(), RevokeCredentials: o.revoke, NoSuspend: o.noSuspend}); err != nil || !o.stopped {
+func (o restoreOptions) mark(dir *os.Root, lost statedir.Revocations) error {
+	if err := statedir.MarkRestored(dir, statedir.Restore{At: time.Now(), RevokeCredentials: o.revoke, NoSuspend: o.noSuspend, Revoke: lost}); err != nil || !o.stopped {
 		return err
 	}
 	stop := cluster.Open(dir)
@@ -40,6 +47,51 @@ func (o restoreOptions) mark(dir *os.Root) error {
 	who := audit.Actor{Kind: audit.ActorServer, Name: "restore"}
 	stop.Set(cluster.NewStop(who, why, nil), nil, who, why)
 	return stop.SaveHere()
+}
+
+// readLater reads --revocations-from.
+func (o restoreOptions) readLater(ctx context.Context, keys backup.Identities) (later backup.Later, err error) {
+	if o.revocationsFrom == "" {
+		return later, nil
+	}
+	if info, err := os.Stat(o.revocationsFrom); err == nil && info.IsDir() {
+		return backup.LaterDir(o.revocationsFrom)
+	}
+	scratch, err := os.MkdirTemp("", "afloat-restore-")
+	if err != nil {
+		return later, err
+	}
+	err = restore(scratch, keys, o.revocationsFrom, func(dir *os.Root) error {
+		contents, err := backup.List(ctx, dir.Name(), time.Now())
+		later = backup.LaterBackup(contents)
+		return err
+	})
+	return later, errors.Join(err, os.RemoveAll(scratch))
+}
+
+// review marks a restored directory, and returns its contents. Those are nil if they cannot be read, and no flag needs them.
+func (o restoreOptions) review(cmd *cobra.Command, dir *os.Root, later backup.Later) (*backup.Contents, error) {
+	if err := o.mark(dir, statedir.Revocations{}); err != nil { // at once, because the listing may be killed
+		return nil, err
+	}
+	contents, err := backup.List(cmd.Context(), dir.Name(), time.Now())
+	needed := o.dryRun || o.revocationsFrom != "" || len(o.revokeHosts) > 0
+	if err != nil && needed {
+		return nil, fmt.Errorf("list the contents of the backup: %w", err)
+	}
+	if err != nil {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: cannot list what the backup makes valid again: %v\n"+
+			"once the server runs, check \"afloat access list\", \"afloat token list\" and \"afloat policy list\"\n", err)
+		return nil, nil
+	}
+	lost, damaged, err := contents.Revoke(later, o.revokeHosts)
+	if err != nil {
+		return nil, err
+	}
+	if damaged > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s has %s, so revocations may be missing; check the list\n", o.revocationsFrom, humanize.Count(damaged, "damaged record"))
+	}
+	return &contents, o.mark(dir, lost)
 }
 
 // run restores a backup, and lists what that makes valid again. A dry run uses a temporary directory.
@@ -56,27 +108,34 @@ func (o restoreOptions) run(cmd *cobra.Command, state, key, file string) (err er
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(state)) }()
 	}
-	if err := restore(state, key, file, o.mark); err != nil {
+	keys, err := readKeys(key, backup.ParseIdentities)
+	if err != nil {
 		return err
 	}
-	contents, err := backup.List(cmd.Context(), state, time.Now())
-	if err != nil && o.dryRun {
-		return fmt.Errorf("list the contents of the backup: %w", err)
-	}
+	later, err := o.readLater(cmd.Context(), keys)
 	if err != nil {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: cannot list what the backup makes valid again: %v\n"+
-			"once the server runs, check \"afloat access list\", \"afloat token list\" and \"afloat policy list\"\n", err)
+		return fmt.Errorf("read the revocations of %s: %w", o.revocationsFrom, err)
+	}
+	var contents *backup.Contents
+	err = restore(state, keys, file, func(dir *os.Root) (err error) {
+		contents, err = o.review(cmd, dir, later)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if contents == nil {
 		return output.Printf(cmd, doc, "%s", text)
 	}
 	if o.revoke {
-		contents.RevokedKeys, contents.RevokedTokens, contents.Keys, contents.Tokens = contents.Keys, contents.Tokens, nil, nil
+		contents.RevokedKeys, contents.RevokedTokens, contents.Keys, contents.Tokens = contents.Keys, append(contents.RevokedTokens, contents.Tokens...), nil, nil
 	}
 	if o.noSuspend {
 		contents.ActivePolicies, contents.Policies = contents.Policies, nil
 		contents.Active, contents.Paused = append(contents.Active, contents.Paused...), nil
 	}
-	doc.Contents = &contents
-	return output.Printf(cmd, doc, "%s%s", text, o.describe(contents))
+	doc.Contents = contents
+	return output.Printf(cmd, doc, "%s%s", text, o.describe(*contents))
 }
 
 func (o restoreOptions) describe(c backup.Contents) string {
@@ -101,10 +160,16 @@ func (o restoreOptions) describe(c backup.Contents) string {
 			fmt.Fprintf(&b, "  the credentials of %s\n", humanize.Count(c.Hosts, "host"))
 		}
 		b.WriteString("Revoke them again with \"afloat access revoke\", \"afloat token revoke\" and \"afloat host revoke\".\n")
+		if c.Hosts > 0 && o.revocationsFrom == "" {
+			b.WriteString("To keep revoked hosts out from the start, restore with --revocations-from or --revoke-host.\n")
+		}
 	}
-	if len(c.RevokedKeys)+len(c.RevokedTokens) > 0 {
+	if len(c.RevokedKeys)+len(c.RevokedTokens)+len(c.RevokedHosts) > 0 {
 		b.WriteString("\nThese are revoked when the server starts:\n")
 		credentials(c.RevokedKeys, c.RevokedTokens)
+		for _, h := range c.RevokedHosts {
+			fmt.Fprintf(&b, "  host %s (%s)\n", h.Name, h.ID)
+		}
 	}
 	list(c.Policies, "These policies start suspended", `Check each with "afloat policy show NAME", then run "afloat policy resume NAME" or apply its file.`)
 	list(c.ActivePolicies, "These policies run again, even if they were deleted after the backup", `Check them with "afloat policy list".`)

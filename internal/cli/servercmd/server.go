@@ -232,6 +232,7 @@ func runServer(ctx context.Context, out io.Writer, o serverOptions) error {
 	if err != nil {
 		return err
 	}
+	warnOfForeignState(config.Log, o.state)
 	people, err := o.access.signIn()
 	if err != nil {
 		return err
@@ -251,6 +252,18 @@ func runServer(ctx context.Context, out io.Writer, o serverOptions) error {
 		return explainOpen(explainListen(err), o.state)
 	}
 	return explainListen(err)
+}
+
+// warnOfForeignState only warns, because containers often run as root on a user's volume.
+func warnOfForeignState(log *slog.Logger, state string) {
+	owner, err := statedir.OwnerOf(state)
+	if err != nil {
+		return // the server creates the directory, or reports the error
+	}
+	defer owner.Close()
+	if owner.Foreign() {
+		log.Warn("the server runs as root on another user's state directory, so that user can make it write anywhere; run it as that user", "state", state)
+	}
 }
 
 // readRate reads the change rate of the fleet.

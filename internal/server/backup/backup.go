@@ -15,6 +15,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/server/statedir"
 )
 
 const (
@@ -135,7 +136,8 @@ func archive(w io.Writer, dir *os.Root) error {
 	if err := out.WriteHeader(&tar.Header{Typeflag: tar.TypeXGlobalHeader, PAXRecords: map[string]string{"comment": format2}}); err != nil {
 		return err
 	}
-	err := fs.WalkDir(dir.FS(), ".", func(name string, d fs.DirEntry, err error) error {
+	files := statedir.Files{Root: dir}
+	err := fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || name == "." || !d.IsDir() && (!d.Type().IsRegular() || name == "lock") {
 			return err
 		}
@@ -154,7 +156,7 @@ func archive(w io.Writer, dir *os.Root) error {
 		if err := out.WriteHeader(head); err != nil || d.IsDir() {
 			return err
 		}
-		f, err := dir.Open(name)
+		f, err := files.Open(name)
 		if err != nil {
 			return err
 		}

@@ -28,6 +28,8 @@ type Contents struct {
 	RevokedKeys   []Credential `json:"revoked_keys,omitempty"`
 	RevokedTokens []Credential `json:"revoked_tokens,omitempty"`
 	Hosts         int          `json:"hosts,omitempty"`
+	EnrolledHosts []Host       `json:"enrolled_hosts,omitempty"`
+	RevokedHosts  []Host       `json:"revoked_hosts,omitempty"`
 	Policies      []string     `json:"suspended_policies,omitempty"`
 	// ActivePolicies take the place of Policies if the restore suspends nothing.
 	ActivePolicies []string `json:"active_policies,omitempty"`
@@ -35,6 +37,9 @@ type Contents struct {
 	Paused      []string `json:"paused_rollouts,omitempty"`
 	Active      []string `json:"active_rollouts,omitempty"`
 	Acceptances []string `json:"acceptances,omitempty"`
+
+	server      string // the name of its identity
+	enrollments store.Enrollments
 }
 
 // Credential is a valid API key or join token.
@@ -66,6 +71,7 @@ func List(ctx context.Context, path string, now time.Time) (c Contents, err erro
 		return c, err
 	}
 	defer dir.Close()
+	c.server = dir.Identity.Name()
 	err = dir.WithStore(slog.New(slog.DiscardHandler), func(conn *nats.Conn) error {
 		s, err := store.Open(ctx, conn, store.Options{Replicas: 1, Bundles: dir.Bundles})
 		if err != nil {
@@ -78,25 +84,27 @@ func List(ctx context.Context, path string, now time.Time) (c Contents, err erro
 
 func (c *Contents) addCredentials(ctx context.Context, s *store.Store, now time.Time) error {
 	keys, keysErr := s.AllAccess(ctx)
-	tokens, tokensErr := s.Tokens(ctx)
-	hosts, hostsErr := s.Hosts(ctx)
+	all, err := s.Enrollments(ctx)
+	c.enrollments = all
 	for _, k := range keys {
 		if !k.Revoked && now.Before(k.Expires) {
 			c.Keys = append(c.Keys, Credential{k.ID, k.Name, k.Role, k.Expires})
 		}
 	}
-	uses := enrol.NewUses(hosts)
-	for _, t := range tokens {
+	uses := enrol.NewUses(slices.Clone(all.Hosts))
+	for _, t := range all.Tokens {
 		if t = uses.Renewed(t, now); t.State(len(uses.Hosts(t.ID)), now) == enrol.Valid {
 			c.Tokens = append(c.Tokens, Credential{ID: t.ID, Expires: t.Expires})
 		}
 	}
-	for _, h := range hosts {
+	for _, h := range all.Hosts {
 		if h.Revoked.IsZero() {
 			c.Hosts++
+			c.EnrolledHosts = append(c.EnrolledHosts, Host{h.Host, h.Name})
 		}
 	}
-	return errors.Join(keysErr, tokensErr, hostsErr)
+	slices.SortFunc(c.EnrolledHosts, Host.compare)
+	return errors.Join(keysErr, err)
 }
 
 func (c *Contents) addDecisions(ctx context.Context, s *store.Store, now time.Time) error {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/problem"
 	"github.com/afloat-project/afloat/internal/server/auditlog"
-	"github.com/afloat-project/afloat/internal/server/enrol"
 	"github.com/afloat-project/afloat/internal/server/statedir"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
@@ -45,20 +44,33 @@ func Move(ctx context.Context, dir string, to *store.Cluster, log *slog.Logger, 
 	if _, err := os.Stat(filepath.Join(dir, "identity.json")); err != nil { // before anything is changed there
 		return problem.WithHint(fmt.Errorf("nothing to move: %s is not a server's state directory: %w", dir, err), "set the directory with --state")
 	}
-	if m.Dir, err = statedir.Open(dir); err != nil {
+	owner, err := statedir.OwnerOf(dir)
+	if err != nil {
 		return fmt.Errorf("move the store: %w", err)
 	}
-	defer func() { m.Dir.Close(); err = errors.Join(err, statedir.GiveBack(dir)) }()
-	if m.Dir.Identity, err = enrol.Load(m.Dir.Root); err != nil {
+	defer owner.Close()
+	if err := owner.Adopt(); err != nil {
 		return fmt.Errorf("move the store: %w", err)
 	}
-	cluster, err := to.Dial("move", log)
+	err = owner.Do(func(path string) (err error) {
+		m.Dir, err = statedir.Load(path)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("move the store: %w", err)
+	}
+	defer m.Dir.Close()
+	cluster, err := to.Dial("move", log) // the owner may be unable to read the credentials
 	if err != nil {
 		return fmt.Errorf("move the store: %w", err)
 	}
 	defer cluster.Close()
 	m.cluster, m.shared = cluster, store.Options{Shared: true, Replicas: to.Replicas, Bundles: m.Dir.Bundles}
-	if m.there, err = store.Open(ctx, cluster, m.shared); err != nil {
+	return owner.Do(func(string) error { return m.run(ctx, back) })
+}
+
+func (m *move) run(ctx context.Context, back bool) (err error) {
+	if m.there, err = store.Open(ctx, m.cluster, m.shared); err != nil {
 		return err
 	}
 	if back {

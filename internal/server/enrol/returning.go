@@ -31,6 +31,9 @@ func (r Registration) MayReturn() bool {
 	return r.TimedOut() || !r.Revoked.IsZero() && r.RevokedBy == "" && r.Ephemeral > 0
 }
 
+// RevokedForGood reports whether the host is removed, and cannot return.
+func (r Registration) RevokedForGood() bool { return !r.Revoked.IsZero() && !r.MayReturn() }
+
 // Revoke ends the enrollment. Only a revocation for good replaces an earlier timeout.
 func (r *Registration) Revoke(by Revoker, now time.Time) {
 	switch {

@@ -11,11 +11,9 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/nats-io/nats.go"
-	"golang.org/x/sys/unix"
 
 	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/filelock"
@@ -107,33 +105,6 @@ const lockPatience = time.Second
 // ErrRunning: another server uses the same state directory.
 var ErrRunning = errors.New("in use by another afloat server")
 
-// GiveBack gives root's files in a state directory to the directory's owner. A command that root
-// ran there would else leave some that the server cannot read.
-func GiveBack(state string) error {
-	if os.Geteuid() != 0 {
-		return nil
-	}
-	dir, err := os.OpenRoot(state)
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	var top unix.Stat_t
-	if err := unix.Stat(state, &top); err != nil || top.Uid == 0 {
-		return err
-	}
-	return fs.WalkDir(dir.FS(), ".", func(name string, _ fs.DirEntry, err error) error {
-		info, statErr := dir.Lstat(name)
-		if err := errors.Join(err, statErr); err != nil {
-			return err
-		}
-		if st := info.Sys().(*syscall.Stat_t); st.Uid != 0 || !info.IsDir() && st.Nlink > 1 { // a link may be to any file
-			return nil
-		}
-		return dir.Lchown(name, int(top.Uid), int(top.Gid))
-	})
-}
-
 // MovedName is in a state directory whose store is on a cluster. It says since when.
 const MovedName = "moved"
 
@@ -204,6 +175,14 @@ type Restore struct {
 	RevokeCredentials bool `json:"revoke_credentials,omitempty"`
 	// NoSuspend lets its policies and rollouts continue.
 	NoSuspend bool `json:"no_suspend,omitempty"`
+	// Revoke is what was revoked after the backup.
+	Revoke Revocations `json:"revoke,omitzero"`
+}
+
+// Revocations are hosts, which the backup may lack, and the IDs of its join tokens.
+type Revocations struct {
+	Hosts  []enrol.Registration `json:"hosts,omitempty"`
+	Tokens []string             `json:"tokens,omitempty"`
 }
 
 // MarkRestored records that a state directory was restored from a backup.
