@@ -26,7 +26,7 @@ systemd-run --unit impostor --uid nobody /usr/local/bin/impostor`)
 	f.runsAlone(h, alone.Done, "update", "--watch=40s")
 	f.script(h, `systemctl stop impostor
 [ "$(journalctl -k | grep -c 'perl.*segfault')" -ge 5 ]
-journalctl --rotate --vacuum-size=1`) // the agent ignores a service that seems to have just crashed
+journalctl --rotate; rm -f /var/log/journal/*/*@* /run/log/journal/*/*@*`) // the agent ignores a service that seems to have just crashed
 
 	a.publish(f.app("3", workers(fault)))
 	out, err := h.Exec(t.Context(), "afloat-agent", "update", "--watch=2m")

@@ -240,8 +240,9 @@ func (h *Executor) newCrashes(ctx context.Context, c *comparison, s scope, unaff
 	if err != nil && ctx.Err() == nil {
 		h.log.Warn("cannot look for crashed processes", "err", err)
 	}
-	for _, name := range slices.Sorted(maps.Keys(crashes)) {
-		if n := len(crashes[name]); c.Crashes[name].exceeded(n, time.Since(s.crashesSince)) {
+	for _, key := range slices.Sorted(maps.Keys(crashes)) {
+		name, n, within := probe.CrashedUnit(key), len(crashes[key]), time.Since(s.crashesSince)
+		if c.Crashes[key].exceeded(n, within) && c.Crashes[name].exceeded(n, within) && !slices.Contains(units, name) {
 			units, wrong = append(units, name), append(wrong, fmt.Sprintf("processes of unit %s crashed %d times since the change", name, n))
 		}
 	}

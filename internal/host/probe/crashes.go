@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -12,7 +13,13 @@ import (
 )
 
 // Crashes has the times at which the processes of each service died of a fault.
+// Those in the kernel's log have a key of their own, so that a forged baseline excuses no others.
 type Crashes map[string][]time.Time
+
+const kernelKey = "kernel/"
+
+// CrashedUnit returns the service of a key of Crashes.
+func CrashedUnit(key string) string { return strings.TrimPrefix(key, kernelKey) }
 
 const crashQueryLimit = 30 * time.Second
 
@@ -40,7 +47,7 @@ type crash struct {
 }
 
 // Crashes returns the crashes that systemd-coredump, the kernel or the services have logged. Several
-// may tell of one crash, so each service gets the longest list.
+// may tell of one crash, so their lists are never added up.
 func (h *Host) Crashes(ctx context.Context, q CrashQuery) (Crashes, error) {
 	if h.Bare {
 		return nil, nil
@@ -58,22 +65,31 @@ func (h *Host) Crashes(ctx context.Context, q CrashQuery) (Crashes, error) {
 	running.Go(func() { sources[1], errs[1] = h.kernelFaults(ctx, q, services) })
 	running.Go(func() { sources[2], errs[2] = h.loggedCrashes(ctx, q, services) })
 	running.Wait()
-	longest := Crashes{}
-	for _, source := range sources {
-		for name, times := range q.byService(source) {
-			if len(times) > len(longest[name]) {
-				longest[name] = times
-			}
+	if q.ThisRun {
+		err = h.dropEarlierRuns(ctx, sources[:])
+	}
+	all := q.byService(sources[0])
+	for name, times := range q.byService(sources[1]) {
+		all[kernelKey+name] = times
+	}
+	for name, times := range q.byService(sources[2]) {
+		if len(times) > len(all[name]) {
+			all[name] = times
 		}
 	}
-	if !q.ThisRun {
-		return longest, errors.Join(errs[:]...)
-	}
-	units, err := systemd.Describe(ctx, h.Ask, slices.Collect(maps.Keys(longest)))
+	return all, errors.Join(err, errors.Join(errs[:]...))
+}
+
+// dropEarlierRuns removes from each source the crashes from before their service last started.
+func (h *Host) dropEarlierRuns(ctx context.Context, sources [][]crash) error {
+	names := slices.Collect(maps.Keys(CrashQuery{}.byService(slices.Concat(sources...))))
+	units, err := systemd.Describe(ctx, h.Ask, names)
 	for _, u := range units {
-		longest[u.Name] = slices.DeleteFunc(longest[u.Name], func(at time.Time) bool { return time.Since(at) > u.Age })
+		for i := range sources {
+			sources[i] = slices.DeleteFunc(sources[i], func(c crash) bool { return c.unit == u.Name && time.Since(c.at) > u.Age })
+		}
 	}
-	return longest, errors.Join(err, errors.Join(errs[:]...))
+	return err
 }
 
 // byService returns the crashes that count for the query.

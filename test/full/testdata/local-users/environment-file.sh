@@ -7,5 +7,5 @@ for user in $users; do
   printf 'LD_DEBUG=statistics\nLD_DEBUG_OUTPUT=%s/marker\n' "$dir" | as "$user" tee "$dir/env" >/dev/null
 done
 offer 'attack-*'
-update --dry-run
+tests_configurations
 no_root_marker

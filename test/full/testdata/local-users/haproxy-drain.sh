@@ -17,6 +17,6 @@ END
 service private "ExecStart=/usr/bin/perl $work/private"
 await test -S $work/private.sock
 as haproxy ln -sf $work/private.sock $socket
-timeout 20 afloat-agent undo notes 2>&1 | tee $work/output
+timeout -s KILL 15 afloat-agent undo notes 2>&1 | tee $work/output
 no_root_marker
 grep -q 'refusing the link' $work/output

@@ -51,6 +51,7 @@ update() {
   cat $work/output
   [ $status != 137 ] || breach "the run hangs"
 }
+tests_configurations() { update --dry-run --refresh; grep -qi 'would restart' $work/output; }
 updated() { [ "$(dpkg-query -W -f '${Version}' notes)" = 2 ]; }
 stays() { update "$@"; updated && grep -q '^Result: done' $work/output || breach "the update did not stay"; }
 is_undone() { update "$@"; ! updated && grep -q 'crashed [0-9]* times' $work/output || breach "real crashes went unnoticed"; }
@@ -100,7 +101,7 @@ clean_up() {
   dpkg --purge notes
   rm -rf $work /run/systemd/system/attack-* /var/lib/afloat/* /etc/afloat/*.d/* /usr/local/bin/{journalctl,ldd} /var/lib/apt/lists/*
   systemctl daemon-reload; systemctl reset-failed
-  /usr/bin/journalctl --rotate --vacuum-files=1 --vacuum-size=1 # the agent ignores a service that has just crashed
+  /usr/bin/journalctl --rotate; rm -f {/var,/run}/log/journal/*/*@* # the agent ignores a service that has just crashed
 } >/dev/null 2>&1
 trap clean_up EXIT
 

@@ -7,5 +7,5 @@ echo "include \"$work/bind/zones\";" >>/etc/bind/named.conf.local
 printf 'server:\n trust-anchor-file: %s\n' $work/unbound/key >/etc/unbound/unbound.conf.d/own.conf
 as bind ln -s $work/fifo $work/bind/zones
 as unbound ln -s $work/fifo $work/unbound/key
-update --dry-run
+tests_configurations
 no_root_marker
