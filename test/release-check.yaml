@@ -238,6 +238,10 @@ steps:
     needs: [system]
     env: AFLOAT_ATTACK=all PARALLEL=2
     tests: {test/attack: [TestAttacks]}
+  - name: local-users
+    minutes: 8
+    needs: [system, packages]
+    tests: {test/full: [TestLocalUsers]}
   - name: power
     minutes: 15
     needs: [system]
