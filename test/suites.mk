@@ -42,7 +42,7 @@ test-action-kind: ## Check that a sample action kind needs at most 6 source file
 	$(call run,test/actionkind,.*,20m) -v -tags actionkind
 
 compat: setup kits packages ## Check that the data, interfaces and agents of earlier releases still work (root)
-	$(GO) test -count=1 -run 'OfLastRelease$$' ./internal/agent/guard ./internal/engine/state ./internal/host/drain ./internal/host/exchange ./internal/server/replace ./internal/server/catalog
+	$(GO) test -count=1 -run 'OfLastRelease$$' $(sort $(dir $(shell grep -rl --include='*_test.go' OfLastRelease ./internal)))
 	AFLOAT_COMPAT=1 $(call run,test/compat,.*,30m)
 	AFLOAT_SUITE=released $(call run,test/full,TestReleased.*,30m)
 

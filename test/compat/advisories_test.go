@@ -7,6 +7,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/model/advisory"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/test/compat/compattest"
 )
 
 func TestAdvisoryFile(t *testing.T) {
@@ -20,6 +21,17 @@ func TestAdvisoryFile(t *testing.T) {
 		check(t, err)
 		if got := fmt.Sprint(d.Feeds[0].Date.Unix(), d.Resolved(on, &update), d.Published(on, &update)); got != want {
 			t.Errorf("%s: got %s, want %s", dir, got, want)
+		}
+	}
+}
+
+func TestExploitedList(t *testing.T) {
+	d, err := advisory.Decode(bytes.NewReader(fixture(t, "exploited-1/advisories")))
+	check(t, err)
+	compattest.Whole(t, fixture(t, "exploited-1/contents.json"), d.ExploitedFeed())
+	for id, want := range map[string]bool{"CVE-2026-0001": true, "CVE-2026-0002": true, "CVE-2026-0003": false} {
+		if got := d.IsExploited(id); got != want {
+			t.Errorf("%s is exploited: %v, want %v", id, got, want)
 		}
 	}
 }

@@ -32,7 +32,7 @@ func TestRotatedServerKeys(t *testing.T) {
 	}
 }
 
-// TestServerKeyRotationAndReleasedPrograms rotates the server's keys under the last release's agent and CLI.
+// TestServerKeyRotationAndReleasedPrograms rotates the server's keys under the agent and CLI of release 0.2.0.
 func TestServerKeyRotationAndReleasedPrograms(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds an earlier version")
@@ -74,4 +74,33 @@ func TestServerKeyRotationAndReleasedPrograms(t *testing.T) {
 	w.publish("new")
 	w.afloat("rollout", "start", "policy.yaml")
 	w.until("an order under the new key", func() bool { return w.live() == "new" })
+}
+
+// TestReleasedProgramsFollowKeyRotation covers the TLS protocols with which agents and the CLI learn new keys.
+func TestReleasedProgramsFollowKeyRotation(t *testing.T) {
+	if !full() {
+		t.Skip("builds earlier releases: make compat runs it")
+	}
+	const firstWithSuccessions = "2452c9b0"
+	for _, release := range since(firstWithSuccessions) {
+		t.Run(release, func(t *testing.T) {
+			w := newWorld(t, today(t))
+			w.agent = built(t, release)
+			https := w.serve()
+			w.join()
+			w.kill()
+			w.afloat("server", "rotate-keys")
+			login := w.command(w.agent, "afloat", "login", "https://"+https)
+			key := decode[api.CreatedKey](t, w.json("access", "create", "ci")).Key
+			login.Env = append(login.Env, "AFLOAT_KEY="+key, "XDG_CONFIG_HOME="+t.TempDir())
+			if out, err := login.CombinedOutput(); err != nil {
+				t.Errorf("login: %v\n%s", err, out)
+			}
+			w.afloat("server", "retire-keys", "--force")
+			w.start()
+			w.publish("fix")
+			w.afloat("rollout", "start", "policy.yaml")
+			w.until("an order under the new key", func() bool { return w.live() == "fix" })
+		})
+	}
 }

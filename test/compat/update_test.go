@@ -10,7 +10,7 @@ import (
 )
 
 func TestAgentJournalWithUpdates(t *testing.T) {
-	for _, name := range []string{"journal-2", "journal-4", "journal-4-85ca80ef"} {
+	for _, name := range []string{"journal-2", "journal-4", "journal-4-85ca80ef", "journal-4-2452c9b0"} {
 		dir := "testdata/" + name
 		j, err := disk.ReadJournal(dir)
 		check(t, err)

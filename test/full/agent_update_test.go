@@ -120,10 +120,15 @@ func TestAgentUpdate(t *testing.T) {
 	}
 }
 
-// TestReleasedAgentUpdatesPackages runs the unmodified agent of the first release with package
-// updates, on real apt and today's server. That agent then installs today's, which reverts itself.
+// TestReleasedAgentUpdatesPackages runs the unmodified agents of the first and the last release with package
+// updates, on real apt and today's server. Each agent then installs today's, which reverts itself.
 func TestReleasedAgentUpdatesPackages(t *testing.T) {
-	const release = "6429702a"
+	for _, release := range []string{"6429702a", "2452c9b0"} {
+		t.Run(release, func(t *testing.T) { releasedAgentUpdatesPackages(t, release) })
+	}
+}
+
+func releasedAgentUpdatesPackages(t *testing.T, release string) {
 	f := containers(t, 1, packagesFlags...)
 	h := f.Hosts()[0]
 	program, err := compattest.Agent(release)

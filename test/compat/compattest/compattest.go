@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -20,6 +21,16 @@ func Fixtures(t testing.TB, first string) []string {
 		t.Fatal(err)
 	}
 	return append([]string{first}, later...)
+}
+
+// Read returns a file of a fixture.
+func Read(t testing.TB, dir, name string) []byte {
+	t.Helper()
+	data, err := os.ReadFile(filepath.Join(dir, name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return data
 }
 
 // Whole fails the test unless got, encoded as JSON, has every value of the stored JSON document.

@@ -1,0 +1,8 @@
+package client
+
+import "testing"
+
+func TestGenerate(t *testing.T) {
+	ensure(filled[Connection]().store(fixtureDir))
+	ensure(filled[Contact]().store(fixtureDir))
+}

@@ -1,0 +1,7 @@
+package server
+
+import "testing"
+
+func TestGenerate(t *testing.T) {
+	emitJSON(restoreHistoryName, filled[restoreHistory]())
+}
