@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,6 +37,7 @@ func (h *Executor) Role(ctx context.Context) (string, error) {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, roleLimit, fmt.Errorf("timed out after %s", roleLimit))
 	defer cancel()
+	var doubt error // of the first hook that has failed with a message
 	for _, name := range names {
 		path := filepath.Join(dir, name)
 		out, err := subprocess.Command{Args: []string{path}, Limit: 64 << 10, Mode: subprocess.Contained, Grace: time.Second}.Run(ctx)
@@ -46,11 +48,14 @@ func (h *Executor) Role(ctx context.Context) (string, error) {
 		answered := ok && exit.Exited() && exit.ExitCode() < cannotRun
 		// A test such as [ "$(runuser ...)" = f ] fails alike for "no" and for an error. Only the error prints a message.
 		if complaint := strings.TrimSpace(out.Stderr); complaint != "" && (!answered || exit.ExitCode() != httpError) {
-			return "", fmt.Errorf("hook %s: %w: %.200s", path, err, servicelog.Quote(ctx, path, humanize.FirstLine(complaint)))
+			doubt = cmp.Or(doubt, fmt.Errorf("hook %s: %w: %.200s", path, err, servicelog.Quote(ctx, path, humanize.FirstLine(complaint))))
 		}
 		if !answered {
-			return "", fmt.Errorf("hook %s: %w", path, err)
+			return "", cmp.Or(doubt, fmt.Errorf("hook %s: %w", path, err))
 		}
+	}
+	if doubt != nil {
+		return "", doubt
 	}
 	return fleet.RolePassive, nil
 }

@@ -22,6 +22,8 @@ func TestRole(t *testing.T) {
 		"missing program": {hooks: []string{"/no/such/program"}, fails: true},
 		"cannot tell":     {hooks: []string{`[ "$(ls /no/such/file)" = f ]`}, fails: true},
 		"curl says 503":   {hooks: []string{"echo 'curl: (22) error: 503' >&2; exit 22"}, want: fleet.RolePassive},
+		"noisy standby":   {hooks: []string{"echo standby >&2; exit 1", "exit 1"}, fails: true},
+		"noisy, then yes": {hooks: []string{"echo standby >&2; exit 1", "exit 0"}, want: fleet.RoleActive},
 		"killed":          {hooks: []string{"kill -9 $$"}, fails: true},
 		"endless output":  {hooks: []string{"yes"}, fails: true},
 		"observe mode":    {hooks: []string{"exit 0"}, ceiling: fleet.ModeObserve},

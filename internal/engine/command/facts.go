@@ -79,7 +79,7 @@ func withoutRole(v *inventory.Inventory, p *policy.Policy) (warnings []string) {
 		}
 		if names != nil {
 			slices.Sort(names)
-			warnings = append(warnings, fmt.Sprintf("warning: budget %s treats %s without a role as active: %s; add or fix a hook in /etc/afloat/active.d, or upgrade the agent",
+			warnings = append(warnings, fmt.Sprintf("warning: budget %s takes %s without a role after the passive hosts, and before an active one: %s; add or fix a hook in /etc/afloat/active.d, or upgrade the agent",
 				b.Name, humanize.Count(len(names), "host"), humanize.List(names, 10, len(names))))
 		}
 	}

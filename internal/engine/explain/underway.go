@@ -221,7 +221,11 @@ func usesUp(t *index.Moment, r *rollout.Rollout, b *plan.Block, x *index.Host) (
 // goesFirst says that a host that waits too goes before the others of its group.
 func goesFirst(t *index.Moment, r *rollout.Rollout, b *plan.Block, x *index.Host) string {
 	spec, counts := counted(r, b, x)
-	if !counts || spec.GoesLast(x.Status.Labels) {
+	later := spec.GoesLast
+	if b.Roleless {
+		later = spec.KnownActive
+	}
+	if !counts || later(x.Status.Labels) {
 		return ""
 	}
 	return "goes first"

@@ -80,7 +80,8 @@ func (t *Moment) census(a plan.Ask, b *policy.Budget) map[string]plan.Count {
 		if m, counts := plan.MemberOf(b, x.Status.Labels, x.Observer()); counts {
 			c := x.uses(a, t.Now)
 			c.Load, c.Failing = m.Load, one(c.Out+c.Cold == 0 && t.Failure(x) != "")
-			c.First = one(!m.Later && slices.ContainsFunc(planners, func(p *Planner) bool { return p.fits(int32(i)) }))
+			waits := !m.Active && slices.ContainsFunc(planners, func(p *Planner) bool { return p.fits(int32(i)) })
+			c.First, c.Roleless = one(waits && !m.Later), one(waits && m.Later)
 			groups[m.Group] = groups[m.Group].Plus(c)
 		}
 	}

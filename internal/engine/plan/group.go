@@ -42,13 +42,14 @@ func (b *group) anyOut() bool { return b.out > 0 || b.far.Out > 0 }
 type kind int32
 
 const (
-	gateCap     kind = iota // unavailable, warm-up, headroom
-	gateDomain              // distinct domains
-	gateStarts              // sliding starts
-	gateSlow                // disruptions over a long time
-	gateOrder               // passive before active
-	gateFailing             // gateCap for a host that counts as down itself
-	gateShards              // a shared budget lacks the counts of other shards
+	gateCap      kind = iota // unavailable, warm-up, headroom
+	gateDomain               // distinct domains
+	gateStarts               // sliding starts
+	gateSlow                 // disruptions over a long time
+	gateOrder                // passive before active
+	gateRoleless             // an unknown role before active
+	gateFailing              // gateCap for a host that counts as down itself
+	gateShards               // a shared budget lacks the counts of other shards
 	gates
 )
 
@@ -172,6 +173,8 @@ type Block struct {
 	Over time.Duration `json:"over_ns,omitempty"`
 	// First: hosts of the group go before it that have not started either.
 	First bool `json:"first,omitempty"`
+	// Roleless is set if those hosts have an unknown role.
+	Roleless bool `json:"-"`
 	// Policy is the stored policy that a shared limit comes from. Shared is set if that limit is a budget.
 	Policy string         `json:"policy,omitempty"`
 	Shared *policy.Budget `json:"-"`
@@ -201,21 +204,25 @@ func (p *Planner) shut(g int32, x *host) (kind, int64) {
 	gr := &p.groups[g]
 	spec := &p.policy.Budgets[gr.budget]
 	if !spec.Shared() {
-		return p.shutByCounts(gr, spec, x)
+		return p.shutByCounts(g, spec, x)
 	}
 	if p.ownerIn(g, x) == nil {
 		return none, 0
 	}
 	pending, waits := p.others.Pending[gr.budget]
-	if k, until := p.shutByCounts(gr, spec, x); !waits || pending.Counted && k != none {
+	if k, until := p.shutByCounts(g, spec, x); !waits || pending.Counted && k != none {
 		return k, until
 	}
 	return gateShards, 0
 }
 
-func (p *Planner) shutByCounts(gr *group, spec *policy.Budget, x *host) (kind, int64) {
+func (p *Planner) shutByCounts(g int32, spec *policy.Budget, x *host) (kind, int64) {
+	gr := &p.groups[g]
 	if spec.Order != "" && x.later && gr.first+gr.far.First > 0 {
 		return gateOrder, 0
+	}
+	if spec.Order == fleet.RoleFact && x.active && p.roleless[groupWave{g, x.wave}]+gr.far.Roleless > 0 {
+		return gateRoleless, 0
 	}
 	if !spec.Starts.Zero() {
 		if n, until := gr.starts.expire(p.now, spec.Starts.Per); n+int(gr.far.Starts) >= spec.Starts.N {
@@ -270,8 +277,8 @@ func (p *Planner) block(name string, g int32, k kind, until int64) *Block {
 		b.Code, b.Over = reason.RateLimitReached, spec.Starts.Per
 	case gateSlow:
 		b.Code, b.Over = reason.RateLimitReached, spec.Disruptions.Per
-	case gateOrder:
-		b.First = true
+	case gateOrder, gateRoleless:
+		b.First, b.Roleless = true, k == gateRoleless
 	case gateShards:
 		b.Code, b.Budget, b.Text = reason.ShardsPending, BlockShards, "budget "+name+": "+p.others.Pending[gr.budget].Why
 	}
@@ -288,6 +295,8 @@ func (p *Planner) words(gr *group, spec *policy.Budget, k kind) string {
 		return fmt.Sprintf("%s in the last %s (limit: %d)", humanize.Count(gr.slow.n, "disruption"), humanize.Duration(spec.Disruptions.Per), spec.Disruptions.N)
 	case gateOrder:
 		return fmt.Sprintf("%s of the group must go first", humanize.Count(int(gr.first), "other host"))
+	case gateRoleless:
+		return "the hosts of the group whose role is unknown must go before the active one"
 	}
 	left := int(gr.total) - int(gr.out) - 1
 	if spec.Headroom > 0 && (left <= 0 || gr.load/float64(left) > spec.Headroom) {

@@ -20,11 +20,13 @@ type Count struct {
 	Starts      int32   `json:"starts,omitempty"`
 	Disruptions int32   `json:"disruptions,omitempty"`
 	Load        float64 `json:"load,omitempty"`
+	// Roleless hosts are waiting, and have an unknown role. They go before those that are known to be active.
+	Roleless int32 `json:"roleless,omitempty"`
 }
 
 // Plus is the sum of two.
 func (c Count) Plus(d Count) Count {
-	return Count{c.Hosts + d.Hosts, c.Out + d.Out, c.Cold + d.Cold, c.First + d.First, c.Failing + d.Failing, c.Starts + d.Starts, c.Disruptions + d.Disruptions, c.Load + d.Load}
+	return Count{c.Hosts + d.Hosts, c.Out + d.Out, c.Cold + d.Cold, c.First + d.First, c.Failing + d.Failing, c.Starts + d.Starts, c.Disruptions + d.Disruptions, c.Load + d.Load, c.Roleless + d.Roleless}
 }
 
 // Others is what the other shards have in the budgets of one policy. The zero value is
@@ -116,6 +118,8 @@ type Member struct {
 	Group string
 	Load  float64
 	Later bool // the budget's order puts it behind others of its group
+	// Active is set if it is known to be active. A Later host without it has an unknown role.
+	Active bool
 }
 
 // MemberOf places a host that the budget selects, false if it does not count there.
@@ -129,6 +133,7 @@ func MemberOf(b *policy.Budget, l fleet.Labels, observer bool) (Member, bool) {
 		m.Load = load(l[b.Load])
 	}
 	m.Later = b.Order != "" && b.GoesLast(l)
+	m.Active = m.Later && b.KnownActive(l)
 	return m, counts
 }
 

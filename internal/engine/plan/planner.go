@@ -64,6 +64,7 @@ type host struct {
 	state     State
 	out       bool
 	later     bool // an order budget puts it behind others of its group
+	active    bool // see Member.Active
 	observer  bool
 	overtaken bool
 	protected bool // a shared budget or freeze applies to it
@@ -109,7 +110,16 @@ type Planner struct {
 	calendar Calendar
 	now      time.Time
 	repairs  bool // see Repairs
+	// roleless counts the waiting hosts whose role is unknown. It counts by wave, because such a host
+	// in a later wave must not stall the active one.
+	roleless map[groupWave]int32
 	sharing
+}
+
+// groupWave identifies the hosts of a group that have the same host.wave.
+type groupWave struct {
+	group int32
+	wave  int16
 }
 
 // GroupKey names a group of hosts that a budget bounds: those with the same value
@@ -123,7 +133,7 @@ type GroupKey struct {
 func New(p *policy.Policy) *Planner {
 	n := len(p.Waves) + 1
 	return &Planner{policy: p, index: newBudgetIndex(p.Budgets), byKey: make([]map[string]int32, len(p.Budgets)), loads: newLoads(p.Budgets),
-		domains: make([]int, len(p.Budgets)), ready: make([]queue, n), readings: newReadings(p.Budgets),
+		domains: make([]int, len(p.Budgets)), ready: make([]queue, n), readings: newReadings(p.Budgets), roleless: map[groupWave]int32{},
 		sharing: sharing{protected: make([]int, n), lastFree: make([]int, n), protections: newProtections(p)},
 		fit:     make([]int, n), taken: make([]int, n), had: make([]int, n), matched: make([]int, n)}
 }
@@ -296,8 +306,12 @@ func (p *Planner) countIn(g, i int32, d int) {
 		gr.returning += int32(d)
 		p.returning += d
 	}
-	if (x.state == Fit || x.state == LivenessUnknown) && !x.later {
+	waits := x.state == Fit || x.state == LivenessUnknown
+	switch {
+	case waits && !x.later:
 		gr.first += int32(d)
+	case waits && !x.active:
+		p.roleless[groupWave{g, x.wave}] += int32(d)
 	}
 	if gr.total != 0 {
 		p.wake(g)
@@ -329,7 +343,7 @@ func (p *Planner) join(i int32, l fleet.Labels) {
 		}
 		protects := budget.Shared() && p.classes[x.class].ownerOf(budget, l) != nil
 		if protects || !budget.Shared() {
-			x.later = x.later || m.Later
+			x.later, x.active = x.later || m.Later, x.active || m.Active
 		}
 		x.protected = x.protected || protects
 		p.members = append(p.members, p.group(GroupKey{b, m.Group}))

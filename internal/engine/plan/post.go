@@ -127,6 +127,6 @@ func (p Post) check() error {
 }
 
 func possible(c Count) bool {
-	return min(c.Hosts, c.Out, c.Cold, c.First, c.Failing, c.Starts, c.Disruptions) >= 0 && c.Load >= 0 &&
-		max(c.Hosts, c.Starts, c.Disruptions) <= maxCount && max(c.Out, c.Cold, c.First, c.Failing) <= c.Hosts && c.Out+c.Cold <= c.Hosts
+	return min(c.Hosts, c.Out, c.Cold, c.First, c.Roleless, c.Failing, c.Starts, c.Disruptions) >= 0 && c.Load >= 0 &&
+		max(c.Hosts, c.Starts, c.Disruptions) <= maxCount && max(c.Out, c.Cold, c.First, c.Roleless, c.Failing) <= c.Hosts && c.Out+c.Cold <= c.Hosts
 }

@@ -65,3 +65,13 @@ func (b *Budget) GoesLast(l fleet.Labels) bool {
 	role, _ = l.Fact(fleet.RoleFact)
 	return role != fleet.RolePassive
 }
+
+// KnownActive reports whether a host's label or report says that it is active. It then also goes behind
+// the hosts whose role is unknown.
+func (b *Budget) KnownActive(l fleet.Labels) bool {
+	if b.Order != fleet.RoleFact {
+		return l[b.Order] == fleet.RoleActive
+	}
+	role, _ := l.Fact(fleet.RoleFact)
+	return role == fleet.RoleActive
+}
