@@ -26,6 +26,8 @@ type policyCheck struct {
 	target error // why no host could get the target now
 	out    *api.PolicyCheck
 	limits []*policy.Limits // set by findLimits
+	// freezeWaits are the warnings for a start at this moment. findLimits sets them.
+	freezeWaits []string
 }
 
 // examine collects the warnings. It fails if the policy's target or hosts do not exist, and once ctx ends.
@@ -82,6 +84,7 @@ func (c *policyCheck) findLimits(replaces bool) {
 	neighbours := explain.Neighbours(c.State, c.Inventory, c.start.Parsed, replaces)
 	c.out.Hot = append(c.out.Hot, explain.LimitNotes(c.start.Parsed, neighbours, c.Inventory.Wall(c.Now))...)
 	c.out.Hot = append(c.out.Hot, explain.StagingBypasses(c.start.Parsed, neighbours)...)
+	c.freezeWaits = explain.FreezeWaits(c.start.Parsed, neighbours, c.Inventory.Wall(c.Now))
 	c.out.LimitedBy = map[string]string{}
 	for _, n := range neighbours {
 		if l := n.Limits(); l != nil {

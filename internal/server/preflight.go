@@ -32,7 +32,7 @@ func (s *Server) StartWarnings(ctx context.Context, text string) ([]string, erro
 	out, err := s.examine(ctx, forStart, text, func(c *policyCheck) error {
 		c.findLimits(false)
 		stuck, err := c.standstill(true)
-		unable = append(explain.Unable(c.State, c.Inventory, c.start.Parsed, c.Now), stuck...)
+		unable = slices.Concat(explain.Unable(c.State, c.Inventory, c.start.Parsed, c.Now), c.freezeWaits, stuck)
 		return err
 	})
 	return append(out.Hot, unable...), err

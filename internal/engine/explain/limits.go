@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
@@ -135,6 +136,26 @@ func (n Neighbour) limitNotes(p *policy.Policy, wall time.Time) (notes []string)
 		notes = append(notes, fmt.Sprintf("policy %s limits %s on %s: %s", n.Name, what, fleet.Count(n.Hosts), humanize.List(names, 5, len(names))))
 	}
 	return notes
+}
+
+// FreezeWaits warns of each stored freeze that a rollout of p waits for if it starts now.
+func FreezeWaits(p *policy.Policy, neighbours []Neighbour, wall time.Time) (warnings []string) {
+	for _, n := range neighbours {
+		l := n.Limits()
+		if l == nil || len(p.Under([]*policy.Limits{l}).FrozenBy) == 0 {
+			continue
+		}
+		if f, frozen := l.FreezeAt(wall); frozen {
+			until := command.OpenFrom(nil, l.Freezes, wall) // another freeze may follow at once
+			waits := "this rollout waits"
+			if !p.Target.Disrupts() && !p.Owns(l) {
+				waits = "the reboots of this rollout wait"
+			}
+			warnings = append(warnings, fmt.Sprintf("warning: %s for the %s, which protects %s until %s",
+				waits, l.Describe(f), fleet.Count(n.Hosts), humanize.Time(until.UTC())))
+		}
+	}
+	return warnings
 }
 
 func passedFreezes(l *policy.Limits, wall time.Time) (notes []string) {
