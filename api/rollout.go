@@ -212,6 +212,8 @@ type Rollout struct {
 	ErrorBudget *ErrorBudget `json:"error_budget,omitempty"`
 	// Care is text that describes the safeguards of a rollout with too few hosts for statistics.
 	Care string `json:"care,omitempty"`
+	// Userspace is set for a package update or a restart that is not archived. Health checks judge it, so texts about crashes matter little.
+	Userspace bool `json:"userspace,omitempty"`
 	// Then is text that describes the reboots that follow the rollout, if any.
 	Then string `json:"then,omitempty"`
 	// Hot lists warnings, for example that the live patch drops a fix or replaces a busy function.

@@ -123,7 +123,7 @@ func TellStarted(w io.Writer, r api.Rollout) error {
 	if r.State == "paused" {
 		notes = "paused: " + r.Reason + "\n"
 	}
-	for _, line := range slices.Concat([]string{r.Care}, r.Hot, []string{r.Then}) {
+	for _, line := range slices.Concat([]string{shownCare(r)}, r.Hot, []string{r.Then}) {
 		if line != "" {
 			notes += line + "\n"
 		}
@@ -131,6 +131,14 @@ func TellStarted(w io.Writer, r api.Rollout) error {
 	_, err := fmt.Fprintf(w, "rollout %s started: target %q on %s in %s\n%sto follow it, run \"afloat rollout watch %s\"\n",
 		r.ID, r.Target, hostsToChange(r), humanize.Count(len(r.Waves), "wave"), notes, r.ID)
 	return err
+}
+
+// shownCare returns the text about crashes, unless health checks judge the rollout.
+func shownCare(r api.Rollout) string {
+	if r.Userspace {
+		return ""
+	}
+	return r.Care
 }
 
 // hostsToChange counts the hosts that need a rollout's change, and the others if there are any.

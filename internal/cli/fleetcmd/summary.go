@@ -87,7 +87,7 @@ func addDetails(f *fields, r api.Rollout) {
 		f.add("Earliest", "the last host cannot be changed before "+humanize.Time(r.ETAEarliest.Local()))
 	}
 	if !r.Ended {
-		f.add("Safety", r.Care)
+		f.add("Safety", shownCare(r))
 	}
 	f.add("Then", r.Then)
 	f.add("Accepted", r.Passed)

@@ -36,6 +36,10 @@ type Status struct {
 	Code reason.Code `json:"code,omitempty"`
 	// Gate is the verdict at this moment.
 	Gate gate.Verdict `json:"gate"`
+	// Omitted are the findings that Gate leaves out, because crash statistics say little about the target.
+	Omitted []gate.Finding `json:"-"`
+	// Userspace is that of the target. Archives lack it.
+	Userspace bool `json:"-"`
 	// Summary and Compared are those of rollout.Rollout.
 	Summary  string        `json:"summary,omitempty"`
 	Compared gate.Compared `json:"compared,omitzero"`
@@ -142,7 +146,9 @@ func (c *StatusCount) Status(s *state.State, v *index.View, id string, now time.
 	st := ofRecords(r)
 	st.Current, st.Obstacles = true, obstaclesOf(s, v.Inventory, r)
 	st.Passed, st.Gate, st.Crashed, st.Then = r.Passed, gate.Decide(r.Policy.Gate, facts), facts.Crashed, r.Policy.Debt.String()
-	if r.Policy.Target.Userspace() && len(r.Crashed) == 0 {
+	st.Userspace = r.Policy.Target.Userspace()
+	if st.Userspace && len(r.Crashed) == 0 {
+		st.Omitted = slices.DeleteFunc(slices.Clone(st.Gate.Findings), func(f gate.Finding) bool { return !onlyCrashStatistics(f) })
 		st.Gate.Findings = slices.DeleteFunc(st.Gate.Findings, onlyCrashStatistics)
 	}
 	st.Undo = tally.UndoOf(t, r)
@@ -161,7 +167,7 @@ func (c *StatusCount) Status(s *state.State, v *index.View, id string, now time.
 			counts, waves := tally.Ended(t, r)
 			st.Tally, st.Waves = counts, wavesOf(r, func(i int) int { return waves[i].Goal })
 		}
-		st.Selected, st.Care = st.Tally.Of, gate.Care(r.Policy, st.Tally.Of)
+		st.Selected, st.Care = st.Tally.Of, gate.CareOfAnyTarget(r.Policy, st.Tally.Of)
 		return st, true
 	}
 	if !c.fits(r) {
@@ -169,7 +175,7 @@ func (c *StatusCount) Status(s *state.State, v *index.View, id string, now time.
 		c.add(t, 0, int32(len(t.Index.Hosts)))
 	}
 	p := t.Planner(r)
-	st.Selected, st.Unbound, st.Care = p.Selected(), c.unboundNotes(), gate.Care(r.Policy, p.Selected())
+	st.Selected, st.Unbound, st.Care = p.Selected(), c.unboundNotes(), gate.CareOfAnyTarget(r.Policy, p.Selected())
 	if finished {
 		st.Coverage = new(c.coverage.Tally())
 		st.catchUp(t, r, c.progress)

@@ -5,7 +5,15 @@ import "github.com/afloat-project/afloat/internal/engine/policy"
 // Care describes how the gate reacts to crashes in a rollout that is so small that one
 // crash exceeds the cap. It returns "" for larger rollouts, and for package updates and restarts.
 func Care(p *policy.Policy, n int) string {
-	if n == 0 || p.Target.Userspace() || float64(n)*p.Gate.Crashes.Cap.Excess > 1 {
+	if p.Target.Userspace() {
+		return ""
+	}
+	return CareOfAnyTarget(p, n)
+}
+
+// CareOfAnyTarget is Care without the exception for package updates and restarts. The API has this text.
+func CareOfAnyTarget(p *policy.Policy, n int) string {
+	if n == 0 || float64(n)*p.Gate.Crashes.Cap.Excess > 1 {
 		return ""
 	}
 	reverts := "Reverts"

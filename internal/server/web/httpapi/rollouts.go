@@ -199,7 +199,8 @@ func RolloutOf(st explain.Status, now time.Time) api.Rollout {
 			r.Acts = append(r.Acts, verb)
 		}
 	}
-	for _, f := range st.Gate.Findings {
+	r.Userspace = st.Userspace
+	for _, f := range slices.Concat(st.Gate.Findings, st.Omitted) {
 		r.Reasons = append(r.Reasons, f.Text)
 	}
 	taken := 0
