@@ -33,6 +33,9 @@ type Diagnostics struct {
 	Keys []CredentialLife `json:"keys,omitempty"`
 	// LegacyKeys are the valid API keys of earlier releases that have not been tightened.
 	LegacyKeys []CredentialLife `json:"legacy_keys,omitempty"`
+	// LegacySocketUsers is set on a server that was upgraded straight from release 0.2.0 or earlier, until it is tightened.
+	// The users of its unix socket need no second operator to revert, accept a need or approve a wave.
+	LegacySocketUsers bool `json:"legacy_socket_users,omitempty"`
 }
 
 // CredentialLife is the lifetime of a join token or an API key.

@@ -2910,6 +2910,33 @@ paths:
           $ref: "#/components/responses/Refused"
         default:
           $ref: "#/components/responses/Error"
+  /v1/socket-users/tighten:
+    post:
+      operationId: tightenSocketUsers
+      tags:
+        - Access
+      summary: End the wider rights that users of the unix socket have from an earlier release
+      description: Needs the role admin. A key that is limited to some hosts cannot call it.
+      x-afloat-role: admin
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ActionRequest"
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        "400":
+          $ref: "#/components/responses/BadRequest"
+        "403":
+          $ref: "#/components/responses/Refused"
+        default:
+          $ref: "#/components/responses/Error"
   /v1/status:
     get:
       operationId: getStatus
@@ -5062,6 +5089,9 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/CredentialLife"
+        legacy_socket_users:
+          description: "`legacy_socket_users` is set on a server that was upgraded straight from release 0.2.0 or earlier, until it is tightened. The users of its unix socket need no second operator to revert, accept a need or approve a wave."
+          type: boolean
     Difference:
       description: Difference is a difference between the original and the patched object files.
       type: object
@@ -8998,6 +9028,9 @@ components:
         care:
           description: "`care` is text that describes the safeguards of a rollout with too few hosts for statistics."
           type: string
+        userspace:
+          description: "`userspace` is set for a package update or a restart that is not archived. Health checks judge it, so texts about crashes matter little."
+          type: boolean
         then:
           description: "`then` is text that describes the reboots that follow the rollout, if any."
           type: string
@@ -9282,6 +9315,9 @@ components:
         care:
           description: "`care` is text that describes the safeguards of a rollout with too few hosts for statistics."
           type: string
+        userspace:
+          description: "`userspace` is set for a package update or a restart that is not archived. Health checks judge it, so texts about crashes matter little."
+          type: boolean
         then:
           description: "`then` is text that describes the reboots that follow the rollout, if any."
           type: string

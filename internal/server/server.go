@@ -156,6 +156,8 @@ type Server struct {
 	ending chan error        // see Ending
 	ended  chan struct{}     // closed when Run begins to end
 
+	legacySocket atomic.Bool // see SocketHasLegacyRights
+
 	lifetimes lifetimes
 	restoring atomic.Bool // see AwaitRestore
 
@@ -205,6 +207,9 @@ func (s *Server) restore(ctx context.Context, lease *store.Lease) (err error) {
 		return err
 	}
 	if err := s.loadKeys(ctx); err != nil {
+		return err
+	}
+	if err := s.loadSocketRights(ctx); err != nil {
 		return err
 	}
 	if s.recorder, err = auditlog.Open(ctx, s.store.Audit, s.log); err != nil {

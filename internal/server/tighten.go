@@ -47,7 +47,7 @@ func (s *Server) LegacyKeys(ctx context.Context) (legacy []api.CredentialLife, _
 
 type legacyKey struct{}
 
-// WithLegacyRights returns the context of a request by a key that has not been tightened. Its
+// WithLegacyRights returns the context of a request by a key or socket user that has not been tightened. Its
 // reverts, acceptances and wave approvals need no second person.
 func WithLegacyRights(ctx context.Context) context.Context {
 	return context.WithValue(ctx, legacyKey{}, true)

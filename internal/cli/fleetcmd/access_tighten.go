@@ -14,18 +14,23 @@ import (
 )
 
 func newAccessTighten(socket *string) *cobra.Command {
-	cmd := &cobra.Command{Use: "tighten [KEY...]", Short: "End the wider rights of API keys from an earlier release",
+	cmd := &cobra.Command{Use: "tighten [KEY...]", Short: "End the wider rights of API keys and socket users from an earlier release",
 		Long: `End the wider rights of API keys that an earlier release created. Until then, such
 a key reads all hosts whatever its --select, and needs no second operator to
 revert a security fix, accept a need or approve a wave.
 
-"afloat server doctor" lists these keys. Tightening cannot be undone.`,
+On a server that was upgraded straight from release 0.2.0 or earlier, the users of
+the local socket need no second operator for these either, until --socket-users.
+
+"afloat server doctor" lists both. Tightening cannot be undone.`,
 		Example: `  afloat access tighten ci
-  afloat access tighten --all`}
+  afloat access tighten --all --socket-users`}
 	all := cmd.Flags().Bool("all", false, "tighten every valid key that still has the wider rights")
+	socketUsers := cmd.Flags().Bool("socket-users", false, "tighten the users of the server's local socket")
 	cmd.RunE = func(cmd *cobra.Command, names []string) error {
-		if *all == (len(names) > 0) {
-			return cmdutil.WithHint(errors.New("expected either the names of keys or --all"), `run "afloat access list" to see the keys`)
+		both, nothing := *all && len(names) > 0, !*all && len(names) == 0 && !*socketUsers
+		if both || nothing {
+			return cmdutil.WithHint(errors.New("expected either the names of keys or --all, or --socket-users"), `run "afloat access list" to see the keys`)
 		}
 		client := cmdutil.Dial(*socket)
 		if *all {
@@ -47,6 +52,12 @@ revert a security fix, accept a need or approve a wave.
 			}
 			tightened = append(tightened, k)
 			fmt.Fprintf(text, "key %s (%s) is tightened\n", k.Name, k.ID)
+		}
+		if *socketUsers {
+			if err := client.TightenSocketUsers(cmd.Context()); err != nil {
+				return err
+			}
+			text.WriteString("the users of the local socket are tightened\n")
 		}
 		return output.Printf(cmd, tightened, "%s", cmp.Or(text.String(), "no key needs tightening\n"))
 	}

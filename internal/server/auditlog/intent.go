@@ -58,6 +58,12 @@ type intents struct {
 	left []*Intent  // whose record has failed, oldest first
 }
 
+// HasKeptIntents reports whether KeepIntents may ever have run in a state directory.
+func HasKeptIntents(dir *os.Root) bool {
+	_, err := dir.Lstat(intentDir)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
 // KeepIntents makes the recorder keep its intents in a state directory, and records those that an
 // earlier run has left there. Call it before the first Begin.
 func (r *Recorder) KeepIntents(ctx context.Context, dir *os.Root) error {

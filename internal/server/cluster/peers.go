@@ -183,10 +183,12 @@ func processName(dir *os.Root) (string, error) {
 	return fmt.Sprintf("%s-%.4x", node, sha256.Sum256(fmt.Append(boot, at.Dev, at.Ino))), nil
 }
 
+// NodeFile has the name of a server. Only the state directories of servers that have run in a cluster have it.
+const NodeFile = "node"
+
 // nodeName is made once and stays with the state directory.
 func nodeName(dir *os.Root) (string, error) {
-	const file = "node"
-	data, err := dir.ReadFile(file)
+	data, err := dir.ReadFile(NodeFile)
 	if name := strings.TrimSpace(string(data)); err == nil && name != "" {
 		return name, nil
 	}
@@ -194,5 +196,5 @@ func nodeName(dir *os.Root) (string, error) {
 		return "", fmt.Errorf("read this server's name: %w", err)
 	}
 	name := strings.ToLower(rand.Text()[:12])
-	return name, durable.WriteIn(dir, file, []byte(name+"\n"), 0o600)
+	return name, durable.WriteIn(dir, NodeFile, []byte(name+"\n"), 0o600)
 }

@@ -51,6 +51,7 @@ func checks() []check {
 		{"join tokens", ofServer(joinTokens)},
 		{"API keys", ofServer(apiKeys)},
 		{"legacy keys", ofServer(legacyKeys)},
+		{"socket users", ofServer(legacySocketUsers)},
 		{"cluster", ofServer(cluster)},
 		{"servers", ofServer(servers)},
 		{"feeds", ofServer(feeds)},

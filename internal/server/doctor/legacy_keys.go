@@ -22,3 +22,11 @@ func legacyKeys(v api.Diagnostics, _ time.Time) finding {
 	return finding{says: fmt.Sprintf(`%s from an earlier release can read all hosts, and revert or accept without a second operator: %s; run "afloat access tighten KEY"`,
 		humanize.Count(len(names), "API key"), strings.Join(names, ", "))}
 }
+
+// legacySocketUsers passes for the same reason as legacyKeys.
+func legacySocketUsers(v api.Diagnostics, _ time.Time) finding {
+	if !v.LegacySocketUsers {
+		return finding{}
+	}
+	return finding{says: `as in an earlier release, they can revert or accept without a second operator; run "afloat access tighten --socket-users"`}
+}

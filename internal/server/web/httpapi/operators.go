@@ -66,6 +66,9 @@ func (o *API) serve(w http.ResponseWriter, req *http.Request, r route) {
 		Fail(w, http.StatusForbidden, reason.Unauthenticated, "cannot identify the user of the socket", "")
 		return
 	}
+	if o.server.SocketHasLegacyRights() {
+		req = req.WithContext(server.WithLegacyRights(req.Context()))
+	}
 	o.answer(w, req, r, from.Actor(), from.Role, "ask an administrator to add your uid to the server's --roles file")
 }
 

@@ -86,6 +86,7 @@ func (o *API) routes() []route {
 		{"POST " + api.PathBackup, Admin, fleetWide(with(o.backup))},
 		{"GET " + api.PathAccess, Admin, scoped(paged(o.Keys, keyOrder))},
 		{"POST " + api.PathAccess, Admin, fleetWide(with(o.newAccess))},
+		{"POST " + api.PathTightenSocketUsers, Admin, fleetWide(withOptional(o.tightenSocketUsers))},
 		{"POST " + api.PathSignOut, Admin, fleetWide(with(o.signOutPerson))},
 		{"POST " + api.PathAccessEnd, Admin, fleetWide(with(o.RevokeKey))},
 

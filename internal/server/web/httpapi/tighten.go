@@ -16,3 +16,7 @@ func (o *API) TightenKey(r *http.Request, who audit.Actor, req api.IDRequest) (a
 	key.Legacy = false
 	return key, o.server.TightenAccess(r.Context(), who, key.ID)
 }
+
+func (o *API) tightenSocketUsers(r *http.Request, who audit.Actor, req api.ActionRequest) (struct{}, error) {
+	return struct{}{}, o.server.TightenSocket(r.Context(), who, req.Reason)
+}

@@ -70,6 +70,7 @@ func (o *API) lookAtCredentials(ctx context.Context, v *api.Diagnostics) {
 	if v.Tokens, v.Keys, err = o.server.Credentials(ctx); err != nil {
 		o.log.Warn("cannot check the expiry of tokens and keys", "err", err) // the other checks show a store that fails
 	}
+	v.LegacySocketUsers = o.server.SocketHasLegacyRights()
 	if v.LegacyKeys, err = o.server.LegacyKeys(ctx); err != nil {
 		o.log.Warn("cannot list the keys of earlier releases", "err", err)
 	}

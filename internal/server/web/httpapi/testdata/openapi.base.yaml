@@ -799,6 +799,10 @@ operations:
     tag: Access
     summary: End the wider rights of an API key from an earlier release
     parameters: [KeyID]
+  POST /v1/socket-users/tighten:
+    id: tightenSocketUsers
+    tag: Access
+    summary: End the wider rights that users of the unix socket have from an earlier release
   POST /v1/access/revoke:
     id: revokeKeyByBody
     tag: Access
