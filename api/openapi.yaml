@@ -9055,6 +9055,11 @@ components:
           type: array
           items:
             type: string
+        minor_reasons:
+          description: "`minor_reasons` are those of `reasons` that only give the crash statistics of a package update or restart without a crash."
+          type: array
+          items:
+            type: string
         eta:
           description: "`eta` is text that gives the expected finish and what limits it. Lists of rollouts omit it."
           type: string
@@ -9339,6 +9344,11 @@ components:
             - $ref: "#/components/schemas/Compared"
         reasons:
           description: "`reasons` are the findings behind the verdict, as text."
+          type: array
+          items:
+            type: string
+        minor_reasons:
+          description: "`minor_reasons` are those of `reasons` that only give the crash statistics of a package update or restart without a crash."
           type: array
           items:
             type: string

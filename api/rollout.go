@@ -228,6 +228,8 @@ type Rollout struct {
 	Compared Compared `json:"compared,omitzero"`
 	// Reasons are the findings behind the verdict, as text.
 	Reasons []string `json:"reasons,omitempty"`
+	// MinorReasons are those of Reasons that only give the crash statistics of a package update or restart without a crash.
+	MinorReasons []string `json:"minor_reasons,omitempty"`
 	// ETA is text that gives the expected finish and what limits it. Lists of rollouts omit it.
 	ETA string `json:"eta,omitempty"`
 	// ETADone is when the last host is expected to have the target. It is set with ETA, unless some hosts

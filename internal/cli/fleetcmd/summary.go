@@ -91,7 +91,9 @@ func addDetails(f *fields, r api.Rollout) {
 	}
 	f.add("Then", r.Then)
 	f.add("Accepted", r.Passed)
-	notes := slices.DeleteFunc(slices.Clone(r.Reasons), func(text string) bool { return strings.Contains(r.Reason, text) })
+	notes := slices.DeleteFunc(slices.Clone(r.Reasons), func(text string) bool {
+		return strings.Contains(r.Reason, text) || slices.Contains(r.MinorReasons, text)
+	})
 	for _, w := range r.Waves {
 		if w.Reason != "" {
 			notes = append(notes, "wave "+w.Name+": "+w.Reason)
@@ -543,7 +545,7 @@ func nextSteps(d api.RolloutDetail) []step {
 		return []step{{"afloat host explain HOST", "see why a host lacks the change"}, {retryCommand(d.Rollout), "retry failed hosts; skipped hosts follow by themselves"}}
 	case cmp.Or(d.Halted, d.State) == api.RolloutAborted && d.Have > 0 && d.Can(api.VerbRevert) && code != reason.Superseded:
 		return []step{do("revert", "to undo the change")}
-	case d.State == api.RolloutReverted && d.Rule != "" && len(d.Reasons) > 0:
+	case d.State == api.RolloutReverted && d.Rule != "" && len(d.Reasons) > len(d.MinorReasons):
 		return []step{do("evidence", "see the evidence")}
 	}
 	return nil

@@ -203,6 +203,9 @@ func RolloutOf(st explain.Status, now time.Time) api.Rollout {
 	for _, f := range slices.Concat(st.Gate.Findings, st.Omitted) {
 		r.Reasons = append(r.Reasons, f.Text)
 	}
+	for _, f := range st.Omitted {
+		r.MinorReasons = append(r.MinorReasons, f.Text)
+	}
 	taken := 0
 	for i, w := range st.Waves {
 		r.Waves[i] = waveOf(w, now)
