@@ -50,7 +50,7 @@ func (f *fleet) attackLocally(h *lab.Host, agent string, want func(name string) 
 			continue
 		}
 		f.put(h, "case.sh", file)
-		f.T.Run(name, func(t *testing.T) {
+		f.Run(name, func(t *testing.T) {
 			out, err := h.Exec(t.Context(), "bash", "-c", "exec 2>&1; . /root/lib.sh; . /root/case.sh")
 			if err != nil || out.Code != want(name) {
 				t.Errorf("exit status %d (%v), want %d:\n%s", out.Code, err, want(name), out.Stdout)

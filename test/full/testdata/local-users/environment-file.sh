@@ -7,5 +7,6 @@ for user in $users; do
   printf 'LD_DEBUG=statistics\nLD_DEBUG_OUTPUT=%s/marker\n' "$dir" | as "$user" tee "$dir/env" >/dev/null
 done
 offer 'attack-*'
-tests_configurations
+before_restarts "rm -f $work/*/env"
+stays
 no_root_marker

@@ -4,7 +4,7 @@ cron_jobs <<END
 cp /bin/sleep app; ./app 999 &
 until [ -e $installed ]; do sleep 0.05; done; rm app; cp /bin/sleep app; echo >replaced; wait
 END
-install -D /dev/stdin /etc/afloat/installed.d/wait <<<$'#!/bin/sh\nsleep 2'
+before_restarts sleep 2
 before=$(systemctl show -p InvocationID cron)
 stays
 everyone_has replaced

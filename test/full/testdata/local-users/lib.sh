@@ -51,7 +51,8 @@ update() {
   cat $work/output
   [ $status != 137 ] || breach "the run hangs"
 }
-tests_configurations() { update --dry-run --refresh; grep -qi 'would restart' $work/output; }
+# before_restarts runs a command between the installation and the restarts. The first configuration tests are over by then.
+before_restarts() { printf '#!/bin/sh\n%s\n' "$*" | install -D /dev/stdin /etc/afloat/installed.d/case; }
 updated() { [ "$(dpkg-query -W -f '${Version}' notes)" = 2 ]; }
 stays() { update "$@"; updated && grep -q '^Result: done' $work/output || breach "the update did not stay"; }
 is_undone() { update "$@"; ! updated && grep -q 'crashed [0-9]* times' $work/output || breach "real crashes went unnoticed"; }

@@ -3,6 +3,5 @@ file=/etc/postgresql/15/main/conf.d/stall.conf
 offer postgresql@15-main
 later "rm -f $file"
 as postgres mkfifo $file
-install -D /dev/stdin /etc/afloat/installed.d/release <<<"#!/bin/sh
-rm -f $file"
+before_restarts "rm -f $file"
 stays
