@@ -102,8 +102,8 @@ func BySystemd(ctx context.Context, name string, args ...string) (string, error)
 	if err := subprocess.Check(name); err != nil {
 		return "", err
 	}
-	how := unitOptions()
-	if end, ok := ctx.Deadline(); ok { // it holds also if this process is gone by then
+	how := append(unitOptions(), "--property=TimeoutStopSec=10") // for a leftover process that ignores SIGTERM
+	if end, ok := ctx.Deadline(); ok {                           // it holds also if this process is gone by then
 		how = append(how, fmt.Sprintf("--property=RuntimeMaxSec=%d", secondsUntil(end)))
 	}
 	out, err := runUnit(ctx, how, append([]string{name}, args...))

@@ -28,6 +28,8 @@ type check struct {
 	env      []string
 	dir      string
 	maxFiles uint64 // nginx may need as many open files as the service has
+	// readsOwnFiles is set if it opens files that the server writes, such as zones, so that it must not be root.
+	readsOwnFiles bool
 	// hook is set for an administrator's test.
 	hook bool
 	// complaint returns what is wrong according to the exit status and the output, or "".
@@ -103,8 +105,8 @@ func programComplaint(status int, output string) string {
 	return strings.Join(lines[:min(len(lines), 2)], "; ")
 }
 
-// denied matches the errors of a program that lacks the rights with which the service starts.
-var denied = lazy.Regexp(`(?i)permission denied|not permitted|cannot open|failed to open|unable to (load|stat|open)|couldn't open|not exist or (is )?not readable`)
+// denied matches the errors of a program that lacks the rights with which the service starts. HAProxy often omits the cause.
+var denied = lazy.Regexp(`(?i)permission denied|not permitted|cannot open the file|failed to open|unable to (load|stat|open)|couldn't open|not exist or (is )?not readable`)
 
 // unprivilegedComplaint is programComplaint for a test that has fewer rights than the service has at its start.
 func unprivilegedComplaint(status int, output string) string {

@@ -40,9 +40,13 @@ func testOf(name string) func(start) []check {
 // keepsUser reports whether a program's main process never changes its user.
 func keepsUser(name string) bool { return strings.HasPrefix(name, "nginx") || name == "postgres" }
 
-// readsOwnFiles reports whether a program starts as root, but its test reads files that the
-// service's user writes, such as zones and trust anchors.
-func readsOwnFiles(name string) bool { return strings.HasPrefix(name, "named") || name == "unbound" }
+// asServer marks checks that open files which the server's user writes.
+func asServer(checks []check) []check {
+	for i := range checks {
+		checks[i].readsOwnFiles = true
+	}
+	return checks
+}
 
 // command returns one check, or none unless ok is set.
 func command(ok bool, program string, args ...[]string) []check {
@@ -119,13 +123,15 @@ func bind(c start) []check {
 		args = append(args, "-z")
 	}
 	tool := c.tool("named-checkconf")
-	return command(ok && tool != "", tool, args, o.last("-c"))
+	return asServer(command(ok && tool != "", tool, args, o.last("-c")))
 }
 
+// unbound parses its configuration with the rights of its start, which -o does without opening the trust anchors.
 func unbound(c start) []check {
 	o, ok := c.options("dpv", "c", "c")
 	tool := c.tool("unbound-checkconf")
-	return command(ok && tool != "", tool, o.last("-c"))
+	ok = ok && tool != ""
+	return append(asServer(command(ok, tool, o.last("-c"))), command(ok, tool, []string{"-o", "port"}, o.last("-c"))...)
 }
 
 // postfix does not use "postfix check", which creates directories, takes seconds and reports only to

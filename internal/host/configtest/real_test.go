@@ -45,6 +45,10 @@ unit sftp RuntimeDirectory=sshd 'ExecStart=/bin/sh -c "exec /usr/sbin/sshd -D -f
 mkdir -p /srv/jail/etc; echo 'options { listen-on port 5300 { 127.0.0.1; }; listen-on-v6 { none; }; pid-file none; }; controls {};' >/srv/jail/etc/jail.conf; chown bind /srv/jail
 unit jail 'Environment=CONF=/etc/jail.conf' 'ExecStart=/usr/sbin/named -f -u bind -c ${CONF} -t /srv/jail'
 printf 'server:\n port: 5301\n' >/etc/unbound/unbound.conf
+(umask 077; printf 'server:\n port: 5302\n' >/srv/resolver.conf)
+unit resolver 'ExecStart=/usr/sbin/unbound -d -p -c /srv/resolver.conf'
+pg_createcluster 15 hardened -- -N >/dev/null; mkdir /etc/systemd/system/postgresql@15-hardened.service.d
+printf '[Service]\nProtectSystem=full\n' >/etc/systemd/system/postgresql@15-hardened.service.d/own.conf
 unit unbound 'ExecStart=/usr/sbin/unbound -d -p'
 install -d -o postgres /srv/pg; setpriv --reuid=postgres --regid=postgres --init-groups /usr/lib/postgresql/15/bin/initdb -N /srv/pg >/dev/null 2>&1
 unit pgdg User=postgres Environment=PGDATA=/srv/pg 'ExecStart=/usr/lib/postgresql/15/bin/postmaster -D ${PGDATA} --port=5440'
@@ -92,6 +96,10 @@ func TestRealPrograms(t *testing.T) {
 		{"postfix@-", "/etc/postfix/main.cf", "message_size_limit = bogus", "bad numerical configuration"},
 		{"postfix@-", "/etc/postfix/master.cf", "bogus inet", "bad field count"},
 		{"postfix@postfix-out", "/etc/postfix-out/main.cf", "message_size_limit = bogus", "bad numerical configuration"},
+		{"postgresql@15-hardened", "/etc/postgresql/15/hardened/postgresql.conf", "bogus = 1", `unrecognized configuration parameter "bogus"`},
+		{"resolver", "/srv/resolver.conf", "bogus: 1", "unknown keyword 'bogus'"},
+		{"unbound", "/etc/unbound/unbound.conf", "include: /srv/absent.conf", "/srv/absent.conf"},
+		{"unbound", "/etc/unbound/unbound.conf", " access-control: bogus allow", "bogus"},
 		{"unbound", "/etc/unbound/unbound.conf", "bogus: 1", "unknown keyword 'bogus'"},
 	}
 	var units []string

@@ -10,8 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
@@ -105,29 +103,25 @@ func (s service) checks() []check {
 	if test == nil || foreign(s.path(c.program), c.user) {
 		return nil
 	}
-	complaint := programComplaint
-	if readsOwnFiles(name) && c.user.UID == 0 {
-		if c.user, ok = s.processUser(); !ok {
-			return nil
+	var checks []check
+	for _, one := range test(c) {
+		user, known := c.userOf(one)
+		if !known {
+			continue
 		}
-		if slices.ContainsFunc(c.args, func(arg string) bool { return strings.HasPrefix(arg, "-t") }) { // the test enters named's chroot
-			c.user.Capabilities = []uintptr{unix.CAP_SYS_CHROOT}
-		}
-	}
-	if c.user.UID != 0 && s.startsAsRoot() && !keepsUser(name) {
-		complaint = unprivilegedComplaint
-	}
-	checks := test(c)
-	for i := range checks {
-		one := &checks[i]
 		one.unit, one.env, one.dir = s.unit, slices.Concat(c.env, one.env), strings.TrimLeft(s.get("WorkingDirectory"), "!-")
 		one.maxFiles, _ = strconv.ParseUint(s.get("LimitNOFILESoft"), 10, 64) // it may be "infinity"
-		if c.user.UID != 0 {
-			one.user = &c.user
+		if user.UID != 0 {
+			one.user = &user
 		}
-		if one.complaint == nil {
-			one.complaint = complaint
+		switch {
+		case one.complaint != nil:
+		case user.UID != 0 && s.startsAsRoot() && !keepsUser(name):
+			one.complaint = unprivilegedComplaint
+		default:
+			one.complaint = programComplaint
 		}
+		checks = append(checks, one)
 	}
 	return checks
 }
@@ -172,11 +166,10 @@ func (s service) configured() (start, bool) {
 var title = lazy.Regexp(`^(?:nginx: master process (.*)|sshd: (.*) \[listener\].*)$`)
 
 // running returns the command of the main process, if its program has a test. The process's user can
-// forge all of it, so the test gets that user, and there is none if it would escape the unit's sandbox.
+// forge all of it, so the test gets that user, and there is none if it could escape the unit's sandbox.
 func (s service) running() (start, bool) {
 	user, known := s.processUser()
-	escapes := user.UID != 0 && s.setsAny(confinement)
-	if !known || escapes {
+	if !known {
 		return start{}, false
 	}
 	program, err := os.Readlink(s.process("exe"))
@@ -192,6 +185,13 @@ func (s service) running() (start, bool) {
 		c.env = slices.DeleteFunc(strings.Split(read(s.process("environ")), "\x00"), inherited().MatchString)
 	}
 	c.args = argv[1:]
+	if user.UID != 0 && s.setsAny(confinement) {
+		// Only PostgreSQL's test loads no code that its arguments or its configuration name.
+		if s.nameOf(program) != "postgres" || foreign(s.path(program), subprocess.User{}) {
+			return start{}, false
+		}
+		c.env = []string{"PGDATA=" + lookup(c.env, "PGDATA")}
+	}
 	later, known := s.processUser() // the process may have changed its user, or its ID may have been reused
 	return c, known && later.UID == user.UID && argv[0] != "" && !strings.Contains(argv[0], ": ")
 }

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/base/subprocess"
@@ -43,6 +45,18 @@ func (s service) unitUser() (subprocess.User, bool) {
 		}
 	}
 	return u, true
+}
+
+// userOf returns the user of one of a service's checks. It reports false if that is unknown.
+func (c start) userOf(one check) (subprocess.User, bool) {
+	if !one.readsOwnFiles || c.user.UID != 0 {
+		return c.user, true
+	}
+	u, known := c.processUser()
+	if slices.Contains(one.argv, "-t") { // named-checkconf enters the server's chroot
+		u.Capabilities = []uintptr{unix.CAP_SYS_CHROOT}
+	}
+	return u, known
 }
 
 // account returns the unit's user and groups. It reports false if the local files lack one of them.

@@ -44,7 +44,7 @@ type Result struct {
 const NotFinished = -1
 
 const (
-	jobFlag = "--afloat-job"
+	jobCommand = "serve-afloat-job"
 	// maxOutput is how much is kept of each end of a job's output, in bytes.
 	maxOutput = 256 << 10
 	// unitTime is the time that a job's unit may take to start and to end.
@@ -61,7 +61,7 @@ func (j Job) Run(ctx context.Context, run func(context.Context, string, ...strin
 		return Result{}, fmt.Errorf("store a job: %w", err)
 	}
 	defer file.Close()
-	out, err := run(ctx, subprocess.Self(), jobFlag, pathOf(file))
+	out, err := run(ctx, subprocess.Self(), jobCommand, pathOf(file))
 	if err != nil {
 		return Result{}, err
 	}
@@ -74,7 +74,7 @@ func (j Job) Run(ctx context.Context, run func(context.Context, string, ...strin
 
 // init lets every program that can call Run, including a test, serve as the second copy.
 func init() {
-	if len(os.Args) != 3 || os.Args[1] != jobFlag {
+	if len(os.Args) != 3 || os.Args[1] != jobCommand {
 		return
 	}
 	if err := serveJob(os.Args[2]); err != nil {
