@@ -153,6 +153,8 @@ type damage struct {
 	wrong   []string
 	lost    []compare.Entry
 	crashed []string
+	// restarted are the services that the action has restarted.
+	restarted []string
 	// lasting is set if something is gone that the old packages may not bring back.
 	lasting  bool
 	rebooted bool
@@ -185,6 +187,7 @@ func (h *Executor) compareWith(ctx context.Context, j *converge.Journal, s scope
 	}
 	updateBooted := j.Update != nil && j.Update.Nonce == j.OrderedAction.Nonce && j.Update.Release != ""
 	d.rebooted = c.Boot != j.Boot || j.OrderedAction.Action.Boots() || updateBooted
+	d.restarted = s.restarted
 	touched := slices.Concat(c.Touched, s.restarted)
 	expected := slices.DeleteFunc(c.Snapshot.Expected(touched, d.rebooted), func(e compare.Entry) bool {
 		return s.withoutLosses || s.inRotation && (e.ThisBoot || !slices.Contains(touched, e.Unit))
@@ -257,13 +260,14 @@ func (h *Executor) faultOf(ctx context.Context, of converge.InstalledSet, d dama
 		if e.Unit != "" {
 			suspects = append(suspects, e.Unit)
 		}
-		if e.Kind == compare.Service {
+		// A supervisor that has given up on its application maps nothing that an undo would make stale.
+		if e.Kind == compare.Service || slices.Contains(d.restarted, e.Unit) {
 			stopped = append(stopped, e.Unit)
 		}
 	}
 	if len(suspects) > 0 {
 		f = h.hands.Packages.ServiceFault(ctx, of, suspects[0])
 	}
-	f.Service, f.Stopped, f.Lasting = "", stopped, d.lasting // one that still runs may be exempt from restarts
+	f.Service, f.Stopped, f.Lasting = "", slices.Compact(slices.Sorted(slices.Values(stopped))), d.lasting // one that still runs may be exempt from restarts
 	return f
 }
