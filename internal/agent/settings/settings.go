@@ -153,9 +153,9 @@ func (s *Settings) Load() error {
 // warnOfForeignFiles names the first of the agent's own files that root has given to another user.
 // A refusal to start would leave the host without its updates and live patches.
 func (s *Settings) warnOfForeignFiles() {
-	keys, _ := filepath.Glob(filepath.Join(*s.config, "publishers.d", "*"))
+	keysAndHooks, _ := filepath.Glob(filepath.Join(*s.config, "*.d", "*"))
 	own, _ := filepath.Glob(filepath.Join(*s.config, "*.d"))
-	for _, path := range slices.Concat([]string{s.Flags.Lookup("state").Value.String(), *s.config, s.path, s.ImportedPath()}, own, keys) {
+	for _, path := range slices.Concat([]string{s.Flags.Lookup("state").Value.String(), *s.config, s.path, s.ImportedPath()}, own, keysAndHooks) {
 		_, missing := os.Lstat(path)
 		if err := safefile.Trusted(path); missing == nil && errors.Is(err, safefile.ErrForeign) {
 			s.warn("%s decides what the agent does as root, but %v; run chown root and chmod go-w on that path", path, err)

@@ -127,7 +127,7 @@ func listeningPorts(stop wire.DrainStop) (ports []string) {
 	var stopped []unit.Process
 	for name, processes := range units {
 		if stop.StopsUnit(name) {
-			stopped = append(stopped, unit.WithoutJobs(processes)...)
+			stopped = append(stopped, unit.WithoutJobs(processes, 0)...)
 		}
 	}
 	for _, p := range stopped {

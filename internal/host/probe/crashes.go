@@ -10,6 +10,7 @@ import (
 	"time"
 
 	systemd "github.com/afloat-project/afloat/internal/host/unit"
+	"github.com/afloat-project/afloat/internal/model/restart"
 )
 
 // Crashes has the times at which the processes of each service died of a fault.
@@ -108,7 +109,7 @@ func (h *Host) members() (map[string]systemd.Members, error) {
 	processes, err := systemd.Processes(h.Root)
 	all := map[string]systemd.Members{}
 	for name, list := range processes {
-		if !systemd.OfUser(name) {
+		if !restart.UserControlled(name) {
 			all[name] = systemd.MembersOf(list, 0)
 		}
 	}

@@ -94,12 +94,13 @@ func TestProbesIgnoreOtherClients(t *testing.T) {
 func TestUsersUnitsAndMountsAreNotCompared(t *testing.T) {
 	const mount = "Id=m.mount\nActiveState=active\nFragmentPath=/run/systemd/generator/m.mount\n"
 	h := &Host{Root: t.TempDir(), Ask: said(map[string]string{
-		"systemctl show": mount + "Where=/media/share\nOptions=rw,user=ada\n\n" + mount + "Where=/srv/share\nOptions=rw,user_xattr,username=ada\n",
+		"systemctl show": mount + "Where=/media/share\n\n" + mount + "Where=/srv/share\n",
 		"list-units": "session-4.scope\nuser-runtime-dir@1000.service\nsshd@3-10.0.0.1:22-10.0.0.2:4711.service\nsystemd-coredump@0-812-0.service\n" +
-			"cron-ada-ada-0.service\ncron.service\npostgresql@15-main.service\npostgresql@15-db-1.service\n",
+			"cron-ada-ada-0.service\ncron-backup-db.service\npostgresql@15-main.service\npostgresql@15-db-1.service\n",
 	})}
+	write(t, h.Root+"/etc/fstab", "nas:/a /media/share/ nfs noauto,users\n#//nas/b /srv/share cifs user\n//nas/b /srv/share cifs user=ada\n", 0o644)
 	got, err := h.State(t.Context())
-	if fmt.Sprint(got.Mounts, got.Failed) != "[/srv/share] [cron.service postgresql@15-main.service postgresql@15-db-1.service]" || err != nil {
+	if fmt.Sprint(got.Mounts, got.Failed) != "[/srv/share] [cron-backup-db.service postgresql@15-main.service postgresql@15-db-1.service]" || err != nil {
 		t.Errorf("got %v, %v, %v", got.Mounts, got.Failed, err)
 	}
 }

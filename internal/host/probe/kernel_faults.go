@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -151,19 +152,26 @@ func (h *Host) readFaults(ctx context.Context, since time.Time) (faults []fault,
 // byName guesses the service of each fault: one that has started a process of that name since.
 // Any user can crash a process of any name, so this proves nothing.
 func byName(faults []fault, services map[string]systemd.Members) (crashes []crash) {
+	if len(faults) == 0 {
+		return nil
+	}
 	booted := bootedAt()
-	for name, m := range services {
-		youngest := map[string]systemd.Process{}
+	for unit, m := range services {
+		youngest, room := map[string]systemd.Process{}, maxThreads
 		for _, p := range m.All {
 			youngest[p.Name] = p
+			for _, id := range p.Threads(room) {
+				youngest[cmp.Or(p.ThreadName(id), p.Name)] = p
+				room--
+			}
 		}
 		for _, f := range faults {
-			for _, p := range youngest {
-				named := p.Name == f.name || strings.Contains(f.message, " in "+p.Name+"[") // a thread has a name of its own
-				if named && booted.Add(p.Started+time.Second).After(f.at) {
-					crashes = append(crashes, crash{name, f.at, p.UID == 0})
-					break
-				}
+			p, named := youngest[f.name]
+			if !named && strings.Contains(f.message, " in "+m.Main.Name+"[") {
+				p, named = youngest[m.Main.Name]
+			}
+			if named && booted.Add(p.Started+time.Second).After(f.at) {
+				crashes = append(crashes, crash{unit, f.at, p.UID == 0})
 			}
 		}
 	}

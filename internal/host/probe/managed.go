@@ -69,3 +69,21 @@ func (h *Host) harmlessMounts(running []unit) map[string]bool {
 	}
 	return harmless
 }
+
+// usersMountPoints returns the places that fstab lets users mount and unmount. The kernel does not show those options.
+func (h *Host) usersMountPoints() map[string]bool {
+	text, _ := safefile.Bytes(filepath.Join(h.Root, "etc/fstab"), maxConfig) // without it, there are none
+	places := map[string]bool{}
+	for line := range strings.Lines(string(text)) {
+		f := strings.Fields(line)
+		if len(f) < 4 || strings.HasPrefix(f[0], "#") {
+			continue
+		}
+		for option := range strings.SplitSeq(f[3], ",") {
+			if slices.Contains([]string{"user", "users", "owner", "group"}, option) {
+				places[path.Clean(unescaped.Replace(f[1]))] = true
+			}
+		}
+	}
+	return places
+}

@@ -106,7 +106,7 @@ func (h *Host) runningServices(ctx context.Context, fresh bool) (all []*running,
 	// A user's process can show any path and inode, so what it maps says nothing about the system's services.
 	system, users := fileCache{host: h, known: map[mapping]mappedFile{}}, fileCache{host: h, known: map[mapping]mappedFile{}}
 	for _, name := range slices.Sorted(maps.Keys(processes)) {
-		files, own := &system, systemd.WithoutJobs(processes[name])
+		files, own := &system, systemd.WithoutJobs(processes[name], known[name].MainPID)
 		if systemd.OfUser(name) {
 			files = &users
 		}

@@ -38,7 +38,7 @@ func (h *Host) Stale() ([]Stale, error) {
 			continue
 		}
 		end := time.Now().Add(readLimit)
-		for _, p := range systemd.WithoutJobs(all[name]) {
+		for _, p := range systemd.WithoutJobs(all[name], 0) {
 			if time.Now().After(end) {
 				break
 			}

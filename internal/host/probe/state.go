@@ -57,9 +57,6 @@ type State struct {
 // onDemandMount matches the mounts that have a unit file, and still come and go: snaps and container images.
 var onDemandMount = lazy.Regexp(`^(/var/lib/snapd)?/snap/|^/var/snap/|^/run/(snapd|user|credentials)/`)
 
-// userMount matches the options of a mount that a user can remove.
-var userMount = lazy.Regexp(`(^|,)(users|user=[^,]+|user_id=[1-9][0-9]*)(,|$)`)
-
 // State says how the host is now.
 func (h *Host) State(ctx context.Context) (State, error) {
 	mounts, err := h.units(ctx, "--state=active", "*mount") // also automounts
@@ -67,8 +64,9 @@ func (h *Host) State(ctx context.Context) (State, error) {
 		return State{}, err
 	}
 	s := State{MountUnits: map[string]string{}}
+	ofUsers := h.usersMountPoints()
 	for _, u := range mounts {
-		if userMount().MatchString(u["Options"]) {
+		if ofUsers[u["Where"]] {
 			continue
 		}
 		if u["ActiveState"] == "active" && u["Where"] != "" && u["FragmentPath"] != "" && u["Transient"] != "yes" && !onDemandMount().MatchString(u["Where"]) {
@@ -153,7 +151,7 @@ func missing(have, want []string) []string {
 // unit is what the service manager says of one, by property.
 type unit map[string]string
 
-const properties = "Id,ActiveState,SubState,Type,UnitFileState,FragmentPath,Transient,Where,What,Options,TriggeredBy,WantedBy,RequiredBy,BoundBy,ConsistsOf,MainPID"
+const properties = "Id,ActiveState,SubState,Type,UnitFileState,FragmentPath,Transient,Where,What,TriggeredBy,WantedBy,RequiredBy,BoundBy,ConsistsOf,MainPID"
 
 // units returns the units that patterns and options of "systemctl show" select. Select few: systemd
 // sends several hundred properties of each, whichever are asked for.

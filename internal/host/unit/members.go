@@ -1,6 +1,8 @@
 package unit
 
 import (
+	"fmt"
+	"os/user"
 	"slices"
 	"time"
 
@@ -27,8 +29,11 @@ func isJobRunner(uid uint32, program string) bool {
 	return uid == 0 && jobRunner().MatchString(program)
 }
 
-// runsJobs reports whether a job runner is at the top of a unit's processes.
-func runsJobs(processes []Process) bool {
+// runsJobs reports whether a unit's main process is a job runner, or without one, any process at its top.
+func runsJobs(processes []Process, mainPID int) bool {
+	if i := slices.IndexFunc(processes, func(p Process) bool { return p.PID == mainPID }); i >= 0 {
+		return isJobRunner(processes[i].UID, processes[i].Program)
+	}
 	return slices.ContainsFunc(processes, func(p Process) bool {
 		isParent := func(q Process) bool { return q.PID == p.Parent }
 		return isJobRunner(p.UID, p.Program) && !slices.ContainsFunc(processes, isParent)
@@ -36,13 +41,13 @@ func runsJobs(processes []Process) bool {
 }
 
 // WithoutJobs returns a unit's processes without those that are certainly jobs or logins. Many
-// containers have no login IDs, and a unit with PAMName has one for all its processes.
-func WithoutJobs(processes []Process) []Process {
-	runner := runsJobs(processes)
+// containers have no login IDs, and a unit with PAMName has one for all its processes. mainPID may be 0.
+func WithoutJobs(processes []Process, mainPID int) []Process {
+	runner := runsJobs(processes, mainPID)
 	loginsDiffer := slices.ContainsFunc(processes, func(p Process) bool { return !p.Login })
 	return slices.DeleteFunc(slices.Clone(processes), func(p Process) bool {
 		login, job := p.Login && loginsDiffer, runner && !isJobRunner(p.UID, p.Program)
-		return login || job
+		return p.PID != mainPID && (login || job)
 	})
 }
 
@@ -62,12 +67,12 @@ type Members struct {
 // The service's users are root, that of the main process, and the system accounts of its workers.
 // Another person's account is one only below a supervisor.
 func MembersOf(processes []Process, mainPID int) Members {
-	own := WithoutJobs(processes)
+	own := WithoutJobs(processes, mainPID)
 	if len(own) == 0 {
 		return Members{}
 	}
 	main := mainOf(own, mainPID)
-	m := Members{Main: main, users: map[uint32]bool{0: true, main.UID: true}, runsJobs: runsJobs(processes)}
+	m := Members{Main: main, users: map[uint32]bool{0: true, main.UID: true}, runsJobs: runsJobs(processes, mainPID)}
 	supervised := main.UID == 0 && supervisor().MatchString(main.Name)
 	for _, p := range own {
 		child := p.Parent == main.PID
@@ -98,8 +103,16 @@ func mainOf(processes []Process, pid int) Process {
 
 // Included reports whether a process that has ended was a member, by its real user and its program.
 func (m Members) Included(uid uint32, program string) bool {
+	program = InstalledName(program)
 	if m.runsJobs {
-		return isJobRunner(uid, InstalledName(program))
+		return isJobRunner(uid, program) || isSSHAccount(uid)
 	}
-	return m.users[uid]
+	forked := systemAccount(uid) && program == m.Main.Program // no other worker may be alive to show its user
+	return m.users[uid] || forked
+}
+
+// isSSHAccount reports whether a user is the one as whom sshd talks to clients before their login.
+func isSSHAccount(uid uint32) bool {
+	u, err := user.Lookup("sshd")
+	return err == nil && u.Uid == fmt.Sprint(uid)
 }

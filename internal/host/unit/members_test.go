@@ -34,9 +34,31 @@ func TestMembers(t *testing.T) {
 			return fmt.Sprint(all)
 		}
 		for _, known := range []int{main, 0} {
-			if kept, members := ids(WithoutJobs(c.processes)), ids(MembersOf(c.processes, known).All); kept != c.kept || members != c.members {
+			if kept, members := ids(WithoutJobs(c.processes, known)), ids(MembersOf(c.processes, known).All); kept != c.kept || members != c.members {
 				t.Errorf("%s, with main process %d: kept %s, members %s", name, known, kept, members)
 			}
+		}
+	}
+}
+
+func TestAServiceThatAlsoStartsSSHDIsNoJobRunner(t *testing.T) {
+	processes := []Process{{PID: 10, Parent: 1, Program: "/usr/bin/notesd"}, {PID: 11, Parent: 1, Program: "/usr/sbin/sshd"}}
+	if kept := WithoutJobs(processes, 10); len(kept) != 2 {
+		t.Errorf("kept only %v", kept)
+	}
+}
+
+func TestWorkersThatHaveEnded(t *testing.T) {
+	for _, c := range []struct {
+		main, program string
+		uid           uint32
+		want          bool
+	}{
+		{"/app", "/app (deleted)", 33, true}, {"/app", "/filter", 33, false}, {"/app", "/app", 1000, false},
+		{"/cron", "/cron", 0, true}, {"/cron", "/cron", 33, false}, {"/cron", "/backup", 0, false},
+	} {
+		if got := MembersOf([]Process{{PID: 10, Program: c.main}}, 10).Included(c.uid, c.program); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
 		}
 	}
 }

@@ -113,6 +113,11 @@ func (p Process) Threads(limit int) (ids []int) {
 	return ids
 }
 
+// ThreadName returns the name of one of the process's threads, or "" if it has ended.
+func (p Process) ThreadName(id int) string {
+	return strings.TrimSuffix(p.file(fmt.Sprintf("task/%d/comm", id)), "\n")
+}
+
 // sidelined matches what dpkg and rpm append to a file's name while they replace it.
 var sidelined = lazy.Regexp(`(\.dpkg-(new|tmp)|;[0-9a-f]{8})$`)
 

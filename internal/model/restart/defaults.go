@@ -45,7 +45,7 @@ func Default(unit string) reason.Code {
 func Idle(unit string) bool { return unit == agentUnit || idle().MatchString(unit) }
 
 // userControlled are the units of logins, of users' own services and crontabs, and of single connections.
-var userControlled = lazy.Regexp(`^(user(-runtime-dir)?@|session-.*\.scope$|cron-.+-[0-9a-f]+\.(service|timer)$|[^@]+@[0-9]+(-[0-9_]+|-[^-]+:[0-9]+){2,}\.service$)`)
+var userControlled = lazy.Regexp(`^(user(-runtime-dir)?@|session-.*\.scope$|cron-.+-([0-9]+|[0-9a-f]{32})\.(service|timer)$|[^@]+@[0-9]+(-[0-9_]+|-[^-]+:[0-9]+){2,}\.service$)`)
 
 // UserControlled reports whether a user or a remote client can make a unit fail, so that it gives no evidence about a change.
 func UserControlled(unit string) bool { return userControlled().MatchString(unit) }
