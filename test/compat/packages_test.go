@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -68,7 +69,13 @@ func TestPackageState(t *testing.T) {
 func (w *world) continuePackages(agent programs) {
 	https, nats := free(w.t), free(w.t)
 	w.serveAt(https, nats)
-	w.prints(string(w.read("said/policy")), "policy", "list")
+	// web1 has been in the middle of its update since the fixture was made, so r3 is held until it returns.
+	policies := string(w.read("said/policy"))
+	if aged := regexp.MustCompile(`"state": ?"running"`).ReplaceAllString(policies, `"state": "held"`); aged != policies {
+		w.until("r3 to be held", func() bool { return w.rollout("r3").State == api.RolloutHeld })
+		policies = aged
+	}
+	w.prints(policies, "policy", "list")
 	for _, id := range []string{"r3", "r4"} { // the others retire as the fixture ages
 		old, got := decode[api.RolloutDetail](w.t, w.read("said/"+id)), w.rollout(id)
 		sets, err := json.Marshal(old.PackageSets)
