@@ -3,6 +3,7 @@ package notify
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -24,7 +25,7 @@ func withPlainText(send func(context.Context, Message) error) func(context.Conte
 	}
 }
 
-func plain(text string) string { return wire.Plain(text, len(text)) }
+func plain(text string) string { return wire.Plain(strings.ReplaceAll(text, "\r\n", "\n"), len(text)) }
 
 func plainList(texts []string) []string {
 	texts = slices.Clone(texts)
