@@ -62,12 +62,10 @@ func (j Job) Run(ctx context.Context, run func(context.Context, string, ...strin
 	}
 	defer file.Close()
 	out, err := run(ctx, subprocess.Self(), jobCommand, pathOf(file))
-	if err != nil {
-		return Result{}, err
-	}
+	// The unit also fails if the job has left a process that ignores SIGTERM. The result still holds then.
 	var r Result
-	if err := json.Unmarshal([]byte(out), &r); err != nil {
-		return Result{}, fmt.Errorf("read a job's result: %w", err)
+	if invalid := json.Unmarshal([]byte(out), &r); invalid != nil {
+		return Result{}, cmp.Or(err, fmt.Errorf("read a job's result: %w", invalid))
 	}
 	return r, nil
 }
