@@ -11,6 +11,7 @@ var (
 	PackageKernelUnsafe  = Wait.define("package-kernel-unsafe", "A kernel package is left out, because the host could not fall back to its running kernel.", "Run `afloat-agent install --reboots` on the host, or exclude the kernel.")
 	PackageUnhealthy     = Wait.define("package-unhealthy", "The host failed its health checks with an update, and undid it.", "Run `afloat rollout evidence ROLLOUT`. To try again on that host, run `afloat host release HOST`.")
 	PackageInstallFailed = Wait.define("package-install-failed", "The package manager failed to install an update, and the host undid it.", "Run `afloat rollout evidence ROLLOUT`. To try again on that host, run `afloat host release HOST`.")
+	PackageManagerFailed = Wait.define("package-manager-failed", "The package manager could not do its work, for example because of a hook or a lock. That says nothing against the update.", "Repair the host. afloat tries again by itself.")
 	PackageSuspected     = Wait.define("package-suspected", "The host failed with several updates, and could not find out which one was at fault.", "Run `afloat rollout evidence ROLLOUT`. Another canary tests the updates.")
 )
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
 // LeftOut is a group of packages that a host cannot install or keep, for one reason.
@@ -14,6 +15,8 @@ type LeftOut struct {
 	Code     reason.Code `json:"code"`
 	// Detail is one line for people, such as "needs libfoo2, which is held".
 	Detail string `json:"detail,omitempty"`
+	// Evidence is what the host knows against the packages. It is zero unless it has tried them, and for released agents.
+	Evidence verdict.Evidence `json:"evidence,omitzero"`
 }
 
 // ValidateLeftOut rejects groups that name too many packages, or an invalid package or code.

@@ -69,6 +69,8 @@ func Why(code reason.Code) string {
 		return "it refuses manual restarts"
 	case reason.RestartPropagates:
 		return "an exempt service would restart with it"
+	case reason.RestartNeedsStopped:
+		return "it depends on a service that someone else had stopped"
 	case reason.RestartInterpreted:
 		return "it may have loaded an updated module"
 	case reason.RestartNotOrdered:

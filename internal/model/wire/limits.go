@@ -66,7 +66,7 @@ func (r *Report) bound() error {
 	for i := range r.Busy {
 		r.Busy[i] = Busy{Line(r.Busy[i].Function, maxID), min(max(r.Busy[i].Share, 0), 1000)}
 	}
-	return cmp.Or(CheckLabels(r.Labels), r.boundLive(), r.boundCrashes(), r.boundRefusals(), r.Facts.Validate(), r.Pending.bound(), r.Modules.bound(), r.Updates.bound(), r.UpdateResult.bound(), r.Shield.bound(), r.Services.bound(), r.Restarts.bound(), r.Down.bound(), r.History.bound())
+	return cmp.Or(CheckLabels(r.Labels), r.boundLive(), r.boundCrashes(), r.boundRefusals(), r.Facts.Validate(), r.Pending.bound(), r.Modules.bound(), r.Updates.bound(), r.UpdateResult.bound(), r.Shield.bound(), r.Services.bound(), r.Restarts.bound(), r.Down.bound(), boundTroubles(r.Troubles), r.History.bound())
 }
 
 func (p *Pending) bound() error {

@@ -18,6 +18,8 @@ type UpdateResult struct {
 	// LeftOut is each of the set's Packages that the order has not left installed. For an undo,
 	// it is the packages that stay, with the code reason.NoWayBack.
 	LeftOut []packages.LeftOut `json:"left_out,omitempty" since:"2"`
+	// Persisted is set for an undo after which the policy's checks still failed. The host has returned to rotation.
+	Persisted bool `json:"persisted,omitempty" since:"2"`
 	// Installations counts the combinations of updates that the host installed and checked.
 	Installations int `json:"installations,omitempty" since:"2"`
 	// UnitLog has the last log lines of the unit that failed, and Output those of the package manager.
@@ -36,7 +38,7 @@ func (u *UpdateResult) Equal(v *UpdateResult) bool {
 	if u == nil || v == nil {
 		return u == v
 	}
-	return u.Nonce == v.Nonce && u.Changed == v.Changed && u.Installations == v.Installations &&
+	return u.Nonce == v.Nonce && u.Changed == v.Changed && u.Persisted == v.Persisted && u.Installations == v.Installations &&
 		u.UnitLog == v.UnitLog && u.Output == v.Output && sameLeftOut(u.LeftOut, v.LeftOut)
 }
 
@@ -54,12 +56,15 @@ func (u *UpdateResult) bound() error {
 func boundLeftOut(all []packages.LeftOut) error {
 	for i := range all {
 		all[i].Detail = Line(all[i].Detail, MaxLeftOutDetail)
+		if err := boundEvidence(&all[i].Evidence); err != nil {
+			return err
+		}
 	}
 	return packages.ValidateLeftOut(all)
 }
 
 func sameLeftOut(a, b []packages.LeftOut) bool {
 	return slices.EqualFunc(a, b, func(x, y packages.LeftOut) bool {
-		return x.Code == y.Code && x.Detail == y.Detail && slices.Equal(x.Packages, y.Packages)
+		return x.Code == y.Code && x.Detail == y.Detail && x.Evidence == y.Evidence && slices.Equal(x.Packages, y.Packages)
 	})
 }

@@ -52,6 +52,11 @@ type Desired struct {
 	// Soak is how long the host repeats its health checks after a package update, if that is
 	// longer than its own setting. With a live patch, it is the soak of the update before it, which continues.
 	Soak time.Duration `json:"soak_ns,omitempty" since:"2"`
+	// Watch is how long the host keeps looking after a package update, also under later orders. With it, a
+	// symptom in rotation goes to Report.Troubles and does not fail the order. Released agents ignore it.
+	Watch time.Duration `json:"watch_ns,omitempty" since:"2"`
+	// Confirm lets the host install a culprit once more to prove its fault, because no second host can.
+	Confirm bool `json:"confirm,omitempty" since:"2"`
 	// Checks are the policy's health checks. They must pass before and after the change.
 	Checks HealthChecks `json:"checks,omitempty" since:"6"`
 	// Reverting is set if Checks come with a revert. They then only delay the return to rotation.
@@ -325,6 +330,8 @@ type Report struct {
 	Updates Updates `json:"updates,omitzero" since:"2"`
 	// UpdateResult is nil until the current packages order has a result.
 	UpdateResult *UpdateResult `json:"update_result,omitempty" since:"2"`
+	// Troubles are the lasting symptoms within Desired.Watch of an update.
+	Troubles []Trouble `json:"troubles,omitempty" since:"2"`
 	// RestartRules is set by agents that follow Desired.Restarts, also before they have looked at their services.
 	RestartRules bool `json:"restart_rules,omitempty" since:"2"`
 	// Services is nil for older agents, and until the agent has looked.

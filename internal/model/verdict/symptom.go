@@ -1,0 +1,100 @@
+package verdict
+
+import (
+	"cmp"
+	"strings"
+)
+
+// Code says what kind of thing has gone wrong. The place that observes a symptom sets it.
+type Code string
+
+// The symptoms that an update may have caused.
+const (
+	UnitFailed   Code = "unit-failed"   // a service has failed, has exited, or does not finish starting
+	UnitCrashes  Code = "unit-crashes"  // a service or its processes crash again and again
+	ListenerLost Code = "listener-lost" // a service runs, but has closed a port or socket
+	MountLost    Code = "mount-lost"    // a file system is not mounted after a boot
+	NetworkLost  Code = "network-lost"  // a route, a rule, forwarding or a firewall chain is gone
+	Unreachable  Code = "unreachable"   // the agent does not reach its server
+	BootUnready  Code = "boot-unready"  // the boot does not finish
+	BootFailed   Code = "boot-failed"   // the host went down, or a kernel did not boot
+	ConfigFails  Code = "config-fails"  // a service's configuration fails its test
+	HostCheck    Code = "host-check"    // a check or probe of the host fails
+	PolicyCheck  Code = "policy-check"  // a check of the policy fails, and nothing else does
+	ScriptFailed Code = "script-failed" // a package's own script fails, or its files cannot be unpacked
+	HookRejected Code = "hook-rejected" // the administrator's hook fails with the new packages
+)
+
+// The symptoms whose cause lies outside the update.
+const (
+	UnitStopped Code = "unit-stopped" // someone else has stopped a service
+	Unmounted   Code = "unmounted"    // someone else has unmounted a file system
+	HostTrouble Code = "host-trouble" // a hook, a lock, a mirror or a disk kept the package manager from its work
+)
+
+// Outside reports whether the symptom is no evidence against any update.
+func (c Code) Outside() bool { return c == UnitStopped || c == Unmounted || c == HostTrouble }
+
+// Symptom is one thing that is wrong with a host. Decisions read it, and never the text that comes with it.
+type Symptom struct {
+	Code Code `json:"code,omitempty"`
+	// Unit is the systemd unit that has the symptom, or the mount point. It may be empty.
+	Unit string `json:"unit,omitempty"`
+}
+
+// Same reports whether two observations may be of one fault. A service that fails can show that in several
+// ways, so its name decides. The zero value is a released agent's symptom, which may be any.
+func (s Symptom) Same(other Symptom) bool {
+	switch {
+	case s == Symptom{} || other == Symptom{}:
+		return true
+	case s.Unit != "" && other.Unit != "":
+		return s.Unit == other.Unit
+	}
+	return s.Code == other.Code
+}
+
+// String describes the symptom as something that has happened.
+func (s Symptom) String() string {
+	unit := cmp.Or(s.Unit, "a service")
+	return cmp.Or(map[Code]string{
+		UnitFailed:   unit + " failed",
+		UnitCrashes:  unit + " kept crashing",
+		ListenerLost: unit + " closed a port",
+		MountLost:    cmp.Or(s.Unit, "a file system") + " was not mounted",
+		NetworkLost:  "the host lost a part of its network setup",
+		Unreachable:  "the host lost its server",
+		BootUnready:  "the boot did not finish",
+		BootFailed:   "the host went down or did not boot",
+		ConfigFails:  "the configuration of " + unit + " failed its test",
+		PolicyCheck:  "a policy's check failed",
+		ScriptFailed: "the installation failed",
+		HookRejected: "a hook failed",
+		UnitStopped:  "someone else stopped " + unit,
+		Unmounted:    "someone else unmounted " + cmp.Or(s.Unit, "a file system"),
+		HostTrouble:  "the package manager could not do its work",
+	}[s.Code], "a health check failed")
+}
+
+// Observation is a symptom with its description for people.
+type Observation struct {
+	Symptom
+	Text string `json:"text,omitempty"`
+}
+
+// Observe returns an observation for each of some texts.
+func Observe(code Code, unit string, texts ...string) (all []Observation) {
+	for _, text := range texts {
+		all = append(all, Observation{Symptom{code, unit}, text})
+	}
+	return all
+}
+
+// Describe joins the texts of some observations.
+func Describe(all []Observation) string {
+	texts := make([]string, len(all))
+	for i, o := range all {
+		texts[i] = o.Text
+	}
+	return strings.Join(texts, "; ")
+}
