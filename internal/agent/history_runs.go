@@ -94,7 +94,11 @@ func changeOf(run *alone.Run) wire.Change {
 		detail += "; " + string(run.Outcome) + `: see "afloat-agent history"`
 	}
 	for _, b := range run.Blocked {
-		detail += "; blocked " + b.String()
+		if b.Due() {
+			detail += "; suspects " + b.String()
+		} else {
+			detail += "; blocked " + b.String()
+		}
 	}
 	c.Detail = wire.Line(detail, wire.MaxChangeDetail)
 	return c

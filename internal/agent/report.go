@@ -50,6 +50,9 @@ func (a *Agent) publish(ctx context.Context) {
 	r.Down = cmp.Or(r.Down, a.host.DownAfterRevert())
 	if a.withholdsLogs() {
 		r.UpdateResult = withoutLogs(r.UpdateResult)
+		for i := range r.Troubles {
+			r.Troubles[i].UnitLog = withheld(r.Troubles[i].UnitLog, unitLogWithheld)
+		}
 	}
 	r.History = &wire.History{} // addUpdates leaves room for it
 	a.addServices(&r)
@@ -84,7 +87,7 @@ func Describe(j converge.Journal, o converge.Observed, now time.Duration, last c
 		r.Phase = wire.PhaseWaiting
 	}
 	r.UpdateResult, r.Code = j.Outcome(&o, last)
-	r.Restarts, r.Down = j.Restarts(), j.Down(&o, last)
+	r.Restarts, r.Down, r.Troubles = j.Restarts(), j.Down(&o, last), j.Troubles(&o)
 	if order.Local != 0 {
 		r.Reason = strings.TrimSuffix("local override by the host's administrator: "+r.Reason, ": ")
 	}

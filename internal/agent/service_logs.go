@@ -25,11 +25,16 @@ func withoutLogs(result *wire.UpdateResult) *wire.UpdateResult {
 		return nil
 	}
 	out := *result
-	if out.UnitLog != "" {
-		out.UnitLog = "(withheld; see the unit's journal on the host)"
-	}
-	if out.Output != "" {
-		out.Output = "(withheld; see the package manager's log on the host)"
-	}
+	out.UnitLog, out.Output = withheld(out.UnitLog, unitLogWithheld), withheld(out.Output, "(withheld; see the package manager's log on the host)")
 	return &out
+}
+
+const unitLogWithheld = "(withheld; see the unit's journal on the host)"
+
+// withheld returns a note in place of a log that is not empty.
+func withheld(log, note string) string {
+	if log == "" {
+		return ""
+	}
+	return note
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/base/splitmix"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
@@ -72,6 +73,7 @@ type outcome struct {
 	Kind   converge.Kind
 	Phase  wire.Phase
 	Reason string
+	Code   reason.Code
 }
 
 // told is what the last report said, so that only news is sent.
@@ -189,7 +191,7 @@ func (h *host) run(s *shard, now time.Duration) {
 	for range maxSteps {
 		a := h.j.Next(h.offered, h.observe(s, now), h.clock(now))
 		if a.Phase != "" {
-			h.last = outcome{a.Kind, a.Phase, a.Reason}
+			h.last = outcome{a.Kind, a.Phase, a.Reason, a.Code}
 		}
 		if a.Kind == converge.Refuse {
 			h.offered = nil
@@ -330,7 +332,7 @@ func (h *host) report(s *shard, now time.Duration) *wire.Report {
 		if r.Protocol = wire.Protocol; r.PolicyChecks == "" {
 			r.Kinds = r.Abilities // which tells an old agent from a report with few fields
 		}
-		r.UpdateResult, r.Code = h.j.Outcome(h.observe(s, now), converge.Action{Phase: h.last.Phase, Reason: h.last.Reason})
+		r.UpdateResult, r.Code = h.j.Outcome(h.observe(s, now), converge.Action{Phase: h.last.Phase, Reason: h.last.Reason, Code: h.last.Code})
 	}
 	if r.Down = (wire.Down{}); h.j.OrderedAction != nil && h.j.OrderedAction.Failed != "" {
 		r.Down = h.j.Down(h.observe(s, now), converge.Action{Phase: h.last.Phase})

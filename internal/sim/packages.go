@@ -9,6 +9,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -208,9 +209,10 @@ func (h *host) broken(now time.Duration) bool {
 func (h *host) observeUpdate(u *converge.UpdateStatus, now time.Duration) {
 	u.Patience = checksWithin
 	if name := h.pkgs.culprit(now); name != "" {
-		if u.Broken = noAnswer; h.pkgs.breaksAt(name) > h.pkgs.installed[name].at {
-			u.Fault = converge.Fault{Service: name + ".service", Owners: []string{name}, UnitLog: noAnswer}
+		if u.Fault.Symptom.Code = verdict.HostCheck; h.pkgs.breaksAt(name) > h.pkgs.installed[name].at {
+			u.Fault = converge.Fault{Symptom: verdict.Symptom{Code: verdict.UnitFailed, Unit: name + ".service"}, Service: name + ".service", Owners: []string{name}, UnitLog: noAnswer}
 		}
+		u.Troubles = []converge.Trouble{{Detail: noAnswer, Fault: u.Fault}}
 	}
 }
 

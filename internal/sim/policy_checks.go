@@ -6,6 +6,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/base/splitmix"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -65,9 +66,9 @@ func (h *host) observeChecks(s *shard, o *converge.Observed, now time.Duration) 
 	}
 	// A virtual agent sleeps through the end of its watch.
 	if h.j.Watching() && h.clock(now) < h.j.Update.Since+max(o.Limits.Proven, h.j.Desired.Soak) {
-		o.Update.Broken = h.j.ActionChecks.Checks[0].Failure(checkFails)
+		o.Update.Troubles = []converge.Trouble{{Detail: h.j.ActionChecks.Checks[0].Failure(checkFails), Fault: converge.Fault{Symptom: verdict.Symptom{Code: verdict.PolicyCheck}}}}
 	}
 	if o.Probes.Known {
-		o.Probes.Failed = h.j.ActionChecks.Checks[0].Failure(checkFails)
+		o.Probes.Failed, o.Update.Fault.Symptom = h.j.ActionChecks.Checks[0].Failure(checkFails), verdict.Symptom{Code: verdict.PolicyCheck}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/alone"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/output"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
 func (c *commands) history() *cobra.Command {
@@ -92,6 +93,10 @@ func printPackages(row func(name, value string), s *agent.PackageStatus, now tim
 		row("unfinished "+string(r.Kind), "started "+humanize.Ago(r.Started, now)+`; if it is not running, run "afloat-agent update --resume"`)
 	}
 	for _, b := range s.Blocks {
-		row("blocked", fmt.Sprintf("%s since %s: %s", b, humanize.Date(b.Since.Local()), b.Detail))
+		name := "blocked"
+		if b.Verdict == verdict.Suspected {
+			name = "suspected"
+		}
+		row(name, fmt.Sprintf("%s since %s: %s", b, humanize.Date(b.Since.Local()), b.Why()))
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/update"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/problem"
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/standalone"
@@ -85,6 +86,7 @@ func (h Host) feasible(ctx context.Context, rules Rules) (_ Rules, obstacle stri
 	return rules, ""
 }
 
+// install installs the selected updates, and then tries the suspects of earlier runs.
 func (r *runner) install(ctx context.Context, req Request) error {
 	c, err := r.choose(ctx, req, r.blocks)
 	if err != nil {
@@ -104,19 +106,68 @@ func (r *runner) install(ctx context.Context, req Request) error {
 		}
 		r.blocks = c.blocks
 	}
+	isInstalled := func(b update.Block) bool { // by someone else, or by a rollout
+		return !slices.ContainsFunc(c.list.Updates, func(u packages.Update) bool { return slices.Contains(b.Packages, u.Package) })
+	}
+	if err := r.acquit(isInstalled); err != nil {
+		return err
+	}
 	r.run.Skipped, r.run.LeftOut, r.run.Unselected = nil, nil, len(c.Unselected)
+	earlier := slices.DeleteFunc(slices.Clone(r.blocks), func(b update.Block) bool { return slices.ContainsFunc(r.run.Blocked, b.Same) })
+	tries := triesOf(earlier)
+	if req.Accept { // the host may still fail its checks, so a try would decide nothing
+		tries = nil
+	}
 	for _, u := range c.Blocked {
-		if !slices.ContainsFunc(r.run.Blocked, func(b update.Block) bool { return slices.Contains(b.Packages, u.Package) }) {
+		if !blocksPackage(r.run.Blocked, u.Package) && !blocksPackage(slices.Concat(tries...), u.Package) {
 			r.run.Skipped = append(r.run.Skipped, u.Package)
 		}
 	}
-	if r.leaveOut(c.held()...); c.Set == nil {
+	r.leaveOut(c.held()...)
+	if err := r.installSet(ctx, c.Set); err != nil {
+		return err
+	}
+	return r.retry(ctx, req, tries)
+}
+
+func (r *runner) installSet(ctx context.Context, set *packages.Set) error {
+	if set == nil {
 		return nil
 	}
-	r.say("updating " + humanize.Count(len(c.Set.Packages), "package"))
-	o := r.newOrder(wire.Desired{Action: wire.ActionPackages, Packages: packages.Order{Set: c.Set.Digest(), Then: r.run.Rules.then()}})
-	o.set = c.Set
-	return r.give(ctx, o)
+	r.say("updating " + humanize.Count(len(set.Packages), "package"))
+	return r.give(ctx, r.installOrder(set))
+}
+
+// installOrder lets a host confirm a culprit only if it has no fleet. A joined one may be part of a quorum.
+func (r *runner) installOrder(set *packages.Set) order {
+	o := r.newOrder(wire.Desired{Action: wire.ActionPackages, Packages: packages.Order{Set: set.Digest(), Then: r.run.Rules.then()}, Confirm: !r.Joined})
+	o.set = set
+	return o
+}
+
+// retry tries suspects while the host is healthy, and then the updates that were left out for lack of them.
+func (r *runner) retry(ctx context.Context, req Request, tries [][]update.Block) error {
+	healthy := func() bool { return !r.drained() && r.run.Outcome != Failed && r.run.Outcome != Broken }
+	installed := len(r.run.Installed)
+	for _, suspects := range tries {
+		if !healthy() {
+			return nil
+		}
+		if err := r.trySuspects(ctx, req, suspects); err != nil {
+			return err
+		}
+	}
+	unresolved := func(l packages.LeftOut) bool { return l.Code == reason.PackageUnresolved }
+	if !healthy() || len(r.run.Installed) == installed || !slices.ContainsFunc(r.run.LeftOut, unresolved) {
+		return nil
+	}
+	req.Refresh = false
+	c, err := r.choose(ctx, req, r.blocks)
+	if err != nil {
+		return err
+	}
+	r.run.LeftOut = slices.DeleteFunc(r.run.LeftOut, unresolved)
+	return r.installSet(ctx, c.Set)
 }
 
 // rebootIfDue does the reboot that earlier updates still need. A run that has rebooted does not do so again.

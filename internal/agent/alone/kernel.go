@@ -12,6 +12,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -36,7 +37,7 @@ func (h Host) pending(ctx context.Context, blocks []update.Block) (p wire.Pendin
 	}
 	// needrestart names the newest kernel too.
 	p.Reboot = slices.DeleteFunc(slices.Clone(p.Reboot), func(why string) bool { return why == "kernel "+p.Kernel })
-	if slices.ContainsFunc(blocks, func(b update.Block) bool { return b.Kernel == p.Kernel }) {
+	if slices.ContainsFunc(blocks, func(b update.Block) bool { return b.Kernel == p.Kernel && !b.Due() }) {
 		p.Kernel = ""
 	}
 	return p
@@ -113,7 +114,7 @@ func (r *runner) settleKernel(ctx context.Context) error {
 	case running.Release == trial.Kernel:
 		err = r.keepKernel(ctx, trial)
 	case running.Release == trial.From && !r.Joined: // a server's reboot may have cancelled the trial
-		r.run.Queue, err = r.rejectKernel(trial.Kernel, fmt.Sprintf("kernel %s did not pass its first boot, and the host fell back to %s", trial.Kernel, trial.From))
+		r.run.Queue, err = r.rejectKernel(trial.Kernel, fmt.Sprintf("kernel %s did not pass its first boot, and the host fell back to %s", trial.Kernel, trial.From), verdict.Symptom{})
 	}
 	if err == nil && r.run.Changed() {
 		err = r.save()
@@ -146,12 +147,17 @@ func (r *runner) keepKernel(ctx context.Context, trial kernelTrial) (err error) 
 }
 
 // rejectKernel blocks a kernel that has failed, and returns the order that removes it if afloat has installed it.
-func (r *runner) rejectKernel(release, cause string) ([]order, error) {
+// symptom is zero unless the kernel has booted, and failed the health checks.
+func (r *runner) rejectKernel(release, cause string, symptom verdict.Symptom) ([]order, error) {
+	f := finding{Code: reason.PackageUnhealthy, Detail: cause,
+		Evidence: verdict.Evidence{Symptom: cmp.Or(symptom, verdict.Symptom{Code: verdict.BootFailed}), Failures: 1, Isolated: true}}
 	set, unit := r.findInstalled(func(c pkgmgr.Change) bool { return packages.KernelIn(c.Package) == release })
 	if len(unit) > 0 {
-		return []order{r.undoOrder(set, unit)}, r.block(unit, reason.PackageUnhealthy, cause)
+		return []order{r.undoOrder(set, unit)}, r.block(unit, f)
 	}
-	b := update.Block{Packages: []packages.Package{{Name: "kernel", Version: release}}, Kernel: release, Since: r.Now().UTC(), Code: reason.PackageUnhealthy, Detail: cause}
-	r.blocks, r.run.Blocked = append(r.blocks, b), append(r.run.Blocked, b)
+	b := update.Block{Packages: []packages.Package{{Name: "kernel", Version: release}}, Kernel: release, Since: r.Now().UTC(), Code: f.Code, Detail: cause}
+	b.Judge(f.Evidence)
+	b.NextTry = verdict.Operator // no order installs it
+	r.putBlock(b)
 	return nil, update.WriteBlocks(r.State, r.blocks)
 }

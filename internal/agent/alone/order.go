@@ -23,6 +23,10 @@ type order struct {
 	Unchecked bool         `json:"unchecked,omitempty"`
 	// Asked is set for an undo that the administrator has asked for.
 	Asked bool `json:"asked,omitempty"`
+	// Watch is how long the host watches a suspect, if that is longer than the run's watch.
+	Watch time.Duration `json:"watch_ns,omitempty"`
+	// Tests is the install order whose failure in rotation an undo puts to the test.
+	Tests string `json:"tests,omitempty"`
 	// RebootFor are the reasons for a reboot order, apart from its kernel and the services.
 	RebootFor []string `json:"reboot_for,omitempty"`
 	// set is what an install order installs. It is not stored, because only an order that has begun is resumed.
@@ -42,6 +46,16 @@ func (r *runner) newOrder(d wire.Desired) order {
 
 // returnOrder puts a drained host back in rotation.
 func returnOrder() order { return order{ID: newID()} }
+
+func (r *runner) watchOf(o order) time.Duration { return max(r.run.Rules.Watch, o.Watch) }
+
+// currentOrder returns the ID of the order whose result the run is taking, or "".
+func (r *runner) currentOrder() string {
+	if len(r.run.Queue) == 0 {
+		return ""
+	}
+	return r.run.Queue[0].ID
+}
 
 func (r *runner) begun(o order) bool { return slices.Contains(r.journal().Nonces, o.ID) }
 
@@ -109,7 +123,7 @@ func (r Rules) context(ctx context.Context) context.Context {
 // a new executor, so that no result of an earlier one counts for it.
 func (r *runner) carryOut(ctx context.Context, o order) (converge.Action, error) {
 	options := r.Options
-	options.Limits.Proven = r.run.Rules.Watch
+	options.Limits.Proven = r.watchOf(o)
 	exec := executor.NewRunner(options)
 	exec.Journal, r.exec = r.exec.Journal, exec
 	ctx, cancel := context.WithCancel(r.run.Rules.context(ctx))
@@ -189,7 +203,7 @@ func (r *runner) report(a converge.Action, watching bool) {
 	case a.Kind == converge.Perform && a.Update != nil && a.Update.Step == converge.StepRestart:
 		r.say("restarting " + humanize.List(a.Update.Units, 8, len(a.Update.Units)))
 	case watching:
-		r.say("watching the host for " + humanize.Duration(r.run.Rules.Watch))
+		r.say("watching the host for " + humanize.Rounded(r.watchOf(r.run.Queue[0])))
 	default:
 		r.say(a.Reason)
 	}

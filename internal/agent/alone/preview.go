@@ -38,9 +38,7 @@ func (h Host) choose(ctx context.Context, req Request, blocks []update.Block) (c
 	if c.list, c.refreshed, err = h.Packages.ListNow(ctx); err != nil {
 		return c, errors.Join(c.outdated, fmt.Errorf("cannot list updates: %w", err))
 	}
-	blockedHere := func(u *packages.Update) bool {
-		return slices.ContainsFunc(c.blocks, func(b update.Block) bool { return slices.Contains(b.Packages, u.Package) })
-	}
+	blockedHere := func(u *packages.Update) bool { return blocksPackage(c.blocks, u.Package) }
 	blocked := func(u *packages.Update) bool { return blockedHere(u) || slices.Contains(req.Avoid, u.Release()) }
 	// Only a newer version that the settings select ends a block, which may free the block's other packages.
 	c.blocks = slices.Clone(blocks)
@@ -51,8 +49,9 @@ func (h Host) choose(ctx context.Context, req Request, blocks []update.Block) (c
 		before = len(c.blocks)
 		c.blocks = slices.DeleteFunc(c.blocks, func(b update.Block) bool { return b.SupersededBy(c.Updates, c.list.Format) })
 	}
+	binding := slices.DeleteFunc(slices.Clone(c.blocks), update.Block.Due)
 	for _, u := range c.Blocked {
-		if c.Set != nil && blockedHere(&u) { // so that the preparation names the block for an update that needs it
+		if c.Set != nil && blocksPackage(binding, u.Package) { // so that the preparation names the block for an update that needs it
 			c.Set.Dependencies = append(c.Set.Dependencies, u.Package)
 		}
 	}
@@ -111,6 +110,7 @@ func (h Host) Preview(ctx context.Context, req Request) (*Preview, error) {
 	if err != nil {
 		return nil, err
 	}
+	state.Blocks = slices.DeleteFunc(state.Blocks, update.Block.Due) // the run tries them again
 	c, err := h.choose(ctx, req, state.Blocks)
 	if errors.Is(err, pkgmgr.ErrNoLists) && !req.Refresh {
 		return nil, problem.WithHint(err, "add --refresh to download them")

@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -72,9 +73,19 @@ func (r *runner) takeServices(o restart.Outcome) {
 	}
 }
 
-// condemns reports whether a code is evidence against an update, so that it is not tried again.
-func condemns(code reason.Code) bool {
-	return packages.Culprit(code) || code == reason.RevertFailed || code == reason.RuleHostDown
+// accuses reports whether a host has failed with some updates, so that they are suspects at least.
+func accuses(l packages.LeftOut) bool {
+	failed := packages.Culprit(l.Code) || l.Code == reason.PackageSuspected || l.Code == reason.RevertFailed || l.Code == reason.RuleHostDown
+	return failed && l.Evidence.Verdict() != verdict.NotInvolved
+}
+
+// takeOutside shows what others have stopped or unmounted during an order.
+func (r *runner) takeOutside(troubles []converge.Trouble) {
+	for _, t := range troubles {
+		if r.run.Outside = union(r.run.Outside, []string{t.Detail}); t.Unverified {
+			r.fail(Incomplete, "the updates stay, but are not verified: "+t.Detail)
+		}
+	}
 }
 
 func (r *runner) takeInstall(result *wire.UpdateResult, last converge.Action, running string) ([]order, error) {
@@ -85,6 +96,7 @@ func (r *runner) takeInstall(result *wire.UpdateResult, last converge.Action, ru
 		return nil, nil
 	}
 	r.takeServices(u.Services)
+	r.takeOutside(u.Outside)
 	r.run.Log = cmp.Or(result.UnitLog, result.Output, r.run.Log)
 	kept := changesIn(t, u.Of)
 	if u.Undo {
@@ -99,7 +111,7 @@ func (r *runner) takeInstall(result *wire.UpdateResult, last converge.Action, ru
 		unnamed := func(c pkgmgr.Change) bool { return !slices.Contains(l.Packages, c.Package) }
 		installed := slices.DeleteFunc(slices.Clone(kept), unnamed)
 		suspects = append(suspects, installed...)
-		if !condemns(l.Code) && len(installed) == 0 {
+		if !accuses(l) && len(installed) == 0 {
 			r.leaveOut(l)
 			continue
 		}
@@ -107,7 +119,19 @@ func (r *runner) takeInstall(result *wire.UpdateResult, last converge.Action, ru
 		if undone := len(installed) == 0 && u.Undo == u.Restored; undone {
 			r.run.Tried = appendChanges(r.run.Tried, failed)
 		}
-		if err := r.block(failed, l.Code, l.Detail); err != nil {
+		f := finding{Code: l.Code, Detail: l.Detail, Evidence: l.Evidence}
+		if len(installed) > 0 {
+			f.After = u.FailedAfter
+		}
+		if err := r.block(failed, f); err != nil {
+			return nil, err
+		}
+	}
+	if last.Phase == wire.PhaseApplied {
+		isKept := func(b update.Block) bool {
+			return slices.ContainsFunc(kept, func(c pkgmgr.Change) bool { return slices.Contains(b.Packages, c.Package) })
+		}
+		if err := r.acquit(isKept); err != nil {
 			return nil, err
 		}
 	}
@@ -121,7 +145,9 @@ func (r *runner) takeInstall(result *wire.UpdateResult, last converge.Action, ru
 		r.fail(Incomplete, last.Reason)
 	}
 	r.say(last.Reason)
-	return []order{r.undoOrder(u.Of, suspects)}, nil
+	undo := r.undoOrder(u.Of, suspects)
+	undo.Tests = u.Nonce
+	return []order{undo}, nil
 }
 
 func appendChanges(list []Change, changes []pkgmgr.Change) []Change {
@@ -158,6 +184,11 @@ func (r *runner) takeUndo(o order, last converge.Action) error {
 	if !u.Restored {
 		return nil
 	}
+	if o.Tests != "" {
+		if err := r.noteUndo(o.Tests, last.Phase == wire.PhaseApplied && !u.Persisted); err != nil {
+			return err
+		}
+	}
 	for _, w := range u.Undoes {
 		t, err := r.Packages.Transaction(w.Of)
 		if err != nil {
@@ -173,7 +204,7 @@ func (r *runner) takeUndo(o order, last converge.Action) error {
 				asked = append(asked, c.Unit)
 			}
 		}
-		if err := r.block(t.Part(asked).Changes, reason.PackageBlocked, "undone by the administrator"); err != nil {
+		if err := r.block(t.Part(asked).Changes, finding{Code: reason.PackageBlocked, Detail: "undone by the administrator"}); err != nil {
 			return err
 		}
 	}
@@ -187,27 +218,8 @@ func (r *runner) takeReboot(kernel string, last converge.Action) ([]order, error
 	case kernel == "" || !r.journal().OrderedAction.Done:
 		r.fail(Incomplete, last.Reason)
 	default:
-		undo, err := r.rejectKernel(kernel, r.journal().OrderedAction.Failed)
+		undo, err := r.rejectKernel(kernel, r.journal().OrderedAction.Failed, r.journal().OrderedAction.Symptom)
 		return append([]order{returnOrder()}, undo...), err
 	}
 	return nil, nil
-}
-
-// block blocks some changes, each unit by itself.
-func (r *runner) block(changes []pkgmgr.Change, code reason.Code, detail string) error {
-	var blocks []update.Block
-	seen := map[int]bool{}
-	for _, c := range changes {
-		if !seen[c.Unit] {
-			seen[c.Unit] = true
-			blocks = append(blocks, update.BlockOf(pkgmgr.Transaction{Changes: changes}.Part([]int{c.Unit}).Changes))
-		}
-	}
-	for _, b := range blocks {
-		b.Since, b.Code, b.Detail = r.Now().UTC(), code, wire.Line(detail, wire.MaxLeftOutDetail)
-		same := func(old update.Block) bool { return slices.Equal(old.Packages, b.Packages) }
-		r.blocks = append(slices.DeleteFunc(r.blocks, same), b)
-		r.run.Blocked = append(slices.DeleteFunc(r.run.Blocked, same), b)
-	}
-	return update.WriteBlocks(r.State, r.blocks)
 }

@@ -72,7 +72,7 @@ type Run struct {
 	Undone    []Change `json:"undone,omitempty"`
 	// Tried are the updates that failed, and were taken back before the host returned to rotation.
 	Tried []Change `json:"tried,omitempty"`
-	// Blocked are the versions that this run has blocked, and Skipped the pending ones that were blocked before.
+	// Blocked are the versions that this run has blocked or suspects, and Skipped the pending ones that were blocked before.
 	Blocked []update.Block     `json:"blocked,omitempty"`
 	Skipped []packages.Package `json:"skipped,omitempty"`
 	// LeftOut are the other selected updates that are not installed. The next run tries them again.
@@ -93,6 +93,8 @@ type Run struct {
 	Lasting []string `json:"lasting,omitempty"`
 	// Warnings name what keeps the host unpatched although its runs succeed.
 	Warnings []string `json:"warnings,omitempty"`
+	// Outside names what someone else had stopped or unmounted when the run ended. afloat has left it so.
+	Outside []string `json:"outside,omitempty"`
 	// Log has the last lines of the service or the package manager that failed.
 	Log string `json:"log,omitempty"`
 }
@@ -110,9 +112,13 @@ func (r *Run) Summary() string {
 			parts = append(parts, text)
 		}
 	}
-	var blocked []string
+	var blocked, suspects []string
 	for _, b := range r.Blocked {
-		blocked = append(blocked, b.String())
+		if b.Due() {
+			suspects = append(suspects, b.String())
+		} else {
+			blocked = append(blocked, b.String())
+		}
 	}
 	leftOut := 0
 	for _, l := range r.LeftOut {
@@ -121,6 +127,7 @@ func (r *Run) Summary() string {
 	add(len(r.Installed) > 0, "updated "+humanize.Count(len(r.Installed), "package"))
 	add(len(r.Undone) > 0, "reverted "+humanize.Count(len(r.Undone), "package"))
 	add(len(blocked) > 0, "blocked "+humanize.List(blocked, 3, len(blocked)))
+	add(len(suspects) > 0, "suspects "+humanize.List(suspects, 3, len(suspects)))
 	add(leftOut > 0, "left out "+humanize.Count(leftOut, "package"))
 	add(len(r.Restarted) > 0, "restarted "+humanize.Count(len(r.Restarted), "service"))
 	add(r.Rebooted, "rebooted")

@@ -236,6 +236,9 @@ func (r *runner) close(ctx context.Context) error {
 	if j.Turning != converge.TurningNot && !j.BusyForServer() {
 		r.fail(Broken, "the host stays drained until its health checks pass")
 	}
+	if err := r.acquit(func(b update.Block) bool { return b.Kernel != "" }); err != nil {
+		return err
+	}
 	if !r.exec.Stopped() {
 		r.tidy(ctx)
 	}

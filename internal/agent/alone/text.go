@@ -3,13 +3,16 @@ package alone
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/agent/update"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
 func (c Change) String() string {
@@ -67,13 +70,18 @@ func unselected(n int) string {
 // Details describes all that the run did, without its Summary.
 func (r *Run) Details() string {
 	var p page
-	var blocked []string
+	var blocked, suspects []string
 	for _, b := range r.Blocked {
-		blocked = append(blocked, group(b.Packages, b.Detail))
+		if line := group(b.Packages, b.Why()); b.Verdict == verdict.Suspected {
+			suspects = append(suspects, line)
+		} else {
+			blocked = append(blocked, line)
+		}
 	}
 	p.list("Updated", texts(r.Installed))
 	p.list("Reverted", texts(r.Undone))
 	p.list("Blocked until a newer version appears", blocked)
+	p.list("Suspected", suspects)
 	p.list("Last log lines", strings.FieldsFunc(r.Log, func(c rune) bool { return c == '\n' }))
 	p.list("Still blocked", texts(r.Skipped))
 	p.list("Left out", leftOutLines(r.LeftOut))
@@ -81,6 +89,7 @@ func (r *Run) Details() string {
 	p.list("Still running old code", staleLines(r.Stale))
 	p.list("Needs a reboot", r.RebootFor)
 	p.list("Not resolved by the reboot", r.Lasting)
+	p.list("Not caused by the updates, and left as it is", r.Outside)
 	p.list("Warnings", r.Warnings)
 	p.line(r.NoReboot != "", "The host did not reboot: "+r.NoReboot)
 	return p.String()
@@ -90,7 +99,8 @@ func (r *Run) Details() string {
 func (r *Run) NextSteps() string {
 	var p page
 	p.line(r.Unselected > 0, unselected(r.Unselected))
-	p.line(len(r.Blocked)+len(r.Skipped) > 0, `To try a blocked version again, run "afloat-agent unblock PACKAGE".`)
+	blocked := slices.ContainsFunc(r.Blocked, func(b update.Block) bool { return !b.Due() })
+	p.line(blocked || len(r.Skipped) > 0, `To try a blocked version again, run "afloat-agent unblock PACKAGE".`)
 	p.line(len(r.RebootFor) > 0 && r.NoReboot == "", `To reboot with health checks, run "afloat-agent update --reboot".`)
 	p.line(r.Outcome == Broken, `Repair the host, and run "afloat-agent update". If it is as it should be, add --accept.`)
 	return p.String()

@@ -14,6 +14,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/kernel"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -71,6 +72,8 @@ type Action struct {
 	Kind   Kind
 	Phase  wire.Phase
 	Reason string
+	// Code is reason.OutOfRotation or reason.RuleUpdateUnhealthy where failed health checks are the Reason.
+	Code   reason.Code
 	Digest bundle.Digest
 	Module string
 	// Does, Object and Nonce are what a Perform carries out, and a Prepare is for.
@@ -258,6 +261,10 @@ type Probes struct {
 	Lacking string
 	// Excused is set if the failure says nothing against the action: it was there before, or only the server is unreachable.
 	Excused bool
+	// Symptom is the first thing that has failed.
+	Symptom verdict.Symptom
+	// Forgiven is set if they have passed although the policy's checks still fail after a revert.
+	Forgiven bool
 }
 
 // Trials are the host's probes around the load of a live patch, in this boot.

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -126,7 +128,7 @@ func (t *turn) checkLivePatch(patch LoadedPatch) bool {
 		return false
 	}
 	failed, busy := t.runChecks(CheckTask{CheckRun{t.order.Generation, AfterChange}, t.j.Desired.Checks}, wire.PhaseApplying)
-	return busy || failed != "" && t.giveUp(patch, "the agent reverted the live patch because a "+Unhealthy+failed)
+	return busy || failed != "" && t.giveUpUnhealthy(patch, verdict.PolicyCheck, failed)
 }
 
 // checkVendor is checkLivePatch for a vendor's level.
@@ -136,5 +138,26 @@ func (t *turn) checkVendor(c VendorChange) bool {
 		return false
 	}
 	failed, busy := t.runChecks(CheckTask{CheckRun{d.Generation, AfterChange}, d.Checks}, wire.PhaseVerifying)
-	return busy || failed != "" && t.advanceVendor(c.fail(Unhealthy+failed), Unhealthy+failed)
+	return busy || failed != "" && t.advanceVendor(c.unhealthy(verdict.PolicyCheck, failed), Unhealthy+failed)
+}
+
+// giveUpUnhealthy reverts a live patch under which a health check fails.
+func (t *turn) giveUpUnhealthy(patch LoadedPatch, code verdict.Code, failed string) bool {
+	t.giveUp(patch, "the agent reverted the live patch because a "+Unhealthy+failed)
+	t.out.Record.Symptom.Code = code
+	return true
+}
+
+// failed reports the end of an order. The symptom is zero unless health checks are the cause.
+func (t *turn) failed(symptom verdict.Symptom, why string) bool {
+	t.rest(wire.PhaseFailed, 0, why)
+	t.out.Code = codeOf(symptom)
+	return true
+}
+
+func codeOf(symptom verdict.Symptom) reason.Code {
+	if symptom.Code == "" {
+		return ""
+	}
+	return reason.RuleUpdateUnhealthy
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/kernel"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -100,6 +101,8 @@ type Record struct {
 	Again bool `json:"again,omitempty"`
 	// Broke is OrderedAction.Broke, for RecordUnmet.
 	Broke string `json:"broke,omitempty"`
+	// Symptom is set for RecordUnmet and RecordStalled if health checks have failed.
+	Symptom verdict.Symptom `json:"symptom,omitzero"`
 	// Beyond: let through beyond the limit, because it is the way back.
 	Beyond bool          `json:"beyond,omitempty"`
 	Update *Update       `json:"update,omitempty"`
@@ -138,7 +141,9 @@ type Ending struct {
 	Phase  wire.Phase    `json:"phase"` // applied, reverted, idle or failed
 	Digest bundle.Digest `json:"digest,omitempty"`
 	Reason string        `json:"reason,omitempty"`
-	MS     int64         `json:"ms,omitempty"`
+	// Symptom is zero unless health checks have failed.
+	Symptom verdict.Symptom `json:"symptom,omitzero"`
+	MS      int64           `json:"ms,omitempty"`
 	// UnpatchedMS is how long tasks ran without any live patch, because the
 	// one before could not be replaced in one step.
 	UnpatchedMS int64 `json:"unpatched_ms,omitempty"`
@@ -398,7 +403,7 @@ func foldStalled(j Journal, r Record) (Journal, error) {
 		return j, err
 	}
 	patch := next.Loaded[next.loadedAt(r.Module)]
-	next.Ending = &Ending{Order: r.Order, Phase: wire.PhaseFailed, Digest: patch.Digest, Reason: r.Reason}
+	next.Ending = &Ending{Order: r.Order, Phase: wire.PhaseFailed, Digest: patch.Digest, Reason: r.Reason, Symptom: r.Symptom}
 	return next, nil
 }
 

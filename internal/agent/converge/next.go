@@ -9,6 +9,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -196,7 +197,7 @@ func (t *turn) toTarget() bool {
 	case t.target == "":
 		return t.remove()
 	case t.ended() && t.j.Ending.Phase == wire.PhaseFailed:
-		return t.wait(wire.PhaseFailed, 0, "%s", t.j.Ending.Reason)
+		return t.failed(t.j.Ending.Symptom, t.j.Ending.Reason)
 	}
 	patch := t.current()
 	switch {
@@ -281,7 +282,7 @@ func (t *turn) trial(patch LoadedPatch) bool {
 	case tried == nil || tried.Of != patch.Digest || !tried.Before || patch.Proven:
 		return false // nothing to compare with: it was loaded by an agent that has ended since
 	case tried.Broken != "":
-		return t.giveUp(patch, "the agent reverted the live patch because a health check failed: "+tried.Broken)
+		return t.giveUpUnhealthy(patch, verdict.HostCheck, tried.Broken)
 	case tried.After && t.now < tried.Again:
 		return false
 	case tried.After: // the host stands where it stood

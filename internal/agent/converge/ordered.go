@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -22,7 +24,7 @@ func (t *turn) ordered() bool {
 	case t.j.LastSatisfied == d.Nonce:
 		return t.stillMet()
 	case t.ended() && t.j.Ending.Phase == wire.PhaseFailed:
-		return t.wait(wire.PhaseFailed, 0, "%s", t.j.Ending.Reason)
+		return t.failed(t.j.Ending.Symptom, t.j.Ending.Reason)
 	case slices.Contains(t.j.Nonces, d.Nonce):
 		return t.underWay()
 	case d.Acted && (d.Object() == "" || !d.Action.EndsBoot()): // nothing shows that it was done, but the server's word
@@ -170,9 +172,9 @@ func (t *turn) underWay() bool {
 	case t.returnsAfterRevert(), t.checksWayBack():
 		return true
 	case last.Failed != "" && last.Returned:
-		return t.wait(wire.PhaseFailed, 0, "cannot %s: %s; the host fell back to kernel %s", t.what(), last.Failed, t.o.Kernel.Release)
+		return t.failed(last.Symptom, fmt.Sprintf("cannot %s: %s; the host fell back to kernel %s", t.what(), last.Failed, t.o.Kernel.Release))
 	case last.Failed != "":
-		return t.wait(wire.PhaseFailed, 0, "cannot %s: %s", t.what(), last.Failed)
+		return t.failed(last.Symptom, fmt.Sprintf("cannot %s: %s", t.what(), last.Failed))
 	case !last.Done && last.Again && t.j.Turning == TurningOut: // without a network, the drain cannot be confirmed
 		return t.perform(last.Run)
 	case !last.Done: // neither the boot nor the unit's run has ended yet, or else nothing is done
@@ -309,6 +311,7 @@ func (t *turn) verify(open bool) bool {
 		return false
 	case after:
 		t.unmet("health check failed: %s", t.o.Probes.Failed)
+		t.out.Record.Symptom = cmp.Or(t.o.Probes.Symptom, verdict.Symptom{Code: verdict.HostCheck})
 		if t.j.blamesAction(t.o.Probes) {
 			t.out.Record.Broke = wire.Line(t.o.Probes.Failed, wire.MaxSymptom)
 		}
@@ -318,7 +321,9 @@ func (t *turn) verify(open bool) bool {
 	if open {
 		phase = wire.PhaseFailed
 	}
-	return t.wait(phase, time.Minute, cannotReturn+": health check failed: %s", t.o.Probes.Failed)
+	t.wait(phase, time.Minute, cannotReturn+": health check failed: %s", t.o.Probes.Failed)
+	t.out.Code = reason.OutOfRotation
+	return true
 }
 
 func (t *turn) commit(open bool) bool {

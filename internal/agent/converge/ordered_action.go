@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/model/kernel"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -31,6 +32,8 @@ type OrderedAction struct {
 	Done bool `json:"done,omitempty"`
 	// Failed says why it did not come to what was ordered, "" if it did or is under way.
 	Failed string `json:"failed,omitempty"`
+	// Symptom is zero unless health checks have failed.
+	Symptom verdict.Symptom `json:"symptom,omitzero"`
 	// Broke is what it has left broken on a host that was healthy. WasDown is set if an earlier action had done that.
 	Broke   string `json:"broke,omitempty"`
 	WasDown bool   `json:"was_down,omitempty"`
@@ -119,7 +122,7 @@ func foldUnmet(j Journal, r Record) (Journal, error) {
 		return j, nil
 	}
 	j = j.actionFailed(r.Reason)
-	j.OrderedAction.Broke = r.Broke
+	j.OrderedAction.Broke, j.OrderedAction.Symptom = r.Broke, r.Symptom
 	return j, nil
 }
 

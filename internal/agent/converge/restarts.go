@@ -13,11 +13,19 @@ func unionOfUnits(lists ...[]string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(lists...))))
 }
 
+func withoutUnits(units []string, lists ...[]string) []string {
+	gone := slices.Concat(lists...)
+	return slices.DeleteFunc(slices.Clone(units), func(name string) bool { return slices.Contains(gone, name) })
+}
+
 // restarted ends a StepRestart. An undo leaves out the services whose configuration fails its test.
 // That fault does not depend on the updates, so it clears them.
 func (u Update) restarted(x Outdated) Update {
-	done := slices.DeleteFunc(slices.Clone(u.Units), func(name string) bool { return slices.Contains(x.Misconfigured, name) })
-	u.Services.Restart = unionOfUnits(u.Services.Restart, done)
+	done := withoutUnits(u.Units, x.Misconfigured, x.Untouched, x.Deferred)
+	u.Services.Restart, u.Stopped = unionOfUnits(u.Services.Restart, done), withoutUnits(u.Stopped, done)
+	for _, name := range x.Deferred {
+		u.Services.Left = append(slices.Clip(u.Services.Left), restart.Left{Unit: name, Code: reason.RestartNeedsStopped})
+	}
 	for _, name := range x.Misconfigured {
 		u.Services.Left = append(slices.Clip(u.Services.Left), restart.Left{Unit: name, Code: reason.ConfigTestFailed})
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -44,10 +45,11 @@ type UpdateStatus struct {
 	Undrainable bool
 	// Patience is how long a drained host waits for objections to its reboot.
 	Patience time.Duration
-	Broken   string // the health check that has failed since the host returned to rotation
+	// Troubles are the lasting symptoms of the watched updates, and what others have stopped during the current one.
+	Troubles []Trouble
 	// Listing is set while the list of pending updates does not show the last change of packages.
 	Listing bool
-	// Fault describes the newest failure: a step's error, Probes.Failed or Broken.
+	// Fault describes the newest failure: a step's error, or Probes.Failed.
 	Fault Fault
 	// Restarts are the services that the update restarted, with their counts of automatic restarts
 	// when the health checks passed.
@@ -63,16 +65,20 @@ type Outdated struct {
 	Reboot  bool           // something that only a reboot replaces
 	// NoReboot is set if a reboot would stop an exempt service on a host without a drain.
 	NoReboot bool
-	Down     []string // when Retrying or after a power cut: services that went down since the update
+	// Down are the services that went down through the update. Stopped and Halted are what this step adds to those of Update.
+	Down, Stopped, Halted []string
 	// Spared are the exempt services that run. One that failed in an earlier trial is not restarted again.
 	Spared []string
 	// Misconfigured is for the StepRestart of an undo: the services that it has left running, because their configuration test fails.
 	Misconfigured []string
+	// Untouched is for a StepRestart: the services that someone else has stopped. Deferred are those that depend on one.
+	Untouched, Deferred []string
 }
 
 // Stepped returns the record of the result of a Perform that is a step of an update.
 func Stepped(a Action, o Observed, x Outdated, err error) Record {
 	u, p := a.Update.Update, a.Update.Plan
+	u.Stopped, u.Halted = unionOfUnits(u.Stopped, x.Stopped), unionOfUnits(u.Halted, x.Halted)
 	switch hookErr, ofHook := errors.AsType[*HookError](err); {
 	case ofHook:
 		u = u.hookFailed(p, x, hookErr)
@@ -105,6 +111,7 @@ func (u Update) changed(p *Plan, x Outdated, canReboot bool, running string) Upd
 		u.Units = slices.Concat(u.Units, u.Search.Services)
 	}
 	u.Units = slices.DeleteFunc(u.Units, func(name string) bool { return slices.Contains(x.Spared, name) && !slices.Contains(x.Down, name) })
+	u.Units = withoutUnits(u.Units, u.Halted)
 	if u.Then != packages.ThenNothing {
 		u.Units = slices.Concat(u.Units, x.Restart)
 	}
@@ -175,6 +182,7 @@ func (t *turn) beginUpdate(r Record, order packages.Order) bool {
 		if last := t.j.Update; last != nil && last.Step == StepFailed && last.Of.Set == order.Set && last.Search != nil {
 			u.Stopped = last.Search.Services
 		}
+		u.Stopped = unionOfUnits(u.Stopped, servicesToRenew(t.o.Update.Troubles))
 		if len(u.Undoes) > 0 {
 			u.Of.Kernel = ""
 		}
@@ -184,7 +192,7 @@ func (t *turn) beginUpdate(r Record, order packages.Order) bool {
 			}
 		}
 	case ready.Plan != nil:
-		r.Plan, u.Search = ready.Plan, newSearch(ready.Plan)
+		r.Plan, u.Search, u.Watch = ready.Plan, newSearch(ready.Plan, t.j.Desired.Confirm), t.j.Desired.Watch
 	}
 	return t.note(r, "about to "+t.what())
 }
@@ -234,6 +242,8 @@ func (t *turn) performStep(u Update) bool {
 		a.Reason = "restarting services"
 	case u.Undo:
 		a.Reason = "restoring the previous packages"
+	case u.Search != nil && len(u.Search.Retest) > 0:
+		a.Reason = "installing " + t.j.Plan.Units[u.Search.Retest[0]].name() + " once more, to rule out a coincidence"
 	case u.Retrying():
 		a.Reason = fmt.Sprintf("looking for the update at fault (installation %d)", u.Search.Installations)
 	default:
@@ -273,7 +283,7 @@ func (t *turn) rebootForUpdate(u Update) bool {
 		return t.advance(u.to(StepBooting), "about to reboot")
 	case r.Code == reason.ConfigTestFailed && u.Release != "": // all tests passed before the drain
 		u.Release = ""
-		return t.advance(u.trialFailed(t.j.Plan, reason.PackageUnhealthy, Unhealthy+r.Not, Fault{}), r.Not)
+		return t.advance(u.trialFailed(t.j.Plan, reason.PackageUnhealthy, Unhealthy+r.Not, Fault{Symptom: verdict.Symptom{Code: verdict.ConfigFails}}), r.Not)
 	case !r.Passing && u.Release != "":
 		return t.advance(u.bootFailed(t.j.Plan, reason.PackageKernelUnsafe, "cannot boot kernel "+u.Release+": "+r.Not), "cannot reboot")
 	}
@@ -288,6 +298,10 @@ func (t *turn) verifyUpdate(u Update) bool {
 			cmp.Or(t.j.OrderedAction.Words, "no crash log was found"))), "the kernel failed to boot")
 	case !p.Known:
 		return t.do(Action{Kind: Probe, Phase: wire.PhaseVerifying, After: soon * 2, Reason: with("running health checks", p.Lacking)})
+	case p.Failed != "" && !u.Revived && len(t.o.Update.Fault.KnockedOver) > 0:
+		u.Revived, u.Units = true, t.o.Update.Fault.KnockedOver
+		u.Stopped = unionOfUnits(u.Stopped, u.Units)
+		return t.advance(u.to(StepRestart), "starting the services that went down during the update")
 	case p.Failed != "" && u.needsRepair(t.o.Update.Fault) && slices.Contains(t.o.Abilities, wire.ActionReboot):
 		u.Repaired, u.Units = true, nil
 		return t.advance(u.to(StepReboot), "the old packages have not brought back what was lost: "+p.Failed)
@@ -298,6 +312,8 @@ func (t *turn) verifyUpdate(u Update) bool {
 		return t.advance(u.trialFailed(t.j.Plan, reason.PackageUnhealthy, Unhealthy+p.Failed, t.o.Update.Fault), Unhealthy+p.Failed)
 	}
 	u.Services.Restart = unionOfUnits(u.Services.Restart, t.o.Update.Renewed)
+	u.Persisted = t.o.Probes.Forgiven
+	u.Outside = slices.DeleteFunc(slices.Clone(t.o.Update.Troubles), func(x Trouble) bool { return x.Nonce != u.Nonce })
 	if u.Release != "" { // the reboot has renewed every service
 		u.Services.Left = nil
 	}
@@ -308,30 +324,11 @@ func (t *turn) verifyUpdate(u Update) bool {
 	case (u.Release != "" || u.Search != nil && u.Of.Kernel == running) && t.o.Default != running:
 		return t.makeDefault()
 	case !u.Undo:
-		return t.advance(u.kept(t.j.Plan, t.o.Update.Restarts), "packages updated")
+		return t.advance(u.kept(t.j, t.o.Update.Restarts, t.now), "packages updated")
 	case u.Cause == "":
 		return t.advance(u.to(StepDone), "package update reverted")
 	}
 	return t.advance(u.to(StepReverted), "package update reverted")
-}
-
-// watched ends an update's probation. A failure is only reported: an undo needs a drain, and the
-// budget for that is the server's.
-func (t *turn) watched() bool {
-	if !t.j.Watching() || t.o.ByHand {
-		return false
-	}
-	switch u := *t.j.Update; {
-	case t.o.Update.Broken != "":
-		u.Cause = wire.Line(Unhealthy+t.o.Update.Broken, maxCause)
-		if u.Search != nil {
-			u.Search = new(u.Search.brokeLater(t.j.Plan, u.Cause, t.o.Update.Fault))
-		}
-		return t.advance(u.to(StepFailed), u.Cause)
-	case t.now >= u.Since+max(t.o.Limits.Proven, t.j.Desired.Soak):
-		return t.advance(u.to(StepDone), "package update is stable")
-	}
-	return false
 }
 
 // awaitsList delays the end of an ordered undo until the report has the updates that are pending

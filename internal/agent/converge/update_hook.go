@@ -2,6 +2,7 @@ package converge
 
 import (
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -41,7 +42,7 @@ func (u Update) hookFailed(p *Plan, x Outdated, e *HookError) Update {
 	switch {
 	case !u.Undo && e.Exited:
 		u.HookFailed = true
-		return u.trialFailed(p, reason.PackageInstallFailed, e.Error(), Fault{})
+		return u.trialFailed(p, reason.PackageInstallFailed, e.Error(), Fault{Symptom: verdict.Symptom{Code: verdict.HookRejected}})
 	case !u.Undo:
 		return u.abandon(reason.HookFailed, e.Error())
 	case u.HookFailed && u.Search != nil:

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
-	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -68,13 +67,14 @@ func (s Search) riskFailed(p *Plan, v Verdict, f Fault, installing bool) Search 
 	case len(risked) == 1:
 		v.Units = risked
 	default:
-		v.Units, v.Code = risked, reason.PackageSuspected
+		v = v.undecided()
+		v.Units = risked
 	}
-	if installing && f.Code == "" {
+	if v.Evidence.Isolated = len(v.Units) == 1; installing && f.Code == "" {
 		return s.reject(p, v)
 	}
 	s.Rejected = append(slices.Clone(s.Rejected), v)
-	return s.abandon(Verdict{Code: reason.PackageSuspected, Detail: v.Detail})
+	return s.abandon(v.undecided())
 }
 
 // NoCopy says why some packages cannot be undone.

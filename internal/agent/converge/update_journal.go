@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -47,6 +48,8 @@ type InstalledSet struct {
 	Kernel string `json:"kernel,omitempty"`
 	// Without are the units of the transaction that were left out or have been undone.
 	Without Units `json:"without,omitempty"`
+	// Watch is nil unless the order has asked for a watch period.
+	Watch *WatchPeriod `json:"watch,omitempty"`
 }
 
 // Update is the state of the newest packages action.
@@ -68,8 +71,19 @@ type Update struct {
 	// Rules are the policy's restart rules, which outlast its order. Services is what has come of them so far.
 	Rules    restart.Rules   `json:"rules,omitzero"`
 	Services restart.Outcome `json:"services,omitzero"`
-	// Stopped are the services that an ordered undo starts again, because the update had stopped them.
+	// Stopped are the services that afloat's own steps have taken down, and that it has not started since.
+	// Halted are those that a package of this trial has stopped itself. Starting them would hide that fault.
 	Stopped []string `json:"stopped,omitempty"`
+	Halted  []string `json:"halted,omitempty"`
+	// Revived is set once this trial has started the services of Fault.KnockedOver.
+	Revived bool `json:"revived,omitempty"`
+	// Outside is what someone else had stopped or unmounted when the health checks passed, or when the soak ended.
+	Outside []Trouble `json:"outside,omitempty"`
+	// Persisted is wire.UpdateResult.Persisted.
+	Persisted bool `json:"persisted,omitempty"`
+	// Watch is that of the order. FailedAfter is how long the host had been back when it failed in rotation.
+	Watch       time.Duration `json:"watch_ns,omitempty"`
+	FailedAfter time.Duration `json:"failed_after_ns,omitempty"`
 	// NoReboot is Outdated.NoReboot, and Repaired is set once this trial has tried a reboot against a lasting loss.
 	NoReboot bool `json:"no_reboot,omitempty"`
 	Repaired bool `json:"repaired,omitempty"`
@@ -115,7 +129,7 @@ const (
 	maxInstalled = 512             // three weeks of hourly updates
 	maxCuts      = 3
 	maxCause     = 400 // bytes; a report has room for two
-	// Unhealthy starts the reason of every health failure. A stop rule of the server looks for it.
+	// Unhealthy starts the reason of every health failure. Released servers look for it.
 	Unhealthy = packages.Unhealthy
 	// interrupted is the reason of a boot record that follows a power cut during StepChange.
 	interrupted = "power loss or reset during a package update"
@@ -206,7 +220,7 @@ func foldUpdate(j Journal, r Record) (Journal, error) {
 		j.Installed = afterUndo(j.Installed, Work{Of: u.Of})
 	}
 	if !u.Undo {
-		j.Installed = tail(append(j.Installed, u.Of), maxInstalled)
+		j.Installed = tail(append(withoutEndedWatches(j.Installed, j.StartTimes.Before+r.Uptime), u.Of), maxInstalled)
 	}
 	if (u.Step == StepWatch || u.Step == StepDone || u.Step == StepFailed) && !j.OrderedAction.Done {
 		j = j.actionDone() // after a failure too: the nonce tells the server that there is something to undo
@@ -248,7 +262,7 @@ func (j Journal) updateAfterBoot(r Record) Journal {
 			u.Step = StepReboot
 		}
 	case u.Step == StepVerify && !u.Undo:
-		u = u.trialFailed(j.Plan, reason.PackageUnhealthy, Unhealthy+"the host went down before its health checks passed", Fault{})
+		u = u.trialFailed(j.Plan, reason.PackageUnhealthy, Unhealthy+"the host went down before its health checks passed", Fault{Symptom: verdict.Symptom{Code: verdict.BootFailed}})
 	case len(u.Restarts) > 0:
 		u.Restarts = maps.Clone(u.Restarts)
 		for name := range u.Restarts {

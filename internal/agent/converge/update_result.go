@@ -7,6 +7,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -19,9 +20,7 @@ func (j *Journal) Outcome(o *Observed, last Action) (*wire.UpdateResult, reason.
 	switch last.Phase {
 	case wire.PhaseApplied, wire.PhaseFailed, wire.PhaseRefused:
 	default:
-		if strings.HasPrefix(last.Reason, cannotReturn) {
-			code = reason.OutOfRotation
-		} else if strings.HasPrefix(last.Reason, "cannot ") {
+		if code = last.Code; code == "" && strings.HasPrefix(last.Reason, "cannot ") {
 			code = reason.AgentBlocked
 		}
 		return nil, code
@@ -34,12 +33,13 @@ func (j *Journal) Outcome(o *Observed, last Action) (*wire.UpdateResult, reason.
 		if last.Phase == wire.PhaseRefused && o.Ready.Nonce == d.Nonce {
 			code = o.Ready.Code
 		}
-		if last.Phase == wire.PhaseFailed && strings.Contains(firstLine(last.Reason), Unhealthy) {
+		if last.Phase == wire.PhaseFailed && last.Code != "" {
 			code = reason.RuleUpdateUnhealthy
 		}
 		return j.failureAfterCut(), code
 	}
 	r := &wire.UpdateResult{Nonce: d.Nonce, Changed: slices.ContainsFunc(j.Installed, func(s InstalledSet) bool { return s.Nonce == d.Nonce })}
+	r.Persisted = j.Update != nil && j.Update.Nonce == d.Nonce && j.Update.Persisted
 	switch u, p := j.Update, j.Plan; {
 	case last.Phase == wire.PhaseRefused && o.Ready.Nonce == d.Nonce:
 		if p, code = o.Ready.Update.Plan, o.Ready.Code; p != nil && code != "" {
@@ -53,7 +53,7 @@ func (j *Journal) Outcome(o *Observed, last Action) (*wire.UpdateResult, reason.
 		r.LeftOut = p.leftOut()
 	default:
 		s := u.Search
-		r.LeftOut, r.Installations, r.UnitLog, r.Output = p.leftOut(s.verdicts(p, u.Undo)...), s.Installations, s.UnitLog, s.Output
+		r.LeftOut, r.Installations, r.UnitLog, r.Output = p.leftOut(u.verdicts(p)...), s.Installations, s.UnitLog, s.Output
 		switch {
 		case last.Phase != wire.PhaseFailed:
 		case u.Step == StepFailed && !u.Undo:
@@ -76,23 +76,36 @@ func (j *Journal) failureAfterCut() *wire.UpdateResult {
 		return nil
 	}
 	s := u.Search
-	return &wire.UpdateResult{Nonce: u.Nonce, Changed: true, LeftOut: p.leftOut(s.verdicts(p, false)...), Installations: s.Installations, UnitLog: s.UnitLog, Output: s.Output}
+	return &wire.UpdateResult{Nonce: u.Nonce, Changed: true, LeftOut: p.leftOut(u.verdicts(p)...), Installations: s.Installations, UnitLog: s.UnitLog, Output: s.Output}
 }
 
-// verdicts returns why each unit is left out. undone reports whether the host has, or should have, none of them.
-func (s Search) verdicts(p *Plan, undone bool) []Verdict {
+// verdicts returns why each unit is left out. The update must have a search.
+func (u Update) verdicts(p *Plan) []Verdict {
+	s := u.Search
 	rest := p.all().minus(s.rejected())
-	if !undone {
+	if !u.Undo {
 		rest = rest.minus(s.Have)
 	}
 	all := slices.Clone(s.Rejected)
 	for _, v := range s.Rejected {
 		if needing := p.WithDependents(v.Units).among(rest); len(needing) > 0 {
 			rest = rest.minus(needing)
-			all = append(all, Verdict{needing, reason.PackageUnresolved, "needs " + p.Units[v.Units[0]].name() + ", which is left out"})
+			all = append(all, Verdict{Units: needing, Code: reason.PackageUnresolved, Detail: "needs " + p.Units[v.Units[0]].name() + ", which is left out"})
 		}
 	}
-	return append(all, Verdict{rest, s.Verdict.Code, s.Verdict.Detail})
+	undecided := Verdict{Units: rest, Code: s.Verdict.Code, Detail: s.Verdict.Detail, Evidence: s.Verdict.Evidence}
+	if undecided.Evidence.Isolated = false; undecided.Code == reason.PackageSuspected && undecided.Evidence.Failures == 0 {
+		undecided.Evidence = verdict.Evidence{Symptom: s.Symptom, Failures: 1}
+	}
+	all = append(all, undecided)
+	recovered := !u.Undo || u.Step == StepReverted
+	for i, v := range all {
+		gone := len(v.Units.among(s.Have.plus(s.Fixed))) == 0
+		if recovered && gone && !v.Evidence.Persisted {
+			all[i].Evidence.Cures = v.Evidence.Failures
+		}
+	}
+	return all
 }
 
 func (u PlanUnit) name() string {
@@ -105,7 +118,7 @@ func (u PlanUnit) name() string {
 // leftOut returns the packages of the verdicts, and then those that the preparation left out.
 func (p *Plan) leftOut(verdicts ...Verdict) (all []packages.LeftOut) {
 	for _, v := range verdicts {
-		all = append(all, packages.LeftOut{Packages: p.PackagesOf(v.Units), Code: v.Code, Detail: v.Detail})
+		all = append(all, packages.LeftOut{Packages: p.PackagesOf(v.Units), Code: v.Code, Detail: v.Detail, Evidence: v.Evidence})
 	}
 	return FitLeftOut(append(all, p.LeftOut...))
 }
@@ -116,10 +129,14 @@ const maxLeftOut = wire.MaxMessage * 3 / 8
 // FitLeftOut returns as much of the groups as a report has room for, without empty ones.
 func FitLeftOut(groups []packages.LeftOut) (fit []packages.LeftOut) {
 	const groupKeys, packageKeys = len(`{"packages":[],"code":"","detail":""},`), len(`{"name":"","arch":"","version":""},`)
+	const evidenceKeys = len(`,"evidence":{"symptom":{"code":"listener-lost","unit":""},"failures":1,"cures":1,"isolated":true,"persisted":true}`)
 	size, count := 0, 0
 	for _, g := range groups {
 		g.Detail = wire.Line(g.Detail, wire.MaxLeftOutDetail)
 		size += groupKeys + len(g.Code) + 2*len(g.Detail) // JSON escapes some characters
+		if g.Evidence != (verdict.Evidence{}) {
+			size += evidenceKeys + 2*len(g.Evidence.Symptom.Unit)
+		}
 		n := 0
 		for _, p := range g.Packages {
 			if size += packageKeys + len(p.Name) + len(p.Arch) + len(p.Version); size > maxLeftOut || count == packages.MaxPackages {

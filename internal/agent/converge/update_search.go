@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -14,7 +15,7 @@ import (
 // Good has passed the health checks and Bad, which contains it, has failed, so a culprit is among
 // the units between them. Each trial moves one of the two closer to the other. Once one unit is
 // left it is rejected, and the next trial has everything that does not need a rejected unit. The
-// search ends only with a combination that is installed and has just passed.
+// search ends only with a combination that is installed and has just passed. See also Search.retest.
 type Search struct {
 	// Want is the combination on trial. Have is installed, and Dirty may be partly installed.
 	Want  Units `json:"want,omitempty"`
@@ -42,6 +43,11 @@ type Search struct {
 	Failing Units `json:"failing,omitempty"`
 	// Fixed are the irreversible units whose installation has begun, and all that they need. They are never undone.
 	Fixed Units `json:"fixed,omitempty"`
+	// Symptom is that of the newest failure, unless an earlier one has cost the host its network.
+	Symptom verdict.Symptom `json:"symptom,omitzero"`
+	// Confirm is wire.Desired.Confirm, and Retest the culprit that is on its second trial.
+	Confirm bool  `json:"confirm,omitempty"`
+	Retest  Units `json:"retest,omitempty"`
 }
 
 // Verdict is why some units are left out.
@@ -49,10 +55,14 @@ type Verdict struct {
 	Units  Units       `json:"units,omitempty"`
 	Code   reason.Code `json:"code"`
 	Detail string      `json:"detail,omitempty"`
+	// Evidence lacks the cures, which the end of the search decides.
+	Evidence verdict.Evidence `json:"evidence,omitzero"`
+	Retested bool             `json:"retested,omitempty"`
 }
 
 // Fault is what the executor has found out about a failed step or health check. Every field is optional.
 type Fault struct {
+	Symptom verdict.Symptom
 	// Code replaces the usual PackageInstallFailed or PackageUnhealthy. PackageNoSpace is no
 	// package's fault, and undoes the update without a search.
 	Code reason.Code
@@ -64,6 +74,8 @@ type Fault struct {
 	UnitLog, Output   string
 	// Stopped are further services that are down.
 	Stopped []string
+	// KnockedOver are the services that may only need a start, because they went down while another one restarted.
+	KnockedOver []string
 	// Lasting is set if the host has lost something that an undo may not bring back, such as a route.
 	Lasting bool
 	// Scripts are the binary packages whose own scripts have failed. Restored is set if an undo has
@@ -79,8 +91,8 @@ const (
 	MaxInstallations = 24
 )
 
-func newSearch(p *Plan) *Search {
-	var s Search
+func newSearch(p *Plan, confirm bool) *Search {
+	s := Search{Confirm: confirm}
 	if s = s.try(s.stage(p)); len(s.Want) == 0 {
 		s, _ = s.risk(p)
 	}
@@ -121,6 +133,9 @@ func (s Search) worked(ok bool) Search {
 
 // noting keeps the evidence of a failure.
 func (s Search) noting(f Fault) Search {
+	if s.Symptom.Code != verdict.NetworkLost {
+		s.Symptom = cmp.Or(f.Symptom, s.Symptom)
+	}
 	s.UnitLog = cmp.Or(wire.Plain(f.UnitLog, wire.MaxUpdateLog), s.UnitLog)
 	s.Output = cmp.Or(wire.Plain(f.Output, wire.MaxUpdateLog), s.Output)
 	for _, name := range append([]string{f.Service}, f.Stopped...) {
@@ -133,18 +148,30 @@ func (s Search) noting(f Fault) Search {
 
 // failed returns the trial that follows a failed one.
 func (s Search) failed(p *Plan, v Verdict, guesses ...Units) Search {
-	if len(s.Want.minus(s.Good)) == 0 { // it passed before, so the results cannot be trusted
+	switch {
+	case len(s.Retest) > 0:
+		return s.retestFailed(v)
+	case len(s.Want.minus(s.Good)) == 0: // it passed before, so the results cannot be trusted
 		s.Rejected = nil
-		return s.abandon(Verdict{Code: reason.PackageSuspected, Detail: v.Detail})
+		return s.abandon(v.undecided())
 	}
 	s.Bad, s.Verdict, s.Guesses = s.Want, v, guesses
 	return s.next(p)
 }
 
+// undecided returns the verdict on several units, of which any may have caused the failure.
+func (v Verdict) undecided() Verdict {
+	v.Units, v.Evidence.Isolated = nil, false
+	if !v.Evidence.Symptom.Code.Outside() {
+		v.Code = reason.PackageSuspected
+	}
+	return v
+}
+
 // damaged returns the trial that follows one with a lasting loss. Every other combination would fail
 // too, so the host first goes back to the last good one. The trials from there on only install.
 func (s Search) damaged(p *Plan, v Verdict, guesses ...Units) Search {
-	if len(s.Want.minus(s.Good)) == 0 || s.Installations >= MaxInstallations-2 {
+	if len(s.Want.minus(s.Good)) == 0 || len(s.Retest) > 0 || s.Installations >= MaxInstallations-2 {
 		return s.failed(p, v, guesses...)
 	}
 	s.Bad, s.Verdict, s.Guesses = s.Want, v, guesses
@@ -160,7 +187,8 @@ func (s Search) withoutUndo(p *Plan, stuck Units, cause string, restored bool) S
 	if restored {
 		detail = "its script fails in the old version too, so the package is left unconfigured: "
 	}
-	v := Verdict{Units: stuck, Code: reason.RevertFailed, Detail: wire.Line(detail+cause, wire.MaxLeftOutDetail)}
+	v := Verdict{Units: stuck, Code: reason.RevertFailed, Detail: wire.Line(detail+cause, wire.MaxLeftOutDetail),
+		Evidence: verdict.Evidence{Symptom: s.Symptom, Failures: 1, Isolated: len(stuck) == 1, Persisted: true}}
 	if len(stuck.among(s.Failing)) > 0 {
 		v.Code = reason.PackageInstallFailed
 	}
@@ -172,6 +200,9 @@ func (s Search) withoutUndo(p *Plan, stuck Units, cause string, restored bool) S
 		if old.Units = old.Units.minus(stuck); len(old.Units) > 0 {
 			others = append(others, old)
 		}
+	}
+	if s.Symptom.Code.Outside() && restored {
+		v.Code = reason.PackageManagerFailed
 	}
 	if s.Rejected = others; s.Last {
 		s.Rejected, s.Want = append(others, v), s.Want.minus(p.WithDependents(stuck))
@@ -185,24 +216,29 @@ func (s Search) passed(p *Plan) (Search, bool) {
 	if s.Good, s.Passed = s.Want, true; s.Last {
 		return s, false
 	}
-	next := s.next(p)
-	if slices.Equal(next.Want, s.Want) {
-		next.Installations = s.Installations
-		return next.risk(p)
+	next := s.acquitted().next(p)
+	if !slices.Equal(next.Want, s.Want) {
+		return next, true
 	}
-	return next, true
+	next.Installations = s.Installations
+	if risked, due := next.risk(p); due {
+		return risked, true
+	}
+	return next.retest(p)
 }
 
-// reject leaves out units that are known to be at fault.
+// reject leaves out the units that a failure has been narrowed down to.
 func (s Search) reject(p *Plan, v Verdict) Search {
-	s.Rejected, s.Bad = append(slices.Clone(s.Rejected), v), nil
+	others := slices.DeleteFunc(slices.Clone(s.Rejected), func(old Verdict) bool { return slices.Equal(old.Units, v.Units) })
+	v.Retested = len(others) < len(s.Rejected)
+	s.Rejected, s.Bad, s.Retest = append(others, v), nil, nil
 	s.Good = s.Good.minus(p.WithDependents(v.Units))
 	return s.next(p)
 }
 
 // abandon undoes everything.
 func (s Search) abandon(v Verdict) Search {
-	s.Verdict, s.Last = v, true
+	s.Verdict, s.Last, s.Retest = v, true, nil
 	return s.try(nil)
 }
 
@@ -210,10 +246,10 @@ func (s Search) next(p *Plan) Search {
 	suspects := s.Bad.minus(s.Good)
 	switch {
 	case len(suspects) == 1:
-		s.Verdict.Units = suspects
+		s.Verdict.Units, s.Verdict.Evidence.Isolated = suspects, true
 		return s.reject(p, s.Verdict)
 	case s.Installations >= MaxInstallations-1:
-		s.Verdict, s.Last = Verdict{Code: reason.PackageSuspected, Detail: s.Verdict.Detail}, true
+		s.Verdict, s.Last = s.Verdict.undecided(), true
 		return s.try(s.Good)
 	case len(suspects) == 0:
 		return s.try(s.stage(p))
@@ -241,21 +277,4 @@ func (s Search) toUndo(p *Plan, suspects Units) Units {
 		}
 	}
 	return suspects[n/2:]
-}
-
-// brokeLater records a failure in rotation, where the host cannot search. The update of the failed
-// service itself is blamed before its libraries, which nearly every update includes.
-func (s Search) brokeLater(p *Plan, cause string, f Fault) Search {
-	v := Verdict{Units: p.containing(f.Owners).among(s.Have), Code: reason.PackageSuspected, Detail: cause}
-	if len(v.Units) != 1 {
-		v.Units = v.Units.plus(p.containing(f.Libraries).among(s.Have))
-	}
-	switch len(v.Units) {
-	case 0:
-		v.Units = s.Have
-	case 1:
-		v.Code = reason.PackageUnhealthy
-	}
-	s.Rejected = append(slices.Clone(s.Rejected), v)
-	return s.noting(f)
 }

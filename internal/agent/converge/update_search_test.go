@@ -31,6 +31,8 @@ type searchWorld struct {
 	intercept   func(Action) bool // reports whether it has carried the action out
 	drains      int
 	generation  uint64
+	confirm     bool
+	watch       time.Duration
 }
 
 func newSearchWorld(t *testing.T, n int) *searchWorld {
@@ -62,7 +64,7 @@ type ending struct {
 func (w *searchWorld) order(order packages.Order, cuts ...int) ending {
 	w.generation++
 	order.Set, order.Then = strings.Repeat("a", 32), packages.ThenRestartOrReboot
-	d := wire.Desired{Generation: w.generation, Mode: fleet.ModeAct}
+	d := wire.Desired{Generation: w.generation, Mode: fleet.ModeAct, Confirm: w.confirm, Watch: w.watch}
 	d.Action, d.Packages, d.Nonce = wire.ActionPackages, order, fmt.Sprint("n", w.generation)
 	return w.settle(&d, cuts...)
 }
@@ -187,7 +189,7 @@ func TestOneCulpritTakesAtMostEightInstallations(t *testing.T) {
 		p := newSearchWorld(t, n).plan
 		for culprit := range n {
 			for guess := range n {
-				s, more := *newSearch(p), true
+				s, more := *newSearch(p, false), true
 				for more {
 					if s = s.worked(true).worked(true); s.Want.has(culprit) {
 						s = s.failed(p, Verdict{}, Units{guess}, Units{(guess + 7) % n}.plus(Units{0}))
@@ -329,7 +331,7 @@ func TestFailureInRotationNamesWhatTheServiceUses(t *testing.T) {
 		w.settle(&d)
 		w.now += 50 * time.Minute
 		w.settle(nil)
-		w.o.Update.Broken, w.o.Update.Fault = "sick", c.fault
+		w.o.Update.Troubles = []Trouble{{Detail: "sick", Fault: c.fault}}
 		if e := w.settle(nil); e.phase != wire.PhaseFailed || e.code != reason.PackageUnhealthy || !e.Changed || !maps.Equal(e.left, c.left) || len(w.have) != 3 {
 			t.Errorf("%+v: got %+v", c.fault, e)
 		}

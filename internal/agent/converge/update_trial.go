@@ -2,9 +2,12 @@ package converge
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -36,6 +39,7 @@ func (u Update) VerifyWithin(usual time.Duration) time.Duration {
 func (u Update) trying(s Search, cause string) Update {
 	u.Search, u.Cause = &s, cmp.Or(u.Cause, wire.Line(cause, maxCause))
 	u.Undo, u.Restored, u.Cuts, u.Reset, u.Repaired = len(s.Want) == 0, false, 0, false, false
+	u.Revived, u.Halted = false, nil
 	return u.to(StepChange)
 }
 
@@ -62,6 +66,7 @@ func (u Update) abandon(code reason.Code, cause string) Update {
 		if u.Broke != "" {
 			s.Verdict = Verdict{Code: reason.RuleHostDown, Detail: wire.Down{Symptom: u.Broke, Undo: wire.UndoDidNotHelp}.String()}
 		}
+		s.Verdict.Evidence = verdict.Evidence{Symptom: s.Symptom, Failures: 1, Persisted: u.Restored}
 		u.Search = &s
 	}
 	if u.Cause != "" && u.Restored {
@@ -79,7 +84,11 @@ func (u Update) trialFailed(p *Plan, code reason.Code, cause string, f Fault) Up
 		return u.fail(cause)
 	}
 	s := u.Search.noting(f)
+	if f.Symptom.Code == verdict.HostTrouble {
+		code = reason.PackageManagerFailed
+	}
 	u.Search, code = &s, cmp.Or(f.Code, code)
+	evidence := verdict.Evidence{Symptom: f.Symptom, Failures: 1}
 	switch undoing := u.Step == StepChange && len(s.unwanted()) > 0; {
 	case undoing:
 		return u.undoFailed(p, cause, f)
@@ -95,13 +104,13 @@ func (u Update) trialFailed(p *Plan, code reason.Code, cause string, f Fault) Up
 	}
 	if len(s.risked()) > 0 {
 		cause = u.withStaying(p, cause, wire.MaxLeftOutDetail)
-		return u.trying(s.riskFailed(p, Verdict{Code: code, Detail: cause}, f, u.Step == StepChange), cause)
+		return u.trying(s.riskFailed(p, Verdict{Code: code, Detail: cause, Evidence: evidence}, f, u.Step == StepChange), cause)
 	}
 	guesses := []Units{p.containing(f.Owners), p.containing(f.Libraries)}
 	if u.Release != "" {
 		guesses = append(guesses, p.kernel())
 	}
-	v := Verdict{Code: code, Detail: wire.Line(cause, wire.MaxLeftOutDetail)}
+	v := Verdict{Code: code, Detail: wire.Line(cause, wire.MaxLeftOutDetail), Evidence: evidence}
 	if f.Lasting {
 		return u.trying(s.damaged(p, v, guesses...), cause)
 	}
@@ -135,7 +144,11 @@ func (u Update) bootFailed(p *Plan, code reason.Code, cause string) Update {
 	if u.Search == nil || u.Search.Last || u.Undo || u.Back || u.Release != u.Of.Kernel || len(p.kernel().among(u.Search.Want)) == 0 {
 		return u.fail(cause)
 	}
-	return u.trying(u.Search.reject(p, Verdict{Units: p.kernel(), Code: code, Detail: wire.Line(cause, wire.MaxLeftOutDetail)}), cause)
+	v := Verdict{Units: p.kernel(), Code: code, Detail: wire.Line(cause, wire.MaxLeftOutDetail)}
+	if code == reason.PackageUnhealthy {
+		v.Evidence = verdict.Evidence{Symptom: verdict.Symptom{Code: verdict.BootFailed}, Failures: 1, Isolated: true}
+	}
+	return u.trying(u.Search.reject(p, v), cause)
 }
 
 // trialPassed returns the update with its next trial, or false if the installed combination is the result.
@@ -145,7 +158,8 @@ func (u Update) trialPassed(p *Plan, slow bool) (Update, bool) {
 		return u, false
 	}
 	s := *u.Search
-	if slow && u.Undo && !s.Patient && !s.Last && s.Installations > 1 { // the earlier trials may have failed only for lack of time
+	retested := slices.ContainsFunc(s.Rejected, func(v Verdict) bool { return v.Retested })
+	if slow && u.Undo && !s.Patient && !s.Last && !retested && s.Installations > 1 { // the earlier trials may have failed only for lack of time
 		s.Patient, s.Rejected, s.Bad = true, nil, Search{}.stage(p)
 	}
 	s, more := s.passed(p)
@@ -172,7 +186,12 @@ func (u Update) removesKernel(p *Plan) bool {
 }
 
 // kept begins the watch of the combination that has passed.
-func (u Update) kept(p *Plan, restarts map[string]int) Update {
+func (u Update) kept(j *Journal, restarts map[string]int, now time.Duration) Update {
+	p := j.Plan
+	if u.Watch > 0 {
+		u.Of.Watch = &WatchPeriod{Until: j.StartTimes.Before + now + u.Watch, Checks: j.ActionChecks.Checks, Restarted: u.Services.Restart,
+			Steady: slices.Sorted(maps.Keys(restarts))}
+	}
 	if !u.bringsKernel(p) {
 		u.Of.Kernel = ""
 	}

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/vendors"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -69,7 +69,7 @@ func (t *turn) vendorPatch() bool {
 func (t *turn) vendorOutcome(c VendorChange) bool {
 	switch {
 	case c.Cause != "":
-		return t.wait(wire.PhaseFailed, 0, "%s", c.Cause)
+		return t.failed(c.Symptom, c.Cause)
 	case c.Order.Undo || t.j.Turning != TurningNot || t.staysOut() || t.target != "":
 		return false
 	case c.Step == VendorWatch:
@@ -117,7 +117,7 @@ func (t *turn) followVendor(c VendorChange) bool {
 		a.Reason = with(fmt.Sprintf("reverting %s level %s", c.Order.Vendor, c.Order.Level), c.Cause)
 	}
 	if c.Cause != "" && c.Nonce == t.j.Desired.Nonce { // the server must not open the next wave meanwhile
-		a.Phase, a.Reason = wire.PhaseFailed, c.Cause
+		a.Phase, a.Reason, a.Code = wire.PhaseFailed, c.Cause, codeOf(c.Symptom)
 	}
 	return t.do(a)
 }
@@ -129,7 +129,7 @@ func (t *turn) watchVendor(c VendorChange) bool {
 	compares := tried != nil && tried.Of == c.trialKey() && tried.Before // not after a restart of the agent
 	switch {
 	case compares && tried.Broken != "":
-		return t.advanceVendor(c.fail(Unhealthy+tried.Broken), Unhealthy+tried.Broken)
+		return t.advanceVendor(c.unhealthy(verdict.HostCheck, tried.Broken), Unhealthy+tried.Broken)
 	case compares && !tried.After:
 		return t.do(Action{Kind: Trial, Phase: wire.PhaseVerifying, Digest: c.trialKey(), After: soon * 5, Reason: "running health checks"})
 	case t.checkVendor(c):
@@ -175,7 +175,7 @@ func Switched(a Action, o Observed, runs string, err error) Record {
 		c = c.to(VendorDone)
 	case !live && !c.Booted:
 		c = c.to(VendorBoot)
-	case live && strings.HasPrefix(c.Cause, Unhealthy) && c.From != "": // no live patch is better than a harmful one
+	case live && c.Symptom.Code != "" && c.From != "": // no live patch is better than a harmful one
 		c.From = ""
 		c = c.to(VendorUndo)
 	default:

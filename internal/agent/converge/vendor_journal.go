@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/model/vendors"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -43,6 +44,8 @@ type VendorChange struct {
 	Since time.Duration `json:"since_ns,omitempty"`
 	// Cause is why the change failed.
 	Cause string `json:"cause,omitempty"`
+	// Symptom is zero unless the level has harmed the host.
+	Symptom verdict.Symptom `json:"symptom,omitzero"`
 	// Reverted is set once the level has left the kernel, and Booted after VendorBoot.
 	Reverted bool `json:"reverted,omitempty"`
 	Booted   bool `json:"booted,omitempty"`
@@ -77,6 +80,11 @@ func (c VendorChange) to(step VendorStep) VendorChange {
 func (c VendorChange) fail(cause string) VendorChange {
 	c.Cause = wire.Line(cause, maxCause)
 	return c.to(VendorUndo)
+}
+
+func (c VendorChange) unhealthy(code verdict.Code, failed string) VendorChange {
+	c.Symptom.Code = code
+	return c.fail(Unhealthy + failed)
 }
 
 func (c VendorChange) reverted(runs string) VendorChange {
@@ -151,7 +159,7 @@ func (j Journal) vendorAfterBoot(r Record) Journal {
 	case c.OnTrial() && r.Clean:
 		return j.withVendor(c.to(VendorApply), r.Uptime)
 	case c.OnTrial() && r.Crash != nil && r.Crash.Kind == wire.CrashPanic:
-		return j.withVendor(c.fail(Unhealthy+"the kernel crashed: "+firstLine(r.Crash.Text)), r.Uptime)
+		return j.withVendor(c.unhealthy(verdict.BootFailed, "the kernel crashed: "+firstLine(r.Crash.Text)), r.Uptime)
 	case c.OnTrial():
 		return j.withVendor(c.fail("the host went down before the live patch was stable"), r.Uptime)
 	case c.Step != VendorDone:
@@ -163,7 +171,7 @@ func (j Journal) vendorAfterBoot(r Record) Journal {
 // vendorAfterCrash reverts a new level after a kernel fault.
 func (j Journal) vendorAfterCrash(r Record) Journal {
 	if c := j.Vendor; c.OnTrial() && r.Crash != nil && r.Crash.Kind == wire.CrashOops && !j.Knows(r.Crash.ID) {
-		return j.withVendor(c.fail(Unhealthy+"kernel fault: "+firstLine(r.Crash.Text)), r.Uptime)
+		return j.withVendor(c.unhealthy(verdict.BootFailed, "kernel fault: "+firstLine(r.Crash.Text)), r.Uptime)
 	}
 	return j
 }

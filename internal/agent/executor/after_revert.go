@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/host/probe"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -27,7 +28,7 @@ func (h *Executor) checkAfterRevert(ctx context.Context, a converge.Action) {
 	d := j.Desired
 	patches := d.Action == wire.ActionLive || d.Action == wire.ActionVendor
 	if a.Kind != converge.Wait || a.Phase != wire.PhaseFailed || !patches || r.generation == d.Generation || h.hands.checks == nil || h.daemon == nil ||
-		!strings.Contains(a.Reason, converge.Unhealthy) {
+		a.Code != reason.RuleUpdateUnhealthy {
 		return
 	}
 	r.generation = d.Generation

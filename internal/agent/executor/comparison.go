@@ -18,6 +18,7 @@ import (
 	"github.com/afloat-project/afloat/internal/host/compare"
 	"github.com/afloat-project/afloat/internal/host/probe"
 	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
 // comparisonFile holds what the host had before the last update, restart or reboot.
@@ -84,6 +85,9 @@ func (h *Executor) prepareComparison(ctx context.Context, nonce string, j *conve
 		return boot.ForNow(err)
 	}
 	c.Snapshot = c.Snapshot.Without(slices.DeleteFunc(gone, func(e compare.Entry) bool { return slices.Contains(halted, e.Unit) }))
+	if lost := h.hands.updating.lost.Load(); lost != nil && j.Desired.Packages.Undo { // the undo has helped only if they come back
+		c.Snapshot = slices.Concat(c.Snapshot.Without(*lost), *lost)
+	}
 	c.Touched = slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.Touched, touched, halted))))
 	return h.storeComparison(c)
 }
@@ -150,14 +154,26 @@ func (h *Executor) comparisonFor(a *converge.OrderedAction) (*comparison, error)
 // damage is what is worse than before an action.
 type damage struct {
 	// wrong describes all of it. The other fields are the parts that tell the search where to look.
-	wrong   []string
-	lost    []compare.Entry
-	crashed []string
+	wrong []verdict.Observation
+	// unmounted are the file systems that have gone during an update without a reboot. afloat unmounts none.
+	// temporary are the mount points of those that were mounted by hand.
+	unmounted []verdict.Observation
+	temporary []string
+	lost      []compare.Entry
+	crashed   []string
 	// restarted are the services that the action has restarted.
 	restarted []string
 	// lasting is set if something is gone that the old packages may not bring back.
 	lasting  bool
 	rebooted bool
+}
+
+// noteUnmounted reports whether a loss is that of a file system that was mounted by hand, and notes it then.
+func (d *damage) noteUnmounted(e compare.Entry) bool {
+	if e.Kind == compare.Mount {
+		d.unmounted, d.temporary = append(d.unmounted, verdict.Observe(verdict.Unmounted, e.Name, e.String())...), append(d.temporary, e.Name)
+	}
+	return e.Kind == compare.Mount
 }
 
 // settled reports whether waiting would not help, given how long the checks have failed and their limit.
@@ -171,9 +187,27 @@ func (d damage) settled(failing, within time.Duration) bool {
 type scope struct {
 	// restarted are the services that are known to have restarted.
 	restarted []string
-	// inRotation limits it to those services: anybody may change the rest of a working host.
-	inRotation, withoutLosses bool
-	crashesSince              time.Time
+	// update is set if the change is a package update.
+	update bool
+	// ignored are the units that someone else has taken down.
+	ignored []string
+	// inRotation limits it to the listeners of those services: anybody may change the rest of a working host.
+	// Once the update is stable, a service that closes a port has more likely been told to. Only the programs
+	// below a supervisor count then, because nothing else shows their end, and the listeners that are lost already.
+	inRotation, stable bool
+	lost               compare.Snapshot
+	crashesSince       time.Time
+}
+
+// counts reports whether the loss of an entry is a symptom.
+func (s scope) counts(e compare.Entry) bool {
+	switch {
+	case slices.Contains(s.ignored, e.Unit):
+		return false
+	case !s.inRotation, slices.Contains(s.lost, e):
+		return true
+	}
+	return e.Kind == compare.Listener && slices.Contains(s.restarted, e.Unit) && (e.Supervised || !s.stable)
 }
 
 // compareWith returns what the host has lost since the last action began. It may run beside Step, given a copy of the journal.
@@ -189,23 +223,26 @@ func (h *Executor) compareWith(ctx context.Context, j *converge.Journal, s scope
 	d.rebooted = c.Boot != j.Boot || j.OrderedAction.Action.Boots() || updateBooted
 	d.restarted = s.restarted
 	touched := slices.Concat(c.Touched, s.restarted)
-	expected := slices.DeleteFunc(c.Snapshot.Expected(touched, d.rebooted), func(e compare.Entry) bool {
-		return s.withoutLosses || s.inRotation && (e.ThisBoot || !slices.Contains(touched, e.Unit))
-	})
+	expected := slices.DeleteFunc(c.Snapshot.Expected(touched, d.rebooted), func(e compare.Entry) bool { return !s.counts(e) })
 	var unaffected func(string) bool
 	if !d.rebooted {
 		unaffected = unaffectedBy(j, touched)
 	}
-	var crashing []string
+	var crashing []verdict.Observation
 	var running sync.WaitGroup
 	running.Go(func() { d.crashed, crashing = h.newCrashes(ctx, c, s, unaffected) })
 	d.lost, err = h.hands.checks.Missing(ctx, h.config, expected)
 	running.Wait()
+	if s.update {
+		d.lost = slices.DeleteFunc(d.lost, d.noteUnmounted)
+	}
 	for _, e := range d.lost[:min(len(d.lost), maxLosses)] {
-		d.wrong = append(d.wrong, e.String())
+		d.wrong = append(d.wrong, e.Observation())
 	}
 	if more := len(d.lost) - maxLosses; more > 0 {
-		d.wrong = append(d.wrong, fmt.Sprintf("%d more are missing", more))
+		last := d.lost[len(d.lost)-1].Observation()
+		last.Text = fmt.Sprintf("%d more are missing", more)
+		d.wrong = append(d.wrong, last)
 	}
 	d.wrong, d.lasting = slices.Concat(d.wrong, crashing, failure(err)), slices.ContainsFunc(d.lost, compare.Entry.Lasting)
 	return d
@@ -226,15 +263,16 @@ func unaffectedBy(j *converge.Journal, touched []string) func(string) bool {
 // maxLosses is how many losses a reason names.
 const maxLosses = 5
 
-func failure(err error) []string {
+// failure returns the error of a check that could not run as a symptom.
+func failure(err error) []verdict.Observation {
 	if err == nil {
 		return nil
 	}
-	return []string{err.Error()}
+	return verdict.Observe(verdict.HostCheck, "", err.Error())
 }
 
 // newCrashes returns the services that crash more than before, and a description of each.
-func (h *Executor) newCrashes(ctx context.Context, c *comparison, s scope, unaffected func(string) bool) (units, wrong []string) {
+func (h *Executor) newCrashes(ctx context.Context, c *comparison, s scope, unaffected func(string) bool) (units []string, wrong []verdict.Observation) {
 	if c.Crashes == nil {
 		return nil, nil
 	}
@@ -245,8 +283,9 @@ func (h *Executor) newCrashes(ctx context.Context, c *comparison, s scope, unaff
 	}
 	for _, key := range slices.Sorted(maps.Keys(crashes)) {
 		name, n, within := probe.CrashedUnit(key), len(crashes[key]), time.Since(s.crashesSince)
-		if c.Crashes[key].exceeded(n, within) && c.Crashes[name].exceeded(n, within) && !slices.Contains(units, name) {
-			units, wrong = append(units, name), append(wrong, fmt.Sprintf("processes of unit %s crashed %d times since the change", name, n))
+		if c.Crashes[key].exceeded(n, within) && c.Crashes[name].exceeded(n, within) && !slices.Contains(units, name) && !slices.Contains(s.ignored, name) {
+			units = append(units, name)
+			wrong = append(wrong, verdict.Observe(verdict.UnitCrashes, name, fmt.Sprintf("processes of unit %s crashed %d times since the change", name, n))...)
 		}
 	}
 	return units, wrong

@@ -65,12 +65,13 @@ func (h *Executor) drainStoppedUnits() bool {
 }
 
 // failingAfterAction returns the checks of the newest action that keep the host out of rotation.
-func (h *Executor) failingAfterAction(ctx context.Context, probingFor time.Duration) []string {
+// forgiven reports whether some fail that no longer do.
+func (h *Executor) failingAfterAction(ctx context.Context, probingFor time.Duration) (failing []string, forgiven bool) {
 	of := h.Journal.State.ActionChecks
-	failing := h.failingChecks(ctx, of.Checks)
+	failing = h.failingChecks(ctx, of.Checks)
 	if len(failing) > 0 && of.Reverting && probingFor >= h.hands.within/revertGraceShare {
 		h.log.Warn("the policy's checks still fail after the revert", "checks", failing)
-		return nil
+		return nil, true
 	}
-	return failing
+	return failing, false
 }

@@ -115,6 +115,11 @@ func (h *Executor) guardRestarts(ctx context.Context, a converge.Action, j *conv
 	if u.Active() && (u.Undo || u.Back) { // nothing may block the way back
 		return nil
 	}
+	if u.Active() && a.Does.Boots() && h.hands.Packages != nil {
+		if err := h.foreignStop(ctx, j); err != nil {
+			return boot.ForNow(err)
+		}
+	}
 	if a.Does.Boots() && out && !u.Active() { // the result from before the drain holds, unless packages have changed
 		return h.prepareComparison(ctx, a.Nonce, j, out, nil)
 	}
@@ -161,7 +166,8 @@ func (h *Executor) refuseExempt(ctx context.Context, units []string) error {
 
 // restartAfterUpdate carries out a StepRestart. A service whose configuration fails its test keeps
 // running: that fails the trial, or during an undo leaves the service out.
-func (h *Executor) restartAfterUpdate(ctx context.Context, u converge.Update) (x converge.Outdated, err error) {
+func (h *Executor) restartAfterUpdate(ctx context.Context, j *converge.Journal) (x converge.Outdated, err error) {
+	u := j.Update
 	services, units := h.hands.Packages.Services, u.Units
 	failed, misconfigured := errors.AsType[configError](h.testConfigurations(ctx, units)) // a test that cannot run has passed before the drain
 	if misconfigured && !u.Undo {
@@ -172,7 +178,14 @@ func (h *Executor) restartAfterUpdate(ctx context.Context, u converge.Update) (x
 			x.Misconfigured = append(x.Misconfigured, f.Unit)
 		}
 	}
-	if units = slices.DeleteFunc(slices.Clone(units), func(name string) bool { return slices.Contains(x.Misconfigured, name) }); len(units) == 0 {
+	// This comes last, so that a job has the least time to stop a service unnoticed.
+	drained, _ := h.hands.Rotation.Halted() // if they are unknown, their dependents keep their old code
+	x.Untouched, x.Deferred, err = h.hands.Packages.Spare(ctx, units, slices.Concat(u.Stopped, drained), time.Since(h.beganAt(j)))
+	if err != nil {
+		return x, boot.ForNow(err)
+	}
+	left := slices.Concat(x.Misconfigured, x.Untouched, x.Deferred)
+	if units = slices.DeleteFunc(slices.Clone(units), func(name string) bool { return slices.Contains(left, name) }); len(units) == 0 {
 		return x, nil
 	}
 	return x, services.Revive(ctx, units)

@@ -14,27 +14,44 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/agent/update"
+	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/host/boot"
+	"github.com/afloat-project/afloat/internal/host/compare"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
-// updating is the executor's state of a package update. Only remembered is shared with goroutines.
+// updating is the executor's state of a package update. Only remembered and lost are shared with goroutines.
 type updating struct {
 	step       *updateStep // running or not yet journalled
 	retry      time.Time   // when a step that had to wait may start again
 	leaving    time.Time   // since when a drain in the middle of an update is unfinished
 	remembered atomic.Pointer[time.Time]
 	watch      updateWatch
-	round      update.Settling // of the health checks after the last step
-	failing    string          // the service that they last found unhealthy, if any
-	foreseen   forecast        // only the one running Prepare uses it
-	tidied     string          // the nonce of the last update after which old kernels were removed
+	lost       atomic.Pointer[compare.Snapshot] // watchState.Lost
+	verification
+	foreseen forecast // only the one running Prepare uses it
+	tidied   string   // the nonce of the last update after which old kernels were removed
+}
+
+// verification is the state of the health checks after the last step.
+type verification struct {
+	round   update.Settling
+	failing *update.Trouble // what they last found wrong with a service, if anything
+	last    verdict.Symptom // the first symptom of their last look
+	downs   update.Downs
+	// stops are the foreign stops since the action began, and touched the services that the action restarts.
+	stops   []update.Stop
+	touched []string
+	outside []converge.Trouble
+	// awaited is the CLOCK_BOOTTIME until which they have waited for the end of a foreign stop.
+	awaited time.Duration
 }
 
 // updateStep runs beside the agent's loop, which keeps reporting and taking orders.
@@ -50,6 +67,8 @@ const (
 	baselineHolds = 5 * time.Minute
 	// failedFor is how long a service must stay failed until waiting for it is pointless.
 	failedFor = 5 * time.Second
+	// hostTroubleShare divides verify-within into the time for which a step is repeated that the host keeps from working.
+	hostTroubleShare = 10
 )
 
 var errUnhealthyBefore = errors.New("the host is unhealthy before the update")
@@ -200,14 +219,14 @@ func (h *Executor) stepUpdate(ctx context.Context, a converge.Action) error {
 		}
 		step, j := &updateStep{done: make(chan struct{})}, h.Journal.State
 		u.step, seen.update.Busy, seen.probes, h.hands.probing = step, true, converge.Probes{}, 0
-		u.round, u.failing = update.Settling{}, ""
+		u.verification = verification{}
 		u.remembered.Store(nil)
 		h.log.Info("starting a step of a package update", "step", a.Update.Step, "undo", slices.ContainsFunc(a.Update.Work(), func(w converge.Work) bool { return w.Undo }), "set", a.Update.Of.Set, "units", a.Update.Units)
 		// Rest does not wait for the step: the agent's own package restarts the agent from inside dpkg.
 		go func() {
 			defer close(step.done)
 			if step.outdated, step.err = h.runStep(ctx, a, &j); step.err != nil {
-				step.fault, step.err = h.stepFault(ctx, a.Update.Update, step.err)
+				step.fault, step.err = h.stepFault(ctx, &j, &step.outdated, step.err)
 			}
 		}()
 	}
@@ -253,12 +272,18 @@ func (h *Executor) runStep(ctx context.Context, a converge.Action, j *converge.J
 	case p == nil, u.Step == converge.StepRestart && p.Services == nil, u.Step == converge.StepBooting && h.hands.Boots == nil:
 		return x, errUnable
 	case u.Step == converge.StepRestart:
-		return h.restartAfterUpdate(ctx, u)
+		return h.restartAfterUpdate(ctx, j)
 	case u.Step == converge.StepBooting:
 		return x, h.bootOnce(ctx, a, u.Nonce, u.Release, fallback)
 	}
 	for _, w := range u.Work() {
-		if err := p.Change(ctx, w, fallback); err != nil {
+		err := p.Change(ctx, w, fallback)
+		// A hook or a lock may fail only once. A search would cost more than a few tries, and an undo has no other way.
+		patient := (w.Undo || !u.Retrying()) && time.Since(h.wallTime(j.Update.Since)) < h.hands.within/hostTroubleShare
+		if _, refused := errors.AsType[*pkgmgr.Refusal](err); pkgmgr.IsOfHost(err) && !refused && patient {
+			err = fmt.Errorf("%w: %s", boot.ErrForNow, humanize.FirstLine(err.Error()))
+		}
+		if err != nil {
 			return x, err
 		}
 	}
@@ -270,41 +295,50 @@ func (h *Executor) runStep(ctx context.Context, a converge.Action, j *converge.J
 }
 
 // stepFault returns the evidence about a step that failed, and the error to report.
-func (h *Executor) stepFault(ctx context.Context, u converge.Update, err error) (converge.Fault, error) {
-	p := h.hands.Packages
+// It adds the services that the step has stopped to x.
+func (h *Executor) stepFault(ctx context.Context, j *converge.Journal, x *converge.Outdated, err error) (converge.Fault, error) {
+	p, u := h.hands.Packages, j.Update
 	if failed, ok := errors.AsType[configError](err); ok {
 		f := p.ServiceFault(ctx, u.Of, failed[0].Unit)
 		f.Service, f.UnitLog = "", failed[0].Detail // it still runs
+		f.Symptom = verdict.Symptom{Code: verdict.ConfigFails, Unit: failed[0].Unit}
 		return f, err
 	}
 	if _, ofHook := errors.AsType[*converge.HookError](err); ofHook || p == nil || u.Step != converge.StepChange || errors.Is(err, boot.ErrForNow) {
 		return converge.Fault{}, err
 	}
 	f, err := p.ChangeFault(u.Of, err)
-	if u.Undo || u.Cuts > 0 || f.Code != "" {
+	downs, _ := h.noteDowns(ctx, j, x) // the next step looks again
+	// A package's script fails if its service does not start. Another service may have failed for any reason.
+	_, scope := h.scopeOf(j)
+	i := slices.IndexFunc(downs.Failed, func(t *update.Trouble) bool { return slices.Contains(scope.Touched, t.Service) })
+	if u.Undo || u.Cuts > 0 || f.Symptom.Code != verdict.ScriptFailed || i < 0 {
 		return f, err
 	}
-	down, _ := p.WentDown(ctx, u.Of) // a package's script fails if its service does not start
-	if len(down) == 0 {
-		return f, err
-	}
-	broken := p.ServiceFault(ctx, u.Of, down[0].Service)
+	down := downs.Failed[i]
+	broken := p.ServiceFault(ctx, u.Of, down.Service)
 	broken.Code, broken.Output, broken.Owners = reason.PackageUnhealthy, f.Output, append(broken.Owners, f.Owners...)
-	broken.Scripts, broken.Restored = f.Scripts, f.Restored
-	return broken, fmt.Errorf("%s%w: %w", converge.Unhealthy, down[0], err)
+	broken.Symptom, broken.Scripts, broken.Restored = down.Observation().Symptom, f.Scripts, f.Restored
+	return broken, fmt.Errorf("%s%w: %w", converge.Unhealthy, down, err)
+}
+
+// noteDowns adds to x what has gone down through the update, at the end of a step of the package manager.
+func (h *Executor) noteDowns(ctx context.Context, j *converge.Journal, x *converge.Outdated) (update.Downs, error) {
+	of, scope := h.scopeOf(j)
+	downs, err := h.hands.Packages.Downs(ctx, of, scope)
+	x.Down, x.Stopped = downs.KnockedOver(), slices.Concat(downs.Followed, downs.Halted)
+	installs := slices.ContainsFunc(j.Update.Work(), func(w converge.Work) bool { return !w.Undo })
+	if installs && j.Update.Cuts == 0 {
+		x.Halted = downs.Halted
+	}
+	return downs, err
 }
 
 // outdated finds what a change of packages has left to restart.
 func (h *Executor) outdated(ctx context.Context, j *converge.Journal, running string) (x converge.Outdated, err error) {
 	u := j.Update
-	if u.Retrying() || u.Cuts > 0 { // a half-installed service cannot have started at boot
-		down, err := h.hands.Packages.WentDown(ctx, u.Of)
-		if err != nil {
-			return x, fmt.Errorf("%w: %w", boot.ErrForNow, err)
-		}
-		for _, t := range down {
-			x.Down = append(x.Down, t.Service)
-		}
+	if _, err := h.noteDowns(ctx, j, &x); err != nil {
+		return x, fmt.Errorf("%w: %w", boot.ErrForNow, err)
 	}
 	if h.hands.checks == nil || !u.LastWork() {
 		return x, nil
@@ -367,21 +401,22 @@ func (h *Executor) verifyUpdate(ctx context.Context, action converge.OrderedActi
 	if action.Boot != j.Boot {
 		updating = math.MaxInt64 // the boot has started every service
 	}
+	u.round.Ignored = u.downs.Ignored()
 	err = p.Settled(ctx, j.Update.Of, &u.round, updating, checking)
-	h.hands.seen.update.Restarts, h.hands.seen.update.Renewed, u.failing = u.round.Restarts, u.round.Renewed, ""
+	h.hands.seen.update.Restarts, h.hands.seen.update.Renewed, u.failing = u.round.Restarts, u.round.Renewed, nil
 	if t, ok := errors.AsType[*update.Trouble](err); ok {
-		u.failing, final = t.Service, t.Final && checking > min(failedFor, h.hands.within/10)
+		u.failing, final = t, t.Final && checking > min(failedFor, h.hands.within/10)
 	}
 	return final, err
 }
 
 // probeFault returns the evidence about health checks that an update has failed.
-func (h *Executor) probeFault(ctx context.Context) (f converge.Fault) {
+func (h *Executor) probeFault(ctx context.Context, symptom verdict.Symptom) (f converge.Fault) {
 	p, u, of := h.hands.Packages, h.hands.updating, h.Journal.State.Update.Of
 	switch d := h.hands.damage; {
 	case p == nil:
-	case u.failing != "":
-		f = p.ServiceFault(ctx, of, u.failing)
+	case u.failing != nil:
+		f = p.ServiceFault(ctx, of, u.failing.Service)
 	case d.lasting || len(d.lost)+len(d.crashed) > 0:
 		f = h.faultOf(ctx, of, d)
 	case len(u.round.Restarts) == 1: // the administrator's checks probably test that service
@@ -390,5 +425,6 @@ func (h *Executor) probeFault(ctx context.Context) (f converge.Fault) {
 			f.Service = "" // it runs, and need not be safe to restart
 		}
 	}
+	f.Symptom, f.KnockedOver = symptom, u.downs.KnockedOver()
 	return f
 }

@@ -14,12 +14,14 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/agent/update"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/compare"
 	"github.com/afloat-project/afloat/internal/host/configtest"
 	"github.com/afloat-project/afloat/internal/host/probe"
 	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -149,8 +151,8 @@ func (h *Executor) probe(ctx context.Context) {
 	if err != nil {
 		return
 	}
-	if h.hands.probing == 0 {
-		h.hands.probing = now
+	if u := h.hands.updating; h.hands.probing == 0 {
+		h.hands.probing, u.downs, u.stops, u.last, u.awaited = now, update.Downs{}, nil, verdict.Symptom{}, 0
 	}
 	since := h.hands.probing
 	began, acted := h.disrupted()
@@ -158,43 +160,96 @@ func (h *Executor) probe(ctx context.Context) {
 	if acted && !h.runner {
 		since = began
 	}
-	h.hands.damage = damage{}
-	final, unmet := h.verify(ctx)
-	wrong := []string{said(unmet)}
-	if unmet == nil {
-		wrong = h.unfit(ctx, acted)
+	u := h.hands.updating
+	if len(u.downs.Ignored()) > 0 {
+		h.sortDowns(ctx, now)
 	}
-	if len(wrong) == 0 {
-		wrong = h.failingAfterAction(ctx, now-h.hands.probing)
+	l := h.examine(ctx, acted, now)
+	settling := u.failing != nil && u.failing.Code == ""
+	if len(l.wrong) > 0 && !settling && h.sortDowns(ctx, now) {
+		l = h.examine(ctx, acted, now)
 	}
-	lacking := strings.Join(wrong, "; ")
 	if ctx.Err() != nil {
 		return
 	}
 	if later, err := h.machine.Uptime(); err == nil { // the checks may have taken a minute each
 		now = later
 	}
-	p, update, within := converge.Probes{Known: true}, h.Journal.State.Update, h.hands.within
-	if update.Active() && lacking != unreachable && !strings.HasPrefix(lacking, stillStarting) {
-		within = update.VerifyWithin(within)
+	p := h.judgeChecks(l, now, since)
+	p.Excused = p.Failed != "" && (p.Symptom.Code == verdict.Unreachable || h.unhealthyBefore())
+	if p.Failed != "" && h.Journal.State.Update.Active() {
+		h.hands.seen.update.Fault = h.probeFault(ctx, p.Symptom)
 	}
-	switch {
-	case lacking == "":
+	h.hands.seen.probes, h.hands.probed = p, now
+}
+
+// examination is the result of one run of the health checks.
+type examination struct {
+	wrong []verdict.Observation
+	// final is set if waiting will not help, and forgiven is converge.Probes.Forgiven.
+	final, forgiven bool
+}
+
+func (h *Executor) examine(ctx context.Context, acted bool, now time.Duration) (l examination) {
+	h.hands.damage, h.hands.updating.failing = damage{}, nil
+	final, unmet := h.verify(ctx)
+	if t := h.hands.updating.failing; t != nil {
+		return examination{wrong: []verdict.Observation{t.Observation()}, final: final}
+	}
+	if unmet != nil {
+		return examination{wrong: failure(unmet), final: final}
+	}
+	if l.wrong = h.unfit(ctx, acted); len(l.wrong) == 0 {
+		var failing []string
+		failing, l.forgiven = h.failingAfterAction(ctx, now-h.hands.probing)
+		l.wrong = verdict.Observe(verdict.PolicyCheck, "", failing...)
+	}
+	return l
+}
+
+// judgeChecks returns what an examination means. The host has had to be fit for use since a CLOCK_BOOTTIME.
+func (h *Executor) judgeChecks(l examination, now, since time.Duration) converge.Probes {
+	u, update, within := h.hands.updating, h.Journal.State.Update, h.hands.within
+	lacking := verdict.Describe(l.wrong)
+	switch h.doubtOf(l.wrong, now-h.hands.probing) {
+	case awaitStart:
+		u.awaited = now
+		h.noteOutside(nil)
+		return converge.Probes{Lacking: lacking + "; " + stopObservation(u.stops[0]).Text}
+	case unverified:
+		h.noteOutside(l.wrong)
+		return converge.Probes{Known: true}
+	case noDoubt:
+		h.noteOutside(nil)
+	}
+	if len(l.wrong) == 0 {
 		if err := h.judgeWay(); err != nil {
 			h.log.Warn("cannot record the result of the reboot", "err", err)
 		}
-	case final, h.hands.damage.settled(now-h.hands.probing, h.hands.within):
-		p.Failed = lacking
-	case now-since < within, lacking == unreachable && now-h.hands.probing < min(h.hands.within, reconnects):
+		return converge.Probes{Known: true, Forgiven: l.forgiven}
+	}
+	p := converge.Probes{Known: true, Failed: lacking, Symptom: gravest(l.wrong)}
+	unreached := p.Symptom.Code == verdict.Unreachable
+	if update.Active() && !unreached && p.Symptom.Code != verdict.BootUnready {
+		within = update.VerifyWithin(within)
+	}
+	// A job may start a service again between the look that misses it and the question who has stopped it.
+	repeated := u.last == p.Symptom
+	u.last = p.Symptom
+	since, probing := max(since, u.awaited), now-max(h.hands.probing, u.awaited)
+	switch {
+	case repeated && (l.final || h.hands.damage.settled(probing, h.hands.within)):
+	case now-since < within, unreached && probing < min(h.hands.within, reconnects):
 		p = converge.Probes{Lacking: lacking}
 	default:
 		p.Failed = fmt.Sprintf("%s (still failing after %s)", lacking, humanize.Rounded(now-since))
 	}
-	p.Excused = p.Failed != "" && (lacking == unreachable || h.unhealthyBefore())
-	if p.Failed != "" && update.Active() {
-		h.hands.seen.update.Fault = h.probeFault(ctx)
-	}
-	h.hands.seen.probes, h.hands.probed = p, now
+	return p
+}
+
+// gravest returns the symptom that stands for some observations: a lost network, or else the first.
+func gravest(all []verdict.Observation) verdict.Symptom {
+	return all[max(0, slices.IndexFunc(all, func(o verdict.Observation) bool { return o.Code == verdict.NetworkLost }))].Symptom
 }
 
 // unhealthyBefore reports whether the last action found the host failing its checks, or the unit that it was to restart failed.
@@ -238,12 +293,12 @@ func (h *Executor) disrupted() (since time.Duration, acted bool) {
 
 // unfit is what is wrong with the host, the first kind of it. Its owner's checks come last:
 // they may take long, and need the rest.
-func (h *Executor) unfit(ctx context.Context, acted bool) []string {
+func (h *Executor) unfit(ctx context.Context, acted bool) []verdict.Observation {
 	if err := h.hands.Rotation.Serve(ctx); err != nil {
-		return []string{err.Error()}
+		return failure(err)
 	}
 	if h.daemon != nil && !h.daemon.Reached() {
-		return []string{unreachable}
+		return verdict.Observe(verdict.Unreachable, "", unreachable)
 	}
 	if h.hands.checks == nil {
 		return nil
@@ -251,27 +306,33 @@ func (h *Executor) unfit(ctx context.Context, acted bool) []string {
 	// A host that an action has broken stays out of rotation also after the order is called off.
 	if j := &h.Journal.State; acted || j.StillDown() {
 		since, _ := h.disrupted()
-		s := scope{restarted: h.hands.updating.round.Renewed, crashesSince: h.wallTime(since)}
+		s := scope{restarted: h.hands.updating.round.Renewed, ignored: h.hands.updating.downs.Ignored(), crashesSince: h.wallTime(since)}
 		if !acted {
 			s.crashesSince = time.Now().Add(-2 * probeAgain)
 		}
 		// The built-in probes test the kernel. If an update kept it running, they can wait until the host is back in rotation.
-		probes, update := !j.Update.InPlace() || probe.HasProbes(h.config), j.Update.Active() || j.Desired.Action == wire.ActionPackages || !acted
-		if h.hands.damage = h.worse(ctx, j, s, probes, update); len(h.hands.damage.wrong) > 0 {
+		probes := !j.Update.InPlace() || probe.HasProbes(h.config)
+		s.update = j.Update.Active() || j.Desired.Action == wire.ActionPackages || !acted
+		if h.hands.damage = h.worse(ctx, j, s, probes); len(h.hands.damage.wrong) > 0 {
 			return h.hands.damage.wrong
 		}
 	}
-	return h.hands.checks.Checks(ctx, h.config)
+	return h.hostChecks(ctx)
+}
+
+// hostChecks returns the administrator's checks that fail. It may run beside Step.
+func (h *Executor) hostChecks(ctx context.Context) []verdict.Observation {
+	return verdict.Observe(verdict.HostCheck, "", h.hands.checks.Checks(ctx, h.config)...)
 }
 
 // worse is what the ordered action has done to the host. After an update, failed jobs do not count.
-func (h *Executor) worse(ctx context.Context, j *converge.Journal, s scope, probes, update bool) (d damage) {
+func (h *Executor) worse(ctx context.Context, j *converge.Journal, s scope, probes bool) (d damage) {
 	starting, err := h.hands.checks.Starting(ctx)
 	switch {
 	case err != nil:
 		return damage{wrong: failure(err)}
 	case starting != "":
-		return damage{wrong: []string{stillStarting + starting}}
+		return damage{wrong: verdict.Observe(verdict.BootUnready, "", stillStarting+starting)}
 	}
 	before, err := h.remembered()
 	if err != nil {
@@ -286,11 +347,19 @@ func (h *Executor) worse(ctx context.Context, j *converge.Journal, s scope, prob
 		return damage{wrong: failure(err)}
 	case before == nil:
 		return d
-	case update && h.hands.Packages != nil:
+	case s.update && h.hands.Packages != nil:
 		now.Failed = h.hands.Packages.WithoutTasks(ctx, now.Failed)
 	}
-	expected := before.WithoutRetiredMounts()
-	d.wrong, d.lasting = append(now.Since(expected), d.wrong...), d.lasting || now.Lost(expected)
+	var worse []verdict.Observation
+	for _, o := range withoutUnits(now.Since(before.WithoutRetiredMounts()), s.ignored) {
+		if o.Code == verdict.MountLost && s.update && (s.inRotation || !d.rebooted) {
+			o.Code = verdict.Unmounted
+			d.unmounted = append(d.unmounted, o)
+			continue
+		}
+		worse, d.lasting = append(worse, o), d.lasting || o.Code == verdict.MountLost || o.Code == verdict.NetworkLost
+	}
+	d.wrong = append(worse, d.wrong...)
 	return d
 }
 

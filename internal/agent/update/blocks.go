@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
 const (
@@ -20,8 +21,8 @@ const (
 	maxBlocks  = packages.MaxPackages
 )
 
-// Block is an update that the host does not install again, whoever orders it: it failed in a run
-// without the server, or the administrator has undone it.
+// Block is an update that has failed in a run without the server, or that the administrator has undone.
+// Unless it is Due, the host does not install it again, whoever orders it.
 type Block struct {
 	Sources  []string           `json:"sources"`
 	Packages []packages.Package `json:"packages"`
@@ -30,6 +31,50 @@ type Block struct {
 	Since  time.Time   `json:"since"`
 	Code   reason.Code `json:"code"`
 	Detail string      `json:"detail,omitempty"`
+	// Verdict, Proof and NextTry follow from Evidence and Tries. They are empty for the administrator's
+	// undo, and for a culprit that an earlier release has blocked.
+	Verdict  verdict.Verdict  `json:"verdict,omitempty"`
+	Proof    string           `json:"proof,omitempty"`
+	NextTry  verdict.Try      `json:"next_try,omitempty"`
+	Evidence verdict.Evidence `json:"evidence,omitzero"`
+	// Tries counts the later runs in which it has failed again.
+	Tries int `json:"tries,omitempty"`
+	// FailedAfter is how long the host had been back in rotation when it failed, or 0.
+	FailedAfter time.Duration `json:"failed_after_ns,omitempty"`
+	// Order is the ID of the local order that has last failed with it.
+	Order string `json:"order,omitempty"`
+}
+
+// Judge sets the evidence, and all that follows from it.
+func (b *Block) Judge(e verdict.Evidence) {
+	b.Evidence, b.Verdict, b.Proof, b.NextTry = e, e.Verdict(), e.Proof(), e.NextTry(b.Tries)
+}
+
+// Due reports whether the update is a suspect that the next run or rollout may install.
+func (b Block) Due() bool { return b.NextTry == verdict.NextRun }
+
+// Same reports whether two blocks are of the same update.
+func (b Block) Same(other Block) bool { return slices.Equal(b.Packages, other.Packages) }
+
+// Why gives the reason for the block, with what comes next for a suspect.
+func (b Block) Why() string {
+	switch {
+	case b.Verdict == "":
+		return b.Detail
+	case b.Verdict == verdict.AtFault:
+		return b.Proof + " (" + b.Detail + ")"
+	case b.Due():
+		return b.Proof + " (" + b.Detail + "); the next run tries it again"
+	}
+	return b.Proof + " (" + b.Detail + `); it is tried again only after "afloat-agent unblock ` + b.Packages[0].Name + `"`
+}
+
+// judgeReleased gives a try to a block that an earlier release has stored without evidence against it.
+func (b *Block) judgeReleased() {
+	unproven := b.Code == reason.PackageSuspected || b.Code == reason.RuleHostDown || b.Code == reason.RevertFailed
+	if b.Verdict == "" && unproven {
+		b.Judge(verdict.Evidence{Failures: 1, Persisted: b.Code != reason.PackageSuspected})
+	}
 }
 
 func (b Block) String() string { return b.Packages[0].String() }
@@ -97,7 +142,16 @@ func ReadBlocks(state string) (blocks []Block, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the blocked versions in %s: %w", path, err)
 	}
+	for i := range blocks {
+		blocks[i].judgeReleased()
+	}
 	return blocks, nil
+}
+
+// binding returns the blocks that no order overrides.
+func (u *Updater) binding() ([]Block, error) {
+	blocks, err := ReadBlocks(u.State)
+	return slices.DeleteFunc(blocks, Block.Due), err
 }
 
 // WriteBlocks replaces the blocks in a state directory.
@@ -114,10 +168,12 @@ func offeredIn(list *packages.List) (offered []packages.Package) {
 
 // holdBlocked marks the blocked updates of a list as held, so that no server orders them.
 func (u *Updater) holdBlocked(list *packages.List) error {
-	blocks, err := ReadBlocks(u.State)
+	blocks, err := u.binding()
 	for _, b := range blocks {
 		blocked := b.among(offeredIn(list))
-		list.LeftOut = pkgmgr.Leave(list.LeftOut, b.reportedCode(), b.refusal(), blocked...)
+		if len(blocked) > 0 {
+			list.LeftOut = append(list.LeftOut, packages.LeftOut{Packages: blocked, Code: b.reportedCode(), Detail: b.refusal(), Evidence: b.Evidence})
+		}
 		for i := range list.Updates {
 			list.Updates[i].Held = list.Updates[i].Held || slices.Contains(blocked, list.Updates[i].Package)
 		}
@@ -127,7 +183,7 @@ func (u *Updater) holdBlocked(list *packages.List) error {
 
 // withoutBlocked leaves out the blocked updates of a transaction, and those that need them.
 func (u *Updater) withoutBlocked(t pkgmgr.Transaction, set *packages.Set) (pkgmgr.Transaction, error) {
-	blocks, err := ReadBlocks(u.State)
+	blocks, err := u.binding()
 	if len(blocks) == 0 {
 		return t, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/guard"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -51,12 +52,17 @@ func (u *Updater) ServiceFault(ctx context.Context, of converge.InstalledSet, se
 // manager's output, which follows its first line.
 func (u *Updater) ChangeFault(of converge.InstalledSet, err error) (converge.Fault, error) {
 	if reverted, ok := errors.AsType[*guard.RevertedError](err); ok {
-		return converge.Fault{Code: reason.PackageUnhealthy, Owners: []string{reverted.Change.Name}, UnitLog: lastLines(reverted.Log)}, fmt.Errorf("%s%w", converge.Unhealthy, err)
+		return converge.Fault{Symptom: verdict.Symptom{Code: verdict.UnitFailed, Unit: agentService}, Code: reason.PackageUnhealthy,
+			Owners: []string{reverted.Change.Name}, UnitLog: lastLines(reverted.Log)}, fmt.Errorf("%s%w", converge.Unhealthy, err)
 	}
 	message, _, _ := strings.Cut(err.Error(), "\n")
 	f := converge.Fault{Output: lastLines(err.Error()), Scripts: pkgmgr.FailedPackages(err), Restored: pkgmgr.Unconfigured(err)}
-	if refusal, ok := errors.AsType[*pkgmgr.Refusal](err); ok {
+	refusal, refused := errors.AsType[*pkgmgr.Refusal](err)
+	if refused {
 		f.Code = refusal.Code
+	}
+	if f.Symptom.Code = verdict.ScriptFailed; refused || pkgmgr.IsOfHost(err) {
+		f.Symptom.Code = verdict.HostTrouble
 	}
 	t, _ := u.store.get(of.Tx) // without it there is no guess
 	for _, c := range t.Changes {

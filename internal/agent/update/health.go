@@ -1,9 +1,8 @@
 package update
 
 import (
+	"cmp"
 	"context"
-	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/host/unit"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
 const (
@@ -56,17 +56,27 @@ func baselineOf(services []unit.Service) (b baseline) {
 // Trouble is what is wrong with a service.
 type Trouble struct {
 	Service, What string
+	// Code is "" for a service that only needs more time.
+	Code verdict.Code
 	// Final is set if waiting will not help.
 	Final bool
 }
 
 func (t *Trouble) Error() string { return "unit " + t.Service + " " + t.What }
 
+// Observation returns the trouble as a symptom.
+func (t *Trouble) Observation() verdict.Observation {
+	return verdict.Observation{Symptom: verdict.Symptom{Code: cmp.Or(t.Code, verdict.UnitFailed), Unit: t.Service}, Text: t.Error()}
+}
+
 func troubleOf(s unit.Service) *Trouble {
-	if s.State == unit.Failed {
-		return &Trouble{s.Name, "has failed (result: " + s.Result + ")", true}
+	switch s.State {
+	case unit.Failed:
+		return &Trouble{s.Name, "has failed (result: " + s.Result + ")", verdict.UnitFailed, true}
+	case unit.Stopped:
+		return &Trouble{s.Name, "has exited", verdict.UnitFailed, true}
 	}
-	return &Trouble{s.Name, "keeps exiting", false}
+	return &Trouble{s.Name, "keeps exiting", verdict.UnitCrashes, false}
 }
 
 // daemons returns the named services, without those that cannot tell whether an update is healthy.
@@ -76,7 +86,7 @@ func (u *Updater) daemons(ctx context.Context, b baseline, names ...string) ([]u
 		return nil, nil
 	}
 	all, err := u.Services.Services(ctx, names...)
-	ended := slices.DeleteFunc(slices.Clone(b.Running), func(name string) bool {
+	ended := slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(b.Running))), func(name string) bool {
 		return slices.ContainsFunc(all, func(s unit.Service) bool { return s.Name == name })
 	})
 	if err == nil && len(names) == 0 && len(ended) > 0 {
@@ -87,21 +97,6 @@ func (u *Updater) daemons(ctx context.Context, b baseline, names ...string) ([]u
 	return slices.DeleteFunc(all, func(s unit.Service) bool {
 		return s.Task || s.Name == agentService || slices.Contains(b.Down, s.Name)
 	}), err
-}
-
-// WentDown returns the services that are down now and were not before an update.
-func (u *Updater) WentDown(ctx context.Context, of converge.InstalledSet) (down []*Trouble, err error) {
-	t, err := u.store.get(of.Tx)
-	if err != nil {
-		return nil, err
-	}
-	services, err := u.daemons(ctx, t.baseline)
-	for _, s := range services {
-		if s.State == unit.Failed || s.State == unit.Looping && !slices.Contains(t.Restless, s.Name) {
-			down = append(down, troubleOf(s))
-		}
-	}
-	return down, err
 }
 
 // WithoutTasks removes the jobs from a list of failed units, because one may fail at any time and
@@ -125,7 +120,9 @@ type Settling struct {
 	// Renewed are the restarted services that ran before the update.
 	Renewed []string
 	// Left is the time until the youngest service has settled. It is 0 if any service needs more than time.
-	Left    time.Duration
+	Left time.Duration
+	// Ignored are the services that are no evidence against the update. The caller sets them.
+	Ignored []string
 	first   map[string]int // the counts when the round first saw each service
 	waiting []string       // listing only these is much cheaper
 }
@@ -157,7 +154,7 @@ func (r *Settling) judge(b baseline, services []unit.Service, settle, updating, 
 		r.first = map[string]int{}
 	}
 	restarts, renewed := map[string]int{}, []string(nil)
-	young, left := 0, time.Duration(0)
+	young, left, starting := 0, time.Duration(0), false
 	r.waiting, r.Left = nil, 0
 	for _, s := range services {
 		if first, seen := r.first[s.Name]; !seen || s.Restarts < first {
@@ -165,10 +162,9 @@ func (r *Settling) judge(b baseline, services []unit.Service, settle, updating, 
 		}
 		var t *Trouble
 		switch exits, restarted := s.Restarts-r.first[s.Name], s.Age < updating; {
-		case s.State == unit.Failed:
+		case slices.Contains(r.Ignored, s.Name):
+		case s.State == unit.Failed, s.State == unit.Stopped && restarted && slices.Contains(b.Running, s.Name):
 			t = troubleOf(s)
-		case s.State == unit.Stopped && restarted && slices.Contains(b.Running, s.Name):
-			t = &Trouble{s.Name, "has exited", true}
 		case s.State == unit.Stopped, s.State == unit.Running && !restarted:
 		case s.State == unit.Running && s.Age >= settle,
 			s.State != unit.Looping && s.Restarts == 0 && s.Age < settle && checking >= 2*settle && !s.Resident: // it starts on demand, again and again
@@ -179,19 +175,23 @@ func (r *Settling) judge(b baseline, services []unit.Service, settle, updating, 
 				renewed = append(renewed, s.Name)
 			}
 		case exits > 0 || s.State == unit.Looping:
-			t = &Trouble{s.Name, "keeps exiting", exits >= maxExits}
+			t = &Trouble{s.Name, "keeps exiting", verdict.UnitCrashes, exits >= maxExits}
 		case s.State == unit.Changing:
-			t = &Trouble{s.Name, "is starting", false}
+			t = &Trouble{s.Name, "is starting", "", false}
 		default:
-			t = &Trouble{s.Name, "has not been up for " + humanize.Duration(settle) + " yet", false}
+			t = &Trouble{s.Name, "has not been up for " + humanize.Duration(settle) + " yet", "", false}
 			young++
 			left = max(left, settle-s.Age)
 		}
 		if t != nil {
+			starting = starting || t.Code == ""
 			if r.waiting = append(r.waiting, s.Name); worst == nil || t.Final && !worst.Final {
 				worst = t
 			}
 		}
+	}
+	if starting { // the service that is down may only lack the one that is starting
+		worst.Final = false
 	}
 	if young == len(r.waiting) {
 		r.Left = left
@@ -200,23 +200,4 @@ func (r *Settling) judge(b baseline, services []unit.Service, settle, updating, 
 		r.Restarts, r.Renewed = restarts, renewed
 	}
 	return worst
-}
-
-// Exited returns a service of restarts that systemd has had to restart, or nil. It replaces the
-// counts that are unknown, or that a restart by hand has lowered.
-func (u *Updater) Exited(ctx context.Context, restarts map[string]int) (*Trouble, error) {
-	if len(restarts) == 0 {
-		return nil, nil
-	}
-	services, err := u.daemons(ctx, baseline{}, slices.Sorted(maps.Keys(restarts))...)
-	for _, s := range services {
-		before := restarts[s.Name]
-		if before != converge.UnknownRestarts && s.Restarts > before {
-			return &Trouble{s.Name, fmt.Sprintf("exited %s after the update, and systemd restarted it", humanize.Count(s.Restarts-before, "time")), true}, nil
-		}
-		if before != converge.UnknownRestarts || s.Age >= u.Settle {
-			restarts[s.Name] = s.Restarts
-		}
-	}
-	return nil, err
 }

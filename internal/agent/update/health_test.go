@@ -3,7 +3,6 @@ package update
 import (
 	"context"
 	"errors"
-	"slices"
 	"testing"
 	"time"
 
@@ -79,23 +78,6 @@ func TestSettling(t *testing.T) {
 		}
 		if second != c.ends || (err == nil) != c.healthy || (len(round.Restarts) > 0) != c.watched {
 			t.Errorf("%s: after %d s: %v, watching %v", name, second, err, round.Restarts)
-		}
-	}
-}
-
-func TestOnlyAnAutomaticRestartFailsTheWatch(t *testing.T) {
-	for _, c := range []struct {
-		counts []int // the first is the journal's
-		fails  bool
-	}{{[]int{0, 0}, false}, {[]int{0, 1}, true}, {[]int{2, 0}, false}, {[]int{2, 0, 1}, true}, {[]int{converge.UnknownRestarts, 1, 1}, false}, {[]int{converge.UnknownRestarts, 1, 2}, true}} {
-		s, restarts := &oneService{unit.Service{Name: "web.service", Age: time.Minute}}, map[string]int{"web.service": c.counts[0]}
-		fails := slices.ContainsFunc(c.counts[1:], func(count int) bool {
-			s.Restarts = count
-			trouble, _ := New(Config{}, Host{Services: s}).Exited(t.Context(), restarts)
-			return trouble != nil
-		})
-		if fails != c.fails {
-			t.Errorf("counts %v: fails: %v", c.counts, fails)
 		}
 	}
 }

@@ -36,3 +36,12 @@ func planOf(t pkgmgr.Transaction, kernel string) *converge.Plan {
 	markIrreversible(p, t, unsaved)
 	return p
 }
+
+// PlanOf returns the plan of an installed set, or nil if its transaction is lost.
+func (u *Updater) PlanOf(set converge.InstalledSet) *converge.Plan {
+	s, err := u.store.get(set.Tx)
+	if err != nil {
+		return nil
+	}
+	return planOf(s.Transaction, set.Kernel)
+}

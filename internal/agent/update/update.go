@@ -63,7 +63,8 @@ type Host struct {
 	Manager, Installer pkgmgr.Manager
 	Loader             Loader
 	Services           Services // nil without systemd
-	// Ask, Origins, DefaultKernel and Cache may be nil.
+	// Ask, Ends, Origins, DefaultKernel and Cache may be nil.
+	Ends          Ends
 	Ask           boot.Runner
 	Origins       Origins
 	DefaultKernel func() (string, error)
@@ -256,9 +257,9 @@ func (u *Updater) Change(ctx context.Context, w converge.Work, fallback string) 
 	}
 	change := func(ctx context.Context, t pkgmgr.Transaction) error {
 		if w.Undo {
-			return u.Guard.Undo(ctx, t, u.Installer.Undo)
+			return u.Guard.Undo(ctx, t, u.byDatabase(u.Installer.Undo))
 		}
-		return u.Guard.Install(ctx, w.Of.Nonce, t, u.Installer.Install)
+		return u.Guard.Install(ctx, w.Of.Nonce, t, u.byDatabase(u.Installer.Install))
 	}
 	return u.exclusive(ctx, func() error {
 		u.prepared = prepared{}
@@ -272,4 +273,16 @@ func (u *Updater) Change(ctx context.Context, w converge.Work, fallback string) 
 		// Some distributions make each kernel that they install the default, even if the installation then fails.
 		return cmp.Or(change(ctx, t), u.Loader.Keep(ctx, fallback))
 	})
+}
+
+// byDatabase marks the errors of a package manager that has not touched its database as the host's trouble.
+func (u *Updater) byDatabase(change func(context.Context, pkgmgr.Transaction) error) func(context.Context, pkgmgr.Transaction) error {
+	return func(ctx context.Context, t pkgmgr.Transaction) error {
+		before := u.stamp(databases)
+		err := change(ctx, t)
+		if err != nil && before != "" && u.stamp(databases) == before && len(pkgmgr.FailedPackages(err)) == 0 {
+			return pkgmgr.OfHost(err)
+		}
+		return err
+	}
 }

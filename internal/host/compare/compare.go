@@ -14,6 +14,7 @@ import (
 	"sync"
 
 	"github.com/afloat-project/afloat/internal/host/boot"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
 // Kind is a kind of thing that a host can lose.
@@ -39,6 +40,8 @@ type Entry struct {
 	Unit string `json:"unit,omitempty"`
 	// Touched entries count only if the change restarted their unit, or changed its package.
 	Touched bool `json:"touched,omitempty"`
+	// Supervised is set for the listener of a program that its service starts and restarts by itself.
+	Supervised bool `json:"supervised,omitempty"`
 	// ThisBoot entries are not expected back after a reboot.
 	ThisBoot bool `json:"this_boot,omitempty"`
 	// Address and Device are what it cannot exist without. If that has left the host, as a floating
@@ -65,6 +68,20 @@ func (e Entry) String() string {
 		return "firewall " + e.Name + " is gone or empty"
 	}
 	return e.Name + " is missing"
+}
+
+// Observation returns the loss of the entry as a symptom.
+func (e Entry) Observation() verdict.Observation {
+	s := verdict.Symptom{Code: verdict.NetworkLost}
+	switch e.Kind {
+	case Service:
+		s = verdict.Symptom{Code: verdict.UnitFailed, Unit: e.Unit}
+	case Listener:
+		s = verdict.Symptom{Code: verdict.ListenerLost, Unit: e.Unit}
+	case Mount:
+		s = verdict.Symptom{Code: verdict.MountLost, Unit: e.Name}
+	}
+	return verdict.Observation{Symptom: s, Text: e.String()}
 }
 
 // Lasting reports whether the kernel holds the entry, so that restarting the old code may not bring it back.

@@ -11,6 +11,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/procnet"
@@ -136,19 +139,38 @@ func (h *Host) listeners(units []unit.Details) (all []Entry, err error) {
 		return nil, err
 	}
 	processes, err := unit.Processes(h.Root)
+	var boot unix.Timespec
+	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &boot); err != nil {
+		return nil, fmt.Errorf("read clock: %w", err)
+	}
 	for _, u := range units {
-		held := map[string]socket{}
-		own := unit.MembersOf(processes[u.Name], u.MainPID).All
-		for _, p := range own {
-			if p.PID == u.MainPID || p.Started-own[0].Started < unit.Startup { // later ones serve one session
-				open.heldBy(p.Dir, held)
-			}
-		}
-		for _, name := range slices.Sorted(maps.Keys(held)) {
-			all = append(all, Entry{Kind: Listener, Name: name, Unit: u.Name, Touched: true, Address: held[name].address})
-		}
+		all = append(all, open.listenersOf(u, unit.MembersOf(processes[u.Name], u.MainPID), time.Duration(boot.Nano()))...)
 	}
 	return all, err
+}
+
+// listenersOf returns what one service listens on. A process that has started later than its service may
+// serve only one session, so it counts once it has lasted or if a supervisor runs it, and only with a fixed port.
+func (s sockets) listenersOf(u unit.Details, own unit.Members, uptime time.Duration) (all []Entry) {
+	held, later := map[string]socket{}, map[string]socket{}
+	for _, p := range own.All {
+		early := p.Started-own.All[0].Started < unit.Startup
+		switch {
+		case p.PID == own.Main.PID, early && !own.Supervised:
+			s.heldBy(p.Dir, held)
+		case own.Supervised, uptime-p.Started >= unit.Startup:
+			s.heldBy(p.Dir, later)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(held)) {
+		all = append(all, Entry{Kind: Listener, Name: name, Unit: u.Name, Touched: true, Address: held[name].address})
+	}
+	for _, name := range slices.Sorted(maps.Keys(later)) {
+		if _, inherited := held[name]; !inherited && !s.replaces(name, name, false) {
+			all = append(all, Entry{Kind: Listener, Name: name, Unit: u.Name, Touched: true, Supervised: true, Address: later[name].address})
+		}
+	}
+	return all
 }
 
 // heldBy adds the listening sockets of the process with a directory in /proc.

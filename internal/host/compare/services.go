@@ -77,15 +77,39 @@ func (h *Host) missingServices(ctx context.Context, wanted []Entry) (lost []Entr
 	if err != nil {
 		return nil, err
 	}
+	retired, err := h.retired(ctx, units)
+	if err != nil {
+		return nil, err
+	}
 	listeners, err := h.listeners(units)
 	return slices.DeleteFunc(lost, func(e Entry) bool {
 		if e.Kind == Listener {
 			return slices.ContainsFunc(listeners, func(l Entry) bool {
-				return l.Unit == e.Unit && open.replaces(l.Name, e.Name, !slices.Contains(wanted, l))
+				isNew := !slices.ContainsFunc(wanted, func(w Entry) bool { return w.Name == l.Name && w.Unit == l.Unit })
+				moved := isNew && l.Supervised && e.Supervised // a deployment may alternate between two ports
+				return l.Unit == e.Unit && (moved || open.replaces(l.Name, e.Name, isNew))
 			})
 		}
 		// An update may rename or remove a unit, or have it start on demand.
 		i := slices.IndexFunc(units, func(u unit.Details) bool { return u.Name == e.Name || slices.Contains(u.Names, e.Name) })
-		return i < 0 || units[i].Gone || units[i].Active || units[i].OnDemand
+		return i < 0 || units[i].Gone || units[i].Active || units[i].OnDemand || slices.Contains(retired, units[i].Name)
 	}), err
+}
+
+// retired returns the units that a boot was not meant to start, although they are enabled: one of their
+// conditions fails, or nothing that wants them has started. cloud-init's units run only in the first boot.
+func (h *Host) retired(ctx context.Context, units []unit.Details) (names []string, err error) {
+	for _, u := range units {
+		if !u.Unstarted || !u.Enabled || u.Active {
+			continue
+		}
+		wanting, err := unit.Describe(ctx, h.Ask, u.WantedBy)
+		if err != nil {
+			return nil, err
+		}
+		if u.Skipped || !slices.ContainsFunc(wanting, func(w unit.Details) bool { return !w.Unstarted }) {
+			names = append(names, u.Name)
+		}
+	}
+	return names, nil
 }

@@ -31,3 +31,16 @@ var credentials = regexp.MustCompile(`://[^/@\s]*@`)
 func Clean(output string) string {
 	return credentials.ReplaceAllString(strings.ReplaceAll(output, "\r", ""), "://")
 }
+
+type hostTrouble struct{ error }
+
+func (h *hostTrouble) Unwrap() error { return h.error }
+
+// OfHost marks an error of Install or Undo as the host's trouble, which says nothing against the packages.
+func OfHost(err error) error { return &hostTrouble{err} }
+
+// IsOfHost reports whether OfHost has marked an error.
+func IsOfHost(err error) bool {
+	_, ok := errors.AsType[*hostTrouble](err)
+	return ok
+}

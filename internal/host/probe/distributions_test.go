@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -63,7 +63,7 @@ func TestSnapRefreshIsNoLoss(t *testing.T) {
 	}
 	before := state("/snap/core22/1122", "/snap/core22/1380", "/var/lib/snapd/snap/lxd/7", "/srv/snap/data")
 	after := state("/snap/core22/1380", "/snap/core22/1439", "/var/lib/snapd/snap/lxd/8")
-	if got := after.Since(before); !slices.Equal(got, []string{"/srv/snap/data is no longer mounted"}) {
+	if got := verdict.Describe(after.Since(before)); got != "/srv/snap/data is no longer mounted" {
 		t.Errorf("got %q", got)
 	}
 }

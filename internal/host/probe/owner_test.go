@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/afloat-project/afloat/internal/host/boot"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
 func write(t *testing.T, path, text string, mode os.FileMode) {
@@ -98,7 +99,7 @@ eth0	0002000A	00000000	0001	0	0	0	00FFFFFF	0	0	0
 func TestWorseThanBefore(t *testing.T) {
 	before := State{Failed: []string{"old.service"}, Mounts: []string{"/", "/srv"}, Routes: []string{"default route over eth0"}}
 	now := State{Failed: []string{"old.service", "web.service"}, Mounts: []string{"/", "/new"}}
-	got := strings.Join(now.Since(before), "; ")
+	got := verdict.Describe(now.Since(before))
 	if want := "unit web.service has failed; /srv is no longer mounted; the default route over eth0 is missing"; got != want {
 		t.Errorf("got %s", got)
 	}

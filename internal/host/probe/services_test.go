@@ -16,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
 // serviceHost has a made-up /proc and dpkg database. Its services have run since the machine booted.
@@ -174,7 +175,7 @@ func TestMountsThatAreReplacedAreNoLoss(t *testing.T) {
 	if err := errors.Join(err, os.Remove(filepath.Join(h.Root, "etc/systemd/system/images-app-3.mount"))); err != nil {
 		t.Fatal(err)
 	}
-	if got := fmt.Sprint(State{}.Since(before.WithoutRetiredMounts())); got != "[/srv/data is no longer mounted]" {
+	if got := verdict.Describe(State{}.Since(before.WithoutRetiredMounts())); got != "/srv/data is no longer mounted" {
 		t.Errorf("got %s", got)
 	}
 }

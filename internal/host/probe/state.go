@@ -19,6 +19,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
 // Host is the machine that is looked at.
@@ -47,7 +48,7 @@ func OfThisHost(program string) *Host {
 // State is what of a host has to be the same after a reboot.
 type State struct {
 	Failed []string `json:"failed,omitempty"` // units
-	Mounts []string `json:"mounts,omitempty"` // those that the host's configuration names
+	Mounts []string `json:"mounts,omitempty"` // those that every boot mounts
 	// MountUnits are the unit files of those mounts that an administrator or a program has defined by one.
 	MountUnits map[string]string `json:"mount_units,omitempty"`
 	Routes     []string          `json:"routes,omitempty"` // by default
@@ -69,7 +70,9 @@ func (h *Host) State(ctx context.Context) (State, error) {
 		if ofUsers[u["Where"]] {
 			continue
 		}
-		if u["ActiveState"] == "active" && u["Where"] != "" && u["FragmentPath"] != "" && u["Transient"] != "yes" && !onDemandMount().MatchString(u["Where"]) {
+		// Nothing wants a noauto entry of fstab, which a job may mount for a while.
+		wanted := u["WantedBy"]+u["RequiredBy"]+u["BoundBy"]+u["TriggeredBy"] != ""
+		if wanted && u["ActiveState"] == "active" && u["Where"] != "" && u["FragmentPath"] != "" && u["Transient"] != "yes" && !onDemandMount().MatchString(u["Where"]) {
 			s.Mounts = append(s.Mounts, u["Where"])
 			if strings.HasPrefix(u["FragmentPath"], "/etc/systemd/system/") {
 				s.MountUnits[u["Where"]] = filepath.Join(h.Root, u["FragmentPath"])
@@ -105,19 +108,18 @@ func (h *Host) failed(ctx context.Context) (names []string, err error) {
 	return names, nil
 }
 
-// Since says what is worse than before, nil for nothing.
-func (s State) Since(before State) []string {
-	var worse []string
+// Since returns what is worse than before.
+func (s State) Since(before State) (worse []verdict.Observation) {
 	for _, unit := range missing(before.Failed, s.Failed) {
-		worse = append(worse, "unit "+unit+" has failed")
+		worse = append(worse, verdict.Observe(verdict.UnitFailed, unit, "unit "+unit+" has failed")...)
 	}
 	for _, path := range missing(s.Mounts, before.Mounts) {
-		worse = append(worse, path+" is no longer mounted")
+		worse = append(worse, verdict.Observe(verdict.MountLost, path, path+" is no longer mounted")...)
 	}
 	for _, route := range missing(s.Routes, before.Routes) {
-		worse = append(worse, "the "+route+" is missing")
+		worse = append(worse, verdict.Observe(verdict.NetworkLost, "", "the "+route+" is missing")...)
 	}
-	return append(worse, Broken(before.Probes, s.Probes)...)
+	return append(worse, verdict.Observe(verdict.HostCheck, "", Broken(before.Probes, s.Probes)...)...)
 }
 
 // WithoutRetiredMounts returns the state without the mounts whose unit files have been deleted since,
@@ -129,11 +131,6 @@ func (s State) WithoutRetiredMounts() State {
 		return known && errors.Is(err, fs.ErrNotExist)
 	})
 	return s
-}
-
-// Lost reports whether a mount or a default route is gone.
-func (s State) Lost(before State) bool {
-	return len(missing(s.Mounts, before.Mounts))+len(missing(s.Routes, before.Routes)) > 0
 }
 
 // Stable returns the state without what it had no longer at a later look, and with the units that had failed by then.

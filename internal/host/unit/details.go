@@ -36,10 +36,15 @@ type Details struct {
 	Job bool
 	// Refuses is set if systemd would refuse to restart it.
 	Refuses bool
+	// Unstarted is set if it has not run in this boot, and Skipped if that is because one of its conditions fails.
+	Unstarted, Skipped bool
+	// WantedBy are the units whose start starts it.
+	WantedBy []string
 }
 
 const detailProperties = "Id,Names,LoadState,ActiveState,Type,Transient,TriggeredBy,UnitFileState,WantedBy,StopWhenUnneeded,RefuseManualStart,RefuseManualStop," +
-	"PartOf,RequiredBy,BoundBy,ConsistsOf,FragmentPath,ExecStart,Where,User,MainPID,InvocationID,InactiveExitTimestampMonotonic,ExecMainStartTimestampMonotonic"
+	"PartOf,RequiredBy,BoundBy,ConsistsOf,FragmentPath,ExecStart,Where,User,MainPID,InvocationID,InactiveExitTimestampMonotonic,ExecMainStartTimestampMonotonic," +
+	"ConditionResult,ConditionTimestampMonotonic"
 
 // Describe returns the details of some units, with one call of systemctl.
 func Describe(ctx context.Context, ask boot.Runner, names []string) (all []Details, err error) {
@@ -66,18 +71,10 @@ func Describe(ctx context.Context, ask boot.Runner, names []string) (all []Detai
 func IsTarget(name string) bool { return strings.HasSuffix(name, ".target") }
 
 func detailsOf(u map[string]string, now time.Duration) Details {
-	services := func(properties ...string) (names []string) {
-		for _, property := range properties {
-			for name := range strings.FieldsSeq(u[property]) {
-				// systemctl quotes a name that has a backslash.
-				if name = strings.ReplaceAll(strings.Trim(name, `"`), `\\`, `\`); name != u["Id"] && (strings.HasSuffix(name, ".service") || property != "PartOf" && IsTarget(name)) {
-					names = append(names, name)
-				}
-			}
-		}
-		return slices.Compact(slices.Sorted(slices.Values(names)))
-	}
-	d := Details{Name: u["Id"], Names: services("Names"), PartOf: services("PartOf"), Dependents: services("RequiredBy", "BoundBy", "ConsistsOf"),
+	dependents := slices.DeleteFunc(unitsIn(u, "RequiredBy", "BoundBy", "ConsistsOf"), func(name string) bool {
+		return !strings.HasSuffix(name, ".service") && !IsTarget(name)
+	})
+	d := Details{Name: u["Id"], Names: servicesIn(u, "Names"), PartOf: servicesIn(u, "PartOf"), Dependents: dependents,
 		File: u["FragmentPath"], Where: u["Where"], User: u["User"], Invocation: u["InvocationID"], Active: u["ActiveState"] == "active", Gone: u["LoadState"] == "not-found"}
 	d.MainPID, _ = strconv.Atoi(u["MainPID"]) // only services have one
 	if _, command, found := strings.Cut(u["ExecStart"], "path="); found {
@@ -95,6 +92,8 @@ func detailsOf(u map[string]string, now time.Duration) Details {
 	d.OnDemand = triggers != "" || u["Type"] == "dbus" || u["StopWhenUnneeded"] == "yes"
 	handler := strings.Contains(triggers, ".timer") || strings.Contains(triggers, ".path") || triggers != "" && strings.Contains(d.Name, "@")
 	d.Job = u["Type"] == "oneshot" || u["Transient"] == "yes" || handler && !d.Enabled
+	d.Unstarted, d.WantedBy = u["InactiveExitTimestampMonotonic"] == "0", unitsIn(u, "WantedBy", "RequiredBy")
+	d.Skipped = d.Unstarted && u["ConditionResult"] == "no" && u["ConditionTimestampMonotonic"] != "0"
 	d.Refuses = u["RefuseManualStart"] == "yes" || u["RefuseManualStop"] == "yes" || u["LoadState"] != "loaded"
 	return d
 }

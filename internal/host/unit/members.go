@@ -57,6 +57,8 @@ type Members struct {
 	Main Process
 	// All are sorted by age, oldest first.
 	All []Process
+	// Supervised is set if the main process starts other programs as root has configured them.
+	Supervised bool
 
 	users    map[uint32]bool
 	runsJobs bool
@@ -73,11 +75,11 @@ func MembersOf(processes []Process, mainPID int) Members {
 	}
 	main := mainOf(own, mainPID)
 	m := Members{Main: main, users: map[uint32]bool{0: true, main.UID: true}, runsJobs: runsJobs(processes, mainPID)}
-	supervised := main.UID == 0 && supervisor().MatchString(main.Name)
+	m.Supervised = main.UID == 0 && supervisor().MatchString(main.Name)
 	for _, p := range own {
 		child := p.Parent == main.PID
 		early := (p.Started - main.Started).Abs() < Startup
-		worker, allowed := child || early, supervised || systemAccount(p.UID)
+		worker, allowed := child || early, m.Supervised || systemAccount(p.UID)
 		if worker && allowed {
 			m.users[p.UID] = true
 		}

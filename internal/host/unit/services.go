@@ -40,13 +40,25 @@ type Service struct {
 	Task, Setup bool
 	// Resident is set if it is enabled, and no socket or bus starts it on demand.
 	Resident bool
+	// Left is the time since it last left the active state, or Never.
+	Left time.Duration
+	// Needs are the services whose stop stops it too, Wants those that its start starts, and After those that it waits for.
+	Needs, Wants, After []string
+}
+
+// Never is the age of something that has not happened.
+const Never time.Duration = math.MaxInt64
+
+// DependsOn reports whether the service's unit says that it uses another one.
+func (s Service) DependsOn(name string) bool {
+	return slices.Contains(s.Needs, name) || slices.Contains(s.Wants, name) || slices.Contains(s.After, name)
 }
 
 // Runs reports whether the service is up.
 func (s Service) Runs() bool { return s.State == Running }
 
 const serviceProperties = "Id,LoadState,ActiveState,SubState,Result,Type,RemainAfterExit,Transient,TriggeredBy,UnitFileState,Job,NRestarts," +
-	"ActiveEnterTimestampMonotonic,InactiveExitTimestampMonotonic,ExecMainStartTimestampMonotonic"
+	"ActiveEnterTimestampMonotonic,InactiveExitTimestampMonotonic,ExecMainStartTimestampMonotonic,ActiveExitTimestampMonotonic,Requires,Requisite,BindsTo,PartOf,Wants,After"
 
 // notStopped returns the names of the services whose state is not Stopped. It is much cheaper than
 // "systemctl show", for which systemd sends several hundred properties of each unit.
@@ -92,7 +104,11 @@ func (s *Systemd) Services(ctx context.Context, names ...string) ([]Service, err
 }
 
 func serviceOf(u map[string]string, now time.Duration) Service {
-	s := Service{Name: u["Id"], Result: u["Result"], Age: math.MaxInt64}
+	s := Service{Name: u["Id"], Result: u["Result"], Age: Never, Left: Never}
+	s.Needs, s.Wants, s.After = servicesIn(u, "Requires", "Requisite", "BindsTo", "PartOf"), servicesIn(u, "Wants"), servicesIn(u, "After")
+	if at, _ := strconv.ParseInt(u["ActiveExitTimestampMonotonic"], 10, 64); at > 0 {
+		s.Left = now - time.Duration(at)*time.Microsecond
+	}
 	s.Restarts, _ = strconv.Atoi(u["NRestarts"]) // absent before systemd 235
 	for _, event := range []string{"ActiveEnter", "InactiveExit", "ExecMainStart"} {
 		if at, _ := strconv.ParseInt(u[event+"TimestampMonotonic"], 10, 64); at > 0 {
@@ -117,6 +133,23 @@ func serviceOf(u map[string]string, now time.Duration) Service {
 		triggers != "" && strings.Contains(s.Name, "@") || strings.HasPrefix(s.Name, "user@") || strings.Contains(s.Name, "getty")
 	s.Resident = u["UnitFileState"] == "enabled" && triggers == "" && u["Type"] != "dbus"
 	return s
+}
+
+// unitsIn returns the other units that some properties of a unit list.
+func unitsIn(u map[string]string, properties ...string) (names []string) {
+	for _, property := range properties {
+		for name := range strings.FieldsSeq(u[property]) {
+			// systemctl quotes a name that has a backslash.
+			if name = strings.ReplaceAll(strings.Trim(name, `"`), `\\`, `\`); name != u["Id"] {
+				names = append(names, name)
+			}
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(names)))
+}
+
+func servicesIn(u map[string]string, properties ...string) []string {
+	return slices.DeleteFunc(unitsIn(u, properties...), func(name string) bool { return !strings.HasSuffix(name, ".service") })
 }
 
 // Files are the files that a service is made of.

@@ -20,6 +20,10 @@ var (
 	aptError   = regexp.MustCompile(`(?m)^E: (.*)`)
 	// scriptError matches the causes in a dpkgError that are a package's script. Its group is the package.
 	scriptError = regexp.MustCompile(`(?:(\S+) package .*)?(?:script subprocess|subprocess .*script)`)
+	// debconfLock fails the script of every package that asks questions.
+	debconfLock = regexp.MustCompile(`(?m)^debconf: .* is locked by another process`)
+	// lateHookError is apt's message about a hook that runs after dpkg.
+	lateHookError = regexp.MustCompile(`(?m)^E: Problem executing scripts DPkg::Post-Invoke.*`)
 	// progress matches the lines that would push a script's messages out of the last lines.
 	progress = regexp.MustCompile(`^(\s*$|\(?Reading |Building |Get:|Selecting previously |Preparing to unpack |Unpacking |Setting up |Processing triggers )`)
 )
@@ -71,6 +75,9 @@ func cause(text string, err error) error {
 	if m := dpkgError.FindStringSubmatch(text); m != nil {
 		if strings.Contains(text, "No space left on device") {
 			return pkgmgr.Refuse(reason.PackageNoSpace, "the disk became full while dpkg processed %s", m[1])
+		}
+		if debconfLock.MatchString(text) {
+			return pkgmgr.OfHost(fmt.Errorf("dpkg failed on %s, because another process has locked debconf's database", m[1]))
 		}
 		return fmt.Errorf("dpkg failed on %s: %s; see /var/log/apt/term.log", m[1], m[2])
 	}

@@ -39,6 +39,8 @@ type operation struct {
 	undo    bool
 	// remove are the ids that an undo removes, unless something else needs them by now.
 	remove []string
+	// added are the ids that an installation brings as dependencies.
+	added []string
 }
 
 // ids returns the packages that the operation changes.
@@ -70,7 +72,6 @@ func (m manager) Install(ctx context.Context, t pkgmgr.Transaction) error {
 		return err
 	}
 	var o operation
-	var added []string
 	begun := m.journaled()
 	for _, c := range t.Changes {
 		id, now := idOf(c.Package), ""
@@ -87,7 +88,7 @@ func (m manager) Install(ctx context.Context, t pkgmgr.Transaction) error {
 			return fmt.Errorf("%s was changed by another program after the update was prepared", id)
 		}
 		if o.targets = append(o.targets, target{Package: c.Package, file: c.File}); c.Old == "" {
-			added = append(added, id)
+			o.added = append(o.added, id)
 		}
 	}
 	if !begun {
@@ -96,13 +97,22 @@ func (m manager) Install(ctx context.Context, t pkgmgr.Transaction) error {
 		}
 	}
 	_, err = m.apply(ctx, host, o)
-	if err == nil && begun && len(added) > 0 { // apt may have ended before it saved the marks
-		_, err = m.apt(ctx, "apt-mark", append([]string{"auto"}, added...)...)
+	if err == nil && begun {
+		err = m.markAdded(ctx, o)
 	}
 	if err == nil {
 		m.Cache.Used(t, false)
 	}
 	return withOutput(err)
+}
+
+// markAdded saves the automatic marks of new packages, because apt may have ended before it did.
+func (m manager) markAdded(ctx context.Context, o operation) error {
+	if len(o.added) == 0 {
+		return nil
+	}
+	_, err := m.apt(ctx, "apt-mark", append([]string{"auto"}, o.added...)...)
+	return err
 }
 
 // apply brings packages to their targets from any state that an interrupted dpkg can leave, and
@@ -147,6 +157,12 @@ func (m manager) apply(ctx context.Context, host database, o operation) (databas
 	}
 	out, failed := m.change(ctx, slices.Concat(offline, files, args)...)
 	failed = ignoring(failed, stuck)
+	if output := pkgmgr.OutputOf(failed); lateHookError.MatchString(output) && !dpkgError.MatchString(output) {
+		if m.Log != nil { // dpkg's database decides below
+			m.Log.Warn("a hook of apt has failed after dpkg", "err", lateHookError.FindString(output))
+		}
+		failed = m.markAdded(ctx, o)
+	}
 	if failed != nil && !slices.ContainsFunc(o.targets, func(t target) bool { return t.unconfigured }) {
 		return nil, failed
 	}

@@ -1,0 +1,64 @@
+package converge
+
+import (
+	"slices"
+
+	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/verdict"
+)
+
+// A search only narrows a failure down to one update, and a coincidence passes that test too: whatever
+// is undone when the symptom ends looks like its cause. So a host that has no second one installs each
+// culprit once more, on top of the combination that has passed.
+
+// retest returns the second trial of a culprit, or false if none is due.
+func (s Search) retest(p *Plan) (Search, bool) {
+	const trials = 2 // with the culprit, and without it again
+	if s.Last || s.Installations > MaxInstallations-trials {
+		return s, false
+	}
+	for i, v := range s.Rejected {
+		lacksNeeds := len(p.withNeeds(v.Units).minus(v.Units).minus(s.Good)) > 0
+		if v.Retested || lacksNeeds || !s.mayRetest(p, v) {
+			continue
+		}
+		s.Rejected = slices.Clone(s.Rejected)
+		s.Rejected[i].Retested, s.Retest = true, v.Units
+		return s.try(s.Good.plus(v.Units)), true
+	}
+	return s, false
+}
+
+// mayRetest reports whether a second failure would be worth its cost.
+func (s Search) mayRetest(p *Plan, v Verdict) bool {
+	e := v.Evidence
+	switch {
+	case len(v.Units.among(p.irreversible())) > 0, e.Persisted:
+		return false
+	case e.Symptom.Code.Outside(): // it has broken nothing, and the package manager has worked since
+		return len(s.Good) > 0
+	}
+	holdsData := packages.DataStore(e.Symptom.Unit) ||
+		slices.ContainsFunc(p.PackagesOf(v.Units), func(p packages.Package) bool { return packages.DataStore(p.Name) })
+	return s.Confirm && packages.Culprit(v.Code) && !holdsData && e.NextTry(0) == verdict.NextRun
+}
+
+func (s Search) isRetest(v Verdict) bool { return len(s.Retest) > 0 && slices.Equal(v.Units, s.Retest) }
+
+// retestFailed returns the trial that takes the culprit away again. Only the same symptom is proof.
+func (s Search) retestFailed(again Verdict) Search {
+	s.Rejected = slices.Clone(s.Rejected)
+	if i := slices.IndexFunc(s.Rejected, s.isRetest); i >= 0 {
+		v := &s.Rejected[i]
+		again.Evidence.Isolated = true
+		v.Code, v.Detail, v.Evidence = again.Code, again.Detail, v.Evidence.Then(again.Evidence)
+	}
+	s.Retest = nil
+	return s.try(s.Good)
+}
+
+// acquitted returns the search after a trial that has passed. A culprit on its second trial is none.
+func (s Search) acquitted() Search {
+	s.Rejected, s.Retest = slices.DeleteFunc(slices.Clone(s.Rejected), s.isRetest), nil
+	return s
+}

@@ -1,0 +1,63 @@
+package unit
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// End is how a unit's last run has ended. A unit's state does not tell: one that exits with an error when it
+// is told to stop has "failed", and an automatic restart resets the result.
+type End struct {
+	// Requested is set if the last job of the unit was a stop, and Age is the time since then.
+	// systemd does not record who asked for it.
+	Requested bool
+	Age       time.Duration
+	// Clean is set if its last run ended with success.
+	Clean bool
+}
+
+// The IDs of systemd's messages about the end of a run, from sd-messages.h.
+const (
+	unitSucceeded = "7ad2d189f7e94e70a38c781354912448"
+	unitFailed    = "d9b373ed55a64feb8242e02dbe79a49c"
+)
+
+// LastEnd reads what systemd has logged about a unit in this boot. No other process can log as PID 1.
+func (s *Systemd) LastEnd(ctx context.Context, name string) (End, error) {
+	text, err := s.Ask(ctx, "journalctl", "--quiet", "--no-pager", "--boot", "--lines=20", "--output=json", "_PID=1", "UNIT="+name)
+	if err != nil {
+		return End{}, fmt.Errorf("read the jobs of unit %s: %w", name, err)
+	}
+	var now unix.Timespec
+	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &now); err != nil {
+		return End{}, fmt.Errorf("read clock: %w", err)
+	}
+	return endOf(text, time.Duration(now.Nano())), nil
+}
+
+func endOf(entries string, now time.Duration) (e End) {
+	for line := range strings.Lines(entries) {
+		var entry struct {
+			ID   string `json:"MESSAGE_ID"`
+			Job  string `json:"JOB_TYPE"`
+			Time string `json:"__MONOTONIC_TIMESTAMP"`
+		}
+		if json.Unmarshal([]byte(line), &entry) != nil {
+			continue
+		}
+		switch {
+		case entry.Job != "" && entry.Job != "reload":
+			at, _ := strconv.ParseInt(entry.Time, 10, 64) // the journal writes digits
+			e.Requested, e.Age = entry.Job == "stop", now-time.Duration(at)*time.Microsecond
+		case entry.ID == unitSucceeded, entry.ID == unitFailed:
+			e.Clean = entry.ID == unitSucceeded
+		}
+	}
+	return e
+}
