@@ -155,6 +155,12 @@ steps:
     needs: [system, packages]
     tests: {test/full: [TestStackPair]}
     covers: [order for pairs, draining]
+  - name: noise # a fleet and three lone hosts, one of them with a bad update
+    minutes: 4
+    alone: true
+    needs: [system, packages]
+    env: AFLOAT_NOISE_FROM=0 AFLOAT_NOISE=4
+    tests: {test/full: [TestNoisePlans, TestNoiseRandom]}
   - name: one-port # Squid and nginx
     minutes: 1
     lock: port-443

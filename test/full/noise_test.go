@@ -1,0 +1,99 @@
+package full
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+)
+
+// The noise suite updates hosts on which other things happen at the same time. docs/contributing/testing.md describes it.
+
+// noiseLanes is the number of lone hosts, and of fleets, that work side by side. A run mostly waits.
+const noiseLanes = 4
+
+// noiseSeeds returns the seeds that the environment asks for.
+func noiseSeeds(t *testing.T) (from, count uint64) {
+	t.Helper()
+	first := cmp.Or(os.Getenv("AFLOAT_SEED"), os.Getenv("AFLOAT_NOISE_FROM"), strconv.Itoa(noiseCycle*rand.IntN(100_000)))
+	from, err := strconv.ParseUint(first, 10, 63)
+	if err != nil {
+		t.Fatalf("invalid seed %q: expected a number", first)
+	}
+	if os.Getenv("AFLOAT_SEED") != "" {
+		return from, 1
+	}
+	return from, uint64(countFromEnv(t, "AFLOAT_NOISE", strconv.Itoa(noiseCycle)))
+}
+
+// longestFirst queues plans so that no long one starts last.
+func longestFirst(plans []noisePlan) <-chan noisePlan {
+	rank := func(p noisePlan) int { return slices.Index([]bool{p.updatesDatabase(), p.bad != nil, true}, true) }
+	slices.SortStableFunc(plans, func(a, b noisePlan) int { return rank(a) - rank(b) })
+	queue := make(chan noisePlan, len(plans))
+	for _, p := range plans {
+		queue <- p
+	}
+	close(queue)
+	return queue
+}
+
+func TestNoiseRandom(t *testing.T) {
+	onlyInASuite(t)
+	from, count := noiseSeeds(t)
+	fmt.Printf("noise: seeds: AFLOAT_NOISE_FROM=%d AFLOAT_NOISE=%d\n", from, count)
+	plans := map[int][]noisePlan{} // by the number of web servers
+	for seed := from; seed < from+count; seed++ {
+		p, hosts := drawPlan(seed), 1
+		if p.fleet {
+			hosts = noiseFleetSize
+		}
+		plans[hosts] = append(plans[hosts], p)
+	}
+
+	began, ended := time.Now(), make(chan noiseResult, count)
+	var lanes sync.WaitGroup
+	for hosts, all := range plans {
+		queue := longestFirst(all)
+		for lane := range min(noiseLanes, (len(all)+1)/2) {
+			lanes.Go(func() {
+				t.Run(fmt.Sprintf("hosts-%d-lab-%d", hosts, lane+1), func(t *testing.T) {
+					l := newNoiseLab(t, hosts, true)
+					for p := range queue {
+						ended <- l.playSeed(p)
+					}
+				})
+			})
+		}
+	}
+	lanes.Wait()
+	close(ended)
+	var results []noiseResult
+	for r := range ended {
+		results = append(results, r)
+	}
+	printNoiseFigures(results)
+	fmt.Printf("noise: %d seeds in %s\n", len(results), time.Since(began).Round(time.Second))
+}
+
+// playSeed resets the lab, and plays a plan in a subtest.
+func (l *noiseLab) playSeed(p noisePlan) noiseResult {
+	result := noiseResult{plan: p}
+	result.passed = l.Run(fmt.Sprint("seed-", p.seed), func(t *testing.T) {
+		t.Log(p)
+		l, report := l.in(t), newNoiseReport(t)
+		defer func() { result.faults = report.faults }()
+		l.prepare(p)
+		if p.fleet {
+			result.runs = l.play(p, l.newNoiseFleet(p, report), report)
+			return
+		}
+		result.runs = l.play(p, l.newLoneHost(l.web[0], "standalone: {"+healthCheck+"}\n", p.watch(), report), report)
+	})
+	return result
+}
