@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/settings"
+	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/restart"
@@ -104,7 +105,7 @@ func forReport(found *wire.Services, list *packages.List) *wire.Services {
 	rank := func(s restart.Service) string { // stale ones first, and any user can start more of their own
 		return fmt.Sprint(strings.HasPrefix(s.Unit, "user@"), s.Stale == "")
 	}
-	slices.SortStableFunc(units, func(a, b restart.Service) int { return cmp.Compare(rank(a), rank(b)) })
+	ordering.Sort(units, func(a, b restart.Service) int { return cmp.Compare(rank(a), rank(b)) })
 	out, size := &wire.Services{Drained: found.Drained}, 0
 	for _, s := range units[:min(len(units), wire.MaxServices)] {
 		s.Uses = slices.DeleteFunc(slices.Clone(s.Uses), func(name string) bool { return !pending[name] })
@@ -116,6 +117,6 @@ func forReport(found *wire.Services, list *packages.List) *wire.Services {
 			out.Units = append(out.Units, s)
 		}
 	}
-	slices.SortFunc(out.Units, func(a, b restart.Service) int { return cmp.Compare(a.Unit, b.Unit) })
+	ordering.Sort(out.Units, func(a, b restart.Service) int { return cmp.Compare(a.Unit, b.Unit) })
 	return out
 }

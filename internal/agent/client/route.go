@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/base/ordering"
 )
 
 // route is one way to a server.
@@ -147,7 +149,7 @@ func (d *demoted) remove(r route) {
 
 // sort moves the demoted routes to the end, so that each route gets its turn before a failed one gets another.
 func (d demoted) sort(routes []route) []route {
-	slices.SortStableFunc(routes, func(a, b route) int { return cmp.Compare(slices.Index(d, a), slices.Index(d, b)) })
+	ordering.Sort(routes, func(a, b route) int { return cmp.Compare(slices.Index(d, a), slices.Index(d, b)) })
 	return routes
 }
 

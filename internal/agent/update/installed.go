@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/host/support"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -58,7 +59,7 @@ func groupsOf(all []pkgmgr.Present) (groups []packages.Group) {
 		slices.Sort(groups[i].Releases)
 		groups[i].Releases = slices.Compact(groups[i].Releases)
 	}
-	slices.SortFunc(groups, func(a, b packages.Group) int {
+	ordering.Sort(groups, func(a, b packages.Group) int {
 		return cmp.Compare(fmt.Sprint(a.Origin, a.Unavailable), fmt.Sprint(b.Origin, b.Unavailable))
 	})
 	return groups

@@ -9,11 +9,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -112,7 +112,7 @@ func (s store) get(digest string) (t stored, err error) {
 // many as fit its limit. cache may be nil.
 func (s store) cached(cache *pkgmgr.Cache) (kept []pkgmgr.Transaction) {
 	names := s.digests()
-	slices.SortFunc(names, func(a, b string) int { return s.prepared(b).Compare(s.prepared(a)) })
+	ordering.Sort(names, func(a, b string) int { return s.prepared(b).Compare(s.prepared(a)) })
 	var total int64
 	counted := map[string]bool{"": true}
 	for _, name := range names {

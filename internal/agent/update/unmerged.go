@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/pkgdb"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
@@ -85,9 +86,9 @@ func findLeftFiles(root string) (found []leftFile) {
 		}
 		return nil
 	})
-	slices.SortStableFunc(found, func(a, b leftFile) int { return int(b.Changed - a.Changed) })
+	ordering.Sort(found, func(a, b leftFile) int { return int(b.Changed - a.Changed) })
 	found = found[:min(len(found), packages.MaxNotes)]
-	slices.SortFunc(found, func(a, b leftFile) int { return strings.Compare(a.Path, b.Path) })
+	ordering.Sort(found, func(a, b leftFile) int { return strings.Compare(a.Path, b.Path) })
 	return found
 }
 

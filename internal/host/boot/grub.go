@@ -5,9 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/base/ordering"
 )
 
 // GRUB boots one kernel once, and others by default, by two variables that it keeps on
@@ -43,7 +44,7 @@ func (g GRUB) config() (grubConfig, error) {
 		},
 		entries: func(vars map[string]string) ([]entry, error) {
 			all, err := readEntries(filepath.Join(g.Root, "boot"), vars)
-			slices.SortStableFunc(all, grubOrder)
+			ordering.Sort(all, grubOrder)
 			return all, err
 		},
 	}, nil

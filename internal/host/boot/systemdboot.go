@@ -13,6 +13,7 @@ import (
 	"strings"
 	"unicode/utf16"
 
+	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
@@ -110,7 +111,7 @@ func (s SystemdBoot) entries() ([]entry, error) {
 	if !slices.ContainsFunc(all, func(e entry) bool { return e.release != "" }) {
 		return nil, fmt.Errorf("no entry in %s/loader/entries names its kernel; add a line such as \"version 6.1.0-55-amd64\" to each", dirs[0])
 	}
-	slices.SortStableFunc(all, systemdOrder)
+	ordering.Sort(all, systemdOrder)
 	return all, nil
 }
 

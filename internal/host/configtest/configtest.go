@@ -20,6 +20,7 @@ import (
 	"sync"
 
 	"github.com/afloat-project/afloat/internal/base/hook"
+	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/host/boot"
 )
 
@@ -90,7 +91,7 @@ func (t *Tester) Test(ctx context.Context, units []string) (failed []Failure, er
 			failed = append(failed, Failure{checks[i].unit, detail})
 		}
 	}
-	slices.SortStableFunc(failed, func(a, b Failure) int { return cmp.Compare(a.Unit, b.Unit) })
+	ordering.Sort(failed, func(a, b Failure) int { return cmp.Compare(a.Unit, b.Unit) })
 	failed = slices.CompactFunc(failed, func(a, b Failure) bool { return a.Unit == b.Unit })
 	return failed, boot.ForNow(cmp.Or(err, cmp.Or(errs...)))
 }

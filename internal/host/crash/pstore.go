@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
@@ -107,7 +108,7 @@ func hasParts(dir string) bool {
 // The log begins after the first missing part: lines from both sides of a gap would give a wrong signature.
 func join(parts []part, dump int) (path, log string) {
 	parts = slices.DeleteFunc(slices.Clone(parts), func(p part) bool { return p.dump != dump })
-	slices.SortStableFunc(parts, func(a, b part) int { return cmp.Compare(a.number, b.number) })
+	ordering.Sort(parts, func(a, b part) int { return cmp.Compare(a.number, b.number) })
 	parts = slices.CompactFunc(parts, func(a, b part) bool { return a.number == b.number }) // the newest copy stays
 	for i, p := range parts {
 		if p.number != parts[0].number+i || len(log) > maxDump {

@@ -8,10 +8,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"syscall"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
@@ -44,7 +44,7 @@ func recent(dir string, after time.Time, wanted func(name string) bool) ([]file,
 
 // newestFirst sorts files, and drops the oldest beyond maxFiles.
 func newestFirst(files []file) []file {
-	slices.SortFunc(files, func(a, b file) int { return cmp.Or(b.written.Compare(a.written), cmp.Compare(a.path, b.path)) })
+	ordering.Sort(files, func(a, b file) int { return cmp.Or(b.written.Compare(a.written), cmp.Compare(a.path, b.path)) })
 	return files[:min(len(files), maxFiles)]
 }
 

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/afloat-project/afloat/internal/base/lazy"
+	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -89,7 +90,7 @@ func (r reader) keys() (keys []wire.ModuleKey, err error) {
 			}
 		}
 	}
-	slices.SortFunc(keys, func(a, b wire.ModuleKey) int {
+	ordering.Sort(keys, func(a, b wire.ModuleKey) int {
 		return cmp.Or(cmp.Compare(a.Keyring, b.Keyring), cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
 	})
 	return keys, nil

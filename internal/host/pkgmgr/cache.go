@@ -9,11 +9,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/durable"
+	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
@@ -120,7 +120,7 @@ func (c Cache) Prune(keep ...Transaction) error {
 			files, total = append(files, info), total+info.Size()
 		}
 	}
-	slices.SortStableFunc(files, func(a, b fs.FileInfo) int { return a.ModTime().Compare(b.ModTime()) })
+	ordering.Sort(files, func(a, b fs.FileInfo) int { return a.ModTime().Compare(b.ModTime()) })
 	for _, f := range files {
 		if total > c.Limit && !kept[f.Name()] {
 			err, total = errors.Join(err, os.Remove(c.Path(f.Name()))), total-f.Size()

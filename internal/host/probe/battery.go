@@ -21,6 +21,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/hook"
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/base/subprocess"
 )
@@ -81,7 +82,7 @@ func Battery(ctx context.Context, config string, once bool) []Result {
 	for i := range results {
 		results[i].Pressure = waits
 	}
-	slices.SortFunc(results, func(a, b Result) int { return strings.Compare(a.Name, b.Name) })
+	ordering.Sort(results, func(a, b Result) int { return strings.Compare(a.Name, b.Name) })
 	return results
 }
 

@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -174,7 +175,7 @@ func busiest(at []uint64, symbols io.Reader, all int) ([]wire.Busy, error) {
 			out = append(out, wire.Busy{Function: name, Share: min(share, 1000)})
 		}
 	}
-	slices.SortFunc(out, func(a, b wire.Busy) int {
+	ordering.Sort(out, func(a, b wire.Busy) int {
 		return cmp.Or(cmp.Compare(b.Share, a.Share), cmp.Compare(a.Function, b.Function))
 	})
 	return out[:min(len(out), wire.MaxBusy)], nil

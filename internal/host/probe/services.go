@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/host/compare"
 	"github.com/afloat-project/afloat/internal/host/pkgdb"
@@ -127,7 +128,7 @@ func (h *Host) runningServices(ctx context.Context, fresh bool) (all []*running,
 		}
 		all = append(all, r)
 	}
-	slices.SortFunc(all, func(a, b *running) int { return strings.Compare(a.Name, b.Name) })
+	ordering.Sort(all, func(a, b *running) int { return strings.Compare(a.Name, b.Name) })
 	return all, nil
 }
 

@@ -6,12 +6,12 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/lazy"
+	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/restart"
 )
@@ -57,7 +57,7 @@ func Processes(root string) (map[string][]Process, error) {
 		all[name] = append(all[name], p)
 	}
 	for _, list := range all {
-		slices.SortFunc(list, func(a, b Process) int { return cmp.Or(cmp.Compare(a.Started, b.Started), a.PID-b.PID) })
+		ordering.Sort(list, func(a, b Process) int { return cmp.Or(cmp.Compare(a.Started, b.Started), a.PID-b.PID) })
 	}
 	return all, nil
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/afloat-project/afloat/internal/base/ordering"
 )
 
 // State is what a service is doing.
@@ -99,7 +101,7 @@ func (s *Systemd) Services(ctx context.Context, names ...string) ([]Service, err
 			all = append(all, serviceOf(u, time.Duration(now.Nano())))
 		}
 	}
-	slices.SortFunc(all, func(a, b Service) int { return strings.Compare(a.Name, b.Name) })
+	ordering.Sort(all, func(a, b Service) int { return strings.Compare(a.Name, b.Name) })
 	return all, nil
 }
 

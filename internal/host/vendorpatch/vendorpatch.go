@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/host/livepatch"
@@ -148,7 +149,7 @@ func (h *Host) Offered(ctx context.Context, name vendors.Name) ([]string, error)
 		return nil, fmt.Errorf("cannot list the %s levels: %w", name, err)
 	}
 	levels = slices.DeleteFunc(levels, func(level string) bool { return vendors.CheckLevel(level) != nil })
-	slices.SortFunc(levels, packages.RPM.Compare)
+	ordering.Sort(levels, packages.RPM.Compare)
 	return slices.Compact(levels), nil
 }
 

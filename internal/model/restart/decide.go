@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/base/reason"
 )
 
@@ -30,7 +31,7 @@ func (o Outcome) Withheld() Outcome {
 	for _, unit := range o.Restart {
 		left = append(left, Left{unit, reason.RestartNotOrdered})
 	}
-	slices.SortFunc(left, func(a, b Left) int { return cmp.Compare(a.Unit, b.Unit) })
+	ordering.Sort(left, func(a, b Left) int { return cmp.Compare(a.Unit, b.Unit) })
 	return Outcome{Left: left}
 }
 
@@ -133,7 +134,7 @@ func (r Rules) decide(all []Service, changed []string, guesses bool, causeOf fun
 			o.Left = append(o.Left, l)
 		}
 	}
-	slices.SortFunc(o.Left, func(a, b Left) int { return cmp.Compare(a.Unit, b.Unit) })
+	ordering.Sort(o.Left, func(a, b Left) int { return cmp.Compare(a.Unit, b.Unit) })
 	return o
 }
 

@@ -23,6 +23,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 )
 
@@ -238,6 +239,6 @@ func (r *Responder) status(change func() error) (Status, error) {
 		}
 		s.Pollers = append(s.Pollers, seen)
 	}
-	slices.SortFunc(s.Pollers, func(a, b Poller) int { return a.Addr.Compare(b.Addr) })
+	ordering.Sort(s.Pollers, func(a, b Poller) int { return a.Addr.Compare(b.Addr) })
 	return s, nil
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -58,7 +59,7 @@ func (m manager) Pending(ctx context.Context) (packages.List, error) {
 		}
 		list.Updates = append(list.Updates, update)
 	}
-	slices.SortFunc(list.Updates, func(a, b packages.Update) int { return a.Compare(b.Package) })
+	ordering.Sort(list.Updates, func(a, b packages.Update) int { return a.Compare(b.Package) })
 	return list, nil
 }
 

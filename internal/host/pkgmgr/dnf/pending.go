@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -26,7 +27,7 @@ func (m manager) Pending(ctx context.Context) (packages.List, error) {
 	if err != nil || len(pkgs) == 0 {
 		return list, m.checkLists(ctx, err)
 	}
-	slices.SortStableFunc(pkgs, packages.Package.Compare)
+	ordering.Sort(pkgs, packages.Package.Compare)
 	pkgs = slices.CompactFunc(pkgs, func(a, b packages.Package) bool { return a.Compare(b) == 0 })
 	available, err := m.available(ctx, pkgs)
 	if err != nil {

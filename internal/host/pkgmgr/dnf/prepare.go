@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -118,7 +119,7 @@ func (p *preparation) choose(ctx context.Context, pkgs []packages.Package) (grou
 		}
 		return bytes
 	}
-	slices.SortStableFunc(groups, func(a, b []packages.Package) int { return cmp.Compare(size(a), size(b)) })
+	ordering.Sort(groups, func(a, b []packages.Package) int { return cmp.Compare(size(a), size(b)) })
 	return groups, left, nil
 }
 

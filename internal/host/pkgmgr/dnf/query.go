@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
@@ -90,7 +91,7 @@ func (d database) has(p packages.Package) bool { return slices.Contains(d.byName
 // versions returns the installed versions of a package, oldest first.
 func (d database) versions(p packages.Package) []packages.Package {
 	all := slices.DeleteFunc(slices.Clone(d.byName[p.Name]), func(q packages.Package) bool { return !alike(p, q) })
-	slices.SortFunc(all, func(a, b packages.Package) int { return packages.RPM.Compare(a.Version, b.Version) })
+	ordering.Sort(all, func(a, b packages.Package) int { return packages.RPM.Compare(a.Version, b.Version) })
 	return all
 }
 
