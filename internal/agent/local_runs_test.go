@@ -127,10 +127,10 @@ func TestAloneUndoesALateFailure(t *testing.T) {
 	l.request.Watch = 30 * time.Second
 	l.onProgress = func(line string) {
 		if strings.HasPrefix(line, "watching") {
-			l.with(func() { l.exits++ })
+			l.with(func() { l.exits += 2 })
 		}
 	}
-	l.ends(l.update, alone.Incomplete, "updated 2 packages; reverted 1 package; blocked web=2; restarted 1 service")
+	l.ends(l.update, alone.Incomplete, "updated 2 packages; reverted 1 package; suspects web=2; restarted 1 service")
 	l.has("1", "")
 	l.isAtRest("web=2")
 }
@@ -171,6 +171,10 @@ func TestAloneTriesAKernelOnce(t *testing.T) {
 				l.isDefault(l.loader, want)
 				l.has("2", "")
 				l.isAtRest(blocked...)
+				if kernel == "is unhealthy" && reboot == "in a later run" { // one failed check is no proof
+					l.ends(l.update, alone.Rebooting, "")
+					return
+				}
 				l.ends(l.update, alone.Unchanged, "")
 			})
 		}
@@ -248,8 +252,13 @@ func TestAloneStaysDrainedWhileBroken(t *testing.T) {
 			if l.request.Accept = way == "accept"; !l.request.Accept {
 				must(t, l.Sicken(""))
 			}
-			l.ends(l.update, alone.Unchanged, "")
-			l.isAtRest("web=2")
+			if l.onProgress = func(string) {}; l.request.Accept {
+				l.ends(l.update, alone.Unchanged, "")
+				l.isAtRest("web=2")
+				return
+			}
+			l.ends(l.update, alone.Done, "updated 1 package; restarted 1 service")
+			l.isAtRest()
 		})
 	}
 }

@@ -44,7 +44,8 @@ type packageHost struct {
 	loader agenttest.Boots
 	root   string
 	config update.Config
-	only   string // of the next undo order
+	only   string        // of the next undo order
+	watch  time.Duration // of the next order
 	// keptKernels takes the argument of each RemoveOldKernels.
 	keptKernels chan []string
 
@@ -334,7 +335,7 @@ func (p *packageHost) order(generation uint64, undo bool, then packages.Then, pk
 	p.allow("r1")
 	d := p.desired(generation, "")
 	d.Action, d.Packages, d.Nonce = wire.ActionPackages, packages.Order{Undo: undo, Set: set.Digest(), Then: then, Only: p.only}, fmt.Sprint("n", generation)
-	d.Restarts = p.rules
+	d.Restarts, d.Watch = p.rules, p.watch
 	p.server.order(d)
 }
 

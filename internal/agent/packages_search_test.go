@@ -66,14 +66,14 @@ func TestPackagesGoInWithoutTheCulprit(t *testing.T) {
 	}
 }
 
-func TestPackagesFailAtTheFirstExitInRotation(t *testing.T) {
+func TestPackagesFailAtTheSecondExitInRotation(t *testing.T) {
 	p := newPackageHost(t)
 	p.limits.Proven = 20 * time.Second
 	p.start()
 	p.order(1, false, packages.ThenRestart, web2, pkg("a", "2"))
 	p.done(1)
 	p.stop()
-	p.with(func() { p.exits++ })
+	p.with(func() { p.exits += 2 })
 	p.start()
 	if r := p.result(p.wait(wire.PhaseFailed, 1, packages.Unhealthy), true, map[string]reason.Code{"web": reason.PackageUnhealthy}); r.UnitLog == "" {
 		t.Errorf("the result is %+v", r)

@@ -79,6 +79,8 @@ func TestPackagesRevertedLocally(t *testing.T) {
 			effects := "prepare drain install restart undo restart return"
 			if version == failsPostinst {
 				effects = "prepare drain install undo return"
+			} else if version == failsToStart { // it may only have been knocked over
+				effects = "prepare drain install restart restart undo restart return"
 			}
 			p.has("1", effects)
 		})

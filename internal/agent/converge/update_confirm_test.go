@@ -127,7 +127,7 @@ func TestWhatWasKnockedOverIsStartedOnceBeforeTheVerdict(t *testing.T) {
 		w.confirm, w.unhealthy, w.fault.KnockedOver = false, Units{0}, []string{"worker.service"}
 		starts := 0
 		w.intercept = func(a Action) bool {
-			if a.Kind == Perform && slices.Contains(a.Update.Units, "worker.service") {
+			if a.Kind == Perform && a.Update.Step == StepRestart && slices.Contains(a.Update.Units, "worker.service") {
 				if starts++; repairs {
 					w.unhealthy = nil
 				}

@@ -146,7 +146,7 @@ func (t *turn) watched() bool {
 			u.Search = new(u.Search.brokeLater(t.j.Plan, u.Cause, troubles[i].Fault))
 		}
 		return t.advance(u.to(StepFailed), u.Cause)
-	case t.now >= u.Since+max(t.o.Limits.Proven, t.j.Desired.Soak):
+	case t.now >= u.Since+max(t.o.Limits.Proven, t.j.Desired.Soak) && !t.o.Update.Undecided:
 		u.Outside = slices.DeleteFunc(slices.Clone(troubles), func(x Trouble) bool { return !x.Fault.Symptom.Code.Outside() })
 		return t.advance(u.to(StepDone), "package update is stable")
 	}

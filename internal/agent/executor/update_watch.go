@@ -103,7 +103,7 @@ func (h *Executor) watchUpdate(ctx context.Context) {
 // showTroubles joins the troubles of the watch with what the health checks of an update have found.
 func (h *Executor) showTroubles() {
 	u := h.hands.updating
-	h.hands.seen.update.Troubles = u.watch.Troubles
+	h.hands.seen.update.Troubles, h.hands.seen.update.Undecided = u.watch.Troubles, u.watch.undecided()
 	if current := h.Journal.State.Update; current != nil && (current.Active() || current.Nonce != u.watch.After) {
 		h.hands.seen.update.Troubles = slices.Concat(u.watch.Troubles, u.outside)
 	}
@@ -126,6 +126,17 @@ func (h *Executor) takeRound(r watchRound, j *converge.Journal, now time.Duratio
 	if j.Watching() && now <= j.Update.Since+h.limits.Proven && time.Until(w.nextFull) >= countEvery {
 		w.next = time.Now().Add(countEvery)
 	}
+}
+
+// undecided reports whether the last look has found a new symptom.
+func (s watchState) undecided() bool {
+	for symptom, seen := range s.seen {
+		isNew := !slices.ContainsFunc(s.Troubles, hasSymptom(symptom))
+		if seen.Now() && isNew && !symptom.Code.Outside() && len(s.Troubles) < maxTroubles {
+			return true
+		}
+	}
+	return false
 }
 
 // holds reports whether a trouble is more than news.

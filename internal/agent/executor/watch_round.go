@@ -37,6 +37,7 @@ func (h *Executor) watchRound(ctx context.Context, j *converge.Journal, sets []c
 		err = h.lookAtHost(ctx, j, sets, &next.watchState, &l)
 	}
 	if err != nil || h.machine.Going(ctx) != "" { // the next round tries again
+		r.seen = nil
 		return r
 	}
 	next.Troubles = h.troublesAfter(ctx, sets, &next, l)

@@ -104,3 +104,12 @@ func TestUsersUnitsAndMountsAreNotCompared(t *testing.T) {
 		t.Errorf("got %v, %v, %v", got.Mounts, got.Failed, err)
 	}
 }
+
+func TestMountsOfJobsAreNotCompared(t *testing.T) {
+	const mount = "Id=m.mount\nActiveState=active\nFragmentPath=/run/systemd/generator/m.mount\n"
+	h := &Host{Root: t.TempDir(), Ask: said(map[string]string{"systemctl show": mount + "Where=/backup\n\n" + mount + "Where=/data\nRequiredBy=db.service\n", "list-units": ""})}
+	write(t, h.Root+"/etc/fstab", "nas:/a /backup nfs noauto\nnas:/b /data nfs noauto\n", 0o644)
+	if got, err := h.State(t.Context()); fmt.Sprint(got.Mounts) != "[/data]" || err != nil {
+		t.Errorf("got %v, %v", got.Mounts, err)
+	}
+}

@@ -70,8 +70,8 @@ func (h *Host) harmlessMounts(running []unit) map[string]bool {
 	return harmless
 }
 
-// usersMountPoints returns the places that fstab lets users mount and unmount. The kernel does not show those options.
-func (h *Host) usersMountPoints() map[string]bool {
+// mountPointsWith returns the places that have one of some options in fstab. The kernel does not show them all.
+func (h *Host) mountPointsWith(options ...string) map[string]bool {
 	text, _ := safefile.Bytes(filepath.Join(h.Root, "etc/fstab"), maxConfig) // without it, there are none
 	places := map[string]bool{}
 	for line := range strings.Lines(string(text)) {
@@ -80,7 +80,7 @@ func (h *Host) usersMountPoints() map[string]bool {
 			continue
 		}
 		for option := range strings.SplitSeq(f[3], ",") {
-			if slices.Contains([]string{"user", "users", "owner", "group"}, option) {
+			if slices.Contains(options, option) {
 				places[path.Clean(unescaped.Replace(f[1]))] = true
 			}
 		}

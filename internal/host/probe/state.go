@@ -48,7 +48,7 @@ func OfThisHost(program string) *Host {
 // State is what of a host has to be the same after a reboot.
 type State struct {
 	Failed []string `json:"failed,omitempty"` // units
-	Mounts []string `json:"mounts,omitempty"` // those that every boot mounts
+	Mounts []string `json:"mounts,omitempty"` // those that the host's configuration keeps mounted
 	// MountUnits are the unit files of those mounts that an administrator or a program has defined by one.
 	MountUnits map[string]string `json:"mount_units,omitempty"`
 	Routes     []string          `json:"routes,omitempty"` // by default
@@ -65,14 +65,13 @@ func (h *Host) State(ctx context.Context) (State, error) {
 		return State{}, err
 	}
 	s := State{MountUnits: map[string]string{}}
-	ofUsers := h.usersMountPoints()
+	ofUsers, manual := h.mountPointsWith("user", "users", "owner", "group"), h.mountPointsWith("noauto")
 	for _, u := range mounts {
-		if ofUsers[u["Where"]] {
+		unwanted := u["WantedBy"]+u["RequiredBy"]+u["TriggeredBy"] == ""
+		if ofUsers[u["Where"]] || manual[u["Where"]] && unwanted { // a user or a job may unmount it at any time
 			continue
 		}
-		// Nothing wants a noauto entry of fstab, which a job may mount for a while.
-		wanted := u["WantedBy"]+u["RequiredBy"]+u["BoundBy"]+u["TriggeredBy"] != ""
-		if wanted && u["ActiveState"] == "active" && u["Where"] != "" && u["FragmentPath"] != "" && u["Transient"] != "yes" && !onDemandMount().MatchString(u["Where"]) {
+		if u["ActiveState"] == "active" && u["Where"] != "" && u["FragmentPath"] != "" && u["Transient"] != "yes" && !onDemandMount().MatchString(u["Where"]) {
 			s.Mounts = append(s.Mounts, u["Where"])
 			if strings.HasPrefix(u["FragmentPath"], "/etc/systemd/system/") {
 				s.MountUnits[u["Where"]] = filepath.Join(h.Root, u["FragmentPath"])

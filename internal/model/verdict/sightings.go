@@ -16,6 +16,9 @@ func (s Sightings) Add(seen bool) Sightings {
 	return s << 1
 }
 
+// Now reports whether the last look has found the symptom.
+func (s Sightings) Now() bool { return s&1 != 0 }
+
 // Lasts reports whether the symptom counts: it was there twice in a row, or keeps coming back.
 // One that has counted before ends only after two looks without it.
 func (s Sightings) Lasts(counted bool) bool {

@@ -37,9 +37,9 @@ func (c Code) Outside() bool { return c == UnitStopped || c == Unmounted || c ==
 
 // Symptom is one thing that is wrong with a host. Decisions read it, and never the text that comes with it.
 type Symptom struct {
-	Code Code `json:"code,omitempty"`
+	Code Code `json:"code,omitempty" since:"2"`
 	// Unit is the systemd unit that has the symptom, or the mount point. It may be empty.
-	Unit string `json:"unit,omitempty"`
+	Unit string `json:"unit,omitempty" since:"2"`
 }
 
 // Same reports whether two observations may be of one fault. A service that fails can show that in several

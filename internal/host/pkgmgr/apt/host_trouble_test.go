@@ -1,0 +1,39 @@
+package apt
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/afloat-project/afloat/internal/host/pkgmgr"
+)
+
+func TestAFailingHookAfterDpkgFailsNothing(t *testing.T) {
+	h := newHost(t)
+	h.publish("app=1")
+	h.publish("app=2", "Depends: tools")
+	h.publish("tools=2")
+	h.start("app=1")
+	h.write("etc/apt/apt.conf.d/50leftover", `DPkg::Post-Invoke { "false"; };`)
+	tx := h.prepare("app=2", "tools=2")
+	h.must(h.Install(t.Context(), tx))
+	h.expect("app=2 tools=2")
+	h.equal(strings.TrimSpace(h.run("apt-mark showauto")), "tools")
+	h.must(h.Undo(t.Context(), tx))
+	h.expect("app=1")
+}
+
+func TestALockedDebconfIsTheHostsTrouble(t *testing.T) {
+	const locked = "DEBIAN/postinst<#!/bin/sh\necho 'debconf: DbDriver \"config\": /var/cache/debconf/config.dat is locked by another process: Resource temporarily unavailable' >&2\nexit 1"
+	for script, want := range map[string]bool{locked: true, failing: false} {
+		t.Run(fmt.Sprint(want), func(t *testing.T) {
+			h := newHost(t)
+			h.publish("app=1")
+			h.publish("app=2", script)
+			h.start("app=1")
+			if err := h.Install(t.Context(), h.prepare("app=2", "")); err == nil || pkgmgr.IsOfHost(err) != want {
+				t.Errorf("%q: got %v", script, err)
+			}
+		})
+	}
+}
