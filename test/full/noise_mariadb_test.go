@@ -8,8 +8,8 @@ import (
 
 // mariadbWorker starts a client that exits without its database. Its parameter is the unit's dependencies.
 const mariadbWorker = `dpkg -i /lab/afloat-agent.deb
-systemctl disable --quiet --now mariadb.socket mariadb-extra.socket mariadb # a container's first boot enables the sockets
-systemctl enable --quiet --now mariadb
+systemctl disable --quiet --now mariadb.socket # it would keep the worker's connections waiting
+systemctl restart mariadb
 cat >/etc/systemd/system/worker.service <<'END'
 [Unit]
 %s
