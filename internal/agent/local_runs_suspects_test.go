@@ -23,14 +23,15 @@ func TestAloneInstallsSuspectsInItsNextRun(t *testing.T) {
 	l := newLoneHost(t, tool2, web2)
 	l.sickInWatch(func() bool { return true })
 	l.ends(l.update, alone.Incomplete, "")
-	for _, b := range l.isAtRest("web=2").Blocks {
+	for _, b := range l.isAtRest("tool=2", "web=2").Blocks {
 		if b.Verdict != verdict.Suspected || b.NextTry != verdict.NextRun || !strings.Contains(b.Why(), "the next run tries it again") {
 			t.Errorf("one failure has led to %+v", b)
 		}
 	}
 	l.sickInWatch(func() bool { return false })
+	l.effects = nil
 	l.ends(l.update, alone.Done, "")
-	l.has("2", "")
+	l.has("2", "refresh prepare drain install return prepare drain install restart return") // one after another
 	l.isAtRest()
 }
 

@@ -62,26 +62,28 @@ type Verdict struct {
 
 // Fault is what the executor has found out about a failed step or health check. Every field is optional.
 type Fault struct {
-	Symptom verdict.Symptom
+	Symptom verdict.Symptom `json:"symptom,omitzero"`
 	// Code replaces the usual PackageInstallFailed or PackageUnhealthy. PackageNoSpace is no
 	// package's fault, and undoes the update without a search.
-	Code reason.Code
+	Code reason.Code `json:"code,omitempty"`
 	// Service is the systemd unit that failed.
-	Service string
+	Service string `json:"service,omitempty"`
 	// Owners are the binary packages that have its unit file or its executable, or that the package
 	// manager names. Libraries are those that have its shared libraries.
-	Owners, Libraries []string
-	UnitLog, Output   string
+	Owners    []string `json:"owners,omitempty"`
+	Libraries []string `json:"libraries,omitempty"`
+	UnitLog   string   `json:"unit_log,omitempty"`
+	Output    string   `json:"output,omitempty"`
 	// Stopped are further services that are down.
-	Stopped []string
+	Stopped []string `json:"stopped,omitempty"`
 	// KnockedOver are the services that may only need a start, because they went down while another one restarted.
-	KnockedOver []string
+	KnockedOver []string `json:"knocked_over,omitempty"`
 	// Lasting is set if the host has lost something that an undo may not bring back, such as a route.
-	Lasting bool
+	Lasting bool `json:"lasting,omitempty"`
 	// Scripts are the binary packages whose own scripts have failed. Restored is set if an undo has
 	// put all old files back nevertheless.
-	Scripts  []string
-	Restored bool
+	Scripts  []string `json:"scripts,omitempty"`
+	Restored bool     `json:"restored,omitempty"`
 }
 
 const (

@@ -98,6 +98,10 @@ const (
 	unverified              // it has not returned, and the update stays without a verdict
 )
 
+// dependentsWait multiplies verify-within into the time for which a restarted service may wait for the stopped
+// one that it depends on. No undo would bring it back, and nobody else starts it afterwards.
+const dependentsWait = 6
+
 // doubtOf decides whether failures count. Checks and services that the change has left alone may need the
 // stopped service. A host with a drain never returns to rotation while its checks fail.
 func (h *Executor) doubtOf(wrong []verdict.Observation, waited time.Duration) doubt {
@@ -105,8 +109,13 @@ func (h *Executor) doubtOf(wrong []verdict.Observation, waited time.Duration) do
 	isCheck := func(o verdict.Observation) bool { return o.Code == verdict.HostCheck || o.Code == verdict.PolicyCheck }
 	others := slices.DeleteFunc(slices.Clone(wrong), isCheck)
 	ofChange := func(o verdict.Observation) bool { return o.Unit == "" || slices.Contains(u.touched, o.Unit) }
+	independent := func(o verdict.Observation) bool { return !u.downs.Lacks(o.Unit, u.stops) }
 	switch {
-	case len(wrong) == 0, len(u.stops) == 0, slices.ContainsFunc(others, ofChange):
+	case len(wrong) == 0, len(u.stops) == 0:
+		return noDoubt
+	case len(others) > 0 && !slices.ContainsFunc(others, independent) && waited < dependentsWait*h.hands.within:
+		return awaitStart
+	case slices.ContainsFunc(others, ofChange):
 		return noDoubt
 	case waited < h.hands.within:
 		return awaitStart

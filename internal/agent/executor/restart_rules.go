@@ -180,7 +180,11 @@ func (h *Executor) restartAfterUpdate(ctx context.Context, j *converge.Journal) 
 	}
 	// This comes last, so that a job has the least time to stop a service unnoticed.
 	drained, _ := h.hands.Rotation.Halted() // if they are unknown, their dependents keep their old code
-	x.Untouched, x.Deferred, err = h.hands.Packages.Spare(ctx, units, slices.Concat(u.Stopped, drained), time.Since(h.beganAt(j)))
+	running := time.Since(h.beganAt(j))
+	if u.Retrying() { // the code that runs may be the bad one
+		running = 0
+	}
+	x.Untouched, x.Deferred, err = h.hands.Packages.Spare(ctx, units, slices.Concat(u.Stopped, drained), running)
 	if err != nil {
 		return x, boot.ForNow(err)
 	}

@@ -116,7 +116,8 @@ func (h *Executor) takeRound(r watchRound, j *converge.Journal, now time.Duratio
 	for symptom := range w.seen {
 		doubtful = doubtful || !symptom.Code.Outside()
 	}
-	if !j.Watching() && !doubtful && !slices.ContainsFunc(w.Troubles, holds) {
+	urgent := doubtful && len(j.Watched(now)) > 0
+	if !j.Watching() && !urgent {
 		every *= calmFactor
 	}
 	if r.full {

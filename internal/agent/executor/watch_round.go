@@ -2,6 +2,7 @@ package executor
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -35,6 +36,9 @@ func (h *Executor) watchRound(ctx context.Context, j *converge.Journal, sets []c
 	next := r
 	if err == nil && r.full {
 		err = h.lookAtHost(ctx, j, sets, &next.watchState, &l)
+	}
+	if errors.Is(err, update.ErrExpired) { // the update can no longer be undone
+		r.Troubles, r.Lost = nil, nil
 	}
 	if err != nil || h.machine.Going(ctx) != "" { // the next round tries again
 		r.seen = nil

@@ -74,6 +74,13 @@ func (d Downs) Within(age time.Duration) []Stop {
 	return slices.DeleteFunc(slices.Clone(d.Foreign), func(s Stop) bool { return s.Age >= age })
 }
 
+// Lacks reports whether a service depends on one of some stops.
+func (d Downs) Lacks(service string, stops []Stop) bool {
+	return slices.ContainsFunc(d.Services, func(s unit.Service) bool {
+		return s.Name == service && slices.ContainsFunc(stops, func(stop Stop) bool { return s.DependsOn(stop.Unit) })
+	})
+}
+
 // down is a service that is not up, with what the host knows of its end.
 type down struct {
 	unit.Service
@@ -167,7 +174,9 @@ func sortDowns(all []down, services []unit.Service, scope Scope, settle time.Dur
 		d.Foreign = append(d.Foreign, Stop{s.Name, s.Left, s.requested})
 	}
 	for _, s := range failed {
-		if slices.ContainsFunc(open, func(p down) bool { return s.DependsOn(p.Name) }) {
+		// A service that the update has restarted might still run otherwise, so it has to come back.
+		lacksForeign := slices.ContainsFunc(open, func(p down) bool { return p.Left < scope.Running && s.DependsOn(p.Name) })
+		if lacksForeign && !slices.Contains(scope.Touched, s.Name) {
 			d.Excused = append(d.Excused, s.Name)
 		} else {
 			d.Failed = append(d.Failed, troubleOf(s.Service))
@@ -207,7 +216,8 @@ const jobsLast = 24 * time.Hour
 
 // Spare returns the units that afloat must not restart now: those that someone else has stopped, and those
 // that depend on one. A restart would start it, or the unit might not come back without it.
-// own are the services that afloat itself has stopped, and running is the time since the run began.
+// own are the services that afloat itself has stopped. A unit that only waits for another one is spared if that
+// was stopped within running.
 func (u *Updater) Spare(ctx context.Context, units, own []string, running time.Duration) (stopped, dependents []string, err error) {
 	services, err := u.daemons(ctx, baseline{}, units...)
 	if err != nil {
@@ -240,7 +250,7 @@ func (u *Updater) Spare(ctx context.Context, units, own []string, running time.D
 		switch {
 		case younger(unit.Never)(s.Name):
 			stopped = append(stopped, s.Name)
-		case slices.ContainsFunc(slices.Concat(s.Needs, s.Wants), younger(jobsLast)), slices.ContainsFunc(s.After, younger(running)):
+		case slices.ContainsFunc(slices.Concat(s.Needs, s.Wants), younger(jobsLast)), s.Runs() && slices.ContainsFunc(s.After, younger(running)):
 			dependents = append(dependents, s.Name)
 		}
 	}

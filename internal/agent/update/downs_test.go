@@ -84,8 +84,9 @@ func TestWhoTookAServiceDown(t *testing.T) {
 		"bound to one that failed":      {checking, []unit.Service{service("db", unit.Failed, 3), needing(service("worker", unit.Stopped, 2), "db")}, []string{"worker"}, "failed [db] followed [worker]"},
 		"the clients of a backup": {installing, []unit.Service{service("mail", unit.Stopped, 5), needing(service("filter", unit.Stopped, 6), "mail"), after(service("relay", unit.Failed, 4), "mail")},
 			[]string{"mail", "filter"}, "foreign [mail filter] excused [relay]"},
-		"not started by the boot": {Scope{Running: time.Minute, Rebooted: true}, []unit.Service{{Name: "mail", State: unit.Stopped, Age: unit.Never, Left: unit.Never, Resident: true}}, nil, ""},
-		"a backup after the boot": {Scope{Running: time.Minute, Rebooted: true}, []unit.Service{aged(service("mail", unit.Stopped, 5), 50)}, []string{"mail"}, "foreign [mail]"},
+		"a client that the update restarts": {installing, []unit.Service{service("mail", unit.Stopped, 5), after(service("web", unit.Failed, 4), "mail")}, []string{"mail"}, "failed [web] foreign [mail]"},
+		"not started by the boot":           {Scope{Running: time.Minute, Rebooted: true}, []unit.Service{{Name: "mail", State: unit.Stopped, Age: unit.Never, Left: unit.Never, Resident: true}}, nil, ""},
+		"a backup after the boot":           {Scope{Running: time.Minute, Rebooted: true}, []unit.Service{aged(service("mail", unit.Stopped, 5), 50)}, []string{"mail"}, "foreign [mail]"},
 	} {
 		u, _ := newBusyHost(c.services, c.requested...)
 		u.store = newStore(t.TempDir())

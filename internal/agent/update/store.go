@@ -37,7 +37,8 @@ const (
 	keptBefore = 2
 )
 
-var errExpired = errors.New("the host no longer has the transaction (it keeps each for three weeks)")
+// ErrExpired means that a transaction has been deleted.
+var ErrExpired = errors.New("the host no longer has the transaction (it keeps each for three weeks)")
 
 // store keeps each transaction under the digest of its file. The journal has that digest, so an
 // undo can restore only what the journal recorded.
@@ -97,7 +98,7 @@ func (s store) get(digest string) (t stored, err error) {
 	data, err := safefile.Bytes(path, maxStored)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return t, errExpired
+		return t, ErrExpired
 	case err != nil:
 		return t, fmt.Errorf("read the transaction: %w", err)
 	case digestOf(data) != digest:

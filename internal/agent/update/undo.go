@@ -22,7 +22,7 @@ func (u *Updater) PrepareUndo(installed []converge.InstalledSet, order packages.
 			continue
 		}
 		s, err := u.store.get(set.Tx)
-		if errors.Is(err, errExpired) && i < newest {
+		if errors.Is(err, ErrExpired) && i < newest {
 			break
 		} else if err != nil {
 			return p, err
