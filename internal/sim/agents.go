@@ -29,8 +29,8 @@ type Orders struct {
 	Packages *packages.Set
 	Permit   bool
 	Refresh  wire.RefreshOrder
-	// Monitored is set if the host runs the checks of a policy between changes.
-	Monitored bool
+	// Monitor is nil unless the server asks for the host's health.
+	Monitor *wire.Monitor
 }
 
 // NewAgents boots the hosts of a fleet under the given IDs. They have no pending reboot or restart.
@@ -84,11 +84,7 @@ func (a *Agents) Stock(d bundle.Digest, m bundle.Manifest) {
 
 // Order gives a host new orders.
 func (a *Agents) Order(i int, o Orders) {
-	changed := o.Monitored != a.w.answers[i].Monitored
 	a.w.answers[i] = o
-	if changed && a.Online(i) {
-		a.Resend(i)
-	}
 	a.s.ask(&a.w.hosts[i], a.w.now)
 }
 

@@ -23,9 +23,15 @@ func (a *Agents) SetPackageFaults(i int, f PackageFaults) {
 	p := a.w.hosts[i].pkgs
 	if p.faults, p.expires = f, 0; p.exposed && !f.Latent {
 		p.exposed, a.w.hosts[i].m.sick = false, false
-		a.Wake(i)
 	}
 	a.Resend(i)
+	a.Wake(i)
+}
+
+// AwaitDefects is called after a package has got a defect. It wakes a host now, and when the defect shows.
+func (a *Agents) AwaitDefects(i int, name string) {
+	a.w.hosts[i].awaitDefects(a.s, name, a.w.now)
+	a.Wake(i)
 }
 
 // Wake makes an agent look at its host and its repository, and report any news.

@@ -59,6 +59,7 @@ type host struct {
 	words    bool          // the last boot ended in a crash that left a sign
 	m        *machine
 	checked  *converge.Checked // nil until a policy's checks have run in this boot
+	monitor  *wire.Monitor     // nil unless the server asks for the host's health
 	pkgs     *hostPackages     // nil if the run has no packages
 	vendor   *hostVendor       // nil until it is told to change a vendor's level
 	parts    *hostParts        // nil without Agents.ModelParts
@@ -91,6 +92,7 @@ type told struct {
 	refreshed  int64
 	releases   int32
 	level      string
+	health     wire.Health
 }
 
 // patch is a live patch in the pretended kernel.
@@ -153,8 +155,10 @@ func (h *host) observe(s *shard, now time.Duration) *converge.Observed {
 	if h.vendor != nil {
 		o.Trials = &h.vendor.trials
 	}
-	h.observeMachine(o, now)
-	h.observeChecks(s, o, now)
+	h.observeMachine(s, o, now)
+	if h.checked != nil {
+		o.Checked = *h.checked
+	}
 	if want := h.target(); slices.Contains(h.have, want) {
 		o.Bundles = s.w.bundles[want]
 	}
@@ -181,6 +185,9 @@ func (h *host) receive(s *shard, d *wire.Desired) {
 		h.offered = new(wire.Desired)
 	}
 	*h.offered = *d
+	if h.released() {
+		h.offered.Watch, h.offered.Confirm = 0, false
+	}
 }
 
 // run lets the agent act until it waits, and says when to ask it again.
@@ -202,6 +209,10 @@ func (h *host) run(s *shard, now time.Duration) {
 			h.write(s, &a.Record)
 		}
 		if h.effect(s, &a, now) {
+			continue
+		}
+		if h.watch(s, now) {
+			h.told = told{}
 			continue
 		}
 		if a.After > 0 && (a.Kind == converge.Wait || a.Kind == converge.Watch) {
@@ -308,7 +319,7 @@ func (h *host) tell(s *shard, now time.Duration) {
 	}
 	updates := h.updates(s, now)
 	news := told{h.last.Phase, h.j.Desired.Generation, h.boots, len(h.j.Crashes), live, converge.Mode(h.j.Desired, fleet.ModeAct),
-		h.j.LastExecuted, h.out(now), h.blind != "", updates.Digest, updates.Refreshed, s.w.archive.published(), h.vendorLevel()}
+		h.j.LastExecuted, h.out(now), h.blind != "", updates.Digest, updates.Refreshed, s.w.archive.published(), h.vendorLevel(), h.health(s, now)}
 	if news == h.told || h.quiet || h.down {
 		return
 	}
@@ -327,12 +338,18 @@ func (h *host) report(s *shard, now time.Duration) *wire.Report {
 	r.Phase, r.Reason, r.Crashes = cmp.Or(h.last.Phase, wire.PhaseIdle), h.last.Reason, h.j.Recent(h.wall(s, now).Add(-7*24*time.Hour))
 	h.describe(s, r, now)
 	h.describeServices(s, r)
-	r.Health = h.health(s.w)
+	r.Health = h.health(s, now)
 	if r.PolicyChecks = h.checkSupport(); h.pkgs != nil || h.checked != nil {
-		if r.Protocol = wire.Protocol; r.PolicyChecks == "" {
-			r.Kinds = r.Abilities // which tells an old agent from a report with few fields
+		r.Protocol, r.Kinds = wire.Protocol, s.w.actions // Kinds tells a full report from one with few fields
+		if r.PolicyChecks == "" {
+			r.Kinds = r.Abilities
 		}
-		r.UpdateResult, r.Code = h.j.Outcome(h.observe(s, now), converge.Action{Phase: h.last.Phase, Reason: h.last.Reason, Code: h.last.Code})
+		o := h.observe(s, now)
+		r.UpdateResult, r.Code = h.j.Outcome(o, converge.Action{Phase: h.last.Phase, Reason: h.last.Reason, Code: h.last.Code})
+		r.Troubles = h.j.Troubles(o)
+	}
+	if h.released() {
+		asReleased(r)
 	}
 	if r.Down = (wire.Down{}); h.j.OrderedAction != nil && h.j.OrderedAction.Failed != "" {
 		r.Down = h.j.Down(h.observe(s, now), converge.Action{Phase: h.last.Phase})
@@ -410,6 +427,7 @@ func (h *host) tellsShutdown() bool { return h.i%2 == 0 }
 
 // leaves is the last word of an agent that can tell a shutdown.
 func (h *host) leaves(s *shard, going wire.Going, now time.Duration) {
+	h.catchUp(s, now)
 	h.write(s, &converge.Record{Kind: converge.RecordShutdown, Boot: h.bootID(), Time: h.wall(s, now)})
 	r := h.report(s, now)
 	h.seq++
@@ -422,6 +440,7 @@ func (h *host) leaves(s *shard, going wire.Going, now time.Duration) {
 // die ends the boot for some time at least, and nothing says why.
 func (h *host) die(s *shard, now, atLeast time.Duration) {
 	if !h.down && !h.gone {
+		h.catchUp(s, now)
 		h.words = false
 		if h.m != nil {
 			h.m.sent = false
@@ -436,6 +455,9 @@ func (h *host) back(s *shard, now time.Duration) {
 	h.rebootedFor, h.restartedFor = s.w.archive.published()+1, s.w.archive.published()+1
 	h.boots++
 	h.vendor.boot()
+	if p := h.pkgs; p != nil { // a boot starts a stopped service
+		p.disturbed[ServiceStopped], p.watch.seen = span{}, nil
+	}
 	if release := h.bootKernel(); release != h.kernel.Release {
 		id := kernelOf(release)
 		h.kernel = &id

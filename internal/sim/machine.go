@@ -19,6 +19,8 @@ type machine struct {
 	drained    time.Duration // when it is out of rotation, 0 if nobody asked, never if the drain is stuck
 	probes     time.Duration // when they have ended, 0 if not begun
 	sick       bool          // and they fail
+	passed     bool          // the host has returned to rotation after them
+	began      time.Duration // when the last action started
 	sickBefore bool          // it failed its checks when the drain began
 	ready      converge.Ready
 	warm       time.Duration // that it takes to be at full strength
@@ -81,7 +83,7 @@ func (h *host) outByOrder() bool {
 const noAnswer = "the simulated service does not answer"
 
 // observeMachine adds what ordered actions are about.
-func (h *host) observeMachine(o *converge.Observed, now time.Duration) {
+func (h *host) observeMachine(s *shard, o *converge.Observed, now time.Duration) {
 	o.Abilities, o.Hot, o.Default, o.Image = h.group.able, h.group.Hot, h.standard, h.group.Image
 	m := h.m
 	if m == nil {
@@ -95,12 +97,10 @@ func (h *host) observeMachine(o *converge.Observed, now time.Duration) {
 		o.Image = m.image
 	}
 	if m.probes != 0 && now >= m.probes {
-		o.Probes.Known = true
-		if m.sick {
-			o.Probes.Failed, o.Probes.Excused = noAnswer, m.sickBefore
-		}
+		o.Probes, o.Update.Fault, _ = h.verdictOfProbes(s, now)
 	}
-	h.observeUpdate(&o.Update, now)
+	o.Update.Patience = checksWithin
+	h.observeTroubles(&o.Update, now)
 }
 
 // ordered does what an ordered action asks of the world. It says whether to go
@@ -125,16 +125,11 @@ func (h *host) ordered(s *shard, a converge.Action, now time.Duration) bool {
 		h.perform(s, a, now)
 		return false
 	case converge.Probe:
-		if m.probes == 0 {
-			m.probes = now + h.about(s, h.group.takes.verify)
-			m.sick = s.hit("probe-fails", h) || h.broken(m.probes)
-			s.schedule(m.probes, h, evWake)
-		}
-		return now >= m.probes
+		return h.probe(s, now)
 	case converge.Commit:
 		h.standard = a.Object
 	case converge.Enter:
-		m.drained = 0
+		m.drained, m.passed = 0, true
 		m.warm = h.about(s, h.group.takes.warm)
 	}
 	return true
@@ -148,7 +143,7 @@ func (h *host) leave(s *shard, now time.Duration) bool {
 		if h.parts != nil {
 			h.parts.drains++
 		}
-		m.probes, m.sickBefore = 0, h.broken(now)
+		m.probes, m.sickBefore, m.began = 0, h.broken(now), now
 		m.drained = now + h.about(s, h.group.takes.drain)
 		if s.hit("stuck-drain", h) {
 			m.drained = never
@@ -197,6 +192,12 @@ func (h *host) perform(s *shard, a converge.Action, now time.Duration) {
 	m.acts[a.Nonce], m.probes, m.sent = true, 0, a.Does.EndsBoot()
 	if h.pkgs != nil && h.pkgs.faults.Latent {
 		h.pkgs.exposed = true
+	}
+	if m.drained == 0 {
+		m.began = now
+	}
+	if h.released() && a.Update != nil { // it starts a service, whoever has stopped it
+		h.pkgs.disturbed[ServiceStopped] = span{}
 	}
 	h.tell(s, now)
 	if begin := behaviorOf(a.Does).begin; begin != nil {
@@ -248,7 +249,9 @@ func (h *host) acted(s *shard, now time.Duration) {
 	} else if a.Update != nil {
 		outdated, err := h.stepUpdate(s, a.Update.Update, now)
 		h.listPackages(s)
-		r = converge.Stepped(a, *h.observe(s, now), outdated, err)
+		o := h.observe(s, now)
+		o.Update.Fault = stepFault(err)
+		r = converge.Stepped(a, *o, outdated, err)
 	} else {
 		r = converge.Acted(a, *h.observe(s, now), err)
 	}

@@ -81,7 +81,7 @@ func (h *host) describe(s *shard, r *wire.Report, now time.Duration) {
 		r.Pending.Reboot = []string{"libc6"}
 	}
 	if h.restartedFor <= a.published() {
-		r.Pending.Restart = []string{"app.service"}
+		r.Pending.Restart = []string{h.unit()}
 	}
 	if h.parts != nil {
 		r.Pending.Kernel = h.parts.pendingKernel

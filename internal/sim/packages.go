@@ -9,13 +9,16 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/packages"
-	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // PackageFaults is what is wrong with a host's package manager. The zero value is a working host.
 type PackageFaults struct {
 	DiskFull, InstallFails, UndoFails bool
+	// HookFails is a hook of the package manager that fails every installation, whatever its packages.
+	HookFails bool
+	// Released is an agent of release 0.3.0: it has no watch period, and gives no evidence.
+	Released bool
 	// Latent is a fault that shows once an action has restarted the host's services, and that no undo repairs.
 	Latent bool
 	// ServiceDown fails the checks of policies. ChecksOff and ChecksUnknown are an agent that has them turned off, or is too old.
@@ -32,6 +35,8 @@ type PackageFaults struct {
 	Lag time.Duration
 	// Held are the packages that the administrator holds.
 	Held []string
+	// Blocks are the host's own.
+	Blocks []LocalBlock
 }
 
 // hostPackages is the package state of one host.
@@ -39,10 +44,13 @@ type hostPackages struct {
 	repository *Repository
 	name       string // of the host, for the repository's globs
 	faults     PackageFaults
-	installed  map[string]installation // packages without an entry have their base version
-	defects    []Defect                // of this host alone
-	exposed    bool                    // see PackageFaults.Latent
-	drawn      []string                // see drawDefect
+	installed  map[string]installation   // packages without an entry have their base version
+	defects    []Defect                  // of this host alone
+	exposed    bool                      // see PackageFaults.Latent
+	drawn      []string                  // see drawDefect
+	damage     map[string]converge.Fault // by the package whose Lasting defect has caused it
+	disturbed  [disturbances]span
+	watch      hostWatch
 
 	offered      *packages.Set
 	transactions []transaction      // oldest first
@@ -99,8 +107,9 @@ func (p *hostPackages) pending(now time.Time) (l *packages.List, next time.Time)
 			next = coming.At.Add(p.faults.Lag)
 		}
 		if r != nil && p.older(name, r.Version) {
+			_, blocked := p.localBlock(r.Package)
 			l.Updates = append(l.Updates, packages.Update{Package: r.Package, Installed: p.version(name), Security: r.Security,
-				Advisories: r.Advisories, Held: slices.Contains(p.faults.Held, name)})
+				Advisories: r.Advisories, Held: blocked || slices.Contains(p.faults.Held, name)})
 		}
 	}
 	return l, next
@@ -138,6 +147,11 @@ func (h *host) updates(s *shard, now time.Duration) wire.Updates {
 		p.listed.Code, p.listed.Error = reason.StaleUpdateList, "apt-get update: the mirror is unreachable"
 	}
 	p.listed.Refreshes, p.listed.Refreshed = !p.faults.NoRefresh, p.refresh.answered
+	for _, u := range list.Updates {
+		if out, blocked := p.localBlock(u.Package); blocked {
+			p.listed.LeftOut = append(p.listed.LeftOut, out)
+		}
+	}
 	for _, out := range p.leftOut {
 		if slices.ContainsFunc(list.Updates, func(u packages.Update) bool { return u.Package == out.Packages[0] && !u.Held }) && out.Code != reason.PackageHeld {
 			p.listed.LeftOut = append(p.listed.LeftOut, out)
@@ -160,61 +174,10 @@ func (h *host) install(s *shard, name, version string, now time.Duration) {
 		p.installed = map[string]installation{}
 	}
 	h.noteInstall(s, name, version, now)
+	p.keepDamage(name, now)
 	p.installed[name], p.expires = installation{version, now}, 0
 	if h.parts != nil {
 		h.noteInstalled(name, version)
 	}
-	if at := p.breaksAt(name); at != never {
-		s.schedule(at, h, evWake)
-	}
+	h.awaitDefects(s, name, now)
 }
-
-// breaksAt returns when the installed version of a package starts to fail the health checks, or never.
-func (p *hostPackages) breaksAt(name string) time.Duration {
-	at, i := never, p.installed[name]
-	if i.version == (mirror{Repository: p.repository, host: p.name}).base(name) {
-		return at
-	}
-	for _, defects := range [][]Defect{p.repository.defects, p.defects} {
-		for _, d := range defects {
-			if !d.Hidden && d.concerns(p.name, name, i.version) {
-				at = min(at, i.at+d.After)
-			}
-		}
-	}
-	return at
-}
-
-// culprit returns the first package that makes the host fail its health checks, or "".
-func (p *hostPackages) culprit(now time.Duration) string {
-	if p == nil || len(p.repository.defects)+len(p.defects) == 0 {
-		return ""
-	}
-	first := ""
-	for name := range p.installed {
-		if (first == "" || name < first) && p.breaksAt(name) <= now {
-			first = name
-		}
-	}
-	return first
-}
-
-// broken reports whether a bad package or a latent fault makes the host fail its health checks.
-func (h *host) broken(now time.Duration) bool {
-	return h.pkgs.culprit(now) != "" || h.pkgs != nil && h.pkgs.exposed
-}
-
-// observeUpdate adds the health of the host's packages. A defect that shows only later is a service
-// that dies, so its package is known. One that shows at once fails a check that names no package.
-func (h *host) observeUpdate(u *converge.UpdateStatus, now time.Duration) {
-	u.Patience = checksWithin
-	if name := h.pkgs.culprit(now); name != "" {
-		if u.Fault.Symptom.Code = verdict.HostCheck; h.pkgs.breaksAt(name) > h.pkgs.installed[name].at {
-			u.Fault = converge.Fault{Symptom: verdict.Symptom{Code: verdict.UnitFailed, Unit: name + ".service"}, Service: name + ".service", Owners: []string{name}, UnitLog: noAnswer}
-		}
-		u.Troubles = []converge.Trouble{{Detail: noAnswer, Fault: u.Fault}}
-	}
-}
-
-// checksWithin is the agent's default time limit for health checks.
-const checksWithin = 5 * time.Minute

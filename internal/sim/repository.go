@@ -45,6 +45,8 @@ type Defect struct {
 	After time.Duration
 	// Hidden is set if only a policy's checks fail.
 	Hidden bool
+	// Lasting is set if the failure outlasts the version, until the host is repaired.
+	Lasting bool
 }
 
 func (d Defect) concerns(host, name, version string) bool {

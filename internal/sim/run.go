@@ -61,7 +61,7 @@ func newWorld(o Options, orders []ordered) *world {
 	for _, x := range orders {
 		shelf[x.Policy] = x.read
 	}
-	w := &world{o: o, start: Started(), shelf: shelf, rng: rand.New(rand.NewPCG(o.Seed, 0x5eed)), faults: o.Faults, orders: orders, blamed: digestOf(o.Blame),
+	w := &world{o: o, start: Started(), shelf: shelf, rng: rand.New(rand.NewPCG(o.Seed, 0x5eed)), faults: o.Faults, orders: orders, actions: wire.Actions(), blamed: digestOf(o.Blame),
 		state: state.NewSharing(shelf), view: index.NewView(), epoch: 1, cut: map[int][]int32{}, used: map[useKey]*explain.Peak{}, out: &Result{Seed: o.Seed, Hosts: o.Fleet.Size()}}
 	w.reports.New = func() any { return new(wire.Report) }
 	w.hosts = o.Fleet.hosts()
@@ -128,6 +128,8 @@ func (w *world) plant() {
 		switch f.Name {
 		case "cut", "down", "reboots", "retires", "owner-drains", "blind", "server-crash", "abort", "pause", "revert", "join":
 			w.queue.push(event{at: f.At, kind: evFault, fault: n})
+		case "service-down":
+			w.plantOutage(&w.faults[n])
 		}
 	}
 	for n, s := range w.o.Also {

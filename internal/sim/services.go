@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -10,11 +11,22 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
-// appUnit is the service that uses every package.
-const appUnit = "app.service"
+// unit returns the host's own service, which uses every package. It is named after the label service.
+func (h *host) unit() string {
+	p := h.pkgs
+	if p != nil && p.services.unit != "" {
+		return p.services.unit
+	}
+	unit := cmp.Or(h.labels["service"], "app") + ".service"
+	if p != nil {
+		p.services.unit = unit
+	}
+	return unit
+}
 
 // hostServices is what the orders of a host have done to its services.
 type hostServices struct {
+	unit string // cache of host.unit
 	// nonce is the last order that was taken into account, and restarts its result or nil.
 	nonce    string
 	restarts *wire.Restarts
@@ -24,15 +36,17 @@ type hostServices struct {
 }
 
 // servicesKey is all that a description of services depends on.
-type servicesKey struct{ list, stale string }
+type servicesKey struct{ unit, list, stale string }
 
 // runningServices returns the services of a host on which some packages are about to change.
-func runningServices(changing []string) []restart.Service {
+func runningServices(unit string, changing []string) []restart.Service {
 	libraries := slices.DeleteFunc(slices.Clone(changing), func(name string) bool { return name != "libc6" && name != "glibc" && !strings.Contains(name, "ssl") })
-	return []restart.Service{
-		{Unit: appUnit, Uses: changing[:min(len(changing), wire.MaxServiceNames)]},
-		{Unit: "ssh.service", Aliases: []string{"sshd.service"}, Owners: []string{"openssh-server"}, Uses: libraries},
+	services := []restart.Service{
+		{Unit: unit, Listens: true, Uses: changing[:min(len(changing), wire.MaxServiceNames)]},
+		{Unit: "ssh.service", Listens: true, Aliases: []string{"sshd.service"}, Owners: []string{"openssh-server"}, Uses: libraries},
 	}
+	slices.SortFunc(services, func(a, b restart.Service) int { return cmp.Compare(a.Unit, b.Unit) })
+	return services
 }
 
 // describeServices completes the report of a host that has packages. Alike hosts share one description.
@@ -49,22 +63,22 @@ func (h *host) describeServices(s *shard, r *wire.Report) {
 		r.Restarts = own.restarts
 	}
 	stale := slices.Concat(r.Pending.Restart, own.exempt)
-	key := servicesKey{r.Updates.Digest, strings.Join(stale, " ")}
+	key := servicesKey{h.unit(), r.Updates.Digest, strings.Join(stale, " ")}
 	if s.services[key] == nil {
 		if s.services == nil || len(s.services) > maxSharedLists {
 			s.services = map[servicesKey]*wire.Services{}
 		}
-		s.services[key] = describeServices(r.Updates.List, stale)
+		s.services[key] = describeServices(key.unit, r.Updates.List, stale)
 	}
 	r.Services = s.services[key]
 }
 
-func describeServices(l *packages.List, stale []string) *wire.Services {
+func describeServices(unit string, l *packages.List, stale []string) *wire.Services {
 	var pending []string
 	for i := range l.Updates {
 		pending = append(pending, l.Updates[i].Name)
 	}
-	units := runningServices(pending)
+	units := runningServices(unit, pending)
 	for i := range units {
 		if slices.Contains(stale, units[i].Unit) {
 			units[i].Stale = restart.ByFile
@@ -87,7 +101,7 @@ func (h *host) noteRestarts(r *wire.Report) {
 	case wire.ActionRestart, wire.ActionServices:
 		o.Restart = strings.Split(d.Object(), ",")
 		if d.Object() == wire.Needed {
-			o = d.Restarts.Needed(describeServices(r.Updates.List, append([]string{appUnit}, own.exempt...)).Units)
+			o = d.Restarts.Needed(describeServices(h.unit(), r.Updates.List, append([]string{h.unit()}, own.exempt...)).Units)
 		}
 	default:
 	}
@@ -115,7 +129,7 @@ func (h *host) updateRestarts(d *wire.Desired) restart.Outcome {
 			}
 		}
 	}
-	o := d.Restarts.Forecast(runningServices(changed), changed)
+	o := d.Restarts.Forecast(runningServices(h.unit(), changed), changed)
 	if d.Packages.Then == packages.ThenNothing {
 		return o.Withheld()
 	}

@@ -291,6 +291,7 @@ func (s *shard) ask(h *host, now time.Duration) {
 	}
 	h.receive(s, d)
 	h.offer(o.Packages)
+	h.monitor = o.Monitor
 	h.orderRefresh(s, o.Refresh, now)
 	if o.Permit {
 		h.permit = &converge.Permit{Rollout: d.Rollout, Epoch: d.Epoch, Seq: uint64(now/time.Second) + 1, Until: h.clock(now) + 2*time.Minute}

@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
 // transaction is what one install order changes on a host. Change i is unit i of the plan.
@@ -18,6 +19,7 @@ type transaction struct {
 	nonce, rollout string
 	plan           *converge.Plan
 	changes        []change
+	began          time.Duration // when it was last prepared
 }
 
 type change struct {
@@ -54,7 +56,7 @@ func (h *host) prepareUpdate(s *shard, a converge.Action, now time.Duration) {
 		err = fmt.Errorf("the package set is for %s, but the host runs %s", p.offered.Platform, p.platform())
 	default:
 		t := p.resolve(s.at(now))
-		t.nonce, t.rollout = a.Nonce, h.j.Desired.Rollout
+		t.nonce, t.rollout, t.began = a.Nonce, h.j.Desired.Rollout, now
 		for i := range t.plan.Units {
 			if u := &t.plan.Units[i]; packages.LatestKernel(h.kernel.Release, u.Packages) != h.kernel.Release {
 				u.Kernel, ready.Update.Kernel = true, packages.LatestKernel(cmp.Or(ready.Update.Kernel, h.kernel.Release), u.Packages)
@@ -83,9 +85,11 @@ func (p *hostPackages) resolve(now time.Time) transaction {
 	t := transaction{plan: &converge.Plan{}}
 	for _, wanted := range p.offered.Packages {
 		out := packages.LeftOut{Packages: []packages.Package{wanted}}
-		switch {
+		switch block, blocked := p.localBlock(wanted); {
 		case !p.older(wanted.Name, wanted.Version):
 			out.Code = reason.PackageNotNeeded
+		case blocked:
+			out.Code, out.Detail = reason.PackageHeld, block.Detail
 		case slices.Contains(p.faults.Held, wanted.Name):
 			out.Code, out.Detail = reason.PackageHeld, "the package is held"
 		case !p.mirror(now).offers(wanted):
@@ -122,6 +126,19 @@ func (p *hostPackages) planUndo(installed []converge.InstalledSet, order package
 	return all, nil
 }
 
+var errHookFails = errors.New("apt's hook DPkg::Pre-Invoke exited with status 1")
+
+// stepFault returns the evidence about the result of a step.
+func stepFault(err error) (f converge.Fault) {
+	switch {
+	case errors.Is(err, errHookFails):
+		f.Symptom.Code = verdict.HostTrouble
+	case err != nil:
+		f.Symptom.Code = verdict.ScriptFailed
+	}
+	return f
+}
+
 // stepUpdate ends a step of an update, and returns what still runs replaced code.
 func (h *host) stepUpdate(s *shard, u converge.Update, now time.Duration) (x converge.Outdated, err error) {
 	p := h.pkgs
@@ -138,6 +155,9 @@ func (h *host) stepUpdate(s *shard, u converge.Update, now time.Duration) (x con
 			}
 			if w.Undo && p.faults.UndoFails || !w.Undo && p.faults.InstallFails {
 				return x, errors.New("dpkg exited with status 1")
+			}
+			if !w.Undo && p.faults.HookFails {
+				return x, errHookFails
 			}
 			version := c.old
 			if c.applied = !w.Undo; c.applied {
@@ -157,6 +177,6 @@ func (h *host) stepUpdate(s *shard, u converge.Update, now time.Duration) (x con
 	if h.parts != nil && u.Then == packages.ThenNothing {
 		h.restartedFor = 0
 	}
-	x.Restart = []string{"app.service"}
+	x.Restart = []string{h.unit()}
 	return x, nil
 }

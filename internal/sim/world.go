@@ -17,6 +17,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // Options of a run.
@@ -67,7 +68,8 @@ type world struct {
 	faults       faults
 	bundles      map[bundle.Digest]map[bundle.Digest]converge.Bundle
 	orders       []ordered
-	answers      []Orders // by host, only for Agents
+	actions      []wire.Action // all that an agent can read
+	answers      []Orders      // by host, only for Agents
 	blamed       bundle.Digest
 	parts        *partModel // see Agents.ModelParts
 	archive      *archive

@@ -122,17 +122,6 @@ func (r *runner) drop(_ context.Context, l line) error {
 	return nil
 }
 
-func (r *runner) bad(l line, hidden bool) error {
-	after, err := parseDuration(l.arg(3, "0s"))
-	d := sim.Defect{Name: l.args[0], Version: l.args[1], Hosts: l.arg(2, "*"), After: after, Hidden: hidden}
-	if err := cmp.Or(err, packages.CheckName(d.Name), checkGlob(d.Version), checkGlob(d.Hosts)); err != nil {
-		return err
-	}
-	r.repository.AddDefect(d)
-	r.wakeAll()
-	return nil
-}
-
 // changeFaults edits the package faults of the hosts that match a glob.
 func (r *runner) changeFaults(glob string, edit func(*sim.PackageFaults)) error {
 	return r.each(glob, func(i int) {
@@ -156,6 +145,10 @@ func (r *runner) flag(_ context.Context, l line) error {
 		edit = func(f *sim.PackageFaults) { f.Latent = on }
 	case flag == "install-fails":
 		edit = func(f *sim.PackageFaults) { f.InstallFails = on }
+	case flag == "hook-fails":
+		edit = func(f *sim.PackageFaults) { f.HookFails = on }
+	case flag == "released":
+		edit = func(f *sim.PackageFaults) { f.Released = on }
 	case flag == "undo-fails":
 		edit = func(f *sim.PackageFaults) { f.UndoFails = on }
 	case flag == "service-down":
@@ -187,7 +180,7 @@ func (r *runner) flag(_ context.Context, l line) error {
 			}
 		}
 	default:
-		return fmt.Errorf("unknown flag %q; use disk-full, stale, lazy-lists, no-refresh, refresh-hangs, install-fails, undo-fails, latent-fault, service-down, checks-off, checks-unknown, firmware-only, no-watchdog or holds-NAME", flag)
+		return fmt.Errorf("unknown flag %q; use disk-full, stale, lazy-lists, no-refresh, refresh-hangs, install-fails, hook-fails, undo-fails, released, latent-fault, service-down, checks-off, checks-unknown, firmware-only, no-watchdog or holds-NAME", flag)
 	}
 	return r.changeFaults(l.args[0], edit)
 }

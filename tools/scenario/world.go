@@ -389,15 +389,24 @@ func (w *world) deliverOrders(l server.Link) {
 		}
 		d, set, permit, _ := l.Orders(h.id)
 		h.epoch = max(h.epoch, d.Epoch)
-		refresh, monitored := l.Refresh(h.id), len(l.QuorumChecks(h.id)) > 0
+		refresh, monitor := l.Refresh(h.id), monitorOf(l, h.id)
 		was := &h.orders.Desired
 		changed := d.Generation != was.Generation || d.Mode != was.Mode || d.Epoch != was.Epoch || !reflect.DeepEqual(d.Lift, was.Lift)
-		if changed || permit != h.orders.Permit || refresh.ID != h.orders.Refresh.ID || monitored != h.orders.Monitored {
+		if changed || permit != h.orders.Permit || refresh.ID != h.orders.Refresh.ID || !reflect.DeepEqual(monitor, h.orders.Monitor) {
 			h.ordered = w.now()
-			h.orders = sim.Orders{Desired: d, Packages: set, Permit: permit, Refresh: refresh, Monitored: monitored}
+			h.orders = sim.Orders{Desired: d, Packages: set, Permit: permit, Refresh: refresh, Monitor: monitor}
 			w.agents.Order(i, h.orders)
 		}
 	}
+}
+
+// monitorOf returns what Orders.Monitor has for a host, or nil.
+func monitorOf(l server.Link, id fleet.HostID) *wire.Monitor {
+	s, v := l.Engine()
+	if h := v.Host(id); h == nil || !policy.InQuorum(s.Limits(), h.Labels) {
+		return nil
+	}
+	return &wire.Monitor{Host: id, Checks: l.QuorumChecks(id)}
 }
 
 // operate runs an operator's requests, and then lets the server act on them. Meanwhile each
