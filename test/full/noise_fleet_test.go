@@ -18,8 +18,8 @@ const (
 	restTime = 4 * time.Second
 	// holdTime is how long a hold may outlast the disturbances.
 	holdTime = 90 * time.Second
-	// sharedHoldTime leaves the server its ten minutes before it tests a failure of all hosts by an undo.
-	sharedHoldTime = 13 * time.Minute
+	// sharedUndoTime leaves the server its ten minutes before it tests a failure of all hosts by an undo.
+	sharedUndoTime = 15 * time.Minute
 )
 
 // noiseFleet updates hosts with runs of a stored policy.
@@ -146,15 +146,17 @@ func (f *noiseFleet) run(j *jobs) {
 	if !f.startRun() {
 		return
 	}
-	patience := holdTime
+	limit, patience, rests := stackLimit, holdTime, idle
 	if bad := f.plan.bad; bad != nil && bad.stays {
 		patience = 15 * time.Second // time for another host to start
-	} else if f.plan.updatesDatabase() {
-		patience = sharedHoldTime
+	}
+	if f.plan.updatesDatabase() { // its undo may come during a hold, or after the rollout has finished
+		limit = sharedUndoTime
+		rests = func(d api.RolloutDetail) bool { return idle(d) && !f.hasUpdate(f.database, "store") }
 	}
 	// A hold may end by itself once the disturbances have, and the rollout then meets further ones.
-	for deadline := time.Now().Add(stackLimit); time.Now().Before(deadline); {
-		d := f.follow(j, stackLimit, idle)
+	for deadline := time.Now().Add(limit); time.Now().Before(deadline); {
+		d := f.follow(j, limit, rests)
 		j.end()
 		if d.State != api.RolloutHeld {
 			break
@@ -163,10 +165,6 @@ func (f *noiseFleet) run(j *jobs) {
 		if d.State == api.RolloutHeld {
 			break
 		}
-	}
-	if f.plan.updatesDatabase() { // the clients may fail only after the rollout has finished
-		f.follow(j, stackLimit, idle)
-		f.follow(j, patience-stackLimit, func(d api.RolloutDetail) bool { return idle(d) && !f.hasUpdate(f.database, "store") })
 	}
 	j.end()
 	status, _ := f.try("rollout", "status", f.rollout, "--verbose") // it fails for a rollout that did
