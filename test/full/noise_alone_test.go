@@ -89,6 +89,8 @@ func (l *loneHost) run(j *jobs) {
 	l.update()
 }
 
+func (l *loneHost) held() bool { return false }
+
 func (l *loneHost) blocks() (all []noiseBlock) {
 	l.Helper()
 	var status struct {

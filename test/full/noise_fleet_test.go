@@ -171,6 +171,13 @@ func (f *noiseFleet) run(j *jobs) {
 	f.report.note("%s", status)
 }
 
+func (f *noiseFleet) held() bool {
+	f.Helper()
+	d, err := f.server.Rollout(f.Context(), f.rollout)
+	f.must(err)
+	return d.State == api.RolloutHeld
+}
+
 func (f *noiseFleet) blocks() (all []noiseBlock) {
 	f.Helper()
 	f.must(json.Unmarshal([]byte(f.local("", noiseBuild(f.T, "afloat"), "unblock", "--output=json")), &all))

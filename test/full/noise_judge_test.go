@@ -12,6 +12,8 @@ type updater interface {
 	run(*jobs)
 	watches(*lab.Host) bool
 	blocks() []noiseBlock
+	// held reports whether a stop rule keeps the last run from further hosts.
+	held() bool
 }
 
 // blockVerdict has the fields that the blocks of a host and of a server share. Release 0.3.0 has none of them.
@@ -69,7 +71,7 @@ func (l *noiseLab) playBad(p noisePlan, u updater, j *jobs) (runs int) {
 		if len(reached) == 0 {
 			reached = namesWhere(exposed, func(h *lab.Host) bool { return l.hasUnpacked(h, name) })
 		}
-		held := p.fleet && p.bad.stays // its canary may keep the update
+		held := p.bad.stays && u.held() // its canary may keep the update
 		if kept := namesWhere(exposed, func(h *lab.Host) bool { return l.hasUpdate(h, name) }); len(kept) > 0 && !held {
 			j.report.fault(keptBad, "%v still have the bad %s after run %d", kept, name, runs)
 			return runs
