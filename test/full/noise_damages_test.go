@@ -13,6 +13,8 @@ type noiseDamage struct {
 	stays bool
 	// shared is set if the bad package is store, and not app.
 	shared bool
+	// needsPeers is set if only the comparison with two unchanged hosts shows the damage.
+	needsPeers bool
 }
 
 func (b *noiseDamage) packageName() string {
@@ -67,8 +69,8 @@ var (
 	latentError = &noiseDamage{name: "latent-untested", stays: true, damage: damage{
 		good: strictApp, bad: strictApp, setup: "echo typo >/etc/app.conf", intact: appAnswers,
 	}}
-	processorTime = &noiseDamage{name: "processor-time", stays: true, damage: damage{
-		good: burningApp(1), bad: burningApp(10), intact: "systemctl is-active app", soak: slowDamage,
+	processorTime = &noiseDamage{name: "processor-time", stays: true, needsPeers: true, damage: damage{
+		good: burningApp(1), bad: burningApp(10), intact: "systemctl is-active app", soak: time.Minute,
 	}}
 	// refusedClients is a database that runs and listens, and answers only on loopback.
 	refusedClients = &noiseDamage{name: "shared-service", shared: true, damage: damage{good: harmlessApp, bad: harmlessApp, intact: apiAnswers}}

@@ -83,6 +83,9 @@ func (p noisePlan) admits(s strike) bool {
 	if p.bad != nil && p.bad.shared && (s.remote || s.at == storeDown) {
 		return false
 	}
+	if p.bad != nil && p.bad.needsPeers && s.costly { // it may set one of them aside
+		return false
+	}
 	cancelsWatch := func(first, second strike) bool { return first.costly && first.at != inWatch && second.at == inWatch }
 	return !slices.ContainsFunc(p.strikes, func(other strike) bool {
 		return other.subject == s.subject || other.costly && s.costly || cancelsWatch(other, s) || cancelsWatch(s, other)
@@ -103,10 +106,13 @@ func (p noisePlan) goodUpdates() []string {
 
 // watch returns the length of a lone host's watch, and of the canary's soak.
 func (p noisePlan) watch() time.Duration {
-	if p.bad != nil && p.bad.soak > 0 {
-		return slowDamage
+	switch {
+	case p.bad == nil || p.bad.soak == 0:
+		return noiseWatch
+	case p.bad.needsPeers:
+		return p.bad.soak
 	}
-	return noiseWatch
+	return slowDamage
 }
 
 // updatesDatabase reports whether the shared database is a host of the rollout, and gets the bad update.
