@@ -18,13 +18,13 @@ import (
 const maxSeparateTries = 8
 
 // triesOf divides the suspects that are due into orders. A search can tell apart those that fail while the
-// host is drained, so they go together. The others have failed in rotation, and go one after another.
+// host is drained, so they go together. Those that have failed in rotation, or with a lost network, go one after another.
 func triesOf(blocks []update.Block) (tries [][]update.Block) {
 	var together, apart []update.Block
 	for _, b := range blocks {
 		switch {
 		case !b.Due():
-		case b.FailedAfter > 0 || b.Code == reason.PackageSuspected:
+		case b.FailedAfter > 0 || b.Code == reason.PackageSuspected || b.Evidence.Unlikely:
 			apart = append(apart, b)
 		default:
 			together = append(together, b)

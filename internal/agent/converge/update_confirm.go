@@ -2,6 +2,7 @@ package converge
 
 import (
 	"slices"
+	"time"
 
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/verdict"
@@ -61,4 +62,17 @@ func (s Search) retestFailed(again Verdict) Search {
 func (s Search) acquitted() Search {
 	s.Rejected, s.Retest = slices.DeleteFunc(slices.Clone(s.Rejected), s.isRetest), nil
 	return s
+}
+
+// MustHold returns how long the health checks go on although they pass, given the host's usual limit.
+// A culprit is cleared only once its symptom has had twice the time that it took at first.
+func (u Update) MustHold(usual time.Duration) time.Duration {
+	if u.Search == nil {
+		return 0
+	}
+	i := slices.IndexFunc(u.Search.Rejected, u.Search.isRetest)
+	if i < 0 {
+		return 0
+	}
+	return min(2*u.Search.Rejected[i].After, trialTime(usual))
 }

@@ -162,3 +162,15 @@ func TestAWatchPeriodOutlastsItsOrderAndFailsNone(t *testing.T) {
 		t.Errorf("after another order and a boot, the watch period is %+v", w.j.Installed[0].Watch)
 	}
 }
+
+func TestALostNetworkLeavesOnlyTheLikelyUpdatesToAnOperator(t *testing.T) {
+	w := loneWorld(t, 3)
+	w.plan.Units[2].Packages[0].Name = "nftables"
+	w.always, w.fault = true, Fault{Symptom: verdict.Symptom{Code: verdict.NetworkLost}, Owners: []string{"p0"}}
+	e := w.order(packages.Order{})
+	for name, want := range map[string]verdict.Try{"p0": verdict.Operator, "p1": verdict.NextRun, "nftables": verdict.Operator} {
+		if got := e.evidence(name); got.NextTry(0) != want {
+			t.Errorf("%s has %+v", name, got)
+		}
+	}
+}

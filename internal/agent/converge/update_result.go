@@ -97,7 +97,7 @@ func (u Update) verdicts(p *Plan) []Verdict {
 	if undecided.Evidence.Isolated = false; undecided.Code == reason.PackageSuspected && undecided.Evidence.Failures == 0 {
 		undecided.Evidence = verdict.Evidence{Symptom: s.Symptom, Failures: 1}
 	}
-	all = append(all, undecided)
+	all = append(all, s.splitByReach(undecided)...)
 	recovered := !u.Undo || u.Step == StepReverted
 	for i, v := range all {
 		gone := len(v.Units.among(s.Have.plus(s.Fixed))) == 0
@@ -129,7 +129,7 @@ const maxLeftOut = wire.MaxMessage * 3 / 8
 // FitLeftOut returns as much of the groups as a report has room for, without empty ones.
 func FitLeftOut(groups []packages.LeftOut) (fit []packages.LeftOut) {
 	const groupKeys, packageKeys = len(`{"packages":[],"code":"","detail":""},`), len(`{"name":"","arch":"","version":""},`)
-	const evidenceKeys = len(`,"evidence":{"symptom":{"code":"listener-lost","unit":""},"failures":1,"cures":1,"isolated":true,"persisted":true}`)
+	const evidenceKeys = len(`,"evidence":{"symptom":{"code":"listener-lost","unit":""},"failures":1,"cures":1,"isolated":true,"unlikely":true,"persisted":true}`)
 	size, count := 0, 0
 	for _, g := range groups {
 		g.Detail = wire.Line(g.Detail, wire.MaxLeftOutDetail)

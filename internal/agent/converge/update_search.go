@@ -3,6 +3,7 @@ package converge
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/verdict"
@@ -45,6 +46,8 @@ type Search struct {
 	Fixed Units `json:"fixed,omitempty"`
 	// Symptom is that of the newest failure, unless an earlier one has cost the host its network.
 	Symptom verdict.Symptom `json:"symptom,omitzero"`
+	// Networked are the units that may have caused that loss.
+	Networked Units `json:"networked,omitempty"`
 	// Confirm is wire.Desired.Confirm, and Retest the culprit that is on its second trial.
 	Confirm bool  `json:"confirm,omitempty"`
 	Retest  Units `json:"retest,omitempty"`
@@ -57,12 +60,16 @@ type Verdict struct {
 	Detail string      `json:"detail,omitempty"`
 	// Evidence lacks the cures, which the end of the search decides.
 	Evidence verdict.Evidence `json:"evidence,omitzero"`
-	Retested bool             `json:"retested,omitempty"`
+	// After is Fault.After.
+	After    time.Duration `json:"after_ns,omitempty"`
+	Retested bool          `json:"retested,omitempty"`
 }
 
 // Fault is what the executor has found out about a failed step or health check. Every field is optional.
 type Fault struct {
 	Symptom verdict.Symptom `json:"symptom,omitzero"`
+	// After is how long the health checks had run when they first found the symptom.
+	After time.Duration `json:"after_ns,omitempty"`
 	// Code replaces the usual PackageInstallFailed or PackageUnhealthy. PackageNoSpace is no
 	// package's fault, and undoes the update without a search.
 	Code reason.Code `json:"code,omitempty"`

@@ -84,8 +84,11 @@ func (u Update) trialFailed(p *Plan, code reason.Code, cause string, f Fault) Up
 		return u.fail(cause)
 	}
 	s := u.Search.noting(f)
-	if f.Symptom.Code == verdict.HostTrouble {
+	switch f.Symptom.Code {
+	case verdict.HostTrouble:
 		code = reason.PackageManagerFailed
+	case verdict.NetworkLost:
+		s.Networked = s.Networked.plus(p.reachingNetwork(f))
 	}
 	u.Search, code = &s, cmp.Or(f.Code, code)
 	evidence := verdict.Evidence{Symptom: f.Symptom, Failures: 1}
@@ -110,7 +113,7 @@ func (u Update) trialFailed(p *Plan, code reason.Code, cause string, f Fault) Up
 	if u.Release != "" {
 		guesses = append(guesses, p.kernel())
 	}
-	v := Verdict{Code: code, Detail: wire.Line(cause, wire.MaxLeftOutDetail), Evidence: evidence}
+	v := Verdict{Code: code, Detail: wire.Line(cause, wire.MaxLeftOutDetail), Evidence: evidence, After: f.After}
 	if f.Lasting {
 		return u.trying(s.damaged(p, v, guesses...), cause)
 	}

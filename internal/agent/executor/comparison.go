@@ -40,7 +40,7 @@ type comparison struct {
 	taken time.Time
 }
 
-// crashRate counts a service's crashes before the action, in the last day and in the last recentCrashes.
+// crashRate counts a service's crashes before the action, in the last day and in the last recentCrashes of its current run.
 type crashRate struct {
 	Day    int `json:"day"`
 	Recent int `json:"recent,omitempty"`
@@ -120,10 +120,18 @@ func (h *Executor) crashRates(ctx context.Context, logsOf []string) map[string]c
 		h.log.Warn("crashes will not be compared", "err", err)
 		return nil
 	}
+	if len(crashes) == 0 {
+		return map[string]crashRate{}
+	}
+	// Those of an earlier run may be the doing of an update that has been undone, and is now tried again.
+	recent, err := h.hands.checks.Crashes(ctx, probe.CrashQuery{Since: time.Now().Add(-recentCrashes), LogsOf: logsOf, Baseline: true, ThisRun: true})
+	if err != nil {
+		h.log.Warn("crashes will not be compared", "err", err)
+		return nil
+	}
 	rates := map[string]crashRate{}
 	for name, times := range crashes {
-		recent := slices.DeleteFunc(slices.Clone(times), func(at time.Time) bool { return time.Since(at) > recentCrashes })
-		rates[name] = crashRate{len(times), len(recent)}
+		rates[name] = crashRate{len(times), len(recent[name])}
 	}
 	return rates
 }

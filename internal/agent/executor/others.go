@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/update"
 	"github.com/afloat-project/afloat/internal/host/compare"
 	"github.com/afloat-project/afloat/internal/model/verdict"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // This file keeps what backups, deployments and administrators do during a change from counting against it.
@@ -102,29 +104,55 @@ const (
 // one that it depends on. No undo would bring it back, and nobody else starts it afterwards.
 const dependentsWait = 6
 
-// doubtOf decides whether failures count. Checks and services that the change has left alone may need the
-// stopped service. A host with a drain never returns to rotation while its checks fail.
-func (h *Executor) doubtOf(wrong []verdict.Observation, waited time.Duration) doubt {
-	u := h.hands.updating
+// doubtOf decides whether failures count. Checks, and services that the change has left alone, may need the
+// stopped service. Once the wait is over, an undo tests that, unless the checks are of the stopped service itself.
+// A host with a drain loses nothing by waiting, and never returns to rotation while its checks fail.
+func (h *Executor) doubtOf(ctx context.Context, wrong []verdict.Observation, waited time.Duration) doubt {
+	u, j := h.hands.updating, &h.Journal.State
+	if len(wrong) == 0 || len(u.stops) == 0 {
+		return noDoubt
+	}
 	isCheck := func(o verdict.Observation) bool { return o.Code == verdict.HostCheck || o.Code == verdict.PolicyCheck }
-	others := slices.DeleteFunc(slices.Clone(wrong), isCheck)
 	ofChange := func(o verdict.Observation) bool { return o.Unit == "" || slices.Contains(u.touched, o.Unit) }
 	independent := func(o verdict.Observation) bool { return !u.downs.Lacks(o.Unit, u.stops) }
+	others, within := slices.DeleteFunc(slices.Clone(wrong), isCheck), h.hands.within
+	if j.Update.Active() {
+		within = j.Update.VerifyWithin(within)
+	}
 	switch {
-	case len(wrong) == 0, len(u.stops) == 0:
-		return noDoubt
-	case len(others) > 0 && !slices.ContainsFunc(others, independent) && waited < dependentsWait*h.hands.within:
+	case len(others) > 0 && !slices.ContainsFunc(others, independent) && waited < dependentsWait*within:
 		return awaitStart
 	case slices.ContainsFunc(others, ofChange):
 		return noDoubt
-	case waited < h.hands.within:
+	case waited < within:
 		return awaitStart
-	case len(others) > 0, !h.Journal.State.Update.Active():
+	case len(others) > 0, !j.Update.Active():
 		return noDoubt
 	case h.Drains():
 		return awaitStart
+	case wrong[0].Code == verdict.PolicyCheck && len(h.failingChecks(ctx, h.checksBeside(j, j.ActionChecks.Checks, u.stops))) == 0:
+		return unverified
 	}
-	return unverified
+	return noDoubt
+}
+
+// checksBeside returns the checks that name neither a stopped service nor one of its ports. It may run beside Step.
+func (h *Executor) checksBeside(j *converge.Journal, all wire.HealthChecks, stops []update.Stop) wire.HealthChecks {
+	isStopped := func(name string) bool {
+		return slices.ContainsFunc(stops, func(s update.Stop) bool { return s.Unit == name })
+	}
+	var before compare.Snapshot
+	if c, _ := h.comparisonFor(j.OrderedAction); c != nil { // compareWith reports a damaged file
+		before = c.Snapshot
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(check wire.HealthCheck) bool {
+		if check.Kind == wire.UnitCheck {
+			return isStopped(check.Target)
+		}
+		return slices.ContainsFunc(before, func(e compare.Entry) bool {
+			return e.Kind == compare.Listener && isStopped(e.Unit) && strings.HasPrefix(e.Name, "tcp:") && strings.HasSuffix(e.Name, ":"+check.Port())
+		})
+	})
 }
 
 // noteOutside keeps what others have done during an update for its report.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -44,8 +45,10 @@ type updating struct {
 type verification struct {
 	round   update.Settling
 	failing *update.Trouble // what they last found wrong with a service, if anything
-	last    verdict.Symptom // the first symptom of their last look
-	downs   update.Downs
+	// last is the first symptom of their last look, and lastSince the CLOCK_BOOTTIME since which it has been.
+	last      verdict.Symptom
+	lastSince time.Duration
+	downs     update.Downs
 	// stops are the foreign stops since the action began, and touched the services that the action restarts.
 	stops   []update.Stop
 	touched []string
@@ -425,6 +428,11 @@ func (h *Executor) probeFault(ctx context.Context, symptom verdict.Symptom) (f c
 			f.Service = "" // it runs, and need not be safe to restart
 		}
 	}
-	f.Symptom, f.KnockedOver = symptom, u.downs.KnockedOver()
+	f.Symptom, f.KnockedOver, f.After = symptom, u.downs.KnockedOver(), u.lastSince-h.hands.probing
+	if symptom.Code == verdict.NetworkLost && p != nil {
+		for _, name := range slices.Sorted(maps.Keys(u.round.Restarts)) {
+			f.Owners = append(f.Owners, p.ServiceFault(ctx, of, name).Owners...)
+		}
+	}
 	return f
 }

@@ -43,7 +43,9 @@ type watchState struct {
 	seen map[verdict.Symptom]verdict.Sightings
 	// excused have failed while someone else had stopped what they depend on, and have not run since.
 	excused []string
-	exits   *update.Exits // only the running round uses it
+	// waits is set while a lone host's checks fail, and do not count yet.
+	waits bool
+	exits *update.Exits // only the running round uses it
 }
 
 type watchRound struct {
@@ -137,7 +139,7 @@ func (s watchState) undecided() bool {
 			return true
 		}
 	}
-	return false
+	return s.waits
 }
 
 // holds reports whether a trouble is more than news.

@@ -175,7 +175,7 @@ func (h *Executor) probe(ctx context.Context) {
 	if later, err := h.machine.Uptime(); err == nil { // the checks may have taken a minute each
 		now = later
 	}
-	p := h.judgeChecks(l, now, since)
+	p := h.judgeChecks(ctx, l, now, since)
 	p.Excused = p.Failed != "" && (p.Symptom.Code == verdict.Unreachable || h.unhealthyBefore())
 	if p.Failed != "" && h.Journal.State.Update.Active() {
 		h.hands.seen.update.Fault = h.probeFault(ctx, p.Symptom)
@@ -208,10 +208,10 @@ func (h *Executor) examine(ctx context.Context, acted bool, now time.Duration) (
 }
 
 // judgeChecks returns what an examination means. The host has had to be fit for use since a CLOCK_BOOTTIME.
-func (h *Executor) judgeChecks(l examination, now, since time.Duration) converge.Probes {
+func (h *Executor) judgeChecks(ctx context.Context, l examination, now, since time.Duration) converge.Probes {
 	u, update, within := h.hands.updating, h.Journal.State.Update, h.hands.within
 	lacking := verdict.Describe(l.wrong)
-	switch h.doubtOf(l.wrong, now-h.hands.probing) {
+	switch h.doubtOf(ctx, l.wrong, now-h.hands.probing) {
 	case awaitStart:
 		u.awaited = now
 		h.noteOutside(nil)
@@ -221,6 +221,10 @@ func (h *Executor) judgeChecks(l examination, now, since time.Duration) converge
 		return converge.Probes{Known: true}
 	case noDoubt:
 		h.noteOutside(nil)
+	}
+	if len(l.wrong) == 0 && update.Active() && now-h.hands.probing < update.MustHold(within) {
+		u.last = verdict.Symptom{}
+		return converge.Probes{Lacking: "waiting to see whether the failure comes back"}
 	}
 	if len(l.wrong) == 0 {
 		if err := h.judgeWay(); err != nil {
@@ -235,8 +239,13 @@ func (h *Executor) judgeChecks(l examination, now, since time.Duration) converge
 	}
 	// A job may start a service again between the look that misses it and the question who has stopped it.
 	repeated := u.last == p.Symptom
-	u.last = p.Symptom
-	since, probing := max(since, u.awaited), now-max(h.hands.probing, u.awaited)
+	if !repeated || u.failing != nil && u.failing.Code == "" { // a service that is still starting has no symptom yet
+		u.last, u.lastSince = p.Symptom, now
+	}
+	probing := now - h.hands.probing
+	if len(u.stops) == 0 && u.awaited > 0 { // the awaited service needs its time too
+		since, probing = u.awaited, now-u.awaited
+	}
 	switch {
 	case repeated && (l.final || h.hands.damage.settled(probing, h.hands.within)):
 	case now-since < within, unreached && probing < min(h.hands.within, reconnects):

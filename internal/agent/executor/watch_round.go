@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/host/compare"
 	"github.com/afloat-project/afloat/internal/host/unit"
 	"github.com/afloat-project/afloat/internal/model/verdict"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // watchLook is what one round of a watch has seen.
@@ -41,7 +42,7 @@ func (h *Executor) watchRound(ctx context.Context, j *converge.Journal, sets []c
 		r.Troubles, r.Lost = nil, nil
 	}
 	if err != nil || h.machine.Going(ctx) != "" { // the next round tries again
-		r.seen = nil
+		r.seen, r.waits = nil, false
 		return r
 	}
 	next.Troubles = h.troublesAfter(ctx, sets, &next, l)
@@ -83,33 +84,48 @@ func (h *Executor) lookAtHost(ctx context.Context, j *converge.Journal, sets []c
 	}
 	l.found = withoutUnits(slices.Concat(l.found, l.damage.wrong), scope.ignored)
 	l.certain = withoutUnits(l.certain, scope.ignored)
-	checks := slices.Concat(h.hostChecks(ctx), verdict.Observe(verdict.PolicyCheck, "", h.failingChecks(ctx, j.ChecksOf(sets))...))
-	l.addOutside(s, checks, starting, since)
+	stops := l.addOutside(s, since)
+	h.lookAtChecks(ctx, j, j.ChecksOf(sets), s, l, stops, starting)
 	return nil
 }
 
 // crashWindow is how far back a watch counts crashes, so that they stop counting once they have ended.
 const crashWindow = time.Hour
 
-// addOutside adds what others have stopped, and the failing checks unless that explains them.
-func (l *watchLook) addOutside(s *watchState, checks []verdict.Observation, starting bool, since time.Duration) {
-	stands := func(symptom verdict.Symptom) bool { return slices.ContainsFunc(s.Troubles, hasSymptom(symptom)) }
-	explained := false
+func (s *watchState) stands(symptom verdict.Symptom) bool {
+	return slices.ContainsFunc(s.Troubles, hasSymptom(symptom))
+}
+
+// addOutside adds what others have stopped or unmounted, and returns those stops.
+func (l *watchLook) addOutside(s *watchState, since time.Duration) (stops []update.Stop) {
 	for _, stop := range l.downs.Foreign {
-		if o := stopObservation(stop); stop.Age < since || stands(o.Symptom) {
-			l.found, explained = append(l.found, o), true
+		if o := stopObservation(stop); stop.Age < since || s.stands(o.Symptom) {
+			l.found, stops = append(l.found, o), append(stops, stop)
 		}
 	}
 	for _, o := range l.damage.unmounted {
-		if stands(o.Symptom) {
+		if s.stands(o.Symptom) {
 			l.found = append(l.found, o)
 		}
 	}
-	for _, o := range checks {
-		switch {
-		case stands(o.Symptom), !explained && !starting:
+	return stops
+}
+
+// lookAtChecks adds the failing checks, unless a foreign stop or start may explain them. A server holds its
+// rollout meanwhile. A lone host extends its watch, and counts those of the other services after verify-within.
+func (h *Executor) lookAtChecks(ctx context.Context, j *converge.Journal, checks wire.HealthChecks, s *watchState, l *watchLook, stops []update.Stop, starting bool) {
+	patient := !h.runner || time.Since(s.Since) < h.limits.Proven+h.hands.within
+	beside := h.checksBeside(j, checks, stops)
+	if len(beside) < len(checks) {
+		l.unverified = verdict.Observe(verdict.PolicyCheck, "", "its checks cannot pass")
+	}
+	s.waits = false
+	for _, o := range slices.Concat(h.hostChecks(ctx), verdict.Observe(verdict.PolicyCheck, "", h.failingChecks(ctx, beside)...)) {
+		if s.stands(o.Symptom) || !patient || len(stops) == 0 && !starting {
 			l.found = append(l.found, o)
-		case explained:
+			continue
+		}
+		if s.waits = h.runner; len(stops) > 0 {
 			l.unverified = append(l.unverified, o)
 		}
 	}

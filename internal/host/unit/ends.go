@@ -3,7 +3,9 @@ package unit
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -30,19 +32,23 @@ const (
 
 // LastEnd reads what systemd has logged about a unit in this boot. No other process can log as PID 1.
 func (s *Systemd) LastEnd(ctx context.Context, name string) (End, error) {
-	text, err := s.Ask(ctx, "journalctl", "--quiet", "--no-pager", "--boot", "--lines=20", "--output=json", "_PID=1", "UNIT="+name)
+	var now, uptime unix.Timespec
+	if err := errors.Join(unix.ClockGettime(unix.CLOCK_MONOTONIC, &now), unix.ClockGettime(unix.CLOCK_BOOTTIME, &uptime)); err != nil {
+		return End{}, fmt.Errorf("read clock: %w", err)
+	}
+	// In a container, the agent's sandbox shows the machine's boot ID, with which --boot finds nothing.
+	since := fmt.Sprint("--since=@", time.Now().Unix()-uptime.Sec)
+	text, err := s.Ask(ctx, "journalctl", "--quiet", "--no-pager", "--reverse", since, "--lines=20", "--output=json", "_PID=1", "UNIT="+name)
 	if err != nil {
 		return End{}, fmt.Errorf("read the jobs of unit %s: %w", name, err)
-	}
-	var now unix.Timespec
-	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &now); err != nil {
-		return End{}, fmt.Errorf("read clock: %w", err)
 	}
 	return endOf(text, time.Duration(now.Nano())), nil
 }
 
+// endOf reads journal entries, the newest first. Without --reverse, some versions of journalctl
+// give the oldest lines after --since.
 func endOf(entries string, now time.Duration) (e End) {
-	for line := range strings.Lines(entries) {
+	for _, line := range slices.Backward(strings.Split(entries, "\n")) {
 		var entry struct {
 			ID   string `json:"MESSAGE_ID"`
 			Job  string `json:"JOB_TYPE"`
@@ -54,7 +60,7 @@ func endOf(entries string, now time.Duration) (e End) {
 		switch {
 		case entry.Job != "" && entry.Job != "reload":
 			at, _ := strconv.ParseInt(entry.Time, 10, 64) // the journal writes digits
-			e.Requested, e.Age = entry.Job == "stop", now-time.Duration(at)*time.Microsecond
+			e.Requested, e.Age = entry.Job == "stop", max(0, now-time.Duration(at)*time.Microsecond)
 		case entry.ID == unitSucceeded, entry.ID == unitFailed:
 			e.Clean = entry.ID == unitSucceeded
 		}

@@ -1,6 +1,8 @@
 package unit
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -20,7 +22,9 @@ func TestHowARunHasEnded(t *testing.T) {
 		stopped + "not JSON\n" + started:        {Age: 9 * time.Second},
 		started + stopped + succeeded + stopped: {Requested: true, Age: 3 * time.Second, Clean: true},
 	} {
-		if got := endOf(entries, 10*time.Second); got != want {
+		lines := slices.Collect(strings.Lines(entries))
+		slices.Reverse(lines)
+		if got := endOf(strings.Join(lines, ""), 10*time.Second); got != want {
 			t.Errorf("%sgives %+v, want %+v", entries, got, want)
 		}
 	}

@@ -37,6 +37,8 @@ type Evidence struct {
 	Cures int `json:"cures,omitempty"`
 	// Isolated is set if no other update can explain those failures and cures.
 	Isolated bool `json:"isolated,omitempty"`
+	// Unlikely is set for one of several suspects of a lost network that has no known way to change it.
+	Unlikely bool `json:"unlikely,omitempty"`
 	// Persisted is set if the symptom outlasted an undo.
 	Persisted bool `json:"persisted,omitempty"`
 	// Passed is set if the symptom ended for good while the update was installed.
@@ -85,7 +87,7 @@ func (e Evidence) NextTry(tries int) Try {
 	switch {
 	case e.Verdict() != Suspected:
 		return ""
-	case tries >= MaxTries, code == NetworkLost, code == BootFailed, lostServer:
+	case tries >= MaxTries, code == NetworkLost && !e.Unlikely, code == BootFailed, lostServer:
 		return Operator
 	}
 	return NextRun

@@ -106,6 +106,19 @@ func (c HealthCheck) Host() (string, error) {
 	return "", errors.New("unknown kind of check")
 }
 
+// Port returns the port that a valid check connects to, or "" for a unit check.
+func (c HealthCheck) Port() string {
+	target := c.Target
+	if c.Kind == TCPCheck {
+		target = "tcp://" + target
+	}
+	u, err := url.Parse(target)
+	if err != nil {
+		return ""
+	}
+	return cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
+}
+
 var endpointHost = lazy.Regexp(`^([A-Za-z0-9_][A-Za-z0-9_.-]*|[0-9A-Fa-f]*:[0-9A-Fa-f]*:[0-9A-Fa-f:.]*)$`)
 
 func checkEndpoint(host, port string) error {
