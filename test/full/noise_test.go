@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -18,17 +19,25 @@ import (
 const noiseLanes = 4
 
 // noiseSeeds returns the seeds that the environment asks for.
-func noiseSeeds(t *testing.T) (from, count uint64) {
+func noiseSeeds(t *testing.T) (seeds []uint64) {
 	t.Helper()
-	first := cmp.Or(os.Getenv("AFLOAT_SEED"), os.Getenv("AFLOAT_NOISE_FROM"), strconv.Itoa(noiseCycle*rand.IntN(100_000)))
-	from, err := strconv.ParseUint(first, 10, 63)
-	if err != nil {
-		t.Fatalf("invalid seed %q: expected a number", first)
+	named := os.Getenv("AFLOAT_SEED")
+	for text := range strings.SplitSeq(cmp.Or(named, os.Getenv("AFLOAT_NOISE_FROM"), strconv.Itoa(noiseCycle*rand.IntN(100_000))), ",") {
+		seed, err := strconv.ParseUint(text, 10, 63)
+		if err != nil {
+			t.Fatalf("invalid seed %q: expected a number", text)
+		}
+		seeds = append(seeds, seed)
 	}
-	if os.Getenv("AFLOAT_SEED") != "" {
-		return from, 1
+	if named != "" {
+		return seeds
 	}
-	return from, uint64(countFromEnv(t, "AFLOAT_NOISE", strconv.Itoa(noiseCycle)))
+	count := countFromEnv(t, "AFLOAT_NOISE", strconv.Itoa(noiseCycle))
+	fmt.Printf("noise: seeds: AFLOAT_NOISE_FROM=%d AFLOAT_NOISE=%d\n", seeds[0], count)
+	for len(seeds) < count {
+		seeds = append(seeds, seeds[len(seeds)-1]+1)
+	}
+	return seeds
 }
 
 // longestFirst queues plans so that no long one starts last.
@@ -45,10 +54,9 @@ func longestFirst(plans []noisePlan) <-chan noisePlan {
 
 func TestNoiseRandom(t *testing.T) {
 	onlyInASuite(t)
-	from, count := noiseSeeds(t)
-	fmt.Printf("noise: seeds: AFLOAT_NOISE_FROM=%d AFLOAT_NOISE=%d\n", from, count)
+	seeds := noiseSeeds(t)
 	plans := map[int][]noisePlan{} // by the number of web servers
-	for seed := from; seed < from+count; seed++ {
+	for _, seed := range seeds {
 		p, hosts := drawPlan(seed), 1
 		if p.fleet {
 			hosts = noiseFleetSize
@@ -56,7 +64,7 @@ func TestNoiseRandom(t *testing.T) {
 		plans[hosts] = append(plans[hosts], p)
 	}
 
-	began, ended := time.Now(), make(chan noiseResult, count)
+	began, ended := time.Now(), make(chan noiseResult, len(seeds))
 	var lanes sync.WaitGroup
 	for hosts, all := range plans {
 		queue := longestFirst(all)
