@@ -39,9 +39,14 @@ func (s Search) mayRetest(p *Plan, v Verdict) bool {
 	case e.Symptom.Code.Outside(): // it has broken nothing, and the package manager has worked since
 		return len(s.Good) > 0
 	}
-	holdsData := packages.DataStore(e.Symptom.Unit) ||
-		slices.ContainsFunc(p.PackagesOf(v.Units), func(p packages.Package) bool { return packages.DataStore(p.Name) })
+	holdsData := packages.DataStore(e.Symptom.Unit) || len(v.Units.among(p.dataStores())) > 0
 	return s.Confirm && packages.Culprit(v.Code) && !holdsData && e.NextTry(0) == verdict.NextRun
+}
+
+func (p *Plan) dataStores() Units {
+	return p.where(func(u PlanUnit) bool {
+		return slices.ContainsFunc(u.Packages, func(p packages.Package) bool { return packages.DataStore(p.Name) })
+	})
 }
 
 func (s Search) isRetest(v Verdict) bool { return len(s.Retest) > 0 && slices.Equal(v.Units, s.Retest) }

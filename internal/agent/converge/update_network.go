@@ -15,12 +15,13 @@ import (
 var networkPackages = lazy.Regexp(`^(ifupdown|network|NetworkManager|netplan|systemd|udev|nftables|ip6?tables|netfilter|firewalld|ufw|shorewall|` +
 	`iproute|openvswitch|wireguard|isc-dhcp|dhcp|procps|cloud-init|initscripts)`)
 
-// reachingNetwork returns the units that may have changed the network: kernels, those packages, and the owners of restarted services.
+// reachingNetwork returns the units that may have changed the network: kernels, those packages, and the owners
+// of restarted services other than data stores.
 func (p *Plan) reachingNetwork(f Fault) Units {
 	named := p.where(func(u PlanUnit) bool {
 		return slices.ContainsFunc(u.Packages, func(p packages.Package) bool { return networkPackages().MatchString(p.Name) })
 	})
-	return named.plus(p.kernel()).plus(p.containing(f.Owners))
+	return named.plus(p.kernel()).plus(p.containing(f.Owners).minus(p.dataStores()))
 }
 
 // splitByReach divides a verdict on several units after a loss of the network.
