@@ -60,16 +60,16 @@ func (h *Executor) foreignStop(ctx context.Context, j *converge.Journal) error {
 
 // sortDowns finds out who has taken services down, and reports whether that changes the units that the checks ignore.
 // A host that the action has left broken gets no excuse, and neither does an action that is no update or reboot.
-func (h *Executor) sortDowns(ctx context.Context, now time.Duration) (changed bool) {
+func (h *Executor) sortDowns(ctx context.Context, now time.Duration, wrong []verdict.Observation) (changed bool) {
 	j, u := &h.Journal.State, h.hands.updating
 	_, acted := h.disrupted()
 	if !acted || j.StillDown() && !j.Update.Active() || h.hands.Packages == nil || j.OrderedAction == nil {
-		u.downs, u.stops = update.Downs{}, nil
+		u.downs, u.stops, u.jobs = update.Downs{}, nil, nil
 		return false
 	}
 	of, scope := h.scopeOf(j)
 	if of.Tx == "" && !scope.Rebooted {
-		u.downs, u.stops = update.Downs{}, nil
+		u.downs, u.stops, u.jobs = update.Downs{}, nil, nil
 		return false
 	}
 	if scope.Rebooted && j.OrderedAction.Boot == j.Boot { // a soft reboot has stopped every service in this boot
@@ -81,13 +81,16 @@ func (h *Executor) sortDowns(ctx context.Context, now time.Duration) (changed bo
 			scope.Lost = append(scope.Lost, e.Unit)
 		}
 	}
+	for _, o := range wrong {
+		scope.Failing = append(scope.Failing, o.Unit)
+	}
 	downs, err := h.hands.Packages.Downs(ctx, of, scope)
 	if err != nil {
 		h.log.Warn("cannot find out who has stopped services", "err", err)
 		return false
 	}
 	changed = !slices.Equal(downs.Ignored(), u.downs.Ignored())
-	u.downs, u.stops, u.touched = downs, downs.Within(scope.Running), scope.Touched
+	u.downs, u.stops, u.jobs, u.touched = downs, downs.Within(scope.Running), downs.Within(scope.Jobs()), scope.Touched
 	return changed
 }
 
@@ -106,15 +109,15 @@ const dependentsWait = 6
 
 // doubtOf decides whether failures count. Checks, and services that the change has left alone, may need the
 // stopped service. Once the wait is over, an undo tests that, unless the checks are of the stopped service itself.
-// A host with a drain loses nothing by waiting, and never returns to rotation while its checks fail.
+// A host with a drain waits longer, and never returns to rotation while its checks fail.
 func (h *Executor) doubtOf(ctx context.Context, wrong []verdict.Observation, waited time.Duration) doubt {
 	u, j := h.hands.updating, &h.Journal.State
-	if len(wrong) == 0 || len(u.stops) == 0 {
+	if len(wrong) == 0 || len(u.jobs) == 0 {
 		return noDoubt
 	}
 	isCheck := func(o verdict.Observation) bool { return o.Code == verdict.HostCheck || o.Code == verdict.PolicyCheck }
 	ofChange := func(o verdict.Observation) bool { return o.Unit == "" || slices.Contains(u.touched, o.Unit) }
-	independent := func(o verdict.Observation) bool { return !u.downs.Lacks(o.Unit, u.stops) }
+	independent := func(o verdict.Observation) bool { return !u.downs.Lacks(o.Unit, u.jobs) }
 	others, within := slices.DeleteFunc(slices.Clone(wrong), isCheck), h.hands.within
 	if j.Update.Active() {
 		within = j.Update.VerifyWithin(within)
@@ -122,18 +125,20 @@ func (h *Executor) doubtOf(ctx context.Context, wrong []verdict.Observation, wai
 	switch {
 	case len(others) > 0 && !slices.ContainsFunc(others, independent) && waited < dependentsWait*within:
 		return awaitStart
-	case slices.ContainsFunc(others, ofChange):
+	case len(u.stops) == 0, slices.ContainsFunc(others, ofChange):
 		return noDoubt
 	case waited < within:
 		return awaitStart
 	case len(others) > 0, !j.Update.Active():
 		return noDoubt
+	case h.Drains() && waited < dependentsWait*within:
+		return awaitStart
+	case wrong[0].Code != verdict.PolicyCheck, len(h.failingChecks(ctx, h.checksBeside(j, j.ActionChecks.Checks, u.stops))) > 0:
+		return noDoubt
 	case h.Drains():
 		return awaitStart
-	case wrong[0].Code == verdict.PolicyCheck && len(h.failingChecks(ctx, h.checksBeside(j, j.ActionChecks.Checks, u.stops))) == 0:
-		return unverified
 	}
-	return noDoubt
+	return unverified
 }
 
 // checksBeside returns the checks that name neither a stopped service nor one of its ports. It may run beside Step.

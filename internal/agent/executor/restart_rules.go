@@ -164,6 +164,9 @@ func (h *Executor) refuseExempt(ctx context.Context, units []string) error {
 	return nil
 }
 
+// stopShare divides verify-within into the time for which restarts wait for a stop that is under way.
+const stopShare = 4
+
 // restartAfterUpdate carries out a StepRestart. A service whose configuration fails its test keeps
 // running: that fails the trial, or during an undo leaves the service out.
 func (h *Executor) restartAfterUpdate(ctx context.Context, j *converge.Journal) (x converge.Outdated, err error) {
@@ -184,10 +187,14 @@ func (h *Executor) restartAfterUpdate(ctx context.Context, j *converge.Journal) 
 	if u.Retrying() { // the code that runs may be the bad one
 		running = 0
 	}
-	x.Untouched, x.Deferred, err = h.hands.Packages.Spare(ctx, units, slices.Concat(u.Stopped, drained), running)
+	spared, err := h.hands.Packages.Spare(ctx, units, slices.Concat(u.Stopped, drained), running)
+	if err == nil && spared.Stopping != "" && time.Since(h.wallTime(u.Since)) < h.hands.within/stopShare {
+		err = errors.New("unit " + spared.Stopping + " is being stopped")
+	}
 	if err != nil {
 		return x, boot.ForNow(err)
 	}
+	x.Untouched, x.Deferred = spared.Stopped, spared.Dependents
 	left := slices.Concat(x.Misconfigured, x.Untouched, x.Deferred)
 	if units = slices.DeleteFunc(slices.Clone(units), func(name string) bool { return slices.Contains(left, name) }); len(units) == 0 {
 		return x, nil

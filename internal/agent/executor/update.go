@@ -50,11 +50,14 @@ type verification struct {
 	lastSince time.Duration
 	downs     update.Downs
 	// stops are the foreign stops since the action began, and touched the services that the action restarts.
-	stops   []update.Stop
+	stops []update.Stop
+	// jobs are those stops, and the ones from shortly before.
+	jobs    []update.Stop
 	touched []string
 	outside []converge.Trouble
-	// awaited is the CLOCK_BOOTTIME until which they have waited for the end of a foreign stop.
-	awaited time.Duration
+	// awaited is the CLOCK_BOOTTIME until which they have waited for the end of a foreign stop, of which there were awaitedJobs.
+	awaited     time.Duration
+	awaitedJobs int
 }
 
 // updateStep runs beside the agent's loop, which keeps reporting and taking orders.

@@ -14,6 +14,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/update"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/compare"
+	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
@@ -43,6 +44,8 @@ type watchState struct {
 	seen map[verdict.Symptom]verdict.Sightings
 	// excused have failed while someone else had stopped what they depend on, and have not run since.
 	excused []string
+	// lacking have exited at the last look, while someone else had stopped what they depend on.
+	lacking []string
 	// waits is set while a lone host's checks fail, and do not count yet.
 	waits bool
 	exits *update.Exits // only the running round uses it
@@ -80,7 +83,7 @@ func (h *Executor) watchUpdate(ctx context.Context) {
 	default:
 	}
 	if j.Update != nil && !j.Update.Active() && j.Update.Nonce != w.After {
-		h.storeWatch(w.after(&j))
+		h.storeWatch(w.after(j.Update, h.undone(j.Update)))
 	}
 	sets := h.watchedSets(&j, now)
 	if len(sets) == 0 && len(w.Troubles) > 0 {
@@ -135,7 +138,7 @@ func (h *Executor) takeRound(r watchRound, j *converge.Journal, now time.Duratio
 func (s watchState) undecided() bool {
 	for symptom, seen := range s.seen {
 		isNew := !slices.ContainsFunc(s.Troubles, hasSymptom(symptom))
-		if seen.Now() && isNew && !symptom.Code.Outside() && len(s.Troubles) < maxTroubles {
+		if seen.Now() && isNew && !symptom.Code.Outside() && hasRoom(s.Troubles, symptom) {
 			return true
 		}
 	}
@@ -145,13 +148,24 @@ func (s watchState) undecided() bool {
 // holds reports whether a trouble is more than news.
 func holds(t converge.Trouble) bool { return t.Holds || !t.Fault.Symptom.Code.Outside() }
 
-// after returns the state once a package order has ended. An undo has tested the troubles, so they have to show again.
-func (s watchState) after(j *converge.Journal) watchState {
-	u := j.Update
-	next := watchState{After: u.Nonce, Since: time.Now(), Lasting: s.Lasting || u.Watch > 0}
-	if undone := u.Undo && u.Search == nil; !undone {
-		next.Troubles, next.Lost = s.Troubles, s.Lost
+// undone returns the packages that an ordered undo has taken back.
+func (h *Executor) undone(u *converge.Update) (all []packages.Package) {
+	for _, w := range u.Undoes {
+		if plan := h.hands.Packages.PlanOf(w.Of); plan != nil {
+			all = append(all, plan.PackagesOf(w.Units)...)
+		}
 	}
+	return all
+}
+
+// after returns the state once a package order has ended. An undo has tested the troubles whose
+// suspects it has taken back, so those have to show again.
+func (s watchState) after(u *converge.Update, undone []packages.Package) watchState {
+	next := watchState{After: u.Nonce, Since: time.Now(), Lasting: s.Lasting || u.Watch > 0}
+	next.Troubles = slices.DeleteFunc(slices.Clone(s.Troubles), func(t converge.Trouble) bool {
+		return slices.ContainsFunc(t.Suspects, func(p packages.Package) bool { return slices.Contains(undone, p) })
+	})
+	next.Lost = slices.DeleteFunc(slices.Clone(s.Lost), func(e compare.Entry) bool { return !next.stands(e.Observation().Symptom) })
 	if !u.Undo {
 		next.Troubles = slices.Concat(next.Troubles, u.Outside)
 	}

@@ -152,7 +152,7 @@ func (h *Executor) probe(ctx context.Context) {
 		return
 	}
 	if u := h.hands.updating; h.hands.probing == 0 {
-		h.hands.probing, u.downs, u.stops, u.last, u.awaited = now, update.Downs{}, nil, verdict.Symptom{}, 0
+		h.hands.probing, u.downs, u.stops, u.jobs, u.last, u.awaitedJobs = now, update.Downs{}, nil, nil, verdict.Symptom{}, 0
 	}
 	since := h.hands.probing
 	began, acted := h.disrupted()
@@ -162,11 +162,11 @@ func (h *Executor) probe(ctx context.Context) {
 	}
 	u := h.hands.updating
 	if len(u.downs.Ignored()) > 0 {
-		h.sortDowns(ctx, now)
+		h.sortDowns(ctx, now, nil)
 	}
 	l := h.examine(ctx, acted, now)
 	settling := u.failing != nil && u.failing.Code == ""
-	if len(l.wrong) > 0 && !settling && h.sortDowns(ctx, now) {
+	if len(l.wrong) > 0 && !settling && h.sortDowns(ctx, now, l.wrong) {
 		l = h.examine(ctx, acted, now)
 	}
 	if ctx.Err() != nil {
@@ -213,9 +213,9 @@ func (h *Executor) judgeChecks(ctx context.Context, l examination, now, since ti
 	lacking := verdict.Describe(l.wrong)
 	switch h.doubtOf(ctx, l.wrong, now-h.hands.probing) {
 	case awaitStart:
-		u.awaited = now
+		u.awaited, u.awaitedJobs = now, len(u.jobs)
 		h.noteOutside(nil)
-		return converge.Probes{Lacking: lacking + "; " + stopObservation(u.stops[0]).Text}
+		return converge.Probes{Lacking: lacking + "; " + stopObservation(slices.Concat(u.stops, u.jobs)[0]).Text}
 	case unverified:
 		h.noteOutside(l.wrong)
 		return converge.Probes{Known: true}
@@ -243,7 +243,7 @@ func (h *Executor) judgeChecks(ctx context.Context, l examination, now, since ti
 		u.last, u.lastSince = p.Symptom, now
 	}
 	probing := now - h.hands.probing
-	if len(u.stops) == 0 && u.awaited > 0 { // the awaited service needs its time too
+	if len(u.jobs) < u.awaitedJobs { // the awaited service needs its time too
 		since, probing = u.awaited, now-u.awaited
 	}
 	switch {

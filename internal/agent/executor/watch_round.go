@@ -35,7 +35,8 @@ func (h *Executor) watchRound(ctx context.Context, j *converge.Journal, sets []c
 		l.certain = append(l.certain, t.Observation())
 	}
 	next := r
-	if err == nil && r.full {
+	// Only a full look shows whether an exit has another cause.
+	if next.full = r.full || len(r.exits.Fresh) > 0; err == nil && next.full {
 		err = h.lookAtHost(ctx, j, sets, &next.watchState, &l)
 	}
 	if errors.Is(err, update.ErrExpired) { // the update can no longer be undone
@@ -56,7 +57,8 @@ func (h *Executor) lookAtHost(ctx context.Context, j *converge.Journal, sets []c
 	if i := slices.IndexFunc(sets, func(set converge.InstalledSet) bool { return slices.ContainsFunc(s.Troubles, ofSet(set)) }); i >= 0 {
 		of = sets[i]
 	}
-	if l.downs, err = h.hands.Packages.Downs(ctx, of, update.Scope{Running: unit.Never}); err != nil {
+	run := update.Scope{Running: since, Failing: s.exits.Recent()}
+	if l.downs, err = h.hands.Packages.Downs(ctx, of, run); err != nil {
 		return err
 	}
 	s.excused = slices.DeleteFunc(slices.Concat(s.excused, l.downs.Excused), func(name string) bool {
@@ -76,13 +78,19 @@ func (h *Executor) lookAtHost(ctx context.Context, j *converge.Journal, sets []c
 	}
 	thorough := j.Watching() || slices.ContainsFunc(s.Troubles, holds)
 	scope := scope{restarted: restarted, update: true, inRotation: true, stable: since > h.limits.Proven, crashesSince: time.Now().Add(-min(since, crashWindow))}
-	scope.ignored, scope.lost = slices.Concat(l.downs.Ignored(), s.excused), s.Lost
+	lacking := slices.DeleteFunc(s.exits.Recent(), func(name string) bool { return !l.downs.Lacks(name, l.downs.Within(run.Jobs())) })
+	scope.ignored, scope.lost = slices.Concat(l.downs.Ignored(), s.excused, lacking, s.lacking), s.Lost
+	s.exits.Forget(scope.ignored)
+	s.lacking = lacking
 	if thorough {
 		l.damage = h.worse(ctx, j, scope, true)
 	} else {
 		l.damage = h.compareWith(ctx, j, scope)
 	}
 	l.found = withoutUnits(slices.Concat(l.found, l.damage.wrong), scope.ignored)
+	if scope.stable { // a job may stop such a program at any time, and systemd does not see that
+		l.found = l.withClosedPortsOutside(s)
+	}
 	l.certain = withoutUnits(l.certain, scope.ignored)
 	stops := l.addOutside(s, since)
 	h.lookAtChecks(ctx, j, j.ChecksOf(sets), s, l, stops, starting)
@@ -91,6 +99,17 @@ func (h *Executor) lookAtHost(ctx context.Context, j *converge.Journal, sets []c
 
 // crashWindow is how far back a watch counts crashes, so that they stop counting once they have ended.
 const crashWindow = time.Hour
+
+// withClosedPortsOutside returns the symptoms with each newly closed port as a stop, which holds but undoes nothing.
+func (l *watchLook) withClosedPortsOutside(s *watchState) []verdict.Observation {
+	found := slices.Clone(l.found)
+	for i, o := range found {
+		if o.Code == verdict.ListenerLost && !s.stands(o.Symptom) && !s.seen[keyOf(o.Symptom)].Now() {
+			found[i].Code = verdict.UnitStopped
+		}
+	}
+	return found
+}
 
 func (s *watchState) stands(symptom verdict.Symptom) bool {
 	return slices.ContainsFunc(s.Troubles, hasSymptom(symptom))
@@ -171,7 +190,7 @@ func (h *Executor) troublesAfter(ctx context.Context, sets []converge.InstalledS
 	}
 	for i, o := range all {
 		lasts := i < len(l.certain) || r.seen[keyOf(o.Symptom)].Lasts(false)
-		if lasts && len(troubles) < maxTroubles && !slices.ContainsFunc(troubles, hasSymptom(o.Symptom)) {
+		if lasts && hasRoom(troubles, o.Symptom) && !slices.ContainsFunc(troubles, hasSymptom(o.Symptom)) {
 			alike := slices.DeleteFunc(slices.Clone(all), func(other verdict.Observation) bool { return keyOf(other.Symptom) != keyOf(o.Symptom) })
 			troubles = append(troubles, h.newTrouble(ctx, sets, alike, l))
 		}
@@ -191,6 +210,12 @@ func (h *Executor) troublesAfter(ctx context.Context, sets []converge.InstalledS
 
 // maxTroubles bounds the cost of a round on a host where much is down.
 const maxTroubles = 16
+
+// hasRoom reports whether a symptom may become a trouble. Those of others never displace an update's.
+func hasRoom(troubles []converge.Trouble, symptom verdict.Symptom) bool {
+	otherSort := func(t converge.Trouble) bool { return t.Fault.Symptom.Code.Outside() != symptom.Code.Outside() }
+	return len(slices.DeleteFunc(slices.Clone(troubles), otherSort)) < maxTroubles
+}
 
 // sighted returns the sightings after a look. Those of a trouble from before the agent's start are taken as recent.
 func sighted(before map[verdict.Symptom]verdict.Sightings, troubles []converge.Trouble, found []verdict.Observation) map[verdict.Symptom]verdict.Sightings {
@@ -215,8 +240,8 @@ func (h *Executor) newTrouble(ctx context.Context, sets []converge.InstalledSet,
 	t := converge.Trouble{Nonce: newest.Nonce, Detail: verdict.Describe(alike)}
 	switch {
 	case symptom.Code.Outside(): // a new version may exit without an error, but so does a service that a job shuts down
-		byItself := slices.ContainsFunc(l.downs.Foreign, func(s update.Stop) bool { return s.Unit == symptom.Unit && !s.Requested })
-		t.Holds = byItself && slices.Contains(l.damage.restarted, symptom.Unit)
+		requested := slices.ContainsFunc(l.downs.Foreign, func(s update.Stop) bool { return s.Unit == symptom.Unit && s.Requested })
+		t.Holds = !requested && slices.Contains(l.damage.restarted, symptom.Unit)
 		t.Unverified = t.Holds
 	case symptom.Unit != "":
 		t.Detail, t.Fault = alike[0].Text, p.ServiceFault(ctx, newest, symptom.Unit)

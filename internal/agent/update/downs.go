@@ -27,7 +27,15 @@ type Scope struct {
 	Touched, Stopped, Halted []string
 	// Lost are further units that ran before the change, and do not now.
 	Lost []string
+	// Failing are further units with a symptom, which may lack what they depend on.
+	Failing []string
 }
+
+// jobsLead is how long before a run a job may have stopped a service that it will start again.
+const jobsLead = 6 * time.Hour
+
+// Jobs returns the age up to which a foreign stop explains the failure of a dependent service.
+func (s Scope) Jobs() time.Duration { return s.Running + jobsLead }
 
 // Downs sorts the services that ran before a change and are down now, by who took them down.
 type Downs struct {
@@ -103,6 +111,12 @@ func (u *Updater) Downs(ctx context.Context, of converge.InstalledSet, scope Sco
 	if err != nil {
 		return d, err
 	}
+	troubled := slices.DeleteFunc(slices.Clone(services), func(s unit.Service) bool { return s.Runs() && !slices.Contains(scope.Failing, s.Name) })
+	providers, err := u.providers(ctx, troubled, services)
+	if err != nil {
+		return d, err
+	}
+	services = append(services, slices.DeleteFunc(providers, func(p unit.Service) bool { return !p.Runs() && p.State != unit.Stopped })...)
 	var all []down
 	for _, s := range services {
 		looping := s.State == unit.Looping && !slices.Contains(b.Restless, s.Name)
@@ -113,7 +127,7 @@ func (u *Updater) Downs(ctx context.Context, of converge.InstalledSet, scope Sco
 	d = sortDowns(all, services, scope, u.Settle)
 	for _, name := range scope.Lost {
 		service := strings.TrimSuffix(name, ".socket") + ".service"
-		if !isSocket(name) || slices.Contains(d.Halted, service) || slices.Contains(d.Followed, service) {
+		if !isSocket(name) || slices.Contains(d.Ignored(), name) || slices.Contains(d.Halted, service) || slices.Contains(d.Followed, service) {
 			continue
 		}
 		if end := u.lastEnd(ctx, name); end.Requested && end.Age < scope.Running {
@@ -121,6 +135,25 @@ func (u *Updater) Downs(ctx context.Context, of converge.InstalledSet, scope Sco
 		}
 	}
 	return d, nil
+}
+
+// providers returns the units that some services depend on, without the known ones, jobs, and those that have never run.
+// Debian's postgresql.service is such a unit: it has no process, and only passes stops on.
+func (u *Updater) providers(ctx context.Context, of, known []unit.Service) ([]unit.Service, error) {
+	var names []string
+	for _, s := range of {
+		names = slices.Concat(names, s.Needs, s.Wants, s.After)
+	}
+	names = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(names))), func(name string) bool {
+		return slices.ContainsFunc(known, func(s unit.Service) bool { return s.Name == name })
+	})
+	if len(names) == 0 {
+		return nil, nil
+	}
+	all, err := u.Services.Services(ctx, names...)
+	return slices.DeleteFunc(all, func(p unit.Service) bool {
+		return p.Task && !p.Setup || p.State == unit.Stopped && p.Left == unit.Never
+	}), err
 }
 
 func isSocket(name string) bool { return strings.HasSuffix(name, ".socket") }
@@ -156,7 +189,7 @@ func sortDowns(all []down, services []unit.Service, scope Scope, settle time.Dur
 	var failed, open []down
 	for _, s := range all {
 		clean := s.requested || s.State == unit.Stopped
-		neverSettled := !s.requested && s.Resident && s.Age < scope.Running && s.Age-s.Left < settle
+		neverSettled := !s.requested && s.Resident && !s.Task && s.Age < scope.Running && s.Age-s.Left < settle
 		switch {
 		case !clean, neverSettled:
 			failed = append(failed, s)
@@ -175,7 +208,7 @@ func sortDowns(all []down, services []unit.Service, scope Scope, settle time.Dur
 	}
 	for _, s := range failed {
 		// A service that the update has restarted might still run otherwise, so it has to come back.
-		lacksForeign := slices.ContainsFunc(open, func(p down) bool { return p.Left < scope.Running && s.DependsOn(p.Name) })
+		lacksForeign := slices.ContainsFunc(open, func(p down) bool { return p.Left < scope.Jobs() && s.DependsOn(p.Name) })
 		if lacksForeign && !slices.Contains(scope.Touched, s.Name) {
 			d.Excused = append(d.Excused, s.Name)
 		} else {
@@ -189,7 +222,8 @@ func sortDowns(all []down, services []unit.Service, scope Scope, settle time.Dur
 func (d *Downs) follow(open, failed []down, scope Scope, settle time.Duration) []down {
 	// systemd passes a stop on only to the units that require the service. Others may exit without it.
 	pulledDown := func(s down, p unit.Service) bool {
-		needs, restarted := slices.Contains(s.Needs, p.Name), slices.Contains(scope.Touched, p.Name) && p.Age < scope.Running
+		needs := slices.Contains(s.Needs, p.Name)
+		restarted := slices.Contains(scope.Touched, p.Name) && p.Age < scope.Running || p.Age < scope.Changing
 		isDown := slices.Contains(d.Halted, p.Name) || slices.Contains(d.Followed, p.Name) || slices.ContainsFunc(failed, named(p.Name))
 		if s.requested {
 			return needs && (isDown || restarted && s.Left < scope.Changing)
@@ -210,49 +244,3 @@ func (d *Downs) follow(open, failed []down, scope Scope, settle time.Duration) [
 }
 
 func named(name string) func(down) bool { return func(s down) bool { return s.Name == name } }
-
-// jobsLast is how long a requested stop is taken to belong to a job that will start the service again.
-const jobsLast = 24 * time.Hour
-
-// Spare returns the units that afloat must not restart now: those that someone else has stopped, and those
-// that depend on one. A restart would start it, or the unit might not come back without it.
-// own are the services that afloat itself has stopped. A unit that only waits for another one is spared if that
-// was stopped within running.
-func (u *Updater) Spare(ctx context.Context, units, own []string, running time.Duration) (stopped, dependents []string, err error) {
-	services, err := u.daemons(ctx, baseline{}, units...)
-	if err != nil {
-		return nil, nil, err
-	}
-	var names []string
-	for _, s := range services {
-		names = slices.Concat(names, s.Needs, s.Wants, s.After)
-	}
-	var providers []unit.Service
-	if names = slices.Compact(slices.Sorted(slices.Values(names))); len(names) > 0 {
-		if providers, err = u.daemons(ctx, baseline{}, names...); err != nil {
-			return nil, nil, err
-		}
-	}
-	ages := map[string]time.Duration{}
-	for _, s := range slices.Concat(services, providers) {
-		neverRan := s.Left == unit.Never && !slices.Contains(units, s.Name)
-		if s.Runs() || s.State == unit.Looping || neverRan || slices.Contains(own, s.Name) {
-			continue
-		}
-		if end := u.lastEnd(ctx, s.Name); end.Requested {
-			ages[s.Name] = end.Age
-		}
-	}
-	younger := func(limit time.Duration) func(string) bool {
-		return func(name string) bool { age, found := ages[name]; return found && age < limit }
-	}
-	for _, s := range services {
-		switch {
-		case younger(unit.Never)(s.Name):
-			stopped = append(stopped, s.Name)
-		case slices.ContainsFunc(slices.Concat(s.Needs, s.Wants), younger(jobsLast)), s.Runs() && slices.ContainsFunc(s.After, younger(running)):
-			dependents = append(dependents, s.Name)
-		}
-	}
-	return stopped, dependents, nil
-}

@@ -43,6 +43,7 @@ func service(name string, state unit.State, left time.Duration) unit.Service {
 
 func needing(s unit.Service, name string) unit.Service { s.Needs = []string{name}; return s }
 func after(s unit.Service, name string) unit.Service   { s.After = []string{name}; return s }
+func setup(s unit.Service) unit.Service                { s.Task, s.Setup = true, true; return s }
 func aged(s unit.Service, age time.Duration) unit.Service {
 	s.Age = age * time.Second
 	return s
@@ -84,9 +85,11 @@ func TestWhoTookAServiceDown(t *testing.T) {
 		"bound to one that failed":      {checking, []unit.Service{service("db", unit.Failed, 3), needing(service("worker", unit.Stopped, 2), "db")}, []string{"worker"}, "failed [db] followed [worker]"},
 		"the clients of a backup": {installing, []unit.Service{service("mail", unit.Stopped, 5), needing(service("filter", unit.Stopped, 6), "mail"), after(service("relay", unit.Failed, 4), "mail")},
 			[]string{"mail", "filter"}, "foreign [mail filter] excused [relay]"},
-		"a client that the update restarts": {installing, []unit.Service{service("mail", unit.Stopped, 5), after(service("web", unit.Failed, 4), "mail")}, []string{"mail"}, "failed [web] foreign [mail]"},
-		"not started by the boot":           {Scope{Running: time.Minute, Rebooted: true}, []unit.Service{{Name: "mail", State: unit.Stopped, Age: unit.Never, Left: unit.Never, Resident: true}}, nil, ""},
-		"a backup after the boot":           {Scope{Running: time.Minute, Rebooted: true}, []unit.Service{aged(service("mail", unit.Stopped, 5), 50)}, []string{"mail"}, "foreign [mail]"},
+		"a client that the update restarts":    {installing, []unit.Service{service("mail", unit.Stopped, 5), after(service("web", unit.Failed, 4), "mail")}, []string{"mail"}, "failed [web] foreign [mail]"},
+		"a worker of a unit without a process": {installing, []unit.Service{setup(restarted), needing(service("worker", unit.Stopped, 41), "db")}, []string{"worker"}, "followed [worker]"},
+		"a backup through such a unit":         {checking, []unit.Service{setup(service("pg", unit.Stopped, 500)), after(service("relay", unit.Failed, 4), "pg")}, []string{"pg"}, "foreign [pg] excused [relay]"},
+		"not started by the boot":              {Scope{Running: time.Minute, Rebooted: true}, []unit.Service{{Name: "mail", State: unit.Stopped, Age: unit.Never, Left: unit.Never, Resident: true}}, nil, ""},
+		"a backup after the boot":              {Scope{Running: time.Minute, Rebooted: true}, []unit.Service{aged(service("mail", unit.Stopped, 5), 50)}, []string{"mail"}, "foreign [mail]"},
 	} {
 		u, _ := newBusyHost(c.services, c.requested...)
 		u.store = newStore(t.TempDir())
@@ -125,9 +128,30 @@ func TestARestartStartsNothingThatSomeoneElseHasStopped(t *testing.T) {
 	wants.Wants = []string{"old"}
 	u, _ := newBusyHost([]unit.Service{service("db", unit.Stopped, 5), service("old", unit.Stopped, 500), service("ours", unit.Stopped, 5), service("dead", unit.Failed, 5),
 		wants, after(service("web", unit.Running, 1e6), "db"), after(service("mail", unit.Running, 1e6), "old")}, "db", "old", "ours")
-	stopped, dependents, err := u.Spare(t.Context(), []string{"db", "ours", "dead", "shop", "web", "mail"}, []string{"ours"}, time.Minute)
-	if got := fmt.Sprint(stopped, dependents, err); got != "[db] [shop web] <nil>" {
+	spared, err := u.Spare(t.Context(), []string{"db", "ours", "dead", "shop", "web", "mail"}, []string{"ours"}, time.Minute)
+	if got := fmt.Sprint(spared.Stopped, spared.Dependents, err); got != "[db] [shop web] <nil>" {
 		t.Errorf("got %s", got)
+	}
+}
+
+func TestARestartSparesEveryKindOfStop(t *testing.T) {
+	queued := service("db", unit.Changing, 1e6)
+	queued.Stopping = true
+	for name, c := range map[string]struct {
+		db        unit.Service
+		requested []string
+		want      string
+	}{
+		"of a unit without a process": {setup(service("db", unit.Stopped, 5)), []string{"db"}, "{[] [shop] }"},
+		"by its own tool":             {service("db", unit.Stopped, 5), nil, "{[] [shop] }"},
+		"still queued":                {queued, nil, "{[] [] db}"},
+	} {
+		shop := service("shop", unit.Running, 1e6)
+		shop.Wants = []string{"db"}
+		u, _ := newBusyHost([]unit.Service{c.db, shop}, c.requested...)
+		if got, err := u.Spare(t.Context(), []string{"shop"}, nil, time.Minute); err != nil || fmt.Sprint(got) != c.want {
+			t.Errorf("%s: got %v, %v", name, got, err)
+		}
 	}
 }
 

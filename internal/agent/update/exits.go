@@ -22,7 +22,26 @@ const (
 type Exits struct {
 	// Counts has the last known count of each, or converge.UnknownRestarts.
 	Counts map[string]int
-	past   map[string][]exit
+	// Fresh are the services that had exited again at the last look.
+	Fresh []string
+	past  map[string][]exit
+}
+
+// Recent returns the services that have exited within the last hour.
+func (x *Exits) Recent() (names []string) {
+	for name, past := range x.past {
+		if len(past) > 0 {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// Forget drops the exits of some services, whose cause lies elsewhere.
+func (x *Exits) Forget(names []string) {
+	for _, name := range names {
+		delete(x.past, name)
+	}
 }
 
 type exit struct {
@@ -32,7 +51,7 @@ type exit struct {
 
 // Exited returns the services that keep exiting, and brings x up to date.
 func (u *Updater) Exited(ctx context.Context, x *Exits, now time.Time) (troubles []*Trouble, err error) {
-	if len(x.Counts) == 0 {
+	if x.Fresh = nil; len(x.Counts) == 0 {
 		return nil, nil
 	}
 	if x.past == nil {
@@ -43,6 +62,7 @@ func (u *Updater) Exited(ctx context.Context, x *Exits, now time.Time) (troubles
 		past := slices.DeleteFunc(x.past[s.Name], func(e exit) bool { return now.Sub(e.at) > failuresWithin })
 		before := x.Counts[s.Name]
 		if before != converge.UnknownRestarts && s.Restarts > before {
+			x.Fresh = append(x.Fresh, s.Name)
 			past = append(past, slices.Repeat([]exit{{now, u.lastEnd(ctx, s.Name).Clean}}, min(s.Restarts-before, maxAnyExits))...)
 		}
 		if before != converge.UnknownRestarts || s.Age >= u.Settle {

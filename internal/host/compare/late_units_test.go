@@ -22,6 +22,7 @@ func TestUnitsThatABootIsNotMeantToStart(t *testing.T) {
 		"its target has not started": {unstarted + "WantedBy=cloud-init.target", false},
 		"its target is not loaded":   {unstarted, false},
 		"a condition fails":          {unstarted + "WantedBy=multi-user.target\nConditionResult=no\nConditionTimestampMonotonic=5", false},
+		"the kernel lacks a module":  {unstarted + "WantedBy=multi-user.target\nConditionResult=no\nConditionTimestampMonotonic=5\nConditionPathIsDirectory=/sys/module/zfs", true},
 		"a dependency has failed":    {unstarted + "WantedBy=multi-user.target\nConditionResult=no\nConditionTimestampMonotonic=0", true},
 		"it has been disabled":       {unstarted + "UnitFileState=disabled", true},
 		"it has started and ended":   {unstarted + "InactiveExitTimestampMonotonic=5", true},
@@ -46,14 +47,16 @@ func TestListenersOfLaterProcesses(t *testing.T) {
 		supervised bool
 		age        time.Duration
 		port       int
+		uid        uint32
 		counts     bool
 	}{
-		"restarted by a supervisor": {true, time.Second, 8101, true},
-		"long-lived":                {false, time.Minute, 8101, true},
-		"of one session":            {false, time.Second, 8101, false},
-		"on an assigned port":       {true, time.Minute, 40001, false},
+		"restarted by a supervisor": {true, time.Second, 8101, 0, true},
+		"long-lived":                {false, time.Minute, 8101, 0, true},
+		"of a script's user":        {false, time.Minute, 8101, 33, false},
+		"of one session":            {false, time.Second, 8101, 0, false},
+		"on an assigned port":       {true, time.Minute, 40001, 0, false},
 	} {
-		main, child := unit.Process{PID: 7, Dir: t.TempDir()}, unit.Process{PID: 8, Dir: t.TempDir(), Started: uptime - c.age}
+		main, child := unit.Process{PID: 7, Dir: t.TempDir()}, unit.Process{PID: 8, Parent: 7, UID: c.uid, Dir: t.TempDir(), Started: uptime - c.age}
 		if err := os.Mkdir(filepath.Join(child.Dir, "fd"), 0o755); err != nil {
 			t.Fatal(err)
 		}

@@ -149,16 +149,24 @@ func (h *Host) listeners(units []unit.Details) (all []Entry, err error) {
 	return all, err
 }
 
-// listenersOf returns what one service listens on. A process that has started later than its service may
-// serve only one session, so it counts once it has lasted or if a supervisor runs it, and only with a fixed port.
+// listenersOf returns what one service listens on. A process that has started later than its service counts
+// only with a fixed port, and only if the service is there to run it: below a known supervisor, or as the
+// long-lived child of a main process that listens on nothing. A server's own children serve a session or a script.
 func (s sockets) listenersOf(u unit.Details, own unit.Members, uptime time.Duration) (all []Entry) {
+	if len(own.All) == 0 {
+		return nil
+	}
 	held, later := map[string]socket{}, map[string]socket{}
+	s.heldBy(own.Main.Dir, held)
+	onlyStarts := len(held) == 0
 	for _, p := range own.All {
 		early := p.Started-own.All[0].Started < unit.Startup
+		lastingChild := p.Parent == own.Main.PID && p.UID == own.Main.UID && uptime-p.Started >= unit.Startup
 		switch {
-		case p.PID == own.Main.PID, early && !own.Supervised:
+		case p.PID == own.Main.PID:
+		case early && !own.Supervised:
 			s.heldBy(p.Dir, held)
-		case own.Supervised, uptime-p.Started >= unit.Startup:
+		case own.Supervised, onlyStarts && lastingChild:
 			s.heldBy(p.Dir, later)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/host/unit"
 	"github.com/afloat-project/afloat/internal/model/restart"
 )
@@ -84,17 +85,24 @@ func (h *Host) missingServices(ctx context.Context, wanted []Entry) (lost []Entr
 	listeners, err := h.listeners(units)
 	return slices.DeleteFunc(lost, func(e Entry) bool {
 		if e.Kind == Listener {
-			return slices.ContainsFunc(listeners, func(l Entry) bool {
+			i := slices.IndexFunc(listeners, func(l Entry) bool {
 				isNew := !slices.ContainsFunc(wanted, func(w Entry) bool { return w.Name == l.Name && w.Unit == l.Unit })
 				moved := isNew && l.Supervised && e.Supervised // a deployment may alternate between two ports
 				return l.Unit == e.Unit && (moved || open.replaces(l.Name, e.Name, isNew))
 			})
+			if i >= 0 && e.Supervised { // it replaces only one
+				listeners = slices.Delete(listeners, i, i+1)
+			}
+			return i >= 0
 		}
 		// An update may rename or remove a unit, or have it start on demand.
 		i := slices.IndexFunc(units, func(u unit.Details) bool { return u.Name == e.Name || slices.Contains(u.Names, e.Name) })
 		return i < 0 || units[i].Gone || units[i].Active || units[i].OnDemand || slices.Contains(retired, units[i].Name)
 	}), err
 }
+
+// conditionOnSystem matches the conditions that a new kernel or package can make fail.
+var conditionOnSystem = lazy.Regexp(`(?m)^\s*Condition(Kernel(Version|Module)|Security|Capability|ControlGroup|\w+\s*=\s*\|?/(sys|dev|proc|usr|s?bin|lib\w*|opt)/)`)
 
 // retired returns the units that a boot was not meant to start, although they are enabled: one of their
 // conditions fails, or nothing that wants them has started. cloud-init's units run only in the first boot.
@@ -107,7 +115,12 @@ func (h *Host) retired(ctx context.Context, units []unit.Details) (names []strin
 		if err != nil {
 			return nil, err
 		}
-		if u.Skipped || !slices.ContainsFunc(wanting, func(w unit.Details) bool { return !w.Unstarted }) {
+		skipped := false
+		if u.Skipped {
+			files, err := h.Ask(ctx, "systemctl", "cat", "--", u.Name)
+			skipped = err == nil && !conditionOnSystem().MatchString(files)
+		}
+		if skipped || !slices.ContainsFunc(wanting, func(w unit.Details) bool { return !w.Unstarted }) {
 			names = append(names, u.Name)
 		}
 	}

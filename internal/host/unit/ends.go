@@ -57,10 +57,11 @@ func endOf(entries string, now time.Duration) (e End) {
 		if json.Unmarshal([]byte(line), &entry) != nil {
 			continue
 		}
-		switch {
-		case entry.Job != "" && entry.Job != "reload":
-			at, _ := strconv.ParseInt(entry.Time, 10, 64) // the journal writes digits
-			e.Requested, e.Age = entry.Job == "stop", max(0, now-time.Duration(at)*time.Microsecond)
+		at, _ := strconv.ParseInt(entry.Time, 10, 64) // the journal writes digits
+		switch age := now - time.Duration(at)*time.Microsecond; {
+		case age < -time.Minute: // it is of an earlier boot, and the wall clock was set back
+		case entry.Job == "stop", entry.Job == "start", entry.Job == "restart":
+			e.Requested, e.Age = entry.Job == "stop", max(0, age)
 		case entry.ID == unitSucceeded, entry.ID == unitFailed:
 			e.Clean = entry.ID == unitSucceeded
 		}

@@ -16,7 +16,9 @@ var (
 	// jobRunner matches the programs whose work is to run users' commands.
 	jobRunner = lazy.Regexp(`/((ana|f|in)?crond?|atd|sshd(-session)?|dropbear|slurm(step)?d|login)$`)
 	// supervisor matches the names of the processes that start only what root has configured, under any account.
-	supervisor = lazy.Regexp(`^(supervisord|runsv(dir)?|(s6-)?svscan|monit|circusd|daemon|jsvc|sudo|su|runuser|nginx.*|php-fpm.*|uwsgi.*|gunicorn.*)$`)
+	supervisor = lazy.Regexp(`^(supervisord|runsv(dir)?|(s6-)?svscan|monit|circusd|daemon|jsvc|sudo|su|runuser)$`)
+	// master matches those of the servers that do the same for their workers, which then run users' scripts.
+	master = lazy.Regexp(`^(nginx|php-fpm|uwsgi|gunicorn)`)
 )
 
 // Startup is how soon after its service a process must start to count as started with it.
@@ -76,10 +78,11 @@ func MembersOf(processes []Process, mainPID int) Members {
 	main := mainOf(own, mainPID)
 	m := Members{Main: main, users: map[uint32]bool{0: true, main.UID: true}, runsJobs: runsJobs(processes, mainPID)}
 	m.Supervised = main.UID == 0 && supervisor().MatchString(main.Name)
+	configured := m.Supervised || main.UID == 0 && master().MatchString(main.Name)
 	for _, p := range own {
 		child := p.Parent == main.PID
 		early := (p.Started - main.Started).Abs() < Startup
-		worker, allowed := child || early, m.Supervised || systemAccount(p.UID)
+		worker, allowed := child || early, configured || systemAccount(p.UID)
 		if worker && allowed {
 			m.users[p.UID] = true
 		}

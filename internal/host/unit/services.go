@@ -44,7 +44,10 @@ type Service struct {
 	Resident bool
 	// Left is the time since it last left the active state, or Never.
 	Left time.Duration
-	// Needs are the services whose stop stops it too, Wants those that its start starts, and After those that it waits for.
+	// Stopping is set while a stop or restart of it is under way or queued.
+	Stopping bool
+	// Needs are the services, sockets and targets whose stop stops it too. Wants are the services that its
+	// start starts, and After those that it waits for.
 	Needs, Wants, After []string
 }
 
@@ -79,7 +82,12 @@ func (s *Systemd) notStopped(ctx context.Context) (names []string, err error) {
 	return names, nil
 }
 
-// Services returns the named services, or all that are not stopped.
+// provides reports whether a unit is of a type that services depend on.
+func provides(name string) bool {
+	return slices.Contains([]string{".service", ".socket", ".target"}, filepath.Ext(name))
+}
+
+// Services returns the named services, sockets and targets, or all services that are not stopped.
 func (s *Systemd) Services(ctx context.Context, names ...string) ([]Service, error) {
 	if len(names) == 0 {
 		var err error
@@ -97,7 +105,7 @@ func (s *Systemd) Services(ctx context.Context, names ...string) ([]Service, err
 	}
 	var all []Service
 	for part := range strings.SplitSeq(text, "\n\n") {
-		if u := parse(part); u["LoadState"] == "loaded" && strings.HasSuffix(u["Id"], ".service") {
+		if u := parse(part); u["LoadState"] == "loaded" && provides(u["Id"]) {
 			all = append(all, serviceOf(u, time.Duration(now.Nano())))
 		}
 	}
@@ -107,7 +115,9 @@ func (s *Systemd) Services(ctx context.Context, names ...string) ([]Service, err
 
 func serviceOf(u map[string]string, now time.Duration) Service {
 	s := Service{Name: u["Id"], Result: u["Result"], Age: Never, Left: Never}
-	s.Needs, s.Wants, s.After = servicesIn(u, "Requires", "Requisite", "BindsTo", "PartOf"), servicesIn(u, "Wants"), servicesIn(u, "After")
+	s.Needs = slices.DeleteFunc(unitsIn(u, "Requires", "Requisite", "BindsTo", "PartOf"), func(name string) bool { return !provides(name) })
+	s.Wants, s.After = servicesIn(u, "Wants"), servicesIn(u, "After")
+	s.Stopping = u["ActiveState"] == "deactivating" || u["ActiveState"] == "active" && u["Job"] != ""
 	if at, _ := strconv.ParseInt(u["ActiveExitTimestampMonotonic"], 10, 64); at > 0 {
 		s.Left = now - time.Duration(at)*time.Microsecond
 	}

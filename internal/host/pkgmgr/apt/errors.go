@@ -23,7 +23,7 @@ var (
 	// debconfLock fails the script of every package that asks questions.
 	debconfLock = regexp.MustCompile(`(?m)^debconf: .* is locked by another process`)
 	// lateHookError is apt's message about a hook that runs after dpkg.
-	lateHookError = regexp.MustCompile(`(?m)^E: Problem executing scripts DPkg::Post-Invoke.*`)
+	lateHookError = regexp.MustCompile(`(?m)^E: Problem executing scripts (DPkg|APT::Install)::Post-Invoke.*`)
 	// progress matches the lines that would push a script's messages out of the last lines.
 	progress = regexp.MustCompile(`^(\s*$|\(?Reading |Building |Get:|Selecting previously |Preparing to unpack |Unpacking |Setting up |Processing triggers )`)
 )

@@ -9,17 +9,22 @@ import (
 )
 
 func TestAFailingHookAfterDpkgFailsNothing(t *testing.T) {
-	h := newHost(t)
+	for _, list := range []string{"DPkg::Post-Invoke", "APT::Install::Post-Invoke-Success"} {
+		t.Run(list, func(t *testing.T) { failingLateHook(newHost(t), list) })
+	}
+}
+
+func failingLateHook(h *host, list string) {
 	h.publish("app=1")
 	h.publish("app=2", "Depends: tools")
 	h.publish("tools=2")
 	h.start("app=1")
-	h.write("etc/apt/apt.conf.d/50leftover", `DPkg::Post-Invoke { "false"; };`)
+	h.write("etc/apt/apt.conf.d/50leftover", list+` { "false"; };`)
 	tx := h.prepare("app=2", "tools=2")
-	h.must(h.Install(t.Context(), tx))
+	h.must(h.Install(h.Context(), tx))
 	h.expect("app=2 tools=2")
 	h.equal(strings.TrimSpace(h.run("apt-mark showauto")), "tools")
-	h.must(h.Undo(t.Context(), tx))
+	h.must(h.Undo(h.Context(), tx))
 	h.expect("app=1")
 }
 
