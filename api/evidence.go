@@ -67,6 +67,8 @@ type UpdateFailure struct {
 	UnitLog string `json:"unit_log,omitempty"`
 	// Output has the last lines of the package manager's output.
 	Output string `json:"output,omitempty"`
+	// Proof is text that says what the failure shows. It is absent if the host has not installed the updates.
+	Proof string `json:"proof,omitempty"`
 }
 
 // CrashEvent is a crash or an unexpected reboot of a host that had a rollout's target.

@@ -34,6 +34,8 @@ type LeftOutPackages struct {
 	Code string `json:"code"`
 	// Detail is text that describes the reason.
 	Detail string `json:"detail,omitempty"`
+	// Evidence is absent unless the host has installed the packages, and for older agents.
+	Evidence UpdateEvidence `json:"evidence,omitzero"`
 }
 
 // UpdateResult is the result of a host's latest package update.
@@ -44,6 +46,8 @@ type UpdateResult struct {
 	Changed bool `json:"changed,omitempty"`
 	// LeftOut lists the ordered packages that are not installed.
 	LeftOut []LeftOutPackages `json:"left_out,omitempty"`
+	// Persisted is set for an undo after which the policy's checks still failed.
+	Persisted bool `json:"persisted,omitempty"`
 	// Installations is the number of combinations of updates that the host installed and checked.
 	Installations int `json:"installations,omitempty"`
 	// UnitLog has the last log lines of the unit that failed.

@@ -4283,6 +4283,28 @@ components:
         reason:
           description: "`reason` is text that says who blocked it, and why."
           type: string
+        verdict:
+          description: "`verdict` is \"at-fault\" or \"suspected\". It is absent for a block that needs no proof, such as an operator's."
+          type: string
+        proof:
+          description: "`proof` is text that gives the evidence for the verdict in one sentence."
+          type: string
+        tries:
+          description: "`tries` is the number of later runs in which the version has failed again."
+          type: integer
+          format: int64
+        next_try:
+          description: "`next_try` says when a suspect is tried again: \"next-run\", or \"operator\" for only after it is unblocked."
+          type: string
+        exception:
+          description: "`exception` is text that names the peer groups which still get the version. It is absent if there are none."
+          type: string
+        host:
+          description: "`host` is the name of the host, if the version has failed on one host and the block binds no other."
+          type: string
+        own_block:
+          description: "`own_block` is set if that host has blocked the version by itself. Only \"afloat-agent unblock\" on the host lifts that."
+          type: boolean
     BootTestResult:
       description: BootTestResult tells whether a live patch was tested on its kernel in QEMU before it was signed.
       type: string
@@ -6381,6 +6403,29 @@ components:
         drained:
           description: "`drained` is set if the host has a way to leave rotation."
           type: boolean
+    HostTrouble:
+      description: HostTrouble is a lasting symptom of a host within the watch period of its package updates.
+      type: object
+      properties:
+        nonce:
+          description: "`nonce` identifies the newest order that the symptom has followed."
+          type: string
+        symptom:
+          $ref: "#/components/schemas/Symptom"
+        detail:
+          description: "`detail` is text that describes the symptom."
+          type: string
+        unit_log:
+          description: "`unit_log` has the last log lines of the symptom's unit."
+          type: string
+        suspects:
+          description: "`suspects` are the packages that may be the cause. There are none if someone else has stopped a service."
+          type: array
+          items:
+            $ref: "#/components/schemas/PackageVersion"
+        holds:
+          description: "`holds` is set if a symptom without suspects holds an unfinished rollout all the same."
+          type: boolean
     HostUpdate:
       description: HostUpdate is an update of one package on a host.
       type: object
@@ -6799,6 +6844,10 @@ components:
         detail:
           description: "`detail` is text that describes the reason."
           type: string
+        evidence:
+          description: "`evidence` is absent unless the host has installed the packages, and for older agents."
+          allOf:
+            - $ref: "#/components/schemas/UpdateEvidence"
     LeftUnit:
       description: LeftUnit is a unit that was not restarted.
       type: object
@@ -8341,7 +8390,7 @@ components:
           description: "`policy_checks` is \"on\" if the agent runs the checks of policies, and \"off\" if they are turned off on the host. Older agents omit it."
           type: string
         health:
-          description: "`health` is \"passing\" or \"failing\" for a member of a stored quorum, and otherwise \"unchecked\". It is empty if the agent is too old, or may not run checks."
+          description: "`health` is \"passing\" or \"failing\" for a member of a stored quorum or a control host, and otherwise \"unchecked\". It is empty if the agent is too old, or may not run checks."
           type: string
         unable:
           description: "`unable` is the reason why the agent cannot reboot the host, if known."
@@ -8375,6 +8424,11 @@ components:
           description: "`update_result` is absent until the host's current package update has a result."
           allOf:
             - $ref: "#/components/schemas/UpdateResult"
+        troubles:
+          description: "`troubles` are the lasting symptoms within the watch period of package updates. Older agents report none."
+          type: array
+          items:
+            $ref: "#/components/schemas/HostTrouble"
         restart_rules:
           description: "`restart_rules` is set if the agent follows the restart rules of policies."
           type: boolean
@@ -10204,6 +10258,16 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/PolicyRollout"
+    Symptom:
+      description: Symptom is one thing that is wrong with a host.
+      type: object
+      properties:
+        code:
+          description: "`code` is the stable identifier of the kind, such as \"unit-failed\" or \"policy-check\"."
+          type: string
+        unit:
+          description: "`unit` is the systemd unit or the mount point that has the symptom, if there is one."
+          type: string
     SystemState:
       description: "SystemState is a klp_state: a change beyond code, which any replacing live patch must support."
       type: object
@@ -10527,6 +10591,35 @@ components:
         security:
           description: "`security` is set if the host's archives mark that as a security update."
           type: boolean
+    UpdateEvidence:
+      description: UpdateEvidence is what a host knows about one symptom and one update.
+      type: object
+      properties:
+        symptom:
+          $ref: "#/components/schemas/Symptom"
+        failures:
+          description: "`failures` is the number of installations that the symptom followed."
+          type: integer
+          format: int64
+        cures:
+          description: "`cures` is the number of undos after which the symptom was gone."
+          type: integer
+          format: int64
+        isolated:
+          description: "`isolated` is set if no other update can explain those failures and cures."
+          type: boolean
+        unlikely:
+          description: "`unlikely` is set for one of several suspects of a lost network that has no known way to change it."
+          type: boolean
+        persisted:
+          description: "`persisted` is set if the symptom outlasted an undo."
+          type: boolean
+        passed:
+          description: "`passed` is set if the symptom ended while the update was installed."
+          type: boolean
+        shared:
+          description: "`shared` is set if hosts without the update have the symptom too."
+          type: boolean
     UpdateFailure:
       description: UpdateFailure is a group of package updates that one host could not install or keep.
       type: object
@@ -10561,6 +10654,9 @@ components:
           type: string
         output:
           description: "`output` has the last lines of the package manager's output."
+          type: string
+        proof:
+          description: "`proof` is text that says what the failure shows. It is absent if the host has not installed the updates."
           type: string
     UpdateObstacle:
       description: UpdateObstacle is one reason why hosts do not get updates.
@@ -10638,6 +10734,9 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/LeftOutPackages"
+        persisted:
+          description: "`persisted` is set for an undo after which the policy's checks still failed."
+          type: boolean
         installations:
           description: "`installations` is the number of combinations of updates that the host installed and checked."
           type: integer

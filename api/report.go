@@ -62,7 +62,7 @@ type Report struct {
 	Kinds []Action `json:"kinds,omitempty"`
 	// PolicyChecks is "on" if the agent runs the checks of policies, and "off" if they are turned off on the host. Older agents omit it.
 	PolicyChecks string `json:"policy_checks,omitempty"`
-	// Health is "passing" or "failing" for a member of a stored quorum, and otherwise "unchecked". It is empty
+	// Health is "passing" or "failing" for a member of a stored quorum or a control host, and otherwise "unchecked". It is empty
 	// if the agent is too old, or may not run checks.
 	Health string `json:"health,omitempty"`
 	// Unable is the reason why the agent cannot reboot the host, if known.
@@ -81,6 +81,8 @@ type Report struct {
 	Updates HostUpdates    `json:"updates,omitzero"`
 	// UpdateResult is absent until the host's current package update has a result.
 	UpdateResult *UpdateResult `json:"update_result,omitempty"`
+	// Troubles are the lasting symptoms within the watch period of package updates. Older agents report none.
+	Troubles []HostTrouble `json:"troubles,omitempty"`
 	// RestartRules is set if the agent follows the restart rules of policies.
 	RestartRules bool `json:"restart_rules,omitempty"`
 	// Services is absent for older agents, and in lists of hosts.

@@ -73,6 +73,20 @@ type Block struct {
 	Since time.Time `json:"since"`
 	// Reason is text that says who blocked it, and why.
 	Reason string `json:"reason"`
+	// Verdict is "at-fault" or "suspected". It is absent for a block that needs no proof, such as an operator's.
+	Verdict string `json:"verdict,omitempty"`
+	// Proof is text that gives the evidence for the verdict in one sentence.
+	Proof string `json:"proof,omitempty"`
+	// Tries is the number of later runs in which the version has failed again.
+	Tries int `json:"tries,omitempty"`
+	// NextTry says when a suspect is tried again: "next-run", or "operator" for only after it is unblocked.
+	NextTry string `json:"next_try,omitempty"`
+	// Exception is text that names the peer groups which still get the version. It is absent if there are none.
+	Exception string `json:"exception,omitempty"`
+	// Host is the name of the host, if the version has failed on one host and the block binds no other.
+	Host string `json:"host,omitempty"`
+	// OwnBlock is set if that host has blocked the version by itself. Only "afloat-agent unblock" on the host lifts that.
+	OwnBlock bool `json:"own_block,omitempty"`
 }
 
 // UnblockRequest lifts blocks.

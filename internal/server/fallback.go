@@ -47,7 +47,7 @@ func (o *owner) fallbackOf(id fleet.HostID) *wire.Fallback {
 	if o.fallback == nil || o.fallback.seq != o.state.Seq() {
 		o.fallback = fallbackBlocksOf(o.state)
 	}
-	h, blocks, f := o.hosts[id].status, o.fallback.all, &wire.Fallback{}
+	h, blocks, f := o.hosts[id].status, o.fallback.all.Binding(o.hosts[id].status.Peers), &wire.Fallback{}
 	scopes, seen := blocks.Local.ScopesOf(h.Labels), map[packages.Release]bool{}
 	add := func(release packages.Release, blocked bool) {
 		if blocked && !seen[release] && len(f.Blocked) < wire.MaxFallbackBlocks {

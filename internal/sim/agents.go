@@ -73,6 +73,9 @@ func (w *world) ordersOf(h *host) Orders {
 	if d.Action == wire.ActionPackages {
 		o.Packages = w.state.PackageSet(h.id)
 	}
+	if checks, asked := w.state.ControlChecks(h.id); asked {
+		o.Monitor = &wire.Monitor{Host: h.id, Checks: checks}
+	}
 	return o
 }
 

@@ -1,9 +1,12 @@
 package sim
 
 import (
+	"slices"
+
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
 // checkSets tests the hosts' packages against a record. No host is told to install an update that
@@ -30,9 +33,26 @@ func (c *checker) checkSets(rec state.Record) {
 			if c.blocked[release] {
 				c.w.fail("rollout %s installs the blocked update %s", r.ID, release)
 			}
+			c.checkRuling(r, m, release)
 		}
 	}
 	c.noteBlocks(rec)
+}
+
+// checkRuling tests an admission against a verdict that binds the host's peer group. A proven fault
+// reaches no further host of a group that has failed. Other hosts get the update only as its canary.
+func (c *checker) checkRuling(r *rollout.Rollout, m state.Move, release packages.Release) {
+	bad, ruled := c.w.state.Ruled(r, release)
+	if !ruled || !bad.Ruling.Binds(m.Act.Peers) {
+		return
+	}
+	proven := bad.Ruling.Evidence.Verdict() == verdict.AtFault && !bad.Ruling.Lone
+	switch {
+	case proven && slices.Contains(bad.Ruling.Failed, m.Act.Peers):
+		c.w.fail("rollout %s installs the update %s, which is at fault", r.ID, release)
+	case len(m.Hosts) > 1 || !slices.Contains(m.Trial, release):
+		c.w.fail("rollout %s installs the blocked update %s without a trial", r.ID, release)
+	}
 }
 
 func (c *checker) noteBlocks(rec state.Record) {
@@ -54,7 +74,7 @@ func (c *checker) noteBlocks(rec state.Record) {
 		c.blocked[release] = true
 	}
 	for _, e := range rec.Updates {
-		if e.Kind == state.UpdateBlocked {
+		if e.Kind == state.UpdateBlocked && e.Ruling == nil {
 			c.blocked[e.Release] = true
 		}
 	}

@@ -402,11 +402,11 @@ func (w *world) deliverOrders(l server.Link) {
 
 // monitorOf returns what Orders.Monitor has for a host, or nil.
 func monitorOf(l server.Link, id fleet.HostID) *wire.Monitor {
-	s, v := l.Engine()
-	if h := v.Host(id); h == nil || !policy.InQuorum(s.Limits(), h.Labels) {
+	checks, asked := l.Monitor(id)
+	if !asked {
 		return nil
 	}
-	return &wire.Monitor{Host: id, Checks: l.QuorumChecks(id)}
+	return &wire.Monitor{Host: id, Checks: checks}
 }
 
 // operate runs an operator's requests, and then lets the server act on them. Meanwhile each

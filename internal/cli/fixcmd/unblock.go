@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // NewUnblock returns "afloat unblock".
@@ -19,7 +21,10 @@ func NewUnblock() *cobra.Command {
 
 afloat blocks a version that you undo or revert, or that fails on hosts. BLOCK is a name
 from the list, a package, or the ID of a rollout for all of its blocks. The next run of a
-policy then installs the version again; "afloat fix" does so now.`,
+policy then installs the version again; "afloat fix" does so now.
+
+A version that is only suspected needs no unblock: the next run tries it again by itself,
+up to three times. The list gives the proof of each block, and the next try of each suspect.`,
 		Example: `  afloat unblock
   afloat unblock nginx --reason "the health check itself was broken"
   afloat unblock sudo --select name=web-1`}
@@ -51,7 +56,7 @@ func listBlocks(cmd *cobra.Command, client *api.Client) error {
 	}
 	t := cmdutil.Table{Head: []string{"BLOCK", "HOSTS", "SINCE", "ROLLOUT", "REASON"}}
 	for _, b := range all {
-		t.Add(b.Name, cmp.Or(b.Select, "all"), cmdutil.When(b.Since), b.Rollout, b.Reason)
+		t.Add(b.Name, cmp.Or(view.BlockHosts(b), "all"), cmdutil.When(b.Since), b.Rollout, strings.TrimSuffix(b.Reason+"; "+view.BlockVerdict(b), "; "))
 	}
 	return cmdutil.Write(cmd, all, t)
 }
@@ -66,7 +71,9 @@ func unblock(cmd *cobra.Command, client *api.Client, req api.UnblockRequest, nam
 		all = append(all, lifted...)
 		for _, b := range lifted {
 			where := ""
-			if b.Select != "" {
+			if b.Host != "" {
+				where = " on " + b.Host
+			} else if b.Select != "" {
 				where = " on hosts with " + b.Select
 			}
 			fmt.Fprintf(output.Messages(cmd), "Unblocked %s%s.\n", b.Name, where)

@@ -9,6 +9,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/nearest"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
@@ -58,15 +59,47 @@ func checkAllow(s *state.State, v *inventory.Inventory, c *state.Command) error 
 	if r := s.Rollout(c.Target); r != nil && len(by) == 0 {
 		by = allowRevertOf(s, r, c)
 	}
+	if len(by) == 0 {
+		c.Targets, by = rejectionsNamed(s, v, c.Target)
+	}
 	slices.Sort(c.Digests)
 	slices.Sort(c.Targets)
 	if len(by) == 0 {
+		if err := checkOwnBlock(v, c.Target); err != nil {
+			return err
+		}
 		return &RefusedError{Code: reason.NotFound, Verb: state.Allow, Subject: AboutBundles, Reason: fmt.Sprintf("nothing named %s was reverted", c.Target),
 			Hint: cmp.Or(nearest.DidYouMean(c.Target, known), `run "afloat unblock" to list the blocks`)}
 	}
 	for _, r := range s.Rollouts() {
 		if r.Phase == rollout.PhaseReverting && (slices.Contains(by, r.ID) || slices.ContainsFunc(c.Digests, func(d bundle.Digest) bool { return slices.Contains(r.Bundles, d) })) {
 			return refuse(reason.InvalidState, state.Allow, AboutPhase, "rollout %s is still reverting %s", r.ID, c.Target)
+		}
+	}
+	return nil
+}
+
+// rejectionsNamed returns the keys of the named updates that have failed on single hosts, and the rollouts in which they did.
+func rejectionsNamed(s *state.State, v *inventory.Inventory, name string) (keys, by []string) {
+	for _, id := range v.Hosts() {
+		for _, no := range s.Host(id).Rejected {
+			if key := state.UpdateKey(no.Release); !no.Own && namesTarget(name, key) && !slices.Contains(keys, key) {
+				keys, by = append(keys, key), append(by, no.Rollout)
+			}
+		}
+	}
+	return keys, by
+}
+
+// checkOwnBlock refuses the name of an update that only a host's own agent has blocked.
+func checkOwnBlock(v *inventory.Inventory, name string) error {
+	for _, id := range v.Hosts() {
+		h := v.Host(id)
+		for _, b := range eligible.OwnBlocks(v.Updates.List(h.Report.Updates.Digest), h.Report.Updates.LeftOut) {
+			if namesTarget(name, state.UpdateKey(b.Release)) {
+				return &RefusedError{Code: reason.NotFound, Verb: state.Allow, Subject: AboutHost, Reason: fmt.Sprintf("%s has blocked %s by itself, which the server cannot lift", v.Name(id), b.Release),
+					Hint: `run "` + eligible.UnblockOnHost(b.Release) + `" on the host`}
+			}
 		}
 	}
 	return nil
@@ -171,7 +204,8 @@ func allowed(t policy.Target) string {
 }
 
 func checkRelease(s *state.State, c *state.Command) error {
-	if h := s.Decided(c.Host); h == nil || h.Quarantine == nil && !h.RevertFailed() && h.Aside == nil && h.ReleasedAt == h.DownAt && len(h.Rejected)+len(h.FailedChecks) == 0 {
+	if h := s.Decided(c.Host); h == nil || h.Quarantine == nil && !h.RevertFailed() && h.Aside == nil && h.ReleasedAt == h.DownAt && len(h.FailedChecks) == 0 &&
+		!slices.ContainsFunc(h.Rejected, func(no state.Rejection) bool { return !no.Own }) {
 		return refuse(reason.InvalidState, state.Release, AboutHost, "host %s is not quarantined", c.Host)
 	}
 	return nil

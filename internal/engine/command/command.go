@@ -34,7 +34,7 @@ func Preview(s *state.State, v *inventory.Inventory, c state.Command, now time.T
 		return state.Record{}, refuse(reason.InvalidRequest, c.Verb, "", "the reason is too long: %d bytes (limit: %d)", len(c.Reason), limit)
 	}
 	c.By = state.Clip(c.By, state.MaxClaim)
-	refused := check(s, v, &c)
+	refused := check(s, v, &c, now)
 	if err := cmp.Or(refused, CheckReason(c.Verb, c.Reason)); err != nil {
 		return state.Record{}, err
 	}
@@ -69,10 +69,10 @@ func Preview(s *state.State, v *inventory.Inventory, c state.Command, now time.T
 	return rec, nil
 }
 
-func check(s *state.State, v *inventory.Inventory, c *state.Command) error {
+func check(s *state.State, v *inventory.Inventory, c *state.Command, now time.Time) error {
 	switch c.Verb {
 	case state.Start:
-		return checkStart(s, v, c)
+		return checkStart(s, v, c, now)
 	case state.Policy:
 		return nil // see checkStanding
 	case state.Accept, state.WithdrawAcceptance:

@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/peers"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -130,6 +131,9 @@ type Work struct {
 	Blocker *eligible.Blocker
 	// Listed counts those of them that status lists for a cause of their own, and Selected all hosts with an agent.
 	Listed, Selected int
+	// Groups counts the peer groups that need a canary of their own. Retries is set if a host would try a suspect again.
+	Groups  int
+	Retries bool
 	// Reverted is the reason of a host that needs only a vendor's level which was reverted, or nil.
 	Reverted *eligible.Blocker
 }
@@ -137,6 +141,7 @@ type Work struct {
 // Pending answers whether a rollout of the policy would change any host now, for every kind of target.
 func Pending(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time, superseded ...string) (w Work) {
 	w.From = map[string]int{}
+	groups := map[peers.Group]bool{}
 	terms := eligible.NewTerms(s, v, eligible.Draft(s, v, p, now), now)
 	for _, id := range v.Hosts() {
 		h := v.Host(id)
@@ -153,6 +158,11 @@ func Pending(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.
 			w.Reverted = b
 		case task != nil && (b == nil || b.AwaitsLease() || terms.Rollout.Feed == nil), b != nil && slices.Contains(superseded, b.StoppedBy):
 			w.Ready++
+			if task != nil && task.FirstOfGroup() {
+				groups[h.Peers] = true
+				w.Groups = min(len(groups), peers.MaxGroups)
+			}
+			w.Retries = w.Retries || task.Retries(s.Decided(id))
 			for p := range s.Decided(id).Places() {
 				w.From[p.Rollout]++
 			}

@@ -6,18 +6,18 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
-// runPolicy is a stored policy with the waves for a number of selected hosts.
+// runPolicy is a stored policy with the waves for a number of selected hosts and peer groups.
 type runPolicy struct {
-	hosts  int
-	text   string
-	parsed *policy.Policy // nil if the text is invalid
+	hosts, groups int
+	text          string
+	parsed        *policy.Policy // nil if the text is invalid
 }
 
 // readCached reads the policy of a start for Do. A continuous policy tries to start every few
 // seconds, and parsing it each time would cost more than the rest of the attempt.
-func (a *attempt) readCached(c state.Command) state.Command {
-	if hosts := a.v.Selecting(a.parsed.Select); a.cached.text == "" || a.cached.hosts != hosts {
-		a.cached = runPolicy{hosts: hosts, text: withWaves(c.Policy, func(fleet.Selector) int { return hosts })}
+func (a *attempt) readCached(c state.Command, groups int) state.Command {
+	if hosts := a.v.Selecting(a.parsed.Select); a.cached.text == "" || a.cached.hosts != hosts || a.cached.groups != groups {
+		a.cached = runPolicy{hosts: hosts, groups: groups, text: withWaves(c.Policy, func(fleet.Selector) int { return hosts }, groups)}
 		if parsed, err := parse(a.cached.text); err == nil { // otherwise Do reports the error
 			a.cached.parsed = parsed
 		}

@@ -54,6 +54,8 @@ func (a *attempt) ends(old *rollout.Rollout, p *policy.Policy) (ends, pardon boo
 	switch {
 	case old.Phase != rollout.PhaseRunning || old.AnyActing() || a.progresses(old):
 		return false, false
+	case old.Hold.Rule == gate.RuleDown:
+		return a.retriesAfterDown(old), false
 	case held && !slices.Contains(hostRules, old.Hold.Rule):
 		return false, false
 	}
@@ -63,6 +65,13 @@ func (a *attempt) ends(old *rollout.Rollout, p *policy.Policy) (ends, pardon boo
 	}
 	cleared := old.Hold.Rule != gate.RuleSilent && a.hostsCleared(old, next)
 	return cleared || succeeds(next, old), cleared
+}
+
+// retriesAfterDown reports whether the next run tries the updates again that have left hosts down, now that those work again.
+// An undo that did not help proves nothing. A continuous policy first gives an operator a day to look at the other hosts.
+func (a *attempt) retriesAfterDown(old *rollout.Rollout) bool {
+	waited := !a.parsed.Schedule.Continuous() || a.stored.Requested || a.now.Sub(old.StoppedAt) >= afterNoEffect
+	return len(old.Sets) > 0 && waited && len(eligible.Unrepaired(a.s, a.v, old)) == 0
 }
 
 // withholdsProof reports whether another policy waits for the updates of a run, which it proves only when it ends.

@@ -78,8 +78,11 @@ func (x *Scheduler) Next(s *state.State, v *inventory.Inventory, now time.Time) 
 		return rec
 	}
 	calendar := v.Basis(now).Calendar
-	if len(s.Standing) == 0 || now.Before(calendar.Sure) {
+	if now.Before(calendar.Sure) {
 		return state.Record{}
+	}
+	if rec := followUp(s, v, now); !rec.Empty() || len(s.Standing) == 0 {
+		return rec
 	}
 	if x.known == nil {
 		x.known = map[string]*entry{}
@@ -316,7 +319,7 @@ func (a *attempt) start(supersede ...string) state.Record {
 		c.Feed = &policy.Run{Policy: a.name}
 	}
 	c.Supersede = supersede
-	rec, err := Do(s, a.v, a.readCached(c), a.now)
+	rec, err := Do(s, a.v, a.readCached(c, work.Groups), a.now)
 	refused, _ := errors.AsType[*RefusedError](err)
 	conflict := refused != nil && refused.Code == reason.RolloutConflict
 	switch {
@@ -359,7 +362,7 @@ func (a *attempt) repeats(last *rollout.Rollout, work Work, start *state.Command
 	if prompted && (start.Feed == nil || !start.Feed.Reboots) || last == nil || last.Phase != rollout.PhaseComplete {
 		return false
 	}
-	return a.now.Sub(last.Since) < afterNoEffect && (work.From[last.ID] == work.Ready || last.Feed != nil && !last.TakenAny()) &&
+	return !work.Retries && a.now.Sub(last.Since) < afterNoEffect && (work.From[last.ID] == work.Ready || last.Feed != nil && !last.TakenAny()) &&
 		last.SameChange(&rollout.Rollout{Policy: a.parsed.ForRun(start.Feed), Sets: start.Sets, Kernels: start.Kernels})
 }
 

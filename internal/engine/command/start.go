@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/nearest"
@@ -27,7 +28,7 @@ import (
 // others meanwhile does it beforehand. Errors are those of Do.
 func Read(c *state.Command) (err error) {
 	if c.Verb == state.Start && c.Parsed == nil {
-		text := withWaves(c.Policy, func(fleet.Selector) int { return 1 })
+		text := withWaves(c.Policy, func(fleet.Selector) int { return 1 }, 0)
 		c.Waveless = text != c.Policy
 		c.Parsed, err = parse(text)
 	}
@@ -43,11 +44,11 @@ func parse(text string) (*policy.Policy, error) {
 }
 
 // withWaves is the policy with waves for as many hosts as it selects, if it names none.
-func withWaves(text string, selected func(fleet.Selector) int) string {
+func withWaves(text string, selected func(fleet.Selector) int, groups int) string {
 	if len(text) > state.MaxPolicy {
 		return text // who parses it next says what is wrong
 	}
-	return string(policy.WithWaves([]byte(text), selected))
+	return string(policy.WithWavesFor([]byte(text), selected, groups))
 }
 
 // Check refuses a start, which was read, whose patch set or hosts are not there. A
@@ -71,7 +72,7 @@ func CheckNow(s *state.State, v *inventory.Inventory, c *state.Command, target e
 	return cmp.Or(checkSupersede(s, c), checkDuplicate(s, v, p, c), target, checkSuspect(s, v, p.Target))
 }
 
-func checkStart(s *state.State, v *inventory.Inventory, c *state.Command) error {
+func checkStart(s *state.State, v *inventory.Inventory, c *state.Command, now time.Time) error {
 	if err := Read(c); err != nil {
 		return err
 	}
@@ -79,8 +80,12 @@ func checkStart(s *state.State, v *inventory.Inventory, c *state.Command) error 
 		return err
 	}
 	if c.Waveless {
-		c.Policy, c.Parsed, c.Waveless = withWaves(c.Policy, v.Selecting), nil, false
-		return checkStart(s, v, c)
+		groups := 0
+		if c.Parsed.Target.Action == policy.Packages {
+			groups = Pending(s, v, c.Parsed, now).Groups
+		}
+		c.Policy, c.Parsed, c.Waveless = withWaves(c.Policy, v.Selecting, groups), nil, false
+		return checkStart(s, v, c, now)
 	}
 	p := c.Parsed
 	if err := CheckNow(s, v, c, CheckTarget(s.Within(p.Select), v, p.ForRun(c.Feed).Target)); err != nil {

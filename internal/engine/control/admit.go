@@ -3,10 +3,13 @@ package control
 import (
 	"slices"
 
+	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/index"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
 // admitting returns the rollouts in the order in which they get hosts: emergencies, then the oldest.
@@ -69,9 +72,37 @@ func (t *turn) admitWave(r *rollout.Rollout, w int) {
 				m.Act = new(*m.Act) // hosts share the task's order
 				m.Act.Sample = true
 			}
+			if t.confirmsAlone(r, i, m.Trial) {
+				m.Act = new(*m.Act)
+				m.Act.Confirm = true
+			}
 			t.move(t.Index.Hosts[i].Status, m)
 		}
 	}
+}
+
+// confirmsAlone reports whether canary i may install a culprit a second time, because no other host of the rollout can
+// confirm its fault. That is a second outage, so no member of a quorum or pair may. A retry is the second time already.
+func (t *turn) confirmsAlone(r *rollout.Rollout, i int32, trial []packages.Release) bool {
+	x := &t.Index.Hosts[i]
+	disputed := func(release packages.Release) bool {
+		return t.State.Updates.Of(release).For(r).Disputed() || x.Decided.Rejection(release) != nil
+	}
+	if len(trial) == 0 || slices.ContainsFunc(trial, disputed) || slices.ContainsFunc(trial, t.hasSecondOpinion) || r.Policy.Guards(t.State.Limits(), x.Status.Labels) {
+		return false
+	}
+	lacks := map[*packages.List]bool{}
+	return !slices.ContainsFunc(t.Index.Hosts, func(other index.Host) bool {
+		seen := other.Status
+		if seen == x.Status || seen.Observes() || inventory.Quiet(r, seen, t.Now) || !r.Policy.Select.Matches(seen.Labels) {
+			return false
+		}
+		l := t.Inventory.Updates.List(seen.Report.Updates.Digest)
+		if _, known := lacks[l]; !known {
+			lacks[l] = eligible.Lacks(l, trial...)
+		}
+		return lacks[l]
+	})
 }
 
 // hasCanary says that a host has to wait, as another of this record is the first ever to

@@ -43,6 +43,9 @@ var stages = []struct {
 	{"removing revoked hosts", (*turn).forgets},
 	{"blocking updates", (*turn).blockUpdates},
 	{"following other shards", (*turn).followShards},
+	{"reviewing blocks", (*turn).reviewBlocks},
+	{"testing symptoms", (*turn).inquire},
+	{"clearing recovered hosts", (*turn).clearRecovered},
 	{"clearing suspects", (*turn).clearSuspects},
 	{"unblocking wrong suspects", (*turn).acquit},
 	{"evaluating the gate", (*turn).verdicts},
@@ -59,10 +62,11 @@ var stages = []struct {
 
 type turn struct {
 	*index.Moment
-	faults *index.Faults
-	rec    state.Record
-	hosts  int // in the record
-	judge  Judge
+	faults   *index.Faults
+	rec      state.Record
+	hosts    int // in the record
+	judge    Judge
+	troubles map[string]*troubles // see troublesOf
 }
 
 func newTurn(s *state.State, v *index.View, now time.Time) *turn {
@@ -103,7 +107,7 @@ func (t *turn) change(r *rollout.Rollout, c rollout.Change) {
 		change.Summary = r.Summary()
 	}
 	if c.Phase == rollout.PhaseReverting {
-		change.Cleared = t.cleared(r)
+		change.Cleared, change.Unproven = t.cleared(r), t.unproven(r, c)
 	}
 	t.rec.Changes = append(t.rec.Changes, change)
 }

@@ -28,6 +28,7 @@ func Due(s *state.State, v *index.View, now time.Time) (time.Time, bool) {
 	t.Index.Due(now, sooner)
 	sooner(s.NextRetry())
 	MissesNext(t, sooner)
+	dueInquiries(t, sooner)
 	for id, w := range t.Index.Watch {
 		for _, host := range w.Silent {
 			sooner(index.CrashedAt(v.Host(host), s.Rollout(id), s.Decided(host)))

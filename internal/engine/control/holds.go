@@ -21,6 +21,7 @@ import (
 var holdRules = gate.Bind(gate.StageHold, map[string]func(*turn, *rollout.Rollout, gate.Finding) string{
 	"second-person":      (*turn).grown,
 	"kernel-fault":       (*turn).lastWords,
+	"update-symptom":     (*turn).symptoms,
 	"parent-reboot-lost": (*turn).liveRolloutHolds,
 	"hosts-offline":      (*turn).hostsSilent,
 	"hosts-revoked":      (*turn).hostsGone,
@@ -53,7 +54,7 @@ func causeChanged(old, now rollout.Hold) bool {
 	case now.Rule == gate.RuleMetrics:
 		return figures.ReplaceAllString(old.Text, "$1") != figures.ReplaceAllString(now.Text, "$1")
 	}
-	return now.Rule == gate.RuleReboots // that changes with the hosts it names
+	return now.Rule == gate.RuleReboots || now.Rule == gate.RuleSymptom // those change with the hosts that they name
 }
 
 // holds is the first reason in the list to admit nobody for now, if there is any.
@@ -174,7 +175,11 @@ func (t *turn) hostsStuck(r *rollout.Rollout, _ gate.Finding) string {
 	if r.Policy.Target.Disrupts() { // each step has a limit of its own
 		limit = fmt.Sprintf("drain %s, boot %s, other steps %s", humanize.Duration(limits.Drain), humanize.Duration(limits.Boot), limit)
 	}
-	return t.tooMany(r, t.attention(r).Stuck, "did not finish in time (limit: "+limit+")")
+	stuck := slices.DeleteFunc(slices.Clone(t.attention(r).Stuck), func(id fleet.HostID) bool {
+		x := t.State.Decided(id).Trouble
+		return x != nil && x.Suspects == "" // it waits for what someone else has stopped
+	})
+	return t.tooMany(r, stuck, "did not finish in time (limit: "+limit+")")
 }
 
 // inconclusive: the soak is over, the hosts have not shown enough, and the policy

@@ -66,7 +66,8 @@ func (t *turn) ingestOne(x *index.Host) bool {
 	before := len(t.rec.Crashes)
 	t.ingestCrashes(x.Status)
 	return len(t.rec.Crashes) > before || t.ingestDown(x.Status, x.Decided) || t.standsIn(x.Status, x.Decided) || t.ingestPhase(x.Status, x.Decided) ||
-		t.cutSoakFailed(x.Status, x.Decided) || t.ingestReturn(x.Status, x.Decided) || t.ingestAside(x.Status, x.Decided)
+		t.cutSoakFailed(x.Status, x.Decided) || t.ingestReturn(x.Status, x.Decided) || t.ingestAside(x.Status, x.Decided) ||
+		t.ingestTrouble(x.Status, x.Decided) || t.ingestOwnBlocks(x.Status, x.Decided)
 }
 
 func (t *turn) ingestCrashes(seen *inventory.HostStatus) {
@@ -145,7 +146,7 @@ func (t *turn) ingestPhase(seen *inventory.HostStatus, h *state.Host) bool {
 	if t.ingestUpdate(r, seen, h, phase, m) {
 		return true
 	}
-	if to == phase || phase.Exposed() && r.Undoing[seen.ID] { // its failure is recorded, and it waits for the undo
+	if to == phase || phase.Exposed() && (r.Undoing[seen.ID] || h.Trouble.Accuses(r.ID) && h.Trouble.Final) { // its failure is recorded, and it waits for the undo
 		return false
 	}
 	t.move(seen, m)

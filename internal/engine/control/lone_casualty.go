@@ -29,7 +29,8 @@ func (t *turn) outlived(r *rollout.Rollout, rule gate.Rule) bool {
 }
 
 // loneCasualty reports whether all evidence against a change is one host that went silent without a
-// sign of a crash, while enough others run it well. It returns when that host went silent.
+// sign of a crash, while enough others run it well, or that crashed with updates that run no code in its kernel.
+// It returns when that last happened.
 func loneCasualty(t *index.Moment, r *rollout.Rollout) (since time.Time, alone bool) {
 	var host fleet.HostID
 	several := len(r.Boots.Relapses) > 0
@@ -37,9 +38,14 @@ func loneCasualty(t *index.Moment, r *rollout.Rollout) (since time.Time, alone b
 		host = cmp.Or(host, id)
 		several, since = several || id != host, state.Later(since, at)
 	}
+	needed := witnesses
 	for _, c := range slices.Concat(r.Crashed[r.Pardoned:], r.Reboots.Lost) {
-		if c.Signed() {
+		if c.Signed() && !onlyUserspace(t, r, c.Host) {
 			return since, false
+		}
+		if c.Signed() {
+			needed = 1
+			note(c.Host, time.Unix(t.State.Decided(c.Host).Struck, 0))
 		}
 		note(c.Host, c.At)
 	}
@@ -74,5 +80,11 @@ func loneCasualty(t *index.Moment, r *rollout.Rollout) (since time.Time, alone b
 	} else if place.Phase == rollout.Failed {
 		failed--
 	}
-	return since, well >= witnesses && failed == 0
+	return since, well >= needed && failed == 0
+}
+
+// onlyUserspace reports whether a rollout has given a host package updates, none of which runs in its kernel.
+func onlyUserspace(t *index.Moment, r *rollout.Rollout, id fleet.HostID) bool {
+	h, seen := t.State.Decided(id), t.Inventory.Host(id)
+	return seen != nil && h.InstallOf(r.ID) != nil && !changesKernel(t.State, h, h.In(r.ID), &seen.Report)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -84,11 +85,21 @@ func TestOneUnhealthyHostHoldsAndTwoRevert(t *testing.T) {
 	l.wantPhase(id, rollout.PhaseReverted)
 	l.checkReplay()
 
-	l.wantStartRefused(updateAll, reason.NothingToDo, "nginx=2: blocked since rollout r1")
-	if _, err := l.do(state.Command{Verb: state.Allow, Target: id}); err != nil {
-		t.Fatal(err)
+	// Agents that cannot search prove nothing, so the next run tries the update again.
+	const suspect = "nginx=2"
+	if _, bad := l.s.BlockOf(suspect); bad.Rollout != id || bad.Ruling == nil || bad.Ruling.NextTry() != verdict.NextRun {
+		t.Fatalf("the block is %+v, want a suspicion of rollout %s", bad, id)
 	}
-	l.begin(updateAll)
+	next := l.s.Rollout(l.begin(updateAll + "waves: [{size: 100%, soak: 2h}]"))
+	l.tick(30 * time.Minute)
+	if !l.s.UpdateBlocked(suspect) || next.Taken(0) != 1 {
+		t.Errorf("the next run has taken %d hosts, want one, while the update stays blocked", next.Taken(0))
+	}
+	l.tick(time.Hour)
+	if l.s.UpdateBlocked(suspect) || next.Taken(0) != len(l.ids) {
+		t.Errorf("the next run has taken %d hosts after its canary has passed, want all", next.Taken(0))
+	}
+	l.checkReplay()
 }
 
 func TestUnhealthyHostRevertsARolloutOnlyWhileItIsWatched(t *testing.T) {

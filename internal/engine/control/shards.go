@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
 // followShards stores the blocks and lifts of other shards, and then blocks the updates that have
@@ -30,7 +31,7 @@ func (t *turn) adoptBlocks() {
 		for _, v := range e.Packages.Verdicts {
 			for _, release := range v.Releases {
 				if own, _ := t.State.BlockOf(release); state.BlockRank(v.Rank) > max(own, news[release].Rank) {
-					news[release] = state.UpdateEvent{Kind: state.BlockAdopted, Release: release, Rank: state.BlockRank(v.Rank), Shard: cmp.Or(v.Shard, string(e.Shard)), Reason: v.Reason}
+					news[release] = state.UpdateEvent{Kind: state.BlockAdopted, Release: release, Rank: state.BlockRank(v.Rank), Shard: cmp.Or(v.Shard, string(e.Shard)), Reason: v.Reason, Ruling: v.Ruling}
 				}
 			}
 		}
@@ -47,7 +48,7 @@ func (t *turn) blockAcrossShards() {
 			}
 			if record, shards := t.fleetRecord(release); record.Confirmed() {
 				why := fmt.Sprintf("%s failed on %s (%s): %s", release, fleet.Count(record.Claims), humanize.List(shards, 3, len(shards)), record.Symptom)
-				confirmed[release] = state.UpdateEvent{Kind: state.UpdateBlocked, Release: release, Reason: strings.TrimSuffix(why, ": ")}
+				confirmed[release] = state.UpdateEvent{Kind: state.UpdateBlocked, Release: release, Reason: strings.TrimSuffix(why, ": "), Ruling: record.Ruling()}
 			}
 		}
 	}
@@ -82,7 +83,9 @@ func (t *turn) fleetRecord(release packages.Release) (sum *state.TrackRecord, fa
 	}
 	for e, x := range t.Inventory.Board.Evidence(release, t.State.Lifts(release)) {
 		if sum.Healthy += x.Healthy; x.Claims > 0 {
-			sum.Claims, sum.Symptom, failedIn = sum.Claims+x.Claims, cmp.Or(sum.Symptom, x.Symptom), append(failedIn, string(e.Shard))
+			evidence := cmp.Or(x.Evidence, verdict.Evidence{Failures: 1, Cures: 1, Isolated: true}) // an earlier release counts only claims
+			sum = sum.With(string(e.Shard), x.Claims, x.Failed, evidence, t.Now)
+			sum.Symptom, failedIn = cmp.Or(sum.Symptom, x.Symptom), append(failedIn, string(e.Shard))
 		}
 	}
 	return sum, failedIn

@@ -10,6 +10,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -56,7 +57,7 @@ func (t *turn) ingestUpdate(r *rollout.Rollout, seen *inventory.HostStatus, h *s
 	if result == nil || m.To == rollout.Soaking && result.Changed && len(result.LeftOut) == 0 {
 		return false
 	}
-	o, live := t.outcome(r, h, result), t.restores(h, report.Kernel)
+	o, live := t.outcome(r, seen, h, result), t.restores(h, report.Kernel)
 	accuses := slices.ContainsFunc(o.Findings, rollout.Finding.Accuses)
 	if m.To == rollout.Soaking && result.Changed {
 		m.Outcome = o
@@ -88,7 +89,7 @@ func onlyDropped(r *rollout.Rollout, o *state.Outcome) bool {
 }
 
 // outcome translates a host's result from packages to updates.
-func (t *turn) outcome(r *rollout.Rollout, h *state.Host, result *wire.UpdateResult) *state.Outcome {
+func (t *turn) outcome(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host, result *wire.UpdateResult) *state.Outcome {
 	picked, o := h.Act.Pick.In(r.AllSets()), &state.Outcome{}
 	releases, left := map[packages.Package]packages.Release{}, map[packages.Package]bool{}
 	for _, i := range picked.Install {
@@ -101,8 +102,16 @@ func (t *turn) outcome(r *rollout.Rollout, h *state.Host, result *wire.UpdateRes
 				left[p], f.Releases = true, append(f.Releases, release)
 			}
 		}
-		if f.Releases = slices.Compact(slices.Sorted(slices.Values(f.Releases))); l.Code == reason.PackageSuspected {
-			f.Releases = t.suspects(r, picked.Platform, f.Releases)
+		f.Releases = slices.Compact(slices.Sorted(slices.Values(f.Releases)))
+		if f.Evidence = l.Evidence; f.Accuses() && l.Evidence == (verdict.Evidence{}) {
+			f.Evidence = releasedEvidence(r, &seen.Report, l)
+		}
+		if f.Evidence != (verdict.Evidence{}) {
+			f.Peers, f.Seen = h.Act.Peers, h.Started
+		}
+		if l.Code == reason.PackageSuspected {
+			f.Releases = t.likeliest(r, seen.ID, f.Evidence.Symptom, f.Releases)
+			f.Evidence.Isolated = len(f.Releases) == 1 && t.shownBefore(r, seen.ID, f.Evidence.Symptom, f.Releases[0])
 		}
 		if len(f.Releases) > 0 && l.Code != reason.PackageNotNeeded && l.Code != reason.PackageHeld {
 			o.Findings = append(o.Findings, f)
@@ -114,33 +123,48 @@ func (t *turn) outcome(r *rollout.Rollout, h *state.Host, result *wire.UpdateRes
 		f := &o.Findings[0]
 		f.UnitLog, f.Output, f.Installations = result.UnitLog, result.Output, result.Installations
 	}
-	for _, f := range o.Findings {
-		if f.Accuses() && r.FailedOwnChecks(f.Detail) {
-			o.OwnChecks = append(o.OwnChecks, f.Releases...)
-		}
-		for _, release := range f.Releases {
-			// A host is a witness once, and only until the update is proven.
-			if f.Accuses() && h.Rejection(release) == nil && !t.State.Updates.Of(release).Final(r, picked.Platform, t.Now) {
-				o.Claims = append(o.Claims, release)
-			}
-		}
-	}
+	t.addClaims(r, picked.Platform, o)
 	if result.Changed {
 		o.Kept = picked.Without(func(e packages.Entry) bool { return left[e.Package] })
 	}
 	return o
 }
 
-// suspects narrows the updates of a failure that names none to the untested ones, if there are any.
-func (t *turn) suspects(r *rollout.Rollout, on packages.Platform, all []packages.Release) []packages.Release {
-	untested := slices.DeleteFunc(slices.Clone(all), func(x packages.Release) bool { return !t.State.Updates.Of(x).NeedsCanary(r, on) })
-	if len(untested) == 0 {
-		return all
+// addClaims completes an outcome with the updates that its findings count against. A failure after the watch period is only the host's.
+func (t *turn) addClaims(r *rollout.Rollout, on packages.Platform, o *state.Outcome) {
+	for _, f := range o.Findings {
+		if !f.Accuses() {
+			continue
+		}
+		if r.Partial() && f.Evidence.Symptom.Code == verdict.PolicyCheck {
+			o.OwnChecks = append(o.OwnChecks, f.Releases...)
+		}
+		for _, release := range f.Releases {
+			if !t.State.Updates.Of(release).Final(r, on, t.Now) {
+				o.Claims = append(o.Claims, release)
+			}
+		}
 	}
-	return untested
 }
 
-// soakFailed records that a host which is back in rotation has failed its health checks.
+// releasedEvidence returns what the codes and the text of a released agent show against the updates that it has left out.
+func releasedEvidence(r *rollout.Rollout, report *wire.Report, l packages.LeftOut) verdict.Evidence {
+	e := verdict.Evidence{Failures: 1, Cures: 1, Isolated: packages.Culprit(l.Code)}
+	switch {
+	case r.Policy.Checks.FailedAlone(l.Detail):
+		e.Symptom.Code = verdict.PolicyCheck
+	case l.Code == reason.PackageInstallFailed:
+		e.Symptom.Code = verdict.ScriptFailed
+	case slices.ContainsFunc(l.Packages, func(p packages.Package) bool { return packages.BringsKernel(p.Name) }) && strings.Contains(l.Detail, "boot"):
+		e.Symptom.Code = verdict.BootFailed
+	}
+	if report.Down.Symptom != "" || report.Code == reason.RevertFailed {
+		e.Cures, e.Persisted = 0, report.Down.Undo == wire.UndoDidNotHelp
+	}
+	return e
+}
+
+// soakFailed records that a host which is back in rotation has failed its order. Only released agents do that.
 func (t *turn) soakFailed(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host, m state.Move) bool {
 	report := &seen.Report
 	if h.Act.CalledOff || report.Phase != wire.PhaseFailed || report.Nonce != h.Act.Nonce || r.Undoing[seen.ID] || r.Phase == rollout.PhaseReverting {
@@ -168,31 +192,32 @@ func (t *turn) cutSoakFailed(seen *inventory.HostStatus, h *state.Host) bool {
 	return t.accuse(r, seen, &updated, result, result.LeftOut[0].Detail)
 }
 
-// accuse records the installed updates that a result names, and reports whether there are any.
+// accuse records a trouble with the installed updates that a result names, and reports whether that is news.
 func (t *turn) accuse(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host, result *wire.UpdateResult, why string) bool {
-	o := t.outcome(r, h, result)
-	// The result also repeats the culprits that the host found before it returned to rotation.
 	kept := h.InstallOf(r.ID)
-	if kept == nil {
+	if kept == nil || h.Trouble != nil && (h.Trouble.Final || h.Trouble.Tested()) {
 		return false
 	}
+	// The result also repeats the culprits that the host found before it returned to rotation.
 	installed := kept.Pick.In(r.AllSets()).Releases()
-	absent := func(x packages.Release) bool { return !slices.Contains(installed, x) }
-	for i := range o.Findings {
-		o.Findings[i].Releases = slices.DeleteFunc(o.Findings[i].Releases, absent)
+	for _, f := range t.outcome(r, seen, h, result).Findings {
+		suspects := slices.DeleteFunc(f.Releases, func(x packages.Release) bool { return !slices.Contains(installed, x) })
+		if f.Accuses() && len(suspects) > 0 {
+			x := t.trouble(r, seen, h, f.Evidence.Symptom, cmp.Or(f.Detail, why), suspects, false)
+			x.Final = true
+			t.event(state.UpdateEvent{Kind: state.TroubleNoted, Rollout: r.ID, Host: seen.ID, Trouble: x})
+			return true
+		}
 	}
-	o.Findings = slices.DeleteFunc(o.Findings, func(f rollout.Finding) bool { return !f.Accuses() || len(f.Releases) == 0 })
-	if o.Kept, o.Claims = "", slices.DeleteFunc(o.Claims, absent); len(o.Findings) == 0 {
-		return false
-	}
-	o.Findings[0].UnitLog, o.Findings[0].Output = result.UnitLog, result.Output
-	t.event(state.UpdateEvent{Kind: state.SoakFailed, Rollout: r.ID, Host: seen.ID, Reason: why, Outcome: o, Retest: true})
-	return true
+	return false
 }
 
 // undoEnded places a host that has undone updates although its rollout goes on.
 func (t *turn) undoEnded(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host, m state.Move) bool {
 	x, order := h.InstallOf(r.ID), h.Act.Packages
+	if result := seen.Report.UpdateResult; h.Trouble.Tested() {
+		m.Persisted = result != nil && result.Persisted || seen.Report.Down.Symptom != ""
+	}
 	var stays []packages.Release
 	if m.To == rollout.Reverted {
 		stays = staying(r, h, seen.Report.UpdateResult)
@@ -209,7 +234,7 @@ func (t *turn) undoEnded(r *rollout.Rollout, seen *inventory.HostStatus, h *stat
 	default: // it gets the innocent updates again, or is shown as not reverted, and holds nobody
 		m.To, m.Live, m.Outcome = rollout.Waiting, t.restores(h, seen.Report.Kernel), &state.Outcome{}
 	}
-	if m.Outcome == nil && stays == nil {
+	if m.Outcome == nil && stays == nil && !m.Persisted {
 		return false
 	}
 	m.Outcome = cmp.Or(m.Outcome, &state.Outcome{})

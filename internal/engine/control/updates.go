@@ -12,7 +12,10 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/peers"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -22,19 +25,41 @@ func (t *turn) event(e state.UpdateEvent) {
 	t.rec.Updates = append(t.rec.Updates, e)
 }
 
-// blockUpdates blocks the updates whose failure a second host has confirmed.
+// blockUpdates rules on the updates with which a second host has failed, and on those whose block has new evidence.
 func (t *turn) blockUpdates() {
 	for _, c := range t.State.Confirmed {
-		record := t.State.Updates.Of(c.Release)
-		if r := t.State.Rollout(c.Rollout); c.Local && r != nil {
-			record = record.Own(r)
-		}
-		t.event(state.UpdateEvent{Kind: state.UpdateBlocked, Rollout: c.Rollout, Release: c.Release, Local: c.Local, Reason: t.verdictOn(c.Release, record)})
+		record, ruling := t.State.RulingOn(c)
+		t.event(state.UpdateEvent{Kind: state.UpdateBlocked, Rollout: c.Rollout, Release: c.Release, Local: c.Local, Reason: t.verdictOn(c.Release, record), Ruling: ruling})
 	}
 }
 
+// reviewBlocks gives the suspects that an earlier release has blocked for good their next try.
+func (t *turn) reviewBlocks() {
+	if t.Index.Reviewed {
+		return
+	}
+	for _, e := range t.State.UnprovenBlocks() {
+		t.event(e)
+	}
+	t.Index.Reviewed = t.rec.Empty()
+}
+
+// unproven reports whether the revert of a rollout blocks its updates only as far as the evidence goes: hosts
+// failed their checks, or one reported a first crash with updates that have no kernel code.
+func (t *turn) unproven(r *rollout.Rollout, c rollout.Change) bool {
+	if len(r.Sets) == 0 || r.Phase == c.Phase {
+		return false
+	}
+	crashedBefore := slices.ContainsFunc(r.Retry.Tried, func(release packages.Release) bool {
+		bad, ruled := t.State.Ruled(r, release)
+		return ruled && bad.Ruling.Evidence.Symptom.Code == verdict.HostCrashed
+	})
+	oneCrash := (c.By == gate.RuleCap || c.By == gate.RuleEvidence) && len(r.Struck()) == 1 && r.Crashed[r.Pardoned].Signed() && len(state.KernelCode(r)) == 0
+	return c.By == gate.RuleUnhealthy || oneCrash && !crashedBefore
+}
+
 func (t *turn) verdictOn(release packages.Release, record *state.TrackRecord) string {
-	if record == nil {
+	if record == nil || record.Claims == 0 {
 		return string(release) + " failed"
 	}
 	return strings.TrimSuffix(fmt.Sprintf("%s failed on %s: %s", release, gate.SomeOf(record.Claimants, record.Claims, t.Inventory.Name), record.Symptom), ": ")
@@ -62,22 +87,32 @@ func (t *turn) canary(r *rollout.Rollout, c rollout.Canary) state.UpdateEventKin
 	place := h.In(r.ID)
 	soaked := place.Phase.Exposed() && !c.Until.IsZero() && !t.Now.Before(c.Until)
 	switch {
-	case seen == nil, !place.Leased && !soaked: // most orders end the agent's checks of an update
+	case seen != nil && h.Trouble.Accuses(r.ID) && !inventory.Quiet(r, seen, t.Now) && c.Interrupted.IsZero():
+		return ""
+	case seen == nil, !place.Leased && !soaked: // most orders end a released agent's checks of an update
 		return state.CanaryLost
 	case t.Inventory.AwaitsReport(r, seen, t.Now):
 		return ""
 	case !c.Interrupted.IsZero() && (!t.Now.Before(r.RetestBy(c)) || h.Phase == rollout.Waiting && inventory.Quiet(r, seen, t.Now)):
 		return state.CanaryLost
+	case c.Until.IsZero() && r.Hold.Rule == "" && t.lags(r, c.Host):
+		return state.CanaryLost
 	case c.Until.IsZero():
 		return ""
 	case inventory.Quiet(r, seen, t.Now) && r.Hold.Rule == "":
 		return state.CanaryLost
-	case !r.Phase.Open() || r.Hold.Rule != "" || t.Unmeasured(r) || seen.Unheard:
+	case !r.Phase.Open() || r.Hold.Rule != "" || h.Trouble.Accuses(r.ID) || t.Unmeasured(r) || seen.Unheard:
 		return ""
 	case t.Now.Before(c.Until) || r.CanarySoak(place.Wave) >= signOfLife && seen.Heard.Before(c.Until):
 		return ""
 	}
 	return state.CanaryPassed
+}
+
+// lags reports whether a host is stuck or offline in the middle of its order. If that holds no rollout, nobody would end the wait for it.
+func (t *turn) lags(r *rollout.Rollout, id fleet.HostID) bool {
+	w := t.attention(r)
+	return r.Phase.Open() && t.State.Decided(id).Trouble == nil && (slices.Contains(w.Stuck, id) || slices.Contains(w.Silent, id))
 }
 
 // sharesTrial reports whether an admission has to wait for the next turn, because another one in
@@ -101,12 +136,21 @@ func (t *turn) allUpdatesFailed(r *rollout.Rollout) rollout.Change {
 	var verdicts []string
 	for _, release := range r.Releases() {
 		record := t.State.Updates.Of(release).For(r)
-		if !record.Outweighed() || !t.State.UpdateBlockedFor(r, release) && (wave < len(r.Waves) || r.Phase != rollout.PhaseRunning || t.hasSecondOpinion(release)) {
+		if !record.Outweighed() || t.mayWork(r, release, record) || !t.State.UpdateBlockedFor(r, release) && (wave < len(r.Waves) || r.Phase != rollout.PhaseRunning || t.hasSecondOpinion(release)) {
 			return rollout.Change{}
 		}
 		verdicts = append(verdicts, t.verdictOn(release, record))
 	}
 	return reverts(r, gate.Finding{Rule: gate.RuleUnhealthy, Level: gate.LevelRevert, Text: humanize.List(verdicts, 2, len(verdicts))})
+}
+
+// mayWork reports whether hosts of a rollout run an update well in spite of the failures, or have yet to try it.
+func (t *turn) mayWork(r *rollout.Rollout, release packages.Release, record *state.TrackRecord) bool {
+	onTrial := slices.ContainsFunc(r.Canaries, func(c rollout.Canary) bool {
+		return slices.Contains(c.Releases, release) && record.Group(c.Peers).Claims == 0 && len(record.Witnesses) > 0
+	})
+	spared := slices.ContainsFunc(t.State.Updates.Of(release).Own(r).Ruling().Spared, func(g peers.Group) bool { return record.Group(g).Claims == 0 })
+	return onTrial || t.State.OnRetry(r, release) || spared && len(record.Witnesses) > 0
 }
 
 // awaitsHosts reports whether a package wave that has no host to take stays open for one. A wave

@@ -14,7 +14,7 @@ import (
 // waves opens, soaks and closes waves.
 func (t *turn) waves() {
 	for r := range t.faults.Each(t.State.Active()) {
-		if r.Phase != rollout.PhaseRunning || r.Hold.Rule != "" || t.Unheard(r) || t.Unmeasured(r) {
+		if r.Phase != rollout.PhaseRunning || r.Hold.Rule != "" || t.Unheard(r) || t.Unmeasured(r) || t.inDoubt(r) {
 			continue
 		}
 		i, opened := r.Current()

@@ -87,8 +87,9 @@ func Of(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time)
 		}
 		ballots[l.Platform].add(&v.Updates, l, n)
 	}
+	blocks := dueBlocks(s, v, p, now)
 	for _, on := range slices.SortedFunc(maps.Keys(ballots), func(a, b packages.Platform) int { return cmp.Compare(a.String(), b.String()) }) {
-		r := resolver{ballot: ballots[on], policy: p, blocks: s.Blocks(), now: now.Add(v.Lead)}
+		r := resolver{ballot: ballots[on], policy: p, blocks: blocks, now: now.Add(v.Lead)}
 		set := r.resolve()
 		out.Substituted = out.Substituted || len(r.fleet.replaced) > 0
 		out.Ripening = append(out.Ripening, r.promotion.ripening(r.awaited)...)

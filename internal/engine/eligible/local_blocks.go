@@ -1,16 +1,14 @@
 package eligible
 
 import (
-	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
-	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/vendors"
 )
 
 // blockedHere returns the choice of a host unless a local block keeps it from that. For package
-// updates, see updateBlockedHere.
+// updates, see trials.obstacle.
 func (e *Terms) blockedHere(h *inventory.HostStatus, c *choice) *choice {
 	blocks := e.s.LocalBlocks()
 	if len(blocks) == 0 || c.block != nil || c.set != nil {
@@ -47,15 +45,6 @@ func (e *Terms) targetKeys(act state.Act) []string {
 	return keys
 }
 
-// updateBlockedHere returns the blocker of an update that has a local block in some scopes, or nil.
-func (e *Terms) updateBlockedHere(in state.ScopeSet, release packages.Release) *Blocker {
-	bad, blocked := e.updateTerms().blocks.Local.Update(in, release)
-	if !blocked {
-		return nil
-	}
-	return locallyBlocked(string(release), bad).WithCode(reason.PackageBlocked)
-}
-
 func locallyBlocked(name string, bad state.Bad) *Blocker {
-	return Blocked(KindBad, `a newer version appears, or you run "`+state.AllowCommand(name)+`"`, "%s is blocked %s", name, bad.Origin()).since(bad.Rollout, bad.At)
+	return Blocked(KindBad, blockEnds(bad)+`, or you run "`+state.AllowCommand(name)+`"`, "%s is blocked %s", name, bad.Origin()).since(bad.Rollout, bad.At)
 }

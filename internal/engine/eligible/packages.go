@@ -12,6 +12,8 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/peers"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -25,6 +27,9 @@ type updateTerms struct {
 	filter *Filter
 	// unfixed caches the results of Unfixed.
 	unfixed map[*packages.List][]string
+	// restarts and awaited cache the results of restartedOn and awaitedIn.
+	restarts map[restartKey]string
+	awaited  map[restartKey]map[string][]string
 }
 
 // updateKey is all that decides what a host gets, unless it has rejected updates.
@@ -38,13 +43,16 @@ type updateKey struct {
 	probe bool
 	// scopes are those of the local blocks that bind the host.
 	scopes state.ScopeSet
+	peers  peers.Group
+	// restarts has the updates that restart a service on the host and lack a canary among its peers, with spaces between them.
+	restarts string
 }
 
 const (
 	enableOnHost = "the host's administrator enables the action or upgrades the agent"
 	// maxCarried limits the packages that late hosts add to a rollout.
 	maxCarried = 2 * packages.MaxPackages
-	// maxTries is how often a host installs an update that works elsewhere, but fails its health checks.
+	// maxTries is how often a host installs an update that an earlier release of afloat has found at fault there.
 	maxTries = 2
 )
 
@@ -69,7 +77,11 @@ func updateHost(e *Terms, h *inventory.HostStatus, _ *choice) *choice {
 		}
 		return has("has the rollout's updates")
 	}
-	c := e.chooseFor(updateKey{e.stoppedOn(h), l, r.Can(wire.ActionReboot) || !r.Can(wire.ActionPackages), e.probes(h), e.updateTerms().blocks.Local.ScopesOf(h.Labels)}, h.ID, decided)
+	if decided != nil && decided.Trouble.Tested() && !decided.Trouble.Test.Ended.IsZero() {
+		return refusal(Blocked(KindWave, "the other hosts have reported", "has undone its updates, to see whether that helps").WithCode(reason.UpdateOnTrial))
+	}
+	c := e.chooseFor(updateKey{e.stoppedOn(h), l, r.Can(wire.ActionReboot) || !r.Can(wire.ActionPackages), e.probes(h), e.updateTerms().blocks.Local.ScopesOf(h.Labels),
+		h.Peers, e.restartedOn(h, l.Platform)}, h.ID, decided)
 	switch {
 	case c.block != nil && c.block.Kind == KindHas && r.Updates.Error != "": // an outdated list does not show that the host needs nothing
 		return refusal(Blocked(KindAbility, "the host reaches its archives", "%s", state.Clip(r.Updates.Error, state.MaxClaim)).WithCode(r.Updates.Trouble()))
@@ -83,7 +95,7 @@ func updateHost(e *Terms, h *inventory.HostStatus, _ *choice) *choice {
 	if r.Can(wire.ActionPackages) && !r.Can(wire.ActionReboot) && e.Rollout.Policy.Packages.Then == packages.ThenReboot {
 		return refusal(Blocked(KindAbility, enableOnHost, "the policy has \"then: reboot\", but %s", r.Cannot(wire.ActionReboot)))
 	}
-	if b := e.unready(decided, l.Format, c.set); b != nil {
+	if b := cmp.Or(e.unready(decided, l.Format, c.set), e.exposesFault(h, c.set)); b != nil {
 		return refusal(b)
 	}
 	return c
@@ -140,13 +152,13 @@ func (e *Terms) probes(h *inventory.HostStatus) bool {
 func (e *Terms) updateTerms() *updateTerms {
 	if e.updates == nil {
 		e.updates = &updateTerms{e.s.Blocks(), Choosers{Sets: e.Rollout.AllSets(), Policy: e.Rollout.Policy}, map[updateKey]*choice{}, proofsFor(e.s, e.Rollout.Policy, e.made),
-			FilterOf(e.v, e.Rollout.Policy), map[*packages.List][]string{}}
+			FilterOf(e.v, e.Rollout.Policy), map[*packages.List][]string{}, map[restartKey]string{}, map[restartKey]map[string][]string{}}
 	}
 	return e.updates
 }
 
 func (e *Terms) chooseFor(key updateKey, id fleet.HostID, h *state.Host) *choice {
-	if h != nil && len(h.Rejected)+len(h.Dropped)+len(h.Withdrawn) > 0 {
+	if h != nil && len(h.Rejected)+len(h.Dropped)+len(h.Withdrawn) > 0 || e.Rollout.CanaryOn(id) != nil {
 		return e.chooseUpdates(key, id, h)
 	}
 	known := e.updateTerms().choices
@@ -160,9 +172,13 @@ func (e *Terms) chooseFor(key updateKey, id fleet.HostID, h *state.Host) *choice
 }
 
 // obstacle returns why a host may not get a package, or nil. h may be nil.
-func (e *Terms) obstacle(on packages.Platform, x packages.Entry, h *state.Host) *Blocker {
-	if bad, blocked := e.updateTerms().blocks.Of(x.Release, x.Package); blocked {
-		return Blocked(KindBad, `a newer version appears, or you run "`+e.updateTerms().blocks.AllowCommand(bad.Rollout, x.Release)+`"`,
+func (t *trials) obstacle(x packages.Entry, h *state.Host) *Blocker {
+	e, on := t.Terms, t.key.list.Platform
+	if bad, blocked := t.blocks.Locally(t.key.scopes, x.Release); blocked {
+		return locallyBlocked(string(x.Release), bad).WithCode(reason.PackageBlocked)
+	}
+	if bad, blocked := t.blocks.Of(x.Release, x.Package); blocked {
+		return Blocked(KindBad, blockEnds(bad)+`, or you run "`+e.updateTerms().blocks.AllowCommand(bad.Rollout, x.Release)+`"`,
 			"%s is blocked %s", x.Release, bad.Origin()).WithCode(reason.PackageBlocked).since(bad.Rollout, bad.At)
 	}
 	if b := e.suspectElsewhere(x.Release); b != nil {
@@ -180,11 +196,24 @@ func (e *Terms) obstacle(on packages.Platform, x packages.Entry, h *state.Host) 
 		}
 		return Blocked(KindBad, "a later rollout finds a proven version in the host's archives", "the proven version %s is no longer in the host's archives", x.Release).WithCode(no.Code)
 	}
-	// A failed installation harms nothing, because the host is drained. So each run tries it again.
-	if no := h.Rejection(x.Release); no != nil && (no.Rollout == e.Rollout.ID || !e.works(x.Release) || no.Tries >= maxTries && no.Code != reason.PackageInstallFailed) {
-		return Blocked(KindBad, `a newer version appears, or you run "afloat host release"`, "%s failed on the host in rollout %s", x.Release, no.Rollout).WithCode(no.Code)
+	if no := h.Rejection(x.Release); no != nil && !t.retries(no) {
+		ends := "a newer version appears"
+		if no.Evidence.NextTry(no.Tries-1) == verdict.NextRun && !no.At.IsZero() {
+			ends = nextRunTries
+		}
+		return Blocked(KindBad, ends+`, or you run "afloat host release"`, "%s failed on the host in rollout %s", x.Release, no.Rollout).WithCode(no.Code)
 	}
 	return nil
+}
+
+const nextRunTries = "the next run tries it again"
+
+// blockEnds says how a block ends without an operator.
+func blockEnds(bad state.Bad) string {
+	if bad.Ruling != nil && bad.Ruling.NextTry() == verdict.NextRun {
+		return nextRunTries
+	}
+	return "a newer version appears"
 }
 
 // chooseUpdates picks the updates of a host, or says why it gets none.
@@ -193,27 +222,25 @@ func (e *Terms) chooseUpdates(key updateKey, id fleet.HostID, h *state.Host) *ch
 	chooser := e.updateTerms().choosers.On(l.Platform)
 	var why *Blocker // the first obstacle to an update that the host needs
 	kernels, stopped := e.kernelSources(key), e.stoppedUpdates(key)
-	testedElsewhere := func(release packages.Release) bool {
-		c := e.s.CanaryFor(r, l.Platform, release)
-		return c != nil && (c.Host != id || c.Interrupted.IsZero())
-	}
+	trials := e.trialsOf(key, id)
+	var later []packages.Release
 	allowed := func(x packages.Entry) bool {
-		b := cmp.Or(e.updateBlockedHere(key.scopes, x.Release), e.obstacle(l.Platform, x, h), stopped[x.Release])
+		b := cmp.Or(trials.obstacle(x, h), stopped[x.Release])
 		switch kernel := kernels[x.Release.Source()]; {
 		case b != nil:
 		case kernel != "":
 			b = Blocked(KindAbility, enableOnHost+", or you exclude the kernel", "%s brings a new kernel, but reboots are not enabled on the host", kernel).WithCode(reason.PackageKernelUnsafe)
-		case !x.Dependency && r.Elusive(x.Release) && testedElsewhere(x.Release):
+		case !x.Dependency && r.Elusive(x.Release) && trials.canary(x.Release, false) != nil:
 			b = Blocked(KindAbility, "a canary has installed it", "several hosts could not install %s, so hosts try it one at a time", x.Release).WithCode(reason.UpdateOnTrial)
 		}
 		if why == nil && !x.Dependency {
 			why = b
 		}
-		return b == nil
+		return b == nil && !slices.Contains(later, x.Release)
 	}
 	c := &choice{}
 	if c.carry = e.carry(chooser, l, func(x packages.Entry) bool {
-		return e.obstacle(l.Platform, x, h) == nil && kernels[x.Release.Source()] == ""
+		return trials.obstacle(x, h) == nil && kernels[x.Release.Source()] == ""
 	}); c.carry != nil {
 		chooser = NewChooser(append(slices.Clip(r.AllSets()), *c.carry), l.Platform, r.Policy)
 	}
@@ -227,18 +254,18 @@ func (e *Terms) chooseUpdates(key updateKey, id fleet.HostID, h *state.Host) *ch
 	if len(picked.Install) == 0 {
 		return e.needsNone(l)
 	}
-	var waits []packages.Release
-	for _, release := range picked.Releases() {
-		if testedElsewhere(release) {
-			waits = append(waits, release)
-		} else if e.s.Updates.Of(release).NeedsCanary(r, l.Platform) {
-			c.trial = append(c.trial, release)
+	if later = trials.later(picked.Releases(), h); len(later) > 0 {
+		if rest := chooser.Choose(l, allowed); len(rest.Install) > 0 {
+			picked, c.deferred = rest, true
 		}
 	}
 	picked.Catalog = picked.For(l.Reported())
 	c.set, c.releases = picked.Set(), picked.Releases()
 	x := state.Install{Set: c.set.Digest(), Pick: picked.Pick(picked.Install, picked.Dependencies)}
-	c.act, c.keep, c.wait = new(x.Act(r.Policy.Packages.Then)), true, cmp.Or(e.awaitCanary(l.Platform, waits), e.awaitShards(l.Platform, picked.Releases()))
+	c.act, c.keep = new(x.Act(r.Policy.Packages.Then)), true
+	c.act.Peers, c.act.Watch = key.peers, r.Watch()
+	trials.assign(c)
+	c.wait = cmp.Or(c.wait, e.awaitShards(l.Platform, c.releases))
 	return c
 }
 
@@ -266,20 +293,6 @@ func (e *Terms) carry(chooser *Chooser, l *packages.List, allowed func(packages.
 		return nil
 	}
 	return chooser.Proven(l, r.Policy, func(source string) []string { return e.s.Updates.Proven(source, r, l.Platform) }, allowed)
-}
-
-// awaitCanary returns the blocker of a host that needs updates which other hosts are testing, or nil.
-func (e *Terms) awaitCanary(on packages.Platform, releases []packages.Release) *Blocker {
-	if len(releases) == 0 {
-		return nil
-	}
-	c, names := e.s.CanaryFor(e.Rollout, on, releases[0]), make([]string, len(releases))
-	for i, release := range releases {
-		names[i] = string(release)
-	}
-	b := Blocked(KindWave, "that host's soak is over", "%s is testing %s first", e.v.Name(c.Host), humanize.List(names, 3, len(names))).WithCode(reason.UpdateOnTrial)
-	b.Until = c.Until
-	return b
 }
 
 // LeftOut returns which updates of the rollout a host has left out and still lacks, or nil.

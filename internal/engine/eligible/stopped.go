@@ -52,6 +52,7 @@ func (e *Terms) stoppedUpdates(key updateKey) map[packages.Release]*Blocker {
 			continue
 		}
 		b := Blocked(KindHold, "rollout "+r.ID+" continues", "needs updates of rollout %s, which is held or paused", r.ID)
+		b.StoppedBy = r.ID
 		for _, release := range r.Releases() {
 			_, wanted := slices.BinarySearch(own, release)
 			ownCanary := wanted && r.Hold.Rule != gate.RuleDown // it would be the second host to go down

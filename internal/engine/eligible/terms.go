@@ -27,6 +27,9 @@ type Task struct {
 	// set is what a package order installs. For trial and carry, see state.Move.
 	set, carry *packages.Set
 	trial      []packages.Release
+	// suspects and deferred are those of state.Move. For first, see FirstOfGroup.
+	suspects        []packages.Release
+	deferred, first bool
 	// releases are the updates of set, which names only binary packages.
 	releases []packages.Release
 }
@@ -281,7 +284,7 @@ func (o *Task) Disrupts() bool { return o.Does().Kind().Drain != wire.DrainNever
 
 // Admission is the move of a host that starts.
 func (o *Task) Admission(r *rollout.Rollout, w int, h *state.Host) state.Move {
-	m := state.Move{Rollout: r.ID, Wave: w, To: rollout.Admitted, Live: o.live, Act: o.act, Trial: o.trial, Carry: o.carry}
+	m := state.Move{Rollout: r.ID, Wave: w, To: rollout.Admitted, Live: o.live, Act: o.act, Trial: o.trial, Carry: o.carry, Suspects: o.suspects, Deferred: o.deferred}
 	if o.keep && h != nil {
 		m.Live = h.Live
 	}

@@ -40,6 +40,8 @@ func (w Warning) Text() string {
 		return "an update of " + subjects + " would be irreversible: no copy of the installed version is available"
 	case reason.PackageHeld:
 		return subjects + " will not be updated: held by the host's administrator"
+	case reason.PackageUnhealthy:
+		return subjects + ` will not be updated: it has failed on the host, which has blocked it; to try again, run "afloat-agent unblock" there`
 	case reason.NoAdvisoryData:
 		return fmt.Sprintf(advisory.MissingText, subjects) + `; run "afloat updates import"`
 	case reason.StaleAdvisoryData:
@@ -92,7 +94,9 @@ func Warnings(v *inventory.Inventory, p *policy.Policy, sets []packages.Set) (al
 			byList[l] = found
 		}
 		note(reason.NoWayBack, id, found.irreversible)
-		note(reason.PackageHeld, id, found.held)
+		failed := ownBlocked(h.Report.Updates.LeftOut, found.held)
+		note(reason.PackageUnhealthy, id, failed)
+		note(reason.PackageHeld, id, slices.DeleteFunc(slices.Clone(found.held), func(name string) bool { return slices.Contains(failed, name) }))
 		note(reason.OtherUpdater, id, h.Report.Updates.Updaters)
 		if l != nil && h.Report.Updates.Error != "" {
 			hosts[reason.StaleUpdateList] = append(hosts[reason.StaleUpdateList], id)

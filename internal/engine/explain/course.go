@@ -98,7 +98,7 @@ func (f *waitFinder) addCanaries(g *UpdateGroup) {
 	on := g.Untested.Platform
 	for _, name := range g.Releases {
 		release := packages.Release(name)
-		if c := f.s.CanaryFor(f.r, on, release); c != nil {
+		if c := f.s.CanaryFor(f.r, on, release, nil); c != nil && f.s.Updates.Of(release).NeedsCanary(f.r, on) {
 			g.free = state.Later(g.free, f.passes(c))
 		}
 		if f.r.CanaryOf(on, release) == nil && f.s.Updates.Of(release).NeedsCanary(f.r, on) {

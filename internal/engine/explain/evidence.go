@@ -49,6 +49,7 @@ type UpdateFailure struct {
 	Installations int                `json:"installations,omitempty"`
 	UnitLog       string             `json:"unit_log,omitempty"`
 	Output        string             `json:"output,omitempty"`
+	Proof         string             `json:"proof,omitempty"`
 }
 
 // Event is one crash, or one boot that nobody explained.

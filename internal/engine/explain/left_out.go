@@ -2,6 +2,7 @@ package explain
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -24,6 +25,10 @@ func untouchedHosts(s *state.State, v *inventory.Inventory, p *policy.Policy, no
 	omitted, filter, byList := eligible.Of(s, v, p, now).Omitted, eligible.FilterOf(v, p), map[*packages.List]Remedy{nil: done}
 	return func(h *inventory.HostStatus) Remedy {
 		l := v.Updates.List(h.Report.Updates.Digest)
+		if own := eligible.OwnBlocks(l, h.Report.Updates.LeftOut); len(own) > 0 {
+			text := fmt.Sprintf(`still lacks %s, which has failed there (to try again, run "%s" on the host)`, own[0].Release, eligible.UnblockOnHost(own[0].Release))
+			return Remedy{Not: text, Code: own[0].Code, Covered: true, LeftOut: true}
+		}
 		if _, known := byList[l]; !known {
 			byList[l] = cmp.Or(leftOut(v, l, filter, omitted), done)
 		}

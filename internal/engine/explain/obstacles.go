@@ -29,7 +29,7 @@ func blockedBy(s *state.State, r *rollout.Rollout) (out []Obstacle) {
 	byReason := map[string][]packages.Release{}
 	for key, bad := range s.Within(r.Policy.Select).BadTargets {
 		if release, is := state.BlockedRelease(key); is && bad.Rollout == r.ID {
-			byReason[bad.Reason] = append(byReason[bad.Reason], release)
+			byReason[bad.Why()] = append(byReason[bad.Why()], release)
 		}
 	}
 	for why, releases := range byReason {
@@ -42,7 +42,7 @@ func blockedBy(s *state.State, r *rollout.Rollout) (out []Obstacle) {
 
 // obstaclesOf returns the updates that a rollout has blocked, and those that hosts left out and have not installed since.
 func obstaclesOf(s *state.State, v *inventory.Inventory, r *rollout.Rollout) []Obstacle {
-	out := blockedBy(s, r)
+	out := append(blockedBy(s, r), symptomsOf(s, v, r)...)
 	for _, f := range r.Findings {
 		h := s.Decided(f.Host)
 		var kept []packages.Release
@@ -50,12 +50,16 @@ func obstaclesOf(s *state.State, v *inventory.Inventory, r *rollout.Rollout) []O
 			kept = x.Pick.In(r.AllSets()).Releases()
 		}
 		o := Obstacle{Code: f.Code, Detail: f.Detail, Updates: slices.DeleteFunc(slices.Clone(f.Releases), func(release packages.Release) bool {
-			return slices.Contains(kept, release) || s.UpdateBlockedFor(r, release)
+			bad, ruled := s.Ruled(r, release)
+			return slices.Contains(kept, release) || s.UpdateBlockedFor(r, release) || ruled && bad.Rollout == r.ID
 		})}
 		if len(f.Releases) == 0 && h != nil && h.Aside != nil && h.Aside.Rollout == r.ID {
 			o.Code = reason.HostSetAside
 		} else if len(o.Updates) == 0 || f.Code == reason.PackageNotNeeded {
 			continue
+		}
+		if f.Accuses() && f.Evidence.Failures > 0 && h.Rejection(o.Updates[0]) != nil {
+			o.Detail = h.Rejection(o.Updates[0]).Why()
 		}
 		ofHost := len(o.Updates) == 0 || o.Code == reason.ConfigTestFailed // then the same code can have another cause on each host
 		at := slices.IndexFunc(out, func(other Obstacle) bool {
@@ -73,7 +77,14 @@ func obstaclesOf(s *state.State, v *inventory.Inventory, r *rollout.Rollout) []O
 func updateFailures(v *inventory.Inventory, r *rollout.Rollout) (out []UpdateFailure) {
 	for _, f := range r.Findings {
 		out = append(out, UpdateFailure{Host: f.Host, Name: v.Name(f.Host), Updates: f.Releases, Code: f.Code, Detail: f.Detail,
-			Installations: f.Installations, UnitLog: f.UnitLog, Output: f.Output})
+			Installations: f.Installations, UnitLog: f.UnitLog, Output: f.Output, Proof: proofOf(f)})
 	}
 	return out
+}
+
+func proofOf(f rollout.Finding) string {
+	if f.Evidence.Failures == 0 {
+		return ""
+	}
+	return f.Evidence.Proof()
 }

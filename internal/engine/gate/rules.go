@@ -19,6 +19,7 @@ const (
 	RuleFailures     Rule = "failures"
 	RuleUnhealthy    Rule = "unhealthy"
 	RuleDown         Rule = "down"
+	RuleSymptom      Rule = "symptom"
 	RuleNoData       Rule = "no data"
 	RuleBoots        Rule = "boots"
 	RuleReboots      Rule = "reboots"
@@ -162,7 +163,11 @@ var StopRules = []StopRule{
 			"An agent that can [find the update at fault](../explanation/updates.md) holds nothing: only that update is blocked.",
 		Hold:   "One host that cannot name the update, while other hosts have the change.",
 		Revert: fmt.Sprintf("Every update of the rollout has failed. Or %d hosts cannot name the update, or one if no other host has the change.", RevertHosts),
-		Clear:  "Find the cause with `afloat host explain`. If it is not the update, run `afloat rollout resume`. A reverted version stays blocked until it has a successor, or you run `afloat unblock ROLLOUT`."},
+		Clear:  "Find the cause with `afloat host explain`. If it is not the update, run `afloat rollout resume`. The next run tries a suspected version again. One that is at fault stays blocked until it has a successor, or you run `afloat unblock ROLLOUT`."},
+	{Name: "update-symptom", Rule: RuleSymptom,
+		Trigger: "A host has a [lasting symptom](verdicts.md#in-a-fleet) within the watch period of its package updates, or someone has stopped a service that its checks need. A finished rollout is not held.",
+		Hold:    "The first host. A canary holds only if unchanged hosts fail too, or none is left to ask, because the others wait for it anyway.",
+		Clear:   "The hold ends when the symptom does, or when an undo has tested it. `afloat rollout resume` continues in spite of it."},
 	{Name: "wave-failures", Rule: RuleFailures, judge: plain(failures),
 		Trigger: "Hosts could not apply the change. A host that fails a package update and is left as it was does not count: it is set aside.",
 		Hold:    fmt.Sprintf("More hosts failed in the wave than `waves.failures` (default: %s).", percent(policy.DefaultFailures)),

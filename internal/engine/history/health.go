@@ -1,6 +1,8 @@
 package history
 
 import (
+	"slices"
+
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -19,13 +21,15 @@ func (o *Observer) observeHealth(h *inventory.HostStatus, d *state.Host) bool {
 	if m.Unhealthy != 0 && m.Down == OutByAfloat && awaitsRevert(d, r) {
 		return true
 	}
-	if r.Phase != wire.PhaseFailed || !inventory.Unhealthy(r) || d.Rollout == "" {
+	troubled := slices.ContainsFunc(r.Troubles, func(t wire.Trouble) bool { return !t.Symptom.Code.Outside() })
+	failed := r.Phase == wire.PhaseFailed && inventory.Unhealthy(r)
+	if !troubled && !failed || d.Rollout == "" {
 		if m.Unhealthy != 0 {
 			o.edit(o.slots[h.ID]).Unhealthy = 0
 		}
 		return false
 	}
-	kept := keepsChange(d, r)
+	kept := troubled || keepsChange(d, r)
 	if m.Unhealthy != r.Generation {
 		o.edit(o.slots[h.ID]).Unhealthy = r.Generation
 		// An agent that undoes an update does so while the host is drained, but a live patch is reverted in rotation.

@@ -47,6 +47,8 @@ type Index struct {
 	moved     uint64
 	fleetRate *plan.FleetRateLimit
 	Revoked   []fleet.HostID // see revoked
+	// Reviewed is set once no block of an earlier release is left to review.
+	Reviewed bool
 }
 
 // basis is what makes the index begin anew when it changes.

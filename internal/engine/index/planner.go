@@ -232,6 +232,9 @@ func (m *Index) position(p *Planner, seen *inventory.HostStatus) uint64 {
 // Eight bits of a position order the hosts of a package rollout by the number of untested updates that they need.
 const untestedShift, maxUntested = 55, 1<<8 - 1
 
+// firstOfGroup counts as so many updates, so that each peer group has its first canary before any has its second.
+const firstOfGroup = 100
+
 func (p *Planner) priorityBits() uint64 {
 	if len(p.Rollout.Sets) == 0 {
 		return goesLast
@@ -262,9 +265,12 @@ func (m *Index) priority(p *Planner, seen *inventory.HostStatus) uint64 {
 	i, untested := seen.Place-1, 0
 	if task := p.Tasks[i]; task != nil {
 		untested = len(task.Untested())
+		if task.FirstOfGroup() {
+			untested += firstOfGroup
+		}
 	}
 	priority := canaryPriority(p.Rollout.Policy, seen.Labels, untested)
-	if h := m.Hosts[i].Decided; h != nil && !p.back && (h.Aside != nil || len(h.Rejected) > 0) {
+	if h := m.Hosts[i].Decided; h != nil && !p.back && (h.Aside != nil || len(h.Rejected) > 0 || h.Trouble != nil) {
 		return max(priority, goesLast)
 	}
 	return priority

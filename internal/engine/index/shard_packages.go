@@ -34,7 +34,7 @@ func (t *Moment) sharedPackages() *plan.Packages {
 	p := &plan.Packages{Version: plan.PackagesVersion, Runs: t.currentRuns(), Verdicts: t.verdicts(), Updates: map[packages.Release]plan.Evidence{}}
 	open, left := t.openQuestions(), plan.MaxEvidenceBytes
 	for _, release := range slices.Concat(slices.Sorted(maps.Keys(open)), t.recentUpdates()) {
-		if _, added := p.Updates[release]; added || t.State.UpdateBlocked(release) {
+		if _, added := p.Updates[release]; added || t.settled(release) {
 			continue
 		}
 		e, essential := open[release]
@@ -47,6 +47,12 @@ func (t *Moment) sharedPackages() *plan.Packages {
 		p.Updates[release] = e
 	}
 	return p
+}
+
+// settled reports whether no shard may install an update, not even on a canary.
+func (t *Moment) settled(release packages.Release) bool {
+	rank, bad := t.State.BlockOf(release)
+	return rank.Blocked() && bad.Ruling.BindsAll() && !bad.Ruling.Retries()
 }
 
 // fits subtracts the encoded size of a value, and reports whether there was room for it.
@@ -84,13 +90,13 @@ func (t *Moment) verdicts() (out []plan.Verdict) {
 	left := plan.MaxVerdictBytes
 	for n, release := range t.State.EverBlocked() {
 		rank, bad := t.State.BlockOf(release)
-		v := plan.Verdict{Rank: int(rank), Shard: bad.Shard, Reason: state.Clip(bad.Reason, plan.MaxReason)}
+		v := plan.Verdict{Rank: int(rank), Shard: bad.Shard, Reason: state.Clip(bad.Reason, plan.MaxReason), Ruling: bad.Ruling}
 		if v.Shard == "" && rank.Blocked() {
 			v.Shard = string(t.Inventory.Board.Own)
 			v.Reason = "in shard " + v.Shard + ": " + v.Reason
 		}
 		last := len(out) - 1
-		same := last >= 0 && out[last].Rank == v.Rank && out[last].Shard == v.Shard && out[last].Reason == v.Reason
+		same := last >= 0 && out[last].Rank == v.Rank && out[last].Shard == v.Shard && out[last].Reason == v.Reason && out[last].Ruling.Same(v.Ruling)
 		if n == plan.MaxVerdictUpdates || !fits(&left, release) || !same && !fits(&left, v) {
 			break
 		}
@@ -129,7 +135,7 @@ func (t *Moment) openQuestions() map[packages.Release]plan.Evidence {
 // harmed reports whether the gate has stopped a rollout for what its change may have done to hosts.
 func harmed(r *rollout.Rollout) bool {
 	return r.Phase == rollout.PhasePaused && r.StoppedBy != "" && r.TakenAny() ||
-		r.Phase.Open() && slices.Contains([]gate.Rule{gate.RuleCap, gate.RuleEvidence, gate.RuleSignature, gate.RuleFailures, gate.RuleUnhealthy, gate.RuleMetrics}, r.Hold.Rule)
+		r.Phase.Open() && slices.Contains([]gate.Rule{gate.RuleCap, gate.RuleEvidence, gate.RuleSignature, gate.RuleFailures, gate.RuleUnhealthy, gate.RuleSymptom, gate.RuleMetrics}, r.Hold.Rule)
 }
 
 // trialsOf returns the canaries of a rollout. After harm, all of its updates are in question.
@@ -174,6 +180,10 @@ func (t *Moment) withTrackRecord(e plan.Evidence, release packages.Release) plan
 	e.Lifts = t.State.Lifts(release)
 	if record := t.State.Updates.Of(release); record != nil {
 		e.Healthy, e.Claims, e.Disputed, e.Symptom = record.Healthy, record.Claims, record.Disputed(), state.Clip(record.Symptom, state.MaxClaim)
+		if len(record.Witnesses) > 0 {
+			ruling := record.Ruling()
+			e.Evidence, e.Failed = ruling.Evidence, ruling.Failed
+		}
 		for _, p := range record.Passes {
 			e.Passes = append(e.Passes, plan.Scope{Policy: p.Policy, Platform: p.Platform.Major().String()})
 		}

@@ -6,6 +6,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/peers"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -22,6 +23,9 @@ type HostStatus struct {
 	Shared bool
 	// Replaces is the host that it stands in for, by its labels.
 	Replaces fleet.HostID
+	// Peers is its group, by the services that it ran when nothing was wrong. peersOf is their description.
+	Peers   peers.Group
+	peersOf *wire.Services
 	// Heard is its last sign of life, or since when one is listened for.
 	Heard time.Time
 	// Down is when it was last heard before its present boot, zero if this
@@ -164,5 +168,17 @@ func (h *HostStatus) booted(r *wire.Report, at time.Time) {
 	}
 	if began.Unix() <= h.BootTime+int64(pause.Seconds()) { // a container, whose uptime is that of the kernel
 		h.Down = at.Add(-min(h.Missed, at.Sub(began)))
+	}
+}
+
+// notePeers follows the host's services. It keeps its group while it fails or changes, because services are missing then.
+func (h *HostStatus) notePeers() {
+	r := &h.Report
+	if r.Services == nil || r.Services == h.peersOf {
+		return
+	}
+	disturbed := h.SaysOut() || len(r.Troubles) > 0 || r.Health == wire.HealthFailing
+	if !disturbed || h.peersOf == nil {
+		h.Peers, h.peersOf = peers.Of(r.Services.Units), r.Services
 	}
 }

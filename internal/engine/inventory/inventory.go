@@ -204,6 +204,7 @@ func (v *Inventory) ReportOf(h *HostStatus, r *wire.Report, at time.Time) {
 		h.Labels, h.Relabelled = h.Labels.WithFacts(h.Labels.KeepStableFacts(facts)), true
 	}
 	h.Report, h.Behind, h.Restored = *r, false, false
+	h.notePeers()
 	v.leaves(r)
 	v.news.Changed = append(v.news.Changed, h)
 	if v.hears(h, at); (was || boots) && !h.SaysOut() {

@@ -9,6 +9,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
 // Cause is why a host does not get a fix. The zero value means that nothing is known to
@@ -21,6 +22,8 @@ type Cause struct {
 	Rollout, Policy string
 	// Attention is set if an operator has to act, and no other condition of the host says so.
 	Attention bool
+	// OwnBlock is set if the host has blocked the update by itself. Retried is set if the next run tries it again.
+	OwnBlock, Retried bool
 }
 
 // Kind groups the codes of causes. Its value is the label that lists show.
@@ -117,19 +120,20 @@ func (s *Situation) cause(i int, want intent, leftOut *packages.LeftOut) Cause {
 	u, security := &s.List.Updates[i], s.Security[i]
 	switch {
 	case u.Held && leftOut != nil && KindOf(leftOut.Code) == Failed: // the host has blocked it without a server
-		return Cause{Code: leftOut.Code, Detail: leftOut.Detail, Attention: security}
+		return Cause{Code: leftOut.Code, Detail: leftOut.Detail, Attention: security, OwnBlock: true}
 	case u.Held:
 		return Cause{Code: reason.PackageHeld, Detail: "held by the host's administrator"}
 	case want.excludedBy != "" && !want.wanted:
 		return Cause{Code: reason.PackageExcluded, Detail: "excluded by policy " + want.excludedBy}
 	}
 	release := u.Release()
-	if bad, blocked := s.Blocks.On(s.Scopes, release, u.Package); blocked {
-		return Cause{Code: reason.PackageBlocked, Detail: bad.Reason, Rollout: bad.Rollout, Attention: security}
+	if bad, blocked := s.BlockOf(release, u.Package); blocked {
+		return Cause{Code: reason.PackageBlocked, Detail: bad.Why(), Rollout: bad.Rollout, Attention: security, Retried: bad.Ruling != nil && bad.Ruling.NextTry() == verdict.NextRun}
 	}
 	if at := slices.IndexFunc(s.Rejected, func(r state.Rejection) bool { return r.Release == release }); at >= 0 {
 		r := &s.Rejected[at]
-		return Cause{Code: cmp.Or(r.Code, reason.PackageSuspected), Detail: r.Reason, Rollout: r.Rollout, Attention: security}
+		return Cause{Code: cmp.Or(r.Code, reason.PackageSuspected), Detail: r.Why(), Rollout: r.Rollout, Attention: security,
+			Retried: !r.At.IsZero() && r.Evidence.NextTry(r.Tries-1) == verdict.NextRun}
 	}
 	aside := s.Aside != nil && want.wanted
 	switch {

@@ -43,12 +43,14 @@ type Fleet struct {
 	// Patches has the newest first.
 	Patches     map[kernel.ID][]*Patch
 	acceptances []state.Acceptance
+	// spares is set if a block spares some peer groups.
+	spares bool
 }
 
 // FleetOf copies the state and the catalog.
 func FleetOf(s *state.State, v *inventory.Inventory, now time.Time) *Fleet {
 	common := Common{s.Blocks(), v.Updates.Advisories, v.CVEs, v.Stopped(), now, v.Basis(now).Calendar.Ahead, subjectCache{}, unofferedCache{}, map[*Policy]*eligible.Filter{}, rolloutsOf(s, v.Wall(now))}
-	return &Fleet{common, PoliciesOf(s, v, now), patchesOf(s, v), s.Acceptances()}
+	return &Fleet{common, PoliciesOf(s, v, now), patchesOf(s, v), s.Acceptances(), s.SparesGroups()}
 }
 
 func patchesOf(s *state.State, v *inventory.Inventory) map[kernel.ID][]*Patch {

@@ -14,6 +14,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/peers"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -70,13 +71,16 @@ type Host struct {
 	IgnoresRestarts bool
 	// Scopes are those of the local blocks that bind it.
 	Scopes state.ScopeSet
+	Peers  peers.Group
+	// Trouble is zero unless it has a lasting symptom after its updates.
+	Trouble Concern
 }
 
 // Alike reports whether two hosts differ in nothing but Lacking and Joined.
 func (h *Host) Alike(o *Host) bool {
 	return h.Unknown == o.Unknown && h.Kernel == o.Kernel && h.Acting == o.Acting && h.Offline == o.Offline && h.PartialFix == o.PartialFix && h.OwnPatch == o.OwnPatch &&
 		h.Unwilling == o.Unwilling && h.Unable == o.Unable && h.Keyless == o.Keyless && h.NoReboots == o.NoReboots &&
-		h.Aside == o.Aside && h.SameList == o.SameList && h.PolicyChecks == o.PolicyChecks && h.Scopes == o.Scopes && h.IgnoresRestarts == o.IgnoresRestarts &&
+		h.Aside == o.Aside && h.SameList == o.SameList && h.PolicyChecks == o.PolicyChecks && h.Scopes == o.Scopes && h.Peers == o.Peers && h.Trouble == o.Trouble && h.IgnoresRestarts == o.IgnoresRestarts &&
 		h.Installed == o.Installed && h.AwaitsInstalled == o.AwaitsInstalled && h.ListsBehind == o.ListsBehind && h.Release == o.Release && h.SupportEnd.Equal(o.SupportEnd) && slices.Equal(h.Updaters, o.Updaters) &&
 		slices.Equal(h.Rollouts, o.Rollouts) && slices.Equal(h.Offers, o.Offers) && slices.Equal(h.Rejected, o.Rejected) &&
 		h.Faulty == o.Faulty && slices.Equal(h.Orphans, o.Orphans) && slices.Equal(h.Dropped, o.Dropped) && slices.Equal(h.FailedChecks, o.FailedChecks) &&
@@ -90,6 +94,9 @@ func (f *Fleet) HostOf(s *state.State, v *inventory.Inventory, h *inventory.Host
 	r := &h.Report
 	out := Host{Lacking: lacks, Unknown: UnknownOf(v, h, f.Now), Kernel: r.Kernel, Joined: joined(v, h, f.Now), Offline: h.Offline(f.Now),
 		NoReboots: !slices.Contains(r.Abilities, wire.ActionReboot), LeftOut: r.Updates.LeftOut, PolicyChecks: r.PolicyChecks, Scopes: f.Blocks.Local.ScopesOf(h.Labels)}
+	if f.spares { // otherwise hosts of all groups share their evaluation
+		out.Peers = h.Peers
+	}
 	for _, l := range r.Live {
 		if l.Partial != "" {
 			out.PartialFix = cmp.Or(v.Catalog[l.Bundle].Manifest.Name, l.Name)
@@ -115,7 +122,7 @@ func (f *Fleet) HostOf(s *state.State, v *inventory.Inventory, h *inventory.Host
 	}
 	if d := s.Decided(h.ID); d != nil {
 		out.Rejected, out.Dropped = slices.Clone(d.Rejected), d.Dropped
-		out.FailedChecks = d.FailedChecks
+		out.FailedChecks, out.Trouble = d.FailedChecks, troubleOf(s, d)
 		if d.Aside != nil {
 			out.Aside, out.SameList = new(*d.Aside), d.Aside.List == r.Updates.Digest
 		}

@@ -12,6 +12,8 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/peers"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -63,6 +65,9 @@ type Evidence struct {
 	Claims   int    `json:"claims,omitempty"`
 	Symptom  string `json:"symptom,omitempty"`
 	Disputed bool   `json:"disputed,omitempty"`
+	// Evidence is that of the claims, and Failed are their peer groups. An earlier release sends neither.
+	Evidence verdict.Evidence `json:"evidence,omitzero"`
+	Failed   []peers.Group    `json:"failed,omitempty"`
 	// Suspect is an aborted rollout of the update in which hosts crashed, or "".
 	Suspect string  `json:"suspect,omitempty"`
 	Passes  []Scope `json:"passes,omitempty"`
@@ -94,6 +99,8 @@ type Verdict struct {
 	// Shard made the block, for Reason.
 	Shard  string `json:"shard,omitempty"`
 	Reason string `json:"reason,omitempty"`
+	// Ruling is that of the block, or nil.
+	Ruling *verdict.Ruling `json:"ruling,omitempty"`
 }
 
 // UnmarshalJSON never fails on the content, so that an emergency stop in the same post gets through.
@@ -130,6 +137,7 @@ func (p *Packages) clean() error {
 			e.Trials[i].Rollout = wire.Line(e.Trials[i].Rollout, maxWord)
 		}
 		e.Symptom, e.Suspect = wire.Line(e.Symptom, MaxReason), wire.Line(e.Suspect, maxWord)
+		e.Evidence.Symptom.Unit, e.Failed = wire.Line(e.Evidence.Symptom.Unit, MaxReason), cleanGroups(e.Failed)
 		p.Updates[release] = e
 	}
 	updates := 0
@@ -142,9 +150,20 @@ func (p *Packages) clean() error {
 			return errors.New("invalid rank of a block")
 		}
 		v.Shard, v.Reason = wire.Line(v.Shard, MaxReason), wire.Line(v.Reason, MaxReason)
+		if x := v.Ruling; x != nil {
+			x.Evidence.Symptom.Unit, x.Failed, x.Spared = wire.Line(x.Evidence.Symptom.Unit, MaxReason), cleanGroups(x.Failed), cleanGroups(x.Spared)
+		}
 		v.Releases = slices.DeleteFunc(v.Releases, func(r packages.Release) bool { return string(r) != wire.Line(string(r), 4*MaxReason) })
 	}
 	return nil
+}
+
+func cleanGroups(groups []peers.Group) []peers.Group {
+	groups = groups[:min(len(groups), 2*peers.MaxGroups)]
+	for i, g := range groups {
+		groups[i] = peers.Group(wire.Line(string(g), MaxReason))
+	}
+	return groups
 }
 
 // Absent reports whether package rollouts go on without the shard.

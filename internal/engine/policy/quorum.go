@@ -37,3 +37,11 @@ func (l *Limits) hasMember(host fleet.Labels) bool {
 		return grouped && b.Select.Matches(host)
 	})
 }
+
+// Guards reports whether a host is a member of a quorum or a pair, by the policy or by a stored one.
+func (p *Policy) Guards(stored []*Limits, host fleet.Labels) bool {
+	return p.Down.Quorum || InQuorum(stored, host) || slices.ContainsFunc(p.BudgetsUnder(stored), func(b Budget) bool {
+		_, labelled := host[b.GroupBy]
+		return b.Guards() && (labelled || b.GroupBy == "") && b.Select.Matches(host)
+	})
+}

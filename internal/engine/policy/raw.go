@@ -14,7 +14,7 @@ type document struct {
 	UrgentRevert   text           `yaml:"urgentRevert" doc:"'false' makes the revert of an emergency keep the limits of its rollout. Default: 'true', which keeps only [those that protect data](../explanation/budgets.md#windows-reverts-and-emergencies)"`
 	Reason         text           `yaml:"reason" doc:"reason for the rollout, recorded in the audit log"`
 	Select         text           `yaml:"select" doc:"label selector for the hosts, such as 'env=prod,host.os=debian'. It can also match these facts, which hosts report: 'host.os', 'host.release', 'host.arch', 'host.kernel', 'host.agent', 'host.secure-boot', 'host.reboot-needed' and 'host.role'. A label of the same name wins, and an unknown fact matches no term, not even '!='. Default: all hosts"`
-	Waves          rawWaves       `yaml:"waves" doc:"groups of hosts that are changed in order. Default: the first wave has 1 host (0.1% of a large fleet), and each later wave triples the total"`
+	Waves          rawWaves       `yaml:"waves" doc:"groups of hosts that are changed in order. Default: the first wave has 1 host (0.1% of a large fleet, or one of each peer group), and each later wave triples the total"`
 	Checks         []rawCheck     `yaml:"checks" doc:"[health checks](../how-to/check-your-service.md) that each host must pass before and after its change. Each entry has one of the keys below. Limit: 16"`
 	Gate           rawGate        `yaml:"gate" doc:"health checks that hold or revert the rollout: see [stop rules](stop-rules.md)"`
 	Budgets        []rawBudget    `yaml:"budgets" doc:"limits on how many hosts are out of service at once. Every budget applies, and counts hosts that are down for any reason. In a stored policy, they protect its hosts against every rollout"`

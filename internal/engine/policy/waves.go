@@ -15,6 +15,11 @@ import (
 // with its soak. The result is the policy as it is stored, and as people read it.
 // It keeps the author's text if that is storable, and is the same policy in plain YAML if not.
 func WithWaves(source []byte, selected func(fleet.Selector) int) []byte {
+	return WithWavesFor(source, selected, 0)
+}
+
+// WithWavesFor is WithWaves with room in the first wave for the canaries of some peer groups.
+func WithWavesFor(source []byte, selected func(fleet.Selector) int, groups int) []byte {
 	d, root, err := readDocument(source)
 	if err != nil {
 		return source // who parses it next says what is wrong
@@ -26,7 +31,7 @@ func WithWaves(source []byte, selected func(fleet.Selector) int) []byte {
 	written, _ := syntax.Text(source) // readDocument has decoded it
 	plain := root.Format()
 	if d.Waves.at == nil {
-		waves := defaultWaves(selected(p.Select))
+		waves := defaultWaves(selected(p.Select), groups)
 		written = append(bytes.TrimRight(written, "\n"), "\n"+waves...)
 		plain = append(plain, waves...)
 		if p, err = Parse(plain); err != nil {
@@ -39,11 +44,15 @@ func WithWaves(source []byte, selected func(fleet.Selector) int) []byte {
 	return plain
 }
 
-func defaultWaves(hosts int) string {
+func defaultWaves(hosts, groups int) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# default waves for %s\nwaves:\n", humanize.Count(hosts, "host"))
 	had := 0
-	for upTo := max(1, hosts/1000); upTo < hosts; upTo *= 3 {
+	for step := max(1, hosts/1000); step < hosts; step *= 3 {
+		upTo := max(step, min(groups, hosts-1))
+		if upTo == had {
+			continue
+		}
 		name := "canary"
 		if had > 0 {
 			name = fmt.Sprintf("first %d", upTo)

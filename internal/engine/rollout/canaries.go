@@ -6,6 +6,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/peers"
 )
 
 // Canary is a host that tests updates before any other host of the rollout gets them.
@@ -13,6 +14,8 @@ type Canary struct {
 	Host     fleet.HostID       `json:"host"`
 	Platform packages.Platform  `json:"platform"`
 	Releases []packages.Release `json:"releases"`
+	// Peers is the group that it stands for.
+	Peers peers.Group `json:"peers,omitempty"`
 	// Until is when its soak ends. It is zero while the host is still installing.
 	Until time.Time `json:"until,omitzero"`
 	// Interrupted is when another update failed on the host, or the zero time. The host undoes its whole
@@ -50,14 +53,32 @@ func (r *Rollout) CanarySoaks() bool {
 	return slices.ContainsFunc(r.Canaries, func(c Canary) bool { return !c.Until.IsZero() })
 }
 
-// CanaryOf returns the canary that is testing an update, or nil.
+// CanaryOf returns a canary that is testing an update, or nil.
 func (r *Rollout) CanaryOf(on packages.Platform, release packages.Release) *Canary {
+	return r.CanaryAmong(on, release, nil)
+}
+
+// CanaryAmong is CanaryOf for the canaries of one peer group, or of any if that is nil.
+func (r *Rollout) CanaryAmong(on packages.Platform, release packages.Release, group *peers.Group) *Canary {
 	for i := range r.Canaries {
-		if c := &r.Canaries[i]; c.Platform.Same(on) && slices.Contains(c.Releases, release) {
+		if c := &r.Canaries[i]; c.Platform.Same(on) && (group == nil || c.Peers == *group) && slices.Contains(c.Releases, release) {
 			return c
 		}
 	}
 	return nil
+}
+
+// CanaryOn returns the trial of a host, or nil.
+func (r *Rollout) CanaryOn(id fleet.HostID) *Canary {
+	if i := slices.IndexFunc(r.Canaries, func(c Canary) bool { return c.Host == id }); i >= 0 {
+		return &r.Canaries[i]
+	}
+	return nil
+}
+
+// UpdateSoak returns how long the agents of wave i repeat all their health checks after an update.
+func (r *Rollout) UpdateSoak(i int) time.Duration {
+	return max(r.Policy.Waves[i].Soak, r.CanarySoak(i))
 }
 
 // TakeCanary removes a host from the canaries, and reports whether it was one.

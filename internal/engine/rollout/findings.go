@@ -2,10 +2,13 @@ package rollout
 
 import (
 	"slices"
+	"time"
 
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/peers"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
 // Finding is one reason why a host left updates out, or was set aside.
@@ -19,10 +22,28 @@ type Finding struct {
 	UnitLog       string `json:"unit_log,omitempty"`
 	Output        string `json:"output,omitempty"`
 	Installations int    `json:"installations,omitempty"`
+	// Evidence and Peers are zero before log record version 9, and unless the host has installed the updates.
+	Evidence verdict.Evidence `json:"evidence,omitzero"`
+	Peers    peers.Group      `json:"peers,omitempty"`
+	// Seen is a time at or after which the host had the symptom. Late is set if it was back in rotation, and After is for how long.
+	Seen  time.Time     `json:"seen,omitzero"`
+	Late  bool          `json:"late,omitempty"`
+	After time.Duration `json:"after_ns,omitempty"`
+	// Ailing counts its peers that had the same symptom, and had yet to undo the updates.
+	Ailing int `json:"ailing,omitempty"`
 }
 
-// Accuses reports whether the host installed the updates, and failed with them.
-func (f Finding) Accuses() bool { return packages.Culprit(f.Code) || f.Code == reason.PackageSuspected }
+// On returns the finding as one of a host.
+func (f Finding) On(id fleet.HostID) Finding {
+	f.Host = id
+	return f
+}
+
+// Accuses reports whether the host failed with the updates, and they may be the cause.
+func (f Finding) Accuses() bool {
+	failed := packages.Culprit(f.Code) || f.Code == reason.PackageSuspected
+	return failed && f.Evidence.Verdict() != verdict.NotInvolved
+}
 
 // maxFindings limits the findings of each code, so that many full disks do not displace the evidence against an update.
 const maxFindings = 16

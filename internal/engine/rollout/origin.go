@@ -31,8 +31,8 @@ func (r *Rollout) ProvesFor() string {
 // Partial reports whether a verdict can bind the rollout's hosts without binding the whole fleet.
 func (r *Rollout) Partial() bool { return r.Origin != "" && !r.Policy.Select.All() }
 
-// FailedOwnChecks reports whether only the policy's checks saw the failure that a host reports, so
-// that it says nothing about other hosts.
+// FailedOwnChecks reports whether only the policy's checks saw the failure that a released agent or a live patch
+// reports as text, so that it says nothing about other hosts.
 func (r *Rollout) FailedOwnChecks(failure string) bool {
 	return r.Partial() && r.Policy.Checks.FailedAlone(failure)
 }

@@ -97,6 +97,14 @@ type Rollout struct {
 	// whole set if the value is true, or else the withdrawn updates.
 	Undoing  map[fleet.HostID]bool `json:"undoing,omitempty"`
 	Findings []Finding             `json:"findings,omitempty"`
+	// Troubles counts the lasting symptoms that hosts have reported, and Inquiries are the open questions about them.
+	Troubles  int       `json:"troubles,omitempty"`
+	Inquiries []Inquiry `json:"inquiries,omitempty"`
+	// Recovered are the released agents whose symptom has ended by itself.
+	Recovered map[fleet.HostID]bool `json:"recovered,omitempty"`
+	// Cured is when an undo last ended such a symptom.
+	Cured time.Time `json:"cured,omitzero"`
+	Retry Retry     `json:"retry,omitzero"`
 	// Unhealthy are the hosts that failed their health checks and cannot name a culprit, oldest first.
 	Unhealthy []gate.Failure `json:"unhealthy,omitempty"`
 	// Down are the hosts that the change has left broken, oldest first.

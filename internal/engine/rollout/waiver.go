@@ -101,6 +101,8 @@ func (r *Rollout) toll(rule gate.Rule) (n int, counts bool) {
 		return len(r.Unhealthy), true
 	case rule == gate.RuleDown:
 		return len(r.Down), true
+	case rule == gate.RuleSymptom:
+		return r.Troubles, true
 	case rule == gate.RuleBoots:
 		return r.Boots.Count, true
 	case rule == gate.RuleReboots:

@@ -3,8 +3,10 @@ package state
 import (
 	"bytes"
 	"encoding/json"
+	"time"
 
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/peers"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -22,6 +24,10 @@ type Act struct {
 	Packages packages.Order `json:"-"`
 	// Pick is what a package order installs. It is "" for a whole set, which earlier releases ordered.
 	Pick packages.Pick `json:"pick,omitempty"`
+	// Peers is the group that the host was in when it got a package order. For Watch and Confirm, see wire.Desired.
+	Peers   peers.Group   `json:"peers,omitempty"`
+	Watch   time.Duration `json:"watch_ns,omitempty"`
+	Confirm bool          `json:"confirm,omitempty"`
 	// Sample withholds the policy's kexec, because the host tests a new kernel through the firmware.
 	Sample bool `json:"sample,omitempty"`
 	// Nonce is set when the order is applied: a host acts once on each.

@@ -31,7 +31,7 @@ func AllowCommand(names ...string) string {
 func (b Blocks) AllowCommand(by string, releases ...packages.Release) string {
 	names := make([]string, len(releases))
 	for i, release := range releases {
-		local := slices.ContainsFunc(b.Local, func(scope LocalScope) bool { return scope.Targets[updateKey(release)].Rollout == by })
+		local := slices.ContainsFunc(b.Local, func(scope LocalScope) bool { return scope.Targets[UpdateKey(release)].Rollout == by })
 		if _, named := b.releases[release]; !named && !local {
 			return AllowCommand(by)
 		}

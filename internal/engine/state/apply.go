@@ -137,7 +137,7 @@ func (s *State) applyMove(m Move, rec Record) error {
 		if m.Restarts != nil {
 			noteRestarts(r, m, hosts)
 		}
-		updates := updateMove{s: s, r: r, Move: m, at: rec.At}
+		updates := updateMove{s: s, r: r, Move: m, at: rec.At, rec: rec}
 		for n, h := range hosts {
 			trial, act := s.onTrial(h), h.Act
 			if h.Rollout != r.ID && s.rollouts[h.Rollout] != nil {
@@ -211,6 +211,7 @@ func (s *State) applyForget(id fleet.HostID, r Record) error {
 		h.Before, h.FailedChecks = nil, nil
 		s.dropCarriedPatch(h, false, r.Version)
 		s.clearAside(id, h)
+		s.setTrouble(id, h, nil)
 		for _, x := range h.Installs {
 			dropUndo(s.rollouts[x.Rollout], id)
 		}
@@ -245,7 +246,9 @@ func (s *State) cohort(r *rollout.Rollout, h *Host) cohort {
 
 func (s *State) applyChange(c Change, rec Record) error {
 	return s.with(c.Rollout, func(r *rollout.Rollout) error {
-		if c.Phase == rollout.PhaseReverting && r.Phase != c.Phase && !c.Few {
+		if c.Unproven {
+			s.suspendReverted(r, c, rec.At)
+		} else if c.Phase == rollout.PhaseReverting && r.Phase != c.Phase && !c.Few {
 			s.block(r, c.Local, Bad{Rollout: r.ID, Reason: c.Reason, At: rec.At}, func(s *State, bad Bad) { s.keepOut(r, bad, c.By != "", c.Cleared, rec.Version) })
 		}
 		if c.Phase == rollout.PhaseReverting && r.Phase != c.Phase && c.Few {
@@ -294,6 +297,8 @@ func (s *State) applyRebootRollout(p RebootRollout, rec Record) error {
 // applySuccession gives the new machine the old one's place, and time of its own to pass its checks.
 func (s *State) applySuccession(c Succession, rec Record) error {
 	was, now := s.host(c.Old), s.host(c.New)
+	s.setTrouble(c.Old, was, nil)
+	s.setTrouble(c.New, now, nil)
 	act := *was.Act
 	act.TakenOver = true
 	since := was.Since

@@ -10,6 +10,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
 // Bad is a bundle or another target that was reverted, and is refused from then on.
@@ -25,6 +26,9 @@ type Bad struct {
 	Crashed bool `json:"crashed,omitempty"`
 	// Presumed is set if an update is blocked only because its whole rollout was reverted.
 	Presumed bool `json:"presumed,omitempty"`
+	// Ruling is the evidence against an update, and whom it binds. It is nil for a block that needs no proof:
+	// that of an operator, of the gate for crashes or metrics, or of an earlier release of afloat.
+	Ruling *verdict.Ruling `json:"ruling,omitempty"`
 	// Shard is set if the block was adopted from another shard. Rollout is then one of this shard that has the update, or "".
 	Shard string `json:"shard,omitempty"`
 	// Hosts and Tester are the selector and the Tester of the rollout, for a local block.

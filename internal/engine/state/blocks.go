@@ -9,6 +9,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/peers"
 )
 
 const (
@@ -18,8 +19,8 @@ const (
 	maxBlockedUpdates = 10_000
 )
 
-// updateKey returns the key of a blocked update in BadTargets.
-func updateKey(release packages.Release) string { return updatePrefix + string(release) }
+// UpdateKey returns the key of a blocked update in BadTargets.
+func UpdateKey(release packages.Release) string { return updatePrefix + string(release) }
 
 // BlockedRelease returns the update that a key of BadTargets names, and whether it names one.
 func BlockedRelease(key string) (packages.Release, bool) {
@@ -36,11 +37,30 @@ type Blocks struct {
 	kernels map[string]Bad
 	// Local has the blocks that bind only some hosts. Of ignores them.
 	Local LocalBlocks
+	// ignores is nil unless some blocks do not count: see Except.
+	ignores func(packages.Release, Bad) bool
+}
+
+// Except returns the blocks without those for which a function is true.
+func (b Blocks) Except(ignores func(packages.Release, Bad) bool) Blocks {
+	b.ignores = ignores
+	return b
+}
+
+// Binding returns the blocks that bind the hosts of a peer group.
+func (b Blocks) Binding(g peers.Group) Blocks {
+	return b.Except(func(_ packages.Release, bad Bad) bool { return !bad.Ruling.Binds(g) })
+}
+
+// counts returns the block of an update under one key, and whether there is one that counts.
+func (b Blocks) counts(release packages.Release, among map[string]Bad, key string) (Bad, bool) {
+	bad, blocked := among[key]
+	return bad, blocked && (b.ignores == nil || !b.ignores(release, bad))
 }
 
 // Blocks returns the updates that are blocked now.
 func (s *State) Blocks() Blocks {
-	b := Blocks{map[packages.Release]Bad{}, map[packages.Package]Bad{}, map[string]Bad{}, s.localBlocks}
+	b := Blocks{map[packages.Release]Bad{}, map[packages.Package]Bad{}, map[string]Bad{}, s.localBlocks, nil}
 	for key, bad := range s.BadTargets {
 		if release, is := BlockedRelease(key); is {
 			b.releases[release] = bad
@@ -59,12 +79,12 @@ func (s *State) Blocks() Blocks {
 // Of returns why a binary package of an update is blocked, and whether it is.
 func (b Blocks) Of(release packages.Release, p packages.Package) (Bad, bool) {
 	bad, blocked := b.releases[release]
-	if !blocked {
+	if !blocked || b.ignores != nil && b.ignores(release, bad) {
 		bad, blocked = b.binaries[p]
 	}
 	if !blocked && len(b.kernels) > 0 && packages.BringsKernel(p.Name) {
-		if bad, blocked = b.kernels[p.Version]; !blocked {
-			bad, blocked = b.kernels[packages.KernelIn(p)]
+		if bad, blocked = b.counts(release, b.kernels, p.Version); !blocked {
+			bad, blocked = b.counts(release, b.kernels, packages.KernelIn(p))
 		}
 	}
 	return bad, blocked
@@ -75,21 +95,50 @@ func (b Blocks) On(in ScopeSet, release packages.Release, p packages.Package) (B
 	if bad, blocked := b.Of(release, p); blocked {
 		return bad, true
 	}
-	return b.Local.Update(in, release)
+	return b.Locally(in, release)
+}
+
+// Locally returns the block of an update in some scopes, and whether there is one.
+func (b Blocks) Locally(in ScopeSet, release packages.Release) (Bad, bool) {
+	for i := range len(in) {
+		if bad, blocked := b.counts(release, b.Local[in[i]].Targets, UpdateKey(release)); blocked {
+			return bad, true
+		}
+	}
+	return Bad{}, false
 }
 
 // UpdateBlocked reports whether an update is blocked by its name.
 func (s *State) UpdateBlocked(release packages.Release) bool {
-	_, blocked := s.BadTargets[updateKey(release)]
+	_, blocked := s.BadTargets[UpdateKey(release)]
 	return blocked
 }
 
-// blockUpdates blocks updates. One that is blocked already keeps its first reason, unless that was
-// only presumed and the new one names the update.
+// replaceBlock changes the block of an update. Other shards follow only a higher rank, so a block that does not have one begins anew.
+func (s *State) replaceBlock(release packages.Release, bad Bad) {
+	old := s.BadTargets[UpdateKey(release)]
+	stricter := bad.Ruling == nil && bad.Shard == "" && old.Ruling != nil
+	if bad.rank() < old.rank() || bad.rank() == old.rank() && stricter {
+		s.noteSharedLift(release, bad.At)
+	}
+	s.BadTargets[UpdateKey(release)] = bad
+	s.allowed++
+}
+
+// overrides reports whether a new block takes the place of an old one: it names an update that was only
+// presumed, or needs no proof where the old one would end by itself or spares some hosts.
+func (b Bad) overrides(old Bad) bool {
+	final := old.rank() == rankNamed && old.Ruling.BindsAll()
+	return b.rank() > old.rank() || b.Ruling == nil && old.Ruling != nil && (!b.Presumed || !final)
+}
+
+// blockUpdates blocks updates. One that is blocked already keeps its first reason, unless the new one overrides that.
 func (s *State) blockUpdates(releases []packages.Release, bad Bad) {
 	for _, release := range releases {
-		if old, blocked := s.BadTargets[updateKey(release)]; !blocked || old.Presumed && !bad.Presumed {
-			s.BadTargets[updateKey(release)] = bad
+		if old, blocked := s.BadTargets[UpdateKey(release)]; !blocked {
+			s.BadTargets[UpdateKey(release)] = bad
+		} else if bad.overrides(old) {
+			s.replaceBlock(release, bad)
 		}
 	}
 	if s.allowed++; len(s.BadTargets) <= maxBlockedUpdates {
@@ -108,7 +157,7 @@ func (s *State) blockUpdates(releases []packages.Release, bad Bad) {
 func (s *State) blockReverted(r *rollout.Rollout, bad Bad, judged bool, version int) {
 	bad.Presumed = true
 	suspects := slices.DeleteFunc(r.UsedReleases(), func(release packages.Release) bool {
-		return judged && slices.ContainsFunc(r.Sets, func(set packages.Set) bool { return s.Updates.Of(release).Final(r, set.Platform, bad.At) })
+		return judged && s.final(r, release, bad.At)
 	})
 	kernelCrashed := judged && version >= partsVersion && slices.ContainsFunc(r.Crashed[r.Pardoned:], gate.Crash.Signed)
 	if code := kernelCode(r, suspects); kernelCrashed && len(code) > 0 {
@@ -125,7 +174,7 @@ func (s *State) blockImages(r *rollout.Rollout, among []packages.Release, bad Ba
 	for i := range r.Sets {
 		for _, e := range r.Sets[i].Entries() {
 			name := packages.KernelIn(e.Package)
-			if _, blocked := s.BadTargets[kernelPrefix+name]; name != "" && !blocked && slices.Contains(among, e.Release) {
+			if old, blocked := s.BadTargets[kernelPrefix+name]; name != "" && (!blocked || old.Ruling != nil) && slices.Contains(among, e.Release) {
 				bad.Update = e.Release
 				s.BadTargets[kernelPrefix+name] = bad
 			}
@@ -145,16 +194,24 @@ func kernelCode(r *rollout.Rollout, among []packages.Release) (code []packages.R
 	return code
 }
 
+// KernelCode returns the updates of a rollout that bring a kernel or a module.
+func KernelCode(r *rollout.Rollout) []packages.Release { return kernelCode(r, r.Releases()) }
+
+// lift removes the block of an update, with those of its kernels.
+func (s *State) lift(release packages.Release, at time.Time) {
+	s.noteSharedLift(release, at)
+	delete(s.BadTargets, UpdateKey(release))
+	maps.DeleteFunc(s.BadTargets, func(_ string, bad Bad) bool { return bad.Update == release })
+}
+
 // unblockUpdate lets an update start again with a canary, on every host.
 func (s *State) unblockUpdate(release packages.Release, at time.Time) {
-	s.noteLift(release, at)
-	delete(s.BadTargets, updateKey(release))
-	maps.DeleteFunc(s.BadTargets, func(_ string, bad Bad) bool { return bad.Update == release })
+	s.lift(release, at)
 	s.Updates.forget(release)
 	s.disprove(func(_ *ProvenSet, e packages.Entry) bool { return e.Release == release })
 	for _, h := range s.hosts {
-		if h.Rejection(release) != nil {
-			h.Rejected = without(h.Rejected, func(x Rejection) bool { return x.Release == release })
+		if h.forgetRetried(release); h.Rejection(release) != nil {
+			h.Rejected = without(h.Rejected, func(x Rejection) bool { return x.Release == release && !x.Own })
 		}
 	}
 	s.allowed++

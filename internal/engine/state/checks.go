@@ -63,7 +63,7 @@ func (m *updateMove) noteChecks(id fleet.HostID, h *Host) {
 		if last != nil {
 			f.Tries += last.Tries
 		}
-		f.Retry = m.at.Add(retryAfter(f.Tries))
+		f.Retry = m.at.Add(rollout.RetryAfter(f.Tries))
 		h.FailedChecks = append(h.FailedChecks, f)
 	}
 	m.s.scheduleRetry(id, h)

@@ -66,6 +66,8 @@ type Command struct {
 	Second string `json:"second,omitempty"`
 	// Supersede are the rollouts whose place a new one takes: they are aborted.
 	Supersede []string `json:"supersede,omitempty"`
+	// Retries is the rollout whose suspects a start tries again. Only the scheduler sets it.
+	Retries string `json:"retries,omitempty"`
 	// Target that is meant by allow: Do fills in what that is.
 	Target  string          `json:"target,omitempty"`
 	Digests []bundle.Digest `json:"digests,omitempty"`

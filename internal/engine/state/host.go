@@ -51,6 +51,10 @@ type Host struct {
 	FailedRevert *FailedRevert `json:"failed_revert,omitempty"`
 	Rejected     []Rejection   `json:"rejected,omitempty"`
 	FailedChecks CheckFailures `json:"failed_checks,omitempty"`
+	// Retried are the rejections of updates that the host has installed again. A new failure adds to them. The list is replaced, never changed.
+	Retried []Rejection `json:"retried,omitempty"`
+	// Trouble is nil for most hosts.
+	Trouble *Trouble `json:"trouble,omitempty"`
 	// Dropped are proven versions that the host's archives no longer have. The list is replaced, never changed.
 	Dropped []Rejection `json:"dropped,omitempty"`
 	// Withdrawn is replaced, never changed.

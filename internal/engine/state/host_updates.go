@@ -8,6 +8,8 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/peers"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -26,7 +28,7 @@ type Aside struct {
 	Retry time.Time `json:"retry,omitzero"`
 }
 
-// Rejection is an update that failed on one host. The host gets it again only if it works elsewhere.
+// Rejection is an update that failed on one host. Evidence decides whether a later run tries it there again.
 type Rejection struct {
 	Release packages.Release `json:"release"`
 	Rollout string           `json:"rollout"`
@@ -36,6 +38,19 @@ type Rejection struct {
 	// Tester is that of the rollout. Local is set if the failure counts for no other.
 	Tester string `json:"tester,omitempty"`
 	Local  bool   `json:"local,omitempty"`
+	// Evidence is that of all Tries, and At is the time of the last. Both are zero before log record version 9.
+	Evidence verdict.Evidence `json:"evidence,omitzero"`
+	At       time.Time        `json:"at,omitzero"`
+	// Own is set if the host has blocked the update by itself. Only its administrator can lift that.
+	Own bool `json:"own,omitempty"`
+}
+
+// Why returns the reason with its verdict, if it has one.
+func (x *Rejection) Why() string {
+	if x.At.IsZero() || x.Own {
+		return x.Reason
+	}
+	return FirstLine(x.Reason) + "; " + x.Evidence.Summary(x.Tries-1)
 }
 
 // Rejection returns why an update failed on the host, or nil. The host may be nil.
@@ -70,6 +85,8 @@ type Install struct {
 	Set string `json:"set"`
 	// Pick is the packages that the host kept and can undo, or "" for none. While there are some, Wave counts the host.
 	Pick packages.Pick `json:"pick,omitempty"`
+	// Peers is that of the order.
+	Peers peers.Group `json:"peers,omitempty"`
 	// Stranded is what a host had when it failed and left the count. Only the rollout that has the host can undo that.
 	Stranded packages.Pick `json:"stranded,omitempty"`
 	// Lacks is why it left others out, or "".
@@ -163,16 +180,11 @@ func without[T any](list []T, drop func(T) bool) []T {
 	return list
 }
 
-// The first retry of a host that was set aside follows after retryFirst. Each later one takes twice as long.
-const retryFirst, retryLast = time.Hour, 24 * time.Hour
-
-func retryAfter(tries int) time.Duration { return min(retryFirst<<min(tries-1, 8), retryLast) }
-
 func (s *State) setAside(id fleet.HostID, h *Host, a Aside, at time.Time) {
 	if a.Since, a.Tries = at, 1; h.Aside != nil {
 		a.Since, a.Tries = h.Aside.Since, h.Aside.Tries+1
 	}
-	a.Retry = at.Add(retryAfter(a.Tries))
+	a.Retry = at.Add(rollout.RetryAfter(a.Tries))
 	h.Aside = &a
 	s.scheduleRetry(id, h)
 }
@@ -211,15 +223,47 @@ func (s *State) DueRetries(now time.Time) (due []fleet.HostID) {
 // maxRejected bounds the state of a host on which nothing installs.
 const maxRejected = 500
 
-func (h *Host) reject(id string, f rollout.Finding) {
+func (h *Host) reject(id string, f rollout.Finding, rec Record) {
 	for _, release := range f.Releases {
 		x := Rejection{Release: release, Rollout: id, Code: f.Code, Reason: Clip(f.Detail, MaxClaim), Tries: 1}
-		if old := h.Rejection(release); old != nil {
-			x.Tries += old.Tries
+		if rec.Version >= verdictsVersion {
+			x.Evidence, x.At = f.Evidence, rec.At
 		}
+		if old := h.LastFailure(release); old != nil {
+			x.Tries, x.Evidence = x.Tries+old.Tries, old.Evidence.Then(x.Evidence)
+		}
+		h.forgetRetried(release)
 		h.Rejected = append(without(h.Rejected, func(old Rejection) bool { return old.Release == release }), x)
 	}
 	h.Rejected = h.Rejected[max(0, len(h.Rejected)-maxRejected):]
+}
+
+// LastFailure is Rejection, but also for an update that the host has installed again since.
+func (h *Host) LastFailure(release packages.Release) *Rejection {
+	for i := 0; h != nil && i < len(h.Retried); i++ {
+		if h.Retried[i].Release == release {
+			return &h.Retried[i]
+		}
+	}
+	return h.Rejection(release)
+}
+
+// keepRetried remembers the failures of the updates that a host has installed again, and forgets those of versions that they replace.
+func (h *Host) keepRetried(installed []packages.Release) {
+	if len(h.Retried)+len(h.Rejected) == 0 {
+		return
+	}
+	again := without(h.Rejected, func(x Rejection) bool { return x.Own || !slices.Contains(installed, x.Release) })
+	h.Retried = append(without(h.Retried, func(x Rejection) bool {
+		return hasSource(installed, x.Release.Source()) && !slices.Contains(installed, x.Release)
+	}), again...)
+	h.Retried = h.Retried[max(0, len(h.Retried)-maxRejected):]
+}
+
+func (h *Host) forgetRetried(release packages.Release) {
+	if len(h.Retried) > 0 {
+		h.Retried = without(h.Retried, func(x Rejection) bool { return x.Release == release })
+	}
 }
 
 // repair forgets the failures of the sources that a host has now updated.

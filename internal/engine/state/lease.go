@@ -48,11 +48,6 @@ func (s *State) LeaseOf(h *Host, now time.Time) Lease {
 	return Lease{r, rollout.Soaking, until}
 }
 
-// updateSoak returns how long the agents of a wave repeat their health checks after an update.
-func updateSoak(r *rollout.Rollout, wave int) time.Duration {
-	return max(r.Policy.Waves[wave].Soak, r.CanarySoak(wave))
-}
-
 // CutSoak returns the package rollout whose soak the host's live patch has cut short, or nil.
 // The agent goes on checking that update.
 func (s *State) CutSoak(h *Host) *rollout.Rollout {
@@ -61,7 +56,7 @@ func (s *State) CutSoak(h *Host) *rollout.Rollout {
 	}
 	p := h.Earlier[len(h.Earlier)-1].place()
 	r := s.rollouts[p.Rollout]
-	if h.InstallOf(p.Rollout) == nil || !p.Phase.Exposed() || h.Started.Sub(p.Since) >= updateSoak(r, p.Wave) {
+	if h.InstallOf(p.Rollout) == nil || !p.Phase.Exposed() || h.Started.Sub(p.Since) >= r.UpdateSoak(p.Wave) {
 		return nil
 	}
 	return r

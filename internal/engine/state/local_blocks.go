@@ -75,14 +75,6 @@ func (all LocalBlocks) Target(in ScopeSet, key string) (Bad, bool) {
 	return Bad{}, false
 }
 
-// Update is Bundle for a package update.
-func (all LocalBlocks) Update(in ScopeSet, release packages.Release) (Bad, bool) {
-	if in == "" {
-		return Bad{}, false
-	}
-	return all.Target(in, updateKey(release))
-}
-
 // Within returns the state as a policy with this selector sees it: the local blocks that bind all its
 // hosts are among BadBundles and BadTargets. The result is read-only, and valid until the next record.
 func (s *State) Within(hosts fleet.Selector) *State {
@@ -106,13 +98,17 @@ func merged[K comparable](first, second map[K]Bad) map[K]Bad {
 
 // UpdateBlockedFor reports whether an update is blocked on all hosts of a rollout.
 func (s *State) UpdateBlockedFor(r *rollout.Rollout, release packages.Release) bool {
-	return s.UpdateBlocked(release) || s.localBlocks.Covers(r.Policy.Select, release)
+	binds := func(bad Bad, blocked bool) bool { return blocked && bad.Ruling.BindsAll() && !bad.DueIn(r) }
+	return binds(s.blockIn(r, false, release)) || slices.ContainsFunc(s.localBlocks, func(scope LocalScope) bool {
+		bad, blocked := scope.Targets[UpdateKey(release)]
+		return binds(bad, blocked) && r.Policy.Select.Narrows(scope.Hosts.Selector)
+	})
 }
 
 // Covers reports whether an update has a local block that binds all hosts of a selector.
 func (all LocalBlocks) Covers(hosts fleet.Selector, release packages.Release) bool {
 	return slices.ContainsFunc(all, func(scope LocalScope) bool {
-		_, blocked := scope.Targets[updateKey(release)]
+		_, blocked := scope.Targets[UpdateKey(release)]
 		return blocked && hosts.Narrows(scope.Hosts.Selector)
 	})
 }
@@ -137,7 +133,7 @@ func (s *State) blockOn(hosts fleet.Selector, bad Bad, rule func(*State, Bad)) *
 	}
 	scope.Bundles, scope.Targets = merged(scope.Bundles, nil), merged(scope.Targets, nil)
 	scratch := *s
-	scratch.BadBundles, scratch.BadTargets = scope.Bundles, scope.Targets
+	scratch.BadBundles, scratch.BadTargets, scratch.scratch = scope.Bundles, scope.Targets, true
 	bad.Hosts = Clip(scope.Hosts.String(), MaxClaim)
 	bad.Reason = FirstLine(bad.Reason) + " (blocked only on hosts with " + bad.Hosts + ")"
 	rule(&scratch, bad)

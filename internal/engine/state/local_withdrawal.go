@@ -8,7 +8,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
-// Withdrawal is an update of a rollout that an operator has reverted only on some hosts.
+// Withdrawal is an update of a rollout that is reverted only on some hosts, by an operator or because it is at fault.
 type Withdrawal struct {
 	Rollout string           `json:"rollout"`
 	Release packages.Release `json:"release"`

@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -54,6 +55,23 @@ type UpdateEvent struct {
 	// Rank and Shard are set for BlockAdopted.
 	Rank  BlockRank `json:"rank,omitempty"`
 	Shard string    `json:"shard,omitempty"`
+	// Ruling is that of the block, for UpdateBlocked, BlockAdopted and BlockReviewed. Select is the scope of a local block that is reviewed.
+	Ruling *verdict.Ruling `json:"ruling,omitempty"`
+	Select string          `json:"select,omitempty"`
+	// Trouble is set for TroubleNoted and UndoTried, and Inquiry for InquirySet and InquiryClosed.
+	Trouble *Trouble         `json:"trouble,omitempty"`
+	Inquiry *rollout.Inquiry `json:"inquiry,omitempty"`
+}
+
+// monitored returns the hosts whose ControlChecks the event may change.
+func (e UpdateEvent) monitored() []fleet.HostID {
+	switch {
+	case e.Inquiry != nil:
+		return e.Inquiry.Controls
+	case e.Kind == TroubleNoted && e.Trouble != nil && e.Trouble.Final, e.Kind == UndoJudged:
+		return []fleet.HostID{e.Host}
+	}
+	return nil
 }
 
 // UpdateEventKind says what an UpdateEvent does.
@@ -61,19 +79,29 @@ type UpdateEventKind string
 
 // The kinds of UpdateEvent.
 const (
-	CanaryPassed  UpdateEventKind = "canary-passed"  // Host has soaked with its updates
-	CanaryLost    UpdateEventKind = "canary-lost"    // Host cannot finish its soak, so another takes its place
-	SoakFailed    UpdateEventKind = "soak-failed"    // Host failed its checks in rotation, and has to undo its set
-	UndoDue       UpdateEventKind = "undo-due"       // Host was given up, and has come back with the set of a reverted rollout
-	Stranded      UpdateEventKind = "stranded"       // Host was given up, and may have all of its order
-	UpdateBlocked UpdateEventKind = "update-blocked" // Release is blocked
-	BlockAdopted  UpdateEventKind = "block-adopted"  // Shard has blocked or unblocked Release
-	HostDown      UpdateEventKind = "host-down"      // an order of any kind has left Host broken
-	RetryDue      UpdateEventKind = "retry-due"      // Host was set aside, and may be tried again
-	AsideCleared  UpdateEventKind = "aside-cleared"  // Host was set aside, but has other updates pending now
-	ProofStopped  UpdateEventKind = "proof-stopped"  // no host of Rollout is online to run its updates
-	ProofCounted  UpdateEventKind = "proof-counted"  // the hosts of Rollout on Platform were counted
-	ProofResumed  UpdateEventKind = "proof-resumed"  // one is online again
+	CanaryPassed  UpdateEventKind = "canary-passed"   // Host has soaked with its updates
+	CanaryLost    UpdateEventKind = "canary-lost"     // Host cannot finish its soak, so another takes its place
+	SoakFailed    UpdateEventKind = "soak-failed"     // before verdictsVersion: Host failed its checks in rotation, and has to undo its set
+	UndoDue       UpdateEventKind = "undo-due"        // Host was given up, and has come back with the set of a reverted rollout
+	Stranded      UpdateEventKind = "stranded"        // Host was given up, and may have all of its order
+	UpdateBlocked UpdateEventKind = "update-blocked"  // Release is blocked
+	BlockAdopted  UpdateEventKind = "block-adopted"   // Shard has blocked or unblocked Release
+	HostDown      UpdateEventKind = "host-down"       // an order of any kind has left Host broken
+	RetryDue      UpdateEventKind = "retry-due"       // Host was set aside, and may be tried again
+	AsideCleared  UpdateEventKind = "aside-cleared"   // Host was set aside, but has other updates pending now
+	ProofStopped  UpdateEventKind = "proof-stopped"   // no host of Rollout is online to run its updates
+	ProofCounted  UpdateEventKind = "proof-counted"   // the hosts of Rollout on Platform were counted
+	ProofResumed  UpdateEventKind = "proof-resumed"   // one is online again
+	TroubleNoted  UpdateEventKind = "trouble-noted"   // Host has a lasting symptom
+	TroubleEnded  UpdateEventKind = "trouble-ended"   // it has none any more
+	InquirySet    UpdateEventKind = "inquiry-set"     // Inquiry begins or changes
+	InquiryClosed UpdateEventKind = "inquiry-closed"  // it ends
+	UndoTried     UpdateEventKind = "undo-tried"      // Host has to undo its set, to test Trouble
+	UndoJudged    UpdateEventKind = "undo-judged"     // Outcome is what that has shown
+	BlockReviewed UpdateEventKind = "block-reviewed"  // the block that an earlier release made of Release was only a suspicion
+	OwnBlock      UpdateEventKind = "own-block"       // Host has blocked the updates of Outcome by itself
+	OwnBlockEnded UpdateEventKind = "own-block-ended" // it no longer blocks Release
+	RetryDropped  UpdateEventKind = "retry-dropped"   // Rollout needs no follow-up
 )
 
 func (s *State) applyUpdateEvent(e UpdateEvent, rec Record) error {
@@ -90,6 +118,20 @@ func (s *State) applyUpdateEvent(e UpdateEvent, rec Record) error {
 	case ProofStopped, ProofResumed:
 		s.setProofClock(e, rec.At)
 		return nil
+	case TroubleNoted, TroubleEnded, InquirySet, InquiryClosed, UndoTried, UndoJudged:
+		return s.with(e.Rollout, func(r *rollout.Rollout) error { return s.applyTroubleEvent(r, e, rec) })
+	case BlockReviewed:
+		return s.applyReview(e, rec.At)
+	case OwnBlock:
+		return s.with(e.Rollout, func(r *rollout.Rollout) error { return s.applyOwnBlock(r, e, rec) })
+	case OwnBlockEnded:
+		s.endOwnBlock(e)
+		return nil
+	case RetryDropped:
+		return s.with(e.Rollout, func(r *rollout.Rollout) error {
+			r.EndRetry(false)
+			return nil
+		})
 	case HostDown:
 		return s.noteDown(e, rec.At)
 	case RetryDue:
@@ -104,7 +146,7 @@ func (s *State) applyUpdateEvent(e UpdateEvent, rec Record) error {
 		s.allowed++
 		switch {
 		case e.Kind == CanaryPassed && canary:
-			s.notePass(r, c, rec.At)
+			s.notePass(r, c, rec)
 		case e.Kind == CanaryLost:
 		case e.Kind == UndoDue:
 			s.orderUndo(r, e.Host, true)
@@ -114,7 +156,7 @@ func (s *State) applyUpdateEvent(e UpdateEvent, rec Record) error {
 			for _, release := range e.Outcome.Claims {
 				s.noteHealthy(r, release, -1, rec.At)
 			}
-			s.noteFindings(r, e.Host, e.Outcome, rec.At)
+			s.noteFindings(r, e.Host, e.Outcome, rec)
 			if len(e.Outcome.Claims) == 0 {
 				s.disproveFor(r, s.undoneUpdates(r))
 			}
@@ -145,7 +187,7 @@ func dropUndo(r *rollout.Rollout, id fleet.HostID) {
 	}
 }
 
-func (s *State) noteFindings(r *rollout.Rollout, id fleet.HostID, o *Outcome, at time.Time) {
+func (s *State) noteFindings(r *rollout.Rollout, id fleet.HostID, o *Outcome, rec Record) {
 	h := s.host(id)
 	for _, f := range o.Findings {
 		f.Host = id
@@ -155,14 +197,21 @@ func (s *State) noteFindings(r *rollout.Rollout, id fleet.HostID, o *Outcome, at
 		if r.Note(f); !f.Accuses() {
 			continue
 		}
-		h.reject(r.ID, f)
+		h.reject(r.ID, f, rec)
 		for _, release := range f.Releases {
 			local := r.Limited || slices.Contains(o.OwnChecks, release)
-			if x := h.Rejection(release); x != nil && r.Origin != "" {
+			x := cmp.Or(h.Rejection(release), &Rejection{})
+			if r.Origin != "" {
 				x.Tester, x.Local = r.Tester(), local
 			}
-			if slices.Contains(o.Claims, release) {
-				s.noteClaim(r, release, f, local, at)
+			switch claims := slices.Contains(o.Claims, release); {
+			case claims && rec.Version < verdictsVersion:
+				s.noteClaim(r, release, f, local, rec.At)
+			case claims:
+				s.noteWitness(r, release, f, x.Evidence, local, rec.At)
+			}
+			if rec.Version >= verdictsVersion && x.Evidence.NextTry(x.Tries-1) == verdict.NextRun {
+				r.PlanRetry(rec.At, x.Tries)
 			}
 		}
 	}
@@ -174,6 +223,7 @@ type updateMove struct {
 	r *rollout.Rollout
 	Move
 	at       time.Time
+	rec      Record
 	releases map[packages.Pick][]packages.Release
 }
 
@@ -191,9 +241,15 @@ func (s *State) noteAdmission(r *rollout.Rollout, m Move) {
 	for _, i := range picked.Sets { // the rollout of an earlier release has a set for each minor release
 		r.NoteUsed(i)
 	}
+	r.Retry.Deferred = r.Retry.Deferred || m.Deferred
+	for _, release := range m.Suspects {
+		if !slices.Contains(r.Retry.Tried, release) {
+			r.Retry.Tried = append(slices.Clip(r.Retry.Tried), release)
+		}
+	}
 	if len(m.Trial) > 0 {
 		r.TakeCanary(m.Hosts[0]) // its interrupted trial
-		r.Canaries = append(slices.Clip(r.Canaries), rollout.Canary{Host: m.Hosts[0], Platform: picked.Platform, Releases: m.Trial})
+		r.Canaries = append(slices.Clip(r.Canaries), rollout.Canary{Host: m.Hosts[0], Platform: picked.Platform, Releases: m.Trial, Peers: m.Act.Peers})
 		s.allowed++
 	}
 }
@@ -238,8 +294,9 @@ func (m *updateMove) apply(id fleet.HostID, h *Host, act *Act) {
 	if act.Action != wire.ActionPackages {
 		return
 	}
+	m.followTest(id, h, act)
 	if m.Outcome != nil {
-		if m.s.noteFindings(m.r, id, m.Outcome, m.at); m.Outcome.Aside != nil {
+		if m.s.noteFindings(m.r, id, m.Outcome, m.rec); m.Outcome.Aside != nil {
 			m.s.setAside(id, h, *m.Outcome.Aside, m.at)
 		}
 	}
@@ -312,7 +369,7 @@ func (m *updateMove) undone(id fleet.HostID, h *Host) {
 
 // installed follows a host whose install order has ended.
 func (m *updateMove) installed(id fleet.HostID, h *Host, act *Act) {
-	x := Install{Rollout: m.r.ID, Wave: m.Wave, Set: one(act.Packages.Set), Pick: one(act.Pick)}
+	x := Install{Rollout: m.r.ID, Wave: m.Wave, Set: one(act.Packages.Set), Pick: one(act.Pick), Peers: one(act.Peers)}
 	if o := m.Outcome; o != nil {
 		if x.Pick = one(o.Kept); len(o.Findings) > 0 {
 			x.Lacks = o.Findings[0].Code
@@ -340,10 +397,16 @@ func (m *updateMove) installed(id fleet.HostID, h *Host, act *Act) {
 	}
 	kept := m.releasesOf(x.Pick)
 	h.setInstall(x)
+	if m.rec.Version >= verdictsVersion {
+		h.keepRetried(kept)
+	}
 	h.repair(kept)
 	m.s.clearAside(id, h)
 	for _, release := range kept {
 		m.s.noteHealthy(m.r, release, 1, m.at)
+		if m.rec.Version >= verdictsVersion {
+			m.s.noteHealthyPeer(m.r, release, x.Peers, 1)
+		}
 	}
 	if m.endTrial(id, kept); len(h.WithdrawnOf(m.r, x.Pick)) > 0 {
 		m.s.orderUndo(m.r, id, false)
@@ -370,7 +433,7 @@ func (m *updateMove) endTrial(id fleet.HostID, kept []packages.Release) {
 		}
 	}
 	if c.Releases = without(c.Releases, func(release packages.Release) bool { return !slices.Contains(kept, release) }); c.Releases != nil {
-		c.Until, c.Interrupted = m.at.Add(m.r.CanarySoak(m.Wave)), time.Time{}
+		c.Until, c.Interrupted = m.at.Add(m.s.canarySoak(m.r, m.Wave, c.Releases)), time.Time{}
 		m.r.Canaries = append(m.r.Canaries, c)
 	}
 }

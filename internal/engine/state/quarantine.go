@@ -40,7 +40,8 @@ func (h *Host) RevertFailed() bool {
 
 func (s *State) applyRelease(c Command) error {
 	h := s.host(c.Host)
-	h.Quarantine, h.Strikes, h.FailedRevert, h.Rejected = nil, 0, nil, nil
+	h.Quarantine, h.Strikes, h.FailedRevert, h.Retried = nil, 0, nil, nil
+	h.Rejected = without(h.Rejected, func(x Rejection) bool { return !x.Own })
 	h.ReleasedAt = h.DownAt
 	h.retryChecks(func(time.Time) bool { return true })
 	s.clearAside(c.Host, h)

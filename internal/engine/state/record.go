@@ -66,9 +66,10 @@ type Record struct {
 // a replaced one has time of its own to pass its checks, and a person who reverts reboots says
 // nothing of the live patch. Version 5 adds package updates, the targets that go by host facts,
 // and standing policies. Version 6 adds the rollouts of feeds. Version 7 tests, blocks and
-// reverts each package update separately, and classifies failures by code. How crashes are weighed changes for all
+// reverts each package update separately, and classifies failures by code. Version 8 lets rollouts overlap on a host.
+// Version 9 blocks an update only with proof, and tries suspects again. How crashes are weighed changes for all
 // records: what was decided by that is a record of its own.
-const RecordVersion = 8
+const RecordVersion = 9
 
 // partsVersion is the first record version in which a rollout owns a part of a host, and not the whole host.
 const partsVersion = 8
@@ -86,7 +87,7 @@ func (r Record) Empty() bool {
 	return r.Command == nil && len(r.Retires) == 0 && r.parts() == 0
 }
 
-// Hosts are the hosts whose Desired this record may have changed: nudge them.
+// Hosts are the hosts whose Desired or ControlChecks this record may have changed: nudge them.
 func (r Record) Hosts() []fleet.HostID {
 	out := slices.Clone(r.Drops)
 	for _, a := range r.Adopts {
@@ -100,6 +101,9 @@ func (r Record) Hosts() []fleet.HostID {
 	}
 	for _, s := range r.Successions {
 		out = append(out, s.New)
+	}
+	for _, e := range r.Updates {
+		out = append(out, e.monitored()...)
 	}
 	for _, m := range r.Moves {
 		if m.Orders() {
@@ -132,6 +136,11 @@ type Move struct {
 	// Trial are the updates of which the one admitted host is the canary. Carry adds to the rollout's sets.
 	Trial []packages.Release `json:"trial,omitempty"`
 	Carry *packages.Set      `json:"carry,omitempty"`
+	// Suspects are the blocked updates that the admitted hosts try again. Deferred is set if they leave others for later.
+	Suspects []packages.Release `json:"suspects,omitempty"`
+	Deferred bool               `json:"deferred,omitempty"`
+	// Persisted is set if the hosts still have a symptom after their undo.
+	Persisted bool `json:"persisted,omitempty"`
 	// Outcome is nil for a host that has simply done what it was ordered to.
 	Outcome *Outcome `json:"outcome,omitempty"`
 	// Restarts is what the order that ends with this move did to the services. It is nil if that is unknown.
@@ -150,7 +159,7 @@ type Move struct {
 // Like says whether two moves differ in nothing but their hosts.
 func (m Move) Like(o Move) bool {
 	return o.Rollout == m.Rollout && o.Wave == m.Wave && o.To == m.To && o.Live == m.Live && o.Reason == m.Reason && o.Gone == m.Gone && same(o.Act, m.Act) && same(o.Booted, m.Booted) &&
-		sameRestarts(o.Restarts, m.Restarts) && o.Code == m.Code && o.Firmware == m.Firmware && o.Carry == m.Carry && len(o.Trial)+len(m.Trial) == 0 && (o.Outcome == m.Outcome || reflect.DeepEqual(o.Outcome, m.Outcome))
+		sameRestarts(o.Restarts, m.Restarts) && o.Code == m.Code && o.Deferred == m.Deferred && o.Persisted == m.Persisted && o.Firmware == m.Firmware && o.Carry == m.Carry && len(o.Trial)+len(m.Trial) == 0 && (o.Outcome == m.Outcome || reflect.DeepEqual(o.Outcome, m.Outcome))
 }
 
 func sameRestarts(a, b *restart.Outcome) bool { return a == b || a != nil && b != nil && a.Equal(*b) }
@@ -200,6 +209,8 @@ type Change struct {
 	Scope *rollout.Scope `json:"scope,omitempty"`
 	// Local is set if what the change blocks binds only the hosts of the rollout.
 	Local bool `json:"local,omitempty"`
+	// Unproven is set for the revert of package updates that blocks each only as far as the evidence goes.
+	Unproven bool `json:"unproven,omitempty"`
 	// Summary is set by the change that completes the rollout. Only the audit log reads it.
 	Summary string `json:"summary,omitempty"`
 	// Cleared are the bundles that a revert does not block.

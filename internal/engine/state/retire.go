@@ -103,7 +103,10 @@ func (s *State) applyRetire(id string, rec Record) error {
 	if expired {
 		s.allowed++ // plans that refer to it are made anew
 	}
-	for _, h := range s.hosts {
+	for host, h := range s.hosts {
+		if h.Trouble != nil && h.Trouble.Rollout == id {
+			s.setTrouble(host, h, nil)
+		}
 		if h.Rollout == id {
 			h.Rollout, h.Phase, h.Wave, h.Reason = "", "", 0, ""
 			if expired { // it retires while hosts are in it: see ExpiresAt

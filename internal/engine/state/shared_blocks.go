@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
 // BlockRank orders the states of an update's block without a clock. In each shard it only grows: from
@@ -35,14 +36,19 @@ func (s *State) Lifts(release packages.Release) int { return s.lifts[release].Co
 // BlockOf returns the rank of an update, and its block. Of an unblocked update, that has only the time of the lift.
 func (s *State) BlockOf(release packages.Release) (BlockRank, Bad) {
 	free := BlockRank(s.Lifts(release)) * ranksPerLift
-	switch bad, blocked := s.BadTargets[updateKey(release)]; {
-	case !blocked:
+	bad, blocked := s.BadTargets[UpdateKey(release)]
+	if !blocked {
 		return free, Bad{At: s.lifts[release].At}
-	case bad.Presumed:
-		return free + rankPresumed, bad
-	default:
-		return free + rankNamed, bad
 	}
+	return free + bad.rank(), bad
+}
+
+// rank returns the rank of a block, apart from its lifts. One that a later run may end counts as presumed.
+func (b Bad) rank() BlockRank {
+	if b.Presumed || b.Ruling != nil && (b.Ruling.Lone || b.Ruling.Evidence.Verdict() != verdict.AtFault) {
+		return rankPresumed
+	}
+	return rankNamed
 }
 
 // EverBlocked returns the updates that are or were blocked, the latest change first.
@@ -59,7 +65,11 @@ func (s *State) EverBlocked() []packages.Release {
 	return slices.SortedFunc(maps.Keys(changed), func(a, b packages.Release) int { return cmp.Or(changed[b].Compare(changed[a]), cmp.Compare(a, b)) })
 }
 
-func (s *State) noteLift(release packages.Release, at time.Time) {
+// noteSharedLift makes other shards drop their block of an update. Local blocks are not shared.
+func (s *State) noteSharedLift(release packages.Release, at time.Time) {
+	if s.scratch {
+		return
+	}
 	if s.lifts[release] = (lift{s.Lifts(release) + 1, at}); len(s.lifts) > maxBlockedUpdates {
 		delete(s.lifts, slices.MinFunc(slices.Collect(maps.Keys(s.lifts)), func(a, b packages.Release) int {
 			return cmp.Or(s.lifts[a].At.Compare(s.lifts[b].At), cmp.Compare(a, b))
@@ -73,8 +83,12 @@ func (s *State) adoptBlock(e UpdateEvent, at time.Time) {
 		s.unblockUpdate(e.Release, at)
 		s.lifts[e.Release] = lift{count, at}
 	}
-	if e.Rank.Blocked() {
-		s.blockUpdates([]packages.Release{e.Release}, Bad{Rollout: e.Rollout, Shard: e.Shard, Reason: e.Reason, At: at, Presumed: e.Rank%ranksPerLift == rankPresumed})
+	if !e.Rank.Blocked() {
+		return
+	}
+	s.blockUpdates([]packages.Release{e.Release}, Bad{Rollout: e.Rollout, Shard: e.Shard, Reason: e.Reason, At: at, Presumed: e.Rank%ranksPerLift == rankPresumed, Ruling: e.Ruling})
+	if e.Ruling != nil {
+		s.followRuling(nil, e.Release, e.Ruling, false, at)
 	}
 }
 

@@ -44,9 +44,9 @@ type snapshot struct {
 	Approvals  approvalLog                 `json:"approvals,omitzero"`
 }
 
-// snapshotVersion 2 adds the data of record version 5, 3 that of version 6, 4 that of version 7, and 5 that of version 8.
+// snapshotVersion 2 adds the data of record version 5, 3 that of version 6, 4 that of version 7, 5 that of version 8, and 6 that of version 9.
 // Earlier snapshots are read as they are.
-const snapshotVersion = 5
+const snapshotVersion = 6
 
 // Snapshot encodes the state, so that only later records need to be replayed.
 func (s *State) Snapshot() ([]byte, error) {
@@ -78,6 +78,7 @@ func RestoreSharing(data []byte, shelf policy.Shelf) (*State, error) {
 	for id, h := range snap.Hosts {
 		if h != nil {
 			h.share()
+			s.setTrouble(id, h, h.Trouble)
 			if s.hosts[id] = h; h.Aside != nil || h.FailedChecks != nil {
 				s.scheduleRetry(id, h)
 			}
@@ -136,7 +137,7 @@ func (h *Host) share() {
 	}
 	for i := range h.Installs {
 		x := &h.Installs[i]
-		x.Rollout, x.Set, x.Pick = one(x.Rollout), one(x.Set), one(x.Pick)
+		x.Rollout, x.Set, x.Pick, x.Peers = one(x.Rollout), one(x.Set), one(x.Pick), one(x.Peers)
 	}
 	for i := range h.Earlier {
 		h.Earlier[i].Rollout = one(h.Earlier[i].Rollout)

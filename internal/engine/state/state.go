@@ -54,6 +54,8 @@ type State struct {
 	ahead      Command // see Expect
 
 	localBlocks LocalBlocks
+	troubled    []fleet.HostID            // see Troubled; not stored
+	scratch     bool                      // it is a copy for other blocks, and shares the rest with the real state
 	parsed      map[string]*policy.Policy // see TimedPolicies; not stored
 }
 
@@ -141,9 +143,9 @@ func (s *State) Desired(id fleet.HostID) wire.Desired {
 		d.Restarts = r.Policy.Restarts
 	}
 	if r != nil && d.Action == wire.ActionPackages && !h.Act.WayBack {
-		d.Soak = updateSoak(r, h.Wave)
+		d.Soak, d.Watch, d.Confirm = r.UpdateSoak(h.Wave), h.Act.Watch, h.Act.Confirm
 	} else if cut := s.CutSoak(h); cut != nil {
-		d.Soak = updateSoak(cut, h.In(cut.ID).Wave)
+		d.Soak = cut.UpdateSoak(h.In(cut.ID).Wave)
 	}
 	return d
 }

@@ -2,15 +2,16 @@ package state
 
 import (
 	"cmp"
-	"github.com/afloat-project/afloat/internal/engine/policy"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/peers"
 )
 
 // TrackRecord is the fleet's experience with one version of a source package. It outlives rollouts.
@@ -24,6 +25,9 @@ type TrackRecord struct {
 	Claims    int            `json:"claims,omitempty"`
 	Claimants []fleet.HostID `json:"claimants,omitempty"`
 	Symptom   string         `json:"symptom,omitempty"`
+	// Witnesses have the evidence of the latest of them, and Groups the counts of each peer group.
+	Witnesses []Witness     `json:"witnesses,omitempty"`
+	Groups    []GroupRecord `json:"groups,omitempty"`
 	// Testers has the counts of each policy alone, by Rollout.Tester. They include what does not count for the fleet.
 	Testers map[string]*TrackRecord `json:"testers,omitempty"`
 	// At is when it last changed.
@@ -35,6 +39,8 @@ type Pass struct {
 	Policy   string            `json:"policy"`
 	Target   string            `json:"target"`
 	Platform packages.Platform `json:"platform"`
+	// Peers are the groups whose canary has passed.
+	Peers []peers.Group `json:"peers,omitempty"`
 	// Complete is when a rollout with the update finished its waves, or the zero time.
 	Complete time.Time `json:"complete,omitzero"`
 }
@@ -114,13 +120,29 @@ func (t *TrackRecord) pass(r *rollout.Rollout, on packages.Platform) *Pass {
 	return nil
 }
 
-// Disputed reports whether enough hosts have failed with the update that a canary has to test it again.
-func (t *TrackRecord) Disputed() bool {
-	return t != nil && t.Claims > 0 && t.Claims*claimWeight >= t.Healthy
+func (t *TrackRecord) editPass(r *rollout.Rollout, on packages.Platform) *Pass {
+	if t.pass(r, on) == nil {
+		t.Passes = append(t.Passes, Pass{Policy: r.Tester(), Target: r.Policy.Target.Name, Platform: on})
+	}
+	return t.pass(r, on)
 }
 
-// Confirmed reports whether a second host has confirmed that the update is bad.
-func (t *TrackRecord) Confirmed() bool { return t.Disputed() && t.Claims >= gate.RevertHosts }
+// Disputed reports whether enough hosts have failed with the update that a canary has to test it again.
+func (t *TrackRecord) Disputed() bool {
+	if t == nil || t.Claims == 0 {
+		return false
+	}
+	failing := t.Claims
+	for _, g := range t.Groups {
+		failing += g.Ailing
+	}
+	return failing*claimWeight >= t.Healthy
+}
+
+// Confirmed reports whether a second host has failed with a disputed update, in the fleet or in one peer group. It then needs a ruling.
+func (t *TrackRecord) Confirmed() bool {
+	return t != nil && (t.Disputed() && t.Claims >= gate.RevertHosts || slices.ContainsFunc(t.Groups, GroupRecord.confirmed))
+}
 
 // Outweighed reports whether at least as many hosts have failed with the update as run it well.
 func (t *TrackRecord) Outweighed() bool { return t != nil && t.Claims > 0 && t.Claims >= t.Healthy }
@@ -140,17 +162,39 @@ func (t *TrackRecord) NeedsCanary(r *rollout.Rollout, on packages.Platform) bool
 	return p == nil || t.For(r).Disputed() && p.Complete.IsZero()
 }
 
-// CanaryFor returns the canary whose result a rollout has to wait for before it gives an update to
-// another host, or nil. It may be one of another rollout, unless that is held, paused or limited.
+// Passed reports whether a canary of a rollout's policy has passed with the update.
+func (t *TrackRecord) Passed(r *rollout.Rollout, on packages.Platform) bool {
+	return t.pass(r, on) != nil
+}
+
+// DisputedIn reports whether claims keep a rollout from giving the update to more than one host of a peer group.
+func (t *TrackRecord) DisputedIn(r *rollout.Rollout, on packages.Platform, g peers.Group) bool {
+	if p := t.pass(r, on); p != nil && !p.Complete.IsZero() {
+		return false
+	}
+	record := t.For(r)
+	own := record.Group(g)
+	works := own.Passed && own.Claims == 0
+	return own.disputed() || t.Own(r).Group(g).disputed() || record.Disputed() && !works
+}
+
+// AwaitsGroup reports whether a peer group lacks a canary of its own for an update that is not proven yet.
+func (t *TrackRecord) AwaitsGroup(r *rollout.Rollout, on packages.Platform, g peers.Group) bool {
+	p := cmp.Or(t.pass(r, on), &Pass{})
+	return p.Complete.IsZero() && !slices.Contains(p.Peers, g) && len(p.Peers)+len(r.Canaries) < peers.MaxGroups
+}
+
+// CanaryFor returns a canary that is testing an update for a rollout, in one peer group or in any if that is nil.
+// It may be one of another rollout, unless that is held, paused or limited.
 // An emergency waits only for other emergencies, because a regular canary may soak for hours.
-func (s *State) CanaryFor(r *rollout.Rollout, on packages.Platform, release packages.Release) *rollout.Canary {
-	if c := r.CanaryOf(on, release); c != nil || !s.Updates.Of(release).NeedsCanary(r, on) {
+func (s *State) CanaryFor(r *rollout.Rollout, on packages.Platform, release packages.Release, group *peers.Group) *rollout.Canary {
+	if c := r.CanaryAmong(on, release, group); c != nil {
 		return c
 	}
 	for _, id := range s.RolloutIDs {
 		other := s.rollouts[id]
 		slower := r.Policy.Urgency == policy.Emergency && other.Policy.Urgency != policy.Emergency
-		if c := other.CanaryOf(on, release); c != nil && s.Permits(id) && !other.Limited && !slower {
+		if c := other.CanaryAmong(on, release, group); c != nil && s.Permits(id) && !other.Limited && !slower {
 			return c
 		}
 	}
@@ -167,9 +211,14 @@ func (s *State) activeCanaries() (n int) {
 	return n
 }
 
-// notePass records that a canary has soaked with its updates. That clears the claims against them.
-func (s *State) notePass(r *rollout.Rollout, c rollout.Canary, at time.Time) {
+// notePass records that a canary has soaked with its updates.
+func (s *State) notePass(r *rollout.Rollout, c rollout.Canary, rec Record) {
+	at := rec.At
 	for _, release := range c.Releases {
+		if rec.Version >= verdictsVersion {
+			s.passCanary(r, c, release, at)
+			continue
+		}
 		t := s.Updates.edit(release, at)
 		if !r.Limited {
 			t.clearClaims()
@@ -177,11 +226,8 @@ func (s *State) notePass(r *rollout.Rollout, c rollout.Canary, at time.Time) {
 		if own := t.Own(r); own != nil {
 			own.clearClaims()
 		}
-		if t.pass(r, c.Platform) == nil {
-			t.Passes = append(t.Passes, Pass{Policy: r.Tester(), Target: r.Policy.Target.Name, Platform: c.Platform})
-		}
-		if r.Phase == rollout.PhaseComplete {
-			t.pass(r, c.Platform).Complete = at
+		if p := t.editPass(r, c.Platform); r.Phase == rollout.PhaseComplete {
+			p.Complete = at
 		}
 	}
 	if r.Tested = at; r.Phase == rollout.PhaseComplete {
@@ -217,7 +263,7 @@ func (s *State) provePassed(r *rollout.Rollout, at time.Time) {
 	}
 }
 
-// noteClaim counts a host that failed with an update. A local claim counts only for the rollout's policy.
+// noteClaim is noteWitness for the records before verdictsVersion, in which two claims blocked an update.
 func (s *State) noteClaim(r *rollout.Rollout, release packages.Release, f rollout.Finding, local bool, at time.Time) {
 	t := s.Updates.edit(release, at)
 	if !local {
@@ -251,12 +297,14 @@ func (s *State) blockConfirmed(e UpdateEvent, at time.Time) {
 	s.Confirmed = without(s.Confirmed, func(c Confirmed) bool {
 		return c.Release == e.Release && (!e.Local || c == Confirmed{e.Release, e.Rollout, true})
 	})
-	if r := s.rollouts[e.Rollout]; r != nil || !e.Local {
+	if e.Ruling != nil {
+		s.applyRuling(e, at)
+	} else if r := s.rollouts[e.Rollout]; r != nil || !e.Local {
 		s.block(r, e.Local, Bad{Rollout: e.Rollout, Reason: e.Reason, At: at}, func(s *State, bad Bad) { s.blockUpdates([]packages.Release{e.Release}, bad) })
 	}
 }
 
-// Confirmed is a bad update that the next record blocks.
+// Confirmed is an update on which the next record rules.
 type Confirmed struct {
 	Release packages.Release `json:"release"`
 	Rollout string           `json:"rollout"`

@@ -20,7 +20,7 @@ func (x Versions) Empty() bool { return len(x.Bundles)+len(x.Targets) == 0 }
 
 // Update returns the block of a package update, and whether there is one.
 func (x Versions) Update(release packages.Release) (Bad, bool) {
-	bad, blocked := x.Targets[updateKey(release)]
+	bad, blocked := x.Targets[UpdateKey(release)]
 	return bad, blocked
 }
 
@@ -32,7 +32,7 @@ func (s *State) BlockedVersions() Versions {
 // WouldBlock returns the versions that an operator's revert of a rollout blocks, or of only some of its
 // updates. It applies the revert's own rule to an empty set, so the two cannot disagree.
 func (s *State) WouldBlock(r *rollout.Rollout, only []packages.Release) Versions {
-	scratch, bad := State{hosts: s.hosts, BadBundles: map[bundle.Digest]Bad{}, BadTargets: map[string]Bad{}}, Bad{Rollout: r.ID}
+	scratch, bad := State{scratch: true, hosts: s.hosts, BadBundles: map[bundle.Digest]Bad{}, BadTargets: map[string]Bad{}}, Bad{Rollout: r.ID}
 	if len(only) > 0 {
 		scratch.blockUpdates(only, bad)
 	} else {

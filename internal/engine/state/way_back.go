@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -18,6 +19,12 @@ func same[T comparable](a, b *T) bool {
 // nonce is one that no other order of the host has: generations only grow.
 func nonce(rollout string, generation uint64) string {
 	return fmt.Sprintf("%s-%d", rollout, generation)
+}
+
+// RolloutOfNonce returns the ID of the rollout that a nonce names.
+func RolloutOfNonce(nonce string) string {
+	id, _, _ := strings.Cut(nonce, "-")
+	return id
 }
 
 // NoWayBack says that the host has acted and there is no way back from that: a

@@ -1,11 +1,12 @@
 package state
 
 import (
-	"github.com/afloat-project/afloat/internal/engine/gate"
 	"maps"
 	"slices"
 
+	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
 // Withholding returns a view of the state in which the updates, bundles and levels of some held or
@@ -15,10 +16,11 @@ func (s *State) Withholding(stopped []*rollout.Rollout) *State {
 		return s
 	}
 	view := *s
+	view.scratch = true
 	view.BadBundles, view.BadTargets = maps.Clone(s.BadBundles), maps.Clone(s.BadTargets)
 	for _, r := range stopped {
 		bad := Bad{Rollout: r.ID, Reason: "the rollout is held or paused", At: r.Since}
-		view.blockUpdates(r.Releases(), bad)
+		view.blockUpdates(withheld(r), bad)
 		for release, level := range r.Kernels {
 			view.BadTargets[r.Policy.Target.LevelKey(release, level)] = bad
 		}
@@ -34,6 +36,15 @@ func (s *State) Withholding(stopped []*rollout.Rollout) *State {
 		}
 	}
 	return &view
+}
+
+// withheld returns the updates of a stopped rollout that the next run leaves out. If crashes hold it, and it has kernel code, that explains them.
+func withheld(r *rollout.Rollout) []packages.Release {
+	byCrashes := r.Hold.Rule == gate.RuleCap || r.Hold.Rule == gate.RuleEvidence
+	if code := KernelCode(r); byCrashes && len(code) > 0 && slices.ContainsFunc(r.Crashed[r.Pardoned:], gate.Crash.Signed) {
+		return code
+	}
+	return r.Releases()
 }
 
 // StoppedChanges returns the held and paused rollouts of package updates, and those that have given hosts other kernels.

@@ -18,6 +18,7 @@ const (
 	Unreachable  Code = "unreachable"   // the agent does not reach its server
 	BootUnready  Code = "boot-unready"  // the boot does not finish
 	BootFailed   Code = "boot-failed"   // the host went down, or a kernel did not boot
+	HostCrashed  Code = "host-crashed"  // the kernel crashed, and the updates have no kernel code
 	ConfigFails  Code = "config-fails"  // a service's configuration fails its test
 	HostCheck    Code = "host-check"    // a check or probe of the host fails
 	PolicyCheck  Code = "policy-check"  // a check of the policy fails, and nothing else does
@@ -66,6 +67,7 @@ func (s Symptom) String() string {
 		Unreachable:  "the host lost its server",
 		BootUnready:  "the boot did not finish",
 		BootFailed:   "the host went down or did not boot",
+		HostCrashed:  "the host crashed",
 		ConfigFails:  "the configuration of " + unit + " failed its test",
 		PolicyCheck:  "a policy's check failed",
 		ScriptFailed: "the installation failed",
@@ -98,3 +100,6 @@ func Describe(all []Observation) string {
 	}
 	return strings.Join(texts, "; ")
 }
+
+// OfCheck reports whether a check has seen the symptom, which may then be one of a service on another host.
+func (c Code) OfCheck() bool { return c == PolicyCheck || c == HostCheck }

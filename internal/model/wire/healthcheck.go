@@ -130,3 +130,13 @@ func checkEndpoint(host, port string) error {
 	}
 	return nil
 }
+
+// With returns the checks and those others that they lack, as many as an order can have.
+func (all HealthChecks) With(others HealthChecks) HealthChecks {
+	for _, c := range others {
+		if len(all) < MaxHealthChecks && !slices.Contains(all, c) {
+			all = append(slices.Clip(all), c)
+		}
+	}
+	return all
+}

@@ -10,10 +10,10 @@ import (
 // ContextMonitor is the signing context of a Monitor.
 const ContextMonitor = "afloat-monitor/1"
 
-// Monitor asks a member of a stored quorum to run its health checks between changes too.
+// Monitor asks a host to run its health checks between changes too: a member of a stored quorum, or a control for hosts that fail after an update.
 type Monitor struct {
 	Host fleet.HostID `json:"host"`
-	// Checks are those of the policies that have the quorum. The host adds its own.
+	// Checks are those of the policies that have the quorum or the update. The host adds its own.
 	Checks HealthChecks `json:"checks,omitempty"`
 }
 

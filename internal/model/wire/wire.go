@@ -149,7 +149,7 @@ type Orders struct {
 	Refresh RefreshOrder `json:"refresh,omitzero" since:"2"`
 	// Check asks for a SelfCheck with this Seq, 0 for none. It needs no signature, because the check changes nothing.
 	Check uint64 `json:"check,omitempty" since:"2"`
-	// Monitor is a signed Monitor, or nil if the host is in no stored quorum.
+	// Monitor is a signed Monitor, or nil unless the host is in a stored quorum, or is compared with hosts that have failed.
 	Monitor *Signed `json:"monitor,omitempty" since:"2"`
 	// Packages is the set that Desired orders the host to install. It needs no signature, because
 	// the order has its digest.

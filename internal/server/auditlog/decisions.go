@@ -84,6 +84,9 @@ func decisions(r state.Record) []audit.Entry {
 	if c := r.Command; c != nil && c.Standing != nil && c.Standing.Kind.ByScheduler() {
 		out = append(out, audit.Entry{What: "policy." + string(c.Standing.Kind), Target: c.Standing.Name, Reason: c.Standing.Reason + c.Rollout})
 	}
+	if c := r.Command; c != nil && c.Retries != "" {
+		out = append(out, audit.Entry{What: "rollout.retry", Target: c.Rollout, Reason: "it tries the suspects of rollout " + c.Retries + " again"})
+	}
 	for _, a := range r.Adopts {
 		if a.Departed {
 			out = append(out, audit.Entry{What: "host.departed", Target: string(a.Host), Reason: "the host went offline, and another takes its place in the wave"})
@@ -145,6 +148,9 @@ func updateEntries(r state.Record) (out []audit.Entry) {
 			if e.Local {
 				e.Reason += " (blocked only on the hosts of rollout " + e.Rollout + ")"
 			}
+			if e.Ruling != nil {
+				e.Reason += "; " + e.Ruling.String()
+			}
 			out = append(out, audit.Entry{What: "update.blocked", Target: string(e.Release), Reason: e.Reason})
 		case state.BlockAdopted: // the shard that made the block has sent the notification
 			why := "unblocked in another shard"
@@ -154,7 +160,19 @@ func updateEntries(r state.Record) (out []audit.Entry) {
 			out = append(out, audit.Entry{What: "update.shared", Target: string(e.Release), Reason: why})
 		case state.HostDown:
 			out = append(out, audit.Entry{What: "host.down", Target: fmt.Sprintf("%s: %s", e.Rollout, e.Host), Reason: e.Reason})
-		case state.SoakFailed:
+		case state.BlockReviewed:
+			out = append(out, audit.Entry{What: "update.suspected", Target: string(e.Release), Reason: "an earlier release of afloat blocked it without proof; " + e.Ruling.String()})
+		case state.TroubleNoted:
+			out = append(out, audit.Entry{What: "host.symptom", Target: fmt.Sprintf("%s: %s", e.Rollout, e.Host), Reason: e.Trouble.Detail})
+		case state.TroubleEnded:
+			out = append(out, audit.Entry{What: "host.symptom-ended", Target: fmt.Sprintf("%s: %s", e.Rollout, e.Host)})
+		case state.UndoJudged:
+			what := "host." + string(rollout.Failed)
+			if len(e.Outcome.Findings) == 0 {
+				what = "host.symptom-ended"
+			}
+			out = append(out, audit.Entry{What: what, Target: fmt.Sprintf("%s: %s", e.Rollout, e.Host), Reason: e.Reason})
+		case state.SoakFailed, state.OwnBlock:
 			out = append(out, audit.Entry{What: "host." + string(rollout.Failed), Target: fmt.Sprintf("%s: %s", e.Rollout, e.Host), Reason: e.Reason})
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/needs"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
 // maxItems is how many alerts one kind of cause may have. Hosts can invent any number of codes.
@@ -83,7 +84,10 @@ func (r *report) obstacles() (all []*obstacle) {
 				key.Detail = detailKey(from.Detail)
 			}
 		case needs.Failed:
-			key.Rollout = from.Rollout
+			key.Rollout, key.OwnBlock, key.Retried = from.Rollout, from.OwnBlock, from.Retried
+			if from.Retried {
+				key.Detail = string(verdict.Suspected)
+			}
 		case needs.SetAside:
 			if from.Policy == "" { // otherwise the checks of that policy are the cause
 				key.Detail = string(g.Aside.Code)
@@ -134,14 +138,22 @@ func (r *report) alertOf(o *obstacle) api.Alert {
 	switch needs.KindOf(o.Code) {
 	case needs.Blocked:
 		a.Host, a.Rollout, a.Do = "", o.Rollout, r.evidence(o.Rollout)
-		a.Text = fmt.Sprintf("%s %s blocked since rollout %s: %s, needed on %s; %s; wait for a newer version, exclude it, or unblock it",
-			security, humanize.Plural(n, "is", "are"), o.Rollout, updates, hosts, detail)
+		a.Text = fmt.Sprintf("%s %s blocked since rollout %s: %s, needed on %s; %s", security, humanize.Plural(n, "is", "are"), o.Rollout, updates, hosts, detail)
+		if !o.Retried {
+			a.Text += "; wait for a newer version, exclude it, or unblock it"
+		}
 		a.Step, a.Or = api.StepUnblock, []string{r.fleet.Blocks.AllowCommand(o.Rollout, slices.Collect(maps.Keys(o.releases))...)}
 		if a.Or[0] != state.AllowCommand(o.Rollout) { // a set that is blocked as a whole has no other name than its rollout
 			a.Subjects = a.Updates
 		}
 	case needs.Failed:
-		a.Text = fmt.Sprintf("%s failed on %s: %s; %s; to try again, release the host", security, hosts, updates, detail)
+		a.Text = fmt.Sprintf("%s failed on %s: %s; %s", security, hosts, updates, detail)
+		if o.OwnBlock { // the detail has the agent's command, and the server has none
+			break
+		}
+		if !o.Retried {
+			a.Text += "; to try again, release the host"
+		}
 		a.Step, a.Or = api.StepRelease, []string{Command("afloat host release", o.first, " --reason repaired")}
 		if r.rollouts[o.Rollout] {
 			a.Rollout, a.Do = o.Rollout, r.evidence(o.Rollout)

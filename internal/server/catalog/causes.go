@@ -50,7 +50,7 @@ type obstacle struct {
 // obstacleFor returns the obstacle of a cause, and adds it to the list if it is new.
 func obstacleFor(all *[]*obstacle, c needs.Cause) *obstacle {
 	for _, o := range *all {
-		if o.Code == c.Code && o.Rollout == c.Rollout && o.Policy == c.Policy && o.Attention == c.Attention && (c.Code != reason.PackageBlocked && c.Code != reason.PackageUnproven || o.Detail == c.Detail) {
+		if o.Code == c.Code && o.Rollout == c.Rollout && o.Policy == c.Policy && o.Attention == c.Attention && o.OwnBlock == c.OwnBlock && o.Retried == c.Retried && (c.Code != reason.PackageBlocked && c.Code != reason.PackageUnproven || o.Detail == c.Detail) {
 			return o
 		}
 	}

@@ -38,6 +38,9 @@ func (r *report) concerns() (alerts []api.Alert) {
 		if c.Code == reason.EndOfLife || c.Code == reason.EndOfLifeSoon || c.Code == reason.PackageEndOfLife {
 			a.Text, a.Or = a.Text+", or accept that", []string{Command("afloat need accept", c.Name(), " --select HOSTS --until DATE --reason WHY")}
 		}
+		if c.Code == reason.RuleUpdateSymptom {
+			a.Rollout = c.Subject
+		}
 		if c.Code == reason.ShieldOrphaned {
 			r.offerUnshield(a, c.Subject)
 		}
@@ -84,8 +87,8 @@ func (r *report) unofferedWarning() (warnings []api.Alert) {
 // blockedInstalled returns a cause for each blocked version that a group's hosts have.
 func (g *group) blockedInstalled() (causes []api.Cause) {
 	for release := range g.Installed.Releases() {
-		bad, blocked := g.Blocks.On(g.Scopes, release, packages.Package{})
-		if blocked && g.Acting == "" && eligible.OutsideKernel(release.Source()) {
+		bad, blocked := g.BlockOf(release, packages.Package{})
+		if blocked && !bad.Ruling.Retries() && g.Acting == "" && eligible.OutsideKernel(release.Source()) {
 			causes = append(causes, api.Cause{Code: string(reason.BadTarget), Text: fmt.Sprintf(
 				`the host has %s, which is blocked %s; install another version on the host, or run "%s"`, release, bad.Origin(), g.Blocks.AllowCommand(bad.Rollout, release))})
 		}

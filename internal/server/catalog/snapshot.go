@@ -171,12 +171,12 @@ func (h *host) appendKey(key []byte, now time.Time, sets map[history.Needs]int) 
 	if a := h.Aside; a != nil {
 		add("aside", string(a.Code), a.Rollout)
 	}
-	add(string(h.PolicyChecks), strconv.Itoa(len(h.Scopes)), string(h.Scopes))
+	add(string(h.PolicyChecks), strconv.Itoa(len(h.Scopes)), string(h.Scopes), string(h.Peers), h.Trouble.Detail)
 	for _, f := range h.FailedChecks {
 		add("checks", f.Key, f.Rollout, f.Reason, strconv.FormatBool(f.Retry.IsZero()))
 	}
 	for _, r := range h.Rejected {
-		add("rejected", string(r.Release), string(r.Code), r.Rollout)
+		add("rejected", string(r.Release), string(r.Code), r.Rollout, string(r.Evidence.Verdict()), string(r.Evidence.NextTry(r.Tries-1)))
 	}
 	for _, r := range h.Dropped {
 		add("dropped", string(r.Release))

@@ -35,10 +35,11 @@ func Blocks(f Fleet, scope fleet.Selector) []api.Block {
 			all = append(all, api.Block{Name: r.ID, Rollout: r.ID, Since: r.Since, Reason: "hosts crashed, and the rollout was aborted"})
 		}
 	}
+	all = append(all, hostBlocks(f, scope)...)
 	for i := range all {
 		all[i].Since = f.Inventory.Wall(all[i].Since).UTC()
 		if !scope.All() && all[i].Select == "" { // the reason may name another team's people and hosts
-			all[i].Reason = "blocked in the whole fleet"
+			all[i].Reason, all[i].Proof, all[i].Exception = "blocked in the whole fleet", "", ""
 		}
 	}
 	slices.SortFunc(all, func(a, b api.Block) int {
@@ -51,6 +52,10 @@ func blockOf(key, hosts string, bad state.Bad) api.Block {
 	b := api.Block{Name: key, Select: hosts, Rollout: bad.Rollout, Since: bad.At, Reason: state.FirstLine(bad.Reason)}
 	if release, is := state.BlockedRelease(key); is {
 		b.Name, b.Package = string(release), release.Source()
+	}
+	if x := bad.Ruling; x != nil {
+		b.Exception = x.Exception()
+		return withVerdict(b, x.Evidence, x.Tries, x.NextTry())
 	}
 	return b
 }

@@ -217,10 +217,15 @@ func (p *planner) unoffered(h *host) choice {
 func (p *planner) update(h *host, own guards, updates []*packages.Update) choice {
 	var c, obstacle choice
 	var overruled []string
+	blocks := p.blocks.Except(func(_ packages.Release, bad state.Bad) bool { // a fix is the next run of a suspect
+		return !bad.Ruling.Binds(h.Peers) || bad.Ruling.Retries()
+	})
 	for _, u := range updates {
 		by, patterns := own.exclusion(p.Inventory, p.list(h), u)
-		bad, isBlocked := p.blocks.On(p.blocks.Local.ScopesOf(h.Labels), u.Release(), u.Package)
-		switch {
+		bad, isBlocked := blocks.On(blocks.Local.ScopesOf(h.Labels), u.Release(), u.Package)
+		switch failed, hasOwn := eligible.OwnBlockOf(p.Inventory, h, u.Release()); {
+		case hasOwn:
+			obstacle = unable(failed.Code, `%s has failed on the host, which has blocked it; to try again, run "%s" there`, failed.Release, eligible.UnblockOnHost(failed.Release))
 		case u.Held:
 			obstacle = unable(reason.PackageHeld, "the host holds %s", u.Name)
 		case by != nil:

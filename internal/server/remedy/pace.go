@@ -41,7 +41,20 @@ func (s *step) defaultPace() pace {
 	for upTo := max(1, s.unordered/1000); had < s.unordered; upTo = min(3*upTo, s.unordered) {
 		p.sizes, had = append(p.sizes, upTo-had), upTo
 	}
+	p.sizes = s.withCanaries(p.sizes)
 	return p
+}
+
+// withCanaries returns the sizes of waves with room in the first for a host of each peer group. The later ones reach as far as before.
+func (s *step) withCanaries(sizes []int) (widened []int) {
+	planned, had := 0, 0
+	for _, size := range sizes {
+		planned += size
+		if upTo := max(planned, min(len(s.groups), s.unordered-1)); upTo > had {
+			widened, had = append(widened, upTo-had), upTo
+		}
+	}
+	return widened
 }
 
 // shortestSoak is what the gate needs to judge a wave.
@@ -74,7 +87,7 @@ func geometric(hosts, waves int) (sizes []int) {
 func (s *step) paceWithin(within time.Duration) (p pace) {
 	for _, share := range []float64{defaultShare, 2 * defaultShare, maxShare} {
 		for waves := max(2, len(s.defaultPace().sizes)); waves >= 2; waves-- {
-			p = pace{sizes: geometric(s.unordered, waves), soak: s.shortestSoak(), share: share}
+			p = pace{sizes: s.withCanaries(geometric(s.unordered, waves)), soak: s.shortestSoak(), share: share}
 			// A revert needs a second crash. Without a middle wave, that would come from a fifth of all hosts.
 			p.hurried = waves == 3 && s.method == byLivePatch && p.soak == minSoak && len(s.after) == 0 && s.duration(p) > within
 			if spare := within - s.duration(p); spare >= 0 {

@@ -16,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/peers"
 	"github.com/afloat-project/afloat/internal/model/restart"
 )
 
@@ -25,6 +26,8 @@ type step struct {
 	// terms is its selector, and cell the same without a list of hosts.
 	terms, cell terms
 	limits      []limit
+	// groups are the peer groups that need a canary of their own.
+	groups []peers.Group
 	// before and after are the waves around those of the pace, which take the unordered hosts.
 	before, after []namedWave
 	unordered     int
@@ -132,6 +135,9 @@ func (p *planner) admit(s *step, offers *eligible.Terms, h *host) bool {
 	count(&s.out, h, remedyOf(task.Does(), offers.Rollout.Policy))
 	if b != nil && (b.AwaitsLease() || b.Code == reason.UpdateOnTrial) && b.Until.After(p.Now) {
 		s.leased = max(s.leased, b.Until.Sub(p.Now))
+	}
+	if task.FirstOfGroup() && len(s.groups) < peers.MaxGroups {
+		s.groups = appendNew(s.groups, h.Peers)
 	}
 	p.canaries.note(s, p.platformOf(h), task.Untested())
 	if d := task.Bundle(); d != "" && !slices.Contains(s.bundles, d) {

@@ -8,6 +8,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -45,6 +46,7 @@ func Report(r wire.Report) *api.Report {
 		RestartRules: r.RestartRules, Services: HostServices(r.Services), Restarts: orderRestarts(r.Restarts),
 		BootWays: bootWays(r.BootWays), Rebooted: rebooted(r.Rebooted.Value()),
 
+		Troubles:   each(r.Troubles, hostTrouble),
 		DrainStops: each(r.DrainStops, func(s wire.DrainStop) api.DrainStop { return api.DrainStop(s) }),
 
 		Vendor:    hostVendor(r.Vendor),
@@ -208,19 +210,29 @@ func hostUpdate(u packages.Update) api.HostUpdate {
 }
 
 func leftOut(l packages.LeftOut) api.LeftOutPackages {
-	return api.LeftOutPackages{Packages: PackageVersions(l.Packages), Code: string(l.Code), Detail: l.Detail}
+	return api.LeftOutPackages{Packages: PackageVersions(l.Packages), Code: string(l.Code), Detail: l.Detail, Evidence: updateEvidence(l.Evidence)}
+}
+
+func symptom(s verdict.Symptom) api.Symptom { return api.Symptom{Code: string(s.Code), Unit: s.Unit} }
+
+func updateEvidence(e verdict.Evidence) api.UpdateEvidence {
+	return api.UpdateEvidence{Symptom: symptom(e.Symptom), Failures: e.Failures, Cures: e.Cures, Isolated: e.Isolated, Unlikely: e.Unlikely, Persisted: e.Persisted, Passed: e.Passed, Shared: e.Shared}
+}
+
+func hostTrouble(t wire.Trouble) api.HostTrouble {
+	return api.HostTrouble{Nonce: t.Nonce, Symptom: symptom(t.Symptom), Detail: t.Detail, UnitLog: t.UnitLog, Suspects: PackageVersions(t.Suspects), Holds: t.Holds}
 }
 
 func updateResult(r *wire.UpdateResult) *api.UpdateResult {
 	if r == nil {
 		return nil
 	}
-	return &api.UpdateResult{Nonce: r.Nonce, Changed: r.Changed, LeftOut: each(r.LeftOut, leftOut), Installations: r.Installations, UnitLog: r.UnitLog, Output: r.Output}
+	return &api.UpdateResult{Nonce: r.Nonce, Changed: r.Changed, Persisted: r.Persisted, LeftOut: each(r.LeftOut, leftOut), Installations: r.Installations, UnitLog: r.UnitLog, Output: r.Output}
 }
 
 func updateFailure(f explain.UpdateFailure) api.UpdateFailure {
 	return api.UpdateFailure{Host: string(f.Host), Name: f.Name, Updates: Releases(f.Updates), Code: string(f.Code), Detail: f.Detail,
-		Installations: f.Installations, UnitLog: f.UnitLog, Output: f.Output}
+		Installations: f.Installations, UnitLog: f.UnitLog, Output: f.Output, Proof: f.Proof}
 }
 
 // Releases converts a list of updates.

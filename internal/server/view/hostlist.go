@@ -215,3 +215,13 @@ func (s *Snapshot) Packages(r *Row) []api.PendingPackage {
 	}
 	return catalog.PackagesOf(r.Updates.list, s.advisories)
 }
+
+// Held counts the pending updates that no rollout can install, because the host holds or has blocked them.
+func (u *Updates) Held() (n int) {
+	for i := 0; u.list.List != nil && i < len(u.list.Updates); i++ {
+		if u.list.Updates[i].Held {
+			n++
+		}
+	}
+	return n
+}

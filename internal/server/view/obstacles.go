@@ -9,6 +9,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/needs"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
 // RolloutObstacles converts the updates of a rollout that did not go in.
@@ -44,6 +45,9 @@ func Obstacles(p api.PendingPackage) string {
 func ObstacleText(o api.UpdateObstacle) string {
 	kind := needs.KindOf(reason.Code(o.Code))
 	text := string(kind)
+	if reason.Code(o.Code) == reason.RuleUpdateSymptom {
+		text = string(verdict.Suspected)
+	}
 	switch {
 	case o.Detail == "":
 		o.Detail = o.Code

@@ -141,6 +141,9 @@ func leftOutOf(r api.Rollout) (all []string) {
 		all = append(all, fmt.Sprintf("%s (the run is %s)", humanize.Count(r.Hosts-r.Have, "host"), r.State))
 	}
 	for _, obstacle := range r.Obstacles {
+		if reason.Code(obstacle.Code) == reason.RuleUpdateSymptom { // the hosts still have those updates
+			continue
+		}
 		for _, update := range obstacle.Updates {
 			why := string(needs.KindOf(reason.Code(obstacle.Code)))
 			if why == string(needs.LeftOut) {

@@ -3,6 +3,7 @@ package ui
 import (
 	"cmp"
 	"context"
+	"github.com/afloat-project/afloat/internal/server/view"
 	"html/template"
 	"maps"
 	"net/http"
@@ -36,9 +37,19 @@ func (p *Pages) fixesArea() area {
 		"obstacleButtons": obstacleButtons,
 		"fixButtons":      func(subject, selector string) []button { return []button{fixButton(subject, selector)} },
 		"refreshButtons":  func(selector string) []button { return []button{refreshButton(selector)} },
-		"blockButtons":    func(b api.Block) []button { return []button{unblockButton(b.Name)} },
+		"blockButtons":    blockButtons,
+		"blockHosts":      view.BlockHosts,
+		"blockVerdict":    view.BlockVerdict,
 		"kindName":        func(k api.NeedKind) string { return kindNames[k] },
 	}}
+}
+
+// blockButtons returns none for a block that only the host's administrator can lift.
+func blockButtons(b api.Block) []button {
+	if b.OwnBlock {
+		return nil
+	}
+	return []button{unblockButton(b.Name)}
 }
 
 var kindNames = map[api.NeedKind]string{api.NeedUpdate: "package", api.NeedLivePatch: "kernel", api.NeedReboot: "after updates", api.NeedRestart: "runs old code"}

@@ -115,7 +115,8 @@ func (p *Pages) guide(ctx context.Context, hosts *view.Snapshot) (*setupGuide, e
 		g.Packages = policy.AllUpdates
 	}
 	ready := matching(func(r *view.Row) bool {
-		pending := r.Updates.Security > 0 || g.Lacking == 0 && r.Updates.Count > 0
+		held := r.Updates.Held()
+		pending := r.Updates.Security > held || g.Lacking == 0 && r.Updates.Count > held
 		return pending && !r.Offline && !r.Observing && !r.Quarantined
 	})
 	for _, row := range ready.Rows {

@@ -1,0 +1,403 @@
+package control
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/eligible"
+	"github.com/afloat-project/afloat/internal/engine/index"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/peers"
+	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/verdict"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// A symptom in rotation may be an update's fault, or one that all hosts share. An inquiry finds out, for one peer group:
+//
+//  1. A few peers without the updates run the same checks.
+//  2. If they pass, one failed host undoes its updates. If they fail too, or there are none, that waits for outageWait.
+//  3. The undo's result is the host's evidence. The next failed host follows only after the others had time to recover.
+//  4. If the undo did not help, one changed host of each other group undoes its updates too, because it may serve this one.
+
+const (
+	// maxControls is how many peers an inquiry asks.
+	maxControls = 3
+	// askTime is how long a host takes to run new checks. Until then, its result may be that of others.
+	askTime = 15 * time.Second
+	// recoveryTime is how long the hosts of one outage may take to report its end.
+	recoveryTime = 2 * time.Minute
+	// outageWait is how long a symptom that hosts may share lasts before an undo tests it.
+	outageWait = 10 * time.Minute
+)
+
+// scaled shortens one of those times for a policy whose watch period is only minutes.
+func scaled(r *rollout.Rollout, d time.Duration) time.Duration {
+	const full = 4 * outageWait
+	return time.Duration(float64(d) * min(1, float64(r.Watch())/float64(full)))
+}
+
+// answer is what the controls of an inquiry say.
+type answer int
+
+const (
+	unanswered answer = iota
+	noControls
+	controlsPass
+	controlsFail
+)
+
+func (t *turn) answerTo(r *rollout.Rollout, q *rollout.Inquiry) answer {
+	count := map[wire.Health]int{}
+	for _, id := range q.Controls {
+		seen := t.Inventory.Host(id)
+		if seen != nil && !inventory.Quiet(r, seen, t.Now) && !t.Index.Hosts[seen.Place-1].Acting {
+			count[seen.Report.Health]++
+		}
+	}
+	asked := state.Later(q.Since, q.Unhelped)
+	switch passing, failing := count[wire.HealthPassing], count[wire.HealthFailing]; {
+	case len(q.Controls) > 0 && t.Now.Before(q.Since.Add(scaled(r, askTime))):
+		return unanswered
+	case count[wire.HealthUnchecked] > 0 && t.Now.Before(asked.Add(scaled(r, recoveryTime))):
+		return unanswered
+	case passing+failing == 0:
+		return noControls
+	case failing > passing:
+		return controlsFail
+	}
+	return controlsPass
+}
+
+// uncompared reports whether an undo has to wait because no peer can tell an outage from a fault. That is of no
+// use if the symptom cannot end by itself, or if it is that of a service which no other selected host runs.
+func (t *turn) uncompared(r *rollout.Rollout, q *rollout.Inquiry, x reporter) bool {
+	mayBeShared := x.Symptom.Code.OfCheck() || !x.Final && !q.Lone
+	return mayBeShared && t.answerTo(r, q) == noControls
+}
+
+func inquires(s *state.State) bool {
+	return len(s.Troubled()) > 0 || anyRollout(s, func(r *rollout.Rollout) bool { return len(r.Inquiries) > 0 })
+}
+
+// inquire takes the next step for each rollout with a lasting symptom.
+func (t *turn) inquire() {
+	if !inquires(t.State) {
+		return
+	}
+	for r := range t.faults.Each(t.State.Rollouts()) {
+		all := t.troublesOf(r)
+		if len(all.standing)+len(all.tested)+len(r.Inquiries) == 0 {
+			continue
+		}
+		before := len(t.rec.Updates)
+		for _, step := range []func(*rollout.Rollout, *troubles){t.followControls, t.judgeUndo, t.openInquiry, t.tryUndos, t.tryForOthers, t.closeInquiries} {
+			if step(r, all); len(t.rec.Updates) > before {
+				break
+			}
+		}
+	}
+}
+
+func (t *turn) setInquiry(r *rollout.Rollout, q rollout.Inquiry) {
+	t.event(state.UpdateEvent{Kind: state.InquirySet, Rollout: r.ID, Inquiry: &q})
+}
+
+// followControls records when the controls begin to fail, and when that ends.
+func (t *turn) followControls(r *rollout.Rollout, _ *troubles) {
+	for _, q := range r.Inquiries {
+		if a := t.answerTo(r, &q); a != unanswered && q.Shared != (a == controlsFail) {
+			if q.Shared = a == controlsFail; !q.Shared {
+				q.Recovered = t.Now
+			}
+			t.setInquiry(r, q)
+		}
+	}
+}
+
+// openInquiry begins one for a group that has none. It reads the hosts until it has enough controls.
+func (t *turn) openInquiry(r *rollout.Rollout, all *troubles) {
+	at := slices.IndexFunc(all.standing, func(x reporter) bool { return r.InquiryOf(x.Peers) == nil })
+	if at < 0 || len(r.Inquiries) >= peers.MaxGroups {
+		return
+	}
+	x := all.standing[at]
+	q, suspects, unit := rollout.Inquiry{Peers: x.Peers, Since: t.Now, Lone: true}, x.Releases(r), x.Symptom.Unit
+	checkable := unit != "" && wire.HealthChecks{{Kind: wire.UnitCheck, Target: unit}}.Validate() == nil
+	for i := 0; i < len(t.Index.Hosts) && len(q.Controls) < maxControls; i++ {
+		peer := &t.Index.Hosts[i]
+		if peer.Status == x.seen || !t.isPeer(r, peer, x) {
+			continue
+		}
+		if q.Lone = false; t.isControl(r, peer, suspects) {
+			q.Controls = append(q.Controls, peer.Status.ID)
+			runs := x.Peers.Runs(unit) || slices.ContainsFunc(peer.Status.Report.Services.List(), func(s restart.Service) bool { return s.Unit == unit })
+			checkable = checkable && runs && peer.Status.Report.PolicyChecks == wire.ChecksOn
+		}
+	}
+	if checkable && len(q.Controls) > 0 {
+		q.Unit = unit
+	}
+	t.setInquiry(r, q)
+}
+
+// isPeer reports whether a rollout selects a host of a reporter's group. One whose service has died of the same cause no longer reports that service.
+func (t *turn) isPeer(r *rollout.Rollout, peer *index.Host, x reporter) bool {
+	alike := peer.Status.Peers == x.Peers || x.Peers.Runs(x.Symptom.Unit) && peer.Status.Peers == x.Peers.Without(x.Symptom.Unit)
+	return alike && !peer.Gone && r.Policy.Select.Matches(peer.Status.Labels)
+}
+
+// isControl reports whether a host can run checks, and has none of some updates.
+func (t *turn) isControl(r *rollout.Rollout, x *index.Host, suspects []packages.Release) bool {
+	seen := x.Status
+	canCheck := seen.Report.Health != "" && (len(r.Policy.Checks) == 0 || seen.Report.PolicyChecks == wire.ChecksOn)
+	if !canCheck || seen.Observes() || x.Away(inventory.Quiet(r, seen, t.Now)) {
+		return false
+	}
+	if install := x.Decided.InstallOf(r.ID); install != nil {
+		has := install.Pick.In(r.AllSets()).Releases()
+		if slices.ContainsFunc(suspects, func(release packages.Release) bool { return slices.Contains(has, release) }) {
+			return false
+		}
+	}
+	return eligible.Lacks(t.Inventory.Updates.List(seen.Report.Updates.Digest), suspects...)
+}
+
+// tryUndos queues the hosts whose undo is due: one of each group, and all whose symptom is explained already.
+func (t *turn) tryUndos(r *rollout.Rollout, all *troubles) {
+	testing, second := map[peers.Group]bool{}, secondReport(all)
+	for _, x := range all.tested {
+		testing[x.Peers] = testing[x.Peers] || !x.Test.Evidence.Passed
+	}
+	for _, x := range all.standing {
+		q := r.InquiryOf(x.Peers)
+		if q == nil || x.seen.Unheard || t.full() {
+			continue
+		}
+		due, explained := t.undoDue(r, q, x, second)
+		passed := t.passedByItself(r, q, x)
+		ready := !due.IsZero() && !t.Now.Before(due) && (explained || !testing[x.Peers])
+		if (passed || ready) && state.NewConflicts(t.State, r, nil).Of(t.State.Decided(x.seen.ID)).Later == "" {
+			testing[x.Peers] = testing[x.Peers] || !passed
+			t.tryUndo(r, x.seen, *x.Trouble, state.UndoTest{Evidence: verdict.Evidence{Passed: passed, Shared: q.Shared}})
+		}
+	}
+}
+
+// secondReport returns since when two hosts have had a symptom, or the zero time.
+func secondReport(all *troubles) time.Time {
+	var first, second time.Time
+	for _, x := range slices.Concat(all.standing, all.tested) {
+		switch {
+		case first.IsZero() || x.Since.Before(first):
+			first, second = x.Since, first
+		case second.IsZero() || x.Since.Before(second):
+			second = x.Since
+		}
+	}
+	return second
+}
+
+// passedByItself reports whether a released agent passes the checks again that have failed its order. It has
+// to undo the order all the same. If that recurs, it counts only at the end of an outage.
+func (t *turn) passedByItself(r *rollout.Rollout, q *rollout.Inquiry, x reporter) bool {
+	recurs := r.Recovered[x.seen.ID] && q.Recovered.IsZero()
+	healthy := x.seen.Report.Health == wire.HealthPassing && !t.Now.Before(x.Since.Add(scaled(r, askTime)))
+	return x.Final && x.Symptom.Code.OfCheck() && healthy && !recurs
+}
+
+// undoDue returns when a host's undo is due as things are, or the zero time. explained is set if other hosts' undos have ended the same symptom.
+func (t *turn) undoDue(r *rollout.Rollout, q *rollout.Inquiry, x reporter, second time.Time) (due time.Time, explained bool) {
+	recovery, suspects := scaled(r, recoveryTime), x.Releases(r)
+	since := t.warranted(r, x, suspects, second)
+	due = state.Later(r.Cured.Add(recovery), q.Recovered.Add(recovery))
+	for _, release := range suspects {
+		bad, ruled := t.State.Ruled(r, release)
+		if ruled && !q.Shared && !bad.DueIn(r) && bad.Ruling.Binds(x.Peers) && bad.Ruling.Evidence.Cures > 0 && bad.Ruling.Evidence.Symptom.Same(x.Symptom) {
+			return state.Later(bad.At, q.Recovered).Add(recovery), true
+		}
+	}
+	switch {
+	case since.IsZero() || t.answerTo(r, q) == unanswered:
+		return time.Time{}, false
+	case !q.Unhelped.Before(x.Since): // one undo has shown enough for this outage
+		return q.Unhelped.Add(r.Watch()), false
+	case q.Shared || t.uncompared(r, q, x):
+		since = since.Add(scaled(r, outageWait))
+	case x.Symptom.Code.OfCheck():
+		since = since.Add(recovery)
+	}
+	return state.Later(due, since), false
+}
+
+// warranted returns since when a trouble calls for an undo, or the zero time. After its own soak, one host only reports,
+// unless it is the only one with the update. It holds an unfinished rollout for no longer than the watch period.
+func (t *turn) warranted(r *rollout.Rollout, x reporter, suspects []packages.Release, second time.Time) time.Time {
+	aloneOrAgain := slices.ContainsFunc(suspects, func(release packages.Release) bool {
+		record := t.State.Updates.Of(release)
+		return record.Runners(r) <= 1 || t.shownBefore(r, x.seen.ID, x.Symptom, release)
+	})
+	switch {
+	case x.Early || x.Final || aloneOrAgain:
+		return x.Since
+	case !second.IsZero():
+		return state.Later(x.Since, second)
+	case !r.PastItsWaves():
+		return x.Since.Add(r.Watch())
+	}
+	return time.Time{}
+}
+
+func (t *turn) tryUndo(r *rollout.Rollout, seen *inventory.HostStatus, x state.Trouble, test state.UndoTest) {
+	test.Ordered, test.Evidence.Symptom, test.Evidence.Failures, test.Evidence.Isolated = t.Now, x.Symptom, 1, x.Isolated
+	if result := seen.Report.UpdateResult; x.Final && result != nil {
+		test.UnitLog = result.UnitLog
+	}
+	for _, y := range seen.Report.Troubles {
+		if y.Symptom.Same(x.Symptom) {
+			test.UnitLog = cmp.Or(test.UnitLog, y.UnitLog)
+		}
+	}
+	x.Test = test
+	t.event(state.UpdateEvent{Kind: state.UndoTried, Rollout: r.ID, Host: seen.ID, Trouble: &x})
+}
+
+// tryForOthers has one changed host of another group undo its updates, if a symptom has outlasted the undo in its own group.
+func (t *turn) tryForOthers(r *rollout.Rollout, all *troubles) {
+	at := slices.IndexFunc(r.Inquiries, func(q rollout.Inquiry) bool { return awaitsSweep(q, all) })
+	untested := func(x reporter) bool {
+		q := r.InquiryOf(x.Peers)
+		return q != nil && q.Unhelped.IsZero()
+	}
+	if at < 0 || len(all.tested) > 0 || slices.ContainsFunc(all.standing, untested) || r.Phase == rollout.PhaseReverting {
+		return
+	}
+	q, conflicts := r.Inquiries[at], state.NewConflicts(t.State, r, nil)
+	for i := 0; i < len(t.Index.Hosts) && len(r.Inquiries) < peers.MaxGroups; i++ {
+		x := &t.Index.Hosts[i]
+		install, place := x.Decided.InstallOf(r.ID), x.Decided.In(r.ID)
+		if install == nil || install.Pick == "" || x.Decided.Trouble != nil || r.InquiryOf(install.Peers) != nil || !place.Phase.Exposed() {
+			continue
+		}
+		cameBefore := !place.Since.After(q.Since) && q.Since.Before(place.Since.Add(r.Watch()))
+		if has := conflicts.Of(x.Decided); cameBefore && has.Later == "" && !x.Away(inventory.Quiet(r, x.Status, t.Now)) {
+			t.setInquiry(r, rollout.Inquiry{Peers: install.Peers, Since: t.Now, Unhelped: t.Now, Swept: true})
+			t.tryUndo(r, x.Status, state.Trouble{Rollout: r.ID, Since: t.Now, Peers: install.Peers, Symptom: q.Symptom, Suspects: install.Pick,
+				Isolated: len(has.Releases) == 1, Detail: "hosts with " + q.Peers.String() + " failed while this host had the update"},
+				state.UndoTest{Evidence: verdict.Evidence{Shared: true}, ForOthers: true})
+			return
+		}
+	}
+	q.Swept = true
+	t.setInquiry(r, q)
+}
+
+func awaitsSweep(q rollout.Inquiry, all *troubles) bool {
+	return !q.Unhelped.IsZero() && !q.Swept && (q.Shared || q.Recovered.Before(q.Unhelped) && hasGroup(all.standing, q.Peers))
+}
+
+// judgedAt returns when an undo that has ended shows its result. Where it may have helped other hosts, or
+// only a check can tell whether it helped, they need time to report.
+func judgedAt(r *rollout.Rollout, x reporter) time.Time {
+	e := x.Test.Evidence
+	if !e.Passed && e.Cures > 0 && (e.Shared || x.Final && x.seen.Report.Health == wire.HealthUnchecked) {
+		return x.Test.Ended.Add(scaled(r, recoveryTime))
+	}
+	return x.Test.Ended
+}
+
+// judgeUndo records the evidence of one undo. The next turn knows what follows from it.
+func (t *turn) judgeUndo(r *rollout.Rollout, all *troubles) {
+	at := slices.IndexFunc(all.tested, func(x reporter) bool { return !x.Test.Ended.IsZero() && !t.Now.Before(judgedAt(r, x)) })
+	if at < 0 {
+		return
+	}
+	x := all.tested[at]
+	e, o := t.evidenceOf(r, x, all), &state.Outcome{}
+	if e.Verdict() != verdict.NotInvolved {
+		f := rollout.Finding{Releases: x.Releases(r), Code: reason.PackageSuspected, Detail: x.Detail, UnitLog: x.Test.UnitLog,
+			Evidence: e, Peers: x.Peers, Seen: x.Test.Ordered, Late: true, After: x.After}
+		if e.Isolated {
+			f.Code = reason.PackageUnhealthy
+		}
+		for _, other := range all.standing {
+			if other.Peers == x.Peers && other.Symptom.Same(x.Symptom) {
+				f.Ailing++
+			}
+		}
+		o.Findings = []rollout.Finding{f}
+		t.addClaims(r, x.Suspects.In(r.AllSets()).Platform, o)
+	} else if q := r.InquiryOf(x.Peers); q != nil && !e.Passed && !x.Test.ForOthers {
+		q := *q
+		q.Unhelped, q.Symptom = t.Now, x.Symptom
+		if len(q.Controls) == 0 && e.Persisted { // it is the first without the updates
+			q.Controls = []fleet.HostID{x.seen.ID}
+		}
+		t.setInquiry(r, q)
+	}
+	t.event(state.UpdateEvent{Kind: state.UndoJudged, Rollout: r.ID, Host: x.seen.ID, Reason: state.FirstLine(x.Detail) + "; " + e.Summary(0), Outcome: o})
+}
+
+// evidenceOf completes the evidence of an undo with what the other hosts show now.
+func (t *turn) evidenceOf(r *rollout.Rollout, x reporter, all *troubles) verdict.Evidence {
+	e, q := x.Test.Evidence, r.InquiryOf(x.Peers)
+	controlsFail := q != nil && q.Shared
+	switch {
+	case e.Passed:
+	case x.Test.ForOthers:
+		if len(all.standing) > 0 || slices.ContainsFunc(r.Inquiries, func(q rollout.Inquiry) bool { return q.Shared }) {
+			e.Cures = 0
+		}
+	case x.Final && x.seen.Report.Health == wire.HealthFailing:
+		e.Cures, e.Persisted = 0, true
+	case controlsFail: // a restart may have helped this host, but hosts fail without the updates
+		e.Cures = 0
+	}
+	e.Shared = e.Shared || controlsFail || e.Persisted && e.Symptom.Code.OfCheck() && len(all.standing) > 0
+	return e
+}
+
+// closeInquiries ends those that have no question left. One whose undo did not help lasts while hosts
+// fail, so that its group has no second undo for the same outage.
+func (t *turn) closeInquiries(r *rollout.Rollout, all *troubles) {
+	outage := len(all.standing)+len(all.tested) > 0 || slices.ContainsFunc(r.Inquiries, func(q rollout.Inquiry) bool { return q.Shared })
+	for _, q := range r.Inquiries {
+		remembered := outage && t.Now.Before(q.Unhelped.Add(r.Watch()))
+		if !remembered && !hasGroup(all.standing, q.Peers) && !hasGroup(all.tested, q.Peers) {
+			t.event(state.UpdateEvent{Kind: state.InquiryClosed, Rollout: r.ID, Inquiry: &q})
+		}
+	}
+}
+
+// dueInquiries tells of the times at which an inquiry goes on by itself.
+func dueInquiries(m *index.Moment, at func(time.Time)) {
+	if !inquires(m.State) {
+		return
+	}
+	t := &turn{Moment: m}
+	for _, r := range m.State.Rollouts() {
+		all := t.troublesOf(r)
+		for _, q := range r.Inquiries {
+			at(q.Since.Add(scaled(r, askTime)))
+			at(state.Later(q.Since, q.Unhelped).Add(scaled(r, recoveryTime)))
+			at(q.Unhelped.Add(r.Watch()))
+		}
+		for _, x := range all.tested {
+			at(judgedAt(r, x))
+		}
+		second := secondReport(all)
+		for _, x := range all.standing {
+			if q := r.InquiryOf(x.Peers); q != nil {
+				due, _ := t.undoDue(r, q, x, second)
+				at(due)
+				at(x.Since.Add(scaled(r, askTime)))
+			}
+		}
+	}
+}

@@ -1,0 +1,54 @@
+package needs
+
+import (
+	"fmt"
+
+	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/packages"
+)
+
+// troubleOf returns the concern of a host with a lasting symptom after its updates, or the zero value. h may be nil.
+func troubleOf(s *state.State, h *state.Host) Concern {
+	if h == nil || h.Trouble == nil || h.Trouble.Test.ForOthers || !h.Trouble.Test.Ended.IsZero() {
+		return Concern{}
+	}
+	x := h.Trouble
+	r := s.Rollout(x.Rollout)
+	c := Concern{Code: reason.RuleUpdateSymptom, Subject: r.ID}
+	if x.Suspects == "" {
+		c.Detail = fmt.Sprintf("%s, so the updates of rollout %s cannot be checked; start it again", x.Symptom, r.ID)
+		if r.PastItsWaves() && !h.Phase.Acting() { // it holds nothing
+			return Concern{}
+		}
+		return c
+	}
+	var names []string
+	for _, release := range x.Releases(r) {
+		names = append(names, string(release))
+	}
+	next := `afloat tests that with an undo once a second host has it; to undo it now, run "afloat undo"`
+	switch q := r.InquiryOf(x.Peers); {
+	case x.Tested():
+		next = "the host undoes its updates, to see whether that helps"
+	case q != nil && (q.Shared || !q.Unhelped.IsZero()):
+		next = "hosts without the update fail too, so look for a cause that they share"
+	case x.Early || x.Final:
+		next = "afloat tests that with an undo if it lasts"
+	}
+	c.Detail = fmt.Sprintf("%s after rollout %s, and %s may be the cause; %s", x.Symptom, r.ID, humanize.List(names, 3, len(names)), next)
+	return c
+}
+
+func (s *Situation) troubleConcerns() []Concern {
+	if s.Trouble.Code == "" {
+		return nil
+	}
+	return []Concern{s.Trouble}
+}
+
+// BlockOf returns the block that keeps a package of an update from the host, and whether there is one.
+func (s *Situation) BlockOf(release packages.Release, p packages.Package) (state.Bad, bool) {
+	return s.Blocks.Binding(s.Peers).On(s.Scopes, release, p)
+}

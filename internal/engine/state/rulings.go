@@ -1,0 +1,310 @@
+package state
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/peers"
+	"github.com/afloat-project/afloat/internal/model/verdict"
+)
+
+// DueIn reports whether a rollout may try a blocked update on one host. A limited key's hosts clear no suspicion of the fleet.
+func (b Bad) DueIn(r *rollout.Rollout) bool {
+	return b.Ruling.Retries() && (!r.Limited || b.Hosts != "") && r.IsNextRun(b.Rollout, b.At, b.Ruling.Tries+1)
+}
+
+// Why returns the reason of a block with its verdict, if it has one.
+func (b Bad) Why() string {
+	if b.Ruling == nil {
+		return b.Reason
+	}
+	return FirstLine(b.Reason) + "; " + b.Ruling.String()
+}
+
+// ownBlock returns the local block that a rollout's selector has for an update, and whether there is one.
+func (s *State) ownBlock(r *rollout.Rollout, release packages.Release) (Bad, bool) {
+	for _, scope := range s.localBlocks {
+		if bad, blocked := scope.Targets[UpdateKey(release)]; blocked && scope.Hosts.String() == r.Policy.Select.String() {
+			return bad, true
+		}
+	}
+	return Bad{}, false
+}
+
+// blockIn returns the block of the fleet, or the local one of a rollout.
+func (s *State) blockIn(r *rollout.Rollout, local bool, release packages.Release) (Bad, bool) {
+	if local {
+		return s.ownBlock(r, release)
+	}
+	bad, blocked := s.BadTargets[UpdateKey(release)]
+	return bad, blocked
+}
+
+// Ruled returns the block of an update that has a ruling and concerns a rollout, and whether there is one.
+func (s *State) Ruled(r *rollout.Rollout, release packages.Release) (Bad, bool) {
+	if bad := s.BadTargets[UpdateKey(release)]; bad.Ruling != nil {
+		return bad, true
+	}
+	bad, _ := s.ownBlock(r, release)
+	return bad, bad.Ruling != nil
+}
+
+// OnRetry reports whether a rollout tries a blocked update again.
+func (s *State) OnRetry(r *rollout.Rollout, release packages.Release) bool {
+	own, _ := s.ownBlock(r, release)
+	return s.BadTargets[UpdateKey(release)].DueIn(r) || own.DueIn(r)
+}
+
+// noteWitness counts a host that failed with an update, and queues a ruling if that is due. e is the
+// evidence of all its tries. A local claim counts only for the rollout's policy.
+func (s *State) noteWitness(r *rollout.Rollout, release packages.Release, f rollout.Finding, e verdict.Evidence, local bool, at time.Time) {
+	t := s.Updates.edit(release, at)
+	if !local {
+		t.addWitness(f, e, at)
+	}
+	hasOwnChecks := r.Partial() && len(r.Policy.Checks) > 0
+	if local || hasOwnChecks {
+		t.editOwn(r).addWitness(f, e, at)
+	}
+	s.queueRuling(r, release, local)
+}
+
+// queueRuling has the next record block an update, or revise its block, if the evidence calls for that.
+func (s *State) queueRuling(r *rollout.Rollout, release packages.Release, local bool) {
+	s.allowed++
+	t, c := s.Updates.Of(release), Confirmed{Release: release, Rollout: r.ID}
+	old, blocked := s.blockIn(r, false, release)
+	if blocked && old.Ruling == nil {
+		return
+	}
+	if local || !blocked && !t.Confirmed() {
+		bindsAlready := blocked && old.Ruling.BindsAll() && !old.DueIn(r)
+		c.Local = true
+		old, blocked = s.ownBlock(r, release)
+		if bindsAlready || blocked && old.Ruling == nil || !blocked && !t.Own(r).Confirmed() {
+			return
+		}
+	}
+	_, ruling := s.RulingOn(c)
+	queued := slices.ContainsFunc(s.Confirmed, func(o Confirmed) bool { return o == c || o.Release == release && !o.Local })
+	if !queued && !ruling.Same(old.Ruling) {
+		s.Confirmed = append(s.Confirmed, c)
+	}
+}
+
+// RulingOn returns the ruling on an update that is to be blocked, and the record that it rests on, which may be nil.
+func (s *State) RulingOn(c Confirmed) (*TrackRecord, *verdict.Ruling) {
+	t, r := s.Updates.Of(c.Release), s.rollouts[c.Rollout]
+	if r == nil {
+		return t, t.Ruling()
+	}
+	if own := t.Own(r); c.Local && own != nil && own.Claims > 0 {
+		t = own
+	}
+	ruling := t.Ruling()
+	old, _ := s.blockIn(r, c.Local, c.Release)
+	if old.Ruling == nil {
+		return t, ruling
+	}
+	ruling.Tries = old.Ruling.Tries
+	if old.DueIn(r) && slices.Contains(r.Retry.Tried, c.Release) {
+		ruling.Tries++
+	}
+	// The record keeps only the latest witnesses, and none of another shard.
+	if old.Ruling.Evidence.Verdict() == verdict.AtFault && !old.Ruling.Lone && !t.recurred() {
+		ruling.Evidence, ruling.Lone, ruling.Late = old.Ruling.Evidence, false, old.Ruling.Late || ruling.Late
+	}
+	return t, ruling.After(old.Ruling)
+}
+
+// applyRuling applies an UpdateBlocked event that has a ruling.
+func (s *State) applyRuling(e UpdateEvent, at time.Time) {
+	r := s.rollouts[e.Rollout]
+	bad := Bad{Rollout: e.Rollout, Reason: e.Reason, At: at, Ruling: e.Ruling}
+	if r == nil && e.Local {
+		return
+	}
+	s.block(r, e.Local, bad, func(s *State, bad Bad) { s.rule(e.Release, bad) })
+	s.followRuling(r, e.Release, e.Ruling, e.Local, at)
+}
+
+// rule stores a block with a ruling, unless the update has one that needs no proof.
+func (s *State) rule(release packages.Release, bad Bad) {
+	if old, blocked := s.BadTargets[UpdateKey(release)]; blocked && old.Ruling != nil {
+		s.replaceBlock(release, bad)
+	} else if !blocked {
+		s.blockUpdates([]packages.Release{release}, bad)
+	}
+}
+
+// followRuling plans the retry of a suspect, and takes a proven late fault from the hosts that have it. r may be nil.
+func (s *State) followRuling(r *rollout.Rollout, release packages.Release, ruling *verdict.Ruling, local bool, at time.Time) {
+	if t := s.Updates.Of(release); t != nil {
+		for i := range t.Passes { // it is proven no longer
+			if p := &t.Passes[i]; !local || p.Policy == r.Tester() {
+				p.Complete = time.Time{}
+			}
+		}
+	}
+	if r != nil && ruling.NextTry() == verdict.NextRun {
+		r.PlanRetry(at, ruling.Tries+1)
+	}
+	if !ruling.Late || ruling.Lone || ruling.Evidence.Verdict() != verdict.AtFault {
+		return
+	}
+	for _, x := range s.Rollouts() {
+		if len(x.Sets) > 0 && (x == r || !local) && x.Phase != rollout.PhaseReverting && x.Phase != rollout.PhaseReverted {
+			s.withdrawProven(x, release, ruling, at)
+		}
+	}
+}
+
+// withdrawProven has the hosts that a ruling binds undo an update, unless they have run it through the watch period.
+// The canary of a group in which no host has failed finishes its trial.
+func (s *State) withdrawProven(r *rollout.Rollout, release packages.Release, ruling *verdict.Ruling, at time.Time) {
+	conflicts, begun := NewConflicts(s, r, []packages.Release{release}), false
+	for id, h := range s.hosts {
+		place, x := h.In(r.ID), h.InstallOf(r.ID)
+		installing := place.Leased && place.Phase.Acting() && h.Act != nil && h.Act.Pick != "" && !h.Act.WayBack
+		var group peers.Group
+		switch c := conflicts.Of(h); {
+		case installing && slices.Contains(h.Act.Pick.In(r.AllSets()).Releases(), release):
+			group = h.Act.Peers
+		case len(c.Releases) > 0 && c.Later == "" && place.Phase.Exposed() && at.Before(place.Since.Add(r.Watch())):
+			group = x.Peers
+		default:
+			continue
+		}
+		onTrial := r.CanaryOn(id) != nil && !slices.Contains(ruling.Failed, group)
+		if onTrial || !ruling.Binds(group) || h.Withdraws(r, release) {
+			continue
+		}
+		if !begun {
+			r.BeginUndo([]packages.Release{release})
+			begun = true
+		}
+		h.Withdrawn = append(slices.Clip(h.Withdrawn), Withdrawal{r.ID, release})
+		if !installing {
+			s.orderUndo(r, id, false)
+		}
+	}
+}
+
+// suspendReverted blocks the updates of a rollout that was reverted without proof against all of them.
+func (s *State) suspendReverted(r *rollout.Rollout, c Change, at time.Time) {
+	kernels := kernelCode(r, r.UsedReleases())
+	rulings := map[packages.Release]*verdict.Ruling{}
+	for _, release := range r.UsedReleases() {
+		old, ruled := s.Ruled(r, release)
+		untried := old.DueIn(r) && !slices.Contains(r.Retry.Tried, release)
+		if ruled && !old.DueIn(r) || untried || s.final(r, release, at) {
+			continue
+		}
+		t, ruling := s.RulingOn(Confirmed{release, r.ID, c.Local})
+		switch {
+		case c.By != gate.RuleUnhealthy:
+			ruling.Evidence, ruling.Lone = verdict.Evidence{Symptom: verdict.Symptom{Code: verdict.HostCrashed}, Failures: 1}, false
+		case (t == nil || len(t.Witnesses) == 0) && slices.Contains(kernels, release): // an older agent does not say whether it booted
+			ruling.Evidence.Symptom.Code = verdict.BootFailed
+		}
+		ruling.Spared, ruling.Narrow = nil, false
+		rulings[release] = ruling
+	}
+	for _, release := range slices.Sorted(maps.Keys(rulings)) {
+		s.block(r, c.Local, Bad{Rollout: r.ID, Reason: c.Reason, At: at, Presumed: true, Ruling: rulings[release]}, func(s *State, bad Bad) {
+			s.blockImages(r, []packages.Release{release}, bad)
+			s.rule(release, bad)
+		})
+		s.followRuling(r, release, rulings[release], c.Local, at)
+	}
+}
+
+// final reports whether an update of a rollout is past its watch period on any platform.
+func (s *State) final(r *rollout.Rollout, release packages.Release, at time.Time) bool {
+	return slices.ContainsFunc(r.Sets, func(set packages.Set) bool { return s.Updates.Of(release).Final(r, set.Platform, at) })
+}
+
+// canarySoak returns how long a canary of a wave runs some updates. If one has failed later than the usual soak, that would
+// prove nothing, so it runs for half as long again as that took, up to the watch period.
+func (s *State) canarySoak(r *rollout.Rollout, wave int, releases []packages.Release) time.Duration {
+	var longest time.Duration
+	for _, release := range releases {
+		for _, w := range cmp.Or(s.Updates.Of(release).For(r), &TrackRecord{}).Witnesses {
+			longest = max(longest, w.After)
+		}
+	}
+	return max(r.CanarySoak(wave), min(longest+longest/2, r.Watch()))
+}
+
+// passCanary records that a canary has soaked with an update. That clears the claims of its peer
+// group, and frees the group of a block, unless that was made for the group while the canary soaked.
+func (s *State) passCanary(r *rollout.Rollout, c rollout.Canary, release packages.Release, at time.Time) {
+	t := s.Updates.edit(release, at)
+	if bad, ruled := s.Ruled(r, release); ruled && !s.OnRetry(r, release) && slices.Contains(bad.Ruling.Failed, c.Peers) {
+		return
+	}
+	if !r.Limited {
+		t.passGroup(c.Peers)
+		s.spare(r, release, c.Peers, at)
+	}
+	if own := t.Own(r); own != nil {
+		own.passGroup(c.Peers)
+	}
+	if bad, _ := s.ownBlock(r, release); bad.Ruling != nil {
+		s.blockOn(r.Policy.Select, bad, func(s *State, _ Bad) { s.spare(r, release, c.Peers, at) })
+	}
+	p := t.editPass(r, c.Platform)
+	if !slices.Contains(p.Peers, c.Peers) && len(p.Peers) < peers.MaxGroups {
+		p.Peers = append(slices.Clip(p.Peers), c.Peers)
+	}
+	if r.Phase == rollout.PhaseComplete && !t.For(r).Disputed() {
+		p.Complete = at
+	}
+}
+
+// spare frees a group of the ruling on an update. The retry of a suspect lifts it once no failed group is left.
+func (s *State) spare(r *rollout.Rollout, release packages.Release, g peers.Group, at time.Time) {
+	bad := s.BadTargets[UpdateKey(release)]
+	if bad.Ruling == nil {
+		return
+	}
+	bad.Ruling = bad.Ruling.Sparing(g)
+	if len(bad.Ruling.Failed) > 0 || !bad.DueIn(r) {
+		s.BadTargets[UpdateKey(release)] = bad
+		return
+	}
+	s.lift(release, at)
+}
+
+// noteRecurrence weakens a host's earlier evidence once the same symptom has come back without those updates.
+func (s *State) noteRecurrence(r *rollout.Rollout, h *Host, f rollout.Finding) {
+	h.Rejected = slices.Clone(h.Rejected)
+	for i := range h.Rejected {
+		x := &h.Rejected[i]
+		t := s.Updates.Of(x.Release)
+		if x.Rollout != r.ID || t == nil || slices.Contains(f.Releases, x.Release) || x.Evidence.Symptom != f.Evidence.Symptom || f.Evidence.Symptom.Code == "" {
+			continue
+		}
+		for _, w := range []*Witness{t.witness(f.Host), t.Own(r).witness(f.Host)} {
+			if w != nil && w.Late {
+				w.Evidence.Persisted, x.Evidence.Persisted = true, true
+			}
+		}
+		if _, ruled := s.Ruled(r, x.Release); ruled && x.Evidence.Persisted {
+			s.queueRuling(r, x.Release, x.Local)
+		}
+	}
+}
+
+// SparesGroups reports whether any block binds only some peer groups.
+func (s *State) SparesGroups() bool {
+	spares := func(blocks map[string]Bad) bool {
+		return slices.ContainsFunc(slices.Collect(maps.Values(blocks)), func(b Bad) bool { return !b.Ruling.BindsAll() })
+	}
+	return spares(s.BadTargets) || slices.ContainsFunc(s.localBlocks, func(scope LocalScope) bool { return spares(scope.Targets) })
+}
