@@ -18,7 +18,12 @@ func disturbance(d sim.Disturbance) statement {
 		if err != nil {
 			return err
 		}
-		return r.each(l.args[0], func(i int) { r.agents.Disturb(i, d, lasts) })
+		return r.each(l.args[0], func(i int) {
+			if r.auditor != nil {
+				r.auditor.disturbed(i, lasts)
+			}
+			r.agents.Disturb(i, d, lasts)
+		})
 	}}
 }
 

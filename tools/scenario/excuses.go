@@ -92,14 +92,26 @@ func (a *auditor) readRollouts(ctx context.Context) error {
 			continue
 		}
 		a.unhealthy, a.stops[r.Name] = a.now(), stop
-		for _, n := range a.needsOf(r) {
-			n.stopped = stop
+		if stop.why != changeHeld || a.missesHost(r.ID) { // a crash, or a host that is back, keeps no package from the others
+			for _, n := range a.needsOf(r) {
+				n.stopped = stop
+			}
 		}
 		for _, v := range a.brought[r.ID] {
 			a.stoppedVersions[v] = stop
 		}
 	}
 	return err
+}
+
+// missesHost reports whether a host of a rollout has vanished, and is still down.
+func (a *auditor) missesHost(id string) bool {
+	for i, t := range a.truth {
+		if t.vanished && (t.rollouts[id] || a.hosts[i].orders.Desired.Rollout == id) {
+			return true
+		}
+	}
+	return false
 }
 
 // needsOf returns the needs for the versions that a package rollout can have frozen at its start.

@@ -12,6 +12,7 @@ import (
 // life is the script of one random fleet.
 type life struct {
 	rng    *rand.Rand
+	noise  *rand.Rand // nil for a life without it
 	length time.Duration
 	pace   time.Duration // how many times as often as usual things happen
 	hosts  []string
@@ -29,14 +30,15 @@ type event struct {
 	lines []string
 }
 
-// generate returns the life of a fleet with package policies and no operator. The same seed gives the same one.
+// generate returns the life of a fleet with package policies, whose operator only uses fix and undo. The same seed gives the same one.
 func generate(seed uint64, weeks int) *life {
-	l := &life{rng: rand.New(rand.NewPCG(seed, 0)), length: time.Duration(weeks) * week, pace: 1, setup: []string{fmt.Sprintf("# seed %d", seed), "check"}}
+	l := &life{rng: rand.New(rand.NewPCG(seed, 0)), noise: noiseOf(seed), length: time.Duration(weeks) * week, pace: 1, setup: []string{fmt.Sprintf("# seed %d", seed), "check"}}
 	l.fleet()
 	l.policies()
 	l.publish()
 	l.mishaps()
 	l.autoscale()
+	l.roughen()
 	return l
 }
 
@@ -69,7 +71,7 @@ func (l *life) fleet() {
 		name string
 		n    int
 	}{{"web", 3 + l.rng.IntN(5)}, {"db", 2 + l.rng.IntN(2)}} {
-		l.setup = append(l.setup, fmt.Sprintf("join %s %d role=%[1]s", group.name, group.n))
+		l.setup = append(l.setup, fmt.Sprintf("join %s %d %s", group.name, group.n, l.labels(group.name)))
 		for i := range group.n {
 			l.hosts = append(l.hosts, fmt.Sprintf("%s-%d", group.name, i+1))
 		}
@@ -87,8 +89,8 @@ func (l *life) schedule(daily bool) string {
 
 func (l *life) policies() {
 	apply := func(name, target, schedule, more string) {
-		l.setup = append(l.setup, fmt.Sprintf("apply {name: %s, target: {packages: %s}, schedule: %q, unavailable: %s%s%s%s}", name, target, schedule,
-			pick(l, "1", "2", "2", "3", "34%", "50%"), more,
+		l.setup = append(l.setup, fmt.Sprintf("apply {name: %s, target: {packages: %s}, schedule: %q%s%s%s%s}", name, target, schedule,
+			l.limitOrDefault(pick(l, "1", "2", "2", "3", "34%", "50%")), more+l.maybeChecks(),
 			pick(l, "", "", ", packages: {minAge: 1d}", ", packages: {minAge: 2d}"),
 			pick(l, "", "", ", waves: [{size: 1, soak: 15m}, {size: 100%, soak: 15m}]", ", waves: [{size: 50%, soak: 2h}, {size: 100%}]")))
 	}
@@ -165,7 +167,7 @@ func (l *life) autoscale() {
 	}
 	for n, at := range l.times(3 * week) {
 		prefix := fmt.Sprint("web-auto", n+1)
-		l.at(at, fmt.Sprintf("join-ephemeral %s 1 %s role=web", prefix, pick(l, "10m", "1h", "12h")))
+		l.at(at, fmt.Sprintf("join-ephemeral %s 1 %s %s", prefix, pick(l, "10m", "1h", "12h"), l.labels("web")))
 		l.at(at+l.between(10*time.Minute, pick(l, 3*time.Hour, 9*day)), fmt.Sprintf("shutdown %s-1", prefix))
 	}
 }
@@ -184,7 +186,7 @@ func (l *life) script() string {
 		switch verb, _, _ := strings.Cut(text, " "); verb {
 		case "publish", "publish-plain", "new-kernel":
 			l.releases++
-		case "bad", "crashes", "flag", "off", "shutdown", "restart", "cut-off", "clone", "restore":
+		case "bad", "crashes", "flag", "off", "shutdown", "restart", "cut-off", "clone", "restore", "outage", "service-fails", "service-stops":
 			if !strings.HasSuffix(text, " off") {
 				l.faults++
 			}

@@ -19,13 +19,13 @@ type company struct {
 
 // generateMixed returns the life of such a fleet. The same seed gives the same one.
 func generateMixed(seed uint64, weeks int) *life {
-	c := &company{life: &life{rng: rand.New(rand.NewPCG(seed, 2)), length: time.Duration(weeks) * week, pace: 1, setup: []string{fmt.Sprintf("# seed %d", seed), "check"}},
+	c := &company{life: &life{rng: rand.New(rand.NewPCG(seed, 2)), noise: noiseOf(seed), length: time.Duration(weeks) * week, pace: 1, setup: []string{fmt.Sprintf("# seed %d", seed), "check"}},
 		parts: []sim.Part{partPackages, sim.PartKernel, sim.PartLive}}
 	c.joinFleet(seed)
 	c.weekly("main", "packages: "+pick(c.life, "security", "security", "all"),
-		c.limit()+c.freeze(30)+", packages: {then: "+pick(c.life, "restart", "restart", "restart-or-reboot", "nothing")+"}")
+		c.limit()+c.freeze(30)+c.maybeChecks()+", packages: {then: "+pick(c.life, "restart", "restart", "restart-or-reboot", "nothing")+"}")
 	c.weekly("db", pick(c.life, "packages: security", "packages: [postgresql]", "restart: needed"),
-		", select: role=db, budgets: [{name: quorum, select: role=db, groupBy: cluster, unavailable: quorum}]"+c.freeze(60))
+		", select: role=db, budgets: [{name: quorum, select: role=db, groupBy: cluster, unavailable: quorum}]"+c.freeze(60)+c.maybeChecks())
 	c.morePolicies()
 	c.publish()
 	c.kernels()
@@ -36,6 +36,7 @@ func generateMixed(seed uint64, weeks int) *life {
 	for _, at := range c.times(8 * week) {
 		c.at(at, "operator revert "+string(pick(c.life, c.parts...)))
 	}
+	c.roughen()
 	return c.life
 }
 
@@ -55,7 +56,7 @@ func (c *company) joinFleet(seed uint64) {
 }
 
 func (c *company) join(role string, n int, labels string) {
-	c.setup = append(c.setup, fmt.Sprintf("join %s %d role=%[1]s%[3]s", role, n, labels))
+	c.setup = append(c.setup, fmt.Sprintf("join %s %d %s%s", role, n, c.labels(role), labels))
 	for i := 1; n > 0; i++ {
 		if name := fmt.Sprintf("%s-%d", role, i); !slices.Contains(c.hosts, name) {
 			c.hosts = append(c.hosts, name)
@@ -64,7 +65,7 @@ func (c *company) join(role string, n int, labels string) {
 	}
 }
 
-func (c *company) limit() string { return ", unavailable: " + pick(c.life, "25%", "34%", "50%") }
+func (c *company) limit() string { return c.limitOrDefault(pick(c.life, "25%", "34%", "50%")) }
 
 func (c *company) waves() string {
 	return ", waves: " + pick(c.life, "[{size: 1, soak: 15m}, {size: 100%, soak: 15m}]", "[{size: 1}, {size: 50%, soak: 4h}, {size: 100%}]", "[{size: 34%, soak: 2h}, {size: 100%}]")

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,12 +23,14 @@ const (
 	arrives    invariant = "arrives"    // a good change reaches every working host within two runs
 	shown      invariant = "shown"      // status lists every other missing fix within a day
 	quiet      invariant = "quiet"      // status lists nothing while the fleet is healthy
-	contained  invariant = "contained"  // a bad version reaches only its canaries, and never returns
+	contained  invariant = "contained"  // a bad version reaches only the hosts that its proof needs
 	kept       invariant = "kept"       // no healthy host loses a proven fix
 	quorum     invariant = "quorum"     // afloat never breaks a stored quorum
 	urgent     invariant = "urgent"     // an emergency takes only the time that its waves and the limits need
 	reversible invariant = "reversible" // a change can be reverted for two weeks
 	stopped    invariant = "stopped"    // a crashing change is stopped, and no other stays blocked for it
+	restored   invariant = "restored"   // no verdict keeps a good update from a working host for more than two runs
+	reported   invariant = "reported"   // status lists each service that an update kills within the watch period
 )
 
 type violation struct {
@@ -73,6 +74,10 @@ type auditor struct {
 	emergencies []*emergency
 	outbreaks   map[partVersion]*outbreak
 	lastPanic   time.Time
+	// disturbedUntil is the end of the last disturbance of any host.
+	disturbedUntil time.Time
+	fixes          map[string]bool      // the rollouts of "afloat fix", whose soaks may be shorter than a policy's
+	undone         map[partVersion]bool // by "afloat undo"
 	// By rollout: the versions that it gave to hosts, whether one of them crashes, and what the operator did.
 	brought        map[string][]partVersion
 	guilty, paused map[string]bool
@@ -91,6 +96,9 @@ type counts struct {
 	guarded   int // drains of hosts with a stored quorum
 
 	emergencies, reverts, outbreaks, pauses int
+	disturbances, fixes, undos              int
+	// doubts counts the suspicions against good versions, and deadServices those that status had to list.
+	doubts, deadServices int
 	// minorReleases counts the times that a host has reached one.
 	minorReleases int
 
@@ -107,9 +115,10 @@ type standingPolicy struct {
 }
 
 type hostTruth struct {
-	// faults has the start of each present fault, and faulty the last time that there was any.
+	// faults has the start of each present fault, and faulty the last time that there was any of its own.
 	faults map[fault]time.Time
 	faulty time.Time
+	own    map[fault]bool // the present faults that afloat has not caused
 	// vanished is set if the host last went down without telling the server.
 	vanished bool
 	needs    map[string]*need // by package
@@ -118,11 +127,16 @@ type hostTruth struct {
 	// undos has the last undo of each bad version.
 	undos map[packages.Release]undo
 	// broke is when the host last failed its health checks, and since when it has each package's version.
-	broke       time.Time
-	since       map[string]time.Time
-	kernel      string
-	kernelSince time.Time
-	lastDown    time.Time
+	broke          time.Time
+	since          map[string]time.Time
+	kernel         string
+	kernelSince    time.Time
+	lastDown       time.Time
+	booted         time.Time
+	disturbedUntil time.Time
+	// harmedSince is zero unless a change by afloat breaks the host. harmed is when that was last excused.
+	harmedSince time.Time
+	harmed      delay
 	// guarded and frozen are when a stored quorum or freeze last forbade to disrupt it.
 	guarded, frozen delay
 	state           sim.HostState   // at its last report
@@ -142,6 +156,8 @@ type need struct {
 	offered packages.Update
 	// versions are those that the host was offered and does not have yet, oldest first.
 	versions []offer
+	// undone is set if the host has had the offered version.
+	undone bool
 	// bad is when the host was last offered a bad version.
 	bad time.Time
 	// stopped is when the offered version was last paused, held, reverted or known to crash.
@@ -158,8 +174,9 @@ type offer struct {
 }
 
 type releaseTruth struct {
-	first time.Time // installation on any host
-	broke []int     // the hosts that installed it although it is bad for them
+	trials []*exposure // oldest first
+	// doubted is when a host undid it although it is good there, or zero.
+	doubted time.Time
 }
 
 // check starts to judge the invariants.
@@ -170,6 +187,7 @@ func (r *runner) check(ctx context.Context, _ line) error {
 	r.agents.StartChecks()
 	r.auditor = &auditor{world: r.world, releases: map[packages.Release]*releaseTruth{}, lostIn: map[string]bool{}, nextStatus: r.now(),
 		counts: counts{excused: map[excuse]int{}}, outbreaks: map[partVersion]*outbreak{}, brought: map[string][]partVersion{}, guilty: map[string]bool{},
+		fixes: map[string]bool{}, undone: map[partVersion]bool{},
 		paused: map[string]bool{}, revertedAt: map[string]time.Time{}, reverted: map[partVersion]bool{}, stops: map[string]delay{}, stoppedVersions: map[partVersion]delay{}}
 	return r.step(ctx, r.now())
 }
@@ -230,7 +248,7 @@ func storedPolicies(ctx context.Context, w *world) (all []*standingPolicy, err e
 
 func (a *auditor) addHosts() {
 	for len(a.truth) < len(a.hosts) {
-		a.truth = append(a.truth, &hostTruth{faults: map[fault]time.Time{}, needs: map[string]*need{}, orders: map[packages.Release]string{}, undos: map[packages.Release]undo{},
+		a.truth = append(a.truth, &hostTruth{faults: map[fault]time.Time{}, own: map[fault]bool{}, needs: map[string]*need{}, orders: map[packages.Release]string{}, undos: map[packages.Release]undo{},
 			since: map[string]time.Time{}, rollouts: map[string]bool{}, had: map[partVersion]bool{}, newest: map[sim.Part]string{}, gaps: map[string]*gap{}})
 	}
 }
@@ -245,6 +263,7 @@ func (a *auditor) look(ctx context.Context) error {
 		a.changed(c)
 	}
 	a.noteLimits()
+	a.unhealthy = later(a.unhealthy, earlier(a.disturbedUntil, a.now()))
 	for i, h := range a.hosts {
 		if !h.removed {
 			a.noteFaults(i)
@@ -252,7 +271,7 @@ func (a *auditor) look(ctx context.Context) error {
 			a.noteGaps(i)
 		}
 	}
-	if err := a.checkEmergencies(ctx); err != nil || a.now().Before(a.nextStatus) {
+	if err := errors.Join(a.checkEmergencies(ctx), a.checkDeadServices(ctx)); err != nil || a.now().Before(a.nextStatus) {
 		return err
 	}
 	a.nextStatus = a.now().Add(statusEvery)
@@ -267,6 +286,7 @@ func (a *auditor) look(ctx context.Context) error {
 	for i, h := range a.hosts {
 		if !h.removed {
 			a.checkArrival(i)
+			a.checkRestored(i)
 			a.checkGaps(i)
 		}
 	}
@@ -279,62 +299,29 @@ func (a *auditor) changed(c sim.PackageChange) {
 	if c.Unhealthy {
 		t.broke = c.At
 	}
+	a.endTrial(c)
 	if c.Undo {
 		if after, bad := a.repository.FailsAfter(name, c.Name, c.From); bad {
 			t.undos[packages.ReleaseOf(c.Name, c.From)] = undo{c.Order, t.since[c.Name].Add(after)}
+		} else {
+			a.checkLoss(c)
 		}
-		a.checkLoss(c)
 		return
 	}
 	a.delivered(delivery{partVersion{partPackages, c.Name, c.To}, c.Host, c.Rollout, c.At})
 	release := packages.ReleaseOf(c.Name, c.To)
 	if a.releases[release] == nil {
-		a.releases[release] = &releaseTruth{first: c.At}
+		a.releases[release] = &releaseTruth{}
 	}
-	r, order := a.releases[release], t.orders[release]
-	if t.orders[release], t.since[c.Name] = c.Order, c.At; order == "" {
+	if t.orders[release] == "" {
 		a.counts.installed++
 		if c.Name == releasePackage {
 			a.counts.minorReleases++
 		}
 	}
-	switch {
-	case !a.repository.Defective(name, c.Name, c.To) || order == c.Order:
-	case order != "" && t.interrupted(release):
-		a.grant(trialCutShort)
-	case order != "":
-		a.violated(contained, "the bad %s returned to %s", release, name)
-	default:
-		if r.broke = append(r.broke, c.Host); len(r.broke) > canaries {
-			a.violated(contained, "the bad %s reached %d hosts, the last being %s", release, len(r.broke), name)
-		}
-	}
-}
-
-// interrupted reports whether a host undid a bad version because another one failed first.
-// The version has not failed any check then, so its canary still has to test it.
-// Of the services that die at one instant, a simulated host sees the first by name.
-func (t *hostTruth) interrupted(release packages.Release) bool {
-	own := t.undos[release]
-	for name, other := range t.undos {
-		if other.order == own.order && cmp.Or(other.fails.Compare(own.fails), cmp.Compare(name.Source(), release.Source())) < 0 {
-			return true
-		}
-	}
-	return false
-}
-
-// checkLoss judges an undo. A host may give up what it has never run in good health.
-func (a *auditor) checkLoss(c sim.PackageChange) {
-	name, t, release := a.hosts[c.Host].name, a.truth[c.Host], packages.ReleaseOf(c.Name, c.From)
-	switch {
-	case t.orders[release] == c.Order, a.repository.Defective(name, c.Name, c.From):
-	case !a.revertedAt[c.Rollout].IsZero() || a.reverted[partVersion{partPackages, c.Name, c.From}]:
-		a.grant(changeReverted)
-	case a.guilty[c.Rollout], !t.broke.Before(t.since[c.Name]) && t.broke.Sub(t.since[c.Name]) < provenAfter:
-		a.grant(failedTogether)
-	default:
-		a.violated(kept, "%s lost the good %s", name, release)
+	t.orders[release], t.since[c.Name] = c.Order, c.At
+	if after, bad := a.repository.FailsAfter(name, c.Name, c.To); bad {
+		a.beginTrial(c, after)
 	}
 }
 
@@ -356,6 +343,7 @@ func (a *auditor) noteNeeds(i int) {
 		if len(n.versions) == 0 || n.offered.Version != u.Version {
 			n.versions = append(n.versions, offer{u.Version, now})
 		}
+		n.undone = t.orders[u.Release()] != ""
 		if n.offered = u; a.repository.Defective(a.hosts[i].name, u.Name, u.Version) {
 			n.bad = now
 		}
@@ -422,6 +410,9 @@ func (a *auditor) checkArrival(i int) {
 	for name, n := range t.needs {
 		for _, p := range a.policies {
 			since := p.ripe(n)
+			if r := a.releases[n.offered.Release()]; r != nil {
+				since = later(since, r.doubted) // checkRestored judges that delay
+			}
 			if now.Sub(since) > runTakes && p.covers(h, n.offered) && a.overdue(since, p.afterTwoRuns, append(a.delays(p, i, false), n.stopped)...) {
 				a.violated(arrives, "%s lacks %s %s after two runs of policy %s since %s", h.name, name, n.versions[0].version, p.Name, since.Format("Jan 2 15:04"))
 			}

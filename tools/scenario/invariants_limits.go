@@ -64,7 +64,7 @@ func (a *auditor) checkQuorum(host int) {
 		a.counts.guarded++
 		switch h := a.hosts[host]; {
 		case out+unnoticed <= c.spare:
-		case !a.agents.Healthy(host): // it was out of service already
+		case !a.agents.Healthy(host), a.agents.Disturbed(host): // it was out of service already
 			a.grant(hostFault)
 		case out <= c.spare:
 			a.grant(notYetMissed)
@@ -120,14 +120,14 @@ func (a *auditor) room(p *standingPolicy) int {
 // delays returns what has kept a policy from a host. Freezes bind neither emergencies nor reverts, which are urgent.
 func (a *auditor) delays(p *standingPolicy, i int, urgent bool) []delay {
 	t := a.truth[i]
-	all := []delay{{t.faulty, hostFault}, p.forbidden}
+	all := []delay{{t.faulty, hostFault}, t.harmed, p.forbidden}
 	drains := p.Target.Kind().Drains("", nil)
 	if drains {
 		all = append(all, t.guarded)
 	}
 	switch {
 	case urgent:
-		return append(all, delay{a.serverStarted, serverDown})
+		return append(all, delay{a.serverStarted, serverDown}, delay{a.disturbedUntil, hostFault})
 	case drains:
 		return append(all, t.frozen)
 	}

@@ -62,7 +62,8 @@ func (a *auditor) inEffect(d delivery) bool {
 		return false
 	}
 	if d.part == partPackages {
-		return a.agents.Updated(d.host, d.name) == d.version
+		reinstalled := a.truth[d.host].since[d.name].After(d.at) // that is another delivery
+		return a.agents.Updated(d.host, d.name) == d.version && !reinstalled
 	}
 	if tiedToKernel(d.part) && d.at.Before(a.truth[d.host].kernelSince) {
 		return false
@@ -94,6 +95,9 @@ func (a *auditor) observeHost(i int) {
 	t, state, order := a.truth[i], a.agents.State(i), a.hosts[i].orders.Desired
 	if state.Drains > t.state.Drains {
 		a.checkQuorum(i)
+	}
+	if state.Boots != t.state.Boots {
+		t.booted = a.now()
 	}
 	if state.Panics > t.state.Panics {
 		a.noteCrash(i, partVersion{part: state.LastPanic.Part, version: state.LastPanic.Version})
@@ -170,7 +174,8 @@ func (a *auditor) noteCrash(i int, v partVersion) {
 		o.hosts = append(o.hosts, i)
 		o.suspects = append(o.suspects, a.otherSuspects(i)...)
 	}
-	a.lastPanic, a.unhealthy, a.truth[i].faulty = a.now(), a.now(), a.now()
+	a.lastPanic, a.truth[i].broke = a.now(), a.now()
+	a.noteHarm(i, true)
 }
 
 // otherSuspects returns the rollouts that have recently given a host harmless kernel code.
@@ -198,6 +203,23 @@ func (a *auditor) tied(id string) bool {
 	return false
 }
 
+// crashExcuse returns why the gate's rules leave crashing code on a host, or "".
+func (a *auditor) crashExcuse(i int) excuse {
+	v, crashing := a.crashingOn(i)
+	if !crashing {
+		return ""
+	}
+	o, t := a.outbreak(v, i), a.truth[i]
+	reverts := slices.ContainsFunc(a.rollouts, func(r api.Rollout) bool { return t.rollouts[r.ID] && a.guilty[r.ID] && r.State == api.RolloutReverting })
+	switch {
+	case len(o.hosts) == 1 && o.reached > 1 && !reverts:
+		return singleWitness
+	case slices.ContainsFunc(o.suspects, func(id string) bool { return a.stopExcuse(a.rollout(id)) != "" }):
+		return ambiguous
+	}
+	return ""
+}
+
 // checkCrashes finds hosts that are left to crash, and rollouts that stay held for the crashes of another.
 func (a *auditor) checkCrashes() {
 	for i, t := range a.truth {
@@ -209,11 +231,8 @@ func (a *auditor) checkCrashes() {
 		for _, p := range a.policies {
 			delays = append(delays, p.forbidden)
 		}
-		reverts := slices.ContainsFunc(a.rollouts, func(r api.Rollout) bool { return t.rollouts[r.ID] && a.guilty[r.ID] && r.State == api.RolloutReverting })
-		if len(o.hosts) == 1 && o.reached > 1 && !reverts {
-			a.grant(singleWitness)
-		} else if slices.ContainsFunc(o.suspects, func(id string) bool { return a.stopExcuse(a.rollout(id)) != "" }) {
-			a.grant(ambiguous)
+		if why := a.crashExcuse(i); why != "" {
+			a.grant(why)
 		} else if a.overdue(o.first, within(day), delays...) {
 			a.violated(stopped, "%s still runs %s, which has crashed hosts since %s", a.hosts[i].name, v, o.first.Format(time.Stamp))
 		}

@@ -14,6 +14,7 @@ import (
 type undoing struct {
 	delivery
 	policy *standingPolicy
+	since  time.Time
 }
 
 func (a *auditor) rollout(id string) (r api.Rollout) {
@@ -34,7 +35,7 @@ func (a *auditor) revertible() (all []delivery) {
 			break
 		}
 		switch r := a.rollout(d.rollout); {
-		case !a.inEffect(d), !a.revertedAt[d.rollout].IsZero(), a.guilty[d.rollout], goesBack(r):
+		case !a.inEffect(d), !a.revertedAt[d.rollout].IsZero(), a.undone[d.partVersion], a.guilty[d.rollout], goesBack(r):
 		case r.Ended && a.now().Sub(r.Finished) >= revertibleFor && strings.HasPrefix(r.Target, string(partPackages)):
 			a.grant(lateHost)
 		default:
@@ -61,7 +62,7 @@ func (a *auditor) checkReverts() {
 	}
 	a.undoing = slices.DeleteFunc(a.undoing, func(u undoing) bool { return !a.inEffect(u.delivery) })
 	for _, u := range a.undoing {
-		since, delays := a.revertedAt[u.rollout], append(a.delays(u.policy, u.host, true), a.truth[u.host].guarded)
+		since, delays := u.since, append(a.delays(u.policy, u.host, true), a.truth[u.host].guarded)
 		if a.overdue(since, within(runTakes), delays...) && !a.overwritten(u.rollout) {
 			a.violated(reversible, "%s keeps %s, although rollout %s was reverted on %s", a.hosts[u.host].name, u.partVersion, u.rollout, since.Format(time.Stamp))
 		}
@@ -108,6 +109,6 @@ func (a *auditor) revert(ctx context.Context, r api.Rollout, recent []delivery) 
 		a.reverted[n.version()] = true
 	}
 	for _, d := range own {
-		a.undoing = append(a.undoing, undoing{d, a.policy(r.Name)})
+		a.undoing = append(a.undoing, undoing{d, a.policy(r.Name), a.now()})
 	}
 }

@@ -38,19 +38,26 @@ var showing = map[fault][]reason.Code{
 // noteFaults follows what is wrong with a host.
 func (a *auditor) noteFaults(i int) {
 	f, t, now := a.agents.PackageFaults(i), a.truth[i], a.now()
-	note := func(which fault, present bool) {
-		since, known := t.faults[which]
+	noteWhose := func(which fault, present, own bool) {
+		_, known := t.faults[which]
 		switch {
 		case present && !known:
 			t.faults[which] = now
 		case !present && known:
 			delete(t.faults, which)
 		}
-		if present || !since.IsZero() {
-			t.faulty, a.unhealthy = now, now
+		if present || known {
+			a.unhealthy = now
 		}
+		if present && own || t.own[which] {
+			t.faulty = now
+		}
+		t.own[which] = present && own
 	}
-	if note(offline, a.isDown(i)); a.isMissed(i) {
+	note := func(which fault, present bool) { noteWhose(which, present, true) }
+	_, crashes := a.crashingOn(i)
+	broken := a.brokenByUpdate(i)
+	if noteWhose(offline, a.isDown(i), !crashes || a.isMissed(i)); a.isMissed(i) {
 		t.lastDown = now
 	}
 	if t.vanished && a.isDown(i) {
@@ -58,13 +65,13 @@ func (a *auditor) noteFaults(i int) {
 		a.lostIn[a.hosts[i].orders.Desired.Rollout] = true // it may be admitted before the server misses it
 	}
 	t.vanished = t.vanished && a.isDown(i)
-	_, crashes := a.crashingOn(i)
-	note(crashing, crashes)
+	noteWhose(crashing, crashes, false)
 	note(stale, !f.StaleSince.IsZero())
 	note(diskFull, f.DiskFull)
 	note(installFails, f.InstallFails)
 	note(undoFails, f.UndoFails)
-	note(unhealthy, !a.agents.Healthy(i))
+	noteWhose(unhealthy, !a.agents.Healthy(i), !broken)
+	a.noteHarm(i, crashes || broken)
 }
 
 // checkStatus compares the attention items of "afloat status" with the truth.
@@ -159,7 +166,7 @@ func (a *auditor) mustShow(i int) (all []fault) {
 		}
 		r := a.releases[packages.ReleaseOf(n.offered.Name, n.offered.Version)]
 		if n.bad.Equal(now) {
-			if r != nil && len(r.broke) > 0 && now.Sub(r.first) > day && len(t.faults) == 0 {
+			if r != nil && slices.ContainsFunc(r.trials, func(t *exposure) bool { return t.failedBy(now.Add(-day)) }) && len(t.faults) == 0 {
 				all = append(all, badVersion)
 			}
 			continue

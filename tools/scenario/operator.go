@@ -17,6 +17,8 @@ var operations = map[string]statement{
 	"start":  {"POLICY", 1, many, (*runner).startRollout},
 	"pause":  {"NAME", 1, 1, (*runner).pauseRollouts},
 	"resume": {"NAME", 1, 1, (*runner).resumeRollouts},
+	"fix":    {"NAME [FLAG...]", 1, many, (*runner).fixPackage},
+	"undo":   {"NAME", 1, 1, (*runner).undoPackage},
 	"revert": {"PART", 1, 1, (*runner).revertPart},
 }
 

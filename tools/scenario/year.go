@@ -113,8 +113,10 @@ func (t yearTotals) String() string {
 		granted = append(granted, fmt.Sprint(e, " ", t.excused[e]))
 	}
 	return fmt.Sprintf("%d updates published, %d installed, %d faults, %d violations\n"+
-		"checked: status for %d faults and on %d healthy days, %d drains under a quorum, %d emergencies, %d reverts, %d crashing changes, %d pauses, %d minor releases on hosts\nexcused: %s",
-		t.releases, t.installed, t.faults, t.violations, t.shown, t.quiet, t.guarded, t.emergencies, t.reverts, t.outbreaks, t.pauses, t.minorReleases, strings.Join(granted, ", "))
+		"checked: status for %d faults and on %d healthy days, %d drains under a quorum, %d emergencies, %d reverts, %d crashing changes, %d pauses, %d minor releases on hosts,\n"+
+		"  %d disturbances of hosts, %d suspicions against good updates, %d dead services, %d rollouts of fix, %d undos\nexcused: %s",
+		t.releases, t.installed, t.faults, t.violations, t.shown, t.quiet, t.guarded, t.emergencies, t.reverts, t.outbreaks, t.pauses, t.minorReleases,
+		t.disturbances, t.doubts, t.deadServices, t.fixes, t.undos, strings.Join(granted, ", "))
 }
 
 func (t *yearTotals) add(l *life, c counts) {
@@ -128,6 +130,11 @@ func (t *yearTotals) add(l *life, c counts) {
 	t.reverts += c.reverts
 	t.outbreaks += c.outbreaks
 	t.pauses += c.pauses
+	t.disturbances += c.disturbances
+	t.doubts += c.doubts
+	t.deadServices += c.deadServices
+	t.fixes += c.fixes
+	t.undos += c.undos
 	t.minorReleases += c.minorReleases
 	for e, n := range c.excused {
 		t.excused[e] += n

@@ -90,6 +90,12 @@ func violated(t *testing.T, script string, tamper func(*host, *wire.Report)) (al
 	return all
 }
 
+func hideFailures(_ *host, r *wire.Report) {
+	if r.Troubles = nil; r.Phase == wire.PhaseFailed {
+		r.Phase, r.Reason, r.Code, r.UpdateResult = wire.PhaseApplied, "", "", &wire.UpdateResult{Nonce: r.Nonce, Changed: true}
+	}
+}
+
 // Each control is a script that passes, and a sabotage after which it must fail: an operator's
 // command in place of the line "#sabotage", or reports that lie.
 func TestEachInvariantHasAControl(t *testing.T) {
@@ -109,11 +115,10 @@ func TestEachInvariantHasAControl(t *testing.T) {
 			tamper: func(_ *host, r *wire.Report) { r.Updates.Code, r.Updates.Error = "", "" }},
 		{name: "hosts invent stale lists", breaks: quiet, script: "wait 3d",
 			tamper: func(_ *host, r *wire.Report) { r.Updates.Error = "control" }},
-		{name: "hosts hide their failures", breaks: contained, script: "bad openssl 1.1 * 5m\nwait 3d", tamper: func(_ *host, r *wire.Report) {
-			if r.Phase == wire.PhaseFailed {
-				r.Phase, r.Reason, r.Code, r.UpdateResult = wire.PhaseApplied, "", "", &wire.UpdateResult{Nonce: r.Nonce, Changed: true}
-			}
-		}},
+		{name: "hosts hide their failures", breaks: contained, script: "bad openssl 1.1 * 5m\nwait 3d", tamper: hideFailures},
+		{name: "hosts hide a late failure", breaks: reported, script: "bad openssl 1.1 * 9h\nwait 3d", tamper: hideFailures},
+		{name: "a good update stays blocked after a coincidence", breaks: restored, command: "afloat rollout revert r1 --reason control",
+			script: "until 2025-11-04T09:05\nservice-fails web-* 30m\nwait 2m\n#sabotage\nwait 18d"},
 		{name: "a bad version is allowed again", breaks: contained, script: "bad openssl 1.1\nwait 3d\n#sabotage\nwait 7d",
 			command: "for i in 1 2 3 4; do afloat host release web-$i --reason control; done; afloat bundle allow r1 --reason control"},
 		{name: "a good rollout is reverted", breaks: kept, script: "wait 5d\n#sabotage\nwait 1d", command: "afloat rollout revert r1 --reason control"},

@@ -1,0 +1,105 @@
+package main
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/sim"
+)
+
+// shortestSoak is how long every agent watches an update. A policy's canary waits for at least that.
+const shortestSoak = 10 * time.Minute
+
+// exposure is the time in which a host had a version that is bad for it, under one order.
+type exposure struct {
+	host           int
+	order, rollout string
+	// fails is when the version breaks the host, or would have. ended is zero while the host has it.
+	began, fails, ended time.Time
+	// late is set if the hosts after this one need not wait for its failure.
+	late bool
+	// spoiled is set if a disturbance of the host could explain the failure too.
+	spoiled bool
+	// checked is when status was last read for its failure.
+	checked time.Time
+}
+
+// failedBy reports whether the version had broken the host at a time.
+func (t *exposure) failedBy(at time.Time) bool {
+	return !t.fails.After(at) && (t.ended.IsZero() || !t.ended.Before(t.fails))
+}
+
+// endTrial notes that a host no longer has a version.
+func (a *auditor) endTrial(c sim.PackageChange) {
+	r := a.releases[packages.ReleaseOf(c.Name, c.From)]
+	if r == nil {
+		return
+	}
+	for _, t := range r.trials {
+		if t.host == c.Host && t.ended.IsZero() {
+			t.ended, t.spoiled = c.At, a.truth[c.Host].disturbedUntil.After(t.began)
+		}
+	}
+}
+
+// beginTrial judges the installation of a bad version. Proof takes two failures, and the first hosts of
+// the peer groups start side by side. Hosts that start before a late failure can be known do not count.
+func (a *auditor) beginTrial(c sim.PackageChange, after time.Duration) {
+	release, name := packages.ReleaseOf(c.Name, c.To), a.hosts[c.Host].name
+	r := a.releases[release]
+	if at := slices.IndexFunc(r.trials, func(t *exposure) bool { return t.host == c.Host && t.order == c.Order }); at >= 0 {
+		r.trials[at].ended, r.trials[at].fails = time.Time{}, c.At.Add(after)
+		return
+	}
+	known, failures, returns, hosts := false, 0, false, map[int]bool{c.Host: true}
+	for _, t := range r.trials {
+		returns = returns || t.host == c.Host
+		if t.spoiled {
+			continue
+		}
+		if t.failedBy(c.At.Add(-stopsWithin)) {
+			known = true
+		}
+		if t.failedBy(c.At) {
+			failures++
+		}
+		if !t.late {
+			hosts[t.host] = true
+		}
+	}
+	late := !known && (after > shortestSoak || a.fixes[c.Rollout])
+	r.trials = append(r.trials, &exposure{host: c.Host, order: c.Order, rollout: c.Rollout, began: c.At, fails: c.At.Add(after), late: late})
+	switch {
+	case returns && failures < canaries:
+	case returns && a.truth[c.Host].interrupted(release):
+		a.grant(trialCutShort)
+	case returns:
+		a.violated(contained, "the bad %s returned to %s after %d failures", release, name, failures)
+	case !late && len(hosts) > a.peerGroups()+canaries-1:
+		a.violated(contained, "the bad %s reached %d hosts, the last being %s", release, len(hosts), name)
+	}
+}
+
+// peerGroups returns how many different services the hosts run.
+func (a *auditor) peerGroups() int {
+	services := map[string]bool{}
+	for _, h := range a.hosts {
+		services[h.labels["service"]] = true
+	}
+	return len(services)
+}
+
+// interrupted reports whether a host undid a bad version because another one failed first.
+// The version has not failed any check then, so its canary still has to test it.
+// Of the services that die at one instant, an order's result names the first by name.
+func (t *hostTruth) interrupted(release packages.Release) bool {
+	own := t.undos[release]
+	for name, other := range t.undos {
+		if other.order == own.order && cmp.Or(other.fails.Compare(own.fails), cmp.Compare(name.Source(), release.Source())) < 0 {
+			return true
+		}
+	}
+	return false
+}
