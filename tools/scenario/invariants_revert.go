@@ -94,7 +94,7 @@ func (a *auditor) revert(ctx context.Context, r api.Rollout, recent []delivery) 
 	own := slices.DeleteFunc(slices.Clone(recent), func(d delivery) bool { return d.rollout != r.ID })
 	if refusal := a.control(ctx, r.ID, api.VerbRevert); refusal != nil { // that may only say what other rollouts keep
 		if now, err := a.server.client.RolloutStatus(ctx, r.ID); err != nil || !goesBack(now) {
-			if len(own) > 0 {
+			if len(own) > 0 && !a.overwritten(r.ID) { // a package rollout may have brought the kernel too
 				a.violated(reversible, "the revert of rollout %s was refused: %v", r.ID, refusal)
 			}
 			return
