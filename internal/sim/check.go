@@ -158,7 +158,9 @@ func (c *checker) moved(id fleet.HostID, m state.Move, at time.Time) {
 	}
 	switch m.To {
 	case rollout.Soaking:
-		h.applied = at
+		if from != rollout.Reverting || h.applied.IsZero() { // the updates that an undo leaves have soaked all along
+			h.applied = at
+		}
 	case rollout.Reverting:
 		if m.Act != nil {
 			c.alive(id, m.Rollout, "taken back by an action")
@@ -294,7 +296,9 @@ func (c *checker) commanded(cmd state.Command) {
 	case state.Abort, state.Pause:
 		x.stopped = "the command to " + string(cmd.Verb)
 	case state.Revert:
-		c.reverts(cmd.Rollout)
+		if len(cmd.Releases) == 0 { // a rollout goes on without the updates that a revert names
+			c.reverts(cmd.Rollout)
+		}
 	case state.Resume:
 		x.stopped = ""
 	}
