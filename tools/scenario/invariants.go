@@ -76,8 +76,9 @@ type auditor struct {
 	lastPanic   time.Time
 	// disturbedUntil is the end of the last disturbance of any host.
 	disturbedUntil time.Time
-	fixes          map[string]bool      // the rollouts of "afloat fix", whose soaks may be shorter than a policy's
-	undone         map[partVersion]bool // by "afloat undo"
+	triedForOthers map[string]sampledHost // by service
+	fixes          map[string]bool        // the rollouts of "afloat fix", whose soaks may be shorter than a policy's
+	undone         map[partVersion]bool   // by "afloat undo"
 	// By rollout: the versions that it gave to hosts, whether one of them crashes, and what the operator did.
 	brought        map[string][]partVersion
 	guilty, paused map[string]bool
@@ -187,7 +188,7 @@ func (r *runner) check(ctx context.Context, _ line) error {
 	r.agents.StartChecks()
 	r.auditor = &auditor{world: r.world, releases: map[packages.Release]*releaseTruth{}, lostIn: map[string]bool{}, nextStatus: r.now(),
 		counts: counts{excused: map[excuse]int{}}, outbreaks: map[partVersion]*outbreak{}, brought: map[string][]partVersion{}, guilty: map[string]bool{},
-		fixes: map[string]bool{}, undone: map[partVersion]bool{},
+		triedForOthers: map[string]sampledHost{}, fixes: map[string]bool{}, undone: map[partVersion]bool{},
 		paused: map[string]bool{}, revertedAt: map[string]time.Time{}, reverted: map[partVersion]bool{}, stops: map[string]delay{}, stoppedVersions: map[partVersion]delay{}}
 	return r.step(ctx, r.now())
 }

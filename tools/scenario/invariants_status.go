@@ -31,7 +31,7 @@ var showing = map[fault][]reason.Code{
 	stale:        {reason.StaleUpdateList},
 	diskFull:     {reason.PackageNoSpace, reason.HostSetAside},
 	installFails: {reason.PackageInstallFailed, reason.PackageSuspected, reason.HostSetAside},
-	unhealthy:    {reason.UnhealthyBefore, reason.PackageUnhealthy, reason.PackageSuspected, reason.HostSetAside, reason.RevertFailed},
+	unhealthy:    {reason.UnhealthyBefore, reason.PackageUnhealthy, reason.PackageSuspected, reason.HostSetAside, reason.RevertFailed, reason.RuleUpdateSymptom},
 	badVersion:   {reason.PackageBlocked, reason.PackageUnhealthy, reason.PackageSuspected},
 }
 

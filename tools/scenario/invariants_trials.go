@@ -53,7 +53,7 @@ func (a *auditor) beginTrial(c sim.PackageChange, after time.Duration) {
 		r.trials[at].ended, r.trials[at].fails = time.Time{}, c.At.Add(after)
 		return
 	}
-	known, failures, returns, hosts := false, 0, false, map[int]bool{c.Host: true}
+	known, returns, hosts := false, false, map[int]bool{c.Host: true}
 	for _, t := range r.trials {
 		returns = returns || t.host == c.Host
 		if t.spoiled {
@@ -62,24 +62,30 @@ func (a *auditor) beginTrial(c sim.PackageChange, after time.Duration) {
 		if t.failedBy(c.At.Add(-stopsWithin)) {
 			known = true
 		}
-		if t.failedBy(c.At) {
-			failures++
-		}
 		if !t.late {
 			hosts[t.host] = true
 		}
 	}
+	added := !slices.ContainsFunc(r.trials, func(t *exposure) bool { return t.host == c.Host && !t.late })
 	late := !known && (after > shortestSoak || a.fixes[c.Rollout])
+	proven := r.provenBy(c.At)
 	r.trials = append(r.trials, &exposure{host: c.Host, order: c.Order, rollout: c.Rollout, began: c.At, fails: c.At.Add(after), late: late})
 	switch {
-	case returns && failures < canaries:
-	case returns && a.truth[c.Host].interrupted(release):
+	case returns && proven && a.truth[c.Host].interrupted(release):
 		a.grant(trialCutShort)
-	case returns:
-		a.violated(contained, "the bad %s returned to %s after %d failures", release, name, failures)
-	case !late && len(hosts) > a.peerGroups()+canaries-1:
+	case returns && proven:
+		a.violated(contained, "the bad %s returned to %s, although its fault is proven", release, name)
+	case !late && added && len(hosts) > a.peerGroups()+canaries-1:
 		a.violated(contained, "the bad %s reached %d hosts, the last being %s", release, len(hosts), name)
 	}
+}
+
+// provenBy reports whether the version has failed again after an undo had cured a host. Hosts that fail together may only share an outage.
+func (r *releaseTruth) provenBy(at time.Time) bool {
+	undone := slices.DeleteFunc(slices.Clone(r.trials), func(t *exposure) bool { return t.spoiled || t.ended.IsZero() || !t.failedBy(at) })
+	return slices.ContainsFunc(undone, func(first *exposure) bool {
+		return slices.ContainsFunc(undone, func(again *exposure) bool { return again != first && !again.fails.Before(first.ended) })
+	})
 }
 
 // peerGroups returns how many different services the hosts run.

@@ -36,7 +36,7 @@ func (a *auditor) checkLoss(c sim.PackageChange) {
 	}
 	installed := t.since[c.Name]
 	disturbed := t.disturbedUntil.Add(stopsWithin).After(c.At)
-	if disturbed {
+	if disturbed = disturbed || a.undoesForOthers(c); disturbed {
 		t.broke = c.At
 	}
 	if r := a.releases[release]; r != nil && (r.doubted.IsZero() || disturbed) { // a new coincidence is a new suspicion
@@ -50,6 +50,26 @@ func (a *auditor) checkLoss(c sim.PackageChange) {
 	default:
 		a.violated(kept, "%s lost the good %s", name, release)
 	}
+}
+
+// undoesForOthers reports whether a host is the one of its service that undoes its updates while others have
+// a lasting symptom. A bad update of a shared service looks like that service's outage.
+func (a *auditor) undoesForOthers(c sim.PackageChange) bool {
+	if !a.disturbedUntil.Add(stopsWithin).After(c.At) {
+		return false
+	}
+	service := a.hosts[c.Host].labels["service"]
+	if last := a.triedForOthers[service]; last.until.Equal(a.disturbedUntil) {
+		return last.host == c.Host
+	}
+	a.triedForOthers[service] = sampledHost{c.Host, a.disturbedUntil}
+	return true
+}
+
+// sampledHost is a healthy host that has undone its updates during the disturbance that ends at a time.
+type sampledHost struct {
+	host  int
+	until time.Time
 }
 
 // checkRestored finds the good updates that a verdict keeps from a working host. No hold is an excuse.
