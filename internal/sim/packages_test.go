@@ -9,6 +9,9 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/peers"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 )
 
 const weeklyPolicy = "name: weekly\ntarget: {packages: security}\npackages: {then: restart-or-reboot}\nunavailable: 20%\n"
@@ -89,6 +92,29 @@ func TestCheckerSeesABlockedUpdate(t *testing.T) {
 	w.check.before(state.Record{Updates: []state.UpdateEvent{{Kind: state.UpdateBlocked, Release: "nginx=1.0-1"}}})
 	if w.turn(); len(w.out.Broken) == 0 || !strings.Contains(w.out.Broken[0], "nginx=1.0-1") {
 		t.Errorf("the checker found %v", w.out.Broken)
+	}
+}
+
+func TestCheckerSeesAnUpdateThatARulingBinds(t *testing.T) {
+	const release = "nginx=1.0-1"
+	proof := verdict.Evidence{Failures: 2, Cures: 2, Isolated: true}
+	trial := []packages.Release{release}
+	for name, c := range map[string]struct {
+		ruling verdict.Ruling
+		trial  []packages.Release
+		broken bool
+	}{
+		"suspect on trial":      {verdict.Ruling{Failed: []peers.Group{"web"}}, trial, false},
+		"suspect without trial": {verdict.Ruling{Failed: []peers.Group{"web"}}, nil, true},
+		"proven fault":          {verdict.Ruling{Evidence: proof, Failed: []peers.Group{"web"}}, trial, true},
+		"spared group":          {verdict.Ruling{Evidence: proof, Spared: []peers.Group{"web"}}, nil, false},
+	} {
+		w := begun(t, Options{Policy: weeklyPolicy, Fleet: Generated(5), Check: true})
+		w.state.BadTargets[state.UpdateKey(release)] = state.Bad{Ruling: &c.ruling}
+		w.check.checkRuling(w.state.Rollout("r1"), state.Move{Act: &state.Act{Peers: "web"}, Trial: c.trial}, release)
+		if broken := len(w.out.Broken) > 0; broken != c.broken {
+			t.Errorf("%s: the checker found %v", name, w.out.Broken)
+		}
 	}
 }
 

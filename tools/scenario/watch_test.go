@@ -65,6 +65,14 @@ func TestAgentsReportASymptomAfterTwoLooks(t *testing.T) {
 	}
 }
 
+func TestAgentsWatchAfterTheSoakAndABoot(t *testing.T) {
+	t.Parallel()
+	got, after, found := firstSymptom(t, "until 2025-11-04T12:00\nshutdown * 5m\nuntil 2025-11-04T15:00\nservice-fails * 10m")
+	if !found || got.Unit != "web.service" || after < 30*time.Second || after > 152*time.Second {
+		t.Errorf("reported %+v (%t) after %s, want web.service after 30 to 150 seconds", got, found, after)
+	}
+}
+
 func TestAgentsMissWhatRealOnesCannotSee(t *testing.T) {
 	t.Parallel()
 	for _, script := range []string{

@@ -15,7 +15,7 @@ func TestYear(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	total, err := playYears(t.Context(), yearOptions{seed: 1, fleets: 2, weeks: 52}, &out)
-	if err != nil || total.installed == 0 || total.faults == 0 || total.shown == 0 || total.quiet == 0 {
+	if err != nil || total.installed == 0 || total.faults == 0 || total.shown == 0 || total.quiet == 0 || total.doubts == 0 || total.fixes == 0 {
 		t.Errorf("%v\n%s", err, out.String())
 	}
 }
@@ -117,6 +117,7 @@ func TestEachInvariantHasAControl(t *testing.T) {
 			tamper: func(_ *host, r *wire.Report) { r.Updates.Error = "control" }},
 		{name: "hosts hide their failures", breaks: contained, script: "bad openssl 1.1 * 5m\nwait 3d", tamper: hideFailures},
 		{name: "hosts hide a late failure", breaks: reported, script: "bad openssl 1.1 * 9h\nwait 3d", tamper: hideFailures},
+		{name: "hosts that an update broke get no other", breaks: arrives, script: "bad openssl 1.1 * 9h\nwait 3d\npublish curl 1.1\nwait 15d", tamper: hideFailures},
 		{name: "a good update stays blocked after a coincidence", breaks: restored, command: "afloat rollout revert r1 --reason control",
 			script: "until 2025-11-04T09:05\nservice-fails web-* 30m\nwait 2m\n#sabotage\nwait 18d"},
 		{name: "a bad version is allowed again", breaks: contained, script: "bad openssl 1.1\nwait 3d\n#sabotage\nwait 7d",
