@@ -91,6 +91,8 @@ func (a *auditor) checkStatus(ctx context.Context) error {
 			case slices.ContainsFunc(items, func(item api.Alert) bool { return slices.Contains(showing[f], reason.Code(item.Code)) }):
 			case f == diskFull && a.retries(i):
 				a.grant(retrying)
+			case f == badVersion && a.retryLacksRoom(i):
+				a.grant(budgetUsed)
 			default:
 				a.violated(shown, "status does not list the %s of %s", f, h.name)
 			}
@@ -141,6 +143,21 @@ func (a *auditor) retries(i int) bool {
 		pending := (goesOn || stands) && !a.truth[i].rollouts[r.ID]
 		return pending && p != nil && p.updatesPackages() && p.Select.Matches(a.hosts[i].labels)
 	})
+}
+
+// retryLacksRoom reports whether a host's bad versions are only suspects so far, and a limit keeps their next try from starting.
+func (a *auditor) retryLacksRoom(i int) bool {
+	for _, n := range a.truth[i].needs {
+		r := a.releases[n.offered.Release()]
+		if r == nil || !n.bad.Equal(a.now()) {
+			continue
+		}
+		limited := func(p *standingPolicy) bool { return p.covers(a.hosts[i], n.offered) && a.room(p) <= 0 }
+		if r.provenBy(a.now()) || !slices.ContainsFunc(a.policies, limited) {
+			return false
+		}
+	}
+	return true
 }
 
 // runsCurrentCode reports whether a host needs nothing but package updates.

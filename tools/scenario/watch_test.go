@@ -16,6 +16,8 @@ apply {name: weekly, target: {packages: security}, schedule: "Tue 09:00", waves:
 publish nginx 1.1
 `
 
+const inSoak = "until 2025-11-04T09:30\n"
+
 // firstSymptom plays a script, and returns the first symptom that a host reports after it, and how much later.
 func firstSymptom(t *testing.T, script string) (symptom verdict.Symptom, after time.Duration, found bool) {
 	t.Helper()
@@ -51,14 +53,14 @@ func firstSymptom(t *testing.T, script string) (symptom verdict.Symptom, after t
 func TestAgentsReportASymptomAfterTwoLooks(t *testing.T) {
 	t.Parallel()
 	for script, want := range map[string]verdict.Symptom{
-		"outage * 5m":                  {Code: verdict.PolicyCheck},
-		"flag * service-down":          {Code: verdict.PolicyCheck},
-		"service-fails * 5m":           {Code: verdict.UnitFailed, Unit: "web.service"},
-		"service-stops * 5m":           {Code: verdict.UnitStopped, Unit: "web.service"},
-		"damages nginx 1.1 * 1m":       {Code: verdict.UnitFailed, Unit: "nginx.service"},
-		"flag * released\noutage * 5m": {},
+		inSoak + "outage * 5m":                       {Code: verdict.PolicyCheck},
+		inSoak + "flag * service-down":               {Code: verdict.PolicyCheck},
+		inSoak + "service-fails * 5m":                {Code: verdict.UnitFailed, Unit: "web.service"},
+		inSoak + "service-stops * 5m":                {Code: verdict.UnitStopped, Unit: "web.service"},
+		inSoak + "damages nginx 1.1 * 1m":            {Code: verdict.UnitFailed, Unit: "nginx.service"},
+		"flag * released\n" + inSoak + "outage * 5m": {},
 	} {
-		got, after, found := firstSymptom(t, "until 2025-11-04T09:30\n"+script)
+		got, after, found := firstSymptom(t, script)
 		if !found || got != want || after < 30*time.Second || after > 62*time.Second {
 			t.Errorf("%q: reported %+v (%t) after %s, want %+v after 30 to 60 seconds", script, got, found, after, want)
 		}
@@ -76,7 +78,7 @@ func TestAgentsWatchAfterTheSoakAndABoot(t *testing.T) {
 func TestAgentsMissWhatRealOnesCannotSee(t *testing.T) {
 	t.Parallel()
 	for _, script := range []string{
-		"until 2025-11-04T09:30\noutage * 20s",
+		inSoak + "outage * 20s",
 		"flag * released\nbad nginx 1.1 * 2h\nuntil 2025-11-04T10:50",
 		"bad nginx 1.1 * 20d\nuntil 2025-11-24T08:50",
 	} {
