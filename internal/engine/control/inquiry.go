@@ -57,7 +57,7 @@ func (t *turn) answerTo(r *rollout.Rollout, q *rollout.Inquiry) answer {
 	count := map[wire.Health]int{}
 	for _, id := range q.Controls {
 		seen := t.Inventory.Host(id)
-		if seen != nil && !inventory.Quiet(r, seen, t.Now) && !t.Index.Hosts[seen.Place-1].Acting {
+		if seen != nil && !inventory.Quiet(r, seen, t.Now) && !t.Index.Hosts[seen.Place-1].Acting && !t.failsOtherwise(id, q) {
 			count[seen.Report.Health]++
 		}
 	}
@@ -73,6 +73,15 @@ func (t *turn) answerTo(r *rollout.Rollout, q *rollout.Inquiry) answer {
 		return controlsFail
 	}
 	return controlsPass
+}
+
+// failsOtherwise reports whether a control has lost another service than the one in question. Its checks then fail for that.
+func (t *turn) failsOtherwise(id fleet.HostID, q *rollout.Inquiry) bool {
+	h := t.State.Decided(id)
+	if h == nil || h.Trouble == nil || h.Trouble.Tested() {
+		return false
+	}
+	return h.Trouble.Suspects != "" && h.Trouble.Symptom.Unit != "" && h.Trouble.Symptom.Unit != q.Unit
 }
 
 // uncompared reports whether an undo has to wait because no peer can tell an outage from a fault. That is of no

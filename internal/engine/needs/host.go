@@ -122,7 +122,7 @@ func (f *Fleet) HostOf(s *state.State, v *inventory.Inventory, h *inventory.Host
 	}
 	if d := s.Decided(h.ID); d != nil {
 		out.Rejected, out.Dropped = slices.Clone(d.Rejected), d.Dropped
-		out.FailedChecks, out.Trouble = d.FailedChecks, troubleOf(s, d)
+		out.FailedChecks, out.Trouble = d.FailedChecks, cmp.Or(troubleOf(s, d), unclaimedTrouble(d, r.Troubles))
 		if d.Aside != nil {
 			out.Aside, out.SameList = new(*d.Aside), d.Aside.List == r.Updates.Digest
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 // troubleOf returns the concern of a host with a lasting symptom after its updates, or the zero value. h may be nil.
@@ -39,6 +40,19 @@ func troubleOf(s *state.State, h *state.Host) Concern {
 	}
 	c.Detail = fmt.Sprintf("%s after rollout %s, and %s may be the cause; %s", x.Symptom, r.ID, humanize.List(names, 3, len(names)), next)
 	return c
+}
+
+// unclaimedTrouble returns the concern of a symptom after updates that their rollout cannot undo, or the
+// zero value. A host that goes offline in its soak and makes room for another leaves the rollout.
+func unclaimedTrouble(h *state.Host, reported []wire.Trouble) Concern {
+	for _, x := range reported {
+		id := state.RolloutOfNonce(x.Nonce)
+		if h.Trouble == nil && id != "" && !x.Symptom.Code.Outside() && !h.In(id).Admitted() {
+			return Concern{Code: reason.RuleUpdateSymptom, Subject: id,
+				Detail: fmt.Sprintf(`%s after rollout %s, which the host left when it went offline; to undo its updates, run "afloat-agent undo PACKAGE" there`, x.Symptom, id)}
+		}
+	}
+	return Concern{}
 }
 
 func (s *Situation) troubleConcerns() []Concern {
