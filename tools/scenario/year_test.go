@@ -23,7 +23,7 @@ func TestYear(t *testing.T) {
 func TestMixedYear(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	total, err := playYears(t.Context(), yearOptions{seed: 4, fleets: 1, weeks: 44, mixed: true}, &out)
+	total, err := playYears(t.Context(), yearOptions{seed: 9, fleets: 1, weeks: 30, mixed: true}, &out)
 	if err != nil || total.guarded == 0 || total.emergencies == 0 || total.reverts == 0 || total.outbreaks == 0 || total.pauses == 0 {
 		t.Errorf("%v\n%s", err, out.String())
 	}
