@@ -149,11 +149,13 @@ func (all *Leftovers) awaitsUndo(s *state.State, id fleet.HostID, h *state.Host,
 }
 
 // stays reports false if a revert is taking a version from a host, or has failed to, which has its own alert.
+// A suspect that a rollout tries again is meant to be there.
 func stays(h *state.Host, x holding) bool {
 	if x.from == nil {
 		return h == nil || !h.RevertFailed()
 	}
-	return x.from.ID != x.bad.Rollout && x.from.Phase.CanGo(rollout.PhaseReverting)
+	onRetry := x.bad.Ruling.Retries() && slices.Contains(x.from.Retry.Tried, x.update)
+	return !onRetry && x.from.ID != x.bad.Rollout && x.from.Phase.CanGo(rollout.PhaseReverting)
 }
 
 func (all *Leftovers) keep(seen *inventory.HostStatus, x holding, now time.Time) {
