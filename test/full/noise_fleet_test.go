@@ -18,8 +18,10 @@ const (
 	restTime = 4 * time.Second
 	// holdTime is how long a hold may outlast the disturbances.
 	holdTime = 90 * time.Second
-	// sharedUndoTime leaves the server its ten minutes before it tests a failure of all hosts by an undo.
-	sharedUndoTime = 15 * time.Minute
+	// shortWatchPeriod also scales the server's waits: it tests a failure of all hosts by an undo after 90 s.
+	shortWatchPeriod = "gate: {crashes: {cap: {within: 6m}}}\n"
+	// sharedUndoTime leaves the server the time for those undos.
+	sharedUndoTime = 8 * time.Minute
 )
 
 // noiseFleet updates hosts with runs of a stored policy.
@@ -72,7 +74,7 @@ func (l *noiseLab) newNoiseFleet(p noisePlan, report *noiseReport) *noiseFleet {
 		return err == nil && updates.Summary.NeedSecurity.Count == len(members)
 	})
 	l.must(l.Proxy().WaitAllUp(l.Context()))
-	text := l.replaced(l.readmePolicy(p.watch()), "soak: 0s", fmt.Sprint("soak: ", noiseWatch)) + healthCheck + "\n"
+	text := l.replaced(l.readmePolicy(p.watch()), "soak: 0s", fmt.Sprint("soak: ", noiseWatch)) + healthCheck + "\n" + shortWatchPeriod
 	l.afloat("apply", l.policyFile(text))
 	policies, err := f.server.Policies(l.Context())
 	l.must(err)

@@ -43,7 +43,7 @@ var allowedImports = map[string][]string{
 // pure lists the groups and packages that only compute. They import only each other and api's types.
 var pure = []string{
 	"api", "engine", "model", "agent/converge", "server/remedy",
-	"base/heap", "base/humanize", "base/lazy", "base/reason", "base/nearest", "base/quota", "base/syntax",
+	"base/heap", "base/humanize", "base/lazy", "base/reason", "base/nearest", "base/ordering", "base/quota", "base/syntax",
 	"builder/elfdiff", "builder/ledger", "builder/lifetime", "builder/opstable", "builder/patch", "builder/proof", "builder/risk",
 }
 

@@ -39,7 +39,9 @@ func (j *Journal) Outcome(o *Observed, last Action) (*wire.UpdateResult, reason.
 		return j.failureAfterCut(), code
 	}
 	r := &wire.UpdateResult{Nonce: d.Nonce, Changed: slices.ContainsFunc(j.Installed, func(s InstalledSet) bool { return s.Nonce == d.Nonce })}
-	r.Persisted = j.Update != nil && j.Update.Nonce == d.Nonce && j.Update.Persisted
+	if u := j.Update; u != nil && u.Nonce == d.Nonce && d.Packages.Undo {
+		r.Persisted = u.Persisted || u.Restored && u.Step == StepFailed
+	}
 	switch u, p := j.Update, j.Plan; {
 	case last.Phase == wire.PhaseRefused && o.Ready.Nonce == d.Nonce:
 		if p, code = o.Ready.Update.Plan, o.Ready.Code; p != nil && code != "" {

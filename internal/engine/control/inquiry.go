@@ -139,18 +139,27 @@ func (t *turn) openInquiry(r *rollout.Rollout, all *troubles) {
 	x := all.standing[at]
 	q, suspects, unit := rollout.Inquiry{Peers: x.Peers, Since: t.Now, Lone: true}, x.Releases(r), x.Symptom.Unit
 	checkable := unit != "" && wire.HealthChecks{{Kind: wire.UnitCheck, Target: unit}}.Validate() == nil
+	var others []fleet.HostID
 	for i := 0; i < len(t.Index.Hosts) && len(q.Controls) < maxControls; i++ {
 		peer := &t.Index.Hosts[i]
 		if peer.Status == x.seen || !t.isPeer(r, peer, x) {
 			continue
 		}
-		if q.Lone = false; t.isControl(r, peer, suspects) {
+		q.Lone = false
+		// One that cannot check the failed service would pass in any case.
+		runs := x.Peers.Runs(unit) || slices.ContainsFunc(peer.Status.Report.Services.List(), func(s restart.Service) bool { return s.Unit == unit })
+		checks := runs && peer.Status.Report.PolicyChecks == wire.ChecksOn
+		switch {
+		case !t.isControl(r, peer, suspects):
+		case checks || !checkable:
 			q.Controls = append(q.Controls, peer.Status.ID)
-			runs := x.Peers.Runs(unit) || slices.ContainsFunc(peer.Status.Report.Services.List(), func(s restart.Service) bool { return s.Unit == unit })
-			checkable = checkable && runs && peer.Status.Report.PolicyChecks == wire.ChecksOn
+		case len(others) < maxControls:
+			others = append(others, peer.Status.ID)
 		}
 	}
-	if checkable && len(q.Controls) > 0 {
+	if len(q.Controls) == 0 {
+		q.Controls = others
+	} else if checkable {
 		q.Unit = unit
 	}
 	t.setInquiry(r, q)
@@ -167,6 +176,9 @@ func (t *turn) isControl(r *rollout.Rollout, x *index.Host, suspects []packages.
 	seen := x.Status
 	canCheck := seen.Report.Health != "" && (len(r.Policy.Checks) == 0 || seen.Report.PolicyChecks == wire.ChecksOn)
 	if !canCheck || seen.Observes() || x.Away(inventory.Quiet(r, seen, t.Now)) {
+		return false
+	}
+	if h := x.Decided; h != nil && (h.Aside != nil || h.FailedChecks.Of(r.Policy) != nil) { // it failed before the symptom began
 		return false
 	}
 	if install := x.Decided.InstallOf(r.ID); install != nil {
@@ -331,7 +343,7 @@ func (t *turn) judgeUndo(r *rollout.Rollout, all *troubles) {
 	e, o := t.evidenceOf(r, x, all), &state.Outcome{}
 	if e.Verdict() != verdict.NotInvolved {
 		f := rollout.Finding{Releases: x.Releases(r), Code: reason.PackageSuspected, Detail: x.Detail, UnitLog: x.Test.UnitLog,
-			Evidence: e, Peers: x.Peers, Seen: x.Test.Ordered, Late: true, After: x.After}
+			Evidence: e, Peers: x.Peers, Seen: x.Since, Late: true, After: x.After}
 		if e.Isolated {
 			f.Code = reason.PackageUnhealthy
 		}
@@ -368,7 +380,9 @@ func (t *turn) evidenceOf(r *rollout.Rollout, x reporter, all *troubles) verdict
 	case controlsFail: // a restart may have helped this host, but hosts fail without the updates
 		e.Cures = 0
 	}
-	e.Shared = e.Shared || controlsFail || e.Persisted && e.Symptom.Code.OfCheck() && len(all.standing) > 0
+	othersFail := slices.ContainsFunc(all.standing, func(o reporter) bool { return e.Symptom.Code.OfCheck() || o.Symptom.Same(x.Symptom) })
+	e.Shared = e.Shared || controlsFail || e.Persisted && othersFail
+	e.Isolated = e.Isolated && (!e.Shared || x.Test.ForOthers) // an outage may have ended by itself during the undo
 	return e
 }
 

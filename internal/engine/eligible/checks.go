@@ -1,6 +1,8 @@
 package eligible
 
 import (
+	"time"
+
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -25,11 +27,18 @@ func (e *Terms) uncheckable(h *inventory.HostStatus) *Blocker {
 	if len(e.Rollout.Policy.Checks) > 0 {
 		b = CannotCheck(h.Report.PolicyChecks)
 	}
-	if f := e.failedChecks(e.s.Decided(h.ID)); b == nil && f != nil && !f.Retry.IsZero() {
+	if f := e.failedChecks(e.s.Decided(h.ID)); b == nil && f != nil && !f.Retry.IsZero() && !e.retriesHost(f.Rollout, f.At, f.Tries) {
 		b = Blocked(KindFailed, "afloat tries again", "set aside: %s", f.Reason).WithCode(reason.HostSetAside)
 		b.Until = f.Retry
 	}
 	return b
+}
+
+// retriesHost reports whether the rollout is the next run after a package rollout that has set a host aside for
+// a fault that may have passed. The host then need not wait for its retry.
+func (e *Terms) retriesHost(setAsideBy string, at time.Time, tries int) bool {
+	by := e.s.Rollout(setAsideBy)
+	return by != nil && len(by.Sets) > 0 && by.Continues(e.Rollout) && e.Rollout.IsNextRun(by.ID, at, tries)
 }
 
 // failedChecks returns nil unless the rollout's policy has set the host aside. h may be nil.

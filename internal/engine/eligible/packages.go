@@ -9,6 +9,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -121,7 +122,7 @@ func (e *Terms) unready(h *state.Host, format packages.Format, set *packages.Set
 	if h == nil {
 		return nil
 	}
-	if a := h.Aside; a != nil && !a.Retry.IsZero() && !replacesMissing(set, format, a.Missing) && !e.othersUnresolved(h) {
+	if a := h.Aside; a != nil && !a.Retry.IsZero() && !replacesMissing(set, format, a.Missing) && !e.othersUnresolved(h) && !e.retriesAside(a) {
 		b := Blocked(KindFailed, "afloat tries again", "set aside: %s", a.Reason).WithCode(reason.HostSetAside)
 		if b.Until = a.Retry; a.Code == reason.RuleHostDown {
 			b.Reason = "down: " + a.Reason
@@ -129,6 +130,11 @@ func (e *Terms) unready(h *state.Host, format packages.Format, set *packages.Set
 		return b
 	}
 	return nil
+}
+
+func (e *Terms) retriesAside(a *state.Aside) bool {
+	passing := a.Code == reason.UnhealthyBefore || a.Code == reason.PackageManagerFailed
+	return passing && e.retriesHost(a.Rollout, a.Retry.Add(-rollout.RetryAfter(a.Tries)), a.Tries)
 }
 
 // othersUnresolved reports whether a host was set aside only for the dependencies of another policy's

@@ -35,6 +35,8 @@ func troubleOf(s *state.State, h *state.Host) Concern {
 		next = "the host undoes its updates, to see whether that helps"
 	case q != nil && (q.Shared || !q.Unhelped.IsZero()):
 		next = "hosts without the update fail too, so look for a cause that they share"
+	case len(r.Undoing) > 0:
+		next = "another host undoes its updates first"
 	case x.Early || x.Final:
 		next = "afloat tests that with an undo if it lasts"
 	}

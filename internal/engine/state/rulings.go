@@ -119,6 +119,8 @@ func (s *State) RulingOn(c Confirmed) (*TrackRecord, *verdict.Ruling) {
 	if old.Ruling.Evidence.Verdict() == verdict.AtFault && !old.Ruling.Lone && !t.recurred() {
 		ruling.Evidence, ruling.Lone, ruling.Late = old.Ruling.Evidence, false, old.Ruling.Late || ruling.Late
 	}
+	// One host takes no update from a group that the ruling spares.
+	ruling.Failed = slices.DeleteFunc(ruling.Failed, func(g peers.Group) bool { return !old.Ruling.Binds(g) && !t.Group(g).confirmed() })
 	return t, ruling.After(old.Ruling)
 }
 

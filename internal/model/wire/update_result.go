@@ -18,7 +18,7 @@ type UpdateResult struct {
 	// LeftOut is each of the set's Packages that the order has not left installed. For an undo,
 	// it is the packages that stay, with the code reason.NoWayBack.
 	LeftOut []packages.LeftOut `json:"left_out,omitempty" since:"2"`
-	// Persisted is set for an undo after which the policy's checks still failed. The host has returned to rotation.
+	// Persisted is set for an undo after which health checks still failed. If only the policy's did, the order has succeeded.
 	Persisted bool `json:"persisted,omitempty" since:"2"`
 	// Installations counts the combinations of updates that the host installed and checked.
 	Installations int `json:"installations,omitempty" since:"2"`
