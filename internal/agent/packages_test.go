@@ -77,9 +77,10 @@ func TestPackagesRevertedLocally(t *testing.T) {
 			p.order(2, true, packages.ThenRestart, pkg("web", version))
 			p.done(2)
 			effects := "prepare drain install restart undo restart return"
-			if version == failsPostinst {
+			switch version {
+			case failsPostinst:
 				effects = "prepare drain install undo return"
-			} else if version == failsToStart { // it may only have been knocked over
+			case failsToStart: // it may only have been knocked over
 				effects = "prepare drain install restart restart undo restart return"
 			}
 			p.has("1", effects)

@@ -51,10 +51,10 @@ func (p *Plan) dataStores() Units {
 
 func (s Search) isRetest(v Verdict) bool { return len(s.Retest) > 0 && slices.Equal(v.Units, s.Retest) }
 
-// retestFailed returns the trial that takes the culprit away again. Only the same symptom is proof.
+// retestFailed returns the trial that takes the culprit away again. Only the same symptom on an undisturbed host is proof.
 func (s Search) retestFailed(again Verdict) Search {
 	s.Rejected = slices.Clone(s.Rejected)
-	if i := slices.IndexFunc(s.Rejected, s.isRetest); i >= 0 {
+	if i := slices.IndexFunc(s.Rejected, s.isRetest); i >= 0 && !again.Disturbed {
 		v := &s.Rejected[i]
 		again.Evidence.Isolated = true
 		v.Code, v.Detail, v.Evidence = again.Code, again.Detail, v.Evidence.Then(again.Evidence)

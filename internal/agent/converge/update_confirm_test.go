@@ -174,3 +174,11 @@ func TestALostNetworkLeavesOnlyTheLikelyUpdatesToAnOperator(t *testing.T) {
 		}
 	}
 }
+
+func TestAFailureDuringABackupProvesNothing(t *testing.T) {
+	w := loneWorld(t, 1)
+	w.unhealthy, w.fault.Disturbed = Units{0}, true
+	if e := w.order(packages.Order{}); e.evidence("p0").NextTry(0) != verdict.NextRun {
+		t.Errorf("got %+v", e)
+	}
+}

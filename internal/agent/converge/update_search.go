@@ -60,9 +60,10 @@ type Verdict struct {
 	Detail string      `json:"detail,omitempty"`
 	// Evidence lacks the cures, which the end of the search decides.
 	Evidence verdict.Evidence `json:"evidence,omitzero"`
-	// After is Fault.After.
-	After    time.Duration `json:"after_ns,omitempty"`
-	Retested bool          `json:"retested,omitempty"`
+	// After and Disturbed are those of the Fault.
+	Disturbed bool          `json:"disturbed,omitempty"`
+	After     time.Duration `json:"after_ns,omitempty"`
+	Retested  bool          `json:"retested,omitempty"`
 }
 
 // Fault is what the executor has found out about a failed step or health check. Every field is optional.
@@ -85,6 +86,8 @@ type Fault struct {
 	Stopped []string `json:"stopped,omitempty"`
 	// KnockedOver are the services that may only need a start, because they went down while another one restarted.
 	KnockedOver []string `json:"knocked_over,omitempty"`
+	// Disturbed is set if someone else had stopped a service meanwhile, so that the failure proves nothing.
+	Disturbed bool `json:"disturbed,omitempty"`
 	// Lasting is set if the host has lost something that an undo may not bring back, such as a route.
 	Lasting bool `json:"lasting,omitempty"`
 	// Scripts are the binary packages whose own scripts have failed. Restored is set if an undo has

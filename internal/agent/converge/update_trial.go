@@ -113,7 +113,7 @@ func (u Update) trialFailed(p *Plan, code reason.Code, cause string, f Fault) Up
 	if u.Release != "" {
 		guesses = append(guesses, p.kernel())
 	}
-	v := Verdict{Code: code, Detail: wire.Line(cause, wire.MaxLeftOutDetail), Evidence: evidence, After: f.After}
+	v := Verdict{Code: code, Detail: wire.Line(cause, wire.MaxLeftOutDetail), Evidence: evidence, After: f.After, Disturbed: f.Disturbed}
 	if f.Lasting {
 		return u.trying(s.damaged(p, v, guesses...), cause)
 	}

@@ -407,7 +407,10 @@ func (h *Executor) verifyUpdate(ctx context.Context, action converge.OrderedActi
 	if action.Boot != j.Boot {
 		updating = math.MaxInt64 // the boot has started every service
 	}
-	u.round.Ignored = u.downs.Ignored()
+	if u.round.Ignored = u.downs.Ignored(); u.round.Touched == nil {
+		_, scope := h.scopeOf(j)
+		u.round.Touched = append([]string{}, scope.Touched...)
+	}
 	err = p.Settled(ctx, j.Update.Of, &u.round, updating, checking)
 	h.hands.seen.update.Restarts, h.hands.seen.update.Renewed, u.failing = u.round.Restarts, u.round.Renewed, nil
 	if t, ok := errors.AsType[*update.Trouble](err); ok {
@@ -432,6 +435,7 @@ func (h *Executor) probeFault(ctx context.Context, symptom verdict.Symptom) (f c
 		}
 	}
 	f.Symptom, f.KnockedOver, f.After = symptom, u.downs.KnockedOver(), u.lastSince-h.hands.probing
+	f.Disturbed = len(u.stops) > 0 || u.downs.Lacks(symptom.Unit, u.jobs)
 	if symptom.Code == verdict.NetworkLost && p != nil {
 		for _, name := range slices.Sorted(maps.Keys(u.round.Restarts)) {
 			f.Owners = append(f.Owners, p.ServiceFault(ctx, of, name).Owners...)

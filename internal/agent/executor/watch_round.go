@@ -20,6 +20,8 @@ type watchLook struct {
 	found, certain []verdict.Observation
 	downs          update.Downs
 	damage         damage
+	// excused are the failed services among them that are no evidence.
+	excused []string
 	// unverified are the checks that fail while someone else has stopped a service.
 	unverified []verdict.Observation
 }
@@ -120,6 +122,12 @@ func (l *watchLook) addOutside(s *watchState, since time.Duration) (stops []upda
 	for _, stop := range l.downs.Foreign {
 		if o := stopObservation(stop); stop.Age < since || s.stands(o.Symptom) {
 			l.found, stops = append(l.found, o), append(stops, stop)
+		}
+	}
+	for _, u := range l.downs.Services {
+		if u.State == unit.Failed && slices.Contains(s.excused, u.Name) {
+			l.found = append(l.found, verdict.Observe(verdict.UnitStopped, u.Name, "unit "+u.Name+" failed while someone else had stopped a service that it depends on")...)
+			l.excused = append(l.excused, u.Name)
 		}
 	}
 	for _, o := range l.damage.unmounted {
@@ -241,7 +249,7 @@ func (h *Executor) newTrouble(ctx context.Context, sets []converge.InstalledSet,
 	switch {
 	case symptom.Code.Outside(): // a new version may exit without an error, but so does a service that a job shuts down
 		requested := slices.ContainsFunc(l.downs.Foreign, func(s update.Stop) bool { return s.Unit == symptom.Unit && s.Requested })
-		t.Holds = !requested && slices.Contains(l.damage.restarted, symptom.Unit)
+		t.Holds = !requested && !slices.Contains(l.excused, symptom.Unit) && slices.Contains(l.damage.restarted, symptom.Unit)
 		t.Unverified = t.Holds
 	case symptom.Unit != "":
 		t.Detail, t.Fault = alike[0].Text, p.ServiceFault(ctx, newest, symptom.Unit)

@@ -116,7 +116,7 @@ func (u *Updater) Downs(ctx context.Context, of converge.InstalledSet, scope Sco
 	if err != nil {
 		return d, err
 	}
-	services = append(services, slices.DeleteFunc(providers, func(p unit.Service) bool { return !p.Runs() && p.State != unit.Stopped })...)
+	services = append(services, slices.DeleteFunc(providers, func(p unit.Service) bool { return !p.Runs() && p.State != unit.Stopped && !p.ShutDown })...)
 	var all []down
 	for _, s := range services {
 		looping := s.State == unit.Looping && !slices.Contains(b.Restless, s.Name)
@@ -138,12 +138,28 @@ func (u *Updater) Downs(ctx context.Context, of converge.InstalledSet, scope Sco
 }
 
 // providers returns the units that some services depend on, without the known ones, jobs, and those that have never run.
-// Debian's postgresql.service is such a unit: it has no process, and only passes stops on.
+// Debian's postgresql.service has no process and stands for its parts, so it adds those to After in known.
 func (u *Updater) providers(ctx context.Context, of, known []unit.Service) ([]unit.Service, error) {
-	var names []string
+	var names, parts []string
 	for _, s := range of {
 		names = slices.Concat(names, s.Needs, s.Wants, s.After)
 	}
+	direct, err := u.unknownUnits(ctx, names, known)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range direct {
+		for i, s := range known {
+			if p.Setup && s.DependsOn(p.Name) && !slices.Contains(p.Parts, s.Name) {
+				known[i].After, parts = slices.Concat(s.After, p.Parts), append(parts, p.Parts...)
+			}
+		}
+	}
+	indirect, err := u.unknownUnits(ctx, parts, slices.Concat(known, direct))
+	return append(direct, indirect...), err
+}
+
+func (u *Updater) unknownUnits(ctx context.Context, names []string, known []unit.Service) ([]unit.Service, error) {
 	names = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(names))), func(name string) bool {
 		return slices.ContainsFunc(known, func(s unit.Service) bool { return s.Name == name })
 	})
@@ -188,17 +204,17 @@ func sortDowns(all []down, services []unit.Service, scope Scope, settle time.Dur
 	d := Downs{Services: services}
 	var failed, open []down
 	for _, s := range all {
-		clean := s.requested || s.State == unit.Stopped
-		neverSettled := !s.requested && s.Resident && !s.Task && s.Age < scope.Running && s.Age-s.Left < settle
+		clean, meantToRun := s.requested || s.State == unit.Stopped || s.ShutDown, s.Resident || s.ShutDown
+		neverSettled := !s.requested && meantToRun && !s.Task && s.Age < scope.Running && s.Age-s.Left < settle
 		switch {
 		case !clean, neverSettled:
 			failed = append(failed, s)
-		case slices.Contains(scope.Halted, s.Name), s.own && (s.requested || s.Resident):
+		case slices.Contains(scope.Halted, s.Name), s.own && (s.requested || meantToRun):
 			d.Halted = append(d.Halted, s.Name)
 		case slices.Contains(scope.Stopped, s.Name):
 			d.Followed = append(d.Followed, s.Name)
 		case scope.Rebooted && (!s.requested || s.Left >= scope.Running): // the boot has not started it
-		case s.requested || s.Resident: // the others start on demand
+		case s.requested || meantToRun: // the others start on demand
 			open = append(open, s)
 		}
 	}

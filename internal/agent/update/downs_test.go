@@ -41,9 +41,11 @@ func service(name string, state unit.State, left time.Duration) unit.Service {
 	return unit.Service{Name: name, State: state, Age: 24 * time.Hour, Left: left * time.Second, Resident: true}
 }
 
-func needing(s unit.Service, name string) unit.Service { s.Needs = []string{name}; return s }
-func after(s unit.Service, name string) unit.Service   { s.After = []string{name}; return s }
-func setup(s unit.Service) unit.Service                { s.Task, s.Setup = true, true; return s }
+func needing(s unit.Service, name string) unit.Service  { s.Needs = []string{name}; return s }
+func after(s unit.Service, name string) unit.Service    { s.After = []string{name}; return s }
+func setup(s unit.Service) unit.Service                 { s.Task, s.Setup = true, true; return s }
+func shutDown(s unit.Service) unit.Service              { s.ShutDown, s.Resident = true, false; return s }
+func wrapping(s unit.Service, part string) unit.Service { s.Parts = []string{part}; return setup(s) }
 func aged(s unit.Service, age time.Duration) unit.Service {
 	s.Age = age * time.Second
 	return s
@@ -88,8 +90,11 @@ func TestWhoTookAServiceDown(t *testing.T) {
 		"a client that the update restarts":    {installing, []unit.Service{service("mail", unit.Stopped, 5), after(service("web", unit.Failed, 4), "mail")}, []string{"mail"}, "failed [web] foreign [mail]"},
 		"a worker of a unit without a process": {installing, []unit.Service{setup(restarted), needing(service("worker", unit.Stopped, 41), "db")}, []string{"worker"}, "followed [worker]"},
 		"a backup through such a unit":         {checking, []unit.Service{setup(service("pg", unit.Stopped, 500)), after(service("relay", unit.Failed, 4), "pg")}, []string{"pg"}, "foreign [pg] excused [relay]"},
-		"not started by the boot":              {Scope{Running: time.Minute, Rebooted: true}, []unit.Service{{Name: "mail", State: unit.Stopped, Age: unit.Never, Left: unit.Never, Resident: true}}, nil, ""},
-		"a backup after the boot":              {Scope{Running: time.Minute, Rebooted: true}, []unit.Service{aged(service("mail", unit.Stopped, 5), 50)}, []string{"mail"}, "foreign [mail]"},
+		"pg_ctl by the database's user":        {installing, []unit.Service{shutDown(service("pg@main", unit.Failed, 5))}, nil, "foreign [pg@main]"},
+		"a client of one cluster": {checking, []unit.Service{wrapping(service("pg", unit.Running, 1e6), "pg@main"), service("pg@main", unit.Stopped, 5), after(service("relay", unit.Failed, 4), "pg")},
+			[]string{"pg@main"}, "foreign [pg@main] excused [relay]"},
+		"not started by the boot": {Scope{Running: time.Minute, Rebooted: true}, []unit.Service{{Name: "mail", State: unit.Stopped, Age: unit.Never, Left: unit.Never, Resident: true}}, nil, ""},
+		"a backup after the boot": {Scope{Running: time.Minute, Rebooted: true}, []unit.Service{aged(service("mail", unit.Stopped, 5), 50)}, []string{"mail"}, "foreign [mail]"},
 	} {
 		u, _ := newBusyHost(c.services, c.requested...)
 		u.store = newStore(t.TempDir())

@@ -121,10 +121,11 @@ type Settling struct {
 	Renewed []string
 	// Left is the time until the youngest service has settled. It is 0 if any service needs more than time.
 	Left time.Duration
-	// Ignored are the services that are no evidence against the update. The caller sets them.
-	Ignored []string
-	first   map[string]int // the counts when the round first saw each service
-	waiting []string       // listing only these is much cheaper
+	// Ignored are the services that are no evidence against the update. Touched are those that it
+	// restarts. The caller sets both.
+	Ignored, Touched []string
+	first            map[string]int // the counts when the round first saw each service
+	waiting          []string       // listing only these is much cheaper
 }
 
 // Settled returns nil once each service that has started since the update began has stayed up for
@@ -171,7 +172,8 @@ func (r *Settling) judge(b baseline, services []unit.Service, settle, updating, 
 			if !slices.Contains(b.Restless, s.Name) {
 				restarts[s.Name] = s.Restarts
 			}
-			if slices.Contains(b.Active, s.Name) {
+			byOthers := s.Age < checking && !slices.Contains(r.Touched, s.Name)
+			if slices.Contains(b.Active, s.Name) && !byOthers {
 				renewed = append(renewed, s.Name)
 			}
 		case exits > 0 || s.State == unit.Looping:

@@ -44,11 +44,16 @@ type Service struct {
 	Resident bool
 	// Left is the time since it last left the active state, or Never.
 	Left time.Duration
+	// ShutDown is set if it is Failed although its main process has run, and has ended as it does when it is told to.
+	// PostgreSQL ends so after pg_ctl, because its ExecStop finds nothing to stop.
+	ShutDown bool
 	// Stopping is set while a stop or restart of it is under way or queued.
 	Stopping bool
 	// Needs are the services, sockets and targets whose stop stops it too. Wants are the services that its
 	// start starts, and After those that it waits for.
 	Needs, Wants, After []string
+	// Parts are the services that are PartOf it.
+	Parts []string
 }
 
 // Never is the age of something that has not happened.
@@ -63,7 +68,7 @@ func (s Service) DependsOn(name string) bool {
 func (s Service) Runs() bool { return s.State == Running }
 
 const serviceProperties = "Id,LoadState,ActiveState,SubState,Result,Type,RemainAfterExit,Transient,TriggeredBy,UnitFileState,Job,NRestarts," +
-	"ActiveEnterTimestampMonotonic,InactiveExitTimestampMonotonic,ExecMainStartTimestampMonotonic,ActiveExitTimestampMonotonic,Requires,Requisite,BindsTo,PartOf,Wants,After"
+	"ActiveEnterTimestampMonotonic,InactiveExitTimestampMonotonic,ExecMainStartTimestampMonotonic,ActiveExitTimestampMonotonic,Requires,Requisite,BindsTo,PartOf,Wants,After,ConsistsOf,ExecMainCode,ExecMainStatus"
 
 // notStopped returns the names of the services whose state is not Stopped. It is much cheaper than
 // "systemctl show", for which systemd sends several hundred properties of each unit.
@@ -116,7 +121,7 @@ func (s *Systemd) Services(ctx context.Context, names ...string) ([]Service, err
 func serviceOf(u map[string]string, now time.Duration) Service {
 	s := Service{Name: u["Id"], Result: u["Result"], Age: Never, Left: Never}
 	s.Needs = slices.DeleteFunc(unitsIn(u, "Requires", "Requisite", "BindsTo", "PartOf"), func(name string) bool { return !provides(name) })
-	s.Wants, s.After = servicesIn(u, "Wants"), servicesIn(u, "After")
+	s.Wants, s.After, s.Parts = servicesIn(u, "Wants"), servicesIn(u, "After"), servicesIn(u, "ConsistsOf")
 	s.Stopping = u["ActiveState"] == "deactivating" || u["ActiveState"] == "active" && u["Job"] != ""
 	if at, _ := strconv.ParseInt(u["ActiveExitTimestampMonotonic"], 10, 64); at > 0 {
 		s.Left = now - time.Duration(at)*time.Microsecond
@@ -139,6 +144,9 @@ func serviceOf(u map[string]string, now time.Duration) Service {
 	default:
 		s.State = Running
 	}
+	const exited, killed = "1", "2" // CLD_EXITED and CLD_KILLED
+	orderly := slices.Contains([]string{exited + " 0", exited + " 143", killed + " 15"}, u["ExecMainCode"]+" "+u["ExecMainStatus"])
+	s.ShutDown = s.State == Failed && s.Result == "exit-code" && orderly && s.Left < s.Age
 	triggers := u["TriggeredBy"]
 	s.Setup = u["Type"] == "oneshot" && u["RemainAfterExit"] == "yes" && u["Transient"] != "yes"
 	s.Task = u["Type"] == "oneshot" || u["Transient"] == "yes" || strings.Contains(triggers, ".timer") || strings.Contains(triggers, ".path") ||
