@@ -92,7 +92,7 @@ func healthyEvents(now time.Time) []event {
 	}
 	weekly := func(run time.Time) string { return "schedule: " + run.Format("Mon 15:04") + " UTC\n" }
 	setUp := daysBefore(now, historyDays).Add(time.Hour)
-	todaysRun := now.Add(-115 * time.Minute).Truncate(soakStep) // its third wave is soaking
+	todaysRun := now.Add(-150 * time.Minute).Truncate(soakStep) // its third wave is soaking
 	events := []event{
 		{setUp, apiKey(ci)},
 		{setUp, store("weekly-security", fleetUpdates+weekly(todaysRun))},
