@@ -158,7 +158,7 @@ func (m *Index) meet(i int32, seen *inventory.HostStatus, now time.Time) {
 	m.decided(i, m.state.Decided(seen.ID))
 	m.count(i, now)
 	m.Unread = append(m.Unread, i)
-	for _, a := range m.Hosts[i].Decided.Admissions() {
+	for a := range m.Hosts[i].Decided.Admitted() {
 		m.Hosts[i].started = a.At
 		if now.Sub(a.At) < m.basis.known.Rate.Per {
 			m.fleetRate.Started(a.At)

@@ -110,7 +110,7 @@ func (t *Moment) StoredLimitOn(host int32) *plan.Block {
 			continue
 		}
 		p.SetCondition(next, plan.Condition{Failing: t.Failure(x) != ""})
-		for _, a := range x.Decided.Admissions() {
+		for a := range x.Decided.Admitted() {
 			p.Disrupted(a.At, next)
 		}
 		if at := x.InServiceSince(); !at.IsZero() {

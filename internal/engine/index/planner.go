@@ -317,7 +317,7 @@ func (p *Planner) assumesOnline(i int32) bool {
 // recall tells the planner of the starts that bounds over time still count, and
 // of the return of hosts that may be cold yet.
 func (m *Index) recall(p *Planner, i int32) {
-	for _, a := range m.Hosts[i].Decided.Admissions() {
+	for a := range m.Hosts[i].Decided.Admitted() {
 		if a.Rollout == p.Rollout.ID {
 			p.Started(a.At, i)
 		} else {

@@ -104,7 +104,7 @@ func (x *Host) uses(a plan.Ask, now time.Time) plan.Count {
 	out := x.Away(x.Status.QuietFor(a.Silent, now))
 	c := plan.Count{Hosts: 1, Out: one(out), Cold: one(!out && a.Warm > 0 && within(x.InServiceSince(), a.Warm))}
 	if a.Starts > 0 || a.Disruptions > 0 {
-		for _, start := range x.Decided.Admissions() {
+		for start := range x.Decided.Admitted() {
 			c.Starts += one(within(start.At, a.Starts))
 			c.Disruptions += one(within(start.At, a.Disruptions))
 		}

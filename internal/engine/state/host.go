@@ -1,6 +1,7 @@
 package state
 
 import (
+	"iter"
 	"slices"
 	"time"
 
@@ -166,6 +167,21 @@ func (h *Host) Admissions() []Admission {
 		return nil
 	}
 	return append(slices.Clip(h.Earlier), Admission{Rollout: h.Rollout, At: h.Started})
+}
+
+// Admitted yields the same as Admissions, without a copy.
+func (h *Host) Admitted() iter.Seq[Admission] {
+	return func(yield func(Admission) bool) {
+		if h == nil || h.Started.IsZero() {
+			return
+		}
+		for _, a := range h.Earlier {
+			if !yield(a) {
+				return
+			}
+		}
+		yield(Admission{Rollout: h.Rollout, At: h.Started})
+	}
 }
 
 // ordered is what the host is told to do by a move, nil for nothing. What is
