@@ -55,7 +55,7 @@ const shardSize = 1 << 10
 func (w *world) split() {
 	w.size = cmp.Or(w.o.shardSize, shardSize)
 	for part := range slices.Chunk(w.hosts, w.size) {
-		w.shards = append(w.shards, shard{w: w, hosts: part})
+		w.shards = append(w.shards, shard{w: w, hosts: part, queue: queue{events: make([]event, 0, len(part))}})
 	}
 	w.workers = min(runtime.GOMAXPROCS(0), len(w.shards))
 	if w.o.Check {
