@@ -16,9 +16,10 @@ import (
 
 // ParseStored reads the text of a stored policy. Its waves are chosen anew for each run.
 func ParseStored(text string) (*policy.Policy, error) {
-	c := state.Command{Verb: state.Start, Policy: text}
-	err := Read(&c)
-	return c.Parsed, err
+	if err := checkSize(text); err != nil {
+		return nil, err
+	}
+	return policy.ParseAnyWaves([]byte(text))
 }
 
 // SamePolicy reports whether two texts differ only in comments and layout.

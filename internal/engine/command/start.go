@@ -37,10 +37,17 @@ func Read(c *state.Command) (err error) {
 
 // parse reads a policy that records have room for.
 func parse(text string) (*policy.Policy, error) {
-	if len(text) > state.MaxPolicy {
-		return nil, refuse(reason.InvalidPolicy, state.Start, "", "the policy is too large: %d bytes (limit: %d)", len(text), state.MaxPolicy)
+	if err := checkSize(text); err != nil {
+		return nil, err
 	}
 	return policy.Parse([]byte(text))
+}
+
+func checkSize(text string) error {
+	if len(text) > state.MaxPolicy {
+		return refuse(reason.InvalidPolicy, state.Start, "", "the policy is too large: %d bytes (limit: %d)", len(text), state.MaxPolicy)
+	}
+	return nil
 }
 
 // withWaves is the policy with waves for as many hosts as it selects, if it names none.

@@ -57,6 +57,19 @@ func Parse(data []byte) (*Policy, error) {
 	return p, nil
 }
 
+// ParseAnyWaves is Parse for a policy that need not name waves. It then has one, for all hosts.
+func ParseAnyWaves(data []byte) (*Policy, error) {
+	d, _, err := readDocument(data)
+	if err != nil {
+		return nil, located(err)
+	}
+	p, err := d.newPolicy()
+	if err != nil {
+		return nil, located(err)
+	}
+	return p, nil
+}
+
 // Reread reads a policy that was accepted before, out of a log. It lets through
 // what Parse has come to refuse: what was decided under it stays decided.
 func Reread(data []byte) (*Policy, error) {
@@ -71,7 +84,7 @@ func Reread(data []byte) (*Policy, error) {
 // default wave stands in for those that WithWaves adds.
 func (d document) newPolicy() (*Policy, error) {
 	if d.Waves.at == nil {
-		d.Waves.list = []rawWave{{Size: text{s: "100%"}}}
+		d.Waves.list = []rawWave{{Name: text{s: "all"}, Size: text{s: "100%"}}}
 	}
 	p, err := d.policy()
 	if err != nil {
