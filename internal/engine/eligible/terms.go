@@ -77,6 +77,9 @@ func (e *Terms) Offer(h *inventory.HostStatus, now time.Time) (*Task, *Blocker) 
 	if OutsideSample(e.Rollout, h.ID) {
 		return nil, has(e.outsideSubset(h)).block
 	}
+	if by := e.Rollout.Policy.Fix.SparedBy(h.Labels); by != "" {
+		return nil, has("is left to policy " + by + ", whose safeguards this fix lacks").block
+	}
 	if h.Report.Boot == "" {
 		return nil, Blocked(KindSilent, "the agent sends its first report", "has not reported yet")
 	}

@@ -4,16 +4,34 @@ import (
 	"cmp"
 	"errors"
 	"time"
+
+	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 // Fix describes a rollout that "afloat fix" has started. The limits that it inherits are among the policy's Budgets.
 type Fix struct {
 	// Subject is the CVE, advisory or package, in its usual spelling.
 	Subject string
-	// Follows names the stored policies whose safeguards it has.
-	Follows []string
+	// Spares are the other stored policies with safeguards. Their hosts are no members, whenever they join.
+	Spares []Spared
 	// Within is the time that the operator has allowed, or 0.
 	Within time.Duration
+}
+
+// Spared is a stored policy as it was when a fix started.
+type Spared struct {
+	Policy string
+	Select fleet.Selector
+}
+
+// SparedBy returns the stored policy for which a fix leaves a host out, or "". f may be nil.
+func (f *Fix) SparedBy(labels fleet.Labels) string {
+	for i := 0; f != nil && i < len(f.Spares); i++ {
+		if f.Spares[i].Select.Matches(labels) {
+			return f.Spares[i].Policy
+		}
+	}
+	return ""
 }
 
 // Absences says which hosts use up a budget although afloat has not taken them out of service.
@@ -29,8 +47,14 @@ const (
 type rawFix struct {
 	Subject text          `yaml:"subject" doc:"the CVE, advisory or package that is fixed"`
 	Follows []text        `yaml:"follows" doc:"list of the stored policies whose safeguards the fix has"`
+	Spares  []rawSpared   `yaml:"spares" doc:"stored policies whose safeguards the fix lacks. It leaves their hosts out"`
 	Within  text          `yaml:"within" doc:"time that the operator has allowed. Such a fix does not wait for the canary of a slower rollout"`
 	Limits  []rawFixLimit `yaml:"limits" doc:"limits that the fix inherits. An emergency does not widen them"`
+}
+
+type rawSpared struct {
+	Policy text `yaml:"policy" doc:"name of the stored policy"`
+	Select text `yaml:"select" doc:"selector for its hosts"`
 }
 
 type rawFixLimit struct {
@@ -44,14 +68,21 @@ type rawFixLimit struct {
 func (p *Policy) readFix(d *document) (err error) {
 	r := &d.Fix
 	if r.Subject.s == "" {
-		if len(r.Follows)+len(r.Limits)+len(r.Within.s) > 0 {
+		if len(r.Follows)+len(r.Spares)+len(r.Limits)+len(r.Within.s) > 0 {
 			return d.Name.errorf("fix needs a subject")
 		}
 		return nil
 	}
 	p.Fix = &Fix{Subject: r.Subject.s}
-	for _, name := range r.Follows {
-		p.Fix.Follows = append(p.Fix.Follows, name.s)
+	for _, x := range r.Spares {
+		if x.Policy.s == "" || x.Select.s == "" {
+			return r.Subject.errorf("each entry of fix.spares needs a policy and a select")
+		}
+		hosts, err := x.Select.selector()
+		if err != nil {
+			return err
+		}
+		p.Fix.Spares = append(p.Fix.Spares, Spared{x.Policy.s, hosts})
 	}
 	for _, l := range r.Limits {
 		b, err := l.read(r.Subject)

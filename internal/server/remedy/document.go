@@ -201,7 +201,12 @@ func (p *planner) writeFix(s *step, pace pace) *syntax.Node {
 		}
 		limits.Items = append(limits.Items, n)
 	}
-	return put(put(fix, "follows", scalars(s.guards.names())), "limits", limits)
+	spares := sequence()
+	for _, g := range s.spares {
+		spares.Items = append(spares.Items, mapping("policy", g.Name, "select", g.hosts().String()))
+	}
+	put(fix, "follows", scalars(s.guards.names()))
+	return put(put(fix, "spares", spares), "limits", limits)
 }
 
 func (p *planner) writeWaves(s *step, pace pace) *syntax.Node {

@@ -55,13 +55,14 @@ func negate(t fleet.Term) fleet.Term {
 
 // split returns the steps of a group, with selectors that match no host which must not get its rollout.
 // They use labels as far as possible, so that hosts which return or join get the fix too, and list the rest.
+// A selector is how JSON, budgets and local blocks name a rollout's hosts, so it must be exact for the present ones.
 func (p *planner) split(g *group) (steps []*step) {
 	s := step{group: *g, terms: p.Select.Terms()}
 	if g.method == byLivePatch {
 		return []*step{&s}
 	}
 	for _, x := range g.guards {
-		s.terms = s.terms.with(terms(x.Select.Terms()).stable()...)
+		s.terms = s.terms.with(x.hosts()...)
 	}
 	others := p.outsiders(g, s.terms.filter(p.hosts))
 	for _, t := range p.separators() {
@@ -79,7 +80,7 @@ func (p *planner) split(g *group) (steps []*step) {
 		if len(others) > 0 {
 			s.terms = s.terms.with(negate(listOf(key, others)))
 		}
-		s.terms = p.shutOutJoiners(g, s.terms, key, perList)
+		s.spares = p.spared(g)
 		return []*step{&s}
 	}
 	for hosts := range slices.Chunk(g.hosts, perList) {
@@ -90,26 +91,16 @@ func (p *planner) split(g *group) (steps []*step) {
 	return steps
 }
 
-// shutOutJoiners narrows the selector of a group, so that a host which joins another stored policy later
-// does not get the fix without that policy's rules. If no label does that, it lists the hosts by a key.
-func (p *planner) shutOutJoiners(g *group, open terms, key string, maxListed int) terms {
-	hosts, narrowed := open.filter(p.hosts), open
-	for _, x := range p.stored {
-		own, sel := terms(x.Select.Terms()).stable(), narrowed.selector()
-		disjoint := slices.ContainsFunc(own, func(t fleet.Term) bool { return sel.Narrows(terms{negate(t)}.selector()) })
-		if disjoint || !x.restricts() || slices.Contains(g.guards, x) {
-			continue
-		}
-		if i := slices.IndexFunc(own, func(t fleet.Term) bool { return len(terms{t}.filter(hosts)) == 0 }); i >= 0 {
-			narrowed = narrowed.with(negate(own[i]))
-		} else if len(hosts) <= maxListed/2 { // the selector may list as many others
-			return open.with(listOf(key, hosts))
-		} else {
-			p.warn("a host that joins policy %s later may get the fix without that policy's checks and exclusions", x.Name)
-		}
-	}
-	return narrowed
+// spared returns the stored policies whose hosts must not get the rollout of a group, because it lacks their safeguards.
+// The engine checks that for the hosts that join later.
+func (p *planner) spared(g *group) guards {
+	return p.stored.where(func(x *guard) bool {
+		return x.restricts() && !slices.Contains(g.guards, x) && len(x.hosts().filter(g.hosts)) == 0
+	})
 }
+
+// hosts returns the terms by which a host stays in a policy while it is changed.
+func (g *guard) hosts() terms { return terms(g.Select.Terms()).stable() }
 
 // outsiders returns those of some hosts that the rollout of a group must not select.
 func (p *planner) outsiders(g *group, hosts []*host) []*host {

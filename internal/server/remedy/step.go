@@ -25,6 +25,7 @@ type step struct {
 	// terms is its selector, and cell the same without a list of hosts.
 	terms, cell terms
 	limits      []limit
+	spares      guards
 	// groups are the peer groups that need a canary of their own.
 	groups []peers.Group
 	// before and after are the waves around those of the pace, which take the unordered hosts.
