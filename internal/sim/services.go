@@ -42,7 +42,7 @@ type servicesKey struct{ unit, list, stale string }
 func runningServices(unit string, changing []string) []restart.Service {
 	libraries := slices.DeleteFunc(slices.Clone(changing), func(name string) bool { return name != "libc6" && name != "glibc" && !strings.Contains(name, "ssl") })
 	services := []restart.Service{
-		{Unit: unit, Listens: true, Uses: changing[:min(len(changing), wire.MaxServiceNames)]},
+		{Unit: unit, Listens: true, Owners: []string{strings.TrimSuffix(unit, ".service")}, Uses: changing[:min(len(changing), wire.MaxServiceNames)]},
 		{Unit: "ssh.service", Listens: true, Aliases: []string{"sshd.service"}, Owners: []string{"openssh-server"}, Uses: libraries},
 	}
 	slices.SortFunc(services, func(a, b restart.Service) int { return cmp.Compare(a.Unit, b.Unit) })

@@ -66,3 +66,34 @@ func (r *runner) localBlock(_ context.Context, l line) error {
 		}
 	})
 }
+
+// sharedDefect is a version that fails the checks of other hosts for as long as any host has it.
+type sharedDefect struct {
+	name, version, clients string
+	active                 bool
+}
+
+func (r *runner) badFor(_ context.Context, l line) error {
+	r.sharedDefects = append(r.sharedDefects, &sharedDefect{name: l.args[0], version: l.args[1], clients: l.args[2]})
+	return cmp.Or(packages.CheckName(l.args[0]), packages.CheckVersion(l.args[1]), checkGlob(l.args[2]))
+}
+
+// failClients starts and ends the outages that shared defects cause.
+func (w *world) failClients() {
+	for _, d := range w.sharedDefects {
+		was := d.active
+		d.active = false
+		for i := range w.hosts {
+			d.active = d.active || w.agents.Updated(i, d.name) == d.version
+		}
+		for i, h := range w.hosts {
+			switch {
+			case d.active == was || !sim.Match(d.clients, h.name):
+			case d.active:
+				w.agents.Disturb(i, sim.Outage, 52*week)
+			default:
+				w.agents.Repair(i)
+			}
+		}
+	}
+}

@@ -23,6 +23,7 @@ const (
 	changeBad      excuse = "bad-version"
 	changeReverted excuse = "operator-revert"
 	failedTogether excuse = "failed-together"
+	crashRevert    excuse = "crash-revert"
 	trialCutShort  excuse = "interrupted"
 	notYetMissed   excuse = "not-yet-missed"
 	singleWitness  excuse = "single-witness"
@@ -35,7 +36,7 @@ const (
 
 // excuses lists them all. testing.md defines each, and the runner prints how often it was needed.
 var excuses = []excuse{hostFault, budgetUsed, quorumUsed, inFreeze, serverDown, changePaused, changeHeld, changeBad, changeReverted,
-	failedTogether, trialCutShort, notYetMissed, singleWitness, ambiguous, retrying, lateHost, rebootDebt, skippedVersion}
+	failedTogether, crashRevert, trialCutShort, notYetMissed, singleWitness, ambiguous, retrying, lateHost, rebootDebt, skippedVersion}
 
 func (a *auditor) grant(e excuse) { a.counts.excused[e]++ }
 

@@ -140,6 +140,7 @@ type hostTruth struct {
 	kernelSince    time.Time
 	lastDown       time.Time
 	booted         time.Time
+	crashed        time.Time
 	disturbedUntil time.Time
 	// harmedSince is zero unless a change by afloat breaks the host. harmed is when that was last excused.
 	harmedSince time.Time

@@ -175,7 +175,7 @@ func (a *auditor) noteCrash(i int, v partVersion) {
 		o.hosts = append(o.hosts, i)
 		o.suspects = append(o.suspects, a.otherSuspects(i)...)
 	}
-	a.lastPanic, a.truth[i].broke = a.now(), a.now()
+	a.lastPanic, a.truth[i].broke, a.truth[i].crashed = a.now(), a.now(), a.now()
 	a.noteHarm(i, true)
 }
 

@@ -23,7 +23,7 @@ type exposure struct {
 	began, fails, ended time.Time
 	// late is set if the hosts after this one need not wait for its failure.
 	late bool
-	// spoiled is set if a disturbance of the host could explain the failure too.
+	// spoiled is set if a disturbance or a crash of the host could explain the failure too.
 	spoiled bool
 	// checked is when status was last read for its failure.
 	checked time.Time
@@ -44,7 +44,7 @@ func (a *auditor) endTrial(c sim.PackageChange) {
 	}
 	for _, t := range r.trials {
 		if t.host == c.Host && t.ended.IsZero() {
-			t.ended, t.spoiled = c.At, a.truth[c.Host].disturbedUntil.After(t.began)
+			t.ended, t.spoiled = c.At, later(a.truth[c.Host].disturbedUntil, a.truth[c.Host].crashed).After(t.began)
 		}
 	}
 }

@@ -34,6 +34,9 @@ func (a *auditor) checkLoss(c sim.PackageChange) {
 		a.grant(changeReverted)
 		return
 	}
+	if a.crashes(partVersion{partPackages, c.Name, c.From}) {
+		return
+	}
 	installed := t.since[c.Name]
 	disturbed := t.disturbedUntil.Add(stopsWithin).After(c.At)
 	if disturbed = disturbed || a.undoesForOthers(c); disturbed {
@@ -47,6 +50,8 @@ func (a *auditor) checkLoss(c sim.PackageChange) {
 	case t.orders[release] == c.Order:
 	case !t.broke.Before(installed) && t.broke.Sub(installed) < provenAfter:
 		a.grant(failedTogether)
+	case a.guilty[c.Rollout]:
+		a.grant(crashRevert)
 	default:
 		a.violated(kept, "%s lost the good %s", name, release)
 	}

@@ -95,6 +95,7 @@ var statements = map[string]statement{
 	"bad":            defect(sim.Defect{}),
 	"bad-page":       defect(sim.Defect{Hidden: true}),
 	"damages":        defect(sim.Defect{Lasting: true}),
+	"bad-for":        {"NAME VERSION HOSTS", 3, 3, (*runner).badFor},
 	"outage":         disturbance(sim.Outage),
 	"service-fails":  disturbance(sim.ServiceFails),
 	"service-stops":  disturbance(sim.ServiceStopped),

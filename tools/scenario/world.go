@@ -66,10 +66,11 @@ type world struct {
 	prometheus   prometheus // its Server is nil unless the script has one
 	inboxes      []*inbox
 	// livePatches has for each bundle how many of the first CVEs it fixes.
-	livePatches map[bundle.Digest]int
-	credentials map[fleet.HostID]*credentials
-	backup      *savedBackup    // nil before the script's first
-	contacts    *contactAuditor // nil unless the script checks contact
+	livePatches   map[bundle.Digest]int
+	credentials   map[fleet.HostID]*credentials
+	backup        *savedBackup    // nil before the script's first
+	contacts      *contactAuditor // nil unless the script checks contact
+	sharedDefects []*sharedDefect
 	// neverRenew keeps hosts from proving their keys, and hideItem removes an item from the status. Only tests set them.
 	neverRenew bool
 	hideItem   reason.Code
@@ -289,6 +290,7 @@ func (w *world) step(ctx context.Context, to time.Time) error {
 	if w.comparer != nil {
 		w.comparer.observe()
 	}
+	w.failClients()
 	w.plan(due, polls || w.metered)
 	return errors.Join(err, failed, w.page(ctx), w.provide(ctx), w.renew(ctx))
 }

@@ -20,7 +20,7 @@ func (t *turn) departures(r *rollout.Rollout, departed []fleet.HostID) {
 	for _, id := range departed {
 		switch h, seen := t.State.Decided(id), t.Inventory.Host(id); {
 		case t.Now.Before(index.GivenUpAt(r, seen)) || t.full():
-		case deserted && h.Wave == open:
+		case deserted && h.Wave == open && index.GivesUpPlace(r, seen):
 			t.hosts++
 			t.rec.Adopts = append(t.rec.Adopts, state.Adopt{Host: id, Generation: h.Generation + 1, Live: inventory.Enabled(seen.Report.Live), Departed: true})
 		case h.Phase.Acting():

@@ -92,7 +92,7 @@ func (t *turn) uncompared(r *rollout.Rollout, q *rollout.Inquiry, x reporter) bo
 }
 
 func inquires(s *state.State) bool {
-	return len(s.Troubled()) > 0 || anyRollout(s, func(r *rollout.Rollout) bool { return len(r.Inquiries) > 0 })
+	return len(s.Troubled()) > 0 || anyRollout(s, func(r *rollout.Rollout) bool { return len(r.Inquiries) > 0 || slices.ContainsFunc(r.Canaries, soaks) })
 }
 
 // inquire takes the next step for each rollout with a lasting symptom.
@@ -102,11 +102,11 @@ func (t *turn) inquire() {
 	}
 	for r := range t.faults.Each(t.State.Rollouts()) {
 		all := t.troublesOf(r)
-		if len(all.standing)+len(all.tested)+len(r.Inquiries) == 0 {
+		if len(all.standing)+len(all.tested)+len(r.Inquiries)+len(r.Canaries) == 0 {
 			continue
 		}
 		before := len(t.rec.Updates)
-		for _, step := range []func(*rollout.Rollout, *troubles){t.followControls, t.judgeUndo, t.openInquiry, t.tryUndos, t.tryForOthers, t.closeInquiries} {
+		for _, step := range []func(*rollout.Rollout, *troubles){t.followControls, t.judgeUndo, t.openInquiry, t.followClients, t.tryUndos, t.tryForOthers, t.askClients, t.closeInquiries} {
 			if step(r, all); len(t.rec.Updates) > before {
 				break
 			}
@@ -124,6 +124,8 @@ func (t *turn) followControls(r *rollout.Rollout, _ *troubles) {
 		if a := t.answerTo(r, &q); a != unanswered && q.Shared != (a == controlsFail) {
 			if q.Shared = a == controlsFail; !q.Shared {
 				q.Recovered = t.Now
+			} else {
+				q.Failed = t.Now
 			}
 			t.setInquiry(r, q)
 		}
@@ -171,14 +173,17 @@ func (t *turn) isPeer(r *rollout.Rollout, peer *index.Host, x reporter) bool {
 	return alike && !peer.Gone && r.Policy.Select.Matches(peer.Status.Labels)
 }
 
-// isControl reports whether a host can run checks, and has none of some updates.
-func (t *turn) isControl(r *rollout.Rollout, x *index.Host, suspects []packages.Release) bool {
-	seen := x.Status
+// canVouch reports whether a host can run a rollout's checks, and is not known to have failed before.
+func (t *turn) canVouch(r *rollout.Rollout, x *index.Host) bool {
+	seen, h := x.Status, x.Decided
 	canCheck := seen.Report.Health != "" && (len(r.Policy.Checks) == 0 || seen.Report.PolicyChecks == wire.ChecksOn)
-	if !canCheck || seen.Observes() || x.Away(inventory.Quiet(r, seen, t.Now)) {
-		return false
-	}
-	if h := x.Decided; h != nil && (h.Aside != nil || h.FailedChecks.Of(r.Policy) != nil) { // it failed before the symptom began
+	failedBefore := h != nil && (h.Aside != nil || h.FailedChecks.Of(r.Policy) != nil)
+	return canCheck && !failedBefore && !seen.Observes() && !x.Away(inventory.Quiet(r, seen, t.Now))
+}
+
+// isControl reports whether a host can vouch, and has none of some updates.
+func (t *turn) isControl(r *rollout.Rollout, x *index.Host, suspects []packages.Release) bool {
+	if !t.canVouch(r, x) {
 		return false
 	}
 	if install := x.Decided.InstallOf(r.ID); install != nil {
@@ -187,7 +192,7 @@ func (t *turn) isControl(r *rollout.Rollout, x *index.Host, suspects []packages.
 			return false
 		}
 	}
-	return eligible.Lacks(t.Inventory.Updates.List(seen.Report.Updates.Digest), suspects...)
+	return eligible.Lacks(t.Inventory.Updates.List(x.Status.Report.Updates.Digest), suspects...)
 }
 
 // tryUndos queues the hosts whose undo is due: one of each group, and all whose symptom is explained already.
@@ -303,15 +308,8 @@ func (t *turn) tryForOthers(r *rollout.Rollout, all *troubles) {
 	for i := 0; i < len(t.Index.Hosts) && len(r.Inquiries) < peers.MaxGroups; i++ {
 		x := &t.Index.Hosts[i]
 		install, place := x.Decided.InstallOf(r.ID), x.Decided.In(r.ID)
-		if install == nil || install.Pick == "" || x.Decided.Trouble != nil || r.InquiryOf(install.Peers) != nil || !place.Phase.Exposed() {
-			continue
-		}
 		cameBefore := !place.Since.After(q.Since) && q.Since.Before(place.Since.Add(r.Watch()))
-		if has := conflicts.Of(x.Decided); cameBefore && has.Later == "" && !x.Away(inventory.Quiet(r, x.Status, t.Now)) {
-			t.setInquiry(r, rollout.Inquiry{Peers: install.Peers, Since: t.Now, Unhelped: t.Now, Swept: true})
-			t.tryUndo(r, x.Status, state.Trouble{Rollout: r.ID, Since: t.Now, Peers: install.Peers, Symptom: q.Symptom, Suspects: install.Pick,
-				Isolated: len(has.Releases) == 1, Detail: "hosts with " + q.Peers.String() + " failed while this host had the update"},
-				state.UndoTest{Evidence: verdict.Evidence{Shared: true}, ForOthers: true})
+		if install != nil && cameBefore && r.InquiryOf(install.Peers) == nil && t.undoForOthers(r, x.Status, q.Peers, q.Symptom, conflicts) {
 			return
 		}
 	}
@@ -411,7 +409,7 @@ func (t *turn) closeInquiries(r *rollout.Rollout, all *troubles) {
 	outage := len(all.standing)+len(all.tested) > 0 || slices.ContainsFunc(r.Inquiries, func(q rollout.Inquiry) bool { return q.Shared })
 	for _, q := range r.Inquiries {
 		remembered := outage && t.Now.Before(q.Unhelped.Add(r.Watch()))
-		if !remembered && !hasGroup(all.standing, q.Peers) && !hasGroup(all.tested, q.Peers) {
+		if q.Server == "" && !remembered && !hasGroup(all.standing, q.Peers) && !hasGroup(all.tested, q.Peers) {
 			t.event(state.UpdateEvent{Kind: state.InquiryClosed, Rollout: r.ID, Inquiry: &q})
 		}
 	}
@@ -429,6 +427,7 @@ func dueInquiries(m *index.Moment, at func(time.Time)) {
 			at(q.Since.Add(scaled(r, askTime)))
 			at(state.Later(q.Since, q.Unhelped).Add(scaled(r, recoveryTime)))
 			at(q.Unhelped.Add(r.Watch()))
+			at(t.clientsUndoDue(r, q, all))
 		}
 		for _, x := range all.tested {
 			at(judgedAt(r, x))

@@ -241,6 +241,9 @@ func (t *turn) symptoms(r *rollout.Rollout, _ gate.Finding) string {
 		}
 	}
 	for _, q := range r.Inquiries {
+		if q.Shared && q.Server != "" {
+			return fmt.Sprintf("hosts that %s may serve fail their checks (%s); the rollout continues when they recover, or an undo has tested it", t.Inventory.Name(q.Server), t.Some(q.Controls))
+		}
 		if q.Shared {
 			return "hosts without the update fail their checks too (" + t.Some(q.Controls) + "); the rollout continues when they recover"
 		}

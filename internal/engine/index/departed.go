@@ -10,10 +10,15 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
-// departs reports whether a host's going offline says nothing about a rollout's change: the host is
-// ephemeral, or it announced that it was switched off while it had a package update.
-func departs(r *rollout.Rollout, seen *inventory.HostStatus) bool {
-	return seen.Ephemeral || seen.Report.Going == wire.GoingOff && r.Policy.Target.Action == policy.Packages
+// departs reports whether a host's going offline says nothing about a change: the host is ephemeral, or it
+// announced that it was switched off.
+func departs(seen *inventory.HostStatus) bool {
+	return seen.Ephemeral || seen.Report.Going == wire.GoingOff
+}
+
+// GivesUpPlace reports whether a departed host may make room for another. Only a package rollout takes it back when it returns.
+func GivesUpPlace(r *rollout.Rollout, seen *inventory.HostStatus) bool {
+	return seen.Ephemeral || r.Policy.Target.Action == policy.Packages
 }
 
 // GivenUpAt returns when a rollout stops waiting for a host of Watch.Departed. One that did not

@@ -125,7 +125,7 @@ func (m *Index) attend(w *Watch, r *rollout.Rollout, i int32, silent bool, now t
 	if place := h.In(r.ID); !place.Leased {
 		soaks := r.HostPhase(place.Phase, place.Wave) == rollout.Soaking
 		switch {
-		case !silent || !soaks || departs(r, seen) || m.state.Replaced(h, place):
+		case !silent || !soaks || departs(seen) || m.state.Replaced(h, place):
 		case explainsSilence(h, seen):
 			w.Shared = append(w.Shared, seen.ID)
 		default:
@@ -137,7 +137,7 @@ func (m *Index) attend(w *Watch, r *rollout.Rollout, i int32, silent bool, now t
 	switch back := state.Later(seen.Heard, h.Since).Add(r.Policy.Timeouts.Boot); {
 	case m.view.AwaitsReport(r, seen, now):
 		m.soon(m.view.ListensSince.Add(r.Policy.Timeouts.Silent))
-	case silent && phase != rollout.Reverting && departs(r, seen):
+	case silent && phase != rollout.Reverting && departs(seen) && (GivesUpPlace(r, seen) || phase.Exposed() && r.CountIn(h.Wave, rollout.Soaking) != 1):
 		if phase.Acting() || phase == rollout.Soaking {
 			w.Departed = append(w.Departed, seen.ID)
 		}

@@ -245,7 +245,7 @@ func (s *State) canarySoak(r *rollout.Rollout, wave int, releases []packages.Rel
 			longest = max(longest, w.After)
 		}
 	}
-	return max(r.CanarySoak(wave), min(longest+longest/2, r.Watch()))
+	return max(r.CanarySoak(wave), min(outlasting(longest), r.Watch()))
 }
 
 // passCanary records that a canary has soaked with an update. That clears the claims of its peer
@@ -255,12 +255,13 @@ func (s *State) passCanary(r *rollout.Rollout, c rollout.Canary, release package
 	if bad, ruled := s.Ruled(r, release); ruled && !s.OnRetry(r, release) && slices.Contains(bad.Ruling.Failed, c.Peers) {
 		return
 	}
+	began := at.Add(-r.CanarySoak(s.hosts[c.Host].In(r.ID).Wave))
 	if !r.Limited {
-		t.passGroup(c.Peers)
+		t.passGroup(c.Peers, began, at)
 		s.spare(r, release, c.Peers, at)
 	}
 	if own := t.Own(r); own != nil {
-		own.passGroup(c.Peers)
+		own.passGroup(c.Peers, began, at)
 	}
 	if bad, _ := s.ownBlock(r, release); bad.Ruling != nil {
 		s.blockOn(r.Policy.Select, bad, func(s *State, _ Bad) { s.spare(r, release, c.Peers, at) })

@@ -173,7 +173,7 @@ func (t *TrackRecord) DisputedIn(r *rollout.Rollout, on packages.Platform, g pee
 	}
 	record := t.For(r)
 	own := record.Group(g)
-	works := own.Passed && own.Claims == 0
+	works := own.Passed && !own.Young && own.Claims == 0
 	return own.disputed() || t.Own(r).Group(g).disputed() || record.Disputed() && !works
 }
 

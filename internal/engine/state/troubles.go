@@ -109,7 +109,7 @@ func (s *State) applyTroubleEvent(r *rollout.Rollout, e UpdateEvent, rec Record)
 	case e.Kind == InquirySet && e.Inquiry != nil:
 		r.SetInquiry(*e.Inquiry)
 	case e.Kind == InquiryClosed && e.Inquiry != nil:
-		r.CloseInquiry(e.Inquiry.Peers)
+		r.CloseInquiry(*e.Inquiry)
 	case e.Kind == UndoTried && e.Trouble != nil:
 		s.setTrouble(e.Host, s.host(e.Host), e.Trouble)
 		s.orderUndo(r, e.Host, true)

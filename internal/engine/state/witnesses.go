@@ -36,9 +36,16 @@ type GroupRecord struct {
 	// Ailing counts the hosts that had the symptom of the last claim too, and had yet to undo the update.
 	Ailing int  `json:"ailing,omitempty"`
 	Passed bool `json:"passed,omitempty"`
+	// Since is when its first canary that passed began to soak. Young is set if another group
+	// has failed so late that this one may yet do the same. It then needs another canary.
+	Since time.Time `json:"since,omitzero"`
+	Young bool      `json:"young,omitempty"`
 }
 
 const maxWitnesses = 8
+
+// outlasting returns how long a host must run an update to be past a failure that took so long to show.
+func outlasting(after time.Duration) time.Duration { return after + after/2 }
 
 func (g GroupRecord) disputed() bool {
 	return g.Claims > 0 && (g.Claims+g.Ailing)*claimWeight >= g.Healthy
@@ -83,6 +90,7 @@ func (t *TrackRecord) addWitness(f rollout.Finding, e verdict.Evidence, at time.
 	if f.Evidence.Cures > 0 {
 		now.Cured = at
 	}
+	t.noteYoung(f.After, at)
 	if old := t.witness(f.Host); old != nil {
 		if now.Peers = old.Peers; e.Failures > f.Evidence.Failures {
 			now.Cured = cmp.Or(old.Cured, now.Cured)
@@ -98,6 +106,14 @@ func (t *TrackRecord) addWitness(f rollout.Finding, e verdict.Evidence, at time.
 	g.Claims, g.Ailing = g.Claims+1, f.Ailing
 }
 
+// noteYoung marks the groups that have passed, but have not outlasted a failure that took so long to show.
+func (t *TrackRecord) noteYoung(after time.Duration, now time.Time) {
+	for i := range t.Groups {
+		g := &t.Groups[i]
+		g.Young = g.Young || g.Passed && now.Sub(g.Since) < outlasting(after)
+	}
+}
+
 // dropWitness takes back the claim of one host.
 func (t *TrackRecord) dropWitness(id fleet.HostID) {
 	if w := t.witness(id); w != nil {
@@ -108,12 +124,15 @@ func (t *TrackRecord) dropWitness(id fleet.HostID) {
 }
 
 // passGroup records that a canary of a group has passed. That clears the group's claims, and those that have no group.
-func (t *TrackRecord) passGroup(g peers.Group) {
+func (t *TrackRecord) passGroup(g peers.Group, began, at time.Time) {
 	own := t.editGroup(g)
-	own.Claims, own.Ailing, own.Passed = 0, 0, true
+	own.Claims, own.Ailing, own.Passed, own.Young, own.Since = 0, 0, true, false, cmp.Or(own.Since, began)
 	symptom := t.Symptom
 	t.clearClaims()
 	t.Witnesses = without(t.Witnesses, func(w Witness) bool { return w.Peers == g })
+	for _, w := range t.Witnesses {
+		t.noteYoung(w.After, at)
+	}
 	for _, other := range t.Groups {
 		t.Claims += other.Claims
 	}
@@ -187,4 +206,9 @@ func (t TrackRecord) With(shard string, claims int, failed []peers.Group, e verd
 	}
 	t.Witnesses = append(slices.Clip(t.Witnesses), w)
 	return &t
+}
+
+// FailedOthers reports whether hosts without the update have recovered when a witness undid it. t may be nil.
+func (t *TrackRecord) FailedOthers() bool {
+	return t != nil && slices.ContainsFunc(t.Witnesses, func(w Witness) bool { return w.Evidence.Shared && w.Evidence.Cures > 0 })
 }

@@ -1,0 +1,162 @@
+package control
+
+import (
+	"slices"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/peers"
+	"github.com/afloat-project/afloat/internal/model/restart"
+	"github.com/afloat-project/afloat/internal/model/verdict"
+)
+
+// A bad update of a database or a name server may fail only its clients, which need not have an update of
+// their own. So a few hosts of other peer groups run the checks while the canary of such a service soaks.
+
+// maxClientGroups is how many groups are asked for one canary.
+const maxClientGroups = 4
+
+// soaks reports whether a canary is in rotation with its updates.
+func soaks(c rollout.Canary) bool { return !c.Until.IsZero() && c.Interrupted.IsZero() }
+
+// askClients opens the inquiries of a canary that may serve other hosts.
+func (t *turn) askClients(r *rollout.Rollout, _ *troubles) {
+	for _, c := range r.Canaries {
+		asked := slices.ContainsFunc(r.Inquiries, func(q rollout.Inquiry) bool { return q.Server == c.Host })
+		if asked || !soaks(c) || len(r.Inquiries) >= peers.MaxGroups/2 || !t.mayServe(r, c) {
+			continue
+		}
+		for _, q := range t.clientsOf(r, c) {
+			t.setInquiry(r, q)
+		}
+		return
+	}
+}
+
+// mayServe reports whether a canary has a data store, tests an update of a service that others can reach, or has failed others before.
+func (t *turn) mayServe(r *rollout.Rollout, c rollout.Canary) bool {
+	return slices.ContainsFunc(c.Peers.Services(), packages.DataStore) || t.failedOthers(c) || len(t.ofItsServices(r, c.Host, c.Releases)) > 0
+}
+
+// failedOthers reports whether other hosts have recovered when a host undid one of a canary's updates.
+func (t *turn) failedOthers(c rollout.Canary) bool {
+	return slices.ContainsFunc(c.Releases, func(release packages.Release) bool { return t.State.Updates.Of(release).FailedOthers() })
+}
+
+// ofItsServices returns those of a host's updates that own a service of its peer group.
+func (t *turn) ofItsServices(r *rollout.Rollout, id fleet.HostID, among []packages.Release) []packages.Release {
+	seen, install := t.Inventory.Host(id), t.State.Decided(id).InstallOf(r.ID)
+	if seen == nil || install == nil {
+		return nil
+	}
+	owns := func(e packages.Entry) bool {
+		return slices.Contains(among, e.Release) && slices.ContainsFunc(seen.Report.Services.List(), func(s restart.Service) bool {
+			return slices.Contains(s.Owners, e.Name) && install.Peers.Runs(s.Unit)
+		})
+	}
+	return install.Pick.In(r.AllSets()).Without(func(e packages.Entry) bool { return !owns(e) }).In(r.AllSets()).Releases()
+}
+
+// clientsOf returns an inquiry for some of the other groups. A group of one host is asked only if none is larger,
+// because its word alone would cause an undo. If nobody can be asked, an inquiry without controls records that.
+func (t *turn) clientsOf(r *rollout.Rollout, c rollout.Canary) (all []rollout.Inquiry) {
+	for i := range t.Index.Hosts {
+		x := &t.Index.Hosts[i]
+		g := x.Status.Peers
+		at := slices.IndexFunc(all, func(q rollout.Inquiry) bool { return q.Peers == g })
+		full := at < 0 && len(all) >= peers.MaxGroups || at >= 0 && len(all[at].Controls) >= maxControls
+		if full || g == c.Peers || x.Gone || x.Status.ID == c.Host || !r.Policy.Select.Matches(x.Status.Labels) || !t.canVouch(r, x) {
+			continue
+		}
+		if at < 0 {
+			at, all = len(all), append(all, rollout.Inquiry{Peers: g, Server: c.Host, Since: t.Now})
+		}
+		all[at].Controls = append(all[at].Controls, x.Status.ID)
+	}
+	if len(all) == 0 {
+		return []rollout.Inquiry{{Peers: c.Peers, Server: c.Host, Since: t.Now}}
+	}
+	if len(all) > 1 {
+		slices.SortStableFunc(all, func(a, b rollout.Inquiry) int { return len(b.Controls) - len(a.Controls) })
+		largest := all[0].Peers
+		all = slices.DeleteFunc(all, func(q rollout.Inquiry) bool { return len(q.Controls) == 1 && q.Peers != largest })
+	}
+	return all[:min(len(all), maxClientGroups)]
+}
+
+// followClients has a canary undo its updates if its clients keep failing, and ends the inquiries that have no question left.
+func (t *turn) followClients(r *rollout.Rollout, all *troubles) {
+	for _, q := range r.Inquiries {
+		if q.Server == "" || t.State.Decided(q.Server) != nil && t.State.Decided(q.Server).Trouble.Tested() {
+			continue
+		}
+		c := r.CanaryOn(q.Server)
+		if c == nil {
+			t.event(state.UpdateEvent{Kind: state.InquiryClosed, Rollout: r.ID, Inquiry: &q})
+			continue
+		}
+		if own := r.InquiryOf(c.Peers); q.Shared && own != nil && !own.Unhelped.IsZero() { // they fail without the updates too
+			q.Controls, q.Shared = nil, false
+			t.setInquiry(r, q)
+			continue
+		}
+		due := t.clientsUndoDue(r, q, all)
+		if !due.IsZero() && !t.Now.Before(due) && t.undoForOthers(r, t.Inventory.Host(q.Server), q.Peers, clientSymptom(r), state.NewConflicts(t.State, r, nil)) {
+			return
+		}
+	}
+}
+
+// clientsUndoDue returns when the server of an inquiry undoes its updates as things are, or the zero time.
+// Hosts that have a symptom after their own updates go first, unless the server has failed others before.
+func (t *turn) clientsUndoDue(r *rollout.Rollout, q rollout.Inquiry, all *troubles) time.Time {
+	c := r.CanaryOn(q.Server)
+	switch {
+	case c == nil || !q.Shared || !soaks(*c) || len(all.tested) > 0 || r.Phase == rollout.PhaseReverting:
+		return time.Time{}
+	case t.failedOthers(*c):
+		return q.Failed.Add(scaled(r, recoveryTime))
+	case len(all.standing) > 0:
+		return time.Time{}
+	}
+	return q.Failed.Add(scaled(r, outageWait))
+}
+
+func clientSymptom(r *rollout.Rollout) verdict.Symptom {
+	if len(r.Policy.Checks) > 0 {
+		return verdict.Symptom{Code: verdict.PolicyCheck}
+	}
+	return verdict.Symptom{Code: verdict.HostCheck}
+}
+
+// undoForOthers has a host undo its updates because another group has a symptom, and reports whether it can. seen may be nil.
+// The suspects are the updates of its own services, if it has such. It gets the others again.
+func (t *turn) undoForOthers(r *rollout.Rollout, seen *inventory.HostStatus, failing peers.Group, symptom verdict.Symptom, conflicts *state.Conflicts) bool {
+	if seen == nil || t.Index.Hosts[seen.Place-1].Away(inventory.Quiet(r, seen, t.Now)) {
+		return false
+	}
+	h := t.State.Decided(seen.ID)
+	install := h.InstallOf(r.ID)
+	if install == nil || install.Pick == "" || h.Trouble != nil || !h.In(r.ID).Phase.Exposed() || conflicts.Of(h).Later != "" {
+		return false
+	}
+	picked := install.Pick.In(r.AllSets())
+	suspects := picked.Releases()
+	if before := slices.DeleteFunc(slices.Clone(suspects), func(x packages.Release) bool { return !t.shownBefore(r, seen.ID, symptom, x) }); len(before) > 0 {
+		suspects = before
+	}
+	isolated := len(suspects) == 1
+	if own := t.ofItsServices(r, seen.ID, suspects); len(own) > 0 {
+		suspects = own
+	}
+	t.setInquiry(r, rollout.Inquiry{Peers: install.Peers, Since: t.Now, Unhelped: t.Now, Swept: true})
+	t.tryUndo(r, seen, state.Trouble{Rollout: r.ID, Since: t.Now, Peers: install.Peers, Symptom: symptom, Isolated: isolated,
+		Suspects: picked.Without(func(e packages.Entry) bool { return !slices.Contains(suspects, e.Release) }),
+		Detail:   "hosts with " + failing.String() + " failed while this host had the update"},
+		state.UndoTest{Evidence: verdict.Evidence{Shared: true}, ForOthers: true})
+	return true
+}
