@@ -265,7 +265,8 @@ func (c *checker) soaks(e state.WaveEvent, at time.Time) {
 			continue
 		}
 		taken++
-		if h.phase.Acting() || h.phase == rollout.Soaking && at.Sub(h.applied) < r.Policy.Waves[e.Wave].Soak {
+		had := h.phase == rollout.Soaking || h.phase == rollout.Reverting && !h.applied.IsZero() // a verdict may take it back after its soak
+		if h.phase.Acting() && !had || had && at.Sub(h.applied) < r.Policy.Waves[e.Wave].Soak {
 			short++
 		}
 	}

@@ -80,7 +80,7 @@ type auditor struct {
 	lastPanic   time.Time
 	// disturbedUntil is the end of the last disturbance of any host.
 	disturbedUntil time.Time
-	triedForOthers map[string]sampledHost // by service
+	triedForOthers map[string]sampledHost // by rollout and service
 	fixes          map[string]bool        // the rollouts of "afloat fix", whose soaks may be shorter than a policy's
 	undone         map[partVersion]bool   // by "afloat undo"
 	// By rollout: the versions that it gave to hosts, whether one of them crashes, and what the operator did.

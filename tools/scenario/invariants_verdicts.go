@@ -57,13 +57,13 @@ func (a *auditor) checkLoss(c sim.PackageChange) {
 	}
 }
 
-// undoesForOthers reports whether a host is the one of its service that undoes its updates while others have
+// undoesForOthers reports whether a host is the one of its service that undoes a rollout's updates while others have
 // a lasting symptom. A bad update of a shared service looks like that service's outage.
 func (a *auditor) undoesForOthers(c sim.PackageChange) bool {
 	if !a.disturbedUntil.Add(stopsWithin).After(c.At) {
 		return false
 	}
-	service := a.hosts[c.Host].labels["service"]
+	service := c.Rollout + " " + a.hosts[c.Host].labels["service"]
 	if last := a.triedForOthers[service]; last.until.Equal(a.disturbedUntil) {
 		return last.host == c.Host
 	}

@@ -209,11 +209,23 @@ func (t *turn) tryUndos(r *rollout.Rollout, all *troubles) {
 		due, explained := t.undoDue(r, q, x, second)
 		passed := t.passedByItself(r, q, x)
 		ready := !due.IsZero() && !t.Now.Before(due) && (explained || !testing[x.Peers])
-		if (passed || ready) && state.NewConflicts(t.State, r, nil).Of(t.State.Decided(x.seen.ID)).Later == "" {
+		if !passed && !ready {
+			continue
+		}
+		if partial, able := t.howToUndo(r, x); able {
 			testing[x.Peers] = testing[x.Peers] || !passed
-			t.tryUndo(r, x.seen, *x.Trouble, state.UndoTest{Evidence: verdict.Evidence{Passed: passed, Shared: q.Shared}})
+			t.tryUndo(r, x.seen, *x.Trouble, state.UndoTest{Evidence: verdict.Evidence{Passed: passed, Shared: q.Shared}, Partial: partial})
 		}
 	}
+}
+
+// howToUndo reports whether a host can undo its suspects, and whether it must keep the rollout's other updates.
+func (t *turn) howToUndo(r *rollout.Rollout, x reporter) (partial, able bool) {
+	h := t.State.Decided(x.seen.ID)
+	if state.NewConflicts(t.State, r, nil).Of(h).Later == "" {
+		return false, true
+	}
+	return true, !x.Final && state.NewConflicts(t.State, r, x.Releases(r)).Of(h).Later == ""
 }
 
 // secondReport returns since when two hosts have had a symptom, or the zero time.

@@ -45,6 +45,8 @@ type UndoTest struct {
 	UnitLog  string           `json:"unit_log,omitempty"`
 	// ForOthers is set if the host has no symptom itself, but may serve those that do.
 	ForOthers bool `json:"for_others,omitempty"`
+	// Partial is set if it undoes only the suspects, because a later rollout has replaced another of its updates.
+	Partial bool `json:"partial,omitempty"`
 }
 
 // Accuses reports whether updates of a rollout may have caused the trouble, which may be nil.
@@ -111,8 +113,7 @@ func (s *State) applyTroubleEvent(r *rollout.Rollout, e UpdateEvent, rec Record)
 	case e.Kind == InquiryClosed && e.Inquiry != nil:
 		r.CloseInquiry(*e.Inquiry)
 	case e.Kind == UndoTried && e.Trouble != nil:
-		s.setTrouble(e.Host, s.host(e.Host), e.Trouble)
-		s.orderUndo(r, e.Host, true)
+		s.startTest(r, e.Host, e.Trouble)
 	case e.Kind == UndoJudged && e.Outcome != nil && s.host(e.Host).Trouble != nil:
 		s.judgeUndo(r, e, rec)
 	default:
@@ -121,10 +122,25 @@ func (s *State) applyTroubleEvent(r *rollout.Rollout, e UpdateEvent, rec Record)
 	return nil
 }
 
+func (s *State) startTest(r *rollout.Rollout, id fleet.HostID, x *Trouble) {
+	h := s.host(id)
+	if s.setTrouble(id, h, x); x.Test.Partial {
+		for _, release := range x.Releases(r) {
+			h.Withdrawn = append(slices.Clip(h.Withdrawn), Withdrawal{r.ID, release})
+		}
+	}
+	s.orderUndo(r, id, !x.Test.Partial)
+}
+
 // endTrouble also calls off the test of the trouble. An undo of named updates stays due.
 func (s *State) endTrouble(r *rollout.Rollout, id fleet.HostID) {
 	h := s.host(id)
-	if h.Trouble.Tested() && r.Undoing[id] && r.Phase != rollout.PhaseReverted {
+	if _, queued := r.Undoing[id]; h.Trouble.Tested() && queued && r.Phase != rollout.PhaseReverted {
+		for _, release := range h.Trouble.Releases(r) {
+			if at := slices.Index(h.Withdrawn, Withdrawal{r.ID, release}); at >= 0 && h.Trouble.Test.Partial {
+				h.Withdrawn = slices.Delete(slices.Clone(h.Withdrawn), at, at+1)
+			}
+		}
 		dropUndo(r, id)
 		if x := h.InstallOf(r.ID); x != nil && len(h.WithdrawnOf(r, x.Pick)) > 0 {
 			s.orderUndo(r, id, false)
@@ -141,10 +157,6 @@ func (s *State) judgeUndo(r *rollout.Rollout, e UpdateEvent, rec Record) {
 	s.allowed++
 	if x.Test.Evidence.Passed {
 		r.NoteRecovered(e.Host)
-	}
-	for _, release := range e.Outcome.Claims {
-		s.noteHealthy(r, release, -1, rec.At)
-		s.noteHealthyPeer(r, release, x.Peers, -1)
 	}
 	for _, f := range e.Outcome.Findings {
 		if f.Evidence.Cures > 0 {
@@ -178,7 +190,7 @@ func (m *updateMove) followTest(id fleet.HostID, h *Host, act *Act) {
 			m.r.Canaries = append(m.r.Canaries, c)
 			m.s.allowed++
 		}
-	} else if !m.To.Acting() && act.WayBack && act.Packages.Only == "" && h.Trouble.Test.Ended.IsZero() {
+	} else if !m.To.Acting() && act.WayBack && (act.Packages.Only == "" || h.Trouble.Test.Partial) && h.Trouble.Test.Ended.IsZero() {
 		x := *h.Trouble
 		undone := m.To != rollout.Failed && m.Code != reason.RevertFailed && (m.Outcome == nil || len(m.Outcome.Stays) == 0)
 		x.Test.Ended, x.Test.Evidence.Persisted = m.at, m.Persisted
