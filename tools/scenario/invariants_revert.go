@@ -108,6 +108,15 @@ func (a *auditor) revert(ctx context.Context, r api.Rollout, recent []delivery) 
 	for _, n := range a.needsOf(r) {
 		a.reverted[n.version()] = true
 	}
+	blocks, err := a.server.client.Blocks(ctx)
+	if err != nil {
+		a.violated(reversible, "the blocks cannot be read after the revert of rollout %s: %v", r.ID, err)
+	}
+	for _, b := range blocks { // the set may have versions that no host needs by now
+		if name, version, isUpdate := strings.Cut(b.Name, "="); isUpdate && b.Rollout == r.ID && b.Verdict == "" {
+			a.reverted[partVersion{partPackages, name, version}] = true
+		}
+	}
 	for _, d := range own {
 		a.undoing = append(a.undoing, undoing{d, a.policy(r.Name), a.now()})
 	}

@@ -23,6 +23,7 @@ func (a *auditor) disturbed(i int, lasts time.Duration) {
 	a.addHosts()
 	t, until := a.truth[i], a.now().Add(lasts)
 	t.disturbedUntil, a.disturbedUntil = later(t.disturbedUntil, until), later(a.disturbedUntil, until)
+	t.broke = a.now()
 	a.counts.disturbances++
 }
 

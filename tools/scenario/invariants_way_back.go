@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -132,9 +133,6 @@ func (a *auditor) checkRescue(release packages.Release, t *exposure, blocks []ap
 	}
 	h := a.truth[t.host]
 	delays := []delay{{h.faulty, hostFault}, {a.disturbedUntil.Add(stopsWithin), hostFault}, {a.serverStarted, serverDown}, h.guarded}
-	if p := a.policy(a.rollout(t.rollout).Name); p != nil && !p.Rate.Zero() {
-		since = since.Add(p.Rate.Per)
-	}
 	for _, other := range a.undosAt { // a host that still serves waits for the limit that such hosts use up
 		if other.After(since) && other.Before(began) && !other.After(deadline(since)) {
 			since = other
@@ -161,18 +159,29 @@ func (r *runner) needVersion(_ context.Context, l line) error {
 	if a := r.auditor; a != nil { // status lists a revert that is held
 		a.unhealthy = a.now()
 	}
-	return r.each(l.args[0], func(i int) { r.agents.NeedVersion(i, l.args[1], len(l.args) == 2) })
+	return r.each(l.args[0], func(i int) {
+		name := l.args[1]
+		works := !r.repository.Defective(r.hosts[i].name, name, r.agents.Updated(i, name)) // otherwise no version would
+		r.agents.NeedVersion(i, name, len(l.args) == 2 && (works || r.auditor == nil))
+	})
 }
 
-// resumeReverts resumes the reverts that have stopped at a broken host, if there are any.
+// resumeReverts resumes the reverts that have stopped at a broken host, and releases such hosts, as status advises.
 func (r *runner) resumeReverts(ctx context.Context, _ line) error {
-	return r.operate(ctx, func() (err error) {
-		for _, x := range r.auditor.rollouts {
+	a := r.auditor
+	err := r.operate(ctx, func() (err error) {
+		for _, x := range a.rollouts {
 			if x.Undo != nil && x.Undo.Stop == "held" {
 				err = errors.Join(err, r.control(ctx, x.ID, api.VerbResume))
-				delete(r.auditor.brokenBy, x.ID)
 			}
 		}
 		return err
 	})
+	for _, id := range slices.Sorted(maps.Keys(a.brokenBy)) {
+		for _, i := range slices.Sorted(maps.Keys(a.brokenBy[id])) {
+			err = errors.Join(err, r.shell(ctx, line{text: "afloat host release " + r.hosts[i].name + " --reason scenario"}))
+		}
+	}
+	clear(a.brokenBy)
+	return err
 }

@@ -106,7 +106,7 @@ func (t *turn) inquire() {
 			continue
 		}
 		before := len(t.rec.Updates)
-		for _, step := range []func(*rollout.Rollout, *troubles){t.followControls, t.judgeUndo, t.openInquiry, t.followClients, t.tryUndos, t.tryForOthers, t.askClients, t.closeInquiries} {
+		for _, step := range []func(*rollout.Rollout, *troubles){t.followControls, t.judgeUndo, t.dropNeedlessTests, t.openInquiry, t.followClients, t.tryUndos, t.tryForOthers, t.askClients, t.closeInquiries} {
 			if step(r, all); len(t.rec.Updates) > before {
 				break
 			}
@@ -329,6 +329,15 @@ func (t *turn) tryForOthers(r *rollout.Rollout, all *troubles) {
 	t.setInquiry(r, q)
 }
 
+// dropNeedlessTests calls off the undos for others that have not begun when those have recovered.
+func (t *turn) dropNeedlessTests(r *rollout.Rollout, all *troubles) {
+	for _, x := range all.tested {
+		if _, queued := r.Undoing[x.seen.ID]; queued && x.Test.ForOthers && !t.othersFail(r) {
+			t.event(state.UpdateEvent{Kind: state.TroubleEnded, Rollout: r.ID, Host: x.seen.ID})
+		}
+	}
+}
+
 func awaitsSweep(q rollout.Inquiry, all *troubles) bool {
 	return !q.Unhelped.IsZero() && !q.Swept && (q.Shared || q.Recovered.Before(q.Unhelped) && hasGroup(all.standing, q.Peers))
 }
@@ -386,7 +395,7 @@ func (t *turn) evidenceOf(r *rollout.Rollout, x reporter, all *troubles) verdict
 	switch {
 	case e.Passed:
 	case x.Test.ForOthers:
-		if len(all.standing) > 0 || slices.ContainsFunc(r.Inquiries, func(q rollout.Inquiry) bool { return q.Shared }) {
+		if t.othersFail(r) {
 			e.Cures = 0
 		}
 	case x.Final && x.seen.Report.Health == wire.HealthFailing:

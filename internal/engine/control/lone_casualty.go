@@ -7,6 +7,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/index"
+	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -29,7 +30,7 @@ func (t *turn) outlived(r *rollout.Rollout, rule gate.Rule) bool {
 }
 
 // loneCasualty reports whether all evidence against a change is one host that went silent without a
-// sign of a crash, while enough others run it well, or that crashed with updates that run no code in its kernel.
+// sign of a crash, while enough others run it well, or that crashed or came back with updates that run no code in its kernel.
 // It returns when that last happened.
 func loneCasualty(t *index.Moment, r *rollout.Rollout) (since time.Time, alone bool) {
 	var host fleet.HostID
@@ -72,6 +73,9 @@ func loneCasualty(t *index.Moment, r *rollout.Rollout) (since time.Time, alone b
 	}
 	if !since.After(r.Started) { // its silence is not in the log yet
 		return since, false
+	}
+	if onlyUserspace(t, r, host) && !inventory.Quiet(r, t.Inventory.Host(host), t.Now) {
+		needed = 1
 	}
 	place := h.In(r.ID)
 	well, failed := r.Count(rollout.Soaking)+r.Count(rollout.Done), r.Count(rollout.Failed)

@@ -80,6 +80,11 @@ func (t *turn) stands(x *state.Trouble, seen *inventory.HostStatus, h *state.Hos
 	})
 }
 
+// othersFail reports whether hosts of a rollout still have the symptom for which another one is to undo its updates.
+func (t *turn) othersFail(r *rollout.Rollout) bool {
+	return len(t.troublesOf(r).standing) > 0 || slices.ContainsFunc(r.Inquiries, func(q rollout.Inquiry) bool { return q.Shared })
+}
+
 func hasSuspects(r *rollout.Rollout, h *state.Host, x *state.Trouble) bool {
 	install := h.InstallOf(r.ID)
 	if install == nil {

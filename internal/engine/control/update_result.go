@@ -140,7 +140,7 @@ func (t *turn) addClaims(r *rollout.Rollout, on packages.Platform, o *state.Outc
 			o.OwnChecks = append(o.OwnChecks, f.Releases...)
 		}
 		for _, release := range f.Releases {
-			if !t.State.Updates.Of(release).Final(r, on, t.Now) {
+			if record := t.State.Updates.Of(release); !record.Final(r, on, t.Now) || record.Disputed() {
 				o.Claims = append(o.Claims, release)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/gate"
+	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -127,7 +128,7 @@ func (t *turn) sharesTrial(m state.Move) bool {
 }
 
 // allUpdatesFailed reverts a package rollout that has nothing good left to give. Before its last wave
-// is over, a single host's claim still waits for a second canary.
+// is over, a single host's claim still waits for a second canary. A suspicion takes no update from a host that runs it well.
 func (t *turn) allUpdatesFailed(r *rollout.Rollout) rollout.Change {
 	if !r.Phase.Open() || r.Proven(t.Now) || !slices.ContainsFunc(r.Findings, rollout.Finding.Accuses) {
 		return rollout.Change{}
@@ -136,12 +137,26 @@ func (t *turn) allUpdatesFailed(r *rollout.Rollout) rollout.Change {
 	var verdicts []string
 	for _, release := range r.Releases() {
 		record := t.State.Updates.Of(release).For(r)
-		if !record.Outweighed() || t.mayWork(r, release, record) || !t.State.UpdateBlockedFor(r, release) && (wave < len(r.Waves) || r.Phase != rollout.PhaseRunning || t.hasSecondOpinion(release)) {
+		if !record.Outweighed() || record.Healthy > 0 && record.Ruling().Evidence.Verdict() != verdict.AtFault || t.mayWork(r, release, record) || !t.State.UpdateBlockedFor(r, release) && (wave < len(r.Waves) || r.Phase != rollout.PhaseRunning || t.hasSecondOpinion(release)) {
 			return rollout.Change{}
 		}
 		verdicts = append(verdicts, t.verdictOn(release, record))
 	}
+	if t.runsOlderUpdate(r) {
+		return rollout.Change{}
+	}
 	return reverts(r, gate.Finding{Rule: gate.RuleUnhealthy, Level: gate.LevelRevert, Text: humanize.List(verdicts, 2, len(verdicts))})
+}
+
+// runsOlderUpdate reports whether a host has an update that a rollout has carried over from an earlier one. Its revert would take that too.
+func (t *turn) runsOlderUpdate(r *rollout.Rollout) bool {
+	if len(r.Carried) == 0 {
+		return false
+	}
+	own, conflicts := r.Releases(), state.NewConflicts(t.State, r, nil)
+	return slices.ContainsFunc(t.Index.Hosts, func(x index.Host) bool {
+		return slices.ContainsFunc(conflicts.Of(x.Decided).Releases, func(release packages.Release) bool { return !slices.Contains(own, release) })
+	})
 }
 
 // mayWork reports whether hosts of a rollout run an update well in spite of the failures, or have yet to try it.

@@ -113,6 +113,8 @@ func HarmOf(s *state.State, r *rollout.Rollout, seen *inventory.HostStatus, h *s
 		return plan.Unharmed
 	case seen.Report.Out, ailing && servesNothing(s, r, seen, x):
 		return plan.Dead
+	case ailing && x.Symptom.Code == verdict.UnitFailed:
+		return plan.LostService
 	}
 	return plan.Impaired
 }

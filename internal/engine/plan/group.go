@@ -229,7 +229,7 @@ func (p *Planner) shutByCounts(g int32, spec *policy.Budget, x *host) (kind, int
 	if spec.Order == fleet.RoleFact && x.active && p.roleless[groupWave{g, x.wave}]+gr.far.Roleless > 0 {
 		return gateRoleless, 0
 	}
-	if !spec.Starts.Zero() {
+	if !spec.Starts.Zero() && x.Harm < LostService {
 		if n, until := gr.starts.expire(p.now, spec.Starts.Per); n+int(gr.far.Starts) >= spec.Starts.N {
 			return gateStarts, until
 		}

@@ -16,6 +16,8 @@ const (
 	Unharmed Harm = iota
 	// Impaired hosts have failed with the change, but may still serve.
 	Impaired
+	// LostService is for impaired hosts on which a service has died. They wait for no rate.
+	LostService
 	// Dead hosts serve nothing, so their revert costs no capacity.
 	Dead
 )
@@ -57,9 +59,9 @@ func (p *Planner) Rescue(now time.Time, limit int) (out []int32) {
 	return out
 }
 
-// hasRoomForImpaired keeps rates, and the budgets that protect data. Absent hosts alone fill no other limit.
+// hasRoomForImpaired keeps the budgets that protect data. Absent hosts alone fill no other limit.
 func (p *Planner) hasRoomForImpaired(x *host) bool {
-	if p.bound() != nil || p.others.TheirTurn {
+	if p.others.unknown() != nil || x.Harm < LostService && p.bound() != nil || p.others.TheirTurn {
 		return false
 	}
 	far, down := p.others.All, p.policy.Down

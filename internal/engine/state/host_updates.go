@@ -250,16 +250,35 @@ func (h *Host) LastFailure(release packages.Release) *Rejection {
 	return h.Rejection(release)
 }
 
-// keepRetried remembers the failures of the updates that a host has installed again, and forgets those of versions that they replace.
+// keepRetried moves the failures that some installed updates have ended to Retried: their own, and those of older
+// versions. It forgets what Retried had of other versions. The failure of a newer version stands.
 func (h *Host) keepRetried(installed []packages.Release) {
 	if len(h.Retried)+len(h.Rejected) == 0 {
 		return
 	}
-	again := without(h.Rejected, func(x Rejection) bool { return x.Own || !slices.Contains(installed, x.Release) })
+	ended := func(x Rejection) bool {
+		return slices.ContainsFunc(installed, func(r packages.Release) bool {
+			// The log does not have the host's format. Where the two orders differ, the failure stands.
+			failed := x.Release.Version()
+			return r.Source() == x.Release.Source() && max(packages.Deb.Compare(failed, r.Version()), packages.RPM.Compare(failed, r.Version())) <= 0
+		})
+	}
+	again := without(h.Rejected, func(x Rejection) bool { return x.Own || !ended(x) })
 	h.Retried = append(without(h.Retried, func(x Rejection) bool {
 		return hasSource(installed, x.Release.Source()) && !slices.Contains(installed, x.Release)
 	}), again...)
-	h.Retried = h.Retried[max(0, len(h.Retried)-maxRejected):]
+	h.Retried, h.Rejected = h.Retried[max(0, len(h.Retried)-maxRejected):], without(h.Rejected, ended)
+}
+
+// recall makes the failures of older versions stand again, once a host has undone an update.
+func (h *Host) recall(undone packages.Release) {
+	older := func(x Rejection) bool { return x.Release.Source() == undone.Source() && x.Release != undone }
+	for _, x := range h.Retried {
+		if older(x) && h.Rejection(x.Release) == nil {
+			h.Rejected = append(slices.Clip(h.Rejected), x)
+		}
+	}
+	h.Retried = without(h.Retried, older)
 }
 
 func (h *Host) forgetRetried(release packages.Release) {
@@ -268,11 +287,15 @@ func (h *Host) forgetRetried(release packages.Release) {
 	}
 }
 
-// repair forgets the failures of the sources that a host has now updated.
-func (h *Host) repair(installed []packages.Release) {
+// forgetFailures is keepRetried for the records before verdictsVersion.
+func (h *Host) forgetFailures(installed []packages.Release) {
 	if len(h.Rejected) > 0 {
 		h.Rejected = without(h.Rejected, func(x Rejection) bool { return hasSource(installed, x.Release.Source()) })
 	}
+}
+
+// repair forgets the dropped versions and failed reverts of the sources that a host has now updated.
+func (h *Host) repair(installed []packages.Release) {
 	if len(h.Dropped) > 0 {
 		h.Dropped = without(h.Dropped, func(x Rejection) bool { return hasSource(installed, x.Release.Source()) })
 	}

@@ -360,7 +360,7 @@ func (m *updateMove) undone(id fleet.HostID, h *Host) {
 	case m.To == rollout.Soaking && m.Outcome != nil: // it keeps the rest, which a later revert can still undo
 		rest := *x
 		rest.Pick = one(m.Outcome.Kept)
-		m.noteUndone(*x, m.releasesOf(rest.Pick))
+		m.noteUndone(h, *x, m.releasesOf(rest.Pick))
 		h.setInstall(rest)
 		act := rest.Act(m.r.Policy.Packages.Then)
 		act.CalledOff = true
@@ -372,18 +372,19 @@ func (m *updateMove) undone(id fleet.HostID, h *Host) {
 		if x.Stranded != "" && h.FailedRevert != nil && h.FailedRevert.Rollout == m.r.ID {
 			h.repairRevert(m.releasesOf(x.Stranded))
 		}
-		m.noteUndone(*x, nil)
+		m.noteUndone(h, *x, nil)
 		h.dropInstall(m.r.ID)
 	}
 }
 
 // noteUndone takes a host from those that run the updates of an install, except some that it keeps.
-func (m *updateMove) noteUndone(x Install, kept []packages.Release) {
+func (m *updateMove) noteUndone(h *Host, x Install, kept []packages.Release) {
 	if m.rec.Version < verdictsVersion || x.Pick == "" {
 		return
 	}
 	for _, release := range m.releasesOf(x.Pick) {
 		if !slices.Contains(kept, release) && m.s.Updates.Of(release) != nil {
+			h.recall(release)
 			m.s.noteHealthy(m.r, release, -1, m.at)
 			m.s.noteHealthyPeer(m.r, release, x.Peers, -1)
 		}
@@ -423,6 +424,8 @@ func (m *updateMove) installed(id fleet.HostID, h *Host, act *Act) {
 	if m.rec.Version >= verdictsVersion {
 		h.keepRetried(kept)
 		m.dropOverwritten(id, h, kept)
+	} else {
+		h.forgetFailures(kept)
 	}
 	h.repair(kept)
 	m.s.clearAside(id, h)
