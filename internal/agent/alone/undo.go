@@ -3,6 +3,7 @@ package alone
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -75,7 +76,7 @@ func (h Host) Undo(ctx context.Context, req UndoRequest) (*Run, error) {
 		o := r.undoOrder(set, unit)
 		o.Asked, o.Desired.Guarded, o.Desired.DowngradeData = true, !req.Force, req.DowngradeData
 		p, err := h.previewUndo(ctx, r.journal().Installed, o.Desired.Packages, req)
-		if err != nil && h.lacksOnlyFlag(r.journal().Installed, o.Desired.Packages, req) {
+		if _, lacksFlag := errors.AsType[crossesSeries](err); lacksFlag {
 			return declined{err}
 		}
 		if err == nil { // otherwise the order reports the error
@@ -114,19 +115,17 @@ func (h Host) PreviewUndo(ctx context.Context, req UndoRequest) (*UndoPreview, e
 	return h.previewUndo(ctx, j.Installed, undoOf(set, unit, req.then()), req)
 }
 
-// lacksOnlyFlag reports whether an undo is impossible without DowngradeData, and possible with it.
-func (h Host) lacksOnlyFlag(installed []converge.InstalledSet, order packages.Order, req UndoRequest) bool {
-	_, asked := h.Packages.PrepareUndo(installed, order, req.DowngradeData)
-	_, withFlag := h.Packages.PrepareUndo(installed, order, true)
-	return asked != nil && withFlag == nil
-}
+// crossesSeries is the refusal of an undo that DowngradeData would allow.
+type crossesSeries struct{ error }
+
+func (e crossesSeries) Unwrap() error { return e.error }
 
 func (h Host) previewUndo(ctx context.Context, installed []converge.InstalledSet, order packages.Order, req UndoRequest) (*UndoPreview, error) {
 	prepared, err := h.Packages.PrepareUndo(installed, order, req.DowngradeData)
 	if err != nil {
 		err = fmt.Errorf("cannot undo %s: %w", req.Package, err)
-		if h.lacksOnlyFlag(installed, order, req) {
-			err = problem.WithHint(err, "--downgrade-data takes it back all the same; have a backup from the old series at hand")
+		if _, withFlag := h.Packages.PrepareUndo(installed, order, true); withFlag == nil {
+			err = crossesSeries{problem.WithHint(err, "--downgrade-data takes it back all the same; have a backup from the old series at hand")}
 		}
 		return nil, err
 	}

@@ -51,6 +51,7 @@ func (u Update) fail(cause string) Update { return u.abandon(reason.PackageSuspe
 
 func (u Update) abandon(code reason.Code, cause string) Update {
 	cause = wire.Line(cause, maxCause)
+	undoneAll := true
 	switch {
 	case u.Redoing:
 		return u.redoFailed(Fault{})
@@ -64,6 +65,7 @@ func (u Update) abandon(code reason.Code, cause string) Update {
 		u.Undo, u.Cause, u.Cuts = true, cause, 0
 		return u.to(StepChange)
 	case u.Search != nil:
+		undoneAll = len(u.Search.Fixed.minus(u.Search.Good)) == 0
 		s := u.Search.abandon(Verdict{Code: reason.PackageSuspected, Detail: cause})
 		if u.Restored {
 			s.Rejected, s.Verdict.Code = nil, reason.UnhealthyBefore
@@ -71,10 +73,12 @@ func (u Update) abandon(code reason.Code, cause string) Update {
 		if u.Broke != "" {
 			s.Verdict = Verdict{Code: reason.RuleHostDown, Detail: wire.Down{Symptom: u.Broke, Undo: wire.UndoDidNotHelp}.String()}
 		}
-		s.Verdict.Evidence = verdict.Evidence{Symptom: s.Symptom, Failures: 1, Persisted: u.Restored}
+		s.Verdict.Evidence = verdict.Evidence{Symptom: s.Symptom, Failures: 1, Persisted: u.Restored && undoneAll}
 		u.Search = &s
 	}
-	if u.Cause != "" && u.Restored {
+	if u.Cause != "" && u.Restored && !undoneAll {
+		cause = u.Cause + "; undoing the other updates did not help: " + cause
+	} else if u.Cause != "" && u.Restored {
 		cause = u.Cause + "; undoing the update did not help: " + cause
 	} else if u.Cause != "" {
 		cause = u.Cause + "; the revert failed too: " + cause

@@ -94,19 +94,24 @@ func ParseDataStores(entries []string) (all DataStores, _ error) {
 }
 
 // seriesRule returns how the series of a package is found, or nil if it is no data store.
+// Of several rules the strictest counts, so that a pattern cannot weaken what is known.
 func (all DataStores) seriesRule(name string) func([]int) []int {
 	name = strings.TrimSuffix(name, ".service")
+	numbers := 0
 	for _, s := range all {
 		if matches, _ := path.Match(s.Pattern, name); matches { // ParseDataStores allows no invalid pattern
-			return first(s.Numbers)
+			numbers = max(numbers, s.Numbers)
 		}
 	}
 	for _, s := range knownStores {
 		if s.names().MatchString(name) && !clientNames().MatchString(name) {
-			return s.series
+			return func(version []int) []int { return first(max(numbers, len(s.series(version))))(version) }
 		}
 	}
-	return nil
+	if numbers == 0 {
+		return nil
+	}
+	return first(numbers)
 }
 
 // Has reports whether a binary package is the server of a data store.

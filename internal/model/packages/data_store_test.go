@@ -3,7 +3,7 @@ package packages
 import "testing"
 
 func TestWhichUpdatesCrossASeries(t *testing.T) {
-	named, err := ParseDataStores([]string{"influxdb*:1", "clickhouse-server"})
+	named, err := ParseDataStores([]string{"influxdb*:1", "redis*:1", "clickhouse-server"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -216,3 +216,21 @@ func oldOf(c pkgmgr.Change) packages.Package {
 	old.Arch = cmp.Or(strings.TrimSuffix(strings.TrimPrefix(c.OldFile, pkgmgr.FileName(old, "")), ".rpm"), c.Arch)
 	return old
 }
+
+// Replaced implements pkgmgr.Inspector. A package that is installed beside its other versions is never replaced.
+func (m manager) Replaced(ctx context.Context, t pkgmgr.Transaction) (replaced []packages.Package, _ error) {
+	host, err := m.installed(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return host.replaced(t.Changes), nil
+}
+
+func (d database) replaced(changes []pkgmgr.Change) (all []packages.Package) {
+	for _, c := range changes {
+		if now, installed := d.newest(c.Package); installed && !d.has(c.Package) && now.Version != c.Old && c.Old != "" {
+			all = append(all, now)
+		}
+	}
+	return all
+}
