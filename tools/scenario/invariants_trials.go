@@ -67,7 +67,7 @@ func (a *auditor) beginTrial(c sim.PackageChange, after time.Duration) {
 		if t.failedBy(c.At.Add(-stopsWithin)) {
 			known = true
 		}
-		if !t.late {
+		if !t.late && (t.ended.IsZero() || t.failedBy(c.At)) { // an undo for another update leaves this one untested
 			hosts[t.host] = true
 		}
 	}

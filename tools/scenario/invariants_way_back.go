@@ -94,7 +94,7 @@ func (a *auditor) checkRescues(ctx context.Context) error {
 	read := false
 	for release, r := range a.releases {
 		for _, t := range r.trials {
-			if t.rescueJudged || a.hosts[t.host].removed || t.fails.Equal(t.began) || !t.failedBy(a.now()) {
+			if t.rescueJudged || a.hosts[t.host].removed && !a.agents.Online(t.host) || t.fails.Equal(t.began) || !t.failedBy(a.now()) {
 				continue
 			}
 			if !read {

@@ -128,7 +128,7 @@ func (t *turn) sharesTrial(m state.Move) bool {
 }
 
 // allUpdatesFailed reverts a package rollout that has nothing good left to give. Before its last wave
-// is over, a single host's claim still waits for a second canary. A suspicion takes no update from a host that runs it well.
+// is over, a single host's claim still waits for a second canary.
 func (t *turn) allUpdatesFailed(r *rollout.Rollout) rollout.Change {
 	if !r.Phase.Open() || r.Proven(t.Now) || !slices.ContainsFunc(r.Findings, rollout.Finding.Accuses) {
 		return rollout.Change{}
@@ -137,7 +137,7 @@ func (t *turn) allUpdatesFailed(r *rollout.Rollout) rollout.Change {
 	var verdicts []string
 	for _, release := range r.Releases() {
 		record := t.State.Updates.Of(release).For(r)
-		if !record.Outweighed() || record.Healthy > 0 && record.Ruling().Evidence.Verdict() != verdict.AtFault || t.mayWork(r, release, record) || !t.State.UpdateBlockedFor(r, release) && (wave < len(r.Waves) || r.Phase != rollout.PhaseRunning || t.hasSecondOpinion(release)) {
+		if !record.Outweighed() || mayBeOutage(record) || t.mayWork(r, release, record) || !t.State.UpdateBlockedFor(r, release) && (wave < len(r.Waves) || r.Phase != rollout.PhaseRunning || t.hasSecondOpinion(release)) {
 			return rollout.Change{}
 		}
 		verdicts = append(verdicts, t.verdictOn(release, record))
@@ -146,6 +146,12 @@ func (t *turn) allUpdatesFailed(r *rollout.Rollout) rollout.Change {
 		return rollout.Change{}
 	}
 	return reverts(r, gate.Finding{Rule: gate.RuleUnhealthy, Level: gate.LevelRevert, Text: humanize.List(verdicts, 2, len(verdicts))})
+}
+
+// mayBeOutage reports whether hosts run an update well, and all that speaks against it is a policy's check, which may fail for a shared cause.
+func mayBeOutage(record *state.TrackRecord) bool {
+	e := record.Ruling().Evidence
+	return record.Healthy > 0 && e.Symptom.Code == verdict.PolicyCheck && e.Verdict() != verdict.AtFault
 }
 
 // runsOlderUpdate reports whether a host has an update that a rollout has carried over from an earlier one. Its revert would take that too.
@@ -162,7 +168,8 @@ func (t *turn) runsOlderUpdate(r *rollout.Rollout) bool {
 // mayWork reports whether hosts of a rollout run an update well in spite of the failures, or have yet to try it.
 func (t *turn) mayWork(r *rollout.Rollout, release packages.Release, record *state.TrackRecord) bool {
 	onTrial := slices.ContainsFunc(r.Canaries, func(c rollout.Canary) bool {
-		return slices.Contains(c.Releases, release) && record.Group(c.Peers).Claims == 0 && len(record.Witnesses) > 0
+		open := record.Group(c.Peers).Claims == 0 || t.State.Decided(c.Host).LastFailure(release) != nil
+		return slices.Contains(c.Releases, release) && open && len(record.Witnesses) > 0
 	})
 	spared := slices.ContainsFunc(t.State.Updates.Of(release).Own(r).Ruling().Spared, func(g peers.Group) bool { return record.Group(g).Claims == 0 })
 	return onTrial || t.State.OnRetry(r, release) || spared && len(record.Witnesses) > 0

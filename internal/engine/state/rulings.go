@@ -289,13 +289,13 @@ func (s *State) spare(r *rollout.Rollout, release packages.Release, g peers.Grou
 	s.lift(release, at)
 }
 
-// noteRecurrence weakens a host's earlier evidence once the same symptom has come back without those updates.
+// noteRecurrence weakens a host's earlier evidence once the same symptom has come back without any update of those packages.
 func (s *State) noteRecurrence(r *rollout.Rollout, h *Host, f rollout.Finding) {
 	h.Rejected = slices.Clone(h.Rejected)
 	for i := range h.Rejected {
 		x := &h.Rejected[i]
 		t := s.Updates.Of(x.Release)
-		if x.Rollout != r.ID || t == nil || slices.Contains(f.Releases, x.Release) || x.Evidence.Symptom != f.Evidence.Symptom || f.Evidence.Symptom.Code == "" {
+		if x.Rollout != r.ID || t == nil || hasSource(f.Releases, x.Release.Source()) || x.Evidence.Symptom != f.Evidence.Symptom || f.Evidence.Symptom.Code == "" {
 			continue
 		}
 		for _, w := range []*Witness{t.witness(f.Host), t.Own(r).witness(f.Host)} {
