@@ -48,7 +48,7 @@ func (h *host) verdictOfProbes(s *shard, now time.Duration) (p converge.Probes, 
 	}
 	baseline := m.began
 	if u.Active() && h.pkgs != nil { // an undo compares with the time before the update
-		baseline = h.pkgs.transaction(u.Of.Nonce).began
+		baseline = min(baseline, h.pkgs.transaction(u.Of.Nonce).began)
 	}
 	if f, failed := h.serviceFailure(baseline, now); failed {
 		_, byAction := h.serviceFailure(m.began, now)

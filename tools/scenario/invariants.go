@@ -67,6 +67,7 @@ type auditor struct {
 	releases   map[packages.Release]*releaseTruth
 	lostIn     map[string]bool // the rollouts that a host belonged to while it had vanished
 	unhealthy  time.Time       // when the fleet was last seen with a fault
+	looked     time.Time
 	nextStatus time.Time
 	violations []violation
 	counts     counts
@@ -134,13 +135,17 @@ type hostTruth struct {
 	// undos has the last undo of each bad version.
 	undos map[packages.Release]undo
 	// broke is when the host last failed its health checks, and since when it has each package's version.
-	broke          time.Time
-	since          map[string]time.Time
-	kernel         string
-	kernelSince    time.Time
-	lastDown       time.Time
+	broke       time.Time
+	since       map[string]time.Time
+	kernel      string
+	kernelSince time.Time
+	lastDown    time.Time
+	// downFor is how long it has been down in all, and downBefore the same when it got each package's version.
+	downFor        time.Duration
+	downBefore     map[string]time.Duration
 	booted         time.Time
 	crashed        time.Time
+	troubled       time.Time // when it last reported a symptom
 	disturbedUntil time.Time
 	// harmedSince is zero unless a change by afloat breaks the host. harmed is when that was last excused.
 	harmedSince time.Time
@@ -259,7 +264,7 @@ func storedPolicies(ctx context.Context, w *world) (all []*standingPolicy, err e
 func (a *auditor) addHosts() {
 	for len(a.truth) < len(a.hosts) {
 		a.truth = append(a.truth, &hostTruth{faults: map[fault]time.Time{}, own: map[fault]bool{}, needs: map[string]*need{}, orders: map[packages.Release]string{}, undos: map[packages.Release]undo{},
-			since: map[string]time.Time{}, rollouts: map[string]bool{}, had: map[partVersion]bool{}, newest: map[sim.Part]string{}, gaps: map[string]*gap{}})
+			since: map[string]time.Time{}, downBefore: map[string]time.Duration{}, rollouts: map[string]bool{}, had: map[partVersion]bool{}, newest: map[sim.Part]string{}, gaps: map[string]*gap{}})
 	}
 }
 
@@ -276,11 +281,13 @@ func (a *auditor) look(ctx context.Context) error {
 	a.unhealthy = later(a.unhealthy, earlier(a.disturbedUntil, a.now()))
 	for i, h := range a.hosts {
 		if !h.removed {
+			a.noteDowntime(i)
 			a.noteFaults(i)
 			a.noteNeeds(i)
 			a.noteGaps(i)
 		}
 	}
+	a.looked = a.now()
 	if err := errors.Join(a.checkEmergencies(ctx), a.checkDeadServices(ctx), a.checkRates(ctx), a.checkRescues(ctx)); err != nil || a.now().Before(a.nextStatus) {
 		return err
 	}
@@ -330,7 +337,7 @@ func (a *auditor) changed(c sim.PackageChange) {
 			a.counts.minorReleases++
 		}
 	}
-	t.orders[release], t.since[c.Name] = c.Order, c.At
+	t.orders[release], t.since[c.Name], t.downBefore[c.Name] = c.Order, c.At, t.downFor
 	if after, bad := a.repository.FailsAfter(name, c.Name, c.To); bad {
 		a.beginTrial(c, after)
 	}
@@ -363,6 +370,13 @@ func (a *auditor) noteNeeds(i int) {
 		} else if k := n.version().twin(); k.part == sim.PartKernel && a.stoppedVersions[k].at.After(n.stopped.at) {
 			n.stopped = a.stoppedVersions[k]
 		}
+	}
+}
+
+// noteDowntime adds the time since the last look for a host that is down. The watch period counts only the time in which it runs.
+func (a *auditor) noteDowntime(i int) {
+	if a.isDown(i) && !a.looked.IsZero() {
+		a.truth[i].downFor += a.now().Sub(a.looked)
 	}
 }
 

@@ -97,6 +97,9 @@ func (a *auditor) observeHost(i int) {
 		a.checkQuorum(i)
 	}
 	a.checkRate(i, order)
+	if len(a.hosts[i].last.Troubles) > 0 {
+		t.troubled = a.now()
+	}
 	if state.Boots != t.state.Boots {
 		t.booted = a.now()
 	}

@@ -15,6 +15,9 @@ const shortestSoak = 10 * time.Minute
 // curedAfter is how long a host takes from the undo of a package to the end of its health checks.
 const curedAfter = time.Minute
 
+// seenWithin is how long an agent in rotation may take for the two looks that make a symptom.
+const seenWithin = 3 * time.Minute
+
 // exposure is the time in which a host had a version that is bad for it, under one order.
 type exposure struct {
 	host           int
@@ -25,6 +28,8 @@ type exposure struct {
 	late bool
 	// spoiled is set if a disturbance or a crash of the host could explain the failure too.
 	spoiled bool
+	// unseen is set if it ended before the agent had reported its late failure.
+	unseen bool
 	// checked is when status was last read for its failure.
 	checked time.Time
 	// rescueJudged is set once the time of its undo has been compared with that of the verdict.
@@ -45,6 +50,7 @@ func (a *auditor) endTrial(c sim.PackageChange) {
 	for _, t := range r.trials {
 		if t.host == c.Host && t.ended.IsZero() {
 			t.ended, t.spoiled = c.At, later(a.truth[c.Host].disturbedUntil, a.truth[c.Host].crashed).After(t.began)
+			t.unseen = t.fails.After(t.began) && c.At.Sub(t.fails) < seenWithin && a.truth[c.Host].troubled.Before(t.fails)
 		}
 	}
 }
@@ -88,7 +94,7 @@ func (a *auditor) beginTrial(c sim.PackageChange, after time.Duration) {
 // provenFor reports whether the version has failed again after an undo had cured a host. Hosts that fail together may
 // only share an outage, and one host that fails twice proves it only for itself.
 func (r *releaseTruth) provenFor(host int, at time.Time) bool {
-	undone := slices.DeleteFunc(slices.Clone(r.trials), func(t *exposure) bool { return t.spoiled || t.ended.IsZero() || !t.failedBy(at) })
+	undone := slices.DeleteFunc(slices.Clone(r.trials), func(t *exposure) bool { return t.spoiled || t.unseen || t.ended.IsZero() || !t.failedBy(at) })
 	return slices.ContainsFunc(undone, func(first *exposure) bool {
 		return slices.ContainsFunc(undone, func(again *exposure) bool {
 			return again != first && !again.fails.Before(first.ended.Add(curedAfter)) && (again.host != first.host || again.host == host)

@@ -49,7 +49,7 @@ func (a *auditor) checkLoss(c sim.PackageChange) {
 	}
 	switch {
 	case t.orders[release] == c.Order:
-	case !t.broke.Before(installed) && t.broke.Sub(installed) < provenAfter:
+	case !t.broke.Before(installed) && t.broke.Sub(installed)-(t.downFor-t.downBefore[c.Name]) < provenAfter:
 		a.grant(failedTogether)
 	case a.guilty[c.Rollout]:
 		a.grant(crashRevert)

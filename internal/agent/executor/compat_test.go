@@ -18,3 +18,11 @@ func TestComparisonOfLastRelease(t *testing.T) {
 		compattest.Whole(t, compattest.Read(t, dir, "before-change.json"), c)
 	}
 }
+
+func TestTroublesOfLastRelease(t *testing.T) {
+	for _, dir := range compattest.Fixtures(t, "../../../test/compat/testdata/troubles-1") {
+		h := &Executor{Journal: disk.Journal{Dir: dir}, hands: hands{updating: &updating{}}}
+		h.loadWatch()
+		compattest.Whole(t, compattest.Read(t, dir, troublesFile), h.hands.updating.watch.watchState)
+	}
+}
