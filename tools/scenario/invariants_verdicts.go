@@ -24,6 +24,11 @@ func (a *auditor) disturbed(i int, lasts time.Duration) {
 	t, until := a.truth[i], a.now().Add(lasts)
 	t.disturbedUntil, a.disturbedUntil = later(t.disturbedUntil, until), later(a.disturbedUntil, until)
 	t.broke = a.now()
+	for _, r := range a.releases { // the checks after an undo then fail too
+		for _, x := range r.trials {
+			x.spoiled = x.spoiled || x.host == i && a.now().Sub(x.ended) <= curedAfter
+		}
+	}
 	a.counts.disturbances++
 }
 
