@@ -356,6 +356,7 @@ func (m *updateMove) undone(id fleet.HostID, h *Host) {
 	case x == nil:
 	case m.To == rollout.Failed || m.Code == reason.RevertFailed:
 		m.endTrial(id, nil)
+		m.noteUndone(h, *x, nil)
 		h.setInstall(Install{Rollout: x.Rollout, Set: x.Set, Lacks: reason.RevertFailed})
 	case m.To == rollout.Soaking && m.Outcome != nil: // it keeps the rest, which a later revert can still undo
 		rest := *x

@@ -119,8 +119,10 @@ func (s *State) RulingOn(c Confirmed) (*TrackRecord, *verdict.Ruling) {
 	if old.Ruling.Evidence.Verdict() == verdict.AtFault && !old.Ruling.Lone && !t.recurred() {
 		ruling.Evidence, ruling.Lone, ruling.Late = old.Ruling.Evidence, false, old.Ruling.Late || ruling.Late
 	}
-	// One host takes no update from a group that the ruling spares.
-	ruling.Failed = slices.DeleteFunc(ruling.Failed, func(g peers.Group) bool { return !old.Ruling.Binds(g) && !t.Group(g).confirmed() })
+	// One host takes no update from a group that the ruling spares, unless it has lost the same service as in the proof.
+	ruling.Failed = slices.DeleteFunc(ruling.Failed, func(g peers.Group) bool {
+		return !old.Ruling.Binds(g) && !t.Group(g).confirmed() && !t.repeats(g, ruling.Evidence)
+	})
 	return t, ruling.After(old.Ruling)
 }
 

@@ -92,6 +92,9 @@ func (t *TrackRecord) addWitness(f rollout.Finding, e verdict.Evidence, at time.
 	}
 	t.noteYoung(f.After, at)
 	if old := t.witness(f.Host); old != nil {
+		if old.Evidence.Outweighs(f.Evidence) {
+			return
+		}
 		if now.Peers = old.Peers; e.Failures > f.Evidence.Failures {
 			now.Cured = cmp.Or(old.Cured, now.Cured)
 		}
@@ -144,6 +147,13 @@ func (t *TrackRecord) passGroup(g peers.Group, began, at time.Time) {
 // Shows reports whether a host has failed with the update in the same way. t may be nil.
 func (t *TrackRecord) Shows(symptom verdict.Symptom) bool {
 	return t != nil && slices.ContainsFunc(t.Witnesses, func(w Witness) bool { return !w.Evidence.Persisted && w.Evidence.Symptom.Same(symptom) })
+}
+
+// repeats reports whether an undo has cured a host of a group of the failure of a service that some evidence proves.
+func (t *TrackRecord) repeats(g peers.Group, proof verdict.Evidence) bool {
+	return proof.Verdict() == verdict.AtFault && proof.Symptom.Unit != "" && slices.ContainsFunc(t.Witnesses, func(w Witness) bool {
+		return w.Peers == g && w.Evidence.Cures > 0 && w.Evidence.Symptom.Same(proof.Symptom)
+	})
 }
 
 // recurred reports whether a symptom has come back on a host that an undo had cured. t may be nil.
