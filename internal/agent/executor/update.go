@@ -438,7 +438,9 @@ func (h *Executor) probeFault(ctx context.Context, symptom verdict.Symptom) (f c
 	f.Disturbed = len(u.stops) > 0 || u.downs.Lacks(symptom.Unit, u.jobs)
 	if symptom.Code == verdict.NetworkLost && p != nil {
 		for _, name := range slices.Sorted(maps.Keys(u.round.Restarts)) {
-			f.Owners = append(f.Owners, p.ServiceFault(ctx, of, name).Owners...)
+			if service := p.ServiceFault(ctx, of, name); !slices.ContainsFunc(service.Libraries, packages.DataStoreProgram) {
+				f.Owners = append(f.Owners, service.Owners...)
+			}
 		}
 	}
 	return f

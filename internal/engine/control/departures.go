@@ -24,7 +24,7 @@ func (t *turn) departures(r *rollout.Rollout, departed []fleet.HostID) {
 			t.hosts++
 			t.rec.Adopts = append(t.rec.Adopts, state.Adopt{Host: id, Generation: h.Generation + 1, Live: inventory.Enabled(seen.Report.Live), Departed: true})
 		case h.Phase.Acting():
-			t.lose(r, h, seen, state.Move{Reason: "the host was shut down", Gone: true})
+			t.lose(r, h, seen, state.Move{Reason: whyDeparted(seen), Gone: true})
 		}
 	}
 }
@@ -46,4 +46,11 @@ func (t *turn) rejoins(seen *inventory.HostStatus, h *state.Host) bool {
 	}
 	t.event(state.UpdateEvent{Kind: state.HostRejoined, Rollout: h.Departed.Rollout, Host: seen.ID})
 	return true
+}
+
+func whyDeparted(seen *inventory.HostStatus) string {
+	if seen.Ephemeral || seen.Report.Going != "" {
+		return "the host was shut down"
+	}
+	return "the host went offline before its order reached it"
 }

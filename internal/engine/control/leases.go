@@ -109,11 +109,11 @@ func (t *turn) unrecordedOrder(r *rollout.Rollout, report *wire.Report) *state.A
 const recallAfter = 15 * time.Minute
 
 // recall cancels those orders, because they would keep the lease, and perhaps a drain, for as long as
-// the rollout is stopped. The hosts then wait again. A stuck host is the cause of its rollout's hold,
+// the rollout is stopped. An undo that is due may need their room at once. The hosts then wait again. A stuck host is the cause of its rollout's hold,
 // so it is recalled only for another rollout.
 func (t *turn) recall() {
 	for r := range t.faults.Each(t.State.Active()) {
-		if !awaitsRecall(r) || t.Now.Before(r.StoppedAt.Add(recallAfter)) {
+		if !awaitsRecall(r) || t.Now.Before(r.StoppedAt.Add(recallAfter)) && len(r.Undoing) == 0 {
 			continue
 		}
 		for i := range t.Index.Hosts {

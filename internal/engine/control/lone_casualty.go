@@ -90,5 +90,8 @@ func loneCasualty(t *index.Moment, r *rollout.Rollout) (since time.Time, alone b
 // onlyUserspace reports whether a rollout has given a host package updates, none of which runs in its kernel.
 func onlyUserspace(t *index.Moment, r *rollout.Rollout, id fleet.HostID) bool {
 	h, seen := t.State.Decided(id), t.Inventory.Host(id)
-	return seen != nil && h.InstallOf(r.ID) != nil && !changesKernel(t.State, h, h.In(r.ID), &seen.Report)
+	if seen != nil && h.InstallOf(r.ID) == nil { // it was lost during its order
+		return len(r.Sets) > 0 && len(state.KernelCode(r)) == 0 && h.WentDownIn(r.ID)
+	}
+	return seen != nil && !changesKernel(t.State, h, h.In(r.ID), &seen.Report)
 }

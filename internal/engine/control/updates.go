@@ -148,10 +148,12 @@ func (t *turn) allUpdatesFailed(r *rollout.Rollout) rollout.Change {
 	return reverts(r, gate.Finding{Rule: gate.RuleUnhealthy, Level: gate.LevelRevert, Text: humanize.List(verdicts, 2, len(verdicts))})
 }
 
-// mayBeOutage reports whether hosts run an update well, and all that speaks against it is a policy's check, which may fail for a shared cause.
+// mayBeOutage reports whether hosts run an update well, and too little speaks against it to take it from them:
+// only one host, a symptom that outlasted the undo, or a policy's check, which may fail for a shared cause.
 func mayBeOutage(record *state.TrackRecord) bool {
 	e := record.Ruling().Evidence
-	return record.Healthy > 0 && e.Symptom.Code == verdict.PolicyCheck && e.Verdict() != verdict.AtFault
+	doubtful := e.Verdict() != verdict.AtFault && (e.Persisted || e.Symptom.Code == verdict.PolicyCheck)
+	return record.Healthy > 0 && (record.Claims < gate.RevertHosts || doubtful)
 }
 
 // runsOlderUpdate reports whether a host has an update that a rollout has carried over from an earlier one. Its revert would take that too.

@@ -186,7 +186,7 @@ var StopRules = []StopRule{
 		Hold:    "Immediately.",
 		Clear:   "Clear the hold of the live patch rollout."},
 	{Name: "hosts-offline", Rule: RuleSilent,
-		Trigger: fmt.Sprintf("Hosts in progress or in their soak have been offline for `timeouts.silent` (default: %s). That does not count as a crash. Ephemeral hosts are exempt, and so is a host that announced its power-off during a package update, or in a soak that it shares with other hosts.", policy.Span(policy.DefaultSilent)),
+		Trigger: fmt.Sprintf("Hosts in progress or in their soak have been offline for `timeouts.silent` (default: %s). That does not count as a crash. Ephemeral hosts are exempt, and so is a host that announced its power-off during a package update, or in a soak that it shares with other hosts. So is one that went offline before a package order reached it.", policy.Span(policy.DefaultSilent)),
 		Hold:    overStragglers,
 		Clear:   "The hold ends when the hosts report again. " + clearConsole},
 	{Name: "hosts-revoked", Rule: RuleGone,

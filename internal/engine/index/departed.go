@@ -7,6 +7,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -14,6 +15,18 @@ import (
 // announced that it was switched off.
 func departs(seen *inventory.HostStatus) bool {
 	return seen.Ephemeral || seen.Report.Going == wire.GoingOff
+}
+
+// excused reports whether the silence of a host that a rollout has leased is no crash. Beside those that depart,
+// that is one whose package order came after it was last heard, because an agent reports before it installs.
+func excused(r *rollout.Rollout, seen *inventory.HostStatus, h *state.Host, phase rollout.HostPhase) bool {
+	switch {
+	case phase == rollout.Reverting:
+		return false
+	case departs(seen):
+		return GivesUpPlace(r, seen) || phase.Exposed() && r.CountIn(h.Wave, rollout.Soaking) != 1
+	}
+	return r.Policy.Target.Action == policy.Packages && phase == rollout.Admitted && seen.Heard.Before(h.Since) && seen.Report.Generation < h.Generation
 }
 
 // GivesUpPlace reports whether a departed host may make room for another. Only a package rollout takes it back when it returns.

@@ -137,7 +137,7 @@ func (m *Index) attend(w *Watch, r *rollout.Rollout, i int32, silent bool, now t
 	switch back := state.Later(seen.Heard, h.Since).Add(r.Policy.Timeouts.Boot); {
 	case m.view.AwaitsReport(r, seen, now):
 		m.soon(m.view.ListensSince.Add(r.Policy.Timeouts.Silent))
-	case silent && phase != rollout.Reverting && departs(seen) && (GivesUpPlace(r, seen) || phase.Exposed() && r.CountIn(h.Wave, rollout.Soaking) != 1):
+	case silent && excused(r, seen, h, phase):
 		if phase.Acting() || phase == rollout.Soaking {
 			w.Departed = append(w.Departed, seen.ID)
 		}

@@ -63,6 +63,11 @@ func DataStore(name string) bool {
 	return DataStores(nil).Has(name) || clientNames().MatchString(strings.TrimSuffix(name, ".service"))
 }
 
+// DataStoreProgram reports whether a package has the program of a common data store, which a unit of any name may run.
+func DataStoreProgram(name string) bool {
+	return DataStores(nil).Has(name) || name == "redis-tools" || name == "valkey-tools" // Debian's servers are links to their tools
+}
+
 // clientNames are those of a server's service, but as packages they have only its client.
 var clientNames = serverNames(`mariadb[0-9.]*|mysqld?|postgresql`)
 
