@@ -28,8 +28,9 @@ type exposure struct {
 	late bool
 	// spoiled is set if a disturbance or a crash of the host could explain the failure too.
 	spoiled bool
-	// unseen is set if it ended before the agent had reported its late failure.
-	unseen bool
+	// void is set if it proves nothing: it ended before the agent had reported its late failure, or a disturbance
+	// has spoiled a later try on the same host, whose count then starts again.
+	void bool
 	// checked is when status was last read for its failure.
 	checked time.Time
 	// rescueJudged is set once the time of its undo has been compared with that of the verdict.
@@ -50,7 +51,10 @@ func (a *auditor) endTrial(c sim.PackageChange) {
 	for _, t := range r.trials {
 		if t.host == c.Host && t.ended.IsZero() {
 			t.ended, t.spoiled = c.At, later(a.truth[c.Host].disturbedUntil, a.truth[c.Host].crashed).After(t.began)
-			t.unseen = t.fails.After(t.began) && c.At.Sub(t.fails) < seenWithin && a.truth[c.Host].troubled.Before(t.fails)
+			t.void = t.fails.After(t.began) && c.At.Sub(t.fails) < seenWithin && a.truth[c.Host].troubled.Before(t.fails)
+			for _, earlier := range r.trials {
+				earlier.void = earlier.void || t.spoiled && earlier.host == c.Host
+			}
 		}
 	}
 }
@@ -94,7 +98,7 @@ func (a *auditor) beginTrial(c sim.PackageChange, after time.Duration) {
 // provenFor reports whether the version has failed again after an undo had cured a host. Hosts that fail together may
 // only share an outage, and one host that fails twice proves it only for itself.
 func (r *releaseTruth) provenFor(host int, at time.Time) bool {
-	undone := slices.DeleteFunc(slices.Clone(r.trials), func(t *exposure) bool { return t.spoiled || t.unseen || t.ended.IsZero() || !t.failedBy(at) })
+	undone := slices.DeleteFunc(slices.Clone(r.trials), func(t *exposure) bool { return t.spoiled || t.void || t.ended.IsZero() || !t.failedBy(at) })
 	return slices.ContainsFunc(undone, func(first *exposure) bool {
 		return slices.ContainsFunc(undone, func(again *exposure) bool {
 			return again != first && !again.fails.Before(first.ended.Add(curedAfter)) && (again.host != first.host || again.host == host)

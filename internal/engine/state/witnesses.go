@@ -92,9 +92,6 @@ func (t *TrackRecord) addWitness(f rollout.Finding, e verdict.Evidence, at time.
 	}
 	t.noteYoung(f.After, at)
 	if old := t.witness(f.Host); old != nil {
-		if old.Evidence.Outweighs(f.Evidence) {
-			return
-		}
 		if now.Peers = old.Peers; e.Failures > f.Evidence.Failures {
 			now.Cured = cmp.Or(old.Cured, now.Cured)
 		}

@@ -68,17 +68,9 @@ func (e Evidence) Verdict() Verdict {
 	return Suspected
 }
 
-// Outweighs reports whether a later try says nothing against a cure: it failed in another way, also without the update.
-func (e Evidence) Outweighs(later Evidence) bool {
-	return e.Cures > 0 && !e.Persisted && later.Persisted && !e.Symptom.Same(later.Symptom) && later.NextTry(0) != Operator
-}
-
 // Then adds the evidence of a later try, on the same host or another one. The count starts again
 // with another symptom, and after one that did not follow the update.
 func (e Evidence) Then(later Evidence) Evidence {
-	if e.Outweighs(later) {
-		return e
-	}
 	if !e.Symptom.Same(later.Symptom) || e.Persisted || e.Verdict() == NotInvolved {
 		return later
 	}
