@@ -39,12 +39,15 @@ func (t *turn) askClients(r *rollout.Rollout, _ *troubles) {
 
 // mayServe reports whether a canary has a data store, tests an update of a service that others can reach, or has failed others before.
 func (t *turn) mayServe(r *rollout.Rollout, c rollout.Canary) bool {
-	return slices.ContainsFunc(c.Peers.Services(), packages.DataStore) || t.failedOthers(c) || len(t.ofItsServices(r, c.Host, c.Releases)) > 0
+	return slices.ContainsFunc(c.Peers.Services(), packages.DataStore) || t.failedOthers(r, c) || len(t.ofItsServices(r, c.Host, c.Releases)) > 0
 }
 
 // failedOthers reports whether other hosts have recovered when a host undid one of a canary's updates.
-func (t *turn) failedOthers(c rollout.Canary) bool {
-	return slices.ContainsFunc(c.Releases, func(release packages.Release) bool { return t.State.Updates.Of(release).FailedOthers() })
+func (t *turn) failedOthers(r *rollout.Rollout, c rollout.Canary) bool {
+	return slices.ContainsFunc(c.Releases, func(release packages.Release) bool {
+		record := t.State.Updates.Of(release)
+		return record.FailedOthers() || record.Own(r).FailedOthers()
+	})
 }
 
 // ofItsServices returns those of a host's updates that own a service of its peer group.
@@ -118,7 +121,7 @@ func (t *turn) clientsUndoDue(r *rollout.Rollout, q rollout.Inquiry, all *troubl
 	switch {
 	case c == nil || !q.Shared || !soaks(*c) || len(all.tested) > 0 || r.Phase == rollout.PhaseReverting:
 		return time.Time{}
-	case t.failedOthers(*c):
+	case t.failedOthers(r, *c):
 		return q.Failed.Add(scaled(r, recoveryTime))
 	case len(all.standing) > 0:
 		return time.Time{}
@@ -136,7 +139,7 @@ func clientSymptom(r *rollout.Rollout) verdict.Symptom {
 // undoForOthers has a host undo its updates because another group has a symptom, and reports whether it can. seen may be nil.
 // The suspects are the updates of its own services, if it has such. It gets the others again.
 func (t *turn) undoForOthers(r *rollout.Rollout, seen *inventory.HostStatus, failing peers.Group, symptom verdict.Symptom, conflicts *state.Conflicts) bool {
-	if seen == nil || t.Index.Hosts[seen.Place-1].Away(inventory.Quiet(r, seen, t.Now)) {
+	if seen == nil || t.testUnderWay(false) || t.Index.Hosts[seen.Place-1].Away(inventory.Quiet(r, seen, t.Now)) {
 		return false
 	}
 	h := t.State.Decided(seen.ID)
@@ -159,4 +162,15 @@ func (t *turn) undoForOthers(r *rollout.Rollout, seen *inventory.HostStatus, fai
 		Detail:   "hosts with " + failing.String() + " failed while this host had the update"},
 		state.UndoTest{Evidence: verdict.Evidence{Shared: true}, ForOthers: true})
 	return true
+}
+
+// testUnderWay reports whether any rollout has an undo for others, or else of another kind, that has begun or is about to.
+// The two kinds take turns, because a host that recovers during both would take the one for the other.
+func (t *turn) testUnderWay(forOthers bool) bool {
+	return slices.ContainsFunc(t.State.Rollouts(), func(r *rollout.Rollout) bool {
+		return slices.ContainsFunc(t.troublesOf(r).tested, func(x reporter) bool {
+			_, queued := r.Undoing[x.seen.ID]
+			return x.Test.ForOthers == forOthers && (!queued || t.Now.Before(x.Test.Ordered.Add(scaled(r, recoveryTime))))
+		})
+	})
 }

@@ -111,6 +111,9 @@ func (t *turn) inquire() {
 				break
 			}
 		}
+		if slices.ContainsFunc(t.rec.Updates[before:], func(e state.UpdateEvent) bool { return e.Kind == state.UndoTried }) {
+			return // the other rollouts must know of that test
+		}
 	}
 }
 
@@ -209,7 +212,7 @@ func (t *turn) tryUndos(r *rollout.Rollout, all *troubles) {
 		due, explained := t.undoDue(r, q, x, second)
 		passed := t.passedByItself(r, q, x)
 		ready := !due.IsZero() && !t.Now.Before(due) && (explained || !testing[x.Peers])
-		if !passed && !ready {
+		if !passed && (!ready || x.Symptom.Code.OfCheck() && t.testUnderWay(true)) {
 			continue
 		}
 		if partial, able := t.howToUndo(r, x); able {
@@ -313,7 +316,7 @@ func (t *turn) tryForOthers(r *rollout.Rollout, all *troubles) {
 		q := r.InquiryOf(x.Peers)
 		return q != nil && q.Unhelped.IsZero()
 	}
-	if at < 0 || len(all.tested) > 0 || slices.ContainsFunc(all.standing, untested) || r.Phase == rollout.PhaseReverting {
+	if at < 0 || len(all.tested) > 0 || t.testUnderWay(false) || slices.ContainsFunc(all.standing, untested) || r.Phase == rollout.PhaseReverting {
 		return
 	}
 	q, conflicts := r.Inquiries[at], state.NewConflicts(t.State, r, nil)
@@ -452,6 +455,7 @@ func dueInquiries(m *index.Moment, at func(time.Time)) {
 		}
 		for _, x := range all.tested {
 			at(judgedAt(r, x))
+			at(x.Test.Ordered.Add(scaled(r, recoveryTime)))
 		}
 		second := secondReport(all)
 		for _, x := range all.standing {
