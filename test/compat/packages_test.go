@@ -2,6 +2,7 @@ package compat
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/test/compat/compattest"
 )
 
@@ -118,13 +120,13 @@ func TestMixedPackageRollouts(t *testing.T) {
 	}
 	for _, release := range since(firstWithPackages) {
 		before, now := built(t, release), today(t)
-		t.Run(release+"/agents first", func(t *testing.T) { newWorld(t, before).playPackages(now, before) })
-		t.Run(release+"/server first", func(t *testing.T) { newWorld(t, now).playPackages(before, now) })
+		t.Run(release+"/agents first", func(t *testing.T) { newWorld(t, before).playPackages(now, before, false) })
+		t.Run(release+"/server first", func(t *testing.T) { newWorld(t, now).playPackages(before, now, true) })
 	}
 }
 
-// playPackages runs rollouts with one agent. Another then reverts what the first has installed.
-func (w *world) playPackages(agent, other programs) {
+// playPackages runs rollouts with one agent. Another then reverts what the first has installed. retries is set if the server tries suspects again.
+func (w *world) playPackages(agent, other programs, retries bool) {
 	for name, text := range map[string]string{
 		"h1/var/lib/dpkg/status": "curl 1\nnginx 1\nzlib 1\n",
 		"h1/var/lib/apt/lists":   "curl 2 security\nnginx 2bad security\nzlib 2 security\n",
@@ -158,6 +160,12 @@ func (w *world) playPackages(agent, other programs) {
 	w.has("h1", "nginx 1", "zlib 2")
 	if code := w.rollout("r3").Code; code != string(reason.RuleUpdateUnhealthy) {
 		w.t.Errorf("r3 was reverted with the code %q, want %q", code, reason.RuleUpdateUnhealthy)
+	}
+	// One failure only makes a suspect. The oldest agents give no proof, so it takes all tries.
+	for try := 1; retries && try <= verdict.MaxTries && (try == 1 || w.offers("policy.yaml", "nginx", "2bad")); try++ {
+		start("nginx", "2bad")
+		w.untilRollout(fmt.Sprint("r", 3+try), api.RolloutReverted)
+		w.has("h1", "nginx 1", "zlib 2")
 	}
 	if w.offers("policy.yaml", "nginx", "2bad") {
 		w.t.Error("the broken version is offered again")

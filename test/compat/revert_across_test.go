@@ -22,6 +22,7 @@ func TestRevertAcrossUpgrade(t *testing.T) {
 			w := newWorld(t, before)
 			https, nats := free(t), free(t)
 			kill := w.serveAt(https, nats)
+			w.afloat("keygen", "-o", "pub")
 			hosts := w.joinThree("packages", map[string]string{"var/lib/dpkg/status": "curl 1\nnginx 1\n", "var/lib/apt/lists": "curl 2 security\n"})
 			w.until("all hosts to report the update", func() bool {
 				pending := decode[api.UpdateReport](t, w.json("updates")).Packages
@@ -40,7 +41,7 @@ func TestRevertAcrossUpgrade(t *testing.T) {
 
 			w.server = today(t)
 			w.serveAt(https, nats)
-			w.untilRollout("r1", api.RolloutReverting)
+			w.until("the revert to go on", func() bool { return w.rollout("r1").State == api.RolloutReverting })
 			hosts[1].kill()
 			check(t, os.Remove(pipe))
 			hosts[1].restart(w.server)
