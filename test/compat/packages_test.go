@@ -2,7 +2,6 @@ package compat
 
 import (
 	"encoding/json"
-	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/test/compat/compattest"
 )
 
@@ -161,10 +159,9 @@ func (w *world) playPackages(agent, other programs, retries bool) {
 	if code := w.rollout("r3").Code; code != string(reason.RuleUpdateUnhealthy) {
 		w.t.Errorf("r3 was reverted with the code %q, want %q", code, reason.RuleUpdateUnhealthy)
 	}
-	// One failure only makes a suspect. The oldest agents give no proof, so it takes all tries.
-	for try := 1; retries && try <= verdict.MaxTries && (try == 1 || w.offers("policy.yaml", "nginx", "2bad")); try++ {
+	if retries { // one failure only makes a suspect, and the second proves the fault
 		start("nginx", "2bad")
-		w.untilRollout(fmt.Sprint("r", 3+try), api.RolloutReverted)
+		w.untilRollout("r4", api.RolloutReverted)
 		w.has("h1", "nginx 1", "zlib 2")
 	}
 	if w.offers("policy.yaml", "nginx", "2bad") {
