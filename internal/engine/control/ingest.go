@@ -86,6 +86,12 @@ func (t *turn) ingestCrashes(seen *inventory.HostStatus) {
 // sane bounds the generation that a host may make the server follow.
 const sane = 1 << 62
 
+// hasOtherOrder reports whether a host has carried out another order of its generation than the State has.
+// A restored server can use a number again, and the host then refuses all that comes under it.
+func (t *turn) hasOtherOrder(report *wire.Report) bool {
+	return state.GenerationOfNonce(report.Nonce) == report.Generation && t.State.Desired(report.Host).Nonce != report.Nonce
+}
+
 // ingestPhase says whether something followed from the host's phase.
 func (t *turn) ingestPhase(seen *inventory.HostStatus, h *state.Host) bool {
 	report := &seen.Report
@@ -94,7 +100,8 @@ func (t *turn) ingestPhase(seen *inventory.HostStatus, h *state.Host) bool {
 		generation = h.Generation
 	}
 	live := inventory.Enabled(report.Live)
-	if report.Generation > generation && report.Generation < sane || h == nil && live != "" || t.otherKernel(h, report) {
+	ahead := report.Generation > generation || report.Generation == generation && t.hasOtherOrder(report)
+	if ahead && report.Generation < sane || h == nil && live != "" || t.otherKernel(h, report) {
 		t.hosts++
 		if t.barred(live) || t.State.Reverted(live).Everywhere() || t.forAnother(live, report.Kernel) {
 			live = ""

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"strconv"
 	"fmt"
 	"strings"
 
@@ -19,6 +20,13 @@ func same[T comparable](a, b *T) bool {
 // nonce is one that no other order of the host has: generations only grow.
 func nonce(rollout string, generation uint64) string {
 	return fmt.Sprintf("%s-%d", rollout, generation)
+}
+
+// GenerationOfNonce returns the generation that a nonce names, or 0.
+func GenerationOfNonce(nonce string) uint64 {
+	_, number, _ := strings.Cut(nonce, "-")
+	generation, _ := strconv.ParseUint(number, 10, 64)
+	return generation
 }
 
 // RolloutOfNonce returns the ID of the rollout that a nonce names.
