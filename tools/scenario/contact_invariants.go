@@ -80,6 +80,7 @@ func (a *contactAuditor) violated(i invariant, format string, args ...any) {
 func (a *contactAuditor) restored(suspends bool) {
 	a.faulty, a.awaitsReview = a.now(), suspends
 	a.counts.restores++
+	a.next = later(a.next, a.now().Add(time.Hour)) // the server needs the hosts' reports first
 }
 
 // look is called every hour, and after each line of the script.
