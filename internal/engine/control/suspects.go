@@ -26,6 +26,7 @@ type suspect struct {
 //
 //   - A host that never returns from an order counts against that order alone.
 //   - Kernel code that is known to be bad, and is being reverted, explains any crash.
+//   - Held kernel code with which the host has crashed before clears the changes that came after that crash.
 //   - Older kernel code is a suspect only if no kernel code is under watch.
 //   - Other changes are suspects unless kernel code explains the evidence: any for an oops, and code
 //     under watch for a panic.
@@ -33,7 +34,7 @@ func Blame(s *state.State, h *state.Host, report *wire.Report, c gate.Crash) (id
 	if c.Kind == wire.CrashLost && !h.Adopted() && h.Act != nil && !h.Act.WayBack {
 		return []string{h.Rollout}
 	}
-	all := suspects(s, h, report, c)
+	all := withoutLatecomers(suspects(s, h, report, c), h, c)
 	var kernel, watchedKernel bool
 	for _, x := range all {
 		if x.inKernel && x.Phase == rollout.PhaseReverting && x.StoppedBy != "" {
@@ -60,6 +61,16 @@ func Blame(s *state.State, h *state.Host, report *wire.Report, c gate.Crash) (id
 		}
 	}
 	return ids
+}
+
+// withoutLatecomers drops the changes that a host has got while it was already crashing with held kernel code.
+func withoutLatecomers(all []suspect, h *state.Host, c gate.Crash) []suspect {
+	return slices.DeleteFunc(slices.Clone(all), func(later suspect) bool {
+		crashedBefore := func(o gate.Crash) bool { return o.Host == c.Host && o.Signed() && o.At.Before(h.HadSince(later.ID, c)) }
+		return slices.ContainsFunc(all, func(x suspect) bool {
+			return x.Rollout != later.Rollout && x.inKernel && x.Held() && slices.ContainsFunc(x.Crashed[x.Pardoned:], crashedBefore)
+		})
+	})
 }
 
 // suspects returns the changes that a host had when it crashed: the live patch, and then the newest first.

@@ -1,8 +1,8 @@
 package state
 
 import (
-	"strconv"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/engine/rollout"
