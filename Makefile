@@ -9,8 +9,11 @@ VERSION_PKG := github.com/afloat-project/afloat/internal/base/version
 LDFLAGS = -s -w -X $(VERSION_PKG).commit=$(COMMIT) -X $(VERSION_PKG).metadata=$(BUILD)
 PROGRAMS = ./cmd/afloat ./cmd/afloat-lab-guest
 # The agent must stay under 15 MB, and mostly waits. Without inlining in afloat's own packages, it is 0.8 MB smaller.
-# The same in these libraries saves 0.3 MB, and less padding between functions 0.2 MB. Ciphers and compression keep their inlining.
-NOT_INLINED = ./... crypto/tls crypto/x509 golang.org/x/... log/slog net/http/... text/template/... $(patsubst %,github.com/%/...,cilium goccy nats-io spf13)
+# The same in these libraries saves 0.5 MB, and less padding between functions 0.2 MB. Ciphers, hashes and the decompressors in use keep their inlining.
+NOT_INLINED = ./... archive/... context crypto/ecdsa crypto/hpke crypto/internal/fips140/mlkem crypto/rsa crypto/tls crypto/x509 debug/... encoding/... \
+	fmt go/... html/... log/slog math/big mime/... net/... os/... path/... reflect regexp/... text/... time \
+	golang.org/x/... vendor/golang.org/x/net/... vendor/golang.org/x/text/... pault.ag/... \
+	$(patsubst %,github.com/%/...,cilium goccy klauspost/compress/flate nats-io spf13)
 AGENT = $(patsubst %,-gcflags=%=-l,$(NOT_INLINED)) ./cmd/afloat-agent
 AGENT_LDFLAGS = $(LDFLAGS) -funcalign=8
 # A kernel of a point release, as those of the security archive vanish within weeks. Its cloud flavour is the wrong kernel of the same version.
