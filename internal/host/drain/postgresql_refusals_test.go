@@ -64,3 +64,38 @@ func TestPostgreSQLUnfitStandby(t *testing.T) {
 		t.Errorf("the standby was promoted with %s of 2 committed rows", standby.ask("select count(*) from t"))
 	}
 }
+
+// TestPostgreSQLUnfitPair covers switchovers after which commits would hang, or the old primary could not follow.
+func TestPostgreSQLUnfitPair(t *testing.T) {
+	if _, err := exec.LookPath("pg_createcluster"); testing.Short() || err != nil || os.Geteuid() != 0 {
+		t.Skip("needs Debian's PostgreSQL (make setup installs it), and root")
+	}
+	primary, standby := startPair(t)
+	set := func(h half, name, value string) {
+		h.execute("alter system set " + name + " = '" + value + "'")
+		h.control("restart")
+		standby.await("select status from pg_stat_wal_receiver", "streaming")
+		primary.await("select state from pg_stat_replication", "streaming")
+	}
+	set(standby, "synchronous_standby_names", "db2")
+	primary.refusesDrain("does not name this server")
+	set(standby, "synchronous_standby_names", `first 1 (db2, "15/`+primary.port+`")`)
+
+	set(standby, "max_connections", "200")
+	primary.refusesDrain("higher max_connections")
+	set(primary, "max_connections", "200")
+
+	set(primary, "primary_conninfo", primary.connection()) // as if it named a third server
+	primary.refusesDrain("cannot replicate from PEER")
+	set(primary, "primary_conninfo", "postgresql://postgres@127.0.0.1:"+standby.port)
+
+	primary.execute("alter system set archive_command = 'false'")
+	set(primary, "archive_mode", "on")
+	primary.execute("create table t (n int)", "select pg_switch_wal()")
+	primary.refusesDrain("archiver has a backlog")
+	set(primary, "archive_mode", "off")
+
+	if out, err := primary.hook("drain.d/10-postgresql"); err != nil || !standby.leads() {
+		t.Errorf("the repaired pair does not switch over (%v): %s", err, out)
+	}
+}
