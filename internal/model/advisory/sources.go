@@ -34,10 +34,34 @@ func (f *Feed) spans(u *packages.Update) []span {
 	own := span{source: cmp.Or(u.Source, u.Name), from: cmp.Or(u.SourceInstalled, u.Installed), to: cmp.Or(u.SourceVersion, u.Version), secured: u.Security}
 	all := []span{own}
 	if flavour, ok := strings.CutPrefix(own.source, "linux-meta"); ok {
-		return append(all, span{source: "linux" + flavour, from: lastOfABI(u.Installed), to: lastOfABI(u.Version), byABI: true})
+		all = append(all, span{source: "linux" + flavour, from: lastOfABI(u.Installed), to: lastOfABI(u.Version), byABI: true})
+		return append(all, spansOfLeftSeries(flavour, u)...)
 	}
 	for _, source := range unsignedSources(own.source) {
 		all = append(all, span{source: source, from: f.unsignedVersion(source, u.Installed, own.from), to: f.unsignedVersion(source, u.Version, own.to)})
+	}
+	return all
+}
+
+// kernelSeries matches the series in a kernel's version, and seriesSuffix that in a source such as linux-aws-6.17.
+var (
+	kernelSeries = regexp.MustCompile(`^\d+\.\d+`)
+	seriesSuffix = regexp.MustCompile(`-\d+\.\d+$`)
+)
+
+// spansOfLeftSeries returns the rest of the old series if a metapackage moves to a newer one, which is assumed to have
+// its fixes. Ubuntu's rolling kernels change their source then. Agents do not report the old source, but only
+// these two can have versions of that series.
+func spansOfLeftSeries(flavour string, u *packages.Update) (all []span) {
+	series := kernelSeries.FindString(u.Installed)
+	if series == "" || series == kernelSeries.FindString(u.Version) {
+		return nil
+	}
+	line := "linux" + seriesSuffix.ReplaceAllString(flavour, "")
+	for _, source := range []string{line + "-" + series, strings.TrimSuffix(line, "-hwe")} {
+		if source != "linux"+flavour {
+			all = append(all, span{source: source, from: lastOfABI(u.Installed), to: series + ".999999", byABI: true})
+		}
 	}
 	return all
 }

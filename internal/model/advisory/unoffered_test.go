@@ -13,7 +13,8 @@ import (
 
 func TestUnoffered(t *testing.T) {
 	d := notices(t, "Debian:12 nginx 1.22-2", "Debian:12 nginx 1.22-3", "Debian:12 openssl 3.0.11-1", "Debian:12 linux 6.1.150-1",
-		"Ubuntu:22.04:LTS linux 5.15.0-101.111", "Ubuntu:Pro:22.04:LTS redis 6.0-1+esm1", "Ubuntu:Pro:FIPS-updates:22.04:LTS openssl 3.0.5-1+Fips2")
+		"Ubuntu:22.04:LTS linux 5.15.0-101.111", "Ubuntu:Pro:22.04:LTS redis 6.0-1+esm1", "Ubuntu:Pro:FIPS-updates:22.04:LTS openssl 3.0.5-1+Fips2",
+		"Ubuntu:22.04:LTS linux-aws 6.8.0-1021.23", "Ubuntu:22.04:LTS linux-hwe-6.5 6.5.0-45.45~22.04.1")
 	debian, ubuntu := packages.Platform{OS: "debian", Release: "12"}, packages.Platform{OS: "ubuntu", Release: "22.04"}
 	for _, c := range []struct {
 		name              string
@@ -32,6 +33,10 @@ func TestUnoffered(t *testing.T) {
 		{"a signed kernel", debian, "linux=6.1.140-1", "", []string{"linux-signed-amd64 6.1.140-1 6.1.150-1 6.1.140+1 6.1.150+1"}, ""},
 		{"a kernel without its metapackage", debian, "linux=6.1.140-1", "", nil, "linux 6.1.150-1 N-4"},
 		{"Ubuntu's kernel", ubuntu, "linux=5.15.0-100.110", "", []string{"linux-meta 5.15.0.100.97 5.15.0.101.98"}, ""},
+		{"a rolling kernel", ubuntu, "linux-aws=6.8.0-1016.17", "", []string{"linux-meta-aws-6.17 6.8.0-1016.17 6.17.0-1009.9~24.04.2"}, ""},
+		{"a rolling kernel that lags", ubuntu, "linux-aws=6.8.0-1016.17", "", []string{"linux-meta-aws 6.8.0-1016.17 6.8.0-1018.20"}, "linux-aws 6.8.0-1021.23 N-8"},
+		{"the next HWE kernel", ubuntu, "linux-hwe-6.5=6.5.0-44.44~22.04.1", "", []string{"linux-meta-hwe-6.8 6.5.0.44.44~22.04.1 6.8.0-40.40~22.04.3"}, ""},
+		{"the first HWE kernel", ubuntu, "linux=5.15.0-100.110", "", []string{"linux-meta-hwe-5.19 5.15.0.100.97 5.19.0.32.33~22.04.9"}, ""},
 		{"only in Pro", ubuntu, "redis=6.0-1", "", nil, "redis 6.0-1+esm1 N-6"},
 		{"only for FIPS", ubuntu, "openssl=3.0.2-1", "", nil, ""},
 		{"FIPS", ubuntu, "openssl=3.0.5-1+Fips1", "", nil, "openssl 3.0.5-1+Fips2 N-7"},
