@@ -25,6 +25,8 @@ type HistoryEntry struct {
 	Items []HistoryItem `json:"items,omitempty"`
 	// Restarted are the systemd units that were restarted.
 	Restarted []string `json:"restarted,omitempty"`
+	// Downtime lists the services that were down during a package update.
+	Downtime []ServiceDowntime `json:"downtime,omitempty"`
 	// Reboot is firmware, kexec or soft if the host rebooted, or yes if the way is unknown.
 	Reboot string `json:"reboot,omitempty"`
 	// Reboots is the number of reboots.
@@ -37,6 +39,18 @@ type HistoryEntry struct {
 	RequestedBy string `json:"requested_by,omitempty"`
 	// Detail is the cause of a failure, or says what the entry lacks.
 	Detail string `json:"detail,omitempty"`
+}
+
+// ServiceDowntime is the time for which a service was down, according to systemd's log.
+type ServiceDowntime struct {
+	// Unit is the name of the service.
+	Unit string `json:"unit"`
+	// Millis is the sum of its outages, in milliseconds.
+	Millis int64 `json:"ms"`
+	// Stops is their number.
+	Stops int `json:"stops"`
+	// Lasts is set if it was still down at the end of the change.
+	Lasts bool `json:"lasts,omitempty"`
 }
 
 // HistoryOutcome says how a change ended.

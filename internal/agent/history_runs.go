@@ -63,6 +63,7 @@ func afterStep(all []changes.Package, x wire.ChangeItem) []changes.Package {
 // changeOf describes a run without the causes of its failures, which may quote the logs of services.
 func changeOf(run *alone.Run) wire.Change {
 	c := wire.Change{Action: wire.ActionPackages, Outcome: wire.ChangeApplied, Restarted: run.Restarted[:min(len(run.Restarted), wire.MaxServices)]}
+	c.Downtime = run.Downtime[:min(len(run.Downtime), wire.MaxServices)]
 	add := func(x alone.Change, undo bool) {
 		if x.Source == x.Name {
 			x.Source = ""

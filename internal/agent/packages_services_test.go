@@ -55,6 +55,15 @@ func TestPackagesLeaveAMisconfiguredHostUntouched(t *testing.T) {
 	p.has("1", "prepare")
 }
 
+func TestPackagesUpdateTheRestOfAMisconfiguredHost(t *testing.T) {
+	p := newPackageHost(t)
+	p.misconfigured = "1"
+	p.start()
+	p.order(1, false, packages.ThenRestart, web2, packages.Package{Name: "libc", Arch: "amd64", Version: "2"})
+	p.result(p.done(1), true, map[string]reason.Code{"web": reason.ConfigTestFailed})
+	p.has("1", "prepare drain install return")
+}
+
 func TestPackagesDoNotRestartAServiceWhoseConfigurationTheyBreak(t *testing.T) {
 	p := newPackageHost(t)
 	p.misconfigured = "2"

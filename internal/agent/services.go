@@ -109,7 +109,8 @@ func forReport(found *wire.Services, list *packages.List) *wire.Services {
 	out, size := &wire.Services{Drained: found.Drained}, 0
 	for _, s := range units[:min(len(units), wire.MaxServices)] {
 		s.Uses = slices.DeleteFunc(slices.Clone(s.Uses), func(name string) bool { return !pending[name] })
-		for _, names := range []*[]string{&s.Aliases, &s.Owners, &s.Uses, &s.Dependents, &s.After} {
+		s.StoppedBy = slices.DeleteFunc(slices.Clone(s.StoppedBy), func(name string) bool { return !pending[name] })
+		for _, names := range []*[]string{&s.Aliases, &s.Owners, &s.Uses, &s.StoppedBy, &s.Dependents, &s.After} {
 			*names = (*names)[:min(len(*names), wire.MaxServiceNames)]
 		}
 		const keys = 60

@@ -53,6 +53,9 @@ func (c *commands) installStandalone(cmd *cobra.Command, program string, folder 
 	if err := cmp.Or(c.checkActs(), t.check(force), thisMachine.CheckSchedule(ctx, t.effective.Schedule)); err != nil {
 		return err
 	}
+	if err := c.proveListing(cmd, t, force); err != nil {
+		return err
+	}
 	if err := setUpLoader(ctx, w); err != nil && !force {
 		return problem.WithHint(err, "add --force to update everything except the kernel")
 	} else if err != nil {

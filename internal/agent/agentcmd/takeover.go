@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/base/problem"
 	"github.com/afloat-project/afloat/internal/host/boot"
+	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/standalone"
 )
 
@@ -66,6 +68,43 @@ func (t takeoverPlan) check(force bool) error {
 		`change that setting; or write its equivalent in agent.yaml, and add --force to "afloat-agent install"`)
 }
 
+// proveListing returns an error unless afloat can list this host's updates. It only warns with force, and
+// if the other updater is off or has no package lists either.
+func (c *commands) proveListing(cmd *cobra.Command, t takeoverPlan, force bool) error {
+	err := c.listUpdates(cmd)
+	switch {
+	case err == nil:
+	case force, !t.Active, errors.Is(err, pkgmgr.ErrNoLists):
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning: afloat cannot update this host yet:", err)
+	default:
+		return problem.WithHint(fmt.Errorf("cannot take over from %s, which stays as it is: %w", t.Updater, err), "repair that, and repeat the command")
+	}
+	return nil
+}
+
+func (c *commands) listUpdates(cmd *cobra.Command) error {
+	ctx := cmd.Context()
+	if !thisMachine.Booted() { // an image gets its bus and its lists later
+		return nil
+	}
+	if _, err := boot.PackageManager(ctx, "true"); err != nil {
+		return fmt.Errorf("afloat runs the package manager through systemd, which needs a running D-Bus (install dbus): %w", err)
+	}
+	o, err := c.options(cmd)
+	if err != nil || o.Packages == nil {
+		return err
+	}
+	briefly, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	if err := o.Packages.RefreshNow(briefly); err != nil { // one dead archive does not keep the others' updates out
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning: cannot refresh the package lists:", err)
+	}
+	if _, _, err = o.Packages.ListNow(ctx); err != nil {
+		return fmt.Errorf("cannot list updates: %w", err)
+	}
+	return nil
+}
+
 func (c *commands) saveTakeover(w io.Writer, t takeoverPlan) error {
 	if t.Settings == "" {
 		return nil
@@ -110,6 +149,9 @@ func (c *commands) takeOverForServer(cmd *cobra.Command, force bool) error {
 	w := output.Messages(cmd)
 	t.print(w)
 	if err := cmp.Or(c.checkActs(), t.check(force)); err != nil {
+		return err
+	}
+	if err := c.proveListing(cmd, t, force); err != nil {
 		return err
 	}
 	if err := c.saveTakeover(w, t); err != nil {

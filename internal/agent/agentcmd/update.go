@@ -20,6 +20,8 @@ import (
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/base/problem"
 	"github.com/afloat-project/afloat/internal/host/boot"
+	"github.com/afloat-project/afloat/internal/host/probe"
+	"github.com/afloat-project/afloat/internal/host/unit"
 	"github.com/afloat-project/afloat/internal/model/standalone"
 )
 
@@ -152,7 +154,7 @@ func (c *commands) aloneHost(cmd *cobra.Command) (alone.Host, error) {
 	return host, err
 }
 
-// actingHost is aloneHost for a command that changes the host, and therefore outlives its terminal.
+// actingHost is aloneHost for a command that changes the host, and therefore outlives its terminal and its caller.
 func (c *commands) actingHost(cmd *cobra.Command) (alone.Host, error) {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP, syscall.SIGPIPE) // unlike Ignore, children do not inherit it
 	if err := os.MkdirAll(c.folder.State, 0o700); err != nil {
@@ -162,7 +164,12 @@ func (c *commands) actingHost(cmd *cobra.Command) (alone.Host, error) {
 		return alone.Host{}, err
 	}
 	c.acts = true
-	return c.aloneHost(cmd)
+	host, err := c.aloneHost(cmd)
+	if checks, ok := host.Checks.(*probe.Host); ok && !checks.Bare {
+		// An update may restart the daemon in whose shell it runs. Without a bus, the run fails later with that cause.
+		checks.Caller, _ = (&unit.Systemd{Ask: checks.Ask}).LeaveCaller(cmd.Context())
+	}
+	return host, err
 }
 
 func progressLines(cmd *cobra.Command) func(string) {
@@ -170,9 +177,9 @@ func progressLines(cmd *cobra.Command) func(string) {
 }
 
 func resumesAtBoot(ctx context.Context) error {
-	const unit = "afloat-update-resume.service"
-	if _, err := boot.Here(ctx, "systemctl", "is-enabled", "--quiet", unit); err != nil {
-		return fmt.Errorf(`%s is not enabled, so nothing would check the host after the boot; run "afloat-agent install --standalone"`, unit)
+	const resume = "afloat-update-resume.service"
+	if _, err := boot.Here(ctx, "systemctl", "is-enabled", "--quiet", resume); err != nil {
+		return fmt.Errorf(`%s is not enabled, so nothing would check the host after the boot; run "afloat-agent install --standalone"`, resume)
 	}
 	return nil
 }

@@ -151,7 +151,7 @@ func (r *runner) keepKernel(ctx context.Context, trial kernelTrial) (err error) 
 func (r *runner) rejectKernel(release, cause string, symptom verdict.Symptom) ([]order, error) {
 	f := finding{Code: reason.PackageUnhealthy, Detail: cause,
 		Evidence: verdict.Evidence{Symptom: cmp.Or(symptom, verdict.Symptom{Code: verdict.BootFailed}), Failures: 1, Isolated: true}}
-	set, unit := r.findInstalled(func(c pkgmgr.Change) bool { return packages.KernelIn(c.Package) == release })
+	set, unit := r.findInstalled(func(c pkgmgr.Change) bool { return c.Kernel() == release })
 	if len(unit) > 0 {
 		return []order{r.undoOrder(set, unit)}, r.block(unit, f)
 	}

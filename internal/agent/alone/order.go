@@ -3,6 +3,7 @@ package alone
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -159,7 +160,7 @@ func (r *runner) converge(ctx context.Context, o order) (converge.Action, error)
 			advanced = time.Now()
 		}
 		waited, waits := time.Since(advanced), a.Kind == converge.Wait
-		r.report(a, watching)
+		r.report(ctx, a, watching)
 		stopped := waits && seen.Stopped && !watching
 		switch stuck := stopped || waited > stallLimit+r.VerifyWithin+r.run.Rules.Wait; {
 		case stuck && r.begun(o):
@@ -192,7 +193,7 @@ func ended(j *converge.Journal, seen *converge.Observed, a converge.Action) bool
 }
 
 // report shows an action as progress. It leaves out the bookkeeping, and the drain of a host that has none.
-func (r *runner) report(a converge.Action, watching bool) {
+func (r *runner) report(ctx context.Context, a converge.Action, watching bool) {
 	rotates := a.Kind == converge.Leave || a.Kind == converge.Enter
 	switch {
 	case a.Kind == converge.Note, rotates && !r.exec.Drains():
@@ -202,9 +203,29 @@ func (r *runner) report(a converge.Action, watching bool) {
 		}
 	case a.Kind == converge.Perform && a.Update != nil && a.Update.Step == converge.StepRestart:
 		r.say("restarting " + humanize.List(a.Update.Units, 8, len(a.Update.Units)))
+	case a.Kind == converge.Perform && a.Update != nil && a.Update.Step == converge.StepChange:
+		r.say(a.Reason)
+		r.reportUnpacking(ctx, a)
 	case watching:
 		r.say("watching the host for " + humanize.Rounded(r.watchOf(r.run.Queue[0])))
 	default:
 		r.say(a.Reason)
 	}
+}
+
+// reportUnpacking shows from time to time how far the package manager has come.
+func (r *runner) reportUnpacking(ctx context.Context, a converge.Action) {
+	const every = 10 * time.Second
+	if now := time.Now(); r.step != a.Nonce {
+		r.step, r.stepBegan, r.shown = a.Nonce, now.Add(-2*time.Second), now // the step starts before its first report
+	}
+	if time.Since(r.shown) < every {
+		return
+	}
+	r.shown = time.Now()
+	line := "still working after " + humanize.Rounded(time.Since(r.stepBegan))
+	if done, total, last := r.Packages.Unpacked(ctx, a.Update.Work(), r.stepBegan); done > 0 {
+		line = fmt.Sprintf("unpacked %d of %d packages, last %s", done, total, last)
+	}
+	r.Progress(line)
 }

@@ -92,6 +92,8 @@ type Preview struct {
 	// Services is what the update would do to the services. Stale are those that run old code already.
 	Services restart.Outcome `json:"services,omitzero"`
 	Stale    []string        `json:"stale,omitempty"`
+	// Stops are the services that their own packages stop for longer than a restart.
+	Stops []string `json:"stops,omitempty"`
 	// RebootDue names what needs a reboot already.
 	RebootDue []string `json:"reboot_due,omitempty"`
 	// RebootFor names what would need a reboot, and Reboots is set if the run would do it.
@@ -193,6 +195,7 @@ func (p *Preview) addServices(services []restart.Service, then packages.Then) {
 	for _, c := range p.Install {
 		names = append(names, c.Name)
 	}
+	p.Stops = restart.Stopped(services, names)
 	if p.Services = (restart.Rules{}).Forecast(services, names); then == packages.ThenNothing {
 		p.Services = p.Services.Withheld()
 	}

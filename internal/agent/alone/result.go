@@ -64,9 +64,12 @@ func (r *runner) leaveOut(groups ...packages.LeftOut) {
 	}
 }
 
-func (r *runner) takeServices(o restart.Outcome) {
-	r.run.Restarted = union(r.run.Restarted, o.Restart)
-	for _, l := range o.Left {
+func (r *runner) takeServices(u *converge.Update) {
+	for i := range r.run.Downtime { // the order may have started one again
+		r.run.Downtime[i].Lasts = r.run.Downtime[i].Lasts && !slices.Contains(u.Services.Restart, r.run.Downtime[i].Unit)
+	}
+	r.run.Restarted, r.run.Downtime = union(r.run.Restarted, u.Services.Restart), restart.AddOutages(r.run.Downtime, u.Downtime...)
+	for _, l := range u.Services.Left {
 		if !restart.Negligible(l.Unit, l.Code) && !slices.Contains(r.run.Stale, l) {
 			r.run.Stale = append(r.run.Stale, l)
 		}
@@ -95,8 +98,13 @@ func (r *runner) takeInstall(result *wire.UpdateResult, last converge.Action, ru
 		r.fail(Broken, err.Error())
 		return nil, nil
 	}
-	r.takeServices(u.Services)
+	r.takeServices(u)
 	r.takeOutside(u.Outside)
+	if plan := r.journal().Plan; plan != nil {
+		for _, m := range plan.Misconfigured {
+			r.fail(Incomplete, m.String())
+		}
+	}
 	r.run.Log = cmp.Or(result.UnitLog, result.Output, r.run.Log)
 	kept := changesIn(t, u.Of)
 	if u.Undo {
@@ -180,7 +188,7 @@ func undoOf(set converge.InstalledSet, changes []pkgmgr.Change, then packages.Th
 
 func (r *runner) takeUndo(o order, last converge.Action) error {
 	u := r.journal().Update
-	r.takeServices(u.Services)
+	r.takeServices(u)
 	if u.Redone() {
 		r.fail(Failed, last.Reason+"; --force undoes the update all the same")
 		return nil

@@ -65,8 +65,9 @@ type Run struct {
 	Seq     int64   `json:"seq,omitempty"`
 	Boot    string  `json:"boot,omitempty"`
 	UptimeS float64 `json:"uptime_s,omitempty"`
-	// Error is what went wrong, apart from Blocked and LeftOut.
-	Error string `json:"error,omitempty"`
+	// Error is what went wrong, apart from Blocked and LeftOut. Problems are its parts.
+	Error    string   `json:"error,omitempty"`
+	Problems []string `json:"problems,omitempty"`
 	// Installed are the updates that the host has kept. Undone are those that it had kept, and has now taken back.
 	Installed []Change `json:"installed,omitempty"`
 	Undone    []Change `json:"undone,omitempty"`
@@ -80,15 +81,20 @@ type Run struct {
 	// Unselected counts the pending updates that the settings do not select.
 	Unselected int      `json:"unselected,omitempty"`
 	Restarted  []string `json:"restarted,omitempty"`
-	// Stale are the services that the run has left with old code.
-	Stale    []restart.Left `json:"stale,omitempty"`
-	Rebooted bool           `json:"rebooted,omitempty"`
+	// Downtime has the services that were down. It does not cover a reboot.
+	Downtime []restart.Outage `json:"downtime,omitempty"`
+	// Stale are the services that the run has left with old code. StaleBefore are the others that run old code.
+	Stale       []restart.Left `json:"stale,omitempty"`
+	StaleBefore []string       `json:"stale_before,omitempty"`
+	Rebooted    bool           `json:"rebooted,omitempty"`
 	// Kernel is the release that the run has made the default, if any.
 	Kernel string `json:"kernel,omitempty"`
 	// RebootFor names what still needs a reboot.
 	RebootFor []string `json:"reboot_for,omitempty"`
 	// NoReboot is why the host did not reboot although it was allowed to.
 	NoReboot string `json:"no_reboot,omitempty"`
+	// CannotReboot is why afloat could not do a reboot that is needed, even if it were asked to.
+	CannotReboot string `json:"cannot_reboot,omitempty"`
 	// Lasting are the reasons for the run's reboot that remained after it.
 	Lasting []string `json:"lasting,omitempty"`
 	// Warnings name what keeps the host unpatched although its runs succeed.
@@ -130,13 +136,45 @@ func (r *Run) Summary() string {
 	add(len(suspects) > 0, "suspects "+humanize.List(suspects, 3, len(suspects)))
 	add(leftOut > 0, "left out "+humanize.Count(leftOut, "package"))
 	add(len(r.Restarted) > 0, "restarted "+humanize.Count(len(r.Restarted), "service"))
+	down := r.stillDown()
+	add(len(down) > 0, "down: "+humanize.List(down, 5, len(down)))
 	add(r.Rebooted, "rebooted")
 	add(r.Kernel != "", "made kernel "+r.Kernel+" the default")
 	add(r.Outcome == Rebooting, "the run continues after the boot")
-	add(r.Error != "", humanize.FirstLine(r.Error))
+	add(r.Error != "", r.shortError())
 	add(len(parts) == 0, "nothing to install")
+	add(len(r.oldCode()) > 0, "old code in "+humanize.List(r.oldCode(), 3, len(r.oldCode())))
 	add(len(r.Skipped) > 0, "skipped "+humanize.Count(len(r.Skipped), "blocked package"))
 	return strings.Join(parts, "; ")
+}
+
+// shortError returns the error if it fits in a summary, or else its first part.
+func (r *Run) shortError() string {
+	const limit = 200
+	line := humanize.FirstLine(r.Error)
+	if len(line) > limit {
+		line, _, _ = strings.Cut(line, "; ")
+	}
+	return line
+}
+
+// stillDown returns the services that the run has left down.
+func (r *Run) stillDown() (units []string) {
+	for _, o := range r.Downtime {
+		if o.Lasts {
+			units = append(units, o.Unit)
+		}
+	}
+	return units
+}
+
+// oldCode returns the services that run old code, and that a restart would renew.
+func (r *Run) oldCode() []string {
+	units := slices.Clone(r.StaleBefore)
+	for _, l := range withoutRebootReasons(r.Stale, r.RebootFor) {
+		units = append(units, l.Unit)
+	}
+	return units
 }
 
 func union(a, b []string) []string {

@@ -18,6 +18,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/restart"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -78,6 +79,9 @@ type runner struct {
 	exec   *executor.Executor
 	blocks []update.Block
 	said   string // the last line of progress
+	// step is the step of the package manager that runs, which began at stepBegan. shown is when its progress was last shown.
+	step             string
+	stepBegan, shown time.Time
 }
 
 // ErrInterrupted means that a run was stopped before its end.
@@ -184,6 +188,7 @@ func (r *runner) fail(outcome Outcome, cause string) {
 	}
 	if !strings.Contains(r.run.Error, cause) {
 		r.run.Error = strings.TrimPrefix(r.run.Error+"; "+cause, "; ")
+		r.run.Problems = append(r.run.Problems, cause)
 	}
 }
 
@@ -234,7 +239,11 @@ func (r *runner) close(ctx context.Context) error {
 		}
 	}
 	if j.Turning != converge.TurningNot && !j.BusyForServer() {
-		r.fail(Broken, "the host stays drained until its health checks pass")
+		consequence := "the host gets no updates"
+		if r.exec.Drains() {
+			consequence = "the host stays drained"
+		}
+		r.fail(Broken, consequence+" until its health checks pass")
 	}
 	if err := r.acquit(func(b update.Block) bool { return b.Kernel != "" }); err != nil {
 		return err
@@ -281,10 +290,25 @@ func (r *runner) tidy(ctx context.Context) {
 	if r.run.RebootFor = rebootReasons(pending); !pending.NeedsReboot() {
 		r.run.NoReboot = ""
 	}
+	r.noteOldCode(pending)
 	if r.run.NoReboot != "" {
 		r.fail(Incomplete, "the needed reboot could not start")
 	}
 	if err := r.armKernel(ctx, pending.Kernel); err != nil {
 		r.fail(Incomplete, fmt.Sprintf("the next boot will not try kernel %s: %v", pending.Kernel, err))
+	}
+}
+
+// noteOldCode records the services that run old code from before the run, and whether afloat could do a needed reboot.
+func (r *runner) noteOldCode(pending wire.Pending) {
+	r.run.StaleBefore = slices.DeleteFunc(slices.Clone(pending.Restart), func(unit string) bool {
+		left := slices.ContainsFunc(r.run.Stale, func(l restart.Left) bool { return l.Unit == unit })
+		return left || restart.Idle(unit) || slices.Contains(r.run.RebootFor, unit)
+	})
+	if len(r.run.RebootFor) == 0 || r.Boots == nil {
+		return
+	}
+	if err := r.Boots.Able(); err != nil {
+		r.run.CannotReboot = err.Error()
 	}
 }

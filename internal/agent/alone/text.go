@@ -10,6 +10,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/update"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/restart"
 	"github.com/afloat-project/afloat/internal/model/verdict"
@@ -37,6 +38,74 @@ func (p *page) line(applies bool, text string) {
 func texts[T fmt.Stringer](items []T) (lines []string) {
 	for _, item := range items {
 		lines = append(lines, item.String())
+	}
+	return lines
+}
+
+// bySource describes some changes with one line for those of each source package that have the same versions.
+func bySource(changes []Change) (lines []string) {
+	var sources []Change
+	binaries := map[Change][]string{}
+	for _, c := range changes {
+		source := Change{Name: cmp.Or(c.Source, c.Name), From: c.From, To: c.To}
+		if binaries[source] == nil {
+			sources = append(sources, source)
+		}
+		binaries[source] = union(binaries[source], []string{c.Name})
+	}
+	for _, source := range sources {
+		line := source.String()
+		if names := binaries[source]; !slices.Equal(names, []string{source.Name}) {
+			line += " (" + humanize.List(names, 3, len(names)) + ")"
+		}
+		lines = append(lines, line)
+	}
+	return lines
+}
+
+// byVersion describes some packages with one line for each version, which those of a source package share.
+func byVersion(pkgs []packages.Package) (lines []string) {
+	for _, same := range pkgmgr.BySource(pkgs, func(p packages.Package) string { return p.Version }) {
+		lines = append(lines, humanize.List(texts(same), 3, len(same)))
+	}
+	return lines
+}
+
+// withoutRebootReasons returns the stale services that are not listed as needing a reboot.
+func withoutRebootReasons(left []restart.Left, reasons []string) []restart.Left {
+	return slices.DeleteFunc(slices.Clone(left), func(l restart.Left) bool { return slices.Contains(reasons, l.Unit) })
+}
+
+// withoutRepeats drops a package from the reasons for a reboot if its service is one too.
+func withoutRepeats(reasons []string) []string {
+	return slices.DeleteFunc(slices.Clone(reasons), func(why string) bool { return slices.Contains(reasons, why+".service") })
+}
+
+// serviceLines describes the services that the run has restarted or stopped, and those that are down.
+func (r *Run) serviceLines() (restarted, down []string) {
+	for _, name := range r.Restarted {
+		if !slices.ContainsFunc(r.Downtime, func(o restart.Outage) bool { return o.Unit == name }) {
+			restarted = append(restarted, name)
+		}
+	}
+	for _, o := range r.Downtime {
+		if o.Lasts {
+			down = append(down, o.String())
+		} else {
+			restarted = append(restarted, o.String())
+		}
+	}
+	return union(restarted, nil), down
+}
+
+// problemLines has the further clauses of each problem on indented lines. An earlier release has stored only Error.
+func (r *Run) problemLines() (lines []string) {
+	problems := r.Problems
+	if len(problems) == 0 {
+		problems = []string{r.Error}
+	}
+	for _, problem := range problems {
+		lines = append(lines, strings.ReplaceAll(problem, "; ", "\n    "))
 	}
 	return lines
 }
@@ -80,25 +149,30 @@ func (r *Run) Details() string {
 	var p page
 	var blocked, suspects []string
 	for _, b := range r.Blocked {
-		if line := group(b.Packages, b.Why()); b.Verdict == verdict.Suspected {
+		if line := b.String() + ": " + b.Why(); b.Verdict == verdict.Suspected {
 			suspects = append(suspects, line)
 		} else {
 			blocked = append(blocked, line)
 		}
 	}
-	p.list("Updated", texts(r.kept()))
-	p.list("Reverted", texts(r.Undone))
+	p.list("Updated", bySource(r.kept()))
+	p.list("Reverted", bySource(r.Undone))
 	p.list("Blocked until a newer version appears", blocked)
 	p.list("Suspected", suspects)
 	p.list("Last log lines", strings.FieldsFunc(r.Log, func(c rune) bool { return c == '\n' }))
-	p.list("Still blocked", texts(r.Skipped))
+	p.list("Still blocked", byVersion(r.Skipped))
 	p.list("Left out", leftOutLines(r.LeftOut))
-	p.list("Restarted", r.Restarted)
-	p.list("Still running old code", staleLines(r.Stale))
-	p.list("Needs a reboot", r.RebootFor)
+	restarted, down := r.serviceLines()
+	p.list("Restarted", restarted)
+	p.list("Down", down)
+	p.list("Still running old code", append(staleLines(withoutRebootReasons(r.Stale, r.RebootFor)), r.StaleBefore...))
+	p.list("Needs a reboot", withoutRepeats(r.RebootFor))
 	p.list("Not resolved by the reboot", r.Lasting)
 	p.list("Went down meanwhile, and was left as it is", r.Outside)
 	p.list("Warnings", r.Warnings)
+	if r.shortError() != humanize.FirstLine(r.Error) {
+		p.list("Problems", r.problemLines())
+	}
 	p.line(r.NoReboot != "", "The host did not reboot: "+r.NoReboot)
 	return p.String()
 }
@@ -110,7 +184,11 @@ func (r *Run) NextSteps() string {
 	blocked := slices.ContainsFunc(r.Blocked, func(b update.Block) bool { return !b.Due() })
 	p.line(blocked || len(r.Skipped) > 0, `To try a blocked version again, run "afloat-agent unblock PACKAGE".`)
 	p.line(len(r.Outside) > 0, `afloat does not start what a job may have stopped. If an update is the cause, run "afloat-agent undo PACKAGE".`)
-	p.line(len(r.RebootFor) > 0 && r.NoReboot == "", `To reboot with health checks, run "afloat-agent update --reboot".`)
+	p.line(len(r.oldCode()) > 0, `To renew a service with old code when that suits you, run "systemctl restart SERVICE". Repair a failing configuration first.`)
+	if len(r.RebootFor) > 0 && r.NoReboot == "" {
+		p.line(r.CannotReboot == "", `To reboot with health checks, run "afloat-agent update --reboot".`)
+		p.line(r.CannotReboot != "", "Reboot the host yourself. afloat cannot: "+r.CannotReboot)
+	}
 	p.line(r.Outcome == Broken, `Repair the host, and run "afloat-agent update". If it is as it should be, add --accept.`)
 	return p.String()
 }
@@ -119,16 +197,17 @@ func (r *Run) NextSteps() string {
 func (v *Preview) Text(now time.Time) string {
 	var p page
 	p.line(len(v.Install) == 0, "Nothing to install.")
-	p.list("Would update", texts(v.Install))
-	p.list("Blocked", texts(v.Skipped))
+	p.list("Would update", bySource(v.Install))
+	p.list("Blocked", byVersion(v.Skipped))
 	p.list("Would leave out", leftOutLines(v.LeftOut))
 	p.list("Would restart", v.Services.Restart)
-	p.list("Would keep old code", staleLines(v.Services.Left))
+	p.list("Would stop for longer than a restart, while its own package is installed", v.Stops)
+	p.list("Would keep old code", staleLines(withoutRebootReasons(v.Services.Left, v.RebootFor)))
 	p.list("Already running old code", v.Stale)
 	if v.Reboots {
-		p.list("Would reboot for", v.RebootFor)
+		p.list("Would reboot for", withoutRepeats(v.RebootFor))
 	} else {
-		p.list("Would still need a reboot", v.RebootFor)
+		p.list("Would still need a reboot", withoutRepeats(v.RebootFor))
 	}
 	p.list("Warnings", v.Warnings)
 	p.line(len(v.Unselected) > 0, unselected(len(v.Unselected)))

@@ -160,7 +160,7 @@ func (p *UndoPreview) Lines() []string {
 		lost = append(lost, cmp.Or(c.Source, c.Name)+" "+c.From)
 	}
 	lines := []string{
-		"Packages: " + strings.Join(texts(p.Undo), ", "),
+		"Packages: " + strings.Join(bySource(p.Undo), ", "),
 		"Restarts: " + cmp.Or(strings.Join(p.Services.Restart, ", "), "no service"),
 		"Fixes lost: all that came with " + strings.Join(slices.Compact(lost), ", "),
 	}

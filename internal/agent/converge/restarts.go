@@ -23,6 +23,7 @@ func withoutUnits(units []string, lists ...[]string) []string {
 func (u Update) restarted(x Outdated) Update {
 	done := withoutUnits(u.Units, x.Misconfigured, x.Untouched, x.Deferred)
 	u.Services.Restart, u.Stopped = unionOfUnits(u.Services.Restart, done), withoutUnits(u.Stopped, done)
+	u.Reloaded = x.Reloaded
 	for _, name := range x.Deferred {
 		u.Services.Left = append(slices.Clip(u.Services.Left), restart.Left{Unit: name, Code: reason.RestartNeedsStopped})
 	}

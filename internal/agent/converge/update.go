@@ -59,6 +59,8 @@ type UpdateStatus struct {
 	Restarts map[string]int
 	// Renewed are those of them that ran before the update.
 	Renewed []string
+	// Downtime is that of the update at the last result of the health checks.
+	Downtime []restart.Outage
 }
 
 // Outdated is what still runs replaced code after packages have changed.
@@ -76,6 +78,8 @@ type Outdated struct {
 	Misconfigured []string
 	// Untouched is for a StepRestart: the services that someone else has stopped. Deferred are those that depend on one.
 	Untouched, Deferred []string
+	// Reloaded is for a StepRestart: the services that have replaced their code without a restart.
+	Reloaded []string
 }
 
 // Stepped returns the record of the result of a Perform that is a step of an update.
@@ -115,10 +119,11 @@ func (u Update) changed(p *Plan, x Outdated, canReboot bool, running string) Upd
 	}
 	u.Units = slices.DeleteFunc(u.Units, func(name string) bool { return slices.Contains(x.Spared, name) && !slices.Contains(x.Down, name) })
 	u.Units = withoutUnits(u.Units, u.Halted)
-	if u.Then != packages.ThenNothing {
-		u.Units = slices.Concat(u.Units, x.Restart)
+	if u.Then == packages.ThenNothing {
+		x.Restart = nil
 	}
-	u.Units = slices.Compact(slices.Sorted(slices.Values(u.Units)))
+	postponed := u.postponed(x.Restart)
+	u.Units, u.Reloaded, u.Postponed = unionOfUnits(u.Units, x.Restart), nil, nil
 	if u.bringsKernel(p) {
 		u.Release = u.Of.Kernel
 	}
@@ -126,6 +131,9 @@ func (u Update) changed(p *Plan, x Outdated, canReboot bool, running string) Upd
 	untried := u.Release != "" && !booted
 	if canReboot && u.mayReboot() && (x.Reboot || untried || u.Then == packages.ThenReboot && !u.Undo) {
 		return u.to(StepReboot)
+	}
+	if len(postponed) > 0 {
+		u.Units, u.Postponed = withoutUnits(u.Units, postponed), postponed
 	}
 	return u.withoutReboot()
 }
@@ -298,6 +306,9 @@ func (t *turn) rebootForUpdate(u Update) bool {
 
 func (t *turn) verifyUpdate(u Update) bool {
 	running := t.o.Kernel.Release
+	if t.o.Probes.Known {
+		u.Downtime = t.o.Update.Downtime
+	}
 	switch p := t.o.Probes; {
 	case u.Release != "" && u.Release != running:
 		return t.advance(u.bootFailed(t.j.Plan, reason.PackageUnhealthy, fmt.Sprintf("%skernel %s failed to boot and the host fell back to %s: %s", Unhealthy, u.Release, running,
@@ -308,6 +319,8 @@ func (t *turn) verifyUpdate(u Update) bool {
 		u.Revived, u.Units = true, t.o.Update.Fault.KnockedOver
 		u.Stopped = unionOfUnits(u.Stopped, u.Units)
 		return t.advance(u.to(StepRestart), "starting the services that went down during the update")
+	case p.Failed != "" && len(u.Postponed) > 0 && len(u.Search.Retest) == 0:
+		return t.advance(u.catchUp(true), "restarting the other services, in case they are the cause")
 	case p.Failed != "" && u.needsRepair(t.o.Update.Fault) && slices.Contains(t.o.Abilities, wire.ActionReboot):
 		u.Repaired, u.Units = true, nil
 		return t.advance(u.to(StepReboot), "the old packages have not brought back what was lost: "+p.Failed)
@@ -323,8 +336,11 @@ func (t *turn) verifyUpdate(u Update) bool {
 	if u.Release != "" { // the reboot has renewed every service
 		u.Services.Left = nil
 	}
-	u, more := u.trialPassed(t.j.Plan, t.now-u.Since > trialTime(t.o.Update.Patience))
-	switch {
+	next, more := u.trialPassed(t.j.Plan, t.now-u.Since > trialTime(t.o.Update.Patience))
+	if !more && len(u.Postponed) > 0 {
+		return t.advance(u.catchUp(false), "restarting the other services with the result of the search")
+	}
+	switch u = next; {
 	case more:
 		return t.advance(u, "the health checks pass with a part of the update")
 	case (u.Release != "" || u.Search != nil && u.Of.Kernel == running) && t.o.Default != running:

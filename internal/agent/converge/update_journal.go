@@ -68,6 +68,13 @@ type Update struct {
 	Cause string `json:"cause,omitempty"`
 	// Units are the services to restart and verify.
 	Units []string `json:"units,omitempty"`
+	// Reloaded are those of them that have replaced their code without a restart. Postponed are the stale services that this trial leaves alone.
+	Reloaded  []string `json:"reloaded,omitempty"`
+	Postponed []string `json:"postponed,omitempty"`
+	// CaughtUp is set once this trial has restarted them after a failure.
+	CaughtUp bool `json:"caught_up,omitempty"`
+	// Downtime is how long services have been down since the update began, or since its last boot.
+	Downtime []restart.Outage `json:"downtime,omitempty"`
 	// Rules are the policy's restart rules, which outlast its order. Services is what has come of them so far.
 	Rules    restart.Rules   `json:"rules,omitzero"`
 	Services restart.Outcome `json:"services,omitzero"`

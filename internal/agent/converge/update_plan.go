@@ -15,6 +15,18 @@ type Plan struct {
 	Units []PlanUnit `json:"units,omitempty"`
 	// LeftOut are the packages of the set that are in no unit.
 	LeftOut []packages.LeftOut `json:"left_out,omitempty"`
+	// Misconfigured are the services that must keep running, because they would not start again.
+	Misconfigured []Misconfigured `json:"misconfigured,omitempty"`
+}
+
+// Misconfigured is a service whose configuration on disk fails its test.
+type Misconfigured struct {
+	Unit   string `json:"unit"`
+	Detail string `json:"detail"`
+}
+
+func (m Misconfigured) String() string {
+	return "the configuration of " + m.Unit + " fails its test: " + m.Detail
 }
 
 // PlanUnit is the update of one source package, or of several that need each other.
@@ -25,6 +37,8 @@ type PlanUnit struct {
 	Needs   []int    `json:"needs,omitempty"`
 	// Kernel is set if the unit has the kernel that PreparedUpdate.Kernel names.
 	Kernel bool `json:"kernel,omitempty"`
+	// Serves is set if its scripts may stop or restart a running service.
+	Serves bool `json:"serves,omitempty"`
 	// Irreversible is set if the host has no copy of a version that the unit replaces, or if Crossing is set.
 	Irreversible bool `json:"irreversible,omitempty"`
 	// Data is set if it has the server of a data store. Crossing describes the change of its series, if any.

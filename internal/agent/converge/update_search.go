@@ -29,6 +29,10 @@ type Search struct {
 	// Verdict is why Bad failed, and Guesses are the likely culprits, the best guess first.
 	Verdict Verdict `json:"verdict,omitzero"`
 	Guesses []Units `json:"guesses,omitempty"`
+	// Leads are the units that the failed service's log points at. Each is worth a trial of its own.
+	Leads []int `json:"leads,omitempty"`
+	// Entangled is set once a restart of the other services has cured the failed one.
+	Entangled bool `json:"entangled,omitempty"`
 	// Rejected are the culprits so far.
 	Rejected []Verdict `json:"rejected,omitempty"`
 	// Last is set if no trial follows this one. Verdict then applies to the undecided units.
@@ -80,8 +84,11 @@ type Fault struct {
 	// manager names. Libraries are those that have its shared libraries.
 	Owners    []string `json:"owners,omitempty"`
 	Libraries []string `json:"libraries,omitempty"`
-	UnitLog   string   `json:"unit_log,omitempty"`
-	Output    string   `json:"output,omitempty"`
+	// Logged are those that have the files in its log, the likeliest first, and Modules those of its language.
+	Logged  []string `json:"logged,omitempty"`
+	Modules []string `json:"modules,omitempty"`
+	UnitLog string   `json:"unit_log,omitempty"`
+	Output  string   `json:"output,omitempty"`
 	// Stopped are further services that are down.
 	Stopped []string `json:"stopped,omitempty"`
 	// KnockedOver are the services that may only need a start, because they went down while another one restarted.
@@ -271,17 +278,23 @@ func (s Search) next(p *Plan) Search {
 	return s.try(s.Bad.minus(s.toUndo(p, suspects)))
 }
 
-// toUndo returns the suspects that the next trial does without: a guess, or else the later half.
+// toUndo returns the suspects that the next trial does without: a lead, a guess, or else the later half.
 // No remaining suspect needs them.
 //
 // k trials settle 2^(k-1) suspects, because the last one verifies the result. A guess is filled
 // up with other suspects, so that usualInstallations is enough even if it is wrong.
 func (s Search) toUndo(p *Plan, suspects Units) Units {
-	if others := suspects.minus(s.spared(p)); len(others) > 0 && len(others) < len(suspects) {
-		if len(others) == 1 {
-			return others
+	if lead := s.lead(p, suspects); lead != nil {
+		return lead
+	}
+	late, last := s.spared(p)
+	for _, spared := range []Units{last, late} {
+		if others := suspects.minus(spared); len(others) > 0 {
+			suspects = others
 		}
-		suspects = others
+	}
+	if len(suspects) == 1 {
+		return suspects
 	}
 	n, settled := len(suspects), 1<<max(0, usualInstallations-s.Installations-1)/2
 	for _, guess := range s.Guesses {
@@ -295,13 +308,4 @@ func (s Search) toUndo(p *Plan, suspects Units) Units {
 		}
 	}
 	return suspects[n/2:]
-}
-
-// spared returns the data stores that the failure does not point at, with all that they need. They are undone last.
-func (s Search) spared(p *Plan) Units {
-	stores := p.dataStores()
-	if len(s.Guesses) > 0 { // the owners of the failed service
-		stores = stores.minus(s.Guesses[0])
-	}
-	return p.withNeeds(stores)
 }

@@ -42,7 +42,7 @@ func (u Update) VerifyWithin(usual time.Duration) time.Duration {
 func (u Update) trying(s Search, cause string) Update {
 	u.Search, u.Cause = &s, cmp.Or(u.Cause, wire.Line(cause, maxCause))
 	u.Undo, u.Restored, u.Cuts, u.Reset, u.Repaired = len(s.Want) == 0, false, 0, false, false
-	u.Revived, u.Halted = false, nil
+	u.Revived, u.Halted, u.Postponed, u.CaughtUp = false, nil, nil, false
 	return u.to(StepChange)
 }
 
@@ -125,7 +125,8 @@ func (u Update) trialFailed(p *Plan, code reason.Code, cause string, f Fault) Up
 		cause = u.withStaying(p, cause, wire.MaxLeftOutDetail)
 		return u.trying(s.riskFailed(p, Verdict{Code: code, Detail: cause, Evidence: evidence}, f, u.Step == StepChange), cause)
 	}
-	guesses := []Units{p.containing(f.Owners), p.containing(f.Libraries)}
+	guesses := []Units{p.containing(f.Owners), p.containing(f.Modules), p.containing(f.Libraries)}
+	s.Leads = p.leadsOf(f.Logged)
 	if u.Release != "" {
 		guesses = append(guesses, p.kernel())
 	}
@@ -177,6 +178,7 @@ func (u Update) trialPassed(p *Plan, slow bool) (Update, bool) {
 		return u, false
 	}
 	s := *u.Search
+	s.Entangled = s.Entangled || u.CaughtUp
 	retested := slices.ContainsFunc(s.Rejected, func(v Verdict) bool { return v.Retested })
 	if slow && u.Undo && !s.Patient && !s.Last && !retested && s.Installations > 1 { // the earlier trials may have failed only for lack of time
 		s.Patient, s.Rejected, s.Bad = true, nil, Search{}.stage(p)

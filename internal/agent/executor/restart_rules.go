@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/configtest"
 	"github.com/afloat-project/afloat/internal/host/drain"
@@ -67,7 +68,7 @@ func (h *Executor) withholdsReboot(rules restart.Rules, services []restart.Servi
 func touchedBy(o restart.Outcome, services []restart.Service, changed []string) []string {
 	touched := slices.Clone(o.Restart)
 	for _, s := range services {
-		own := slices.ContainsFunc(s.Owners, func(name string) bool { return slices.Contains(changed, name) })
+		own := slices.ContainsFunc(slices.Concat(s.Owners, s.StoppedBy), func(name string) bool { return slices.Contains(changed, name) })
 		if own && !slices.Contains(touched, s.Unit) && !strings.Contains(s.Unit, "/") {
 			touched = append(touched, s.Unit)
 		}
@@ -90,7 +91,7 @@ type configError []configtest.Failure
 func (e configError) Error() string {
 	var parts []string
 	for _, f := range e {
-		parts = append(parts, "the configuration of "+f.Unit+" fails its test: "+f.Detail)
+		parts = append(parts, converge.Misconfigured(f).String())
 	}
 	return strings.Join(parts, "; ")
 }
@@ -181,7 +182,27 @@ func (h *Executor) restartAfterUpdate(ctx context.Context, j *converge.Journal) 
 			x.Misconfigured = append(x.Misconfigured, f.Unit)
 		}
 	}
-	// This comes last, so that a job has the least time to stop a service unnoticed.
+	units = without(units, x.Misconfigured)
+	changed, _ := h.hands.Packages.Names([]converge.Work{{Of: u.Of}}) // the change has read the same file
+	inPlace := h.renewable(ctx, u.Rules, without(units, u.Failed()), changed, h.beganAt(j))
+	if err := h.restartUnlessStopped(ctx, j, without(units, inPlace), &x); err != nil {
+		return x, err
+	}
+	x.Reloaded = h.renew(ctx, inPlace, h.beganAt(j))
+	return x, h.restartUnlessStopped(ctx, j, without(inPlace, x.Reloaded), &x)
+}
+
+func without(units, gone []string) []string {
+	return slices.DeleteFunc(slices.Clone(units), func(name string) bool { return slices.Contains(gone, name) })
+}
+
+// restartUnlessStopped restarts some units, and adds those to x that it must leave alone. It looks at them
+// just before, so that a job has the least time to stop a service unnoticed.
+func (h *Executor) restartUnlessStopped(ctx context.Context, j *converge.Journal, units []string, x *converge.Outdated) error {
+	if len(units) == 0 {
+		return nil
+	}
+	u := j.Update
 	drained, _ := h.hands.Rotation.Halted() // if they are unknown, their dependents keep their old code
 	running := time.Since(h.beganAt(j))
 	if u.Retrying() { // the code that runs may be the bad one
@@ -192,46 +213,98 @@ func (h *Executor) restartAfterUpdate(ctx context.Context, j *converge.Journal) 
 		err = errors.New("unit " + spared.Stopping + " is being stopped")
 	}
 	if err != nil {
-		return x, boot.ForNow(err)
+		return boot.ForNow(err)
 	}
-	x.Untouched, x.Deferred = spared.Stopped, spared.Dependents
-	left := slices.Concat(x.Misconfigured, x.Untouched, x.Deferred)
-	if units = slices.DeleteFunc(slices.Clone(units), func(name string) bool { return slices.Contains(left, name) }); len(units) == 0 {
-		return x, nil
+	x.Untouched, x.Deferred = append(x.Untouched, spared.Stopped...), append(x.Deferred, spared.Dependents...)
+	if units = without(units, slices.Concat(spared.Stopped, spared.Dependents)); len(units) == 0 {
+		return nil
 	}
-	return x, services.Revive(ctx, units)
+	return h.hands.Packages.Services.Revive(ctx, units)
 }
 
-// forecast is the result of foresee for the order with a nonce.
+// forecast is what an update is expected to do to the services, for the order with a nonce.
 type forecast struct {
 	nonce    string
-	touched  []string
-	withheld bool
+	services []restart.Service
+	// misconfigured are the services that it must not restart, and touched those that it will.
+	misconfigured []converge.Misconfigured
+	touched       []string
 }
 
-// foresee returns the running services, those that an update will restart, and whether it must do
-// without a reboot. After the drain it repeats its earlier answer.
-func (h *Executor) foresee(ctx context.Context, a converge.Action, p converge.PreparedUpdate, out bool) (running, touched []string, withheld bool, err error) {
-	last, rules, then := &h.hands.updating.foreseen, a.Update.Rules, a.Update.Order.Then
-	if out && last.nonce == a.Nonce {
-		return nil, last.touched, last.withheld, nil
+// exemptMisconfigured returns the services with an exemption for those that would not start again.
+func exemptMisconfigured(services []restart.Service, misconfigured []converge.Misconfigured) []restart.Service {
+	services = slices.Clone(services)
+	for i, s := range services {
+		if slices.ContainsFunc(misconfigured, func(m converge.Misconfigured) bool { return m.Unit == s.Unit }) {
+			services[i].Exempt = reason.ConfigTestFailed
+		}
 	}
-	work := p.Undoes
-	if !a.Update.Order.Undo {
-		work = []converge.Work{{Of: converge.InstalledSet{Tx: p.Tx}}}
+	return services
+}
+
+// touch finds the services that a prepared update will restart.
+func (h *Executor) touch(f *forecast, a converge.Action, p converge.PreparedUpdate) error {
+	changed, err := h.hands.Packages.Names(p.Undoes)
+	if p.Plan != nil {
+		for _, unit := range p.Plan.Units {
+			for _, pkg := range unit.Packages {
+				changed = append(changed, pkg.Name)
+			}
+		}
 	}
-	changed, err := h.hands.Packages.Names(work)
-	if err != nil {
-		return nil, nil, false, err
-	}
-	services, err := h.Services(ctx, time.Time{})
-	if err != nil {
-		return nil, nil, false, err
-	}
-	outcome := rules.Forecast(services, changed)
-	if then == packages.ThenNothing {
+	outcome := a.Update.Rules.Forecast(exemptMisconfigured(f.services, f.misconfigured), changed)
+	if a.Update.Order.Then == packages.ThenNothing {
 		outcome = outcome.Withheld()
 	}
-	*last = forecast{a.Nonce, touchedBy(outcome, services, changed), then == packages.ThenRestartOrReboot && h.withholdsReboot(rules, services)}
-	return unitsOf(services), last.touched, last.withheld, nil
+	f.touched = touchedBy(outcome, f.services, changed)
+	return err
+}
+
+// foresee describes the services for an update. After the drain it repeats its earlier answer.
+func (h *Executor) foresee(ctx context.Context, a converge.Action, p converge.PreparedUpdate, out bool) (f *forecast, err error) {
+	if f = &h.hands.updating.foreseen; out && f.nonce == a.Nonce {
+		return f, nil
+	}
+	*f = forecast{}
+	if f.services, err = h.Services(ctx, time.Time{}); err == nil {
+		err = h.touch(f, a, p)
+	}
+	if err == nil {
+		f.nonce = a.Nonce
+	}
+	return f, err
+}
+
+// findMisconfigured tests the configurations of the services that an installation would restart, or of all before a reboot.
+// Those that fail are spared. The error is a configError if one cannot be, because the drain or the order stops it.
+func (h *Executor) findMisconfigured(ctx context.Context, f *forecast, then packages.Then, reboots bool) error {
+	tested, stopped := f.touched, h.stoppedByDrain(ctx)
+	if reboots {
+		tested = unitsOf(f.services)
+	}
+	err := h.testConfigurations(ctx, slices.Concat(tested, stopped))
+	failed, misconfigured := errors.AsType[configError](err)
+	if !misconfigured || then == packages.ThenReboot || slices.ContainsFunc(failed, func(x configtest.Failure) bool { return slices.Contains(stopped, x.Unit) }) {
+		return err
+	}
+	for _, x := range failed {
+		f.misconfigured = append(f.misconfigured, converge.Misconfigured(x))
+	}
+	return nil
+}
+
+// arrange fits an installation to the forecast. The error is a configError if nothing is left to install.
+func (h *Executor) arrange(ctx context.Context, a converge.Action, f *forecast, running string) (converge.PreparedUpdate, error) {
+	p, err := h.hands.Packages.Arrange(ctx, f.services, f.misconfigured, running, a.Update.Installed)
+	if err != nil || len(f.misconfigured) == 0 {
+		return p, boot.ForNow(err)
+	}
+	if !p.Nothing {
+		return p, h.touch(f, a, p)
+	}
+	var failed configError
+	for _, m := range f.misconfigured {
+		failed = append(failed, configtest.Failure(m))
+	}
+	return converge.PreparedUpdate{Plan: p.Plan}, failed
 }

@@ -76,6 +76,10 @@ func (h *Executor) restartServices(ctx context.Context, a converge.Action) error
 			return err
 		}
 	}
+	if a.Object == wire.Needed {
+		inPlace := h.renewable(ctx, h.Journal.State.Desired.Restarts, due, nil, time.Time{})
+		due = without(due, h.renew(ctx, inPlace, time.Time{}))
+	}
 	for _, name := range due {
 		// A stale service that refuses manual restarts must not keep the others from theirs.
 		if err := h.hands.Units.Restart(ctx, name); err != nil && (a.Object != wire.Needed || !unit.Refuses(err)) {

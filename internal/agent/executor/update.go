@@ -150,11 +150,25 @@ func (h *Executor) prepareUpdate(ctx context.Context, a converge.Action, j *conv
 	if like = wire.ActionPackages; err != nil || p.Nothing {
 		return p, like, err
 	}
-	tested, touched, withheld, err := h.foresee(ctx, a, p, out)
+	f, err := h.foresee(ctx, a, p, out)
 	if err != nil && !order.Undo {
 		return p, like, boot.ForNow(err)
 	}
-	if reboots = reboots && (order.Undo || !withheld); reboots {
+	if !order.Undo {
+		optional := order.Then == packages.ThenRestartOrReboot
+		reboots = reboots && (!optional || !h.withholdsReboot(a.Update.Rules, f.services))
+		if !out {
+			err = h.findMisconfigured(ctx, f, order.Then, reboots)
+		}
+		if err == nil {
+			p, err = h.arrange(ctx, a, f, running.Release)
+		}
+		if err != nil {
+			return p, like, err
+		}
+		reboots = reboots && len(f.misconfigured) == 0
+	}
+	if reboots {
 		if like, err = wire.ActionReboot, errUnable; h.hands.Boots != nil {
 			err = h.hands.Boots.Able()
 		}
@@ -162,17 +176,9 @@ func (h *Executor) prepareUpdate(ctx context.Context, a converge.Action, j *conv
 			return p, like, fmt.Errorf("it needs a reboot: %w", err)
 		}
 	}
-	if !reboots {
-		tested = touched
-	}
-	if !order.Undo && !out {
-		if err := h.testConfigurations(ctx, append(slices.Clip(tested), h.stoppedByDrain(ctx)...)); err != nil {
-			return p, like, err
-		}
-	}
 	var compared error
 	var comparing sync.WaitGroup
-	comparing.Go(func() { compared = h.prepareComparison(ctx, a.Nonce, j, out, touched) })
+	comparing.Go(func() { compared = h.prepareComparison(ctx, a.Nonce, j, out, f.touched) })
 	err = h.takeBaseline(ctx, !order.Undo && !out, out)
 	if comparing.Wait(); !order.Undo { // an undo does without
 		err = cmp.Or(err, compared)
@@ -357,11 +363,15 @@ func (h *Executor) outdated(ctx context.Context, j *converge.Journal, running st
 		x.Reboot, x.NoReboot = true, !h.Drains()
 		return x, nil
 	}
-	outcome := u.Rules.AfterUpdate(services, changed)
+	var misconfigured []converge.Misconfigured
+	if j.Plan != nil && j.Plan.Nonce == u.Nonce {
+		misconfigured = j.Plan.Misconfigured
+	}
+	outcome := u.Rules.AfterUpdate(exemptMisconfigured(services, misconfigured), changed)
 	if u.Then == packages.ThenNothing {
 		outcome = outcome.Withheld()
 	}
-	x.Restart, x.Left, x.NoReboot = outcome.Restart, outcome.Left, h.withholdsReboot(u.Rules, services)
+	x.Restart, x.Left, x.NoReboot = outcome.Restart, outcome.Left, len(misconfigured) > 0 || h.withholdsReboot(u.Rules, services)
 	x.Spared = u.Rules.Protected(services)
 	x.Reboot = slices.ContainsFunc(x.Left, func(l restart.Left) bool { return l.Code == reason.RestartByReboot })
 	if !x.Reboot && !x.NoReboot && converge.MayReboot(u.Then) {
@@ -408,6 +418,7 @@ func (h *Executor) verifyUpdate(ctx context.Context, action converge.OrderedActi
 		_, scope := h.scopeOf(j)
 		u.round.Touched = append([]string{}, scope.Touched...)
 	}
+	u.round.Reloaded = j.Update.Reloaded
 	err = p.Settled(ctx, j.Update.Of, &u.round, updating, checking)
 	h.hands.seen.update.Restarts, h.hands.seen.update.Renewed, u.failing = u.round.Restarts, u.round.Renewed, nil
 	if t, ok := errors.AsType[*update.Trouble](err); ok {

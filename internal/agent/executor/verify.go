@@ -180,6 +180,10 @@ func (h *Executor) probe(ctx context.Context) {
 	if p.Failed != "" && h.Journal.State.Update.Active() {
 		h.hands.seen.update.Fault = h.probeFault(ctx, p.Symptom)
 	}
+	if j := &h.Journal.State; p.Known && j.Update.Active() && h.hands.Packages != nil {
+		_, scope := h.scopeOf(j)
+		h.hands.seen.update.Downtime = h.hands.Packages.Downtime(ctx, j.Update.Of, h.beganAt(j), scope.Touched, u.downs.Ignored())
+	}
 	h.hands.seen.probes, h.hands.probed = p, now
 }
 

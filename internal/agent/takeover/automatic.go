@@ -52,6 +52,7 @@ func (h Host) readAutomatic(ctx context.Context, p *Plan) error {
 	if p.Active {
 		sleep, _ := strconv.ParseUint(all.get("commands.random_sleep"), 10, 24) // dnf ignores an invalid value too
 		p.translateSchedule(h.timerProperties(ctx, p.timers...), "", time.Duration(sleep)*time.Second)
+		h.findDropIns(p, p.timers...)
 	}
 	return nil
 }

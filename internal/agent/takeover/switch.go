@@ -22,6 +22,7 @@ const (
 	aptSwitch     = "etc/apt/apt.conf.d/zz-afloat"
 	aptSwitchText = `// afloat installs this host's updates. "afloat-agent hand-back" removes this file.
 APT::Periodic::Unattended-Upgrade "0";
+APT::Periodic::Download-Upgradeable-Packages "0";
 Unattended-Upgrade::InstallOnShutdown "false";
 `
 )

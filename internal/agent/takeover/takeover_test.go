@@ -206,3 +206,16 @@ func TestUnattendedUpgradesStaysOffIfInstalledLater(t *testing.T) {
 		t.Error("want apt's timer on, and unattended-upgrades off")
 	}
 }
+
+func TestDropInsAreNamed(t *testing.T) {
+	const dir = unitDir + "apt-daily-upgrade.service.d/"
+	f := newHost(t, aptTimer, map[string]string{unattendedProgram: "", dir + "freeze.conf": "[Unit]\nConditionPathExists=!/etc/freeze\n",
+		dir + "snapshot.conf": "[Service]\n ExecStartPre = /usr/bin/snapper create\n", dir + "nice.conf": "[Service]\n#ExecStartPre=x\nNice=19\n"})
+	f.apt = "Origins-Pattern::=origin=Debian"
+	p, err := f.Inspect(t.Context())
+	must(t, err)
+	blockers, notes := strings.Join(p.Blockers, "\n"), strings.Join(p.Notes, "\n")
+	if len(p.Blockers) != 2 || !strings.Contains(blockers, "freeze.conf has ConditionPathExists") || !strings.Contains(blockers, "snapshot.conf has ExecStartPre") || !strings.Contains(notes, "nice.conf") {
+		t.Errorf("blockers:\n%s\nnotes:\n%s", blockers, notes)
+	}
+}

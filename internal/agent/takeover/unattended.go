@@ -74,6 +74,9 @@ func (h Host) readUnattended(ctx context.Context, p *Plan) error {
 	p.translateSchedule(timer, p.updateDays(all, interval, lastRun.Weekday(), firesDaily(timer)), 0)
 	p.translateMail(all)
 	p.noteDifferences(all)
+	if p.Active {
+		h.findDropIns(p, aptTimer)
+	}
 	return nil
 }
 

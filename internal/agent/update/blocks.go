@@ -77,11 +77,20 @@ func (b *Block) judgeReleased() {
 	}
 }
 
-func (b Block) String() string { return b.Packages[0].String() }
+// String names the block by its first source package.
+func (b Block) String() string {
+	p := b.Packages[0]
+	if len(b.Sources) > 0 {
+		named := slices.IndexFunc(b.Packages, func(q packages.Package) bool { return q.Name == b.Sources[0] })
+		p = b.Packages[max(0, named)]
+		p.Name = b.Sources[0]
+	}
+	return p.String()
+}
 
 // Names reports whether the block has a source or binary package, which may be given as NAME=VERSION.
 func (b Block) Names(name string) bool {
-	return slices.Contains(b.Sources, name) || slices.ContainsFunc(b.Packages, func(p packages.Package) bool { return p.Name == name || p.String() == name })
+	return slices.Contains(b.Sources, name) || name == b.String() || slices.ContainsFunc(b.Packages, func(p packages.Package) bool { return p.Name == name || p.String() == name })
 }
 
 // among returns the offered packages that are blocked. None is once any of them is offered in another version.
@@ -205,7 +214,7 @@ func (u *Updater) withoutBlocked(t pkgmgr.Transaction, set *packages.Set) (pkgmg
 func BlockOf(unit []pkgmgr.Change) (b Block) {
 	upgrades := slices.ContainsFunc(unit, func(c pkgmgr.Change) bool { return c.Old != "" })
 	for _, c := range unit {
-		if release := packages.KernelIn(c.Package); release != "" {
+		if release := c.Kernel(); release != "" {
 			b.Kernel = release
 		}
 		if upgrades && c.Old == "" {

@@ -10,8 +10,10 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/agent/guard"
+	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
+	"github.com/afloat-project/afloat/internal/model/restart"
 	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -44,8 +46,29 @@ func (u *Updater) ServiceFault(ctx context.Context, of converge.InstalledSet, se
 	if !slices.ContainsFunc(t.Changes, func(c pkgmgr.Change) bool { return slices.Contains(own, c.Name) }) {
 		own = programs
 	}
-	f.Owners, f.Libraries = own, slices.Concat(programs, libraries)
+	f.Owners, f.Libraries, f.Logged = own, slices.Concat(programs, libraries), u.packagesIn(ctx, log)
+	for _, c := range t.Changes {
+		if language := t.Languages[service]; language != "" && restart.LanguageOf(c.Name) == language {
+			f.Modules = append(f.Modules, c.Name)
+		}
+	}
 	return f
+}
+
+// loggedFile matches the path of a file with a suffix, below a directory that only packages write to.
+var loggedFile = lazy.Regexp(`/(?:usr|lib|lib64)/[\w+@/.-]*\.\w+`)
+
+// packagesIn returns the packages that have the files in a log, the last file first. It opens none of them.
+func (u *Updater) packagesIn(ctx context.Context, log string) (names []string) {
+	const maxPaths = 50
+	paths := loggedFile().FindAllString(log, -1)
+	paths = slices.DeleteFunc(paths[max(0, len(paths)-maxPaths):], func(path string) bool { return strings.Contains(path, "..") })
+	database, _ := u.Database()
+	owners := database.OwnersOfPaths(ctx, paths)
+	for _, path := range slices.Backward(paths) {
+		names = append(names, owners[path]...)
+	}
+	return names
 }
 
 // ChangeFault returns the evidence about an error of Change, and the error without the package

@@ -124,8 +124,10 @@ type Settling struct {
 	// Ignored are the services that are no evidence against the update. Touched are those that it
 	// restarts. The caller sets both.
 	Ignored, Touched []string
-	first            map[string]int // the counts when the round first saw each service
-	waiting          []string       // listing only these is much cheaper
+	// Reloaded have replaced their processes just before the round, which systemd does not count as a start.
+	Reloaded []string
+	first    map[string]int // the counts when the round first saw each service
+	waiting  []string       // listing only these is much cheaper
 }
 
 // Settled returns nil once each service that has started since the update began has stayed up for
@@ -160,6 +162,9 @@ func (r *Settling) judge(b baseline, services []unit.Service, settle, updating, 
 	for _, s := range services {
 		if first, seen := r.first[s.Name]; !seen || s.Restarts < first {
 			r.first[s.Name] = s.Restarts
+		}
+		if slices.Contains(r.Reloaded, s.Name) {
+			s.Age = min(s.Age, checking)
 		}
 		var t *Trouble
 		switch exits, restarted := s.Restarts-r.first[s.Name], s.Age < updating; {

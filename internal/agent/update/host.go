@@ -31,7 +31,7 @@ func OfThisHost(c Config) *Updater {
 	o := pkgmgr.Options{Root: "/", Run: boot.Here, Ask: boot.Here, LockWait: 10 * time.Second, Log: c.Log,
 		Cache: pkgmgr.Cache{Dir: filepath.Join(c.State, "packages"), Limit: c.CacheMB << 20}}
 	if systemd := unit.OfThisHost(); systemd != nil {
-		h.Services, h.Ends, h.Origins, o.Run = systemd, systemd, origins{systemd, pkgdb.Database{Root: "/", Format: format, Ask: boot.Here}}, boot.PackageManager
+		h.Services, h.Ends, h.Outages, h.Origins, o.Run = systemd, systemd, systemd.Outages, origins{systemd, pkgdb.Database{Root: "/", Format: format, Ask: boot.Here}}, boot.PackageManager
 	}
 	detached := boot.Runner((&boot.Detached{Systemd: h.Services != nil}).Run)
 	if c.Wrap != nil {

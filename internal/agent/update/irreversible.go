@@ -16,7 +16,7 @@ func unsaved(c pkgmgr.Change) bool { return c.Old != "" && c.OldFile == "" }
 func withoutUnsavedKernelTools(t pkgmgr.Transaction) pkgmgr.Transaction {
 	all := t.Changes
 	for _, kernel := range all {
-		if kernel.Old != "" || kernel.Source == "" || !isKernel(kernel.Package) {
+		if kernel.Old != "" || kernel.Source == "" || kernel.Kernel() == "" {
 			continue
 		}
 		isTool := func(c pkgmgr.Change) bool { return c.Source == kernel.Source && c.Old != "" }

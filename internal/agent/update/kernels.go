@@ -7,37 +7,35 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/base/wait"
-	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
-func isKernel(p packages.Package) bool { return boot.ReleaseIn(p) != "" }
+func isKernel(p packages.Package) bool { return packages.KernelIn(p) != "" }
 
-// kernelsIn returns the packages of a transaction that contain a kernel.
-func kernelsIn(t pkgmgr.Transaction) (kernels []packages.Package) {
-	for _, c := range t.Changes {
-		if isKernel(c.Package) {
-			kernels = append(kernels, c.Package)
-		}
-	}
-	return kernels
+// kernelsIn returns the changes of a transaction that contain a kernel.
+func kernelsIn(t pkgmgr.Transaction) []pkgmgr.Change {
+	return slices.DeleteFunc(slices.Clone(t.Changes), func(c pkgmgr.Change) bool { return c.Kernel() == "" })
 }
 
 // newKernel returns the successor of the running kernel in a transaction, or "".
 func newKernel(t pkgmgr.Transaction, running string) string {
-	if latest := boot.LatestOf(running, kernelsIn(t)); latest != running {
-		return latest
+	latest := running
+	for _, c := range t.Changes {
+		latest = packages.LaterKernel(latest, c.Kernel())
 	}
-	return ""
+	if latest == running {
+		return ""
+	}
+	return latest
 }
 
 // withoutUnsafeKernels leaves out each kernel that the next boot would run without a fallback, and what needs it.
 func (u *Updater) withoutUnsafeKernels(t pkgmgr.Transaction, set *packages.Set, running string) (pkgmgr.Transaction, error) {
 	return divided(t).Reduce(set.Packages, func(part pkgmgr.Transaction) error {
 		for _, k := range kernelsIn(part) {
-			if boot.ReleaseIn(k) == running {
-				return pkgmgr.Refuse(reason.PackageKernelUnsafe, "%s would overwrite the running kernel and leave no fallback", k)
+			if k.Kernel() == running {
+				return pkgmgr.Refuse(reason.PackageKernelUnsafe, "%s would overwrite the running kernel and leave no fallback", k.Package)
 			}
 			if err := u.Loader.Able(); err != nil {
 				return pkgmgr.Refuse(reason.PackageKernelUnsafe, "%s would become the default kernel untried: %v", k.Name, err)

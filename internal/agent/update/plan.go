@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/afloat-project/afloat/internal/agent/converge"
-	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 )
 
@@ -26,7 +25,7 @@ func planOf(t pkgmgr.Transaction, kernel string) *converge.Plan {
 				continue
 			}
 			unit.Packages = append(unit.Packages, c.Package)
-			unit.Kernel = unit.Kernel || kernel != "" && boot.ReleaseIn(c.Package) == kernel
+			unit.Kernel = unit.Kernel || kernel != "" && c.Kernel() == kernel
 			if c.Source != "" && !slices.Contains(unit.Sources, c.Source) {
 				unit.Sources = append(unit.Sources, c.Source)
 			}

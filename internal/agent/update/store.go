@@ -17,6 +17,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/restart"
 )
 
 // stored is the file of one transaction.
@@ -25,6 +26,8 @@ type stored struct {
 	Set     *packages.Set `json:"set"`
 	pkgmgr.Transaction
 	baseline
+	// Languages are those of the services that ran an interpreter.
+	Languages map[string]restart.Language `json:"languages,omitempty"`
 }
 
 const (

@@ -20,6 +20,7 @@ import (
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/host/unit"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/restart"
 	"github.com/afloat-project/afloat/internal/model/standalone"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -64,7 +65,8 @@ type Host struct {
 	Manager, Installer pkgmgr.Manager
 	Loader             Loader
 	Services           Services // nil without systemd
-	// Ask, Ends, Origins, DefaultKernel and Cache may be nil.
+	// Ask, Ends, Outages, Origins, DefaultKernel and Cache may be nil.
+	Outages       func(ctx context.Context, units []string, since time.Time) ([]restart.Outage, error)
 	Ends          Ends
 	Ask           boot.Runner
 	Origins       Origins
@@ -102,6 +104,8 @@ type Updater struct {
 type prepared struct {
 	nonce, database string
 	converge.PreparedUpdate
+	// original is the transaction as it was prepared, and arranged the one that is stored as Tx.
+	original, arranged stored
 }
 
 // New returns an Updater. It touches nothing on the host.
@@ -171,7 +175,7 @@ func (u *Updater) Offer(set *packages.Set, order packages.Order) (bool, error) {
 	return true, nil
 }
 
-// Prepare downloads what an install order needs, and stores the transaction durably.
+// Prepare downloads what an install order needs, and stores the transaction durably. Arrange may follow.
 func (u *Updater) Prepare(ctx context.Context, nonce string, order packages.Order, running string, installed []converge.InstalledSet) (p converge.PreparedUpdate, err error) {
 	set := u.offered.Load()
 	if set == nil || set.Digest() != order.Set {
@@ -186,10 +190,11 @@ func (u *Updater) Prepare(ctx context.Context, nonce string, order packages.Orde
 				u.removeOldKernels(ctx, running, installed)
 			}
 			database := u.stamp(databases)
-			if p, err = u.prepare(ctx, set, running, installed); err != nil {
+			var s stored
+			if p, s, err = u.prepare(ctx, set, running, installed); err != nil {
 				return err
 			}
-			u.prepared = prepared{nonce, database, p}
+			u.prepared = prepared{nonce, database, p, s, s}
 			u.reserveBriefly()
 		}
 		p = u.prepared.PreparedUpdate
@@ -198,15 +203,15 @@ func (u *Updater) Prepare(ctx context.Context, nonce string, order packages.Orde
 	return p, err
 }
 
-func (u *Updater) prepare(ctx context.Context, set *packages.Set, running string, installed []converge.InstalledSet) (p converge.PreparedUpdate, err error) {
+func (u *Updater) prepare(ctx context.Context, set *packages.Set, running string, installed []converge.InstalledSet) (p converge.PreparedUpdate, s stored, err error) {
 	platform, err := u.Platform()
 	if err != nil {
-		return p, err
+		return p, s, err
 	}
 	if !platform.Same(set.Platform) {
-		return p, fmt.Errorf("the package set is for %s, but the host runs %s", set.Platform, platform)
+		return p, s, fmt.Errorf("the package set is for %s, but the host runs %s", set.Platform, platform)
 	}
-	s := stored{Set: set}
+	s.Set = set
 	if s.Transaction, err = u.resolve(ctx, set); err != nil && !errors.Is(err, boot.ErrForNow) ||
 		leavesOut(s.Transaction, reason.PackageNotOffered, reason.PackageNotFetched) {
 		// The host's lists may be older than the set. Some may be refreshed although others fail.
@@ -222,19 +227,19 @@ func (u *Updater) prepare(ctx context.Context, set *packages.Set, running string
 		s.Transaction, err = u.withoutUnsafeKernels(s.Transaction, set, running)
 	}
 	if err != nil {
-		return p, err
+		return p, s, err
 	}
 	p.Kernel = newKernel(s.Transaction, running)
 	if p.Plan, p.Nothing = u.planOf(s.Transaction, p.Kernel), len(s.Changes) == 0; p.Nothing {
-		return p, nil
+		return p, s, nil
 	}
 	services, err := u.daemons(ctx, baseline{})
 	if err != nil {
-		return p, fmt.Errorf("%w: %w", boot.ErrForNow, err)
+		return p, s, fmt.Errorf("%w: %w", boot.ErrForNow, err)
 	}
 	s.baseline = baselineOf(services)
 	p.Tx, err = u.store.put(s, installed)
-	return p, err
+	return p, s, err
 }
 
 // leavesOut reports whether a transaction leaves a package out for one of some reasons.

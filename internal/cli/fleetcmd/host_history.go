@@ -15,6 +15,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/server/export"
 	"github.com/afloat-project/afloat/internal/server/hosthistory"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // maxHistoryTable is the number of entries in the formats that are not streamed.
@@ -109,6 +110,9 @@ func historyLines(e api.HistoryEntry) (lines []string) {
 	}
 	if len(e.Restarted) > 0 {
 		lines = append(lines, "restarted "+strings.Join(e.Restarted, ", "))
+	}
+	for i := range e.Downtime {
+		lines = append(lines, view.Downtime(e.Downtime[i:i+1]))
 	}
 	switch {
 	case e.Reboots > 1:

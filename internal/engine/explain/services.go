@@ -56,6 +56,7 @@ type serviceRisk int
 
 const (
 	riskNoDrain serviceRisk = iota
+	riskLongStop
 	riskRebootWithheld
 	riskRebootStops
 	riskScriptRestarts
@@ -196,6 +197,7 @@ func (f *serviceForecast) addUpdate(g *serviceGroup) (disrupts bool) {
 			interpreted = append(interpreted, s.Unit)
 		}
 	}
+	f.noteUnits(riskLongStop, g, restart.Stopped(g.running, changed))
 	f.noteUnits(riskScriptRestarts, g, scripted)
 	f.noteUnits(riskInterpreted, g, interpreted)
 	mayReboot := then == packages.ThenRestartOrReboot
@@ -238,6 +240,8 @@ func (f *serviceForecast) describe(risk serviceRisk, units string) string {
 	switch risk {
 	case riskNoDrain:
 		return "no drain is set up, so clients may notice " + f.disruption() + "; set one up in the host's agent.yaml"
+	case riskLongStop:
+		return units + " will be stopped for longer than a restart, until its own package is installed"
 	case riskRebootWithheld:
 		return "a reboot would stop the exempt " + units + ", and no drain is set up; if an update needs a reboot, that stays an open need"
 	case riskRebootStops:

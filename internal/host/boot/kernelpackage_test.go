@@ -22,6 +22,13 @@ func TestReleaseIn(t *testing.T) {
 		{"kernel-rt-debug-core", "4.18.0-513.rt7.307.el8", "4.18.0-513.rt7.307.el8.x86_64+debug"},
 		{"kernel-64k-modules-core", "5.14.0-503.el9", ""},
 		{"kernel-uek-core", "5.15.0-300.el9uek", "5.15.0-300.el9uek.x86_64"},
+		{"proxmox-kernel-6.8.12-5-pve-signed", "6.8.12-5", "6.8.12-5-pve"},
+		{"pve-kernel-5.15.158-2-pve", "5.15.158-2", "5.15.158-2-pve"},
+		{"proxmox-kernel-6.8", "6.8.12-5", ""},
+		{"kernel", "1:6.1.150-1.amzn2023", "6.1.150-1.amzn2023.x86_64"},
+		{"kernel6.12", "1:6.12.40-63.amzn2023", "6.12.40-63.amzn2023.x86_64"},
+		{"kernel6.12-tools", "1:6.12.40-63.amzn2023", ""},
+		{"kernel", "5.14.0-503.el9", ""},
 		{"kernel-modules-core", "5.14.0-503.el9", ""},
 	} {
 		if got := ReleaseIn(packages.Package{Name: c[0], Version: c[1], Arch: "x86_64"}); got != c[2] {

@@ -27,9 +27,9 @@ func PackageManager(ctx context.Context, name string, args ...string) (string, e
 }
 
 // packageUnitOptions let a unit end with its program, and leave other processes running, as
-// apt-daily-upgrade.service does.
+// apt-daily-upgrade.service does. A shutdown waits for the program.
 func packageUnitOptions(name string) []string {
-	return append(unitOptions(), "--property=KillMode=process", "--description=afloat runs "+name)
+	return append(unitOptions(), "--property=KillMode=process", "--property=TimeoutStopSec=15min", "--description=afloat runs "+name)
 }
 
 // proxyVariables returns the proxy variables of this process. apt reads only the lower-case names, so

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"time"
 
@@ -99,11 +100,20 @@ func words(err error, said string) error {
 // BySystemd has the service manager run the program, outside of the sandbox that this
 // process is in: an agent may neither write to /boot nor install a package itself.
 func BySystemd(ctx context.Context, name string, args ...string) (string, error) {
+	return bySystemd(ctx, nil, name, args)
+}
+
+// ReadOnly is BySystemd for a program that can write only to the directories for logs, run-time files and temporary files.
+func ReadOnly(ctx context.Context, name string, args ...string) (string, error) {
+	return bySystemd(ctx, []string{"--property=ProtectSystem=strict", "--property=ProtectHome=read-only", "--property=ReadWritePaths=-/var/log -/run -/tmp"}, name, args)
+}
+
+func bySystemd(ctx context.Context, options []string, name string, args []string) (string, error) {
 	if err := subprocess.Check(name); err != nil {
 		return "", err
 	}
-	how := append(unitOptions(), "--property=TimeoutStopSec=10") // for a leftover process that ignores SIGTERM
-	if end, ok := ctx.Deadline(); ok {                           // it holds also if this process is gone by then
+	how := slices.Concat(unitOptions(), options, []string{"--property=TimeoutStopSec=10"}) // for a leftover process that ignores SIGTERM
+	if end, ok := ctx.Deadline(); ok {                                                     // it holds also if this process is gone by then
 		how = append(how, fmt.Sprintf("--property=RuntimeMaxSec=%d", secondsUntil(end)))
 	}
 	out, err := runUnit(ctx, how, append([]string{name}, args...))

@@ -15,25 +15,19 @@ import (
 	"github.com/afloat-project/afloat/internal/base/subprocess"
 	"github.com/afloat-project/afloat/internal/host/boot"
 	"github.com/afloat-project/afloat/internal/host/transient"
+	"github.com/afloat-project/afloat/internal/model/software"
 )
 
 // check is one command that tests a unit's configuration.
 type check struct {
+	software.Check
 	unit string
-	argv []string
-	// label stands for argv in a Failure, if it is set.
-	label string
 	// user is nil for root.
 	user     *subprocess.User
-	env      []string
 	dir      string
 	maxFiles uint64 // nginx may need as many open files as the service has
-	// readsOwnFiles is set if it opens files that the server writes, such as zones, so that it must not be root.
-	readsOwnFiles bool
 	// hook is set for an administrator's test.
 	hook bool
-	// complaint returns what is wrong according to the exit status and the output, or "".
-	complaint func(status int, output string) string
 }
 
 const (
@@ -44,9 +38,9 @@ const (
 
 // run returns the detail of the check's failure, or "" if it passes.
 func (c check) run(ctx context.Context, run boot.Runner) (string, error) {
-	job := transient.Job{Args: c.argv, Env: c.env, Dir: c.dir, User: c.user, MaxFiles: c.maxFiles, Limit: timeLimit}
+	job := transient.Job{Args: c.Argv, Env: c.Env, Dir: c.dir, User: c.user, MaxFiles: c.maxFiles, Limit: timeLimit}
 	if c.hook { // the shell also runs a script that has no #! line
-		job.Args = append([]string{"/bin/sh", "-c", `exec "$0"`}, c.argv...)
+		job.Args = append([]string{"/bin/sh", "-c", `exec "$0"`}, c.Argv...)
 	}
 	result, err := job.Run(ctx, run)
 	if err != nil {
@@ -56,11 +50,25 @@ func (c check) run(ctx context.Context, run boot.Runner) (string, error) {
 	if result.TimedOut && c.hook {
 		return "", errors.New("the test did not end within a minute")
 	}
-	complaint := c.complaint(result.Status, result.Output)
-	if complaint == "" {
+	complaint := c.Complaint(result.Status, result.Output)
+	if complaint == "" || !c.confirmed(ctx, run, job, result.Output) {
 		return "", nil
 	}
-	return oneLine(cmp.Or(c.label, strings.Join(c.argv, " ")), maxCommand) + ": " + servicelog.Quote(ctx, c.unit, oneLine(complaint, maxComplaint)), nil
+	return oneLine(cmp.Or(c.Label, strings.Join(c.Argv, " ")), maxCommand) + ": " + servicelog.Quote(ctx, c.unit, oneLine(complaint, maxComplaint)), nil
+}
+
+// confirmed reports whether a failure with some output counts.
+func (c check) confirmed(ctx context.Context, run boot.Runner, job transient.Job, output string) bool {
+	if c.Confirm == nil {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeLimit)
+	defer cancel()
+	return slices.ContainsFunc(c.Confirm(output), func(argv []string) bool {
+		job.Args = argv
+		result, err := job.Run(ctx, run)
+		return err == nil && result.Status == 0
+	})
 }
 
 func oneLine(text string, limit int) string {
@@ -88,7 +96,7 @@ var (
 	// stamp matches the time and the process ID at the start of a log line, which differ in each run.
 	stamp = lazy.Regexp(`(?m)^\[?\d[\w/-]+ \d\d:\d\d:[\d.]+\]? (\w+ \[\d+\] )?| \d+#\d+:| \(\d+\) :`)
 	// harmless matches the warnings and notices that would hide the error.
-	harmless = lazy.Regexp(`(?i)\[(\w+:)?warn(ing)?\]|\[notice\]| (warning|notice):|^AH00558|deprecated|^Action '|^The Apache error log|: loaded serial `)
+	harmless = lazy.Regexp(`(?i)\[(\w+:)?warn(ing)?\]|\[notice\]| (warning|notice):|^AH00558|deprecated|^Action '|^The Apache error log|: loaded serial |could not open error log file`)
 )
 
 // programComplaint returns the first errors of a failed built-in test. A program that is missing or was
@@ -99,10 +107,24 @@ func programComplaint(status int, output string) string {
 		return ""
 	}
 	lines := slices.DeleteFunc(linesOf(stamp().ReplaceAllString(output, "")), harmless().MatchString)
+	if slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, "Read-only file system") }) {
+		return "" // the test may not write, but the service may
+	}
 	if len(lines) == 0 {
 		return hookComplaint(status, output)
 	}
 	return strings.Join(lines[:min(len(lines), 2)], "; ")
+}
+
+// within returns a program's own judgement, but only of the failures that the general one counts too.
+func within(general, own func(int, string) string) func(int, string) string {
+	return func(status int, output string) string {
+		complaint := own(status, output)
+		if complaint != "" && status != 0 && general(status, complaint) == "" {
+			return ""
+		}
+		return complaint
+	}
 }
 
 // denied matches the errors of a program that lacks the rights with which the service starts. HAProxy often omits the cause.

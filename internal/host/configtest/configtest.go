@@ -22,6 +22,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/hook"
 	"github.com/afloat-project/afloat/internal/base/ordering"
 	"github.com/afloat-project/afloat/internal/host/boot"
+	"github.com/afloat-project/afloat/internal/model/software"
 )
 
 // Hooks is the directory of the administrator's tests, below the agent's configuration directory.
@@ -38,6 +39,8 @@ type Tester struct {
 	Dir string
 	// Ask runs systemctl inside the agent's sandbox. Run starts the tests outside it.
 	Ask, Run boot.Runner
+	// ReadOnly, if set, takes the place of Run for the built-in tests.
+	ReadOnly boot.Runner
 }
 
 // Failure is a unit whose configuration fails its test.
@@ -58,7 +61,7 @@ func (t *Tester) Test(ctx context.Context, units []string) (failed []Failure, er
 			failed = append(failed, Failure{unit, err.Error()})
 			return
 		}
-		checks = append(checks, check{unit: unit, argv: []string{path}, env: []string{"AFLOAT_UNIT=" + unit}, hook: true, complaint: hookComplaint})
+		checks = append(checks, check{Check: software.Check{Argv: []string{path}, Env: []string{"AFLOAT_UNIT=" + unit}, Complaint: hookComplaint}, unit: unit, hook: true})
 	}
 	for _, unit := range slices.Compact(slices.Sorted(slices.Values(units))) {
 		if path := t.hookOf(unit); path != "" {
@@ -123,7 +126,11 @@ func (t *Tester) runAll(ctx context.Context, checks []check) ([]string, []error)
 		slots <- struct{}{}
 		running.Go(func() {
 			defer func() { <-slots }()
-			details[i], errs[i] = c.run(ctx, t.Run)
+			run := t.ReadOnly
+			if c.hook || run == nil {
+				run = t.Run
+			}
+			details[i], errs[i] = c.run(ctx, run)
 			if errs[i] != nil {
 				errs[i] = fmt.Errorf("test the configuration of %s: %w", c.unit, errs[i])
 			}

@@ -68,7 +68,7 @@ func TestCommands(t *testing.T) {
 		}
 		var got []string
 		for _, c := range services[0].checks() {
-			got = append(got, strings.Join(c.argv, "|"))
+			got = append(got, strings.Join(c.Argv, "|"))
 		}
 		if strings.Join(got, " ") != want {
 			t.Errorf("%s\ngot %q, want %q", unit, got, want)

@@ -9,12 +9,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/base/subprocess"
 	"github.com/afloat-project/afloat/internal/host/unit"
+	"github.com/afloat-project/afloat/internal/model/software"
 )
 
 // service is a unit as systemd describes it.
@@ -31,7 +33,7 @@ var isolation = []string{"RootDirectory", "RootImage", "BindPaths", "BindReadOnl
 var confinement = []string{"NoNewPrivileges", "ProtectSystem", "ProtectHome", "ReadOnlyPaths", "InaccessiblePaths", "SystemCallFilter",
 	"RestrictAddressFamilies", "IPAddressDeny"}
 
-var properties = slices.Concat([]string{"Names", "PartOf", "ActiveState", "MainPID", "ExecStart", "ExecStartEx", "ExecStartPre", "Environment", "EnvironmentFiles",
+var properties = slices.Concat([]string{"Names", "PartOf", "ActiveState", "Type", "MainPID", "ExecStart", "ExecStartEx", "ExecStartPre", "Environment", "EnvironmentFiles",
 	"User", "Group", "SupplementaryGroups", "AmbientCapabilities", "WorkingDirectory", "LimitNOFILESoft",
 	"RuntimeDirectory", "StateDirectory", "CacheDirectory", "LogsDirectory", "ConfigurationDirectory"}, isolation, confinement)
 
@@ -58,7 +60,21 @@ func (t *Tester) show(ctx context.Context, units []string) ([]service, error) {
 		}
 		services = append(services, s)
 	}
+	t.findMainProcesses(services)
 	return services, nil
+}
+
+// findMainProcesses completes the services whose main process systemd does not know, as after an init script.
+func (t *Tester) findMainProcesses(services []service) {
+	processes := sync.OnceValue(func() map[string][]unit.Process {
+		all, _ := unit.Processes(cmp.Or(t.Root, "/")) // without them, these services have no test
+		return all
+	})
+	for _, s := range services {
+		if s.get("MainPID") == "0" && s.get("Type") == "forking" {
+			s.properties["MainPID"] = []string{strconv.Itoa(unit.MembersOf(processes()[s.unit], 0).Main.PID)}
+		}
+	}
 }
 
 func (s service) get(property string) string { return strings.Join(s.properties[property], "\n") }
@@ -98,32 +114,71 @@ func (s service) checks() []check {
 	if !ok {
 		return nil
 	}
-	name := s.nameOf(c.program)
-	test := testOf(name)
-	if test == nil || foreign(s.path(c.program), c.user) {
+	test := s.testOf(c.program)
+	if foreign(s.path(c.program), c.user) {
 		return nil
 	}
 	var checks []check
-	for _, one := range test(c) {
-		user, known := c.userOf(one)
+	for _, built := range test.Checks(software.Start{Program: c.program, Args: c.args, Wrapped: c.wrapped, Root: c.user.UID == 0, Before: s.get("ExecStartPre"), Host: c}) {
+		user, known := c.userOf(built)
 		if !known {
 			continue
 		}
-		one.unit, one.env, one.dir = s.unit, slices.Concat(c.env, one.env), strings.TrimLeft(s.get("WorkingDirectory"), "!-")
+		one := check{Check: built, unit: s.unit, dir: strings.TrimLeft(s.get("WorkingDirectory"), "!-")}
+		one.Env = slices.Concat(c.env, built.Env)
 		one.maxFiles, _ = strconv.ParseUint(s.get("LimitNOFILESoft"), 10, 64) // it may be "infinity"
 		if user.UID != 0 {
 			one.user = &user
 		}
-		switch {
-		case one.complaint != nil:
-		case user.UID != 0 && s.startsAsRoot() && !keepsUser(name):
-			one.complaint = unprivilegedComplaint
-		default:
-			one.complaint = programComplaint
+		one.Complaint = programComplaint
+		if user.UID != 0 && s.startsAsRoot() && !test.KeepsUser {
+			one.Complaint = unprivilegedComplaint
+		}
+		if built.Complaint != nil {
+			one.Complaint = within(one.Complaint, built.Complaint)
 		}
 		checks = append(checks, one)
 	}
 	return checks
+}
+
+// testOf returns the test of a program. Its Checks are nil if it has none.
+func (s service) testOf(program string) software.Test {
+	test := software.OfExecutable(s.nameOf(program)).Test
+	if strings.Contains(program, "/init.d/") && !test.InitScript {
+		return software.Test{}
+	}
+	return test
+}
+
+// Variable implements software.Host.
+func (c start) Variable(name string) string { return lookup(c.env, name) }
+
+// Tool implements software.Host.
+func (c start) Tool(name string) string {
+	dir := filepath.Dir(c.program)
+	if dir == "/etc/init.d" {
+		dir = "/usr/sbin"
+	}
+	for _, path := range []string{filepath.Join(dir, name), filepath.Join(dir, "../bin", name), filepath.Join(dir, "../sbin", name)} {
+		if _, err := os.Stat(c.path(path)); err == nil && !foreign(c.path(path), c.user) {
+			return path
+		}
+	}
+	return ""
+}
+
+// WorkFile implements software.Host.
+func (c start) WorkFile(name string) string {
+	dir, _ := os.Readlink(c.process("cwd"))
+	return read(c.path("proc/1/root" + dir + "/" + name)) // the agent's sandbox hides home directories
+}
+
+// Names implements software.Host.
+func (c start) Names(dir string) []string {
+	const limit = 1000
+	names, _ := safefile.Names(c.path(dir), limit) // most hosts lack it
+	return names
 }
 
 // socketMount matches the bind mounts that give a service's own chroot a device or one of systemd's
@@ -153,7 +208,7 @@ var execLine = lazy.Regexp(`^\{ path=(.+?) ; argv\[\]=(.*) ; ignore_errors=.*$`)
 // configured returns the unit's own command, if its program has a test.
 func (s service) configured() (start, bool) {
 	match := execLine().FindStringSubmatch(s.get("ExecStart"))
-	if match == nil || testOf(s.nameOf(match[1])) == nil {
+	if match == nil || s.testOf(match[1]).Checks == nil {
 		return start{}, false
 	}
 	user, known := s.unitUser()
@@ -174,7 +229,7 @@ func (s service) running() (start, bool) {
 	}
 	program, err := os.Readlink(s.process("exe"))
 	program = unit.InstalledName(program)
-	if err != nil || testOf(s.nameOf(program)) == nil || !s.sharesRoot() {
+	if err != nil || s.testOf(program).Checks == nil || !s.sharesRoot() {
 		return start{}, false
 	}
 	c := start{service: s, program: program, user: user, wrapped: true}
@@ -186,8 +241,7 @@ func (s service) running() (start, bool) {
 	}
 	c.args = argv[1:]
 	if user.UID != 0 && s.setsAny(confinement) {
-		// Only PostgreSQL's test loads no code that its arguments or its configuration name.
-		if s.nameOf(program) != "postgres" || foreign(s.path(program), subprocess.User{}) {
+		if !s.testOf(program).LoadsNoCode || foreign(s.path(program), subprocess.User{}) {
 			return start{}, false
 		}
 		c.env = []string{"PGDATA=" + lookup(c.env, "PGDATA")}

@@ -3,6 +3,7 @@ package configtest
 import (
 	"errors"
 	"os/user"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/base/subprocess"
+	"github.com/afloat-project/afloat/internal/model/software"
 )
 
 // capabilities are the kernel's capabilities, in the order of their numbers.
@@ -48,12 +50,12 @@ func (s service) unitUser() (subprocess.User, bool) {
 }
 
 // userOf returns the user of one of a service's checks. It reports false if that is unknown.
-func (c start) userOf(one check) (subprocess.User, bool) {
-	if !one.readsOwnFiles || c.user.UID != 0 {
+func (c start) userOf(one software.Check) (subprocess.User, bool) {
+	if !one.AsServer || c.user.UID != 0 {
 		return c.user, true
 	}
 	u, known := c.processUser()
-	if slices.Contains(one.argv, "-t") { // named-checkconf enters the server's chroot
+	if filepath.Base(one.Argv[0]) == "named-checkconf" && slices.Contains(one.Argv, "-t") { // it enters the server's chroot
 		u.Capabilities = []uintptr{unix.CAP_SYS_CHROOT}
 	}
 	return u, known

@@ -43,24 +43,13 @@ const batch, maxPath = 500, 1024
 
 // Owners returns the binary packages of each regular file that has any.
 func (d Database) Owners(ctx context.Context, files []string) (map[string][]string, error) {
-	asked, owners := map[string][]string{}, map[string][]string{}
+	asked := map[string][]string{}
 	var paths []string
 	for _, file := range files {
 		asked[file] = d.spellings(file)
 		paths = append(paths, asked[file]...)
 	}
-	paths = slices.DeleteFunc(paths, func(path string) bool { return len(path) > maxPath })
-	slices.Sort(paths)
-	for some := range slices.Chunk(slices.Compact(paths), batch) {
-		// Both programs fail if any file has no package, so only the context tells that an answer is incomplete.
-		switch d.Format {
-		case packages.RPM:
-			d.askRPM(ctx, some, owners)
-		case packages.Deb:
-			d.askDpkg(ctx, some, owners)
-		}
-	}
-	byFile := map[string][]string{}
+	owners, byFile := d.OwnersOfPaths(ctx, paths), map[string][]string{}
 	for file, spellings := range asked {
 		var names []string
 		for _, path := range spellings {
@@ -71,6 +60,22 @@ func (d Database) Owners(ctx context.Context, files []string) (map[string][]stri
 		}
 	}
 	return byFile, ctx.Err()
+}
+
+// OwnersOfPaths returns the binary packages that list each absolute path, which must have no wildcard. It does not look at the files.
+func (d Database) OwnersOfPaths(ctx context.Context, paths []string) map[string][]string {
+	owners := map[string][]string{}
+	paths = slices.DeleteFunc(slices.Sorted(slices.Values(paths)), func(path string) bool { return len(path) > maxPath })
+	for some := range slices.Chunk(slices.Compact(paths), batch) {
+		// Both programs fail if any file has no package, so only the context tells that an answer is incomplete.
+		switch d.Format {
+		case packages.RPM:
+			d.askRPM(ctx, some, owners)
+		case packages.Deb:
+			d.askDpkg(ctx, some, owners)
+		}
+	}
+	return owners
 }
 
 // spellings returns the paths by which the database may know a file: with and without symbolic

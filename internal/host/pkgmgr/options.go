@@ -128,7 +128,7 @@ func CheckSpace(needs ...Need) error {
 func (o Options) Needs(t Transaction) []Need {
 	needs := []Need{{o.Path("usr"), t.Space}, {o.Path("var/lib"), 0}}
 	for _, c := range t.Changes {
-		if boot.ReleaseIn(c.Package) == "" {
+		if c.Kernel() == "" {
 			continue
 		}
 		running, _ := o.Running() // without it, only the spare room is checked

@@ -2,6 +2,7 @@
 package pkgmgr
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -75,7 +76,12 @@ type Change struct {
 	Unconfigured bool `json:"unconfigured,omitempty"`
 	// Overwrites are the packages outside the transaction whose files it takes over. Undo reinstalls them.
 	Overwrites []Saved `json:"overwrites,omitempty"`
+	// Image is the release of a kernel among its files, if its name does not tell.
+	Image string `json:"image,omitempty"`
 }
+
+// Kernel returns the release of the kernel image that the change installs, or "".
+func (c Change) Kernel() string { return cmp.Or(c.Image, packages.KernelIn(c.Package)) }
 
 // Saved is an installed package and its file in the cache.
 type Saved struct {
@@ -99,6 +105,10 @@ func (c Change) files() []string {
 type Unit struct {
 	// Needs are the indexes of the earlier units that must be installed with it.
 	Needs []int `json:"needs,omitempty"`
+	// Stops is set if a service is down from the unit's unpacking until the end of its step. Follows are the
+	// units whose code its services use. The caller of Prepare may set both, for Steps.
+	Stops   bool  `json:"stops,omitempty"`
+	Follows []int `json:"follows,omitempty"`
 }
 
 // Part returns the transaction with only the changes of some units. Their indexes stay valid.

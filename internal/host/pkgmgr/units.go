@@ -156,7 +156,7 @@ func (t Transaction) only(in []bool) Transaction {
 			for _, need := range u.Needs {
 				needs = append(needs, index[need])
 			}
-			index[i], kept, units = len(units), append(kept, i), append(units, Unit{needs})
+			index[i], kept, units = len(units), append(kept, i), append(units, Unit{Needs: needs})
 		}
 	}
 	t = t.Part(kept)

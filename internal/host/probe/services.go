@@ -24,6 +24,7 @@ type surveyCache struct {
 	mu       sync.Mutex // held for a whole survey
 	database string     // the stamp of the packages when owners was begun
 	owners   map[string][]string
+	stoppers map[string][]string // see pkgdb.Database.Stoppers
 	units    map[string]knownUnit
 	exempted needrestartCache
 }
@@ -70,6 +71,7 @@ func (h *Host) Services(ctx context.Context, rules restart.Rules, since time.Tim
 	var services []restart.Service
 	for _, r := range all {
 		s := r.describe(c.owners, exempted[r.Name], since.IsZero())
+		s.StoppedBy = stoppersOf(&s, c.stoppers)
 		rules.OfHost(&s)
 		if standalone.Spares(rules, &s) {
 			s.Exempt = reason.RestartNeverHost
@@ -122,7 +124,7 @@ func (h *Host) runningServices(ctx context.Context, fresh bool) (all []*running,
 			continue // a stopped unit has left processes behind, and a restart would start it
 		}
 		r.Dependents, r.listens = dependentsOf(known, name, nil), name != restart.Manager && listens(own)
-		r.caller = slices.ContainsFunc(processes[name], func(p systemd.Process) bool { return p.PID == os.Getpid() })
+		r.caller = name == h.Caller || slices.ContainsFunc(processes[name], func(p systemd.Process) bool { return p.PID == os.Getpid() })
 		if err := r.read(own, files); err != nil {
 			return nil, err
 		}
@@ -184,7 +186,7 @@ func dependentsOf(known map[string]knownUnit, name string, seen []string) (servi
 func (h *Host) findOwners(ctx context.Context, database pkgdb.Database, all []*running, full bool) error {
 	c, old := &h.survey, h.survey.owners
 	if stamp := h.PackageStamp(); full && stamp != c.database {
-		c.database, old = stamp, nil
+		c.database, old, c.stoppers = stamp, nil, database.Stoppers()
 	}
 	owners, unknown := map[string][]string{}, []string{}
 	if !full {
@@ -225,7 +227,7 @@ func (r *running) describe(owners map[string][]string, exempt reason.Code, uses 
 		s.Exempt = reason.RestartByReboot
 	case r.Refuses && restart.Default(r.Name) == "":
 		s.Exempt = reason.RestartRefused
-	case r.caller && exempt == "": // a restart would kill the update before its health checks
+	case r.caller && exempt == "": // a restart would end the job that waits for the update
 		s.Exempt = reason.RestartUnsafe
 	}
 	s.Owners = packagesOf(owners, slices.Concat(r.programs, r.ownFiles()))
@@ -233,6 +235,21 @@ func (r *running) describe(owners map[string][]string, exempt reason.Code, uses 
 		s.Uses = packagesOf(owners, slices.Collect(maps.Keys(r.mapped)))
 	}
 	return s
+}
+
+// stoppersOf returns the packages that stop a service: its own if they stop anything, and others that name it.
+func stoppersOf(s *restart.Service, stoppers map[string][]string) (names []string) {
+	isService := func(word string) bool {
+		unit := strings.TrimSuffix(word, ".service") + ".service"
+		return unit == s.Unit || slices.Contains(s.Aliases, unit)
+	}
+	for name, words := range stoppers {
+		if slices.Contains(s.Owners, name) || slices.ContainsFunc(words, isService) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 func packagesOf(owners map[string][]string, files []string) (names []string) {

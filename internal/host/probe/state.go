@@ -27,9 +27,13 @@ type Host struct {
 	Root string      // where its files are: "/"
 	Ask  boot.Runner // for questions to its service manager
 	Run  boot.Runner // for its owner's programs, which may need every right
-	Bare bool        // there is no systemd, so it has no units
+	// ReadOnly is Run for the built-in configuration tests. It may be nil.
+	ReadOnly boot.Runner
+	Bare     bool // there is no systemd, so it has no units
 	// Program runs Battery as a process of its own, outside of the agent's sandbox: `PROGRAM probe`.
-	Program        string
+	Program string
+	// Caller is the service that has started this process, if the process has left it.
+	Caller         string
 	survey         surveyCache
 	threads        threadLog
 	kernelCheck    atomic.Pointer[kernelCheck]
@@ -42,7 +46,7 @@ func OfThisHost(program string) *Host {
 	if _, err := os.Stat("/run/systemd/system"); err != nil { // see sd_booted(3)
 		return &Host{Root: "/", Ask: boot.Here, Run: boot.Here, Bare: true, Program: program}
 	}
-	return &Host{Root: "/", Ask: boot.Here, Run: boot.BySystemd, Program: program}
+	return &Host{Root: "/", Ask: boot.Here, Run: boot.BySystemd, ReadOnly: boot.ReadOnly, Program: program}
 }
 
 // State is what of a host has to be the same after a reboot.

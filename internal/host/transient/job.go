@@ -8,8 +8,11 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/base/subprocess"
@@ -103,6 +106,12 @@ func (j Job) execute() Result {
 	var files syscall.Rlimit
 	if j.MaxFiles > 0 && syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) == nil {
 		_ = syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: j.MaxFiles, Max: max(j.MaxFiles, files.Max)}) // a container may forbid it
+	}
+	if j.User != nil { // as for the service itself, a container may lack some
+		j.User.Capabilities = slices.DeleteFunc(j.User.Capabilities, func(c uintptr) bool {
+			bounded, _ := unix.PrctlRetInt(unix.PR_CAPBSET_READ, c, 0, 0, 0) // an old kernel does not know it
+			return bounded != 1
+		})
 	}
 	cmd := subprocess.Command{Args: j.Args, Env: append(os.Environ(), j.Env...), Dir: cmp.Or(j.Dir, "/"), User: j.User,
 		Combined: true, Mode: subprocess.Contained, Grace: time.Second}

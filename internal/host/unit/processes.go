@@ -48,8 +48,7 @@ func Processes(root string) (map[string][]Process, error) {
 		}
 		p := Process{PID: pid, Dir: filepath.Join(root, "proc", entry.Name())}
 		groups, _ := safefile.ReadFile(filepath.Join(p.Dir, "cgroup")) // it may have ended
-		paths := cgroupsOf(string(groups))
-		name := cmp.Or(ofCgroup(paths[0], tops[0]), ofCgroup(paths[1], tops[1]))
+		name := ofCgroups(string(groups), tops)
 		if name == "" {
 			continue
 		}
@@ -153,6 +152,12 @@ func topCgroups(root string) (tops [2]string) {
 		}
 	}
 	return tops
+}
+
+// ofCgroups is ofCgroup for the text of /proc/PID/cgroup.
+func ofCgroups(groups string, tops [2]string) string {
+	paths := cgroupsOf(groups)
+	return cmp.Or(ofCgroup(paths[0], tops[0]), ofCgroup(paths[1], tops[1]))
 }
 
 // ofCgroup returns the unit that has a cgroup: a service, a user's service as user@1000.service/app.service,

@@ -11,12 +11,19 @@ import (
 	"github.com/afloat-project/afloat/internal/model/restart"
 )
 
+const journald = "systemd-journald.service"
+
 // Revive restarts services, also those that have reached their start limit, and does not wait for that.
 func (s *Systemd) Revive(ctx context.Context, names []string) error {
 	if i := slices.Index(names, restart.Manager); i >= 0 {
 		names = slices.Delete(slices.Clone(names), i, i+1)
 		if err := s.Restart(ctx, restart.Manager); err != nil || len(names) == 0 {
 			return err
+		}
+	}
+	if i := slices.Index(names, journald); i >= 0 && len(names) > 1 { // systemd's messages about the others would be lost meanwhile
+		if _, err := s.Ask(ctx, "systemctl", "restart", journald); err == nil {
+			names = slices.Delete(slices.Clone(names), i, i+1)
 		}
 	}
 	_, _ = s.Ask(ctx, "systemctl", append([]string{"reset-failed", "--"}, names...)...) // fails for a unit that is not loaded

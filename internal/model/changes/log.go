@@ -20,13 +20,16 @@ const keptSize, maxSize = 256 << 10, 1 << 20
 
 // Size estimates the bytes of a change in JSON, from above.
 func Size(c *wire.Change) int {
-	const changeKeys, itemKeys, quotes = 400, 90, 3
+	const changeKeys, itemKeys, outageKeys, quotes = 400, 90, 70, 3
 	n := changeKeys + 2*len(c.Detail)
 	for _, x := range c.Items {
 		n += itemKeys + len(x.Kind) + len(x.Name) + len(x.Arch) + len(x.Source) + len(x.From) + len(x.To)
 	}
 	for _, unit := range c.Restarted {
 		n += quotes + len(unit)
+	}
+	for _, o := range c.Downtime {
+		n += outageKeys + len(o.Unit)
 	}
 	return n
 }
@@ -43,7 +46,7 @@ func (l *Log) stored() uint64 {
 func (l *Log) Append(c wire.Change, r *wire.Report, now time.Time) {
 	for len(c.Items) > wire.MaxChangeItems {
 		part := c
-		part.Items, part.Restarted, part.Reboots, part.Way = c.Items[:wire.MaxChangeItems], nil, 0, ""
+		part.Items, part.Restarted, part.Downtime, part.Reboots, part.Way = c.Items[:wire.MaxChangeItems], nil, nil, 0, ""
 		c.Items = c.Items[wire.MaxChangeItems:]
 		l.Append(part, r, now)
 	}

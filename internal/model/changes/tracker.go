@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/restart"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -25,6 +26,7 @@ type Action struct {
 	// Failure is why it failed, or "".
 	Failure   string
 	Restarted []string
+	Downtime  []restart.Outage
 }
 
 // Observation is one look at a host.
@@ -122,7 +124,8 @@ func (t *Tracker) followAction(o Observation) {
 	if t.Action.Ended || a.Active {
 		return
 	}
-	if c.Restarted = a.Restarted; c.Way == wire.BootSoft && a.Done { // it keeps the boot ID
+	c.Restarted, c.Downtime = a.Restarted, a.Downtime[:min(len(a.Downtime), wire.MaxServices)]
+	if c.Way == wire.BootSoft && a.Done { // it keeps the boot ID
 		c.Reboots = max(c.Reboots, 1)
 	}
 	if kind := unreported[a.Kind]; kind != "" && a.Done && !has(c.Items, kind) {

@@ -3,69 +3,12 @@ package packages
 import (
 	"fmt"
 	"path"
-	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/lazy"
+	"github.com/afloat-project/afloat/internal/model/software"
 )
-
-// Packages can be undone, but data cannot. A data store reads the files of every version in its own series,
-// and may refuse, discard or damage those of a later one.
-
-// knownStores has the names of each server's packages and units, and the part of a version that is its series.
-var knownStores = []struct {
-	names  func() *regexp.Regexp
-	series func(version []int) []int
-}{
-	{serverNames(`mariadb([0-9.]*-server(-core)?(-[0-9.]+)?)?|mysql-wsrep-server.*`), first(2)},
-	{serverNames(`(community-)?mysql(-cluster)?(-community|-commercial)?[0-9.]*-server(-core)?(-[0-9.]+)?|mysqld?`), mysqlSeries},
-	{serverNames(`percona-(server|xtradb-cluster)[0-9.]*-server(-core)?(-[0-9.]+)?`), perconaSeries},
-	{serverNames(`(percona-)?postgresql(-[0-9.]+|[0-9]*-server)?`), postgresSeries},
-	{serverNames(`(redis|valkey)[0-9]*(-server)?|redis-stack-server`), first(2)},
-	{serverNames(`slapd|(symas-)?openldap-servers?|openldap-ltb`), first(2)},
-	{serverNames(`rabbitmq-server`), first(3)}, // its makers support no downgrade
-	{serverNames(`etcd(-server)?`), first(2)},
-	{serverNames(`mongod(b(-org|-enterprise)?-server)?|percona-server-mongodb-server`), first(2)},
-}
-
-// serverNames ignores case, because MariaDB's own RPM is MariaDB-server.
-func serverNames(pattern string) func() *regexp.Regexp {
-	return lazy.Regexp(`(?i)^(` + pattern + `)(@.*)?$`)
-}
-
-func first(n int) func([]int) []int {
-	return func(version []int) []int { return version[:min(n, len(version))] }
-}
-
-// postgresSeries is the major version, which had two numbers before 10.
-func postgresSeries(version []int) []int {
-	if version[0] < 10 {
-		return first(2)(version)
-	}
-	return version[:1]
-}
-
-// mysqlSeries follows MySQL's downgrade paths. It goes back within 8.0 from 8.0.35 on, and within
-// an LTS series. Each other release is a series of its own.
-func mysqlSeries(version []int) []int {
-	series := first(2)(version)
-	downgrades := slices.Equal(series, []int{8, 4}) || slices.Equal(series, []int{9, 7}) ||
-		slices.Equal(series, []int{8, 0}) && slices.Compare(version, []int{8, 0, 35}) >= 0
-	if downgrades {
-		return series
-	}
-	return first(3)(version)
-}
-
-// perconaSeries is mysqlSeries, except that Percona's manual for 8.0 supports no downgrade.
-func perconaSeries(version []int) []int {
-	if slices.Equal(first(2)(version), []int{8, 0}) {
-		return first(3)(version)
-	}
-	return mysqlSeries(version)
-}
 
 // DataStore reports whether a binary package or a service is the server of a common data store.
 func DataStore(name string) bool {
@@ -78,7 +21,7 @@ func DataStoreProgram(name string) bool {
 }
 
 // clientNames are those of a server's service, but as packages they have only its client.
-var clientNames = serverNames(`mariadb[0-9.]*|mysqld?|postgresql`)
+var clientNames = software.ServerNames(`mariadb[0-9.]*|mysqld?|postgresql`)
 
 // DataStores are those that an administrator has named. Its methods also know the common ones.
 type DataStores []NamedStore
@@ -117,15 +60,15 @@ func (all DataStores) seriesRule(name string) func([]int) []int {
 			numbers = max(numbers, s.Numbers)
 		}
 	}
-	for _, s := range knownStores {
-		if s.names().MatchString(name) && !clientNames().MatchString(name) {
-			return func(version []int) []int { return first(max(numbers, len(s.series(version))))(version) }
+	for _, p := range software.Programs() {
+		if s := p.Store; s.Names != nil && s.Names().MatchString(name) && !clientNames().MatchString(name) {
+			return func(version []int) []int { return software.First(max(numbers, len(s.Series(version))))(version) }
 		}
 	}
 	if numbers == 0 {
 		return nil
 	}
-	return first(numbers)
+	return software.First(numbers)
 }
 
 // Has reports whether a binary package is the server of a data store.

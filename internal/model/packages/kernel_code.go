@@ -4,7 +4,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/lazy"
 )
 
-var kernelPackage = lazy.Regexp(`^linux-image-|^kernel(-[a-z0-9]+)?-core$`)
+var kernelPackage = lazy.Regexp(`^linux-image-|^kernel(-[a-z0-9]+)?-core$|^(proxmox|pve)-kernel-[0-9]|^kernel[0-9]+\.[0-9]+$`)
 
 // BringsKernel reports whether a binary package has a kernel image.
 func BringsKernel(name string) bool { return kernelPackage().MatchString(name) }

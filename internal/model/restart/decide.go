@@ -58,6 +58,21 @@ func (r Rules) Needed(all []Service) Outcome {
 	return r.decide(all, nil, true, func(s *Service) Cause { return s.Stale })
 }
 
+// Renewable returns those of some units to restart that need only new code: no rule asks for their restart, and
+// none of the others takes them along. changed are the updated packages.
+func (r Rules) Renewable(all []Service, units, changed []string) (renewable []string) {
+	for i := range all {
+		s := &all[i]
+		always, after := r.triggers(s)
+		asked := always || s.Always || matchesAny(after, changed)
+		takenAlong := slices.ContainsFunc(all, func(o Service) bool { return slices.Contains(units, o.Unit) && slices.Contains(o.Dependents, s.Unit) })
+		if slices.Contains(units, s.Unit) && s.Stale == ByFile && !asked && !takenAlong {
+			renewable = append(renewable, s.Unit)
+		}
+	}
+	return renewable
+}
+
 // Protected returns the services that somebody has exempted on purpose. A reboot would stop them too.
 func (r Rules) Protected(all []Service) (units []string) {
 	for i := range all {

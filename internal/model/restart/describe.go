@@ -71,6 +71,8 @@ func Why(code reason.Code) string {
 		return "an exempt service would restart with it"
 	case reason.RestartNeedsStopped:
 		return "it depends on a service that someone else had stopped"
+	case reason.ConfigTestFailed:
+		return "its configuration fails its test"
 	case reason.RestartInterpreted:
 		return "it may have loaded an updated module"
 	case reason.RestartNotOrdered:

@@ -23,6 +23,8 @@ type Service struct {
 	Owners []string `json:"owners,omitempty" since:"2"`
 	// Uses are the packages that have a pending update and a file that its processes map.
 	Uses []string `json:"uses,omitempty" since:"2"`
+	// StoppedBy are the packages whose update stops it for longer than a restart. A report has those with a pending update.
+	StoppedBy []string `json:"stopped_by,omitempty" since:"2"`
 	// Listens is set if it has a socket that other machines can reach.
 	Listens bool `json:"listens,omitempty" since:"2"`
 	// Language is set if it runs an interpreter, which does not map the modules that it has loaded.
@@ -92,9 +94,19 @@ func (s *Service) CauseOf(changed []string) Cause {
 	return ""
 }
 
+// Stopped returns the services that an update of some packages stops for longer than a restart.
+func Stopped(all []Service, changed []string) (units []string) {
+	for i := range all {
+		if slices.ContainsFunc(all[i].StoppedBy, func(name string) bool { return slices.Contains(changed, name) }) {
+			units = append(units, all[i].Unit)
+		}
+	}
+	return units
+}
+
 // Equal reports whether two descriptions are the same.
 func (s Service) Equal(o Service) bool {
 	return s.Unit == o.Unit && s.Language == o.Language && s.Exempt == o.Exempt && s.Always == o.Always && s.Listens == o.Listens && s.Stale == o.Stale && s.StaleBy == o.StaleBy &&
-		slices.Equal(s.Aliases, o.Aliases) && slices.Equal(s.Owners, o.Owners) && slices.Equal(s.Uses, o.Uses) &&
+		slices.Equal(s.Aliases, o.Aliases) && slices.Equal(s.Owners, o.Owners) && slices.Equal(s.Uses, o.Uses) && slices.Equal(s.StoppedBy, o.StoppedBy) &&
 		slices.Equal(s.Dependents, o.Dependents) && slices.Equal(s.After, o.After)
 }

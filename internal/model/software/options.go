@@ -1,4 +1,4 @@
-package configtest
+package software
 
 import (
 	"path/filepath"
@@ -76,8 +76,8 @@ func (all options) relative(letters string) bool {
 
 // options parses the program's arguments. paths are the letters of the options whose values depend
 // on the working directory, which is unknown behind a script.
-func (c start) options(flags, valued, paths string) (options, bool) {
-	parsed, ok := parseOptions(c.args, flags, valued)
-	unknownPath := c.wrapped && parsed.relative(paths)
+func (s Start) options(flags, valued, paths string) (options, bool) {
+	parsed, ok := parseOptions(s.Args, flags, valued)
+	unknownPath := s.Wrapped && parsed.relative(paths)
 	return parsed, ok && !unknownPath
 }

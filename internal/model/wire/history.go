@@ -1,6 +1,10 @@
 package wire
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/afloat-project/afloat/internal/model/restart"
+)
 
 // History has the changes of a host that the server has not stored yet. The host repeats them until
 // Orders.History acknowledges them.
@@ -33,6 +37,8 @@ type Change struct {
 	Outcome    ChangeOutcome `json:"outcome,omitempty" since:"2"`
 	Items      []ChangeItem  `json:"items,omitempty" since:"2"`
 	Restarted  []string      `json:"restarted,omitempty" since:"2"`
+	// Downtime has the services that were down during an update.
+	Downtime []restart.Outage `json:"downtime,omitempty" since:"2"`
 	// Reboots counts the reboots, and Way is that of the last one, if it is known.
 	Reboots int     `json:"reboots,omitempty" since:"2"`
 	Way     BootWay `json:"way,omitempty" since:"2"`
@@ -93,7 +99,7 @@ func (h *History) bound() error {
 	}
 	for i := range h.Changes {
 		c := &h.Changes[i]
-		if len(c.Items) > MaxChangeItems || len(c.Restarted) > MaxServices {
+		if len(c.Items) > MaxChangeItems || max(len(c.Restarted), len(c.Downtime)) > MaxServices {
 			return fmt.Errorf("history: change %d has too many items (limit: %d) or units (limit: %d)", c.Seq, MaxChangeItems, MaxServices)
 		}
 		c.Detail, c.Reboots = Line(c.Detail, MaxChangeDetail), max(0, c.Reboots)
@@ -104,6 +110,10 @@ func (h *History) bound() error {
 		}
 		for j := range c.Restarted {
 			cutNames(&c.Restarted[j])
+		}
+		for j := range c.Downtime {
+			o := &c.Downtime[j]
+			o.Unit, o.Millis, o.Stops = Line(o.Unit, maxName), max(0, o.Millis), max(0, o.Stops)
 		}
 	}
 	return nil

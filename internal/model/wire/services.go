@@ -83,7 +83,7 @@ func (s *Services) bound() error {
 		u := &units[i]
 		u.StaleBy = Line(u.StaleBy, maxName)
 		words := []string{u.Unit, string(u.Language), string(u.Exempt), string(u.Stale)}
-		for _, list := range [][]string{words, u.Aliases, u.Owners, u.Uses, u.Dependents, u.After} {
+		for _, list := range [][]string{words, u.Aliases, u.Owners, u.Uses, u.StoppedBy, u.Dependents, u.After} {
 			if err := checkNames(list, MaxServiceNames); err != nil {
 				return fmt.Errorf("services: %w", err)
 			}

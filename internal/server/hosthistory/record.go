@@ -95,6 +95,9 @@ func (s *Service) Decided(f history.Fleet, rec state.Record) {
 func (s *Service) describe(f history.Fleet, h *inventory.HostStatus, c *wire.Change) record {
 	e := record{seq: c.Seq, HistoryEntry: api.HistoryEntry{Time: s.cfg.Clock.Shown(f.Now), Host: string(h.ID), HostName: h.Name, Outcome: api.HistoryOutcome(c.Outcome),
 		Items: make([]api.HistoryItem, len(c.Items)), Restarted: c.Restarted, Reboots: c.Reboots, Rollout: c.Rollout, Detail: c.Detail}}
+	for _, o := range c.Downtime {
+		e.Downtime = append(e.Downtime, api.ServiceDowntime(o))
+	}
 	if c.Reboots > 0 {
 		e.Reboot = cmp.Or(string(c.Way), "yes")
 	}

@@ -96,6 +96,13 @@ func (b *builder) add(r *record) {
 	}
 	row = b.appendTexts(row, string(r.Outcome), r.Reboot, r.Policy, r.RequestedBy, r.Detail, r.selector)
 	row = b.appendTexts(appendNumbers(row, uint64(r.Reboots), uint64(len(r.Restarted))), r.Restarted...)
+	for _, d := range r.Downtime { // these fill the rest of the row, which earlier releases ignore
+		var lasts uint64
+		if d.Lasts {
+			lasts = 1
+		}
+		row = appendNumbers(b.appendTexts(row, d.Unit), uint64(d.Millis), uint64(d.Stops), lasts)
+	}
 	b.rows, b.bytes = append(b.rows, slices.Clone(row)), b.bytes+len(row)
 }
 
@@ -163,6 +170,9 @@ func (s *segment) rest(r *reader, e *record, wanted []*api.HistoryItem) {
 	e.Reboots = int(r.number())
 	for range r.count() {
 		e.Restarted = append(e.Restarted, text())
+	}
+	for len(r.data) > 0 {
+		e.Downtime = append(e.Downtime, api.ServiceDowntime{Unit: text(), Millis: int64(r.number()), Stops: int(r.number()), Lasts: r.number() != 0})
 	}
 }
 

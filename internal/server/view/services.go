@@ -36,7 +36,7 @@ func HostServices(s *wire.Services) *api.HostServices {
 		return nil
 	}
 	return &api.HostServices{Drained: s.Drained, Units: each(s.Units, func(u restart.Service) api.Service {
-		return api.Service{Unit: u.Unit, Aliases: u.Aliases, Owners: u.Owners, Uses: u.Uses, Listens: u.Listens, Language: string(u.Language), Dependents: u.Dependents,
+		return api.Service{Unit: u.Unit, Aliases: u.Aliases, Owners: u.Owners, Uses: u.Uses, StoppedBy: u.StoppedBy, Listens: u.Listens, Language: string(u.Language), Dependents: u.Dependents,
 			Exempt: string(u.Exempt), Always: u.Always, After: u.After, Stale: string(u.Stale), StaleBy: u.StaleBy}
 	})}
 }
@@ -136,6 +136,11 @@ func StaleText(s api.StaleService) string {
 		return fmt.Sprintf("%s; not restarted: %s", text, restart.Why(code))
 	}
 	return text
+}
+
+// Downtime describes the outages of a history entry, or returns "".
+func Downtime(all []api.ServiceDowntime) string {
+	return strings.Join(each(all, func(d api.ServiceDowntime) string { return restart.Outage(d).String() }), "; ")
 }
 
 // LastRestarts returns the units that a host's current order has restarted, or "". r may be nil.

@@ -66,7 +66,7 @@ func (m manager) idle(ctx context.Context) (database, error) {
 	return m.installed(ctx)
 }
 
-func (m manager) Install(ctx context.Context, t pkgmgr.Transaction) error {
+func (m manager) install(ctx context.Context, t pkgmgr.Transaction) error {
 	host, err := m.idle(ctx)
 	if err != nil {
 		return err
@@ -116,7 +116,7 @@ func (m manager) markAdded(ctx context.Context, o operation) error {
 }
 
 // apply brings packages to their targets from any state that an interrupted dpkg can leave, and
-// returns the database afterwards. On a sound host, Install runs apt-get once.
+// returns the database afterwards. On a sound host, it runs apt-get once.
 func (m manager) apply(ctx context.Context, host database, o operation) (database, error) {
 	var files, unpack []string
 	for _, t := range o.targets {

@@ -1,11 +1,13 @@
 package apt
 
 import (
+	"bytes"
 	"context"
 	"regexp"
 	"slices"
+	"strings"
 
-	"github.com/afloat-project/afloat/internal/host/boot"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -21,6 +23,45 @@ func buildOf(name string) string {
 		return match[1]
 	}
 	return ""
+}
+
+// imageOf returns the release of the kernel among the files of an installed package, or "".
+func (m manager) imageOf(p packages.Package) string {
+	for _, name := range []string{p.Name, p.Name + ":" + p.Arch} {
+		list, _ := safefile.Bytes(m.Path("var/lib/dpkg/info/"+name+".list"), maxControlFile) // it has one of the two names
+		if bytes.Contains(list, []byte("/vmlinu")) {
+			return packages.KernelAmong(string(list))
+		}
+	}
+	return ""
+}
+
+// findImages sets the Image of the changes that have a kernel under an unusual name. Such a package is new on the
+// host, or has had a kernel before. Its checksums name its files, and are read without unpacking the rest.
+func (p *preparation) findImages(ctx context.Context, changes []pkgmgr.Change) error {
+	for i, c := range changes {
+		if c.Kernel() != "" || c.Old != "" && p.imageOf(c.Package) == "" {
+			continue
+		}
+		files, err := p.Ask(ctx, "dpkg-deb", "--info", p.Cache.Path(c.File), "md5sums")
+		if err != nil { // checksums are optional
+			paths, err := p.shipped(ctx, c.File)
+			if err != nil {
+				return err
+			}
+			files = strings.Join(paths, "\n")
+		}
+		changes[i].Image = packages.KernelAmong(files)
+	}
+	return nil
+}
+
+// releaseOf returns the release of the kernel in an installed package, or "".
+func (m manager) releaseOf(p packages.Package) string {
+	if release := packages.KernelIn(p); release != "" || buildOf(p.Name) == "" {
+		return release
+	}
+	return m.imageOf(p)
 }
 
 // RemoveOldKernels takes the kernel packages among those that apt's autoremove would remove. It
@@ -41,8 +82,8 @@ func (m manager) RemoveOldKernels(ctx context.Context, keep []string) ([]string,
 	if err != nil {
 		return nil, err
 	}
-	var ids []string
-	for _, build := range oldBuilds(host, unused.remove, append(slices.Clone(keep), running)) {
+	var ids, releases []string
+	for _, build := range m.oldBuilds(host, unused.remove, append(slices.Clone(keep), running)) {
 		s, err := m.simulate(ctx, slices.Concat([]string{"remove"}, ids, build)...)
 		if err != nil {
 			return nil, err
@@ -57,15 +98,14 @@ func (m manager) RemoveOldKernels(ctx context.Context, keep []string) ([]string,
 	if err := m.mergeJournal(ctx); err != nil {
 		return nil, err
 	}
+	for _, id := range ids {
+		if release := m.releaseOf(host[id].Package); release != "" {
+			releases = append(releases, release)
+		}
+	}
 	// The host is in rotation, so apt must not configure anything else.
 	if _, err := m.change(ctx, slices.Concat([]string{"remove", "--yes"}, onlyOwn, ids)...); err != nil {
 		return nil, withOutput(err)
-	}
-	var releases []string
-	for _, id := range ids {
-		if release := boot.ReleaseIn(host[id].Package); release != "" {
-			releases = append(releases, release)
-		}
 	}
 	slices.Sort(releases)
 	return slices.Compact(releases), nil
@@ -73,10 +113,10 @@ func (m manager) RemoveOldKernels(ctx context.Context, keep []string) ([]string,
 
 // oldBuilds returns the ids of the unused kernel packages, grouped by build. A build stays whole if it
 // has a kept release, the newest image, a held package or an image that is in use.
-func oldBuilds(host database, unused, keep []string) (builds [][]string) {
+func (m manager) oldBuilds(host database, unused, keep []string) (builds [][]string) {
 	stays, newest := map[string]bool{"": true}, ""
 	for _, id := range host.present() {
-		release := boot.ReleaseIn(host[id].Package)
+		release := m.releaseOf(host[id].Package)
 		if host[id].held || release != "" && !slices.Contains(unused, id) {
 			stays[buildOf(host[id].Name)] = true
 		}

@@ -89,7 +89,10 @@ func (p *preparation) prepare(ctx context.Context) (t pkgmgr.Transaction, err er
 	t, err = p.fetch(ctx, t)
 	verifying.Wait()
 	t.Space, t.Differed = p.space(t), summarize(differed)
-	return t, cmp.Or(err, errVerify)
+	if err = cmp.Or(err, errVerify); err != nil {
+		return t, err
+	}
+	return t, p.findImages(ctx, t.Changes)
 }
 
 // readLists asks apt about the offered packages.

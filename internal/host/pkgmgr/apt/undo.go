@@ -12,8 +12,8 @@ import (
 	"github.com/afloat-project/afloat/internal/model/packages"
 )
 
-// Undo skips the packages that another program has since removed or brought to a third version.
-func (m manager) Undo(ctx context.Context, t pkgmgr.Transaction) error {
+// undo skips the packages that another program has since removed or brought to a third version.
+func (m manager) undo(ctx context.Context, t pkgmgr.Transaction) error {
 	host, err := m.idle(ctx)
 	if err != nil {
 		return err
@@ -101,7 +101,7 @@ func (m manager) reverse(ctx context.Context, host database, t pkgmgr.Transactio
 			if err != nil {
 				return o, err
 			}
-			if strings.HasSuffix(c.Name, "-"+running) || boot.ReleaseIn(c.Package) == running {
+			if strings.HasSuffix(c.Name, "-"+running) || c.Kernel() == running {
 				continue
 			}
 			if o.remove = append(o.remove, id); s.reinstall { // dpkg removes only what is completely unpacked

@@ -63,6 +63,21 @@ func (m manager) kernelLimit(ctx context.Context) (int, error) {
 	return max(0, limit), err
 }
 
+// findImages sets the Image of the new packages that have a kernel under an unusual name.
+func (m manager) findImages(ctx context.Context, changes []pkgmgr.Change) error {
+	for i, c := range changes {
+		if c.Kernel() != "" || c.Old != "" {
+			continue
+		}
+		files, err := m.Ask(ctx, "rpm", "--query", "--nosignature", "--list", "--package", m.Cache.Path(c.File))
+		if err != nil {
+			return fmt.Errorf("read %s: %w", c.File, err)
+		}
+		changes[i].Image = packages.KernelAmong(files)
+	}
+	return nil
+}
+
 // release returns the release of the kernel image in an installed package, or "".
 func (d database) release(p packages.Package) string {
 	if core := pkg("kernel-core", p.Arch, p.Version); p.Name == "kernel" && len(d.byName[core.Name]) == 0 { // as on Amazon Linux
@@ -72,7 +87,7 @@ func (d database) release(p packages.Package) string {
 }
 
 // ofOneKernel matches the packages that are useless without the kernel that they require.
-var ofOneKernel = regexp.MustCompile(`^(kernel$|kernel-|kmod-|kpatch-patch-)`)
+var ofOneKernel = regexp.MustCompile(`^(kernel[0-9.]*($|-)|kmod-|kpatch-patch-)`)
 
 // removeKernel removes an image with its other packages, and reports whether it did.
 // It keeps a kernel that is locked or excluded, or that other software requires.

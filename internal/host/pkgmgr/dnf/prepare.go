@@ -63,6 +63,9 @@ func (m manager) Prepare(ctx context.Context, set *packages.Set) (t pkgmgr.Trans
 		return t, err
 	}
 	t.Divide(needs)
+	if err := m.findImages(ctx, t.Changes); err != nil {
+		return t, err
+	}
 	t.Differed, err = m.differedBefore(ctx, t.Changes)
 	return t, err
 }

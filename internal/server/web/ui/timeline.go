@@ -14,6 +14,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/hosthistory"
 	"github.com/afloat-project/afloat/internal/server/reports"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // timelineEvent is one entry of a host's timeline.
@@ -22,9 +23,9 @@ type timelineEvent struct {
 	Tone          tone
 	Title, Detail string
 	// The other fields are set for a recorded change.
-	Items                          []timelineItem
-	MoreItems                      int
-	Restarted, Reboot, Rollout, By string
+	Items                                    []timelineItem
+	MoreItems                                int
+	Restarted, Downtime, Reboot, Rollout, By string
 }
 
 // timelineItem is the step of one package or patch.
@@ -97,7 +98,7 @@ func changeEvents(changes []api.HistoryEntry, h api.Host, undoable map[string]bo
 	for _, c := range changes {
 		c.Items = hosthistory.WithoutRetries(c.Items)
 		e := timelineEvent{At: c.Time, Tone: outcomeBadges[c.Outcome].Tone, Title: outcomeBadges[c.Outcome].Text, Detail: c.Detail, Rollout: c.Rollout, By: c.RequestedBy,
-			Reboot: c.Reboot, MoreItems: max(0, len(c.Items)-timelineItems), Items: make([]timelineItem, len(c.Items))}
+			Downtime: view.Downtime(c.Downtime), Reboot: c.Reboot, MoreItems: max(0, len(c.Items)-timelineItems), Items: make([]timelineItem, len(c.Items))}
 		if n := len(c.Restarted); n > 0 {
 			e.Restarted = humanize.List(c.Restarted, timelineUnits, n)
 		}

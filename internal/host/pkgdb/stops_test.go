@@ -1,0 +1,42 @@
+package pkgdb
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+)
+
+func TestStoppers(t *testing.T) {
+	for script, stops := range map[string]bool{
+		"if [ -d /run/systemd/system ]; then\n\tdeb-systemd-invoke stop 'app.service' || true\nfi":                           true,
+		"if [ \"$1\" = remove ]; then\n\tif true; then\n\t\techo\n\tfi\n\tinvoke-rc.d app stop\nfi":                          false,
+		"if [ \"$1\" = remove ]; then echo; fi\ninvoke-rc.d app stop":                                                        true,
+		"if [ \"$1\" = upgrade ] && [ -d /run/systemd/system ]\nthen\n systemctl stop app\nfi":                               true,
+		"if [ \"$1\" != upgrade ]; then\n systemctl stop app\nfi":                                                            false,
+		"if [ \"$1\" = upgrade ] && dpkg --compare-versions \"$2\" lt 2; then\n systemctl stop app\nfi":                      false,
+		"case \"$1\" in\n remove|upgrade)\n  invoke-rc.d app stop\n  ;;\nesac":                                               true,
+		"case \"$1\" in\n remove|deconfigure)\n  invoke-rc.d app stop\n  ;;\n upgrade|failed-upgrade)\n  ;;\nesac":           false,
+		"[ \"$1\" = remove ] && systemctl stop app\n# stop app\necho we stop app\ndb_stop\nstart-stop-daemon --start -n app": false,
+		"stop_it () {\n invoke-rc.d app stop\n}\nif [ \"$1\" = remove ]; then\n stop_it\nfi":                                 false,
+		". /usr/share/app/functions\nstop_version app":                                                                       true,
+	} {
+		root := t.TempDir()
+		dir := filepath.Join(root, "var/lib/dpkg/info")
+		if err := os.MkdirAll(dir, 0o755); err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range []string{"app-1.2:amd64.prerm", "other.preinst", "third.postrm"} {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(script), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+		got := Database{Root: root}.Stoppers()
+		names := func(pkg string) bool {
+			return slices.Contains(got[pkg], "app") || slices.Contains(got[pkg], "app.service")
+		}
+		if names("app-1.2") != stops || names("other") != stops || names("third") {
+			t.Errorf("%s\ngives %q", script, got)
+		}
+	}
+}
