@@ -179,6 +179,9 @@ bench-reboot: setup packages ## Compare a host's time out of rotation for a rebo
 bench-packages: setup packages ## Compare a package rollout on 20 containers with Ansible, and the time out of rotation with bare apt-get (root)
 	@AFLOAT_SUITE=bench $(call run,test/full,TestBenchPackages.*,30m) -v | $(figures)
 
+bench-downtime: setup packages ## Compare the services' time down during Debian's updates with unattended-upgrades and with ordered steps by hand, ROUNDS times (root)
+	@AFLOAT_SUITE=downtime AFLOAT_ROUNDS=$(ROUNDS) $(call run,test/full,TestDowntime,90m) -v | $(log) | grep -v '^ ' | $(figures)
+
 bench-gate: ## Measure how often the gate stops good patches, and how early it stops bad ones
 	$(GO) run ./tools/gatebench
 

@@ -9,10 +9,11 @@ import (
 
 	"github.com/afloat-project/afloat/internal/agent/alone"
 	"github.com/afloat-project/afloat/internal/lab"
+	"github.com/afloat-project/afloat/internal/model/software"
 	"github.com/afloat-project/afloat/test/compat/compattest"
 )
 
-// crowdedImage has each program with a built-in configuration test, and those that run users' jobs.
+// crowdedImage has common programs with a built-in configuration test, and those that run users' jobs.
 const crowdedImage = "--install=apache2,at,bind9,cron,haproxy,openssh-server,php-fpm,postfix,postgresql,prometheus-node-exporter,systemd-coredump,unbound"
 
 // breached is the exit status of a case whose attack has worked.
@@ -41,6 +42,11 @@ func (f *fleet) attackLocally(h *lab.Host, agent string, want func(name string) 
 	f.Helper()
 	const dir = "testdata/local-users/"
 	f.put(h, "lib.sh", dir+"lib.sh")
+	var programs []string
+	for _, p := range software.Programs() {
+		programs = append(programs, p.Executables...)
+	}
+	f.writeOn(h, "/root/programs", strings.Join(programs, "\n"))
 	files, err := filepath.Glob(dir + "*.sh")
 	f.must(err)
 	ran, breaches := 0, 0

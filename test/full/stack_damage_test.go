@@ -229,23 +229,19 @@ func TestStackLatentNginx(t *testing.T) {
 	u := f.downloadUpdate("openssl")
 	f.everywhere("echo 'include /etc/nginx/snippets/removed-last-month.conf;' >/etc/nginx/conf.d/latent.conf")
 	f.newArchive().release("libssl3", u.files()...)
-	allSetAside := condition{"all hosts are set aside", func(d api.RolloutDetail) bool {
-		return slices.ContainsFunc(d.Obstacles, func(o api.UpdateObstacle) bool {
-			return o.Code == string(reason.ConfigTestFailed) && o.Hosts.Count == len(f.Hosts())
-		})
-	}}
 	f.failsNoRequest("the rollout", frontPageOnly, func() {
 		restarted := f.restartsDuring(func() {
-			if d := f.untilRollout(stackLimit, f.runNow(f.threeAtOnce()), allSetAside); !mentions("removed-last-month.conf").met(d) {
-				t.Errorf("no reason has nginx's message:\n%s", reasons(d))
+			d := f.rests(f.runNow(f.threeAtOnce()), f.allDone())
+			if want := (api.UnitHosts{Unit: "nginx.service", Hosts: len(f.Hosts()), Code: string(reason.ConfigTestFailed)}); d.Restarts == nil || !slices.Contains(d.Restarts.Stale, want) {
+				t.Errorf("the status has the restarts %+v, want %+v with old code", d.Restarts, want)
 			}
 		})
 		f.stackFigure("%d of %d hosts restarted nginx", len(restarted["nginx.service"]), len(f.Hosts()))
-		if len(restarted) > 0 {
+		if len(restarted["nginx.service"]) > 0 {
 			t.Errorf("the rollout restarted %v", restarted)
 		}
 	})
-	f.hasVersions(u, u.oldVersions, f.Hosts()...)
+	f.hasVersions(u, u.newVersions, f.Hosts()...)
 	f.failsRequests("a restart without the test", frontPageOnly, func() { f.script(f.Hosts()[0], "systemctl restart nginx || sleep 2") })
 }
 
