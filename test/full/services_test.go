@@ -83,7 +83,7 @@ func TestServicesUpdate(t *testing.T) {
 		f.allServe(h, c)
 		stale := f.listsAllOldCode(h, run)
 		for _, o := range run.Downtime {
-			byOwnScripts := o.Stops == 2 && (o.Unit == "dovecot.service" || o.Unit == "freeradius.service")
+			byOwnScripts := o.Stops == 2 && slices.Contains([]string{"dovecot.service", "freeradius.service", "php8.2-fpm.service"}, o.Unit)
 			if o.Lasts || o.Stops > 1 && !byOwnScripts {
 				f.Errorf("%s, want one restart", o)
 			}

@@ -55,26 +55,28 @@ func stopsOnUpgrade(script string) (words []string) {
 	if !strings.Contains(script, "stop") {
 		return nil
 	}
-	skipped := []bool{false} // for the script, and for each open if and case
+	type block struct{ skipped, taken bool } // taken is set once an upgrade has entered an arm of a case
+	open := []block{{}}                      // the script, and each open if and case
 	for line := range strings.Lines(stopFunction().ReplaceAllString(script, "")) {
 		line, _, _ = strings.Cut(" "+strings.TrimSpace(line), " #")
 		line = strings.TrimSpace(line)
 		first, _, _ := strings.Cut(line, " ")
-		switch inner := len(skipped) - 1; {
+		switch inner := &open[len(open)-1]; {
 		case first == "if", first == "case":
-			skipped = append(skipped, first == "if" && skipsUpgrade(line))
+			open = append(open, block{skipped: first == "if" && skipsUpgrade(line)})
 		case first == "elif", first == "else":
-			skipped[inner] = skipsUpgrade(line)
+			inner.skipped = skipsUpgrade(line)
 		case caseArm().MatchString(line):
-			skipped[inner] = skipsUpgrade(caseArm().FindString(line))
+			pattern := caseArm().FindString(line)
+			*inner = block{inner.taken || skipsUpgrade(pattern), inner.taken || upgradeWord().MatchString(pattern)}
 		}
 		guarded := strings.HasPrefix(line, "[") && skipsUpgrade(line)
-		runs := !guarded && !slices.Contains(skipped, true)
+		runs := !guarded && !slices.ContainsFunc(open, func(b block) bool { return b.skipped })
 		if runs && first != "echo" && stopCommand().MatchString(line) {
 			words = append(words, strings.FieldsFunc(line, func(c rune) bool { return strings.ContainsRune(" \t'\";", c) })...)
 		}
-		if len(skipped) > 1 && blockEnd().MatchString(line) {
-			skipped = skipped[:len(skipped)-1]
+		if len(open) > 1 && blockEnd().MatchString(line) {
+			open = open[:len(open)-1]
 		}
 	}
 	return words

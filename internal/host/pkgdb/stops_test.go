@@ -19,6 +19,8 @@ func TestStoppers(t *testing.T) {
 		"case \"$1\" in\n remove|deconfigure)\n  invoke-rc.d app stop\n  ;;\n upgrade|failed-upgrade)\n  ;;\nesac":           false,
 		"[ \"$1\" = remove ] && systemctl stop app\n# stop app\necho we stop app\ndb_stop\nstart-stop-daemon --start -n app": false,
 		"stop_it () {\n invoke-rc.d app stop\n}\nif [ \"$1\" = remove ]; then\n stop_it\nfi":                                 false,
+		"case \"$1\" in\n upgrade)\n  true\n  ;;\n *)\n  invoke-rc.d app stop\n  ;;\nesac":                                   false,
+		"case \"$1\" in\n remove)\n  true\n  ;;\n *)\n  invoke-rc.d app stop\n  ;;\nesac":                                    true,
 		". /usr/share/app/functions\nstop_version app":                                                                       true,
 	} {
 		root := t.TempDir()
