@@ -6018,6 +6018,11 @@ components:
           type: array
           items:
             type: string
+        downtime:
+          description: "`downtime` lists the services that were down during a package update."
+          type: array
+          items:
+            $ref: "#/components/schemas/ServiceDowntime"
         reboot:
           description: "`reboot` is firmware, kexec or soft if the host rebooted, or yes if the way is unknown."
           type: string
@@ -9848,6 +9853,11 @@ components:
           type: array
           items:
             type: string
+        stopped_by:
+          description: "`stopped_by` are the packages whose pending update stops it for longer than a restart."
+          type: array
+          items:
+            type: string
         listens:
           description: "`listens` is set if it has a socket that other machines can reach."
           type: boolean
@@ -9876,6 +9886,28 @@ components:
         stale_by:
           description: "`stale_by` is the file or the package."
           type: string
+    ServiceDowntime:
+      description: ServiceDowntime is the time for which a service was down, according to systemd's log.
+      type: object
+      required:
+        - unit
+        - ms
+        - stops
+      properties:
+        unit:
+          description: "`unit` is the name of the service."
+          type: string
+        ms:
+          description: "`ms` is the sum of its outages, in milliseconds."
+          type: integer
+          format: int64
+        stops:
+          description: "`stops` is their number."
+          type: integer
+          format: int64
+        lasts:
+          description: "`lasts` is set if it was still down at the end of the change."
+          type: boolean
     SetModeRequest:
       description: SetModeRequest sets the mode of hosts.
       type: object

@@ -54,12 +54,12 @@ type Service struct {
 	Owners []string `json:"owners,omitempty"`
 	// Uses are the packages that have a pending update and a file that its processes map.
 	Uses []string `json:"uses,omitempty"`
+	// StoppedBy are the packages whose pending update stops it for longer than a restart.
+	StoppedBy []string `json:"stopped_by,omitempty"`
 	// Listens is set if it has a socket that other machines can reach.
 	Listens bool `json:"listens,omitempty"`
 	// Language is set if it runs an interpreter, such as "python".
 	Language string `json:"language,omitempty"`
-	// StoppedBy are the packages whose pending update stops it for longer than a restart.
-	StoppedBy []string `json:"stopped_by,omitempty"`
 	// Dependents are the services that systemd restarts together with it.
 	Dependents []string `json:"dependents,omitempty"`
 	// Exempt is the code of why the host does not let afloat restart it.

@@ -238,6 +238,26 @@ func TestTruncatedSegmentIsAnError(t *testing.T) {
 	}
 }
 
+func TestDowntimeSurvivesASegment(t *testing.T) {
+	lists := [][]api.ServiceDowntime{{{Unit: "a.service", Millis: 1500, Stops: 2}, {Unit: "b.service", Millis: 9, Stops: 1, Lasts: true}}, nil}
+	b := newBuilder(time.Time{})
+	for _, list := range lists {
+		b.add(&record{HistoryEntry: api.HistoryEntry{Host: "a", Restarted: []string{"a.service"}, Downtime: list}})
+	}
+	s, err := decodeSegment(b.encode())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, want := range lists {
+		var got record
+		r := reader{data: s.rows[i]}
+		s.head(&r, &got)
+		if s.rest(&r, &got, nil); r.err != nil || !slices.Equal(got.Downtime, want) {
+			t.Errorf("row %d has %v (%v), want %v", i, got.Downtime, r.err, want)
+		}
+	}
+}
+
 func TestFloodIsBoundedAndItsLossIsShown(t *testing.T) {
 	x := newSite(t)
 	s := x.lead()
