@@ -16,7 +16,7 @@ func TestAloneCallerRestarted(t *testing.T) {
 	}
 	f.newArchive(manager("2", "systemctl restart manager")).install(manager("1", "true"))
 	f.script(h, `dpkg -i /lab/afloat-agent.deb; echo 'settle-for: 1s' >>/etc/afloat/agent.yaml
-printf '[Service]\nExecStart=/bin/sh -c "mkdir /run/once && afloat-agent update; sleep infinity"\n' >/etc/systemd/system/manager.service
+printf '[Service]\nSyslogIdentifier=afloat-agent\nExecStart=/bin/sh -c "mkdir /run/once && afloat-agent update; sleep infinity"\n' >/etc/systemd/system/manager.service
 systemctl start manager`)
 	f.awaitRun(h, "", alone.Done)
 	f.hasPackage(h, "manager", "2")

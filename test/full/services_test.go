@@ -163,7 +163,7 @@ func TestServicesRenewProxies(t *testing.T) {
 	}
 
 	const runs = "systemctl show -P InvocationID nginx haproxy"
-	before := strings.Fields(f.script(h, "echo 'restarts: {always: [haproxy]}' >>/etc/afloat/agent.yaml; "+runs))
+	before := strings.Fields(f.script(h, "echo 'restarts: {always: [{unit: haproxy}]}' >>/etc/afloat/agent.yaml; "+runs))
 	f.runsAlone(h, alone.Done, "undo", "openssl")
 	if after := strings.Fields(f.script(h, runs)); after[0] != before[0] || after[1] == before[1] {
 		t.Errorf("want a restart only of the unit that a rule names; the runs were %v, and are %v", before, after)

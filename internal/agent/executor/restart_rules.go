@@ -189,7 +189,8 @@ func (h *Executor) restartAfterUpdate(ctx context.Context, j *converge.Journal) 
 		return x, err
 	}
 	x.Reloaded = h.renew(ctx, inPlace, h.beganAt(j))
-	return x, h.restartUnlessStopped(ctx, j, without(inPlace, x.Reloaded), &x)
+	err = h.restartUnlessStopped(ctx, j, without(inPlace, x.Reloaded), &x)
+	return x, err
 }
 
 func without(units, gone []string) []string {

@@ -59,7 +59,7 @@ var programs = []program{
 	{name: "dpkg-deb", on: "deb", listed: "--contents --field --info"},
 
 	{name: "rpm", on: "rpm", parsed: []string{
-		"--query --all --changelog --file --nodigest --nosignature --package --provides --qf=x --queryformat=x --whatprovides",
+		"--query --all --changelog --file --list --nodigest --nosignature --package --provides --qf=x --queryformat=x --whatprovides",
 		"--verify --nodeps --nofiledigest --noscripts", "--erase --allmatches --nopostun --nopreun",
 		"--install --upgrade --oldpackage --replacefiles --replacepkgs"}},
 	{name: "dnf", on: "dnf4", help: []string{"--help", "repoquery --help"},
