@@ -62,7 +62,7 @@ func squid(s Start) []Check {
 }
 
 // exim also tests the template from which Debian generates the configuration at each start.
-// With --check, that tool writes its output file only for the configuration type "none".
+// With --check, that tool writes its output file only for the configuration type "none". An exim4.conf replaces the template.
 func exim(s Start) []Check {
 	if strings.HasPrefix(s.Program, "/etc/init.d/") {
 		s.Program, s.Args = s.Host.Tool(filepath.Base(s.Program)), nil
@@ -70,7 +70,8 @@ func exim(s Start) []Check {
 	if slices.ContainsFunc(s.Args, func(arg string) bool { return strings.HasPrefix(arg, "-C") || strings.HasPrefix(arg, "-D") }) {
 		return nil
 	}
-	generated := command(s.Root, s.Host.Tool("update-exim4.conf"), []string{"--check", "--output", "/run/afloat-exim.conf"})
+	templated := s.Root && !slices.Contains(s.Host.Names("/etc/exim4"), "exim4.conf")
+	generated := command(templated, s.Host.Tool("update-exim4.conf"), []string{"--check", "--output", "/run/afloat-exim.conf"})
 	return append(generated, command(true, s.Program, []string{"-bV"})...)
 }
 
@@ -122,21 +123,33 @@ func bind(s Start) []Check {
 	return asServer(append(command(ok, tool, o.only("t"), o.last("-c")), served...))
 }
 
-// nsd needs the path of its configuration, which its tool does not know.
+// nsd needs the path of its configuration, which its tool does not know. The server starts despite the tool's semantic errors.
 func nsd(s Start) []Check {
 	o, ok := s.options("46d", "cP", "c")
 	file := o.last("-c")
 	if file == nil && slices.Contains(s.Host.Names("/etc/nsd"), "nsd.conf") {
 		file = []string{"/etc/nsd/nsd.conf"}
 	}
-	return command(ok && file != nil, s.Host.Tool("nsd-checkconf"), file)
+	return complaining(`.*:\d+: .*error: |read .* failed`, command(ok && file != nil, s.Host.Tool("nsd-checkconf"), file))
 }
+
+// unboundTolerates matches the errors of unbound-checkconf with which the server starts all the same.
+var unboundTolerates = lazy.Regexp(`(log|pid)file directory does not exist|cannot bind same ports twice|is not known to work`)
 
 // unbound parses its configuration with the rights of its start, which -o does without opening the trust anchors.
 func unbound(s Start) []Check {
 	o, ok := s.options("dpv", "c", "c")
 	tool := s.Host.Tool("unbound-checkconf")
-	return append(asServer(command(ok, tool, o.last("-c"))), command(ok, tool, []string{"-o", "port"}, o.last("-c"))...)
+	full := asServer(command(ok, tool, o.last("-c")))
+	if len(full) > 0 && !strings.Contains(s.Before, "unbound-checkconf") {
+		full[0].Complaint = func(status int, output string) string {
+			if status == 0 || unboundTolerates().MatchString(output) {
+				return ""
+			}
+			return strings.TrimSpace(output)
+		}
+	}
+	return append(full, command(ok, tool, []string{"-o", "port"}, o.last("-c"))...)
 }
 
 var mariaDBError = lazy.Regexp(`(?m)(?:unknown (?:variable|option) '-*([a-z0-9]+)|Error while setting value|Found option without preceding group|Unknown suffix|Wrong group definition).*`)
@@ -208,9 +221,25 @@ func samba(s Start) []Check {
 	return complaining(`.*value is not|.*Error loading services`, command(!slices.ContainsFunc(s.Args, isOther), s.Host.Tool("testparm"), []string{"-s"}))
 }
 
+var failedJail = lazy.Regexp(`Errors in jail '(\w[^']*)'`)
+
+// fail2ban skips a bad jail at its start. So that counts only if the server runs the jail, which a restart would lose.
 func fail2ban(s Start) []Check {
 	if n := len(s.Args); n > 0 && s.Args[n-1] == "start" {
 		s.Args = s.Args[:n-1]
 	}
-	return getopt{flags: "xf", valued: "c", paths: "c", keep: "c", add: "-t", errors: `ERROR `}.checks(s)
+	checks := getopt{flags: "xf", valued: "c", paths: "c", keep: "c", add: "-t", errors: `ERROR `}.checks(s)
+	client := s.Host.Tool("fail2ban-client")
+	if len(checks) == 0 || client == "" {
+		return nil
+	}
+	o, _ := s.options("xf", "c", "c") // there would be no check otherwise
+	checks[0].Confirm = func(output string) [][]string {
+		question := []string{"ping"}
+		if m := failedJail().FindStringSubmatch(output); m != nil {
+			question = []string{"status", m[1]}
+		}
+		return [][]string{slices.Concat([]string{client}, o.only("c"), question)}
+	}
+	return checks
 }
