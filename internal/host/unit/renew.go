@@ -2,12 +2,18 @@ package unit
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/input"
+	"github.com/afloat-project/afloat/internal/base/lazy"
+	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/model/software"
 )
@@ -71,7 +77,44 @@ func (r *renewal) run(ctx context.Context) bool {
 	case software.Reload:
 		return u["CanReload"] == "yes" && r.reload(ctx)
 	case software.Handover: // systemd follows a service to a new main process only through its PIDFile
-		return u["Type"] == "forking" && u["PIDFile"] != "" && r.handOver(ctx)
+		return u["Type"] == "forking" && u["PIDFile"] != "" && !r.needsVariables(ctx) && r.handOver(ctx)
+	}
+	return false
+}
+
+// needsVariables reports whether the unit may set variables that a handover would drop, such as LD_PRELOAD.
+func (r *renewal) needsVariables(ctx context.Context) bool {
+	text, err := r.Ask(ctx, "systemctl", "show", "--property=ExecStart,Environment,EnvironmentFiles", "--", r.name)
+	return err != nil || setsVariables(text)
+}
+
+var assignment = lazy.Regexp(`(?m)(?:^|[\s"])(\w+)=`)
+
+// setsVariables reports whether a unit with some properties sets a variable other than those in its command.
+func setsVariables(properties string) bool {
+	u := parse(properties)
+	settings := []string{u["Environment"]}
+	for line := range strings.Lines(properties) {
+		file, isFile := strings.CutPrefix(line, "EnvironmentFiles=/")
+		if !isFile {
+			continue
+		}
+		file, _, _ = strings.Cut(file, " (ignore_errors=")
+		text, err := safefile.Bytes("/"+file, input.MaxSettings)
+		if strings.ContainsAny(file, "*?[") || err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return true
+		}
+		settings = slices.AppendSeq(settings, strings.Lines(string(text)))
+	}
+	for _, line := range settings {
+		if strings.HasPrefix(strings.TrimSpace(line), "#") {
+			continue
+		}
+		for _, m := range assignment().FindAllStringSubmatch(line, -1) {
+			if !strings.Contains(u["ExecStart"], "${"+m[1]+"}") && !strings.Contains(u["ExecStart"], "$"+m[1]+" ") {
+				return true
+			}
+		}
 	}
 	return false
 }
