@@ -89,6 +89,10 @@ func TestPostgreSQLUnfitPair(t *testing.T) {
 	primary.refusesDrain("cannot replicate from PEER")
 	set(primary, "primary_conninfo", "postgresql://postgres@127.0.0.1:"+standby.port)
 
+	set(primary, "primary_slot_name", "mine")
+	primary.refusesDrain("lacks the replication slot mine")
+	standby.execute("select pg_create_physical_replication_slot('mine', true)")
+
 	primary.execute("alter system set archive_command = 'false'")
 	set(primary, "archive_mode", "on")
 	primary.execute("create table t (n int)", "select pg_switch_wal()")
