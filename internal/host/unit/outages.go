@@ -18,7 +18,8 @@ const (
 )
 
 // Outages returns how long some services have been down since a time, as systemd has logged it: from the
-// beginning of each stop, or from an exit, until the next start has succeeded. It omits those that stayed up.
+// beginning of each stop, or from an exit, until the next start has succeeded or its socket listens again.
+// It omits those that stayed up.
 func (s *Systemd) Outages(ctx context.Context, names []string, since time.Time) ([]restart.Outage, error) {
 	if len(names) == 0 {
 		return nil, nil
@@ -28,7 +29,7 @@ func (s *Systemd) Outages(ctx context.Context, names []string, since time.Time) 
 		args = append(args, "MESSAGE_ID="+id)
 	}
 	for _, name := range names {
-		args = append(args, "UNIT="+name)
+		args = append(args, "UNIT="+name, "UNIT="+socketOf(name))
 	}
 	text, err := s.Ask(ctx, "journalctl", args...)
 	if err != nil {
@@ -39,17 +40,25 @@ func (s *Systemd) Outages(ctx context.Context, names []string, since time.Time) 
 		if !o.Lasts {
 			continue
 		}
-		// The log lacks a start while journald itself restarts.
-		if now, _ := s.Services(ctx, o.Unit); len(now) == 1 && now[0].Runs() {
+		now, _ := s.Services(ctx, o.Unit, socketOf(o.Unit)) // without them, the log stands
+		switch {
+		case len(now) > 0 && now[0].Name == o.Unit && now[0].Runs(): // the log lacks a start while journald itself restarts
 			all[i].Millis, all[i].Lasts = max(0, o.Millis-now[0].Age.Milliseconds()), false
+		case len(now) == 2 && now[0].State == Stopped && now[1].Runs(): // its next client starts it
+			all[i].Millis, all[i].Lasts = max(0, o.Millis-now[1].Age.Milliseconds()), false
 		}
 	}
 	return all, nil
 }
 
+func socketOf(service string) string { return strings.TrimSuffix(service, ".service") + ".socket" }
+
+// shortRun is how soon after a start an exit continues the outage before it.
+const shortRun = 10 * time.Second
+
 // outagesIn reads journal entries, the oldest first.
 func outagesIn(entries string, now time.Time) (all []restart.Outage) {
-	downSince := map[string]time.Time{}
+	downSince, upSince := map[string]time.Time{}, map[string]time.Time{}
 	for line := range strings.Lines(entries) {
 		var entry struct {
 			Unit string `json:"UNIT"`
@@ -60,12 +69,20 @@ func outagesIn(entries string, now time.Time) (all []restart.Outage) {
 			continue
 		}
 		micros, _ := strconv.ParseInt(entry.Time, 10, 64) // the journal writes digits
-		switch began, down := downSince[entry.Unit]; {
+		at, name := time.UnixMicro(micros), entry.Unit
+		if base, isSocket := strings.CutSuffix(name, ".socket"); isSocket && entry.ID == unitStarted {
+			name = base + ".service"
+		} else if isSocket {
+			continue
+		}
+		switch began, down := downSince[name]; {
+		case entry.ID == unitFailed && !down && at.Sub(upSince[name]) < shortRun:
+			downSince[name], all = upSince[name], restart.AddOutages(all, restart.Outage{Unit: name, Stops: -1})
 		case entry.ID != unitStarted && !down:
-			downSince[entry.Unit] = time.UnixMicro(micros)
+			downSince[name] = at
 		case entry.ID == unitStarted && down:
-			all = restart.AddOutages(all, restart.Outage{Unit: entry.Unit, Millis: max(0, time.UnixMicro(micros).Sub(began).Milliseconds()), Stops: 1})
-			delete(downSince, entry.Unit)
+			all, upSince[name] = restart.AddOutages(all, restart.Outage{Unit: name, Millis: max(0, at.Sub(began).Milliseconds()), Stops: 1}), at
+			delete(downSince, name)
 		}
 	}
 	for name, began := range downSince {
