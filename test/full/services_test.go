@@ -170,3 +170,27 @@ func TestServicesRenewProxies(t *testing.T) {
 	}
 	f.allServe(h, frontCrowd)
 }
+
+// TestServicesCannotStart has mistakes that the proxies' own tests accept, and a typing mistake behind another package's script.
+func TestServicesCannotStart(t *testing.T) {
+	f := crowdedHosts(t, frontCrowd, 1)
+	h := f.Hosts()[0]
+	certificate := func(version string) string {
+		return f.deb("certificate", version, "", map[string]string{"DEBIAN/postinst": "#!/bin/sh\n[ -z \"$2\" ] || systemctl try-restart lighttpd || true\n"})
+	}
+	f.newArchive(f.downloadUpdate("openssl").files(certificate("2"))...).install(certificate("1"))
+	f.script(h, `echo 'server { listen 22; }' >/etc/nginx/conf.d/taken.conf; echo 'bogus(' >>/etc/lighttpd/lighttpd.conf
+printf 'listen absent\n  bind 192.0.2.7:8091\n' >>/etc/haproxy/haproxy.cfg`)
+	run := f.runsAlone(h, alone.Incomplete, "update", "--verify-within=100s")
+	f.allServe(h, frontCrowd)
+	f.listsAllOldCode(h, run)
+	f.hasPackage(h, "certificate", "1")
+	for _, problem := range []string{"nginx.service could not start", "haproxy.service could not start", "lighttpd.service fails its test"} {
+		if !strings.Contains(run.Error, problem) {
+			t.Errorf("the result does not say %q", problem)
+		}
+	}
+	if len(run.Installed) == 0 || len(run.Blocked) > 0 {
+		t.Errorf("installed %v and blocked %v, want OpenSSL installed", run.Installed, run.Blocked)
+	}
+}

@@ -69,6 +69,9 @@ func (r *runner) takeServices(u *converge.Update) {
 		r.run.Downtime[i].Lasts = r.run.Downtime[i].Lasts && !slices.Contains(u.Services.Restart, r.run.Downtime[i].Unit)
 	}
 	r.run.Restarted, r.run.Downtime = union(r.run.Restarted, u.Services.Restart), restart.AddOutages(r.run.Downtime, u.Downtime...)
+	for _, name := range u.Unable {
+		r.fail(Incomplete, name+" could not start new processes, and keeps its old ones: see journalctl -u "+name)
+	}
 	for _, l := range u.Services.Left {
 		if !restart.Negligible(l.Unit, l.Code) && !slices.Contains(r.run.Stale, l) {
 			r.run.Stale = append(r.run.Stale, l)

@@ -21,13 +21,13 @@ func withoutUnits(units []string, lists ...[]string) []string {
 // restarted ends a StepRestart. An undo leaves out the services whose configuration fails its test.
 // That fault does not depend on the updates, so it clears them.
 func (u Update) restarted(x Outdated) Update {
-	done := withoutUnits(u.Units, x.Misconfigured, x.Untouched, x.Deferred)
+	done := withoutUnits(u.Units, x.Misconfigured, x.Untouched, x.Deferred, x.Unable)
 	u.Services.Restart, u.Stopped = unionOfUnits(u.Services.Restart, done), withoutUnits(u.Stopped, done)
-	u.Reloaded = x.Reloaded
+	u.Reloaded, u.Unable = x.Reloaded, unionOfUnits(withoutUnits(u.Unable, done), x.Unable)
 	for _, name := range x.Deferred {
 		u.Services.Left = append(slices.Clip(u.Services.Left), restart.Left{Unit: name, Code: reason.RestartNeedsStopped})
 	}
-	for _, name := range x.Misconfigured {
+	for _, name := range slices.Concat(x.Misconfigured, x.Unable) {
 		u.Services.Left = append(slices.Clip(u.Services.Left), restart.Left{Unit: name, Code: reason.ConfigTestFailed})
 	}
 	if len(x.Misconfigured) > 0 && u.Search != nil {

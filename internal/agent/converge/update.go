@@ -79,7 +79,8 @@ type Outdated struct {
 	// Untouched is for a StepRestart: the services that someone else has stopped. Deferred are those that depend on one.
 	Untouched, Deferred []string
 	// Reloaded is for a StepRestart: the services that have replaced their code without a restart.
-	Reloaded []string
+	// Unable have tried that, and keep running because their new processes did not start.
+	Reloaded, Unable []string
 }
 
 // Stepped returns the record of the result of a Perform that is a step of an update.

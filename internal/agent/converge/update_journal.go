@@ -71,6 +71,8 @@ type Update struct {
 	// Reloaded are those of them that have replaced their code without a restart. Postponed are the stale services that this trial leaves alone.
 	Reloaded  []string `json:"reloaded,omitempty"`
 	Postponed []string `json:"postponed,omitempty"`
+	// Unable are the services that keep running because their new processes did not start.
+	Unable []string `json:"unable,omitempty"`
 	// CaughtUp is set once this trial has restarted them after a failure.
 	CaughtUp bool `json:"caught_up,omitempty"`
 	// Downtime is how long services have been down since the update began, or since its last boot.

@@ -10,7 +10,7 @@ import (
 
 // renewer is what *unit.Systemd can do beyond Units.
 type renewer interface {
-	Renew(ctx context.Context, names []string, patience time.Duration) (renewed []string)
+	Renew(ctx context.Context, names []string, patience time.Duration) (renewed, unable []string)
 }
 
 // renewShare divides verify-within into the time for which a service's old workers may finish their requests.
@@ -26,18 +26,18 @@ func (h *Executor) renewable(ctx context.Context, rules restart.Rules, units, ch
 	return rules.Renewable(services, units, changed)
 }
 
-// renew returns the renewable units that have replaced all their old code. The others need a restart.
-func (h *Executor) renew(ctx context.Context, units []string, since time.Time) []string {
+// renew returns the renewable units that have replaced all their old code, and those that could not start new
+// processes and must keep running. The others need a restart.
+func (h *Executor) renew(ctx context.Context, units []string, since time.Time) (renewed, unable []string) {
 	r, able := h.hands.Units.(renewer)
 	if !able || len(units) == 0 {
-		return nil
+		return nil, nil
 	}
-	renewed := r.Renew(ctx, units, h.hands.within/renewShare)
-	if len(renewed) == 0 {
-		return nil
+	if renewed, unable = r.Renew(ctx, units, h.hands.within/renewShare); len(renewed) == 0 {
+		return nil, unable
 	}
 	services, _ := h.Services(ctx, since) // without them, nothing is verified
 	return slices.DeleteFunc(renewed, func(name string) bool {
 		return !slices.ContainsFunc(services, func(s restart.Service) bool { return s.Unit == name && s.Stale == "" })
-	})
+	}), unable
 }

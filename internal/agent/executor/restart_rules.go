@@ -68,7 +68,7 @@ func (h *Executor) withholdsReboot(rules restart.Rules, services []restart.Servi
 func touchedBy(o restart.Outcome, services []restart.Service, changed []string) []string {
 	touched := slices.Clone(o.Restart)
 	for _, s := range services {
-		own := slices.ContainsFunc(slices.Concat(s.Owners, s.StoppedBy), func(name string) bool { return slices.Contains(changed, name) })
+		own := slices.ContainsFunc(s.Scripted(), func(name string) bool { return slices.Contains(changed, name) })
 		if own && !slices.Contains(touched, s.Unit) && !strings.Contains(s.Unit, "/") {
 			touched = append(touched, s.Unit)
 		}
@@ -188,8 +188,8 @@ func (h *Executor) restartAfterUpdate(ctx context.Context, j *converge.Journal) 
 	if err := h.restartUnlessStopped(ctx, j, without(units, inPlace), &x); err != nil {
 		return x, err
 	}
-	x.Reloaded = h.renew(ctx, inPlace, h.beganAt(j))
-	err = h.restartUnlessStopped(ctx, j, without(inPlace, x.Reloaded), &x)
+	x.Reloaded, x.Unable = h.renew(ctx, inPlace, h.beganAt(j))
+	err = h.restartUnlessStopped(ctx, j, without(inPlace, slices.Concat(x.Reloaded, x.Unable)), &x)
 	return x, err
 }
 

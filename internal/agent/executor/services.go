@@ -78,7 +78,8 @@ func (h *Executor) restartServices(ctx context.Context, a converge.Action) error
 	}
 	if a.Object == wire.Needed {
 		inPlace := h.renewable(ctx, h.Journal.State.Desired.Restarts, due, nil, time.Time{})
-		due = without(due, h.renew(ctx, inPlace, time.Time{}))
+		renewed, unable := h.renew(ctx, inPlace, time.Time{})
+		due = without(due, slices.Concat(renewed, unable))
 	}
 	for _, name := range due {
 		// A stale service that refuses manual restarts must not keep the others from theirs.

@@ -53,7 +53,7 @@ func changesAny(t pkgmgr.Transaction, names []string) bool {
 
 // scripts reports whether a transaction has a package whose scripts may stop or restart a service.
 func scripts(t pkgmgr.Transaction, s restart.Service) bool {
-	return changesAny(t, s.Owners) || changesAny(t, s.StoppedBy)
+	return changesAny(t, s.Scripted())
 }
 
 func withoutScriptsOf(t pkgmgr.Transaction, wanted []packages.Package, services []restart.Service, misconfigured []converge.Misconfigured) (pkgmgr.Transaction, error) {

@@ -1,7 +1,9 @@
 package pkgdb
 
 import (
+	"bytes"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -16,23 +18,37 @@ import (
 // Nothing declares that, so this reads the scripts. The answer only orders an installation. RPM packages restart
 // their services at the end of the transaction, and are not read.
 func (d Database) Stoppers() map[string][]string {
-	stoppers := map[string][]string{}
-	files, _ := filepath.Glob(filepath.Join(d.Root, "var/lib/dpkg/info/*.pre[ri][mn]*")) // the pattern is valid
+	return d.commands("*.pre[ri][mn]*", stopCommand(), "stop", "--now")
+}
+
+// Restarters is Stoppers for the commands that restart something once an update is unpacked.
+func (d Database) Restarters() map[string][]string {
+	return d.commands("*.postinst", restartCommand(), "restart")
+}
+
+// commands returns the words of some commands by package. It parses only the scripts that have one of the hints.
+func (d Database) commands(scripts string, command *regexp.Regexp, hints ...string) map[string][]string {
+	found := map[string][]string{}
+	files, _ := filepath.Glob(filepath.Join(d.Root, "var/lib/dpkg/info", scripts)) // the pattern is valid
 	for _, file := range files {
 		script, _ := safefile.Bytes(file, input.MaxSettings) // the package may have just been removed
+		if !slices.ContainsFunc(hints, func(hint string) bool { return bytes.Contains(script, []byte(hint)) }) {
+			continue
+		}
 		name, _, _ := strings.Cut(strings.TrimSuffix(filepath.Base(file), filepath.Ext(file)), ":")
-		if words := stopsOnUpgrade(string(script)); len(words) > 0 {
-			stoppers[name] = append(stoppers[name], words...)
+		if words := runsOnUpgrade(string(script), command); len(words) > 0 {
+			found[name] = append(found[name], words...)
 		}
 	}
-	return stoppers
+	return found
 }
 
 var (
-	stopCommand = lazy.Regexp(`(^|\s)(--)?stop(_\w+)?([\s;]|$)`)
-	upgradeWord = lazy.Regexp(`(^|[^-\w])upgrade\b`)
-	otherAction = lazy.Regexp(`\b(remove|purge|deconfigure|install|failed-upgrade|abort-upgrade)\b`)
-	caseArm     = lazy.Regexp(`^\(?[-\w*"'| ]+\)`)
+	stopCommand    = lazy.Regexp(`(^|\s)(--)?stop(_\w+)?([\s;]|$)|\b(disable|mask)\b.* --now\b|--now (disable|mask)\b`)
+	restartCommand = lazy.Regexp(`\b(systemctl|deb-systemd-invoke|invoke-rc\.d|service)\s(.*\s)?(try-)?restart([\s;]|$)`)
+	upgradeWord    = lazy.Regexp(`(^|[^-\w])(upgrade|configure)\b`)
+	otherAction    = lazy.Regexp(`\b(remove|purge|deconfigure|install|failed-upgrade|abort-upgrade)\b`)
+	caseArm        = lazy.Regexp(`^\(?[-\w*"'| ]+\)`)
 	// stopFunction matches the definition of a function whose calls count instead.
 	stopFunction = lazy.Regexp(`(?ms)^stop\w* *\(\).*?^}`)
 	blockEnd     = lazy.Regexp(`(^|;\s*)(fi|esac)\b`)
@@ -50,11 +66,9 @@ func skipsUpgrade(condition string) bool {
 	}
 }
 
-// stopsOnUpgrade returns the words of the commands with which a maintainer script stops something in an upgrade.
-func stopsOnUpgrade(script string) (words []string) {
-	if !strings.Contains(script, "stop") {
-		return nil
-	}
+// runsOnUpgrade returns the words of the matching commands that a maintainer script runs in an upgrade, and of their loops.
+func runsOnUpgrade(script string, command *regexp.Regexp) (words []string) {
+	loop := ""
 	type block struct{ skipped, taken bool } // taken is set once an upgrade has entered an arm of a case
 	open := []block{{}}                      // the script, and each open if and case
 	for line := range strings.Lines(stopFunction().ReplaceAllString(script, "")) {
@@ -64,6 +78,10 @@ func stopsOnUpgrade(script string) (words []string) {
 		switch inner := &open[len(open)-1]; {
 		case first == "if", first == "case":
 			open = append(open, block{skipped: first == "if" && skipsUpgrade(line)})
+		case first == "for":
+			loop = line
+		case first == "done":
+			loop = ""
 		case first == "elif", first == "else":
 			inner.skipped = skipsUpgrade(line)
 		case caseArm().MatchString(line):
@@ -72,8 +90,11 @@ func stopsOnUpgrade(script string) (words []string) {
 		}
 		guarded := strings.HasPrefix(line, "[") && skipsUpgrade(line)
 		runs := !guarded && !slices.ContainsFunc(open, func(b block) bool { return b.skipped })
-		if runs && first != "echo" && stopCommand().MatchString(line) {
-			words = append(words, strings.FieldsFunc(line, func(c rune) bool { return strings.ContainsRune(" \t'\";", c) })...)
+		if runs && first != "echo" && command.MatchString(line) {
+			words = append(words, strings.FieldsFunc(loop+" "+line, func(c rune) bool { return strings.ContainsRune(" \t'\";", c) })...)
+		}
+		if strings.HasSuffix(line, "; done") {
+			loop = ""
 		}
 		if len(open) > 1 && blockEnd().MatchString(line) {
 			open = open[:len(open)-1]

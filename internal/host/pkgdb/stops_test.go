@@ -21,6 +21,10 @@ func TestStoppers(t *testing.T) {
 		"stop_it () {\n invoke-rc.d app stop\n}\nif [ \"$1\" = remove ]; then\n stop_it\nfi":                                 false,
 		"case \"$1\" in\n upgrade)\n  true\n  ;;\n *)\n  invoke-rc.d app stop\n  ;;\nesac":                                   false,
 		"case \"$1\" in\n remove)\n  true\n  ;;\n *)\n  invoke-rc.d app stop\n  ;;\nesac":                                    true,
+		"systemctl disable --now app.service":                                                                                true,
+		"systemctl disable app.service; systemctl enable other":                                                              false,
+		"for u in app other; do\n systemctl stop $u\ndone":                                                                   true,
+		"for u in app; do true; done\nsystemctl stop other":                                                                  false,
 		". /usr/share/app/functions\nstop_version app":                                                                       true,
 	} {
 		root := t.TempDir()
@@ -38,6 +42,19 @@ func TestStoppers(t *testing.T) {
 			return slices.Contains(got[pkg], "app") || slices.Contains(got[pkg], "app.service")
 		}
 		if names("app-1.2") != stops || names("other") != stops || names("third") {
+			t.Errorf("%s\ngives %q", script, got)
+		}
+	}
+}
+
+func TestRestarts(t *testing.T) {
+	for script, restarts := range map[string]bool{
+		`[ -z "$2" ] || systemctl try-restart app || true`:                                                              true,
+		"case $1 in\n configure|abort-upgrade)\n  for u in app other; do\n   invoke-rc.d $u restart\n  done\n ;;\nesac": true,
+		"if dpkg --compare-versions \"$2\" lt 2.36; then\n systemctl restart app\nfi":                                   false,
+		"systemctl reload app\necho please run systemctl restart app":                                                   false,
+	} {
+		if got := runsOnUpgrade(script, restartCommand()); slices.Contains(got, "app") != restarts {
 			t.Errorf("%s\ngives %q", script, got)
 		}
 	}

@@ -21,12 +21,12 @@ import (
 
 // surveyCache keeps the answers that take longest, so that a drained host does not wait for them.
 type surveyCache struct {
-	mu       sync.Mutex // held for a whole survey
-	database string     // the stamp of the packages when owners was begun
-	owners   map[string][]string
-	stoppers map[string][]string // see pkgdb.Database.Stoppers
-	units    map[string]knownUnit
-	exempted needrestartCache
+	mu                   sync.Mutex // held for a whole survey
+	database             string     // the stamp of the packages when owners was begun
+	owners               map[string][]string
+	stoppers, restarters map[string][]string // see pkgdb.Database.Stoppers
+	units                map[string]knownUnit
+	exempted             needrestartCache
 }
 
 type knownUnit struct {
@@ -71,7 +71,7 @@ func (h *Host) Services(ctx context.Context, rules restart.Rules, since time.Tim
 	var services []restart.Service
 	for _, r := range all {
 		s := r.describe(c.owners, exempted[r.Name], since.IsZero())
-		s.StoppedBy = stoppersOf(&s, c.stoppers)
+		s.StoppedBy, s.RestartedBy = actingOn(&s, c.stoppers), actingOn(&s, c.restarters)
 		rules.OfHost(&s)
 		if standalone.Spares(rules, &s) {
 			s.Exempt = reason.RestartNeverHost
@@ -186,7 +186,7 @@ func dependentsOf(known map[string]knownUnit, name string, seen []string) (servi
 func (h *Host) findOwners(ctx context.Context, database pkgdb.Database, all []*running, full bool) error {
 	c, old := &h.survey, h.survey.owners
 	if stamp := h.PackageStamp(); full && stamp != c.database {
-		c.database, old, c.stoppers = stamp, nil, database.Stoppers()
+		c.database, old, c.stoppers, c.restarters = stamp, nil, database.Stoppers(), database.Restarters()
 	}
 	owners, unknown := map[string][]string{}, []string{}
 	if !full {
@@ -237,13 +237,13 @@ func (r *running) describe(owners map[string][]string, exempt reason.Code, uses 
 	return s
 }
 
-// stoppersOf returns the packages that stop a service: its own if they stop anything, and others that name it.
-func stoppersOf(s *restart.Service, stoppers map[string][]string) (names []string) {
+// actingOn returns the packages whose commands concern a service: its own if they have any, and others that name it.
+func actingOn(s *restart.Service, commands map[string][]string) (names []string) {
 	isService := func(word string) bool {
 		unit := strings.TrimSuffix(word, ".service") + ".service"
 		return unit == s.Unit || slices.Contains(s.Aliases, unit)
 	}
-	for name, words := range stoppers {
+	for name, words := range commands {
 		if slices.Contains(s.Owners, name) || slices.ContainsFunc(words, isService) {
 			names = append(names, name)
 		}

@@ -25,24 +25,31 @@ const (
 )
 
 // Renew has those of some services replace their own processes that can do so without closing their sockets.
-// It returns the ones that have. The start of the new processes and the end of the old ones each get some time.
-// The others need a restart, and may have both kinds of processes until then. Repeating it after a crash is safe.
-func (s *Systemd) Renew(ctx context.Context, names []string, patience time.Duration) (renewed []string) {
+// It returns the ones that have, and those whose new processes did not start, which a restart would take down.
+// The start of the new processes and the end of the old ones each get some time. The others need a restart, and may
+// have both kinds of processes until then. Repeating it after a crash is safe.
+func (s *Systemd) Renew(ctx context.Context, names []string, patience time.Duration) (renewed, unable []string) {
 	all, _ := Processes("/") // without them, all are restarted
-	done := make([]bool, len(names))
+	done, failed := make([]bool, len(names)), make([]bool, len(names))
 	var renewing sync.WaitGroup
 	for i, name := range names {
 		if slices.ContainsFunc(all[name], func(p Process) bool { return renewalOf(p) != "" }) {
-			renewing.Go(func() { done[i] = (&renewal{Systemd: s, name: name, patience: patience, before: all[name]}).run(ctx) })
+			r := &renewal{Systemd: s, name: name, patience: patience, before: all[name]}
+			renewing.Go(func() {
+				done[i] = r.run(ctx)
+				failed[i] = !done[i] && r.tried && r.unchanged(ctx)
+			})
 		}
 	}
 	renewing.Wait()
 	for i, name := range names {
 		if done[i] {
 			renewed = append(renewed, name)
+		} else if failed[i] {
+			unable = append(unable, name)
 		}
 	}
-	return renewed
+	return renewed, unable
 }
 
 func renewalOf(p Process) software.Renewal {
@@ -56,6 +63,8 @@ type renewal struct {
 	patience time.Duration
 	before   []Process
 	main     Process
+	// tried is set once it has been told to start new processes.
+	tried bool
 }
 
 // state returns the unit's properties, or nil unless it is active and has no job.
@@ -119,7 +128,16 @@ func setsVariables(properties string) bool {
 	return false
 }
 
+// unchanged reports whether the service runs with workers from before, and has no new one.
+func (r *renewal) unchanged(ctx context.Context) bool {
+	all, _ := Processes("/") // it then has none
+	now := all[r.name]
+	return len(now) > 1 && !slices.ContainsFunc(now, func(p Process) bool { return !r.isOld(p) && p.Program == r.main.Program }) &&
+		r.state(ctx)["MainPID"] == strconv.Itoa(r.main.PID)
+}
+
 func (r *renewal) reload(ctx context.Context) bool {
+	r.tried = true
 	if _, err := r.Ask(ctx, "systemctl", "reload", "--", r.name); err != nil {
 		return false
 	}
@@ -139,7 +157,7 @@ func (r *renewal) handOver(ctx context.Context) bool {
 	ended := func(now []Process) bool {
 		return !slices.ContainsFunc(now, func(p Process) bool { return p.PID == r.main.PID })
 	}
-	if !r.signal(ctx, "USR2") || !r.await(ctx, r.patience, started) || !r.signal(ctx, "QUIT") {
+	if r.tried = r.signal(ctx, "USR2"); !r.tried || !r.await(ctx, r.patience, started) || !r.signal(ctx, "QUIT") {
 		return false
 	}
 	if !r.await(ctx, r.patience, ended) { // this ends only the connections that the old workers still have

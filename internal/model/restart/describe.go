@@ -66,13 +66,13 @@ func Why(code reason.Code) string {
 	case reason.RestartUserUnit:
 		return "it belongs to a user's service manager"
 	case reason.RestartRefused:
-		return "it refuses manual restarts"
+		return "it refuses manual restarts, or its unit file is gone"
 	case reason.RestartPropagates:
 		return "an exempt service would restart with it"
 	case reason.RestartNeedsStopped:
 		return "it depends on a service that someone else had stopped"
 	case reason.ConfigTestFailed:
-		return "its configuration fails its test"
+		return "it would not start again with its present configuration"
 	case reason.RestartInterpreted:
 		return "it may have loaded an updated module"
 	case reason.RestartNotOrdered:

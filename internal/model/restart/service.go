@@ -25,6 +25,8 @@ type Service struct {
 	Uses []string `json:"uses,omitempty" since:"2"`
 	// StoppedBy are the packages whose update stops it for longer than a restart. A report has those with a pending update.
 	StoppedBy []string `json:"stopped_by,omitempty" since:"2"`
+	// RestartedBy are the packages whose scripts restart it by name. Only the host knows them.
+	RestartedBy []string `json:"-"`
 	// Listens is set if it has a socket that other machines can reach.
 	Listens bool `json:"listens,omitempty" since:"2"`
 	// Language is set if it runs an interpreter, which does not map the modules that it has loaded.
@@ -93,6 +95,9 @@ func (s *Service) CauseOf(changed []string) Cause {
 	}
 	return ""
 }
+
+// Scripted returns the packages whose scripts may stop or restart the service.
+func (s *Service) Scripted() []string { return slices.Concat(s.Owners, s.StoppedBy, s.RestartedBy) }
 
 // Stopped returns the services that an update of some packages stops for longer than a restart.
 func Stopped(all []Service, changed []string) (units []string) {
