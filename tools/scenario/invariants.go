@@ -132,6 +132,8 @@ type hostTruth struct {
 	// vanished is set if the host last went down without telling the server.
 	vanished bool
 	needs    map[string]*need // by package
+	// released is when the operator last released it, which ends the suspicions that it has raised.
+	released time.Time
 	// orders has the order under which each version was installed.
 	orders map[packages.Release]string
 	// undos has the last undo of each bad version.

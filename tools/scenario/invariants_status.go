@@ -183,7 +183,10 @@ func (a *auditor) mustShow(i int) (all []fault) {
 		}
 		r := a.releases[packages.ReleaseOf(n.offered.Name, n.offered.Version)]
 		if n.bad.Equal(now) {
-			if r != nil && slices.ContainsFunc(r.trials, func(t *exposure) bool { return t.failedBy(now.Add(-day)) }) && len(t.faults) == 0 {
+			known := func(t *exposure) bool {
+				return t.failedBy(now.Add(-day)) && (t.fails.After(a.truth[t.host].released) || r.provenFor(i, now))
+			}
+			if r != nil && slices.ContainsFunc(r.trials, known) && len(t.faults) == 0 {
 				all = append(all, badVersion)
 			}
 			continue

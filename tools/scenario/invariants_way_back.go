@@ -182,6 +182,7 @@ func (r *runner) resumeReverts(ctx context.Context, _ line) error {
 	for _, id := range slices.Sorted(maps.Keys(a.brokenBy)) {
 		for _, i := range slices.Sorted(maps.Keys(a.brokenBy[id])) {
 			err = errors.Join(err, r.shell(ctx, line{text: "afloat host release " + r.hosts[i].name + " --reason scenario"}))
+			a.truth[i].released = a.now()
 		}
 	}
 	clear(a.brokenBy)
