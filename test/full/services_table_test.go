@@ -39,7 +39,7 @@ type crowd struct {
 
 var frontCrowd = crowd{
 	name: "front",
-	image: "--install=apache2,bind9,caddy,cron,dovecot-imapd,exim4-daemon-light,haproxy,lighttpd,mariadb-server,memcached,mosquitto,needrestart," +
+	image: "--install=apache2,bind9,caddy,cron,dovecot-imapd,exim4-daemon-light,haproxy,lighttpd,mariadb-server,memcached,mosquitto,needrestart," + //nolint:misspell // an MQTT broker
 		"openssh-server,pgbouncer,php-fpm,postgresql,redis-server,rsyslog,squid,supervisor,tinyproxy,unattended-upgrades",
 	stopped: []string{"dovecot.service", "exim4.service", "mariadb.service", "postgresql@15-main.service"},
 	services: []realService{
@@ -52,7 +52,7 @@ var frontCrowd = crowd{
 		{"lighttpd", 8082, httpClient, "lighttpd", "/etc/lighttpd/lighttpd.conf", "bogus 1"},
 		{"mariadb", 3306, greeting(`MariaDB`), "MariaDB", "/etc/mysql/mariadb.conf.d/50-server.cnf", "[mysqld]\ninnodb_bufer_pool_size=256M"},
 		{unit: "memcached", port: 11211, client: client{"tcp", "version\r\n", `^VERSION`}},
-		{unit: "mosquitto", port: 1883, client: client{"tcp", "\x10\x0d\x00\x04MQTT\x04\x02\x00\x3c\x00\x01a", `^\x20\x02\x00\x00`}},
+		{unit: "mosquitto", port: 1883, client: client{"tcp", "\x10\x0d\x00\x04MQTT\x04\x02\x00\x3c\x00\x01a", `^\x20\x02\x00\x00`}}, //nolint:misspell // its name
 		{"named", 53, client{"udp", dnsClient.request, `(?s)^AF\x84.*\x7f\x00\x00\x01`}, "BIND", "/etc/bind/db.shop", "www CNAME ns"},
 		{"nginx", 8000, httpClient, "nginx", "/etc/nginx/nginx.conf", "bogus;"},
 		{unit: "pgbouncer", port: 6432, client: postgresClient},
