@@ -54,6 +54,12 @@ func (a *Agents) Disturbed(i int) bool { return a.w.hosts[i].pkgs.isDisturbed(a.
 func (a *Agents) Repair(i int) {
 	h := &a.w.hosts[i]
 	h.pkgs.damage, h.pkgs.disturbed = nil, [disturbances]span{}
+	a.heal(i)
+}
+
+// heal ends a host's failure if no cause of it is left.
+func (a *Agents) heal(i int) {
+	h := &a.w.hosts[i]
 	if h.m != nil {
 		h.m.sick = h.m.sick && h.broken(a.w.now)
 	}
@@ -64,6 +70,7 @@ func (a *Agents) Repair(i int) {
 func (a *Agents) NeedVersion(i int, name string, needed bool) {
 	p := a.w.hosts[i].pkgs
 	if delete(p.needs, name); !needed {
+		a.heal(i)
 		return
 	}
 	if p.needs == nil {
