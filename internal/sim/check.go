@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -43,7 +44,7 @@ type checked struct {
 	left     map[string]place // by rollout: where it was when another got its lease
 	gen      uint64
 	replaced bool                     // another machine has taken its place in the fleet
-	liveFrom map[bundle.Digest]string // the last rollout that gave it each live patch
+	liveFrom []string                 // the rollouts that gave it a live patch, oldest first
 	wasOut   bool                     // when it was admitted last, or told to go back: taking it cost nothing
 	rescued  bool                     // it was told to go back because of harm, to itself or to others
 	harmed   map[string]bundle.Digest // by what, for a crash that an earlier fault brought about
@@ -147,10 +148,7 @@ func (c *checker) moved(id fleet.HostID, m state.Move, at time.Time) {
 		h.starts, c.starts, h.applied = append(h.starts, s), append(c.starts, s), time.Time{}
 		if r := c.w.state.Rollout(m.Rollout); r != nil && r.Policy.Target.Action == policy.Live && m.Live != "" && m.Act == nil { // a fallback keeps what the host runs
 			c.rollout(m.Rollout).live[m.Live] = true
-			if h.liveFrom == nil {
-				h.liveFrom = map[bundle.Digest]string{}
-			}
-			h.liveFrom[m.Live] = m.Rollout
+			h.liveFrom = append(h.liveFrom, m.Rollout)
 		}
 	} else if h.rollout != m.Rollout {
 		c.w.fail("host %s is moved to %s by rollout %s, it belongs to %q", id, m.To, m.Rollout, h.rollout)
@@ -369,8 +367,12 @@ func (c *checker) gone(id string) {
 // keepsFromOther reports whether a host has a bundle from a rollout that was not reverted. A revert
 // of the same bundle on other hosts leaves it there.
 func (c *checker) keepsFromOther(id fleet.HostID, reverted string, d bundle.Digest) bool {
-	from := c.rollout(c.host(id).liveFrom[d])
-	return from != c.rollout(reverted) && from.live[d] && !from.reverted
+	for _, giver := range slices.Backward(c.host(id).liveFrom) {
+		if from := c.rollout(giver); from.live[d] {
+			return giver != reverted && !from.reverted
+		}
+	}
+	return false
 }
 
 // within is how many starts lie in the last span, of one rollout or ("") of all.

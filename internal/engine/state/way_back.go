@@ -24,7 +24,10 @@ func nonce(rollout string, generation uint64) string {
 
 // GenerationOfNonce returns the generation that a nonce names, or 0.
 func GenerationOfNonce(nonce string) uint64 {
-	_, number, _ := strings.Cut(nonce, "-")
+	_, number, found := strings.Cut(nonce, "-")
+	if !found { // most reports have no nonce, and the error below would be allocated for each
+		return 0
+	}
 	generation, _ := strconv.ParseUint(number, 10, 64)
 	return generation
 }
