@@ -45,7 +45,7 @@ func downtimeRound(t *testing.T) map[string]float64 {
 	// With its socket, the probes themselves would start MariaDB in the middle of its update.
 	f.everywhere(shopService + `
 systemctl mask --quiet --now mariadb.socket mariadb-extra.socket; systemctl restart mariadb
-echo '$nrconf{restart} = "a";' >/etc/needrestart/conf.d/lab.conf
+echo '$nrconf{restart} = "a"; $nrconf{override_rc}{qr(^lab-guest)} = 0;' >/etc/needrestart/conf.d/lab.conf
 echo 'Unattended-Upgrade::Origins-Pattern:: "suite=` + archiveSuite + `";' >` + localAptConfig)
 	var plainStops map[string]int
 	for i, updater := range []struct{ name, script string }{
