@@ -15,8 +15,9 @@ import (
 // Stoppers returns the installed packages whose scripts stop something before an update is unpacked, each with the
 // words of those commands. The service then stays down until the package is configured.
 //
-// Nothing declares that, so this reads the scripts. The answer only orders an installation. RPM packages restart
-// their services at the end of the transaction, and are not read.
+// Nothing declares that, so this reads the scripts. The answer orders an installation, and says which packages
+// to leave out for a misconfigured service. RPM packages restart their services at the end of the
+// transaction, and are not read.
 func (d Database) Stoppers() map[string][]string {
 	return d.commands("*.pre[ri][mn]*", stopCommand(), "stop", "--now")
 }
