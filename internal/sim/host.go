@@ -48,15 +48,15 @@ type host struct {
 	away    bool          // has not joined yet
 	quiet   bool          // sends nothing of its own
 	given   bool          // the server takes its heartbeats as given
+	idle    bool          // as accounted
+	words   bool          // the last boot ended in a crash that left a sign
 	heard   uint64        // the newest report that the server has
 	skew    time.Duration // of its wall clock
 	loads   []converge.Key
-	idle    bool // as accounted
 	// standard is the kernel that boots by default.
 	standard string
 	blind    string        // why it cannot see crash evidence
 	harmed   bundle.Digest // what made this boot print an oops, "" for nothing
-	words    bool          // the last boot ended in a crash that left a sign
 	m        *machine
 	checked  *converge.Checked // nil until a policy's checks have run in this boot
 	monitor  *wire.Monitor     // nil unless the server asks for the host's health

@@ -23,6 +23,16 @@ type HostStatus struct {
 	Shared bool
 	// FallsBack is set if it updates itself once its server stays away. It is known from the host's first request for orders.
 	FallsBack bool
+	// Unheard: nothing came since it is listened for, so it may be alive or not.
+	Unheard bool
+	// absent is set if it was offline when the caller began to listen anew, and has not been heard since.
+	absent bool
+	// Restored: Report was read from the store, and may be older than the last decisions.
+	Restored bool
+	// Behind: see Behind.
+	Behind bool
+	// Relabelled: it got other labels since the planners were told.
+	Relabelled bool
 	// Replaces is the host that it stands in for, by its labels.
 	Replaces fleet.HostID
 	// Peers is its group, by the services that it ran when nothing was wrong. peersOf is their description.
@@ -46,16 +56,6 @@ type HostStatus struct {
 	Joined time.Time
 	// Unlisted is since when its reports have had no usable list of updates, zero while they have one.
 	Unlisted time.Time
-	// Unheard: nothing came since it is listened for, so it may be alive or not.
-	Unheard bool
-	// absent is set if it was offline when the caller began to listen anew, and has not been heard since.
-	absent bool
-	// Restored: Report was read from the store, and may be older than the last decisions.
-	Restored bool
-	// Behind: see Behind.
-	Behind bool
-	// Relabelled: it got other labels since the planners were told.
-	Relabelled bool
 	// Report is its last one, zero before the first. It is large, and comes last so that
 	// the other fields share few cache lines.
 	Report wire.Report

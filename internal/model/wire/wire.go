@@ -286,8 +286,7 @@ type Report struct {
 	// Going is in the last report of a boot that ends in order.
 	Going      Going        `json:"going,omitempty" since:"2"`
 	Labels     fleet.Labels `json:"labels,omitempty"`
-	Mode       fleet.Mode   `json:"mode"`              // effective mode: min(ceiling, Desired.Mode)
-	Stopped    bool         `json:"stopped,omitempty"` // /etc/afloat/stop is there
+	Mode       fleet.Mode   `json:"mode"` // effective mode: min(ceiling, Desired.Mode)
 	Live       []LivePatch  `json:"live,omitempty"`
 	Epoch      uint64       `json:"epoch"`      // highest epoch accepted
 	Generation uint64       `json:"generation"` // generation this phase belongs to
@@ -305,14 +304,17 @@ type Report struct {
 	// a new boot id) or had nothing left to do. "" before the first.
 	Nonce string `json:"nonce,omitempty"`
 	// Out: the host is out of rotation now.
-	Out bool `json:"out,omitempty"`
+	Out     bool `json:"out,omitempty"`
+	Stopped bool `json:"stopped,omitempty"` // /etc/afloat/stop is there
+	// GuardsReverts is set if the agent knows Desired.Guarded, and takes no data store to an earlier series unasked.
+	GuardsReverts bool `json:"guards_reverts,omitempty" since:"2"`
+	// RestartRules is set by agents that follow Desired.Restarts, also before they have looked at their services.
+	RestartRules bool `json:"restart_rules,omitempty" since:"2"`
 	// Abilities are the actions this agent can carry out beside ActionLive;
 	// none means only that one.
 	Abilities []Action `json:"abilities,omitempty"`
 	// Kinds are the actions that this agent can read, enabled or not. Older agents list none.
 	Kinds []Action `json:"kinds,omitempty" since:"2"`
-	// GuardsReverts is set if the agent knows Desired.Guarded, and takes no data store to an earlier series unasked.
-	GuardsReverts bool `json:"guards_reverts,omitempty" since:"2"`
 	// PolicyChecks says whether the agent runs Desired.Checks.
 	PolicyChecks CheckSupport `json:"policy_checks,omitempty" since:"2"`
 	// Health is the result of Orders.Monitor.
@@ -341,8 +343,6 @@ type Report struct {
 	UpdateResult *UpdateResult `json:"update_result,omitempty" since:"2"`
 	// Troubles are the lasting symptoms within Desired.Watch of an update.
 	Troubles []Trouble `json:"troubles,omitempty" since:"2"`
-	// RestartRules is set by agents that follow Desired.Restarts, also before they have looked at their services.
-	RestartRules bool `json:"restart_rules,omitempty" since:"2"`
 	// Services is nil for older agents, and until the agent has looked.
 	Services *Services `json:"services,omitempty" since:"2"`
 	// Restarts is nil unless the current order has restarted services, or left some with old code.
