@@ -129,6 +129,11 @@ func (t *turn) clientsUndoDue(r *rollout.Rollout, q rollout.Inquiry, all *troubl
 	return q.Failed.Add(scaled(r, outageWait))
 }
 
+// clientsFailed reports whether the hosts that were asked during a canary's soak fail their checks.
+func clientsFailed(r *rollout.Rollout, canary fleet.HostID) bool {
+	return slices.ContainsFunc(r.Inquiries, func(q rollout.Inquiry) bool { return q.Server == canary && q.Shared })
+}
+
 func clientSymptom(r *rollout.Rollout) verdict.Symptom {
 	if len(r.Policy.Checks) > 0 {
 		return verdict.Symptom{Code: verdict.PolicyCheck}

@@ -165,7 +165,10 @@ func (t *turn) reportElsewhere(r *rollout.Rollout, suspects []packages.Release) 
 }
 
 func (t *turn) tryUndo(r *rollout.Rollout, seen *inventory.HostStatus, x state.Trouble, test state.UndoTest) {
-	test.Ordered, test.Evidence.Symptom, test.Evidence.Failures, test.Evidence.Isolated = t.Now, x.Symptom, 1, x.Isolated
+	test.Ordered, test.Evidence.Symptom, test.Evidence.Isolated = t.Now, x.Symptom, x.Isolated
+	if !test.ForOthers || clientsFailed(r, seen.ID) { // a host that is picked because of an outage has not been seen to cause it
+		test.Evidence.Failures = 1
+	}
 	if result := seen.Report.UpdateResult; x.Final && result != nil {
 		test.UnitLog = result.UnitLog
 	}

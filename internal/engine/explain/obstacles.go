@@ -58,7 +58,7 @@ func obstaclesOf(s *state.State, v *inventory.Inventory, r *rollout.Rollout) []O
 		} else if len(o.Updates) == 0 || f.Code == reason.PackageNotNeeded {
 			continue
 		}
-		if f.Accuses() && f.Evidence.Failures > 0 && h.Rejection(o.Updates[0]) != nil {
+		if f.Accuses() && f.Evidence.Failures+f.Evidence.Cures > 0 && h.Rejection(o.Updates[0]) != nil {
 			o.Detail = h.Rejection(o.Updates[0]).Why()
 		}
 		ofHost := len(o.Updates) == 0 || o.Code == reason.ConfigTestFailed // then the same code can have another cause on each host
@@ -83,7 +83,7 @@ func updateFailures(v *inventory.Inventory, r *rollout.Rollout) (out []UpdateFai
 }
 
 func proofOf(f rollout.Finding) string {
-	if f.Evidence.Failures == 0 {
+	if f.Evidence.Failures+f.Evidence.Cures == 0 {
 		return ""
 	}
 	return f.Evidence.Proof()
