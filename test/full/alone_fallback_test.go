@@ -206,7 +206,8 @@ func TestAloneFallback(t *testing.T) {
 
 	f.runServer(args...)
 	for _, h := range patched {
-		dates := f.hasHistory(socket, h.name, "applied curl 1>2", "failed nginx 1>2bad nginx 2bad>1", "applied nginx 1>3", "applied curl 2>3")
+		const undone = "failed nginx 1>2bad nginx 2bad>1" // it is suspected on the first day, and at fault on the second
+		dates := f.hasHistory(socket, h.name, "applied curl 1>2", undone, undone, "applied nginx 1>3", "applied curl 2>3")
 		runs := f.runsOf(h)
 		for i := range min(len(runs), len(dates)) {
 			// For the server, the 30 days have ended now. The real time that the test took is the only uncertainty.
