@@ -52,7 +52,7 @@ type Mail struct {
 }
 
 var (
-	subject   = regexp.MustCompile(`(?mi)^Subject:[ \t]*(?:\[[^\]\n]*\][ \t]*)?(.*?)\r?$`)
+	subject   = regexp.MustCompile(`(?mi)^Subject:[ \t]*(?:\[[^\]\n]*\][ \t]*)?(.*(?:\n[ \t]+\S.*)*)`)
 	beginning = regexp.MustCompile(`(?m)^(diff |--- \S|Index: )`) // of a diff
 )
 
@@ -76,11 +76,11 @@ func Mails(text []byte) []Mail {
 		of := subject.FindAllSubmatch(m[:beginning.FindIndex(m)[0]], -1)
 		mail := Mail{Text: m}
 		if len(of) > 0 {
-			mail.Subject = string(of[len(of)-1][1])
+			mail.Subject = strings.Join(strings.Fields(string(of[len(of)-1][1])), " ") // a long one is folded
 		}
 		out, before = append(out, mail), nil
 	}
-	if len(out) < 2 {
+	if len(out) == 0 {
 		return []Mail{{Text: text}}
 	}
 	out[len(out)-1].Text = append(out[len(out)-1].Text, before...)

@@ -12,7 +12,8 @@ func TestMails(t *testing.T) {
 	two := strings.Replace(strings.Replace(one, "[PATCH 1/2] net: first", "[PATCH net v2 2/2] net: second", 1), "/a", "/b", -1)
 	for name, tt := range map[string]struct{ text, subjects string }{
 		"one diff":     {one[strings.Index(one, "diff"):], ""},
-		"one mail":     {one, ""},
+		"one mail":     {one, "net: first"},
+		"quilt header": {"From: A <a@b.c>\nSubject: net: a title that\n goes on\nOrigin: vendor\n\n" + one[strings.Index(one, "diff"):], "net: a title that goes on"},
 		"cover letter": {cover + one + two, "net: first; net: second"},
 		"mailbox":      {one + two, "net: first; net: second"},
 		"empty":        {"", ""},
