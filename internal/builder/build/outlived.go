@@ -102,6 +102,13 @@ func (b *builder) stored() []bundle.Risk {
 		out = append(out, bundle.Risk{Kind: bundle.RiskStored, Function: users[0].pair.Unit.Target() + ":" + d.Function, Why: d.Why})
 	}
 	for _, p := range b.parts {
+		for _, x := range p.diff.Renames {
+			r := bundle.Risk{Kind: bundle.RiskStored, Function: p.pair.Unit.Target() + ":" + x.Type,
+				Why: "the patch renames " + strings.Join(x.Members, ", ") + "; existing objects keep their values, so the meaning must not change"}
+			if !slices.Contains(out, r) {
+				out = append(out, r)
+			}
+		}
 		for _, v := range p.diff.Data {
 			if p.pair.Unit.Module != "" && !v.Copy && !strings.HasPrefix(v.Section, ".rodata") {
 				out = append(out, bundle.Risk{Kind: bundle.RiskStored, Function: p.pair.Unit.Target() + ":" + v.Name,

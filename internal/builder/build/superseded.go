@@ -6,11 +6,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/afloat-project/afloat/internal/builder/elfdiff"
 	"github.com/afloat-project/afloat/internal/builder/lifetime"
 	"github.com/afloat-project/afloat/internal/builder/opstable"
 	"github.com/afloat-project/afloat/internal/builder/patch"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 )
 
 // refuseSuperseded refuses changes of functions that the earlier live patch has brought along and handed the
@@ -54,11 +56,22 @@ func (b *builder) refuseSupersededOf(on *Predecessor) error {
 		files = append(files, lifetime.Succession{Path: file, Kernel: string(own), Earlier: string(earlier.Files[file]), Next: string(b.applied.Files[file])})
 	}
 	for _, f := range lifetime.Superseded(files) {
-		if !on.onlyInSlots(f.Function, opstable.File{Path: f.File, Text: earlier.Files[f.File]}) {
+		file := opstable.File{Path: f.File, Text: earlier.Files[f.File]}
+		if !on.onlyInSlots(f.Function, file) && !b.replacesAgain(on, f.Function, file) {
 			b.refuseArmed(on, f)
 		}
 	}
 	return nil
+}
+
+// replacesAgain reports whether both live patches use a new function only to replace one of the kernel's.
+// The one place that names it then keeps its pointer to the kernel's function, which is redirected.
+func (b *builder) replacesAgain(on *Predecessor, function string, file opstable.File) bool {
+	return file.AddressUses(function) == 1 && slices.ContainsFunc(b.builtFrom(file.Path), func(p *part) bool {
+		return slices.ContainsFunc(on.Manifest.Functions, func(old bundle.Function) bool {
+			return old.Object == p.pair.Unit.Target() && p.diff.Renamed()[old.Name] == function
+		})
+	})
 }
 
 func (b *builder) refuseArmed(on *Predecessor, f lifetime.Armed) {

@@ -84,6 +84,8 @@ type Diff struct {
 
 	// Refusals is empty if and only if the Diff may be linked.
 	Refusals []Refusal `json:"refusals"`
+	// Renames are the types that differ only in the names of members.
+	Renames []Rename `json:"renames,omitempty"`
 	// Notes are facts that a reviewer should know, as sentences.
 	Notes []string `json:"notes,omitempty"`
 	// Chunks is all that is carried, in an order that only depends on the input.

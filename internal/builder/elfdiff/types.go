@@ -5,6 +5,7 @@ import (
 	"debug/dwarf"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -42,34 +43,49 @@ func hintFor(name string) string {
 // well. Types of a function's own are on its stack alone and may change. Notes
 // are facts for a reviewer, as sentences.
 func CompareTypes(orig, patched *Object) (refusals []Refusal, notes []string, err error) {
+	changes, err := compareTypes(orig, patched)
+	return changes.refusals, changes.notes, err
+}
+
+// typeChanges are the differences between the types of two objects.
+type typeChanges struct {
+	refusals []Refusal
+	notes    []string
+	renames  []Rename
+}
+
+func compareTypes(orig, patched *Object) (none typeChanges, err error) {
 	was, err := orig.debug.variables()
 	if errors.Is(err, ErrNoDebug) {
-		return nil, nil, ErrNoDebug
+		return none, ErrNoDebug
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("read types of original: %w", err)
+		return none, fmt.Errorf("read types of original: %w", err)
 	}
 	is, err := patched.debug.variables()
 	if errors.Is(err, ErrNoDebug) {
-		return nil, nil, ErrNoDebug
+		return none, ErrNoDebug
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("read types of patched: %w", err)
+		return none, fmt.Errorf("read types of patched: %w", err)
 	}
-	refusals, notes = compareDeclarations(was, is)
-	return refusals, notes, nil
+	return compareDeclarations(was, is), nil
 }
 
-func compareDeclarations(was, is *declarations) (refusals []Refusal, notes []string) {
+func compareDeclarations(was, is *declarations) (out typeChanges) {
 	renamed := renames(was, is)
 	for _, name := range sortedKeys(was.named) {
 		a, b := was.named[name], is.named[name]
 		if b == nil || a.equal(b) {
 			continue
 		}
+		if members := a.renamedMembers(b); len(members) > 0 {
+			out.renames = append(out.renames, Rename{Type: name, Members: members})
+			continue
+		}
 		c := a.changeTo(b)
 		if c.harmless {
-			notes = append(notes, name+": "+c.why)
+			out.notes = append(out.notes, name+": "+c.why)
 			continue
 		}
 		r := Refusal{Class: ClassType, Symbol: name, Source: b.source, Why: c.why, Hint: cmp.Or(c.hint, hintFor(name))}
@@ -79,21 +95,22 @@ func compareDeclarations(was, is *declarations) (refusals []Refusal, notes []str
 		if c.member != "" && b.place != nil {
 			r.Source = cmp.Or(b.place(c.member), b.source)
 		}
-		refusals = append(refusals, r)
+		out.refusals = append(out.refusals, r)
 	}
-	refusals = append(refusals, movedEnumerators(was, is)...)
-	return append(refusals, strangers(was, is)...), notes
+	out.refusals = slices.Concat(out.refusals, movedEnumerators(was, is), strangers(was, is))
+	return out
 }
 
 // AddTypes compares the types of the diff's objects as well, given the patched one, and adds what
 // speaks against them, less what the author answers for.
 func (d *Diff) AddTypes(patched *Object) error {
-	refusals, notes, err := CompareTypes(d.Original, patched)
+	changes, err := compareTypes(d.Original, patched)
 	if err != nil {
 		return err
 	}
-	d.Refusals = append(d.Refusals, d.Force(d.addSignatures(patched, refusals))...)
-	d.Notes = append(d.Notes, notes...)
+	d.Refusals = append(d.Refusals, d.Force(d.addSignatures(patched, changes.refusals))...)
+	d.Notes = append(d.Notes, changes.notes...)
+	d.Renames = slices.DeleteFunc(changes.renames, func(r Rename) bool { return d.Waived(ForceType, r.Type) })
 	return nil
 }
 
