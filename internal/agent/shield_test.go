@@ -12,7 +12,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
-// ableToShield is a host with a few modules, of which tipc is loaded.
+// ableToShield is a host with a few modules, of which tipc and xfs are loaded.
 func ableToShield(t *testing.T) *testHost {
 	h := joined(t, startServer(t), newPublisher(t))
 	h.modprobe = &modprobe.Host{Root: t.TempDir()}
@@ -21,7 +21,7 @@ func ableToShield(t *testing.T) *testHost {
 	must(t, err)
 	index := "lib/modules/" + id.Release + "/modules."
 	for name, text := range map[string]string{
-		"proc/modules": "tipc 1 0 - Live 0x0\n",
+		"proc/modules": "tipc 1 0 - Live 0x0\nxfs 1 0 - Live 0x0\n",
 		index + "dep": "kernel/net/rds/rds.ko.xz:\nkernel/net/tipc/tipc.ko:\nkernel/fs/xfs/xfs.ko:\nkernel/net/a/bus.ko:\nkernel/net/a/pre.ko:\n" +
 			"kernel/net/a/lib-a.ko:\nkernel/drivers/net/nic.ko: kernel/net/a/lib-a.ko\n",
 		index + "alias":   "alias net-pf-21 rds\nalias virtio:d00000009v* bus\n",
@@ -59,7 +59,7 @@ func TestStolenServerBlocksNothingVital(t *testing.T) {
 	generation := uint64(0)
 	for order, why := range map[string]string{
 		"rds,xfs/0": "xfs cannot be blocked", "nic/0": "nic cannot be blocked", "bus/0": "bus cannot be blocked", "lib_a/0": "nic.ko depends on it",
-		"pre/0": "xfs.ko depends on it", "tipc/0": "tipc is loaded", "net_pf_21/0": "has no module", "rds/1": "only 0d of module usage history",
+		"pre/0": "xfs is loaded", "tipc/0": "tipc is loaded", "net_pf_21/0": "has no module", "rds/1": "only 0d of module usage history",
 	} {
 		generation++
 		h.shield(generation, "r1/"+order+"/")

@@ -45,7 +45,7 @@ that depend on them, and the current blocks. --start starts a rollout, beginning
 Only most modules under net/, and algif_aead, algif_rng, crypto_user, n_gsm and n_hdlc, can be
 blocked. Each host also refuses to block a module that:
   - is loaded, or was loaded within --days; a host with a shorter history blocks nothing
-  - is needed by storage, file systems, network cards or other hardware
+  - is needed by a driver, or by another module that was loaded within --days
   - has soft dependencies or its own install line, because modprobe would ignore the rule
 
 A host writes "install NAME /bin/false" to /etc/modprobe.d/00-afloat-shield.conf. If its health

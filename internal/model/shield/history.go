@@ -49,7 +49,7 @@ func (h History) Usage(t Tree) Usage {
 	u := Usage{Watched: min(int(h.Watched/Day), MaxDays), Used: map[string]int{}}
 	for name, at := range h.Last {
 		switch {
-		case !t[name].optional():
+		case !t.watched(name):
 		case at == h.Watched:
 			u.Used[name] = Loaded
 		default:

@@ -68,7 +68,7 @@ func (r Rules) Take(o Order, h Host) (Rules, error) {
 	if i := slices.IndexFunc(o.Modules, h.overruled); i >= 0 {
 		return Rules{}, fmt.Errorf("%s cannot be blocked: a softdep or install line in modprobe.d overrides the rule", o.Modules[i])
 	}
-	if err := h.Usage.Check(o.Days, o.Modules...); err != nil {
+	if err := h.Usage.Check(o.Days, h.Tree.affected(o.Modules...)...); err != nil {
 		return Rules{}, err
 	}
 	if len(r.Orders) >= MaxOrders {
@@ -103,8 +103,11 @@ func (r Rules) Settle(h Host) Rules {
 	var blocked []string
 	for _, o := range r.Orders {
 		for _, name := range o.Modules {
-			ago, used := h.Usage.Used[name]
-			if !slices.Contains(h.Fixed[o.Rollout], name) && (!used || ago >= o.Days) && !h.overruled(name) && h.Tree.Check(name) == nil {
+			used := slices.ContainsFunc(h.Tree.affected(name), func(m string) bool {
+				ago, known := h.Usage.Used[m]
+				return known && ago < o.Days
+			})
+			if !slices.Contains(h.Fixed[o.Rollout], name) && !used && !h.overruled(name) && h.Tree.Check(name) == nil {
 				blocked = append(blocked, name)
 			}
 		}

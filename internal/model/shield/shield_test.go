@@ -18,8 +18,23 @@ func someModules() Tree {
 }
 
 func TestBlockable(t *testing.T) {
-	if got := someModules().Blockable(); !maps.EqualFunc(got, map[string][]string{"rds": {"rds_tcp"}, "rds_tcp": nil}, slices.Equal) {
+	if got := someModules().Blockable(); !maps.EqualFunc(got, map[string][]string{"rds": {"rds_tcp"}, "rds_tcp": nil, "rxrpc": {"kafs"}, "tunnel": {"kafs", "rxrpc"}}, slices.Equal) {
 		t.Errorf("may be blocked: %v", got)
+	}
+}
+
+func TestOnlyAUsedDependentIsAnObstacle(t *testing.T) {
+	tree, order := someModules(), Order{Rollout: "r1", Modules: []string{"rxrpc"}}
+	blocked, err := Rules{}.Take(order, Host{Tree: tree})
+	if err != nil || !slices.Equal(blocked.Blocked, order.Modules) {
+		t.Fatalf("blocked %v beside the unused kafs, error %v", blocked.Blocked, err)
+	}
+	inUse := Host{Tree: tree, Usage: History{}.Saw("one", time.Minute, []string{"kafs"}).Usage(tree)}
+	if _, err := (Rules{}).Take(order, inUse); err == nil {
+		t.Error("blocked a module that the loaded kafs needs")
+	}
+	if got := blocked.Settle(inUse).Blocked; len(got) > 0 {
+		t.Errorf("%v stay blocked once kafs is in use", got)
 	}
 }
 
@@ -71,7 +86,7 @@ func FuzzOrder(f *testing.F) {
 	for _, seed := range []string{"r1/rds,rds-tcp/0/fixed", "r1/nvme/0/", "r1/*/0/", "r1/rds/0/\ninstall a b", "r1\noptions a b/rds/0/", "r1/rds/0/\\", "r1//0/"} {
 		f.Add(seed)
 	}
-	harmless := regexp.MustCompile(`^(#[^\n\\]*\n|install rds(_tcp)? /bin/false\n)*$`)
+	harmless := regexp.MustCompile(`^(#[^\n\\]*\n|install (rds(_tcp)?|rxrpc|tunnel) /bin/false\n)*$`)
 	f.Fuzz(func(t *testing.T, text string) {
 		o, err := ParseOrder(text)
 		if err != nil {

@@ -31,6 +31,25 @@ func (m Module) optional() bool {
 	return !m.Device && slices.ContainsFunc(optional, begins) && !slices.ContainsFunc(vital, begins)
 }
 
+// driver reports whether hardware may need a module at any time, even if it was never loaded.
+func (m Module) driver() bool {
+	return m.Device || !m.optional() && !strings.HasPrefix(m.Path, "fs/") && !strings.HasPrefix(m.Path, "net/")
+}
+
+// watched reports whether the use of a module can be an obstacle to a block.
+func (t Tree) watched(name string) bool {
+	return t[name].optional() || slices.ContainsFunc(t[name].Needs, func(needed string) bool { return t[needed].optional() })
+}
+
+// affected returns some modules, followed by those that cannot be loaded without them.
+func (t Tree) affected(names ...string) []string {
+	all := slices.Clone(names)
+	for _, name := range names {
+		all = append(all, t.Breaks(name)...)
+	}
+	return all
+}
+
 // Breaks are the other modules that cannot be loaded while one is blocked, sorted.
 func (t Tree) Breaks(name string) []string {
 	seen := map[string]bool{name: true}
@@ -57,7 +76,7 @@ func (t Tree) Check(name string) error {
 		return fmt.Errorf("%s cannot be blocked: modprobe ignores the rule for a module with soft dependencies", name)
 	}
 	for _, other := range t.Breaks(name) {
-		if !t[other].optional() {
+		if t[other].driver() {
 			return fmt.Errorf("%s cannot be blocked: %s depends on it", name, t[other].Path)
 		}
 	}
