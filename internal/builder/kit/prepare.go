@@ -207,6 +207,9 @@ func (m *maker) unpackSource(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := m.keepPackaging(ctx, root); err != nil {
+		return err
+	}
 	return errors.Join(os.RemoveAll(root), os.RemoveAll(m.path("debs")))
 }
 

@@ -85,17 +85,18 @@ func (r *run) loadCVEs() error {
 	return err
 }
 
-// survey adds a kernel's modules to the data, which servers need for shields.
+// survey adds a kernel's backports to the data, and its modules, which servers need for shields.
 func (r *run) survey(ctx context.Context, k Kernel) error {
 	if err := r.loadCVEs(); err != nil {
 		return err
 	}
 	known, err := k.Survey(ctx, r.data.Paths())
-	if err == nil {
-		r.data.AddKernel(known)
-		r.dirty = true
+	if err != nil {
+		return err
 	}
-	return err
+	r.data.AddKernel(known)
+	r.dirty = true
+	return k.AddBackports(r.data)
 }
 
 // saveCVEs adds changed data to the feed. Equal data gives the same file.

@@ -56,6 +56,8 @@ type Kernel interface {
 	Source() mend.Source
 	// Survey maps source files to modules.
 	Survey(ctx context.Context, paths []string) (*cve.Kernel, error)
+	// AddBackports adds the fixes that the distribution has backported to the data.
+	AddBackports(d *cve.Data) error
 	Plan(ctx context.Context, r PlanRequest) (*mend.Plan, error)
 	// Build returns the tested and signed bundle of a plan. Its errors include build.ErrUnchanged.
 	Build(ctx context.Context, r BuildRequest) ([]byte, error)

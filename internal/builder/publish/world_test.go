@@ -121,6 +121,8 @@ func (k fakeKernel) Survey(context.Context, []string) (*cve.Kernel, error) {
 	return &cve.Kernel{ID: k.ID(), Files: map[string][]string{"net/rds/a.c": {"rds"}}, Blockable: map[string][]string{"rds": nil}}, nil
 }
 
+func (fakeKernel) AddBackports(*cve.Data) error { return nil }
+
 // Plan verifies every fix, unless the source names its CVE.
 func (k fakeKernel) Plan(_ context.Context, r PlanRequest) (*mend.Plan, error) {
 	k.w.plans++

@@ -46,10 +46,10 @@ commands read. For each kernel in the cache, the file also maps source files to 
 --date), or an afloat-cve file. For an offline site, run this command with -o on a machine that
 has network access, copy the file, and import it with --from.
 
---changelog reads the changelog of Debian's kernel packages, to account for fixes that Debian
-backported early or reverted. An entry counts if it has the title of the fix, or if it names the
-CVE in brackets and does not revert, drop or disable something. A changelog never marks a CVE
-as fixed if its fix has several commits.
+The changelog and the patches of each Debian kernel in the cache tell which fixes Debian
+backported early or reverted. --changelog adds the changelog of another kernel. An entry counts if
+it has the title of the fix, or if it names the CVE in brackets and does not revert, drop or
+disable something. A fix with several commits counts only if the patches have all of them.
 
 --exploited reads CISA's catalog of known exploited vulnerabilities. "afloat cve list --gate"
 needs this catalog with every update.
@@ -238,6 +238,12 @@ func (u cveUpdate) survey(cmd *cobra.Command, cache *kit.Cache, d *cve.Data) err
 			return err
 		}
 		d.AddKernel(known)
+		switch err := advisory.AddBackports(d, k); {
+		case errors.Is(err, advisory.ErrNoChangelog) && k.Ref.Distro == kit.Debian:
+			fmt.Fprintf(cmd.ErrOrStderr(), "%s: %v, so Debian's backports count as unfixed; remove the kit and fetch it again, or pass --changelog\n", k.Ref, err)
+		case err != nil && !errors.Is(err, advisory.ErrNoChangelog):
+			return err
+		}
 	}
 	return nil
 }

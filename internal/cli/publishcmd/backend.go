@@ -245,6 +245,13 @@ func (k *builder) Survey(ctx context.Context, paths []string) (*cve.Kernel, erro
 	return advisory.Survey(ctx, k.kit, paths, k.tell)
 }
 
+func (k *builder) AddBackports(d *cve.Data) error {
+	if err := advisory.AddBackports(d, k.kit); !errors.Is(err, advisory.ErrNoChangelog) {
+		return err
+	}
+	return nil
+}
+
 func (k *builder) Plan(ctx context.Context, r publish.PlanRequest) (*mend.Plan, error) {
 	history, err := mend.Open(ctx, k.stable, advisory.SourceVersion(k.kit))
 	if errors.Is(err, mend.ErrNoCommits) {
