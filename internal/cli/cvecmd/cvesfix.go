@@ -29,6 +29,7 @@ import (
 // fixFlags are what --fix takes beside the others.
 type fixFlags struct {
 	do, trust              bool
+	only                   []cve.ID // the CVEs that the operator has named
 	commits, signed, hands string
 	keys                   buildcmd.KeyFlags
 	build                  buildcmd.FixBuild
@@ -63,6 +64,12 @@ type fixed struct {
 
 // runFix makes a live patch for each kernel that the groups run.
 func (f *cvesFlags) runFix(cmd *cobra.Command, d *cve.Data, groups []cve.Group) error {
+	for _, id := range f.fix.only {
+		if _, known := d.Find(id); !known {
+			return cmdutil.WithHint(fmt.Errorf("%s not found among the kernel CVEs (%s)", id, d.Dated(time.Now())),
+				`run "afloat cve update" for newer data, or "afloat fix %s" if it is in a package`, id)
+		}
+	}
 	cache, err := buildcmd.KitCache(cmd.ErrOrStderr(), kit.UserPackages())
 	if err != nil {
 		return err
@@ -209,6 +216,9 @@ func (f *cvesFlags) choose(ctx context.Context, d *cve.Data, k *kit.Kit, groups 
 	included := func(id cve.ID) bool { return o.On != nil && slices.Contains(o.On.Manifest.CVEs, string(id)) }
 	selected, others := mend.Select(d, k, groups, func(r cve.Row) bool {
 		_, adapted := o.Adapted[r.ID]
+		if len(f.fix.only) > 0 {
+			return included(r.ID) || slices.Contains(f.fix.only, r.ID) && r.Class != cve.NotCompiled
+		}
 		return adapted || included(r.ID) || mend.AtRisk(r) && (f.all || r.Meets("high"))
 	})
 	for _, w := range selected {
@@ -219,6 +229,9 @@ func (f *cvesFlags) choose(ctx context.Context, d *cve.Data, k *kit.Kit, groups 
 		}
 	}
 	for _, r := range others {
+		if len(f.fix.only) > 0 && !slices.Contains(f.fix.only, r.ID) {
+			continue
+		}
 		row := fixed{ID: r.ID, Kernel: k.Release(), State: string(r.Class), Way: string(r.Way)}
 		if mend.AtRisk(r) {
 			row.State, row.Way = "not-asked", ""

@@ -1,12 +1,9 @@
 package cvecmd
 
 import (
-	"errors"
-
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/internal/base/output"
-	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/server/export"
 )
@@ -97,12 +94,15 @@ hosts have the fix.`,
 func newFix() *cobra.Command {
 	f := cvesFlags{fix: fixFlags{do: true}}
 	cmd := &cobra.Command{
-		Use: "fix --key KEY -o FILE", Short: "Build a live patch that fixes the CVEs of your hosts", Args: noCVEArgument,
+		Use: "fix [CVE...] --key KEY -o FILE", Short: "Build a live patch that fixes the CVEs of your hosts",
 		Long: `Build one signed live patch for each kernel that the selected hosts run, from the stable
 commits that fix their CVEs. Run "afloat cve update --git" first to fetch the commits.
 
 By default, the patch fixes the reachable or user-loadable CVEs that score 7.0 or more or have no
-score, and all that are known to be exploited. --all includes those with a lower score.
+score, and all that are known to be exploited. --all includes those with a lower score. If you
+name CVEs, it fixes only those. It always keeps the fixes that the hosts run already.
+
+To roll the patch out, run "afloat bundle add" and then "afloat fix CVE".
 
 A fix consists of all the backports that its CVE record names, or else the commits that name the
 upstream fix or have its title. Prerequisites are added: commits marked Stable-dep-of, and earlier
@@ -115,8 +115,18 @@ use commits that fail the hash check, pass --trust-commits.
 A fix that cannot be live patched is skipped, and is recorded in the bundle as needing a reboot.
 The command exits with 2 if a kernel has CVEs to fix and none of them could be live patched.`,
 		Example: "  afloat cve fix --key publisher -o cves-%k.afloat\n" +
-			"  afloat cve fix --key publisher --on cves-%k.afloat -o cves2-%k.afloat --all",
-		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
+			"  afloat cve fix --key publisher --on cves-%k.afloat -o cves2-%k.afloat --all\n" +
+			"  afloat cve fix CVE-2026-46243 --key publisher -o fix-%k.afloat",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			for _, arg := range args {
+				id, err := cve.ParseID(arg)
+				if err != nil {
+					return err
+				}
+				f.fix.only = append(f.fix.only, id)
+			}
+			return f.run(cmd)
+		},
 	}
 	f.bindHosts(cmd)
 	f.fix.bind(cmd.Flags(), "")
@@ -129,12 +139,4 @@ The command exits with 2 if a kernel has CVEs to fix and none of them could be l
 func withCVEFormats(cmd *cobra.Command, formats ...string) *cobra.Command {
 	output.KeepYAML(output.AddFlags(cmd, formats...), output.Released{})
 	return cmd
-}
-
-// noCVEArgument points from the command that builds a live patch to the one that fixes hosts.
-func noCVEArgument(_ *cobra.Command, args []string) error {
-	if len(args) == 0 {
-		return nil
-	}
-	return cmdutil.WithHint(errors.New(`"afloat cve fix" builds a live patch for all open CVEs, and takes no argument`), `to fix your hosts, run "afloat fix %s"`, args[0])
 }

@@ -42,5 +42,11 @@ func TestGateAndFixSelectTheSameCVEs(t *testing.T) {
 		if _, wanted, err := f.choose(t.Context(), d, k, hosts, mend.Options{}); err != nil || (len(wanted) == 1) != c.fixes {
 			t.Errorf("%s: selected %d fixes, %v", c.name, len(wanted), err)
 		}
+		for named, want := range map[cve.ID]bool{"CVE-2026-1000": c.file != "absent.c", "CVE-2026-2000": false} {
+			f.fix.only = []cve.ID{named}
+			if _, wanted, err := f.choose(t.Context(), d, k, hosts, mend.Options{}); err != nil || (len(wanted) == 1) != want {
+				t.Errorf("%s: selected %d fixes for %s, %v", c.name, len(wanted), named, err)
+			}
+		}
 	}
 }
