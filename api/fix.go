@@ -130,6 +130,8 @@ type LeftHosts struct {
 	Why string `json:"why"`
 	// Hosts is the hosts of the group.
 	Hosts HostSample `json:"hosts"`
+	// Next lists the ways to a remedy as text, the best one first.
+	Next []string `json:"next,omitempty"`
 }
 
 // FixCost is how many hosts a patch reaches before the gate stops it, if it crashes each of them.

@@ -6886,6 +6886,11 @@ components:
           description: "`hosts` is the hosts of the group."
           allOf:
             - $ref: "#/components/schemas/HostSample"
+        next:
+          description: "`next` lists the ways to a remedy as text, the best one first."
+          type: array
+          items:
+            type: string
     LeftOutPackages:
       description: LeftOutPackages is a group of packages that a host cannot install or keep, for one reason.
       type: object

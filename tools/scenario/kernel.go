@@ -39,6 +39,8 @@ type kernelCVE struct {
 	// module is "" for a CVE in the kernel itself. Live patches leave out a CVE while it is unpatchable.
 	module      string
 	unpatchable bool
+	// split is set if the fix changes the kernel itself as well as the module.
+	split bool
 }
 
 // option reports whether a line ends in the only word that may follow its first argument.
@@ -76,6 +78,9 @@ func (r *runner) uploadCVEs(ctx context.Context) error {
 		if c.module != "" {
 			file := "net/" + c.module + "/main.c"
 			record.Files, files[file], blockable[c.module] = []string{file}, []string{c.module}, nil
+		}
+		if c.split {
+			record.Files = append(record.Files, vulnerableFile)
 		}
 		data.Records = append(data.Records, record)
 	}

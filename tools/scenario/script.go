@@ -68,6 +68,7 @@ var statements = map[string]statement{
 	"follow":         {"", 0, 0, (*runner).follow},
 	"explain":        {"[N]", 0, 1, (*runner).explain},
 	"cve":            {"ID [exploited]", 1, 2, (*runner).publishCVE},
+	"split-cve":      {"", 0, 0, (*runner).splitCVE},
 	"module-cve":     {"MODULE ID [exploited]", 2, 3, (*runner).publishModuleCVE},
 	"reject-cve":     {"ID", 1, 1, (*runner).rejectCVE},
 	"channel":        {"LEVEL", 1, 1, (*runner).addInbox},

@@ -18,6 +18,15 @@ func (r *runner) publishModuleCVE(ctx context.Context, l line) error {
 	return r.publishCVEIn(ctx, l.args[0], line{args: l.args[1:]})
 }
 
+// splitCVE makes the fix of the last module's CVE change the kernel itself too.
+func (r *runner) splitCVE(ctx context.Context, _ line) error {
+	if len(r.cves) == 0 || r.cves[len(r.cves)-1].module == "" {
+		return errors.New(`write a "module-cve" line first`)
+	}
+	r.cves[len(r.cves)-1].split = true
+	return r.uploadCVEs(ctx)
+}
+
 // publishFeedFix gives the feed a live patch that also fixes a module's CVE.
 func (r *runner) publishFeedFix(ctx context.Context, l line) error {
 	i := slices.IndexFunc(r.cves, func(c kernelCVE) bool { return c.unpatchable && string(c.id) == l.args[0] })

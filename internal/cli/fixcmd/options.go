@@ -55,6 +55,9 @@ func (o *options) sayLeft(heading string, groups []api.LeftHosts) {
 	}
 	for _, g := range groups {
 		o.say("  %s: %s", describe(g.Hosts), g.Why)
+		for i, step := range g.Next {
+			o.say("    %s %s", []string{"next:", "or:"}[min(i, 1)], step)
+		}
 	}
 }
 

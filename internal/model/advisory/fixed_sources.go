@@ -19,3 +19,16 @@ func (d *Data) SourcesOf(id string) (sources []string) {
 	slices.Sort(sources)
 	return slices.Compact(sources)
 }
+
+// CVEsOf returns the CVEs that an advisory names, sorted.
+func (d *Data) CVEsOf(id string) (cves []string) {
+	for _, f := range d.All() {
+		for i := range f.Advisories {
+			if f.Advisories[i].Matches(id) {
+				cves = append(cves, f.Advisories[i].CVEs...)
+			}
+		}
+	}
+	slices.Sort(cves)
+	return slices.Compact(cves)
+}

@@ -25,6 +25,7 @@ type method int
 
 const (
 	byLivePatch method = iota + 1 // or by a shield, if the subject is a CVE
+	byPartialShield
 	byVendor
 	byRestart
 	byUnitRestart
@@ -44,9 +45,13 @@ type choice struct {
 	vendor vendors.Name
 	// overruled are the exclusions that do not count, joined by commas.
 	overruled string
+	// modules are those of a partial shield, joined by commas.
+	modules string
 
 	code reason.Code
 	why  string
+	// next are the steps that lead to a remedy, one on each line.
+	next string
 	// unknown is set if the host may not lack the fix.
 	unknown bool
 }
@@ -86,7 +91,12 @@ func (p *planner) choose(h *host, own guards) choice {
 		}
 	case allRestarts:
 		return p.renew(h, own, func(*restart.Service) bool { return true })
-	case aPackage, anAdvisory:
+	case anAdvisory:
+		if c, decided := p.liveForAdvisory(h); decided {
+			return c
+		}
+		return p.forPackages(h, own)
+	case aPackage:
 		return p.forPackages(h, own)
 	}
 	return choice{}
@@ -130,6 +140,9 @@ func (p *planner) forKernel(h *host, own guards) choice {
 		c.why += ", and the installed kernel " + next + " is not known to have the fix"
 	case b.Kind == eligible.KindRemedy:
 		c.why += ", and no pending kernel update is known to have the fix"
+	}
+	if b.Kind == eligible.KindRemedy {
+		return p.lastResort(h, c)
 	}
 	return c
 }

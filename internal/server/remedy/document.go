@@ -79,7 +79,7 @@ func (p *planner) write(s *step, pace pace) string {
 	if p.emergency(s) {
 		put(doc, "urgency", scalar(string(policy.Emergency)))
 	}
-	if p.emergency(s) && s.method != byLivePatch { // the revert of a vendor's live patch may reboot
+	if p.emergency(s) && s.method >= byVendor { // the revert of a vendor's live patch may reboot
 		put(doc, "urgentRevert", scalar("false"))
 	}
 	writeRules(doc, s)
@@ -101,10 +101,12 @@ func (p *planner) write(s *step, pace pace) string {
 func (p *planner) target(s *step) *syntax.Node {
 	switch s.method {
 	case byLivePatch:
-		if p.subject.kind == aKernelCVE {
-			return mapping("cve", p.subject.name)
+		if p.subject.liveCVE != "" {
+			return mapping("cve", p.subject.liveCVE)
 		}
 		return mapping(string(policy.Live), p.subject.name)
+	case byPartialShield:
+		return mapping(string(policy.Shield), s.modules, "until", p.subject.name)
 	case byVendor:
 		return mapping(string(policy.Vendor), string(s.vendor))
 	case byRestart:

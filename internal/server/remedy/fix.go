@@ -140,7 +140,7 @@ func (p *planner) survey() (err error) {
 			p.underway = append(p.underway, &underway{Terms: eligible.NewTerms(p.State, p.Inventory, r, p.Now)})
 		}
 	}
-	if p.subject.kind == aKernelCVE || p.subject.kind == aLivePatch {
+	if p.subject.liveCVE != "" || p.subject.kind == aLivePatch {
 		p.live, err = p.draft(&step{group: group{choice: choice{method: byLivePatch}}, terms: p.Select.Terms()})
 	}
 	return err
@@ -166,8 +166,12 @@ func (p *planner) groupHosts() (groups []*group) {
 		case h.Offline(p.Now) && p.actingIn(h) == "":
 			leave(&p.out.Left, h, offline.code, offline.why)
 		case c.method == 0:
-			leave(&p.out.Left, h, c.code, c.why)
+			group := leave(&p.out.Left, h, c.code, c.why)
+			group.Next = appendNew(group.Next, strings.FieldsFunc(c.next, func(r rune) bool { return r == '\n' })...)
 		default:
+			if c.method == byPartialShield {
+				p.warn("the shield of %s may be partial: the fix also changes code that cannot be blocked", c.modules)
+			}
 			if c.method == byLivePatch { // a live patch has one rollout at a time
 				own = nil
 			}

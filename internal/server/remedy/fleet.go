@@ -105,7 +105,7 @@ func describe(hosts api.HostSample) string {
 }
 
 // leave adds a host to the group of its reason.
-func leave(all *[]api.LeftHosts, h *host, code reason.Code, why string) {
+func leave(all *[]api.LeftHosts, h *host, code reason.Code, why string) *api.LeftHosts {
 	same := func(l api.LeftHosts) bool { return l.Code == string(code) && l.Why == why }
 	if len(*all) >= maxLeft && !slices.ContainsFunc(*all, same) {
 		why = "other reasons with the code " + string(code)
@@ -115,6 +115,7 @@ func leave(all *[]api.LeftHosts, h *host, code reason.Code, why string) {
 		i, *all = len(*all), append(*all, api.LeftHosts{Code: string(code), Why: why})
 	}
 	addHost(&(*all)[i].Hosts, h)
+	return &(*all)[i]
 }
 
 // appendNew appends the values that a list lacks.

@@ -58,7 +58,7 @@ func negate(t fleet.Term) fleet.Term {
 // A selector is how JSON, budgets and local blocks name a rollout's hosts, so it must be exact for the present ones.
 func (p *planner) split(g *group) (steps []*step) {
 	s := step{group: *g, terms: p.Select.Terms()}
-	if g.method == byLivePatch {
+	if g.method == byLivePatch && p.subject.kind != anAdvisory { // for an advisory, other hosts would get the remedy of only one CVE
 		return []*step{&s}
 	}
 	for _, x := range g.guards {

@@ -39,6 +39,10 @@ const (
 type subject struct {
 	name string
 	kind subjectKind
+	// cves are those of a kernel advisory, which a live patch must all fix. liveCVE is the one that its rollout
+	// aims at, or "" if the subject has no live patch.
+	cves    []string
+	liveCVE string
 	// filter selects the updates of an advisory or a CVE. It is nil for other kinds.
 	filter *eligible.Filter
 	// sources and binaries are the packages that are known to have the fix, and users the units that load them.
@@ -121,9 +125,13 @@ func (f Fleet) identifyAdvisory(s *subject, hosts []*host) error {
 		inKernel = inKernel || e.Manifest.Provides(s.name)
 	}
 	if inKernel {
-		s.kind = aKernelCVE
+		s.kind, s.liveCVE = aKernelCVE, s.name
 	}
 	s.sources = v.Updates.Advisories.SourcesOf(s.name)
+	if s.kind == anAdvisory && !slices.ContainsFunc(s.sources, eligible.OutsideKernel) && !strings.HasPrefix(s.name, "CVE-") {
+		s.cves = v.Updates.Advisories.CVEsOf(s.name)
+		s.liveCVE = f.lastPatched(s.cves)
+	}
 	f.findPackages(s, hosts)
 	if inKernel || len(s.sources) > 0 {
 		return nil
