@@ -193,3 +193,27 @@ func TestAloneKernel(t *testing.T) {
 	f.ranGRUB(f.console(h), 4)
 	fmt.Printf("alone: kernel %s panicked once, was blocked, and became the default in its repaired version\n", other)
 }
+
+// TestAloneStartsInstances updates a package that stops the instances of its template. Debian's helpers never start those.
+func TestAloneStartsInstances(t *testing.T) {
+	f := containers(t, 1, "--bare")
+	h := f.Hosts()[0]
+	worker := func(version, program string) string {
+		return f.deb("worker", version, "", map[string]string{
+			"DEBIAN/prerm":                           "#!/bin/sh\nsystemctl stop 'worker@*'\n",
+			"DEBIAN/postinst":                        "#!/bin/sh\nsystemctl daemon-reload\n",
+			"usr/lib/systemd/system/worker@.service": "[Service]\nExecStart=" + program + "\n[Install]\nWantedBy=multi-user.target\n",
+		})
+	}
+	const works, state = "/bin/sleep infinity", "systemctl is-active worker@a worker@b worker@idle | xargs"
+	f.newArchive(worker("2", works)).install(worker("1", works))
+	f.script(h, "dpkg -i /lab/afloat-agent.deb; echo 'settle-for: 1s' >>/etc/afloat/agent.yaml; systemctl enable worker@idle; systemctl enable --now worker@a worker@b")
+	f.runsAlone(h, alone.Done, "update")
+	f.hasPackage(h, "worker", "2")
+	f.prints(h, state, "active active inactive")
+
+	f.script(h, f.newArchive(worker("2", works), worker("3", "/bin/false")).subscribe())
+	f.runsAlone(h, alone.Incomplete, "update")
+	f.hasPackage(h, "worker", "2")
+	f.prints(h, state, "active active inactive")
+}

@@ -218,12 +218,14 @@ func sortDowns(all []down, services []unit.Service, scope Scope, settle time.Dur
 	for _, s := range all {
 		clean, meantToRun := s.requested || s.State == unit.Stopped || s.ShutDown, s.Resident || s.ShutDown
 		neverSettled := !s.requested && meantToRun && !s.Task && s.Age < scope.Running && s.Age-s.Left < settle
+		byPackage := s.own && (s.requested || meantToRun)
+		instance := strings.Contains(s.Name, "@") // a package cannot be expected to start the instances that an administrator has made
 		switch {
 		case !clean, neverSettled:
 			failed = append(failed, s)
-		case slices.Contains(scope.Halted, s.Name), s.own && (s.requested || meantToRun):
+		case slices.Contains(scope.Halted, s.Name), byPackage && !instance:
 			d.Halted = append(d.Halted, s.Name)
-		case slices.Contains(scope.Stopped, s.Name):
+		case slices.Contains(scope.Stopped, s.Name), byPackage:
 			d.Followed = append(d.Followed, s.Name)
 		case scope.Rebooted && (!s.requested || s.Left >= scope.Running): // the boot has not started it
 		case s.requested || meantToRun: // the others start on demand
