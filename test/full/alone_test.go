@@ -110,21 +110,32 @@ func TestAloneKilled(t *testing.T) {
 		}
 	}
 	f.runsShop("1", h)
-	f.printsAll(h, "cat /root/log; afloat-agent history", "incomplete (updated 1 package; blocked shop=2")
+	f.printsAll(h, "cat /root/log")
+	f.printsAll(h, "afloat-agent history", "incomplete (updated 1 package; blocked shop=2")
 	if fmt.Printf("alone: %d kills in one update; %d left the site broken until a later run\n", kills, broken); broken == 0 {
 		t.Error("no kill left anything to repair")
 	}
 
 	a.publish(f.shop("3", shopWorks))
-	previous := f.awaitRun(h, "", alone.Incomplete)
+	previous := f.awaitAnyRun(h, "") // if the last kill came after the end, a run without changes has followed
 	f.printsAll(h, `touch /run/hang; systemd-run afloat-agent update; timeout 300 sh -c 'until [ -e /run/hanging ]; do sleep 0.2; done'; dpkg -s shop`, "half-installed")
 	f.afloat("lab", "fault", h.Name, "reset")
 	f.awaitRun(h, previous.ID, alone.Done)
 	f.runsShop("3", h)
 }
 
-// awaitRun waits for the end of the run that follows the one with an ID. The host may reboot meanwhile.
+// awaitRun is awaitAnyRun for a run that must have a certain outcome.
 func (f *fleet) awaitRun(h *lab.Host, after string, want alone.Outcome) alone.Run {
+	f.Helper()
+	run := f.awaitAnyRun(h, after)
+	if run.Outcome != want {
+		f.Fatalf("the outcome is %s, want %s\n%s%s", run.Outcome, want, run.Details(), run.Summary())
+	}
+	return run
+}
+
+// awaitAnyRun waits for the end of the run that follows the one with an ID. The host may reboot meanwhile.
+func (f *fleet) awaitAnyRun(h *lab.Host, after string) alone.Run {
 	f.Helper()
 	var history alone.History
 	f.await("the run has ended", func() bool {
@@ -133,9 +144,6 @@ func (f *fleet) awaitRun(h *lab.Host, after string, want alone.Outcome) alone.Ru
 		return err == nil && json.Unmarshal([]byte(out), &history) == nil && history.Last.ID != after
 	})
 	f.printsAll(h, "journalctl --no-pager -o cat --cursor-file=/root/cursor -t afloat-agent")
-	if run := history.Last; run.Outcome != want {
-		f.Fatalf("the outcome is %s, want %s\n%s%s", run.Outcome, want, run.Details(), run.Summary())
-	}
 	return *history.Last
 }
 
