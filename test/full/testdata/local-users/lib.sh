@@ -4,7 +4,8 @@ set -eu
 export PATH=/usr/local/bin:/usr/sbin:/usr/bin
 cd /
 users='plain www-data postgres bind unbound haproxy postfix prometheus'
-work=/srv/attack
+# A configuration test can write only to a few directories. Elsewhere, one that ran as root would leave no marker.
+work=/var/log/attack
 # The offered update creates this file, and the attackers wait for it.
 installed=$work/installed
 
