@@ -8397,9 +8397,6 @@ components:
           description: "`mode` is the effective mode: act only if both the server and the host allow it."
           allOf:
             - $ref: "#/components/schemas/Mode"
-        stopped:
-          description: "`stopped` is set if /etc/afloat/stop exists on the host."
-          type: boolean
         live:
           description: "`live` lists the loaded live patches."
           type: array
@@ -8442,6 +8439,15 @@ components:
         out:
           description: "`out` is set while the host is drained."
           type: boolean
+        stopped:
+          description: "`stopped` is set if /etc/afloat/stop exists on the host."
+          type: boolean
+        guards_reverts:
+          description: "`guards_reverts` is set if the agent keeps a newer version that it needs, and downgrades no data store unasked. Older agents omit it."
+          type: boolean
+        restart_rules:
+          description: "`restart_rules` is set if the agent follows the restart rules of policies."
+          type: boolean
         abilities:
           description: "`abilities` lists the actions that the agent can perform besides live patches."
           type: array
@@ -8452,9 +8458,6 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/Action"
-        guards_reverts:
-          description: "`guards_reverts` is set if the agent keeps a newer version that it needs, and downgrades no data store unasked. Older agents omit it."
-          type: boolean
         policy_checks:
           description: "`policy_checks` is \"on\" if the agent runs the checks of policies, and \"off\" if they are turned off on the host. Older agents omit it."
           type: string
@@ -8498,9 +8501,6 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/HostTrouble"
-        restart_rules:
-          description: "`restart_rules` is set if the agent follows the restart rules of policies."
-          type: boolean
         services:
           description: "`services` is absent for older agents, and in lists of hosts."
           allOf:

@@ -32,8 +32,6 @@ type Report struct {
 	Labels map[string]string `json:"labels,omitempty"`
 	// Mode is the effective mode: act only if both the server and the host allow it.
 	Mode Mode `json:"mode"`
-	// Stopped is set if /etc/afloat/stop exists on the host.
-	Stopped bool `json:"stopped,omitempty"`
 	// Live lists the loaded live patches.
 	Live []LivePatch `json:"live,omitempty"`
 	// Epoch is the highest leader epoch that the agent has accepted.
@@ -56,12 +54,16 @@ type Report struct {
 	Nonce string `json:"nonce,omitempty"`
 	// Out is set while the host is drained.
 	Out bool `json:"out,omitempty"`
+	// Stopped is set if /etc/afloat/stop exists on the host.
+	Stopped bool `json:"stopped,omitempty"`
+	// GuardsReverts is set if the agent keeps a newer version that it needs, and downgrades no data store unasked. Older agents omit it.
+	GuardsReverts bool `json:"guards_reverts,omitempty"`
+	// RestartRules is set if the agent follows the restart rules of policies.
+	RestartRules bool `json:"restart_rules,omitempty"`
 	// Abilities lists the actions that the agent can perform besides live patches.
 	Abilities []Action `json:"abilities,omitempty"`
 	// Kinds lists the actions that the agent supports, enabled or not. Older agents list none.
 	Kinds []Action `json:"kinds,omitempty"`
-	// GuardsReverts is set if the agent keeps a newer version that it needs, and downgrades no data store unasked. Older agents omit it.
-	GuardsReverts bool `json:"guards_reverts,omitempty"`
 	// PolicyChecks is "on" if the agent runs the checks of policies, and "off" if they are turned off on the host. Older agents omit it.
 	PolicyChecks string `json:"policy_checks,omitempty"`
 	// Health is "passing" or "failing" for a member of a stored quorum or a control host, and otherwise "unchecked". It is empty
@@ -85,8 +87,6 @@ type Report struct {
 	UpdateResult *UpdateResult `json:"update_result,omitempty"`
 	// Troubles are the lasting symptoms within the watch period of package updates. Older agents report none.
 	Troubles []HostTrouble `json:"troubles,omitempty"`
-	// RestartRules is set if the agent follows the restart rules of policies.
-	RestartRules bool `json:"restart_rules,omitempty"`
 	// Services is absent for older agents, and in lists of hosts.
 	Services *HostServices `json:"services,omitempty"`
 	// Restarts is absent unless the current order has restarted services, or left some with old code.
