@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -73,13 +74,33 @@ func prepare(o JoinOptions) error {
 		_, err := disk.Bundles{Publishers: o.Publishers()}.Keys()
 		return err
 	}
-	data, err := input.Text(o.PublisherKey, input.MaxSecret)
+	_, _, err := Trust(o.Folder, o.PublisherKey)
+	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
+		return fmt.Errorf("%w; a host that takes no live patches can join without --publisher-key", err)
+	}
+	return err
+}
+
+// Trust pins a publisher's key, from a file or from bundle.KeyText. added is the key's new file, or "" if it had one.
+func Trust(f Folder, source string) (id, added string, err error) {
+	data, err := bundle.KeyFileOf(source)
+	if data == nil && err == nil {
+		data, err = input.Text(source, input.MaxSecret)
+	}
 	if err != nil {
-		return fmt.Errorf("read publisher key: %w; a host that takes no live patches can join without --publisher-key", err)
+		return "", "", fmt.Errorf("read publisher key: %w", err)
 	}
 	key, err := bundle.ParsePublicKey(data)
 	if err != nil {
-		return fmt.Errorf("publisher key %s: %w", o.PublisherKey, err)
+		return "", "", fmt.Errorf("publisher key %s: %w", source, err)
 	}
-	return safefile.Replace(filepath.Join(o.Publishers(), bundle.KeyID(key)+".pub"), data, 0o644)
+	id = bundle.KeyID(key)
+	path := filepath.Join(f.Publishers(), id+".pub")
+	if _, err := os.Stat(path); err != nil {
+		added = path
+	}
+	if err := os.MkdirAll(f.Publishers(), 0o755); err != nil {
+		return "", "", err
+	}
+	return id, added, safefile.Replace(path, data, 0o644)
 }

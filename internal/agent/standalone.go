@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -21,9 +23,15 @@ func Joined(f Folder) bool {
 	return !errors.Is(err, client.ErrNotJoined)
 }
 
-// RunStandalone is the daemon of a host that gets its live patches as packages in dir. It loads
-// the running kernel's patch after each boot, and guards it as Run does. It returns when ctx ends
-// or the host joins a server.
+// HasPackagedPatches reports whether a package has put a live patch into dir. The packages then choose the patch.
+func HasPackagedPatches(dir string) bool {
+	installed, _ := os.ReadDir(dir) // a missing directory has none
+	return len(installed) > 0
+}
+
+// RunStandalone is the daemon of a host without a server. Its live patches are packages in dir, or
+// come from the administrator or a feed. It loads the running kernel's patch after each boot, and guards
+// it as Run does. It returns when ctx ends or the host joins a server.
 func RunStandalone(ctx context.Context, o Options, dir string) error {
 	o.Modprobe, o.Timing = nil, o.Timing.withDefaults()
 	a := &Agent{o: o, faults: make(chan crash.Fault)}
@@ -35,10 +43,11 @@ func RunStandalone(ctx context.Context, o Options, dir string) error {
 	if err != nil {
 		return fmt.Errorf("run agent: %w", err)
 	}
-	o.Log.Info("the host has not joined a server; running the packaged live patches", "bundle", path)
+	o.Log.Info("the host has not joined a server; keeping its live patches by itself")
 	ctx, cancel := context.WithCancel(ctx)
 	var follower sync.WaitGroup
 	follower.Go(func() { a.followLog(ctx) })
+	follower.Go(func() { a.followFeed(ctx) })
 	a.guard(ctx, path)
 	cancel()
 	follower.Wait()
@@ -56,6 +65,12 @@ func RunStandalone(ctx context.Context, o Options, dir string) error {
 func (a *Agent) guard(ctx context.Context, path string) {
 	var chosen bool
 	var logged string
+	var own lonePatches
+	var err error
+	if own.loneState, err = readLone(a.o.State); err != nil {
+		a.o.Log.Error("cannot read which live patches have failed; starting anew", "err", err)
+	}
+	a.loadHistory()
 	for ctx.Err() == nil && !Joined(a.o.Folder) {
 		var refusal error
 		if !chosen {
@@ -66,9 +81,18 @@ func (a *Agent) guard(ctx context.Context, path string) {
 		if err != nil {
 			action = converge.Action{Kind: converge.Wait}
 		}
+		if err == nil && action.Kind == converge.Wait {
+			a.recordOwnPatches(action, &own.cause)
+			if KeepsOwnPatches(a.o.Folder) && !HasPackagedPatches(filepath.Dir(path)) {
+				var changed bool
+				if changed, err = a.chooseOwnPatch(ctx, &own); changed {
+					action.After = time.Millisecond
+				}
+			}
+		}
 		if err := errors.Join(refusal, err); err != nil && err.Error() != logged && ctx.Err() == nil {
 			logged = err.Error()
-			a.o.Log.Error("cannot apply the packaged live patch; retrying", "err", err)
+			a.o.Log.Error("cannot apply the live patch; retrying", "err", err)
 		}
 		if action.Kind == converge.Wait && action.Reason != "" && action.Reason != a.last.Reason {
 			a.last = action

@@ -43,6 +43,8 @@ type Status struct {
 	Shared bool `json:"shared,omitempty"`
 	// Contact is the state of the connection to the server, nil unless the host has joined.
 	Contact *ContactStatus `json:"contact,omitempty"`
+	// Lone is nil unless the host keeps its live patches without a server.
+	Lone *LoneStatus `json:"live_patches,omitempty"`
 	// Packages is nil on a host without apt or dnf.
 	Packages *PackageStatus `json:"packages,omitempty"`
 }
@@ -76,6 +78,8 @@ func (l *Local) Status(ctx context.Context, f Folder) (Status, error) {
 		st.addConnection(f.State, id)
 	case !errors.Is(err, client.ErrNotJoined):
 		return Status{}, err
+	case KeepsOwnPatches(f):
+		st.Lone = loneStatus(f.State)
 	}
 	return st, nil
 }

@@ -3,6 +3,7 @@ package agentcmd
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -14,14 +15,17 @@ import (
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/model/verdict"
+	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
 func (c *commands) history() *cobra.Command {
-	return output.AddFlags(&cobra.Command{
+	var onlyLive bool
+	cmd := &cobra.Command{
 		Use:   "history [PACKAGE]",
 		Short: "List the updates and undos that this host has run by itself",
 		Long: `List the runs without a server that changed this host or failed, oldest first. With a
-binary or source package, list only those that changed or blocked it.
+binary or source package, list only those that changed or blocked it. Without one,
+the text also has the host's live patches; --live-patches lists those alone.
 
 Once the host has joined a server, "afloat host history" lists these changes together
 with those of rollouts.`,
@@ -36,16 +40,35 @@ with those of rollouts.`,
 			}
 			runs := slices.DeleteFunc(state.Runs, func(r alone.Run) bool { return len(args) > 0 && !r.Concerns(args[0]) })
 			var text strings.Builder
+			var live []wire.Change
+			if len(args) == 0 && (onlyLive || !output.Structured(cmd)) {
+				if live, err = liveChanges(c.folder.State); err != nil {
+					return err
+				}
+			}
+			printLiveUntil := func(end int64) {
+				for ; len(live) > 0 && live[0].At <= end; live = live[1:] {
+					printLiveChange(&text, live[0])
+				}
+			}
+			if all := live; onlyLive {
+				printLiveUntil(math.MaxInt64)
+				return output.Printf(cmd, output.List(all), "%s", cmp.Or(text.String(), "No live patches found.\n"))
+			}
 			for _, r := range runs {
+				printLiveUntil(r.Started.Unix())
 				fmt.Fprintf(&text, "%s  %s  %s (%s)\n", humanize.Time(r.Started.Local()), r.Kind, r.Outcome, r.Summary())
 				r.Log = "" // the JSON has it
 				for line := range strings.Lines(r.Details()) {
 					text.WriteString("  " + line)
 				}
 			}
+			printLiveUntil(math.MaxInt64)
 			return output.Printf(cmd, output.List(runs), "%s", cmp.Or(text.String(), "No runs found.\n"))
 		},
-	})
+	}
+	cmd.Flags().BoolVar(&onlyLive, "live-patches", false, "list only what has become of live patches")
+	return output.AddFlags(cmd)
 }
 
 // printPackages prints the rows of status about packages. s may be nil.

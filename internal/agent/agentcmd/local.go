@@ -41,7 +41,9 @@ The same checks apply as in a rollout. The bundle needs a trusted signature and 
 match the running kernel. It is refused if the stop file exists, or if the host has a
 live patch that afloat did not load.
 
-The patch stays until the server sends this host a new order.`,
+The patch stays until the server sends this host a new order. On a host without a
+server, the command starts the agent's service. That watches the patch, goes back to
+the previous one after a crash, and loads it again after a boot.`,
 		Example: `  afloat-agent apply --bundle fix.afloat`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -56,7 +58,13 @@ The patch stays until the server sends this host a new order.`,
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), limit)
 			defer cancel()
-			a, err := l.Apply(ctx, file, progress(output.Messages(cmd)))
+			if err := l.Choose(ctx, file); err != nil {
+				return err
+			}
+			if err := c.startWatching(cmd); err != nil {
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", err)
+			}
+			a, err := l.AwaitApplied(ctx, bundle.DigestOf(file), progress(output.Messages(cmd)))
 			if err != nil {
 				return err
 			}
@@ -191,6 +199,9 @@ server or a running agent. Use -o json for the full report and journal.`,
 			for _, warning := range c.drift(cmd.Context()) {
 				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
 			}
+			if o.ModuleTrust != nil {
+				s.Report.ModuleTrust = o.ModuleTrust()
+			}
 			s.Packages = o.PackageStatus(cmd.Context(), !output.Structured(cmd))
 			if s.Packages != nil {
 				s.Packages.Schedule = c.describeTimer()
@@ -233,7 +244,7 @@ func printStatus(w io.Writer, s agent.Status) error {
 	if r.Stopped {
 		row("stopped", "yes; remove the stop file (/etc/afloat/stop by default) to resume")
 	}
-	if joined || r.Phase != wire.PhaseIdle {
+	if _, target := s.Journal.Target(); joined || r.Phase != wire.PhaseIdle || target != "" {
 		row("phase", s.PhaseLabel)
 		row("reason", r.Reason)
 	}
@@ -245,6 +256,7 @@ func printStatus(w io.Writer, s agent.Status) error {
 		row("live patch", describe(p.Name, p.Enabled, p.Transition, p.Bundle.Short(), p.Proven))
 		row("partial fix", p.Partial)
 	}
+	printLone(row, s.Lone, time.Now())
 	if r.RetiredBytes > 0 {
 		row("inactive patches", fmt.Sprintf("%s (%.1f MB) kept in memory until the next boot", humanize.Count(len(s.Journal.Retired), "module"), float64(r.RetiredBytes)/(1<<20)))
 	}

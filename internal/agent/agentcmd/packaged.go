@@ -17,10 +17,10 @@ import (
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
-// standalone reports whether the host has live patch packages and no server.
+// standalone reports whether the host has live patches to keep and no server.
 func (c *commands) standalone() bool {
-	installed, _ := os.ReadDir(bundle.PackagedDir)
-	return len(installed) > 0 && !agent.Joined(c.folder)
+	hasPatches := agent.HasPackagedPatches(bundle.PackagedDir) || agent.KeepsOwnPatches(c.folder)
+	return hasPatches && !agent.Joined(c.folder)
 }
 
 func (c *commands) sync() *cobra.Command {

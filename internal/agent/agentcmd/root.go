@@ -110,7 +110,7 @@ The host's administrator can always override the server:
 	}
 	root.PersistentFlags().AddFlagSet(c.settings.Flags)
 	root.AddCommand(c.join(), c.setServer(), c.run(), c.status(), c.apply(), c.sync(), c.revert(), c.unshield(), c.unpin(), c.busy(), c.anew(), c.withdrawals(), c.install(), c.handBack(), c.preflight(), c.probe(), c.healthURL(), c.exchange(), c.mark(), c.watchdog())
-	root.AddCommand(c.update(), c.undo(), c.unblock(), c.history())
+	root.AddCommand(c.update(), c.undo(), c.unblock(), c.history(), c.trust(), c.follow())
 	root.AddCommand(version.Command("", version.Protocols{Current: wire.Protocol, Oldest: wire.OldestProtocol, Wire: wire.Version}))
 	return root
 }
@@ -165,8 +165,8 @@ func (c *commands) run() *cobra.Command {
 		Use:   "run",
 		Short: "Run the agent in the foreground",
 		Long: `Run the agent in the foreground until it receives SIGTERM or SIGINT. The systemd
-service runs this command. The host must have joined a server, or have a
-package from "afloat bundle export".
+service runs this command. The host must have joined a server, or keep live patches
+by itself: from "afloat-agent apply", a feed, or a package of "afloat bundle export".
 
 Each flag is also a key in /etc/afloat/agent.yaml, without the leading dashes.
 These keys exist only in that file:

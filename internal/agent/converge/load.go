@@ -96,6 +96,9 @@ func (t *turn) fetched() bool {
 
 func (t *turn) fits() bool {
 	m := t.o.Bundles[t.target].Manifest
+	if t.order.Local != 0 && m.Kernel.Mismatch(t.o.Kernel) != "" && t.o.Kernel.HasUpstream(m.FixedIn()) {
+		return t.wait(wire.PhaseIdle, 0, "%s is retired: kernel %s has its fixes", m.Name, t.o.Kernel.Release)
+	}
 	if reason := Unfit(*m, *t.o); reason != "" {
 		return t.refuse("cannot load %s: %s", m.Name, reason)
 	}

@@ -33,6 +33,9 @@ type Withdrawals struct {
 // ErrSuperseded means that a list is signed with a key that has a successor.
 var ErrSuperseded = errors.New("the key has been rotated")
 
+// ErrOlderList means that a list is not newer than the host's.
+var ErrOlderList = errors.New("the host already has list")
+
 // Read returns the lists that the journal knows, that a trusted key has signed, and that no list
 // of a later key replaces. They are verified again now and then: a key may have been taken out.
 func (w *Withdrawals) Read(j converge.Journal, now time.Duration) ([]bundle.Withdrawals, error) {
@@ -82,7 +85,7 @@ func (w *Withdrawals) Take(ctx context.Context, j *Journal, file []byte) (newer 
 		case t.State().Boot == "":
 			return errors.New("the agent has not run on this host yet")
 		case l.Counter < old.Counter, l.Counter == old.Counter && l.Digest != old.Digest:
-			return fmt.Errorf("cannot accept withdrawal list %d of publisher %s: the host already has list %d", l.Counter, l.Publisher, old.Counter)
+			return fmt.Errorf("cannot accept withdrawal list %d of publisher %s: %w %d", l.Counter, l.Publisher, ErrOlderList, old.Counter)
 		}
 		if err := os.MkdirAll(w.Dir, 0o700); err != nil {
 			return err

@@ -22,7 +22,7 @@ func (h *Executor) Apply(ctx context.Context, file []byte, progress func(converg
 	if err := h.choose(ctx, file); err != nil {
 		return converge.Action{}, err
 	}
-	return h.conclude(ctx, progress, wire.PhaseApplied)
+	return h.AwaitApplied(ctx, bundle.DigestOf(file), progress)
 }
 
 // choose verifies and stores a bundle, and makes it the host's target.

@@ -26,6 +26,21 @@ func (m Manifest) Left() (out []string) {
 	return slices.Compact(out)
 }
 
+const fixedMark = "all its fixes are in the upstream kernel "
+
+// FixedNote is the note for the first upstream version of the kernel's series that needs none of the bundle's diffs.
+func FixedNote(version string) string { return fixedMark + version }
+
+// FixedIn returns the version in the bundle's FixedNote, or "".
+func (m Manifest) FixedIn() string {
+	for _, note := range m.Evidence.Notes {
+		if version, ok := strings.CutPrefix(note, fixedMark); ok {
+			return version
+		}
+	}
+	return ""
+}
+
 // Inherit notes what the bundle that m builds on has left to a reboot, and m leaves there too.
 func (m *Manifest) Inherit(on Manifest) {
 	settled := append(m.Left(), m.CVEs...)

@@ -3,9 +3,11 @@ package bundle
 import (
 	"crypto/ed25519"
 	"crypto/x509"
+	"encoding/base64"
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"strings"
 )
 
 const (
@@ -71,4 +73,25 @@ func pemBlock(data []byte, kind string) ([]byte, error) {
 		return nil, fmt.Errorf("PEM block is %q, expected %q", block.Type, kind)
 	}
 	return block.Bytes, nil
+}
+
+const keyTextPrefix = "ed25519:"
+
+// KeyText returns a public key as one word, for a command line.
+func KeyText(key ed25519.PublicKey) string {
+	return keyTextPrefix + base64.RawURLEncoding.EncodeToString(key)
+}
+
+// KeyFileOf returns the PEM file for the result of KeyText. It returns nil for a text without its prefix.
+func KeyFileOf(text string) ([]byte, error) {
+	encoded, found := strings.CutPrefix(text, keyTextPrefix)
+	if !found {
+		return nil, nil
+	}
+	key, err := base64.RawURLEncoding.Strict().DecodeString(encoded)
+	if err != nil || len(key) != ed25519.PublicKeySize {
+		return nil, fmt.Errorf("invalid key: expected 43 characters after %s", keyTextPrefix)
+	}
+	der, err := x509.MarshalPKIXPublicKey(ed25519.PublicKey(key))
+	return pem.EncodeToMemory(&pem.Block{Type: pemPublic, Bytes: der}), err
 }

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/model/bundle"
-	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
@@ -32,6 +31,8 @@ const (
 	MaxBundles = 4096
 	// MaxWithdrawals is the limit of withdrawal lists in an index.
 	MaxWithdrawals = 64
+	// MaxCVEs is cve.MaxFile. Importing that package would add it to the agent.
+	MaxCVEs = 256 << 20
 	// MaxSummary is the size limit of the summary in bytes.
 	MaxSummary = 64 << 20
 	// MaxFailures is the limit of failures in an index.
@@ -181,7 +182,7 @@ func (x Index) validate() error {
 			return fmt.Errorf("withdrawal list: %w", err)
 		}
 	}
-	if err := x.CVEs.validate(cve.MaxFile); err != nil && x.CVEs != (File{}) {
+	if err := x.CVEs.validate(MaxCVEs); err != nil && x.CVEs != (File{}) {
 		return fmt.Errorf("CVE data: %w", err)
 	}
 	if err := x.Summary.validate(MaxSummary); err != nil && x.Summary != (File{}) {

@@ -99,3 +99,17 @@ func (id ID) Name() string { return fmt.Sprintf("%s (%s)", id.Release, id.Versio
 func (id ID) String() string {
 	return fmt.Sprintf("%s (build %.12s)", id.Release, id.BuildID)
 }
+
+// HasUpstream reports whether a Debian or upstream kernel is known to be at least a version of its series, such as 6.1.175.
+func (id ID) HasUpstream(version string) bool {
+	_, own, debian := strings.Cut(id.Version, " Debian ")
+	if !debian && strings.Contains(id.Release, "-") { // other distributions do not follow upstream's numbers
+		return false
+	} else if !debian {
+		own = id.Release
+	}
+	var have, want [3]int
+	_, err := fmt.Sscanf(own, "%d.%d.%d", &have[0], &have[1], &have[2])
+	_, invalid := fmt.Sscanf(version, "%d.%d.%d", &want[0], &want[1], &want[2])
+	return err == nil && invalid == nil && have[0] == want[0] && have[1] == want[1] && have[2] >= want[2]
+}

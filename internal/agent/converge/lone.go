@@ -1,0 +1,149 @@
+package converge
+
+import (
+	"slices"
+
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+// Lone is what a host without a server remembers in order to choose its live patch. It takes the
+// server's part: going back after a failure, and going on to a feed's next bundle.
+type Lone struct {
+	// Order is the last one seen, and Earlier are the IDs of the crashes from before it.
+	Order   Order    `json:"order"`
+	Earlier []string `json:"earlier,omitempty"`
+	// Applied are the last bundles that were in effect, oldest first. The administrator's revert clears them.
+	Applied []bundle.Digest `json:"applied,omitempty"`
+	Failed  []FailedPatch   `json:"failed,omitempty"`
+	// Unreplaced is set until a bundle is in effect that was not before the last failure.
+	Unreplaced bool `json:"unreplaced,omitempty"`
+	// Taken is the feed's bundle that was chosen last. It is not chosen twice, so that a revert lasts.
+	Taken bundle.Digest `json:"taken,omitempty"`
+}
+
+// FailedPatch is a bundle that the host does not choose again by itself.
+type FailedPatch struct {
+	Digest bundle.Digest `json:"digest"`
+	Reason string        `json:"reason"`
+}
+
+const (
+	maxApplied, maxFailed = 2, 32
+	// maxPanics ends a patch that was stable. One panic after that may have any cause.
+	maxPanics = 2
+)
+
+func (l Lone) failed(d bundle.Digest) bool {
+	return slices.ContainsFunc(l.Failed, func(f FailedPatch) bool { return f.Digest == d })
+}
+
+// Observe returns l with what the journal says of the target. It changes no slice in place.
+func (l Lone) Observe(j *Journal) Lone {
+	order, target := j.target()
+	if order != l.Order {
+		l.Order, l.Earlier = order, nil
+		for _, e := range j.Crashes {
+			l.Earlier = append(l.Earlier, e.Crash.ID)
+		}
+		l.Failed = slices.DeleteFunc(slices.Clone(l.Failed), func(f FailedPatch) bool { return f.Digest == target }) // the administrator tries it again
+	}
+	switch why := l.failure(j, target); {
+	case target == "":
+		l.Applied = nil
+	case l.failed(target):
+	case why != "":
+		l.Failed = slices.Concat(l.Failed[max(0, len(l.Failed)+1-maxFailed):], []FailedPatch{{target, why}})
+		l.Unreplaced = true
+	case j.Ending != nil && j.Ending.Order == order && j.Ending.Phase == wire.PhaseApplied:
+		l.Unreplaced = l.Unreplaced && slices.Contains(l.Applied, target)
+		others := omit(l.Applied, target)
+		l.Applied = append(others[max(0, len(others)+1-maxApplied):], target)
+	}
+	if l.failed(target) {
+		l.Applied = omit(l.Applied, target)
+	}
+	return l
+}
+
+func omit(all []bundle.Digest, d bundle.Digest) []bundle.Digest {
+	return slices.DeleteFunc(slices.Clone(all), func(x bundle.Digest) bool { return x == d })
+}
+
+// failure returns why the target must go, or "".
+func (l Lone) failure(j *Journal, target bundle.Digest) string {
+	if e := j.Ending; e != nil && e.Order == l.Order && e.Phase == wire.PhaseFailed {
+		return e.Reason
+	}
+	for _, p := range j.Loaded {
+		if p.Digest == target && p.Order == l.Order && p.Proven && p.Fault != "" {
+			return "the kernel had a fault in its code: " + p.Fault
+		}
+	}
+	panics := 0
+	for _, e := range j.Crashes {
+		if c := e.Crash; c.Kind == wire.CrashPanic && c.Live == target && !slices.Contains(l.Earlier, c.ID) {
+			if panics++; panics == maxPanics {
+				return "the kernel panicked twice with it: " + c.Text
+			}
+		}
+	}
+	return ""
+}
+
+// Candidate is a bundle on the host's disk.
+type Candidate struct {
+	// Manifest is nil if the bundle is missing, not trusted, or made for another kernel.
+	Manifest  *bundle.Manifest
+	Withdrawn bool
+}
+
+// LoneChoice is the next target of a host without a server.
+type LoneChoice struct {
+	// Target is "" for no patch. It counts only if Why is set.
+	Target bundle.Digest
+	Why    string
+	// Held is why the feed's newest bundle is not chosen, if that needs the administrator.
+	Held string
+}
+
+// Choose returns the next target, and l as it is once that is in the journal. offers are the feed's
+// bundles for the running kernel, the newest first.
+func (l Lone) Choose(target bundle.Digest, offers []bundle.Digest, find func(bundle.Digest) Candidate) (Lone, LoneChoice) {
+	usable := func(d bundle.Digest) bool {
+		c := find(d)
+		return c.Manifest != nil && !c.Withdrawn && !l.failed(d)
+	}
+	var best bundle.Digest
+	if i := slices.IndexFunc(offers, usable); i >= 0 {
+		best = offers[i]
+	}
+	stays, cause := target, ""
+	if target != "" && (l.failed(target) || find(target).Withdrawn) {
+		stays, cause = "", "bundle "+target.Short()+" has failed or was withdrawn"
+		for _, d := range l.Applied {
+			if usable(d) {
+				stays = d
+			}
+		}
+	}
+	var choice LoneChoice
+	switch running := find(stays).Manifest; {
+	case best == "" || best == l.Taken && (stays != "" || target == ""):
+	case best == stays:
+		l.Taken = best
+	case running != nil && stays != l.Taken && !slices.Contains(offers, stays) && !covers(find(best).Manifest, running):
+		choice.Held = find(best).Manifest.Name + " lacks a fix of the running " + running.Name + `; to take it anyway, run "afloat-agent revert"`
+	case running != nil && stays == l.Taken && running.Created.After(find(best).Manifest.Created): // the feed has pruned it, or is behind
+	default:
+		l.Taken = best
+		return l, LoneChoice{Target: best, Why: "the feed's newest usable bundle"}
+	}
+	choice.Target, choice.Why = stays, cause
+	return l, choice
+}
+
+// covers reports whether a bundle fixes all CVEs of another. One that names none may hold anything.
+func covers(next, running *bundle.Manifest) bool {
+	return len(running.CVEs) > 0 && !slices.ContainsFunc(running.CVEs, func(id string) bool { return !slices.Contains(next.CVEs, id) })
+}
