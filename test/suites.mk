@@ -92,9 +92,9 @@ series: ## Run those patches on the oldest and newest kernel series, in Debian c
 e2e: setup kits ## Test the demo with its controls, real fixes, a shield, a module swap and power cuts, on guests
 	AFLOAT_E2E=1 $(call run,test/e2e,.*,60m) -v
 
-cves: setup build ## Build one live patch from 49 real CVE fixes and one from each of 17 prominent ones, load them, and test a shield
+cves: setup build ## Build one live patch from 49 real CVE fixes, one from 200, and one from each of 18 prominent ones, load them, and test a shield
 	@scripts/kits debian:6.1.0-47-amd64
-	@AFLOAT_E2E=1 AFLOAT_CVES=1 $(call run,test/e2e,Test(CVEs|ProminentFixes|Shield),90m) -v | $(log)
+	@AFLOAT_E2E=1 AFLOAT_CVES=1 $(call run,test/e2e,Test(CVEs|Cumulative|ProminentFixes|Shield),120m) -v | $(log)
 	@grep -E '^(bench|cves)_' out/cves.log
 
 # Random tests

@@ -77,7 +77,9 @@ func (e *BootTestError) Error() string {
 // *BootTestError; every other error says nothing about the live patch.
 func (b BootTest) Run(ctx context.Context) (report BootReport, err error) {
 	began := time.Now()
-	limit := bootTestLimit + time.Duration(len(b.Earlier))*time.Minute
+	// Under emulation, a module takes about a second to load, and a function half a second to patch and unpatch.
+	oneLife := time.Duration(len(b.Targets))*3*time.Second + time.Duration(b.Functions)*time.Second
+	limit := bootTestLimit + time.Duration(len(b.Earlier))*time.Minute + time.Duration(2+2*len(b.Earlier))*oneLife
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v", limit))
 	defer cancel()
 	h, end, err := Trial{Kernel: b.Kernel, Guest: b.Guest, MemoryMB: bootTestMemoryMB}.Boot(ctx)

@@ -20,6 +20,7 @@ import (
 // refusals are the prominent fixes that cannot be live patched. All others must build, load and revert.
 var refusals = map[string]struct{ code, advice string }{
 	"CVE-2026-46331": {"type-changed", "--module act_pedit --start"},
+	"CVE-2026-46333": {"unpatchable-file", "a shield cannot block vmlinux"},
 	"CVE-2025-39964": {"type-changed", "a shield cannot block af_alg"},
 	"CVE-2024-36971": {"unpatchable-file", "a shield cannot block vmlinux"},
 }

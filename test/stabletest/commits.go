@@ -97,6 +97,15 @@ func (c Cutting) Diff(old, fixed, path string) ([]byte, error) {
 	return diffTo(old, path, strings.Join(lines, "\n"))
 }
 
+// FileDiff returns the whole difference of a file between two trees. It fails if there is none.
+func FileDiff(old, fixed, path string) ([]byte, error) {
+	text, err := os.ReadFile(filepath.Join(fixed, path))
+	if err != nil {
+		return nil, err
+	}
+	return diffTo(old, path, string(text))
+}
+
 // diffTo returns the patch that gives a file of the tree old the text.
 func diffTo(old, path, text string) ([]byte, error) {
 	cmd := exec.Command("diff", "-up", "--label", "a/"+path, "--label", "b/"+path, filepath.Join(old, path), "-")

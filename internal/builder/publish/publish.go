@@ -73,6 +73,8 @@ type PlanRequest struct {
 	// Wants is called once for each open CVE that no live patch fixes yet.
 	Wants func(cve.Row) bool
 	Hold  func(mend.Fix) string
+	// Published are the CVEs that the current patch fixes.
+	Published []string
 }
 
 // BuildRequest asks for a bundle.
