@@ -23,6 +23,8 @@ type FixRequest struct {
 	Emergency bool `json:"emergency,omitempty"`
 	// Reason is recorded in the audit log.
 	Reason string `json:"reason,omitempty"`
+	// LiveOnly leaves out the remedies that restart or reboot. Their hosts are listed as left.
+	LiveOnly bool `json:"live_only,omitempty"`
 	// Remedies are those of the plan that the operator has confirmed. If there are any, the start is
 	// refused when the plan has another one by now.
 	Remedies []FixRemedy `json:"remedies,omitempty"`
@@ -49,6 +51,8 @@ type FixPlan struct {
 	Setbacks []FixSetback `json:"setbacks,omitempty"`
 	// Packages lists the source packages that are known to have the fix.
 	Packages []string `json:"packages,omitempty"`
+	// CVEs lists those that a kernel advisory names.
+	CVEs []string `json:"cves,omitempty"`
 	// InKernel is set if the fix is one of the kernel.
 	InKernel bool `json:"in_kernel,omitempty"`
 	// Fine is the number of selected hosts that have the fix, or do not need it.

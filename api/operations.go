@@ -242,6 +242,11 @@ func (c *Client) Backup(ctx context.Context, req BackupRequest, w io.Writer) err
 	return c.download(ctx, r, w)
 }
 
+// BundleFile writes a signed bundle of the catalog to w.
+func (c *Client) BundleFile(ctx context.Context, digest Digest, w io.Writer) error {
+	return c.download(ctx, request{method: http.MethodGet, path: PathBundles + "/" + url.PathEscape(string(digest)) + "/file"}, w)
+}
+
 // CVEFile writes the server's CVE data to w, in the format of "afloat cve update".
 func (c *Client) CVEFile(ctx context.Context, w io.Writer) error {
 	return c.download(ctx, request{method: http.MethodGet, path: PathCVEs}, w)

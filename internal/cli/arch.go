@@ -15,6 +15,7 @@ var amd64Only = map[string]string{
 	"afloat cve fix":      "",
 	"afloat cve list":     "fix", // as "afloat cves --fix"
 	"afloat cve update":   "kernel",
+	"afloat fix":          "build",
 	"afloat kernel add":   "",
 	"afloat kernel fetch": "",
 	"afloat kernel list":  "archive",

@@ -4,6 +4,7 @@
 package advisory
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/model/cve"
 )
 
@@ -80,6 +82,18 @@ func ReadFile(name string) (*cve.Data, error) {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return d, nil
+}
+
+// WriteFile writes an afloat-cve file, and returns its size in bytes.
+func WriteFile(path string, d *cve.Data) (int, error) {
+	var file bytes.Buffer
+	if err := d.Write(&file); err != nil {
+		return 0, err
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return 0, fmt.Errorf("write CVE data: %w", err)
+	}
+	return file.Len(), durable.Write(path, file.Bytes(), 0o644)
 }
 
 func fromFile(name string) (*cve.Data, error) {

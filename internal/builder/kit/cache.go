@@ -115,6 +115,17 @@ func (c *Cache) borrow(k *Kit) error {
 	return nil
 }
 
+// ShareIndexes lets other users read the indexes of the cache's kits, which afloat up to 0.3.0 kept private.
+// They cannot index a shared kit themselves.
+func (c *Cache) ShareIndexes() {
+	indexes, _ := filepath.Glob(filepath.Join(c.kits(), "*", "*", "cache", "*.gz")) // the pattern is valid
+	for _, file := range indexes {
+		if info, err := os.Lstat(file); err == nil && info.Mode() == 0o600 {
+			_ = os.Chmod(file, 0o644) // a build that lacks the index reports that
+		}
+	}
+}
+
 // Fetch returns the kernel's kit, and makes it first where the cache has none
 // or a broken one. Two at once wait for each other.
 func (c *Cache) Fetch(ctx context.Context, ref Ref) (*Kit, error) {

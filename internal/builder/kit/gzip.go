@@ -23,7 +23,7 @@ func StoreGzip(file string, value any) error {
 	if err := errors.Join(gob.NewEncoder(z).Encode(value), z.Close()); err != nil {
 		return err
 	}
-	return durable.Write(file, packed.Bytes(), 0o600)
+	return durable.Write(file, packed.Bytes(), 0o644) // other users may share the kit
 }
 
 // Derive returns what is made from a kit and kept in its Cache folder under a name, which must

@@ -19,8 +19,11 @@ const (
 func (k *Kit) Changelog() string { return filepath.Join(k.Dir, changelogFile) }
 
 // Patches returns the paths of the patches that the package applies. It returns none if its source was not available.
-func (k *Kit) Patches() ([]string, error) {
-	dir := filepath.Join(k.Dir, packagingDir, patchesDir)
+func (k *Kit) Patches() ([]string, error) { return patchesIn(filepath.Join(k.Dir, packagingDir)) }
+
+// patchesIn returns the paths of the patches of an unpacked source package.
+func patchesIn(root string) ([]string, error) {
+	dir := filepath.Join(root, patchesDir)
 	text, err := os.ReadFile(filepath.Join(dir, "series"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil

@@ -169,7 +169,7 @@ Acquire::IndexTargets::deb::Sources {
 };
 `
 
-// ownApt is an apt with its own state in a folder, and one of the user's lists of repositories.
+// ownApt is an apt with its own state in a folder, and one of the user's lists of repositories, or "" for all.
 type ownApt struct{ state, list string }
 
 func (c *Cache) ownApt(list string) (ownApt, error) {
@@ -177,8 +177,13 @@ func (c *Cache) ownApt(list string) (ownApt, error) {
 	if err != nil {
 		return ownApt{}, err
 	}
-	return ownApt{state, list}, errors.Join(os.WriteFile(filepath.Join(state, "conf"), []byte(sourcesOnly), 0o644),
-		os.MkdirAll(filepath.Join(state, "lists/partial"), 0o755), os.MkdirAll(filepath.Join(state, "cache/archives/partial"), 0o755))
+	apt := ownApt{state, list}
+	return apt, apt.create()
+}
+
+func (a ownApt) create() error {
+	return errors.Join(os.MkdirAll(filepath.Join(a.state, "lists/partial"), 0o755), os.MkdirAll(filepath.Join(a.state, "cache/archives/partial"), 0o755),
+		os.WriteFile(filepath.Join(a.state, "conf"), []byte(sourcesOnly), 0o644))
 }
 
 func (a ownApt) remove() {
@@ -188,8 +193,10 @@ func (a ownApt) remove() {
 }
 
 func (a ownApt) run(ctx context.Context, args ...string) ([]byte, error) {
-	own := aptArgs("-q", "-c", a.state+"/conf", "-o", "Dir::State::lists="+a.state+"/lists", "-o", "Dir::Cache="+a.state+"/cache",
-		"-o", "Dir::Etc::sourcelist="+a.list, "-o", "Dir::Etc::sourceparts=/dev/null")
+	own := aptArgs("-q", "-c", a.state+"/conf", "-o", "Dir::State::lists="+a.state+"/lists", "-o", "Dir::Cache="+a.state+"/cache")
+	if a.list != "" {
+		own = append(own, "-o", "Dir::Etc::sourcelist="+a.list, "-o", "Dir::Etc::sourceparts=/dev/null")
+	}
 	return run(ctx, "", "apt-get", append(own, args...)...)
 }
 

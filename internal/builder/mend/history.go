@@ -38,6 +38,7 @@ func (c *Commit) short() string {
 // History is a stretch of a stable branch, or a folder of its commits.
 type History struct {
 	repo       string    // "" for a folder
+	packaged   bool      // see OpenPatches
 	since      []string  // tells git where the stretch begins
 	commits    []*Commit // the oldest first
 	byID       map[string]*Commit
@@ -50,7 +51,7 @@ type History struct {
 }
 
 var (
-	upstreamOf  = lazy.Regexp(`(?mi)^\s*\[?\s*(?:upstream commit:? ([0-9a-f]{12,40})|commit ([0-9a-f]{12,40}) upstream)`)
+	upstreamOf  = lazy.Regexp(`(?mi)^\s*\[?\s*(?:upstream commit:? ([0-9a-f]{12,40})|commit ([0-9a-f]{12,40}) upstream|Origin:.*\b([0-9a-f]{40})\b)`)
 	stableDepOf = lazy.Regexp(`(?m)^Stable-dep-of: ([0-9a-f]{12,40})\b`)
 )
 
@@ -64,7 +65,7 @@ func (c *Commit) origin() string {
 		message = revertedOrigin.ReplaceAllString(message, "")
 	}
 	if m := upstreamOf().FindStringSubmatch(message); m != nil {
-		return (m[1] + m[2])[:digits]
+		return (m[1] + m[2] + m[3])[:digits]
 	}
 	return ""
 }
@@ -111,6 +112,11 @@ func (h *History) parts(r cve.Record, c *Commit) []*Commit {
 			all.needs(part)
 		}
 		all.needs(h.byID[id])
+	}
+	for _, part := range h.commits {
+		if h.packaged && part.tracks(r.ID) {
+			all.needs(part)
+		}
 	}
 	return all.commits
 }

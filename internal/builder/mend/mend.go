@@ -42,6 +42,9 @@ type Options struct {
 	// out of the plan, or "". Fixes that need a commit of a held fix stay out too. It may be called
 	// from several goroutines.
 	Hold func(Fix) string
+	// Limit, if set, is the most fixes of the plan. Published are the CVEs that the last patch fixes.
+	Limit     int
+	Published []string
 	// Trials, if set, is a directory that caches the result of each fix's trial build.
 	Trials string
 	// Parallel is how many fixes are tried at once; 0 means one per CPU.
@@ -94,6 +97,25 @@ type Fix struct {
 type Plan struct {
 	Inputs []build.Input // in the order in which they apply
 	Fixes  []Fix
+}
+
+// FixedIn returns the first upstream version that has all fixes of the plan, and those of the bundle
+// that it builds on, which may be nil. It returns "" if that is unknown.
+func (p *Plan) FixedIn(on *build.Predecessor) string {
+	var all []cve.Version
+	if on != nil {
+		v, _ := cve.ParseVersion(on.Manifest.FixedIn()) // zero if there is none
+		all = append(all, v)
+	}
+	for _, f := range p.Fixes {
+		if f.Why == "" {
+			all = append(all, f.wanted.Standing.Fixed)
+		}
+	}
+	if len(all) == 0 || slices.Contains(all, cve.Version{}) {
+		return ""
+	}
+	return slices.MaxFunc(all, cve.Version.Compare).String()
 }
 
 // deepest is how many commits in a row a fix may need.
@@ -159,6 +181,7 @@ func (o Options) Plan(ctx context.Context, wanted []Wanted) (*Plan, error) {
 	if o.Hold != nil {
 		holdBack(fixes, o.Hold)
 	}
+	o.keepMostUrgent(fixes)
 	return m.together(ctx, fixes)
 }
 
@@ -222,6 +245,9 @@ func (m *mender) settle(ctx context.Context, f *Fix) error {
 			return err
 		case missing == nil:
 			f.input = named(f.wanted.Record, text)
+			if m.History.packaged {
+				return nil
+			}
 			if f.OnTrust = !f.genuine(); f.OnTrust && !m.Trust {
 				f.Why = "may be part of a fix: no hash of the CVE data covers its commits, and --trust-commits was not given"
 			} else {

@@ -24,6 +24,7 @@ import (
 	"github.com/afloat-project/afloat/internal/builder/build"
 	"github.com/afloat-project/afloat/internal/builder/elfdiff"
 	"github.com/afloat-project/afloat/internal/builder/kbuild"
+	"github.com/afloat-project/afloat/internal/builder/kit"
 	"github.com/afloat-project/afloat/internal/builder/patch"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/lab"
@@ -310,6 +311,12 @@ func (j buildJob) draft(cmd *cobra.Command, t kernelTarget, progress io.Writer, 
 	if err != nil {
 		return nil, err
 	}
+	return j.draftWith(cmd, k, earlier, inputs, t.out, tell)
+}
+
+// draftWith is draft once its inputs are at hand.
+func (j buildJob) draftWith(cmd *cobra.Command, k *kit.Kit, earlier *build.Predecessor, inputs []build.Input, out string, tell func(string)) (*build.Draft, error) {
+	f := j.flags
 	draft, err := build.Make(cmd.Context(), build.Options{
 		Kit: k, Name: f.name, CVEs: f.cves, Reboot: j.reboot, On: earlier, Patches: inputs, Parallel: f.jobs, NoCache: f.noCache, LeaveOutStuck: f.leaveOutStuck,
 		KeepGoing: f.keepGoing, ReportsSkips: j.reportsSkips, Replaces: j.predecessors(),
@@ -320,7 +327,7 @@ func (j buildJob) draft(cmd *cobra.Command, t kernelTarget, progress io.Writer, 
 		if earlier != nil {
 			draft.Manifest.Inherit(earlier.Manifest)
 		}
-		err = j.tryOut(cmd.Context(), k, draft, t.out, tell, cmd.ErrOrStderr())
+		err = j.tryOut(cmd.Context(), k, draft, out, tell, cmd.ErrOrStderr())
 	}
 	if err != nil {
 		return nil, explainBuild(err, k.Ref.String())
@@ -334,13 +341,18 @@ func (k Keys) Predecessor(path string, publishers []string) (*build.Predecessor,
 	if path == "" {
 		return nil, nil
 	}
-	keys, err := publicKeys(publishers)
-	if err != nil {
-		return nil, err
-	}
 	file, err := input.Bytes(path, bundle.MaxFile)
 	if err != nil {
 		return nil, fmt.Errorf("read bundle: %w", err)
+	}
+	return k.PredecessorIn(path, file, publishers)
+}
+
+// PredecessorIn is Predecessor for the content of a file. path names it in errors.
+func (k Keys) PredecessorIn(path string, file []byte, publishers []string) (*build.Predecessor, error) {
+	keys, err := publicKeys(publishers)
+	if err != nil {
+		return nil, err
 	}
 	earlier, err := build.ReadEarlier(file, append(keys, k.trustedFor(file)...)...)
 	if errors.Is(err, bundle.ErrUnknownPublisher) {

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/internal/builder/build"
+	"github.com/afloat-project/afloat/internal/builder/kit"
 	"github.com/afloat-project/afloat/internal/builder/mend"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/cve"
@@ -30,9 +31,13 @@ type FixBuild struct {
 	Replaces []*bundle.Bundle
 }
 
-// SetPlan makes b build the fixes of a plan, and note those that it leaves to a reboot.
-func (b *FixBuild) SetPlan(plan *mend.Plan) {
+// SetPlan makes b build the fixes of a plan, and note those that it leaves to a reboot. on is the bundle that
+// the plan builds on, or nil.
+func (b *FixBuild) SetPlan(plan *mend.Plan, on *build.Predecessor) {
 	b.Inputs = plan.Inputs
+	if version := plan.FixedIn(on); version != "" {
+		b.Notes = append(b.Notes, bundle.FixedNote(version))
+	}
 	for _, x := range plan.Fixes {
 		if x.Why == "" && x.OnTrust {
 			b.Notes = append(b.Notes, fmt.Sprintf("the fix of %s is %s", x.ID, OnTrust))
@@ -47,10 +52,18 @@ func (b *FixBuild) SetPlan(plan *mend.Plan) {
 
 // Run builds the bundle for a kernel, writes it to b.Out and returns its manifest.
 func (b FixBuild) Run(cmd *cobra.Command, kernel string) (bundle.Manifest, error) {
-	f := buildFlags{name: b.Name, cves: b.CVEs, jobs: b.Jobs, noBootTest: b.NoBootTest, bootTest: b.BootTest, keepGoing: true, leaveOutStuck: true}
-	j := buildJob{flags: f, keys: b.Keys, inputs: b.Inputs, notes: b.Notes, start: b.Start, replaces: b.Replaces, reportsSkips: true}
-	o := j.build(cmd, kernelTarget{kernel: kernel, out: b.Out, on: b.On}, "")
+	o := b.job().build(cmd, kernelTarget{kernel: kernel, out: b.Out, on: b.On}, "")
 	return o.manifest, o.err
+}
+
+// Draft builds and boot-tests the live patch, and needs no key. on is the bundle to build on, or nil.
+func (b FixBuild) Draft(cmd *cobra.Command, k *kit.Kit, on *build.Predecessor, tell func(string)) (*build.Draft, error) {
+	return b.job().draftWith(cmd, k, on, b.Inputs, b.Out, tell)
+}
+
+func (b FixBuild) job() buildJob {
+	f := buildFlags{name: b.Name, cves: b.CVEs, jobs: b.Jobs, noBootTest: b.NoBootTest, bootTest: b.BootTest, keepGoing: true, leaveOutStuck: true}
+	return buildJob{flags: f, keys: b.Keys, inputs: b.Inputs, notes: b.Notes, start: b.Start, replaces: b.Replaces, reportsSkips: true}
 }
 
 // Dropped are the CVEs whose diffs a build went on without, with the reasons.

@@ -44,6 +44,23 @@ func (f *KeyFlags) Bind(flags *pflag.FlagSet, prefix string) {
 	flags.StringVar(&f.signCert, "sign-cert", "", prefix+"certificate of the module key (PEM or DER), which the hosts' kernels must trust")
 }
 
+// Or returns f with the publisher's key of other, and with its module key unless f has one.
+func (f KeyFlags) Or(other KeyFlags) KeyFlags {
+	if f.SignsModules() {
+		f.Key, f.keyCommand = other.Key, other.keyCommand
+		return f
+	}
+	return other
+}
+
+// SignsModules reports whether a module key is named.
+func (f KeyFlags) SignsModules() bool {
+	return f.signKey != "" || f.signCert != "" || f.signCommand != ""
+}
+
+// Files returns the paths of the keys. Some may be empty.
+func (f KeyFlags) Files() []string { return []string{f.Key, f.signKey} }
+
 // Open reads and checks the keys. It runs no signing command.
 func (f KeyFlags) Open(cmd *cobra.Command) (keys Keys, err error) {
 	if keys.Publisher, err = publisherKey(cmd, f.Key, f.keyCommand); err != nil {

@@ -35,6 +35,15 @@ func Dial(socket string) *api.Client {
 	return c
 }
 
+// HasServer reports whether anything names a server: the socket, the environment, a login, or one on this machine, even if it is down.
+func HasServer(socket string) bool {
+	if socket != "" || os.Getenv("AFLOAT_SOCKET") != "" || loggedIn() != nil || defaultSocket() == api.DefaultSocket {
+		return true
+	}
+	_, err := os.Stat(defaultSocket())
+	return err == nil
+}
+
 const SocketName = "afloat.sock"
 
 // defaultSocket is that of the server's unit where its package is installed, and of

@@ -14,7 +14,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/afloat-project/afloat/internal/base/durable"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/base/output"
@@ -117,7 +116,7 @@ func (u cveUpdate) run(cmd *cobra.Command) error {
 	if err := u.survey(cmd, cache, d); err != nil {
 		return err
 	}
-	size, err := writeCVEs(out, d)
+	size, err := advisory.WriteFile(out, d)
 	if err != nil {
 		return err
 	}
@@ -161,17 +160,6 @@ func (u cveUpdate) succeed(file string, d *cve.Data) error {
 	}
 	d.Inherit(old)
 	return nil
-}
-
-func writeCVEs(path string, d *cve.Data) (int, error) {
-	var file bytes.Buffer
-	if err := d.Write(&file); err != nil {
-		return 0, err
-	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return 0, fmt.Errorf("write CVE data: %w", err)
-	}
-	return file.Len(), durable.Write(path, file.Bytes(), 0o644)
 }
 
 func (u cveUpdate) addExploited(d *cve.Data) error {

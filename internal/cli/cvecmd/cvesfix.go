@@ -168,7 +168,7 @@ func (f *cvesFlags) fixOne(cmd *cobra.Command, cache *kit.Cache, k *kit.Kit, d *
 	if err != nil || len(plan.Inputs) == 0 {
 		return append(rows, outcomes(d, k, plan, nil)...), err
 	}
-	j.SetPlan(plan)
+	j.SetPlan(plan, o.On)
 	if o.On != nil { // its diffs come along
 		j.Notes = append(j.Notes, slices.DeleteFunc(slices.Clone(o.On.Manifest.Evidence.Notes), func(n string) bool { return !strings.HasSuffix(n, buildcmd.OnTrust) })...)
 	}

@@ -1,6 +1,7 @@
 package fixcmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -15,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/cli/fixbuild"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
@@ -23,6 +25,7 @@ type fixer struct {
 	client *api.Client
 	req    api.FixRequest
 	plan   api.FixPlan
+	build  fixbuild.Flags
 }
 
 // NewFix returns "afloat fix".
@@ -38,30 +41,43 @@ and limits of its stored policies apply. Their schedules and windows do not.
 The command shows the plan, asks, and follows the progress. Repeating it starts
 nothing twice, and interrupting it does not stop the fix.
 
+With --build, it first builds a live patch for each kernel that lacks the fix of a CVE or
+an advisory. It names what is missing, fetches the kits and the fix, builds on top of the
+running patch in a sandbox, boot-tests and signs. No host then restarts or reboots.
+Repeating an interrupted command resumes it. Without a server, it patches this machine.
+
 Exit codes:
   0  all selected hosts have the fix, or with --dry-run or --no-wait will get it
-  2  it was not confirmed, cannot move, is held, or in a dry run misses --within
+  2  it was not confirmed, cannot be built here, cannot move, is held, or in a dry run misses --within
   3  some hosts remain without the fix
   4  --timeout has passed`,
 		Example: `  afloat fix CVE-2024-6387
   afloat fix openssl --select env=staging --yes
-  afloat fix CVE-2026-46333 --within 30m --dry-run`}
+  afloat fix CVE-2026-46333 --within 30m --dry-run
+  afloat fix CVE-2026-46243 --build`}
 	var f fixer
 	f.bind(cmd)
 	cmd.Flags().StringVar(&f.req.Select, "select", "", "fix only the hosts that match this `selector`")
 	within := flags.Duration(cmd.Flags(), "within", 0, "choose waves and soaks that fix the hosts in this time (default: soaks of 15m)")
 	cmd.Flags().BoolVar(&f.req.Emergency, "emergency", false, "pass freezes, error budgets and the soaks of other rollouts; needs --reason")
 	cmd.Flags().StringVar(&f.req.Reason, "reason", "", "reason to record in the audit log")
+	f.build.Bind(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if f.build.Worker {
+			return fixbuild.Work(cmd)
+		}
 		f.client, f.req.Subject = cmdutil.Dial(*f.socket), args[0]
 		if cmd.Flags().Changed("within") {
 			f.req.Within = within.String()
 		}
-		if err := f.check(f.req.Select); err != nil {
+		if err := cmp.Or(f.check(f.req.Select), f.build.Check()); err != nil {
+			return err
+		}
+		if done, err := f.runBuild(); done || err != nil {
 			return err
 		}
 		if f.plan, err = f.client.PlanFix(cmd.Context(), f.req); err != nil {
-			return err
+			return f.withLocalHint(err)
 		}
 		err = f.run()
 		return finish(cmd, f.plan, err)
@@ -175,7 +191,7 @@ func (f *fixer) start() error {
 // followRollouts returns once no rollout of the fix can change another host.
 func (f *fixer) followRollouts() error {
 	started, total, troubles := f.plan.Steps, f.lacking(), map[string]error{}
-	query := api.FixRequest{Subject: f.req.Subject, Select: f.req.Select}
+	query := api.FixRequest{Subject: f.req.Subject, Select: f.req.Select, LiveOnly: f.req.LiveOnly}
 	err := f.follow(func(ctx context.Context) (string, bool, error) {
 		now, err := f.client.PlanFix(ctx, query)
 		if err != nil {

@@ -268,7 +268,8 @@ func (k *builder) Plan(ctx context.Context, r publish.PlanRequest) (*mend.Plan, 
 		return nil, err
 	}
 	wanted, _ := mend.Select(data, k.kit, []cve.Group{{Kernel: k.kit.ID, Host: r.Host, Names: []string{k.name}}}, r.Wants)
-	o := mend.Options{Kit: k.kit, History: history, Signed: r.Source, Adapted: r.Adapted, Hold: r.Hold, Trials: k.path(k.name, trialsDir), Progress: k.tell}
+	o := mend.Options{Kit: k.kit, History: history, Signed: r.Source, Adapted: r.Adapted, Hold: r.Hold, Limit: publish.MaxFixes, Published: r.Published,
+		Trials: k.path(k.name, trialsDir), Progress: k.tell}
 	return o.Plan(ctx, wanted)
 }
 
@@ -277,7 +278,7 @@ func (k *builder) Build(_ context.Context, r publish.BuildRequest) ([]byte, erro
 		Name: r.Name, Out: k.path(k.name, draftFile), Keys: k.keys, Notes: []string{r.Note}, Replaces: r.Replaces,
 		BootTest: k.settings.BootTest, NoBootTest: !k.settings.BootTest, Start: k.start,
 	}
-	b.SetPlan(r.Plan)
+	b.SetPlan(r.Plan, nil)
 	k.tell("building " + r.Name)
 	defer os.Remove(b.Out)
 	if _, err := b.Run(k.cmd, k.name); err != nil {

@@ -1,7 +1,6 @@
 package publishcmd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -93,7 +92,7 @@ func targetsOf(s publish.Settings, groups []api.HostGroup, cached []kit.Entry) [
 	}
 	hosts := view.CVEGroups(groups)
 	for i, g := range hosts {
-		add(kitName(g.Kernel, cached), g.Kernel, g.Host, groups[i].Bundles)
+		add(kit.NameOf(g.Kernel, cached), g.Kernel, g.Host, groups[i].Bundles)
 	}
 	// named prefers a target or kit of that release, which may be pinned to a package version.
 	named := func(release, otherwise string) string {
@@ -112,7 +111,7 @@ func targetsOf(s publish.Settings, groups []api.HostGroup, cached []kit.Entry) [
 	for i, g := range hosts {
 		g.Host.Live = nil
 		for _, release := range groups[i].NextKernels {
-			add(named(release, distroOf(g.Kernel)+":"+release), kernel.ID{}, g.Host, nil)
+			add(named(release, kit.DistroOf(g.Kernel)+":"+release), kernel.ID{}, g.Host, nil)
 		}
 	}
 	for _, k := range s.Kernels {
@@ -146,30 +145,4 @@ func listedHost(modules []string) (h cve.Host) {
 		h.Modules[kernel.ModuleName(name)] = true
 	}
 	return h
-}
-
-// kitName returns the name of the cached kit of a running kernel, or else the name to fetch it by.
-func kitName(id kernel.ID, cached []kit.Entry) string {
-	if i := slices.IndexFunc(cached, func(e kit.Entry) bool { return e.State == "ready" && e.BuildID == id.BuildID }); i >= 0 {
-		return cached[i].Kernel
-	}
-	ref := kit.Ref{Distro: distroOf(id), Release: id.Release}
-	if _, pkg, _ := cve.Upstream(id); ref.Distro == kit.Debian {
-		ref.Version = pkg
-	} else if ref.Distro == kit.Local && slices.ContainsFunc(cached, func(e kit.Entry) bool { return e.Kernel == ref.String() }) {
-		ref.Version = fmt.Sprintf("0-%.12s", cmp.Or(id.BuildID, "unknown")) // another build of the same release
-	}
-	return ref.String()
-}
-
-func distroOf(id kernel.ID) string {
-	switch {
-	case strings.Contains(id.Version, " Debian "):
-		return kit.Debian
-	case strings.Contains(id.Version, "-Ubuntu "):
-		return kit.Ubuntu
-	case strings.Contains(id.Release, ".el") && strings.HasSuffix(id.Release, ".x86_64"):
-		return kit.RHEL
-	}
-	return kit.Local
 }

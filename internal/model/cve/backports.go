@@ -57,7 +57,10 @@ func (s *Series) put(id ID, changes ...string) {
 func (r Record) fixedBy(patches []Backport, v Version) bool {
 	lacks, title := r.Lacks(v), TitleKey(r.Title)
 	missing, byTitle := slices.Clone(lacks), false
-	for _, p := range patches {
+	for i, p := range patches {
+		if slices.ContainsFunc(patches[i+1:], func(later Backport) bool { return later.Title == `Revert "`+p.Title+`"` }) {
+			continue
+		}
 		if slices.Contains(lacks, p.Commit) {
 			missing = slices.DeleteFunc(missing, func(commit string) bool { return commit == p.Commit })
 		} else if title != "" && TitleKey(p.Title) == title {

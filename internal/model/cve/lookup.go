@@ -17,6 +17,14 @@ type Lookup struct {
 	exploitedCases map[kernel.ID]map[ID]Case
 }
 
+// Case returns what a CVE means for a kernel. d may be nil. A CVE without a record counts as open.
+func (d *Data) Case(id ID, k kernel.ID) Case {
+	if d == nil {
+		return (*Lookup)(nil).Case(id, k)
+	}
+	return (&Lookup{data: d}).Case(id, k)
+}
+
 // NewLookup goes through the data once for each kernel that they know.
 func NewLookup(d *Data) *Lookup {
 	l := &Lookup{data: d, open: map[kernel.ID]map[string][]ID{}, exploitedCases: map[kernel.ID]map[ID]Case{}}

@@ -16,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -26,6 +27,7 @@ type Request struct {
 	Select    fleet.Selector
 	Within    time.Duration
 	Emergency bool
+	LiveOnly  bool
 	Reason    string
 }
 
@@ -68,6 +70,8 @@ type planner struct {
 	choices  map[*host]choice
 	picks    picks
 	compared map[software]choice
+	// open caches the CVEs of an advisory that each kernel has.
+	open map[kernel.ID][]string
 	// doubtful are the hosts that have the fix, and services with old code from an unknown package.
 	doubtful api.HostSample
 	// shielded are those that only a shield protects.
@@ -92,14 +96,14 @@ func Fix(f Fleet, req Request, preview Previewer) (api.FixPlan, error) {
 
 func newPlanner(f Fleet, req Request, preview Previewer, canarySoak time.Duration) *planner {
 	return &planner{Fleet: f, Request: req, preview: preview, blocks: f.State.Blocks(), choices: map[*host]choice{}, picks: picks{},
-		compared: map[software]choice{}, busy: map[string]time.Duration{}, canaries: canaries{maxSoak: canarySoak, passes: map[trial]time.Duration{}}}
+		compared: map[software]choice{}, open: map[kernel.ID][]string{}, busy: map[string]time.Duration{}, canaries: canaries{maxSoak: canarySoak, passes: map[trial]time.Duration{}}}
 }
 
 func (p *planner) plan() (none api.FixPlan, err error) {
 	if err := p.survey(); err != nil {
 		return none, err
 	}
-	p.out = api.FixPlan{Subject: p.subject.name, Packages: p.subject.sources, InKernel: p.live != nil || p.subject.inKernel(), Steps: []api.FixStep{}, Left: []api.LeftHosts{}}
+	p.out = api.FixPlan{Subject: p.subject.name, Packages: p.subject.sources, CVEs: p.subject.cves, InKernel: p.live != nil || p.subject.inKernel(), Steps: []api.FixStep{}, Left: []api.LeftHosts{}}
 	var steps []*step
 	for _, g := range p.groupHosts() {
 		steps = append(steps, p.split(g)...)
@@ -154,7 +158,7 @@ func (p *planner) warn(format string, args ...any) {
 func (p *planner) groupHosts() (groups []*group) {
 	for _, h := range p.hosts {
 		own := p.stored.of(h)
-		c := p.choose(h, own)
+		c := p.preferLive(p.choose(h, own))
 		p.choices[h] = c
 		switch {
 		case p.joinUnderway(h):

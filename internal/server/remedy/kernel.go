@@ -5,10 +5,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/shield"
 )
 
@@ -17,32 +19,62 @@ func fixesAll(m bundle.Manifest, cves []string) bool {
 	return !slices.ContainsFunc(cves, func(id string) bool { return !slices.Contains(m.CVEs, id) })
 }
 
-// lastPatched returns the CVE that the fewest bundles fix, so that a rollout for it brings the others too.
-// It returns "" unless one bundle fixes all.
-func (f Fleet) lastPatched(cves []string) string {
-	bundles, complete := map[string]int{}, false
-	for _, e := range f.Inventory.Catalog {
-		complete = complete || fixesAll(e.Manifest, cves)
-		for _, id := range e.Manifest.CVEs {
-			bundles[id]++
-		}
-	}
-	if !complete || len(cves) == 0 {
-		return ""
-	}
-	return slices.MinFunc(cves, func(a, b string) int { return bundles[a] - bundles[b] })
+// openOn returns the CVEs without those that a kernel is known not to have.
+func (f Fleet) openOn(k kernel.ID, cves []string) []string {
+	data := f.Inventory.CVEs
+	return slices.DeleteFunc(slices.Clone(cves), func(id string) bool { return data.Knows(cve.ID(id)) && !data.Case(cve.ID(id), k).Standing.Open })
 }
 
-// liveForAdvisory reports whether a host runs or can get a live patch for all CVEs of a kernel advisory.
+// lastPatched returns a CVE whose rollout brings the fixes of all others too, or "". Of those that every
+// complete bundle fixes, it is the one that the fewest bundles fix.
+func (f Fleet) lastPatched(cves []string) string {
+	bundles, common, complete := map[string]int{}, slices.Clone(cves), false
+	for _, e := range f.Inventory.Catalog {
+		m := e.Manifest
+		for _, id := range m.CVEs {
+			bundles[id]++
+		}
+		if open := f.openOn(m.Kernel, cves); len(open) > 0 && fixesAll(m, open) {
+			complete, common = true, slices.DeleteFunc(common, func(id string) bool { return !slices.Contains(m.CVEs, id) })
+		}
+	}
+	if !complete || len(common) == 0 {
+		return ""
+	}
+	return slices.MinFunc(common, func(a, b string) int { return bundles[a] - bundles[b] })
+}
+
+// liveForAdvisory reports whether a host runs or can get a live patch for all CVEs of a kernel advisory that its kernel has.
 func (p *planner) liveForAdvisory(h *host) (c choice, decided bool) {
 	if p.live == nil {
 		return c, false
 	}
-	if _, running := p.Inventory.InEffect(h.Report); fixesAll(running, p.subject.cves) {
+	open, known := p.open[h.Report.Kernel]
+	if !known {
+		open = p.openOn(h.Report.Kernel, p.subject.cves)
+		p.open[h.Report.Kernel] = open
+	}
+	if len(open) == 0 {
+		return c, false
+	}
+	if _, running := p.Inventory.InEffect(h.Report); fixesAll(running, open) {
 		return c, true
 	}
 	task, _ := p.live.Offer(h, h.Heard)
-	return choice{method: byLivePatch}, task != nil && fixesAll(p.Inventory.Catalog[task.Bundle()].Manifest, p.subject.cves)
+	return choice{method: byLivePatch}, task != nil && fixesAll(p.Inventory.Catalog[task.Bundle()].Manifest, open)
+}
+
+// preferLive withholds a disruptive remedy if the request asks for that. Otherwise it points out that a live patch may spare a reboot.
+func (p *planner) preferLive(c choice) choice {
+	buildable := p.subject.kind == aKernelCVE || len(p.subject.cves) > 0
+	switch {
+	case p.LiveOnly && c.method.drains():
+		c = unable(reason.NoBundle, "no live patch can bring the fix")
+		c.next = fmt.Sprintf(`run "afloat fix %s", which updates and reboots`, p.subject.name)
+	case buildable && c.method.reboots():
+		p.warn(`a live patch may spare the reboots: try "afloat fix %s --build"`, p.subject.name)
+	}
+	return c
 }
 
 // lastResort is for a host that can get no fix of a kernel CVE. It returns a shield of the part that can
@@ -52,7 +84,10 @@ func (p *planner) lastResort(h *host, refusal choice) choice {
 	whole := v.CVEs.Case(id, h.Report.Kernel)
 	part := whole.BlockablePart()
 	modules := strings.Join(part.In, ",")
-	steps := []string{fmt.Sprintf(`build a live patch with "afloat cve fix %s --key KEY -o fix-%%k.afloat", upload it with "afloat bundle add", and repeat the fix`, id)}
+	var steps []string
+	if !p.LiveOnly { // else the build has just been tried
+		steps = append(steps, fmt.Sprintf(`run "afloat fix %s --build", which builds a live patch and rolls it out`, id))
+	}
 	obstacle := eligible.NoAutomaticShield(p.State, v, h, part, shield.DefaultDays)
 	switch {
 	case !part.Blockable():

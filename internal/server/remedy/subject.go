@@ -137,7 +137,7 @@ func (f Fleet) identifyAdvisory(s *subject, hosts []*host) error {
 		return nil
 	}
 	return &Error{reason.UnknownAdvisory, "no fix for " + s.name + " is known: neither the server's data nor a pending update names it",
-		`check the ID; "afloat updates import" loads advisories, and "afloat cve update --send" the kernel's CVEs`}
+		`check the ID; "afloat updates import" loads advisories, and "afloat cve update --send" the kernel's CVEs; for a kernel CVE, "afloat fix --build" also builds a live patch`}
 }
 
 func (f Fleet) identifyPackage(s *subject, hosts []*host) error {

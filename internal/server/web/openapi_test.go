@@ -200,6 +200,7 @@ func exerciseRollouts(f fleetSite, ok func(string, any)) {
 		})
 	}
 	revert("r1")
+	ok("GET /v1/bundles/"+digest+"/file", nil)
 	ok("POST /v1/bundles/"+digest[len("sha256:"):][:12]+"/allow", `{"reason": "it was fine"}`)
 	id := f.start("again", "fix", "team=web").ID
 	polltest.Until(f.t, "the canary", func() bool { return call[api.Rollout](f.caller, "GET /v1/rollouts/"+id, nil).Have == 1 })

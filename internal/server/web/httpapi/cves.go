@@ -9,6 +9,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server"
@@ -28,6 +29,10 @@ func (o *API) addCVEs(r *http.Request, who audit.Actor) (api.CVEData, error) {
 		return api.CVEData{}, &server.RefusedError{Code: reason.OutdatedData, Reason: "cannot update the CVE data: " + err.Error(), Hint: "add --replace to use this data anyway; shields may be removed as a result"}
 	}
 	return api.CVEData{Date: d.Date, CVEs: len(d.Records), Kernels: len(d.Kernels)}, o.server.LearnCVEs(r.Context(), who, d, file)
+}
+
+func (o *API) bundleFile(r *http.Request, _ audit.Actor) (io.ReadCloser, error) {
+	return o.server.OpenBundle(r.Context(), bundle.Digest(r.PathValue("digest")))
 }
 
 func (o *API) cveFile(r *http.Request, _ audit.Actor) (io.ReadCloser, error) {

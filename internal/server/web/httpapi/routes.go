@@ -136,6 +136,7 @@ func (o *API) routes() []route {
 		{"POST " + feed + "/refresh", Admin, fleetWide(action("name", o.refreshFeed))},
 		{"POST " + feed + "/remove", Admin, fleetWide(action("name", o.removeFeed))},
 		{"GET " + bundle + "/info", Viewer, shared(plain(o.bundle))},
+		{"GET " + bundle + "/file", Viewer, shared(plain(o.bundleFile))},
 		{"POST " + bundle + "/withdraw", Operator, fleetWide(action("digest", o.withdraw))},
 		{"POST " + bundle + "/allow", Operator, fleetWide(on(o.bundle, action("digest", o.allowBundle)))},
 		{"GET " + token, Viewer, scoped(plain(o.token))},

@@ -676,6 +676,11 @@ operations:
     tag: Bundles
     summary: Get a catalog entry
     parameters: [BundleDigest]
+  GET /v1/bundles/{digest}/file:
+    id: getBundleFile
+    tag: Bundles
+    summary: Download a signed bundle of the catalog
+    parameters: [FileDigest]
   POST /v1/bundles/{digest}/withdraw:
     id: withdrawBundle
     tag: Bundles

@@ -1,0 +1,173 @@
+package fixbuild
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/builder/kit"
+	"github.com/afloat-project/afloat/internal/builder/publish"
+	"github.com/afloat-project/afloat/internal/builder/sandbox"
+	"github.com/afloat-project/afloat/internal/builder/signer"
+	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/lab"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/kernel"
+)
+
+// The disk space of a build in bytes: a kit with its packages, or only objects and a newer source.
+const (
+	kitSpace   = 3 << 30
+	buildSpace = 1 << 30
+)
+
+// loadRunning reads the bundles that hosts run.
+func loadRunning(ctx context.Context, at site, hosts []host) (map[bundle.Digest]*running, error) {
+	bundles := map[bundle.Digest]*running{"": nil}
+	for _, h := range hosts {
+		if _, seen := bundles[h.running]; seen {
+			continue
+		}
+		file, err := at.bundle(ctx, h.running)
+		if bundles[h.running] = nil; err == nil && file == nil {
+			continue
+		}
+		var b *bundle.Bundle
+		if err == nil {
+			b, err = bundle.Decode(file)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read the live patch that %s runs: %w", h.name, err)
+		}
+		bundles[h.running] = &running{file, b.Manifest}
+	}
+	return bundles, nil
+}
+
+// preflight prints all that is missing, and returns the targets that can be built. What only some
+// kernels or hosts lack does not stop the others. missing are the problems that the caller has found.
+func (r *Run) preflight(ctx context.Context, targets []*target, bundles map[bundle.Digest]*running, missing ...error) ([]*target, error) {
+	missing = append(missing, r.checkMachine(ctx, targets)...)
+	missing = slices.DeleteFunc(missing, func(err error) bool { return err == nil })
+	var ready []*target
+	for _, t := range targets {
+		problems := slices.DeleteFunc(r.checkTarget(t, bundles), func(err error) bool { return err == nil })
+		for _, err := range problems {
+			r.sayMissing(err)
+		}
+		if len(problems) == 0 {
+			ready = append(ready, t)
+		} else {
+			t.refusal = problems[0]
+		}
+	}
+	for _, err := range missing {
+		r.sayMissing(err)
+	}
+	if len(missing) > 0 || len(ready) == 0 {
+		err := cmdutil.WithHint(errors.New("nothing was built"), `supply what is missing and repeat the command, or see the other remedies without --build`)
+		return nil, cmdutil.WithExitCode(cmdutil.ExitAttention, err)
+	}
+	return ready, nil
+}
+
+func (r *Run) sayMissing(err error) {
+	r.Say("missing: %v", err)
+	if hinted, ok := errors.AsType[*cmdutil.HintError](err); ok {
+		r.Say("  next: %s", hinted.Hint)
+	}
+}
+
+func (r *Run) checkMachine(ctx context.Context, targets []*target) []error {
+	var kernels []kernel.ID
+	for _, t := range targets {
+		kernels = append(kernels, t.kernel)
+	}
+	all := []error{kit.CheckTools(ctx, kernels), sandbox.Check(ctx), r.checkDisk(kernels)}
+	if !r.noBootTest {
+		_, noGuest := lab.FindGuestHelper()
+		if err := errors.Join(lab.BootTestable(), noGuest); err != nil {
+			all = append(all, cmdutil.WithHint(fmt.Errorf("the boot test cannot run: %w", err), "%s", strings.TrimPrefix(lab.InstallHint(err)+"; or pass --no-boot-test", "; or ")))
+		}
+	}
+	for _, dir := range []string{r.commits, r.signed, r.adapted} {
+		if info, err := os.Stat(dir); dir != "" && (err != nil || !info.IsDir()) {
+			all = append(all, fmt.Errorf("%s is not a directory", dir))
+		}
+	}
+	return all
+}
+
+func (r *Run) checkDisk(kernels []kernel.ID) error {
+	dir, err := sandbox.DefaultDir()
+	if err != nil {
+		return err
+	}
+	all := kit.Cache{Dir: filepath.Join(dir, "afloat"), Shared: r.sharedCaches()}
+	kits, err := all.List()
+	if err != nil {
+		return err
+	}
+	need := uint64(buildSpace)
+	for _, id := range kernels {
+		if kit.Ready(id, kits) == "" {
+			need += kitSpace
+		}
+	}
+	var disk unix.Statfs_t
+	for at := dir; unix.Statfs(at, &disk) != nil && at != "/"; { // it may not exist yet
+		at = filepath.Dir(at)
+	}
+	if free := disk.Bavail * uint64(disk.Bsize); free < need { //nolint:gosec // a block size is positive
+		return cmdutil.WithHint(fmt.Errorf("the build needs %d GB in %s, which has %.1f GB free", need>>30, dir, float64(free)/(1<<30)),
+			"free some space, or set XDG_CACHE_HOME to a directory on another disk")
+	}
+	return nil
+}
+
+// checkTarget also sets the target's base.
+func (r *Run) checkTarget(t *target, bundles map[bundle.Digest]*running) []error {
+	problems := []error{kit.CheckCompiler(t.kernel), r.checkSecureBoot(t)}
+	newest, err := t.newestRunning(bundles)
+	if err != nil {
+		problems = append(problems, cmdutil.WithHint(err, "fix each group of hosts by itself, with --select"))
+	} else if newest != nil && r.keys.Publisher != nil {
+		t.base, err = r.keys.PredecessorIn("the running patch "+newest.manifest.Name, newest.file, r.publishers)
+		problems = append(problems, err)
+	}
+	if n := len(t.missing()); r.known != nil && n > publish.MaxFixes {
+		err := fmt.Errorf("%s has %s of %s, and one live patch takes at most %d fixes", t.kernel.Release, humanize.Count(n, "CVE"), r.Subject, publish.MaxFixes)
+		problems = append(problems, cmdutil.WithHint(err, "name the most urgent CVE instead, or install the new kernel"))
+	}
+	return problems
+}
+
+// checkSecureBoot returns an error if every host would reject the module, and prints it if some would.
+func (r *Run) checkSecureBoot(t *target) error {
+	var by *bundle.ModuleSigner
+	problem, next := "load only signed modules", `enroll a key from "afloat publisher keygen --module" with mokutil, and pass --sign-key and --sign-cert`
+	if r.keys.Module != nil {
+		cert, err := r.keys.Module.Certificate()
+		if err != nil {
+			return err
+		}
+		by, problem, next = new(signer.Identify(cert)), "do not trust the module key", `enroll its certificate with "mokutil --import", and reboot them`
+	}
+	strict := where(t.hosts, func(h host) bool { return h.rejects(by) })
+	if len(strict) == 0 {
+		return nil
+	}
+	err := cmdutil.WithHint(fmt.Errorf("with Secure Boot, the kernels of %s %s", describe(strict), problem), "%s", next)
+	if len(strict) < len(t.hosts) {
+		r.sayMissing(err)
+		return nil
+	}
+	return err
+}

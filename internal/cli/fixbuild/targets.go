@@ -1,0 +1,155 @@
+package fixbuild
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/builder/build"
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/kernel"
+)
+
+// host is the part of a report that a build depends on.
+type host struct {
+	name    string
+	kernel  kernel.ID
+	running bundle.Digest // "" for none
+	keys    *api.PublisherKeys
+	trust   *api.ModuleTrust
+}
+
+// hostOf returns false for a host that can take no live patch of afloat's.
+func hostOf(name string, r *api.Report) (host, bool) {
+	if r == nil || r.Kernel.Release == "" || r.Facts.Arch == "arm64" || r.Vendor != nil && r.Vendor.Name != "" {
+		return host{}, false
+	}
+	h := host{name: name, kernel: kernel.ID(r.Kernel), keys: r.PublisherKeys, trust: r.ModuleTrust}
+	for _, p := range r.Live {
+		if p.Enabled && p.Bundle != "" {
+			h.running = bundle.Digest(p.Bundle)
+		}
+	}
+	return h, true
+}
+
+// trusts reports whether a host may accept a publisher key. Older agents do not report theirs.
+func (h host) trusts(id string) bool { return h.keys == nil || slices.Contains(h.keys.Trusted, id) }
+
+// rejects reports whether a host's kernel is certain to reject a module. signer is nil for an unsigned one.
+func (h host) rejects(signer *bundle.ModuleSigner) bool {
+	t := h.trust
+	if t == nil || !t.SigEnforce && t.Lockdown != "integrity" && t.Lockdown != "confidentiality" {
+		return false
+	}
+	if signer == nil {
+		return true
+	}
+	mayMatch := func(k api.ModuleKey) bool {
+		return k.ID == "" || strings.TrimLeft(k.ID, "0") == strings.TrimLeft(signer.KeyID, "0")
+	}
+	return t.KeysError == "" && signer.KeyID != "" && !slices.ContainsFunc(t.Keys, mayMatch)
+}
+
+func describe(hosts []host) string {
+	var names []string
+	for _, h := range hosts[:min(len(hosts), 3)] {
+		names = append(names, h.name)
+	}
+	return fmt.Sprintf("%s (%s)", fleet.Count(len(hosts)), humanize.List(names, 3, len(hosts)))
+}
+
+func where(hosts []host, keep func(host) bool) []host {
+	return slices.DeleteFunc(slices.Clone(hosts), func(h host) bool { return !keep(h) })
+}
+
+// running is a bundle that a host has loaded. Its signature is not checked yet.
+type running struct {
+	file     []byte
+	manifest bundle.Manifest
+}
+
+// target is a kernel whose hosts lack the fix.
+type target struct {
+	kernel kernel.ID
+	hosts  []host
+	// open are the subject's CVEs that the kernel has.
+	open []cve.ID
+	// base is the running bundle to build on, or nil.
+	base *build.Predecessor
+	// The outcome, unless a patch was delivered.
+	unaffected bool
+	refusal    error
+}
+
+func fixesAll(fixed []string, cves []cve.ID) bool {
+	return !slices.ContainsFunc(cves, func(id cve.ID) bool { return !slices.Contains(fixed, string(id)) })
+}
+
+// targetsOf groups the hosts that lack a fix by their kernel. A CVE without a record counts as open.
+func targetsOf(d *cve.Data, cves []cve.ID, hosts []host, bundles map[bundle.Digest]*running) (targets []*target) {
+	byKernel := map[kernel.ID]*target{}
+	for _, h := range hosts {
+		t := byKernel[h.kernel]
+		if t == nil {
+			t = &target{kernel: h.kernel}
+			t.open = slices.DeleteFunc(slices.Clone(cves), func(id cve.ID) bool { return !d.Case(id, h.kernel).Standing.Open })
+			byKernel[h.kernel], targets = t, append(targets, t)
+		}
+		var fixed []string
+		if b := bundles[h.running]; b != nil {
+			fixed = b.manifest.CVEs
+		}
+		if !fixesAll(fixed, t.open) {
+			t.hosts = append(t.hosts, h)
+		}
+	}
+	return slices.DeleteFunc(targets, func(t *target) bool { return len(t.hosts) == 0 })
+}
+
+// newestRunning returns the bundle to build on, or nil. A live patch replaces all others, so it fails
+// if that bundle lacks a part of another host's.
+func (t *target) newestRunning(bundles map[bundle.Digest]*running) (newest *running, err error) {
+	for _, h := range t.hosts {
+		if b := bundles[h.running]; b != nil && (newest == nil || b.manifest.Created.After(newest.manifest.Created)) {
+			newest = b
+		}
+	}
+	for _, h := range t.hosts {
+		if b := bundles[h.running]; b != nil && b != newest && !supersedes(newest.manifest, b.manifest) {
+			return nil, fmt.Errorf("%s runs the patch %s, which the newer %s of other hosts does not include", h.name, b.manifest.Name, newest.manifest.Name)
+		}
+	}
+	return newest, nil
+}
+
+// supersedes reports whether a bundle has each diff of an older one, or has settled the CVEs that the diff is for.
+func supersedes(newer, older bundle.Manifest) bool {
+	settled := slices.Concat(newer.CVEs, newer.Left())
+	return !slices.ContainsFunc(older.Sources, func(s bundle.Source) bool {
+		kept := slices.ContainsFunc(newer.Sources, func(n bundle.Source) bool { return n.SHA256 == s.SHA256 })
+		cves := cve.Mentioned(s.Name)
+		return !kept && (len(cves) == 0 || !fixesAll(settled, cves))
+	})
+}
+
+// missing returns the CVEs that the base does not fix.
+func (t *target) missing() []cve.ID {
+	return slices.DeleteFunc(slices.Clone(t.open), func(id cve.ID) bool { return t.base != nil && slices.Contains(t.base.Manifest.CVEs, string(id)) })
+}
+
+func (t *target) describeBuild() string {
+	var ids []string
+	for _, id := range t.missing() {
+		ids = append(ids, string(id))
+	}
+	text := "build a live patch for " + humanize.List(ids, 3, len(ids))
+	if t.base != nil {
+		text += ", on top of " + t.base.Manifest.Name
+	}
+	return text
+}
