@@ -9,13 +9,14 @@ VERSION_PKG := github.com/afloat-project/afloat/internal/base/version
 LDFLAGS = -s -w -X $(VERSION_PKG).commit=$(COMMIT) -X $(VERSION_PKG).metadata=$(BUILD)
 PROGRAMS = ./cmd/afloat ./cmd/afloat-lab-guest
 # The agent must stay under 15 MB, and mostly waits. Without inlining in afloat's own packages, it is 0.8 MB smaller.
-# The same in these libraries saves 0.5 MB, and less padding between functions 0.2 MB. Ciphers, hashes and the decompressors in use keep their inlining.
+# The same in these libraries saves 0.6 MB, and no padding between functions 0.25 MB. Ciphers, hashes and the decompressors in use keep their inlining.
 NOT_INLINED = ./... archive/... context crypto/ecdsa crypto/hpke crypto/internal/fips140/mlkem crypto/rsa crypto/tls crypto/x509 debug/... encoding/... \
 	fmt go/... html/... log/slog math/big mime/... net/... os/... path/... reflect regexp/... text/... time \
-	golang.org/x/... vendor/golang.org/x/net/... vendor/golang.org/x/text/... pault.ag/... \
+	bufio crypto/ecdh crypto/elliptic crypto/internal/fips140/ecdsa crypto/internal/fips140/rsa internal/poll io/... log sort strconv strings syscall \
+	golang.org/x/... vendor/golang.org/x/crypto/cryptobyte/... vendor/golang.org/x/net/... vendor/golang.org/x/text/... pault.ag/... \
 	$(patsubst %,github.com/%/...,cilium goccy klauspost/compress/flate nats-io spf13)
 AGENT = $(patsubst %,-gcflags=%=-l,$(NOT_INLINED)) ./cmd/afloat-agent
-AGENT_LDFLAGS = $(LDFLAGS) -funcalign=8
+AGENT_LDFLAGS = $(LDFLAGS) -funcalign=1
 # A kernel of a point release, as those of the security archive vanish within weeks. Its cloud flavour is the wrong kernel of the same version.
 TEST_KITS := debian:6.1.0-47-amd64 debian:6.1.0-47-cloud-amd64
 # No target contacts Debian's snapshot service, unless the environment asks for it.

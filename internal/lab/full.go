@@ -61,6 +61,11 @@ func (h *Host) AddDisk(mb int64) error {
 	return errors.Join(file.Truncate(mb<<20), file.Close())
 }
 
+// AddDiskFrom is AddDisk for an ext4 file system with a copy of a directory.
+func (h *Host) AddDiskFrom(ctx context.Context, dir string, mb int) error {
+	return makeDisk(ctx, filepath.Join(h.vm.dir, efiDisk), "data", mb, dir)
+}
+
 // BootByUEFI has a full guest boot from the partition for that on its further disk, from its next power-on.
 func (h *Host) BootByUEFI() error {
 	if err := copyFile(filepath.Join(h.vm.dir, efiVariables), firmware+"VARS_4M.fd"); err != nil {

@@ -34,6 +34,7 @@ func (d *Data) AddBackports(k kernel.ID, changelog io.Reader, patches []Backport
 			merged.put(id, changes...)
 		}
 	}
+	patches = inEffect(patches)
 	for _, r := range d.Records {
 		if at := merged.correct(r.ID, pkg, r.In(v)); at.Had && at.Open && r.fixedBy(patches, v) {
 			merged.put(r.ID, "+"+pkg)
@@ -41,6 +42,15 @@ func (d *Data) AddBackports(k kernel.ID, changelog io.Reader, patches []Backport
 	}
 	d.AddSeries([]*Series{merged})
 	return nil
+}
+
+// inEffect returns the patches that no later one reverts, each with its TitleKey as the title.
+func inEffect(series []Backport) (kept []Backport) {
+	for _, p := range series {
+		p.Title = TitleKey(p.Title)
+		kept = append(slices.DeleteFunc(kept, func(earlier Backport) bool { return p.Title == `revert "`+earlier.Title+`"` }), p)
+	}
+	return kept
 }
 
 // put replaces what is known about a CVE in the packages of some changes. One package may have several, in their order.
@@ -52,18 +62,15 @@ func (s *Series) put(id ID, changes ...string) {
 	slices.SortStableFunc(s.Changes[id], func(a, b string) int { return comparePackage(a[1:], b[1:]) })
 }
 
-// fixedBy reports whether some patches have each commit of the fix that an upstream version lacks.
+// fixedBy reports whether the result of inEffect has each commit of the fix that an upstream version lacks.
 // One of those may be recognised by its title, because a patch often names the mainline commit or none.
 func (r Record) fixedBy(patches []Backport, v Version) bool {
 	lacks, title := r.Lacks(v), TitleKey(r.Title)
 	missing, byTitle := slices.Clone(lacks), false
-	for i, p := range patches {
-		if slices.ContainsFunc(patches[i+1:], func(later Backport) bool { return later.Title == `Revert "`+p.Title+`"` }) {
-			continue
-		}
+	for _, p := range patches {
 		if slices.Contains(lacks, p.Commit) {
 			missing = slices.DeleteFunc(missing, func(commit string) bool { return commit == p.Commit })
-		} else if title != "" && TitleKey(p.Title) == title {
+		} else if title != "" && p.Title == title {
 			byTitle = true
 		}
 	}
