@@ -116,12 +116,12 @@ type lonePatches struct {
 // chooseOwnPatch goes back after a failure or a withdrawal, and on to the feed's next bundle. It reports whether the target changed.
 func (a *Agent) chooseOwnPatch(ctx context.Context, p *lonePatches) (changed bool, err error) {
 	j := &a.host.Journal.State
-	p.Lone = p.Observe(j)
+	p.Lone = p.Observe(j, time.Now())
 	var offers []bundle.Digest
 	if f, _ := readFeed(a.o.State); f != nil { // status reports an unreadable file
 		offers = f.Offers
 	}
-	inputs := fmt.Sprint(p.Order, len(p.Failed), offers, j.Lists)
+	inputs := fmt.Sprint(p.Order, p.Failed, offers, j.Lists)
 	if err := a.saveLone(p); err != nil || inputs == p.decided { // a failure is stored before a new order hides it
 		return false, err
 	}

@@ -27,6 +27,8 @@ type fileFix struct {
 	diff []byte
 }
 
+func (f fileFix) name() string { return strings.ReplaceAll(f.path, "/", "_") + ".patch" }
+
 // TestCumulative shows that a patch of the publisher's largest size builds, loads and reverts.
 // The boot test does the last two, with all the patched modules that the guest can load.
 func TestCumulative(t *testing.T) {
@@ -35,29 +37,38 @@ func TestCumulative(t *testing.T) {
 	}
 	w := newWorldOf(t, before)
 	args := []string{"bundle", "build", "--kernel", before, "--key", w.file("publisher"), "--name", "cumulative", "--boot-test", "--keep-going", "--leave-out-stuck", "-o", w.file("all.afloat")}
-	offered := 0
-	for _, f := range w.fileFixes() {
+	offered, fixes := 0, w.fileFixes()
+	for _, f := range fixes {
 		if offered >= publish.MaxFixes*5/4 { // some need another file, or cannot be live patched
 			break
 		}
-		file := w.file(strings.ReplaceAll(f.path, "/", "_") + ".patch")
+		file := w.file(f.name())
 		w.succeeds(os.WriteFile(file, fmt.Appendf(nil, "%s\n\n%s", strings.Join(f.cves, " "), f.diff), 0o600))
 		args, offered = append(args, file), offered+len(f.cves)
+		for _, id := range f.cves {
+			args = append(args, "--cve", id)
+		}
 	}
 	start := time.Now()
-	t.Log(w.afloat(args...))
+	out := w.afloat(args...)
+	t.Log(out)
 	file, err := os.ReadFile(w.file("all.afloat"))
 	w.succeeds(err)
 	b, err := bundle.Decode(file)
 	w.succeeds(err)
-	m := b.Manifest
+	m, fixed := b.Manifest, 0
+	for _, f := range fixes {
+		if slices.Contains(m.CVEs, f.cves[0]) && !strings.Contains(out, f.name()+" changes nothing") {
+			fixed += len(f.cves)
+		}
+	}
 	fmt.Printf("cves_cumulative_offered %d\ncves_cumulative_fixed %d\ncves_cumulative_files %d\ncves_cumulative_functions %d\ncves_cumulative_modules %d\n",
-		offered, len(m.CVEs), len(m.Sources), len(m.Functions), len(m.Modules))
+		offered, fixed, len(m.Sources), len(m.Functions), len(m.Modules))
 	fmt.Printf("cves_cumulative_module_bytes %d\ncves_cumulative_manifest_bytes %d\ncves_cumulative_load_ms %d\ncves_cumulative_build_s %.0f\n",
 		len(b.Payload), len(file)-len(b.Payload), m.Evidence.LoadMS, time.Since(start).Seconds())
 	t.Log(strings.Join(m.Evidence.BootTest, "\n"))
-	if len(m.CVEs) < publish.MaxFixes || m.Evidence.LoadMS == 0 {
-		t.Errorf("the patch has %d fixes and loaded in %d ms; want at least %d fixes, and a load", len(m.CVEs), m.Evidence.LoadMS, publish.MaxFixes)
+	if fixed < publish.MaxFixes || m.Evidence.LoadMS == 0 {
+		t.Errorf("the patch has %d fixes and loaded in %d ms; want at least %d fixes, and a load", fixed, m.Evidence.LoadMS, publish.MaxFixes)
 	}
 }
 

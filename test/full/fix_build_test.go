@@ -93,7 +93,7 @@ func setUpShortWay(t *testing.T, release, kernel, module string, records ...cve.
 	const placeData = "install -D -m 644 kernel.afloat-cve /root/.cache/afloat/kernel.afloat-cve"
 	s.run(placeData, nil)
 	s.client = s.serve()
-	join := regexp.MustCompile(`afloat-agent join .*`).FindString(s.afloat("token", "create", "--mode", "act"))
+	join := regexp.MustCompile(`afloat-agent join --server \S+ --token \S+`).FindString(s.afloat("token", "create", "--mode", "act"))
 	for _, name := range []string{"kernel.afloat-cve", "sources.list", "afloat-cli.deb"} {
 		s.put(s.lone, name, filepath.Join(s.shared, name))
 	}

@@ -2,6 +2,7 @@ package converge
 
 import (
 	"slices"
+	"time"
 
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -22,48 +23,78 @@ type Lone struct {
 	Taken bundle.Digest `json:"taken,omitempty"`
 }
 
-// FailedPatch is a bundle that the host does not choose again by itself.
+// FailedPatch is a bundle that has failed on this host.
 type FailedPatch struct {
 	Digest bundle.Digest `json:"digest"`
 	Reason string        `json:"reason"`
+	Tries  int           `json:"tries"`
+	// Retry is when the host may choose it again. It is zero after a crash, and after the last try.
+	Retry time.Time `json:"retry,omitzero"`
+	// Due is set from then on, or once the administrator has chosen it again.
+	Due bool `json:"due,omitempty"`
 }
 
 const (
 	maxApplied, maxFailed = 2, 32
 	// maxPanics ends a patch that was stable. One panic after that may have any cause.
 	maxPanics = 2
+	// A failed check or a stalled transition may be a coincidence, so such a bundle gets more tries.
+	maxPatchTries, patchRetry = 3, 6 * time.Hour
 )
 
 func (l Lone) failed(d bundle.Digest) bool {
-	return slices.ContainsFunc(l.Failed, func(f FailedPatch) bool { return f.Digest == d })
+	return slices.ContainsFunc(l.Failed, func(f FailedPatch) bool { return f.Digest == d && !f.Due })
 }
 
 // Observe returns l with what the journal says of the target. It changes no slice in place.
-func (l Lone) Observe(j *Journal) Lone {
+func (l Lone) Observe(j *Journal, now time.Time) Lone {
 	order, target := j.target()
-	if order != l.Order {
+	chosenAnew := order != l.Order
+	if chosenAnew {
 		l.Order, l.Earlier = order, nil
 		for _, e := range j.Crashes {
 			l.Earlier = append(l.Earlier, e.Crash.ID)
 		}
-		l.Failed = slices.DeleteFunc(slices.Clone(l.Failed), func(f FailedPatch) bool { return f.Digest == target }) // the administrator tries it again
+	}
+	l.Failed = slices.Clone(l.Failed)
+	for i, f := range l.Failed {
+		waited := !f.Retry.IsZero() && !now.Before(f.Retry) && f.Digest != target
+		l.Failed[i].Due = f.Due || waited || chosenAnew && f.Digest == target
 	}
 	switch why := l.failure(j, target); {
 	case target == "":
 		l.Applied = nil
 	case l.failed(target):
 	case why != "":
-		l.Failed = slices.Concat(l.Failed[max(0, len(l.Failed)+1-maxFailed):], []FailedPatch{{target, why}})
-		l.Unreplaced = true
+		l.addFailure(FailedPatch{Digest: target, Reason: why, Tries: 1}, len(l.crashes(j, target, wire.CrashPanic, wire.CrashOops)) > 0, now)
 	case j.Ending != nil && j.Ending.Order == order && j.Ending.Phase == wire.PhaseApplied:
 		l.Unreplaced = l.Unreplaced && slices.Contains(l.Applied, target)
 		others := omit(l.Applied, target)
 		l.Applied = append(others[max(0, len(others)+1-maxApplied):], target)
 	}
-	if l.failed(target) {
-		l.Applied = omit(l.Applied, target)
-	}
 	return l
+}
+
+func (l *Lone) addFailure(f FailedPatch, crashed bool, now time.Time) {
+	if i := slices.IndexFunc(l.Failed, func(old FailedPatch) bool { return old.Digest == f.Digest }); i >= 0 {
+		f.Tries += l.Failed[i].Tries
+		l.Failed = slices.Delete(l.Failed, i, i+1)
+	}
+	if !crashed && f.Tries < maxPatchTries {
+		f.Retry = now.Add(patchRetry).UTC()
+	}
+	l.Failed = append(l.Failed[max(0, len(l.Failed)+1-maxFailed):], f)
+	l.Applied, l.Unreplaced = omit(l.Applied, f.Digest), true
+}
+
+// crashes returns those of some kinds that a bundle has had since it was chosen.
+func (l Lone) crashes(j *Journal, d bundle.Digest, kinds ...wire.CrashKind) (found []wire.Crash) {
+	for _, e := range j.Crashes {
+		if c := e.Crash; slices.Contains(kinds, c.Kind) && c.Live == d && !slices.Contains(l.Earlier, c.ID) {
+			found = append(found, c)
+		}
+	}
+	return found
 }
 
 func omit(all []bundle.Digest, d bundle.Digest) []bundle.Digest {
@@ -80,13 +111,8 @@ func (l Lone) failure(j *Journal, target bundle.Digest) string {
 			return "the kernel had a fault in its code: " + p.Fault
 		}
 	}
-	panics := 0
-	for _, e := range j.Crashes {
-		if c := e.Crash; c.Kind == wire.CrashPanic && c.Live == target && !slices.Contains(l.Earlier, c.ID) {
-			if panics++; panics == maxPanics {
-				return "the kernel panicked twice with it: " + c.Text
-			}
-		}
+	if panics := l.crashes(j, target, wire.CrashPanic); len(panics) >= maxPanics {
+		return "the kernel panicked twice with it: " + panics[len(panics)-1].Text
 	}
 	return ""
 }
@@ -138,6 +164,9 @@ func (l Lone) Choose(target bundle.Digest, offers []bundle.Digest, find func(bun
 	default:
 		l.Taken = best
 		return l, LoneChoice{Target: best, Why: "the feed's newest usable bundle"}
+	}
+	if cause != "" && stays == "" {
+		l.Taken = "" // this revert is not the administrator's
 	}
 	choice.Target, choice.Why = stays, cause
 	return l, choice

@@ -8,7 +8,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/cve"
 )
 
-// keepMostUrgent refuses the fixes beyond Options.Limit. Backports go first, because an operator has
+// keepMostUrgent refuses the fixes beyond Options.Limit. Backports and named CVEs go first, because an operator has
 // asked for each. Within a severity, a fix that hosts have stays, so that patches do not take turns.
 func (o Options) keepMostUrgent(fixes []Fix) {
 	var live []*Fix
@@ -26,10 +26,11 @@ func (o Options) keepMostUrgent(fixes []Fix) {
 		}
 		return 1
 	}
+	asked := func(f *Fix) bool { return o.Named[f.ID] || o.Adapted[f.ID].Name != "" }
 	slices.SortStableFunc(live, func(a, b *Fix) int {
 		x, y := a.wanted.Record, b.wanted.Record
 		return cmp.Or(
-			first(o.Adapted[a.ID].Name != "")-first(o.Adapted[b.ID].Name != ""),
+			first(asked(a))-first(asked(b)),
 			y.Rank()-x.Rank(),
 			first(slices.Contains(o.Published, string(a.ID)))-first(slices.Contains(o.Published, string(b.ID))),
 			cmp.Compare(score(y), score(x)),

@@ -42,8 +42,10 @@ type Options struct {
 	// out of the plan, or "". Fixes that need a commit of a held fix stay out too. It may be called
 	// from several goroutines.
 	Hold func(Fix) string
-	// Limit, if set, is the most fixes of the plan. Published are the CVEs that the last patch fixes.
+	// Limit, if set, is the most fixes of the plan. Named are the CVEs that the operator has asked
+	// for, and Published those that the last patch fixes.
 	Limit     int
+	Named     map[cve.ID]bool
 	Published []string
 	// Trials, if set, is a directory that caches the result of each fix's trial build.
 	Trials string

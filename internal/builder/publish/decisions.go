@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/builder/kit"
 	"github.com/afloat-project/afloat/internal/builder/mend"
 	"github.com/afloat-project/afloat/internal/model/cve"
+	"github.com/afloat-project/afloat/internal/model/feed"
 )
 
 const decisionsFile = "decisions.json"
@@ -23,6 +24,8 @@ type Decisions struct {
 	Approved map[cve.ID][]string `json:"approved,omitempty"`
 	// Excluded has the reason for each exclusion.
 	Excluded map[cve.ID]string `json:"excluded,omitempty"`
+	// Named are the CVEs that are selected whatever their severity.
+	Named map[cve.ID]bool `json:"named,omitempty"`
 }
 
 // hold returns why a fix must stay out of the patch, or "".
@@ -108,6 +111,9 @@ func (p *Publisher) editDecisions(ctx context.Context, published Summary, change
 	if d.Excluded == nil {
 		d.Excluded = map[cve.ID]string{}
 	}
+	if d.Named == nil {
+		d.Named = map[cve.ID]bool{}
+	}
 	if change != nil {
 		if err := change(d); err != nil {
 			return d, err
@@ -168,6 +174,31 @@ func (p *Publisher) Exclude(ctx context.Context, id cve.ID, reason string) (list
 		return nil
 	})
 	return listed, err
+}
+
+// Name selects a CVE for all later patches, or with false ends that. It reports whether the feed's CVE data has the CVE.
+func (p *Publisher) Name(ctx context.Context, id cve.ID, selected bool) (known bool, err error) {
+	s, err := openFeed(p.Settings.Feed, p.Keyring.Known())
+	if err != nil {
+		return false, err
+	}
+	if r := (run{Publisher: p, store: s}); s.contents.CVEs != (feed.File{}) && r.loadCVEs() == nil {
+		_, known = r.data.Find(id)
+	}
+	return known, p.decide(ctx, id, func(d Decisions, _ []Entry) error {
+		_, excluded := d.Excluded[id]
+		switch {
+		case selected && excluded:
+			return fmt.Errorf(`%s is excluded; "afloat publish exclude --undo" ends that`, id)
+		case selected:
+			d.Named[id] = true
+		case !d.Named[id]:
+			return fmt.Errorf("%s was not included by name", id)
+		default:
+			delete(d.Named, id)
+		}
+		return nil
+	})
 }
 
 // Include ends an exclusion.

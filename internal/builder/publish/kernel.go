@@ -141,14 +141,14 @@ func (r *run) plan(ctx context.Context, t Target, k Kernel, current bundle.Manif
 	published, decisions := append(current.Left(), current.CVEs...), r.summary.Decisions
 	skipped := map[State][]cve.ID{}
 	plan, err := k.Plan(ctx, PlanRequest{
-		Data: r.data, Host: t.Host, Source: watch(k.Source(), read), Adapted: r.adapted, Published: current.CVEs,
+		Data: r.data, Host: t.Host, Source: watch(k.Source(), read), Adapted: r.adapted, Published: current.CVEs, Named: decisions.Named,
 		Hold: func(f mend.Fix) string { return decisions.hold(held.addTo(f)) },
 		Wants: func(row cve.Row) bool {
 			_, excluded := decisions.Excluded[row.ID]
 			_, adapted := r.adapted[row.ID]
 			state := r.Settings.skips(row)
-			backported := adapted && state != NotCompiled
-			if state == "" || excluded || backported || slices.Contains(published, string(row.ID)) {
+			asked := (adapted || decisions.Named[row.ID]) && state != NotCompiled
+			if state == "" || excluded || asked || slices.Contains(published, string(row.ID)) {
 				return true
 			}
 			skipped[state] = append(skipped[state], row.ID)

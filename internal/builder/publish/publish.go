@@ -75,6 +75,7 @@ type PlanRequest struct {
 	Hold  func(mend.Fix) string
 	// Published are the CVEs that the current patch fixes.
 	Published []string
+	Named     map[cve.ID]bool
 }
 
 // BuildRequest asks for a bundle.

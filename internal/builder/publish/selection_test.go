@@ -90,3 +90,21 @@ func TestEndedBranchFailsOnEveryRun(t *testing.T) {
 		t.Errorf("the branch's last fixes are not published: %v", got)
 	}
 }
+
+func TestNamedCVEIsFixedWhateverItsSeverity(t *testing.T) {
+	w := newWorld(t, "a")
+	w.Settings.MinSeverity = "exploited"
+	w.fix(first, "diff")
+	w.rows[first] = cve.Row{Class: cve.NotLoaded, Way: cve.ByRoot, Vector: mediumVector}
+	for _, want := range []State{NotLoaded, Fixed} {
+		_, err := w.try(t.Context())
+		check(t, err)
+		if got := w.states()[first]; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+		known, err := w.Name(t.Context(), first, true)
+		if check(t, err); !known {
+			t.Error("the CVE counts as unknown")
+		}
+	}
+}

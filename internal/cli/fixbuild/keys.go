@@ -76,7 +76,7 @@ func (r *Run) createKey(path, other string) error {
 	}
 	key, err := buildcmd.WriteKeys(path)
 	if err == nil {
-		r.Say("Created the publisher key %s in %s. Keep it secret, and back it up.", bundle.KeyID(key), path)
+		r.Say("Created the publisher key %s in %s. Back it up, and keep it secret and off the server: hosts load any code that it signs.", bundle.KeyID(key), path)
 	}
 	return err
 }

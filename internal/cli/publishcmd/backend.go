@@ -268,7 +268,7 @@ func (k *builder) Plan(ctx context.Context, r publish.PlanRequest) (*mend.Plan, 
 		return nil, err
 	}
 	wanted, _ := mend.Select(data, k.kit, []cve.Group{{Kernel: k.kit.ID, Host: r.Host, Names: []string{k.name}}}, r.Wants)
-	o := mend.Options{Kit: k.kit, History: history, Signed: r.Source, Adapted: r.Adapted, Hold: r.Hold, Limit: publish.MaxFixes, Published: r.Published,
+	o := mend.Options{Kit: k.kit, History: history, Signed: r.Source, Adapted: r.Adapted, Hold: r.Hold, Limit: publish.MaxFixes, Published: r.Published, Named: r.Named,
 		Trials: k.path(k.name, trialsDir), Progress: k.tell}
 	return o.Plan(ctx, wanted)
 }

@@ -52,7 +52,7 @@ If a kernel fails, the others are still published, and the command exits with 1.
 		RunE:    func(cmd *cobra.Command, _ []string) error { return c.run(cmd) },
 	}
 	cmd.PersistentFlags().StringVar(&c.path, "config", "/etc/afloat/publish.yaml", "settings file")
-	cmd.AddCommand(c.newStatus(), c.newApprove(), c.newExclude())
+	cmd.AddCommand(c.newStatus(), c.newApprove(), c.newInclude(), c.newExclude())
 	return output.AddFlags(cmd)
 }
 
@@ -195,6 +195,30 @@ lists its commits and warnings. If the fix changes later, it needs a new approva
 			fmt.Fprintf(output.Messages(cmd), "approved the fix for %s (%s); the next run includes it\n", id, e.Origin())
 		}
 		return output.Document(cmd, approved)
+	})
+	return output.AddFlags(cmd)
+}
+
+func (c *config) newInclude() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "include CVE", Short: "Add the fix of a CVE to the next patches, whatever its severity", Args: cobra.ExactArgs(1),
+		Long: `Add the fix of a CVE to the next patches, whatever its severity, and even if no host has loaded its
+module. This applies to all kernels that have the bug. --undo keeps a fix that is already published;
+"afloat publish exclude" removes it.`,
+		Example: "  afloat publish include CVE-2026-46243",
+	}
+	undo := cmd.Flags().Bool("undo", false, "no longer select the CVE by its name")
+	cmd.RunE = c.decide(func(cmd *cobra.Command, p *publish.Publisher, id cve.ID) error {
+		known, err := p.Name(cmd.Context(), id, !*undo)
+		switch {
+		case err != nil:
+			return err
+		case *undo:
+			return output.Printf(cmd, output.Change{Kind: "cve", Name: string(id), Result: "unnamed"}, "%s is no longer selected by its name\n", id)
+		case !known:
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: the feed's CVE data does not have %s yet; check the ID\n", id)
+		}
+		return output.Printf(cmd, output.Change{Kind: "cve", Name: string(id), Result: "named"}, "included %s; the next run builds its fix\n", id)
 	})
 	return output.AddFlags(cmd)
 }

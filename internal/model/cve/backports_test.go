@@ -26,6 +26,7 @@ func TestBackportsOfAPackage(t *testing.T) {
 		"without the repair":     {[]Backport{fix}, true},
 		"only the repair":        {[]Backport{repair}, true},
 		"one commit, named":      {[]Backport{{Title: "esp: fix", Commit: "aaaaaaaaaaaa"}}, true},
+		"reverted again":         {[]Backport{fix, repair, {Title: `Revert "esp: fix"`}}, true},
 		"the fix and its repair": {[]Backport{fix, repair}, false},
 	} {
 		d := &Data{Series: []*Series{{Series: "6.1", Changes: map[ID][]string{later: {"+6.1.174-1"}}}}, Records: []Record{

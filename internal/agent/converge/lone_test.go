@@ -1,0 +1,77 @@
+package converge
+
+import (
+	"testing"
+	"time"
+
+	"github.com/afloat-project/afloat/internal/model/bundle"
+	"github.com/afloat-project/afloat/internal/model/wire"
+)
+
+const fedBundle = bundle.Digest("sha256:fed0000000000000")
+
+// chosen returns a journal whose target is the administrator's nth choice.
+func chosen(t *testing.T, n int, d bundle.Digest) *Journal {
+	t.Helper()
+	j, err := Journal{}.Fold(Record{Kind: RecordBoot, Boot: "b", Clean: true})
+	for range n {
+		if err == nil {
+			j, err = j.Fold(Record{Kind: RecordLocal, Boot: "b", Digest: d})
+		}
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &j
+}
+
+func offered(l Lone, target bundle.Digest) (Lone, LoneChoice) {
+	return l.Choose(target, []bundle.Digest{fedBundle}, func(d bundle.Digest) (c Candidate) {
+		if d != "" {
+			c.Manifest = &bundle.Manifest{}
+		}
+		return c
+	})
+}
+
+func TestLoneRetriesAFailureThatIsNoCrash(t *testing.T) {
+	var l Lone
+	var choice LoneChoice
+	now, tries := time.Unix(1e9, 0), 0
+	for order := 1; order < 20; order += 2 {
+		if l, choice = offered(l, ""); choice.Target != fedBundle {
+			break
+		}
+		tries++
+		j := chosen(t, order, fedBundle)
+		j.Ending = &Ending{Phase: wire.PhaseFailed, Reason: "a health check failed"}
+		j.Ending.Order, _ = j.Target()
+		if l, choice = offered(l.Observe(j, now), fedBundle); choice.Target != "" || choice.Why == "" {
+			t.Fatalf("after a failure: %+v", choice)
+		}
+		none := chosen(t, order+1, "")
+		if _, choice = offered(l.Observe(none, now.Add(time.Hour)), ""); choice.Why != "" {
+			t.Fatalf("an hour later: %+v", choice)
+		}
+		now = now.Add(patchRetry)
+		l = l.Observe(none, now)
+	}
+	if tries != maxPatchTries {
+		t.Errorf("the bundle had %d tries", tries)
+	}
+}
+
+func TestLoneDropsAStablePatchAtItsSecondPanic(t *testing.T) {
+	j := chosen(t, 1, fedBundle)
+	panicked := func(id string) {
+		j.Crashes = append(j.Crashes, Evidence{Crash: wire.Crash{ID: id, Kind: wire.CrashPanic, Live: fedBundle}})
+	}
+	panicked("before it was chosen again")
+	l := Lone{}.Observe(j, time.Time{})
+	for i, id := range []string{"first", "second"} {
+		panicked(id)
+		if l = l.Observe(j, time.Time{}); l.failed(fedBundle) != (i == 1) {
+			t.Errorf("after the %s panic: %+v", id, l.Failed)
+		}
+	}
+}
