@@ -864,6 +864,34 @@ paths:
           $ref: "#/components/responses/Conflict"
         default:
           $ref: "#/components/responses/Error"
+  /v1/bundles/{digest}/file:
+    get:
+      operationId: getBundleFile
+      tags:
+        - Bundles
+      summary: Download a signed bundle of the catalog
+      description: Needs the role viewer.
+      x-afloat-role: viewer
+      parameters:
+        - $ref: "#/components/parameters/FileDigest"
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/octet-stream:
+              schema:
+                type: string
+                format: binary
+        "400":
+          $ref: "#/components/responses/BadRequest"
+        "403":
+          $ref: "#/components/responses/Forbidden"
+        "404":
+          $ref: "#/components/responses/NotFound"
+        "409":
+          $ref: "#/components/responses/Conflict"
+        default:
+          $ref: "#/components/responses/Error"
   /v1/bundles/{digest}/info:
     get:
       operationId: getBundle
@@ -5658,6 +5686,11 @@ components:
           type: array
           items:
             type: string
+        cves:
+          description: "`cves` lists those that a kernel advisory names."
+          type: array
+          items:
+            type: string
         in_kernel:
           description: "`in_kernel` is set if the fix is one of the kernel."
           type: boolean
@@ -5729,6 +5762,9 @@ components:
         reason:
           description: "`reason` is recorded in the audit log."
           type: string
+        live_only:
+          description: "`live_only` leaves out the remedies that restart or reboot. Their hosts are listed as left."
+          type: boolean
         remedies:
           description: "`remedies` are those of the plan that the operator has confirmed. If there are any, the start is refused when the plan has another one by now."
           type: array

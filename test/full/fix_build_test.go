@@ -64,7 +64,7 @@ func TestFixBuildDebian12(t *testing.T) {
 	s.reboot(s.lone, "systemctl --no-block reboot")
 	s.untilScript(s.lone, "modprobe cifs; "+addKey+" 2>&1 | grep 'not permitted'; afloat-agent history | grep 'loaded again after a boot'")
 	s.reboot(s.lone, "grub-reboot '"+strings.Split(s.script(s.lone, entries), "\n")[1]+"'; reboot")
-	s.untilScript(s.lone, "afloat-agent status | grep 'is retired'; afloat-agent history | grep 'is retired'; afloat fix "+cifSwitch+" --build | grep 'nothing to fix'")
+	s.untilScript(s.lone, "afloat-agent status | grep 'built for another kernel'") // which lacks the fix, so the patch is not retired
 	t.Log(s.script(s.lone, "afloat-agent status; afloat-agent history"))
 }
 

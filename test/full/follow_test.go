@@ -77,6 +77,9 @@ func TestFollow(t *testing.T) {
 	f.builder.write("publish.yaml", append(settings, "withdrawals: withdrawals\n"...))
 	f.publish(func() {})
 	f.untilRuns(first)
+
+	f.reboot(f.h, "grub-reboot '"+strings.Split(f.script(f.h, entries), "\n")[1]+"'; reboot")
+	f.untilScript(f.h, "afloat-agent status | grep 'is retired'; afloat-agent history | grep 'is retired'")
 	t.Log(f.script(f.h, "afloat-agent status; afloat-agent history"))
 }
 

@@ -2,7 +2,7 @@
 //
 // A kernel's source runs its own programs during a build, and a patch can include any file that the
 // compiler can read. bubblewrap therefore gives the build a read-only view of the machine without
-// home directories, sockets or other processes. Only the sandbox's directory is writable.
+// home directories, sockets or other processes. Only the sandbox's directory and a private /tmp are writable.
 // The network stays available, because the build downloads its packages.
 package sandbox
 
@@ -61,7 +61,8 @@ func Check(ctx context.Context) error {
 }
 
 // isolation makes every process of the sandbox end with bwrap, and keeps it from the caller's terminal.
-var isolation = []string{"bwrap", "--die-with-parent", "--new-session", "--unshare-pid", "--unshare-ipc", "--ro-bind", "/", "/", "--dev", "/dev", "--proc", "/proc"}
+var isolation = []string{"bwrap", "--die-with-parent", "--new-session", "--unshare-pid", "--unshare-ipc", "--ro-bind", "/", "/", "--dev", "/dev", "--proc", "/proc",
+	"--perms", "1777", "--tmpfs", "/tmp"} // make needs a /tmp, whatever TMPDIR says
 
 // Command creates the directory, and for root the user, and returns a command that runs in the sandbox.
 func (s Sandbox) Command(ctx context.Context, args ...string) (subprocess.Command, error) {
@@ -112,7 +113,7 @@ func (s Sandbox) mounts() (args []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	hidden, err := existing([]string{"/home", "/root", "/run", "/tmp", "/var/tmp", os.Getenv("HOME")})
+	hidden, err := existing([]string{"/home", "/root", "/run", "/var/tmp", os.Getenv("HOME")})
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +122,7 @@ func (s Sandbox) mounts() (args []string, err error) {
 	}
 	slices.Sort(hidden)
 	for _, path := range slices.Compact(hidden) {
-		if path != "/" {
+		if path != "/" && path != "/tmp" {
 			args = append(append(args, makeParents(path)...), "--tmpfs", path)
 		}
 	}

@@ -32,6 +32,7 @@ func TestBuildReachesOnlyItsInputs(t *testing.T) {
 		"grep secret source/main.c":                true,
 		"touch cache/object":                       true,
 		"grep secret source/publisher":             false,
+		"rm $(mktemp -p /tmp)":                     true,
 		"grep secret .ssh/key":                     false,
 		"touch source/planted":                     false,
 		"env | grep SECRET_TOKEN":                  false,
