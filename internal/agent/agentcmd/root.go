@@ -266,10 +266,12 @@ func (c *commands) loadOrWarn(cmd *cobra.Command) {
 	}
 }
 
-// progress prints each action that does something.
+// progress prints each action that does something, once.
 func progress(w io.Writer) func(converge.Action) {
+	var last string
 	return func(a converge.Action) {
-		if a.Kind != converge.Wait && a.Kind != converge.Watch {
+		if a.Kind != converge.Wait && a.Kind != converge.Watch && a.Reason != last {
+			last = a.Reason
 			fmt.Fprintf(w, "%s: %s\n", a.Kind, a.Reason)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/builder/advisory"
 	"github.com/afloat-project/afloat/internal/builder/build"
+	"github.com/afloat-project/afloat/internal/builder/kbuild"
 	"github.com/afloat-project/afloat/internal/builder/kit"
 	"github.com/afloat-project/afloat/internal/builder/mend"
 	"github.com/afloat-project/afloat/internal/cli/buildcmd"
@@ -63,7 +64,7 @@ func (w *worker) work(ctx context.Context) (err error) {
 	if w.data, err = cve.Read(bytes.NewReader(w.Data)); err != nil {
 		return err
 	}
-	if err := w.fetchKit(); err != nil {
+	if err := w.fetchKit(ctx); err != nil {
 		return err
 	}
 	if err := advisory.AddBackports(w.data, w.kit); err != nil && !errors.Is(err, advisory.ErrNoChangelog) {
@@ -87,7 +88,7 @@ func (w *worker) work(ctx context.Context) (err error) {
 	return w.build()
 }
 
-func (w *worker) fetchKit() (err error) {
+func (w *worker) fetchKit(ctx context.Context) (err error) {
 	if w.cache, err = buildcmd.KitCache(w.cmd.ErrOrStderr(), kit.UserPackages()); err != nil {
 		return err
 	}
@@ -103,7 +104,8 @@ func (w *worker) fetchKit() (err error) {
 		return cmdutil.WithHint(fmt.Errorf("the kit is not the kernel that the hosts run: %s", why), `run "afloat kernel add" with that kernel's files`)
 	}
 	w.kit = k
-	return nil
+	_, err = kbuild.LoadIndex(ctx, k, w.tell) // a trial build would spend that minute in silence
+	return err
 }
 
 func (w *worker) settled(x mend.Wanted) bool {
