@@ -80,11 +80,13 @@ type LoneStatus struct {
 	Read time.Time `json:"read,omitzero"`
 	// Problem is why the host may lack the feed's fixes.
 	Problem string `json:"problem,omitempty"`
+	// Unfixed are CVEs of the running kernel that the live patch leaves to a reboot, or no longer fixes.
+	Unfixed []string `json:"unfixed,omitempty"`
 	// Failed is the last bundle that failed, until a later one runs.
 	Failed *converge.FailedPatch `json:"failed,omitempty"`
 }
 
-func loneStatus(state string) *LoneStatus {
+func loneStatus(state, release string) *LoneStatus {
 	s, unreadable := readLone(state)
 	f, err := readFeed(state)
 	out := &LoneStatus{}
@@ -96,6 +98,9 @@ func loneStatus(state string) *LoneStatus {
 	}
 	if err := errors.Join(unreadable, err); err != nil {
 		out.Problem = err.Error()
+	}
+	if s.Kernel == release {
+		out.Unfixed = s.Unfixed
 	}
 	if n := len(s.Failed); n > 0 && s.Unreplaced {
 		out.Failed = &s.Failed[n-1]
@@ -126,10 +131,12 @@ func (a *Agent) chooseOwnPatch(ctx context.Context, p *lonePatches) (changed boo
 		return false, err
 	}
 	_, target := j.Target()
-	files := map[bundle.Digest][]byte{}
-	next, choice := p.Choose(target, offers, func(d bundle.Digest) (c converge.Candidate) {
-		c, files[d] = a.host.Candidate(d, filepath.Join(a.o.State, feedDir))
-		return c
+	files, found := map[bundle.Digest][]byte{}, map[bundle.Digest]converge.Candidate{}
+	next, choice := p.Choose(target, offers, func(d bundle.Digest) converge.Candidate {
+		if _, seen := found[d]; !seen {
+			found[d], files[d] = a.host.Candidate(d, filepath.Join(a.o.State, feedDir))
+		}
+		return found[d]
 	})
 	if changed = choice.Why != ""; changed {
 		if err := a.host.Switch(ctx, files[choice.Target]); err != nil {

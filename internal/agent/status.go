@@ -79,7 +79,7 @@ func (l *Local) Status(ctx context.Context, f Folder) (Status, error) {
 	case !errors.Is(err, client.ErrNotJoined):
 		return Status{}, err
 	case KeepsOwnPatches(f):
-		st.Lone = loneStatus(f.State)
+		st.Lone = loneStatus(f.State, o.Kernel.Release)
 	}
 	return st, nil
 }

@@ -189,7 +189,7 @@ func (s *shortWay) fixLone(subject, origin string) {
 			s.Errorf("want a fix from %s", origin)
 		}
 	})
-	s.untilScript(s.lone, "systemctl is-active afloat-agent; afloat-agent status | grep 'patch is active'; afloat-agent history | grep 'applied.*"+subject+"'")
+	s.untilScript(s.lone, "systemctl is-active afloat-agent; afloat-agent status | grep 'patch is active'; afloat-agent history | grep 'runs .*"+subject+"'")
 }
 
 // untilScript repeats a script until all its commands succeed.

@@ -181,10 +181,8 @@ func adaptUnit(unit, program string, f agent.Folder) (string, error) {
 			return "", fmt.Errorf("cannot use %q in a systemd unit: expected an absolute path of letters, digits and ._+-", path)
 		}
 	}
-	for _, dir := range []string{"/home/", "/root/", "/run/user/", "/tmp/", "/var/tmp/"} {
-		if strings.HasPrefix(program, dir) {
-			return "", fmt.Errorf("cannot run %s as a service: %s is hidden from the service; move the program to /usr/local/bin and run it from there", program, dir)
-		}
+	if dir := hiddenFromService(program); dir != "" {
+		return "", fmt.Errorf("cannot run %s as a service: %s is hidden from the service; move the program to /usr/local/bin and run it from there", program, dir)
 	}
 	command := program
 	if f.State != agent.DefaultState {
@@ -194,6 +192,16 @@ func adaptUnit(unit, program string, f agent.Folder) (string, error) {
 		command += " --config " + f.Config
 	}
 	return strings.NewReplacer("/usr/bin/afloat-agent", command, agent.DefaultState, f.State).Replace(unit), nil
+}
+
+// hiddenFromService returns the directory that hides a path from the agent's service, or "".
+func hiddenFromService(path string) string {
+	for _, dir := range []string{"/home/", "/root/", "/run/user/", "/tmp/", "/var/tmp/"} {
+		if strings.HasPrefix(path, dir) {
+			return dir
+		}
+	}
+	return ""
 }
 
 // place writes the unit to dir, unless the agent's package has brought the same: one

@@ -1,11 +1,13 @@
 package agentcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -55,6 +57,7 @@ withdrawn, the agent goes back to the previous one, and waits for the next.`,
 		Example: `  afloat-agent follow https://build.example.org/afloat-feed --publisher-key publisher.pub`,
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			c.showsProgress = true
 			l, err := c.local(cmd)
 			switch {
 			case err != nil:
@@ -85,7 +88,10 @@ withdrawn, the agent goes back to the previous one, and waits for the next.`,
 
 // startFollowing leaves a new key trusted only if the feed is usable.
 func (c *commands) startFollowing(ctx context.Context, l *agent.Local, source, key string, interval time.Duration) (int, error) {
+	resolved, _ := filepath.EvalSymlinks(source) // "" for a URL
 	switch {
+	case c.folder.State == agent.DefaultState && hiddenFromService(resolved+"/") != "":
+		return 0, fmt.Errorf("the agent's service cannot read %s; move the feed, for example to /srv", hiddenFromService(resolved+"/"))
 	case interval < time.Second:
 		return 0, errors.New("--interval must be at least 1s")
 	case agent.Joined(c.folder):
@@ -151,6 +157,7 @@ func printLone(row func(name, value string), s *agent.LoneStatus, now time.Time)
 		row("feed", s.Feed+", last read "+humanize.Ago(s.Read, now))
 	}
 	row("feed problem", s.Problem)
+	row("not live patched", humanize.List(s.Unfixed, 5, len(s.Unfixed)))
 	if s.Failed != nil {
 		row("failed patch", "bundle "+s.Failed.Digest.Short()+": "+humanize.FirstLine(s.Failed.Reason))
 	}
@@ -166,5 +173,14 @@ func liveChanges(state string) ([]wire.Change, error) {
 }
 
 func printLiveChange(w io.Writer, c wire.Change) {
-	fmt.Fprintf(w, "%s  live patch  %s (%s)\n", humanize.Time(time.Unix(c.At, 0)), c.Outcome, c.Detail)
+	what := string(c.Outcome)
+	for _, x := range c.Items {
+		if x.Kind == wire.ItemLive && c.Outcome != wire.ChangeFailed {
+			what = "runs " + bundle.Digest(x.To).Short()
+			if x.To == "" {
+				what = "no longer runs " + bundle.Digest(x.From).Short()
+			}
+		}
+	}
+	fmt.Fprintf(w, "%s  live patch  %s (%s)\n", humanize.Time(time.Unix(c.At, 0)), what, cmp.Or(c.Detail, c.Rollout, "outside a rollout"))
 }

@@ -19,8 +19,12 @@ type Lone struct {
 	Failed  []FailedPatch   `json:"failed,omitempty"`
 	// Unreplaced is set until a bundle is in effect that was not before the last failure.
 	Unreplaced bool `json:"unreplaced,omitempty"`
-	// Taken is the feed's bundle that was chosen last. It is not chosen twice, so that a revert lasts.
+	// Taken is the feed's bundle that was chosen last, and Built its time. Only a newer one ends the administrator's revert.
 	Taken bundle.Digest `json:"taken,omitempty"`
+	Built time.Time     `json:"built,omitzero"`
+	// Unfixed are the CVEs that the target leaves to a reboot, or that an earlier patch for its Kernel had fixed.
+	Unfixed []string `json:"unfixed,omitempty"`
+	Kernel  string   `json:"kernel,omitempty"`
 }
 
 // FailedPatch is a bundle that has failed on this host.
@@ -153,23 +157,45 @@ func (l Lone) Choose(target bundle.Digest, offers []bundle.Digest, find func(bun
 			}
 		}
 	}
-	var choice LoneChoice
-	switch running := find(stays).Manifest; {
-	case best == "" || best == l.Taken && (stays != "" || target == ""):
-	case best == stays:
-		l.Taken = best
-	case running != nil && stays != l.Taken && !slices.Contains(offers, stays) && !covers(find(best).Manifest, running):
-		choice.Held = find(best).Manifest.Name + " lacks a fix of the running " + running.Name + `; to take it anyway, run "afloat-agent revert"`
-	case running != nil && stays == l.Taken && running.Created.After(find(best).Manifest.Created): // the feed has pruned it, or is behind
+	choice := LoneChoice{Target: stays, Why: cause}
+	if cause != "" && target == l.Taken {
+		l.Taken = "" // it may get another try
+	}
+	running, offer := find(stays).Manifest, find(best).Manifest
+	reverted := target == "" && l.Taken != ""
+	own := running != nil && stays != l.Taken && !slices.Contains(offers, stays)
+	switch {
+	case offer == nil, best == l.Taken && running != nil:
+	case (reverted || running != nil && stays == l.Taken) && !offer.Created.After(l.Built):
+	case own && !covers(offer, running):
+		choice.Held = offer.Name + " lacks a fix of the running " + running.Name + `; to take it anyway, run "afloat-agent revert"`
 	default:
-		l.Taken = best
-		return l, LoneChoice{Target: best, Why: "the feed's newest usable bundle"}
+		l.Taken, l.Built = best, offer.Created
+		if best != stays {
+			choice = LoneChoice{Target: best, Why: "the feed's newest usable bundle"}
+		}
 	}
-	if cause != "" && stays == "" {
-		l.Taken = "" // this revert is not the administrator's
-	}
-	choice.Target, choice.Why = stays, cause
+	l.noteUnfixed(find(target).Manifest, find(choice.Target).Manifest)
 	return l, choice
+}
+
+// noteUnfixed keeps track of the fixes that a change of the patch takes away. Either manifest may be nil.
+func (l *Lone) noteUnfixed(before, after *bundle.Manifest) {
+	var lost, fixed []string
+	for _, m := range []*bundle.Manifest{before, after} {
+		if m != nil && m.Kernel.Release != l.Kernel {
+			l.Unfixed, l.Kernel = nil, m.Kernel.Release
+		}
+	}
+	if before != nil {
+		lost = before.CVEs
+	}
+	if after != nil {
+		lost, fixed = slices.Concat(lost, after.Left()), after.CVEs
+	}
+	all := slices.DeleteFunc(slices.Concat(l.Unfixed, lost), func(id string) bool { return slices.Contains(fixed, id) })
+	slices.Sort(all)
+	l.Unfixed = slices.Compact(all)
 }
 
 // covers reports whether a bundle fixes all CVEs of another. One that names none may hold anything.

@@ -1,6 +1,7 @@
 package converge
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -73,5 +74,43 @@ func TestLoneDropsAStablePatchAtItsSecondPanic(t *testing.T) {
 		if l = l.Observe(j, time.Time{}); l.failed(fedBundle) != (i == 1) {
 			t.Errorf("after the %s panic: %+v", id, l.Failed)
 		}
+	}
+}
+
+// shelf is the bundles on a host's disk. Each is a day newer than the one before.
+type shelf map[bundle.Digest]Candidate
+
+func (s shelf) add(d bundle.Digest, cves ...string) bundle.Digest {
+	s[d] = Candidate{Manifest: &bundle.Manifest{CVEs: cves, Created: time.Unix(int64(len(s)+1)*86400, 0)}}
+	return d
+}
+
+func (s shelf) find(d bundle.Digest) Candidate { return s[d] }
+
+func TestLoneRetriesAfterGoingBackToItsOwnPatch(t *testing.T) {
+	s := shelf{}
+	own, offers := s.add("own", "CVE-1"), []bundle.Digest{s.add(fedBundle, "CVE-1", "CVE-2")}
+	l, _ := Lone{Applied: []bundle.Digest{own}}.Choose(own, offers, s.find)
+	l.Failed = []FailedPatch{{Digest: fedBundle}}
+	l, back := l.Choose(fedBundle, offers, s.find)
+	if back.Target != own || !slices.Equal(l.Unfixed, []string{"CVE-2"}) {
+		t.Errorf("after the failure: %+v, without %v", back, l.Unfixed)
+	}
+	l.Failed[0].Due = true
+	if l, again := l.Choose(own, offers, s.find); again.Target != fedBundle || len(l.Unfixed) > 0 {
+		t.Errorf("at the retry: %+v, without %v", again, l.Unfixed)
+	}
+}
+
+func TestLoneRevertLastsUntilANewerBundle(t *testing.T) {
+	s := shelf{}
+	older, reverted, newer := s.add("older"), s.add("reverted"), s.add("newer")
+	l, _ := Lone{}.Choose("", []bundle.Digest{reverted, older}, s.find)
+	s[reverted] = Candidate{Manifest: s[reverted].Manifest, Withdrawn: true}
+	if _, choice := l.Choose("", []bundle.Digest{reverted, older}, s.find); choice.Why != "" {
+		t.Errorf("after a withdrawal: %+v", choice)
+	}
+	if _, choice := l.Choose("", []bundle.Digest{newer, reverted, older}, s.find); choice.Target != newer {
+		t.Errorf("with a newer bundle: %+v", choice)
 	}
 }

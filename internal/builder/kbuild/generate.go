@@ -54,7 +54,7 @@ func lacksFile(err error) bool {
 // lockSource lets one build at a time run make in the kit's tree.
 func lockSource(ctx context.Context, k *kit.Kit) (func(), error) {
 	if k.Shared() {
-		return nil, fmt.Errorf("the shared kit in %s is read-only; ask its administrator to build a patch for the same file once, which generates them", k.Dir)
+		return nil, fmt.Errorf("the shared kit in %s is %w; ask its administrator to build a patch for the same file once, which generates them", k.Dir, kit.ErrReadOnly)
 	}
 	return kit.Lock(ctx, filepath.Join(k.Cache(), "make.lock"))
 }

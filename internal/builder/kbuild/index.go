@@ -17,6 +17,8 @@ import (
 	"strconv"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/afloat-project/afloat/internal/builder/kit"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 )
@@ -170,7 +172,9 @@ func askMake(ctx context.Context, k *kit.Kit) ([]Unit, error) {
 // dropObjects removes what make compiled while it generated sources: it would not say
 // how it makes what is there.
 func dropObjects(ctx context.Context, k *kit.Kit) error {
-	if k.Shared() {
+	if k.Shared() && unix.Access(k.Source(), unix.W_OK) != nil { // kbuild's compiler probes would fail, and it would list wrong flags
+		return fmt.Errorf(`the shared kit in %s is %w; ask its administrator to run "afloat kernel fetch %s"`, k.Dir, kit.ErrReadOnly, k.Ref)
+	} else if k.Shared() {
 		return nil // its owner has asked before
 	}
 	unlock, err := lockSource(ctx, k)

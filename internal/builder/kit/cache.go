@@ -115,6 +115,22 @@ func (c *Cache) borrow(k *Kit) error {
 	return nil
 }
 
+// Adopt copies a shared kit into the cache, without what was derived from it, and returns the copy.
+func (c *Cache) Adopt(ctx context.Context, shared *Kit) (*Kit, error) {
+	dir := c.dir(shared.Ref)
+	err := os.RemoveAll(dir) // at most an unfinished kit, because Open prefers the cache's own
+	if err == nil {
+		err = once(ctx, dir, func(work string) error {
+			_, err := run(ctx, shared.Dir, "sh", "-ec", `for f in *; do [ "$f" = cache ] || cp -a --reflink=auto "$f" "$0"; done; mkdir "$0/cache"`, work)
+			return err
+		})
+	}
+	if err != nil {
+		return nil, fmt.Errorf("copy the kit %s: %w", shared.Dir, err)
+	}
+	return c.Open(shared.Ref)
+}
+
 // ShareIndexes lets other users read the indexes of the cache's kits, which afloat up to 0.3.0 kept private.
 // They cannot index a shared kit themselves.
 func (c *Cache) ShareIndexes() {

@@ -51,6 +51,8 @@ var (
 	ErrNoKit = errors.New("kit not found in the cache")
 	// ErrBrokenKit: the kit's marker is there, but its content is not what was made.
 	ErrBrokenKit = errors.New("kit is broken")
+	// ErrReadOnly means that a build must write to a shared kit.
+	ErrReadOnly = errors.New("read-only")
 	// ErrNoModule: the kernel ships no module of that name.
 	ErrNoModule = errors.New("module not found in this kernel")
 )

@@ -49,13 +49,16 @@ func (c *Cache) LaterUploads(ctx context.Context, k *Kit, warn func(error)) (all
 	if _, err := apt.run(ctx, "update"); err != nil {
 		warn(fromArchive(err))
 	}
-	out, err := apt.run(ctx, "indextargets", "--format", "$(REPO_URI)|$(FILENAME)", "Created-By: Sources", "Origin: Debian", "Trusted: yes")
+	out, err := apt.run(ctx, "indextargets", "--format", "$(ORIGIN)|$(REPO_URI)|$(FILENAME)", "Created-By: Sources", "Trusted: yes")
 	if err != nil {
 		return nil, fmt.Errorf("list apt indexes: %w", err)
 	}
 	for line := range strings.Lines(string(out)) {
-		uri, index, _ := strings.Cut(strings.TrimSpace(line), "|")
-		found, err := readUploads(index, uri, k.Ref.Series())
+		f := strings.SplitN(strings.TrimSpace(line), "|", 3)
+		if len(f) < 3 || f[0] != "Debian" && f[0] != "Debian Backports" {
+			continue
+		}
+		found, err := readUploads(f[2], f[1], k.Ref.Series())
 		if err != nil {
 			return nil, fmt.Errorf("read the source package index: %w", err)
 		}

@@ -25,6 +25,20 @@ func TestReadUploads(t *testing.T) {
 	}
 }
 
+func TestAdoptMakesAKitWritable(t *testing.T) {
+	ref := Ref{Distro: Debian, Release: "6.1.0-55-amd64"}
+	theirs := &Cache{Dir: t.TempDir()}
+	ours := &Cache{Dir: t.TempDir(), Shared: []string{theirs.Dir}}
+	madeKit(t, theirs, ref)
+	shared, err := ours.Open(ref)
+	if err != nil || !shared.Shared() {
+		t.Fatalf("got %+v, %v", shared, err)
+	}
+	if own, err := ours.Adopt(t.Context(), shared); err != nil || own.Shared() || !strings.HasPrefix(own.Source(), ours.Dir) {
+		t.Errorf("got %+v, %v", own, err)
+	}
+}
+
 func TestCheckCompiler(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	for release, want := range map[string]string{"6.1.0-47-amd64": "gcc-12", "6.12.117+deb12-amd64": "gcc-12", "6.12.115+deb13.1-amd64": "gcc-14", "6.1.0-0.deb11.50-amd64": "gcc-10"} {

@@ -55,7 +55,7 @@ func Check(ctx context.Context) error {
 	}
 	probe := subprocess.Command{Args: slices.Concat(isolation, []string{"true"}), Combined: true, AnyOwner: true}
 	if out, err := probe.Run(ctx); err != nil {
-		return problem.WithHint(fmt.Errorf("bwrap cannot start: %w: %s", err, strings.TrimSpace(out.Stdout)), "use sudo, outside of an unprivileged container")
+		return problem.WithHint(fmt.Errorf("bwrap cannot start: %w: %s", err, strings.TrimSpace(out.Stdout)), "it needs bubblewrap 0.5 or later, and user namespaces; else use sudo, outside of an unprivileged container")
 	}
 	return nil
 }

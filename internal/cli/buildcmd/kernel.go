@@ -61,7 +61,7 @@ Packages used:
 
 Environment:
   AFLOAT_PACKAGES         default for --packages
-  AFLOAT_KITS             colon-separated list of shared cache directories, used read-only
+  AFLOAT_KITS             colon-separated list of shared caches, such as /srv/cache/afloat, used read-only
   AFLOAT_DEBIAN_SNAPSHOT  URL of the snapshot archive, or off (default: https://snapshot.debian.org)
   AFLOAT_DEBIAN_KEYRING   keys that sign its indexes (default: /usr/share/keyrings/debian-archive-keyring.gpg)
   AFLOAT_UBUNTU_SOURCES   https:// URL for Ubuntu sources that the archive has dropped (default: Launchpad; empty: none)

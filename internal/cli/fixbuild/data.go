@@ -52,7 +52,10 @@ func (r *Run) loadData(ctx context.Context, server *cve.Data) error {
 				`install git; without a network, run "afloat cve update -o FILE" on another machine, and pass --data FILE`)
 		}
 	}
-	if id := unknown(d, r.cves); id != "" {
+	if id := unknown(d, r.cves); id != "" && string(id) != r.Subject {
+		return cmdutil.WithHint(fmt.Errorf("%s names %s, which is not among the kernel's CVEs (%s)", r.Subject, id, d.Dated(time.Now())),
+			`no live patch can fix the whole advisory; "afloat fix CVE --build" tries one of its other CVEs`)
+	} else if id != "" {
 		return cmdutil.WithHint(fmt.Errorf("%s is not among the kernel's CVEs (%s)", id, d.Dated(time.Now())),
 			`check the ID; for a fix without a record, build its patch with "afloat bundle build --cve %s"`, id)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/builder/kit"
 	"github.com/afloat-project/afloat/internal/builder/mend"
 	"github.com/afloat-project/afloat/internal/cli/buildcmd"
@@ -108,6 +109,15 @@ func (r *Run) begin() (err error) {
 }
 
 func (r *Run) progress(step string) { buildcmd.Progress(r.Cmd.ErrOrStderr(), r.start, step) }
+
+// planOf returns a plan with one step for the build of each target.
+func (r *Run) planOf(targets []*target) api.FixPlan {
+	plan := api.FixPlan{Subject: r.Subject, InKernel: true, Steps: []api.FixStep{}, Left: []api.LeftHosts{}}
+	for _, t := range targets {
+		plan.Steps = append(plan.Steps, api.FixStep{Remedies: map[api.FixRemedy]int{api.RemedyLivePatch: len(t.hosts)}, Change: t.describeBuild(), Hosts: sampleOf(t.hosts)})
+	}
+	return plan
+}
 
 // buildAll builds and delivers the patch of each target. A kernel that fails does not stop the others.
 func (r *Run) buildAll(ctx context.Context, at site, targets []*target) error {

@@ -32,14 +32,15 @@ type fleetSite struct {
 	selector string
 	catalog  []api.Bundle
 	data     *cve.Data // the server's, or nil
+	offline  api.HostSample
 }
 
 // Outcome is what a build for a fleet leaves to the plan.
 type Outcome struct {
 	// Kernel is false if the subject is not in the kernel, so that nothing was tried.
 	Kernel bool
-	// Pending is set if a dry run has left a patch unbuilt.
-	Pending bool
+	// Pending is set if a dry run has left out something that the server's plan needs. It has the builds as its steps.
+	Pending *api.FixPlan
 }
 
 // Fleet adds the patches that the selected hosts lack to the server's catalog. It starts no rollout.
@@ -63,9 +64,17 @@ func (r *Run) Fleet(ctx context.Context, client *api.Client, selector string, aw
 	if err != nil {
 		return Outcome{}, err
 	}
+	for _, b := range s.catalog {
+		if loaded := bundles[bundle.Digest(b.Digest)]; loaded != nil {
+			loaded.suspect = b.Suspect
+		}
+	}
 	noData := r.loadData(ctx, s.data)
 	targets := targetsOf(r.known, r.cves, hosts, bundles)
 	unbuilt := slices.DeleteFunc(slices.Clone(targets), func(t *target) bool { return s.hasPatch(t, bundles) })
+	if len(targets) == 0 && noData != nil {
+		return Outcome{}, noData
+	}
 	var noKey error
 	if len(unbuilt) > 0 || len(targets) > 0 && trustedKey(targets) == "" {
 		noKey = r.openKeys(trustedKey(targets))
@@ -80,13 +89,27 @@ func (r *Run) Fleet(ctx context.Context, client *api.Client, selector string, aw
 		return Outcome{}, err
 	}
 	if r.DryRun {
-		return Outcome{Kernel: true, Pending: len(unbuilt) > 0}, nil
+		return s.dryOutcome(unbuilt, len(targets)), nil
 	}
 	s.shareData(ctx, targets)
 	if first && awaitTrust {
 		err = s.awaitTrust(ctx, targets)
 	}
 	return Outcome{Kernel: true}, err
+}
+
+func (s *fleetSite) dryOutcome(unbuilt []*target, targets int) Outcome {
+	if len(unbuilt) == 0 && (targets > 0 || knowsAll(s.data, s.cves)) {
+		return Outcome{Kernel: true}
+	}
+	plan := s.planOf(unbuilt)
+	if len(unbuilt) == 0 {
+		s.Say("No online host needs a patch for %s.", s.Subject)
+	}
+	if s.offline.Count > 0 {
+		plan.Left = append(plan.Left, api.LeftHosts{Code: string(reason.HostOffline), Why: "offline", Hosts: s.offline})
+	}
+	return Outcome{Kernel: true, Pending: &plan}
 }
 
 // identify finds the subject's CVEs, and reports whether it may be in the kernel.
@@ -112,17 +135,23 @@ func (s *fleetSite) identify(ctx context.Context) (bool, error) {
 
 // hosts returns the selected hosts that are online. The plan lists the others.
 func (s *fleetSite) hosts(ctx context.Context) (all []host, err error) {
+	var offline []host
 	for o := (api.PageOptions{Limit: 1000}); ; {
 		page, err := s.client.HostsPage(ctx, s.selector, o)
 		if err != nil {
 			return nil, err
 		}
 		for _, x := range page.Items {
-			if h, ok := hostOf(x.Name, x.Report); ok && !x.Silent && x.Revoked.IsZero() {
+			switch h, patchable := hostOf(x.Name, x.Report); {
+			case !x.Revoked.IsZero():
+			case x.Silent || x.Report == nil:
+				offline = append(offline, host{name: x.Name})
+			case patchable:
 				all = append(all, h)
 			}
 		}
 		if o.Cursor = page.Next; o.Cursor == "" {
+			s.offline = sampleOf(offline)
 			return all, nil
 		}
 	}
@@ -237,7 +266,7 @@ func (s *fleetSite) deliver(ctx context.Context, t *target, p *patch) error {
 	for _, b := range s.catalog {
 		if old := sourcesOf(b.Manifest); !usable(b) && kernel.ID(b.Manifest.Kernel) == p.manifest.Kernel && sameDiffs(old, p.manifest) {
 			s.fail(t, cmdutil.WithHint(fmt.Errorf("it has the same code as %s, which was reverted, withdrawn or suspected", b.Manifest.Name),
-				`wait for a repaired fix, or pass one with --adapted; "afloat bundle list" shows the cause`))
+				`wait for a repaired fix, or pass one with --adapted; "afloat unblock" lists the blocks with their causes, and can lift them`))
 			return nil
 		}
 	}

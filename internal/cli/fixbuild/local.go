@@ -8,10 +8,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent"
+	"github.com/afloat-project/afloat/internal/agent/converge"
 	"github.com/afloat-project/afloat/internal/base/input"
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/base/reason"
@@ -29,7 +31,7 @@ type localSite struct{ *Run }
 func (r *Run) ThisHost(ctx context.Context) (api.FixPlan, error) {
 	s := localSite{r}
 	r.Subject = strings.ToUpper(strings.TrimSpace(r.Subject))
-	plan := api.FixPlan{Subject: r.Subject, InKernel: true, Steps: []api.FixStep{}, Left: []api.LeftHosts{}}
+	plan := r.planOf(nil)
 	if !packages.IsAdvisoryID(r.Subject) {
 		return plan, cmdutil.WithHint(fmt.Errorf("cannot build a fix for %q: expected a kernel CVE or advisory", r.Subject), `"afloat-agent update" updates this host's packages`)
 	}
@@ -41,18 +43,22 @@ func (r *Run) ThisHost(ctx context.Context) (api.FixPlan, error) {
 		return plan, err
 	}
 	t, err := s.fix(ctx, h)
-	if t == nil || t.refusal == nil {
-		if err == nil && (t == nil || !r.DryRun) {
-			plan.Fine = 1
-		}
+	switch {
+	case t != nil && t.refusal != nil:
+	case t != nil && (r.DryRun || err != nil):
+		return r.planOf([]*target{t}), err
+	case err != nil:
 		return plan, err
+	default:
+		plan.Fine = 1
+		return plan, nil
 	}
 	kernel := "a fixed kernel"
 	if fixed := r.known.Case(t.open[0], h.kernel).Standing.Fixed; fixed != (cve.Version{}) && len(t.open) == 1 {
 		kernel = "kernel " + fixed.String() + " or later"
 	}
 	next := "install " + kernel + ` with "afloat-agent update", and reboot`
-	plan.Left = append(plan.Left, api.LeftHosts{Code: string(reason.NoBundle), Why: t.refusal.Error(), Hosts: api.HostSample{Count: 1, Names: []string{h.name}}, Next: []string{next}})
+	plan.Left = append(plan.Left, api.LeftHosts{Code: string(reason.NoBundle), Why: t.refusal.Error(), Hosts: sampleOf(t.hosts), Next: []string{next}})
 	if err != nil {
 		return plan, err
 	}
@@ -69,6 +75,7 @@ func (s localSite) fix(ctx context.Context, h host) (*target, error) {
 	if noData == nil {
 		noData = s.loadData(ctx, nil)
 	}
+	defer s.nameUnloadedFixes(ctx, h)
 	targets := targetsOf(s.known, s.cves, []host{h}, bundles)
 	if len(targets) == 0 {
 		s.Say("%s: nothing to fix on this host.", s.Subject)
@@ -80,6 +87,23 @@ func (s localSite) fix(ctx context.Context, h host) (*target, error) {
 		return targets[0], err
 	}
 	return targets[0], s.buildAll(ctx, s, targets)
+}
+
+// nameUnloadedFixes warns of the open CVEs of a patch that the host was to run and does not, as after a boot into another kernel.
+func (s localSite) nameUnloadedFixes(ctx context.Context, h host) {
+	if h.chosen == "" || h.chosen == h.running {
+		return
+	}
+	file, _ := s.bundle(ctx, h.chosen) // Decode refuses a missing file
+	b, err := bundle.Decode(file)
+	if err != nil {
+		return
+	}
+	for _, name := range b.Manifest.CVEs {
+		if id := cve.ID(name); !slices.Contains(s.cves, id) && s.known.Case(id, h.kernel).Standing.Open {
+			s.Say(`warning: this kernel may lack the fix for %s, which the earlier patch %s had; run "afloat fix %[1]s --build"`, id, b.Manifest.Name)
+		}
+	}
 }
 
 func (s localSite) identify(ctx context.Context) error {
@@ -100,21 +124,23 @@ func (s localSite) identify(ctx context.Context) error {
 
 func (s localSite) host(ctx context.Context) (host, error) {
 	if os.Geteuid() != 0 {
-		return host{}, cmdutil.WithHint(errors.New("no server is set up, and only root can patch this machine"), `use sudo, or run "afloat login URL" to fix a fleet`)
+		return host{}, cmdutil.WithHint(errors.New("without a server, this command patches this machine, which needs root"), `use sudo, or run "afloat login URL" to fix a fleet`)
 	}
 	out, err := subprocess.Command{Args: []string{"afloat-agent", "status", "-o", "json"}, Stderr: s.Cmd.ErrOrStderr()}.Run(ctx)
 	if _, absent := errors.AsType[subprocess.StartError](err); absent {
 		return host{}, cmdutil.WithHint(fmt.Errorf("cannot patch this machine: %w", err), `install the package afloat-agent, or run "afloat login URL" to fix a fleet`)
 	}
 	var status struct {
-		Report  api.Report `json:"report"`
-		Server  string     `json:"server"`
-		Foreign []string   `json:"foreign"`
+		Report  api.Report       `json:"report"`
+		Server  string           `json:"server"`
+		Foreign []string         `json:"foreign"`
+		Journal converge.Journal `json:"journal"`
 	}
 	if err == nil {
 		err = json.Unmarshal([]byte(out.Stdout), &status)
 	}
 	h, patchable := hostOf(status.Report.Name, &status.Report)
+	_, h.chosen = status.Journal.Target()
 	switch {
 	case err != nil:
 		return h, fmt.Errorf("afloat-agent status: %w", err)

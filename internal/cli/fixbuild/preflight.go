@@ -46,7 +46,7 @@ func loadRunning(ctx context.Context, at site, hosts []host) (map[bundle.Digest]
 		if err != nil {
 			return nil, fmt.Errorf("read the live patch that %s runs: %w", h.name, err)
 		}
-		bundles[h.running] = &running{file, b.Manifest}
+		bundles[h.running] = &running{file: file, manifest: b.Manifest}
 	}
 	return bundles, nil
 }
@@ -137,7 +137,7 @@ func (r *Run) checkTarget(t *target, bundles map[bundle.Digest]*running) []error
 	problems := []error{kit.CheckCompiler(t.kernel), r.checkSecureBoot(t)}
 	newest, err := t.newestRunning(bundles)
 	if err != nil {
-		problems = append(problems, cmdutil.WithHint(err, "fix each group of hosts by itself, with --select"))
+		problems = append(problems, cmdutil.WithHint(err, "with --select, fix only hosts that run the same patch or none"))
 	} else if newest != nil && r.keys.Publisher != nil {
 		t.base, err = r.keys.PredecessorIn("the running patch "+newest.manifest.Name, newest.file, r.publishers)
 		problems = append(problems, err)

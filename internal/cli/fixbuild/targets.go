@@ -19,6 +19,7 @@ type host struct {
 	name    string
 	kernel  kernel.ID
 	running bundle.Digest // "" for none
+	chosen  bundle.Digest // the journal's target, on this machine only
 	keys    *api.PublisherKeys
 	trust   *api.ModuleTrust
 }
@@ -55,12 +56,16 @@ func (h host) rejects(signer *bundle.ModuleSigner) bool {
 	return t.KeysError == "" && signer.KeyID != "" && !slices.ContainsFunc(t.Keys, mayMatch)
 }
 
-func describe(hosts []host) string {
-	var names []string
+func sampleOf(hosts []host) api.HostSample {
+	sample := api.HostSample{Count: len(hosts)}
 	for _, h := range hosts[:min(len(hosts), 3)] {
-		names = append(names, h.name)
+		sample.Names = append(sample.Names, h.name)
 	}
-	return fmt.Sprintf("%s (%s)", fleet.Count(len(hosts)), humanize.List(names, 3, len(hosts)))
+	return sample
+}
+
+func describe(hosts []host) string {
+	return fmt.Sprintf("%s (%s)", fleet.Count(len(hosts)), humanize.List(sampleOf(hosts).Names, 3, len(hosts)))
 }
 
 func where(hosts []host, keep func(host) bool) []host {
@@ -71,6 +76,8 @@ func where(hosts []host, keep func(host) bool) []host {
 type running struct {
 	file     []byte
 	manifest bundle.Manifest
+	// suspect is set if the gate suspects it. A patch on top of it would take its code to more hosts.
+	suspect bool
 }
 
 // target is a kernel whose hosts lack the fix.
@@ -118,6 +125,9 @@ func (t *target) newestRunning(bundles map[bundle.Digest]*running) (newest *runn
 		if b := bundles[h.running]; b != nil && (newest == nil || b.manifest.Created.After(newest.manifest.Created)) {
 			newest = b
 		}
+	}
+	if newest != nil && newest.suspect {
+		return nil, fmt.Errorf(`hosts run the patch %s, which is suspected of a crash; revert it, or allow it with "afloat unblock"`, newest.manifest.Name)
 	}
 	for _, h := range t.hosts {
 		if b := bundles[h.running]; b != nil && b != newest && !supersedes(newest.manifest, b.manifest) {

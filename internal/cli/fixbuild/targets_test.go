@@ -51,6 +51,7 @@ func TestNoHostLosesAFix(t *testing.T) {
 		ok    bool
 	}{
 		"all of it":        {patchOf(2, "CVE-2026-1001", "own", "CVE-2026-1002"), true},
+		"suspected":        {&running{manifest: patchOf(2, "CVE-2026-1001", "own").manifest, suspect: true}, false},
 		"without the CVE":  {patchOf(2, "own", "CVE-2026-1002"), false},
 		"without the diff": {patchOf(2, "CVE-2026-1001"), false},
 	} {

@@ -43,14 +43,21 @@ func Work(cmd *cobra.Command) error {
 		return fmt.Errorf("read the job: %w", err)
 	}
 	ctx := cmd.Context()
-	if err := w.work(ctx); err != nil {
+	err := w.work(ctx)
+	if errors.Is(err, kit.ErrReadOnly) {
+		w.tell("copying the kit, because this build must write to it")
+		if _, err = w.cache.Adopt(ctx, w.kit); err == nil {
+			w = worker{job: w.job, cmd: cmd}
+			err = w.work(ctx)
+		}
+	}
+	if err != nil {
 		w.out.Error = err.Error()
 		if hinted, ok := errors.AsType[*cmdutil.HintError](err); ok {
 			w.out.Hint = hinted.Hint
 		}
 	}
 	if w.kit != nil && w.out.Module == nil && w.out.StableFrom == "" {
-		var err error
 		if w.out.Survey, err = advisory.Survey(ctx, w.kit, w.data.Paths(), w.tell); err != nil {
 			w.tell("warning: no shield can be offered: " + err.Error())
 		}
@@ -104,7 +111,10 @@ func (w *worker) fetchKit(ctx context.Context) (err error) {
 		return cmdutil.WithHint(fmt.Errorf("the kit is not the kernel that the hosts run: %s", why), `run "afloat kernel add" with that kernel's files`)
 	}
 	w.kit = k
-	_, err = kbuild.LoadIndex(ctx, k, w.tell) // a trial build would spend that minute in silence
+	index, err := kbuild.LoadIndex(ctx, k, w.tell) // a trial build would spend these minutes in silence
+	if err == nil {
+		_, err = (&kbuild.Builder{Kit: k}).LoadIncludes(ctx, index, w.tell)
+	}
 	return err
 }
 

@@ -3,7 +3,6 @@ package fixcmd
 import (
 	"fmt"
 
-	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/cli/fixbuild"
 )
@@ -25,11 +24,13 @@ func (f *fixer) runBuild() (done bool, err error) {
 		return true, finish(f.cmd, plan, err)
 	}
 	built, err := run.Fleet(ctx, f.client, f.req.Select, !f.noWait)
-	if f.req.LiveOnly = built.Kernel; err != nil || !built.Pending {
+	f.req.LiveOnly = built.Kernel
+	if err != nil || built.Pending == nil {
 		return false, err
 	}
-	f.say("The rollout can be planned once the patch is built.")
-	return true, finish(f.cmd, api.FixPlan{Subject: run.Subject, InKernel: true, Steps: []api.FixStep{}, Left: []api.LeftHosts{}}, nil)
+	f.plan = *built.Pending
+	f.sayLeft("No remedy now:", f.plan.Left)
+	return true, finish(f.cmd, f.plan, f.verdict())
 }
 
 // withLocalHint tells the user of a single host what works without a server.

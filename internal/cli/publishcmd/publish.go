@@ -218,7 +218,7 @@ module. This applies to all kernels that have the bug. --undo keeps a fix that i
 		case !known:
 			fmt.Fprintf(cmd.ErrOrStderr(), "warning: the feed's CVE data does not have %s yet; check the ID\n", id)
 		}
-		return output.Printf(cmd, output.Change{Kind: "cve", Name: string(id), Result: "named"}, "included %s; the next run builds its fix\n", id)
+		return output.Printf(cmd, output.Change{Kind: "cve", Name: string(id), Result: "named"}, "included %s; the next run tries its fix\n", id)
 	})
 	return output.AddFlags(cmd)
 }

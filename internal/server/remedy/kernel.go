@@ -1,6 +1,7 @@
 package remedy
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -25,23 +26,37 @@ func (f Fleet) openOn(k kernel.ID, cves []string) []string {
 	return slices.DeleteFunc(slices.Clone(cves), func(id string) bool { return data.Knows(cve.ID(id)) && !data.Case(cve.ID(id), k).Standing.Open })
 }
 
-// lastPatched returns a CVE whose rollout brings the fixes of all others too, or "". Of those that every
-// complete bundle fixes, it is the one that the fewest bundles fix.
-func (f Fleet) lastPatched(cves []string) string {
-	bundles, common, complete := map[string]int{}, slices.Clone(cves), false
+// lastPatched returns a CVE whose rollout brings the fixes of the others too, or "" if no bundle fixes all that its kernel has.
+// Kernels may have no CVE in common, so it serves the most hosts that still lack a fix, and a later call serves the rest.
+// Of equal ones, it is the CVE that the fewest bundles fix.
+func (f Fleet) lastPatched(cves []string, hosts []*host) string {
+	bundles, serves := map[string]int{}, map[string]int{}
 	for _, e := range f.Inventory.Catalog {
 		m := e.Manifest
 		for _, id := range m.CVEs {
 			bundles[id]++
 		}
-		if open := f.openOn(m.Kernel, cves); len(open) > 0 && fixesAll(m, open) {
-			complete, common = true, slices.DeleteFunc(common, func(id string) bool { return !slices.Contains(m.CVEs, id) })
+		if !slices.ContainsFunc(cves, m.Provides) {
+			continue
+		}
+		open := f.openOn(m.Kernel, cves)
+		if !fixesAll(m, open) {
+			continue
+		}
+		weight := 1
+		for _, h := range hosts {
+			if _, running := f.Inventory.InEffect(h.Report); h.Report.Kernel == m.Kernel && !fixesAll(running, open) {
+				weight++
+			}
+		}
+		for _, id := range open {
+			serves[id] += weight
 		}
 	}
-	if !complete || len(common) == 0 {
+	if len(serves) == 0 {
 		return ""
 	}
-	return slices.MinFunc(common, func(a, b string) int { return bundles[a] - bundles[b] })
+	return slices.MinFunc(cves, func(a, b string) int { return cmp.Or(serves[b]-serves[a], bundles[a]-bundles[b]) })
 }
 
 // liveForAdvisory reports whether a host runs or can get a live patch for all CVEs of a kernel advisory that its kernel has.

@@ -130,7 +130,7 @@ func (f Fleet) identifyAdvisory(s *subject, hosts []*host) error {
 	s.sources = v.Updates.Advisories.SourcesOf(s.name)
 	if s.kind == anAdvisory && !slices.ContainsFunc(s.sources, eligible.OutsideKernel) && !strings.HasPrefix(s.name, "CVE-") {
 		s.cves = v.Updates.Advisories.CVEsOf(s.name)
-		s.liveCVE = f.lastPatched(s.cves)
+		s.liveCVE = f.lastPatched(s.cves, hosts)
 	}
 	f.findPackages(s, hosts)
 	if inKernel || len(s.sources) > 0 {
