@@ -22,7 +22,7 @@ func TestUnitFor(t *testing.T) {
 		{"/opt/a/afloat-agent", usual, "ExecStart=/opt/a/afloat-agent run $RUN_FLAGS\n"},
 		{"/usr/bin/afloat-agent", agent.Folder{State: "/srv/s", Config: "/srv/c"}, "ExecStart=/usr/bin/afloat-agent --state /srv/s --config /srv/c run $RUN_FLAGS\n"},
 		{"/usr/bin/afloat-agent", agent.Folder{State: "/srv/s", Config: "/srv/c"}, "ReadWritePaths=-/srv/s\n"},
-		{"/usr/bin/afloat-agent", agent.Folder{State: "/srv/s", Config: "/srv/c"}, "ConditionPathExists=/srv/s/identity.json\n"},
+		{"/usr/bin/afloat-agent", agent.Folder{State: "/srv/s", Config: "/srv/c"}, "ConditionPathExists=|/srv/s/identity.json\n"},
 		{"/home/x/afloat-agent", usual, "move the program to /usr/local/bin"},
 		{"/usr/bin/afloat-agent", agent.Folder{State: "state", Config: "/etc/afloat"}, "absolute path"},
 		{"/usr/bin/afloat-agent", agent.Folder{State: "/x %i", Config: "/etc/afloat"}, "absolute path"},

@@ -26,7 +26,7 @@ import (
 func (c *commands) trust() *cobra.Command {
 	return output.AddFlags(&cobra.Command{
 		Use:   "trust KEY",
-		Short: "Trust a publisher's key for live patches",
+		Short: "Add a publisher's key to those that this host trusts",
 		Long: `Trust a publisher's key for live patches. KEY is its .pub file, or the word that
 "afloat fix --build" prints. Whoever has the private key can run code in this host's kernel.
 
@@ -50,7 +50,7 @@ func (c *commands) follow() *cobra.Command {
 	var interval time.Duration
 	cmd := &cobra.Command{
 		Use:   "follow {URL [--publisher-key KEY] | --stop}",
-		Short: "Take live patches from a publisher's feed, without a server",
+		Short: "Apply the live patches of a publisher's feed, without a server",
 		Long: `Take live patches from the feed of "afloat publish", without a server. The agent loads
 the newest patch for the running kernel, also after a boot. If that patch crashes or is
 withdrawn, the agent goes back to the previous one, and waits for the next.`,
