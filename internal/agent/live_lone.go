@@ -19,6 +19,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/safefile"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/changes"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
 
@@ -125,6 +126,9 @@ func (a *Agent) chooseOwnPatch(ctx context.Context, p *lonePatches) (changed boo
 	var offers []bundle.Digest
 	if f, _ := readFeed(a.o.State); f != nil { // status reports an unreadable file
 		offers = f.Offers
+	}
+	if s := a.o.Settings; s != nil && s.Ceiling == fleet.ModeObserve {
+		offers = nil
 	}
 	inputs := fmt.Sprint(p.Order, p.Failed, offers, j.Lists)
 	if err := a.saveLone(p); err != nil || inputs == p.decided { // a failure is stored before a new order hides it

@@ -26,7 +26,7 @@ type host struct {
 
 // hostOf returns false for a host that can take no live patch of afloat's.
 func hostOf(name string, r *api.Report) (host, bool) {
-	if r == nil || r.Kernel.Release == "" || r.Facts.Arch == "arm64" || r.Vendor != nil && r.Vendor.Name != "" {
+	if r == nil || r.Kernel.Release == "" || r.Facts.Arch == "arm64" || r.Vendor != nil && r.Vendor.Active {
 		return host{}, false
 	}
 	h := host{name: name, kernel: kernel.ID(r.Kernel), keys: r.PublisherKeys, trust: r.ModuleTrust}
