@@ -89,6 +89,11 @@ func (b BootTest) Run(ctx context.Context) (report BootReport, err error) {
 	if err != nil {
 		return report, fmt.Errorf("boot test: %w", err)
 	}
+	// Loading holds locks that other tasks wait for, so the kernel's 120 s for a blocked task grow with the patch too.
+	hung := fmt.Sprintf("f=/proc/sys/kernel/hung_task_timeout_secs; [ ! -e $f ] || [ $(cat $f) = 0 ] || echo $(($(cat $f) + %.0f)) >$f", oneLife.Seconds())
+	if _, err := h.Script(ctx, hung); err != nil {
+		return report, fmt.Errorf("boot test: %w", err)
+	}
 	if err := b.busy(ctx, h, func() error { return b.lives(ctx, h, &report) }); err != nil {
 		return report, b.explain(h, err)
 	}

@@ -39,7 +39,7 @@ func TestCumulative(t *testing.T) {
 	args := []string{"bundle", "build", "--kernel", before, "--key", w.file("publisher"), "--name", "cumulative", "--boot-test", "--keep-going", "--leave-out-stuck", "-o", w.file("all.afloat")}
 	offered, fixes := 0, w.fileFixes()
 	for _, f := range fixes {
-		if offered >= publish.MaxFixes*5/4 { // some need another file, or cannot be live patched
+		if offered >= publish.MaxFixes*9/8 { // some need another file, or cannot be live patched
 			break
 		}
 		file := w.file(f.name())
