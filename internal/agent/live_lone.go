@@ -130,7 +130,8 @@ func (a *Agent) chooseOwnPatch(ctx context.Context, p *lonePatches) (changed boo
 	if s := a.o.Settings; s != nil && s.Ceiling == fleet.ModeObserve {
 		offers = nil
 	}
-	inputs := fmt.Sprint(p.Order, p.Failed, offers, j.Lists)
+	ring, _ := a.host.Keyring() // without keys, no candidate is valid
+	inputs := fmt.Sprint(p.Order, p.Failed, offers, j.Lists, ring.Current())
 	if err := a.saveLone(p); err != nil || inputs == p.decided { // a failure is stored before a new order hides it
 		return false, err
 	}

@@ -148,14 +148,17 @@ func (l Lone) Choose(target bundle.Digest, offers []bundle.Digest, find func(bun
 	if i := slices.IndexFunc(offers, usable); i >= 0 {
 		best = offers[i]
 	}
+	var earlier bundle.Digest
+	for _, d := range l.Applied {
+		if usable(d) {
+			earlier = d
+		}
+	}
 	stays, cause := target, ""
 	if target != "" && (l.failed(target) || find(target).Withdrawn) {
-		stays, cause = "", "bundle "+target.Short()+" has failed or was withdrawn"
-		for _, d := range l.Applied {
-			if usable(d) {
-				stays = d
-			}
-		}
+		stays, cause = earlier, "bundle "+target.Short()+" has failed or was withdrawn"
+	} else if target != "" && !usable(target) && earlier != "" {
+		stays, cause = earlier, "the last patch that ran on this kernel"
 	}
 	choice := LoneChoice{Target: stays, Why: cause}
 	if cause != "" && target == l.Taken {
@@ -200,5 +203,5 @@ func (l *Lone) noteUnfixed(before, after *bundle.Manifest) {
 
 // covers reports whether a bundle fixes all CVEs of another. One that names none may hold anything.
 func covers(next, running *bundle.Manifest) bool {
-	return len(running.CVEs) > 0 && !slices.ContainsFunc(running.CVEs, func(id string) bool { return !slices.Contains(next.CVEs, id) })
+	return len(running.CVEs) > 0 && bundle.FixesAll(next.CVEs, running.CVEs)
 }

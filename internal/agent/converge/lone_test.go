@@ -114,3 +114,19 @@ func TestLoneRevertLastsUntilANewerBundle(t *testing.T) {
 		t.Errorf("with a newer bundle: %+v", choice)
 	}
 }
+
+func TestLoneGoesBackToThePatchOfAnEarlierKernel(t *testing.T) {
+	const forOld, forNew = bundle.Digest("sha256:01d0000000000000"), bundle.Digest("sha256:4e30000000000000")
+	l := Lone{Applied: []bundle.Digest{forOld, forNew}}
+	for fits, want := range map[bundle.Digest]bundle.Digest{forOld: forOld, forNew: forNew, "a fixed kernel": forNew} {
+		_, choice := l.Choose(forNew, nil, func(d bundle.Digest) (c Candidate) {
+			if d == fits {
+				c.Manifest = &bundle.Manifest{}
+			}
+			return c
+		})
+		if choice.Target != want || (choice.Why != "") != (want != forNew) {
+			t.Errorf("on the kernel of %s: %+v", fits, choice)
+		}
+	}
+}

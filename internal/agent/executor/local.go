@@ -19,14 +19,14 @@ import (
 
 // Apply loads a bundle by hand, with every refusal that holds for an order of the server.
 func (h *Executor) Apply(ctx context.Context, file []byte, progress func(converge.Action)) (converge.Action, error) {
-	if err := h.choose(ctx, file); err != nil {
+	if err := h.Choose(ctx, file); err != nil {
 		return converge.Action{}, err
 	}
 	return h.AwaitApplied(ctx, bundle.DigestOf(file), progress)
 }
 
-// choose verifies and stores a bundle, and makes it the host's target.
-func (h *Executor) choose(ctx context.Context, file []byte) error {
+// Choose verifies and stores a bundle, and makes it the host's target. The next steps load it.
+func (h *Executor) Choose(ctx context.Context, file []byte) error {
 	d, b, err := h.bundles.Open(file)
 	if err != nil {
 		return problem.Refuse("cannot apply bundle %s: %v", d.Short(), err)

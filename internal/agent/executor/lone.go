@@ -54,15 +54,12 @@ func (h *Executor) Candidate(d bundle.Digest, dir string) (c converge.Candidate,
 	return c, nil
 }
 
-// Choose makes a bundle the host's target. The next steps load it.
-func (h *Executor) Choose(ctx context.Context, file []byte) error { return h.choose(ctx, file) }
-
 // Switch is Choose for the daemon, which also removes the bundles that are no longer needed. A nil file means no patch.
 func (h *Executor) Switch(ctx context.Context, file []byte) error {
 	if file == nil {
 		return h.decide(ctx, "", func(converge.Journal, converge.Observed) error { return nil })
 	}
-	if err := h.choose(ctx, file); err != nil {
+	if err := h.Choose(ctx, file); err != nil {
 		return err
 	}
 	return h.Journal.Do(ctx, func(t *disk.Tx) error { return h.tidy(t.State(), bundle.DigestOf(file)) })

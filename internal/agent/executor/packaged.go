@@ -67,7 +67,7 @@ func (h *Executor) ChoosePackaged(ctx context.Context, path string) (d bundle.Di
 	case d == bundle.Digest(last) && target != nil:
 		return d, false, nil
 	case d != "":
-		changed, err = true, h.choose(ctx, file)
+		changed, err = true, h.Choose(ctx, file)
 	case target != nil && *target == bundle.Digest(last): // a patch from elsewhere stays
 		changed, err = true, h.decide(ctx, "", func(converge.Journal, converge.Observed) error { return nil })
 	}

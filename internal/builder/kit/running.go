@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -20,6 +22,15 @@ func Ready(id kernel.ID, cached []Entry) string {
 		return cached[i].Kernel
 	}
 	return ""
+}
+
+// MayHave reports whether the cache seems to have a finished kit of a running kernel. It opens no file.
+func (c *Cache) MayHave(id kernel.ID) bool {
+	ref, err := ParseRef(NameOf(id, nil))
+	if err == nil {
+		_, err = os.Lstat(filepath.Join(c.dir(ref), markerFile))
+	}
+	return err == nil
 }
 
 // NameOf returns the name of the cached kit of a running kernel, or else the name to fetch it by.

@@ -156,8 +156,8 @@ func (r *Run) build(ctx context.Context, t *target) (*patch, error) {
 		return nil, err
 	}
 	m, module := res.Manifest, res.Module
-	if why := m.Kernel.Mismatch(t.kernel); why != "" {
-		return nil, fmt.Errorf("the patch was built for another kernel: %s", why)
+	if err := t.checkDraft(m, r.patchName()); err != nil {
+		return nil, err
 	}
 	if r.keys.Module != nil {
 		if module, err = r.keys.Module.SignBundle(ctx, nil, &m, module); err != nil {

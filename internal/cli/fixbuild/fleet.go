@@ -60,10 +60,7 @@ func (r *Run) Fleet(ctx context.Context, client *api.Client, selector string, aw
 	if err := s.read(ctx); err != nil {
 		return Outcome{}, err
 	}
-	bundles, err := loadRunning(ctx, s, hosts)
-	if err != nil {
-		return Outcome{}, err
-	}
+	bundles := loadRunning(ctx, s, hosts)
 	for _, b := range s.catalog {
 		if loaded := bundles[bundle.Digest(b.Digest)]; loaded != nil {
 			loaded.suspect = b.Suspect
@@ -195,7 +192,7 @@ func (s *fleetSite) hasPatch(t *target, bundles map[bundle.Digest]*running) bool
 		m := b.Manifest
 		keepsBase := base == nil || !m.Created.Before(base.manifest.Created) && supersedes(sourcesOf(m), base.manifest)
 		unsigned := len(m.Signatures) == 0 && s.keyFlags.SignsModules()
-		return usable(b) && kernel.ID(m.Kernel).Mismatch(t.kernel) == "" && fixesAll(m.CVEs, t.open) && keepsBase && !unsigned
+		return usable(b) && kernel.ID(m.Kernel).Mismatch(t.kernel) == "" && bundle.FixesAll(m.CVEs, t.open) && keepsBase && !unsigned
 	})
 }
 

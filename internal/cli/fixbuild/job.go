@@ -63,7 +63,7 @@ func (r *Run) draft(ctx context.Context, t *target) (res result, err error) {
 		return res, err
 	}
 	j := job{
-		Name: strings.ToLower(r.Subject) + "-" + r.start.UTC().Format("20060102-150405"), Kernel: t.kernel, CVEs: t.missing(), Data: data.Bytes(), On: t.base,
+		Name: r.patchName(), Kernel: t.kernel, CVEs: t.missing(), Data: data.Bytes(), On: t.base,
 		Commits: r.commits, OnlyCommits: r.commits != "", Signed: r.signed, NoBootTest: r.noBootTest, Start: r.start,
 	}
 	if j.Adapted, err = mend.AdaptedFor(r.adapted, t.kernel.Release, mend.ReadAdapted); err != nil {
@@ -85,6 +85,10 @@ func (r *Run) draft(ctx context.Context, t *target) (res result, err error) {
 		return res, errors.New(res.Error)
 	}
 	return res, cmdutil.WithHint(errors.New(res.Error), "%s", res.Hint)
+}
+
+func (r *Run) patchName() string {
+	return strings.ToLower(r.Subject) + "-" + r.start.UTC().Format("20060102-150405")
 }
 
 // fetchStable updates the clone that "afloat cve fix" and "afloat publish" use too.

@@ -67,10 +67,7 @@ func (r *Run) ThisHost(ctx context.Context) (api.FixPlan, error) {
 
 // fix returns the host's target, or nil if it lacks no fix.
 func (s localSite) fix(ctx context.Context, h host) (*target, error) {
-	bundles, err := loadRunning(ctx, s, []host{h})
-	if err != nil {
-		return nil, err
-	}
+	bundles := loadRunning(ctx, s, []host{h})
 	noData := s.identify(ctx)
 	if noData == nil {
 		noData = s.loadData(ctx, nil)

@@ -28,27 +28,30 @@ const (
 	buildSpace = 1 << 30
 )
 
-// loadRunning reads the bundles that hosts run.
-func loadRunning(ctx context.Context, at site, hosts []host) (map[bundle.Digest]*running, error) {
+// loadRunning reads the bundles that hosts run. One that cannot be read stops only the build for its kernel.
+func loadRunning(ctx context.Context, at site, hosts []host) map[bundle.Digest]*running {
 	bundles := map[bundle.Digest]*running{"": nil}
 	for _, h := range hosts {
-		if _, seen := bundles[h.running]; seen {
-			continue
+		if _, seen := bundles[h.running]; !seen {
+			bundles[h.running] = readRunning(ctx, at, h.running)
 		}
-		file, err := at.bundle(ctx, h.running)
-		if bundles[h.running] = nil; err == nil && file == nil {
-			continue
-		}
-		var b *bundle.Bundle
-		if err == nil {
-			b, err = bundle.Decode(file)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("read the live patch that %s runs: %w", h.name, err)
-		}
-		bundles[h.running] = &running{file: file, manifest: b.Manifest}
 	}
-	return bundles, nil
+	return bundles
+}
+
+func readRunning(ctx context.Context, at site, d bundle.Digest) *running {
+	file, err := at.bundle(ctx, d)
+	if err != nil {
+		return &running{unreadable: err}
+	}
+	if file == nil {
+		return nil
+	}
+	b, err := bundle.Decode(file)
+	if err != nil {
+		return &running{unreadable: err}
+	}
+	return &running{file: file, manifest: b.Manifest}
 }
 
 // preflight prints all that is missing, and returns the targets that can be built. What only some
@@ -110,14 +113,15 @@ func (r *Run) checkDisk(kernels []kernel.ID) error {
 	if err != nil {
 		return err
 	}
-	all := kit.Cache{Dir: filepath.Join(dir, "afloat"), Shared: r.sharedCaches()}
-	kits, err := all.List()
+	// The sandbox controls its cache, so this process opens no file in it.
+	workers := kit.Cache{Dir: filepath.Join(dir, "afloat")}
+	kits, err := r.cache.List()
 	if err != nil {
 		return err
 	}
 	need := uint64(buildSpace)
 	for _, id := range kernels {
-		if kit.Ready(id, kits) == "" {
+		if kit.Ready(id, kits) == "" && !workers.MayHave(id) {
 			need += kitSpace
 		}
 	}
@@ -137,7 +141,7 @@ func (r *Run) checkTarget(t *target, bundles map[bundle.Digest]*running) []error
 	problems := []error{kit.CheckCompiler(t.kernel), r.checkSecureBoot(t)}
 	newest, err := t.newestRunning(bundles)
 	if err != nil {
-		problems = append(problems, cmdutil.WithHint(err, "with --select, fix only hosts that run the same patch or none"))
+		problems = append(problems, err)
 	} else if newest != nil && r.keys.Publisher != nil {
 		t.base, err = r.keys.PredecessorIn("the running patch "+newest.manifest.Name, newest.file, r.publishers)
 		problems = append(problems, err)

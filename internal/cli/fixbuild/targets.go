@@ -8,6 +8,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/builder/build"
+	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -78,6 +79,8 @@ type running struct {
 	manifest bundle.Manifest
 	// suspect is set if the gate suspects it. A patch on top of it would take its code to more hosts.
 	suspect bool
+	// unreadable is why file and manifest are missing.
+	unreadable error
 }
 
 // target is a kernel whose hosts lack the fix.
@@ -91,10 +94,6 @@ type target struct {
 	// The outcome, unless a patch was delivered.
 	unaffected bool
 	refusal    error
-}
-
-func fixesAll(fixed []string, cves []cve.ID) bool {
-	return !slices.ContainsFunc(cves, func(id cve.ID) bool { return !slices.Contains(fixed, string(id)) })
 }
 
 // targetsOf groups the hosts that lack a fix by their kernel. A CVE without a record counts as open.
@@ -111,7 +110,7 @@ func targetsOf(d *cve.Data, cves []cve.ID, hosts []host, bundles map[bundle.Dige
 		if b := bundles[h.running]; b != nil {
 			fixed = b.manifest.CVEs
 		}
-		if !fixesAll(fixed, t.open) {
+		if !bundle.FixesAll(fixed, t.open) {
 			t.hosts = append(t.hosts, h)
 		}
 	}
@@ -122,16 +121,21 @@ func targetsOf(d *cve.Data, cves []cve.ID, hosts []host, bundles map[bundle.Dige
 // if that bundle lacks a part of another host's.
 func (t *target) newestRunning(bundles map[bundle.Digest]*running) (newest *running, err error) {
 	for _, h := range t.hosts {
-		if b := bundles[h.running]; b != nil && (newest == nil || b.manifest.Created.After(newest.manifest.Created)) {
+		switch b := bundles[h.running]; {
+		case b == nil:
+		case b.unreadable != nil:
+			return nil, fmt.Errorf("cannot read the live patch that %s runs: %w", h.name, b.unreadable)
+		case newest == nil || b.manifest.Created.After(newest.manifest.Created):
 			newest = b
 		}
 	}
 	if newest != nil && newest.suspect {
-		return nil, fmt.Errorf(`hosts run the patch %s, which is suspected of a crash; revert it, or allow it with "afloat unblock"`, newest.manifest.Name)
+		return nil, cmdutil.WithHint(fmt.Errorf("hosts run the patch %s, which is suspected of a crash", newest.manifest.Name), `revert it, or allow it with "afloat unblock"`)
 	}
 	for _, h := range t.hosts {
 		if b := bundles[h.running]; b != nil && b != newest && !supersedes(newest.manifest, b.manifest) {
-			return nil, fmt.Errorf("%s runs the patch %s, which the newer %s of other hosts does not include", h.name, b.manifest.Name, newest.manifest.Name)
+			err := fmt.Errorf("%s runs the patch %s, which the newer %s of other hosts does not include", h.name, b.manifest.Name, newest.manifest.Name)
+			return nil, cmdutil.WithHint(err, "with --select, fix only hosts that run the same patch or none")
 		}
 	}
 	return newest, nil
@@ -143,8 +147,23 @@ func supersedes(newer, older bundle.Manifest) bool {
 	return !slices.ContainsFunc(older.Sources, func(s bundle.Source) bool {
 		kept := slices.ContainsFunc(newer.Sources, func(n bundle.Source) bool { return n.SHA256 == s.SHA256 })
 		cves := cve.Mentioned(s.Name)
-		return !kept && (len(cves) == 0 || !fixesAll(settled, cves))
+		return !kept && (len(cves) == 0 || !bundle.FixesAll(settled, cves))
 	})
+}
+
+// checkDraft refuses to have a manifest signed that is not the one that the worker was asked for.
+func (t *target) checkDraft(m bundle.Manifest, name string) error {
+	var base bundle.Digest
+	if t.base != nil {
+		base = t.base.Digest
+	}
+	if why := m.Kernel.Mismatch(t.kernel); why != "" {
+		return fmt.Errorf("the patch was built for another kernel: %s", why)
+	}
+	if m.Name != name || m.On != base {
+		return fmt.Errorf("the build returned the patch %q on %q instead of %q on %q", m.Name, m.On, name, base)
+	}
+	return nil
 }
 
 // missing returns the CVEs that the base does not fix.

@@ -1,18 +1,22 @@
 package fixbuild
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"testing"
 	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/builder/build"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 )
 
 func debian(version string) kernel.ID {
-	return kernel.ID{Release: version, Version: "#1 SMP Debian " + version + "-1 (2026-05-08)"}
+	return kernel.ID{Release: version, BuildID: version, Version: "#1 SMP Debian " + version + "-1 (2026-05-08)"}
 }
 
 // patchOf returns a bundle of some day with one diff for each name.
@@ -59,6 +63,36 @@ func TestNoHostLosesAFix(t *testing.T) {
 		got, err := x.newestRunning(map[bundle.Digest]*running{"older": older, "newer": tc.newer})
 		if (err == nil) != tc.ok || tc.ok && got != tc.newer {
 			t.Errorf("%s: got %v, %v", name, got, err)
+		}
+	}
+}
+
+// bareSite has no bundle.
+type bareSite struct{ site }
+
+func (bareSite) bundle(context.Context, bundle.Digest) ([]byte, error) { return nil, fs.ErrNotExist }
+
+func TestUnknownRunningPatchCostsOnlyItsKernel(t *testing.T) {
+	hosts := []host{{name: "a", kernel: debian("6.1.170"), running: "foreign"}, {name: "b", kernel: debian("6.1.174")}}
+	bundles := loadRunning(t.Context(), bareSite{}, hosts)
+	targets := targetsOf(&cve.Data{}, []cve.ID{"CVE-2026-1001"}, hosts, bundles)
+	_, first := targets[0].newestRunning(bundles)
+	_, second := targets[1].newestRunning(bundles)
+	if !errors.Is(first, fs.ErrNotExist) || second != nil {
+		t.Errorf("got %v and %v", first, second)
+	}
+}
+
+func TestOnlyTheOrderedDraftIsSigned(t *testing.T) {
+	x := target{kernel: debian("6.1.170"), base: &build.Predecessor{Digest: "base"}}
+	for i, m := range []bundle.Manifest{
+		{Name: "fix", Kernel: x.kernel, On: "base"},
+		{Name: "other", Kernel: x.kernel, On: "base"},
+		{Name: "fix", Kernel: debian("6.1.174"), On: "base"},
+		{Name: "fix", Kernel: x.kernel},
+	} {
+		if err := x.checkDraft(m, "fix"); (err == nil) != (i == 0) {
+			t.Errorf("%+v: %v", m, err)
 		}
 	}
 }

@@ -8,6 +8,11 @@ import (
 // Provides says that a bundle is of the patch set of that name, or fixes the CVE of that name.
 func (m Manifest) Provides(name string) bool { return m.Name == name || slices.Contains(m.CVEs, name) }
 
+// FixesAll reports whether a list of fixed CVEs has all of some others.
+func FixesAll[ID ~string](fixed []string, cves []ID) bool {
+	return !slices.ContainsFunc(cves, func(id ID) bool { return !slices.Contains(fixed, string(id)) })
+}
+
 // leftMark is in the notes that LeftNote writes. They are notes and no field, as agents refuse
 // a manifest with a field that they do not know.
 const leftMark = " is left to a reboot: "

@@ -15,11 +15,6 @@ import (
 	"github.com/afloat-project/afloat/internal/model/shield"
 )
 
-// fixesAll reports whether a live patch fixes all of some CVEs.
-func fixesAll(m bundle.Manifest, cves []string) bool {
-	return !slices.ContainsFunc(cves, func(id string) bool { return !slices.Contains(m.CVEs, id) })
-}
-
 // openOn returns the CVEs without those that a kernel is known not to have.
 func (f Fleet) openOn(k kernel.ID, cves []string) []string {
 	data := f.Inventory.CVEs
@@ -30,6 +25,10 @@ func (f Fleet) openOn(k kernel.ID, cves []string) []string {
 // Kernels may have no CVE in common, so it serves the most hosts that still lack a fix, and a later call serves the rest.
 // Of equal ones, it is the CVE that the fewest bundles fix.
 func (f Fleet) lastPatched(cves []string, hosts []*host) string {
+	byKernel := map[kernel.ID][]*host{}
+	for _, h := range hosts {
+		byKernel[h.Report.Kernel] = append(byKernel[h.Report.Kernel], h)
+	}
 	bundles, serves := map[string]int{}, map[string]int{}
 	for _, e := range f.Inventory.Catalog {
 		m := e.Manifest
@@ -40,12 +39,12 @@ func (f Fleet) lastPatched(cves []string, hosts []*host) string {
 			continue
 		}
 		open := f.openOn(m.Kernel, cves)
-		if !fixesAll(m, open) {
+		if !bundle.FixesAll(m.CVEs, open) {
 			continue
 		}
 		weight := 1
-		for _, h := range hosts {
-			if _, running := f.Inventory.InEffect(h.Report); h.Report.Kernel == m.Kernel && !fixesAll(running, open) {
+		for _, h := range byKernel[m.Kernel] {
+			if _, running := f.Inventory.InEffect(h.Report); !bundle.FixesAll(running.CVEs, open) {
 				weight++
 			}
 		}
@@ -72,11 +71,11 @@ func (p *planner) liveForAdvisory(h *host) (c choice, decided bool) {
 	if len(open) == 0 {
 		return c, false
 	}
-	if _, running := p.Inventory.InEffect(h.Report); fixesAll(running, open) {
+	if _, running := p.Inventory.InEffect(h.Report); bundle.FixesAll(running.CVEs, open) {
 		return c, true
 	}
 	task, _ := p.live.Offer(h, h.Heard)
-	return choice{method: byLivePatch}, task != nil && fixesAll(p.Inventory.Catalog[task.Bundle()].Manifest, open)
+	return choice{method: byLivePatch}, task != nil && bundle.FixesAll(p.Inventory.Catalog[task.Bundle()].Manifest.CVEs, open)
 }
 
 // preferLive withholds a disruptive remedy if the request asks for that. Otherwise it points out that a live patch may spare a reboot.

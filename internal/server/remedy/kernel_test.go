@@ -26,3 +26,13 @@ func TestHostWithAShortHistoryIsOfferedAShieldWithoutOne(t *testing.T) {
 		t.Errorf("the plan leaves %+v", out.Left)
 	}
 }
+
+func TestLiveOnlyLeavesOutTheReboot(t *testing.T) {
+	f := testFleet(3)
+	for liveOnly, steps := range map[bool]int{false: 1, true: 0} {
+		out, _ := policiesOf(t, f, Request{Subject: "reboot", LiveOnly: liveOnly})
+		if len(out.Steps) != steps || len(out.Left) != 1-steps {
+			t.Errorf("with LiveOnly %t, the plan has the steps %+v and leaves %+v", liveOnly, out.Steps, out.Left)
+		}
+	}
+}
