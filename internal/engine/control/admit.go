@@ -92,7 +92,7 @@ func (t *turn) confirmsAlone(r *rollout.Rollout, i int32, trial []packages.Relea
 		return false
 	}
 	lacks := map[*packages.List]bool{}
-	return !slices.ContainsFunc(t.Index.Hosts, func(other index.Host) bool {
+	return !t.Index.Any(func(other *index.Host) bool {
 		seen := other.Status
 		if seen == x.Status || seen.Observes() || inventory.Quiet(r, seen, t.Now) || !r.Policy.Select.Matches(seen.Labels) {
 			return false

@@ -65,7 +65,7 @@ func followsOops(r *wire.Report, c gate.Crash) bool {
 // that only observe are in neither number.
 func (t *Judge) fleet() int {
 	if t.mayAct == 0 {
-		for i := range t.Index.Hosts {
+		for i := range t.Index.All() {
 			if !t.Index.Hosts[i].Observer() {
 				t.mayAct++
 			}

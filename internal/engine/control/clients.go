@@ -67,8 +67,7 @@ func (t *turn) ofItsServices(r *rollout.Rollout, id fleet.HostID, among []packag
 // clientsOf returns an inquiry for some of the other groups. A group of one host is asked only if none is larger,
 // because its word alone would cause an undo. If nobody can be asked, an inquiry without controls records that.
 func (t *turn) clientsOf(r *rollout.Rollout, c rollout.Canary) (all []rollout.Inquiry) {
-	for i := range t.Index.Hosts {
-		x := &t.Index.Hosts[i]
+	for _, x := range t.Index.All() {
 		g := x.Status.Peers
 		at := slices.IndexFunc(all, func(q rollout.Inquiry) bool { return q.Peers == g })
 		full := at < 0 && len(all) >= peers.MaxGroups || at >= 0 && len(all[at].Controls) >= maxControls

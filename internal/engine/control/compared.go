@@ -29,8 +29,7 @@ func (t *turn) compared(r *rollout.Rollout, wave int, facts gate.Facts) gate.Com
 	use := facts.Resources.Compared[wave]
 	c := gate.Compared{Resources: use.Changed, Unchanged: use.Unchanged, Metrics: len(facts.Metrics) > 0 && !r.Passes(gate.RuleMetrics)}
 	services := r.Policy.Target.RestartsServices()
-	for i := range t.Index.Hosts {
-		x := &t.Index.Hosts[i]
+	for _, x := range t.Index.All() {
 		if place := x.Decided.In(r.ID); place.Wave != wave || !place.Phase.Exposed() {
 			continue
 		}

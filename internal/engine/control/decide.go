@@ -12,7 +12,7 @@ import (
 )
 
 // Decide is one turn: what follows from what is known at now. It changes
-// nothing; the caller appends the record, applies it, and asks again until the
+// only the index; the caller appends the record, applies it, and asks again until the
 // record is empty. Crashes come before verdicts and verdicts before
 // admissions, so nobody is admitted on evidence that was there to be seen.
 func Decide(s *state.State, v *index.View, now time.Time) state.Record {

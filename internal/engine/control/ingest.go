@@ -32,7 +32,7 @@ func (t *turn) ingest() {
 		}
 	}
 	t.faults.Focus("")
-	t.Index.Unread = left
+	t.Index.Unread, t.Index.Examined = left, len(left)
 	t.keepFirstKind()
 }
 

@@ -142,8 +142,10 @@ func (t *turn) openInquiry(r *rollout.Rollout, all *troubles) {
 	q, suspects, unit := rollout.Inquiry{Peers: x.Peers, Since: t.Now, Lone: true}, x.Releases(r), x.Symptom.Unit
 	checkable := unit != "" && wire.HealthChecks{{Kind: wire.UnitCheck, Target: unit}}.Validate() == nil
 	var others []fleet.HostID
-	for i := 0; i < len(t.Index.Hosts) && len(q.Controls) < maxControls; i++ {
-		peer := &t.Index.Hosts[i]
+	for _, peer := range t.Index.All() {
+		if len(q.Controls) >= maxControls {
+			break
+		}
 		if peer.Status == x.seen || !t.isPeer(r, peer, x) {
 			continue
 		}

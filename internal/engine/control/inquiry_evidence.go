@@ -82,8 +82,10 @@ func (t *turn) evidenceOf(r *rollout.Rollout, x reporter, all *troubles) verdict
 // failedFirst returns a few peers of a reporter that have failed the rollout's checks before their own change. They
 // may have been ill for long, so they are controls only once the reporter fails those checks without its updates too.
 func (t *turn) failedFirst(r *rollout.Rollout, x reporter) (failed []fleet.HostID) {
-	for i := 0; i < len(t.Index.Hosts) && len(failed) < maxControls-1 && x.Symptom.Code.OfCheck(); i++ {
-		peer := &t.Index.Hosts[i]
+	for _, peer := range t.Index.All() {
+		if len(failed) >= maxControls-1 || !x.Symptom.Code.OfCheck() {
+			break
+		}
 		if peer.Decided == nil || peer.Status == x.seen {
 			continue
 		}

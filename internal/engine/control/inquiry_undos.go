@@ -192,8 +192,10 @@ func (t *turn) tryForOthers(r *rollout.Rollout, all *troubles) {
 		return
 	}
 	q, conflicts := r.Inquiries[at], state.NewConflicts(t.State, r, nil)
-	for i := 0; i < len(t.Index.Hosts) && len(r.Inquiries) < peers.MaxGroups; i++ {
-		x := &t.Index.Hosts[i]
+	for _, x := range t.Index.All() {
+		if len(r.Inquiries) >= peers.MaxGroups {
+			break
+		}
 		install, place := x.Decided.InstallOf(r.ID), x.Decided.In(r.ID)
 		cameBefore := !place.Since.After(q.Since) && q.Since.Before(place.Since.Add(r.Watch()))
 		if install != nil && cameBefore && r.InquiryOf(install.Peers) == nil && t.undoForOthers(r, x.Status, q.Peers, q.Symptom, conflicts) {

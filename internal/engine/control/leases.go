@@ -117,12 +117,11 @@ func (t *turn) recall() {
 		if !awaitsRecall(r) || t.Now.Before(r.StoppedAt.Add(recallAfter)) && len(r.Undoing) == 0 {
 			continue
 		}
-		for i := range t.Index.Hosts {
-			x := &t.Index.Hosts[i]
+		for i, x := range t.Index.All() {
 			if x.Rollout() != r.ID || !notBegun(x) || inventory.Quiet(r, x.Status, t.Now) || t.full() {
 				continue
 			}
-			if h := x.Decided; r.Hold.Rule != gate.RuleStuck || t.wanted(int32(i)) {
+			if h := x.Decided; r.Hold.Rule != gate.RuleStuck || t.wanted(i) {
 				t.move(x.Status, state.Move{Rollout: r.ID, Wave: h.Wave, To: rollout.Reverting, Live: t.restores(h, x.Status.Report.Kernel), Reason: recalled})
 			}
 		}

@@ -38,8 +38,7 @@ func mayOwe(t *index.Moment, r *rollout.Rollout) bool {
 // sample picks the hosts that boot first.
 func (t *turn) sample(r *rollout.Rollout, id string) []fleet.HostID {
 	var able []*inventory.HostStatus
-	for i := range t.Index.Hosts {
-		x := &t.Index.Hosts[i]
+	for _, x := range t.Index.All() {
 		if r.Phase != rollout.PhaseComplete && !x.Decided.ProvenBy(r) { // its boot would test nothing, and delay its patch
 			continue
 		}

@@ -25,7 +25,7 @@ func (t *turn) originalReverts(r *rollout.Rollout) rollout.Change {
 		if !t.blocksTarget(original) && original.Policy.Select.String() != r.Policy.Select.String() {
 			continue
 		}
-		if slices.ContainsFunc(t.Index.Hosts, func(x index.Host) bool {
+		if t.Index.Any(func(x *index.Host) bool {
 			return x.Decided != nil && r.Policy.Select.Matches(x.Status.Labels) && x.Decided.In(id).Admitted()
 		}) {
 			return rollout.Change{Phase: rollout.PhaseAborted, Reason: fmt.Sprintf("this rollout changed no host, and rollout %s, which applied %s, was reverted", id, r.Policy.Target)}

@@ -91,7 +91,7 @@ func soaksStill(r *rollout.Rollout, h *state.Host) bool {
 // they have or go back to.
 func (t *turn) inUse() (rollouts map[string]bool, lives map[bundle.Digest]bool) {
 	rollouts, lives = map[string]bool{}, map[bundle.Digest]bool{}
-	for i := range t.Index.Hosts {
+	for i := range t.Index.All() {
 		h := t.Index.Hosts[i].Decided
 		if h == nil {
 			continue

@@ -326,7 +326,7 @@ func (t *turn) strandAbsent(r *rollout.Rollout) (found bool) {
 	if r.Phase != rollout.PhaseReverted && len(r.Withdrawn) == 0 {
 		return false
 	}
-	for _, x := range t.Index.Hosts {
+	for _, x := range t.Index.All() {
 		if phase := x.Status.Report.Phase; givenUp(r, x.Status, x.Decided) && !settled(phase) && !gaveUp(phase) {
 			if found = true; !t.full() {
 				t.event(state.UpdateEvent{Kind: state.Stranded, Rollout: r.ID, Host: x.Status.ID})

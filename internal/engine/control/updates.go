@@ -162,7 +162,7 @@ func (t *turn) runsOlderUpdate(r *rollout.Rollout) bool {
 		return false
 	}
 	own, conflicts := r.Releases(), state.NewConflicts(t.State, r, nil)
-	return slices.ContainsFunc(t.Index.Hosts, func(x index.Host) bool {
+	return t.Index.Any(func(x *index.Host) bool {
 		return slices.ContainsFunc(conflicts.Of(x.Decided).Releases, func(release packages.Release) bool { return !slices.Contains(own, release) })
 	})
 }

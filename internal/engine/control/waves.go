@@ -137,7 +137,7 @@ const signOfLife = 30 * time.Second
 
 // missing says that a host of the wave was not heard since, and may yet be.
 func (t *turn) missing(r *rollout.Rollout, wave int, since time.Time) bool {
-	for i := range t.Index.Hosts {
+	for i := range t.Index.All() {
 		if time.Unix(0, t.Inventory.Pulses[i].Heard).After(since) { // saves reading the host
 			continue
 		}

@@ -76,7 +76,7 @@ func (c *RestCopy) Add(s *state.State, v *index.View, id string, part []fleet.Ho
 		c.nothing = true
 		return false
 	}
-	t := v.At(s, now)
+	t := v.Read(s, now)
 	if c.finder == nil {
 		c.begin(t, r, now)
 	}
@@ -108,13 +108,11 @@ func (c *RestCopy) begin(t *index.Moment, r *rollout.Rollout, now time.Time) {
 
 func (c *RestCopy) add(t *index.Moment, r *rollout.Rollout, part []fleet.HostID, now time.Time) {
 	s, p, hosts := t.State, t.Planner(r), make([]plan.Work, 0, len(part))
-	from, to := t.Span(part)
-	for i := from; i < to; i++ {
+	for i, x := range t.Index.Among(part) {
 		if b := p.Blocks[i]; b != nil && b.Overtakes(r) {
 			c.nothing = true
 			return
 		}
-		x := &t.Index.Hosts[i]
 		state := p.State(i)
 		if state == plan.Absent {
 			continue
@@ -211,7 +209,7 @@ func room(r *rollout.Rollout, p *index.Planner, i int) int {
 
 // untilBack is until the last host under way in a wave is through, by what its class takes.
 func untilBack(t *index.Moment, r *rollout.Rollout, wave int) (left time.Duration) {
-	for i := range t.Index.Hosts {
+	for i := range t.Index.All() {
 		if x := &t.Index.Hosts[i]; x.Acting && x.Decided.Rollout == r.ID && x.Decided.Wave == wave {
 			left = max(left, x.Decided.Started.Add(t.State.OutFor(r, x.Status.Labels, x.Status.Report.BootTook())).Sub(t.Now))
 		}

@@ -72,7 +72,7 @@ func EvidenceOf(s *state.State, v *index.View, id string, now time.Time) (Eviden
 	if r == nil {
 		return Evidence{}, false
 	}
-	t := v.At(s, now)
+	t := v.Read(s, now)
 	facts := t.Facts(r)
 	e := Evidence{Events: []Event{}, Gate: gate.Decide(r.Policy.Gate, facts), Levels: gate.LevelsOf(r.Policy.Gate), Exposed: facts.Exposed, Hours: facts.Hours}
 	e.Summary, e.Compared, e.Hold, e.Userspace = r.Summary(), r.Compared(), r.Hold.String(), r.Policy.Target.Userspace()

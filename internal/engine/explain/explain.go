@@ -100,7 +100,7 @@ func position(s *state.State, v *index.View, id fleet.HostID, now time.Time) Exp
 		return e
 	}
 	e.Rollout, e.Phase = r.ID, rollout.Waiting
-	t := v.At(s, now)
+	t := v.Read(s, now)
 	if h := s.Host(id); s.Taken(&h, r) {
 		h = h.SeenBy(r.ID)
 		e.Phase, e.Since, e.Wave = r.HostPhase(h.Phase, h.Wave), h.Since, r.Waves[h.Wave].Name

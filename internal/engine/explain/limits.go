@@ -24,7 +24,7 @@ func Barred(s *state.State, v *index.View, among []fleet.HostID, now time.Time) 
 		if len(s.Limits()) == 0 || r.Phase != rollout.PhaseRunning || v.Faults.Of(r.ID) != nil {
 			continue
 		}
-		t := v.At(s, now)
+		t := v.Read(s, now)
 		p, hosts := t.Planner(r), map[fleet.HostID]string{}
 		for _, id := range among {
 			i, enrolled := v.Place(id)

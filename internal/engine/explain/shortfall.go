@@ -29,7 +29,7 @@ func Shortfalls(s *state.State, v *index.View, now time.Time, counted ...Status)
 
 // ShortfallsAmong is Shortfalls for some rollouts. It reuses the coverage of the statuses that the caller has just counted.
 func ShortfallsAmong(s *state.State, v *index.View, wanted func(*rollout.Rollout) bool, now time.Time, counted []Status) (out []Shortfall) {
-	t := v.At(s, now)
+	t := v.Read(s, now)
 	active := s.Active()
 	for i, r := range active {
 		if r.Phase != rollout.PhaseComplete || !wanted(r) || v.Faults.Of(r.ID) != nil || succeededByFeedRun(r, active[i+1:]) {

@@ -32,10 +32,10 @@ type Stall struct {
 func Stalls(s *state.State, v *index.View, now time.Time) map[string]string {
 	all := map[string]string{}
 	for _, r := range s.Active() {
-		if r.Phase != rollout.PhaseRunning || v.Faults.Of(r.ID) != nil || now.Sub(r.LastMoved()) < StalledAfter { // saves updating the index
+		if r.Phase != rollout.PhaseRunning || v.Faults.Of(r.ID) != nil || now.Sub(r.LastMoved()) < StalledAfter { // saves reading the index
 			continue
 		}
-		if why := stalled(v.At(s, now), r, new([]fleet.HostID)).Text; why != "" {
+		if why := stalled(v.Read(s, now), r, new([]fleet.HostID)).Text; why != "" {
 			all[r.ID] = why
 		}
 	}
@@ -63,8 +63,7 @@ func stalled(t *index.Moment, r *rollout.Rollout, by *[]fleet.HostID) Stall {
 	missed := missedWindow(r, w, t.Inventory.Wall(t.Now), waited)
 	overloaded := missed && loadWastedWindow(t, r, w, waited)
 	borrowed, frozen := p.Borrowed(w), false
-	for n := range t.Index.Hosts {
-		i, x := int32(n), &t.Index.Hosts[n]
+	for i, x := range t.Index.All() {
 		place := p.State(i)
 		wave, lent := borrowed(i)
 		if place != plan.Fit && place != plan.Unfit && place != plan.LivenessUnknown || !lent && !mayBeIn(r, w, x.Status.Labels) {
@@ -100,7 +99,7 @@ func stalled(t *index.Moment, r *rollout.Rollout, by *[]fleet.HostID) Stall {
 	}
 	switch {
 	case full != nil && !freesByItself(t, r, full):
-		for i := range t.Index.Hosts {
+		for i := range t.Index.All() {
 			if why, _ := usesUp(t, r, full, &t.Index.Hosts[i]); why != "" {
 				*by = append(*by, t.Index.Hosts[i].Status.ID)
 			}
@@ -177,8 +176,8 @@ func stalledRevert(t *index.Moment, r *rollout.Rollout) Stall {
 	back := t.WayBack(r)
 	var full *plan.Block
 	var waiting []fleet.HostID
-	for n := range t.Index.Hosts {
-		seen := t.Index.Hosts[n].Status
+	for n, x := range t.Index.All() {
+		seen := x.Status
 		h := t.State.Decided(seen.ID)
 		if _, undoing := r.Undoing[seen.ID]; h == nil || h.Rollout != r.ID || !all && !undoing || inventory.Quiet(r, seen, t.Now) {
 			continue
@@ -188,7 +187,7 @@ func stalledRevert(t *index.Moment, r *rollout.Rollout) Stall {
 		} else if !h.NeedsWayBack(phase, seen.Report) || h.SkipsRevert(r) {
 			continue
 		}
-		if b := back.Blocked(int32(n), t.Now); b != nil && needsOperator(b, t.Now.Sub(r.LastMoved())) {
+		if b := back.Blocked(n, t.Now); b != nil && needsOperator(b, t.Now.Sub(r.LastMoved())) {
 			full, waiting = b, append(waiting, seen.ID)
 		}
 	}
@@ -206,8 +205,7 @@ func mayBeIn(r *rollout.Rollout, w int, labels fleet.Labels) bool {
 
 // freesByItself reports whether a host that uses up a budget is being changed by another rollout, or is warming up.
 func freesByItself(t *index.Moment, r *rollout.Rollout, b *plan.Block) bool {
-	for i := range t.Index.Hosts {
-		x := &t.Index.Hosts[i]
+	for _, x := range t.Index.All() {
 		if why, _ := usesUp(t, r, b, x); why != "" && !inventory.Quiet(r, x.Status, t.Now) && (x.Acting || !x.Out && t.Failure(x) == "") {
 			return true
 		}

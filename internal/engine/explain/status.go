@@ -144,7 +144,7 @@ func (c *StatusCount) Status(s *state.State, v *index.View, id string, now time.
 	if r == nil {
 		return Status{}, false
 	}
-	t := v.At(s, now)
+	t := v.Read(s, now)
 	facts := t.Facts(r)
 	st := ofRecords(r)
 	st.Current, st.Obstacles = true, obstaclesOf(s, v.Inventory, r)
@@ -179,7 +179,7 @@ func (c *StatusCount) Status(s *state.State, v *index.View, id string, now time.
 	}
 	if !c.fits(r) {
 		c.begin(t, r, st.Result)
-		c.add(t, 0, int32(len(t.Index.Hosts)))
+		c.add(t, t.Index.All())
 	}
 	p := t.Planner(r)
 	st.Selected, st.Unbound, st.Care = p.Selected(), c.unboundNotes(), gate.CareOfAnyTarget(r.Policy, p.Selected())

@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"iter"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/eligible"
@@ -33,13 +34,12 @@ func (c *StatusCount) Add(s *state.State, v *index.View, id string, part []fleet
 	if r == nil || r.Phase.Ending() {
 		return
 	}
-	t := v.At(s, now)
+	t := v.Read(s, now)
 	if c.rollout == nil {
 		c.begin(t, r, r.Result)
 	}
 	if c.fits(r) {
-		from, to := t.Span(part)
-		c.add(t, from, to)
+		c.add(t, t.Index.Among(part))
 	}
 }
 
@@ -58,12 +58,12 @@ func (c *StatusCount) begin(t *index.Moment, r *rollout.Rollout, result *rollout
 	}
 }
 
-func (c *StatusCount) add(t *index.Moment, from, to int32) {
-	c.progress.Add(t, from, to)
-	c.coverage.Add(t, from, to)
+func (c *StatusCount) add(t *index.Moment, hosts iter.Seq2[int32, *index.Host]) {
+	c.progress.Add(t, hosts)
+	c.coverage.Add(t, hosts)
 	p := t.Planner(c.rollout)
-	for i := from; i < to; i++ {
-		if x := &t.Index.Hosts[i]; !x.Gone {
+	for i, x := range hosts {
+		if !x.Gone {
 			c.unbound.Add(x.Status.Labels)
 		}
 		switch b := p.Blocks[i]; {

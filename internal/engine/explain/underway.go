@@ -164,10 +164,9 @@ func heldByBudget(t *index.Moment, r *rollout.Rollout, b *plan.Block) *eligible.
 	var holders []fleet.HostID
 	said := map[fleet.HostID]string{}
 	p := t.Planner(r)
-	for i := range t.Index.Hosts {
-		x := &t.Index.Hosts[i]
+	for i, x := range t.Index.All() {
 		why, until := usesUp(t, r, b, x)
-		if b.First && p.State(int32(i)) == plan.Fit && why == "" {
+		if b.First && p.State(i) == plan.Fit && why == "" {
 			why = goesFirst(t, r, b, x)
 		}
 		if why == "" {

@@ -1,6 +1,8 @@
 package index
 
 import (
+	"slices"
+
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
@@ -9,7 +11,7 @@ import (
 // It returns all hosts while the index is behind the state. The caller must not change the result.
 func (v *View) MayBeActing(s *state.State) (ids []fleet.HostID) {
 	m := v.index
-	if m == nil || m.state != s || m.seq != s.Seq() {
+	if m == nil || m.state != s || m.seq != s.Seq() || m.at.IsZero() {
 		return v.Hosts()
 	}
 	for i := range m.Hosts {
@@ -17,5 +19,6 @@ func (v *View) MayBeActing(s *state.State) (ids []fleet.HostID) {
 			ids = append(ids, m.Hosts[i].Status.ID)
 		}
 	}
+	slices.Sort(ids)
 	return ids
 }

@@ -30,7 +30,7 @@ func RebootsPressAt(t *Moment, r *rollout.Rollout) time.Time {
 		return time.Time{}
 	}
 	var first time.Time
-	for i := range t.Index.Hosts {
+	for i := range t.Index.All() {
 		h := t.Index.Hosts[i].Decided
 		if h == nil || h.Debt == nil || !h.ProvenBy(r) {
 			continue

@@ -1,7 +1,6 @@
 package index
 
 import (
-	"slices"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/inventory"
@@ -47,7 +46,7 @@ func GivenUpAt(r *rollout.Rollout, seen *inventory.HostStatus) time.Time {
 // getting it. The soak of such a wave would prove nothing.
 func (t *Moment) Deserted(r *rollout.Rollout) bool {
 	wave, opened := r.Current()
-	return opened && !slices.ContainsFunc(t.Index.Hosts, func(x Host) bool {
+	return opened && !t.Index.Any(func(x *Host) bool {
 		p := x.Decided.In(r.ID)
 		return p.Wave == wave && (p.Phase.Acting() || p.Phase == rollout.Soaking) && !inventory.Quiet(r, x.Status, t.Now)
 	})

@@ -28,7 +28,7 @@ func (t *Moment) elsewhere(r *rollout.Rollout, f gate.Facts) (e gate.Elsewhere) 
 // proves says that a host which has not crashed came through a wave of the rollout with
 // one of the live patches, and runs that.
 func (t *Moment) proves(r *rollout.Rollout, lives []bundle.Digest, crashed []fleet.HostID) bool {
-	return slices.ContainsFunc(t.Index.Hosts, func(x Host) bool {
+	return t.Index.Any(func(x *Host) bool {
 		return x.Decided.ProvenBy(r) && slices.Contains(lives, x.Decided.Live) && x.Without() == "" && !slices.Contains(crashed, x.Status.ID)
 	})
 }

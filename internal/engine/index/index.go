@@ -2,12 +2,11 @@ package index
 
 import (
 	"cmp"
-	"maps"
+	"iter"
 	"slices"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/heap"
-	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/plan"
@@ -29,12 +28,25 @@ type Index struct {
 	// Given is the number of the record with the last admissions. Until that is
 	// applied, the planners count hosts as started that were told nothing: if it
 	// never is, the index is made anew.
-	Given  uint64
-	basis  basis
-	Hosts  []Host
+	Given uint64
+	basis basis
+	// missedAdmission is set if the index has replaced one whose admissions the next record may still bring.
+	missedAdmission bool
+	// at is when the index was last brought up to date.
+	at time.Time
+	// private is set in the copy of a reader, which must leave the inventory's hosts as they are.
+	private bool
+	// Hosts are by slot. A vacant slot has no Status. While the index is being built, the last slots are missing.
+	Hosts []Host
+	// vacant counts the vacant slots in Hosts.
+	vacant int
 	Unread []int32 // hosts whose reports are to be taken in
+	// Examined is how many at the start of Unread are known to need a decision.
+	Examined int
 	// planners are those of rollouts that are not over.
-	planners  map[way]*Planner
+	planners map[way]*Planner
+	// missed are planners that a reader has made for itself since the last update.
+	missed    map[way]*Planner
 	offers    map[string]*offer // by complete rollout
 	Watch     map[string]*Watch
 	earliest  time.Time // when a host may next go silent or get stuck
@@ -50,16 +62,6 @@ type Index struct {
 	Revoked   []fleet.HostID // see revoked
 	// Reviewed is set once no block of an earlier release is left to review.
 	Reviewed bool
-}
-
-// basis is what makes the index begin anew when it changes.
-type basis struct {
-	decided state.Basis
-	known   inventory.Basis
-	trials  [2]int // see state.TrialsOver
-	shards  shardBasis
-	// stoppedReverts have the rollouts whose reverts keep no update from a host.
-	stoppedReverts string
 }
 
 // Host is one host: what it says, what was decided for it, and what follows for all
@@ -81,98 +83,42 @@ type Host struct {
 	started time.Time
 }
 
-// follow brings the index up to date with state and inventory.
-func (v *View) follow(s *state.State, now time.Time) *Index {
-	v.Faults.Begin(StageTracking)
-	rests := basis{decided: s.Basis(), known: v.Basis(now), shards: shardBasisOf(s, v.Board, now)}
-	for _, id := range s.RolloutIDs {
-		if r := s.Rollout(id); r.TakesBack() && eligible.RevertStopped(s, v.Inventory, r) {
-			rests.stoppedReverts += id
-		}
-	}
-	rests.trials[0], rests.trials[1] = s.TrialsOver(now)
-	m := v.index
-	if m == nil || m.state != s || m.seq > s.Seq() || m.Given > s.Seq() || m.basis != rests {
-		m = v.remember(s, rests, now)
-	}
-	news := v.TakeNews()
-	for _, seen := range news.Joined {
-		m.add(seen, now)
-	}
-	m.forget(now)
-	m.offering(now)
-	if m.learned != s.Learned() { // who takes long is another now
-		m.learned = s.Learned()
-		maps.DeleteFunc(m.planners, func(_ way, p *Planner) bool {
-			return p.Rollout.Policy.Target.Disrupts() || p.Rollout.Policy.Debt.Reboot > 0
-		})
-	}
-	changes := s.TakeChanges()
-	places := make([]int32, len(changes))
-	for n, t := range changes { // a loop of its own lets the cache misses overlap
-		places[n] = -1
-		if i, ok := v.Place(t.ID); ok {
-			places[n] = i
-		}
-	}
-	for n, t := range changes {
-		if i := places[n]; i >= 0 {
-			m.decided(i, t.Host)
-			m.touch(i)
-			m.start(i)
-			m.refit(i, now)
-			m.count(i, now)
-			m.stale = m.stale || v.Pulses[i].Silent
-		}
-		for _, id := range v.StandIns[t.ID] { // it may be replaced only now
-			if i, ok := v.Place(id); ok {
-				m.touch(i)
+// All yields the enrolled hosts with their slots.
+func (m *Index) All() iter.Seq2[int32, *Host] {
+	return func(yield func(int32, *Host) bool) {
+		for i := range m.slots() {
+			if x := &m.Hosts[i]; x.Status != nil && !yield(i, x) {
+				return
 			}
 		}
 	}
-	for _, seen := range news.Changed {
-		if i := seen.Place - 1; m.Hosts[i].Status == seen {
-			m.noted(i, now)
-			m.touch(i)
-			m.refit(i, now)
-		}
-	}
-	m.endLeases(now)
-	m.stale = m.stale || news.Lost
-	m.seq = s.Seq()
-	m.scan(now)
-	return m
 }
 
-// remember makes the index anew.
-func (v *View) remember(s *state.State, b basis, now time.Time) *Index {
-	ids := v.Hosts()
-	m := &Index{state: s, view: v.Inventory, faults: &v.Faults, basis: b, planners: map[way]*Planner{}, offers: map[string]*offer{}, batches: map[string]*batch{}, fleetRate: plan.NewFleetRateLimit(b.known.Rate), learned: s.Learned(), Revoked: v.revoked(s)}
-	m.Hosts = make([]Host, len(ids))
-	for i, id := range ids {
-		m.meet(int32(i), v.Host(id), now)
-	}
-	s.TakeChanges() // all that is in what is known now
-	v.TakeNews()
-	v.index = m
-	return m
-}
-
-// meet takes up what is known of host i. The planners are yet to be told.
-func (m *Index) meet(i int32, seen *inventory.HostStatus, now time.Time) {
-	seen.Relabelled, m.view.Pulses[i].Counted = false, false
-	m.Hosts[i] = Host{Status: seen, Unread: true}
-	m.Hosts[i].saw()
-	m.decided(i, m.state.Decided(seen.ID))
-	m.count(i, now)
-	m.Unread = append(m.Unread, i)
-	for a := range m.Hosts[i].Decided.Disruptions() {
-		m.Hosts[i].started = state.Later(m.Hosts[i].started, a.At)
-		if now.Sub(a.At) < m.basis.known.Rate.Per {
-			m.fleetRate.Started(a.At)
+// Among is All for some IDs. A query that takes several turns keeps IDs, because hosts may leave meanwhile.
+func (m *Index) Among(ids []fleet.HostID) iter.Seq2[int32, *Host] {
+	return func(yield func(int32, *Host) bool) {
+		for _, id := range ids {
+			if i, enrolled := m.view.Place(id); enrolled && !yield(i, &m.Hosts[i]) {
+				return
+			}
 		}
 	}
 }
+
+// Any reports whether a condition holds for an enrolled host.
+func (m *Index) Any(holds func(*Host) bool) bool {
+	for _, x := range m.All() {
+		if holds(x) {
+			return true
+		}
+	}
+	return false
+}
+
+// Len returns the number of enrolled hosts.
+func (m *Index) Len() int { return len(m.Hosts) - m.vacant }
+
+func (m *Index) slots() int32 { return int32(len(m.Hosts)) } //nolint:gosec // a fleet has far fewer hosts
 
 // saw takes over what the host said last.
 func (x *Host) saw() {
@@ -180,24 +126,8 @@ func (x *Host) saw() {
 	x.Blind, x.observes = x.Status.Report.Blind != "", x.Status.Mode != fleet.ModeAct
 }
 
-// add follows a host that joined, behind all others in the order of the ids.
-func (m *Index) add(seen *inventory.HostStatus, now time.Time) {
-	i := int32(len(m.Hosts))
-	m.Hosts = append(m.Hosts, Host{})
-	m.meet(i, seen, now)
-	for _, p := range m.planners {
-		p.Tasks = append(p.Tasks, nil)
-		p.alike = nil
-		m.tell(p, i, now)
-	}
-	for _, o := range m.offers {
-		m.offered(o, i, now)
-	}
-	m.moved++
-	m.labelled, m.stale = nil, true
-}
-
-// start tells the planners of the new disruptions of host i. The one that has admitted it knows already.
+// start tells the planners of the new disruptions of host i. The one that has admitted it knows already,
+// unless the index was started anew between the decision and its record.
 func (m *Index) start(i int32) {
 	x := &m.Hosts[i]
 	known := x.started
@@ -206,8 +136,13 @@ func (m *Index) start(i int32) {
 			continue
 		}
 		x.started = state.Later(x.started, d.At)
+		missed := m.missedAdmission && m.Given == 0
+		if missed {
+			m.fleetRate.Started(d.At)
+		}
 		for its, p := range m.planners {
-			if its != (way{d.Rollout, d.Back}) {
+			admitted := its == way{d.Rollout, d.Back} && !missed
+			if !admitted && p.knows(i) {
 				p.count(d, i)
 			}
 		}

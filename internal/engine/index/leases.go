@@ -15,15 +15,13 @@ type leaseEnd struct {
 // Before orders the heap.
 func (e leaseEnd) Before(other leaseEnd) bool { return e.at < other.at }
 
-// offerTo asks a rollout's terms about host i. If the host waits for its lease, it is asked again when that ends.
-func (m *Index) offerTo(terms *eligible.Terms, i int32, now time.Time) (*eligible.Task, *eligible.Blocker) {
+// awaitLease has host i looked at again when its lease ends, if b waits for that. b may be nil.
+func (m *Index) awaitLease(i int32, b *eligible.Blocker) {
 	x := &m.Hosts[i]
-	task, b := terms.Offer(x.Status, now)
 	if b != nil && !b.LeasedUntil.IsZero() && b.LeasedUntil.UnixNano() != x.leaseEnd {
 		x.leaseEnd = b.LeasedUntil.UnixNano()
 		m.leaseEnds.Push(leaseEnd{x.leaseEnd, i})
 	}
-	return task, b
 }
 
 // endLeases updates the planners for the leases that have ended.

@@ -80,7 +80,7 @@ func (m *Index) watchQuorums(p *Planner, now time.Time) {
 	}
 	before, oldest := w.offline, now.UnixNano()
 	w.offline = nil
-	for i := range int32(len(m.Hosts)) {
+	for i := range m.All() {
 		if online(i) {
 			oldest = min(oldest, m.view.Pulses[i].Heard)
 		} else {
@@ -89,7 +89,9 @@ func (m *Index) watchQuorums(p *Planner, now time.Time) {
 	}
 	w.next = time.Unix(0, oldest).Add(inventory.OfflineAfter + 1)
 	for _, i := range slices.Concat(before, w.offline) {
-		p.SetCondition(i, m.condition(p, i, now))
+		if m.Hosts[i].Status != nil {
+			p.SetCondition(i, m.condition(p, i, now))
+		}
 	}
 }
 
@@ -108,8 +110,10 @@ func (t *Moment) StoredLimitOn(host int32) *plan.Block {
 	p.Dated(t.Index.basis.known.Calendar)
 	p.Set(0, plan.Host{Labels: asking.Status.Labels, State: plan.Fit, Observer: asking.Observer()})
 	next := int32(1)
-	for i := 0; i < len(t.Index.Hosts) && len(pol.Budgets) > 0; i++ {
-		x := &t.Index.Hosts[i]
+	for _, x := range t.Index.All() {
+		if len(pol.Budgets) == 0 {
+			break
+		}
 		if x == asking || x.Gone || x.Status.Ended() {
 			continue
 		}

@@ -13,26 +13,36 @@ import (
 type offer struct {
 	*eligible.Terms
 	hosts map[int32]struct{} // that would get something
+	// slots is how many it has been asked about.
+	slots    int32
+	revision int
 }
 
-// offering follows which rollouts are complete.
-func (m *Index) offering(now time.Time) {
+// offering follows which rollouts are complete, and reports whether the work was enough for their hosts.
+func (m *Index) offering(now time.Time, work *Work) bool {
+	maps.DeleteFunc(m.offers, func(_ string, o *offer) bool {
+		r := o.Rollout
+		return m.state.Rollout(r.ID) != r || r.Phase != rollout.PhaseComplete || o.revision != m.state.Revision(r)
+	})
 	for _, id := range m.state.RolloutIDs {
-		r := m.state.Rollout(id)
-		if _, ok := m.offers[id]; ok || r.Phase != rollout.PhaseComplete || !m.faults.Focus(id) {
+		r, o := m.state.Rollout(id), m.offers[id]
+		if r.Phase != rollout.PhaseComplete || !m.faults.Focus(id) {
 			continue
 		}
-		o := &offer{Terms: eligible.NewTerms(m.state, m.view, r, now), hosts: map[int32]struct{}{}}
-		m.offers[id] = o
-		for i := range m.Hosts {
-			m.offered(o, int32(i), now)
+		if o == nil {
+			o = &offer{Terms: eligible.NewTerms(m.state, m.view, r, now), hosts: map[int32]struct{}{}, revision: m.state.Revision(r)}
+			m.offers[id] = o
+		}
+		for ; o.slots < m.slots(); o.slots++ {
+			if !work.Spend() {
+				m.faults.Focus("")
+				return false
+			}
+			m.offered(o, o.slots, now)
 		}
 	}
 	m.faults.Focus("")
-	maps.DeleteFunc(m.offers, func(_ string, o *offer) bool {
-		r := o.Rollout
-		return m.state.Rollout(r.ID) != r || r.Phase != rollout.PhaseComplete
-	})
+	return true
 }
 
 // offered notes whether host i would get something.
@@ -47,11 +57,12 @@ func (m *Index) offered(o *offer, i int32, now time.Time) {
 func (m *Index) takes(o *offer, i int32, now time.Time) bool {
 	x, r := &m.Hosts[i], o.Rollout
 	switch h := x.Decided; {
-	case h != nil && h.Gone != "", m.state.Taken(h, r),
+	case x.Status == nil, h != nil && h.Gone != "", m.state.Taken(h, r),
 		x.Status.Unheard, !r.Policy.Select.Matches(x.Status.Labels):
 		return false
 	}
-	_, b := m.offerTo(o.Terms, i, now)
+	_, b := o.Offer(x.Status, now)
+	m.awaitLease(i, b)
 	return b == nil
 }
 

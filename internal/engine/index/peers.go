@@ -40,9 +40,9 @@ func (p *Planner) ClassOf(seen *inventory.HostStatus) Class {
 func (m *Index) PeersOf(p *Planner, c Class) []int32 {
 	if p.alike == nil {
 		p.alike = map[Class][]int32{}
-		for i := range m.Hosts {
-			its := p.ClassOf(m.Hosts[i].Status)
-			p.alike[its] = append(p.alike[its], int32(i))
+		for i, x := range m.All() {
+			its := p.ClassOf(x.Status)
+			p.alike[its] = append(p.alike[its], i)
 		}
 	}
 	return p.alike[c]
@@ -55,9 +55,9 @@ func (m *Index) Members(domain string) []int32 {
 	by := m.labelled[key]
 	if by == nil {
 		by = map[string][]int32{}
-		for i := range m.Hosts {
-			if v, ok := m.Hosts[i].Status.Labels[key]; ok {
-				by[v] = append(by[v], int32(i))
+		for i, x := range m.All() {
+			if v, ok := x.Status.Labels[key]; ok {
+				by[v] = append(by[v], i)
 			}
 		}
 		if m.labelled == nil {

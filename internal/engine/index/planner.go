@@ -1,6 +1,7 @@
 package index
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -42,7 +43,14 @@ type Planner struct {
 	// limits are the stored ones that it was made with.
 	limits []*policy.Limits
 	quorum quorumWatch
+	// revision is that of the rollout when the planner was made.
+	revision int
+	// private is set if a reader has made it. Nothing keeps it up to date.
+	private bool
 }
+
+// knows reports whether the planner has been told of slot i. It is told in the order of the slots.
+func (p *Planner) knows(i int32) bool { return int(i) < len(p.Tasks) }
 
 // stage is the part of a rollout's progress on which the eligibility of all hosts depends.
 type stage struct{ complete, pastItsWaves, repairs bool }
@@ -78,30 +86,60 @@ type way struct {
 // have raised the load or broken its metric.
 const revertLoadWait = 30 * time.Minute
 
-// planner is the one that goes that way. A new one is told of all hosts.
-func (m *Index) planner(r *rollout.Rollout, back bool, now time.Time) *Planner {
+// planner returns the one that goes that way, or nil if the work is not enough to tell it of all hosts.
+func (m *Index) planner(r *rollout.Rollout, back bool, now time.Time, work *Work) *Planner {
 	p := m.planners[way{r.ID, back}]
 	if p == nil || m.outdated(p, now) {
 		p = m.newPlanner(r, back, now)
 		m.planners[way{r.ID, back}] = p
-		m.stale = m.stale || m.state.Rests(r, now) // no scan has found when its hosts go silent
 	}
 	p.used = now
+	isNew := !p.knows(m.slots() - 1)
+	if !m.fill(p, now, work) {
+		return nil
+	}
+	m.stale = m.stale || isNew && m.state.Rests(r, now) // no scan has found when its hosts go silent
+	m.refresh(p, now)
+	return p
+}
+
+// plannerToRead is planner for a reader. If the index has none that is up to date, it makes one that no decision uses.
+func (m *Index) plannerToRead(r *rollout.Rollout, back bool, now time.Time) *Planner {
+	w := way{r.ID, back}
+	if p := cmp.Or(m.missed[w], m.planners[w]); p != nil && m.usable(p, now) {
+		return p
+	}
+	p := m.newPlanner(r, back, now)
+	p.private = true
+	m.fill(p, now, unlimited())
+	m.refresh(p, now)
+	if m.missed == nil {
+		m.missed = map[way]*Planner{}
+	}
+	m.missed[w] = p
+	return p
+}
+
+func (m *Index) usable(p *Planner, now time.Time) bool {
+	return p.knows(m.slots()-1) && !m.outdated(p, now)
+}
+
+// refresh tells a planner what time, loads and other shards have changed.
+func (m *Index) refresh(p *Planner, now time.Time) {
 	m.followSchedules(p, now)
 	p.SetTime(now)
 	m.watchQuorums(p, now)
 	p.beside(m.view.Board, now)
-	if back {
-		p.WaitForLoadUntil(r.Since.Add(revertLoadWait))
+	if p.back {
+		p.WaitForLoadUntil(p.Rollout.Since.Add(revertLoadWait))
 	}
 	p.Measure(m.view.Loads, now)
-	return p
 }
 
 // outdated reports whether something has changed on which the places of all hosts depend.
 func (m *Index) outdated(p *Planner, now time.Time) bool {
 	switch r := p.Rollout; {
-	case !slices.Equal(p.limits, m.state.Limits()):
+	case !slices.Equal(p.limits, m.state.Limits()), p.revision != m.state.Revision(r):
 		return true
 	case p.back:
 		return p.turn != m.backTurnOf(r)
@@ -111,7 +149,7 @@ func (m *Index) outdated(p *Planner, now time.Time) bool {
 }
 
 func (m *Index) newPlanner(r *rollout.Rollout, back bool, now time.Time) *Planner {
-	p := &Planner{Planner: plan.New(m.planned(r, back)), Rollout: r, back: back, stage: stageOf(r), sample: map[fleet.HostID]bool{}, Tasks: make([]*eligible.Task, len(m.Hosts)),
+	p := &Planner{Planner: plan.New(m.planned(r, back)), Rollout: r, back: back, stage: stageOf(r), sample: map[fleet.HostID]bool{}, Tasks: make([]*eligible.Task, 0, cap(m.Hosts)), revision: m.state.Revision(r),
 		Blocks: map[int32]*eligible.Blocker{}, terms: eligible.NewTerms(m.state, m.view, r, now), deferral: m.deferral(r, now)}
 	p.limits, p.quorum = m.state.Limits(), newQuorumWatch(p.Policy())
 	if back {
@@ -120,7 +158,7 @@ func (m *Index) newPlanner(r *rollout.Rollout, back bool, now time.Time) *Planne
 	}
 	p.ShareRate(m.fleetRate)
 	p.Dated(m.basis.known.Calendar)
-	p.Grow(len(m.Hosts))
+	p.Grow(cap(m.Hosts))
 	if !back {
 		p.scheduled = ScheduledRebootsFor(m.state, m.view, r, now)
 	}
@@ -131,16 +169,34 @@ func (m *Index) newPlanner(r *rollout.Rollout, back bool, now time.Time) *Planne
 		p.StartedFormer(at)
 	}
 	for _, id := range m.Revoked { // the log has not forgotten them yet
-		for d := range m.state.Decided(id).Disruptions() {
-			if d.Rollout == r.ID {
-				p.StartedFormer(d.At)
-			}
-		}
-	}
-	for i := range m.Hosts {
-		m.tell(p, int32(i), now)
+		p.countFormer(m.state.Decided(id))
 	}
 	return p
+}
+
+// countFormer adds the starts of a revoked host to the rollout's rate.
+func (p *Planner) countFormer(h *state.Host) {
+	for d := range h.Disruptions() {
+		if d.Rollout == p.Rollout.ID {
+			p.StartedFormer(d.At)
+		}
+	}
+}
+
+// fill tells a planner of the slots that it lacks, and reports whether the work was enough.
+func (m *Index) fill(p *Planner, now time.Time, work *Work) bool {
+	for i := int32(len(p.Tasks)); i < m.slots(); i++ { //nolint:gosec // it is at most the number of slots
+		if !work.Spend() {
+			return false
+		}
+		p.Tasks, p.alike = append(p.Tasks, nil), nil
+		if m.Hosts[i].Status == nil {
+			p.Set(i, plan.Host{State: plan.Absent})
+		} else {
+			m.tell(p, i, now)
+		}
+	}
+	return true
 }
 
 // tell introduces host i to a planner.
@@ -176,7 +232,10 @@ func (m *Index) place(p *Planner, i int32, now time.Time) (plan.State, bool) {
 	case !r.Policy.Select.Matches(seen.Labels):
 		return plan.Other, out
 	}
-	o, b := m.offerTo(p.terms, i, now)
+	o, b := p.terms.Offer(seen, now)
+	if !p.private {
+		m.awaitLease(i, b)
+	}
 	if b != nil {
 		if p.Blocks[i] = b; b.Kind == eligible.KindHas {
 			return plan.AlreadyDone, out
@@ -208,6 +267,9 @@ func (m *Index) place(p *Planner, i int32, now time.Time) (plan.State, bool) {
 // refit tells every planner what host i is now.
 func (m *Index) refit(i int32, now time.Time) {
 	for _, p := range m.planners {
+		if !p.knows(i) {
+			continue
+		}
 		state, out := m.place(p, i, now)
 		if m.Hosts[i].Status.Relabelled {
 			p.alike = nil
@@ -225,13 +287,15 @@ func (m *Index) refit(i int32, now time.Time) {
 	}
 	if len(m.offers) > 0 { // a fleet in its first rollout pays nothing for them
 		for _, o := range m.offers {
-			m.offered(o, i, now)
+			if i < o.slots {
+				m.offered(o, i, now)
+			}
 		}
 	}
 	if m.Hosts[i].Status.Relabelled {
 		m.labelled = nil
 	}
-	m.Hosts[i].Status.Relabelled = false
+	m.clearRelabelled(&m.Hosts[i])
 }
 
 // entry is what a planner knows of a host for good.

@@ -180,7 +180,7 @@ func (m *Index) followSchedules(p *Planner, now time.Time) {
 	if !waited && len(p.scheduled.runs) == 0 {
 		return
 	}
-	for i := range int32(len(m.Hosts)) {
+	for i := range m.All() {
 		place, out := m.place(p, i, now)
 		p.Update(i, place, out)
 	}

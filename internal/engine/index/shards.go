@@ -26,7 +26,7 @@ func (p *Planner) beside(b *plan.Board, now time.Time) {
 // Post is what this shard has to tell the others of its hosts. guests says that some of them
 // reboot themselves: those ask the budgets of complete rollouts too.
 func (t *Moment) Post(guests bool) plan.Post {
-	p := plan.Post{Hosts: len(t.Index.Hosts), Asks: t.asks(guests), Bad: t.bad(), Packages: t.sharedPackages()}
+	p := plan.Post{Hosts: t.Index.Len(), Asks: t.asks(guests), Bad: t.bad(), Packages: t.sharedPackages()}
 	for _, a := range t.Inventory.Board.Asked() {
 		if b, err := a.Budget(); err == nil { // else whoever asks goes on waiting, and says for whom
 			p.Answers = append(p.Answers, plan.Answer{Ask: a, Groups: t.census(a, b)})
@@ -72,15 +72,14 @@ func (t *Moment) bad() map[bundle.Digest]string {
 // census counts the shard's hosts in a budget, as a planner of its own would.
 func (t *Moment) census(a plan.Ask, b *policy.Budget) map[string]plan.Count {
 	groups, planners := map[string]plan.Count{}, t.plannersTo(a.Target)
-	for i := range t.Index.Hosts {
-		x := &t.Index.Hosts[i]
+	for i, x := range t.Index.All() {
 		if x.Gone || !b.Select.Matches(x.Status.Labels) {
 			continue
 		}
 		if m, counts := plan.MemberOf(b, x.Status.Labels, x.Observer()); counts {
 			c := x.uses(a, t.Now)
 			c.Load, c.Failing = m.Load, one(c.Out+c.Cold == 0 && t.Failure(x) != "")
-			waits := !m.Active && slices.ContainsFunc(planners, func(p *Planner) bool { return p.fits(int32(i)) })
+			waits := !m.Active && slices.ContainsFunc(planners, func(p *Planner) bool { return p.fits(i) })
 			c.First, c.Roleless = one(waits && !m.Later), one(waits && m.Later)
 			groups[m.Group] = groups[m.Group].Plus(c)
 		}
@@ -92,7 +91,7 @@ func (t *Moment) census(a plan.Ask, b *policy.Budget) map[string]plan.Count {
 func (t *Moment) plannersTo(target string) (out []*Planner) {
 	for _, r := range t.State.Active() {
 		if r.Policy.Target.String() == target && !t.Index.Idle(r) {
-			out = append(out, t.Index.planner(r, r.Phase == rollout.PhaseReverting, t.Now))
+			out = append(out, t.planner(r, r.Phase == rollout.PhaseReverting))
 		}
 	}
 	return out

@@ -39,7 +39,7 @@ func (u *Upcoming) Refresh(m *Moment) (added []fleet.HostID) {
 		if len(r.UsedSets) == 0 || r.Phase != rollout.PhaseRunning || r.Hold.Rule != "" || !opened || r.ActingIn(w) == 0 {
 			continue
 		}
-		u.next = m.Now.Add(max(upcomingEvery, time.Duration(len(m.Index.Hosts))*upcomingPerHost))
+		u.next = m.Now.Add(max(upcomingEvery, time.Duration(m.Index.Len())*upcomingPerHost))
 		p := m.Planner(r)
 		n := lookAhead * r.ActingIn(w)
 		if len(r.Canaries) > 0 {

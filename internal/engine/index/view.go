@@ -1,6 +1,7 @@
 package index
 
 import (
+	"slices"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/engine/gate"
@@ -16,6 +17,7 @@ type View struct {
 	// Faults outlive the index.
 	Faults Faults
 	index  *Index
+	builds int
 }
 
 // NewView is a view of nothing.
@@ -28,27 +30,77 @@ type Moment struct {
 	Inventory *inventory.Inventory
 	Index     *Index
 	Now       time.Time
+	// reads is set by View.Read.
+	reads bool
 }
 
-// At is the moment of now. Time never runs backwards in the log.
+// At brings the index up to date, and returns the moment for a decision. Time never runs backwards in the log.
 func (v *View) At(s *state.State, now time.Time) *Moment {
-	now = s.NextRecord(now).At
-	return &Moment{s, v.Inventory, v.follow(s, now), now}
+	t, _ := v.Step(s, now, unlimited())
+	return t
 }
+
+// Step is At with limited work. If that is not enough, it returns false, and the next call continues.
+func (v *View) Step(s *state.State, now time.Time, work *Work) (*Moment, bool) {
+	now = s.NextRecord(now).At
+	if !v.follow(s, now, work) {
+		return nil, false
+	}
+	return &Moment{State: s, Inventory: v.Inventory, Index: v.index, Now: now}, true
+}
+
+// maxLag is how much later than its last update the index may be read.
+const maxLag = 2 * time.Second
+
+// Read returns the moment for a query, and changes nothing that a decision reads. If the index is not up to date,
+// or holds admissions that the state lacks, it builds a private one, which visits all hosts. A server avoids that with control.Prepare.
+func (v *View) Read(s *state.State, now time.Time) *Moment {
+	now = s.NextRecord(now).At
+	m, b := v.index, v.basisAt(s, now)
+	current := m.validFor(s, b) && m.seq == s.Seq() && len(m.Hosts) == len(v.Slots()) && !v.HasNews() && now.Sub(m.at) < maxLag
+	if !current {
+		own, faults := *v.Inventory, v.Faults
+		own.Pulses = slices.Clone(own.Pulses)
+		faults.Begin(StageTracking)
+		m = newIndex(s, &own, &faults, b)
+		m.private = true
+		m.complete(now, unlimited())
+	}
+	return &Moment{State: s, Inventory: v.Inventory, Index: m, Now: now, reads: true}
+}
+
+// Builds returns how often the index has been started anew.
+func (v *View) Builds() int { return v.builds }
+
+// Admitting reports whether the planners count admissions that the state does not have yet.
+// An update of the index before they are applied starts it anew.
+func (v *View) Admitting(s *state.State) bool { return v.index != nil && v.index.Given > s.Seq() }
 
 // Last is now as the last turn left it, nil if there was none.
 func (v *View) Last(s *state.State, now time.Time) *Moment {
-	if v.index == nil || v.index.state != s {
+	if v.index == nil || v.index.state != s || v.index.at.IsZero() {
 		return nil
 	}
-	return &Moment{s, v.Inventory, v.index, now}
+	return &Moment{State: s, Inventory: v.Inventory, Index: v.index, Now: now}
 }
 
 // Planner is the planner of a rollout.
-func (t *Moment) Planner(r *rollout.Rollout) *Planner { return t.Index.planner(r, false, t.Now) }
+func (t *Moment) Planner(r *rollout.Rollout) *Planner { return t.planner(r, false) }
 
 // WayBack is the planner of a rollout's way back.
-func (t *Moment) WayBack(r *rollout.Rollout) *Planner { return t.Index.planner(r, true, t.Now) }
+func (t *Moment) WayBack(r *rollout.Rollout) *Planner { return t.planner(r, true) }
+
+func (t *Moment) planner(r *rollout.Rollout, back bool) *Planner {
+	if t.reads {
+		return t.Index.plannerToRead(r, back, t.Now)
+	}
+	return t.Index.planner(r, back, t.Now, unlimited())
+}
+
+// Plan works on the planner of a rollout or of its revert, and reports whether that is ready.
+func (t *Moment) Plan(r *rollout.Rollout, back bool, work *Work) bool {
+	return t.Index.planner(r, back, t.Now, work) != nil
+}
 
 // Facts are what the gate judges, with hosts by their names.
 func (t *Moment) Facts(r *rollout.Rollout) gate.Facts {
@@ -110,8 +162,7 @@ func (t *Moment) Unheard(r *rollout.Rollout) bool {
 	if t.Inventory.ListensSince.IsZero() || t.Now.Sub(t.Inventory.ListensSince) > r.Policy.Timeouts.Silent {
 		return false
 	}
-	for i := range t.Index.Hosts {
-		x := &t.Index.Hosts[i]
+	for i, x := range t.Index.All() {
 		reported := !x.Unheard && t.Inventory.Pulses[i].Heard != 0 // saves reading the host
 		if reported || x.Decided == nil || x.Decided.Rollout != r.ID {
 			continue

@@ -90,29 +90,29 @@ func (m *Index) look(r *rollout.Rollout, now time.Time) *Watch {
 	}
 	limit, all := now.Add(-r.Policy.Timeouts.Silent).UnixNano(), r.Policy.Select.All()
 	oldest := now.Add(always).UnixNano() // of those that are heard; any other makes the scan stale when it is
-	for i := range m.Hosts {
-		x, pulse := &m.Hosts[i], &m.view.Pulses[i]
+	for i, x := range m.All() {
+		pulse := &m.view.Pulses[i]
 		silent := pulse.Heard == 0 || pulse.Heard < limit
 		if silent {
 			pulse.Silent = true
 		} else {
 			oldest = min(oldest, pulse.Heard)
 		}
-		known := p != nil && p.State(int32(i)) != plan.Absent
-		if known && (p.Out(int32(i)) != x.Away(silent) || silent && (p.assumesOnline(int32(i)) || back.fits(int32(i)))) {
-			m.refit(int32(i), now)
+		known := p != nil && p.State(i) != plan.Absent
+		if known && (p.Out(i) != x.Away(silent) || silent && (p.assumesOnline(i) || back.fits(i))) {
+			m.refit(i, now)
 		}
-		if pulse.Heard != 0 && !x.Observer() && !x.excluded(silent) && (all || p.selects(int32(i)) || x.selectedBy(r)) {
+		if pulse.Heard != 0 && !x.Observer() && !x.excluded(silent) && (all || p.selects(i) || x.selectedBy(r)) {
 			w.all++
 			if !silent {
 				w.heard++
 			}
 		}
-		if m.unseen(r, int32(i)) {
+		if m.unseen(r, i) {
 			w.Blind = append(w.Blind, x.Status.ID)
 		}
 		if silent || x.Acting {
-			m.attend(w, r, int32(i), silent, now)
+			m.attend(w, r, i, silent, now)
 		}
 	}
 	m.soon(time.Unix(0, oldest).Add(r.Policy.Timeouts.Silent))
@@ -260,7 +260,7 @@ func CrashedAt(seen *inventory.HostStatus, r *rollout.Rollout, h *state.Host) ti
 }
 
 // revoked are the hosts of which something was decided, and whose enrolment was revoked.
-func (v *View) revoked(s *state.State) []fleet.HostID {
+func revoked(s *state.State, v *inventory.Inventory) []fleet.HostID {
 	var out []fleet.HostID
 	for id := range v.Revoked {
 		if s.Decided(id) != nil {

@@ -11,7 +11,7 @@ import (
 // values that are replaced rather than changed. Call SetHosts to complete it.
 func (v *Inventory) CopyWithoutHosts() *Inventory {
 	c := *v
-	c.ByID, c.Booting, c.ids, c.Pulses, c.news, c.fixes = nil, nil, nil, nil, News{}, nil
+	c.ByID, c.Booting, c.roster, c.Pulses, c.news, c.fixes = nil, nil, roster{}, nil, News{}, nil
 	c.Revoked, c.Catalog, c.StandIns = maps.Clone(v.Revoked), maps.Clone(v.Catalog), maps.Clone(v.StandIns)
 	c.Metrics, c.ErrorBudgets, c.Words = maps.Clone(v.Metrics), maps.Clone(v.ErrorBudgets), maps.Clone(v.Words)
 	c.Resources = maps.Clone(v.Resources)
@@ -26,10 +26,11 @@ func (v *Inventory) CopyWithoutHosts() *Inventory {
 
 // SetHosts gives a copy its hosts, which must be in the order of their IDs.
 func (v *Inventory) SetHosts(hosts []*HostStatus) {
-	v.ByID, v.ids = make(map[fleet.HostID]*HostStatus, len(hosts)), make([]fleet.HostID, len(hosts))
-	for i, h := range hosts {
-		v.ByID[h.ID], v.ids[i], h.Place = h, h.ID, 0
+	v.ByID = make(map[fleet.HostID]*HostStatus, len(hosts))
+	for _, h := range hosts {
+		v.ByID[h.ID] = h
+		v.occupy(h)
 		v.leaves(&h.Report)
 	}
-	v.seat()
+	v.Hosts() // readers of the copy may run concurrently
 }

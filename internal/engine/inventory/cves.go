@@ -10,7 +10,7 @@ import (
 // Learn takes CVE data in place of those before. As with a new bundle, plans are made anew.
 func (v *Inventory) Learn(l *cve.Lookup) {
 	v.CVEs = l
-	v.basis.catalog++
+	v.invalidatePlans()
 }
 
 // InEffect is the live patch that all tasks of a host run, with what the catalog knows of it.

@@ -37,14 +37,14 @@ type FeedBundle struct {
 // SetFeeds replaces the feeds, by name. The caller must not change them afterwards.
 func (v *Inventory) SetFeeds(feeds map[string]Feed) {
 	if !maps.EqualFunc(v.Feeds, feeds, func(a, b Feed) bool { return slices.Equal(a.Bundles, b.Bundles) }) {
-		v.basis.catalog++
+		v.invalidatePlans()
 	}
 	v.Feeds = feeds
 }
 
 // DropBundle removes a bundle from the catalog.
 func (v *Inventory) DropBundle(d bundle.Digest) {
-	v.basis.catalog++
+	v.invalidatePlans()
 	delete(v.Catalog, d)
 }
 

@@ -13,7 +13,7 @@ import (
 // HostStatus is one host as it is known.
 type HostStatus struct {
 	ID     fleet.HostID
-	Place  int32 // in the order of the ids, from 1; 0 before it has one
+	Place  int32 // its slot, counted from 1: see Inventory.Slots
 	Name   string
 	Labels fleet.Labels
 	Mode   fleet.Mode // that the server raises it to

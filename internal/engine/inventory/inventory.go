@@ -79,8 +79,8 @@ type Inventory struct {
 	VagueUntil   time.Time // see Vague
 	Archives     bool      // see Archive
 
-	ids    []fleet.HostID // sorted, nil when it has to be made again
-	Pulses []Pulse        // of the hosts by their places
+	roster roster
+	Pulses []Pulse // by slot
 	news   News
 	basis  Basis
 	braked bool                          // see Brake
@@ -89,11 +89,11 @@ type Inventory struct {
 
 // Basis is what plans rest on besides hosts: once it changes, they are made anew.
 type Basis struct {
-	catalog, roster int         // how often bundles, and hosts, came and went
-	Rate            policy.Rate // see Limit
-	Braked          bool        // see Braked
-	Freed           time.Time   // see Brake
-	Calendar        plan.Calendar
+	invalidations int         // see invalidatePlans
+	Rate          policy.Rate // see Limit
+	Braked        bool        // see Braked
+	Freed         time.Time   // see Brake
+	Calendar      plan.Calendar
 }
 
 // Basis is that of now.
@@ -103,9 +103,12 @@ func (v *Inventory) Basis(now time.Time) Basis {
 	return b
 }
 
+// invalidatePlans makes the index start anew, after a change that may concern every host in every rollout.
+func (v *Inventory) invalidatePlans() { v.basis.invalidations++ }
+
 // News is what hosts have said or done.
 type News struct {
-	Joined  []*HostStatus // each behind all others in the order of ids
+	Left    []*HostStatus // their slots are vacant
 	Changed []*HostStatus // something may follow from it
 	Lost    bool          // see Lost
 }
@@ -116,6 +119,9 @@ func (v *Inventory) TakeNews() News {
 	v.news = News{}
 	return out
 }
+
+// HasNews reports whether TakeNews would return any.
+func (v *Inventory) HasNews() bool { return len(v.news.Left)+len(v.news.Changed) > 0 }
 
 // NewInventory knows of nothing.
 func NewInventory() *Inventory {
@@ -134,13 +140,7 @@ func (v *Inventory) Enrol(id fleet.HostID, name string, labels fleet.Labels, mod
 		v.ByID[id] = h
 		delete(v.Revoked, id)
 		delete(v.Departed, id)
-		if n := len(v.ids); n > 0 && v.ids[n-1] < id { // ids grow with time
-			v.ids, v.news.Joined, v.Pulses = append(v.ids, id), append(v.news.Joined, h), append(v.Pulses, Pulse{})
-			h.Place = int32(len(v.ids))
-		} else {
-			v.ids = nil
-			v.basis.roster++
-		}
+		v.occupy(h)
 	}
 	labels = labels.WithFacts(h.Labels.KeepStableFacts(h.Report.Selectable()))
 	h.Relabelled = h.Relabelled || !maps.Equal(h.Labels, labels)
@@ -160,6 +160,7 @@ const quiet = 2 * time.Minute
 // those that were revoked before, too: a rollout may still wait for one.
 func (v *Inventory) Forget(id fleet.HostID) {
 	h := v.ByID[id]
+	_, again := v.Revoked[id]
 	v.Revoked[id] = h == nil || v.Latest.Sub(h.Heard) > quiet && h.Report.Going != wire.GoingOff
 	delete(v.Words, id)
 	delete(v.ByID, id)
@@ -168,8 +169,11 @@ func (v *Inventory) Forget(id fleet.HostID) {
 	delete(v.Replacements, id)
 	delete(v.Updates.requests.waiting, id)
 	delete(v.Updates.installed.requests.waiting, id)
-	v.ids = nil
-	v.basis.roster++
+	if h != nil {
+		v.vacate(h)
+	} else if !again {
+		v.invalidatePlans() // a rollout may wait for it
+	}
 }
 
 // Depart is Forget for an ephemeral host, whose having been offline is no sign of a fault.
@@ -301,7 +305,7 @@ func (v *Inventory) Vague(until time.Time) { v.VagueUntil = until }
 
 // Bundle notes an entry of the catalog.
 func (v *Inventory) Bundle(d bundle.Digest, m bundle.Manifest, withdrawn bool) {
-	v.basis.catalog++
+	v.invalidatePlans()
 	v.Catalog[d] = Entry{Manifest: m, Withdrawn: withdrawn, CompleteFixes: m.CompleteFixes()}
 }
 
@@ -339,15 +343,6 @@ func (v *Inventory) Braked(now time.Time) bool {
 // Host is one host, nil if it is not enrolled. The caller must not change it.
 func (v *Inventory) Host(id fleet.HostID) *HostStatus { return v.ByID[id] }
 
-// Place is where a host is in Hosts, false if it is not enrolled.
-func (v *Inventory) Place(id fleet.HostID) (int32, bool) {
-	h := v.ByID[id]
-	if h == nil {
-		return 0, false
-	}
-	return h.Place - 1, h.Place > 0
-}
-
 // Name is what people call a host: its id when it is not enrolled, or has no name.
 func (v *Inventory) Name(id fleet.HostID) string {
 	if h := v.ByID[id]; h != nil && h.Name != "" {
@@ -369,19 +364,6 @@ func (v *Inventory) Anew(hosts []fleet.HostID) (out []fleet.HostID) {
 		}
 	}
 	return out
-}
-
-// Hosts are all enrolled hosts in the order of their ids.
-func (v *Inventory) Hosts() []fleet.HostID {
-	if v.ids == nil {
-		v.ids = make([]fleet.HostID, 0, len(v.ByID))
-		for id := range v.ByID {
-			v.ids = append(v.ids, id)
-		}
-		slices.Sort(v.ids)
-		v.seat()
-	}
-	return v.ids
 }
 
 // Selecting is how many hosts a selector takes.

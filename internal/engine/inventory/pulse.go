@@ -53,17 +53,3 @@ func (v *Inventory) pulse(h *HostStatus) Pulse {
 	}
 	return v.Pulses[h.Place-1]
 }
-
-// seat gives every host its place.
-func (v *Inventory) seat() {
-	before := v.Pulses
-	v.Pulses = make([]Pulse, len(v.ids))
-	for i, id := range v.ids {
-		h := v.ByID[id]
-		if h.Place > 0 {
-			v.Pulses[i] = before[h.Place-1]
-		}
-		h.Place = int32(i + 1)
-		v.beats(h)
-	}
-}

@@ -9,11 +9,11 @@ import (
 // Beside notes what is known of the fleet's other shards.
 func (v *Inventory) Beside(b plan.Board) {
 	if !b.SameTrials(v.Board) {
-		v.basis.catalog++
+		v.invalidatePlans()
 	}
 	v.Board = &b
 	if bad := b.Bad(); !maps.Equal(bad, v.BadElsewhere) {
 		v.BadElsewhere = bad
-		v.basis.catalog++
+		v.invalidatePlans()
 	}
 }

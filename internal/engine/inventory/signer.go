@@ -7,5 +7,5 @@ func (v *Inventory) Signed(d bundle.Digest, by bundle.Signer) {
 	e := v.Catalog[d]
 	e.Signer = by
 	v.Catalog[d] = e
-	v.basis.catalog++
+	v.invalidatePlans()
 }

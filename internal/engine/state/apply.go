@@ -100,7 +100,7 @@ func (s *State) applyMove(m Move, rec Record) error {
 		var order []cohort
 		counts := map[cohort]int{}
 		hosts := make([]*Host, len(m.Hosts))
-		s.touched = slices.Grow(s.touched, len(hosts))
+		s.invalidated.hosts = slices.Grow(s.invalidated.hosts, len(hosts))
 		for i, id := range m.Hosts { // a loop of its own lets the cache misses overlap
 			hosts[i] = s.host(id)
 		}
@@ -265,10 +265,10 @@ func (s *State) applyChange(c Change, rec Record) error {
 			s.notePhase(r, c.Phase, rec.At)
 		}
 		if c.Phase == rollout.PhaseComplete && r.Phase != c.Phase && r.Policy.Target.PerHost() {
-			s.allowed++ // it takes no late hosts, so its plan is made anew
+			s.invalidateRollout(r) // it takes no late hosts
 		}
 		if c.Phase != r.Phase && standsFor(r) {
-			s.allowed++ // see NewerTargets
+			s.invalidatePlans() // see NewerTargets
 		}
 		r.Freeze(c.Scope)
 		s.markBoot(r, c, rec)
@@ -284,7 +284,7 @@ func (s *State) applyChange(c Change, rec Record) error {
 func (s *State) freed(which func(*Host) bool) {
 	for id, h := range s.hosts {
 		if which(h) {
-			s.touched = append(s.touched, HostChange{id, h})
+			s.invalidateHost(id, h)
 		}
 	}
 }

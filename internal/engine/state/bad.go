@@ -65,7 +65,7 @@ func (s *State) keepOut(r *rollout.Rollout, bad Bad, by gate.Rule, cleared []bun
 			entry := bad
 			entry.Crashed = crashed
 			s.BadBundles[d] = entry
-			s.allowed++ // the number of entries may stay the same
+			s.invalidatePlans() // the number of entries may stay the same
 		}
 	}
 	if t := r.Policy.Target; t.Action == policy.Packages && version >= updatesVersion {
@@ -127,7 +127,7 @@ func (s *State) applyAllow(c Command, at time.Time) {
 	}
 	s.pardon(c.Targets)
 	s.allowLocal(c.LocalBlocks)
-	s.allowed++
+	s.invalidatePlans()
 }
 
 // Suspect says that hosts crashed with what an aborted rollout brought, and no

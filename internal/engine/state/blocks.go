@@ -122,7 +122,7 @@ func (s *State) replaceBlock(release packages.Release, bad Bad) {
 		s.noteSharedLift(release, bad.At)
 	}
 	s.BadTargets[UpdateKey(release)] = bad
-	s.allowed++
+	s.invalidatePlans()
 }
 
 // overrides reports whether a new block takes the place of an old one: it names an update that was only
@@ -141,7 +141,8 @@ func (s *State) blockUpdates(releases []packages.Release, bad Bad) {
 			s.replaceBlock(release, bad)
 		}
 	}
-	if s.allowed++; len(s.BadTargets) <= maxBlockedUpdates {
+	s.invalidatePlans()
+	if len(s.BadTargets) <= maxBlockedUpdates {
 		return
 	}
 	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(s.BadTargets)), func(key string) bool { return !strings.HasPrefix(key, updatePrefix) })
@@ -214,7 +215,7 @@ func (s *State) unblockUpdate(release packages.Release, at time.Time) {
 			h.Rejected = without(h.Rejected, func(x Rejection) bool { return x.Release == release && !x.Own })
 		}
 	}
-	s.allowed++
+	s.invalidatePlans()
 }
 
 // applyWithdrawal reverts and blocks some updates of a rollout. If the whole rollout is reverted
@@ -256,5 +257,5 @@ func (s *State) applyWithdrawal(r *rollout.Rollout, c Command, bad Bad) {
 			h.flagStranded(r, h.WithdrawnOf(r, x.Stranded), bad.At)
 		}
 	}
-	s.allowed++
+	s.invalidatePlans()
 }

@@ -34,7 +34,7 @@ func (s *State) applyEditedLimits(name string) error {
 	if p == nil {
 		return rollout.ErrIllegal
 	}
-	s.allowed++
+	s.invalidatePlans()
 	for _, r := range s.Outdated(name, p.Text) {
 		if err := r.TakeLimits(p.Text); err != nil {
 			return err

@@ -153,7 +153,7 @@ func keepNewest[K cmp.Ordered](blocks map[K]Bad) {
 func (s *State) setLocalBlocks(all LocalBlocks) {
 	all = without(all, func(scope LocalScope) bool { return len(scope.Bundles)+len(scope.Targets) == 0 })
 	s.localBlocks = all[max(0, len(all)-maxLocalScopes):]
-	s.allowed++
+	s.invalidatePlans()
 }
 
 // blockAborted blocks what has crashed hosts in the aborted rollouts of limited keys. For others, see Suspect.

@@ -150,7 +150,7 @@ func (s *State) applyUpdateEvent(e UpdateEvent, rec Record) error {
 	}
 	return s.with(e.Rollout, func(r *rollout.Rollout) error {
 		c, canary := r.TakeCanary(e.Host)
-		s.allowed++
+		s.invalidatePlans()
 		switch {
 		case e.Kind == CanaryPassed && canary:
 			s.notePass(r, c, rec)
@@ -238,7 +238,7 @@ type updateMove struct {
 func (s *State) noteAdmission(r *rollout.Rollout, m Move) {
 	if m.Carry != nil {
 		r.Carried = append(slices.Clip(r.Carried), *m.Carry)
-		s.allowed++
+		s.invalidatePlans()
 	}
 	picked := m.Act.Pick.In(r.AllSets())
 	if then := r.Policy.Packages.Then; then == packages.ThenReboot || then == packages.ThenRestartOrReboot {
@@ -257,7 +257,7 @@ func (s *State) noteAdmission(r *rollout.Rollout, m Move) {
 	if len(m.Trial) > 0 {
 		r.TakeCanary(m.Hosts[0]) // its interrupted trial
 		r.Canaries = append(slices.Clip(r.Canaries), rollout.Canary{Host: m.Hosts[0], Platform: picked.Platform, Releases: m.Trial, Peers: m.Act.Peers})
-		s.allowed++
+		s.invalidatePlans()
 	}
 }
 
@@ -447,7 +447,7 @@ func (m *updateMove) endTrial(id fleet.HostID, kept []packages.Release) {
 	if !canary {
 		return
 	}
-	m.s.allowed++
+	m.s.invalidatePlans()
 	if m.Outcome != nil {
 		for _, f := range m.Outcome.Findings {
 			for _, release := range f.Releases {
@@ -475,10 +475,10 @@ func (s *State) notePhase(r *rollout.Rollout, to rollout.Phase, at time.Time) {
 	case to == rollout.PhaseReverting:
 		r.Canaries, r.Undoing = nil, nil
 		s.disprove(func(p *ProvenSet, _ packages.Entry) bool { return p.Rollout == r.ID })
-		s.allowed++
+		s.invalidatePlans()
 	case to == rollout.PhaseAborted:
 		r.Canaries = nil
-		s.allowed++
+		s.invalidatePlans()
 	case to == rollout.PhaseReverted: // hosts that are offline undo their updates when they return
 		for id, h := range s.hosts {
 			if x := h.InstallOf(r.ID); x != nil && x.Pick != "" {
@@ -487,6 +487,6 @@ func (s *State) notePhase(r *rollout.Rollout, to rollout.Phase, at time.Time) {
 				h.flagStranded(r, x.Stranded.In(r.AllSets()).Releases(), at)
 			}
 		}
-		s.allowed++
+		s.invalidatePlans()
 	}
 }

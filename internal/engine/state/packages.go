@@ -19,7 +19,7 @@ func (s *State) blockSets(r *rollout.Rollout, bad Bad) {
 		if set := r.UsedSet(digest); set != nil {
 			bad.Set = &packages.Set{Platform: set.Platform, Packages: set.Packages}
 			s.BadTargets["set "+packages.Short(digest)] = bad
-			s.allowed++ // the number of entries may stay the same
+			s.invalidatePlans() // the number of entries may stay the same
 		}
 	}
 	names := s.blockedNames()

@@ -41,5 +41,5 @@ func (s *State) applyCount(e UpdateEvent, at time.Time) {
 		all = append(all, p)
 	}
 	s.provenSets = trimProven(without(all, func(p ProvenSet) bool { return len(p.Set.Packages) == 0 }))
-	s.allowed++
+	s.invalidatePlans()
 }

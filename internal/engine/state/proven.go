@@ -117,7 +117,7 @@ func (s *State) disprove(drop func(*ProvenSet, packages.Entry) bool) {
 		}
 	}
 	s.provenSets = kept
-	s.allowed++
+	s.invalidatePlans()
 }
 
 // disproveFor ends the proof of updates that a rollout's policy has reverted. A block would not be

@@ -37,6 +37,6 @@ func (s *State) rejoin(r *rollout.Rollout, id fleet.HostID, rec Record) error {
 	if whole := r.Phase == rollout.PhaseReverted; whole || !Undone(r) && len(h.WithdrawnOf(r, x.Pick)) > 0 {
 		s.orderUndo(r, id, whole)
 	}
-	s.allowed++
+	s.invalidatePlans()
 	return nil
 }

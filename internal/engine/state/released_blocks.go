@@ -89,7 +89,7 @@ func (s *State) applyReview(e UpdateEvent, at time.Time) error {
 			s.BadTargets[UpdateKey(e.Release)] = bad
 		}
 	}
-	s.allowed++
+	s.invalidatePlans()
 	if e.Select == "" {
 		review(s, Bad{})
 		return nil

@@ -98,10 +98,11 @@ func (s *State) applyRetire(id string, rec Record) error {
 		}
 	}
 	delete(s.rollouts, id)
+	delete(s.invalidated.rollouts, id)
 	s.RolloutIDs = slices.DeleteFunc(s.RolloutIDs, func(x string) bool { return x == id })
 	expired := r != nil && (len(r.Sets) > 0 || r.Policy.Target.PerHost())
 	if expired {
-		s.allowed++ // plans that refer to it are made anew
+		s.invalidatePlans() // plans that refer to it are made anew
 	}
 	for host, h := range s.hosts {
 		if h.Trouble != nil && h.Trouble.Rollout == id {

@@ -16,7 +16,7 @@ import (
 // controlRevert pauses, resumes or calls off a revert, and reports whether the command also applies to the rollout itself.
 // A resume does so only if one pause has stopped both, or if the revert has caused the rollout's hold.
 func (s *State) controlRevert(r *rollout.Rollout, c Command, at time.Time) (both bool) {
-	s.allowed++
+	s.invalidatePlans()
 	switch c.Verb {
 	case Pause:
 		r.PauseRevert(c.signature(), at)

@@ -80,7 +80,7 @@ func (s *State) noteWitness(r *rollout.Rollout, release packages.Release, f roll
 
 // queueRuling has the next record block an update, or revise its block, if the evidence calls for that.
 func (s *State) queueRuling(r *rollout.Rollout, release packages.Release, local bool) {
-	s.allowed++
+	s.invalidatePlans()
 	t, c := s.Updates.Of(release), Confirmed{Release: release, Rollout: r.ID}
 	old, blocked := s.blockIn(r, false, release)
 	if blocked && old.Ruling == nil {

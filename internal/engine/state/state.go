@@ -28,47 +28,34 @@ type State struct {
 	BadBundles map[bundle.Digest]Bad
 	// Trials are the live patches that any host was ever told to run, and until when the
 	// first one tries them for the others: see try.
-	Trials     map[bundle.Digest]time.Time
-	BadTargets map[string]Bad // targets that are no bundle, by their name: see TargetReverted
-	Tracked    []*Tracked     // oldest first
-	Standing   Policies
-	Updates    TrackRecords
-	Confirmed  []Confirmed
-	provenSets []ProvenSet     // oldest first; replaced, never changed
-	refreshes  []StoredRefresh // replaced, never changed
-	lifts      map[packages.Release]lift
-	accepted   acceptanceLog
-	approvals  approvalLog
-	retries    map[fleet.HostID]time.Time // when each host that was set aside is tried again; not stored
-	nextRetry  time.Time                  // the earliest of them, or zero if that is not known
-	allowed    int                        // how often something reverted was let back; not stored
-	proofs     map[string]Proof
-	firmware   []FirmwareBoot // oldest first; replaced, never changed
-	times      Table
-	normal     gate.Normal
-	outages    map[string]time.Time // see noteOutage
-	learned    int                  // how often what is expected of a class changed; not stored
-	touched    []HostChange         // see TakeChanges; not stored
-	shelf      policy.Shelf
-	limits     limitCache
-	ahead      Command // see Expect
+	Trials      map[bundle.Digest]time.Time
+	BadTargets  map[string]Bad // targets that are no bundle, by their name: see TargetReverted
+	Tracked     []*Tracked     // oldest first
+	Standing    Policies
+	Updates     TrackRecords
+	Confirmed   []Confirmed
+	provenSets  []ProvenSet     // oldest first; replaced, never changed
+	refreshes   []StoredRefresh // replaced, never changed
+	lifts       map[packages.Release]lift
+	accepted    acceptanceLog
+	approvals   approvalLog
+	retries     map[fleet.HostID]time.Time // when each host that was set aside is tried again; not stored
+	nextRetry   time.Time                  // the earliest of them, or zero if that is not known
+	invalidated invalidations
+	proofs      map[string]Proof
+	firmware    []FirmwareBoot // oldest first; replaced, never changed
+	times       Table
+	normal      gate.Normal
+	outages     map[string]time.Time // see noteOutage
+	learned     int                  // how often what is expected of a class changed; not stored
+	shelf       policy.Shelf
+	limits      limitCache
+	ahead       Command // see Expect
 
 	localBlocks LocalBlocks
 	troubled    []fleet.HostID            // see Troubled; not stored
 	scratch     bool                      // it is a copy for other blocks, and shares the rest with the real state
 	parsed      map[string]*policy.Policy // see TimedPolicies; not stored
-}
-
-// HostChange is a host that a record was about, as it is now.
-type HostChange struct {
-	ID   fleet.HostID
-	Host *Host
-}
-
-// Basis is what plans rest on besides hosts: once it changes, they are made anew.
-type Basis struct {
-	badBundles, badTargets, rollouts, allowed, requiring, canaries, abortedCrashes int
-	stopped                                                                        string
 }
 
 // New is the state before the first record.
@@ -109,19 +96,6 @@ func (s *State) Host(id fleet.HostID) Host {
 // Decided is what was decided for a host, nil if nothing was. The caller must not
 // change it.
 func (s *State) Decided(id fleet.HostID) *Host { return s.hosts[id] }
-
-// Basis is that of now. What was reverted only grows but for Allow, and the rollouts
-// that require a boot only become fewer unless there is a new one: counts are enough.
-func (s *State) Basis() Basis {
-	return Basis{len(s.BadBundles), len(s.BadTargets), s.Begun, s.allowed, len(s.RequireBoot()), s.activeCanaries(), s.abortedCrashes(), s.stoppedIDs()}
-}
-
-// TakeChanges are the hosts that records were about since it was called last.
-func (s *State) TakeChanges() []HostChange {
-	out := s.touched
-	s.touched = nil
-	return out
-}
 
 // Learned is how often what is expected of a class of hardware has changed.
 func (s *State) Learned() int { return s.learned }
@@ -188,7 +162,7 @@ func (s *State) host(id fleet.HostID) *Host {
 		h = &Host{Generation: 1}
 		s.hosts[id] = h
 	}
-	s.touched = append(s.touched, HostChange{id, h})
+	s.invalidateHost(id, h)
 	return h
 }
 

@@ -246,7 +246,7 @@ func (s *State) noteComplete(r *rollout.Rollout, at time.Time) {
 	}
 	s.provePassed(r, at)
 	s.Updates.prune()
-	s.allowed++
+	s.invalidatePlans()
 }
 
 // provePassed offers the updates that have passed their canary in a rollout as proofs.
@@ -279,7 +279,7 @@ func (s *State) noteClaim(r *rollout.Rollout, release packages.Release, f rollou
 	case t.Own(r).Confirmed() && !s.UpdateBlockedFor(r, release) && !slices.Contains(s.Confirmed, own):
 		s.Confirmed = append(s.Confirmed, own)
 	}
-	s.allowed++
+	s.invalidatePlans()
 }
 
 func (t *TrackRecord) addClaim(f rollout.Finding) {

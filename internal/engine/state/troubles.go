@@ -169,7 +169,7 @@ func (s *State) judgeUndo(r *rollout.Rollout, e UpdateEvent, rec Record) {
 	h := s.host(e.Host)
 	x := h.Trouble
 	s.setTrouble(e.Host, h, nil)
-	s.allowed++
+	s.invalidatePlans()
 	if x.Test.Evidence.Passed {
 		r.NoteRecovered(e.Host)
 	}
@@ -203,7 +203,7 @@ func (m *updateMove) followTest(id fleet.HostID, h *Host, act *Act) {
 		if c, canary := m.r.TakeCanary(id); canary {
 			c.Until, c.Interrupted = time.Time{}, m.at
 			m.r.Canaries = append(m.r.Canaries, c)
-			m.s.allowed++
+			m.s.invalidatePlans()
 		}
 	} else if !m.To.Acting() && act.WayBack && (act.Packages.Only == "" || h.Trouble.Test.Partial) && h.Trouble.Test.Ended.IsZero() {
 		x := *h.Trouble

@@ -1,6 +1,8 @@
 package tally
 
 import (
+	"iter"
+
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 )
@@ -22,11 +24,11 @@ func CountCoverage(t *index.Moment, r *rollout.Rollout) *Count {
 	return &Count{counter: newCounter(t, r, forCoverage), lacks: lackGroups{}}
 }
 
-// Add counts a range of t.Index.Hosts. It does nothing if c is nil.
-func (c *Count) Add(t *index.Moment, from, to int32) {
+// Add counts some hosts of t.Index. It does nothing if c is nil.
+func (c *Count) Add(t *index.Moment, hosts iter.Seq2[int32, *index.Host]) {
 	if c != nil {
 		c.counter.t, c.counter.p = t, t.Planner(c.counter.r)
-		c.counter.add(&c.sum, c.lacks, from, to)
+		c.counter.add(&c.sum, c.lacks, hosts)
 	}
 }
 

@@ -1,8 +1,6 @@
 package tally
 
 import (
-	"slices"
-
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
@@ -19,8 +17,8 @@ func Finished(t *index.Moment, r *rollout.Rollout) bool {
 		return !r.AnyActing()
 	}
 	c := newCounter(t, r, forResult)
-	for i := range t.Index.Hosts {
-		if c.standing(int32(i)).underway {
+	for i := range t.Index.All() {
+		if c.standing(i).underway {
 			return false
 		}
 	}
@@ -29,7 +27,7 @@ func Finished(t *index.Moment, r *rollout.Rollout) bool {
 
 // AwaitsReports reports whether a result would count hosts that may be offline, because the server has only just started.
 func AwaitsReports(t *index.Moment, r *rollout.Rollout) bool {
-	return r.Phase == rollout.PhaseComplete && slices.ContainsFunc(t.Index.Hosts, func(x index.Host) bool {
+	return r.Phase == rollout.PhaseComplete && t.Index.Any(func(x *index.Host) bool {
 		return x.Status.Unheard && !inventory.Quiet(r, x.Status, t.Now) && r.Policy.Select.Matches(x.Status.Labels)
 	})
 }

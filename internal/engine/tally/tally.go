@@ -3,6 +3,7 @@ package tally
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
@@ -92,12 +93,12 @@ type standing struct {
 
 func (c *counter) tally() Tally {
 	out, lacks := Tally{}, lackGroups{}
-	c.add(&out, lacks, 0, int32(len(c.t.Index.Hosts)))
+	c.add(&out, lacks, c.t.Index.All())
 	return c.total(out, lacks)
 }
 
-func (c *counter) add(out *Tally, lacks lackGroups, from, to int32) {
-	for i := from; i < to; i++ {
+func (c *counter) add(out *Tally, lacks lackGroups, hosts iter.Seq2[int32, *index.Host]) {
+	for i, x := range hosts {
 		at := c.standing(i)
 		switch {
 		case at.outside:
@@ -105,9 +106,9 @@ func (c *counter) add(out *Tally, lacks lackGroups, from, to int32) {
 		case !at.counts:
 		case at.why.text != "":
 			out.Of++
-			lacks.add(c.t.Index.Hosts[i].Status.ID, at.why)
+			lacks.add(x.Status.ID, at.why)
 			out.Underway += oneIf(at.underway)
-			out.Failed += oneIf(Failure(at.why.code) || downIn(c.r, &c.t.Index.Hosts[i]))
+			out.Failed += oneIf(Failure(at.why.code) || downIn(c.r, x))
 			out.Reverted += oneIf(at.why.code == reason.HostReverted)
 		case at.offline:
 			out.Of++
@@ -116,7 +117,7 @@ func (c *counter) add(out *Tally, lacks lackGroups, from, to int32) {
 			out.Of++
 			out.Have++
 			out.Newer += oneIf(at.newer)
-			out.Unchanged += oneIf(!changedBy(c.r, c.t.Index.Hosts[i].Decided))
+			out.Unchanged += oneIf(!changedBy(c.r, x.Decided))
 		}
 	}
 }

@@ -74,8 +74,7 @@ func wholeUndo(t *index.Moment, r *rollout.Rollout) *Undo {
 	for i := range r.Waves {
 		u.Done += r.History(i)[rollout.Reverted]
 	}
-	for i := range t.Index.Hosts {
-		x := &t.Index.Hosts[i]
+	for _, x := range t.Index.All() {
 		h := x.Decided
 		if h == nil || h.Gone != "" {
 			continue
@@ -112,8 +111,7 @@ func namedUndo(t *index.Moment, r *rollout.Rollout) *Undo {
 		return u
 	}
 	concerned := map[packages.Pick]bool{}
-	for i := range t.Index.Hosts {
-		x := &t.Index.Hosts[i]
+	for _, x := range t.Index.All() {
 		_, queued := r.Undoing[x.Status.ID]
 		install, pending := x.Decided.InstallOf(r.ID), queued || calledOff || x.Decided.In(r.ID).Phase == rollout.Reverting
 		if install == nil || !pending || x.Decided.Gone != "" || x.Decided.SkipsRevert(r) {

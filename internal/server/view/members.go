@@ -122,13 +122,13 @@ func (x Roster) leftOut(id fleet.HostID) *eligible.Blocker {
 	if h := x.State.Decided(id); len(x.Rollout.Sets) == 0 || x.Rollout.Phase.Ending() || h == nil || len(h.Rejected) == 0 {
 		return nil
 	}
-	return x.View.At(x.State, x.Now).Planner(x.Rollout).LeftOut(x.View.Host(id))
+	return x.View.Read(x.State, x.Now).Planner(x.Rollout).LeftOut(x.View.Host(id))
 }
 
 // resolveWaiting tells the hosts that wait for an open rollout from those that it no longer waits for.
 func (x Roster) resolveWaiting() amendment {
 	r, complete := x.Rollout, x.Rollout.Phase == rollout.PhaseComplete
-	planner, position := x.View.At(x.State, x.Now).Planner(r), tally.Positions(x.State, r)
+	planner, position := x.View.Read(x.State, x.Now).Planner(r), tally.Positions(x.State, r)
 	return func(m api.RolloutHost) api.RolloutHost {
 		id := fleet.HostID(m.ID)
 		if complete { // a later rollout may have taken the host since

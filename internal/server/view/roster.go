@@ -58,7 +58,7 @@ func (x Roster) All() Members {
 		return x.former()
 	}
 	return func(yield func(api.RolloutHost, fleet.Labels) bool) {
-		hosts := x.View.At(x.State, now).Index.Hosts
+		hosts := x.View.Read(x.State, now).Index.Hosts
 		for _, id := range x.Part.ids {
 			i, enrolled := x.View.Place(id)
 			if !enrolled {
@@ -94,7 +94,7 @@ func (x Roster) ExplainWait(m *api.RolloutHost) bool {
 	if e := explain.Explain(x.State, x.View, fleet.HostID(m.ID), now); e.Rollout == r.ID {
 		m.Wave, m.Reason, m.Code = e.Wave, e.Reason, string(e.Code)
 	} else if r.Phase == rollout.PhaseRunning { // a later one wants it too
-		b := explain.WaitOf(x.View.At(x.State, now), r, fleet.HostID(m.ID))
+		b := explain.WaitOf(x.View.Read(x.State, now), r, fleet.HostID(m.ID))
 		m.Reason, m.Code = b.Reason, string(b.Code)
 	}
 	return true

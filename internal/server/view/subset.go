@@ -49,7 +49,7 @@ func (x Roster) in(s Subset) func(api.RolloutHost) bool {
 			return rollout.HostPhase(m.Phase).Exposed() || reason.Code(m.Code) == reason.AlreadyApplied
 		}
 	case (s == Having || s == Targeted) && !r.Phase.Ending():
-		progress := tally.Progress(x.View.At(x.State, x.Now), r)
+		progress := tally.Progress(x.View.Read(x.State, x.Now), r)
 		return func(m api.RolloutHost) bool {
 			i, placed := x.View.Place(fleet.HostID(m.ID))
 			if !placed {
