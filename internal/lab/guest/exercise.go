@@ -177,13 +177,13 @@ func (e exercise) loadModules(context.Context) error {
 		if err != nil {
 			return err
 		}
-		err = unix.FinitModule(int(f.Fd()), "", 0)
+		err = uninterrupted(func() error { return unix.FinitModule(int(f.Fd()), "", 0) })
 		f.Close()
 		if errors.Is(err, unix.EEXIST) {
 			continue
 		}
 		if err == nil {
-			err = unix.DeleteModule(strings.TrimSuffix(filepath.Base(path), ".ko"), unix.O_NONBLOCK)
+			err = uninterrupted(func() error { return unix.DeleteModule(strings.TrimSuffix(filepath.Base(path), ".ko"), unix.O_NONBLOCK) })
 		}
 		if err != nil {
 			return fmt.Errorf("module %s: %w", path, err)
@@ -228,4 +228,14 @@ func readSome(path string) {
 	}
 	_, _ = unix.Read(fd, make([]byte, 16<<10))
 	_ = unix.Close(fd)
+}
+
+// uninterrupted repeats a call that a signal has ended. The Go runtime sends signals, and the kernel
+// does not restart a module call that waits behind the load of a large patch.
+func uninterrupted(call func() error) error {
+	for {
+		if err := call(); !errors.Is(err, unix.EINTR) {
+			return err
+		}
+	}
 }
