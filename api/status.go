@@ -156,6 +156,8 @@ type AlertLists struct {
 	Crashed int
 	// Late is the subjects of the needs concerned that are past their deadline.
 	Late []string
+	// OfNeeds is set if the alert was derived from the fixes that hosts lack.
+	OfNeeds bool
 	// Cause is what the condition follows from, as far as that is known.
 	Cause AlertCause
 }

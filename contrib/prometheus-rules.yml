@@ -165,3 +165,16 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: 'Rollout {{ $labels.rollout }} ({{ $labels.name }}) has waited a day for its error budget. Run `afloat rollout status {{ $labels.rollout }}` to see why.'
+      # These two cover the items of `afloat status` that have no rule above.
+      - alert: AfloatHostNeedsRepair
+        expr: afloat_attention_items{kind=~"revert-failed|out-of-rotation"} > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: 'A change has left hosts broken or out of service ({{ $labels.kind }}). Run `afloat status` to see which.'
+      - alert: AfloatAttentionItem
+        expr: afloat_attention_items{kind=~"silence-failed|keys-not-retired|advisory-refresh-failed|stale-advisory-data|identity-shared|quarantined|kernel-oops|host-unknown|hosts-cut-off|order-key-unknown|join-refused|rollout-reverted|agent-blocked|host-no-crash-detection|incomplete|target-blocked|approval-requested|unconfirmed-change|awaiting-bundle|cve-overdue|host-concern"} > 0
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Something needs an operator ({{ $labels.kind }}). Run `afloat status` to see what.'

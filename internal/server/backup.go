@@ -12,6 +12,7 @@ import (
 	"github.com/afloat-project/afloat/internal/server/backup"
 	"github.com/afloat-project/afloat/internal/server/cluster"
 	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/loop"
 	"github.com/afloat-project/afloat/internal/server/statedir"
 )
 
@@ -19,7 +20,7 @@ import (
 // so that all its parts are of one moment.
 type copying struct {
 	do   func(context.Context) error
-	done chan<- result[struct{}] // takes one without anybody waiting
+	done chan<- loop.Result[struct{}] // takes one without anybody waiting
 }
 
 // Backup is a whole state directory as one encrypted file, made while the server goes on. Of
@@ -31,8 +32,8 @@ func (s *Server) Backup(ctx context.Context, who audit.Actor, to backup.Recipien
 		return nil, fmt.Errorf("create backup: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	err = s.act(ctx, who, "server.backup", "", func() (string, error) {
-		done := make(chan result[struct{}], 1)
+	err = s.auditor.Act(ctx, who, "server.backup", "", func() (string, error) {
+		done := make(chan loop.Result[struct{}], 1)
 		c := copying{func(ctx context.Context) error {
 			return s.Reports.WithSaved(ctx, func() error {
 				return s.History.WithSaved(ctx, func() error {
@@ -43,7 +44,7 @@ func (s *Server) Backup(ctx context.Context, who audit.Actor, to backup.Recipien
 		if err := tell(ctx, s, func(o *owner) { o.copies, o.dirty = append(o.copies, c), true }); err != nil {
 			return "", err
 		}
-		if _, err := await(ctx, s, done); err != nil {
+		if _, err := loop.Await(ctx, s.Reader, done); err != nil {
 			return "", err
 		}
 		f, err = backup.Seal(dir, to)
@@ -61,7 +62,7 @@ func (o *owner) copy(ctx context.Context) bool {
 	o.copies = o.copies[1:]
 	o.request(ctx, func(ctx context.Context) func() error {
 		err := c.do(ctx)
-		c.done <- result[struct{}]{err: err}
+		c.done <- loop.Result[struct{}]{Err: err}
 		return func() error { return nil } // it is the asker's trouble
 	}, func() {})
 	return true

@@ -2,7 +2,7 @@ package server
 
 import (
 	"context"
-	"maps"
+	"errors"
 
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -35,26 +35,22 @@ func Leaders(cfg Config, node *cluster.ClusterNode, lead func(context.Context, *
 func (s *Server) reconciler() cluster.Reconciler {
 	return cluster.Reconciler{
 		DropKnown: func(ctx context.Context, hosts map[fleet.HostID]enrol.Registration, bundles map[bundle.Digest]store.BundleState) error {
-			return tell(ctx, s, func(o *owner) { o.dropKnown(hosts, bundles) })
+			return errors.Join(tell(ctx, s, func(o *owner) { o.hosts.DropKnown(hosts) }), s.DropKnownBundles(ctx, bundles))
 		},
 		ReloadHost: func(ctx context.Context, id fleet.HostID) error {
-			return s.changeHost(ctx, id, func(*enrol.Registration) {})
+			return s.ChangeHost(ctx, id, func(*enrol.Registration) {})
 		},
-		ReloadBundle: func(ctx context.Context, d bundle.Digest) error {
-			_, err := s.changeBundle(ctx, d, func(*store.CatalogEntry) {})
-			return err
-		},
+		ReloadBundle: s.ReloadBundle,
 	}
-}
-
-// dropKnown leaves what the owner knows otherwise, or not at all.
-func (o *owner) dropKnown(hosts map[fleet.HostID]enrol.Registration, bundles map[bundle.Digest]store.BundleState) {
-	maps.DeleteFunc(hosts, func(id fleet.HostID, r enrol.Registration) bool {
-		h := o.hosts[id]
-		return h != nil && h.reg.Mode == r.Mode && maps.Equal(h.reg.Labels, r.Labels) && h.reg.Revoked.Equal(r.Revoked) && h.reg.RevokedBy == r.RevokedBy && h.reg.Locked.Equal(r.Locked)
-	})
-	maps.DeleteFunc(bundles, func(d bundle.Digest, state store.BundleState) bool { return o.catalog[d].State == state })
 }
 
 // JoinAt returns where a host may join, as afloat-agent takes it.
 func (s *Server) JoinAt() string { return s.topology.JoinAt() }
+
+// KeepSessions keeps who is signed in to the pages, for the next server to lead.
+func (s *Server) KeepSessions(ctx context.Context, data []byte) error {
+	return s.topology.SaveSessions(ctx, s.lease, data)
+}
+
+// Sessions is what KeepSessions has kept, nil for nothing.
+func (s *Server) Sessions(ctx context.Context) ([]byte, error) { return s.topology.LoadSessions(ctx) }

@@ -1,9 +1,9 @@
-// Package server turns hosts' reports into their desired state.
+// Package server is the event loop, which turns hosts' reports into their desired state.
 //
-// Reports and commands go to one goroutine, the event loop. It decides (engine/control), stores the decision,
-// and only then signs new orders and notifies the hosts concerned. Everything durable is in the store, and
-// the memory is rebuilt from it at each start.
+// It loads the state (load.go), takes a message (owner.go), decides and stores the decision (turn.go), and only
+// then signs new orders and wakes the hosts concerned (orders.go). Everything durable is in the store, and the
+// memory is rebuilt from it at each start.
 //
-// Hosts share the parts of their reports that are equal (intern.go). Kernel logs that hosts send with
-// netconsole arrive here too (console.go).
+// Whatever has state and rules of its own is a subsystem in a package below this one. Those reach the loop
+// through package loop. services.go opens them.
 package server

@@ -13,7 +13,9 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/server/contact"
 	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/identity"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 
@@ -34,7 +36,7 @@ func newSkipping(t *testing.T) *skipping {
 func (s *skipping) restart() {
 	if s.running != nil {
 		polltest.Until(s.t, "stored reports", func() bool {
-			n, err := ask(s.t.Context(), s.Server, func(o *owner) (int, error) { return len(o.unsaved), nil })
+			n, err := ask(s.t.Context(), s.Server, func(o *owner) (int, error) { return o.hosts.Unsaved(), nil })
 			return err == nil && n == 0
 		})
 		_, err := s.store.Reports(s.t.Context()) // on the same connection, so after the writes
@@ -53,7 +55,7 @@ func (s *skipping) pass(d time.Duration, online ...fleet.HostID) {
 	_, err := s.Step(s.t.Context(), func(l Link) {
 		s.skipped.Add(int64(d))
 		for _, id := range online {
-			l.o.hosts[id].seen = s.clock.Now()
+			l.o.hosts.NoteSeen(l.o.hosts.Host(id), s.clock.Now())
 			l.o.view.Vouch(id, s.clock.Now())
 		}
 	}, func(Link) {})
@@ -90,7 +92,7 @@ func TestEphemeralHostIsRemoved(t *testing.T) {
 	s.wantHosts(steady, dead)
 	s.trail(t, "host.remove", func(r audit.Record) bool { return r.Target == string(brief) })
 
-	s.pass(keepRemoved+purgeEvery, steady)
+	s.pass(identity.KeepRemoved+identity.PurgeEvery, steady)
 	s.restart()
 	reports, err := s.store.Reports(t.Context())
 	if _, gone := s.store.Host(t.Context(), brief); !errors.Is(gone, store.ErrNotFound) || err != nil || len(reports) != 2 || len(s.store.Mended) > 0 {
@@ -106,7 +108,7 @@ func TestEphemeralHostMayReconnectAfterAnOutageOfTheServer(t *testing.T) {
 	s.restart()
 	s.pass(time.Minute)
 	s.wantHosts(brief)
-	s.pass(reconnectWithin)
+	s.pass(contact.ReconnectWithin)
 	s.wantHosts()
 }
 

@@ -93,13 +93,3 @@ func (o *owner) raised(epoch, to uint64, now time.Time, err error) error {
 	o.history.Epoch = epoch
 	return nil
 }
-
-// aheadTooOften says that a host claims ever higher generations than it was told:
-// each one would be a record in the log.
-func (o *owner) aheadTooOften(id fleet.HostID, generation uint64, now time.Time) bool {
-	if generation <= max(o.state.Desired(id).Generation, 1) || o.server.Quotas.Generations.Take(string(id), 1, now) {
-		return false
-	}
-	o.log.Warn("report ignored: the host keeps reporting order generations that the server never issued", "host", id, "generation", generation)
-	return true
-}

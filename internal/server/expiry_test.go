@@ -7,6 +7,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/identity"
 )
 
 func TestExpiringCredentialsNeedAttention(t *testing.T) {
@@ -50,7 +51,7 @@ func TestExpiringCredentialsNeedAttention(t *testing.T) {
 }
 
 func TestUnfinishedRotationNeedsAttention(t *testing.T) {
-	for age, alerts := range map[time.Duration]int{time.Hour: 0, retireWithin + time.Hour: 1} {
+	for age, alerts := range map[time.Duration]int{time.Hour: 0, identity.RetireWithin + time.Hour: 1} {
 		s := start(t, t.TempDir(), nil)
 		check(t, s.topology.Resources().SyncKeys(t.Context(), enrol.Rotate(time.Now().Add(-age))))
 		if got := s.CredentialAlerts(t.Context()); len(got) != alerts || alerts > 0 && got[0].Code != string(reason.KeysNotRetired) {

@@ -36,7 +36,8 @@ func (s *Server) Step(ctx context.Context, before, after func(Link)) (bool, erro
 		before(Link{o})
 		now, last := s.clock.Now(), o.history.Last
 		o.looked, o.dirty = now, true
-		for first := true; first || o.busy && o.held == ""; first = false {
+		for first := true; first || o.preparing || o.busy && o.held == ""; first = false {
+			o.preparing = false
 			if o.busy {
 				if err := o.holdDeciding((<-o.answers)(), now); err != nil {
 					return false, err
@@ -76,15 +77,7 @@ func (s *Server) RecordExposure(ctx context.Context) error {
 // SaveSimulated stores the reports and the ages of versions, as a real server does in the background.
 // Call it before a simulated server restarts.
 func (s *Server) SaveSimulated(ctx context.Context) error {
-	_, err := ask(ctx, s, func(o *owner) (_ struct{}, err error) {
-		for _, h := range o.hosts {
-			if err == nil && !h.told.IsZero() {
-				o.noteOffline(h, s.clock.Now())
-				err = o.store.SaveReport(o.lastReport(h))
-			}
-		}
-		return struct{}{}, err
-	})
+	_, err := ask(ctx, s, func(o *owner) (struct{}, error) { return struct{}{}, o.hosts.SaveAll(s.clock.Now()) })
 	return errors.Join(err, s.Updates.SaveFirstSeen(ctx))
 }
 
@@ -109,29 +102,29 @@ const FirstSession inventory.Session = 1
 // ReportFrom is Report for one of the machines that use an identity.
 func (l Link) ReportFrom(from inventory.Session, r wire.Report) {
 	_ = l.o.receive(r.Host, from, r, l.o.server.clock.Now()) // an unknown host is listed
-	delete(l.o.unsaved, r.Host)
+	l.o.hosts.SkipSave(r.Host)
 }
 
 // Ask stands for one machine's request for orders. It reports whether that machine may start them.
 func (l Link) Ask(id fleet.HostID, from inventory.Session) bool {
-	if !l.o.asked(id, from, l.o.server.clock.Now()) {
+	if !l.o.hosts.Asked(id, from, l.o.server.clock.Now()) {
 		return false
 	}
-	d := l.o.desired(l.o.hosts[id])
-	return d.Mode == fleet.ModeAct && l.o.permitted(d.Rollout, id)
+	d := l.o.Desired(l.o.hosts.Host(id))
+	return d.Mode == fleet.ModeAct && l.o.Permitted(d.Rollout, id)
 }
 
 // ProveEpoch stands for a host that shows an order of that epoch.
 func (l Link) ProveEpoch(epoch uint64) { l.o.prove(epoch) }
 
 // EnrollmentDigest returns the digest of an enrolled host's record, as its orders have it.
-func (l Link) EnrollmentDigest(id fleet.HostID) string { return l.o.recordDigest(l.o.hosts[id]) }
+func (l Link) EnrollmentDigest(id fleet.HostID) string { return l.o.recordDigest(l.o.hosts.Host(id)) }
 
 // Alive stands for all heartbeats of a host since the last Step.
 func (l Link) Alive(id fleet.HostID) {
-	h, now := l.o.hosts[id], l.o.server.clock.Now()
-	l.o.view.Given(id, h.seen, now)
-	h.seen = now
+	h, now := l.o.hosts.Host(id), l.o.server.clock.Now()
+	l.o.view.Given(id, h.Seen(), now)
+	l.o.hosts.NoteSeen(h, now)
 }
 
 // AliveUntil stands for a host's future heartbeats, so that Due does not expect it to go offline.
@@ -145,9 +138,9 @@ func (l Link) Pause(id fleet.HostID) { l.o.view.Lost(id, l.o.server.clock.Now())
 
 // Orders returns a host's orders without signatures, and the self-check that it owes.
 func (l Link) Orders(id fleet.HostID) (d wire.Desired, set *packages.Set, permit bool, check uint64) {
-	o, h := l.o, l.o.hosts[id]
-	d = o.desired(h)
-	return d, o.state.PackageSet(id), o.permitted(d.Rollout, id), h.check
+	o, h := l.o, l.o.hosts.Host(id)
+	d = o.Desired(h)
+	return d, o.state.PackageSet(id), o.Permitted(d.Rollout, id), h.PendingCheck()
 }
 
 // Refresh returns the refresh of its package lists that a host owes.
@@ -168,4 +161,4 @@ func (l Link) Engine() (*state.State, *index.View) { return l.o.state, l.o.view 
 func (l Link) Enrolled(id fleet.HostID) bool { return l.o.view.Host(id) != nil }
 
 // Manifest returns that of a bundle in the catalog.
-func (l Link) Manifest(d bundle.Digest) bundle.Manifest { return l.o.catalog[d].Manifest }
+func (l Link) Manifest(d bundle.Digest) bundle.Manifest { return l.o.view.Catalog[d].Manifest }

@@ -78,9 +78,9 @@ func (s *Server) Reconnect(b testing.TB) {
 	for _, batch := range batches {
 		s.inLoop(b, func(o *owner) {
 			for _, id := range batch {
-				r := o.hosts[id].status.Report
+				r := o.hosts.Host(id).Status().Report
 				r.Abilities = abilities
-				o.heard(id, r, s.clock.Now())
+				o.hosts.Heard(id, r, s.clock.Now())
 			}
 		})
 	}
@@ -91,7 +91,7 @@ func (s *Server) Reconnect(b testing.TB) {
 			<-tick.C
 			s.inLoop(b, func(o *owner) {
 				for _, id := range batches[next%len(batches)] {
-					o.beat(id, wire.Beat{Boot: o.hosts[id].status.Report.Boot}, s.clock.Now())
+					o.hosts.Beat(id, wire.Beat{Boot: o.hosts.Host(id).Status().Report.Boot}, s.clock.Now())
 				}
 			})
 		}
@@ -132,8 +132,8 @@ func (s *Server) joinAndReport(ctx context.Context, token wire.Token, name strin
 	}
 	return tell(ctx, s, func(o *owner) {
 		r := wire.Report{Version: wire.Version, Host: reply.Host, Seq: 1, Boot: "b", Kernel: testKernel, Mode: fleet.ModeAct, Phase: wire.PhaseIdle}
-		o.heard(r.Host, r, s.clock.Now())
-		o.turns.of(r.Host, o.hosts, s.clock.Now())
+		o.hosts.Heard(r.Host, r, s.clock.Now())
+		o.hosts.FallbackTurn(r.Host, s.clock.Now())
 	})
 }
 

@@ -10,13 +10,14 @@ import (
 
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/contact"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 // wanted says whether the server asks the host for its list of modules.
 func (g *guest) wanted(t *testing.T) bool {
 	t.Helper()
-	m, err := g.nc.RequestMsg(&nats.Msg{Subject: wire.OrdersSubject(g.id), Header: nats.Header{wire.HeaderProtocol: {"2"}}}, AskAgain)
+	m, err := g.nc.RequestMsg(&nats.Msg{Subject: wire.OrdersSubject(g.id), Header: nats.Header{wire.HeaderProtocol: {"2"}}}, contact.AskAgain)
 	if err != nil {
 		t.Fatal(err)
 	}

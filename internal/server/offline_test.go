@@ -10,6 +10,8 @@ import (
 	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/server/loop"
+	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 func TestStatusShowsAdmittedHostAsOffline(t *testing.T) {
@@ -18,9 +20,9 @@ func TestStatusShowsAdmittedHostAsOffline(t *testing.T) {
 	id, err := s.Command(t.Context(), operator, state.Command{Verb: state.Start, Policy: "name: p\ntarget: {live: p}\nwaves: [{size: 100%}]\n"})
 	check(t, err)
 	memberAfter := func(d time.Duration) api.RolloutHost {
-		m, err := look(t.Context(), s.Server, func(o *owner) (api.RolloutHost, error) {
-			x := o.roster(id, s.clock.Now().Add(d))
-			x.Part = x.Parts(hostsPerStep)[0]
+		m, err := ask(t.Context(), s.Server, func(o *owner) (api.RolloutHost, error) {
+			x := view.Roster{State: o.state, View: o.view, Rollout: o.state.Rollout(id), Now: s.clock.Now().Add(d)}
+			x.Part = x.Parts(loop.HostsPerStep)[0]
 			for m := range x.All() {
 				x.ExplainWait(&m)
 				return m, nil

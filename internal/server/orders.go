@@ -16,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/contact"
 )
 
 // onOrders answers a host that asks what it should be.
@@ -26,15 +27,15 @@ func (s *Server) onOrders(ctx context.Context, id fleet.HostID, m *nats.Msg) {
 	orders, err := s.ordersOf(ctx, id, protocol, func(o *owner) (wire.Orders, error) {
 		o.prove(proven)
 		o.noteUsage(id, usage, now)
-		if o.hosts[id] == nil {
-			return wire.Orders{}, o.noteUnknown(id, "", now)
+		if o.hosts.Host(id) == nil {
+			return wire.Orders{}, o.unknown(id, "", now)
 		}
-		current := o.asked(id, sessionOf(id, m.Reply), now)
-		o.hosts[id].status.FallsBack = fallback
+		current := o.hosts.Asked(id, contact.SessionOf(id, m.Reply), now)
+		o.hosts.Host(id).Status().FallsBack = fallback
 		orders, err := o.orders(id, protocol, now)
 		if fallback && err == nil {
 			orders.Fallback = o.fallbackOf(id)
-			orders.Fallback.Turn = o.turns.of(id, o.hosts, now)
+			orders.Fallback.Turn = o.hosts.FallbackTurn(id, now)
 		}
 		if !current { // it may be a copy of the host
 			orders.Permit = nil
@@ -93,14 +94,14 @@ func answer(m *nats.Msg, data []byte) error {
 // orders signs what one host, which speaks that protocol, should be, as the
 // acknowledged state says it.
 func (o *owner) orders(id fleet.HostID, protocol int, now time.Time) (wire.Orders, error) {
-	h := o.hosts[id]
-	if h == nil || !h.reg.Revoked.IsZero() {
+	h := o.hosts.Host(id)
+	if h == nil || !h.Enrolled() {
 		return wire.Orders{}, fmt.Errorf("unknown host %s", id)
 	}
-	h.seen = now
-	d := o.desired(h)
-	unverifiable := eligible.PredatesRotation(o.view.Inventory, &h.status.Report, protocol, d.Live) && o.state.UnderWay(o.state.Decided(id))
-	if unverifiable || protocol < o.catalog[d.Live].Manifest.MinProtocol() { // the agent was downgraded after its admission
+	o.hosts.NoteSeen(h, now)
+	d := o.Desired(h)
+	unverifiable := eligible.PredatesRotation(o.view.Inventory, &h.Status().Report, protocol, d.Live) && o.state.UnderWay(o.state.Decided(id))
+	if unverifiable || protocol < o.view.Catalog[d.Live].Manifest.MinProtocol() { // the agent was downgraded after its admission
 		d.Live, d.Mode = "", fleet.ModeObserve
 	}
 	if protocol < wire.ChecksProtocol && d.NeedsChecks() && o.state.Decided(id).Phase.Acting() { // it would ignore them
@@ -116,12 +117,12 @@ func (o *owner) orders(id fleet.HostID, protocol int, now time.Time) (wire.Order
 		return wire.Orders{}, err
 	}
 	var permit *wire.Signed
-	if o.mayLeave(d) && o.permitted(d.Rollout, id) {
+	if o.MayLeave(d) && o.Permitted(d.Rollout, id) {
 		permit, err = o.permit(d.Rollout, now)
 	}
-	return wire.Orders{Desired: signed, Permit: permit, Monitor: monitor, Lists: o.lists.Offered(protocol), Console: o.server.kernels.For(id), Watch: o.watches(id), Measure: o.meter.Order(id), Check: h.check, Refresh: o.refreshOrder(id, now),
-		Enrollment: o.recordDigest(h), Shared: h.status.Shared, History: o.server.History.Stored(id),
-		Packages: o.state.PackageSet(id), Upcoming: o.upcomingSet(id), Updates: o.view.Updates.Request(id, now), Installed: o.view.Updates.RequestInstalled(id, now), Origins: true, Spread: o.server.ReconnectSpread(len(o.view.ByID)), Servers: o.server.topology.Others(h.status.Labels), Modules: o.modules.Lacks(id, h.status.Report.Modules.Digest, now)}, err
+	return wire.Orders{Desired: signed, Permit: permit, Monitor: monitor, Lists: o.shelf.Offered(protocol), Console: o.server.kernels.For(id), Watch: o.watches(id), Measure: o.meter.Order(id), Check: h.PendingCheck(), Refresh: o.refreshOrder(id, now),
+		Enrollment: o.recordDigest(h), Shared: h.Status().Shared, History: o.server.History.Stored(id),
+		Packages: o.state.PackageSet(id), Upcoming: o.upcomingSet(id), Updates: o.view.Updates.Request(id, now), Installed: o.view.Updates.RequestInstalled(id, now), Origins: true, Spread: o.server.ReconnectSpread(len(o.view.ByID)), Servers: o.server.topology.Others(h.Status().Labels), Modules: o.hosts.LacksModules(h, now)}, err
 }
 
 // upcomingSet returns the set that a host should download ahead, or nil. A message has room for only one set.
@@ -136,14 +137,12 @@ func (o *owner) upcomingSet(id fleet.HostID) *packages.Set {
 // three or so of a small fleet.
 func (o *owner) watches(id fleet.HostID) bool {
 	const few, share = 3, 0.01
-	return float64(plan.Order("watch", id))/math.MaxUint64 < max(share, few/float64(len(o.hosts)))
+	return float64(plan.Order("watch", id))/math.MaxUint64 < max(share, few/float64(o.hosts.Len()))
 }
 
-// nudge wakes hosts so that they ask.
-func (o *owner) nudge(ids ...fleet.HostID) {
-	for _, id := range ids {
-		if err := o.server.fleet.Publish(wire.NudgeSubject(id), nil); err != nil {
-			o.log.Warn("cannot notify the host that its desired state changed", "host", id, "err", err)
-		}
-	}
+func (o *owner) recordDigest(h *contact.Host) string {
+	return o.hosts.RecordDigest(h, o.server.identity.Keys().Newest().OrderKey)
 }
+
+// MayLeave implements loop.Server.
+func (o *owner) MayLeave(d wire.Desired) bool { return o.server.MayLeave(d) }

@@ -273,9 +273,8 @@ func (s *Server) joins(t *testing.T, i int) time.Duration {
 	var before, after time.Duration
 	err := tell(t.Context(), s, func(o *owner) {
 		before = threadTime(t)
-		o.hosts[id] = &host{reg: enrol.Registration{Host: id, Name: "late", Labels: fleet.Labels{"env": "prod"}, Mode: fleet.ModeAct}}
-		o.enrol(o.hosts[id])
-		o.heard(id, wire.Report{Version: wire.Version, Host: id, Seq: 1, Boot: "b", Kernel: testKernel, Mode: fleet.ModeAct, Phase: wire.PhaseIdle}, time.Now())
+		o.hosts.Set(enrol.Registration{Host: id, Name: "late", Labels: fleet.Labels{"env": "prod"}, Mode: fleet.ModeAct})
+		o.hosts.Heard(id, wire.Report{Version: wire.Version, Host: id, Seq: 1, Boot: "b", Kernel: testKernel, Mode: fleet.ModeAct, Phase: wire.PhaseIdle}, time.Now())
 	})
 	for until := time.Now().Add(time.Second); err == nil && time.Now().Before(until); time.Sleep(50 * time.Millisecond) {
 		err = tell(t.Context(), s, func(*owner) { after = threadTime(t) })

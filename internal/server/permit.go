@@ -45,7 +45,7 @@ func (o *owner) permit(rollout string, now time.Time) (*wire.Signed, error) {
 	return &signed, nil
 }
 
-// permitted reports whether a host may start what a rollout has ordered.
-func (o *owner) permitted(rollout string, id fleet.HostID) bool {
-	return rollout != "" && o.sharedSince(id).IsZero() && o.held == "" && o.server.Stopped() == nil && o.state.PermitsHost(rollout, id)
+// Permitted reports whether a host may start what a rollout has ordered.
+func (o *owner) Permitted(rollout string, id fleet.HostID) bool {
+	return rollout != "" && o.hosts.SharedSince(id).IsZero() && o.held == "" && o.server.Stopped() == nil && o.state.PermitsHost(rollout, id)
 }

@@ -9,12 +9,13 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/loop"
 	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 func TestPanicInQueryFailsOnlyThatQuery(t *testing.T) {
 	s := start(t, t.TempDir(), nil)
-	_, err := look(t.Context(), s.Server, func(*owner) (int, error) { panic("boom") })
+	_, err := loop.Look(t.Context(), s.Reader, func(*loop.Fleet) (int, error) { panic("boom") })
 	if err == nil || !strings.Contains(err.Error(), "internal error: boom") {
 		t.Errorf("err = %v", err)
 	}

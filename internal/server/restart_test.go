@@ -36,7 +36,7 @@ func TestHostsGetTimeToReconnectAfterARestart(t *testing.T) {
 		t.Errorf("%d hosts are offline just after the start, want only the one that never reported", f.Fleet.Silent)
 	}
 	later := s.clock.Now().Add(inventory.OfflineAfter + time.Second)
-	offline, err := look(t.Context(), s.Server, func(o *owner) (bool, error) { return o.offline(o.hosts[g.id], later), nil })
+	offline, err := ask(t.Context(), s.Server, func(o *owner) (bool, error) { return o.hosts.Host(g.id).Offline(later), nil })
 	check(t, err)
 	if !offline {
 		t.Error("a host that does not reconnect never counts as offline")

@@ -1,9 +1,7 @@
 package server
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -13,7 +11,6 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
-	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 // SuspendedByRestore is stored with each policy that a restore suspends, and identifies it. It must not change.
@@ -31,7 +28,7 @@ func (s *Server) AwaitRestore(ctx context.Context) (err error) {
 func (o *owner) loadRestored(ctx context.Context) error {
 	mark, err := o.server.dir.Restored()
 	if err == nil {
-		err = o.server.loadRestoreHistory(ctx, mark)
+		err = o.server.LoadRestoreHistory(ctx, mark)
 	}
 	if o.restored = mark.At; err != nil || o.restored.IsZero() {
 		return err
@@ -42,67 +39,11 @@ func (o *owner) loadRestored(ctx context.Context) error {
 	}
 	err = o.server.recorder.Record(ctx, audit.Entry{Who: audit.ServerActor(), What: "server.restore", Outcome: audit.Done, Key: "restore/" + o.restored.Format(time.RFC3339Nano), Reason: why})
 	if err == nil && mark.RevokeCredentials {
-		err = o.server.revokeCredentials(ctx, mark.At)
+		err = o.server.RevokeCredentials(ctx, mark.At)
 	}
 	o.server.restoring.Store(err == nil)
 	if err == nil && mark.NoSuspend {
 		o.endRestore()
-	}
-	return err
-}
-
-// repeatRevocations revokes what the restore was told of. It runs before the hosts are loaded, and so
-// before any can connect. A start that is interrupted repeats the rest.
-func (s *Server) repeatRevocations(ctx context.Context) error {
-	mark, err := s.dir.Restored()
-	if err != nil {
-		return err
-	}
-	for _, h := range mark.Revoke.Hosts {
-		if err := s.revokeRestored(ctx, h); err != nil {
-			return err
-		}
-	}
-	for _, id := range mark.Revoke.Tokens {
-		if err := s.RevokeToken(ctx, audit.ServerActor(), id); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// revokeRestored is revokeForGood before the event loop runs.
-func (s *Server) revokeRestored(ctx context.Context, h enrol.Registration) error {
-	if stored, err := s.store.Host(ctx, h.Host); err == nil && stored.RevokedForGood() {
-		return nil
-	}
-	// The time is now, because NATS refuses only the credentials that were issued before it.
-	h.Revoked, h.RevokedBy = s.clock.Wall().UTC(), cmp.Or(h.RevokedBy, enrol.ByOperator)
-	return s.act(ctx, audit.ServerActor(), "host.revoke", string(h.Host), func() (string, error) {
-		if _, err := s.store.AddHost(ctx, h); err != nil {
-			return "", err
-		}
-		return "the restore repeated a revocation that its backup lacks", s.store.ChangeHost(ctx, h.Host, func(r enrol.Registration) (enrol.Registration, error) {
-			r.Revoke(h.RevokedBy, h.Revoked)
-			return r, nil
-		})
-	})
-}
-
-// revokeCredentials revokes the API keys and join tokens that were created before a time.
-func (s *Server) revokeCredentials(ctx context.Context, before time.Time) error {
-	keys, keysErr := s.store.AllAccess(ctx)
-	tokens, tokensErr := s.store.Tokens(ctx)
-	err := errors.Join(keysErr, tokensErr)
-	for _, k := range keys {
-		if err == nil && !k.Revoked && k.Created.Before(before) {
-			err = s.RevokeAccess(ctx, audit.ServerActor(), k.ID)
-		}
-	}
-	for _, t := range tokens { // FleetLock hosts keep using a token that has expired
-		if err == nil && !t.Revoked && t.Created.Before(before) {
-			err = s.RevokeToken(ctx, audit.ServerActor(), t.ID)
-		}
 	}
 	return err
 }

@@ -6,7 +6,9 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/contact"
 	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/identity"
 )
 
 func (s *skipping) renewWithRecord(g *guest) error {
@@ -31,7 +33,7 @@ func (s *skipping) wantListed(g *guest, cause string) {
 func TestHostThatAnEarlierReleaseRemovedIsListed(t *testing.T) {
 	s := newSkipping(t)
 	g := s.join(t, enrol.TokenOptions{Ephemeral: time.Hour})
-	check(t, s.changeHost(t.Context(), g.id, func(r *enrol.Registration) { r.Revoked = time.Now() }))
+	check(t, s.ChangeHost(t.Context(), g.id, func(r *enrol.Registration) { r.Revoked = time.Now() }))
 	s.wantListed(g, api.UnknownRemoved)
 	_, err := s.AdmitHosts(t.Context(), operator, api.AdmitHostsRequest{All: true})
 	check(t, err)
@@ -44,7 +46,7 @@ func TestRecordOfAPurgedHostAdmitsNobody(t *testing.T) {
 	g := s.join(t, enrol.TokenOptions{Ephemeral: time.Hour})
 	_, err := s.RevokeHost(t.Context(), operator, string(g.id), "stolen", true)
 	check(t, err)
-	s.pass(keepRemoved + purgeEvery)
+	s.pass(identity.KeepRemoved + identity.PurgeEvery)
 	s.wantListed(g, api.UnknownRecordExpired)
 	s.wantSkippedByAdmitAll()
 }
@@ -53,7 +55,7 @@ func TestHostThatAnEarlierReleaseRevokedIsNotAdmittedWithAll(t *testing.T) {
 	s := newSkipping(t)
 	g := s.join(t, enrol.TokenOptions{Ephemeral: time.Hour})
 	var token string
-	check(t, s.changeHost(t.Context(), g.id, func(r *enrol.Registration) { r.Revoked, token = time.Now(), r.Token }))
+	check(t, s.ChangeHost(t.Context(), g.id, func(r *enrol.Registration) { r.Revoked, token = time.Now(), r.Token }))
 	check(t, s.RevokeToken(t.Context(), operator, token))
 	s.wantListed(g, api.UnknownRevoked)
 	s.wantSkippedByAdmitAll()
@@ -75,8 +77,8 @@ func TestReturnedHostIsNotPurged(t *testing.T) {
 	s.wantHosts()
 	check(t, s.renewWithRecord(g))
 	s.pass(time.Minute) // it has the time to connect
-	s.pass(keepRemoved+purgeEvery, g.id)
-	s.pass(reconnectWithin+time.Second, g.id)
+	s.pass(identity.KeepRemoved+identity.PurgeEvery, g.id)
+	s.pass(contact.ReconnectWithin+time.Second, g.id)
 	if _, err := s.store.Host(t.Context(), g.id); err != nil {
 		t.Error(err)
 	}

@@ -5,13 +5,10 @@ import (
 	"reflect"
 	"slices"
 	"testing"
-	"time"
 
-	"github.com/afloat-project/afloat/internal/base/polltest"
 	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/state"
-	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 // Counting in parts gives the figures of one pass, also if the fleet or the rollout changes between the parts.
@@ -29,11 +26,12 @@ func TestCountInParts(t *testing.T) {
 		change func()
 	}{
 		{"nothing", func() {}},
-		{"positions shift", func() { o.view.Forget(hostN(0)) }},
+		{"a host is revoked", func() { o.view.Forget(hostN(0)) }},
 		{"the ends of a later part are revoked", func() { o.view.Forget(hostN(8)); o.view.Forget(hostN(14)) }},
 		{"another phase", func() { do(state.Command{Verb: state.Pause, By: "admin", Rollout: "r1", Reason: "test"}) }},
 	} {
 		var count explain.StatusCount
+		o.view.At(o.state, now)
 		for i, part := range slices.Collect(slices.Chunk(o.view.Hosts(), 7)) {
 			if i == 1 {
 				c.change()
@@ -55,26 +53,4 @@ func TestCountInParts(t *testing.T) {
 	if !going || !reflect.DeepEqual(got, want) {
 		t.Errorf("the input of the forecast:\ngot  %+v\nwant %+v", got, want)
 	}
-}
-
-func TestLargeFleetIsNumberedBesideTheLoop(t *testing.T) {
-	hosts, now := map[fleet.HostID]*host{}, time.Now()
-	for i := range hostsPerStep + 1 {
-		h := &host{}
-		h.reg.Host, h.reg.Name = hostN(i), fmt.Sprintf("%05d", hostsPerStep-i)
-		hosts[h.reg.Host] = h
-	}
-	var turns, prepared fallbackTurns
-	prepared.prepare(hosts, now)
-	for _, started := range []*fallbackTurns{&turns, &prepared} {
-		if turn := started.of(hostN(0), hosts, now); turn != hostsPerStep+1 {
-			t.Fatalf("after a start, the host with the last name has turn %d", turn)
-		}
-	}
-	turns.sorted = make(chan map[fleet.HostID]uint32, 1) // a sort that has not finished
-	if turn := turns.of(hostN(0), hosts, now.Add(time.Hour)); turn != hostsPerStep+1 {
-		t.Errorf("during a sort, the host has turn %d instead of its old one", turn)
-	}
-	hosts[hostN(0)].reg.Name = "0"
-	polltest.Until(t, "the renamed host's turn", func() bool { return prepared.of(hostN(0), hosts, now.Add(time.Hour)) == 1 })
 }

@@ -6,9 +6,6 @@ import (
 	"crypto/ed25519"
 	"fmt"
 	"log/slog"
-	"maps"
-	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,28 +13,32 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/afloat-project/afloat/internal/base/clock"
+	"github.com/afloat-project/afloat/internal/base/problem"
 	"github.com/afloat-project/afloat/internal/base/quota"
 	"github.com/afloat-project/afloat/internal/base/task"
-	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/engine/policy"
-	"github.com/afloat-project/afloat/internal/model/audit"
-	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/auditlog"
 	"github.com/afloat-project/afloat/internal/server/catalog"
 	"github.com/afloat-project/afloat/internal/server/cluster"
+	"github.com/afloat-project/afloat/internal/server/commands"
+	"github.com/afloat-project/afloat/internal/server/contact"
 	"github.com/afloat-project/afloat/internal/server/edge"
 	"github.com/afloat-project/afloat/internal/server/enrol"
 	"github.com/afloat-project/afloat/internal/server/hosthistory"
+	"github.com/afloat-project/afloat/internal/server/identity"
+	"github.com/afloat-project/afloat/internal/server/loop"
 	"github.com/afloat-project/afloat/internal/server/metrics"
 	"github.com/afloat-project/afloat/internal/server/notify"
 	"github.com/afloat-project/afloat/internal/server/outbound"
+	"github.com/afloat-project/afloat/internal/server/preview"
+	"github.com/afloat-project/afloat/internal/server/query"
+	"github.com/afloat-project/afloat/internal/server/replace"
 	"github.com/afloat-project/afloat/internal/server/reports"
 	"github.com/afloat-project/afloat/internal/server/statedir"
 	"github.com/afloat-project/afloat/internal/server/store"
-	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // Config of a server.
@@ -102,10 +103,23 @@ type Config struct {
 	strangers *quota.Meter
 }
 
+// RefusedError is a request that was understood and turned down.
+type RefusedError = problem.RefusedError
+
 // Server decides for the fleet. Open makes it, Run runs it, Close ends it. Of several
 // servers only the one that leads has it: see Leaders.
 type Server struct {
+	// What the web and the simulations call are the methods of these subsystems.
 	*edge.Edge
+	loop.Reader
+	*identity.Manager
+	*catalog.BundleService
+	*query.Service
+	*preview.Planner
+	*commands.Desk
+	*metrics.Watcher
+	*replace.Registry
+
 	// Queries limits read requests.
 	Queries edge.QueryThrottle
 	// Updates stores advisory data and the ages of package versions.
@@ -121,49 +135,27 @@ type Server struct {
 	topology cluster.Topology
 	cfg      Config
 	log      *slog.Logger
+	clock    *clock.Clock
 	dir      *statedir.Dir
 	identity *enrol.Identity
 	fleet    *nats.Conn // to the hosts
 	store    *store.Store
-	desk     *enrol.Desk
-	uses     *enrol.Uses
 	lease    *store.Lease
 	recorder *auditlog.Recorder
-	kernels  *Listener
-	meeting  sync.Mutex // held while a host without an agent is looked up, or let in
-	revoking sync.Mutex // held while NATS is told of those that no longer belong here
-	changing sync.Mutex // held while a host or a bundle changes, so that the owner hears of it in the store's order
-	// changingKey is held while an API key is changed, so that tightening it cannot undo its revocation.
-	changingKey sync.Mutex
-	sweeping    sync.Mutex // held during SweepHosts, guards purged
-	purged      time.Time  // when removed hosts were last deleted
-	owner       *owner
-	clock       *clock.Clock
-	deaf        atomic.Bool // hosts sent more than the server could take, since the last turn
-	etas        view.Cache[forecast[explain.Rest, explain.ETA]]
-	outlooks    view.Cache[forecast[explain.Owing, explain.Outlook]]
-	follows     map[string]*followed // by rollout: see follow
-	brake       *cluster.EmergencyStop
-	cves        atomic.Pointer[cve.Data]
-	briefing    atomic.Pointer[notify.Briefing]
-	exposure    *reports.Journal
-	shard       *cluster.Syncer
-	silences    silences
-	joining     joinOrder
+	auditor  auditlog.Auditor
+	kernels  *contact.Listener
+	brake    *cluster.EmergencyStop
+	exposure *reports.Journal
+	shard    *cluster.Syncer
 
-	work   chan func(*owner) // for the owner; unbuffered: whoever asks waits
-	ready  chan struct{}     // closed once hosts are answered
-	ending chan error        // see Ending
-	ended  chan struct{}     // closed when Run begins to end
+	owner   *owner
+	mailbox *loop.Mailbox
+	loop    loop.Writer
+	ready   chan struct{} // closed once hosts are answered
+	ending  chan error    // see Ending
 
-	legacySocket atomic.Bool // see SocketHasLegacyRights
-
-	lifetimes lifetimes
+	deaf      atomic.Bool // hosts sent more than the server could take, since the last turn
 	restoring atomic.Bool // see AwaitRestore
-
-	unknown     enrol.UnknownHosts
-	lastRestore restoreHistory // does not change after Open
-	readmitted  bool           // a host has returned since the last sweep; guarded by sweeping
 }
 
 // Open opens a standalone server: it makes the state directory ready, starts the embedded
@@ -184,73 +176,19 @@ func Open(ctx context.Context, cfg Config) (*Server, error) {
 func newServer(cfg Config, t cluster.Topology) *Server {
 	base := t.Resources()
 	s := &Server{Edge: base.Edge, topology: t, cfg: cfg, log: cfg.Log, dir: base.Dir, identity: base.Dir.Identity, fleet: base.Fleet, store: base.Store,
-		clock: cmp.Or(cfg.clock, clock.New()), follows: map[string]*followed{},
-		work: make(chan func(*owner)), ready: make(chan struct{}), ending: make(chan error, 1), ended: make(chan struct{})}
-	s.etas.Life, s.etas.Clock, s.outlooks.Life, s.outlooks.Clock = forecastLife, s.clock.Now, forecastLife, s.clock.Now
+		clock: cmp.Or(cfg.clock, clock.New()), ready: make(chan struct{}), ending: make(chan error, 1)}
+	s.mailbox = loop.NewMailbox(&s.Queries, s.clock, s.log)
+	s.loop = s.mailbox.Writer()
+	s.Reader = s.loop.Reader
 	s.shard = cluster.New(cluster.SyncerConfig{Shard: s.cfg.Shard, Board: s.cfg.Board, Identity: s.identity.Name(), Now: s.clock.Now, Log: s.log})
 	return s
-}
-
-// restore rebuilds what the owner keeps in memory.
-func (s *Server) restore(ctx context.Context, lease *store.Lease) (err error) {
-	s.lease = lease
-	if err := s.topology.Resources().SyncKeys(ctx, nil); err != nil {
-		return err
-	}
-	if s.kernels, err = Listen(s.cfg.Console, s.identity.OrdersKey().Seed(), s.log); err != nil {
-		return err
-	}
-	if s.brake, err = s.topology.OpenStop(ctx); err != nil {
-		return err
-	}
-	if err := s.store.SettleTokens(ctx); err != nil {
-		return err
-	}
-	if err := s.loadKeys(ctx); err != nil {
-		return err
-	}
-	if err := s.loadSocketRights(ctx); err != nil {
-		return err
-	}
-	if s.recorder, err = auditlog.Open(ctx, s.store.Audit, s.log); err != nil {
-		return err
-	}
-	if err := s.recorder.CheckHead(ctx, s.dir.Root); err != nil {
-		return err
-	}
-	if err := s.recorder.KeepIntents(ctx, s.dir.Root); err != nil {
-		return err
-	}
-	if err := s.tellRegistry(ctx); err != nil {
-		return err
-	}
-	s.History = hosthistory.New(hosthistory.Config{Files: s.store, Hosts: s, Clock: s.clock, Log: s.log, Retention: s.cfg.HistoryRetention, Epoch: lease.Epoch()})
-	s.owner, err = newOwner(ctx, s)
-	return err
-}
-
-// tellRegistry puts on record what the disk had lost of hosts, tokens and the like.
-func (s *Server) tellRegistry(ctx context.Context) error {
-	for _, bucket := range slices.Sorted(maps.Keys(s.store.Mended)) {
-		if err := s.tellMended(ctx, strings.ToLower(strings.TrimPrefix(bucket, "AFLOAT_")), s.store.Mended[bucket]); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// tellMended puts on record that the second copy had what the disk damaged.
-func (s *Server) tellMended(ctx context.Context, what string, entries int) error {
-	s.log.Error("repaired damaged data in the store from its second copy; check the disk", "what", what, "entries", entries)
-	return s.recorder.Record(ctx, audit.Entry{Who: audit.ServerActor(), What: "store.mended", Target: what, When: time.Now().UTC(), Outcome: audit.Done,
-		Reason: fmt.Sprintf("damaged on disk; entries restored from the second copy: %d", entries)})
 }
 
 // Run answers hosts until ctx ends or the lease is lost. It returns the cause.
 // Call it once.
 func (s *Server) Run(ctx context.Context) error {
 	ctx, stop := context.WithCancelCause(ctx)
-	context.AfterFunc(ctx, func() { close(s.ended) }) // Run waits for some who wait for the owner
+	context.AfterFunc(ctx, s.mailbox.End) // Run waits for some who wait for the owner
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer stop(nil)
@@ -260,13 +198,11 @@ func (s *Server) Run(ctx context.Context) error {
 	for _, w := range append(s.cfg.Witnesses, auditlog.OwnWitness(s.dir.Root)) {
 		wg.Go(func() { s.recorder.Testify(ctx, s.identity.OrdersKey, w) })
 	}
-	wg.Go(func() { task.Supervise(ctx, s.log, s.measure) })
-	wg.Go(func() { task.Supervise(ctx, s.log, s.measureErrorBudgets) })
-	wg.Go(func() { task.Supervise(ctx, s.log, s.keepSilences) })
+	wg.Go(func() { s.Watch(ctx) })
 	wg.Go(func() { task.Supervise(ctx, s.log, s.exposure.Run) })
 	wg.Go(func() { task.Supervise(ctx, s.log, s.Updates.Run) })
 	wg.Go(func() { task.Supervise(ctx, s.log, s.AdvisoryTimer.Run) })
-	wg.Go(func() { task.Supervise(ctx, s.log, s.sweepHosts) })
+	wg.Go(func() { task.Supervise(ctx, s.log, s.Manager.Run) })
 	wg.Go(func() { s.Feeds.Run(ctx) })
 	wg.Go(func() { task.Supervise(ctx, s.log, s.Reports.Run) })
 	wg.Go(func() { task.Supervise(ctx, s.log, s.History.Run) })
@@ -277,7 +213,7 @@ func (s *Server) Run(ctx context.Context) error {
 	wg.Go(func() { s.topology.Reconcile(ctx, s.reconciler()) })
 	if s.cfg.Shard != "" {
 		wg.Go(func() { s.syncShards(ctx) })
-		wg.Go(func() { s.followWithdrawals(ctx) })
+		wg.Go(func() { s.FollowWithdrawals(ctx) })
 	}
 	for _, to := range s.cfg.Notify {
 		wg.Go(func() {
@@ -309,8 +245,6 @@ func (s *Server) Run(ctx context.Context) error {
 // begin lets hosts in, or tells the other servers who leads now.
 func (s *Server) begin(ctx context.Context, wg *sync.WaitGroup) error {
 	defer close(s.ready)
-	s.desk = enrol.NewDesk(s.identity, s.store, s.uses, func(reg enrol.Registration) []string { return s.topology.NATSFor(s.labelsOf(reg)) })
-	s.desk.Repeatable = s.cfg.RepeatableIDs
 	return s.topology.Begin(ctx, wg, s.lease, s.recorder.Refused)
 }
 
@@ -326,3 +260,19 @@ func (s *Server) Close() {
 	s.kernels.Close()
 	s.topology.End()
 }
+
+// replaceHosts has the provider make the machines that rollouts want, until ctx ends.
+func (s *Server) replaceHosts(ctx context.Context) error {
+	if s.cfg.Provider == "" || s.cfg.clock != nil { // a simulation makes its own machines
+		return nil
+	}
+	if err := replace.MigrateJobs(ctx, s.dir.Root, s.lease.KeepJob); err != nil {
+		return fmt.Errorf("resume unfinished replacements: %w", err)
+	}
+	r := replace.Replacer{Fleet: s.Registry, Provider: replace.Program(s.cfg.Provider), Lease: s.lease, Log: s.log}
+	r.Run(ctx)
+	return nil
+}
+
+// PrivateMetrics reports whether /metrics requires an API key.
+func (s *Server) PrivateMetrics() bool { return s.cfg.PrivateMetrics }

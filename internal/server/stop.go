@@ -8,6 +8,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/server/cluster"
+	"github.com/afloat-project/afloat/internal/server/refusal"
 )
 
 // Stopped says by whose order everything is stopped, nil if it is not.
@@ -23,10 +24,10 @@ func (s *Server) StopAll(ctx context.Context, who audit.Actor, reason string) (a
 // ResumeAll lifts StopAll.
 func (s *Server) ResumeAll(ctx context.Context, who audit.Actor, why string) (api.StopResult, error) {
 	if s.Stopped() == nil {
-		return api.StopResult{}, refuse(reason.InvalidState, "to resume one rollout, run \"afloat rollout resume ID\"", "nothing to resume: no emergency stop is in effect")
+		return api.StopResult{}, refusal.New(reason.InvalidState, "to resume one rollout, run \"afloat rollout resume ID\"", "nothing to resume: no emergency stop is in effect")
 	}
 	if hold := s.storeHold(); hold != "" {
-		return api.StopResult{}, unrecordable("fleet.resume", hold)
+		return api.StopResult{}, refusal.Unrecordable("fleet.resume", hold)
 	}
 	return s.brakeBy(ctx, who, why, nil), nil
 }

@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -146,7 +147,7 @@ func TestStopAllWhileTheStoreHangs(t *testing.T) {
 	polltest.Until(t, "the first host", func() bool { return loaded(t, kernels) == 1 })
 
 	hung, release := make(chan struct{}), make(chan struct{})
-	go func() { s.work <- func(*owner) { close(hung); <-release } }() // as a write that never returns
+	go func() { _ = s.loop.Post(t.Context(), func() { close(hung); <-release }) }() // as a write that never returns
 	<-hung
 	h, err := s.StopAll(t.Context(), operator, "drill")
 	if err != nil || h.Told != 3 || h.Of != 3 || h.Unsaved != "" {
@@ -245,5 +246,23 @@ func stopHosts(t testing.TB, hosts int) {
 	asking.Wait()
 	if err != nil || h.Told != hosts {
 		t.Errorf("%+v, %v", h, err)
+	}
+}
+
+func TestStoppedHostsKeepTheirOwnOrders(t *testing.T) {
+	s := start(t, t.TempDir(), nil)
+	orders := []wire.Desired{
+		{Host: "h1", Generation: 1, Nonce: "a", Restart: "web"},
+		{Host: "h2", Generation: 2, Nonce: "b", Restart: "web"},
+		{Host: "h3", Generation: 2, Nonce: "c", Restart: "db"},
+	}
+	for _, d := range orders {
+		s.brake.Note("", d)
+	}
+	for _, want := range orders {
+		want.Mode = fleet.ModeObserve
+		if got, _ := s.brake.Halted(want.Host); !reflect.DeepEqual(got, want) {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
 	}
 }

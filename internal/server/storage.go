@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/afloat-project/afloat/api"
-	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/base/wait"
 	"github.com/afloat-project/afloat/internal/server/statedir"
 )
@@ -60,24 +58,6 @@ func (s *Server) storeHold() string {
 		return "cannot write to the store: " + err.Error()
 	}
 	return ""
-}
-
-// unrecordable is the refusal of a change whose audit record could not be written.
-func unrecordable(what, cause string) error {
-	return refuse(reason.ServerHeld, `free some space on the server's disk; the server then recovers by itself, and "afloat stop --all" works meanwhile`,
-		"%s is refused, because it cannot be recorded: %s", what, cause)
-}
-
-// writeFailures returns the places to which the server cannot write, and how many writes have failed.
-func (s *Server) writeFailures() (failing []api.WriteFailure, total uint64) {
-	current, total := s.store.Failures.Current(time.Now())
-	for _, f := range current {
-		failing = append(failing, api.WriteFailure{Place: f.Place, Error: f.Err.Error()})
-	}
-	if s.store.CopyFailed() {
-		failing = append(failing, api.WriteFailure{Place: "second copy", Error: "a write failed, so the copy is incomplete until the store is reopened"})
-	}
-	return failing, total
 }
 
 // watchedProgress is the place where notifiers save their progress, with its writes noted.

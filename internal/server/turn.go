@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/engine/state"
-	"github.com/afloat-project/afloat/internal/server/auditlog"
 	"github.com/afloat-project/afloat/internal/server/cluster"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
@@ -19,80 +17,6 @@ const (
 	snapshotEvery   = 1000
 	snapshotChanges = 500_000
 )
-
-// loadState rebuilds the state from the newest snapshot that is whole and the
-// events behind it, and begins this leader's epoch in the log.
-func (o *owner) loadState(ctx context.Context) error {
-	err := o.rebuild(ctx, o.store.Short)
-	if errors.Is(err, store.ErrLost) && !o.store.Short {
-		err = o.rebuild(ctx, true)
-	}
-	if err != nil {
-		return fmt.Errorf("rebuild state: %w", err)
-	}
-	for _, d := range o.pending { // what a crash kept out of the audit
-		for _, e := range auditlog.EntriesOf(d.seq, d.record) {
-			if err := o.server.recorder.Record(ctx, e); err != nil {
-				return err
-			}
-		}
-	}
-	o.pending = nil
-	if err := o.server.clock.Start(o.server.dir.Root, o.state.At()); err != nil {
-		return err
-	}
-	o.looked = o.server.clock.Now()
-	o.calendar.Ahead = o.server.clock.Ahead()
-	o.view.Dated(o.calendar)
-	o.view.Vague(o.server.clock.Since())
-	if o.history.Seen >= o.epoch { // the disk lost the record of the epochs, not the log
-		if o.epoch, err = o.server.lease.Raise(ctx, o.history.Seen); err != nil {
-			return err
-		}
-	}
-	return o.history.Lead(ctx, o.epoch, o.looked)
-}
-
-// rebuild reads the state from the disk. A damaged log is mended first.
-func (o *owner) rebuild(ctx context.Context, damaged bool) error {
-	if err := o.loadSnapshot(ctx); err != nil {
-		return err
-	}
-	if damaged {
-		n, err := o.store.Events.Mend(ctx, o.whole+1)
-		if err != nil {
-			return fmt.Errorf("%w; restore a backup with \"afloat backup restore\"", err)
-		}
-		if err := o.server.tellMended(ctx, "rollout log", n); err != nil {
-			return err
-		}
-	}
-	o.pending, o.history = nil, store.History{Log: o.store.Events, Last: o.whole, Apply: o.apply}
-	return o.store.Events.Replay(ctx, o.whole, o.history.Take)
-}
-
-// loadSnapshot passes over a snapshot that is damaged: the log goes back to the one
-// before it, or to its own beginning.
-func (o *owner) loadSnapshot(ctx context.Context) error {
-	for below := uint64(math.MaxUint64); ; {
-		snap, err := o.store.LoadSnapshot(ctx, below)
-		if err == nil {
-			o.state = state.New()
-			if snap.Seq > 0 {
-				o.state, err = state.Restore(snap.Data)
-			}
-		}
-		if err == nil {
-			o.saved, o.whole = snap.Seq, snap.Seq
-			return nil
-		}
-		if snap.Seq == 0 {
-			return err
-		}
-		o.log.Error("latest snapshot is damaged; using the previous one", "event", snap.Seq, "err", err)
-		below = snap.Seq
-	}
-}
 
 // apply adds an acknowledged event to the state. An entry that begins an epoch decides nothing.
 func (o *owner) apply(e store.Event) error {
@@ -141,12 +65,12 @@ func (o *owner) turn(ctx context.Context, now time.Time) error {
 		o.view.Listen(now)
 	}
 	o.looked = now
-	o.vouch(now)
-	o.probeMachines(now)
+	o.hosts.Vouch(now)
+	o.hosts.ProbeMachines(now)
 	o.server.Reports.Sweep(o.fleetAt(now))
 	o.date(now)
 	o.view.Brake(o.server.Stopped() != nil, o.server.clock.At(o.server.brake.Freed()))
-	o.saveReports(now)
+	o.hosts.SaveReports(now)
 	o.compareUsage(now)
 	_ = o.safely(func() { o.postIfDue(now, false) }) // other shards hold while this one posts nothing
 	switch hold := o.server.storeHold(); {
@@ -170,7 +94,7 @@ func (o *owner) turn(ctx context.Context, now time.Time) error {
 // request asks the store for something beside the owner. What the answer comes to
 // runs in the owner's goroutine, and then done, if that was no error.
 func (o *owner) request(ctx context.Context, io func(context.Context) func() error, done func()) {
-	o.busy = true
+	o.busy, o.requested = true, time.Now()
 	go func() {
 		answer := io(ctx)
 		o.answers <- func() error {
@@ -207,6 +131,9 @@ func (o *owner) decide(ctx context.Context, now time.Time) error {
 	if r.Empty() {
 		r = o.fulfil(now)
 	}
+	if r.Empty() && !o.prepare(now, nil) {
+		return nil
+	}
 	if r.Empty() && o.server.Stopped() == nil {
 		r = o.nextRecord(now)
 	}
@@ -217,14 +144,14 @@ func (o *owner) decide(ctx context.Context, now time.Time) error {
 	case r.Empty():
 		o.held = ""
 		_ = o.safely(func() { o.postIfDue(now, true) })
-		_ = o.safely(func() { o.nudge(o.upcoming.Refresh(o.view.Last(o.state, now))...) })
+		_ = o.safely(func() { o.hosts.Nudge(o.upcoming.Refresh(o.view.Last(o.state, now))...) })
 		o.snapshot(ctx)
 		return nil
 	}
 	o.append(ctx, store.Event{At: r.At, Record: &r, Before: o.archives(r)}, func() {
 		o.logRecord(r)
 		o.meter.Admitted(o.state, r)
-		o.nudge(r.Hosts()...)
+		o.hosts.Nudge(r.Hosts()...)
 		o.nudgeForRefresh(r)
 		o.grant(r)
 	})
@@ -234,7 +161,7 @@ func (o *owner) decide(ctx context.Context, now time.Time) error {
 // leads begins to sign with the epoch that has begun in the log.
 func (o *owner) leads() {
 	o.epoch, o.permits = o.history.Epoch, permits{issued: map[string]issued{}}
-	o.nudgeAll()
+	o.hosts.NudgeAll()
 }
 
 // settled: the log was read after an append whose outcome was not known.
@@ -242,7 +169,7 @@ func (o *owner) settled() {
 	o.log.Info("store is available again", "held", o.held)
 	o.held = ""
 	o.audited()
-	o.nudgeAll() // orders that were stored without our knowing
+	o.hosts.NudgeAll() // orders that were stored without our knowing
 }
 
 // holdDeciding stops all deciding until the store answers. Hosts keep what they have:

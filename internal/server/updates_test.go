@@ -52,10 +52,9 @@ func (s *Server) Simulate(ctx context.Context, i int, labels fleet.Labels, r wir
 		return err
 	}
 	return tell(ctx, s, func(o *owner) {
-		if o.hosts[r.Host] == nil {
-			o.hosts[r.Host] = &host{reg: enrol.Registration{Host: r.Host, Name: r.Name, Labels: labels, Mode: fleet.ModeAct}}
-			o.enrol(o.hosts[r.Host])
+		if o.hosts.Host(r.Host) == nil {
+			o.hosts.Set(enrol.Registration{Host: r.Host, Name: r.Name, Labels: labels, Mode: fleet.ModeAct})
 		}
-		o.heard(r.Host, r, s.clock.Now())
+		o.hosts.Heard(r.Host, r, s.clock.Now())
 	})
 }

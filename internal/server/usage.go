@@ -30,5 +30,5 @@ func (o *owner) noteUsage(id fleet.HostID, u *wire.Usage, now time.Time) {
 
 // compareUsage gives the gate the latest comparison of each rollout's resource use.
 func (o *owner) compareUsage(now time.Time) {
-	_ = o.safely(func() { o.nudge(o.meter.Compare(o.state, o.view.Inventory, now)...) }) // a panic is logged, and must not stop rollouts
+	_ = o.safely(func() { o.hosts.Nudge(o.meter.Compare(o.state, o.view.Inventory, now)...) }) // a panic is logged, and must not stop rollouts
 }

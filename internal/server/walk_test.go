@@ -15,7 +15,10 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
+	"github.com/afloat-project/afloat/internal/server/contact"
 	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/loop"
+	"github.com/afloat-project/afloat/internal/server/query"
 	"github.com/afloat-project/afloat/internal/server/view"
 )
 
@@ -30,21 +33,19 @@ func idleServer(t *testing.T, hosts int) *Server {
 	o, now := s.owner, s.clock.Now()
 	for i := range hosts {
 		id := hostN(i)
-		h := &host{reg: enrol.Registration{Host: id, Name: fmt.Sprint("host-", i), Labels: fleet.Labels{"rack": fmt.Sprint("r", i%3)}, Mode: fleet.ModeAct}}
+		reg := enrol.Registration{Host: id, Name: fmt.Sprint("host-", i), Labels: fleet.Labels{"rack": fmt.Sprint("r", i%3)}, Mode: fleet.ModeAct}
 		if i%7 == 6 {
-			h.reg.Mode = fleet.ModeObserve
+			reg.Mode = fleet.ModeObserve
 		}
-		o.hosts[id] = h
-		o.enrol(h)
+		o.hosts.Set(reg)
 		if i%11 == 10 { // never seen
 			continue
 		}
-		h.told, h.seen = now, now
 		r := wire.Report{Version: wire.Version, Host: id, Seq: 1, Boot: "b", Kernel: testKernel, Mode: fleet.ModeAct, Phase: wire.PhaseIdle,
 			Abilities: []wire.Action{wire.ActionReboot}, BootS: float64(100 * (i % 5)), Facts: wire.Facts{OS: "debian", Release: fmt.Sprint(12 + i%2), Arch: "amd64"}}
-		o.view.Report(r, now)
+		o.hosts.Heard(id, r, now)
 		if i%13 == 12 { // offline since before the server started
-			h.seen = now.Add(-time.Hour)
+			o.hosts.NoteSeen(o.hosts.Host(id), now.Add(-time.Hour))
 		}
 	}
 	return s
@@ -57,8 +58,10 @@ func countSteps(t *testing.T, s *Server, query func(context.Context) error) (ste
 	go func() { done <- query(t.Context()) }()
 	for ; ; steps++ {
 		select {
-		case do := <-s.work:
-			do(s.owner)
+		case do := <-s.owner.work:
+			do()
+		case q := <-s.owner.planned:
+			s.owner.serveAtOnce(q)
 		case err := <-done:
 			if err != nil {
 				t.Fatal(err)
@@ -68,12 +71,19 @@ func countSteps(t *testing.T, s *Server, query func(context.Context) error) (ste
 	}
 }
 
+// serveAtOnce does all steps of the index that a query waits for.
+func (o *owner) serveAtOnce(q loop.Planned) {
+	for o.readers = append(o.readers, q); len(o.readers) > 0; {
+		o.serveReaders()
+	}
+}
+
 const rebootPolicy = "name: reboot\ntarget: {kernel: 6.1.%d}\nselect: %s\nwaves: [{size: 100%%}]\n"
 
 // No query that visits all hosts holds the event loop for the whole fleet.
 func TestQueriesTakeSteps(t *testing.T) {
 	const parts = 4
-	hosts := (parts-1)*hostsPerStep + 1
+	hosts := (parts-1)*loop.HostsPerStep + 1
 	s := idleServer(t, hosts)
 	all, text := fleet.Selector{}, fmt.Sprintf(rebootPolicy, 900, "rack")
 	for name, query := range map[string]func(context.Context) error{
@@ -86,7 +96,7 @@ func TestQueriesTakeSteps(t *testing.T) {
 		},
 		"FindHost":       func(ctx context.Context) error { _, err := s.FindHost(ctx, "host-1"); return err },
 		"HostsAfter":     func(ctx context.Context) error { _, err := s.HostsAfter(ctx, all, "", hosts); return err },
-		"hostsToRefresh": func(ctx context.Context) error { _, err := s.hostsToRefresh(ctx, all); return err },
+		"HostsToRefresh": func(ctx context.Context) error { _, err := s.HostsToRefresh(ctx, all); return err },
 		"RevokeSelected": func(ctx context.Context) error {
 			_, err := s.RevokeSelected(ctx, operator, all, api.RevokeHostRequest{OfflineSeconds: 600, DryRun: true})
 			return err
@@ -154,12 +164,12 @@ func TestLoopGoesOnDuringQueryOnCopy(t *testing.T) {
 }
 
 func TestCanceledWalkStops(t *testing.T) {
-	s, visited := idleServer(t, hostsPerStep+1), 0
+	s, visited := idleServer(t, loop.HostsPerStep+1), 0
 	countSteps(t, s, func(ctx context.Context) error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		if err := s.walk(ctx, func(*owner, *host) { cancel(); visited++ }); !errors.Is(err, context.Canceled) || visited != hostsPerStep {
-			return fmt.Errorf("the walk returned after %d hosts, want %d: %w", visited, hostsPerStep, err)
+		if err := s.Walk(ctx, func(*loop.Fleet, *contact.Host) { cancel(); visited++ }); !errors.Is(err, context.Canceled) || visited != loop.HostsPerStep {
+			return fmt.Errorf("the walk returned after %d hosts, want %d: %w", visited, loop.HostsPerStep, err)
 		}
 		return nil
 	})
@@ -193,7 +203,7 @@ func TestForecastMatchesPlan(t *testing.T) {
 func TestStartPassesPlans(t *testing.T) {
 	s, text := idleServer(t, 1), fmt.Sprintf(rebootPolicy, 900, "rack")
 	countSteps(t, s, func(ctx context.Context) error {
-		_, err := s.examine(ctx, forPlan, text, func(*policyCheck) error {
+		return s.WithCopy(ctx, query.ForPlan, func(view.Fleet) error {
 			impatient, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
 			defer cancel()
 			if _, err := s.Forecast(impatient, text, nil, time.Now()); !errors.Is(err, context.DeadlineExceeded) {
@@ -202,7 +212,6 @@ func TestStartPassesPlans(t *testing.T) {
 			_, err := s.StartWarnings(ctx, text)
 			return err
 		})
-		return err
 	})
 }
 
@@ -219,8 +228,10 @@ func TestCopyIsRepeatedAfterRetirement(t *testing.T) {
 			s.owner.state.Begun++ // as if a rollout had begun and retired
 		}
 		select {
-		case do := <-s.work:
-			do(s.owner)
+		case do := <-s.owner.work:
+			do()
+		case q := <-s.owner.planned:
+			s.owner.serveAtOnce(q)
 		case err := <-done:
 			t.Fatalf("the check ended after %d steps, without a second copy: %v", step-1, err)
 		}

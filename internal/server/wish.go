@@ -8,6 +8,9 @@ import (
 
 	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/server/loop"
+	"github.com/afloat-project/afloat/internal/server/refusal"
+	"github.com/afloat-project/afloat/internal/server/scope"
 )
 
 // wish is an operator's command on its way: the owner decides on it when nothing
@@ -15,16 +18,16 @@ import (
 type wish struct {
 	ctx     context.Context // of the operator, who may have given up
 	command state.Command
-	answer  chan<- result[string] // takes the rollout's id without anybody waiting
+	answer  chan<- loop.Result[string] // takes the rollout's id without anybody waiting
 }
 
 // wish carries out a command and returns the rollout's id. It is refused while
 // the store takes no decisions.
 func (s *Server) wish(ctx context.Context, c state.Command) (string, error) {
-	answer := make(chan result[string], 1)
+	answer := make(chan loop.Result[string], 1)
 	err := tell(ctx, s, func(o *owner) {
 		if o.held != "" {
-			answer <- result[string]{err: errors.New("all rollouts are held: " + o.held)}
+			answer <- loop.Result[string]{Err: errors.New("all rollouts are held: " + o.held)}
 			return
 		}
 		o.wishes = append(o.wishes, &wish{ctx, c, answer})
@@ -32,7 +35,7 @@ func (s *Server) wish(ctx context.Context, c state.Command) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return await(ctx, s, answer)
+	return loop.Await(ctx, s.Reader, answer)
 }
 
 // fulfil turns the oldest wish that is possible into a record, which is empty if
@@ -45,18 +48,18 @@ func (o *owner) fulfil(now time.Time) state.Record {
 		if w.ctx.Err() != nil {
 			continue
 		}
-		if err := o.server.refuseIfStopped(); err != nil && w.command.Verb == state.Start {
-			w.answer <- result[string]{err: err}
+		if err := refusal.IfStopped(o.server.brake.Stopped()); err != nil && w.command.Verb == state.Start {
+			w.answer <- loop.Result[string]{Err: err}
 			continue
 		}
-		w.command.Alone, w.command.Legacy = o.server.cfg.Alone, hasLegacyRights(w.ctx)
+		w.command.Alone, w.command.Legacy = o.server.cfg.Alone, scope.HasLegacyRights(w.ctx)
 		r, err := o.commandRecord(w.command, now)
 		if err == nil {
 			o.granted = w
 			o.state.Expect(w.command)
 			return r
 		}
-		w.answer <- result[string]{err: asRefusal(err)}
+		w.answer <- loop.Result[string]{Err: refusal.From(err)}
 	}
 	return state.Record{}
 }
@@ -68,12 +71,12 @@ func (o *owner) grant(r state.Record) {
 		if a := r.Command.Acceptance; a != nil {
 			id = a.ID
 		}
-		answer := result[string]{v: id}
+		answer := loop.Result[string]{Value: id}
 		if opened := r.Command.Opens; opened != nil && !opened.Done {
-			answer.err = asRefusal(command.Deferred(*opened))
+			answer.Err = refusal.From(command.Deferred(*opened))
 		}
 		if r.Command.Verb == state.Block && id != "" {
-			answer.err = asRefusal(command.TooLate(*r.Command))
+			answer.Err = refusal.From(command.TooLate(*r.Command))
 		}
 		o.granted.answer <- answer
 		o.granted = nil
@@ -87,7 +90,7 @@ func (o *owner) deny() {
 		o.wishes = append(o.wishes, o.granted)
 	}
 	for _, w := range o.wishes {
-		w.answer <- result[string]{err: errors.New("all rollouts are held: " + o.held)}
+		w.answer <- loop.Result[string]{Err: errors.New("all rollouts are held: " + o.held)}
 	}
 	o.wishes, o.granted = nil, nil
 }

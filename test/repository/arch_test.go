@@ -42,8 +42,8 @@ var allowedImports = map[string][]string{
 
 // pure lists the groups and packages that only compute. They import only each other and api's types.
 var pure = []string{
-	"api", "engine", "model", "agent/converge", "server/remedy",
-	"base/heap", "base/humanize", "base/lazy", "base/reason", "base/nearest", "base/ordering", "base/quota", "base/syntax",
+	"api", "engine", "model", "agent/converge", "server/remedy", "server/attention", "server/standing",
+	"base/dedup", "base/heap", "base/humanize", "base/lazy", "base/reason", "base/nearest", "base/ordering", "base/quota", "base/syntax",
 	"builder/elfdiff", "builder/ledger", "builder/lifetime", "builder/opstable", "builder/patch", "builder/proof", "builder/risk",
 }
 

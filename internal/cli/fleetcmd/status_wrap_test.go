@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/afloat-project/afloat/api"
-	"github.com/afloat-project/afloat/internal/server/catalog"
+	"github.com/afloat-project/afloat/internal/server/attention"
 )
 
 func widestLine(text string) (most int) {
@@ -19,7 +19,7 @@ func widestLine(text string) (most int) {
 func TestStatusFitsItsWidth(t *testing.T) {
 	const quoted = `"afloat host release web-1 --reason repaired"`
 	for _, long := range []string{strings.Repeat("word ", 88), strings.Repeat("x", 341), strings.Repeat("語", 200)} {
-		alert := api.Alert{Text: long + " run " + quoted, Do: "afloat host explain " + catalog.Quote(long)}
+		alert := api.Alert{Text: long + " run " + quoted, Do: "afloat host explain " + attention.Quote(long)}
 		hosts := api.HostSample{Count: 1, Names: []string{long}}
 		n := api.Overview{Needs: []api.Alert{alert}, Running: []api.Rollout{{Name: long}}, Updates: api.UpdateSummary{NeedReboot: hosts},
 			Uncovered: []api.UncoveredFix{{Subject: long, Do: alert.Do}}, Fleet: api.FleetSummary{Kernels: []api.HostCount{{What: long}}},
@@ -39,7 +39,7 @@ func TestAShellReadsAWrappedCommandAlike(t *testing.T) {
 	for n := 90; n < 240; n++ {
 		words := []string{strings.Repeat("a", n), strings.Repeat("b", n) + ` it's \ "$語"`, "last"}
 		var out strings.Builder
-		wrapper{&out, statusWidth}.command("next", "printf %s. "+words[0]+" "+catalog.Quote(words[1])+" last")
+		wrapper{&out, statusWidth}.command("next", "printf %s. "+words[0]+" "+attention.Quote(words[1])+" last")
 		if widestLine(out.String()) > statusWidth {
 			t.Fatalf("too wide:\n%s", &out)
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/advisory"
 	"github.com/afloat-project/afloat/internal/server/advisories"
-	"github.com/afloat-project/afloat/internal/server/catalog"
+	"github.com/afloat-project/afloat/internal/server/standing"
 )
 
 func newImport(socket *string) *cobra.Command {
@@ -70,7 +70,7 @@ access, copy the file, and import it.`,
 			if err := durable.Write(*out, file, 0o644); err != nil {
 				return fmt.Errorf("write advisories: %w", err)
 			}
-			return printFeeds(cmd, fmt.Sprintf("wrote advisory data to %s (%s bytes):", *out, humanize.Thousands(len(file))), catalog.Feeds(data, cmdutil.Now()))
+			return printFeeds(cmd, fmt.Sprintf("wrote advisory data to %s (%s bytes):", *out, humanize.Thousands(len(file))), standing.Feeds(data, cmdutil.Now()))
 		}
 		feeds, err := cmdutil.Dial(*socket).UploadAdvisories(cmd.Context(), file, *replace)
 		if err != nil {

@@ -116,6 +116,16 @@ func position(s *state.State, v *index.View, id fleet.HostID, now time.Time) Exp
 	return e
 }
 
+// Concerned returns the ID of the rollout whose planner Explain reads for a host, or "".
+func Concerned(s *state.State, v *inventory.Inventory, id fleet.HostID) string {
+	if seen := v.Host(id); seen != nil {
+		if r := concerns(s, seen); r != nil {
+			return r.ID
+		}
+	}
+	return ""
+}
+
 // concerns is the newest rollout that has the host or wants it. One that the host
 // went back from has it no more where it lost what it went back to.
 func concerns(s *state.State, seen *inventory.HostStatus) *rollout.Rollout {

@@ -5,6 +5,7 @@
 package audit
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -40,6 +41,12 @@ type Actor struct {
 	Role string `json:"role,omitempty"`
 	// UID is the peer's uid on the local socket, nil for everyone else.
 	UID *uint32 `json:"uid,omitempty"`
+}
+
+// Individual tells people apart: a key is its maker's, and an account elsewhere that of the same name here.
+func (a Actor) Individual() string {
+	name, _, _ := strings.Cut(cmp.Or(a.Person, a.Name), "@")
+	return strings.ToLower(name)
 }
 
 // ActorKind says where an act came from.

@@ -9,13 +9,12 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
-	"github.com/afloat-project/afloat/internal/base/humanize"
-	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/base/task"
 	"github.com/afloat-project/afloat/internal/model/advisory"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server/advisories"
+	"github.com/afloat-project/afloat/internal/server/attention"
 )
 
 // AdvisoryTimer imports advisory data from some sources at an interval. Each source is imported alone,
@@ -109,12 +108,7 @@ func (t *AdvisoryTimer) Alerts() (alerts []api.Alert) {
 			continue
 		}
 		name, _ := advisories.Name(source) // the server's start has accepted it
-		text := "the server cannot refresh its advisory data"
-		if !s.worked.IsZero() {
-			text += " since " + humanize.Time(s.worked.UTC())
-		}
-		alerts = append(alerts, api.Alert{Code: string(reason.AdvisoriesFailed), Text: text + ": " + s.failure, Do: "afloat updates import " + Quote(name),
-			Lists: api.AlertLists{Key: keyOf(string(reason.AdvisoriesFailed), detailKey(name))}})
+		alerts = append(alerts, attention.AdvisoriesFailed(name, s.failure, s.worked))
 	}
 	return alerts
 }

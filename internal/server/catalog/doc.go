@@ -2,6 +2,6 @@
 //
 // A FeedService polls publishers' feeds beside the event loop, and adds what a verified index lists through
 // the server's ordinary operations. A Set holds the publishers' withdrawal lists and key successions. An
-// UpdateService stores advisories and the first-seen times of package versions, and reports the updates that
-// are pending in the fleet.
+// UpdateService stores advisories and the first-seen times of package versions. A BundleService owns the
+// bundles themselves, and the kernel's CVE data.
 package catalog

@@ -17,6 +17,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/model/advisory"
 	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/server/standing"
 	"github.com/afloat-project/afloat/internal/server/store"
 )
 
@@ -89,7 +90,7 @@ func (s *UpdateService) Import(ctx context.Context, who audit.Actor, d *advisory
 		}
 		return humanize.List(names, 10, len(names)), s.InLoop(ctx, func(v *inventory.Inventory) { v.Updates.SetAdvisories(merged) })
 	})
-	return Feeds(s.advisories, s.Clock.Wall()), err
+	return standing.Feeds(s.advisories, s.Clock.Wall()), err
 }
 
 // Current returns the advisory data, or nil.
@@ -114,14 +115,4 @@ func (s *UpdateService) merge(d *advisory.Data, replace bool) (*advisory.Data, e
 		return nil, problem.RefuseAs(reason.OutdatedData, "add --replace to discard all of the server's advisory data first", "cannot import the advisories: %v", err)
 	}
 	return merged, nil
-}
-
-// Feeds describes advisory data.
-func Feeds(d *advisory.Data, now time.Time) []api.AdvisoryFeed {
-	feeds := []api.AdvisoryFeed{}
-	for _, f := range d.All() {
-		feeds = append(feeds, api.AdvisoryFeed{OS: f.OS, Release: f.Release, Origin: f.Origin, Date: f.Date,
-			Stale: f.Stale(now), Advisories: len(f.Advisories)})
-	}
-	return feeds
 }

@@ -17,6 +17,9 @@ import (
 // boardLimit bounds one errand to the board.
 const boardLimit = 5 * time.Second
 
+// KeepTurn is the least time between two posts of a shard.
+const KeepTurn = 500 * time.Millisecond
+
 // SyncerConfig configures a Syncer.
 type SyncerConfig struct {
 	Shard    plan.Name // "" if the fleet has no shards

@@ -1,10 +1,12 @@
 package notify
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/server/attention"
 	"github.com/afloat-project/afloat/internal/server/outbound"
 )
 
@@ -15,6 +17,8 @@ const (
 	EventReverted  = "rollout.reverted"
 	EventStuck     = "policy.stuck"
 	EventOverdue   = "debt.overdue"
+	// EventAttention is an attention item that has no alert of another event.
+	EventAttention = "attention"
 )
 
 const (
@@ -38,6 +42,8 @@ func (m Message) AlertName() string {
 		return "AfloatPolicyStuck"
 	case EventFeedFailed:
 		return "AfloatFeedFailed"
+	case EventAttention:
+		return "AfloatNeedsAttention"
 	case EventNeeds:
 		return "AfloatHostsUnpatched"
 	}
@@ -63,7 +69,7 @@ func alertmanager(to string, settings outbound.Settings) (Channel, error) {
 			notes["code"] = string(m.Code)
 		}
 		data, err := json.Marshal([]postableAlert{{
-			Labels:      map[string]string{"alertname": m.AlertName(), "rollout": m.Rollout, "name": m.Name, "severity": "warning"},
+			Labels:      map[string]string{"alertname": m.AlertName(), "rollout": m.Rollout, "name": m.Name, "severity": string(cmp.Or(m.Severity, attention.Warning))},
 			Annotations: notes,
 			StartsAt:    starts, EndsAt: ends, GeneratorURL: m.Link,
 		}})

@@ -8,8 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/server/attention"
 )
 
 // AlertsRepeat is how often firing alerts are sent again. Alertmanager keeps them in memory only.
@@ -21,6 +23,7 @@ type alertSync struct {
 	sent     map[alertKey]sentAlert // since this server started
 	late     map[string]int         // overdue hosts by rollout
 	needs    []Message
+	items    []api.Item
 	lateSeen time.Time // when late and needs were read
 }
 
@@ -47,7 +50,7 @@ func (a *Notifier) syncAlerts(ctx context.Context, now time.Time) error {
 		case slices.ContainsFunc(wanted, func(w Message) bool { return keyOf(w) == keyOf(m) }):
 		case m.Event == EventReverted && now.Sub(m.At) < RevertLasts: // its rollout has retired
 			wanted = append(wanted, m)
-		case m.Event == EventNeeds && !a.settled(now):
+		case (m.Event == EventNeeds || m.Event == EventAttention) && !a.settled(now):
 			wanted = append(wanted, m)
 		default:
 			ended = append(ended, m)
@@ -116,7 +119,7 @@ func (a *Notifier) remember(alerts []Message) error {
 
 // wantedAlerts returns the alerts that should be firing now.
 func (a *Notifier) wantedAlerts(ctx context.Context, now time.Time) ([]Message, error) {
-	if age := now.Sub(a.lateSeen); age >= debtsEvery || len(a.late)+len(a.needs) > 0 && age >= AlertsRepeat {
+	if age := now.Sub(a.lateSeen); age >= debtsEvery || len(a.late)+len(a.needs)+len(a.items) > 0 && age >= AlertsRepeat {
 		late, err := a.Fleet.OverdueHosts(ctx)
 		if err != nil {
 			return nil, err
@@ -125,7 +128,12 @@ func (a *Notifier) wantedAlerts(ctx context.Context, now time.Time) ([]Message, 
 		if err != nil {
 			return nil, err
 		}
+		all, err := a.Briefing.AttentionItems(ctx)
+		if err != nil {
+			return nil, err
+		}
 		a.late, a.needs, a.lateSeen = late, needMessages(items, now), now
+		a.items = slices.DeleteFunc(all, func(item api.Item) bool { return !firesAlert(attention.Gravest(&item)) })
 	}
 	states, err := a.Fleet.RolloutAlerts(ctx, now)
 	if err != nil {
@@ -145,6 +153,7 @@ func (a *Notifier) wantedAlerts(ctx context.Context, now time.Time) ([]Message, 
 	for _, id := range slices.Sorted(maps.Keys(a.late)) {
 		wanted = append(wanted, overdue(id))
 	}
+	wanted = append(wanted, itemAlerts(a.items, states.Firing, now)...)
 	for i := range wanted {
 		wanted[i].Link = a.link(wanted[i].Rollout)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/server/attention"
 )
 
 // Briefing is what the channels above the level Released read. It shows what "afloat status" does.
@@ -58,10 +59,7 @@ func (a *Notifier) markTold(now time.Time, topics ...string) {
 
 // brief sends the items and summaries that are due.
 func (a *Notifier) brief(ctx context.Context, now time.Time) error {
-	from := a.Briefing()
-	if from == nil { // the server is starting
-		return nil
-	}
+	from := a.Briefing
 	if now.Sub(a.owing) >= debtsEvery {
 		if err := errors.Join(a.tellItems(ctx, from, now), a.save()); err != nil {
 			return err
@@ -116,8 +114,6 @@ func itemMessage(item api.Item, topic string, now time.Time) Message {
 	return m
 }
 
-var graveCodes = []reason.Code{reason.CVEExploited, reason.RolloutStalled, reason.RevertFailed}
-
 // topicsOf returns what is news about an item: its cause, each doubling of its hosts, and its grave consequences.
 func topicsOf(item api.Item) []string {
 	topics, hosts := []string{topicOf(item.Alert)}, 0
@@ -128,7 +124,7 @@ func topicsOf(item api.Item) []string {
 		topics = append(topics, fmt.Sprintf("%s on %d hosts", topics[0], n))
 	}
 	for _, related := range item.Related {
-		if slices.Contains(graveCodes, reason.Code(related.Code)) || related.Held != nil {
+		if attention.IsNews(&related) {
 			topics = append(topics, topicOf(related))
 		}
 	}

@@ -52,11 +52,10 @@ type Fleet interface {
 
 // Config configures a Notifier.
 type Config struct {
-	To    Channel
-	Fleet Fleet
-	Trail *auditlog.Recorder
-	// Briefing returns nil until the server answers operators.
-	Briefing func() Briefing
+	To       Channel
+	Fleet    Fleet
+	Trail    *auditlog.Recorder
+	Briefing Briefing
 	// Progress keeps what the channel was told, across restarts and leaders.
 	Progress interface {
 		Save(name string, data []byte) error

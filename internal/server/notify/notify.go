@@ -8,6 +8,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/server/attention"
 )
 
 // EventUpdateBlocked is the event of a package update that failed on its canaries. The message's
@@ -33,6 +34,8 @@ type Message struct {
 	At   time.Time `json:"at"`
 	// Key is the same for the same thing, should it come twice.
 	Key string `json:"key"`
+	// Severity is set for EventAttention.
+	Severity attention.Severity `json:"severity,omitempty"`
 	// Summaries has one element for EventSummary, and one for each policy for EventDigest.
 	Summaries []Summary `json:"runs,omitempty"`
 }
@@ -116,7 +119,7 @@ func Stuck(policy, why string, at time.Time) Message {
 
 // String is the message in one sentence.
 func (m Message) String() string {
-	if m.Event == EventNeeds || m.Event == EventDigest {
+	if m.Event == EventNeeds || m.Event == EventAttention || m.Event == EventDigest {
 		return m.Text
 	}
 	if m.Event == EventStuck || m.Event == EventAnnounced {

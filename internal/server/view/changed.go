@@ -10,6 +10,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/tally"
+	"github.com/afloat-project/afloat/internal/server/attention"
 )
 
 // Changed is a rollout's progress as the pages and the CLI display it.
@@ -89,16 +90,7 @@ func StopText(u *api.RolloutUndo) string {
 	if u.Stop == tally.UndoHeld {
 		separator = ", because "
 	}
-	return "the revert is " + strings.ReplaceAll(u.Stop, "-", " ") + separator + u.StopReason + "; " + KeepText(u)
-}
-
-// KeepText names the hosts that a stopped revert has not reached.
-func KeepText(u *api.RolloutUndo) string {
-	n := u.Total - u.Done - u.Failed - u.Reverting
-	if n <= 0 {
-		return "no other host has the change"
-	}
-	return humanize.Count(n, "host") + " (" + humanize.List(u.Keep, 3, n) + ") " + humanize.Plural(n, "keeps", "keep") + " the change"
+	return "the revert is " + strings.ReplaceAll(u.Stop, "-", " ") + separator + u.StopReason + "; " + attention.KeepText(u)
 }
 
 // PolicyState returns the word for the state of a stored policy.

@@ -15,7 +15,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/wire"
-	"github.com/afloat-project/afloat/internal/server/catalog"
+	"github.com/afloat-project/afloat/internal/server/standing"
 )
 
 // Host is what the event loop copies of one host. Its maps and slices never change.
@@ -147,7 +147,7 @@ func (b *Builder) searchText(h *Host) string {
 }
 
 // Judge gives the hosts their verdicts, which are in the same order.
-func (b *Builder) Judge(verdicts []catalog.Verdict) *Builder {
+func (b *Builder) Judge(verdicts []standing.Verdict) *Builder {
 	for _, r := range b.rows {
 		if len(verdicts) == 0 || verdicts[0].ID != r.ID {
 			continue
@@ -184,7 +184,7 @@ func (b *Builder) Snapshot(advisories *advisory.Data, cves *cve.Data, previous *
 			known, lists = append(known, u), append(lists, u.list)
 		}
 	}
-	for i, counts := range catalog.CountLists(lists, advisories) {
+	for i, counts := range standing.CountLists(lists, advisories) {
 		known[i].Count, known[i].Security, known[i].Severity = counts.Updates, counts.SecurityUpdates, counts.Severity
 	}
 	s.countCVEs(previous)
@@ -213,7 +213,7 @@ func (s *Snapshot) Packages(r *Row) []api.PendingPackage {
 	if !r.Updates.Known {
 		return nil
 	}
-	return catalog.PackagesOf(r.Updates.list, s.advisories)
+	return standing.PackagesOf(r.Updates.list, s.advisories)
 }
 
 // Held counts the pending updates that no rollout can install, because the host holds or has blocked them.

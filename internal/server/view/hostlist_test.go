@@ -16,7 +16,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/kernel"
 	"github.com/afloat-project/afloat/internal/model/packages"
-	"github.com/afloat-project/afloat/internal/server/catalog"
+	"github.com/afloat-project/afloat/internal/server/standing"
 )
 
 func snapshot(hosts []Host, cves *cve.Data, previous *Snapshot) *Snapshot {
@@ -48,7 +48,7 @@ func TestStatusAndOrderByUpdates(t *testing.T) {
 	b := NewBuilder()
 	b.Add([]Host{{ID: "1", Name: "unknown"}, {ID: "2", Name: "current", List: none}, {ID: "3", Name: "many", List: list(9, 0)},
 		{ID: "4", Name: "exposed", List: list(1, 1)}, {ID: "5", Name: "reboot", List: none}, {ID: "6", Name: "restart", List: none}})
-	s := b.Judge([]catalog.Verdict{{ID: "2", Condition: api.ConditionUpToDate}, {ID: "3", Condition: api.ConditionInNeed},
+	s := b.Judge([]standing.Verdict{{ID: "2", Condition: api.ConditionUpToDate}, {ID: "3", Condition: api.ConditionInNeed},
 		{ID: "4", Condition: api.ConditionInNeed, Needs: []needs.Need{{Overdue: true}}},
 		{ID: "5", Condition: api.ConditionInNeed, NeedsReboot: true}, {ID: "6", Condition: api.ConditionInNeed, NeedsRestart: true}}).Snapshot(nil, nil, nil)
 	for status, want := range map[Status]string{

@@ -15,6 +15,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/identity"
 	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
@@ -70,13 +71,13 @@ func TestFleetLock(t *testing.T) {
 		{steadyState, "workers", "a", 200, "", ""}, // at its first boot
 		{preReboot, "workers", "a", 200, "", ""},
 		{preReboot, "workers", "a", 200, "", ""}, // its answer was lost
-		{preReboot, "workers", "b", 409, server.LockFull, "no free reboot slot in group workers (limit: 1); in use by: a since "},
+		{preReboot, "workers", "b", 409, identity.LockFull, "no free reboot slot in group workers (limit: 1); in use by: a since "},
 		{steadyState, "workers", "b", 200, "", ""}, // it has nothing to give back
-		{preReboot, "workers", "b", 409, server.LockFull, "a since "},
+		{preReboot, "workers", "b", 409, identity.LockFull, "a since "},
 		{steadyState, "workers", "a", 200, "", ""},
 		{preReboot, "workers", "b", 200, "", ""},
-		{preReboot, "others", "c", 403, server.LockStranger, `not valid for group "others"`},
-		{preReboot, "workers", "", 400, server.LockStranger, "client_params.id"},
+		{preReboot, "others", "c", 403, identity.LockStranger, `not valid for group "others"`},
+		{preReboot, "workers", "", 400, identity.LockStranger, "client_params.id"},
 		{preReboot, "wor kers", "c", 400, "unknown_group", "client_params.group"},
 	} {
 		if status, p := s.lock(t, url, step.what, step.group, step.id); status != step.status || p.Kind != step.kind || !strings.Contains(p.Value, step.value) {
@@ -119,7 +120,7 @@ func TestFleetLockStrangers(t *testing.T) {
 	for what, url := range map[string]string{
 		"another secret": s.base + httpapi.PathFleetLock + token.String(), "no token": s.base + httpapi.PathFleetLock + "x", "a token for agents": s.lockURL(t, nil),
 	} {
-		if status, p := s.lock(t, url, preReboot, "workers", "a"); status != http.StatusForbidden || p.Kind != server.LockStranger {
+		if status, p := s.lock(t, url, preReboot, "workers", "a"); status != http.StatusForbidden || p.Kind != identity.LockStranger {
 			t.Errorf("%s: %d %+v", what, status, p)
 		}
 	}

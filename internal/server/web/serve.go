@@ -137,7 +137,6 @@ func (d *Doors) Lead(ctx context.Context, s *server.Server, ready func()) error 
 	if err != nil {
 		return err
 	}
-	s.SetBriefing(o)
 	people.Simulated = d.cfg.Simulated
 	if err := people.LoadSessions(ctx, d.cfg.Roles); err != nil {
 		d.cfg.Log.Warn("cannot load web sessions; all users must sign in again", "err", err)

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/api"
-	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -16,12 +15,7 @@ import (
 
 // Approvals returns the changes that await a second operator.
 func (o *API) Approvals(r *http.Request, _ audit.Actor) ([]api.Approval, error) {
-	all, err := o.server.Approvals(r.Context())
-	out := make([]api.Approval, len(all))
-	for i, a := range all {
-		out[i] = o.server.ShowApproval(a)
-	}
-	return out, err
+	return o.server.ShownApprovals(r.Context())
 }
 
 // ownApproval returns an open approval, if the caller may act on its hosts.
@@ -50,20 +44,6 @@ func (o *API) CancelApproval(r *http.Request, who audit.Actor, req api.IDRequest
 		return api.Approval{}, err
 	}
 	return o.server.ShowApproval(a), o.server.CancelApproval(r.Context(), who, a, req.Reason)
-}
-
-// approvalAlerts returns an alert for each open approval.
-func (o *API) approvalAlerts(r *http.Request, who audit.Actor) (alerts []api.Alert, err error) {
-	all, err := o.Approvals(r, who)
-	for _, a := range all {
-		code, format := reason.ApprovalRequested, "%s awaits a second operator: %s asks to %s (%s): %s"
-		if a.Done {
-			code, format = reason.Unconfirmed, "%s was urgent, and awaits a second operator: %s chose to %s (%s): %s"
-		}
-		text := fmt.Sprintf(format, "change "+a.ID, a.By, a.Change, humanize.Count(a.Hosts, "host"), state.FirstLine(a.Reason))
-		alerts = append(alerts, api.Alert{Code: string(code), Text: strings.TrimSuffix(text, ": "), Do: "afloat approval confirm " + a.ID, Lists: api.AlertLists{Key: "approval/" + a.ID}})
-	}
-	return alerts, err
 }
 
 func (o *API) revert(r *http.Request, who audit.Actor, req api.RevertRequest) (api.Rollout, error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/model/wire"
 	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/identity"
 )
 
 // PathFleetLock is what hosts without an agent have as their base URL, with a join token
@@ -51,8 +52,8 @@ var (
 )
 
 // client reads who asks, or answers what is wrong with the request and returns false.
-func (f *fleetLock) client(w http.ResponseWriter, r *http.Request) (c server.LockClient, ok bool) {
-	refuse := func(status int, kind, value string) (server.LockClient, bool) {
+func (f *fleetLock) client(w http.ResponseWriter, r *http.Request) (c identity.LockClient, ok bool) {
+	refuse := func(status int, kind, value string) (identity.LockClient, bool) {
 		Write(w, status, lockProblem{kind, value})
 		return c, false
 	}
@@ -61,7 +62,7 @@ func (f *fleetLock) client(w http.ResponseWriter, r *http.Request) (c server.Loc
 	}
 	token, err := wire.ParseToken(r.PathValue("token"))
 	if err != nil {
-		return refuse(http.StatusForbidden, server.LockStranger, err.Error())
+		return refuse(http.StatusForbidden, identity.LockStranger, err.Error())
 	}
 	var body struct {
 		Params struct {
@@ -78,11 +79,11 @@ func (f *fleetLock) client(w http.ResponseWriter, r *http.Request) (c server.Loc
 	case err != nil:
 		return refuse(http.StatusBadRequest, "invalid_request", "cannot read the request: "+err.Error())
 	case !lockID().MatchString(p.ID):
-		return refuse(http.StatusBadRequest, server.LockStranger, "client_params.id: expected 1 to 128 printable ASCII characters, without spaces")
+		return refuse(http.StatusBadRequest, identity.LockStranger, "client_params.id: expected 1 to 128 printable ASCII characters, without spaces")
 	case !lockGroup().MatchString(p.Group):
 		return refuse(http.StatusBadRequest, "unknown_group", "client_params.group: expected 1 to 63 letters, digits, dots and dashes")
 	}
-	return server.LockClient{Token: token, Group: p.Group, ID: p.ID, From: remote(r)}, true
+	return identity.LockClient{Token: token, Group: p.Group, ID: p.ID, From: remote(r)}, true
 }
 
 func (f *fleetLock) answer(w http.ResponseWriter, err error) {
@@ -90,9 +91,9 @@ func (f *fleetLock) answer(w http.ResponseWriter, err error) {
 		Write(w, http.StatusOK, struct{}{})
 		return
 	}
-	if e, ok := errors.AsType[*server.LockError](err); ok {
+	if e, ok := errors.AsType[*identity.LockError](err); ok {
 		status := http.StatusConflict
-		if e.Kind == server.LockStranger {
+		if e.Kind == identity.LockStranger {
 			status = http.StatusForbidden
 		}
 		Write(w, status, lockProblem{e.Kind, e.Reason})

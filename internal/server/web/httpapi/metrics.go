@@ -15,8 +15,9 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/server"
-	"github.com/afloat-project/afloat/internal/server/catalog"
+	"github.com/afloat-project/afloat/internal/server/attention"
 	"github.com/afloat-project/afloat/internal/server/reports"
+	"github.com/afloat-project/afloat/internal/server/standing"
 	"github.com/afloat-project/afloat/internal/server/view"
 )
 
@@ -101,6 +102,7 @@ func registryOf(s *server.Server, counter func(context.Context, *server.Server) 
 	c.desc("hosts_lacking", "Hosts that lack the target of a rollout whose waves are all over.", "rollout", "target")
 	c.desc("error_budget_remaining_ratio", "Share of the rollout's error budget that is left: 1 is untouched, and 0 or less is spent. Absent while unknown.", "rollout", "name")
 	c.desc("rollout_waiting_for_error_budget", "1 while the rollout waits because too little of its error budget is left, or the budget is unknown.", "rollout", "name")
+	c.desc("attention_items", "Items that need attention in afloat status. Each counts once, under the kind of its gravest alert.", "kind", "severity")
 	c.describeReport()
 	c.describeFeeds()
 	c.describeExpiries()
@@ -128,8 +130,9 @@ type count struct {
 	rollouts []explain.Status
 	fleet    api.FleetSummary
 	overdue  int
-	updates  catalog.Totals
-	report   *reports.Totals // nil if the history is unavailable
+	updates  standing.Totals
+	items    map[reason.Code]int // by kind
+	report   *reports.Totals     // nil if the history is unavailable
 }
 
 // countFor is how long a count of the fleet is good for: whoever scrapes often
@@ -141,7 +144,11 @@ func countFleet(ctx context.Context, s *server.Server) (count, error) {
 	if err != nil {
 		return count{}, err
 	}
-	n := count{c.Shortfalls, c.Rollouts, c.Fleet, len(c.OverdueDebts), c.Needs.Totals(), nil}
+	overview, err := s.Overview(ctx, c)
+	if err != nil {
+		return count{}, err
+	}
+	n := count{c.Shortfalls, c.Rollouts, c.Fleet, len(c.OverdueDebts), c.Needs.Totals(), attention.Count(overview.Items), nil}
 	if report, err := s.Reports.Totals(ctx); err == nil {
 		n.report = &report
 	}
@@ -190,7 +197,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	for name, value := range map[string]int{
 		"epoch": int(status.Epoch), "hosts": status.Hosts, "hosts_connected": status.Connected, "held": oneIf[status.Held != ""],
 		"writes_failing": len(status.WriteFailures), "writes_failed": int(status.FailedWrites),
-		"shards_unheard": len(shardNeeds(status.Shards)), "cluster_degraded": min(1, len(clusterNeeds(status))),
+		"shards_unheard": len(attention.OfShards(status.Shards)), "cluster_degraded": min(1, len(attention.OfCluster(status))),
 	} {
 		gauge(name, value)
 	}
@@ -212,6 +219,9 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	}
 	if n.report != nil {
 		reportMetrics(*n.report, exact)
+	}
+	for _, k := range attention.Kinds() {
+		gauge("attention_items", n.items[k.Name], string(k.Name), string(k.Severity))
 	}
 	needMetrics(n.updates, gauge)
 	var oldest time.Duration
@@ -255,7 +265,7 @@ func rolloutMetrics(r *explain.Status, exact func(name string, value float64, la
 	}
 }
 
-func needMetrics(t catalog.Totals, gauge func(name string, value int, labels ...string)) {
+func needMetrics(t standing.Totals, gauge func(name string, value int, labels ...string)) {
 	gauge("hosts_condition", t.Needs.UpToDate, string(api.ConditionUpToDate))
 	gauge("hosts_condition", t.Needs.InNeed, string(api.ConditionInNeed))
 	gauge("hosts_condition", t.Needs.Unknown, string(api.ConditionUnknown))

@@ -5,14 +5,14 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/model/audit"
-	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/query"
 	"github.com/afloat-project/afloat/internal/server/view"
 )
 
 // storedText returns the text of a stored policy in the caller's scope.
 func (o *API) storedText(r *http.Request, name string) (string, error) {
 	p, err := o.policyNamed(r, name)
-	if err == nil && !server.PolicyInScope(r.Context(), p.Policy) {
+	if err == nil && !query.PolicyInScope(r.Context(), p.Policy) {
 		return "", noSuchPolicy(name)
 	}
 	return p.Policy, err
@@ -44,5 +44,5 @@ func (o *API) ForecastNext(r *http.Request, text string) (*view.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return server.Redact(r.Context(), o.server, f)
+	return query.Redact(r.Context(), o.server.Service, f)
 }

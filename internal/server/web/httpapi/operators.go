@@ -16,7 +16,6 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -25,6 +24,8 @@ import (
 	"github.com/afloat-project/afloat/internal/server/backup"
 	"github.com/afloat-project/afloat/internal/server/doctor"
 	"github.com/afloat-project/afloat/internal/server/enrol"
+	"github.com/afloat-project/afloat/internal/server/query"
+	"github.com/afloat-project/afloat/internal/server/scope"
 	"github.com/afloat-project/afloat/internal/server/store"
 	"github.com/afloat-project/afloat/internal/server/view"
 )
@@ -67,7 +68,7 @@ func (o *API) serve(w http.ResponseWriter, req *http.Request, r route) {
 		return
 	}
 	if o.server.SocketHasLegacyRights() {
-		req = req.WithContext(server.WithLegacyRights(req.Context()))
+		req = req.WithContext(scope.WithLegacyRights(req.Context()))
 	}
 	o.answer(w, req, r, from.Actor(), from.Role, "ask an administrator to add your uid to the server's --roles file")
 }
@@ -109,7 +110,7 @@ func (o *API) answer(w http.ResponseWriter, req *http.Request, r route, who audi
 		v = p.body
 	}
 	if err == nil {
-		v, err = server.Redact(req.Context(), o.server, v)
+		v, err = query.Redact(req.Context(), o.server.Service, v)
 	}
 	RespondRefusing(w, o.log, v, o.server.RedactRefusal(req.Context(), err), r.refusalStatus(err))
 }
@@ -160,15 +161,8 @@ func (o *API) status(r *http.Request, _ audit.Actor) (api.Status, error) {
 		return api.Status{}, err
 	}
 	short, err := o.server.Shortfalls(r.Context())
-	s.Shortfalls = shownShortfalls(short)
+	s.Shortfalls = query.ShowShortfalls(short)
 	return s, err
-}
-
-func shownShortfalls(short []explain.Shortfall) (out []api.Shortfall) {
-	for _, x := range short {
-		out = append(out, api.Shortfall{Code: string(x.Lacks[0].Code), Rollout: x.Rollout, Target: x.Target.String(), Hosts: x.Lacking(), Reason: x.Text, Attention: x.Attention})
-	}
-	return out
 }
 
 func (o *API) stop(r *http.Request, who audit.Actor, req api.StopRequest) (api.StopResult, error) {

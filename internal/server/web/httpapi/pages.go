@@ -7,7 +7,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
-	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/query"
 )
 
 // The web UI calls these methods, so that it has the same checks as the API. They check the caller's
@@ -15,7 +15,7 @@ import (
 
 // StoredPolicies returns the stored policies in the caller's scope, by name.
 func (o *API) StoredPolicies(r *http.Request) ([]api.StoredPolicy, error) {
-	return o.readablePolicies(r)
+	return o.server.ReadablePolicies(r.Context())
 }
 
 // StoredPolicy returns one stored policy.
@@ -24,7 +24,7 @@ func (o *API) StoredPolicy(r *http.Request, name string) (api.StoredPolicy, erro
 	if err != nil {
 		return p, err
 	}
-	if !server.PolicyInScope(r.Context(), p.Policy) {
+	if !query.PolicyInScope(r.Context(), p.Policy) {
 		return api.StoredPolicy{}, noSuchPolicy(name)
 	}
 	one := []api.StoredPolicy{p}

@@ -14,12 +14,13 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/server"
 	"github.com/afloat-project/afloat/internal/server/edge"
+	"github.com/afloat-project/afloat/internal/server/identity"
 )
 
 // TestUnreadAnswersKeepNobody: commands that hang with their answers unread do not
 // keep the same user's next one from being answered.
 func TestUnreadAnswersKeepNobody(t *testing.T) {
-	o := &API{server: &server.Server{}, log: slog.New(slog.DiscardHandler), Patience: 2 * time.Second}
+	o := &API{server: &server.Server{Manager: &identity.Manager{}}, log: slog.New(slog.DiscardHandler), Patience: 2 * time.Second}
 	long := route{handler: plain(func(*http.Request, audit.Actor) (string, error) { return strings.Repeat("x", 1<<20), nil })}
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { o.serve(w, r, long) }))
 	socket := filepath.Join(t.TempDir(), "s")

@@ -3,15 +3,11 @@ package httpapi
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
-	"slices"
-	"time"
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/command"
-	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
@@ -20,79 +16,16 @@ import (
 
 // policies returns the stored policies, by name.
 func (o *API) policies(r *http.Request, _ audit.Actor) ([]api.StoredPolicy, error) {
-	return o.storedPolicies(r, func(string) bool { return true })
+	return o.server.StoredPolicies(r.Context(), func(string) bool { return true })
 }
 
 // listPolicies is readablePolicies with the outlook of each.
 func (o *API) listPolicies(r *http.Request, _ audit.Actor) ([]api.StoredPolicy, error) {
-	all, err := o.readablePolicies(r)
+	all, err := o.server.ReadablePolicies(r.Context())
 	if err == nil {
 		err = o.addOutlooks(r, all)
 	}
 	return all, err
-}
-
-func (o *API) storedPolicies(r *http.Request, wanted func(name string) bool) ([]api.StoredPolicy, error) {
-	type found struct {
-		state.StoredPolicy
-		run      api.RolloutState
-		rollouts []api.PolicyRollout
-	}
-	all := map[string]found{}
-	err := o.server.Inspect(r.Context(), func(s *state.State, _ *inventory.Inventory, _ time.Time) {
-		for name, p := range s.Standing {
-			if last := s.Rollout(p.Rollout); wanted(name) {
-				all[name] = found{*p, runState(last), unfinished(s, name)}
-			}
-		}
-	})
-	if err != nil {
-		return nil, err
-	}
-	out := []api.StoredPolicy{}
-	for _, name := range slices.Sorted(maps.Keys(all)) { // parsed here, because hosts wait for the event loop
-		p := describePolicy(name, all[name].StoredPolicy, all[name].run != "")
-		if p.State == api.PolicyRunning {
-			p.RunState = all[name].run
-		}
-		p.Rollouts = all[name].rollouts
-		out = append(out, p)
-	}
-	return out, nil
-}
-
-func describePolicy(name string, p state.StoredPolicy, active bool) api.StoredPolicy {
-	out := api.StoredPolicy{Name: name, Policy: p.Text, By: p.By, KeyID: keyOf(p.By), Applied: p.Applied, Rollout: p.Rollout, State: api.PolicyIdle,
-		Revision: state.Revision(p.Text), ApprovedBy: p.Approver.By, Reason: p.Outcome.Reason, Code: string(p.Outcome.Code), Since: p.Outcome.At}
-	if parsed, err := command.ParseStored(p.Text); err == nil { // otherwise the outcome has the error
-		out.Target, out.Schedule, out.Next = parsed.Target.String(), parsed.Schedule.String(), p.NextRun(parsed.Schedule).UTC()
-		if p.Suspended == "" {
-			out.NextRuns = parsed.Schedule.Upcoming(p.Handled)
-			if runs := out.NextRuns; len(runs) > 0 && out.Next.Before(runs[0]) { // a retry
-				out.NextRuns = append([]time.Time{out.Next.In(runs[0].Location())}, runs[:len(runs)-1]...)
-			}
-		}
-		if !p.Owed.IsZero() && !p.Owed.After(p.Handled) {
-			out.AwaitsProof = parsed.Packages.From
-		}
-	} else if outline, err := policy.Outline([]byte(p.Text)); err == nil {
-		out.Target, out.Schedule = outline.Target.String(), outline.Schedule.String()
-	}
-	switch {
-	case p.Suspended != "":
-		out.State, out.Reason, out.Code, out.Next = api.PolicySuspended, p.Suspended, string(reason.Operator), time.Time{}
-	case p.Refresh.ID != 0:
-		out.State, out.Code, out.Reason = api.PolicyDue, string(reason.RefreshingLists), "the run starts once its hosts have refreshed their package lists"
-	case p.Outcome.Kind == state.Blocked:
-		out.State, out.Queued = api.PolicyBlocked, p.Outcome.Queued
-	case p.Outcome.Kind == state.Stuck:
-		out.State = api.PolicyStuck
-	case p.Requested:
-		out.State = api.PolicyDue
-	case active:
-		out.State = api.PolicyRunning
-	}
-	return out
 }
 
 func (o *API) policy(r *http.Request, _ audit.Actor) (api.StoredPolicy, error) {
@@ -100,7 +33,7 @@ func (o *API) policy(r *http.Request, _ audit.Actor) (api.StoredPolicy, error) {
 }
 
 func (o *API) policyNamed(r *http.Request, name string) (api.StoredPolicy, error) {
-	all, err := o.storedPolicies(r, func(n string) bool { return n == name })
+	all, err := o.server.StoredPolicies(r.Context(), func(n string) bool { return n == name })
 	if err != nil {
 		return api.StoredPolicy{}, err
 	}
@@ -198,22 +131,6 @@ func (o *API) policyAction(kind state.Kind) handler {
 		}
 		return o.policyNamed(r, req.ID)
 	})
-}
-
-// stuckPolicies returns an alert for each stored policy that is stuck, after those of feedNeeds.
-func (o *API) stuckPolicies(r *http.Request) (needs []api.Alert, err error) {
-	err = o.server.Inspect(r.Context(), func(s *state.State, v *inventory.Inventory, now time.Time) {
-		needs = feedNeeds(s, v, now)
-		for _, name := range slices.Sorted(maps.Keys(s.Standing)) {
-			if last := s.Standing[name].Outcome; last.Kind == state.Stuck {
-				needs = append(needs, api.Alert{Code: string(reason.PolicyStuck), Text: fmt.Sprintf("policy %s is stuck: %s", name, last.Reason), Do: "afloat policy show " + name, Policy: name})
-			}
-		}
-	})
-	if err != nil {
-		return nil, err
-	}
-	return needs, nil
 }
 
 // Revision identifies the text of a stored policy. It is "" for one that is not stored.

@@ -10,29 +10,21 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/command"
-	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
-	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/query"
 )
 
 // maxBlockedUpdates limits StoredPolicy.BlockedUpdates.
 const maxBlockedUpdates = 100
 
-func unfinished(s *state.State, name string) (out []api.PolicyRollout) {
-	for _, r := range command.Unfinished(s, name) {
-		out = append(out, api.PolicyRollout{ID: r.ID, Phase: string(r.Phase), State: api.RolloutState(explain.RecordedState(r))})
-	}
-	return out
-}
-
 // unfinishedOf also answers for a policy that is not stored.
 func (o *API) unfinishedOf(r *http.Request, name string) ([]api.PolicyRollout, error) {
 	var out []api.PolicyRollout
-	if err := o.server.Inspect(r.Context(), func(s *state.State, _ *inventory.Inventory, _ time.Time) { out = unfinished(s, name) }); err != nil {
+	if err := o.server.Inspect(r.Context(), func(s *state.State, _ *inventory.Inventory, _ time.Time) { out = query.UnfinishedRuns(s, name) }); err != nil {
 		return nil, err
 	}
 	return out, nil
@@ -44,7 +36,7 @@ func (o *API) markCaughtUp(r *http.Request, all []api.PolicyRollout) error {
 		if all[i].State != api.RolloutIncomplete {
 			continue
 		}
-		st, _, _, err := o.server.Follow(r.Context(), all[i].ID, server.Nobody)
+		st, _, _, err := o.server.Follow(r.Context(), all[i].ID, query.Nobody)
 		if err == nil {
 			all[i].State = api.RolloutState(st.State())
 		} else if !isNotFound(err) { // an earlier run may be outside the caller's scope
@@ -52,19 +44,6 @@ func (o *API) markCaughtUp(r *http.Request, all []api.PolicyRollout) error {
 		}
 	}
 	return nil
-}
-
-// runState returns StoredPolicy.RunState for a policy's latest run, which may be nil.
-func runState(last *rollout.Rollout) api.RolloutState {
-	switch {
-	case last == nil || !command.Active(last):
-		return ""
-	case last.Phase == rollout.PhasePaused || last.Phase == rollout.PhaseReverting:
-		return api.RolloutState(last.Phase)
-	case last.Held():
-		return api.RolloutHeld
-	}
-	return api.RolloutRunning
 }
 
 // addOutlooks adds what each policy finds on the hosts now. That takes a pass over the fleet, so it

@@ -37,7 +37,7 @@ func (o *API) Remote() http.Handler {
 			Respond(w, o.log, nil, err)
 			return
 		}
-		who := audit.Actor{Kind: audit.ActorOperator, Name: key.Name + keyMark + key.ID + ")", Person: key.Person, Role: key.Role}
+		who := audit.Actor{Kind: audit.ActorOperator, Name: key.Name + enrol.KeyMark + key.ID + ")", Person: key.Person, Role: key.Role}
 		o.answer(w, req, r, who, role, `ask an administrator to run "afloat access create" with that role`)
 	})
 }
@@ -46,7 +46,7 @@ func (o *API) Remote() http.Handler {
 func withRights(r *http.Request, key enrol.Access) (*http.Request, error) {
 	r = WithLimit(r, key.Select)
 	if !key.Tightened {
-		return r.WithContext(server.WithLegacyRights(r.Context())), nil
+		return r.WithContext(scope.WithLegacyRights(r.Context())), nil
 	}
 	return WithScope(r, key.Select)
 }
@@ -191,16 +191,4 @@ func (o *API) signInLink(r *http.Request, who audit.Actor) (api.SignInLink, erro
 
 func (o *API) signOutPerson(r *http.Request, who audit.Actor, req api.IDRequest) (struct{}, error) {
 	return struct{}{}, o.UI.SignOut(r.Context(), who, req.ID)
-}
-
-// keyMark precedes the ID in the name of an operator who uses an API key. Stored policies have such names.
-const keyMark = " (key "
-
-// keyOf returns the ID of the API key in an operator's name, or "".
-func keyOf(name string) string {
-	i := strings.LastIndex(name, keyMark)
-	if i < 0 || !strings.HasSuffix(name, ")") {
-		return ""
-	}
-	return name[i+len(keyMark) : len(name)-1]
 }

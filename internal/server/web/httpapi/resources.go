@@ -11,6 +11,8 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/identity"
+	"github.com/afloat-project/afloat/internal/server/query"
 )
 
 // The handlers of the routes that name a resource in their path. Those that change something
@@ -46,7 +48,7 @@ func (o *API) setMode(r *http.Request, who audit.Actor, req api.ModeRequest) (ap
 }
 
 func (o *API) patchLabels(r *http.Request, who audit.Actor, req api.LabelChange) (api.Host, error) {
-	if err := server.CheckLabelling(req); err != nil {
+	if err := identity.CheckLabelling(req); err != nil {
 		return api.Host{}, BadRequest(err)
 	}
 	if _, err := o.hostLabel(r, who, api.LabelRequest{Host: r.PathValue("name"), LabelChange: req}); err != nil {
@@ -60,7 +62,7 @@ func (o *API) revokeHost(r *http.Request, who audit.Actor, req api.RevokeRequest
 }
 
 func (o *API) rolloutStatus(r *http.Request, _ audit.Actor) (api.Rollout, error) {
-	detail, err := o.follow(r, server.Nobody)
+	detail, err := o.follow(r, query.Nobody)
 	return detail.Rollout, err
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/server/enrol"
 )
 
 // PoliciesByKey returns the names of the stored policies that are not suspended, by the ID of the API key that last applied them.
@@ -19,7 +20,7 @@ func (o *API) PoliciesByKey(r *http.Request) (map[string][]string, error) {
 	err := o.server.Inspect(r.Context(), func(s *state.State, _ *inventory.Inventory, _ time.Time) {
 		for _, name := range slices.Sorted(maps.Keys(s.Standing)) {
 			if p := s.Standing[name]; p.Suspended == "" {
-				byKey[keyOf(p.By)] = append(byKey[keyOf(p.By)], name)
+				byKey[enrol.KeyOf(p.By)] = append(byKey[enrol.KeyOf(p.By)], name)
 			}
 		}
 	})

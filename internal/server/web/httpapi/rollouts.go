@@ -8,13 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/afloat-project/afloat/api"
-	"github.com/afloat-project/afloat/internal/base/reason"
-	"github.com/afloat-project/afloat/internal/engine/command"
-	"github.com/afloat-project/afloat/internal/engine/explain"
-	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -22,7 +17,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
-	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/query"
 	"github.com/afloat-project/afloat/internal/server/view"
 )
 
@@ -79,8 +74,8 @@ func (o *API) Command(r *http.Request, who audit.Actor, c state.Command) (api.Ro
 	if err != nil {
 		return api.Rollout{}, err
 	}
-	st, _, _, err := o.server.Follow(r.Context(), id, server.Nobody)
-	out := o.RolloutOf(st, o.server.Now())
+	st, _, _, err := o.server.Follow(r.Context(), id, query.Nobody)
+	out := o.server.ShowRollout(st, o.server.Now())
 	out.Stopped, out.StoppedAt = o.server.StopNotice() // also for one that is over: hosts may be on their way back
 	return out, err
 }
@@ -91,29 +86,7 @@ func (o *API) Rollouts(r *http.Request, _ audit.Actor) ([]api.Rollout, error) {
 	if err != nil {
 		return nil, err
 	}
-	return o.shownRollouts(all), nil
-}
-
-func (o *API) shownRollouts(all []explain.Status) []api.Rollout {
-	now := o.server.Now()
-	out := make([]api.Rollout, len(all))
-	for i, st := range all {
-		out[i] = o.RolloutOf(st, now)
-	}
-	return newestEnded(out)
-}
-
-func newestEnded(all []api.Rollout) []api.Rollout {
-	open, ended := []api.Rollout{}, []api.Rollout{}
-	for _, r := range all {
-		if r.Ended {
-			ended = append(ended, r)
-		} else {
-			open = append(open, r)
-		}
-	}
-	slices.Reverse(ended)
-	return append(open, ended...)
+	return o.server.ShowRollouts(all), nil
 }
 
 func (o *API) rollout(r *http.Request, _ audit.Actor) (api.RolloutDetail, error) {
@@ -134,7 +107,7 @@ func (o *API) follow(r *http.Request, cursor uint64) (api.RolloutDetail, error) 
 	for i, m := range members {
 		members[i].Code = cmp.Or(m.Code, string(tally.PhaseCode(rollout.HostPhase(m.Phase))))
 	}
-	d := api.RolloutDetail{Cursor: next, Rollout: o.RolloutOf(st, o.server.Now()), Members: members}
+	d := api.RolloutDetail{Cursor: next, Rollout: o.server.ShowRollout(st, o.server.Now()), Members: members}
 	if cursor == 0 {
 		d.PackageSets = view.PackageSets(st.Sets)
 	}
@@ -148,132 +121,6 @@ func (o *API) evidence(r *http.Request, _ audit.Actor) (api.Evidence, error) {
 	}
 	e, err := o.server.Evidence(r.Context(), id)
 	return view.Evidence(e), err
-}
-
-// RolloutOf adds to a rollout that everything is stopped, as long as it may go on.
-func (o *API) RolloutOf(st explain.Status, now time.Time) api.Rollout {
-	r := RolloutOf(st, now)
-	if why, at := o.server.StopNotice(); why != "" && !st.Phase.Over() {
-		r.Stopped, r.StoppedAt, r.ETA = why, at, "" // nobody knows when it goes on
-		r.ETADone, r.ETAOver, r.ETAEarliest = time.Time{}, time.Time{}, time.Time{}
-	}
-	return r
-}
-
-// RolloutOf converts a rollout's status to its API form.
-func RolloutOf(st explain.Status, now time.Time) api.Rollout {
-	r := api.Rollout{ID: st.ID, Name: st.Name, Target: st.Target, ActionLabel: st.ActionLabel, State: api.RolloutState(st.State()), Reason: st.Reason, By: st.By,
-		Started: st.Started, Finished: st.Finished, Hosts: st.Tally.Of, Phases: map[string]int{}, Waves: make([]api.Wave, len(st.Waves)),
-		Ended: st.Ended(), Have: st.Tally.Have, Verdict: api.VerdictLevel(st.Gate.Level), Debt: st.Debt, Reboot: api.RebootUrgency(st.Reboot), ETA: st.ETA, Unbound: st.Unbound, Care: st.Care, Then: st.Then, Passed: st.Passed, Rule: string(st.StoppedBy)}
-	r.ETADone, r.ETAOver, r.ETAEarliest = st.Times.Done.UTC(), st.Times.Over.UTC(), st.Times.Earliest.UTC()
-	r.ErrorBudget, r.AddedCVEs = view.ErrorBudget(st.ErrorBudget), st.AddedCVEs
-	r.Progress, r.Stalled, r.Obstacles = st.Tally.Text, st.Stalled, view.RolloutObstacles(st.Obstacles)
-	r.StalledCode, r.Restarts = string(st.StalledCode), view.Services(st.Services)
-	r.Summary, r.Compared = st.Summary, api.Compared(st.Compared)
-	r.DebtDue, r.DebtEnds = st.Times.DebtDue.UTC(), st.Times.DebtEnds.UTC()
-	r.Unchanged, r.Failed, r.Reverted, r.Crashed = st.Tally.Unchanged, st.Tally.Failed, st.Tally.Reverted, st.Tally.Crashed
-	r.Change, r.Undo = &api.RolloutChange{}, (*api.RolloutUndo)(st.Undo)
-	r.Change.Done, r.Change.Total = st.Tally.Change()
-	r.Lacks, r.Result, r.Revert, r.Coverage = view.Lacks(st.Tally.Lacks), view.ResultOf(st.Result), view.ResultOf(st.Revert), view.CoverageOf(st.Coverage)
-	switch r.Good = r.State == api.RolloutComplete; {
-	case r.State == api.RolloutHeld:
-		r.Reason, r.HoldRule = st.Hold, string(st.HoldRule)
-	case st.Halted():
-		r.Halted, r.HaltReason, r.Good = api.RolloutState(st.Phase), st.HaltReason, false
-		r.Reason += strings.TrimSuffix("; then "+string(st.Phase)+": "+st.HaltReason, ": ")
-	case st.Hold != "" && st.Phase.Open(): // it has finished, and takes no late hosts
-		r.Reason, r.Late, r.HoldRule = r.Reason+"; held: "+st.Hold, st.Hold, string(st.HoldRule)
-	case r.State == api.RolloutRunning && st.ErrorBudget != nil && st.ErrorBudget.Waiting:
-		r.Reason, st.Code = st.ErrorBudget.Reason(), st.ErrorBudget.Code
-		r.ETADone, r.ETAOver, r.ETAEarliest = time.Time{}, time.Time{}, time.Time{} // nobody knows when the budget recovers
-	}
-	if st.Fault != "" {
-		r.Fault, r.Good = st.Fault, false
-		if !strings.Contains(r.Reason, "internal error") { // a hold says it already
-			r.Reason = strings.TrimPrefix(r.Reason+"; "+st.Fault, "; ")
-		}
-	}
-	r.Code = string(rolloutCode(st, r))
-	for _, verb := range api.RolloutVerbs() {
-		if st.Current && command.Possible(state.Verb(verb), st.Phase, st.Hold != "") || slices.Contains(st.RevertVerbs, state.Verb(verb)) {
-			r.Acts = append(r.Acts, verb)
-		}
-	}
-	r.Userspace = st.Userspace
-	for _, f := range slices.Concat(st.Gate.Findings, st.Omitted) {
-		r.Reasons = append(r.Reasons, f.Text)
-	}
-	for _, f := range st.Omitted {
-		r.MinorReasons = append(r.MinorReasons, f.Text)
-	}
-	taken := 0
-	for i, w := range st.Waves {
-		r.Waves[i] = waveOf(w, now)
-		r.Waves[i].Code = string(waveCode(w, st))
-		for phase, n := range r.Waves[i].Phases {
-			r.Phases[phase] += n
-			taken += n
-		}
-	}
-	if left := r.Hosts - taken; left > 0 {
-		r.Phases[string(rollout.Waiting)] = left
-	}
-	return r
-}
-
-// rolloutCode returns the code of r.Reason, or "" if the rollout is running without one.
-func rolloutCode(st explain.Status, r api.Rollout) reason.Code {
-	switch {
-	case st.Code != "":
-		return st.Code
-	case st.Fault != "":
-		return reason.RuleInternalError
-	case r.State == api.RolloutComplete:
-		return reason.Complete
-	case r.State == api.RolloutIncomplete:
-		return reason.Incomplete
-	case r.State == api.RolloutRunning && r.Reason == "":
-		return ""
-	case r.State == api.RolloutRunning: // resumed
-		return reason.Operator
-	case st.StoppedBy != "": // archived by an older server
-		return cmp.Or(gate.CodeOf(st.StoppedBy), reason.Unrecorded)
-	}
-	return reason.Unrecorded
-}
-
-func waveCode(w explain.WaveStatus, st explain.Status) reason.Code {
-	switch api.WaveState(w.State) {
-	case api.WaveWaiting:
-		return reason.WaveNotOpen
-	case api.WaveSoaking:
-		return reason.Soaking
-	case api.WaveHeld:
-		return cmp.Or(st.Code, reason.RolloutHeld)
-	case api.WaveCanceled:
-		return reason.RolloutEnded
-	case api.WaveOver:
-		if w.Verdict == "" {
-			return reason.WaveEmpty
-		}
-		return reason.WavePassed
-	default:
-		return reason.InProgress
-	}
-}
-
-func waveOf(w explain.WaveStatus, now time.Time) api.Wave {
-	out := api.Wave{Name: w.Name, State: api.WaveState(w.State), Hosts: w.Goal, Phases: map[string]int{}, Reason: w.Why}
-	for phase, n := range w.Hosts {
-		out.Phases[string(phase)] = n
-	}
-	if w.State == "over" && w.Verdict != "" {
-		out.Reason = "when the wave ended: " + w.Why // it may have been soon after the last host got the target
-	}
-	if w.State == "soaking" {
-		out.SoakLeftS, out.SoakUntil = max(0, w.SoakUntil.Sub(now).Seconds()), w.SoakUntil.UTC()
-	}
-	return out
 }
 
 func (o *API) explain(r *http.Request, _ audit.Actor) (api.Explanation, error) {
@@ -357,7 +204,7 @@ func (o *API) retired(r *http.Request, _ audit.Actor) (api.RetiredPage, error) {
 	}
 	out := api.RetiredPage{Rollouts: make([]api.Rollout, len(page)), Next: next}
 	for i, st := range page {
-		out.Rollouts[i] = RolloutOf(st, o.server.Now())
+		out.Rollouts[i] = view.RolloutOf(st, o.server.Now())
 	}
 	return out, nil
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/server/attention"
 )
 
 func TestSuggestedCommandsSurviveTheShell(t *testing.T) {
@@ -15,7 +16,7 @@ func TestSuggestedCommandsSurviveTheShell(t *testing.T) {
 	} {
 		var n api.Overview
 		n.Fleet.Silent, n.Fleet.Unheard = 1, []string{name}
-		all, _ := Needs(n, Findings{})
+		all, _ := attention.OfFleet(n, attention.Findings{})
 		out, err := exec.Command("sh", "-c", `printf '%s\n' `+all[0].Do).Output()
 		if got := strings.Split(strings.TrimSpace(string(out)), "\n"); err != nil || !slices.Equal(got, append([]string{"afloat", "host", "explain"}, want...)) {
 			t.Errorf("%s becomes %q: %v", all[0].Do, got, err)

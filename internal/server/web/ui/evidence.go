@@ -7,9 +7,9 @@ import (
 	"net/http"
 
 	"github.com/afloat-project/afloat/api"
-	"github.com/afloat-project/afloat/internal/server"
 	"github.com/afloat-project/afloat/internal/server/auditlog"
 	"github.com/afloat-project/afloat/internal/server/export"
+	"github.com/afloat-project/afloat/internal/server/query"
 	"github.com/afloat-project/afloat/internal/server/reports"
 	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
@@ -43,7 +43,7 @@ func (p *Pages) writeHistory(w io.Writer, r *http.Request, q api.HistoryQuery) e
 		for from, more := uint64(0), true; more; {
 			entries, next, err := p.server.History.Page(r.Context(), q, from, api.MaxPageSize)
 			if err == nil {
-				entries, err = server.Redact(r.Context(), p.server, entries)
+				entries, err = query.Redact(r.Context(), p.server.Service, entries)
 			}
 			if err != nil {
 				yield(api.HistoryEntry{}, err)
@@ -77,7 +77,7 @@ func (p *Pages) downloadEvidence(w http.ResponseWriter, r *http.Request, s sessi
 	q.Select, q.Limit = "", page.Rows
 	report, err := p.server.Reports.Report(r.Context(), q)
 	if err == nil {
-		report, err = server.Redact(r.Context(), p.server, report)
+		report, err = query.Redact(r.Context(), p.server.Service, report)
 	}
 	var writeAudit exportFile
 	if err == nil {

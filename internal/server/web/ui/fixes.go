@@ -17,8 +17,8 @@ import (
 	"github.com/afloat-project/afloat/internal/model/audit"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/packages"
-	needlist "github.com/afloat-project/afloat/internal/server/catalog"
 	readscope "github.com/afloat-project/afloat/internal/server/scope"
+	needlist "github.com/afloat-project/afloat/internal/server/standing"
 	"github.com/afloat-project/afloat/internal/server/view"
 	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )

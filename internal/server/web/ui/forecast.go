@@ -10,7 +10,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/command"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/model/audit"
-	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/query"
 	"github.com/afloat-project/afloat/internal/server/view"
 )
 
@@ -145,7 +145,7 @@ func (p *Pages) plan(r *http.Request, source string, scheduled bool) (*view.Plan
 		if err != nil {
 			return nil, err
 		}
-		return server.Redact(r.Context(), p.server, plan)
+		return query.Redact(r.Context(), p.server.Service, plan)
 	}
 	took, err := p.api.Took(r, audit.Actor{})
 	if err != nil {
@@ -155,5 +155,5 @@ func (p *Pages) plan(r *http.Request, source string, scheduled bool) (*view.Plan
 	if err != nil {
 		return nil, err
 	}
-	return server.Redact(r.Context(), p.server, plan)
+	return query.Redact(r.Context(), p.server.Service, plan)
 }

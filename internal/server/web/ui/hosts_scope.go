@@ -8,7 +8,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/engine/needs"
-	needlist "github.com/afloat-project/afloat/internal/server/catalog"
+	needlist "github.com/afloat-project/afloat/internal/server/standing"
 	"github.com/afloat-project/afloat/internal/server/view"
 )
 

@@ -7,6 +7,8 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
+	"github.com/afloat-project/afloat/internal/server/attention"
+	"github.com/afloat-project/afloat/internal/server/view"
 	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
@@ -19,8 +21,8 @@ func TestReadable(t *testing.T) {
 
 // The overview offers the commands of a rollout that needs attention.
 func TestHeldHasButtons(t *testing.T) {
-	held := httpapi.RolloutOf(explain.Status{ID: "r1", Phase: rollout.PhaseRunning, Hold: "a crash", Current: true}, time.Now())
-	needs, _ := httpapi.Needs(api.Overview{}, httpapi.Findings{Rollouts: []api.Rollout{held}})
+	held := view.RolloutOf(explain.Status{ID: "r1", Phase: rollout.PhaseRunning, Hold: "a crash", Current: true}, time.Now())
+	needs, _ := attention.OfFleet(api.Overview{}, attention.Findings{Rollouts: []api.Rollout{held}})
 	overview := overviewView{Overview: api.Overview{Needs: needs}, Items: []attentionItem{attentionOf(needs[0])}}
 	for role, want := range map[httpapi.Role]string{httpapi.Operator: "resume pause revert abort", httpapi.Viewer: ""} {
 		if got := commandsOn(renderFor(t, "now", role, overview)); got != want {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/query"
 	"github.com/afloat-project/afloat/internal/server/view"
 	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
@@ -216,7 +217,7 @@ func (p *Pages) show(w http.ResponseWriter, r *http.Request, s session, v viewRo
 
 // render draws a view with the given data. Data with form errors gets status 400 and no live updates.
 func (p *Pages) render(w http.ResponseWriter, r *http.Request, s session, v viewRoute, told string, data any) {
-	data, err := server.Redact(r.Context(), p.server, data)
+	data, err := query.Redact(r.Context(), p.server.Service, data)
 	if err != nil {
 		p.fail(w, r, s, err)
 		return
@@ -311,7 +312,7 @@ func (p *Pages) follow(w http.ResponseWriter, r *http.Request, s session, v view
 	for last := ""; ; {
 		data, err := p.ask(r, s, v)
 		if err == nil {
-			data, err = server.Redact(r.Context(), p.server, data)
+			data, err = query.Redact(r.Context(), p.server.Service, data)
 		}
 		if err != nil {
 			return // the browser asks again

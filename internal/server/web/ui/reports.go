@@ -11,7 +11,7 @@ import (
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/model/audit"
-	"github.com/afloat-project/afloat/internal/server"
+	"github.com/afloat-project/afloat/internal/server/query"
 	"github.com/afloat-project/afloat/internal/server/reports"
 	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
@@ -124,7 +124,7 @@ func (p *Pages) downloadReport(w http.ResponseWriter, r *http.Request, s session
 	q.Limit = format.Rows
 	report, err := p.server.Reports.Report(r.Context(), q)
 	if err == nil {
-		report, err = server.Redact(r.Context(), p.server, report)
+		report, err = query.Redact(r.Context(), p.server.Service, report)
 	}
 	if err != nil {
 		p.fail(w, r, s, err)

@@ -65,7 +65,7 @@ func (p *Pages) rolloutPage(r *http.Request, _ audit.Actor) (any, error) {
 	p.watcher.ReadAudit(r.Context(), p.server)
 	samples, logged := p.watcher.History(id)
 	now := p.server.Now()
-	v := newRolloutView(p.api.RolloutOf(page.Status, now), page, logged)
+	v := newRolloutView(p.server.ShowRollout(page.Status, now), page, logged)
 	v.Gate.draw(view.RiskOf(page, samples, now), v.Events)
 	v.Query, v.At = q, addressOf(r)
 	return v, nil

@@ -67,7 +67,7 @@ func (p *Pages) commandView(r *http.Request, s session, id string, c rolloutComm
 	if v.Preview, err = p.api.PreviewCommand(r, s.who, id, c.Verb, nil); err != nil {
 		return v, err
 	}
-	v.Command, v.Rollout = c, p.api.RolloutOf(v.Status, p.server.Now())
+	v.Command, v.Rollout = c, p.server.ShowRollout(v.Status, p.server.Now())
 	v.MayBeUrgent = c.Verb == api.VerbRevert && p.server.RequiresSecondPerson()
 	if outside, ok := errors.AsType[httpapi.OutsideError](p.api.WithinRollout(r, id)); ok {
 		v.Refusal = outside.Reason

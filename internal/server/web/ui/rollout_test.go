@@ -82,7 +82,7 @@ func TestCommandsOfARollout(t *testing.T) {
 		"":                           {Phase: rollout.PhaseComplete},
 	} {
 		var verbs []string
-		for _, c := range commandsOf(httpapi.RolloutOf(st, time.Now())) {
+		for _, c := range commandsOf(view.RolloutOf(st, time.Now())) {
 			verbs = append(verbs, string(c.Verb))
 		}
 		if got := strings.Join(verbs, " "); got != want {
@@ -106,7 +106,7 @@ func heldRollout(score float64) rolloutView {
 		Evidence: explain.Evidence{Gate: verdict, Levels: gate.Levels{Hold: 20, Revert: 182}, Events: []explain.Event{{At: crash, Name: "web-2", Text: "BUG: <blink>"}}},
 		Hosts:    view.Hosts{Rows: []api.RolloutHost{{Name: "web-3", Reason: "rollout r1 is held: " + heldBecause}}},
 	}
-	v := newRolloutView(httpapi.RolloutOf(page.Status, crash), page, []view.Event{{At: crash, Title: "Held by the gate", Detail: heldBecause}})
+	v := newRolloutView(view.RolloutOf(page.Status, crash), page, []view.Event{{At: crash, Title: "Held by the gate", Detail: heldBecause}})
 	v.Gate.draw(view.RiskOf(page, []view.Sample{{At: heldStart.Add(time.Minute), Score: 1}}, crash.Add(time.Hour)), v.Events)
 	v.At = addressOf(httptest.NewRequest(http.MethodGet, "/rollouts/r1", nil))
 	return v

@@ -103,7 +103,7 @@ func (p *Pages) listRollouts(r *http.Request, before uint64) (rolloutsView, erro
 	}
 	for _, st := range archived {
 		if !slices.ContainsFunc(v.Finished, func(r api.Rollout) bool { return r.ID == st.ID }) { // it is archived before it leaves the state
-			v.Finished = append(v.Finished, httpapi.RolloutOf(st, p.server.Now()))
+			v.Finished = append(v.Finished, view.RolloutOf(st, p.server.Now()))
 		}
 	}
 	slices.Reverse(v.Active)

@@ -14,6 +14,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/server"
 	"github.com/afloat-project/afloat/internal/server/edge"
+	"github.com/afloat-project/afloat/internal/server/query"
 	"github.com/afloat-project/afloat/internal/server/view"
 )
 
@@ -130,7 +131,7 @@ func (w *Watcher) AddForecasts(ctx context.Context, s *server.Server, st *explai
 		ctx, cancel := context.WithTimeout(edge.Background(context.WithoutCancel(ctx)), time.Minute)
 		defer cancel()
 		_, _ = w.forecasts.Get(id, applies, func() (explain.Status, error) { // after an error, the page keeps the last ETA
-			f, _, _, err := s.Follow(ctx, id, server.Nobody)
+			f, _, _, err := s.Follow(ctx, id, query.Nobody)
 			return f, err
 		})
 	}()
