@@ -103,6 +103,7 @@ func TestQueriesTakeSteps(t *testing.T) {
 		},
 		"Census":        func(ctx context.Context) error { _, err := s.Census(ctx); return err },
 		"Running":       func(ctx context.Context) error { _, err := s.Running(ctx, all); return err },
+		"Blocks":        func(ctx context.Context) error { _, err := s.Blocks(ctx); return err },
 		"Debts":         func(ctx context.Context) error { _, err := s.Debts(ctx); return err },
 		"Check":         func(ctx context.Context) error { _, err := s.CheckPolicy(ctx, text, nil); return err },
 		"StartWarnings": func(ctx context.Context) error { _, err := s.StartWarnings(ctx, text); return err },

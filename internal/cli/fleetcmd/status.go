@@ -1,8 +1,14 @@
 package fleetcmd
 
 import (
+	"context"
+	"fmt"
+	"time"
+
 	"github.com/spf13/cobra"
 
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 )
@@ -25,7 +31,7 @@ counted, like updates that a policy excludes or an administrator holds.`,
 	socket := cmdutil.ServerFlag(cmd)
 	output.AddWideFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		n, err := cmdutil.Dial(*socket).Overview(cmd.Context())
+		n, err := overviewWithin(cmd.Context(), cmdutil.Dial(*socket), statusLimit)
 		if err != nil {
 			return err
 		}
@@ -36,4 +42,18 @@ counted, like updates that a policy excludes or an administrator holds.`,
 		return cmdutil.NeedsAttention(len(itemsOf(n)))
 	}
 	return cmd
+}
+
+// statusLimit is how long the server may take. A million hosts on a busy server need less.
+const statusLimit = 5 * time.Minute
+
+// overviewWithin gives up on a frozen server, whose socket accepts connections and never answers.
+func overviewWithin(ctx context.Context, c *api.Client, limit time.Duration) (api.Overview, error) {
+	asking, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	n, err := c.Overview(asking)
+	if err != nil && ctx.Err() == nil && asking.Err() != nil {
+		err = cmdutil.WithHint(fmt.Errorf("the server did not answer within %s", humanize.Duration(limit)), `run "afloat server doctor" on its machine`)
+	}
+	return n, err
 }

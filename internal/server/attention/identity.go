@@ -22,8 +22,8 @@ func (h *Hosts) Add(id fleet.HostID, name string) {
 	h.IDs, h.Names = append(h.IDs, string(id)), append(h.Names, name)
 }
 
-func (h *Hosts) sortedNames() string {
-	return humanize.List(slices.Sorted(slices.Values(h.Names)), namedHosts, len(h.Names))
+func sortedNames(names []string) string {
+	return humanize.List(slices.Sorted(slices.Values(names)), namedHosts, len(names))
 }
 
 // SharedIdentity returns the alert for hosts whose identity several machines use, or none.
@@ -44,7 +44,7 @@ func ForeignOrderKey(hosts Hosts, keysFile string) []api.Alert {
 		return nil
 	}
 	a := New(reason.OrderKeyUnknown, "", fmt.Sprintf(
-		"the server lacks the order key of %s, so they refuse all orders; after a restore, copy the newest %s into the state directory", hosts.sortedNames(), keysFile))
+		"the server lacks the order key of %s, so they refuse all orders; after a restore, copy the newest %s into the state directory", sortedNames(hosts.Names), keysFile))
 	a.Lists = api.AlertLists{Key: a.Code, Hosts: api.HostIDs{hosts.IDs}}
 	return []api.Alert{a}
 }
@@ -73,7 +73,7 @@ func UnknownMachines(names []string, more, limited bool) []api.Alert {
 func CutOff(token string, hosts Hosts) api.Alert {
 	a := New(reason.HostsCutOff, "", fmt.Sprintf(
 		`the last %d hosts of token %s went offline without shutting down, and were removed: %s; if they still run, repair their network, and they return by themselves; `+
-			`otherwise run "afloat host revoke %s --same-token --keep-token"`, len(hosts.IDs), token, hosts.sortedNames(), slices.Min(hosts.IDs)))
+			`otherwise run "afloat host revoke %s --same-token --keep-token"`, len(hosts.IDs), token, sortedNames(hosts.Names), slices.Min(hosts.IDs)))
 	a.Lists.Key = a.Code + "/" + token
 	return a
 }

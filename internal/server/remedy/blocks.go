@@ -11,8 +11,8 @@ import (
 )
 
 // Blocks returns the blocked versions, the newest first. It leaves out the local blocks that a reader
-// with a scope has nothing to do with.
-func Blocks(f Fleet, scope fleet.Selector) []api.Block {
+// with a scope has nothing to do with. ofHosts comes from AddHostBlocks.
+func Blocks(f Fleet, scope fleet.Selector, ofHosts []api.Block) []api.Block {
 	all := []api.Block{}
 	add := func(bundles map[bundle.Digest]state.Bad, targets map[string]state.Bad, hosts string) {
 		for d, bad := range bundles {
@@ -35,7 +35,7 @@ func Blocks(f Fleet, scope fleet.Selector) []api.Block {
 			all = append(all, api.Block{Name: r.ID, Rollout: r.ID, Since: r.Since, Reason: "hosts crashed, and the rollout was aborted"})
 		}
 	}
-	all = append(all, hostBlocks(f, scope)...)
+	all = append(all, ofHosts...)
 	for i := range all {
 		all[i].Since = f.Inventory.Wall(all[i].Since).UTC()
 		if !scope.All() && all[i].Select == "" { // the reason may name another team's people and hosts

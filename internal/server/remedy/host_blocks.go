@@ -12,12 +12,15 @@ import (
 // maxHostBlocks bounds the entries of single hosts in the list of blocks. Status counts them all.
 const maxHostBlocks = 100
 
-// hostBlocks returns the pending updates that have failed on single hosts of a scope, unless another block keeps them from those hosts.
-func hostBlocks(f Fleet, scope fleet.Selector) (all []api.Block) {
+// AddHostBlocks adds the pending updates that have failed on single ones of some hosts, unless another block keeps them from those hosts.
+func AddHostBlocks(all []api.Block, f Fleet, hosts []fleet.HostID) []api.Block {
+	if len(all) >= maxHostBlocks {
+		return all
+	}
 	blocks := f.State.Blocks()
-	for _, id := range f.Inventory.Hosts() {
+	for _, id := range hosts {
 		h, rejected := f.Inventory.Host(id), f.State.Host(id).Rejected
-		if len(rejected)+len(h.Report.Updates.LeftOut) == 0 || !scope.Matches(h.Labels) {
+		if h == nil || len(rejected)+len(h.Report.Updates.LeftOut) == 0 {
 			continue
 		}
 		l, on := f.Inventory.Updates.List(h.Report.Updates.Digest), api.Block{Select: "host=" + string(id), Host: f.Inventory.Name(id)}

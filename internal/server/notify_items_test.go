@@ -1,0 +1,58 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/base/reason"
+	"github.com/afloat-project/afloat/internal/server/attention"
+	"github.com/afloat-project/afloat/internal/server/notify"
+)
+
+// listedItems has the attention items of the test's choice.
+type listedItems struct {
+	notify.Briefing
+	items []api.Item
+}
+
+func (b *listedItems) AttentionItems(context.Context) ([]api.Item, error) {
+	return slices.Clone(b.items), nil
+}
+
+func TestAlertmanagerGetsEachItemOnceUntilItEnds(t *testing.T) {
+	var got []string
+	record := func(verb string) func(context.Context, notify.Message) error {
+		return func(_ context.Context, m notify.Message) error {
+			got = append(got, fmt.Sprint(verb, " ", m.AlertName(), " ", m.Code, " ", m.Severity))
+			return nil
+		}
+	}
+	cfg := start(t, t.TempDir(), nil).notifierConfig(notify.Channel{ID: "items", Send: record("fire"), Resolve: record("resolve")})
+	source := &listedItems{Briefing: cfg.Briefing}
+	cfg.Briefing = source
+	notifier, err := notify.Open(cfg)
+	check(t, err)
+	now := time.Now()
+	update := func(items ...api.Item) []string {
+		got, source.items, now = nil, items, now.Add(time.Hour)
+		check(t, notifier.Update(t.Context(), now))
+		return got
+	}
+	offline := attention.New(reason.HostOffline, "db1", "db1 is offline")
+	if got := update(api.Item{Alert: offline}); got != nil {
+		t.Errorf("one machine that is off gives %q", got)
+	}
+	for code, severity := range map[reason.Code]string{reason.RevertFailed: "critical", reason.OutOfRotation: "critical", reason.Quarantined: "warning", reason.JoinRefused: "warning"} {
+		alert := fmt.Sprint(" AfloatNeedsAttention ", code, " ", severity)
+		if got := update(api.Item{Alert: offline, Related: []api.Alert{attention.New(code, "db1", "text")}}); !slices.Equal(got, []string{"fire" + alert}) {
+			t.Errorf("%s gives %q", code, got)
+		}
+		if got := update(); !slices.Equal(got, []string{"resolve" + alert}) {
+			t.Errorf("the end of %s gives %q", code, got)
+		}
+	}
+}
