@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/server/attention"
 )
 
 // compareAttention checks that the worst risk is listed, and that nothing is while all is well.
@@ -26,6 +27,11 @@ func (c *comparison) compareAttention() {
 	c.note(factHealthy, "number of items", fromAPI, number(len(c.overview.Items)))
 	c.note(factHealthy, "number of items", fromCLI, number(strings.Count("\n"+status, "\n! ")))
 	c.note(factHealthy, "number of items", fromPage, figure(page, `^(\d+) items? needs? attention`, number(0)))
+	counted := 0
+	for _, k := range attention.Kinds() {
+		counted += int(c.scrape.get("afloat_attention_items{kind=%q,severity=%q}", k.Name, k.Severity).least)
+	}
+	c.note(factHealthy, "number of items", fromMetrics, number(counted))
 	for i, v := range c.cves {
 		exposed := c.hostsWith(func(h hostFacts) bool {
 			return h.online && slices.ContainsFunc(h.lacks, func(n lack) bool { return n.subject == string(v.id) })

@@ -70,7 +70,7 @@ func (s *Manager) RevokeHosts(ctx context.Context, who audit.Actor, name, reason
 	}
 	for len(done.Left) > 0 {
 		id := done.Left[0]
-		if _, err = s.RevokeHost(ctx, who, string(id), reason, keepToken); err != nil {
+		if _, err = s.RevokeHost(ctx, who, id, reason, keepToken); err != nil {
 			return done, err
 		}
 		done.Also, done.Left = append(done.Also, id), done.Left[1:]

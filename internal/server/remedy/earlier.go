@@ -25,7 +25,7 @@ func (p *planner) setbacks(steps []*step) (all []api.FixSetback) {
 	if len(wanted) == 0 {
 		return nil
 	}
-	blocks := Blocks(p.Fleet, fleet.Selector{})
+	blocks := Blocks(p.Fleet, fleet.Selector{}, AddHostBlocks(nil, p.Fleet, p.Inventory.Hosts()))
 	for _, release := range slices.Sorted(maps.Keys(wanted)) {
 		had := len(all)
 		for _, b := range blocks {
