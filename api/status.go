@@ -138,7 +138,7 @@ type Alert struct {
 	Updates []string `json:"updates,omitempty"`
 	// Held is the rollout that awaits a decision. Only the web UI uses it; it is nil in responses.
 	Held *Rollout `json:"-"`
-	// Lists is what Text counts. Only the web UI uses it; it is empty in responses.
+	// Lists is what Text counts. Only the server uses it; it is empty in responses.
 	Lists AlertLists `json:"-"`
 }
 

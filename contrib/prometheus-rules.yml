@@ -173,7 +173,7 @@ groups:
         annotations:
           summary: 'A change has left hosts broken or out of service ({{ $labels.kind }}). Run `afloat status` to see which.'
       - alert: AfloatAttentionItem
-        expr: afloat_attention_items{kind=~"silence-failed|keys-not-retired|advisory-refresh-failed|stale-advisory-data|identity-shared|quarantined|kernel-oops|host-unknown|hosts-cut-off|order-key-unknown|join-refused|rollout-reverted|agent-blocked|host-no-crash-detection|incomplete|target-blocked|approval-requested|unconfirmed-change|awaiting-bundle|cve-overdue|host-concern"} > 0
+        expr: afloat_attention_items{kind=~"silence-failed|keys-not-retired|advisory-refresh-failed|stale-advisory-data|identity-shared|quarantined|kernel-oops|host-unknown|hosts-cut-off|order-key-unknown|join-refused|rollout-paused|rollout-reverted|agent-blocked|host-no-crash-detection|incomplete|target-blocked|approval-requested|unconfirmed-change|awaiting-bundle|cve-overdue|host-concern"} > 0
         for: 1h
         labels: {severity: ticket}
         annotations:

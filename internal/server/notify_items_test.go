@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -54,5 +55,23 @@ func TestAlertmanagerGetsEachItemOnceUntilItEnds(t *testing.T) {
 		if got := update(); !slices.Equal(got, []string{"resolve" + alert}) {
 			t.Errorf("the end of %s gives %q", code, got)
 		}
+	}
+}
+
+// fullDisk saves nothing.
+type fullDisk struct{}
+
+func (fullDisk) Save(string, []byte) error   { return errors.New("no space left") }
+func (fullDisk) Load(string) ([]byte, error) { return []byte("{}"), nil }
+
+func TestAlertFiresAlthoughItCannotBeStored(t *testing.T) {
+	var fired reason.Code
+	send := func(_ context.Context, m notify.Message) error { fired = m.Code; return nil }
+	cfg := start(t, t.TempDir(), nil).notifierConfig(notify.Channel{ID: "full", Send: send, Resolve: send})
+	cfg.Progress, cfg.Briefing = fullDisk{}, &listedItems{items: []api.Item{{Alert: attention.New(reason.ServerHeld, "", "text")}}}
+	notifier, err := notify.Open(cfg)
+	check(t, err)
+	if err := notifier.Update(t.Context(), time.Now()); err == nil || fired != reason.ServerHeld {
+		t.Errorf("fired %q, with the error %v", fired, err)
 	}
 }

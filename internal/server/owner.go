@@ -41,9 +41,9 @@ type owner struct {
 	copies  []copying
 	// dirty is set if something has changed on which a decision may rest.
 	dirty bool
-	// indexSteps counts the steps of an update of the index, and preparing is set while another is due.
-	indexSteps int
-	preparing  bool
+	// These count the steps of an update of the index, for decisions and for readers. preparing is set while another is due.
+	indexSteps, readerSteps int
+	preparing               bool
 	// moves counts what was heard or decided, for those who follow rollouts.
 	moves uint64
 

@@ -20,8 +20,11 @@ const (
 	admissionWait = time.Second
 )
 
-// prepare does one step of work on the index, and reports whether that is up to date. shown may be nil.
-func (o *owner) prepare(now time.Time, shown func(*rollout.Rollout) bool) bool {
+// prepare does one step of work on the index, and reports whether that is ready for a decision.
+func (o *owner) prepare(now time.Time) bool { return o.stepIndex(now, &o.indexSteps, nil) }
+
+// stepIndex is prepare with the planners that shown selects, which may be nil. steps counts the caller's steps so far.
+func (o *owner) stepIndex(now time.Time, steps *int, shown func(*rollout.Rollout) bool) bool {
 	if o.busy && o.view.Admitting(o.state) && time.Since(o.requested) < admissionWait {
 		return false
 	}
@@ -29,13 +32,13 @@ func (o *owner) prepare(now time.Time, shown func(*rollout.Rollout) bool) bool {
 		return true
 	}
 	stepsPerPass := 1 + len(o.view.ByID)/indexStep
-	work := index.Work(indexStep * (1 + o.indexSteps/(patientPasses*stepsPerPass)))
+	work := index.Work(indexStep * (1 + *steps/(patientPasses*stepsPerPass)))
 	ready := true // after a panic, the next decision finds the rollout that causes it
 	_ = o.safely(func() { ready = control.Prepare(o.state, o.view, now, work, shown) })
 	if ready {
-		o.indexSteps = 0
+		*steps = 0
 	} else {
-		o.indexSteps, o.preparing = o.indexSteps+1, true
+		*steps, o.preparing = *steps+1, true
 	}
 	return ready
 }
@@ -43,11 +46,14 @@ func (o *owner) prepare(now time.Time, shown func(*rollout.Rollout) bool) bool {
 // serveReaders runs the work that waits for the index, if that is up to date after one more step.
 func (o *owner) serveReaders() {
 	shown := func(r *rollout.Rollout) bool {
-		return slices.ContainsFunc(o.readers, func(q loop.Planned) bool { return q.Shown != nil && q.Shown(r) })
+		return slices.ContainsFunc(o.readers, func(q loop.Planned) bool { return q.Shown(r) })
 	}
-	for len(o.readers) > 0 && o.prepare(o.server.clock.Now(), shown) {
+	for len(o.readers) > 0 && o.stepIndex(o.server.clock.Now(), &o.readerSteps, shown) {
 		q := o.readers[0]
 		o.readers = o.readers[1:]
 		q.Run()
 	}
 }
+
+// AdmissionsUnsettled implements loop.Server.
+func (o *owner) AdmissionsUnsettled() bool { return !o.sure() && o.view.MayLackAdmissions(o.state) }

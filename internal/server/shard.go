@@ -54,7 +54,7 @@ func (o *owner) postIfDue(now time.Time, done bool) {
 		wait = cluster.KeepTurn
 	}
 	stopChanged := !o.posting.stop.Same(o.server.Stopped())
-	if stopChanged || now.Sub(o.posting.at) >= wait && o.prepare(now, nil) {
+	if stopChanged || now.Sub(o.posting.at) >= wait && o.prepare(now) {
 		o.post(now)
 	}
 }

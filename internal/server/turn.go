@@ -131,7 +131,7 @@ func (o *owner) decide(ctx context.Context, now time.Time) error {
 	if r.Empty() {
 		r = o.fulfil(now)
 	}
-	if r.Empty() && !o.prepare(now, nil) {
+	if r.Empty() && !o.prepare(now) {
 		return nil
 	}
 	if r.Empty() && o.server.Stopped() == nil {

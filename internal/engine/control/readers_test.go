@@ -170,3 +170,38 @@ func TestPrepareReadsManyReportsInSteps(t *testing.T) {
 		t.Errorf("%d steps left %d reports, which gave %+v", steps, unread, rec)
 	}
 }
+
+// admissionBeingStored returns a lab whose index has admitted hosts, and their record.
+func admissionBeingStored(t *testing.T, policy string) (*lab, state.Record) {
+	l := newRebootLab(t, 20)
+	l.try(state.Command{Verb: state.Start, Policy: policy})
+	rec := Decide(l.s, l.v, l.now)
+	for ; len(rec.Moves) == 0; rec = Decide(l.s, l.v, l.now) {
+		l.commit(rec)
+	}
+	return l, rec
+}
+
+func TestHostThatIsRevokedWhileItsAdmissionIsStoredIsNoticed(t *testing.T) {
+	l, rec := admissionBeingStored(t, toNewKernel+canaryThenAll)
+	canary := rec.Moves[0].Hosts[0]
+	l.v.Forget(canary)
+	Prepare(l.s, l.v, l.now, 1000, nil) // the store is slow
+	l.commit(rec)
+	if revoked := l.v.At(l.s, l.now).Index.Revoked; !slices.Contains(revoked, canary) {
+		t.Errorf("the index lists %v as revoked, without %s", revoked, canary)
+	}
+}
+
+func TestRateHoldsIfAPanicDiscardsTheIndexDuringAWrite(t *testing.T) {
+	l, rec := admissionBeingStored(t, toNewKernel+"waves: [{size: 100%}]\nunavailable: 50%\nrate: 2 per 1h\n")
+	l.v.Reset()
+	Prepare(l.s, l.v, l.now, 1000, nil)
+	if !l.v.MayLackAdmissions(l.s) {
+		t.Error("the index seems to know all admissions")
+	}
+	l.commit(rec)
+	if next := l.decide(); len(next.Moves) > 0 {
+		t.Errorf("after two starts in this hour: %+v", next.Moves)
+	}
+}

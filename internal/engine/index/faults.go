@@ -93,7 +93,12 @@ func (f *Faults) Of(rollout string) *Fault {
 }
 
 // Reset discards the index, which a panic may have left half updated.
-func (v *View) Reset() { v.index = nil }
+func (v *View) Reset() {
+	if v.index != nil && v.index.Given != 0 {
+		v.discarded = v.index.Given
+	}
+	v.index = nil
+}
 
 // Indexed reports whether the view has an index from an earlier turn.
 func (v *View) Indexed() bool { return v.index != nil }

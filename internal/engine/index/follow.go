@@ -10,6 +10,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
 // Work is how many more hosts a step may visit. The index is built in steps, so that a large fleet never stalls the caller.
@@ -63,26 +64,13 @@ func (v *View) follow(s *state.State, now time.Time, work *Work) bool {
 	b, news, changes := v.basisAt(s, now), v.TakeNews(), s.TakeChanges()
 	if v.index.validFor(s, b) {
 		v.index.apply(news, changes, now)
-	}
-	// The planners have counted the starts of a revoked host without its groups, so its return needs new ones.
-	if !v.index.validFor(s, b) || v.index.hasReturned() {
-		missed := v.Admitting(s) || v.index != nil && v.index.missedAdmission && v.index.seq == s.Seq()
+	} else {
+		v.Reset()
 		v.index = newIndex(s, v.Inventory, &v.Faults, b)
-		v.index.missedAdmission = missed
+		v.index.missedAdmission = v.discarded > s.Seq()
 		v.builds++
 	}
 	return v.index.complete(now, work)
-}
-
-// hasReturned reports whether a host of Revoked has a slot again that the index is yet to read.
-func (m *Index) hasReturned() bool {
-	return len(m.Revoked) > 0 && slices.ContainsFunc(m.view.Slots()[len(m.Hosts):], func(seen *inventory.HostStatus) bool {
-		if seen == nil {
-			return false
-		}
-		_, found := slices.BinarySearch(m.Revoked, seen.ID)
-		return found
-	})
 }
 
 // apply takes in what has happened to single hosts. It skips the slots that the index is yet to read.
@@ -102,6 +90,8 @@ func (m *Index) apply(news inventory.News, changes []state.HostChange, now time.
 		slots[n] = -1
 		if i, ok := m.view.Place(c.ID); ok && i < m.slots() {
 			slots[n] = i
+		} else if _, revoked := m.view.Revoked[c.ID]; revoked { // while its record was being stored
+			m.noteRevoked(c.ID)
 		}
 	}
 	for n, c := range changes {
@@ -195,12 +185,17 @@ func (m *Index) clearRelabelled(x *Host) {
 	}
 }
 
+// noteRevoked adds a host to Revoked if something was decided for it.
+func (m *Index) noteRevoked(id fleet.HostID) {
+	if at, listed := slices.BinarySearch(m.Revoked, id); !listed && m.state.Decided(id) != nil {
+		m.Revoked = slices.Insert(m.Revoked, at, id)
+	}
+}
+
 // remove vacates the slot of a revoked host. Its starts stay in the rates that have counted them.
 func (m *Index) remove(seen *inventory.HostStatus, now time.Time) {
 	i, h := seen.Place-1, m.state.Decided(seen.ID)
-	if at, listed := slices.BinarySearch(m.Revoked, seen.ID); h != nil && !listed {
-		m.Revoked = slices.Insert(m.Revoked, at, seen.ID)
-	}
+	m.noteRevoked(seen.ID)
 	for _, p := range m.planners {
 		if !p.knows(i) {
 			p.countFormer(h)

@@ -18,6 +18,8 @@ type View struct {
 	Faults Faults
 	index  *Index
 	builds int
+	// discarded is Index.Given of the last discarded index that had admitted hosts.
+	discarded uint64
 }
 
 // NewView is a view of nothing.
@@ -76,9 +78,12 @@ func (v *View) Builds() int { return v.builds }
 // An update of the index before they are applied starts it anew.
 func (v *View) Admitting(s *state.State) bool { return v.index != nil && v.index.Given > s.Seq() }
 
+// MayLackAdmissions reports whether a record that is not applied yet may admit hosts that the planners do not count.
+func (v *View) MayLackAdmissions(s *state.State) bool { return v.discarded > s.Seq() }
+
 // Last is now as the last turn left it, nil if there was none.
 func (v *View) Last(s *state.State, now time.Time) *Moment {
-	if v.index == nil || v.index.state != s || v.index.at.IsZero() {
+	if v.index == nil || v.index.state != s || v.index.at.IsZero() || v.HasLeft() {
 		return nil
 	}
 	return &Moment{State: s, Inventory: v.Inventory, Index: v.index, Now: now}

@@ -98,8 +98,12 @@ func (m *Index) look(r *rollout.Rollout, now time.Time) *Watch {
 		} else {
 			oldest = min(oldest, pulse.Heard)
 		}
-		known := p != nil && p.State(i) != plan.Absent
-		if known && (p.Out(i) != x.Away(silent) || silent && (p.assumesOnline(i) || back.fits(i))) {
+		told := p
+		if back != nil && !p.knows(i) { // it is being built
+			told = back
+		}
+		known := told != nil && told.State(i) != plan.Absent
+		if known && (told.Out(i) != x.Away(silent) || silent && (p.assumesOnline(i) || back.fits(i))) {
 			m.refit(i, now)
 		}
 		if pulse.Heard != 0 && !x.Observer() && !x.excluded(silent) && (all || p.selects(i) || x.selectedBy(r)) {

@@ -123,6 +123,9 @@ func (v *Inventory) TakeNews() News {
 // HasNews reports whether TakeNews would return any.
 func (v *Inventory) HasNews() bool { return len(v.news.Left)+len(v.news.Changed) > 0 }
 
+// HasLeft reports whether the news has a host that has left.
+func (v *Inventory) HasLeft() bool { return len(v.news.Left) > 0 }
+
 // NewInventory knows of nothing.
 func NewInventory() *Inventory {
 	return &Inventory{ByID: map[fleet.HostID]*HostStatus{}, Revoked: map[fleet.HostID]bool{}, Departed: map[fleet.HostID]bool{}, Catalog: map[bundle.Digest]Entry{}, StandIns: map[fleet.HostID][]fleet.HostID{}}
@@ -138,6 +141,9 @@ func (v *Inventory) Enrol(id fleet.HostID, name string, labels fleet.Labels, mod
 	if h == nil {
 		h = &HostStatus{ID: id}
 		v.ByID[id] = h
+		if _, returns := v.Revoked[id]; returns {
+			v.invalidatePlans() // the planners have counted its starts as those of a former host
+		}
 		delete(v.Revoked, id)
 		delete(v.Departed, id)
 		v.occupy(h)

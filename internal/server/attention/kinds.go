@@ -100,6 +100,7 @@ var kinds = []Kind{
 
 	// Rollouts and approvals.
 	{Name: RolloutHeld, Severity: Warning, Next: showRollout, Rule: "AfloatRolloutWaits", urgency: 3, news: true},
+	{Name: reason.RolloutPaused, Severity: Warning, Next: showRollout, urgency: 3, news: true},
 	{Name: RolloutReverted, Severity: Warning, Next: "afloat rollout evidence"},
 	{Name: reason.RolloutStalled, Severity: Warning, Next: showRollout, Rule: "AfloatRolloutStalled", news: true},
 	{Name: reason.ErrorBudgetLow, Severity: Info, Next: showRollout, Rule: "AfloatErrorBudgetWait"},
@@ -144,6 +145,8 @@ func KindOf(a *api.Alert) Kind {
 	code := reason.Code(a.Code)
 	k, listed := kindNamed(code)
 	switch {
+	case a.Held != nil && a.Held.State != api.RolloutHeld && a.Held.Late == "": // by an operator or a restore
+		k, _ = kindNamed(reason.RolloutPaused)
 	case a.Held != nil:
 		k, _ = kindNamed(RolloutHeld)
 	case listed:

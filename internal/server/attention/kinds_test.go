@@ -48,13 +48,22 @@ func TestAnItemCountsOnceUnderItsGravestAlert(t *testing.T) {
 func TestAlertsWithTheCodeOfTheirCauseHaveAClass(t *testing.T) {
 	crash := string(reason.RuleCrashCap)
 	for want, a := range map[reason.Code]api.Alert{
-		RolloutHeld:     {Code: crash, Rollout: "r1", Held: &api.Rollout{}},
-		RolloutReverted: {Code: crash, Rollout: "r1"},
-		FixBlocked:      {Code: string(reason.PackageBlocked), Rollout: "r1", Lists: api.AlertLists{OfNeeds: true}},
-		HostConcern:     {Code: string(reason.EndOfLife), Lists: api.AlertLists{OfNeeds: true}},
+		RolloutHeld:          {Code: crash, Rollout: "r1", Held: &api.Rollout{State: api.RolloutHeld}},
+		reason.RolloutPaused: {Code: string(reason.Operator), Rollout: "r1", Held: &api.Rollout{State: api.RolloutPaused}},
+		RolloutReverted:      {Code: crash, Rollout: "r1"},
+		FixBlocked:           {Code: string(reason.PackageBlocked), Rollout: "r1", Lists: api.AlertLists{OfNeeds: true}},
+		HostConcern:          {Code: string(reason.EndOfLife), Lists: api.AlertLists{OfNeeds: true}},
 	} {
 		if got := KindOf(&a).Name; got != want {
 			t.Errorf("%s is of kind %s, want %s", a.Code, got, want)
 		}
+	}
+}
+
+func TestFailedRevertIsNotHiddenByAnExploitedCVE(t *testing.T) {
+	exploited := api.Alert{Code: string(reason.CVEExploited), Lists: api.AlertLists{OfNeeds: true}}
+	item := api.Item{Alert: exploited, Related: []api.Alert{New(reason.RevertFailed, "db1", "text")}}
+	if got := Gravest(&item).Code; got != string(reason.RevertFailed) {
+		t.Errorf("the item counts as %s", got)
 	}
 }

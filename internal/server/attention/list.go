@@ -37,7 +37,7 @@ func RiskOf(a *api.Alert) int {
 	switch k := KindOf(a); {
 	case a.Lists.Omitted != nil:
 		return RiskOf(&a.Lists.Omitted[0])
-	case k.urgency > 0 && (k.Name != RolloutHeld || a.Held != nil):
+	case k.urgency > 0 && (a.Held != nil || k.Name != RolloutHeld && k.Name != reason.RolloutPaused):
 		return k.urgency
 	case a.Overdue.Count > 0:
 		return urgencies + int(history.SeverityOf(a.Severity))
@@ -46,10 +46,18 @@ func RiskOf(a *api.Alert) int {
 }
 
 // Gravest returns the alert that stands for an item in metrics and in Alertmanager: the first of its greatest severity.
+// An alert of needs loses a tie, because needs have alerts and metrics of their own.
 func Gravest(item *api.Item) *api.Alert {
+	rank := func(a *api.Alert) int {
+		n := 2 * slices.Index(severities, KindOf(a).Severity)
+		if a.Lists.OfNeeds {
+			n++
+		}
+		return n
+	}
 	gravest := &item.Alert
 	for i := range item.Related {
-		if a := &item.Related[i]; slices.Index(severities, KindOf(a).Severity) < slices.Index(severities, KindOf(gravest).Severity) {
+		if a := &item.Related[i]; rank(a) < rank(gravest) {
 			gravest = a
 		}
 	}

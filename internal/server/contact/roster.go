@@ -145,7 +145,7 @@ func (c *Roster) Load(ctx context.Context, regs []enrol.Registration) error {
 	return nil
 }
 
-// enrol tells the view, and the listeners, who the host is.
+// enrol tells the inventory, and the listeners, who the host is.
 func (c *Roster) enrol(h *Host) {
 	labels := LabelsOf(h.reg, c.shard)
 	c.edge.Belongs(h.reg)

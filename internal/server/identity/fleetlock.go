@@ -129,7 +129,9 @@ func (s *Manager) lockClient(ctx context.Context, c LockClient) (fleet.HostID, e
 // has it already.
 func (s *Manager) reserve(f *loop.Editor, id fleet.HostID) (held bool, err error) {
 	h := f.Hosts.Host(id)
-	switch {
+	switch stop := s.brake.Stopped(); {
+	case stop != nil: // since the request arrived
+		return false, &LockError{LockStopped, "an emergency stop is in effect: " + stop.Reason}
 	case h == nil || !h.Enrolled():
 		return false, &LockError{LockStranger, "host " + string(id) + " was revoked"}
 	case !h.Registration().Locked.IsZero():
@@ -141,6 +143,9 @@ func (s *Manager) reserve(f *loop.Editor, id fleet.HostID) (held bool, err error
 	slots := cmp.Or(s.slots[group], 1)
 	if out := f.Hosts.OutOf(group); len(out) >= slots {
 		return false, &LockError{LockFull, fmt.Sprintf("no free reboot slot in group %s (limit: %d); in use by: %s", group, slots, strings.Join(out, ", "))}
+	}
+	if f.Server.AdmissionsUnsettled() {
+		return false, &LockError{LockBudget, "a rollout may have taken other hosts, and the store has not confirmed that yet"}
 	}
 	if why := control.Spare(f.State, f.Index, id, s.clock.Now()); why != "" {
 		return false, &LockError{LockBudget, why}

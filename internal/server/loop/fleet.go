@@ -30,6 +30,8 @@ type Server interface {
 	MayLeave(d wire.Desired) bool
 	// Held returns why nothing is decided, or "".
 	Held() string
+	// AdmissionsUnsettled reports whether the store may yet acknowledge admissions that the index lacks.
+	AdmissionsUnsettled() bool
 	// Moves grows whenever something is heard or decided.
 	Moves() uint64
 	Shards() []api.Shard

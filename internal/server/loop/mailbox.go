@@ -32,7 +32,7 @@ type Mailbox struct {
 
 // Planned is work that the loop runs once the index is up to date.
 type Planned struct {
-	// Shown selects the finished rollouts whose planners it reads. It may be nil.
+	// Shown selects the finished rollouts whose planners it reads.
 	Shown func(*rollout.Rollout) bool
 	Run   func()
 }
@@ -85,13 +85,14 @@ func (r Reader) send(ctx context.Context, do func()) error {
 	} else {
 		planned = nil
 	}
+	shown := func(x *rollout.Rollout) bool { return r.shown != nil && ctx.Err() == nil && r.shown(x) }
 	select {
 	case <-ctx.Done():
 		return fmt.Errorf("wait for the server: %w", context.Cause(ctx))
 	case <-r.box.ended:
 		return ErrEnded
 	case work <- do:
-	case planned <- Planned{r.shown, do}:
+	case planned <- Planned{shown, do}:
 	}
 	return nil
 }
@@ -123,7 +124,13 @@ func call[T any](ctx context.Context, r Reader, fn func() (T, error), after func
 	err := r.send(ctx, func() {
 		var a Result[T]
 		began := time.Now()
-		panicked := task.Recover(r.box.log, func() { a.Value, a.Err = fn() })
+		panicked := task.Recover(r.box.log, func() {
+			if r.withIndex && ctx.Err() != nil { // its planners were not made
+				a.Err = context.Cause(ctx)
+				return
+			}
+			a.Value, a.Err = fn()
+		})
 		after(time.Since(began), panicked != nil)
 		a.Err = cmp.Or(panicked, a.Err)
 		reply <- a

@@ -11,7 +11,6 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
-	"github.com/afloat-project/afloat/internal/server/attention"
 )
 
 // AlertsRepeat is how often firing alerts are sent again. Alertmanager keeps them in memory only.
@@ -24,7 +23,8 @@ type alertSync struct {
 	late     map[string]int         // overdue hosts by rollout
 	needs    []Message
 	items    []api.Item
-	lateSeen time.Time // when late and needs were read
+	lateSeen time.Time // when late, needs and items were read
+	unsaved  bool      // the stored alerts differ from those that may be firing
 }
 
 // alertKey is the labels that identify an alert.
@@ -56,10 +56,9 @@ func (a *Notifier) syncAlerts(ctx context.Context, now time.Time) error {
 			ended = append(ended, m)
 		}
 	}
-	if err := a.remember(slices.Concat(wanted, ended)); err != nil { // first, so a crash leaves no alert unresolved
-		return err
-	}
-	var rejected error // one alert that Alertmanager rejects must not block the others
+	// They are stored first, so that a crash leaves no alert unresolved. A failure must not keep back the alert about the full disk.
+	_ = a.remember(slices.Concat(wanted, ended)) // the second call repeats it
+	var rejected error                           // one alert that Alertmanager rejects must not block the others
 	for _, m := range wanted {
 		err := a.fire(ctx, m, now)
 		if _, final := errors.AsType[*FinalError](err); err != nil && !final {
@@ -105,15 +104,12 @@ func deliver(ctx context.Context, send func(context.Context, Message) error, m M
 // remember stores the alerts that may be firing, if they differ from the stored ones.
 func (a *Notifier) remember(alerts []Message) error {
 	same := func(x, y Message) bool { return keyOf(x) == keyOf(y) && x.Event == y.Event }
-	if slices.EqualFunc(alerts, a.heard.Alerts, same) && len(a.heard.Late) == 0 {
+	if slices.EqualFunc(alerts, a.heard.Alerts, same) && len(a.heard.Late) == 0 && !a.unsaved {
 		return nil
 	}
-	before := a.heard
 	a.heard.Alerts, a.heard.Late = alerts, nil
 	err := a.save()
-	if err != nil {
-		a.heard = before
-	}
+	a.unsaved = err != nil
 	return err
 }
 
@@ -128,12 +124,8 @@ func (a *Notifier) wantedAlerts(ctx context.Context, now time.Time) ([]Message, 
 		if err != nil {
 			return nil, err
 		}
-		all, err := a.Briefing.AttentionItems(ctx)
-		if err != nil {
-			return nil, err
-		}
 		a.late, a.needs, a.lateSeen = late, needMessages(items, now), now
-		a.items = slices.DeleteFunc(all, func(item api.Item) bool { return !firesAlert(attention.Gravest(&item)) })
+		a.readItems(ctx)
 	}
 	states, err := a.Fleet.RolloutAlerts(ctx, now)
 	if err != nil {

@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -10,7 +11,7 @@ import (
 )
 
 // withOwnAlert are the kinds for which Alertmanager gets an alert of another name.
-var withOwnAlert = []reason.Code{attention.RolloutHeld, reason.PolicyStuck, reason.RebootOverdue}
+var withOwnAlert = []reason.Code{attention.RolloutHeld, reason.PolicyStuck, reason.RebootOverdue, reason.FeedUnusable, reason.FeedPublisherFailing}
 
 // firesAlert reports whether the alert that stands for an item becomes an EventAttention.
 func firesAlert(a *api.Alert) bool {
@@ -23,13 +24,20 @@ func itemAlerts(items []api.Item, firing []Message, now time.Time) (all []Messag
 	for i := range items {
 		a := attention.Gravest(&items[i])
 		k, name := attention.KindOf(a), topicOf(*a)
-		repeats := func(m Message) bool {
-			ofFeed := k.Name == reason.FeedUnusable || k.Name == reason.FeedPublisherFailing
-			return ofFeed && m.Event == EventFeedFailed || k.Name == attention.RolloutReverted && m.Rollout == a.Rollout
-		}
+		repeats := func(m Message) bool { return k.Name == attention.RolloutReverted && m.Rollout == a.Rollout }
 		if !slices.ContainsFunc(firing, repeats) && !slices.ContainsFunc(all, func(m Message) bool { return m.Name == name }) {
 			all = append(all, Message{Event: EventAttention, Name: name, Code: reason.Code(a.Code), Text: a.Text, Do: a.Do, Severity: k.Severity, At: now})
 		}
 	}
 	return all
+}
+
+// readItems keeps the earlier items after an error, which must not stop the other alerts.
+func (a *Notifier) readItems(ctx context.Context) {
+	all, err := a.Briefing.AttentionItems(ctx)
+	if err != nil {
+		a.Log.Warn("cannot read what needs attention", "to", a.To.Name, "err", err)
+		return
+	}
+	a.items = slices.DeleteFunc(all, func(item api.Item) bool { return !firesAlert(attention.Gravest(&item)) })
 }

@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/loop"
@@ -19,7 +21,7 @@ import (
 // followed is a rollout that somebody watches: its hosts, and when each changed.
 // Whoever watches gets what has changed since it last asked.
 type followed struct {
-	moves   uint64    // of the owner, when it was last looked at
+	moves   uint64    // of the event loop, when it was last looked at
 	looked  time.Time // at its hosts
 	asked   time.Time
 	version uint64
@@ -116,10 +118,21 @@ func (s *Service) explainWaits(ctx context.Context, id string, limit int, rows [
 			waiting = append(waiting, &rows[i])
 		}
 	}
+	concerned, err := loop.Look(ctx, s.loop, func(f *loop.Fleet) (map[string]bool, error) {
+		rollouts := map[string]bool{id: true}
+		for _, row := range waiting {
+			rollouts[explain.Concerned(f.State, f.Inventory, fleet.HostID(row.ID))] = true
+		}
+		return rollouts, nil
+	})
+	if err != nil {
+		return err
+	}
+	shown := func(r *rollout.Rollout) bool { return concerned[r.ID] }
 	steps := func(f *loop.Fleet) ([]*api.RolloutHost, int) { // finding a host's wave reads the whole queue
 		return waiting, 1 + explained*loop.HostsPerStep/(1+len(f.Inventory.ByID))
 	}
-	return loop.InSteps(ctx, s.loop.WithIndex(only(id)), steps, func(f *loop.Fleet, row *api.RolloutHost) {
+	return loop.InSteps(ctx, s.loop.WithIndex(shown), steps, func(f *loop.Fleet, row *api.RolloutHost) {
 		if x := roster(f, id, s.clock.Now()); x.Rollout != nil {
 			x.ExplainWait(row)
 		}

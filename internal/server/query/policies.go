@@ -102,7 +102,8 @@ func runState(last *rollout.Rollout) api.RolloutState {
 	return api.RolloutRunning
 }
 
-// ReadablePolicies returns the stored policies in the context's scope.
+// ReadablePolicies returns the stored policies in the context's scope. A change must
+// read all of them, or it would take another team's name as free.
 func (s *Service) ReadablePolicies(ctx context.Context) ([]api.StoredPolicy, error) {
 	all, err := s.StoredPolicies(ctx, func(string) bool { return true })
 	return slices.DeleteFunc(all, func(p api.StoredPolicy) bool { return !PolicyInScope(ctx, p.Policy) }), err

@@ -11,7 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/server/scope"
 )
 
-// Status describes the server, without Shortfalls. It fails when the owner does not answer.
+// Status describes the server, without Shortfalls. It fails when the event loop does not answer.
 func (s *Service) Status(ctx context.Context) (api.Status, error) {
 	v := api.Status{Version: s.version, Epoch: s.lease.Epoch(), CAHash: s.keys.CA().Hash(),
 		Connected: s.edge.NATS.Connections()}

@@ -12,7 +12,7 @@ import (
 // maxHostBlocks bounds the entries of single hosts in the list of blocks. Status counts them all.
 const maxHostBlocks = 100
 
-// AddHostBlocks adds the pending updates that have failed on single ones of some hosts, unless another block keeps them from those hosts.
+// AddHostBlocks adds each pending update that has failed on one of the hosts, unless another block keeps it from that host.
 func AddHostBlocks(all []api.Block, f Fleet, hosts []fleet.HostID) []api.Block {
 	if len(all) >= maxHostBlocks {
 		return all

@@ -131,7 +131,7 @@ type count struct {
 	fleet    api.FleetSummary
 	overdue  int
 	updates  standing.Totals
-	items    map[reason.Code]int // by kind
+	items    map[reason.Code]int // by kind; nil if they could not be listed
 	report   *reports.Totals     // nil if the history is unavailable
 }
 
@@ -144,13 +144,12 @@ func countFleet(ctx context.Context, s *server.Server) (count, error) {
 	if err != nil {
 		return count{}, err
 	}
-	overview, err := s.Overview(ctx, c)
-	if err != nil {
-		return count{}, err
-	}
-	n := count{c.Shortfalls, c.Rollouts, c.Fleet, len(c.OverdueDebts), c.Needs.Totals(), attention.Count(overview.Items), nil}
+	n := count{c.Shortfalls, c.Rollouts, c.Fleet, len(c.OverdueDebts), c.Needs.Totals(), nil, nil}
 	if report, err := s.Reports.Totals(ctx); err == nil {
 		n.report = &report
+	}
+	if overview, err := s.Overview(ctx, c); err == nil { // last, so that it takes no time from the other counts
+		n.items = attention.Count(overview.Items)
 	}
 	return n, nil
 }
@@ -221,7 +220,9 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 		reportMetrics(*n.report, exact)
 	}
 	for _, k := range attention.Kinds() {
-		gauge("attention_items", n.items[k.Name], string(k.Name), string(k.Severity))
+		if n.items != nil {
+			gauge("attention_items", n.items[k.Name], string(k.Name), string(k.Severity))
+		}
 	}
 	needMetrics(n.updates, gauge)
 	var oldest time.Duration

@@ -19,7 +19,7 @@ func (o *API) policies(r *http.Request, _ audit.Actor) ([]api.StoredPolicy, erro
 	return o.server.StoredPolicies(r.Context(), func(string) bool { return true })
 }
 
-// listPolicies is readablePolicies with the outlook of each.
+// listPolicies is ReadablePolicies with the outlook of each.
 func (o *API) listPolicies(r *http.Request, _ audit.Actor) ([]api.StoredPolicy, error) {
 	all, err := o.server.ReadablePolicies(r.Context())
 	if err == nil {
