@@ -215,7 +215,7 @@ func leftOut(m bundle.Manifest) string {
 func PrivateKey(path string) (ed25519.PrivateKey, error) {
 	data, err := input.Text(path, input.MaxSecret)
 	if err != nil {
-		return nil, cmdutil.WithHint(fmt.Errorf("read key: %w", err), `to create a key, run "afloat publisher keygen -o %s"`, path)
+		return nil, cmdutil.WithHint(fmt.Errorf("read key: %w", err), `to create a key, run "afloat publisher keygen -o %s"`, strings.TrimSuffix(path, ".pub"))
 	}
 	key, err := bundle.ParsePrivateKey(data)
 	if err != nil {
