@@ -50,7 +50,7 @@ Clients without ALPN, such as 'openssl s_client', get the server’s own certifi
 | 'exec:/PROGRAM' | the same JSON, on the program’s standard input |
 | 'slack:URL', 'teams:URL' | a message for an incoming webhook; 'slack:' also works for Mattermost |
 | 'template:FILE:URL' | a POST of a Go [template](https://pkg.go.dev/text/template), such as '{"summary": {{json .String}}, "id": {{json .Key}}}' |
-| 'alertmanager:URL' | 'AfloatRollout' while a rollout is held or reverting and for 1h after a revert, 'AfloatRebootsOverdue', 'AfloatPolicyStuck' and 'AfloatFeedFailed'; repeated every minute |
+| 'alertmanager:URL' | 'AfloatRollout' while a rollout is held or reverting and for 1h after a revert, 'AfloatRebootsOverdue', 'AfloatPolicyStuck', 'AfloatFeedFailed', 'AfloatHostsUnpatched', and 'AfloatNeedsAttention' for each other [status item](status.md#severity); repeated every minute |
 | 'mail:ADDRESS' | a mail |
 
 'code' is the [code](codes.md) of the cause of a hold, pause, abort or revert. Alerts have it as an annotation.
