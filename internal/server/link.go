@@ -49,6 +49,9 @@ func (s *Server) Step(ctx context.Context, before, after func(Link)) (bool, erro
 			if err := o.turn(ctx, now); err != nil {
 				return false, err
 			}
+			for o.sweeping {
+				o.sweep()
+			}
 		}
 		after(Link{o})
 		return o.history.Last != last, nil
@@ -64,7 +67,9 @@ func (s *Server) Pass(ctx context.Context, do func(Link)) error {
 	return tell(ctx, s, func(o *owner) {
 		do(Link{o})
 		o.looked = s.clock.Now()
-		s.Reports.Sweep(o.fleetAt(o.looked))
+		for o.sweep(); o.sweeping; {
+			o.sweep()
+		}
 	})
 }
 

@@ -89,7 +89,7 @@ func (s *Server) tellMended(ctx context.Context, what string, entries int) error
 func newOwner(s *Server) *owner {
 	o := &owner{
 		server: s, store: s.store, log: s.log, epoch: s.lease.Epoch(), view: index.NewView(),
-		permits: permits{issued: map[string]issued{}}, every: snapshotEvery, answers: make(chan func() error, 1),
+		permits: permits{issued: map[string]issued{}}, every: snapshotEvery, inPlace: indexStep, answers: make(chan func() error, 1),
 	}
 	o.view.Limit(s.cfg.Rate)
 	o.view.Metrics = map[string][]gate.Metric{} // not known yet, also for rollouts that run already

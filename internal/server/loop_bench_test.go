@@ -56,6 +56,10 @@ func BenchmarkLoopPause(b *testing.B) {
 			x.admin.post(api.PathHostRevoke, api.RevokeHostRequest{ID: "host-9"})
 			x.wait("a revocation")
 		})
+		x.measure("manual_start", func() {
+			x.admin.post(api.PathRollouts, api.StartRolloutRequest{Policy: "name: by-hand\ntarget: {packages: security}\nselect: service=s0\nunavailable: 10%\n"})
+			x.wait("an operator's start")
+		})
 	}
 }
 

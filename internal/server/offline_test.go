@@ -24,8 +24,9 @@ func TestStatusShowsAdmittedHostAsOffline(t *testing.T) {
 			x := view.Roster{State: o.state, View: o.view, Rollout: o.state.Rollout(id), Now: s.clock.Now().Add(d)}
 			x.Part = x.Parts(loop.HostsPerStep)[0]
 			for m := range x.All() {
-				x.ExplainWait(&m)
-				return m, nil
+				rows := []api.RolloutHost{m}
+				x.ExplainWaits(rows, 1)
+				return rows[0], nil
 			}
 			return api.RolloutHost{}, errors.New("the rollout has no hosts")
 		})

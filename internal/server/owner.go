@@ -44,11 +44,16 @@ type owner struct {
 	// These count the steps of an update of the index, for decisions and for readers. preparing is set while another is due.
 	indexSteps, readerSteps int
 	preparing               bool
+	// sweeping is set while the history has more hosts to visit.
+	sweeping bool
 	// moves counts what was heard or decided, for those who follow rollouts.
 	moves uint64
 
 	// Deciding. restored is when the state was restored from a backup, until its policies are suspended.
 	scheduler command.Scheduler
+	aside     *aside // nil unless a decision is being made on a copy
+	// inPlace is the size of the largest fleet for which no decision needs a copy.
+	inPlace   int
 	restored  time.Time
 	overtaken overtaken
 	posting   posting
@@ -107,9 +112,12 @@ func (o *owner) run(ctx context.Context) error {
 			soon.Reset(settleFor)
 			waiting = true
 		}
-		var nextStep <-chan struct{}
+		var nextStep, nextSweep <-chan struct{}
 		if o.preparing {
 			nextStep = ready
+		}
+		if o.sweeping {
+			nextSweep = ready
 		}
 		select {
 		case <-ctx.Done():
@@ -136,6 +144,9 @@ func (o *owner) run(ctx context.Context) error {
 			}
 		case <-nextStep:
 			o.preparing = false
+		case <-nextSweep:
+			o.sweep()
+			continue
 		case <-soon.C:
 			waiting = false
 		case <-tick.C:
@@ -147,6 +158,9 @@ func (o *owner) run(ctx context.Context) error {
 		}
 	}
 }
+
+// sweep shows the history some more hosts. It keeps the time of the last turn, because only a turn notices a stall.
+func (o *owner) sweep() { o.sweeping = o.server.Reports.SweepStep(o.fleetAt(o.looked)) }
 
 // rest waits for what the store was asked: its time is bounded.
 func (o *owner) rest() {

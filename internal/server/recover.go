@@ -24,9 +24,20 @@ func (o *owner) nextRecord(now time.Time) state.Record {
 	for _, f := range faults {
 		o.log.Error("internal error", "while", f.Stage, "rollout", f.Rollout, "panic", f.Cause, "stack", f.Stack)
 	}
-	if r.Empty() {
-		o.scheduler.Alone, o.scheduler.Configured = o.server.cfg.Alone, o.server.CheckConfigured
-		_ = o.safely(func() { r = o.scheduler.Next(o.state, o.view.Inventory, now) }) // it is logged, and tried again later
+	if !r.Empty() {
+		return r
+	}
+	o.scheduler.Alone, o.scheduler.Configured = o.server.cfg.Alone, o.server.CheckConfigured
+	deferred := false
+	_ = o.safely(func() { // a panic is logged, and the attempt is repeated later
+		if o.needsCopy() {
+			r, deferred = o.scheduler.Quick(o.state, o.view.Inventory, now)
+		} else {
+			r = o.scheduler.Next(o.state, o.view.Inventory, now)
+		}
+	})
+	if deferred {
+		o.beginAside(nil, now)
 	}
 	return r
 }

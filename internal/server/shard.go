@@ -38,8 +38,8 @@ func (o *owner) beside(b plan.Board, posted bool) {
 	o.view.Beside(b)
 }
 
-// sure says that the state holds every admission that may be in the log.
-func (o *owner) sure() bool { return !o.busy && o.failing.IsZero() && o.history.Leads() }
+// sure says that the state holds every admission that may be in the log, and that no decision is under way.
+func (o *owner) sure() bool { return !o.busy && o.aside == nil && o.failing.IsZero() && o.history.Leads() }
 
 // postIfDue posts when the others must hear of this shard, whose turn it may be. done says that
 // nothing is left to decide: then the turn is passed on.

@@ -67,7 +67,7 @@ func (o *owner) turn(ctx context.Context, now time.Time) error {
 	o.looked = now
 	o.hosts.Vouch(now)
 	o.hosts.ProbeMachines(now)
-	o.server.Reports.Sweep(o.fleetAt(now))
+	o.sweep()
 	o.date(now)
 	o.view.Brake(o.server.Stopped() != nil, o.server.clock.At(o.server.brake.Freed()))
 	o.hosts.SaveReports(now)
@@ -127,17 +127,23 @@ func (o *owner) append(ctx context.Context, e store.Event, done func()) {
 // decide carries out what an operator wants, or else what follows from what is
 // known, and saves a snapshot when there is nothing to do.
 func (o *owner) decide(ctx context.Context, now time.Time) error {
-	r := o.suspendRestored(now)
-	if r.Empty() {
+	r := o.continueAside(ctx, now)
+	undecided := func() bool { return r.Empty() && o.aside == nil }
+	if undecided() {
+		r = o.suspendRestored(now)
+	}
+	if undecided() {
 		r = o.fulfil(now)
 	}
-	if r.Empty() && !o.prepare(now) {
+	if undecided() && !o.prepare(now) {
 		return nil
 	}
-	if r.Empty() && o.server.Stopped() == nil {
+	if undecided() && o.server.Stopped() == nil {
 		r = o.nextRecord(now)
 	}
 	switch {
+	case o.aside != nil:
+		return nil
 	case r.Empty() && !o.failing.IsZero(): // does it take anything again?
 		o.append(ctx, store.Event{At: now}, func() {})
 		return nil

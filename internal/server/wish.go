@@ -45,23 +45,43 @@ func (o *owner) fulfil(now time.Time) state.Record {
 	for i := slices.IndexFunc(o.wishes, ready); i >= 0; i = slices.IndexFunc(o.wishes, ready) {
 		w := o.wishes[i]
 		o.wishes = slices.Delete(o.wishes, i, i+1)
-		if w.ctx.Err() != nil {
-			continue
-		}
-		if err := refusal.IfStopped(o.server.brake.Stopped()); err != nil && w.command.Verb == state.Start {
-			w.answer <- loop.Result[string]{Err: err}
+		if o.turnsDown(w) {
 			continue
 		}
 		w.command.Alone, w.command.Legacy = o.server.cfg.Alone, scope.HasLegacyRights(w.ctx)
-		r, err := o.commandRecord(w.command, now)
-		if err == nil {
-			o.granted = w
-			o.state.Expect(w.command)
+		checksHosts := w.command.Verb == state.Start || w.command.Verb == state.Policy && w.command.Standing != nil && w.command.Standing.Text != ""
+		if checksHosts && o.needsCopy() {
+			o.beginAside(w, now)
+			break
+		}
+		if r, err := o.commandRecord(w.command, now); o.accept(w, err) {
 			return r
 		}
-		w.answer <- loop.Result[string]{Err: refusal.From(err)}
 	}
 	return state.Record{}
+}
+
+// turnsDown ends a wish whose operator has given up, or that the emergency stop forbids. It reports whether it did.
+func (o *owner) turnsDown(w *wish) bool {
+	if w.ctx.Err() != nil {
+		return true
+	}
+	if err := refusal.IfStopped(o.server.brake.Stopped()); err != nil && w.command.Verb == state.Start {
+		w.answer <- loop.Result[string]{Err: err}
+		return true
+	}
+	return false
+}
+
+// accept reports whether the record of a wish is to be stored. Otherwise it answers with the engine's refusal.
+func (o *owner) accept(w *wish, refused error) bool {
+	if refused != nil {
+		w.answer <- loop.Result[string]{Err: refusal.From(refused)}
+		return false
+	}
+	o.granted = w
+	o.state.Expect(w.command)
+	return true
 }
 
 // grant answers the wish that was stored, if it was one.
@@ -86,6 +106,7 @@ func (o *owner) grant(r state.Record) {
 // deny answers all wishes while nothing is decided. What became of one that was
 // being stored is not known then: the log will tell.
 func (o *owner) deny() {
+	o.dropAside()
 	if o.granted != nil {
 		o.wishes = append(o.wishes, o.granted)
 	}

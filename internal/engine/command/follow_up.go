@@ -15,12 +15,15 @@ import (
 // rollout that has suspects, and it completes a run in which hosts have tried suspects one after another.
 
 // followUp returns the record that starts a follow-up or drops it, or an empty record.
-func followUp(s *state.State, v *inventory.Inventory, now time.Time) state.Record {
+func (x *Scheduler) followUp(s *state.State, v *inventory.Inventory, now time.Time) state.Record {
 	for _, id := range s.RolloutIDs {
 		r := s.Rollout(id)
 		due := r.Retry.Deferred || !r.Retry.At.IsZero() && !now.Before(r.Retry.At)
 		if !due || !finished(r) || now.Sub(v.ListensSince) < settle || AwaitsShards(v, r.Policy, now) {
 			continue
+		}
+		if x.defers() {
+			break
 		}
 		rec := s.NextRecord(now)
 		if !mayFollow(s, v, r, now) || !followUpHasWork(s, v, r, rec.At) {

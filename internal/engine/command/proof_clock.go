@@ -19,6 +19,11 @@ func (x *Scheduler) tendProofs(s *state.State, v *inventory.Inventory, now time.
 	if now.Sub(x.proofsTended) < proofClockEvery || now.Sub(v.ListensSince) < settle {
 		return state.Record{}
 	}
+	for p := range s.ProofClocks() {
+		if p.Pending != "" && x.defers() {
+			return state.Record{}
+		}
+	}
 	x.proofsTended = now
 	rec := s.NextRecord(now)
 	for p := range s.ProofClocks() {

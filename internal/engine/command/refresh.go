@@ -102,10 +102,6 @@ func (a *attempt) runRefreshed() state.Record {
 		if a.now.Sub(asked.At()) >= refreshHolds { // the next attempt asks again
 			return a.record(state.PolicyChange{Kind: state.Refreshed})
 		}
-		if a.awaitsLists(asked) {
-			a.tried = a.now.Add(time.Second - a.interval())
-			return state.Record{}
-		}
 		if rec := a.run(); !rec.Empty() {
 			return rec
 		}
@@ -142,13 +138,14 @@ func (a *attempt) hoursEndSoon() bool {
 	return !a.stored.Requested && !a.parsed.Schedule.Open(a.wall.Add(time.Minute))
 }
 
-// awaitsLists reports whether the run still waits for a host's answer to a request.
-func (a *attempt) awaitsLists(r state.ListRefresh) bool {
-	limit := r.Spread + refreshGrace
+// awaitsLists reports whether the run still waits for a host's answer to its request. It is then tried again in a second.
+func (a *attempt) awaitsLists() bool {
+	r := a.stored.Refresh
+	limit := min(r.Spread+refreshGrace, refreshHolds)
 	if a.parsed.Urgency == policy.Emergency {
 		limit = emergencyRefresh
 	}
-	if a.now.Sub(r.At()) >= limit || a.hoursEndSoon() {
+	if r.ID == 0 || a.now.Sub(r.At()) >= limit || a.hoursEndSoon() {
 		return false
 	}
 	for _, h := range a.v.ByID {
@@ -157,6 +154,7 @@ func (a *attempt) awaitsLists(r state.ListRefresh) bool {
 		}
 		digest := h.Report.Updates.Digest
 		if canRefresh(h, a.now) && (!answered(a.s, h, r.ID) || digest != "" && a.v.Updates.List(digest) == nil) && a.parsed.Select.Matches(h.Labels) {
+			a.tried = a.now.Add(time.Second - a.interval())
 			return true
 		}
 	}

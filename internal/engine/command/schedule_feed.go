@@ -48,7 +48,7 @@ func (a *attempt) tend() state.Record {
 		a.owes = a.owes[n:]
 		return rec
 	}
-	if a.err != nil || a.parsed.Target.Feed == "" || a.now.Sub(a.tended) < a.interval() {
+	if a.err != nil || a.parsed.Target.Feed == "" || a.now.Sub(a.tended) < a.interval() || a.defers() {
 		return state.Record{}
 	}
 	if a.tended = a.now; a.settling() {

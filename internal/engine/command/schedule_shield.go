@@ -21,7 +21,7 @@ func (e *entry) shieldsNow() bool {
 // run, so it neither waits for live patches nor holds them back. The rollout also serves late hosts,
 // so that one revert removes the shield everywhere.
 func (a *attempt) startCVEShield() state.Record {
-	if !a.shieldsNow() || a.stored.Suspended != "" || a.now.Sub(a.soughtExploited) < a.scanInterval() {
+	if !a.shieldsNow() || a.stored.Suspended != "" || a.now.Sub(a.soughtExploited) < a.scanInterval() || a.defers() {
 		return state.Record{}
 	}
 	a.soughtExploited = a.now

@@ -52,6 +52,8 @@ type Scheduler struct {
 	casesOf *cve.Lookup
 	// proofsTended is when the clocks of the proven sets were last checked.
 	proofsTended time.Time
+	// quick is set during Quick, and deferred once that has met work on all hosts.
+	quick, deferred bool
 }
 
 type entry struct {
@@ -72,16 +74,31 @@ type entry struct {
 	owes    []state.Owes
 }
 
+// Quick is Next up to the first attempt that reads every host. If one is due, it returns
+// an empty record and true. The caller then runs Next where that delays nothing.
+func (x *Scheduler) Quick(s *state.State, v *inventory.Inventory, now time.Time) (rec state.Record, deferred bool) {
+	x.quick = true
+	defer func() { x.quick, x.deferred = false, false }()
+	rec = x.Next(s, v, now)
+	return rec, x.deferred
+}
+
+// defers reports whether an attempt on all hosts must wait for Next. Call it before noting the attempt's time.
+func (x *Scheduler) defers() bool {
+	x.deferred = x.quick
+	return x.deferred
+}
+
 // Next returns the record that follows for one policy, or an empty record.
 func (x *Scheduler) Next(s *state.State, v *inventory.Inventory, now time.Time) state.Record {
-	if rec := x.tendProofs(s, v, now); !rec.Empty() {
+	if rec := x.tendProofs(s, v, now); !rec.Empty() || x.deferred {
 		return rec
 	}
 	calendar := v.Basis(now).Calendar
 	if now.Before(calendar.Sure) {
 		return state.Record{}
 	}
-	if rec := followUp(s, v, now); !rec.Empty() || len(s.Standing) == 0 {
+	if rec := x.followUp(s, v, now); !rec.Empty() || x.deferred || len(s.Standing) == 0 {
 		return rec
 	}
 	if x.known == nil {
@@ -93,20 +110,11 @@ func (x *Scheduler) Next(s *state.State, v *inventory.Inventory, now time.Time) 
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Standing)) {
 		a := attempt{Scheduler: x, s: s, v: v, now: now, wall: now.Add(calendar.Ahead).UTC().Round(0), name: name, entry: x.known[name]}
-		if rec := a.startCVEShield(); !rec.Empty() { // before reboots and live patches take the hosts
-			return rec
-		}
-		if rec := a.tend(); !rec.Empty() {
-			return rec
-		}
-		if rec := a.decide(); !rec.Empty() {
-			return rec
-		}
-		if rec := a.startExploited(); !rec.Empty() {
-			return rec
-		}
-		if rec := a.announce(); !rec.Empty() {
-			return rec
+		// The shield comes before reboots and live patches take the hosts.
+		for _, step := range [...]func(*attempt) state.Record{(*attempt).startCVEShield, (*attempt).tend, (*attempt).decide, (*attempt).startExploited, (*attempt).announce} {
+			if rec := step(&a); !rec.Empty() || x.deferred {
+				return rec
+			}
 		}
 	}
 	return state.Record{}
@@ -163,7 +171,7 @@ func (a *attempt) decide() state.Record {
 		return a.queue(p.Outcome.Code, "the run could not start within its hours, and waits for the next ones")
 	case !p.Requested && !schedule.Open(a.wall):
 		return a.record(state.PolicyChange{Kind: state.Stuck, Code: reason.RunMissed, Reason: "the run of " + humanize.Time(next) + " could not start within its hours" + cause(p.Outcome)})
-	case a.settling():
+	case a.settling() || a.awaitsLists() || a.defers():
 		return state.Record{}
 	}
 	a.resolveCVE()
@@ -208,7 +216,7 @@ func (a *attempt) run() state.Record {
 // its cause current. The run that was given up is not repeated here.
 func (a *attempt) recovered() state.Record {
 	was := a.stored.Outcome
-	if was.Kind != state.Stuck || was.Code == reason.RunMissed || a.settling() {
+	if was.Kind != state.Stuck || was.Code == reason.RunMissed || a.settling() || a.defers() {
 		return state.Record{}
 	}
 	a.resolveCVE()

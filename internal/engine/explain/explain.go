@@ -10,10 +10,12 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/index"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
+	"github.com/afloat-project/afloat/internal/engine/plan"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/peers"
 )
 
 // Explanation says where one host stands and what it waits for.
@@ -29,7 +31,11 @@ type Explanation struct {
 
 // Explain says for one host which one thing keeps it from starting, or how far it is.
 func Explain(s *state.State, v *index.View, id fleet.HostID, now time.Time) Explanation {
-	e := position(s, v, id, now)
+	return noteIfOffline(position(s, v, id, now), s, v.Inventory, now)
+}
+
+func noteIfOffline(e Explanation, s *state.State, v *inventory.Inventory, now time.Time) Explanation {
+	id := e.Host
 	seen, h := v.Host(id), s.Host(id)
 	if seen == nil || h.Gone != "" || eligible.Agentless(seen) != nil || e.Kind == eligible.KindSilent || h.MayBeDown(h.Phase) {
 		return e
@@ -107,12 +113,7 @@ func position(s *state.State, v *index.View, id fleet.HostID, now time.Time) Exp
 		e.Blocker = *whileTaken(t, r, seen, h, e.Phase)
 		return e
 	}
-	p := t.Planner(r)
-	i, _ := v.Place(id)
-	if w := p.WaveOf(i); w >= 0 {
-		e.Wave = r.Waves[w].Name
-	}
-	e.Blocker = *whileWaiting(t, r, p, i)
+	NewWaits(t, r).describe(&e)
 	return e
 }
 
@@ -140,14 +141,64 @@ func concerns(s *state.State, seen *inventory.HostStatus) *rollout.Rollout {
 	return nil
 }
 
-// WaitOf returns why a rollout has not admitted an enrolled host.
-func WaitOf(t *index.Moment, r *rollout.Rollout, id fleet.HostID) *eligible.Blocker {
-	i, _ := t.Inventory.Place(id)
-	return whileWaiting(t, r, t.Planner(r), i)
+// Waits explains why a rollout has not admitted hosts. It is valid as long as its moment.
+type Waits struct {
+	t *index.Moment
+	r *rollout.Rollout
+	// budgets has the explanations of full budgets. Each takes a pass over the fleet, and most hosts wait for the same.
+	budgets map[fullBudget]*eligible.Blocker
 }
 
-// whileWaiting names the one thing that a host not taken yet waits for.
-func whileWaiting(t *index.Moment, r *rollout.Rollout, p *index.Planner, i int32) *eligible.Blocker {
+// fullBudget is a block whose peer group is compared by value.
+type fullBudget struct {
+	plan.Block
+	peers    peers.Group
+	forPeers bool
+}
+
+// NewWaits returns the Waits of a rollout.
+func NewWaits(t *index.Moment, r *rollout.Rollout) *Waits {
+	return &Waits{t, r, map[fullBudget]*eligible.Blocker{}}
+}
+
+// Of is Explain for a waiting host. If a later rollout wants the host too, it has only the Blocker, and that only while this one runs.
+func (x *Waits) Of(id fleet.HostID) Explanation {
+	t, e := x.t, Explanation{Host: id}
+	seen := t.Inventory.Host(id)
+	switch {
+	case seen == nil:
+	case eligible.Agentless(seen) == nil && t.State.Host(id).Gone == "" && concerns(t.State, seen) == x.r:
+		x.describe(&e)
+		return noteIfOffline(e, t.State, t.Inventory, t.Now)
+	case x.r.Phase == rollout.PhaseRunning:
+		e.Blocker = *x.blocker(t.Planner(x.r), seen.Place-1)
+	}
+	return e
+}
+
+func (x *Waits) describe(e *Explanation) {
+	p := x.t.Planner(x.r)
+	i, _ := x.t.Inventory.Place(e.Host)
+	if w := p.WaveOf(i); w >= 0 {
+		e.Wave = x.r.Waves[w].Name
+	}
+	e.Blocker = *x.blocker(p, i)
+}
+
+func (x *Waits) heldByBudget(b *plan.Block) *eligible.Blocker {
+	key := fullBudget{Block: *b}
+	if b.Peers != nil {
+		key.Peers, key.peers, key.forPeers = nil, *b.Peers, true
+	}
+	if x.budgets[key] == nil {
+		x.budgets[key] = heldByBudget(x.t, x.r, b)
+	}
+	return x.budgets[key]
+}
+
+// blocker names the one thing that a host not taken yet waits for.
+func (x *Waits) blocker(p *index.Planner, i int32) *eligible.Blocker {
+	t, r := x.t, x.r
 	if b := unfit(t, p, i); b != nil {
 		return b
 	}
@@ -167,7 +218,7 @@ func whileWaiting(t *index.Moment, r *rollout.Rollout, p *index.Planner, i int32
 		return &b
 	}
 	if b := p.Barred(i); b != nil {
-		return heldByBudget(t, r, b)
+		return x.heldByBudget(b)
 	}
 	w := p.WaveOf(i)
 	if w < 0 {
@@ -191,7 +242,7 @@ func whileWaiting(t *index.Moment, r *rollout.Rollout, p *index.Planner, i int32
 		return coded(reason.MetricsPending, eligible.KindHold, "the queries return, usually within seconds", "rollout %s is waiting for its first metrics", r.ID)
 	}
 	if b := p.BlockedIn(w, i, t.Now); b != nil {
-		return heldByBudget(t, r, b)
+		return x.heldByBudget(b)
 	}
 	if t.BatchRoom(r, p, w) == 0 {
 		what, until := t.Index.Batch(r, t.Now).Waits(t.Index, r, t.Now)

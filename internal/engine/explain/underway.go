@@ -3,6 +3,7 @@ package explain
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -164,7 +165,11 @@ func heldByBudget(t *index.Moment, r *rollout.Rollout, b *plan.Block) *eligible.
 	var holders []fleet.HostID
 	said := map[fleet.HostID]string{}
 	p := t.Planner(r)
+	onlyAway, heardSince := countsOnlyAway(r, b), t.Now.Add(-r.Policy.Timeouts.Silent).UnixNano()
 	for i, x := range t.Index.All() {
+		if onlyAway && !x.Away(t.Inventory.Pulses[i].Heard < heardSince) { // saves reading the host
+			continue
+		}
 		why, until := usesUp(t, r, b, x)
 		if b.First && p.State(i) == plan.Fit && why == "" {
 			why = goesFirst(t, r, b, x)
@@ -191,6 +196,17 @@ func heldByBudget(t *index.Moment, r *rollout.Rollout, b *plan.Block) *eligible.
 		out.Frees = "enough time has passed"
 	}
 	return out
+}
+
+// countsOnlyAway reports whether no host in service can be what a block waits for.
+func countsOnlyAway(r *rollout.Rollout, b *plan.Block) bool {
+	countsOthers := func(spec policy.Budget) bool {
+		return spec.Name == b.Budget && (spec.Unavailable.Quorum || spec.Warm > 0)
+	}
+	if b.Shared != nil && countsOthers(*b.Shared) {
+		return false
+	}
+	return b.Over == 0 && !b.First && !slices.ContainsFunc(r.Policy.Budgets, countsOthers)
 }
 
 // usesUp says how a host uses up what blocks, "" if it does not, and when that

@@ -25,6 +25,8 @@ const (
 	sweepWithin = 30
 	// sweepCatchUp limits the members of a late sweep, so that one pause of the server does not cause another.
 	sweepCatchUp = 3000
+	// sweepStep is how many members one step of a sweep visits, which takes a few milliseconds.
+	sweepStep = 1000
 	// sweepWork ends a sweep after so many fixes were assessed, because new data concerns every distinct list at once.
 	sweepWork = 50_000
 	// reloadWithin is how many seconds after a boot a host may lack its live patch without needing it anew.
@@ -47,6 +49,8 @@ type Observer struct {
 	seed    maphash.Seed
 	swept   int64 // time of the last sweep
 	cursor  int   // next slot to sweep
+	// unswept is how many members the current sweep has yet to visit. It ends early once needs.work exceeds enough.
+	unswept, enough int
 }
 
 // recorded is what a member was last derived from, so that a sweep does little for an unchanged host.
@@ -72,22 +76,35 @@ func NewObserver(r *Recorder, f Fleet) *Observer {
 // Sweep finds what no report announces: missing heartbeats, new fixes, other labels and revoked
 // hosts. Its work is proportional to the time since the last call.
 func (o *Observer) Sweep(f Fleet) {
+	for more := true; more; {
+		more = o.SweepStep(f)
+	}
+}
+
+// SweepStep does a part of Sweep, and reports whether more is due.
+func (o *Observer) SweepStep(f Fleet) (more bool) {
 	o.Advance(f.Now)
-	if o.now == o.swept {
-		return
+	n := len(o.members)
+	if o.now != o.swept {
+		o.unswept = min(n, o.unswept+sweepSize(n, o.now-o.swept))
+		o.swept, o.enough = o.now, o.needs.work+sweepWork
+	} else if o.unswept == 0 {
+		return false
 	}
 	o.needs.refresh(f, o.cves)
-	n, enough := len(o.members), o.needs.work+sweepWork
-	for range sweepSize(n, o.now-o.swept) {
+	step := min(o.unswept, sweepStep, n)
+	o.unswept = min(o.unswept, n) - step
+	for range step {
 		o.cursor = (o.cursor + 1) % n
 		if m := o.members[o.cursor]; m != nil && m.Until == Open {
 			o.Host(f, m.Host)
 		}
-		if o.needs.work > enough {
+		if o.needs.work > o.enough {
+			o.unswept = 0
 			break
 		}
 	}
-	o.swept = o.now
+	return o.unswept > 0
 }
 
 // sweepSize returns how many members to visit, some seconds after the last sweep.

@@ -52,7 +52,7 @@ func (m *Index) validFor(s *state.State, b basis) bool {
 
 func newIndex(s *state.State, v *inventory.Inventory, faults *Faults, b basis) *Index {
 	return &Index{
-		state: s, view: v, faults: faults, basis: b, learned: s.Learned(), Revoked: revoked(s, v), Hosts: make([]Host, 0, len(v.Slots())),
+		state: s, view: v, faults: faults, basis: b, learned: s.Learned(), Revoked: revoked(s, v), Hosts: make([]Host, 0, inventory.WithRoom(len(v.Slots()))),
 		planners: map[way]*Planner{}, offers: map[string]*offer{}, batches: map[string]*batch{}, fleetRate: plan.NewFleetRateLimit(b.known.Rate),
 	}
 }
@@ -101,7 +101,9 @@ func (m *Index) apply(news inventory.News, changes []state.HostChange, now time.
 			m.start(i)
 			m.refit(i, now)
 			m.count(i, now)
-			m.stale = m.stale || m.view.Pulses[i].Silent
+			if m.view.Pulses[i].Silent {
+				m.revisit(i)
+			}
 		}
 		for _, id := range m.view.StandIns[c.ID] { // it may be replaced only now
 			if i, ok := m.view.Place(id); ok && i < m.slots() {
@@ -149,7 +151,8 @@ func (m *Index) add(seen *inventory.HostStatus, now time.Time) {
 	i := m.slots()
 	m.Hosts = append(m.Hosts, Host{Status: seen})
 	m.moved++
-	m.labelled, m.stale = nil, true
+	m.labelled = nil
+	m.revisit(i)
 	if seen == nil {
 		m.vacant++
 	} else {
@@ -218,5 +221,6 @@ func (m *Index) remove(seen *inventory.HostStatus, now time.Time) {
 	m.Examined = min(m.Examined, len(m.Unread))
 	m.vacant++
 	m.moved++
-	m.labelled, m.stale = nil, true
+	m.labelled = nil
+	m.revisit(i)
 }

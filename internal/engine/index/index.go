@@ -51,7 +51,8 @@ type Index struct {
 	Watch     map[string]*Watch
 	earliest  time.Time // when a host may next go silent or get stuck
 	rescan    time.Time // when a host that was admitted after the last scan may get stuck
-	stale     bool      // a host came back that was silent
+	stale     bool      // the next scan must visit all hosts
+	revisits  []int32   // or else these slots
 	checked   mark      // when watch was last gone through
 	batches   map[string]*batch
 	leaseEnds heap.Heap[leaseEnd]
@@ -154,7 +155,9 @@ func (m *Index) noted(i int32, now time.Time) {
 	x := &m.Hosts[i]
 	blind := x.Blind
 	x.saw()
-	m.stale = m.stale || x.Blind != blind || m.view.Pulses[i].Silent || x.Status.Relabelled
+	if x.Blind != blind || m.view.Pulses[i].Silent || x.Status.Relabelled {
+		m.revisit(i)
+	}
 	if x.batch != nil || x.Unheard {
 		m.count(i, now)
 	}

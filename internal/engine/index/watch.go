@@ -1,6 +1,8 @@
 package index
 
 import (
+	"cmp"
+	"iter"
 	"slices"
 	"time"
 
@@ -24,6 +26,31 @@ type Watch struct {
 	// Shared are such hosts whose silence the other rollout's action may have caused.
 	Shared     []fleet.HostID
 	all, heard int
+	// votes has what each slot adds to all and heard.
+	votes []vote
+}
+
+type vote struct{ all, heard bool }
+
+func (w *Watch) setVote(i int32, v vote) {
+	for int(i) >= len(w.votes) {
+		w.votes = append(w.votes, vote{})
+	}
+	if old := w.votes[i]; old != v {
+		w.all, w.heard = w.all+oneIf(v.all)-oneIf(old.all), w.heard+oneIf(v.heard)-oneIf(old.heard)
+		w.votes[i] = v
+	}
+}
+
+func oneIf(set bool) int {
+	if set {
+		return 1
+	}
+	return 0
+}
+
+func (w *Watch) lists() []*[]fleet.HostID {
+	return []*[]fleet.HostID{&w.Silent, &w.Stuck, &w.Lost, &w.Blind, &w.Departed, &w.Unleased, &w.Shared}
 }
 
 // neighbours is the share of the other hosts that must be heard for the
@@ -42,10 +69,14 @@ func (w *Watch) Hears() bool { return w.heard > 0 }
 // message tells of it, but when it may next be so is known.
 func (m *Index) scan(now time.Time) {
 	active := m.state.Watched(now)
-	if m.Watch != nil && len(m.Watch) == len(active) && !m.stale && now.Before(m.earliest) && now.Before(m.rescan) {
+	unwatched := func(r *rollout.Rollout) bool { return m.Watch[r.ID] == nil }
+	sameRollouts := m.Watch != nil && len(m.Watch) == len(active) && !slices.ContainsFunc(active, unwatched)
+	if sameRollouts && !m.stale && now.Before(m.earliest) && now.Before(m.rescan) {
 		m.recheck(now)
+		m.scanRevisits(active, now)
 		return
 	}
+	m.revisits = nil
 	m.stale, m.earliest, m.rescan, m.Watch = false, now.Add(always), now.Add(always), map[string]*Watch{}
 	for i := range m.view.Pulses {
 		m.view.Pulses[i].Silent = false
@@ -58,14 +89,67 @@ func (m *Index) scan(now time.Time) {
 		if at := now.Add(min(t.Stuck, t.Drain, t.Boot)); at.Before(m.rescan) {
 			m.rescan = at
 		}
-		m.Watch[r.ID] = m.look(r, now)
+		w := &Watch{votes: make([]vote, 0, cap(m.Hosts))}
+		m.look(w, r, m.All(), now)
+		m.Watch[r.ID] = w
 	}
+	m.lookForResting(m.All(), now)
+	m.checked = mark{m.moved, m.state.Seq()}
+}
+
+// lookForResting tells the planners of resting rollouts of silent hosts. A host that joins meets their budgets, in which those count.
+func (m *Index) lookForResting(hosts iter.Seq2[int32, *Host], now time.Time) {
 	for _, p := range m.planners {
-		if m.state.Rests(p.Rollout, now) { // a host that joins meets its budgets, in which silent ones count
-			m.look(p.Rollout, now)
+		if m.state.Rests(p.Rollout, now) {
+			m.look(&Watch{}, p.Rollout, hosts, now)
 		}
 	}
-	m.checked = mark{m.moved, m.state.Seq()}
+}
+
+// revisit has the next scan visit a slot whose host has joined, left, returned or changed.
+func (m *Index) revisit(i int32) {
+	if m.Watch == nil || len(m.revisits) > len(m.Hosts) {
+		m.stale, m.revisits = true, nil
+	}
+	if !m.stale {
+		m.revisits = append(m.revisits, i)
+	}
+}
+
+// scanRevisits is scan for those slots alone.
+func (m *Index) scanRevisits(active []*rollout.Rollout, now time.Time) {
+	if len(m.revisits) == 0 {
+		return
+	}
+	slots, ids := m.revisits, map[fleet.HostID]bool{}
+	m.revisits = nil
+	slices.Sort(slots)
+	slots = slices.Compact(slots)
+	hosts := func(yield func(int32, *Host) bool) {
+		for _, i := range slots {
+			if x := &m.Hosts[i]; x.Status != nil && !yield(i, x) {
+				return
+			}
+		}
+	}
+	for i, x := range hosts {
+		m.view.Pulses[i].Silent, ids[x.Status.ID] = false, true
+	}
+	bySlot := func(a, b fleet.HostID) int { return cmp.Compare(m.view.Host(a).Place, m.view.Host(b).Place) }
+	for r := range m.faults.Each(active) {
+		w := m.Watch[r.ID]
+		for _, i := range slots {
+			w.setVote(i, vote{})
+		}
+		for _, list := range w.lists() {
+			*list = slices.DeleteFunc(*list, func(id fleet.HostID) bool { return ids[id] || m.view.Host(id) == nil })
+		}
+		m.look(w, r, hosts, now)
+		for _, list := range w.lists() {
+			slices.SortFunc(*list, bySlot)
+		}
+	}
+	m.lookForResting(hosts, now)
 }
 
 // mark is a point in what the index has followed.
@@ -81,16 +165,15 @@ func (m *Index) soon(t time.Time) {
 	}
 }
 
-// look goes through all hosts for one rollout.
-func (m *Index) look(r *rollout.Rollout, now time.Time) *Watch {
-	w := &Watch{}
+// look adds some hosts to the watch of a rollout.
+func (m *Index) look(w *Watch, r *rollout.Rollout, hosts iter.Seq2[int32, *Host], now time.Time) {
 	p, back := m.planners[way{r.ID, false}], m.planners[way{r.ID, true}]
 	if p == nil {
 		p, back = back, nil
 	}
 	limit, all := now.Add(-r.Policy.Timeouts.Silent).UnixNano(), r.Policy.Select.All()
-	oldest := now.Add(always).UnixNano() // of those that are heard; any other makes the scan stale when it is
-	for i, x := range m.All() {
+	oldest := now.Add(always).UnixNano() // of those that are heard; any other is revisited when it is
+	for i, x := range hosts {
 		pulse := &m.view.Pulses[i]
 		silent := pulse.Heard == 0 || pulse.Heard < limit
 		if silent {
@@ -107,10 +190,7 @@ func (m *Index) look(r *rollout.Rollout, now time.Time) *Watch {
 			m.refit(i, now)
 		}
 		if pulse.Heard != 0 && !x.Observer() && !x.excluded(silent) && (all || p.selects(i) || x.selectedBy(r)) {
-			w.all++
-			if !silent {
-				w.heard++
-			}
+			w.setVote(i, vote{true, !silent})
 		}
 		if m.unseen(r, i) {
 			w.Blind = append(w.Blind, x.Status.ID)
@@ -120,7 +200,6 @@ func (m *Index) look(r *rollout.Rollout, now time.Time) *Watch {
 		}
 	}
 	m.soon(time.Unix(0, oldest).Add(r.Policy.Timeouts.Silent))
-	return w
 }
 
 // attend notes a host of the rollout that is silent or stuck.

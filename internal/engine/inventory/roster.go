@@ -45,6 +45,9 @@ func (v *Inventory) Place(id fleet.HostID) (int32, bool) {
 	return h.Place - 1, true
 }
 
+// WithRoom returns the capacity for a slice by slot, so that the next joins do not copy it.
+func WithRoom(slots int) int { return slots + slots/8 }
+
 // minVacant keeps a small fleet from being compacted for every few hosts that leave.
 const minVacant = 1000
 
@@ -56,7 +59,7 @@ func (v *Inventory) Compact() {
 		return
 	}
 	ids, before := v.Hosts(), v.Pulses
-	r.slots, r.compacted, v.Pulses = make([]*HostStatus, len(ids)), true, make([]Pulse, len(ids))
+	r.slots, r.compacted, v.Pulses = make([]*HostStatus, len(ids), WithRoom(len(ids))), true, make([]Pulse, len(ids), WithRoom(len(ids)))
 	for i, id := range ids {
 		h := v.ByID[id]
 		r.slots[i], v.Pulses[i] = h, before[h.Place-1]

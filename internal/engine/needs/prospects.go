@@ -24,15 +24,13 @@ type Prospects struct {
 	// provers has the policies that another one names in packages.from.
 	provers map[string]*eligible.Provers
 	sharded bool
-	// down are those of hosts that have been offline for long.
-	hosts, down []budgeted
+	// limits has one entry for each of policies, once the first part is added.
+	limits []limitUse
 }
 
-// budgeted is what decides whether a host counts in a policy's "unavailable".
-type budgeted struct {
-	labels fleet.Labels
-	acts   bool
-}
+// limitUse counts the hosts in a policy's "unavailable": all that have been offline for long, and as many
+// of the selected ones as it takes to show that there is room.
+type limitUse struct{ out, selected int }
 
 // prospectsOf returns prospects without hosts, or nil if no policy recurs.
 func prospectsOf(s *state.State) *Prospects {
@@ -48,66 +46,80 @@ func prospectsOf(s *state.State) *Prospects {
 	return x
 }
 
-// Add copies a part of the fleet. Call it in the event loop.
-func (x *Prospects) Add(s *state.State, v *inventory.Inventory, part []fleet.HostID, now time.Time) {
-	x.sharded = v.Board != nil
-	if x.hosts == nil {
-		x.hosts = make([]budgeted, 0, len(v.ByID))
+// Add takes in a part of the fleet, and reports whether it needs the next. Call it in the event loop.
+func (x *Prospects) Add(s *state.State, v *inventory.Inventory, part []fleet.HostID, now time.Time) (more bool) {
+	if x.limits == nil {
+		x.countOffline(v, now)
 	}
-	proving := slices.DeleteFunc(slices.Clone(x.policies), func(p *policy.Policy) bool { return x.provers[p.Name] == nil })
-	for _, id := range part {
-		h := v.Host(id)
-		if h == nil {
+	for i, p := range x.policies {
+		provers := x.provers[p.Name]
+		for _, id := range part {
+			counting := x.mayBeFull(i)
+			if !counting && provers == nil {
+				break
+			}
+			h := v.Host(id)
+			if h != nil && counting && countsIn(p, h) {
+				x.limits[i].selected++
+			}
+			if h != nil && provers != nil {
+				provers.Add(s, v, p, h, now)
+			}
+		}
+		more = more || provers != nil || x.mayBeFull(i)
+	}
+	return more
+}
+
+func (x *Prospects) countOffline(v *inventory.Inventory, now time.Time) {
+	x.sharded, x.limits = v.Board != nil, make([]limitUse, len(x.policies))
+	recent := now.Add(-provingPatience).UnixNano()
+	for slot, h := range v.Slots() {
+		if h == nil || v.Pulses[slot].Heard >= recent { // the pulse saves reading the host
 			continue
 		}
-		host := budgeted{h.Labels, h.Mode == fleet.ModeAct}
-		x.hosts = append(x.hosts, host)
-		if now.Sub(h.Heard) > provingPatience && !h.Ephemeral && eligible.Agentless(h) == nil {
-			x.down = append(x.down, host)
+		if now.Sub(h.Heard) <= provingPatience || h.Ephemeral || eligible.Agentless(h) != nil {
+			continue
 		}
-		for _, p := range proving {
-			x.provers[p.Name].Add(s, v, p, h, now)
+		for i, p := range x.policies {
+			if countsIn(p, h) {
+				x.limits[i].out++
+			}
 		}
 	}
+}
+
+// countsIn reports whether a host counts in a policy's "unavailable".
+func countsIn(p *policy.Policy, h *inventory.HostStatus) bool {
+	acts := h.Mode == fleet.ModeAct || plan.CountsObservers(p.Select, "")
+	return acts && p.Select.Matches(h.Labels)
+}
+
+// mayBeFull reports whether the offline hosts leave policy i no room among the hosts counted so far.
+func (x *Prospects) mayBeFull(i int) bool {
+	p, use := x.policies[i], x.limits[i]
+	if use.out == 0 || p.Down.Zero() || !p.Target.Disrupts() || x.sharded { // other shards add to the limit
+		return false
+	}
+	excused := p.DownByDefault && plan.Excuses(use.out, use.selected)
+	return p.Down.Of(use.selected) <= use.out && !excused
 }
 
 // of returns Policy.Halt and Policy.provers. x may be nil.
 func (x *Prospects) of(p *policy.Policy) (Cause, *eligible.Provers) {
-	if x != nil {
-		for _, recurring := range x.policies {
-			if recurring.Name == p.Name {
-				return x.exhausted(recurring), x.provers[p.Name]
-			}
-		}
+	if x == nil {
+		return Cause{}, nil
 	}
-	return Cause{}, nil
-}
-
-// exhausted returns a cause if the hosts that are down leave a policy no room to start another.
-func (x *Prospects) exhausted(p *policy.Policy) Cause {
-	counts := func(h budgeted) bool {
-		acts := h.acts || plan.CountsObservers(p.Select, "")
-		return acts && p.Select.Matches(h.labels)
+	i := slices.IndexFunc(x.policies, func(recurring *policy.Policy) bool { return recurring.Name == p.Name })
+	switch {
+	case i < 0:
+		return Cause{}, nil
+	case x.limits == nil || !x.mayBeFull(i):
+		return Cause{}, x.provers[p.Name]
 	}
-	out, selected := 0, 0
-	for _, h := range x.down {
-		if counts(h) {
-			out++
-		}
-	}
-	if out == 0 || p.Down.Zero() || !p.Target.Disrupts() || x.sharded { // other shards add to the limit
-		return Cause{}
-	}
-	for _, h := range x.hosts {
-		if counts(h) {
-			selected++
-		}
-		if p.Down.Of(selected) > out || p.DownByDefault && plan.Excuses(out, selected) {
-			return Cause{}
-		}
-	}
-	return Cause{Code: reason.BudgetFull, Policy: p.Name,
-		Detail: fmt.Sprintf("policy %s cannot start any host: %d of %s offline (unavailable: %s)", p.Name, out, fleet.Count(selected), p.Down)}
+	use := x.limits[i]
+	detail := fmt.Sprintf("policy %s cannot start any host: %d of %s offline (unavailable: %s)", p.Name, use.out, fleet.Count(use.selected), x.policies[i].Down)
+	return Cause{Code: reason.BudgetFull, Policy: p.Name, Detail: detail}, x.provers[p.Name]
 }
 
 // proofGap returns why the hosts of a policy cannot prove an update, or "".

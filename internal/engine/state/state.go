@@ -67,6 +67,10 @@ func NewSharing(shelf policy.Shelf) *State {
 	return &State{shelf: shelf, lifts: map[packages.Release]lift{}, Updates: TrackRecords{}, retries: map[fleet.HostID]time.Time{}, Standing: Policies{}, hosts: map[fleet.HostID]*Host{}, rollouts: map[string]*rollout.Rollout{}, BadBundles: map[bundle.Digest]Bad{}, Trials: map[bundle.Digest]time.Time{}, BadTargets: map[string]Bad{}, proofs: map[string]Proof{}, times: Table{}, outages: map[string]time.Time{}}
 }
 
+// Shared returns a state that another goroutine may read until the next record is applied to s.
+// It shares everything that only records change, and has its own caches.
+func (s *State) Shared() *State { return new(*s) }
+
 // Seq is the number of records applied.
 func (s *State) Seq() uint64 { return s.seq }
 

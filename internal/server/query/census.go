@@ -24,10 +24,12 @@ type Census struct {
 // Census visits each host once. In a large fleet, fetching a host from memory costs more than judging it.
 func (s *Service) Census(ctx context.Context) (c Census, err error) {
 	now := s.clock.Now()
-	c.Needs = s.newNeeds()
+	if c.Needs, err = s.newNeedsOfFleet(ctx); err != nil {
+		return c, err
+	}
 	c.Fleet = view.Summary(func(add func(view.SummaryHost)) {
 		err = s.loop.WithIndex(nil).WalkParts(ctx, func(f *loop.Fleet, ids []fleet.HostID) {
-			c.Needs.BeginPart(f.State, f.Index, ids, len(f.Inventory.ByID), s.clock.Now())
+			c.Needs.BeginPart(f.State, f.Index, ids, s.clock.Now())
 			for _, id := range ids {
 				h := f.Hosts.Host(id)
 				if h == nil || !h.Enrolled() { // revoked meanwhile

@@ -47,7 +47,7 @@ func (s *Service) HostList(ctx context.Context, previous *view.Snapshot) (*view.
 	if err != nil {
 		return nil, err
 	}
-	verdicts := s.newNeeds()
+	verdicts := s.newNeeds(len(ids))
 	list, buffer := view.NewBuilder(), make([]view.Host, 0, min(len(ids), loop.HostsPerStep))
 	for part := range slices.Chunk(ids, loop.HostsPerStep) {
 		hosts, err := loop.Look(ctx, s.loop.WithIndex(nil), func(f *loop.Fleet) ([]view.Host, error) {
@@ -66,7 +66,7 @@ func (s *Service) HostList(ctx context.Context, previous *view.Snapshot) (*view.
 
 func (s *Service) copyHosts(f *loop.Fleet, out []view.Host, verdicts *standing.Snapshot, ids []fleet.HostID) []view.Host {
 	at := s.clock.Read()
-	verdicts.BeginPart(f.State, f.Index, ids, len(f.Inventory.ByID), at.Now)
+	verdicts.BeginPart(f.State, f.Index, ids, at.Now)
 	for _, id := range ids {
 		h, seen, decided := f.Hosts.Host(id), f.Inventory.Host(id), f.State.Decided(id)
 		if h == nil || seen == nil { // revoked meanwhile

@@ -9,9 +9,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
-	"github.com/afloat-project/afloat/internal/engine/explain"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
-	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/loop"
@@ -89,54 +87,24 @@ func (s *Service) follow(ctx context.Context, id string, cursor, moves uint64) (
 // members lists the hosts that a rollout has taken or selects, by name and ID.
 func (s *Service) members(ctx context.Context, id string) ([]api.RolloutHost, error) {
 	var parts [][]api.RolloutHost
-	asked := 0
+	left := explained
 	err := s.walkRollout(ctx, id, func(x view.Roster) {
 		rows := make([]api.RolloutHost, 0, x.Part.Len())
-		small := len(x.View.ByID) <= loop.HostsPerStep // then a reason is of the same moment as its row
 		for m := range x.All() {
-			if small && asked < explained && x.ExplainWait(&m) {
-				asked++
-			}
 			rows = append(rows, m)
 		}
+		left -= x.ExplainWaits(rows, min(left, explainedPerStep(x.View.Inventory)))
 		x.AddTimes(rows)
 		parts = append(parts, rows)
 	})
 	all := slices.Concat(parts...)
-	if err == nil && len(parts) > 1 {
-		err = s.explainWaits(ctx, id, explained, all)
-	}
 	slices.SortFunc(all, compareMembers)
 	return all, err
 }
 
-// explainWaits adds the reason to the first few waiting hosts among the rows of a rollout.
-func (s *Service) explainWaits(ctx context.Context, id string, limit int, rows []api.RolloutHost) error {
-	var waiting []*api.RolloutHost
-	for i := 0; i < len(rows) && len(waiting) < limit; i++ {
-		if rows[i].Phase == api.HostWaiting && rows[i].Wave == "" {
-			waiting = append(waiting, &rows[i])
-		}
-	}
-	concerned, err := loop.Look(ctx, s.loop, func(f *loop.Fleet) (map[string]bool, error) {
-		rollouts := map[string]bool{id: true}
-		for _, row := range waiting {
-			rollouts[explain.Concerned(f.State, f.Inventory, fleet.HostID(row.ID))] = true
-		}
-		return rollouts, nil
-	})
-	if err != nil {
-		return err
-	}
-	shown := func(r *rollout.Rollout) bool { return concerned[r.ID] }
-	steps := func(f *loop.Fleet) ([]*api.RolloutHost, int) { // finding a host's wave reads the whole queue
-		return waiting, 1 + explained*loop.HostsPerStep/(1+len(f.Inventory.ByID))
-	}
-	return loop.InSteps(ctx, s.loop.WithIndex(shown), steps, func(f *loop.Fleet, row *api.RolloutHost) {
-		if x := roster(f, id, s.clock.Now()); x.Rollout != nil {
-			x.ExplainWait(row)
-		}
-	})
+// explainedPerStep is how many waits one step of the event loop explains. Finding a host's wave reads the whole queue.
+func explainedPerStep(v *inventory.Inventory) int {
+	return 1 + explained*loop.HostsPerStep/(1+len(v.ByID))
 }
 
 func compareMembers(a, b api.RolloutHost) int {

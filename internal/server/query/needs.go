@@ -12,13 +12,13 @@ import (
 
 // Needs returns the snapshot from which all answers about the selected hosts' needs and pending updates come.
 func (s *Service) Needs(ctx context.Context, sel fleet.Selector) (*standing.Snapshot, error) {
-	snapshot := s.newNeeds()
-	err := s.loop.WithIndex(nil).WalkParts(ctx, func(f *loop.Fleet, hosts []fleet.HostID) {
-		now, expected := s.clock.Now(), 0
-		if sel.All() {
-			expected = len(f.Inventory.ByID)
-		}
-		snapshot.BeginPart(f.State, f.Index, hosts, expected, now)
+	snapshot, err := s.newNeedsOfFleet(ctx)
+	if err != nil {
+		return nil, err
+	}
+	err = s.loop.WithIndex(nil).WalkParts(ctx, func(f *loop.Fleet, hosts []fleet.HostID) {
+		now := s.clock.Now()
+		snapshot.BeginPart(f.State, f.Index, hosts, now)
 		snapshot.Add(f.State, f.Inventory, hosts, sel, now)
 	})
 	if err != nil {
@@ -29,12 +29,12 @@ func (s *Service) Needs(ctx context.Context, sel fleet.Selector) (*standing.Snap
 
 // NeedsOf is Needs for some hosts.
 func (s *Service) NeedsOf(ctx context.Context, ids []fleet.HostID) (*standing.Snapshot, error) {
-	snapshot := s.newNeeds()
+	snapshot := s.newNeeds(len(ids))
 	parts := func(*loop.Fleet) ([][]fleet.HostID, int) {
 		return slices.Collect(slices.Chunk(ids, loop.HostsPerStep)), 1
 	}
 	err := loop.InSteps(ctx, s.loop.WithIndex(nil), parts, func(f *loop.Fleet, part []fleet.HostID) {
-		snapshot.BeginPart(f.State, f.Index, part, len(ids), s.clock.Now())
+		snapshot.BeginPart(f.State, f.Index, part, s.clock.Now())
 		snapshot.Add(f.State, f.Inventory, part, fleet.Selector{}, s.clock.Now())
 	})
 	if err != nil {
@@ -50,13 +50,19 @@ func (s *Service) addProspects(ctx context.Context, snapshot *standing.Snapshot)
 		return nil
 	}
 	return s.loop.WalkFleet(ctx, func(f *loop.Fleet, part []fleet.HostID) bool {
-		prospects.Add(f.State, f.Inventory, part, s.clock.Now())
-		return true
+		return prospects.Add(f.State, f.Inventory, part, s.clock.Now())
 	})
 }
 
-func (s *Service) newNeeds() *standing.Snapshot {
-	return &standing.Snapshot{Lacking: s.reports.Lacking}
+func (s *Service) newNeeds(hosts int) *standing.Snapshot {
+	snapshot := &standing.Snapshot{Lacking: s.reports.Lacking}
+	snapshot.Reserve(hosts)
+	return snapshot
+}
+
+func (s *Service) newNeedsOfFleet(ctx context.Context) (*standing.Snapshot, error) {
+	hosts, err := loop.Ask(ctx, s.loop, func(f *loop.Fleet) (int, error) { return len(f.Inventory.ByID), nil })
+	return s.newNeeds(hosts), err
 }
 
 // AddConditions sets the condition and the standing of each host that is enrolled.

@@ -73,7 +73,7 @@ func (s *Service) record(do func(*history.Observer)) {
 	_ = task.Recover(s.log, func() { do(s.observer) }) // logged; a fault here must not stop rollouts
 }
 
-// Heard records a host's report. Like Decided, Sweep and Gap, it is for the event loop.
+// Heard records a host's report. Like Decided, SweepStep and Gap, it is for the event loop.
 func (s *Service) Heard(f history.Fleet, id fleet.HostID) {
 	s.record(func(o *history.Observer) { o.Host(f, id) })
 }
@@ -83,8 +83,11 @@ func (s *Service) Decided(f history.Fleet, rec state.Record) {
 	s.record(func(o *history.Observer) { o.Decided(f, rec) })
 }
 
-// Sweep records that time has passed.
-func (s *Service) Sweep(f history.Fleet) { s.record(func(o *history.Observer) { o.Sweep(f) }) }
+// SweepStep records that time has passed for some hosts, and reports whether more are due.
+func (s *Service) SweepStep(f history.Fleet) (more bool) {
+	s.record(func(o *history.Observer) { more = o.SweepStep(f) })
+	return more
+}
 
 // Gap records that the server did not run between two times.
 func (s *Service) Gap(from, until time.Time) {

@@ -3,6 +3,7 @@ package standing
 import (
 	"cmp"
 	"encoding/binary"
+	"slices"
 	"strconv"
 	"time"
 
@@ -76,18 +77,25 @@ func (s *Snapshot) Add(st *state.State, v *inventory.Inventory, ids []fleet.Host
 // begin copies what all hosts have in common, and makes room for the expected number of them.
 func (s *Snapshot) begin(st *state.State, v *inventory.Inventory, expected int, now time.Time) {
 	f := needs.FleetOf(st, v, now)
-	*s = Snapshot{Lacking: s.Lacking, hosts: make([]host, 0, expected), advisories: f.Advisories, fleet: f, rollouts: map[string]bool{},
+	*s = Snapshot{Lacking: s.Lacking, hosts: slices.Grow(s.hosts, expected), advisories: f.Advisories, fleet: f, rollouts: map[string]bool{},
 		ahead: f.Ahead, now: now.Add(f.Ahead), indexes: map[string]int{}}
 	for _, id := range st.RolloutIDs {
 		s.rollouts[id] = true
 	}
 }
 
+// Reserve makes room for some hosts. In a large fleet that takes too long for the event loop.
+func (s *Snapshot) Reserve(hosts int) {
+	room := make([]host, hosts+hosts/50) // some may join meanwhile
+	clear(room)                          // the first write to a page is the slow one
+	s.hosts = room[:0]
+}
+
 // BeginPart prepares Add or AddHost for a part of a server's hosts. The server's view also knows the
 // rollouts that are stalled. After the last part, the caller must complete Prospects.
-func (s *Snapshot) BeginPart(st *state.State, v *index.View, part []fleet.HostID, expected int, now time.Time) {
+func (s *Snapshot) BeginPart(st *state.State, v *index.View, part []fleet.HostID, now time.Time) {
 	if s.fleet == nil {
-		s.begin(st, v.Inventory, expected, now)
+		s.begin(st, v.Inventory, 0, now)
 		s.fleet.NoteStalls(explain.Stalls(st, v, now))
 	}
 	s.fleet.NoteLimits(explain.Barred(st, v, part, now))

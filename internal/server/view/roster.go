@@ -85,19 +85,23 @@ func (x Roster) All() Members {
 	}
 }
 
-// ExplainWait adds the reason to a host that a rollout has yet to admit. It reports false for other hosts.
-func (x Roster) ExplainWait(m *api.RolloutHost) bool {
-	r, now := x.Rollout, x.Now
-	if r.Phase.Ending() || m.Phase != api.HostWaiting || m.Wave != "" {
-		return false
+// ExplainWaits adds the reason to the first rows of hosts that the rollout has yet to admit, and returns
+// for how many it did. Each may take a pass over the fleet, so there is a limit.
+func (x Roster) ExplainWaits(rows []api.RolloutHost, limit int) (explained int) {
+	if x.Rollout.Phase.Ending() {
+		return 0
 	}
-	if e := explain.Explain(x.State, x.View, fleet.HostID(m.ID), now); e.Rollout == r.ID {
-		m.Wave, m.Reason, m.Code = e.Wave, e.Reason, string(e.Code)
-	} else if r.Phase == rollout.PhaseRunning { // a later one wants it too
-		b := explain.WaitOf(x.View.Read(x.State, now), r, fleet.HostID(m.ID))
-		m.Reason, m.Code = b.Reason, string(b.Code)
+	waits := explain.NewWaits(x.View.Read(x.State, x.Now), x.Rollout)
+	for i := 0; i < len(rows) && explained < limit; i++ {
+		m := &rows[i]
+		id := fleet.HostID(m.ID)
+		if m.Phase == api.HostWaiting && m.Wave == "" && !x.State.Taken(x.State.Decided(id), x.Rollout) {
+			e := waits.Of(id)
+			m.Wave, m.Reason, m.Code = e.Wave, e.Reason, string(e.Code)
+			explained++
+		}
 	}
-	return true
+	return explained
 }
 
 // currentMember describes a host that the rollout took last.
