@@ -53,7 +53,7 @@ func (m *Index) validFor(s *state.State, b basis) bool {
 func newIndex(s *state.State, v *inventory.Inventory, faults *Faults, b basis) *Index {
 	return &Index{
 		state: s, view: v, faults: faults, basis: b, learned: s.Learned(), Revoked: revoked(s, v), Hosts: make([]Host, 0, inventory.WithRoom(len(v.Slots()))),
-		planners: map[way]*Planner{}, offers: map[string]*offer{}, batches: map[string]*batch{}, fleetRate: plan.NewFleetRateLimit(b.known.Rate),
+		planners: map[way]*Planner{}, selections: map[string]*selection{}, offers: map[string]*offer{}, batches: map[string]*batch{}, fleetRate: plan.NewFleetRateLimit(b.known.Rate),
 	}
 }
 
@@ -132,7 +132,7 @@ func (m *Index) complete(now time.Time, work *Work) bool {
 		}
 		m.add(seen, now)
 	}
-	if !m.offering(now, work) {
+	if !m.offering(now, work) || !m.selecting(now, work) {
 		return false
 	}
 	m.scan(now)

@@ -46,17 +46,18 @@ type Index struct {
 	// planners are those of rollouts that are not over.
 	planners map[way]*Planner
 	// missed are planners that a reader has made for itself since the last update.
-	missed    map[way]*Planner
-	offers    map[string]*offer // by complete rollout
-	Watch     map[string]*Watch
-	earliest  time.Time // when a host may next go silent or get stuck
-	rescan    time.Time // when a host that was admitted after the last scan may get stuck
-	stale     bool      // the next scan must visit all hosts
-	revisits  []int32   // or else these slots
-	checked   mark      // when watch was last gone through
-	batches   map[string]*batch
-	leaseEnds heap.Heap[leaseEnd]
-	labelled  map[string]map[string][]int32 // see Members
+	missed     map[way]*Planner
+	offers     map[string]*offer     // by complete rollout
+	selections map[string]*selection // by rollout
+	Watch      map[string]*Watch
+	earliest   time.Time // when a host may next go silent or get stuck
+	rescan     time.Time // when a host that was admitted after the last scan may get stuck
+	stale      bool      // the next scan must visit all hosts
+	revisits   []int32   // or else these slots
+	checked    mark      // when watch was last gone through
+	batches    map[string]*batch
+	leaseEnds  heap.Heap[leaseEnd]
+	labelled   map[string]map[string][]int32 // see Members
 	// moved grows when something about a host changed.
 	moved     uint64
 	fleetRate *plan.FleetRateLimit
@@ -70,6 +71,7 @@ type Index struct {
 type Host struct {
 	Status  *inventory.HostStatus
 	Decided *state.Host // nil while nothing was decided for it
+	rollout string      // that of Decided, which saves a scan from reading it
 	// batch is the one that it counts in, nil for none: it was admitted at
 	// since, and counts until then at the latest, in Unix nanoseconds.
 	batch        *batch
@@ -165,9 +167,9 @@ func (m *Index) noted(i int32, now time.Time) {
 
 // decided notes what was decided for host i.
 func (m *Index) decided(i int32, h *state.Host) {
-	m.Hosts[i].Decided = h
+	m.Hosts[i].Decided, m.Hosts[i].rollout = h, ""
 	if h != nil {
-		m.Hosts[i].Acting, m.Hosts[i].Gone = h.Phase.Acting(), h.Gone != ""
+		m.Hosts[i].Acting, m.Hosts[i].Gone, m.Hosts[i].rollout = h.Phase.Acting(), h.Gone != "", h.Rollout
 	}
 }
 

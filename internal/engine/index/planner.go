@@ -294,6 +294,7 @@ func (m *Index) refit(i int32, now time.Time) {
 	}
 	if m.Hosts[i].Status.Relabelled {
 		m.labelled = nil
+		m.reselect(i)
 	}
 	m.clearRelabelled(&m.Hosts[i])
 }

@@ -171,7 +171,8 @@ func (m *Index) look(w *Watch, r *rollout.Rollout, hosts iter.Seq2[int32, *Host]
 	if p == nil {
 		p, back = back, nil
 	}
-	limit, all := now.Add(-r.Policy.Timeouts.Silent).UnixNano(), r.Policy.Select.All()
+	limit := now.Add(-r.Policy.Timeouts.Silent).UnixNano()
+	selected, _ := m.selectionOf(r, unlimited())
 	oldest := now.Add(always).UnixNano() // of those that are heard; any other is revisited when it is
 	for i, x := range hosts {
 		pulse := &m.view.Pulses[i]
@@ -189,7 +190,7 @@ func (m *Index) look(w *Watch, r *rollout.Rollout, hosts iter.Seq2[int32, *Host]
 		if known && (told.Out(i) != x.Away(silent) || silent && (p.assumesOnline(i) || back.fits(i))) {
 			m.refit(i, now)
 		}
-		if pulse.Heard != 0 && !x.Observer() && !x.excluded(silent) && (all || p.selects(i) || x.selectedBy(r)) {
+		if pulse.Heard != 0 && !x.Observer() && !x.excluded(silent) && (selected.has(i) || x.rollout == r.ID) {
 			w.setVote(i, vote{true, !silent})
 		}
 		if m.unseen(r, i) {
@@ -277,15 +278,6 @@ func patience(of *policy.Policy, h *state.Host, p rollout.HostPhase) time.Durati
 // actedRecently reports whether a host had another order in the hour before its current one.
 func actedRecently(h *state.Host) bool {
 	return slices.ContainsFunc(h.Earlier, func(a state.Admission) bool { return h.Started.Sub(a.At) < time.Hour })
-}
-
-// selects reports whether a planner, which may be nil, has found that host i matches its rollout's
-// selector. That is much faster than reading the host's labels.
-func (p *Planner) selects(i int32) bool { return p != nil && !p.back && p.assumesOnline(i) }
-
-// selectedBy says that a host is one of the rollout's: it matches now, or did when it was taken.
-func (x *Host) selectedBy(r *rollout.Rollout) bool {
-	return x.Decided != nil && x.Decided.Rollout == r.ID || r.Policy.Select.Matches(x.Status.Labels)
 }
 
 // excluded says that the host's silence tells nothing of its neighbours': it is

@@ -41,6 +41,7 @@ func (j *Journal) Of(ctx context.Context, id cve.ID, sel fleet.Selector) (api.Ex
 			"no exposure history for %s: no live patch, pending update or kernel CVE data on the server mentions it", id)
 	}
 	e := api.Exposure{CVE: string(id), Since: q.Since, Deadline: q.Deadline, Hosts: []api.HostExposure{}}
+	part := make([]api.HostExposure, 0, min(len(q.enrolled), scanHosts)) // the whole list grows outside of the event loop
 	for hosts := range slices.Chunk(q.enrolled, scanHosts) {
 		err := j.InLoop(ctx, func(v *inventory.Inventory) {
 			now := j.Now()
@@ -50,13 +51,14 @@ func (j *Journal) Of(ctx context.Context, id cve.ID, sel fleet.Selector) (api.Ex
 					if seen.Unheard && j.LastSeen != nil { // Heard is only when this server began to listen
 						h.Heard = j.LastSeen(id)
 					}
-					e.Hosts = append(e.Hosts, h)
+					part = append(part, h)
 				}
 			}
 		})
 		if err != nil {
 			return api.Exposure{}, err
 		}
+		e.Hosts, part = append(e.Hosts, part...), part[:0]
 	}
 	e.Hosts = slices.DeleteFunc(e.Hosts, func(h api.HostExposure) bool { return h.Cover == "" })
 	return e, nil
