@@ -159,6 +159,9 @@ type RecordCheck func(s *state.State, v *index.View, rec state.Record, apply fun
 // CheckRecords passes all later decisions through check.
 func (l Link) CheckRecords(check RecordCheck) { l.o.checkRecord = check }
 
+// DecideOnCopies makes the server decide as it does for a large fleet.
+func (l Link) DecideOnCopies() { l.o.inPlace = 0 }
+
 // Engine returns what the server has decided and what it knows. The caller must not change them.
 func (l Link) Engine() (*state.State, *index.View) { return l.o.state, l.o.view }
 

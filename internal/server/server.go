@@ -154,8 +154,9 @@ type Server struct {
 	ready   chan struct{} // closed once hosts are answered
 	ending  chan error    // see Ending
 
-	deaf      atomic.Bool // hosts sent more than the server could take, since the last turn
-	restoring atomic.Bool // see AwaitRestore
+	deaf      atomic.Bool            // hosts sent more than the server could take, since the last turn
+	restoring atomic.Bool            // see AwaitRestore
+	faults    atomic.Pointer[Faults] // nil except in a simulated server
 }
 
 // Open opens a standalone server: it makes the state directory ready, starts the embedded

@@ -94,7 +94,7 @@ func (s *Server) openForOperators() {
 	}
 	s.Service = query.New(query.Config{
 		Loop: s.Reader, Throttle: &s.Queries, Store: s.store, Recorder: s.recorder, Reports: s.Reports, History: s.History, Exposure: s.exposure,
-		Feeds: s.Feeds, CVEs: s.CVEs, HostAlerts: s.IdentityAlerts, ServerAlerts: serverAlerts, Keys: s.identity, Lease: s.lease, Topology: s.topology,
+		Feeds: s.Feeds, CVEs: s.CVEs, HostAlerts: s.IdentityAlerts, ServerAlerts: serverAlerts, Keys: s.identity, Lease: s.lease, Topology: describedTopology{s.topology, s},
 		Edge: s.Edge, Brake: s.brake, Shard: cfg.Shard, Version: cfg.Version, Clock: s.clock, Log: s.log,
 	})
 	s.Planner = preview.New(preview.Config{

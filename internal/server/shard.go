@@ -39,7 +39,9 @@ func (o *owner) beside(b plan.Board, posted bool) {
 }
 
 // sure says that the state holds every admission that may be in the log, and that no decision is under way.
-func (o *owner) sure() bool { return !o.busy && o.aside == nil && o.failing.IsZero() && o.history.Leads() }
+func (o *owner) sure() bool {
+	return !o.busy && o.aside == nil && o.failing.IsZero() && o.history.Leads()
+}
 
 // postIfDue posts when the others must hear of this shard, whose turn it may be. done says that
 // nothing is left to decide: then the turn is passed on.
@@ -94,6 +96,9 @@ func (s *Server) inTurn(ctx context.Context, do func(*loop.Editor)) error {
 
 // Shards are all of the fleet, this one first; none for a fleet that has none.
 func (o *owner) Shards() []api.Shard {
+	if fault := o.server.simulatedFaults().Shard; fault != "" {
+		return []api.Shard{{Name: "region=other", Trouble: fault}}
+	}
 	b := o.view.Board
 	if b == nil {
 		return nil

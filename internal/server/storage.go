@@ -57,7 +57,7 @@ func (s *Server) storeHold() string {
 	if err := s.NATS.StoreFault(); err != nil {
 		return "cannot write to the store: " + err.Error()
 	}
-	return ""
+	return s.simulatedFaults().Store
 }
 
 // watchedProgress is the place where notifiers save their progress, with its writes noted.

@@ -65,7 +65,7 @@ func (w *world) renew(ctx context.Context) error {
 			continue
 		}
 		req := wire.RenewRequest{Version: wire.Version, Host: h.id, Nonce: w.server.Nonce().Nonce}
-		if c.enrollment != nil {
+		if c.enrollment != nil && !h.claims[noEnrollment] {
 			req.Enrollment = &c.enrollment.Record
 		}
 		var err error

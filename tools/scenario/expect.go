@@ -22,6 +22,8 @@ var expectations = map[string]statement{
 	"no-output": {"REGEXP", 1, many, func(r *runner, _ context.Context, l line) error { return r.expectOutput(l, false) }},
 	"status":    {"ok|CODE...", 1, many, (*runner).expectStatus},
 	"items":     {"CODE...", 1, many, (*runner).expectItems},
+	"raised":    {"KIND", 1, 1, (*runner).expectRaised},
+	"ended":     {"KIND", 1, 1, (*runner).expectEnded},
 	"weekly":    {"LEVEL LEAST MOST", 3, 3, (*runner).expectWeekly},
 	"rollout":   {"ID STATE [CODE]", 2, 3, (*runner).expectRollout},
 	"policy":    {"NAME STATE [CODE]", 2, 3, (*runner).expectPolicy},

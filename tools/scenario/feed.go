@@ -28,12 +28,13 @@ type publisher struct {
 	bundles [][]byte
 	counter uint64
 	written time.Time
+	failing []feed.Failure
 }
 
 func (p *publisher) write(now time.Time) error {
 	p.counter++
 	p.written = now
-	return feedtest.Write(p.dir, p.key, feed.Index{Started: start, Counter: p.counter, Created: now, Expires: now.Add(feedValidity)}, p.bundles...)
+	return feedtest.Write(p.dir, p.key, feed.Index{Started: start, Counter: p.counter, Contents: feed.Contents{Failing: p.failing}, Created: now, Expires: now.Add(feedValidity)}, p.bundles...)
 }
 
 // addFeed makes the server follow an empty feed.
@@ -80,6 +81,18 @@ func (r *runner) publishFeedCVE(ctx context.Context, l line) error {
 	r.feed.bundles = append(r.feed.bundles, files...)
 	if r.auditor != nil && r.cves[len(r.cves)-1].exploited {
 		r.auditor.expectFromFeed()
+	}
+	return r.upload(ctx, func() error { return r.refreshFeed(ctx) })
+}
+
+// failFeed makes the publisher report a failure from now on, or no longer.
+func (r *runner) failFeed(ctx context.Context, l line) error {
+	if r.feed == nil || l.arg(0, "off") != "off" {
+		return errors.New(`write "feed" first, and then "feed-fails" or "feed-fails off"`)
+	}
+	r.feed.failing = nil
+	if len(l.args) == 0 {
+		r.feed.failing = []feed.Failure{{What: "CVE data", Since: r.now(), Error: "the download failed"}}
 	}
 	return r.upload(ctx, func() error { return r.refreshFeed(ctx) })
 }

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -37,7 +38,7 @@ func stateDir() (string, error) {
 }
 
 // startServer returns once the server answers on its socket.
-func startServer(ctx context.Context, dir string, c *clock.Clock, am *alertmanager, prom *prometheus, alone policy.Amount) (_ *instance, err error) {
+func startServer(ctx context.Context, dir string, c *clock.Clock, am *alertmanager, prom *prometheus, alone policy.Amount, advisories []string) (_ *instance, err error) {
 	var alerts *monitoring.Alerts
 	if am != nil {
 		if alerts, err = monitoring.OpenAlerts(am.URL); err != nil {
@@ -52,7 +53,7 @@ func startServer(ctx context.Context, dir string, c *clock.Clock, am *alertmanag
 	}
 	log := output.Logger(os.Stderr, slog.LevelError)
 	s, err := server.OpenSimulated(ctx, server.Config{Dir: dir, NATSListen: "127.0.0.1:0", Advertise: []string{"127.0.0.1"},
-		Alone: alone, Alerts: alerts, Metrics: store, Provider: "simulated", RepeatableIDs: true, Version: version.String(), Log: log}, c)
+		Advisories: advisories, AdvisoriesEvery: 50 * time.Millisecond, Alone: alone, Alerts: alerts, Metrics: store, Provider: "simulated", RepeatableIDs: true, Version: version.String(), Log: log}, c)
 	if err != nil {
 		return nil, err
 	}

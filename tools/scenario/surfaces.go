@@ -40,12 +40,16 @@ func openSurfaces(ctx context.Context, w *world) *surfaces {
 		socket: &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "unix", w.server.socket)
 		}}}}
-	// Pages reuse a slow answer for some real time, until an operator makes any request for a change. This one is empty.
-	s.request(s.socket, http.MethodPost, "http://afloat"+api.PathRolloutDo, http.StatusBadRequest)
+	s.refreshPages()
 	link, err := w.server.client.CreateSignInLink(ctx)
 	s.fail(err)
 	s.request(s.browser, http.MethodPost, link.URL, http.StatusOK)
 	return s
+}
+
+// refreshPages sends an empty request for a change. Until there is one, pages reuse a slow answer for some real time.
+func (s *surfaces) refreshPages() {
+	s.request(s.socket, http.MethodPost, "http://afloat"+api.PathRolloutDo, http.StatusBadRequest)
 }
 
 func (s *surfaces) close() error {

@@ -65,6 +65,11 @@ type world struct {
 	alertmanager *alertmanager
 	prometheus   prometheus // its Server is nil unless the script has one
 	inboxes      []*inbox
+	// advisorySources are the server's setting, and lastToken is that of the last join.
+	advisorySources []string
+	lastToken       wire.Token
+	// large makes the server decide on copies.
+	large bool
 	// livePatches has for each bundle how many of the first CVEs it fixes.
 	livePatches   map[bundle.Digest]int
 	credentials   map[fleet.HostID]*credentials
@@ -103,6 +108,8 @@ type host struct {
 	connected bool
 	// ahead is set while the server takes the host's future heartbeats as given.
 	ahead bool
+	// claims are added to each of its reports.
+	claims map[string]bool
 	contact
 }
 
@@ -126,7 +133,7 @@ func newWorld(ctx context.Context) (*world, error) {
 func (w *world) startServer(ctx context.Context) (err error) {
 	w.serverStarted = w.now()
 	up := func() time.Duration { return time.Duration(w.elapsed.Load()) }
-	if w.server, err = startServer(ctx, w.dir, &clock.Clock{Boot: "scenario", Wall: w.now, Up: up}, w.alertmanager, &w.prometheus, w.alone); err != nil {
+	if w.server, err = startServer(ctx, w.dir, &clock.Clock{Boot: "scenario", Wall: w.now, Up: up}, w.alertmanager, &w.prometheus, w.alone, w.advisorySources); err != nil {
 		return err
 	}
 	return w.step(ctx, w.now())
@@ -156,6 +163,7 @@ func (w *world) join(ctx context.Context, names []string, o enrol.TokenOptions) 
 	if err != nil {
 		return err
 	}
+	w.lastToken = token
 	for _, name := range names {
 		// A host's ID starts with its millisecond. Distinct ones keep the hosts in the order of their numbers.
 		w.setClock(w.now().Add(time.Millisecond))
@@ -277,6 +285,9 @@ func (w *world) step(ctx context.Context, to time.Time) error {
 		if w.setClock(to); w.auditor != nil {
 			l.CheckRecords(w.agents.CheckRecord)
 		}
+		if w.large {
+			l.DecideOnCopies()
+		}
 		failed = w.report(l)
 	}, func(l server.Link) {
 		if w.deliverOrders(l); w.auditor != nil {
@@ -361,6 +372,7 @@ func (w *world) report(l server.Link) error {
 		if h := w.hosts[i]; !h.removed && !h.cutOff {
 			r.Name, r.Labels, r.Agent, r.Protocol = h.name, nil, version.Release, wire.Protocol
 			r.Modules = wire.Modules{Digest: wire.DigestModules(nil), Namespaces: wire.NamespacesOn}
+			h.addClaims(&r)
 			if h.connected, h.seen, w.active = true, w.now(), w.now(); w.tamper != nil {
 				w.tamper(h, &r)
 			}

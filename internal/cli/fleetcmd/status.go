@@ -44,7 +44,7 @@ counted, like updates that a policy excludes or an administrator holds.`,
 	return cmd
 }
 
-// statusLimit is how long the server may take. A million hosts on a busy server need less.
+// statusLimit is how long the server may take.
 const statusLimit = 5 * time.Minute
 
 // overviewWithin gives up on a frozen server, whose socket accepts connections and never answers.

@@ -47,6 +47,9 @@ type Kind struct {
 	// Rule is the rule in contrib/prometheus-rules.yml that covers it, or "" if the general ones do.
 	Rule string
 
+	// OwnAlert is set if a release gave it an alert of its own name in Alertmanager, so that it gets no general one.
+	OwnAlert bool
+
 	follows origin
 	// urgency puts it before the alerts without one, which are ordered by the severity of their fixes. 1 comes first.
 	urgency int
@@ -92,14 +95,14 @@ var kinds = []Kind{
 	{Name: reason.OutOfRotation, Severity: Critical, Next: explainHost, follows: hostFault | stoppedRollout, urgency: 3},
 	{Name: reason.Quarantined, Severity: Warning, Next: explainHost, follows: hostFault},
 	{Name: reason.KernelOops, Severity: Warning, Next: explainHost, follows: hostFault | stoppedRollout},
-	{Name: reason.RebootOverdue, Severity: Warning, Next: "afloat host debt", Rule: "AfloatRebootsOverdue"},
+	{Name: reason.RebootOverdue, Severity: Warning, Next: "afloat host debt", Rule: "AfloatRebootsOverdue", OwnAlert: true},
 	{Name: reason.HostUnknown, Severity: Warning, Next: "afloat host unknown"},
 	{Name: reason.HostsCutOff, Severity: Warning, Next: "afloat audit --since 7d"},
 	{Name: reason.OrderKeyUnknown, Severity: Warning, Next: "afloat server keys"},
 	{Name: reason.JoinRefused, Severity: Warning, Next: "afloat token list"},
 
 	// Rollouts and approvals.
-	{Name: RolloutHeld, Severity: Warning, Next: showRollout, Rule: "AfloatRolloutWaits", urgency: 3, news: true},
+	{Name: RolloutHeld, Severity: Warning, Next: showRollout, Rule: "AfloatRolloutWaits", OwnAlert: true, urgency: 3, news: true},
 	{Name: reason.RolloutPaused, Severity: Warning, Next: showRollout, urgency: 3, news: true},
 	{Name: RolloutReverted, Severity: Warning, Next: "afloat rollout evidence"},
 	{Name: reason.RolloutStalled, Severity: Warning, Next: showRollout, Rule: "AfloatRolloutStalled", news: true},
@@ -113,11 +116,11 @@ var kinds = []Kind{
 	{Name: reason.Unconfirmed, Severity: Warning, Next: "afloat approval confirm"},
 
 	// Policies and feeds.
-	{Name: reason.PolicyStuck, Severity: Warning, Next: showPolicy, Rule: "AfloatPolicyNotRunning"},
+	{Name: reason.PolicyStuck, Severity: Warning, Next: showPolicy, Rule: "AfloatPolicyNotRunning", OwnAlert: true},
 	{Name: reason.AwaitingBundle, Severity: Warning, Next: showPolicy},
 	{Name: reason.CVEOverdue, Severity: Warning, Next: "afloat cve explain", follows: sameFix},
-	{Name: reason.FeedUnusable, Severity: Warning, Next: "afloat feed list", Rule: "AfloatFeedUnhealthy"},
-	{Name: reason.FeedPublisherFailing, Severity: Warning, Next: "afloat feed list", Rule: "AfloatFeedUnhealthy"},
+	{Name: reason.FeedUnusable, Severity: Warning, Next: "afloat feed list", Rule: "AfloatFeedUnhealthy", OwnAlert: true},
+	{Name: reason.FeedPublisherFailing, Severity: Warning, Next: "afloat feed list", Rule: "AfloatFeedUnhealthy", OwnAlert: true},
 
 	// The fixes that hosts lack.
 	{Name: reason.CVEExploited, Severity: Critical, Next: "afloat need list", Rule: "AfloatExploitedCVE", urgency: 2, news: true},

@@ -10,13 +10,10 @@ import (
 	"github.com/afloat-project/afloat/internal/server/attention"
 )
 
-// withOwnAlert are the kinds for which Alertmanager gets an alert of another name.
-var withOwnAlert = []reason.Code{attention.RolloutHeld, reason.PolicyStuck, reason.RebootOverdue, reason.FeedUnusable, reason.FeedPublisherFailing}
-
 // firesAlert reports whether the alert that stands for an item becomes an EventAttention.
 func firesAlert(a *api.Alert) bool {
 	k := attention.KindOf(a)
-	return k.Severity != attention.Info && !a.Lists.OfNeeds && !slices.Contains(withOwnAlert, k.Name)
+	return k.Severity != attention.Info && !a.Lists.OfNeeds && !k.OwnAlert
 }
 
 // itemAlerts returns a message for each item, unless one that is firing already says the same.
