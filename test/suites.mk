@@ -176,8 +176,8 @@ bench-idle: setup build ## Compare the idle agent's processor time and memory wi
 bench-reboot: setup packages ## Compare a host's time out of rotation for a reboot with a bare reboot, ROUNDS times (root)
 	@AFLOAT_SUITE=drain-time AFLOAT_ROUNDS=$(ROUNDS) $(call run,test/full,TestDrainTime,60m) -v | $(figures)
 
-bench-packages: setup packages ## Compare a package rollout on 20 containers with Ansible, and the time out of rotation with bare apt-get (root)
-	@AFLOAT_SUITE=bench $(call run,test/full,TestBenchPackages.*,30m) -v | $(figures)
+bench-packages: setup packages ## Compare a package rollout on 20 containers with the bare commands and Ansible, ROUNDS times, and the time out of rotation with bare apt-get (root)
+	@AFLOAT_SUITE=bench AFLOAT_ROUNDS=$(ROUNDS) $(call run,test/full,TestBenchPackages.*,120m) -v | $(figures)
 
 bench-downtime: setup packages ## Compare the services' time down during Debian's updates with unattended-upgrades and with ordered steps by hand, ROUNDS times (root)
 	@AFLOAT_SUITE=downtime AFLOAT_ROUNDS=$(ROUNDS) $(call run,test/full,TestDowntime,90m) -v | $(log) | grep -v '^ ' | $(figures)
@@ -216,5 +216,5 @@ bench-kpatch: setup build ## Build five patches with afloat and with kpatch-buil
 bench-web: setup build ## Measure the first opening of each page with FLEET hosts in a real browser
 	@AFLOAT_HOSTS=$(FLEET) $(call run,test/browser,TestManyHosts,30m) -v | $(figures)
 
-bench-scale: ## Measure one server with AGENTS real agents (12 GB); PART=storm omits heartbeats and the cluster, PART=leader measures a leader's memory, PART=cpu compares CPU time with a release and with bare NATS
-	@AFLOAT_SCALE=$(AGENTS) AFLOAT_SCALE_PART=$(PART) $(call run,test/attack,TestScale,60m) -v | $(unlogged)
+bench-scale: ## Measure one server with AGENTS real agents (12 GB); PART=storm omits heartbeats and the cluster, PART=leader measures a leader's memory, PART=cpu compares CPU time with a release and with bare NATS, PART=watched does that for a watched rollout
+	@AFLOAT_SCALE=$(AGENTS) AFLOAT_ROUNDS=$(ROUNDS) AFLOAT_SCALE_PART=$(PART) $(call run,test/attack,TestScale,60m) -v | $(unlogged)

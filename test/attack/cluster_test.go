@@ -16,6 +16,7 @@ import (
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
 	"github.com/afloat-project/afloat/internal/base/polltest"
+	"github.com/afloat-project/afloat/internal/base/porttest"
 	"github.com/afloat-project/afloat/internal/server/store/natstest"
 )
 
@@ -32,7 +33,16 @@ func TestCluster(t *testing.T) {
 		hosts = 20
 	}
 	c := newCluster(t)
-	agents := c.a.fleet(hosts)
+	agents := c.a.members(hosts)
+	bySocket, closedPort := agents[:hosts/10], porttest.Addr(t)
+	for _, a := range bySocket {
+		a.useWebSocket(t, closedPort)
+	}
+	c.a.crowd(agents, 0)
+	c.a.back(hosts, nil)
+	polltest.Until(t, "a tenth of the hosts to use the WebSocket", func() bool {
+		return !slices.ContainsFunc(bySocket, func(a *Agent) bool { return !strings.HasPrefix(a.contact().Route, "https:") })
+	})
 	c.a.Bundle("fix", agenttest.Module{})
 	pace := ""
 	if full { // so that hosts are under way at every fault

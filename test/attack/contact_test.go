@@ -25,6 +25,14 @@ func (a *Agent) contact() client.Contact {
 	return client.LoadContact(a.Folder.State, client.Identity{})
 }
 
+// useWebSocket makes an agent's first connection a WebSocket, as if a firewall kept it from the NATS ports.
+func (a *Agent) useWebSocket(t *testing.T, closedPort string) {
+	id, err := client.LoadIdentity(a.Folder.State)
+	check(t, err)
+	id.NATS = []string{"tls://" + closedPort}
+	check(t, errors.Join(id.Store(a.Folder.State), os.Remove(filepath.Join(a.Folder.State, "contact.json"))))
+}
+
 // offlineAfter is when the server counts a host as offline.
 const offlineAfter = 2 * time.Minute
 

@@ -38,11 +38,14 @@ func TestScale(t *testing.T) {
 	case "cpu":
 		compareServerCPU(t, n)
 		return
+	case "watched":
+		compareWatchedCPU(t, n)
+		return
 	case "leader":
 		scaleLeader(t, n/3)
 		return
 	default:
-		t.Fatalf("unknown PART %q: use storm, cpu or leader, or leave it out to run everything", part)
+		t.Fatalf("unknown PART %q: use storm, cpu, watched or leader, or leave it out to run everything", part)
 	}
 	t.Run("alone", func(t *testing.T) {
 		w := newWorld(t)

@@ -18,36 +18,61 @@ import (
 	"github.com/afloat-project/afloat/test/compat/compattest"
 )
 
-const (
-	baselineRelease = "6429702a"
-	// rolloutCPUTarget is a ratio to baselineRelease, and reconnectCPUTarget one to a bare NATS server.
-	rolloutCPUTarget, reconnectCPUTarget = 0.8, 1.5
-)
+// baselineRelease is the server that today's is compared with. Both serve today's agents, and take turns.
+const baselineRelease = "2452c9b0"
 
-// compareServerCPU compares the server's CPU time with that of baselineRelease during rollouts, and with
-// that of a bare NATS server after a crash. Both releases serve today's agents, and take turns.
+// compareServerCPU compares the server's CPU time with that of baselineRelease during rollouts that nobody
+// watches, and with that of a bare NATS server after a crash.
 func compareServerCPU(t *testing.T, hosts int) {
+	b := byTurns(t, hosts, func(b cpuBench, w *World, suffix string) {
+		agents := b.startFleet(w)
+		b.measure(w, "live"+suffix, func() { w.patchAll(hosts) })
+		b.measure(w, "packages"+suffix, func() {
+			w.says("r2", "rollout", "start", policyFile(w.t, updateAll))
+			w.slowly(hosts, "the updates", func() bool { return w.phase("job") == "complete" })
+		})
+		checkUpdated(w.t, agents)
+		if suffix == "" {
+			b.record("reconnect_bare", w.bareReconnect(agents, b.reconnect(w)))
+		}
+	})
+	b.ratio("live", "live_release")
+	b.ratio("packages", "packages_release")
+	b.ratio("reconnect", "reconnect_bare")
+}
+
+// compareWatchedCPU is the same for a package rollout that "afloat rollout watch" follows.
+func compareWatchedCPU(t *testing.T, hosts int) {
+	b := byTurns(t, hosts, func(b cpuBench, w *World, suffix string) {
+		agents := b.startFleet(w)
+		b.measure(w, "watched"+suffix, func() {
+			w.says("r1", "rollout", "start", policyFile(w.t, updateAll))
+			w.says("complete", "rollout", "watch", "r1")
+		})
+		checkUpdated(w.t, agents)
+	})
+	b.ratio("watched", "watched_release")
+}
+
+const updateAll = "name: job\ntarget: {packages: all}\nwaves: [{size: 100%, soak: 0s}]\nunavailable: 50%\n"
+
+// byTurns runs a workload AFLOAT_ROUNDS times on each server. suffix is for the names of its figures.
+func byTurns(t *testing.T, hosts int, workload func(b cpuBench, w *World, suffix string)) cpuBench {
 	rounds, err := strconv.Atoi(cmp.Or(os.Getenv("AFLOAT_ROUNDS"), "1"))
 	check(t, err)
 	t.Setenv("GOGC", "") // the server tunes its own collector
-	b := cpuBench{hosts: hosts, used: map[string]time.Duration{}}
+	b := cpuBench{hosts: hosts, used: map[string][]time.Duration{}}
 	for range rounds {
 		t.Run("release", func(t *testing.T) {
 			useRelease(t, baselineRelease)
-			b.rollouts(quietWorld(t), "_release")
+			workload(b, quietWorld(t), "_release")
 		})
-		t.Run("current", func(t *testing.T) {
-			w := quietWorld(t)
-			agents := b.rollouts(w, "")
-			spread := b.reconnect(w)
-			b.record("reconnect_bare", w.bareReconnect(agents, spread))
-		})
+		t.Run("current", func(t *testing.T) { workload(b, quietWorld(t), "") })
 	}
-	if !t.Failed() {
-		b.ratio("live", "live_release", rolloutCPUTarget)
-		b.ratio("packages", "packages_release", rolloutCPUTarget)
-		b.ratio("reconnect", "reconnect_bare", reconnectCPUTarget)
+	if t.Failed() {
+		t.FailNow()
 	}
+	return b
 }
 
 // useRelease makes a release's program the afloat of this test.
@@ -68,20 +93,25 @@ func quietWorld(t *testing.T) *World {
 	return w
 }
 
-// cpuBench adds up the CPU time of each workload over all rounds.
+// cpuBench has the CPU time of each workload in each round.
 type cpuBench struct {
 	hosts int
-	used  map[string]time.Duration
+	used  map[string][]time.Duration
 }
 
 func (b cpuBench) record(name string, used time.Duration) {
-	b.used[name] += used
+	b.used[name] = append(b.used[name], used)
 	fmt.Printf("bench %s_cpu %.2f ms/host\n", name, used.Seconds()*1e3/float64(b.hosts))
 }
 
-func (b cpuBench) ratio(name, baseline string, target float64) {
-	if b.used[name] > 0 && b.used[baseline] > 0 { // -run may select one side
-		fmt.Printf("bench %s_ratio %.2f x\nbench %[1]s_ratio_target %.2[3]f x\n", name, b.used[name].Seconds()/b.used[baseline].Seconds(), target)
+// ratio prints the ratio of two medians.
+func (b cpuBench) ratio(name, baseline string) {
+	median := func(name string) float64 {
+		d := slices.Sorted(slices.Values(b.used[name]))
+		return (d[len(d)/2] + d[(len(d)-1)/2]).Seconds() / 2
+	}
+	if len(b.used[name]) > 0 && len(b.used[baseline]) > 0 { // -run may select one side
+		fmt.Printf("bench %s_ratio %.2f x\n", name, median(name)/median(baseline))
 	}
 }
 
@@ -99,8 +129,8 @@ func (b cpuBench) measure(w *World, name string, work func()) {
 	b.record(name, w.processor()-before)
 }
 
-// rollouts starts a fleet, and measures a live patch and an update of ten packages.
-func (b cpuBench) rollouts(w *World, suffix string) []agenttest.PackageHost {
+// startFleet starts hosts that each have updates of ten packages.
+func (b cpuBench) startFleet(w *World) []agenttest.PackageHost {
 	var installed, offered strings.Builder
 	for name := range strings.FieldsSeq("bash curl git gzip less nginx rsync sudo tar vim") {
 		fmt.Fprintf(&installed, "%s 1\n", name)
@@ -110,15 +140,13 @@ func (b cpuBench) rollouts(w *World, suffix string) []agenttest.PackageHost {
 	w.check(os.WriteFile(archive, []byte(offered.String()), 0o600))
 	hosts := w.packageFleet(b.hosts, installed.String(), archive)
 	b.awaitWrites()
-	b.measure(w, "live"+suffix, func() { w.patchAll(b.hosts) })
-	b.measure(w, "packages"+suffix, func() {
-		w.says("r2", "rollout", "start", policyFile(w.t, "name: job\ntarget: {packages: all}\nwaves: [{size: 100%, soak: 0s}]\nunavailable: 500\n"))
-		w.slowly(b.hosts, "the updates", func() bool { return w.phase("job") == "complete" })
-	})
-	if slices.ContainsFunc(hosts, func(h agenttest.PackageHost) bool { return h.Version("nginx") != "2" }) {
-		w.t.Fatal("the rollout has left out hosts")
-	}
 	return hosts
+}
+
+func checkUpdated(t *testing.T, hosts []agenttest.PackageHost) {
+	if slices.ContainsFunc(hosts, func(h agenttest.PackageHost) bool { return h.Version("nginx") != "2" }) {
+		t.Fatal("the rollout has left out hosts")
+	}
 }
 
 // reconnect kills the server, and measures the next one from its start until all hosts have reported.

@@ -82,48 +82,51 @@ func printRatio(name, peer string, ours, theirs []time.Duration) {
 	fmt.Printf("bench packages_%s_vs_%s %.2f x\n", name, peer, median(ours)/median(theirs))
 }
 
-// TestBenchPackagesRollout updates AFLOAT_HOSTS hosts, a quarter at a time, with Ansible and with afloat.
-// The limit is the time of the bare commands in afloat's order.
-func TestBenchPackagesRollout(t *testing.T) {
-	b := newUpdateBench(t, countFromEnv(t, "AFLOAT_HOSTS", "20"), 0)
-	ansible := b.compareRollout("rollout", 0)
-	b.reset()
-	printLimit("rollout", b.timed(b.rollOutBare, b.Hosts()...), ansible)
-}
+// TestBenchPackagesRollout updates AFLOAT_HOSTS hosts, a quarter at a time, without settling time.
+func TestBenchPackagesRollout(t *testing.T) { compareRollouts(t, "rollout", 0) }
 
-// TestBenchPackagesSettling is the same with the agent's default settling time, for which Ansible waits too.
-// The limit is that time alone, for the canary and for each batch. It has its own lab, so that the update is not proven yet.
-func TestBenchPackagesSettling(t *testing.T) {
-	const settle = 10 * time.Second
-	b := newUpdateBench(t, countFromEnv(t, "AFLOAT_HOSTS", "20"), settle)
-	ansible := b.compareRollout("settling", settle)
-	batches := slices.Collect(slices.Chunk(b.Hosts()[1:], b.batchSize()))
-	printLimit("settling", time.Duration(1+len(batches))*settle, ansible)
-}
+// TestBenchPackagesSettling is the same with the agent's default settling time, for which the peers wait too.
+func TestBenchPackagesSettling(t *testing.T) { compareRollouts(t, "settling", 10*time.Second) }
 
-// compareRollout prints the times of both sides, and returns Ansible's.
-func (b *updateBench) compareRollout(name string, settle time.Duration) time.Duration {
-	b.reset()
-	ansible := b.timed(func() { b.playbook(b.update.names, settle) }, b.Hosts()...)
-	b.reset()
-	b.startAgents()
-	afloat := b.timed(func() { b.rollOut("bench", "unavailable: 25%") }, b.Hosts()...)
-	printRatio(name, "ansible", []time.Duration{afloat}, []time.Duration{ansible})
-	return ansible
-}
-
-func printLimit(name string, limit, ansible time.Duration) {
-	fmt.Printf("bench packages_%s_limit %.2f s\n", name, limit.Seconds())
-	fmt.Printf("bench packages_%s_limit_vs_ansible %.2f x\n", name, limit.Seconds()/ansible.Seconds())
+// compareRollouts times afloat and the peers in AFLOAT_PEERS by turns, AFLOAT_ROUNDS times.
+// Each round has its own lab, so that the update is not proven yet.
+func compareRollouts(t *testing.T, name string, settle time.Duration) {
+	onlyInASuite(t)
+	peers := strings.Split(cmp.Or(os.Getenv("AFLOAT_PEERS"), "bare,ansible"), ",")
+	times := map[string][]time.Duration{}
+	for round := range countFromEnv(t, "AFLOAT_ROUNDS", "1") {
+		t.Run(strconv.Itoa(round+1), func(t *testing.T) {
+			b := newUpdateBench(t, countFromEnv(t, "AFLOAT_HOSTS", "20"), settle)
+			ways := map[string]func(){"bare": func() { b.rollOutBare(settle) }, "ansible": func() { b.playbook(b.update.names, settle) }}
+			for _, peer := range peers {
+				if ways[peer] == nil {
+					t.Fatalf("AFLOAT_PEERS names %q: expected bare or ansible", peer)
+				}
+				b.reset()
+				times[peer] = append(times[peer], b.accounted(name+"_"+peer, ways[peer]))
+			}
+			b.reset()
+			b.startAgents()
+			took := b.accounted(name+"_afloat", func() { b.rollOut("bench", "unavailable: 25%") })
+			times["afloat"] = append(times["afloat"], took)
+			b.printSteps(name, took)
+		})
+	}
+	if t.Failed() {
+		return
+	}
+	for _, peer := range peers {
+		printRatio(name, peer, times["afloat"], times[peer])
+	}
 }
 
 func (b *updateBench) batchSize() int { return max(1, len(b.Hosts())/4) }
 
 // rollOutBare installs the update and runs the playbook's checks on one canary, and then on a quarter of the
 // hosts at a time. It does not drain, save the old versions or compare the hosts. nginx's package restarts it.
-func (b *updateBench) rollOutBare() {
-	script := "DEBIAN_FRONTEND=noninteractive apt-get install -qy " + strings.Join(b.update.names, " ") +
-		" && systemctl is-system-running && /etc/afloat/checks.d/site"
+func (b *updateBench) rollOutBare(settle time.Duration) {
+	script := fmt.Sprintf("DEBIAN_FRONTEND=noninteractive apt-get install -qy %s && sleep %.0f && systemctl is-system-running && /etc/afloat/checks.d/site",
+		strings.Join(b.update.names, " "), settle.Seconds())
 	b.script(b.Hosts()[0], script)
 	slots := make(chan struct{}, b.batchSize())
 	var running sync.WaitGroup
