@@ -17,6 +17,7 @@ FUZZTIME ?= 30s
 HOSTS ?= 300
 KPATCH_DIR ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/afloat/bench-kpatch
 ROUNDS ?= 3
+SEED ?= 1
 SERIES ?= 5.10 6.18 7.3
 SHARD ?= 1000
 SUITE ?= reboot
@@ -114,8 +115,8 @@ year: build ## Check that random fleets with several policies stay patched for a
 fix-within: ## Measure afloat fix --within 15m on 5,000 simulated hosts, and the harm of a bad patch at that speed and at the default
 	GOGC=400 AFLOAT_FIX_HOSTS=5000 $(call run,tools/scenario,TestFixWithin,60m) | $(figures)
 
-consistency: ## Check that the CLI, API, pages, metrics, report and forecasts agree with the true state of 50 random fleets
-	GOGC=400 AFLOAT_CONSISTENCY=50 $(call run,tools/scenario,TestConsistency.*,90m) -v | grep -E '^(ok|FAIL| +[a-z_]+\.go:| +(line|replay))'
+consistency: ## Check that the CLI, API, pages, metrics, report and forecasts agree with the true state of 50 random fleets, from the seed SEED on
+	GOGC=400 AFLOAT_CONSISTENCY_FROM=$(SEED) AFLOAT_CONSISTENCY=50 $(call run,tools/scenario,TestConsistency.*,90m) -v | grep -E '^(ok|FAIL| +[a-z_]+\.go:| +(line|replay))'
 
 fuzz: ## Run each fuzz target for FUZZTIME (default 30s)
 	@set -e; for f in $$(grep -rl --include='*_test.go' '^func Fuzz' internal api test); do \

@@ -16,6 +16,12 @@ import (
 
 const operatedWeeks = 6
 
+// firstSeed returns AFLOAT_CONSISTENCY_FROM, or 1.
+func firstSeed() uint64 {
+	seed, _ := strconv.ParseUint(os.Getenv("AFLOAT_CONSISTENCY_FROM"), 10, 64)
+	return max(seed, 1)
+}
+
 // TestConsistency plays random fleets with an operator. AFLOAT_CONSISTENCY sets their number.
 func TestConsistency(t *testing.T) {
 	t.Parallel()
@@ -23,11 +29,12 @@ func TestConsistency(t *testing.T) {
 	played := make([]*comparer, max(fleets, 3))
 	t.Run("seed", func(t *testing.T) {
 		for i := range played {
-			t.Run(fmt.Sprint(i+1), func(t *testing.T) {
+			seed := firstSeed() + uint64(i)
+			t.Run(fmt.Sprint(seed), func(t *testing.T) {
 				t.Parallel()
-				r, err := play(t.Context(), strings.NewReader(generateOperated(uint64(i+1), operatedWeeks).script()), io.Discard)
+				r, err := play(t.Context(), strings.NewReader(generateOperated(seed, operatedWeeks).script()), io.Discard)
 				if err != nil {
-					t.Errorf("%v\nreplay: scenario -print -operated -seed %d -weeks %d | scenario", err, i+1, operatedWeeks)
+					t.Errorf("%v\nreplay: scenario -print -operated -seed %d -weeks %d | scenario", err, seed, operatedWeeks)
 				}
 				if r != nil {
 					played[i] = r.comparer

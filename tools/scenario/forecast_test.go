@@ -228,10 +228,11 @@ func TestConsistencyOfForecasts(t *testing.T) {
 	fleets, _ := strconv.Atoi(os.Getenv("AFLOAT_CONSISTENCY"))
 	total, worst := map[string]int{}, 0.0
 	for i := range max(fleets, 2) {
-		f := generateForecastFleet(uint64(i + 1))
+		seed := firstSeed() + uint64(i)
+		f := generateForecastFleet(seed)
 		c := checkForecasts(t, f, nil)
 		if len(c.wrong) > 0 {
-			t.Errorf("seed %d: %s\n%s", i+1, strings.Join(c.wrong, "\n"), strings.Join(f.setup, "\n"))
+			t.Errorf("seed %d: %s\n%s", seed, strings.Join(c.wrong, "\n"), strings.Join(f.setup, "\n"))
 		}
 		for what, n := range c.counts {
 			total[what] += n
