@@ -26,7 +26,7 @@ type aside struct {
 	wish *wish // nil for an attempt of the scheduler
 	seq  uint64
 	// advanced is when the last step or stage ended.
-	advanced time.Time
+	began, advanced time.Time
 
 	rest   []fleet.HostID // not copied yet
 	copied []*inventory.HostStatus
@@ -43,14 +43,18 @@ func (o *owner) needsCopy() bool { return len(o.view.ByID) > o.inPlace }
 
 func (o *owner) beginAside(w *wish, now time.Time) {
 	ids := o.view.Hosts()
-	o.aside = &aside{wish: w, seq: o.state.Seq(), advanced: now, rest: ids, copied: make([]*inventory.HostStatus, 0, len(ids))}
+	o.aside = &aside{wish: w, seq: o.state.Seq(), began: now, advanced: now, rest: ids, copied: make([]*inventory.HostStatus, 0, len(ids))}
 	o.preparing = true
 }
 
-// dropAside puts an operator's command back in the queue. The scheduler repeats its attempt by itself.
+// dropAside has the decision made again: a command goes back in the queue, and the scheduler forgets its attempt.
 func (o *owner) dropAside() {
-	if o.aside != nil && o.aside.wish != nil {
-		o.wishes = slices.Insert(o.wishes, 0, o.aside.wish)
+	switch a := o.aside; {
+	case a == nil:
+	case a.wish != nil:
+		o.wishes = slices.Insert(o.wishes, 0, a.wish)
+	case !a.record.Empty():
+		o.scheduler = command.Scheduler{}
 	}
 	o.aside = nil
 }
@@ -64,16 +68,22 @@ func (o *owner) continueAside(ctx context.Context, now time.Time) state.Record {
 	case len(a.rest) > 0:
 		a.copyStep(o.view.Inventory)
 		a.advanced, o.preparing = now, true
+	case !a.decided && a.wish != nil && command.AwaitsShards(o.view.Inventory, a.wish.command.Parsed, now):
+		o.dropAside()
 	case !a.decided:
 		o.decideAside(ctx, a, now)
-	case a.wish == nil:
-		if o.aside = nil; o.server.Stopped() == nil {
+	case a.wish != nil:
+		o.aside = nil
+		if !o.turnsDown(a.wish) && o.accept(a.wish, a.err) {
 			return a.record
 		}
+	case a.record.Empty(): // another policy may be due already, and would leave no turn for snapshots and shards
+		o.aside, o.schedulerRests = nil, now.Add(max(tickEvery, now.Sub(a.began)))
+	case o.server.Stopped() != nil:
+		o.dropAside()
 	default:
-		if o.aside = nil; !o.turnsDown(a.wish) && o.accept(a.wish, a.err) {
-			return a.record
-		}
+		o.aside = nil
+		return a.record
 	}
 	return state.Record{}
 }

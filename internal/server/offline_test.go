@@ -24,9 +24,8 @@ func TestStatusShowsAdmittedHostAsOffline(t *testing.T) {
 			x := view.Roster{State: o.state, View: o.view, Rollout: o.state.Rollout(id), Now: s.clock.Now().Add(d)}
 			x.Part = x.Parts(loop.HostsPerStep)[0]
 			for m := range x.All() {
-				rows := []api.RolloutHost{m}
-				x.ExplainWaits(rows, 1)
-				return rows[0], nil
+				x.ExplainWaits([]*api.RolloutHost{&m})
+				return m, nil
 			}
 			return api.RolloutHost{}, errors.New("the rollout has no hosts")
 		})

@@ -51,7 +51,9 @@ type owner struct {
 
 	// Deciding. restored is when the state was restored from a backup, until its policies are suspended.
 	scheduler command.Scheduler
-	aside     *aside // nil unless a decision is being made on a copy
+	// schedulerRests is until when the scheduler makes no attempt, after one on a copy that came to nothing.
+	schedulerRests time.Time
+	aside          *aside // nil unless a decision is being made on a copy
 	// inPlace is the size of the largest fleet for which no decision needs a copy.
 	inPlace   int
 	restored  time.Time

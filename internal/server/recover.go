@@ -24,7 +24,7 @@ func (o *owner) nextRecord(now time.Time) state.Record {
 	for _, f := range faults {
 		o.log.Error("internal error", "while", f.Stage, "rollout", f.Rollout, "panic", f.Cause, "stack", f.Stack)
 	}
-	if !r.Empty() {
+	if !r.Empty() || now.Before(o.schedulerRests) {
 		return r
 	}
 	o.scheduler.Alone, o.scheduler.Configured = o.server.cfg.Alone, o.server.CheckConfigured

@@ -50,7 +50,9 @@ func (o *owner) postIfDue(now time.Time, done bool) {
 		return
 	}
 	wait := postEvery
-	if !o.sure() {
+	if o.aside != nil {
+		wait = plan.Silent - postEvery // a post would pass the turn on, and raise doubts in the other shards
+	} else if !o.sure() {
 		wait = 2 * postEvery // the store will answer in a moment, and then there are counts
 	} else if done && o.view.Board.PackagesTurn(now) { // it includes the turn for budgets
 		wait = cluster.KeepTurn
@@ -68,6 +70,9 @@ func (o *owner) post(now time.Time) {
 	p := o.view.At(o.state, now).Post(o.hosts.HasAgentless())
 	if !o.sure() {
 		p.Answers, p.Packages.Incomplete = nil, "its store is not answering"
+	}
+	if o.aside != nil {
+		p.Packages.Incomplete = "it is still deciding on the start of a run"
 	}
 	p.Identity, p.URL, p.Brake, p.Withdrawn = o.server.identity.Name(), o.server.URL(), o.server.brake.State(), o.shelf.Withdrawals()
 	o.posting = posting{underWay: true, at: now, stop: p.Stop}

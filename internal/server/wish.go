@@ -49,8 +49,7 @@ func (o *owner) fulfil(now time.Time) state.Record {
 			continue
 		}
 		w.command.Alone, w.command.Legacy = o.server.cfg.Alone, scope.HasLegacyRights(w.ctx)
-		checksHosts := w.command.Verb == state.Start || w.command.Verb == state.Policy && w.command.Standing != nil && w.command.Standing.Text != ""
-		if checksHosts && o.needsCopy() {
+		if w.command.Verb == state.Start && o.needsCopy() {
 			o.beginAside(w, now)
 			break
 		}

@@ -162,6 +162,8 @@ func (a *attempt) decide() state.Record {
 			return a.idle(reason.PackageUnproven, "the versions for the catch-up run are no longer proven")
 		}
 		return a.recovered()
+	case a.parsed.Target.Feed != "" && frozen(a.parsed, a.wall) != "" && a.defers(): // hasEmergency reads every host
+		return state.Record{}
 	case frozen(a.parsed, a.wall) != "" && !a.hasEmergency(): // versions that were picked now would be old by its end
 		return a.queue(reason.OutsideWindow, frozen(a.parsed, a.wall))
 	case !p.Requested && !schedule.Open(a.wall) && p.Outcome.Queued: // it keeps its place

@@ -26,13 +26,16 @@ type Watch struct {
 	// Shared are such hosts whose silence the other rollout's action may have caused.
 	Shared     []fleet.HostID
 	all, heard int
-	// votes has what each slot adds to all and heard.
+	// votes has what each slot adds to all and heard. It is nil in a watch that counts nothing.
 	votes []vote
 }
 
 type vote struct{ all, heard bool }
 
 func (w *Watch) setVote(i int32, v vote) {
+	if w.votes == nil {
+		return
+	}
 	for int(i) >= len(w.votes) {
 		w.votes = append(w.votes, vote{})
 	}

@@ -24,7 +24,7 @@ type Census struct {
 // Census visits each host once. In a large fleet, fetching a host from memory costs more than judging it.
 func (s *Service) Census(ctx context.Context) (c Census, err error) {
 	now := s.clock.Now()
-	if c.Needs, err = s.newNeedsOfFleet(ctx); err != nil {
+	if c.Needs, err = s.newNeedsOf(ctx, fleet.Selector{}); err != nil {
 		return c, err
 	}
 	c.Fleet = view.Summary(func(add func(view.SummaryHost)) {

@@ -87,24 +87,41 @@ func (s *Service) follow(ctx context.Context, id string, cursor, moves uint64) (
 // members lists the hosts that a rollout has taken or selects, by name and ID.
 func (s *Service) members(ctx context.Context, id string) ([]api.RolloutHost, error) {
 	var parts [][]api.RolloutHost
-	left := explained
 	err := s.walkRollout(ctx, id, func(x view.Roster) {
 		rows := make([]api.RolloutHost, 0, x.Part.Len())
 		for m := range x.All() {
 			rows = append(rows, m)
 		}
-		left -= x.ExplainWaits(rows, min(left, explainedPerStep(x.View.Inventory)))
 		x.AddTimes(rows)
 		parts = append(parts, rows)
 	})
 	all := slices.Concat(parts...)
+	if err == nil {
+		err = s.explainWaits(ctx, id, explained, all)
+	}
 	slices.SortFunc(all, compareMembers)
 	return all, err
 }
 
-// explainedPerStep is how many waits one step of the event loop explains. Finding a host's wave reads the whole queue.
-func explainedPerStep(v *inventory.Inventory) int {
-	return 1 + explained*loop.HostsPerStep/(1+len(v.ByID))
+// explainWaits adds the reason to the first few waiting hosts among the rows of a rollout.
+func (s *Service) explainWaits(ctx context.Context, id string, limit int, rows []api.RolloutHost) error {
+	var waiting []*api.RolloutHost
+	for i := 0; i < len(rows) && len(waiting) < limit; i++ {
+		if rows[i].Phase == api.HostWaiting && rows[i].Wave == "" {
+			waiting = append(waiting, &rows[i])
+		}
+	}
+	if len(waiting) == 0 {
+		return nil
+	}
+	steps := func(f *loop.Fleet) ([][]*api.RolloutHost, int) { // finding a host's wave reads the whole queue
+		return slices.Collect(slices.Chunk(waiting, 1+explained*loop.HostsPerStep/(1+len(f.Inventory.ByID)))), 1
+	}
+	return loop.InSteps(ctx, s.loop.WithIndex(only(id)), steps, func(f *loop.Fleet, part []*api.RolloutHost) {
+		if x := roster(f, id, s.clock.Now()); x.Rollout != nil {
+			x.ExplainWaits(part)
+		}
+	})
 }
 
 func compareMembers(a, b api.RolloutHost) int {

@@ -12,7 +12,7 @@ import (
 
 // Needs returns the snapshot from which all answers about the selected hosts' needs and pending updates come.
 func (s *Service) Needs(ctx context.Context, sel fleet.Selector) (*standing.Snapshot, error) {
-	snapshot, err := s.newNeedsOfFleet(ctx)
+	snapshot, err := s.newNeedsOf(ctx, sel)
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,11 @@ func (s *Service) newNeeds(hosts int) *standing.Snapshot {
 	return snapshot
 }
 
-func (s *Service) newNeedsOfFleet(ctx context.Context) (*standing.Snapshot, error) {
+// newNeedsOf makes room only for the whole fleet, because the size of a selection is not known yet.
+func (s *Service) newNeedsOf(ctx context.Context, sel fleet.Selector) (*standing.Snapshot, error) {
+	if !sel.All() {
+		return s.newNeeds(0), nil
+	}
 	hosts, err := loop.Ask(ctx, s.loop, func(f *loop.Fleet) (int, error) { return len(f.Inventory.ByID), nil })
 	return s.newNeeds(hosts), err
 }

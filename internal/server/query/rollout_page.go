@@ -2,7 +2,6 @@ package query
 
 import (
 	"context"
-	"slices"
 
 	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/base/task"
@@ -64,12 +63,5 @@ func (s *Service) addDetails(ctx context.Context, page *view.Page, q view.Rollou
 	if err != nil {
 		return err
 	}
-	steps := func(f *loop.Fleet) ([][]api.RolloutHost, int) {
-		return slices.Collect(slices.Chunk(rows, explainedPerStep(f.Inventory))), 1
-	}
-	return loop.InSteps(ctx, s.loop.WithIndex(only(id)), steps, func(f *loop.Fleet, part []api.RolloutHost) {
-		if x := roster(f, id, s.clock.Now()); x.Rollout != nil {
-			x.ExplainWaits(part, len(part))
-		}
-	})
+	return s.explainWaits(ctx, id, len(rows), rows)
 }

@@ -85,23 +85,18 @@ func (x Roster) All() Members {
 	}
 }
 
-// ExplainWaits adds the reason to the first rows of hosts that the rollout has yet to admit, and returns
-// for how many it did. Each may take a pass over the fleet, so there is a limit.
-func (x Roster) ExplainWaits(rows []api.RolloutHost, limit int) (explained int) {
+// ExplainWaits adds the reason to the rows of waiting hosts, unless the rollout has admitted them since they were listed.
+func (x Roster) ExplainWaits(rows []*api.RolloutHost) {
 	if x.Rollout.Phase.Ending() {
-		return 0
+		return
 	}
 	waits := explain.NewWaits(x.View.Read(x.State, x.Now), x.Rollout)
-	for i := 0; i < len(rows) && explained < limit; i++ {
-		m := &rows[i]
-		id := fleet.HostID(m.ID)
-		if m.Phase == api.HostWaiting && m.Wave == "" && !x.State.Taken(x.State.Decided(id), x.Rollout) {
+	for _, m := range rows {
+		if id := fleet.HostID(m.ID); !x.State.Taken(x.State.Decided(id), x.Rollout) {
 			e := waits.Of(id)
 			m.Wave, m.Reason, m.Code = e.Wave, e.Reason, string(e.Code)
-			explained++
 		}
 	}
-	return explained
 }
 
 // currentMember describes a host that the rollout took last.
