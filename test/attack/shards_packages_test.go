@@ -2,7 +2,6 @@ package attack
 
 import (
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/agent/agenttest"
 	"github.com/afloat-project/afloat/internal/base/polltest"
 )
@@ -35,7 +33,6 @@ func shardedPackages(t *testing.T, each int) {
 	}
 	for _, w := range []*World{eu, us} {
 		w.says("nginx=2bad failed on", "rollout", "status", "r1")
-		w.checkHistory(each)
 	}
 	other := policyFile(t, "name: other\ntarget: {packages: [nginx]}\n")
 	eu.says("nginx=2bad: blocked", "rollout", "start", other)
@@ -46,25 +43,6 @@ func shardedPackages(t *testing.T, each int) {
 	eu.says("packages.from does not work across shards", "apply", policyFile(t, "name: prod\ntarget: {packages: all}\npackages: {from: staging}\nschedule: Tue 09:00\n"))
 	if list := eu.Afloat("policy", "list"); strings.Contains(list, "prod") {
 		t.Errorf("the refused policy is stored:\n%s", list)
-	}
-}
-
-// checkHistory waits until a shard has one update of curl on record for each of its own hosts, and no other.
-func (w *World) checkHistory(hosts int) {
-	var updated map[string]int
-	complete := polltest.Within(2*time.Minute, time.Second, func() bool {
-		updated = map[string]int{}
-		for entry, err := range api.NewSocketClient(filepath.Join(w.Dir, "s")).History(w.t.Context(), api.HistoryQuery{Package: "curl"}) {
-			w.check(err)
-			if last := entry.Items[len(entry.Items)-1]; last.To == "2" {
-				updated[entry.Host]++
-			}
-		}
-		return len(updated) >= hosts
-	})
-	repeated := slices.ContainsFunc(slices.Collect(maps.Values(updated)), func(n int) bool { return n > 1 })
-	if !complete || len(updated) > hosts || repeated {
-		w.t.Errorf("the history has curl 2 on %d hosts, want once on each of %d: %v", len(updated), hosts, updated)
 	}
 }
 

@@ -98,6 +98,8 @@ func shardedLivePatches(t *testing.T, each int) {
 	if most > limit || control <= limit {
 		t.Error("the budget was broken, or the control has kept it")
 	}
+	eu.checkHistory("r2", each)
+	us.checkHistory("r2", each)
 
 	eu.says("emergency stop is on", "stop", "--all", "--reason", "a drill")
 	us.says("a drill", "status", "-o", "wide")
@@ -116,6 +118,24 @@ func shardedLivePatches(t *testing.T, each int) {
 	eu.says("forgot shard", "cluster", "forget", "region=us", "--reason", "closed")
 	polltest.Until(eu.t, "the rollout to go on", func() bool { return agents[0].Runs(t) == "later" })
 	us.says("belongs to shard region=us", us.args[:slices.Index(us.args, "--shard")]...)
+}
+
+// checkHistory waits until a shard has one change of a rollout on record for each of its own hosts, and no other.
+func (w *World) checkHistory(rollout string, hosts int) {
+	var changed map[string]bool
+	var entries int
+	polltest.Within(time.Minute, 500*time.Millisecond, func() bool {
+		changed, entries = map[string]bool{}, 0
+		for entry, err := range api.NewSocketClient(filepath.Join(w.Dir, "s")).History(w.t.Context(), api.HistoryQuery{Rollout: rollout}) {
+			w.check(err)
+			changed[entry.Host] = true
+			entries++
+		}
+		return len(changed) >= hosts
+	})
+	if len(changed) != hosts || entries != hosts {
+		w.t.Errorf("the history of %s has %d entries for %d hosts, want one for each of %d", rollout, entries, len(changed), hosts)
+	}
 }
 
 const transition = 1500 * time.Millisecond

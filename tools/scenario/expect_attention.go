@@ -152,6 +152,11 @@ func (r *runner) expectRaised(ctx context.Context, l line) error {
 		return r.fail("the API has %s, want one item with %s", seen, kind.Name)
 	}
 	gravest := attention.KindOf(attention.Gravest(&seen.items[0]))
+	for _, m := range r.pager.firing {
+		if kind, _, _ := strings.Cut(m.Name, " "); m.Event == notify.EventAttention && kind != string(gravest.Name) {
+			return r.fail("the alert's name is %q, want %s first", m.Name, gravest.Name)
+		}
+	}
 	shows := func(text string) bool { return strings.Contains(words(text), words(a.Text)) }
 	showsRollout := a.Held != nil && strings.Contains(seen.page, a.Held.Name) && strings.Contains(words(seen.page), words(a.Held.Reason))
 	for surface, found := range map[string]bool{

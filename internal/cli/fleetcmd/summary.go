@@ -441,7 +441,7 @@ func stalledByLoad(r api.Rollout) bool {
 func queued(h api.RolloutHost) bool {
 	return slices.Contains([]reason.Code{reason.BudgetFull, reason.RateLimitReached, reason.OutsideWindow, reason.MinInterval, reason.ShardsPending,
 		reason.BatchUnsettled, reason.ControlGroup, reason.MetricsPending, reason.BundleOnTrial, reason.ErrorBudgetLow, reason.ErrorBudgetUnknown,
-		reason.LoadHigh, reason.LoadUnknown, reason.RebootScheduled, reason.UpdateOnTrial, reason.UpdateListPending}, reason.Code(h.Code))
+		reason.LoadHigh, reason.LoadUnknown, reason.RebootScheduled, reason.UpdateOnTrial, reason.UpdateListPending, reason.Stopped}, reason.Code(h.Code))
 }
 
 // queueOf describes the hosts in progress, or else the first host that a limit keeps from starting.

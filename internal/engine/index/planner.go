@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/eligible"
 	"github.com/afloat-project/afloat/internal/engine/gate"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
@@ -247,6 +248,10 @@ func (m *Index) place(p *Planner, i int32, now time.Time) (plan.State, bool) {
 	p.Tasks[i] = o
 	if p.terms.Halted(seen) {
 		p.Blocks[i] = eligible.Blocked(eligible.KindObserve, "the agent reports again", "still in observe mode after the emergency stop")
+		if m.view.Stopped() {
+			p.Blocks[i] = eligible.Blocked(eligible.KindObserve, `you run "afloat resume --all"`, "the emergency stop is on")
+			p.Blocks[i].Code = reason.Stopped
+		}
 		return plan.LivenessUnknown, out
 	}
 	if seen.Unheard {

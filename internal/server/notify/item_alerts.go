@@ -1,8 +1,10 @@
 package notify
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/afloat-project/afloat/api"
@@ -20,13 +22,21 @@ func firesAlert(a *api.Alert) bool {
 func itemAlerts(items []api.Item, firing []Message, now time.Time) (all []Message) {
 	for i := range items {
 		a := attention.Gravest(&items[i])
-		k, name := attention.KindOf(a), topicOf(*a)
+		k := attention.KindOf(a)
+		name := alertName(k, a)
 		repeats := func(m Message) bool { return k.Name == attention.RolloutReverted && m.Rollout == a.Rollout }
 		if !slices.ContainsFunc(firing, repeats) && !slices.ContainsFunc(all, func(m Message) bool { return m.Name == name }) {
 			all = append(all, Message{Event: EventAttention, Name: name, Code: reason.Code(a.Code), Text: a.Text, Do: a.Do, Severity: k.Severity, At: now})
 		}
 	}
 	return all
+}
+
+// alertName returns the label "name": the kind, and then what tells the alert from others of that kind.
+func alertName(k attention.Kind, a *api.Alert) string {
+	subject := cmp.Or(a.Subject, a.Lists.Key, a.Policy, a.Rollout, a.Host)
+	subject = strings.TrimPrefix(strings.TrimPrefix(subject, a.Code), "/")
+	return strings.TrimSpace(string(k.Name) + " " + subject)
 }
 
 // readItems keeps the earlier items after an error, which must not stop the other alerts.
