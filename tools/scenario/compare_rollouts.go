@@ -83,7 +83,8 @@ func (c *comparison) compareResults(results map[string]api.Rollout) {
 		c.note(factResult, "progress of "+r.ID, fromAPI, progressOf(r))
 		if row := element(list, "tr", "rollout-"+r.ID); row != "" {
 			c.note(factResult, "state of "+r.ID, fromPage, text(stateIn(row)))
-			c.note(factResult, "progress of "+r.ID, fromPage, text(find(row, `(\d+ of \d+)`)))
+			bar := find(list, `id="rollout-`+r.ID+`".*?<div class="progress">(.*?)</tr>`) // the reason before it may count hosts too
+			c.note(factResult, "progress of "+r.ID, fromPage, text(find(visible(bar), `(\d+ of \d+)`)))
 		}
 		if name := fmt.Sprintf("{name=%q,rollout=%q}", r.Name, r.ID); c.scrape.get("afloat_rollout_hosts%s", name) != absent {
 			c.note(factResult, "counts of "+r.ID, fromMetrics, text(fmt.Sprint(c.scrape["afloat_rollout_hosts_done"+name], " of ", c.scrape["afloat_rollout_hosts"+name])))
