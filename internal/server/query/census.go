@@ -24,9 +24,7 @@ type Census struct {
 // Census visits each host once. In a large fleet, fetching a host from memory costs more than judging it.
 func (s *Service) Census(ctx context.Context) (c Census, err error) {
 	now := s.clock.Now()
-	if c.Needs, err = s.newNeedsOf(ctx, fleet.Selector{}); err != nil {
-		return c, err
-	}
+	c.Needs = s.newNeeds(s.edge.Enrolled())
 	c.Fleet = view.Summary(func(add func(view.SummaryHost)) {
 		err = s.loop.WithIndex(nil).WalkParts(ctx, func(f *loop.Fleet, ids []fleet.HostID) {
 			c.Needs.BeginPart(f.State, f.Index, ids, s.clock.Now())

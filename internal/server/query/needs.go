@@ -12,11 +12,12 @@ import (
 
 // Needs returns the snapshot from which all answers about the selected hosts' needs and pending updates come.
 func (s *Service) Needs(ctx context.Context, sel fleet.Selector) (*standing.Snapshot, error) {
-	snapshot, err := s.newNeedsOf(ctx, sel)
-	if err != nil {
-		return nil, err
+	expected := 0
+	if sel.All() {
+		expected = s.edge.Enrolled()
 	}
-	err = s.loop.WithIndex(nil).WalkParts(ctx, func(f *loop.Fleet, hosts []fleet.HostID) {
+	snapshot := s.newNeeds(expected)
+	err := s.loop.WithIndex(nil).WalkParts(ctx, func(f *loop.Fleet, hosts []fleet.HostID) {
 		now := s.clock.Now()
 		snapshot.BeginPart(f.State, f.Index, hosts, now)
 		snapshot.Add(f.State, f.Inventory, hosts, sel, now)
@@ -58,15 +59,6 @@ func (s *Service) newNeeds(hosts int) *standing.Snapshot {
 	snapshot := &standing.Snapshot{Lacking: s.reports.Lacking}
 	snapshot.Reserve(hosts)
 	return snapshot
-}
-
-// newNeedsOf makes room only for the whole fleet, because the size of a selection is not known yet.
-func (s *Service) newNeedsOf(ctx context.Context, sel fleet.Selector) (*standing.Snapshot, error) {
-	if !sel.All() {
-		return s.newNeeds(0), nil
-	}
-	hosts, err := loop.Ask(ctx, s.loop, func(f *loop.Fleet) (int, error) { return len(f.Inventory.ByID), nil })
-	return s.newNeeds(hosts), err
 }
 
 // AddConditions sets the condition and the standing of each host that is enrolled.
