@@ -20,7 +20,7 @@ func (s *Service) Overview(ctx context.Context, census Census) (n api.Overview, 
 	if n.Status, err = s.Status(ctx); err != nil {
 		return n, err
 	}
-	n.At, n.Fleet, n.Status.Shortfalls = s.clock.Wall(), census.Fleet, ShowShortfalls(census.Shortfalls)
+	n.At, n.Fleet, n.Shortfalls = s.clock.Wall(), census.Fleet, ShowShortfalls(census.Shortfalls)
 	found := attention.Findings{Rollouts: s.ShowRollouts(census.Rollouts), Debts: census.OverdueDebts}
 	if found.Policies, err = s.ReadablePolicies(ctx); err != nil {
 		return n, err
