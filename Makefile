@@ -15,7 +15,8 @@ NOT_INLINED = ./... archive/... context crypto/ecdsa crypto/hpke crypto/internal
 	bufio crypto/ecdh crypto/elliptic crypto/internal/fips140/ecdsa crypto/internal/fips140/rsa internal/poll io/... log sort strconv strings syscall \
 	golang.org/x/... vendor/golang.org/x/crypto/cryptobyte/... vendor/golang.org/x/net/... vendor/golang.org/x/text/... pault.ag/... \
 	$(patsubst %,github.com/%/...,cilium goccy klauspost/compress/flate nats-io spf13)
-AGENT = $(patsubst %,-gcflags=%=-l,$(NOT_INLINED)) ./cmd/afloat-agent
+# HTTP/2 is left out too. Only the download of a feed could use it.
+AGENT = -tags=nethttpomithttp2 $(patsubst %,-gcflags=%=-l,$(NOT_INLINED)) ./cmd/afloat-agent
 AGENT_LDFLAGS = $(LDFLAGS) -funcalign=1
 # A kernel of a point release, as those of the security archive vanish within weeks. Its cloud flavour is the wrong kernel of the same version.
 TEST_KITS := debian:6.1.0-47-amd64 debian:6.1.0-47-cloud-amd64
