@@ -27,7 +27,7 @@ type updateBench struct {
 
 func newUpdateBench(t *testing.T, hosts int, settle time.Duration) *updateBench {
 	t.Helper()
-	f := containers(t, hosts, append(packagesFlags, "--agent-flag=--settle-for="+settle.String(), "--install=python3-apt")...) // Python is for Ansible's modules
+	f := containers(t, hosts, append(packagesFlags, "--agent-flag=--settle-for="+settle.String(), "--agent-flag=--log=debug", "--install=python3-apt")...) // Python is for Ansible's modules
 	f.addSiteCheck()
 	u := f.downloadUpdate("nginx")
 	return &updateBench{archive: f.newArchive(u.newFiles...), update: u}
@@ -89,7 +89,7 @@ func TestBenchPackagesRollout(t *testing.T) { compareRollouts(t, "rollout", 0) }
 func TestBenchPackagesSettling(t *testing.T) { compareRollouts(t, "settling", 10*time.Second) }
 
 // compareRollouts times afloat and the peers in AFLOAT_PEERS by turns, AFLOAT_ROUNDS times.
-// Each round has its own lab, so that the update is not proven yet.
+// The outside programs that the agents ran are always timed too. Each round has its own lab, so that the update is not proven yet.
 func compareRollouts(t *testing.T, name string, settle time.Duration) {
 	onlyInASuite(t)
 	peers := strings.Split(cmp.Or(os.Getenv("AFLOAT_PEERS"), "bare,ansible"), ",")
@@ -107,15 +107,19 @@ func compareRollouts(t *testing.T, name string, settle time.Duration) {
 			}
 			b.reset()
 			b.startAgents()
-			took := b.accounted(name+"_afloat", func() { b.rollOut("bench", "unavailable: 25%") })
+			var began time.Time
+			took := b.accounted(name+"_afloat", func() { began = time.Now(); b.rollOut("bench", "unavailable: 25%") })
 			times["afloat"] = append(times["afloat"], took)
 			b.printSteps(name, took)
+			replay := b.recordPrograms(name, began, took, settle)
+			b.reset()
+			times["programs"] = append(times["programs"], b.accounted(name+"_programs", replay))
 		})
 	}
 	if t.Failed() {
 		return
 	}
-	for _, peer := range peers {
+	for _, peer := range append(peers, "programs") {
 		printRatio(name, peer, times["afloat"], times[peer])
 	}
 }
@@ -125,16 +129,24 @@ func (b *updateBench) batchSize() int { return max(1, len(b.Hosts())/4) }
 // rollOutBare installs the update and runs the playbook's checks on one canary, and then on a quarter of the
 // hosts at a time. It does not drain, save the old versions or compare the hosts. nginx's package restarts it.
 func (b *updateBench) rollOutBare(settle time.Duration) {
-	script := fmt.Sprintf("DEBIAN_FRONTEND=noninteractive apt-get install -qy %s && sleep %.0f && systemctl is-system-running && /etc/afloat/checks.d/site",
-		strings.Join(b.update.names, " "), settle.Seconds())
-	b.script(b.Hosts()[0], script)
+	script := fmt.Sprintf("%s && sleep %.0f && systemctl is-system-running && /etc/afloat/checks.d/site", b.bareInstall(), settle.Seconds())
+	b.inBatches(b.Hosts(), func(*lab.Host) string { return script })
+}
+
+func (b *updateBench) bareInstall() string {
+	return "DEBIAN_FRONTEND=noninteractive apt-get install -qy " + strings.Join(b.update.names, " ")
+}
+
+// inBatches runs a script on the first host, and then on a quarter of the hosts at a time.
+func (b *updateBench) inBatches(hosts []*lab.Host, script func(*lab.Host) string) {
+	b.script(hosts[0], script(hosts[0]))
 	slots := make(chan struct{}, b.batchSize())
 	var running sync.WaitGroup
-	for _, h := range b.Hosts()[1:] {
+	for _, h := range hosts[1:] {
 		slots <- struct{}{}
 		running.Go(func() {
 			defer func() { <-slots }()
-			if _, err := h.Script(b.Context(), script); err != nil {
+			if _, err := h.Script(b.Context(), script(h)); err != nil {
 				b.Error(err)
 			}
 		})
@@ -174,7 +186,7 @@ func (b *updateBench) compareDrain(name string) {
 	b.reset()
 	for _, h := range b.Hosts() {
 		bare = append(bare, b.timed(func() {
-			b.script(h, "DEBIAN_FRONTEND=noninteractive apt-get install -qy "+strings.Join(b.update.names, " ")+"\nsystemctl restart nginx")
+			b.script(h, b.bareInstall()+"\nsystemctl restart nginx")
 		}, h))
 	}
 	b.reset()

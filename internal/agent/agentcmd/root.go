@@ -209,6 +209,7 @@ An unknown key or invalid value in agent.yaml is an error. Until you fix it:
 			if err != nil {
 				return err
 			}
+			slog.SetDefault(o.Log) // the programs that the agent runs are logged there
 			agent.TuneDaemon(o.Units != nil)
 			if c.standalone() {
 				return agent.RunStandalone(cmd.Context(), o, bundle.PackagedDir)

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/exec"
 	"slices"
@@ -52,7 +53,11 @@ func Here(ctx context.Context, name string, args ...string) (string, error) {
 }
 
 func run(ctx context.Context, mode subprocess.Mode, argv []string) (string, error) {
+	began := time.Now()
 	out, err := subprocess.Command{Args: argv, Env: append(os.Environ(), programEnv...), Mode: mode, Grace: 2 * time.Second}.Run(ctx)
+	if slog.Default().Enabled(ctx, slog.LevelDebug) { // any user can read a command line, so none has a secret
+		slog.DebugContext(ctx, "ran a program", "took", time.Since(began), "args", fmt.Sprintf("%q", argv))
+	}
 	out.Stdout, out.Stderr = withoutProxyCredentials(out.Stdout), withoutProxyCredentials(out.Stderr)
 	if _, exited := errors.AsType[*exec.ExitError](err); exited {
 		err = &failed{words(err, out.Stderr+out.Stdout), out.Stderr}
