@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -67,6 +68,8 @@ type contactLog struct {
 	mu        sync.Mutex // guards what follows
 	contact   Contact
 	preferred string // the route to try first among those of HTTPS
+	// refusal is why the server will not renew the host's credentials. NATS itself says only "Authorization Violation".
+	refusal string
 }
 
 func (c *contactLog) get() Contact {
@@ -85,6 +88,7 @@ func (c *contactLog) ordered(now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.contact.Last, c.contact.Error = now.UTC().Truncate(time.Second), ""
+	c.refusal = ""
 	wait.Signal(c.changed)
 }
 
@@ -92,8 +96,19 @@ func (c *contactLog) failed(err error) {
 	const longest = 2000
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.contact.Error = humanize.Truncate(err.Error(), longest)
+	c.contact.Error = humanize.Truncate(c.refusal+err.Error(), longest)
 	wait.Signal(c.changed)
+}
+
+// proved notes the server's answer to a proof of the host's identity.
+func (c *contactLog) proved(err error) {
+	refusal, refused := errors.AsType[*serverError](err)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.refusal = ""
+	if refused && refusal.code != "" {
+		c.refusal = refusal.Error() + "; "
+	}
 }
 
 // neededWebSocket reports whether the last connection was a WebSocket.

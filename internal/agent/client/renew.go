@@ -75,6 +75,7 @@ func (l *Link) prove(ctx context.Context) (reply wire.RenewReply, err error) {
 	}
 	err = l.web.post(ctx, wire.PathRenew, req, &reply)
 	l.noteStanding(err)
+	l.contact.proved(err)
 	switch {
 	case err != nil && skew != "":
 		return reply, fmt.Errorf("%w (%s)", err, skew)
