@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"regexp"
 	"time"
 )
 
@@ -14,9 +15,16 @@ const (
 // FixRequest asks for one fix on all hosts that lack it.
 type FixRequest struct {
 	// Subject is a CVE, an advisory, a source or binary package, or the subject of any other need.
+	// "security" stands for all security updates, and "all" for all updates.
 	Subject string `json:"subject"`
 	// Select is a host selector. The default is all hosts of the caller.
 	Select string `json:"select,omitempty"`
+	// State keeps new rollouts to the hosts on which the fix is in this state.
+	State NeedState `json:"state,omitempty"`
+	// Overdue keeps them to the hosts on which it is past its deadline.
+	Overdue bool `json:"overdue,omitempty"`
+	// Boot makes the subject "reboot" apply to the host whose report has this boot ID, whether or not it needs a reboot.
+	Boot string `json:"boot,omitempty"`
 	// Within is the time in which the hosts should have the fix, such as "30m". It sets the waves and soaks.
 	Within string `json:"within,omitempty"`
 	// Emergency passes freezes and the soaks of other rollouts. It needs a Reason.
@@ -28,6 +36,33 @@ type FixRequest struct {
 	// Remedies are those of the plan that the operator has confirmed. If there are any, the start is
 	// refused when the plan has another one by now.
 	Remedies []FixRemedy `json:"remedies,omitempty"`
+}
+
+// UpdateRequest returns the fix that installs the host's security updates, or all its updates.
+func (h Host) UpdateRequest(all bool) FixRequest {
+	if all {
+		return FixRequest{Subject: "all", Select: h.selector()}
+	}
+	return FixRequest{Subject: "security", Select: h.selector()}
+}
+
+// RebootRequest returns the fix that reboots the host once, however often it is sent.
+func (h Host) RebootRequest() FixRequest {
+	req := FixRequest{Subject: string(NeedReboot), Select: h.selector()}
+	if h.Report != nil {
+		req.Boot = h.Report.Boot
+	}
+	return req
+}
+
+var plainName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?$`)
+
+// selector matches only this host. Names are not unique, so the name is there only for readers.
+func (h Host) selector() string {
+	if name := h.Labels["name"]; plainName.MatchString(name) {
+		return "name=" + name + ",host=" + h.ID
+	}
+	return "host=" + h.ID
 }
 
 // FixRemedy is how a host gets a fix.
@@ -57,6 +92,8 @@ type FixPlan struct {
 	InKernel bool `json:"in_kernel,omitempty"`
 	// Fine is the number of selected hosts that have the fix, or do not need it.
 	Fine int `json:"fine"`
+	// Others is the number of selected hosts that may lack the fix, and that State or Overdue leave out.
+	Others int `json:"others,omitempty"`
 	// Steps has one entry for each rollout. They run side by side.
 	Steps []FixStep `json:"steps"`
 	// Left groups the hosts that have no remedy now.

@@ -67,6 +67,8 @@ type Host struct {
 	Revoked time.Time `json:"revoked,omitzero"`
 	// EphemeralSeconds is how long a short-lived host may be offline before it is removed. Its join token sets it.
 	EphemeralSeconds int64 `json:"ephemeral_s,omitempty"`
+	// Pause is absent unless an operator has paused the host.
+	Pause *HostPause `json:"pause,omitempty"`
 	// QuarantinedSince is when the host was quarantined, if it is.
 	QuarantinedSince time.Time `json:"quarantined_since,omitzero"`
 	// LockedSince is when a host without an agent took its FleetLock reboot slot, if it holds one.

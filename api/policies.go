@@ -42,9 +42,13 @@ type StoredPolicy struct {
 	Rollout string `json:"rollout,omitempty"`
 	// RunState is the state of that rollout while State is running: running, held, paused or reverting.
 	RunState RolloutState `json:"run_state,omitempty"`
-	// Next is the next scheduled time.
+	// Next is the time of the next run: the next scheduled time that is not skipped, or the end of a freeze that covers it.
 	Next time.Time `json:"next,omitzero"`
-	// NextRuns are the next five scheduled times, starting with Next. They have the UTC offsets of the schedule's time zone.
+	// MovedFrom is the scheduled time, if a freeze moves the next run.
+	MovedFrom time.Time `json:"moved_from,omitzero"`
+	// Skips is the scheduled time of a coming run that an operator has skipped.
+	Skips time.Time `json:"skips,omitzero"`
+	// NextRuns are the times of the next five runs, starting with Next. They have the UTC offsets of the schedule's time zone.
 	NextRuns []time.Time `json:"next_runs,omitempty"`
 	// AwaitsProof is the policy of packages.from, if it had not proven its versions in time for the last
 	// scheduled run. A catch-up run starts once it has.
@@ -131,7 +135,7 @@ func (c *Client) Policy(ctx context.Context, name string) (StoredPolicy, error) 
 	return get[StoredPolicy](ctx, c, resourcePath(PathPolicies, name), nil)
 }
 
-// ControlPolicy runs, suspends, resumes or deletes a stored policy: verb is "run", "suspend",
+// ControlPolicy commands a stored policy: verb is "run", "skip", "suspend",
 // "resume" or "delete". It returns the policy afterwards, or as it was before it was deleted.
 func (c *Client) ControlPolicy(ctx context.Context, name, verb, reason string) (StoredPolicy, error) {
 	return post[StoredPolicy](ctx, c, resourcePath(PathPolicies, name)+"/"+verb, ActionRequest{Reason: reason})

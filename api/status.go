@@ -150,6 +150,8 @@ type AlertLists struct {
 	Hosts, Waiting, Overdue HostIDs
 	// Needs selects the needs concerned, if a query can.
 	Needs NeedQuery
+	// Fix has the State and Overdue that keep a fix to the hosts concerned.
+	Fix NeedQuery
 	// Omitted is the alerts that this one stands for.
 	Omitted []Alert
 	// Crashed is the number of hosts whose crashes stopped the rollout.
@@ -181,6 +183,8 @@ type FleetSummary struct {
 	Silent int `json:"silent"`
 	// Observing is the number of hosts in observe mode.
 	Observing int `json:"observing"`
+	// Paused is the hosts that an operator has paused. The counts of troubles leave them out.
+	Paused HostSample `json:"paused,omitzero"`
 	// Unheard names the first few offline hosts.
 	Unheard []string `json:"unheard,omitempty"`
 	// Quarantined lists the first few quarantined hosts.

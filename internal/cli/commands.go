@@ -66,6 +66,10 @@ func mounts() []mount {
 		{path: "rollout drill", build: simcmd.NewDrill, old: "drill"},
 		{path: "host", group: fleetGroup, build: fleetcmd.NewHosts, old: "hosts"},
 		{path: "host explain", build: fleetcmd.NewExplain, old: "explain"},
+		{path: "host update", build: fixcmd.NewHostUpdate},
+		{path: "host reboot", build: fixcmd.NewHostReboot},
+		{path: "host pause", build: fleetcmd.NewHostPause},
+		{path: "host resume", build: fleetcmd.NewHostResume},
 		{path: "host debt", build: fleetcmd.NewDebt, old: "debt"},
 
 		{path: "cve", group: buildGroup, build: cvecmd.NewCVE},

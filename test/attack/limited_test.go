@@ -82,6 +82,10 @@ func writes() map[string][]attempt {
 	add("POST /v1/hosts/check", "", selected+"}")
 	add("POST /v1/hosts/refresh", "", selected+"}")
 	add("PUT /v1/hosts/{name}/mode", "vault-1", `{"mode": "observe"}`)
+	add("POST /v1/hosts/{name}/pause", "vault-1", `{"reason": "r", "until": "`+until+`"}`)
+	add("POST /v1/hosts/{name}/resume", "vault-1", "")
+	add("POST /hosts/{name}/pause", "vault-1", form("until", "1d", "reason", "r"))
+	add("POST /hosts/{name}/resume", "vault-1", "")
 	add("POST /v1/rollouts", "", fmt.Sprintf(`{"policy": %q}`, once), `{"policy": "{name: mine, target: {reboot: always}, select: team=lab}", "supersede": ["r1"]}`)
 	add("POST /v1/rollouts/check", "", fmt.Sprintf(`{"policy": %q}`, once))
 	add("POST /v1/rollouts/do", "", `{"id": "r1", "verb": "abort"}`)
@@ -93,7 +97,7 @@ func writes() map[string][]attempt {
 		add("POST /v1/undo"+suffix, "", selected+`, "package": "openssl"}`)
 	}
 	add("POST /v1/policies", "", policy, takeover)
-	for _, verb := range []string{"run", "suspend", "resume", "approve", "stop", "delete"} {
+	for _, verb := range []string{"run", "skip", "suspend", "resume", "approve", "stop", "delete"} {
 		add("POST /v1/policies/{name}/"+verb, "payroll", "")
 	}
 	add("POST /v1/acceptances", "", selected+`, "subject": "reboot", "reason": "r", "until": "`+until+`"}`, `{"host": "vault-2", "subject": "reboot", "reason": "r", "until": "`+until+`"}`)
@@ -104,7 +108,7 @@ func writes() map[string][]attempt {
 	}
 
 	add("POST /do/rollout", "", form("id", "r1", "verb", "abort", "reason", "r"))
-	add("POST /fix", "", form("subject", "reboot", "select", "team!=lab", "planned", form("select", "team!=lab", "within", "", "emergency", "")))
+	add("POST /fix", "", form("subject", "reboot", "select", "team!=lab", "planned", form("select", "team!=lab", "within", "", "emergency", "", "state", "", "overdue", "", "boot", "")))
 	add("POST /undo", "", form("package", "openssl", "select", "team!=lab", "planned", form("select", "team!=lab")))
 	add("POST /do/refresh", "", form("select", "team!=lab"))
 	add("POST /staging", "", form("staging-select", "team=lab", "production-select", "team!=lab"))

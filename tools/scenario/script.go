@@ -117,6 +117,7 @@ var statements = map[string]statement{
 	"as":              {"NAME COMMAND", 2, many, (*runner).shellAs},
 	"alertmanager":    {"up|down", 1, 1, (*runner).setAlertmanager},
 	"prometheus":      {"NUMBER|down", 1, 1, (*runner).setPrometheus},
+	"sweep":           {"", 0, 0, func(r *runner, _ context.Context, _ line) error { r.sweeps = true; return nil }},
 	"meter":           {"", 0, 0, func(r *runner, _ context.Context, _ line) error { r.metered = true; return nil }},
 	"large":           {"", 0, 0, func(r *runner, _ context.Context, _ line) error { r.large = true; return nil }},
 	"claim":           {"HOSTS CLAIM [off]", 2, 3, (*runner).claim},

@@ -51,6 +51,7 @@ type world struct {
 	agents     *sim.Agents
 	repository sim.Repository
 	hosts      []*host   // in the order of agents
+	sweeps     bool      // ended pauses are removed at each step
 	metered    bool      // error budgets are measured at each step
 	auditor    *auditor  // nil unless the script checks invariants
 	comparer   *comparer // nil unless the script compares surfaces
@@ -308,7 +309,7 @@ func (w *world) step(ctx context.Context, to time.Time) error {
 
 // background does the work that the server does every few seconds of real time, if any is due.
 func (w *world) background(ctx context.Context, to time.Time) error {
-	removes := !to.Before(w.nextRemoval())
+	removes := w.sweeps || !to.Before(w.nextRemoval())
 	if !w.metered && !removes {
 		return nil
 	}

@@ -26,13 +26,18 @@ type fixer struct {
 	req    api.FixRequest
 	plan   api.FixPlan
 	build  fixbuild.Flags
+	// host is the name of the one host of "afloat host update" or "reboot", and otherwise "".
+	host string
 }
+
+const emergencyUsage = "pass freezes, error budgets and the soaks of other rollouts; needs --reason"
 
 // NewFix returns "afloat fix".
 func NewFix() *cobra.Command {
 	cmd := &cobra.Command{Use: "fix SUBJECT", Short: "Fix a CVE, an advisory or a package now", Args: cobra.ExactArgs(1),
 		Long: `Fix a CVE, an advisory or a package now. SUBJECT can also be anything else that
-"afloat need list" shows, such as "reboot" or "restart".
+"afloat need list" shows, such as "reboot" or "restart", or "security" for all security
+updates.
 
 Each host gets its least disruptive remedy: a live patch, a shield, a package update
 with its restarts, a restart alone, or a reboot. The checks, exclusions, restart rules
@@ -58,8 +63,10 @@ Exit codes:
 	var f fixer
 	f.bind(cmd)
 	cmd.Flags().StringVar(&f.req.Select, "select", "", "fix only the hosts that match this `selector`")
+	cmd.Flags().StringVar((*string)(&f.req.State), "state", "", `fix only the hosts on which "afloat need list" shows this state, such as uncovered`)
+	cmd.Flags().BoolVar(&f.req.Overdue, "overdue", false, "fix only the hosts that are past the deadline")
 	within := flags.Duration(cmd.Flags(), "within", 0, "choose waves and soaks that fix the hosts in this time (default: soaks of 15m)")
-	cmd.Flags().BoolVar(&f.req.Emergency, "emergency", false, "pass freezes, error budgets and the soaks of other rollouts; needs --reason")
+	cmd.Flags().BoolVar(&f.req.Emergency, "emergency", false, emergencyUsage)
 	cmd.Flags().StringVar(&f.req.Reason, "reason", "", "reason to record in the audit log")
 	f.build.Bind(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
@@ -119,7 +126,11 @@ func (f *fixer) sayPlan() {
 	for _, s := range p.Setbacks {
 		f.say("warning: %s", s)
 	}
-	if n := f.lacking(); n == 0 {
+	if n := f.lacking(); f.host != "" && n+p.Unknown == 0 {
+		f.say("%s has no update to install.", f.host)
+	} else if f.host != "" {
+		f.say("Plan for %s:", f.host)
+	} else if n == 0 {
 		f.say("%s: nothing to fix on %s.", p.Subject, fleet.Count(p.Fine))
 	} else {
 		f.say("%s: %d of %s %s the fix.", p.Subject, n, fleet.Count(n+p.Fine+p.Unknown), humanize.Plural(n, "lacks", "lack"))
@@ -128,9 +139,12 @@ func (f *fixer) sayPlan() {
 		f.sayStep(s)
 	}
 	f.sayLeft("No remedy now:", p.Left)
+	if p.Others > 0 {
+		f.say("%s in another state %s left alone.", fleet.Count(p.Others), humanize.Plural(p.Others, "is", "are"))
+	}
 	if p.TakesS > 0 {
 		text := humanize.Duration(max(time.Minute, p.Takes().Round(time.Minute)))
-		if f.req.Within == "" {
+		if f.req.Within == "" && f.host == "" {
 			text += " (--within sets another pace)"
 		}
 		f.say("Expected time: %s", text)
@@ -191,7 +205,7 @@ func (f *fixer) start() error {
 // followRollouts returns once no rollout of the fix can change another host.
 func (f *fixer) followRollouts() error {
 	started, total, troubles := f.plan.Steps, f.lacking(), map[string]error{}
-	query := api.FixRequest{Subject: f.req.Subject, Select: f.req.Select, LiveOnly: f.req.LiveOnly}
+	query := api.FixRequest{Subject: f.req.Subject, Select: f.req.Select, LiveOnly: f.req.LiveOnly, Boot: f.req.Boot, State: f.req.State, Overdue: f.req.Overdue}
 	err := f.follow(func(ctx context.Context) (string, bool, error) {
 		now, err := f.client.PlanFix(ctx, query)
 		if err != nil {
@@ -224,7 +238,10 @@ func (f *fixer) followRollouts() error {
 		f.sayWarnings(f.plan.Warnings)
 		return exit(cmdutil.ExitShort, "repeat the command to start that", "another step remains for %s: %s", describe(next.Hosts), next.Change)
 	}
-	if f.lacking()+f.plan.Unknown == 0 {
+	if done := f.lacking()+f.plan.Unknown == 0; done && f.host != "" {
+		f.say("%s is done. The gate keeps watching it.", f.host)
+		f.sayWarnings(f.plan.Warnings)
+	} else if done {
 		f.say("%s is fixed. The gate keeps watching the hosts.", f.plan.Subject)
 	}
 	return f.verdict()

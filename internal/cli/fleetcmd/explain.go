@@ -92,6 +92,9 @@ func explanation(e api.Explanation, now time.Time) string {
 	if s := e.Host.EphemeralSeconds; s > 0 {
 		f.add("Ephemeral", "removed after "+humanize.Duration(time.Duration(s)*time.Second)+" offline")
 	}
+	if p := e.Host.Pause; p != nil {
+		f.add("Paused", fmt.Sprintf("until %s, by %s: %s", humanize.Time(p.Until.Local()), p.By, p.Reason))
+	}
 	f.add("Labels", row[7])
 	f.add("Facts", fleet.Labels(e.Host.Facts).String())
 	f.add("Kernel", row[1])

@@ -60,11 +60,11 @@ fleet, run "afloat rollout plan". For a schedule, it prints the next five runs.`
 				if _, err := fmt.Fprintf(output.Messages(cmd), "%s is a valid policy: target %q, for %s\n", file, p.Target, who); err != nil {
 					return err
 				}
-				runs := p.Schedule.Upcoming(cmdutil.Now())
+				runs := p.Runs(p.Schedule.Next(cmdutil.Now()))
 				if len(runs) > 0 {
 					fmt.Fprintf(output.Messages(cmd), "  next runs:\n    %s\n", strings.Join(runTimes(runs), "\n    "))
 				}
-				for _, warning := range p.Warnings(cmdutil.Now()) {
+				for _, warning := range append(p.Warnings(cmdutil.Now()), p.MovedRuns(cmdutil.Now())...) {
 					fmt.Fprintf(cmd.ErrOrStderr(), "%s: %s\n", file, warning)
 				}
 				checked = append(checked, checkedPolicy{file, p.Name, p.Target.String(), p.Select.String(), runs})

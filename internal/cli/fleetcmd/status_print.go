@@ -119,10 +119,15 @@ func (w wrapper) fleet(n api.Overview) {
 	switch hosts := humanize.Count(n.Fleet.Hosts, "host"); {
 	case n.Fleet.Hosts == 0:
 		w.printf(`no hosts yet; to add one, run "afloat token create"`)
-	case n.Fleet.Observing > 0 && n.Stopped == "": // the emergency stop puts all hosts in observe mode
-		w.printf(`%s, %d in observe mode (report only); to allow changes, run "afloat host mode act --all"`, hosts, n.Fleet.Observing)
-	default:
+	case n.Fleet.Observing == 0, n.Stopped != "": // the emergency stop puts all hosts in observe mode
 		w.printf("%s", hosts)
+	case n.Fleet.Observing == n.Fleet.Hosts:
+		w.printf(`%s, %d in observe mode (report only); to allow changes, run "afloat host mode act --all"`, hosts, n.Fleet.Observing)
+	default: // someone may have chosen that for a single host
+		w.printf(`%s, %d in observe mode (report only); "afloat host list" shows which`, hosts, n.Fleet.Observing)
+	}
+	if paused := n.Fleet.Paused; paused.Count > 0 {
+		w.printf("paused: %s", humanize.List(paused.Names, len(paused.Names), paused.Count))
 	}
 	if len(n.Fleet.Kernels) > 0 {
 		w.printf("kernels:")

@@ -18,8 +18,10 @@ import (
 // storedPolicyCommands returns the subcommands of "afloat policy" that manage stored policies.
 func storedPolicyCommands() []*cobra.Command {
 	return []*cobra.Command{newPolicyList(), newPolicyShow(), newPolicyRun(), newPolicyApprove(), newPolicyStop(),
+		newPolicyDo("skip", "Skip the next run of a stored policy", `The runs after it start as scheduled. A rollout that has started goes on, and
+"packages.exploited: now" still acts. "afloat policy resume" takes the skip back.`),
 		newPolicyDo("suspend", "Stop a stored policy from starting rollouts", rolloutsContinue),
-		newPolicyDo("resume", "Resume a suspended policy", "Scheduled times that passed meanwhile are skipped."),
+		newPolicyDo("resume", "Resume a suspended policy, or take a skip back", "Scheduled times that passed meanwhile are not made up for."),
 		newPolicyDo("delete", "Delete a stored policy", rolloutsContinue)}
 }
 
@@ -102,7 +104,7 @@ func newPolicyDo(verb, short, more string) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		result := map[string]string{"run": "will run now", "suspend": "is suspended", "resume": "is resumed; " + nextRun(p), "delete": "is deleted"}[verb]
+		result := map[string]string{"run": "will run now", "skip": "skips a run; " + nextRun(p), "suspend": "is suspended", "resume": "is resumed; " + nextRun(p), "delete": "is deleted"}[verb]
 		var rollouts string
 		if stop && len(p.Rollouts) > 0 {
 			stopped, err := cmdutil.Dial(*socket).StopPolicyRollouts(cmd.Context(), p.Name, *why)
@@ -121,6 +123,9 @@ func newPolicyDo(verb, short, more string) *cobra.Command {
 }
 
 func reasonsOf(p api.StoredPolicy) (reasons []string) {
+	if !p.Skips.IsZero() {
+		reasons = append(reasons, "skips the run of "+humanize.Time(p.Skips.Local()))
+	}
 	if p.NeedsApproval {
 		reasons = append(reasons, "its runs wait for a second operator")
 	}
@@ -154,6 +159,8 @@ func nextRun(p api.StoredPolicy) string {
 		return "it is suspended"
 	case p.Code == string(reason.InvalidPolicy):
 		return "it runs once it is corrected"
+	case !p.MovedFrom.IsZero():
+		return "next run: " + humanize.Time(p.Next.Local()) + " (a freeze moves it from " + humanize.Time(p.MovedFrom.Local()) + ")"
 	case p.Queued:
 		return "a run is queued"
 	case !p.Next.IsZero():

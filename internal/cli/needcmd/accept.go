@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -43,8 +42,8 @@ acceptance. In a sharded fleet, accept the need on each shard.`,
 			return errors.New("--host or --select is empty; leave both out to accept the need on all hosts")
 		}
 		req.Subject = args[0]
-		if req.Until, err = parseUntil(*until, time.Now()); err != nil {
-			return err
+		if req.Until, err = humanize.ParseEnd(*until, cmdutil.Now()); err != nil {
+			return fmt.Errorf("invalid --until: %w", err)
 		}
 		a, err := cmdutil.Dial(*socket).AcceptNeed(cmd.Context(), req)
 		if err != nil {
@@ -58,21 +57,6 @@ acceptance. In a sharded fleet, accept the need on each shard.`,
 		return output.Printf(cmd, a, "%s: accepted %s on %s until %s; policies may still install the fix\n", a.ID, a.Subject, cmp.Or(req.Host, a.Select, "all hosts"), cmdutil.When(a.Until))
 	}
 	return output.AddFlags(cmd)
-}
-
-// parseUntil returns the time a duration after now, or the end of a date.
-func parseUntil(text string, now time.Time) (time.Time, error) {
-	if d, err := humanize.ParseDuration(text); err == nil {
-		return now.Add(d), nil
-	}
-	t, err := humanize.ParseUntil(text, now.UTC())
-	if err != nil {
-		return t, fmt.Errorf("invalid --until: %w", err)
-	}
-	if t.UTC().Year() > 9999 { // a request cannot hold such a time
-		return t, errors.New("invalid --until: the end date is more than a year away")
-	}
-	return t, nil
 }
 
 func newAccepted(socket *string) *cobra.Command {

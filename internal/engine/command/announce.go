@@ -15,7 +15,7 @@ func (e *entry) announcement(wall time.Time) (run, at time.Time) {
 	if e.err != nil || e.parsed.Announce == 0 || e.stored.Suspended != "" {
 		return run, at
 	}
-	if run = e.parsed.Schedule.Next(wall); run.IsZero() || run.Equal(e.stored.Announced) {
+	if run = e.stored.ScheduledAfter(e.parsed.Schedule, wall); run.IsZero() || run.Equal(e.stored.Announced) {
 		return run, at
 	}
 	return run, run.Add(-e.parsed.Announce)
@@ -29,7 +29,7 @@ func (a *attempt) announce() state.Record {
 		return state.Record{}
 	}
 	p := a.parsed
-	text := fmt.Sprintf("is scheduled to run at %s (target: %s; hosts: %s)", humanize.Time(p.Schedule.Upcoming(a.wall)[0]), p.Target, cmp.Or(p.Select.String(), "all"))
+	text := fmt.Sprintf("is scheduled to run at %s (target: %s; hosts: %s)", humanize.Time(p.Schedule.Upcoming(run.Add(-time.Nanosecond))[0]), p.Target, cmp.Or(p.Select.String(), "all"))
 	if why := frozen(p, run); why != "" {
 		text += "; " + why
 	} else if p.Packages.From != "" {

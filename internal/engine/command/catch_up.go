@@ -19,7 +19,7 @@ func (a *attempt) owed() time.Time {
 		return time.Time{}
 	}
 	scheduled := a.stored.Owed
-	for t := schedule.Next(a.stored.Handled); !t.IsZero() && !t.After(a.wall); t = schedule.Next(t) {
+	for t := a.stored.ScheduledAfter(schedule, a.stored.Handled); !t.IsZero() && !t.After(a.wall); t = schedule.Next(t) {
 		scheduled = t.UTC()
 	}
 	sets := a.setsFor(scheduled)

@@ -37,6 +37,9 @@ func duplicates(p *policy.Policy, r *rollout.Rollout, scheduled bool) (onCommonH
 		overtakes := emergency && !r.Stopped()
 		return false, named && t.Lasts() && !overtakes
 	}
+	if p.Fix != nil && t.Action == policy.Packages && r.Policy.Fix == nil { // its hosts need not wait for their wave of that rollout
+		return false, false
+	}
 	overlaps := t.Action == other.Action && (t.Name == other.Name || t.Kind().Result == wire.Exclusive)
 	overtakes := emergency && (t != other || r.Policy.Urgency != policy.Emergency)
 	return overlaps && !overtakes, named

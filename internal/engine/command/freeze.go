@@ -147,7 +147,7 @@ func Pending(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.
 	terms := eligible.NewTerms(s, v, eligible.Draft(s, v, p, now), now)
 	for _, id := range v.Hosts() {
 		h := v.Host(id)
-		if !p.Select.Matches(h.Labels) || eligible.Agentless(h) != nil || s.Host(id).Gone != "" {
+		if !p.Select.Matches(h.Labels) || eligible.Agentless(h) != nil || h.Pause != nil || s.Host(id).Gone != "" {
 			continue
 		}
 		w.Selected++

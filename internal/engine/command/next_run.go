@@ -36,7 +36,7 @@ func Ahead(v *inventory.Inventory, now, run time.Time) *inventory.Inventory {
 // NextRun returns when a policy next starts a rollout, on the wall clock. It passes over the runs for
 // which every pending update is too new or not proven yet, unless that never changes.
 func NextRun(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.Time) time.Time {
-	first := OpenFrom(nil, p.Freezes, NextDue(s, p, v.Wall(now)))
+	first := p.RunAt(NextDue(s, p, v.Wall(now)))
 	stored := cmp.Or(s.Standing[p.Name], &state.StoredPolicy{})
 	requested := stored.Requested && !p.Schedule.Continuous()
 	if p.Target.Action != policy.Packages || p.Schedule.Once() || requested {

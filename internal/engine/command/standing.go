@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/base/syntax"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
@@ -47,14 +48,42 @@ func checkStanding(s *state.State, v *inventory.Inventory, c *state.Command, now
 		return refused(`run "afloat policy list"`, "is not stored")
 	case kind == state.PolicyRun && p.Suspended != "":
 		return refused(`run "afloat policy resume `+change.Name+`" first`, "is suspended")
-	case kind == state.PolicyResume && p.Suspended == "":
-		return refused("", "is not suspended")
+	case kind == state.PolicyResume && p.Suspended == "" && !p.Skipped.After(change.At):
+		return refused("", "is not suspended, and skips no run")
+	case kind == state.PolicySkip:
+		return checkSkip(p, &change, refused)
 	case kind == state.PolicyLimits:
 		return checkEditedLimits(s, v, p, c)
 	case kind == state.PolicyApprove:
 		return checkPolicyApprover(p, c)
 	case kind == state.PolicySuspend:
 		change.Reason = strings.TrimSuffix("by "+c.By+": "+c.Reason, ": ")
+	}
+	return nil
+}
+
+// checkSkip finds the run to skip. A repeated command skips no second one, so that a retry cannot stop patching.
+func checkSkip(p *state.StoredPolicy, change *state.PolicyChange, refused func(hint, why string) error) error {
+	suspend := `to stop its runs for longer, run "afloat policy suspend ` + change.Name + `"`
+	parsed, err := ParseStored(p.Text)
+	if err != nil {
+		return refused("apply it again", "cannot be read: "+err.Error())
+	}
+	next := p.NextRun(parsed.Schedule)
+	switch {
+	case p.Suspended != "":
+		return refused("", "is suspended, so it has no next run")
+	case next.IsZero():
+		return refused(suspend, "has no scheduled time")
+	case p.Skipped.After(change.At):
+		return refused(suspend, "already skips the run of "+humanize.Time(p.Skipped))
+	case p.Requested:
+		change.Scheduled, change.Due = change.At, true
+	case next.After(change.At):
+		change.Scheduled = LastRun(parsed, next, parsed.RunAt(next)).UTC() // the times within a freeze make one run
+	default:
+		change.Scheduled = LastRun(parsed, next, parsed.RunAt(change.At)).UTC()
+		change.Due = true
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ func StoredWarnings(s *state.State, v *inventory.Inventory, p *policy.Policy, no
 	if outrunsProof(s, p, now.Add(v.Basis(now).Calendar.Ahead)) {
 		warnings = append(warnings, fmt.Sprintf(`warning: versions that %s proves after the schedule's range of hours wait for the next scheduled run; to get them sooner, give the schedule one time and move the hours to "windows"`, p.Packages.From))
 	}
-	warnings = slices.Concat(warnings, proofWarnings(s, v, p, now), tightLimits(v, p))
+	warnings = slices.Concat(warnings, p.MovedRuns(v.Wall(now)), proofWarnings(s, v, p, now), tightLimits(v, p))
 	ripe := firstRipe(s, v, p, now)
 	if ripe.IsZero() {
 		return warnings

@@ -100,7 +100,7 @@ func (a *attempt) survey() survey {
 	var usage []byte
 	for _, id := range a.v.Hosts() {
 		h, decided := a.v.Host(id), a.s.Host(id)
-		if h.Report.Boot == "" || !a.parsed.Select.Matches(h.Labels) || eligible.Agentless(h) != nil || decided.Gone != "" {
+		if h.Report.Boot == "" || !a.parsed.Select.Matches(h.Labels) || eligible.Agentless(h) != nil || h.Pause != nil || decided.Gone != "" {
 			continue
 		}
 		patch, live := a.v.InEffect(h.Report)

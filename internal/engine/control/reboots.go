@@ -43,7 +43,7 @@ func (t *turn) sample(r *rollout.Rollout, id string) []fleet.HostID {
 			continue
 		}
 		if x.Decided != nil && x.Decided.Debt != nil && !t.State.UnderWay(x.Decided) && r.Policy.Select.Matches(x.Status.Labels) && !inventory.Quiet(r, x.Status, t.Now) &&
-			eligible.OwnerBlocks(x.Status) == nil && x.Status.Report.Can(wire.ActionReboot) {
+			eligible.OwnerBlocks(x.Status) == nil && x.Status.Pause == nil && x.Status.Report.Can(wire.ActionReboot) {
 			able = append(able, x.Status)
 		}
 	}

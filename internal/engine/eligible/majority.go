@@ -57,7 +57,7 @@ func votersOf(s *state.State, v *inventory.Inventory, r *rollout.Rollout, on pac
 	out := voters{sets: r.AllSets(), groups: map[voter]int{}}
 	for _, h := range v.ByID {
 		gone := h.Offline(now) && (h.Ephemeral || h.Heard.Before(r.Started) || now.Sub(h.Heard) > offlineVoter)
-		if gone || h.Mode != fleet.ModeAct || !h.Report.Can(wire.ActionPackages) || !r.Policy.Select.Matches(h.Labels) || OutsideSample(r, h.ID) {
+		if gone || h.Mode != fleet.ModeAct || h.Pause != nil || !h.Report.Can(wire.ActionPackages) || !r.Policy.Select.Matches(h.Labels) || OutsideSample(r, h.ID) {
 			continue
 		}
 		x := voter{list: v.Updates.List(h.Report.Updates.Digest)}

@@ -29,7 +29,7 @@ func OwnerBlocks(h *inventory.HostStatus) *Blocker {
 		return Blocked(KindObserve, `only one machine is left; run "afloat-agent join" with a join token on each copy, or switch the copies off`,
 			"several machines use the host's identity").WithCode(reason.IdentityShared)
 	case h.Mode != fleet.ModeAct:
-		return Blocked(KindObserve, `you set the host to act mode with "afloat host mode"`, "set to observe mode on the server")
+		return Blocked(KindObserve, `you run "afloat host mode act `+h.Handle()+`"`, "set to observe mode on the server")
 	case h.Report.Stopped:
 		return Blocked(KindStopped, "the host's administrator removes the stop file", "stopped by the stop file on the host")
 	}
@@ -40,6 +40,14 @@ func OwnerBlocks(h *inventory.HostStatus) *Blocker {
 		return Blocked(KindObserve, "the agent picks up the new mode, or the host's administrator allows act mode in the agent's settings", "the agent is in observe mode")
 	}
 	return nil
+}
+
+// Paused returns a blocker if an operator has paused the host.
+func Paused(h *inventory.HostStatus) *Blocker {
+	if h.Pause == nil {
+		return nil
+	}
+	return Blocked(KindObserve, `the pause ends, or you run "afloat host resume `+h.Handle()+`"`, "the host is %s", h.Pause).WithCode(reason.HostPaused)
 }
 
 // blind says that a crash of the host might go unseen: no data is no good news.

@@ -51,7 +51,7 @@ func NewProvers() *Provers {
 
 // Add adds a host if the policy can prove updates on it.
 func (x *Provers) Add(s *state.State, v *inventory.Inventory, p *policy.Policy, h *inventory.HostStatus, now time.Time) {
-	if !p.Select.Matches(h.Labels) || now.Sub(h.Heard) > offlineVoter || h.Mode != fleet.ModeAct {
+	if !p.Select.Matches(h.Labels) || now.Sub(h.Heard) > offlineVoter || h.Mode != fleet.ModeAct || h.Pause != nil {
 		return
 	}
 	if decided := s.Decided(h.ID); decided != nil {

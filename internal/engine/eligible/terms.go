@@ -80,6 +80,9 @@ func (e *Terms) Offer(h *inventory.HostStatus, now time.Time) (*Task, *Blocker) 
 	if by := e.Rollout.Policy.Fix.SparedBy(h.Labels); by != "" {
 		return nil, has("is left to policy " + by + ", whose safeguards this fix lacks").block
 	}
+	if b := Paused(h); b != nil {
+		return nil, b
+	}
 	if h.Report.Boot == "" {
 		return nil, Blocked(KindSilent, "the agent sends its first report", "has not reported yet")
 	}

@@ -65,7 +65,7 @@ func DebtOf(s *state.State, v *inventory.Inventory, id fleet.HostID) RebootDebt 
 
 // DebtOverdue reports whether DebtOf is overdue, and is much faster. decided may be nil.
 func DebtOverdue(s *state.State, v *inventory.Inventory, seen *inventory.HostStatus, decided *state.Host, now time.Time) bool {
-	if decided == nil || decided.Debt == nil {
+	if decided == nil || decided.Debt == nil || seen.Pause != nil {
 		return false
 	}
 	if due := s.RebootDue(decided); !due.IsZero() {

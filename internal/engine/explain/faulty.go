@@ -11,6 +11,8 @@ import (
 // Faulty reports whether a host requires an operator even if it lacks no fix.
 func Faulty(s *state.State, v *inventory.Inventory, h *inventory.HostStatus, now time.Time) bool {
 	switch d := s.Decided(h.ID); {
+	case h.Pause != nil:
+		return false
 	case h.Shared, gate.Harmed(h.Report):
 		return true
 	case d == nil:

@@ -184,6 +184,8 @@ func cannotBoot(s *state.State, r *rollout.Rollout, seen *inventory.HostStatus, 
 		return "offline"
 	case b != nil:
 		return b.Reason
+	case seen.Pause != nil:
+		return "paused by an operator"
 	case seen.Report.Blind != "":
 		return "the agent cannot detect crashes"
 	case eligible.Quarantined(s, seen.ID) != nil:

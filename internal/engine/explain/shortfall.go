@@ -9,6 +9,7 @@ import (
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/engine/state"
 	"github.com/afloat-project/afloat/internal/engine/tally"
+	"github.com/afloat-project/afloat/internal/model/bundle"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -37,7 +38,8 @@ func ShortfallsAmong(s *state.State, v *index.View, wanted func(*rollout.Rollout
 		}
 		if c := coverageAmong(counted, t, r); len(c.Lacks) > 0 {
 			repeated := slices.ContainsFunc(active[i+1:], func(later *rollout.Rollout) bool { return later.SameChange(r) && sameHosts(later, r) })
-			out = append(out, Shortfall{r.ID, r.Policy.Target, c, !bringsFixes(r) && !repeated && leftBehind(r.Result, c)})
+			unreported := !bringsFixes(r) || keepsOlderPatch(v, r, c)
+			out = append(out, Shortfall{r.ID, r.Policy.Target, c, unreported && !repeated && leftBehind(r.Result, c)})
 		}
 	}
 	return out
@@ -60,6 +62,31 @@ func sameHosts(later, r *rollout.Rollout) bool {
 func bringsFixes(r *rollout.Rollout) bool {
 	t := r.Policy.Target
 	return t.Freezes() || t.LivePatches() || r.PaysDebt() || r.Feed != nil || t.PerHost() && t.Name != wire.Always
+}
+
+// keepsOlderPatch reports whether a host that lacks a rollout's live patch runs another one for the same CVEs.
+// It then has no need, although the newer patch may repair the older one.
+func keepsOlderPatch(v *index.View, r *rollout.Rollout, c tally.Tally) bool {
+	if r.Policy.Target.Action != policy.Live || r.Policy.Target.CVE || r.Feed != nil {
+		return false
+	}
+	for _, l := range c.Lacks {
+		for _, id := range l.Hosts {
+			h := v.Host(id)
+			if h == nil || h.Pause != nil {
+				continue
+			}
+			_, runs := v.InEffect(h.Report)
+			replaces := func(d bundle.Digest) bool {
+				target := v.Catalog[d].Manifest
+				return len(runs.CVEs) > 0 && target.Kernel == runs.Kernel && bundle.FixesAll(runs.CVEs, target.CVEs)
+			}
+			if slices.ContainsFunc(r.Bundles, replaces) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // leftBehind reports whether a host that lacked the target in the result still does.

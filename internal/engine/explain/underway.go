@@ -136,7 +136,7 @@ func waitsToGoBack(t *index.Moment, r *rollout.Rollout, h *state.Host, seen *inv
 	i, _ := t.Inventory.Place(seen.ID)
 	switch broken := brokenByRevert(t, r); {
 	case h.SkipsRevert(r):
-		return coded(reason.RevertFailed, eligible.KindFailed, `you run "afloat host release"`, "%s", h.FailedRevert.Reason)
+		return coded(reason.RevertFailed, eligible.KindFailed, `you run "afloat host release `+seen.Handle()+`"`, "%s", h.FailedRevert.Reason)
 	case !index.Guards(t.State, r, seen, h):
 	case r.Back.Paused != "":
 		return coded(reason.RolloutPaused, eligible.KindHold, "you resume the rollout", "the revert is paused %s", r.Back.Paused)

@@ -17,6 +17,8 @@ type HostStatus struct {
 	Name   string
 	Labels fleet.Labels
 	Mode   fleet.Mode // that the server raises it to
+	// Pause is nil unless an operator has paused the host. It is replaced, never changed.
+	Pause *fleet.Pause
 	// Ephemeral is set by the host's join token. Such a host may vanish at any time, which is no crash.
 	Ephemeral bool
 	// Shared is set while several machines use its identity: see Machines.
@@ -60,6 +62,9 @@ type HostStatus struct {
 	// the other fields share few cache lines.
 	Report wire.Report
 }
+
+// Handle returns a word that stands for the host in a command: its name, or its ID if a shell or a selector would misread that.
+func (h *HostStatus) Handle() string { return fleet.Handle(h.Name, string(h.ID)) }
 
 // Quiet says that nothing was heard of a host for the rollout's limit.
 func Quiet(r *rollout.Rollout, seen *HostStatus, now time.Time) bool {

@@ -159,6 +159,13 @@ func (v *Inventory) Enrol(id fleet.HostID, name string, labels fleet.Labels, mod
 	h.Name, h.Labels, h.Mode, h.Replaces = name, labels, mode, fleet.HostID(labels[LabelReplaces])
 }
 
+// SetPause pauses an enrolled host, or with nil ends its pause.
+func (v *Inventory) SetPause(h *HostStatus, pause *fleet.Pause) {
+	if h.Pause != nil || pause != nil {
+		h.Pause, v.news.Changed = pause, append(v.news.Changed, h)
+	}
+}
+
 // quiet is longer than a host that is well is ever not heard.
 const quiet = 2 * time.Minute
 

@@ -197,6 +197,8 @@ func Assess(s Situation) (all []Need, causes []Cause) {
 func (s *Situation) settle(n *Need) {
 	at := s.acceptanceOf(n)
 	switch {
+	case s.Pause != nil && at < 0 && s.Acting == "":
+		n.Course = Course{Accepted, s.pauseCause(), s.Pause.Until}
 	case n.State == Accepted && (at < 0 || !n.Exploited) || n.State == InProgress && !s.Offline && !s.Stopped:
 	case at >= 0:
 		a := s.Acceptances[at]

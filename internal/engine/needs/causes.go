@@ -60,7 +60,7 @@ func KindOf(code reason.Code) Kind {
 		return Skipped
 	case reason.PolicySuspended:
 		return Suspended
-	case reason.NeedAccepted:
+	case reason.NeedAccepted, reason.HostPaused:
 		return Tolerated
 	case reason.SecurityUpdateOverdue:
 		return Overdue
@@ -109,7 +109,7 @@ func (s *Situation) causes(intents map[string]intent) []Cause {
 	for i := range s.List.Updates {
 		if u := &s.List.Updates[i]; u.Installed != "" {
 			out[i] = s.cause(i, intents[sourceOf(u)], leftOut[u.Package])
-			out[i].Attention = out[i].Attention && !s.Offline
+			out[i].Attention = out[i].Attention && !s.Offline && s.Pause == nil
 		}
 	}
 	return out
@@ -151,6 +151,10 @@ func (s *Situation) cause(i int, want intent, leftOut *packages.LeftOut) Cause {
 	return s.unpromoted(i, want)
 }
 
+func (h *Host) pauseCause() Cause {
+	return Cause{Code: reason.HostPaused, Detail: "the host is paused by " + h.Pause.By + ": " + h.Pause.Reason}
+}
+
 func (h *Host) asideCause() Cause {
 	return Cause{Code: reason.HostSetAside, Detail: cmp.Or(h.Aside.Reason, string(h.Aside.Code)), Rollout: h.Aside.Rollout, Attention: true}
 }
@@ -159,7 +163,7 @@ func (h *Host) asideCause() Cause {
 // whether any update has a cause.
 func (s *Situation) HostCause(explained bool) Cause {
 	switch {
-	case s.Offline:
+	case s.Offline, s.Pause != nil:
 	case s.Unable.Code == reason.UnsupportedAction && slices.ContainsFunc(s.Policies, (*Policy).Runs):
 		return s.Unable // its agent does not refresh the package lists
 	case s.Aside != nil && s.SameList && !s.Aside.Retry.IsZero() && !explained:

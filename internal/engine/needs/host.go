@@ -37,6 +37,8 @@ type Host struct {
 	Offline bool
 	// Unwilling is why it takes no change at all, and Unable why it takes no updates, if that is so.
 	Unwilling, Unable Cause
+	// Pause is nil unless an operator has paused it.
+	Pause *fleet.Pause
 	// Keyless is set if it trusts no publisher.
 	Keyless   bool
 	NoReboots bool
@@ -72,6 +74,8 @@ type Host struct {
 	// Scopes are those of the local blocks that bind it.
 	Scopes state.ScopeSet
 	Peers  peers.Group
+	// FailsQuorum is set if it is in a stored quorum, and fails its health checks between changes.
+	FailsQuorum bool
 	// Trouble is zero unless it has a lasting symptom after its updates.
 	Trouble Concern
 }
@@ -79,7 +83,7 @@ type Host struct {
 // Alike reports whether two hosts differ in nothing but Lacking and Joined.
 func (h *Host) Alike(o *Host) bool {
 	return h.Unknown == o.Unknown && h.Kernel == o.Kernel && h.Acting == o.Acting && h.Offline == o.Offline && h.PartialFix == o.PartialFix && h.OwnPatch == o.OwnPatch &&
-		h.Unwilling == o.Unwilling && h.Unable == o.Unable && h.Keyless == o.Keyless && h.NoReboots == o.NoReboots &&
+		h.Pause == o.Pause && h.FailsQuorum == o.FailsQuorum && h.Unwilling == o.Unwilling && h.Unable == o.Unable && h.Keyless == o.Keyless && h.NoReboots == o.NoReboots &&
 		h.Aside == o.Aside && h.SameList == o.SameList && h.PolicyChecks == o.PolicyChecks && h.Scopes == o.Scopes && h.Peers == o.Peers && h.Trouble == o.Trouble && h.IgnoresRestarts == o.IgnoresRestarts &&
 		h.Installed == o.Installed && h.AwaitsInstalled == o.AwaitsInstalled && h.ListsBehind == o.ListsBehind && h.Release == o.Release && h.SupportEnd.Equal(o.SupportEnd) && slices.Equal(h.Updaters, o.Updaters) &&
 		slices.Equal(h.Rollouts, o.Rollouts) && slices.Equal(h.Offers, o.Offers) && slices.Equal(h.Rejected, o.Rejected) &&
@@ -92,7 +96,7 @@ func (h *Host) Alike(o *Host) bool {
 // HostOf copies the situation of a host. Call it in the event loop.
 func (f *Fleet) HostOf(s *state.State, v *inventory.Inventory, h *inventory.HostStatus, lacks history.Lacking) Host {
 	r := &h.Report
-	out := Host{Lacking: lacks, Unknown: UnknownOf(v, h, f.Now), Kernel: r.Kernel, Joined: joined(v, h, f.Now), Offline: h.Offline(f.Now),
+	out := Host{Lacking: lacks, Unknown: UnknownOf(v, h, f.Now), Kernel: r.Kernel, Joined: joined(v, h, f.Now), Offline: h.Offline(f.Now), Pause: h.Pause,
 		NoReboots: !slices.Contains(r.Abilities, wire.ActionReboot), LeftOut: r.Updates.LeftOut, PolicyChecks: r.PolicyChecks, Scopes: f.Blocks.Local.ScopesOf(h.Labels)}
 	if f.spares { // otherwise hosts of all groups share their evaluation
 		out.Peers = h.Peers
@@ -108,6 +112,7 @@ func (f *Fleet) HostOf(s *state.State, v *inventory.Inventory, h *inventory.Host
 			out.OwnPatch = runs
 		}
 	}
+	out.FailsQuorum = !h.SaysOut() && h.Failure(s.Limits(), f.Now) == inventory.ChecksFail
 	out.IgnoresRestarts = eligible.IgnoresRestartRules(r)
 	out.Installed, out.AwaitsInstalled = v.Updates.Installed(r.Updates.InstalledDigest), v.Updates.AwaitsInstalled(&r.Updates)
 	out.ListsBehind = out.Installed != nil && r.Updates.Refreshes && f.Advisories.NewerThan(out.Installed.Platform, time.Unix(r.Updates.ListsAt, 0))

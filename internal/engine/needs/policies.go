@@ -105,7 +105,7 @@ func (all Policies) Parse() (out []*Policy) {
 			p.frozen = all.frozen[p.Name]
 		}
 		if !stored.Requested {
-			p.Next = stored.NextRun(p.Schedule)
+			p.Next = p.RunAt(stored.NextRun(p.Schedule))
 		}
 		if last := stored.Outcome; last.Kind == state.Stuck {
 			p.Halt = Cause{Code: reason.PolicyStuck, Detail: "policy " + p.Name + " is stuck: " + last.Reason, Policy: p.Name}
@@ -145,7 +145,7 @@ func (p *Policy) course(ripe, now time.Time) Course {
 	case p.Schedule.Continuous():
 		next = ripe
 	default:
-		next = p.Schedule.Next(ripe.Add(-time.Second))
+		next = p.RunAt(p.Schedule.Next(ripe.Add(-time.Second)))
 	}
 	return Course{Scheduled, Cause{Detail: "policy " + p.Name + " will take it", Policy: p.Name}, next}
 }

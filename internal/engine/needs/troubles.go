@@ -64,6 +64,14 @@ func (s *Situation) troubleConcerns() []Concern {
 	return []Concern{s.Trouble}
 }
 
+// quorumConcerns leaves a failure after an update to troubleConcerns.
+func (s *Situation) quorumConcerns() []Concern {
+	if !s.FailsQuorum || s.Trouble.Code != "" {
+		return nil
+	}
+	return []Concern{{Code: reason.QuorumMemberDown, Detail: "its health checks fail, so its quorum counts it as down, and may keep the other members from their changes; repair it"}}
+}
+
 // BlockOf returns the block that keeps a package of an update from the host, and whether there is one.
 func (s *Situation) BlockOf(release packages.Release, p packages.Package) (state.Bad, bool) {
 	return s.Blocks.Binding(s.Peers).On(s.Scopes, release, p)

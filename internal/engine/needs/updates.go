@@ -143,7 +143,7 @@ func (s *Situation) ripe(i int, p *Policy) time.Time {
 func (s *Situation) markCauses(n *Need, causes []Cause) {
 	for _, i := range n.Updates {
 		switch c := &causes[i]; {
-		case n.Code == reason.NeedAccepted:
+		case KindOf(n.Code) == Tolerated:
 			*c = n.Cause
 		case n.Overdue && c.Code == "" && s.Security[i] && !s.Offline:
 			*c = Cause{Code: reason.SecurityUpdateOverdue, Detail: n.Detail}

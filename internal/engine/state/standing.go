@@ -32,6 +32,8 @@ type StoredPolicy struct {
 	Requester Actor `json:"requester,omitzero"`
 	// Handled is the moment up to which all scheduled times have been dealt with.
 	Handled time.Time `json:"handled"`
+	// Skipped is the scheduled time of the last run that an operator has skipped.
+	Skipped time.Time `json:"skipped,omitzero"`
 	// Announced is the scheduled time that was announced last.
 	Announced time.Time `json:"announced,omitzero"`
 	// Owed is the last scheduled time, while the versions that packages.from proves for it are late.
@@ -66,6 +68,7 @@ type Kind string
 const (
 	PolicyApply   Kind = "apply"
 	PolicyRun     Kind = "run"
+	PolicySkip    Kind = "skip"
 	PolicySuspend Kind = "suspend"
 	PolicyResume  Kind = "resume"
 	PolicyDelete  Kind = "delete"
@@ -106,13 +109,13 @@ type PolicyChange struct {
 	Text string `json:"text,omitempty"`
 	// Limited is that of StoredPolicy, for Apply.
 	Limited bool `json:"limited,omitempty"`
-	// Due is Policy.Requested after Apply. For Stuck it means that the run is still retried.
+	// Due is Policy.Requested after Apply. For Stuck it means that the run is still retried, and for PolicySkip that the run was waiting to start.
 	Due    bool        `json:"due,omitempty"`
 	Code   reason.Code `json:"code,omitempty"`
 	Reason string      `json:"reason,omitempty"`
 	// Queued is that of Outcome, for Blocked.
 	Queued bool `json:"queued,omitempty"`
-	// Scheduled is StoredPolicy.Announced for Announced, and StoredPolicy.Owed for an outcome.
+	// Scheduled is StoredPolicy.Announced for Announced, StoredPolicy.Skipped for PolicySkip, and StoredPolicy.Owed for an outcome.
 	Scheduled time.Time `json:"scheduled,omitzero"`
 	// Retry is StoredPolicy.Retry, for an outcome.
 	Retry time.Time `json:"retry,omitzero"`
@@ -139,7 +142,12 @@ func (p *StoredPolicy) NextRun(schedule policy.Schedule) time.Time {
 	if !p.Retry.IsZero() && p.Retry.Equal(schedule.Retry(p.Handled)) {
 		return p.Retry
 	}
-	return schedule.Next(p.Handled)
+	return p.ScheduledAfter(schedule, p.Handled)
+}
+
+// ScheduledAfter returns the first scheduled time after t that is not skipped, or the zero time.
+func (p *StoredPolicy) ScheduledAfter(schedule policy.Schedule, t time.Time) time.Time {
+	return schedule.Next(Later(t, p.Skipped))
 }
 
 // Policies are the stored policies by name.
@@ -173,8 +181,16 @@ func (all Policies) Change(c PolicyChange, who Actor, rollout string) error {
 		p.Requested, p.Requester, p.Outcome = true, who, PolicyOutcome{}
 	case PolicySuspend:
 		p.Suspended, p.Outcome = c.Reason, PolicyOutcome{}
-	case PolicyResume: // times that passed meanwhile are skipped
-		p.Suspended, p.Handled = "", c.At
+	case PolicySkip:
+		if c.Due {
+			p.Requested, p.Handled, p.Outcome = false, c.At, PolicyOutcome{}
+		}
+		p.Skipped, p.Owed, p.Retry = c.Scheduled, time.Time{}, time.Time{}
+	case PolicyResume:
+		if p.Suspended != "" { // times that passed meanwhile are skipped
+			p.Handled = c.At
+		}
+		p.Suspended, p.Skipped = "", time.Time{}
 	case Surveyed:
 		p.setOpen(c.Open, c.At)
 	case PolicyDelete:

@@ -358,6 +358,9 @@ func Brief(b *eligible.Blocker, h *inventory.HostStatus) string {
 	case eligible.KindSilent:
 		return "offline"
 	case eligible.KindObserve:
+		if b.Code == reason.HostPaused {
+			return "paused by an operator"
+		}
 		return "in observe mode"
 	case eligible.KindStopped:
 		return "stopped by the agent's stop file"

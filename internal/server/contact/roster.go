@@ -171,6 +171,7 @@ func (c *Roster) enrol(h *Host) {
 	c.inventory.Enrol(h.reg.Host, h.reg.Name, labels, h.reg.Mode)
 	h.status = c.inventory.Host(h.reg.Host)
 	h.status.Ephemeral, h.status.Joined = h.reg.Ephemeral > 0, h.reg.Joined
+	c.inventory.SetPause(h.status, h.reg.Pause)
 	if h.reg.Agentless() {
 		c.agentless[h.reg.Host] = h
 		c.speakFor(h)

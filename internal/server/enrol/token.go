@@ -60,6 +60,8 @@ type Registration struct {
 	Revoked time.Time `json:"revoked,omitzero"`
 	// RevokedBy says whether the host may return: see MayReturn.
 	RevokedBy Revoker `json:"revoked_by,omitempty"`
+	// Pause is nil unless an operator has paused the host.
+	Pause *fleet.Pause `json:"pause,omitempty"`
 	// Locked is since when a host without an agent has leave to reboot, zero if it has none.
 	Locked time.Time `json:"locked,omitzero"`
 }

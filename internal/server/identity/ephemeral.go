@@ -28,18 +28,21 @@ const (
 func (s *Manager) Run(ctx context.Context) {
 	for task.Sleep(ctx, sweepEvery) {
 		if err := s.SweepHosts(ctx); err != nil && ctx.Err() == nil {
-			s.log.Warn("cannot remove offline ephemeral hosts; retrying", "err", err)
+			s.log.Warn("cannot remove offline ephemeral hosts or end pauses; retrying", "err", err)
 		}
 	}
 }
 
-// SweepHosts records which hosts are offline, and removes the ephemeral ones whose time is up.
+// SweepHosts records which hosts are offline, removes the ephemeral ones whose time is up, and ends pauses.
 // The server does this by itself every few seconds of real time.
 func (s *Manager) SweepHosts(ctx context.Context) error {
 	s.sweeping.Lock()
 	defer s.sweeping.Unlock()
-	due, err := s.findDeparted(ctx)
+	due, resumed, err := s.findDue(ctx)
 	if err != nil {
+		return err
+	}
+	if err := s.endPauses(ctx, resumed); err != nil {
 		return err
 	}
 	for _, reg := range due {
@@ -60,12 +63,12 @@ func (s *Manager) SweepHosts(ctx context.Context) error {
 	return s.purgeRemoved(ctx)
 }
 
-// findDeparted returns the ephemeral hosts whose time is up. It returns none while the fleet has
+// findDue returns the ephemeral hosts whose time is up, and the hosts whose pause is over. None is due while the fleet has
 // permanent hosts and no host is online, because the server itself is then likely to be cut off.
-func (s *Manager) findDeparted(ctx context.Context) (due []enrol.Registration, err error) {
+func (s *Manager) findDue(ctx context.Context) (due []enrol.Registration, resumed []fleet.HostID, err error) {
 	ids, err := loop.Ask(ctx, s.loop.Reader, func(f *loop.Fleet) ([]fleet.HostID, error) { return f.Inventory.Hosts(), nil })
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	var permanent, online bool
 	for part := range slices.Chunk(ids, loop.HostsPerStep) {
@@ -77,6 +80,9 @@ func (s *Manager) findDeparted(ctx context.Context) (due []enrol.Registration, e
 					continue
 				}
 				f.Roster.NoteOffline(h, now)
+				if s.pauseIsOver(h.Registration()) {
+					resumed = append(resumed, id)
+				}
 				permanent = permanent || h.Registration().Ephemeral == 0 && h.HasReported()
 				online = online || h.SeenSinceLoad() && !h.Offline(now)
 				if h.Registration().Ephemeral > 0 && f.Hosts.OfflineFor(h, h.Registration().Ephemeral, now) {
@@ -85,13 +91,13 @@ func (s *Manager) findDeparted(ctx context.Context) (due []enrol.Registration, e
 			}
 		})
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
 	if permanent && !online {
-		return nil, nil
+		due = nil
 	}
-	return due, nil
+	return due, resumed, nil
 }
 
 // purgeRemoved deletes the records of ephemeral hosts that were removed long ago.

@@ -47,6 +47,7 @@ func (c *policyCheck) examine(ctx context.Context, shard plan.Name) error {
 		func() []string { return explain.PatchSetNotes(s, v, p, c.Now) },
 		func() []string { return explain.VendorNotes(s, v, p, c.Now) },
 		func() []string { return explain.FeedNotes(s, v, p, c.Now) },
+		func() []string { return explain.PassedExclusions(s, v, p, c.Now) },
 		func() (warnings []string) { out.Packages, warnings = view.Packages(s, v, p, c.Now); return warnings },
 		func() []string {
 			services, warnings := explain.Services(s, v, p, c.Now)

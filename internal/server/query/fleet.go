@@ -21,6 +21,9 @@ import (
 
 func summaryOf(f *loop.Fleet, h *contact.Host, now time.Time) view.SummaryHost {
 	offline := h.Offline(now)
+	if h.Status().Pause != nil { // its troubles wait for the end of the pause
+		return view.SummaryHost{ID: string(h.ID()), Name: h.Name(), Kernel: h.Status().Report.Kernel.Release, Live: cmp.Or(liveOn(f, h), "none"), Paused: true}
+	}
 	return view.SummaryHost{ID: string(h.ID()), Name: h.Name(), Kernel: h.Status().Report.Kernel.Release, Live: cmp.Or(liveOn(f, h), "none"), Decided: f.State.Decided(h.ID()),
 		Observing: h.Observing(),
 		Offline:   offline && h.Registration().Ephemeral == 0, Harmed: gate.Harmed(h.Status().Report), CannotReturn: explain.CannotReturn(&h.Status().Report) && !offline}

@@ -39,6 +39,9 @@ func (s *Service) Hosts(ctx context.Context, sel fleet.Selector) ([]api.Host, er
 func (s *Service) show(f *loop.Fleet, h *contact.Host, at clock.Reading) api.Host {
 	out := api.Host{ID: string(h.ID()), Name: h.Name(), Labels: contact.LabelsOf(h.Registration(), s.shard), Mode: api.Mode(h.Registration().Mode), Joined: h.Registration().Joined,
 		Seen: at.Shown(h.Seen()), Silent: h.Offline(at.Now), Revoked: h.Registration().Revoked, LockedSince: h.Registration().Locked, EphemeralSeconds: int64(h.Registration().Ephemeral / time.Second)}
+	if p := h.Registration().Pause; p != nil {
+		out.Pause = new(api.HostPause(*p))
+	}
 	out.TimedOut = h.Registration().TimedOut()
 	if since := f.Hosts.SharedSince(h.ID()); !since.IsZero() {
 		out.SharedSince = at.Shown(since)

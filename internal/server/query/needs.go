@@ -17,6 +17,7 @@ func (s *Service) Needs(ctx context.Context, sel fleet.Selector) (*standing.Snap
 		expected = s.edge.Enrolled()
 	}
 	snapshot := s.newNeeds(expected)
+	snapshot.Select = sel.String()
 	err := s.loop.WithIndex(nil).WalkParts(ctx, func(f *loop.Fleet, hosts []fleet.HostID) {
 		now := s.clock.Now()
 		snapshot.BeginPart(f.State, f.Index, hosts, now)

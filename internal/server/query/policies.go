@@ -37,7 +37,7 @@ func (s *Service) StoredPolicies(ctx context.Context, wanted func(name string) b
 	}
 	out := []api.StoredPolicy{}
 	for _, name := range slices.Sorted(maps.Keys(all)) { // parsed here, because hosts wait for the event loop
-		p := describePolicy(name, all[name].StoredPolicy, all[name].run != "")
+		p := describePolicy(name, all[name].StoredPolicy, all[name].run != "", s.clock.Wall())
 		if p.State == api.PolicyRunning {
 			p.RunState = all[name].run
 		}
@@ -47,16 +47,20 @@ func (s *Service) StoredPolicies(ctx context.Context, wanted func(name string) b
 	return out, nil
 }
 
-func describePolicy(name string, p state.StoredPolicy, active bool) api.StoredPolicy {
+func describePolicy(name string, p state.StoredPolicy, active bool, wall time.Time) api.StoredPolicy {
 	out := api.StoredPolicy{Name: name, Policy: p.Text, By: p.By, KeyID: enrol.KeyOf(p.By), Applied: p.Applied, Rollout: p.Rollout, State: api.PolicyIdle,
 		Revision: state.Revision(p.Text), ApprovedBy: p.Approver.By, Reason: p.Outcome.Reason, Code: string(p.Outcome.Code), Since: p.Outcome.At}
 	if parsed, err := command.ParseStored(p.Text); err == nil { // otherwise the outcome has the error
-		out.Target, out.Schedule, out.Next = parsed.Target.String(), parsed.Schedule.String(), p.NextRun(parsed.Schedule).UTC()
+		next := p.NextRun(parsed.Schedule)
+		out.Target, out.Schedule, out.Next = parsed.Target.String(), parsed.Schedule.String(), parsed.RunAt(next).UTC()
 		if p.Suspended == "" {
-			out.NextRuns = parsed.Schedule.Upcoming(p.Handled)
-			if runs := out.NextRuns; len(runs) > 0 && out.Next.Before(runs[0]) { // a retry
-				out.NextRuns = append([]time.Time{out.Next.In(runs[0].Location())}, runs[:len(runs)-1]...)
-			}
+			out.NextRuns = parsed.Runs(next)
+		}
+		if !out.Next.Equal(next) && p.Suspended == "" {
+			out.MovedFrom = next.UTC()
+		}
+		if p.Skipped.After(wall) {
+			out.Skips = p.Skipped
 		}
 		if !p.Owed.IsZero() && !p.Owed.After(p.Handled) {
 			out.AwaitsProof = parsed.Packages.From

@@ -86,9 +86,9 @@ func (p *planner) choose(h *host, own guards) choice {
 	case aUnit:
 		return p.forUnit(h, own)
 	case allReboots:
-		if h.Report.Pending.NeedsReboot() {
-			return p.reboot(h, own, choice{method: byReboot})
-		}
+		return p.forReboot(h, own)
+	case manyUpdates:
+		return p.forUpdates(h, own)
 	case allRestarts:
 		return p.renew(h, own, func(*restart.Service) bool { return true })
 	case anAdvisory:
@@ -228,6 +228,15 @@ func (p *planner) unoffered(h *host) choice {
 }
 
 func (p *planner) update(h *host, own guards, updates []*packages.Update) choice {
+	c := p.install(h, own, updates)
+	if c.method == byKernelUpdate {
+		return p.reboot(h, own, c)
+	}
+	return c
+}
+
+// install returns how a host gets some updates, or the obstacle if it can get none of them.
+func (p *planner) install(h *host, own guards, updates []*packages.Update) choice {
 	var c, obstacle choice
 	var overruled []string
 	blocks := p.blocks.Except(func(_ packages.Release, bad state.Bad) bool { // a fix is the next run of a suspect
@@ -240,7 +249,7 @@ func (p *planner) update(h *host, own guards, updates []*packages.Update) choice
 		case hasOwn:
 			obstacle = unable(failed.Code, `%s has failed on the host, which has blocked it; to try again, run "%s" there`, failed.Release, eligible.UnblockOnHost(failed.Release))
 		case u.Held:
-			obstacle = unable(reason.PackageHeld, "the host holds %s", u.Name)
+			obstacle = unable(reason.PackageHeld, "%s is pinned on the host", u.Name)
 		case by != nil:
 			obstacle = unable(reason.PackageExcluded, "policy %s excludes %s", by.Name, u.Release().Source())
 		case isBlocked:
@@ -253,14 +262,10 @@ func (p *planner) update(h *host, own guards, updates []*packages.Update) choice
 		overruled = appendNew(overruled, patterns...)
 	}
 	c.overruled = strings.Join(overruled, ",")
-	switch c.method {
-	case 0:
+	if c.method == 0 {
 		return obstacle
-	case byKernelUpdate:
-		return p.reboot(h, own, c)
-	default:
-		return c
 	}
+	return c
 }
 
 // reboot returns c, unless a reboot would stop an exempt service that nothing takes out of rotation. An

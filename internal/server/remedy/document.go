@@ -119,7 +119,9 @@ func (p *planner) target(s *step) *syntax.Node {
 		return mapping(string(policy.Reboot), wire.Always)
 	default:
 		options := policy.PackageOptions{Exclude: s.rules().Excluded}
-		names := slices.DeleteFunc(slices.Clone(p.subject.targets), func(name string) bool { return !packages.IsAdvisoryID(name) && options.Excludes(name) })
+		names := slices.DeleteFunc(slices.Clone(p.subject.targets), func(name string) bool {
+			return p.subject.kind != manyUpdates && !packages.IsAdvisoryID(name) && options.Excludes(name)
+		})
 		return put(mapping(), string(policy.Packages), scalars(names))
 	}
 }

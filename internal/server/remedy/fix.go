@@ -29,6 +29,9 @@ type Request struct {
 	Emergency bool
 	LiveOnly  bool
 	Reason    string
+	Boot      string
+	// Only has the hosts that new rollouts may take. It is nil for all.
+	Only map[fleet.HostID]bool
 }
 
 // Preview is what the server expects of the start of a policy.
@@ -72,6 +75,8 @@ type planner struct {
 	compared map[software]choice
 	// open caches the CVEs of an advisory that each kernel has.
 	open map[kernel.ID][]string
+	// leftOut are the updates of a broad subject that a host does not get.
+	leftOut map[*packages.Update]bool
 	// doubtful are the hosts that have the fix, and services with old code from an unknown package.
 	doubtful api.HostSample
 	// shielded are those that only a shield protects.
@@ -96,7 +101,7 @@ func Fix(f Fleet, req Request, preview Previewer) (api.FixPlan, error) {
 
 func newPlanner(f Fleet, req Request, preview Previewer, canarySoak time.Duration) *planner {
 	return &planner{Fleet: f, Request: req, preview: preview, blocks: f.State.Blocks(), choices: map[*host]choice{}, picks: picks{},
-		compared: map[software]choice{}, open: map[kernel.ID][]string{}, busy: map[string]time.Duration{}, canaries: canaries{maxSoak: canarySoak, passes: map[trial]time.Duration{}}}
+		leftOut: map[*packages.Update]bool{}, compared: map[software]choice{}, open: map[kernel.ID][]string{}, busy: map[string]time.Duration{}, canaries: canaries{maxSoak: canarySoak, passes: map[trial]time.Duration{}}}
 }
 
 func (p *planner) plan() (none api.FixPlan, err error) {
@@ -164,6 +169,11 @@ func (p *planner) groupHosts() (groups []*group) {
 		case p.joinUnderway(h):
 		case c == choice{}:
 			p.out.Fine++
+		case p.Only != nil && !p.Only[h.ID]:
+			p.out.Others++
+			p.choices[h] = choice{code: reason.NotSelected}
+		case h.Pause != nil:
+			leave(&p.out.Left, h, reason.HostPaused, `paused by an operator; "afloat host resume" ends that`)
 		case c.unknown:
 			p.out.Unknown++
 			leave(&p.out.Left, h, c.code, c.why)
@@ -287,6 +297,9 @@ func (p *planner) change(s api.FixStep) string {
 	var sources, parts []string
 	for _, updates := range p.subject.pending {
 		for _, u := range updates {
+			if p.leftOut[u] {
+				continue
+			}
 			sources = appendNew(sources, u.Release().Source())
 		}
 	}

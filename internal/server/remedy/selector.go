@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
 	"github.com/afloat-project/afloat/internal/model/fleet"
@@ -58,7 +57,7 @@ func negate(t fleet.Term) fleet.Term {
 // A selector is how JSON, budgets and local blocks name a rollout's hosts, so it must be exact for the present ones.
 func (p *planner) split(g *group) (steps []*step) {
 	s := step{group: *g, terms: p.Select.Terms()}
-	if g.method == byLivePatch && p.subject.kind != anAdvisory { // for an advisory, other hosts would get the remedy of only one CVE
+	if g.method == byLivePatch && p.subject.kind != anAdvisory && p.out.Others == 0 { // for an advisory, other hosts would get the remedy of only one CVE
 		return []*step{&s}
 	}
 	for _, x := range g.guards {
@@ -141,15 +140,13 @@ func (p *planner) listKey() string {
 	seen := map[string]bool{}
 	for _, h := range p.hosts {
 		name := h.Labels[nameLabel]
-		if seen[name] || !plainName().MatchString(name) {
+		if seen[name] || !fleet.PlainName(name) {
 			return idLabel
 		}
 		seen[name] = true
 	}
 	return nameLabel
 }
-
-var plainName = lazy.Regexp(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?$`)
 
 func listOf(key string, hosts []*host) fleet.Term {
 	t := fleet.Term{Key: key, Op: fleet.OpIn}

@@ -31,6 +31,7 @@ const (
 	aLivePatch
 	aVendor
 	aUnit
+	manyUpdates
 	allReboots
 	allRestarts
 )
@@ -98,6 +99,8 @@ func (f Fleet) identify(name string, hosts []*host) (*subject, error) {
 		return nil, &Error{reason.InvalidRequest, fmt.Sprintf("cannot fix %q: expected a security advisory such as DSA-5724-1, USN-6859-1, RHSA-2024:4312 or CVE-2024-6387", name), listHint}
 	case packages.IsAdvisoryID(s.name):
 		return s, f.identifyAdvisory(s, hosts)
+	case s.name == policy.SecurityUpdates, s.name == policy.AllUpdates:
+		f.identifyUpdates(s, hosts)
 	case s.name == string(api.NeedReboot):
 		s.kind = allReboots
 	case s.name == string(api.NeedRestart):

@@ -13,12 +13,17 @@ import (
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/needs"
 	"github.com/afloat-project/afloat/internal/engine/state"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/packages"
 	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/server/attention"
 )
 
 // maxItems is how many alerts one kind of cause may have. Hosts can invent any number of codes.
 const maxItems = 10
+
+// An alert offers to accept at most maxAccepts packages, with acceptFlags.
+const maxAccepts, acceptFlags = 3, " --until 30d --reason WHY"
 
 // Summarize adds the counts of updates and needs to an overview. It also adds an alert for each cause that
 // requires an operator, unless the overview has one.
@@ -143,11 +148,16 @@ func (r *report) alertOf(o *obstacle) api.Alert {
 		a.Host, a.Rollout, a.Do = "", o.Rollout, r.evidence(o.Rollout)
 		a.Text = fmt.Sprintf("%s %s blocked %s: %s, needed on %s; %s", security, humanize.Plural(n, "is", "are"), state.Bad{Rollout: o.Rollout}.Origin(), updates, hosts, detail)
 		if !o.Retried {
-			a.Text += "; wait for a newer version, exclude it, or unblock it"
+			a.Text += "; wait for a newer version, exclude it, unblock it, or accept that the hosts lack it"
 		}
 		a.Step, a.Or = api.StepUnblock, []string{r.fleet.Blocks.AllowCommand(o.Rollout, slices.Collect(maps.Keys(o.releases))...)}
 		if a.Or[0] != state.AllowCommand(o.Rollout) { // a set that is blocked as a whole has no other name than its rollout
 			a.Subjects = a.Updates
+		}
+		for _, update := range a.Updates[:min(len(a.Updates), maxAccepts)] {
+			if source := packages.Release(update).Source(); !o.Retried {
+				a.Or = append(a.Or, attention.Command("afloat need accept", source, acceptFlags))
+			}
 		}
 	case needs.Failed:
 		a.Text = fmt.Sprintf("%s failed on %s: %s; %s", security, hosts, updates, detail)
@@ -197,7 +207,7 @@ func someHosts(hosts api.HostSample) string {
 // live patches none does, and a host without a package manager matters only to a policy that selects it.
 func (r *report) listFault(i int) bool {
 	u, g := &r.hosts[i].Unknown, r.groupOf[i]
-	if !u.Lasting || needs.IsConcern(u.Code) || g.HostCause(true).Code == reason.UnsupportedAction {
+	if !u.Lasting || g.Pause != nil || needs.IsConcern(u.Code) || g.HostCause(true).Code == reason.UnsupportedAction {
 		return false
 	}
 	return u.Reported && (r.inUse || r.hasPolicies) || slices.ContainsFunc(g.Policies, (*needs.Policy).Runs)
@@ -242,6 +252,9 @@ func (r *report) unknownLists() (alerts []api.Alert) {
 func (s *Snapshot) Explain(e *api.Explanation) (causes []api.Cause) {
 	if len(s.hosts) == 0 {
 		return nil
+	}
+	if s.Select = "host=" + string(s.hosts[0].id); fleet.PlainName(s.hosts[0].labels["name"]) {
+		s.Select = "name=" + s.hosts[0].labels["name"]
 	}
 	r := s.evaluate(api.UpdateQuery{})
 	e.Host.Condition, e.Unknown, e.Needs = r.groups[0].condition(), s.hosts[0].Unknown.Detail, r.listNeeds(api.NeedQuery{})

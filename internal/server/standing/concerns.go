@@ -37,7 +37,7 @@ func (r *report) concerns() (alerts []api.Alert) {
 		a.Host, a.Text = a.Hosts.Names[0], someHosts(a.Hosts)+": "+c.Detail
 		a.Do = attention.Command("afloat host explain", a.Host, "")
 		if c.Code == reason.EndOfLife || c.Code == reason.EndOfLifeSoon || c.Code == reason.PackageEndOfLife {
-			a.Text, a.Or = a.Text+", or accept that", []string{attention.Command("afloat need accept", c.Name(), " --select HOSTS --until DATE --reason WHY")}
+			a.Text, a.Or = a.Text+", or accept that", []string{attention.Command("afloat need accept", c.Name(), acceptFlags)}
 		}
 		if c.Code == reason.RuleUpdateSymptom {
 			a.Rollout = c.Subject

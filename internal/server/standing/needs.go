@@ -195,8 +195,10 @@ func (r *report) nextStep(n *needs.Need, host string) string {
 	switch {
 	case n.Code == reason.NeedAccepted:
 		return "afloat need accepted"
+	case n.Code == reason.HostPaused:
+		return attention.Command("afloat host resume", host, "")
 	case n.Code == reason.FixNotOffered && n.AwaitsRefresh:
-		return "afloat host refresh --wait"
+		return "afloat host refresh --wait" + r.selectFlag()
 	case n.Code == reason.Stopped:
 		return "afloat resume --all"
 	case n.Code == reason.PolicySuspended:
@@ -210,7 +212,7 @@ func (r *report) nextStep(n *needs.Need, host string) string {
 	case n.State == needs.Uncovered && n.Fix == needs.Restart && n.Code != reason.NoPolicy:
 		return renewCommand(n, host)
 	case n.State == needs.Uncovered:
-		return attention.Command("afloat fix", n.Subject, "")
+		return r.fixCommand(uncoveredQuery(n.Subject))
 	}
 	return attention.Command("afloat host explain", host, "")
 }

@@ -64,6 +64,8 @@ type report struct {
 	groupOf     []*group // for each host
 	stuck       map[stuckUpdate]bool
 	hasPolicies bool
+	// courses has the entries of the needs by subject. fixFilter fills it when it is first needed.
+	courses map[string]map[entry]bool
 }
 
 // Totals are the counts behind the metrics.

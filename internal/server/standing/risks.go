@@ -76,6 +76,8 @@ func (r *report) collectUnder(keys func(*needs.Need) []string) (all []*item) {
 // blockedBy returns what identifies the alert about the cause of a blocked need.
 func blockedBy(n *needs.Need) needs.Cause {
 	switch {
+	case n.Code == reason.HostPaused:
+		return needs.Cause{Code: n.Code}
 	case n.State != needs.Stuck:
 		return needs.Cause{}
 	case n.Code == reason.RolloutHeld, n.Code == reason.RolloutPaused, n.Code == reason.BadTarget && n.Rollout != "":
@@ -133,7 +135,9 @@ func (r *report) exploited() (alerts []api.Alert) {
 		a.Subject, a.Lists.Needs.Subject = id, id
 		a.Subjects, a.Lists.Late = []string{id}, a.Subjects // its packages are named as if they were overdue
 		if it.fixable() {
-			a.Step, a.Do = api.StepFix, attention.Command("afloat fix", id, "")
+			a.Step, a.Do, a.Lists.Fix = api.StepFix, r.fixCommand(uncoveredQuery(id)), r.fixFilter(uncoveredQuery(id))
+		} else if it.gravest.Code == reason.HostPaused {
+			a.Text, a.Host, a.Do = a.Text+"; "+it.first+" is paused", it.first, r.nextStep(it.gravest, it.first)
 		} else if len(it.causes) == 1 {
 			c := slices.Collect(maps.Keys(it.causes))[0]
 			a.Lists.Cause = api.AlertCause{Code: string(c.Code), Rollout: c.Rollout, Policy: c.Policy}
@@ -215,7 +219,8 @@ func (r *report) addOverdue(alerts []api.Alert) []api.Alert {
 		a := it.alert(code, late+": "+state.FirstLine(n.Detail), fmt.Sprintf("afloat need list --overdue --kind %s --state %s", n.Fix, n.State))
 		a.Overdue, a.Lists.Needs = it.hosts, api.NeedQuery{Overdue: true, Kind: api.NeedKind(n.Fix), State: api.NeedState(n.State)}
 		if it.fixable() && n.State != needs.InProgress {
-			a.Step, a.Or = api.StepFix, []string{attention.Command("afloat fix", n.Subject, "")}
+			late := api.NeedQuery{Subject: n.Subject, State: api.NeedState(n.State), Overdue: true}
+			a.Step, a.Or, a.Lists.Fix = api.StepFix, []string{r.fixCommand(late)}, api.NeedQuery{State: late.State, Overdue: true}
 		}
 		own = append(own, a)
 	}

@@ -26,6 +26,9 @@ type Snapshot struct {
 	// Lacking returns what the history says that a host lacks.
 	Lacking func(fleet.HostID) history.Lacking
 
+	// Select is the selector of its hosts, to which next steps keep. It is "" for the whole fleet.
+	Select string
+
 	hosts      []host // in the order of their IDs
 	alike      dedup.Recent[needs.Host]
 	lists      []inventory.DatedList
@@ -77,7 +80,7 @@ func (s *Snapshot) Add(st *state.State, v *inventory.Inventory, ids []fleet.Host
 // begin copies what all hosts have in common, and makes room for the expected number of them.
 func (s *Snapshot) begin(st *state.State, v *inventory.Inventory, expected int, now time.Time) {
 	f := needs.FleetOf(st, v, now)
-	*s = Snapshot{Lacking: s.Lacking, hosts: slices.Grow(s.hosts, expected), advisories: f.Advisories, fleet: f, rollouts: map[string]bool{},
+	*s = Snapshot{Lacking: s.Lacking, Select: s.Select, hosts: slices.Grow(s.hosts, expected), advisories: f.Advisories, fleet: f, rollouts: map[string]bool{},
 		ahead: f.Ahead, now: now.Add(f.Ahead), indexes: map[string]int{}}
 	for _, id := range st.RolloutIDs {
 		s.rollouts[id] = true
@@ -140,7 +143,7 @@ func (s *Snapshot) shown(t time.Time) time.Time {
 // keys share one evaluation, and the texts of the first of them. sets numbers the sets of fixes.
 func (h *host) appendKey(key []byte, now time.Time, sets map[history.Needs]int) []byte {
 	key = binary.AppendVarint(key, int64(h.list))
-	for _, flag := range [...]bool{h.Offline, h.Faulty, h.Keyless, h.NoReboots, h.IgnoresRestarts, h.SameList, h.ListsBehind, h.AwaitsInstalled, h.Aside != nil && h.Aside.Retry.IsZero(), h.Pending.IsZero(), now.After(h.PendingDue())} {
+	for _, flag := range [...]bool{h.Offline, h.Faulty, h.FailsQuorum, h.Keyless, h.NoReboots, h.IgnoresRestarts, h.SameList, h.ListsBehind, h.AwaitsInstalled, h.Aside != nil && h.Aside.Retry.IsZero(), h.Pending.IsZero(), now.After(h.PendingDue())} {
 		if key = append(key, 0); flag {
 			key[len(key)-1] = 1
 		}
@@ -152,6 +155,9 @@ func (h *host) appendKey(key []byte, now time.Time, sets map[history.Needs]int) 
 	}
 	add(string(h.Unable.Code), string(h.Unwilling.Code), string(h.Unknown.Code), h.Acting, h.Kernel.Release, h.Kernel.Version, h.Kernel.BuildID)
 	add(h.installed, h.Release)
+	if h.Pause != nil {
+		add(h.Pause.String())
+	}
 	add(h.PartialFix, string(h.OwnPatch))
 	add(h.Updaters...)
 	for _, o := range h.Orphans {

@@ -1,7 +1,6 @@
 package view
 
 import (
-	"cmp"
 	"path"
 	"strings"
 
@@ -19,7 +18,11 @@ func NeedAdvice(n api.Need) string {
 	}
 	for _, e := range reason.All() {
 		if string(e.Code) == n.Code && e.Action != "None." && !strings.Contains(e.Action, explain) {
-			return strings.NewReplacer("`", `"`, "HOST", host, "UNIT", path.Base(n.Subject), "ROLLOUT", cmp.Or(n.Rollout, "ROLLOUT")).Replace(e.Action)
+			action := e.Action
+			if n.Rollout == "" { // the host has failed by itself
+				action = strings.ReplaceAll(action, "afloat rollout evidence ROLLOUT", "afloat host history HOST")
+			}
+			return strings.NewReplacer("`", `"`, "HOST", host, "UNIT", path.Base(n.Subject), "ROLLOUT", n.Rollout).Replace(action)
 		}
 	}
 	return ""

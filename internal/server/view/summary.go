@@ -21,8 +21,8 @@ const (
 
 // SummaryHost is what the overview needs to know about one host.
 type SummaryHost struct {
-	ID, Name, Kernel, Live     string
-	Observing, Offline, Harmed bool
+	ID, Name, Kernel, Live             string
+	Observing, Offline, Harmed, Paused bool
 	// CannotReturn is set if it is online and drained, and fails the checks for its return.
 	CannotReturn bool
 	// Decided is nil for a host that no rollout has taken.
@@ -41,6 +41,10 @@ func Summary(each func(add func(SummaryHost))) (f api.FleetSummary) {
 		live[h.Live]++
 		if h.Observing {
 			f.Observing++
+		}
+		if h.Paused {
+			names := firstNames(f.Paused.Names, h.Name)
+			f.Paused = api.HostSample{Count: f.Paused.Count + 1, Names: names[:min(len(names), maxSample)]}
 		}
 		if h.Offline {
 			list(reason.HostOffline, h.ID)

@@ -90,7 +90,7 @@ func (y *Survey) traitsOf(h *inventory.HostStatus) traits {
 	r := &h.Report
 	t := traits{kernel: r.Kernel, live: inventory.Loaded(*r), vendor: r.Vendor.Value().CVEs, shielded: strings.Join(r.Shield.Effective(), " "),
 		modules: r.Modules.Digest, upgrade: scope{policy.Kernel, r.Facts.OS, r.Facts.Release}, shields: r.Can(wire.ActionShield),
-		available: !h.QuietFor(policy.DefaultSilent, y.now) && r.Blind == "" && eligible.OwnerBlocks(h) == nil && eligible.Quarantined(y.s, h.ID) == nil}
+		available: !h.QuietFor(policy.DefaultSilent, y.now) && r.Blind == "" && eligible.OwnerBlocks(h) == nil && h.Pause == nil && eligible.Quarantined(y.s, h.ID) == nil}
 	if list := y.v.Updates.List(r.Updates.Digest); list != nil && r.Can(wire.ActionReboot) {
 		t.newest = list.Kernel
 	}

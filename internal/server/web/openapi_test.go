@@ -185,10 +185,12 @@ func exerciseRollouts(f fleetSite, ok func(string, any)) {
 		ok("GET /v1/"+path, nil)
 	}
 	ok("POST /v1/policies", `{"policy": "name: weekly\ntarget: {reboot: needed}\nschedule: Tue 09:00"}`)
-	for _, call := range []string{"GET /v1/policies", "GET /v1/policies/weekly", "GET /v1/policies/weekly/next-run", "POST /v1/policies/weekly/suspend", "POST /v1/policies/weekly/resume", "POST /v1/policies/weekly/stop",
+	for _, call := range []string{"GET /v1/policies", "GET /v1/policies/weekly", "GET /v1/policies/weekly/next-run", "POST /v1/policies/weekly/skip", "POST /v1/policies/weekly/suspend", "POST /v1/policies/weekly/resume", "POST /v1/policies/weekly/stop",
 		"POST /v1/policies/weekly/run", "POST /v1/policies/weekly/delete"} {
 		ok(call, nil)
 	}
+	ok("POST /v1/hosts/web1/pause", api.PauseHostRequest{Until: time.Now().Add(time.Hour), Reason: "load test"})
+	ok("POST /v1/hosts/web1/resume", nil)
 	ok("POST /v1/rollouts/r1/pause", nil)
 	ok("POST /v1/rollouts/r1/resume", nil)
 	ok("POST /v1/rollouts/do", `{"id": "r1", "verb": "pause"}`)

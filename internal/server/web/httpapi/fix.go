@@ -48,7 +48,7 @@ func (o *API) PlanFix(r *http.Request, who audit.Actor, req api.FixRequest) (non
 
 // planFix returns the whole policies, of which the caller may not read every part.
 func (o *API) planFix(r *http.Request, who audit.Actor, req api.FixRequest) (none api.FixPlan, err error) {
-	wanted := remedy.Request{Subject: req.Subject, Emergency: req.Emergency, LiveOnly: req.LiveOnly, Reason: strings.TrimSpace(req.Reason)}
+	wanted := remedy.Request{Subject: req.Subject, Emergency: req.Emergency, LiveOnly: req.LiveOnly, Reason: strings.TrimSpace(req.Reason), Boot: req.Boot}
 	if req.Within != "" {
 		if wanted.Within, err = humanize.ParseDuration(req.Within); err != nil || wanted.Within <= 0 {
 			return none, BadRequest(fmt.Errorf("within %.40q: expected a time such as 30m or 4h", req.Within))
@@ -64,6 +64,9 @@ func (o *API) planFix(r *http.Request, who audit.Actor, req api.FixRequest) (non
 	if wanted.Select, err = o.ownHosts(r, req.Select); err != nil {
 		return none, err
 	}
+	if wanted.Only, err = o.hostsInState(r, wanted.Select, req); err != nil {
+		return none, err
+	}
 	took, err := o.Took(r, who)
 	if err != nil {
 		return none, err
@@ -76,6 +79,21 @@ func (o *API) planFix(r *http.Request, who audit.Actor, req api.FixRequest) (non
 		p.Setbacks = slices.Compact(p.Setbacks)
 	}
 	return p, err
+}
+
+// hostsInState returns the hosts that a request's State and Overdue keep, or nil if it has neither.
+func (o *API) hostsInState(r *http.Request, hosts fleet.Selector, req api.FixRequest) (map[fleet.HostID]bool, error) {
+	if req.State == "" && !req.Overdue {
+		return nil, nil
+	}
+	if req.State != "" && !slices.Contains(api.NeedStates(), req.State) {
+		return nil, BadRequest(fmt.Errorf("state %.40q: expected one of %v", req.State, api.NeedStates()))
+	}
+	snapshot, err := o.server.Needs(r.Context(), hosts)
+	if err != nil {
+		return nil, err
+	}
+	return snapshot.HostsWith(api.NeedQuery{Subject: strings.TrimSpace(req.Subject), State: req.State, Overdue: req.Overdue}), nil
 }
 
 // StartFix starts the rollouts of a fix. Of two simultaneous requests, the engine refuses the second one's as duplicates.

@@ -98,6 +98,8 @@ func (o *API) routes() []route {
 		{"PATCH " + host + "/labels", Admin, fleetWide(with(o.patchLabels))},
 		{"POST " + host + "/revoke", Admin, fleetWide(withOptional(o.revokeHost))},
 		{"POST " + host + "/release", Operator, fleetWide(action("name", o.hostRelease))},
+		{"POST " + host + "/pause", Operator, scoped(with(o.PauseHost))},
+		{"POST " + host + "/resume", Operator, scoped(withOptional(o.ResumeHost))},
 		{"GET " + rollout, Viewer, scoped(plain(o.rolloutStatus))},
 		{"GET " + rollout + "/status", Viewer, scoped(plain(o.rolloutStatus))}, // for a rollout named "retired"
 		{"GET " + rollout + "/hosts", Viewer, scoped(paged(o.rolloutHosts, memberOrder))},
@@ -113,6 +115,7 @@ func (o *API) routes() []route {
 		{"GET " + stored, Viewer, scoped(plain(o.policy))},
 		{"GET " + stored + "/next-run", Viewer, scoped(plain(o.checkNextRun))},
 		{"POST " + stored + "/run", Operator, scoped(o.policyAction(state.PolicyRun))},
+		{"POST " + stored + "/skip", Operator, scoped(o.policyAction(state.PolicySkip))},
 		{"POST " + stored + "/suspend", Operator, scoped(o.policyAction(state.PolicySuspend))},
 		{"POST " + stored + "/resume", Operator, scoped(o.policyAction(state.PolicyResume))},
 		{"POST " + stored + "/approve", Operator, scoped(withOptional(o.ApprovePolicy))},

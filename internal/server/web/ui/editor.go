@@ -159,7 +159,7 @@ func (p *Pages) newPage(r *http.Request, _ audit.Actor) (any, error) {
 		query.Set("schedule", WeeklySchedule)
 	}
 	form := Prefill(query, kind, c.defaults())
-	if query.Get("schedule") != "" {
+	if query.Get("name") == "" || query.Get("schedule") != "" { // a rollout with a policy's name would count as its run
 		name, err := p.unusedName(r, form.Field("name").Value)
 		if err != nil {
 			return nil, err

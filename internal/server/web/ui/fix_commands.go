@@ -103,9 +103,32 @@ type fixNowView struct {
 	confirmation
 	Subject, Within string
 	Emergency       bool
+	// Host is the name of the host from whose page the user has come. The others are those of api.FixRequest.
+	Host, Boot string
+	State      api.NeedState
+	Overdue    bool
 	// Undecided is set if the user has confirmed without choosing a version that has had a setback.
 	Undecided bool
 	Plan      api.FixPlan
+}
+
+// Verb returns the name of the button that starts the fix.
+func (v fixNowView) Verb() string {
+	switch {
+	case v.Host == "":
+		return "Fix"
+	case v.Subject == string(api.NeedReboot):
+		return "Reboot"
+	}
+	return "Update"
+}
+
+// Back returns the page from which the user has come.
+func (v fixNowView) Back() string {
+	if v.Host != "" {
+		return "/hosts/" + url.PathEscape(v.Host)
+	}
+	return fixPath(v.Subject)
 }
 
 // Startable reports whether confirming would start a rollout.
@@ -130,9 +153,10 @@ func (v fixNowView) Setbacks() (versions []string) {
 
 // fixNow shows the plan of a fix, and starts it once the user has confirmed that plan.
 func (p *Pages) fixNow(w http.ResponseWriter, r *http.Request, s session) {
-	c, confirmed := readConfirmation(r, s, "within", "emergency")
+	c, confirmed := readConfirmation(r, s, "within", "emergency", "state", "overdue", "boot")
 	v := fixNowView{confirmation: c, Subject: entered(r, "subject"), Within: entered(r, "within"), Emergency: entered(r, "emergency") != ""}
-	req := api.FixRequest{Subject: v.Subject, Select: v.Select, Within: v.Within, Emergency: v.Emergency, Reason: v.Reason}
+	v.Host, v.Boot, v.State, v.Overdue = entered(r, "host"), entered(r, "boot"), api.NeedState(entered(r, "state")), entered(r, "overdue") != ""
+	req := api.FixRequest{Subject: v.Subject, Select: v.Select, Within: v.Within, Emergency: v.Emergency, Reason: v.Reason, Boot: v.Boot, State: v.State, Overdue: v.Overdue}
 	var err error
 	if !v.invalid() {
 		v.Plan, err = p.api.PlanFix(r, s.who, req)
@@ -146,6 +170,10 @@ func (p *Pages) fixNow(w http.ResponseWriter, r *http.Request, s session) {
 		var started []string
 		for _, step := range v.Plan.Steps {
 			started, v.Partial = append(started, step.Rollout), v.Partial || step.Rollout == ""
+		}
+		if err == nil && !v.Partial && v.Host != "" && len(started) == 1 {
+			http.Redirect(w, r, "/rollouts/"+started[0], http.StatusSeeOther)
+			return
 		}
 		if err == nil && !v.Partial {
 			showProgress(w, r, v.Plan.Subject, started)

@@ -36,11 +36,14 @@ func (p *Pages) fixesArea() area {
 		"needButtons":     needButtons,
 		"obstacleButtons": obstacleButtons,
 		"fixButtons":      func(subject, selector string) []button { return []button{fixButton(subject, selector)} },
-		"refreshButtons":  func(selector string) []button { return []button{refreshButton(selector)} },
-		"blockButtons":    blockButtons,
-		"blockHosts":      view.BlockHosts,
-		"blockVerdict":    view.BlockVerdict,
-		"kindName":        func(k api.NeedKind) string { return kindNames[k] },
+		"uncoveredButtons": func(subject string) []button {
+			return []button{filteredFixButton(subject, "", api.NeedQuery{State: api.NeedUncovered})}
+		},
+		"refreshButtons": func(selector string) []button { return []button{refreshButton(selector)} },
+		"blockButtons":   blockButtons,
+		"blockHosts":     view.BlockHosts,
+		"blockVerdict":   view.BlockVerdict,
+		"kindName":       func(k api.NeedKind) string { return kindNames[k] },
 	}}
 }
 

@@ -85,6 +85,8 @@ func hostNotices(e api.Explanation) (notices, remarks []hostNotice) {
 	for _, c := range e.Causes {
 		n := hostNotice{"", sentence(c.Text), readable(c.EndsWhen)}
 		switch reason.Code(c.Code) {
+		case reason.HostPaused: // it has its own notice
+			continue
 		case reason.NotSelected:
 			if e.Rollout == "" { // the normal state of a host
 				continue

@@ -168,7 +168,9 @@ func (v overviewView) OtherUncovered() []api.UncoveredFix {
 }
 
 func (v overviewView) offersFix(subject string) bool {
-	return slices.ContainsFunc(v.Items, func(i attentionItem) bool { return slices.Contains(i.Buttons, fixButton(subject, "")) })
+	uncovered := filteredFixButton(subject, "", api.NeedQuery{State: api.NeedUncovered})
+	offers := func(b button) bool { return b == fixButton(subject, "") || b == uncovered }
+	return slices.ContainsFunc(v.Items, func(i attentionItem) bool { return slices.ContainsFunc(i.Buttons, offers) })
 }
 
 // UsesLivePatches reports whether any host has one.

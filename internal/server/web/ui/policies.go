@@ -137,10 +137,10 @@ func (p *Pages) policyWithForecast(r *http.Request, who audit.Actor) (any, error
 	return v, nil
 }
 
-// commandPolicy runs, suspends, resumes or deletes a stored policy.
+// commandPolicy runs, skips, suspends, resumes or deletes a stored policy.
 func (p *Pages) commandPolicy(w http.ResponseWriter, r *http.Request, s session) {
 	name, kind := r.PathValue("name"), state.Kind(r.PathValue("verb"))
-	if !slices.Contains([]state.Kind{state.PolicyRun, state.PolicySuspend, state.PolicyResume, state.PolicyDelete}, kind) {
+	if !slices.Contains([]state.Kind{state.PolicyRun, state.PolicySkip, state.PolicySuspend, state.PolicyResume, state.PolicyDelete}, kind) {
 		p.notFound(w, r)
 		return
 	}

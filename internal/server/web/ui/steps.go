@@ -38,6 +38,16 @@ func fixButton(subject, selector string) button {
 	return button{Text: "Fix now", URL: address{path: "/fix"}.With("subject", subject, "select", selector), Of: subject}
 }
 
+// filteredFixButton is fixButton for the hosts that a filter's State and Overdue keep.
+func filteredFixButton(subject, selector string, filter api.NeedQuery) button {
+	b, overdue := fixButton(subject, selector), ""
+	if filter.Overdue {
+		overdue = "yes"
+	}
+	b.URL = address{path: "/fix"}.With("subject", subject, "select", selector, "state", string(filter.State), "overdue", overdue)
+	return b
+}
+
 func undoButton(name, selector string) button {
 	return button{Text: "Undo", URL: address{path: "/undo"}.With("package", name, "select", selector), Of: name}
 }
@@ -103,7 +113,7 @@ func alertButtons(a api.Alert) (all []button) {
 	}
 	switch a.Step {
 	case api.StepFix:
-		each(func(subject string) button { return fixButton(subject, "") })
+		each(func(subject string) button { return filteredFixButton(subject, "", a.Lists.Fix) })
 	case api.StepUndo:
 		each(func(subject string) button { return undoButton(subject, "") })
 	case api.StepUnblock:
@@ -146,6 +156,10 @@ var equivalents = []equivalent{
 	{"bundle allow", "Unblock", link{"View blocks", "/fixes#blocks"}},
 	{"need list", "the Fixes page", viewFixes},
 	{"host debt", "the Fixes page", link{"View reboot debt", "/debt"}},
+	{"host update", "Update on the host's page", viewHosts},
+	{"host reboot", "Reboot on the host's page", viewHosts},
+	{"host resume", "Resume on the host's page", viewHosts},
+	{"policy skip", "Skip next run on the policy's page", viewPolicies},
 	{"host list", "the Hosts page", viewHosts},
 	{"host explain", "the host's page", viewHosts},
 	{"host history", "the host's timeline", viewHosts},

@@ -150,6 +150,7 @@ func historyEvent(e reports.Event) timelineEvent {
 
 var auditTitles = map[string]string{
 	"host.mode": "Mode changed", "host.label": "Labels changed", "host.revoke": "Revoked", "host.crash": "Crash reported", "host.check": "Self-check requested",
+	"host.pause": "Paused", "host.resume": "Resumed",
 	"host.refresh": "Refresh of package lists requested",
 	"host.renew":   "Credentials renewed", "host.lock": "Reboot slot taken", "host.unlock": "Reboot slot returned", "host.release": "Released from quarantine",
 	"host.failed": "Change failed", "host.reverting": "Revert started", "host.reverted": "Change reverted", "host.adopted": "Live patch adopted", "host.remove": "Removed while offline", "host.departed": "Replaced in its wave",

@@ -388,6 +388,16 @@ operations:
     tag: Hosts
     summary: End the quarantine of a host, or free its FleetLock slot
     parameters: [HostName]
+  POST /v1/hosts/{name}/pause:
+    id: pauseHost
+    tag: Hosts
+    summary: Keep rollouts from starting a change on a host until a time
+    parameters: [HostName]
+  POST /v1/hosts/{name}/resume:
+    id: resumeHost
+    tag: Hosts
+    summary: End the pause of a host
+    parameters: [HostName]
   GET /v1/hosts/explain:
     id: explainHostByQuery
     tag: Hosts
@@ -517,6 +527,11 @@ operations:
     id: runPolicy
     tag: Rollouts
     summary: Run a stored policy
+    parameters: [PolicyName]
+  POST /v1/policies/{name}/skip:
+    id: skipPolicyRun
+    tag: Rollouts
+    summary: Skip the next run of a stored policy
     parameters: [PolicyName]
   POST /v1/policies/{name}/suspend:
     id: suspendPolicy
