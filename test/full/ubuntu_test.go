@@ -56,6 +56,7 @@ func TestUbuntuTraits(t *testing.T) {
 }
 
 // buildUbuntuKernel returns the directory of the kernel, which is built only if the cache lacks it.
+// That takes about 19 processor-minutes.
 func buildUbuntuKernel(t *testing.T) string {
 	t.Helper()
 	dir := filepath.Join(kittest.Cache(t).Dir, "ubuntu-traits")
