@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent"
 	"github.com/afloat-project/afloat/internal/agent/alone"
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/nearest"
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/model/verdict"
 	"github.com/afloat-project/afloat/internal/model/wire"
@@ -37,6 +38,9 @@ with those of rollouts.`,
 			state, err := alone.Load(c.folder.State)
 			if err != nil {
 				return err
+			}
+			if len(args) > 0 {
+				warnOfUnknownPackage(cmd, args[0], state.Runs)
 			}
 			runs := slices.DeleteFunc(state.Runs, func(r alone.Run) bool { return len(args) > 0 && !r.Concerns(args[0]) })
 			var text strings.Builder
@@ -69,6 +73,24 @@ with those of rollouts.`,
 	}
 	cmd.Flags().BoolVar(&onlyLive, "live-patches", false, "list only what has become of live patches")
 	return output.AddFlags(cmd)
+}
+
+// warnOfUnknownPackage keeps a misspelled name from reading as a package that was never updated.
+func warnOfUnknownPackage(cmd *cobra.Command, name string, runs []alone.Run) {
+	var known []string
+	for _, r := range runs {
+		if r.Concerns(name) {
+			return
+		}
+		for _, c := range slices.Concat(r.Installed, r.Undone) {
+			known = append(known, c.Name, c.Source)
+		}
+		for _, b := range r.Blocked {
+			known = append(known, b.Sources...)
+		}
+	}
+	hint := cmp.Or(nearest.Name(name, known), `"afloat-agent history" lists all of them`)
+	warn(cmd, []string{fmt.Sprintf("no recorded update names the package %.80q; %s", name, hint)})
 }
 
 // printPackages prints the rows of status about packages. s may be nil.

@@ -84,7 +84,11 @@ To prevent them, set "ceiling: observe" or create the stop file.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			packages, folder := c.settings.Packages.Enabled, c.folder // as on the command line, before the files are read
 			translates := lone || takeOver
-			switch err := c.settings.Load(); {
+			err := c.load(cmd)
+			if err == nil {
+				c.warnOfIdleSettings(cmd)
+			}
+			switch {
 			case err != nil && !show, err != nil && translates:
 				return err // the service would not start
 			case show && translates:

@@ -196,9 +196,7 @@ server or a running agent. Use -o json for the full report and journal.`,
 			if err != nil {
 				return err
 			}
-			for _, warning := range c.drift(cmd.Context()) {
-				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
-			}
+			warn(cmd, append(o.IdleSettings(cmd.Context()), c.drift(cmd.Context())...))
 			if o.ModuleTrust != nil {
 				s.Report.ModuleTrust = o.ModuleTrust()
 			}

@@ -46,7 +46,10 @@ func Main(host Host, args []string) int {
 	root.SetOut(wire.Masked{Raw: os.Stdout})
 	root.SetErr(stderr)
 	started := false
-	root.PersistentPreRun = func(*cobra.Command, []string) { started = true }
+	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) {
+		started = true
+		warn(cmd, flags.NegativeDurations(cmd.LocalNonPersistentFlags())) // the settings warn of their own flags
+	}
 	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {
 		return 0
@@ -128,10 +131,14 @@ type commands struct {
 // load reads the settings files and prints their warnings.
 func (c *commands) load(cmd *cobra.Command) error {
 	err := c.settings.Load()
-	for _, warning := range c.settings.Warnings {
+	warn(cmd, c.settings.Warnings)
+	return err
+}
+
+func warn(cmd *cobra.Command, warnings []string) {
+	for _, warning := range warnings {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
 	}
-	return err
 }
 
 // options combines the loaded settings with this machine.

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -101,7 +102,13 @@ func describeStandalone(s standalone.Settings) string {
 }
 
 func describeSchedule(s standalone.Settings) string {
-	return strings.Join(s.Schedule, " and ") + ", plus up to " + humanize.Duration(s.Delay)
+	events := slices.Clone(s.Schedule)
+	for i, event := range events {
+		if standalone.OnlyDays(event) { // "Mon and Thu 09:00" would read as one time
+			events[i] += " 00:00"
+		}
+	}
+	return strings.Join(events, " and ") + ", plus up to " + humanize.Duration(s.Delay)
 }
 
 // bootsOwnKernel reports whether the host's kernel comes from its packages, unlike a container's.

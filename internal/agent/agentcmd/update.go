@@ -111,6 +111,7 @@ func (c *commands) preview(cmd *cobra.Command, u updateFlags) error {
 	if err := c.loadForUpdate(cmd); err != nil {
 		return err
 	}
+	c.warnOfIdleSettings(cmd)
 	host, err := c.aloneHost(cmd)
 	if err != nil {
 		return err

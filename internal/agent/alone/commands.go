@@ -1,6 +1,7 @@
 package alone
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/executor"
 	"github.com/afloat-project/afloat/internal/agent/update"
 	"github.com/afloat-project/afloat/internal/base/humanize"
+	"github.com/afloat-project/afloat/internal/base/nearest"
 	"github.com/afloat-project/afloat/internal/base/problem"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
@@ -215,8 +217,13 @@ func Unblock(ctx context.Context, state, name string, progress func(string)) (re
 	if err != nil {
 		return nil, err
 	}
+	var known []string
 	kept := []update.Block{}
 	for _, b := range blocks {
+		known = append(known, b.Sources...)
+		for _, p := range b.Packages {
+			known = append(known, p.Name)
+		}
 		if b.Names(name) {
 			removed = append(removed, b)
 		} else {
@@ -224,7 +231,7 @@ func Unblock(ctx context.Context, state, name string, progress func(string)) (re
 		}
 	}
 	if len(removed) == 0 {
-		return nil, problem.WithHint(fmt.Errorf("no version of %s is blocked on this host", name), `"afloat-agent status" lists the blocked versions`)
+		return nil, problem.WithHint(fmt.Errorf("no version of %s is blocked on this host", name), "%s", cmp.Or(nearest.Name(name, known), `"afloat-agent status" lists the blocked versions`))
 	}
 	return removed, update.WriteBlocks(state, kept)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/afloat-project/afloat/internal/agent/disk"
 	"github.com/afloat-project/afloat/internal/agent/executor"
 	"github.com/afloat-project/afloat/internal/agent/update"
+	"github.com/afloat-project/afloat/internal/base/nearest"
 	"github.com/afloat-project/afloat/internal/base/problem"
 	"github.com/afloat-project/afloat/internal/host/pkgmgr"
 	"github.com/afloat-project/afloat/internal/model/packages"
@@ -32,9 +33,17 @@ func (req UndoRequest) names(c pkgmgr.Change) bool {
 	return c.Name == req.Package || c.Source == req.Package
 }
 
-func noUpdateOf(name string) error {
+func (h Host) noUpdateOf(name string, installed []converge.InstalledSet) error {
+	var known []string
+	for _, set := range installed {
+		if t, err := h.Packages.Transaction(set); err == nil { // otherwise it has expired
+			for _, c := range changesIn(t, set) {
+				known = append(known, c.Name, c.Source)
+			}
+		}
+	}
 	return problem.WithHint(fmt.Errorf("cannot undo %s: the host keeps no update of it by afloat", name),
-		`"afloat-agent history" lists the updates; each can be undone for three weeks`)
+		"%s", cmp.Or(nearest.Name(name, known), `"afloat-agent history" lists the updates; each can be undone for three weeks`))
 }
 
 // checkUnreplaced fails if the named package no longer has the version that afloat's last kept update gave it.
@@ -58,7 +67,7 @@ func (h Host) Undo(ctx context.Context, req UndoRequest) (*Run, error) {
 	return h.do(ctx, KindUndo, req.Rules, func(r *runner) error {
 		set, unit := r.findInstalled(req.names)
 		if len(unit) == 0 {
-			return declined{noUpdateOf(req.Package)}
+			return declined{h.noUpdateOf(req.Package, r.journal().Installed)}
 		}
 		if err := h.checkUnreplaced(ctx, unit, req); err != nil {
 			return declined{err}
@@ -107,7 +116,7 @@ func (h Host) PreviewUndo(ctx context.Context, req UndoRequest) (*UndoPreview, e
 	}
 	set, unit := h.findInstalled(j.Installed, req.names)
 	if len(unit) == 0 {
-		return nil, noUpdateOf(req.Package)
+		return nil, h.noUpdateOf(req.Package, j.Installed)
 	}
 	if err := h.checkUnreplaced(ctx, unit, req); err != nil {
 		return nil, err

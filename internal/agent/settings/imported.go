@@ -27,8 +27,8 @@ func (s *Settings) ImportedPath() string { return filepath.Join(filepath.Dir(s.p
 func (s *Settings) importable() map[string]reader {
 	return map[string]reader{
 		"standalone":       s.readStandalone,
-		"exclude-packages": packagePatterns(&s.Standalone.Exclude),
-		"only-packages":    packagePatterns(&s.Standalone.Only),
+		"exclude-packages": s.packagePatterns("exclude-packages", &s.Standalone.Exclude),
+		"only-packages":    s.packagePatterns("only-packages", &s.Standalone.Only),
 	}
 }
 
@@ -44,6 +44,7 @@ func (s *Settings) read(path string) error {
 }
 
 func (s *Settings) applyImported(text []byte) error {
+	defer s.warnOfDoubts(s.ImportedPath())
 	root, err := syntax.YAML(text)
 	if err == nil && root.Kind != syntax.Null {
 		err = root.EachField(s.importable())

@@ -2,6 +2,7 @@ package settings
 
 import (
 	"github.com/afloat-project/afloat/internal/base/syntax"
+	"github.com/afloat-project/afloat/internal/model/pattern"
 	"github.com/afloat-project/afloat/internal/model/restart"
 )
 
@@ -43,6 +44,9 @@ func (s *Settings) readTrigger(n *syntax.Node) error {
 	if err == nil && t.Unit == "" {
 		return n.Errorf("an entry of restarts.always needs a unit")
 	}
+	for _, entry := range t.Packages {
+		s.doubt(n, pattern.Warning(pattern.TriggerKey, entry))
+	}
 	s.restarts.Always = append(s.restarts.Always, t)
 	return err
 }
@@ -59,8 +63,8 @@ func readPattern(n *syntax.Node, check func(string) error) (string, error) {
 
 func readPatterns(n *syntax.Node, into *[]string, check func(string) error) error {
 	return n.EachItem(func(item *syntax.Node) error {
-		pattern, err := readPattern(item, check)
-		*into = append(*into, pattern)
+		entry, err := readPattern(item, check)
+		*into = append(*into, entry)
 		return err
 	})
 }

@@ -84,7 +84,7 @@ type Settings struct {
 	Standalone           standalone.Settings
 	// Flags are the settings that can also be given on the command line.
 	Flags *pflag.FlagSet
-	// Warnings name the values that Load found overridden.
+	// Warnings name the values that Load found overridden, or probably mistaken.
 	Warnings []string
 
 	retiredMB int64
@@ -93,6 +93,7 @@ type Settings struct {
 	path      string          // of agent.yaml
 	text      []byte
 	fields    []syntax.Field
+	doubts    []string      // about the file that is being read
 	own       Host          // as agent.yaml has it
 	rotation  *drain.Config // nil if agent.yaml has no such section
 	restarts  restart.Rules
@@ -145,6 +146,9 @@ func (s *Settings) Load() error {
 	}
 	if _, conflict := s.Rotation(); err == nil && conflict != nil {
 		s.warn("this host cannot be drained: %v", conflict)
+	}
+	if err == nil {
+		s.Warnings = append(s.Warnings, flags.NegativeDurations(s.Flags)...)
 	}
 	s.warnOfForeignFiles()
 	return err
@@ -200,6 +204,7 @@ func (s *Settings) readOwn() (err error) {
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, explainMisplaced(err))
 	}
+	s.warnOfDoubts(path)
 	for _, text := range root.QuoteWarnings() {
 		s.warn("%s: %s", path, text)
 	}
@@ -211,7 +216,7 @@ func (s *Settings) readers() map[string]func(*syntax.Node) error {
 	readers := map[string]func(*syntax.Node) error{
 		"name":     func(n *syntax.Node) error { return syntax.Decode(n, &s.own.Name) },
 		"labels":   func(n *syntax.Node) error { return decode(n, &s.own.Labels, wire.CheckLabels) },
-		"ceiling":  func(n *syntax.Node) error { return decode(n, &s.own.Ceiling, CheckCeiling) },
+		"ceiling":  s.readCeiling,
 		"restarts": s.readRestarts,
 		"rotation": func(n *syntax.Node) error { return syntax.Decode(n, &s.rotation) },
 	}
@@ -228,6 +233,12 @@ func (s *Settings) readers() map[string]func(*syntax.Node) error {
 		}
 	})
 	return readers
+}
+
+func (s *Settings) readCeiling(n *syntax.Node) error {
+	mode := *n // the file's own spelling is kept for rewriting it
+	mode.Text = strings.ToLower(n.Text)
+	return decode(&mode, &s.own.Ceiling, CheckCeiling)
 }
 
 func decode[T fleet.Labels | fleet.Mode](n *syntax.Node, into *T, check func(T) error) error {

@@ -2,7 +2,6 @@ package settings
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -15,23 +14,13 @@ import (
 
 type reader = func(*syntax.Node) error
 
-// These values reach a unit file and the command line of sendmail.
-var (
-	calendarEvent = lazy.Regexp(`^[A-Za-z0-9*][A-Za-z0-9*:,./~_+ -]{0,200}$`)
-	mailAddress   = lazy.Regexp(`^[A-Za-z0-9_][A-Za-z0-9_.+='@-]{0,200}$`)
-)
+// This value reaches the command line of sendmail.
+var mailAddress = lazy.Regexp(`^[A-Za-z0-9_][A-Za-z0-9_.+='@-]{0,200}$`)
 
 // CheckMailAddress rejects text that is neither a user name nor a bare address.
 func CheckMailAddress(text string) error {
 	if !mailAddress().MatchString(text) {
 		return fmt.Errorf("invalid mail address %.80q: expected a form such as root or ops@example.com", text)
-	}
-	return nil
-}
-
-func checkCalendar(text string) error {
-	if !calendarEvent().MatchString(text) {
-		return fmt.Errorf("invalid schedule %.80q: expected a calendar event of systemd, such as 06:00 or Mon..Thu 09:00", text)
 	}
 	return nil
 }
@@ -43,12 +32,12 @@ func (s *Settings) readStandalone(n *syntax.Node) error {
 	a := &s.Standalone
 	err := n.EachField(map[string]reader{
 		"updates":           oneOf((*string)(&a.Updates), "security", "all", "origins"),
-		"origins":           texts(&a.Origins, standalone.Origin.Validate),
+		"origins":           s.readOrigins,
 		"restart":           func(v *syntax.Node) error { return syntax.Decode(v, &a.Restart) },
 		"reboot":            window(&a.Reboot),
 		"reboot-with-users": func(v *syntax.Node) error { return syntax.Decode(v, &a.RebootWithUsers) },
 		"checks":            s.readChecks,
-		"schedule":          texts(&a.Schedule, checkCalendar),
+		"schedule":          s.readSchedule,
 		"delay":             duration(&a.Delay),
 		"mail":              texts(&a.Mail, CheckMailAddress),
 		"mail-on":           oneOf((*string)(&a.MailOn), "failure", "change", "always", "never"),
@@ -68,6 +57,48 @@ func (s *Settings) readStandalone(n *syntax.Node) error {
 	return nil
 }
 
+func (s *Settings) readOrigins(n *syntax.Node) error {
+	if err := texts(&s.Standalone.Origins, standalone.Origin.Validate)(n); err != nil {
+		return err
+	}
+	for i := 1; i < len(n.Items); i++ {
+		first, second := n.Items[i-1], n.Items[i]
+		if splitAtComma(first, second) && standalone.Origin(second.Text).Continues(standalone.Origin(first.Text)) {
+			s.doubt(first, fmt.Sprintf("%s and %s are two origins, and each selects updates by itself; to require both, write %q in quotes", first.Text, second.Text, first.Text+","+second.Text))
+		}
+	}
+	return nil
+}
+
+// splitAtComma reports whether only a comma and at most one space lie between two items, so that the first has no quotes.
+func splitAtComma(first, second *syntax.Node) bool {
+	return first.Line == second.Line && second.Column-first.Column <= len(first.Text)+len(", ")
+}
+
+func (s *Settings) readSchedule(n *syntax.Node) error {
+	s.Standalone.Schedule = nil
+	err := eachText(func(text string) error {
+		events, err := standalone.CalendarEvents(text)
+		s.Standalone.Schedule = append(s.Standalone.Schedule, events...)
+		return err
+	})(n)
+	for i := 1; i < len(n.Items); i++ {
+		if days, next := n.Items[i-1], n.Items[i]; standalone.OnlyDays(days.Text) && !standalone.OnlyDays(next.Text) {
+			s.doubt(days, fmt.Sprintf("the schedule %q has no time, so it means 00:00; for one time on all of these days, write %q in quotes", days.Text, daysUpTo(n.Items[:i+1])))
+		}
+	}
+	return err
+}
+
+// daysUpTo joins the last item with the days before it.
+func daysUpTo(items []*syntax.Node) string {
+	text := items[len(items)-1].Text
+	for i := len(items) - 2; i >= 0 && standalone.OnlyDays(items[i].Text); i-- {
+		text = items[i].Text + "," + text
+	}
+	return text
+}
+
 func (s *Settings) readChecks(n *syntax.Node) error {
 	s.Standalone.Checks = nil
 	return n.EachItem(s.readCheck)
@@ -78,7 +109,9 @@ func (s *Settings) readCheck(n *syntax.Node) error {
 		return n.Errorf("expected one of {http: URL}, {tcp: HOST:PORT} or {unit: NAME}")
 	}
 	read := scalar(func(target string) error {
-		s.Standalone.Checks = append(s.Standalone.Checks, wire.HealthCheck{Kind: wire.HealthCheckKind(n.Fields[0].Key), Target: target})
+		check := wire.HealthCheck{Kind: wire.HealthCheckKind(n.Fields[0].Key), Target: target}
+		s.Standalone.Checks = append(s.Standalone.Checks, check)
+		s.doubt(n.Fields[0].Value, check.Warning())
 		return s.Standalone.Checks.Validate()
 	})
 	return n.EachField(map[string]reader{"http": read, "tcp": read, "unit": read})
@@ -108,22 +141,34 @@ func texts[T ~string](into *[]T, check func(T) error) reader {
 	}
 }
 
-func packagePatterns(into *standalone.Patterns) reader {
-	return eachText(func(text string) error {
-		p, err := standalone.ParsePattern(text)
-		if err == nil {
-			*into = append(*into, p)
+// manyPatterns is what a policy allows. Earlier releases set no limit for a host.
+const manyPatterns = 200
+
+func (s *Settings) packagePatterns(key string, into *standalone.Patterns) reader {
+	return func(n *syntax.Node) error {
+		if len(n.Items) > manyPatterns {
+			s.doubt(n, fmt.Sprintf("%s has %s entries, which slows the agent down; use wildcards to stay within %d", key, humanize.Thousands(len(n.Items)), manyPatterns))
 		}
-		return err
-	})
+		return n.EachItem(func(item *syntax.Node) error {
+			return scalar(func(text string) error {
+				p, err := standalone.ParsePattern(text)
+				if err == nil {
+					*into = append(*into, p)
+					s.doubt(item, p.Warning(key))
+				}
+				return err
+			})(item)
+		})
+	}
 }
 
 func oneOf(into *string, values ...string) reader {
 	return scalar(func(text string) error {
-		if !slices.Contains(values, text) {
+		keyword, ok := humanize.Keyword(text, values...)
+		if !ok {
 			return fmt.Errorf("invalid value %.80q: expected one of %s", text, strings.Join(values, ", "))
 		}
-		*into = text
+		*into = keyword
 		return nil
 	})
 }

@@ -3,6 +3,7 @@ package settings
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -23,6 +24,7 @@ func (v *Vendor) declare(f *pflag.FlagSet) {
 }
 
 func (v *Vendor) check() error {
+	v.Name = strings.ToLower(v.Name)
 	if err := vendors.CheckName(v.Name); v.Name != "" && err != nil {
 		return fmt.Errorf("invalid vendor %q: %w", v.Name, err)
 	}

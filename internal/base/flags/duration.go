@@ -1,6 +1,7 @@
 package flags
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -19,6 +20,16 @@ func Duration(set *pflag.FlagSet, name string, value time.Duration, usage string
 	p := new(time.Duration)
 	DurationVar(set, p, name, value, usage)
 	return p
+}
+
+// NegativeDurations returns a warning for each duration flag whose value is negative. No flag gives that a meaning.
+func NegativeDurations(set *pflag.FlagSet) (warnings []string) {
+	set.VisitAll(func(f *pflag.Flag) {
+		if d, ok := f.Value.(*duration); ok && *d < 0 {
+			warnings = append(warnings, fmt.Sprintf("--%s %s is negative; did you mean %s?", f.Name, d, humanize.Duration(-time.Duration(*d))))
+		}
+	})
+	return warnings
 }
 
 type duration time.Duration

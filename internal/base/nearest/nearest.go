@@ -4,21 +4,30 @@ package nearest
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // DidYouMean is a hint that names what is nearest to a word nobody knows, "" if
-// nothing is near.
-func DidYouMean(word string, known []string) string {
+// nothing is near. Letter case does not count as a slip.
+func DidYouMean(word string, known []string) string { return Hint(closest(word, known)) }
+
+func closest(word string, known []string) string {
 	best, least := "", 1+len(word)/3 // one slip in a short word, more in a longer one
+	word = strings.ToLower(word)
 	for _, k := range slices.Sorted(slices.Values(known)) {
-		if d := slips(word, k, least); d <= least && (best == "" || d < least) {
+		if d := slips(word, strings.ToLower(k), least); d <= least && (best == "" || d < least) {
 			best, least = k, d
 		}
 	}
-	if best == "" {
+	return best
+}
+
+// Hint returns the hint that offers a spelling, or "" for none.
+func Hint(meant string) string {
+	if meant == "" {
 		return ""
 	}
-	return fmt.Sprintf("did you mean %s?", best)
+	return fmt.Sprintf("did you mean %s?", meant)
 }
 
 // OneSlip reports whether two words differ by at most one added, missing, changed or swapped letter.

@@ -84,7 +84,7 @@ func Services(s *state.State, v *inventory.Inventory, p *policy.Policy, now time
 	for _, g := range serviceGroups(s, v, p, f.guards, now) {
 		f.add(g)
 	}
-	warnings := append(f.warnings(), idlePatterns(v, p)...)
+	warnings := append(f.warnings(), idleRestartRules(v, p)...)
 	return f.counts, warnings
 }
 
@@ -265,33 +265,4 @@ func (f *serviceForecast) disruption() string {
 		return "the restarts"
 	}
 	return "the reboot"
-}
-
-// idlePatterns returns a warning for each entry of restarts that matches no service of a selected host.
-func idlePatterns(v *inventory.Inventory, p *policy.Policy) (warnings []string) {
-	idle := slices.Clone(p.Restarts.Never)
-	for _, t := range p.Restarts.Always {
-		idle = append(idle, t.Unit)
-	}
-	checked := map[*wire.Services]bool{}
-	for _, h := range v.ByID {
-		if len(idle) == 0 {
-			return nil
-		}
-		services := h.Report.Services
-		if services == nil || checked[services] || !p.Select.Matches(h.Labels) {
-			continue
-		}
-		checked[services] = true
-		for i := range services.Units {
-			idle = slices.DeleteFunc(idle, services.Units[i].Named)
-		}
-	}
-	if len(checked) == 0 { // nothing is known
-		return nil
-	}
-	for _, pattern := range idle {
-		warnings = append(warnings, fmt.Sprintf("warning: %q in restarts matches no running service of a selected host", pattern))
-	}
-	return warnings
 }

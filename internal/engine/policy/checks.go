@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -56,19 +55,11 @@ func (r rawCheck) check() wire.HealthCheck {
 // ChecksKey identifies the policy's checks across its runs. It changes when they are edited.
 func (p *Policy) ChecksKey() string { return p.Name + "/" + p.Checks.Key() }
 
-var (
-	ownHealthURL = regexp.MustCompile(`^(?i:http)://[^/]*:7480/ready/?(\?.*)?$`)
-	secondURL    = regexp.MustCompile(`(?i)[,; |]https?://`)
-)
-
 // checkWarnings names the checks that probably fail on a healthy host. Only each host can tell.
 func (p *Policy) checkWarnings() (all []string) {
 	for _, c := range p.Checks {
-		switch {
-		case secondURL.MatchString(c.Target):
-			all = append(all, fmt.Sprintf("warning: the check %q is read as one URL; give each URL its own entry in checks", c))
-		case ownHealthURL.MatchString(c.Target):
-			all = append(all, fmt.Sprintf("warning: the check %q is afloat's own health URL, which fails while the host is drained; check your service's URL instead", c))
+		if text := c.Warning(); text != "" {
+			all = append(all, "warning: "+text)
 		}
 		host, _ := c.Host() // readChecks has validated it
 		if addr, _ := netip.ParseAddr(host); host != "" && !strings.EqualFold(host, "localhost") && !addr.IsLoopback() {

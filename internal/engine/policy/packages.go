@@ -2,14 +2,14 @@ package policy
 
 import (
 	"cmp"
-	"path"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/base/lazy"
 	"github.com/afloat-project/afloat/internal/base/syntax"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/pattern"
+	"github.com/afloat-project/afloat/internal/model/restart"
 )
 
 // The values of target.packages that are not package names.
@@ -39,10 +39,7 @@ func (o *PackageOptions) Given() bool { return o.Then != "" }
 
 // Excludes reports whether a package name matches an entry of Exclude.
 func (o *PackageOptions) Excludes(name string) bool {
-	return slices.ContainsFunc(o.Exclude, func(pattern string) bool {
-		matches, _ := path.Match(pattern, name) // excludePattern admits no malformed pattern
-		return matches
-	})
+	return slices.ContainsFunc(o.Exclude, func(entry string) bool { return pattern.Match(entry, name) })
 }
 
 // AwaitsProof reports whether a run that is scheduled for one time waits for versions that are proven
@@ -84,8 +81,6 @@ type rawPackages struct {
 	Then        text   `yaml:"then" doc:"what follows the installation: 'restart' (default) restarts the services that run replaced code, 'restart-or-reboot' reboots if that is not enough, 'reboot' always reboots, and 'nothing' does neither"`
 }
 
-var excludePattern = lazy.Regexp(`^[A-Za-z0-9_.+*?-]{1,200}$`)
-
 func (p *Policy) readPackages(d *document) (err error) {
 	r, o := &d.Packages, &p.Packages
 	if p.Target.Action != Packages {
@@ -100,8 +95,8 @@ func (p *Policy) readPackages(d *document) (err error) {
 		return r.Exclude[maxItems].errorf("packages.exclude has too many entries (limit: %d)", maxItems)
 	}
 	for _, t := range r.Exclude {
-		if !excludePattern().MatchString(t.s) {
-			return t.malformed("exclude %q: expected a package name or a pattern such as postgresql*%s", t.s, cmp.Or(globHint(t.s), listHint(t.s)))
+		if restart.CheckPackage(t.s) != nil {
+			return t.malformed("exclude %q: expected a package name or a pattern such as postgresql*%s", t.s, cmp.Or(pattern.Hint(t.s), listHint(t.s)))
 		}
 		o.Exclude = append(o.Exclude, t.s)
 	}

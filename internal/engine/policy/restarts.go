@@ -7,6 +7,7 @@ import (
 
 	"github.com/afloat-project/afloat/internal/base/syntax"
 	"github.com/afloat-project/afloat/internal/model/packages"
+	"github.com/afloat-project/afloat/internal/model/pattern"
 	"github.com/afloat-project/afloat/internal/model/restart"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -84,7 +85,7 @@ func (p *Policy) readRestarts(d *document) error {
 		if err := restart.CheckUnit(t.s); err != nil {
 			hint := listHint(t.s)
 			if strings.ContainsAny(t.s, `^$+\`) {
-				hint = cmp.Or(globHint(t.s), hint)
+				hint = cmp.Or(pattern.Hint(t.s), hint)
 			}
 			return t.malformed("unit %.80q: %v%s", t.s, err, hint)
 		}
@@ -117,7 +118,7 @@ func (p *Policy) readTrigger(r rawTrigger) (restart.Trigger, error) {
 	}
 	for _, name := range r.Packages {
 		if err := restart.CheckPackage(name.s); err != nil {
-			return t, name.malformed("package %.80q: %v%s", name.s, err, cmp.Or(globHint(name.s), listHint(name.s)))
+			return t, name.malformed("package %.80q: %v%s", name.s, err, cmp.Or(pattern.Hint(name.s), listHint(name.s)))
 		}
 		t.Packages = append(t.Packages, name.s)
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	relativeDay = regexp.MustCompile(`([a-z]+) (after|following|before) (?:the |every |each )?(` + ordinalForm + `) ([a-z]+)`)
+	relativeDay = regexp.MustCompile(`([a-z]+) (after|following|before) (?:the |every |each )?(` + humanize.OrdinalForm + `) ([a-z]+)`)
 	dayOfMonth  = lazy.Regexp(`\b(?:day )?(\d{1,2}|first|last)(?:st|nd|rd|th)? (?:day )?of (?:the |each |every )?month|month(?:ly)?,? on (?:the |day )(\d{1,2})(?:st|nd|rd|th)?,? (?:at )?\d`)
 	quartzCron  = regexp.MustCompile(`^(?:cron\()?(?:[0-9*?,/-]+ ){3}(?:\S+ ){2}\S*[*?#]|^cron\(`)
 	// quartzDay matches cron fields with a ? for the day of the month, and a weekday by number.
@@ -25,7 +25,7 @@ func explainSchedule(text string, err error) error {
 	if len(text) > maxSchedule {
 		return err
 	}
-	text = strings.ToLower(patchTuesday.ReplaceAllString(strings.Join(strings.Fields(text), " "), "2nd Tue"))
+	text = strings.ToLower(humanize.ExpandPatchTuesday(text))
 	if form := offsetFormOf(text); form != "" {
 		return fmt.Errorf(`write a day that depends on another as an offset, such as "%s 09:00"`, form)
 	}

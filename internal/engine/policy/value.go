@@ -136,11 +136,11 @@ func oneOf[T ~string](t text, fallback T, allowed ...T) (T, error) {
 	if t.s == "" {
 		return fallback, nil
 	}
+	if keyword, ok := humanize.Keyword(t.s, allowed...); ok {
+		return keyword, nil
+	}
 	var names []string
 	for _, a := range allowed {
-		if strings.EqualFold(t.s, string(a)) {
-			return a, nil
-		}
 		names = append(names, string(a))
 	}
 	return "", t.malformed("%q is not one of %s", t.s, strings.Join(names, ", "))

@@ -2,30 +2,34 @@ package policy
 
 import (
 	"fmt"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/afloat-project/afloat/internal/base/humanize"
-	"github.com/afloat-project/afloat/internal/base/nearest"
 	"github.com/afloat-project/afloat/internal/base/syntax"
 	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/pattern"
 )
 
 // Warnings describes the values that are valid, but probably do not do what their author meant.
 // They are not errors, because stored policies must load and keep their meaning.
 func (p *Policy) Warnings(now time.Time) (all []string) {
-	for _, entry := range p.Packages.Exclude {
-		if glob, why := meantGlob(entry); why != "" {
-			all = append(all, fmt.Sprintf("warning: packages.exclude entry %q probably excludes nothing: %s; write %q", entry, why, glob))
+	warn := func(key string, entries []string) {
+		for _, entry := range entries {
+			if text := pattern.Warning(key, entry); text != "" {
+				all = append(all, "warning: "+text)
+			}
 		}
+	}
+	warn(excludeKey, p.Packages.Exclude)
+	for _, t := range p.Restarts.Always {
+		warn(pattern.TriggerKey, t.Packages)
 	}
 	return slices.Concat(all, p.CommonWarnings(now), fleet.FactWarnings(p.Selectors()))
 }
 
-// CommonWarnings is Warnings without those about exclusions and selectors. A caller that knows the
+// CommonWarnings is Warnings without those about packages and selectors. A caller that knows the
 // fleet gets better ones from IdleExclusions and fleet.Warnings.
 func (p *Policy) CommonWarnings(now time.Time) (all []string) {
 	if keyword := meantKeyword(p.Target.Name); p.Target.Action == Packages && keyword != "" {
@@ -60,73 +64,17 @@ func (p *Policy) rebootWindowWarnings() (all []string) {
 	return all
 }
 
-var (
-	archSuffix  = regexp.MustCompile(`\.(x86_64|aarch64|noarch|i686|ppc64le|s390x|amd64|arm64)$`)
-	regexRepeat = regexp.MustCompile(`\.\+|(^|[^0-9])\.\*`) // python3.* is a useful glob
-	capitalized = regexp.MustCompile(`^[A-Z][^A-Z]*$`)      // rpm has names such as NetworkManager
-)
-
-// meantGlob returns the glob that an entry of exclude probably stands for, and why it is not that
-// glob. why is "" for an entry that looks right.
-func meantGlob(entry string) (glob, why string) {
-	switch {
-	case regexRepeat.MatchString(entry):
-		return strings.NewReplacer(".*", "*", ".+", "?*").Replace(entry), "entries are not regular expressions"
-	case strings.HasSuffix(entry, "-"):
-		return entry + "*", "an entry must match the whole name"
-	case archSuffix.MatchString(entry):
-		return archSuffix.ReplaceAllString(entry, ""), "names have no architecture"
-	case capitalized.MatchString(entry):
-		return strings.ToLower(entry), "names are case-sensitive"
-	}
-	return entry, ""
-}
-
-// globHint suggests the glob for a refused entry of exclude that is a simple regular expression.
-// As in unattended-upgrades, one without a final $ matches a prefix.
-func globHint(entry string) string {
-	glob, whole := strings.CutSuffix(strings.TrimPrefix(entry, "^"), "$")
-	glob = strings.NewReplacer(`\.`, ".", `\+`, "+", `\-`, "-", ".*", "*", ".+", "?*").Replace(glob)
-	if !excludePattern().MatchString(glob) {
-		return ""
-	}
-	if !whole && !strings.HasSuffix(glob, "*") {
-		glob += "*"
-	}
-	return fmt.Sprintf("; entries are not regular expressions, so write %q", glob)
-}
+const excludeKey = "packages.exclude"
 
 // IdleExclusions describes the entries of Exclude that match none of the pending packages, with
 // the packages that each probably stands for. An entry in another program's syntax is also
 // described if it matches only some of those packages.
 func (o *PackageOptions) IdleExclusions(pending []string) (warnings []string) {
+	known := pattern.Packages{Noun: "pending update", Names: pending}
 	for _, entry := range o.Exclude {
-		glob, why := meantGlob(entry)
-		prefix := strings.TrimRight(strings.ToLower(strings.ReplaceAll(glob, ".*", "*")), "-*") + "*"
-		var meant []string
-		for _, name := range pending {
-			if matches, _ := path.Match(prefix, strings.ToLower(name)); matches && !o.Excludes(name) { // excludePattern admits no malformed pattern
-				meant = append(meant, name)
-			}
+		if text := known.Idle(excludeKey, entry, o.Excludes); text != "" {
+			warnings = append(warnings, "warning: "+text)
 		}
-		text := fmt.Sprintf("warning: packages.exclude entry %q", entry)
-		if why != "" {
-			text += fmt.Sprintf(" (%s; write %q)", why, glob)
-		}
-		switch {
-		case !slices.ContainsFunc(pending, (&PackageOptions{Exclude: []string{entry}}).Excludes):
-			text += " matches no pending update"
-		case why != "" && len(meant) > 0:
-			text += " matches only some pending updates"
-		default:
-			continue
-		}
-		if len(meant) > 0 {
-			text += ", and does not exclude " + humanize.List(meant, 5, len(meant))
-		} else if hint := nearest.DidYouMean(entry, pending); hint != "" {
-			text += "; " + hint
-		}
-		warnings = append(warnings, text)
 	}
 	return warnings
 }

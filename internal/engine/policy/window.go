@@ -16,7 +16,7 @@ import (
 type Window struct {
 	text   string
 	weekly humanize.Weekly
-	omits  string // "days" or "hours", if the text leaves them out
+	omits  humanize.Omission
 }
 
 // Freeze is a span of time in which no host may start.
@@ -31,18 +31,9 @@ func (f Freeze) String() string { return f.text }
 // ParseWindow reads a window such as Mon-Fri 09:00-17:00 Europe/Paris. Hours without days
 // apply every day, and days without hours last the whole day.
 func ParseWindow(s string) (Window, error) {
-	var omits string
-	weekly, err := humanize.ParseWeekly(s)
-	if errors.Is(err, humanize.ErrNotWeekly) {
-		full := "daily " + s
-		omits = "days"
-		if days, zone, ok := humanize.CutDays(s); ok {
-			full, omits = days+" 00:00-24:00 "+zone, "hours"
-		}
-		weekly, err = humanize.ParseWeekly(full)
-	}
+	weekly, omits, err := humanize.ParseWindow(s)
 	switch {
-	case err != nil && monthlyDay().MatchString(s):
+	case err != nil && humanize.IsMonthly(s):
 		return Window{}, fmt.Errorf("window %q: a window repeats every week; for a weekday of the month, use schedule", s)
 	case errors.Is(err, humanize.ErrNotWeekly), err == nil && !weekly.Range:
 		return Window{}, fmt.Errorf("window %q: expected a form such as Mon-Fri 09:00-17:00 Europe/Paris, or daily 22:00-06:00", s)

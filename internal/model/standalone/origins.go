@@ -4,13 +4,15 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"github.com/afloat-project/afloat/internal/base/nearest"
 )
 
 // Archive describes one of apt's package lists by the fields of its Release file.
 type Archive struct{ Origin, Label, Suite, Codename, Component, Site string }
 
 func (a Archive) field(key string) (value string, known bool) {
-	switch key {
+	switch strings.ToLower(key) {
 	case "o", "origin":
 		return a.Origin, true
 	case "l", "label":
@@ -61,10 +63,46 @@ func (o Origin) match(a Archive, codename string) (bool, error) {
 	return all, nil
 }
 
+// Matches reports whether the origin selects an archive, on a host with the given codename.
+func (o Origin) Matches(a Archive, codename string) bool {
+	matches, _ := o.match(a, codename) // an invalid origin matches nothing
+	return matches
+}
+
+// Meant returns a hint with a spelling of the origin that selects one of some archives, or "".
+// It corrects the letter case or one slip in each value.
+func (o Origin) Meant(archives []Archive, codename string) string {
+	for _, a := range archives {
+		conditions := strings.Split(string(o), ",")
+		for i, condition := range conditions {
+			key, value, _ := strings.Cut(condition, "=")
+			has, _ := a.field(strings.TrimSpace(key))
+			if nearest.OneSlip(strings.ToLower(value), strings.ToLower(has)) {
+				conditions[i] = key + "=" + has
+			}
+		}
+		if meant := Origin(strings.Join(conditions, ",")); meant.Matches(a, codename) {
+			return nearest.Hint(string(meant))
+		}
+	}
+	return ""
+}
+
+// Continues reports whether the origin could be one more condition of another, because that lacks its key.
+func (o Origin) Continues(other Origin) bool {
+	names := Archive{"origin", "label", "suite", "codename", "component", "site"}
+	keyOf := func(condition string) string {
+		key, _, _ := strings.Cut(condition, "=")
+		name, _ := names.field(strings.TrimSpace(key))
+		return name
+	}
+	return keyOf(string(o)) != keyOf(string(other))
+}
+
 // Allows reports whether one of the origins selects an archive, on a host with the given codename.
 func (s Selection) Allows(a Archive, codename string) bool {
 	for _, o := range s.Origins {
-		if matches, _ := o.match(a, codename); matches { // an invalid origin matches nothing
+		if o.Matches(a, codename) {
 			return true
 		}
 	}

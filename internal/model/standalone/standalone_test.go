@@ -79,6 +79,8 @@ func TestWindow(t *testing.T) {
 		"01:30":           "false 29 01:30 1h0m0s 01:30:00",
 		"Fri 22:00-03:00": "true 27 22:00 5h0m0s Fri 22:00:00",
 		"Sun 02:00":       "false 05 02:00 1h0m0s Sun 02:00:00",
+		"weekends":        "true 28 00:00 24h0m0s Sun,Sat 00:00:00",
+		"Always":          "true 28 00:00 24h0m0s 00:00:00",
 		"always":          "true 28 00:00 24h0m0s 00:00:00",
 	} {
 		w, err := ParseWindow(text)
@@ -87,7 +89,7 @@ func TestWindow(t *testing.T) {
 			t.Errorf("%s: got %s, %v", text, got, err)
 		}
 	}
-	for _, text := range []string{"", "true", "25:00", "02:00 UTC", "Sun"} {
+	for _, text := range []string{"", "true", "25:00", "02:00 UTC", "Sun UTC", "T"} {
 		if w, err := ParseWindow(text); err == nil || w.Open(now) {
 			t.Errorf("accepted %q", text)
 		}
@@ -119,6 +121,17 @@ func TestAnExpressionNeedsItsSlashes(t *testing.T) {
 	for text, valid := range map[string]bool{"linux-.*": false, "php-.*-dev": false, "python3.*": true, "/linux-.*/": true} {
 		if _, err := ParsePattern(text); (err == nil) != valid {
 			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
+
+func TestMeantOrigin(t *testing.T) {
+	archives := []Archive{{Origin: "Debian", Label: "Debian"}, {Origin: "Debian", Label: "Debian-Security", Codename: "bookworm-security"}}
+	for origin, want := range map[Origin]string{
+		"o=debian,l=Debian-Securty,n=${distro_codename}-*": "did you mean o=Debian,l=Debian-Security,n=${distro_codename}-*?", "o=UbuntuESM": "",
+	} {
+		if got := origin.Meant(archives, "bookworm"); got != want {
+			t.Errorf("%s: got %q, want %q", origin, got, want)
 		}
 	}
 }

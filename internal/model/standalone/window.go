@@ -1,7 +1,6 @@
 package standalone
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -23,18 +22,15 @@ type Window struct {
 func always() Window { return Window{text: "always", days: everyDay, length: day} }
 
 // ParseWindow reads "never", "always", or hours with optional days: "Sat,Sun 02:00-04:00".
-// A single time opens the window for one hour.
+// A single time opens the window for one hour, and days alone for those whole days.
 func ParseWindow(text string) (Window, error) {
-	switch text {
+	switch strings.ToLower(text) {
 	case "never":
 		return Window{}, nil
 	case "always":
 		return always(), nil
 	}
-	weekly, err := humanize.ParseWeekly(text + " Local")
-	if errors.Is(err, humanize.ErrNotWeekly) {
-		weekly, err = humanize.ParseWeekly("daily " + text + " Local")
-	}
+	weekly, _, err := humanize.ParseWindow(text + " Local")
 	w := Window{text: text, days: weekly.Days, start: weekly.From, length: time.Hour}
 	if weekly.Range {
 		w.length = weekly.To - weekly.From
@@ -43,7 +39,7 @@ func ParseWindow(text string) (Window, error) {
 		w.length += day
 	}
 	if err != nil || w.start >= day {
-		return Window{}, fmt.Errorf("invalid time %.80q: expected never, always, 02:00 or Sat,Sun 02:00-04:00, without a time zone", text)
+		return Window{}, fmt.Errorf("invalid time %.80q: expected never, always, 02:00, weekends or Sat,Sun 02:00-04:00, without a time zone", text)
 	}
 	return w, nil
 }
