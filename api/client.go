@@ -137,7 +137,7 @@ func (c *Client) open(ctx context.Context, req request) (io.ReadCloser, error) {
 	if err == nil {
 		defer resp.Body.Close()
 	}
-	if tooLong := c.queryTooLong(len(req.query.Encode()), resp, err); tooLong != nil {
+	if tooLong := c.queryTooLong(len(req.path), len(req.query.Encode()), resp, err); tooLong != nil {
 		return nil, tooLong
 	}
 	if err != nil {
@@ -202,10 +202,10 @@ func dialFailed(err error) bool {
 	return ok && op.Op == "dial"
 }
 
-// queryTooLong returns an error if a request failed because its query of size bytes exceeds the
+// queryTooLong returns an error if a request failed because its path, or its query of size bytes, exceeds the
 // limit on headers. The server then closes the connection while the request is still being
 // written, so its response may be lost.
-func (c *Client) queryTooLong(size int, resp *http.Response, failure error) error {
+func (c *Client) queryTooLong(pathSize, size int, resp *http.Response, failure error) error {
 	limit := http.DefaultMaxHeaderBytes
 	if c.Socket() != "" {
 		limit = MaxQuery
@@ -215,8 +215,11 @@ func (c *Client) queryTooLong(size int, resp *http.Response, failure error) erro
 	if rejected {
 		e.Status = resp.StatusCode
 	}
+	cutOff := failure != nil && !dialFailed(failure)
 	switch {
-	case size > limit && (rejected || failure != nil && !dialFailed(failure)):
+	case pathSize > size && (rejected || cutOff && pathSize > limit):
+		e.Message, e.Hint = fmt.Sprintf("the name is too long for the server or its proxy: the request's path has %d bytes", pathSize), ""
+	case size > limit && (rejected || cutOff):
 		e.Message = fmt.Sprintf("the selector is too long: %d bytes when URL-encoded (limit: %d)", size, limit)
 	case rejected:
 		e.Message = fmt.Sprintf("the request is too long for the server or its proxy: its query has %d bytes", size)

@@ -68,6 +68,8 @@ patches, in waves. It holds or reverts a rollout that harms hosts.`,
 	refuseBuilds(root, runtime.GOARCH)
 	refuseUnknown(root)
 	refuseSecondSelector(root)
+	warnOfSelectors(root)
+	acceptHostArguments(root)
 	keepReleasedYAML(root)
 	cmdutil.CompleteArguments(root, labcmd.CompleteHosts)
 	cmdutil.CompleteFlags(root)
@@ -88,7 +90,12 @@ func refuseUnknown(cmd *cobra.Command) {
 
 func run(ctx context.Context, root *cobra.Command, stderr io.Writer) int {
 	started := false
-	root.PersistentPreRun = func(*cobra.Command, []string) { started = true }
+	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) {
+		started = true
+		for _, warning := range flags.NegativeDurations(cmd.Flags()) {
+			fmt.Fprintln(stderr, "warning:", warning)
+		}
+	}
 	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {
 		return 0

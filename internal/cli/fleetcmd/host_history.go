@@ -60,11 +60,26 @@ Dates are UTC days, and the period includes both of them.`,
 		case f.Changed("package") && (q.Package == "" || strings.ContainsAny(q.Package, "=,* ")):
 			return fmt.Errorf("invalid --package %.80q: expected one name without a version, such as openssl", q.Package)
 		}
-		entries := cmdutil.Dial(*socket).History(cmd.Context(), q)
-		if format, exports := cmdutil.ExportFormat(cmd); exports {
-			return export.History(cmd.OutOrStdout(), format, entries)
+		c, found := cmdutil.Dial(*socket), false
+		entries := func(yield func(api.HistoryEntry, error) bool) {
+			for e, err := range c.History(cmd.Context(), q) {
+				found = true
+				if !yield(e, err) {
+					return
+				}
+			}
 		}
-		return printHistory(cmd, q, entries)
+		if format, exports := cmdutil.ExportFormat(cmd); exports {
+			err = export.History(cmd.OutOrStdout(), format, entries)
+		} else {
+			err = printHistory(cmd, q, entries)
+		}
+		if err == nil {
+			for _, note := range historyNotes(cmd.Context(), c, q, found) {
+				cmd.PrintErrln(note)
+			}
+		}
+		return err
 	}
 	return output.AddFlags(cmd, output.Table, output.Wide, output.JSON, output.YAML, string(export.CSV))
 }
@@ -87,6 +102,9 @@ func printHistory(cmd *cobra.Command, q api.HistoryQuery, entries export.Rows[ap
 			t.Add(append(cells, line)...)
 			cells = make([]string, len(cells))
 		}
+	}
+	if len(all) == 0 && q != (api.HistoryQuery{Host: q.Host}) {
+		return output.Printf(cmd, all, "no changes are recorded that match the filters\n")
 	}
 	if len(all) == 0 {
 		return output.Printf(cmd, all, "no changes are recorded\n")

@@ -72,7 +72,7 @@ Exit codes:
 			return errors.New("invalid --timeout: expected a duration above zero, such as 2m")
 		}
 		client := cmdutil.Dial(*socket)
-		selector, err := withHosts(cmd.Context(), client, *sel, names)
+		selector, err := cmdutil.WithHosts(cmd.Context(), client, *sel, names)
 		if err != nil {
 			return err
 		}
@@ -84,22 +84,6 @@ Exit codes:
 		return cmp.Or(output.Print(cmd, hosts, func(w io.Writer) error { return printChecks(w, hosts, wide) }), checkVerdict(hosts))
 	}
 	return cmd
-}
-
-// withHosts narrows a selector to the named hosts, if there are any.
-func withHosts(ctx context.Context, client *api.Client, selector string, names []string) (string, error) {
-	if len(names) == 0 {
-		return selector, nil
-	}
-	ids := make([]string, len(names))
-	for i, name := range names {
-		h, err := client.Host(ctx, name)
-		if err != nil {
-			return "", err
-		}
-		ids[i] = h.ID
-	}
-	return strings.TrimSuffix("host in ("+strings.Join(ids, ",")+"),"+strings.TrimSpace(selector), ","), nil
 }
 
 // checkHosts requests the checks, and polls the hosts' reports until all have answered or the time is up.

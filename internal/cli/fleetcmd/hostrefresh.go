@@ -48,7 +48,7 @@ Exit codes with --wait:
 			return errors.New("invalid --timeout: expected a duration above zero, such as 2m")
 		}
 		client := cmdutil.Dial(*socket)
-		selector, err := withHosts(cmd.Context(), client, *sel, names)
+		selector, err := cmdutil.WithHosts(cmd.Context(), client, *sel, names)
 		if err != nil {
 			return err
 		}

@@ -79,7 +79,6 @@ func listHosts(cmd *cobra.Command, socket string, filter hostFilter) error {
 	if len(filter.standings) > 0 && len(hosts) > 0 && !slices.ContainsFunc(hosts, func(h api.Host) bool { return h.Standing != "" }) {
 		return cmdutil.WithHint(errors.New("the server does not report standings"), "upgrade the server, or use --condition")
 	}
-	selected := len(hosts)
 	hosts = filter.apply(cmd, hosts)
 	if format, ok := cmdutil.ExportFormat(cmd); ok {
 		return export.Hosts(cmd.OutOrStdout(), format, hosts)
@@ -90,9 +89,6 @@ func listHosts(cmd *cobra.Command, socket string, filter hostFilter) error {
 	}
 	if err := cmdutil.Write(cmd, hosts, t); err != nil || output.Structured(cmd) {
 		return err
-	}
-	if selected == 0 && filter.sel != "" {
-		fmt.Fprintln(cmd.ErrOrStderr(), `no host matches the selector; "afloat host explain HOST" shows a host's labels and facts`)
 	}
 	status, err := cmdutil.Dial(socket).Status(cmd.Context())
 	if err != nil {
@@ -210,8 +206,9 @@ The agent's own settings can keep a host in observe mode.`,
 	cmd.Flags().BoolVar(&all, "all", false, "select all hosts")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if all == (strings.TrimSpace(sel) != "") {
-			return cmdutil.WithHint(errors.New("expected either --select or --all"), "add --select with a selector such as env=prod, or --all for all hosts")
+			return cmdutil.WithHint(errors.New("expected either --select or --all, or the names of hosts"), "add --select with a selector such as env=prod, or --all for all hosts, or a name such as web-1")
 		}
+		args[0] = strings.ToLower(args[0])
 		req := api.SetModeRequest{Select: sel, Mode: api.Mode(args[0])}
 		c := cmdutil.Dial(*socket)
 		warnOfSelector(cmd, c, req.Select)

@@ -1,12 +1,13 @@
 package fleetcmd
 
 import (
-	"maps"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/cli/cmdutil"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
@@ -17,22 +18,12 @@ func warnOfSelector(cmd *cobra.Command, c *api.Client, selector string) {
 	if err != nil || strings.TrimSpace(selector) == "" {
 		return
 	}
-	hosts, err := c.Hosts(cmd.Context(), "")
+	hosts, err := cmdutil.FleetLabels(cmd.Context(), c)
 	if err != nil {
 		cmd.PrintErrln("warning: cannot list the hosts, so the selector is not compared with their labels")
 		return
 	}
-	labelled := func(yield func(fleet.Labels) bool) {
-		for _, h := range hosts {
-			labels := fleet.Labels{}
-			maps.Copy(labels, h.Facts)
-			maps.Copy(labels, h.Labels) // a label takes precedence over a fact
-			if !yield(labels) {
-				return
-			}
-		}
-	}
-	for _, warning := range fleet.Warnings([]fleet.Selector{sel}, labelled) {
+	for _, warning := range fleet.Warnings([]fleet.Selector{sel}, slices.Values(hosts)) {
 		cmd.PrintErrln(warning)
 	}
 }

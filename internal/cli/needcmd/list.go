@@ -39,6 +39,9 @@ A need is scheduled, in-progress, blocked, uncovered or accepted.`,
 		if err != nil {
 			return err
 		}
+		if len(r.Needs) == 0 && q.Subject != "" {
+			warnOfSubject(cmd, cmdutil.Dial(*socket), q)
+		}
 		if output.Structured(cmd) {
 			return output.Document(cmd, r)
 		}

@@ -61,6 +61,9 @@ To install one now, run "afloat fix PACKAGE". To install all on a schedule, see 
 		if err != nil {
 			return err
 		}
+		if q.Match != "" && report.Summary.Updates == 0 {
+			warnOfMatch(cmd, cmdutil.Dial(*socket), q)
+		}
 		if output.Structured(cmd) {
 			return output.Document(cmd, report)
 		}

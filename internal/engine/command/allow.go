@@ -3,6 +3,7 @@ package command
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -27,17 +28,13 @@ func checkAllow(s *state.State, v *inventory.Inventory, c *state.Command) error 
 	if c.Select != "" {
 		return checkAllowOn(s, v, c)
 	}
-	var known []string
 	var by []string
 	for d, b := range s.BadBundles {
-		name := v.Catalog[d].Manifest.Name
-		known = append(known, name)
 		if namesBundle(v, c.Target, d) || b.Rollout == c.Target {
 			c.Digests, by = append(c.Digests, d), append(by, b.Rollout)
 		}
 	}
 	for target, b := range s.BadTargets {
-		known = append(known, target)
 		if namesTarget(c.Target, target) || b.Rollout == c.Target {
 			c.Targets, by = append(c.Targets, target), append(by, b.Rollout)
 		}
@@ -47,7 +44,6 @@ func checkAllow(s *state.State, v *inventory.Inventory, c *state.Command) error 
 			continue
 		}
 		target := r.Policy.Target
-		known = append(known, target.Name)
 		if target.String() == c.Target || target.Name == c.Target || r.ID == c.Target {
 			c.Targets, by = append(c.Targets, target.String()), append(by, r.ID)
 		}
@@ -68,8 +64,8 @@ func checkAllow(s *state.State, v *inventory.Inventory, c *state.Command) error 
 		if err := checkOwnBlock(v, c.Target); err != nil {
 			return err
 		}
-		return &RefusedError{Code: reason.NotFound, Verb: state.Allow, Subject: AboutBundles, Reason: fmt.Sprintf("nothing named %s was reverted", c.Target),
-			Hint: cmp.Or(nearest.DidYouMean(c.Target, known), `run "afloat unblock" to list the blocks`)}
+		return &RefusedError{Code: reason.NotFound, Verb: state.Allow, Subject: AboutBundles, Reason: fmt.Sprintf("nothing named %.200s is blocked", c.Target),
+			Hint: cmp.Or(nearest.Name(c.Target, blockedNames(s, v)), `run "afloat unblock" to list the blocks`)}
 	}
 	for _, r := range s.Rollouts() {
 		if r.Phase == rollout.PhaseReverting && (slices.Contains(by, r.ID) || slices.ContainsFunc(c.Digests, func(d bundle.Digest) bool { return slices.Contains(r.Bundles, d) })) {
@@ -77,6 +73,38 @@ func checkAllow(s *state.State, v *inventory.Inventory, c *state.Command) error 
 		}
 	}
 	return nil
+}
+
+// blockedNames returns the names by which blocks can be lifted.
+func blockedNames(s *state.State, v *inventory.Inventory) []string {
+	names := map[string]bool{}
+	add := func(bundles map[bundle.Digest]state.Bad, targets map[string]state.Bad) {
+		for d := range bundles {
+			names[v.Catalog[d].Manifest.Name] = true
+		}
+		for key := range targets {
+			if release, update := state.BlockedRelease(key); update {
+				names[release.Source()], names[string(release)] = true, true
+			} else {
+				names[key] = true
+			}
+		}
+	}
+	add(s.BadBundles, s.BadTargets)
+	for _, scope := range s.LocalBlocks() {
+		add(scope.Bundles, scope.Targets)
+	}
+	for _, r := range s.Rollouts() {
+		if state.Suspect(r) {
+			names[r.Policy.Target.Name] = true
+		}
+	}
+	for _, id := range v.Hosts() {
+		for _, no := range s.Host(id).Rejected {
+			names[no.Release.Source()] = true
+		}
+	}
+	return slices.Collect(maps.Keys(names))
 }
 
 // rejectionsNamed returns the keys of the named updates that have failed on single hosts, and the rollouts in which they did.

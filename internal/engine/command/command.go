@@ -197,7 +197,7 @@ func (e *RefusedError) Error() string {
 	case state.Release:
 		what = "host"
 	case state.Allow:
-		what = "target"
+		return "cannot unblock: " + e.Reason
 	case state.Withdraw:
 		what = "bundle"
 	}

@@ -1,10 +1,12 @@
 package command
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/afloat-project/afloat/internal/base/nearest"
 	"github.com/afloat-project/afloat/internal/base/reason"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/rollout"
@@ -86,7 +88,7 @@ func checkAllowOn(s *state.State, v *inventory.Inventory, c *state.Command) erro
 	}
 	if len(c.LocalBlocks) == 0 {
 		return &RefusedError{Code: reason.NotFound, Verb: c.Verb, Reason: fmt.Sprintf("no block of %.80q binds only hosts with %.200s", c.Target, c.Select),
-			Hint: `run "afloat unblock" to list the blocks with their hosts`}
+			Hint: cmp.Or(nearest.Name(c.Target, blockedNames(s, v)), `run "afloat unblock" to list the blocks with their hosts`)}
 	}
 	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/afloat-project/afloat/internal/base/humanize"
-	"github.com/afloat-project/afloat/internal/base/nearest"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 )
 
@@ -21,17 +20,14 @@ func Nobody(sel fleet.Selector, hosts []fleet.Labels) (reason, hint string) {
 		if had.any(t) {
 			continue
 		}
-		known, word := slices.Collect(maps.Keys(had.values[t.Key])), strings.Join(t.Values, ",")
-		if had.keys[t.Key] == 0 {
-			known, word = slices.Collect(maps.Keys(had.keys)), t.Key
-		}
-		if hint = nearest.DidYouMean(word, known); hint == "" {
+		if hint = t.Hint(slices.Values(hosts)); hint == "" {
 			hint = `run "afloat host list" to see the hosts' labels`
 			if strings.HasPrefix(t.Key, "host.") {
 				hint = `run "afloat host explain HOST" to see a host's facts`
 			}
 			if fleet.IsFact(t.Key) && had.keys[t.Key] > 0 {
-				hint = "hosts report " + humanize.List(slices.Sorted(slices.Values(known)), 10, len(known)) + "; " + hint
+				known := slices.Sorted(maps.Keys(had.values[t.Key]))
+				hint = "hosts report " + humanize.List(known, 10, len(known)) + "; " + hint
 			}
 		}
 		return "no host matches " + short(t.String()), hint

@@ -45,7 +45,7 @@ func namePackages(s *state.State, v *inventory.Inventory, r *rollout.Rollout, c 
 	for _, name := range c.Packages {
 		if byName[name] == nil {
 			return &RefusedError{Code: reason.NotFound, Verb: c.Verb, Subject: AboutTarget, Reason: fmt.Sprintf("rollout %s does not update %.80q", r.ID, name),
-				Hint: cmp.Or(nearest.DidYouMean(name, slices.Sorted(maps.Keys(byName))), `run "afloat rollout status `+r.ID+`" to list its packages`)}
+				Hint: cmp.Or(nearest.Name(name, slices.Sorted(maps.Keys(byName))), `run "afloat rollout status `+r.ID+`" to list its packages`)}
 		}
 		named = append(named, byName[name]...)
 	}

@@ -17,7 +17,7 @@ func TestAllowLetsARevertedBundleBack(t *testing.T) {
 	l := newLab(t, 2)
 	id := l.start("good", "waves: [{size: 100%}]")
 	l.tick(time.Minute)
-	if _, err := l.do(state.Command{Verb: state.Allow, By: "op", Target: "good"}); err == nil || !strings.Contains(err.Error(), "cannot allow target: nothing named good was reverted") {
+	if _, err := l.do(state.Command{Verb: state.Allow, By: "op", Target: "good"}); err == nil || !strings.Contains(err.Error(), "cannot unblock: nothing named good is blocked") {
 		t.Errorf("allowed what was never reverted: %v", err)
 	}
 	if _, err := l.do(state.Command{Verb: state.Revert, By: "op", Rollout: id, Reason: "wrong day"}); err != nil {

@@ -27,7 +27,11 @@ func TestWarnings(t *testing.T) {
 		"Service!=db":           "warning: selector term Service!=db ignores the label service, which differs only in case",
 		"service!=DB":           "warning: selector term service!=DB ignores service=db, which differs only in case",
 		"service in (web,Db)":   "warning: selector term service in (web,Db) ignores service=db, which differs only in case",
-		"servce notin (a,b)":    "warning: selector term servce notin (a,b) excludes no host: none has the label servce",
+		"servce notin (a,b)":    "warning: selector term servce notin (a,b) excludes no host: none has the label servce; did you mean service?",
+		"!db":                   "warning: selector term !db excludes no host: none has the label db; did you mean service!=db?",
+		"service!=wbe":          "warning: selector term service!=wbe spares no host with service=wbe: hosts have db, web; did you mean web?",
+		"service in (db,wbe)":   "warning: selector term service in (db,wbe): no host has service=wbe; did you mean web?",
+		"service in (db,cache)": "",
 		"!gpu":                  "warning: selector term !gpu excludes no host: none has the label gpu",
 	} {
 		s, err := ParseSelector(selector)

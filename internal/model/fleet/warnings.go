@@ -14,7 +14,7 @@ const maxWarnings = 10
 
 // Warnings describes the terms of selectors that probably do not do what their author meant:
 // an exclusion by a key or value that no host has, and a key or value that differs from a host's only in
-// case. It includes FactWarnings, and visits each host once.
+// case. It includes FactWarnings. It visits each host once, and again for each unknown key.
 func Warnings(selectors []Selector, hosts iter.Seq[Labels]) []string {
 	var terms []Term
 	for _, s := range selectors {
@@ -26,9 +26,12 @@ func Warnings(selectors []Selector, hosts iter.Seq[Labels]) []string {
 	seen, values := spellingsOf(terms, hosts)
 	var out []string
 	for _, t := range terms {
+		if len(out) == maxWarnings {
+			break
+		}
 		found := FactWarnings([]Selector{{terms: []Term{t}}})
 		if len(found) == 0 {
-			found = []string{cmp.Or(seen.warning(t), values.warning(t))}
+			found = []string{cmp.Or(seen.warning(t, hosts), values.warning(t))}
 		}
 		for _, w := range found {
 			if w != "" && !slices.Contains(out, w) && len(out) < maxWarnings {
@@ -45,7 +48,7 @@ type spellings map[string]map[string]bool
 func spellingsOf(terms []Term, hosts iter.Seq[Labels]) (spellings, valuesByKey) {
 	seen, all := spellings{}, valuesByKey{}
 	for _, t := range terms {
-		if t.Op == OpNotIn {
+		if t.hidesTypos() {
 			all[t.Key] = map[string]bool{}
 		}
 		seen[strings.ToLower(t.Key)] = map[string]bool{}
@@ -71,7 +74,7 @@ func spellingsOf(terms []Term, hosts iter.Seq[Labels]) (spellings, valuesByKey) 
 	return seen, all
 }
 
-func (s spellings) warning(t Term) string {
+func (s spellings) warning(t Term, hosts iter.Seq[Labels]) string {
 	keys := s[strings.ToLower(t.Key)]
 	for _, key := range slices.Sorted(maps.Keys(keys)) {
 		if key != t.Key {
@@ -79,7 +82,7 @@ func (s spellings) warning(t Term) string {
 		}
 	}
 	if len(keys) == 0 && !IsFact(t.Key) && (t.Op == OpNotIn || t.Op == OpNotExists) {
-		return fmt.Sprintf("warning: selector term %s excludes no host: none has the label %s", t, t.Key)
+		return withHint(fmt.Sprintf("warning: selector term %s excludes no host: none has the label %s", t, t.Key), t.Hint(hosts))
 	}
 	for _, v := range t.Values {
 		for _, value := range slices.Sorted(maps.Keys(s[strings.ToLower(t.Key+"="+v)])) {

@@ -19,10 +19,13 @@ import (
 
 // PlanFix chooses a remedy for each selected host. took is how long actions have taken.
 func (s *Planner) PlanFix(ctx context.Context, req remedy.Request, took []api.ActionDurations) (out api.FixPlan, err error) {
+	tooLong := withinWarnings(req.Within)
+	req.Within = min(req.Within, maxWithin)
 	err = s.queries.WithCopy(ctx, query.ForPlan, func(f view.Fleet) (err error) {
 		out, err = remedy.Fix(remedyFleet(f), req, func(text string, supersede []string) (remedy.Preview, error) {
 			return s.previewFix(ctx, f, text, supersede, took)
 		})
+		out.Warnings = slices.Concat(selectorWarnings(ctx, f, req.Select), tooLong, out.Warnings)
 		return err
 	})
 	for i := range out.Steps {

@@ -24,6 +24,7 @@ func (s *Planner) PlanUndo(ctx context.Context, req remedy.UndoRequest) (out api
 	}
 	err = s.queries.WithCopy(ctx, query.ForQuery, func(f view.Fleet) (err error) {
 		out, err = remedy.Undo(remedyFleet(f), req)
+		out.Warnings = append(selectorWarnings(ctx, f, req.Select), out.Warnings...)
 		return err
 	})
 	if unreadable != nil { // an undo must not depend on the history

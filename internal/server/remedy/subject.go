@@ -3,7 +3,6 @@ package remedy
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -93,7 +92,7 @@ func (f Fleet) identify(name string, hosts []*host) (*subject, error) {
 	s := &subject{name: strings.TrimSpace(name), pending: map[*packages.List][]*packages.Update{}, hasSource: map[*packages.Installed]bool{}}
 	switch {
 	case !subjectPattern().MatchString(s.name):
-		return nil, &Error{reason.InvalidRequest, fmt.Sprintf("cannot fix %.80q: expected one CVE, advisory or package, without a version", name), listHint}
+		return nil, &Error{reason.InvalidRequest, fmt.Sprintf("cannot fix %.80q: expected one CVE, advisory or package, without a version", name), malformedHint(s.name)}
 	case packages.IsMalformedAdvisoryID(s.name):
 		return nil, &Error{reason.InvalidRequest, fmt.Sprintf("cannot fix %q: expected a security advisory such as DSA-5724-1, USN-6859-1, RHSA-2024:4312 or CVE-2024-6387", name), listHint}
 	case packages.IsAdvisoryID(s.name):
@@ -146,14 +145,8 @@ func (f Fleet) identifyPackage(s *subject, hosts []*host) error {
 	if len(s.binaries) > 0 || slices.ContainsFunc(hosts, func(h *host) bool { return s.hasSource[f.installed(h)] }) {
 		return nil
 	}
-	known := map[string]bool{}
-	for l := range s.pending {
-		for i := range l.Updates {
-			known[l.Updates[i].Name] = true
-		}
-	}
 	return &Error{reason.NotFound, fmt.Sprintf("no selected host has an update or a source package named %q", s.name),
-		cmp.Or(nearest.DidYouMean(s.name, slices.Sorted(maps.Keys(known))), listHint)}
+		cmp.Or(nearest.Name(s.name, f.subjectNames(s, hosts)), listHint)}
 }
 
 // findPackages collects what hosts and earlier rollouts tell about the packages of a subject.

@@ -150,7 +150,7 @@ func (u *undoer) notFound(hosts []*host) error {
 		}
 	}
 	return &Error{reason.NotFound, fmt.Sprintf("no selected host has an update of %.80q that afloat can undo", u.Package),
-		cmp.Or(nearest.DidYouMean(u.Package, slices.Sorted(maps.Keys(known))), `afloat undoes the package updates of rollouts for two weeks; if the host updated itself, run "afloat-agent undo" there; for other changes, use "afloat rollout revert"`)}
+		cmp.Or(nearest.Name(u.Package, slices.Sorted(maps.Keys(known))), `afloat undoes the package updates of rollouts for two weeks; if the host updated itself, run "afloat-agent undo" there; for other changes, use "afloat rollout revert"`)}
 }
 
 // changes returns the updates of the package that a host has, is installing, or has had undone.
