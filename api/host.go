@@ -55,6 +55,8 @@ type Host struct {
 	Condition Condition `json:"condition,omitempty"`
 	// Standing also says whether the host requires an operator. It is absent for a revoked host.
 	Standing Standing `json:"standing,omitempty"`
+	// CVEs counts the CVEs of the host's kernel and packages. It is absent for a revoked host.
+	CVEs *HostCVEs `json:"cves,omitempty"`
 	// Report is the host's latest report. It is absent until the host has sent one.
 	Report *Report `json:"report,omitempty"`
 	// Patches are the patch set names of the report's live patches, in the same order.

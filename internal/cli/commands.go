@@ -49,6 +49,7 @@ func mounts() []mount {
 	return []mount{
 		{path: "status", group: fleetGroup, build: fleetcmd.NewStatus},
 		{path: "updates", group: fleetGroup, build: updatecmd.NewUpdates},
+		{path: "installed", group: fleetGroup, build: updatecmd.NewInstalled},
 		{path: "need", group: fleetGroup, build: needcmd.NewNeed},
 		{path: "fix", group: fleetGroup, build: fixcmd.NewFix},
 		{path: "undo", group: fleetGroup, build: fixcmd.NewUndo},

@@ -48,6 +48,8 @@ var queries = map[string][]string{
 	"/v1/updates": {"by=host"}, "/v1/needs": {"select=team!%3Dlab"}, "/v1/report": {"by=team", "select=team!%3Dlab"},
 	"/hosts": {"by=team", "q=vault", "select=team!%3Dlab"}, "/edit-hosts": {"select=team!%3Dlab"}, "/audit": {"q=vault"},
 	"/fixes": {"select=team!%3Dlab"}, "/fixes/{subject}": {"hosts=exposed", "rollouts=r1"}, "/find": {"q=vault-1"}, "/fix": {"subject=" + sharedCVE},
+	"/v1/package-cves": {"select=team!%3Dlab"}, "/v1/cve-history": {"select=team!%3Dlab"}, "/export/cve-history/{format}": {"select=team!%3Dlab"},
+	"/v1/installed": {"package=openssl", "package=openssl&select=team!%3Dlab"}, "/export/installed/csv": {"package=openssl"},
 	"/export/history/csv": {"host=vault-1"}, "/undo": {"package=openssl"},
 	"/needs": {"select=team!%3Dlab"}, "/reports": {"by=team"}, "/reports/download/{format}": {"by=team"},
 }

@@ -38,7 +38,7 @@ func TestTasksTakeThreeClicks(t *testing.T) {
 		}},
 		{"export the CVEs", func(t *testing.T) {
 			b.follow(menu, "Fixes")
-			b.follow("main", "Kernel CVEs")
+			b.follow("main", "CVEs")
 			if file := b.download("JSON"); !json.Valid([]byte(file)) || !strings.Contains(file, "CVE-2099-1004") {
 				t.Errorf("the file is not the CVEs:\n%.2000s", file)
 			}

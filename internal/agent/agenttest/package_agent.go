@@ -34,7 +34,7 @@ func PackageAgentHost(dir string) (agent.Options, error) {
 	m := fakeManager(dir)
 	o := agent.Options{Kernel: k, Machine: k, Crash: k, Checks: fakeChecks{Checks{Kernel: k}, m}, Timing: agent.Timing{Look: 100 * time.Millisecond}}
 	o.NewUpdater = func(c update.Config) *update.Updater {
-		return update.New(c, update.Host{Root: dir, Manager: m, Installer: m, Platform: func() (packages.Platform, error) {
+		return update.New(c, update.Host{Root: dir, Manager: m.manager(), Installer: m, Platform: func() (packages.Platform, error) {
 			return packages.Platform{OS: "debian", Release: "12", Arch: "amd64"}, nil
 		}})
 	}

@@ -37,6 +37,9 @@ type cvesFlags struct {
 	explain, gate                 string
 	all                           bool
 	fix                           fixFlags
+	// selected is the selector that groups has found the hosts by.
+	selected string
+	packages *api.PackageCVEReport
 }
 
 // NewCVEs returns "afloat cves", the older spelling of "cve list", "cve explain" and "cve fix".
@@ -118,7 +121,7 @@ func (f *cvesFlags) run(cmd *cobra.Command) error {
 		}
 	}
 	if err != nil {
-		return err
+		return f.listWithoutKernelData(cmd, err)
 	}
 	groups, err := f.groups(cmd)
 	if err != nil {
@@ -141,6 +144,12 @@ func (f *cvesFlags) run(cmd *cobra.Command) error {
 	}
 	if format, _ := cmdutil.ExportFormat(cmd); (scanner(cmd) != "" || format == export.CSV) && d.Stale(time.Now()) {
 		fmt.Fprintln(cmd.ErrOrStderr(), d.Dated(time.Now()))
+	}
+	if scanner(cmd) == "" {
+		if f.packages, err = f.packageCVEs(cmd, d); err != nil {
+			return err
+		}
+		f.warnOfPackageCVEs(cmd, f.packages)
 	}
 	rows := d.Judge(groups)
 	switch {
@@ -197,16 +206,17 @@ func (f *cvesFlags) groups(cmd *cobra.Command) ([]cve.Group, error) {
 	if f.kernel != "" {
 		return f.supposed(cmd)
 	}
-	sel := f.sel
+	f.selected = f.sel
 	if f.host != "" {
-		sel = "name=" + f.host
+		f.selected = "name=" + f.host
 	}
-	all, err := cmdutil.Dial(*f.socket).HostGroups(cmd.Context(), sel)
+	all, err := cmdutil.Dial(*f.socket).HostGroups(cmd.Context(), f.selected)
 	if err != nil {
 		return nil, err
 	}
 	if len(all) == 0 && f.host != "" {
-		if all, err = cmdutil.Dial(*f.socket).HostGroups(cmd.Context(), "host="+f.host); err != nil {
+		f.selected = "host=" + f.host
+		if all, err = cmdutil.Dial(*f.socket).HostGroups(cmd.Context(), f.selected); err != nil {
 			return nil, err
 		}
 	}
@@ -270,7 +280,7 @@ func (f *cvesFlags) show(cmd *cobra.Command, d *cve.Data, groups []cve.Group, ro
 	if !f.all {
 		rows = slices.DeleteFunc(slices.Clone(all), func(r cve.Row) bool { return !r.Exposed() })
 	}
-	answer := export.NewCVEList(d, rows, time.Now())
+	answer := export.NewCVEList(d, rows, f.packages, time.Now())
 	if format, ok := cmdutil.ExportFormat(cmd); ok {
 		return export.CVEs(cmd.OutOrStdout(), format, answer)
 	}
@@ -285,7 +295,10 @@ func (f *cvesFlags) show(cmd *cobra.Command, d *cve.Data, groups []cve.Group, ro
 	for _, line := range total(d, groups, all, time.Now()) {
 		fmt.Fprintln(cmd.OutOrStdout(), line)
 	}
-	return nil
+	if f.packages != nil {
+		fmt.Fprintln(cmd.OutOrStdout())
+	}
+	return printPackageCVEs(cmd, f.packages)
 }
 
 // total counts the CVEs by their classes.
@@ -304,7 +317,7 @@ func total(d *cve.Data, groups []cve.Group, rows []cve.Row, now time.Time) []str
 	for _, g := range groups {
 		hosts += len(g.Names)
 	}
-	out := []string{"", fmt.Sprintf("CVEs by state on %s (%s):", humanize.Count(hosts, "host"), d.Dated(now))}
+	out := []string{"", fmt.Sprintf("Kernel CVEs by state on %s (%s):", humanize.Count(hosts, "host"), d.Dated(now))}
 	for _, c := range []cve.Class{cve.Runs, cve.NotLoaded, cve.NotCompiled, cve.FixedLive, cve.FixedKernel} {
 		for _, w := range []cve.Way{cve.ByUser, cve.ByNamespace, cve.ByRoot} {
 			if n := count[cve.Near(c, w)]; n > 0 {

@@ -11,6 +11,7 @@ import (
 	"github.com/afloat-project/afloat/internal/base/humanize"
 	"github.com/afloat-project/afloat/internal/base/output"
 	"github.com/afloat-project/afloat/internal/cli/cmdutil"
+	"github.com/afloat-project/afloat/internal/server/export"
 )
 
 func NewExposure() *cobra.Command {
@@ -26,8 +27,10 @@ enrolled host, from the last 400 days.
 A host that is not known to be exposed is unknown while it is offline. For a CVE of a package,
 it is also unknown while its pending updates are. Hosts that never needed the update are left out.
 
-A host is exposed while its kernel has the vulnerable code, loaded or not, and no live patch or
-shield covers it. "afloat cve list" and the CVEs page count the same hosts.
+A package update counts once it runs, so a host stays exposed while a service maps the old library.
+
+A host is exposed to a kernel CVE while its kernel has the vulnerable code, loaded or not, and no
+live patch or shield covers it. "afloat cve list" and the CVEs page count the same hosts.
 
 While the server's CVE data lacks a kernel CVE, every host without its live patch or kernel
 update counts as exposed.
@@ -35,10 +38,10 @@ update counts as exposed.
 For the last 16 CVEs that were a rollout's target ("target: {cve: ...}"), the history
 includes that rollout's deadline until it is 400 days old. A later rollout does not move a
 deadline that has passed.`,
-		Example: "  afloat cve exposure CVE-2026-46333\n  afloat cve exposure CVE-2026-46333 -o json > exposure.json",
+		Example: "  afloat cve exposure CVE-2026-46333\n  afloat cve exposure CVE-2026-46333 -o csv > exposure.csv",
 	}
 	socket := cmdutil.ServerFlag(cmd)
-	output.AddWideFlags(cmd)
+	output.AddFlags(cmd, output.Table, output.Wide, output.JSON, output.YAML, string(export.CSV))
 	sel := cmd.Flags().String("select", "", "only hosts whose labels match (default: all hosts, or the common selector of the rollouts that had the CVE as their target)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		e, err := cmdutil.Dial(*socket).Exposure(cmd.Context(), args[0], *sel)
@@ -49,13 +52,21 @@ deadline that has passed.`,
 			return errNoHosts()
 		}
 		t, exposed, unknown, late := exposureTable(e)
-		if err := cmdutil.Write(cmd, e, t); err != nil {
+		format, _ := cmdutil.ExportFormat(cmd)
+		if format == export.CSV {
+			slices.SortStableFunc(e.Hosts, func(a, b api.HostExposure) int { return strings.Compare(a.Name, b.Name) })
+			err = export.Exposure(cmd.OutOrStdout(), e)
+		} else {
+			err = cmdutil.Write(cmd, e, t)
+		}
+		if err != nil {
 			return err
 		}
-		if !output.Structured(cmd) {
+		forPeople := format != export.CSV && !output.Structured(cmd)
+		if forPeople {
 			fmt.Fprintf(cmd.OutOrStdout(), "\n%s: %d of %s protected (recorded since %s)\n", e.CVE, len(e.Hosts)-exposed-unknown, humanize.Count(len(e.Hosts), "host"), humanize.Time(e.Since.Local()))
 		}
-		if !output.Structured(cmd) && !e.Deadline.IsZero() {
+		if forPeople && !e.Deadline.IsZero() {
 			fmt.Fprintf(cmd.OutOrStdout(), "deadline %s: missed by %s\n", humanize.Time(e.Deadline.Local()), humanize.Count(late, "host"))
 		}
 		switch {

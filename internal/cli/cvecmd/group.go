@@ -11,13 +11,14 @@ import (
 // NewCVE returns the group "afloat cve".
 func NewCVE() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "cve", Short: "Find, fix and mitigate kernel CVEs", GroupID: "fleet", Args: cobra.NoArgs,
-		Long: `Find the kernel CVEs that affect your hosts, and fix or mitigate them.
+		Use: "cve", Short: "Find, export, fix and mitigate CVEs", GroupID: "fleet", Args: cobra.NoArgs,
+		Long: `Find and export the CVEs of your hosts' kernels and packages, and fix or mitigate those of the kernel.
 
-Start with "afloat cve update", which downloads the CVE data that the other commands use.`,
+Start with "afloat cve update", which downloads the kernel's CVE data. The CVEs of packages come
+from advisories: see "afloat updates import".`,
 		Example: "  afloat cve update --git\n  afloat cve list --select env=prod\n  afloat cve fix --key publisher -o cves-%k.afloat",
 	}
-	for _, sub := range []*cobra.Command{newCVEUpdate(), newList(), newExplain(), newFix(), NewShield(), NewExposure()} {
+	for _, sub := range []*cobra.Command{newCVEUpdate(), newList(), newExplain(), newFix(), NewShield(), NewExposure(), newExport()} {
 		sub.GroupID = ""
 		cmd.AddCommand(sub)
 	}
@@ -27,9 +28,15 @@ Start with "afloat cve update", which downloads the CVE data that the other comm
 func newList() *cobra.Command {
 	var f cvesFlags
 	cmd := &cobra.Command{
-		Use: "list", Short: "List the kernel CVEs that affect your hosts", Args: cobra.NoArgs,
-		Long: `List the kernel CVEs that affect your hosts, based on the running kernel and its loaded
-modules, not on installed packages. On each host, a CVE has one of these states:
+		Use: "list", Short: "List the CVEs that affect your hosts", Args: cobra.NoArgs,
+		Long: `List the CVEs that affect your hosts: first those of the kernel, then those of packages.
+
+A host is exposed to a package CVE from the time that a fixed version is known until the host runs
+that version. JSON and YAML have these CVEs under "packages". --gate, CSV and the formats for
+scanners have only kernel CVEs; "afloat cve export" writes both kinds as CSV.
+
+Kernel CVEs are judged by the running kernel and its loaded modules. On each host, a kernel CVE has
+one of these states:
 
   reachable               the vulnerable code is loaded, or afloat cannot rule that out
   not loaded              the code is in a module that is not loaded; the table shows

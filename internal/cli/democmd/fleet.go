@@ -104,6 +104,7 @@ func (d *driver) describe(i int, r *wire.Report) {
 	} else if libc != h.bootedLibc {
 		r.Pending.Reboot = []string{os.libc()}
 	}
+	d.addInstalled(i, &r.Updates)
 	r.SelfCheck = &wire.SelfCheck{Seq: h.check}
 	if h.check > 0 {
 		r.SelfCheck.Results = []wire.CheckResult{{Name: wire.CheckPackages, Status: wire.CheckOK, Detail: "simulated"}}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/wire"
 )
@@ -16,14 +17,16 @@ type CVEList struct {
 	Stale  bool      `json:"stale,omitempty"`
 	Source string    `json:"source"`
 	CVEs   []cve.Row `json:"cves"`
+	// Packages has the CVEs outside the kernel. It is nil for a kernel without hosts, and from an older server.
+	Packages *api.PackageCVEReport `json:"packages,omitempty"`
 }
 
 // NewCVEList returns rows with the date and source of the data that they were judged by.
-func NewCVEList(d *cve.Data, rows []cve.Row, now time.Time) CVEList {
-	return CVEList{d.Date, d.Stale(now), d.Source, rows}
+func NewCVEList(d *cve.Data, rows []cve.Row, packages *api.PackageCVEReport, now time.Time) CVEList {
+	return CVEList{d.Date, d.Stale(now), d.Source, rows, packages}
 }
 
-// CVEs writes a list of CVEs.
+// CVEs writes a list of CVEs. CSV has only those of the kernel.
 func CVEs(w io.Writer, f Format, list CVEList) error {
 	if f == JSON {
 		enc := json.NewEncoder(wire.Masked{Raw: w})

@@ -42,7 +42,23 @@ func Hosts(w io.Writer, f Format, hosts []api.Host) error {
 		{"labels", assignedLabels},
 		{"condition", func(h api.Host) string { return string(h.Condition) }},
 		{"standing", func(h api.Host) string { return string(h.Standing) }},
+		{"kernel_cves", cveCount(func(c *api.HostCVEs) (int, bool) { return c.Kernel, c.KernelUnknown })},
+		{"package_cves", cveCount(func(c *api.HostCVEs) (int, bool) { return c.Packages, c.PackagesUnknown })},
 	}, All(hosts))
+}
+
+// cveCount leaves the cell empty instead of claiming that a host has no CVEs, if that is unknown.
+func cveCount(part func(*api.HostCVEs) (n int, unknown bool)) func(api.Host) string {
+	return func(h api.Host) string {
+		if h.CVEs == nil {
+			return ""
+		}
+		n, unknown := part(h.CVEs)
+		if n == 0 && unknown {
+			return ""
+		}
+		return strconv.Itoa(n)
+	}
 }
 
 func enabledPatches(h api.Host) string {

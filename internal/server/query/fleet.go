@@ -14,6 +14,7 @@ import (
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/contact"
 	"github.com/afloat-project/afloat/internal/server/loop"
+	"github.com/afloat-project/afloat/internal/server/reports"
 	"github.com/afloat-project/afloat/internal/server/scope"
 	"github.com/afloat-project/afloat/internal/server/standing"
 	"github.com/afloat-project/afloat/internal/server/view"
@@ -47,11 +48,11 @@ func (s *Service) HostList(ctx context.Context, previous *view.Snapshot) (*view.
 	if err != nil {
 		return nil, err
 	}
-	verdicts := s.newNeeds(len(ids))
+	verdicts, survey := s.newNeeds(len(ids)), s.exposure.Survey(len(ids))
 	list, buffer := view.NewBuilder(), make([]view.Host, 0, min(len(ids), loop.HostsPerStep))
 	for part := range slices.Chunk(ids, loop.HostsPerStep) {
 		hosts, err := loop.Look(ctx, s.loop.WithIndex(nil), func(f *loop.Fleet) ([]view.Host, error) {
-			return s.copyHosts(f, buffer, verdicts, f.Hosts.In(scope.Of(ctx), part)), nil
+			return s.copyHosts(f, buffer, verdicts, survey, f.Hosts.In(scope.Of(ctx), part)), nil
 		})
 		if err != nil {
 			return nil, err
@@ -61,10 +62,10 @@ func (s *Service) HostList(ctx context.Context, previous *view.Snapshot) (*view.
 	if err := s.addProspects(ctx, verdicts); err != nil {
 		return nil, err
 	}
-	return list.Judge(verdicts.Verdicts()).Snapshot(advisories, s.cves(), previous), nil
+	return list.Judge(verdicts.Verdicts()).Expose(survey.Hosts()).Snapshot(advisories, s.cves(), previous), nil
 }
 
-func (s *Service) copyHosts(f *loop.Fleet, out []view.Host, verdicts *standing.Snapshot, ids []fleet.HostID) []view.Host {
+func (s *Service) copyHosts(f *loop.Fleet, out []view.Host, verdicts *standing.Snapshot, survey *reports.Survey, ids []fleet.HostID) []view.Host {
 	at := s.clock.Read()
 	verdicts.BeginPart(f.State, f.Index, ids, at.Now)
 	for _, id := range ids {
@@ -73,6 +74,7 @@ func (s *Service) copyHosts(f *loop.Fleet, out []view.Host, verdicts *standing.S
 			continue
 		}
 		verdicts.AddHost(f.State, f.Inventory, seen)
+		survey.Add(f.Inventory, seen)
 		r := &h.Status().Report
 		c := view.Host{ID: id, Name: h.Name(), Labels: seen.Labels, Seen: at.Shown(h.Seen()), Offline: h.Offline(at.Now),
 			Observing: h.Observing(), Quarantined: decided != nil && decided.Quarantine != nil,

@@ -61,7 +61,7 @@ func (s *Service) newNeeds(hosts int) *standing.Snapshot {
 	return snapshot
 }
 
-// AddConditions sets the condition and the standing of each host that is enrolled.
+// AddConditions sets the condition, the standing and the CVEs of each host that is enrolled.
 func (s *Service) AddConditions(ctx context.Context, hosts []api.Host) error {
 	ids := make([]fleet.HostID, len(hosts))
 	for i := range hosts {
@@ -77,5 +77,5 @@ func (s *Service) AddConditions(ctx context.Context, hosts []api.Host) error {
 			hosts[i].Condition, hosts[i].Standing, verdicts = verdicts[0].Condition, verdicts[0].Standing, verdicts[1:]
 		}
 	}
-	return nil
+	return s.addCVEs(ctx, hosts, ids)
 }

@@ -6,6 +6,6 @@
 //
 // A Journal answers how long each host was exposed to any CVE. It stores each change of a host's kernel, live
 // patches, shields or pending security updates once, however many CVEs that concerns, and derives a CVE's
-// history on request. Memory holds a few words per host. It is the only record of exposure: what earlier
-// releases kept in the rollout log is imported.
+// history on request. Memory holds a few words per host, and the open fixes that hosts share. It is the only
+// record of exposure: what earlier releases kept in the rollout log is imported. A Survey gives the present part of it.
 package reports

@@ -113,28 +113,55 @@ func (q *exposureQuery) apply(c change) {
 		fault = q.data.Case(q.CVE, running)
 		q.cases[running] = fault
 	}
-	live, byKernel := slices.Contains(p.Live, id), slices.Contains(p.PendingKernel, id)
-	shared, pending := eligible.Cover(fault, live, p.Shielded), byKernel || slices.Contains(p.Pending, id)
-	q.inKernel = q.inKernel || live
+	f := findingOf(id, &fault, &p, c.SameUpdates)
+	q.inKernel = q.inKernel || f.live
 	for _, host := range c.Hosts {
 		n, needed := q.needs[host]
-		if byKernel {
-			n.kernel = &running
-		}
-		switch {
-		case !p.Listed || !needed && !pending:
-		case n.pending && !pending && c.SameUpdates:
-			delete(q.needs, host)
-		default:
-			n.pending = pending
+		cover, n, needed := f.follow(n, needed)
+		if needed {
 			q.needs[host] = n
-		}
-		cover := shared
-		if cover == state.Exposed && needed && !n.pending && !n.stillVulnerable(fault, running) {
-			cover = state.ByPackage
+		} else {
+			delete(q.needs, host)
 		}
 		q.Add(host, cover, c.At)
 	}
+}
+
+// finding is what one change says about one CVE.
+type finding struct {
+	fault   *cve.Case
+	running *kernel.ID
+	// cover leaves package updates out.
+	cover                                        state.Cover
+	live, listed, pending, byKernel, sameUpdates bool
+}
+
+func findingOf(id string, fault *cve.Case, p *exposureProfile, sameUpdates bool) finding {
+	in := func(sorted []string) bool {
+		_, found := slices.BinarySearch(sorted, id)
+		return found
+	}
+	f := finding{fault: fault, running: &p.Kernel, live: in(p.Live), listed: p.Listed, byKernel: in(p.PendingKernel), sameUpdates: sameUpdates}
+	f.cover, f.pending = eligible.Cover(*fault, f.live, p.Shielded), f.byKernel || in(p.Pending)
+	return f
+}
+
+// follow returns a host's cover and need after the change. needed is unset for a host that has no need.
+func (f finding) follow(n need, needed bool) (_ state.Cover, _ need, stillNeeded bool) {
+	if f.byKernel {
+		n.kernel = f.running
+	}
+	switch stillNeeded = needed; {
+	case !f.listed || !needed && !f.pending:
+	case n.pending && !f.pending && f.sameUpdates:
+		stillNeeded = false
+	default:
+		n.pending, stillNeeded = f.pending, true
+	}
+	if f.cover == state.Exposed && needed && !n.pending && !n.stillVulnerable(*f.fault, *f.running) {
+		return state.ByPackage, n, stillNeeded
+	}
+	return f.cover, n, stillNeeded
 }
 
 // host returns the exposure of one host, with the cover "" if the CVE is known not to concern it.

@@ -14,9 +14,9 @@ import (
 	"unique"
 
 	"github.com/afloat-project/afloat/internal/base/task"
+	"github.com/afloat-project/afloat/internal/engine/exposure"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/state"
-	"github.com/afloat-project/afloat/internal/model/advisory"
 	"github.com/afloat-project/afloat/internal/model/cve"
 	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/store"
@@ -39,7 +39,9 @@ type Journal struct {
 
 	mu sync.Mutex // held during a poll
 	// last is shared with the event loop. A poll changes it only after its own call there has returned.
-	last map[fleet.HostID]recorded
+	// It is nil before the first poll. Changes also hold writing, so that a Survey can read it during a poll.
+	last    map[fleet.HostID]recorded
+	writing sync.RWMutex
 	// open is the segment that is rewritten until it is full, and number its place in the journal.
 	open   []change
 	number int64
@@ -47,17 +49,21 @@ type Journal struct {
 	imports  map[store.UpdateFile]change
 	imported atomic.Bool
 
-	advisories *advisory.Data // these two belong to the event loop
-	feeds      int
+	judging sync.Mutex // guards kernels
+	kernels exposure.Kernels
 }
 
 // recorded is the last stored profile of a host.
 type recorded struct {
 	origin unique.Handle[origin]
+	host   *exposure.Host
 	sum    uint64
 	// paidUntil, in Unix seconds, grows by changeEvery with each change.
 	paidUntil int64
 }
+
+// has reports whether the record is of an origin. The zero record is of none.
+func (r recorded) has(o origin) bool { return r.host != nil && r.origin.Value() == o }
 
 const (
 	prefix = "exposure-"
@@ -104,7 +110,8 @@ func (j *Journal) Paused(do func() error) error {
 
 // scan is what a poll found in the event loop.
 type scan struct {
-	changed map[step]*input
+	inputs  map[origin]*input
+	changed map[step][]fleet.HostID
 	gone    []fleet.HostID
 	next    int // the place of the next host
 	done    bool
@@ -112,23 +119,19 @@ type scan struct {
 
 // scan looks at the next hosts. One that moves to an earlier place meanwhile is left to the next poll.
 func (j *Journal) scan(v *inventory.Inventory, s *scan) {
-	if j.advisories != v.Updates.Advisories {
-		j.advisories, j.feeds = v.Updates.Advisories, j.feeds+1
-	}
 	ids := v.Hosts()
 	from, to := min(s.next, len(ids)), min(s.next+scanHosts, len(ids))
 	for _, id := range ids[from:to] {
 		h := v.Host(id)
-		o := originOf(v, h, j.feeds)
-		was, known := j.last[id]
-		if h.Report.Boot == "" || known && was.origin.Value() == o {
+		o, was := originOf(v, h), j.last[id]
+		if h.Report.Boot == "" || was.has(o) {
 			continue
 		}
-		key := step{o, known && was.origin.Value().list == o.list}
-		if s.changed[key] == nil {
-			s.changed[key] = &input{step: key, fixes: v.Catalog[o.bundle].Fixes(o.partial), updates: v.Updates.List(o.list), advisories: j.advisories}
+		if s.inputs[o] == nil {
+			s.inputs[o] = inputOf(v, h, o)
 		}
-		s.changed[key].hosts = append(s.changed[key].hosts, id)
+		key := was.stepTo(s.inputs[o])
+		s.changed[key] = append(s.changed[key], id)
 	}
 	if s.next, s.done = to, to == len(ids); !s.done {
 		return
@@ -150,21 +153,25 @@ func (j *Journal) poll(ctx context.Context) (postponed []change, err error) {
 		delete(j.imports, name)
 	}
 	j.imported.Store(true)
-	found := scan{changed: map[step]*input{}}
+	if j.last == nil {
+		if err := j.restore(ctx); err != nil {
+			return nil, err
+		}
+	}
+	found := scan{inputs: map[origin]*input{}, changed: map[step][]fleet.HostID{}}
 	for !found.done {
 		if err := j.InLoop(ctx, func(v *inventory.Inventory) { j.scan(v, &found) }); err != nil {
 			return nil, err
 		}
 	}
-	if j.last == nil {
-		j.last = map[fleet.HostID]recorded{}
-	}
+	j.writing.Lock()
 	for _, id := range found.gone {
 		delete(j.last, id)
 	}
+	j.writing.Unlock()
 	b := j.newBatch(j.Now().UTC().Round(0))
-	for _, in := range found.changed {
-		if late := b.add(in); len(late.Hosts) > 0 {
+	for _, a := range arrivalsOf(found.changed, b.now) {
+		if late := b.add(a); len(late.Hosts) > 0 {
 			postponed = append(postponed, late)
 		}
 		if b.weight >= segmentWeight {
@@ -175,6 +182,36 @@ func (j *Journal) poll(ctx context.Context) (postponed []change, err error) {
 		}
 	}
 	return postponed, b.save(ctx)
+}
+
+// arrival is the hosts that have come to one profile, by any step.
+type arrival struct {
+	change
+	next map[fleet.HostID]recorded
+}
+
+// arrivalsOf takes the steps. Many lead to the same profile, which is stored only once.
+func arrivalsOf(changed map[step][]fleet.HostID, now time.Time) []*arrival {
+	type key struct {
+		sum         uint64
+		sameUpdates bool
+	}
+	var cache exposure.Cache
+	all := map[key]*arrival{}
+	for s, hosts := range changed {
+		h := s.take(&cache, now)
+		profile := profileOf(h)
+		text, _ := json.Marshal(profile) // strings always encode
+		r := recorded{origin: unique.Make(s.to.origin), host: h, sum: maphash.Bytes(seed, text)}
+		k := key{r.sum, s.sameUpdates}
+		if all[k] == nil {
+			all[k] = &arrival{change{At: now, Profile: profile, SameUpdates: s.sameUpdates}, map[fleet.HostID]recorded{}}
+		}
+		for _, id := range hosts {
+			all[k].next[id] = r
+		}
+	}
+	return slices.Collect(maps.Values(all))
 }
 
 // batch is the open segment with changes that are not stored yet.
@@ -195,19 +232,18 @@ func (j *Journal) newBatch(now time.Time) *batch {
 }
 
 // add takes the hosts whose profile differs from their last, and returns those that are over their quota.
-func (b *batch) add(in *input) (postponed change) {
-	c := change{At: b.now, Profile: in.profile(), SameUpdates: in.sameUpdates}
-	postponed = c
-	text, _ := json.Marshal(c.Profile) // strings always encode
-	handle, sum, now := unique.Make(in.origin), maphash.Bytes(seed, text), b.now.Unix()
-	for _, id := range in.hosts {
+func (b *batch) add(a *arrival) (postponed change) {
+	c, postponed, now := a.change, a.change, b.now.Unix()
+	for id, r := range a.next {
 		switch was := b.last[id]; {
-		case was.sum == sum:
-			b.next[id] = recorded{handle, sum, was.paidUntil}
+		case was.sum == r.sum:
+			r.paidUntil = was.paidUntil
+			b.next[id] = r
 		case was.paidUntil-now >= changeBurst*changeEvery:
 			postponed.Hosts = append(postponed.Hosts, id)
 		default:
-			b.next[id], c.Hosts = recorded{handle, sum, max(was.paidUntil, now) + changeEvery}, append(c.Hosts, id)
+			r.paidUntil = max(was.paidUntil, now) + changeEvery
+			b.next[id], c.Hosts = r, append(c.Hosts, id)
 		}
 	}
 	if len(c.Hosts) > 0 {
@@ -230,6 +266,8 @@ func (b *batch) save(ctx context.Context) error {
 	if b.open = b.changes; b.weight >= segmentWeight {
 		b.open = nil
 	}
+	b.writing.Lock()
+	defer b.writing.Unlock()
 	maps.Copy(b.last, b.next)
 	return nil
 }

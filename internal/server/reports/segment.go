@@ -24,7 +24,7 @@ type change struct {
 	At      time.Time       `json:"at"`
 	Profile exposureProfile `json:"profile,omitzero"`
 	Hosts   []fleet.HostID  `json:"hosts,omitempty"`
-	// SameUpdates is set if the hosts' pending updates are as before. A CVE that left the profile
+	// SameUpdates is set if the hosts' packages and services are as before. A CVE that left the profile
 	// then left the advisory data, and was not fixed.
 	SameUpdates bool `json:"same_updates,omitempty"`
 	// CVE and Periods are set in place of the profile and the hosts by Journal.Import. They replace
@@ -44,7 +44,11 @@ const (
 func (c change) weight() int {
 	const fixed = 10 // the time and the kernel
 	p := c.Profile
-	return fixed + len(c.Hosts) + len(p.Live) + len(p.Shielded) + len(p.Pending) + len(p.PendingKernel)
+	n := fixed + len(c.Hosts) + len(p.Live) + len(p.Shielded) + len(p.Pending) + len(p.PendingKernel)
+	for _, f := range p.Fixes {
+		n += 1 + len(f.CVEs) + len(f.Units)
+	}
+	return n
 }
 
 func (j *Journal) write(ctx context.Context, name store.UpdateFile, changes []change) error {

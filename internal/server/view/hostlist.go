@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/engine/exposure"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/needs"
 	"github.com/afloat-project/afloat/internal/model/advisory"
@@ -47,6 +48,8 @@ type Row struct {
 	Live   string
 	*System
 	Updates *Updates
+	// Exposure has the CVEs of its packages. It may be nil.
+	Exposure *exposure.Host
 
 	Condition api.Condition
 	Standing  api.Standing

@@ -212,7 +212,7 @@ func ordering(key string) func(a, b *Row) int {
 	case "updates":
 		return func(a, b *Row) int { return a.Updates.compare(b.Updates) }
 	case "cves":
-		return func(a, b *Row) int { return a.CVEs - b.CVEs }
+		return func(a, b *Row) int { return a.cveRank() - b.cveRank() }
 	}
 	return byName
 }

@@ -236,6 +236,11 @@ func exerciseRollouts(f fleetSite, ok func(string, any)) {
 	id = call[api.Rollout](f.caller, "POST /v1/rollouts", api.StartRolloutRequest{Policy: "name: cve\ntarget: {cve: CVE-2026-1000}\n"}).ID
 	ok("GET /v1/cves/CVE-2026-1000/exposure?select=team%3Dweb", nil)
 	ok("GET /v1/exposure?cve=CVE-2026-1000", nil)
+	ok("GET /v1/package-cves?select=team%3Dweb", nil)
+	ok("GET /v1/cve-history?select=team%3Dweb&since=30d", nil)
+	f.fails("GET /v1/cve-history?until=soon", nil, http.StatusBadRequest, "until")
+	ok("GET /v1/installed?package=openssl&select=team%3Dweb", nil)
+	f.fails("GET /v1/installed?package=open*", nil, http.StatusBadRequest, "one name")
 	f.fails("GET /v1/cves/CVE-2026-2000/exposure", nil, http.StatusNotFound, "CVE-2026-2000")
 	ok("POST /v1/rollouts/"+id+"/abort", nil)
 }

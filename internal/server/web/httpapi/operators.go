@@ -105,6 +105,10 @@ func (o *API) answer(w http.ResponseWriter, req *http.Request, r route, who audi
 		_, _ = io.Copy(w, f) // who asked misses its end, and knows
 		return
 	}
+	if s, ok := v.(stream); ok && err == nil {
+		o.sendStream(w, s)
+		return
+	}
 	if p, ok := v.(page); ok && err == nil {
 		p.setHeaders(w, req)
 		v = p.body

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/afloat-project/afloat/api"
 	"github.com/afloat-project/afloat/internal/engine/inventory"
 	"github.com/afloat-project/afloat/internal/engine/policy"
 	"github.com/afloat-project/afloat/internal/engine/state"
@@ -28,6 +29,14 @@ type cvesView struct {
 	Show                                          string
 	Listed, Exploited, Patchable, Others, Exposed int
 	Rows                                          []cveRow
+	// Packages are the first of PackageCount CVEs outside the kernel's data. PackagesUnknown hosts may have more.
+	Packages                      []api.PackageCVE
+	PackageCount, PackagesUnknown int
+}
+
+// HistoryLink returns the link to the CVEs that the selected hosts have or recently had.
+func (v cvesView) HistoryLink() string {
+	return address{path: "/export/cve-history/csv"}.With("select", v.Select)
 }
 
 type cveRow struct {
@@ -104,6 +113,16 @@ func readCVEForm(r *http.Request) (cvesView, fleet.Selector) {
 
 func (p *Pages) cvesPage(r *http.Request, _ audit.Actor) (any, error) {
 	v, sel := readCVEForm(r)
+	if !v.invalid() {
+		report, err := p.packageCVEs(r.Context(), &v, sel)
+		if err != nil {
+			return nil, err
+		}
+		v.Packages, v.PackageCount, v.PackagesUnknown = report.CVEs, len(report.CVEs), report.Unknown.Count
+		if r.URL.Query().Get("packages") != "all" {
+			v.Packages = slices.Clone(first(v.Packages, hostListRows))
+		}
+	}
 	d := p.server.CVEs()
 	if d == nil {
 		return v, nil
@@ -120,6 +139,13 @@ func (p *Pages) cvesPage(r *http.Request, _ audit.Actor) (any, error) {
 	patched, err := p.addFixes(r.Context(), v.Rows, sel, "")
 	v.Patchable = len(slices.DeleteFunc(listed, func(id cve.ID) bool { return !patched[id] }))
 	return v, err
+}
+
+// packageCVEs returns the package CVEs that match the page's search.
+func (p *Pages) packageCVEs(ctx context.Context, v *cvesView, sel fleet.Selector) (api.PackageCVEReport, error) {
+	report, err := p.server.PackageCVEs(ctx, sel)
+	report.CVEs = slices.DeleteFunc(report.CVEs, func(c api.PackageCVE) bool { return !v.matches(c.CVE) && !v.matches(c.Packages...) })
+	return report, err
 }
 
 // fill sets the rows of the requested page. It returns the CVEs of the first tab.

@@ -5,12 +5,15 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 
 	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/model/fleet"
 	"github.com/afloat-project/afloat/internal/server/auditlog"
 	"github.com/afloat-project/afloat/internal/server/export"
 	"github.com/afloat-project/afloat/internal/server/query"
 	"github.com/afloat-project/afloat/internal/server/reports"
+	"github.com/afloat-project/afloat/internal/server/view"
 	"github.com/afloat-project/afloat/internal/server/web/httpapi"
 )
 
@@ -65,8 +68,8 @@ type evidenceFile struct {
 	write func(io.Writer) error
 }
 
-// downloadEvidence sends the report, the changes and the audit log of a period as one archive.
-// All three cover every host that the user may read.
+// downloadEvidence sends the report, the CVEs, the changes and the audit log of a period as one archive,
+// with the present list of hosts. Each file covers every host that the user may read.
 func (p *Pages) downloadEvidence(w http.ResponseWriter, r *http.Request, s session) {
 	v, q := p.readReportForm(r)
 	if v.invalid() {
@@ -83,12 +86,26 @@ func (p *Pages) downloadEvidence(w http.ResponseWriter, r *http.Request, s sessi
 	if err == nil {
 		writeAudit, err = p.auditExport(r.Context(), auditQuery{reader: s.who, period: auditlog.Period{Since: report.Since, Until: q.Until}})
 	}
+	var cves export.Rows[api.CVERecord]
+	if err == nil {
+		cves, err = p.server.CVEHistory(r.Context(), fleet.Selector{}, report.Since, q.Until)
+	}
+	var hosts []api.Host
+	if err == nil {
+		hosts, err = p.server.Hosts(r.Context(), fleet.Selector{})
+	}
+	if err == nil {
+		err = p.server.AddConditions(r.Context(), hosts)
+	}
 	if err != nil {
 		p.fail(w, r, s, err)
 		return
 	}
+	slices.SortStableFunc(hosts, func(a, b api.Host) int { return view.CompareNatural(a.Name, b.Name) })
 	files := []evidenceFile{
 		{"report.html", func(w io.Writer) error { return page.Write(masked{w}, report) }},
+		{"hosts.csv", func(w io.Writer) error { return export.Hosts(w, export.CSV, hosts) }},
+		{"cves.csv", func(w io.Writer) error { return export.CVEHistory(w, export.CSV, cves) }},
 		{"history.csv", func(w io.Writer) error {
 			return p.writeHistory(w, r, api.HistoryQuery{Since: report.Since, Until: q.Until})
 		}},

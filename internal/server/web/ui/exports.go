@@ -148,13 +148,17 @@ func (p *Pages) cvesFile(r *http.Request, _ audit.Actor) (exportFile, error) {
 	if err != nil {
 		return nil, err
 	}
+	inPackages, err := p.packageCVEs(r.Context(), &v, sel)
+	if err != nil {
+		return nil, err
+	}
 	matching, _ := v.filter(d.Judge(view.CVEGroups(groups)))
 	rows := make([]cve.Row, len(matching))
 	for i, row := range matching {
 		rows[i] = row.Row
 	}
 	return func(w io.Writer, f export.Format) error {
-		return export.CVEs(w, f, export.NewCVEList(d, rows, time.Now()))
+		return export.CVEs(w, f, export.NewCVEList(d, rows, &inPackages, time.Now()))
 	}, nil
 }
 

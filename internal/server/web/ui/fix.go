@@ -35,6 +35,8 @@ type fixView struct {
 	Pager    pager
 	Blocks   []api.Block
 	Rollouts []api.Rollout
+	// Installed is nil unless the subject may be a package.
+	Installed *installedView
 	// Exposed counts the hosts that are exposed to the CVE, and Unknown those that afloat cannot see into.
 	Exposed, Unknown int
 	Undoable, Known  bool
@@ -85,7 +87,7 @@ func (p *Pages) fixPage(r *http.Request, who audit.Actor) (any, error) {
 	if id, err := cve.ParseID(v.Subject); err == nil {
 		v.Subject, v.CVE, v.Noun = string(id), string(id), "Vulnerability"
 	}
-	for _, add := range []func(*http.Request, *fixView) error{p.addNeeds, p.addHosts, p.addActivity} {
+	for _, add := range []func(*http.Request, *fixView) error{p.addNeeds, p.addHosts, p.addInstalled, p.addActivity} {
 		if err := add(r, &v); err != nil {
 			return nil, err
 		}

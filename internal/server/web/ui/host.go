@@ -22,7 +22,9 @@ type hostView struct {
 	CVEs      []cveRow             // the most urgent
 	CVECount  int
 	CVEsKnown bool
-	Timeline  []timelineEvent
+	// PackageCVEs are the most urgent of those outside the kernel's data.
+	PackageCVEs []api.PackageCVE
+	Timeline    []timelineEvent
 }
 
 type hostNotice struct {
@@ -55,6 +57,7 @@ func (p *Pages) hostPage(r *http.Request, who audit.Actor) (any, error) {
 	v.Notices, v.Remarks = hostNotices(e)
 	if v.Row != nil {
 		packages := list.Packages(v.Row)
+		v.PackageCVEs = first(list.PackageCVEs(v.Row), hostListRows)
 		cves, known := list.CVEs(v.Row)
 		v.Packages, v.CVECount, v.CVEsKnown = packages[:min(len(packages), hostListRows)], len(cves), known
 		for _, row := range cves[:min(len(cves), hostListRows)] {

@@ -24,7 +24,7 @@ func (p *Pages) updateArea() area {
 	styles := []string{rolloutStyles}
 	return area{views: []viewRoute{
 		{path: "/updates", reach: httpapi.Scoped, template: "updates", title: "Pending updates", section: "/fixes", assets: styles, live: true, warm: true, data: p.updatesPage},
-		{path: "/cves", reach: httpapi.Scoped, template: "cves", title: "Kernel CVEs", section: "/fixes", assets: styles, live: true, warm: true, data: p.cvesPage},
+		{path: "/cves", reach: httpapi.Scoped, template: "cves", title: "CVEs", section: "/fixes", assets: styles, live: true, warm: true, data: p.cvesPage},
 	}}
 }
 

@@ -134,6 +134,22 @@ components:
       in: query
       description: "A label selector, such as `service=web,zone!=a`. The default is all hosts."
       schema: {type: string}
+    CVEHistorySince:
+      name: since
+      in: query
+      description: "Leave out the CVEs that were fixed before this time: an RFC 3339 time, a UTC date, or a duration such as `30d`."
+      schema: {type: string}
+    CVEHistoryUntil:
+      name: until
+      in: query
+      description: "Return the records as they were at this time, which is written like `since`. The default is now."
+      schema: {type: string}
+    InstalledPackage:
+      name: package
+      in: query
+      required: true
+      description: "The name of a source package, or of a binary package that has an update pending."
+      schema: {type: string}
     ExposureSelect:
       name: select
       in: query
@@ -726,6 +742,22 @@ operations:
     tag: CVEs
     summary: Get the exposure to a CVE named in the query
     parameters: [CVEQuery, ExposureSelect]
+  GET /v1/package-cves:
+    id: listPackageCVEs
+    tag: CVEs
+    summary: List the CVEs of packages to which hosts are exposed
+    parameters: [Select]
+  GET /v1/cve-history:
+    id: listCVEHistory
+    tag: CVEs
+    summary: List each host's CVEs, with when they were first seen and fixed
+    description: "The list is streamed, and has no pages. If the server fails meanwhile, it closes the connection before the end of the array."
+    parameters: [Select, CVEHistorySince, CVEHistoryUntil]
+  GET /v1/installed:
+    id: findPackage
+    tag: Updates
+    summary: List the installed versions of a package, with their hosts
+    parameters: [InstalledPackage, Select]
   GET /v1/running:
     id: listHostGroups
     tag: CVEs

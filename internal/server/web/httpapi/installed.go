@@ -1,0 +1,27 @@
+package httpapi
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/afloat-project/afloat/api"
+	"github.com/afloat-project/afloat/internal/model/audit"
+	"github.com/afloat-project/afloat/internal/model/fleet"
+	"github.com/afloat-project/afloat/internal/model/packages"
+)
+
+// Installed lists the installed versions of the package in the request's query.
+func (o *API) Installed(r *http.Request, _ audit.Actor) (api.PackageSearch, error) {
+	name := strings.TrimSpace(r.URL.Query().Get("package"))
+	var invalid error
+	if packages.CheckName(name) != nil {
+		invalid = fmt.Errorf("invalid package %.80q: expected one name without a version or wildcard, such as openssl", name)
+	}
+	sel, err := fleet.ParseSelector(r.URL.Query().Get("select"))
+	if err := cmp.Or(invalid, err); err != nil {
+		return api.PackageSearch{}, BadRequest(err)
+	}
+	return o.server.Installed(r.Context(), name, sel)
+}
