@@ -115,7 +115,8 @@ func notIn(listed []Fix, f *Fix) []string {
 func (h *Host) carry(f Fix, o *Observed) {
 	installed := f.State == RestartPending || f.State == RebootPending
 	// The services of a host in mid-update are not restarted yet, and not described either.
-	inDoubt := o.Unsettled && len(f.Units) > 0 && f.watchUntil.IsZero()
+	// Without a list, a restart proves nothing: the update may have been undone.
+	inDoubt := (o.Unsettled || !h.Listed) && len(f.Units) > 0 && f.watchUntil.IsZero()
 	switch {
 	case !installed && !h.Listed, f.State == NotOffered && o.AwaitsInstalled, inDoubt:
 		h.Fixes = append(h.Fixes, f)

@@ -16,8 +16,6 @@ import (
 	"github.com/afloat-project/afloat/internal/server/scope"
 )
 
-func atHour(n int) time.Time { return exposureStart.Add(time.Duration(n) * time.Hour) }
-
 func (w *world) records(since, until time.Time) (all []api.CVERecord) {
 	w.t.Helper()
 	for id := range w.v.ByID {
