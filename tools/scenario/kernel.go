@@ -103,10 +103,11 @@ func (r *runner) uploadCVEs(ctx context.Context) error {
 // publishLivePatch adds bundles that fix all CVEs so far. Their key is thrown away.
 func (r *runner) publishLivePatch(ctx context.Context, l line) error {
 	crashes, err := l.option("crashes")
-	if err != nil {
+	repairs := len(l.args) > 1 && l.args[1] == "repairs"
+	if err != nil && !repairs {
 		return err
 	}
-	if !slices.ContainsFunc(r.cves, func(c kernelCVE) bool { return c.fixed.IsZero() }) {
+	if !repairs && !slices.ContainsFunc(r.cves, func(c kernelCVE) bool { return c.fixed.IsZero() }) {
 		return errors.New(`the live patch would fix nothing new; write a "cve" line first`)
 	}
 	_, key, err := ed25519.GenerateKey(nil)

@@ -78,7 +78,7 @@ var statements = map[string]statement{
 	"feed-fix":        {"ID", 1, 1, (*runner).publishFeedFix},
 	"loads":           {"HOSTS MODULE [off]", 2, 3, (*runner).loadModule},
 	"unshield":        {"HOSTS", 1, 1, func(r *runner, _ context.Context, l line) error { return r.each(l.text, r.agents.Unshield) }},
-	"live-patch":      {"NAME [crashes]", 1, 2, (*runner).publishLivePatch},
+	"live-patch":      {"NAME [crashes|repairs]", 1, 2, (*runner).publishLivePatch},
 	"feed":            {"", 0, 0, (*runner).addFeed},
 	"feed-cve":        {"ID [exploited]", 1, 2, (*runner).publishFeedCVE},
 	"new-kernel":      {"RELEASE", 1, 1, (*runner).publishKernel},

@@ -126,6 +126,8 @@ type Work struct {
 	Ready int
 	// From counts those hosts by the rollouts that have admitted them.
 	From map[string]int
+	// Paused counts the hosts that an operator has paused. The other counts leave them out.
+	Paused int
 	// Blocked counts the hosts that may need the target but cannot take it now, and Blocker is the first one's reason.
 	Blocked int
 	Blocker *eligible.Blocker
@@ -147,7 +149,11 @@ func Pending(s *state.State, v *inventory.Inventory, p *policy.Policy, now time.
 	terms := eligible.NewTerms(s, v, eligible.Draft(s, v, p, now), now)
 	for _, id := range v.Hosts() {
 		h := v.Host(id)
-		if !p.Select.Matches(h.Labels) || eligible.Agentless(h) != nil || h.Pause != nil || s.Host(id).Gone != "" {
+		if !p.Select.Matches(h.Labels) || eligible.Agentless(h) != nil || s.Host(id).Gone != "" {
+			continue
+		}
+		if h.Pause != nil {
+			w.Paused++
 			continue
 		}
 		w.Selected++

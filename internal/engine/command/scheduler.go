@@ -333,6 +333,8 @@ func (a *attempt) start(supersede ...string) state.Record {
 	refused, _ := errors.AsType[*RefusedError](err)
 	conflict := refused != nil && refused.Code == reason.RolloutConflict
 	switch {
+	case work.Paused > 0 && work.Selected == 0:
+		return a.idle(reason.HostPaused, "every selected host is paused")
 	case refused != nil && refused.Cause == reason.ShardUnavailable: // the run stays due, however long that takes
 		return a.queue(refused.Cause, refused.Reason)
 	case conflict && work.Ready+work.Blocked == 0:
@@ -361,6 +363,8 @@ func (a *attempt) start(supersede ...string) state.Record {
 		return a.hostsNotReady(work)
 	case err != nil:
 		return a.idle(cmp.Or(refused.Cause, refused.Code), refused.Reason)
+	case work.Paused > 0:
+		return a.idle(reason.NothingToDo, "every selected host is up to date, or paused")
 	}
 	return a.idle(reason.NothingToDo, "every selected host is up to date")
 }

@@ -41,7 +41,7 @@ func (w Warning) Text() string {
 	case reason.DataSeries:
 		return "an update of " + subjects + " would be irreversible: it takes a data store to another series"
 	case reason.PackageHeld:
-		return subjects + " will not be updated: held by the host's administrator"
+		return subjects + " will not be updated: pinned on the host"
 	case reason.PackageUnhealthy:
 		return subjects + ` will not be updated: it has failed on the host, which has blocked it; to try again, run "afloat-agent unblock" there`
 	case reason.NoAdvisoryData:
