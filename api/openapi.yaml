@@ -952,6 +952,33 @@ paths:
           $ref: "#/components/responses/Conflict"
         default:
           $ref: "#/components/responses/Error"
+  /v1/cve-history:
+    get:
+      operationId: listCVEHistory
+      tags:
+        - CVEs
+      summary: List each host's CVEs, with when they were first seen and fixed
+      description: The list is streamed, and has no pages. If the server fails meanwhile, it closes the connection before the end of the array. Needs the role viewer.
+      x-afloat-role: viewer
+      parameters:
+        - $ref: "#/components/parameters/Select"
+        - $ref: "#/components/parameters/CVEHistorySince"
+        - $ref: "#/components/parameters/CVEHistoryUntil"
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  $ref: "#/components/schemas/CVERecord"
+        "400":
+          $ref: "#/components/responses/BadRequest"
+        "403":
+          $ref: "#/components/responses/Refused"
+        default:
+          $ref: "#/components/responses/Error"
   /v1/cves:
     get:
       operationId: downloadCVEData
@@ -1724,6 +1751,39 @@ paths:
           $ref: "#/components/responses/Conflict"
         default:
           $ref: "#/components/responses/Error"
+  /v1/hosts/{name}/pause:
+    post:
+      operationId: pauseHost
+      tags:
+        - Hosts
+      summary: Keep rollouts from starting a change on a host until a time
+      description: Needs the role operator.
+      x-afloat-role: operator
+      parameters:
+        - $ref: "#/components/parameters/HostName"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/PauseHostRequest"
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Host"
+        "400":
+          $ref: "#/components/responses/BadRequest"
+        "403":
+          $ref: "#/components/responses/Forbidden"
+        "404":
+          $ref: "#/components/responses/NotFound"
+        "409":
+          $ref: "#/components/responses/Conflict"
+        default:
+          $ref: "#/components/responses/Error"
   /v1/hosts/{name}/release:
     post:
       operationId: releaseHost
@@ -1747,6 +1807,39 @@ paths:
             application/json:
               schema:
                 type: object
+        "400":
+          $ref: "#/components/responses/BadRequest"
+        "403":
+          $ref: "#/components/responses/Forbidden"
+        "404":
+          $ref: "#/components/responses/NotFound"
+        "409":
+          $ref: "#/components/responses/Conflict"
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/hosts/{name}/resume:
+    post:
+      operationId: resumeHost
+      tags:
+        - Hosts
+      summary: End the pause of a host
+      description: Needs the role operator.
+      x-afloat-role: operator
+      parameters:
+        - $ref: "#/components/parameters/HostName"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ActionRequest"
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Host"
         "400":
           $ref: "#/components/responses/BadRequest"
         "403":
@@ -1788,6 +1881,30 @@ paths:
           $ref: "#/components/responses/NotFound"
         "409":
           $ref: "#/components/responses/Conflict"
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/installed:
+    get:
+      operationId: findPackage
+      tags:
+        - Updates
+      summary: List the installed versions of a package, with their hosts
+      description: Needs the role viewer.
+      x-afloat-role: viewer
+      parameters:
+        - $ref: "#/components/parameters/InstalledPackage"
+        - $ref: "#/components/parameters/Select"
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/PackageSearch"
+        "400":
+          $ref: "#/components/responses/BadRequest"
+        "403":
+          $ref: "#/components/responses/Refused"
         default:
           $ref: "#/components/responses/Error"
   /v1/join:
@@ -1888,6 +2005,29 @@ paths:
               schema:
                 type: object
       security: []
+  /v1/package-cves:
+    get:
+      operationId: listPackageCVEs
+      tags:
+        - CVEs
+      summary: List the CVEs of packages to which hosts are exposed
+      description: Needs the role viewer.
+      x-afloat-role: viewer
+      parameters:
+        - $ref: "#/components/parameters/Select"
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/PackageCVEReport"
+        "400":
+          $ref: "#/components/responses/BadRequest"
+        "403":
+          $ref: "#/components/responses/Refused"
+        default:
+          $ref: "#/components/responses/Error"
   /v1/policies:
     get:
       operationId: listPolicies
@@ -2096,6 +2236,39 @@ paths:
       tags:
         - Rollouts
       summary: Run a stored policy
+      description: Needs the role operator.
+      x-afloat-role: operator
+      parameters:
+        - $ref: "#/components/parameters/PolicyName"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ActionRequest"
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/StoredPolicy"
+        "400":
+          $ref: "#/components/responses/BadRequest"
+        "403":
+          $ref: "#/components/responses/Forbidden"
+        "404":
+          $ref: "#/components/responses/NotFound"
+        "409":
+          $ref: "#/components/responses/Conflict"
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/policies/{name}/skip:
+    post:
+      operationId: skipPolicyRun
+      tags:
+        - Rollouts
+      summary: Skip the next run of a stored policy
       description: Needs the role operator.
       x-afloat-role: operator
       parameters:
@@ -3451,6 +3624,25 @@ components:
       description: A label selector, such as `service=web,zone!=a`. The default is all hosts.
       schema:
         type: string
+    CVEHistorySince:
+      name: since
+      in: query
+      description: "Leave out the CVEs that were fixed before this time: an RFC 3339 time, a UTC date, or a duration such as `30d`."
+      schema:
+        type: string
+    CVEHistoryUntil:
+      name: until
+      in: query
+      description: Return the records as they were at this time, which is written like `since`. The default is now.
+      schema:
+        type: string
+    InstalledPackage:
+      name: package
+      in: query
+      required: true
+      description: The name of a source package, or of a binary package that has an update pending.
+      schema:
+        type: string
     ExposureSelect:
       name: select
       in: query
@@ -4592,6 +4784,72 @@ components:
           description: "`kernels` is the number of kernels that the file describes."
           type: integer
           format: int64
+    CVEKind:
+      description: |-
+        CVEKind says in which part of a host a CVE is.
+
+        - `"kernel"`: the running kernel
+        - `"package"`: any other package
+      type: string
+      enum:
+        - kernel
+        - package
+    CVERecord:
+      description: CVERecord is one period in which a host had a CVE. A CVE that returns, as after a revert, gets another record.
+      type: object
+      required:
+        - host
+        - host_id
+        - state
+      properties:
+        host:
+          description: "`host` is the host's name."
+          type: string
+        host_id:
+          description: "`host_id` is the host's ID."
+          type: string
+        cve:
+          description: "`cve` is the CVE's ID. It is absent if the state is unknown."
+          type: string
+        first_seen:
+          description: "`first_seen` is the time of the first report by which the host had the CVE."
+          type: string
+          format: date-time
+        fixed:
+          description: "`fixed` is the time of the first report by which it ran the fix."
+          type: string
+          format: date-time
+        state:
+          $ref: "#/components/schemas/CVERecordState"
+        fixed_by:
+          description: "`fixed_by` is what brought the fix."
+          allOf:
+            - $ref: "#/components/schemas/Cover"
+        kind:
+          $ref: "#/components/schemas/CVEKind"
+        package:
+          description: "`package` is the source package with the CVE, if an advisory names one."
+          type: string
+        severity:
+          description: "`severity` is \"critical\", \"high\", \"medium\", \"low\" or \"unrated\"."
+          type: string
+        code:
+          description: "`code` is the reason code of the state unknown."
+          type: string
+    CVERecordState:
+      description: |-
+        CVERecordState says whether the CVE of a record is fixed.
+
+        - `"exposed"`: the host lacks the fix, or does not run it yet
+        - `"shielded"`: the host lacks the fix, and the vulnerable modules are blocked
+        - `"fixed"`: the host began to run the fix
+        - `"unknown"`: the record names no CVE: the host may have more than are listed
+      type: string
+      enum:
+        - exposed
+        - shielded
+        - fixed
+        - unknown
     Callback:
       description: Callback is a function that the kernel calls when a live patch is applied or reverted.
       type: object
@@ -5370,6 +5628,10 @@ components:
         hold:
           description: "`hold` is text that says why the rollout is held, if it is."
           type: string
+        held:
+          description: "`held` is that of RolloutDetail."
+          allOf:
+            - $ref: "#/components/schemas/HeldChange"
         undo:
           description: "`undo` is that of Rollout."
           allOf:
@@ -5698,6 +5960,10 @@ components:
           description: "`fine` is the number of selected hosts that have the fix, or do not need it."
           type: integer
           format: int64
+        others:
+          description: "`others` is the number of selected hosts that may lack the fix, and that State or Overdue leave out."
+          type: integer
+          format: int64
         steps:
           description: "`steps` has one entry for each rollout. They run side by side."
           type: array
@@ -5748,10 +6014,20 @@ components:
         - subject
       properties:
         subject:
-          description: "`subject` is a CVE, an advisory, a source or binary package, or the subject of any other need."
+          description: "`subject` is a CVE, an advisory, a source or binary package, or the subject of any other need. \"security\" stands for all security updates, and \"all\" for all updates."
           type: string
         select:
           description: "`select` is a host selector. The default is all hosts of the caller."
+          type: string
+        state:
+          description: "`state` keeps new rollouts to the hosts on which the fix is in this state."
+          allOf:
+            - $ref: "#/components/schemas/NeedState"
+        overdue:
+          description: "`overdue` keeps them to the hosts on which it is past its deadline."
+          type: boolean
+        boot:
+          description: "`boot` makes the subject \"reboot\" apply to the host whose report has this boot ID, whether or not it needs a reboot."
           type: string
         within:
           description: "`within` is the time in which the hosts should have the fix, such as \"30m\". It sets the waves and soaks."
@@ -5958,6 +6234,10 @@ components:
           description: "`observing` is the number of hosts in observe mode."
           type: integer
           format: int64
+        paused:
+          description: "`paused` is the hosts that an operator has paused. The counts of troubles leave them out."
+          allOf:
+            - $ref: "#/components/schemas/HostSample"
         unheard:
           description: "`unheard` names the first few offline hosts."
           type: array
@@ -6021,6 +6301,23 @@ components:
           type: object
           additionalProperties:
             $ref: "#/components/schemas/BusyHost"
+    HeldChange:
+      description: HeldChange is what the gate holds in a rollout, and where else that is.
+      type: object
+      required:
+        - versions
+      properties:
+        versions:
+          description: "`versions` lists the held versions as text, such as \"kernel 6.1.0-56-amd64\"."
+          type: array
+          items:
+            type: string
+          nullable: true
+        others:
+          description: "`others` lists the other rollouts that have one of them. A hold binds only its own rollout."
+          type: array
+          items:
+            $ref: "#/components/schemas/OtherRollout"
     HistoryEntry:
       description: "HistoryEntry is one change of one host. An entry never changes: a revert is a new entry."
       type: object
@@ -6184,6 +6481,10 @@ components:
           description: "`standing` also says whether the host requires an operator. It is absent for a revoked host."
           allOf:
             - $ref: "#/components/schemas/Standing"
+        cves:
+          description: "`cves` counts the CVEs of the host's kernel and packages. It is absent for a revoked host."
+          allOf:
+            - $ref: "#/components/schemas/HostCVEs"
         report:
           description: "`report` is the host's latest report. It is absent until the host has sent one."
           allOf:
@@ -6208,6 +6509,10 @@ components:
           description: "`ephemeral_s` is how long a short-lived host may be offline before it is removed. Its join token sets it."
           type: integer
           format: int64
+        pause:
+          description: "`pause` is absent unless an operator has paused the host."
+          allOf:
+            - $ref: "#/components/schemas/HostPause"
         quarantined_since:
           description: "`quarantined_since` is when the host was quarantined, if it is."
           type: string
@@ -6251,6 +6556,32 @@ components:
           description: "`in_rotation` counts as downtime the time in which the host was drained or offline."
           allOf:
             - $ref: "#/components/schemas/Availability"
+    HostCVEs:
+      description: HostCVEs counts the CVEs to which a host is exposed.
+      type: object
+      required:
+        - total
+        - kernel
+        - packages
+      properties:
+        total:
+          description: "`total` is the sum of `kernel` and `packages`. It is a lower bound if either is unknown."
+          type: integer
+          format: int64
+        kernel:
+          description: "`kernel` counts those in the server's kernel CVE data."
+          type: integer
+          format: int64
+        packages:
+          description: "`packages` counts the others, which package updates fix."
+          type: integer
+          format: int64
+        kernel_unknown:
+          description: "`kernel_unknown` is set if the server has no kernel CVE data, or cannot judge the host's kernel."
+          type: boolean
+        packages_unknown:
+          description: "`packages_unknown` is set if the host's packages may have more CVEs: it is offline, its package lists are missing or stale, or the server has no advisory data for it."
+          type: boolean
     HostCheck:
       description: HostCheck is the request for one host's self-check.
       type: object
@@ -6404,6 +6735,42 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/Digest"
+    HostHealth:
+      description: |-
+        HostHealth is the present state of a host on which an update has failed.
+
+        - `"down"`: it is still broken, and needs an operator
+        - `"undo-failed"`: it could not undo the update
+        - `"failing"`: it still has the symptom
+        - `"undoing"`: it is undoing the update, or waits for its turn
+        - `"unknown"`: it is offline, or has left the fleet
+        - `"healthy"`: it reports no symptom any more
+      type: string
+      enum:
+        - down
+        - undo-failed
+        - failing
+        - undoing
+        - unknown
+        - healthy
+    HostPause:
+      description: HostPause says that no rollout starts a change on a host. Reverts still reach it.
+      type: object
+      required:
+        - until
+        - by
+        - reason
+      properties:
+        until:
+          description: "`until` is when the pause ends by itself."
+          type: string
+          format: date-time
+        by:
+          description: "`by` is the operator who has paused the host."
+          type: string
+        reason:
+          description: "`reason` is the operator's reason."
+          type: string
     HostPhase:
       description: |-
         HostPhase is a host's progress in a rollout.
@@ -6705,6 +7072,29 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/UnmergedFile"
+    InstalledVersion:
+      description: InstalledVersion is one version of a source package, with the hosts that have it.
+      type: object
+      required:
+        - package
+        - version
+        - platform
+        - hosts
+      properties:
+        package:
+          description: "`package` is the name of the source package."
+          type: string
+        version:
+          description: "`version` is the version of the source package."
+          type: string
+        platform:
+          $ref: "#/components/schemas/Platform"
+        hosts:
+          description: "`hosts` are sorted by name."
+          type: array
+          items:
+            $ref: "#/components/schemas/SearchedHost"
+          nullable: true
     Item:
       description: "Item is one thing for an operator to deal with: a cause with its consequences, or the troubles of one host."
       type: object
@@ -7417,6 +7807,43 @@ components:
           type: string
         outcome:
           $ref: "#/components/schemas/RestartOutcome"
+    OtherRollout:
+      description: OtherRollout is a rollout that has a version which the gate holds in another one.
+      type: object
+      required:
+        - id
+        - name
+        - versions
+        - hosts
+        - waiting
+        - text
+      properties:
+        id:
+          description: "`id` is the rollout's ID."
+          type: string
+        name:
+          description: "`name` is the name in its policy."
+          type: string
+        versions:
+          description: "`versions` lists the held versions that it has, as text."
+          type: array
+          items:
+            type: string
+          nullable: true
+        hosts:
+          description: "`hosts` is the hosts that have one of them from this rollout."
+          allOf:
+            - $ref: "#/components/schemas/HostSample"
+        waiting:
+          description: "`waiting` is the number of hosts that are still to get one."
+          type: integer
+          format: int64
+        text:
+          description: "`text` describes all this in a sentence."
+          type: string
+        do:
+          description: "`do` is the command that pauses the rollout. It is set while the rollout goes on to the waiting hosts."
+          type: string
     Outcome:
       description: |-
         Outcome is how an audited operation ended.
@@ -7625,6 +8052,85 @@ components:
           description: "`at` is the server's current time."
           type: string
           format: date-time
+    PackageCVE:
+      description: PackageCVE is a CVE that a package update fixes, and that is not in the server's kernel CVE data.
+      type: object
+      required:
+        - cve
+        - severity
+        - packages
+        - hosts
+        - states
+      properties:
+        cve:
+          description: "`cve` is the CVE's ID."
+          type: string
+        severity:
+          description: "`severity` is \"critical\", \"high\", \"medium\", \"low\" or \"unrated\"."
+          type: string
+        exploited:
+          description: "`exploited` is set if the CVE is known to be exploited."
+          type: boolean
+        packages:
+          description: "`packages` are the source packages that have it."
+          type: array
+          items:
+            type: string
+          nullable: true
+        hosts:
+          description: "`hosts` are the exposed hosts."
+          allOf:
+            - $ref: "#/components/schemas/HostSample"
+        states:
+          description: "`states` divides those hosts by the step that they wait for."
+          type: array
+          items:
+            $ref: "#/components/schemas/PackageCVEHosts"
+          nullable: true
+    PackageCVEHosts:
+      description: PackageCVEHosts counts the hosts on which the fix of a CVE waits for the same step.
+      type: object
+      required:
+        - state
+        - hosts
+      properties:
+        state:
+          $ref: "#/components/schemas/PackageCVEState"
+        hosts:
+          description: "`hosts` is the number of hosts."
+          type: integer
+          format: int64
+    PackageCVEReport:
+      description: PackageCVEReport lists the CVEs of packages to which hosts are exposed.
+      type: object
+      required:
+        - cves
+        - unknown
+      properties:
+        cves:
+          description: "`cves` has the exploited ones first, and then the most severe."
+          type: array
+          items:
+            $ref: "#/components/schemas/PackageCVE"
+          nullable: true
+        unknown:
+          description: "`unknown` are the hosts whose packages may have more CVEs."
+          allOf:
+            - $ref: "#/components/schemas/HostSample"
+    PackageCVEState:
+      description: |-
+        PackageCVEState is the step that the fix of a package's CVE waits for on a host.
+
+        - `"not-offered"`: no package source of the host offers the fixed version
+        - `"update-pending"`: the update is offered, and not installed
+        - `"reboot-pending"`: the fixed kernel is installed, and not booted
+        - `"restart-pending"`: the update is installed, and a service still runs the old code
+      type: string
+      enum:
+        - not-offered
+        - update-pending
+        - reboot-pending
+        - restart-pending
     PackageOrigin:
       description: PackageOrigin is the archive of a third party.
       type: object
@@ -7656,6 +8162,42 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/PackageWarning"
+    PackageSearch:
+      description: PackageSearch says which hosts have a package, and in which versions.
+      type: object
+      required:
+        - name
+        - versions
+        - installed
+        - absent
+        - unknown
+      properties:
+        name:
+          description: "`name` is the name that was asked for."
+          type: string
+        versions:
+          description: "`versions` are sorted by package and platform, and then from the newest to the oldest. A host may have several versions of one source package."
+          type: array
+          items:
+            $ref: "#/components/schemas/InstalledVersion"
+          nullable: true
+        installed:
+          description: "`installed` is the number of hosts that have the package."
+          type: integer
+          format: int64
+        absent:
+          description: "`absent` is the number of hosts that are known not to have it."
+          type: integer
+          format: int64
+        unknown:
+          description: "`unknown` are the hosts that have not reported their installed packages."
+          type: array
+          items:
+            $ref: "#/components/schemas/SearchedHost"
+          nullable: true
+        nearest:
+          description: "`nearest` is the installed source package with the most similar name, if no host has the package."
+          type: string
     PackageSet:
       description: PackageSet is the exact versions that a rollout installs on one platform.
       type: object
@@ -7807,6 +8349,20 @@ components:
           type: string
         build_id:
           description: "`build_id` is the module's GNU build ID, in hex."
+          type: string
+    PauseHostRequest:
+      description: PauseHostRequest pauses a host, or replaces its pause.
+      type: object
+      required:
+        - until
+        - reason
+      properties:
+        until:
+          description: "`until` is when the pause ends. It must be within a year."
+          type: string
+          format: date-time
+        reason:
+          description: "`reason` is shown with the host, and recorded in the audit log."
           type: string
     Peer:
       description: Peer is a server of a cluster, as reported by that server.
@@ -9597,6 +10153,15 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/PackageSet"
+        updates:
+          description: "`updates` lists each update of a package rollout with what has become of it, the failed ones first. An archived rollout has none. If the request had a cursor, they are omitted while no update has failed or is blocked."
+          type: array
+          items:
+            $ref: "#/components/schemas/RolloutUpdate"
+        held:
+          description: "`held` is set while the gate holds a version. It is omitted if the request had a cursor."
+          allOf:
+            - $ref: "#/components/schemas/HeldChange"
         cursor:
           description: "`cursor` is the value to send with the next request."
           type: integer
@@ -9785,6 +10350,73 @@ components:
           description: "`reverting` is the number of hosts that have begun to revert. They finish even if the revert is stopped."
           type: integer
           format: int64
+    RolloutUpdate:
+      description: RolloutUpdate is one update of a package rollout, with what has become of it.
+      type: object
+      required:
+        - package
+        - version
+        - outcome
+        - installed
+      properties:
+        package:
+          description: "`package` is the name of the source package."
+          type: string
+        version:
+          description: "`version` is its new version."
+          type: string
+        outcome:
+          $ref: "#/components/schemas/UpdateOutcome"
+        installed:
+          description: "`installed` is the number of hosts that have the update from this rollout now."
+          type: integer
+          format: int64
+        failed:
+          description: "`failed` is the hosts on which it failed, including those of `own_blocks`."
+          allOf:
+            - $ref: "#/components/schemas/HostSample"
+        own_blocks:
+          description: "`own_blocks` is the hosts that have blocked it by themselves. Only \"afloat-agent unblock\" on the host lifts that."
+          allOf:
+            - $ref: "#/components/schemas/HostSample"
+        health:
+          description: "`health` divides the hosts of `failed` by their present state, the worst first."
+          type: array
+          items:
+            $ref: "#/components/schemas/UpdateHealth"
+        code:
+          description: "`code` is the stable identifier of `cause`, such as \"package-unhealthy\"."
+          type: string
+        cause:
+          description: "`cause` is text that says why the update failed, is blocked or was left out."
+          type: string
+        verdict:
+          description: "`verdict` is \"at-fault\" or \"suspected\". It is absent without evidence against the update."
+          type: string
+        proof:
+          description: "`proof` is text that gives the reason for `verdict`."
+          type: string
+        unit_log:
+          description: "`unit_log` has the last log lines of the service that failed."
+          type: string
+        output:
+          description: "`output` has the last lines of the package manager's output."
+          type: string
+        log_host:
+          description: "`log_host` is the name of the host that sent `unit_log` and `output`."
+          type: string
+        action:
+          description: "`action` is text that says what afloat has done about a failure."
+          type: string
+        next:
+          description: "`next` is text that says what happens next."
+          type: string
+        blocked:
+          description: "`blocked` is set while a block keeps the update from the rollout's hosts. Resuming the rollout does not lift it."
+          type: boolean
+        unblock:
+          description: "`unblock` is the command that lets hosts try the update again. It is set while the server keeps the update from hosts."
+          type: string
     RolloutVerb:
       description: |-
         RolloutVerb is a command that an operator can give to a rollout.
@@ -9802,6 +10434,22 @@ components:
         - promote
         - resume
         - revert-packages
+    SearchedHost:
+      description: SearchedHost is a host in the result of a search.
+      type: object
+      required:
+        - id
+        - name
+      properties:
+        id:
+          description: "`id` is the host's ID."
+          type: string
+        name:
+          description: "`name` is the host's name."
+          type: string
+        offline:
+          description: "`offline` is set if the host is offline, so that its packages may have changed since its last report."
+          type: boolean
     SelfCheck:
       description: SelfCheck is an agent's latest test of its own abilities. It is empty until one is requested, and after the agent restarts.
       type: object
@@ -10408,11 +11056,19 @@ components:
           allOf:
             - $ref: "#/components/schemas/RolloutState"
         next:
-          description: "`next` is the next scheduled time."
+          description: "`next` is the time of the next run: the next scheduled time that is not skipped, or the end of a freeze that covers it."
+          type: string
+          format: date-time
+        moved_from:
+          description: "`moved_from` is the scheduled time, if a freeze moves the next run."
+          type: string
+          format: date-time
+        skips:
+          description: "`skips` is the scheduled time of a coming run that an operator has skipped."
           type: string
           format: date-time
         next_runs:
-          description: "`next_runs` are the next five scheduled times, starting with `next`. They have the UTC offsets of the schedule's time zone."
+          description: "`next_runs` are the times of the next five runs, starting with `next`. They have the UTC offsets of the schedule's time zone."
           type: array
           items:
             type: string
@@ -10849,6 +11505,17 @@ components:
         proof:
           description: "`proof` is text that says what the failure shows. It is absent if the host has not installed the updates."
           type: string
+    UpdateHealth:
+      description: UpdateHealth is the hosts on which an update has failed, and that are in the same state now.
+      type: object
+      required:
+        - state
+        - hosts
+      properties:
+        state:
+          $ref: "#/components/schemas/HostHealth"
+        hosts:
+          $ref: "#/components/schemas/HostSample"
     UpdateObstacle:
       description: UpdateObstacle is one reason why hosts do not get updates.
       type: object
@@ -10873,6 +11540,26 @@ components:
           description: "`hosts` is the hosts that lack the updates for this reason. In a `rollout`, it is those that reported the reason."
           allOf:
             - $ref: "#/components/schemas/HostSample"
+    UpdateOutcome:
+      description: |-
+        UpdateOutcome is what has become of one update in a rollout.
+
+        - `"failed"`: it failed on at least one host
+        - `"undone"`: an undo or a revert takes it back, although no host has named it as a cause
+        - `"blocked"`: it is blocked because of something outside this rollout
+        - `"left-out"`: at least one host could not install it, such as for lack of disk space
+        - `"installed"`: hosts have it, and none has failed with it
+        - `"pending"`: no host has got it yet
+        - `"absent"`: the waves are over, and no host has it from this rollout now
+      type: string
+      enum:
+        - failed
+        - undone
+        - blocked
+        - left-out
+        - installed
+        - pending
+        - absent
     UpdateReport:
       description: UpdateReport describes the pending updates of the selected hosts. Of Packages, Advisories and Hosts, it has the one that was asked for.
       type: object
@@ -11161,6 +11848,14 @@ components:
             type: integer
             format: int64
           nullable: true
+        update_failures:
+          description: "`update_failures` is the number of hosts on which a package update failed in this wave, apart from those in the phase \"failed\". It is set only together with the Updates of RolloutDetail."
+          type: integer
+          format: int64
+        dropped:
+          description: "`dropped` is the number of those that kept no update, and so left the wave. Phases does not count them."
+          type: integer
+          format: int64
         soak_left_s:
           description: "`soak_left_s` is the remaining soak time, in seconds."
           type: number
